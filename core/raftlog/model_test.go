@@ -14,7 +14,7 @@ import (
 )
 
 // small files, so that every test crosses several of them.
-var small = Options{FirstSegmentBytes: 2 << 10, SegmentBytes: 8 << 10, CacheBytes: 1 << 10}
+var small = Options{FirstSegmentBytes: 4 << 10, SegmentBytes: 8 << 10, CacheBytes: 1 << 10}
 
 // model is what a log must hold: everything whose call returned, and perhaps the call that did not.
 type model struct {

@@ -14,15 +14,15 @@ import (
 // Files up to fillMax are filled with zeros: in a log that is written to in small pieces the shorter syncs (0.16 against 0.21 ms, measured with
 // 4 KiB on ext4) are worth it. Larger ones belong to logs with much traffic, where writing everything twice costs more than it saves; their space is
 // only reserved, and from their second life on they are as good as filled.
-// zeroes is written in pieces of fillBytes; fillSyncBytes of them are synced at a time, so that the entries' own syncs never wait behind
-// a whole file.
+// zeroes is written and synced in pieces of fillBytes, fillPause apart, so that the entries' own syncs wait behind one piece at most. The logs of a cluster
+// grow alike, and want their next files at the same moment.
 const (
-	fillMax       = 4 << 20
-	fillBytes     = 256 << 10
-	fillSyncBytes = 2 << 20
+	fillMax   = 4 << 20
+	fillBytes = 256 << 10
+	fillPause = 20 * time.Millisecond
 )
 
-var zeroes [fillBytes]byte
+var zeroes = vfs.Aligned(fillBytes)
 
 // Run prepares files ahead until ctx ends. An append to a file that is filled with zeros changes no
 // metadata of the file system, so that its sync is one write; filling takes long and is done here.
@@ -138,10 +138,10 @@ func (s *Store) createFile(life uint64, size int64, fill bool) (*segment, error)
 	if err != nil {
 		return nil, fmt.Errorf("create raft log file: %w", err)
 	}
-	g := &segment{file: f, life: life, size: size, end: fileHeaderBytes}
+	g := &segment{file: vfs.Direct(f), life: life, size: size, end: fileHeaderBytes}
 	switch {
 	case fill && size <= fillMax:
-		err = g.fill()
+		err = g.fill(s.hasTime)
 	case fill:
 		err = g.reserve()
 	}
@@ -154,7 +154,7 @@ func (s *Store) createFile(life uint64, size int64, fill bool) (*segment, error)
 		}
 	}
 	if err != nil {
-		f.Close()
+		g.file.Close()
 		return nil, errors.Join(err, s.removeUnused(life))
 	}
 	return g, nil
@@ -179,17 +179,33 @@ func (g *segment) reserve() error {
 	return nil
 }
 
-func (g *segment) fill() error {
+// hasTime tells whether the active file has room enough that the next one may be filled slowly. One that is less than half full was begun
+// because the spare came too late.
+func (s *Store) hasTime() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.closed {
+		return false
+	}
+	active := s.mu.segments[len(s.mu.segments)-1]
+	return active.end > active.size/2 && active.end < active.size*3/4
+}
+
+// fill writes zeros, with pauses as long as slowly says so.
+func (g *segment) fill(slowly func() bool) error {
 	for off := int64(0); off < g.size; {
 		n := min(fillBytes, g.size-off)
 		if _, err := g.file.WriteAt(zeroes[:n], off); err != nil {
 			return fmt.Errorf("fill raft log file: %w", err)
 		}
-		off += n
-		if off%fillSyncBytes == 0 || off == g.size {
-			if err := g.file.Sync(); err != nil {
-				return fmt.Errorf("sync filled raft log file: %w", err)
-			}
+		if off += n; off < g.size && !slowly() {
+			continue
+		}
+		if err := g.file.Sync(); err != nil {
+			return fmt.Errorf("sync filled raft log file: %w", err)
+		}
+		if off < g.size {
+			time.Sleep(fillPause)
 		}
 	}
 	return nil

@@ -19,7 +19,9 @@ func TestSpareThatComesWhileTheNextFileIsWritten(t *testing.T) {
 func spareThatComesLate(t *testing.T, forget bool) {
 	disk := vfs.NewMem()
 	fault := vfs.NewFault(disk)
-	s := mustOpen(t, fault, small)
+	o := small
+	o.SegmentBytes *= 2 // three files of rising sizes
+	s := mustOpen(t, fault, o)
 	m := newModel()
 	store := func(size int) {
 		t.Helper()
@@ -27,7 +29,7 @@ func spareThatComesLate(t *testing.T, forget bool) {
 		must(t, s.StoreLogs(logs))
 		m.store(logs)
 	}
-	store(1000)
+	store(2000)
 	begun, release, prepared := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	spare, own := s.path(2), s.path(3)
 	fault.SetHook(func(op vfs.Op, name string) error {
@@ -48,20 +50,20 @@ func spareThatComesLate(t *testing.T, forget bool) {
 	})
 	go func() { prepared <- s.prepare() }()
 	<-begun
-	store(1500)
-	fault.SetHook(nil)
 	store(3000)
-	store(5000)
+	fault.SetHook(nil)
+	store(6000)
+	store(10000)
 	for hi := uint64(0); hi < 4; hi++ { // with the head of the log dropped, too
 		if hi > 0 {
 			must(t, s.DeleteRange(hi, hi))
 			m.deleteRange(hi, hi)
 		}
 		if hi == 2 {
-			store(8000)
+			store(16000)
 		}
 		must(t, s.Close())
-		s = mustOpen(t, disk, small)
+		s = mustOpen(t, disk, o)
 		if d := m.diff(s); d != "" {
 			t.Fatal(d)
 		}

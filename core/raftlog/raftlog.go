@@ -41,8 +41,6 @@ const (
 	// defaultCacheBytes holds what followers in sync and the state machine read back: some tens of
 	// milliseconds of log.
 	defaultCacheBytes = 8 << 20
-	// stagingBytes is gathered before it is written; larger entries are written from where they are.
-	stagingBytes = 256 << 10
 )
 
 var (
@@ -81,6 +79,7 @@ func (o Options) withDefaults() Options {
 	if o.SegmentBytes <= 0 {
 		o.SegmentBytes = defaultSegmentBytes
 	}
+	o.FirstSegmentBytes, o.SegmentBytes = wholeBlocks(o.FirstSegmentBytes), wholeBlocks(o.SegmentBytes)
 	if o.CacheBytes <= 0 {
 		o.CacheBytes = defaultCacheBytes
 	}
@@ -113,7 +112,7 @@ type Store struct {
 		pos        position // of the next record
 		stagedVote uint64   // LastVoteTerm waiting for its LastVoteCand
 		fresh      bool     // the next record goes into a new file
-		buf        []byte
+		blocks     blockWriter
 	}
 	// mu guards what readers see. It is never held during a call of the file system.
 	mu struct {

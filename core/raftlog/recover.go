@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"sluice/core/vfs"
 )
 
 // found is a file as recovery finds it.
@@ -90,7 +92,7 @@ func (s *Store) openFile(life uint64) (*found, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open file: %w", err)
 	}
-	f := &found{segment: &segment{file: file, life: life, end: fileHeaderBytes}}
+	f := &found{segment: &segment{file: vfs.Direct(file), life: life, end: fileHeaderBytes}}
 	s.mu.segments = append(s.mu.segments, f.segment) // so that a failed Open closes it
 	if f.size, err = file.Size(); err != nil {
 		return nil, fmt.Errorf("size of %s: %w", file.Name(), err)
@@ -354,10 +356,10 @@ func (s *Store) createFirst() error {
 	if err != nil {
 		return fmt.Errorf("create first file: %w", err)
 	}
-	seg := &segment{file: f, life: life, size: s.o.FirstSegmentBytes, end: fileHeaderBytes}
+	seg := &segment{file: vfs.Direct(f), life: life, size: s.o.FirstSegmentBytes, end: fileHeaderBytes}
 	s.mu.segments = []*segment{seg}
 	s.mu.nextLife, s.mu.newest = life+1, life
-	if err := seg.fill(); err != nil {
+	if err := seg.fill(func() bool { return false }); err != nil {
 		return err
 	}
 	if _, err := f.WriteAt(fileHeader{life: life, firstSeq: 1, size: seg.size}.encode(), 0); err != nil {

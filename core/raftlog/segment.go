@@ -137,7 +137,7 @@ func (s *Store) nextSizeLocked() int64 {
 		return s.o.FirstSegmentBytes
 	}
 	active := s.mu.segments[len(s.mu.segments)-1]
-	return min(max(2*active.size, s.o.FirstSegmentBytes), s.o.SegmentBytes)
+	return min(max(wholeBlocks(2*active.size), s.o.FirstSegmentBytes), s.o.SegmentBytes)
 }
 
 // freePart of what is free on the disk is the most that the next file takes: other logs need one, too, and what is in them is written once more where
@@ -153,7 +153,7 @@ func (s *Store) nextSize() (size int64, scarce bool) {
 	if err != nil || free/freePart >= uint64(size) {
 		return size, false
 	}
-	return max(int64(free/freePart), s.o.FirstSegmentBytes), true
+	return max(wholeBlocks(int64(free/freePart)), s.o.FirstSegmentBytes), true
 }
 
 func (s *Store) newLife() uint64 {

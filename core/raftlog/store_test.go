@@ -222,7 +222,7 @@ func scenario(t *testing.T, fs vfs.FS, broken error) (*model, bool) {
 	}
 	defer s.Close()
 	for i := range 12 {
-		logs := entries(m.last+1, 1, 700, 30)
+		logs := entries(m.last+1, 1, 1400, 30)
 		if err = s.StoreLogs(logs); err != nil {
 			break
 		}
@@ -412,7 +412,7 @@ func FuzzRecord(f *testing.F) {
 func TestRecordWithoutPadding(t *testing.T) {
 	disk := vfs.NewMem()
 	s := mustOpen(t, disk, small)
-	must(t, s.StoreLogs(entries(1, 1, 3000))) // does not fit in the first file
+	must(t, s.StoreLogs(entries(1, 1, 5000))) // does not fit in the first file
 	must(t, s.StoreLogs(entries(2, 1, 1)))
 	must(t, s.Close())
 	path := "log/" + fileName(2)
@@ -423,4 +423,6 @@ func TestRecordWithoutPadding(t *testing.T) {
 	s = mustOpen(t, disk, small)
 	var l raft.Log
 	must(t, s.GetLog(2, &l))
+	must(t, s.Close()) // the opening has written behind it
+	must(t, mustOpen(t, disk, small).GetLog(2, &l))
 }

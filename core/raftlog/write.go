@@ -8,9 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// keptBufferBytes is the largest buffer that a log keeps for its next write; there are many logs, and larger writes are those of a flood.
-const keptBufferBytes = 1 << 20
-
 // position is where the next record goes.
 type position struct {
 	segment *segment
@@ -26,11 +23,10 @@ type group struct {
 	at      position
 	durable uint64 // the sequence before this group: all up to it is synced
 	opened  bool   // the group is the first of its file
-	buf     []byte
-	bufOff  int64
 	from    int64
 	offsets []int64
 	state   state
+	head    [recordHeaderBytes]byte // scratch of record
 }
 
 // StoreLog stores one entry, see StoreLogs.
@@ -99,27 +95,34 @@ func (s *Store) begin(space int64) (*group, error) {
 		return nil, err
 	}
 	s.writeSince.Store(int64(max(time.Since(s.born), 1)))
-	g := &group{s: s, at: s.write.pos, durable: s.write.pos.seq - 1, buf: s.write.buf[:0], state: st}
-	g.bufOff, g.from = g.at.off, g.at.off
+	g := &group{s: s, at: s.write.pos, durable: s.write.pos.seq - 1, from: s.write.pos.off, state: st}
 	if full := g.at.off+space > g.at.segment.size && g.at.off > fileHeaderBytes; full || s.write.fresh {
-		if err := s.rotate(g); err != nil {
-			return nil, s.abort(err)
-		}
+		err = s.rotate(g, space)
+	} else {
+		err = s.write.blocks.begin(g.at.segment.file, g.at.off, space)
+	}
+	if err != nil {
+		return nil, s.abort(err)
 	}
 	return g, nil
 }
 
 // rotate lets the group begin a new file. The file counts from the moment its header is synced,
 // which happens together with the group: until then recovery takes it for an unused one.
-func (s *Store) rotate(g *group) error {
+func (s *Store) rotate(g *group, space int64) error {
 	next, err := s.takeSpare()
 	if err != nil {
 		return err
 	}
 	h := fileHeader{life: next.life, prevLife: g.at.segment.life, firstSeq: g.at.seq, prevCRC: g.at.prevCRC, size: next.made}
 	g.at.segment, g.at.off = next, fileHeaderBytes
-	g.opened, g.bufOff, g.from = true, 0, 0
-	g.buf = append(g.buf[:0], h.encode()...)
+	g.opened, g.from = true, 0
+	if err := s.write.blocks.begin(next.file, 0, space); err != nil {
+		return err
+	}
+	if err := s.write.blocks.add(h.encode()); err != nil {
+		return err
+	}
 	return g.putState()
 }
 
@@ -173,63 +176,29 @@ func (g *group) record(kind, raftType byte, parts ...[]byte) error {
 		prevCRC: g.at.prevCRC, length: uint32(length), kind: kind, raftType: raftType,
 		life: g.at.segment.life, seq: g.at.seq, durable: g.durable,
 	}
-	start := len(g.buf)
-	g.buf = append(g.buf, make([]byte, recordHeaderBytes)...)
-	h.put(g.buf[start:])
-	crc := crc32.Checksum(g.buf[start+4:], castagnoli)
+	head, w := g.head[:], &g.s.write.blocks
+	h.put(head)
+	crc := crc32.Checksum(head[4:], castagnoli)
 	for _, p := range parts {
 		crc = crc32.Update(crc, castagnoli, p)
 	}
-	putUint32(g.buf[start:], crc)
-	for _, p := range parts {
-		if err := g.bytes(p); err != nil {
-			return err
-		}
-	}
+	putUint32(head, crc)
 	space := recordSpace(int64(length))
-	for pad := space - recordHeaderBytes - int64(length); pad > 0; pad-- {
-		g.buf = append(g.buf, 0)
-	}
 	g.at.off += space
 	g.at.seq++
 	g.at.prevCRC = crc
-	if len(g.buf) >= stagingBytes {
-		return g.flush()
-	}
-	return nil
-}
-
-// bytes gathers a part, or writes it from where it is when it is large.
-func (g *group) bytes(p []byte) error {
-	if len(p) < stagingBytes {
-		g.buf = append(g.buf, p...)
-		return nil
-	}
-	if err := g.flush(); err != nil {
+	if err := w.add(head); err != nil {
 		return err
 	}
-	if _, err := g.at.segment.file.WriteAt(p, g.bufOff); err != nil {
-		return fmt.Errorf("write raft log: %w", err)
+	if err := w.add(parts...); err != nil {
+		return err
 	}
-	g.bufOff += int64(len(p))
-	return nil
-}
-
-func (g *group) flush() error {
-	if len(g.buf) == 0 {
-		return nil
-	}
-	if _, err := g.at.segment.file.WriteAt(g.buf, g.bufOff); err != nil {
-		return fmt.Errorf("write raft log: %w", err)
-	}
-	g.bufOff += int64(len(g.buf))
-	g.buf = g.buf[:0]
-	return nil
+	return w.add(zeroes[:space-recordHeaderBytes-int64(length)])
 }
 
 // end syncs the group and shows it to readers.
 func (s *Store) end(g *group, logs []*raft.Log) error {
-	err := g.flush()
+	err := s.write.blocks.end()
 	if err == nil {
 		if err = g.at.segment.file.Sync(); err != nil {
 			err = fmt.Errorf("sync raft log: %w", err)
@@ -242,11 +211,6 @@ func (s *Store) end(g *group, logs []*raft.Log) error {
 		return s.latch(err)
 	}
 	s.write.pos = g.at
-	if cap(g.buf) <= keptBufferBytes {
-		s.write.buf = g.buf
-	} else {
-		s.write.buf = nil
-	}
 	s.write.fresh = s.write.fresh && !g.opened
 	s.publish(g, logs)
 	if g.opened {
