@@ -77,11 +77,12 @@ func (l *Log) appendRun(w *staging, list []staged) (int, error) {
 	if err := vfs.WritePieces(file, pieces, t.bytes); err != nil {
 		return 0, fmt.Errorf("append: write segment: %w", err)
 	}
-	crc := t.crc
+	crc, end := t.crc, t.bytes
 	for _, p := range pieces {
-		crc = crc32.Update(crc, castagnoli, p)
+		crc, end = crc32.Update(crc, castagnoli, p), end+int64(len(p))
 	}
 	l.publish(s, run, crc)
+	l.writeBack(s, file, t.bytes, end)
 	return len(run), nil
 }
 

@@ -18,7 +18,7 @@
 //   - After a failed write or sync the log stops: every further Append and
 //     Sync returns that error. What was readable stays readable.
 //
-// It starts no goroutines, has no clock, and does not know of producers,
+// It starts no goroutines, stores nothing by a clock, and does not know of producers,
 // transactions or replicas. DESIGN.md says why it is as it is.
 package commitlog
 
@@ -79,6 +79,8 @@ type Config struct {
 	Epoch func(offset int64) int32
 	// Damaged is told of each read that found a segment damaged; it must not call the log. Nil: nobody is told.
 	Damaged func(base int64, err error)
+	// Follows tells whether another replica serves the readers now; it must not call the log. Nil: none ever does.
+	Follows func() bool
 	// OutlivesFull says that a full disk does not end the log: Append returns the error, and the owner goes on from End when there is space.
 	OutlivesFull bool
 }

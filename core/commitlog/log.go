@@ -35,7 +35,7 @@ type segment struct {
 	recheck bool         // durable on the word of a manifest: the next Sync makes sure
 	dropped bool         // no longer part of the log
 	missing *missingPart // not nil until it has been fetched
-	own     int64        // what lies from here on was appended by this process
+	own     int64        // what lies from here on was appended by this process, and left in memory
 	repair  *repairPart  // not nil when a copy of it has been begun
 
 	// unsettled: its file has a name of its own, and the one that is called .log is what a crash may need. See SettleSwap.
@@ -72,9 +72,10 @@ type Log struct {
 	// scans is set by Open: the next Open takes the names in the directory for
 	// true, so they must not become durable out of order.
 	scans bool
-	// epoch, damaged and outlivesFull are Config's.
+	// epoch, damaged, follows and outlivesFull are Config's.
 	epoch        func(offset int64) int32
 	damaged      func(base int64, err error)
+	follows      func() bool
 	outlivesFull bool
 	// fillSync is copySyncBytes, but in tests.
 	fillSync int64
@@ -97,17 +98,19 @@ type Log struct {
 		named    int64 // of which these are durable
 		hints    *[hintsMax]hint
 		hintNext int
+		checked  []checkedRange // the oldest first
+		read     bool           // since the last releaseUnread
 		err      error
 		closed   bool
 	}
 }
 
 func newLog(fsys vfs.FS, dir string, c Config) *Log {
-	l := &Log{fs: fsys, dir: dir, files: c.Files, epoch: c.Epoch, damaged: c.Damaged, outlivesFull: c.OutlivesFull, fillSync: copySyncBytes}
+	l := &Log{fs: fsys, dir: dir, files: c.Files, epoch: c.Epoch, damaged: c.Damaged, follows: c.Follows, outlivesFull: c.OutlivesFull, fillSync: copySyncBytes}
 	if l.files == nil {
 		l.files = NewFiles(ownFiles)
 	}
-	c.Files, c.Epoch, c.Damaged = nil, nil, nil
+	c.Files, c.Epoch, c.Damaged, c.Follows = nil, nil, nil, nil
 	l.mu.c = c.withDefaults()
 	return l
 }
@@ -144,7 +147,7 @@ func (l *Log) config() Config {
 func (l *Log) Configure(c Config) {
 	l.write.Lock()
 	defer l.write.Unlock()
-	c.Files, c.Epoch, c.Damaged = nil, nil, nil
+	c.Files, c.Epoch, c.Damaged, c.Follows = nil, nil, nil, nil
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.c = c.withDefaults()

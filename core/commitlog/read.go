@@ -81,6 +81,7 @@ func (l *Log) view(offset, end int64) (view, error) {
 		return view{}, ErrMissing
 	}
 	s.data.pin()
+	l.mu.read = true
 	return view{
 		s: s, bytes: s.bytes, next: s.next, end: end, position: l.recallLocked(s, offset),
 		trusted: l.trustedLocked(s), gaps: l.mu.c.Gaps,

@@ -38,6 +38,8 @@ type Options struct {
 	// Peers returns the other replicas of the shard, to fetch missing segments
 	// from. Nil means there are none. It is asked anew for every round.
 	Peers func() []Peer
+	// Follows tells whether another replica leads the shard now. Nil means that none does.
+	Follows func() bool
 	// FetchBytesPerSecond and ServeBytesPerSecond bound catch-up traffic of this
 	// set, so that it stays behind the live one. Zero means
 	// DefaultCatchUpBytesPerSecond.
@@ -235,6 +237,7 @@ func (s *Set) open(sec *section, fresh bool) (*Partition, []commitlog.SegmentInf
 	p := &Partition{key: k, name: sec.Name, dir: dir, arrived: sec.arrived}
 	c := s.logConfig(sec.Config, sec.dirty)
 	c.Epoch = p.EpochAt
+	c.Follows = s.o.Follows
 	c.Damaged = func(base int64, err error) { s.damageSeen(p, base, err) }
 	log, missing, err := commitlog.OpenAt(s.o.Dirs.at(dir), dir, c, sec.Log)
 	if err != nil {

@@ -105,6 +105,7 @@ func (h *Host) openShard(ctx context.Context, run *errgroup.Group, s *meta.Shard
 	set, err := partition.Open(partition.Options{
 		FS: h.o.FS, Dirs: h.dirs, Shard: s.ID, Files: h.o.Files, Logger: h.log,
 		Peers: func() []partition.Peer { return h.shardPeers(s.ID) }, In: h.stages.in, Out: h.stages.out,
+		Follows: func() bool { return h.follows(s.ID) },
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions of shard %d: %w", s.ID, err)
@@ -123,6 +124,16 @@ func (h *Host) openShard(ctx context.Context, run *errgroup.Group, s *meta.Shard
 	run.Go(func() error { defer r.running.Done(); h.runSet(ctx, r); return nil })
 	run.Go(func() error { defer r.running.Done(); h.watchReplica(ctx, r); return nil })
 	return nil
+}
+
+// follows tells whether another node is known to lead a shard.
+func (h *Host) follows(id meta.ShardID) bool {
+	r := h.replica(id)
+	if r == nil {
+		return false
+	}
+	leader, _, ok := r.group.Leader()
+	return ok && leader != h.Self()
 }
 
 // setReplica makes a replica known, or with nil unknown.
