@@ -10,6 +10,7 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/shard"
 )
 
 // Fetch (1), versions 0 to 18.
@@ -51,6 +52,8 @@ type fetch struct {
 	first   int   // where to begin, when it does
 	urgent  bool  // something is to be told at once
 	resp    *kafka.FetchResponse
+	// unconfirmed are the shards whose majority has not confirmed that this node leads.
+	unconfirmed []*shard.Group
 }
 
 func (b *Broker) handleFetch(_ context.Context, r *kafka.Request) kafka.Reply {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,6 +87,10 @@ func (r *fetchRead) read(ctx context.Context, f *fetch, room int64) {
 		r.fail(code)
 		return
 	}
+	if r.leads && !f.stillLeads(ctx, r.group) {
+		r.fail(kcode.NotLeaderOrFollower)
+		return
+	}
 	chunk, limit, kept := r.chunk, r.limit, r.room
 	r.reset()
 	if r.redirect(f) || r.diverges() {
@@ -109,6 +114,18 @@ func (r *fetchRead) read(ctx context.Context, f *fetch, room int64) {
 	if r.want.offset < r.limit && room > 0 {
 		r.records(f, committed, room)
 	}
+}
+
+// stillLeads keeps a leader that was paused or cut off from telling an end that its successor has passed. A fetch waits in vain for a shard only once.
+func (f *fetch) stillLeads(ctx context.Context, g *shard.Group) bool {
+	if slices.Contains(f.unconfirmed, g) {
+		return false
+	}
+	if g.VerifyByLease(ctx) != nil {
+		f.unconfirmed = append(f.unconfirmed, g)
+		return false
+	}
+	return true
 }
 
 // resolve finds the partition and who leads it. Followers serve clients that know of it (v11 on, KIP-392), while they know their leader.

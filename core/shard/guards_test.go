@@ -440,6 +440,24 @@ func TestGuard06DeposedLeaderDoesNotVerify(t *testing.T) {
 	}
 }
 
+// A leader on a strained machine goes on believing that it leads for longer than the others need to elect another one.
+func TestGuard06LeaseEndsBeforeASuccessorServes(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	old := c.leader()
+	old.mustPut("a=1")
+	old.insist("the lease holds", func() error { return old.group.VerifyByLease(t.Context()) })
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	c.until("the lease holds without a question", func() bool { return c.leader().group.VerifyByLease(ended) == nil })
+	old = c.leader()
+	old.group.node.strain.felt(strainMax)
+	c.partition(old.id, true)
+	c.leader(c.others(old.id)...).mustPut("b=2")
+	if old.group.VerifyByLease(t.Context()) == nil {
+		t.Error("the old leader's lease holds after its successor has committed")
+	}
+}
+
 // The library takes questions when it has been shut down, and answers none of them.
 func TestGuard06NothingIsAskedAfterTheEnd(t *testing.T) {
 	r := newCluster(t, 1, nil).leader().group.cur.Load()

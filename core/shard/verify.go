@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,6 +18,8 @@ type verifier struct {
 	running bool
 	last    time.Time
 	idle    chan struct{}
+	// leased is until when VerifyByLease need not look again, in nanoseconds since the node's start.
+	leased atomic.Int64
 }
 
 type check struct {
@@ -58,6 +61,26 @@ func (g *Group) Verify(ctx context.Context) error {
 		return ErrNotLeader
 	}
 	return nil
+}
+
+// leaseLooks is how often in a heartbeat timeout VerifyByLease counts the voters at most: each fetch calls it for each partition.
+const leaseLooks = 32
+
+// VerifyByLease is Verify for a serving leader's reads that cannot pay for a round each. It asks nobody while a majority has answered a request of the last
+// heartbeat timeout, since no follower stands for election by itself within that time. So a leader that was paused or cut off does not answer for its
+// successor. A transfer of leadership is faster than the lease: an answer that must never be stale needs Verify.
+func (g *Group) VerifyByLease(ctx context.Context) error {
+	now, ahead := time.Since(g.node.started), g.heartbeat/leaseLooks
+	if int64(now) < g.verify.leased.Load() {
+		return nil
+	}
+	if g.confirmedSince(g.node.started.Add(now + ahead - g.heartbeat)) {
+		g.verify.leased.Store(int64(now + ahead))
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.patience())
+	defer cancel()
+	return g.Verify(ctx)
 }
 
 // shows waits until everything up to an index has been applied.

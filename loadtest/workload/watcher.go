@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,13 +55,15 @@ func (w *watcher) look(ctx context.Context, t *history.Topic) {
 	if w.leaders[t.Name()].Topic == nil {
 		w.findLeaders(ctx, t)
 	}
-	for p, leader := range leadersOf(w.leaders[t.Name()]) {
+	parts := w.leaders[t.Name()].Partitions
+	for _, i := range rand.Perm(len(parts)) { // a partition that fails does not hide the same others each time
+		p, leader := parts[i].Partition, parts[i].Leader
 		if p >= t.Partitions() || leader < 0 {
 			continue
 		}
 		at, err := w.ends(ctx, t, p, leader)
 		if err == nil {
-			err = w.fetch(ctx, t, p, leader, at)
+			err = w.fetch(ctx, t, &parts[i], at)
 		}
 		if err != nil && ctx.Err() == nil {
 			w.s.stats.Errors.Add(1)
@@ -68,14 +71,6 @@ func (w *watcher) look(ctx context.Context, t *history.Topic) {
 			return
 		}
 	}
-}
-
-func leadersOf(t kmsg.MetadataResponseTopic) map[int32]int32 {
-	out := map[int32]int32{}
-	for _, p := range t.Partitions {
-		out[p.Partition] = p.Leader
-	}
-	return out
 }
 
 func (w *watcher) findLeaders(ctx context.Context, t *history.Topic) {
@@ -133,20 +128,21 @@ func (w *watcher) list(ctx context.Context, t *history.Topic, p, leader int32, t
 	return a.Offset, kerr.ErrorForCode(a.ErrorCode)
 }
 
-// fetch reads the last record before the end, which has to be there.
-func (w *watcher) fetch(ctx context.Context, t *history.Topic, p, leader int32, end int64) error {
+// fetch reads the last record before the end, which has to be there. It names the leader epoch, as consumers do: without it a leader that has become a
+// follower meanwhile would rightly answer with the records that it has (KIP-392).
+func (w *watcher) fetch(ctx context.Context, t *history.Topic, led *kmsg.MetadataResponseTopicPartition, end int64) error {
 	if end == 0 {
 		return nil
 	}
-	from := end - 1
+	p, from := led.Partition, end-1
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.MinBytes, req.SessionEpoch = 1<<20, 0, -1
 	topic, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p, from, 1<<20, -1
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p, from, 1<<20, led.LeaderEpoch
 	topic.Topic, topic.TopicID, topic.Partitions = t.Name(), w.leaders[t.Name()].TopicID, append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
 	call := t.Begin("watcher", p)
-	resp, err := ask[*kmsg.FetchResponse](ctx, w.client, leader, req)
+	resp, err := ask[*kmsg.FetchResponse](ctx, w.client, led.Leader, req)
 	switch {
 	case err != nil:
 		return err
