@@ -22,7 +22,7 @@ const (
 // lie outside the CRC. What is wrong ends the chunk before it; a chunk that would begin with it is refused with
 // ErrCorrupt. Either way the log's owner is told.
 func (l *Log) check(c *Chunk, v view, offset int64) error {
-	if v.trusted >= 0 && c.position >= v.trusted || l.wasChecked(v.s, c) {
+	if v.trusted >= 0 && c.position >= v.trusted {
 		return nil
 	}
 	buf := l.files.buffer()
@@ -39,7 +39,6 @@ func (l *Log) check(c *Chunk, v view, offset int64) error {
 	k.turn.end()
 	*buf = k.buf[:0]
 	if err == nil {
-		l.noteChecked(v.s, c)
 		return nil
 	}
 	if !errors.Is(err, ErrCorrupt) {

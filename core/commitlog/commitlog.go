@@ -18,7 +18,7 @@
 //   - After a failed write or sync the log stops: every further Append and
 //     Sync returns that error. What was readable stays readable.
 //
-// It starts no goroutines, stores nothing by a clock, and does not know of producers,
+// It starts no goroutines, has no clock, and does not know of producers,
 // transactions or replicas. DESIGN.md says why it is as it is.
 package commitlog
 

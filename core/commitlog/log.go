@@ -98,8 +98,7 @@ type Log struct {
 		named    int64 // of which these are durable
 		hints    *[hintsMax]hint
 		hintNext int
-		checked  []checkedRange // the oldest first
-		read     bool           // since the last releaseUnread
+		read     bool // since the last releaseUnread
 		err      error
 		closed   bool
 	}

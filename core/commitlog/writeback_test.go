@@ -16,7 +16,12 @@ func TestOnlyAnUnreadFollowerGivesUpItsPages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
-			l := largeLog(t, mem, Config{Follows: func() bool { return c.follows }}, 0)
+			l, err := Open(mem, "log", Config{Follows: func() bool { return c.follows }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			const largeBatch = 100 << 10
 			for range 3 * writeBackBytes / largeBatch {
 				if offset := mustAppend(t, l, big(largeBatch, 1)); c.read {
 					readOne(t, l, offset)
