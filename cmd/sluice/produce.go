@@ -12,6 +12,7 @@ import (
 type produce struct {
 	connection
 	partition int32
+	byKey     bool // also for lines of --json that name a partition
 	key       string
 	separator string
 	headers   []string
@@ -34,7 +35,7 @@ func produceCommand() *cobra.Command {
 	}
 	o.flags(c)
 	f := c.Flags()
-	f.Int32VarP(&o.partition, "partition", "p", -1, "partition; -1 lets the key decide")
+	f.Int32VarP(&o.partition, "partition", "p", -1, "partition; -1 lets the key decide, and when it is given, also where lines of --json name one")
 	f.StringVarP(&o.key, "key", "k", "", "key of all records")
 	f.StringVarP(&o.separator, "key-separator", "K", "", "what stands between key and value in a line; \\t and the like are understood")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "a header of all records, name=value; can be given many times")
@@ -64,6 +65,7 @@ func (o *produce) run(c *cobra.Command, list []string) error {
 		return err
 	}
 	o.separator, o.delimiter = unescape(o.separator), unescape(o.delimiter)
+	o.byKey = o.partition < 0 && c.Flags().Changed("partition")
 	s := &sending{produce: o, c: c, headers: headers, options: options, sent: produced{Topic: list[0]}}
 	defer s.close()
 	if err := s.open(); err != nil {
@@ -107,6 +109,9 @@ func (o *produce) options(c *cobra.Command) ([]kgo.Opt, error) {
 	}
 	if o.whole && o.json {
 		return nil, usage(c, errors.New("--whole and --json exclude each other"))
+	}
+	if o.separator != "" && o.json {
+		return nil, usage(c, errors.New("--key-separator and --json exclude each other"))
 	}
 	return options, nil
 }

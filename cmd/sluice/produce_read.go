@@ -3,13 +3,10 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -85,12 +82,13 @@ func (o *produce) readOne(in io.Reader, name string, each func(*kgo.Record, plac
 		at.bytes = len(lines.Bytes())
 		r := o.record(bytes.Clone(lines.Bytes()))
 		if o.json {
-			var err error
-			if r, err = jsonRecord(lines.Bytes()); err != nil {
-				return fmt.Errorf("%v: %w", at, err)
+			line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(byteOrderMark)))
+			if len(line) == 0 {
+				continue
 			}
-			if r.Partition < 0 {
-				r.Partition = o.partition
+			var err error
+			if r, err = o.jsonRecord(line); err != nil {
+				return hint(fmt.Errorf("%v: read record: %w", at, err), jsonHint)
 			}
 		}
 		if err := each(r, at); err != nil {
@@ -131,70 +129,4 @@ func (o *produce) record(line []byte) *kgo.Record {
 		r.Value = nil
 	}
 	return r
-}
-
-// jsonIn is one line of `produce --json`; a line of `consume -o json` is one as well. Bytes that are no text are base64 in the second field.
-type jsonIn struct {
-	Key       *string          `json:"key"`
-	KeyB64    []byte           `json:"keyBase64"`
-	Value     *json.RawMessage `json:"value"`
-	ValueB64  []byte           `json:"valueBase64"`
-	Headers   jsonHeaders      `json:"headers"`
-	Partition *int32           `json:"partition"`
-	Timestamp *time.Time       `json:"timestamp"`
-}
-
-// jsonHeaders are {"name":"value"}, or the list that `consume -o json` prints, in which a name may come more than once.
-type jsonHeaders []kgo.RecordHeader
-
-func (h *jsonHeaders) UnmarshalJSON(text []byte) error {
-	var list []jsonHeader
-	if err := json.Unmarshal(text, &list); err == nil {
-		for _, one := range list {
-			header := kgo.RecordHeader{Key: one.Name, Value: one.ValueB64}
-			if one.Value != nil {
-				header.Value = []byte(*one.Value)
-			}
-			*h = append(*h, header)
-		}
-		return nil
-	}
-	var byName map[string]string
-	if err := json.Unmarshal(text, &byName); err != nil {
-		return err
-	}
-	for _, name := range sortedKeys(byName) {
-		*h = append(*h, kgo.RecordHeader{Key: name, Value: []byte(byName[name])})
-	}
-	return nil
-}
-
-func jsonRecord(line []byte) (*kgo.Record, error) {
-	var in jsonIn
-	if err := json.Unmarshal(line, &in); err != nil {
-		return nil, fmt.Errorf("read record: %w", err)
-	}
-	r := &kgo.Record{Key: in.KeyB64, Value: in.ValueB64, Headers: in.Headers, Partition: -1}
-	if in.Key != nil {
-		r.Key = []byte(*in.Key)
-	}
-	if in.Value != nil {
-		r.Value = jsonValue(*in.Value)
-	}
-	if in.Partition != nil {
-		r.Partition = *in.Partition
-	}
-	if in.Timestamp != nil {
-		r.Timestamp = *in.Timestamp
-	}
-	return r, nil
-}
-
-// jsonValue takes a string for its text, and anything else as the JSON that it is.
-func jsonValue(raw json.RawMessage) []byte {
-	var text string
-	if err := json.Unmarshal(raw, &text); err == nil && strings.HasPrefix(strings.TrimSpace(string(raw)), `"`) {
-		return []byte(text)
-	}
-	return raw
 }
