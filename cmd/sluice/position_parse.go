@@ -10,7 +10,7 @@ import (
 
 // positionHelp names what parsePosition understands.
 const positionHelp = "earliest, latest, an offset (1500), -N records before the end (-10), a time (2026-01-31, \"2026-01-31 14:00\", 14:00 or 2026-01-31T14:00:00Z;\n" +
-	"it is local without a zone), or how long ago (-90m, -2d, -1d12h)"
+	"it is local without a zone), now, today, yesterday, or how long ago (-90m, -2d, -1d12h)"
 
 // parsePosition reads a place in a topic as people type it.
 func parsePosition(text string) (position, error) { return parsePositionAt(text, time.Now()) }
@@ -21,25 +21,40 @@ func parsePositionAt(text string, now time.Time) (position, error) {
 		return position{kind: atStart}, nil
 	case "latest", "end":
 		return position{kind: atEnd}, nil
+	case "now":
+		return positionAt(now), nil
+	case "today":
+		return parsePositionAt("00:00", now)
+	case "yesterday":
+		return parsePositionAt("00:00", now.AddDate(0, 0, -1))
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		if n < 0 {
+		if text[0] == '-' {
 			return position{kind: fromEnd, offset: -n}, nil
 		}
 		return position{kind: atOffset, offset: n}, nil
 	}
 	if t, ok := parseAgo(text, now); ok {
-		return position{kind: atTime, time: t}, nil
+		return positionAt(t), nil
 	}
 	if t, ok := parseTime(text, now); ok {
-		return position{kind: atTime, time: t}, nil
+		return positionAt(t), nil
 	}
 	return position{}, fmt.Errorf("%q: must be %s", text, strings.ReplaceAll(positionHelp, "\n", " "))
+}
+
+// positionAt is the position of a time, 1970 at the earliest: in ListOffsets negative times have other meanings.
+func positionAt(t time.Time) position {
+	if t.UnixMilli() < 0 {
+		t = time.UnixMilli(0)
+	}
+	return position{kind: atTime, time: t}
 }
 
 // timeLayouts are the times that are understood; those without a zone are local. Seconds may have a fraction.
 var timeLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05 Z07:00", "2006-01-02 15:04Z07:00", "2006-01-02 15:04 Z07:00",
+	"2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05Z0700", "2006-01-02 15:04:05 Z0700", "2006-01-02 15:04:05Z07", // of strftime's %z, and of PostgreSQL
 	"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02",
 }
 
