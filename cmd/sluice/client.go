@@ -100,7 +100,8 @@ func (n *connection) dial(config *tls.Config) func(ctx context.Context, network,
 }
 
 func (n *connection) client(c *cobra.Command, options ...kgo.Opt) (*kgo.Client, error) {
-	for _, addr := range n.bootstrap {
+	seeds := conf.TrimAddresses(n.bootstrap)
+	for _, addr := range seeds {
 		if err := conf.CheckAddress("--bootstrap", addr); err != nil {
 			return nil, usage(c, err)
 		}
@@ -114,7 +115,7 @@ func (n *connection) client(c *cobra.Command, options ...kgo.Opt) (*kgo.Client, 
 		return nil, err
 	}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(n.bootstrap...), kgo.ClientID("sluice"), kgo.SoftwareNameAndVersion("sluice-cli", cleanVersion()),
+		kgo.SeedBrokers(seeds...), kgo.ClientID("sluice"), kgo.SoftwareNameAndVersion("sluice-cli", cleanVersion()),
 		kgo.Dialer(n.dial(config)), kgo.RequestTimeoutOverhead(n.timeout), kgo.RetryTimeout(n.timeout),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 	}

@@ -81,7 +81,7 @@ func coreFlags(c *cobra.Command) func() (conf.Core, error) {
 			over(c, "http", &config.HTTP, flags.HTTP)
 			over(c, "profiles", &config.Profiles, flags.Profiles)
 			over(c, "rack", &config.Rack, flags.Rack)
-			over(c, "join", &config.Join, flags.Join)
+			over(c, "join", &config.Join, conf.TrimAddresses(flags.Join))
 			over(c, "replace", &config.Replace, flags.Replace)
 			over(c, "pid-file", &config.PIDFile, flags.PIDFile)
 			over(c, "log-level", &config.Log.Level, flags.Log.Level)

@@ -301,11 +301,29 @@ func (l Log) Validate() error {
 	return nil
 }
 
+// notInHosts are characters that lists, quoting and unfilled templates leave in an address.
+const notInHosts = " \t\r\n,;\"'${}()<>/*"
+
+// TrimAddresses returns a flag's list without the spaces around its commas.
+func TrimAddresses(list []string) (out []string) {
+	for _, addr := range list {
+		out = append(out, strings.TrimSpace(addr))
+	}
+	return out
+}
+
 // CheckAddress accepts host:port with a port from 0 to 65535.
 func CheckAddress(field, addr string) error {
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil {
+	host, port, err := net.SplitHostPort(addr)
+	switch {
+	case strings.Contains(addr, "://"):
+		return fmt.Errorf("%s: %q: must be host:port, without a protocol before it", field, addr)
+	case err != nil && strings.Count(addr, ":") > 1 && !strings.Contains(addr, ","):
+		return fmt.Errorf("%s: %q: must be host:port, with brackets around an IPv6 address: [::1]:9092", field, addr)
+	case err != nil:
 		return fmt.Errorf("%s: %q: must be host:port", field, addr)
+	case strings.ContainsAny(host, notInHosts):
+		return fmt.Errorf("%s: %q: the host must be a name or an IP address", field, addr)
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return fmt.Errorf("%s: %q: the port must be a number up to 65535", field, addr)

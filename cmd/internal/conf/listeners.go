@@ -47,6 +47,9 @@ func (u *URLs) Set(text string) error {
 		if !ok || !listenerName.MatchString(name) {
 			return fmt.Errorf("%q: must be NAME://HOST:PORT, with commas between several", part)
 		}
+		if slices.ContainsFunc(*u, func(a NamedAddress) bool { return strings.EqualFold(a.Name, name) }) {
+			return fmt.Errorf("%q: %s has an address already: each listener needs a name of its own", part, name)
+		}
 		*u = append(*u, NamedAddress{name, strings.TrimSuffix(addr, "/")})
 	}
 	return nil
@@ -68,14 +71,14 @@ func (u *URLs) Type() string { return "urls" }
 func (c *Core) SetListeners(listen, advertise URLs) {
 	first := c.FirstListener().Name
 	for _, a := range listen {
-		if a.Name == first {
+		if strings.EqualFold(a.Name, first) {
 			c.Kafka = a.Addr
 			continue
 		}
 		c.listener(a.Name).Listen = a.Addr
 	}
 	for _, a := range advertise {
-		if a.Name == first {
+		if strings.EqualFold(a.Name, first) {
 			c.Advertise = a.Addr
 			continue
 		}
@@ -85,7 +88,7 @@ func (c *Core) SetListeners(listen, advertise URLs) {
 
 // listener returns the further listener of that name, a new one if there is none.
 func (c *Core) listener(name string) *Listener {
-	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.Name == name })
+	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return strings.EqualFold(l.Name, name) })
 	if i < 0 {
 		i = len(c.Listeners)
 		c.Listeners = append(slices.Clone(c.Listeners), Listener{Name: name})
@@ -152,7 +155,19 @@ func (l Listener) validate(field string) error {
 	if err := l.TLS.validate(field + ".tls"); err != nil {
 		return err
 	}
-	return l.validateLogin(field+".login", field+".tls")
+	if err := l.validateLogin(field+".login", field+".tls"); err != nil {
+		return err
+	}
+	return l.validateNamedProtocol(field)
+}
+
+// validateNamedProtocol refuses a listener that lacks the security that its name stands for. In Kafka the name SASL_SSL alone turns both on.
+func (l Listener) validateNamedProtocol(field string) error {
+	name := strings.ToUpper(l.Name)
+	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
+		return nil
+	}
+	return fmt.Errorf("%s.name: %q: the listener would speak %s: set its tls and login in the configuration file, or give it another name", field, l.Name, l.Protocol())
 }
 
 // checkAdvertised accepts an address that others can connect to, and none.
