@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -105,9 +106,12 @@ func judgeAddresses(all []reached, now time.Time) []Finding {
 	for _, r := range all {
 		host, _, _ := net.SplitHostPort(r.Addr)
 		advice := fmt.Sprintf("Open the way to it, in names, routes and firewalls, or start node %d with --advertise and an address that clients can reach.", r.Node)
+		first := all[slices.IndexFunc(all, func(o reached) bool { return o.Addr == r.Addr })]
 		switch {
 		case r.Far && loopback(host):
 			out = append(out, failure(fmt.Sprintf("Start node %d with --advertise and an address that clients can reach.", r.Node), "%s leads each client to its own machine", r.Told))
+		case first.Node != r.Node:
+			out = append(out, failure("Start each node with --advertise and an address that leads to it alone.", "%s is also the address of node %d", r.Told, first.Node))
 		case r.err != nil && r.Extra:
 			out = append(out, warning(advice, "%s cannot be reached from here: %v", r.Told, r.err))
 		case r.err != nil:

@@ -270,3 +270,8 @@ func TestAddresses(t *testing.T) {
 	none := Addresses(func(context.Context) ([]Told, error) { return nil, errors.New("no node answers") }, &Machine{})
 	judged(t, "none", none.Look(t.Context()), "warning: not looked at: no node answers")
 }
+
+func TestAddressOfTwoNodes(t *testing.T) {
+	all := []reached{{Told: Told{Node: 1, Addr: "city.example:9092"}}, {Told: Told{Node: 2, Addr: "city.example:9092"}}}
+	judged(t, "shared", judgeAddresses(all, time.Now()), "error: city.example:9092, which node 2 tells clients, is also the address of node 1")
+}
