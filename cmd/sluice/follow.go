@@ -171,7 +171,11 @@ func (r *reading) present(ctx context.Context, found kadm.TopicDetail, begin sta
 		}
 	}
 	ends := r.ends(ctx, found)
-	if toList := r.update(found, ends, r.unreadable(ctx, found, ends)); len(toList) > 0 {
+	silent := slices.DeleteFunc(found.Partitions.Sorted(), func(p kadm.PartitionDetail) bool {
+		_, answers := ends[p.Partition]
+		return answers || !r.wanted(p.Partition)
+	})
+	if toList := r.update(found, ends, reachLeaders(ctx, r.asks, silent...), r.unreadable(ctx, found, ends)); len(toList) > 0 {
 		r.listed(found.Topic, r.spans(ctx, found.Topic, toList, ends), begin)
 	}
 	return nil
@@ -237,7 +241,7 @@ func (r *reading) compare(found kadm.TopicDetail, begin starts) topicChange {
 }
 
 // update notes which partitions there are and which do not answer. It returns those whose offsets are needed, with where to begin.
-func (r *reading) update(found kadm.TopicDetail, ends map[int32]int64, unreadable map[int32]error) map[int32]position {
+func (r *reading) update(found kadm.TopicDetail, ends map[int32]int64, reached map[int32]bool, unreadable map[int32]error) map[int32]position {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.mu.topics[found.Topic]
@@ -254,7 +258,7 @@ func (r *reading) update(found kadm.TopicDetail, ends map[int32]int64, unreadabl
 		}
 		var why *partitionError
 		if _, answers := ends[detail.Partition]; !answers {
-			why = troubleOf(r.nodes, detail, nil)
+			why = troubleOf(r.nodes, reached, detail, nil)
 		} else if err := unreadable[detail.Partition]; err != nil {
 			why = &partitionError{partition: detail.Partition, err: err}
 		}

@@ -92,6 +92,7 @@ func TestProduceNamesWhatIsMissing(t *testing.T) {
 	ok(t, "a\n", "produce", "t")
 	two.stop()
 	eventually(t, has("dead"), "cluster", "status")
+	eventually(t, has("partition 0: it has no leader, node 2 of its replicas "), "topic", "describe", "t")
 	r := sluice(t, "b\n", "produce", "t", "--timeout", "5s")
 	for _, want := range []string{"produce to t: partition 0: no acknowledgement for 5s", "node 2 of its replicas ", " is missing; nothing was stored", "hint: start node 2 again"} {
 		if r.code != 1 || !strings.Contains(r.err, want) {
@@ -110,6 +111,7 @@ func TestProduceNamesTheFullDisk(t *testing.T) {
 	if r := sluice(t, "b\n", "produce", "t", "--timeout", "5s"); r.code != 1 || !strings.Contains(r.err, "partition 0: no acknowledgement for 5s: The disk of node 1 is low: ") {
 		t.Errorf("exit code %d, %q", r.code, r.err)
 	}
+	eventually(t, has("partition 0: the disk of node 1 has no space for records"), "topic", "describe", "t")
 }
 
 func TestProduceNamesWhatIsWrong(t *testing.T) {

@@ -4,9 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // describedTopic is what `topic describe -o json` prints of each topic.
@@ -20,14 +24,15 @@ type describedTopic struct {
 }
 
 type describedPartition struct {
-	Partition   int32   `json:"partition"`
-	Leader      int32   `json:"leader"`
-	LeaderEpoch int32   `json:"leaderEpoch"`
-	Replicas    []int32 `json:"replicas"`
-	ISR         []int32 `json:"isr"`
-	Offline     []int32 `json:"offline,omitempty"`
-	Start       int64   `json:"start"`
-	End         int64   `json:"end"`
+	Partition   int32    `json:"partition"`
+	Leader      int32    `json:"leader"`
+	LeaderEpoch int32    `json:"leaderEpoch"`
+	Replicas    []int32  `json:"replicas"`
+	ISR         []int32  `json:"isr"`
+	Offline     []int32  `json:"offline,omitempty"`
+	Start       int64    `json:"start"`
+	End         int64    `json:"end"`
+	Trouble     []string `json:"trouble,omitempty"` // missing nodes and full disks
 }
 
 func topicDescribeCommand() *cobra.Command {
@@ -37,7 +42,8 @@ func topicDescribeCommand() *cobra.Command {
 	n.flags(c)
 	c.Flags().BoolVarP(&all, "all", "a", false, "also settings that the topic leaves at their defaults")
 	c.RunE = func(c *cobra.Command, topics []string) error {
-		return n.withAdmin(c, func(ctx context.Context, admin *kadm.Client) error {
+		return n.withClient(c, func(ctx context.Context, client *kgo.Client) error {
+			admin := kadm.NewClient(client)
 			out := make([]describedTopic, 0, len(topics))
 			for _, name := range topics {
 				t, err := describeTopic(ctx, admin, name, all)
@@ -46,6 +52,7 @@ func topicDescribeCommand() *cobra.Command {
 				}
 				out = append(out, t)
 			}
+			addTrouble(ctx, client, out)
 			if wantsJSON(c) {
 				return printJSON(c, out)
 			}
@@ -74,6 +81,50 @@ func describeTopic(ctx context.Context, admin *kadm.Client, name string, all boo
 		p.Start, p.End = offsetOf(starts, name, p.Partition), offsetOf(ends, name, p.Partition)
 	}
 	return out, describeSettings(ctx, admin, &out, all)
+}
+
+// addTrouble names the missing nodes and the full disks of each partition.
+func addTrouble(ctx context.Context, client *kgo.Client, topics []describedTopic) {
+	full := fullDisks(ctx, client)
+	for _, t := range topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if p.End < 0 || len(p.Offline) > 0 {
+				p.Trouble = append(p.Trouble, replicasText(kadm.PartitionDetail{Leader: p.Leader, Replicas: p.Replicas, OfflineReplicas: p.Offline}))
+			}
+			for _, node := range p.Replicas {
+				if full[node] {
+					p.Trouble = append(p.Trouble, fmt.Sprintf("the disk of node %d has no space for records", node))
+				}
+			}
+		}
+	}
+}
+
+// fullDisks tells which nodes have no usable space. Nodes that do not answer, or refuse to, are left out.
+func fullDisks(ctx context.Context, client *kgo.Client) map[int32]bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	nodes, err := kadm.NewClient(client).ListBrokers(ctx)
+	if err != nil {
+		return nil
+	}
+	isFull := make([]bool, len(nodes))
+	var asks sync.WaitGroup
+	for i, n := range nodes {
+		asks.Go(func() {
+			req := kmsg.NewPtrDescribeLogDirsRequest()
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil asks for the sizes of all partitions
+			resp, err := req.RequestWith(ctx, client.Broker(int(n.NodeID)))
+			isFull[i] = err == nil && len(resp.Dirs) == 1 && resp.Dirs[0].UsableBytes == 0
+		})
+	}
+	asks.Wait()
+	full := make(map[int32]bool)
+	for i, n := range nodes {
+		full[n.NodeID] = isFull[i]
+	}
+	return full
 }
 
 // partitionsOf describes partitions without their offsets.
@@ -133,6 +184,11 @@ func printDescribed(c *cobra.Command, topics []describedTopic) error {
 		}
 		if err := table.flush(); err != nil {
 			return err
+		}
+		for _, p := range t.Partitions {
+			if len(p.Trouble) > 0 {
+				fmt.Fprintf(c.OutOrStdout(), "  partition %d: %s\n", p.Partition, strings.Join(p.Trouble, "; "))
+			}
 		}
 	}
 	return nil

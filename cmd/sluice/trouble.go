@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // partitionError names a partition, and what is wrong with it as far as the cluster tells.
@@ -21,6 +22,7 @@ type partitionError struct {
 	err       error
 	missing   []int32 // nodes
 	told      bool    // only the leader does not answer, at the address that the cluster gives for it
+	stopped   bool    // the leader answers, but not for this partition
 }
 
 func (e *partitionError) Error() string { return fmt.Sprintf("partition %d: %v", e.partition, e.err) }
@@ -30,6 +32,9 @@ func (e *partitionError) Unwrap() error { return e.err }
 func (e *partitionError) Hint() string {
 	if e.told {
 		return toldHint
+	}
+	if e.stopped {
+		return "/healthz and the log of that node say why: its disk may be full or failing"
 	}
 	if len(e.missing) == 0 {
 		return "`sluice cluster status` shows how the nodes are"
@@ -56,16 +61,47 @@ func trouble(ctx context.Context, client *kgo.Client, topic string, partition in
 	case !ok:
 		return out
 	}
-	return troubleOf(metadata.Brokers, p, err)
+	return troubleOf(metadata.Brokers, reachLeaders(ctx, client, p), p, err)
+}
+
+// probeTimeout is how long a node may take for a question that only explains a failure.
+const probeTimeout = time.Second
+
+// reachLeaders tells which leaders of partitions answer at all.
+func reachLeaders(ctx context.Context, client *kgo.Client, partitions ...kadm.PartitionDetail) map[int32]bool {
+	reached := make(map[int32]bool)
+	for _, p := range partitions {
+		if _, asked := reached[p.Leader]; asked || p.Leader < 0 {
+			continue
+		}
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{} // nil asks for all
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err := client.Broker(int(p.Leader)).Request(probe, req)
+		cancel()
+		reached[p.Leader] = err == nil
+	}
+	return reached
 }
 
 // troubleOf says what a partition lacks; err is what it did not do, nil for an answer.
-func troubleOf(nodes kadm.BrokerDetails, p kadm.PartitionDetail, err error) *partitionError {
+func troubleOf(nodes kadm.BrokerDetails, reached map[int32]bool, p kadm.PartitionDetail, err error) *partitionError {
 	out := &partitionError{partition: p.Partition, err: errors.New(replicasText(p)), missing: p.OfflineReplicas}
 	at := slices.IndexFunc(nodes, func(n kadm.BrokerDetail) bool { return n.NodeID == p.Leader })
 	if at >= 0 && len(p.OfflineReplicas) == 0 {
-		out.told = true
-		out.err = fmt.Errorf("%w at %s, where clients are told to find it", out.err, net.JoinHostPort(nodes[at].Host, strconv.Itoa(int(nodes[at].Port))))
+		leader := nodes[at]
+		address := net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port)))
+		other := slices.IndexFunc(nodes, func(n kadm.BrokerDetail) bool {
+			return n.NodeID != p.Leader && n.Host == leader.Host && n.Port == leader.Port
+		})
+		switch {
+		case other >= 0:
+			out.told, out.err = true, fmt.Errorf("its leader, node %d, tells clients the same address as node %d, %s", p.Leader, nodes[other].NodeID, address)
+		case reached[p.Leader]:
+			out.stopped, out.err = true, fmt.Errorf("its leader, node %d, answers and does not serve it", p.Leader)
+		default:
+			out.told, out.err = true, fmt.Errorf("%w at %s, where clients are told to find it", out.err, address)
+		}
 	}
 	if err != nil {
 		out.err = fmt.Errorf("%w: %w", err, out.err)

@@ -15,7 +15,7 @@ import (
 )
 
 // DescribeLogDirs v0 to v4 (KIP-113, KIP-827): the node's one data directory with the bytes of every partition it holds, and of the disk.
-// A replica's lag is 0: what it holds is committed.
+// A replica's lag is 0: what it holds is committed. A disk that is down to its reserve has no usable bytes.
 func init() { register(35, 0, 4, needs{{toDescribe, theCluster}}, (*Broker).handleDescribeLogDirs) }
 
 func (b *Broker) handleDescribeLogDirs(_ context.Context, r *kafka.Request) kafka.Reply {
@@ -27,7 +27,7 @@ func (b *Broker) handleDescribeLogDirs(_ context.Context, r *kafka.Request) kafk
 		dir.Dir = b.ctl.DataDir()
 		dir.Topics = b.localSizes(req.Topics)
 		if total, free, err := vfs.Space(b.ctl.DataDir()); err == nil {
-			dir.TotalBytes, dir.UsableBytes = int64(total), int64(free)
+			dir.TotalBytes, dir.UsableBytes = int64(total), int64(b.ctl.UsableBytes(free))
 		}
 		resp.Dirs = append(resp.Dirs, dir)
 		return resp

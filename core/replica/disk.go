@@ -426,3 +426,11 @@ func (d *disks) count() int {
 	}
 	return n
 }
+
+// UsableBytes returns how many of the free bytes of this node's disk are there for records: none while the disk is low.
+func (h *Host) UsableBytes(free uint64) uint64 {
+	if own := h.disks.own(); own != nil && own.Low {
+		return 0
+	}
+	return free
+}
