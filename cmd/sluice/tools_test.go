@@ -240,3 +240,13 @@ func TestLogDump(t *testing.T) {
 		t.Errorf("no directory: %d %q", r.code, r.err)
 	}
 }
+
+func TestInternalTopicsHaveNoRetention(t *testing.T) {
+	startCore(t, t.TempDir())
+	for _, verb := range []string{"create", "alter"} {
+		if r := sluice(t, "", "topic", verb, "__consumer_offsets", "-c", "cleanup.policy=delete"); r.code != 1 || !strings.Contains(r.err, "stays compact") {
+			t.Errorf("%s: %+v", verb, r)
+		}
+		ok(t, "", "topic", verb, "__consumer_offsets", "-c", "cleanup.policy=compact")
+	}
+}

@@ -123,7 +123,7 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 			return kcode.Refuse(kcode.InvalidConfig, "%s", err.Error())
 		}
 	}
-	return nil
+	return meta.CheckInternalConfigs(t.Name, t.Configs)
 }
 
 // withInternalConfigs adds what the topics of coordinators need: they are compacted, as Kafka's.
