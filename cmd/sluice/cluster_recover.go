@@ -13,8 +13,9 @@ func clusterRecoverCommand() *cobra.Command {
 	var d door
 	var loseData, loseCopy bool
 	c := &cobra.Command{
-		Use: "recover SHARD --lose-data", Short: "Begin a shard anew whose only replica is lost, with empty partitions", Args: args(cobra.ExactArgs(1)),
+		Use: "recover SHARD --lose-data", Short: "Begin a shard anew whose replicas are all lost, with empty partitions", Args: args(cobra.ExactArgs(1)),
 		Long: "Begin a shard anew whose only replica was on a disk that is lost, or on a node that was removed by force (`cluster status` says lost).\n" +
+			"A shard with several replicas is lost once all of its nodes are back with empty directories.\n" +
 			"Its partitions can be used again and are empty; consumers go on by their auto.offset.reset.",
 	}
 	d.flags(c)

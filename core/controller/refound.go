@@ -51,6 +51,10 @@ func (l *lead) refound(s *meta.Shard) *meta.RefoundShard {
 	if len(voters) == 0 {
 		return nil
 	}
+	if len(s.Voters) > 1 {
+		// The balancer adds the others. A founder deletes its empty replica first, and would forget a vote that it has given to a faster founder.
+		voters = voters[:1]
+	}
 	return &meta.RefoundShard{Shard: s.ID, Voters: voters, Moving: !s.Lost}
 }
 
@@ -63,6 +67,9 @@ func (l *lead) refoundEmpty(ctx context.Context) (bool, error) {
 	for _, s := range image.Shards() {
 		if !image.HasLost(s) || s.Partitions > 0 {
 			continue
+		}
+		if len(s.Voters) > 1 && slices.ContainsFunc(image.Nodes(), func(n meta.Node) bool { return len(n.Former) > 0 }) {
+			continue // it would keep the former directories out, and other shards may need them
 		}
 		if cmd := l.refound(s); cmd != nil {
 			res, err := l.propose(ctx, meta.RequestID{}, cmd)

@@ -33,6 +33,7 @@ var commands = []commandSpec{
 	command[ChangeMoves](30, LevelFirst),
 	command[RestartMove](31, LevelFirst),
 	command[FinishMove](32, LevelFirst),
+	command[LoseShard](33, LevelLost),
 
 	command[AlterCredentials](40, LevelIdentities),
 	command[AlterRights](41, LevelIdentities),

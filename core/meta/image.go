@@ -134,7 +134,7 @@ type Shard struct {
 	Partitions int `cbor:"8,keyasint"`
 	// ModIndex is the log index of the last change that asks something of the shard's members.
 	ModIndex uint64 `cbor:"9,keyasint"`
-	// Lost says that no majority of the data is left: its only replica's directory is gone.
+	// Lost says that the data is gone with the directories of all its replicas.
 	Lost bool `cbor:"10,keyasint,omitempty"`
 	// Generation counts the changes of the wanted members by AssignShards.
 	Generation uint64 `cbor:"11,keyasint,omitempty"`

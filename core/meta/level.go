@@ -37,9 +37,11 @@ const (
 	// LevelEpochs is that of clusters whose new topics begin with the leader epoch 0: see [Partition.Unled]. The epoch bases of their partitions can be negative.
 	// Partitions also know the numbers of transactions (coordinator.Stamp), so that a late marker does not end the next one.
 	LevelEpochs Level = 15
+	// LevelLost is that of clusters in which a shard with several replicas can be lost: see [LoseShard].
+	LevelLost Level = 16
 
 	// levelNamed is the last of them.
-	levelNamed = LevelEpochs
+	levelNamed = LevelLost
 )
 
 // LevelNewest is the newest level that this release can read: the highest that has a name or that a command needs.

@@ -14,6 +14,21 @@ type RefoundShard struct {
 	Moving bool `cbor:"3,keyasint,omitempty"`
 }
 
+// LoseShard marks a shard with several voters as lost: each of its members has said that its replica is empty. It deletes nothing.
+// It is passed over when the shard has changed since the members were asked.
+type LoseShard struct {
+	Shard    ShardID `cbor:"1,keyasint"`
+	ModIndex uint64  `cbor:"2,keyasint"`
+	Term     uint64  `cbor:"3,keyasint"`
+}
+
+func (c *LoseShard) apply(t *transition) Result {
+	if s := t.Shard(c.Shard); s != nil && s.ModIndex == c.ModIndex && s.Term == c.Term {
+		t.changeShard(c.Shard, func(s *Shard) { s.Lost, s.Leader, s.ISR, s.ModIndex = true, NoNode, nil, t.index })
+	}
+	return Result{}
+}
+
 // GoneWhileMoving tells whether a shard has lost its data though it is not marked as Lost: it was being moved away from the only
 // server that had all of it and led it, and that server's directory is gone. When the new server leads after all, its report says so.
 func (i *Image) GoneWhileMoving(s *Shard) bool {

@@ -181,7 +181,8 @@ func (t *transition) replaceServer(old, now Server) {
 			continue
 		}
 		t.changeShard(s.ID, func(s *Shard) {
-			s.Lost = s.Lost || len(s.Voters) == 1 && len(s.Leaving) == 0 // one that is leaving has the data
+			// A server that is leaving has the data. Several voters are asked anew (LoseShard): this directory may be a former one.
+			s.Lost = len(s.Voters) == 1 && (s.Lost || len(s.Leaving) == 0)
 			s.Voters = slices.Clone(s.Voters)
 			s.Voters[slices.Index(s.Voters, old)] = now
 			if t.Level() >= LevelFinalised {

@@ -182,6 +182,7 @@ func (d duties) Run(ctx context.Context) error {
 	run.Go(func() error { h.scrub.Run(ctx); return nil })
 	run.Go(func() error { h.stages.run(ctx); return nil })
 	run.Go(func() error { h.compact.run(ctx); return nil })
+	run.Go(func() error { h.findLost(ctx); return nil })
 	run.Go(func() error { h.reclaim(ctx); return nil })
 	run.Go(func() error { h.reconcile(ctx, run); return nil })
 	return run.Wait()

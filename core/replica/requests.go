@@ -35,6 +35,9 @@ func (h *Host) handleRequests() {
 	peer.Handle(s, "deleted partitions", func(_ context.Context, _ meta.NodeID, q *[]meta.Removal) ([]meta.Removal, error) {
 		return h.deletedHere(*q), nil
 	})
+	peer.Handle(s, "empty replica", func(_ context.Context, _ meta.NodeID, q *emptyRequest) (bool, error) {
+		return q.Server == h.Server() && h.isEmpty(q.Shard), nil
+	})
 	h.groups.Handle(kindSegments, h.serveSegments)
 	h.groups.Handle(kindMoves, h.stages.serve)
 }
