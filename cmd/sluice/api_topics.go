@@ -116,20 +116,7 @@ func addOffsets(ctx context.Context, c *api.Call, topic string, list []described
 	if err != nil || len(list) == 0 {
 		return 0
 	}
-	partitions := make([]int32, len(list))
-	for i, p := range list {
-		partitions[i] = p.Partition
-	}
-	starts, ends := listOffsets(ctx, client, topic, partitions, -2, false), listOffsets(ctx, client, topic, partitions, -1, false)
-	for i := range list {
-		p := &list[i]
-		start, known := starts[p.Partition]
-		if end, ok := ends[p.Partition]; ok && known {
-			p.Start, p.End = start, end
-			records += end - start
-		}
-	}
-	return records
+	return fillOffsets(ctx, client, topic, list)
 }
 
 // topicBytes adds up the largest replica of each partition, nil when that is not known.

@@ -125,10 +125,14 @@ func (n *connection) client(c *cobra.Command, options ...kgo.Opt) (*kgo.Client, 
 // withAdmin runs fn with an admin client, bounded by --timeout.
 func (n *connection) withAdmin(c *cobra.Command, fn func(ctx context.Context, admin *kadm.Client) error) error {
 	return n.withClient(c, func(ctx context.Context, client *kgo.Client) error {
-		admin := kadm.NewClient(client)
-		admin.SetTimeoutMillis(int32(n.timeout.Milliseconds()))
-		return fn(ctx, admin)
+		return fn(ctx, n.admin(client))
 	})
+}
+
+func (n *connection) admin(client *kgo.Client) *kadm.Client {
+	admin := kadm.NewClient(client)
+	admin.SetTimeoutMillis(int32(n.timeout.Milliseconds()))
+	return admin
 }
 
 // withClient runs fn with a client, bounded by --timeout.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 type topicAlter struct {
@@ -44,7 +45,8 @@ func (o *topicAlter) run(c *cobra.Command, topics []string) error {
 		return usage(c, fmt.Errorf("--partitions %d: must be 1 or more", o.partitions))
 	}
 	topic := topics[0]
-	return o.withAdmin(c, func(ctx context.Context, admin *kadm.Client) error {
+	return o.withClient(c, func(ctx context.Context, client *kgo.Client) error {
+		admin := o.admin(client)
 		if err := o.settings(ctx, admin, topic, set); err != nil {
 			return fmt.Errorf("alter topic %s: %w", topic, err)
 		}
@@ -52,7 +54,7 @@ func (o *topicAlter) run(c *cobra.Command, topics []string) error {
 			return fmt.Errorf("alter topic %s: %w", topic, err)
 		}
 		if wantsJSON(c) {
-			t, err := describeTopic(ctx, admin, topic, false)
+			t, err := describeTopic(ctx, client, topic, false)
 			return errors.Join(err, printJSON(c, t))
 		}
 		fmt.Fprintf(c.OutOrStdout(), "altered topic %s\n", topic)

@@ -43,10 +43,9 @@ func topicDescribeCommand() *cobra.Command {
 	c.Flags().BoolVarP(&all, "all", "a", false, "also settings that the topic leaves at their defaults")
 	c.RunE = func(c *cobra.Command, topics []string) error {
 		return n.withClient(c, func(ctx context.Context, client *kgo.Client) error {
-			admin := kadm.NewClient(client)
 			out := make([]describedTopic, 0, len(topics))
 			for _, name := range topics {
-				t, err := describeTopic(ctx, admin, name, all)
+				t, err := describeTopic(ctx, client, name, all)
 				if err != nil {
 					return fmt.Errorf("describe topic %s: %w", name, err)
 				}
@@ -62,7 +61,8 @@ func topicDescribeCommand() *cobra.Command {
 	return c
 }
 
-func describeTopic(ctx context.Context, admin *kadm.Client, name string, all bool) (describedTopic, error) {
+func describeTopic(ctx context.Context, client *kgo.Client, name string, all bool) (describedTopic, error) {
+	admin := kadm.NewClient(client)
 	details, err := admin.ListTopics(ctx, name)
 	if err == nil {
 		err = details[name].Err
@@ -72,15 +72,12 @@ func describeTopic(ctx context.Context, admin *kadm.Client, name string, all boo
 	}
 	d := details[name]
 	out := describedTopic{Topic: name, ID: topicID(d.ID), Internal: d.IsInternal, Configs: map[string]string{}, Stored: map[string]string{}}
-	// Offsets may be unknown for a partition without a leader: shown as -1.
-	starts, _ := admin.ListStartOffsets(ctx, name)
-	ends, _ := admin.ListEndOffsets(ctx, name)
 	out.Partitions = partitionsOf(d)
-	for i := range out.Partitions {
-		p := &out.Partitions[i]
-		p.Start, p.End = offsetOf(starts, name, p.Partition), offsetOf(ends, name, p.Partition)
+	if err := describeSettings(ctx, admin, &out, all); err != nil {
+		return out, err
 	}
-	return out, describeSettings(ctx, admin, &out, all)
+	fillOffsets(ctx, client, name, out.Partitions)
+	return out, nil
 }
 
 // addTrouble names the missing nodes and the full disks of each partition.
@@ -137,11 +134,23 @@ func partitionsOf(d kadm.TopicDetail) (out []describedPartition) {
 	return out
 }
 
-func offsetOf(list kadm.ListedOffsets, topic string, partition int32) int64 {
-	if o, ok := list.Lookup(topic, partition); ok && o.Err == nil {
-		return o.Offset
+// fillOffsets sets where partitions start and end, as far as their leaders answer. It returns how many offsets lie in between.
+func fillOffsets(ctx context.Context, client *kgo.Client, topic string, list []describedPartition) (records int64) {
+	partitions := make([]int32, len(list))
+	for i, p := range list {
+		partitions[i] = p.Partition
 	}
-	return -1
+	starts := listOffsets(ctx, client, topic, partitions, -2, false)
+	ends := listOffsets(ctx, client, topic, sortedKeys(starts), -1, false)
+	for i := range list {
+		p := &list[i]
+		start, known := starts[p.Partition]
+		if end, ok := ends[p.Partition]; ok && known {
+			p.Start, p.End = start, end
+			records += end - start
+		}
+	}
+	return records
 }
 
 func describeSettings(ctx context.Context, admin *kadm.Client, t *describedTopic, all bool) error {

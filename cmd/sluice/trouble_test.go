@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,5 +18,29 @@ func TestTroubleOfALeader(t *testing.T) {
 		if !strings.Contains(got.Error(), want.text) || !strings.Contains(got.Hint(), want.hint) {
 			t.Errorf("node %d: %v (%s), want %v", leader, got, got.Hint(), want)
 		}
+	}
+}
+
+// The two partitions are in two shards of one node, and one of them cannot be opened.
+func TestPartitionBesideAStoppedReplica(t *testing.T) {
+	dir := t.TempDir()
+	p := startCore(t, dir)
+	ok(t, "", "topic", "create", "t", "-p", "2")
+	ok(t, "a\n", "produce", "t", "-p", "0")
+	ok(t, "b\n", "produce", "t", "-p", "1")
+	p.stop()
+	file := filepath.Join(dir, "t-0", "partition.metadata")
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(file, file); err != nil { // unreadable for root, too
+		t.Fatal(err)
+	}
+	startCore(t, dir)
+	eventually(t, func(out string) bool {
+		return strings.Contains(out, "partition 0: ") && !strings.Contains(out, "partition 1: ")
+	}, "topic", "describe", "t")
+	if r := sluice(t, "", "consume", "t", "--from", "earliest", "-e", "--timeout", "5s"); r.code != 1 || r.out != "b\n" || !strings.Contains(r.err, "partition 0: its leader, node 1, answers") {
+		t.Errorf("%+v", r)
 	}
 }
