@@ -219,9 +219,10 @@ func TestRevokedNode(t *testing.T) {
 	eventually(t, alive(true), "cluster", "status")
 	r.revoke(two)
 	eventually(t, alive(false), "cluster", "status")
-	if _, text := httpGet(t, "http://"+second.address("http")+"/status?component=revocation"); !strings.Contains(text, "the node's own certificate of node, with the serial number "+fmt.Sprintf("%X", two.Leaf.SerialNumber)) {
-		t.Errorf("the revoked node says %s", text)
-	}
+	eventually(t, func(string) bool { // each node reads the list in its own time
+		_, text := httpGet(t, "http://"+second.address("http")+"/status?component=revocation")
+		return strings.Contains(text, fmt.Sprintf("the node's own certificate of node, with the serial number %X", two.Leaf.SerialNumber))
+	}, "cluster", "status")
 	second.stop()
 	r.sign("two")
 	start(t, append([]string{"core", "-c", config("two"), "--data", data, "--kafka", "127.0.0.1:0", "--node", "127.0.0.1:0", "--http", "127.0.0.1:0"}, join...)...)
