@@ -110,9 +110,6 @@ func (o *produce) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if o.whole && o.json {
 		return nil, usage(c, errors.New("--whole and --json exclude each other"))
 	}
-	if o.separator != "" && o.json {
-		return nil, usage(c, errors.New("--key-separator and --json exclude each other"))
-	}
 	return options, nil
 }
 

@@ -36,7 +36,8 @@ type jsonIn struct {
 	Topic, Offset, Broker, TSType json.RawMessage
 }
 
-// parseJSONIn refuses a line of which a part would be lost. A value under an unknown name would leave a tombstone, which deletes its key.
+// parseJSONIn refuses a line whose value would be lost. Unknown fields are passed over only beside a value: a value under an unknown name would leave a
+// tombstone, which deletes its key.
 func parseJSONIn(line []byte) (in jsonIn, err error) {
 	if !bytes.HasPrefix(line, []byte("{")) {
 		return in, errors.New("the line is no JSON object")
@@ -44,17 +45,16 @@ func parseJSONIn(line []byte) (in jsonIn, err error) {
 	if !utf8.Valid(line) {
 		return in, errors.New("the line is not UTF-8: keyBase64 and valueBase64 take other bytes")
 	}
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	switch err := d.Decode(&in); {
-	case err != nil:
+	if err := json.Unmarshal(line, &in); err != nil || in.Value != nil || in.ValueB64 != nil || in.Payload != nil {
 		return in, err
-	case d.InputOffset() < int64(len(line)):
-		return in, errors.New("the line goes on behind its object")
-	case in.Value != nil && in.Payload != nil:
-		return in, errors.New("value and payload exclude each other")
 	}
-	return in, nil
+	var null struct{ Value json.RawMessage }
+	if err := json.Unmarshal(line, &null); err != nil || null.Value != nil {
+		return in, err
+	}
+	strict := json.NewDecoder(bytes.NewReader(line))
+	strict.DisallowUnknownFields()
+	return in, strict.Decode(new(jsonIn))
 }
 
 // jsonRecord makes a record of a line without spaces around it. The flags give the key and the partition where the line has none.

@@ -185,7 +185,7 @@ func TestProduceJSONLosesNothing(t *testing.T) {
 	startCore(t, t.TempDir())
 	ok(t, "", "topic", "create", "t", "-p", "1")
 	for _, line := range []string{
-		`{"temperature":21.5}`, `{"key":"a","vaule":"1"}`, `null`, `{"value":1}{"value":2}`, "{\"value\":\"\xff\"}", `{"value":1,"payload":2}`, `{"value":1,"headers":["h"]}`,
+		`{"temperature":21.5}`, `{"key":"a","vaule":"1"}`, `null`, `{"value":1}{"value":2}`, "{\"value\":\"\xff\"}", `{"value":1,"headers":["h"]}`,
 	} {
 		if r := sluice(t, line, "produce", "t", "--json"); r.code != 1 || !strings.Contains(r.err, "line 1: ") || !strings.Contains(r.err, jsonHint) {
 			t.Errorf("%s: %+v", line, r)
@@ -193,11 +193,12 @@ func TestProduceJSONLosesNothing(t *testing.T) {
 	}
 	lines := byteOrderMark + `{"topic":"a","partition":5,"offset":9,"tstype":"create","ts":1000,"broker":1,"headers":["h","1","h","2"],"key":"a","payload":"one"}
 
-{"key":7,"value":"two","timestamp":2000,"headers":[{"key":"h","value":"3"}]}
+{"key":7,"value":"two","note":"x","timestamp":2000,"headers":[{"key":"h","value":"3"}]}
 {"value":"","timestamp":3000}
+{"value":null,"timestamp":4000,"note":"x"}
 `
 	ok(t, lines, "produce", "t", "--json", "-p", "-1", "-k", "other", "-Z")
-	if got := ok(t, "", "consume", "t", "--from", "earliest", "-e", "-Z", "-f", "%T %k=%s %h|"); got != "1000 a=one h=1,h=2|2000 7=two h=3|3000 other=NULL |" {
+	if got := ok(t, "", "consume", "t", "--from", "earliest", "-e", "-Z", "-f", "%T %k=%s %h|"); got != "1000 a=one h=1,h=2|2000 7=two h=3|3000 other=NULL |4000 other=NULL |" {
 		t.Errorf("the topic holds %q", got)
 	}
 }
