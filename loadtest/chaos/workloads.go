@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -253,6 +254,9 @@ type Replicas struct {
 	Divergent  []string `json:"divergent"`
 }
 
+// compactedTopics are those of gateways. A clock that jumps ahead closes their segments, so that a run can see them compacted.
+var compactedTopics = []string{"sluice.gateways", "sluice.gateway-config", "sluice.devices"}
+
 // compareReplicas looks at the disks of nodes that have stopped. Internal topics are compacted: their replicas clean up by themselves.
 func compareReplicas(nodes []string) (Replicas, error) {
 	out := Replicas{Few: []string{}, Twice: []string{}, Divergent: []string{}}
@@ -264,6 +268,7 @@ func compareReplicas(nodes []string) (Replicas, error) {
 		if strings.HasPrefix(one.Name, "__") {
 			continue
 		}
+		one.Compacted = slices.Contains(compactedTopics, one.Name[:strings.LastIndexByte(one.Name, '-')])
 		report, err := history.CompareReplicas(one)
 		if err != nil {
 			return out, err

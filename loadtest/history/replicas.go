@@ -19,6 +19,8 @@ import (
 type Replicas struct {
 	Name string // <topic>-<partition>
 	Dirs []string
+	// Compacted says that offsets may be missing, as long as all replicas lack the same ones.
+	Compacted bool
 }
 
 // FindReplicas looks in the data directories of nodes for directories of partitions (<topic>-<partition> with segment files), however deep. The nodes
@@ -77,7 +79,7 @@ type ReplicaReport struct {
 
 // CompareReplicas compares the segment files of stopped replicas byte for byte, batch by batch, and checks each batch's checksum. A replica may
 // begin later than others (retention) and end earlier (it was stopped before it heard that the last entries are committed); in between nothing may
-// be missing. It reads one batch of each replica at a time. Not for compacted topics, whose replicas differ by design.
+// be missing. It reads one batch of each replica at a time.
 func CompareReplicas(r Replicas) (ReplicaReport, error) {
 	report := ReplicaReport{Name: r.Name}
 	logs := make([]*diskLog, len(r.Dirs))
@@ -87,7 +89,7 @@ func CompareReplicas(r Replicas) (ReplicaReport, error) {
 			return report, err
 		}
 		defer l.close()
-		logs[i] = l
+		logs[i], l.gaps = l, r.Compacted
 		if err := l.advance(); err != nil {
 			return report, err
 		}
@@ -172,6 +174,7 @@ type diskLog struct {
 	batch    []byte // the current one; nil at the end
 	next     int64  // behind the last batch that was read
 	started  bool   // a batch has been read before the current one
+	gaps     bool   // offsets may be missing
 	bad      []Violation
 }
 
@@ -249,7 +252,7 @@ func (l *diskLog) judge() {
 	if crc := crc32.Checksum(l.batch[batchAttrsAt:], castagnoli); crc != binary.BigEndian.Uint32(l.batch[batchCRCAt:]) {
 		l.violation(Corrupt, l.base(), "%s: the batch's checksum is wrong", l.file.Name())
 	}
-	if l.started && l.base() != l.next {
+	if l.started && (l.base() < l.next || l.base() > l.next && !l.gaps) {
 		l.violation(Gap, l.base(), "%s: a batch at %d where %d was due", l.file.Name(), l.base(), l.next)
 	}
 	l.next = l.last() + 1

@@ -99,6 +99,29 @@ func TestCompareReplicas(t *testing.T) {
 	}
 }
 
+func TestCompactedReplicasLackTheSameBatches(t *testing.T) {
+	b := tenBatches()
+	thinned, swapped := [][]byte{b[0], b[3], b[8]}, [][]byte{b[0], b[8], b[3]}
+	for name, c := range map[string]struct {
+		one, two  [][]byte
+		compacted bool
+		good      bool
+	}{
+		"the same gaps":   {thinned, thinned, true, true},
+		"not compacted":   {thinned, thinned, false, false},
+		"other gaps":      {thinned, [][]byte{b[0], b[8]}, true, false},
+		"offsets go back": {swapped, swapped, true, false},
+	} {
+		one, two := t.TempDir(), t.TempDir()
+		writeReplica(t, one, c.one, 3)
+		writeReplica(t, two, c.two, 3)
+		r, err := CompareReplicas(Replicas{Name: "t-0", Dirs: []string{filepath.Join(one, "t-0"), filepath.Join(two, "t-0")}, Compacted: c.compacted})
+		if err != nil || (len(r.Violations) == 0) != c.good {
+			t.Errorf("%s: %v, %v", name, r.Violations, err)
+		}
+	}
+}
+
 func TestFindReplicas(t *testing.T) {
 	root := t.TempDir()
 	for _, dir := range []string{"a/t-0", "b/deep/t-0.00ff", "a/t-1-deleted", "a/raft", "a/empty-0", "b/my-topic-12"} {
