@@ -61,7 +61,7 @@ func TestRestoredCluster(t *testing.T) {
 	<-c.done
 
 	c = startCluster(t, t.TempDir())
-	sluice("restore", place)
+	sluice("restore", place, "--skip-existing") // the new cluster's gateway may have reported already
 	got := allOf(t, ctx)
 	for record := range want {
 		if !got[record] {
