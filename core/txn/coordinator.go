@@ -54,7 +54,6 @@ const (
 type Coordinator struct {
 	config Config
 	epoch  int32 // leader epoch of the partition: markers carry it
-	number int32 // of the last transaction that was begun
 	byID   map[string]*transaction
 	timers timers
 	stats  Stats
@@ -90,14 +89,13 @@ func New(c Config, epoch int32) *Coordinator {
 	if c.IDs == 0 {
 		c.IDs = DefaultIDs
 	}
-	return &Coordinator{config: c, epoch: epoch, number: 1, byID: map[string]*transaction{}}
+	return &Coordinator{config: c, epoch: epoch, byID: map[string]*transaction{}}
 }
 
 // Start ends the replay of the log. Timeouts go on from where they were. The markers of transactions that are decided are sent again.
 func (c *Coordinator) Start(now time.Time) Effects {
 	for _, id := range c.ids() {
 		t := c.byID[id]
-		t.number = c.number
 		if t.state.prepared() {
 			c.sendMarkers(t)
 		}

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"math"
 	"time"
 
 	"sluice/core/coordinator"
@@ -76,16 +75,14 @@ func (t *transaction) add(partitions []Partition) bool {
 }
 
 func (c *Coordinator) stamp(t *transaction) coordinator.Stamp {
-	return coordinator.NewStamp(c.epoch, t.number)
+	return coordinator.NewStamp(c.epoch, t.number())
 }
 
 // joined writes down the partitions and begins the transaction if none is open.
 func (c *Coordinator) joined(t *transaction, e Join, now time.Time) {
 	if t.state != Ongoing {
 		c.setState(t, Ongoing)
-		c.number = c.number%math.MaxInt32 + 1
-		t.number = c.number
-		t.startMs, t.ends = now.UnixMilli(), now.Add(t.timeout)
+		t.startMs, t.ends = t.nextStartMs(now), now.Add(t.timeout)
 	}
 	t.version, t.before = e.Version, -1
 	c.write(t, now)

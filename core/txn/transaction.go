@@ -68,7 +68,6 @@ type transaction struct {
 	// before is the epoch that the producer had before the last InitProducerId or EndTxn, which a client that missed the answer names again. It is not in the log; -1: none.
 	before     int16
 	state      State
-	number     int32 // of the transaction, since this coordinator began; see coordinator.Stamp
 	version    int16
 	timeout    time.Duration
 	partitions map[Partition]struct{} // while prepared those that have not confirmed the marker
@@ -240,5 +239,5 @@ func (t *transaction) sorted() []Partition {
 
 // marker is what the partitions of a decided transaction are told.
 func (c *Coordinator) marker(t *transaction) coordinator.Marker {
-	return coordinator.Marker{Transaction: t.producer, CoordinatorEpoch: c.epoch, Number: t.number, Commit: t.state == PrepareCommit}
+	return coordinator.Marker{Transaction: t.producer, CoordinatorEpoch: c.epoch, Number: t.number(), Commit: t.state == PrepareCommit}
 }
