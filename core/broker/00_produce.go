@@ -157,6 +157,11 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 		p.fail(slot, topic, &kcode.Refusal{Code: code})
 		return
 	}
+	if part.EndIsLost() {
+		p.fail(slot, topic, kcode.Refuse(kcode.StorageError,
+			"Every replica has lost the last file of partition %d of %s. Put it back on one node, or delete the partition's records or the topic.", slot.Partition, topic.Name))
+		return
+	}
 	settings := p.b.settings.of(p.image, topic)
 	id := topic.Partitions[slot.Partition].Shard
 	if refused := p.enough(id, group, settings, topic); refused != nil {

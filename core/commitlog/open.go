@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -74,6 +75,13 @@ func IsFileName(name string) bool {
 		return ok
 	}
 	return ok && (staged || part)
+}
+
+// IsSegmentName tells whether a log gives such names to the files of whole segments.
+func IsSegmentName(name string) bool {
+	_, suffix, ok := parseName(name)
+	staged, _ := stagedKind(suffix)
+	return ok && (suffix == dataSuffix || staged)
 }
 
 // Open opens the log in dir, or makes an empty one, and takes what is on the
@@ -352,9 +360,9 @@ func (l *Log) restoreSegment(f found, s *segment, info SegmentInfo, last bool) e
 	case stat.Size() < info.Bytes:
 		return l.restoreMissing(f, s, info, last, stat.Size())
 	case stat.Size() > info.Bytes && !last:
-		return l.restoreOther(f, s, info)
+		return l.restoreLonger(f, s, info)
 	case stat.Size() > info.Bytes:
-		if err := l.truncate(s, info.Bytes); err != nil {
+		if err := l.truncate(s, info.Bytes, true); err != nil {
 			return fmt.Errorf("cut segment: %w", err)
 		}
 	}
@@ -366,6 +374,39 @@ func (l *Log) restoreSegment(f found, s *segment, info SegmentInfo, last bool) e
 		return nil
 	}
 	return l.prepareLast(s)
+}
+
+// restoreLonger looks at the file of a closed segment that is longer than the manifest says. It is the segment if it begins with it: the file was away
+// when its segment was closed, and holds what the log had taken after its last manifest.
+func (l *Log) restoreLonger(f found, s *segment, info SegmentInfo) error {
+	same, err := l.beginsWith(s, info)
+	switch {
+	case err != nil && !errors.Is(err, ErrCorrupt):
+		return fmt.Errorf("compare a longer segment: %w", err)
+	case !same:
+		return l.restoreOther(f, s, info)
+	}
+	if err := l.removeFile(s.base, indexSuffix); err != nil {
+		return err
+	}
+	return l.truncate(s, info.Bytes, false)
+}
+
+// beginsWith tells whether the first bytes of a segment's file have the checksum of the manifest.
+func (l *Log) beginsWith(s *segment, info SegmentInfo) (bool, error) {
+	data, err := s.data.acquire()
+	if err != nil {
+		return false, err
+	}
+	defer s.data.release()
+	var next [8]byte // saves reading a file whose batches lie elsewhere: it must go on with the offset behind the segment, or with a hole
+	if err := readFull(data, next[:], info.Bytes); err == nil {
+		if base := int64(binary.BigEndian.Uint64(next[:])); base != info.Next && base != 0 {
+			return false, nil
+		}
+	}
+	sum, err := checksum(l.files, data, info.Bytes, nil)
+	return err == nil && sum == info.CRC, err
 }
 
 // restoreOther prepares a closed segment to be fetched whose file is another one's: closed segments do not grow, so one that is larger was
@@ -381,7 +422,8 @@ func (l *Log) restoreOther(f found, s *segment, info SegmentInfo) error {
 	return l.restoreMissing(f, s, info, false, 0)
 }
 
-func (l *Log) truncate(s *segment, size int64) error {
+// truncate cuts a segment's file. The last segment keeps its space on the disk.
+func (l *Log) truncate(s *segment, size int64, last bool) error {
 	data, err := s.data.acquire()
 	if err != nil {
 		return err
@@ -394,7 +436,9 @@ func (l *Log) truncate(s *segment, size int64) error {
 	if err := data.Truncate(size); err != nil {
 		return err
 	}
-	_ = vfs.Reserve(data, was) // what is cut off is usually written again, and on a full disk others would take its space meanwhile
+	if last {
+		_ = vfs.Reserve(data, was) // what is cut off is usually written again, and on a full disk others would take its space meanwhile
+	}
 	return nil
 }
 

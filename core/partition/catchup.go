@@ -15,10 +15,18 @@ type incomplete struct {
 	unverified []commitlog.SegmentInfo // here, but perhaps not whole: to be compared with their checksum
 	unsynced   bool                    // here, but perhaps not on disk
 	reported   bool                    // a person has been told that nobody has what is missing
+	lost       bool                    // every other replica has answered that it lacks all of that too
 }
 
 func (w *incomplete) done() bool {
 	return len(w.missing) == 0 && len(w.unverified) == 0 && !w.unsynced
+}
+
+// publish shows the partition's readers and writers what it lacks.
+func (w *incomplete) publish() {
+	w.lost = w.lost && len(w.missing) > 0
+	w.p.doubtful.Store(len(w.unverified) > 0)
+	w.p.lost.Store(w.lost)
 }
 
 // catchUp is the work between adopting a manifest and having all that it names.
@@ -52,7 +60,7 @@ func (c *catchUp) add(w incomplete) {
 }
 
 func (c *catchUp) addLocked(w incomplete) {
-	w.p.doubtful.Store(len(w.unverified) > 0)
+	w.publish()
 	if w.done() {
 		c.finishLocked(w.p)
 		return
@@ -119,7 +127,7 @@ func (c *catchUp) update(p *Partition, change func(*incomplete)) {
 		return
 	}
 	change(w)
-	w.p.doubtful.Store(len(w.unverified) > 0)
+	w.publish()
 	if w.done() {
 		c.finishLocked(p)
 	}
@@ -132,7 +140,7 @@ func (c *catchUp) list() []incomplete {
 	list := make([]incomplete, 0, len(c.mu.work))
 	for _, w := range c.mu.work {
 		list = append(list, incomplete{
-			p: w.p, unsynced: w.unsynced, reported: w.reported,
+			p: w.p, unsynced: w.unsynced, reported: w.reported, lost: w.lost,
 			missing: slices.Clone(w.missing), unverified: slices.Clone(w.unverified),
 		})
 	}
@@ -144,6 +152,18 @@ func (c *catchUp) complete() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.mu.work) == 0
+}
+
+// waits tells whether anything is lacking that is not lost.
+func (c *catchUp) waits() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.mu.work {
+		if !w.lost || len(w.unverified) > 0 || w.unsynced {
+			return true
+		}
+	}
+	return false
 }
 
 // settled tells whether nothing is left to do with what is here.
@@ -190,12 +210,12 @@ func (c *catchUp) segments() int {
 	return n
 }
 
-// lost counts the missing segments of which a person has been told that nobody has them.
-func (c *catchUp) lost() (n int) {
+// lost counts the missing segments that no replica has.
+func (c *catchUp) lost(alone bool) (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.mu.work {
-		if w.reported {
+		if w.lost || alone && w.reported {
 			n += len(w.missing)
 		}
 	}
@@ -207,6 +227,9 @@ func (c *catchUp) bytes() int64 {
 	defer c.mu.Unlock()
 	var n int64
 	for _, w := range c.mu.work {
+		if w.lost {
+			continue
+		}
 		for _, seg := range w.missing {
 			n += seg.Bytes
 		}
@@ -216,27 +239,27 @@ func (c *catchUp) bytes() int64 {
 
 // Complete tells whether all data named by the restored checkpoint is here and
 // synced. Until then reads of what is missing fail with ErrMissing.
-// What is damaged is not here; but what no peer can repair is not waited for.
-func (s *Set) Complete() bool { return s.catchUp.complete() && s.corrupt.repairable() == 0 }
+// What is damaged is not here; but what no peer can repair, or every peer lacks too, is not waited for.
+func (s *Set) Complete() bool { return !s.catchUp.waits() && s.corrupt.repairable() == 0 }
+
+// Whole is Complete, and no file is lost.
+func (s *Set) Whole() bool { return s.catchUp.complete() && s.corrupt.repairable() == 0 }
 
 // Servable tells whether the set may be led from: nothing is lacking that another replica may have. Damaged segments are not served and
-// not lacking: what of them is good is read. Likewise the only replica goes on without files that its disk has lost: otherwise one of
+// not lacking: what of them is good is read. Likewise the set goes on without files that every replica has lost: otherwise one of
 // them would hold up all partitions of the shard for ever, and those that are made there later.
-func (s *Set) Servable() bool { return s.catchUp.complete() || s.alone() && s.catchUp.settled() }
+func (s *Set) Servable() bool { return !s.catchUp.waits() || s.alone() && s.catchUp.settled() }
 
 // alone tells whether there is no other replica.
 func (s *Set) alone() bool { return s.o.Peers != nil && len(s.o.Peers()) == 0 }
 
-// Hopeless counts the segments that no replica has whole: damaged ones, and files that the only replica has lost.
+// Hopeless counts the segments that no replica has whole: damaged ones, and files that every replica has lost.
 func (s *Set) Hopeless() int {
 	_, n := s.corrupt.count()
-	if s.alone() {
-		n += s.catchUp.lost()
-	}
-	return n
+	return n + s.catchUp.lost(s.alone())
 }
 
-// Completed returns a channel that is closed once Complete is true. A later
+// Completed returns a channel that is closed once no segment is missing. A later
 // Restore may make it false again.
 func (s *Set) Completed() <-chan struct{} { return s.catchUp.completed() }
 

@@ -32,7 +32,7 @@ type Cleanable struct {
 // MinLagMs or belongs to a transaction that is open.
 func (p *Partition) Cleanable(o CompactOptions) Cleanable {
 	segments := p.log.Segments()
-	if len(segments) < 2 || p.Frozen() || p.Removed() {
+	if len(segments) < 2 || p.Frozen() || p.Removed() || p.Lost() {
 		return Cleanable{}
 	}
 	var (
@@ -155,7 +155,7 @@ func (s *Set) compact(ctx context.Context, p *Partition, o CompactOptions) (*Com
 	if !p.listed.Load() {
 		return nil, ErrNotListed
 	}
-	if !s.Complete() || p.Frozen() {
+	if !s.Complete() || p.Lost() || p.Frozen() {
 		return nil, ErrChanged
 	}
 	if err := p.log.DropStaged(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -42,7 +43,7 @@ const (
 // its file partition.metadata says whose it is. Where another live partition
 // still holds that name (a topic was deleted and created again, and the other
 // shard has not come to the delete entry), it lives in `<name>-<index>.<id>`.
-// The same holds where that name belongs to somebody else's file: see owner.
+// The same holds where that name belongs to somebody else's file (see owner), or is closed to the node (see checkAccess).
 // What no partition claims is set aside as `<name>-<index>.<id>-stray` (see RemoveStrays);
 // deleted partitions wait as `<name>-<index>.<id>-deleted` for the checkpoint
 // that no longer names them; `<name>-<index>.<id>.<move>-move` is a copy that is
@@ -51,6 +52,9 @@ const (
 //
 // What Dirs writes is durable after Sync, which comes before a checkpoint counts.
 type Dirs struct {
+	// Logger gets what a person should know. It is set before the first use.
+	Logger *slog.Logger
+
 	fs     vfs.FS
 	root   string
 	origin []byte
@@ -79,7 +83,7 @@ func NewDirs(fsys vfs.FS, dataDir string) (*Dirs, error) {
 	if err := fsys.MkdirAll(dataDir); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
 	}
-	d := &Dirs{fs: fsys, root: dataDir}
+	d := &Dirs{Logger: slog.New(slog.DiscardHandler), fs: fsys, root: dataDir}
 	// What the last process renamed may not be durable yet; see settleLocked.
 	if err := fsys.SyncDir(dataDir); err != nil {
 		return nil, fmt.Errorf("sync data directory: %w", err)
@@ -155,24 +159,32 @@ func (d *Dirs) claim(c claim, name string, fresh bool) (path string, marked bool
 		return "", false, err
 	}
 	path = filepath.Join(d.root, dir)
-	if have, err := d.readMetadata(path); err == nil && have == c {
-		d.mu.claimed[dir] = c
-		d.settleAtLocked(c, name, path)
-		return path, true, nil
+	have, err := d.readMetadata(path)
+	if marked = err == nil && have == c; !marked {
+		if err := d.makeLocked(c, dir); err != nil {
+			return "", false, err
+		}
 	}
-	if err := d.settleLocked(dir); err != nil {
-		return "", false, err
-	}
-	// Its name is durable with the next Sync: until then the entry that creates the partition is not behind any checkpoint.
-	if err := vfs.Mkdir(d.fs, path); err != nil {
-		return "", false, fmt.Errorf("make partition directory: %w", err)
-	}
-	if err := d.writeMetadata(path, c); err != nil {
-		return "", false, err
+	if dir != preferredDir(c.key, name) {
+		if err := d.reclaimLocked(c, name, dir); err != nil {
+			return "", false, err
+		}
 	}
 	d.mu.claimed[dir] = c
 	d.settleAtLocked(c, name, path)
-	return path, false, nil
+	return path, marked, nil
+}
+
+// makeLocked makes a directory and marks it. Its name is durable with the next Sync: until then the entry that creates the partition is not behind any checkpoint.
+func (d *Dirs) makeLocked(c claim, dir string) error {
+	if err := d.settleLocked(dir); err != nil {
+		return err
+	}
+	path := filepath.Join(d.root, dir)
+	if err := vfs.Mkdir(d.fs, path); err != nil {
+		return fmt.Errorf("make partition directory: %w", err)
+	}
+	return d.writeMetadata(path, c)
 }
 
 // findLocked returns the name under which the partition is to live, moved there
@@ -190,10 +202,14 @@ func (d *Dirs) findLocked(c claim, name string, fresh bool) (string, error) {
 		return target, nil
 	}
 	free, err := d.clearLocked(c, name, target, fresh || earlier != "")
-	if own := ownDir(c, name); err == nil && !free && target != own {
-		if earlier == own {
-			return own, nil
+	own := ownDir(c, name)
+	if err == nil && earlier == own {
+		// Where the plain name is the partition's too, the node could not use it for a time, and the newer records lie under the other one.
+		if there, err := d.exists(target); err != nil || there || !free {
+			return own, err
 		}
+	}
+	if err == nil && !free && target != own {
 		target = own
 		free, err = d.clearLocked(c, name, target, fresh || earlier != "")
 	}
@@ -223,7 +239,7 @@ func (d *Dirs) earlierLocked(c claim, name string) (string, error) {
 		if err == nil && owner == c {
 			return dir, nil
 		}
-		if err != nil && !errors.Is(err, errNoMetadata) {
+		if err != nil && !errors.Is(err, errNoMetadata) && (dir == own || !vfs.Inaccessible(err)) {
 			return "", err
 		}
 	}
@@ -239,20 +255,20 @@ func (d *Dirs) clearLocked(c claim, name, target string, found bool) (free bool,
 	}
 	have, who, err := d.ownerOf(target)
 	switch {
-	case errors.Is(err, fs.ErrPermission) && found:
+	case errors.Is(err, fs.ErrNotExist): // a link that leads nowhere
 		return false, nil
 	case err != nil:
 		return false, err
-	case who == ofPartition && have == c:
-		return true, nil
+	case who == ofPartition && have == c, (who == remains || who == mixed) && !found:
+		err = d.checkAccess(target)
 	case who == ofPartition && !d.isClaimedLocked(have):
 		err = d.renameLocked(target, ownDir(have, name)+straySuffix)
-	case who == remains && found:
+	case who == remains:
 		err = d.renameLocked(target, target+unknownSuffix)
 	default:
-		return who == remains || who == mixed && !found, nil
+		return false, nil
 	}
-	if errors.Is(err, errInTheWay) {
+	if cannotMove(err) {
 		return false, nil
 	}
 	return err == nil, err
@@ -316,11 +332,19 @@ func (d *Dirs) renameLocked(from, to string) error {
 			return fmt.Errorf("rename to %s: %w", to, cmp.Or(err, errInTheWay))
 		}
 	}
-	if err := d.settleLocked(from, to); err != nil {
+	if err := d.settleLocked(to); err != nil {
 		return err
 	}
-	if err := d.fs.RemoveAll(filepath.Join(d.root, to)); err != nil {
-		return fmt.Errorf("remove old %s: %w", to, err)
+	if err := d.removeLocked(to); err != nil {
+		return err
+	}
+	return d.moveLocked(from, to)
+}
+
+// moveLocked gives a directory a name that is free.
+func (d *Dirs) moveLocked(from, to string) error {
+	if err := d.settleLocked(from, to); err != nil {
+		return err
 	}
 	d.mu.changed, d.mu.renamed[from], d.mu.renamed[to] = true, true, true
 	if err := d.fs.Rename(filepath.Join(d.root, from), filepath.Join(d.root, to)); err != nil {
@@ -351,19 +375,6 @@ func (d *Dirs) deletedOf(shard meta.ShardID) ([]string, error) {
 		}
 	}
 	return paths, nil
-}
-
-func (d *Dirs) remove(path string) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, held := d.mu.claimed[filepath.Base(path)]; held {
-		return nil
-	}
-	d.mu.changed = true
-	if err := d.fs.RemoveAll(path); err != nil {
-		return fmt.Errorf("remove deleted partition: %w", err)
-	}
-	return nil
 }
 
 // Sync makes the names of all partitions' directories durable.
@@ -471,19 +482,4 @@ func syncMetadata(fsys vfs.FS, path string) error {
 		return fmt.Errorf("sync partition directory: %w", err)
 	}
 	return nil
-}
-
-// RemoveShard removes the directories of a shard's partitions that nobody has claimed: this node is no longer a member of the shard.
-func (d *Dirs) RemoveShard(shard meta.ShardID) error {
-	names, err := d.fs.List(d.root)
-	if err != nil {
-		return fmt.Errorf("list data directory: %w", err)
-	}
-	var errs []error
-	for _, name := range names {
-		if c, who, err := d.ownerOf(name); err == nil && who == ofPartition && c.shard == shard {
-			errs = append(errs, d.remove(filepath.Join(d.root, name)))
-		}
-	}
-	return errors.Join(append(errs, d.Sync())...)
 }

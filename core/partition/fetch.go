@@ -18,8 +18,6 @@ const (
 	// this long, doubling, with full jitter.
 	backOffMin = 100 * time.Millisecond
 	backOffMax = 5 * time.Second
-	// A node that has just started may know of the other replicas a little later: a person is told after so many rounds that there are none.
-	lonelyRounds = 6
 )
 
 // Run fetches what a restored checkpoint names and this replica lacks, and repairs
@@ -66,36 +64,23 @@ func (s *Set) round(ctx context.Context, round int) (progress bool) {
 	if s.o.Peers == nil || s.catchUp.segments() == 0 || s.Err() != nil {
 		return progress
 	}
-	peers := s.o.Peers()
-	if len(peers) == 0 && round >= lonelyRounds {
-		s.reportLost()
-	}
+	peers, answers := s.o.Peers(), lacking{}
 	for i := range peers {
 		peer := peers[(i+round)%len(peers)]
-		n, err := s.fetchFrom(ctx, peer)
+		n, err := s.fetchFrom(ctx, peer, answers)
 		if err != nil && ctx.Err() == nil {
 			s.metrics.fetchErrors.Inc()
 			s.log.Info("segments not fetched from peer", "peer", peer.Name, "fetched", n, "err", err)
 		}
 		progress = progress || n > 0
 		if s.catchUp.segments() == 0 || ctx.Err() != nil || s.Err() != nil {
-			break
+			return progress
 		}
+	}
+	if len(peers) > 0 || round >= lonelyRounds {
+		s.noteLost(answers, len(peers))
 	}
 	return progress
-}
-
-// reportLost names once what is missing here when there is nobody to fetch it from.
-func (s *Set) reportLost() {
-	for _, w := range s.catchUp.list() {
-		if w.reported || len(w.missing) == 0 {
-			continue
-		}
-		s.log.Error("files of a partition are missing, and there is no other replica: their records are not served",
-			"partition", w.p.dir, "segments", len(w.missing), "from", w.missing[0].Base, "until", w.missing[len(w.missing)-1].Next,
-			"hint", "put the files back and start the node again, or let the log start behind them (DeleteRecords until that offset)")
-		s.catchUp.update(w.p, func(w *incomplete) { w.reported = true })
-	}
 }
 
 // settle verifies and syncs what is here of incomplete partitions.
@@ -170,7 +155,7 @@ func (s *Set) quarantine(p *Partition, base int64) {
 	}
 	s.catchUp.update(p, func(w *incomplete) {
 		w.unverified = without(w.unverified, base)
-		w.missing = p.log.Missing()
+		w.missing, w.lost = p.log.Missing(), false
 	})
 }
 
@@ -195,7 +180,7 @@ func without(list []commitlog.SegmentInfo, base int64) []commitlog.SegmentInfo {
 }
 
 // fetchFrom fetches what one peer can serve and returns how many segments came.
-func (s *Set) fetchFrom(ctx context.Context, peer Peer) (fetched int, err error) {
+func (s *Set) fetchFrom(ctx context.Context, peer Peer, answers lacking) (fetched int, err error) {
 	from, err := dialMember(ctx, peer, s.o.Shard)
 	if err != nil {
 		return 0, err
@@ -208,6 +193,8 @@ func (s *Set) fetchFrom(ctx context.Context, peer Peer) (fetched int, err error)
 			switch {
 			case err == nil:
 				fetched++
+			case errors.Is(err, errLacksToo):
+				answers[segmentKey{w.p, seg.Base}]++
 			case errors.Is(err, ErrPeer):
 				refused = err // another segment may be there
 			default:
@@ -239,7 +226,7 @@ func (s *Set) fetchSegment(ctx context.Context, from *source, p *Partition, seg 
 		return s.fetchFailed(p, seg, err)
 	}
 	s.metrics.fetchedSegments.Inc()
-	s.catchUp.update(p, func(w *incomplete) { w.missing = without(w.missing, seg.Base) })
+	s.catchUp.update(p, func(w *incomplete) { w.missing, w.lost = without(w.missing, seg.Base), false })
 	p.wake()
 	if len(p.log.Missing()) == 0 {
 		if err := p.log.RemoveStale(); err != nil {

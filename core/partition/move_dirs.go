@@ -37,7 +37,7 @@ func (d *Dirs) openStage(s *Stage) (path string, err error) {
 }
 
 func (d *Dirs) makeStage(path string, c claim) error {
-	if err := d.fs.RemoveAll(path); err != nil {
+	if err := d.removeLocked(filepath.Base(path)); err != nil {
 		return fmt.Errorf("empty stage: %w", err)
 	}
 	if err := d.fs.MkdirAll(path); err != nil {
@@ -85,8 +85,7 @@ func (d *Dirs) Leftovers() ([]Leftover, error) {
 		case err != nil:
 			return nil, err
 		case who == remains:
-			d.mu.changed = true
-			if err := d.fs.RemoveAll(path); err != nil {
+			if err := d.removeLocked(name); err != nil {
 				return nil, fmt.Errorf("remove unfinished stage: %w", err)
 			}
 		case who == ofPartition && d.mu.stages[c] == nil:
@@ -103,8 +102,7 @@ func (d *Dirs) RemoveLeftover(l Leftover) error {
 	if d.mu.stages[claim{key: l.Key, shard: l.Shard, move: l.Move}] != nil {
 		return nil
 	}
-	d.mu.changed = true
-	if err := d.fs.RemoveAll(l.path); err != nil {
+	if err := d.removeLocked(filepath.Base(l.path)); err != nil {
 		return fmt.Errorf("remove leftover stage: %w", err)
 	}
 	return nil

@@ -8,10 +8,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
-	"sluice/core/commitlog"
 	"sluice/core/meta"
+	"sluice/core/vfs"
 )
 
 // owner says whose a directory below the data directory is. People and other programs keep files there, too; only what is this node's is ever renamed or
@@ -19,7 +18,7 @@ import (
 type owner int
 
 const (
-	// ofOthers is everything that bears no mark of this node.
+	// ofOthers is everything that bears no mark of this node, or whose mark the node may not read.
 	ofOthers owner = iota
 	// ofPartition has a partition.metadata that fits the directory's name.
 	ofPartition
@@ -40,13 +39,13 @@ func (d *Dirs) ownerOf(dir string) (claim, owner, error) {
 	switch {
 	case err == nil && n.fits(c):
 		return c, ofPartition, nil
-	case err == nil:
+	case err == nil, vfs.Inaccessible(err):
 		return claim{}, ofOthers, nil
 	case !errors.Is(err, errNoMetadata):
 		return claim{}, ofOthers, err
 	}
 	names, err := d.fs.List(path)
-	if errors.Is(err, syscall.ENOTDIR) {
+	if vfs.Inaccessible(err) {
 		return claim{}, ofOthers, nil
 	}
 	if err != nil {
@@ -54,7 +53,7 @@ func (d *Dirs) ownerOf(dir string) (claim, owner, error) {
 	}
 	ours := 0
 	for _, name := range names {
-		if name == metadataFile || commitlog.IsFileName(name) {
+		if !isForeign(name) {
 			ours++
 		}
 	}
@@ -69,11 +68,12 @@ func (d *Dirs) ownerOf(dir string) (claim, owner, error) {
 
 // exists tells whether there is anything of that name.
 func (d *Dirs) exists(name string) (bool, error) {
-	_, err := d.fs.Stat(filepath.Join(d.root, name))
+	path := filepath.Join(d.root, name)
+	_, err := d.fs.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return vfs.Inaccessible(vfs.CheckDir(d.fs, path)), nil // a link may lead nowhere
 	}
-	if err != nil {
+	if err != nil && !vfs.Inaccessible(err) {
 		return false, fmt.Errorf("look for %s: %w", name, err)
 	}
 	return true, nil
@@ -82,6 +82,7 @@ func (d *Dirs) exists(name string) (bool, error) {
 // dirName is what the name of a partition's directory says: `<topic>-<index>`, with the topic's id and the number of a move where that name was taken, and
 // perhaps a suffix.
 type dirName struct {
+	plain string // `<topic>-<index>`
 	index int32
 	own   bool // has the topic's id
 	topic meta.TopicID
@@ -125,7 +126,7 @@ func parseOwnName(name string) (n dirName, ok bool) {
 		return n, false
 	}
 	plain, ok := parsePlainName(rest)
-	n.own, n.index = true, plain.index
+	n.own, n.plain, n.index = true, plain.plain, plain.index
 	copy(n.topic[:], id)
 	return n, ok
 }
@@ -134,7 +135,7 @@ func parseOwnName(name string) (n dirName, ok bool) {
 func parsePlainName(name string) (n dirName, ok bool) {
 	topic, index, found := cutLast(name, "-")
 	i, err := strconv.ParseUint(index, 10, 31)
-	n.index = int32(i)
+	n.plain, n.index = name, int32(i)
 	return n, found && topic != "" && err == nil && strconv.FormatUint(i, 10) == index
 }
 

@@ -26,6 +26,7 @@ type Partition struct {
 	epochBase          atomic.Int32
 	removed            atomic.Bool
 	doubtful           atomic.Bool   // some segment is not known to be whole
+	lost               atomic.Bool   // some segment is missing on every replica
 	frozen             atomic.Uint64 // the move that it is frozen for, 0: none
 	dirty              atomic.Int64  // the first offset that was never compacted; apply stores it
 	swaps              atomic.Uint64 // how often compacted segments came; see ReadCommitted
@@ -156,14 +157,22 @@ func (p *Partition) ReadCommitted(offset, maxBytes int64) (*commitlog.Chunk, []A
 // LostUntil returns the offset behind the missing segments with which the log begins, or its start when it begins with none. In a set that
 // is served they are lost: see Servable.
 func (p *Partition) LostUntil() int64 {
-	until := p.Start()
-	for _, seg := range p.log.Missing() {
-		if seg.Base > until {
+	until, missing := p.Start(), p.log.Missing()
+	for _, seg := range p.log.Segments() { // a missing segment may have grown since
+		if !contains(missing, seg.Base) {
 			break
 		}
 		until = max(until, seg.Next)
 	}
 	return until
+}
+
+// Lost tells whether segments are missing that every other replica lacks too.
+func (p *Partition) Lost() bool { return p.lost.Load() }
+
+// EndIsLost tells whether the segment that is written to is lost. A record that is appended then could never be read.
+func (p *Partition) EndIsLost() bool {
+	return p.Lost() && contains(p.log.Missing(), p.log.SegmentBase(p.End()))
 }
 
 // LookupTime returns the first record whose timestamp (ms) is ts or later.

@@ -126,6 +126,9 @@ func (s *Set) readPiece(q *pieceRequest) (*commitlog.Chunk, error) {
 		return nil, fmt.Errorf("segment %d: %w", q.Base, commitlog.ErrCorrupt)
 	}
 	chunk, err := p.log.ReadSegment(q.Base, q.From, n)
+	if errors.Is(err, ErrMissing) && contains(p.log.Missing(), q.Base) {
+		return nil, errLacksToo
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -60,6 +60,9 @@ func (c *source) ask(message any) (bytes int64, err error) {
 	if err := readMessage(c.conn, &a); err != nil {
 		return 0, err
 	}
+	if a.Error == errLacksToo.Error() {
+		return 0, fmt.Errorf("%w: %w", ErrPeer, errLacksToo)
+	}
 	if a.Error != "" {
 		return 0, fmt.Errorf("%w: %s", ErrPeer, a.Error)
 	}

@@ -3,7 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -54,9 +53,6 @@ func (d *Dirs) removeStrayLocked(name string, needed func(meta.ShardID, bool) bo
 	if err != nil || who == ofOthers || who == mixed || needed(c.shard, who == ofPartition) {
 		return false, err
 	}
-	d.mu.changed = true
-	if err := d.fs.RemoveAll(filepath.Join(d.root, name)); err != nil {
-		return false, fmt.Errorf("remove what was set aside: %w", err)
-	}
-	return true, nil
+	err = d.removeLocked(name)
+	return err == nil, err
 }

@@ -109,7 +109,7 @@ func (c *catchUp) replaced(p *Partition, groups []commitlog.SwapGroup) {
 		w = *known
 	}
 	// Under the lock: a segment that is there by now is taken off the list after it got its name.
-	w.missing = p.log.Missing()
+	w.missing, w.lost = p.log.Missing(), false
 	w.unverified = slices.DeleteFunc(slices.Clone(w.unverified), func(seg commitlog.SegmentInfo) bool {
 		return slices.ContainsFunc(groups, func(g commitlog.SwapGroup) bool { return contains(g.Old, seg.Base) && g.New != seg })
 	})

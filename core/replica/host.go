@@ -124,6 +124,7 @@ func (h *Host) open() error {
 	if h.dirs, err = partition.NewDirs(h.o.FS, h.o.DataDir); err != nil {
 		return err
 	}
+	h.dirs.Logger = h.log
 	h.replicas.Store(&map[meta.ShardID]*replica{})
 	h.disks, h.stages = newDisks(h), newStages(h)
 	h.disks.look()

@@ -390,7 +390,7 @@ func (r *replica) trySwitch(ctx context.Context, s *meta.Shard, m meta.Moving) e
 			return errMoveOver
 		}
 	}
-	if !r.set.Complete() {
+	if !r.set.Complete() || p.Lost() {
 		return fmt.Errorf("%w: node %d lacks part of what it has adopted", errMissing, r.h.Self()) // the source goes when this is finished
 	}
 	cmd := &meta.FinishMove{Topic: key.key.Topic, Index: key.key.Index, Move: key.move, EpochBase: p.EpochBase()}

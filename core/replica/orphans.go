@@ -48,7 +48,7 @@ func (h *Host) isUnsettled(id meta.ShardID) bool {
 		return false // it has no partitions
 	}
 	if r := h.replica(id); r != nil {
-		return r.group.Err() != nil || !r.set.Complete()
+		return r.group.Err() != nil || !r.set.Whole()
 	}
 	s := h.Image().Shard(id)
 	return h.onDisk[id] || s != nil && s.Has(h.Server())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -220,11 +221,17 @@ func (n *Node) sweep() error {
 		return fmt.Errorf("list shards: %w", err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, newSuffix) || strings.HasSuffix(name, goneSuffix) {
+		if suffix := path.Ext(name); (suffix == newSuffix || suffix == goneSuffix) && isNumber(strings.TrimSuffix(name, suffix)) {
 			if err := n.o.FS.RemoveAll(path.Join(dir, name)); err != nil {
 				return fmt.Errorf("remove leftover shard: %w", err)
 			}
 		}
 	}
 	return nil
+}
+
+// isNumber tells whether a name is that of a shard's directory. Other people may keep files beside these.
+func isNumber(name string) bool {
+	_, err := strconv.ParseUint(name, 10, 32)
+	return err == nil
 }
