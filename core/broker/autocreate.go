@@ -41,7 +41,7 @@ func (b *Broker) autoCreate(ctx context.Context, names []string) map[string]int1
 		switch {
 		case r.Err == nil || r.Err.Code == kcode.TopicAlreadyExists:
 			delete(refused, r.Name)
-		case r.Err.Code != kcode.RequestTimedOut:
+		case r.Err.Code != kcode.RequestTimedOut && r.Err.Code != kcode.StorageError: // both pass, and clients wait for a topic without a leader
 			refused[r.Name] = r.Err.Code
 		}
 	}

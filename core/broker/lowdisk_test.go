@@ -201,3 +201,51 @@ func (c *testCluster) commitRaw(groupID, topic string, id [16]byte) int16 {
 	}
 	return kcode.NotCoordinator
 }
+
+// TestTopicsAreNotCreatedOnFullDisks: a replica that could not make a partition's directory would stop, with the other partitions of its shard.
+func TestTopicsAreNotCreatedOnFullDisks(t *testing.T) {
+	beside(t)
+	var disks []*vfs.Fault
+	c := startClusterWith(t, 3, func(n *testNode) {
+		disk := vfs.NewFault(n.fs)
+		disks = append(disks, disk)
+		n.fs, n.reserve = disk, 64<<20
+	})
+	create := func(topic meta.NewTopic, validateOnly bool) *kcode.Refusal {
+		return c.nodes[0].ctl.CreateTopics(testContext(t), []meta.NewTopic{topic}, validateOnly)[0].Err
+	}
+	refusedOn := func(node meta.NodeID) func() bool {
+		there := meta.NewTopic{Name: "there", Partitions: -1, ReplicationFactor: -1, Assignments: map[int32][]meta.NodeID{0: {node}}}
+		return func() bool {
+			err := create(there, true)
+			return err != nil && err.Code == kcode.StorageError && strings.Contains(err.Message, fmt.Sprint("disk of node ", node))
+		}
+	}
+	disks[2].SetFree(0)
+	c.await("a refusal that names node 3", refusedOn(3))
+	for _, topic := range []meta.NewTopic{{Name: "single", Partitions: 6, ReplicationFactor: 1}, {Name: "triple", Partitions: 1, ReplicationFactor: 3}} {
+		if err := create(topic, false); err != nil {
+			t.Fatalf("create %s beside one full disk: %v", topic.Name, err)
+		}
+	}
+	c.known("single")
+	image := c.nodes[0].ctl.Image()
+	for _, p := range image.Topic("single").Partitions {
+		if image.Shard(p.Shard).Preferred() == 3 {
+			t.Errorf("partition %d has its only replica on the full disk", p.Index)
+		}
+	}
+
+	disks[1].SetFree(0)
+	c.await("a refusal that names node 2", refusedOn(2))
+	if err := create(meta.NewTopic{Name: "late", Partitions: 1, ReplicationFactor: 3}, false); err == nil || err.Code != kcode.StorageError {
+		t.Errorf("create on two full disks of three: %v", err)
+	}
+	asked := metadataRequest(12, "late")
+	asked.AllowAutoTopicCreation = true
+	if code := ask[*kmsg.MetadataResponse](dialRaw(t, c.nodes[0].kafka), asked).Topics[0].ErrorCode; code != kcode.LeaderNotAvailable {
+		t.Errorf("a producer that asks for the topic is answered %s, and may give up", errorName(code))
+	}
+	disks[1].SetFree(-1)
+	c.await("the topic to be created", func() bool { return create(meta.NewTopic{Name: "late", Partitions: 1, ReplicationFactor: 3}, false) == nil })
+}

@@ -11,6 +11,7 @@ import (
 	"sluice/core/internal/leaks"
 	"sluice/core/internal/testlog"
 	"sluice/core/meta"
+	"sluice/core/placement"
 	"sluice/core/shard"
 	"sluice/core/vfs"
 )
@@ -27,6 +28,7 @@ func (noReplicas) Run(ctx context.Context) error              { <-ctx.Done(); re
 func (noReplicas) Serves(meta.ShardID, uint64) (uint64, bool) { return 0, false }
 func (noReplicas) Progress() <-chan struct{}                  { return nil }
 func (noReplicas) Disk() any                                  { return nil }
+func (noReplicas) Room() placement.Room                       { return placement.Room{} }
 func (noReplicas) HasSpace(error) bool                        { return true }
 func (noReplicas) UseSpare()                                  {}
 

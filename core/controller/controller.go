@@ -84,6 +84,8 @@ type Replicas interface {
 	Progress() <-chan struct{}
 	// Disk is what other nodes are told of this one's disk, nil while nothing is known.
 	Disk() any
+	// Room is what this node's disk has for new partitions. It does not wait for the disk.
+	Room() placement.Room
 	// HasSpace tells whether it is worth while to open a replica that has stopped for that reason.
 	HasSpace(cause error) bool
 	// UseSpare frees the space that the node has set aside for a full disk.

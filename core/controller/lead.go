@@ -28,6 +28,8 @@ type lead struct {
 		down map[meta.Server]bool      // does not answer, is not waited for
 		// alive is since when a server answers without a break.
 		alive map[meta.Server]time.Time
+		// room is what each node has said of its disk in the answer to its last ping.
+		room map[meta.NodeID]placement.Room
 		// wantsID is the last data directory that asked for the id of a silent node.
 		wantsID told
 	}
@@ -36,6 +38,7 @@ type lead struct {
 func newLead(c *Controller) *lead {
 	l := &lead{c: c}
 	l.mu.seen, l.mu.down, l.mu.alive = make(map[meta.Server]time.Time), make(map[meta.Server]bool), make(map[meta.Server]time.Time)
+	l.mu.room = make(map[meta.NodeID]placement.Room)
 	return l
 }
 

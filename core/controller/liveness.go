@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice/core/meta"
+	"sluice/core/placement"
 )
 
 const (
@@ -30,6 +31,19 @@ func (l *lead) live(id meta.NodeID) bool {
 	defer l.mu.Unlock()
 	return !l.mu.down[n.Server()]
 }
+
+// room returns what a node has last said of its disk.
+func (l *lead) room(id meta.NodeID) placement.Room {
+	if id == l.c.Self() {
+		return l.c.replicas.Room()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.room[id]
+}
+
+// takesPartitions tells whether a node is a good place for new partitions.
+func (l *lead) takesPartitions(id meta.NodeID) bool { return l.live(id) && !l.room(id).Full }
 
 func (l *lead) setDown(s meta.Server, down bool) {
 	l.mu.Lock()
@@ -153,6 +167,9 @@ func (l *lead) checkAlive(ctx context.Context, n meta.Node) (alive, leaving bool
 	itself := err == nil && pong.Server == n.Server()
 	alive, leaving = itself && !pong.Leaving, itself && pong.Leaving
 	l.setDown(n.Server(), !alive)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.room[n.ID] = pong.Room
 	return alive, leaving
 }
 

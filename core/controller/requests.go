@@ -8,6 +8,7 @@ import (
 
 	"sluice/core/meta"
 	"sluice/core/peer"
+	"sluice/core/placement"
 )
 
 // Kinds of connections that carry requests: of members of the cluster, and of nodes that want to join.
@@ -23,6 +24,8 @@ type pingAnswer struct {
 	Disk cbor.RawMessage `cbor:"3,keyasint,omitempty"`
 	// Level is the newest that the node can read.
 	Level meta.Level `cbor:"4,keyasint,omitempty"`
+	// Room is what the node's disk has for new partitions.
+	Room placement.Room `cbor:"5,keyasint"`
 }
 
 // awaitRequest asks a node to wait until it has applied Index and knows a leader of each shard, in
@@ -73,7 +76,7 @@ func (c *Controller) handleRequests() {
 }
 
 func (c *Controller) answerPing(context.Context, meta.NodeID, *struct{}) (*pingAnswer, error) {
-	a := &pingAnswer{Server: c.Server(), Leaving: c.leaving.Load(), Level: c.level}
+	a := &pingAnswer{Server: c.Server(), Leaving: c.leaving.Load(), Level: c.level, Room: c.replicas.Room()}
 	if disk := c.replicas.Disk(); disk != nil {
 		a.Disk = peer.Encode(disk)
 	}

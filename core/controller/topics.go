@@ -77,9 +77,9 @@ func (c *Controller) Reassign(ctx context.Context, items []Reassignment, keepFac
 }
 
 func (x *execution) createTopics(ctx context.Context, q *createTopicsRequest) (meta.Result, error) {
-	cmd := x.planner(x.live).CreateTopics(q.Topics)
+	cmd := x.planner(x.takesPartitions).WithRoom(x.room).CreateTopics(q.Topics)
 	if slices.ContainsFunc(cmd.Refused, func(t meta.TopicResult) bool { return t.Err.Code == kcode.InvalidReplicationFactor }) {
-		cmd = x.planner(x.notFenced).CreateTopics(q.Topics)
+		cmd = x.planner(x.notFenced).WithRoom(x.room).CreateTopics(q.Topics)
 	}
 	if len(cmd.Topics) == 0 || q.ValidateOnly {
 		return meta.Result{Topics: append(cmd.Refused, wouldCreate(cmd)...)}, nil
@@ -96,9 +96,9 @@ func wouldCreate(cmd *meta.CreateTopics) []meta.TopicResult {
 }
 
 func (x *execution) createPartitions(ctx context.Context, q *placement.CreatePartitionsRequest) (meta.Result, error) {
-	cmd, refused := x.planner(x.live).CreatePartitions(q)
+	cmd, refused := x.planner(x.takesPartitions).WithRoom(x.room).CreatePartitions(q)
 	if refused != nil && refused.Code == kcode.InvalidReplicationFactor {
-		cmd, refused = x.planner(x.notFenced).CreatePartitions(q)
+		cmd, refused = x.planner(x.notFenced).WithRoom(x.room).CreatePartitions(q)
 	}
 	if refused != nil || q.ValidateOnly {
 		return meta.Result{Err: refused}, nil

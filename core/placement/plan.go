@@ -54,6 +54,8 @@ type Planner struct {
 	place    *spreader
 	defaults Defaults
 	newID    func() meta.TopicID
+	room     func(meta.NodeID) Room // nil: disks are not looked at
+	held     map[meta.NodeID]int64  // partitions of each node, the planned ones included
 }
 
 // NewPlanner returns a planner over an image. Live tells which nodes answer; newID gives topics their ids.
@@ -77,6 +79,9 @@ func (p *Planner) CreateTopics(topics []meta.NewTopic) *meta.CreateTopics {
 		spec, err := p.createTopic(t, normalized, &budget)
 		if seen[t.Name] > 1 {
 			err = kcode.Refuse(kcode.InvalidRequest, "Duplicate topic name.")
+		}
+		if err == nil {
+			err = p.takeRoom(spec.Shards)
 		}
 		if err != nil {
 			p.place.undoTo(mark)
@@ -272,6 +277,9 @@ func (p *Planner) CreatePartitions(r *CreatePartitionsRequest) (*meta.CreatePart
 		return nil, kcode.Refuse(kcode.PolicyViolation, "Excessively large number of partitions per request.")
 	}
 	shards, err := p.placeFurther(t, r)
+	if err == nil {
+		err = p.takeRoom(shards)
+	}
 	if err != nil {
 		return nil, err
 	}

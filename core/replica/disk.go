@@ -105,6 +105,7 @@ type disks struct {
 	// admitted bytes of records there have been, and admitting are those of them that are not yet given to their shards.
 	admitted, admitting atomic.Int64
 	spare               spare
+	partitionsMax       atomic.Int64 // see placement.Room
 
 	// The rest belongs to run and the goroutine that it starts.
 	relieved   map[meta.ShardID]uint64 // applied index at the last checkpoint for space
@@ -277,6 +278,7 @@ func (d *disks) look() {
 	if err != nil {
 		return
 	}
+	d.countPartitionsMax()
 	replicas := len(d.h.replicaMap())
 	reserve := reserveOf(d.h.o.ReserveBytes, size, replicas)
 	d.learn(d.h.Self(), last.next(free, reserve), since)

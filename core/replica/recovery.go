@@ -13,6 +13,7 @@ import (
 	"sluice/core/controller"
 	"sluice/core/meta"
 	"sluice/core/shard"
+	"sluice/core/vfs"
 )
 
 // transferTimeout bounds one try to hand a shard over.
@@ -157,6 +158,9 @@ const unwellAfter = 5 * time.Second
 // Health returns why this node cannot do its part: its disk has nothing left, or fails, so that replicas have stopped. A damaged replica begins anew and is no reason.
 func (h *Host) Health() error {
 	if own := h.disks.own(); own != nil && own.spent() {
+		if vfs.OutOfFiles(h.o.DataDir) {
+			return fmt.Errorf("the disk that holds %s is full: it has no inodes left (df -i). Delete files that are not needed there, or topics (sluice topic delete)", h.o.DataDir)
+		}
 		return fmt.Errorf("the disk that holds %s is full: %d bytes are free. Delete what is not needed there, or topics (sluice topic delete)", h.o.DataDir, own.FreeBytes)
 	}
 	for _, r := range h.Recoveries().Status() {

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"io/fs"
+	"math"
 	"os"
 	"sync"
 
@@ -47,6 +48,26 @@ func OutOfFiles(dir string) bool {
 	var stat unix.Statfs_t
 	return unix.Statfs(dir, &stat) == nil && fewFiles(dir, &stat)
 }
+
+// FreeFiles returns how many more files the file system that holds dir takes. It is not bounded where it makes inodes as they are needed, or does not tell.
+func FreeFiles(fsys FS, dir string) (free int64, bounded bool) {
+	if f, ok := fsys.(interface {
+		freeFiles(dir string) (int64, bool)
+	}); ok {
+		return f.freeFiles(dir)
+	}
+	return 0, false
+}
+
+func (osFS) freeFiles(dir string) (int64, bool) {
+	var stat unix.Statfs_t
+	if unix.Statfs(dir, &stat) != nil || stat.Files == 0 || stat.Ffree == 0 && !fewFiles(dir, &stat) {
+		return 0, false
+	}
+	return int64(min(uint64(stat.Ffree), math.MaxInt64)), true //nolint:unconvert // the types differ between systems
+}
+
+func (f *Fault) freeFiles(dir string) (int64, bool) { return FreeFiles(f.inner, dir) }
 
 func fewFiles(dir string, stat *unix.Statfs_t) bool {
 	if stat.Files == 0 || uint64(stat.Ffree) >= filesLow { //nolint:unconvert // the types differ between systems
