@@ -10,6 +10,9 @@ import (
 // lets a commit take (see admission).
 const stuckFor = 750 * time.Millisecond
 
+// stuckInLink is the same where the kernel shows that the link holds the entries back. A busy machine adds nothing to it.
+const stuckInLink = 500 * time.Millisecond
+
 // After one leader of a node has given way the others there follow for narrowFor, where a write waits for stuckTogether: they share the link, and so do the answers to their
 // clients.
 const (
@@ -37,11 +40,23 @@ func (g *Group) waiting() time.Duration {
 	return 0
 }
 
+// stuck tells whether a write has waited for so long that another leader would do better.
+func (g *Group) stuck(waited time.Duration, now time.Time) bool {
+	if waited < linkInterval {
+		return false
+	}
+	after := g.node.stuckAfter()
+	if g.linkHolds(now) {
+		return waited >= min(after, stuckInLink)
+	}
+	return waited >= after+stuckStrains*g.node.slack()
+}
+
 // giveWay ends a leadership in which writes wait for long though the other replicas answer: the link of this node is too narrow for them, or loses too much. Unlike
 // Transfer it sends nothing before. What only this replica has is answered with ErrUnknown. It belongs to the watcher.
 func (g *Group) giveWay(now time.Time) {
 	waited := g.waiting()
-	if waited < g.node.stuckAfter()+stuckStrains*g.node.slack() || g.wasStill() || g.rest.lasts(now) {
+	if !g.stuck(waited, now) || g.wasStill() || g.rest.lasts(now) {
 		return
 	}
 	if _, leads := g.leads(); !leads || !g.othersSuffice() {
@@ -111,12 +126,15 @@ func (g *Group) standIfAsked(rpc raft.RPC) {
 // again, and writers would wait for the same narrow link once more.
 const leaveToOthersFor = 1500 * time.Millisecond
 
+// leavesFor is leaveToOthersFor, and longer on a busy machine, where the others' election takes longer.
+func (g *Group) leavesFor() time.Duration { return leaveToOthersFor + g.node.slack() }
+
 func (g *Group) leaveToOthers() { g.cutOff.Store(int64(time.Since(g.node.started))) }
 
 // leavesToOthers tells whether this replica is not to stand for election, as another one can lead.
 func (g *Group) leavesToOthers() bool {
 	at := g.cutOff.Load()
-	return at != 0 && time.Since(g.node.started)-time.Duration(at) < leaveToOthersFor && g.othersSuffice()
+	return at != 0 && time.Since(g.node.started)-time.Duration(at) < g.leavesFor() && g.othersSuffice()
 }
 
 // othersSuffice tells whether the other voters are a majority, and have answered not long ago.
@@ -127,7 +145,7 @@ func (g *Group) othersSuffice() bool {
 			continue
 		}
 		voters++
-		if s.ID != serverID(g.node.o.Self) && g.peers.reachedSince(s.ID, time.Now().Add(-2*leaveToOthersFor)) {
+		if s.ID != serverID(g.node.o.Self) && g.peers.reachedSince(s.ID, time.Now().Add(-2*g.leavesFor())) {
 			others++
 		}
 	}

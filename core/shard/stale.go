@@ -51,32 +51,28 @@ func (t *transport) dropStale(id raft.ServerID, to raft.ServerAddress) {
 
 // abandon closes the connections on which this replica has sent entries as a leader. They are of no use any more, and would go on filling a narrow link.
 func (s *stream) abandon() {
-	s.mu.Lock()
-	var all []*streamConn
-	for c := range s.conns {
-		if c.entries {
-			all = append(all, c)
-		}
-	}
-	s.mu.Unlock()
-	for _, c := range all {
+	for _, c := range s.withEntries() {
 		dropUnsent(c.Conn)
 		c.Close()
 	}
 }
 
+// withEntries returns the connections that were dialled for entries.
+func (s *stream) withEntries() (all []*streamConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.entries {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
 // dropUnsent has the kernel drop what a connection has not sent yet when it is closed.
 func dropUnsent(c net.Conn) {
-	for {
-		switch is := c.(type) {
-		case *net.TCPConn:
-			is.SetLinger(0)
-			return
-		case interface{ NetConn() net.Conn }:
-			c = is.NetConn()
-		default:
-			return
-		}
+	if tcp := socketOf(c); tcp != nil {
+		tcp.SetLinger(0)
 	}
 }
 

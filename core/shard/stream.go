@@ -41,6 +41,7 @@ type streamConn struct {
 	entries bool
 	// waiting is since when what was written has not been answered, in nanoseconds of Unix time; 0 when nothing waits.
 	waiting atomic.Int64
+	probe   linkProbe // belongs to the watcher
 	once    sync.Once
 	err     error
 }

@@ -38,11 +38,16 @@ func (g *Group) watch() {
 	asked := uint64(0)
 	for {
 		r := g.cur.Load()
+		var soon <-chan time.Time
+		if g.waiting() >= linkInterval {
+			soon = time.After(linkInterval)
+		}
 		select {
 		case <-g.ctx.Done():
 			return
 		case <-r.events:
 		case <-r.raft.LeaderCh():
+		case <-soon:
 		case <-tick.C:
 			tick.Reset(UntilEven(watchInterval))
 			if asked != 0 && asked == g.raft().CurrentTerm() && g.barrier() != asked {

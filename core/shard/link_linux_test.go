@@ -1,0 +1,97 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// dropPackets has the kernel throw away whatever arrives for a connection, as a link does that carries nothing.
+func dropPackets(c *net.TCPConn) error {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var attached error
+	err = raw.Control(func(fd uintptr) {
+		program := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+		attached = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
+	})
+	return errors.Join(err, attached)
+}
+
+// TestLinkIsToldFromAProcessThatDoesNotRead: only bytes that have not reached the other machine count against the link.
+func TestLinkIsToldFromAProcessThatDoesNotRead(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		bytes   int
+		dropped bool
+	}{{"unread", 1000, false}, {"unread and no room for more", 64 << 20, false}, {"not arrived", 1000, true}} {
+		t.Run(test.name, func(t *testing.T) {
+			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			out, err := net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer out.Close()
+			in, err := l.AcceptTCP()
+			if err == nil && test.dropped {
+				err = dropPackets(in)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer in.Close()
+			out.SetWriteDeadline(time.Now().Add(linkHoldsFor))
+			out.Write(make([]byte, test.bytes))
+			var probe linkProbe
+			held := false
+			looks := time.NewTicker(linkInterval)
+			defer looks.Stop()
+			for range 2 * linkHoldsFor / linkInterval {
+				d, ok := deliveryOf(out)
+				if !ok {
+					t.Fatal("the kernel tells nothing")
+				}
+				held = probe.holds(d, <-looks.C) || held
+			}
+			if held != test.dropped {
+				t.Errorf("the link holds the bytes back: %t", held)
+			}
+		})
+	}
+}
+
+// TestBusyLeaderBehindANarrowLinkGivesWay: a node that has far too much to do waits longer for its writes, but not where the link is seen to hold them back.
+func TestBusyLeaderBehindANarrowLinkGivesWay(t *testing.T) {
+	attempts(t, func() error {
+		c := newCluster(t, 3, nil)
+		defer c.close()
+		old := c.leader()
+		old.mustPut("before=1")
+		old.node.syncs.felt(strainMax)
+		for _, conn := range old.group.cur.Load().trans.stream.withEntries() {
+			if err := dropPackets(socketOf(conn.Conn)); err != nil { // its acknowledgements
+				return err
+			}
+		}
+		began := time.Now()
+		old.group.Propose([]byte("stuck=1"))
+		c.until("the leader gives way, or is rid of the connections", func() bool {
+			return old.group.rest.lasts(time.Now()) || time.Since(began) > stuckFor+strainMax
+		})
+		if !old.group.rest.lasts(time.Now()) {
+			return fmt.Errorf("the leader waits on after %v", time.Since(began))
+		}
+		c.leader(c.others(old.id)...).mustPut("after=1")
+		return nil
+	})
+}
