@@ -111,6 +111,8 @@ type Controller struct {
 	moved      movedNodes
 	opened     time.Time
 	claims     chan claim
+	givenUpBy  chan string                   // see noteGivenUp
+	process    string                        // tells this process from one on a copy of its directory
 	founders   atomic.Pointer[[]meta.Server] // with which this node would begin a cluster
 	alone      atomic.Pointer[error]         // see Alone
 
@@ -148,7 +150,7 @@ func Open(o Options) (*Controller, error) {
 		o: o, log: o.Logger, id: id, machine: newMachine(), requests: peer.NewServer(), forwarded: make(chan struct{}, forwardedMax),
 		tick: NewNotifier(), current: make(chan struct{}), ready: make(chan struct{}),
 		level: cmp.Or(o.Level, meta.LevelNewest), balanceWake: make(chan struct{}, 1), removed: make(chan struct{}),
-		opened: time.Now(), claims: make(chan claim, 1),
+		opened: time.Now(), claims: make(chan claim, 1), givenUpBy: make(chan string, 1), process: newUUID(),
 	}
 	if err := c.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open controller: %w", err), id.close())
@@ -157,11 +159,14 @@ func Open(o Options) (*Controller, error) {
 }
 
 func (c *Controller) open() error {
-	var err error
+	givenUp, err := readGivenUp(c.o.FS, c.o.DataDir)
+	if err != nil {
+		return err
+	}
 	c.groups, err = shard.NewNode(shard.Options{
 		FS: c.o.FS, Dir: c.o.DataDir, ClusterID: c.id.clusterID, Self: c.Server(), Listen: c.o.Listen,
 		TLSServer: c.o.TLSServer, TLSClient: c.o.TLSClient, TLSOptional: c.o.TLSOptional, Revocations: c.o.Revocations, Resolve: c.resolve, Claimed: c.claimed,
-		Heartbeat: c.o.Heartbeat, CheckpointBytes: c.o.CheckpointBytes, Logger: c.log,
+		Heartbeat: c.o.Heartbeat, CheckpointBytes: c.o.CheckpointBytes, Logger: c.log, GivenUp: givenUp, IsGivenUp: c.noteGivenUp,
 	})
 	if err != nil {
 		return err
@@ -236,6 +241,7 @@ func (c *Controller) serve(ctx context.Context) error {
 	run.Go(func() error { c.lead.runBalance(ctx); return nil })
 	run.Go(func() error { c.keepPeers(ctx); return nil })
 	run.Go(func() error { return c.watchClaims(ctx) })
+	run.Go(func() error { return c.watchGivenUp(ctx) })
 	run.Go(func() error { return c.register(ctx, checked) })
 	run.Go(func() error { c.keepRegistered(ctx); return nil })
 	run.Go(func() error { return c.watchMetadata(ctx) })

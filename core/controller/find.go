@@ -51,6 +51,9 @@ func (c *Controller) find(ctx context.Context, addr string) error {
 }
 
 func (c *Controller) answerFind(_ context.Context, _ meta.NodeID, q *findRequest) (*findRequest, error) {
+	if _, led := c.Leader(); led {
+		q.Nodes = nil // the sender can register its address, and is refused then if it is a copy of a node that runs
+	}
 	if err := c.noteMoved(q); err != nil {
 		return nil, err
 	}

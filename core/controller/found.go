@@ -52,12 +52,15 @@ func (c *Controller) errClaimed(x claim) error {
 // listens whether members of a cluster call it. The cluster id is written last: cut short before that, it all happens again, and nobody has heard of the
 // first try.
 func (c *Controller) found(ctx context.Context) error {
+	if err := c.barred(); err != nil {
+		return err
+	}
 	listen := time.NewTimer(time.Until(c.opened.Add(c.o.FoundAfter)))
 	defer listen.Stop()
 	select {
 	case <-listen.C:
 	case x := <-c.claims:
-		return c.errClaimed(x)
+		return c.bar(c.errClaimed(x))
 	case <-ctx.Done():
 		return fmt.Errorf("found a cluster: %w", ctx.Err())
 	}
@@ -88,7 +91,7 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 			switch err := c.errClaimed(x); {
 			case x.cluster == c.id.clusterID(): // called while it was joining
 			case young:
-				return err
+				return c.bar(err)
 			case told.news(x.cluster):
 				c.log.Warn("another cluster calls this node", "err", err)
 			}
@@ -115,10 +118,12 @@ type whoMessage struct {
 	Cluster string      `cbor:"2,keyasint,omitempty"`
 	// Founders are the nodes that one without a cluster would begin one with, itself among them: those at the addresses of its Join, once all have answered.
 	Founders []meta.Server `cbor:"3,keyasint,omitempty"`
+	// Process is another one after each start.
+	Process string `cbor:"4,keyasint,omitempty"`
 }
 
 func (c *Controller) who() *whoMessage {
-	m := &whoMessage{Server: c.Server(), Cluster: c.id.clusterID()}
+	m := &whoMessage{Server: c.Server(), Cluster: c.id.clusterID(), Process: c.process}
 	if f := c.founders.Load(); f != nil {
 		m.Founders = *f
 	}

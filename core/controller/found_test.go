@@ -53,6 +53,50 @@ func TestClusterBegunByMistakeGivesWay(t *testing.T) {
 	start(t, all[0].o) // with the right directory
 }
 
+// A directory that was called once begins no cluster when the callers are down, whether or not it had begun one by then.
+func TestCalledDirectoryStaysBarred(t *testing.T) {
+	for _, listens := range []time.Duration{0, patience} {
+		o := options(1)
+		o.FoundAfter = listens
+		m := launch(t, o)
+		if listens == 0 {
+			m.awaitReady()
+		}
+		m.claimed("older", meta.Server{Node: 2, Incarnation: "b"})
+		m.ends()
+		m.stop()
+		o.FoundAfter = 0
+		again := launch(t, o)
+		if err := again.ends(); !errors.Is(err, ErrClaimed) || !strings.Contains(err.Error(), "cluster older") || !strings.Contains(err.Error(), barredFile) {
+			t.Fatal(err)
+		}
+		again.stop()
+		if listens > 0 {
+			o.Listen, o.Join = "127.0.0.1:0", []string{start(t, options(2)).Addr()}
+			start(t, o).stop()
+		} else if err := o.FS.Remove(again.barredPath()); err != nil {
+			t.Fatal(err)
+		}
+		start(t, o)
+	}
+}
+
+func TestCopyOfARunningNodeIsRefused(t *testing.T) {
+	all := trio(t)
+	for _, m := range all {
+		o := m.o
+		o.FS, o.Listen, o.Join = m.o.FS.(*vfs.Mem).CrashClone(func() bool { return true }), "127.0.0.1:0", []string{all[0].Addr(), all[1].Addr()}
+		if err := launch(t, o).ends(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), m.Addr()) {
+			t.Fatalf("a copy of node %d: %v", m.Self(), err)
+		}
+		for _, other := range all {
+			if n, _ := other.Image().Node(m.Self()); n.Addr != m.Addr() {
+				t.Errorf("node %d has %s for node %d, which runs at %s", other.Self(), n.Addr, m.Self(), m.Addr())
+			}
+		}
+	}
+}
+
 // A cluster that another node has joined is somebody's: calls for one of its nodes change nothing.
 func TestGrownClusterStays(t *testing.T) {
 	old := trio(t)

@@ -61,7 +61,7 @@ type joinAnswer struct {
 func (c *Controller) enterCluster(ctx context.Context) error {
 	switch {
 	case c.id.clusterID() != "":
-		return nil
+		return c.barred()
 	case len(c.o.Join) > 0:
 		return c.join(ctx)
 	}
@@ -167,6 +167,9 @@ func (c *Controller) joinVia(ctx context.Context, addr string) error {
 	}
 	if answer.Refused != "" {
 		return fmt.Errorf("join via %s: %w: %s", addr, ErrRefused, answer.Refused)
+	}
+	if err := c.unbar(); err != nil {
+		return err
 	}
 	c.log.Info("joined a cluster", "cluster", answer.ClusterID, "node", c.Self(), "via", addr)
 	return c.id.change(func(f *identityJSON) { f.ClusterID, f.Peers, f.Names = answer.ClusterID, answer.Peers, answer.Names })

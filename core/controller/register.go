@@ -27,12 +27,14 @@ type registerRequest struct {
 	Replace bool `cbor:"3,keyasint,omitempty"`
 	// Returns is true of a directory that has belonged to the cluster.
 	Returns bool `cbor:"4,keyasint,omitempty"`
+	// Process is the one that asks, as in whoMessage.
+	Process string `cbor:"5,keyasint,omitempty"`
 }
 
 // moveAnswer is what a node hears that has moved to another address.
 type moveAnswer struct {
 	Removed bool           `cbor:"1,keyasint,omitempty"` // it was removed from the cluster
-	Refusal *kcode.Refusal `cbor:"2,keyasint,omitempty"` // its id belongs to another data directory
+	Refusal *kcode.Refusal `cbor:"2,keyasint,omitempty"` // its id belongs to another data directory, or to a copy of its own
 }
 
 // register tells the cluster of this node as it is now, then reports readiness.
@@ -117,7 +119,7 @@ func (c *Controller) acceptMove(ctx context.Context, _ meta.NodeID, q *registerR
 		return nil, fmt.Errorf("register node %d: not a node of this cluster", n.ID)
 	}
 	res, err := c.Submit(ctx, q)
-	if err == nil && res.Err != nil && known.Incarnation != n.Incarnation {
+	if err == nil && res.Err != nil && (known.Incarnation != n.Incarnation || res.Err.Code == kcode.DuplicateBrokerRegistration) {
 		return &moveAnswer{Refusal: res.Err}, nil
 	}
 	return &moveAnswer{}, OneError(res, err)
@@ -125,7 +127,7 @@ func (c *Controller) acceptMove(ctx context.Context, _ meta.NodeID, q *registerR
 
 // registration says what this node is now.
 func (c *Controller) registration() *registerRequest {
-	return &registerRequest{Node: c.o.Self, Level: c.level, Replace: c.o.Replace, Returns: true}
+	return &registerRequest{Node: c.o.Self, Level: c.level, Replace: c.o.Replace, Returns: true, Process: c.process}
 }
 
 func (c *Controller) tryRegister(ctx context.Context) error {
@@ -183,12 +185,40 @@ func (x *execution) register(ctx context.Context, q *registerRequest) (meta.Resu
 	if err := x.ownerWaits(q); err != nil {
 		return meta.Result{Err: err}, nil
 	}
+	if err := x.runsElsewhere(ctx, q); err != nil {
+		return meta.Result{Err: err}, nil
+	}
 	res, err := x.commit(ctx, &meta.RegisterNode{Node: q.Node, Level: q.Level})
 	if err == nil && res.Err == nil {
 		x.setDown(q.Node.Server(), false)
 	}
 	x.membersChanged()
 	return res, err
+}
+
+// runsElsewhere refuses new addresses of a node while another process answers as that node at the old one: a copy of its directory was started, as on a cloned machine.
+func (l *lead) runsElsewhere(ctx context.Context, q *registerRequest) *kcode.Refusal {
+	n := q.Node
+	old, known := l.c.Image().Node(n.ID)
+	if !known || old.Fenced || old.Server() != n.Server() || q.Process == "" || old.Addr == n.Addr && old.KafkaHost == n.KafkaHost && old.KafkaPort == n.KafkaPort {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	for _, addr := range []string{old.Addr, old.Name} { // its certificate may be for the name alone
+		var there whoMessage
+		if addr == "" {
+			continue
+		}
+		if _, err := l.c.askAddr(ctx, addr, "who", l.c.who(), &there); err != nil || there.Server != n.Server() || there.Process == q.Process {
+			continue
+		}
+		refusal := kcode.Refuse(kcode.DuplicateBrokerRegistration,
+			"Node %d runs at %s already, on a copy of this data directory. Stop one of the two; a further node needs an id of its own and an empty directory", n.ID, addr)
+		l.c.log.Warn("a copy of a node's data directory was started while the node runs", "node", n.ID, "address", n.Addr, "answer", refusal.Message)
+		return refusal
+	}
+	return nil
 }
 
 // ownerWaits returns why a node does not get its id, or not yet: it belongs to another data directory that was heard of not long ago.

@@ -29,6 +29,17 @@ func Survivors(fsys vfs.FS, dir string, lost []meta.NodeID, begin bool) (self me
 	if slices.Contains(lost, f.NodeID) {
 		return f.NodeID, nil, fmt.Errorf("node %d is the one whose directory this is: it is not lost", f.NodeID)
 	}
-	found, err = shard.Survivors(fsys, dir, id.server(), lost, begin)
+	found, err = shard.Survivors(fsys, dir, id.server(), lost, false)
+	if err != nil || !begin {
+		return f.NodeID, found, err
+	}
+	var gone []meta.Server
+	for _, s := range found {
+		gone = append(gone, slices.DeleteFunc(slices.Clone(s.Members), func(m meta.Server) bool { return !slices.Contains(lost, m.Node) })...)
+	}
+	if err := giveUp(fsys, dir, gone); err != nil { // first: afterwards the shards no longer name them
+		return f.NodeID, nil, err
+	}
+	found, err = shard.Survivors(fsys, dir, id.server(), lost, true)
 	return f.NodeID, found, err
 }

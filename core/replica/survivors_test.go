@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"sluice/core/controller"
 	"sluice/core/meta"
@@ -42,6 +43,23 @@ func TestAClusterGoesOnFromOneDisk(t *testing.T) {
 	}
 	all[0] = start(t, left)
 	holds(t, all[:1], "t", 5)
+	oldDirectoriesEnd := func() {
+		t.Helper()
+		for _, m := range []*member{launch(t, all[1].o), launch(t, all[2].o)} {
+			select {
+			case <-m.done:
+			case <-time.After(patience):
+				t.Fatalf("node %d goes on with its old directory", m.Self())
+			}
+			if !errors.Is(m.err, controller.ErrGivenUp) {
+				t.Fatalf("node %d: %v", m.Self(), m.err)
+			}
+		}
+	}
+	oldDirectoriesEnd()
+	all[0].stop()
+	oldDirectoriesEnd() // also when nobody tells them
+	all[0] = all[0].restart()
 	for i := range 2 {
 		o := brisk(options(meta.NodeID(i+2), all[0].Addr()))
 		all[i+1] = start(t, replacing(o))

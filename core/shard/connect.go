@@ -74,6 +74,9 @@ func (n *Node) judge(p preface) (*Group, Handler, byte) {
 	if p.kind == KindJoin && p.cluster != "" && p.cluster != cluster {
 		return nil, nil, answerCluster
 	}
+	if slices.Contains(n.o.GivenUp, p.from) {
+		return nil, nil, answerGivenUp
+	}
 	if p.kind == kindRaft || p.kind == kindEntries && !n.o.withoutFrames {
 		from, ok := parseServer(p.from)
 		if p.to != n.o.Self.String() || !ok || from.Incarnation == "" {
@@ -125,6 +128,9 @@ func (n *Node) dialServer(ctx context.Context, p preface, to raft.ServerAddress)
 	server, ok := parseServer(string(to))
 	if !ok {
 		return nil, fmt.Errorf("dial server %q: not a server's id", to)
+	}
+	if slices.Contains(n.o.GivenUp, string(to)) {
+		return nil, fmt.Errorf("dial server %q: %w", to, errGivenUp)
 	}
 	addrs := n.o.Resolve(server.Node)
 	if len(addrs) == 0 {
@@ -213,6 +219,9 @@ func (n *Node) dialAddr(ctx context.Context, addr string, all []string, kind str
 	}
 	if err := introduce(ctx, c, hello); err != nil {
 		c.Close()
+		if errors.Is(err, errGivenUp) && n.o.IsGivenUp != nil {
+			n.o.IsGivenUp(addr)
+		}
 		return nil, fmt.Errorf("dial %s for %s: %w", addr, kind, err)
 	}
 	return c, nil
@@ -257,6 +266,9 @@ func introduce(ctx context.Context, c net.Conn, hello []byte) error {
 	var answer [1]byte
 	if _, err := c.Read(answer[:]); err != nil {
 		return fmt.Errorf("read answer to preface: %w", err)
+	}
+	if answer[0] == answerGivenUp {
+		return fmt.Errorf("%w: %w", ErrRefused, errGivenUp)
 	}
 	if answer[0] != answerWelcome {
 		return fmt.Errorf("%w: %s", ErrRefused, answerText[answer[0]])

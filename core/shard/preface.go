@@ -39,6 +39,7 @@ const (
 	answerTarget
 	answerShard
 	answerKind
+	answerGivenUp
 )
 
 var answerText = map[byte]string{
@@ -47,7 +48,11 @@ var answerText = map[byte]string{
 	answerTarget:  "it is another server",
 	answerShard:   "it has no replica of the shard",
 	answerKind:    "it does not serve the kind",
+	answerGivenUp: errGivenUp.Error(),
 }
+
+// errGivenUp is returned between a node that has begun shards anew and one of their former members.
+var errGivenUp = errors.New("shards were begun anew without one of the two")
 
 var errBadPreface = errors.New("connection does not begin with a preface")
 

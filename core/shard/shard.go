@@ -118,6 +118,10 @@ type Options struct {
 	Resolve func(meta.NodeID) []string
 	// Claimed hears of members of another cluster that connect to this node as one of theirs; nil ignores them. It must not block.
 	Claimed func(cluster string, by meta.Server)
+	// GivenUp are the servers without which this node has begun shards anew (see Survivors), as `<node>.<incarnation>`. It has no connections with them.
+	GivenUp []string
+	// IsGivenUp is told the address of a node that answers so to this one. It must not block; nil when nobody asks.
+	IsGivenUp func(by string)
 	// Heartbeat is Raft's heartbeat and election timeout; zero means DefaultHeartbeat.
 	Heartbeat time.Duration
 	// CheckpointBytes of log since the last checkpoint cause the next; zero means
