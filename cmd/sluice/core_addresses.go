@@ -2,11 +2,13 @@ package main
 
 import (
 	"cmp"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"sluice/core/meta"
@@ -17,7 +19,7 @@ import (
 func (n *coreNode) listen() ([]meta.Listener, error) {
 	var told []meta.Listener
 	for _, l := range n.config.AllListeners() {
-		served, err := n.kafkaListener(&l)
+		served, cert, err := n.kafkaListener(&l)
 		if err != nil {
 			return nil, err
 		}
@@ -29,7 +31,7 @@ func (n *coreNode) listen() ([]meta.Listener, error) {
 		n.listeners = append(n.listeners, served)
 		address := l.Advertise
 		if address == "" {
-			address = toldAddress(socket.Addr().String(), n.config.Join)
+			address = toldAddress(nameOrIP(l.Listen, socket.Addr().String(), cert), n.config.Join)
 		}
 		host, port, err := splitAddress(address)
 		if err != nil {
@@ -39,6 +41,28 @@ func (n *coreNode) listen() ([]meta.Listener, error) {
 		n.told = append(n.told, []any{"listener", l.Name, "listens", socket.Addr().String(), "told", address})
 	}
 	return told, nil
+}
+
+// nameOrIP chooses between the host that a listener was given and the IP address that its socket is bound to. The port is the socket's.
+//
+// Clients check the certificate against the host that they are told, so a certificate that holds only one of the two decides. Otherwise a name is told, as in
+// Kafka. The exception is localhost: clients may resolve it to ::1 while the socket has 127.0.0.1.
+func nameOrIP(listen, bound string, cert *x509.Certificate) string {
+	name, _, _ := net.SplitHostPort(listen) // the configuration was checked
+	ip, port, _ := net.SplitHostPort(bound)
+	if _, err := netip.ParseAddr(name); err == nil || name == "" || net.ParseIP(ip).IsUnspecified() {
+		return bound
+	}
+	byName := !strings.EqualFold(name, "localhost")
+	if cert != nil {
+		if hasName, hasIP := cert.VerifyHostname(name) == nil, cert.VerifyHostname(ip) == nil; hasName != hasIP {
+			byName = hasName
+		}
+	}
+	if byName {
+		return net.JoinHostPort(name, port)
+	}
+	return bound
 }
 
 func splitAddress(address string) (host string, port int32, err error) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/netip"
@@ -24,12 +25,12 @@ var clientAuths = map[string]tls.ClientAuthType{
 	conf.ClientAuthRequired: tls.RequireAndVerifyClientCert, conf.ClientAuthRequested: tls.VerifyClientCertIfGiven, conf.ClientAuthNone: tls.NoClientCert,
 }
 
-// kafkaListener is a listener without its socket.
-func (n *coreNode) kafkaListener(l *conf.Listener) (kafka.Listener, error) {
+// kafkaListener is a listener without its socket, and its certificate if it has one.
+func (n *coreNode) kafkaListener(l *conf.Listener) (kafka.Listener, *x509.Certificate, error) {
 	out := kafka.Listener{Name: l.Name, Mechanisms: l.LoginMechanisms(), Revocations: n.revoked.guard}
 	source, err := n.certificate(l.Name, l.TLS)
 	if source == nil {
-		return out, err
+		return out, nil, err
 	}
 	out.TLS = source.ServerAsking(clientAuths[l.CertificateOfClients()])
 	rules, err := principal.Parse(l.Login.PrincipalRules)
@@ -43,7 +44,7 @@ func (n *coreNode) kafkaListener(l *conf.Listener) (kafka.Listener, error) {
 		}
 		return who, err
 	}
-	return out, err
+	return out, source.Certificate(), err
 }
 
 const (
