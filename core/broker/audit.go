@@ -15,7 +15,6 @@ import (
 	"sluice/core/audit"
 	"sluice/core/auth"
 	"sluice/core/kafka"
-	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
 	"sluice/core/peer"
 	"sluice/core/record"
@@ -202,12 +201,12 @@ func (b *Broker) auditShard(ctx context.Context) (meta.ShardID, error) {
 	if t := b.ctl.Image().Topic(meta.AuditTopic); t != nil {
 		return t.Partitions[0].Shard, nil
 	}
-	results := b.ctl.CreateTopics(ctx, []meta.NewTopic{{
+	err := b.makeOwnTopic(ctx, meta.NewTopic{
 		Name: meta.AuditTopic, Partitions: 1, ReplicationFactor: -1,
 		Configs: map[string]string{"cleanup.policy": "delete", "retention.ms": strconv.FormatInt(auditRetention.Milliseconds(), 10)},
-	}}, false)
-	if len(results) == 1 && results[0].Err != nil && results[0].Err.Code != kcode.TopicAlreadyExists {
-		return 0, fmt.Errorf("create %s: %w", meta.AuditTopic, results[0].Err)
+	})
+	if err != nil {
+		return 0, err
 	}
 	t := b.ctl.Image().Topic(meta.AuditTopic)
 	if t == nil {

@@ -78,6 +78,7 @@ type Broker struct {
 	relay      *relay
 	converting chan struct{} // has one element for each answer that is being converted
 	internal   sync.Mutex    // one creation of an internal topic at a time
+	unmade     unmadeTopics
 	parts      map[string]part
 	ready      chan struct{}
 }

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"fmt"
+	"sync"
+	"time"
 
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
@@ -19,16 +21,51 @@ func (b *Broker) internalTopic(ctx context.Context, name string) (*meta.Topic, e
 	if t := b.ctl.Image().Topic(name); t != nil {
 		return t, nil
 	}
-	results := b.ctl.CreateTopics(ctx, []meta.NewTopic{{
+	err := b.makeOwnTopic(ctx, meta.NewTopic{
 		Name: name, Partitions: b.ctl.Defaults().OffsetsPartitions, ReplicationFactor: -1,
 		Configs: map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"},
-	}}, false)
-	if len(results) == 1 && results[0].Err != nil && results[0].Err.Code != kcode.TopicAlreadyExists {
-		return nil, fmt.Errorf("create %s: %w", name, results[0].Err)
+	})
+	if err != nil {
+		return nil, err
 	}
 	t := b.ctl.Image().Topic(name)
 	if t == nil {
 		return nil, fmt.Errorf("create %s: %w", name, shard.ErrUnknown)
 	}
 	return t, nil
+}
+
+// makeOwnTopic creates an internal topic unless it exists. A refusal is logged as well as returned: most clients drop the reason and ask again in silence.
+func (b *Broker) makeOwnTopic(ctx context.Context, t meta.NewTopic) error {
+	refused := b.ctl.CreateTopics(ctx, []meta.NewTopic{t}, false)[0].Err
+	if refused == nil || refused.Code == kcode.TopicAlreadyExists {
+		return nil
+	}
+	if ctx.Err() == nil && refused.Code != kcode.RequestTimedOut && b.unmade.due(t.Name, time.Now()) {
+		b.log.Warn("an internal topic cannot be created", "topic", t.Name, "reason", refused.Message)
+	}
+	return fmt.Errorf("create %s: %w", t.Name, refused)
+}
+
+// unmadeLogInterval is the least time between two log lines about one internal topic. Clients ask for it several times a second.
+const unmadeLogInterval = time.Minute
+
+// unmadeTopics remembers when the refusal of each internal topic was last logged.
+type unmadeTopics struct {
+	mu     sync.Mutex
+	logged map[string]time.Time
+}
+
+// due tells whether a refusal is to be logged now.
+func (u *unmadeTopics) due(name string, now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if last, ok := u.logged[name]; ok && now.Sub(last) < unmadeLogInterval {
+		return false
+	}
+	if u.logged == nil {
+		u.logged = make(map[string]time.Time)
+	}
+	u.logged[name] = now
+	return true
 }

@@ -15,6 +15,23 @@ const (
 	AuditTopic       = "sluice.audit" // kept by time, unlike the others
 )
 
+// ownTopics are the topics that the cluster, the gateways, the alerts and the connectors make when they first need them.
+var ownTopics = []string{
+	OffsetsTopic, TransactionTopic, ShareTopic, AuditTopic,
+	"sluice.dead-letter", "sluice.gateways", "sluice.gateway-config", "sluice.devices", "sluice.alerts", "sluice.alert-state", "sluice.connect-state",
+}
+
+// OwnTopicLike returns the topic of Sluice's own that has this name or collides with it, and "" if there is none.
+func OwnTopicLike(name string) string {
+	name = NormalizedName(name)
+	for _, own := range ownTopics {
+		if len(own) == len(name) && NormalizedName(own) == name {
+			return own
+		}
+	}
+	return ""
+}
+
 // topicNameMax is Kafka's limit, so that `<name>-<partition>` fits a file name.
 const topicNameMax = 249
 

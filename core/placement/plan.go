@@ -116,12 +116,8 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 	if p.image.Topic(t.Name) != nil {
 		return kcode.Refuse(kcode.TopicAlreadyExists, "Topic '%s' already exists.", t.Name)
 	}
-	other := normalized[meta.NormalizedName(t.Name)]
-	if c := p.image.Colliding(t.Name); c != nil {
-		other = c.Name
-	}
-	if other != "" && other != t.Name {
-		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s", t.Name, other)
+	if refused := p.checkCollision(t.Name, normalized); refused != nil {
+		return refused
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		if err := meta.ValidateTopicConfig(name, t.Configs[name]); err != nil {
@@ -129,6 +125,24 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 		}
 	}
 	return meta.CheckInternalConfigs(t.Name, t.Configs)
+}
+
+// checkCollision refuses a name that differs from another only in '.' and '_'. Sluice's own topics count before they exist, or they could never be made.
+func (p *Planner) checkCollision(name string, normalized map[string]string) *kcode.Refusal {
+	other := normalized[meta.NormalizedName(name)]
+	if c := p.image.Colliding(name); c != nil {
+		other = c.Name
+	}
+	collides := other != "" && other != name
+	switch own := meta.OwnTopicLike(name); {
+	case collides && own == name:
+		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s. Sluice needs the name: copy the records of %[2]s to another topic and delete it.", name, other)
+	case collides:
+		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s", name, other)
+	case own != "" && own != name:
+		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with %s, which Sluice makes when it needs it: '.' and '_' count as the same. Choose another name.", name, own)
+	}
+	return nil
 }
 
 // withInternalConfigs adds what the topics of coordinators need: they are compacted, as Kafka's.

@@ -327,3 +327,27 @@ func TestMetadataVoters(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesOfOwnTopicsStayFree(t *testing.T) {
+	w := newWorld(1)
+	for name, own := range map[string]string{
+		"__consumer.offsets": meta.OffsetsTopic, "._transaction_state": meta.TransactionTopic, "__share.group.state": meta.ShareTopic,
+		"sluice_audit": meta.AuditTopic, "sluice_dead-letter": "sluice.dead-letter", "sluice_gateways": "sluice.gateways",
+	} {
+		if err := w.create(plain(name))[0].Err; err == nil || err.Code != kcode.InvalidTopic || !strings.Contains(err.Message, own) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if err := w.create(plain(own))[0].Err; err != nil {
+			t.Errorf("%s: %v", own, err)
+		}
+	}
+	// An earlier release planned such a topic, and its command still applies.
+	old := w.planner().CreateTopics([]meta.NewTopic{plain("sluice_other")})
+	old.Topics[0].Name = "sluice_alerts"
+	if err := w.do(old).Topics[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	if err := w.create(plain("sluice.alerts"))[0].Err; err == nil || !strings.Contains(err.Message, "copy the records of sluice_alerts to another topic and delete it") {
+		t.Errorf("beside a topic that collides: %v", err)
+	}
+}
