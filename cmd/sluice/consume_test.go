@@ -217,6 +217,47 @@ func TestConsumeWithNothingToDo(t *testing.T) {
 	}
 }
 
+// A group that cannot be joined ends reading after --timeout, or is named once.
+func TestConsumeWithoutACoordinator(t *testing.T) {
+	const waiting = "sluice: group g cannot be joined: "
+	for _, c := range []struct {
+		name                 string
+		timeout, end, joined bool
+		err                  error
+		ends, tells          bool
+	}{
+		{name: "--timeout", timeout: true, err: kerr.CoordinatorNotAvailable, ends: true},
+		{name: "--exit", end: true, err: kerr.CoordinatorNotAvailable, ends: true},
+		{name: "no flag", err: kerr.CoordinatorNotAvailable, tells: true},
+		{name: "--timeout after a join", timeout: true, joined: true, err: kerr.CoordinatorNotAvailable, tells: true},
+		{name: "a rebalance", timeout: true, err: kerr.RebalanceInProgress},
+	} {
+		var errs bytes.Buffer
+		r := &reading{consume: &consume{connection: connection{timeout: 4 * time.Second}, group: "g"}, c: consumeCommand(), names: []string{"t"}}
+		r.c.SetErr(&errs)
+		r.mu.wake, r.mu.topics = func() {}, map[string]*readTopic{"t": {known: true}}
+		if c.timeout {
+			r.c.Flags().Set("timeout", "4s")
+		}
+		if c.end {
+			r.until = &position{kind: atEnd}
+		}
+		if c.joined {
+			r.joined(t.Context(), nil, map[string][]int32{"t": {0}})
+			r.lost(t.Context(), nil, nil)
+		}
+		now := time.Now()
+		for _, after := range []time.Duration{0, 3 * time.Second, 4 * time.Second, 5 * time.Second} {
+			r.sessionFailed(&kgo.ErrGroupSession{Err: c.err}, now.Add(after))
+			late := after >= 4*time.Second
+			done, err := r.finished(now.Add(after))
+			if done != (late && c.ends) || done && !errors.Is(err, c.err) || (strings.Count(errs.String(), waiting) == 1) != (late && c.tells) {
+				t.Errorf("%s, after %v: %t, %v, %q", c.name, after, done, err, errs.String())
+			}
+		}
+	}
+}
+
 func TestConsumeWithAnotherStrategy(t *testing.T) {
 	startCore(t, t.TempDir())
 	ok(t, "", "topic", "create", "t", "-p", "1")

@@ -77,7 +77,7 @@ func (r *reading) fail(err error) {
 func (r *reading) pause() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.until != nil && r.group != "" {
+	if r.group != "" && (r.until != nil || !r.mu.member.now) {
 		return lookSoon
 	}
 	for _, t := range r.mu.topics {
@@ -126,7 +126,7 @@ func (r *reading) lookAround(ctx context.Context) (starts, error) {
 			return begin, fmt.Errorf("consume %s: %w", name, err)
 		}
 	}
-	if r.group != "" && r.until != nil {
+	if r.group != "" && r.lookAtCoordinator(ctx) && r.until != nil {
 		return begin, r.lookAtOthers(ctx)
 	}
 	return begin, nil

@@ -12,6 +12,10 @@ import (
 func (r *reading) joined(_ context.Context, _ *kgo.Client, added map[string][]int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.mu.member.told {
+		r.note("group %s is joined", r.group)
+	}
+	r.mu.member = membership{now: true, ever: true}
 	if len(added) > 0 {
 		r.mu.idle = time.Time{}
 	} else if r.mu.idle.IsZero() {
@@ -68,6 +72,7 @@ func (r *reading) revoked(ctx context.Context, client *kgo.Client, list map[stri
 func (r *reading) lost(_ context.Context, _ *kgo.Client, list map[string][]int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.mu.member.now = false // until joined is called for the next session
 	for name, partitions := range list {
 		for _, partition := range partitions {
 			r.partLocked(name, partition).mine = false

@@ -38,8 +38,9 @@ type reading struct {
 	mu struct {
 		sync.Mutex
 		topics map[string]*readTopic
-		others bool               // the group has read everything, whoever did
-		idle   time.Time          // since when the group gives this member nothing; zero while it gives something or does not answer
+		others bool      // the group has read everything, whoever did
+		idle   time.Time // since when the group gives this member nothing; zero while it gives something or does not answer
+		member membership
 		wake   context.CancelFunc // ends a poll, so that finished is asked again
 		err    error              // of follow; reading ends with it
 	}
@@ -236,6 +237,7 @@ func (r *reading) problems(list []kgo.FetchError) error {
 		case errors.As(e.Err, &lost):
 			r.note("%s partition %d: the cluster lost records before offset %d; it is read on from there", e.Topic, e.Partition, lost.ResetTo)
 		case heals(e.Err):
+			r.sessionFailed(e.Err, time.Now())
 			if errors.Is(e.Err, kerr.UnknownTopicID) {
 				r.stuck(e.Topic)
 			}
@@ -262,10 +264,8 @@ func (r *reading) stuck(topic string) {
 
 // heals tells whether the client goes on by itself after an error, or follow makes it do so.
 func heals(err error) bool {
-	for _, code := range []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress} {
-		if errors.Is(err, code) {
-			return true
-		}
+	if ofRebalance(err) {
+		return true
 	}
 	var session *kgo.ErrGroupSession
 	var code *kerr.Error
@@ -273,6 +273,11 @@ func heals(err error) bool {
 		return true // no coordinator can be reached now
 	}
 	return kerr.IsRetriable(err)
+}
+
+// ofRebalance tells whether an error only asks a member to join again.
+func ofRebalance(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
 }
 
 // notDecoded tells of the first value that is not what --decode says; such values are printed as they are.
