@@ -209,6 +209,36 @@ func TestNormaliseCBORToJSON(t *testing.T) {
 	same(t, got, []out{{"t", "city/north/temperature/7", `{"1":[true,"x"],"b":"AQI=","t":21.5}`, noon.UnixMilli(), []string{"content-type=application/json"}}})
 }
 
+func TestEveryKindOfCBORAsJSON(t *testing.T) {
+	const twice = `the payload has no form in JSON: a map has the key "1" twice`
+	date := "c074" + hex.EncodeToString([]byte("2013-03-21T20:04:00Z"))
+	for payload, want := range map[string]string{
+		"a16161c249400000000000000000":               `{"a":1180591620717411303424}`,
+		"82c3490100000000000000003bffffffffffffffff": `[-18446744073709551617,-18446744073709551616]`,
+		"1bffffffffffffffff":                         `18446744073709551615`,
+		"c2592001" + strings.Repeat("ff", 8193):      "the payload has no form in JSON: a number has more than 65536 bits",
+		"a201616161316162":                           twice, // {1: "a", "1": "b"}
+		"81a2016161016162":                           twice, // [{1: "a", 1: "b"}]
+		"a241ff0141fe02":                             `{"/g==":2,"/w==":1}`,
+		"a3416101f602d864616203":                     `{"a":1,"b":3,"null":2}`,
+		"a1" + date + date:                           `{"2013-03-21T20:04:00Z":"2013-03-21T20:04:00Z"}`,
+		"85f97e00fa7f800000f7f0c1f97e00":             `[null,null,null,null,null]`, // NaN, infinity, undefined, simple(16), the time NaN
+		"82c48221196ab3d818420102":                   `[[-2,27315],"AQI="]`,
+	} {
+		b, err := hex.DecodeString(payload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := toJSON(formatCBOR, b)
+		if err != nil {
+			got = []byte(err.Error())
+		}
+		if string(got) != want {
+			t.Errorf("%.60s: %.100s, want %s", payload, got, want)
+		}
+	}
+}
+
 func FuzzNormalise(f *testing.F) {
 	for _, seed := range []string{"", "1", `{"a":1}`, `[{"n":"a","v":1}]`, "\x81\xa2\x00aa\x02\x01", "\xa1\xff", "\x9f\x9f\x9f"} {
 		f.Add([]byte(seed))

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"math"
 	"strings"
-
-	"github.com/fxamacker/cbor/v2"
 
 	"sluice/core/record"
 	"sluice/edge/buffer"
@@ -156,15 +153,6 @@ func Detect(contentType string, payload []byte) string {
 	return formatRaw
 }
 
-// cborMode bounds what a hostile payload can cost.
-var cborMode = func() cbor.DecMode {
-	mode, err := cbor.DecOptions{MaxNestedLevels: 32, MaxArrayElements: 65536, MaxMapPairs: 65536, DefaultMapType: nil}.DecMode()
-	if err != nil {
-		panic("BUG: cbor options: " + err.Error())
-	}
-	return mode
-}()
-
 // toJSON returns payload as JSON: raw bytes become a string.
 func toJSON(format string, payload []byte) ([]byte, error) {
 	switch format {
@@ -181,39 +169,4 @@ func toJSON(format string, payload []byte) ([]byte, error) {
 		return json.Marshal(v)
 	}
 	return json.Marshal(string(payload))
-}
-
-// DecodeCBOR returns what a payload says, as values that JSON can say as well.
-func DecodeCBOR(payload []byte) (any, error) {
-	var v any
-	if err := cborMode.Unmarshal(payload, &v); err != nil {
-		return nil, fmt.Errorf("the payload is not CBOR: %w", err)
-	}
-	return jsonable(v), nil
-}
-
-// jsonable makes what CBOR can say sayable in JSON: keys become strings, byte strings base64, NaN null.
-func jsonable(v any) any {
-	switch v := v.(type) {
-	case map[any]any:
-		m := make(map[string]any, len(v))
-		for k, e := range v {
-			m[fmt.Sprint(k)] = jsonable(e)
-		}
-		return m
-	case []any:
-		for i := range v {
-			v[i] = jsonable(v[i])
-		}
-		return v
-	case float64:
-		if math.IsNaN(v) || math.IsInf(v, 0) {
-			return nil
-		}
-	case float32:
-		return jsonable(float64(v))
-	case cbor.Tag:
-		return jsonable(v.Content)
-	}
-	return v
 }
