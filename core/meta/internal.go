@@ -1,15 +1,59 @@
 package meta
 
 import (
-	"strings"
+	"maps"
+	"slices"
 
 	"sluice/core/kafka/kcode"
 )
 
-// CheckInternalConfigs refuses retention for a topic of the coordinators. It would be shown and have no effect.
-func CheckInternalConfigs(topic string, set map[string]string) *kcode.Refusal {
-	if IsInternal(topic) && topic != AuditTopic && strings.Contains(set["cleanup.policy"], "delete") {
-		return kcode.Refuse(kcode.InvalidConfig, "The cleanup.policy of the internal topic %s stays compact: its coordinators remove the records that they no longer need.", topic)
+const (
+	cleanupPolicy = "cleanup.policy"
+	minLag        = "min.compaction.lag.ms"
+	maxLag        = "max.compaction.lag.ms"
+)
+
+// ofCoordinators tells whether coordinators write the topic, and remove its records themselves.
+func ofCoordinators(topic string) bool { return IsInternal(topic) && topic != AuditTopic }
+
+// CheckTopicChange refuses settings that are valid one by one, but not together or not for this topic. Now are the topic's own settings, nil for a new topic.
+// Applying a command does not call it: nodes of earlier releases accept such settings.
+func CheckTopicChange(now map[string]string, c ConfigChange) *kcode.Refusal {
+	if policy, set := c.Set[cleanupPolicy]; set && ofCoordinators(c.Name) {
+		if list := SplitList(policy); !slices.Contains(list, "compact") || slices.Contains(list, "delete") { // it would be shown and have no effect
+			return kcode.Refuse(kcode.InvalidConfig, "The cleanup.policy of the internal topic %s stays compact: its coordinators remove the records that they no longer need.", c.Name)
+		}
+	}
+	// Lags that an earlier release let in stop no change that leaves them as they are.
+	before, after := NewTopicSettings(now, nil), NewTopicSettings(c.over(now), nil)
+	changed := before.MinCompactionLagMs != after.MinCompactionLagMs || before.MaxCompactionLagMs != after.MaxCompactionLagMs
+	if changed && after.MinCompactionLagMs > after.MaxCompactionLagMs {
+		return kcode.Refuse(kcode.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", minLag, after.MinCompactionLagMs, maxLag, after.MaxCompactionLagMs)
 	}
 	return nil
+}
+
+// KeepingCompact returns the change so that a topic of the coordinators goes back to compact where another topic would go back to the default cleanup.policy.
+func (c ConfigChange) KeepingCompact() ConfigChange {
+	_, set := c.Set[cleanupPolicy]
+	if c.Type != ResourceTopic || !ofCoordinators(c.Name) || set || !c.Replace && !slices.Contains(c.Delete, cleanupPolicy) {
+		return c
+	}
+	values := map[string]string{cleanupPolicy: "compact"}
+	maps.Copy(values, c.Set)
+	c.Set = values
+	return c
+}
+
+// over returns the settings of a resource after the change.
+func (c ConfigChange) over(now map[string]string) map[string]string {
+	values := map[string]string{}
+	if !c.Replace {
+		maps.Copy(values, now)
+	}
+	for _, name := range c.Delete {
+		delete(values, name)
+	}
+	maps.Copy(values, c.Set)
+	return values
 }

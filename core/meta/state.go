@@ -3,7 +3,6 @@ package meta
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"sluice/core/kafka/kcode"
@@ -360,15 +359,7 @@ func (t *transition) alterConfig(c *ConfigChange) *kcode.Refusal {
 	if c.Type == ResourceTopic && topic == nil {
 		return kcode.Refuse(kcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.Name)
 	}
-	values := map[string]string{}
-	if !c.Replace {
-		maps.Copy(values, t.Config(c.Type, c.Name))
-	}
-	for _, name := range c.Delete {
-		delete(values, name)
-	}
-	maps.Copy(values, c.Set)
-	t.setConfig(c.Type, c.Name, values)
+	t.setConfig(c.Type, c.Name, c.over(t.Config(c.Type, c.Name)))
 	switch c.Type {
 	case ResourceTopic:
 		t.touchTopic(topic)

@@ -124,7 +124,7 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 			return kcode.Refuse(kcode.InvalidConfig, "%s", err.Error())
 		}
 	}
-	return meta.CheckInternalConfigs(t.Name, t.Configs)
+	return meta.CheckTopicChange(nil, meta.ConfigChange{Type: meta.ResourceTopic, Name: t.Name, Set: t.Configs})
 }
 
 // checkCollision refuses a name that differs from another only in '.' and '_'. Sluice's own topics count before they exist, or they could never be made.
@@ -322,9 +322,10 @@ func (p *Planner) placeFurther(t *meta.Topic, r *CreatePartitionsRequest) ([]met
 
 // AlterConfigs marks the changes that are not valid.
 func (p *Planner) AlterConfigs(changes []meta.ConfigChange) *meta.AlterConfigs {
-	c := &meta.AlterConfigs{Changes: changes, Refused: make([]*kcode.Refusal, len(changes))}
+	c := &meta.AlterConfigs{Changes: slices.Clone(changes), Refused: make([]*kcode.Refusal, len(changes))}
 	for i := range changes {
-		c.Refused[i] = p.checkChange(&changes[i])
+		c.Changes[i] = changes[i].KeepingCompact()
+		c.Refused[i] = p.checkChange(&c.Changes[i])
 	}
 	return c
 }
@@ -337,6 +338,9 @@ func (p *Planner) checkChange(c *meta.ConfigChange) *kcode.Refusal {
 		if err := meta.ValidateConfig(c.Type, c.Name, name, c.Set[name]); err != nil {
 			return kcode.Refuse(kcode.InvalidConfig, "%s", err.Error())
 		}
+	}
+	if c.Type == meta.ResourceTopic {
+		return meta.CheckTopicChange(p.image.Config(c.Type, c.Name), *c)
 	}
 	return nil
 }

@@ -351,3 +351,41 @@ func TestNamesOfOwnTopicsStayFree(t *testing.T) {
 		t.Errorf("beside a topic that collides: %v", err)
 	}
 }
+
+func TestSettingsOfATopicHoldTogether(t *testing.T) {
+	const policy, least, most = "cleanup.policy", "min.compaction.lag.ms", "max.compaction.lag.ms"
+	type set = map[string]string
+	w := newWorld(1)
+	lagging := plain("t")
+	lagging.Configs = set{least: "10", most: "9"}
+	if err := w.create(lagging)[0].Err; err == nil || err.Code != kcode.InvalidConfig {
+		t.Errorf("a new topic with the lags the wrong way round: %v", err)
+	}
+	w.create(plain("t"), plain("old"), plain(meta.OffsetsTopic))
+	w.do(&meta.AlterConfigs{Changes: []meta.ConfigChange{{Type: meta.ResourceTopic, Name: "old", Set: lagging.Configs}}}) // as an earlier release planned it
+	for _, c := range []struct {
+		change  meta.ConfigChange
+		refused bool
+	}{
+		{meta.ConfigChange{Name: meta.OffsetsTopic, Delete: []string{policy}}, false},
+		{meta.ConfigChange{Name: meta.OffsetsTopic, Replace: true}, false},
+		{meta.ConfigChange{Name: meta.OffsetsTopic, Set: set{policy: ""}}, true},
+		{meta.ConfigChange{Name: meta.OffsetsTopic, Set: set{policy: "compact,delete"}}, true},
+		{meta.ConfigChange{Name: "t", Set: set{least: "10"}}, false},
+		{meta.ConfigChange{Name: "t", Set: set{most: "9"}}, true},
+		{meta.ConfigChange{Name: "t", Set: set{most: "10"}}, false},
+		{meta.ConfigChange{Name: "t", Set: set{least: "11"}}, true},
+		{meta.ConfigChange{Name: "t", Set: set{most: "9"}, Delete: []string{least}}, false},
+		{meta.ConfigChange{Name: "t", Set: set{least: "11"}, Replace: true}, false},
+		{meta.ConfigChange{Name: "old", Set: set{"retention.ms": "1"}}, false},
+	} {
+		c.change.Type = meta.ResourceTopic
+		err := w.do(w.planner().AlterConfigs([]meta.ConfigChange{c.change})).Errors[0]
+		if (err != nil) != c.refused || err != nil && err.Code != kcode.InvalidConfig {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if got := w.state.Image().Config(meta.ResourceTopic, meta.OffsetsTopic)[policy]; got != "compact" {
+			t.Errorf("after %+v the policy of the offsets is %q", c, got)
+		}
+	}
+}
