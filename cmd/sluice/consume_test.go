@@ -306,3 +306,22 @@ func TestWhatHeals(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumeFromBehindTheEnd(t *testing.T) {
+	for offset, want := range map[int64]string{
+		7:             "",
+		8:             "sluice: --from 8 is an offset, and lies behind the end of t, which is 7; a time is written as 2026-01-31T14:00:00Z or -90m\n",
+		1798223078612: "sluice: --from 1798223078612 is an offset, and lies behind the end of t, which is 7; a time is written as 2026-12-25T18:24:38.612Z or -90m\n",
+	} {
+		var errs bytes.Buffer
+		r := &reading{c: consumeCommand(), from: position{kind: atOffset, offset: offset}}
+		r.c.SetErr(&errs)
+		r.mu.topics = map[string]*readTopic{"t": {}}
+		for range 2 {
+			r.noteBeyond("t", map[int32]int64{0: 2, 1: 7})
+		}
+		if errs.String() != want {
+			t.Errorf("--from %d: %q", offset, errs.String())
+		}
+	}
+}

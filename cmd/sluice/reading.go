@@ -55,6 +55,7 @@ type readTopic struct {
 	told  bool     // that it is missing
 	again bool     // it was deleted and made again meanwhile
 	stuck bool     // the client reads the one before, which a node that was late told it of
+	ahead bool     // the person was told that --from lies behind its end
 	past  [][16]byte
 	parts map[int32]*readPart
 }

@@ -13,6 +13,7 @@ import (
 
 // spans asks the leaders of partitions for offsets. Those that do not answer now are left out.
 func (r *reading) spans(ctx context.Context, topic string, from map[int32]position, ends map[int32]int64) map[int32]span {
+	r.noteBeyond(topic, ends)
 	partitions := sortedKeys(from)
 	starts := r.offsets(ctx, topic, partitions, -2)
 	at := func(p position) map[int32]int64 {
@@ -41,6 +42,33 @@ func (r *reading) spans(ctx context.Context, topic string, from map[int32]positi
 		out[p] = s
 	}
 	return out
+}
+
+// noteBeyond says once for each topic that the offset of --from lies behind the ends of all its partitions. Such a number is often meant as a time.
+func (r *reading) noteBeyond(topic string, ends map[int32]int64) {
+	if r.from.kind != atOffset || len(ends) == 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t, end := r.mu.topics[topic], slices.Max(slices.Collect(maps.Values(ends)))
+	if t.ahead || t.again || r.from.offset <= end {
+		return
+	}
+	t.ahead = true
+	r.note("--from %d is an offset, and lies behind the end of %s, which is %d; a time is written as %s or -90m", r.from.offset, topic, end, timeMeant(r.from.offset))
+}
+
+// timeMeant writes a number as a time if it looks like milliseconds or seconds since 1970, and returns an example otherwise.
+func timeMeant(n int64) string {
+	const first, last = 1e9, 1e10 // seconds: the years 2001 to 2286
+	switch {
+	case n >= first*1000 && n < last*1000:
+		return time.UnixMilli(n).UTC().Format(time.RFC3339Nano)
+	case n >= first && n < last:
+		return time.Unix(n, 0).UTC().Format(time.RFC3339)
+	}
+	return "2026-01-31T14:00:00Z"
 }
 
 // orEnd is where a time lies that no record has reached.
