@@ -157,3 +157,12 @@ func message(err error) string {
 	}
 	return err.Error()
 }
+
+func TestTopicsOfCoordinatorsHaveNoRetention(t *testing.T) {
+	image := NewState(nil).Image() // no topic has a cleanup.policy of its own
+	for name, deletes := range map[string]bool{OffsetsTopic: false, TransactionTopic: false, ShareTopic: false, AuditTopic: true, "t": true} {
+		if got := image.TopicSettings(&Topic{Name: name}); got.Delete != deletes {
+			t.Errorf("%s has the policy %q", name, got.CleanupPolicy())
+		}
+	}
+}

@@ -379,7 +379,12 @@ func (i *Image) setConfig(resource int8, name string, values map[string]string) 
 	i.configs = i.configs.put(key, &overrides{resource: resource, name: name, values: maps.Clone(values)})
 }
 
-// TopicSettings returns the effective settings of a topic.
+// TopicSettings returns the effective settings of a topic. A topic of the coordinators has no retention, even if an earlier release let its cleanup.policy be
+// removed or changed.
 func (i *Image) TopicSettings(t *Topic) TopicSettings {
-	return NewTopicSettings(i.Config(ResourceTopic, t.Name), i.Config(ResourceBroker, ""))
+	s := NewTopicSettings(i.Config(ResourceTopic, t.Name), i.Config(ResourceBroker, ""))
+	if ofCoordinators(t.Name) {
+		s.Delete, s.Compact = false, true
+	}
+	return s
 }
