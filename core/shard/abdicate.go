@@ -40,37 +40,56 @@ func (g *Group) waiting() time.Duration {
 	return 0
 }
 
-// stuck tells whether a write has waited for so long that another leader would do better.
-func (g *Group) stuck(waited time.Duration, now time.Time) bool {
+// stuck tells whether a write has waited for so long that another leader would do better, and whether the link is seen to be the cause.
+func (g *Group) stuck(waited time.Duration, now time.Time) (stuck, byLink bool) {
 	if waited < linkInterval {
-		return false
+		return false, false
 	}
 	after := g.node.stuckAfter()
 	if g.linkHolds(now) {
-		return waited >= min(after, stuckInLink)
+		return waited >= min(after, stuckInLink), true
 	}
-	return waited >= after+stuckStrains*g.node.slack()
+	return waited >= after+stuckStrains*g.node.slack() && !g.wasStill(), false
+}
+
+// leaveLink has every leader of this node give way. Those with few writes would be slow to find the link narrow themselves, and their clients' answers wait in it too.
+func (n *Node) leaveLink() {
+	for _, g := range n.Groups() {
+		select {
+		case g.linkIsNarrow <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // giveWay ends a leadership in which writes wait for long though the other replicas answer: the link of this node is too narrow for them, or loses too much. Unlike
 // Transfer it sends nothing before. What only this replica has is answered with ErrUnknown. It belongs to the watcher.
-func (g *Group) giveWay(now time.Time) {
+func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 	waited := g.waiting()
-	if !g.stuck(waited, now) || g.wasStill() || g.rest.lasts(now) {
+	stuck, byLink := g.stuck(waited, now)
+	if !stuck && !linkIsNarrow {
 		return
 	}
-	if _, leads := g.leads(); !leads || !g.othersSuffice() {
+	if _, leads := g.leads(); !leads || !g.othersSuffice() || g.leavesToOthers() {
+		return
+	}
+	next, known := g.successor()
+	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. Only the link's evidence and a successor that has not given way overrule that.
+	if g.rest.lasts(now) && (!byLink && !linkIsNarrow || !known || g.peers.rests(next.ID)) {
 		return
 	}
 	g.rest.begin(now)
 	g.node.narrow.Store(int64(time.Since(g.node.started)))
 	g.metrics.gaveWay.Inc()
 	g.leaveToOthers()
-	if next, ok := g.successor(); ok {
+	if known {
 		g.next.Store(&next.ID)
 	}
 	g.slog.Info("another replica shall lead: writes wait here, though the others answer", "waited", waited.Round(time.Millisecond).String())
 	g.wg.Go(g.cur.Load().trans.stream.abandon)
+	if byLink && !linkIsNarrow {
+		g.wg.Go(g.node.leaveLink)
+	}
 }
 
 // successor returns the voter that is known to have most of the log.

@@ -42,6 +42,7 @@ type Group struct {
 	sinceBytes    atomic.Int64
 	due           chan struct{} // a checkpoint is due
 	again         chan struct{} // the replica must start anew
+	linkIsNarrow  chan struct{} // another leader of this node has found it so
 
 	beats      beats
 	news       news
@@ -77,7 +78,7 @@ type Group struct {
 func openGroup(n *Node, id meta.ShardID, sm StateMachine) (*Group, error) {
 	g := &Group{
 		node: n, id: id, sm: sm, slog: n.log.With("shard", uint64(id)), heartbeat: n.o.Heartbeat,
-		due: make(chan struct{}, 1), again: make(chan struct{}, 1), gone: make(chan struct{}),
+		due: make(chan struct{}, 1), again: make(chan struct{}, 1), linkIsNarrow: make(chan struct{}, 1), gone: make(chan struct{}),
 		failed: make(chan struct{}), current: make(chan struct{}), watched: make(chan struct{}),
 	}
 	g.raftLog = newRaftLogger(g.slog)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -70,14 +71,19 @@ func TestLinkIsToldFromAProcessThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestBusyLeaderBehindANarrowLinkGivesWay: a node that has far too much to do waits longer for its writes, but not where the link is seen to hold them back.
+// TestBusyLeaderBehindANarrowLinkGivesWay: a node that has far too much to do waits longer for its writes, and one that gave way a moment ago stays. Neither holds where the
+// link is seen to keep the entries back.
 func TestBusyLeaderBehindANarrowLinkGivesWay(t *testing.T) {
 	attempts(t, func() error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		old := c.leader()
 		old.mustPut("before=1")
+		c.until("both followers are in sync", func() bool {
+			return !slices.ContainsFunc(old.group.Replicas(), func(r Replica) bool { return !r.InSync })
+		})
 		old.node.syncs.felt(strainMax)
+		old.group.rest.begin(time.Now())
 		for _, conn := range old.group.cur.Load().trans.stream.withEntries() {
 			if err := dropPackets(socketOf(conn.Conn)); err != nil { // its acknowledgements
 				return err
@@ -86,10 +92,30 @@ func TestBusyLeaderBehindANarrowLinkGivesWay(t *testing.T) {
 		began := time.Now()
 		old.group.Propose([]byte("stuck=1"))
 		c.until("the leader gives way, or is rid of the connections", func() bool {
-			return old.group.rest.lasts(time.Now()) || time.Since(began) > stuckFor+strainMax
+			return old.group.metrics.gaveWay.Get() > 0 || time.Since(began) > stuckFor+strainMax
 		})
-		if !old.group.rest.lasts(time.Now()) {
+		if old.group.metrics.gaveWay.Get() == 0 {
 			return fmt.Errorf("the leader waits on after %v", time.Since(began))
+		}
+		c.leader(c.others(old.id)...).mustPut("after=1")
+		return nil
+	})
+}
+
+// A leader without a waiting write goes when another leader of its node has found the link narrow.
+func TestLeadersOfANodeLeaveItsLinkTogether(t *testing.T) {
+	attempts(t, func() error {
+		c := newCluster(t, 3, nil)
+		defer c.close()
+		old := c.leader()
+		old.mustPut("before=1")
+		c.until("the leader gives way, or has lost the lead", func() bool {
+			old.node.leaveLink()
+			_, leads := old.group.leads()
+			return !leads
+		})
+		if old.group.metrics.gaveWay.Get() == 0 {
+			return errors.New("the leader lost its lease before it gave way")
 		}
 		c.leader(c.others(old.id)...).mustPut("after=1")
 		return nil

@@ -38,6 +38,7 @@ func (g *Group) watch() {
 	asked := uint64(0)
 	for {
 		r := g.cur.Load()
+		linkIsNarrow := false
 		var soon <-chan time.Time
 		if g.waiting() >= linkInterval {
 			soon = time.After(linkInterval)
@@ -48,6 +49,8 @@ func (g *Group) watch() {
 		case <-r.events:
 		case <-r.raft.LeaderCh():
 		case <-soon:
+		case <-g.linkIsNarrow:
+			linkIsNarrow = true
 		case <-tick.C:
 			tick.Reset(UntilEven(watchInterval))
 			if asked != 0 && asked == g.raft().CurrentTerm() && g.barrier() != asked {
@@ -65,7 +68,7 @@ func (g *Group) watch() {
 			g.stopFailed()
 		}
 		g.pace(time.Now())
-		g.giveWay(time.Now())
+		g.giveWay(time.Now(), linkIsNarrow)
 		if term := g.refresh(); term != asked && term != 0 {
 			asked = term
 			g.wg.Go(func() { g.passBarrier(term, passed) })
