@@ -59,6 +59,28 @@ func TestDeniedTopicWaitsAside(t *testing.T) {
 	}
 }
 
+// Records that wait aside are in both copies of a disk, as those in the buffer are.
+func TestCopiedDiskCountsWhatWaitsAside(t *testing.T) {
+	fs, c := vfs.NewMem(), cluster3(t)
+	b := newBuffer(t, fs)
+	c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "denied", Err: kerr.TopicAuthorizationFailed, Count: -1})
+	on := func(disk string) func(*Options) {
+		return func(o *Options) { o.asidePatience, o.DiskID = 100*time.Millisecond, disk }
+	}
+	u := start(t, b, fs, c, on("1"))
+	for i := range 4 * openRoundsMax {
+		b.add(series("denied", 2, i, i+1)...)
+		b.add(series("mqtt", 2, i, i+1)...)
+	}
+	b.until(u.Uplink)
+	if err := u.stop(); err != nil {
+		t.Fatal(err)
+	}
+	if n := start(t, b, fs, c, on("2")).Status().PossiblyTwice; n != 2*4*openRoundsMax {
+		t.Errorf("%d counted as possibly twice, want %d", n, 2*4*openRoundsMax)
+	}
+}
+
 // What waits for a partition is bounded. What then goes is told of by gap records, device by device.
 func TestFullLogOfABlockedTopic(t *testing.T) {
 	for _, policy := range []string{DropOldest, Thin} {

@@ -30,6 +30,7 @@ type lane struct {
 	birth   int64             // records for this lane lie from here on; before, those with its name are the default lane's
 	aside   *aside            // what this lane drains, if that is not the buffer
 	asides  map[target]*aside // where what comes for these partitions goes instead of being sent
+	copied  bool              // its directory was written on another machine or disk
 
 	parts      map[target]*partition
 	rounds     []*round // open, oldest first; some of them may be complete

@@ -67,10 +67,12 @@ func (l *lane) recover() {
 	}
 	if l.aside != nil {
 		l.matchLog()
+		l.copied = l.aside.of.copied
 	} else {
 		l.matchBuffer()
 		l.noticeCopy()
 	}
+	l.countCopied()
 	l.cutAt = l.log.Start()
 	if s.Started {
 		l.cutAt = s.Offset
@@ -109,18 +111,22 @@ func (l *lane) matchBuffer() {
 	s.Rounds, s.Offset, s.Started, s.First, s.Left, s.Seen = nil, log.Start(), true, firstOf(log), nil, 0
 }
 
-// noticeCopy counts what a copy of this disk may send as well. It decides nothing: each run has its own producer id.
+// noticeCopy finds out whether this disk is a copy. It decides nothing: each run has its own producer id.
 func (l *lane) noticeCopy() {
 	s, o := &l.journal.state, &l.u.o
-	moved := s.MachineID != "" && o.MachineID != "" && s.MachineID != o.MachineID || s.DiskID != "" && o.DiskID != "" && s.DiskID != o.DiskID
+	l.copied = s.MachineID != "" && o.MachineID != "" && s.MachineID != o.MachineID || s.DiskID != "" && o.DiskID != "" && s.DiskID != o.DiskID
 	if o.MachineID != "" {
 		s.MachineID = o.MachineID
 	}
 	if o.DiskID != "" {
 		s.DiskID = o.DiskID
 	}
-	from := max(l.log.Start(), s.Offset)
-	if n := l.synced() - from; moved && n > 0 {
+}
+
+// countCopied counts the records that the other copy of this disk may send as well.
+func (l *lane) countCopied() {
+	from := max(l.log.Start(), l.journal.state.Offset)
+	if n := l.synced() - from; l.copied && n > 0 {
 		l.u.m.possiblyTwice.Add(int(n))
 		l.u.alarm("copied", fmt.Sprintf("this directory was written on another machine or disk: it was copied, restored or moved. %d records that were not sent then come twice if the other copy sends them, too", n))
 	}
