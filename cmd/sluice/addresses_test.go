@@ -100,7 +100,7 @@ func TestListsOfAddresses(t *testing.T) {
 	}
 }
 
-func TestClientsAreToldTheName(t *testing.T) {
+func TestClientsAreToldTheNameThatTheCertificateNeeds(t *testing.T) {
 	names, ips := []string{"*.city.example", "localhost"}, []net.IP{net.IPv4(10, 0, 0, 7), net.IPv4(127, 0, 0, 1)}
 	named, numbered, both := &x509.Certificate{DNSNames: names}, &x509.Certificate{IPAddresses: ips}, &x509.Certificate{DNSNames: names, IPAddresses: ips}
 	for i, c := range []struct {
@@ -108,9 +108,9 @@ func TestClientsAreToldTheName(t *testing.T) {
 		cert          *x509.Certificate
 		want          string
 	}{
-		{"a.city.example:0", "10.0.0.7:9092", nil, "a.city.example:9092"},
+		{"a.city.example:0", "10.0.0.7:9092", nil, "10.0.0.7:9092"},
 		{"a.city.example:9092", "10.0.0.7:9092", named, "a.city.example:9092"},
-		{"a.city.example:9092", "10.0.0.7:9092", both, "a.city.example:9092"},
+		{"a.city.example:9092", "10.0.0.7:9092", both, "10.0.0.7:9092"},
 		{"a.city.example:9092", "10.0.0.7:9092", numbered, "10.0.0.7:9092"},
 		{"localhost:9092", "127.0.0.1:9092", nil, "127.0.0.1:9092"},
 		{"localhost:9092", "127.0.0.1:9092", both, "127.0.0.1:9092"},

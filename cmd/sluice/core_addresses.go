@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"sluice/core/meta"
@@ -45,21 +44,11 @@ func (n *coreNode) listen() ([]meta.Listener, error) {
 
 // nameOrIP chooses between the host that a listener was given and the IP address that its socket is bound to. The port is the socket's.
 //
-// Clients check the certificate against the host that they are told, so a certificate that holds only one of the two decides. Otherwise a name is told, as in
-// Kafka. The exception is localhost: clients may resolve it to ::1 while the socket has 127.0.0.1.
+// The IP address is told, which clients need not resolve. But they check the certificate against the host that they are told, and it may hold the name alone.
 func nameOrIP(listen, bound string, cert *x509.Certificate) string {
 	name, _, _ := net.SplitHostPort(listen) // the configuration was checked
 	ip, port, _ := net.SplitHostPort(bound)
-	if _, err := netip.ParseAddr(name); err == nil || name == "" || net.ParseIP(ip).IsUnspecified() {
-		return bound
-	}
-	byName := !strings.EqualFold(name, "localhost")
-	if cert != nil {
-		if hasName, hasIP := cert.VerifyHostname(name) == nil, cert.VerifyHostname(ip) == nil; hasName != hasIP {
-			byName = hasName
-		}
-	}
-	if byName {
+	if cert != nil && cert.VerifyHostname(name) == nil && cert.VerifyHostname(ip) != nil {
 		return net.JoinHostPort(name, port)
 	}
 	return bound

@@ -247,5 +247,7 @@ func TestTopicsAreNotCreatedOnFullDisks(t *testing.T) {
 		t.Errorf("a producer that asks for the topic is answered %s, and may give up", errorName(code))
 	}
 	disks[1].SetFree(-1)
-	c.await("the topic to be created", func() bool { return create(meta.NewTopic{Name: "late", Partitions: 1, ReplicationFactor: 3}, false) == nil })
+	c.await("the topic to be created", func() bool {
+		return create(meta.NewTopic{Name: "late", Partitions: 1, ReplicationFactor: 3}, false) == nil
+	})
 }
