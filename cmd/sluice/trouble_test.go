@@ -29,8 +29,13 @@ func TestPartitionBesideAStoppedReplica(t *testing.T) {
 	ok(t, "a\n", "produce", "t", "-p", "0")
 	ok(t, "b\n", "produce", "t", "-p", "1")
 	p.stop()
-	file := filepath.Join(dir, "t-0", "partition.metadata")
-	if err := os.Remove(file); err != nil {
+	mark, err := os.ReadFile(filepath.Join(dir, "t-0", "partition.metadata"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, shard, _ := strings.Cut(string(mark), "shard: ")
+	file := filepath.Join(dir, "shards", strings.TrimSpace(shard), "log")
+	if err := os.RemoveAll(file); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(file, file); err != nil { // unreadable for root, too

@@ -10,6 +10,8 @@ const (
 	partitionFiles = 4
 	// reservedFiles are left to the Raft logs and checkpoints of the shards that new partitions bring.
 	reservedFiles = 64
+	// partitionsBytes holds the directories of as many partitions as one request may ask for. A disk with so much free takes them, however large its reserve is.
+	partitionsBytes = 80 << 20
 )
 
 // countPartitionsMax reads for how many partitions this node's file system has inodes, those that it holds included.
@@ -27,5 +29,5 @@ func (d *disks) countPartitionsMax() {
 // Room implements controller.Replicas.
 func (d duties) Room() placement.Room {
 	own := d.h.disks.own()
-	return placement.Room{Full: own != nil && own.Full, Partitions: d.h.disks.partitionsMax.Load()}
+	return placement.Room{Full: own != nil && own.Full && own.FreeBytes < partitionsBytes, Partitions: d.h.disks.partitionsMax.Load()}
 }
