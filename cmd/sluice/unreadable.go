@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -9,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unreadable returns why partitions that answer give no records: the only replica may have lost its files. The client library asks again and again then, and says nothing.
+// unreadable returns why partitions that answer give no records: every replica may have lost their files. The client library asks again and again then, and says nothing.
 // Only those are asked that have not come forward since the last look.
 func (r *reading) unreadable(ctx context.Context, found kadm.TopicDetail, ends map[int32]int64) map[int32]error {
 	out := make(map[int32]error)
@@ -55,7 +56,9 @@ func (r *reading) tryFetch(ctx context.Context, found kadm.TopicDetail, partitio
 	for _, t := range answer.(*kmsg.FetchResponse).Topics {
 		for _, p := range t.Partitions {
 			switch err := kerr.ErrorForCode(p.ErrorCode); err {
-			case kerr.OffsetNotAvailable, kerr.KafkaStorageError, kerr.CorruptMessage, kerr.UnknownServerError:
+			case kerr.OffsetNotAvailable: // the library's text speaks of an election
+				return errors.New("OFFSET_NOT_AVAILABLE: its leader lacks their file")
+			case kerr.KafkaStorageError, kerr.CorruptMessage, kerr.UnknownServerError:
 				return err
 			}
 		}
