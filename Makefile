@@ -11,6 +11,8 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 BINARIES := sluice sluice-edge firmware-sim loadtest
 GO_FILES := $(shell find bridge cmd core edge firmware-sim loadtest -name '*.go' -o -name '*.html' -o -name '*.js' -o -name '*.css' 2>/dev/null)
 FUZZTIME ?= 10s
+# Packages that are tested at once. Most tests of clusters wait, so there are more of them than processors.
+TOGETHER ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
 STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # Later releases of nfpm need a later Go.
 export NFPM := go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -20,7 +22,7 @@ PAGES := $(addprefix bin/pages/,sluice sluice-edge)
 HELM ?= $(or $(shell command -v helm),go run helm.sh/helm/v4/cmd/helm@v4.3.3)
 KUBECONFORM ?= go run github.com/yannh/kubeconform/cmd/kubeconform@v0.8.0
 .DEFAULT_GOAL := help
-.PHONY: help run cluster build cross pages packages images images-test install uninstall modules test race fuzz e2e boards upgrade packaged chaos scale bench check fmt conformance elections logins flink clean
+.PHONY: help run cluster build cross pages packages images images-test install uninstall modules tools compiled test race fuzz e2e boards upgrade packaged chaos scale bench check fmt conformance elections logins flink clean
 
 help: ## what can be made
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 14
@@ -75,10 +77,10 @@ images-test: images .data/python ## checks the Helm chart, and runs its pods wit
 	@HELM='$(HELM)' deploy/pods.sh
 
 test: ## the tests beside the code (AGAIN=N: where at most N fail, they are run once more)
-	@deploy/test.sh -timeout 20m ./...
+	@deploy/test.sh -p $(TOGETHER) -timeout 20m ./...
 
 race: ## the same under the race detector (needs a C compiler)
-	@CGO_ENABLED=1 deploy/test.sh -race -timeout 30m ./...
+	@CGO_ENABLED=1 deploy/test.sh -race -p $(TOGETHER) -timeout 30m ./...
 
 fuzz: ## every fuzz target for FUZZTIME (default 10s)
 	@set -e; grep -rl --include='*_test.go' '^func Fuzz' . | while read -r f; do \
@@ -118,11 +120,18 @@ bench: bin/sluice bin/loadtest ## speed beside Apache Kafka and Mosquitto, into 
 modules: # what the build and the checks fetch from elsewhere
 	@go mod download
 	@go -C deploy/image mod download
+	@$(STATICCHECK) -version
+
+tools: # what packages and images fetch from elsewhere
 	@$(HELM) version --short
 	@$(KUBECONFORM) -v
-	@$(STATICCHECK) -version
 	@$(NFPM) --version >/dev/null
 	@$(CYCLONEDX) version >/dev/null
+
+compiled: # fills Go's cache for race, fuzz and cross, and writes nothing else
+	@CGO_ENABLED=1 go list -race -export -deps -test ./... >/dev/null
+	@grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u | xargs -n1 go test -c -o /dev/null -fuzz .
+	@for arch in arm64 arm; do GOARCH=$$arch GOARM=7 go list -trimpath -export -deps $(addprefix ./cmd/,$(BINARIES)) >/dev/null; done
 
 check: ## format, vet, staticcheck, import rules
 	@out=$$(gofmt -l bridge cmd core deploy edge firmware-sim loadtest); [ -z "$$out" ] || { echo "not formatted:"; echo "$$out"; exit 1; }
