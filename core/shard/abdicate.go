@@ -111,7 +111,7 @@ func (g *Group) nominate() {
 	if !ok {
 		return
 	}
-	if err := t.quick.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: t.header()}, &raft.TimeoutNowResponse{}); err != nil {
+	if err := t.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: t.header()}, &raft.TimeoutNowResponse{}); err != nil {
 		g.slog.Debug("nobody was asked to lead", "server", string(next.ID), "err", err)
 	}
 }

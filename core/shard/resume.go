@@ -64,7 +64,7 @@ func (g *Group) resume(term uint64) bool {
 		}
 		g.wg.Go(func() {
 			var answer raft.RequestPreVoteResponse
-			err := r.trans.quick.RequestPreVote(s.ID, s.Address, ask, &answer)
+			err := redial(func() error { return r.trans.quick.RequestPreVote(s.ID, s.Address, ask, &answer) })
 			answers <- err == nil && answer.Granted
 		})
 	}

@@ -199,7 +199,7 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft
 	if t.g.doubtful() || t.g.lineage.lacks(a.LastLogTerm, a.LastLogIndex) {
 		return errDoubtful
 	}
-	return t.answered(id, t.quick.RequestVote(id, to, a, resp))
+	return t.answered(id, redial(func() error { return t.quick.RequestVote(id, to, a, resp) }))
 }
 
 // answered notes that a member has answered a candidate. On a machine that has too much to do the one that is elected would be no leader any more before its first heartbeat
@@ -223,12 +223,12 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *r
 	if err := t.g.yields(a); err != nil {
 		return err
 	}
-	return t.answered(id, t.quick.RequestPreVote(id, to, a, resp))
+	return t.answered(id, redial(func() error { return t.quick.RequestPreVote(id, to, a, resp) }))
 }
 
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, a *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return t.quick.TimeoutNow(id, to, a, resp)
+	return redial(func() error { return t.quick.TimeoutNow(id, to, a, resp) })
 }
 
 // InstallSnapshot implements raft.Transport.
