@@ -70,14 +70,17 @@ func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 	if !stuck && !linkIsNarrow {
 		return
 	}
-	if _, leads := g.leads(); !leads || !g.othersSuffice() || g.leavesToOthers() {
+	term, leads := g.leads()
+	if !leads || !g.othersSuffice() {
 		return
 	}
+	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. The link's evidence overrules that, once in a term, for a successor that has not given way.
 	next, known := g.successor()
-	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. Only the link's evidence and a successor that has not given way overrule that.
-	if g.rest.lasts(now) && (!byLink && !linkIsNarrow || !known || g.peers.rests(next.ID)) {
+	overruled := (byLink || linkIsNarrow) && term != g.gaveWayIn && known && !g.peers.rests(next.ID)
+	if g.rest.lasts(now) && !overruled {
 		return
 	}
+	g.gaveWayIn = term
 	g.rest.begin(now)
 	g.node.narrow.Store(int64(time.Since(g.node.started)))
 	g.metrics.gaveWay.Inc()
