@@ -127,6 +127,13 @@ func (r *run) visit(ctx context.Context, f Fault, gateway, name string, n int) e
 	return err
 }
 
+// forgiveCounted ends the counting, and forgives what was counted.
+func (r *run) forgiveCounted(ctx context.Context) {
+	r.count(ctx, r.cluster.gatewayMember())
+	r.say("the gateways have counted %d readings that may have come twice", r.counted)
+	r.report.Twice = forgive(r.report.Workloads["clients"], r.counted)
+}
+
 // forgive takes readings that came twice off a verdict, where the gateways have counted as many.
 func forgive(v *history.Verdict, counted int64) int64 {
 	if v == nil || v.Counts[history.Twice] == 0 || v.Counts[history.Twice] > counted {

@@ -247,9 +247,7 @@ func (r *run) verdict(ctx context.Context) error {
 	if r.report.Workloads, err = r.clients.finish(ctx); err != nil {
 		return err
 	}
-	r.count(ctx, r.cluster.gatewayMember())
-	r.say("the gateways have counted %d readings that may have come twice", r.counted)
-	r.report.Twice = forgive(r.report.Workloads["clients"], r.counted)
+	r.forgiveCounted(ctx)
 	flooded := slices.ContainsFunc(r.report.Faults, func(o Outcome) bool { return o.Kind == GatewayFlood })
 	if v := r.report.Workloads["clients"]; v.Told > 0 && !flooded {
 		r.report.violate("the gateway dropped %d readings, though it had room", v.Told)
