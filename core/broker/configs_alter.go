@@ -87,7 +87,7 @@ func (b *Broker) checkResource(c meta.ConfigChange) *kcode.Refusal {
 		if b.ctl.Image().Topic(c.Name) == nil {
 			return kcode.Refuse(kcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.Name)
 		}
-		return meta.CheckTopicChange(b.ctl.Image().Config(c.Type, c.Name), c)
+		return b.ctl.Image().CheckTopicChange(c)
 	case kmsg.ConfigResourceTypeBroker:
 		return b.checkBroker(c.Name)
 	case kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:

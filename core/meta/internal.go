@@ -9,6 +9,7 @@ import (
 
 const (
 	cleanupPolicy = "cleanup.policy"
+	minInsync     = "min.insync.replicas"
 	minLag        = "min.compaction.lag.ms"
 	maxLag        = "max.compaction.lag.ms"
 )
@@ -31,6 +32,17 @@ func CheckTopicChange(now map[string]string, c ConfigChange) *kcode.Refusal {
 		return kcode.Refuse(kcode.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", minLag, after.MinCompactionLagMs, maxLag, after.MaxCompactionLagMs)
 	}
 	return nil
+}
+
+// CheckTopicChange is the function of that name for a topic that exists. It also refuses to ask more of a coordinator's write than a majority of the replicas.
+func (i *Image) CheckTopicChange(c ConfigChange) *kcode.Refusal {
+	now := i.Config(c.Type, c.Name)
+	if t := i.Topic(c.Name); t != nil && ofCoordinators(c.Name) && c.Set[minInsync] != now[minInsync] {
+		if majority := int(t.ReplicationFactor)/2 + 1; NewTopicSettings(c.Set, nil).MinInsyncReplicas > majority {
+			return kcode.Refuse(kcode.InvalidConfig, "Coordinators write %s to a majority of its replicas, which is %d: a higher %s would not hold.", c.Name, majority, minInsync)
+		}
+	}
+	return CheckTopicChange(now, c)
 }
 
 // KeepingCompact returns the change so that a topic of the coordinators goes back to compact where another topic would go back to the default cleanup.policy.

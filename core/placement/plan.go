@@ -340,7 +340,7 @@ func (p *Planner) checkChange(c *meta.ConfigChange) *kcode.Refusal {
 		}
 	}
 	if c.Type == meta.ResourceTopic {
-		return meta.CheckTopicChange(p.image.Config(c.Type, c.Name), *c)
+		return p.image.CheckTopicChange(*c)
 	}
 	return nil
 }

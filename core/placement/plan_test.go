@@ -389,3 +389,17 @@ func TestSettingsOfATopicHoldTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestCoordinatorsPromiseNoMoreThanAMajority(t *testing.T) {
+	w := newWorld(3)
+	w.create(plain(meta.OffsetsTopic), plain("t"))
+	for _, test := range []struct {
+		topic, value string
+		refused      bool
+	}{{meta.OffsetsTopic, "2", false}, {meta.OffsetsTopic, "3", true}, {"t", "3", false}} {
+		change := meta.ConfigChange{Type: meta.ResourceTopic, Name: test.topic, Set: map[string]string{"min.insync.replicas": test.value}}
+		if got := w.planner().AlterConfigs([]meta.ConfigChange{change}).Refused[0]; (got != nil) != test.refused {
+			t.Errorf("%s for %s: %v", test.value, test.topic, got)
+		}
+	}
+}
