@@ -142,8 +142,8 @@ type Buffer struct {
 	// Owned by the keeper.
 	disk disk
 	thin thinning
-	bare map[int64]span // segments, by their base, that have nothing to give but what is planned
-	gone struct {       // since the last line in the log about it
+	bare map[int64]remainder // segments, by their base, that have nothing more to give
+	gone struct {            // since the last line in the log about it
 		messages int64
 		told     time.Time
 	}
@@ -166,7 +166,7 @@ func Open(o Options) (*Buffer, error) {
 	b := &Buffer{
 		o: o, log: log, metrics: newMeters(),
 		wake: make(chan struct{}, 1), trim: make(chan struct{}, 1), finish: make(chan commit, finishing),
-		failed: make(chan struct{}), holding: make(chan struct{}, 1), passed: lanes{}, bare: map[int64]span{}, troubles: map[string]time.Time{},
+		failed: make(chan struct{}), holding: make(chan struct{}, 1), passed: lanes{}, bare: map[int64]remainder{}, troubles: map[string]time.Time{},
 	}
 	b.thin.pick = newPick(causeThinned, o.ThinEvery)
 	b.damaged = lost

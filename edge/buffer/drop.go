@@ -68,11 +68,17 @@ func (b *Buffer) aged(s commitlog.SegmentInfo) bool {
 	return known && newest < now.Add(-b.o.BudgetAge).UnixMilli()
 }
 
+// remainder is what stays in a segment that has nothing more to give.
+type remainder struct {
+	planned span
+	untold  bool // messages or gap records for which new gap records would take more room
+}
+
 // dropNext drops the messages of the oldest segment that has any which may go.
 func (b *Buffer) dropNext() (gave bool, err error) {
 	segments := b.log.Segments()
 	for _, s := range segments[:max(len(segments)-1, 0)] {
-		if planned, ok := b.bare[s.Base]; ok && planned == b.heldNow().and(span{s.Base, s.Next}) {
+		if left, ok := b.bare[s.Base]; ok && left.planned == b.heldNow().and(span{s.Base, s.Next}) {
 			continue
 		}
 		if gave, err = b.give(s, newPick(causeFull, 0)); gave || err != nil {
@@ -86,7 +92,7 @@ func (b *Buffer) dropNext() (gave bool, err error) {
 func (b *Buffer) passBare() {
 	segments := b.log.Segments()
 	for _, s := range segments[:max(len(segments)-1, 0)] {
-		if planned, ok := b.bare[s.Base]; !ok || planned != (span{}) || b.heldNow().and(span{s.Base, s.Next}) != (span{}) {
+		if left, ok := b.bare[s.Base]; !ok || left != (remainder{}) || b.heldNow().and(span{s.Base, s.Next}) != (span{}) {
 			break
 		}
 		b.Confirm(s.Next) // dropped is done with, too
@@ -196,7 +202,7 @@ func (b *Buffer) give(s commitlog.SegmentInfo, p *pick) (gave bool, err error) {
 	told, err := g.entry()
 	if gain := s.Bytes - thinned.New.Bytes - told.bytes(); err != nil || gain <= 0 || !b.lockUnless(all, held, planned) {
 		if gain <= 0 && p.every == 0 {
-			b.bare[s.Base] = held
+			b.bare[s.Base] = remainder{planned: held, untold: len(g.byDevice) > 0}
 		}
 		return false, errors.Join(err, thinned.Discard())
 	}
@@ -208,7 +214,7 @@ func (b *Buffer) give(s commitlog.SegmentInfo, p *pick) (gave bool, err error) {
 		return false, err
 	}
 	if p.every == 0 {
-		b.bare[s.Base] = held
+		b.bare[s.Base] = remainder{planned: held}
 	}
 	b.metrics.dropped.Add(int(g.messages))
 	b.warnOf(g)

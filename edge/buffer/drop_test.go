@@ -314,3 +314,18 @@ func TestCrowdIsOverWithoutAnotherMessage(t *testing.T) {
 	}
 	eventually(t, b, func() bool { return !b.Crowded() })
 }
+
+// The gap records of a small segment would take more room than its messages. These stay then, and do not go with the emptied segments behind them.
+func TestSmallSegmentIsNotDroppedUntold(t *testing.T) {
+	b := start(t, Options{FS: vfs.NewMem(), Dir: "buffer", BudgetBytes: 64 << 10, WhenFull: DropOldest})
+	ticket, err := b.Append(t.Context(), []Message{message(0), message(1), message(2)})
+	if err = errors.Join(err, ticket.Wait(t.Context()), b.Log().Roll()); err != nil {
+		t.Fatal(err)
+	}
+	const total = 600
+	for i := 3; i < total; i++ {
+		offer(t, b, i)
+	}
+	eventually(t, b, func() bool { return b.Log().Bytes() <= 64<<10 })
+	afterStop(t, b).account(t, total/3, causeFull)
+}
