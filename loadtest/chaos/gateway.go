@@ -25,6 +25,8 @@ const (
 	bufferBytes, floodReadings = 4 << 20, 6000
 	// newerReadings are acknowledged between a backup of the gateway and its return.
 	newerReadings = 100
+	// blockedMax is longer than a gateway waits before it tries a blocked partition again.
+	blockedMax = 6 * time.Minute
 )
 
 // edge makes the process of a gateway. Its configuration lets the devices of a closed network in.
@@ -58,10 +60,11 @@ func (c *cluster) gatewayServes(ctx context.Context, member int) error {
 // uplinkView is what a gateway says of what it forwards.
 type uplinkView struct {
 	Uplink struct {
-		Confirmed int64  `json:"confirmed_offset"`
-		End       int64  `json:"buffer_end"`
-		Twice     int64  `json:"possibly_twice_records"`
-		Error     string `json:"error"`
+		Confirmed int64                     `json:"confirmed_offset"`
+		End       int64                     `json:"buffer_end"`
+		Twice     int64                     `json:"possibly_twice_records"`
+		Error     string                    `json:"error"`
+		Blocked   []struct{ Reason string } `json:"blocked_partitions"`
 	} `json:"uplink"`
 }
 
@@ -88,6 +91,17 @@ func (c *cluster) drained(ctx context.Context, member int) error {
 			return fmt.Errorf("%w: %d records wait: %s", errUnhealthy, end-v.Uplink.Confirmed, v.Uplink.Error)
 		}
 		return nil
+	})
+}
+
+// unblocked waits until the gateway has no records in the log of a blocked partition. Its buffer counts those as confirmed.
+func (c *cluster) unblocked(ctx context.Context) error {
+	return c.await(ctx, blockedMax, "the gateway has no blocked partition", func() error {
+		v, err := c.uplink(ctx, c.gatewayMember())
+		if err == nil && len(v.Uplink.Blocked) > 0 {
+			return fmt.Errorf("%w: %s", errUnhealthy, v.Uplink.Blocked[0].Reason)
+		}
+		return err
 	})
 }
 
@@ -258,14 +272,19 @@ func (r *run) gatewayRestored() action {
 		}); err != nil {
 			return err
 		}
-		silent := changes(c.net.rule(c.gatewayMember(), "filter", "INPUT", "-p", "tcp", "--dport", fmt.Sprint(mqttPort), "-j", "DROP"))
+		// No acknowledgement gets out from here on. So each one that a device has is for a reading that was synced before the gateway is asked.
+		silent := changes(
+			c.net.rule(c.gatewayMember(), "filter", "INPUT", "-p", "tcp", "--dport", fmt.Sprint(mqttPort), "-j", "DROP"),
+			c.net.rule(c.gatewayMember(), "filter", "OUTPUT", "-p", "tcp", "--sport", fmt.Sprint(mqttPort), "-j", "DROP"),
+		)
 		if err := silent.begin(ctx); err != nil {
 			return err
 		}
-		for range 2 { // what was read before is on the disk by the second time
-			if err := c.drained(ctx, c.gatewayMember()); err != nil {
-				return err
-			}
+		if err := c.drained(ctx, c.gatewayMember()); err != nil {
+			return err
+		}
+		if err := c.unblocked(ctx); err != nil {
+			return err
 		}
 		r.killGateway(ctx)
 		if err := os.RemoveAll(data); err != nil {

@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Check judges everything. It is called when the writers have ended and a reader has read every partition to its end: an acknowledged record
 // that nobody has read is lost, and one that no member of a group was given is undelivered. It may be called again later, after more reading.
@@ -136,9 +139,21 @@ func (w *Writer) check(v *Verdict, told *allowance) {
 	}
 	unexplained := told.take(w.h, w.name, int64(len(missing)))
 	v.Told += int64(len(missing)) - unexplained
-	for _, lost := range missing[:unexplained] {
+	for _, lost := range shortestRunsFirst(missing)[:unexplained] {
 		v.put(lost)
 	}
+}
+
+// shortestRunsFirst sorts missing records by the length of their runs of numbers. Gap records tell only how many a gateway has dropped, and it drops long runs.
+func shortestRunsFirst(missing []Violation) []Violation {
+	var runs [][]Violation
+	for from, i := 0, 1; i <= len(missing); i++ {
+		if i == len(missing) || missing[i].Number != missing[i-1].Number+1 {
+			runs, from = append(runs, missing[from:i]), i
+		}
+	}
+	slices.SortStableFunc(runs, func(a, b []Violation) int { return len(a) - len(b) })
+	return slices.Concat(runs...)
 }
 
 func (p *partition) allowedStart() int64 {

@@ -33,3 +33,15 @@ func TestToldRecordsAreNotLost(t *testing.T) {
 		}
 	}
 }
+
+func TestLoneMissingRecordIsNamedBeforeADroppedRun(t *testing.T) {
+	var missing []Violation
+	for _, n := range []int64{3, 4, 5, 9, 20, 21} {
+		missing = append(missing, Violation{Number: n})
+	}
+	for i, want := range []int64{9, 20, 21, 3, 4, 5} {
+		if got := shortestRunsFirst(missing)[i].Number; got != want {
+			t.Errorf("number %d is at place %d, want %d", got, i, want)
+		}
+	}
+}
