@@ -25,6 +25,8 @@ const (
 	bufferBytes, floodReadings = 4 << 20, 6000
 	// newerReadings are acknowledged between a backup of the gateway and its return.
 	newerReadings = 100
+	// slowSync is how long the gateway's syncs take before that return.
+	slowSync = 300 * time.Millisecond
 	// blockedMax is longer than a gateway waits before it tries a blocked partition again.
 	blockedMax = 6 * time.Minute
 )
@@ -272,11 +274,11 @@ func (r *run) gatewayRestored() action {
 		}); err != nil {
 			return err
 		}
+		if err := c.slowGatewaySyncs(ctx); err != nil {
+			return err
+		}
 		// No acknowledgement gets out from here on. So each one that a device has is for a reading that was synced before the gateway is asked.
-		silent := changes(
-			c.net.rule(c.gatewayMember(), "filter", "INPUT", "-p", "tcp", "--dport", fmt.Sprint(mqttPort), "-j", "DROP"),
-			c.net.rule(c.gatewayMember(), "filter", "OUTPUT", "-p", "tcp", "--sport", fmt.Sprint(mqttPort), "-j", "DROP"),
-		)
+		silent := changes(c.net.hangUp(c.gatewayMember(), mqttPort))
 		if err := silent.begin(ctx); err != nil {
 			return err
 		}
@@ -296,6 +298,18 @@ func (r *run) gatewayRestored() action {
 		return silent.end(ctx)
 	}
 	return action{prepare: prepare, begin: begin, end: func(ctx context.Context) error { return c.gateway.start(ctx) }}
+}
+
+// slowGatewaySyncs has readings wait for their sync, as on a busy box, until the gateway is started again.
+func (c *cluster) slowGatewaySyncs(ctx context.Context) error {
+	if !c.boards {
+		return nil
+	}
+	rule := fileRule{Op: "sync", Path: "**", Mode: "slow", DelayMs: int(slowSync.Milliseconds())}
+	if err := (switchboard{c.switchboard(c.gatewayMember())}).files(ctx, rule); err != nil {
+		return err
+	}
+	return sleep(ctx, 3*slowSync)
 }
 
 // flooded has the gateway drop what is oldest.

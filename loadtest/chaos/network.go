@@ -157,6 +157,11 @@ func (n network) narrow(member int, kbit int) change {
 	return change{do: tc("add", "tbf", "rate", fmt.Sprintf("%dkbit", kbit), "burst", "32kbit", "latency", "400ms"), undo: tc("del")}
 }
 
+// hangUp resets each connection to a member's port when the member sends on it. What is only dropped would be sent again later, also after its process was killed.
+func (n network) hangUp(member, port int) change {
+	return n.rule(member, "filter", "OUTPUT", "-p", "tcp", "--sport", strconv.Itoa(port), "!", "--tcp-flags", "RST", "RST", "-j", "REJECT", "--reject-with", "tcp-reset")
+}
+
 // divert sends the connections that a member opens to another's port to a proxy on the host. Connections that are already open are reset (but
 // not their resets), or they would go on beside the proxy.
 func (n network) divert(from, to, port, proxy int) []change {
