@@ -65,18 +65,20 @@ func (n *Node) leaveLink() {
 // giveWay ends a leadership in which writes wait for long though the other replicas answer: the link of this node is too narrow for them, or loses too much. Unlike
 // Transfer it sends nothing before. What only this replica has is answered with ErrUnknown. It belongs to the watcher.
 func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
+	term, leads := g.leads()
+	if !leads {
+		return
+	}
+	g.tenure.look(term, now)
 	waited := g.waiting()
 	stuck, byLink := g.stuck(waited, now)
-	if !stuck && !linkIsNarrow {
+	if !stuck && !linkIsNarrow || !g.othersSuffice() {
 		return
 	}
-	term, leads := g.leads()
-	if !leads || !g.othersSuffice() {
-		return
-	}
-	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. The link's evidence overrules that, once in a term, for a successor that has not given way.
+	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. The link's evidence overrules that, once in a term.
 	next, known := g.successor()
-	overruled := (byLink || linkIsNarrow) && term != g.gaveWayIn && known && !g.peers.rests(next.ID)
+	turned := g.tenure.hasTurned(now) && !g.rest.isLongest()
+	overruled := (byLink || linkIsNarrow) && term != g.gaveWayIn && known && (turned || !g.peers.rests(next.ID))
 	if g.rest.lasts(now) && !overruled {
 		return
 	}
@@ -89,7 +91,10 @@ func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 		g.next.Store(&next.ID)
 	}
 	g.slog.Info("another replica shall lead: writes wait here, though the others answer", "waited", waited.Round(time.Millisecond).String())
-	g.wg.Go(g.cur.Load().trans.stream.abandon)
+	g.wg.Go(func() {
+		g.cur.Load().trans.stream.abandon()
+		g.notify(next.ID, term)
+	})
 	if byLink && !linkIsNarrow {
 		g.wg.Go(g.node.leaveLink)
 	}
@@ -106,21 +111,22 @@ func (g *Group) successor() (next raft.Server, ok bool) {
 	return next, most > 0
 }
 
-// nominate asks another voter to stand for election, after this replica has stepped down. Where that fails the next election comes by itself.
-func (g *Group) nominate() {
+// nominate asks another voter to stand for election, after this replica has stepped down in a term. Where that fails the next election comes by itself.
+func (g *Group) nominate(term uint64) {
 	t := g.cur.Load().trans
 	t.stream.abandon()
 	next, ok := g.successor()
 	if !ok {
 		return
 	}
+	g.notify(next.ID, term)
 	if err := t.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: t.header()}, &raft.TimeoutNowResponse{}); err != nil {
 		g.slog.Debug("nobody was asked to lead", "server", string(next.ID), "err", err)
 	}
 }
 
-// markStand is what a leader that gives way adds to its heartbeats to the one that is to lead, in a field that the library reads of old versions only. A question of its own
-// would need a new connection, which takes several times as long on a link that is full.
+// markStand is what a leader that gives way adds to its heartbeats to the one that is to lead, in a field that the library reads of old versions only. It reaches
+// a follower that a notice has missed.
 const markStand = "stand for election"
 
 // asksToStand is the heartbeat to a member, with the mark if it is to lead.
@@ -138,10 +144,19 @@ func (g *Group) asksToStand(id raft.ServerID, a *raft.AppendEntriesRequest) *raf
 func (g *Group) standIfAsked(rpc raft.RPC) {
 	a, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	//lint:ignore SA1019 see markStand
-	if !ok || string(a.Leader) != markStand || a.Term != g.term() || g.raft().State() != raft.Follower || !g.member() || !g.sm.Complete() || g.doubtful() {
+	if ok && string(a.Leader) == markStand {
+		g.StandAfter(a.Term)
+	}
+}
+
+// StandAfter stands for election in place of the leader of a term, which need not be silent. It does so once for a term, and only if this replica can lead.
+func (g *Group) StandAfter(term uint64) {
+	if term != g.term() || g.stopping.Load() || g.raft().State() == raft.Leader || !g.member() || !g.sm.Complete() || g.doubtful() {
 		return
 	}
-	g.cur.Load().elect()
+	if g.stoodAfter.Swap(term) != term {
+		g.cur.Load().elect()
+	}
 }
 
 // leaveToOthersFor is how long a leader that did not reach a majority in time leaves the next election to the others. It has most of the log, so it would be elected

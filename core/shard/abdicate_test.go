@@ -66,3 +66,61 @@ func TestRest(t *testing.T) {
 		t.Errorf("after a long time without trouble it rests for %v", r.long)
 	}
 }
+
+func TestTenure(t *testing.T) {
+	now := time.Now()
+	var l tenure
+	l.look(1, now)
+	if l.hasTurned(now.Add(wellFor / 2)) {
+		t.Error("a link that was narrow from the start has turned")
+	}
+	if l.look(1, now.Add(time.Hour)); l.hasTurned(now.Add(time.Hour)) {
+		t.Error("it has turned because the term has grown old")
+	}
+	if l.look(2, now); !l.hasTurned(now.Add(wellFor)) {
+		t.Error("a link that was wide enough has not turned")
+	}
+}
+
+// The links of all nodes were narrow in turn, not long ago. That is no reason to stay behind a link that is narrow now.
+func TestLeaderGivesWayToOneThatRestsWhenItsLinkHasTurned(t *testing.T) {
+	attempts(t, func() error {
+		c := newCluster(t, 3, nil)
+		defer c.close()
+		old := c.leader()
+		old.mustPut("a=1")
+		term, _ := old.group.leads()
+		began := time.Now()
+		for _, m := range c.nodes {
+			m.group.rest.begin(began)
+		}
+		c.until("the leader knows that the others rest, and has led well", func() bool {
+			for _, id := range c.others(old.id) {
+				if !old.group.peers.rests(serverID(c.nodes[id].self)) {
+					return c.leader() != old
+				}
+			}
+			return time.Since(began) > wellFor+watchInterval
+		})
+		if now, leads := old.group.leads(); !leads || now != term {
+			return errors.New("the leader has changed by itself")
+		}
+		old.node.leaveLink()
+		next := c.leader(c.others(old.id)...)
+		if old.group.next.Load() == nil {
+			return errors.New("the leader has changed without giving way")
+		}
+		// The next one finds its link narrow at once, as it would if all were. It stays.
+		c.until("the new leader knows that the others rest", func() bool {
+			s, known := next.group.successor()
+			return known && next.group.peers.rests(s.ID)
+		})
+		next.node.leaveLink()
+		c.until("the watcher has taken it", func() bool { return len(next.group.linkIsNarrow) == 0 })
+		next.mustPut("a=2")
+		if next.group.next.Load() != nil {
+			return errors.New("the new leader has given way too")
+		}
+		return nil
+	})
+}

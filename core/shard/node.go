@@ -35,6 +35,7 @@ type Node struct {
 	strain    strain // of the processor
 	syncs     strain // of the disk
 	gone      gone
+	notices   notices
 	narrow    atomic.Int64 // when a leader here gave way last, in nanoseconds since started; 0: none did
 
 	mu struct {
@@ -97,7 +98,8 @@ func NewNode(o Options) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.mu.groups = map[meta.ShardID]*Group{}
 	n.mu.opening = map[meta.ShardID]bool{}
-	n.mu.handlers = map[string]Handler{}
+	n.mu.handlers = map[string]Handler{kindNotice: n.readNotices}
+	n.notices.to = map[meta.NodeID]net.Conn{}
 	n.mu.conns = map[net.Conn]struct{}{}
 	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]bool{}
 	n.mu.contradicted = map[meta.ShardID]int{}

@@ -21,13 +21,13 @@ func (g *Group) steppedDown(term uint64) {
 	still := g.wasStill()
 	if !still && (!g.strained() || g.leavesToOthers()) {
 		g.leaveToOthers()
-		g.wg.Go(g.nominate)
+		g.wg.Go(func() { g.nominate(term) })
 		return
 	}
 	g.wg.Go(func() { // others would be no better off on a machine that has far too much to do
 		if !g.resume(term) && !still {
 			g.leaveToOthers()
-			g.nominate()
+			g.nominate(term)
 		}
 	})
 }

@@ -136,6 +136,7 @@ func (t *transport) exchange(id raft.ServerID, to raft.ServerAddress, a *raft.Ap
 	t.g.peers.heard(id, last, at, resp)
 	if beat {
 		t.dropStale(id, to)
+		t.g.node.prepareNotices(id)
 	} else {
 		t.g.looksForgetful(id, a, resp)
 	}
