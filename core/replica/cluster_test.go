@@ -56,11 +56,14 @@ func replacing(o Options) Options {
 }
 
 // launch opens and runs a node.
-func launch(t *testing.T, o Options) *member {
+func launch(t *testing.T, o Options, before ...func(*Host)) *member {
 	t.Helper()
 	c, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, fn := range before {
+		fn(c)
 	}
 	o.Listen, o.Join = c.Addr(), nil // a restart finds it where it was
 	ctx, cancel := context.WithCancel(context.Background())

@@ -55,6 +55,7 @@ type replica struct {
 	reported       *meta.ReportShard
 	reportedAt     time.Time
 	leaderless     time.Time  // since when this node, which led last, knows of no leader
+	unreached      time.Time  // since when this node follows a leader that is fenced
 	retained       time.Time  // last look at retention
 	noted          time.Time  // last look at what has arrived
 	level          meta.Level // up to which the partitions have all that they shall have
@@ -97,9 +98,9 @@ func (r *replica) round(ctx context.Context) error {
 	if !ok {
 		r.term = 0
 		r.doneTerm.Store(0)
-		return errors.Join(r.reportNone(ctx), r.dropLeftovers(ctx))
+		return errors.Join(r.reportNone(ctx), r.dropLeftovers(ctx), r.relieve(ctx))
 	}
-	r.leaderless = time.Time{}
+	r.leaderless, r.unreached = time.Time{}, time.Time{}
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	if term != r.term {
