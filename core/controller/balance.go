@@ -70,6 +70,9 @@ func (l *lead) balanceRound(ctx context.Context) error {
 	if done, err := l.refoundEmpty(ctx); done || err != nil {
 		return err
 	}
+	if err := l.welcomeBack(ctx); err != nil {
+		return err
+	}
 	b := l.balancer()
 	request := b.Image.BalanceRequest()
 	items := b.Plan(request != 0)
@@ -91,6 +94,24 @@ func (l *lead) balanceRound(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(l.growInternal(ctx, b), l.removeUnused(ctx))
+}
+
+// welcomeBack asks for balance when a node is back that was taken for dead. Where no other node could take its replicas it has kept them, and lost only its leads.
+func (l *lead) welcomeBack(ctx context.Context) error {
+	for _, n := range l.c.Image().Nodes() {
+		if l.longDead(n.Server()) && !slices.Contains(l.wereDead, n.ID) {
+			l.wereDead = append(l.wereDead, n.ID)
+		}
+	}
+	dead := slices.DeleteFunc(slices.Clone(l.wereDead), l.live)
+	if len(dead) < len(l.wereDead) && l.c.AutoBalance() {
+		if _, err := l.propose(ctx, meta.RequestID{}, &meta.RequestBalance{}); err != nil {
+			return fmt.Errorf("ask for balance: %w", err)
+		}
+		l.c.log.Info("a node is back after a long time: replicas and leaders will be balanced")
+	}
+	l.wereDead = dead
+	return nil
 }
 
 // growInternal gives the internal topics the replicas that they could not have when they were made. Committed group offsets would otherwise go with one disk.

@@ -20,6 +20,7 @@ type lead struct {
 	// planning is held from the look at the metadata until what was planned is committed.
 	planning sync.Mutex
 	unused   map[meta.ShardID]time.Time // since when nothing uses a shard; under planning
+	wereDead []meta.NodeID              // silent for so long that they have lost replicas or leads, and not back yet; under planning
 
 	mu struct {
 		sync.Mutex

@@ -255,6 +255,24 @@ func TestDeadNodeIsReplaced(t *testing.T) {
 	onlyWanted(t, back)
 }
 
+// Of three nodes none can take the replicas of a dead one, so that it loses only its leads.
+func TestNodeThatWasDeadLeadsAgain(t *testing.T) {
+	beside(t)
+	all := briskTrio(t)
+	a := all[0]
+	a.create(meta.NewTopic{Name: "t", Partitions: 6, ReplicationFactor: 3})
+	change := meta.ConfigChange{Type: meta.ResourceBroker, Set: map[string]string{meta.AutoBalanceDeadMs: "1000"}}
+	a.without("the setting", func() string { return wordOf(a.AlterConfigs(t.Context(), []meta.ConfigChange{change})[0]) })
+	prefers := func() bool {
+		return slices.ContainsFunc(a.Image().Shards(), func(s *meta.Shard) bool { return s.Preferred() == 3 })
+	}
+	a.eventually("a lead for node 3", func() bool { return prefers() && a.Image().BalanceRequest() == 0 })
+	all[2].crash()
+	a.eventually("its leads elsewhere", func() bool { return !prefers() })
+	all[2].restart()
+	a.eventually("a lead again", prefers)
+}
+
 func TestDeadNodeIsRemovedByForce(t *testing.T) {
 	beside(t)
 	all := briskTrio(t)
