@@ -44,7 +44,7 @@ const (
 
 var answerText = map[byte]string{
 	answerVersion: "it speaks another version",
-	answerCluster: "it belongs to another cluster",
+	answerCluster: "it belongs to another cluster, or has not joined one yet",
 	answerTarget:  "it is another server",
 	answerShard:   "it has no replica of the shard",
 	answerKind:    "it does not serve the kind",
