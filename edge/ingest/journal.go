@@ -104,11 +104,12 @@ func (j *Journal) apply(notes []byte) error {
 	return nil
 }
 
-// Run writes a checkpoint whenever the log has grown by checkpointBytes.
+// Run writes a checkpoint whenever the log has begun a segment, or has grown by checkpointBytes. Its size alone would not do: a log that is at its budget does not
+// grow, and notes stay in it until they leave no room for messages.
 func (j *Journal) Run(ctx context.Context) {
 	tick := time.NewTicker(checkpointEvery)
 	defer tick.Stop()
-	told := j.buffer.Log().Bytes()
+	told, until := j.buffer.Log().Bytes(), j.start
 	for {
 		select {
 		case <-tick.C:
@@ -119,15 +120,21 @@ func (j *Journal) Run(ctx context.Context) {
 		if now < told { // segments went
 			told = now
 		}
-		if now-told < min(checkpointBytes, j.buffer.SegmentBytes()) { // the log goes by segments, and not above the floor
+		if now-told < checkpointBytes && !j.hasSegmentAfter(until) {
 			continue
 		}
 		if err := j.Checkpoint(ctx); err != nil {
 			j.logger.Warn("cannot write the journal's state", "error", err)
 			continue
 		}
-		told = j.buffer.Log().Bytes()
+		told, until = j.buffer.Log().Bytes(), j.buffer.Synced()
 	}
+}
+
+// hasSegmentAfter tells whether the log has begun a segment behind an offset.
+func (j *Journal) hasSegmentAfter(offset int64) bool {
+	segments := j.buffer.Log().Segments()
+	return len(segments) > 0 && segments[len(segments)-1].Base > offset
 }
 
 // Checkpoint writes the whole state and then moves the replay's begin to where that begins. Notes that other goroutines put
