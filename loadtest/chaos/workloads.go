@@ -213,7 +213,8 @@ func (w *workloads) finish(whole context.Context) (map[string]*history.Verdict, 
 	out := map[string]*history.Verdict{"clients": w.history.Check()}
 	if finished != nil {
 		out["clients"].Counts[Unfinished]++
-		out["clients"].Violations = append(out["clients"].Violations, history.Violation{Kind: Unfinished, Detail: finished.Error()})
+		cause := history.Violation{Kind: Unfinished, Detail: finished.Error() + "; the last records may count as lost because nobody came to read them"}
+		out["clients"].Violations = append([]history.Violation{cause}, out["clients"].Violations...)
 	}
 	if w.r.cluster.foreign() {
 		return out, nil
