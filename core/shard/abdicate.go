@@ -69,7 +69,7 @@ func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 	if !leads {
 		return
 	}
-	g.tenure.look(term, now)
+	g.link.look(term, now)
 	waited := g.waiting()
 	stuck, byLink := g.stuck(waited, now)
 	if !stuck && !linkIsNarrow || !g.othersSuffice() {
@@ -77,7 +77,7 @@ func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 	}
 	// A leader that gave way not long ago stays, or slow replicas would hand over in a circle. The link's evidence overrules that, once in a term.
 	next, known := g.successor()
-	turned := g.tenure.hasTurned(now) && !g.rest.isLongest()
+	turned := g.link.hasTurned(now) && !g.rest.isLongest()
 	overruled := (byLink || linkIsNarrow) && term != g.gaveWayIn && known && (turned || !g.peers.rests(next.ID))
 	if g.rest.lasts(now) && !overruled {
 		return

@@ -67,9 +67,9 @@ func TestRest(t *testing.T) {
 	}
 }
 
-func TestTenure(t *testing.T) {
+func TestLinkHistory(t *testing.T) {
 	now := time.Now()
-	var l tenure
+	var l linkHistory
 	l.look(1, now)
 	if l.hasTurned(now.Add(wellFor / 2)) {
 		t.Error("a link that was narrow from the start has turned")

@@ -51,7 +51,7 @@ type Group struct {
 	lineage    lineage
 	rest       rest
 	gaveWayIn  uint64                        // the term; belongs to the watcher
-	tenure     tenure                        // belongs to the watcher
+	link       linkHistory                   // belongs to the watcher
 	stoodAfter atomic.Uint64                 // the last term in place of whose leader this replica has stood for election
 	next       atomic.Pointer[raft.ServerID] // who is to lead after this replica gave way
 	cutOff     atomic.Int64                  // when it stopped leading for want of a majority, in nanoseconds since the node's start; 0: never

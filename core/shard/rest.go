@@ -49,21 +49,21 @@ func (r *rest) isLongest() bool {
 // wellFor is how long a leader has to commit in time before its link counts as having been wide enough.
 const wellFor = 2 * time.Second
 
-// tenure tells a link that has become narrow from one that was so when the term began. In the second case the leader before was no better off, and another one would
+// linkHistory tells a link that has become narrow from one that was so when the term began. In the second case the leader before was no better off, and another one would
 // not be. It belongs to the watcher.
-type tenure struct {
+type linkHistory struct {
 	term         uint64
 	began, stuck time.Time // stuck is the first time that the leader would have given way
 }
 
-func (t *tenure) look(term uint64, now time.Time) {
+func (t *linkHistory) look(term uint64, now time.Time) {
 	if t.term != term {
-		*t = tenure{term: term, began: now}
+		*t = linkHistory{term: term, began: now}
 	}
 }
 
 // hasTurned is called when writes are stuck. It tells whether they went well before.
-func (t *tenure) hasTurned(now time.Time) bool {
+func (t *linkHistory) hasTurned(now time.Time) bool {
 	if t.stuck.IsZero() {
 		t.stuck = now
 	}
