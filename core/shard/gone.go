@@ -27,7 +27,7 @@ const (
 type gone struct {
 	mu     sync.Mutex
 	since  map[meta.NodeID]time.Time
-	asking map[meta.NodeID]bool
+	asking map[meta.NodeID]bool // true: another connection has broken since the question began
 }
 
 // Gone tells whether the process of a node has ended a moment ago.
@@ -48,8 +48,8 @@ func (n *Node) isBack(id meta.NodeID) {
 // broke is called when a connection with a node has ended, or was refused. It has somebody find out whether the node's process has.
 func (n *Node) broke(id meta.NodeID) {
 	n.gone.mu.Lock()
-	busy := n.gone.asking[id]
-	n.gone.asking[id] = true
+	_, busy := n.gone.asking[id]
+	n.gone.asking[id] = busy
 	n.gone.mu.Unlock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,15 +57,27 @@ func (n *Node) broke(id meta.NodeID) {
 		return
 	}
 	n.wg.Go(func() {
-		ended := n.hasEnded(id)
-		n.gone.mu.Lock()
-		defer n.gone.mu.Unlock()
-		delete(n.gone.asking, id)
-		if ended {
-			n.gone.since[id] = time.Now()
-			n.wg.Go(func() { n.lookAgain(id) })
+		for n.askGone(id) {
+			pause(n.ctx, askGonePoll)
 		}
 	})
+}
+
+// askGone finds out whether a node's process has ended. It tells whether to ask again: the answer may be older than a connection that broke meanwhile.
+func (n *Node) askGone(id meta.NodeID) (again bool) {
+	ended := n.hasEnded(id)
+	n.gone.mu.Lock()
+	defer n.gone.mu.Unlock()
+	if !ended && n.gone.asking[id] && n.ctx.Err() == nil {
+		n.gone.asking[id] = false
+		return true
+	}
+	delete(n.gone.asking, id)
+	if ended {
+		n.gone.since[id] = time.Now()
+		n.wg.Go(func() { n.lookAgain(id) })
+	}
+	return false
 }
 
 // lookAgain has the followers of a node whose process has ended look at their timers, which may have been set to wait for longer (see leaderPatience).
@@ -101,9 +113,13 @@ func (n *Node) hasEnded(id meta.NodeID) bool {
 }
 
 // listens connects to an address. While a process ends, its system still takes connections, and breaks them off: that is an error other than a refusal.
+// One connection in twenty is broken off so soon that the dial itself fails.
 func listens(ctx context.Context, addr string) error {
 	var d net.Dialer
 	c, err := d.DialContext(ctx, "tcp", addr)
+	if errors.Is(err, syscall.ECONNRESET) {
+		return errBrokenOff
+	}
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,10 @@ package shard
 import (
 	"context"
 	"net"
+	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"sluice/core/meta"
 )
@@ -53,5 +55,61 @@ func TestHasEnded(t *testing.T) {
 		if times := asked.Load(); times > 5 {
 			t.Errorf("%s: looked %d times", c.name, times)
 		}
+	}
+}
+
+// A listener that ends while it is dialled resets the connection, now and then before the dial has returned.
+func TestHasEndedDuringTheDial(t *testing.T) {
+	for round := range 200 {
+		ending, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var asked atomic.Bool
+		ready := make(chan struct{})
+		go func() {
+			close(ready)
+			for !asked.Load() {
+				runtime.Gosched()
+			}
+			for began := time.Now(); time.Since(began) < time.Duration(round)*time.Microsecond; { // a sleep is too coarse
+			}
+			ending.Close()
+		}()
+		<-ready
+		n := &Node{ctx: context.Background(), o: Options{Resolve: func(meta.NodeID) []string { asked.Store(true); return []string{ending.Addr().String()} }}}
+		// A machine that stands still makes a listener look alive for that long.
+		if began := time.Now(); !n.hasEnded(2) && time.Since(began) < silentFor {
+			t.Fatalf("round %d: the node is taken for alive", round)
+		}
+	}
+}
+
+// A process that ends while it is asked about breaks its last connections then. No later one tells of its end.
+func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
+	alive, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer alive.Close()
+	ended, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended.Close()
+	n := &Node{ctx: context.Background()}
+	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]bool{}
+	var asked atomic.Int32
+	n.o.Resolve = func(id meta.NodeID) []string {
+		if asked.Add(1) > 1 {
+			return []string{ended.Addr().String()}
+		}
+		n.broke(id)
+		return []string{alive.Addr().String()}
+	}
+	n.broke(2)
+	n.wg.Wait()
+	if !n.Gone(2) || asked.Load() != 2 {
+		t.Errorf("gone: %v, after %d questions", n.Gone(2), asked.Load())
 	}
 }
