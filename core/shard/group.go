@@ -50,6 +50,7 @@ type Group struct {
 	doubt      doubt
 	lineage    lineage
 	rest       rest
+	transfer   atomic.Pointer[transfer]      // the last one that was begun here
 	gaveWayIn  uint64                        // the term; belongs to the watcher
 	link       linkHistory                   // belongs to the watcher
 	stoodAfter atomic.Uint64                 // the last term in place of whose leader this replica has stood for election

@@ -28,6 +28,7 @@ func (g *Group) Replicas() []Replica {
 			rep.LastIndex = r.LastIndex()
 		case leads:
 			_, rep.InSync, _, rep.LastIndex = g.peers.get(s.ID)
+			rep.InSync = rep.InSync && !g.node.Gone(server.Node)
 			rep.Rests = g.peers.rests(s.ID)
 			rep.Answered, rep.CaughtUp = g.peers.times(s.ID)
 		}
@@ -67,27 +68,6 @@ func (g *Group) RemoveServer(ctx context.Context, s meta.Server) error {
 	})
 	g.peers.forget(serverID(s)) // should it be added again, what it answered before means nothing
 	return err
-}
-
-// Transfer hands leadership to a voter on a node. It returns when this replica no longer leads, and
-// ErrNotInSync when the target is behind, does not answer or lacks data.
-func (g *Group) Transfer(ctx context.Context, to meta.NodeID) error {
-	if _, leads := g.leads(); !leads {
-		return ErrNotLeader
-	}
-	for _, rep := range g.Replicas() {
-		if rep.Server.Node != to || !rep.Voter {
-			continue
-		}
-		if !rep.InSync {
-			return fmt.Errorf("transfer shard %d to %s: %w", g.id, rep.Server, ErrNotInSync)
-		}
-		g.news.tell() // the library may wait for its goroutine that sends
-		return g.change(ctx, "transfer", rep.Server, func(r *raft.Raft) raft.Future {
-			return r.LeadershipTransferToServer(serverID(rep.Server), serverAddress(rep.Server))
-		})
-	}
-	return fmt.Errorf("transfer shard %d to node %d: it has no voter there", g.id, to)
 }
 
 func (g *Group) inSync(s meta.Server) bool {

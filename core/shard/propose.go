@@ -58,7 +58,7 @@ func (g *Group) Propose(entry []byte) Future {
 // the order of its calls. The entry belongs to Raft from then on. It blocks while too much waits for
 // its commit (see admission) and ctx has not ended; the end of ctx is answered with ErrNotLeader, as
 // nothing was appended. Entries that wait get their turns by the bytes of their flows. An entry
-// larger than MaxEntryBytes is refused.
+// larger than MaxEntryBytes is refused. An entry also waits for the outcome of a transfer.
 func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future {
 	if len(entry) > MaxEntryBytes {
 		return refused{fmt.Errorf("propose %d bytes to shard %d: %w", len(entry), g.id, ErrTooLarge)}
@@ -70,6 +70,7 @@ func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future 
 	if err != nil {
 		return refused{err}
 	}
+	g.awaitTransfer(ctx)
 	return g.queue.follow(g.raft().Apply(entry, 0), held)
 }
 
