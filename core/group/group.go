@@ -130,10 +130,11 @@ type member struct {
 	assignment []byte
 	weight     int // as counted by its coordinator
 
-	isNew bool // has not got its first JoinGroup answer yet
-	join  Ticket
-	sync  Ticket
-	timer *timer
+	isNew     bool // has not got its first JoinGroup answer yet
+	inherited bool // was read from the log, and has neither joined nor sent a heartbeat since
+	join      Ticket
+	sync      Ticket
+	timer     *timer
 }
 
 func newGroup(id string, now time.Time) *group {

@@ -171,7 +171,12 @@ func (c *Coordinator) rejoin(g *group, e Join, now time.Time) {
 		c.refuseJoin(e, e.MemberID, code)
 		return
 	}
+	resumes := c.resumes(g, m, e)
+	m.inherited = false
 	switch {
+	case resumes:
+		c.update(g, m, e)
+		c.answerJoin(g, m, e.Ticket, g.leader == m.id)
 	case g.state == CompletingRebalance && m.matches(e.Protocols):
 		// It may not have seen the answer to its first JoinGroup of this generation.
 		c.answerJoin(g, m, e.Ticket, g.leader == m.id)

@@ -114,6 +114,7 @@ func (c *Coordinator) heartbeat(e Heartbeat, now time.Time) int16 {
 	if e.Generation != g.generation {
 		return kcode.IllegalGeneration
 	}
+	m.inherited = false
 	c.alive(g, m, now)
 	if g.state == PreparingRebalance {
 		return kcode.RebalanceInProgress

@@ -240,6 +240,7 @@ func (c *Coordinator) fill(g *group, v *kmsg.GroupMetadataValue, joining bool) {
 			rebalance:  time.Duration(rebalance) * time.Millisecond,
 			protocols:  []Protocol{{g.protocol, append([]byte(nil), m.Subscription...)}},
 			assignment: append([]byte(nil), m.Assignment...),
+			inherited:  true,
 		}, v.ProtocolType)
 		c.weigh(g.members[len(g.members)-1])
 		c.stats.Members++
