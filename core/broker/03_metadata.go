@@ -101,6 +101,7 @@ func (m *metadata) noteCreated(names []string) {
 
 // awaitLeaders waits while a topic that is asked for elects leaders. Who asks for all topics wants to see how they are.
 func (m *metadata) awaitLeaders(ctx context.Context) {
+	m.b.ctl.Groups().AwaitGone(ctx)
 	if m.all() {
 		return
 	}

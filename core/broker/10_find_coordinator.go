@@ -78,6 +78,7 @@ func (b *Broker) findCoordinator(ctx context.Context, r *kafka.Request, kind int
 		return refuse(kcode.CoordinatorNotAvailable, err.Error())
 	}
 	p := topic.Partitions[coordinator.PartitionOf(key, len(topic.Partitions))]
+	b.ctl.Groups().AwaitGone(ctx)
 	b.awaitLeader(ctx, p.Shard)
 	id, _, ok := b.ctl.LeaderOf(p.Shard)
 	node, known := b.ctl.Image().Node(id)

@@ -3,8 +3,10 @@ package shard
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -20,6 +22,8 @@ const (
 	// askGonePoll separates the questions while a process is ending.
 	askGonePoll = 5 * time.Millisecond
 	silentFor   = 100 * time.Millisecond
+	// goneWithin is how long the question takes where a process has ended. One that takes longer is about a living process as a rule.
+	goneWithin = 30 * time.Millisecond
 )
 
 // gone knows the nodes whose process has ended: a connection of theirs broke, and nobody listens where they did. That is known at once, while an election begins
@@ -27,7 +31,14 @@ const (
 type gone struct {
 	mu     sync.Mutex
 	since  map[meta.NodeID]time.Time
-	asking map[meta.NodeID]bool // true: another connection has broken since the question began
+	asking map[meta.NodeID]*question
+}
+
+// question finds out whether a process has ended.
+type question struct {
+	began time.Time
+	done  chan struct{}
+	again bool // another connection has broken meanwhile
 }
 
 // Gone tells whether the process of a node has ended a moment ago.
@@ -36,6 +47,20 @@ func (n *Node) Gone(id meta.NodeID) bool {
 	defer n.gone.mu.Unlock()
 	since, ok := n.gone.since[id]
 	return ok && time.Since(since) < goneFor
+}
+
+// AwaitGone waits for a moment if a connection has just broken, until Gone tells whether its node's process has ended. Clients see the same break, and ask at once.
+func (n *Node) AwaitGone(ctx context.Context) {
+	n.gone.mu.Lock()
+	questions := slices.Collect(maps.Values(n.gone.asking))
+	n.gone.mu.Unlock()
+	for _, q := range questions {
+		select {
+		case <-q.done:
+		case <-time.After(goneWithin - time.Since(q.began)):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // isBack is called when a connection with a node stands.
@@ -48,8 +73,12 @@ func (n *Node) isBack(id meta.NodeID) {
 // broke is called when a connection with a node has ended, or was refused. It has somebody find out whether the node's process has.
 func (n *Node) broke(id meta.NodeID) {
 	n.gone.mu.Lock()
-	_, busy := n.gone.asking[id]
-	n.gone.asking[id] = busy
+	q, busy := n.gone.asking[id]
+	if !busy {
+		q = &question{began: time.Now(), done: make(chan struct{})}
+		n.gone.asking[id] = q
+	}
+	q.again = busy
 	n.gone.mu.Unlock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,19 +86,20 @@ func (n *Node) broke(id meta.NodeID) {
 		return
 	}
 	n.wg.Go(func() {
-		for n.askGone(id) {
+		defer close(q.done)
+		for n.askGone(id, q) {
 			pause(n.ctx, askGonePoll)
 		}
 	})
 }
 
 // askGone finds out whether a node's process has ended. It tells whether to ask again: the answer may be older than a connection that broke meanwhile.
-func (n *Node) askGone(id meta.NodeID) (again bool) {
+func (n *Node) askGone(id meta.NodeID, q *question) (again bool) {
 	ended := n.hasEnded(id)
 	n.gone.mu.Lock()
 	defer n.gone.mu.Unlock()
-	if !ended && n.gone.asking[id] && n.ctx.Err() == nil {
-		n.gone.asking[id] = false
+	if !ended && q.again && n.ctx.Err() == nil {
+		q.again = false
 		return true
 	}
 	delete(n.gone.asking, id)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"net"
 	"runtime"
 	"sync/atomic"
@@ -98,7 +99,7 @@ func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
 	}
 	ended.Close()
 	n := &Node{ctx: context.Background()}
-	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]bool{}
+	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
 	var asked atomic.Int32
 	n.o.Resolve = func(id meta.NodeID) []string {
 		if asked.Add(1) > 1 {
@@ -112,4 +113,24 @@ func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
 	if !n.Gone(2) || asked.Load() != 2 {
 		t.Errorf("gone: %v, after %d questions", n.Gone(2), asked.Load())
 	}
+}
+
+// Who asks just after a connection broke learns that the process has ended.
+func TestAwaitGone(t *testing.T) {
+	ended, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended.Close()
+	attempts(t, func() error {
+		n := &Node{ctx: context.Background()}
+		n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
+		n.o.Resolve = func(meta.NodeID) []string { time.Sleep(goneWithin / 6); return []string{ended.Addr().String()} }
+		defer n.wg.Wait()
+		n.broke(2)
+		if n.AwaitGone(t.Context()); !n.Gone(2) {
+			return errors.New("the node is taken for alive")
+		}
+		return nil
+	})
 }

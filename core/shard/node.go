@@ -101,7 +101,7 @@ func NewNode(o Options) (*Node, error) {
 	n.mu.handlers = map[string]Handler{kindNotice: n.readNotices}
 	n.notices.to = map[meta.NodeID]net.Conn{}
 	n.mu.conns = map[net.Conn]struct{}{}
-	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]bool{}
+	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
 	n.mu.contradicted = map[meta.ShardID]int{}
 	n.mu.synced, n.mu.founded = map[meta.ShardID]synced{}, map[meta.ShardID]bool{}
 	return n, nil
