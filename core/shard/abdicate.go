@@ -196,6 +196,9 @@ func (g *Group) outdoes(a *raft.RequestVoteRequest) bool {
 	if !a.LeadershipTransfer || r == nil || r.raft.State() != raft.Follower || g.leavesToOthers() || !g.sm.Complete() || g.doubtful() {
 		return false
 	}
+	if a.Term <= g.term() { // the request is late: what this replica has more may come from the one that asks, who has won meanwhile
+		return false
+	}
 	now, before := int64(time.Since(g.node.started)), g.outdid.Load()
 	if before != 0 && now-before < int64(outdoAgain) {
 		return false

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -71,7 +72,7 @@ func TestReplicaOutdoesOthersNowAndThen(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.leader().mustPut("one")
 	var g *Group
-	empty := &raft.RequestVoteRequest{LeadershipTransfer: true}
+	empty := &raft.RequestVoteRequest{LeadershipTransfer: true, Term: math.MaxUint64}
 	outdone := func() bool { // by a follower, whoever that is
 		for _, m := range c.nodes {
 			if g = m.group; g.outdoes(empty) {
