@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// electionWait is how long an answer about the leader of a shard waits for an election, which takes up to a second. Some clients ask three or four times
+	// electionWait is how long an answer about the leader of a shard waits for an election, which takes up to a second after a machine has died. Some clients ask three or four times
 	// within half a second, and then fail what they were asked to write. Those that write on the same connection wait as well, so it is not longer.
 	electionWait = 1500 * time.Millisecond
 	// reportWait is how long an answer waits for a new leader to say that it serves. It says so in the metadata, which may be electing a leader themselves.

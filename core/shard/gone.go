@@ -26,8 +26,8 @@ const (
 	goneWithin = 30 * time.Millisecond
 )
 
-// gone knows the nodes whose process has ended: a connection of theirs broke, and nobody listens where they did. That is known at once, while an election begins
-// only when a leader has been silent for a while.
+// gone knows the nodes whose process has ended: a connection of theirs broke, and nobody listens where they did. That is known at once, long before
+// their silence would tell.
 type gone struct {
 	mu     sync.Mutex
 	since  map[meta.NodeID]time.Time
@@ -105,17 +105,22 @@ func (n *Node) askGone(id meta.NodeID, q *question) (again bool) {
 	delete(n.gone.asking, id)
 	if ended {
 		n.gone.since[id] = time.Now()
-		n.wg.Go(func() { n.lookAgain(id) })
+		n.wg.Go(func() { n.replace(id) })
 	}
 	return false
 }
 
-// lookAgain has the followers of a node whose process has ended look at their timers, which may have been set to wait for longer (see leaderPatience).
-func (n *Node) lookAgain(id meta.NodeID) {
+// replace has the followers of a node whose process has ended elect other leaders. Their timers may have been set to wait for longer (see leaderPatience).
+func (n *Node) replace(id meta.NodeID) {
 	for _, g := range n.Groups() {
-		if leader, _, ok := g.Leader(); ok && leader == id && g.patience() > g.heartbeat {
+		leader, term, ok := g.Leader()
+		if !ok || leader != id {
+			continue
+		}
+		if g.patience() > g.heartbeat {
 			g.cur.Load().postpone()
 		}
+		n.wg.Go(func() { g.succeed(id, term) })
 	}
 }
 
