@@ -21,7 +21,7 @@ import (
 // the client looks for the leader again.
 //
 // Versions 0 to 2 carry message sets of the old formats, which are converted (Produce is advertised from 0 on because old librdkafka decides by it whether to
-// compress, KAFKA-18659). KIP-467 (v8): a refused record is named. KIP-951 (v10): a wrong leader is answered with the right one. KIP-516 (v13): topics by id.
+// compress, KAFKA-18659). KIP-467 (v8): a refused record is named. KIP-951 (v10): a wrong leader is answered with the right one (produce_successor.go). KIP-516 (v13): topics by id.
 //
 // The first record of a transaction in a partition is proposed when the transaction's coordinator knows of the partition (produce_txn.go).
 func init() {
@@ -55,6 +55,8 @@ type produce struct {
 	within  *produceTxn          // nil: the request names no transaction
 	asked   int64                // bytes that the disks were asked for
 	waited  time.Duration        // for room in the logs, and for the coordinator of its transaction
+
+	misdirected []misdirected
 }
 
 // shardEntry collects the batches of one request that go into one entry.
@@ -268,26 +270,9 @@ func (p *produce) fail(slot *kmsg.ProduceResponseTopicPartition, topic *meta.Top
 		slot.ErrorRecords = append(slot.ErrorRecords, e)
 	}
 	if why.Code == kcode.NotLeaderOrFollower && p.version >= 10 && topic != nil && int(slot.Partition) < len(topic.Partitions) {
-		node, epoch := p.b.leader(&topic.Partitions[slot.Partition])
-		slot.CurrentLeader.LeaderID, slot.CurrentLeader.LeaderEpoch = int32(node), epoch
-		p.hint(node)
+		p.misdirected = append(p.misdirected, misdirected{slot, &topic.Partitions[slot.Partition]})
 	}
 	p.b.metrics.failed("Produce", why.Code)
-}
-
-// hint adds where to find a leader that the response names (KIP-951).
-func (p *produce) hint(id meta.NodeID) {
-	for i := range p.resp.Brokers {
-		if p.resp.Brokers[i].NodeID == int32(id) {
-			return
-		}
-	}
-	n, known := p.b.ctl.Image().Node(id)
-	if at, ok := p.b.endpoint(&n, p.conn.ListenerName); known && ok {
-		h := kmsg.NewProduceResponseBroker()
-		h.NodeID, h.Host, h.Port, h.Rack = int32(n.ID), at.host, at.port, rack(n)
-		p.resp.Brokers = append(p.resp.Brokers, h)
-	}
 }
 
 // refused says whether anything was refused so far.
@@ -320,6 +305,7 @@ func (p *produce) finish(ctx context.Context, deadline time.Time) kafka.Response
 			p.failApplied(s, &kcode.Refusal{Code: code})
 		}
 	}
+	p.nameLeaders(ctx)
 	return p.resp
 }
 

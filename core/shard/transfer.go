@@ -56,12 +56,18 @@ func (g *Group) transferTo(r *raft.Raft, to meta.Server) raft.Future {
 	return f
 }
 
+// HandsOver tells whether this replica began a transfer a moment ago.
+func (g *Group) HandsOver() bool {
+	t := g.transfer.Load()
+	return t != nil && time.Now().Before(t.until)
+}
+
 // awaitTransfer waits while the leadership is handed over.
 func (g *Group) awaitTransfer(ctx context.Context) {
-	t := g.transfer.Load()
-	if t == nil || time.Now().After(t.until) {
+	if !g.HandsOver() {
 		return
 	}
+	t := g.transfer.Load()
 	ctx, cancel := context.WithDeadline(ctx, t.until)
 	defer cancel()
 	select {

@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"testing"
+
+	"sluice/core/kafka/kcode"
+	"sluice/core/meta"
+	"sluice/core/record"
+)
+
+// A writer goes on while its leader hands over. The first refusal names the successor.
+func TestRefusalAfterAHandoverNamesTheSuccessor(t *testing.T) {
+	beside(t)
+	c := startCluster(t, 3)
+	c.create("led", 1, nil)
+	id := c.nodes[0].ctl.Image().Topic("led").Partitions[0].Shard
+	const rounds = 10
+	named, leader := 0, c.steady("led", 0)
+	for range rounds {
+		c.await("a leader", func() bool {
+			node, _, ok := c.nodes[0].ctl.LeaderOf(id)
+			leader = int32(node)
+			return ok
+		})
+		next := leader%3 + 1
+		g, _ := c.node(leader).ctl.Groups().Group(id)
+		conn := dialRaw(t, c.node(leader).kafka)
+		handed := make(chan error, 1)
+		go func() { handed <- g.Transfer(t.Context(), meta.NodeID(next)) }()
+		for last := false; !last; {
+			last = len(handed) > 0
+			req := produceRequest(12, "led", [16]byte{}, 0, batch(record.None, "a"))
+			if p := partitionOf(conn.receive(req, conn.send(req))); p.ErrorCode != kcode.None {
+				if p.ErrorCode == kcode.NotLeaderOrFollower && p.CurrentLeader.LeaderID == next {
+					named++
+				}
+				break
+			}
+		}
+		if err := <-handed; err != nil {
+			t.Log(err)
+		}
+		c.await("all replicas in sync", func() bool { return len(c.nodes[0].ctl.ISR(id)) == 3 })
+	}
+	t.Logf("named in %d of %d", named, rounds)
+	if named <= rounds/2 { // a busy machine makes a handover fail or last now and then
+		t.Errorf("the successor was named after %d of %d handovers", named, rounds)
+	}
+}
