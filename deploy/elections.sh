@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Has five Kafka clients, Sarama with both of its producers, write, read and commit while the leaders of a cluster are killed, and says whether one of them has noticed.
+# Has five Kafka clients, Sarama with both of its producers and franz-go with two settings, write, read and commit while the leaders of a cluster are killed, and says whether one of them has noticed.
 #   deploy/elections.sh           ELECTIONS=20 kills; SEED=n repeats the times between them; CLIENTS="java sarama" runs some of the clients
 # Each client has a topic, a producer and a group of two readers: the programs in deploy/elections, with the settings that an application has. They tell a line for
 # each event, and deploy/elections/tally counts: exit code 1 when a client lost, doubled or reordered a record, or got an error; 2 when the test could not be made.
@@ -7,7 +7,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 programs=$PWD/deploy/elections tools=$PWD/.data/elections
-read -ra clients <<<"${CLIENTS:-sarama async-sarama kafka-python confluent-kafka franz-go java}"
+read -ra clients <<<"${CLIENTS:-sarama async-sarama kafka-python confluent-kafka franz-go tuned-franz-go java}"
 elections=${ELECTIONS:-20} seed=${SEED:-$RANDOM}
 export OFFSET=${OFFSET:-15000}
 brokers=127.0.0.1:$((9092 + OFFSET)),127.0.0.1:$((9192 + OFFSET)),127.0.0.1:$((9292 + OFFSET))
@@ -41,6 +41,7 @@ begin() {  # CLIENT ROLE produce|consume
   [ "$3" = produce ] || arguments+=("elections-$1")
   case $1 in
     sarama | franz-go) command=("$tools/$1") ;;
+    tuned-franz-go) command=(env METADATA_MIN_AGE=100ms "$tools/franz-go") ;;
     async-sarama) command=("$tools/sarama"); arguments[0]=${3/produce/produce-async} ;;
     kafka-python) command=("$tools/python/bin/python" "$programs/python/kafka_python.py") ;;
     confluent-kafka) command=("$tools/python/bin/python" "$programs/python/confluent.py") ;;

@@ -1,6 +1,7 @@
 // Command franz-go writes numbered records with franz-go, or reads them in a group, until SIGTERM.
 //
 // An error is what a record's promise, a commit, or the errors of a poll have: franz-go returns from a poll only what it does not try again by itself.
+// METADATA_MIN_AGE replaces the five seconds that the library leaves between its questions for the leaders.
 package main
 
 import (
@@ -22,6 +23,9 @@ func main() {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(os.Args[2], ",")...),
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })),
+	}
+	if age, err := time.ParseDuration(os.Getenv("METADATA_MIN_AGE")); err == nil {
+		options = append(options, kgo.MetadataMinAge(age))
 	}
 	if os.Args[1] == "produce" {
 		produce(ctx, append(options, kgo.DefaultProduceTopic(os.Args[3])))

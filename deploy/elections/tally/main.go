@@ -12,7 +12,7 @@ import (
 
 func main() {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "CLIENT\tSENT\tACKNOWLEDGED\tRECEIVED\tLOST\tDOUBLED\tOUT OF ORDER\tREAD AGAIN\tTHOUGH COMMITTED\tLONGEST PAUSE\tERRORS")
+	fmt.Fprintln(table, "CLIENT\tSENT\tACKNOWLEDGED\tRECEIVED\tLOST\tDOUBLED\tOUT OF ORDER\tREAD AGAIN\tTHOUGH COMMITTED\tLONGEST WAIT\tERRORS")
 	var failed []*tally
 	for _, client := range os.Args[2:] {
 		t, err := read(os.Args[1], client)
@@ -21,7 +21,7 @@ func main() {
 			os.Exit(2)
 		}
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.1f s\t%d\n", client, t.sent, len(t.acked), len(t.received),
-			t.lost(), t.doubled, t.disordered(), t.again, t.retracted, t.pause().Seconds(), len(t.errors))
+			t.lost(), t.doubled, t.disordered(), t.again, t.retracted, t.wait().Seconds(), len(t.errors))
 		if !t.kept() {
 			failed = append(failed, t)
 		}

@@ -13,6 +13,7 @@ import (
 type tally struct {
 	client   string
 	sent     int
+	sentAt   map[int]time.Time
 	acked    map[int]time.Time
 	received map[int]position // where each number was first read
 	log      map[position]int // the number at each position
@@ -30,7 +31,7 @@ type tally struct {
 
 func count(client string, events []event) *tally {
 	t := &tally{
-		client: client, acked: map[int]time.Time{}, received: map[int]position{}, log: map[position]int{},
+		client: client, sentAt: map[int]time.Time{}, acked: map[int]time.Time{}, received: map[int]position{}, log: map[position]int{},
 		committed: map[int]int{}, next: map[string]map[int]int{}, unsaved: map[string]map[int]int{}, resumed: map[string]map[int]int{},
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return a.at.Compare(b.at) })
@@ -38,6 +39,7 @@ func count(client string, events []event) *tally {
 		switch e.kind {
 		case "sent":
 			t.sent++
+			t.sentAt[e.number] = e.at
 		case "acked":
 			t.acked[e.number] = e.at
 		case "read":
@@ -115,11 +117,12 @@ func (t *tally) disordered() (n int) {
 	return n
 }
 
-// pause is the longest time between two acknowledgements.
-func (t *tally) pause() (longest time.Duration) {
-	times := slices.SortedFunc(maps.Values(t.acked), time.Time.Compare)
-	for i := 1; i < len(times); i++ {
-		longest = max(longest, times[i].Sub(times[i-1]))
+// wait is the longest time that a record has waited for its acknowledgement. Those of other partitions may have come meanwhile.
+func (t *tally) wait() (longest time.Duration) {
+	for number, acked := range t.acked {
+		if sent, ok := t.sentAt[number]; ok {
+			longest = max(longest, acked.Sub(sent))
+		}
 	}
 	return longest
 }

@@ -52,3 +52,14 @@ func TestParseSaysWhichLineIsWrong(t *testing.T) {
 		}
 	}
 }
+
+// One record waits for long while others are acknowledged.
+func TestWaitIsThatOfARecord(t *testing.T) {
+	events, err := parse("produce", "0 sent 0\n1000 sent 1\n1010 acked 1\n2000 sent 2\n2010 acked 2\n2500 acked 0\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := count("client", events).wait().Milliseconds(); got != 2500 {
+		t.Errorf("waited %d ms", got)
+	}
+}
