@@ -171,7 +171,7 @@ func (c *Coordinator) rejoin(g *group, e Join, now time.Time) {
 		c.refuseJoin(e, e.MemberID, code)
 		return
 	}
-	resumes := c.resumes(g, m, e)
+	resumes := g.resumes(m, e)
 	m.inherited = false
 	switch {
 	case resumes:

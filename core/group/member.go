@@ -33,6 +33,9 @@ func (e Sync) apply(c *Coordinator, now time.Time) {
 		refuse(kcode.RebalanceInProgress)
 	case g.state == CompletingRebalance:
 		c.syncCompleting(g, m, e, now)
+	case g.assignsOthers(m, e):
+		c.rebalance(g, now)
+		refuse(kcode.RebalanceInProgress)
 	default:
 		c.synced(g, m)
 		c.extend(g, m, now.Add(m.session))

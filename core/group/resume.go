@@ -1,40 +1,49 @@
 package group
 
-// A client that has lost its coordinator may join again, though nothing has changed: Sarama does. If it is the leader, a rebalance would follow, in which all members wait
-// for the next heartbeat of the slowest one. What follows lets it go on in its generation.
+import "maps"
 
-// resumes tells whether a JoinGroup is the first word of a member to a coordinator that took over, and a rebalance would change nothing.
-func (c *Coordinator) resumes(g *group, m *member, e Join) bool {
-	if !m.inherited || g.state != Stable || g.protocolType != ConsumerProtocol {
-		return false
-	}
-	if g.protocol != "range" && g.protocol != "roundrobin" { // other assignors may go by more than members and partitions
+// A client that has lost its coordinator may join again, though nothing has changed: Sarama does. If it is the leader, a rebalance would follow, in which all members wait
+// for the next heartbeat of the slowest one. So it goes on in its generation, unless its assignments show that it knows other partitions.
+
+// plainlyAssigned tells whether a group's assignor goes by nothing but members and partitions.
+func (g *group) plainlyAssigned() bool {
+	return g.protocolType == ConsumerProtocol && (g.protocol == "range" || g.protocol == "roundrobin")
+}
+
+// resumes tells whether a JoinGroup is the first word of a member to a coordinator that took over, and says nothing new.
+func (g *group) resumes(m *member, e Join) bool {
+	if !m.inherited || g.state != Stable || !g.plainlyAssigned() {
 		return false
 	}
 	before, _ := m.metadata(g.protocol) // the log has that of the group's protocol alone
 	now, offered := (&member{protocols: e.Protocols}).metadata(g.protocol)
-	return offered && string(now) == string(before) && (g.leader != m.id || c.assignedAll(g))
+	return offered && string(now) == string(before)
 }
 
-// assignedAll tells whether the members have the partitions that their topics have now, and no others.
-func (c *Coordinator) assignedAll(g *group) bool {
-	if g.subscribed == nil {
+// assignsOthers tells whether the leader of a stable group has shared out other partitions than the members have.
+func (g *group) assignsOthers(m *member, e Sync) bool {
+	if g.leader != m.id || len(e.Assignments) == 0 || !g.plainlyAssigned() {
 		return false
 	}
-	existing := 0
-	for name := range g.subscribed {
-		if _, partitions, ok := c.config.Topics.Topic(name); ok {
-			existing += int(partitions)
-		}
-	}
-	var assigned []PartitionID
-	named := 0
+	have, shared := namedPartitions{}, namedPartitions{}
 	for _, m := range g.members {
-		topics := readAssignment(m.assignment).Topics
-		assigned = append(assigned, c.partitionIDs(topics)...)
-		for _, t := range topics {
-			named += len(t.Partitions)
+		have.add(m.assignment)
+		shared.add(e.Assignments[m.id])
+	}
+	return !maps.Equal(have, shared)
+}
+
+type namedPartition struct {
+	topic string
+	index int32
+}
+
+type namedPartitions map[namedPartition]struct{}
+
+func (s namedPartitions) add(assignment []byte) {
+	for _, t := range readAssignment(assignment).Topics {
+		for _, index := range t.Partitions {
+			s[namedPartition{t.Topic, index}] = struct{}{}
 		}
 	}
-	return named == existing && len(NewPartitionSet(assigned)) == existing
 }
