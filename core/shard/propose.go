@@ -19,6 +19,7 @@ type proposals struct {
 	pending chan *proposal
 	// oldest is when the proposal that is answered next was made, in nanoseconds since the node's start, by a clock that is never set; 0 when none waits.
 	oldest atomic.Int64
+	last   atomic.Pointer[proposal] // the newest one, while it waits
 
 	mu     sync.Mutex
 	empty  sync.Cond // nothing is in flight any more
@@ -121,8 +122,21 @@ func (q *proposals) giveUp(ctx context.Context, w *waiter) error {
 // follow makes a Future of one of the library's, which can only be waited for without a context.
 func (q *proposals) follow(f raft.Future, held room) *proposal {
 	p := &proposal{g: q.g, f: f, room: held, began: time.Now(), done: make(chan struct{})}
+	q.last.Store(p)
 	q.pending <- p // has room for all that acquire admits
 	return p
+}
+
+// awaitLast waits until the proposals that the library has are answered, or for so long.
+func (q *proposals) awaitLast(most time.Duration) {
+	timeout := time.After(most)
+	for p := q.last.Load(); p != nil; p = q.last.Load() {
+		select {
+		case <-p.done:
+		case <-timeout:
+			return
+		}
+	}
 }
 
 // run answers the proposals, in the order in which the library answers them, until the queue is
@@ -150,6 +164,7 @@ func (q *proposals) answer(p *proposal) {
 	if f, ok := p.result.(failed); ok {
 		p.result, p.err = nil, f.err
 	}
+	q.last.CompareAndSwap(p, nil)
 	close(p.done)
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -19,6 +19,10 @@ func (g *Group) succeed(leader meta.NodeID, term uint64) {
 			return
 		}
 	}
+	var last raft.Log
+	if err := g.log.GetLog(g.raft().LastIndex(), &last); err != nil || g.lineage.lacks(last.Term, last.Index) {
+		return // it could not ask for votes, and would keep its own from the others
+	}
 	if g.node.Gone(leader) && g.challenged.Load() <= term {
 		g.StandAfter(term)
 	}
@@ -37,7 +41,7 @@ func (g *Group) isHeirOf(leader meta.NodeID) bool {
 			others = append(others, server)
 		}
 	}
-	return len(others) > voters/2 && others[int(g.id)%len(others)] == g.node.o.Self
+	return len(others) > voters/2 && others[uint32(g.id)%uint32(len(others))] == g.node.o.Self
 }
 
 // isCalledBy tells whether a connection stands that a node has dialled.

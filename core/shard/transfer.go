@@ -11,8 +11,13 @@ import (
 	"sluice/core/meta"
 )
 
-// transferEndPoll separates the questions whether the library takes entries again after a transfer that failed.
-const transferEndPoll = 5 * time.Millisecond
+const (
+	// transferFlush bounds the wait for entries that the library has been given. It would refuse those that it has not looked at yet, and take later ones if the
+	// transfer fails.
+	transferFlush = 100 * time.Millisecond
+	// transferEndPoll separates the questions whether the library takes entries again after a transfer that failed.
+	transferEndPoll = 5 * time.Millisecond
+)
 
 // transfer is a handover of the leadership. The library refuses all entries while it lasts, and waits for a silent successor as long as for an election. Clients that were
 // refused would be told that this node still leads, come back, and use up their retries: so the entries wait.
@@ -45,6 +50,7 @@ func (g *Group) transferTo(r *raft.Raft, to meta.Server) raft.Future {
 	t := &transfer{done: make(chan struct{}), until: time.Now().Add(g.heartbeat + quickTimeout)}
 	g.transfer.Store(t)
 	defer close(t.done)
+	g.queue.awaitLast(transferFlush)
 	f := r.LeadershipTransferToServer(serverID(to), serverAddress(to))
 	if f.Error() == nil {
 		return f

@@ -17,12 +17,16 @@ func TestWritesOutlastATransferThatFails(t *testing.T) {
 		to := c.nodes[leader.id%3+1]
 		c.until("the successor is in sync", func() bool { leader.lead(); return leader.group.inSync(to.self) })
 		c.halfOpen(to.id, true)
-		before := leader.group.transfer.Load()
 		outcome := make(chan error, 1)
-		go func() { outcome <- leader.group.Transfer(t.Context(), to.id) }()
-		c.until("the transfer has begun", func() bool { return leader.group.transfer.Load() != before || len(outcome) > 0 })
-		for n := 0; len(outcome) == 0 || n < 10; n++ {
-			if err := leader.put("more"); err != nil {
+		var writes []Future
+		for after := 0; after < 10; { // one write follows the other without waiting for it, from before the transfer on
+			if writes = append(writes, leader.group.Propose([]byte("more"))); len(writes) == 100 {
+				go func() { outcome <- leader.group.Transfer(t.Context(), to.id) }()
+			}
+			after += len(outcome)
+		}
+		for n, write := range writes {
+			if _, err := write.Wait(t.Context()); err != nil {
 				return fmt.Errorf("write %d: %w", n, err)
 			}
 		}

@@ -68,7 +68,8 @@ const leaseLooks = 32
 
 // VerifyByLease is Verify for a serving leader's reads that cannot pay for a round each. It asks nobody while a majority has answered a request of the last
 // heartbeat timeout, since no follower stands for election by itself within that time. So a leader that was paused or cut off does not answer for its
-// successor. A transfer of leadership is faster than the lease: an answer that must never be stale needs Verify.
+// successor. A transfer of leadership is faster than the lease, and so is the election after a firewall has made the leader's process look ended (succeed.go):
+// an answer that must never be stale needs Verify.
 func (g *Group) VerifyByLease(ctx context.Context) error {
 	now, ahead := time.Since(g.node.started), g.heartbeat/leaseLooks
 	if int64(now) < g.verify.leased.Load() {
