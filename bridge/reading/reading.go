@@ -1,193 +1,62 @@
-// Package reading takes readings out of records: the sensor from the record's key, which is an MQTT topic city/<zone>/<kind>/<device>, and the
-// values from payloads in JSON ({"value":...} or a bare number), SenML in JSON (RFC 8428 section 5) and SenML in CBOR (section 6).
+// Package reading connects the bridge's Kafka consumers to core/payload, and tracks how often a device reports.
+//
+// Reading, ParseTopic, Decode and Field are the interface of earlier releases. They forward to core/payload.
 package reading
 
 import (
-	"bytes"
-	"encoding/json"
-	"math"
-	"strconv"
-	"strings"
-	"unicode/utf8"
-
-	"github.com/fxamacker/cbor/v2"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
 )
 
-const (
-	// nameBytesMax bounds zone, kind and device names: what is longer is nobody's sensor.
-	nameBytesMax = 64
-	// packMax bounds the records of one SenML pack.
-	packMax = 1000
-	// valueMax is beyond everything that is measured. Sums of larger numbers would end in infinity.
-	valueMax = 1e100
-)
-
-// Reading is one value of one device. Time is in milliseconds since 1970, as the log has it.
+// Reading is a numeric reading. New code uses payload.Reading.
 type Reading struct {
 	Source
 	Value float64
 	Unit  string
-	Time  int64
-	Place *Place // nil when the payload does not say it
+	Time  int64  // milliseconds since 1970
+	Place *Place // nil if the payload has no position
 }
 
-// Place is where a device stands, in degrees (WGS 84).
-type Place struct{ Lat, Lon float64 }
+// Place is a position in degrees (WGS 84).
+type Place = payload.Position
 
-// Source names a sensor: city/<Zone>/<Kind>/<Device>.
+// Source identifies a series. Kind is its measure.
 type Source struct{ Zone, Kind, Device string }
 
-// ParseTopic reads an MQTT topic. Levels after the device (the encoding, say) are ignored.
+// SourceOf returns the series of a reading.
+func SourceOf(r *payload.Reading) Source { return Source{r.Zone, r.Measure, r.Device} }
+
+// Numeric converts a reading, with booleans as 0 or 1. It reports false for text.
+func Numeric(r *payload.Reading) (Reading, bool) {
+	v, ok := r.Value.Float()
+	return Reading{SourceOf(r), v, r.Unit, r.Time, r.Position}, ok
+}
+
+// ParseTopic forwards to decode.ParseCity.
 func ParseTopic(topic string) (Source, bool) {
-	levels := strings.Split(topic, "/")
-	if len(levels) < 4 || levels[0] != "city" {
-		return Source{}, false
-	}
-	for _, l := range levels[1:4] {
-		if l == "" || len(l) > nameBytesMax || !utf8.ValidString(l) {
-			return Source{}, false
-		}
-	}
-	return Source{levels[1], levels[2], levels[3]}, true
+	c, ok := decode.ParseCity(topic)
+	return Source{c.Zone, c.Measure, c.Device}, ok
 }
 
-// Decode reads the values of a payload. The order of the guesses matters only for speed: no payload is valid in two of the encodings.
-func Decode(s Source, payload []byte, timeMs int64) ([]Reading, bool) {
-	text := bytes.TrimSpace(payload)
-	if len(text) == 0 {
-		return nil, false
-	}
-	switch {
-	case text[0] == '{':
-		return decodeObject(s, text, timeMs)
-	case text[0] == '[':
-		var pack []senml
-		if json.Unmarshal(text, &pack) != nil {
-			return nil, false
-		}
-		return resolve(s, pack, timeMs)
-	}
-	if v, err := strconv.ParseFloat(string(text[:min(len(text), 40)]), 64); err == nil && len(text) <= 40 {
-		return one(s, v, "", timeMs)
-	}
-	var pack []senml
-	if senmlDecoder.Unmarshal(payload, &pack) != nil {
-		return nil, false
-	}
-	return resolve(s, pack, timeMs)
-}
-
-func decodeObject(s Source, text []byte, timeMs int64) ([]Reading, bool) {
-	var o struct {
-		Value *float64 `json:"value"`
-		Unit  string   `json:"unit"`
-		Lat   *float64 `json:"lat"`
-		Lon   *float64 `json:"lon"`
-	}
-	if json.Unmarshal(text, &o) != nil || o.Value == nil {
-		return nil, false
-	}
-	out, ok := one(s, *o.Value, o.Unit, timeMs)
-	return placed(out, o.Lat, o.Lon), ok
-}
-
-// placed gives readings the place that their payload names, if it is one.
-func placed(readings []Reading, lat, lon *float64) []Reading {
-	if lat == nil || lon == nil || !(math.Abs(*lat) <= 90 && math.Abs(*lon) <= 180) {
-		return readings
-	}
-	at := &Place{*lat, *lon}
-	for i := range readings {
-		readings[i].Place = at
-	}
-	return readings
-}
-
-func one(s Source, v float64, unit string, timeMs int64) ([]Reading, bool) {
-	if !(math.Abs(v) <= valueMax) {
-		return nil, false
-	}
-	if len(unit) > nameBytesMax || !utf8.ValidString(unit) {
-		unit = ""
-	}
-	return []Reading{{Source: s, Value: v, Unit: unit, Time: timeMs}}, true
-}
-
-// senml is one record of a pack (RFC 8428 tables 1 and 4). Names and times are not needed: the topic names the device, the log has the time.
-type senml struct {
-	BaseUnit  string   `json:"bu" cbor:"-4,keyasint"`
-	BaseValue *float64 `json:"bv" cbor:"-5,keyasint"`
-	Unit      string   `json:"u" cbor:"1,keyasint"`
-	Value     *float64 `json:"v" cbor:"2,keyasint"`
-	Sum       *float64 `json:"s" cbor:"5,keyasint"`
-}
-
-var senmlDecoder = func() cbor.DecMode {
-	m, err := cbor.DecOptions{MaxArrayElements: packMax, MaxMapPairs: 32, MaxNestedLevels: 4}.DecMode()
-	if err != nil {
-		panic("BUG: " + err.Error())
-	}
-	return m
-}()
-
-// resolve applies base values and units (RFC 8428 section 4.1) and keeps what has a number.
-func resolve(s Source, pack []senml, timeMs int64) ([]Reading, bool) {
-	if len(pack) > packMax {
-		return nil, false
-	}
-	var out []Reading
-	baseUnit, base := "", 0.0
-	var lat, lon *float64
-	for _, r := range pack {
-		if r.BaseUnit != "" {
-			baseUnit = r.BaseUnit
-		}
-		if r.BaseValue != nil {
-			base = *r.BaseValue
-		}
-		if r.Value == nil {
+// Decode returns the main value of a payload as a reading of s. Each name in a SenML pack with several names is a
+// measure of its own.
+func Decode(s Source, data []byte, timeMs int64) (out []Reading, ok bool) {
+	const main = "\x01" // a measure that no payload names
+	var result decode.Result
+	decode.Default().Decode(&payload.Message{Key: []byte("city/z/" + main + "/d"), Value: data, Time: timeMs}, &result)
+	for i := range result.Readings {
+		r, numeric := Numeric(&result.Readings[i])
+		if r.Zone, r.Device = s.Zone, s.Device; r.Kind == main {
+			r.Kind = s.Kind
+		} else if result.Format != "senml" || r.Kind[:1] == main {
 			continue
 		}
-		unit := r.Unit
-		if unit == "" {
-			unit = baseUnit
-		}
-		value := base + *r.Value
-		switch unit { // those of RFC 8428 for a place
-		case "lat":
-			lat = &value
-			continue
-		case "lon":
-			lon = &value
-			continue
-		}
-		if x, ok := one(s, value, unit, timeMs); ok {
-			out = append(out, x...)
+		if numeric {
+			out = append(out, r)
 		}
 	}
-	return placed(out, lat, lon), len(out) > 0
+	return out, len(out) > 0
 }
 
-// Field reads the number in one field of a JSON object. Dots lead into objects and lists, as in data.0.t.
-func Field(payload []byte, path string) (float64, bool) {
-	var at any
-	if json.Unmarshal(payload, &at) != nil {
-		return 0, false
-	}
-	for name := range strings.SplitSeq(path, ".") {
-		switch within := at.(type) {
-		case map[string]any:
-			at = within[name]
-		case []any:
-			i, err := strconv.Atoi(name)
-			if err != nil || i < 0 || i >= len(within) {
-				return 0, false
-			}
-			at = within[i]
-		default:
-			return 0, false
-		}
-	}
-	v, ok := at.(float64)
-	return v, ok && math.Abs(v) <= valueMax
-}
+// Field forwards to decode.Field.
+func Field(data []byte, path string) (float64, bool) { return decode.Field(data, path) }

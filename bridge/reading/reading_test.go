@@ -7,6 +7,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/google/go-cmp/cmp"
+
+	"sluice/core/payload"
 )
 
 func TestParseTopic(t *testing.T) {
@@ -44,8 +46,8 @@ func TestDecode(t *testing.T) {
 		"senml json":       {`[{"bn":"urn:dev:7:","bu":"Cel","bv":20,"v":1.5},{"u":"%RH","v":30}]`, []Reading{{s, 21.5, "Cel", 9, nil}, {s, 50, "%RH", 9, nil}}},
 		"senml cbor":       {pack(map[int]any{-2: "urn:dev:7", 1: "Cel", 2: 21.5}), []Reading{{s, 21.5, "Cel", 9, nil}}},
 		"senml cbor base":  {pack(map[int]any{-4: "dB", -5: 40.0, 2: 2}, map[int]any{2: 3}), []Reading{{s, 42, "dB", 9, nil}, {s, 43, "dB", 9, nil}}},
-		"with its place":   {`{"value": 3, "lat": 48.5, "lon": -2.25}`, []Reading{{s, 3, "", 9, &Place{48.5, -2.25}}}},
-		"senml, place":     {`[{"n":"t","u":"Cel","v":3},{"n":"a","u":"lat","v":48.5},{"n":"o","u":"lon","v":-2.25}]`, []Reading{{s, 3, "Cel", 9, &Place{48.5, -2.25}}}},
+		"with its place":   {`{"value": 3, "lat": 48.5, "lon": -2.25}`, []Reading{{s, 3, "", 9, &Place{Lat: 48.5, Lon: -2.25}}}},
+		"senml, place":     {`[{"n":"t","u":"Cel","v":3},{"n":"a","u":"lat","v":48.5},{"n":"o","u":"lon","v":-2.25}]`, []Reading{{s, 3, "Cel", 9, &Place{Lat: 48.5, Lon: -2.25}}}},
 		"no such place":    {`{"value": 3, "lat": 98.5, "lon": -2.25}`, []Reading{{s, 3, "", 9, nil}}},
 		"no value":         {`{"temperature": 3}`, nil},
 		"beyond all":       {`{"value": 1e300}`, nil},
@@ -59,7 +61,7 @@ func TestDecode(t *testing.T) {
 		"text":             {"hello", nil},
 		"empty":            {"", nil},
 		"senml of strings": {`[{"n":"a","vs":"open"}]`, nil},
-		"too many records": {"[" + strings.Repeat(`{"v":1},`, packMax) + `{"v":1}]`, nil},
+		"too many records": {"[" + strings.Repeat(`{"v":1},`, payload.FieldsMax) + `{"v":1}]`, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, ok := Decode(s, []byte(c.payload), 9)
@@ -77,13 +79,13 @@ func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{`{"value":1}`, "12.5", `[{"v":1,"bu":"Cel"}]`, "\x81\xa1\x02\xfb@5\x80\x00\x00\x00\x00\x00", "\x9f\xbf\x02\xf9\x7e\x00\xff\xff"} {
 		f.Add([]byte(seed))
 	}
-	f.Fuzz(func(t *testing.T, payload []byte) {
-		readings, ok := Decode(Source{"z", "k", "d"}, payload, 1)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		readings, ok := Decode(Source{"z", "k", "d"}, data, 1)
 		if ok != (len(readings) > 0) {
 			t.Fatalf("understood = %v with %d readings", ok, len(readings))
 		}
 		for _, r := range readings {
-			if math.IsNaN(r.Value) || math.IsInf(r.Value, 0) || len(r.Unit) > nameBytesMax {
+			if math.IsNaN(r.Value) || math.IsInf(r.Value, 0) || len(r.Unit) > payload.UnitBytesMax {
 				t.Fatalf("reading %+v", r)
 			}
 		}
@@ -92,12 +94,12 @@ func FuzzDecode(f *testing.F) {
 
 func TestField(t *testing.T) {
 	payload := []byte(`{"t": 21.5, "data": [{"rh": 40}, "x"], "on": true, "huge": 1e308}`)
-	for path, want := range map[string]float64{"t": 21.5, "data.0.rh": 40} {
+	for path, want := range map[string]float64{"t": 21.5, "data.0.rh": 40, "on": 1} {
 		if got, ok := Field(payload, path); !ok || got != want {
 			t.Errorf("Field(%q) = %v, %v; want %v", path, got, ok, want)
 		}
 	}
-	for _, path := range []string{"", "u", "data", "data.7", "data.-1", "data.1", "data.x", "on", "t.t", "huge"} {
+	for _, path := range []string{"", "u", "data", "data.7", "data.-1", "data.1", "data.x", "t.t", "huge"} {
 		if got, ok := Field(payload, path); ok {
 			t.Errorf("Field(%q) = %v", path, got)
 		}

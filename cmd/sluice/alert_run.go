@@ -15,6 +15,7 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
+	"sluice/core/payload/decode"
 )
 
 // alerts are the parts of a bridge that judge readings and tell people.
@@ -23,7 +24,7 @@ type alerts struct {
 	notify *notify.Notifier
 }
 
-func openAlerts(core []string, options []kgo.Opt, rules alertRules, logger *slog.Logger) (*alerts, error) {
+func openAlerts(core []string, options []kgo.Opt, rules alertRules, mappings *decode.Source, logger *slog.Logger) (*alerts, error) {
 	s, err := stream.Open(stream.Options{Brokers: core, KgoOptions: options, Rules: rules.Rules, Logger: logger.With("component", "alerts")})
 	if err != nil {
 		return nil, err

@@ -134,7 +134,7 @@ func TestPageWithoutRules(t *testing.T) {
 		if err := conf.Parse("rules", []byte(rules), &set); err != nil {
 			t.Fatal(err)
 		}
-		a, err := openAlerts([]string{silent(t)}, nil, set, slog.New(slog.DiscardHandler))
+		a, err := openAlerts([]string{silent(t)}, nil, set, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/proc"
+	"sluice/core/payload/decode"
 )
 
 // bridgeFile is the configuration of a bridge process.
@@ -17,12 +18,15 @@ type bridgeFile struct {
 	Core      []string      `yaml:"core"` // Kafka addresses of the cluster
 	TLS       gateway.TLS   `yaml:"tls"`
 	SASL      gateway.SASL  `yaml:"sasl"`
-	Data      string        `yaml:"data"` // directory of the history; "": none is kept
+	Data      string        `yaml:"data"`     // directory of the history; "": none is kept
+	Mappings  string        `yaml:"mappings"` // file; "": only the built-in profiles apply
 	Dashboard dashboardFile `yaml:"dashboard"`
 	History   historyFile   `yaml:"history"`
 	Alerts    alertsFile    `yaml:"alerts"`
 	PIDFile   string        `yaml:"pidFile"`
 	Log       conf.Log      `yaml:"log"`
+
+	mappings *decode.Source // loaded from Mappings
 }
 
 // dashboardFile says what the live page shows.
@@ -72,6 +76,7 @@ func bridgeCommand() *cobra.Command {
 	f.StringVar(&flags.Dashboard.Map, "map", "", "GeoJSON file with the city's zones (default: where their devices are)")
 	f.StringSliceVar(&flags.Dashboard.Topics, "topics", flags.Dashboard.Topics, "topics that the page reads")
 	f.StringVar(&flags.Alerts.File, "alerts", "", "file of rules that raise alerts, and of who is told")
+	f.StringVar(&flags.Mappings, "mappings", "", mappingsUsage)
 	f.StringVar(&flags.PIDFile, "pid-file", flags.PIDFile, "file that holds the process's id while it runs")
 	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -83,6 +88,7 @@ func bridgeCommand() *cobra.Command {
 			over(c, "map", &config.Dashboard.Map, flags.Dashboard.Map)
 			over(c, "topics", &config.Dashboard.Topics, flags.Dashboard.Topics)
 			over(c, "alerts", &config.Alerts.File, flags.Alerts.File)
+			over(c, "mappings", &config.Mappings, flags.Mappings)
 			over(c, "pid-file", &config.PIDFile, flags.PIDFile)
 			over(c, "log-level", &config.Log.Level, flags.Log.Level)
 		}); err != nil {
@@ -90,6 +96,10 @@ func bridgeCommand() *cobra.Command {
 		}
 		if err := config.Alerts.load(); err != nil {
 			return hintConfig(err)
+		}
+		var err error
+		if config.mappings, err = decode.Open(config.Mappings); err != nil {
+			return err
 		}
 		return runBridge(c, config)
 	}
@@ -107,7 +117,7 @@ func runBridge(c *cobra.Command, config bridgeFile) error {
 	if err != nil {
 		return err
 	}
-	alerts, err := openAlerts(config.Core, options, config.Alerts.Set, logger)
+	alerts, err := openAlerts(config.Core, options, config.Alerts.Set, config.mappings, logger)
 	if err != nil {
 		return err
 	}
@@ -127,6 +137,7 @@ func runBridge(c *cobra.Command, config bridgeFile) error {
 		return err
 	}
 	p := proc.New(logger)
+	p.Add(reloadMappings(config.mappings, logger))
 	if shown.History != nil {
 		p.Add(proc.Part{Name: "history", Why: "keeps what arrives", Run: shown.History.Run})
 	}

@@ -29,6 +29,7 @@ type dev struct {
 	scenario string
 	devices  int
 	alerts   alertsFile
+	mappings string
 	log      conf.Log
 }
 
@@ -60,6 +61,7 @@ func devCommand() *cobra.Command {
 	f.StringVar(&d.scenario, "scenario", d.scenario, "scenario file of the simulated city (default: 1,008 devices in six zones)")
 	f.IntVar(&d.devices, "devices", d.devices, "simulated devices, at least; 0 for none (default: as the scenario says)")
 	f.StringVar(&d.alerts.File, "alerts", d.alerts.File, "file of rules that raise alerts (default: a few about the simulated city)")
+	f.StringVar(&d.mappings, "mappings", "", "mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
 	f.StringVar(&d.log.Level, "log-level", d.log.Level, "debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := d.prepare(); err != nil {
@@ -99,11 +101,14 @@ func (d *dev) run(ctx context.Context, logger *slog.Logger, serving func(line st
 	if err != nil {
 		return err
 	}
-	alerts, err := openAlerts([]string{d.core.Kafka}, nil, d.alerts.Set, logger)
+	bridge := defaultBridgeFile()
+	if bridge.mappings, err = d.openMappings(); err != nil {
+		return err
+	}
+	alerts, err := openAlerts([]string{d.core.Kafka}, nil, d.alerts.Set, bridge.mappings, logger)
 	if err != nil {
 		return err
 	}
-	bridge := defaultBridgeFile()
 	bridge.Core, bridge.Dashboard.Listen, bridge.Data = []string{d.core.Kafka}, d.page, filepath.Join(d.data, "bridge")
 	shown, err := bridge.page(nil, logger)
 	if err != nil {
@@ -125,6 +130,7 @@ func (d *dev) run(ctx context.Context, logger *slog.Logger, serving func(line st
 	p.Add(part("core", "everything else is its client", func(ctx context.Context, ready func()) error {
 		return runCore(ctx, d.core, logger, func(a coreAddresses) { core = a; ready() })
 	}))
+	p.Add(reloadMappings(bridge.mappings, logger))
 	p.Add(proc.Part{Name: "history", Why: "keeps what arrives", Run: shown.History.Run})
 	p.Add(proc.Part{Name: "page", Why: "shows what arrives from the first record on", Run: page.Run})
 	p.Add(proc.Part{Name: "alerts", Why: "judge what arrives", Run: alerts.run})

@@ -97,7 +97,7 @@ func (c *route) senml(format string, in *Input, m buffer.Message, s *Scratch) ([
 	if c.rule.Normalise != normaliseSenML {
 		m.Headers = s.headers
 		if c.timestamp.kind == 's' {
-			m.TimestampMs, m.Headers = pack[0].recordTime(in.Time, s.headers)
+			m.TimestampMs, m.Headers = recordTime(&pack[0], in.Time, s.headers)
 		}
 		return append(s.Entry.Messages[:0], m), nil
 	}
@@ -110,7 +110,7 @@ func (c *route) senml(format string, in *Input, m buffer.Message, s *Scratch) ([
 			return nil, fmt.Errorf("encode senml: %w", err)
 		}
 		if c.timestamp.kind == 's' {
-			one.TimestampMs, one.Headers = r.recordTime(in.Time, headers)
+			one.TimestampMs, one.Headers = recordTime(&r, in.Time, headers)
 		}
 		out = append(out, one)
 	}

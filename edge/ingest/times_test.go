@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"sluice/core/payload/timestamp"
 )
 
 // The moment that the payloads below mean is 2026-09-21T14:13:20.123Z: noon, which is also the arrival.
@@ -51,10 +53,10 @@ func TestTimesAsDevicesWriteThem(t *testing.T) {
 func TestTimesThatNothingExplains(t *testing.T) {
 	for payload, reason := range map[string]string{
 		`{"t":null,"v":18.5}`: `the payload has no field "t"`, `{"v":18.5}`: `the payload has no field "t"`, `{"t":""}`: `the payload has no field "t"`, `{"t":" "}`: `the payload has no field "t"`,
-		`{"t":0}`: "0 is no time", `{"t":86400}`: "86400 is no time", `{"t":604800000}`: "is no time", `{"t":-5}`: "-5", `{"t":1e300}`: "1e+300 is no time", `{"t":"NaN"}`: "NaN is no time",
+		`{"t":0}`: "invalid time 0:", `{"t":86400}`: "invalid time 86400:", `{"t":604800000}`: "invalid time", `{"t":-5}`: "-5", `{"t":1e300}`: "invalid time 1e+300:", `{"t":"NaN"}`: "invalid time NaN:",
 		`{"t":"1970-01-01T00:00:12Z"}`: "clock is not set", `{"t":"0001-01-01T00:00:00Z"}`: "clock is not set", `{"t":"9999-12-31 23:59:59"}`: "clock is not set",
-		`{"t":"2000-01-01 00:00:12"}`: "clock is not set", `{"t":"2000-01-01T00:00:12+09:00"}`: "clock is not set", `{"t":946684812}`: "946684812 is no time", `{"t":"1980-01-06 00:00:12"}`: "clock is not set", `{"t":1072915212}`: "clock is not set",
-		`{"t":"20040101000012"}`:      "is no time",
+		`{"t":"2000-01-01 00:00:12"}`: "clock is not set", `{"t":"2000-01-01T00:00:12+09:00"}`: "clock is not set", `{"t":946684812}`: "invalid time 946684812:", `{"t":"1980-01-06 00:00:12"}`: "clock is not set", `{"t":1072915212}`: "clock is not set",
+		`{"t":"20040101000012"}`:      "invalid time",
 		`{"t":"09/10/2026 14:13:20"}`: "whether the day or the month is first", `{"t":"21/09/2026 14:13"}`: "whether the day or the month is first", `{"t":"soon"}`: "is not a time",
 		`{"t":"2026-02-30 10:00"}`: "no such day", `{"t":"2026-09-21 25:00"}`: "too large", `{"t":"2026-09-21 14:13:20 XYZ"}`: `the zone "XYZ" is not known`, `{"t":"2026-09"}`: "is not a time",
 		`{"t":true}`: "is not a time", `{"t":{"a":1}}`: "is not a time", `{"t":"` + strings.Repeat("x", 5000) + `"}`: "…",
@@ -96,7 +98,7 @@ func TestTheHourThatComesTwice(t *testing.T) {
 	}
 	for _, want := range []time.Time{time.Date(2026, 10, 25, 0, 30, 0, 0, time.UTC), time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)} {
 		for _, text := range []string{"2026-10-25 02:30:00", "20261025023000", "Sun Oct 25 02:30:00 2026"} {
-			if got, err := readTime(text, paris, want.Add(5*time.Second)); err != nil || !got.Equal(want) {
+			if got, err := timestamp.Parse(text, paris, want.Add(5*time.Second)); err != nil || !got.Equal(want) {
 				t.Errorf("%s, arrived at %s: got %s, error %v", text, want, got.UTC(), err)
 			}
 		}
@@ -140,8 +142,8 @@ func FuzzTimes(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string, arrivalMs int64) {
 		arrival := time.UnixMilli(arrivalMs % (1 << 42)).UTC()
-		got, err := readTime(text, zone, arrival)
-		if err == nil && (got.Before(writtenMin) || got.After(timeMax(arrival))) {
+		got, err := timestamp.Parse(text, zone, arrival)
+		if err == nil && (got.UTC().Year() < 1970 || got.UTC().Year() > max(arrival.Year(), 2026)+10) {
 			t.Errorf("%q is taken for %s", text, got)
 		}
 		payload, _ := json.Marshal(map[string]string{"t": text})

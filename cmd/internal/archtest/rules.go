@@ -14,11 +14,11 @@ var topLevel = []string{
 }
 
 // public are the packages of core that others may import; the rest is reached over the wire.
-var public = []string{"core/record", "core/commitlog", "core/vfs", "core/revocation"}
+var public = []string{"core/record", "core/commitlog", "core/vfs", "core/revocation", "core/payload"}
 
 // layers lists core from its leaves upwards: a package imports only what stands before it.
 var layers = []string{
-	"core/internal/leaks", "core/internal/testlog", "core/vfs", "core/record", "core/revocation", "core/kafka", "core/meta", "core/auth", "core/commitlog", "core/quota", "core/telemetry", "core/acl", "core/audit", "core/raftlog", "core/coordinator",
+	"core/internal/leaks", "core/internal/testlog", "core/vfs", "core/record", "core/revocation", "core/payload", "core/kafka", "core/meta", "core/auth", "core/commitlog", "core/quota", "core/telemetry", "core/acl", "core/audit", "core/raftlog", "core/coordinator",
 	"core/group", "core/txn", "core/share", "core/partition", "core/placement", "core/peer", "core/shard", "core/controller", "core/replica", "core/rest", "core/broker",
 }
 
@@ -61,7 +61,7 @@ func (t *Tree) ofPackage(p *Package) []string {
 			}
 		}
 	}
-	if slices.Contains(public, p.Dir) {
+	if isPublic(p.Dir) {
 		for _, pos := range p.Goroutines {
 			out = append(out, pos+": starts a goroutine: packages of core that others import have none of their own")
 		}
@@ -115,12 +115,17 @@ func refuseOutsideCore(from, to string) string {
 	case from:
 		return ""
 	case "core":
-		if slices.Contains(public, to) {
+		if isPublic(to) {
 			return ""
 		}
 		return "of core only " + strings.Join(public, ", ") + " may be imported"
 	}
 	return from + " imports only itself and " + strings.Join(public, ", ")
+}
+
+// isPublic reports whether dir is a shared leaf of core, or a package below one.
+func isPublic(dir string) bool {
+	return slices.ContainsFunc(public, func(p string) bool { return dir == p || strings.HasPrefix(dir, p+"/") })
 }
 
 // layer is the place of a directory in core; packages inside a layer count as the layer.

@@ -1,4 +1,4 @@
-package ingest
+package cbor
 
 import (
 	"encoding/base64"
@@ -15,25 +15,13 @@ import (
 // bignumBitsMax bounds a number that is written in decimal digits: the time for that grows faster than the number's length.
 const bignumBitsMax = 1 << 16
 
-var (
-	cborMode = boundedCBOR(cbor.DupMapKeyQuiet)
-	// cborUniqueKeys refuses a map that has a key twice, as only one of the values would be kept.
-	cborUniqueKeys = boundedCBOR(cbor.DupMapKeyEnforcedAPF)
-)
+// uniqueKeys rejects a map with a duplicate key, because only one of its values would be kept.
+var uniqueKeys = newMode(cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF})
 
-// boundedCBOR returns a decoder that bounds what a hostile payload can cost.
-func boundedCBOR(duplicates cbor.DupMapKeyMode) cbor.DecMode {
-	mode, err := cbor.DecOptions{MaxNestedLevels: 32, MaxArrayElements: 65536, MaxMapPairs: 65536, DupMapKey: duplicates}.DecMode()
-	if err != nil {
-		panic("BUG: cbor options: " + err.Error())
-	}
-	return mode
-}
-
-// DecodeCBOR returns a payload as values that JSON has as well. It fails for a map in which two keys have the same text.
-func DecodeCBOR(payload []byte) (any, error) {
+// JSONValue returns a payload as values that JSON has as well. It fails for a map in which two keys have the same text.
+func JSONValue(payload []byte) (any, error) {
 	var v any
-	err := cborUniqueKeys.Unmarshal(payload, &v)
+	err := uniqueKeys.Unmarshal(payload, &v)
 	if twice, ok := errors.AsType[*cbor.DupMapKeyError](err); ok {
 		return nil, keyTwice(keyText(twice.Key))
 	} else if err != nil {

@@ -1,0 +1,13 @@
+# Mappings say how messages become readings. Most devices need none. Changes apply within two seconds.
+# docs/readings.md describes the syntax, and `sluice readings test` tries a sample.
+
+# timezone: Europe/Paris    # of device times without an offset
+# devices: devices.csv      # columns: device, name, zone, lat, lon
+
+mappings:
+#  - name: boilers
+#    match: {filter: "plant/+/boiler"}
+#    device: "boiler-${2}"
+#    zone: plant
+#    fields:
+#      t1: {name: temperature, scale: 0.1, unit: Cel}

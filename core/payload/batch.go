@@ -1,0 +1,151 @@
+package payload
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// Limits of one message. docs/readings.md lists them.
+const (
+	// DepthMax limits the nesting of a document. Real devices use fewer than ten levels.
+	DepthMax = 32
+	// FieldsMax limits the values in a document and the readings of a message. A buffered upload has a few thousand.
+	FieldsMax = 100_000
+	// NameBytesMax limits the names of devices, measures and zones.
+	NameBytesMax = 512
+	// UnitBytesMax limits units and qualities.
+	UnitBytesMax = 64
+	// TextBytesMax limits a text value.
+	TextBytesMax = 4096
+	// LabelsMax and LabelBytesMax limit the labels of a reading, and the name and the value of each.
+	LabelsMax     = 32
+	LabelBytesMax = 256
+	// NumberMax exceeds any measurement. Sums of larger numbers could overflow.
+	NumberMax = 1e100
+	// BatchBytesMax limits the text in the readings of a message, which can repeat a long name many times.
+	BatchBytesMax = 32 << 20
+	// warningsMax limits the warnings that a batch keeps. Further ones are only counted.
+	warningsMax = 8
+)
+
+// Batch collects the readings of one message and enforces the limits.
+type Batch struct {
+	Readings []Reading
+	// Skipped counts the values and times that could not be used. Warnings explains the first few.
+	Skipped  int
+	Warnings []string
+	// Partial is set if the message has a measure that gave no reading, such as a null.
+	Partial bool
+	// Bare is set if the message has a value that only the topic names, even if that value gave no reading.
+	Bare bool
+	// Named is set by a format that provides complete names and Primary flags.
+	Named bool
+	// Ignored is set if the message is understood and is not meant to contain readings, such as a command.
+	Ignored bool
+	// Filter selects the measures to keep. The others are dropped without a warning. It may be nil.
+	Filter func(measure string) bool
+
+	bytes int
+}
+
+// Reset empties the batch and keeps its memory.
+func (b *Batch) Reset() { *b = Batch{Readings: b.Readings[:0]} }
+
+// Full reports whether the batch has reached a limit and rejects further readings.
+func (b *Batch) Full() bool { return len(b.Readings) >= FieldsMax || b.bytes > BatchBytesMax }
+
+// Add appends a reading, or skips it if it exceeds a limit. It copies the reading's text, so that a name that is kept
+// does not keep the whole payload in memory.
+func (b *Batch) Add(r Reading) {
+	if !b.wants(r.Measure) {
+		return
+	}
+	if reason := r.Check(); reason != "" {
+		b.Skip(r.Measure, reason)
+		return
+	}
+	if b.Full() {
+		b.Skip(r.Measure, "the message has too many readings")
+		return
+	}
+	r.Device, r.Measure, r.Zone = CleanText(r.Device), CleanText(r.Measure), CleanText(r.Zone)
+	r.Unit, r.Quality, r.Value.text = shortText(r.Unit), shortText(r.Quality), CleanText(r.Value.text)
+	b.bytes += len(r.Device) + len(r.Measure) + len(r.Zone) + len(r.Value.text)
+	for _, l := range r.Labels {
+		b.bytes += len(l.Name) + len(l.Value)
+	}
+	b.Readings = append(b.Readings, r)
+}
+
+func (b *Batch) wants(measure string) bool {
+	b.Bare = b.Bare || measure == "" || measure[0] == '.'
+	return b.Filter == nil || b.Filter(measure)
+}
+
+// Absent reports a measure that the device sent as null. This is not a fault.
+func (b *Batch) Absent(measure string) {
+	if b.wants(measure) {
+		b.Partial = true
+	}
+}
+
+// Check returns why the reading cannot be stored, or "" if it can.
+func (r *Reading) Check() string {
+	f, _ := r.Value.Float()
+	switch {
+	case r.Value.kind == None:
+		return "no value"
+	case math.IsNaN(f):
+		return "not a number"
+	case math.Abs(f) > NumberMax:
+		return "number out of range"
+	case len(r.Value.text) > TextBytesMax:
+		return fmt.Sprintf("text is longer than %d bytes", TextBytesMax)
+	case max(len(r.Device), len(r.Measure), len(r.Zone)) > NameBytesMax:
+		return fmt.Sprintf("name is longer than %d bytes", NameBytesMax)
+	}
+	return ""
+}
+
+// Skip reports that a field gave no reading. The field "" is the message's main value.
+func (b *Batch) Skip(field, reason string) {
+	if !b.wants(field) {
+		return
+	}
+	b.Partial = true
+	if field == "" {
+		field = "value"
+	}
+	b.Warn("field %q: %s", Abbreviate(field), reason)
+}
+
+// Warn reports that a part of the message was not used.
+func (b *Batch) Warn(format string, args ...any) {
+	b.Skipped++
+	if len(b.Warnings) < warningsMax {
+		b.Warnings = append(b.Warnings, fmt.Sprintf(format, args...))
+	}
+}
+
+// WithLabel returns labels with one more, or unchanged if the label is empty, is present already or exceeds a limit.
+// It never modifies the given slice, which other readings may share.
+func WithLabel(labels []Label, name, value string) []Label {
+	if name == "" || value == "" || len(labels) >= LabelsMax || max(len(name), len(value)) > LabelBytesMax {
+		return labels
+	}
+	name = CleanText(name)
+	for _, l := range labels {
+		if l.Name == name {
+			return labels
+		}
+	}
+	return append(labels[:len(labels):len(labels)], Label{name, CleanText(value)})
+}
+
+func shortText(s string) string {
+	if len(s) > UnitBytesMax {
+		return ""
+	}
+	return CleanText(strings.TrimSpace(s))
+}

@@ -1,0 +1,143 @@
+// Package canonical reads and writes Sluice's own format: one reading per record, as a flat JSON object. The bridge
+// writes it to the readings topic, and a gateway writes it for routes that decode. FORMAT.md specifies it.
+//
+// A record is recognised by a header that a device cannot set, so a device cannot use this format to report under
+// another device's name.
+package canonical
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice/core/payload"
+	jsonformat "sluice/core/payload/json"
+	"sluice/core/record"
+)
+
+const (
+	// HeaderFormat has the value "reading" in records of this format.
+	HeaderFormat = "ingest.format"
+	// HeaderPrimary has the value "true" if the reading was the main value of its message.
+	HeaderPrimary = "ingest.primary"
+
+	timeLayout  = "2006-01-02T15:04:05.000Z"
+	labelPrefix = "label_"
+)
+
+var headers = []record.Header{
+	{Key: payload.HeaderContentType, Value: []byte("application/json")},
+	{Key: HeaderFormat, Value: []byte("reading")},
+	{Key: HeaderPrimary, Value: []byte("true")},
+}
+
+// AppendHeaders appends the headers of a reading's record. Their values must not be modified.
+func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
+	if r.Primary {
+		return append(dst, headers...)
+	}
+	return append(dst, headers[:2]...)
+}
+
+// Append appends a reading as JSON.
+func Append(dst []byte, r *payload.Reading) []byte {
+	dst = time.UnixMilli(r.Time).UTC().AppendFormat(append(dst, `{"time":"`...), timeLayout)
+	dst = appendText(append(dst, '"'), "device", r.Device)
+	dst = appendText(dst, "measure", r.Measure)
+	dst = appendText(dst, "type", r.Value.Kind().String())
+	if dst = append(dst, `,"value":`...); r.Value.Kind() == payload.Text {
+		dst = appendText(append(dst, "null"...), "text", r.Value.String())
+	} else {
+		dst = append(dst, r.Value.Numeral()...)
+	}
+	for _, f := range [...][2]string{{"unit", r.Unit}, {"zone", r.Zone}, {"name", r.Name}, {"quality", r.Quality}} {
+		if f[1] != "" {
+			dst = appendText(dst, f[0], f[1])
+		}
+	}
+	if r.Position != nil {
+		dst = strconv.AppendFloat(append(dst, `,"lat":`...), r.Position.Lat, 'g', -1, 64)
+		dst = strconv.AppendFloat(append(dst, `,"lon":`...), r.Position.Lon, 'g', -1, 64)
+	}
+	if r.Historical {
+		dst = append(dst, `,"historical":true`...)
+	}
+	for _, l := range r.Labels {
+		dst = appendText(dst, labelPrefix+l.Name, l.Value)
+	}
+	return append(dst, '}')
+}
+
+func appendText(dst []byte, name, value string) []byte {
+	return appendQuoted(append(appendQuoted(append(dst, ','), name), ':'), value)
+}
+
+func appendQuoted(dst []byte, s string) []byte {
+	if strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' || r == '\uFFFD' }) {
+		quoted, _ := json.Marshal(s) // a string always encodes
+		return append(dst, quoted...)
+	}
+	return append(append(append(dst, '"'), s...), '"')
+}
+
+// Format implements payload.Format.
+type Format struct{}
+
+// Name implements payload.Format.
+func (Format) Name() string { return "reading" }
+
+// Detect implements payload.Format.
+func (Format) Detect(in *payload.Input) bool { return string(in.Header(HeaderFormat)) == "reading" }
+
+var errIncomplete = errors.New("invalid reading: time, device and measure are required")
+
+// Decode implements payload.Format.
+func (Format) Decode(in *payload.Input, out *payload.Batch) error {
+	doc, err := jsonformat.Format{}.Parse(in.Value)
+	if err != nil {
+		return err
+	}
+	text := func(name string) string { return doc.Lookup(name).Text() }
+	at, err := time.Parse(time.RFC3339Nano, text("time"))
+	r := payload.Reading{
+		Time: at.UnixMilli(), Device: text("device"), Measure: text("measure"), Value: value(doc), Unit: text("unit"),
+		Zone: text("zone"), Name: payload.CleanText(text("name")), Quality: text("quality"),
+		Primary: string(in.Header(HeaderPrimary)) == "true", Historical: text("historical") == "true",
+	}
+	if err != nil || r.Device == "" || r.Measure == "" {
+		return errIncomplete
+	}
+	// A gateway with a wrong clock corrects the record's timestamp after it has written the payload.
+	if correction, err := strconv.ParseInt(string(in.Header("gateway.clock")), 10, 64); err == nil &&
+		r.Time+correction == in.Time {
+		r.Time = in.Time
+	}
+	lat, hasLat := doc.Lookup("lat").Float()
+	if lon, hasLon := doc.Lookup("lon").Float(); hasLat && hasLon {
+		r.Position = payload.NewPosition(lat, lon)
+	}
+	for i := range doc.Children {
+		if name, ok := strings.CutPrefix(doc.Children[i].Key, labelPrefix); ok {
+			r.Labels = payload.WithLabel(r.Labels, name, doc.Children[i].Text())
+		}
+	}
+	out.Named = true
+	out.Add(r)
+	return nil
+}
+
+func value(doc *payload.Node) payload.Value {
+	v, _, _ := doc.Lookup("value").Numeric()
+	f, numeric := v.Float()
+	switch kind := doc.Lookup("type").Text(); {
+	case kind == "text":
+		return payload.String(doc.Lookup("text").Text())
+	case kind == "boolean" && numeric:
+		return payload.Bool(f != 0)
+	case kind == "number" && numeric:
+		return payload.Float(f)
+	}
+	return v
+}

@@ -1,0 +1,270 @@
+// Package decode turns a record into readings. It selects the first mapping or built-in profile that matches, detects
+// the payload's format, and names the readings. Every component that needs readings calls Decoder.Decode.
+//
+// A message always has one of three outcomes: it gives readings, it is ignored on purpose, or Result.Err says why it
+// is not recognised.
+package decode
+
+import (
+	"errors"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/devicelist"
+	"sluice/core/payload/document"
+	"sluice/core/payload/plain"
+	"sluice/core/payload/senml"
+	"sluice/core/payload/timestamp"
+)
+
+// Decoder is an immutable set of mappings. It is safe for concurrent use.
+type Decoder struct {
+	mappings []*mapping // the user's
+	profiles []*mapping
+	timezone *time.Location
+	devices  *devicelist.List
+}
+
+// Result is the outcome of decoding one message. Reusing a Result saves allocations, but overwrites its Readings.
+type Result struct {
+	payload.Batch
+	// Err is why the message gave no readings. It is nil if there are readings or if Ignored is set.
+	Err error
+	// Format is the name of the payload's format, or "" if none was detected.
+	Format string
+	// Mapping is the name of the mapping or profile that matched, or "".
+	Mapping string
+	// Source is the MQTT topic. Without one it is the record's key, or else the core topic.
+	Source string
+
+	in       payload.Input
+	city     City
+	format   payload.Format // the detected one
+	detected bool
+	parseErr error
+}
+
+// Sender identifies who published the message: the authenticated user, or else the MQTT client id, or else Source.
+// It is valid as long as the message is.
+func (r *Result) Sender() string {
+	for _, header := range [...]string{payload.HeaderUser, payload.HeaderClient} {
+		if sender := r.in.Header(header); len(sender) > 0 {
+			return string(sender)
+		}
+	}
+	return r.Source
+}
+
+// Devices returns the device list, which is nil if there is none.
+func (d *Decoder) Devices() *devicelist.List { return d.devices }
+
+var (
+	errEmpty   = errors.New("the payload is empty")
+	errText    = errors.New(`the payload is text in no known format; a mapping with "format: text" keeps or parses it`)
+	errBinary  = errors.New(`the payload is binary in no known format; a mapping with "format: bytes" and jq parses it`)
+	errNoValue = errors.New(`the payload has no number or boolean; a mapping with "text" keeps text fields`)
+	errNull    = errors.New("all values in the payload are null")
+)
+
+// Decode decodes m into out.
+func (d *Decoder) Decode(m *payload.Message, out *Result) {
+	out.Reset()
+	*out = Result{Batch: out.Batch, in: payload.Input{Message: *m, Timezone: d.timezone}}
+	out.locate()
+	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
+		out.Ignored = true // a tombstone, or an original whose readings have records of their own
+		return
+	}
+	mp := d.match(out)
+	if out.Mapping = mp.Name; mp.Ignore {
+		out.Ignored = true
+		return
+	}
+	if err := mp.decode(out); err != nil {
+		out.Readings, out.Err = out.Readings[:0], err
+	}
+	d.finish(out)
+	if len(out.Readings) > 0 || out.Ignored && out.Err == nil {
+		out.Ignored = false
+		return
+	}
+	if out.Ignored = false; out.Err == nil {
+		out.Err = mp.explain(out)
+	}
+	if mp.Hint != "" {
+		out.Err = fmt.Errorf("%w (%s)", out.Err, mp.Hint)
+	}
+}
+
+// noMapping has the default of every setting.
+var noMapping = &mapping{}
+
+func (d *Decoder) match(out *Result) *mapping {
+	if (canonical.Format{}).Detect(&out.in) {
+		return noMapping // a mapping was applied when the record was written
+	}
+	for _, mp := range d.mappings {
+		if mp.matches(out) {
+			return mp
+		}
+	}
+	if !out.in.City {
+		for _, mp := range d.profiles {
+			if mp.matches(out) {
+				return mp
+			}
+		}
+	}
+	return noMapping
+}
+
+// detect finds the format and parses the document, once for all mappings that need it.
+func (r *Result) detect() {
+	if r.detected {
+		return
+	}
+	r.detected, r.format = true, detect(&r.in)
+	if syntax, ok := r.format.(payload.Syntax); ok {
+		r.in.Document, r.parseErr = syntax.Parse(r.in.Value)
+	}
+}
+
+// decode decodes the payload and names its readings.
+func (mp *mapping) decode(out *Result) error {
+	format, err := mp.parse(out)
+	if format != nil {
+		out.Format = format.Name()
+	}
+	if err != nil {
+		return err
+	}
+	mp.configure(out)
+	if mp.program == nil {
+		return mp.read(format, out)
+	}
+	documents, err := mp.program.run(&out.in)
+	if err != nil {
+		return err
+	}
+	out.Ignored = len(documents) == 0
+	for i := range documents {
+		out.in.Document = &documents[i]
+		if err := mp.read(nil, out); err != nil {
+			out.Warn("%v", err)
+		}
+	}
+	return nil
+}
+
+// parse returns the payload's format, and sets the document if the format has one.
+func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
+	in := &out.in
+	out.detect()
+	format := mp.format
+	if format == nil {
+		format = out.format
+		if _, ok := format.(payload.Syntax); !ok && mp.program != nil {
+			format = plain.Text{}
+		}
+	}
+	syntax, isSyntax := format.(payload.Syntax)
+	switch {
+	case len(in.Value) == 0 || format == nil && len(payload.Trim(in.Value)) == 0:
+		return nil, errEmpty
+	case format == nil && utf8.Valid(in.Value):
+		return nil, errText
+	case format == nil:
+		return nil, errBinary
+	case isSyntax && format != out.format:
+		in.Document, err = syntax.Parse(in.Value)
+	case isSyntax || format == (senml.Format{}):
+		err = out.parseErr
+	}
+	return format, err
+}
+
+// read adds the readings of the payload, or those of one output of a jq program if format is nil.
+func (mp *mapping) read(format payload.Format, out *Result) error {
+	in := &out.in
+	saved, first := *in, len(out.Readings)
+	defer func() { *in = saved }()
+	names, err := mp.expand(out)
+	if err != nil {
+		return err
+	}
+	mp.setTime(out)
+	if mp.Root != "" {
+		if in.Document = in.Document.Lookup(mp.Root); in.Document == nil {
+			return fmt.Errorf("field %q is missing", mp.Root)
+		}
+	}
+	if (mp.format == nil || format == nil) && (senml.Format{}).Detect(in) {
+		format, out.Format = senml.Format{}, senml.Format{}.Name()
+	}
+	out.Bare = false
+	if format == nil {
+		document.Extract(in, &out.Batch)
+	} else if err := format.Decode(in, &out.Batch); err != nil {
+		return err
+	}
+	mp.name(out, out.Readings[first:], &names)
+	return nil
+}
+
+// setTime applies the mapping's time field if the document has it at that path. Otherwise each sample may have it.
+func (mp *mapping) setTime(out *Result) {
+	in := &out.in
+	for _, path := range in.TimeFields {
+		if n := in.Document.Lookup(path); n.Text() != "" {
+			in.Time, in.FixedTime = timestamp.Resolve(in, n, in.Time, &out.Batch), true
+			return
+		}
+	}
+}
+
+// explain returns why a message that was decoded without an error has no readings.
+func (mp *mapping) explain(out *Result) error {
+	switch {
+	case len(out.Warnings) > 0:
+		return errors.New(out.Warnings[0])
+	case out.Partial:
+		return errNull
+	case len(mp.Select) > 0:
+		return fmt.Errorf("no field matches select %q", []string(mp.Select))
+	}
+	return errNoValue
+}
+
+// finish applies the device list, checks the completed readings, and marks the primary ones.
+func (d *Decoder) finish(out *Result) {
+	kept, single := 0, !out.Partial && !out.Named
+	for i := range out.Readings {
+		r := &out.Readings[i]
+		d.devices.Apply(r)
+		if reason := r.Check(); reason != "" {
+			out.Warn("measure %q: %s", payload.Abbreviate(r.Measure), reason)
+			single = false
+			continue
+		}
+		out.Readings[kept] = *r
+		single = single && r.Measure == out.Readings[0].Measure
+		kept++
+	}
+	out.Readings = out.Readings[:kept]
+	for i := 0; single && i < kept; i++ {
+		out.Readings[i].Primary = true
+	}
+}
+
+// Field returns the number or boolean at a path of a JSON or CBOR payload, such as data.0.t. Numeric strings count as
+// numbers, and booleans are 0 or 1.
+func Field(data []byte, path string) (float64, bool) {
+	r := Result{in: payload.Input{Message: payload.Message{Value: data}}}
+	r.detect()
+	v, _, _ := r.in.Document.Lookup(path).Numeric()
+	f, ok := v.Float()
+	return f, ok && (&payload.Reading{Value: v}).Check() == ""
+}

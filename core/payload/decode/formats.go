@@ -1,0 +1,48 @@
+package decode
+
+import (
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/cbor"
+	"sluice/core/payload/json"
+	"sluice/core/payload/plain"
+	"sluice/core/payload/senml"
+)
+
+// formats lists every format in the order of detection. A new format is a folder and one line here.
+var formats = []payload.Format{
+	canonical.Format{},
+	json.Format{},
+	cbor.Format{},
+	senml.Format{}, // detected in the document of one of the two above
+	plain.Format{},
+	plain.Text{},
+	plain.Bytes{},
+}
+
+// Formats returns the names of all formats.
+func Formats() []string {
+	names := make([]string, len(formats))
+	for i, f := range formats {
+		names[i] = f.Name()
+	}
+	return names
+}
+
+func formatNamed(name string) payload.Format {
+	for _, f := range formats {
+		if f.Name() == name {
+			return f
+		}
+	}
+	return nil
+}
+
+func detect(in *payload.Input) payload.Format {
+	for _, f := range formats {
+		if f.Detect(in) {
+			return f
+		}
+	}
+	return nil
+}

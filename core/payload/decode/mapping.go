@@ -1,0 +1,208 @@
+package decode
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice/core/payload"
+)
+
+// mapping is a Mapping that is ready for use.
+type mapping struct {
+	Mapping
+	filters  []filter
+	format   payload.Format // nil: detect
+	program  *program
+	timezone *time.Location
+
+	device, measure, zone, unit template
+	labels                      []labelTemplate
+	fields                      []fieldRule // the most specific first
+	omitted                     []string    // Exclude, and the fields that other settings use
+}
+
+type labelTemplate struct {
+	name  string
+	value template
+}
+
+type fieldRule struct {
+	FieldRule
+	pattern string
+	unit    template
+	values  map[string]payload.Value
+}
+
+func (mp *mapping) matches(out *Result) bool {
+	in := &out.in
+	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, func(f filter) bool { return f.matches(in.Source) }) {
+		return false
+	}
+	if len(mp.Match.Topic) > 0 && !slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {
+		return false
+	}
+	for _, path := range mp.Match.Has {
+		if out.detect(); in.Document.Lookup(path) == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// configure passes the mapping's settings to the format.
+func (mp *mapping) configure(out *Result) {
+	if mp == noMapping {
+		return
+	}
+	in := &out.in
+	in.Timezone = cmp.Or(mp.timezone, in.Timezone)
+	if in.FixedTime = slices.Contains(mp.Time, recordTime); !in.FixedTime && len(mp.Time) > 0 {
+		in.TimeFields, in.Timezone = mp.Time, cmp.Or(in.Timezone, time.UTC)
+	}
+	in.Keep = mp.keeps
+	if len(mp.omitted) > 0 {
+		in.Omit = mp.omits
+	}
+	if len(mp.Select) > 0 || len(mp.omitted) > 0 {
+		_, main := out.defaults(true)
+		out.Filter = func(field string) bool {
+			if field == "" || field[0] == '.' {
+				return mp.selects("value"+field, main+field)
+			}
+			return mp.selects(field)
+		}
+	}
+}
+
+// keeps reports whether the mapping asks for a field that is not a reading by default.
+func (mp *mapping) keeps(path string) bool {
+	_, hasRule := mp.Fields[path]
+	return hasRule || slices.Contains(mp.Select, path) || covers(mp.Text, path)
+}
+
+func (mp *mapping) omits(path string) bool {
+	return covers(mp.omitted, path) && !slices.Contains(mp.Select, path)
+}
+
+// selects reports whether a field with any of the given names is wanted.
+func (mp *mapping) selects(names ...string) bool {
+	selected := func(name string) bool { return len(mp.Select) == 0 || covers(mp.Select, name) }
+	return slices.ContainsFunc(names, selected) && !slices.ContainsFunc(names, mp.omits)
+}
+
+// expanded holds the values of a mapping's templates for one document.
+type expanded struct {
+	device, measure, zone, unit string
+	labels                      []payload.Label
+	position                    *payload.Position
+	document                    *payload.Node
+}
+
+func (mp *mapping) expand(out *Result) (e expanded, err error) {
+	if mp == noMapping {
+		return e, nil
+	}
+	in := &out.in
+	e.document = in.Document
+	if e.device, err = mp.device.require(in, "device"); err != nil {
+		return e, err
+	}
+	if e.measure, err = mp.measure.require(in, "measure"); err != nil {
+		return e, err
+	}
+	e.zone, e.unit = mp.zone.optional(in, e.document), mp.unit.optional(in, e.document)
+	for _, l := range mp.labels {
+		e.labels = payload.WithLabel(e.labels, l.name, l.value.optional(in, e.document))
+	}
+	for i := 0; i < len(mp.Position.Lat) && e.position == nil; i++ {
+		lat, hasLat := in.Document.Lookup(mp.Position.Lat[i]).Float()
+		if lon, hasLon := in.Document.Lookup(mp.Position.Lon[i]).Float(); hasLat && hasLon {
+			e.position = payload.NewPosition(lat, lon)
+		}
+	}
+	return e, nil
+}
+
+// adjust applies the mapping's unit, position, labels and field rules to a reading.
+func (mp *mapping) adjust(out *Result, r *payload.Reading, field string, e *expanded) {
+	r.Position = cmp.Or(r.Position, e.position)
+	unit := e.unit
+	if len(r.Labels) == 0 {
+		r.Labels = e.labels
+	} else {
+		for _, l := range e.labels {
+			r.Labels = payload.WithLabel(r.Labels, l.Name, l.Value)
+		}
+	}
+	if field == "" {
+		field = "value"
+	}
+	for i := range mp.fields {
+		rule := &mp.fields[i]
+		if name := r.Measure; glob(rule.pattern, name) || glob(rule.pattern, field) {
+			if !glob(rule.pattern, name) {
+				name = field
+			}
+			rule.apply(r, name)
+			unit = cmp.Or(rule.unit.optional(&out.in, e.document), unit)
+			break
+		}
+	}
+	if unit != "" && len(unit) <= payload.UnitBytesMax {
+		r.Unit = unit
+	}
+}
+
+func (rule *fieldRule) apply(r *payload.Reading, matched string) {
+	if rule.Name != "" {
+		// A * in the new name stands for what the * in the pattern matched.
+		prefix, suffix, _ := strings.Cut(rule.pattern, "*")
+		r.Measure = strings.Replace(rule.Name, "*", strings.TrimSuffix(strings.TrimPrefix(matched, prefix), suffix), 1)
+	}
+	if len(rule.values) > 0 {
+		if v, ok := rule.values[strings.ToLower(r.Value.String())]; ok {
+			r.Value = v
+		}
+	}
+	if f, ok := r.Value.Float(); ok && (rule.Scale != nil || rule.Offset != 0) {
+		if rule.Scale != nil {
+			f = float64(f * *rule.Scale) // the conversion prevents a fused multiply-add, which differs between CPUs
+		}
+		r.Value = payload.Float(round(f + rule.Offset))
+	}
+}
+
+// round removes the binary rounding error of a scale or offset, so that 3 * 0.1 is 0.3.
+func round(f float64) float64 {
+	const digits = 14
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'g', digits, 64), 64) // always parses
+	return rounded
+}
+
+// require expands a template that must have a value.
+func (t template) require(in *payload.Input, setting string) (string, error) {
+	if t == nil {
+		return "", nil
+	}
+	text, missing := t.expand(in, in.Document)
+	if missing != "" {
+		return "", fmt.Errorf("%s: ${%s} has no value in this message", setting, missing)
+	}
+	if text = strings.Trim(strings.ReplaceAll(text, "//", "/"), "/"); text == "" {
+		return "", fmt.Errorf("%s is empty for this message", setting)
+	}
+	return text, nil
+}
+
+// optional expands a template, and returns "" if a placeholder has no value.
+func (t template) optional(in *payload.Input, doc *payload.Node) string {
+	text, missing := t.expand(in, doc)
+	if missing != "" {
+		return ""
+	}
+	return text
+}

@@ -1,0 +1,86 @@
+package decode
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// glob reports whether a name matches a pattern in which * stands for any text.
+func glob(pattern, name string) bool {
+	prefix, rest, wild := strings.Cut(pattern, "*")
+	if !wild {
+		return pattern == name
+	}
+	name, ok := strings.CutPrefix(name, prefix)
+	for ok {
+		var part string
+		if part, rest, wild = strings.Cut(rest, "*"); !wild {
+			return strings.HasSuffix(name, part)
+		}
+		_, name, ok = strings.Cut(name, part)
+	}
+	return false
+}
+
+// covers reports whether a pattern matches a path or one of its parents.
+func covers(patterns []string, path string) bool {
+	for len(patterns) > 0 {
+		if slices.ContainsFunc(patterns, func(p string) bool { return glob(p, path) }) {
+			return true
+		}
+		at := strings.LastIndexByte(path, '.')
+		if at < 0 {
+			break
+		}
+		path = path[:at]
+	}
+	return false
+}
+
+// filter is an MQTT topic filter with two extensions: * stands for any text within a level, and one level ** stands
+// for one or more levels.
+type filter []string
+
+func parseFilter(text string) (filter, error) {
+	levels := strings.Split(text, "/")
+	for i, level := range levels {
+		switch {
+		case text == "":
+			return nil, errors.New("must not be empty")
+		case strings.Contains(level, "#") && (level != "#" || i != len(levels)-1):
+			return nil, errors.New("# must be the whole last level; ** matches several levels elsewhere")
+		case strings.Contains(level, "+") && level != "+":
+			return nil, errors.New("+ must be a whole level; * matches a part of one")
+		case level == "**" && slices.Index(levels, "**") != i:
+			return nil, errors.New("only one level may be **")
+		}
+	}
+	return levels, nil
+}
+
+func (f filter) matches(topic string) bool {
+	for i, want := range f {
+		if want == "#" {
+			return true
+		}
+		level, rest, more := strings.Cut(topic, "/")
+		last := i == len(f)-1
+		if want == "**" {
+			for ; more && !last; _, rest, more = strings.Cut(rest, "/") {
+				if f[i+1:].matches(rest) {
+					return true
+				}
+			}
+			return last || f[i+1] == "#"
+		}
+		if want != "+" && !glob(want, level) {
+			return false
+		}
+		if !more {
+			return last || f[i+1] == "#"
+		}
+		topic = rest
+	}
+	return false
+}

@@ -1,0 +1,148 @@
+package devicelist
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	encoding "golang.org/x/text/encoding/unicode"
+)
+
+type column int
+
+const (
+	columnDevice column = iota
+	columnName
+	columnZone
+	columnLat
+	columnLon
+	columns
+)
+
+// titles lists the accepted titles of each column, the preferred one first, with letters only.
+var titles = [columns][]string{
+	columnDevice: {"device", "deviceid", "appareil", "capteur", "sensor", "sensorid", "identifiant", "id"},
+	columnName:   {"name", "displayname", "devicename", "friendlyname", "nom", "label", "libellé"},
+	columnZone:   {"zone", "area", "secteur"},
+	columnLat:    {"lat", "latitude"},
+	columnLon:    {"lon", "longitude", "lng", "long"},
+}
+
+// headerLinesMax is how many rows are searched for the header.
+const headerLinesMax = 50
+
+// table iterates over the rows below the header.
+type table struct {
+	reader *csv.Reader
+	header []string
+	index  [columns]int // -1 if the column is missing
+	row    []string
+	line   int
+	err    error
+}
+
+func openTable(data []byte) (*table, error) {
+	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
+		return nil, errors.New("the file is a spreadsheet: save it as CSV")
+	}
+	text := decodeText(data)
+	for _, separator := range ",;\t|" {
+		t := &table{reader: csv.NewReader(strings.NewReader(text))}
+		t.reader.Comma, t.reader.FieldsPerRecord, t.reader.TrimLeadingSpace = separator, -1, separator != '\t'
+		for range headerLinesMax {
+			row, err := t.reader.Read()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err == nil && t.setHeader(row) {
+				return t, nil
+			}
+		}
+	}
+	return nil, errors.New(`no header row: the list needs a column "device" and at least one of name, zone, lat and lon`)
+}
+
+// decodeText converts the file to UTF-8 with line feeds.
+func decodeText(data []byte) string {
+	order := encoding.LittleEndian
+	if len(data) > 1 && data[0] == 0 {
+		order = encoding.BigEndian
+	}
+	// Neither decoder fails: invalid input becomes U+FFFD.
+	if bytes.IndexByte(data[:min(len(data), 4)], 0) >= 0 {
+		data, _ = encoding.UTF16(order, encoding.UseBOM).NewDecoder().Bytes(data)
+	} else if !utf8.Valid(data) {
+		data, _ = charmap.Windows1252.NewDecoder().Bytes(data)
+	}
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x00", "", "\x1a", "").Replace(string(data))
+}
+
+// setHeader reports whether a row is the header.
+func (t *table) setHeader(row []string) bool {
+	names := make([]string, len(row))
+	for i, title := range row {
+		title, _, _ = strings.Cut(title, "(") // Latitude (WGS 84)
+		names[i] = strings.Map(func(r rune) rune {
+			if unicode.IsLetter(r) {
+				return unicode.ToLower(r)
+			}
+			return -1
+		}, title)
+	}
+	found := 0
+	for c, accepted := range titles {
+		t.index[c] = -1
+		for _, title := range accepted {
+			if t.index[c] = slices.Index(names, title); t.index[c] >= 0 {
+				found++
+				break
+			}
+		}
+	}
+	t.header = row
+	return t.index[columnDevice] >= 0 && found > 1
+}
+
+// next advances to the next row. At the end, or after an error, it returns false.
+func (t *table) next() bool {
+	row, err := t.reader.Read()
+	if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
+		t.err = fmt.Errorf(`line %d: invalid quotes: enclose the value in quotes and double each quote in it`, parseErr.StartLine)
+	}
+	if err != nil {
+		return false
+	}
+	t.row = row
+	t.line, _ = t.reader.FieldPos(0)
+	if len(row) > len(t.header) && strings.TrimSpace(strings.Join(row[len(t.header):], "")) != "" {
+		t.err = fmt.Errorf("line %d: %d values, but the header has %d columns: quote values that contain %q",
+			t.line, len(row), len(t.header), t.reader.Comma)
+		return false
+	}
+	if slices.Equal(row, t.header) { // repeated on each page of a report
+		t.row = nil
+	}
+	return true
+}
+
+// cell returns a value of the current row, without the marks that spreadsheets use to keep a number as text.
+func (t *table) cell(c column) string {
+	if t.index[c] < 0 || t.index[c] >= len(t.row) {
+		return ""
+	}
+	text := strings.TrimSpace(t.row[t.index[c]])
+	if inner, ok := strings.CutPrefix(text, `="`); ok {
+		return strings.TrimSuffix(inner, `"`)
+	}
+	if c != columnName && c != columnZone {
+		return strings.TrimPrefix(text, "'")
+	}
+	return text
+}

@@ -1,0 +1,135 @@
+// Package payload defines the reading model and the interface that every payload format implements.
+//
+// A message is a record as the device sent it, and gives any number of readings. Each format has a folder below this
+// one; package decode lists the formats and applies mappings. Decoding is deterministic: the result depends only on
+// the message and the mappings. DESIGN.md describes the flow.
+package payload
+
+import (
+	"math"
+	"strconv"
+	"time"
+
+	"sluice/core/record"
+)
+
+// Record headers that affect decoding. A gateway renames user properties with these prefixes, so a device cannot set
+// them.
+const (
+	HeaderTopic       = "mqtt.topic"
+	HeaderClient      = "mqtt.client"
+	HeaderUser        = "gateway.user"
+	HeaderGateway     = "gateway.name"
+	HeaderArrival     = "gateway.time"
+	HeaderContentType = "content-type"
+	// HeaderDecoded marks an original payload whose readings are also stored as records of their own.
+	HeaderDecoded = "ingest.decoded"
+	// HeaderMeasure names the measure of a record that a gateway split from a SenML pack with several names.
+	HeaderMeasure = "ingest.measure"
+)
+
+// Reading is one value of one measure of one device. Zone, Device and Measure identify its series.
+type Reading struct {
+	Time    int64 // milliseconds since 1970
+	Device  string
+	Measure string
+	Value   Value
+
+	Unit     string
+	Zone     string
+	Name     string    // the device's display name, from the device list
+	Position *Position // shared between readings
+	Quality  string    // as the device reports it; "" if it reports none
+	Labels   []Label   // shared between readings
+
+	// Primary marks the message's main value: a bare value, its "value" field, or its only measure.
+	Primary bool
+	// Historical marks a value that belongs in the history but must not replace the current value.
+	Historical bool
+}
+
+// Position is a location in degrees (WGS 84).
+type Position struct{ Lat, Lon float64 }
+
+// NewPosition returns nil if the coordinates are out of range.
+func NewPosition(lat, lon float64) *Position {
+	if math.Abs(lat) <= 90 && math.Abs(lon) <= 180 {
+		return &Position{lat, lon}
+	}
+	return nil
+}
+
+// Label describes a reading. It is not part of the series' identity.
+type Label struct{ Name, Value string }
+
+// Message is a record to decode.
+type Message struct {
+	Topic   string // core topic
+	Key     []byte
+	Value   []byte
+	Headers []record.Header
+	Time    int64 // the record's timestamp in milliseconds
+}
+
+// Header returns the value of the last header with the given name, or nil.
+func (m *Message) Header(name string) []byte {
+	for i := len(m.Headers) - 1; i >= 0; i-- {
+		if m.Headers[i].Key == name {
+			return m.Headers[i].Value
+		}
+	}
+	return nil
+}
+
+// Arrival returns the time at which the gateway received the message, or the record's timestamp if that is unknown.
+func (m *Message) Arrival() time.Time {
+	if header := m.Header(HeaderArrival); header != nil {
+		if ms, err := strconv.ParseInt(string(header), 10, 64); err == nil {
+			return time.UnixMilli(ms)
+		}
+	}
+	return time.UnixMilli(m.Time)
+}
+
+// Input is a message together with what the decoder and the matching mapping know about it.
+type Input struct {
+	Message
+	// Source is the MQTT topic. Without one it is the record's key, or else the core topic.
+	Source string
+	// City is set if Source is city/<zone>/<measure>/<device>, which names a message's main value completely.
+	City bool
+	// Document is the parsed payload if it is JSON or CBOR.
+	Document *Node
+
+	// Timezone applies to times without an offset. If it is nil, such times are ambiguous and are not used.
+	Timezone *time.Location
+	// TimeFields replace the usual names of time fields.
+	TimeFields []string
+	// FixedTime is set if all readings have Message.Time, whatever times the payload contains.
+	FixedTime bool
+	// Keep reports whether a field that would otherwise be omitted, such as text, is a reading. It may be nil.
+	Keep func(path string) bool
+	// Omit reports whether a field and everything below it is left out. It may be nil.
+	Omit func(path string) bool
+}
+
+// Format decodes one payload format.
+//
+// Decode names readings relative to the topic, and the decoder completes the names. Device is "" unless the payload
+// identifies a device. Measure is "" for a value that only the topic names, and a measure that begins with a dot is
+// appended to that name. A format whose names are complete sets Batch.Named instead.
+type Format interface {
+	// Name is the value of a mapping's format setting.
+	Name() string
+	// Detect reports cheaply whether the message appears to be in this format.
+	Detect(in *Input) bool
+	// Decode adds readings to out. A bad field is reported with Batch.Skip and does not affect the others. An error
+	// means that the message as a whole cannot be decoded.
+	Decode(in *Input, out *Batch) error
+}
+
+// Syntax is a Format whose payloads are documents, which mappings can address by path.
+type Syntax interface {
+	Format
+	Parse(payload []byte) (*Node, error)
+}
