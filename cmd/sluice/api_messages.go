@@ -22,7 +22,7 @@ var messageOperations = []api.Route{
 		api.Parameter{Name: "key", Text: "only those with this key", Default: ""},
 		api.Parameter{Name: "contains", Text: "only those with this text in key or value", Default: ""},
 		api.Parameter{Name: "limit", Text: "how many to show", Default: 50, Most: 500},
-		api.Parameter{Name: "decode", Text: "how values are shown", Default: "auto", Words: []string{"auto", "json", "cbor", "senml", "text", "hex"}},
+		api.Parameter{Name: "decode", Text: "how values are shown", Default: "auto", Words: []string{"auto", "readings", "json", "cbor", "senml", "text", "hex"}},
 		api.Parameter{Name: "bytes", Text: "how much of each value to show", Default: 4096, Most: 64 << 20},
 		api.Parameter{Name: "indent", Text: "write JSON in several lines", Default: false},
 		api.Parameter{Name: "more", Text: "goes on where an earlier answer with the same parameters stopped: its field more", Default: ""}),
@@ -36,7 +36,7 @@ type message struct {
 	Timestamp *time.Time `json:"timestamp"` // null where the record has none
 	Key       *string    `json:"key"`       // null, or no text
 	KeyB64    []byte     `json:"keyBase64,omitempty"`
-	// Value is a text in the format that Format names: json, cbor and senml are shown as JSON, hex as digits. Null is null.
+	// Value is a text in the format that Format names: json, cbor, senml, sparkplug and readings are shown as JSON, hex as digits. Null is null.
 	Value      *string      `json:"value"`
 	Format     string       `json:"format"`
 	ValueBytes int          `json:"valueBytes"`
@@ -46,6 +46,7 @@ type message struct {
 
 // viewer turns records into messages.
 type viewer struct {
+	topic  string
 	decode string
 	bytes  int
 	indent bool
@@ -58,7 +59,7 @@ func (v *viewer) message(partition int32, offset, timestamp int64, r record.Reco
 		m.Timestamp = &at
 	}
 	m.Key, m.KeyB64 = shownKey(r.Key)
-	shown := kgo.Record{Value: r.Value, Timestamp: time.UnixMilli(timestamp)}
+	shown := kgo.Record{Topic: v.topic, Key: r.Key, Value: r.Value, Timestamp: time.UnixMilli(timestamp)}
 	for _, h := range r.Headers {
 		shown.Headers = append(shown.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 		j := jsonHeader{Name: h.Key}
@@ -106,7 +107,7 @@ func (v *viewer) decoded(r *kgo.Record) (out []byte, format string, err error) {
 	if v.decode == "auto" {
 		return decodeDetected(r)
 	}
-	decode, err := decoderOf(v.decode)
+	decode, err := decoderOf(v.decode, nil)
 	if err == nil {
 		out, err = decode(r)
 	}

@@ -85,7 +85,7 @@ func listMessages(ctx context.Context, c *api.Call) (out foundMessages, err erro
 		return out, err
 	}
 	s := search{
-		view: viewer{decode: c.Text("decode"), bytes: c.Number("bytes"), indent: c.Flag("indent")}, forward: c.Text("from") != "", limit: max(1, c.Number("limit")), began: time.Now(),
+		view: viewer{topic: c.Path("topic"), decode: c.Text("decode"), bytes: c.Number("bytes"), indent: c.Flag("indent")}, forward: c.Text("from") != "", limit: max(1, c.Number("limit")), began: time.Now(),
 	}
 	if key := c.Text("key"); key != "" {
 		s.key = []byte(key)

@@ -6,12 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/cmd/internal/gateway"
+	"sluice/core/payload/decode"
 )
 
 func configCheckCommand() *cobra.Command {
 	var kind string
 	c := &cobra.Command{Use: "check FILE...", Short: "Say whether configuration files are right, and what is wrong", Args: args(cobra.MinimumNArgs(1))}
-	c.Flags().StringVar(&kind, "kind", "", kindNames+"; guessed from the file when not given")
+	c.Flags().StringVar(&kind, "kind", "", "mappings, "+kindNames+"; guessed from the file when not given")
 	c.RunE = func(c *cobra.Command, files []string) error {
 		type checked struct {
 			File string `json:"file"`
@@ -19,6 +20,13 @@ func configCheckCommand() *cobra.Command {
 		}
 		var out []checked
 		for _, name := range files {
+			if kind == "mappings" || kind == "" && isMappingsFile(name) {
+				if _, err := decode.Open(name); err != nil {
+					return usage(c, err)
+				}
+				out = append(out, checked{name, "mappings"})
+				continue
+			}
 			found, config, err := loadAny(c, kind, name)
 			if err != nil {
 				return hintConfig(err)
@@ -31,6 +39,9 @@ func configCheckCommand() *cobra.Command {
 			if bridge, ok := config.(*bridgeFile); ok {
 				if err := bridge.Alerts.load(); err != nil {
 					return fmt.Errorf("%s: alerts.file: %w", name, err)
+				}
+				if _, err := decode.Open(bridge.Mappings); err != nil {
+					return fmt.Errorf("%s: mappings: %w", name, err)
 				}
 			}
 			out = append(out, checked{name, found})

@@ -6,6 +6,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload/decode"
 )
 
 type consume struct {
@@ -23,6 +26,8 @@ type consume struct {
 	decode     string
 	delimiter  string
 	null       bool
+	mappings   string
+	sink       func(*kgo.Record) // receives the records, which are then not printed
 }
 
 func consumeCommand() *cobra.Command {
@@ -51,7 +56,9 @@ func consumeCommand() *cobra.Command {
 	f.StringVarP(&o.separator, "key-separator", "K", "", "print the key and this before the value")
 	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", "what is printed after each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print NULL for a key or value that is null")
-	f.StringVar(&o.decode, "decode", "", "show values as JSON: cbor, senml (RFC 8428, over JSON or CBOR, with full names and times), json (for -o json), or auto, by content-type or look")
+	f.StringVar(&o.decode, "decode", "", "show values as JSON: readings (as the bridge decodes them), cbor, "+
+		"senml (with full names and times), json (for -o json), or auto to detect the format")
+	f.StringVar(&o.mappings, "mappings", "", "mappings file for --decode readings (default: only the built-in profiles)")
 	f.BoolVar(&o.committed, "read-committed", false, "leave records of open and aborted transactions out")
 	f.StringVar(&o.until, "until", "", "stop before this place, which is named as with --from")
 	f.StringSliceVar(&o.strategies, "strategies", defaultStrategies, "how the group may share partitions out, what this member likes best first; all members must have one in common")
@@ -105,7 +112,14 @@ func (o *consume) reading(c *cobra.Command, topics []string) (*reading, error) {
 	if r.balancers, err = balancersOf(o.strategies); err != nil {
 		return nil, err
 	}
-	decode, err := decoderOf(o.decode)
+	if o.mappings != "" && o.decode != "readings" {
+		return nil, errors.New("--mappings requires --decode readings")
+	}
+	mappings, err := decode.Open(o.mappings)
+	if err != nil {
+		return nil, err
+	}
+	decode, err := decoderOf(o.decode, mappings)
 	if err != nil {
 		return nil, err
 	}

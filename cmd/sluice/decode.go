@@ -5,9 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	bridgereading "sluice/bridge/reading"
+	"sluice/core/payload/cbor"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/senml"
 	"sluice/edge/ingest"
 )
 
@@ -15,7 +20,7 @@ import (
 type decoder func(*kgo.Record) ([]byte, error)
 
 // decoderOf finds what --decode names; nil for nothing.
-func decoderOf(name string) (decoder, error) {
+func decoderOf(name string, mappings *decode.Source) (decoder, error) {
 	switch name {
 	case "":
 		return nil, nil
@@ -25,10 +30,16 @@ func decoderOf(name string) (decoder, error) {
 		return func(r *kgo.Record) ([]byte, error) { return decodeCBOR(r.Value) }, nil
 	case "senml":
 		return decodeSenML, nil
+	case "readings":
+		d := bridgereading.Decoder{Mappings: mappings}
+		return func(r *kgo.Record) ([]byte, error) {
+			_, result := d.Decode(r)
+			return marshal(decodedOf(result))
+		}, nil
 	case "auto":
 		return decodeAuto, nil
 	}
-	return nil, fmt.Errorf("--decode %q: must be cbor, senml, json or auto", name)
+	return nil, fmt.Errorf("--decode %q: must be readings, cbor, senml, json or auto", name)
 }
 
 func compactJSON(value []byte) ([]byte, error) {
@@ -40,7 +51,7 @@ func compactJSON(value []byte) ([]byte, error) {
 }
 
 func decodeCBOR(value []byte) ([]byte, error) {
-	v, err := ingest.DecodeCBOR(value)
+	v, err := cbor.JSONValue(value)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +64,7 @@ func decodeSenML(r *kgo.Record) ([]byte, error) {
 		return nil, errors.New("the payload is not SenML: it is empty")
 	}
 	const array = 4 // the major type of CBOR that a pack has; no JSON begins so
-	pack, err := ingest.ParseSenML(r.Value[0]>>5 == array, r.Value, r.Timestamp)
+	pack, err := senml.Parse(r.Value[0]>>5 == array, r.Value, r.Timestamp)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +77,15 @@ func decodeAuto(r *kgo.Record) ([]byte, error) {
 	return out, err
 }
 
-// decodeDetected is decodeAuto that also says what the value was: json, cbor or senml.
+// decodeDetected is decodeAuto that also says what the value was: json, cbor, senml or sparkplug.
 func decodeDetected(r *kgo.Record) (out []byte, format string, err error) {
+	// Sparkplug B is binary and has no JSON form of its own, so it is shown as readings.
+	if m := bridgereading.MessageOf(r, nil); strings.HasPrefix(decode.SourceOf(&m), "spBv1.0/") {
+		if _, result := new(bridgereading.Decoder).Decode(r); len(result.Readings) > 0 && result.Format == "sparkplug" {
+			out, err = marshal(decodedOf(result))
+			return out, result.Format, err
+		}
+	}
 	kind := ""
 	for _, h := range r.Headers {
 		if h.Key == ingest.HeaderType {

@@ -65,7 +65,7 @@ func rootCommand() *cobra.Command {
 	root := parent("sluice", "Carries sensor data from the device to whoever analyses it",
 		coreCommand(), edgeCommand(), bridgeCommand(), connectCommand(), devCommand(),
 		initCommand(), doctorCommand(), clusterCommand(), gatewaysCommand(), topicCommand(), groupCommand(), transactionCommand(), userCommand(), aclCommand(), quotaCommand(), produceCommand(), consumeCommand(), backupCommand(), restoreCommand(),
-		alertCommand(), logCommand(), configCommand(), healthzCommand(), versionCommand())
+		readingsCommand(), alertCommand(), logCommand(), configCommand(), healthzCommand(), versionCommand())
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(c, err) })
 	root.PersistentFlags().StringP("output", "o", "text", "how results are printed: text or json")

@@ -9,12 +9,33 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"go.yaml.in/yaml/v3"
+
+	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/proc"
 	"sluice/core/payload/decode"
 )
 
 const mappingsUsage = "mappings file for decoding payloads (default: only the built-in profiles)"
+
+// isMappingsFile reports whether a file is a mappings file. In the other kinds of file, "mappings" is a path.
+func isMappingsFile(name string) bool {
+	var top map[string]any
+	if text, err := os.ReadFile(name); err != nil || yaml.Unmarshal(text, &top) != nil {
+		return false
+	}
+	_, hasList := top["mappings"].([]any)
+	_, hasPath := top["mappings"].(string)
+	known := conf.Names(&decode.Config{})
+	for setting := range top {
+		if !slices.Contains(known, setting) {
+			return hasList && top["core"] == nil
+		}
+	}
+	return len(top) > 0 && !hasPath
+}
 
 // reloadMappings is the part of a process that applies changes to the mappings file.
 func reloadMappings(source *decode.Source, logger *slog.Logger) proc.Part {

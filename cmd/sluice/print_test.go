@@ -106,7 +106,7 @@ func TestDecode(t *testing.T) {
 		{"auto", "", encode([]int{1, 2}), "[1,2]"},
 		{"auto", "", "21.5 C", `(the payload is plain)21.5 C`},
 	} {
-		decode, err := decoderOf(c.how)
+		decode, err := decoderOf(c.how, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestDecode(t *testing.T) {
 			}
 		}
 	}
-	if _, err := decoderOf("avro"); err == nil {
+	if _, err := decoderOf("avro", nil); err == nil {
 		t.Error("avro can be decoded")
 	}
 }

@@ -190,7 +190,11 @@ func (r *reading) print(fetches kgo.Fetches, printed *int64) (enough bool, err e
 		if record.Attrs.IsControl() {
 			continue
 		}
-		r.out.print(record)
+		if r.sink != nil {
+			r.sink(record)
+		} else {
+			r.out.print(record)
+		}
 		if *printed++; *printed == r.count {
 			enough = true
 			break

@@ -106,7 +106,7 @@ func (c *compiler) compileMatch() {
 		}
 	}
 	for _, text := range c.Match.Filter {
-		f, err := parseFilter(text)
+		f, err := ParseFilter(text)
 		if err != nil {
 			c.fail("invalid filter %q: %v", text, err)
 		}

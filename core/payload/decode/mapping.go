@@ -14,7 +14,7 @@ import (
 // mapping is a Mapping that is ready for use.
 type mapping struct {
 	Mapping
-	filters  []filter
+	filters  []Filter
 	format   payload.Format // nil: detect
 	program  *program
 	timezone *time.Location
@@ -39,7 +39,7 @@ type fieldRule struct {
 
 func (mp *mapping) matches(out *Result) bool {
 	in := &out.in
-	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, func(f filter) bool { return f.matches(in.Source) }) {
+	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, func(f Filter) bool { return f.Matches(in.Source) }) {
 		return false
 	}
 	if len(mp.Match.Topic) > 0 && !slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {

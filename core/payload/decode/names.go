@@ -29,6 +29,13 @@ func ParseCity(key string) (City, bool) {
 	return City{levels[0], levels[1], levels[2]}, true
 }
 
+// SourceOf returns what Result.Source would be, without decoding the message.
+func SourceOf(m *payload.Message) string {
+	r := Result{in: payload.Input{Message: *m}}
+	r.locate()
+	return r.Source
+}
+
 // locate finds the topic that names the message's readings. A city key takes precedence over the MQTT topic, because a
 // route may have built it from another topic.
 func (r *Result) locate() {

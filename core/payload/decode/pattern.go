@@ -38,11 +38,12 @@ func covers(patterns []string, path string) bool {
 	return false
 }
 
-// filter is an MQTT topic filter with two extensions: * stands for any text within a level, and one level ** stands
+// Filter is an MQTT topic filter with two extensions: * stands for any text within a level, and one level ** stands
 // for one or more levels.
-type filter []string
+type Filter []string
 
-func parseFilter(text string) (filter, error) {
+// ParseFilter returns an error for a misplaced wildcard.
+func ParseFilter(text string) (Filter, error) {
 	levels := strings.Split(text, "/")
 	for i, level := range levels {
 		switch {
@@ -59,7 +60,8 @@ func parseFilter(text string) (filter, error) {
 	return levels, nil
 }
 
-func (f filter) matches(topic string) bool {
+// Matches reports whether the filter matches a topic.
+func (f Filter) Matches(topic string) bool {
 	for i, want := range f {
 		if want == "#" {
 			return true
@@ -68,7 +70,7 @@ func (f filter) matches(topic string) bool {
 		last := i == len(f)-1
 		if want == "**" {
 			for ; more && !last; _, rest, more = strings.Cut(rest, "/") {
-				if f[i+1:].matches(rest) {
+				if f[i+1:].Matches(rest) {
 					return true
 				}
 			}

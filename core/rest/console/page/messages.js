@@ -3,7 +3,7 @@ import { bytes, instant, number, time, typedTime, word } from "./words.js";
 import { ask, at, button, call, card, el, facts, field, link, problem, query, table } from "./parts.js";
 import { topicHead } from "./topics.js";
 
-const formats = () => /** @type {[string, string][]} */ ([["", word("auto")], ["json", "JSON"], ["cbor", "CBOR"], ["senml", "SenML"], ["text", "Text"], ["hex", "Hex"]]);
+const formats = () => /** @type {[string, string][]} */ ([["", word("auto")], ["readings", word("readings")], ["json", "JSON"], ["cbor", "CBOR"], ["senml", "SenML"], ["text", "Text"], ["hex", "Hex"]]);
 
 /** @type {import("./app.js").View} */
 export async function messageList(place) {
