@@ -7,11 +7,13 @@ import (
 	"sluice/core/payload/json"
 	"sluice/core/payload/plain"
 	"sluice/core/payload/senml"
+	"sluice/core/payload/sparkplug"
 )
 
 // formats lists every format in the order of detection. A new format is a folder and one line here.
 var formats = []payload.Format{
 	canonical.Format{},
+	sparkplug.Format{},
 	json.Format{},
 	cbor.Format{},
 	senml.Format{}, // detected in the document of one of the two above
