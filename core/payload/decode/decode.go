@@ -88,7 +88,7 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	}
 	d.finish(out)
 	if len(out.Readings) > 0 || out.Ignored && out.Err == nil {
-		out.Ignored = false
+		out.Ignored = len(out.Readings) == 0
 		return
 	}
 	if out.Ignored = false; out.Err == nil {

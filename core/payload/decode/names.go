@@ -99,8 +99,8 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 	// The last level names the measure unless the mapping does, or the payload shows that it is the device.
 	bare := out.Bare && (mp.measure == nil || mp.measure.usesTopic()) && !(id != "" && endsWithLevel(out.Source, id))
 	device, main := out.defaults(bare)
-	device, main = cmp.Or(names.device, device), cmp.Or(names.measure, main)
-	sender := out.keyedSender()
+	device, main = clip(cmp.Or(names.device, device)), clip(cmp.Or(names.measure, main))
+	sender := clip(out.keyedSender())
 	for i := range readings {
 		r := &readings[i]
 		field := r.Measure
@@ -126,6 +126,9 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 		}
 	}
 }
+
+// clip shortens a name that is too long anyway, so that it is cheap to repeat in readings that are then rejected.
+func clip(name string) string { return name[:min(len(name), payload.NameBytesMax+1)] }
 
 // below appends an identifier from the payload to the device that the topic names, unless the topic contains it. A
 // payload alone never names a device, so a client cannot report for a topic that it may not publish to.

@@ -137,7 +137,7 @@ func (t *table) cell(c column) string {
 	if t.index[c] < 0 || t.index[c] >= len(t.row) {
 		return ""
 	}
-	text := strings.TrimSpace(t.row[t.index[c]])
+	text := strings.Join(strings.Fields(t.row[t.index[c]]), " ")
 	if inner, ok := strings.CutPrefix(text, `="`); ok {
 		return strings.TrimSuffix(inner, `"`)
 	}
