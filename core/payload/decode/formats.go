@@ -4,6 +4,7 @@ import (
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/cbor"
+	"sluice/core/payload/influx"
 	"sluice/core/payload/json"
 	"sluice/core/payload/plain"
 	"sluice/core/payload/senml"
@@ -18,6 +19,7 @@ var formats = []payload.Format{
 	cbor.Format{},
 	senml.Format{}, // detected in the document of one of the two above
 	plain.Format{},
+	influx.Format{},
 	plain.Text{},
 	plain.Bytes{},
 }
