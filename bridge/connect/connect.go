@@ -13,6 +13,9 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
 )
 
 // GroupPrefix begins the names of connectors' consumer groups, as with Kafka Connect.
@@ -68,7 +71,8 @@ type Options struct {
 	Brokers    []string
 	KgoOptions []kgo.Opt
 	Connectors []Connector
-	Logger     *slog.Logger // nil discards
+	Mappings   *decode.Source // nil: only the built-in profiles apply
+	Logger     *slog.Logger   // nil discards
 }
 
 // Runner runs connectors.
@@ -77,6 +81,9 @@ type Runner struct {
 	set   *metrics.Set
 	mu    sync.Mutex
 	state map[string]*Status
+
+	undecoded map[string]*undecoded.Log // by connector
+	decoder   *decode.Decoder           // the mappings that the logs refer to
 }
 
 // Status is how a connector is.
@@ -88,6 +95,12 @@ type Status struct {
 	Position  string    `json:"position,omitempty"`     // of a Source: the column's value up to which the topic has the rows
 	Waiting   time.Time `json:"waiting_since,omitzero"` // the other system takes nothing
 	LastError string    `json:"last_error,omitempty"`
+
+	// These apply to a connector that stores readings.
+	Ignored       int64             `json:"ignored"`        // records that are not meant to contain readings
+	OmittedText   int64             `json:"omitted_text"`   // text readings, if there is no column for them
+	SkippedFields int64             `json:"skipped_fields"` // unusable values and times in recognised records
+	Undecoded     []undecoded.Entry `json:"undecoded,omitempty"`
 }
 
 // Open connects nowhere yet.
@@ -95,7 +108,7 @@ func Open(o Options) *Runner {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Runner{o: o, set: metrics.NewSet(), state: map[string]*Status{}}
+	r := &Runner{o: o, set: metrics.NewSet(), state: map[string]*Status{}, undecoded: map[string]*undecoded.Log{}}
 	for i := range o.Connectors {
 		r.register(o.Connectors[i].Name)
 	}

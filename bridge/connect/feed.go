@@ -8,11 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/reading"
 )
 
 const (
 	// rowsMax is how many records are written at a time.
 	rowsMax = 5000
+	// readingsMax starts a write earlier. It limits memory, because one small record can have 100,000 readings.
+	readingsMax = 50_000
 	// writeTimeout is what the other system gets for them. A process that is ended waits so long for the last ones.
 	writeTimeout = 20 * time.Second
 	// gatherBytes and gatherFor let more records come together: each write costs the other system a sync.
@@ -26,9 +30,25 @@ const (
 type feed struct {
 	runner *Runner
 	*Connector
-	client *kgo.Client
-	tended time.Time
-	ids    map[string]string // of topics
+	client  *kgo.Client
+	tended  time.Time
+	ids     map[string]string // of topics
+	decoder reading.Decoder
+}
+
+// round is what one poll gives. Its counts are added to the status after the commit, so a retry does not repeat them.
+type round struct {
+	rows     []Row
+	readings int // in rows
+
+	skipped, ignored, omittedText, skippedFields int64
+}
+
+func (r *round) count(s *Status) {
+	s.Skipped += r.skipped
+	s.Ignored += r.ignored
+	s.OmittedText += r.omittedText
+	s.SkippedFields += r.skippedFields
 }
 
 // serve carries records until ctx ends or something fails.
@@ -52,7 +72,7 @@ func (f *feed) serve(ctx context.Context) error {
 		return fmt.Errorf("configure the connector's group: %w", err)
 	}
 	defer leave(client)
-	f.client = client
+	f.client, f.decoder.Mappings = client, f.runner.o.Mappings
 	if err := f.lookUp(ctx); err != nil {
 		return err
 	}
@@ -96,21 +116,13 @@ func (f *feed) turn(ctx context.Context) error {
 	if err := fetches.Err(); err != nil {
 		return fmt.Errorf("read the topics: %w", err)
 	}
-	var rows []Row
+	var polled round
 	for r := range fetches.RecordsAll() {
-		value, err := f.convert(r)
-		switch {
-		case err == nil:
-			rows = append(rows, Row{r, f.ids[r.Topic], value})
-		case f.Skip:
-			f.runner.note(f.Name, func(s *Status) { s.Skipped++ })
-		default:
-			if err := f.bury(ctx, r, err); err != nil {
-				return err
-			}
+		if err := f.take(ctx, r, &polled); err != nil {
+			return err
 		}
 	}
-	rows, err := f.writeShares(ctx, rows)
+	rows, err := f.writeShares(ctx, polled.rows)
 	if err != nil {
 		return err
 	}
@@ -122,6 +134,22 @@ func (f *feed) turn(ctx context.Context) error {
 	defer cancel()
 	if err := f.client.CommitUncommittedOffsets(committing); err != nil {
 		return fmt.Errorf("commit the group's offsets: %w", err)
+	}
+	f.runner.note(f.Name, polled.count)
+	return nil
+}
+
+// take adds a record to a round, or handles it as unreadable.
+func (f *feed) take(ctx context.Context, r *kgo.Record, into *round) error {
+	switch err := f.convert(r, into); {
+	case err != nil && f.Skip:
+		into.skipped++
+	case err != nil:
+		return f.bury(ctx, r, err)
+	case into.readings >= readingsMax:
+		rows := into.rows
+		into.rows, into.readings = nil, 0
+		return f.write(ctx, rows)
 	}
 	return nil
 }
@@ -139,11 +167,20 @@ func (f *feed) tend(ctx context.Context) error {
 // lastYear is one that every system can write.
 const lastYear = 9999
 
-func (f *feed) convert(r *kgo.Record) (any, error) {
+func (f *feed) convert(r *kgo.Record, into *round) error {
 	if year := r.Timestamp.UTC().Year(); year < 1 || year > lastYear {
-		return nil, fmt.Errorf("the record is of the year %d", year)
+		return fmt.Errorf("the record is of the year %d", year)
 	}
-	return f.Sink.Convert(r)
+	if sink, ok := f.Sink.(ReadingSink); ok {
+		if columns, ok := sink.Columns(); ok {
+			return f.decode(sink, columns, r, into)
+		}
+	}
+	value, err := f.Sink.Convert(r)
+	if err == nil {
+		into.rows = append(into.rows, Row{r, f.ids[r.Topic], value})
+	}
+	return err
 }
 
 // write halves what the sink refuses until the rows are found that will never do.

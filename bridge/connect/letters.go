@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,11 +15,16 @@ import (
 // deadLetterTopic takes what a sink refuses for good.
 const deadLetterTopic = "sluice.dead-letter"
 
-// bury keeps a record that its sink refuses, with the reason and its place.
+// bury keeps a record that its sink refuses, with its headers, the reason and its place.
 func (f *feed) bury(ctx context.Context, r *kgo.Record, why error) error {
 	letter := &kgo.Record{Topic: deadLetterTopic, Key: r.Key, Value: r.Value, Headers: []kgo.RecordHeader{
 		{Key: "sluice.connector", Value: []byte(f.Name)}, {Key: "sluice.error", Value: []byte(why.Error())}, {Key: "sluice.topic", Value: []byte(r.Topic)},
 		{Key: "sluice.partition", Value: strconv.AppendInt(nil, int64(r.Partition), 10)}, {Key: "sluice.offset", Value: strconv.AppendInt(nil, r.Offset, 10)}}}
+	for _, h := range r.Headers { // a mapping may use any of them
+		if !strings.HasPrefix(h.Key, "sluice.") {
+			letter.Headers = append(letter.Headers, h)
+		}
+	}
 	err := f.client.ProduceSync(ctx, letter).FirstErr()
 	if errors.Is(err, kerr.UnknownTopicOrPartition) { // the first one of the cluster
 		if _, err := kadm.NewClient(f.client).CreateTopic(ctx, -1, -1, nil, deadLetterTopic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {

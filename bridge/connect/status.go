@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"sluice/core/payload/undecoded"
 )
 
 func (r *Runner) register(name string) {
-	r.state[name] = &Status{Name: name}
+	r.state[name], r.undecoded[name] = &Status{Name: name}, &undecoded.Log{}
 	counter := func(metric string, of func(*Status) int64) {
 		r.set.NewGauge(fmt.Sprintf("%s{connector=%q}", metric, name), func() float64 {
 			s := r.of(name)
@@ -17,6 +19,9 @@ func (r *Runner) register(name string) {
 	counter("sluice_connect_written_total", func(s *Status) int64 { return s.Written })
 	counter("sluice_connect_refused_total", func(s *Status) int64 { return s.Refused })
 	counter("sluice_connect_skipped_total", func(s *Status) int64 { return s.Skipped })
+	counter("sluice_connect_ignored_total", func(s *Status) int64 { return s.Ignored })
+	counter("sluice_connect_omitted_text_readings_total", func(s *Status) int64 { return s.OmittedText })
+	counter("sluice_connect_skipped_fields_total", func(s *Status) int64 { return s.SkippedFields })
 	r.set.NewGauge(fmt.Sprintf("sluice_connect_waiting_seconds{connector=%q}", name), func() float64 {
 		if since := r.of(name).Waiting; !since.IsZero() {
 			return time.Since(since).Seconds()
@@ -37,11 +42,26 @@ func (r *Runner) note(name string, change func(*Status)) {
 	change(r.state[name])
 }
 
+// undecodedOf returns a connector's log. All logs are emptied after a reload, because their reasons may no longer apply.
+func (r *Runner) undecodedOf(name string) *undecoded.Log {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if current := r.o.Mappings.Decoder(); current != r.decoder {
+		r.decoder = current
+		for _, log := range r.undecoded {
+			log.Reset()
+		}
+	}
+	return r.undecoded[name]
+}
+
 // Status lists the connectors in the order of the configuration.
 func (r *Runner) Status() any {
 	out := []Status{}
 	for i := range r.o.Connectors {
-		out = append(out, r.of(r.o.Connectors[i].Name))
+		s := r.of(r.o.Connectors[i].Name)
+		s.Undecoded = r.undecodedOf(s.Name).Entries(time.Now())
+		out = append(out, s)
 	}
 	return out
 }

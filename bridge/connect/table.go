@@ -2,28 +2,11 @@ package connect
 
 import (
 	"encoding/json"
-	"errors"
-	"fmt"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"sluice/bridge/reading"
 )
-
-// Readings takes the readings out of a record of a sensor.
-func Readings(r *kgo.Record) ([]reading.Reading, error) {
-	source, ok := reading.ParseTopic(string(r.Key))
-	if !ok {
-		return nil, fmt.Errorf("the key %.100q names no sensor: wanted is city/zone/measure/device", r.Key)
-	}
-	readings, ok := reading.Decode(source, r.Value, r.Timestamp.UnixMilli())
-	if !ok {
-		return nil, errors.New("the payload has no reading")
-	}
-	return readings, nil
-}
 
 // Message is a record as JSON shows it. A payload that is no JSON is a string, or base64 where it is no text.
 type Message struct {

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/proc"
+	"sluice/core/payload/decode"
 	"sluice/core/rest"
 )
 
@@ -46,6 +48,9 @@ func runConnectors(c *cobra.Command, config *connectFile) error {
 		return err
 	}
 	all := connect.Options{Brokers: config.Core, KgoOptions: options, Logger: logger.With("component", "connect")}
+	if all.Mappings, err = decode.Open(config.Mappings); err != nil {
+		return err
+	}
 	for i := range config.Connectors {
 		one, err := config.Connectors[i].connector()
 		if err != nil {
@@ -54,12 +59,14 @@ func runConnectors(c *cobra.Command, config *connectFile) error {
 		all.Connectors = append(all.Connectors, one)
 	}
 	runner, p := connect.Open(all), proc.New(logger)
+	p.Add(reloadMappings(all.Mappings, logger))
 	serves := fmt.Sprintf("sluice connect runs %d connectors", len(all.Connectors))
 	if config.HTTP != "" {
 		var door *rest.Server
 		if err := proc.AfterNetwork(c.Context(), logger, func() (err error) {
 			door, err = rest.Open(rest.Options{Listen: config.HTTP, Health: func() error { return nil }, Version: versionText(), Exposition: exposition.Text,
-				Components: map[string]rest.Component{"connectors": runner}, Logger: logger.With("component", "http")})
+				Components: map[string]rest.Component{"connectors": runner, "mappings": mappingsComponent{all.Mappings}},
+				Logger:     logger.With("component", "http")})
 			return err
 		}); err != nil {
 			if c.Context().Err() != nil {
@@ -73,3 +80,9 @@ func runConnectors(c *cobra.Command, config *connectFile) error {
 	p.Add(proc.Part{Name: "connectors", Why: "carry records", Run: runner.Run})
 	return p.Run(c.Context(), func() { fmt.Fprintln(c.OutOrStdout(), serves) })
 }
+
+// mappingsComponent shows in /status which mappings are in use, and why a changed file was rejected.
+type mappingsComponent struct{ source *decode.Source }
+
+func (m mappingsComponent) Status() any               { return m.source.Status() }
+func (m mappingsComponent) WritePrometheus(io.Writer) {}

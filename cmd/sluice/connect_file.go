@@ -22,7 +22,8 @@ type connectFile struct {
 	Core       []string        `yaml:"core"` // Kafka addresses of the cluster
 	TLS        gateway.TLS     `yaml:"tls"`
 	SASL       gateway.SASL    `yaml:"sasl"`
-	HTTP       string          `yaml:"http"` // address for /healthz, /status and /metrics; "": none
+	HTTP       string          `yaml:"http"`     // address for /healthz, /status and /metrics; "": none
+	Mappings   string          `yaml:"mappings"` // file; "": only the built-in profiles apply
 	Connectors []connectorFile `yaml:"connectors"`
 	PIDFile    string          `yaml:"pidFile"`
 	Log        conf.Log        `yaml:"log"`
@@ -57,15 +58,20 @@ const (
 )
 
 type postgresFile struct {
-	URL   string `yaml:"url"`
-	Table string `yaml:"table"`
-	Rows  string `yaml:"rows"`
+	URL     string   `yaml:"url"`
+	Table   string   `yaml:"table"`
+	Rows    string   `yaml:"rows"`
+	Columns []string `yaml:"columns"`
 }
 
 type filesFile struct {
-	Dir    string `yaml:"dir"`
-	Format string `yaml:"format"`
+	Dir     string   `yaml:"dir"`
+	Format  string   `yaml:"format"`
+	Columns []string `yaml:"columns"`
 }
+
+func (p *postgresFile) isSet() bool { return p.URL+p.Table+p.Rows != "" || len(p.Columns) > 0 }
+func (f *filesFile) isSet() bool    { return f.Dir+f.Format != "" || len(f.Columns) > 0 }
 
 type webFile struct {
 	URL       string            `yaml:"url"`
@@ -125,13 +131,15 @@ func (c *connectorFile) connector() (out connect.Connector, err error) {
 	}
 	out = connect.Connector{Name: c.Name, Topics: c.Topics, Skip: c.Skip, Newest: c.Newest}
 	kinds := []string{}
-	if p := c.Postgres; p != (postgresFile{}) {
+	if p := c.Postgres; p.isSet() {
 		kinds = append(kinds, "postgres")
-		out.Sink, err = postgres.New(postgres.Options{Name: c.Name, URL: p.URL, Table: p.Table, Rows: cmp.Or(p.Rows, postgres.Readings)})
+		out.Sink, err = postgres.New(postgres.Options{Name: c.Name, URL: p.URL, Table: p.Table,
+			Rows: cmp.Or(p.Rows, postgres.Readings), Columns: p.Columns})
 	}
-	if f := c.Files; f != (filesFile{}) {
+	if f := c.Files; f.isSet() {
 		kinds = append(kinds, "files")
-		out.Sink, err = files.New(files.Options{Name: c.Name, Dir: f.Dir, Format: cmp.Or(f.Format, files.CSV)})
+		out.Sink, err = files.New(files.Options{Name: c.Name, Dir: f.Dir, Format: cmp.Or(f.Format, files.CSV),
+			Columns: f.Columns})
 	}
 	if h := c.HTTP; h.URL != "" {
 		kinds = append(kinds, "http")
@@ -157,7 +165,7 @@ func (c *connectorFile) source() (out connect.Connector, err error) {
 		return out, errors.New("topics: a connector with from writes to one topic, which topic names")
 	case c.Topic == "":
 		return out, errors.New("topic: must name the topic for the table's rows")
-	case c.Postgres != (postgresFile{}) || c.Files != (filesFile{}) || c.HTTP.URL != "":
+	case c.Postgres.isSet() || c.Files.isSet() || c.HTTP.URL != "":
 		return out, errors.New("from: a connector with from has none of postgres, files and http")
 	case f.Table == "":
 		return out, errors.New("from.table: must name a table")

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,6 +19,7 @@ import (
 type book struct {
 	dir, name string
 	lock      *os.File
+	due       map[string]time.Time // when each gathered file was first found with its hour over
 	kept      struct {
 		Next map[string]int64 `json:"next"` // by topic id and partition: the first offset that is in no file
 		// Undo has the lengths of the files that something is appended to.
@@ -33,7 +35,7 @@ func openBook(dir, name string) (*book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock the directory of a connector: %w", err)
 	}
-	b := &book{dir: dir, name: filepath.Join(dir, "."+name+".json"), lock: lock}
+	b := &book{dir: dir, name: filepath.Join(dir, "."+name+".json"), lock: lock, due: map[string]time.Time{}}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		b.close()
 		return nil, fmt.Errorf("%s is used by another process of this connector: give each a directory of its own", dir)

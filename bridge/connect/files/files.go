@@ -9,6 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/connect"
+	"sluice/core/payload"
 )
 
 // Options of a sink.
@@ -23,6 +26,8 @@ type Options struct {
 	Name   string // of the connector
 	Dir    string // belongs to one process of the connector
 	Format string // CSV, JSONLines or Parquet
+	// Columns names the optional columns of CSV and Parquet files.
+	Columns []string
 }
 
 // Sink is a directory.
@@ -34,9 +39,9 @@ type Sink struct {
 
 // New touches nothing yet.
 func New(o Options) (*Sink, error) {
-	f, ok := formats[o.Format]
-	if !ok {
-		return nil, fmt.Errorf("format: %q: want %s, %s or %s", o.Format, CSV, JSONLines, Parquet)
+	f, err := newFormat(o.Format, o.Columns)
+	if err != nil {
+		return nil, err
 	}
 	if o.Dir == "" {
 		return nil, errors.New("dir: must name a directory")
@@ -70,32 +75,83 @@ func (s *Sink) Close() {
 }
 
 // Convert makes the lines of a record.
-func (s *Sink) Convert(r *kgo.Record) (any, error) { return s.format.lines(r) }
+func (s *Sink) Convert(r *kgo.Record) (any, error) {
+	if s.o.Format == JSONLines {
+		return message(r)
+	}
+	found, err := s.format.columns.Decode(r)
+	return s.ConvertReadings(r, found), err
+}
 
-// hourLayout names a file by the hour of its records, in UTC.
+// Columns implements connect.ReadingSink.
+func (s *Sink) Columns() (connect.Columns, bool) { return s.format.columns, s.o.Format != JSONLines }
+
+// ConvertReadings implements connect.ReadingSink.
+func (s *Sink) ConvertReadings(r *kgo.Record, readings []payload.Reading) any {
+	return s.format.lines(r, readings)
+}
+
+// hourLayout names a file by its hour, in UTC.
 const hourLayout = "2006-01-02T15Z"
 
 // Write appends what the files do not have yet.
 func (s *Sink) Write(_ context.Context, rows []connect.Row) error {
-	texts, next := map[string]*bytes.Buffer{}, map[string]int64{}
+	hours, next := map[[2]string]*bytes.Buffer{}, map[string]int64{} // hours is by topic and hour
 	for _, r := range rows {
 		at := fmt.Sprintf("%s/%d", r.Topic, r.Record.Partition)
 		if r.Record.Offset < s.book.next(at) {
 			continue
 		}
 		next[at] = r.Record.Offset + 1
-		name := r.Record.Timestamp.UTC().Truncate(time.Hour).Format(hourLayout) + s.format.suffix
-		if s.format.gathered {
-			name = "." + name
+		for _, l := range r.Value.([]line) {
+			key := [2]string{r.Record.Topic, l.time.UTC().Format(hourLayout)}
+			if hours[key] == nil {
+				hours[key] = &bytes.Buffer{}
+			}
+			hours[key].WriteString(l.text)
 		}
-		name = filepath.Join(r.Record.Topic, name)
-		if texts[name] == nil {
-			texts[name] = &bytes.Buffer{}
-		}
-		texts[name].Write(r.Value.([]byte))
 	}
 	if len(next) == 0 {
 		return nil
 	}
+	texts := map[string]*bytes.Buffer{}
+	for key, text := range hours {
+		name, err := s.fileOf(key[0], key[1])
+		if err != nil {
+			return err
+		}
+		texts[name] = text
+	}
 	return s.book.append(texts, s.format.head, next)
+}
+
+// fileOf returns the file for an hour's lines. It passes over CSV files with other columns.
+func (s *Sink) fileOf(topic, hour string) (string, error) {
+	if s.format.gathered {
+		return filepath.Join(topic, gatheredName(hour, s.format.columns)), nil
+	}
+	name := filepath.Join(topic, hour+s.format.suffix)
+	for n := 2; ; n++ {
+		if fits, err := hasHead(filepath.Join(s.o.Dir, name), s.format.head); fits || err != nil {
+			return name, err
+		}
+		name = filepath.Join(topic, fmt.Sprintf("%s-%d%s", hour, n, s.format.suffix))
+	}
+}
+
+// hasHead reports whether a file begins with head, or is missing or empty.
+func hasHead(path, head string) (bool, error) {
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read a file's header: %w", err)
+	}
+	defer f.Close()
+	found, err := io.ReadAll(io.LimitReader(f, int64(len(head))))
+	if err != nil {
+		return false, fmt.Errorf("read a file's header: %w", err)
+	}
+	return len(found) == 0 || string(found) == head, nil
 }

@@ -29,9 +29,9 @@ func rows(t *testing.T, s *Sink, from int64, records ...[2]string) (out []connec
 	return out
 }
 
-func open(t *testing.T, dir, format string) *Sink {
+func open(t *testing.T, dir, format string, columns ...string) *Sink {
 	t.Helper()
-	s, err := New(Options{Name: "archive", Dir: dir, Format: format})
+	s, err := New(Options{Name: "archive", Dir: dir, Format: format, Columns: columns})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,8 +66,8 @@ func TestReadings(t *testing.T) {
 	if got, want := read(t, dir, "2026-07-01T10Z.csv"), "time,zone,measure,device,value,unit\n2026-07-01T10:00:00.000Z,north,noise,'=1+1,40,dB\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if _, err := s.Convert(&kgo.Record{Key: []byte("plant/7"), Value: []byte("1")}); err == nil {
-		t.Error("what names no sensor became a line")
+	if _, err := s.Convert(&kgo.Record{Key: []byte("plant/7"), Value: []byte("hello")}); err == nil {
+		t.Error("an unrecognised payload became a line")
 	}
 }
 
@@ -176,7 +176,7 @@ func TestCrashOfParquet(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := filepath.Join(dir, "mqtt", ".2026-07-01T09Z.lines")
-		if err := writeParquet(lines, lines+".new"); err != nil {
+		if err := writeParquet(lines, lines+".new", nil); err != nil {
 			t.Fatal(err)
 		}
 		s.book.kept.Finished = &finished{"mqtt/.2026-07-01T09Z.lines", "mqtt/.2026-07-01T09Z.lines.new", "mqtt/2026-07-01T09Z.parquet"}

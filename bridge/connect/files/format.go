@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/connect"
+	"sluice/core/payload"
 )
 
 // Formats of the files.
@@ -22,36 +24,76 @@ const (
 )
 
 type format struct {
-	suffix string
-	head   string
-	lines  func(r *kgo.Record) ([]byte, error)
+	suffix  string
+	head    string
+	columns connect.Columns
 	// gathered: the files are made anew in another form when their hour is over.
 	gathered bool
 }
 
-var formats = map[string]format{
-	CSV:       {suffix: ".csv", head: "time,zone,measure,device,value,unit\n", lines: func(r *kgo.Record) ([]byte, error) { return readings(r, cell) }},
-	JSONLines: {suffix: ".jsonl", lines: message},
-	Parquet:   {suffix: gatheredSuffix, lines: func(r *kgo.Record) ([]byte, error) { return readings(r, strings.Clone) }, gathered: true},
+func newFormat(name string, optional []string) (format, error) {
+	columns, err := connect.ParseColumns(optional)
+	switch {
+	case err != nil:
+		return format{}, err
+	case name == CSV:
+		return format{suffix: ".csv", head: strings.Join(columns.Header(), ",") + "\n", columns: columns}, nil
+	case name == Parquet:
+		return format{columns: columns, gathered: true}, nil
+	case name != JSONLines:
+		return format{}, fmt.Errorf("format: %q: want %s, %s or %s", name, CSV, JSONLines, Parquet)
+	case len(columns) > 0:
+		return format{}, fmt.Errorf("columns: applies only to the formats %s and %s", CSV, Parquet)
+	}
+	return format{suffix: ".jsonl"}, nil
 }
 
-// timeLayout is a time in the files.
-const timeLayout = "2006-01-02T15:04:05.000Z"
+const (
+	// timeLayout is a time in the files.
+	timeLayout = "2006-01-02T15:04:05.000Z"
+	// A reading is filed under its own time if that is at most behindMax before and aheadMax after its record's time,
+	// and otherwise under the record's. This limits the files that one message or a wrong clock can create.
+	behindMax = 31 * 24 * time.Hour
+	aheadMax  = time.Hour
+)
 
-// readings makes the lines of a record; text says how names are written.
-func readings(r *kgo.Record, text func(string) string) ([]byte, error) {
-	found, err := connect.Readings(r)
-	if err != nil {
-		return nil, err
+// line is a line of a file, with the time that selects the file.
+type line struct {
+	time time.Time
+	text string
+}
+
+func (f *format) lines(r *kgo.Record, readings []payload.Reading) []line {
+	var text bytes.Buffer
+	w, out := csv.NewWriter(&text), make([]line, len(readings))
+	for i := range readings {
+		at := time.UnixMilli(readings[i].Time)
+		if age := r.Timestamp.Sub(at); age > behindMax || age < -aheadMax {
+			at = r.Timestamp
+		}
+		text.Reset()
+		_ = w.Write(f.cells(&readings[i])) // a buffer takes everything
+		w.Flush()
+		out[i] = line{at, text.String()}
 	}
-	var out bytes.Buffer
-	w := csv.NewWriter(&out)
-	for _, one := range found {
-		_ = w.Write([]string{time.UnixMilli(one.Time).UTC().Format(timeLayout), text(one.Zone), text(one.Kind), text(one.Device),
-			strconv.FormatFloat(one.Value, 'g', -1, 64), text(one.Unit)}) // a buffer takes everything
+	return out
+}
+
+func (f *format) cells(r *payload.Reading) []string {
+	cells := []string{r.Zone, r.Measure, r.Device, r.Value.Numeral(), r.Unit}
+	if !f.gathered {
+		cells = []string{cell(r.Zone), cell(r.Measure), cell(r.Device), r.Value.Numeral(), cell(r.Unit)}
 	}
-	w.Flush()
-	return out.Bytes(), nil
+	for _, c := range f.columns {
+		text, ok := c.Cell(r)
+		if ok && f.gathered {
+			text = strconv.Quote(text) // distinguishes "" from NULL, and keeps carriage returns
+		} else if c.Type == connect.TextColumn {
+			text = cell(text)
+		}
+		cells = append(cells, text)
+	}
+	return slices.Insert(cells, 0, time.UnixMilli(r.Time).UTC().Format(timeLayout))
 }
 
 // cell keeps text from being a formula: a spreadsheet would run one that a device has for a name.
@@ -62,10 +104,10 @@ func cell(text string) string {
 	return text
 }
 
-func message(r *kgo.Record) ([]byte, error) {
-	line, err := json.Marshal(connect.MessageOf(r))
+func message(r *kgo.Record) ([]line, error) {
+	text, err := json.Marshal(connect.MessageOf(r))
 	if err != nil {
 		return nil, fmt.Errorf("write as JSON: %w", err)
 	}
-	return append(line, '\n'), nil
+	return []line{{r.Timestamp, string(text) + "\n"}}, nil
 }

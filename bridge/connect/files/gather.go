@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"sluice/bridge/connect"
 )
 
 const (
@@ -16,9 +18,24 @@ const (
 	gatheredSuffix = ".lines"
 	// lateFor is how long after an hour its readings may still come into the same file. Later ones make another.
 	lateFor = 15 * time.Minute
+	// backlogFor limits how long further late readings delay the file. A device whose clock has stopped sends them
+	// indefinitely.
+	backlogFor = time.Hour
 	// parquetSuffix ends the names of finished files.
 	parquetSuffix = ".parquet"
 )
+
+// gatheredName includes the optional columns, so that lines with different columns never share a file.
+func gatheredName(hour string, columns connect.Columns) string {
+	return "." + strings.Join(append([]string{hour}, columns.Names()...), "+") + gatheredSuffix
+}
+
+func parseGatheredName(name string) (time.Time, connect.Columns, error) {
+	parts := strings.Split(strings.TrimSuffix(path.Base(name)[1:], gatheredSuffix), "+")
+	hour, err := time.Parse(hourLayout, parts[0])
+	columns, unknown := connect.ParseColumns(parts[1:])
+	return hour, columns, errors.Join(err, unknown)
+}
 
 // finish makes Parquet files of the gathered lines whose hour has been over for a while.
 func (b *book) finish(now time.Time) error {
@@ -27,22 +44,29 @@ func (b *book) finish(now time.Time) error {
 		panic("BUG: " + err.Error())
 	}
 	for _, name := range names {
-		hour, err := time.Parse(hourLayout, strings.TrimSuffix(path.Base(name)[1:], gatheredSuffix))
+		hour, columns, err := parseGatheredName(name)
 		info, gone := os.Stat(filepath.Join(b.dir, name))
-		if err != nil || gone != nil || now.Sub(hour) < time.Hour+lateFor || now.Sub(info.ModTime()) < lateFor { // a backlog of old readings is still coming
+		if err != nil || gone != nil || now.Sub(hour) < time.Hour+lateFor {
 			continue
 		}
-		if err := b.finish1(name, hour); err != nil {
+		if b.due[name].IsZero() {
+			b.due[name] = now
+		}
+		if now.Sub(info.ModTime()) < lateFor && now.Sub(b.due[name]) < backlogFor { // a backlog is still arriving
+			continue
+		}
+		if err := b.finish1(name, hour, columns); err != nil {
 			return err
 		}
+		delete(b.due, name)
 	}
 	return nil
 }
 
 // finish1 notes what becomes what before it changes a name, so that a crash leaves neither both nor none.
-func (b *book) finish1(gathered string, hour time.Time) error {
+func (b *book) finish1(gathered string, hour time.Time, columns connect.Columns) error {
 	written := gathered + ".new"
-	if err := writeParquet(filepath.Join(b.dir, gathered), filepath.Join(b.dir, written)); err != nil {
+	if err := writeParquet(filepath.Join(b.dir, gathered), filepath.Join(b.dir, written), columns); err != nil {
 		return err
 	}
 	begin := path.Join(path.Dir(gathered), hour.Format(hourLayout))

@@ -2,32 +2,59 @@ package files
 
 import (
 	"bufio"
+	"encoding/binary"
 	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+
+	"sluice/bridge/connect"
 )
 
-// reading is a row of a Parquet file.
-type reading struct {
-	Time    time.Time `parquet:"time,timestamp(millisecond)"`
-	Zone    string    `parquet:"zone,dict"`
-	Measure string    `parquet:"measure,dict"`
-	Device  string    `parquet:"device,dict"`
-	Value   float64   `parquet:"value"`
-	Unit    string    `parquet:"unit,dict"`
+// integerBytes is the size of a decimal with 20 digits, which holds both signed and unsigned 64-bit integers.
+const integerBytes = 9
+
+// schemaOf builds the schema from a struct type, because a parquet.Group would sort the columns by name.
+func schemaOf(optional connect.Columns) *parquet.Schema {
+	var fields []reflect.StructField
+	add := func(tag string, zero any) {
+		fields = append(fields, reflect.StructField{Name: fmt.Sprint("F", len(fields)), Type: reflect.TypeOf(zero),
+			Tag: reflect.StructTag(`parquet:"` + tag + `"`)})
+	}
+	add("time,timestamp(millisecond)", time.Time{})
+	add("zone,dict", "")
+	add("measure,dict", "")
+	add("device,dict", "")
+	if optional.HasText() {
+		add("value,optional", 0.0)
+	} else {
+		add("value", 0.0)
+	}
+	add("unit,dict", "")
+	for _, c := range optional {
+		switch c.Type {
+		case connect.NumberColumn:
+			add(c.Name+",optional", 0.0)
+		case connect.IntegerColumn:
+			add(c.Name+",decimal(0:20),optional", [integerBytes]byte{})
+		default:
+			add(c.Name+",dict,optional", "")
+		}
+	}
+	return parquet.NewSchema("reading", parquet.SchemaOf(reflect.Zero(reflect.StructOf(fields)).Interface()))
 }
 
 // rowsInGroup bounds the memory that a file takes to write.
 const rowsInGroup = 100_000
 
 // writeParquet writes the readings of a gathered file as Parquet, and syncs them.
-func writeParquet(from, to string) error {
+func writeParquet(from, to string, optional connect.Columns) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return fmt.Errorf("read gathered readings: %w", err)
@@ -38,19 +65,23 @@ func writeParquet(from, to string) error {
 		return fmt.Errorf("write a Parquet file: %w", err)
 	}
 	defer out.Close()
-	w := parquet.NewGenericWriter[reading](out, parquet.Compression(&parquet.Zstd), parquet.MaxRowsPerRowGroup(rowsInGroup))
+	schema := schemaOf(optional)
+	w := parquet.NewWriter(out, schema, parquet.Compression(&parquet.Zstd), parquet.MaxRowsPerRowGroup(rowsInGroup))
 	lines := csv.NewReader(bufio.NewReader(in))
-	lines.ReuseRecord = true
+	lines.ReuseRecord, lines.FieldsPerRecord = true, len(schema.Fields())
 	for {
 		cells, err := lines.Read()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		row, err := parse(cells, err)
+		var row parquet.Row
+		if err == nil {
+			row, err = parse(cells, optional, schema.Fields())
+		}
 		if err != nil {
 			return fmt.Errorf("read gathered readings from %s: %w", from, err)
 		}
-		if _, err := w.Write([]reading{row}); err != nil {
+		if _, err := w.WriteRows([]parquet.Row{row}); err != nil {
 			return fmt.Errorf("write a Parquet file: %w", err)
 		}
 	}
@@ -60,14 +91,51 @@ func writeParquet(from, to string) error {
 	return nil
 }
 
-func parse(cells []string, err error) (r reading, _ error) {
-	if err != nil {
-		return r, err
+// parse converts a gathered line to a row.
+func parse(cells []string, optional connect.Columns, fields []parquet.Field) (parquet.Row, error) {
+	const valueColumn, fixedColumns = 4, 6
+	row := make(parquet.Row, len(cells))
+	for i, text := range cells {
+		var value parquet.Value
+		var err error
+		switch {
+		case text == "" && fields[i].Optional():
+			row[i] = parquet.NullValue().Level(0, 0, i)
+			continue
+		case i == 0:
+			var at time.Time
+			at, err = time.Parse(timeLayout, text)
+			value = parquet.Int64Value(at.UnixMilli())
+		case i == valueColumn:
+			value, err = parseValue(text, connect.NumberColumn)
+		case i < fixedColumns:
+			value, err = parseValue(text, connect.TextColumn)
+		default:
+			if text, err = strconv.Unquote(text); err == nil {
+				value, err = parseValue(text, optional[i-fixedColumns].Type)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if row[i] = value.Level(0, 0, i); fields[i].Optional() {
+			row[i] = value.Level(0, 1, i)
+		}
 	}
-	at, err := time.Parse(timeLayout, cells[0])
-	if err != nil {
-		return r, err
+	return row, nil
+}
+
+func parseValue(text string, t connect.ColumnType) (parquet.Value, error) {
+	switch t {
+	case connect.NumberColumn:
+		f, err := strconv.ParseFloat(text, 64)
+		return parquet.DoubleValue(f), err
+	case connect.IntegerColumn: // big-endian two's complement
+		if i, err := strconv.ParseInt(text, 10, 64); err == nil && i < 0 {
+			return parquet.FixedLenByteArrayValue(binary.BigEndian.AppendUint64([]byte{0xff}, uint64(i))), nil
+		}
+		u, err := strconv.ParseUint(text, 10, 64)
+		return parquet.FixedLenByteArrayValue(binary.BigEndian.AppendUint64([]byte{0}, u)), err
 	}
-	value, err := strconv.ParseFloat(cells[4], 64)
-	return reading{at, cells[1], cells[2], cells[3], value, cells[5]}, err
+	return parquet.ByteArrayValue([]byte(text)), nil
 }

@@ -32,6 +32,8 @@ type Options struct {
 	URL   string // postgres://user@host/database, or key=value pairs; PGPASSWORD and ~/.pgpass count
 	Table string // may have a schema before a dot
 	Rows  string // Readings or Records
+	// Columns names the optional columns of a table of readings.
+	Columns []string
 }
 
 // Sink is a table.
@@ -40,26 +42,20 @@ type Sink struct {
 	table pgx.Identifier
 	kind  kind
 	conn  *pgx.Conn
+
+	optional connect.Columns
 }
 
 // kind is what the two forms differ in.
 type kind struct {
 	columns []string
 	create  string // with %s for the table
-	rows    func(r *kgo.Record) ([][]any, error)
 }
 
-var kinds = map[string]kind{
-	Readings: {
-		[]string{"time", "zone", "measure", "device", "value", "unit"},
-		`CREATE TABLE %[1]s (time timestamptz NOT NULL, zone text NOT NULL, measure text NOT NULL, device text NOT NULL, value double precision NOT NULL, unit text NOT NULL);
-		 CREATE INDEX ON %[1]s (zone, measure, device, time)`, readings,
-	},
-	Records: {
-		[]string{"time", "topic", "partition", "offset", "key", "value"},
-		`CREATE TABLE %[1]s (time timestamptz NOT NULL, topic text NOT NULL, partition int NOT NULL, "offset" bigint NOT NULL, key text, value jsonb);
-		 CREATE INDEX ON %[1]s (topic, time)`, records,
-	},
+var recordsKind = kind{
+	[]string{"time", "topic", "partition", "offset", "key", "value"},
+	`CREATE TABLE %[1]s (time timestamptz NOT NULL, topic text NOT NULL, partition int NOT NULL, "offset" bigint NOT NULL, key text, value jsonb);
+	 CREATE INDEX ON %[1]s (topic, time)`,
 }
 
 // New connects nowhere yet.
@@ -67,14 +63,22 @@ func New(o Options) (*Sink, error) {
 	if _, err := parse(o.URL); err != nil {
 		return nil, err
 	}
-	k, ok := kinds[o.Rows]
-	if !ok {
+	optional, err := connect.ParseColumns(o.Columns)
+	k := recordsKind
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Rows == Readings:
+		k = readingsKind(optional)
+	case o.Rows != Records:
 		return nil, fmt.Errorf("rows: %q: want %s or %s", o.Rows, Readings, Records)
+	case len(optional) > 0:
+		return nil, fmt.Errorf("columns: applies only to rows: %s", Readings)
 	}
 	if o.Table == "" {
 		return nil, errors.New("table: must name a table, which is made when it is missing")
 	}
-	return &Sink{o: o, table: strings.Split(o.Table, "."), kind: k}, nil
+	return &Sink{o: o, table: strings.Split(o.Table, "."), kind: k, optional: optional}, nil
 }
 
 // Open connects, and makes the tables where they are missing.
@@ -86,7 +90,17 @@ func (s *Sink) Open(ctx context.Context) error {
 	if s.conn, err = dial(ctx, config); err != nil {
 		return err
 	}
+	if err = s.prepare(ctx); err != nil {
+		s.Close() // each retry would otherwise leave a connection open
+	}
+	return err
+}
+
+func (s *Sink) prepare(ctx context.Context) error {
 	if err := s.make(ctx, s.table, s.kind.create); err != nil {
+		return err
+	}
+	if err := s.checkColumns(ctx); err != nil {
 		return err
 	}
 	return s.make(ctx, s.offsets(), createOffsets)
@@ -136,14 +150,12 @@ func closeConn(conn *pgx.Conn) {
 }
 
 // Convert makes the rows of a record.
-func (s *Sink) Convert(r *kgo.Record) (any, error) { return s.kind.rows(r) }
-
-func readings(r *kgo.Record) (out [][]any, err error) {
-	found, err := connect.Readings(r)
-	for _, one := range found {
-		out = append(out, []any{time.UnixMilli(one.Time), one.Zone, one.Kind, one.Device, one.Value, one.Unit})
+func (s *Sink) Convert(r *kgo.Record) (any, error) {
+	if s.o.Rows == Records {
+		return records(r)
 	}
-	return out, err
+	found, err := s.optional.Decode(r)
+	return s.ConvertReadings(r, found), err
 }
 
 func records(r *kgo.Record) ([][]any, error) {

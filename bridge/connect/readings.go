@@ -1,0 +1,75 @@
+package connect
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// ReadingSink is a Sink that can store a row for each reading. The connector then decodes the records with its
+// mappings, and calls ConvertReadings instead of Convert.
+type ReadingSink interface {
+	Sink
+	// Columns returns the optional columns, or false if the sink stores whole records.
+	Columns() (Columns, bool)
+	// ConvertReadings gives the readings of a record the form that Write expects. It must not keep the slice.
+	ConvertReadings(r *kgo.Record, readings []payload.Reading) any
+}
+
+// Decode returns the readings of a record that a table with these columns stores. It uses the built-in profiles.
+func (cs Columns) Decode(r *kgo.Record) ([]payload.Reading, error) {
+	_, result := new(reading.Decoder).Decode(r)
+	cs.omit(result)
+	return result.Readings, result.Err
+}
+
+// omit removes the readings that the table cannot store, and returns how many of them were text.
+func (cs Columns) omit(result *decode.Result) (texts int64) {
+	keepText := cs.HasText()
+	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool {
+		if year := time.UnixMilli(r.Time).UTC().Year(); year < 1 || year > lastYear {
+			result.Warn("measure %q: the time is in the year %d", payload.Abbreviate(r.Measure), year)
+			return true
+		}
+		if r.Value.Kind() == payload.Text && !keepText {
+			texts++
+			return true
+		}
+		return false
+	})
+	return texts
+}
+
+// Readings returns the numeric readings of a record. It uses the built-in profiles.
+func Readings(r *kgo.Record) (out []reading.Reading, err error) {
+	found, err := Columns{}.Decode(r)
+	for i := range found {
+		one, _ := reading.Numeric(&found[i])
+		out = append(out, one)
+	}
+	return out, err
+}
+
+// decode adds the readings of a record to a round. An error is the reason why the record is not recognised.
+func (f *feed) decode(sink ReadingSink, columns Columns, r *kgo.Record, into *round) error {
+	message, result := f.decoder.Decode(r)
+	f.runner.undecodedOf(f.Name).Observe(message, result, time.Now())
+	if result.Ignored {
+		into.ignored++
+	}
+	if result.Err != nil {
+		return result.Err
+	}
+	into.omittedText += columns.omit(result)
+	into.skippedFields += int64(result.Skipped)
+	if len(result.Readings) > 0 {
+		into.rows = append(into.rows, Row{r, f.ids[r.Topic], sink.ConvertReadings(r, result.Readings)})
+		into.readings += len(result.Readings)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package connect
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// table is a sink for readings that has no optional columns.
+type table struct{ memory }
+
+func (*table) Columns() (Columns, bool) { return nil, true }
+
+func (*table) ConvertReadings(_ *kgo.Record, readings []payload.Reading) any {
+	return fmt.Sprintf("%d: %s %s=%v", len(readings), readings[0].Device, readings[0].Measure, readings[0].Value)
+}
+
+func TestConnectorForReadings(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t", deadLetterTopic))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	publish := func(topic string, value []byte) {
+		t.Helper()
+		r := &kgo.Record{Topic: "t", Value: value, Headers: []kgo.RecordHeader{
+			{Key: payload.HeaderTopic, Value: []byte(topic)}, {Key: "sluice.offset", Value: []byte("forged")}}}
+		if err := client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "mappings.yaml")
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	mappings, err := decode.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	publish("plant/7/note", []byte("hello there"))
+	publish("plant/7/gone", nil)
+	publish("plant/7/mode", []byte(`{"value":"auto"}`))
+	publish("plant/7", []byte(`{"t":nan,"rh":44}`))
+	var fields strings.Builder
+	for i := range readingsMax {
+		fmt.Fprintf(&fields, `"a%d":1,`, i)
+	}
+	publish("plant/8", []byte(`{`+fields.String()+`"z":1}`))
+	publish("plant/7/temperature", []byte("21.5"))
+
+	sink := &table{memory{came: make(chan struct{}, 1)}}
+	r := Open(Options{Brokers: cluster.ListenAddrs(), Mappings: mappings,
+		Connectors: []Connector{{Name: "x", Topics: []string{"t"}, Sink: sink}}})
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- r.Run(ctx) }()
+	sink.await(t, 3)
+	entries := r.Status().([]Status)[0].Undecoded
+	if len(entries) != 2 || entries[0].Pattern != "plant/+/note" || entries[1].Reason != `field "t": not a number` {
+		t.Errorf("undecoded: %+v", entries)
+	}
+	if err := os.WriteFile(file, []byte(`mappings: [{name: p, match: {filter: "plant/#"}, device: pump}]`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := mappings.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	publish("plant/7/temperature", []byte("22"))
+	sink.await(t, 4)
+	cancel()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+
+	rows := []string{"1: plant/7 rh=44", "50001: plant/8 a0=1", "1: plant/7 temperature=21.5", "1: pump temperature=22"}
+	if diff := cmp.Diff(rows, sink.has()); diff != "" {
+		t.Error(diff)
+	}
+	status := []Status{{Name: "x", Written: 4, Refused: 1, Ignored: 1, OmittedText: 1, SkippedFields: 1,
+		Undecoded: entries[:0]}}
+	if diff := cmp.Diff(status, r.Status()); diff != "" {
+		t.Error(diff)
+	}
+	letter := readAll(t, cluster.ListenAddrs(), deadLetterTopic, 1)["hello there"]
+	if !strings.Contains(letter, "sluice.error="+entries[0].Reason) ||
+		!strings.HasSuffix(letter, "sluice.offset=0 mqtt.topic=plant/7/note ") {
+		t.Errorf("dead letter: %s", letter)
+	}
+}
