@@ -45,7 +45,7 @@ func (s *Session) UnmarshalBinary(data []byte) error {
 	}
 	var loaded Session
 	body := data[sessionPrefixBytes:]
-	if crc32.Checksum(body, castagnoli) != sum || json.Unmarshal(body, &loaded.state) != nil {
+	if version == 0 || crc32.Checksum(body, castagnoli) != sum || json.Unmarshal(body, &loaded.state) != nil {
 		return errCorrupt
 	}
 	for name, b := range loaded.Devices {
