@@ -1,6 +1,8 @@
 package reading
 
 import (
+	"unsafe"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/payload"
@@ -19,15 +21,14 @@ type Decoder struct {
 
 // Decode returns the record as a message, and its readings. Both are valid until the next call.
 func (d *Decoder) Decode(r *kgo.Record) (*payload.Message, *decode.Result) {
-	d.message = MessageOf(r, d.message.Headers[:0])
+	d.message = MessageOf(r)
 	d.Mappings.Decoder().Decode(&d.message, &d.result)
 	return &d.message, &d.result
 }
 
-// MessageOf converts a record. It appends the record's headers to the given slice, which may be nil.
-func MessageOf(r *kgo.Record, headers []record.Header) payload.Message {
-	for _, h := range r.Headers {
-		headers = append(headers, record.Header(h))
-	}
+// MessageOf returns a message that shares the record's memory.
+func MessageOf(r *kgo.Record) payload.Message {
+	// The conversion of the pointer compiles only while both header types have the same fields.
+	headers := unsafe.Slice((*record.Header)(unsafe.SliceData(r.Headers)), len(r.Headers))
 	return payload.Message{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: headers, Time: r.Timestamp.UnixMilli()}
 }

@@ -80,7 +80,7 @@ func decodeAuto(r *kgo.Record) ([]byte, error) {
 // decodeDetected is decodeAuto that also says what the value was: json, cbor, senml or sparkplug.
 func decodeDetected(r *kgo.Record) (out []byte, format string, err error) {
 	// Sparkplug B is binary and has no JSON form of its own, so it is shown as readings.
-	if m := bridgereading.MessageOf(r, nil); strings.HasPrefix(decode.SourceOf(&m), "spBv1.0/") {
+	if m := bridgereading.MessageOf(r); strings.HasPrefix(decode.SourceOf(&m), "spBv1.0/") {
 		if _, result := new(bridgereading.Decoder).Decode(r); len(result.Readings) > 0 && result.Format == "sparkplug" {
 			out, err = marshal(decodedOf(result))
 			return out, result.Format, err

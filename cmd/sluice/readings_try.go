@@ -160,7 +160,7 @@ func (o *readingsTest) latest(c *cobra.Command, topic string) (found []*kgo.Reco
 		found = slices.Delete(found, 0, max(0, len(found)-o.count))
 	}
 	reader.sink = func(r *kgo.Record) {
-		if m := bridgereading.MessageOf(r, nil); filter.Matches(decode.SourceOf(&m)) {
+		if m := bridgereading.MessageOf(r); filter.Matches(decode.SourceOf(&m)) {
 			if found = append(found, r); len(found)/2 > o.count {
 				newest()
 			}

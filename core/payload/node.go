@@ -33,8 +33,38 @@ type Node struct {
 	Children []Node
 }
 
-// Lookup returns the node at a path such as data.0.t, or nil. A field's name may contain dots. Of fields with the same
-// name, the last one applies.
+// Arena is memory for the nodes of one document at a time. The zero Arena is ready for use.
+type Arena struct {
+	nodes []Node
+	// Stack is scratch space for a parser.
+	Stack []Node
+}
+
+// arenaNodes is the capacity of an Arena. Larger documents allocate their nodes.
+const arenaNodes = 256
+
+// Reset invalidates all nodes that the arena has returned.
+func (a *Arena) Reset() {
+	if a.nodes = a.nodes[:0]; cap(a.Stack) > arenaNodes {
+		a.Stack = nil
+	}
+}
+
+// Nodes returns an empty slice with room for n nodes.
+func (a *Arena) Nodes(n int) []Node {
+	used := len(a.nodes)
+	if used+n > cap(a.nodes) {
+		if n > arenaNodes || cap(a.nodes) >= arenaNodes {
+			return make([]Node, 0, n)
+		}
+		a.nodes, used = make([]Node, 0, min(arenaNodes, 2*(cap(a.nodes)+n))), 0
+	}
+	a.nodes = a.nodes[:used+n]
+	return a.nodes[used : used : used+n]
+}
+
+// Lookup returns the node at a path such as data.0.t, or nil. A field whose name contains the dots takes precedence
+// over a nested one. Of fields with the same name, the last one applies.
 func (n *Node) Lookup(path string) *Node {
 	if n == nil {
 		return nil
@@ -50,19 +80,18 @@ func (n *Node) Lookup(path string) *Node {
 		}
 		return &n.Children[i]
 	}
+	var nested *Node
 	for i := len(n.Children) - 1; i >= 0; i-- {
 		child := &n.Children[i]
 		rest, ok := strings.CutPrefix(path, child.Key)
 		if ok && rest == "" {
 			return child
 		}
-		if ok && rest[0] == '.' {
-			if found := child.Lookup(rest[1:]); found != nil {
-				return found
-			}
+		if ok && rest[0] == '.' && nested == nil {
+			nested = child.Lookup(rest[1:])
 		}
 	}
-	return nil
+	return nested
 }
 
 // Text returns a scalar as text, and "" for any other node.

@@ -131,5 +131,6 @@ type Format interface {
 // Syntax is a Format whose payloads are documents, which mappings can address by path.
 type Syntax interface {
 	Format
-	Parse(payload []byte) (*Node, error)
+	// ParseIn returns the document, which is valid until the arena is reset.
+	ParseIn(arena *Arena, payload []byte) (*Node, error)
 }

@@ -25,6 +25,9 @@ func isPadding(c byte) bool { return c == ' ' || c == 0 || c >= '\t' && c <= '\r
 // CleanText returns a copy of s that is valid UTF-8 and has no NUL, which databases reject. Bytes that are not UTF-8
 // are read as Latin-1.
 func CleanText(s string) string {
+	if s == "" {
+		return ""
+	}
 	if utf8.ValidString(s) && strings.IndexByte(s, 0) < 0 {
 		return strings.Clone(s)
 	}
@@ -56,6 +59,9 @@ const numeralBytesMax = 64
 
 // ParseNumber parses a decimal number. An integer that fits in 64 bits stays exact.
 func ParseNumber(s string) (Value, bool) {
+	if v, ok := parseShort(s); ok {
+		return v, true
+	}
 	integer := true
 	for i := range len(s) {
 		switch c := s[i]; {
@@ -76,6 +82,33 @@ func ParseNumber(s string) (Value, bool) {
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	return Float(f), err == nil || math.IsInf(f, 0)
+}
+
+// parseShort is the fast path of ParseNumber, for up to 15 digits without an exponent. The digits and the power of ten
+// are then exact in a float64, so their quotient is correctly rounded.
+func parseShort(s string) (Value, bool) {
+	const digitsMax = 15
+	digits, negative := strings.CutPrefix(s, "-")
+	if digits == "" || digits == "." || len(digits) > digitsMax {
+		return Value{}, false
+	}
+	var n, divisor int64
+	for i := range len(digits) {
+		if c := digits[i]; c >= '0' && c <= '9' {
+			n, divisor = n*10+int64(c-'0'), divisor*10
+		} else if c == '.' && divisor == 0 {
+			divisor = 1
+		} else {
+			return Value{}, false
+		}
+	}
+	if negative {
+		n = -n
+	}
+	if divisor == 0 {
+		return Int(n), true
+	}
+	return Float(float64(n) / float64(divisor)), true
 }
 
 // ParseScalar parses text that stands for a number or a boolean: 21.5, "21,5", true, ON, or a number with a common

@@ -23,6 +23,7 @@ const (
 	// HeaderPrimary has the value "true" if the reading was the main value of its message.
 	HeaderPrimary = "ingest.primary"
 
+	headerClock = "gateway.clock"
 	timeLayout  = "2006-01-02T15:04:05.000Z"
 	labelPrefix = "label_"
 )
@@ -110,8 +111,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		return errIncomplete
 	}
 	// A gateway with a wrong clock corrects the record's timestamp after it has written the payload.
-	if correction, err := strconv.ParseInt(string(in.Header("gateway.clock")), 10, 64); err == nil &&
-		r.Time+correction == in.Time {
+	if in.Header(headerClock) != nil {
 		r.Time = in.Time
 	}
 	lat, hasLat := doc.Lookup("lat").Float()

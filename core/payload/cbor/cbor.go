@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"strconv"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -68,7 +69,10 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 }
 
 // Parse returns the document. Map keys become text, so the integer key -2 is the field "-2".
-func (Format) Parse(data []byte) (*payload.Node, error) {
+func (f Format) Parse(data []byte) (*payload.Node, error) { return f.ParseIn(new(payload.Arena), data) }
+
+// ParseIn implements payload.Syntax.
+func (Format) ParseIn(arena *payload.Arena, data []byte) (*payload.Node, error) {
 	data = bytes.TrimPrefix(data, selfDescribed)
 	if err := mode.Wellformed(data); err != nil {
 		// Padding after the item is accepted, as it is in JSON.
@@ -77,12 +81,12 @@ func (Format) Parse(data []byte) (*payload.Node, error) {
 			return nil, invalid(err)
 		}
 	}
-	r := reader{data: data}
-	n := r.item()
+	r := reader{data: data, arena: arena}
+	root := append(arena.Nodes(1), r.item())
 	if r.fields > payload.FieldsMax {
 		return nil, payload.ErrTooManyFields
 	}
-	return &n, nil
+	return &root[0], nil
 }
 
 func invalid(err error) error {
@@ -97,6 +101,7 @@ func invalid(err error) error {
 type reader struct {
 	data   []byte
 	fields int
+	arena  *payload.Arena
 }
 
 func (r *reader) item() payload.Node {
@@ -149,7 +154,7 @@ func (r *reader) head() (argument uint64, definite bool) {
 func (r *reader) container(shape payload.Shape, length uint64, definite bool) payload.Node {
 	n := payload.Node{Shape: shape}
 	if definite {
-		n.Children = make([]payload.Node, 0, length)
+		n.Children = r.arena.Nodes(int(length))
 	}
 	for r.fields <= payload.FieldsMax {
 		if definite && uint64(len(n.Children)) == length {
@@ -159,16 +164,31 @@ func (r *reader) container(shape payload.Shape, length uint64, definite bool) pa
 			r.data = r.data[1:]
 			break
 		}
-		var key payload.Node
+		var key string
 		if shape == payload.Object {
-			r.fields-- // a key is not a field of its own
-			key = r.item()
+			key = r.key()
 		}
-		child := r.item()
-		child.Key = key.Value.String()
-		n.Children = append(n.Children, child)
+		n.Children = append(n.Children, r.item())
+		n.Children[len(n.Children)-1].Key = key
 	}
 	return n
+}
+
+// smallKeys are the texts of the integers that fit in one byte, by that byte. SenML uses no others.
+var smallKeys = func() (keys [64]string) {
+	for i := range 24 {
+		keys[majorUnsigned<<5|i], keys[majorNegative<<5|i] = strconv.Itoa(i), strconv.Itoa(-1-i)
+	}
+	return keys
+}()
+
+func (r *reader) key() string {
+	if first := r.data[0]; int(first) < len(smallKeys) && smallKeys[first] != "" {
+		r.data = r.data[1:]
+		return smallKeys[first]
+	}
+	r.fields-- // a key is not a field of its own
+	return r.item().Value.String()
 }
 
 func scalar(v payload.Value) payload.Node { return payload.Node{Shape: payload.Scalar, Value: v} }

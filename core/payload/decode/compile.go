@@ -88,6 +88,7 @@ func (c *compiler) compile() {
 		c.fail("position needs one lon for each lat")
 	}
 	c.device, c.measure = c.template("device", c.Device), c.template("measure", c.Measure)
+	c.displayName = c.template("displayName", c.DisplayName)
 	c.zone, c.unit = c.template("zone", c.Zone), c.template("unit", c.Unit)
 	for _, name := range slices.Sorted(maps.Keys(c.Labels)) {
 		c.labels = append(c.labels, labelTemplate{name, c.template("label "+name, c.Labels[name])})
@@ -97,8 +98,8 @@ func (c *compiler) compile() {
 }
 
 func (c *compiler) compileMatch() {
-	if len(c.Match.Topic)+len(c.Match.Filter)+len(c.Match.Has) == 0 {
-		c.fail(`match is missing: set its topic, filter or has, or use filter: "#" for all messages`)
+	if len(c.Match.Topic)+len(c.Match.Filter)+len(c.Match.Has)+len(c.Match.Payload) == 0 {
+		c.fail(`match is missing: set its topic, filter, has or payload, or use filter: "#" for all messages`)
 	}
 	for _, topic := range c.Match.Topic {
 		if strings.ContainsAny(topic, "/+#") {

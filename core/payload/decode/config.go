@@ -30,14 +30,15 @@ type Mapping struct {
 	JQ     string `yaml:"jq"`     // a program that transforms the payload first
 	Root   string `yaml:"root"`   // path of the part of the payload that has the measures
 
-	Device   string            `yaml:"device"`  // template
-	Measure  string            `yaml:"measure"` // template: names a bare value, and precedes the names of fields
-	Zone     string            `yaml:"zone"`    // template
-	Unit     string            `yaml:"unit"`    // template
-	Labels   map[string]string `yaml:"labels"`  // templates
-	Position PositionFields    `yaml:"position"`
-	Time     List              `yaml:"time"` // paths of the time field, or "record"
-	Timezone string            `yaml:"timezone"`
+	Device      string            `yaml:"device"`      // template
+	Measure     string            `yaml:"measure"`     // template: names a bare value, and precedes the names of fields
+	DisplayName string            `yaml:"displayName"` // template; the device list overrides it
+	Zone        string            `yaml:"zone"`        // template
+	Unit        string            `yaml:"unit"`        // template
+	Labels      map[string]string `yaml:"labels"`      // templates
+	Position    PositionFields    `yaml:"position"`
+	Time        List              `yaml:"time"` // paths of the time field, or "record"
+	Timezone    string            `yaml:"timezone"`
 
 	Select  List                 `yaml:"select"`  // patterns of the fields to keep
 	Exclude List                 `yaml:"exclude"` // patterns of the fields to omit
@@ -52,6 +53,8 @@ type Match struct {
 	Topic  List `yaml:"topic"`  // core topics; any one must match
 	Filter List `yaml:"filter"` // MQTT topic filters; any one must match
 	Has    List `yaml:"has"`    // paths of fields; all must be present
+	// Payload has patterns of the whole payload. Any one must match, and a leading ! negates one.
+	Payload List `yaml:"payload"`
 }
 
 // PositionFields are the paths of the coordinates. The first pair that is present applies.
@@ -116,9 +119,9 @@ var (
 	wrongType    = regexp.MustCompile("cannot unmarshal !!\\w+( `.*`)? into (.+)")
 	settingsOf   = map[string]string{
 		"decode.Config": "timezone, devices, disableProfiles and mappings",
-		"decode.Mapping": "name, match, ignore, hint, format, jq, root, device, measure, zone, unit, labels, position, " +
-			"time, timezone, select, exclude, text and fields",
-		"decode.Match":          "topic, filter and has",
+		"decode.Mapping": "name, match, ignore, hint, format, jq, root, device, displayName, measure, zone, unit, " +
+			"labels, position, time, timezone, select, exclude, text and fields",
+		"decode.Match":          "topic, filter, has and payload",
 		"decode.PositionFields": "lat and lon",
 		"decode.FieldRule":      "name, unit, scale, offset and values",
 	}

@@ -8,6 +8,7 @@ package decode
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 	"unicode/utf8"
 
@@ -41,6 +42,7 @@ type Result struct {
 	Source string
 
 	in       payload.Input
+	arena    payload.Arena
 	city     City
 	format   payload.Format // the detected one
 	detected bool
@@ -72,7 +74,9 @@ var (
 // Decode decodes m into out.
 func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.Reset()
-	*out = Result{Batch: out.Batch, in: payload.Input{Message: *m, Timezone: d.timezone}}
+	out.arena.Reset()
+	out.Err, out.Format, out.Mapping, out.detected, out.parseErr = nil, "", "", false, nil
+	out.in = payload.Input{Message: *m, Timezone: d.timezone}
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
@@ -81,6 +85,10 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	mp := d.match(out)
 	if out.Mapping = mp.Name; mp.Ignore {
 		out.Ignored = true
+		return
+	}
+	if mp == noMapping && out.decodeNumber() {
+		d.devices.Apply(&out.Readings[0])
 		return
 	}
 	if err := mp.decode(out); err != nil {
@@ -121,6 +129,25 @@ func (d *Decoder) match(out *Result) *mapping {
 	return noMapping
 }
 
+// decodeNumber is a shortcut for the most common payload, a decimal number. It reports false for any other.
+func (r *Result) decodeNumber() bool {
+	const numeralBytesMax = 32
+	text := r.in.Value
+	if len(text) == 0 || len(text) > numeralBytesMax || text[0] > '9' {
+		return false
+	}
+	v, ok := payload.ParseNumber(string(text))
+	f, _ := v.Float()
+	if !ok || math.Abs(f) > payload.NumberMax || len(r.Source) > payload.NameBytesMax || r.keyedSender() != "" {
+		return false
+	}
+	r.Format, r.Readings = plain.Format{}.Name(), append(r.Readings, payload.Reading{})
+	reading := &r.Readings[0]
+	reading.Device, reading.Measure = r.defaults(true)
+	reading.Time, reading.Zone, reading.Value, reading.Primary = r.in.Time, r.city.Zone, v, true
+	return true
+}
+
 // detect finds the format and parses the document, once for all mappings that need it.
 func (r *Result) detect() {
 	if r.detected {
@@ -128,7 +155,7 @@ func (r *Result) detect() {
 	}
 	r.detected, r.format = true, detect(&r.in)
 	if syntax, ok := r.format.(payload.Syntax); ok {
-		r.in.Document, r.parseErr = syntax.Parse(r.in.Value)
+		r.in.Document, r.parseErr = syntax.ParseIn(&r.arena, r.in.Value)
 	}
 }
 
@@ -150,7 +177,9 @@ func (mp *mapping) decode(out *Result) error {
 		return err
 	}
 	out.Ignored = len(documents) == 0
+	in := out.in
 	for i := range documents {
+		out.in = in
 		out.in.Document = &documents[i]
 		if err := mp.read(nil, out); err != nil {
 			out.Warn("%v", err)
@@ -179,7 +208,7 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 	case format == nil:
 		return nil, errBinary
 	case isSyntax && format != out.format:
-		in.Document, err = syntax.Parse(in.Value)
+		in.Document, err = syntax.ParseIn(&out.arena, in.Value)
 	case isSyntax || format == (senml.Format{}):
 		err = out.parseErr
 	}
@@ -189,8 +218,7 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 // read adds the readings of the payload, or those of one output of a jq program if format is nil.
 func (mp *mapping) read(format payload.Format, out *Result) error {
 	in := &out.in
-	saved, first := *in, len(out.Readings)
-	defer func() { *in = saved }()
+	first := len(out.Readings)
 	names, err := mp.expand(out)
 	if err != nil {
 		return err
@@ -249,7 +277,9 @@ func (d *Decoder) finish(out *Result) {
 			single = false
 			continue
 		}
-		out.Readings[kept] = *r
+		if kept < i {
+			out.Readings[kept] = *r
+		}
 		single = single && r.Measure == out.Readings[0].Measure
 		kept++
 	}

@@ -19,6 +19,7 @@ type mapping struct {
 	program  *program
 	timezone *time.Location
 
+	displayName                 template
 	device, measure, zone, unit template
 	labels                      []labelTemplate
 	fields                      []fieldRule // the most specific first
@@ -45,12 +46,22 @@ func (mp *mapping) matches(out *Result) bool {
 	if len(mp.Match.Topic) > 0 && !slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {
 		return false
 	}
+	if len(mp.Match.Payload) > 0 && !matchesPayload(mp.Match.Payload, string(payload.Trim(in.Value))) {
+		return false
+	}
 	for _, path := range mp.Match.Has {
 		if out.detect(); in.Document.Lookup(path) == nil {
 			return false
 		}
 	}
 	return true
+}
+
+func matchesPayload(patterns []string, text string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		pattern, negated := strings.CutPrefix(pattern, "!")
+		return glob(pattern, text) != negated
+	})
 }
 
 // configure passes the mapping's settings to the format.
@@ -96,6 +107,7 @@ func (mp *mapping) selects(names ...string) bool {
 
 // expanded holds the values of a mapping's templates for one document.
 type expanded struct {
+	displayName                 string
 	device, measure, zone, unit string
 	labels                      []payload.Label
 	position                    *payload.Position
@@ -114,6 +126,9 @@ func (mp *mapping) expand(out *Result) (e expanded, err error) {
 	if e.measure, err = mp.measure.require(in, "measure"); err != nil {
 		return e, err
 	}
+	if name := mp.displayName.optional(in, e.document); len(name) <= payload.NameBytesMax {
+		e.displayName = name
+	}
 	e.zone, e.unit = mp.zone.optional(in, e.document), mp.unit.optional(in, e.document)
 	for _, l := range mp.labels {
 		e.labels = payload.WithLabel(e.labels, l.name, l.value.optional(in, e.document))
@@ -129,7 +144,7 @@ func (mp *mapping) expand(out *Result) (e expanded, err error) {
 
 // adjust applies the mapping's unit, position, labels and field rules to a reading.
 func (mp *mapping) adjust(out *Result, r *payload.Reading, field string, e *expanded) {
-	r.Position = cmp.Or(r.Position, e.position)
+	r.Position, r.Name = cmp.Or(r.Position, e.position), cmp.Or(e.displayName, r.Name)
 	unit := e.unit
 	if len(r.Labels) == 0 {
 		r.Labels = e.labels

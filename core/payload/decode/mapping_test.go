@@ -72,6 +72,7 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"a":1}`, "m | a = 1 *\nwarning: time field \"when\" is missing; the record's time is used"},
 			{"city/n/noise/7", `{"when":1797760800,"value":1}`, "7 | noise = 1" + ten + " zone:n *"},
 		},
+		`displayName: "${field:n}"`:              {{"m", `{"n":"Cellar","t":1}`, "m | t = 1 name:Cellar *"}},
 		`ignore: true`:                           {{"m", "1", "ignored"}},
 		`format: senml`:                          {{"m", `{"t":1}`, "error: the payload is not SenML: a pack is an array of records"}},
 		`format: cbor`:                           {{"m/t", "\xf9\x3e\x00", "m | t = 1.5 *"}},
@@ -99,7 +100,8 @@ mappings:
   - {name: other topic, match: {topic: "plant-*"}, ignore: true}
   - {name: with field, match: {filter: "a/#", has: [x.y, z]}}
   - {name: filters, match: {topic: mqtt, filter: ["a/+", "b*/**/end"]}, device: "${user|client}@${gateway}:${header:h}"}
-  - {match: {filter: "tele/mine/SENSOR"}}`, nil)
+  - {match: {filter: "tele/mine/SENSOR"}}
+  - {name: words, match: {filter: w, payload: [up, "!*{*"]}}`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,6 +111,8 @@ mappings:
 		{"a/1/2", "1", ""},
 		{"b7/1/2/end", "1", "filters"},
 		{"b7/end", "1", ""},
+		{"w", "down\n", "words"},
+		{"w", `{"a":1}`, ""},
 		{"tele/mine/SENSOR", `{"a":1}`, "mapping 4"},
 		{"porch/sensor/t/state", "1", ""},
 	} {

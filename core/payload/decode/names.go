@@ -18,13 +18,27 @@ const cityNameBytesMax = 64
 
 // ParseCity parses a city key. Levels after the device are ignored.
 func ParseCity(key string) (City, bool) {
+	if c, ok := splitCity(key); ok && utf8.ValidString(c.Zone+"/"+c.Measure+"/"+c.Device) {
+		return c, true
+	}
+	return City{}, false
+}
+
+func splitCity(key string) (City, bool) {
 	rest, ok := strings.CutPrefix(key, "city/")
+	if !ok {
+		return City{}, false
+	}
 	var levels [3]string
 	for i := range levels {
-		levels[i], rest, _ = strings.Cut(rest, "/")
-		if !ok || levels[i] == "" || len(levels[i]) > cityNameBytesMax || !utf8.ValidString(levels[i]) {
+		end := 0
+		for end < len(rest) && rest[end] != '/' {
+			end++
+		}
+		if end == 0 || end > cityNameBytesMax {
 			return City{}, false
 		}
+		levels[i], rest = rest[:end], rest[min(end+1, len(rest)):]
 	}
 	return City{levels[0], levels[1], levels[2]}, true
 }
@@ -40,16 +54,18 @@ func SourceOf(m *payload.Message) string {
 // route may have built it from another topic.
 func (r *Result) locate() {
 	in := &r.in
-	topic := in.Header(payload.HeaderTopic)
-	if len(topic) == 0 || bytes.HasPrefix(in.Key, []byte("city/")) {
+	if bytes.HasPrefix(in.Key, []byte("city/")) {
 		in.Source = cleanString(in.Key)
-		r.city, in.City = ParseCity(in.Source)
+		r.city, in.City = splitCity(in.Source)
 	}
-	if !in.City && len(topic) > 0 {
-		in.Source = cleanString(topic)
-		r.city, in.City = ParseCity(in.Source)
+	if !in.City {
+		topic := in.Header(payload.HeaderTopic)
+		if len(topic) == 0 {
+			topic = in.Key
+		}
+		in.Source = cmp.Or(cleanString(topic), in.Topic)
+		r.city, in.City = splitCity(in.Source)
 	}
-	in.Source = cmp.Or(in.Source, in.Topic)
 	r.Source = in.Source
 }
 
@@ -82,7 +98,7 @@ func (r *Result) defaults(bare bool) (device, measure string) {
 // that it identifies the device, as on a topic that many devices share.
 func (r *Result) keyedSender() string {
 	key := r.in.Key
-	if len(key) > 0 && !r.in.City &&
+	if !r.in.City && len(key) > 0 &&
 		(bytes.Equal(key, r.in.Header(payload.HeaderClient)) || bytes.Equal(key, r.in.Header(payload.HeaderUser))) {
 		return cleanString(key)
 	}

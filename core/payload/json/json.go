@@ -36,10 +36,13 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 }
 
 // Parse returns the document. Several documents in a row, as in JSON Lines, become an array.
-func (Format) Parse(data []byte) (*payload.Node, error) {
+func (f Format) Parse(data []byte) (*payload.Node, error) { return f.ParseIn(new(payload.Arena), data) }
+
+// ParseIn implements payload.Syntax.
+func (Format) ParseIn(arena *payload.Arena, data []byte) (*payload.Node, error) {
 	// Firmware that publishes a whole C buffer leaves old bytes after the terminator.
 	text, _, _ := strings.Cut(string(payload.Trim(data)), "\x00")
-	p := parser{text: text, stack: make([]payload.Node, 0, min(len(text)/8+2, 64))}
+	p := parser{text: text, arena: arena, stack: arena.Stack[:0]}
 	for len(p.stack) == 0 || p.peek() == '{' || p.peek() == '[' {
 		if err := p.value("", 0); err != nil {
 			return nil, err
@@ -48,10 +51,12 @@ func (Format) Parse(data []byte) (*payload.Node, error) {
 	if p.peek(); p.at < len(p.text) {
 		return nil, p.unexpected()
 	}
-	if len(p.stack) > 1 {
-		return &payload.Node{Shape: payload.Array, Children: p.stack}, nil
+	arena.Stack = p.stack
+	documents := append(arena.Nodes(len(p.stack)), p.stack...)
+	if len(documents) > 1 {
+		return &payload.Node{Shape: payload.Array, Children: documents}, nil
 	}
-	return &p.stack[0], nil
+	return &documents[0], nil
 }
 
 var errTruncated = errors.New("invalid JSON: the payload ends unexpectedly")
@@ -60,6 +65,7 @@ type parser struct {
 	text   string
 	at     int
 	fields int
+	arena  *payload.Arena
 	stack  []payload.Node // the finished children of the open containers
 }
 
@@ -123,7 +129,7 @@ func (p *parser) container(open byte, depth int) (payload.Node, error) {
 		}
 	}
 	p.at++
-	n.Children = append(n.Children, p.stack[first:]...)
+	n.Children = append(p.arena.Nodes(len(p.stack)-first), p.stack[first:]...)
 	p.stack = p.stack[:first]
 	return n, nil
 }

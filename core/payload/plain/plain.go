@@ -16,16 +16,7 @@ func (Format) Name() string { return "plain" }
 
 // Detect implements payload.Format.
 func (Format) Detect(in *payload.Input) bool {
-	text := unquote(in.Value)
-	// Most payloads are decimal numbers, which need not be parsed twice.
-	digits := 0
-	for digits < len(text) && (text[digits] >= '0' && text[digits] <= '9' || text[digits] == '.') {
-		digits++
-	}
-	if digits > 0 && digits == len(text) {
-		return true
-	}
-	_, _, ok := payload.ParseScalar(string(text))
+	_, _, ok := payload.ParseScalar(string(unquote(in.Value)))
 	return ok
 }
 
@@ -58,8 +49,8 @@ func (Text) Decode(in *payload.Input, out *payload.Batch) error {
 	return nil
 }
 
-// Parse returns the text as a document, for a jq program.
-func (Text) Parse(data []byte) (*payload.Node, error) {
+// ParseIn returns the text as a document, for a jq program.
+func (Text) ParseIn(_ *payload.Arena, data []byte) (*payload.Node, error) {
 	return &payload.Node{Shape: payload.Scalar, Value: payload.String(payload.CleanText(string(payload.Trim(data))))}, nil
 }
 
@@ -77,8 +68,8 @@ func (Bytes) Decode(*payload.Input, *payload.Batch) error {
 	return errors.New(`format "bytes" requires a jq program`)
 }
 
-// Parse implements payload.Syntax.
-func (Bytes) Parse(data []byte) (*payload.Node, error) {
+// ParseIn implements payload.Syntax.
+func (Bytes) ParseIn(_ *payload.Arena, data []byte) (*payload.Node, error) {
 	if len(data) > payload.FieldsMax {
 		return nil, payload.ErrTooManyFields
 	}

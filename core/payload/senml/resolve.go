@@ -74,7 +74,7 @@ func parse(isCBOR bool, data []byte) ([]entry, error) {
 	if isCBOR {
 		syntax = cbor.Format{}
 	}
-	pack, err := syntax.Parse(data)
+	pack, err := syntax.ParseIn(new(payload.Arena), data)
 	if err != nil {
 		return nil, fmt.Errorf("the payload is not SenML: %w", err)
 	}
@@ -89,7 +89,9 @@ type entry struct {
 	value, sum       payload.Value // value is a number, a boolean or text
 	data             *payload.Node
 	updateTime       *payload.Node
-	err              error
+	err              error         // the record has no usable value
+	flaw             error         // the record violates RFC 8428, but its value is usable
+	date             *payload.Node // a time that is written as text
 }
 
 // labels are the fields of one record (RFC 8428, table 4).
@@ -101,7 +103,7 @@ type labels struct {
 
 // slot returns where the field with a JSON or CBOR label is stored, or nil.
 func (l *labels) slot(key string) **payload.Node {
-	switch strings.ToLower(key) {
+	switch key {
 	case "bn", "-2":
 		return &l.bn
 	case "bt", "-3":
@@ -133,10 +135,14 @@ func (l *labels) slot(key string) **payload.Node {
 	case "vd", "8":
 		return &l.vd
 	}
+	if lower := strings.ToLower(key); lower != key {
+		return l.slot(lower)
+	}
 	return nil
 }
 
-func labelsOf(n *payload.Node) (l labels) {
+// read stores the fields of a record.
+func (l *labels) read(n *payload.Node) {
 	for i := range n.Children {
 		child := &n.Children[i]
 		if slot := l.slot(child.Key); slot == nil {
@@ -147,11 +153,12 @@ func labelsOf(n *payload.Node) (l labels) {
 			*slot = child
 		}
 	}
-	return l
 }
 
 var (
 	errNotPack       = errors.New("the payload is not SenML: a pack is an array of records")
+	errNameType      = errors.New("not SenML: the name is not a string")
+	errTimeType      = errors.New("not SenML: the time is not a number")
 	errNoMeasurement = errors.New("the senml pack has no measurement")
 )
 
@@ -166,7 +173,8 @@ func resolve(pack *payload.Node, out []entry) ([]entry, error) {
 			out = append(out, entry{index: i, err: errors.New("not an object")})
 			continue
 		}
-		l := labelsOf(&pack.Children[i])
+		var l labels
+		l.read(&pack.Children[i])
 		if version, _ := l.bver.Float(); version > versionMax {
 			return nil, fmt.Errorf("senml record %d: version %v is newer than %d", i, version, versionMax)
 		}
@@ -184,14 +192,14 @@ func resolve(pack *payload.Node, out []entry) ([]entry, error) {
 }
 
 func (base *labels) apply(l *labels) entry {
-	e := entry{base: base.bn.Text(), name: l.n.Text(), unit: cmp.Or(l.u, base.bu).Text(), data: l.vd, updateTime: l.ut}
+	e := entry{base: base.bn.Text(), name: l.n.Text(), unit: cmp.Or(l.u.Text(), base.bu.Text()), data: l.vd, updateTime: l.ut}
 	if len(e.base)+len(e.name) > payload.NameBytesMax {
 		return entry{err: fmt.Errorf("name is longer than %d bytes", payload.NameBytesMax)}
 	}
 	if l.n != nil && l.n.Value.Kind() != payload.Text {
-		e.err = errors.New("not SenML: the name is not a string")
+		e.flaw = errNameType
 	}
-	e.time, _ = e.add(base.bt, l.t).Float()
+	e.setTime(base.bt, l.t)
 	switch {
 	case l.v != nil, l.bv != nil && l.n != nil && l.vs == nil && l.vb == nil && l.vd == nil:
 		e.value = e.add(base.bv, l.v)
@@ -208,6 +216,17 @@ func (base *labels) apply(l *labels) entry {
 		e.err = fmt.Errorf("unknown mandatory field %q", payload.Abbreviate(l.unknown))
 	}
 	return e
+}
+
+// setTime adds the base time and the time. Some devices write a date instead of a number.
+func (e *entry) setTime(base, own *payload.Node) {
+	for _, n := range [...]*payload.Node{base, own} {
+		if seconds, ok := n.Float(); ok {
+			e.time += seconds
+		} else if n != nil {
+			e.date, e.flaw = n, errTimeType
+		}
+	}
 }
 
 // add returns the sum of a base field and a field, either of which may be missing. A lone integer stays exact.
@@ -232,8 +251,8 @@ func (e *entry) add(base, own *payload.Node) payload.Value {
 }
 
 func (e *entry) check() error {
-	if e.err != nil {
-		return e.err
+	if err := cmp.Or(e.err, e.flaw); err != nil {
+		return err
 	}
 	if e.base == "" && e.name == "" {
 		return errors.New("no name")

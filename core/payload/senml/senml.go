@@ -7,8 +7,10 @@ package senml
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
+	"sluice/core/payload/timestamp"
 )
 
 // Format implements payload.Format. It needs Input.Document.
@@ -23,13 +25,19 @@ func (Format) Detect(in *payload.Input) bool {
 	if in.Document == nil || in.Document.Shape != payload.Array {
 		return false
 	}
-	marked := in.City
+	marked := false
 	for i := range in.Document.Children {
-		l := labelsOf(&in.Document.Children[i])
+		var l labels
+		l.read(&in.Document.Children[i])
 		marked = marked || cmp.Or(l.bn, l.bt, l.bu, l.bv, l.bver) != nil || l.n.Text() != "" && l.n.Value.Kind() == payload.Text
+		if in.City && l.v != nil {
+			return true
+		}
 		if cmp.Or(l.v, l.vs, l.vb, l.vd, l.s) != nil || l.bv != nil && l.n != nil {
 			textTime := l.t != nil && l.t.Value.Kind() == payload.Text && strings.Contains(l.t.Text(), ":")
-			return in.Document.Children[i].Shape == payload.Object && (marked || l.unknown == "") && (!textTime || l.bn != nil)
+			if is := marked || l.unknown == "" && !textTime; is || !in.City {
+				return is
+			}
 		}
 	}
 	return false
@@ -37,7 +45,7 @@ func (Format) Detect(in *payload.Input) bool {
 
 // Decode implements payload.Format.
 func (Format) Decode(in *payload.Input, out *payload.Batch) error {
-	var buf [4]entry
+	var buf [2]entry
 	entries, err := resolve(in.Document, buf[:0])
 	if err != nil {
 		return err
@@ -76,15 +84,22 @@ func (e *entry) isCoordinate() bool { return e.unit == "lat" || e.unit == "lon" 
 
 // millis returns the time of a reading.
 func (e *entry) millis(in *payload.Input, out *payload.Batch) int64 {
-	if in.FixedTime || e.time == 0 && in.Header(payload.HeaderArrival) == nil {
+	if in.FixedTime {
 		return in.Time
 	}
-	arrival := in.Arrival()
+	if e.date != nil {
+		return timestamp.Resolve(in, e.date, in.Time, out) + int64(max(-relativeMax, min(e.time, relativeMax))*1000)
+	}
+	arrival := time.UnixMilli(in.Time)
+	if e.time < relativeMax {
+		// A route may have set the record's timestamp from the pack, so relative times count from the arrival.
+		if arrival = in.Arrival(); e.time == 0 && arrival.UnixMilli() == in.Time {
+			return in.Time
+		}
+	}
 	t, err := Time(e.seconds(arrival), arrival)
 	if err != nil {
-		if e.time != 0 {
-			out.Warn("SenML record %d: %v; the record's time is used", e.index, err)
-		}
+		out.Warn("SenML record %d: %v; the record's time is used", e.index, err)
 		return in.Time
 	}
 	return t.UnixMilli()
