@@ -35,10 +35,13 @@ type device struct {
 	lose     Reconnect
 	link     link
 	client   paho.Client
-	queue    [][]byte // readings that wait for the link, oldest first
+	queue    []Message // readings that wait for the link, oldest first
 	queueMax int
 	window   chan struct{}
 	m        *counters
+
+	appliance *appliance // replaces topic and sensor if the device has a form
+	node      *edgeNode  // nil unless the form is Sparkplug
 }
 
 // newDevice draws a device's nature from the scenario's seed and its number.
@@ -47,22 +50,40 @@ func newDevice(s *Scenario, zone, kind, n int, m *counters) *device {
 	r := rand.New(rand.NewPCG(s.Seed, number))
 	k := &Kinds[kind]
 	d := &device{
-		id: fmt.Sprintf("%s-%s-%d", s.Zones[zone], k.Name, n+1), random: r, interval: s.Interval, jitter: s.Jitter, lose: s.Reconnect,
-		sensor: newSensor(k, densityOf(zone, len(s.Zones)), r), senml: r.Float64() < s.SenMLShare, queueMax: s.OfflineQueue,
-		offset: time.Duration((2*r.Float64() - 1) * float64(s.Clock.OffsetMax)), drift: 1 + (2*r.Float64()-1)*s.Clock.DriftPPMMax/1e6,
-		window: make(chan struct{}, windowMax), m: m,
+		id: fmt.Sprintf("%s-%s-%d", s.Zones[zone], k.Name, n+1), random: r,
+		sensor: newSensor(k, densityOf(zone, len(s.Zones)), r), senml: r.Float64() < s.SenMLShare,
 	}
+	d.topic = fmt.Sprintf("city/%s/%s/%d", s.Zones[zone], k.Name, n+1)
+	if d.senml {
+		d.topic += SenMLSuffix
+	}
+	d.configure(s, m)
+	return d
+}
+
+func newFormDevice(s *Scenario, a *appliance, m *counters) *device {
+	d := &device{id: fmt.Sprintf("%s-%d", a.form.name, a.last.number), random: a.random, appliance: a}
+	if a.form.name == sparkplugForm {
+		d.node = newEdgeNode(a)
+	}
+	d.configure(s, m)
+	return d
+}
+
+// configure draws the device's clock and QoS, and creates its client.
+func (d *device) configure(s *Scenario, m *counters) {
+	r := d.random
+	d.interval, d.jitter, d.lose, d.queueMax = s.Interval, s.Jitter, s.Reconnect, s.OfflineQueue
+	d.offset = time.Duration((2*r.Float64() - 1) * float64(s.Clock.OffsetMax))
+	d.drift = 1 + (2*r.Float64()-1)*s.Clock.DriftPPMMax/1e6
+	d.window, d.m = make(chan struct{}, windowMax), m
 	switch x := r.Float64(); {
-	case x < s.QoS.AtMostOnce:
+	case x < s.QoS.AtMostOnce || d.node != nil:
 		d.qos = 0
 	case x < s.QoS.AtMostOnce+s.QoS.AtLeastOnce:
 		d.qos = 1
 	default:
 		d.qos = 2
-	}
-	d.topic = fmt.Sprintf("city/%s/%s/%d", s.Zones[zone], k.Name, n+1)
-	if d.senml {
-		d.topic += SenMLSuffix
 	}
 	o := clientOptions(s.Broker, "sim-"+d.id, s.Username, s.Password).
 		SetConnectionLostHandler(func(paho.Client, error) { m.lost.Inc() }).
@@ -72,8 +93,10 @@ func newDevice(s *Scenario, zone, kind, n int, m *counters) *device {
 	} else {
 		d.lose.Every = 0
 	}
+	if d.node != nil {
+		d.node.configure(o)
+	}
 	d.client = paho.NewClient(o)
-	return d
 }
 
 // clientOptions are those of a careful firmware: a persistent session, resends in order, bounded waits.
@@ -103,6 +126,10 @@ func (d *device) run(ctx context.Context, log *slog.Logger) {
 	for {
 		select {
 		case <-ctx.Done():
+			if d.node != nil && d.client.IsConnectionOpen() {
+				death := d.node.death() // the broker discards the last will at a normal disconnection
+				d.client.Publish(death.Topic, 1, false, death.Payload).WaitTimeout(time.Second)
+			}
 			return
 		case now := <-next.C:
 			d.measure(start, now)
@@ -127,32 +154,52 @@ func (d *device) exponential(mean time.Duration) time.Duration {
 
 // measure takes a reading and queues it; a full queue forgets its oldest.
 func (d *device) measure(start, now time.Time) {
-	at, v := d.clock(start, now), d.sensor.read(now)
-	payload := encodeJSON(at, v, d.sensor.kind.Unit)
+	for _, m := range d.messages(d.clock(start, now), now) {
+		if len(d.queue) >= d.queueMax {
+			d.queue = d.queue[1:]
+			d.m.forgotten.Inc()
+		}
+		d.queue = append(d.queue, m)
+		d.m.measured.Inc()
+	}
+}
+
+func (d *device) messages(at, now time.Time) []Message {
+	if d.appliance != nil {
+		return d.appliance.measure(at, now, !d.client.IsConnectionOpen())
+	}
+	v, unit := d.sensor.read(now), d.sensor.kind.Unit
 	if d.senml {
-		payload = encodeSenML(d.id, at, v, d.sensor.kind.Unit)
+		return []Message{{d.topic, encodeSenML(d.id, at, v, unit)}}
 	}
-	if len(d.queue) >= d.queueMax {
-		d.queue = d.queue[1:]
-		d.m.forgotten.Inc()
-	}
-	d.queue = append(d.queue, payload)
-	d.m.measured.Inc()
+	return []Message{{d.topic, encodeJSON(at, v, unit)}}
 }
 
 // flush publishes what is queued, as far as the link and the window allow.
 func (d *device) flush() {
 	for len(d.queue) > 0 && d.client.IsConnectionOpen() {
+		if d.node != nil && d.node.unborn.Swap(false) {
+			for _, birth := range d.node.births() {
+				d.publish(birth)
+			}
+		}
 		select {
 		case d.window <- struct{}{}:
 		default:
 			return
 		}
-		token := d.client.Publish(d.topic, d.qos, false, d.queue[0])
+		token := d.publish(d.queue[0])
 		d.queue = d.queue[1:]
 		d.m.published.Inc()
 		go d.await(token, time.Now())
 	}
+}
+
+func (d *device) publish(m Message) paho.Token {
+	if d.node != nil {
+		m = d.node.numbered(m)
+	}
+	return d.client.Publish(m.Topic, d.qos, false, m.Payload)
 }
 
 // await frees the window when the broker has acknowledged. A token ends at the latest when the client is disconnected.

@@ -6,4 +6,7 @@
 //
 // Topics are city/<zone>/<kind>/<device>. Payloads are JSON, {"timestamp":"<RFC 3339>","value":<number>,"unit":"<unit>"}, or, when the topic ends in
 // /senml-cbor, a SenML pack in CBOR (RFC 8428 section 6).
+//
+// A scenario can add devices that use the topics and payloads of common firmware, such as Tasmota or Sparkplug B. Forms
+// lists them.
 package firmwaresim

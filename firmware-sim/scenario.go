@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -16,6 +19,8 @@ import (
 const (
 	// devicesMax bounds one process: each device is a connection and about five goroutines.
 	devicesMax = 20000
+	// formDevicesMax limits the devices of one form, so that all forms together stay below devicesMax.
+	formDevicesMax = 1000
 	// intervalMin keeps a scenario from being a load test; there is a load tester for that.
 	intervalMin = 10 * time.Millisecond
 )
@@ -36,6 +41,9 @@ type Scenario struct {
 	ConnectRate   int           `yaml:"connect_rate"`  // connections opened per second at the start
 	Username      string        `yaml:"username"`
 	Password      string        `yaml:"password"`
+
+	// Forms is the number of devices of each form that run beside the city. See the function Forms.
+	Forms map[string]int `yaml:"forms"`
 }
 
 // QoSShares are the shares of devices that publish with each QoS; they add up to 1.
@@ -66,6 +74,52 @@ func Default() Scenario {
 		QoS: QoSShares{AtMostOnce: 0.1, AtLeastOnce: 0.8, ExactlyOnce: 0.1}, Clock: Clock{OffsetMax: 2 * time.Second, DriftPPMMax: 50},
 		Reconnect: Reconnect{Every: 10 * time.Minute, Down: 5 * time.Second}, OfflineQueue: 100, ConnectRate: 500,
 	}
+}
+
+// devicesPerForm is the number of devices of a form unless the user gives one. Shelly has two generations to show.
+const devicesPerForm = 2
+
+// Mixed is the default city together with two devices of each form.
+func Mixed() Scenario {
+	s := Default()
+	if err := s.SetForms([]string{"all"}); err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return s
+}
+
+// SetForms replaces the scenario's forms. Each item is a form or "all", optionally with a number of devices: shelly=10.
+func (s *Scenario) SetForms(items []string) error {
+	s.Forms = map[string]int{}
+	for _, item := range items {
+		name, number, found := strings.Cut(item, "=")
+		n, err := strconv.Atoi(number)
+		if !found {
+			n = devicesPerForm
+		} else if err != nil {
+			return fmt.Errorf("forms: invalid number of devices in %q: write for example %s=10", item, name)
+		}
+		names := []string{name}
+		if name == "all" {
+			names = Forms()
+		}
+		for _, name := range names {
+			s.Forms[name] = n
+		}
+	}
+	return s.validateForms()
+}
+
+func (s *Scenario) validateForms() error {
+	for _, name := range slices.Sorted(maps.Keys(s.Forms)) {
+		if !slices.Contains(Forms(), name) {
+			return fmt.Errorf("forms: unknown form %q: use %s", name, strings.Join(Forms(), ", "))
+		}
+		if n := s.Forms[name]; n < 0 || n > formDevicesMax {
+			return fmt.Errorf("forms: %s: %d is not between 0 and %d", name, n, formDevicesMax)
+		}
+	}
+	return nil
 }
 
 // Load reads a scenario file; what it does not name keeps its default. Unknown fields are errors.
@@ -101,7 +155,10 @@ func (s *Scenario) Validate() error {
 			return fmt.Errorf("zones: %q is not a name (letters, digits, _ . -), or comes twice", z)
 		}
 	}
-	if n := s.Devices(); s.DevicesPerSet < 1 || n > devicesMax {
+	if err := s.validateForms(); err != nil {
+		return err
+	}
+	if n := s.Devices(); s.DevicesPerSet < 0 || n < 1 || n > devicesMax {
 		return fmt.Errorf("devices_per_zone_and_kind: %d makes %d devices; between 1 and %d are possible in one process", s.DevicesPerSet, n, devicesMax)
 	}
 	if s.Interval < intervalMin {
@@ -133,7 +190,13 @@ func (s *Scenario) validateTimes() error {
 }
 
 // Devices is how many devices the scenario has.
-func (s *Scenario) Devices() int { return len(s.Zones) * len(Kinds) * s.DevicesPerSet }
+func (s *Scenario) Devices() int {
+	n := len(s.Zones) * len(Kinds) * s.DevicesPerSet
+	for _, devices := range s.Forms {
+		n += devices
+	}
+	return n
+}
 
 // Write prints s as a scenario file.
 func Write(w io.Writer, s Scenario) error {

@@ -62,15 +62,18 @@ func noArgs(_ *cobra.Command, args []string) error {
 func runFlags(c *cobra.Command) func(context.Context) error {
 	var file, broker, listen string
 	var devices int
+	var forms []string
 	var verbose bool
 	f := c.Flags()
 	f.StringVarP(&file, "scenario", "s", "", "scenario file (YAML; see `firmware-sim scenario`)")
 	f.StringVarP(&broker, "broker", "b", "", "MQTT broker (default tcp://127.0.0.1:1883)")
 	f.IntVarP(&devices, "devices", "n", 0, "at least so many devices, spread evenly")
+	f.StringSliceVar(&forms, "forms", nil, "device forms to send, each as FORM or FORM=DEVICES: all, "+
+		strings.Join(firmwaresim.Forms(), ", ")+"; the city then runs only with --devices or --scenario")
 	f.StringVar(&listen, "listen", "127.0.0.1:8091", "address of /metrics, /healthz and /status; empty for none")
 	f.BoolVarP(&verbose, "verbose", "v", false, "say what single devices do")
 	return func(ctx context.Context) error {
-		s, err := scenario(file, broker, devices)
+		s, err := scenario(file, broker, devices, forms)
 		if err != nil {
 			return err
 		}
@@ -82,7 +85,7 @@ func runFlags(c *cobra.Command) func(context.Context) error {
 	}
 }
 
-func scenario(file, broker string, devices int) (firmwaresim.Scenario, error) {
+func scenario(file, broker string, devices int, forms []string) (firmwaresim.Scenario, error) {
 	s := firmwaresim.Default()
 	if file != "" {
 		var err error
@@ -92,6 +95,14 @@ func scenario(file, broker string, devices int) (firmwaresim.Scenario, error) {
 	}
 	if broker != "" {
 		s.Broker = broker
+	}
+	if len(forms) > 0 {
+		if err := s.SetForms(forms); err != nil {
+			return s, fmt.Errorf("%w: %v", errUsage, err)
+		}
+		if file == "" {
+			s.DevicesPerSet = 0
+		}
 	}
 	if devices > 0 {
 		s.SetDevices(devices)
@@ -112,7 +123,12 @@ func run(ctx context.Context, s firmwaresim.Scenario, listen string, log *slog.L
 		}
 		g.Go(func() error { return fleet.ServeHTTP(ctx, l, exposition.Text) })
 	}
-	fmt.Printf("firmware-sim: %d devices in %d zones publish to %s, metrics at http://%s/metrics\n", s.Devices(), len(s.Zones), s.Broker, listen)
+	zones := ""
+	if s.DevicesPerSet > 0 {
+		zones = fmt.Sprintf(" in %d zones", len(s.Zones))
+	}
+	fmt.Printf("firmware-sim: %d devices%s publish to %s, metrics at http://%s/metrics\n",
+		s.Devices(), zones, s.Broker, listen)
 	g.Go(func() error { return fleet.Run(ctx) })
 	return g.Wait()
 }
