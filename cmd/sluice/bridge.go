@@ -22,6 +22,7 @@ type bridgeFile struct {
 	Mappings  string        `yaml:"mappings"` // file; "": only the built-in profiles apply
 	Dashboard dashboardFile `yaml:"dashboard"`
 	History   historyFile   `yaml:"history"`
+	Readings  readingsFile  `yaml:"readings"`
 	Alerts    alertsFile    `yaml:"alerts"`
 	PIDFile   string        `yaml:"pidFile"`
 	Log       conf.Log      `yaml:"log"`
@@ -58,6 +59,9 @@ func (b *bridgeFile) Validate() error {
 	if len(b.Dashboard.Topics) == 0 {
 		return errors.New("dashboard.topics: must name at least one topic")
 	}
+	if err := b.Readings.validate(b.Dashboard.Topics); err != nil {
+		return err
+	}
 	return errors.Join(conf.CheckAddress("dashboard.listen", b.Dashboard.Listen), b.Dashboard.TLS.validate(), b.Dashboard.Login.validate(), b.History.validate(), b.SASL.Validate(), b.Alerts.Set.Validate(), b.Log.Validate())
 }
 
@@ -77,6 +81,7 @@ func bridgeCommand() *cobra.Command {
 	f.StringSliceVar(&flags.Dashboard.Topics, "topics", flags.Dashboard.Topics, "topics that the page reads")
 	f.StringVar(&flags.Alerts.File, "alerts", "", "file of rules that raise alerts, and of who is told")
 	f.StringVar(&flags.Mappings, "mappings", "", mappingsUsage)
+	f.StringVar(&flags.Readings.Topic, "readings-topic", "", readingsTopicUsage)
 	f.StringVar(&flags.PIDFile, "pid-file", flags.PIDFile, "file that holds the process's id while it runs")
 	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -89,6 +94,7 @@ func bridgeCommand() *cobra.Command {
 			over(c, "topics", &config.Dashboard.Topics, flags.Dashboard.Topics)
 			over(c, "alerts", &config.Alerts.File, flags.Alerts.File)
 			over(c, "mappings", &config.Mappings, flags.Mappings)
+			over(c, "readings-topic", &config.Readings.Topic, flags.Readings.Topic)
 			over(c, "pid-file", &config.PIDFile, flags.PIDFile)
 			over(c, "log-level", &config.Log.Level, flags.Log.Level)
 		}); err != nil {
@@ -126,6 +132,10 @@ func runBridge(c *cobra.Command, config bridgeFile) error {
 		return err
 	}
 	shown.Parts, shown.Alerts = append(alerts.parts(), shown.Parts...), alerts
+	readings, err := config.openReadings(&shown, options, logger)
+	if err != nil {
+		return err
+	}
 	var page *dashboard.Dashboard
 	if err := proc.AfterNetwork(c.Context(), logger, func() (err error) {
 		page, err = dashboard.Open(shown)
@@ -143,6 +153,9 @@ func runBridge(c *cobra.Command, config bridgeFile) error {
 	}
 	p.Add(proc.Part{Name: "dashboard", Why: "shows what arrives", Run: page.Run})
 	p.Add(proc.Part{Name: "alerts", Why: "judges what arrives", Run: alerts.run})
+	if readings != nil {
+		p.Add(writeReadings(readings, page))
+	}
 	return p.Run(c.Context(), func() {
 		fmt.Fprintf(c.OutOrStdout(), "sluice bridge serves: page %s://%s/\n", config.Dashboard.TLS.scheme(), page.Addr())
 	})

@@ -30,6 +30,7 @@ type dev struct {
 	devices  int
 	alerts   alertsFile
 	mappings string
+	readings readingsFile
 	log      conf.Log
 }
 
@@ -62,6 +63,7 @@ func devCommand() *cobra.Command {
 	f.IntVar(&d.devices, "devices", d.devices, "simulated devices, at least; 0 for none (default: as the scenario says)")
 	f.StringVar(&d.alerts.File, "alerts", d.alerts.File, "file of rules that raise alerts (default: a few about the simulated city)")
 	f.StringVar(&d.mappings, "mappings", "", "mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
+	f.StringVar(&d.readings.Topic, "readings-topic", "readings", readingsTopicUsage)
 	f.StringVar(&d.log.Level, "log-level", d.log.Level, "debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := d.prepare(); err != nil {
@@ -84,6 +86,10 @@ func (d *dev) prepare() error {
 		}
 	}
 	if err := d.alerts.load(); err != nil {
+		return err
+	}
+	d.readings.configs = devReadingsConfigs
+	if err := d.readings.validate(defaultBridgeFile().Dashboard.Topics); err != nil {
 		return err
 	}
 	if err := d.core.Validate(); err != nil {
@@ -115,6 +121,11 @@ func (d *dev) run(ctx context.Context, logger *slog.Logger, serving func(line st
 		return err
 	}
 	shown.Parts, shown.Alerts = append(alerts.parts(), shown.Parts...), alerts
+	bridge.Readings = d.readings
+	readings, err := bridge.openReadings(&shown, nil, logger)
+	if err != nil {
+		return err
+	}
 	if d.scenario == "" {
 		if shown.Map, err = dashboard.ParseMap(devMap); err != nil {
 			return err
@@ -134,6 +145,9 @@ func (d *dev) run(ctx context.Context, logger *slog.Logger, serving func(line st
 	p.Add(proc.Part{Name: "history", Why: "keeps what arrives", Run: shown.History.Run})
 	p.Add(proc.Part{Name: "page", Why: "shows what arrives from the first record on", Run: page.Run})
 	p.Add(proc.Part{Name: "alerts", Why: "judge what arrives", Run: alerts.run})
+	if readings != nil {
+		p.Add(writeReadings(readings, page))
+	}
 	p.Add(part("edge", "takes the devices' messages", func(ctx context.Context, ready func()) error {
 		fs, err := disk(logger, d.edge.DataDir)
 		if err != nil {

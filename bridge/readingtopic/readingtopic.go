@@ -1,0 +1,119 @@
+// Package readingtopic decodes the records of some topics and writes their readings to another topic, in the canonical
+// format and keyed by device.
+//
+// Each reading is written exactly once for consumers that read committed records: the readings and the offsets of the
+// consumer group are committed in one transaction. Several processes share the partitions. Each offset is stored with
+// the ids of its topic and of the output topic. If either topic is recreated, the partition is read from its start.
+//
+// The package does not rewrite readings when the mappings change. Deleting the output topic does.
+package readingtopic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
+)
+
+// GroupPrefix and the output topic's name form the consumer group. The transactional ids begin with the group's name.
+const GroupPrefix = "sluice.readings."
+
+// The wait after a failure doubles from backoffMin to backoffMax.
+const (
+	backoffMin = 200 * time.Millisecond
+	backoffMax = 30 * time.Second
+)
+
+// Options configure a Writer.
+type Options struct {
+	Brokers    []string
+	KgoOptions []kgo.Opt // TLS and SASL
+	Inputs     []string
+	Topic      string
+	// TopicConfigs apply if the Writer creates Topic.
+	TopicConfigs map[string]*string
+	Mappings     *decode.Source // nil: only the built-in profiles apply
+	Logger       *slog.Logger   // nil discards
+}
+
+// Writer writes the readings topic.
+type Writer struct {
+	o         Options
+	metrics   *metrics.Set
+	undecoded undecoded.Log
+
+	mu      sync.Mutex
+	status  Status
+	decoder *decode.Decoder // the mappings that undecoded refers to
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+// CheckTopic returns why topic cannot receive the readings of inputs, or nil.
+func CheckTopic(topic string, inputs []string) error {
+	switch {
+	case !topicName.MatchString(topic):
+		return fmt.Errorf("invalid topic %q: use at most 249 letters, digits, dots, - and _", topic)
+	case strings.HasPrefix(topic, "sluice.") || strings.HasPrefix(topic, "__"):
+		return fmt.Errorf("topic %q is reserved: use a name that does not begin with sluice. or __", topic)
+	case slices.Contains(inputs, topic):
+		return fmt.Errorf("topic %q is also an input, so its readings would be copied endlessly: use another", topic)
+	}
+	return nil
+}
+
+// Open checks the options. It does not connect.
+func Open(o Options) (*Writer, error) {
+	if err := CheckTopic(o.Topic, o.Inputs); err != nil {
+		return nil, err
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	w := &Writer{o: o, metrics: metrics.NewSet(), status: Status{Topic: o.Topic}}
+	w.register()
+	return w, nil
+}
+
+// Run writes readings until ctx ends, and retries after any failure.
+//
+// The instance completes the transactional id. It must differ between processes that run at the same time. If it stays
+// the same across a restart, the transaction that a crash left open is aborted at once instead of after its timeout.
+func (w *Writer) Run(ctx context.Context, instance string) error {
+	for backoff := backoffMin; ; {
+		s := &session{Writer: w}
+		err := s.run(ctx, instance)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if s.healthy || errors.Is(err, errTopicsChanged) {
+			backoff = backoffMin
+		}
+		if !errors.Is(err, errTopicsChanged) {
+			w.setError(err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(backoff):
+			backoff = min(2*backoff, backoffMax)
+		}
+	}
+}
+
+func (w *Writer) group() string { return GroupPrefix + w.o.Topic }
+
+func (w *Writer) clientOptions(more ...kgo.Opt) []kgo.Opt {
+	return slices.Concat([]kgo.Opt{kgo.SeedBrokers(w.o.Brokers...), kgo.ClientID("sluice-readings")}, more, w.o.KgoOptions)
+}

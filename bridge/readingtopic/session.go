@@ -1,0 +1,213 @@
+package readingtopic
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/record"
+)
+
+const (
+	// sessionTimeout is how long the partitions of a crashed process stay unread. It is the shortest that groups allow.
+	sessionTimeout = 6 * time.Second
+	// transactionTimeout is how long a transaction that a crash left open can hold back consumers. It is enough to
+	// write the largest message.
+	transactionTimeout = 30 * time.Second
+	// A transaction takes no further record once it has readingsMax readings or is older than fillTime.
+	readingsMax = 50_000
+	fillTime    = 2 * time.Second
+	// A fetch waits up to gatherTime for gatherBytes, because each transaction costs the cluster several syncs.
+	gatherTime  = time.Second
+	gatherBytes = 256 << 10
+	// fetchBytesMax limits the input that is buffered for each node.
+	fetchBytesMax = 8 << 20
+	// settleTime is how long a session without records must run before an earlier failure counts as over.
+	settleTime = 10 * time.Second
+	// closeTimeout limits the abort and the leave request at the end of a session. The timeouts above cover for both.
+	closeTimeout = 5 * time.Second
+)
+
+// session is one membership in the group. Any error ends it, and the next one resumes from the committed offsets.
+type session struct {
+	*Writer
+	kafka   *kgo.GroupTransactSession
+	topics  map[string]topicState // constant once kafka is set
+	healthy bool
+
+	decoder reading.Decoder
+	value   []byte
+	headers []record.Header
+}
+
+func (s *session) run(ctx context.Context, instance string) error {
+	inputs, err := s.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	s.decoder.Mappings = s.o.Mappings
+	id := s.group() + "." + instance
+	s.kafka, err = kgo.NewGroupTransactSession(s.clientOptions(
+		kgo.ConsumerGroup(s.group()), kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(sessionTimeout/4),
+		kgo.AdjustFetchOffsetsFn(s.resume), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
+		kgo.FetchMinBytes(gatherBytes), kgo.FetchMaxWait(gatherTime), kgo.FetchMaxBytes(fetchBytesMax),
+		kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout),
+		kgo.ProducerBatchCompression(kgo.GzipCompression()), // the only codec that every client has built in
+	)...)
+	if err != nil {
+		return fmt.Errorf("configure the client: %w", err)
+	}
+	defer s.close()
+	// This aborts the transaction that the instance left open, which would otherwise block the group's offsets.
+	if _, _, err := s.kafka.Client().ProducerID(ctx); err != nil {
+		return fmt.Errorf("initialize transactional id %s: %w", id, err)
+	}
+	s.kafka.Client().AddConsumeTopics(inputs...)
+	for began := time.Now(); ctx.Err() == nil; {
+		committed, err := s.step(ctx)
+		if err != nil {
+			return err
+		}
+		if !s.healthy && (committed || time.Since(began) > settleTime) {
+			s.healthy = true
+			s.setError(nil)
+		}
+	}
+	return nil
+}
+
+func (s *session) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	_, _ = s.kafka.End(ctx, kgo.TryAbort)
+	_ = s.kafka.Client().LeaveGroupContext(ctx)
+	s.kafka.Close()
+}
+
+// step waits for records and writes them in one transaction.
+func (s *session) step(ctx context.Context) (committed bool, err error) {
+	waiting, cancel := context.WithTimeout(ctx, checkInterval)
+	first, err := s.poll(waiting)
+	cancel()
+	if first != nil {
+		committed, err = s.transact(ctx, first)
+	}
+	if first == nil || err != nil { // a deleted topic also causes errors, which are not failures
+		if changed := s.checkTopics(ctx); changed != nil {
+			return false, changed
+		}
+	}
+	return committed, err
+}
+
+// poll returns the next record, or nil if there is none when ctx ends. With a nil ctx it does not wait.
+//
+// A transaction commits the offsets of all polled records, and one record can have 100,000 readings. Polling records
+// one by one lets a transaction end after any of them.
+func (s *session) poll(ctx context.Context) (*kgo.Record, error) {
+	fetches := s.kafka.PollRecords(ctx, 1)
+	for _, e := range fetches.Errors() {
+		if e.Topic != "" {
+			return nil, fmt.Errorf("read partition %d of topic %s: %w", e.Partition, e.Topic, e.Err)
+		}
+		if ctx == nil || !errors.Is(e.Err, ctx.Err()) {
+			return nil, fmt.Errorf("consume in group %s: %w", s.group(), e.Err)
+		}
+	}
+	for r := range fetches.RecordsAll() {
+		return r, nil
+	}
+	return nil, nil
+}
+
+// transact writes the readings of r and of the buffered records after it. After a rebalance the transaction is aborted
+// without an error, and the records are polled again.
+func (s *session) transact(ctx context.Context, r *kgo.Record) (committed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+	if err := s.kafka.Begin(); err != nil {
+		return false, fmt.Errorf("begin a transaction: %w", err)
+	}
+	var counts Counts
+	var produced kgo.FirstErrPromise
+	for began := time.Now(); r != nil; {
+		s.produce(ctx, r, &counts, &produced)
+		if counts.Written >= readingsMax || time.Since(began) >= fillTime {
+			break
+		}
+		//lint:ignore SA1012 franz-go defines a nil context as "do not wait"
+		if r, err = s.poll(nil); err != nil {
+			return false, err
+		}
+	}
+	if err = s.kafka.Client().Flush(ctx); err == nil {
+		err = produced.Err()
+	}
+	if err != nil {
+		return false, fmt.Errorf("write to topic %s: %w", s.o.Topic, err)
+	}
+	// The offsets must carry the ids of the topics that were actually read and written.
+	if err := s.checkTopics(ctx); err != nil {
+		return false, err
+	}
+	if committed, err = s.kafka.End(kgo.PreTxnCommitFnContext(ctx, s.addLineage), kgo.TryCommit); err != nil {
+		return false, fmt.Errorf("commit a transaction: %w", err)
+	}
+	if committed {
+		s.count(counts)
+	}
+	return committed, nil
+}
+
+// produce decodes a record and buffers a record for each of its readings.
+func (s *session) produce(ctx context.Context, r *kgo.Record, counts *Counts, produced *kgo.FirstErrPromise) {
+	if r.Attrs.IsControl() { // polled only so that the committed offset reaches the end of the partition
+		return
+	}
+	now := time.Now()
+	message, result := s.decoder.Decode(r)
+	s.undecodedLog().Observe(message, result, now)
+	switch {
+	case result.Ignored:
+		counts.Ignored++
+	case result.Err != nil:
+		counts.Unrecognised++
+	default:
+		counts.Written += int64(len(result.Readings))
+		counts.SkippedFields += int64(result.Skipped)
+	}
+	// A topic rejects timestamps in the future, so a reading's own time is only in its value.
+	timestamp := r.Timestamp
+	if timestamp.After(now) || timestamp.UnixMilli() <= 0 {
+		timestamp = now
+	}
+	for i := range result.Readings {
+		one := &result.Readings[i]
+		s.value = canonical.Append(s.value[:0], one)
+		s.kafka.Produce(ctx, &kgo.Record{Topic: s.o.Topic, Key: []byte(one.Device), Value: bytes.Clone(s.value),
+			Headers: s.headersOf(message, one), Timestamp: timestamp}, produced.Promise())
+	}
+}
+
+func (s *session) headersOf(m *payload.Message, r *payload.Reading) []kgo.RecordHeader {
+	s.headers = canonical.AppendHeaders(s.headers[:0], r)
+	for _, name := range [...]string{payload.HeaderGateway, payload.HeaderUser} {
+		// A longer value is not from a gateway, and could make the record too large for the topic.
+		if value := m.Header(name); value != nil && len(value) <= payload.NameBytesMax {
+			s.headers = append(s.headers, record.Header{Key: name, Value: value})
+		}
+	}
+	out := make([]kgo.RecordHeader, len(s.headers))
+	for i, h := range s.headers {
+		out[i] = kgo.RecordHeader(h)
+	}
+	return out
+}
