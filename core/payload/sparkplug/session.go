@@ -26,8 +26,8 @@ type Session struct {
 	state
 	size int
 
-	// These are not saved: that would cost a write for each message.
-	seq, previousSeq sequence
+	// MarshalBinary omits these, because any message can change them.
+	seq              sequence
 	rebirthNeeded    bool
 	rebirthRequested time.Time
 }
@@ -67,7 +67,6 @@ type Outcome struct {
 
 // Observe advances the session by one message of its node. It ignores invalid payloads, which Format reports.
 func (s *Session) Observe(t Topic, data []byte, now time.Time) (o Outcome) {
-	s.previousSeq = s.seq
 	if !t.FromNode() {
 		return o
 	}
@@ -92,7 +91,7 @@ func (s *Session) Observe(t Topic, data []byte, now time.Time) (o Outcome) {
 	}
 	// A dead node cannot respond to a request.
 	if t.Type != nodeDeath {
-		unborn := !s.Devices[""].online() || t.Type == deviceData && !s.Devices[t.Device].online()
+		unborn := !s.Online() || t.Type == deviceData && !s.Devices[t.Device].online()
 		o.Rebirth = s.requestRebirth(unborn || o.Unresolved || h.Gap != nil, now)
 	}
 	o.Header = h.encode()
@@ -100,9 +99,14 @@ func (s *Session) Observe(t Topic, data []byte, now time.Time) (o Outcome) {
 	return o
 }
 
-// Rewind records that the message last observed was not stored, so that the next one reports a gap unless it is the
-// same message again.
-func (s *Session) Rewind() { s.seq = s.previousSeq }
+// Sequence returns the latest sequence number. A gateway that stores it can detect a gap across a restart.
+func (s *Session) Sequence() (last uint8, known bool) { return s.seq.last, s.seq.known }
+
+// SetSequence restores the latest sequence number.
+func (s *Session) SetSequence(last uint8) { s.seq = sequence{last, true} }
+
+// Online reports whether the node was born and has not died since.
+func (s *Session) Online() bool { return s.Devices[""].online() }
 
 // Size returns the approximate memory of the session in bytes.
 func (s *Session) Size() int { return entryBytes + s.size }

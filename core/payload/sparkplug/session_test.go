@@ -114,8 +114,10 @@ func TestSequenceGaps(t *testing.T) {
 		},
 		step{"NDATA/n", message(4), "", ""},
 	)
-	s.Rewind()
-	play(t, s, step{"NDATA/n", message(5), `rebirth gap {"gap":{"expected":4,"received":5}}`, ""})
+	last, _ := s.Sequence()
+	restored := restore(t, s)
+	restored.SetSequence(last)
+	play(t, restored, step{"NDATA/n", message(6), `rebirth gap {"gap":{"expected":5,"received":6}}`, ""})
 	play(t, restore(t, s), step{"NDATA/n", message(90), "", ""})
 }
 
