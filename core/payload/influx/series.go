@@ -40,7 +40,7 @@ func (p *point) series() series {
 	for _, tag := range p.tags {
 		pairs = append(pairs, tag.Name+"="+tag.Value)
 		switch {
-		case tag.Name == "zone" && s.zone == "":
+		case tag.Name == "zone" && s.zone == "" && len(tag.Value) <= payload.NameBytesMax:
 			s.zone = tag.Value
 			continue
 		case tag.Name == "unit" && s.unit == "" && isUnit(tag.Value):
