@@ -86,8 +86,11 @@ fuzz: ## every fuzz target for FUZZTIME (default 10s)
 	@set -e; grep -rl --include='*_test.go' '^func Fuzz' . | while read -r f; do \
 	  sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' "$$f" | while read -r t; do deploy/fuzz.sh "$$(dirname "$$f")" "$$t" $(FUZZTIME); done; done
 
-.data/python: # runs the examples of docs/clients.md
-	@python3 -m venv $@ && $@/bin/pip install -q kafka-python==3.0.12 || { rm -rf $@; echo "python3 with venv is needed: Debian's package python3-venv"; exit 1; }
+PYTHON_PACKAGES := kafka-python==3.0.12 pandas==3.1.2
+.PHONY: .data/python
+.data/python: # runs the examples of docs/clients.md and docs/connect.md; renewed when PYTHON_PACKAGES changes
+	@[ "$$(cat $@/packages 2>/dev/null)" = "$(PYTHON_PACKAGES)" ] || { python3 -m venv $@ && $@/bin/pip install -q $(PYTHON_PACKAGES) && echo "$(PYTHON_PACKAGES)" >$@/packages; } || \
+	  { rm -rf $@; echo "Python 3.11 or later with venv is needed: Debian's package python3-venv"; exit 1; }
 
 e2e: build bin/sluice-chaos .data/python ## real processes, killed and restarted, and the page in a real browser (RECORDINGS=directory adds recordings)
 	@deploy/test.sh -tags e2e -count=1 -timeout 20m ./cmd/internal/e2e/
