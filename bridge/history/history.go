@@ -15,12 +15,16 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
 )
 
 const (
@@ -28,7 +32,7 @@ const (
 	FileName = "history.db"
 	// sizeMax32 is what a 32-bit process can map into its memory beside everything else.
 	sizeMax32 = 512 << 20
-	// seriesMax bounds what names of devices can make the process remember: a device with five measures is five series.
+	// seriesMax limits the series of devices, which are all in memory. A device with five measures has five.
 	seriesMax = 200_000
 	// cellsMax bounds the minutes that wait for a save, some 20 MB. Only a history that is made again reaches it.
 	cellsMax = 200_000
@@ -54,12 +58,14 @@ func DefaultLimits() Limits {
 
 // Options of a history. Limits that are 0 are the default ones.
 type Options struct {
-	Dir        string
-	Brokers    []string
-	Topics     []string
-	KgoOptions []kgo.Opt // TLS, SASL
-	Limits     Limits
-	Logger     *slog.Logger
+	Dir         string
+	Brokers     []string
+	Topics      []string
+	KgoOptions  []kgo.Opt      // TLS, SASL
+	Mappings    *decode.Source // nil: the built-in profiles
+	HideSamples bool           // Status omits the payloads of messages
+	Limits      Limits
+	Logger      *slog.Logger
 }
 
 // Series names what points are about: a device's measure, or that of a whole zone when Device is "".
@@ -78,14 +84,6 @@ type Point struct {
 	Count   int64   `json:"n"`
 }
 
-// Device is the last that was heard of a device's measure.
-type Device struct {
-	reading.Source
-	Unit  string
-	Value float64
-	Pace  reading.Pace
-}
-
 // History keeps points. Open it, then Run it. Its other methods may be called from anywhere.
 type History struct {
 	o       Options
@@ -93,19 +91,34 @@ type History struct {
 	set     *metrics.Set
 	taken   *metrics.Counter
 	leftOut *metrics.Counter
+	text    *metrics.Counter
+
+	omissions  undecoded.Log // messages with readings that were left out
+	rebuilding atomic.Bool
 
 	mu struct {
 		sync.RWMutex
-		series  map[Series]*series
-		lastID  uint32
-		minutes map[uint32]map[uint32]*cell // that wait for a save, by series and minute
-		cells   int                         // in minutes
-		saves   uint64
-		bytes   int64
-		backlog int64
-		problem string
+		series   map[Series]*series
+		budget   *payload.Budget
+		retiring map[Series]bool // the next save marks these as retired
+		leftOut  LeftOut
+		rebuilds int
+		lastID   uint32
+		minutes  map[uint32]map[uint32]*cell // that wait for a save, by series and minute
+		cells    int                         // in minutes
+		saves    uint64
+		bytes    int64
+		backlog  int64
+		problem  string
 	}
-	topics map[string]*position // of Run alone
+
+	// Only Run uses these.
+	topics       map[string]*position
+	ledger       ledger // of the records since the last save
+	decoder      reading.Decoder
+	mappings     *decode.Decoder // at the last record
+	unrecognised int64           // records
+	daysFrom     uint32          // in a draft, the minute before which days are not written
 }
 
 // Open opens the file, or makes one. A damaged file is put aside and made again.
@@ -117,7 +130,7 @@ func Open(o Options) (*History, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the directory of the history: %w", err)
 	}
-	h := &History{o: o, set: metrics.NewSet()}
+	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings}}
 	err := h.open()
 	if isDamage(err) {
 		err = h.again(err)
@@ -160,84 +173,50 @@ func (h *History) open() error {
 	if err != nil {
 		return err
 	}
-	all, topics, saves, err := s.load()
-	if err != nil {
+	h.store = s
+	if err := errors.Join(h.load(), removeDraft(h.o.Dir)); err != nil {
 		return errors.Join(err, s.close())
-	}
-	h.store, h.topics = s, topics
-	h.mu.series, h.mu.minutes, h.mu.saves, h.mu.bytes = map[Series]*series{}, map[uint32]map[uint32]*cell{}, saves, s.bytes()
-	for _, one := range all {
-		h.mu.series[one.Series] = one
-		h.mu.lastID = max(h.mu.lastID, one.ID)
 	}
 	return nil
 }
 
-// add counts a reading for its device and its zone.
-func (h *History) add(r reading.Reading, now time.Time) {
-	if r.Time > now.Add(aheadMax).UnixMilli() || r.Time < now.Add(-h.o.Limits.Days).UnixMilli() || r.Time < 0 {
-		h.leftOut.Inc()
-		return
+// load replaces the state in memory with that of the file.
+func (h *History) load() error {
+	all, topics, saves, err := h.store.load()
+	if err != nil {
+		return err
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	device := h.seriesLocked(Series{r.Zone, r.Kind, r.Device})
-	zone := h.seriesLocked(Series{Zone: r.Zone, Measure: r.Kind})
-	if device == nil || zone == nil {
-		h.leftOut.Inc()
-		return
-	}
-	for _, s := range []*series{device, zone} {
-		if s.changed = true; r.Time >= s.Pace.Last {
-			s.Value = r.Value
-			if r.Unit != "" {
-				s.Unit = r.Unit
-			}
+	h.topics, h.ledger, h.mu.saves, h.mu.bytes = topics, ledger{}, saves, h.store.bytes()
+	h.mu.series, h.mu.retiring, h.mu.budget = map[Series]*series{}, map[Series]bool{}, payload.NewBudget(seriesMax)
+	h.mu.minutes, h.mu.cells = map[uint32]map[uint32]*cell{}, 0
+	for _, one := range all {
+		h.mu.series[one.Series] = one
+		h.mu.lastID = max(h.mu.lastID, one.ID)
+		if one.Device != "" {
+			h.mu.budget.Restore(one.owner())
 		}
-		s.Pace.Heard(r.Time)
-		h.countLocked(s.ID, uint32(r.Time/minuteMs), r.Value)
 	}
-	h.taken.Inc()
-}
-
-func (h *History) seriesLocked(name Series) *series {
-	s := h.mu.series[name]
-	if s == nil && len(h.mu.series) < seriesMax {
-		h.mu.lastID++
-		s = &series{Series: name, ID: h.mu.lastID}
-		h.mu.series[name] = s
-	}
-	return s
-}
-
-func (h *History) countLocked(id, minute uint32, v float64) {
-	minutes := h.mu.minutes[id]
-	if minutes == nil {
-		minutes = map[uint32]*cell{}
-		h.mu.minutes[id] = minutes
-	}
-	c := minutes[minute]
-	if c == nil {
-		c = &cell{}
-		minutes[minute] = c
-		h.mu.cells++
-	}
-	c.merge(cell{1, v, v, v})
+	return nil
 }
 
 // save writes what was counted since the last save, and up to where the topics are in it. Only Run calls it, so nothing is counted meanwhile.
 func (h *History) save(now time.Time) error {
-	h.mu.RLock()
-	c := &change{number: h.mu.saves + 1, topics: h.topics, minutes: h.mu.minutes}
-	for _, s := range h.mu.series {
+	h.mu.Lock()
+	c := &change{number: h.mu.saves + 1, topics: h.topics, ledger: h.ledger, minutes: h.mu.minutes}
+	for name, s := range h.mu.series {
+		if h.mu.retiring[name] {
+			s.retired, s.changed = true, true
+		}
 		if s.changed {
 			c.series = append(c.series, s)
 		}
 	}
-	h.mu.RUnlock()
+	clear(h.mu.retiring)
+	h.mu.Unlock()
 	for r, age := range h.ages() {
 		c.oldest[r] = uint32(now.Add(-age).Unix() / 60)
 	}
+	c.oldest[Day] = max(c.oldest[Day], h.daysFrom)
 	if err := h.store.save(c); err != nil {
 		return fmt.Errorf("save the history: %w", err)
 	}
@@ -247,6 +226,7 @@ func (h *History) save(now time.Time) error {
 		s.changed = false
 	}
 	h.mu.minutes, h.mu.cells, h.mu.saves = map[uint32]map[uint32]*cell{}, 0, c.number
+	h.ledger = ledger{}
 	return nil
 }
 
@@ -258,11 +238,11 @@ func (h *History) ages() [resolutions]time.Duration {
 func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point, error) {
 	minuteOf := func(t time.Time) uint32 { return uint32(max(0, t.Unix()) / 60) }
 	h.mu.RLock()
+	defer h.mu.RUnlock() // a rebuild closes the store
 	store, s := h.store, h.mu.series[name]
 	calendar := store.calendar
 	first, last := calendar.slot(r, minuteOf(from)), calendar.slot(r, minuteOf(to))
 	if s == nil || last < first {
-		h.mu.RUnlock()
 		return []Point{}, nil
 	}
 	waiting, saves := map[uint32]cell{}, h.mu.saves
@@ -273,7 +253,6 @@ func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point
 			waiting[slot] = sum
 		}
 	}
-	h.mu.RUnlock()
 	cells, saved, err := store.cells(s.ID, r, first, last)
 	if err != nil {
 		return nil, fmt.Errorf("read the history: %w", err)
@@ -308,26 +287,4 @@ func (h *History) Reaching(r Resolution, since time.Time) Resolution {
 		}
 	}
 	return r
-}
-
-// Unit is that of a series' last reading.
-func (h *History) Unit(name Series) string {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if s := h.mu.series[name]; s != nil {
-		return s.Unit
-	}
-	return ""
-}
-
-// Devices are those heard since a time.
-func (h *History) Devices(since time.Time) (out []Device) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, s := range h.mu.series {
-		if s.Device != "" && s.Pace.Last >= since.UnixMilli() {
-			out = append(out, Device{reading.Source{Zone: s.Zone, Kind: s.Measure, Device: s.Device}, s.Unit, s.Value, s.Pace})
-		}
-	}
-	return out
 }

@@ -16,6 +16,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"sluice/bridge/reading"
+	"sluice/core/payload"
 )
 
 func open(t *testing.T, dir string, l Limits) *History {
@@ -128,7 +129,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("what was %v ago is shown by %v, want %v", age, got.Length(), want.Length())
 		}
 	}
-	h.add(reading.Reading{Source: reading.Source{Zone: "north", Kind: "noise", Device: "1"}, Time: now.Add(2 * aheadMax).UnixMilli()}, now)
+	h.take(record(400, "city/north/noise/1", 0, now.Add(2*aheadMax)), now)
 	if h.leftOut.Get() != 400-240+1 {
 		t.Errorf("%d readings were left out", h.leftOut.Get())
 	}
@@ -149,7 +150,7 @@ func TestSizeIsBounded(t *testing.T) {
 		at := now.Add(time.Duration(hour-24*7) * time.Hour)
 		for minute := range 60 {
 			for d := range 10 {
-				h.add(reading.Reading{Source: reading.Source{Zone: "a", Kind: "b", Device: fmt.Sprint(d)}, Value: float64(hour*minute+d) / 7, Time: at.Add(time.Duration(minute) * time.Minute).UnixMilli()}, now)
+				h.take(record(0, fmt.Sprint("city/a/b/", d), float64(hour*minute+d)/7, at.Add(time.Duration(minute)*time.Minute)), now)
 			}
 		}
 		if err := h.saveAndCut(at.Add(time.Hour)); err != nil {
@@ -175,14 +176,16 @@ func TestDevicesComeBack(t *testing.T) {
 	dir, now := t.TempDir(), time.Date(2026, 7, 3, 12, 0, 0, 0, time.UTC)
 	h := open(t, dir, Limits{})
 	for i := range 5 {
-		h.take(record(int64(i), "city/north/noise/1", fmt.Sprintf(`{"value":%d,"unit":"dB"}`, 50+i), now.Add(time.Duration(i)*10*time.Second)), now)
+		h.take(record(int64(i), "city/north/noise/1", fmt.Sprintf(`{"value":%d,"unit":"dB"}`, 50+i), now.Add(time.Duration(i)*10*time.Second)), now.Add(time.Minute))
 	}
 	if err := errors.Join(h.save(now), h.store.close()); err != nil {
 		t.Fatal(err)
 	}
 	h = open(t, dir, Limits{})
 	last := now.Add(40 * time.Second).UnixMilli()
-	want := []Device{{reading.Source{Zone: "north", Kind: "noise", Device: "1"}, "dB", 54, reading.Pace{Last: last, Every: 10_000}}}
+	pace := reading.Pace{Last: last, Every: 10_000}
+	latest := Latest{payload.Int(54), "dB", last, last, pace}
+	want := []Device{{reading.Source{Zone: "north", Kind: "noise", Device: "1"}, "dB", 54, pace, latest}}
 	if diff := cmp.Diff(want, h.Devices(now)); diff != "" || h.Unit(Series{"north", "noise", ""}) != "dB" {
 		t.Error(diff)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -11,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	berrors "go.etcd.io/bbolt/errors"
-
-	"sluice/bridge/reading"
 )
 
 const (
@@ -20,6 +19,8 @@ const (
 	retryWait = 5 * time.Second
 	// discoverInterval separates two looks for new partitions.
 	discoverInterval = 10 * time.Second
+	// missingInterval replaces it while a topic does not exist, so that the first readings reach the charts soon.
+	missingInterval = time.Second
 	// pollMax is how many records are taken before the clock is looked at.
 	pollMax = 10_000
 	// cutsMax bounds the transactions that make room after one save.
@@ -35,10 +36,18 @@ func isDamage(err error) bool {
 	return err != nil && !errors.Is(err, ErrNewer) && !errors.Is(err, berrors.ErrTimeout) && !errors.As(err, &system)
 }
 
-// Run reads the topics until ctx ends, and closes the file.
+// Run reads the topics and serves requests for a rebuild until ctx ends, and closes the file.
 func (h *History) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		err := h.read(ctx)
+		var err error
+		requested := h.untilRequest(ctx, func(ctx context.Context) {
+			if err = h.read(ctx); errors.Is(err, errBlock) || ctx.Err() != nil {
+				return
+			}
+			if h.trouble(err); !errors.Is(err, errRecreated) {
+				pause(ctx, retryWait)
+			}
+		})
 		if errors.Is(err, errBlock) {
 			h.mu.Lock()
 			err = errors.Join(h.store.close(), h.again(err))
@@ -46,11 +55,8 @@ func (h *History) Run(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			continue
-		}
-		h.trouble(err)
-		if !errors.Is(err, errRecreated) {
-			pause(ctx, retryWait)
+		} else if requested && ctx.Err() == nil {
+			h.trouble(h.serveRequest(ctx))
 		}
 	}
 	h.trouble(h.save(time.Now())) // what is not saved is read again
@@ -64,13 +70,23 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
+func (h *History) newClient(more ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
+		kgo.SeedBrokers(h.o.Brokers...), kgo.ClientID("sluice-history"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(time.Second), kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(250 * time.Millisecond),
+	}, h.o.KgoOptions, more)...)
+	if err != nil {
+		return nil, fmt.Errorf("configure the history's reader: %w", err)
+	}
+	return client, nil
+}
+
 // read takes records until something is in the way.
 func (h *History) read(ctx context.Context) error {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(h.o.Brokers...), kgo.ClientID("sluice-history"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.FetchMaxWait(time.Second), kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.MetadataMinAge(250 * time.Millisecond)}, h.o.KgoOptions...)...)
+	client, err := h.newClient()
 	if err != nil {
-		return fmt.Errorf("configure the history's reader: %w", err)
+		return err
 	}
 	defer client.Close()
 	if h.waiting() >= cellsMax { // the last save has failed
@@ -80,13 +96,17 @@ func (h *History) read(ctx context.Context) error {
 	}
 	reading, saved, looked := map[string]map[int32]bool{}, time.Now(), time.Time{}
 	for ctx.Err() == nil {
-		if time.Since(looked) >= discoverInterval {
+		interval := discoverInterval
+		if len(reading) < len(h.o.Topics) {
+			interval = missingInterval
+		}
+		if time.Since(looked) >= interval {
 			if err := h.discover(ctx, client, reading); err != nil {
 				return err
 			}
 			looked = time.Now()
 		}
-		if err := h.poll(ctx, client); err != nil {
+		if err := h.poll(ctx, client, interval); err != nil {
 			return err
 		}
 		if time.Since(saved) < saveInterval && h.waiting() < cellsMax {
@@ -146,8 +166,8 @@ func (h *History) discover(ctx context.Context, client *kgo.Client, reading map[
 }
 
 // poll takes the records that have come.
-func (h *History) poll(ctx context.Context, client *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, discoverInterval)
+func (h *History) poll(ctx context.Context, client *kgo.Client, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	now, backlog, failed := time.Now(), int64(0), error(nil)
 	client.PollRecords(ctx, pollMax).EachPartition(func(p kgo.FetchTopicPartition) {
@@ -170,17 +190,6 @@ func (h *History) poll(ctx context.Context, client *kgo.Client) error {
 	defer h.mu.Unlock()
 	h.mu.backlog = backlog
 	return nil
-}
-
-func (h *History) take(r *kgo.Record, now time.Time) {
-	source, ok := reading.ParseTopic(string(r.Key))
-	if !ok {
-		return
-	}
-	readings, _ := reading.Decode(source, r.Value, r.Timestamp.UnixMilli())
-	for _, one := range readings {
-		h.add(one, now)
-	}
 }
 
 // saveAndCut saves, and makes room for what comes.
@@ -227,9 +236,12 @@ func (h *History) cutOldest(now time.Time) (gone bool, err error) {
 func (h *History) forgetLocked(now time.Time) error {
 	var ids []uint32
 	for name, s := range h.mu.series {
-		if s.Pace.Last < now.Add(-h.o.Limits.Days).UnixMilli() {
+		if s.latest.Pace.Last < now.Add(-h.o.Limits.Days).UnixMilli() {
 			ids = append(ids, s.ID)
 			delete(h.mu.series, name)
+			if s.Device != "" {
+				h.mu.budget.Remove(s.owner())
+			}
 		}
 	}
 	if len(ids) == 0 {

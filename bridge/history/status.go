@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+
+	"sluice/core/payload/undecoded"
 )
 
 // Status is what /status shows of the history.
@@ -15,6 +17,11 @@ type Status struct {
 	Minutes   time.Time `json:"minutes_since,omitzero"`
 	Backlog   int64     `json:"backlog_records"`
 	LastError string    `json:"last_error,omitempty"`
+
+	Rebuilding bool    `json:"rebuilding,omitempty"`
+	LeftOut    LeftOut `json:"left_out_readings"` // since the start
+	// Omissions are the messages with readings that were left out for another reason than being text.
+	Omissions []undecoded.Entry `json:"left_out_messages,omitempty"`
 }
 
 // Status may be called from anywhere.
@@ -22,12 +29,24 @@ func (h *History) Status() Status {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	out := Status{Series: len(h.mu.series), Bytes: h.mu.bytes, BytesMax: h.o.Limits.Size, Backlog: h.mu.backlog, LastError: h.mu.problem}
+	out.Rebuilding, out.LeftOut, out.Omissions = h.rebuilding.Load(), h.mu.leftOut, h.omissions.Entries(time.Now())
+	if h.o.HideSamples {
+		out.Omissions = WithoutSamples(out.Omissions)
+	}
 	for r, into := range map[Resolution]*time.Time{Minute: &out.Minutes, Day: &out.Since} {
 		if slot, ok := h.store.first(r); ok {
 			*into = time.UnixMilli(h.store.calendar.begin(r, slot)).UTC()
 		}
 	}
 	return out
+}
+
+// WithoutSamples removes the payloads from entries.
+func WithoutSamples(entries []undecoded.Entry) []undecoded.Entry {
+	for i := range entries {
+		entries[i].Sample, entries[i].SampleHex = "", false
+	}
+	return entries
 }
 
 func (h *History) register() {
@@ -40,6 +59,7 @@ func (h *History) register() {
 	}
 	h.taken = h.set.NewCounter("sluice_history_readings_total")
 	h.leftOut = h.set.NewCounter("sluice_history_left_out_readings_total")
+	h.text = h.set.NewCounter("sluice_history_omitted_text_readings_total")
 	h.set.NewGauge("sluice_history_series", number(func() int64 { return int64(len(h.mu.series)) }))
 	h.set.NewGauge("sluice_history_bytes", number(func() int64 { return h.mu.bytes }))
 	h.set.NewGauge("sluice_history_backlog_records", number(func() int64 { return h.mu.backlog }))

@@ -11,10 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
 	bolt "go.etcd.io/bbolt"
-
-	"sluice/bridge/reading"
 )
 
 // formatVersion is that of the file. It only goes up.
@@ -24,10 +21,12 @@ var (
 	bucketMeta   = []byte("meta")
 	bucketSeries = []byte("series")
 	bucketTopics = []byte("topics")
+	bucketLedger = []byte("ledger")
 	bucketPoints = [resolutions][]byte{[]byte("minutes"), []byte("hours"), []byte("days")}
 
 	keyVersion = []byte("version")
 	keySaved   = []byte("saved")
+	keyLegacy  = []byte("legacy")
 )
 
 // ErrNewer is returned for a file that a later release has written.
@@ -44,16 +43,6 @@ const (
 type store struct {
 	db       *bolt.DB
 	calendar calendar
-}
-
-// series is what the file knows of a series.
-type series struct {
-	Series
-	ID      uint32       `cbor:"-"`
-	Unit    string       `cbor:"4,keyasint"`
-	Value   float64      `cbor:"5,keyasint"`
-	Pace    reading.Pace `cbor:"6,keyasint"`
-	changed bool
 }
 
 // position says up to where a topic is in the points.
@@ -83,9 +72,14 @@ func prepare(tx *bolt.Tx) error {
 	meta := tx.Bucket(bucketMeta)
 	switch version := meta.Get(keyVersion); {
 	case version == nil:
-		return meta.Put(keyVersion, []byte(strconv.Itoa(formatVersion)))
+		if err := meta.Put(keyVersion, []byte(strconv.Itoa(formatVersion))); err != nil {
+			return err
+		}
 	case string(version) != strconv.Itoa(formatVersion):
 		return fmt.Errorf("format %q: %w", version, ErrNewer)
+	}
+	if tx.Bucket(bucketLedger) == nil {
+		return createLedger(tx, time.Now())
 	}
 	return nil
 }
@@ -100,34 +94,45 @@ func (s *store) guard(do func() error) (err error) {
 	return do()
 }
 
+func (s *store) view(do func(*bolt.Tx) error) error {
+	return s.guard(func() error { return s.db.View(do) })
+}
+
+func (s *store) update(do func(*bolt.Tx) error) error {
+	return s.guard(func() error { return s.db.Update(do) })
+}
+
 // load reads which series there are, up to where the topics are read, and how often the file was saved.
 func (s *store) load() (all []*series, topics map[string]*position, saved uint64, err error) {
-	topics = map[string]*position{}
-	err = s.guard(func() error {
-		return s.db.View(func(tx *bolt.Tx) error {
-			saved = savedIn(tx)
-			if err := tx.Bucket(bucketTopics).ForEach(func(name, value []byte) error {
-				p := &position{}
-				if json.Unmarshal(value, p) != nil {
-					return errBlock
-				}
-				topics[string(name)] = p
-				return nil
-			}); err != nil {
-				return err
-			}
-			return tx.Bucket(bucketSeries).ForEach(func(key, value []byte) error {
-				one := &series{}
-				if len(key) != 4 || cbor.Unmarshal(value, one) != nil {
-					return errBlock
-				}
-				one.ID = binary.BigEndian.Uint32(key)
-				all = append(all, one)
-				return nil
-			})
-		})
+	err = s.view(func(tx *bolt.Tx) (err error) {
+		saved = savedIn(tx)
+		all, topics, err = loadState(tx)
+		return err
 	})
 	return all, topics, saved, err
+}
+
+func loadState(tx *bolt.Tx) (all []*series, topics map[string]*position, err error) {
+	topics = map[string]*position{}
+	if err := tx.Bucket(bucketTopics).ForEach(func(name, value []byte) error {
+		p := &position{}
+		if json.Unmarshal(value, p) != nil {
+			return errBlock
+		}
+		topics[string(name)] = p
+		return nil
+	}); err != nil {
+		return nil, nil, err
+	}
+	err = tx.Bucket(bucketSeries).ForEach(func(key, value []byte) error {
+		if len(key) != 4 {
+			return errBlock
+		}
+		one, err := decodeSeries(binary.BigEndian.Uint32(key), value)
+		all = append(all, one)
+		return err
+	})
+	return all, topics, err
 }
 
 func savedIn(tx *bolt.Tx) uint64 {
@@ -140,6 +145,7 @@ type change struct {
 	number  uint64 // of this save
 	series  []*series
 	topics  map[string]*position
+	ledger  ledger
 	minutes map[uint32]map[uint32]*cell // by series and minute
 	oldest  [resolutions]uint32         // minutes; what is older is not kept
 }
@@ -212,7 +218,7 @@ func mergeInto(b *bolt.Bucket, cells []put) error {
 
 func saveState(tx *bolt.Tx, c *change) error {
 	for _, one := range c.series {
-		value, err := cbor.Marshal(one)
+		value, err := one.encode()
 		if err != nil {
 			return fmt.Errorf("encode a series: %w", err)
 		}
@@ -228,6 +234,9 @@ func saveState(tx *bolt.Tx, c *change) error {
 		if err := tx.Bucket(bucketTopics).Put([]byte(name), value); err != nil {
 			return err
 		}
+	}
+	if err := c.ledger.addTo(tx); err != nil {
+		return err
 	}
 	return tx.Bucket(bucketMeta).Put(keySaved, strconv.AppendUint(nil, c.number, 10))
 }

@@ -16,6 +16,7 @@ func readingsCommand() *cobra.Command {
 	return parent("readings", "Test how messages are decoded, show the built-in profiles, and rebuild the history",
 		readingsTestCommand(),
 		readingsProfilesCommand(),
+		readingsRebuildCommand(),
 	)
 }
 

@@ -1,0 +1,110 @@
+package history
+
+import (
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+)
+
+// series is the state of one series in memory.
+type series struct {
+	Series
+	ID      uint32
+	latest  Latest
+	retired bool   // the current mappings no longer produce it
+	sender  string // who it is charged to; "" after a restart
+	changed bool   // since the last save
+}
+
+func (s *series) owner() payload.Owner {
+	return payload.Owner{Sender: s.sender, Zone: s.Zone, Device: s.Device}
+}
+
+// storedSeries is a series in the file. Earlier releases ignore the keys from 7 on.
+type storedSeries struct {
+	Series
+	Unit    string       `cbor:"4,keyasint"`
+	Value   float64      `cbor:"5,keyasint"`
+	Pace    reading.Pace `cbor:"6,keyasint"`
+	Exact   any          `cbor:"7,keyasint,omitzero"` // the value, if it is a boolean or an integer
+	Time    int64        `cbor:"8,keyasint,omitempty"`
+	Retired bool         `cbor:"9,keyasint,omitempty"`
+}
+
+func (s *series) encode() ([]byte, error) {
+	l := &s.latest
+	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time, Retired: s.retired}
+	out.Value, _ = l.Value.Float()
+	if kind := l.Value.Kind(); kind == payload.Boolean {
+		out.Exact = out.Value == 1
+	} else if kind == payload.Integer {
+		out.Exact = l.Value.Numeral()
+	}
+	return cbor.Marshal(out)
+}
+
+func decodeSeries(id uint32, data []byte) (*series, error) {
+	var in storedSeries
+	if cbor.Unmarshal(data, &in) != nil {
+		return nil, errBlock
+	}
+	l := Latest{Value: payload.Float(in.Value), Unit: in.Unit, Time: in.Time, Received: in.Pace.Last, Pace: in.Pace}
+	if l.Time == 0 {
+		l.Time = l.Received
+	}
+	switch exact := in.Exact.(type) {
+	case bool:
+		l.Value = payload.Bool(exact)
+	case string:
+		if v, ok := payload.ParseNumber(exact); ok {
+			l.Value = v
+		}
+	}
+	return &series{Series: in.Series, ID: id, latest: l, retired: in.Retired}, nil
+}
+
+// Device is the current value of a device's measure. Unit, Value and Pace repeat fields of Latest.
+type Device struct {
+	reading.Source
+	Unit   string
+	Value  float64
+	Pace   reading.Pace
+	Latest Latest
+}
+
+// Devices returns the measures of devices that have reported since a time, except for retired ones.
+func (h *History) Devices(since time.Time) (out []Device) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for name, s := range h.mu.series {
+		if l := s.latest; s.Device != "" && l.Pace.Last >= since.UnixMilli() && !s.retired && !h.mu.retiring[name] {
+			value, _ := l.Value.Float()
+			source := reading.Source{Zone: s.Zone, Kind: s.Measure, Device: s.Device}
+			out = append(out, Device{source, l.Unit, value, l.Pace, l})
+		}
+	}
+	return out
+}
+
+// Retire marks a series that the current mappings no longer produce. It keeps its points, but Devices omits it until
+// its next reading.
+func (h *History) Retire(name Series) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.mu.series[name] != nil {
+		h.mu.retiring[name] = true
+	}
+}
+
+// Unit is that of a series' last reading.
+func (h *History) Unit(name Series) string {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if s := h.mu.series[name]; s != nil {
+		return s.latest.Unit
+	}
+	return ""
+}
