@@ -1,13 +1,10 @@
 package dashboard
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"mime"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -15,80 +12,8 @@ import (
 	"sluice/bridge/history"
 )
 
-const (
-	// foundMax is how many devices one answer names at most.
-	foundMax = 500
-	// pointsMax bounds a chart: five days of minutes, ten months of hours.
-	pointsMax = 7500
-	// wordsMax bounds what a search looks for.
-	wordsMax = 8
-)
-
-// found is a device as the search shows it.
-type found struct {
-	Zone    string  `json:"zone"`
-	Measure string  `json:"measure"`
-	Device  string  `json:"device"`
-	Value   float64 `json:"value"`
-	Unit    string  `json:"unit,omitempty"`
-	Time    int64   `json:"time"` // ms since 1970
-	Silent  bool    `json:"silent,omitempty"`
-}
-
-// search is what somebody looks for. Each word must be in a device's names; spellings of a word stand between bars.
-type search struct {
-	words  [][]string
-	zone   string
-	silent bool // only devices that fell silent
-	max    int
-}
-
-func (s *search) fits(d *device, nowMs int64) bool {
-	if s.zone != "" && s.zone != d.Zone || s.silent && !d.pace.Silent(nowMs) {
-		return false
-	}
-	for _, spellings := range s.words {
-		if !slices.ContainsFunc(spellings, func(word string) bool { return strings.Contains(d.names, word) }) {
-			return false
-		}
-	}
-	return true
-}
-
-// find returns the devices that fit, the silent ones in the order in which they fell silent and others by name, and how many there are in all.
-func (m *model) find(s search) (out []found, total int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.now().UnixMilli()
-	for _, d := range m.devices {
-		if s.fits(d, now) {
-			out = append(out, found{d.Zone, d.Kind, d.Device, d.value, d.unit, d.pace.Last, d.pace.Silent(now)})
-		}
-	}
-	slices.SortFunc(out, func(a, b found) int {
-		if s.silent && a.Time != b.Time {
-			return cmp.Compare(b.Time, a.Time)
-		}
-		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Measure, b.Measure), cmp.Compare(a.Device, b.Device))
-	})
-	return out[:min(len(out), s.max)], len(out)
-}
-
-// devices serves /api/v1/devices?q=…&zone=…&silent=true&limit=….
-func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
-	args := ctx.QueryArgs()
-	s := search{zone: string(args.Peek("zone")), silent: args.GetBool("silent"), max: foundMax}
-	if n := args.GetUintOrZero("limit"); n > 0 {
-		s.max = min(n, foundMax)
-	}
-	for word := range strings.FieldsSeq(strings.ToLower(string(args.Peek("q")))) {
-		if s.words = append(s.words, strings.Split(word, "|")); len(s.words) == wordsMax {
-			break
-		}
-	}
-	devices, total := d.model.find(s)
-	writeJSON(ctx, map[string]any{"total": total, "devices": append([]found{}, devices...)})
-}
+// pointsMax bounds a chart: five days of minutes, ten months of hours.
+const pointsMax = 7500
 
 // chart is the history of a device or a zone between two times.
 type chart struct {
@@ -102,8 +27,8 @@ type chart struct {
 func parseChart(args *fasthttp.Args, now time.Time) (c chart, err error) {
 	text := func(name string) string { return string(args.Peek(name)) }
 	c.Series = history.Series{Zone: text("zone"), Measure: text("measure"), Device: text("device")}
-	if c.Zone == "" || c.Measure == "" {
-		return c, badRequest("zone and measure must be named")
+	if c.Zone+c.Device == "" || c.Measure == "" {
+		return c, badRequest("measure is required, with zone, device or both")
 	}
 	if c.to, err = parseTime("to", text("to"), now); err != nil {
 		return c, err

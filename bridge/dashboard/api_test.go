@@ -17,12 +17,7 @@ import (
 )
 
 // page is a dashboard that listens nowhere.
-func page(o Options) *Dashboard {
-	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login)}
-	d.lastError.Store("")
-	d.route()
-	return d
-}
+func page(o Options) *Dashboard { return newDashboard(o) }
 
 // request sends what the lines say: method and path, headers, and the body behind an empty line.
 func request(t *testing.T, d *Dashboard, text string) (code int, body string, resp *fasthttp.Response) {
@@ -246,7 +241,7 @@ func TestMap(t *testing.T) {
 	for i, p := range []reading.Place{{Lat: 1, Lon: 1}, {Lat: 1, Lon: 3}, {Lat: 3, Lon: 3}, {Lat: 3, Lon: 1}, {Lat: 2, Lon: 2}} {
 		for _, zone := range []string{"north", "south"} {
 			r := at(zone, "noise", fmt.Sprint(i), 1, time.Now().UnixMilli())
-			r.Place = &p
+			r.readings[0].Position = &p
 			d.model.add(r)
 		}
 	}

@@ -3,6 +3,7 @@ package dashboard
 import (
 	"bytes"
 	"encoding/csv"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,9 @@ func writeCSV(c *chart, unit string, points []history.Point, french bool) []byte
 	}
 	number := func(v float64) string {
 		text := strconv.FormatFloat(v, 'g', 10, 64)
+		if v == math.Trunc(v) && math.Abs(v) <= 1<<53 { // a counter keeps all of its digits
+			text = strconv.FormatInt(int64(v), 10)
+		}
 		if french {
 			return strings.Replace(text, ".", ",", 1)
 		}

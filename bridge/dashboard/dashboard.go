@@ -1,11 +1,12 @@
-// Package dashboard is the live web page of a city: the readings of its sensors as they arrive in the core.
+// Package dashboard is the live web page: the readings of all devices as they arrive in the core.
 //
-// One Kafka consumer reads the topics behind the page, from a few minutes back on; a model keeps, within fixed bounds, the latest reading of
-// every device and a short history per zone and kind; every browser gets a snapshot and then one frame per tick as server-sent events. A
-// browser that does not keep up is cut off, comes back by itself and gets a new snapshot: it can slow nobody down. Charts of longer times come from package history.
+// One Kafka consumer reads the committed records of the last few minutes and all later ones, and decodes them with
+// core/payload. A model keeps the current value of each measure of each device, and a short chart for the measures of
+// each zone, within fixed limits. Every browser gets a snapshot and then one frame per tick as server-sent events. A
+// browser that does not keep up is disconnected and reconnects, so it cannot slow others down.
 //
-// What is understood: MQTT topics city/<zone>/<kind>/<device> as record keys, with payloads in JSON ({"value":...} or a bare number), SenML in
-// JSON (RFC 8428 section 5) and SenML in CBOR (section 6). Everything else is counted and left alone. The page itself keeps nothing.
+// Messages that give no readings, or only some, are listed with the reason. The dashboard stores nothing on disk:
+// charts of longer periods come from package history.
 package dashboard
 
 import (
@@ -24,7 +25,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"sluice/bridge/history"
-	"sluice/bridge/reading"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
 )
 
 // Options of a page. Zero values mean the defaults named beside them.
@@ -34,6 +36,10 @@ type Options struct {
 	Listen     string       // "127.0.0.1:8090"
 	KgoOptions []kgo.Opt    // TLS, SASL
 	Logger     *slog.Logger // nil = silent
+	// Mappings decode the records. Nil: the built-in profiles.
+	Mappings *decode.Source
+	// HideSamples omits the payloads of undecoded messages, because users may not be allowed to read every topic.
+	HideSamples bool
 	// Parts are what else runs in the process: /metrics and /status show it.
 	Parts []Part
 	// Alerts stand on top of the page. Nil leaves them out.
@@ -84,6 +90,8 @@ type Dashboard struct {
 	set       *metrics.Set
 	records   *metrics.Counter
 	unknown   *metrics.Counter
+	partial   *metrics.Counter
+	undecoded undecoded.Log
 	lastError atomic.Value // string: why a partition cannot be read; cleared by the next record
 }
 
@@ -111,13 +119,25 @@ func Open(o Options) (*Dashboard, error) {
 	if o.TLS != nil {
 		l = tls.NewListener(l, o.TLS)
 	}
-	d := &Dashboard{o: o, listener: l, model: newModel(), hub: newHub(), logins: newLogins(o.Login), set: metrics.NewSet()}
+	d := newDashboard(o)
+	d.listener = l
+	return d, nil
+}
+
+func newDashboard(o Options) *Dashboard {
+	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login), set: metrics.NewSet()}
 	d.route()
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
 	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")
+	d.partial = d.set.NewCounter("sluice_dashboard_records_partly_decoded_total")
 	d.set.NewGauge("sluice_dashboard_clients", func() float64 { return float64(d.hub.len()) })
+	d.set.NewGauge("sluice_dashboard_series", func() float64 { return float64(d.Status().Devices) })
+	d.set.NewGauge("sluice_dashboard_refused_readings_total", func() float64 { return float64(d.Status().NotKept) })
+	d.set.NewGauge("sluice_dashboard_mappings_reload_failed", func() float64 {
+		return float64(min(1, len(o.Mappings.Status().Error)))
+	})
 	d.lastError.Store("")
-	return d, nil
+	return d
 }
 
 // Addr is where the page is.
@@ -127,13 +147,9 @@ func (d *Dashboard) Addr() net.Addr { return d.listener.Addr() }
 func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: 4 << 10, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
-	if d.o.History != nil {
-		for _, known := range d.o.History.Devices(time.Now().Add(-silentFor)) {
-			d.model.restore(known)
-		}
-	}
+	c := newConsumer(d)
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return d.consume(ctx) })
+	g.Go(func() error { return c.consume(ctx) })
 	g.Go(func() error { return d.hub.run(ctx, d.model, d.o.Alerts) })
 	g.Go(func() error { return server.Serve(patient{d.listener}) })
 	g.Go(func() error {
@@ -146,52 +162,6 @@ func (d *Dashboard) Run(ctx context.Context) error {
 		return fmt.Errorf("serve the page: %w", err)
 	}
 	return nil
-}
-
-// consume reads the topics from the history's reach on. A topic that does not exist yet is waited for.
-func (d *Dashboard) consume(ctx context.Context) error {
-	since := time.Now().Add(-chartLength).UnixMilli()
-	opts := append([]kgo.Opt{
-		kgo.SeedBrokers(d.o.Brokers...), kgo.ClientID("sluice-dashboard"), kgo.ConsumeTopics(d.o.Topics...),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AfterMilli(since)), kgo.FetchMaxWait(250 * time.Millisecond),
-		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(5 * time.Second),
-		kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20), kgo.AllowAutoTopicCreation(),
-	}, d.o.KgoOptions...)
-	client, err := kgo.NewClient(opts...)
-	if err != nil {
-		return fmt.Errorf("configure the page's consumer: %w", err)
-	}
-	defer client.Close()
-	for ctx.Err() == nil {
-		fetches := client.PollFetches(ctx)
-		fetches.EachError(func(topic string, p int32, err error) {
-			if ctx.Err() == nil {
-				d.lastError.Store(fmt.Sprintf("%s-%d: %v", topic, p, err))
-			}
-		})
-		fetches.EachRecord(d.take)
-		if fetches.NumRecords() > 0 {
-			d.lastError.Store("")
-		}
-	}
-	return nil
-}
-
-// take adds one record to the model.
-func (d *Dashboard) take(r *kgo.Record) {
-	d.records.Inc()
-	source, ok := reading.ParseTopic(string(r.Key))
-	if !ok {
-		d.unknown.Inc()
-		return
-	}
-	readings, ok := reading.Decode(source, r.Value, r.Timestamp.UnixMilli())
-	if !ok {
-		d.unknown.Inc()
-	}
-	for _, x := range readings {
-		d.model.add(x)
-	}
 }
 
 // patient gives each write of its connections a time of its own: the server's limit would be one for a whole stream.

@@ -13,6 +13,10 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/history"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
 )
 
 //go:embed page
@@ -54,6 +58,7 @@ func (d *Dashboard) route() {
 	}
 	d.shown = map[string]func(*fasthttp.RequestCtx){
 		"/events": d.events, "/status": d.writeStatus, "/api/v1/session": d.writeSession, "/api/v1/devices": d.devices, "/api/v1/history": d.history, "/api/v1/map": d.writeMap,
+		"/api/v1/problems": d.writeProblems,
 	}
 }
 
@@ -115,14 +120,25 @@ type Status struct {
 	Browsers  int      `json:"browsers"`
 	Warnings  []string `json:"warnings,omitempty"`
 	LastError string   `json:"last_error,omitempty"`
+
+	Distinct     int               `json:"distinct_devices"` // Devices counts each measure of a device
+	Unrecognised uint64            `json:"unrecognised_records"`
+	Partial      uint64            `json:"partly_decoded_records"`
+	Undecoded    []undecoded.Entry `json:"undecoded"`
+	Mappings     decode.Status     `json:"mappings"`
 }
 
 // Status may be called from anywhere.
 func (d *Dashboard) Status() Status {
 	s := Status{Brokers: d.o.Brokers, Topics: d.o.Topics, Browsers: d.hub.len(), Warnings: d.o.Warnings, LastError: d.lastError.Load().(string)}
+	s.Unrecognised, s.Partial, s.Mappings = d.unknown.Get(), d.partial.Get(), d.o.Mappings.Status()
+	if s.Undecoded = d.undecoded.Entries(d.model.now()); d.o.HideSamples {
+		s.Undecoded = history.WithoutSamples(s.Undecoded)
+	}
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
-	s.Readings, s.Devices, s.Zones, s.NotKept = d.model.total, len(d.model.devices), len(d.model.zones), d.model.refused
+	s.Readings, s.Devices, s.Zones, s.NotKept = d.model.total, len(d.model.series), len(d.model.zones), d.model.refused
+	s.Distinct = len(d.model.devices)
 	return s
 }
 
@@ -153,6 +169,7 @@ func (d *Dashboard) writeStatus(ctx *fasthttp.RequestCtx) {
 		panic("BUG: encode status: " + err.Error())
 	}
 	ctx.SetContentType("application/json")
+	ctx.Response.Header.Set("Cache-Control", "no-store") // it has samples of payloads
 	ctx.SetBody(append(data, '\n'))
 }
 

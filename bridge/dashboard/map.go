@@ -106,18 +106,24 @@ type dot struct {
 	Silent bool    `json:"silent,omitempty"`
 }
 
-// places returns where devices say that they are, by zone.
+// places returns the positions of devices, and those of each zone.
 func (m *model) places() (dots []dot, zones map[string][][2]float64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now().UnixMilli()
 	zones = map[string][][2]float64{}
 	for _, d := range m.devices {
-		if d.place == nil || len(dots) >= dotsMax {
-			continue
+		var last *reading.Place
+		for _, s := range d.series {
+			if s.position == nil || last != nil && *last == *s.position || len(dots) >= dotsMax {
+				continue
+			}
+			last = s.position
+			dots = append(dots, dot{short(last.Lat), short(last.Lon), s.silent(now)})
+			if d.zone != "" {
+				zones[d.zone] = append(zones[d.zone], position(last))
+			}
 		}
-		dots = append(dots, dot{short(d.place.Lat), short(d.place.Lon), d.pace.Silent(now)})
-		zones[d.Zone] = append(zones[d.Zone], position(d.place))
 	}
 	return dots, zones
 }

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -9,263 +8,274 @@ import (
 
 	"sluice/bridge/history"
 	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/devicelist"
 )
 
 const (
-	// chartLength is what the charts show; bucketLength is the width of a point.
-	chartLength  = 5 * time.Minute
-	bucketLength = 2 * time.Second
-	bucketCount  = int(chartLength / bucketLength)
-	// silentFor is how long a device or a chart is shown that nothing comes for any more. Alerts forget devices after the same time.
+	// silentFor is how long a series is shown after its last reading. Alerts forget devices after the same time.
 	silentFor = 7 * 24 * time.Hour
-	// latestMax is how many devices a frame names: more than anybody reads in half a second. The search finds the others.
-	latestMax = 200
-	// forgetInterval separates two looks for these.
+	// forgetInterval separates two checks for such series.
 	forgetInterval = time.Minute
-	// zonesMax, kindsMax and devicesMax bound what strangers' topics can make the page remember. Later names are counted, not kept.
-	zonesMax   = 64
-	kindsMax   = 32
-	devicesMax = 20000
+	// seriesMax limits the measures of all devices. One sender may use three quarters: 15,000 devices of five measures.
+	seriesMax = 100_000
 )
 
-// model is the state behind the page. Its mutex is held for single readings and for the making of a frame, never while writing to anybody.
+// model is the state behind the dashboard. Its mutex is held for one message or one frame, and never during a write to
+// a browser.
 type model struct {
 	now func() time.Time
 
-	mu      sync.Mutex
-	looked  time.Time      // for what is silent
-	zones   map[string]int // kinds seen in it
-	series  map[seriesKey]*series
-	devices map[reading.Source]*device
-	changed map[reading.Source]*device // since the last frame
-	total   int64
-	refused int64
+	mu         sync.Mutex
+	looked     time.Time // when silent series were last forgotten
+	generation int       // of the mappings, from 1
+	created    int64     // numbers devices and zones in the order of their creation
+	budget     *payload.Budget
+	series     map[reading.Source]*series
+	devices    map[deviceKey]*device
+	zones      map[string]*zone
+	total      int64 // readings
+	refused    int64
+
+	// These describe what has changed since the last frame.
+	changed      map[*series]struct{}
+	cardsChanged bool
+	zonesChanged bool
+	newCharts    int
+
+	charted []*zoneMeasure // in the order of frames
 }
 
-type seriesKey struct{ Zone, Kind string }
+type deviceKey struct{ zone, id string }
 
-// series is the history of one kind in one zone: a ring of buckets by time.
-type series struct {
-	unit    string
-	buckets [bucketCount]bucket
-	newest  int64 // bucket number = time / bucketLength
-	heard   time.Time
-}
-
-type bucket struct {
-	number   int64
-	sum      float64
-	count    int64
-	min, max float64
-}
-
+// device groups the series of one device.
 type device struct {
-	reading.Source
-	value float64
-	unit  string
-	pace  reading.Pace
-	place *reading.Place
-	fresh bool // first seen since the last frame
-	heard time.Time
-	names string // in small letters, for the search
+	deviceKey
+	origin
+	name   string // from the device list
+	words  string // the zone, id and name in lower case, for the search
+	series []*series
+	// heartbeat is the series with the most messages. Its pace is the device's.
+	heartbeat *series
+	last      int64 // the last arrival, in milliseconds
 }
 
-func newDevice(s reading.Source) *device {
-	return &device{Source: s, names: strings.ToLower(s.Zone + " " + s.Kind + " " + s.Device)}
+// series is one measure of one device.
+type series struct {
+	history.Latest
+	device   *device
+	measure  string
+	words    string // the measure in lower case
+	sender   string // who it is charged to
+	quality  string
+	position *payload.Position
+	zone     *zoneMeasure // nil without a zone or a number
+
+	generation int // of the mappings at its last reading; 0 if it is only known from the history
+	messages   int64
+	// separate is set if the measure has a topic of its own, as under a city key, and can fall silent alone.
+	separate bool
+	fresh    bool // created since the last frame
+}
+
+// message is a decoded record.
+type message struct {
+	readings []payload.Reading
+	sender   string
+	received int64 // milliseconds
+	city     bool  // its topic is a city key
+	again    bool  // it was counted before a reload
 }
 
 func newModel() *model {
-	return &model{now: time.Now, zones: map[string]int{}, series: map[seriesKey]*series{}, devices: map[reading.Source]*device{}, changed: map[reading.Source]*device{}}
+	return &model{
+		now: time.Now, generation: 1, budget: payload.NewBudget(seriesMax), series: map[reading.Source]*series{},
+		devices: map[deviceKey]*device{}, zones: map[string]*zone{}, changed: map[*series]struct{}{},
+	}
 }
 
-func (m *model) add(r reading.Reading) {
+// add takes the readings of a message. It reports whether one of them is the first of its series with the current
+// mappings, and why readings were refused.
+func (m *model) add(in *message) (first bool, refusal error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.total++
 	now := m.now()
 	if now.Sub(m.looked) >= forgetInterval {
-		m.forgetLocked(now)
+		m.looked = now
+		m.removeLocked(func(s *series) bool { return now.Sub(time.UnixMilli(s.Pace.Last)) >= silentFor })
 	}
-	s := m.seriesLocked(seriesKey{r.Zone, r.Kind})
-	d := m.devices[r.Source]
-	if d == nil && len(m.devices) < devicesMax {
-		d = newDevice(r.Source)
-		d.fresh = true
-		m.devices[r.Source] = d
-	}
-	if s == nil || d == nil {
-		m.refused++
-		return
-	}
-	if r.Unit != "" {
-		s.unit = r.Unit
-	}
-	s.heard, d.heard = now, now
-	s.add(now.UnixMilli(), r.Time, r.Value)
-	if r.Time >= d.pace.Last {
-		d.value, d.unit = r.Value, r.Unit
-	}
-	if r.Place != nil {
-		d.place = r.Place
-	}
-	d.pace.Heard(r.Time)
-	m.changed[r.Source] = d
-}
-
-// restore adds a device that was heard before the page began, unless it is known already.
-func (m *model) restore(h history.Device) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.devices[h.Source] != nil || len(m.devices) >= devicesMax {
-		return
-	}
-	d := newDevice(h.Source)
-	d.value, d.unit, d.pace, d.heard = h.Value, h.Unit, h.Pace, time.UnixMilli(h.Pace.Last)
-	m.devices[h.Source] = d
-}
-
-// forgetLocked makes room for others.
-func (m *model) forgetLocked(now time.Time) {
-	m.looked = now
-	for k, d := range m.devices {
-		if now.Sub(d.heard) >= silentFor {
-			delete(m.devices, k)
-		}
-	}
-	for k, s := range m.series {
-		if now.Sub(s.heard) < silentFor {
+	var offClock []*series // whose new value has a time outside the chart
+	refused := int64(0)
+	for i := range in.readings {
+		r := &in.readings[i]
+		s, err := m.seriesLocked(reading.SourceOf(r), in.sender)
+		if err != nil {
+			refused, refusal = refused+1, err
 			continue
 		}
-		delete(m.series, k)
-		if m.zones[k.Zone]--; m.zones[k.Zone] == 0 {
-			delete(m.zones, k.Zone)
+		first = first || s.generation != m.generation
+		current := m.updateLocked(s, r, in)
+		v, numeric := r.Value.Float()
+		if s.zone == nil || !numeric || in.again && !s.fresh {
+			continue
+		}
+		if (time.Duration(r.Time-in.received) * time.Millisecond).Abs() < clockTolerance {
+			s.zone.add(min(r.Time, now.UnixMilli()), v)
+		} else if current && !r.Historical && !slices.Contains(offClock, s) {
+			offClock = append(offClock, s)
 		}
 	}
+	for _, s := range offClock {
+		if v, numeric := s.Value.Float(); numeric {
+			s.zone.add(in.received, v)
+		}
+	}
+	if !in.again {
+		m.total, m.refused = m.total+int64(len(in.readings)), m.refused+refused
+	}
+	return first, refusal
 }
 
-func (m *model) seriesLocked(k seriesKey) *series {
-	if s := m.series[k]; s != nil {
-		return s
+// updateLocked applies a reading to its series and device, and reports whether it became the current value.
+func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
+	d := s.device
+	if in.received > s.Pace.Last {
+		s.messages++
 	}
-	if kinds, known := m.zones[k.Zone]; kinds >= kindsMax || (!known && len(m.zones) >= zonesMax) {
-		return nil
+	s.generation, s.separate = m.generation, in.city && r.Primary
+	current := s.Update(r, in.received)
+	if current {
+		s.quality = r.Quality
+		if r.Position != nil {
+			s.position = r.Position
+		}
 	}
-	m.zones[k.Zone]++
-	s := &series{}
-	m.series[k] = s
-	return s
+	if r.Name != d.name {
+		d.setName(r.Name)
+	}
+	d.heard(s)
+	m.joinZoneLocked(s)
+	m.changed[s] = struct{}{}
+	m.cardsChanged = m.cardsChanged || d.zone == ""
+	return current
 }
 
-// add puts a value into its bucket. What is older than the ring, or more than the ring ahead of now, does not count:
-// a device with a clock of its own must not clear the chart.
-func (s *series) add(nowMs, timeMs int64, v float64) {
-	n := timeMs / bucketLength.Milliseconds()
-	if n <= s.newest-int64(bucketCount) || n > nowMs/bucketLength.Milliseconds()+int64(bucketCount) {
-		return
+func (m *model) seriesLocked(key reading.Source, sender string) (*series, error) {
+	if s := m.series[key]; s != nil {
+		return s, nil
 	}
-	b := &s.buckets[n%int64(bucketCount)]
-	if b.number != n {
-		*b = bucket{number: n, min: v, max: v}
+	if err := m.budget.Add(payload.Owner{Sender: sender, Zone: key.Zone, Device: key.Device}); err != nil {
+		return nil, err
 	}
-	b.sum, b.count = b.sum+v, b.count+1
-	b.min, b.max = min(b.min, v), max(b.max, v)
-	s.newest = max(s.newest, n)
+	d := m.devices[deviceKey{key.Zone, key.Device}]
+	if d == nil {
+		d = &device{deviceKey: deviceKey{key.Zone, key.Device}, origin: m.originLocked(sender)}
+		d.setName("")
+		m.devices[d.deviceKey] = d
+	}
+	s := &series{device: d, measure: key.Kind, words: strings.ToLower(key.Kind), sender: sender, fresh: true}
+	m.series[key], d.series = s, append(d.series, s)
+	return s, nil
 }
 
-// The messages to the browser. Field names are short: they are sent twice a second to everybody.
-type (
-	frame struct {
-		Now     int64       `json:"now"`
-		Total   int64       `json:"total"`
-		Devices int         `json:"devices"`
-		Silent  int         `json:"silent"` // of the devices
-		Series  []seriesOut `json:"series"`
-		Latest  []deviceOut `json:"latest"`
-	}
-	seriesOut struct {
-		Zone   string     `json:"z"`
-		Kind   string     `json:"k"`
-		Unit   string     `json:"u"`
-		Points []pointOut `json:"p"`
-	}
-	pointOut struct {
-		Time    int64   `json:"t"` // ms, the start of the bucket
-		Average float64 `json:"a"`
-		Min     float64 `json:"l"`
-		Max     float64 `json:"h"`
-		Count   int64   `json:"n"`
-	}
-	deviceOut struct {
-		Zone   string  `json:"z"`
-		Kind   string  `json:"k"`
-		Device string  `json:"d"`
-		Value  float64 `json:"v"`
-		Unit   string  `json:"u,omitempty"`
-		Time   int64   `json:"t"`
-		Fresh  bool    `json:"f,omitempty"`
-	}
-)
+func (d *device) setName(name string) {
+	d.name, d.words = name, strings.ToLower(d.zone+" "+d.id+" "+name)
+}
 
-// snapshot is everything, for a browser that has just come.
-func (m *model) snapshot() frame {
+func (d *device) heard(s *series) {
+	d.last = max(d.last, s.Pace.Last)
+	if b := d.heartbeat; b == nil || s.messages > b.messages || s.messages == b.messages && s.Pace.Last > b.Pace.Last {
+		d.heartbeat = s
+	}
+}
+
+// silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
+// silent only together with its device, unless it is separate.
+func (s *series) silent(nowMs int64) bool {
+	if s.separate {
+		return s.Pace.Silent(nowMs)
+	}
+	pace := reading.Pace{Last: s.device.last, Every: s.device.heartbeat.Pace.Every}
+	return pace.Silent(nowMs)
+}
+
+// leads reports whether the series represents its device in the list of silent devices.
+func (s *series) leads() bool { return s.separate || s == s.device.heartbeat }
+
+// restore replaces the series that are only known from the history.
+func (m *model) restore(known []history.Device, list *devicelist.List) {
+	slices.SortFunc(known, func(a, b history.Device) int { return strings.Compare(a.Kind, b.Kind) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	f := m.frameLocked(bucketCount)
-	for _, d := range m.devices {
-		f.Latest = append(f.Latest, d.out(false))
+	m.removeLocked(func(s *series) bool { return s.generation == 0 })
+	for _, h := range known {
+		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
+		list.Apply(&r)
+		s, err := m.seriesLocked(reading.SourceOf(&r), "")
+		if err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
+			continue // a series without room is counted with its next reading
+		}
+		s.Latest, s.position, s.separate, s.fresh = h.Latest, r.Position, h.Zone != "", false
+		s.device.setName(r.Name)
+		s.device.heard(s)
+		m.joinZoneLocked(s)
 	}
-	f.Latest = newest(f.Latest)
-	return f
+	m.cardsChanged = true
 }
 
-// step is what is new since the last step: the devices heard, and the newest points of each series.
-func (m *model) step() frame {
+// reload begins a new generation of mappings, and applies the names and positions of its device list.
+func (m *model) reload(list *devicelist.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	const newestPoints = 2 // the bucket that fills and the one before, which late readings may still change
-	f := m.frameLocked(newestPoints)
-	for _, d := range m.changed {
-		f.Latest = append(f.Latest, d.out(d.fresh))
-		d.fresh = false
-	}
-	clear(m.changed)
-	f.Latest = newest(f.Latest)
-	return f
-}
-
-// newest keeps latestMax devices, those heard last behind.
-func newest(all []deviceOut) []deviceOut {
-	slices.SortFunc(all, func(a, b deviceOut) int { return cmp.Compare(a.Time, b.Time) })
-	return all[max(0, len(all)-latestMax):]
-}
-
-func (d *device) out(fresh bool) deviceOut {
-	return deviceOut{d.Zone, d.Kind, d.Device, d.value, d.unit, d.pace.Last, fresh}
-}
-
-func (m *model) frameLocked(points int) frame {
-	f := frame{Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.devices), Series: []seriesOut{}, Latest: []deviceOut{}}
+	m.generation, m.cardsChanged = m.generation+1, true
 	for _, d := range m.devices {
-		if d.pace.Silent(f.Now) {
-			f.Silent++
+		row, _ := list.Lookup(d.id)
+		d.setName(row.Name)
+		for _, s := range d.series {
+			if s.position == nil {
+				s.position = row.Position
+			}
 		}
 	}
-	for k, s := range m.series {
-		f.Series = append(f.Series, seriesOut{k.Zone, k.Kind, s.unit, s.points(points)})
-	}
-	slices.SortFunc(f.Series, func(a, b seriesOut) int {
-		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Kind, b.Kind))
-	})
-	return f
 }
 
-// points are the newest n buckets that hold anything, oldest first.
-func (s *series) points(n int) []pointOut {
-	out := []pointOut{}
-	for i := s.newest - int64(n) + 1; i <= s.newest; i++ {
-		if b := s.buckets[((i%int64(bucketCount))+int64(bucketCount))%int64(bucketCount)]; b.number == i && b.count > 0 {
-			out = append(out, pointOut{i * bucketLength.Milliseconds(), b.sum / float64(b.count), b.min, b.max, b.count})
+// retire removes the series of readings from earlier mappings, unless the current mappings have produced them too. It
+// returns those that it removed.
+func (m *model) retire(readings []payload.Reading) (removed []reading.Source) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range readings {
+		key := reading.SourceOf(&readings[i])
+		if s := m.series[key]; s != nil && s.generation != m.generation {
+			m.deleteLocked(key, s)
+			removed = append(removed, key)
 		}
 	}
-	return out
+	return removed
+}
+
+func (m *model) removeLocked(remove func(*series) bool) {
+	for key, s := range m.series {
+		if remove(s) {
+			m.deleteLocked(key, s)
+		}
+	}
+}
+
+func (m *model) deleteLocked(key reading.Source, s *series) {
+	d := s.device
+	delete(m.series, key)
+	delete(m.changed, s)
+	m.budget.Remove(payload.Owner{Sender: s.sender, Zone: d.zone, Device: d.id})
+	m.leaveZoneLocked(s)
+	m.cardsChanged = true
+	if d.series = slices.DeleteFunc(d.series, func(o *series) bool { return o == s }); len(d.series) == 0 {
+		delete(m.devices, d.deviceKey)
+	}
+	if d.heartbeat == s {
+		d.heartbeat = nil
+		for _, other := range d.series {
+			d.heard(other)
+		}
+	}
 }

@@ -1,21 +1,25 @@
 package dashboard
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"sluice/bridge/reading"
+	"sluice/core/payload"
 )
 
-func at(zone, kind, device string, value float64, ms int64) reading.Reading {
-	return reading.Reading{Source: reading.Source{Zone: zone, Kind: kind, Device: device}, Value: value, Unit: "Cel", Time: ms}
+// at is a message under a city key that arrives at its own time.
+func at(zone, kind, device string, value float64, ms int64) *message {
+	r := payload.Reading{Zone: zone, Measure: kind, Device: device, Value: payload.Float(value), Unit: "Cel", Time: ms, Primary: true}
+	return &message{readings: []payload.Reading{r}, sender: device, received: ms, city: true}
 }
 
 func TestModelAverages(t *testing.T) {
 	m := newModel()
+	m.now = func() time.Time { return time.UnixMilli(104_000) }
 	m.add(at("north", "temperature", "1", 10, 100_000))
 	m.add(at("north", "temperature", "2", 20, 101_999))
 	m.add(at("north", "temperature", "1", 30, 102_000))
@@ -53,9 +57,11 @@ func TestModelClockOfOneDeviceDoesNotClearTheChart(t *testing.T) {
 	now := int64(1_700_000_000_000)
 	m.now = func() time.Time { return time.UnixMilli(now) }
 	m.add(at("north", "noise", "1", 50, now))
-	m.add(at("north", "noise", "2", 60, now+10*chartLength.Milliseconds()))
-	m.add(at("north", "noise", "3", 70, now-10*chartLength.Milliseconds()))
-	if p := m.snapshot().Series[0].Points; len(p) != 1 || p[0].Count != 1 || p[0].Average != 50 {
+	ahead := at("north", "noise", "2", 60, now+10*chartLength.Milliseconds())
+	ahead.received = now
+	m.add(ahead)
+	m.add(at("north", "noise", "3", 70, now-10*chartLength.Milliseconds())) // from a gateway's backlog
+	if p := m.snapshot().Series[0].Points; len(p) != 1 || p[0].Count != 2 || p[0].Average != 55 {
 		t.Errorf("points = %+v", p)
 	}
 }
@@ -76,35 +82,21 @@ func TestModelForgetsTheSilent(t *testing.T) {
 	m := newModel()
 	now := time.UnixMilli(1_700_000_000_000)
 	m.now = func() time.Time { return now }
-	for i := range devicesMax {
-		m.add(at(fmt.Sprint("zone", i%zonesMax), "noise", fmt.Sprint(i), 1, now.UnixMilli()))
+	for i := range seriesMax {
+		m.add(at(fmt.Sprint("zone", i%80), "noise", fmt.Sprint(i), 1, now.UnixMilli()))
 	}
 	now = now.Add(silentFor / 2)
 	m.add(at("zone1", "noise", "1", 2, now.UnixMilli()))
-	m.add(at("new", "noise", "new", 2, now.UnixMilli()))
-	if _, ok := m.zones["new"]; ok || m.refused != 1 {
-		t.Errorf("there is room for more than %d devices and %d zones", devicesMax, zonesMax)
+	if _, err := m.add(at("new", "noise", "new", 2, now.UnixMilli())); !errors.Is(err, payload.ErrTooManySeries) {
+		t.Errorf("a series beyond the limit: %v", err)
+	}
+	if f := m.snapshot(); len(f.Series) != 80 || m.refused != 1 {
+		t.Errorf("%d charts, %d refused readings", len(f.Series), m.refused)
 	}
 	now = now.Add(silentFor / 2)
 	m.add(at("new", "noise", "new", 3, now.UnixMilli()))
 	if f := m.snapshot(); f.Devices != 2 || len(f.Series) != 2 || len(m.zones) != 2 {
 		t.Errorf("%d devices, %d charts, %d zones", f.Devices, len(f.Series), len(m.zones))
-	}
-}
-
-func TestModelBounds(t *testing.T) {
-	m := newModel()
-	for i := range zonesMax + 10 {
-		m.add(at(fmt.Sprint("zone", i), "noise", "1", 1, 1000))
-	}
-	for i := range kindsMax + 10 {
-		m.add(at("zone0", fmt.Sprint("kind", i), "1", 1, 1000))
-	}
-	for i := range devicesMax + 10 {
-		m.add(at("zone1", "noise", fmt.Sprint(i), 1, 1000))
-	}
-	if len(m.zones) != zonesMax || m.zones["zone0"] != kindsMax || len(m.devices) > devicesMax || m.refused == 0 {
-		t.Errorf("%d zones, %d kinds, %d devices, %d refused", len(m.zones), m.zones["zone0"], len(m.devices), m.refused)
 	}
 }
 

@@ -72,6 +72,8 @@ func (h *historyFile) validate() error {
 // page makes the options of the page, and opens the history that it shows.
 func (b *bridgeFile) page(options []kgo.Opt, logger *slog.Logger) (o dashboard.Options, err error) {
 	o = dashboard.Options{Brokers: b.Core, Topics: b.Dashboard.Topics, Listen: b.Dashboard.Listen, Logger: logger.With("component", "dashboard"), KgoOptions: options, Exposition: exposition.Text}
+	// A user of the cluster may log in with permission to read only one of the topics.
+	o.Mappings, o.HideSamples = b.mappings, len(b.Dashboard.Login.Core) > 0 && len(b.Dashboard.Topics) > 1
 	if file := b.Dashboard.Map; file != "" {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -104,6 +106,7 @@ func (b *bridgeFile) page(options []kgo.Opt, logger *slog.Logger) (o dashboard.O
 		return o, nil
 	}
 	o.History, err = history.Open(history.Options{Dir: b.Data, Brokers: b.Core, Topics: b.Dashboard.Topics, KgoOptions: options, Logger: logger.With("component", "history"),
+		Mappings: b.mappings, HideSamples: o.HideSamples,
 		Limits: history.Limits{Size: b.History.Bytes, Minutes: b.History.Minutes, Hours: b.History.Hours, Days: b.History.Days}})
 	if err != nil {
 		return o, err

@@ -54,7 +54,7 @@ function alertItem(a) {
   item.dataset.state = a.state;
   item.dataset.rank = rank(a);
   const place = element("p", "place"), severity = element("span", "severity", named(wordsNow().severities, a.severity));
-  place.append(a.zone && a.measure ? link(alertLink(a), placeOf(a), "strong") : element("strong", "", placeOf(a)), " ", severity);
+  place.append(a.device || a.zone && a.measure ? link(alertLink(a), placeOf(a), "strong") : element("strong", "", placeOf(a)), " ", severity);
   place.firstChild.dataset.key = "place " + a.alert;
   const when = over ? word("over", { t: moment(a.time) }) : word("since", { t: moment(a.since) });
   item.append(place, element("p", "what", whatOf(a)), element("p", "when", `${when} · ${a.rule}`), knownOf(a, over));

@@ -20,6 +20,7 @@ function setLanguage(l) {
   setTheme(localStorage.getItem("theme") || "auto");
   draw();
   drawAlerts();
+  drawProblems();
   drawMap();
   showView();
 }
@@ -84,6 +85,7 @@ async function begin() {
   byId("me-label").hidden = session.login;
   connect();
   loadMap().catch(() => {});
+  loadProblems().catch(() => {});
 }
 function connect() {
   if (source) source.close();
@@ -148,5 +150,6 @@ addEventListener("resize", () => { drawMap(); drawAlerts(); });
 setInterval(drawState, 1000);
 setInterval(() => { if (document.body.dataset.view === "found" || asked && !asked.end) showView(); }, refreshMs);
 setInterval(() => { if (!byId("inside").hidden) loadMap().catch(() => {}); }, mapRefreshMs);
+setInterval(() => loadProblems().catch(() => {}), problemsRefreshMs);
 setLanguage(language);
 begin();

@@ -52,6 +52,14 @@ function quantity(v, unit, decimals) {
   const u = named(units, unit);
   return u ? number(v, decimals) + "\u00a0" + u : number(v, decimals);
 }
+// A Value is a current value. With y and x it is a boolean, text, or an integer that a number cannot hold.
+/** @typedef {{k: string, v: number, y?: string, x?: string, u?: string}} Value */
+/** @param {Value} value @returns {string} */
+function valueText({ v, y, x = "", u = "" }) {
+  if (y === "boolean") return word(v ? "yes" : "no");
+  if (y !== "integer" && y !== "text") return quantity(v, u, Math.abs(v) >= 0.1 ? 3 : undefined);
+  return [y === "text" ? x : numberFormat({}).format(BigInt(x)), named(units, u)].filter(Boolean).join("\u00a0");
+}
 /** @param {number} ms */
 function clock(ms) {
   return timeFormat({ hour: "2-digit", minute: "2-digit", second: "2-digit" }).format(ms);

@@ -1,6 +1,8 @@
 "use strict";
 // The view of one device or zone over an hour, a day, a month. Its address says all of what is shown, so that it can be shared.
 const spanMs = { hour: hourMs, day: dayMs, week: 7 * dayMs, month: 31 * dayMs, year: 366 * dayMs };
+// Each chart is a request every few seconds. The table of values links to the charts of the other measures.
+const viewChartsMax = 12;
 
 /** @typedef {{zone: string, measure: string, device: string, span: keyof typeof spanMs, end: number|null, at: number|null}} Asked */
 
@@ -29,18 +31,43 @@ async function showHistory(values) {
   if (!before || before.zone !== now.zone || before.measure !== now.measure || before.device !== now.device) {
     charts = new Map();
     byId("charts").replaceChildren();
+    byId("history-values").hidden = byId("history-devices").hidden = true;
+    drawTitle(now, "");
   }
-  byId("history-title").textContent = [now.device && deviceName(now.device), now.measure && kindName(now.measure), zoneName(now.zone)].filter(Boolean).join(" · ");
   drawTools(now);
-  const measures = now.measure ? [now.measure] : byKind([...series.values()].filter((s) => s.zone === now.zone).map((s) => s.kind));
+  const { total: n, devices } = await findDevices(now.device ? { zone: now.zone, unzoned: !now.zone, device: now.device }
+    : { zone: now.zone, limit: 200, q: now.measure.toLowerCase() });
+  if (asked !== now) return;
+  drawTitle(now, now.device && devices.length && devices[0].name || "");
+  if (now.device) drawValues(devices, n);
+  const charted = now.device ? [] : [...series.values()].filter((s) => s.zone === now.zone).map((s) => s.kind);
+  const others = byKind(devices.filter((d) => d.type !== "text").map((d) => d.measure));
+  const measures = now.measure ? [now.measure] : [...new Set([...charted, ...others])].slice(0, viewChartsMax);
   const to = now.end || Date.now(), from = to - spanMs[now.span];
   const answers = await Promise.all(measures.map((m) => loadChart(now, m, from, to)));
   if (asked !== now) return;
   drawAlertsThen(answers.flatMap((a) => a ? a.alerts : []));
-  if (now.device) { byId("history-devices").hidden = true; return; }
-  const { devices } = await findDevices({ zone: now.zone, limit: 200, q: now.measure.toLowerCase() });
+  if (now.device) return;
   byId("history-devices").hidden = !devices.length;
   byId("history-devices").querySelector(".wide").replaceChildren(deviceTable(devices, now.measure ? ["zone", "kind"] : ["zone"]));
+}
+/** @param {Asked} now @param {string} name the device's display name */
+function drawTitle(now, name) {
+  const names = [name || now.device && deviceName(now.device), now.measure && kindName(now.measure), zoneName(now.zone)];
+  byId("history-title").textContent = names.filter(Boolean).join(" · ");
+}
+// drawValues shows the current values of a device's measures, and its position.
+/** @param {Device[]} measures @param {number} n how many the device has */
+function drawValues(measures, n) {
+  const box = byId("history-values"), placed = measures.find((d) => d.lat !== undefined);
+  box.hidden = !measures.length;
+  if (box.hidden) return;
+  box.querySelector("p").textContent = [
+    measures[0].name && measures[0].device,
+    placed && word("position", { lat: number(placed.lat || 0, 5), lon: number(placed.lon || 0, 5) }),
+    measures.length < n && word("foundMore", { n: whole(measures.length) }),
+  ].filter(Boolean).join(" · ");
+  box.querySelector(".wide").replaceChildren(deviceTable(measures, ["device", "zone"]));
 }
 /** @param {Asked} now @param {string} measure @param {number} from @param {number} to @returns {Promise<ChartData|null>} */
 async function loadChart(now, measure, from, to) {

@@ -3,9 +3,13 @@
 const historyMs = 5 * 60 * 1000, feedRows = 60, freshRows = 24, freshMax = 500, freshMs = 5 * 60 * 1000, quietMs = 10000, frozenMs = 15000, latelyMs = 60000, stepMs = 10000;
 const kindOrder = ["temperature", "air_quality", "traffic", "noise", "parking", "lighting"];
 
-/** @typedef {{z: string, k: string, d: string, v: number, u?: string, t: number, f?: boolean}} Reading */
+/** @typedef {Value & {z: string, d: string, n?: string, t: number, f?: boolean}} Reading */
 /** @typedef {{zone: string, kind: string, unit: string, points: Map<number, Point>}} Series */
-/** @typedef {{now: number, total: number, devices: number, silent: number, series: {z: string, k: string, u: string, p: Point[]}[], latest: Reading[]}} Frame */
+/**
+ * @typedef {{zones: number, measures: Record<string, number>}} Layout how many have no chart
+ * @typedef {{now: number, total: number, distinct: number, silent: number, latest: Reading[], layout?: Layout,
+ *   series: {z: string, k: string, u: string, p: Point[]}[], cards?: {total: number, list: Card[]}}} Frame
+ */
 
 /** @type {Map<string, Series>} */
 let series = new Map();  // by "zone\nkind"
@@ -16,6 +20,9 @@ let feed = [];           // newest first
 /** @type {[number, number][]} */
 let rates = [];
 let total = 0, lastReading = 0, lastFrame = 0, clockOffset = 0, state = "connecting", silentCount = 0;
+let deviceCount = 0;
+/** @type {Layout} */
+let layout = { zones: 0, measures: {} };
 
 /** @param {Frame} f @param {boolean} all */
 function take(f, all) {
@@ -26,9 +33,12 @@ function take(f, all) {
   while (rates.length > 2 && rates[0][0] < f.now - 5000) rates.shift();
   total = f.total;
   silentCount = f.silent;
-  byId("devices").textContent = whole(f.devices);
+  deviceCount = f.distinct;
+  byId("devices").textContent = whole(deviceCount);
   for (const s of f.series) addPoints(s, f.now);
-  forget(new Set(f.series.map((s) => s.z + "\n" + s.k)));
+  if (f.layout) forget(new Set(f.series.map((s) => s.z + "\n" + s.k)));
+  layout = f.layout || layout;
+  unzoned = f.cards || unzoned;
   for (const r of f.latest) addReading(r, all);
   if (f.latest.length) lastReading = Date.now();
   drawSoon();
@@ -77,7 +87,7 @@ function forget(present) {
 function addReading(r, all) {
   feed.unshift(r);
   if (feed.length > 400) feed.length = 200;
-  if (all) return;
+  if (all || !r.z || !cards.has(r.z) && !series.has(r.z + "\n" + r.k)) return;
   const c = card(r.z), known = c.fresh.find((/** @type {any} */ d) => d.k === r.k && d.d === r.d);
   if (!known && !r.f) return;
   // Whoever spoke last comes first: in a city that has just begun everybody is new.
@@ -92,8 +102,9 @@ function card(zone) {
   const root = element("article", "zone"), title = element("h2");
   root.dataset.zone = zone;
   c = { root, title: link(viewLink("history", { zone }), ""), badge: element("span", "badge"), rows: new Map(), fresh: [], freshList: element("ul", "fresh") };
+  c.more = link(viewLink("history", { zone }), "", "when");
   title.append(c.title, " ", c.badge);
-  root.append(title, c.freshList);
+  root.append(title, c.more, c.freshList);
   cards.set(zone, c);
   const after = [...cards.keys()].sort();
   byId("zones").replaceChildren(...after.map((z) => cards.get(z).root));
@@ -115,7 +126,7 @@ function row(c, zone, kind) {
   figures.append(r.average, r.range);
   root.append(name, svg, figures);
   c.rows.set(kind, r);
-  for (const k of byKind([...c.rows.keys()])) c.root.insertBefore(c.rows.get(k).root, c.freshList);
+  for (const k of byKind([...c.rows.keys()])) c.root.insertBefore(c.rows.get(k).root, c.more);
   return r;
 }
 /** @param {string[]} kinds */
@@ -125,18 +136,22 @@ function byKind(kinds) {
 }
 
 function draw() {
-  byId("empty").hidden = series.size > 0;
+  drawEmpty();
   byId("readings").textContent = whole(total);
   byId("rate").textContent = rates.length > 1 ? number(rate()) : "–";
   drawState();
   drawSilent();
   if (document.body.dataset.view !== "overview") return;
+  drawCards();
+  setText("more-zones", layout.zones ? word("moreZones", { n: whole(layout.zones) }) : "");
   for (const e of series.values()) drawSeries(e);
   for (const [zone, c] of cards) {
     c.title.textContent = zoneName(zone);
     const n = (alerts || []).filter((a) => a.zone === zone && rank(a) < 2).length;
     c.badge.textContent = n ? whole(n) : "";
     c.badge.title = n ? word("alerts", { n: whole(n) }) : "";
+    c.more.hidden = !Object.hasOwn(layout.measures, zone);
+    c.more.textContent = c.more.hidden ? "" : word("moreMeasures", { n: whole(layout.measures[zone]) });
     drawFresh(c);
   }
   if (!byId("filter").value.trim()) drawFeed(feed);
@@ -197,7 +212,7 @@ function drawFresh(c) {
   c.freshList.hidden = !c.fresh.length;
   const items = c.fresh.slice(0, freshRows).map((/** @type {any} */ d) => {
     const li = element("li");
-    li.append(element("b", "", deviceName(d.d)), ` ${kindName(d.k)} `, element("span", "number", quantity(d.latest.v, d.latest.u)));
+    li.append(element("b", "", d.latest.n || deviceName(d.d)), ` ${kindName(d.k)} `, element("span", "number", valueText(d.latest)));
     return li;
   });
   c.freshList.replaceChildren(element("li", "heading", word("fresh")), ...items);
@@ -206,8 +221,8 @@ function drawFresh(c) {
 function drawFeed(readings) {
   byId("feed").replaceChildren(...readings.slice(0, feedRows).map((r) => {
     const tr = element("tr"), device = element("td", "device");
-    device.append(link(viewLink("history", { zone: r.z, measure: r.k, device: r.d }), deviceName(r.d)));
-    tr.append(element("td", "time", clock(r.t)), element("td", "", zoneName(r.z)), element("td", "", kindName(r.k)), device, element("td", "number", quantity(r.v, r.u || "")));
+    device.append(link(viewLink("history", { zone: r.z, measure: r.k, device: r.d }), r.n || deviceName(r.d)));
+    tr.append(element("td", "time", clock(r.t)), element("td", "", zoneName(r.z)), element("td", "", kindName(r.k)), device, element("td", "number", valueText(r)));
     return tr;
   }));
 }

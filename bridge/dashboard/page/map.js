@@ -12,9 +12,11 @@ async function loadMap() {
 }
 function drawMap() {
   const inFront = city.features.filter((f) => f.name), host = byId("map-picture");
-  byId("map").hidden = !inFront.length;
-  if (!inFront.length || document.body.dataset.view !== "overview") return;
-  const all = inFront.flatMap((f) => f.parts.flat()).concat(city.devices.map((d) => [d.lon, d.lat]));
+  byId("map").hidden = !inFront.length && !city.devices.length;
+  if (byId("map").hidden || document.body.dataset.view !== "overview") return;
+  const outlines = inFront.flatMap((f) => f.parts.flat()), near = nearby(outlines), outside = city.devices.length - near.length;
+  setText("map-outside", outside ? word("mapOutside", { n: whole(outside) }) : "");
+  const all = outlines.concat(near.map((d) => [d.lon, d.lat]));
   const lons = all.map((p) => p[0]), lats = all.map((p) => p[1]);
   const west = lons.reduce((a, b) => Math.min(a, b)), east = lons.reduce((a, b) => Math.max(a, b)), south = lats.reduce((a, b) => Math.min(a, b)), north = lats.reduce((a, b) => Math.max(a, b));
   // A degree of longitude is shorter than one of latitude, by the cosine of the latitude.
@@ -25,11 +27,22 @@ function drawMap() {
   const path = (/** @type {Feature} */ f) => f.parts.map((part) => "M" + part.map((p) => place(p).map((n) => n.toFixed(1)).join(" ")).join("L") + (f.kind === "area" ? "Z" : "")).join("");
   const svg = drawing("svg", { viewBox: `0 0 ${width} ${height.toFixed(0)}`, role: "group", "aria-label": word("map") });
   svg.append(...city.features.filter((f) => !f.name).map((f) => drawing("path", { class: "behind " + f.kind, d: path(f) })));
-  const dots = (/** @type {boolean} */ silent) => city.devices.filter((d) => Boolean(d.silent) === silent).map((d) => "M" + place([d.lon, d.lat]).map((n) => n.toFixed(1)).join(" ") + "h0").join("");
+  const dots = (/** @type {boolean} */ silent) => near.filter((d) => Boolean(d.silent) === silent).map((d) => "M" + place([d.lon, d.lat]).map((n) => n.toFixed(1)).join(" ") + "h0").join("");
   svg.append(...inFront.map((f) => zoneShape(f, path(f), place)));
   svg.append(drawing("path", { class: city.devices.length > dotsMany ? "dots many" : "dots", d: dots(false) }), drawing("path", { class: "dots silent", d: dots(true) }));
   host.replaceChildren(svg);
   colourMap();
+}
+// nearby returns the devices in and around the zones. One on another continent would shrink the zones to a dot.
+/** @param {[number, number][]} outlines */
+function nearby(outlines) {
+  if (!outlines.length) return city.devices;
+  const [lonFits, latFits] = [0, 1].map((i) => {
+    const low = outlines.reduce((a, p) => Math.min(a, p[i]), 180), high = outlines.reduce((a, p) => Math.max(a, p[i]), -180);
+    const margin = Math.max(high - low, 0.02);
+    return (/** @type {number} */ v) => v >= low - margin && v <= high + margin;
+  });
+  return city.devices.filter((d) => lonFits(d.lon) && latFits(d.lat));
 }
 /** @param {Feature} f @param {string} d @param {(p: [number, number]) => number[]} place */
 function zoneShape(f, d, place) {

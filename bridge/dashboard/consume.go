@@ -1,0 +1,176 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/history"
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+const (
+	// rereadMax is how many records of each partition are decoded again after a reload, so that a fixed mapping shows its
+	// result without a new message. More would delay the live view.
+	rereadMax = 20_000
+	// earlierMax limits the earlier mappings that are kept to recognise the series that they named.
+	earlierMax = 8
+)
+
+// consumer feeds the model. Only consume uses it.
+type consumer struct {
+	*Dashboard
+	decoder    reading.Decoder // with fixed mappings, so that they change only between polls
+	earlier    []*decode.Decoder
+	outdated   decode.Result
+	partitions map[string]map[int32]*progress
+	rebuilds   int
+}
+
+// progress is the range of a partition's offsets that has been counted.
+type progress struct{ first, next int64 }
+
+func newConsumer(d *Dashboard) *consumer {
+	c := &consumer{Dashboard: d, partitions: map[string]map[int32]*progress{}}
+	c.decoder.Mappings = decode.Fixed(d.o.Mappings.Decoder())
+	c.restore()
+	return c
+}
+
+// restore adds the devices that only the history knows.
+func (c *consumer) restore() {
+	if h := c.o.History; h != nil {
+		c.rebuilds = h.Rebuilds()
+		c.model.restore(h.Devices(time.Now().Add(-silentFor)), c.decoder.Mappings.Decoder().Devices())
+	}
+}
+
+// consume reads the topics from the start of the live charts on. It waits for a topic that does not exist yet.
+func (c *consumer) consume(ctx context.Context) error {
+	since := time.Now().Add(-chartLength).UnixMilli()
+	opts := append([]kgo.Opt{
+		kgo.SeedBrokers(c.o.Brokers...), kgo.ClientID("sluice-dashboard"), kgo.ConsumeTopics(c.o.Topics...),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AfterMilli(since)), kgo.FetchMaxWait(250 * time.Millisecond),
+		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(5 * time.Second),
+		kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20), kgo.AllowAutoTopicCreation(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	}, c.o.KgoOptions...)
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		return fmt.Errorf("configure the page's consumer: %w", err)
+	}
+	defer client.Close()
+	for ctx.Err() == nil {
+		if c.reload() {
+			client.SetOffsets(c.rereadOffsets())
+		}
+		if c.o.History != nil && c.o.History.Rebuilds() != c.rebuilds {
+			c.restore()
+		}
+		c.poll(ctx, client)
+	}
+	return nil
+}
+
+func (c *consumer) poll(ctx context.Context, client *kgo.Client) {
+	ctx, cancel := context.WithTimeout(ctx, tick)
+	defer cancel()
+	fetches := client.PollFetches(ctx)
+	fetches.EachRecord(c.take)
+	if fetches.NumRecords() > 0 {
+		c.lastError.Store("")
+	}
+	fetches.EachError(func(topic string, p int32, err error) {
+		switch {
+		case errors.Is(err, kerr.UnknownTopicID): // it was deleted, and may have been recreated
+			delete(c.partitions, topic)
+			client.PurgeTopicsFromClient(topic)
+			client.AddConsumeTopics(topic)
+		case topic != "" || ctx.Err() == nil:
+			c.lastError.Store(fmt.Sprintf("%s-%d: %v", topic, p, err))
+		}
+	})
+}
+
+// reload switches to changed mappings, and reports whether there are any.
+func (c *consumer) reload() bool {
+	previous, current := c.decoder.Mappings.Decoder(), c.o.Mappings.Decoder()
+	if current == previous {
+		return false
+	}
+	if len(c.earlier) == earlierMax {
+		c.earlier = append(c.earlier[:1], c.earlier[2:]...) // the first named the series that came from the history
+	}
+	c.earlier, c.decoder.Mappings = append(c.earlier, previous), decode.Fixed(current)
+	c.model.reload(current.Devices())
+	c.undecoded.Reset()
+	return true
+}
+
+func (c *consumer) rereadOffsets() map[string]map[int32]kgo.EpochOffset {
+	offsets := map[string]map[int32]kgo.EpochOffset{}
+	for topic, partitions := range c.partitions {
+		offsets[topic] = map[int32]kgo.EpochOffset{}
+		for id, p := range partitions {
+			offsets[topic][id] = kgo.EpochOffset{Epoch: -1, Offset: max(p.first, p.next-rereadMax)}
+		}
+	}
+	return offsets
+}
+
+// advance notes a record's offset, and reports whether it has been counted before.
+func (c *consumer) advance(r *kgo.Record) (again bool) {
+	if c.partitions[r.Topic] == nil {
+		c.partitions[r.Topic] = map[int32]*progress{}
+	}
+	p := c.partitions[r.Topic][r.Partition]
+	if p == nil {
+		p = &progress{first: r.Offset}
+		c.partitions[r.Topic][r.Partition] = p
+	}
+	again, p.next = r.Offset < p.next, max(p.next, r.Offset+1)
+	return again
+}
+
+// take adds one record to the model.
+func (c *consumer) take(r *kgo.Record) {
+	now, again := c.model.now(), c.advance(r)
+	m, result := c.decoder.Decode(r)
+	_, city := decode.ParseCity(result.Source)
+	first, refusal := c.model.add(&message{result.Readings, result.Sender(), history.Received(m, now), city, again})
+	if refusal != nil {
+		c.undecoded.Add(m, result, "readings are not shown: "+refusal.Error(), now)
+	} else {
+		c.undecoded.Observe(m, result, now)
+	}
+	if first || refusal != nil || len(result.Readings) == 0 {
+		c.retire(m)
+	}
+	if again {
+		return
+	}
+	c.records.Inc()
+	if result.Err != nil {
+		c.unknown.Inc()
+	} else if len(result.Warnings) > 0 {
+		c.partial.Inc()
+	}
+}
+
+// retire removes the series that earlier mappings made of a message. They would otherwise become silent devices.
+func (c *consumer) retire(m *payload.Message) {
+	for _, mappings := range c.earlier {
+		mappings.Decode(m, &c.outdated)
+		for _, s := range c.model.retire(c.outdated.Readings) {
+			if c.o.History != nil {
+				c.o.History.Retire(history.Series{Zone: s.Zone, Measure: s.Kind, Device: s.Device})
+			}
+		}
+	}
+}

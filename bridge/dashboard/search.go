@@ -1,0 +1,139 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"sluice/core/payload"
+)
+
+const (
+	// foundMax limits the series in one response.
+	foundMax = 500
+	// wordsMax limits the words of a search.
+	wordsMax = 8
+)
+
+// found is a series as /api/v1/devices returns it. Times are in milliseconds since 1970.
+type found struct {
+	Zone    string  `json:"zone"`
+	Measure string  `json:"measure"`
+	Device  string  `json:"device"`
+	Value   float64 `json:"value"` // 0 or 1 for a boolean, 0 for text
+	Unit    string  `json:"unit,omitempty"`
+	Time    int64   `json:"time"` // of the value
+	Silent  bool    `json:"silent,omitempty"`
+
+	Type     string   `json:"type"`
+	Text     string   `json:"text,omitempty"` // the exact value, unless the type is number
+	Name     string   `json:"name,omitempty"`
+	Quality  string   `json:"quality,omitempty"`
+	Lat      *float64 `json:"lat,omitempty"`
+	Lon      *float64 `json:"lon,omitempty"`
+	Received int64    `json:"received"` // the last arrival
+}
+
+// search selects series. Each word must be in a series' names, in one of its spellings.
+type search struct {
+	words        [][]string
+	zone, device string // exact; "" for any
+	unzoned      bool   // only devices without a zone
+	silent       bool
+	distinct     bool // only one series of a device whose measures fall silent together
+	text         bool // also series whose value is text
+	max          int
+}
+
+type searchResult struct {
+	Devices     []found `json:"devices"`
+	Total       int     `json:"total"`
+	Distinct    int     `json:"distinct"` // devices among the total
+	TextOmitted int     `json:"text_omitted,omitempty"`
+}
+
+func (q *search) matches(s *series, nowMs int64) bool {
+	d := s.device
+	if (q.zone != "" || q.unzoned) && q.zone != d.zone || q.device != "" && q.device != d.id ||
+		q.silent && !s.silent(nowMs) || q.distinct && !s.leads() {
+		return false
+	}
+	has := func(word string) bool { return strings.Contains(d.words, word) || strings.Contains(s.words, word) }
+	for _, spellings := range q.words {
+		if !slices.ContainsFunc(spellings, has) {
+			return false
+		}
+	}
+	return true
+}
+
+// find returns the matching series by name, or with the last to fall silent first.
+func (m *model) find(q search) searchResult {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, out := m.now().UnixMilli(), searchResult{Devices: []found{}}
+	var all []*series
+	for _, d := range m.devices {
+		before := len(all)
+		for _, s := range d.series {
+			switch {
+			case !q.matches(s, now):
+			case s.Value.Kind() == payload.Text && !q.text:
+				out.TextOmitted++
+			default:
+				all = append(all, s)
+			}
+		}
+		out.Distinct += min(1, len(all)-before)
+	}
+	slices.SortFunc(all, func(a, b *series) int {
+		if q.silent && a.Pace.Last != b.Pace.Last {
+			return cmp.Compare(b.Pace.Last, a.Pace.Last)
+		}
+		if a.device.zone == "" && b.device.zone == "" { // their measures have nothing in common
+			return cmp.Or(cmp.Compare(a.device.id, b.device.id), cmp.Compare(a.measure, b.measure))
+		}
+		return cmp.Or(cmp.Compare(a.device.zone, b.device.zone), cmp.Compare(a.measure, b.measure),
+			cmp.Compare(a.device.id, b.device.id))
+	})
+	out.Total = len(all)
+	for _, s := range all[:min(len(all), q.max)] {
+		out.Devices = append(out.Devices, s.found(now))
+	}
+	return out
+}
+
+func (s *series) found(nowMs int64) found {
+	out := found{
+		Zone: s.device.zone, Measure: s.measure, Device: s.device.id, Unit: s.Unit, Time: s.Time, Silent: s.silent(nowMs),
+		Type: s.Value.Kind().String(), Name: s.device.name, Quality: s.quality, Received: s.Pace.Last,
+	}
+	out.Value, _ = s.Value.Float()
+	if s.Value.Kind() != payload.Number {
+		out.Text = s.Value.String()
+	}
+	if s.position != nil {
+		out.Lat, out.Lon = &s.position.Lat, &s.position.Lon
+	}
+	return out
+}
+
+// devices serves /api/v1/devices. docs/page.md lists its parameters.
+func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
+	args := ctx.QueryArgs()
+	q := search{
+		zone: string(args.Peek("zone")), device: string(args.Peek("device")), unzoned: args.GetBool("unzoned"),
+		silent: args.GetBool("silent"), distinct: args.GetBool("distinct"), text: args.GetBool("text"), max: foundMax,
+	}
+	if n := args.GetUintOrZero("limit"); n > 0 {
+		q.max = min(n, foundMax)
+	}
+	for word := range strings.FieldsSeq(strings.ToLower(string(args.Peek("q")))) {
+		if q.words = append(q.words, strings.Split(word, "|")); len(q.words) == wordsMax {
+			break
+		}
+	}
+	writeJSON(ctx, d.model.find(q))
+}

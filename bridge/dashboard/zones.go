@@ -1,0 +1,162 @@
+package dashboard
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"sluice/core/payload"
+)
+
+const (
+	// chartLength is what the live charts show; bucketLength is the width of a point.
+	chartLength  = 5 * time.Minute
+	bucketLength = 2 * time.Second
+	bucketCount  = int(chartLength / bucketLength)
+	// clockTolerance is how far a reading's time may be from its arrival for a live chart to use it. Beyond that, a new
+	// current value is drawn at its arrival.
+	clockTolerance = time.Minute
+	// chartsMax limits the live charts, and with them the size of frames. zoneChartsMax limits those of one zone. Other
+	// measures and zones have no chart on the overview, but are in the search and the history.
+	chartsMax     = 400
+	zoneChartsMax = 12
+)
+
+// origin says who caused a device, a zone or a zone's measure to be created, and when.
+type origin struct {
+	sender string
+	number int64
+}
+
+func (o origin) from() origin { return o }
+
+func (m *model) originLocked(sender string) origin {
+	m.created++
+	return origin{sender, m.created}
+}
+
+// inTurns orders items so that their senders take turns, the newest first. A sender that invents names then cannot
+// push the others out of a list that is cut short.
+func inTurns[T interface{ from() origin }](items []T) []T {
+	slices.SortFunc(items, func(a, b T) int { return cmp.Compare(b.from().number, a.from().number) })
+	var rounds [][]T
+	turns := map[string]int{}
+	for _, item := range items {
+		turn := turns[item.from().sender]
+		if turns[item.from().sender]++; turn == len(rounds) {
+			rounds = append(rounds, nil)
+		}
+		rounds[turn] = append(rounds[turn], item)
+	}
+	return slices.Concat(rounds...)
+}
+
+type zone struct {
+	origin
+	measures map[string]*zoneMeasure
+}
+
+// zoneMeasure is one numeric measure of all devices in a zone.
+type zoneMeasure struct {
+	origin
+	zone, measure, unit string
+	devices             int
+
+	buckets *[bucketCount]bucket // a ring by time; nil without a chart
+	newest  int64                // bucket number = time / bucketLength
+	changed bool                 // since the last frame
+}
+
+type bucket struct {
+	number   int64
+	sum      float64
+	count    int64
+	min, max float64
+}
+
+// joinZoneLocked makes a series part of its zone's measure. Devices without a zone are never pooled.
+func (m *model) joinZoneLocked(s *series) {
+	name := s.device.zone
+	if s.zone == nil && name != "" && s.Value.Kind() != payload.Text {
+		z := m.zones[name]
+		if z == nil {
+			z = &zone{m.originLocked(s.sender), map[string]*zoneMeasure{}}
+			m.zones[name] = z
+		}
+		if s.zone = z.measures[s.measure]; s.zone == nil {
+			s.zone = &zoneMeasure{origin: m.originLocked(s.sender), zone: name, measure: s.measure}
+			z.measures[s.measure] = s.zone
+			if m.newCharts++; m.newCharts <= chartsMax { // keeps its first readings, in case the next frame selects it
+				s.zone.buckets = new([bucketCount]bucket)
+			}
+		}
+		s.zone.devices++
+		m.zonesChanged = true
+	}
+	if s.zone != nil && s.Unit != "" {
+		s.zone.unit = s.Unit
+	}
+}
+
+func (m *model) leaveZoneLocked(s *series) {
+	if s.zone == nil {
+		return
+	}
+	m.zonesChanged = true
+	if s.zone.devices--; s.zone.devices > 0 {
+		return
+	}
+	z := m.zones[s.zone.zone]
+	if delete(z.measures, s.measure); len(z.measures) == 0 {
+		delete(m.zones, s.zone.zone)
+	}
+}
+
+// selectChartsLocked shares the live charts among the zones. In a zone, the measures with the most devices come first.
+func (m *model) selectChartsLocked() {
+	m.charted, m.newCharts = m.charted[:0], 0
+	each := min(zoneChartsMax, max(1, chartsMax/max(1, len(m.zones))))
+	for _, z := range inTurns(slices.Collect(maps.Values(m.zones))) {
+		measures := inTurns(slices.Collect(maps.Values(z.measures)))
+		slices.SortStableFunc(measures, func(a, b *zoneMeasure) int { return cmp.Compare(b.devices, a.devices) })
+		for i, one := range measures {
+			if i >= each || len(m.charted) == chartsMax {
+				one.buckets = nil
+				continue
+			}
+			if m.charted = append(m.charted, one); one.buckets == nil {
+				one.buckets = new([bucketCount]bucket)
+			}
+		}
+	}
+	slices.SortFunc(m.charted, func(a, b *zoneMeasure) int {
+		return cmp.Or(cmp.Compare(a.zone, b.zone), cmp.Compare(a.measure, b.measure))
+	})
+}
+
+// add puts a value into its bucket, unless that is older than the ring. The time must not be in the future.
+func (z *zoneMeasure) add(timeMs int64, v float64) {
+	n := timeMs / bucketLength.Milliseconds()
+	if z.buckets == nil || n < 0 || n <= z.newest-int64(bucketCount) {
+		return
+	}
+	b := &z.buckets[n%int64(bucketCount)]
+	if b.number != n {
+		*b = bucket{number: n, min: v, max: v}
+	}
+	b.sum, b.count = b.sum+v, b.count+1
+	b.min, b.max = min(b.min, v), max(b.max, v)
+	z.newest, z.changed = max(z.newest, n), true
+}
+
+// points are those of the newest n buckets that hold anything, oldest first.
+func (z *zoneMeasure) points(n int) []pointOut {
+	out := []pointOut{}
+	for i := max(0, z.newest-int64(n)+1); i <= z.newest; i++ {
+		if b := z.buckets[i%int64(bucketCount)]; b.number == i && b.count > 0 {
+			out = append(out, pointOut{i * bucketLength.Milliseconds(), b.sum / float64(b.count), b.min, b.max, b.count})
+		}
+	}
+	return out
+}
