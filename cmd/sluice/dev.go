@@ -59,7 +59,7 @@ func devCommand() *cobra.Command {
 	f.StringVar(&d.edge.HTTP.Listen, "edge-http", d.edge.HTTP.Listen, "the gateway's address for HTTP")
 	f.StringVar(&d.page, "page", d.page, "address of the page")
 	f.StringVar(&d.sim, "sim", d.sim, "the simulator's address for /metrics, /healthz and /status")
-	f.StringVar(&d.scenario, "scenario", d.scenario, "scenario file of the simulated city (default: 1,008 devices in six zones)")
+	f.StringVar(&d.scenario, "scenario", d.scenario, "scenario file of the simulated city (default: 1,008 sensors in six zones and 22 devices of common kinds)")
 	f.IntVar(&d.devices, "devices", d.devices, "simulated devices, at least; 0 for none (default: as the scenario says)")
 	f.StringVar(&d.alerts.File, "alerts", d.alerts.File, "file of rules that raise alerts (default: a few about the simulated city)")
 	f.StringVar(&d.mappings, "mappings", "", "mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
@@ -175,6 +175,9 @@ func (d *dev) fleet(logger *slog.Logger) (*firmwaresim.Fleet, error) {
 		return nil, nil
 	}
 	s := firmwaresim.Default()
+	if d.devices < 0 {
+		s = firmwaresim.Mixed() // --devices and --scenario give exactly what they ask for
+	}
 	if d.scenario != "" {
 		var err error
 		if s, err = firmwaresim.Load(d.scenario); err != nil {
