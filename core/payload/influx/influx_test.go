@@ -181,8 +181,9 @@ func TestValidate(t *testing.T) {
 		"m,a=b v=1 1\n\n# comment\nm s=\"a\nb\"\n": "<nil>",
 		"m v=1\n\nm v=1,w=x":                       `line 3: field "w": invalid value "x"`,
 		"m s=\"a\nb\"\nm v=1 1.5":                  `line 3: invalid timestamp "1.5": expected an integer`,
-		`{"v": 1}`:                                 "line 1: no fields: expected measurement[,tag=value] field=value [timestamp]",
-		"# comment":                                "the payload has no lines",
+		`{"v": 1}`: "line 1: no fields: expected measurement[,tag=value] " +
+			"field=value [timestamp]",
+		"# comment": "the payload has no lines",
 	} {
 		if got := fmt.Sprint(influx.Validate([]byte(body), "ns")); got != want {
 			t.Errorf("%q: got %s, want %s", body, got, want)

@@ -80,7 +80,8 @@ func TestAliasesHoldUntilTheNextBirth(t *testing.T) {
 		step{"DDATA/n/a", message(10, aliased(0, 254), aliased(0, 2)), fmt.Sprintf(header, "x"), "g/n/a x=-2\ng/n/a x=2"},
 		step{"DDATA/n/b", message(11, aliased(0, 3)), fmt.Sprintf(header, "y"), "g/n/b y=3"},
 		step{"DDATA/n/b", message(12, int8Metric("y", 4)), "", "g/n/b y=4"},
-		step{"DBIRTH/n/b", message(13, int8Metric("y", 1, metricAlias, 0), int8Metric("z", 1, metricAlias, 0)), "changed", ""},
+		step{"DBIRTH/n/b", message(13, int8Metric("y", 1, metricAlias, 0), int8Metric("z", 1, metricAlias, 0)),
+			"changed", ""},
 		step{
 			"DDATA/n/b", message(14, pb(metricName, "y", metricScalar, 5), aliased(0, 6)),
 			`rebirth unresolved {"metrics":[{"name":"y","type":"Int8"}]}`,
