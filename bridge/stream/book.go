@@ -182,7 +182,8 @@ func (b *Book) silencedLocked(c *Change, now time.Time) bool {
 
 // about tells whether a silence is about an alert.
 func (c *Change) about(a *Change) bool {
-	return like(c.Rule, a.Rule) && like(c.Zone, a.Zone) && like(c.Measure, a.Measure) && like(c.Device, a.Device) && like(c.Key, a.Key)
+	device := like(c.Device, a.Device) || a.RecordKey != "" && like(c.Device, a.RecordKey)
+	return like(c.Rule, a.Rule) && like(c.Zone, a.Zone) && like(c.Measure, a.Measure) && device && like(c.Key, a.Key)
 }
 
 // begun is when a silence has begun, also one that somebody has ended.

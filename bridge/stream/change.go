@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"math"
@@ -24,6 +25,7 @@ const (
 const (
 	ReasonForgotten = "nothing was heard for too long"
 	ReasonRemoved   = "its rule is gone"
+	ReasonRenamed   = "its readings now have other names"
 )
 
 // Change is the value of a record in the topic of alerts, in JSON. A change that is written again has the same ID.
@@ -51,10 +53,16 @@ type Change struct {
 	By       string    `json:"by,omitempty"`       // who acknowledged or silenced
 	Note     string    `json:"note,omitempty"`
 	Until    time.Time `json:"until,omitzero"` // of a silence
+
+	// Name is the device's display name, from the device list.
+	Name string `json:"name,omitempty"`
+	// RecordKey is the key of the device's records, if it is neither a city key nor Device. Silences match it as a
+	// device name.
+	RecordKey string `json:"record_key,omitempty"`
 }
 
 // placeholders stand in texts and templates for what a change says.
-var placeholders = []string{"{id}", "{alert}", "{state}", "{rule}", "{topic}", "{severity}", "{zone}", "{measure}", "{device}", "{key}", "{value}", "{unit}", "{limit}", "{since}", "{time}", "{text}", "{secret}"}
+var placeholders = []string{"{id}", "{alert}", "{state}", "{rule}", "{topic}", "{severity}", "{zone}", "{measure}", "{device}", "{key}", "{value}", "{unit}", "{limit}", "{since}", "{time}", "{text}", "{secret}", "{name}"}
 
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 
@@ -75,7 +83,7 @@ func (c *Change) Fill(template, language, secret string, escape func(string) str
 		text = c.Text.FR
 	}
 	values := []string{c.ID, c.Alert, c.State, c.Rule, c.Topic, c.Severity, c.Zone, c.Measure, c.Device, c.Key, number(c.Value, language), units(c.Unit), number(c.Limit, language),
-		c.Since.Format(time.RFC3339), c.Time.Format(time.RFC3339), text, secret}
+		c.Since.Format(time.RFC3339), c.Time.Format(time.RFC3339), text, secret, cmp.Or(c.Name, c.Device)}
 	return placeholder.ReplaceAllStringFunc(template, func(p string) string {
 		if i := slices.Index(placeholders, p); i >= 0 {
 			return escape(values[i])
@@ -153,21 +161,35 @@ func (r *rule) sentence(c *Change, language string) string {
 
 // where names what the alert is about.
 func (c *Change) where(w map[string]string) string {
-	place, device := c.Measure+w["in"]+c.Zone, c.Device
-	if strings.Trim(device, "0123456789") == "" {
-		device = w["device"] + device // a number alone says nothing
+	measure := c.Measure
+	if measure == "value" && c.Zone == "" || hasLevel(c.Key, measure) {
+		measure = "" // it adds nothing
 	}
+	place := joinNames(w["in"], measure, c.Zone)
+	subject := cmp.Or(c.Key, c.Device)
 	switch {
-	case c.Key != "":
-		return c.Key
-	case c.Zone == "" && c.Device == "":
-		return c.Topic
-	case c.Zone == "":
-		return device
-	case c.Device != "":
-		return device + " (" + place + ")"
+	case subject == "" && c.Zone == "":
+		return joinNames(w["in"], measure, c.Topic)
+	case subject == "":
+		return place
+	case c.Key == "" && strings.Trim(subject, "0123456789") == "":
+		subject = w["device"] + subject // a number alone says nothing
 	}
-	return place
+	if c.Name != "" {
+		subject, place = c.Name, joinNames(", ", subject, place)
+	}
+	if place == "" {
+		return subject
+	}
+	return subject + " (" + place + ")"
+}
+
+// joinNames joins two names, either of which may be empty.
+func joinNames(separator, a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + separator + b
 }
 
 // span writes a duration without the units that are nothing: 30m.

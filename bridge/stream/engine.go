@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"time"
-	"unicode/utf8"
 
-	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/record"
 )
 
 const (
-	// groupsMax bounds what an engine remembers: ten thousand devices under a few rules for each of them.
-	groupsMax = 100_000
-	// routesMax bounds the keys whose groups are remembered, so that they need not be found again for each record.
-	routesMax = 200_000
+	// groupsMax limits the groups of a topic. One sender can use three quarters of it (see payload.Budget), which is
+	// enough for ten thousand devices under ten rules.
+	groupsMax = 140_000
 	// keyBytesMax bounds the names of groups: what is longer is nobody's sensor.
 	keyBytesMax = 1000
 	// forgetAfter is how long after its last reading a group is forgotten, or two windows if that is longer. Its alert ends with it.
@@ -27,6 +26,7 @@ type Record struct {
 	Key       string
 	Value     []byte
 	Time      int64 // ms
+	Headers   []record.Header
 }
 
 // Engine judges the readings of one topic by its rules. It is a pure state machine: records and the time go in, changes of alerts and the state to
@@ -36,11 +36,25 @@ type Engine struct {
 	rules  []*rule
 	now    int64 // ms, by the readings' time
 	groups map[*rule]map[groupKey]*group
-	count  int // of groups
-	routes map[string]*route
+	count  int      // of groups
 	news   []*group // with changes that are not confirmed
 	gone   []*group // forgotten: their states are to be deleted
 	Counts Counts
+
+	mappings Mappings
+	matcher  matcher
+	budget   *payload.Budget
+
+	// See rename.go.
+	hasLegacy  bool     // a legacy group was loaded
+	renamed    []*group // their states are not stored under the new name yet
+	unverified map[sourceKey][]*group
+	latest     map[string]*group // by source
+
+	// Memory that Add reuses.
+	message message
+	samples []sample
+	fed     []*group
 }
 
 // Counts of an engine since its start.
@@ -49,18 +63,17 @@ type Counts struct {
 	Unread   int64 `json:"records_unread"`    // records that are no readings
 	Late     int64 `json:"readings_too_late"` // readings that came too late for a rule
 	Refused  int64 `json:"readings_refused"`  // readings of groups for which there is no room
+	// SkippedReadings were not selected by a rule, or cannot be compared with a threshold.
+	SkippedReadings int64 `json:"readings_skipped"`
 }
 
-// route is where the readings of a key go.
-type route struct {
-	source reading.Source
-	groups []*group
-	plain  bool // some group takes the reading's value, and not a field
-}
-
-// NewEngine makes an engine with the rules that are about the topic.
+// NewEngine makes an engine with the rules that are about the topic. It uses the built-in profiles until
+// SetMappings is called.
 func NewEngine(topic string, rules []Rule) *Engine {
-	e := &Engine{topic: topic, groups: map[*rule]map[groupKey]*group{}, routes: map[string]*route{}}
+	e := &Engine{
+		topic: topic, groups: map[*rule]map[groupKey]*group{}, mappings: defaultMappings(),
+		budget: payload.NewBudget(groupsMax), unverified: map[sourceKey][]*group{}, latest: map[string]*group{},
+	}
 	for i, r := range rules {
 		if r.Topic == topic {
 			c := compile(r, i, &e.news)
@@ -83,47 +96,79 @@ func (e *Engine) Reach() time.Duration {
 	return reach
 }
 
-// Add takes a record. Time advances to that of the record.
+// Add takes a record. Time advances to that of the record, never to a time in its payload.
 func (e *Engine) Add(r Record) {
-	to := e.route(r.Key)
-	if to == nil || len(to.groups) == 0 {
+	if len(r.Key) > keyBytesMax {
+		e.Counts.Unread++
 		return
 	}
-	e.Advance(r.Time)
-	if slices.ContainsFunc(to.groups, func(g *group) bool { return g.gone }) { // they were silent for so long that they have just been forgotten
-		to = e.route(r.Key)
+	to := e.matcher.route(r.Key, e.rules)
+	if len(to.rules) == 0 || r.Value == nil {
+		return
 	}
-	var values []reading.Reading
-	if to.plain {
-		var ok bool
-		if values, ok = reading.Decode(to.source, r.Value, r.Time); !ok {
-			e.Counts.Unread++
-		}
+	m := e.decode(r, to)
+	if len(m.Source) > keyBytesMax {
+		e.Counts.Unread++
+		return
 	}
-	for _, g := range to.groups {
-		if nextOf(g.skip, r.Partition) > r.Offset {
-			continue
-		}
-		if g.rule.Field != "" {
-			if v, ok := reading.Field(r.Value, g.rule.Field); ok {
-				e.put(g, r.Time, v, "")
-			} else {
-				e.Counts.Unread++
-			}
-		} else {
-			for _, v := range values {
-				e.put(g, r.Time, v.Value, v.Unit)
-			}
-		}
+	samples := e.collect(m)
+	if len(samples) > 0 || len(to.whole) > 0 {
+		e.Advance(r.Time)
+	}
+	e.verify(m)
+	e.fed = e.fed[:0]
+	for i := range samples {
+		e.put(m, &samples[i])
+	}
+	// Each group is evaluated once, with all samples of the message, so their order does not matter.
+	for _, g := range e.fed {
+		g.evaluate()
 		g.reached(r)
 	}
 }
 
-func (e *Engine) put(g *group, t int64, v float64, unit string) {
-	e.Counts.Readings++
-	if !g.add(t, v, unit) {
-		e.Counts.Late++
+// put adds a sample to its group.
+func (e *Engine) put(m *message, s *sample) {
+	if s.time/s.step < e.now/s.step-s.lateness {
+		e.Counts.Readings++
+		e.skip(s.rule, SkipLate, s.from.Device)
+		return
 	}
+	g := e.inherit(m, s)
+	if g == nil {
+		if g = e.groupOf(m, s); g == nil {
+			e.skip(s.rule, SkipRefused, s.from.Device)
+			return
+		}
+		defer e.attribute(g, m, s) // after the sample has updated the group's time
+	}
+	if nextOf(g.skip, m.Partition) > m.Offset {
+		return
+	}
+	e.Counts.Readings++
+	if !g.add(s.time, s.value, s.unit) {
+		e.skip(s.rule, SkipLate, s.from.Device)
+		return
+	}
+	if !g.fed {
+		g.fed, g.fedAt, e.fed = true, s.time, append(e.fed, g)
+	}
+	g.fedAt = max(g.fedAt, s.time)
+}
+
+// groupOf finds or creates the group of a sample. It returns nil if a limit is reached.
+func (e *Engine) groupOf(m *message, s *sample) *group {
+	if g := e.groups[s.rule][s.group]; g != nil {
+		return g
+	}
+	owner := payload.Owner{Sender: m.Sender(), Zone: s.from.Zone, Device: s.from.Device}
+	if e.budget.Add(owner) != nil {
+		return nil
+	}
+	g := &group{groupKey: s.group, rule: s.rule, owner: owner, now: e.now / s.step}
+	e.groups[s.rule][s.group] = g
+	e.count++
+	return g
 }
 
 // reached notes that the record is in the group's state.
@@ -135,48 +180,6 @@ func (g *group) reached(r Record) {
 		}
 	}
 	g.applied = append(g.applied, offset{Partition: r.Partition, Next: r.Offset + 1})
-}
-
-// route finds the groups of a key, and makes those that are new.
-func (e *Engine) route(key string) *route {
-	if to := e.routes[key]; to != nil {
-		return to
-	}
-	if len(key) > keyBytesMax || !utf8.ValidString(key) {
-		e.Counts.Unread++
-		return nil
-	}
-	source, ok := reading.ParseTopic(key)
-	if !ok {
-		source = reading.Source{Device: key}
-	}
-	to := &route{source: source}
-	sensor := groupKey{Zone: source.Zone, Measure: source.Kind, Device: source.Device, Key: key}
-	whole := true
-	for _, r := range e.rules {
-		if !r.concerns(sensor) {
-			continue
-		}
-		g := e.groups[r][r.of(sensor)]
-		if g == nil {
-			if e.count >= groupsMax {
-				e.Counts.Refused++
-				whole = false
-				continue
-			}
-			g = &group{groupKey: r.of(sensor), rule: r, now: e.now / r.step}
-			e.groups[r][g.groupKey] = g
-			e.count++
-		}
-		to.groups, to.plain = append(to.groups, g), to.plain || r.Field == ""
-	}
-	if whole { // otherwise there may be room later
-		if len(e.routes) >= routesMax {
-			clear(e.routes)
-		}
-		e.routes[key] = to
-	}
-	return to
 }
 
 // Advance tells the time. Windows that end before it are judged; it never goes back.
@@ -191,10 +194,14 @@ func (e *Engine) Advance(now int64) {
 			continue
 		}
 		forgotten := now - max(forgetAfter, 2*r.Window).Milliseconds()
-		for k, g := range e.groups[r] {
+		for _, g := range e.groups[r] {
+			if g.obsolete != 0 && now-g.obsolete > r.Window.Milliseconds() {
+				e.forget(g, ReasonRenamed)
+				continue
+			}
 			g.advance(now / r.step)
 			if g.heard < forgotten && g.heard != 0 {
-				e.forget(r, k, g)
+				e.forget(g, ReasonForgotten)
 			}
 		}
 	}
@@ -215,13 +222,13 @@ func (e *Engine) Resume(now int64) {
 	}
 }
 
-func (e *Engine) forget(r *rule, k groupKey, g *group) {
+func (e *Engine) forget(g *group, reason string) {
 	if g.open != nil {
-		g.end(e.now, g.live.Value, ReasonForgotten)
+		g.end(e.now, g.live.Value, reason)
 	}
-	delete(e.groups[r], k)
+	delete(e.groups[g.rule], g.groupKey)
 	e.count--
-	clear(e.routes) // they lead to it
+	e.budget.Remove(g.owner)
 	e.drop(g)
 }
 

@@ -7,59 +7,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/datadriven"
 	"github.com/google/go-cmp/cmp"
-	"go.yaml.in/yaml/v3"
 )
 
 // began is when transcripts begin.
 var began = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-
-// TestTranscripts runs testdata/engine. Commands: rules (a list in YAML), read (lines with time, key and value), advance (to a time), restart, resume (a restart at that time).
-func TestTranscripts(t *testing.T) {
-	datadriven.Walk(t, "testdata/engine", func(t *testing.T, path string) {
-		var rules []Rule
-		var e *Engine
-		var next int64
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			switch d.Cmd {
-			case "rules":
-				rules = nil
-				if err := yaml.Unmarshal([]byte(d.Input), &rules); err != nil {
-					t.Fatal(err)
-				}
-				if err := CheckRules(rules); err != nil {
-					return err.Error() + "\n"
-				}
-				if e == nil {
-					e = NewEngine("t", rules)
-				} else {
-					e = reborn(t, e, rules)
-				}
-			case "read":
-				for line := range strings.Lines(d.Input) {
-					f := strings.Fields(line)
-					e.Add(Record{Offset: next, Key: f[1], Value: []byte(f[2]), Time: began.Add(duration(t, f[0])).UnixMilli()})
-					next++
-				}
-			case "advance":
-				e.Advance(began.Add(duration(t, strings.TrimSpace(d.Input))).UnixMilli())
-			case "restart":
-				e = reborn(t, e, rules)
-			case "resume":
-				e = reborn(t, e, rules)
-				e.Resume(began.Add(duration(t, strings.TrimSpace(d.Input))).UnixMilli())
-			}
-			out := transcribe(e.Changes())
-			e.Confirm()
-			return out
-		})
-	})
-}
 
 func duration(t *testing.T, text string) time.Duration {
 	d, err := time.ParseDuration(text)
@@ -67,32 +22,6 @@ func duration(t *testing.T, text string) time.Duration {
 		t.Fatal(err)
 	}
 	return d
-}
-
-// reborn is an engine with the state of another one.
-func reborn(t *testing.T, e *Engine, rules []Rule) *Engine {
-	out := NewEngine("t", rules)
-	out.now = e.now
-	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			if err := out.Load(g.encode()); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return out
-}
-
-func transcribe(changes []Change) string {
-	var out strings.Builder
-	for _, c := range changes {
-		fmt.Fprintf(&out, "%v %s since %v: %s", c.Time.Sub(began), c.State, c.Since.Sub(began), c.Text.EN)
-		if c.Reason != "" {
-			fmt.Fprintf(&out, " (%s)", c.Reason)
-		}
-		out.WriteString("\n")
-	}
-	return out.String()
 }
 
 // city makes records of a few devices whose values drift, some of them late, in two partitions.
@@ -118,6 +47,22 @@ func city(r *rand.Rand, n int, late time.Duration) []Record {
 	return out
 }
 
+// diversify turns half of the devices into ones without a zone, which send several measures, samples and garbage.
+func diversify(r *rand.Rand, records []Record) {
+	for i := range records {
+		record := &records[i]
+		device, v := record.Key[len(record.Key)-1], record.Value
+		if device < '3' {
+			continue
+		}
+		record.Key = fmt.Sprintf("plant/%c", device)
+		record.Value = fmt.Appendf(nil, `[{"n":"a","v":%s,"t":-90},{"n":"a","v":%s},{"n":"b","v":%s,"t":-400}]`, v, v, v)
+		if r.IntN(10) == 0 {
+			record.Value = []byte("garbage")
+		}
+	}
+}
+
 func number64(v float64) *float64 { return &v }
 
 // everyFunction has a rule for each function.
@@ -130,6 +75,7 @@ func everyFunction() []Rule {
 		{Name: "rate", Topic: "t", Function: "rate", Above: number64(1), By: "key"},
 		{Name: "count", Topic: "t", Function: "count", Below: number64(3), Window: 2 * time.Minute},
 		{Name: "silence", Topic: "t", Function: "silence", Window: 4 * time.Minute},
+		{Name: "measures", Topic: "t", Measures: []string{"a", "b"}, Above: number64(30)},
 	}
 }
 
@@ -138,6 +84,9 @@ func TestCrashesChangeNoAlert(t *testing.T) {
 	for seed := range uint64(10) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		records := city(r, 1500, 5*time.Minute)
+		if seed%2 == 1 {
+			diversify(r, records)
+		}
 		whole := NewEngine("t", everyFunction())
 		var want []string
 		for _, record := range records {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"sluice/core/payload"
 )
 
 // groupKey names what a rule looks at together. Fields that do not matter for the rule are empty.
 type groupKey struct{ Zone, Measure, Device, Key string }
 
-// of is the group of a sensor.
+// of is the group of a sensor for a rule that counts messages, and the name of a legacy group.
 func (r *rule) of(k groupKey) groupKey {
 	switch r.By {
 	case "device":
@@ -44,6 +46,15 @@ type group struct {
 	outbox  []Change   // not known to be in the topic of alerts
 	dirty   bool       // not in the topic of states
 	gone    bool       // forgotten: its state is to be deleted
+
+	owner     payload.Owner // who the budget charges for it
+	origin    origin
+	name      string // the device's display name
+	recordKey string // see Change.RecordKey
+	obsolete  int64  // ms: when its name seemed to go out of use; 0 while it is in use
+	formerKey []byte // of the state that it had under another name
+	fed       bool   // it has samples that are not evaluated yet
+	fedAt     int64  // ms: the time of the newest of them
 }
 
 type interval struct {
@@ -80,12 +91,17 @@ func (g *group) add(t int64, v float64, unit string) bool {
 		g.unit = unit
 	}
 	g.slices = add(g.slices, index, v, index < g.now)
+	return true
+}
+
+// evaluate evaluates the current window after samples were added.
+func (g *group) evaluate() {
+	g.fed = false
 	from := g.now - slicesPerWindow + 1
 	if g.rule.counts() && g.rule.falling {
 		from-- // the slice that is being filled is short: a window with it must not seem to lack readings
 	}
-	g.judge(from, g.now, max(t, g.now*g.rule.step))
-	return true
+	g.judge(from, g.now, max(g.fedAt, g.now*g.rule.step))
 }
 
 // judge compares a window with the threshold as things are known now.
@@ -106,7 +122,7 @@ func (g *group) judge(from, to, t int64) {
 
 // advance closes slices until the one with the index to is being filled.
 func (g *group) advance(to int64) {
-	for g.now < to && g.heard != 0 {
+	for g.now < to && g.heard != 0 && g.obsolete == 0 {
 		t := (g.now + 1) * g.rule.step
 		g.judge(g.now-slicesPerWindow+1, g.now, t)
 		g.conclude(g.now - g.rule.lateness)
@@ -184,6 +200,7 @@ func (g *group) begin(l level, t int64) *Change {
 		Function: r.Function, Value: l.Value, Unit: g.unit, Limit: r.limit, Since: time.UnixMilli(l.Since).UTC(), Time: time.UnixMilli(t).UTC(),
 	}
 	c.ID, c.OwnText, c.Falling = c.Alert+"-"+c.State, r.Text != Text{}, r.falling
+	c.Name, c.RecordKey = g.name, g.recordKey
 	c.Text = r.say(&c)
 	g.tell(c)
 	return &c

@@ -35,7 +35,7 @@ type Rule struct {
 	Devices  []string      `yaml:"devices"`  // likewise
 	Keys     []string      `yaml:"keys"`     // likewise, of records
 	By       string        `yaml:"by"`       // zone; device for silence
-	Field    string        `yaml:"field"`    // of JSON payloads; "": the reading's value
+	Field    string        `yaml:"field"`    // of JSON or CBOR payloads; "": the reading's value
 	Function string        `yaml:"function"` // average
 	Window   time.Duration `yaml:"window"`   // five minutes
 	Above    *float64      `yaml:"above"`
@@ -197,7 +197,8 @@ type rule struct {
 	limit    float64
 	until    float64
 	falling  bool
-	news     *[]*group // where groups with changes are noted
+	news     *[]*group           // where groups with changes are noted
+	skipped  map[string]*Skipped // by reason
 }
 
 func compile(r Rule, place int, news *[]*group) *rule {
@@ -209,6 +210,7 @@ func compile(r Rule, place int, news *[]*group) *rule {
 	r.Window = cmp.Or(r.Window, defaultWindow)
 	r.Late = cmp.Or(r.Late, r.Window)
 	c := &rule{Rule: r, place: place, step: r.Window.Milliseconds() / slicesPerWindow, hold: r.For.Milliseconds(), falling: r.Below != nil, news: news}
+	c.skipped = map[string]*Skipped{}
 	c.lateness = (r.Late.Milliseconds() + c.step - 1) / c.step
 	if c.falling {
 		c.limit = *r.Below

@@ -1,11 +1,14 @@
 package stream
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"sluice/core/payload"
 )
 
 // stateVersion of groupState: a release leaves states of a later one alone, and its groups begin anew.
@@ -29,6 +32,12 @@ type groupState struct {
 	Applied []offset   `cbor:"13,keyasint"`
 	Outbox  []Change   `cbor:"14,keyasint,omitempty"`
 	Slices  []slice    `cbor:"15,keyasint"`
+
+	// A legacy group has none of these.
+	Origin    origin `cbor:"16,keyasint,omitzero"`
+	Name      string `cbor:"17,keyasint,omitempty"`
+	RecordKey string `cbor:"18,keyasint,omitempty"`
+	Obsolete  int64  `cbor:"19,keyasint,omitempty"`
 }
 
 // State is a record of the topic of states: a key, and a value that is nil when the state is to be deleted.
@@ -54,6 +63,7 @@ func (g *group) stateKey() []byte {
 func (g *group) encode() State {
 	value, err := stateEncoder.Marshal(groupState{
 		stateVersion, g.rule.By, g.rule.step, g.now, g.first, g.heard, g.unit, g.live, g.final, g.amended, g.told, g.open, g.serial, g.applied, g.outbox, g.slices,
+		g.origin, g.name, g.recordKey, g.obsolete,
 	})
 	if err != nil {
 		panic("BUG: encode state: " + err.Error())
@@ -74,12 +84,26 @@ func (e *Engine) Urgent(together bool) []State {
 			g.outbox, g.dirty = changes, false
 		}
 	}
+	return append(out, e.moves()...)
+}
+
+// moves stores renamed groups under their new names and deletes the former ones. Otherwise a successor would find an
+// alert under both names.
+func (e *Engine) moves() (out []State) {
+	for _, g := range e.renamed {
+		if g.dirty && !g.gone {
+			out = append(out, g.encode())
+			g.dirty = false
+		}
+		out = append(out, State{Key: g.formerKey})
+	}
+	e.renamed = nil
 	return out
 }
 
 // States are all states that changed since they were last asked for.
 func (e *Engine) States() []State {
-	var out []State
+	out := e.moves()
 	for _, g := range e.gone {
 		out = append(out, State{Key: g.stateKey()})
 	}
@@ -117,8 +141,12 @@ func (e *Engine) Load(s State) error {
 	g := restore(e.rules[at], k, kept)
 	if e.groups[g.rule][k] == nil {
 		e.count++
+		e.budget.Restore(g.owner)
 	}
 	e.groups[g.rule][k] = g
+	e.hasLegacy = e.hasLegacy || g.origin.Source == ""
+	e.distrust(g)
+	e.remember(g)
 	if len(g.outbox) > 0 {
 		e.news = append(e.news, g)
 	}
@@ -129,6 +157,8 @@ func (e *Engine) Load(s State) error {
 func restore(r *rule, k groupKey, kept groupState) *group {
 	g := &group{groupKey: k, rule: r, now: kept.Now, first: kept.First, heard: kept.Heard, unit: kept.Unit, live: kept.Live, final: kept.Final, amended: kept.Amended,
 		told: kept.Told, open: kept.Open, serial: kept.Serial, applied: kept.Applied, skip: slices.Clone(kept.Applied), outbox: kept.Outbox, slices: kept.Slices}
+	g.origin, g.name, g.recordKey, g.obsolete = kept.Origin, kept.Name, kept.RecordKey, kept.Obsolete
+	g.owner = payload.Owner{Zone: cmp.Or(g.origin.Zone, k.Zone), Device: cmp.Or(g.origin.Device, k.Device)}
 	if kept.Step != r.step { // the rule has another window now: readings are summed up anew, and an alert that is on stays
 		g.now = kept.Now * kept.Step / r.step
 		g.first, g.slices, g.final, g.amended = g.now, nil, level{}, false

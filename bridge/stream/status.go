@@ -23,6 +23,7 @@ type TopicStatus struct {
 	Now     time.Time `json:"now"` // by the readings' time
 	Backlog int64     `json:"backlog_records"`
 	Counts
+	Skipped []Skipped `json:"skipped,omitempty"`
 }
 
 // note keeps how a worker is.
@@ -31,9 +32,17 @@ func (s *Stream) note(w *worker) {
 	for _, p := range w.merge.parts {
 		t.Backlog += max(0, p.end-p.next)
 	}
+	t.Skipped = w.engine.Skipped()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.topics[w.topic] = t
+	for _, skipped := range t.Skipped {
+		if k := [2]string{skipped.Rule, skipped.Reason}; !s.mu.logged[k] {
+			s.mu.logged[k] = true
+			s.o.Logger.Warn("a rule skips data; /status has the counts", "rule", skipped.Rule,
+				"skipped", skipTexts[skipped.Reason][0], "names", skipped.Names, "fix", skipped.Fix)
+		}
+	}
 	if t.Backlog == 0 {
 		s.mu.problem = ""
 	}
@@ -51,6 +60,7 @@ func (s *Stream) forget(topic string) {
 
 func (c *Counts) add(o Counts) {
 	c.Readings, c.Unread, c.Late, c.Refused = c.Readings+o.Readings, c.Unread+o.Unread, c.Late+o.Late, c.Refused+o.Refused
+	c.SkippedReadings += o.SkippedReadings
 }
 
 // Status may be called from anywhere.
@@ -89,6 +99,7 @@ func (s *Stream) register() {
 	s.set.NewGauge("sluice_alerts_late_readings_total", total(func(c Counts) int64 { return c.Late }))
 	s.set.NewGauge("sluice_alerts_unread_records_total", total(func(c Counts) int64 { return c.Unread }))
 	s.set.NewGauge("sluice_alerts_refused_readings_total", total(func(c Counts) int64 { return c.Refused }))
+	s.set.NewGauge("sluice_alerts_skipped_readings_total", total(func(c Counts) int64 { return c.SkippedReadings }))
 	s.set.NewGauge("sluice_alerts_groups", func() float64 {
 		return float64(sum(s.Status().Topics, func(t TopicStatus) int64 { return int64(t.Groups) }))
 	})

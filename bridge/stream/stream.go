@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"sluice/core/payload/decode"
 )
 
 // Group is the consumer group in which bridges share the work.
@@ -34,8 +36,9 @@ const (
 // Options of a stream.
 type Options struct {
 	Brokers    []string
-	KgoOptions []kgo.Opt // TLS, SASL
-	Rules      []Rule    // checked
+	KgoOptions []kgo.Opt      // TLS, SASL
+	Rules      []Rule         // checked
+	Mappings   *decode.Source // nil: the built-in profiles
 	Logger     *slog.Logger
 }
 
@@ -51,7 +54,8 @@ type Stream struct {
 		sync.Mutex
 		topics   map[string]*TopicStatus
 		problem  string
-		finished Counts // of workers that ended
+		logged   map[[2]string]bool // rules and reasons of skips
+		finished Counts             // of workers that ended
 	}
 }
 
@@ -61,7 +65,7 @@ func Open(o Options) (*Stream, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Stream{o: o, book: NewBook(), set: metrics.NewSet()}
-	s.mu.topics = map[string]*TopicStatus{}
+	s.mu.topics, s.mu.logged = map[string]*TopicStatus{}, map[[2]string]bool{}
 	client, err := kgo.NewClient(s.writing()...)
 	if err != nil {
 		return nil, fmt.Errorf("configure the alerts' client: %w", err)

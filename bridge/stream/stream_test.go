@@ -35,7 +35,13 @@ func fake(t *testing.T) *kfake.Cluster {
 // bridge runs a stream until the test or stop ends it.
 func bridge(t *testing.T, brokers []string, rules ...Rule) (s *Stream, stop func()) {
 	t.Helper()
-	s, err := Open(Options{Brokers: brokers, Rules: rules, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	return run(t, Options{Brokers: brokers, Rules: rules})
+}
+
+func run(t *testing.T, o Options) (s *Stream, stop func()) {
+	t.Helper()
+	o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/reading"
 )
 
 const (
@@ -56,6 +58,7 @@ type worker struct {
 // newWorker goes on from what was kept.
 func (s *Stream) newWorker(topic string, l *ledger, from *kept) *worker {
 	w := &worker{s: s, topic: topic, ledger: l, engine: NewEngine(topic, s.o.Rules), merge: NewMerger(), behind: -1, saved: time.Now(), absent: map[int32]bool{}}
+	w.engine.SetMappings(CurrentMappings(s.o.Mappings))
 	if from == nil || from.position.Next == nil {
 		w.saved = time.Time{} // where it begins is kept at once: a successor could not find the place again in a recording, whose readings are old
 	}
@@ -213,6 +216,9 @@ func (w *worker) turn(ctx context.Context) error {
 	if err := w.fetch(ctx); err != nil {
 		return err
 	}
+	if w.s.o.Mappings.Decoder() != w.engine.mappings.decoder {
+		w.engine.SetMappings(CurrentMappings(w.s.o.Mappings))
+	}
 	for r := w.merge.Pop(time.Now()); r != nil; r = w.merge.Pop(time.Now()) {
 		w.take(r)
 	}
@@ -270,7 +276,16 @@ func (w *worker) take(r *kgo.Record) {
 	} else if w.behind < 0 || age < w.behind {
 		w.behind = age
 	}
-	w.engine.Add(Record{Partition: r.Partition, Offset: r.Offset, Key: string(r.Key), Value: r.Value, Time: t})
+	w.engine.Add(RecordOf(r, now))
+}
+
+// RecordOf converts a Kafka record. A timestamp after now, in milliseconds, becomes now.
+func RecordOf(r *kgo.Record, now int64) Record {
+	m := reading.MessageOf(r)
+	return Record{
+		Partition: r.Partition, Offset: r.Offset, Key: string(r.Key), Value: r.Value, Time: min(m.Time, now),
+		Headers: m.Headers,
+	}
 }
 
 // tell writes changes of alerts. Their groups' states have them first, so that a successor tells them, too, with the same ids.

@@ -25,7 +25,9 @@ type alerts struct {
 }
 
 func openAlerts(core []string, options []kgo.Opt, rules alertRules, mappings *decode.Source, logger *slog.Logger) (*alerts, error) {
-	s, err := stream.Open(stream.Options{Brokers: core, KgoOptions: options, Rules: rules.Rules, Logger: logger.With("component", "alerts")})
+	s, err := stream.Open(stream.Options{
+		Brokers: core, KgoOptions: options, Rules: rules.Rules, Mappings: mappings, Logger: logger.With("component", "alerts"),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -85,13 +87,24 @@ func (a *alerts) During(zone, measure, device string, from, to time.Time) any {
 		if alert.State == stream.Resolved {
 			end = alert.Time
 		}
-		about := alert.Zone == zone && (alert.Measure == "" || alert.Measure == measure) && (device == "" || alert.Device == "" || alert.Device == device)
-		if about && alert.Since.Before(to) && end.After(from) {
+		if onChart(&alert.Change, zone, measure, device) && alert.Since.Before(to) && end.After(from) {
 			out = append(out, alert)
 		}
 	}
 	slices.SortStableFunc(out, func(x, y stream.Alert) int { return y.Since.Compare(x.Since) })
 	return out[:min(len(out), shownMax)]
+}
+
+// onChart reports whether an alert is about a series, or about its whole zone if device is "".
+func onChart(c *stream.Change, zone, measure, device string) bool {
+	if c.Zone != zone || c.Measure != "" && c.Measure != measure {
+		return false
+	}
+	if c.Device == "" {
+		return zone != "" // devices without a zone have no alerts in common
+	}
+	// The device of a silence alert may be the topic that carries one measure.
+	return device == "" || c.Device == device || c.Device == device+"/"+measure
 }
 
 // Acknowledge says that somebody at the page knows of an alert.

@@ -20,21 +20,24 @@ import (
 
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/conf"
+	"sluice/core/payload/decode"
 )
 
 type alertTest struct {
 	connection
-	rule   string
-	csv    string
-	from   string
-	french bool
+	rule     string
+	csv      string
+	from     string
+	mappings string
+	french   bool
 }
 
 func alertTestCommand() *cobra.Command {
 	var o alertTest
 	c := &cobra.Command{
 		Use: "test FILE", Short: "Print the alerts that rules would have raised in the past of their topics, or in a CSV file", Args: args(cobra.ExactArgs(1)), RunE: o.run,
-		Long: "Print the alerts that rules would have raised. Nobody is told.\n\n" +
+		Long: "Print the alerts that rules would have raised. No notification is sent.\n" +
+			"Readings and records that a rule skips are reported on standard error.\n\n" +
 			"A CSV file has columns named timestamp and value, and if need be zone, measure, device and key. Without these its name is the device.",
 		Example: "  sluice alert test alerts.yaml --from -7d\n  sluice alert test alerts.yaml --rule hot --csv machine.csv",
 	}
@@ -42,6 +45,7 @@ func alertTestCommand() *cobra.Command {
 	c.Flags().StringVar(&o.rule, "rule", "", "only this rule")
 	c.Flags().StringVar(&o.csv, "csv", "", "readings from this file and not from the rules' topics")
 	c.Flags().StringVar(&o.from, "from", "earliest", "where to begin: earliest, an offset, a time or how long ago, as consume --from takes them")
+	c.Flags().StringVar(&o.mappings, "mappings", "", mappingsUsage)
 	c.Flags().BoolVar(&o.french, "french", false, "texts in French")
 	return c
 }
@@ -51,29 +55,38 @@ func (o *alertTest) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return hintConfig(err)
 	}
-	var changes []stream.Change
+	mappings, err := decode.Open(o.mappings)
+	if err != nil {
+		return hintConfig(err)
+	}
+	t := newTry(rules, stream.CurrentMappings(mappings))
 	switch {
 	case len(rules) == 0:
 		return usage(c, fmt.Errorf("%s: no rule %q", files[0], o.rule))
 	case o.csv != "":
-		changes, err = tryCSV(o.csv, rules)
+		err = t.addCSV(o.csv)
 	default:
 		where, bad := parsePosition(o.from)
 		if bad != nil {
 			return usage(c, fmt.Errorf("--from %w", bad))
 		}
 		err = o.withAdmin(c, func(ctx context.Context, admin *kadm.Client) error {
-			changes, err = o.tryTopics(c, admin, rules, where)
-			return err
+			return o.tryTopics(c, admin, t, where)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	return o.print(c, changes)
+	for _, topic := range sortedKeys(t.engines) {
+		for _, skipped := range t.engines[topic].Skipped() {
+			fmt.Fprintln(c.ErrOrStderr(), skipped)
+		}
+	}
+	return o.print(c, t.changes)
 }
 
-// load reads the rules from a file of rules, or from a bridge's configuration.
+// load reads the rules from a file of rules, or from a bridge's configuration, whose mappings apply unless
+// --mappings is given.
 func (o *alertTest) load(name string) ([]stream.Rule, error) {
 	kind, err := guessKind(name)
 	if err != nil {
@@ -88,7 +101,7 @@ func (o *alertTest) load(name string) ([]stream.Rule, error) {
 		if err := config.Alerts.load(); err != nil {
 			return nil, err
 		}
-		all = config.Alerts.Set
+		all, o.mappings = config.Alerts.Set, cmp.Or(o.mappings, config.Mappings)
 	} else if err := conf.Load(name, &all); err != nil {
 		return nil, err
 	}
@@ -147,11 +160,12 @@ type try struct {
 	changes []stream.Change
 }
 
-func newTry(rules []stream.Rule) *try {
+func newTry(rules []stream.Rule, mappings stream.Mappings) *try {
 	t := &try{engines: map[string]*stream.Engine{}}
 	for _, r := range rules {
 		if t.engines[r.Topic] == nil {
 			t.engines[r.Topic] = stream.NewEngine(r.Topic, rules)
+			t.engines[r.Topic].SetMappings(mappings)
 		}
 	}
 	return t
@@ -167,14 +181,13 @@ func (t *try) add(topic string, r stream.Record) {
 }
 
 // tryTopics reads each topic up to its end of now.
-func (o *alertTest) tryTopics(c *cobra.Command, admin *kadm.Client, rules []stream.Rule, where position) ([]stream.Change, error) {
-	t := newTry(rules)
+func (o *alertTest) tryTopics(c *cobra.Command, admin *kadm.Client, t *try, where position) error {
 	for _, topic := range sortedKeys(t.engines) {
 		if err := o.tryTopic(c, admin, t, topic, where); err != nil {
-			return nil, fmt.Errorf("read %s: %w", topic, err)
+			return fmt.Errorf("read %s: %w", topic, err)
 		}
 	}
-	return t.changes, nil
+	return nil
 }
 
 func (o *alertTest) tryTopic(c *cobra.Command, admin *kadm.Client, t *try, topic string, where position) error {
@@ -206,7 +219,7 @@ func (o *alertTest) tryTopic(c *cobra.Command, admin *kadm.Client, t *try, topic
 			if r.Attrs.IsControl() {
 				continue
 			}
-			t.add(topic, stream.Record{Partition: r.Partition, Offset: r.Offset, Key: string(r.Key), Value: r.Value, Time: r.Timestamp.UnixMilli()})
+			t.add(topic, stream.RecordOf(r, time.Now().UnixMilli()))
 		}
 	}
 	return ctx.Err()
@@ -215,17 +228,17 @@ func (o *alertTest) tryTopic(c *cobra.Command, admin *kadm.Client, t *try, topic
 // csvTimes are the ways in which recordings write a time.
 var csvTimes = []string{time.DateTime, time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04"}
 
-// tryCSV judges a file as if it was the topic of each rule.
-func tryCSV(name string, rules []stream.Rule) ([]stream.Change, error) {
+// addCSV evaluates a file as if it was the topic of each rule.
+func (t *try) addCSV(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
-		return nil, fmt.Errorf("read readings: %w", err)
+		return fmt.Errorf("read readings: %w", err)
 	}
 	defer file.Close()
 	rows := csv.NewReader(file)
 	head, err := rows.Read()
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return fmt.Errorf("read %s: %w", name, err)
 	}
 	column := func(row []string, names ...string) string {
 		for i, h := range head {
@@ -235,25 +248,26 @@ func tryCSV(name string, rules []stream.Rule) ([]stream.Change, error) {
 		}
 		return ""
 	}
-	t := newTry(rules)
 	device := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))
 	for offset := int64(0); ; offset++ {
 		row, err := rows.Read()
 		if errors.Is(err, io.EOF) {
-			return t.changes, nil
+			return nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
+			return fmt.Errorf("read %s: %w", name, err)
 		}
 		at, err := csvTime(column(row, "timestamp", "time"))
 		value := column(row, "value")
 		if _, bad := strconv.ParseFloat(value, 64); err != nil || bad != nil {
 			line, _ := rows.FieldPos(0)
-			return nil, fmt.Errorf("%s: line %d: must have a column timestamp with a time and a column value with a number: %w", name, line, errors.Join(err, bad))
+			return fmt.Errorf("%s: line %d: must have a column timestamp with a time and a column value with a number: %w", name, line, errors.Join(err, bad))
 		}
 		key := column(row, "key")
 		if zone := column(row, "zone"); key == "" && zone != "" {
 			key = "city/" + zone + "/" + cmp.Or(column(row, "measure"), "value") + "/" + cmp.Or(column(row, "device"), device)
+		} else if measure := column(row, "measure"); key == "" && measure != "" {
+			key = cmp.Or(column(row, "device"), device) + "/" + measure
 		}
 		for topic := range t.engines {
 			t.add(topic, stream.Record{Offset: offset, Key: cmp.Or(key, cmp.Or(column(row, "device"), device)), Value: []byte(value), Time: at})

@@ -1,0 +1,128 @@
+package stream
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/decode"
+	"sluice/core/record"
+)
+
+func texts(e *Engine) (out []string) {
+	for _, c := range e.Changes() {
+		out = append(out, c.Text.EN)
+	}
+	return out
+}
+
+func TestFieldOfCBOR(t *testing.T) {
+	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", Field: "t", Above: number64(30)}})
+	e.Add(Record{Key: "lab/1", Value: []byte("\xa2\x61t\x18\x2d\x62rh\x05"), Time: began.UnixMilli()})
+	if diff := cmp.Diff([]string{"lab/1 (t): average 45, above 30"}, texts(e)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestHistoricalReadingsAreNotCurrent(t *testing.T) {
+	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", Above: number64(30)}})
+	for i, age := range []time.Duration{time.Hour, 0, -time.Hour} {
+		r := payload.Reading{
+			Time: began.Add(-age).UnixMilli(), Device: "plc", Measure: "t", Value: payload.Int(90), Primary: true, Historical: true,
+		}
+		e.Add(Record{
+			Offset: int64(i), Key: "plc", Value: canonical.Append(nil, &r), Headers: canonical.AppendHeaders(nil, &r),
+			Time: began.UnixMilli(),
+		})
+	}
+	if want := (Counts{Readings: 1, Late: 1, SkippedReadings: 2}); e.Counts != want || len(texts(e)) > 0 || e.Groups() > 0 {
+		t.Errorf("got %+v, alerts %q and %d groups, want %+v only", e.Counts, texts(e), e.Groups(), want)
+	}
+}
+
+func TestInventedNamesDoNotCrowdOutOtherDevices(t *testing.T) {
+	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", Measures: []string{"*"}, Above: number64(30)}})
+	e.budget = payload.NewBudget(4000)
+	send := func(client, topic, value string) {
+		headers := []record.Header{{Key: payload.HeaderClient, Value: []byte(client)}}
+		e.Add(Record{Key: topic, Value: []byte(value), Headers: headers, Time: began.UnixMilli()})
+	}
+	for i := range 2500 {
+		send("a", "fields", fmt.Sprintf(`{"f%d":1}`, i))
+	}
+	for i := range 2500 {
+		send("b", "devices", fmt.Sprintf(`{"device":"d%d","t":1}`, i))
+	}
+	send("c", "plant/7/temperature", "45")
+	if e.Groups() != 3001 || e.Counts.Refused != 2000 || len(texts(e)) != 1 {
+		t.Errorf("got %d groups, %+v and alerts %q", e.Groups(), e.Counts, texts(e))
+	}
+	if s := e.Skipped(); len(s) != 1 || s[0].Reason != SkipRefused || s[0].Count != 2000 || len(s[0].Names) != examplesMax {
+		t.Errorf("skipped %+v", s)
+	}
+}
+
+func TestSilencesMatchTheWholeKey(t *testing.T) {
+	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", By: "device", Above: number64(30)}})
+	e.Add(Record{Key: "plant/7/temperature", Value: []byte("45"), Time: began.UnixMilli()})
+	alert := e.Changes()[0]
+	for device, want := range map[string]bool{"plant/7/temperature": true, "*/temperature": true, "plant/7": true, "plant/7/level": false} {
+		value, err := json.Marshal(Silence(Change{Device: device}, began, began.Add(time.Hour)))
+		must(t, err)
+		b := NewBook()
+		b.Take(0, began, value)
+		if got := b.IsSilenced(&alert, began); got != want {
+			t.Errorf("silence on %q: got %v", device, got)
+		}
+	}
+}
+
+// The alert of a renamed legacy group must not be open under its former name after a crash.
+func TestRenameIsStoredWithTheChange(t *testing.T) {
+	s := newScript()
+	s.run(t, "rules", "[{name: hot, topic: t, by: device, above: 30}]")
+	s.run(t, "read", "0s boiler 40")
+	s.e.Confirm()
+	g := s.e.groups[s.e.rules[0]][groupKey{Measure: "value", Device: "boiler"}]
+	g.groupKey, g.origin = groupKey{Device: "boiler"}, origin{}
+	s.restart(t)
+	s.run(t, "read", "1m boiler 31\n2m boiler 0")
+	s.store(s.e.Urgent(true))
+	if len(s.stored) != 1 || s.stored[`["t","hot","","value","boiler",""]`] == nil {
+		t.Errorf("stored %q", s.stored)
+	}
+}
+
+func TestMappingsReloadInARunningStream(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "mappings.yaml")
+	must(t, os.WriteFile(file, nil, 0o600))
+	mappings, err := decode.Open(file)
+	must(t, err)
+	brokers := cluster(t)
+	s, _ := run(t, Options{Brokers: brokers, Mappings: mappings, Rules: []Rule{
+		{Name: "hot", Topic: "readings", Above: number64(30), Window: 2 * time.Second, Late: time.Minute},
+	}})
+	reading := func() *kgo.Record {
+		topic := kgo.RecordHeader{Key: payload.HeaderTopic, Value: []byte("plant/7/temperature")}
+		return &kgo.Record{Topic: "readings", Key: []byte("k"), Value: []byte("45"), Headers: []kgo.RecordHeader{topic}}
+	}
+	produce(t, brokers, reading())
+	await(t, s, "the first alert", func(a []Alert) bool { return len(a) == 1 })
+	must(t, os.WriteFile(file, []byte(`mappings: [{match: {filter: "plant/#"}, device: "boiler-${2}"}]`), 0o600))
+	must(t, mappings.Reload())
+	produce(t, brokers, reading())
+	got := await(t, s, "its end", func(a []Alert) bool { return slices.Equal(states(a), []string{Firing, Resolved}) })
+	if !strings.HasPrefix(got[0].Text.EN, "boiler-7 (temperature)") || got[1].Reason != ReasonRenamed {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -1,0 +1,167 @@
+package stream
+
+import (
+	"slices"
+
+	"sluice/core/payload"
+)
+
+// origin describes the latest message that a group received. It is zero for a legacy group: one that a release without
+// the reading model stored, and that has not been fed under the current naming yet.
+type origin struct {
+	Source   string `cbor:"0,keyasint"`
+	Zone     string `cbor:"1,keyasint,omitempty"`
+	Device   string `cbor:"2,keyasint,omitempty"` // "" if the message did not identify its device
+	Digest   uint64 `cbor:"3,keyasint,omitempty"` // of all mappings
+	Revision uint64 `cbor:"4,keyasint,omitempty"` // of the mapping that matched
+}
+
+// sourceKey is an MQTT topic, and optionally one of the devices that use it.
+type sourceKey struct{ source, device string }
+
+// SetMappings changes how records are decoded. The next message from each source shows whether its groups are still
+// in use.
+func (e *Engine) SetMappings(m Mappings) {
+	e.mappings = m
+	clear(e.unverified)
+	for _, r := range e.rules {
+		for _, g := range e.groups[r] {
+			e.distrust(g)
+		}
+	}
+}
+
+// distrust has a group verified against the next message from its source.
+func (e *Engine) distrust(g *group) {
+	o := g.origin
+	add := func(k sourceKey) { e.unverified[k] = append(e.unverified[k], g) }
+	if o.Device != "" {
+		add(sourceKey{o.Source, o.Device}) // the device list may give it another zone
+	}
+	if o.Source != "" && (o.Device == "" || o.Digest != e.mappings.digest) {
+		add(sourceKey{source: o.Source})
+	}
+}
+
+// verify marks the groups as obsolete whose names a message shows to have changed. It runs before the message's samples
+// are added, and a sample clears the mark.
+func (e *Engine) verify(m *message) {
+	// These messages were one value to a legacy group, and may be several measures or none now.
+	if m.Ignored || m.Format == "senml" || m.Mapping != "" {
+		for _, r := range m.route.whole {
+			if g := e.legacyGroup(r, m); g != nil && r.Field == "" {
+				e.obsolete(g, m)
+			}
+		}
+	}
+	if len(e.unverified) == 0 {
+		return
+	}
+	check := func(k sourceKey, changed func(*origin) bool) {
+		for _, g := range e.unverified[k] {
+			if g.origin.Source == m.Source && changed(&g.origin) {
+				e.obsolete(g, m)
+			} else if g.origin.Source == m.Source {
+				g.origin.Digest, g.dirty = e.mappings.digest, true
+			}
+		}
+		delete(e.unverified, k)
+	}
+	revision := e.mappings.revisions[m.Mapping]
+	for i := range m.Readings {
+		r := &m.Readings[i]
+		check(sourceKey{m.Source, r.Device}, func(o *origin) bool {
+			return o.Device == r.Device && o.Zone != r.Zone || o.Digest != e.mappings.digest && o.Revision != revision
+		})
+	}
+	check(sourceKey{source: m.Source}, func(o *origin) bool {
+		return o.Device == "" && len(m.Readings) > 0 || o.Digest != e.mappings.digest && o.Revision != revision
+	})
+}
+
+// obsolete suspends a group. It is removed unless it receives a sample within a window.
+func (e *Engine) obsolete(g *group, m *message) {
+	if g.obsolete == 0 {
+		g.obsolete, g.dirty = max(e.now, m.Time), true
+	}
+}
+
+// attribute records that a sample belongs to a group.
+func (e *Engine) attribute(g *group, m *message, s *sample) {
+	o := origin{m.Source, s.from.Zone, s.from.Device, e.mappings.digest, e.mappings.revisions[m.Mapping]}
+	if s.guessed {
+		o.Device = ""
+	}
+	g.origin, g.obsolete, g.name, g.recordKey = o, 0, "", ""
+	if g.Device != "" {
+		g.name = s.name
+		if key := m.route.names; key.Zone == "" && key.Key != g.Device {
+			g.recordKey = key.Key
+		}
+	}
+	if k := (sourceKey{source: m.Source}); s.guessed && !slices.Contains(e.unverified[k], g) {
+		e.distrust(g)
+	}
+	if !m.isCity {
+		e.remember(g)
+	}
+}
+
+// remember notes a group that knows the device of its source, for messages that cannot be decoded.
+func (e *Engine) remember(g *group) {
+	if g.origin.Device == "" || g.rule.Function != "silence" && g.rule.Field == "" {
+		return
+	}
+	source := g.origin.Source
+	if other := e.latest[source]; other != nil && other.origin.Source == source && other.heard > g.heard {
+		return
+	}
+	if len(e.latest) >= groupsMax {
+		clear(e.latest)
+	}
+	e.latest[source] = g
+}
+
+// legacyGroup returns the legacy group of a message's key, or nil.
+func (e *Engine) legacyGroup(r *rule, m *message) *group {
+	if !e.hasLegacy {
+		return nil
+	}
+	if g := e.groups[r][r.of(m.route.names)]; g != nil && g.origin.Source == "" {
+		return g
+	}
+	return nil
+}
+
+// inherit hands a legacy group over to the group that now takes its samples. It returns the legacy group if that has
+// to take the sample instead, because an alert of its own is open or pending.
+func (e *Engine) inherit(m *message, s *sample) *group {
+	old := e.legacyGroup(s.rule, m)
+	if old == nil || !s.legacy || !s.whole || old.groupKey == s.group {
+		return nil
+	}
+	// A legacy group may pool several devices. Its alert goes to the first one that is itself beyond the threshold.
+	breaching := s.counts() || s.Function == "rate" || s.beyond(s.value, s.until)
+	switch {
+	case e.groups[s.rule][s.group] != nil || old.Zone != "" && old.Device == "":
+		e.obsolete(old, m)
+		if s.Function == "silence" && old.open != nil && nextOf(old.skip, m.Partition) <= m.Offset {
+			old.end(max(e.now, m.Time), 1, "")
+		}
+		return nil
+	case old.live.Beyond && !breaching:
+		old.obsolete = 0
+		return old
+	}
+	if pooled := old.Key+old.Device == "" || m.Key != m.Source; pooled && !old.live.Beyond && !s.counts() {
+		old.slices, old.final = nil, level{}
+	}
+	old.formerKey = old.stateKey()
+	delete(e.groups[s.rule], old.groupKey)
+	e.budget.Remove(old.owner)
+	old.groupKey, old.owner = s.group, payload.Owner{Zone: s.from.Zone, Device: s.from.Device}
+	e.budget.Restore(old.owner)
+	e.groups[s.rule][s.group] = old
+	e.renamed = append(e.renamed, old)
+	return nil
+}

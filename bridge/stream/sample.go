@@ -1,0 +1,140 @@
+package stream
+
+import (
+	"slices"
+
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// sample is a value that a message contributes to one group.
+type sample struct {
+	match
+	group   groupKey
+	from    groupKey // the series
+	name    string   // the device's display name
+	guessed bool     // the device is a guess from the topic
+	legacy  bool     // a release without the reading model would have taken this value too
+	time    int64
+	value   float64
+	unit    string
+}
+
+// collect finds the samples of a message, and counts what the rules skip.
+func (e *Engine) collect(m *message) []sample {
+	e.samples = e.samples[:0]
+	for i := range m.Readings {
+		r := &m.Readings[i]
+		for _, mt := range e.matcher.matches(m.route, m.names(r)) {
+			switch {
+			case mt.Field != "":
+			case mt.Function != "silence":
+				e.collectValue(m, mt, r)
+			case mt.measure || mt.whole:
+				e.collectSign(m, mt, r, false)
+			}
+		}
+	}
+	if m.route.field {
+		e.collectFields(m)
+	}
+	if m.Err != nil {
+		e.collectUnrecognised(m)
+	}
+	return e.samples
+}
+
+// collectValue adds a reading for a rule with a threshold.
+func (e *Engine) collectValue(m *message, mt match, r *payload.Reading) {
+	v, numeric := r.Value.Float()
+	t, timed := m.timeOf(r, mt.rule)
+	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
+	// A count includes each number of a SenML pack, whatever its name.
+	counted := mt.Function == "count" && mt.whole && (r.Primary || m.Format == "senml" && r.Value.Kind() != payload.Boolean)
+	selected := counted || mt.measure && (r.Primary || len(mt.Measures) > 0)
+	switch {
+	case !selected && (mt.measure || mt.whole && !m.hasCityMeasure):
+		e.skip(mt.rule, SkipNotSelected, r.Measure)
+	case !selected:
+	case !numeric:
+		e.skip(mt.rule, SkipText, r.Measure)
+	case !timed:
+		e.skip(mt.rule, SkipHistorical, r.Device)
+	case counted:
+		s.group, s.legacy = mt.messageGroup(m, s.from), true
+		e.samples = append(e.samples, s)
+	default:
+		s.group = mt.seriesGroup(s.from, m.isMain(r))
+		e.samples = append(e.samples, s)
+	}
+}
+
+// collectSign adds a sign of life for a silence rule, unless the previous reading gave the same one.
+func (e *Engine) collectSign(m *message, mt match, r *payload.Reading, guessed bool) {
+	s := sample{match: mt, from: m.names(r), name: r.Name, guessed: guessed, legacy: true, time: m.Time}
+	s.group = mt.messageGroup(m, s.from)
+	recent := e.samples[max(0, len(e.samples)-len(m.route.rules)):]
+	if !slices.ContainsFunc(recent, func(o sample) bool { return o.rule == s.rule && o.group == s.group }) {
+		e.samples = append(e.samples, s)
+	}
+}
+
+// collectFields adds the values of rules with a field. They read the payload itself, whatever the mappings say.
+func (e *Engine) collectFields(m *message) {
+	subject, known := e.subject(m)
+	from := m.names(&subject)
+	for _, mt := range e.matcher.matches(m.route, from) {
+		if mt.Field == "" {
+			continue
+		}
+		s := sample{match: mt, from: from, name: subject.Name, legacy: true, time: m.Time}
+		s.guessed = !known && mt.Function == "silence"
+		if s.from.Measure = m.fieldMeasure(mt.Field); !mt.measure && !Fits(mt.Measures, s.from.Measure) {
+			continue
+		}
+		var ok bool
+		if s.value, ok = decode.Field(m.Value, mt.Field); !ok {
+			e.Counts.Unread++
+			e.note(mt.rule, SkipNoField, subject.Device)
+			continue
+		}
+		if s.group = mt.seriesGroup(s.from, true); mt.counts() {
+			s.group = mt.messageGroup(m, s.from)
+		}
+		e.samples = append(e.samples, s)
+	}
+}
+
+// collectUnrecognised takes a message without readings as a sign of life, and counts it for the other rules.
+func (e *Engine) collectUnrecognised(m *message) {
+	subject, known := e.subject(m)
+	matches := e.matcher.matches(m.route, m.names(&subject))
+	unread := false
+	for _, mt := range matches {
+		switch {
+		case mt.Field != "" || !mt.measure && (m.isCity || mt.Function == "silence"):
+		case mt.Function == "silence":
+			unread = true
+			e.collectSign(m, mt, &subject, !known)
+		default:
+			unread = true
+			e.note(mt.rule, SkipUnrecognised, m.Source)
+		}
+	}
+	if !known && !m.isCity {
+		// The last level may be a measure, as in plant/7/status. That matters to a rule that names the device plant/7.
+		subject = payload.Reading{Device: parent(m.topic)}
+		e.mappings.decoder.Devices().Apply(&subject)
+		for _, mt := range e.matcher.matches(m.route, m.names(&subject)) {
+			k := mt.messageGroup(m, m.names(&subject))
+			named := mt.Function == "silence" && mt.Field == "" && mt.measure && !slices.Contains(matches, mt)
+			if named && e.groups[mt.rule][k] != nil {
+				unread = true
+				e.collectSign(m, mt, &subject, false)
+			}
+		}
+	}
+	if unread {
+		e.Counts.Unread++
+	}
+}

@@ -1,0 +1,98 @@
+package stream
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sluice/core/payload"
+)
+
+// Reasons why a rule did not evaluate a reading or a record.
+const (
+	SkipNotSelected  = "not_selected"
+	SkipText         = "text"
+	SkipHistorical   = "historical"
+	SkipLate         = "late"
+	SkipRefused      = "refused"
+	SkipNoField      = "no_field"
+	SkipUnrecognised = "unrecognised"
+)
+
+// examplesMax limits the names that are kept for each rule and reason. They are examples for a person to read.
+const examplesMax = 10
+
+// skipTexts has the problem and the fix for each reason.
+var skipTexts = map[string][2]string{
+	SkipNotSelected: {"readings of measures that the rule does not select",
+		"to evaluate them, list them in the rule's measures"},
+	SkipText: {"text readings", "convert the text to numbers with values in a mapping"},
+	SkipHistorical: {"historical readings without a time in the past",
+		"check the clocks of these devices"},
+	SkipLate: {"readings that arrived too late", "increase the rule's late setting"},
+	SkipRefused: {"readings that exceed the limits on groups",
+		"narrow the rule's measures or devices, or ignore these devices with a mapping"},
+	SkipNoField: {"records without a number or boolean in the rule's field",
+		"check the field's path, or narrow the rule's devices or keys"},
+	SkipUnrecognised: {"records that were not recognised", "`sluice readings test` shows the reason"},
+}
+
+// Skipped describes what one rule did not evaluate for one reason.
+type Skipped struct {
+	Rule   string `json:"rule"`
+	Reason string `json:"reason"`
+	Count  int64  `json:"count"`
+	// Names are the first measures, devices or topics that were affected.
+	Names []string `json:"names"`
+	Fix   string   `json:"fix"`
+}
+
+// String returns a line for people.
+func (s Skipped) String() string {
+	names := make([]string, len(s.Names))
+	for i, name := range s.Names {
+		names[i] = strconv.Quote(name)
+	}
+	return fmt.Sprintf("rule %q skipped %s (%d; %s): %s",
+		s.Rule, skipTexts[s.Reason][0], s.Count, strings.Join(names, ", "), s.Fix)
+}
+
+// skip counts a reading that a rule does not evaluate.
+func (e *Engine) skip(r *rule, reason, name string) {
+	switch reason {
+	case SkipLate:
+		e.Counts.Late++
+	case SkipRefused:
+		e.Counts.Refused++
+	default:
+		e.Counts.SkippedReadings++
+	}
+	e.note(r, reason, name)
+}
+
+func (e *Engine) note(r *rule, reason, name string) {
+	s := r.skipped[reason]
+	if s == nil {
+		s = &Skipped{Rule: r.Name, Reason: reason, Fix: skipTexts[reason][1]}
+		r.skipped[reason] = s
+	}
+	if s.Count++; len(s.Names) < examplesMax {
+		if name = name[:min(len(name), payload.NameBytesMax)]; !slices.Contains(s.Names, name) {
+			s.Names = append(s.Names, strings.Clone(name))
+		}
+	}
+}
+
+// Skipped returns what the rules did not evaluate since the engine started, in the order of the rules.
+func (e *Engine) Skipped() (out []Skipped) {
+	for _, r := range e.rules {
+		for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
+			s := *r.skipped[reason]
+			s.Names = slices.Sorted(slices.Values(s.Names))
+			out = append(out, s)
+		}
+	}
+	return out
+}
