@@ -40,9 +40,9 @@ func configCheckCommand() *cobra.Command {
 				if err := bridge.Alerts.load(); err != nil {
 					return fmt.Errorf("%s: alerts.file: %w", name, err)
 				}
-				if _, err := decode.Open(bridge.Mappings); err != nil {
-					return fmt.Errorf("%s: mappings: %w", name, err)
-				}
+			}
+			if _, err := decode.Open(mappingsOf(config)); err != nil {
+				return fmt.Errorf("%s: mappings: %w", name, err)
 			}
 			out = append(out, checked{name, found})
 		}

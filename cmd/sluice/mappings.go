@@ -37,6 +37,17 @@ func isMappingsFile(name string) bool {
 	return len(top) > 0 && !hasPath
 }
 
+// mappingsOf returns the mappings file that the configuration of a bridge or of connectors names.
+func mappingsOf(config conf.Validator) string {
+	switch config := config.(type) {
+	case *bridgeFile:
+		return config.Mappings
+	case *connectFile:
+		return config.Mappings
+	}
+	return ""
+}
+
 // reloadMappings is the part of a process that applies changes to the mappings file.
 func reloadMappings(source *decode.Source, logger *slog.Logger) proc.Part {
 	return proc.Part{Name: "mappings", Why: "reloads the mappings file", Run: func(ctx context.Context) error {

@@ -32,6 +32,7 @@ func New(c Config, devices *devicelist.List) (*Decoder, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
+	d.computeDigests()
 	return d, nil
 }
 

@@ -27,6 +27,9 @@ type Decoder struct {
 	profiles []*mapping
 	timezone *time.Location
 	devices  *devicelist.List
+
+	digest    uint64
+	revisions map[string]uint64
 }
 
 // Result is the outcome of decoding one message. Reusing a Result saves allocations, but overwrites its Readings.

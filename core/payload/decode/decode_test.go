@@ -155,6 +155,8 @@ func TestDevicesThatShareATopicStayApart(t *testing.T) {
 		{"sensors/data", `{"deviceId":"a1","t":3}`, "sensors/data/a1 | t = 3 *"},
 		{"sensors/data", `{"id":"pump-3","t":3}`, "sensors/data/pump-3 | t = 3 *"},
 		{"sensors/data", `{"id":"4711","t":3}`, "sensors/data | t = 3 [{id 4711}] *"},
+		{"x/sensor-10", `[{"device":"sensor-1","t":3},{"device":"sensor-10","t":4}]`,
+			"x/sensor-10/sensor-1 | t = 3 *\nx/sensor-10 | t = 4 *"},
 		{"sensors/level", `{"device":7,"value":3}`, "sensors/7 | level = 3 *"},
 		{"sensors/a1", `{"device":"a1","value":3}`, "sensors/a1 | value = 3 *"},
 		{"gw", `[{"sensor_id":1,"t":3},{"sensor_id":2,"t":4}]`, "gw/1 | t = 3 *\ngw/2 | t = 4 *"},

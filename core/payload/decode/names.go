@@ -146,16 +146,18 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 // clip shortens a name that is too long anyway, so that it is cheap to repeat in readings that are then rejected.
 func clip(name string) string { return name[:min(len(name), payload.NameBytesMax+1)] }
 
-// below appends an identifier from the payload to the device that the topic names, unless the topic contains it. A
-// payload alone never names a device, so a client cannot report for a topic that it may not publish to.
+// below appends an identifier from the payload to the device that the topic names, unless it is a level of that
+// name. A payload alone never names a device, so a client cannot report for a topic that it may not publish to.
 func below(device, id string) string {
-	const distinctive = 6 // a shorter identifier could be a part of a level by chance
-	if id == "" || len(id) >= distinctive && strings.Contains(device, id) {
+	if id == "" {
 		return device
 	}
-	last := id[strings.LastIndexByte(id, ':')+1:]
+	short := id
+	if strings.HasPrefix(id, "urn:") {
+		short = id[strings.LastIndexByte(id, ':')+1:]
+	}
 	for level := range strings.SplitSeq(device, "/") {
-		if strings.EqualFold(level, id) || level == last && strings.HasPrefix(id, "urn:") {
+		if strings.EqualFold(level, id) || level == short {
 			return device
 		}
 	}
