@@ -43,6 +43,9 @@ func TestAllocationIsProportionalToThePayload(t *testing.T) {
 	for name, text := range map[string]string{
 		"long parent":     `{"` + long + `":{` + repeat(fields, `"f%d":1,`) + "}}",
 		"long device":     `{"device":"` + long + `",` + repeat(fields, `"f%d":1,`) + "}",
+		"long name":       `{"name":"` + long + `","value":1,` + repeat(fields, `"f%d":1,`) + "}",
+		"long quality":    `{"quality":"` + strings.ToUpper(long) + `","a":1,` + repeat(fields, `"f%d":"x",`) + "}",
+		"long outer id":   `{"device":"` + long + `","data":[` + repeat(fields, `{"sensor_id":%d,"a":1},`) + "]}",
 		"short device":    `{"device":"d",` + repeat(fields, `"f%d":1,`) + "}",
 		"long unit":       `{"unit":"` + long + `","samples":[` + repeat(fields, `[17977%05d,1],`) + "]}",
 		"long base name":  `[{"bn":"` + long + `"},` + repeat(fields, `{"n":"%d","v":1},`) + "]",

@@ -1,21 +1,25 @@
 // Package document finds the readings in a parsed JSON or CBOR document without a schema.
 //
 // Each number, numeric string and boolean is a measure named by its path. Field names identify times, units,
-// positions and identifiers (see roles.go). Other text becomes labels. docs/readings.md describes the rules.
+// positions and identifiers (see roles.go). Other text becomes labels. Where a document is ambiguous, a long name is
+// preferred to pooling two devices or measures. The work is linear in the size of the document. docs/readings.md
+// describes the rules.
 package document
 
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"sluice/core/payload"
 )
 
-// arrayMax limits an array of values without times. A longer one is a waveform or an image, not a set of measures.
-const arrayMax = 64
+const (
+	// fieldsTypical is the number of fields whose roles fit on the stack.
+	fieldsTypical = 16
+	// unitSearchMax limits the objects in which each field's unit is searched for, which takes quadratic time.
+	unitSearchMax = 256
+)
 
 // Extract adds the readings of in.Document to out.
 func Extract(in *payload.Input, out *payload.Batch) {
@@ -35,7 +39,7 @@ type walker struct {
 // scope is what a node inherits from its ancestors. Measure holds the node's path.
 type scope struct {
 	payload.Reading
-	top     bool // the document itself, or a sample in an array
+	top     bool // the document itself, a sample in an array, or an envelope in one of these
 	element bool // an element of an array
 	fixed   bool // time fields do not apply
 }
@@ -54,11 +58,7 @@ func join(path, name string) string {
 }
 
 func (w *walker) node(n *payload.Node, s scope) {
-	if w.in.Omit != nil && s.Measure != "" && w.in.Omit(s.Measure) {
-		return
-	}
-	if len(s.Measure) > payload.NameBytesMax {
-		w.out.Skip(s.Measure, fmt.Sprintf("name is longer than %d bytes", payload.NameBytesMax))
+	if w.omits(s.Measure) || !w.fits(&s) {
 		return
 	}
 	switch n.Shape {
@@ -73,11 +73,22 @@ func (w *walker) node(n *payload.Node, s scope) {
 
 func (w *walker) keeps(path string) bool { return w.in.Keep != nil && w.in.Keep(path) }
 
+func (w *walker) omits(path string) bool { return w.in.Omit != nil && path != "" && w.in.Omit(path) }
+
+// fits reports whether the scope's names are within the limit. Every field below it would copy them.
+func (w *walker) fits(s *scope) bool {
+	if max(len(s.Measure), len(s.Device)) <= payload.NameBytesMax {
+		return true
+	}
+	w.out.Skip(s.Measure, fmt.Sprintf("name is longer than %d bytes", payload.NameBytesMax))
+	return false
+}
+
 // leaf adds a scalar. Text is a reading only if keepText is set.
 func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 	v, unit, numeric := n.Numeric()
 	switch {
-	case n.Shape == payload.Null:
+	case n.Shape == payload.Null || keepText && n.Shape == payload.Scalar && n.Value == payload.String(""):
 		w.out.Absent(s.Measure)
 		return
 	case n.Shape == payload.Invalid:
@@ -97,54 +108,93 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 }
 
 func (w *walker) object(n *payload.Node, s scope) {
-	var buf [16]role
-	f := w.classify(n, buf[:0], s)
+	var buf [fieldsTypical]role
+	f := w.classify(n, buf[:0], &s)
+	root, before := n == w.in.Document, len(w.out.Readings)
 	// Under a city key, the topic names a "value" object and the record times it.
-	city := w.in.City && s.top && !s.element && f.value != nil
-	s.fixed = s.fixed || city
+	s.fixed = s.fixed || w.in.City && root && f.of[value] != nil
 	w.describe(n, &f, &s)
-	if f.name != nil && !city {
-		s.Measure = join(s.Measure, f.name.Text())
+	if !root || !s.fixed {
+		s.Measure = join(join(s.Measure, f.of[part].Text()), f.of[name].Text())
 	}
-	if f.value != nil {
-		own := s
-		own.Primary = n == w.in.Document
-		own.Unit, own.Quality = cmp.Or(f.unit.Text(), s.Unit), qualityText(f.quality)
-		w.leaf(f.value, own, true)
+	if !w.fits(&s) {
+		return
 	}
+	if v := f.of[value]; v != nil {
+		w.value(v, &f, s, root)
+	}
+	columns := w.times(f.of[times], &s)
 	for i := range n.Children {
-		if child := &n.Children[i]; child != f.value {
-			w.field(n, child, f.roles[i], &f, s)
+		if child := &n.Children[i]; child != f.of[value] {
+			w.field(n, child, f.roles[i], &f, &s, columns)
 		}
+	}
+	// A tracker may report nothing but its position, which needs a reading to carry it.
+	if len(w.out.Readings) == before && f.of[value] == nil && f.of[latitude] != nil && s.Position != nil &&
+		(root || s.top && f.of[clock] != nil) {
+		w.leaf(f.of[latitude], s.child("lat"), false)
+		w.leaf(f.of[longitude], s.child("lon"), false)
 	}
 }
 
-// field adds a field of an object, unless it describes the other fields.
-func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer scope) {
-	s := outer.child(n.Key)
-	if n.Shape == payload.Array && f.value == nil && f.measures == 0 {
-		s.Unit = f.unit.Text()
+// value adds the value of an object such as {"value": 21, "unit": "C"}.
+func (w *walker) value(n *payload.Node, f *fields, s scope, primary bool) {
+	s.Unit, s.Quality = cmp.Or(f.of[unit].Text(), s.Unit), cmp.Or(qualityText(f.of[quality]), s.Quality)
+	if n.Shape == payload.Object {
+		s.top, s.element = false, false
+		w.node(n, s)
+	} else {
+		s.Primary = primary
+		w.leaf(n, s, true)
+	}
+}
+
+// times returns the times in an array, which may be nil.
+func (w *walker) times(n *payload.Node, s *scope) (all []int64) {
+	for i := 0; n != nil && i < len(n.Children); i++ {
+		all = append(all, w.timeOf(&n.Children[i], s))
+	}
+	return all
+}
+
+// field adds a field of an object, unless it describes the other fields. An array that is as long as columns has one
+// sample for each of these times.
+func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope, columns []int64) {
+	if at := w.keyTime(n.Key); at != nil {
+		w.timedNode(n, *outer, w.timeOf(at, outer))
+		return
+	}
+	s, container := outer.child(n.Key), n.Shape >= payload.Object
+	if container && (r == omitted || r == clock || r == times) || !container && r != measure && !w.keeps(s.Measure) {
+		return
 	}
 	switch {
-	case n.Shape == payload.Array && (r == list || r == value):
-		if w.in.Omit == nil || !w.in.Omit(s.Measure) {
-			w.array(n, s, outer.Measure)
-		}
-		return
-	case n.Shape >= payload.Object:
-	case r != measure && !w.keeps(s.Measure):
-		return
-	case f.value != nil && outer.Measure == "" && statistics[strings.ToLower(n.Key)]:
+	case n.Shape == payload.Object:
+		s.top = outer.top && r == list
+	case f.of[value] != nil && outer.Measure == "" && !container && isStatistic(n.Key):
 		s.Measure = "." + n.Key // the decoder prepends the name of the main value
-	case f.value == nil && f.measures == 1:
-		s.Unit, s.Quality = f.unit.Text(), qualityText(f.quality)
+	case f.of[value] == nil && (container && f.measures == 0 || !container && f.measures == 1):
+		s.Unit, s.Quality = f.of[unit].Text(), qualityText(f.of[quality])
 	}
-	if f.unitFields && len(parent.Children) <= arrayMax*4 {
-		if unit := unitBeside(parent, n.Key); unit != "" {
-			s.Unit = unit
-		}
+	if f.unitFields && len(parent.Children) <= unitSearchMax {
+		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)
 	}
-	w.node(n, s)
+	if n.Shape != payload.Array || w.omits(s.Measure) || !w.fits(&s) {
+		w.node(n, s)
+		return
+	}
+	path := s.Measure
+	if r == list || r == value {
+		path = outer.Measure
+	}
+	if len(n.Children) != len(columns) {
+		w.array(n, s, path)
+		return
+	}
+	s.Measure = path
+	for i, at := range columns {
+		w.timedNode(&n.Children[i], s, at)
+	}
 }
 
 // unitBeside returns the value of a field such as temperature_unit.
@@ -159,69 +209,67 @@ func unitBeside(parent *payload.Node, key string) string {
 }
 
 func qualityText(n *payload.Node) string {
-	if n != nil && n.Value.Kind() == payload.Boolean {
-		if n.Value == payload.Bool(true) {
-			return "good"
-		}
+	switch {
+	case n == nil || len(n.Text()) > payload.UnitBytesMax:
+		return ""
+	case n.Value == payload.Bool(true):
+		return "good"
+	case n.Value == payload.Bool(false):
 		return "bad"
 	}
 	return strings.ToLower(n.Text())
 }
 
-// array adds the elements of an array. Samples and named values get their names below the given path. Other elements
-// are named by their id or their index.
-func (w *walker) array(n *payload.Node, s scope, path string) {
-	sample := s
-	sample.Measure, sample.top, sample.element = path, true, true
-	simultaneous := w.simultaneous(n)
-	unnamed := 0
-	for i := range n.Children {
-		element := &n.Children[i]
-		if at, ok := w.pair(element, s); ok {
-			timed := sample
-			timed.Time, timed.top = at, element.Children[1].Shape == payload.Object
-			w.node(&element.Children[1], timed)
+// describe applies an object's labels, time, position and device to its scope.
+func (w *walker) describe(n *payload.Node, f *fields, s *scope) {
+	for i, r := range f.roles {
+		child := &n.Children[i]
+		if !s.top || child.Value.Kind() != payload.Text || child == f.of[name] || child == f.of[device] || child == f.of[sensor] {
 			continue
 		}
-		name := strconv.Itoa(i)
-		if element.Shape == payload.Object {
-			var buf [16]role
-			f := w.classify(element, buf[:0], sample)
-			if f.name != nil || f.device != nil || len(n.Children) == 1 && f.id == nil || f.time != nil && !simultaneous {
-				w.node(element, sample)
-				continue
-			}
-			if id := f.id.Text(); id != "" && (len(id) < 20 || isName(id)) {
-				name = id
-			}
+		if r == measure || r == id || r == identifier || r == device || r == sensor || r == part && child != f.of[part] {
+			w.label(child, r, s)
 		}
-		if unnamed++; unnamed > arrayMax {
-			w.out.Skip(s.Measure, fmt.Sprintf("only the first %d elements without a time or a name are read", arrayMax))
-			return
-		}
-		indexed := s.child(name)
-		indexed.Unit, indexed.element = s.Unit, true
-		w.node(element, indexed)
+	}
+	if t := f.of[clock]; t != nil {
+		s.Time = w.timeOf(withDate(n, t), s)
+	}
+	w.setPosition(f, s)
+	if !w.in.City {
+		s.Device = within(within(s.Device, f.of[device].Text()), f.of[sensor].Text())
 	}
 }
 
-// simultaneous reports whether the first two elements have the same time and the same fields. They are then different
-// sensors rather than samples of one.
-func (w *walker) simultaneous(n *payload.Node) bool {
-	if len(n.Children) < 2 || n.Children[0].Shape != payload.Object || n.Children[1].Shape != payload.Object {
-		return false
+// within appends an identifier to that of the enclosing device, because the sensors of two devices may have the same.
+func within(device, id string) string {
+	rest, repeated := strings.CutSuffix(device, id)
+	switch {
+	case device == "":
+		return id
+	case id == "" || repeated && (rest == "" || strings.HasSuffix(rest, "/")):
+		return device
 	}
-	a, b := &n.Children[0], &n.Children[1]
-	fa, fb := w.classify(a, nil, scope{}), w.classify(b, nil, scope{})
-	return fa.time != nil && fb.time != nil && fa.time.Value == fb.time.Value && fa.id.Text() != fb.id.Text() &&
-		slices.EqualFunc(a.Children, b.Children, func(x, y payload.Node) bool { return x.Key == y.Key })
+	return device + "/" + id
 }
 
-// pair recognises the sample [time, value].
-func (w *walker) pair(n *payload.Node, s scope) (int64, bool) {
-	if n.Shape != payload.Array || len(n.Children) != 2 || !w.isTime(&n.Children[0]) {
-		return 0, false
+func (w *walker) label(n *payload.Node, r role, s *scope) {
+	if r == measure && (isNumeric(n) || endsWithWord(n.Key, "unit")) {
+		return
 	}
-	w.setTime(&n.Children[0], &s)
-	return s.Time, true
+	if path := join(s.Measure, n.Key); !w.keeps(path) && !w.omits(path) {
+		s.Labels = payload.WithLabel(s.Labels, n.Key, n.Text())
+	}
+}
+
+func (w *walker) setPosition(f *fields, s *scope) {
+	lat, hasLat := number(f.of[latitude])
+	lon, hasLon := number(f.of[longitude])
+	if !hasLat || !hasLon || lat == 0 && lon == 0 && !s.fixed { // a receiver without a fix reports 0, 0
+		return
+	}
+	if at := payload.NewPosition(lat, lon); at != nil {
+		s.Position = at
+	} else {
+		w.out.Warn("invalid position %v, %v", lat, lon)
+	}
 }

@@ -1,247 +1,241 @@
 package document
 
 import (
+	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"sluice/core/payload"
-	"sluice/core/payload/timestamp"
 )
 
 // fields are the fields of an object that describe its other fields.
 type fields struct {
 	// roles has one entry for each field. A field whose content does not fit its name has the role measure.
 	roles []role
+	// of has the field that applies for each role, or nil.
+	of    [roleCount]*payload.Node
+	ranks [roleCount]uint16
 
-	value, unit, quality, name *payload.Node
-	time, lat, lon, device, id *payload.Node
-
-	measures   int  // numeric fields other than value
+	measures   int  // numeric fields other than the value
 	unitFields bool // some field is named like temperature_unit
+	point      bool // the object is a GeoJSON point
 }
 
-// classify assigns a role to each field of an object.
-func (w *walker) classify(n *payload.Node, roles []role, s scope) fields {
-	var f fields
-	var short *payload.Node
-	for i := range n.Children {
-		child := &n.Children[i]
-		r := w.role(child)
-		if roles = append(roles, r); child.Shape >= payload.Object {
-			continue
-		}
-		switch r {
-		case value:
-			f.value = child
-		case shortValue:
-			short = child
-		case unit:
-			f.unit = child
-		case quality:
-			f.quality = child
-		case name:
-			if f.name == nil || isVague(f.name.Key) {
-				f.name = child
-			}
-		case clock:
-			if f.time == nil || (!w.isTime(f.time) || isDate(f.time)) && w.isTime(child) {
-				f.time = child
-			}
-		case latitude:
-			f.lat = child
-		case longitude:
-			f.lon = child
-		case device:
-			if f.device == nil {
-				f.device = child
-			}
-		case id:
-			f.id = child
-		case measure:
-			if _, _, ok := child.Numeric(); ok {
-				f.measures++
-			} else if endsWithWord(child.Key, "unit") {
-				f.unitFields = true
-			}
-		}
+// classify assigns a role to each field of an object, and selects the fields that describe it.
+func (w *walker) classify(n *payload.Node, roles []role, s *scope) fields {
+	f := w.scan(n, roles)
+	if !s.top && f.ranks[device] > nestedDeviceRank {
+		f.of[device] = nil
 	}
-	f.roles = roles
-	f.settle(short, s)
-	return f
-}
-
-// isVague reports whether a field names a value only if no other field does.
-func isVague(key string) bool {
-	return strings.EqualFold(key, "type") || strings.EqualFold(key, "label")
-}
-
-// isQuantity reports whether a field that usually holds a name or a unit is a measure if it holds a number. A numeric
-// "unit", "tag" or "type" is an identifier, and a numeric "u" is a voltage.
-func isQuantity(key string) bool {
-	return slices.Contains([]string{"u", "n", "units", "quantity", "measure", "measurement"}, strings.ToLower(key))
-}
-
-// settle resolves the roles that depend on other fields.
-func (f *fields) settle(short *payload.Node, s scope) {
-	described := !s.top || s.element || f.unit != nil || f.name != nil || f.time != nil || f.quality != nil
-	if f.value == nil && f.measures == 0 && described {
-		f.value = short
+	f.settleValue(n != w.in.Document)
+	f.settleNames(s)
+	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
+		f.of[name] = nil // the mapping uses the field for something else
 	}
-	if f.value == nil {
-		f.name = nil
-	}
-	if isName(f.id.Text()) && f.device == nil {
-		if f.value != nil && s.element && f.name == nil {
-			f.name = f.id
-		} else if s.top {
-			f.device = f.id
-		}
-	}
-	for i, r := range f.roles {
-		lone := (r == latitude || r == longitude) && (f.lat == nil || f.lon == nil)
-		if lone || r == shortValue || r == name && f.value == nil ||
-			r == quality && f.value == nil && f.quality != nil && f.quality.Value.Kind() != payload.Text {
-			f.roles[i] = measure
-		}
-	}
-	if f.value == nil && f.quality != nil && f.quality.Value.Kind() != payload.Text {
-		f.quality = nil
-	}
-}
-
-// role returns the role of a field, considering its name and its content.
-func (w *walker) role(n *payload.Node) role {
-	if slices.Contains(w.in.TimeFields, n.Key) {
-		return clock
-	}
-	r := roleOf(n.Key)
-	if n.Shape >= payload.Object {
-		return r
-	}
-	switch r {
-	case clock, shortTime, otherTime:
-		if r != clock && !w.isTime(n) {
-			return measure
-		}
-		if r == otherTime || len(w.in.TimeFields) > 0 {
-			return otherTime
-		}
-		return clock
-	case unit, name:
-		if _, _, numeric := n.Numeric(); numeric && isQuantity(n.Key) {
-			return measure
-		} else if n.Value.Kind() != payload.Text || r == name && dataTypes[strings.ToLower(n.Text())] {
-			return identifier
-		}
-	case device:
-		if kind := n.Value.Kind(); kind == payload.Number || kind == payload.Boolean ||
-			kind == payload.Integer && strings.EqualFold(n.Key, "sensor") {
-			return measure
-		} else if n.Text() == "" {
-			return identifier
-		}
-	case metadata, location, list:
-		return measure
-	}
-	return r
-}
-
-// describe applies an object's time, device, position and labels to its scope.
-func (w *walker) describe(n *payload.Node, f *fields, s *scope) {
 	for i, r := range f.roles {
 		child := &n.Children[i]
 		switch {
-		case child.Shape == payload.Object && (r == metadata || r == location || r == device):
-			w.describeParent(child, r, s)
-		case !s.top || child.Value.Kind() != payload.Text || child == f.name || child == f.device:
-		case r == measure || r == id || r == identifier || r == device:
-			w.label(child, r, s)
+		case child.Shape == payload.Object && (r == metadata || r == location || r == device || r == sensor):
+			w.adopt(&f, child, r, s)
+		case r == measure && f.of[frame] != nil && child.Value.Kind() == payload.Text && isOneOf(child.Key, "data", "payload"),
+			r == location && f.point,
+			r == value && f.of[value] != nil && child != f.of[value] && isOneOf(child.Key, f.of[value].Key):
+			f.roles[i] = omitted
+		case child.Shape < payload.Object && f.isSpare(child, r):
+			f.roles[i] = measure
+			f.count(child)
 		}
 	}
-	w.setTime(w.withDate(n, f.time), s)
-	w.setPosition(f, s)
-	if f.device != nil && s.top && !w.in.City {
-		s.Device = f.device.Text()
-	}
+	return f
 }
 
-// describeParent applies an object such as "gps" or "meta" to the scope of its parent.
-func (w *walker) describeParent(n *payload.Node, r role, s *scope) {
-	f := w.classify(n, nil, scope{top: r == device})
-	if f.lat != nil && f.lon != nil {
-		lat, _ := f.lat.Float()
-		lon, _ := f.lon.Float()
-		if at := payload.NewPosition(lat, lon); at != nil && f.lat.Text() != "" && f.lon.Text() != "" {
-			s.Position = at
-		}
-	}
-	if r == metadata && f.time != nil && w.isTime(f.time) {
-		w.setTime(f.time, s)
-	}
-	if r == device && f.device == nil {
-		f.device = f.id
-	}
-	if r != location && f.device != nil && s.top && !w.in.City {
-		s.Device = f.device.Text()
-	}
-}
-
-func (w *walker) label(n *payload.Node, r role, s *scope) {
-	if _, _, numeric := n.Numeric(); r == measure && (numeric || endsWithWord(n.Key, "unit")) {
-		return
-	}
-	path := join(s.Measure, n.Key)
-	if !w.keeps(path) && (w.in.Omit == nil || !w.in.Omit(path)) {
-		s.Labels = payload.WithLabel(s.Labels, n.Key, n.Text())
-	}
-}
-
-func (w *walker) setPosition(f *fields, s *scope) {
-	lat, hasLat := f.lat.Float()
-	lon, hasLon := f.lon.Float()
-	if !hasLat || !hasLon {
-		return
-	}
-	if at := payload.NewPosition(lat, lon); at != nil {
-		s.Position = at
-	} else {
-		w.out.Warn("invalid position %v, %v", lat, lon)
-	}
-}
-
-func isDate(n *payload.Node) bool { return strings.EqualFold(n.Key, "date") }
-
-// withDate joins the separate fields "date": "2026-12-20" and "time": "10:00:00".
-func (w *walker) withDate(n, t *payload.Node) *payload.Node {
-	if t == nil || !isDate(t) {
-		return t
-	}
+// scan finds the best field of each role.
+func (w *walker) scan(n *payload.Node, roles []role) (f fields) {
 	for i := range n.Children {
-		if child := &n.Children[i]; strings.EqualFold(child.Key, "time") && strings.Contains(child.Text(), ":") {
-			return &payload.Node{Shape: payload.Scalar, Key: child.Key, Value: payload.String(t.Text() + " " + child.Text())}
+		child := &n.Children[i]
+		t := w.term(child)
+		roles = append(roles, t.role)
+		switch best := f.of[t.role]; {
+		case t.role == measure:
+			f.count(child)
+		case t.role == identifier:
+			f.point = f.point || child.Value == payload.String("Point")
+		case child.Shape >= payload.Object && !describesAsWhole(child, t.role):
+		case t.role == clock && best != nil && w.isTime(unwrap(best)) != w.isTime(unwrap(child)):
+			if w.isTime(unwrap(child)) {
+				f.of[clock], f.ranks[clock] = child, t.rank
+			}
+		case best == nil || t.rank <= f.ranks[t.role]:
+			f.of[t.role], f.ranks[t.role] = child, t.rank
 		}
+	}
+	f.roles = roles
+	f.settlePosition()
+	return f
+}
+
+// describesAsWhole reports whether an object or an array can be the field that applies for its role.
+func describesAsWhole(n *payload.Node, r role) bool {
+	if r == value { // a wrapper, such as {"value": {"doubleValue": 1}}
+		return n.Shape == payload.Object && slices.ContainsFunc(n.Children, func(inner payload.Node) bool {
+			r := termOf(inner.Key).role
+			return r == value || r == shortValue
+		})
+	}
+	return r == clock || r == times || r == location && n.Shape == payload.Array
+}
+
+func (f *fields) count(n *payload.Node) {
+	if isNumeric(n) {
+		f.measures++
+	} else if endsWithWord(n.Key, "unit") {
+		f.unitFields = true
+	}
+}
+
+// term returns the role of a field, considering its name and its content.
+func (w *walker) term(n *payload.Node) term {
+	if slices.Contains(w.in.TimeFields, n.Key) {
+		return term{role: w.timeRole(n, clock)}
+	}
+	t := termOf(n.Key)
+	switch kind := n.Value.Kind(); {
+	case t.role >= clock && t.role <= duration:
+		if t.role = w.timeRole(n, t.role); len(w.in.TimeFields) > 0 && (t.role == clock || t.role == times) {
+			t.role = omitted
+		}
+	case n.Shape >= payload.Object:
+	case t.role == unit || t.role == name:
+		// A numeric "unit", "tag" or "type" is an identifier, but a numeric "u" is a voltage.
+		if isNumeric(n) && isOneOf(n.Key, "u", "n", "units", "quantity", "measure", "measurement") {
+			t.role = measure
+		} else if kind != payload.Text || t.role == name && isDataType(n.Text()) {
+			t.role = identifier
+		}
+	case t.role == device || t.role == sensor:
+		if kind == payload.Number || kind == payload.Boolean || isOneOf(n.Key, "source") ||
+			kind == payload.Integer && isOneOf(n.Key, "sensor") {
+			t.role = measure
+		} else if n.Text() == "" {
+			t.role = identifier
+		}
+	case t.role == metadata || t.role == list || t.role == location && !isOneOf(n.Key, "latlng", "latlon"):
+		t.role = measure
 	}
 	return t
 }
 
-// isTime reports whether a value is a plausible time, with or without a time zone.
-func (w *walker) isTime(n *payload.Node) bool {
-	if n.Shape != payload.Scalar {
-		return false
+// settlePosition finds the coordinates in a GeoJSON point or in text such as "48.39,-4.49".
+func (f *fields) settlePosition() {
+	if at := f.of[location]; at != nil && f.of[latitude] == nil {
+		if lat, lon, ok := strings.Cut(at.Text(), ","); ok {
+			f.of[latitude], f.of[longitude] = text(lat), text(lon)
+		} else if f.point && len(at.Children) >= 2 {
+			f.of[latitude], f.of[longitude] = &at.Children[1], &at.Children[0]
+		}
 	}
-	if f, ok := n.Float(); ok && f < timestamp.NumberMin {
-		return false
+	if f.of[latitude] == nil || f.of[longitude] == nil {
+		f.of[latitude], f.of[longitude] = nil, nil
 	}
-	_, err := timestamp.FromValue(n.Value, time.UTC, time.UnixMilli(w.in.Time))
-	return err == nil
 }
 
-func (w *walker) setTime(n *payload.Node, s *scope) {
-	if n == nil || s.fixed || w.in.FixedTime {
+func text(s string) *payload.Node {
+	return &payload.Node{Shape: payload.Scalar, Value: payload.String(s)}
+}
+
+// settleValue decides whether the object has a value. Without one, a numeric q is a measure such as reactive power.
+func (f *fields) settleValue(nested bool) {
+	if f.of[value] == nil && f.measures == 0 &&
+		(nested || cmp.Or(f.of[unit], f.of[name], f.of[clock], f.of[quality]) != nil) {
+		f.of[value] = f.of[shortValue]
+	}
+	if q := f.of[quality]; f.of[value] == nil && q != nil && q.Value.Kind() != payload.Text {
+		f.of[quality] = nil
+	}
+}
+
+// settleNames decides whether the fields "id" and "name" identify a device, name a measure or do neither.
+func (f *fields) settleNames(s *scope) {
+	hasValue := f.of[value] != nil
+	if !s.top {
+		f.of[sensor] = nil
+	}
+	if n := f.of[part]; n != nil && !s.element {
+		// Without a value, the channel of a whole message is as likely to be that of its radio.
+		if f.of[part] = nil; s.top && hasValue && isOneOf(n.Key, "channel") {
+			f.of[sensor] = cmp.Or(f.of[sensor], n)
+		}
+	}
+	if n := f.of[id]; n != nil && cmp.Or(f.of[device], f.of[sensor]) == nil {
+		// A numeric id with a quality is a tag. Without one, it may be the number of a row.
+		if hasValue && s.top && s.element && f.of[name] == nil && (isName(n.Text()) || f.of[quality] != nil) {
+			f.of[name] = n
+		} else if s.top && isName(n.Text()) {
+			f.of[device] = n
+		}
+	}
+	n := f.of[name]
+	if hasValue || n == nil {
 		return
 	}
-	if w.timed = true; n.Text() != "" {
-		s.Time = timestamp.Resolve(w.in, n, s.Time, w.out)
+	if isOneOf(n.Key, "name") && s.top && cmp.Or(f.of[device], f.of[sensor]) == nil {
+		f.of[device] = n
 	}
+	if !s.top || isOneOf(n.Key, "name") || f.ranks[name] >= terms["displayname"].rank {
+		f.of[name] = nil
+	}
+}
+
+// isSpare reports whether a field was not selected for its role, and is therefore an ordinary field.
+func (f *fields) isSpare(n *payload.Node, r role) bool {
+	switch r {
+	case value, shortValue:
+		return n != f.of[value]
+	case name:
+		return n != f.of[name] && n != f.of[device] && !isNumeric(n)
+	case unit, quality, latitude, longitude:
+		return n != f.of[r]
+	}
+	return false
+}
+
+func isNumeric(n *payload.Node) bool {
+	_, _, ok := n.Numeric()
+	return ok
+}
+
+func number(n *payload.Node) (float64, bool) {
+	v, _, numeric := n.Numeric()
+	f, _ := v.Float()
+	return f, numeric
+}
+
+// adopt takes the position, time or device that an object lacks from a child such as "gps", "meta" or "device".
+func (w *walker) adopt(f *fields, n *payload.Node, r role, s *scope) {
+	if inner := unwrap(n); inner.Shape == payload.Object {
+		n = inner
+	}
+	var buf [fieldsTypical]role
+	child := w.scan(n, buf[:0])
+	if f.of[latitude] == nil {
+		f.of[latitude], f.of[longitude] = child.of[latitude], child.of[longitude]
+	}
+	switch t := child.of[clock]; {
+	case r == metadata && f.of[clock] == nil && t != nil && w.isTime(unwrap(t)):
+		f.of[clock] = t
+	case (r == device || r == sensor) && s.top && f.of[r] == nil:
+		f.of[r] = cmp.Or(child.of[r], child.of[id], child.of[device])
+	}
+	if r == metadata && s.top && f.of[device] == nil {
+		f.of[device] = child.of[device]
+	}
+}
+
+// unwrap returns the value of an attribute such as {"type": "DateTime", "value": "..."}, or else n itself.
+func unwrap(n *payload.Node) *payload.Node {
+	const fieldsMax = 4 // type, value, metadata and one more
+	if n.Shape == payload.Object && len(n.Children) <= fieldsMax {
+		return cmp.Or(n.Lookup("value"), n)
+	}
+	return n
 }

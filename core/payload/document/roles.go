@@ -13,80 +13,117 @@ const (
 	shortValue // v: the value, unless the object has other measures, where it may be a voltage
 	unit
 	quality
-	name      // names the value beside it
+	name      // names the value or the measures beside it
+	part      // a channel or register, which precedes the names of the measures beside it
 	clock     // the time of the readings
-	shortTime // t: a time if it looks like one, and otherwise a measure
-	otherTime // a time that is not that of the readings, such as last_seen
+	shortTime // t: a clock if it holds a time, and otherwise a measure
+	otherTime // last_seen: omitted if it holds a time, and otherwise a measure
+	duration  // run_time: omitted if it holds a recent time, and otherwise a measure
+	times     // an array of the times of the arrays beside it
 	latitude
 	longitude
 	device
+	sensor // a part of a device, which becomes a device of its own
 	id
 	identifier
+	frame    // an identifier which shows that the text in "data" is an encoded radio frame
 	metadata // an object whose time and device apply to its parent
 	location // an object whose position applies to its parent
-	list     // an array whose name is not a part of its measures' names
+	list     // an envelope; if it is an array, its name is not a part of its measures' names
+	omitted  // neither a reading nor a label
+	roleCount
 )
 
-// roles maps names, in lower case and without separators, to their roles.
-var roles = func() map[string]role {
-	m := map[string]role{}
-	for r, names := range map[role]string{
-		value:      "value val",
-		shortValue: "v",
-		unit:       "unit units u uom unitofmeasure unitofmeasurement unitcode engunit engunits",
-		quality:    "quality q",
-		name: `name n measure measurement metric variable parameter quantity property tag tagname key type valuetype
-			sensortype label`,
-		clock: `time timestamp ts datetime date epoch unix unixtime unixtimestamp epochtime utc timeutc dateutc tst
-			timestampms timems tsms timestamputc eventtime measuredat observedat sampledat recordedat createdat
-			receivedat publishedat dateobserved phenomenontime sourcetimestamp measurementtime readingtime sampletime`,
-		shortTime: "t dt at tm",
-		otherTime: "lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset",
-		latitude:  "lat latitude",
-		longitude: "lon lng long longitude",
-		device: `device deviceid devid devicename deveui sensor sensorid sensorname nodeid stationid meterid machineid
-			assetid clientid thingname serial serialnumber serialno sn mac macaddress imei`,
-		id: "id",
-		identifier: `uuid guid eui imsi iccid msisdn seq seqno sequence sequencenumber msgid messageid fcnt fport
-			version ver fw fwversion firmware firmwareversion swversion hwversion softwareversion ip ipaddress ssid bssid
-			model address addr channel port`,
-		metadata: "meta metadata header head",
-		location: "gps gnss location loc position pos coord coords coordinates geo",
-		list: `data values samples readings measurements metrics records items results points series history tags
-			sensors entries events messages batch payload observations datapoints telemetry sensordatavalues`,
-	} {
-		for n := range strings.FieldsSeq(names) {
-			m[n] = r
+// term is a known field name. Of several fields with the same role, the one with the lowest rank applies. Each name has
+// two ranks: the second is for spellings with separators.
+type term struct {
+	role role
+	rank uint16
+}
+
+// vocabulary has the names in lower case and without separators, in the order of their ranks.
+var vocabulary = []struct {
+	role  role
+	names string
+}{
+	{value, "value val measurementvalue doublevalue integervalue booleanvalue stringvalue"},
+	{shortValue, "v body"},
+	{unit, "unit units u uom unitofmeasure unitofmeasurement unitcode engunit engunits"},
+	{quality, "quality q qc"},
+	{name, `tagpath propertyalias resourcename measure measurement metric variable parameter quantity property tagname
+		name n tag displayname key valuetype sensortype type label`},
+	{part, "measurementid datasetwriterid channel address addr port"},
+	// The time of the measurement is better than a time without a qualifier, and that is better than a time of delivery.
+	{clock, `sourcetimestamp phenomenontime measuredat observedat sampledat recordedat dateobserved measurementtime
+		readingtime sampletime eventtime timestamp timestampms timestamputc ts tsms tst time timems timeutc datetime
+		dateutc utc epoch epochtime unix unixtime unixtimestamp timeinstant`},
+	{shortTime, "t dt at tm when origin seconds timeinseconds timestamps times"},
+	{clock, "createdat timecreated reportedat publishedat receivedat gatewaytime enqueuedtime date"},
+	{otherTime, "lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset gwts wtst"},
+	{duration, "received"},
+	{latitude, "lat latitude gpslat bestlat"},
+	{longitude, "lon lng long longitude gpslon gpslng bestlon"},
+	{device, `deviceid devid deveui device devicename nodeid node stationid meterid machineid assetid clientid thingname
+		serialnumber serialno serial sn imei eui coreid chipid esp8266id esp32id macaddress mac hostname host source`},
+	{sensor, "sensorid sensorname sensor idx"},
+	{id, "id"},
+	{identifier, `uuid guid imsi iccid msisdn seq seqno sequence sequencenumber measurementsequencenumber msgid messageid
+		eventno nonce tid cid lrcid version ver fw fwversion firmware firmwareversion swversion hwversion softwareversion
+		dataformat ip ipaddress ssid bssid devaddr mactype model`},
+	{frame, "fcnt fcntup fcntdn fport seqnumber"},
+	{metadata, "meta metadata header head message"},
+	{location, "coordinates latlng latlon gps gnss location loc position pos coord coords geo geometry context"},
+	{list, `data values vals samples readings measurements metrics records items results points series history tags
+		sensors entries events messages batch payload observations datapoints telemetry sensordatavalues propertyvalues`},
+	{omitted, "nanos offsetinnanos password passkey apikey token secret"},
+}
+
+var terms = func() map[string]term {
+	m := map[string]term{}
+	for _, group := range vocabulary {
+		for n := range strings.FieldsSeq(group.names) {
+			m[n] = term{group.role, uint16(2 * len(m))}
 		}
 	}
 	return m
 }()
 
-// keyBytesMax exceeds the longest name in roles.
-const keyBytesMax = 24
+// nestedDeviceRank is the rank of the last name that identifies a device at any depth. The others could describe a
+// network interface or a peer, so they apply only at the top of a message or a sample.
+var nestedDeviceRank = terms["deveui"].rank + 1
 
-func roleOf(key string) role {
+// keyBytesMax exceeds the longest name in the vocabulary.
+const keyBytesMax = 28
+
+func termOf(key string) term {
 	var buf [keyBytesMax]byte
 	n := 0
 	for i := 0; i < len(key) && n < len(buf); i++ {
 		switch c := key[i]; {
 		case c == '_' || c == '-' || c == '@' || c == ' ':
-		case c >= 'A' && c <= 'Z':
+		case isUpper(c):
 			buf[n], n = c+'a'-'A', n+1
 		default:
 			buf[n], n = c, n+1
 		}
 	}
-	if r, ok := roles[string(buf[:n])]; ok {
-		return r
+	if t, ok := terms[string(buf[:n])]; ok {
+		if n < len(key) {
+			t.rank++ // "value" is better than "_value"
+		}
+		return t
 	}
 	switch {
-	case endsWithWord(key, "id", "uuid", "eui", "version"):
-		return identifier
-	case endsWithWord(key, "time", "timestamp", "ts", "at", "date", "epoch"):
-		return otherTime
+	case endsWithWord(key, "id", "uuid", "eui", "version", "mac", "addr", "address"):
+		return term{role: identifier}
+	case endsWithWord(key, "timestamp", "hex", "token", "password", "secret"):
+		return term{role: omitted}
+	case endsWithWord(key, "ts", "at", "date", "epoch", "when"):
+		return term{role: otherTime}
+	case endsWithWord(key, "time"):
+		return term{role: duration}
 	}
-	return measure
+	return term{}
 }
 
 // endsWithWord reports whether the last word of a name in snake, kebab or camel case is one of the given words. So
@@ -107,23 +144,35 @@ func endsWithWord(key string, words ...string) bool {
 
 func isUpper(c byte) bool { return c >= 'A' && c <= 'Z' }
 
-// statistics describe the value beside them, so their names mean nothing without the name of that value.
-var statistics = map[string]bool{
-	"min": true, "max": true, "minimum": true, "maximum": true, "avg": true, "average": true, "mean": true,
-	"median": true, "sum": true, "count": true, "stddev": true, "raw": true, "rate": true, "delta": true, "pre": true,
+// isOneOf reports whether s is one of the given words, in any case.
+func isOneOf(s string, words ...string) bool {
+	for _, word := range words {
+		if len(s) == len(word) && strings.EqualFold(s, word) {
+			return true
+		}
+	}
+	return false
 }
 
-// dataTypes are values of a "type" field that do not name a measure.
-var dataTypes = map[string]bool{
-	"number": true, "float": true, "double": true, "int": true, "integer": true, "real": true, "bool": true,
-	"boolean": true, "string": true, "text": true, "property": true,
+// isStatistic reports whether a field describes the value beside it, so that its name means nothing alone.
+func isStatistic(key string) bool {
+	return isOneOf(key, "min", "max", "minimum", "maximum", "avg", "average", "mean", "median", "sum", "count", "stddev",
+		"raw", "rate", "delta", "pre")
 }
+
+// isDataType reports whether the value of a field such as "type" is a data type, and so does not name a measure.
+func isDataType(text string) bool {
+	return isOneOf(strings.TrimRight(text, "0123456789"), "number", "float", "double", "int", "uint", "integer", "real",
+		"bool", "boolean", "string", "text", "property", "point")
+}
+
+// hashBytesMin is the length from which hexadecimal text is a UUID or a hash. An EUI has 16 digits.
+const hashBytesMin = 20
 
 // isName reports whether the value of an "id" field names a device or a tag. Numbers, UUIDs and long hashes usually
 // identify a message.
 func isName(id string) bool {
-	const hashMin = 20
-	if len(id) >= hashMin && strings.Trim(id, "0123456789abcdefABCDEF-") == "" {
+	if len(id) >= hashBytesMin && strings.Trim(id, "0123456789abcdefABCDEF-") == "" {
 		return false
 	}
 	return strings.Trim(id, "0123456789") != ""

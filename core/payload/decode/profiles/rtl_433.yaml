@@ -3,9 +3,9 @@
 mappings:
   - &events
     name: rtl_433
-    match: {filter: ["rtl_433/events", "rtl_433/**/events", "**/RTL_433toMQTT"], has: model}
-    device: "${topic}/${field:model}/${field:channel|default:}/${field:id|default:}"
-    exclude: [mic, mod, protocol, subtype, message_type, sequence_num, "freq*"]
+    match: {filter: ["rtl_433/events", "rtl_433/**/events"], has: model}
+    device: "${topic}/${field:model}/${field:channel|default:}/${field:id|default:}/${field:subtype|default:}"
+    exclude: [mic, mod, protocol, message_type, sequence_num, "freq*", data, rows, codes, raw_msg]
     fields: &units
       "*_C": {unit: °C}
       "*_F": {unit: °F}
@@ -29,6 +29,12 @@ mappings:
       rssi: {unit: dB}
       snr: {unit: dB}
       noise: {unit: dB}
+
+  - {<<: *events, name: rtl_433-custom-base, match: {filter: ["**/events", "**/RTL_433toMQTT"], has: [model, mic]}}
+
+  - name: rtl_433-statistics
+    match: {filter: rtl_433/+/states, has: frames}
+    select: frames
 
   - name: rtl_433-identifiers
     match:

@@ -57,23 +57,17 @@ mappings:
   - name: shelly-control
     match:
       filter: ["shelly*-*/rpc", "shelly*-*/command/#", "shelly*-*/announce", "shelly*-*/debug/log", shellies/announce,
-        shellies/command, shellies/+/announce, shellies/+/settings, shellies/+/rpc, "shellies/**/command/#",
-        "shellies/**/set", shellies/+/sensor/act_reasons, shellies/+/sensor/unit]
+        shellies/command, shellies/+/announce, shellies/+/settings, shellies/+/rpc, shellies/+/debug/log,
+        "shellies/**/command/#", "shellies/**/set", shellies/+/sensor/act_reasons, shellies/+/sensor/unit]
     ignore: true
 
-  # Generation 1 publishes one value per topic below shellies/<id>. Its info topic repeats them.
-  - name: shelly-gen1-info
-    match: {filter: shellies/+/info}
-    device: "${1..2}"
-    measure: info
-    time: record
-    exclude: [serial, mac, cfg_changed_cnt, actions_stats, update, "*.counters", "*.timer_*", "*_total", fs_size]
-
+  # Generation 1 publishes below shellies/<id>, mostly one value per topic. Its times are local.
   - name: shelly-gen1-json
-    match: {filter: ["shellies/+/status", "shellies/+/+/+/status", "shellies/+/input_event/+", "shellies/+/ext_*s",
-      "shellies/+/ext_*s_f"]}
+    match: {filter: "shellies/+/**", payload: "{*"}
     device: "${1..2}"
     measure: "${3..}"
+    time: record
+    exclude: [serial, mac, cfg_changed_cnt, actions_stats, update, "*counters", "*timer_*", ram_total, fs_size]
     text: event
 
   - name: shelly-gen1-sensor

@@ -3,10 +3,12 @@
 mappings:
   # A Zigbee bridge reports for its devices. The measures of a second endpoint are named like 2.Power.
   - name: tasmota-zigbee
-    match: {filter: "tele/**/SENSOR", has: ZbReceived}
-    jq: '.ZbReceived[] | if .Endpoint > 1 then {Device, Name, "\(.Endpoint)": del(.Device, .Name)} end'
-    device: "tasmota/${2..-2}/${field:Name|field:Device}"
-    exclude: ["*Endpoint", "*Group"]
+    match: {filter: ["tele/**/SENSOR", "tele/**/RESULT"], has: ZbReceived}
+    jq: |
+      .ZbReceived | to_entries[]
+      | {Name: (.value.Name // .key)} + (.value | if .Endpoint > 1 then {"\(.Endpoint)": .} end)
+    device: "tasmota/${2..-2}/${field:Name}"
+    exclude: ["*Endpoint", "*Group", Device]
     fields:
       Temperature: {unit: °C}
       Humidity: {unit: "%"}
@@ -14,7 +16,8 @@ mappings:
       BatteryPercentage: {unit: "%"}
       BatteryVoltage: {unit: V}
 
-  - name: tasmota-sensor
+  - &sensor
+    name: tasmota-sensor
     match: {filter: "tele/**/SENSOR", has: Time}
     device: &device "tasmota/${2..-2}"
     fields:
@@ -36,8 +39,9 @@ mappings:
       "ENERGY.Current*": {unit: A}
       "ENERGY.Frequency*": {unit: Hz}
 
-  - name: tasmota-state
-    match: {filter: "tele/**/STATE", has: [Time, Uptime]}
+  - &state
+    name: tasmota-state
+    match: {filter: "tele/**/STATE", has: Time}
     device: *device
     exclude: [Uptime, Sleep, SleepMode, Hostname, IPAddress, Berry, Wifi.AP, Color, HSBColor]
     fields:
@@ -50,20 +54,28 @@ mappings:
     match: {filter: "stat/**/POWER*"}
     device: *device
 
-  # A result is either a change of state or the response to a command. Only changes of state are readings.
-  - name: tasmota-result
-    match: {filter: "stat/**/RESULT", has: POWER}
-    device: *device
-    select: ["POWER*", "Dimmer*", CT]
-
   - name: tasmota-online
-    match: {filter: "tele/**/LWT"}
+    match: {filter: "tele/**/LWT", payload: [Online, Offline]}
     format: text
     device: *device
     measure: online
     fields:
       value: {values: {Online: true, Offline: false}}
 
+  # Responses to the Status command.
+  - {<<: *sensor, name: tasmota-status-sensor, match: {filter: "stat/**/STATUS*", has: StatusSNS}, jq: .StatusSNS}
+  - {<<: *state, name: tasmota-status-state, match: {filter: "stat/**/STATUS*", has: StatusSTS}, jq: .StatusSTS}
+  - {name: tasmota-status, match: {filter: "stat/**/STATUS*", payload: '{"Status*'}, ignore: true}
+
+  # Changes of state are readings. Other results confirm settings.
+  - name: tasmota-result
+    match: {filter: "stat/**/RESULT", payload: "{*"}
+    jq: 'with_entries(select(.key | test("^(POWER|Dimmer|Button|Switch|Shutter)[0-9]*$"))) | select(length > 0)'
+    device: *device
+    text: "*.Action"
+
   - name: tasmota-control
-    match: {filter: ["cmnd/+/**", "tasmota/discovery/+/config", "tasmota/discovery/+/sensors", "tele/**/INFO*"]}
+    match:
+      filter: ["cmnd/+/**", tasmota/discovery/+/config, tasmota/discovery/+/sensors, "tele/**/INFO1", "tele/**/INFO2",
+        "tele/**/INFO3"]
     ignore: true

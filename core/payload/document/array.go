@@ -1,0 +1,73 @@
+package document
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"sluice/core/payload"
+)
+
+// arrayMax limits an array of values without times. A longer one is a waveform or an image, not a set of measures.
+const arrayMax = 64
+
+// array adds the elements of an array. Samples and named values get their names below the given path. Other elements
+// are named by their id or their index.
+func (w *walker) array(n *payload.Node, s scope, path string) {
+	sample := s
+	sample.Measure, sample.top, sample.element = path, true, true
+	simultaneous := w.simultaneous(n, path != "" && path == s.Measure)
+	unnamed := 0
+	for i := range n.Children {
+		element := &n.Children[i]
+		if element.Shape == payload.Array && len(element.Children) == 2 && w.isTime(&element.Children[0]) {
+			w.timedNode(&element.Children[1], sample, w.timeOf(&element.Children[0], &s)) // [time, value]
+			continue
+		}
+		key := strconv.Itoa(i)
+		if element.Shape == payload.Object {
+			var buf [fieldsTypical]role
+			f := w.classify(element, buf[:0], &sample)
+			if cmp.Or(f.of[name], f.of[part], f.of[device], f.of[sensor]) != nil ||
+				len(n.Children) == 1 && f.of[id] == nil || f.of[clock] != nil && !simultaneous {
+				w.node(element, sample)
+				continue
+			}
+			if id := f.of[id].Text(); id != "" && (len(id) < hashBytesMin || isName(id)) {
+				key = id
+			}
+		}
+		if unnamed++; unnamed > arrayMax {
+			w.out.Skip(s.Measure, fmt.Sprintf("only the first %d elements without a time or a name are read", arrayMax))
+			return
+		}
+		indexed := s.child(key)
+		indexed.Unit, indexed.element = s.Unit, true
+		w.node(element, indexed)
+	}
+}
+
+// simultaneous reports whether the elements are different sensors rather than samples of one. The first two must have
+// the same time and fields. Without different ids, the array must have a name of its own, such as "meters", and its
+// last element must have that time too.
+func (w *walker) simultaneous(n *payload.Node, named bool) bool {
+	if len(n.Children) < 2 || n.Children[0].Shape != payload.Object || n.Children[1].Shape != payload.Object {
+		return false
+	}
+	a, b := &n.Children[0], &n.Children[1]
+	fa, fb := w.scan(a, nil), w.scan(b, nil)
+	at := fa.of[clock].Text()
+	if at == "" || at != fb.of[clock].Text() ||
+		!slices.EqualFunc(a.Children, b.Children, func(x, y payload.Node) bool { return x.Key == y.Key }) {
+		return false
+	}
+	last := &n.Children[len(n.Children)-1]
+	return fa.of[id].Text() != fb.of[id].Text() || named && last.Lookup(fa.of[clock].Key).Text() == at
+}
+
+// timedNode adds one sample whose time is given outside it.
+func (w *walker) timedNode(n *payload.Node, s scope, at int64) {
+	s.Time, s.top, s.element = at, n.Shape == payload.Object, true
+	w.node(n, s)
+}
