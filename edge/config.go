@@ -21,6 +21,7 @@ type Config struct {
 	Buffer         BufferConfig  `yaml:"buffer"`
 	Routing        []ingest.Rule `yaml:"routing"`
 	Timezone       string        `yaml:"timezone"` // of times in payloads that name none, where the rule says nothing; default UTC
+	Mappings       string        `yaml:"mappings"` // file, for rules that decode; "": only the built-in profiles apply
 	Users          string        `yaml:"users"`    // file of users
 	Devices        device.Config `yaml:"devices"`
 	AllowAnonymous *bool         `yaml:"allowAnonymous"` // default: only where all listeners are on localhost, and neither users nor devices are known

@@ -12,10 +12,12 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/payload/decode"
 	"sluice/core/vfs"
 	"sluice/edge/buffer"
 	"sluice/edge/clock"
@@ -35,6 +37,7 @@ type Component = http.Component
 // Gateway is open between Open and the end of Run.
 type Gateway struct {
 	config Config
+	name   string
 	logger *slog.Logger
 	lock   io.Closer
 
@@ -45,6 +48,7 @@ type Gateway struct {
 	clock    *clock.Clock
 	buffer   *buffer.Buffer
 	door     *ingest.Door
+	mappings *decode.Source
 	devices  *device.Registry
 	refusals *rejected.Log
 	journal  *ingest.Journal
@@ -58,6 +62,7 @@ type Gateway struct {
 type Options struct {
 	FS     vfs.FS       // vfs.OS; the sessions' database is always on the operating system's
 	Logger *slog.Logger // nil discards
+	Name   string       // the value of the header gateway.name; "": records have none
 	// FormatFinal says whether formats may be written that the release before this one cannot read. It turns true while the gateway
 	// runs, and never false again. Nil: they may.
 	FormatFinal func() bool
@@ -89,7 +94,7 @@ func Open(c Config, o Options) (*Gateway, error) {
 }
 
 func tryOpen(c Config, o Options) (*Gateway, error) {
-	g := &Gateway{config: c, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition, tokens: o.Tokens, ready: make(chan struct{})}
+	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition, tokens: o.Tokens, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err
@@ -117,10 +122,6 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if err != nil {
 		return err
 	}
-	router, err := ingest.NewRouter(ingest.InTimezone(g.config.Routing, g.config.Timezone))
-	if err != nil {
-		return err
-	}
 	if g.devices, err = device.Open(device.Options{
 		Config: g.config.Devices, Store: device.StoreIn(dir), Users: g.config.Users, Anonymous: g.config.anonymous(), OnlyAlone: g.config.AllowAnonymous == nil,
 		Tokens: g.tokens, Authorities: g.config.MQTT.TLS.ClientCA, Logger: g.logger.With("component", "devices"),
@@ -132,9 +133,11 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 		return err
 	}
 	g.refusals = rejected.New(g.logger.With("component", "devices"))
-	g.door = ingest.NewDoor(router, g.buffer)
-	g.sizes = g.door.Sizes()
 	if g.journal, err = ingest.OpenJournal(fs, filepath.Join(dir, "journal.position"), g.buffer, g.logger.With("component", "journal")); err != nil {
+		return err
+	}
+	parts, err := g.openDoor()
+	if err != nil {
 		return err
 	}
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
@@ -153,11 +156,35 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	g.http.Show(Component{Name: "mqtt", Part: g.mqtt})
 	g.http.Show(Component{Name: "devices", Part: g.refusals})
 	g.http.Show(Component{Name: "identities", Part: g.devices})
+	for _, c := range parts {
+		g.http.Show(c)
+	}
 	// What is only in the log comes back last: both registered their ledgers, and sessions must be there to get their messages.
 	if err := g.journal.Replay(); err != nil {
 		return err
 	}
 	return g.mqtt.Recover()
+}
+
+// openDoor sets up routing and decoding, and returns their components.
+func (g *Gateway) openDoor() ([]Component, error) {
+	router, err := g.router(g.config.Routing)
+	if err != nil {
+		return nil, err
+	}
+	if g.mappings, err = decode.Open(g.config.Mappings); err != nil {
+		return nil, fmt.Errorf("mappings: %w", err)
+	}
+	g.door = ingest.NewDoor(router, g.buffer)
+	g.door.SetName(g.name)
+	g.sizes = g.door.Sizes()
+	decoding := ingest.NewDecoding(g.mappings, g.config.Buffer.BudgetBytes)
+	g.door.DecodeWith(decoding)
+	return []Component{{Name: "readings", Part: decoding}}, nil
+}
+
+func (g *Gateway) router(rules []ingest.Rule) (*ingest.Router, error) {
+	return ingest.NewRouter(ingest.InTimezone(rules, g.config.Timezone))
 }
 
 // makeDir makes dir and what is above it, each entry on disk: a directory that a power cut takes away takes the log with it.
@@ -201,7 +228,7 @@ func (g *Gateway) ReloadDevices() error { return g.devices.ReloadFiles() }
 
 // Reroute has messages follow other rules from now on. When it returns an error, all stays as it was.
 func (g *Gateway) Reroute(rules []ingest.Rule) error {
-	r, err := ingest.NewRouter(rules)
+	r, err := g.router(rules)
 	if err != nil {
 		return err
 	}
@@ -245,6 +272,9 @@ func (g *Gateway) Log() *commitlog.Log { return g.buffer.Log() }
 // Devices knows who may connect.
 func (g *Gateway) Devices() *device.Registry { return g.devices }
 
+// Mappings are those of the rules that decode. It is nil without a mappings file.
+func (g *Gateway) Mappings() *decode.Source { return g.mappings }
+
 // Refusals tells which devices were turned away, and why.
 func (g *Gateway) Refusals() *rejected.Log { return g.refusals }
 
@@ -275,9 +305,10 @@ func (g *Gateway) Run(ctx context.Context) error {
 	}()
 	journaling := make(chan struct{})
 	go func() { defer close(journaling); g.journal.Run(serving) }()
-	following := make(chan struct{})
-	go func() { defer close(following); g.devices.Run(serving) }()
-	defer func() { <-following }()
+	var following sync.WaitGroup
+	following.Go(func() { g.devices.Run(serving) })
+	following.Go(func() { g.mappings.Run(serving, g.logger.With("component", "mappings")) })
+	defer following.Wait()
 	httpDone, mqttDone := make(chan error, 1), make(chan error, 1)
 	go func() {
 		err := g.http.Run(serving)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/payload/canonical"
 	"sluice/core/record"
 )
 
@@ -93,7 +94,8 @@ func (a *aside) giveSegment(s commitlog.SegmentInfo, every int) (bool, error) {
 		if offset < a.cutAt {
 			return true
 		}
-		if seen[one.Device]++; every > 0 && (seen[one.Device]-1)%every == 0 {
+		series := string(canonical.AppendSeries([]byte(one.Device+"\x00"), r))
+		if seen[series]++; every > 0 && (seen[series]-1)%every == 0 {
 			return true
 		}
 		if gaps[one.Device] == nil && len(gaps) >= gapDevicesMax {

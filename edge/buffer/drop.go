@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/payload/canonical"
 	"sluice/core/record"
 )
 
@@ -164,6 +165,7 @@ func (p *pick) keeps(topic string, r record.Record) bool {
 	if len(p.key) == bare {
 		p.key = append(p.key, r.Key...)
 	}
+	p.key = canonical.AppendSeries(p.key, r)
 	if len(p.seen) >= seriesMax {
 		clear(p.seen)
 	}

@@ -133,8 +133,7 @@ func (b *Buffer) tell(e Entry) error {
 	if len(e.Messages) == 0 {
 		return nil
 	}
-	t := &Ticket{done: make(chan struct{})}
-	e.Owner = NewOwner(func(_ []Tag, err error) { t.err = err; close(t.done) })
+	t := NewTicket(&e)
 	if err := b.put(&e); err != nil {
 		return err
 	}

@@ -90,11 +90,16 @@ func (p *batch) add(e *Entry) {
 func (e *Entry) bytes() int64 {
 	n := int64(len(e.Note) + len(e.Own))
 	for i := range e.Messages {
-		m := &e.Messages[i]
-		n += int64(len(m.Key)+len(m.Value)+len(m.Topic)) + entryOverheadBytes
-		for _, h := range m.Headers {
-			n += int64(len(h.Key)+len(h.Value)) + 2
-		}
+		n += e.Messages[i].Bytes()
+	}
+	return n
+}
+
+// Bytes estimates the size of the message in the buffer.
+func (m *Message) Bytes() int64 {
+	n := int64(len(m.Key)+len(m.Value)+len(m.Topic)) + entryOverheadBytes
+	for _, h := range m.Headers {
+		n += int64(len(h.Key)+len(h.Value)) + 2
 	}
 	return n
 }
@@ -232,15 +237,21 @@ func (b *Buffer) PutTicket(ctx context.Context, e *Entry) (*Ticket, error) {
 	if err := b.Room(ctx, false); err != nil {
 		return nil, err
 	}
+	t := NewTicket(e)
+	if err := b.Put(e); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// NewTicket returns a ticket for e and makes it e's owner.
+func NewTicket(e *Entry) *Ticket {
 	t := &Ticket{done: make(chan struct{})}
 	e.Owner = NewOwner(func(_ []Tag, err error) {
 		t.err = err
 		close(t.done)
 	})
-	if err := b.Put(e); err != nil {
-		return nil, err
-	}
-	return t, nil
+	return t
 }
 
 // Done is closed when the messages are synced or will never be.

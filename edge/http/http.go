@@ -31,6 +31,11 @@ type Part interface {
 	Status() any // JSON-able
 }
 
+// confidential is a Part whose status contains devices' payloads.
+type confidential interface {
+	PublicStatus() any
+}
+
 // Component is a part and its name in /status.
 type Component struct {
 	Name string
@@ -270,8 +275,13 @@ func (s *Server) showHealth(ctx *fasthttp.RequestCtx) {
 
 func (s *Server) showStatus(ctx *fasthttp.RequestCtx) {
 	status := map[string]any{"uptime_seconds": int64(time.Since(s.started).Seconds())}
+	trusted := ctx.RemoteIP().IsLoopback() || s.devices.Open() // anybody may subscribe on an open gateway
 	for _, c := range s.components() {
-		status[c.Name] = c.Part.Status()
+		if part, ok := c.Part.(confidential); ok && !trusted {
+			status[c.Name] = part.PublicStatus()
+		} else {
+			status[c.Name] = c.Part.Status()
+		}
 	}
 	answer(ctx, status)
 }

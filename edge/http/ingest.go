@@ -14,9 +14,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/fxamacker/cbor/v2"
 	"github.com/valyala/fasthttp"
 
+	"sluice/core/payload"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
 	"sluice/edge/rejected"
@@ -92,7 +92,7 @@ func (s *Server) take(ctx *fasthttp.RequestCtx) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	inputs, err := s.inputs(ctx, topic, client)
+	inputs, err := s.inputs(ctx, sent(topic, client, login))
 	if err != nil {
 		return 0, err
 	}
@@ -158,23 +158,36 @@ func topicOf(ctx *fasthttp.RequestCtx) (string, error) {
 	return topic, nil
 }
 
-// inputs reads the body: one message, or the elements of a batch.
-func (s *Server) inputs(ctx *fasthttp.RequestCtx, topic, client string) ([]ingest.Input, error) {
+// sent returns a message without its payload and time. login is nil on a gateway that is open to all devices.
+func sent(topic, client string, login *device.Login) ingest.Input {
+	in := ingest.Input{Client: client, Topic: topic, QoS: 1}
+	if login != nil {
+		in.User = login.Name
+	}
+	return in
+}
+
+// content returns the body without its content encoding.
+func (s *Server) content(ctx *fasthttp.RequestCtx) ([]byte, error) {
 	body, err := s.body(ctx)
+	if encoding := ctx.Request.Header.ContentEncoding(); err == nil && len(encoding) > 0 {
+		return s.inflate(body, string(encoding))
+	}
+	return body, err
+}
+
+// inputs reads the body: one message, or the elements of a batch.
+func (s *Server) inputs(ctx *fasthttp.RequestCtx, one ingest.Input) ([]ingest.Input, error) {
+	body, err := s.content(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if encoding := ctx.Request.Header.ContentEncoding(); len(encoding) > 0 {
-		if body, err = s.inflate(body, string(encoding)); err != nil {
-			return nil, err
-		}
 	}
 	contentType := string(ctx.Request.Header.ContentType())
 	kind := mediaType(contentType)
 	if kind == typeForm && !isForm(body) {
 		contentType, kind = "", typeRaw
 	}
-	one := ingest.Input{Client: client, Topic: topic, QoS: 1, ContentType: contentType, Time: time.Now()}
+	one.ContentType, one.Time = contentType, time.Now()
 	if !ctx.QueryArgs().GetBool("batch") {
 		if err := checkBody(kind, body); err != nil {
 			return nil, err
@@ -276,35 +289,16 @@ func isForm(body []byte) bool {
 	return ok && len(name) > 0 && !bytes.ContainsAny(name, " \t\r\n{}[]\"<>,:;") && !bytes.ContainsAny(body, " \r\n")
 }
 
-// checkBody makes sure that the body is what it says: a device's mistake is told to the device, not found by a consumer.
-func checkBody(kind string, body []byte) error {
-	var err error
-	switch kind {
-	case typeJSON:
-		if !json.Valid(body) {
-			err = errors.New("the body is not JSON")
-		}
-	case typeCBOR:
-		err = cbor.Wellformed(body)
-	case typeSenML, typeSenMLCBOR:
-		_, err = ingest.ParseSenML(kind == typeSenMLCBOR, body, time.Now())
-	}
-	if err != nil {
-		return refuse(fasthttp.StatusBadRequest, err.Error(), "the body must be what Content-Type says; a JSON array or NDJSON of messages needs ?batch=1")
-	}
-	return nil
-}
-
 // split cuts a batch into its messages, as they came.
 func (s *Server) split(kind string, body []byte) ([][]byte, error) {
 	var parts []json.RawMessage
 	var err error
-	trimmed := bytes.TrimLeft(body, " \t\r\n")
+	trimmed := payload.Trim(body)
 	switch {
 	case kind == typeCBOR || kind == typeSenMLCBOR:
 		return nil, refuse(fasthttp.StatusUnsupportedMediaType, "a batch must be JSON", "send a JSON array or NDJSON")
 	case kind != typeNDJSON && len(trimmed) > 0 && trimmed[0] == '[':
-		err = json.Unmarshal(body, &parts)
+		parts, err = elements(trimmed)
 	default:
 		parts, err = lines(body)
 	}
@@ -330,11 +324,11 @@ func lines(body []byte) ([]json.RawMessage, error) {
 	for n := 1; len(body) > 0; n++ {
 		var line []byte
 		line, body, _ = bytes.Cut(body, []byte{'\n'})
-		line = bytes.TrimSpace(line)
+		line = payload.Trim(line)
 		if len(line) == 0 {
 			continue
 		}
-		if !json.Valid(line) {
+		if !isJSON(line) {
 			return nil, fmt.Errorf("line %d is not JSON", n)
 		}
 		parts = append(parts, line)

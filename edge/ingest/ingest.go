@@ -7,7 +7,6 @@ package ingest
 
 import (
 	"context"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +31,7 @@ const DefaultTopic = "mqtt"
 // Input is one message as a device sent it. Topic and Payload belong to the caller and are copied when they are kept.
 type Input struct {
 	Client      string
+	User        string // the authenticated user; "" for an anonymous device
 	Topic       string
 	Payload     []byte
 	QoS         byte
@@ -41,6 +41,11 @@ type Input struct {
 	Time        time.Time
 	Expires     time.Time // MQTT 5 message expiry; zero: never
 	Delivered   bool      // the gateway's own subscribers have it already
+	// Headers are required to decode the payload, so even a rule with NoHeaders keeps them. They never come from the
+	// device.
+	Headers []record.Header
+
+	gateway string // the gateway's name, set by the door
 }
 
 // clears says whether the message deletes a retained one: an empty payload published with RETAIN (MQTT-3.3.1-6).
@@ -73,11 +78,14 @@ type Door struct {
 	buffer *buffer.Buffer
 	sizes  *Sizes
 	local  Local
+	name   string
+
+	decoding *Decoding
 }
 
 // NewDoor joins router and buffer.
 func NewDoor(r *Router, b *buffer.Buffer) *Door {
-	d := &Door{buffer: b, sizes: newSizes()}
+	d := &Door{buffer: b, sizes: newSizes(), decoding: NewDecoding(nil, 0)}
 	d.router.Store(r)
 	return d
 }
@@ -88,6 +96,12 @@ func (d *Door) Reroute(r *Router) { d.router.Store(r) }
 // Serve sets who serves local subscribers. Call it before the first message.
 func (d *Door) Serve(l Local) { d.local = l }
 
+// SetName sets the gateway's name for headers and templates. Call it before the first message.
+func (d *Door) SetName(name string) { d.name = name }
+
+// DecodeWith sets what rules with Decode use. Call it before the first message.
+func (d *Door) DecodeWith(decoding *Decoding) { d.decoding = decoding }
+
 // Buffer is what the door puts into.
 func (d *Door) Buffer() *buffer.Buffer { return d.buffer }
 
@@ -95,18 +109,32 @@ func (d *Door) Buffer() *buffer.Buffer { return d.buffer }
 type Scratch struct {
 	Entry   buffer.Entry
 	headers []record.Header
-	digits  []byte // of the standard headers of this client, topic and time
-	client  string
-	in      string
-	ms      int64
+	texts   []byte // the values of the standard headers
 	key     []byte
 	topic   []byte
+	tally   tally
 }
 
 // Put routes in, which Check has let pass, and queues it with what is already in s.Entry (Note, Owner, Tag). It does not wait.
 func (d *Door) Put(in *Input, s *Scratch) error {
 	d.fill(in, s)
-	return d.buffer.Put(&s.Entry)
+	err := d.buffer.Put(&s.Entry)
+	d.settle(s, err)
+	return err
+}
+
+// scratchMessagesMax limits the memory that an idle connection keeps after a message with many records.
+const scratchMessagesMax = 16
+
+// settle counts what was decoded if the entry was queued, and prepares s for the next entry.
+func (d *Door) settle(s *Scratch, err error) {
+	if err == nil {
+		d.decoding.count(&s.tally)
+	}
+	s.tally = tally{}
+	if clear(s.Entry.Messages); cap(s.Entry.Messages) > scratchMessagesMax {
+		s.Entry.Messages = nil
+	}
 }
 
 // Deliver gives in to the gateway's own subscribers alone, for while the buffer is full.
@@ -121,8 +149,17 @@ func (d *Door) Deliver(in *Input) error {
 	return d.buffer.Put(&buffer.Entry{Local: local})
 }
 
+// route sets s.Entry.Messages to the records of a message.
+func (d *Door) route(in *Input, s *Scratch) {
+	in.gateway = d.name
+	c := d.router.Load().find(in.Topic)
+	if c.records(in, s); c.rule.Decode && !in.clears() {
+		d.decoding.decode(c, in, s, d.sizes)
+	}
+}
+
 func (d *Door) fill(in *Input, s *Scratch) {
-	s.Entry.Messages = d.router.Load().Route(in, s)
+	d.route(in, s)
 	s.Entry.OwnKey, s.Entry.Own, s.Entry.Local = "", nil, nil
 	if d.local != nil && !in.Delivered {
 		if s.Entry.Local, s.Entry.Own = d.local.Prepare(in); s.Entry.Own != nil {
@@ -134,28 +171,41 @@ func (d *Door) fill(in *Input, s *Scratch) {
 // PutAll queues all inputs as one: all of them will be on disk or none, and the ticket tells. It waits for room in the queue,
 // and returns buffer.ErrFull when the buffer is full, and ErrTooLarge when the core would refuse one of them.
 func (d *Door) PutAll(ctx context.Context, inputs []Input, note []byte) (*buffer.Ticket, error) {
-	e := buffer.Entry{Note: note}
-	var locals []any
-	var owns []byte
 	for i := range inputs {
 		if err := d.Check(&inputs[i]); err != nil {
 			return nil, err
 		}
-		var s Scratch // every message keeps its own memory until all of them are queued
+	}
+	if err := d.buffer.Room(ctx, false); err != nil {
+		return nil, err
+	}
+	all := Scratch{Entry: buffer.Entry{Note: note}}
+	ticket := buffer.NewTicket(&all.Entry)
+	d.fillAll(inputs, &all)
+	err := d.buffer.Put(&all.Entry)
+	if d.settle(&all, err); err != nil {
+		return nil, err
+	}
+	return ticket, nil
+}
+
+func (d *Door) fillAll(inputs []Input, all *Scratch) {
+	e := &all.Entry
+	var locals []any
+	for i := range inputs {
+		s := Scratch{tally: all.tally} // every message keeps its own memory until all of them are queued
 		d.fill(&inputs[i], &s)
+		all.tally = s.tally
 		e.Messages = append(e.Messages, s.Entry.Messages...)
 		if s.Entry.Local != nil {
 			locals = append(locals, s.Entry.Local)
 		}
-		owns = append(owns, s.Entry.Own...)
+		e.Own = append(e.Own, s.Entry.Own...)
 	}
 	if len(locals) > 0 {
 		e.Local = locals
 	}
-	if len(owns) > 0 {
-		e.OwnKey, e.Own = OwnLocal, owns
+	if len(e.Own) > 0 {
+		e.OwnKey = OwnLocal
 	}
-	return d.buffer.PutTicket(ctx, &e)
 }
-
-func appendDecimal(b []byte, n int64) []byte { return strconv.AppendInt(b, n, 10) }

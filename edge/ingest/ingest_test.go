@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sluice/core/record"
+	"sluice/edge/buffer"
 )
 
 var noon = time.UnixMilli(1_790_000_000_123)
@@ -31,9 +32,11 @@ func routed(t *testing.T, rules []Rule, in Input) []out {
 	if in.Time.IsZero() {
 		in.Time = noon
 	}
-	var s Scratch
-	var all []out
-	for _, m := range r.Route(&in, &s) {
+	return readable(r.Route(&in, &Scratch{}))
+}
+
+func readable(messages []buffer.Message) (all []out) {
+	for _, m := range messages {
 		o := out{string(m.Topic), string(m.Key), string(m.Value), m.TimestampMs, nil}
 		if m.Key == nil {
 			o.Key = "<null>"
@@ -99,17 +102,17 @@ func TestTemplatedTopicIsAlwaysValid(t *testing.T) {
 
 func TestRulesThatAreRefused(t *testing.T) {
 	for want, rule := range map[string]Rule{
-		`routing[0].filter: filter "a/#/b": # must be the whole last level`:                         {Filter: "a/#/b", Topic: "t"},
-		`routing[0].filter: filter "a+": + must be a whole level`:                                   {Filter: "a+", Topic: "t"},
-		`routing[0].topic: a topic's name must not be empty`:                                        {Filter: "a"},
-		`routing[0].topic: topic "a b": only letters, digits, '.', '_' and '-' are allowed`:         {Filter: "a", Topic: "a b"},
-		`routing[0].topic: ${0}: want topic, client, qos or the number of a level (1 is the first)`: {Filter: "a", Topic: "${0}"},
-		`routing[0].key: "${1": ${ without }`:                                                       {Filter: "a", Topic: "t", Key: "${1"},
-		`routing[0].headers: "sluice.to": a header needs a name that does not begin with sluice`:    {Filter: "a", Topic: "t", Headers: map[string]string{"sluice.to": "x"}},
-		`routing[0].timestamp: "now": want gateway, senml or json:<field>`:                          {Filter: "a", Topic: "t", Timestamp: "now"},
-		`routing[0].format: "xml": want auto, json, cbor, senml-json, senml-cbor or raw`:            {Filter: "a", Topic: "t", Format: "xml"},
-		`routing[0].normalise: "xml": want json or senml`:                                           {Filter: "a", Topic: "t", Normalise: "xml"},
-		`routing[0].topic: topic "` + strings.Repeat("a", 250) + `": longer than 249 characters`:    {Filter: "a", Topic: strings.Repeat("a", 250)},
+		`routing[0].filter: filter "a/#/b": # must be the whole last level`:                                        {Filter: "a/#/b", Topic: "t"},
+		`routing[0].filter: filter "a+": + must be a whole level`:                                                  {Filter: "a+", Topic: "t"},
+		`routing[0].topic: a topic's name must not be empty`:                                                       {Filter: "a"},
+		`routing[0].topic: topic "a b": only letters, digits, '.', '_' and '-' are allowed`:                        {Filter: "a", Topic: "a b"},
+		`routing[0].topic: ${0}: want topic, client, user, gateway, qos or the number of a level (1 is the first)`: {Filter: "a", Topic: "${0}"},
+		`routing[0].key: "${1": ${ without }`:                                                                      {Filter: "a", Topic: "t", Key: "${1"},
+		`routing[0].headers: "sluice.to": a header needs a name that does not begin with sluice`:                   {Filter: "a", Topic: "t", Headers: map[string]string{"sluice.to": "x"}},
+		`routing[0].timestamp: "now": want gateway, senml or json:<field>`:                                         {Filter: "a", Topic: "t", Timestamp: "now"},
+		`routing[0].format: "xml": want auto, json, cbor, senml-json, senml-cbor or raw`:                           {Filter: "a", Topic: "t", Format: "xml"},
+		`routing[0].normalise: "xml": want json or senml`:                                                          {Filter: "a", Topic: "t", Normalise: "xml"},
+		`routing[0].topic: topic "` + strings.Repeat("a", 250) + `": longer than 249 characters`:                   {Filter: "a", Topic: strings.Repeat("a", 250)},
 	} {
 		_, err := NewRouter([]Rule{rule})
 		if err == nil || err.Error() != want {

@@ -1,11 +1,20 @@
 package ingest
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/fxamacker/cbor/v2"
+
+	"sluice/core/payload"
+	cborformat "sluice/core/payload/cbor"
+	jsonformat "sluice/core/payload/json"
+	"sluice/core/payload/senml"
 	"sluice/core/record"
 	"sluice/edge/buffer"
 )
@@ -40,41 +49,48 @@ func parseTimestamp(text string) timestampSource {
 
 func (t timestampSource) gateway() bool { return t.kind == 0 }
 
-// normalise makes the records of a rule that looks into the payload. One that cannot be understood goes as it came.
-func (c *route) normalise(in *Input, m buffer.Message, s *Scratch) []buffer.Message {
-	out, err := c.understand(in, m, s)
-	if err != nil {
-		m.Headers = append(s.headers, record.Header{Key: HeaderError, Value: []byte(err.Error())})
-		return append(s.Entry.Messages[:0], m)
-	}
-	return out
-}
-
-func (c *route) understand(in *Input, m buffer.Message, s *Scratch) ([]buffer.Message, error) {
+// normalise appends the records of a rule that reads the payload. A payload that cannot be read is stored unchanged.
+func (c *route) normalise(in *Input, m buffer.Message, out []buffer.Message) []buffer.Message {
 	format := c.rule.Format
 	if format == "" || format == formatAuto {
 		format = Detect(in.ContentType, in.Payload)
 	}
 	if c.rule.Normalise == normaliseSenML || c.timestamp.kind == 's' {
-		return c.senml(format, in, m, s)
+		records, err := c.senml(isCBOR(format), in, m, out)
+		if err != nil {
+			m.Headers = withError(m.Headers, err.Error())
+			return append(out, m)
+		}
+		return records
 	}
-	value, err := toJSON(format, in.Payload)
-	if err != nil {
-		return nil, err
-	}
-	m.Headers = s.headers
+	var valueErr, timeErr error
 	if c.rule.Normalise == normaliseJSON {
-		m.Value = value
-		m.Headers = withType(s.headers, "application/json")
-	}
-	if c.timestamp.kind == 'j' {
-		if t, err := jsonTime(value, c.timestamp.field, c.zone, in.Time); err == nil {
-			m.TimestampMs = t
-		} else { // the arrival time stays
-			m.Headers = append(m.Headers, record.Header{Key: HeaderError, Value: []byte(err.Error())})
+		var value []byte
+		if value, valueErr = toJSON(format, in.Payload); valueErr == nil {
+			m.Value, m.Headers = value, withType(m.Headers, "application/json")
 		}
 	}
-	return append(s.Entry.Messages[:0], m), nil
+	if c.timestamp.kind == 'j' {
+		var t time.Time
+		if t, timeErr = fieldTime(format, in.Payload, c.timestamp.field, c.zone, in.Time); timeErr == nil {
+			m.TimestampMs = t.UnixMilli()
+		}
+	}
+	if err := cmp.Or(valueErr, timeErr); err != nil {
+		m.Headers = withError(m.Headers, err.Error())
+	}
+	return append(out, m)
+}
+
+func isCBOR(format string) bool { return format == formatCBOR || format == formatSenMLCBOR }
+
+// with returns headers and one more, in memory of its own.
+func with(headers []record.Header, key, value string) []record.Header {
+	return append(slices.Clip(headers), record.Header{Key: key, Value: []byte(value)})
+}
+
+func withError(headers []record.Header, reason string) []record.Header {
+	return with(headers, HeaderError, reason)
 }
 
 // withType replaces the content type, in memory of its own.
@@ -89,84 +105,98 @@ func withType(headers []record.Header, contentType string) []record.Header {
 }
 
 // senml resolves a pack. With normalise it becomes one record per measurement, else only the time is taken from it.
-func (c *route) senml(format string, in *Input, m buffer.Message, s *Scratch) ([]buffer.Message, error) {
-	pack, err := ParseSenML(format == formatSenMLCBOR || format == formatCBOR, in.Payload, in.Time)
+func (c *route) senml(isCBOR bool, in *Input, m buffer.Message, out []buffer.Message) ([]buffer.Message, error) {
+	pack, err := ParseSenML(isCBOR, in.Payload, in.Time)
 	if err != nil {
 		return nil, err
 	}
 	if c.rule.Normalise != normaliseSenML {
-		m.Headers = s.headers
-		if c.timestamp.kind == 's' {
-			m.TimestampMs, m.Headers = recordTime(&pack[0], in.Time, s.headers)
-		}
-		return append(s.Entry.Messages[:0], m), nil
+		m.TimestampMs, m.Headers = recordTime(&pack[0], in.Time, m.Headers)
+		return append(out, m), nil
 	}
-	headers := withType(s.headers, "application/senml+json")
-	out := s.Entry.Messages[:0]
-	for _, r := range pack {
+	m.Headers = withType(m.Headers, "application/senml+json")
+	var measures []string
+	if len(pack) > 1 {
+		measures = senml.Measures(isCBOR, in.Payload)
+	}
+	for i, r := range pack {
 		one := m
-		one.Headers = headers
 		if one.Value, err = json.Marshal([]Measurement{r}); err != nil {
 			return nil, fmt.Errorf("encode senml: %w", err)
 		}
+		if measures != nil && measures[i] != "" {
+			one.Headers = with(one.Headers, payload.HeaderMeasure, measures[i])
+		}
 		if c.timestamp.kind == 's' {
-			one.TimestampMs, one.Headers = recordTime(&r, in.Time, headers)
+			one.TimestampMs, one.Headers = recordTime(&r, in.Time, one.Headers)
 		}
 		out = append(out, one)
 	}
 	return out, nil
 }
 
-// Detect guesses a payload's format by its content type, else by its first bytes.
-func Detect(contentType string, payload []byte) string {
-	kind, _, _ := strings.Cut(contentType, ";")
-	kind = strings.ToLower(strings.TrimSpace(kind))
-	switch kind {
-	case "application/json", "text/json":
-		return formatJSON
-	case "application/senml+json":
-		return formatSenMLJSON
-	case "application/cbor":
-		return formatCBOR
-	case "application/senml+cbor":
-		return formatSenMLCBOR
-	case "application/octet-stream", "text/plain":
-		return formatRaw
-	}
-	switch { // RFC 6839, RFC 8949: the suffix names the form of any such type
-	case strings.HasSuffix(kind, "+json"):
-		return formatJSON
-	case strings.HasSuffix(kind, "+cbor"):
-		return formatCBOR
-	}
-	trimmed := bytes.TrimLeft(payload, " \t\r\n")
+// Detect guesses a payload's format. Firmware often sends a wrong content type, so a payload that parses as a JSON or
+// CBOR document overrides it.
+func Detect(contentType string, data []byte) string {
+	declared := declaredFormat(contentType)
+	in := &payload.Input{Message: payload.Message{Value: data}}
 	switch {
-	case len(trimmed) == 0:
-		return formatRaw
-	case trimmed[0] == '{' || trimmed[0] == '[' && json.Valid(trimmed):
-		return formatJSON
-	case payload[0]>>5 == 4: // a CBOR array: SenML-CBOR is one of maps
-		return formatSenMLCBOR
-	case payload[0]>>5 == 5:
+	case jsonformat.Format{}.Detect(in):
+		if declared == formatJSON || declared == formatSenMLJSON {
+			return declared
+		}
+		if declared == "" && payload.Trim(data)[0] == '{' {
+			return formatJSON
+		}
+		// The parser is lenient, and a log line such as "[INFO]" is not an array.
+		doc, err := jsonformat.Format{}.Parse(data)
+		if err == nil && (doc.Shape == payload.Object || len(doc.Children) == 0 || doc.Children[0].Shape != payload.Invalid) {
+			return formatJSON
+		}
+	case cborformat.Format{}.Detect(in) && !isCBOR(declared) && (declared == "" || cbor.Wellformed(data) == nil):
+		if data[0]>>5 == 4 { // a CBOR array: SenML-CBOR is one of maps
+			return formatSenMLCBOR
+		}
 		return formatCBOR
 	}
-	return formatRaw
+	return cmp.Or(declared, formatRaw)
 }
 
-// toJSON returns payload as JSON: raw bytes become a string.
-func toJSON(format string, payload []byte) ([]byte, error) {
+// declaredFormat returns the format that a content type names, or "".
+func declaredFormat(contentType string) string {
+	kind, _, _ := strings.Cut(contentType, ";")
+	switch kind = strings.ToLower(strings.TrimSpace(kind)); {
+	case kind == "application/senml+json":
+		return formatSenMLJSON
+	case kind == "application/senml+cbor":
+		return formatSenMLCBOR
+	case kind == "application/json", kind == "text/json", strings.HasSuffix(kind, "+json"): // RFC 6839
+		return formatJSON
+	case kind == "application/cbor", strings.HasSuffix(kind, "+cbor"): // RFC 8949
+		return formatCBOR
+	case kind == "application/octet-stream", kind == "text/plain":
+		return formatRaw
+	}
+	return ""
+}
+
+// toJSON returns a payload as JSON: raw bytes become a string.
+func toJSON(format string, data []byte) ([]byte, error) {
 	switch format {
 	case formatJSON, formatSenMLJSON:
-		if !json.Valid(payload) {
-			return nil, fmt.Errorf("the payload is not JSON")
+		if json.Valid(data) {
+			return data, nil
 		}
-		return payload, nil
+		if trimmed := payload.Trim(data); json.Valid(trimmed) {
+			return trimmed, nil
+		}
+		return nil, errors.New("the payload is not JSON")
 	case formatCBOR, formatSenMLCBOR:
-		v, err := DecodeCBOR(payload)
+		v, err := DecodeCBOR(data)
 		if err != nil {
 			return nil, err
 		}
 		return json.Marshal(v)
 	}
-	return json.Marshal(string(payload))
+	return json.Marshal(string(data))
 }

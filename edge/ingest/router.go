@@ -3,9 +3,11 @@ package ingest
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"sluice/core/payload"
 	"sluice/core/record"
 	"sluice/edge/buffer"
 )
@@ -89,25 +91,31 @@ func (r *Router) find(topic string) *route {
 }
 
 // Route makes the records of a message: one, or one per measurement where the rule resolves SenML. They alias in and s.
+// Only a Door applies Rule.Decode.
 func (r *Router) Route(in *Input, s *Scratch) []buffer.Message {
-	c := r.find(in.Topic)
+	r.find(in.Topic).records(in, s)
+	return s.Entry.Messages
+}
+
+func (c *route) records(in *Input, s *Scratch) {
 	s.headers, s.key, s.topic = s.headers[:0], s.key[:0], s.topic[:0]
-	now := in.Time.UnixMilli()
-	m := buffer.Message{Topic: c.coreTopic(in, s), Key: c.recordKey(in, s), Value: in.value(), TimestampMs: now}
+	m := buffer.Message{Topic: c.coreTopic(in, s), Key: c.recordKey(in, s), Value: in.value(), TimestampMs: in.Time.UnixMilli()}
 	if c.lane != nil {
 		s.headers = append(s.headers, record.Header{Key: buffer.HeaderLane, Value: c.lane})
 	}
-	c.standardHeaders(in, s, now)
+	if !c.rule.NoHeaders {
+		s.headers = s.appendStandardHeaders(s.headers, in)
+	}
 	for _, h := range c.headers {
 		s.headers = append(s.headers, record.Header{Key: h.name, Value: h.value.append(nil, in)})
 	}
+	s.headers = append(s.headers, in.Headers...)
+	m.Headers = s.headers
 	if c.rule.Normalise == "" && c.timestamp.gateway() || in.clears() {
-		m.Headers = s.headers
 		s.Entry.Messages = append(s.Entry.Messages[:0], m)
-		return s.Entry.Messages
+		return
 	}
-	s.Entry.Messages = c.normalise(in, m, s)
-	return s.Entry.Messages
+	s.Entry.Messages = c.normalise(in, m, s.Entry.Messages[:0])
 }
 
 // coreTopic fills the template in. What Kafka does not allow in a name becomes '_': a device's topic must not stop the uplink.
@@ -144,28 +152,34 @@ var yes = []byte("true")
 
 var qosDigits = [3][]byte{[]byte("0"), []byte("1"), []byte("2")}
 
-func (c *route) standardHeaders(in *Input, s *Scratch, now int64) {
-	if c.rule.NoHeaders {
-		return
-	}
-	// One piece of memory for the three texts: headers alias it until the buffer has copied them.
-	if len(s.digits) == 0 || in.Client != s.client || in.Topic != s.in || now != s.ms {
-		s.client, s.in, s.ms = in.Client, in.Topic, now
-		s.digits = append(append(s.digits[:0], in.Client...), in.Topic...)
-		s.digits = appendDecimal(s.digits, now)
-	}
-	client, topic := len(in.Client), len(in.Client)+len(in.Topic)
-	s.headers = append(s.headers,
-		record.Header{Key: HeaderClient, Value: s.digits[:client]},
-		record.Header{Key: HeaderTopic, Value: s.digits[client:topic]},
+// appendStandardHeaders appends the headers that NoHeaders leaves out. Their values alias s.texts until the buffer has
+// copied them.
+func (s *Scratch) appendStandardHeaders(dst []record.Header, in *Input) []record.Header {
+	s.texts = strconv.AppendInt(s.texts[:0], in.Time.UnixMilli(), 10)
+	arrival := s.texts
+	dst = append(dst,
+		record.Header{Key: HeaderClient, Value: s.text(in.Client)},
+		record.Header{Key: HeaderTopic, Value: s.text(in.Topic)},
 		record.Header{Key: HeaderQoS, Value: qosDigits[in.QoS]},
-		record.Header{Key: HeaderTime, Value: s.digits[topic:]},
+		record.Header{Key: HeaderTime, Value: arrival},
 	)
+	if in.gateway != "" {
+		dst = append(dst, record.Header{Key: payload.HeaderGateway, Value: s.text(in.gateway)})
+	}
+	if in.User != "" {
+		dst = append(dst, record.Header{Key: payload.HeaderUser, Value: s.text(in.User)})
+	}
 	if in.ContentType != "" {
-		s.headers = append(s.headers, record.Header{Key: HeaderType, Value: []byte(in.ContentType)})
+		dst = append(dst, record.Header{Key: HeaderType, Value: s.text(in.ContentType)})
 	}
 	if in.Retain {
-		s.headers = append(s.headers, record.Header{Key: HeaderRetain, Value: yes})
+		dst = append(dst, record.Header{Key: HeaderRetain, Value: yes})
 	}
-	s.headers = appendUserProperties(s.headers, in.Properties)
+	return appendUserProperties(dst, in.Properties)
+}
+
+func (s *Scratch) text(value string) []byte {
+	start := len(s.texts)
+	s.texts = append(s.texts, value...)
+	return s.texts[start:]
 }

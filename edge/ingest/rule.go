@@ -12,7 +12,7 @@ import (
 )
 
 // Rule maps messages to the core. The first rule whose filter matches decides. Templates may name ${topic}, ${client}, ${qos},
-// and ${1}, ${2}... for the levels of the MQTT topic, counted from 1.
+// ${user}, ${gateway}, and ${1}, ${2}... for the levels of the MQTT topic, counted from 1.
 type Rule struct {
 	Filter    string            `yaml:"filter"`    // MQTT topic filter
 	Topic     string            `yaml:"topic"`     // core topic, a template
@@ -24,6 +24,9 @@ type Rule struct {
 	Format    string            `yaml:"format"`    // of the payload: "auto" (default), "json", "cbor", "senml-json", "senml-cbor", "raw"
 	Lane      string            `yaml:"lane"`      // of the uplink (uplink.lanes): the first ones overtake the others; default: DefaultLane
 	Normalise string            `yaml:"normalise"` // "" (as it came), "json", "senml" (resolved, one JSON record per measurement)
+
+	Decode       bool `yaml:"decode"`       // stores one record per reading, in the canonical format
+	KeepOriginal bool `yaml:"keepOriginal"` // with Decode: also stores messages that were decoded completely
 }
 
 // Limits of rules, so that a mistake in a file is found when it is read.
@@ -131,6 +134,18 @@ func (r Rule) validateWords() error {
 	default:
 		return fmt.Errorf("normalise: %q: want json or senml", r.Normalise)
 	}
+	return r.validateDecode()
+}
+
+func (r Rule) validateDecode() error {
+	switch {
+	case r.KeepOriginal && !r.Decode:
+		return errors.New("keepOriginal: requires decode: true")
+	case r.Decode && r.Normalise != "":
+		return fmt.Errorf("normalise: %q: cannot be combined with decode; remove one of them", r.Normalise)
+	case r.Decode && r.Format != "" && r.Format != formatAuto:
+		return fmt.Errorf("format: %q: cannot be combined with decode; set the format in a mapping", r.Format)
+	}
 	return nil
 }
 
@@ -139,7 +154,7 @@ type template []piece
 
 type piece struct {
 	text  string
-	what  byte // 0 text, 't' topic, 'c' client, 'q' qos, 'l' level
+	what  byte // 0 text, 't' topic, 'c' client, 'q' qos, 'u' user, 'g' gateway, 'l' level
 	level int
 }
 
@@ -178,10 +193,14 @@ func parsePlace(name string) (piece, error) {
 		return piece{what: 'c'}, nil
 	case "qos":
 		return piece{what: 'q'}, nil
+	case "user":
+		return piece{what: 'u'}, nil
+	case "gateway":
+		return piece{what: 'g'}, nil
 	}
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 1 || n > levelMax {
-		return piece{}, fmt.Errorf("${%s}: want topic, client, qos or the number of a level (1 is the first)", name)
+		return piece{}, fmt.Errorf("${%s}: want topic, client, user, gateway, qos or the number of a level (1 is the first)", name)
 	}
 	return piece{what: 'l', level: n}, nil
 }
@@ -198,6 +217,10 @@ func (t template) append(dst []byte, in *Input) []byte {
 			dst = append(dst, in.Client...)
 		case 'q':
 			dst = append(dst, '0'+in.QoS)
+		case 'u':
+			dst = append(dst, in.User...)
+		case 'g':
+			dst = append(dst, in.gateway...)
 		case 'l':
 			dst = append(dst, topicLevel(in.Topic, p.level)...)
 		}

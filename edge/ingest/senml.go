@@ -24,8 +24,7 @@ func DecodeCBOR(payload []byte) (any, error) { return cbor.JSONValue(payload) }
 func recordTime(m *Measurement, arrival time.Time, headers []record.Header) (int64, []record.Header) {
 	t, err := senml.Time(m.Time, arrival)
 	if err != nil {
-		reason := record.Header{Key: HeaderError, Value: []byte("the time of the SenML record: " + err.Error())}
-		return arrival.UnixMilli(), append(headers[:len(headers):len(headers)], reason)
+		return arrival.UnixMilli(), withError(headers, "the time of the SenML record: "+err.Error())
 	}
 	return t.UnixMilli(), headers
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"sluice/core/record"
+	"sluice/edge/buffer"
 )
 
 // ErrTooLarge is returned for a message that its core topic would refuse, however well it is compressed.
@@ -64,13 +65,24 @@ func (d *Door) Sizes() *Sizes { return d.sizes }
 
 // Check returns ErrTooLarge when the core's topic would refuse the message. It is cheap for all that is not nearly as large as any topic takes.
 func (d *Door) Check(in *Input) error {
-	if int64(len(in.Payload)+len(in.Properties)+len(in.Topic)+len(in.Client)) < d.sizes.smallest.Load()/2 {
+	size := len(in.Payload) + len(in.Properties) + len(in.Topic) + len(in.Client) + len(in.User) + len(d.name)
+	if int64(size) < d.sizes.smallest.Load()/2 {
 		return nil
 	}
 	var s Scratch
-	for _, m := range d.router.Load().Route(in, &s) {
-		most := d.sizes.of(m.Topic)
-		b := record.NewBuilder(record.BuilderOptions{Codec: record.Codec(d.sizes.codec.Load())})
+	d.route(in, &s)
+	return d.sizes.check(s.Entry.Messages)
+}
+
+// check returns ErrTooLarge if one of the messages is too large for its topic.
+func (s *Sizes) check(messages []buffer.Message) error {
+	for i := range messages {
+		m := &messages[i]
+		most := s.of(m.Topic)
+		if m.Bytes() < int64(most/4) {
+			continue
+		}
+		b := record.NewBuilder(record.BuilderOptions{Codec: record.Codec(s.codec.Load())})
 		b.Add(m.TimestampMs, m.Key, m.Value, m.Headers)
 		size := b.Bytes()
 		if size+laterBytes > most {

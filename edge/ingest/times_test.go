@@ -147,8 +147,8 @@ func FuzzTimes(f *testing.F) {
 			t.Errorf("%q is taken for %s", text, got)
 		}
 		payload, _ := json.Marshal(map[string]string{"t": text})
-		if ms, err := jsonTime(payload, "t", zone, arrival); err == nil && ms < 0 {
-			t.Errorf("%q is %d ms", text, ms)
+		if got, err := fieldTime(formatJSON, payload, "t", zone, arrival); err == nil && got.UnixMilli() < 0 {
+			t.Errorf("%q is %d ms", text, got.UnixMilli())
 		}
 	})
 }

@@ -120,7 +120,8 @@ func (s *Server) publishWillLocked(sess *session) {
 		return
 	}
 	in := ingest.Input{
-		Client: sess.id, Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Properties: m.Props, Time: time.Now(),
+		Client: sess.id, User: sess.owner, Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain,
+		Properties: m.Props, Time: time.Now(),
 	}
 	if m.hasExpiry {
 		in.Expires = in.Time.Add(time.Duration(m.expiry) * time.Second)

@@ -268,7 +268,7 @@ func (c *conn) handlePublish(first byte, body []byte) error {
 		return err
 	}
 	c.input = ingest.Input{
-		Client: c.session.id, Topic: topic.name, Payload: p.payload, QoS: p.qos, Retain: p.retain,
+		Client: c.session.id, User: c.login.Name, Topic: topic.name, Payload: p.payload, QoS: p.qos, Retain: p.retain,
 		Properties: p.props, ContentType: string(p.contentType), Time: c.read,
 	}
 	if p.hasExpiry {

@@ -33,7 +33,7 @@ func flags(c *cobra.Command) func() (Config, error) {
 	flags := Default()
 	fields := func(c *Config) map[string]*string {
 		return map[string]*string{"data": &c.DataDir, "mqtt": &c.MQTT.Listen, "websocket": &c.MQTT.WebSocket.Listen, "http": &c.HTTP.Listen,
-			"pid-file": &c.PIDFile, "log-level": &c.Log.Level,
+			"pid-file": &c.PIDFile, "log-level": &c.Log.Level, "mappings": &c.Mappings,
 			"core-tls-ca": &c.Uplink.TLS.CA, "core-tls-cert": &c.Uplink.TLS.Cert, "core-tls-key": &c.Uplink.TLS.Key,
 			"core-sasl": &c.Uplink.SASL.Mechanism, "core-user": &c.Uplink.SASL.User, "core-password-file": &c.Uplink.SASL.PasswordFile, "core-token-file": &c.Uplink.SASL.TokenFile}
 	}
@@ -41,6 +41,7 @@ func flags(c *cobra.Command) func() (Config, error) {
 	f.StringVarP(&file, "config", "c", "", "configuration file; flags stand above it")
 	usage := map[string]string{"data": "data directory", "mqtt": "address for MQTT", "websocket": "address for MQTT over WebSocket; empty for none",
 		"http": "address for HTTP", "pid-file": "file that holds the process's id while it runs", "log-level": "debug, info, warn or error",
+		"mappings":    "mappings file for routes that decode (default: only the built-in profiles)",
 		"core-tls-ca": "PEM file of who signs the core's certificates (default the system's)", "core-tls-cert": "PEM file of the gateway's certificate for the core", "core-tls-key": "PEM file of its key",
 		"core-sasl": "how to authenticate to the core: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER", "core-user": "user for PLAIN and SCRAM",
 		"core-password-file": "file with the user's password", "core-token-file": "file with the token for OAUTHBEARER"}

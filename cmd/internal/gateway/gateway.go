@@ -149,7 +149,9 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *remote, restart co
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}
-	g, err := edge.Open(own, edge.Options{FS: fs, Logger: logger, FormatFinal: f.Final, Exposition: exposition.Text, Tokens: verifier})
+	g, err := edge.Open(own, edge.Options{
+		FS: fs, Logger: logger, Name: c.name(), FormatFinal: f.Final, Exposition: exposition.Text, Tokens: verifier,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}

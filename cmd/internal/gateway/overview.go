@@ -94,6 +94,9 @@ func (o *overview) Report() fleet.Report {
 		r.Alarms = append(r.Alarms, b.Reason)
 	}
 	r.Alarms = append(r.Alarms, o.gateway.Devices().Alarms()...)
+	if reason := o.gateway.Mappings().Status().Error; reason != "" {
+		r.Alarms = append(r.Alarms, "mappings not reloaded: "+reason)
+	}
 	if o.files != nil {
 		r.Alarms = append(r.Alarms, o.files.files.Alarms()...)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/core/payload/decode"
 	"sluice/edge/device"
 )
 
@@ -49,6 +50,9 @@ func passwordLine(in io.Reader) (string, error) {
 
 // CheckFiles reads the file of users as the gateway will. One that is not here, but perhaps on the gateway's box, is not a mistake.
 func (c *Config) CheckFiles() error {
+	if _, err := decode.Open(c.Mappings); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("mappings: %w", err)
+	}
 	if c.Users == "" {
 		return nil
 	}

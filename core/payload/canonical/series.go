@@ -1,0 +1,18 @@
+package canonical
+
+import (
+	"sluice/core/payload"
+	jsonformat "sluice/core/payload/json"
+	"sluice/core/record"
+)
+
+// AppendSeries appends what distinguishes the records into which a gateway split one message, and nothing for any other
+// record. Thinning must count these series separately, or it would drop the same measure of every message.
+func AppendSeries(dst []byte, r record.Record) []byte {
+	in := payload.Input{Message: payload.Message{Headers: r.Headers}}
+	if !(Format{}).Detect(&in) {
+		return append(dst, in.Header(payload.HeaderMeasure)...)
+	}
+	doc, _ := jsonformat.Format{}.Parse(r.Value) // an invalid record has no fields
+	return append(append(append(dst, doc.Lookup("device").Text()...), 0), doc.Lookup("measure").Text()...)
+}

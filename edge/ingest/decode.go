@@ -1,0 +1,230 @@
+package ingest
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/undecoded"
+	"sluice/core/record"
+	"sluice/edge/buffer"
+)
+
+// A reading's record takes about 350 bytes, however short its field was. These limit the records that are queued as
+// one entry. A message that exceeds them is stored unchanged, and the bridge decodes it.
+const (
+	// messageReadingsBytesMax applies to one message: about 10,000 readings.
+	messageReadingsBytesMax = 4 << 20
+	// entryReadingsBytesMax applies to all messages of an HTTP request. It is the size of the buffer's queue.
+	entryReadingsBytesMax = 16 << 20
+	// budgetShare: one entry's readings take at most this fraction of the buffer's budget.
+	budgetShare = 4
+	// reasonBytesMax limits the reason in a header.
+	reasonBytesMax = 512
+)
+
+// Decoding turns the messages of rules with Decode into readings, and reports those that it could not decode.
+type Decoding struct {
+	mappings   *decode.Source
+	entryBytes int64
+	results    sync.Pool // of *decode.Result
+	log        undecoded.Log
+	logged     atomic.Pointer[decode.Decoder] // the mappings to which the log's reasons apply
+
+	set                                *metrics.Set
+	decoded, partial, failed, readings *metrics.Counter
+}
+
+// NewDecoding decodes with the given mappings, which may be nil. budgetBytes is the buffer's budget, or 0.
+func NewDecoding(mappings *decode.Source, budgetBytes int64) *Decoding {
+	set := metrics.NewSet()
+	d := &Decoding{
+		mappings: mappings, entryBytes: entryReadingsBytesMax, set: set,
+		results:  sync.Pool{New: func() any { return new(decode.Result) }},
+		decoded:  set.NewCounter("sluice_ingest_decoded_messages_total"),
+		partial:  set.NewCounter("sluice_ingest_partly_decoded_messages_total"),
+		failed:   set.NewCounter("sluice_ingest_undecoded_messages_total"),
+		readings: set.NewCounter("sluice_ingest_readings_total"),
+	}
+	if budgetBytes > 0 {
+		d.entryBytes = min(d.entryBytes, budgetBytes/budgetShare)
+	}
+	return d
+}
+
+// tally is what decoding one entry has produced. It is counted only when the entry is queued, because a message is
+// decoded again after the buffer has rejected it.
+type tally struct {
+	decoded, readings int
+	bytes             int64
+	failures          []failure
+}
+
+// failure is a message that was not decoded completely.
+type failure struct {
+	message payload.Message
+	result  decode.Result
+	reason  string
+}
+
+// decode replaces the one record in s.Entry with those of its readings. The original stays unless it was decoded
+// completely.
+func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes) {
+	original := s.Entry.Messages[0]
+	m := payload.Message{
+		Topic: string(original.Topic), Key: original.Key, Value: original.Value, Headers: original.Headers,
+		Time: original.TimestampMs,
+	}
+	if c.rule.NoHeaders { // the readings must still be named after their sender
+		m.Headers = append(s.appendStandardHeaders(nil, in), m.Headers...)
+	}
+	result := d.results.Get().(*decode.Result)
+	defer d.results.Put(result)
+	if d.mappings.Decoder().Decode(&m, result); result.Ignored {
+		return
+	}
+	room := min(messageReadingsBytesMax, d.entryBytes-s.tally.bytes)
+	records, size, err := c.readingRecords(in, original, result.Readings, room)
+	if err == nil {
+		err = sizes.check(records)
+	}
+	if err != nil {
+		records, size, result.Err = nil, 0, err
+	}
+	s.tally.readings, s.tally.bytes = s.tally.readings+len(records), s.tally.bytes+size
+	reason := reasonOf(&m, result)
+	if reason == "" {
+		s.tally.decoded++
+	} else {
+		f := failure{m, decode.Result{Source: result.Source, Mapping: result.Mapping}, reason}
+		f.result.Readings = make([]payload.Reading, min(len(records), 1)) // the log only asks whether there were any
+		s.tally.failures = append(s.tally.failures, f)
+		original.Headers = withError(without(original.Headers, HeaderError), reason)
+	}
+	if len(records) > 0 {
+		original.Headers = with(original.Headers, payload.HeaderDecoded, strconv.Itoa(len(records)))
+	}
+	if reason != "" || c.rule.KeepOriginal {
+		records = append(records, original)
+	}
+	s.Entry.Messages = records
+}
+
+// reasonOf returns why a message was not decoded completely, or "".
+func reasonOf(m *payload.Message, result *decode.Result) string {
+	var reasons []string
+	if earlier := m.Header(HeaderError); earlier != nil {
+		reasons = append(reasons, string(earlier))
+	}
+	if result.Err != nil {
+		reasons = append(reasons, result.Err.Error())
+	} else {
+		reasons = append(reasons, result.Warnings...)
+	}
+	reason := strings.Join(reasons, "; ")
+	if len(reason) > reasonBytesMax {
+		return strings.ToValidUTF8(reason[:reasonBytesMax], "") + "…"
+	}
+	return reason
+}
+
+// readingRecords returns one record per reading and their size, or an error if they need more than room bytes.
+func (c *route) readingRecords(
+	in *Input, original buffer.Message, readings []payload.Reading, room int64,
+) (records []buffer.Message, size int64, err error) {
+	shared := without(original.Headers, HeaderType, HeaderError)
+	for _, h := range in.Headers { // they describe the original payload
+		shared = without(shared, h.Key)
+	}
+	if c.rule.NoHeaders { // without the arrival time, a wrong clock could not be corrected
+		shared = with(shared, HeaderTime, strconv.FormatInt(in.Time.UnixMilli(), 10))
+	}
+	var headers []record.Header
+	for i := range readings {
+		r := &readings[i]
+		if i == 0 || r.Primary != readings[i-1].Primary {
+			headers = canonical.AppendHeaders(slices.Clip(shared), r)
+		}
+		m := original
+		m.Value, m.Headers, m.TimestampMs = canonical.Append(make([]byte, 0, 192), r), headers, r.Time
+		if c.rule.Key == "" {
+			m.Key = []byte(r.Device)
+		}
+		if size += m.Bytes(); size > room {
+			return nil, 0, fmt.Errorf("the records of %d readings would exceed %d bytes; send less at a time", len(readings), room)
+		}
+		records = append(records, m)
+	}
+	return records, size, nil
+}
+
+// without returns a copy of headers that lacks those with the given keys.
+func without(headers []record.Header, keys ...string) []record.Header {
+	return slices.DeleteFunc(slices.Clone(headers), func(h record.Header) bool { return slices.Contains(keys, h.Key) })
+}
+
+func (d *Decoding) count(t *tally) {
+	if t.readings > 0 {
+		d.decoded.Add(t.decoded)
+		d.readings.Add(t.readings)
+	}
+	for i := range t.failures {
+		f := &t.failures[i]
+		if len(f.result.Readings) > 0 {
+			d.partial.Inc()
+		} else {
+			d.failed.Inc()
+		}
+		d.currentLog().Add(&f.message, &f.result, f.reason, time.Now())
+	}
+}
+
+// currentLog returns the log, which is emptied when the mappings have changed.
+func (d *Decoding) currentLog() *undecoded.Log {
+	if now := d.mappings.Decoder(); d.logged.Swap(now) != now {
+		d.log.Reset()
+	}
+	return &d.log
+}
+
+// DecodingStatus is the section "readings" of /status.
+type DecodingStatus struct {
+	Readings  uint64            `json:"readings"`
+	Decoded   uint64            `json:"decoded_messages"`
+	Partial   uint64            `json:"partly_decoded_messages"`
+	Failed    uint64            `json:"undecoded_messages"`
+	Undecoded []undecoded.Entry `json:"undecoded"`
+	Mappings  decode.Status     `json:"mappings"`
+}
+
+// Status returns a DecodingStatus.
+func (d *Decoding) Status() any { return d.status() }
+
+// PublicStatus is Status without the samples, for clients that may not read other devices' messages.
+func (d *Decoding) PublicStatus() any {
+	status := d.status()
+	for i := range status.Undecoded {
+		status.Undecoded[i].Sample = ""
+	}
+	return status
+}
+
+func (d *Decoding) status() DecodingStatus {
+	return DecodingStatus{
+		Readings: d.readings.Get(), Decoded: d.decoded.Get(), Partial: d.partial.Get(), Failed: d.failed.Get(),
+		Undecoded: d.currentLog().Entries(time.Now()), Mappings: d.mappings.Status(),
+	}
+}
+
+// WritePrometheus writes the metrics.
+func (d *Decoding) WritePrometheus(w io.Writer) { d.set.WritePrometheus(w) }
