@@ -11,20 +11,22 @@ import (
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	"sluice/edge/mqtt"
+	"sluice/edge/sparkplug"
 )
 
 // Config of a gateway, as its YAML file has it. Default fills it in, Validate says what is wrong.
 type Config struct {
-	DataDir        string        `yaml:"dataDir"`
-	MQTT           mqtt.Config   `yaml:"mqtt"`
-	HTTP           http.Config   `yaml:"http"`
-	Buffer         BufferConfig  `yaml:"buffer"`
-	Routing        []ingest.Rule `yaml:"routing"`
-	Timezone       string        `yaml:"timezone"` // of times in payloads that name none, where the rule says nothing; default UTC
-	Mappings       string        `yaml:"mappings"` // file, for rules that decode; "": only the built-in profiles apply
-	Users          string        `yaml:"users"`    // file of users
-	Devices        device.Config `yaml:"devices"`
-	AllowAnonymous *bool         `yaml:"allowAnonymous"` // default: only where all listeners are on localhost, and neither users nor devices are known
+	DataDir        string           `yaml:"dataDir"`
+	MQTT           mqtt.Config      `yaml:"mqtt"`
+	HTTP           http.Config      `yaml:"http"`
+	Buffer         BufferConfig     `yaml:"buffer"`
+	Routing        []ingest.Rule    `yaml:"routing"`
+	Timezone       string           `yaml:"timezone"` // of times in payloads that name none, where the rule says nothing; default UTC
+	Mappings       string           `yaml:"mappings"` // file, for rules that decode; "": only the built-in profiles apply
+	Sparkplug      sparkplug.Config `yaml:"sparkplug"`
+	Users          string           `yaml:"users"` // file of users
+	Devices        device.Config    `yaml:"devices"`
+	AllowAnonymous *bool            `yaml:"allowAnonymous"` // default: only where all listeners are on localhost, and neither users nor devices are known
 }
 
 // BufferConfig bounds what the gateway keeps for the core.

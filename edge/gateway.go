@@ -26,6 +26,7 @@ import (
 	"sluice/edge/ingest"
 	"sluice/edge/mqtt"
 	"sluice/edge/rejected"
+	"sluice/edge/sparkplug"
 )
 
 // LockFile is held in the data directory by the gateway that runs there.
@@ -117,7 +118,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	g.buffer, err = buffer.Open(buffer.Options{
 		FS: fs, Dir: filepath.Join(dir, "buffer"), SegmentBytes: b.SegmentBytes, BudgetBytes: b.BudgetBytes, BudgetAge: b.BudgetAge,
 		ReserveBytes: b.ReserveBytes, Linger: b.Linger, WhenFull: b.WhenFull, ThinEvery: b.ThinEvery, FormatFinal: g.formatFinal, Clock: g.clock,
-		Logger: g.logger.With("component", "buffer"),
+		Gateway: g.name, Logger: g.logger.With("component", "buffer"),
 	})
 	if err != nil {
 		return err
@@ -166,7 +167,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	return g.mqtt.Recover()
 }
 
-// openDoor sets up routing and decoding, and returns their components.
+// openDoor sets up routing, decoding and Sparkplug tracking, and returns their components.
 func (g *Gateway) openDoor() ([]Component, error) {
 	router, err := g.router(g.config.Routing)
 	if err != nil {
@@ -180,7 +181,11 @@ func (g *Gateway) openDoor() ([]Component, error) {
 	g.sizes = g.door.Sizes()
 	decoding := ingest.NewDecoding(g.mappings, g.config.Buffer.BudgetBytes)
 	g.door.DecodeWith(decoding)
-	return []Component{{Name: "readings", Part: decoding}}, nil
+	tracker := sparkplug.New(g.config.Sparkplug, sparkplug.Options{
+		Door: g.door, Journal: g.journal, BudgetBytes: g.config.Buffer.BudgetBytes,
+		Logger: g.logger.With("component", "sparkplug"),
+	})
+	return []Component{{Name: "readings", Part: decoding}, {Name: "sparkplug", Part: tracker}}, nil
 }
 
 func (g *Gateway) router(rules []ingest.Rule) (*ingest.Router, error) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/record"
 )
@@ -155,7 +156,11 @@ func (a *aside) gapRecords(gaps map[string]*gap, every int) (record.Batch, error
 		if err != nil {
 			return nil, fmt.Errorf("encode gap: %w", err)
 		}
-		builder.Add(time.Now().UnixMilli(), []byte(device), value, []record.Header{{Key: HeaderTo, Value: []byte(a.target.Topic)}, {Key: headerGap, Value: []byte(g.Cause)}})
+		headers := []record.Header{{Key: HeaderTo, Value: []byte(a.target.Topic)}, {Key: headerGap, Value: []byte(g.Cause)}}
+		if name := a.u.o.Gateway; name != "" {
+			headers = append(headers, record.Header{Key: payload.HeaderGateway, Value: []byte(name)})
+		}
+		builder.Add(time.Now().UnixMilli(), []byte(device), value, headers)
 	}
 	return builder.Build(nil), nil
 }

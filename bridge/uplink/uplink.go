@@ -115,6 +115,8 @@ type Options struct {
 	WhenFull      string        // what then happens: Refuse (the default), DropOldest or Thin
 	ThinEvery     int           // Thin keeps every n-th record of a device; 2
 	asidePatience time.Duration // asidePatienceDefault, but in tests
+	// Gateway is the name that gap records carry.
+	Gateway string
 	// FormatFinal says whether the journal may be written in a format that the release before this one cannot read. It turns true while
 	// the uplink runs, and never false again. Nil: it may.
 	FormatFinal func() bool

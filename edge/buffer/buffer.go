@@ -34,6 +34,8 @@ const (
 	HeaderGap = "sluice.gap"
 	// KeyJournal is the key of a batch's journal record, which holds the notes of its entries one after the other.
 	KeyJournal = "sluice.journal"
+	// KeyOptionalJournal is the key of the record with a batch's optional notes. Earlier releases skip it.
+	KeyOptionalJournal = "sluice.journal.optional"
 )
 
 // Bounds, each with its reason.
@@ -79,6 +81,7 @@ const (
 type Options struct {
 	FS           vfs.FS
 	Dir          string
+	Gateway      string // the gateway's name, for gap records
 	SegmentBytes int64
 	BatchBytes   int64
 	QueueBytes   int64

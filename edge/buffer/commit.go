@@ -82,6 +82,9 @@ func (b *Buffer) takeQueued(ctx context.Context) (batches []*batch, more bool) {
 func (b *Buffer) write(ctx context.Context, batches []*batch, out []byte) ([]byte, error) {
 	records := 0
 	for _, p := range batches {
+		if len(p.optional) > 0 {
+			p.builder.Add(time.Now().UnixMilli(), []byte(KeyOptionalJournal), p.optional, nil)
+		}
 		if len(p.notes) > 0 {
 			p.builder.Add(time.Now().UnixMilli(), []byte(KeyJournal), p.notes, nil)
 		}

@@ -201,7 +201,7 @@ func (b *Buffer) give(s commitlog.SegmentInfo, p *pick) (gave bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	told, err := g.entry()
+	told, err := g.entry(b.o.Gateway)
 	if gain := s.Bytes - thinned.New.Bytes - told.bytes(); err != nil || gain <= 0 || !b.lockUnless(all, held, planned) {
 		if gain <= 0 && p.every == 0 {
 			b.bare[s.Base] = remainder{planned: held, untold: len(g.byDevice) > 0}

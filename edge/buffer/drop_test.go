@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
 	"sluice/core/record"
 	"sluice/core/vfs"
 )
@@ -328,4 +330,27 @@ func TestSmallSegmentIsNotDroppedUntold(t *testing.T) {
 	}
 	eventually(t, b, func() bool { return b.Log().Bytes() <= 64<<10 })
 	afterStop(t, b).account(t, total/3, causeFull)
+}
+
+// The records of one message alternate between its measures. Each measure is a series of its own.
+func TestThinKeepsEveryMeasure(t *testing.T) {
+	for _, of := range []func(measure string) record.Record{
+		func(measure string) record.Record {
+			r := &payload.Reading{Device: "d", Measure: measure, Value: payload.Int(1)}
+			return record.Record{Value: canonical.Append(nil, r), Headers: canonical.AppendHeaders(nil, r)}
+		},
+		func(measure string) record.Record {
+			return record.Record{Headers: []record.Header{{Key: payload.HeaderMeasure, Value: []byte(measure)}}}
+		},
+	} {
+		p, kept := newPick(causeThinned, 2), ""
+		for _, measure := range strings.Split("abababab", "") {
+			if p.keeps("t", of(measure)) {
+				kept += measure
+			}
+		}
+		if kept != "abab" {
+			t.Errorf("kept %q", kept)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"sluice/core/payload"
 	"sluice/core/record"
 )
 
@@ -110,7 +111,7 @@ func device(r record.Record) string {
 }
 
 // entry holds the gap records.
-func (g *gaps) entry() (Entry, error) {
+func (g *gaps) entry(gateway string) (Entry, error) {
 	var e Entry
 	for k, gap := range g.byDevice {
 		value, err := json.Marshal(map[string]*Gap{"gap": gap})
@@ -122,6 +123,9 @@ func (g *gaps) entry() (Entry, error) {
 			m.Headers = append(m.Headers, record.Header{Key: HeaderLane, Value: []byte(k.lane)})
 		}
 		m.Headers = append(m.Headers, record.Header{Key: HeaderGap, Value: []byte(gap.Cause)})
+		if gateway != "" {
+			m.Headers = append(m.Headers, record.Header{Key: payload.HeaderGateway, Value: []byte(gateway)})
+		}
 		e.Messages = append(e.Messages, m)
 	}
 	return e, g.err
@@ -134,7 +138,7 @@ func (b *Buffer) tell(e Entry) error {
 		return nil
 	}
 	t := NewTicket(&e)
-	if err := b.put(&e); err != nil {
+	if err := b.PutAdmitted(&e); err != nil {
 		return err
 	}
 	<-t.done

@@ -23,6 +23,7 @@ type Tag uint32
 type Entry struct {
 	Messages []Message
 	Note     []byte // becomes part of the batch's journal record
+	Optional []byte // notes that an earlier release may skip; they become part of a journal record of their own
 	OwnKey   string // with Own: a record that stays on the gateway
 	Own      []byte
 	Local    any // goes to OnDeliver after the sync
@@ -47,14 +48,15 @@ type ack struct {
 
 // A batch gathers entries. It becomes one v2 batch, or none when only acknowledgements are in it.
 type batch struct {
-	builder *record.Builder
-	notes   []byte
-	headers []record.Header // scratch
-	locals  []any
-	acks    []ack
-	entries int64
-	bytes   int64
-	first   time.Time
+	builder  *record.Builder
+	notes    []byte
+	optional []byte
+	headers  []record.Header // scratch
+	locals   []any
+	acks     []ack
+	entries  int64
+	bytes    int64
+	first    time.Time
 }
 
 func newBatch() *batch {
@@ -63,7 +65,7 @@ func newBatch() *batch {
 
 func (p *batch) reset() {
 	p.builder.Reset()
-	p.notes, p.headers, p.acks = p.notes[:0], p.headers[:0], p.acks[:0]
+	p.notes, p.optional, p.headers, p.acks = p.notes[:0], p.optional[:0], p.headers[:0], p.acks[:0]
 	clear(p.locals)
 	p.locals, p.entries, p.bytes = p.locals[:0], 0, 0
 }
@@ -77,7 +79,7 @@ func (p *batch) add(e *Entry) {
 	if e.Own != nil {
 		p.builder.Add(time.Now().UnixMilli(), []byte(e.OwnKey), e.Own, nil)
 	}
-	p.notes = append(p.notes, e.Note...)
+	p.notes, p.optional = append(p.notes, e.Note...), append(p.optional, e.Optional...)
 	if e.Local != nil {
 		p.locals = append(p.locals, e.Local)
 	}
@@ -88,7 +90,7 @@ func (p *batch) add(e *Entry) {
 }
 
 func (e *Entry) bytes() int64 {
-	n := int64(len(e.Note) + len(e.Own))
+	n := int64(len(e.Note) + len(e.Optional) + len(e.Own))
 	for i := range e.Messages {
 		n += e.Messages[i].Bytes()
 	}
@@ -111,15 +113,24 @@ const entryOverheadBytes = 32
 // the error of the buffer when it works no more; then the owner is not told.
 func (b *Buffer) Put(e *Entry) error {
 	if len(e.Messages) > 0 {
-		if why := b.Why(); why != nil {
-			b.metrics.refused.Inc()
-			return why
+		if err := b.Admit(); err != nil {
+			return err
 		}
 	}
-	return b.put(e)
+	return b.PutAdmitted(e)
 }
 
-func (b *Buffer) put(e *Entry) error {
+// Admit returns Why, and counts the refusal.
+func (b *Buffer) Admit() error {
+	why := b.Why()
+	if why != nil {
+		b.metrics.refused.Inc()
+	}
+	return why
+}
+
+// PutAdmitted is Put for an entry that must not be refused any more. It fails only if the buffer has stopped or failed.
+func (b *Buffer) PutAdmitted(e *Entry) error {
 	size := e.bytes()
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,5 +1,6 @@
-// Package http is the gateway's HTTP door: messages come in at POST /v1/ingest/<mqtt topic>, and /metrics, /healthz and /status
-// show the process. 200 is answered after the sync that covers the whole request; a batch is stored whole or not at all.
+// Package http is the gateway's HTTP door: messages come in at POST /v1/ingest/<mqtt topic> and at InfluxDB's write
+// endpoints, and /metrics, /healthz and /status show the process. Success is answered after the sync that covers
+// the whole request; a batch is stored whole or not at all.
 package http
 
 import (
@@ -233,6 +234,12 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		s.get(ctx, s.showHealth)
 	case path == "/status":
 		s.get(ctx, s.showStatus)
+	case isWrite(ctx):
+		s.write(ctx)
+	case path == "/ping" || path == "/health":
+		s.get(ctx, s.ping)
+	case path == "/query":
+		s.query(ctx)
 	case path == enrolPath:
 		s.enrol(ctx)
 	case len(path) >= len(ingestPath) && path[:len(ingestPath)] == ingestPath:
@@ -304,6 +311,10 @@ func encode(v any) []byte {
 // fail answers with an error that a person can act on.
 func fail(ctx *fasthttp.RequestCtx, code int, text, hint string) {
 	ctx.SetStatusCode(code)
+	if isWrite(ctx) {
+		answer(ctx, influxError(code, text, hint))
+		return
+	}
 	answer(ctx, map[string]string{"error": text, "hint": hint})
 }
 

@@ -125,7 +125,7 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx) (topic, client string, login *d
 
 // expect answers Expect: 100-continue, so that a client does not send a body in vain.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
-	if !strings.HasPrefix(string(ctx.Path()), ingestPath) {
+	if !strings.HasPrefix(string(ctx.Path()), ingestPath) && !isWrite(ctx) {
 		s.handle(ctx)
 		return ctx.Response.StatusCode()
 	}
@@ -138,6 +138,9 @@ func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
 
 // topicOf is the path after /v1/ingest/, unescaped, checked as MQTT demands.
 func topicOf(ctx *fasthttp.RequestCtx) (string, error) {
+	if isWrite(ctx) {
+		return bucketTopic(ctx)
+	}
 	raw := string(ctx.URI().PathOriginal())
 	at := strings.Index(raw, ingestPath)
 	if at < 0 { // as in an absolute or odd path: what fasthttp made of it
@@ -150,12 +153,18 @@ func topicOf(ctx *fasthttp.RequestCtx) (string, error) {
 		return "", refuse(fasthttp.StatusBadRequest, "the topic is not escaped well: "+err.Error(), hint)
 	case topic == "":
 		return "", refuse(fasthttp.StatusNotFound, "the path names no topic", hint)
-	case len(topic) > topicBytesMax || !utf8.ValidString(topic) || strings.ContainsRune(topic, 0):
-		return "", refuse(fasthttp.StatusBadRequest, "the topic is not one of MQTT", "at most 65535 bytes of UTF-8 without null characters")
-	case strings.ContainsAny(topic, "+#"):
-		return "", refuse(fasthttp.StatusBadRequest, "the topic contains + or #", "wildcards are for subscribing")
 	}
-	return topic, nil
+	return topic, checkTopic(topic)
+}
+
+func checkTopic(topic string) error {
+	switch {
+	case len(topic) > topicBytesMax || !utf8.ValidString(topic) || strings.ContainsRune(topic, 0):
+		return refuse(fasthttp.StatusBadRequest, "the topic is not one of MQTT", "at most 65535 bytes of UTF-8 without null characters")
+	case strings.ContainsAny(topic, "+#"):
+		return refuse(fasthttp.StatusBadRequest, "the topic contains + or #", "wildcards are for subscribing")
+	}
+	return nil
 }
 
 // sent returns a message without its payload and time. login is nil on a gateway that is open to all devices.

@@ -24,6 +24,7 @@ const clientBytesMax = 1024
 type given struct {
 	device.Credentials
 	token  string // of the Bearer scheme
+	influx bool   // it is in a form of InfluxDB
 	unread bool   // the header is of neither scheme
 }
 
@@ -44,7 +45,7 @@ func credentials(ctx *fasthttp.RequestCtx) (g given) {
 		g.Prove(t.ConnectionState())
 	}
 	header := string(ctx.Request.Header.Peek("Authorization"))
-	if header == "" {
+	if isWrite(ctx) && g.influxCredentials(ctx, header) || header == "" {
 		return g
 	}
 	kind, rest, _ := strings.Cut(header, " ")
@@ -106,6 +107,8 @@ func (s *Server) logIn(g given) (*device.Login, error) {
 		return nil, &refusal{code: fasthttp.StatusServiceUnavailable, text: err.Error(), hint: "send it again", retryAfter: time.Second}
 	case errors.Is(err, device.ErrRevoked):
 		return nil, refuse(fasthttp.StatusForbidden, err.Error(), "whoever looks after the gateway can add the device again")
+	case g.influx && g.token == "":
+		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "name or password is wrong", hint: "as a token, use name:password", wwwAuth: true}
 	case g.token != "":
 		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: device.Detail(err), hint: "send a token that is valid now", wwwAuth: true}
 	}

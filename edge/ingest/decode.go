@@ -62,24 +62,9 @@ func NewDecoding(mappings *decode.Source, budgetBytes int64) *Decoding {
 	return d
 }
 
-// tally is what decoding one entry has produced. It is counted only when the entry is queued, because a message is
-// decoded again after the buffer has rejected it.
-type tally struct {
-	decoded, readings int
-	bytes             int64
-	failures          []failure
-}
-
-// failure is a message that was not decoded completely.
-type failure struct {
-	message payload.Message
-	result  decode.Result
-	reason  string
-}
-
 // decode replaces the one record in s.Entry with those of its readings. The original stays unless it was decoded
 // completely.
-func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes) {
+func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes, dryRun bool) {
 	original := s.Entry.Messages[0]
 	m := payload.Message{
 		Topic: string(original.Topic), Key: original.Key, Value: original.Value, Headers: original.Headers,
@@ -93,22 +78,20 @@ func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes) {
 	if d.mappings.Decoder().Decode(&m, result); result.Ignored {
 		return
 	}
-	room := min(messageReadingsBytesMax, d.entryBytes-s.tally.bytes)
+	room := min(messageReadingsBytesMax, d.entryBytes-s.readingsBytes)
 	records, size, err := c.readingRecords(in, original, result.Readings, room)
 	if err == nil {
 		err = sizes.check(records)
 	}
 	if err != nil {
-		records, size, result.Err = nil, 0, err
+		records, size, result.Readings, result.Err = nil, 0, nil, err
 	}
-	s.tally.readings, s.tally.bytes = s.tally.readings+len(records), s.tally.bytes+size
+	s.readingsBytes += size
 	reason := reasonOf(&m, result)
-	if reason == "" {
-		s.tally.decoded++
-	} else {
-		f := failure{m, decode.Result{Source: result.Source, Mapping: result.Mapping}, reason}
-		f.result.Readings = make([]payload.Reading, min(len(records), 1)) // the log only asks whether there were any
-		s.tally.failures = append(s.tally.failures, f)
+	if !dryRun {
+		d.count(&m, result, reason)
+	}
+	if reason != "" {
 		original.Headers = withError(without(original.Headers, HeaderError), reason)
 	}
 	if len(records) > 0 {
@@ -173,20 +156,18 @@ func without(headers []record.Header, keys ...string) []record.Header {
 	return slices.DeleteFunc(slices.Clone(headers), func(h record.Header) bool { return slices.Contains(keys, h.Key) })
 }
 
-func (d *Decoding) count(t *tally) {
-	if t.readings > 0 {
-		d.decoded.Add(t.decoded)
-		d.readings.Add(t.readings)
+func (d *Decoding) count(m *payload.Message, result *decode.Result, reason string) {
+	d.readings.Add(len(result.Readings))
+	switch {
+	case reason == "":
+		d.decoded.Inc()
+		return
+	case len(result.Readings) > 0:
+		d.partial.Inc()
+	default:
+		d.failed.Inc()
 	}
-	for i := range t.failures {
-		f := &t.failures[i]
-		if len(f.result.Readings) > 0 {
-			d.partial.Inc()
-		} else {
-			d.failed.Inc()
-		}
-		d.currentLog().Add(&f.message, &f.result, f.reason, time.Now())
-	}
+	d.currentLog().Add(m, result, reason, time.Now())
 }
 
 // currentLog returns the log, which is emptied when the mappings have changed.

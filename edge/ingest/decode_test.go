@@ -7,7 +7,6 @@ import (
 
 	"sluice/core/payload/decode"
 	"sluice/core/record"
-	"sluice/edge/buffer"
 )
 
 func newDoor(t *testing.T, rule Rule) *Door {
@@ -26,8 +25,7 @@ func newDoor(t *testing.T, rule Rule) *Door {
 func through(d *Door, in Input) []out {
 	in.Client, in.User, in.Topic, in.Time = "c1", "ada", "plant/7", noon
 	var s Scratch
-	d.route(&in, &s)
-	defer d.settle(&s, nil)
+	d.fill(&in, &s)
 	return readable(s.Entry.Messages)
 }
 
@@ -47,7 +45,7 @@ func TestSenderHeadersAndPlaceholders(t *testing.T) {
 
 	in = Input{Client: "c1", User: "ada", Topic: "plant/7", ContentType: "text/plain", Payload: []byte("1"), Time: noon}
 	var s Scratch
-	same(t, testing.AllocsPerRun(10, func() { d.route(&in, &s); d.settle(&s, nil) }), 0.0)
+	same(t, testing.AllocsPerRun(10, func() { d.fill(&in, &s); s.release() }), 0.0)
 }
 
 func TestDecodeGivesOneRecordPerReading(t *testing.T) {
@@ -93,11 +91,9 @@ func TestDecodeLosesNothing(t *testing.T) {
 	same(t, d.decoding.PublicStatus().(DecodingStatus).Undecoded[0].Sample, "")
 }
 
-func TestRejectedMessagesAreNotCounted(t *testing.T) {
+func TestCheckCountsNothing(t *testing.T) {
 	d := newDoor(t, Rule{Decode: true})
-	var s Scratch
-	d.route(&Input{Topic: "a", Payload: []byte(`{"a":nan,"b":2}`), Time: noon}, &s)
-	d.settle(&s, buffer.ErrFull)
+	same(t, d.Check(&Input{Topic: "a", Payload: []byte(`{"a":nan,"b":2}` + strings.Repeat(" ", 600<<10)), Time: noon}), nil)
 	status := d.decoding.status()
 	same(t, []int{int(status.Readings), int(status.Partial), len(status.Undecoded)}, []int{0, 0, 0})
 }

@@ -7,6 +7,7 @@ package ingest
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,18 @@ type Local interface {
 	Prepare(in *Input) (local any, own []byte)
 }
 
+// Tracker keeps the state of a protocol whose messages can be decoded only with the help of earlier ones. The door holds
+// its lock from a call of Track or Lose until the notes are queued, so the state changes in the order of the buffer.
+type Tracker interface {
+	sync.Locker
+	// Tracks reports whether the topic belongs to the protocol. It is called without the lock.
+	Tracks(topic string) bool
+	// Track is called for a message that will be stored. It may add to in.Headers, and appends optional journal notes.
+	Track(in *Input, notes []byte) []byte
+	// Lose is called for a message that will not be stored, and returns optional journal notes.
+	Lose(in *Input) []byte
+}
+
 // OwnLocal is the key of the gateway's own record made of what Prepare returned.
 const OwnLocal = "sluice.local"
 
@@ -78,9 +91,10 @@ type Door struct {
 	buffer *buffer.Buffer
 	sizes  *Sizes
 	local  Local
-	name   string
 
+	name     string
 	decoding *Decoding
+	tracker  Tracker // may be nil
 }
 
 // NewDoor joins router and buffer.
@@ -102,6 +116,13 @@ func (d *Door) SetName(name string) { d.name = name }
 // DecodeWith sets what rules with Decode use. Call it before the first message.
 func (d *Door) DecodeWith(decoding *Decoding) { d.decoding = decoding }
 
+// TrackWith sets the tracker. Call it before the first message.
+func (d *Door) TrackWith(t Tracker) { d.tracker = t }
+
+func (d *Door) tracks(in *Input) bool {
+	return d.tracker != nil && !in.clears() && d.tracker.Tracks(in.Topic)
+}
+
 // Buffer is what the door puts into.
 func (d *Door) Buffer() *buffer.Buffer { return d.buffer }
 
@@ -112,29 +133,52 @@ type Scratch struct {
 	texts   []byte // the values of the standard headers
 	key     []byte
 	topic   []byte
-	tally   tally
+
+	readingsBytes int64 // of the entry so far
 }
 
 // Put routes in, which Check has let pass, and queues it with what is already in s.Entry (Note, Owner, Tag). It does not wait.
 func (d *Door) Put(in *Input, s *Scratch) error {
+	if d.tracks(in) {
+		d.tracker.Lock()
+		defer d.tracker.Unlock()
+	}
+	// A refused message is offered again later. It must not be tracked or counted before then.
+	if err := d.buffer.Admit(); err != nil {
+		return err
+	}
+	s.readingsBytes = 0
 	d.fill(in, s)
-	err := d.buffer.Put(&s.Entry)
-	d.settle(s, err)
-	return err
+	defer s.release()
+	return d.buffer.PutAdmitted(&s.Entry)
 }
 
-// scratchMessagesMax limits the memory that an idle connection keeps after a message with many records.
-const scratchMessagesMax = 16
+// scratchItemsMax and scratchBytesMax limit what an idle connection keeps after a large message.
+const (
+	scratchItemsMax = 16
+	scratchBytesMax = 1 << 10
+)
 
-// settle counts what was decoded if the entry was queued, and prepares s for the next entry.
-func (d *Door) settle(s *Scratch, err error) {
-	if err == nil {
-		d.decoding.count(&s.tally)
-	}
-	s.tally = tally{}
-	if clear(s.Entry.Messages); cap(s.Entry.Messages) > scratchMessagesMax {
+func (s *Scratch) release() {
+	clear(s.headers)
+	if clear(s.Entry.Messages); cap(s.Entry.Messages) > scratchItemsMax {
 		s.Entry.Messages = nil
 	}
+	if cap(s.Entry.Optional) > scratchBytesMax {
+		s.Entry.Optional = nil
+	}
+}
+
+// Drop is Deliver for a message that its device will not send again.
+func (d *Door) Drop(in *Input) error {
+	if d.tracks(in) {
+		d.tracker.Lock()
+		defer d.tracker.Unlock()
+		if err := d.buffer.Put(&buffer.Entry{Optional: d.tracker.Lose(in)}); err != nil {
+			return err
+		}
+	}
+	return d.Deliver(in)
 }
 
 // Deliver gives in to the gateway's own subscribers alone, for while the buffer is full.
@@ -149,17 +193,20 @@ func (d *Door) Deliver(in *Input) error {
 	return d.buffer.Put(&buffer.Entry{Local: local})
 }
 
-// route sets s.Entry.Messages to the records of a message.
-func (d *Door) route(in *Input, s *Scratch) {
+// route sets s.Entry.Messages to the records of a message. A dry run counts nothing.
+func (d *Door) route(in *Input, s *Scratch, dryRun bool) {
 	in.gateway = d.name
 	c := d.router.Load().find(in.Topic)
 	if c.records(in, s); c.rule.Decode && !in.clears() {
-		d.decoding.decode(c, in, s, d.sizes)
+		d.decoding.decode(c, in, s, d.sizes, dryRun)
 	}
 }
 
 func (d *Door) fill(in *Input, s *Scratch) {
-	d.route(in, s)
+	if s.Entry.Optional = s.Entry.Optional[:0]; d.tracks(in) {
+		s.Entry.Optional = d.tracker.Track(in, s.Entry.Optional)
+	}
+	d.route(in, s, false)
 	s.Entry.OwnKey, s.Entry.Own, s.Entry.Local = "", nil, nil
 	if d.local != nil && !in.Delivered {
 		if s.Entry.Local, s.Entry.Own = d.local.Prepare(in); s.Entry.Own != nil {
@@ -171,36 +218,44 @@ func (d *Door) fill(in *Input, s *Scratch) {
 // PutAll queues all inputs as one: all of them will be on disk or none, and the ticket tells. It waits for room in the queue,
 // and returns buffer.ErrFull when the buffer is full, and ErrTooLarge when the core would refuse one of them.
 func (d *Door) PutAll(ctx context.Context, inputs []Input, note []byte) (*buffer.Ticket, error) {
+	tracked := false
 	for i := range inputs {
 		if err := d.Check(&inputs[i]); err != nil {
 			return nil, err
 		}
+		tracked = tracked || d.tracks(&inputs[i])
 	}
 	if err := d.buffer.Room(ctx, false); err != nil {
 		return nil, err
 	}
-	all := Scratch{Entry: buffer.Entry{Note: note}}
-	ticket := buffer.NewTicket(&all.Entry)
-	d.fillAll(inputs, &all)
-	err := d.buffer.Put(&all.Entry)
-	if d.settle(&all, err); err != nil {
+	if tracked {
+		d.tracker.Lock()
+		defer d.tracker.Unlock()
+	}
+	if err := d.buffer.Admit(); err != nil {
+		return nil, err
+	}
+	e := d.entryOf(inputs)
+	e.Note = note
+	ticket := buffer.NewTicket(e)
+	if err := d.buffer.PutAdmitted(e); err != nil {
 		return nil, err
 	}
 	return ticket, nil
 }
 
-func (d *Door) fillAll(inputs []Input, all *Scratch) {
-	e := &all.Entry
+func (d *Door) entryOf(inputs []Input) *buffer.Entry {
+	e := &buffer.Entry{}
 	var locals []any
+	var s Scratch
 	for i := range inputs {
-		s := Scratch{tally: all.tally} // every message keeps its own memory until all of them are queued
+		s = Scratch{readingsBytes: s.readingsBytes} // every message keeps its own memory until all of them are queued
 		d.fill(&inputs[i], &s)
-		all.tally = s.tally
 		e.Messages = append(e.Messages, s.Entry.Messages...)
+		e.Optional, e.Own = append(e.Optional, s.Entry.Optional...), append(e.Own, s.Entry.Own...)
 		if s.Entry.Local != nil {
 			locals = append(locals, s.Entry.Local)
 		}
-		e.Own = append(e.Own, s.Entry.Own...)
 	}
 	if len(locals) > 0 {
 		e.Local = locals
@@ -208,4 +263,5 @@ func (d *Door) fillAll(inputs []Input, all *Scratch) {
 	if len(e.Own) > 0 {
 		e.OwnKey = OwnLocal
 	}
+	return e
 }

@@ -33,18 +33,19 @@ type Ledger interface {
 //
 // A note is kind (1 byte), length (uvarint), body.
 type Journal struct {
-	fs      vfs.FS
-	file    string
-	buffer  *buffer.Buffer
-	logger  *slog.Logger
-	ledgers map[byte]Ledger
-	start   int64
-	floor   *buffer.Floor
+	fs       vfs.FS
+	file     string
+	buffer   *buffer.Buffer
+	logger   *slog.Logger
+	ledgers  map[byte]Ledger
+	optional map[byte]bool
+	start    int64
+	floor    *buffer.Floor
 }
 
 // OpenJournal finds where the replay begins. Register the ledgers, then call Replay.
 func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logger) (*Journal, error) {
-	j := &Journal{fs: files, file: file, buffer: b, logger: logger, ledgers: map[byte]Ledger{}}
+	j := &Journal{fs: files, file: file, buffer: b, logger: logger, ledgers: map[byte]Ledger{}, optional: map[byte]bool{}}
 	text, err := vfs.ReadFile(files, file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -65,6 +66,10 @@ func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logge
 // Register names the ledger that kind's notes belong to.
 func (j *Journal) Register(kind byte, l Ledger) { j.ledgers[kind] = l }
 
+// RegisterOptional is Register for state that a gateway can run without. Its notes go in buffer.Entry.Optional, so that
+// an earlier release still opens the buffer.
+func (j *Journal) RegisterOptional(kind byte, l Ledger) { j.ledgers[kind], j.optional[kind] = l, true }
+
 // AppendNote frames a note.
 func AppendNote(dst []byte, kind byte, body []byte) []byte {
 	dst = append(dst, kind)
@@ -75,28 +80,35 @@ func AppendNote(dst []byte, kind byte, body []byte) []byte {
 // Replay hands all notes since the last checkpoint to their ledgers.
 func (j *Journal) Replay() error {
 	return j.buffer.Replay(j.start, func(offset int64, key string, value []byte) error {
-		if key != buffer.KeyJournal {
-			return nil
-		}
-		if err := j.apply(value); err != nil {
-			return fmt.Errorf("journal record at offset %d: %w", offset, err)
+		switch key {
+		case buffer.KeyJournal:
+			if err := j.apply(value, func(err error) error { return err }); err != nil {
+				return fmt.Errorf("journal record at offset %d: %w", offset, err)
+			}
+		case buffer.KeyOptionalJournal:
+			return j.apply(value, func(err error) error {
+				j.logger.Warn("optional journal note skipped", "offset", offset, "error", err)
+				return nil
+			})
 		}
 		return nil
 	})
 }
 
-func (j *Journal) apply(notes []byte) error {
+// apply passes the error of each note to failed, and stops if that returns one.
+func (j *Journal) apply(notes []byte, failed func(error) error) error {
 	for len(notes) > 0 {
 		size, n := binary.Uvarint(notes[1:])
 		if n <= 0 || uint64(len(notes)-1-n) < size {
-			return errors.New("a note is cut off")
+			return failed(errors.New("a note is cut off"))
 		}
-		body := notes[1+n : 1+n+int(size)]
-		l := j.ledgers[notes[0]]
-		if l == nil {
-			return fmt.Errorf("a note of unknown kind %q: a newer release wrote it", notes[0])
+		var err error
+		if l := j.ledgers[notes[0]]; l == nil {
+			err = fmt.Errorf("a note of unknown kind %q: a newer release wrote it", notes[0])
+		} else {
+			err = l.Apply(notes[1+n : 1+n+int(size)])
 		}
-		if err := l.Apply(body); err != nil {
+		if err != nil && failed(err) != nil {
 			return err
 		}
 		notes = notes[1+n+int(size):]
@@ -143,6 +155,9 @@ func (j *Journal) Checkpoint(ctx context.Context) error {
 	begin := j.buffer.Synced()
 	for kind, l := range j.ledgers {
 		err := l.Dump(func(body []byte) error {
+			if j.optional[kind] {
+				return j.buffer.Put(&buffer.Entry{Optional: AppendNote(nil, kind, body)})
+			}
 			return j.buffer.Put(&buffer.Entry{Note: AppendNote(nil, kind, body)})
 		})
 		if err != nil {

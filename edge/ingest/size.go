@@ -53,6 +53,9 @@ func (s *Sizes) Set(topic string, maxMessageBytes int) {
 	s.smallest.Store(int64(smallest))
 }
 
+// Smallest returns the lowest max.message.bytes of any topic.
+func (s *Sizes) Smallest() int { return int(s.smallest.Load()) }
+
 func (s *Sizes) of(topic []byte) int {
 	if n, ok := (*s.topics.Load())[string(topic)]; ok {
 		return n
@@ -66,11 +69,11 @@ func (d *Door) Sizes() *Sizes { return d.sizes }
 // Check returns ErrTooLarge when the core's topic would refuse the message. It is cheap for all that is not nearly as large as any topic takes.
 func (d *Door) Check(in *Input) error {
 	size := len(in.Payload) + len(in.Properties) + len(in.Topic) + len(in.Client) + len(in.User) + len(d.name)
-	if int64(size) < d.sizes.smallest.Load()/2 {
+	if size < d.sizes.Smallest()/2 {
 		return nil
 	}
 	var s Scratch
-	d.route(in, &s)
+	d.route(in, &s, true)
 	return d.sizes.check(s.Entry.Messages)
 }
 

@@ -417,7 +417,7 @@ func (c *conn) store(p *publishPacket) error {
 		err := c.put(p, in, receipt{})
 		if errors.Is(err, errNoSpace) {
 			c.server.metrics.refused.Inc()
-			return c.server.door.Deliver(&c.input)
+			return c.server.door.Drop(&c.input)
 		}
 		return err
 	case 1:

@@ -160,7 +160,7 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		FS: fs, Dir: dir, Brokers: u.Core, MachineID: machineID(), DiskID: inode(fs, dir), Codec: codecs[u.Compression], DeadLetter: u.DeadLetter,
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
-		FormatFinal: formats.Final, Clock: g.Clock(), TopicSize: g.Sizes().Set, Logger: logger,
+		FormatFinal: formats.Final, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.name(), Logger: logger,
 	})
 	if err != nil {
 		return f.without(err)
