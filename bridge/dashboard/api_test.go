@@ -119,6 +119,7 @@ func TestLogin(t *testing.T) {
 	for text, want := range map[string]int{
 		"GET /": 200, "GET /app.js": 200, "GET /healthz": 200,
 		"GET /events": 401, "GET /status": 401, "GET /api/v1/devices": 401, "GET /api/v1/history": 401, "GET /api/v1/map": 401, "GET /api/v1/session": 401,
+		"GET /api/v1/problems":                                                              401,
 		"GET /api/v1/devices" + ann:                                                         200,
 		"GET /api/v1/devices" + ann + "x":                                                   401,
 		"GET /api/v1/devices\nCookie: " + cookieName + "=e30.AAAA":                          401,
@@ -192,7 +193,7 @@ func TestHistoryOverHTTP(t *testing.T) {
 	t.Cleanup(func() { _ = h.Run(ctx) }) // closes the file
 	d := page(Options{History: h, Alerts: &spoken{}})
 	for query, want := range map[string]int{
-		"zone=north&measure=noise": 200, "zone=north&measure=noise&format=csv": 200, "measure=noise": 400, "zone=north&measure=noise&from=yesterday": 400,
+		"zone=north&measure=noise": 200, "zone=north&measure=noise&format=csv": 200, "measure=noise": 400, "device=a/b&measure=noise": 200, "zone=north&measure=noise&from=yesterday": 400,
 		"zone=north&measure=noise&from=0&resolution=minute": 400, "zone=north&measure=noise&from=5&to=4": 400, "zone=north&measure=noise&resolution=week": 400,
 		"zone=north&measure=noise&from=2026-07-01T00:00:00Z&to=2026-08-01T00:00:00Z": 200,
 	} {
@@ -216,6 +217,10 @@ func TestCSV(t *testing.T) {
 	}
 	if got := string(writeCSV(c, "dB", points, true)); !strings.Contains(got, `;"a,b;c";'@7;dB;-1,5;-2;1234567,25;3`) {
 		t.Errorf("for French spreadsheets it is %s", got)
+	}
+	points[0].Max = 123456789012345
+	if got := string(writeCSV(c, "", points, false)); !strings.HasSuffix(got, ",123456789012345,3\n") {
+		t.Errorf("a counter is rounded: %s", got)
 	}
 }
 

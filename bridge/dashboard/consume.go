@@ -142,8 +142,7 @@ func (c *consumer) advance(r *kgo.Record) (again bool) {
 func (c *consumer) take(r *kgo.Record) {
 	now, again := c.model.now(), c.advance(r)
 	m, result := c.decoder.Decode(r)
-	_, city := decode.ParseCity(result.Source)
-	first, refusal := c.model.add(&message{result.Readings, result.Sender(), history.Received(m, now), city, again})
+	first, refusal := c.model.add(&message{result.Readings, history.ArrivalOf(m, result, now), again})
 	if refusal != nil {
 		c.undecoded.Add(m, result, "readings are not shown: "+refusal.Error(), now)
 	} else {

@@ -131,15 +131,8 @@ func (s *series) value() valueOut {
 }
 
 func (m *model) frameLocked(points int, layout bool) frame {
-	f := frame{
-		Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.series), Distinct: len(m.devices),
-		Series: []seriesOut{}, Latest: []deviceOut{},
-	}
-	for _, s := range m.series {
-		if s.leads() && s.silent(f.Now) {
-			f.Silent++
-		}
-	}
+	f := frame{Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.series), Series: []seriesOut{}, Latest: []deviceOut{}}
+	f.Distinct, f.Silent = m.countLocked(f.Now)
 	if m.zonesChanged {
 		m.selectChartsLocked()
 	}
@@ -158,6 +151,19 @@ func (m *model) frameLocked(points int, layout bool) frame {
 		}
 	}
 	return f
+}
+
+// countLocked returns the number of devices, and of the silent ones.
+func (m *model) countLocked(nowMs int64) (devices, silent int) {
+	for _, s := range m.series {
+		if !s.leads() {
+			continue
+		}
+		if devices++; s.silent(nowMs) {
+			silent++
+		}
+	}
+	return devices, silent
 }
 
 // cardsLocked returns the devices without a zone that the overview shows, the newest first.

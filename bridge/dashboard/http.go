@@ -138,7 +138,7 @@ func (d *Dashboard) Status() Status {
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
 	s.Readings, s.Devices, s.Zones, s.NotKept = d.model.total, len(d.model.series), len(d.model.zones), d.model.refused
-	s.Distinct = len(d.model.devices)
+	s.Distinct, _ = d.model.countLocked(0)
 	return s
 }
 

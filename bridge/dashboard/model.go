@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -55,7 +56,7 @@ type device struct {
 	name   string // from the device list
 	words  string // the zone, id and name in lower case, for the search
 	series []*series
-	// heartbeat is the series with the most messages. Its pace is the device's.
+	// heartbeat is the series with the most messages, and a separate one if there is any. Its pace is the device's.
 	heartbeat *series
 	last      int64 // the last arrival, in milliseconds
 }
@@ -73,18 +74,14 @@ type series struct {
 
 	generation int // of the mappings at its last reading; 0 if it is only known from the history
 	messages   int64
-	// separate is set if the measure has a topic of its own, as under a city key, and can fall silent alone.
-	separate bool
-	fresh    bool // created since the last frame
+	fresh      bool // created since the last frame
 }
 
 // message is a decoded record.
 type message struct {
 	readings []payload.Reading
-	sender   string
-	received int64 // milliseconds
-	city     bool  // its topic is a city key
-	again    bool  // it was counted before a reload
+	history.Arrival
+	again bool // it was counted before a reload
 }
 
 func newModel() *model {
@@ -108,7 +105,7 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	refused := int64(0)
 	for i := range in.readings {
 		r := &in.readings[i]
-		s, err := m.seriesLocked(reading.SourceOf(r), in.sender)
+		s, err := m.seriesLocked(reading.SourceOf(r), in.Sender)
 		if err != nil {
 			refused, refusal = refused+1, err
 			continue
@@ -119,7 +116,7 @@ func (m *model) add(in *message) (first bool, refusal error) {
 		if s.zone == nil || !numeric || in.again && !s.fresh {
 			continue
 		}
-		if (time.Duration(r.Time-in.received) * time.Millisecond).Abs() < clockTolerance {
+		if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() < clockTolerance {
 			s.zone.add(min(r.Time, now.UnixMilli()), v)
 		} else if current && !r.Historical && !slices.Contains(offClock, s) {
 			offClock = append(offClock, s)
@@ -127,7 +124,7 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	}
 	for _, s := range offClock {
 		if v, numeric := s.Value.Float(); numeric {
-			s.zone.add(in.received, v)
+			s.zone.add(in.Time, v)
 		}
 	}
 	if !in.again {
@@ -139,11 +136,11 @@ func (m *model) add(in *message) (first bool, refusal error) {
 // updateLocked applies a reading to its series and device, and reports whether it became the current value.
 func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	d := s.device
-	if in.received > s.Pace.Last {
+	if in.Time > s.Pace.Last {
 		s.messages++
 	}
-	s.generation, s.separate = m.generation, in.city && r.Primary
-	current := s.Update(r, in.received)
+	s.generation = m.generation
+	current := s.Update(r, in.Arrival)
 	if current {
 		s.quality = r.Quality
 		if r.Position != nil {
@@ -184,7 +181,12 @@ func (d *device) setName(name string) {
 
 func (d *device) heard(s *series) {
 	d.last = max(d.last, s.Pace.Last)
-	if b := d.heartbeat; b == nil || s.messages > b.messages || s.messages == b.messages && s.Pace.Last > b.Pace.Last {
+	b := d.heartbeat
+	if b != nil && b.Separate != s.Separate {
+		if s.Separate {
+			d.heartbeat = s
+		}
+	} else if b == nil || cmp.Or(cmp.Compare(s.messages, b.messages), cmp.Compare(s.Pace.Last, b.Pace.Last)) > 0 {
 		d.heartbeat = s
 	}
 }
@@ -192,15 +194,16 @@ func (d *device) heard(s *series) {
 // silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
 // silent only together with its device, unless it is separate.
 func (s *series) silent(nowMs int64) bool {
-	if s.separate {
+	if s.Separate {
 		return s.Pace.Silent(nowMs)
 	}
 	pace := reading.Pace{Last: s.device.last, Every: s.device.heartbeat.Pace.Every}
 	return pace.Silent(nowMs)
 }
 
-// leads reports whether the series represents its device in the list of silent devices.
-func (s *series) leads() bool { return s.separate || s == s.device.heartbeat }
+// leads reports whether the series stands for a device where devices are counted. City keys with the same last level
+// and different measures count as different devices.
+func (s *series) leads() bool { return s.Separate || s == s.device.heartbeat }
 
 // restore replaces the series that are only known from the history.
 func (m *model) restore(known []history.Device, list *devicelist.List) {
@@ -215,7 +218,7 @@ func (m *model) restore(known []history.Device, list *devicelist.List) {
 		if err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
 			continue // a series without room is counted with its next reading
 		}
-		s.Latest, s.position, s.separate, s.fresh = h.Latest, r.Position, h.Zone != "", false
+		s.Latest, s.position, s.fresh = h.Latest, r.Position, false
 		s.device.setName(r.Name)
 		s.device.heard(s)
 		m.joinZoneLocked(s)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"sluice/bridge/history"
 	"sluice/core/payload"
 )
 
 // at is a message under a city key that arrives at its own time.
 func at(zone, kind, device string, value float64, ms int64) *message {
 	r := payload.Reading{Zone: zone, Measure: kind, Device: device, Value: payload.Float(value), Unit: "Cel", Time: ms, Primary: true}
-	return &message{readings: []payload.Reading{r}, sender: device, received: ms, city: true}
+	return &message{readings: []payload.Reading{r}, Arrival: history.Arrival{Time: ms, Sender: device, City: true}}
 }
 
 func TestModelAverages(t *testing.T) {
@@ -58,7 +59,7 @@ func TestModelClockOfOneDeviceDoesNotClearTheChart(t *testing.T) {
 	m.now = func() time.Time { return time.UnixMilli(now) }
 	m.add(at("north", "noise", "1", 50, now))
 	ahead := at("north", "noise", "2", 60, now+10*chartLength.Milliseconds())
-	ahead.received = now
+	ahead.Time = now
 	m.add(ahead)
 	m.add(at("north", "noise", "3", 70, now-10*chartLength.Milliseconds())) // from a gateway's backlog
 	if p := m.snapshot().Series[0].Points; len(p) != 1 || p[0].Count != 2 || p[0].Average != 55 {

@@ -76,17 +76,19 @@ func (m *model) find(q search) searchResult {
 	now, out := m.now().UnixMilli(), searchResult{Devices: []found{}}
 	var all []*series
 	for _, d := range m.devices {
-		before := len(all)
+		before, leading := len(all), 0
 		for _, s := range d.series {
 			switch {
 			case !q.matches(s, now):
 			case s.Value.Kind() == payload.Text && !q.text:
 				out.TextOmitted++
 			default:
-				all = append(all, s)
+				if all = append(all, s); s.leads() {
+					leading++
+				}
 			}
 		}
-		out.Distinct += min(1, len(all)-before)
+		out.Distinct += max(leading, min(1, len(all)-before))
 	}
 	slices.SortFunc(all, func(a, b *series) int {
 		if q.silent && a.Pace.Last != b.Pace.Last {

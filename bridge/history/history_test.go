@@ -184,7 +184,7 @@ func TestDevicesComeBack(t *testing.T) {
 	h = open(t, dir, Limits{})
 	last := now.Add(40 * time.Second).UnixMilli()
 	pace := reading.Pace{Last: last, Every: 10_000}
-	latest := Latest{payload.Int(54), "dB", last, last, pace}
+	latest := Latest{payload.Int(54), "dB", last, last, pace, true}
 	want := []Device{{reading.Source{Zone: "north", Kind: "noise", Device: "1"}, "dB", 54, pace, latest}}
 	if diff := cmp.Diff(want, h.Devices(now)); diff != "" || h.Unit(Series{"north", "noise", ""}) != "dB" {
 		t.Error(diff)

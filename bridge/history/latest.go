@@ -6,6 +6,7 @@ import (
 
 	"sluice/bridge/reading"
 	"sluice/core/payload"
+	"sluice/core/payload/decode"
 	"sluice/core/payload/timestamp"
 )
 
@@ -20,23 +21,35 @@ type Latest struct {
 	Time     int64        // of the value, by the device's clock if the payload has a time
 	Received int64        // when the value arrived
 	Pace     reading.Pace // of arrivals, which a device's clock does not affect
+	// Separate is set if the measure has a topic of its own, as under a city key, and so can fall silent alone.
+	Separate bool
 }
 
-// Received returns when a message arrived at its gateway, or now if that time cannot be right.
-func Received(m *payload.Message, now time.Time) int64 {
-	if at := m.Arrival(); at.Unix() >= timestamp.NumberMin && at.Before(now) {
-		return at.UnixMilli()
+// Arrival describes the message that a reading came in.
+type Arrival struct {
+	Time   int64 // at the gateway, in milliseconds
+	Sender string
+	City   bool // its topic is a city key
+}
+
+// ArrivalOf describes a decoded message.
+func ArrivalOf(m *payload.Message, r *decode.Result, now time.Time) Arrival {
+	_, city := decode.ParseCity(r.Source)
+	a := Arrival{now.UnixMilli(), r.Sender(), city}
+	if at := m.Arrival(); at.Unix() >= timestamp.NumberMin && at.Before(now) { // a gateway's clock can be wrong too
+		a.Time = at.UnixMilli()
 	}
-	return now.UnixMilli()
+	return a
 }
 
 // Update takes a reading and reports whether it became the current value.
-func (l *Latest) Update(r *payload.Reading, received int64) bool {
-	replaced := l.Value.Kind() == payload.None || !r.Historical && l.precedes(r.Time, received)
+func (l *Latest) Update(r *payload.Reading, a Arrival) bool {
+	replaced := l.Value.Kind() == payload.None || !r.Historical && l.precedes(r.Time, a.Time)
 	if replaced {
-		l.Value, l.Unit, l.Time, l.Received = r.Value, cmp.Or(r.Unit, l.Unit), r.Time, received
+		l.Value, l.Unit, l.Time, l.Received = r.Value, cmp.Or(r.Unit, l.Unit), r.Time, a.Time
 	}
-	l.Pace.Heard(received)
+	l.Separate = a.City && r.Primary
+	l.Pace.Heard(a.Time)
 	return replaced
 }
 

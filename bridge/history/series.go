@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -32,11 +33,12 @@ type storedSeries struct {
 	Exact   any          `cbor:"7,keyasint,omitzero"` // the value, if it is a boolean or an integer
 	Time    int64        `cbor:"8,keyasint,omitempty"`
 	Retired bool         `cbor:"9,keyasint,omitempty"`
+	Shared  bool         `cbor:"10,keyasint,omitempty"` // not Latest.Separate
 }
 
 func (s *series) encode() ([]byte, error) {
 	l := &s.latest
-	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time, Retired: s.retired}
+	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time, Retired: s.retired, Shared: !l.Separate}
 	out.Value, _ = l.Value.Float()
 	if kind := l.Value.Kind(); kind == payload.Boolean {
 		out.Exact = out.Value == 1
@@ -51,10 +53,7 @@ func decodeSeries(id uint32, data []byte) (*series, error) {
 	if cbor.Unmarshal(data, &in) != nil {
 		return nil, errBlock
 	}
-	l := Latest{Value: payload.Float(in.Value), Unit: in.Unit, Time: in.Time, Received: in.Pace.Last, Pace: in.Pace}
-	if l.Time == 0 {
-		l.Time = l.Received
-	}
+	l := Latest{payload.Float(in.Value), in.Unit, cmp.Or(in.Time, in.Pace.Last), in.Pace.Last, in.Pace, !in.Shared}
 	switch exact := in.Exact.(type) {
 	case bool:
 		l.Value = payload.Bool(exact)

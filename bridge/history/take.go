@@ -26,11 +26,10 @@ type LeftOut struct {
 
 // origin is what the readings of a record have in common.
 type origin struct {
-	sender   string
-	received int64
-	now      time.Time
-	from     int64        // readings before this time are in the points already
-	entry    *ledgerEntry // of the record
+	Arrival
+	now   time.Time
+	from  int64        // readings before this time are in the points already
+	entry *ledgerEntry // of the record
 }
 
 // take counts the readings of a record.
@@ -46,7 +45,7 @@ func (h *History) takeFrom(r *kgo.Record, from int64, now time.Time) (earlier in
 	m, result := h.decoder.Decode(r)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	o := origin{result.Sender(), Received(m, now), now, from, h.ledger.count(r, now)}
+	o := origin{ArrivalOf(m, result, now), now, from, h.ledger.count(r, now)}
 	if result.Err != nil {
 		h.unrecognised++
 	}
@@ -74,7 +73,7 @@ func (h *History) addLocked(r *payload.Reading, o *origin) error {
 		h.text.Inc()
 		return nil
 	}
-	device, err := h.seriesLocked(Series{r.Zone, r.Measure, r.Device}, o.sender)
+	device, err := h.seriesLocked(Series{r.Zone, r.Measure, r.Device}, o.Sender)
 	if err != nil {
 		h.mu.leftOut.SeriesLimit++
 		return err
@@ -89,7 +88,7 @@ func (h *History) addLocked(r *payload.Reading, o *origin) error {
 		if s.retired {
 			s.retired, s.latest = false, Latest{}
 		}
-		s.latest.Update(r, o.received) // whatever its time, the reading shows that the device is alive
+		s.latest.Update(r, o.Arrival) // whatever its time, the reading shows that the device is alive
 		s.changed = true
 	}
 	switch {

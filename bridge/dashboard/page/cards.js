@@ -32,10 +32,11 @@ function deviceCard(d) {
   if (c.drawn === drawn) return c.root;
   c.drawn = drawn;
   c.title.textContent = d.n || deviceName(d.d);
-  c.values.replaceChildren(...d.m.flatMap((v) => {
-    const name = element("dt", "", kindName(v.k)), value = element("dd", "", valueText(v));
-    name.title = v.k;
-    return [name, value];
+  c.values.replaceChildren(...d.m.map((v) => {
+    const line = element("div");
+    line.title = `${v.k}: ${valueText(v)}`;
+    line.append(element("dt", "", kindName(v.k)), element("dd", "", valueText(v)));
+    return line;
   }));
   c.foot.textContent = moment(d.t) + (d.more ? " · " + word("moreMeasures", { n: whole(d.more) }) : "");
   return c.root;

@@ -116,6 +116,9 @@ class Chart {
     const limits = d.alerts.filter((a) => ["average", "minimum", "maximum"].includes(a.function)).map((a) => a.limit);
     let low = Math.min(...d.points.map((p) => p.l), ...limits), high = Math.max(...d.points.map((p) => p.h), ...limits);
     if (!(low < high)) { const middle = Number.isFinite(low) ? low : 0; low = middle - 1; high = middle + 1; }
+    // Large integers can differ by less than the axis can count.
+    const least = Math.abs(high) * 1e-12;
+    if (high - low < least) { low -= least; high += least; }
     const air = (high - low) * 0.05;
     this.x = (/** @type {number} */ t) => margin.left + (t - d.from) / (d.to - d.from) * (right - margin.left);
     this.y = (/** @type {number} */ v) => bottom - (v - low + air) / (high - low + 2 * air) * (bottom - margin.top);

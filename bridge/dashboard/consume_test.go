@@ -1,0 +1,297 @@
+package dashboard
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/history"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// bench is a dashboard with a clock, a mappings file and one partition.
+type bench struct {
+	*consumer
+	t       *testing.T
+	dir     string
+	now     time.Time
+	records []*kgo.Record
+}
+
+func newBench(t *testing.T, o Options) *bench {
+	b := &bench{t: t, dir: t.TempDir(), now: time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)}
+	b.write("mappings.yaml", "")
+	var err error
+	if o.Mappings, err = decode.Open(filepath.Join(b.dir, "mappings.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	b.consumer = newConsumer(newDashboard(o))
+	b.model.now = func() time.Time { return b.now }
+	return b
+}
+
+func (b *bench) write(name, text string) {
+	if err := os.WriteFile(filepath.Join(b.dir, name), []byte(text), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *bench) send(client, topic, value string) {
+	r := &kgo.Record{
+		Topic: "mqtt", Offset: int64(len(b.records)), Key: []byte(topic), Value: []byte(value), Timestamp: b.now,
+		Headers: []kgo.RecordHeader{{Key: payload.HeaderClient, Value: []byte(client)}},
+	}
+	b.records = append(b.records, r)
+	b.take(r)
+}
+
+// remap reloads the mappings, and reads the records again as consume does.
+func (b *bench) remap(text string) {
+	b.t.Helper()
+	b.write("mappings.yaml", text)
+	if err := b.o.Mappings.Reload(); err != nil || !b.reload() {
+		b.t.Fatalf("not reloaded: %v", err)
+	}
+	for _, r := range b.records[b.rereadOffsets()["mqtt"][0].Offset:] {
+		b.take(r)
+	}
+}
+
+func (b *bench) get(path string, into any) {
+	b.t.Helper()
+	if code, body, _ := request(b.t, b.Dashboard, "GET "+path); code != 200 || json.Unmarshal([]byte(body), into) != nil {
+		b.t.Fatalf("%s: %d %s", path, code, body)
+	}
+}
+
+// expect compares the result of a search with lines of the form "zone|device|measure value".
+func (b *bench) expect(query string, want ...string) {
+	b.t.Helper()
+	var result searchResult
+	b.get("/api/v1/devices?"+query, &result)
+	var got []string
+	for _, d := range result.Devices {
+		got = append(got, fmt.Sprintf("%s|%s|%s %v", d.Zone, d.Device, d.Measure, d.Value))
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		b.t.Errorf("%s (-want +got):\n%s", query, diff)
+	}
+}
+
+func TestDevicesWithoutAZone(t *testing.T) {
+	b := newBench(t, Options{})
+	b.send("a", "plant/7", `{"t":{"value":21.5,"unit":"C"},"on":true,"count":9007199254740993,"lat":48,"lon":2}`)
+	b.send("a", "plant/7/mode", `{"value":"auto"}`)
+	b.send("b", "depot/7/t", "-18")
+	ms, lat, lon := b.now.UnixMilli(), 48.0, 2.0
+	want := searchResult{Total: 3, Distinct: 1, TextOmitted: 1, Devices: []found{
+		{Measure: "count", Value: 1 << 53, Type: "integer", Text: "9007199254740993"},
+		{Measure: "on", Value: 1, Type: "boolean", Text: "true"},
+		{Measure: "t", Value: 21.5, Type: "number", Unit: "C"},
+	}}
+	for i := range want.Devices {
+		d := &want.Devices[i]
+		d.Device, d.Time, d.Received, d.Lat, d.Lon = "plant/7", ms, ms, &lat, &lon
+	}
+	var got searchResult
+	b.get("/api/v1/devices?device=plant/7", &got)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+	b.expect("q=mode&text=true", "|plant/7|mode 0")
+	f := b.model.step()
+	cards := &cardsOut{2, []cardOut{
+		{Device: "depot/7", Time: ms, Measures: []valueOut{{Kind: "t", Value: -18}}},
+		{Device: "plant/7", Time: ms, Measures: []valueOut{
+			{Kind: "t", Value: 21.5, Unit: "C"}, {"on", 1, "boolean", "true", ""},
+			{"count", 1 << 53, "integer", "9007199254740993", ""}, {"mode", 0, "text", "auto", ""},
+		}},
+	}}
+	if diff := cmp.Diff(cards, f.Cards); diff != "" || len(f.Series) != 0 || f.Distinct != 2 {
+		t.Errorf("%d charts of zones, %d devices, cards:\n%s", len(f.Series), f.Distinct, diff)
+	}
+	if dots, zones := b.model.places(); len(dots) != 1 || len(zones) != 0 {
+		t.Errorf("the map has the dots %v and the zones %v", dots, zones)
+	}
+	if f = b.model.step(); f.Cards != nil || f.Layout != nil {
+		t.Errorf("a frame repeats what has not changed: %+v", f)
+	}
+}
+
+func TestWrongClocks(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	b := newBench(t, Options{})
+	send := func(wait, clockError time.Duration, value int) {
+		b.now = b.now.Add(wait)
+		b.send("a", "city/north/weather/1", fmt.Sprintf(`{"ts":%d,"t":%d}`, b.now.Add(clockError).Unix(), value))
+	}
+	for i, step := range []struct {
+		wait, clockError time.Duration
+		want             int
+	}{
+		{0, -72 * time.Hour, 0}, {10 * time.Second, -72 * time.Hour, 1},
+		{10 * time.Second, year, 2}, {10 * time.Second, year, 3},
+		{10 * time.Second, 0, 4},               // the clock was corrected
+		{10 * time.Second, -72 * time.Hour, 4}, // a late reading, or a clock that was set back
+		{time.Minute, -72 * time.Hour, 6},
+	} {
+		send(step.wait, step.clockError, i)
+		b.expect("", fmt.Sprint("north|1|t ", step.want))
+		b.expect("silent=true")
+	}
+	var charted []float64
+	for _, p := range b.model.snapshot().Series[0].Points {
+		charted = append(charted, p.Average)
+	}
+	if diff := cmp.Diff([]float64{0, 1, 2, 3, 4, 6}, charted); diff != "" {
+		t.Error(diff)
+	}
+	old := at("north", "t", "1", 7, b.now.UnixMilli()+1)
+	old.readings[0].Historical = true
+	b.model.add(old)
+	b.expect("", "north|1|t 6")
+}
+
+func TestAMeasureIsSilentWithItsDevice(t *testing.T) {
+	b := newBench(t, Options{})
+	for i := range 60 {
+		b.now = b.now.Add(10 * time.Second)
+		b.send("a", "hall/door", `{"t":20}`)
+		b.send("b", "city/north/noise/1", "50")
+		if i < 2 {
+			b.send("a", "hall/door", `{"open":true}`)
+			b.send("c", "city/north/traffic/1", "3")
+		}
+	}
+	b.expect("silent=true", "north|1|traffic 3")
+	b.now = b.now.Add(3 * time.Minute)
+	b.expect("silent=true&unzoned=true", "|hall/door|t 20", "|hall/door|open 1")
+	if f := b.model.step(); f.Silent != 3 || f.Distinct != 3 {
+		t.Errorf("%d of %d devices are silent", f.Silent, f.Distinct)
+	}
+}
+
+func TestReload(t *testing.T) {
+	b := newBench(t, Options{})
+	b.send("a", "site/north/p1", `{"t":215,"junk":1}`)
+	b.send("b", "noise/1", `{"n":1}`)
+	b.send("c", "old/1", "idle")
+	b.send("d", "odd/1", "<b>")
+	b.send("e", "radio", `{"device":"gone","t":1}`)
+	b.records = b.records[:4] // as if it were too old to be read again
+	b.write("devices.csv", "device,name\np1,Cold Room\n")
+	b.remap(`devices: devices.csv
+mappings:
+  - {match: {filter: "site/+/+"}, zone: "${2}", device: "${3}", exclude: junk, fields: {t: {scale: 0.1}}}
+  - {match: {filter: "noise/#"}, ignore: true}
+  - {match: {filter: "old/+"}, format: text}`)
+	b.expect("", "|radio/gone|t 1", "north|p1|t 21.5")
+	b.expect("q=cold+room", "north|p1|t 21.5")
+	var s Status
+	b.get("/status", &s)
+	if len(s.Undecoded) != 1 || s.Undecoded[0].Pattern != "odd/+" || s.Undecoded[0].Sample != "<b>" ||
+		s.Undecoded[0].Count != 1 || s.Readings != 4 || s.Unrecognised != 2 || s.Mappings.Mappings != 3 {
+		t.Errorf("status: %+v", s)
+	}
+	b.write("mappings.yaml", "mapping: []")
+	err := b.o.Mappings.Reload()
+	var p problems
+	if b.get("/api/v1/problems", &p); err == nil || p.Mappings.Error != err.Error() || b.reload() {
+		t.Errorf("after %v: %+v", err, p)
+	}
+}
+
+func TestSamplesCanBeHidden(t *testing.T) {
+	b := newBench(t, Options{HideSamples: true})
+	b.send("a", "door/code", "secret")
+	for _, path := range []string{"/status", "/api/v1/problems"} {
+		if _, body, _ := request(t, b.Dashboard, "GET "+path); strings.Contains(body, "secret") || !strings.Contains(body, "door/code") {
+			t.Errorf("%s: %s", path, body)
+		}
+	}
+}
+
+func TestInventedNamesCrowdOutNobody(t *testing.T) {
+	b := newBench(t, Options{})
+	b.send("early", "home/early", `{"t":1}`)
+	b.send("early", "city/north/noise/1", "50")
+	for i := range payload.MeasuresMax + 1 {
+		b.send("mad", "city/north/x/mad", fmt.Sprintf(`{"f%d":1}`, i))
+	}
+	var p problems
+	b.get("/api/v1/problems", &p)
+	if want := "readings are not shown: the device has more than 2000 measures"; len(p.Undecoded) != 1 || p.Undecoded[0].Reason != want {
+		t.Errorf("problems: %+v", p)
+	}
+	b.send("late", "city/north/traffic/2", "3")
+	f := b.model.step()
+	if len(f.Series) != zoneChartsMax || f.Series[10].Kind != "noise" || f.Series[11].Kind != "traffic" ||
+		f.Layout.MoreMeasures["north"] != payload.MeasuresMax+2-zoneChartsMax {
+		t.Errorf("charts: %+v, %+v", f.Series, f.Layout)
+	}
+	for i := range seriesMax {
+		in := at([]string{"", "z" + strconv.Itoa(i)}[i%2], "t", strconv.Itoa(i), 1, b.now.UnixMilli())
+		in.Sender = "mad"
+		b.model.add(in)
+	}
+	b.send("late", "home/late", `{"t":2}`)
+	b.expect("q=home", "|home/early|t 1", "|home/late|t 2")
+	f = b.model.step()
+	text := string(encode("frame", f))
+	if f.Devices != seriesMax*3/4+1 || len(text) > 64<<10 || !strings.Contains(text, `"d":"home/early"`) ||
+		!strings.Contains(text, `{"z":"north"`) || b.Status().NotKept != seriesMax/4+payload.MeasuresMax+4 {
+		t.Errorf("%d series, %d refused, a frame of %d bytes", f.Devices, b.Status().NotKept, len(text))
+	}
+}
+
+func TestRestoreAppliesTheDeviceList(t *testing.T) {
+	b := newBench(t, Options{})
+	b.send("a", "live/1", `{"t":1}`)
+	b.write("devices.csv", "device,name,zone\nm/1,Boiler,cellar\n")
+	b.remap("devices: devices.csv")
+	known := func(device string) []history.Device {
+		d := history.Device{Latest: history.Latest{Value: payload.Bool(true)}}
+		d.Device, d.Kind, d.Latest.Pace.Last = device, "on", b.now.UnixMilli()
+		return []history.Device{d}
+	}
+	b.model.restore(known("wrong"), nil)
+	b.model.restore(known("m/1"), b.o.Mappings.Decoder().Devices()) // as after a rebuild
+	b.expect("", "|live/1|t 1", "cellar|m/1|on 1")
+	b.expect("q=boiler", "cellar|m/1|on 1")
+}
+
+// The French page translates phrases of the decoders' messages, which must still exist.
+func TestFrenchReasons(t *testing.T) {
+	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrSenderShare)
+	for _, pattern := range []string{"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go"} {
+		names, _ := fs.Glob(os.DirFS("../.."), pattern) // the patterns are valid
+		for _, name := range names {
+			text, err := os.ReadFile("../../" + name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source += string(text)
+		}
+	}
+	words, err := files.ReadFile("page/words.js")
+	phrases := regexp.MustCompile(`(?m)^ +"[:; ]*(.+?)(?:\\")?": "`).FindAllSubmatch(words, -1)
+	if err != nil || len(phrases) == 0 {
+		t.Fatalf("no phrases: %v", err)
+	}
+	for _, phrase := range phrases {
+		if !strings.Contains(source, string(phrase[1])) {
+			t.Errorf("no message contains %q", phrase[1])
+		}
+	}
+}
