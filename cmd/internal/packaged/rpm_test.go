@@ -7,8 +7,14 @@ import "testing"
 // rpm installs its packages with their users and scripts, upgrades them from the earlier releases while they run, and leaves configuration and data when it removes them. The
 // machine is no system of rpm's, so nothing is known of what the packages depend on.
 func TestRPM(t *testing.T) {
+	for _, release := range releases(t) {
+		t.Run(release, func(t *testing.T) { upgradeRPM(t, release) })
+	}
+}
+
+func upgradeRPM(t *testing.T, release string) {
 	m := newMachine(t)
-	m.sh("rpm -i --nodeps /earlier/" + releases(t)[0] + "/*.x86_64.rpm")
+	m.sh("rpm -i --nodeps /earlier/" + release + "/*.x86_64.rpm")
 	m.sh("echo 'rack: cellar' >>/etc/sluice/core.yaml")
 	configured, version := m.sh("cat /etc/sluice/*.yaml"), m.sh("sluice version")
 	m.sh("systemctl start sluice sluice-edge")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,9 +24,23 @@ const (
 	archiveEdge  = "127.0.0.1:29080"
 )
 
+// archive is an unpacked archive whose core node and gateway are running.
+type archive struct {
+	t    *testing.T
+	dir  string
+	core *process
+}
+
+// contents checks what the archives' README lists, by the archive's name.
+var contents = map[string]func(archive){"f0376a8": archive.checkF0376a8, "fded536": archive.checkFded536}
+
 // Archives of what earlier releases have left behind, in the folder that the variable ARCHIVES names, open whole. Each holds a core and a gateway as
 // kill -9 left them, with readings that were planned, sent and not answered.
+//
+// The archives are older than the retention of their records and committed offsets, or soon will be. A node first
+// applies these 5 and 10 minutes after it starts, and the checks take seconds.
 func TestArchives(t *testing.T) {
+	t.Parallel() // not the subtests: the archives share their addresses
 	dir := os.Getenv("ARCHIVES")
 	if dir == "" {
 		dir = filepath.Join(root(t), "..", "shared", "releases")
@@ -37,22 +52,21 @@ func TestArchives(t *testing.T) {
 	if len(archives) == 0 {
 		t.Skipf("%s has no archives", dir) // `make upgrade` says so
 	}
-	for _, archive := range archives {
-		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
+	for _, file := range archives {
+		name := strings.TrimSuffix(filepath.Base(file), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
 			within := t.TempDir()
-			run(t, "tar", "-xzf", archive, "-C", within)
-			dir := filepath.Join(within, name)
-			now := current(t)
-			launch(t, "sluice core 1 serves", dir, now.program("sluice"), "core", "--id", "1", "--data", "core", "--kafka", archiveKafka, "--node", archiveNode, "--http", archiveHTTP)
+			run(t, "tar", "-xzf", file, "-C", within)
+			a := archive{t: t, dir: filepath.Join(within, name)}
+			a.core = a.launchCore()
 			g := &gateway{mqtt: archiveMQTT, http: archiveEdge}
-			g.process = launch(t, "sluice-edge serves", dir, now.program("sluice-edge"), "-c", "edge.yaml")
+			g.process = a.launch("sluice-edge serves", "sluice-edge", "-c", "edge.yaml")
 			g.drained(t)
 			if check := contents[name]; check != nil {
-				check(t)
+				check(a)
 				return
 			}
-			t.Logf("nothing is known of what %s holds: each topic was read to its end, and the gateway has forwarded everything", archive)
+			t.Logf("nothing is known of what %s holds: each topic was read to its end, and the gateway has forwarded everything", file)
 			readTopics(t)
 		})
 	}
@@ -74,24 +88,12 @@ func readTopics(t *testing.T) {
 	}
 }
 
-// contents checks what is known to be in an archive, by its name.
-var contents = map[string]func(t *testing.T){"f0376a8": func(t *testing.T) {
-	series := func(form string, n int) (list []string) {
-		for i := range n {
-			list = append(list, fmt.Sprintf(form, i+1))
-		}
-		return list
-	}
-	values := func(topic string) (list []string) {
-		for _, r := range readAll(t, archiveKafka, topic) {
-			list = append(list, string(r.Value))
-		}
-		return list
-	}
-	same(t, "plain", values("plain"), series("p%d", 1000))
-	same(t, "zipped", values("zipped"), series("z%d", 1000))
-	same(t, "mqtt", values("mqtt"), append(series(`{"n":%d}`, 300), series("kept %d", 20)...))
-	if n := len(values("levels")); n != 50 {
+func (a archive) checkF0376a8() {
+	t := a.t
+	same(t, "plain", values(t, archiveKafka, "plain"), series("p%d", 1000))
+	same(t, "zipped", values(t, archiveKafka, "zipped"), series("z%d", 1000))
+	same(t, "mqtt", values(t, archiveKafka, "mqtt"), append(series(`{"n":%d}`, 300), series("kept %d", 20)...))
+	if n := len(values(t, archiveKafka, "levels")); n != 50 {
 		t.Errorf("levels has %d readings, want 50", n)
 	}
 	states := map[string]string{}
@@ -103,6 +105,11 @@ var contents = map[string]func(t *testing.T){"f0376a8": func(t *testing.T) {
 			t.Errorf("the state of %s is %q, want %q", key, states[key], want)
 		}
 	}
+	a.checkRetained()
+}
+
+func (a archive) checkRetained() {
+	t := a.t
 	retained := make(chan string, 100)
 	c := pahov3.NewClient(pahov3.NewClientOptions().AddBroker("tcp://" + archiveMQTT).SetClientID("reader"))
 	done(t, c.Connect())
@@ -118,4 +125,32 @@ var contents = map[string]func(t *testing.T){"f0376a8": func(t *testing.T) {
 		}
 		return nil
 	})
-}}
+}
+
+// launch starts a program of this release in the archive's directory.
+func (a archive) launch(serving, name string, args ...string) *process {
+	a.t.Helper()
+	return launch(a.t, serving, a.dir, current(a.t).program(name), args...)
+}
+
+func (a archive) launchCore(args ...string) *process {
+	a.t.Helper()
+	n := node{id: 1, data: "core", kafka: archiveKafka, peer: archiveNode, http: archiveHTTP}
+	return a.launch("sluice core 1 serves", "sluice", slices.Concat(n.args(), args)...)
+}
+
+// series formats the numbers from 1 to n.
+func series(form string, n int) (list []string) {
+	for i := range n {
+		list = append(list, fmt.Sprintf(form, i+1))
+	}
+	return list
+}
+
+func values(t *testing.T, kafka, topic string, opts ...kgo.Opt) (list []string) {
+	t.Helper()
+	for _, r := range readAll(t, kafka, topic, opts...) {
+		list = append(list, string(r.Value))
+	}
+	return list
+}

@@ -20,6 +20,7 @@ import (
 // Three nodes and a gateway are upgraded one after the other, go back, and are upgraded again, while clients write. No write fails.
 func TestCluster(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old release) {
+		older := olderFormats(t, old)
 		first := newNode(t, 1)
 		nodes := []*node{first, newNode(t, 2, first.peer), newNode(t, 3, first.peer)}
 		for _, n := range nodes {
@@ -39,7 +40,7 @@ func TestCluster(t *testing.T) {
 				n.stop()
 				n.run(t, r)
 				inSync(t, nodes)
-				if i == 0 && r == now {
+				if i == 0 && r == now && older.cluster {
 					mustNotFinalize(t, n)
 				}
 				for _, l := range loads {
@@ -63,6 +64,11 @@ func TestCluster(t *testing.T) {
 			l.finish()
 		}
 		first.stop()
+		if !older.cluster { // finalising changed nothing, so a rollback must still work
+			first.run(t, old)
+			inSync(t, nodes)
+			return
+		}
 		out, err := try(t, old.program("sluice"), first.args()...)
 		if err == nil {
 			t.Errorf("the old release runs on finalised data:\n%s", out)

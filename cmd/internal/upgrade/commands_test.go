@@ -3,10 +3,6 @@
 package upgrade
 
 import (
-	"encoding/json"
-	"fmt"
-	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -89,69 +85,4 @@ func walk(t *testing.T, program string, command []string, visit func(command []s
 			walk(t, program, append(slices.Clone(command), sub), visit)
 		}
 	}
-}
-
-// A release's configuration files mean the same: the defaults that it prints, and files that set everything that it knows.
-func TestConfigurationFiles(t *testing.T) {
-	now := current(t)
-	eachRelease(t, func(t *testing.T, old release) {
-		for _, kind := range []string{"core", "edge", "bridge"} {
-			defaults := filepath.Join(t.TempDir(), kind+".yaml")
-			text := run(t, old.program("sluice"), "config", "print", "--kind", kind)
-			if err := os.WriteFile(defaults, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			set := filepath.Join("testdata", kind+".yaml")
-			for _, file := range []string{defaults, set} {
-				was, is := printed(t, old, kind, file), printed(t, now, kind, file)
-				for _, path := range slices.Sorted(maps.Keys(was)) {
-					if is[path] != was[path] {
-						t.Errorf("%s: %s is %s, and was %s", file, path, is[path], was[path])
-					}
-				}
-			}
-			for path, value := range printed(t, old, kind, defaults) {
-				if printed(t, old, kind, set)[path] == value {
-					t.Errorf("%s leaves %s as it is", set, path)
-				}
-			}
-		}
-	})
-}
-
-// printed is the configuration in force with a file: a value for each path.
-func printed(t *testing.T, r release, kind, file string) map[string]string {
-	t.Helper()
-	out := run(t, r.program("sluice"), "config", "print", "--kind", kind, "-o", "json", file)
-	return leaves(t, []byte(out))
-}
-
-// leaves flattens JSON: a value for each path.
-func leaves(t *testing.T, text []byte) map[string]string {
-	t.Helper()
-	var tree any
-	if err := json.Unmarshal(text, &tree); err != nil {
-		t.Fatalf("%v in %.300s", err, text)
-	}
-	out := map[string]string{}
-	var flatten func(path string, v any)
-	flatten = func(path string, v any) {
-		switch v := v.(type) {
-		case map[string]any:
-			for k, v := range v {
-				flatten(path+"."+k, v)
-			}
-		case []any:
-			for i, v := range v {
-				flatten(fmt.Sprintf("%s[%d]", path, i), v)
-			}
-			if len(v) == 0 {
-				out[path] = "[]"
-			}
-		default:
-			out[path] = fmt.Sprint(v)
-		}
-	}
-	flatten("", tree)
-	return out
 }

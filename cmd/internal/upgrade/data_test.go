@@ -32,6 +32,7 @@ type box struct {
 // its own formats. Each of them ends with readings that were sent and not answered.
 func TestData(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old release) {
+		older := olderFormats(t, old)
 		b := &box{t: t, core: newNode(t, 1), want: map[string][]string{}, states: map[string]string{}}
 		b.gateway = newGateway(t, b.core.kafka)
 		now := current(t)
@@ -51,7 +52,7 @@ func TestData(t *testing.T) {
 			b.cut(step.name + ", unsent")
 		}
 		b.start(now)
-		b.finalize()
+		b.finalize(older.gateway)
 		b.check()
 		b.write("final")
 		b.cut("final, unsent")
@@ -59,6 +60,12 @@ func TestData(t *testing.T) {
 		b.check()
 		b.messagesThatWaited()
 		b.gateway.stop()
+		if !older.gateway { // finalising changed nothing, so a rollback must still work
+			b.gateway.run(t, old)
+			b.publish("rolled back", "plant/1/level")
+			b.check()
+			return
+		}
 		out, err := try(t, old.program("sluice-edge"), b.gateway.args()...)
 		t.Logf("the old gateway says on finalised data: %v, %s", err, out)
 		if err == nil || !strings.Contains(out, "newer release") {
@@ -72,10 +79,11 @@ func (b *box) start(r release) {
 	b.gateway.run(b.t, r)
 }
 
-// finalize ends the time in which the old release can be started again.
-func (b *box) finalize() {
+// finalize ends the time in which the old release can be started again. A gateway format that is not older is
+// final from the start.
+func (b *box) finalize(olderFormat bool) {
 	b.t.Helper()
-	if s, err := b.gateway.status(); err != nil || s.Format.Final {
+	if s, err := b.gateway.status(); err != nil || s.Format.Final == olderFormat {
 		b.t.Errorf("before it is finalised the gateway says %+v, %v", s.Format, err)
 	}
 	finalize(b.t, b.core)
@@ -270,9 +278,11 @@ func same(t *testing.T, topic string, got, want []string) {
 }
 
 // readAll reads a topic from its start to the end that it has now.
-func readAll(t *testing.T, kafka, topic string) (all []*kgo.Record) {
+func readAll(t *testing.T, kafka, topic string, opts ...kgo.Opt) (all []*kgo.Record) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.FetchMaxWait(100*time.Millisecond))
+	// The last offset of a partition may be a transaction marker.
+	opts = append(opts, kgo.SeedBrokers(kafka), kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepControlRecords())
+	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -301,7 +311,9 @@ func readAll(t *testing.T, kafka, topic string) (all []*kgo.Record) {
 			if r.Offset >= left[r.Partition]-1 {
 				delete(left, r.Partition)
 			}
-			all = append(all, r)
+			if !r.Attrs.IsControl() {
+				all = append(all, r)
+			}
 		})
 	}
 	return all

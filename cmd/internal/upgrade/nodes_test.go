@@ -85,8 +85,12 @@ type status struct {
 		Backlog int64  `json:"backlog_records"`
 		Alarm   string `json:"alarm"`
 		Error   string `json:"error"`
+		Alarms  []struct{ Kind string }
 	}
-	Format struct{ Final bool }
+	Format struct {
+		Version int
+		Final   bool
+	}
 }
 
 func (g *gateway) status() (s status, err error) {

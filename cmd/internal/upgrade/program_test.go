@@ -5,6 +5,7 @@ package upgrade
 import (
 	"bufio"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,16 @@ import (
 
 // patience bounds waits for things that take a second or two on a quiet machine: only a failure waits so long.
 const patience = 2 * time.Minute
+
+// parallelTests is the default of -parallel. The tests mostly wait for processes, so it exceeds the two CPUs of CI.
+const parallelTests = "4"
+
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", parallelTests); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
 
 // release is a directory with its programs.
 type release struct{ name, dir string }
@@ -49,26 +60,34 @@ func built(t *testing.T, r release) release {
 	return r
 }
 
-// eachRelease runs a test with each of the earlier releases.
-func eachRelease(t *testing.T, test func(t *testing.T, old release)) {
+// releaseNames returns the earlier releases, oldest first.
+func releaseNames(t *testing.T) (names []string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root(t), "deploy", "releases.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := 0
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		n++
-		name := line[:7]
+		names = append(names, line[:7])
+	}
+	if len(names) == 0 {
+		t.Fatal("deploy/releases.txt names no release")
+	}
+	return names
+}
+
+// eachRelease runs a test with each of the earlier releases, in parallel with all other tests.
+func eachRelease(t *testing.T, test func(t *testing.T, old release)) {
+	t.Helper()
+	t.Parallel()
+	for _, name := range releaseNames(t) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			test(t, built(t, release{name, filepath.Join(root(t), ".data", "releases", name)}))
 		})
-	}
-	if n == 0 {
-		t.Error("deploy/releases.txt names no release")
 	}
 }
 

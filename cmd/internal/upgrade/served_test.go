@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -40,6 +41,10 @@ func TestServed(t *testing.T) {
 		b.start(now)
 		b.bridge(now, page)
 		b.write("second")
+		// Quota metrics appear with their first use, and the old release has created topics.
+		if _, err := kadm.NewClient(b.client()).CreateTopic(b.deadline(), 1, 1, nil, "second"); err != nil {
+			t.Fatal(err)
+		}
 		wait(t, "what was served is served", func() error {
 			is := b.offer(now, page)
 			var gone []string
@@ -84,6 +89,12 @@ func (b *box) offer(r release, page string) map[string]string {
 	}
 	for _, path := range []string{"/", "/app.js", "/style.css", "/icon.svg"} {
 		_, offer["page "+path] = b.ask(http.MethodGet, page, path, "")
+	}
+	for _, path := range []string{"/api/v1/session", "/api/v1/devices", "/api/v1/map"} {
+		if body, kind := b.ask(http.MethodGet, page, path, ""); !strings.HasPrefix(kind, "404") { // f0376a8 has no API
+			offer["page "+path] = kind
+			fields(offer, "page "+path+" ", body)
+		}
 	}
 	for path, body := range map[string]string{"/v1/ingest/a/b": "1", "/v1/ingest/nothing": ""} {
 		answer, kind := b.ask(http.MethodPost, b.gateway.http, path, body)

@@ -1,0 +1,4 @@
+sasl:
+  mechanism: SCRAM-SHA-512
+  user: city
+  passwordFile: city.password

@@ -1,0 +1,3 @@
+sasl:
+  mechanism: OAUTHBEARER
+  tokenFile: city.token

@@ -1,0 +1,4 @@
+sasl:
+  mechanism: OAUTHBEARER
+  token: example-token
+  extensions: {cluster: north}

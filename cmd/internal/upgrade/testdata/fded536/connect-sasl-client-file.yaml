@@ -1,0 +1,5 @@
+sasl:
+  mechanism: OAUTHBEARER
+  tokenEndpoint: https://id.example/token
+  clientId: city
+  clientSecretFile: city.secret

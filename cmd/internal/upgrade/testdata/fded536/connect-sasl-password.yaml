@@ -1,0 +1,4 @@
+sasl:
+  mechanism: PLAIN
+  user: city
+  password: example-password

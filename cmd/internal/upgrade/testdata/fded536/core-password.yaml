@@ -1,0 +1,2 @@
+login: {protocol: SASL_PLAINTEXT}
+firstUser: {name: admin, password: example-password}

@@ -1,0 +1,2 @@
+devices:
+  jwt: {keys: keys.pem, issuer: "https://id.example", audience: gateways, claim: device}

@@ -1,0 +1,6 @@
+uplink:
+  sasl:
+    mechanism: OAUTHBEARER
+    tokenEndpoint: https://id.example/token
+    clientId: city
+    clientSecretFile: city.secret

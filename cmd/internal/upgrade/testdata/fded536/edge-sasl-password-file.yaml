@@ -1,0 +1,5 @@
+uplink:
+  sasl:
+    mechanism: SCRAM-SHA-512
+    user: city
+    passwordFile: city.password

@@ -1,0 +1,5 @@
+uplink:
+  sasl:
+    mechanism: PLAIN
+    user: city
+    password: example-password

@@ -1,0 +1,4 @@
+uplink:
+  sasl:
+    mechanism: OAUTHBEARER
+    tokenFile: city.token

@@ -1,0 +1,5 @@
+uplink:
+  sasl:
+    mechanism: OAUTHBEARER
+    token: example-token
+    extensions: {cluster: north}
