@@ -28,7 +28,8 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 		key := strconv.Itoa(i)
 		if element.Shape == payload.Object {
 			var buf [fieldsTypical]role
-			f := w.classify(element, buf[:0], &sample)
+			var f fields
+			w.classify(element, &sample, &f, buf[:0])
 			if cmp.Or(f.of[name], f.of[part], f.of[device], f.of[sensor]) != nil ||
 				len(n.Children) == 1 && f.of[id] == nil || f.of[clock] != nil && !simultaneous {
 				w.node(element, sample)
@@ -56,7 +57,7 @@ func (w *walker) simultaneous(n *payload.Node, named bool) bool {
 		return false
 	}
 	a, b := &n.Children[0], &n.Children[1]
-	fa, fb := w.scan(a, nil), w.scan(b, nil)
+	fa, fb := w.peek(a), w.peek(b)
 	at := fa.of[clock].Text()
 	if at == "" || at != fb.of[clock].Text() ||
 		!slices.EqualFunc(a.Children, b.Children, func(x, y payload.Node) bool { return x.Key == y.Key }) {

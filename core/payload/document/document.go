@@ -109,11 +109,12 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 
 func (w *walker) object(n *payload.Node, s scope) {
 	var buf [fieldsTypical]role
-	f := w.classify(n, buf[:0], &s)
+	var f fields
+	roles := w.classify(n, &s, &f, buf[:0])
 	root, before := n == w.in.Document, len(w.out.Readings)
 	// Under a city key, the topic names a "value" object and the record times it.
 	s.fixed = s.fixed || w.in.City && root && f.of[value] != nil
-	w.describe(n, &f, &s)
+	w.describe(n, &f, roles, &s)
 	if !root || !s.fixed {
 		s.Measure = join(join(s.Measure, f.of[part].Text()), f.of[name].Text())
 	}
@@ -124,9 +125,10 @@ func (w *walker) object(n *payload.Node, s scope) {
 		w.value(v, &f, s, root)
 	}
 	columns := w.times(f.of[times], &s)
-	for i := range n.Children {
-		if child := &n.Children[i]; child != f.of[value] {
-			w.field(n, child, f.roles[i], &f, &s, columns)
+	for i, r := range roles {
+		child := &n.Children[i]
+		if child != f.of[value] && (r == measure || child.Shape >= payload.Object || w.in.Keep != nil) {
+			w.field(n, child, r, &f, &s, columns)
 		}
 	}
 	// A tracker may report nothing but its position, which needs a reading to carry it.
@@ -165,7 +167,8 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		return
 	}
 	s, container := outer.child(n.Key), n.Shape >= payload.Object
-	if container && (r == omitted || r == clock || r == times) || !container && r != measure && !w.keeps(s.Measure) {
+	if container && (r == omitted || r == clock || r == times) || !container && r != measure && !w.keeps(s.Measure) ||
+		w.omits(s.Measure) {
 		return
 	}
 	switch {
@@ -179,7 +182,7 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
 		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)
 	}
-	if n.Shape != payload.Array || w.omits(s.Measure) || !w.fits(&s) {
+	if n.Shape != payload.Array || !w.fits(&s) {
 		w.node(n, s)
 		return
 	}
@@ -221,20 +224,21 @@ func qualityText(n *payload.Node) string {
 }
 
 // describe applies an object's labels, time, position and device to its scope.
-func (w *walker) describe(n *payload.Node, f *fields, s *scope) {
-	for i, r := range f.roles {
+func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
+	for i, r := range roles {
 		child := &n.Children[i]
-		if !s.top || child.Value.Kind() != payload.Text || child == f.of[name] || child == f.of[device] || child == f.of[sensor] {
-			continue
-		}
-		if r == measure || r == id || r == identifier || r == device || r == sensor || r == part && child != f.of[part] {
+		labels := r == measure || r == id || r == identifier || r == device || r == sensor || r == part
+		if labels && s.top && child.Value.Kind() == payload.Text &&
+			child != f.of[name] && child != f.of[part] && child != f.of[device] && child != f.of[sensor] {
 			w.label(child, r, s)
 		}
 	}
-	if t := f.of[clock]; t != nil {
+	if t := f.of[clock]; t != nil && !s.fixed {
 		s.Time = w.timeOf(withDate(n, t), s)
 	}
-	w.setPosition(f, s)
+	if f.of[latitude] != nil {
+		w.setPosition(f, s)
+	}
 	if !w.in.City {
 		s.Device = within(within(s.Device, f.of[device].Text()), f.of[sensor].Text())
 	}

@@ -10,8 +10,6 @@ import (
 
 // fields are the fields of an object that describe its other fields.
 type fields struct {
-	// roles has one entry for each field. A field whose content does not fit its name has the role measure.
-	roles []role
 	// of has the field that applies for each role, or nil.
 	of    [roleCount]*payload.Node
 	ranks [roleCount]uint16
@@ -21,9 +19,10 @@ type fields struct {
 	point      bool // the object is a GeoJSON point
 }
 
-// classify assigns a role to each field of an object, and selects the fields that describe it.
-func (w *walker) classify(n *payload.Node, roles []role, s *scope) fields {
-	f := w.scan(n, roles)
+// classify selects the fields that describe an object, and appends the role of each field to roles. A field whose
+// content does not fit its name has the role measure.
+func (w *walker) classify(n *payload.Node, s *scope, f *fields, roles []role) []role {
+	roles = w.scan(n, f, roles)
 	if !s.top && f.ranks[device] > nestedDeviceRank {
 		f.of[device] = nil
 	}
@@ -32,25 +31,23 @@ func (w *walker) classify(n *payload.Node, roles []role, s *scope) fields {
 	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
 		f.of[name] = nil // the mapping uses the field for something else
 	}
-	for i, r := range f.roles {
+	for i, r := range roles {
 		child := &n.Children[i]
 		switch {
 		case child.Shape == payload.Object && (r == metadata || r == location || r == device || r == sensor):
-			w.adopt(&f, child, r, s)
-		case r == measure && f.of[frame] != nil && child.Value.Kind() == payload.Text && isOneOf(child.Key, "data", "payload"),
-			r == location && f.point,
-			r == value && f.of[value] != nil && child != f.of[value] && isOneOf(child.Key, f.of[value].Key):
-			f.roles[i] = omitted
+			w.adopt(f, child, r, s)
+		case f.isRedundant(child, r):
+			roles[i] = omitted
 		case child.Shape < payload.Object && f.isSpare(child, r):
-			f.roles[i] = measure
+			roles[i] = measure
 			f.count(child)
 		}
 	}
-	return f
+	return roles
 }
 
-// scan finds the best field of each role.
-func (w *walker) scan(n *payload.Node, roles []role) (f fields) {
+// scan finds the best field of each role, and appends the role of each field to roles.
+func (w *walker) scan(n *payload.Node, f *fields, roles []role) []role {
 	for i := range n.Children {
 		child := &n.Children[i]
 		t := w.term(child)
@@ -69,8 +66,14 @@ func (w *walker) scan(n *payload.Node, roles []role) (f fields) {
 			f.of[t.role], f.ranks[t.role] = child, t.rank
 		}
 	}
-	f.roles = roles
 	f.settlePosition()
+	return roles
+}
+
+// peek returns the best fields of a node that is not being walked yet.
+func (w *walker) peek(n *payload.Node) (f fields) {
+	var buf [fieldsTypical]role
+	w.scan(n, &f, buf[:0])
 	return f
 }
 
@@ -186,6 +189,19 @@ func (f *fields) settleNames(s *scope) {
 	}
 }
 
+// isRedundant reports whether a field is an encoded frame, the coordinates of a point, or an overwritten value.
+func (f *fields) isRedundant(n *payload.Node, r role) bool {
+	switch r {
+	case measure:
+		return f.of[frame] != nil && n.Value.Kind() == payload.Text && isOneOf(n.Key, "data", "payload")
+	case location:
+		return f.point
+	case value:
+		return f.of[value] != nil && n != f.of[value] && isOneOf(n.Key, f.of[value].Key)
+	}
+	return false
+}
+
 // isSpare reports whether a field was not selected for its role, and is therefore an ordinary field.
 func (f *fields) isSpare(n *payload.Node, r role) bool {
 	switch r {
@@ -215,8 +231,7 @@ func (w *walker) adopt(f *fields, n *payload.Node, r role, s *scope) {
 	if inner := unwrap(n); inner.Shape == payload.Object {
 		n = inner
 	}
-	var buf [fieldsTypical]role
-	child := w.scan(n, buf[:0])
+	child := w.peek(n)
 	if f.of[latitude] == nil {
 		f.of[latitude], f.of[longitude] = child.of[latitude], child.of[longitude]
 	}
