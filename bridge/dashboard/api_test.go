@@ -193,8 +193,9 @@ func TestHistoryOverHTTP(t *testing.T) {
 	t.Cleanup(func() { _ = h.Run(ctx) }) // closes the file
 	d := page(Options{History: h, Alerts: &spoken{}})
 	for query, want := range map[string]int{
-		"zone=north&measure=noise": 200, "zone=north&measure=noise&format=csv": 200, "measure=noise": 400, "device=a/b&measure=noise": 200, "zone=north&measure=noise&from=yesterday": 400,
+		"zone=north&measure=noise": 200, "zone=north&measure=noise&format=csv": 200, "measure=noise": 400, "zone=north&measure=noise&from=yesterday": 400,
 		"zone=north&measure=noise&from=0&resolution=minute": 400, "zone=north&measure=noise&from=5&to=4": 400, "zone=north&measure=noise&resolution=week": 400,
+		"device=a/b&measure=noise": 200,
 		"zone=north&measure=noise&from=2026-07-01T00:00:00Z&to=2026-08-01T00:00:00Z": 200,
 	} {
 		if code, body, _ := request(t, d, "GET /api/v1/history?"+query); code != want {

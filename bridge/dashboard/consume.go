@@ -21,6 +21,8 @@ const (
 	rereadMax = 20_000
 	// earlierMax limits the earlier mappings that are kept to recognise the series that they named.
 	earlierMax = 8
+	// errorHold is how long a read error is shown on a quiet topic. An error that persists recurs sooner.
+	errorHold = 30 * time.Second
 )
 
 // consumer feeds the model. Only consume uses it.
@@ -31,6 +33,7 @@ type consumer struct {
 	outdated   decode.Result
 	partitions map[string]map[int32]*progress
 	rebuilds   int
+	failed     time.Time // of the last read error
 }
 
 // progress is the range of a partition's offsets that has been counted.
@@ -83,7 +86,7 @@ func (c *consumer) poll(ctx context.Context, client *kgo.Client) {
 	defer cancel()
 	fetches := client.PollFetches(ctx)
 	fetches.EachRecord(c.take)
-	if fetches.NumRecords() > 0 {
+	if fetches.NumRecords() > 0 || time.Since(c.failed) > errorHold {
 		c.lastError.Store("")
 	}
 	fetches.EachError(func(topic string, p int32, err error) {
@@ -93,6 +96,7 @@ func (c *consumer) poll(ctx context.Context, client *kgo.Client) {
 			client.PurgeTopicsFromClient(topic)
 			client.AddConsumeTopics(topic)
 		case topic != "" || ctx.Err() == nil:
+			c.failed = time.Now()
 			c.lastError.Store(fmt.Sprintf("%s-%d: %v", topic, p, err))
 		}
 	})

@@ -216,7 +216,8 @@ func TestSamplesCanBeHidden(t *testing.T) {
 	b := newBench(t, Options{HideSamples: true})
 	b.send("a", "door/code", "secret")
 	for _, path := range []string{"/status", "/api/v1/problems"} {
-		if _, body, _ := request(t, b.Dashboard, "GET "+path); strings.Contains(body, "secret") || !strings.Contains(body, "door/code") {
+		_, body, _ := request(t, b.Dashboard, "GET "+path)
+		if strings.Contains(body, "secret") || !strings.Contains(body, "door/code") {
 			t.Errorf("%s: %s", path, body)
 		}
 	}
@@ -231,7 +232,8 @@ func TestInventedNamesCrowdOutNobody(t *testing.T) {
 	}
 	var p problems
 	b.get("/api/v1/problems", &p)
-	if want := "readings are not shown: the device has more than 2000 measures"; len(p.Undecoded) != 1 || p.Undecoded[0].Reason != want {
+	want := "readings are not shown: the device has more than 2000 measures"
+	if len(p.Undecoded) != 1 || p.Undecoded[0].Reason != want {
 		t.Errorf("problems: %+v", p)
 	}
 	b.send("late", "city/north/traffic/2", "3")
@@ -274,7 +276,9 @@ func TestRestoreAppliesTheDeviceList(t *testing.T) {
 // The French page translates phrases of the decoders' messages, which must still exist.
 func TestFrenchReasons(t *testing.T) {
 	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrSenderShare)
-	for _, pattern := range []string{"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go"} {
+	for _, pattern := range []string{
+		"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go",
+	} {
 		names, _ := fs.Glob(os.DirFS("../.."), pattern) // the patterns are valid
 		for _, name := range names {
 			text, err := os.ReadFile("../../" + name)

@@ -12,7 +12,7 @@ const (
 	// latestMax is how many readings a frame has: more than anybody reads in half a second. The search finds the others.
 	latestMax = 200
 	// cardsMax and cardMeasuresMax limit the devices without a zone on the overview, and the measures of each.
-	cardsMax        = 24
+	cardsMax        = 48
 	cardMeasuresMax = 6
 )
 
@@ -124,14 +124,16 @@ func (s *series) value() valueOut {
 	const exactMax = 1 << 53
 	v, _ := s.Value.Float()
 	out := valueOut{Kind: s.measure, Value: v, Unit: s.Unit}
-	if kind := s.Value.Kind(); kind == payload.Boolean || kind == payload.Text || kind == payload.Integer && max(v, -v) >= exactMax {
+	kind := s.Value.Kind()
+	if kind == payload.Boolean || kind == payload.Text || kind == payload.Integer && max(v, -v) >= exactMax {
 		out.Type, out.Text = kind.String(), payload.Abbreviate(s.Value.String())
 	}
 	return out
 }
 
 func (m *model) frameLocked(points int, layout bool) frame {
-	f := frame{Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.series), Series: []seriesOut{}, Latest: []deviceOut{}}
+	f := frame{Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.series)}
+	f.Series, f.Latest = []seriesOut{}, []deviceOut{}
 	f.Distinct, f.Silent = m.countLocked(f.Now)
 	if m.zonesChanged {
 		m.selectChartsLocked()

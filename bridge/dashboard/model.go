@@ -205,17 +205,17 @@ func (s *series) silent(nowMs int64) bool {
 // and different measures count as different devices.
 func (s *series) leads() bool { return s.Separate || s == s.device.heartbeat }
 
-// restore replaces the series that are only known from the history.
+// restore adds the series of the history. It removes the numeric series that neither the history nor the current
+// mappings have, because a rebuild has found them outdated.
 func (m *model) restore(known []history.Device, list *devicelist.List) {
-	slices.SortFunc(known, func(a, b history.Device) int { return strings.Compare(a.Kind, b.Kind) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.removeLocked(func(s *series) bool { return s.generation == 0 })
+	valid := map[*series]bool{}
 	for _, h := range known {
 		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
 		list.Apply(&r)
 		s, err := m.seriesLocked(reading.SourceOf(&r), "")
-		if err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
+		if valid[s] = true; err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
 			continue // a series without room is counted with its next reading
 		}
 		s.Latest, s.position, s.fresh = h.Latest, r.Position, false
@@ -223,6 +223,9 @@ func (m *model) restore(known []history.Device, list *devicelist.List) {
 		s.device.heard(s)
 		m.joinZoneLocked(s)
 	}
+	m.removeLocked(func(s *series) bool {
+		return !valid[s] && s.generation != m.generation && s.Value.Kind() != payload.Text
+	})
 	m.cardsChanged = true
 }
 

@@ -14,7 +14,8 @@ import (
 
 // at is a message under a city key that arrives at its own time.
 func at(zone, kind, device string, value float64, ms int64) *message {
-	r := payload.Reading{Zone: zone, Measure: kind, Device: device, Value: payload.Float(value), Unit: "Cel", Time: ms, Primary: true}
+	r := payload.Reading{Zone: zone, Measure: kind, Device: device, Value: payload.Float(value), Time: ms}
+	r.Unit, r.Primary = "Cel", true
 	return &message{readings: []payload.Reading{r}, Arrival: history.Arrival{Time: ms, Sender: device, City: true}}
 }
 

@@ -150,7 +150,8 @@ func TestSizeIsBounded(t *testing.T) {
 		at := now.Add(time.Duration(hour-24*7) * time.Hour)
 		for minute := range 60 {
 			for d := range 10 {
-				h.take(record(0, fmt.Sprint("city/a/b/", d), float64(hour*minute+d)/7, at.Add(time.Duration(minute)*time.Minute)), now)
+				value := float64(hour*minute+d) / 7
+				h.take(record(0, fmt.Sprint("city/a/b/", d), value, at.Add(time.Duration(minute)*time.Minute)), now)
 			}
 		}
 		if err := h.saveAndCut(at.Add(time.Hour)); err != nil {

@@ -120,7 +120,8 @@ func createLedger(tx *bolt.Tx, now time.Time) error {
 	}); err != nil {
 		return err
 	}
-	if err := eachCell(tx, Day, 0, math.MaxUint32, isZone, func(_, _ uint32, c cell) { onlyInDays += c.count }); err != nil {
+	err = eachCell(tx, Day, 0, math.MaxUint32, isZone, func(_, _ uint32, c cell) { onlyInDays += c.count })
+	if err != nil {
 		return err
 	}
 	if onlyInDays > 0 {
@@ -144,7 +145,8 @@ func legacyReadings(r *kgo.Record, decoder *reading.Decoder) (n int64) {
 	}
 	var bare *float64
 	var object struct{ Value *float64 }
-	if json.Unmarshal(r.Value, &bare) == nil && bare != nil || json.Unmarshal(r.Value, &object) == nil && object.Value != nil {
+	if json.Unmarshal(r.Value, &bare) == nil && bare != nil ||
+		json.Unmarshal(r.Value, &object) == nil && object.Value != nil {
 		return 1
 	}
 	_, result := decoder.Decode(r)

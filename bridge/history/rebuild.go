@@ -98,7 +98,8 @@ func (h *History) plan(ctx context.Context, records replay) (*plan, error) {
 	var builtIn reading.Decoder
 	err = records(ctx, func(r *kgo.Record) error {
 		p.records++
-		if old := legacy[r.Topic]; old != nil && old.TopicID == h.topics[r.Topic].TopicID && r.Offset < old.Next[r.Partition] {
+		old := legacy[r.Topic]
+		if old != nil && old.TopicID == h.topics[r.Topic].TopicID && r.Offset < old.Next[r.Partition] {
 			p.held[hourOf(r)] += legacyReadings(r, &builtIn)
 		} else {
 			p.held[hourOf(r)]++
@@ -128,8 +129,8 @@ func (h *History) refill(ctx context.Context, records replay, p *plan, now time.
 	}
 	err = records(ctx, func(r *kgo.Record) error {
 		// If none of the hour's readings is in the points that are kept, earlier readings can be added to those.
-		from := p.from
-		if e := p.ledger.entry(hourOf(r)); from == 0 || e.Oldest >= from && int64(hourOf(r))*hourMs >= from && h.daysFrom == 0 {
+		from, hour := p.from, hourOf(r)
+		if from == 0 || p.ledger.entry(hour).Oldest >= from && int64(hour)*hourMs >= from && h.daysFrom == 0 {
 			from = math.MinInt64
 		}
 		report.Records++

@@ -71,7 +71,8 @@ func dump(t *testing.T, h *History, r Resolution) (lines []string) {
 		}
 		for _, p := range points {
 			at := time.UnixMilli(p.Time).UTC().Format("02T15:04")
-			lines = append(lines, fmt.Sprintf("%s%s %s %s %d %.6g", name.Zone, name.Device, name.Measure, at, p.Count, p.Average))
+			lines = append(lines, fmt.Sprintf("%s%s %s %s %d %.6g", name.Zone, name.Device, name.Measure, at,
+				p.Count, p.Average))
 		}
 	}
 	slices.Sort(lines)
@@ -114,7 +115,9 @@ func TestAnyDevice(t *testing.T) {
 	for _, d := range h.Devices(noon) {
 		got[d.Device+" "+d.Kind] = d.Latest.Value.String()
 	}
-	want := map[string]string{"plant/7 t": "20", "plant/7 on": "false", "plant/7 n": "9007199254740993", "ahead t": "1", "behind t": "2"}
+	want := map[string]string{
+		"plant/7 t": "20", "plant/7 on": "false", "plant/7 n": "9007199254740993", "ahead t": "1", "behind t": "2",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
@@ -188,7 +191,10 @@ func TestRebuildKeepsWhatTheTopicsLost(t *testing.T) {
 // A fixed mapping moves a reading from its record's time to before the replaced period.
 func TestRebuildMovesAReadingIntoTheKeptPeriod(t *testing.T) {
 	h := openIn(t, t.TempDir(), time.UTC)
-	topic := log{record(0, "m/1", `{"t":1}`, ago(30)), record(1, "m/1", fmt.Sprintf(`{"t":3,"ts":%d}`, ago(30).Unix()), ago(2))}
+	topic := log{
+		record(0, "m/1", `{"t":1}`, ago(30)),
+		record(1, "m/1", fmt.Sprintf(`{"t":3,"ts":%d}`, ago(30).Unix()), ago(2)),
+	}
 	remap(t, h, `mappings: [{match: {filter: "m/+"}, time: record}]`)
 	topic.feed(h, 2, noon)
 	remap(t, h, "")
@@ -221,7 +227,9 @@ func TestRebuildLosesNothing(t *testing.T) {
 		}
 		before := [][]string{dump(t, h, Minute), dump(t, h, Hour), dump(t, h, Day)}
 		for _, age := range []float64{100, 60, 20} {
-			topic = slices.DeleteFunc(topic, func(r *kgo.Record) bool { return r.Timestamp.Before(ago(age)) && random.IntN(3) == 0 })
+			topic = slices.DeleteFunc(topic, func(r *kgo.Record) bool {
+				return r.Timestamp.Before(ago(age)) && random.IntN(3) == 0
+			})
 			if r := rebuild(t, h, topic); r.From.After(ago(age-2)) || r.From.IsZero() != (age == 100) {
 				t.Errorf("seed %d: records older than %v hours were lost, and the report is %+v", seed, age, r)
 			}
@@ -245,7 +253,9 @@ func TestFailedRebuildChangesNothing(t *testing.T) {
 		}
 		return errors.Join(topic[1:].replay(ctx, take), os.CopyFS(killed, os.DirFS(dir)))
 	}
-	for want, records := range map[string]replay{"deleted during the rebuild": shrinking, "no period completely": topic[:1].replay} {
+	for want, records := range map[string]replay{
+		"deleted during the rebuild": shrinking, "no period completely": topic[:1].replay,
+	} {
 		if _, err := h.rebuild(t.Context(), records, noon); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

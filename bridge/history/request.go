@@ -49,9 +49,14 @@ func RequestRebuild(ctx context.Context, dir string) (Report, error) {
 	if err := os.WriteFile(request, nil, 0o600); err != nil {
 		return Report{}, fmt.Errorf("request the rebuild: %w", err)
 	}
-	defer os.Remove(request) // withdraws it unless the bridge has accepted it
+	waiting, running := true, false
+	defer func() {
+		if waiting {
+			_ = os.Remove(request) // fails if the bridge has just accepted it
+		}
+	}()
 	for deadline := time.Now().Add(acceptTimeout); ; pause(ctx, requestInterval) {
-		waiting, running := exists(request), exists(filepath.Join(dir, runningName)) // in the order of the rename
+		waiting, running = exists(request), exists(filepath.Join(dir, runningName)) // in the order of the rename
 		switch {
 		case !waiting && !running:
 			return readOutcome(dir)

@@ -2,6 +2,8 @@ package history
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -38,7 +40,8 @@ type storedSeries struct {
 
 func (s *series) encode() ([]byte, error) {
 	l := &s.latest
-	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time, Retired: s.retired, Shared: !l.Separate}
+	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time}
+	out.Retired, out.Shared = s.retired, !l.Separate
 	out.Value, _ = l.Value.Float()
 	if kind := l.Value.Kind(); kind == payload.Boolean {
 		out.Exact = out.Value == 1
@@ -74,12 +77,14 @@ type Device struct {
 	Latest Latest
 }
 
-// Devices returns the measures of devices that have reported since a time, except for retired ones.
+// Devices returns the measures of devices that have reported since a time, except for retired ones, in the order
+// of their first readings.
 func (h *History) Devices(since time.Time) (out []Device) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	for name, s := range h.mu.series {
-		if l := s.latest; s.Device != "" && l.Pace.Last >= since.UnixMilli() && !s.retired && !h.mu.retiring[name] {
+	byID := func(a, b *series) int { return cmp.Compare(a.ID, b.ID) }
+	for _, s := range slices.SortedFunc(maps.Values(h.mu.series), byID) {
+		if l := s.latest; s.Device != "" && l.Pace.Last >= since.UnixMilli() && !s.retired && !h.mu.retiring[s.Series] {
 			value, _ := l.Value.Float()
 			source := reading.Source{Zone: s.Zone, Kind: s.Measure, Device: s.Device}
 			out = append(out, Device{source, l.Unit, value, l.Pace, l})

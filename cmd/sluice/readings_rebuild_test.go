@@ -53,7 +53,8 @@ func TestReadingsRebuild(t *testing.T) {
 		check(client.EndTransaction(t.Context(), end))
 	}
 	ok(t, "", "topic", "create", "mqtt")
-	bridge := start(t, "bridge", "--core", core.address("kafka"), "--page", "127.0.0.1:0", "--data", dir, "--mappings", mappings)
+	bridge := start(t, "bridge", "--core", core.address("kafka"), "--page", "127.0.0.1:0",
+		"--data", dir, "--mappings", mappings)
 	api := "http://" + bridge.address("page") + "/api/v1/"
 	points := func(device string) string { return api + "history?measure=t&resolution=hour&device=" + device }
 	point := func(at time.Time, v int) string {
@@ -87,7 +88,8 @@ func TestReadingsRebuild(t *testing.T) {
 	awaitBody(t, points("right"), fmt.Sprintf(`{"t":%d,`, hour.UnixMilli()), `"l":2,`)
 
 	bridge.stop()
-	if r := sluice(t, "", "readings", "rebuild", "--data", dir); r.code != 1 || !strings.Contains(r.err, history.ErrNotRunning.Error()) {
+	r = sluice(t, "", "readings", "rebuild", "--data", dir)
+	if r.code != 1 || !strings.Contains(r.err, history.ErrNotRunning.Error()) {
 		t.Errorf("without a bridge: %+v", r)
 	}
 }

@@ -118,6 +118,7 @@ byId("logout").addEventListener("click", () => ask("api/v1/logout", {}).finally(
 byId("me").value = localStorage.getItem("me") || "";
 byId("me").addEventListener("change", () => localStorage.setItem("me", byId("me").value.trim()));
 byId("alerts-more").addEventListener("click", () => { allAlerts = !allAlerts; drawAlerts(); });
+byId("unzoned-more").addEventListener("click", () => { allCards = !allCards; drawCards(); });
 byId("theme").addEventListener("click", () => {
   const order = ["auto", "light", "dark"], now = document.documentElement.dataset.theme || "auto";
   setTheme(order[(order.indexOf(now) + 1) % order.length]);

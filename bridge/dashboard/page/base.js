@@ -87,6 +87,11 @@ function drawing(tag, attributes, text) {
   if (text !== undefined) e.textContent = text;
   return e;
 }
+/** @param {string} id @param {string} text hides the element if it is empty */
+function setText(id, text) {
+  byId(id).hidden = !text;
+  if (byId(id).textContent !== text) byId(id).textContent = text;
+}
 /** @param {string} href @param {string} text @param {string} [className] */
 function link(href, text, className) {
   const a = element("a", className, text);

@@ -6,12 +6,18 @@
 let unzoned = { total: 0, list: [] };
 /** @type {Map<string, {root: any, title: any, values: any, foot: any, drawn: string}>} */
 const deviceCards = new Map();  // by device
+// The newest devices come first. The others wait behind a button, so that the zones stay in view.
+const cardsFirst = 12;
+let allCards = false;
 
 function drawCards() {
   byId("unzoned").hidden = !unzoned.total;
   byId("unzoned-title").textContent = word("unzoned", { n: whole(unzoned.total) });
   byId("unzoned-all").hidden = unzoned.total <= unzoned.list.length;
-  const host = byId("unzoned-list"), roots = unzoned.list.map(deviceCard);
+  const rest = unzoned.list.length - cardsFirst;
+  setText("unzoned-more", rest <= 0 ? "" : allCards ? word("fewer") : word("more", { n: whole(rest) }));
+  byId("unzoned-more").setAttribute("aria-expanded", String(allCards));
+  const host = byId("unzoned-list"), roots = unzoned.list.slice(0, allCards ? Infinity : cardsFirst).map(deviceCard);
   // Elements that stay in place keep the focus, and a click that has begun.
   if (roots.length === host.children.length && roots.every((root, i) => root === host.children[i])) return;
   host.replaceChildren(...roots);
@@ -22,7 +28,8 @@ function deviceCard(d) {
   let c = deviceCards.get(d.d);
   if (!c) {
     const root = element("article", "card"), heading = element("h3");
-    c = { root, title: link(viewLink("history", { device: d.d }), ""), values: element("dl"), foot: element("p", "when"), drawn: "" };
+    const title = link(viewLink("history", { device: d.d }), "");
+    c = { root, title, values: element("dl"), foot: element("p", "when"), drawn: "" };
     root.dataset.device = c.title.title = d.d;
     heading.append(c.title);
     root.append(heading, c.values, c.foot);
@@ -31,7 +38,10 @@ function deviceCard(d) {
   const drawn = language + JSON.stringify(d) + moment(d.t);
   if (c.drawn === drawn) return c.root;
   c.drawn = drawn;
-  c.title.textContent = d.n || deviceName(d.d);
+  const name = d.n || deviceName(d.d);
+  if (c.title.textContent !== name) {
+    c.title.replaceChildren(...name.split(/(?<=\/)/).flatMap((level) => [level, element("wbr")]));
+  }
   c.values.replaceChildren(...d.m.map((v) => {
     const line = element("div");
     line.title = `${v.k}: ${valueText(v)}`;

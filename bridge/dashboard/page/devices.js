@@ -37,9 +37,10 @@ const deviceLink = (d) => viewLink("history", { zone: d.zone, measure: d.measure
 /** @param {Device[]} devices @param {string[]} [known] columns that would say the same in each row */
 function deviceTable(devices, known = []) {
   const table = element("table", "readings"), head = element("tr"), body = element("tbody"), top = element("thead");
-  const columns = ["device", "zone", "kind"].filter((c) => !known.includes(c) && (c !== "zone" || devices.some((d) => d.zone)));
-  devices.sort((a, b) => a.zone.localeCompare(b.zone) || a.device.localeCompare(b.device, undefined, { numeric: true }) ||
-    a.measure.localeCompare(b.measure, undefined, { numeric: true }));
+  const zoned = devices.some((d) => d.zone);
+  const columns = ["device", "zone", "kind"].filter((c) => !known.includes(c) && (c !== "zone" || zoned));
+  const { compare } = new Intl.Collator(language, { numeric: true });
+  devices.sort((a, b) => compare(a.zone, b.zone) || compare(a.device, b.device) || compare(a.measure, b.measure));
   head.append(...columns.map((w) => element("th", "", word(w))), element("th", "number", word("value")), element("th", "time", word("time")));
   top.append(head);
   table.append(top, body);
@@ -50,7 +51,8 @@ function deviceTable(devices, known = []) {
     if (d.name) name.append(" ", element("span", "when", d.device));
     kind.append(link(deviceLink(d), kindName(d.measure)));
     if (d.quality && d.quality !== "good") value.append(" ", element("span", "failed", `(${d.quality})`));
-    const cells = /** @type {Record<string, any>} */ ({ device: name, zone: element("td", "", zoneName(d.zone)), kind });
+    /** @type {Record<string, any>} */
+    const cells = { device: name, zone: element("td", "", zoneName(d.zone)), kind };
     tr.append(...columns.map((c) => cells[c]), value, timeCell(d));
     return tr;
   }));

@@ -35,7 +35,8 @@ async function showHistory(values) {
     drawTitle(now, "");
   }
   drawTools(now);
-  const { total: n, devices } = await findDevices(now.device ? { zone: now.zone, unzoned: !now.zone, device: now.device }
+  const { total: n, devices } = await findDevices(now.device
+    ? { zone: now.zone, unzoned: !now.zone, device: now.device }
     : { zone: now.zone, limit: 200, q: now.measure.toLowerCase() });
   if (asked !== now) return;
   drawTitle(now, now.device && devices.length && devices[0].name || "");
@@ -53,7 +54,7 @@ async function showHistory(values) {
 }
 /** @param {Asked} now @param {string} name the device's display name */
 function drawTitle(now, name) {
-  const names = [name || now.device && deviceName(now.device), now.measure && kindName(now.measure), zoneName(now.zone)];
+  const names = [name || deviceName(now.device), kindName(now.measure), zoneName(now.zone)];
   byId("history-title").textContent = names.filter(Boolean).join(" · ");
 }
 // drawValues shows the current values of a device's measures, and its position.

@@ -14,7 +14,8 @@ function drawMap() {
   const inFront = city.features.filter((f) => f.name), host = byId("map-picture");
   byId("map").hidden = !inFront.length && !city.devices.length;
   if (byId("map").hidden || document.body.dataset.view !== "overview") return;
-  const outlines = inFront.flatMap((f) => f.parts.flat()), near = nearby(outlines), outside = city.devices.length - near.length;
+  const outlines = inFront.flatMap((f) => f.parts.flat()), near = nearby(outlines);
+  const outside = city.devices.length - near.length;
   setText("map-outside", outside ? word("mapOutside", { n: whole(outside) }) : "");
   const all = outlines.concat(near.map((d) => [d.lon, d.lat]));
   const lons = all.map((p) => p[0]), lats = all.map((p) => p[1]);
@@ -38,7 +39,8 @@ function drawMap() {
 function nearby(outlines) {
   if (!outlines.length) return city.devices;
   const [lonFits, latFits] = [0, 1].map((i) => {
-    const low = outlines.reduce((a, p) => Math.min(a, p[i]), 180), high = outlines.reduce((a, p) => Math.max(a, p[i]), -180);
+    const low = outlines.reduce((a, p) => Math.min(a, p[i]), 180);
+    const high = outlines.reduce((a, p) => Math.max(a, p[i]), -180);
     const margin = Math.max(high - low, 0.02);
     return (/** @type {number} */ v) => v >= low - margin && v <= high + margin;
   });

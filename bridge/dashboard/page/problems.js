@@ -34,11 +34,6 @@ function drawProblems() {
   setText("decoding", text ? `${state} ${word("textOmitted", { n: whole(text) })}` : state);
   drawEmpty();
 }
-/** @param {string} id @param {string} text hides the element if it is empty */
-function setText(id, text) {
-  byId(id).hidden = !text;
-  if (byId(id).textContent !== text) byId(id).textContent = text;
-}
 function drawEmpty() {
   const explained = problems.undecoded.length > 0 || problems.read_error;
   setText("empty", deviceCount || problems.read_error ? "" : word(explained ? "emptyUnrecognised" : "empty"));

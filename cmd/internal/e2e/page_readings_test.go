@@ -35,7 +35,8 @@ func TestAnyDeviceOnThePage(t *testing.T) {
 		}
 	}
 	ctx := browser(t, "en")
-	if err := chromedp.Do(ctx, chromedp.EmulateViewport(390, 844), chromedp.Navigate("http://"+port(8090)+"/")); err != nil {
+	err := chromedp.Do(ctx, chromedp.EmulateViewport(390, 844), chromedp.Navigate("http://"+port(8090)+"/"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	shows := func(selector string, texts ...string) {
