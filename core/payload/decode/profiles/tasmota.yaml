@@ -18,7 +18,7 @@ mappings:
 
   - &sensor
     name: tasmota-sensor
-    match: {filter: "tele/**/SENSOR", has: Time}
+    match: {filter: "tele/**/SENSOR", payload: "{*"}
     device: &device "tasmota/${2..-2}"
     fields:
       "*.Temperature*": {unit: "°${field:TempUnit}"}
@@ -41,7 +41,7 @@ mappings:
 
   - &state
     name: tasmota-state
-    match: {filter: "tele/**/STATE", has: Time}
+    match: {filter: "tele/**/STATE", payload: "{*"}
     device: *device
     exclude: [Uptime, Sleep, SleepMode, Hostname, IPAddress, Berry, Wifi.AP, Color, HSBColor]
     fields:
