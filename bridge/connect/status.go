@@ -42,7 +42,7 @@ func (r *Runner) note(name string, change func(*Status)) {
 	change(r.state[name])
 }
 
-// undecodedOf returns a connector's log. All logs are emptied after a reload, because their reasons may no longer apply.
+// undecodedOf returns a connector's log. A reload empties all logs, because their reasons may no longer apply.
 func (r *Runner) undecodedOf(name string) *undecoded.Log {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -2,6 +2,7 @@ package readingtopic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -112,6 +113,10 @@ func TestRecordsAndCounts(t *testing.T) {
 		{Key: "other", Value: []byte("x")}, {Key: payload.HeaderGateway, Value: []byte("gw")}}
 	future := message("clock/t", "1")
 	future.Timestamp = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+	aborter := r.client(kgo.TransactionalID("aborter"))
+	r.must(nil, errors.Join(aborter.BeginTransaction(),
+		aborter.ProduceSync(t.Context(), message("aborted/t", "1")).FirstErr(),
+		aborter.EndTransaction(t.Context(), kgo.TryAbort)))
 	r.produce(first, message("plant/7/note", "hello there"), &kgo.Record{Key: []byte("tombstone")}, future)
 	w, _ := r.start()
 

@@ -39,7 +39,9 @@ func (r *readingsFile) validate(inputs []string) error {
 }
 
 // openReadings adds the readings topic to the dashboard's /status and /metrics. It returns nil if there is no topic.
-func (b *bridgeFile) openReadings(shown *dashboard.Options, options []kgo.Opt, logger *slog.Logger) (*readingtopic.Writer, error) {
+func (b *bridgeFile) openReadings(
+	shown *dashboard.Options, options []kgo.Opt, logger *slog.Logger,
+) (*readingtopic.Writer, error) {
 	if b.Readings.Topic == "" {
 		return nil, nil
 	}

@@ -111,6 +111,7 @@ func (d *dev) run(ctx context.Context, logger *slog.Logger, serving func(line st
 	if bridge.mappings, err = d.openMappings(); err != nil {
 		return err
 	}
+	d.edge.Mappings = bridge.mappings.Status().File
 	alerts, err := openAlerts([]string{d.core.Kafka}, nil, d.alerts.Set, bridge.mappings, logger)
 	if err != nil {
 		return err
