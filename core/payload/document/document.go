@@ -182,7 +182,7 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
 		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)
 	}
-	if n.Shape != payload.Array || !w.fits(&s) {
+	if n.Shape != payload.Array || len(s.Measure) > payload.NameBytesMax {
 		w.node(n, s)
 		return
 	}

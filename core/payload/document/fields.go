@@ -26,16 +26,21 @@ func (w *walker) classify(n *payload.Node, s *scope, f *fields, roles []role) []
 	if !s.top && f.ranks[device] > nestedDeviceRank {
 		f.of[device] = nil
 	}
+	if !s.top && f.ranks[sensor] > nestedSensorRank {
+		f.of[sensor] = nil
+	}
+	for i, r := range roles {
+		if n.Children[i].Shape == payload.Object && (r == metadata || r == location || r == device || r == sensor) {
+			w.adopt(f, &n.Children[i], r, s)
+		}
+	}
 	f.settleValue(n != w.in.Document)
 	f.settleNames(s)
 	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
 		f.of[name] = nil // the mapping uses the field for something else
 	}
 	for i, r := range roles {
-		child := &n.Children[i]
-		switch {
-		case child.Shape == payload.Object && (r == metadata || r == location || r == device || r == sensor):
-			w.adopt(f, child, r, s)
+		switch child := &n.Children[i]; {
 		case f.isRedundant(child, r):
 			roles[i] = omitted
 		case child.Shape < payload.Object && f.isSpare(child, r):
@@ -160,9 +165,6 @@ func (f *fields) settleValue(nested bool) {
 // settleNames decides whether the fields "id" and "name" identify a device, name a measure or do neither.
 func (f *fields) settleNames(s *scope) {
 	hasValue := f.of[value] != nil
-	if !s.top {
-		f.of[sensor] = nil
-	}
 	if n := f.of[part]; n != nil && !s.element {
 		// Without a value, the channel of a whole message is as likely to be that of its radio.
 		if f.of[part] = nil; s.top && hasValue && isOneOf(n.Key, "channel") {
@@ -177,6 +179,7 @@ func (f *fields) settleNames(s *scope) {
 			f.of[device] = n
 		}
 	}
+	// Without a value, "name" identifies the device, and a field such as "metric" names the measures beside it.
 	n := f.of[name]
 	if hasValue || n == nil {
 		return
@@ -184,7 +187,7 @@ func (f *fields) settleNames(s *scope) {
 	if isOneOf(n.Key, "name") && s.top && cmp.Or(f.of[device], f.of[sensor]) == nil {
 		f.of[device] = n
 	}
-	if !s.top || isOneOf(n.Key, "name") || f.ranks[name] >= terms["displayname"].rank {
+	if !s.top || isOneOf(n.Key, "name") || f.ranks[name] >= vagueNameRank {
 		f.of[name] = nil
 	}
 }

@@ -50,31 +50,34 @@ var vocabulary = []struct {
 	{shortValue, "v body"},
 	{unit, "unit units u uom unitofmeasure unitofmeasurement unitcode engunit engunits"},
 	{quality, "quality q qc"},
-	{name, `tagpath propertyalias resourcename measure measurement metric variable parameter quantity property tagname
-		name n tag displayname key valuetype sensortype type label`},
+	{name, `tagpath propertyalias resourcename measure measurement metric variable parameter quantity property
+		tagname name n tag displayname key valuetype sensortype type label`},
 	{part, "measurementid datasetwriterid channel address addr port"},
-	// The time of the measurement is better than a time without a qualifier, and that is better than a time of delivery.
+	// The time of the measurement ranks before a time without a qualifier, and a time of delivery ranks last.
 	{clock, `sourcetimestamp phenomenontime measuredat observedat sampledat recordedat dateobserved measurementtime
 		readingtime sampletime eventtime timestamp timestampms timestamputc ts tsms tst time timems timeutc datetime
 		dateutc utc epoch epochtime unix unixtime unixtimestamp timeinstant`},
 	{shortTime, "t dt at tm when origin seconds timeinseconds timestamps times"},
 	{clock, "createdat timecreated reportedat publishedat receivedat gatewaytime enqueuedtime date"},
-	{otherTime, "lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset gwts wtst"},
+	{otherTime, `lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset
+		gwts wtst`},
 	{duration, "received"},
 	{latitude, "lat latitude gpslat bestlat"},
 	{longitude, "lon lng long longitude gpslon gpslng bestlon"},
-	{device, `deviceid devid deveui device devicename nodeid node stationid meterid machineid assetid clientid thingname
-		serialnumber serialno serial sn imei eui coreid chipid esp8266id esp32id macaddress mac hostname host source`},
+	{device, `deviceid devid deveui device devicename nodeid node stationid meterid machineid assetid clientid
+		thingname serialnumber serialno serial sn imei eui coreid chipid esp8266id esp32id macaddress mac hostname host
+		source`},
 	{sensor, "sensorid sensorname sensor idx"},
 	{id, "id"},
-	{identifier, `uuid guid imsi iccid msisdn seq seqno sequence sequencenumber measurementsequencenumber msgid messageid
-		eventno nonce tid cid lrcid version ver fw fwversion firmware firmwareversion swversion hwversion softwareversion
-		dataformat ip ipaddress ssid bssid devaddr mactype model`},
+	{identifier, `uuid guid imsi iccid msisdn seq seqno sequence sequencenumber measurementsequencenumber msgid
+		messageid eventno nonce tid cid lrcid version ver fw fwversion firmware firmwareversion swversion hwversion
+		softwareversion dataformat ip ipaddress ssid bssid devaddr mactype model`},
 	{frame, "fcnt fcntup fcntdn fport seqnumber"},
 	{metadata, "meta metadata header head message"},
 	{location, "coordinates latlng latlon gps gnss location loc position pos coord coords geo geometry context"},
 	{list, `data values vals samples readings measurements metrics records items results points series history tags
-		sensors entries events messages batch payload observations datapoints telemetry sensordatavalues propertyvalues`},
+		sensors entries events messages batch payload observations datapoints telemetry sensordatavalues
+		propertyvalues`},
 	{omitted, "nanos offsetinnanos password passkey apikey token secret"},
 }
 
@@ -88,9 +91,14 @@ var terms = func() map[string]term {
 	return m
 }()
 
-// nestedDeviceRank is the rank of the last name that identifies a device at any depth. The others could describe a
-// network interface or a peer, so they apply only at the top of a message or a sample.
-var nestedDeviceRank = terms["deveui"].rank + 1
+var (
+	// Names up to these ranks identify a device or a sensor at any depth. The others could describe a network
+	// interface or a peer, so they apply only at the top of a message or a sample.
+	nestedDeviceRank = terms["deveui"].rank + 1
+	nestedSensorRank = terms["sensorid"].rank + 1
+	// Names from this rank on, such as "type", name only a value.
+	vagueNameRank = terms["displayname"].rank
+)
 
 // keyBytesMax exceeds the longest name in the vocabulary.
 const keyBytesMax = 28
@@ -156,8 +164,8 @@ func isOneOf(s string, words ...string) bool {
 
 // isStatistic reports whether a field describes the value beside it, so that its name means nothing alone.
 func isStatistic(key string) bool {
-	return isOneOf(key, "min", "max", "minimum", "maximum", "avg", "average", "mean", "median", "sum", "count", "stddev",
-		"raw", "rate", "delta", "pre")
+	return isOneOf(key, "min", "max", "minimum", "maximum", "avg", "average", "mean", "median", "sum", "count",
+		"stddev", "raw", "rate", "delta", "pre")
 }
 
 // isDataType reports whether the value of a field such as "type" is a data type, and so does not name a measure.

@@ -77,7 +77,9 @@ func withDate(n, t *payload.Node) *payload.Node {
 	}
 	for i := range n.Children {
 		if child := &n.Children[i]; isOneOf(child.Key, "time") && strings.Contains(child.Text(), ":") {
-			return &payload.Node{Shape: payload.Scalar, Key: child.Key, Value: payload.String(t.Text() + " " + child.Text())}
+			joined := text(t.Text() + " " + child.Text())
+			joined.Key = child.Key
+			return joined
 		}
 	}
 	return t
