@@ -22,7 +22,7 @@ type Config struct {
 	Buffer         BufferConfig     `yaml:"buffer"`
 	Routing        []ingest.Rule    `yaml:"routing"`
 	Timezone       string           `yaml:"timezone"` // of times in payloads that name none, where the rule says nothing; default UTC
-	Mappings       string           `yaml:"mappings"` // file, for rules that decode; "": only the built-in profiles apply
+	Mappings       string           `yaml:"mappings"` // file, for rules that decode; "": built-in profiles only
 	Sparkplug      sparkplug.Config `yaml:"sparkplug"`
 	Users          string           `yaml:"users"` // file of users
 	Devices        device.Config    `yaml:"devices"`

@@ -91,6 +91,6 @@ func TestInfluxConnectionChecks(t *testing.T) {
 		ask("GET", "/query?q=SELECT+1", ""),
 	},
 		"204 ", `200 {"name":"sluice","status":"pass","version":"1.8.0-sluice"}`, `200 {"results":[{"statement_id":0}]}`,
-		`400 {"error":"a gateway accepts writes, but no queries","hint":"read the core's topics instead"}`,
+		`400 {"error":"a gateway accepts no queries","hint":"read the core's topics instead"}`,
 	)
 }

@@ -156,7 +156,9 @@ func (a *aside) gapRecords(gaps map[string]*gap, every int) (record.Batch, error
 		if err != nil {
 			return nil, fmt.Errorf("encode gap: %w", err)
 		}
-		headers := []record.Header{{Key: HeaderTo, Value: []byte(a.target.Topic)}, {Key: headerGap, Value: []byte(g.Cause)}}
+		headers := []record.Header{
+			{Key: HeaderTo, Value: []byte(a.target.Topic)}, {Key: headerGap, Value: []byte(g.Cause)},
+		}
 		if name := a.u.o.Gateway; name != "" {
 			headers = append(headers, record.Header{Key: payload.HeaderGateway, Value: []byte(name)})
 		}

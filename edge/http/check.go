@@ -67,11 +67,12 @@ func isJSON(text []byte) bool {
 // isSenML reports whether doc is a pack that has a named reading, or in which only values are invalid.
 func isSenML(doc *payload.Node) bool {
 	var out payload.Batch
-	if err := (senml.Format{}).Decode(&payload.Input{Document: doc}, &out); err != nil {
+	in := &payload.Input{Document: doc}
+	if err := (senml.Format{}).Decode(in, &out); err != nil {
 		return false
 	}
 	named := func(r payload.Reading) bool { return r.Device != "" || r.Measure != "" }
-	return slices.ContainsFunc(out.Readings, named) || out.Partial && senml.Format{}.Detect(&payload.Input{Document: doc})
+	return slices.ContainsFunc(out.Readings, named) || out.Partial && senml.Format{}.Detect(in)
 }
 
 // elements splits a JSON array and leaves each element unchanged.

@@ -193,7 +193,7 @@ func (s *Server) query(ctx *fasthttp.RequestCtx) {
 		statement = form.Get("q")
 	}
 	if !strings.HasPrefix(strings.ToUpper(strings.TrimSpace(statement)), "CREATE DATABASE ") {
-		fail(ctx, fasthttp.StatusBadRequest, "a gateway accepts writes, but no queries", "read the core's topics instead")
+		fail(ctx, fasthttp.StatusBadRequest, "a gateway accepts no queries", "read the core's topics instead")
 		return
 	}
 	answer(ctx, map[string]any{"results": []any{map[string]int{"statement_id": 0}}})

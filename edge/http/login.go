@@ -108,7 +108,10 @@ func (s *Server) logIn(g given) (*device.Login, error) {
 	case errors.Is(err, device.ErrRevoked):
 		return nil, refuse(fasthttp.StatusForbidden, err.Error(), "whoever looks after the gateway can add the device again")
 	case g.influx && g.token == "":
-		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "name or password is wrong", hint: "as a token, use name:password", wwwAuth: true}
+		return nil, &refusal{
+			code: fasthttp.StatusUnauthorized, text: "name or password is wrong", wwwAuth: true,
+			hint: "as a token, use name:password",
+		}
 	case g.token != "":
 		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: device.Detail(err), hint: "send a token that is valid now", wwwAuth: true}
 	}

@@ -70,8 +70,8 @@ type Local interface {
 	Prepare(in *Input) (local any, own []byte)
 }
 
-// Tracker keeps the state of a protocol whose messages can be decoded only with the help of earlier ones. The door holds
-// its lock from a call of Track or Lose until the notes are queued, so the state changes in the order of the buffer.
+// Tracker keeps the state of a protocol whose messages can be decoded only with earlier ones. The door holds its
+// lock from a call of Track or Lose until the notes are queued, so the state changes in the order of the buffer.
 type Tracker interface {
 	sync.Locker
 	// Tracks reports whether the topic belongs to the protocol. It is called without the lock.
@@ -131,6 +131,8 @@ type Scratch struct {
 	Entry   buffer.Entry
 	headers []record.Header
 	texts   []byte // the values of the standard headers
+	arrival []byte // ms in decimal
+	ms      int64
 	key     []byte
 	topic   []byte
 
@@ -174,8 +176,10 @@ func (d *Door) Drop(in *Input) error {
 	if d.tracks(in) {
 		d.tracker.Lock()
 		defer d.tracker.Unlock()
-		if err := d.buffer.Put(&buffer.Entry{Optional: d.tracker.Lose(in)}); err != nil {
-			return err
+		if notes := d.tracker.Lose(in); notes != nil {
+			if err := d.buffer.Put(&buffer.Entry{Optional: notes}); err != nil {
+				return err
+			}
 		}
 	}
 	return d.Deliver(in)

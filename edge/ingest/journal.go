@@ -45,7 +45,9 @@ type Journal struct {
 
 // OpenJournal finds where the replay begins. Register the ledgers, then call Replay.
 func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logger) (*Journal, error) {
-	j := &Journal{fs: files, file: file, buffer: b, logger: logger, ledgers: map[byte]Ledger{}, optional: map[byte]bool{}}
+	j := &Journal{
+		fs: files, file: file, buffer: b, logger: logger, ledgers: map[byte]Ledger{}, optional: map[byte]bool{},
+	}
 	text, err := vfs.ReadFile(files, file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

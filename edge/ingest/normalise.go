@@ -150,7 +150,8 @@ func Detect(contentType string, data []byte) string {
 		}
 		// The parser is lenient, and a log line such as "[INFO]" is not an array.
 		doc, err := jsonformat.Format{}.Parse(data)
-		if err == nil && (doc.Shape == payload.Object || len(doc.Children) == 0 || doc.Children[0].Shape != payload.Invalid) {
+		if err == nil && (doc.Shape == payload.Object || len(doc.Children) == 0 ||
+			doc.Children[0].Shape != payload.Invalid) {
 			return formatJSON
 		}
 	case cborformat.Format{}.Detect(in) && !isCBOR(declared) && (declared == "" || cbor.Wellformed(data) == nil):

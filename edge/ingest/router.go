@@ -99,7 +99,9 @@ func (r *Router) Route(in *Input, s *Scratch) []buffer.Message {
 
 func (c *route) records(in *Input, s *Scratch) {
 	s.headers, s.key, s.topic = s.headers[:0], s.key[:0], s.topic[:0]
-	m := buffer.Message{Topic: c.coreTopic(in, s), Key: c.recordKey(in, s), Value: in.value(), TimestampMs: in.Time.UnixMilli()}
+	m := buffer.Message{
+		Topic: c.coreTopic(in, s), Key: c.recordKey(in, s), Value: in.value(), TimestampMs: in.Time.UnixMilli(),
+	}
 	if c.lane != nil {
 		s.headers = append(s.headers, record.Header{Key: buffer.HeaderLane, Value: c.lane})
 	}
@@ -152,16 +154,18 @@ var yes = []byte("true")
 
 var qosDigits = [3][]byte{[]byte("0"), []byte("1"), []byte("2")}
 
-// appendStandardHeaders appends the headers that NoHeaders leaves out. Their values alias s.texts until the buffer has
+// appendStandardHeaders appends the headers that NoHeaders leaves out. Their values alias s until the buffer has
 // copied them.
 func (s *Scratch) appendStandardHeaders(dst []record.Header, in *Input) []record.Header {
-	s.texts = strconv.AppendInt(s.texts[:0], in.Time.UnixMilli(), 10)
-	arrival := s.texts
+	if now := in.Time.UnixMilli(); now != s.ms || s.arrival == nil { // a busy connection has many in a millisecond
+		s.ms, s.arrival = now, strconv.AppendInt(s.arrival[:0], now, 10)
+	}
+	s.texts = append(append(s.texts[:0], in.Client...), in.Topic...)
 	dst = append(dst,
-		record.Header{Key: HeaderClient, Value: s.text(in.Client)},
-		record.Header{Key: HeaderTopic, Value: s.text(in.Topic)},
+		record.Header{Key: HeaderClient, Value: s.texts[:len(in.Client)]},
+		record.Header{Key: HeaderTopic, Value: s.texts[len(in.Client):]},
 		record.Header{Key: HeaderQoS, Value: qosDigits[in.QoS]},
-		record.Header{Key: HeaderTime, Value: arrival},
+		record.Header{Key: HeaderTime, Value: s.arrival},
 	)
 	if in.gateway != "" {
 		dst = append(dst, record.Header{Key: payload.HeaderGateway, Value: s.text(in.gateway)})
