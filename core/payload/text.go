@@ -81,7 +81,10 @@ func ParseNumber(s string) (Value, bool) {
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	return Float(f), err == nil || math.IsInf(f, 0)
+	if err != nil && !math.IsInf(f, 0) {
+		return Value{}, false
+	}
+	return Float(f), true
 }
 
 // parseShort is the fast path of ParseNumber, for up to 15 digits without an exponent. The digits and the power of ten

@@ -18,7 +18,7 @@ func TestParseNumberAgreesWithStrconv(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "-", ".", "-.", "1.2.3", "--1", "1e", "0x10", "1_000", "inf"} {
-		if v, ok := ParseNumber(text); ok {
+		if v, ok := ParseNumber(text); ok || v.Kind() != None {
 			t.Errorf("%q is taken for %v", text, v)
 		}
 	}

@@ -129,7 +129,13 @@ func (r *reader) item() payload.Node {
 		return scalar(payload.Float32(math.Float32frombits(uint32(argument))))
 	}
 	var raw cbor.RawMessage
-	r.data, _ = mode.UnmarshalFirst(start, &raw) // the data is well-formed
+	rest, err := mode.UnmarshalFirst(start, &raw)
+	if err != nil {
+		// The data is well-formed, so this is a tag whose content has the wrong type. Its head is consumed already.
+		r.item()
+		return payload.Node{Shape: payload.Invalid, Value: payload.String(err.Error())}
+	}
+	r.data = rest
 	var v any
 	if err := mode.Unmarshal(raw, &v); err != nil {
 		return payload.Node{Shape: payload.Invalid, Value: payload.String(err.Error())}

@@ -85,6 +85,7 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
 		return
 	}
+	defer out.recover()
 	mp := d.match(out)
 	if out.Mapping = mp.Name; mp.Ignore {
 		out.Ignored = true
@@ -107,6 +108,16 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	}
 	if mp.Hint != "" {
 		out.Err = fmt.Errorf("%w (%s)", out.Err, mp.Hint)
+	}
+}
+
+var errDefect = errors.New("the decoder failed on this payload; please report it as a bug")
+
+// recover turns a panic into the message's error. The record stays in its topic, so a crash would repeat at every
+// start, and one device could stop the readings of all others.
+func (r *Result) recover() {
+	if cause := recover(); cause != nil {
+		r.Readings, r.Ignored, r.Err = r.Readings[:0], false, fmt.Errorf("%w: %v", errDefect, cause)
 	}
 }
 
@@ -296,6 +307,7 @@ func (d *Decoder) finish(out *Result) {
 // numbers, and booleans are 0 or 1.
 func Field(data []byte, path string) (float64, bool) {
 	r := Result{in: payload.Input{Message: payload.Message{Value: data}}}
+	defer r.recover()
 	r.detect()
 	v, _, _ := r.in.Document.Lookup(path).Numeric()
 	f, ok := v.Float()

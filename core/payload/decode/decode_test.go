@@ -207,6 +207,8 @@ func TestCBOR(t *testing.T) {
 		{"m/1", "\xd9\xd9\xf7\xbf\x62ts\xc1\x1a\x6b\x27\xa7\x20\x61a\xc4\x82\x21\x19\x6a\xb3\xff\x00",
 			"m/1 | a = 273.15 @2026-12-20T10:00:00Z *"},
 		{"m/1", "\xa2\x61a\x3b\x7f\xff\xff\xff\xff\xff\xff\xff\x61b\x42\x01\x02", "m/1 | a = -9223372036854775808 *"},
+		{"m/1", "\xa2\x61t\xc1\x82\x01\x02\x61a\x03",
+			"m/1 | a = 3\nwarning: field \"t\": invalid value \"cbor: tag number 1 must be followed by integer or floating-point…\""},
 		{"m/1", "\xa1\x61a", "error: the payload is binary and is not valid CBOR (unexpected EOF)"},
 	})
 }

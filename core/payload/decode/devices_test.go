@@ -9,8 +9,8 @@ import (
 )
 
 // TestDevices decodes messages in the forms of real devices. The samples in testdata/devices are written for this
-// project from vendors' documentation and source, and are model-labelled. None was captured from hardware. The
-// files have two commands:
+// project and are model-labelled. Not every one was checked against the vendor's documentation, and none was captured
+// from hardware. The files have two commands:
 //
 //	message family=(NAME) [hex] [mapped]   the first line is the topic, and the rest is the payload
 //	mappings                               the mappings file for the following messages that are marked as mapped

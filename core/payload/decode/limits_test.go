@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -67,6 +68,16 @@ func TestAllocationIsProportionalToThePayload(t *testing.T) {
 	}
 }
 
+type panicking struct{ payload.Format }
+
+func (panicking) Decode(*payload.Input, *payload.Batch) error { panic("index out of range") }
+
+func TestAPanicAffectsOnlyItsMessage(t *testing.T) {
+	d := withMapping(t, "format: plain")
+	d.mappings[0].format = panicking{d.mappings[0].format}
+	check(t, d, []sample{{"m", "1", "error: " + errDefect.Error() + ": index out of range"}})
+}
+
 // FuzzDecode checks that every message has exactly one outcome, that readings can be stored, and that they survive the
 // canonical format unchanged.
 func FuzzDecode(f *testing.F) {
@@ -79,7 +90,9 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, topic string, data []byte) {
 		for _, d := range []*Decoder{Default(), mapped} {
 			var result Result
-			d.Decode(message(topic, string(data)), &result)
+			if d.Decode(message(topic, string(data)), &result); errors.Is(result.Err, errDefect) {
+				t.Fatal(result.Err)
+			}
 			if has := len(result.Readings) > 0; has && (result.Err != nil || result.Ignored) || !has && result.Ignored == (result.Err != nil) {
 				t.Fatalf("%d readings, ignored %v, error %v", len(result.Readings), result.Ignored, result.Err)
 			}

@@ -207,7 +207,10 @@ func (t template) require(in *payload.Input, setting string) (string, error) {
 	if missing != "" {
 		return "", fmt.Errorf("%s: ${%s} has no value in this message", setting, missing)
 	}
-	if text = strings.Trim(strings.ReplaceAll(text, "//", "/"), "/"); text == "" {
+	if strings.Contains(text, "//") { // optional levels are empty
+		text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '/' }), "/")
+	}
+	if text = strings.Trim(text, "/"); text == "" {
 		return "", fmt.Errorf("%s is empty for this message", setting)
 	}
 	return text, nil

@@ -40,7 +40,10 @@ func covers(patterns []string, path string) bool {
 
 // Filter is an MQTT topic filter with two extensions: * stands for any text within a level, and one level ** stands
 // for one or more levels.
-type Filter []string
+type Filter struct {
+	levels  []string
+	literal string // the longest text without wildcards, which rules out most topics quickly
+}
 
 // ParseFilter returns an error for a misplaced wildcard.
 func ParseFilter(text string) (Filter, error) {
@@ -48,20 +51,30 @@ func ParseFilter(text string) (Filter, error) {
 	for i, level := range levels {
 		switch {
 		case text == "":
-			return nil, errors.New("must not be empty")
+			return Filter{}, errors.New("must not be empty")
 		case strings.Contains(level, "#") && (level != "#" || i != len(levels)-1):
-			return nil, errors.New("# must be the whole last level; ** matches several levels elsewhere")
+			return Filter{}, errors.New("# must be the whole last level; ** matches several levels elsewhere")
 		case strings.Contains(level, "+") && level != "+":
-			return nil, errors.New("+ must be a whole level; * matches a part of one")
+			return Filter{}, errors.New("+ must be a whole level; * matches a part of one")
 		case level == "**" && slices.Index(levels, "**") != i:
-			return nil, errors.New("only one level may be **")
+			return Filter{}, errors.New("only one level may be **")
 		}
 	}
-	return levels, nil
+	f := Filter{levels: levels}
+	for _, part := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("/+#*", r) }) {
+		if len(part) > len(f.literal) {
+			f.literal = part
+		}
+	}
+	return f, nil
 }
 
 // Matches reports whether the filter matches a topic.
 func (f Filter) Matches(topic string) bool {
+	return strings.Contains(topic, f.literal) && matchLevels(f.levels, topic)
+}
+
+func matchLevels(f []string, topic string) bool {
 	for i, want := range f {
 		if want == "#" {
 			return true
@@ -70,7 +83,7 @@ func (f Filter) Matches(topic string) bool {
 		last := i == len(f)-1
 		if want == "**" {
 			for ; more && !last; _, rest, more = strings.Cut(rest, "/") {
-				if f[i+1:].Matches(rest) {
+				if matchLevels(f[i+1:], rest) {
 					return true
 				}
 			}

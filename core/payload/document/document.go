@@ -266,8 +266,8 @@ func (w *walker) label(n *payload.Node, r role, s *scope) {
 }
 
 func (w *walker) setPosition(f *fields, s *scope) {
-	lat, hasLat := number(f.of[latitude])
-	lon, hasLon := number(f.of[longitude])
+	lat, hasLat := f.of[latitude].Float()
+	lon, hasLon := f.of[longitude].Float()
 	if !hasLat || !hasLon || lat == 0 && lon == 0 && !s.fixed { // a receiver without a fix reports 0, 0
 		return
 	}

@@ -223,12 +223,6 @@ func isNumeric(n *payload.Node) bool {
 	return ok
 }
 
-func number(n *payload.Node) (float64, bool) {
-	v, _, numeric := n.Numeric()
-	f, _ := v.Float()
-	return f, numeric
-}
-
 // adopt takes the position, time or device that an object lacks from a child such as "gps", "meta" or "device".
 func (w *walker) adopt(f *fields, n *payload.Node, r role, s *scope) {
 	if inner := unwrap(n); inner.Shape == payload.Object {

@@ -39,7 +39,7 @@ func (w *walker) parseTime(n *payload.Node) (time.Time, bool) {
 	if n.Shape != payload.Scalar || n.Value.Kind() == payload.Text && len(n.Text()) > timeBytesMax {
 		return time.Time{}, false
 	}
-	if f, ok := number(n); ok && f < timestamp.NumberMin {
+	if f, ok := n.Float(); ok && f < timestamp.NumberMin {
 		return time.Time{}, false
 	}
 	t, err := timestamp.FromValue(n.Value, time.UTC, time.UnixMilli(w.in.Time))
