@@ -171,13 +171,14 @@ func TestAMeasureIsSilentWithItsDevice(t *testing.T) {
 		b.send("b", "city/north/noise/1", "50")
 		if i < 2 {
 			b.send("a", "hall/door", `{"open":true}`)
+			b.send("d", "porch/light", "ON") // only states, whose changes have no pace
 			b.send("c", "city/north/traffic/1", "3")
 		}
 	}
 	b.expect("silent=true", "north|1|traffic 3")
 	b.now = b.now.Add(3 * time.Minute)
 	b.expect("silent=true&unzoned=true", "|hall/door|t 20", "|hall/door|open 1")
-	if f := b.model.step(); f.Silent != 3 || f.Distinct != 3 {
+	if f := b.model.step(); f.Silent != 3 || f.Distinct != 4 {
 		t.Errorf("%d of %d devices are silent", f.Silent, f.Distinct)
 	}
 }

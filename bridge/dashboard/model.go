@@ -56,7 +56,7 @@ type device struct {
 	name   string // from the device list
 	words  string // the zone, id and name in lower case, for the search
 	series []*series
-	// heartbeat is the series with the most messages, and a separate one if there is any. Its pace is the device's.
+	// heartbeat is the most regular series, and among those the one with the most messages. Its pace is the device's.
 	heartbeat *series
 	last      int64 // the last arrival, in milliseconds
 }
@@ -181,14 +181,21 @@ func (d *device) setName(name string) {
 
 func (d *device) heard(s *series) {
 	d.last = max(d.last, s.Pace.Last)
-	b := d.heartbeat
-	if b != nil && b.Separate != s.Separate {
-		if s.Separate {
-			d.heartbeat = s
-		}
-	} else if b == nil || cmp.Or(cmp.Compare(s.messages, b.messages), cmp.Compare(s.Pace.Last, b.Pace.Last)) > 0 {
+	if b := d.heartbeat; b == nil || cmp.Or(cmp.Compare(s.regularity(), b.regularity()),
+		cmp.Compare(s.messages, b.messages), cmp.Compare(s.Pace.Last, b.Pace.Last)) > 0 {
 		d.heartbeat = s
 	}
+}
+
+// regularity ranks how likely a measure is to be sent at intervals. It is 0 for a state, such as that of a door.
+func (s *series) regularity() int {
+	switch kind := s.Value.Kind(); {
+	case s.Separate:
+		return 2
+	case kind == payload.Boolean || kind == payload.Text:
+		return 0
+	}
+	return 1
 }
 
 // silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
@@ -197,7 +204,10 @@ func (s *series) silent(nowMs int64) bool {
 	if s.Separate {
 		return s.Pace.Silent(nowMs)
 	}
-	pace := reading.Pace{Last: s.device.last, Every: s.device.heartbeat.Pace.Every}
+	pace := reading.Pace{Last: s.device.last}
+	if b := s.device.heartbeat; b.regularity() > 0 {
+		pace.Every = b.Pace.Every
+	}
 	return pace.Silent(nowMs)
 }
 
