@@ -15,6 +15,9 @@ const (
 
 const minuteMs = 60_000
 
+// minuteOf is the number of a time's minute. Times before 1970 give 0.
+func minuteOf(t time.Time) uint32 { return uint32(max(0, t.Unix()) / 60) }
+
 // Length is that of a point.
 func (r Resolution) Length() time.Duration {
 	return [resolutions]time.Duration{time.Minute, time.Hour, 24 * time.Hour}[r]

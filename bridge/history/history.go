@@ -214,7 +214,7 @@ func (h *History) save(now time.Time) error {
 	clear(h.mu.retiring)
 	h.mu.Unlock()
 	for r, age := range h.ages() {
-		c.oldest[r] = uint32(now.Add(-age).Unix() / 60)
+		c.oldest[r] = minuteOf(now.Add(-age))
 	}
 	c.oldest[Day] = max(c.oldest[Day], h.daysFrom)
 	if err := h.store.save(c); err != nil {
@@ -236,7 +236,6 @@ func (h *History) ages() [resolutions]time.Duration {
 
 // Points are those of a series that begin from..to, the oldest first. There is none for a time without readings.
 func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point, error) {
-	minuteOf := func(t time.Time) uint32 { return uint32(max(0, t.Unix()) / 60) }
 	h.mu.RLock()
 	defer h.mu.RUnlock() // a rebuild closes the store
 	store, s := h.store, h.mu.series[name]

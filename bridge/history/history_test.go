@@ -142,6 +142,16 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+func TestRetentionBeyond1970(t *testing.T) {
+	h := open(t, t.TempDir(), Limits{Days: 876000 * time.Hour})
+	h.store.calendar.place = time.UTC
+	h.take(record(0, "m/1/t", 1, noon), noon)
+	if err := h.saveAndCut(noon); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, h, Day, "m/1 t 03T00:00 1 1")
+}
+
 // A full file makes room from its oldest end, and keeps the last day whole.
 func TestSizeIsBounded(t *testing.T) {
 	now := time.Date(2026, 7, 10, 0, 0, 0, 0, time.UTC)

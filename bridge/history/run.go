@@ -199,7 +199,7 @@ func (h *History) saveAndCut(now time.Time) error {
 	}
 	cuts := 0
 	for r, age := range h.ages() {
-		before := h.store.calendar.slot(Resolution(r), uint32(now.Add(-age).Unix()/60))
+		before := h.store.calendar.slot(Resolution(r), minuteOf(now.Add(-age)))
 		for more := true; more && cuts < cutsMax; cuts++ {
 			var err error
 			if more, err = h.store.cut(Resolution(r), before); err != nil {
