@@ -134,14 +134,18 @@ func (e *Engine) put(m *message, s *sample) {
 		e.skip(s.rule, SkipLate, s.from.Device)
 		return
 	}
-	g := e.inherit(m, s)
-	if g == nil {
-		if g = e.groupOf(m, s); g == nil {
-			e.skip(s.rule, SkipRefused, s.from.Device)
-			return
-		}
-		defer e.attribute(g, m, s) // after the sample has updated the group's time
+	if old := e.inherit(m, s); old != nil {
+		e.feed(old, m, s)
+	} else if g := e.groupOf(m, s); g != nil {
+		e.feed(g, m, s)
+		e.attribute(g, m, s)
+	} else {
+		e.skip(s.rule, SkipRefused, s.from.Device)
 	}
+}
+
+// feed adds a sample to a group, unless the group's stored state includes the record.
+func (e *Engine) feed(g *group, m *message, s *sample) {
 	if nextOf(g.skip, m.Partition) > m.Offset {
 		return
 	}
@@ -158,8 +162,11 @@ func (e *Engine) put(m *message, s *sample) {
 
 // groupOf finds or creates the group of a sample. It returns nil if a limit is reached.
 func (e *Engine) groupOf(m *message, s *sample) *group {
-	if g := e.groups[s.rule][s.group]; g != nil {
-		return g
+	if s.last == nil || s.last.gone || s.last.groupKey != s.group {
+		s.last = e.groups[s.rule][s.group]
+	}
+	if s.last != nil {
+		return s.last
 	}
 	owner := payload.Owner{Sender: m.Sender(), Zone: s.from.Zone, Device: s.from.Device}
 	if e.budget.Add(owner) != nil {

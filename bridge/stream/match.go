@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// cacheBytesMax limits the memory for the results of pattern matching. It holds about 400,000 usual names.
+	// cacheBytesMax limits the memory for the results of pattern matching. It holds the keys of about 130,000 devices.
 	cacheBytesMax = 64 << 20
 	// cacheEntryBytes is the approximate size of a cache entry without its names and rules.
-	cacheEntryBytes = 128
+	cacheEntryBytes = 160
 )
 
 // route lists the rules whose keys patterns match a record key.
@@ -18,20 +18,25 @@ type route struct {
 	rules []*rule
 	whole []*rule // the rules whose patterns all match names
 	field bool    // some rule has a field
+
+	// Most keys have one series. Keeping the first one here saves a lookup.
+	first   groupKey
+	matches []*match
 }
 
 // match is a rule whose zones, devices and keys patterns match a series.
 type match struct {
 	*rule
-	measure bool // its measures patterns match too
-	whole   bool // it is in route.whole
+	measure bool   // its measures patterns match too
+	whole   bool   // it is in route.whole
+	last    *group // the group of its previous sample, which saves a lookup
 }
 
 // matcher matches names with the patterns of rules. Its caches depend only on the rules, so they stay valid when the
 // mappings change.
 type matcher struct {
 	routes map[string]*route
-	series map[groupKey][]match
+	series map[groupKey][]*match
 	bytes  int
 }
 
@@ -55,30 +60,37 @@ func (c *matcher) route(key string, rules []*rule) *route {
 	return to
 }
 
-func (c *matcher) matches(to *route, n groupKey) []match {
+func (c *matcher) matches(to *route, n groupKey) []*match {
+	if n == to.first {
+		return to.matches
+	}
 	found, ok := c.series[n]
 	if ok {
 		return found
 	}
 	for _, r := range to.rules {
 		if Fits(r.Zones, n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.names.Device)) {
-			found = append(found, match{r, Fits(r.Measures, n.Measure), slices.Contains(to.whole, r)})
+			found = append(found, &match{rule: r, measure: Fits(r.Measures, n.Measure), whole: slices.Contains(to.whole, r)})
 		}
 	}
-	c.reserve(len(n.Zone) + len(n.Measure) + len(n.Device) + len(n.Key) + 16*len(found))
-	c.series[n] = found
+	c.reserve(len(n.Zone) + len(n.Measure) + len(n.Device) + len(n.Key) + 32*len(found))
+	if to.first == (groupKey{}) {
+		to.first, to.matches = n, found
+	} else {
+		c.series[n] = found
+	}
 	return found
 }
 
 // reserve accounts for a new entry, and empties the caches when they are full.
 func (c *matcher) reserve(bytes int) {
 	if c.bytes += bytes + cacheEntryBytes; c.bytes > cacheBytesMax || c.routes == nil {
-		*c = matcher{routes: map[string]*route{}, series: map[groupKey][]match{}}
+		*c = matcher{routes: map[string]*route{}, series: map[groupKey][]*match{}}
 	}
 }
 
 // seriesGroup returns the group for the values of a series. main is set if the topic names the measure.
-func (mt match) seriesGroup(n groupKey, main bool) groupKey {
+func (mt *match) seriesGroup(n groupKey, main bool) groupKey {
 	switch {
 	case mt.By == "topic" && (mt.oneMeasure() || main && mt.whole):
 		return groupKey{}
@@ -99,7 +111,7 @@ func (r *rule) oneMeasure() bool {
 // messageGroup returns the group of a rule that counts messages, whatever measures they contain. A topic that carries
 // one measure, such as plant/7/temperature, is a sensor that can fail by itself. It has its own group unless a mapping
 // or the rule's patterns name the device.
-func (mt match) messageGroup(m *message, n groupKey) groupKey {
+func (mt *match) messageGroup(m *message, n groupKey) groupKey {
 	n.Measure = ""
 	switch {
 	case m.isCity && (mt.whole || len(mt.Measures) == 0):

@@ -15,10 +15,11 @@ import (
 type message struct {
 	Record
 	decode.Result
-	route  *route
-	topic  string // Source without leading and trailing slashes
-	city   decode.City
-	isCity bool
+	route    *route
+	revision uint64 // of the mapping that matched
+	topic    string // Source without leading and trailing slashes
+	city     decode.City
+	isCity   bool
 	// hasCityMeasure is set if a reading has the measure that the city key names.
 	hasCityMeasure bool
 	spans          map[groupKey]interval // the times of each series; empty if all readings have the same time
@@ -30,6 +31,7 @@ func (e *Engine) decode(r Record, to *route) *message {
 	m.Record, m.route = r, to
 	in := payload.Message{Topic: e.topic, Key: []byte(r.Key), Value: r.Value, Headers: r.Headers, Time: r.Time}
 	e.mappings.decoder.Decode(&in, &m.Result)
+	m.revision = e.mappings.revisions[m.Mapping]
 	m.topic = cmp.Or(strings.Trim(m.Source, "/"), m.Source)
 	m.city, m.isCity = decode.ParseCity(m.Source)
 	m.hasCityMeasure = slices.ContainsFunc(m.Readings, func(r payload.Reading) bool { return r.Measure == m.city.Measure })
@@ -77,7 +79,7 @@ func (e *Engine) subject(m *message) (subject payload.Reading, known bool) {
 			return payload.Reading{Zone: r.Zone, Device: r.Device, Name: r.Name, Measure: m.city.Measure}, true
 		}
 	} else if g := e.latest[m.Source]; g != nil && !g.gone && g.origin.Source == m.Source &&
-		g.origin.Revision == e.mappings.revisions[m.Mapping] && g.origin.Device != "" {
+		g.origin.Revision == m.revision && g.origin.Device != "" {
 		subject = payload.Reading{Zone: g.origin.Zone, Device: g.origin.Device}
 		e.mappings.decoder.Devices().Apply(&subject)
 		return subject, true

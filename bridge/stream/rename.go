@@ -67,15 +67,15 @@ func (e *Engine) verify(m *message) {
 		}
 		delete(e.unverified, k)
 	}
-	revision := e.mappings.revisions[m.Mapping]
+	remapped := func(o *origin) bool { return o.Digest != e.mappings.digest && o.Revision != m.revision }
 	for i := range m.Readings {
 		r := &m.Readings[i]
 		check(sourceKey{m.Source, r.Device}, func(o *origin) bool {
-			return o.Device == r.Device && o.Zone != r.Zone || o.Digest != e.mappings.digest && o.Revision != revision
+			return o.Device == r.Device && o.Zone != r.Zone || remapped(o)
 		})
 	}
 	check(sourceKey{source: m.Source}, func(o *origin) bool {
-		return o.Device == "" && len(m.Readings) > 0 || o.Digest != e.mappings.digest && o.Revision != revision
+		return o.Device == "" && len(m.Readings) > 0 || remapped(o)
 	})
 }
 
@@ -88,7 +88,7 @@ func (e *Engine) obsolete(g *group, m *message) {
 
 // attribute records that a sample belongs to a group.
 func (e *Engine) attribute(g *group, m *message, s *sample) {
-	o := origin{m.Source, s.from.Zone, s.from.Device, e.mappings.digest, e.mappings.revisions[m.Mapping]}
+	o := origin{m.Source, s.from.Zone, s.from.Device, e.mappings.digest, m.revision}
 	if s.guessed {
 		o.Device = ""
 	}

@@ -9,7 +9,7 @@ import (
 
 // sample is a value that a message contributes to one group.
 type sample struct {
-	match
+	*match
 	group   groupKey
 	from    groupKey // the series
 	name    string   // the device's display name
@@ -45,7 +45,7 @@ func (e *Engine) collect(m *message) []sample {
 }
 
 // collectValue adds a reading for a rule with a threshold.
-func (e *Engine) collectValue(m *message, mt match, r *payload.Reading) {
+func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 	v, numeric := r.Value.Float()
 	t, timed := m.timeOf(r, mt.rule)
 	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
@@ -70,7 +70,7 @@ func (e *Engine) collectValue(m *message, mt match, r *payload.Reading) {
 }
 
 // collectSign adds a sign of life for a silence rule, unless the previous reading gave the same one.
-func (e *Engine) collectSign(m *message, mt match, r *payload.Reading, guessed bool) {
+func (e *Engine) collectSign(m *message, mt *match, r *payload.Reading, guessed bool) {
 	s := sample{match: mt, from: m.names(r), name: r.Name, guessed: guessed, legacy: true, time: m.Time}
 	s.group = mt.messageGroup(m, s.from)
 	recent := e.samples[max(0, len(e.samples)-len(m.route.rules)):]
@@ -127,8 +127,8 @@ func (e *Engine) collectUnrecognised(m *message) {
 		e.mappings.decoder.Devices().Apply(&subject)
 		for _, mt := range e.matcher.matches(m.route, m.names(&subject)) {
 			k := mt.messageGroup(m, m.names(&subject))
-			named := mt.Function == "silence" && mt.Field == "" && mt.measure && !slices.Contains(matches, mt)
-			if named && e.groups[mt.rule][k] != nil {
+			matched := slices.ContainsFunc(matches, func(o *match) bool { return o.rule == mt.rule })
+			if !matched && mt.Function == "silence" && mt.Field == "" && mt.measure && e.groups[mt.rule][k] != nil {
 				unread = true
 				e.collectSign(m, mt, &subject, false)
 			}
