@@ -62,7 +62,8 @@ type Change struct {
 }
 
 // placeholders stand in texts and templates for what a change says.
-var placeholders = []string{"{id}", "{alert}", "{state}", "{rule}", "{topic}", "{severity}", "{zone}", "{measure}", "{device}", "{key}", "{value}", "{unit}", "{limit}", "{since}", "{time}", "{text}", "{secret}", "{name}"}
+var placeholders = []string{"{id}", "{alert}", "{state}", "{rule}", "{topic}", "{severity}", "{zone}", "{measure}",
+	"{device}", "{key}", "{value}", "{unit}", "{limit}", "{since}", "{time}", "{text}", "{secret}", "{name}"}
 
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice/core/payload"
+	"sluice/core/payload/decode"
 	"sluice/core/record"
 )
 
@@ -41,9 +42,9 @@ type Engine struct {
 	gone   []*group // forgotten: their states are to be deleted
 	Counts Counts
 
-	mappings Mappings
-	matcher  matcher
-	budget   *payload.Budget
+	decoder *decode.Decoder
+	matcher matcher
+	budget  *payload.Budget
 
 	// See rename.go.
 	hasLegacy  bool     // a legacy group was loaded
@@ -53,7 +54,6 @@ type Engine struct {
 
 	// Memory that Add reuses.
 	message message
-	samples []sample
 	fed     []*group
 }
 
@@ -68,10 +68,10 @@ type Counts struct {
 }
 
 // NewEngine makes an engine with the rules that are about the topic. It uses the built-in profiles until
-// SetMappings is called.
+// SetDecoder is called.
 func NewEngine(topic string, rules []Rule) *Engine {
 	e := &Engine{
-		topic: topic, groups: map[*rule]map[groupKey]*group{}, mappings: defaultMappings(),
+		topic: topic, groups: map[*rule]map[groupKey]*group{}, decoder: decode.Default(),
 		budget: payload.NewBudget(groupsMax), unverified: map[sourceKey][]*group{}, latest: map[string]*group{},
 	}
 	for i, r := range rules {
@@ -111,14 +111,12 @@ func (e *Engine) Add(r Record) {
 		e.Counts.Unread++
 		return
 	}
-	samples := e.collect(m)
-	if len(samples) > 0 || len(to.whole) > 0 {
-		e.Advance(r.Time)
-	}
-	e.verify(m)
 	e.fed = e.fed[:0]
-	for i := range samples {
-		e.put(m, &samples[i])
+	if len(to.whole) > 0 {
+		e.accept(m)
+	}
+	if e.collect(m); !m.accepted {
+		e.verify(m)
 	}
 	// Each group is evaluated once, with all samples of the message, so their order does not matter.
 	for _, g := range e.fed {
@@ -127,8 +125,18 @@ func (e *Engine) Add(r Record) {
 	}
 }
 
+// accept runs once for a message that concerns a rule, before its first sample. Other messages do not advance the time.
+func (e *Engine) accept(m *message) {
+	if !m.accepted {
+		m.accepted = true
+		e.Advance(m.Time)
+		e.verify(m)
+	}
+}
+
 // put adds a sample to its group.
 func (e *Engine) put(m *message, s *sample) {
+	e.accept(m)
 	if s.time/s.step < e.now/s.step-s.lateness {
 		e.Counts.Readings++
 		e.skip(s.rule, SkipLate, s.from.Device)
@@ -144,9 +152,10 @@ func (e *Engine) put(m *message, s *sample) {
 	}
 }
 
-// feed adds a sample to a group, unless the group's stored state includes the record.
+// feed adds a sample to a group, unless the group's stored state includes the record. A silence rule takes one
+// sample of each message.
 func (e *Engine) feed(g *group, m *message, s *sample) {
-	if nextOf(g.skip, m.Partition) > m.Offset {
+	if nextOf(g.skip, m.Partition) > m.Offset || g.fed && s.Function == "silence" {
 		return
 	}
 	e.Counts.Readings++

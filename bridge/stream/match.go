@@ -70,7 +70,8 @@ func (c *matcher) matches(to *route, n groupKey) []*match {
 	}
 	for _, r := range to.rules {
 		if Fits(r.Zones, n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.names.Device)) {
-			found = append(found, &match{rule: r, measure: Fits(r.Measures, n.Measure), whole: slices.Contains(to.whole, r)})
+			whole := slices.Contains(to.whole, r)
+			found = append(found, &match{rule: r, measure: Fits(r.Measures, n.Measure), whole: whole})
 		}
 	}
 	c.reserve(len(n.Zone) + len(n.Measure) + len(n.Device) + len(n.Key) + 32*len(found))

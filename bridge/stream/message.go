@@ -19,6 +19,7 @@ type message struct {
 	revision uint64 // of the mapping that matched
 	topic    string // Source without leading and trailing slashes
 	city     decode.City
+	accepted bool // see Engine.accept
 	isCity   bool
 	// hasCityMeasure is set if a reading has the measure that the city key names.
 	hasCityMeasure bool
@@ -28,10 +29,10 @@ type message struct {
 // decode decodes a record into e.message.
 func (e *Engine) decode(r Record, to *route) *message {
 	m := &e.message
-	m.Record, m.route = r, to
+	m.Record, m.route, m.accepted = r, to, false
 	in := payload.Message{Topic: e.topic, Key: []byte(r.Key), Value: r.Value, Headers: r.Headers, Time: r.Time}
-	e.mappings.decoder.Decode(&in, &m.Result)
-	m.revision = e.mappings.revisions[m.Mapping]
+	e.decoder.Decode(&in, &m.Result)
+	m.revision = e.decoder.Revision(m.Mapping)
 	m.topic = cmp.Or(strings.Trim(m.Source, "/"), m.Source)
 	m.city, m.isCity = decode.ParseCity(m.Source)
 	m.hasCityMeasure = slices.ContainsFunc(m.Readings, func(r payload.Reading) bool { return r.Measure == m.city.Measure })
@@ -79,13 +80,13 @@ func (e *Engine) subject(m *message) (subject payload.Reading, known bool) {
 			return payload.Reading{Zone: r.Zone, Device: r.Device, Name: r.Name, Measure: m.city.Measure}, true
 		}
 	} else if g := e.latest[m.Source]; g != nil && !g.gone && g.origin.Source == m.Source &&
-		g.origin.Revision == m.revision && g.origin.Device != "" {
+		!e.remapped(&g.origin, m) && g.origin.Device != "" {
 		subject = payload.Reading{Zone: g.origin.Zone, Device: g.origin.Device}
-		e.mappings.decoder.Devices().Apply(&subject)
+		e.decoder.Devices().Apply(&subject)
 		return subject, true
 	}
 	subject = payload.Reading{Zone: m.city.Zone, Device: cmp.Or(m.city.Device, m.topic), Measure: m.city.Measure}
-	e.mappings.decoder.Devices().Apply(&subject)
+	e.decoder.Devices().Apply(&subject)
 	return subject, len(m.Readings) > 0 || m.isCity && m.Mapping == ""
 }
 
@@ -94,16 +95,20 @@ func (m *message) fieldMeasure(field string) string {
 	if m.isCity {
 		return m.city.Measure
 	}
+	measure := field
 	for i := range m.Readings {
-		if r := &m.Readings[i]; m.isMain(r) && r.Measure != field {
-			if strings.EqualFold(field, "value") {
-				return r.Measure
-			} else if r.Measure != "value" {
-				return r.Measure + "." + field
-			}
+		switch r := &m.Readings[i]; {
+		case m.isMain(r) && strings.EqualFold(field, "value"):
+			return r.Measure
+		case m.isMain(r) && r.Measure != field && r.Measure != "value":
+			return r.Measure + "." + field
+		case r.Measure == field:
+			return field
+		case m.Mapping != "" && measure == field && strings.HasSuffix(r.Measure, "."+field):
+			measure = r.Measure // a mapping puts the channel, which the topic names, before the field
 		}
 	}
-	return field
+	return measure
 }
 
 // findSpans finds the first and last time of each series in a message with several times.

@@ -38,7 +38,8 @@ func TestHistoricalReadingsAreNotCurrent(t *testing.T) {
 	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", Above: number64(30)}})
 	for i, age := range []time.Duration{time.Hour, 0, -time.Hour} {
 		r := payload.Reading{
-			Time: began.Add(-age).UnixMilli(), Device: "plc", Measure: "t", Value: payload.Int(90), Primary: true, Historical: true,
+			Time: began.Add(-age).UnixMilli(), Device: "plc", Measure: "t", Value: payload.Int(90),
+			Primary: true, Historical: true,
 		}
 		e.Add(Record{
 			Offset: int64(i), Key: "plc", Value: canonical.Append(nil, &r), Headers: canonical.AppendHeaders(nil, &r),
@@ -76,7 +77,9 @@ func TestSilencesMatchTheWholeKey(t *testing.T) {
 	e := NewEngine("t", []Rule{{Name: "hot", Topic: "t", By: "device", Above: number64(30)}})
 	e.Add(Record{Key: "plant/7/temperature", Value: []byte("45"), Time: began.UnixMilli()})
 	alert := e.Changes()[0]
-	for device, want := range map[string]bool{"plant/7/temperature": true, "*/temperature": true, "plant/7": true, "plant/7/level": false} {
+	for device, want := range map[string]bool{
+		"plant/7/temperature": true, "*/temperature": true, "plant/7": true, "plant/7/level": false,
+	} {
 		value, err := json.Marshal(Silence(Change{Device: device}, began, began.Add(time.Hour)))
 		must(t, err)
 		b := NewBook()

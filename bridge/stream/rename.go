@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sluice/core/payload"
+	"sluice/core/payload/decode"
 )
 
 // origin describes the latest message that a group received. It is zero for a legacy group: one that a release without
@@ -19,10 +20,13 @@ type origin struct {
 // sourceKey is an MQTT topic, and optionally one of the devices that use it.
 type sourceKey struct{ source, device string }
 
-// SetMappings changes how records are decoded. The next message from each source shows whether its groups are still
+// SetDecoder changes how records are decoded. The next message from each source shows whether its groups are still
 // in use.
-func (e *Engine) SetMappings(m Mappings) {
-	e.mappings = m
+func (e *Engine) SetDecoder(d *decode.Decoder) {
+	if d == e.decoder {
+		return
+	}
+	e.decoder = d
 	clear(e.unverified)
 	for _, r := range e.rules {
 		for _, g := range e.groups[r] {
@@ -38,7 +42,7 @@ func (e *Engine) distrust(g *group) {
 	if o.Device != "" {
 		add(sourceKey{o.Source, o.Device}) // the device list may give it another zone
 	}
-	if o.Source != "" && (o.Device == "" || o.Digest != e.mappings.digest) {
+	if o.Source != "" && (o.Device == "" || o.Digest != e.decoder.Digest()) {
 		add(sourceKey{source: o.Source})
 	}
 }
@@ -59,24 +63,27 @@ func (e *Engine) verify(m *message) {
 	}
 	check := func(k sourceKey, changed func(*origin) bool) {
 		for _, g := range e.unverified[k] {
-			if g.origin.Source == m.Source && changed(&g.origin) {
+			switch o := &g.origin; {
+			case o.Source != m.Source:
+			case changed(o) || e.remapped(o, m):
 				e.obsolete(g, m)
-			} else if g.origin.Source == m.Source {
-				g.origin.Digest, g.dirty = e.mappings.digest, true
+			case o.Digest != e.decoder.Digest():
+				o.Digest, g.dirty = e.decoder.Digest(), true
 			}
 		}
 		delete(e.unverified, k)
 	}
-	remapped := func(o *origin) bool { return o.Digest != e.mappings.digest && o.Revision != m.revision }
 	for i := range m.Readings {
 		r := &m.Readings[i]
-		check(sourceKey{m.Source, r.Device}, func(o *origin) bool {
-			return o.Device == r.Device && o.Zone != r.Zone || remapped(o)
-		})
+		check(sourceKey{m.Source, r.Device}, func(o *origin) bool { return o.Device == r.Device && o.Zone != r.Zone })
 	}
-	check(sourceKey{source: m.Source}, func(o *origin) bool {
-		return o.Device == "" && len(m.Readings) > 0 || remapped(o)
-	})
+	check(sourceKey{source: m.Source}, func(o *origin) bool { return o.Device == "" && len(m.Readings) > 0 })
+}
+
+// remapped reports whether a change of the mappings has given a source's messages another mapping. Without a change,
+// that only means that the source sends several kinds of message.
+func (e *Engine) remapped(o *origin, m *message) bool {
+	return o.Digest != e.decoder.Digest() && o.Revision != m.revision
 }
 
 // obsolete suspends a group. It is removed unless it receives a sample within a window.
@@ -88,7 +95,7 @@ func (e *Engine) obsolete(g *group, m *message) {
 
 // attribute records that a sample belongs to a group.
 func (e *Engine) attribute(g *group, m *message, s *sample) {
-	o := origin{m.Source, s.from.Zone, s.from.Device, e.mappings.digest, m.revision}
+	o := origin{m.Source, s.from.Zone, s.from.Device, e.decoder.Digest(), m.revision}
 	if s.guessed {
 		o.Device = ""
 	}

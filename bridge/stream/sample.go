@@ -20,9 +20,8 @@ type sample struct {
 	unit    string
 }
 
-// collect finds the samples of a message, and counts what the rules skip.
-func (e *Engine) collect(m *message) []sample {
-	e.samples = e.samples[:0]
+// collect adds the samples of a message to their groups, and counts what the rules skip.
+func (e *Engine) collect(m *message) {
 	for i := range m.Readings {
 		r := &m.Readings[i]
 		for _, mt := range e.matcher.matches(m.route, m.names(r)) {
@@ -30,7 +29,7 @@ func (e *Engine) collect(m *message) []sample {
 			case mt.Field != "":
 			case mt.Function != "silence":
 				e.collectValue(m, mt, r)
-			case mt.measure || mt.whole:
+			case (mt.measure || mt.whole) && !isOffline(r):
 				e.collectSign(m, mt, r, false)
 			}
 		}
@@ -41,7 +40,11 @@ func (e *Engine) collect(m *message) []sample {
 	if m.Err != nil {
 		e.collectUnrecognised(m)
 	}
-	return e.samples
+}
+
+// isOffline reports whether a reading is a last will, which the broker publishes after the device has gone.
+func isOffline(r *payload.Reading) bool {
+	return r.Measure == "online" && r.Value == payload.Bool(false)
 }
 
 // collectValue adds a reading for a rule with a threshold.
@@ -50,7 +53,8 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 	t, timed := m.timeOf(r, mt.rule)
 	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
 	// A count includes each number of a SenML pack, whatever its name.
-	counted := mt.Function == "count" && mt.whole && (r.Primary || m.Format == "senml" && r.Value.Kind() != payload.Boolean)
+	inPack := m.Format == "senml" && r.Value.Kind() != payload.Boolean
+	counted := mt.Function == "count" && mt.whole && (r.Primary || inPack)
 	selected := counted || mt.measure && (r.Primary || len(mt.Measures) > 0)
 	switch {
 	case !selected && (mt.measure || mt.whole && !m.hasCityMeasure):
@@ -62,21 +66,18 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 		e.skip(mt.rule, SkipHistorical, r.Device)
 	case counted:
 		s.group, s.legacy = mt.messageGroup(m, s.from), true
-		e.samples = append(e.samples, s)
+		e.put(m, &s)
 	default:
 		s.group = mt.seriesGroup(s.from, m.isMain(r))
-		e.samples = append(e.samples, s)
+		e.put(m, &s)
 	}
 }
 
-// collectSign adds a sign of life for a silence rule, unless the previous reading gave the same one.
+// collectSign adds a sign of life for a silence rule.
 func (e *Engine) collectSign(m *message, mt *match, r *payload.Reading, guessed bool) {
 	s := sample{match: mt, from: m.names(r), name: r.Name, guessed: guessed, legacy: true, time: m.Time}
 	s.group = mt.messageGroup(m, s.from)
-	recent := e.samples[max(0, len(e.samples)-len(m.route.rules)):]
-	if !slices.ContainsFunc(recent, func(o sample) bool { return o.rule == s.rule && o.group == s.group }) {
-		e.samples = append(e.samples, s)
-	}
+	e.put(m, &s)
 }
 
 // collectFields adds the values of rules with a field. They read the payload itself, whatever the mappings say.
@@ -101,7 +102,7 @@ func (e *Engine) collectFields(m *message) {
 		if s.group = mt.seriesGroup(s.from, true); mt.counts() {
 			s.group = mt.messageGroup(m, s.from)
 		}
-		e.samples = append(e.samples, s)
+		e.put(m, &s)
 	}
 }
 
@@ -124,7 +125,7 @@ func (e *Engine) collectUnrecognised(m *message) {
 	if !known && !m.isCity {
 		// The last level may be a measure, as in plant/7/status. That matters to a rule that names the device plant/7.
 		subject = payload.Reading{Device: parent(m.topic)}
-		e.mappings.decoder.Devices().Apply(&subject)
+		e.decoder.Devices().Apply(&subject)
 		for _, mt := range e.matcher.matches(m.route, m.names(&subject)) {
 			k := mt.messageGroup(m, m.names(&subject))
 			matched := slices.ContainsFunc(matches, func(o *match) bool { return o.rule == mt.rule })

@@ -45,15 +45,15 @@ func TestTranscripts(t *testing.T) {
 
 // script is the state of a transcript.
 type script struct {
-	e        *Engine
-	rules    []Rule
-	mappings Mappings
-	stored   map[string][]byte
-	next     int64
+	e       *Engine
+	rules   []Rule
+	decoder *decode.Decoder
+	stored  map[string][]byte
+	next    int64
 }
 
 func newScript() *script {
-	return &script{e: NewEngine("t", nil), mappings: defaultMappings(), stored: map[string][]byte{}}
+	return &script{e: NewEngine("t", nil), decoder: decode.Default(), stored: map[string][]byte{}}
 }
 
 func (s *script) run(t *testing.T, command, input string) (out string) {
@@ -67,8 +67,8 @@ func (s *script) run(t *testing.T, command, input string) (out string) {
 		must(t, CheckRules(s.rules))
 		s.restart(t)
 	case "mappings":
-		s.mappings = parseMappings(t, input)
-		s.e.SetMappings(s.mappings)
+		s.decoder = parseMappings(t, input)
+		s.e.SetDecoder(s.decoder)
 	case "read":
 		for line := range strings.Lines(input) {
 			f := strings.SplitN(strings.TrimSpace(line), " ", 3)
@@ -123,13 +123,13 @@ func (s *script) restart(t *testing.T) {
 	now := s.e.now
 	s.e = NewEngine("t", s.rules)
 	s.e.now = now
-	s.e.SetMappings(s.mappings)
+	s.e.SetDecoder(s.decoder)
 	for key, value := range s.stored {
 		must(t, s.e.Load(State{[]byte(key), value}))
 	}
 }
 
-func parseMappings(t *testing.T, input string) Mappings {
+func parseMappings(t *testing.T, input string) *decode.Decoder {
 	text, csv, hasList := strings.Cut(input, "devices\n")
 	config, err := decode.ParseConfig([]byte(text))
 	must(t, err)
@@ -140,7 +140,7 @@ func parseMappings(t *testing.T, input string) Mappings {
 	}
 	decoder, err := decode.New(config, devices)
 	must(t, err)
-	return newMappings(decoder, []byte(text))
+	return decoder
 }
 
 func must(t *testing.T, err error) {

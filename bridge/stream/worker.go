@@ -58,7 +58,6 @@ type worker struct {
 // newWorker goes on from what was kept.
 func (s *Stream) newWorker(topic string, l *ledger, from *kept) *worker {
 	w := &worker{s: s, topic: topic, ledger: l, engine: NewEngine(topic, s.o.Rules), merge: NewMerger(), behind: -1, saved: time.Now(), absent: map[int32]bool{}}
-	w.engine.SetMappings(CurrentMappings(s.o.Mappings))
 	if from == nil || from.position.Next == nil {
 		w.saved = time.Time{} // where it begins is kept at once: a successor could not find the place again in a recording, whose readings are old
 	}
@@ -216,9 +215,7 @@ func (w *worker) turn(ctx context.Context) error {
 	if err := w.fetch(ctx); err != nil {
 		return err
 	}
-	if w.s.o.Mappings.Decoder() != w.engine.mappings.decoder {
-		w.engine.SetMappings(CurrentMappings(w.s.o.Mappings))
-	}
+	w.engine.SetDecoder(w.s.o.Mappings.Decoder())
 	for r := w.merge.Pop(time.Now()); r != nil; r = w.merge.Pop(time.Now()) {
 		w.take(r)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sluice/bridge/stream"
+	"sluice/cmd/internal/conf"
 )
 
 func TestAlertTestUsesMappingsAndReportsSkips(t *testing.T) {
@@ -12,7 +13,8 @@ func TestAlertTestUsesMappingsAndReportsSkips(t *testing.T) {
 	ok(t, "", "topic", "create", "temperature")
 	ok(t, "450\n", "produce", "temperature", "-k", "plant/7/temperature")
 	ok(t, `{"t":45,"rh":60}`+"\n", "produce", "temperature", "-k", "lab/1")
-	mappings := writeFile(t, "mappings.yaml", `mappings: [{match: {filter: "plant/#"}, fields: {temperature: {scale: 0.1}}}]`)
+	mappings := writeFile(t, "mappings.yaml",
+		`mappings: [{match: {filter: "plant/#"}, fields: {temperature: {scale: 0.1}}}]`)
 	r := sluice(t, "", "alert", "test", writeFile(t, "alerts.yaml", shortestRule), "--mappings", mappings)
 	const skipped = `rule "hot" skipped readings of measures that the rule does not select (2; "rh", "t"): ` +
 		"to evaluate them, list them in the rule's measures\n1 alerts\n"
@@ -22,7 +24,8 @@ func TestAlertTestUsesMappingsAndReportsSkips(t *testing.T) {
 }
 
 func TestAlertTestKeepsTheMeasuresOfAFileApart(t *testing.T) {
-	readings := writeFile(t, "lab.csv", "timestamp,device,measure,value\n2026-01-01 00:00:00,lab/1,t,20\n2026-01-01 00:00:00,lab/1,rh,35\n")
+	readings := writeFile(t, "lab.csv",
+		"timestamp,device,measure,value\n2026-01-01 00:00:00,lab/1,t,20\n2026-01-01 00:00:00,lab/1,rh,35\n")
 	got := asJSON[[]alertSpan](t, "alert", "test", writeFile(t, "alerts.yaml", shortestRule), "--csv", readings)
 	if len(got) != 1 || got[0].Text.EN != "lab/1 (rh): average 35, above 30" {
 		t.Errorf("got %+v", got)
@@ -41,6 +44,15 @@ func TestAlertsOnTheChartOfADeviceWithoutAZone(t *testing.T) {
 	} {
 		if got := onChart(&alert, "", "temperature", "plant/7"); got != want {
 			t.Errorf("%+v: got %v", alert, got)
+		}
+	}
+}
+
+func TestAlertExamplesOfTheManual(t *testing.T) {
+	for _, block := range strings.Split(documents(t)["docs/alerts.md"], "```yaml\n")[1:] {
+		text, _, _ := strings.Cut(block, "```")
+		if err := conf.Parse("docs/alerts.md", []byte(text), &alertRules{}); err != nil {
+			t.Error(err)
 		}
 	}
 }

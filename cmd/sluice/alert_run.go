@@ -26,7 +26,8 @@ type alerts struct {
 
 func openAlerts(core []string, options []kgo.Opt, rules alertRules, mappings *decode.Source, logger *slog.Logger) (*alerts, error) {
 	s, err := stream.Open(stream.Options{
-		Brokers: core, KgoOptions: options, Rules: rules.Rules, Mappings: mappings, Logger: logger.With("component", "alerts"),
+		Brokers: core, KgoOptions: options, Rules: rules.Rules, Mappings: mappings,
+		Logger: logger.With("component", "alerts"),
 	})
 	if err != nil {
 		return nil, err

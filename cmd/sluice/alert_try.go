@@ -59,7 +59,7 @@ func (o *alertTest) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return hintConfig(err)
 	}
-	t := newTry(rules, stream.CurrentMappings(mappings))
+	t := newTry(rules, mappings.Decoder())
 	switch {
 	case len(rules) == 0:
 		return usage(c, fmt.Errorf("%s: no rule %q", files[0], o.rule))
@@ -160,12 +160,12 @@ type try struct {
 	changes []stream.Change
 }
 
-func newTry(rules []stream.Rule, mappings stream.Mappings) *try {
+func newTry(rules []stream.Rule, decoder *decode.Decoder) *try {
 	t := &try{engines: map[string]*stream.Engine{}}
 	for _, r := range rules {
 		if t.engines[r.Topic] == nil {
 			t.engines[r.Topic] = stream.NewEngine(r.Topic, rules)
-			t.engines[r.Topic].SetMappings(mappings)
+			t.engines[r.Topic].SetDecoder(decoder)
 		}
 	}
 	return t
