@@ -225,7 +225,10 @@ func (f *shareFetch) claim(ctx context.Context, key sharedKey, records int, byte
 		return 0, 0
 	}
 	out := f.partition(key)
-	out.ErrorCode, out.Records = code, got.records
+	out.ErrorCode = code
+	if len(got.records) > 0 {
+		out.Records = got.records
+	}
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = f.b.sharedLeader(key, code)
 	f.b.metrics.failed("ShareFetch", code)
 	n := 0
@@ -262,6 +265,7 @@ func (f *shareFetch) partition(key sharedKey) *kmsg.ShareFetchResponseTopicParti
 	}
 	p := kmsg.NewShareFetchResponseTopicPartition()
 	p.Partition, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = key.index, -1, -1
+	p.Records = []byte{} // kmsg encodes nil as null, which Kafka's schema forbids here
 	t.Partitions = append(t.Partitions, p)
 	return &t.Partitions[len(t.Partitions)-1]
 }

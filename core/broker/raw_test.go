@@ -71,6 +71,9 @@ func (c *rawConn) tryReceive(req kmsg.Request, id int32) (kmsg.Response, error) 
 	if resp.IsFlexible() && resp.Key() != 18 {
 		body = body[1:]
 	}
+	if nulls, _ := forbiddenNulls(resp, body); len(nulls) > 0 { // ReadFrom reports a malformed response
+		return nil, fmt.Errorf("null in %q, which Kafka's schema forbids", nulls)
+	}
 	return resp, resp.ReadFrom(body)
 }
 

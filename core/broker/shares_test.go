@@ -326,3 +326,29 @@ func TestShareFetchWaitsForBytes(t *testing.T) {
 		t.Errorf("%d records came, there was room for 10", n)
 	}
 }
+
+// TestShareFetchRecordsAreNeverNull: Java and librdkafka discard a response in which a partition has null records.
+func TestShareFetchRecordsAreNeverNull(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("jobs", 1, nil)
+	c.setGroup("workers", "share.auto.offset.reset", "earliest")
+	c.fill("jobs", 1)
+	conn := dialRaw(t, c.nodes[0].kafka)
+	id := conn.topicID("jobs")
+	fetchShared(conn, id, sessionEpochInitial, func(*kmsg.ShareFetchRequest) {})
+	acknowledged := kmsg.ShareFetchRequestTopicPartition{
+		AcknowledgementBatches: []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}},
+	}
+	unknown := kmsg.ShareFetchRequestTopicPartition{Partition: 7}
+	r := fetchShared(conn, id, 1, func(r *kmsg.ShareFetchRequest) {
+		r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{acknowledged, unknown}}}
+	})
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 2 {
+		t.Fatalf("got %+v, want two partitions", r)
+	}
+	for _, p := range r.Topics[0].Partitions {
+		if p.Records == nil || len(p.Records) > 0 {
+			t.Errorf("partition %d has the records %#v, want empty ones", p.Partition, p.Records)
+		}
+	}
+}
