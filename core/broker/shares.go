@@ -45,7 +45,10 @@ func newShares(b *Broker) *shares {
 	s := &shares{b: b, starts: make(chan *sharePartition), stopped: make(chan struct{})}
 	s.mu.delivered, s.mu.sessions = map[shareKey]*sharePartition{}, map[shareMember]*shareSession{}
 	s.metrics = newShareMetrics(s)
-	config := share.Config{TopicExists: func(id share.TopicID) bool { return b.ctl.Image().TopicByID(meta.TopicID(id)) != nil }}
+	config := share.Config{
+		TopicExists: func(id share.TopicID) bool { return b.ctl.Image().TopicByID(meta.TopicID(id)) != nil },
+		Partitions:  s.partitionCount,
+	}
 	s.Coordinators = coordinator.New(coordinator.Options[share.Event]{
 		Topic: meta.ShareTopic, Metrics: s.metrics.runtime, Node: coordinatorNode{b}, Now: b.opts.Now, Logger: b.log.With("component", "shares"),
 		Machine: func(coordinator.Place) coordinator.Machine[share.Event] {
@@ -66,6 +69,14 @@ func newShares(b *Broker) *shares {
 
 // shares returns what the node does for share groups.
 func (b *Broker) shares() *shares { return b.parts["shares"].(*shares) }
+
+// partitionCount returns the number of partitions of a topic, 0 if the topic is unknown.
+func (s *shares) partitionCount(id share.TopicID) int32 {
+	if topic := s.b.ctl.Image().TopicByID(meta.TopicID(id)); topic != nil {
+		return int32(len(topic.Partitions))
+	}
+	return 0
+}
 
 // sharing tells whether the cluster has the level for share groups.
 func (b *Broker) sharing() bool { return b.ctl.Image().Level() >= meta.LevelShares }

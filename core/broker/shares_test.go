@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -351,4 +352,42 @@ func TestShareFetchRecordsAreNeverNull(t *testing.T) {
 			t.Errorf("partition %d has the records %#v, want empty ones", p.Partition, p.Records)
 		}
 	}
+}
+
+// TestShareGroupReadsAddedPartitions: share.auto.offset.reset=latest applies only to the partitions that a topic had
+// when the group first used it.
+func TestShareGroupReadsAddedPartitions(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("jobs", 1, nil)
+	c.fill("jobs", 1)
+	conn := dialRaw(t, c.nodes[0].kafka)
+	id := conn.topicID("jobs")
+	fetchShared(conn, id, sessionEpochInitial, func(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 0 })
+	c.await("the group to start at the end", func() bool { return c.sharedOffset("workers", "jobs") == 1 })
+	if r, err := c.admin().UpdatePartitions(testContext(t), 2, "jobs"); err != nil || r.Error() != nil {
+		t.Fatal(err, r.Error())
+	}
+	c.steady("jobs", 1)
+	if p := conn.produce(produceRequest(9, "jobs", id, 1, batch(record.None, "first"))); p.ErrorCode != kcode.None {
+		t.Fatalf("%+v", p)
+	}
+	r := fetchShared(conn, id, 1, func(r *kmsg.ShareFetchRequest) {
+		r.MaxWaitMillis = int32(testTimeout.Milliseconds() / 6)
+		r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 1}}}}
+	})
+	if got, want := acquired(r), []string{"1:0-0"}; !slices.Equal(got, want) {
+		t.Errorf("acquired %q, want %q", got, want)
+	}
+}
+
+// acquired lists the records of a response as partition:first-last.
+func acquired(r *kmsg.ShareFetchResponse) (list []string) {
+	for _, topic := range r.Topics {
+		for _, p := range topic.Partitions {
+			for _, a := range p.AcquiredRecords {
+				list = append(list, fmt.Sprintf("%d:%d-%d", p.Partition, a.FirstOffset, a.LastOffset))
+			}
+		}
+	}
+	return list
 }

@@ -16,6 +16,9 @@ type Config struct {
 	TotalBytes int // of all positions of one coordinator, default 64 MiB; then no new ones are taken
 	// TopicExists tells whether the metadata have a topic now. Nil: positions outlive their topics.
 	TopicExists func(TopicID) bool
+	// Partitions returns the number of partitions of a topic, 0 if the topic is unknown. If it is nil, a position is
+	// created only for the partition that a request names, and added partitions are not detected.
+	Partitions func(TopicID) int32
 }
 
 // DefaultTotalBytes is the default of Config.TotalBytes.
@@ -120,8 +123,7 @@ func (e Open) apply(c *Coordinator, now time.Time) {
 		c.answer(e.Ticket, e.Group, OpenResponse{Code: kcode.CoordinatorNotAvailable})
 		return
 	case k == nil:
-		k = c.create(e.Group, e.Partition, now)
-		k.Start = -1
+		k = c.initialize(e.Group, e.Partition, now)
 	case e.LeaderEpoch < k.leader:
 		c.answer(e.Ticket, e.Group, OpenResponse{Code: kcode.FencedLeaderEpoch})
 		return
@@ -165,7 +167,7 @@ func (e Reset) apply(c *Coordinator, now time.Time) {
 	for _, o := range e.Offsets {
 		k := c.groups[e.Group][o.Partition]
 		if k == nil {
-			k = c.create(e.Group, o.Partition, now)
+			k = c.initialize(e.Group, o.Partition, now)
 		}
 		k.epoch = c.nextEpoch(now)
 		c.set(k, Position{Start: o.Start})
@@ -233,6 +235,43 @@ func (c *Coordinator) forgetDeleted(now time.Time) {
 
 // full tells whether another position would be too much: whoever may read can have as many as there are names for groups.
 func (c *Coordinator) full() bool { return c.weight+positionOverhead > c.config.TotalBytes }
+
+// initialize creates and returns the position of a group in p, which the caller must write. It also creates and writes
+// the missing positions in the topic's other partitions.
+//
+// The positions thus show how many partitions the topic had when the group first used it. A partition beyond them was
+// added later and starts at offset 0: share.auto.offset.reset=latest would skip the records that were produced before
+// the first fetch (KAFKA-20742).
+func (c *Coordinator) initialize(group string, p Partition, now time.Time) *kept {
+	first, end, known := p.Index, p.Index+1, int32(0)
+	if c.config.Partitions != nil {
+		first, end, known = 0, max(end, c.config.Partitions(p.Topic)), c.knownPartitions(group, p.Topic)
+	}
+	for index := first; index < end; index++ {
+		at := Partition{Topic: p.Topic, Index: index}
+		if c.groups[group][at] != nil {
+			continue
+		}
+		k := c.create(group, at, now)
+		if added := known > 0 && index >= known; !added {
+			k.Start = -1
+		}
+		if at != p {
+			c.write(group, at, k, now)
+		}
+	}
+	return c.groups[group][p]
+}
+
+// knownPartitions returns the highest partition of a topic in which a group has a position, plus one.
+func (c *Coordinator) knownPartitions(group string, topic TopicID) (n int32) {
+	for p := range c.groups[group] {
+		if p.Topic == topic {
+			n = max(n, p.Index+1)
+		}
+	}
+	return n
+}
 
 func (c *Coordinator) create(group string, p Partition, now time.Time) *kept {
 	k := &kept{epoch: c.nextEpoch(now), leader: -1, createdMs: now.UnixMilli()}

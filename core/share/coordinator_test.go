@@ -59,6 +59,11 @@ func (s *transcript) run(d *datadriven.TestData) string {
 		s.config.TotalBytes = int(s.number(d, "bytes", "0"))
 		s.machine = New(s.config)
 		return ""
+	case "partitions":
+		n := int32(s.number(d, "n", "1"))
+		s.config.Partitions = func(TopicID) int32 { return n }
+		s.machine.config.Partitions = s.config.Partitions
+		return ""
 	case "restart":
 		s.machine = New(s.config)
 		for _, r := range s.log {
