@@ -170,7 +170,7 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 		p.fail(slot, topic, refused)
 		return
 	}
-	rules := batchRules{settings: settings, version: p.version, now: p.now, transaction: p.within.rule(part.Key())}
+	rules := batchRules{settings: settings, version: p.version, now: p.now, transaction: p.transactionRule(part, group)}
 	batches, refused := rules.check(records)
 	if refused != nil {
 		p.fail(slot, topic, refused)

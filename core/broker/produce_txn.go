@@ -9,6 +9,7 @@ import (
 	"sluice/core/kafka/kcode"
 	"sluice/core/partition"
 	"sluice/core/record"
+	"sluice/core/shard"
 	"sluice/core/txn"
 )
 
@@ -44,7 +45,7 @@ func (r *transactionRule) check(b record.Batch) *kcode.Refusal {
 type produceTxn struct {
 	producer txn.Producer // of the first transactional batch; NoProducer: there is none
 	byItself bool         // the producer names the partitions itself, and keeps its epoch
-	joined   map[partition.Key]coordinator.Stamp
+	joined   map[partition.Key]joinedBy
 	refused  map[partition.Key]int16
 	begun    bool // see joinedPartitions
 }
@@ -62,7 +63,7 @@ func (p *produce) joinTransaction() {
 	if p.req.TransactionID == nil || !p.b.transactional() {
 		return
 	}
-	w := &produceTxn{producer: txn.NoProducer, byItself: p.version < byPartitionVersion, joined: map[partition.Key]coordinator.Stamp{}, refused: map[partition.Key]int16{}}
+	w := &produceTxn{producer: txn.NoProducer, byItself: p.version < byPartitionVersion, joined: map[partition.Key]joinedBy{}, refused: map[partition.Key]int16{}}
 	p.within = w
 	var ask []joining
 	for i := range p.req.Topics {
@@ -80,8 +81,9 @@ func (p *produce) joinTransaction() {
 	p.waited += time.Since(began)
 	for i, code := range codes {
 		if code == kcode.None {
-			t.joined.add(ask[i].key, joinedBy{ask[i].as, stamp})
-			w.joined[ask[i].key.partition] = stamp
+			by := joinedBy{ask[i].as, stamp}
+			t.joined.add(ask[i].key, by)
+			w.joined[ask[i].key.partition] = by
 			continue
 		}
 		w.refused[ask[i].key.partition] = joinCode(code, p.version)
@@ -100,10 +102,13 @@ func (p *produce) joiningOf(in *kmsg.ProduceRequestTopic) (ask []joining) {
 		if !ok || code != kcode.None || !p.enterTransaction(producer) {
 			continue
 		}
-		term, _ := group.Serving()
-		k, as := joinedKey{producer.ProducerID, part.Key()}, joinedAs{producer.Epoch, term}
+		term, serving := group.Serving()
+		if !serving {
+			continue
+		}
+		k, as := joinedKey{producer.ProducerID, part.Key()}, joinedAs{producer.Epoch, part.LeaderEpoch(term)}
 		if stamp, ok := p.b.transactions().joined.get(k, as); ok {
-			p.within.joined[k.partition] = stamp
+			p.within.joined[k.partition] = joinedBy{as, stamp}
 		} else {
 			ask = append(ask, joining{key: k, as: as, name: txn.Partition{Topic: topic.Name, Index: in.Partitions[j].Partition}})
 		}
@@ -136,8 +141,18 @@ func transactionOf(records []byte) (txn.Producer, bool) {
 	return txn.NoProducer, false
 }
 
-// rule says who may write to a partition within a transaction.
-func (w *produceTxn) rule(k partition.Key) transactionRule {
+// transactionRule returns the rule for a partition in its current leader epoch.
+func (p *produce) transactionRule(part *partition.Partition, group *shard.Group) transactionRule {
+	var term uint64
+	if p.within != nil { // requests without a transaction do not pay for the lookup
+		_, term, _ = group.Leader()
+	}
+	return p.within.rule(part.Key(), part.LeaderEpoch(term))
+}
+
+// rule says who may write to a partition within a transaction. The coordinator's response is valid only in the leader
+// epoch in which it was requested: the transaction may have ended under another leader while this node waited.
+func (w *produceTxn) rule(k partition.Key, leaderEpoch int32) transactionRule {
 	switch {
 	case w == nil:
 		return transactionRule{refused: kcode.Refuse(kcode.InvalidTxnState,
@@ -147,8 +162,8 @@ func (w *produceTxn) rule(k partition.Key) transactionRule {
 	case w.refused[k] != kcode.None:
 		return transactionRule{refused: kcode.Refuse(w.refused[k], "the transaction's coordinator does not let the partition join: %s", kcode.Name(w.refused[k]))}
 	}
-	_, joined := w.joined[k]
-	return transactionRule{producer: w.producer, joined: joined}
+	by, joined := w.joined[k]
+	return transactionRule{producer: w.producer, joined: joined && by.leaderEpoch == leaderEpoch}
 }
 
 // news is what the partition is to learn with the records: their transaction, 0 when it knows that, or there is none.
@@ -156,7 +171,7 @@ func (w *produceTxn) news(part *partition.Partition) coordinator.Stamp {
 	if w == nil {
 		return 0
 	}
-	stamp, known := w.joined[part.Key()], part.Coordinator(w.producer.ProducerID)
+	stamp, known := w.joined[part.Key()].stamp, part.Coordinator(w.producer.ProducerID)
 	if stamp == known || stamp.Epoch() < known.Epoch() {
 		return 0
 	}

@@ -111,10 +111,12 @@ type joinedKey struct {
 	partition partition.Key
 }
 
-// joinedAs is the epoch of a transaction, and the term in which this node has asked: what happened in others is not known here.
+// joinedAs is the producer's epoch, and the partition's leader epoch in which this node asked the coordinator. In any
+// other leader epoch, another node may have written the marker. The Raft term is no substitute: a partition can move
+// away and back while its shard stays in one term.
 type joinedAs struct {
-	epoch int16
-	term  uint64
+	epoch       int16
+	leaderEpoch int32
 }
 
 // joinedBy has what the coordinator said.

@@ -405,9 +405,13 @@ func TestNobodyWritesUnjoined(t *testing.T) {
 	b.SetProducer(7, 1, 0)
 	b.Add(0, nil, []byte("v"), nil)
 	w := &produceTxn{producer: txn.Producer{ProducerID: 7, Epoch: 1}}
-	rule := w.rule(partition.Key{Index: 1})
+	rule := w.rule(partition.Key{Index: 1}, 5)
 	if why := rule.check(b.Build(nil)); why == nil || why.Code != kcode.NotLeaderOrFollower {
 		t.Errorf("it is written to: %v", why)
+	}
+	w.joined = map[partition.Key]joinedBy{{Index: 1}: {joinedAs: joinedAs{epoch: 1, leaderEpoch: 5}}}
+	if !w.rule(partition.Key{Index: 1}, 5).joined || w.rule(partition.Key{Index: 1}, 7).joined {
+		t.Error("the coordinator's response must be valid in its leader epoch, and only there")
 	}
 }
 
@@ -419,7 +423,7 @@ func TestMarkersWaitForWrites(t *testing.T) {
 		_, ok := j.get(k, as)
 		return ok
 	}
-	j.add(k, joinedBy{joinedAs{epoch: 2, term: 5}, 9})
+	j.add(k, joinedBy{joinedAs{epoch: 2, leaderEpoch: 5}, 9})
 	if !has(joinedAs{2, 5}) || has(joinedAs{2, 6}) || has(joinedAs{3, 5}) {
 		t.Error("what has joined is known for another epoch or term")
 	}
