@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"io"
+	"sync/atomic"
+	"time"
 
 	"sluice/core/coordinator"
 	"sluice/core/kafka/kcode"
@@ -26,6 +28,8 @@ type transactions struct {
 	b       *Broker
 	metrics *transactionMetrics
 	joined  joinedPartitions
+
+	rejectionLogged atomic.Pointer[time.Time] // when a rejected marker was last logged
 }
 
 // transactionMachine is a transaction coordinator with its counts.
@@ -42,7 +46,7 @@ func newTransactions(b *Broker) *transactions {
 		Peers: markerPeers{t},
 	})
 	peer.Handle(b.ctl.Requests(), "transaction markers", func(ctx context.Context, _ meta.NodeID, q *[]marker) ([]int16, error) {
-		return t.writeMarkers(ctx, *q), nil
+		return t.writeCoordinatorMarkers(ctx, *q), nil
 	})
 	peer.Handle(b.ctl.Requests(), "transaction join", func(ctx context.Context, _ meta.NodeID, q *joinRequest) (*joinAnswer, error) {
 		return t.joinHere(ctx, q), nil

@@ -19,6 +19,8 @@ const (
 	markersTimeout = 10 * time.Second
 	// markersMax go to a node at once.
 	markersMax = 2000
+	// rejectionLogInterval limits the log lines about rejected markers, which are retried four times a second.
+	rejectionLogInterval = time.Minute
 )
 
 // marker asks the leader of a partition to end a transaction there.
@@ -90,7 +92,7 @@ func (t *transactions) markersAt(ctx context.Context, node meta.NodeID, markers 
 	ctx, cancel := context.WithTimeout(ctx, markersTimeout)
 	defer cancel()
 	if node == t.b.self() {
-		return t.writeMarkers(ctx, markers)
+		return t.writeCoordinatorMarkers(ctx, markers)
 	}
 	var codes []int16
 	if node != meta.NoNode && t.b.ctl.Peers().Call(ctx, node, "transaction markers", markers, &codes) == nil && len(codes) == len(markers) {
@@ -99,11 +101,29 @@ func (t *transactions) markersAt(ctx context.Context, node meta.NodeID, markers 
 	return slices.Repeat([]int16{kcode.NotLeaderOrFollower}, len(markers))
 }
 
-// hasMarker tells whether a partition needs its marker no more: it has it, it knows a later epoch of the producer, or it was deleted.
+// writeCoordinatorMarkers is writeMarkers for a transaction coordinator. A partition that has a later epoch of the
+// producer has ended the marker's transaction, which is reported as success.
+func (t *transactions) writeCoordinatorMarkers(ctx context.Context, markers []marker) []int16 {
+	codes := t.writeMarkers(ctx, markers)
+	for i, code := range codes {
+		if code == kcode.InvalidProducerEpoch {
+			codes[i] = kcode.None
+		}
+	}
+	return codes
+}
+
+// hasMarker reports whether a partition no longer needs its marker: it has ended the transaction, or it was deleted.
+//
+// A rejection is never a success. A delayed duplicate is rejected too, but nobody waits for its response. While the
+// coordinator waits, the producer cannot begin another transaction, so the records that stay open are this one's. If
+// the coordinator went on, they would take the outcome of the next transaction.
 func (t *transactions) hasMarker(ctx context.Context, m *marker, code int16) bool {
 	switch code {
-	case kcode.None, kcode.InvalidProducerEpoch:
+	case kcode.None:
 		return true
+	case kcode.InvalidTxnState, kcode.InvalidProducerEpoch: // earlier releases return the latter in both cases
+		t.reportRejected(m, code)
 	}
 	if t.hasPartition(m) {
 		return false
@@ -111,6 +131,19 @@ func (t *transactions) hasMarker(ctx context.Context, m *marker, code int16) boo
 	ctx, cancel := context.WithTimeout(ctx, markersTimeout)
 	defer cancel()
 	return t.b.ctl.CatchUp(ctx) == nil && !t.hasPartition(m) // this node's metadata may be old
+}
+
+// reportRejected counts and logs a marker that a partition has rejected. Numbers of transactions are compared only
+// within one leader epoch of the coordinator, so the partition accepts the marker from the next coordinator.
+func (t *transactions) reportRejected(m *marker, code int16) {
+	t.metrics.rejectedMarkers.Inc()
+	now, last := time.Now(), t.rejectionLogged.Load()
+	if last != nil && now.Sub(*last) < rejectionLogInterval || !t.rejectionLogged.CompareAndSwap(last, &now) {
+		return
+	}
+	t.b.log.Error("partition rejected a transaction marker; the transaction stays open and the marker is retried",
+		"topic", m.Topic, "partition", m.Index, "producer", m.ProducerID, "epoch", m.Epoch, "commit", m.Commit,
+		"code", kcode.Name(code), "fix", "if this repeats, restart this node so that a new coordinator sends the marker")
 }
 
 func (t *transactions) hasPartition(m *marker) bool {

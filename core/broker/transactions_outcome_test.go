@@ -3,8 +3,15 @@ package broker
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/coordinator"
+	"sluice/core/kafka/kcode"
+	"sluice/core/partition"
+	"sluice/core/record"
+	"sluice/core/txn"
 )
 
 // TestTransactionsKeepOutcomeAfterMove moves a partition away while a transaction is open, so that another node writes
@@ -51,4 +58,55 @@ func (c *testCluster) awaitComplete(id string) {
 		described, err := adm.DescribeTransactions(testContext(c.t), id)
 		return err == nil && described[id].State == "CompleteCommit"
 	})
+}
+
+// TestRejectedMarkerIsNoSuccess gives the records of an open transaction the number of another one, as a node of an
+// earlier release does after a move. The coordinator must not go on, and its successor must deliver the outcome.
+func TestRejectedMarkerIsNoSuccess(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("readings", 1, nil)
+	n, ctx, cl := c.nodes[0], testContext(t), c.transactional("tx", olderClient())
+	if err := cl.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	writeWithin(t, cl, "readings", "A", 0)
+	id, epoch, err := cl.ProducerID(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part, group, _ := n.ctl.Local(n.ctl.Image().Topic("readings").ID, 0)
+	b := record.NewBuilder(record.BuilderOptions{Transactional: true})
+	b.SetProducer(id, epoch, 1)
+	b.Add(time.Now().UnixMilli(), nil, []byte("B"), nil)
+	stale := coordinator.NewStamp(part.Coordinator(id).Epoch(), part.Coordinator(id).Number()^1)
+	entry := partition.EncodeAppend([]partition.Append{{Key: part.Key(), Batches: b.Build(nil), Coordinator: stale}})
+	if _, err := group.Propose(entry).Wait(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	transactions := n.broker.transactions()
+	c.await("the marker to be retried", func() bool {
+		if transactions.total().IDs[txn.CompleteCommit] > 0 {
+			t.Fatal("the transaction is complete although the partition rejected its marker")
+		}
+		return transactions.metrics.rejectedMarkers.Get() >= 2
+	})
+	if err := n.stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	if got, want := c.readCommitted("readings", 2), []string{"0:A", "0:B"}; !slices.Equal(got, want) {
+		t.Errorf("read %q, want %q", got, want)
+	}
+
+	transactions = n.broker.transactions()
+	obsolete := marker{Topic: "readings", ProducerID: id, Epoch: epoch - 1}
+	if codes := transactions.markersAt(ctx, n.id, []marker{obsolete}); !transactions.hasMarker(ctx, &obsolete, codes[0]) {
+		t.Errorf("a marker of an earlier producer epoch is retried after %s", kcode.Name(codes[0]))
+	}
+	if transactions.hasMarker(ctx, &obsolete, kcode.InvalidProducerEpoch) {
+		t.Error("the rejection by a node of an earlier release is a success")
+	}
 }

@@ -14,6 +14,7 @@ type transactionMetrics struct {
 	set                          *metrics.Set
 	runtime                      coordinator.Metrics
 	committed, aborted, timedOut *metrics.Counter
+	rejectedMarkers              *metrics.Counter
 }
 
 // newTransactionMetrics makes the metrics; total tells what all coordinators of the node hold together.
@@ -36,6 +37,8 @@ func newTransactionMetrics(total func() txn.Stats) *transactionMetrics {
 		committed: set.NewCounter("sluice_transaction_commits_total"),
 		aborted:   set.NewCounter("sluice_transaction_aborts_total"),
 		timedOut:  set.NewCounter("sluice_transaction_timeouts_total"),
+
+		rejectedMarkers: set.NewCounter("sluice_transaction_rejected_markers_total"),
 	}
 }
 

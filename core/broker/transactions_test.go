@@ -461,7 +461,7 @@ func TestLateMarkerMissesTheNextTransaction(t *testing.T) {
 		}
 		writeWithin(t, cl, "readings", name+" aborted", 0)
 		codes := b.transactions().writeMarkers(testContext(t), []marker{late})
-		if open := part.OpenTransactions(); open != 1 || !b.transactions().hasMarker(testContext(t), &late, codes[0]) {
+		if open := part.OpenTransactions(); open != 1 || codes[0] != kcode.InvalidTxnState {
 			t.Errorf("%s: %d transactions are open after a late marker, which is answered with %s", name, open, kcode.Name(codes[0]))
 		}
 		writeWithin(t, cl, "readings", name+" aborted, too", 0)

@@ -13,11 +13,19 @@ var (
 	ErrLoading = errors.New("the coordinator reads its log")
 	// ErrFenced is returned when a transaction's producer has a newer epoch.
 	ErrFenced = errors.New("the producer has a newer epoch")
+	// ErrOtherTransaction is returned for a marker whose number differs from that of the producer's open transaction.
+	// That transaction stays open. The error wraps ErrFenced.
+	ErrOtherTransaction error = otherTransaction{}
 	// ErrReplaced is returned to a transaction coordinator when a later one has ended a transaction of the producer.
 	ErrReplaced = errors.New("a later transaction coordinator has ended a transaction of the producer")
 	// ErrTransactions is returned when as many transactions are open in the partition as may be.
 	ErrTransactions = errors.New("too many transactions are open")
 )
+
+type otherTransaction struct{}
+
+func (otherTransaction) Error() string { return "the marker does not match the open transaction" }
+func (otherTransaction) Unwrap() error { return ErrFenced }
 
 // A Request waits for the answer of a coordinator.
 type Request struct {

@@ -95,8 +95,8 @@ func (t *Term[E]) AskWithin(ctx context.Context, of Transaction, stamp Stamp, ev
 	return t.ask(ctx, asked[E]{event: event(ticket), of: &of, stamp: stamp, ticket: ticket})
 }
 
-// EndTransaction ends a transaction, as its coordinator demands. The answer comes when the marker is committed. ErrFenced is the answer when the producer has a newer epoch
-// or is in its next transaction. ErrReplaced is the answer to a coordinator that another one has followed.
+// EndTransaction ends a transaction, as its coordinator demands. The answer comes when the marker is committed. ErrFenced is the answer when the producer has a newer epoch,
+// ErrOtherTransaction when it is in another transaction. ErrReplaced is the answer to a coordinator that another one has followed.
 func (t *Term[E]) EndTransaction(ctx context.Context, m Marker) *Request {
 	return t.ask(ctx, asked[E]{marker: &m, of: &m.Transaction, stamp: NewStamp(m.CoordinatorEpoch, m.Number), ticket: Ticket(t.tickets.Add(1))})
 }
@@ -268,8 +268,11 @@ func (t *Term[E]) refuses(a asked[E]) error {
 	if a.of == nil {
 		return nil
 	}
-	if t.fenced(*a.of) || a.marker != nil && a.stamp.Misses(t.stamps[a.of.ProducerID]) {
+	if t.fenced(*a.of) {
 		return ErrFenced
+	}
+	if a.marker != nil && a.stamp.Misses(t.stamps[a.of.ProducerID]) {
+		return ErrOtherTransaction
 	}
 	if a.marker != nil && t.replaced(a.marker) {
 		return ErrReplaced

@@ -95,8 +95,8 @@ func (p *producer) check(b *batchInfo, known bool) verdict {
 			ErrCoordinatorFenced, b.producer, b.coordinator.Epoch(), p.coordinator.Epoch())}
 	}
 	if b.marker && p.open && b.coordinator.Misses(p.coordinator) {
-		return verdict{err: fmt.Errorf("%w: producer %d, a late marker of transaction %d, the partition is in %d",
-			ErrInvalidProducerEpoch, b.producer, b.coordinator.Number(), p.coordinator.Number())}
+		return verdict{err: fmt.Errorf("%w: %w: producer %d, a marker of transaction %d, the partition is in %d",
+			ErrInvalidProducerEpoch, coordinator.ErrOtherTransaction, b.producer, b.coordinator.Number(), p.coordinator.Number())}
 	}
 	if b.control {
 		p.acceptMarker(b)
