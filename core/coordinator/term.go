@@ -292,9 +292,9 @@ func (t *Term[E]) fenced(of Transaction) bool {
 	return of.Epoch < epoch
 }
 
-// replaced tells whether a later transaction coordinator has ended a transaction of the producer.
+// replaced reports whether a later transaction coordinator has begun or ended a transaction of the producer.
 func (t *Term[E]) replaced(m *Marker) bool {
-	latest := max(t.log.Coordinator(m.ProducerID), t.backlog.epochs[m.ProducerID].coordinator)
+	latest := max(t.log.Coordinator(m.ProducerID), t.backlog.epochs[m.ProducerID].coordinator, t.stamps[m.ProducerID].Epoch())
 	return m.CoordinatorEpoch > 0 && m.CoordinatorEpoch < latest
 }
 

@@ -62,7 +62,9 @@ func (s *transcript) run(d *datadriven.TestData) {
 	if d.HasArg("number") { // of the transaction at its coordinator
 		var number int32
 		d.ScanArgs(s.t, "number", &number)
-		s.stamp = NewStamp(1, number)
+		epoch := int32(1)
+		d.MaybeScanArgs(s.t, "coordinator", &epoch)
+		s.stamp = NewStamp(epoch, number)
 	}
 	wait, _ := time.ParseDuration(text("by") + text("ttl"))
 	switch d.Cmd {
