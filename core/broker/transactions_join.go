@@ -75,9 +75,15 @@ func (t *transactions) askJoin(ctx context.Context, q *joinRequest) *joinAnswer 
 	return a
 }
 
-// joinHere asks this node's coordinator.
+// joinHere asks this node's coordinator. Adding partitions writes to the log, which proves the leadership. A
+// verification writes nothing, so a majority must confirm it: a deposed coordinator would admit records to a
+// transaction that its successor has ended.
 func (t *transactions) joinHere(ctx context.Context, q *joinRequest) *joinAnswer {
-	a := answerOf(ctx, t.Ask(ctx, q.ID, func(ticket coordinator.Ticket) txn.Event {
+	wait := answerOf[txn.JoinResponse]
+	if q.Verify {
+		wait = verifiedAnswerOf[txn.JoinResponse]
+	}
+	a := wait(ctx, t.Ask(ctx, q.ID, func(ticket coordinator.Ticket) txn.Event {
 		return txn.Join{
 			Ticket: ticket, ID: q.ID, Producer: txn.Producer{ProducerID: q.ProducerID, Epoch: q.Epoch}, Partitions: q.Partitions, Version: q.Version, Verify: q.Verify,
 		}

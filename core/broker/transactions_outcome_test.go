@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"sluice/core/coordinator"
 	"sluice/core/kafka/kcode"
+	"sluice/core/meta"
 	"sluice/core/partition"
 	"sluice/core/record"
 	"sluice/core/txn"
@@ -108,5 +110,50 @@ func TestRejectedMarkerIsNoSuccess(t *testing.T) {
 	}
 	if transactions.hasMarker(ctx, &obsolete, kcode.InvalidProducerEpoch) {
 		t.Error("the rejection by a node of an earlier release is a success")
+	}
+}
+
+// isolatedNode believes that it leads its partitions, but no majority confirms it.
+type isolatedNode struct{ coordinatorNode }
+
+type isolatedLog struct{ coordinator.Log }
+
+func (n isolatedNode) Lead(ctx context.Context, topic coordinator.TopicID, index int32) (coordinator.Log, error) {
+	l, err := n.coordinatorNode.Lead(ctx, topic, index)
+	return isolatedLog{l}, err
+}
+
+func (isolatedLog) Verify(context.Context) error { return coordinator.ErrNotCoordinator }
+
+// TestIsolatedCoordinatorVerifiesNothing: its successor may have ended the transaction that it still sees as open.
+func TestIsolatedCoordinatorVerifiesNothing(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("readings", 1, nil)
+	b, cl := c.nodes[0].broker, c.transactional("tx", olderClient())
+	if err := cl.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	writeWithin(t, cl, "readings", "A", 0)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	id, epoch, err := cl.ProducerID(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	isolated := &transactions{b: b, Coordinators: coordinator.New(coordinator.Options[txn.Event]{
+		Topic: meta.TransactionTopic, Node: isolatedNode{coordinatorNode{b}}, Now: time.Now, Logger: b.log,
+		Metrics: newTransactionMetrics(nil).runtime,
+		Machine: func(at coordinator.Place) coordinator.Machine[txn.Event] { return txn.New(txn.Config{}, at.Epoch) },
+	})}
+	ended := make(chan error, 1)
+	go func() { ended <- isolated.Run(ctx) }()
+	defer func() { cancel(); <-ended }()
+	c.await("the coordinator to load", func() bool { _, err := isolated.Of("tx"); return err == nil })
+	q := &joinRequest{ID: "tx", ProducerID: id, Epoch: epoch, Partitions: []txn.Partition{{Topic: "readings"}}, Verify: true}
+	if got := isolated.joinHere(ctx, q).Code; got != kcode.NotCoordinator {
+		t.Errorf("the isolated coordinator returned %s, want NOT_COORDINATOR", kcode.Name(got))
+	}
+	if got := b.transactions().joinHere(ctx, q).Code; got != kcode.None {
+		t.Errorf("the coordinator returned %s", kcode.Name(got))
 	}
 }
