@@ -55,6 +55,7 @@ func (g *Group) start() (r *replica, err error) {
 		store: &guardedStore{Store: g.log, fail: g.fail, stored: g.news.tell},
 	}
 	r.trans = newTransport(g)
+	r.trans.replica = r
 	r.store.early = r.trans.sendEarly
 	trans := r.trans // r is nil when an error is returned
 	defer func() {

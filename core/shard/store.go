@@ -23,6 +23,7 @@ type guardedStore struct {
 	// early sends followers what is about to be written, and returns it; it must not block.
 	early   func([]*raft.Log) []*raft.Log
 	writing atomic.Pointer[[]*raft.Log] // what early has returned, until it is stored
+	gate    termGate
 }
 
 // StoreLogs implements raft.LogStore.
@@ -94,6 +95,9 @@ func (s *guardedStore) isWritten(index uint64, l *raft.Log) bool {
 
 // SetUint64 implements raft.StableStore.
 func (s *guardedStore) SetUint64(key []byte, val uint64) error {
+	if string(key) == "CurrentTerm" {
+		s.gate.raise(val)
+	}
 	err := s.Store.SetUint64(key, val)
 	if err != nil && s.running.Load() && string(key) == "CurrentTerm" {
 		s.die(err)

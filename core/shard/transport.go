@@ -29,6 +29,8 @@ type transport struct {
 	g      *Group
 	stream *stream
 
+	replica *replica // that uses this transport; complete once ready is closed
+
 	ready    chan struct{} // the group knows its replica
 	appends  chan raft.RPC // received in frames
 	out      chan raft.RPC // to Raft
@@ -250,22 +252,26 @@ const (
 // SetHeartbeatHandler implements raft.Transport.
 func (t *transport) SetHeartbeatHandler(fn func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		answer := make(chan raft.RPCResponse, 1)
-		fn(raft.RPC{Command: rpc.Command, RespChan: answer})
 		select {
-		case r := <-answer:
-			if a, ok := r.Response.(*raft.AppendEntriesResponse); ok {
-				a.RPCHeader.Addr = []byte(t.mark())
-				if t.g.rest.lasts(time.Now()) {
-					a.RPCHeader.ID = []byte(markRests)
-				}
-			}
-			rpc.RespChan <- r
-			t.postpone(r)
-			t.g.standIfAsked(rpc)
-		default: // the library ignores heartbeats while it shuts down
-			rpc.Respond(&raft.AppendEntriesResponse{}, errStopping)
+		case <-t.ready:
+		default: // the library is still starting
+			rpc.RespChan <- failedHeartbeat(errStopping)
+			return
 		}
+		r := t.replica.handleHeartbeat(rpc.Command.(*raft.AppendEntriesRequest), fn)
+		if r.Error != nil {
+			rpc.RespChan <- r
+			return
+		}
+		if a, ok := r.Response.(*raft.AppendEntriesResponse); ok {
+			a.RPCHeader.Addr = []byte(t.mark())
+			if t.g.rest.lasts(time.Now()) {
+				a.RPCHeader.ID = []byte(markRests)
+			}
+		}
+		rpc.RespChan <- r
+		t.postpone(r)
+		t.g.standIfAsked(rpc)
 	})
 }
 
