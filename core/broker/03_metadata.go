@@ -108,7 +108,7 @@ func (m *metadata) awaitLeaders(ctx context.Context) {
 	image, shards := m.b.ctl.Image(), make(map[meta.ShardID]bool)
 	for i := range m.req.Topics {
 		t := image.TopicByID(meta.TopicID(m.req.Topics[i].TopicID))
-		if name := m.req.Topics[i].Topic; name != nil {
+		if name := m.req.Topics[i].Topic; name != nil && !m.byID(&m.req.Topics[i]) {
 			t = image.Topic(*name)
 		}
 		if t == nil {
@@ -163,11 +163,16 @@ func (m *metadata) nodes() {
 	}
 }
 
+// byID reports whether a topic is requested by its id. Its name is then null, or empty as the Java client sends it.
+func (m *metadata) byID(in *kmsg.MetadataRequestTopic) bool {
+	return m.version >= 12 && (in.Topic == nil || *in.Topic == "" && in.TopicID != [16]byte{})
+}
+
 // asked answers for one topic of the request.
 func (m *metadata) asked(in *kmsg.MetadataRequestTopic) {
 	id := meta.TopicID(in.TopicID)
 	switch {
-	case m.version >= 12 && in.Topic == nil:
+	case m.byID(in):
 		if t := m.image.TopicByID(id); t != nil {
 			m.topic(t)
 			return

@@ -196,3 +196,30 @@ func TestApiVersions(t *testing.T) {
 		t.Errorf("a client's name with a blank: %+v", resp.ErrorCode)
 	}
 }
+
+// TestMetadataByIDWithEmptyName: the Java client sends an empty name with a topic id, where others send null.
+func TestMetadataByIDWithEmptyName(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("open", 1, nil)
+	c.create("secret", 1, nil)
+	conn := dialRaw(t, c.nodes[0].kafka)
+	open, secret := conn.topicID("open"), conn.topicID("secret")
+	c.grant(append(everything("User:ANONYMOUS", "127.0.0.1"), denied(kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "secret"))...)
+	for _, want := range []struct {
+		id   [16]byte
+		code int16
+		name string
+	}{
+		{open, kcode.None, "open"},
+		{secret, kcode.TopicAuthorizationFailed, ""},
+		{[16]byte{9}, kcode.UnknownTopicID, ""},
+		{[16]byte{}, kcode.InvalidTopic, ""},
+	} {
+		req := metadataRequest(12, "")
+		req.Topics[0].TopicID = want.id
+		got := ask[*kmsg.MetadataResponse](conn, req).Topics
+		if len(got) != 1 || got[0].ErrorCode != want.code || text(got[0].Topic) != want.name || got[0].TopicID != want.id {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
