@@ -95,12 +95,12 @@ func (b *Broker) consumerHeartbeatEvent(t coordinator.Ticket, r *kafka.Request, 
 		e.Owned = &set
 	}
 	e.Full = req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && req.Topics != nil
-	if rights := b.rights.of(b.ctl.Image()); !rights.Super(r.Principal) {
-		as := acl.Access{Principal: r.Principal, Host: r.Conn.Host(), Operation: toDescribe, Kind: kmsg.ACLResourceTypeTopic}
-		e.Readable = func(topic string) bool {
-			as.Name = topic
-			return rights.Allows(as)
-		}
+	as := acl.Access{Principal: r.Principal, Host: r.Conn.Host(), Operation: toDescribe, Kind: kmsg.ACLResourceTypeTopic}
+	// The ACLs are read when the pattern is matched, after groupTopics.Version. Read here, they could be older than that
+	// version, and the result would stay until the next change.
+	e.Readable = func(topic string) bool {
+		as.Name = topic
+		return b.rights.of(b.ctl.Image()).Allows(as)
 	}
 	return e
 }

@@ -154,3 +154,30 @@ func copyOnce(ctx context.Context, s *kgo.GroupTransactSession, end kgo.Transact
 	}
 	return err
 }
+
+// TestPatternFollowsACLs: a pattern is matched again when the member gains or loses the permission for a topic.
+func TestPatternFollowsACLs(t *testing.T) {
+	c := startCluster(t, 1)
+	c.create("r.open", 1, nil)
+	c.create("r.closed", 1, nil)
+	c.awaitCoordinator("g")
+	conn := dialRaw(t, c.nodes[0].kafka)
+	all := everything("User:ANONYMOUS", "127.0.0.1")
+	some := append(slices.Clone(all), denied(kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "r.closed"))
+	req := joinConsumers("g", "", "m")
+	req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, kmsg.StringPtr(`r\..*`)
+	for i, step := range []struct {
+		acls   []meta.Right
+		topics int
+	}{{some, 1}, {all, 2}, {some, 1}} {
+		c.grant(step.acls...)
+		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](conn, req)
+		if resp.ErrorCode != kcode.None || resp.Assignment == nil || len(resp.Assignment.Topics) != step.topics {
+			t.Fatalf("step %d: got %s and the assignment %+v, want %d topics", i, kcode.Name(resp.ErrorCode), resp.Assignment, step.topics)
+		}
+		req.MemberEpoch, req.Topics = resp.MemberEpoch, nil
+		for _, topic := range resp.Assignment.Topics {
+			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topic.TopicID, Partitions: topic.Partitions})
+		}
+	}
+}

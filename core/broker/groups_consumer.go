@@ -20,12 +20,12 @@ type groupTopics struct {
 	}
 }
 
-// Version changes with the topics, and not with each of the cluster's metadata.
+// Version changes with the topics, and with the ACLs, which decide the topics that a member's pattern can match.
 func (t *groupTopics) Version() uint64 {
 	image := t.b.ctl.Image()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.image == nil || !image.SameTopics(t.mu.image) {
+	if t.mu.image == nil || !image.SameTopics(t.mu.image) || image.RightsIndex() != t.mu.image.RightsIndex() {
 		t.mu.version++
 	}
 	t.mu.image = image
