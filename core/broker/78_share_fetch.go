@@ -199,16 +199,21 @@ func (f *shareFetch) claimAll(ctx context.Context) {
 	reads := f.session.reads
 	for i := range reads {
 		key := reads[(f.session.first+i)%len(reads)]
-		n, bytes := f.claim(ctx, key, left, room)
-		if left, room = left-n, room-bytes; left <= 0 || room <= 0 {
+		n, bytes, full := f.claim(ctx, key, left, room)
+		if full && n == 0 { // it comes first next time, or the smaller batches of other partitions could starve it
+			f.session.first = (f.session.first + i) % len(reads)
+			return
+		}
+		if left, room = left-n, room-bytes; left <= 0 || room <= 0 || full {
 			f.session.first = (f.session.first + i + 1) % len(reads)
 			return
 		}
 	}
 }
 
-// claim takes records of one partition into the answer.
-func (f *shareFetch) claim(ctx context.Context, key sharedKey, records int, bytes int64) (int, int64) {
+// claim takes records of one partition into the answer. It returns their number and size, and whether a further batch
+// did not fit.
+func (f *shareFetch) claim(ctx context.Context, key sharedKey, records int, bytes int64) (int, int64, bool) {
 	topic, code := f.b.topic("", key.topic)
 	if code == kcode.None && !f.b.may(f.r, toRead, kmsg.ACLResourceTypeTopic, topic.Name) {
 		code = kcode.TopicAuthorizationFailed
@@ -217,12 +222,12 @@ func (f *shareFetch) claim(ctx context.Context, key sharedKey, records int, byte
 	if code == kcode.None {
 		var p *sharePartition
 		if p, code = f.b.shares().deliver(ctx, f.of.group, topic, key.index); code == kcode.None {
-			got, code = p.claim(share.Claim{Member: f.of.member, Records: records, Whole: f.req.ShareAcquireMode == 0}, bytes, f.settings)
+			got, code = p.claim(share.Claim{Member: f.of.member, Records: records, Whole: f.req.ShareAcquireMode == 0}, bytes, f.found == 0, f.settings)
 			f.b.shares().note(f.session, p, got.got)
 		}
 	}
 	if code == kcode.None && len(got.got) == 0 {
-		return 0, 0
+		return 0, 0, got.full
 	}
 	out := f.partition(key)
 	out.ErrorCode = code
@@ -244,7 +249,7 @@ func (f *shareFetch) claim(ctx context.Context, key sharedKey, records int, byte
 	f.found += n
 	f.b.shares().metrics.delivered.Add(n)
 	f.b.metrics.fetchedBytes.Add(len(got.records))
-	return n, int64(len(got.records))
+	return n, int64(len(got.records)), got.full
 }
 
 // partition returns the answer for a partition.

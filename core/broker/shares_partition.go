@@ -308,10 +308,12 @@ func (p *sharePartition) awaitSaved(ctx context.Context, need uint64) int16 {
 type shared struct {
 	records []byte
 	got     []share.Batch
+	full    bool // the next batch did not fit into the response
 }
 
 // claim gives a member records that nobody has. Empty: there are none now. It reads a little first and then more, since it does not know how large the records are.
-func (p *sharePartition) claim(c share.Claim, bytes int64, s shareSettings) (all shared, code int16) {
+// Only the first batch of an empty response may exceed bytes (KIP-74).
+func (p *sharePartition) claim(c share.Claim, bytes int64, empty bool, s shareSettings) (all shared, code int16) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
 	piece, end := int64(shareReadMin), int64(0)
@@ -328,6 +330,9 @@ func (p *sharePartition) claim(c share.Claim, bytes int64, s shareSettings) (all
 			return shared{}, errorCode(err)
 		}
 		if err != nil || read.To == from {
+			break
+		}
+		if all.full = int64(len(batches.bytes)) > bytes && (!empty || len(all.got) > 0); all.full {
 			break
 		}
 		p.mu.Lock()
@@ -348,7 +353,7 @@ func (p *sharePartition) claim(c share.Claim, bytes int64, s shareSettings) (all
 
 func (all *shared) add(records []byte, got []share.Batch) {
 	if all.got == nil {
-		*all = shared{records, got}
+		*all = shared{records: records, got: got}
 		return
 	}
 	all.records, all.got = append(all.records, records...), append(all.got, got...)
