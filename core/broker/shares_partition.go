@@ -342,6 +342,9 @@ func (p *sharePartition) claim(c share.Claim, bytes int64, empty bool, s shareSe
 			records := batches.around(got)
 			all.add(records, got)
 			c.Records, bytes = c.Records-countRecords(got), bytes-int64(len(records))
+			if c.Continues = true; s.Isolated(got[0]) {
+				break
+			}
 		}
 		piece, end = min(2*piece, shareReadMax), read.To
 	}

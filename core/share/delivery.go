@@ -49,6 +49,8 @@ type Claim struct {
 	Member  string
 	Records int  // at most
 	Whole   bool // the rest of the last batch too, so that its bytes need not be sent twice
+	// Continues is set when the response already has records of this partition from an earlier read.
+	Continues bool
 }
 
 // The ways to acknowledge a record. The numbers are the protocol's.
@@ -109,6 +111,7 @@ func (d *Delivery) Next(l Limits) (int64, bool) {
 // Acquire gives a member available records of what was read, and returns them with the number of their deliveries.
 func (d *Delivery) Acquire(c Claim, r Read, l Limits, now time.Time) (got []Batch) {
 	defer d.trim()
+	r = d.isolate(c, r, l)
 	at, left := max(r.From, d.start), int64(c.Records)
 	for _, b := range r.Records {
 		if b.Last < at {
