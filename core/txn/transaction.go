@@ -144,6 +144,20 @@ func (c *Coordinator) fence(t *transaction, now time.Time) {
 	c.prepare(t, false, now)
 }
 
+// timeOut aborts a transaction that has been open for too long. With ByPartition it does so as if the producer had
+// aborted it, as in Kafka: the producer's own abort then counts as a repetition and returns the new epoch, and its
+// commit fails. A producer with the last epoch is fenced instead, because it would need a new producer id.
+func (c *Coordinator) timeOut(t *transaction, now time.Time) {
+	c.stats.TimedOut++
+	if t.version != ByPartition || t.exhausted() {
+		c.fence(t, now)
+		return
+	}
+	t.before = t.producer.Epoch
+	t.producer.Epoch++
+	c.prepare(t, false, now)
+}
+
 // complete ends a transaction whose partitions all know its outcome, and steps the requests that waited for that.
 func (c *Coordinator) complete(t *transaction, now time.Time) {
 	if t.state == PrepareCommit {
@@ -217,8 +231,7 @@ func (c *Coordinator) wake(t *transaction, now time.Time) {
 	t.waiting = slices.Delete(t.waiting, 0, late)
 	switch {
 	case t.state == Ongoing && !t.ends.After(now):
-		c.stats.TimedOut++
-		c.fence(t, now)
+		c.timeOut(t, now)
 		return
 	case t.state.prepared() && t.resend.due(now):
 		c.repeatMarkers(t)
