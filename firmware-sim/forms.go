@@ -54,7 +54,7 @@ func (s *sample) on() bool    { return s.power > 50 }
 func (s *sample) utc() string { return s.at.UTC().Format(time.RFC3339Nano) }
 
 var (
-	places = []string{"workshop", "greenhouse", "office", "cellar", "garage", "kitchen"}
+	places = []string{"workshop", "greenhouse", "office", "cellar", "garage", "pantry"}
 
 	indoorTemperature = Kind{"temperature", "Cel", func(h, _ float64) float64 { return 20 + 2*daily(h, 16) }, 0.8, 5, 40}
 	indoorHumidity    = Kind{"humidity", "%RH", func(h, _ float64) float64 { return 48 - 6*daily(h, 16) }, 3, 10, 100}

@@ -24,8 +24,8 @@ var formReadings = map[string]string{
 		shellies/shellyht-7A0002 temperature=21
 		shellies/shellyht-7A0002 humidity=48.5%`,
 	"zigbee2mqtt": `zigbee2mqtt/garage battery=97% humidity=44.1% linkquality=134 temperature=20.6°C`,
-	"esphome": `esp-kitchen temperature=19.8
-		esp-kitchen switch.fan=true`,
+	"esphome": `esp-pantry temperature=19.8
+		esp-pantry switch.fan=true`,
 	"rtl_433":     `rtl_433/attic/events/Nexus-TH/1/171 battery_ok=1 temperature_C=20.2°C humidity=52%`,
 	"thingsstack": `v3/farm@ttn/devices/greenhouse humidity=46.4@ rssi=-92dBm@ snr=7.5dB@ temperature=20.5@`,
 	"chirpstack": `application/6f1c2a9e-3b47-4d58-9a60-0c5e7d21b8f4/device/a840410001810001` +
