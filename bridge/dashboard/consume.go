@@ -146,9 +146,12 @@ func (c *consumer) advance(r *kgo.Record) (again bool) {
 func (c *consumer) take(r *kgo.Record) {
 	now, again := c.model.now(), c.advance(r)
 	m, result := c.decoder.Decode(r)
-	first, refusal := c.model.add(&message{result.Readings, history.ArrivalOf(m, result, now), again})
+	in := message{readings: result.Readings, Arrival: history.ArrivalOf(m, result, now), again: again}
+	first, refusal := c.model.add(&in)
 	if refusal != nil {
 		c.undecoded.Add(m, result, "readings are not shown: "+refusal.Error(), now)
+	} else if in.conflict != "" {
+		c.undecoded.Add(m, result, in.conflict, now)
 	} else {
 		c.undecoded.Observe(m, result, now)
 	}

@@ -279,6 +279,7 @@ func TestFrenchReasons(t *testing.T) {
 	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrSenderShare)
 	for _, pattern := range []string{
 		"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go",
+		"bridge/dashboard/model.go",
 	} {
 		names, _ := fs.Glob(os.DirFS("../.."), pattern) // the patterns are valid
 		for _, name := range names {
@@ -298,5 +299,33 @@ func TestFrenchReasons(t *testing.T) {
 		if !strings.Contains(source, string(phrase[1])) {
 			t.Errorf("no message contains %q", phrase[1])
 		}
+	}
+}
+
+func TestAZoneWithTwoUnits(t *testing.T) {
+	b := newBench(t, Options{})
+	b.send("a", "city/cold/t/1", "4 °C")
+	b.send("b", "city/cold/t/2", `{"value":4,"unit":"Cel"}`)
+	b.send("c", "city/cold/t/3", "39.2 °F")
+	var s Status
+	const want = `measure "t": the average of zone "cold" mixes the units °F, Cel; convert one with a mapping`
+	if b.get("/status", &s); len(s.Undecoded) != 1 || s.Undecoded[0].Count != 1 || s.Undecoded[0].Reason != want {
+		t.Errorf("undecoded: %+v", s.Undecoded)
+	}
+
+	// The fix also corrects the points that browsers have already.
+	b.now = b.now.Add(time.Minute)
+	b.send("a", "city/cold/t/1", "5 °C")
+	b.model.step()
+	b.remap(`mappings: [{match: {filter: city/cold/t/3}, fields: {t: {offset: -35.2, unit: °C}}}]`)
+	var averages []float64
+	for _, p := range b.model.step().Series[0].Points {
+		averages = append(averages, p.Average)
+	}
+	if s = (Status{}); !cmp.Equal(averages, []float64{4, 5}) {
+		t.Errorf("averages after the fix: %v", averages)
+	}
+	if b.get("/status", &s); len(s.Undecoded) != 0 {
+		t.Errorf("undecoded after the fix: %+v", s.Undecoded)
 	}
 }

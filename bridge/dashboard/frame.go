@@ -103,7 +103,7 @@ func (m *model) step() frame {
 		s.fresh = false
 	}
 	for _, z := range m.charted {
-		z.changed = false
+		z.changed, z.revised = false, false
 	}
 	clear(m.changed)
 	m.zonesChanged, m.cardsChanged = false, false
@@ -141,7 +141,11 @@ func (m *model) frameLocked(points int, layout bool) frame {
 	shown := map[string]int{}
 	for _, z := range m.charted {
 		if shown[z.zone]++; layout || z.changed {
-			f.Series = append(f.Series, seriesOut{z.zone, z.measure, z.unit, z.points(points)})
+			n := points
+			if z.revised {
+				n = bucketCount
+			}
+			f.Series = append(f.Series, seriesOut{z.zone, z.measure, z.unit, z.points(n)})
 		}
 	}
 	if layout {

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -81,7 +82,8 @@ type series struct {
 type message struct {
 	readings []payload.Reading
 	history.Arrival
-	again bool // it was counted before a reload
+	again    bool   // it was counted before a reload
+	conflict string // set by add if a unit differs from that of the zone
 }
 
 func newModel() *model {
@@ -113,8 +115,12 @@ func (m *model) add(in *message) (first bool, refusal error) {
 		first = first || s.generation != m.generation
 		current := m.updateLocked(s, r, in)
 		v, numeric := r.Value.Float()
-		if s.zone == nil || !numeric || in.again && !s.fresh {
+		if s.zone == nil || !numeric {
 			continue
+		}
+		if s.zone.revised = s.zone.revised || in.again; payload.UnitsConflict(s.zone.unit, r.Unit) {
+			in.conflict = fmt.Sprintf("measure %q: the average of zone %q mixes the units %s, %s; convert one with a mapping",
+				payload.Abbreviate(r.Measure), payload.Abbreviate(r.Zone), r.Unit, s.zone.unit)
 		}
 		if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() < clockTolerance {
 			s.zone.add(min(r.Time, now.UnixMilli()), v)
@@ -244,6 +250,11 @@ func (m *model) reload(list *devicelist.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.generation, m.cardsChanged = m.generation+1, true
+	for _, z := range m.zones {
+		for _, measure := range z.measures {
+			measure.clear() // the records are decoded again
+		}
+	}
 	for _, d := range m.devices {
 		row, _ := list.Lookup(d.id)
 		d.setName(row.Name)

@@ -66,6 +66,8 @@ type zoneMeasure struct {
 	buckets *[bucketCount]bucket // a ring by time; nil without a chart
 	newest  int64                // bucket number = time / bucketLength
 	changed bool                 // since the last frame
+	revised bool                 // older points have changed too
+	cleared bool                 // the unit is from earlier mappings
 }
 
 type bucket struct {
@@ -94,8 +96,9 @@ func (m *model) joinZoneLocked(s *series) {
 		s.zone.devices++
 		m.zonesChanged = true
 	}
-	if s.zone != nil && s.Unit != "" {
-		s.zone.unit = s.Unit
+	// Of conflicting units, the zone keeps the first.
+	if z := s.zone; z != nil && s.Unit != "" && (z.devices == 1 || z.cleared || !payload.UnitsConflict(z.unit, s.Unit)) {
+		z.unit, z.cleared = s.Unit, false
 	}
 }
 
@@ -133,6 +136,12 @@ func (m *model) selectChartsLocked() {
 	slices.SortFunc(m.charted, func(a, b *zoneMeasure) int {
 		return cmp.Or(cmp.Compare(a.zone, b.zone), cmp.Compare(a.measure, b.measure))
 	})
+}
+
+func (z *zoneMeasure) clear() {
+	if z.cleared = true; z.buckets != nil {
+		clear(z.buckets[:])
+	}
 }
 
 // add puts a value into its bucket, unless that is older than the ring. The time must not be in the future.

@@ -14,6 +14,7 @@ import (
 // needs its own. The zero Decoder uses the built-in profiles.
 type Decoder struct {
 	Mappings *decode.Source
+	Explain  bool // see decode.Result.Explain
 
 	message payload.Message
 	result  decode.Result
@@ -21,7 +22,7 @@ type Decoder struct {
 
 // Decode returns the record as a message, and its readings. Both are valid until the next call.
 func (d *Decoder) Decode(r *kgo.Record) (*payload.Message, *decode.Result) {
-	d.message = MessageOf(r)
+	d.message, d.result.Explain = MessageOf(r), d.Explain
 	d.Mappings.Decoder().Decode(&d.message, &d.result)
 	return &d.message, &d.result
 }

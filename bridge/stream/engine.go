@@ -16,6 +16,8 @@ const (
 	groupsMax = 140_000
 	// keyBytesMax bounds the names of groups: what is longer is nobody's sensor.
 	keyBytesMax = 1000
+	// unitMemory is how long a group keeps its unit without readings. It covers sensors that report hourly.
+	unitMemory = 2 * time.Hour
 	// forgetAfter is how long after its last reading a group is forgotten, or two windows if that is longer. Its alert ends with it.
 	forgetAfter = 7 * 24 * time.Hour
 )
@@ -142,6 +144,7 @@ func (e *Engine) put(m *message, s *sample) {
 		e.skip(s.rule, SkipLate, s.from.Device)
 		return
 	}
+	e.separateByUnit(s)
 	if old := e.inherit(m, s); old != nil {
 		e.feed(old, m, s)
 	} else if g := e.groupOf(m, s); g != nil {
@@ -149,6 +152,22 @@ func (e *Engine) put(m *message, s *sample) {
 		e.attribute(g, m, s)
 	} else {
 		e.skip(s.rule, SkipRefused, s.from.Device)
+	}
+}
+
+// separateByUnit moves a sample into a group of its device if its unit conflicts with that of the devices in its zone or
+// topic. A group that has had no reading for unitMemory takes any unit.
+func (e *Engine) separateByUnit(s *sample) {
+	if s.unit == "" || s.group.Device != "" || s.group.Key != "" || s.counts() {
+		return
+	}
+	g := s.last
+	if g == nil || g.gone || g.groupKey != s.group {
+		g = e.groups[s.rule][s.group]
+	}
+	if g != nil && payload.UnitsConflict(g.unit, s.unit) && e.now-g.heard < max(unitMemory, s.Window).Milliseconds() {
+		s.group, s.legacy = groupKey{Zone: s.from.Zone, Measure: s.from.Measure, Device: s.from.Device}, false
+		e.note(s.rule, SkipUnit, s.from.Device)
 	}
 }
 

@@ -129,3 +129,22 @@ func TestMappingsReloadInARunningStream(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestUnitsAreNotAveragedTogether(t *testing.T) {
+	e := NewEngine("t", []Rule{
+		{Name: "warm", Topic: "t", Above: number64(8)},
+		{Name: "typo", Topic: "t", Zones: []string{"Cold"}, Above: number64(8)},
+	})
+	for i, value := range []string{"4 °C", `{"value":4,"unit":"Cel"}`, "39.2 °F", "5"} {
+		e.Add(Record{Offset: int64(i), Key: fmt.Sprint("city/cold/t/d", i), Value: []byte(value), Time: began.UnixMilli()})
+	}
+	if diff := cmp.Diff([]string{"d2 (t in cold): average 39.2 °F, above 8"}, texts(e)); diff != "" {
+		t.Error(diff)
+	}
+	if s := e.Skipped(); len(s) != 1 || s[0].Reason != SkipUnit || !slices.Equal(s[0].Names, []string{"d2"}) {
+		t.Errorf("skipped: %v", s)
+	}
+	if got := e.Unused(); !slices.Equal(got, []string{"typo"}) {
+		t.Errorf("rules without readings: %q", got)
+	}
+}

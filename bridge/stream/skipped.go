@@ -19,6 +19,7 @@ const (
 	SkipRefused      = "refused"
 	SkipNoField      = "no_field"
 	SkipUnrecognised = "unrecognised"
+	SkipUnit         = "other_unit"
 )
 
 // examplesMax limits the names that are kept for each rule and reason. They are examples for a person to read.
@@ -36,6 +37,8 @@ var skipTexts = map[string][2]string{
 		"narrow the rule's measures or devices, or ignore these devices with a mapping"},
 	SkipNoField: {"records without a number or boolean in the rule's field",
 		"check the field's path, or narrow the rule's devices or keys"},
+	SkipUnit: {"readings with another unit than their group's, and evaluated them by device",
+		"convert them with scale, offset and unit in a mapping"},
 	SkipUnrecognised: {"records that were not recognised", "`sluice readings test` shows the reason"},
 }
 
@@ -83,6 +86,16 @@ func (e *Engine) note(r *rule, reason, name string) {
 			s.Names = append(s.Names, strings.Clone(name))
 		}
 	}
+}
+
+// Unused returns the rules that have no group, because no reading has matched them.
+func (e *Engine) Unused() (names []string) {
+	for _, r := range e.rules {
+		if len(e.groups[r]) == 0 {
+			names = append(names, r.Name)
+		}
+	}
+	return names
 }
 
 // Skipped returns what the rules did not evaluate since the engine started, in the order of the rules.

@@ -45,7 +45,7 @@ func alertTestCommand() *cobra.Command {
 	c.Flags().StringVar(&o.rule, "rule", "", "only this rule")
 	c.Flags().StringVar(&o.csv, "csv", "", "readings from this file and not from the rules' topics")
 	c.Flags().StringVar(&o.from, "from", "earliest", "where to begin: earliest, an offset, a time or how long ago, as consume --from takes them")
-	c.Flags().StringVar(&o.mappings, "mappings", "", mappingsUsage)
+	c.Flags().StringVar(&o.mappings, "mappings", "", testMappingsUsage)
 	c.Flags().BoolVar(&o.french, "french", false, "texts in French")
 	return c
 }
@@ -55,9 +55,9 @@ func (o *alertTest) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return hintConfig(err)
 	}
-	mappings, err := decode.Open(o.mappings)
+	mappings, err := openForTest(c, o.mappings)
 	if err != nil {
-		return hintConfig(err)
+		return err
 	}
 	t := newTry(rules, mappings.Decoder())
 	switch {
@@ -80,6 +80,10 @@ func (o *alertTest) run(c *cobra.Command, files []string) error {
 	for _, topic := range sortedKeys(t.engines) {
 		for _, skipped := range t.engines[topic].Skipped() {
 			fmt.Fprintln(c.ErrOrStderr(), skipped)
+		}
+		for _, rule := range t.engines[topic].Unused() {
+			fmt.Fprintf(c.ErrOrStderr(), "rule %q evaluated no readings: its patterns must match the zone, device and "+
+				"measure that `sluice readings test` shows, in the same case\n", rule)
 		}
 	}
 	return o.print(c, t.changes)

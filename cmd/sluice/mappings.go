@@ -9,8 +9,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
 	"sluice/cmd/internal/conf"
@@ -20,11 +22,26 @@ import (
 
 const mappingsUsage = "mappings file for decoding payloads (default: only the built-in profiles)"
 
+const testMappingsUsage = "mappings file (default: that of sluice dev, if it is in .data/dev)"
+
+// openForTest loads the mappings for a command that predicts what a bridge does.
+func openForTest(c *cobra.Command, path string) (*decode.Source, error) {
+	if dev := filepath.Join(".data", "dev", "mappings.yaml"); path == "" {
+		if _, err := os.Stat(dev); err == nil {
+			path = dev
+			fmt.Fprintln(c.ErrOrStderr(), "using", dev)
+		}
+	}
+	return decode.Open(path)
+}
+
+var mappingsList = regexp.MustCompile(`(?m)^mappings:\s+- `)
+
 // isMappingsFile reports whether a file is a mappings file. In the other kinds of file, "mappings" is a path.
 func isMappingsFile(name string) bool {
 	var top map[string]any
 	if text, err := os.ReadFile(name); err != nil || yaml.Unmarshal(text, &top) != nil {
-		return false
+		return mappingsList.Match(text)
 	}
 	_, hasList := top["mappings"].([]any)
 	_, hasPath := top["mappings"].(string)

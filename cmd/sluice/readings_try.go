@@ -46,7 +46,7 @@ func readingsTestCommand() *cobra.Command {
 	}
 	o.flags(c)
 	f := c.Flags()
-	f.StringVar(&o.mappings, "mappings", "", mappingsUsage)
+	f.StringVar(&o.mappings, "mappings", "", testMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "", "MQTT topic of the sample; without a sample, a filter for records")
 	f.StringVarP(&o.message, "message", "m", "", "payload of the sample")
 	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample; - for standard input")
@@ -58,7 +58,7 @@ func readingsTestCommand() *cobra.Command {
 }
 
 func (o *readingsTest) run(c *cobra.Command, topic []string) error {
-	source, err := decode.Open(o.mappings)
+	source, err := openForTest(c, o.mappings)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (o *readingsTest) run(c *cobra.Command, topic []string) error {
 	if err != nil {
 		return err
 	}
-	decoder := bridgereading.Decoder{Mappings: source}
+	decoder := bridgereading.Decoder{Mappings: source, Explain: true}
 	var all []testedMessage
 	failed := 0
 	for _, r := range records {
@@ -177,16 +177,17 @@ func (o *readingsTest) latest(c *cobra.Command, topic string) (found []*kgo.Reco
 
 // testedMessage is one message in the output of `readings test`.
 type testedMessage struct {
-	Source    string `json:"source"`
-	Partition *int32 `json:"partition,omitempty"`
-	Offset    *int64 `json:"offset,omitempty"`
-	Sample    string `json:"sample"`
-	SampleHex bool   `json:"sampleHex,omitempty"`
+	Source    string   `json:"source"`
+	Partition *int32   `json:"partition,omitempty"`
+	Offset    *int64   `json:"offset,omitempty"`
+	Sample    string   `json:"sample"`
+	SampleHex bool     `json:"sampleHex,omitempty"`
+	Unused    []string `json:"unusedFields,omitempty"`
 	decodedMessage
 }
 
 func testedOf(r *kgo.Record, result *decode.Result) testedMessage {
-	t := testedMessage{Source: result.Source, decodedMessage: decodedOf(result)}
+	t := testedMessage{Source: result.Source, Unused: result.Unused, decodedMessage: decodedOf(result)}
 	if t.Sample, t.SampleHex = undecoded.Sample(r.Value); r.Partition >= 0 {
 		t.Partition, t.Offset = &r.Partition, &r.Offset
 	}
@@ -210,6 +211,9 @@ func (t *testedMessage) print(c *cobra.Command, readings []payload.Reading) erro
 	row(facts, "mapping:", cmp.Or(t.Mapping, "none"))
 	for _, w := range t.Warnings {
 		row(facts, "skipped:", w)
+	}
+	if len(t.Unused) > 0 {
+		row(facts, "unused fields:", strings.Join(t.Unused, ", ")+" (in the mapping, but not in this message)")
 	}
 	if t.Ignored {
 		row(facts, "ignored:", "this message is not meant to contain readings")

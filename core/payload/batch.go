@@ -43,6 +43,8 @@ type Batch struct {
 	Named bool
 	// Ignored is set if the message is understood and is not meant to contain readings, such as a command.
 	Ignored bool
+	// LocalTime is the first time without an offset that was taken to be the present, or 0.
+	LocalTime int64
 	// Filter selects the measures to keep. The others are dropped without a warning. It may be nil.
 	Filter func(measure string) bool
 

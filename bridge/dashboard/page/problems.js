@@ -12,6 +12,7 @@
 const problemsRefreshMs = 2000;
 /** @type {Problems} */
 let problems = { undecoded: [], mappings: { mappings: 0, devices: 0 }, history_left_out: { text: 0 } };
+let received = false;
 
 async function loadProblems() {
   if (byId("inside").hidden || document.body.dataset.view !== "overview") return;
@@ -19,6 +20,7 @@ async function loadProblems() {
   const copying = selection && !selection.isCollapsed && byId("problems").contains(selection.anchorNode);
   if (copying || JSON.stringify(fresh) === JSON.stringify(problems)) return;
   problems = fresh;
+  received = true;
   drawProblems();
 }
 function drawProblems() {
@@ -30,7 +32,7 @@ function drawProblems() {
   drawEntries("omitted", problems.history || []);
   byId("problems").hidden = !byId("problems").querySelector(":scope > :not([hidden])");
   const counts = { file: m.file, n: whole(m.mappings), devices: whole(m.devices), t: m.loaded && moment(m.loaded) };
-  const state = word(m.file ? "mappingsFile" : "mappingsNone", counts);
+  const state = received ? word(m.file ? "mappingsFile" : "mappingsNone", counts) : "";
   setText("decoding", text ? `${state} ${word("textOmitted", { n: whole(text) })}` : state);
   drawEmpty();
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -139,10 +140,16 @@ func (c *compiler) compileFormat() {
 	}
 }
 
+// wrongPlaceholder matches the placeholders of other tools, which would give all devices the same name.
+var wrongPlaceholder = regexp.MustCompile(`(?:^|[^$])\{([\w:.-]+)\}|\$(\w+)`)
+
 func (c *compiler) template(setting, text string) template {
 	t, err := parseTemplate(text)
 	if err != nil {
 		c.fail("invalid %s %q: %v", setting, text, err)
+	}
+	if wrong := wrongPlaceholder.FindStringSubmatch(text); wrong != nil {
+		c.fail("invalid %s %q: write the placeholder as ${%s}", setting, text, wrong[1]+wrong[2])
 	}
 	c.used = append(c.used, t.fields()...)
 	return t
@@ -162,13 +169,14 @@ func (c *compiler) compileFields() {
 		if stars := strings.Count(rule.Name, "*"); stars > 1 || stars == 1 && strings.Count(rule.pattern, "*") != 1 {
 			c.fail("invalid name %q of field %q: a name may contain one * if the pattern has exactly one", rule.Name, rule.pattern)
 		}
-		if sum := *cmp.Or(rule.Scale, new(1.0)) + rule.Offset; math.IsNaN(sum) || math.IsInf(sum, 0) {
-			c.fail("invalid scale or offset of field %q: use a finite number", rule.pattern)
+		if scale := *cmp.Or(rule.Scale, new(1.0)); scale == 0 || !(math.Abs(scale+rule.Offset) <= payload.NumberMax) {
+			c.fail("invalid scale or offset of field %q: use a finite number, and a scale other than 0", rule.pattern)
 		}
+		c.hasValues = c.hasValues || len(rule.Values) > 0
 		rule.values = map[string]payload.Value{}
 		for _, from := range slices.Sorted(maps.Keys(rule.Values)) {
 			to, _, numeric := payload.ParseScalar(rule.Values[from])
-			if !numeric {
+			if !numeric && rule.Values[from] != "" { // null drops the reading
 				to = payload.String(rule.Values[from])
 			}
 			if v, _, ok := payload.ParseScalar(from); ok {
@@ -185,6 +193,8 @@ func (c *compiler) compilePaths() {
 	for _, path := range slices.Concat(paths, c.Match.Has, c.Select, c.Exclude, c.Text, List{c.Root}) {
 		if strings.Contains(path, "${") || strings.HasPrefix(path, "$.") || strings.HasPrefix(path, ".") {
 			c.fail("invalid path %q: write field names separated by dots, such as data.0.temperature", path)
+		} else if strings.Contains(path, ", ") {
+			c.fail("invalid path %q: write a list in brackets, such as [%s]", path, path)
 		}
 	}
 	c.omitted = slices.Clone(c.Exclude)

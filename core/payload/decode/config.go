@@ -69,7 +69,7 @@ type FieldRule struct {
 	Unit   string            `yaml:"unit"` // template
 	Scale  *float64          `yaml:"scale"`
 	Offset float64           `yaml:"offset"` // added after the scale is applied
-	Values map[string]string `yaml:"values"` // replacements, such as open: true
+	Values map[string]string `yaml:"values"` // replacements, such as open: true; null drops the reading
 }
 
 // recordTime is the value of Mapping.Time that selects the record's timestamp.
@@ -131,7 +131,7 @@ var (
 func explainYAML(err error) error {
 	typeErr, ok := errors.AsType[*yaml.TypeError](err)
 	if !ok {
-		return fmt.Errorf("invalid YAML: %s (quote values that contain ${…}, #, * or a colon)",
+		return fmt.Errorf("invalid YAML: %s (indent with spaces, and quote values that contain ${…}, #, *, %% or a colon)",
 			strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	var all []error

@@ -8,7 +8,9 @@ package decode
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -43,6 +45,9 @@ type Result struct {
 	Mapping string
 	// Source is the MQTT topic. Without one it is the record's key, or else the core topic.
 	Source string
+	// Explain makes Decode fill in Unused: the patterns under "fields" of a user's mapping that matched no measure.
+	Explain bool
+	Unused  []string
 
 	in       payload.Input
 	arena    payload.Arena
@@ -78,7 +83,7 @@ var (
 func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.Reset()
 	out.arena.Reset()
-	out.Err, out.Format, out.Mapping, out.detected, out.parseErr = nil, "", "", false, nil
+	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil
 	out.in = payload.Input{Message: *m, Timezone: d.timezone}
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
@@ -95,10 +100,14 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 		d.devices.Apply(&out.Readings[0])
 		return
 	}
+	if out.Explain && slices.Contains(d.mappings, mp) {
+		out.Unused = slices.Sorted(maps.Keys(mp.Fields))
+	}
 	if err := mp.decode(out); err != nil {
 		out.Readings, out.Err = out.Readings[:0], err
 	}
 	d.finish(out)
+	out.reportCollision()
 	if len(out.Readings) > 0 || out.Ignored && out.Err == nil {
 		out.Ignored = len(out.Readings) == 0
 		return
@@ -209,7 +218,7 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 	format := mp.format
 	if format == nil {
 		format = out.format
-		if _, ok := format.(payload.Syntax); !ok && mp.program != nil {
+		if _, ok := format.(payload.Syntax); !ok && mp.program != nil || format == nil && mp.hasValues {
 			format = plain.Text{}
 		}
 	}
@@ -285,6 +294,10 @@ func (d *Decoder) finish(out *Result) {
 	kept, single := 0, !out.Partial && !out.Named
 	for i := range out.Readings {
 		r := &out.Readings[i]
+		if r.Value.Kind() == payload.None { // a mapping has replaced it with null
+			out.Partial, single = true, false
+			continue
+		}
 		d.devices.Apply(r)
 		if reason := r.Check(); reason != "" {
 			out.Warn("measure %q: %s", payload.Abbreviate(r.Measure), reason)

@@ -112,8 +112,15 @@ func TestObjects(t *testing.T) {
 		{"plant/7/pressure", `{"value":2,"unit":"bar","quality":"Uncertain","max":3,"battery":90}`,
 			`plant/7 | pressure = 2 bar quality:uncertain *
 			plant/7 | pressure.max = 3
-			plant/7 | battery = 90`},
-		{"plant/7/pressure", `{"value":null,"battery":90}`, "plant/7 | battery = 90"},
+			plant/7/pressure | battery = 90`},
+		{"plant/7/pressure", `{"value":null,"battery":90}`, "plant/7/pressure | battery = 90"},
+		{"s", `[{"name":"F1","type":"t","value":-18},{"name":"F1","type":"rh","value":60}]`,
+			"s | F1.t = -18 [{type t}]\ns | F1.rh = 60 [{type rh}]"},
+		{"s", `[{"name":"F1","value":-18},{"name":"F1","value":60}]`,
+			"s | F1 = -18 *\ns | F1 = 60 *\nwarning: measure \"F1\" has several values with the same time"},
+		{"m/1", `{"e":{"kwh":"12,345","t":"error","status":"error"},"a":1}`, `m/1 | a = 1
+			warning: field "e.kwh": ambiguous number "12,345": send it without a comma
+			warning: field "e.t": invalid value "error"`},
 		{"plant/7/mode", `{"value":"auto"}`, `plant/7 | mode = "auto" *`},
 		{"m/1", `{"temp":{"value":21,"unit":"C"},"rh":{"v":50,"u":"%"}}`, "m/1 | temp = 21 C\nm/1 | rh = 50 %"},
 		{"m/1", `{"temp":21,"temp_unit":"C","rh":50}`, "m/1 | temp = 21 C\nm/1 | rh = 50"},
@@ -141,9 +148,13 @@ func TestTimesAndIdentifiersAreNotMeasures(t *testing.T) {
 		{"m/1", `{"timestamp":"1797760800123456789","a":1}`, "m/1 | a = 1 @2026-12-20T10:00:00.123Z *"},
 		{"m/1", `{"meta":{"ts":1797760800},"a":1}`, "m/1 | a = 1 @2026-12-20T10:00:00Z *"},
 		{"m/1", `{"date":"2026-12-20","time":"10:00:00Z","a":1}`, "m/1 | a = 1 @2026-12-20T10:00:00Z *"},
+		{"m/1", `{"utc_time":"2026-12-20 10:00:00","a":1}`, "m/1 | a = 1 @2026-12-20T10:00:00Z *"},
+		{"m/1", `[{"time":"2026-12-20 11:07:00","a":1},{"time":"2026-12-20 12:07:00","a":2}]`, `m/1 | a = 1 *
+			m/1 | a = 2 *
+			warning: field "time": the time has no offset; set "timezone" in the mappings file; the record's time is used`},
 		// A local time that agrees with the record's time loses nothing. Any other ambiguous time is reported.
 		{"m/1", `{"time":"2026-12-20 13:06:58","a":1}`, "m/1 | a = 1 *"},
-		{"m/1", `{"time":"2026-12-18 09:00:00","a":1}`, `m/1 | a = 1 *
+		{"m/1", `{"time":"2026-12-20 11:52:00","a":1}`, `m/1 | a = 1 *
 			warning: field "time": the time has no offset; set "timezone" in the mappings file; the record's time is used`},
 		{"m/1", `{"time":"1970-01-01T00:00:09Z","a":1}`, `m/1 | a = 1 *
 			warning: field "time": invalid time 1970-01-01T00:00:09Z: the device's clock is not set; the record's time is used`},

@@ -18,6 +18,8 @@ type mapping struct {
 	format   payload.Format // nil: detect
 	program  *program
 	timezone *time.Location
+	// hasValues is set if a field rule replaces values. A payload that is a word is then read as text.
+	hasValues bool
 
 	displayName                 template
 	device, measure, zone, unit template
@@ -153,17 +155,15 @@ func (mp *mapping) adjust(out *Result, r *payload.Reading, field string, e *expa
 			r.Labels = payload.WithLabel(r.Labels, l.Name, l.Value)
 		}
 	}
-	if field == "" {
-		field = "value"
+	if field == "" || field[0] == '.' {
+		field = "value" + field
 	}
 	for i := range mp.fields {
 		rule := &mp.fields[i]
-		if name := r.Measure; glob(rule.pattern, name) || glob(rule.pattern, field) {
-			if !glob(rule.pattern, name) {
-				name = field
-			}
-			rule.apply(r, name)
+		if name, statistic, ok := rule.match(r.Measure, field); ok {
+			rule.apply(r, name, statistic)
 			unit = cmp.Or(rule.unit.optional(&out.in, e.document), unit)
+			out.Unused = slices.DeleteFunc(out.Unused, func(pattern string) bool { return pattern == rule.pattern })
 			break
 		}
 	}
@@ -172,11 +172,30 @@ func (mp *mapping) adjust(out *Result, r *payload.Reading, field string, e *expa
 	}
 }
 
-func (rule *fieldRule) apply(r *payload.Reading, matched string) {
+// statistics are suffixes of measures that have the scale and the unit of the measure before them.
+var statistics = []string{".min", ".max", ".minimum", ".maximum", ".avg", ".average", ".mean", ".median"}
+
+// match returns the first of the names that the rule's pattern matches. The rule for a measure also applies to its
+// statistics.
+func (rule *fieldRule) match(names ...string) (matched, statistic string, ok bool) {
+	for _, name := range names {
+		if glob(rule.pattern, name) {
+			return name, "", true
+		}
+		if at := strings.LastIndexByte(name, '.'); at > 0 && slices.Contains(statistics, name[at:]) &&
+			glob(rule.pattern, name[:at]) {
+			return name[:at], name[at:], true
+		}
+	}
+	return "", "", false
+}
+
+func (rule *fieldRule) apply(r *payload.Reading, matched, statistic string) {
 	if rule.Name != "" {
 		// A * in the new name stands for what the * in the pattern matched.
 		prefix, suffix, _ := strings.Cut(rule.pattern, "*")
-		r.Measure = strings.Replace(rule.Name, "*", strings.TrimSuffix(strings.TrimPrefix(matched, prefix), suffix), 1)
+		star := strings.TrimSuffix(strings.TrimPrefix(matched, prefix), suffix)
+		r.Measure = strings.Replace(rule.Name, "*", star, 1) + statistic
 	}
 	if len(rule.values) > 0 {
 		if v, ok := rule.values[strings.ToLower(r.Value.String())]; ok {

@@ -59,6 +59,11 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"t1":403,"bat_mv":3301,"n":9007199254740993}`, "m | temperature = 0.3 Cel\nm | bat = 3.301 V\nm | n = 9007199254740993"},
 			{"m/t1", "500", "m | temperature = 10 Cel *"},
 		},
+		`fields: {t1: {name: t, scale: 0.1, values: {-32768: null}}, door: {values: {open: true}}}`: {
+			{"m", `{"t1":{"value":215,"max":230,"count":9}}`, "m | t = 21.5\nm | t.max = 23\nm | t1.count = 9"},
+			{"m", `{"t1":-32768,"b":1}`, "m | b = 1"},
+			{"m/door", "open", "m | door = true *"},
+		},
 		`fields: {a: {scale: 1e99}}`: {{"m", `{"a":100,"b":1}`, "m | b = 1\nwarning: measure \"a\": number out of range"}},
 		`format: text, fields: {value: {values: {open: true, closed: false, "OFF": idle}}}`: {
 			{"m/door", "Open", "m | door = true *"}, {"m/door", "ajar", `m | door = "ajar" *`}, {"m/door", "OFF", `m | door = "idle" *`},
@@ -163,6 +168,10 @@ func TestInvalidMappings(t *testing.T) {
 		one + `fields: {t: {name: "*"}}`:            "a name may contain one *",
 		one + `device: "${serial}"`:                 "unknown placeholder ${serial}",
 		one + `device: "${0}"`:                      "unknown placeholder ${0}",
+		one + "device: f-{2}":                       "write the placeholder as ${2}",
+		one + "device: f-$2":                        "write the placeholder as ${2}",
+		one + "exclude: a, b":                       "such as [a, b]",
+		one + "fields: {t: {scale: 0}}":             "a scale other than 0",
 		one + `zone: "${1"`:                         "no closing brace",
 		one + "format: xml":                         `invalid format "xml": use auto, `,
 		one + "format: bytes":                       "requires a jq program",

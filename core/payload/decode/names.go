@@ -116,10 +116,16 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 	bare := out.Bare && (mp.measure == nil || mp.measure.usesTopic()) && !(id != "" && endsWithLevel(out.Source, id))
 	device, main := out.defaults(bare)
 	device, main = clip(cmp.Or(names.device, device)), clip(cmp.Or(names.measure, main))
-	sender := clip(out.keyedSender())
+	// The fields beside a bare value stay with the whole topic, whose last level may be a device after all.
+	whole, _ := out.defaults(false)
+	whole, sender := clip(cmp.Or(names.device, whole)), clip(out.keyedSender())
 	for i := range readings {
 		r := &readings[i]
-		field := r.Measure
+		field, device := r.Measure, device
+		isMain := field == "" || field[0] == '.'
+		if !isMain && names.measure == "" && r.Device == "" {
+			device = whole
+		}
 		switch {
 		case out.Named:
 			r.Device = cmp.Or(names.device, r.Device)
@@ -129,7 +135,7 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 			r.Device = device
 		}
 		switch {
-		case field == "" || field[0] == '.':
+		case isMain:
 			r.Measure, r.Primary = main+field, field == ""
 		case names.measure != "" && len(mp.Select) == 1 && mp.Select[0] == field:
 			r.Measure = main

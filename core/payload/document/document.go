@@ -96,8 +96,14 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 		return
 	case numeric:
 		s.Value = v
+	case len(n.Text()) < 32 && groupedDigits.MatchString(n.Text()):
+		w.out.Skip(s.Measure, fmt.Sprintf("ambiguous number %q: send it without a comma", n.Text()))
+		return
 	case keepText && n.Text() != "":
 		s.Value = n.Value
+	case isFault(n.Key, n.Text()):
+		w.out.Skip(s.Measure, fmt.Sprintf("invalid value %q", n.Text()))
+		return
 	default:
 		return
 	}
@@ -117,6 +123,12 @@ func (w *walker) object(n *payload.Node, s scope) {
 	w.describe(n, &f, roles, &s)
 	if !root || !s.fixed {
 		s.Measure = join(join(s.Measure, f.of[part].Text()), f.of[name].Text())
+		// In {"name": "Freezer", "type": "humidity"}, the name alone may stand for several quantities.
+		if named := f.of[name]; named != nil && isOneOf(named.Key, "name") {
+			if kind := n.Lookup("type"); kind != nil && w.term(kind).role == name && !w.omits("type") {
+				s.Measure = join(s.Measure, kind.Text())
+			}
+		}
 	}
 	if !w.fits(&s) {
 		return

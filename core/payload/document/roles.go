@@ -1,6 +1,7 @@
 package document
 
 import (
+	"regexp"
 	"strings"
 )
 
@@ -56,7 +57,8 @@ var vocabulary = []struct {
 	// The time of the measurement ranks before a time without a qualifier, and a time of delivery ranks last.
 	{clock, `sourcetimestamp phenomenontime measuredat observedat sampledat recordedat dateobserved measurementtime
 		readingtime sampletime eventtime timestamp timestampms timestamputc ts tsms tst time timems timeutc datetime
-		dateutc utc epoch epochtime unix unixtime unixtimestamp timeinstant`},
+		dateutc utc utctime utctimestamp utcdatetime epoch epochtime unix unixtime unixtimestamp timeinstant
+		devicetime devicetimestamp sensortime logtime gpstime localtime`},
 	{shortTime, "t dt at tm when origin seconds timeinseconds timestamps times"},
 	{clock, "createdat timecreated reportedat publishedat receivedat gatewaytime enqueuedtime date"},
 	{otherTime, `lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset
@@ -167,6 +169,16 @@ func isStatistic(key string) bool {
 	return isOneOf(key, "min", "max", "minimum", "maximum", "avg", "average", "mean", "median", "sum", "count",
 		"stddev", "raw", "rate", "delta", "pre")
 }
+
+// isFault reports whether the text of a field stands where a failed sensor should have sent a number.
+func isFault(key, text string) bool {
+	return isOneOf(text, "error", "err", "fault", "n/a", "unavailable", "--", "---") &&
+		!isOneOf(key, "status", "state", "result", "level", "severity", "type", "event", "mode", "error", "fault") &&
+		!endsWithWord(key, "status", "state", "result", "level", "type", "mode")
+}
+
+// groupedDigits matches a number whose commas may separate thousands or decimals.
+var groupedDigits = regexp.MustCompile(`^[-+]?\d{1,3}(,\d{3})+(\.\d+)?$`)
 
 // isDataType reports whether the value of a field such as "type" is a data type, and so does not name a measure.
 func isDataType(text string) bool {

@@ -98,7 +98,7 @@ func (w *walker) timeOf(n *payload.Node, s *scope) int64 {
 		return s.Time
 	case t.Text() == "":
 		return s.Time
-	case isOneOf(n.Key[max(0, len(n.Key)-len("utc")):], "utc"):
+	case isOneOf(n.Key[max(0, len(n.Key)-len("utc")):], "utc") || isOneOf(n.Key[:min(len(n.Key), len("utc"))], "utc"):
 		utc := *in
 		utc.Timezone = time.UTC
 		return timestamp.Resolve(&utc, t, s.Time, w.out)

@@ -2,6 +2,7 @@ package timestamp
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +36,9 @@ func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Ba
 	}
 	t, err := FromValue(n.Value, zone, arrival)
 	if err == nil && in.Timezone == nil && !hasOffset(n.Value, t, arrival) {
-		if isLocalTime(t, arrival) {
+		// Only one time in a message can be the present.
+		if isLocalTime(t, arrival) && (out.LocalTime == 0 || out.LocalTime == t.UnixMilli()) {
+			out.LocalTime = t.UnixMilli()
 			return fallback
 		}
 		err = errNoZone
@@ -55,7 +58,13 @@ func hasOffset(v payload.Value, inUTC, arrival time.Time) bool {
 // isLocalTime reports whether a clock in some time zone showed t at the arrival. The record's time is then as good as
 // the payload's, and no warning is needed.
 func isLocalTime(t, arrival time.Time) bool {
-	const tolerance, offsetStep, offsetMax = 2 * time.Minute, 15 * time.Minute, 14 * time.Hour
+	const tolerance = 2 * time.Minute
 	d := t.Sub(arrival)
-	return d.Abs() <= offsetMax+tolerance && (d-d.Round(offsetStep)).Abs() <= tolerance
+	offset := d.Round(15 * time.Minute)
+	exists := offset%time.Hour == 0 && offset >= -11*time.Hour && offset <= 14*time.Hour ||
+		slices.Contains(fractionalOffsets, offset.Hours())
+	return exists && (d-offset).Abs() <= tolerance
 }
+
+// fractionalOffsets are those of the time zones that are not a whole number of hours from UTC.
+var fractionalOffsets = []float64{-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75}
