@@ -18,7 +18,7 @@ async function loadProblems() {
   if (byId("inside").hidden || document.body.dataset.view !== "overview") return;
   const fresh = await ask("api/v1/problems"), selection = getSelection();
   const copying = selection && !selection.isCollapsed && byId("problems").contains(selection.anchorNode);
-  if (copying || JSON.stringify(fresh) === JSON.stringify(problems)) return;
+  if (copying || received && JSON.stringify(fresh) === JSON.stringify(problems)) return;
   problems = fresh;
   received = true;
   drawProblems();

@@ -29,10 +29,11 @@ func New(c Config, devices *devicelist.List) (*Decoder, error) {
 	var errs [3]error
 	d.timezone, errs[0] = loadTimezone(c.Timezone)
 	d.mappings, errs[1] = compileAll(c.Mappings)
-	d.profiles, errs[2] = enabledProfiles(c.DisableProfiles)
+	d.all, errs[2] = enabledProfiles(c.DisableProfiles)
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
+	d.all = slices.Concat(d.mappings, d.all)
 	d.computeDigests()
 	return d, nil
 }

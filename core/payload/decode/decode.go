@@ -26,7 +26,7 @@ import (
 // Decoder is an immutable set of mappings. It is safe for concurrent use.
 type Decoder struct {
 	mappings []*mapping // the user's
-	profiles []*mapping
+	all      []*mapping // the user's, and then the profiles
 	timezone *time.Location
 	devices  *devicelist.List
 
@@ -137,14 +137,14 @@ func (d *Decoder) match(out *Result) *mapping {
 	if (canonical.Format{}).Detect(&out.in) {
 		return noMapping // a mapping was applied when the record was written
 	}
-	for _, mp := range d.mappings {
-		if mp.matches(out) {
-			return mp
-		}
+	candidates := d.all
+	if out.in.City {
+		candidates = d.mappings
 	}
-	if !out.in.City {
-		for _, mp := range d.profiles {
-			if mp.matches(out) {
+	if len(candidates) > 0 {
+		letters := lettersOf(out.Source)
+		for _, mp := range candidates {
+			if mp.matches(out, letters) {
 				return mp
 			}
 		}

@@ -16,7 +16,7 @@ func (d *Decoder) Revision(name string) uint64 { return d.revisions[name] }
 func (d *Decoder) computeDigests() {
 	d.revisions = map[string]uint64{}
 	var all []uint64
-	for _, mp := range slices.Concat(d.profiles, d.mappings) {
+	for _, mp := range slices.Backward(d.all) { // a user's mapping may have the name of a profile
 		settings := mp.Mapping
 		settings.Name = ""
 		d.revisions[mp.Name] = digest(settings)

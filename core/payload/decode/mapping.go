@@ -40,9 +40,11 @@ type fieldRule struct {
 	values  map[string]payload.Value
 }
 
-func (mp *mapping) matches(out *Result) bool {
+// matches reports whether the mapping applies to a message. letters are those of its source.
+func (mp *mapping) matches(out *Result, letters uint64) bool {
 	in := &out.in
-	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, func(f Filter) bool { return f.Matches(in.Source) }) {
+	matches := func(f Filter) bool { return f.letters&^letters == 0 && f.Matches(in.Source) }
+	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, matches) {
 		return false
 	}
 	if len(mp.Match.Topic) > 0 && !slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {

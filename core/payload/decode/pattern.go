@@ -42,7 +42,7 @@ func covers(patterns []string, path string) bool {
 // for one or more levels.
 type Filter struct {
 	levels  []string
-	literal string // the longest text without wildcards, which rules out most topics quickly
+	letters uint64 // that a topic must contain, which rules out most topics quickly
 }
 
 // ParseFilter returns an error for a misplaced wildcard.
@@ -60,19 +60,21 @@ func ParseFilter(text string) (Filter, error) {
 			return Filter{}, errors.New("only one level may be **")
 		}
 	}
-	f := Filter{levels: levels}
-	for _, part := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("/+#*", r) }) {
-		if len(part) > len(f.literal) {
-			f.literal = part
+	return Filter{levels, lettersOf(text)}, nil
+}
+
+// lettersOf returns the set of ASCII letters in text.
+func lettersOf(text string) (set uint64) {
+	for i := range len(text) {
+		if c := text[i]; c >= 'A' && c <= 'z' {
+			set |= 1 << (c - 'A')
 		}
 	}
-	return f, nil
+	return set
 }
 
 // Matches reports whether the filter matches a topic.
-func (f Filter) Matches(topic string) bool {
-	return strings.Contains(topic, f.literal) && matchLevels(f.levels, topic)
-}
+func (f Filter) Matches(topic string) bool { return matchLevels(f.levels, topic) }
 
 func matchLevels(f []string, topic string) bool {
 	for i, want := range f {
