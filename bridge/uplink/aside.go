@@ -332,7 +332,10 @@ func (l *lane) setTopicAside(now time.Time) error {
 func (u *Uplink) endAsides() error {
 	for _, l := range u.lanes {
 		a := l.aside
-		if a == nil || len(l.rounds) > 0 || l.cutAt < l.log.End() || a.target.Partition < 0 && u.cluster.topics[a.target.Topic] == nil {
+		if a == nil || len(l.rounds) > 0 || l.cutAt < l.log.End() {
+			continue
+		}
+		if a.target.Partition < 0 && u.cluster.topics[a.target.Topic] == nil && !u.reserved(a.target.Topic) {
 			continue
 		}
 		if err := errors.Join(a.of.commit(), l.commit()); err != nil { // else a crash would put the same aside again

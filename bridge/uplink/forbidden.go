@@ -3,19 +3,27 @@ package uplink
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/core/systopic"
 )
 
-// internal are topics that no reading may come to, whatever topic a device has chosen: the coordinators' and our own, which hold rights and settings. Those
-// that the cluster calls internal are no targets either.
-var internal = map[string]bool{
-	"__consumer_offsets": true, "__transaction_state": true, "__share_group_state": true, "__cluster_metadata": true,
-	"sluice.gateways": true, "sluice.gateway-config": true, "sluice.devices": true, "sluice.alerts": true, "sluice.audit": true,
+const internalReason = "it is an internal topic, which takes no readings"
+
+// CheckTopic returns why no reading may be written to topic, or nil. reserved are further topics of Sluice's own.
+func CheckTopic(topic string, reserved []string) error {
+	if systopic.Is(topic) || slices.Contains(reserved, topic) {
+		return errors.New(internalReason)
+	}
+	return nil
 }
 
-const internalReason = "it is an internal topic, which takes no readings"
+// reserved reports whether topic is one of Sluice's own. That depends on the name alone, so no metadata can change it,
+// and the cluster is not asked about such a topic, which could create it.
+func (u *Uplink) reserved(topic string) bool { return CheckTopic(topic, u.o.Reserved) != nil }
 
 // forbid notes that a topic's records go to the dead-letter topic.
 func (u *Uplink) forbid(name, reason string) {
@@ -73,6 +81,10 @@ func reasonOf(resp *kmsg.CreateTopicsResponse, err, cause error) string {
 
 // whyNot tells why there cannot be a topic.
 func (u *Uplink) whyNot(topic string) string {
+	if u.reserved(topic) {
+		u.warn("reserved "+topic, "uplink: records for an internal topic go to the dead-letter topic", "topic", topic)
+		return internalReason
+	}
 	if info := u.cluster.topics[topic]; info != nil && info.reason != "" {
 		return info.reason
 	}

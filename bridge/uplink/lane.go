@@ -468,7 +468,7 @@ func (l *lane) partitionCount(topic string) int32 {
 	if l.asides[target{topic, -1}] != nil {
 		return waitsAside
 	}
-	if c := l.u.cluster; l.aside != nil && c.topics[topic] == nil && !internal[topic] {
+	if c := l.u.cluster; l.aside != nil && c.topics[topic] == nil && (topic == l.u.o.DeadLetter || !l.u.reserved(topic)) {
 		c.topics[topic], c.lacking = nil, true
 		return 0
 	}
@@ -477,6 +477,11 @@ func (l *lane) partitionCount(topic string) int32 {
 		l.blockedBy = topic
 	}
 	return n
+}
+
+// onlyDeadLetters implements routes. What was put aside for the dead-letter topic is a dead letter already.
+func (l *lane) onlyDeadLetters(topic string) bool {
+	return l.aside == nil && topic == l.u.o.DeadLetter && l.u.reserved(topic)
 }
 
 // whyNot implements routes.

@@ -185,6 +185,8 @@ func (p *roundPlan) source(topic string, key []byte) target {
 type routes interface {
 	// partitionCount tells how many a topic has: 0 = not known yet, which ends the round before that record.
 	partitionCount(topic string) int32
+	// onlyDeadLetters reports whether a topic exists for dead letters alone, so that readings cannot be routed to it.
+	onlyDeadLetters(topic string) bool
 	// whyNot tells why there cannot be a topic.
 	whyNot(topic string) string
 	// isAside tells whether what comes for a partition is put aside.
@@ -198,6 +200,9 @@ func plan(s span, id uint64, deadLetter string, to routes, batchBytes int) (roun
 	err := s.each(func(offset int64, topic string, _ int64, r record.Record) error {
 		if _, ok := p.Partitions[topic]; !ok {
 			n := to.partitionCount(topic)
+			if to.onlyDeadLetters(topic) {
+				n = noSuchTopic
+			}
 			if n == noSuchTopic && to.partitionCount(deadLetter) < 1 {
 				n = 0
 			}

@@ -28,6 +28,7 @@ import (
 
 	"sluice/core/commitlog"
 	"sluice/core/record"
+	"sluice/core/systopic"
 	"sluice/core/vfs"
 )
 
@@ -53,7 +54,7 @@ const (
 )
 
 // DefaultDeadLetter is the topic of readings that their topic refused.
-const DefaultDeadLetter = "sluice.dead-letter"
+const DefaultDeadLetter = systopic.DeadLetter
 
 // Buffer is the log that is forwarded. edge/buffer implements it.
 type Buffer interface {
@@ -93,6 +94,7 @@ type Options struct {
 	DiskID     string        // likewise, of the directory: it changes when a copy is put in its place
 	Codec      record.Codec  // of the batches
 	DeadLetter string        // topic of refused records; "sluice.dead-letter"
+	Reserved   []string      // topics that take no readings, besides those of package systopic
 	BytesPerS  int64         // bandwidth cap; 0 = none
 	Windows    []Window      // times of day in which it sends; none = always
 	Linger     time.Duration // 50 ms
@@ -350,8 +352,7 @@ func (u *Uplink) partitions(fn func(p *partition)) {
 func (u *Uplink) partitionCount(topic string) int32 {
 	info := u.cluster.topics[topic]
 	switch {
-	case info == nil && internal[topic]: // not asked for: that could create it
-		u.forbid(topic, internalReason)
+	case topic != u.o.DeadLetter && u.reserved(topic):
 		return noSuchTopic
 	case info == nil:
 		u.cluster.topics[topic] = nil

@@ -11,6 +11,7 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/systopic"
 )
 
 // DescribeQuorum v0 to v2 (KIP-595, KIP-836, KIP-853): the one partition of __cluster_metadata, which is the Raft group of the metadata. Its offsets are indexes of that
@@ -18,7 +19,7 @@ import (
 func init() { register(55, 0, 2, needs{{toDescribe, theCluster}}, (*Broker).handleDescribeQuorum) }
 
 const (
-	metadataTopic = "__cluster_metadata"
+	metadataTopic = systopic.Metadata
 	// quorumListener is what the listener for other nodes is called: Kafka's tools print its address.
 	quorumListener = "NODE"
 )

@@ -5,21 +5,19 @@ import (
 	"strings"
 
 	"sluice/core/kafka/kcode"
+	"sluice/core/systopic"
 )
 
 // Topics of the cluster itself.
 const (
-	OffsetsTopic     = "__consumer_offsets"
-	TransactionTopic = "__transaction_state"
-	ShareTopic       = "__share_group_state"
-	AuditTopic       = "sluice.audit" // kept by time, unlike the others
+	OffsetsTopic     = systopic.Offsets
+	TransactionTopic = systopic.Transactions
+	ShareTopic       = systopic.Shares
+	AuditTopic       = systopic.Audit // kept by time, unlike the others
 )
 
 // ownTopics are the topics that the cluster, the gateways, the alerts and the connectors make when they first need them.
-var ownTopics = []string{
-	OffsetsTopic, TransactionTopic, ShareTopic, AuditTopic,
-	"sluice.dead-letter", "sluice.gateways", "sluice.gateway-config", "sluice.devices", "sluice.alerts", "sluice.alert-state", "sluice.connect-state",
-}
+var ownTopics = systopic.All()
 
 // OwnTopicLike returns the topic of Sluice's own that has this name or collides with it, and "" if there is none.
 func OwnTopicLike(name string) string {

@@ -151,6 +151,7 @@ func (l letter) print(w io.Writer, asJSON bool) error {
 type letters struct {
 	dir     string
 	topic   string
+	own     []string // topics that take no readings
 	id      [16]byte // of the topic
 	client  *kgo.Client
 	session *fleet.Session
@@ -161,7 +162,7 @@ func openLetters(load func() (Config, error)) (*letters, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &letters{dir: filepath.Join(config.DataDir, "uplink"), topic: config.Uplink.DeadLetter}
+	l := &letters{dir: filepath.Join(config.DataDir, "uplink"), topic: config.Uplink.DeadLetter, own: config.ownTopics()}
 	if l.topic == "" {
 		l.topic = uplink.DefaultDeadLetter
 	}
@@ -238,6 +239,9 @@ func (l *letters) find(ctx context.Context) (t fleet.Topic, err error) {
 func (l *letters) resend(ctx context.Context, d letter, now bool) (cause, err error) {
 	if l.client == nil {
 		return nil, errors.New("uplink.core names no cluster")
+	}
+	if cause := uplink.CheckTopic(d.Topic, l.own); cause != nil {
+		return cause, l.leave(ctx, d)
 	}
 	r := d.record()
 	if now {

@@ -18,11 +18,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sluice/cmd/internal/fleet"
+	"sluice/core/systopic"
 	"sluice/edge/device"
 )
 
 // DevicesTopic is the topic in which a fleet keeps its devices, unless devices.topic names another.
-const DevicesTopic = "sluice.devices"
+const DevicesTopic = systopic.Devices
 
 func (c *Config) checkDevices() error {
 	if t := c.Devices.Topic; t != "" && !topicName.MatchString(t) {

@@ -13,6 +13,7 @@ import (
 
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/fleet"
+	"sluice/core/systopic"
 	"sluice/core/vfs"
 	"sluice/edge/ingest"
 )
@@ -26,7 +27,7 @@ type Remote struct {
 }
 
 func defaultRemote() Remote {
-	return Remote{Topic: "sluice.gateway-config", Interval: 30 * time.Minute, ConfirmWithin: 10 * time.Minute}
+	return Remote{Topic: systopic.GatewayConfig, Interval: 30 * time.Minute, ConfirmWithin: 10 * time.Minute}
 }
 
 func (r *Remote) validate() error {

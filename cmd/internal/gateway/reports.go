@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"sluice/core/systopic"
 )
 
 // Reports says what the gateway tells of itself to those who look after it from afar.
@@ -15,7 +17,7 @@ type Reports struct {
 // intervalMin keeps a fleet from becoming a load.
 const intervalMin = time.Second
 
-func defaultReports() Reports { return Reports{Interval: 5 * time.Minute, Topic: "sluice.gateways"} }
+func defaultReports() Reports { return Reports{Interval: 5 * time.Minute, Topic: systopic.Gateways} }
 
 // topicName is what Kafka allows.
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)

@@ -67,6 +67,11 @@ func (c *Config) checkLanes() error {
 	return nil
 }
 
+// ownTopics are the configured names of the gateway's own topics, to which no device may write.
+func (c *Config) ownTopics() []string {
+	return []string{c.Devices.Topic, c.Remote.Topic, c.Report.Topic}
+}
+
 // TLS says how the gateway knows the cluster, and the cluster the gateway. Naming a file is enough to speak TLS.
 type TLS struct {
 	Enabled          bool `yaml:"enabled"` // with the system's authorities, where no file is named
@@ -161,6 +166,7 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.Final, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.name(), Logger: logger,
+		Reserved: c.ownTopics(),
 	})
 	if err != nil {
 		return f.without(err)
