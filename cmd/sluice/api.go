@@ -21,7 +21,7 @@ import (
 func (n *coreNode) api() *api.API {
 	return api.New(api.Options{
 		Routes: slices.Concat(n.clusterOperations(), topicOperations, configOperations, messageOperations, groupOperations, transactionOperations, userOperations, rightOperations, gatewayOperations),
-		Dial:   n.dialAs, Seed: n.broker.RelayAddr(), Open: func() bool { return n.config.TLS.HTTP.CA == "" && !n.broker.NeedsLogin() }, Names: n.names, Version: versionText(), Hint: hintOf,
+		Dial:   n.dialAs, Seed: n.broker.RelayAddr(), Open: func() bool { return !n.needsLogin() }, Names: n.names, Version: versionText(), Hint: hintOf,
 	})
 }
 
@@ -35,7 +35,7 @@ func (n *coreNode) principalOf(who rest.Caller) (string, error) {
 	default:
 		return "", errStarting
 	}
-	if who.Principal == "" && n.broker.NeedsLogin() {
+	if who.Principal == "" && n.needsLogin() {
 		return "", statusError{errors.New("this needs a login"), http.StatusUnauthorized}
 	}
 	return cmp.Or(who.Principal, anonymous), nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -27,20 +28,27 @@ func (l *login) flags(c *cobra.Command) {
 	f.StringVar(&l.tokenFile, "sasl-token-file", os.Getenv("SLUICE_SASL_TOKEN_FILE"), "file that holds the token for OAUTHBEARER (SLUICE_SASL_TOKEN_FILE)")
 }
 
-// basicFlags are the flags of commands that ask a node's HTTP port, where a user logs in by name and password.
+// basicFlags are the flags of commands that ask a node's HTTP port, where a user logs in by password or token.
 func (l *login) basicFlags(c *cobra.Command) {
 	c.Flags().StringVar(&l.user, "sasl-user", os.Getenv("SLUICE_SASL_USER"), "user to log in as, where the node wants that (SLUICE_SASL_USER)")
 	c.Flags().StringVar(&l.passwordFile, "sasl-password-file", os.Getenv("SLUICE_SASL_PASSWORD_FILE"), "file that holds the user's password; else it is asked for (SLUICE_SASL_PASSWORD_FILE)")
+	c.Flags().StringVar(&l.tokenFile, "sasl-token-file", os.Getenv("SLUICE_SASL_TOKEN_FILE"),
+		"file that holds a token, used where no user is named (SLUICE_SASL_TOKEN_FILE)")
 }
 
-// basic returns user and password for HTTP.
-func (l *login) basic(c *cobra.Command) (user, password string, err error) {
-	if l.password == "" && l.passwordFile != "" {
+// authorization returns the value of HTTP's Authorization header: the user's password, or without a user the token.
+func (l *login) authorization(c *cobra.Command) (header string, err error) {
+	switch {
+	case l.user == "":
+		token, err := conf.ReadSecret(l.tokenFile)
+		return "Bearer " + token, err
+	case l.password != "":
+	case l.passwordFile != "":
 		l.password, err = readPassword(c, l.passwordFile)
-	} else if l.password == "" {
+	default:
 		l.password, err = promptPassword(c, "password of "+l.user)
 	}
-	return l.user, l.password, err
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.user+":"+l.password)), err
 }
 
 // options returns those of a client that logs in; none when no flag asks for it.

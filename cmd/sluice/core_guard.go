@@ -6,25 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sluice/cmd/internal/conf"
 	"sluice/core/auth"
 	"sluice/core/auth/principal"
 	"sluice/core/rest"
 )
 
-// guard lets users in at the HTTP port, once there are any, and who has a certificate. They need the rights on the cluster that Kafka's protocol would ask for.
+// guard lets users in at the HTTP port, and who has a token or certificate. They need the rights on the cluster that Kafka's protocol would ask for.
 func (n *coreNode) guard(logins *auth.Authenticator) *rest.Guard {
 	open := []string{"/readyz"}
 	if n.config.OpenMetrics {
 		open = append(open, "/metrics")
 	}
-	needed := n.broker.NeedsLogin
-	if n.config.TLS.HTTP.CA != "" { // clients have certificates to show, in a cluster without users, too
-		needed = func() bool { return true }
+	g := &rest.Guard{Open: open, Needed: n.needsLogin, Login: logins.Login, Identify: n.identify, Allow: n.allow}
+	takesTokens := func(l conf.Listener) bool { return slices.Contains(l.LoginMechanisms(), auth.OAuthBearer) }
+	if slices.ContainsFunc(n.config.AllListeners(), takesTokens) {
+		g.Token = logins.LoginByToken
 	}
-	return &rest.Guard{Open: open, Needed: needed, Login: logins.Login, Identify: n.identify, Allow: n.allow}
+	return g
+}
+
+// needsLogin reports whether callers of the HTTP port have to authenticate now.
+func (n *coreNode) needsLogin() bool { return alwaysNeedsLogin(&n.config) || n.broker.NeedsLogin() }
+
+// alwaysNeedsLogin reports whether the HTTP port requires authentication even without users and ACLs: its clients have
+// certificates, or no Kafka listener serves anonymous clients.
+func alwaysNeedsLogin(c *conf.Core) bool {
+	return c.TLS.HTTP.CA != "" || !slices.ContainsFunc(c.AllListeners(), func(l conf.Listener) bool { return l.Open() })
 }
 
 // httpTLS returns how the HTTP port speaks TLS, nil for plain HTTP. Nobody has to show a certificate there: a user may have a password, and /healthz is open.

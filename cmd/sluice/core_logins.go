@@ -129,7 +129,7 @@ func securityWarnings(c *conf.Core) (out []string) {
 }
 
 func httpWarnings(c *conf.Core) []string {
-	open := c.TLS.HTTP.CA == "" && (c.ACL.AllowEveryone || slices.Contains(c.ACL.SuperUsers, anonymous))
+	open := !alwaysNeedsLogin(c) && (c.ACL.AllowEveryone || slices.Contains(c.ACL.SuperUsers, anonymous))
 	plain := c.TLS.HTTP.Cert == ""
 	switch {
 	case open && plain:

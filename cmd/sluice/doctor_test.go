@@ -100,12 +100,14 @@ func TestDoctorWithTLS(t *testing.T) {
 	dir, data := certificates(t), t.TempDir()
 	file := filepath.Join(t.TempDir(), "core.yaml")
 	text := fmt.Sprintf("tls:\n  kafka: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}\n", dir)
+	text += fmt.Sprintf("  http: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}\n", dir)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p := startCore(t, data, "-c", file)
 	t.Setenv("SLUICE_BOOTSTRAP", "")
-	flags := []string{"-c", file, "--data", data, "--kafka", p.address("kafka"), "--node", p.address("node"), "--http", p.address("http")}
+	file = write(t, text+"http: "+p.address("http")+"\n")
+	flags := []string{"-c", file, "--data", data, "--kafka", p.address("kafka"), "--node", p.address("node")}
 	eventually(t, has("0 there"), append([]string{"doctor"}, flags...)...)
 	found := findings(t, 0, flags...)
 	expect(t, found, "certificates", doctor.Warning, "node.pem (kafka) ends in 59m")

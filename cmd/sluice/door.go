@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,8 +57,9 @@ func (e refusedError) Error() string { return e.message }
 // Errors of nodes that want something else.
 var (
 	// errLoginNeeded is returned when a node serves only users, and nobody, or a wrong password, was named.
-	errLoginNeeded = hint(refusedError{"the node wants the name and password of a user"},
-		"--sasl-user names one, and --sasl-password-file a file with the password; `sluice user add` makes users. Where the port speaks HTTPS, --tls-cert and --tls-key may do")
+	errLoginNeeded = hint(refusedError{"the node wants the name and password of a user, a valid token, or a certificate"},
+		"--sasl-user names one, and --sasl-password-file a file with the password; `sluice user add` makes users. Where the port speaks HTTPS, --tls-cert and --tls-key may do. "+
+			"--sasl-token-file names a file with a token")
 	// errSpeaksTLS is returned when a node's port speaks HTTPS and the command does not.
 	errSpeaksTLS = hint(refusedError{"the node's HTTP port speaks HTTPS"}, "--tls-ca names the PEM file of who signs the node's certificate, --tls takes the system's authorities")
 )
@@ -89,12 +89,12 @@ func (d *door) call(c *cobra.Command, method, path string, in, out any) error {
 	var unreachable []error
 	for _, addr := range d.addrs {
 		err := d.ask(addr, method, path, in, out)
-		if errors.Is(err, errLoginNeeded) && d.login.user != "" && d.header == "" {
-			user, password, failed := d.login.basic(c)
+		if errors.Is(err, errLoginNeeded) && (d.login.user != "" || d.login.tokenFile != "") && d.header == "" {
+			header, failed := d.login.authorization(c)
 			if failed != nil {
 				return failed
 			}
-			d.header = "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+			d.header = header
 			err = d.ask(addr, method, path, in, out)
 		}
 		var refused refusedError

@@ -98,3 +98,56 @@ func TestOpenNodeSaysSo(t *testing.T) {
 		t.Errorf("the log has %s", core.errs)
 	}
 }
+
+// Where every Kafka listener requires authentication, the HTTP port does too, although the cluster has no users.
+func TestHTTPPortFollowsTheListeners(t *testing.T) {
+	signer := newSigner(t)
+	token, forged := signer.token(t, "alice"), newSigner(t).token(t, "alice")
+	keys := "tokens: {keys: " + write(t, string(signer.public)) + ", issuer: me}\n"
+	tokens := keys + "login: {protocol: SASL_PLAINTEXT, mechanisms: [OAUTHBEARER]}\n"
+	certs := fmt.Sprintf("tls: {kafka: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}}", certificates(t))
+	for name, c := range map[string]struct {
+		config               string
+		anonymous, withToken int
+	}{
+		"tokens":               {tokens, 401, 200},
+		"certificates":         {certs, 401, 401},
+		"passwords":            {keys + "login: {protocol: SASL_PLAINTEXT, mechanisms: [PLAIN]}", 401, 401},
+		"one listener is open": {tokens + "listeners: [{name: LOCAL, listen: '127.0.0.1:0'}]", 200, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			at := startCore(t, t.TempDir(), "-c", write(t, c.config)).address("http")
+			expect := func(path, token string, want int) string {
+				t.Helper()
+				req, _ := http.NewRequest(http.MethodGet, "http://"+at+path, nil)
+				if token != "" {
+					req.Header.Set("Authorization", "Bearer "+token)
+				}
+				resp, err := http.DefaultClient.Do(req)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer resp.Body.Close()
+				body, _ := io.ReadAll(resp.Body)
+				if resp.StatusCode != want {
+					t.Errorf("%s with token %q: status %d, want %d", path, token, resp.StatusCode, want)
+				}
+				return string(body)
+			}
+			for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
+				expect(path, "", 200)
+			}
+			for _, path := range []string{"/status", "/cluster", "/api/v1/topics"} {
+				expect(path, "", c.anonymous)
+				expect(path, token, c.withToken)
+			}
+			if name == "tokens" {
+				expect("/api/v1/topics", forged, 401)
+				if me := expect("/api/v1/me", token, 200); !strings.Contains(me, "alice") {
+					t.Errorf("the token's user is %s", me)
+				}
+				ok(t, "", "cluster", "status", "--http", at, "--sasl-token-file", write(t, token+"\n"))
+			}
+		})
+	}
+}

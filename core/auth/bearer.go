@@ -42,6 +42,20 @@ func (x *bearerExchange) Next(ctx context.Context, message []byte) ([]byte, *Ide
 	return []byte{}, &Identity{Principal: principalOf(user), Expires: until.Add(x.a.opts.Tokens.ClockSkew)}, nil
 }
 
+// LoginByToken returns the principal that a token of OAUTHBEARER names. A failure is delayed like that of Login.
+func (a *Authenticator) LoginByToken(ctx context.Context, host, token string) (principal string, err error) {
+	if a.opts.Tokens == nil {
+		return "", fmt.Errorf("%w: no keys are configured for tokens", ErrCredentials)
+	}
+	began := time.Now()
+	user, _, err := a.opts.Tokens.Verify(ctx, token, began)
+	if err != nil {
+		a.Delay(ctx, host, began)
+		return "", fmt.Errorf("%w: %w", ErrCredentials, err)
+	}
+	return principalOf(user), nil
+}
+
 // Refused returns why an exchange has refused its client in a message of the mechanism, nil when it has not. Where answers have codes, the client can be told at once:
 // KafkaJS never sends the message after which it would hear.
 func Refused(x Exchange) error {

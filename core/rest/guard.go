@@ -12,12 +12,15 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// Guard lets users in by name and password (RFC 7617), or by a certificate. /healthz is open to everybody.
+// Guard lets users in by name and password (RFC 7617), by a bearer token (RFC 6750), or by a certificate.
+// /healthz is open to everybody.
 type Guard struct {
 	Open   []string    // further paths that are
 	Needed func() bool // whether a login is needed now
 	// Login returns who has that name and password.
 	Login func(ctx context.Context, host, user, password string) (principal string, err error)
+	// Token returns whom a bearer token names. Nil: tokens are not accepted.
+	Token func(ctx context.Context, host, token string) (principal string, err error)
 	// Identify returns the principal that a client's certificate names, "" for a client that has shown none. Nil: nobody is known by one.
 	Identify func(tls.ConnectionState) (principal string, err error)
 	// Allow returns why somebody may not see or change something; the principal is "" for who has not logged in. Its error chooses the HTTP status as that of a
@@ -65,11 +68,13 @@ var (
 	errNoLogin = errors.New("this needs a login")
 	// errWrongLogin is returned for a wrong password, and for a user that does not exist.
 	errWrongLogin = errors.New("wrong user or password")
+	// errWrongToken is returned for a token that is not valid, whatever the reason.
+	errWrongToken = errors.New("invalid or expired token")
 	// errNoUser is returned for a certificate that names no user.
 	errNoUser = errors.New("no rule makes a user of the name in the certificate")
 )
 
-// logIn returns who sends a request, "" when nobody has to say so. A password stands above a certificate, as with SASL within TLS.
+// logIn returns who sends a request, "" when nobody has to say so. A password or token stands above a certificate, as with SASL within TLS.
 func (g *Guard) logIn(ctx *fasthttp.RequestCtx, host string) (principal string, err error) {
 	if state := ctx.TLSConnectionState(); state != nil && g.Identify != nil {
 		if principal, err = g.Identify(*state); err != nil {
@@ -79,15 +84,22 @@ func (g *Guard) logIn(ctx *fasthttp.RequestCtx, host string) (principal string, 
 	if !g.Needed() {
 		return principal, nil
 	}
-	user, password, ok := credentials(ctx.Request.Header.Peek("Authorization"))
+	work, cancel := context.WithTimeout(context.Background(), routeTimeout)
+	defer cancel()
+	header := ctx.Request.Header.Peek("Authorization")
+	if scheme, token, _ := strings.Cut(string(header), " "); g.Token != nil && strings.EqualFold(scheme, "Bearer") {
+		if principal, err = g.Token(work, host, strings.TrimSpace(token)); err != nil {
+			return "", errWrongToken
+		}
+		return principal, nil
+	}
+	user, password, ok := credentials(header)
 	switch {
 	case !ok && principal == "":
 		return "", errNoLogin
 	case !ok:
 		return principal, nil
 	}
-	work, cancel := context.WithTimeout(context.Background(), routeTimeout)
-	defer cancel()
 	if principal, err = g.Login(work, host, user, password); err != nil {
 		return "", errWrongLogin
 	}
@@ -95,7 +107,8 @@ func (g *Guard) logIn(ctx *fasthttp.RequestCtx, host string) (principal string, 
 }
 
 func refuseLogin(ctx *fasthttp.RequestCtx, why string) {
-	fail(ctx, fasthttp.StatusUnauthorized, why, "curl -u USER, or --sasl-user of the sluice commands; `sluice user add` makes users. With HTTPS a certificate may do as well: curl --cert, --tls-cert")
+	fail(ctx, fasthttp.StatusUnauthorized, why, "curl -u USER, or --sasl-user of the sluice commands; `sluice user add` makes users. With HTTPS a certificate may do as well: curl --cert, --tls-cert. "+
+		"Where a Kafka listener accepts tokens: the header Authorization: Bearer, or --sasl-token-file")
 	ctx.Response.Header.Set("WWW-Authenticate", `Basic realm="sluice", charset="UTF-8"`)
 }
 

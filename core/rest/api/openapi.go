@@ -32,9 +32,10 @@ func describe(routes []Route, version string) []byte {
 			"description": "What the console and `sluice` show and change, with the rights of who asks. Changes need the header Content-Type: application/json."},
 		"servers": []object{{"url": strings.TrimSuffix(Prefix, "/")}},
 		"paths":   paths,
-		"components": object{"schemas": s, "securitySchemes": object{"basic": object{"type": "http", "scheme": "basic"}},
+		"components": object{"schemas": s, "securitySchemes": object{
+			"basic": object{"type": "http", "scheme": "basic"}, "bearer": object{"type": "http", "scheme": "bearer"}},
 			"responses": object{"Failure": object{"description": "The call failed.", "content": object{"application/json": object{"schema": failure}}}}},
-		"security": []object{{}, {"basic": []string{}}},
+		"security": []object{{}, {"basic": []string{}}, {"bearer": []string{}}},
 	})
 	if err != nil {
 		panic("BUG: the description is no JSON: " + err.Error())
