@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +14,7 @@ import (
 // groupLags describes groups with their lag, those of the consumer protocol (KIP-848) and of Kafka Streams (KIP-1071) too: the library's own function finds classic ones only. No names: all groups.
 func groupLags(ctx context.Context, client *kgo.Client, groups ...string) (kadm.DescribedGroupLags, error) {
 	admin := kadm.NewClient(client)
-	lags, err := admin.Lag(ctx, groups...)
+	lags, err := admin.Lag(ctx, slices.Clone(groups)...) // it overwrites the slice
 	if err != nil {
 		return lags, err
 	}

@@ -113,3 +113,23 @@ func TestShareGroupCommands(t *testing.T) {
 	}
 	ok(t, "", "group", "delete", "g")
 }
+
+// Groups of different types are each described once, in the order in which they were named.
+func TestDescribeMixedGroups(t *testing.T) {
+	startCore(t, t.TempDir())
+	ok(t, "a\n", "produce", "t")
+	ok(t, "", "group", "reset-offsets", "classic", "--topic", "t", "--to", "earliest")
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), kgo.ConsumerGroup("modern"), kgo.ConsumeTopics("t"),
+		kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	eventually(t, has("state Stable"), "group", "describe", "modern")
+	got := asJSON[[]describedGroup](t, "group", "describe", "modern", "classic")
+	if len(got) != 2 || got[0].Group != "modern" || got[1].Group != "classic" {
+		t.Errorf("described as %+v", got)
+	}
+}
