@@ -43,7 +43,11 @@ func (e *examination) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Clust
 				return nil, errNoHTTP
 			}
 			var o replica.Overview
-			return &o, e.nodes.call(c, http.MethodGet, "/cluster", nil, &o)
+			err := e.nodes.call(c, http.MethodGet, "/cluster", nil, &o)
+			if errors.As(err, new(refusedError)) {
+				err = doctor.Refused(err)
+			}
+			return &o, err
 		}),
 		Disks: func() ([]replica.NodeDisk, error) {
 			var status struct {
@@ -160,7 +164,7 @@ func reported(c *cobra.Command, n connection) ([]doctor.Reported, error) {
 func toldByNodes(ctx context.Context, cluster *doctor.Cluster, config conf.Core) ([]doctor.Told, error) {
 	o, err := cluster.Overview()
 	if err != nil {
-		return nil, errors.New("no node answers")
+		return nil, doctor.Unavailable(err)
 	}
 	first := config.FirstListener().Name
 	secure := make(map[string]bool) // by listener: nodes have the same ones

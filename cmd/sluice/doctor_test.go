@@ -113,3 +113,23 @@ func TestDoctorWithTLS(t *testing.T) {
 	expect(t, found, "certificates", doctor.Warning, "node.pem (kafka) ends in 59m")
 	expect(t, found, "addresses", doctor.OK, "1 of 1")
 }
+
+// A node that refuses the doctor is an error that names the reason, not a node that was never started.
+func TestDoctorIsRefused(t *testing.T) {
+	p, secret := startCore(t, t.TempDir()), write(t, "secret")
+	ok(t, "", "user", "add", "eve", "--password-file", secret)
+	ok(t, "", "acl", "add", "admin", "--allow", "all", "--cluster", "--close")
+	t.Setenv("SLUICE_HTTP", "")
+	for want, login := range map[string][]string{
+		"User:eve may not describe the cluster": {"--sasl-user", "eve", "--sasl-password-file", secret},
+		"wants the name and password":           nil,
+	} {
+		flags := []string{"--data", t.TempDir(), "--kafka", p.address("kafka"), "--node", p.address("node"),
+			"--http", p.address("http"), "--timeout", "4s"}
+		found := findings(t, 1, append(flags, login...)...)
+		expect(t, found, "nodes", doctor.Error, want)
+		for _, check := range []string{"shards", "disks", "clocks", "addresses"} {
+			expect(t, found, check, doctor.Warning, "the node refuses to show the cluster")
+		}
+	}
+}

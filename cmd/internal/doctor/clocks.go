@@ -13,7 +13,7 @@ func Clocks(c *Cluster) Check {
 	return Check{"clocks", func(ctx context.Context) []Finding {
 		o, err := c.Overview()
 		if err != nil {
-			return unseen(seeNodes, "no node answers")
+			return unseen(seeNodes, Unavailable(err))
 		}
 		all := []clock{{who: "this machine"}}
 		for _, v := range c.visits(ctx, o) {

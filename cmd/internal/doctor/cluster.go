@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"sluice/core/replica"
@@ -18,6 +19,20 @@ type Cluster struct {
 	seen    []visit // valid after visited
 }
 
+// RefusedError is an error of Overview from a node that answers, but does not show the cluster.
+type RefusedError struct{ error }
+
+// Refused marks err as the answer of a node.
+func Refused(err error) error { return RefusedError{err} }
+
+// Unavailable is the short reason for checks that cannot run because Overview returned err.
+func Unavailable(err error) error {
+	if errors.As(err, new(RefusedError)) {
+		return errors.New("the node refuses to show the cluster")
+	}
+	return errors.New("no node answers")
+}
+
 // seeNodes is the advice of checks that depend on one that has failed.
 const seeNodes = "Do first what stands below `nodes`."
 
@@ -29,7 +44,7 @@ func (c *Cluster) check(name string, judge func(o *replica.Overview) []Finding) 
 	return Check{name, func(context.Context) []Finding {
 		o, err := c.Overview()
 		if err != nil {
-			return unseen(seeNodes, "no node answers")
+			return unseen(seeNodes, Unavailable(err))
 		}
 		return judge(o)
 	}}

@@ -15,7 +15,7 @@ func Disks(c *Cluster) Check {
 	return Check{"disks", func(context.Context) []Finding {
 		o, err := c.Overview()
 		if err != nil {
-			return unseen(seeNodes, "no node answers")
+			return unseen(seeNodes, Unavailable(err))
 		}
 		known, _ := c.Disks() // without it the usual reserve has to do
 		return judgeDisks(o, known)

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"sluice/core/replica"
@@ -13,6 +14,11 @@ func Nodes(c *Cluster, m *Machine) Check {
 		o, err := c.Overview()
 		if err == nil {
 			return judgeNodes(o, c.visits(ctx, o))
+		}
+		if errors.As(err, new(RefusedError)) {
+			const advice = "Log in as a user who may describe the cluster (--sasl-user, --sasl-token-file or --tls-cert; " +
+				"--tls-ca for HTTPS); `sluice acl add USER --allow describe --cluster` grants that."
+			return []Finding{failure(advice, "a node answers, but refuses to show the cluster: %v", err)}
 		}
 		if !c.Chosen && !m.Begun() {
 			return []Finding{warning("Start one with `sluice core`, or name the HTTP port of another node with --http.", "no node was started here yet, and none answers at %s", c.Asked)}
