@@ -20,6 +20,7 @@ func groupLags(ctx context.Context, client *kgo.Client, groups ...string) (kadm.
 	}
 	var unknown []string
 	for name, l := range lags {
+		omitDeleted(l.Lag)
 		if errors.Is(l.DescribeErr, kerr.GroupIDNotFound) || l.State == "Dead" {
 			unknown = append(unknown, name)
 		}
@@ -62,6 +63,18 @@ func groupLags(ctx context.Context, client *kgo.Client, groups ...string) (kadm.
 		lags[g.Group] = l
 	}
 	return lags, nil
+}
+
+// omitDeleted takes records before the start of a partition out of the lag: the library counts from the commit.
+func omitDeleted(lag kadm.GroupLag) {
+	for _, partitions := range lag {
+		for index, p := range partitions {
+			if p.Err == nil && p.Start.Err == nil {
+				p.Lag = min(p.Lag, max(p.End.Offset-p.Start.Offset, 0))
+				partitions[index] = p
+			}
+		}
+	}
 }
 
 // consumerLag is how far a group of the consumer protocol is behind, in the partitions that it has and in those that it has committed.

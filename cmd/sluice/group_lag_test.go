@@ -133,3 +133,24 @@ func TestDescribeMixedGroups(t *testing.T) {
 		t.Errorf("described as %+v", got)
 	}
 }
+
+func TestDeletedRecordsAreNoLag(t *testing.T) {
+	startCore(t, t.TempDir())
+	ok(t, "", "topic", "create", "t", "-p", "1")
+	ok(t, "a\nb\nc\nd\ne\n", "produce", "t")
+	ok(t, "", "group", "reset-offsets", "g", "--topic", "t", "--to", "2")
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for _, c := range []struct{ start, lag int64 }{{1, 3}, {4, 1}, {5, 0}} {
+		before := kadm.Offsets{"t": {0: {Topic: "t", At: c.start}}}
+		if r, err := kadm.NewClient(client).DeleteRecords(t.Context(), before); err != nil || r.Error() != nil {
+			t.Fatal(err, r.Error())
+		}
+		if g := asJSON[[]describedGroup](t, "group", "describe", "g")[0]; g.Lag != c.lag {
+			t.Errorf("with the start at %d the lag is %d, want %d", c.start, g.Lag, c.lag)
+		}
+	}
+}
