@@ -178,7 +178,7 @@ func TestWrongUsage(t *testing.T) {
 		{"produce a --acks 2", `--acks "2": must be`},
 		{"consume a --from soon", `--from "soon": must be`},
 		{"consume a --until soon", `--until "soon": must be`},
-		{"consume a --decode avro", `--decode "avro": must be cbor, senml, json or auto`},
+		{"consume a --decode avro", `--decode "avro": must be readings, cbor, senml, json or auto`},
 		{"produce a -H x", `--header "x": must be name=value`},
 		{"produce a --delimiter=", "--delimiter: must not be empty"},
 		{"consume a --strategies best", `--strategies "best": must be some of range, roundrobin, cooperative-sticky, sticky`},
