@@ -26,8 +26,12 @@ import (
 	"sluice/core/payload/undecoded"
 )
 
-// GroupPrefix and the output topic's name form the consumer group. The transactional ids begin with the group's name.
-const GroupPrefix = "sluice.readings."
+const (
+	// StandardTopic is the only name in Sluice's own namespace that the output topic may have.
+	StandardTopic = "sluice.readings"
+	// GroupPrefix and the output topic's name form the consumer group. Transactional ids begin with the group's name.
+	GroupPrefix = "bridge-"
+)
 
 // The wait after a failure doubles from backoffMin to backoffMax.
 const (
@@ -65,8 +69,9 @@ func CheckTopic(topic string, inputs []string) error {
 	switch {
 	case !topicName.MatchString(topic):
 		return fmt.Errorf("invalid topic %q: use at most 249 letters, digits, dots, - and _", topic)
-	case strings.HasPrefix(topic, "sluice.") || strings.HasPrefix(topic, "__"):
-		return fmt.Errorf("topic %q is reserved: use a name that does not begin with sluice. or __", topic)
+	case strings.HasPrefix(topic, "sluice.") && topic != StandardTopic || strings.HasPrefix(topic, "__"):
+		return fmt.Errorf("topic %q is reserved: use %s, or a name that does not begin with sluice. or __",
+			topic, StandardTopic)
 	case slices.Contains(inputs, topic):
 		return fmt.Errorf("topic %q is also an input, so its readings would be copied endlessly: use another", topic)
 	}

@@ -214,7 +214,8 @@ func TestResume(t *testing.T) {
 
 func TestCheckTopic(t *testing.T) {
 	for topic, want := range map[string]string{
-		"readings": "<nil>", "mqtt": "is also an input", "sluice.alerts": "is reserved", "a/b": "invalid topic",
+		"readings": "<nil>", StandardTopic: "<nil>",
+		"mqtt": "is also an input", "sluice.alerts": "is reserved", "a/b": "invalid topic",
 	} {
 		if got := fmt.Sprint(CheckTopic(topic, []string{"mqtt"})); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", topic, got, want)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"sluice/bridge/dashboard"
+	"sluice/bridge/readingtopic"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/gateway"
@@ -63,7 +64,7 @@ func devCommand() *cobra.Command {
 	f.IntVar(&d.devices, "devices", d.devices, "simulated devices, at least; 0 for none (default: as the scenario says)")
 	f.StringVar(&d.alerts.File, "alerts", d.alerts.File, "file of rules that raise alerts (default: a few about the simulated city)")
 	f.StringVar(&d.mappings, "mappings", "", "mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
-	f.StringVar(&d.readings.Topic, "readings-topic", "readings", readingsTopicUsage)
+	f.StringVar(&d.readings.Topic, "readings-topic", readingtopic.StandardTopic, readingsTopicUsage)
 	f.StringVar(&d.log.Level, "log-level", d.log.Level, "debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := d.prepare(); err != nil {

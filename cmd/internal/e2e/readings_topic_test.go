@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+const readingsTopic = "sluice.readings"
+
 // startCoreWithInput starts one node with the topic mqtt, and returns a producer for that topic.
 func startCoreWithInput(t *testing.T) *kgo.Client {
 	t.Helper()
@@ -36,7 +38,7 @@ func committedReadings(t *testing.T, more func(*kgo.Record) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	client := newClient(t, kgo.SeedBrokers(port(9092)), kgo.ConsumeTopics("readings"),
+	client := newClient(t, kgo.SeedBrokers(port(9092)), kgo.ConsumeTopics(readingsTopic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMaxAge(time.Second))
 	for ctx.Err() == nil {
 		for r := range client.PollFetches(ctx).RecordsAll() {
@@ -67,17 +69,17 @@ func TestReadingsTopicSurvivesKill(t *testing.T) {
 	}
 	start := func(page int) *process {
 		return launch(t, "sluice bridge", nil, filepath.Join(root(t), "bin", "sluice"), "bridge", "--core", port(9092),
-			"--page", port(page), "--readings-topic", "readings")
+			"--page", port(page), "--readings-topic", readingsTopic)
 	}
 	bridges := []*process{start(8090), start(8091)}
 	send()
 	committedReadings(t, func(*kgo.Record) bool { return false })
 	wait(t, "a transaction is open", func() error {
 		send()
-		ends, err := admin.ListEndOffsets(t.Context(), "readings")
-		stable, err2 := admin.ListCommittedOffsets(t.Context(), "readings")
-		for p, end := range ends["readings"] {
-			if err == nil && err2 == nil && stable["readings"][p].Offset < end.Offset {
+		ends, err := admin.ListEndOffsets(t.Context(), readingsTopic)
+		stable, err2 := admin.ListCommittedOffsets(t.Context(), readingsTopic)
+		for p, end := range ends[readingsTopic] {
+			if err == nil && err2 == nil && stable[readingsTopic][p].Offset < end.Offset {
 				return nil
 			}
 		}
@@ -119,7 +121,7 @@ func TestDataFrameOfTheManual(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	aborter := newClient(t, kgo.SeedBrokers(port(9092)), kgo.TransactionalID("aborter"))
-	aborted := &kgo.Record{Topic: "readings", Value: []byte(`{"time":"2026-07-01T10:00:00.000Z","device":"lab/7"}`)}
+	aborted := &kgo.Record{Topic: readingsTopic, Value: []byte(`{"time":"2026-07-01T10:00:00.000Z","device":"lab/7"}`)}
 	if err := errors.Join(aborter.BeginTransaction(), aborter.ProduceSync(ctx, aborted).FirstErr(),
 		aborter.EndTransaction(ctx, kgo.TryAbort)); err != nil {
 		t.Fatal(err)
