@@ -97,15 +97,14 @@ func (s *session) step(ctx context.Context) (committed bool, err error) {
 	waiting, cancel := context.WithTimeout(ctx, checkInterval)
 	first, err := s.poll(waiting)
 	cancel()
-	if first != nil {
-		committed, err = s.transact(ctx, first)
+	// Writing to a deleted topic would fail only after many retries.
+	if changed := s.checkTopics(ctx); changed != nil {
+		return false, changed
 	}
-	if first == nil || err != nil { // a deleted topic also causes errors, which are not failures
-		if changed := s.checkTopics(ctx); changed != nil {
-			return false, changed
-		}
+	if first == nil {
+		return false, err
 	}
-	return committed, err
+	return s.transact(ctx, first)
 }
 
 // poll returns the next record, or nil if there is none when ctx ends. With a nil ctx it does not wait.
