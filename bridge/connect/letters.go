@@ -10,10 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/systopic"
 )
 
 // deadLetterTopic takes what a sink refuses for good.
-const deadLetterTopic = "sluice.dead-letter"
+const deadLetterTopic = systopic.DeadLetter
 
 // bury keeps a record that its sink refuses, with its headers, the reason and its place.
 func (f *feed) bury(ctx context.Context, r *kgo.Record, why error) error {

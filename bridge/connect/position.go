@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/systopic"
 )
 
 const (
 	// stateTopic has the positions of connectors that read tables. The group of such a connector reads its only partition: the member that gets it does the work.
-	stateTopic = "sluice.connect-state"
+	stateTopic = systopic.ConnectState
 	// sessionTimeout is how long the others wait for a process that died; the shortest one that groups allow.
 	sessionTimeout = 6 * time.Second
 	// transactionTimeout is how long readers of the topic wait for a transaction that a dead process left, unless another one takes over. All rows that were

@@ -252,8 +252,8 @@ func TestInventedNamesCrowdOutNobody(t *testing.T) {
 	b.expect("q=home", "|home/early|t 1", "|home/late|t 2")
 	f = b.model.step()
 	text := string(encode("frame", f))
-	if f.Devices != seriesMax*3/4+1 || len(text) > 64<<10 || !strings.Contains(text, `"d":"home/early"`) ||
-		!strings.Contains(text, `{"z":"north"`) || b.Status().NotKept != seriesMax/4+payload.MeasuresMax+4 {
+	if f.Devices != seriesMax*3/4+2 || len(text) > 64<<10 || !strings.Contains(text, `"d":"home/early"`) ||
+		!strings.Contains(text, `{"z":"north"`) || b.Status().NotKept != seriesMax/4+payload.MeasuresMax+3 {
 		t.Errorf("%d series, %d refused, a frame of %d bytes", f.Devices, b.Status().NotKept, len(text))
 	}
 }
@@ -276,7 +276,7 @@ func TestRestoreAppliesTheDeviceList(t *testing.T) {
 
 // The French page translates phrases of the decoders' messages, which must still exist.
 func TestFrenchReasons(t *testing.T) {
-	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrSenderShare)
+	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrShareUsed)
 	for _, pattern := range []string{
 		"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go",
 		"bridge/dashboard/model.go",

@@ -85,7 +85,9 @@ func TestModelForgetsTheSilent(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	m.now = func() time.Time { return now }
 	for i := range seriesMax {
-		m.add(at(fmt.Sprint("zone", i%80), "noise", fmt.Sprint(i), 1, now.UnixMilli()))
+		in := at(fmt.Sprint("zone", i%80), "noise", fmt.Sprint(i), 1, now.UnixMilli())
+		in.Sender = "" // no share applies
+		m.add(in)
 	}
 	now = now.Add(silentFor / 2)
 	m.add(at("zone1", "noise", "1", 2, now.UnixMilli()))

@@ -24,11 +24,12 @@ import (
 
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
+	"sluice/core/systopic"
 )
 
 const (
 	// StandardTopic is the only name in Sluice's own namespace that the output topic may have.
-	StandardTopic = "sluice.readings"
+	StandardTopic = systopic.Readings
 	// GroupPrefix and the output topic's name form the consumer group. Transactional ids begin with the group's name.
 	GroupPrefix = "bridge-"
 )

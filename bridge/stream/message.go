@@ -111,6 +111,24 @@ func (m *message) fieldMeasure(field string) string {
 	return measure
 }
 
+// decodedField returns the value of a record with one reading, if that came from the given field of its message.
+func (m *message) decodedField(field string) (float64, bool) {
+	if len(m.Readings) == 0 {
+		return 0, false
+	}
+	r := &m.Readings[0]
+	path := strings.TrimSuffix(field, ".value")
+	if r.Measure != field && r.Measure != path && !(strings.EqualFold(field, "value") && m.isMain(r)) {
+		return 0, false
+	}
+	return r.Value.Float()
+}
+
+// hasReadingRecords reports whether a gateway has also stored the message's readings as records of their own.
+func (m *message) hasReadingRecords() bool {
+	return m.Ignored && (&payload.Message{Headers: m.Headers}).Header(payload.HeaderDecoded) != nil
+}
+
 // findSpans finds the first and last time of each series in a message with several times.
 func (m *message) findSpans() {
 	m.spans = nil

@@ -65,10 +65,10 @@ func TestInventedNamesDoNotCrowdOutOtherDevices(t *testing.T) {
 		send("b", "devices", fmt.Sprintf(`{"device":"d%d","t":1}`, i))
 	}
 	send("c", "plant/7/temperature", "45")
-	if e.Groups() != 3001 || e.Counts.Refused != 2000 || len(texts(e)) != 1 {
+	if e.Groups() != 3501 || e.Counts.Refused != 1500 || len(texts(e)) != 1 {
 		t.Errorf("got %d groups, %+v and alerts %q", e.Groups(), e.Counts, texts(e))
 	}
-	if s := e.Skipped(); len(s) != 1 || s[0].Reason != SkipRefused || s[0].Count != 2000 || len(s[0].Names) != examplesMax {
+	if s := e.Skipped(); len(s) != 1 || s[0].Reason != SkipRefused || s[0].Count != 1500 || len(s[0].Names) != examplesMax {
 		t.Errorf("skipped %+v", s)
 	}
 }
@@ -146,5 +146,38 @@ func TestUnitsAreNotAveragedTogether(t *testing.T) {
 	}
 	if got := e.Unused(); !slices.Equal(got, []string{"typo"}) {
 		t.Errorf("rules without readings: %q", got)
+	}
+}
+
+// A route that decodes changes neither what patterns and fields select, nor when a reading counts.
+func TestRulesOnARouteThatDecodes(t *testing.T) {
+	e := NewEngine("t", []Rule{
+		{Name: "key", Topic: "t", Keys: []string{"plant/*/level"}, Above: number64(1)},
+		{Name: "value", Topic: "t", Field: "value", Function: "maximum", Above: number64(100)},
+		{Name: "field", Topic: "t", Field: "battery", Above: number64(100)},
+	})
+	headers := []record.Header{
+		{Key: payload.HeaderTopic, Value: []byte("plant/7/level")},
+		{Key: payload.HeaderArrival, Value: fmt.Append(nil, began.UnixMilli())},
+	}
+	add := func(key string, value []byte, headers []record.Header) {
+		r := &kgo.Record{Key: []byte(key), Value: value, Timestamp: time.UnixMilli(-1)}
+		for _, h := range headers {
+			r.Headers = append(r.Headers, kgo.RecordHeader(h))
+		}
+		e.Add(RecordOf(r, began.UnixMilli()))
+	}
+	for _, r := range []payload.Reading{
+		{Device: "plant/7", Measure: "level", Value: payload.Int(5), Primary: true},
+		{Device: "plant/7/level", Measure: "battery", Value: payload.Int(200)},
+	} {
+		r.Time = began.AddDate(1, 0, 0).UnixMilli()
+		add(r.Device, canonical.Append(nil, &r), canonical.AppendHeaders(slices.Clip(headers), &r))
+	}
+	add("plant/7/level", []byte(`{"value":5,"battery":200}`),
+		append(headers, record.Header{Key: payload.HeaderDecoded, Value: []byte("2")}))
+	want := []string{"plant/7 (level): average 5, above 1", "plant/7/level (battery): average 200, above 100"}
+	if diff := cmp.Diff(want, texts(e)); diff != "" || e.Counts.Readings != 3 {
+		t.Errorf("%d readings evaluated, want 3; alerts:\n%s", e.Counts.Readings, diff)
 	}
 }

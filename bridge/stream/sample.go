@@ -2,8 +2,10 @@ package stream
 
 import (
 	"slices"
+	"strings"
 
 	"sluice/core/payload"
+	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
 )
 
@@ -34,7 +36,7 @@ func (e *Engine) collect(m *message) {
 			}
 		}
 	}
-	if m.route.field {
+	if m.route.field && !m.hasReadingRecords() {
 		e.collectFields(m)
 	}
 	if m.Err != nil {
@@ -53,7 +55,7 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 	t, timed := m.timeOf(r, mt.rule)
 	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
 	// A count includes each number of a SenML pack, whatever its name.
-	inPack := m.Format == "senml" && r.Value.Kind() != payload.Boolean
+	inPack := m.Format == "senml" && r.Value.Kind() != payload.Boolean && !strings.HasSuffix(r.Measure, ".sum")
 	counted := mt.Function == "count" && mt.whole && (r.Primary || inPack)
 	selected := counted || mt.measure && (r.Primary || len(mt.Measures) > 0)
 	switch {
@@ -94,7 +96,12 @@ func (e *Engine) collectFields(m *message) {
 			continue
 		}
 		var ok bool
-		if s.value, ok = decode.Field(m.Value, mt.Field); !ok {
+		if m.Format == (canonical.Format{}).Name() {
+			// A gateway has split the message into readings, and the field is one of their measures.
+			if s.value, ok = m.decodedField(mt.Field); !ok {
+				continue
+			}
+		} else if s.value, ok = decode.Field(m.Value, mt.Field); !ok {
 			e.Counts.Unread++
 			e.note(mt.rule, SkipNoField, subject.Device)
 			continue

@@ -10,12 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/systopic"
 )
 
 // The topics of the alerts. Everything about one source topic lies in one partition of StateTopic; whoever has that partition judges the topic.
 const (
-	AlertTopic = "sluice.alerts"
-	StateTopic = "sluice.alert-state"
+	AlertTopic = systopic.Alerts
+	StateTopic = systopic.AlertState
 	// statePartitions is how many bridges can share the work.
 	statePartitions = 8
 )

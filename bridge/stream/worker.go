@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/reading"
+	"sluice/core/payload/canonical"
 )
 
 const (
@@ -279,8 +280,9 @@ func (w *worker) take(r *kgo.Record) {
 // RecordOf converts a Kafka record. A timestamp after now, in milliseconds, becomes now.
 func RecordOf(r *kgo.Record, now int64) Record {
 	m := reading.MessageOf(r)
+	canonical.Unsplit(&m)
 	return Record{
-		Partition: r.Partition, Offset: r.Offset, Key: string(r.Key), Value: r.Value, Time: min(m.Time, now),
+		Partition: r.Partition, Offset: r.Offset, Key: string(m.Key), Value: r.Value, Time: min(m.Time, now),
 		Headers: m.Headers,
 	}
 }

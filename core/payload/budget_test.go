@@ -3,6 +3,7 @@ package payload
 import (
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -23,12 +24,17 @@ func TestBudgetLeavesRoomForOtherDevices(t *testing.T) {
 			t.Fatalf("%s: %d series, then %v; want %d, then %v", step, n, err, want, wantErr)
 		}
 	}
-	noisy := Owner{Sender: "noisy", Device: "a"}
-	expect("invented measures", func(int) Owner { return noisy }, MeasuresMax, ErrTooManyMeasures)
-	expect("invented devices", func(i int) Owner { return Owner{Sender: "noisy", Device: strconv.Itoa(i)} },
-		7500-MeasuresMax, ErrSenderShare)
-	other := func(i int) Owner { return Owner{Sender: "s" + strconv.Itoa(i), Device: "d" + strconv.Itoa(i)} }
-	expect("other senders", other, 2500, ErrTooManySeries)
-	b.Remove(noisy)
-	expect("after a removal", other, 1, ErrTooManySeries)
+	named := func(sender, device string) func(int) Owner {
+		return func(i int) Owner {
+			number := strings.NewReplacer("#", strconv.Itoa(i))
+			return Owner{Sender: number.Replace(sender), Device: number.Replace(device)}
+		}
+	}
+	expect("invented measures", named("noisy", "junk/a"), MeasuresMax, ErrTooManyMeasures)
+	expect("invented devices", named("noisy", "junk/#"), 7500-MeasuresMax, ErrShareUsed)
+	expect("invented client ids", named("c#", "junk/#"), 8750-7500, ErrShareUsed)
+	expect("a large honest sender", named("z2m", "zigbee2mqtt/#"), 938, ErrShareUsed)
+	expect("small honest senders", named("s#", "d#"), 312, ErrTooManySeries)
+	b.Remove(named("noisy", "junk/a")(0))
+	expect("after a removal", named("t#", "e#"), 1, ErrTooManySeries)
 }

@@ -28,6 +28,9 @@ const (
 	HeaderMeasure = "ingest.measure"
 )
 
+// AnonymousHTTP is the client id of HTTP requests that have none.
+const AnonymousHTTP = "http"
+
 // Reading is one value of one measure of one device. Zone, Device and Measure identify its series.
 type Reading struct {
 	Time    int64 // milliseconds since 1970

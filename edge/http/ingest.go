@@ -27,7 +27,7 @@ const (
 	// topicBytesMax is MQTT's bound of a topic.
 	topicBytesMax = 65535
 	// anonymousClient is the header mqtt.client of who does not say who he is.
-	anonymousClient = "http"
+	anonymousClient = payload.AnonymousHTTP
 )
 
 // refusal is an answer that is not 200.

@@ -103,7 +103,7 @@ const words = {
       "the device has more than 2000 measures": "le capteur a plus de 2 000 grandeurs",
       "the limit on series is reached": "la limite de séries est atteinte",
       "the limit on series is nearly reached,": "la limite de séries est presque atteinte,",
-      "and the sender has 100 or more": "et l’émetteur en a au moins 100",
+      "and this source has used its share": "et cette source a épuisé sa part",
       "field \"": "champ \"",
     },
     connecting: "Connexion…", live: "En direct", lost: "Connexion perdue, nouvel essai…", quiet: "Aucune mesure depuis {s} s",

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"sluice/bridge/stream"
+	"sluice/core/systopic"
 )
 
 const (
@@ -36,7 +37,7 @@ const (
 	// deliveredMax is how many ids are remembered to drop repeats.
 	deliveredMax = 10_000
 	// deadLetterTopic takes what a service refuses for good.
-	deadLetterTopic = "sluice.dead-letter"
+	deadLetterTopic = systopic.DeadLetter
 )
 
 // refused is an error that will not pass.

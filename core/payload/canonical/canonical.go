@@ -90,7 +90,10 @@ type Format struct{}
 func (Format) Name() string { return "reading" }
 
 // Detect implements payload.Format.
-func (Format) Detect(in *payload.Input) bool { return string(in.Header(HeaderFormat)) == "reading" }
+func (Format) Detect(in *payload.Input) bool { return IsReading(&in.Message) }
+
+// IsReading reports whether a record is in this format.
+func IsReading(m *payload.Message) bool { return string(m.Header(HeaderFormat)) == "reading" }
 
 var errIncomplete = errors.New("invalid reading: time, device and measure are required")
 

@@ -61,7 +61,7 @@ type Result struct {
 // It is valid as long as the message is.
 func (r *Result) Sender() string {
 	for _, header := range [...]string{payload.HeaderUser, payload.HeaderClient} {
-		if sender := r.in.Header(header); len(sender) > 0 {
+		if sender := r.in.Header(header); len(sender) > 0 && string(sender) != payload.AnonymousHTTP {
 			return string(sender)
 		}
 	}

@@ -139,7 +139,7 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 			r.Measure, r.Primary = main+field, field == ""
 		case names.measure != "" && len(mp.Select) == 1 && mp.Select[0] == field:
 			r.Measure = main
-		case names.measure != "":
+		case names.measure != "" || out.in.City && out.Bare && field == main:
 			r.Measure = main + "." + field
 		}
 		r.Zone = cmp.Or(names.zone, r.Zone, out.city.Zone)

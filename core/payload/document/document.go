@@ -199,9 +199,11 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		return
 	}
 	path := s.Measure
-	if r == list || r == value {
+	// Beside the value of a city key, samples stay out of that value's series, and have their own times.
+	if (r == list || r == value) && !s.fixed {
 		path = outer.Measure
 	}
+	s.fixed = false
 	if len(n.Children) != len(columns) {
 		w.array(n, s, path)
 		return
