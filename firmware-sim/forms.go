@@ -195,7 +195,7 @@ func chirpStack(s *sample) []Message {
 }
 
 func influxLines(s *sample) []Message {
-	return []Message{text("telegraf",
+	return []Message{text("telegraf/"+s.place+"-pi",
 		"temperature,host=%[1]s-pi,unit=°C value=%[2]v %[4]d\nups,host=%[1]s-pi load_watts=%.0[3]fi,online=true %[4]d\n",
 		s.place, s.temperature, s.power, s.at.UnixNano())}
 }

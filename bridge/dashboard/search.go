@@ -109,8 +109,9 @@ func (m *model) find(q search) searchResult {
 
 func (s *series) found(nowMs int64) found {
 	out := found{
-		Zone: s.device.zone, Measure: s.measure, Device: s.device.id, Unit: s.Unit, Time: s.Time, Silent: s.silent(nowMs),
-		Type: s.Value.Kind().String(), Name: s.device.name, Quality: s.quality, Received: s.Pace.Last,
+		Zone: s.device.zone, Measure: s.measure, Device: s.device.id, Unit: s.Unit, Time: s.Time,
+		Silent: s.silent(nowMs),
+		Type:   s.Value.Kind().String(), Name: s.device.name, Quality: s.quality, Received: s.Pace.Last,
 	}
 	out.Value, _ = s.Value.Float()
 	if s.Value.Kind() != payload.Number {

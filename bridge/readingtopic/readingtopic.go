@@ -121,5 +121,6 @@ func (w *Writer) Run(ctx context.Context, instance string) error {
 func (w *Writer) group() string { return GroupPrefix + w.o.Topic }
 
 func (w *Writer) clientOptions(more ...kgo.Opt) []kgo.Opt {
-	return slices.Concat([]kgo.Opt{kgo.SeedBrokers(w.o.Brokers...), kgo.ClientID("sluice-readings")}, more, w.o.KgoOptions)
+	return slices.Concat([]kgo.Opt{kgo.SeedBrokers(w.o.Brokers...), kgo.ClientID("sluice-readings")},
+		more, w.o.KgoOptions)
 }

@@ -35,7 +35,8 @@ func (e *Engine) decode(r Record, to *route) *message {
 	m.revision = e.decoder.Revision(m.Mapping)
 	m.topic = cmp.Or(strings.Trim(m.Source, "/"), m.Source)
 	m.city, m.isCity = decode.ParseCity(m.Source)
-	m.hasCityMeasure = slices.ContainsFunc(m.Readings, func(r payload.Reading) bool { return r.Measure == m.city.Measure })
+	m.hasCityMeasure = slices.ContainsFunc(m.Readings,
+		func(r payload.Reading) bool { return r.Measure == m.city.Measure })
 	m.findSpans()
 	return m
 }

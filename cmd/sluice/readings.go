@@ -35,7 +35,8 @@ func readingsProfilesCommand() *cobra.Command {
 		if len(name) == 1 {
 			i := slices.Index(names, strings.ToLower(name[0]))
 			if i < 0 {
-				return usage(c, fmt.Errorf("unknown profile %q: the profiles are %s", name[0], strings.Join(names, ", ")))
+				return usage(c, fmt.Errorf("unknown profile %q: the profiles are %s",
+					name[0], strings.Join(names, ", ")))
 			}
 			text = decode.Profiles()[i].Text
 			shown = map[string]string{"name": names[i], "text": text}

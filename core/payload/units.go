@@ -3,9 +3,9 @@ package payload
 import "strings"
 
 // unitSpellings lists common units. Spellings of one unit are joined by a comma.
-const unitSpellings = `°C,C,Cel,degC,ºC,℃,celsius,Celsius °F,F,degF,fahrenheit,Fahrenheit K %,%RH,%EL / mW W kW MW Wh kWh MWh
-	mV V kV mA A Pa hPa,mbar kPa bar psi inHg mm cm m km m/s km/h mph kn l,L m3,m³ l/s,L/s l/min,L/min m3/h,m³/h g kg
-	ppm ppb µg/m³,ug/m3 mg/m³,mg/m3`
+const unitSpellings = `°C,C,Cel,degC,ºC,℃,celsius,Celsius °F,F,degF,fahrenheit,Fahrenheit K %,%RH,%EL /
+	mW W kW MW Wh kWh MWh mV V kV mA A Pa hPa,mbar kPa bar psi inHg mm cm m km m/s km/h mph kn l,L m3,m³
+	l/s,L/s l/min,L/min m3/h,m³/h g kg ppm ppb µg/m³,ug/m3 mg/m³,mg/m3`
 
 var unitNumbers = func() map[string]int {
 	m := map[string]int{}

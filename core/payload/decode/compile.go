@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"sluice/core/payload"
-	"sluice/core/payload/canonical"
 	"sluice/core/payload/devicelist"
 	"sluice/core/payload/plain"
 )
@@ -120,11 +119,11 @@ func (c *compiler) compileMatch() {
 
 func (c *compiler) compileFormat() {
 	if c.Format != "" && c.Format != "auto" {
-		if c.format = formatNamed(c.Format); c.format == nil || c.format == (canonical.Format{}) {
-			names := slices.DeleteFunc(Formats(), func(name string) bool { return name == canonical.Format{}.Name() })
+		if names := selectableFormats(); !slices.Contains(names, c.Format) {
 			c.fail("invalid format %q: use auto, %s", c.Format, strings.Join(names, ", "))
 			return
 		}
+		c.format = formatNamed(c.Format)
 	}
 	if c.JQ == "" {
 		if c.format == (plain.Bytes{}) {
@@ -168,7 +167,8 @@ func (c *compiler) compileFields() {
 		rule := &c.fields[i]
 		rule.unit = c.template("unit of field "+rule.pattern, rule.Unit)
 		if stars := strings.Count(rule.Name, "*"); stars > 1 || stars == 1 && strings.Count(rule.pattern, "*") != 1 {
-			c.fail("invalid name %q of field %q: a name may contain one * if the pattern has exactly one", rule.Name, rule.pattern)
+			c.fail("invalid name %q of field %q: a name may contain one * if the pattern has exactly one",
+				rule.Name, rule.pattern)
 		}
 		if scale := *cmp.Or(rule.Scale, new(1.0)); scale == 0 || !(math.Abs(scale+rule.Offset) <= payload.NumberMax) {
 			c.fail("invalid scale or offset of field %q: use a finite number, and a scale other than 0", rule.pattern)

@@ -137,9 +137,11 @@ func explainYAML(err error) error {
 	var all []error
 	for _, text := range typeErr.Errors {
 		if m := unknownField.FindStringSubmatch(text); m != nil {
-			text = strings.Replace(text, m[0], fmt.Sprintf("unknown setting %q: the settings here are %s", m[1], settingsOf[m[2]]), 1)
+			plain := fmt.Sprintf("unknown setting %q: the settings here are %s", m[1], settingsOf[m[2]])
+			text = strings.Replace(text, m[0], plain, 1)
 		} else if m := wrongType.FindStringSubmatch(text); m != nil {
-			text = strings.Replace(text, m[0], "invalid value"+strings.ReplaceAll(m[1], "`", `"`)+": expected "+expected(m[2]), 1)
+			plain := "invalid value" + strings.ReplaceAll(m[1], "`", `"`) + ": expected " + expected(m[2])
+			text = strings.Replace(text, m[0], plain, 1)
 		}
 		all = append(all, errors.New(text))
 	}

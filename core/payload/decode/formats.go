@@ -24,11 +24,12 @@ var formats = []payload.Format{
 	plain.Bytes{},
 }
 
-// Formats returns the names of all formats.
-func Formats() []string {
-	names := make([]string, len(formats))
-	for i, f := range formats {
-		names[i] = f.Name()
+// selectableFormats returns the names of the formats that a mapping can select. Only a header selects the canonical one.
+func selectableFormats() (names []string) {
+	for _, f := range formats {
+		if f != (canonical.Format{}) {
+			names = append(names, f.Name())
+		}
 	}
 	return names
 }

@@ -47,7 +47,8 @@ func (mp *mapping) matches(out *Result, letters uint64) bool {
 	if len(mp.filters) > 0 && !slices.ContainsFunc(mp.filters, matches) {
 		return false
 	}
-	if len(mp.Match.Topic) > 0 && !slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {
+	if len(mp.Match.Topic) > 0 &&
+		!slices.ContainsFunc(mp.Match.Topic, func(p string) bool { return glob(p, in.Topic) }) {
 		return false
 	}
 	if len(mp.Match.Payload) > 0 && !matchesPayload(mp.Match.Payload, string(payload.Trim(in.Value))) {

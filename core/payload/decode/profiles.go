@@ -59,7 +59,8 @@ func enabledProfiles(disabled []string) (out []*mapping, _ error) {
 	}
 	for _, pattern := range disabled {
 		if !slices.ContainsFunc(names, func(name string) bool { return glob(pattern, name) }) {
-			return nil, fmt.Errorf("disableProfiles: unknown profile %q: the profiles are %s", pattern, strings.Join(names, ", "))
+			return nil, fmt.Errorf("disableProfiles: unknown profile %q: the profiles are %s",
+				pattern, strings.Join(names, ", "))
 		}
 	}
 	return out, nil

@@ -97,7 +97,8 @@ func (s *Source) Run(ctx context.Context, logger *slog.Logger) error {
 		if err := s.Reload(); err != nil {
 			logger.Error("mappings not reloaded; the previous mappings remain in use", "error", err)
 		} else {
-			logger.Info("mappings reloaded", "file", s.path, "mappings", s.Status().Mappings, "devices", s.Status().Devices)
+			logger.Info("mappings reloaded", "file", s.path, "mappings", s.Status().Mappings,
+				"devices", s.Status().Devices)
 		}
 	}
 }

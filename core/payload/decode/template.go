@@ -89,8 +89,9 @@ func parsePlaceholder(text string) (placeholder, error) {
 	from, _ := strconv.Atoi(first)
 	to, _ := strconv.Atoi(last)
 	if from == 0 || to == 0 {
-		return placeholder{}, fmt.Errorf("unknown placeholder ${%s}: use a topic level such as ${2}, ${-1} or ${2..3}, or "+
-			"${topic}, ${key}, ${client}, ${user}, ${gateway}, ${header:NAME}, ${field:PATH} or ${default:TEXT}", text)
+		return placeholder{}, fmt.Errorf("unknown placeholder ${%s}: use a topic level such as ${2}, ${-1} or "+
+			"${2..3}, or ${topic}, ${key}, ${client}, ${user}, ${gateway}, ${header:NAME}, ${field:PATH} or "+
+			"${default:TEXT}", text)
 	}
 	return placeholder{source: fromLevels, from: from, to: to}, nil
 }

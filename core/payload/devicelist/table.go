@@ -114,7 +114,8 @@ func (t *table) setHeader(row []string) bool {
 func (t *table) next() bool {
 	row, err := t.reader.Read()
 	if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
-		t.err = fmt.Errorf(`line %d: invalid quotes: enclose the value in quotes and double each quote in it`, parseErr.StartLine)
+		t.err = fmt.Errorf(`line %d: invalid quotes: enclose the value in quotes and double each quote in it`,
+			parseErr.StartLine)
 	}
 	if err != nil {
 		return false

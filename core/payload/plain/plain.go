@@ -51,7 +51,8 @@ func (Text) Decode(in *payload.Input, out *payload.Batch) error {
 
 // ParseIn returns the text as a document, for a jq program.
 func (Text) ParseIn(_ *payload.Arena, data []byte) (*payload.Node, error) {
-	return &payload.Node{Shape: payload.Scalar, Value: payload.String(payload.CleanText(string(payload.Trim(data))))}, nil
+	text := payload.CleanText(string(payload.Trim(data)))
+	return &payload.Node{Shape: payload.Scalar, Value: payload.String(text)}, nil
 }
 
 // Bytes presents a binary payload to a jq program as an array of numbers from 0 to 255.

@@ -192,7 +192,8 @@ func resolve(pack *payload.Node, out []entry) ([]entry, error) {
 }
 
 func (base *labels) apply(l *labels) entry {
-	e := entry{base: base.bn.Text(), name: l.n.Text(), unit: cmp.Or(l.u.Text(), base.bu.Text()), data: l.vd, updateTime: l.ut}
+	e := entry{base: base.bn.Text(), name: l.n.Text(), unit: cmp.Or(l.u.Text(), base.bu.Text())}
+	e.data, e.updateTime = l.vd, l.ut
 	if len(e.base)+len(e.name) > payload.NameBytesMax {
 		return entry{err: fmt.Errorf("name is longer than %d bytes", payload.NameBytesMax)}
 	}

@@ -29,7 +29,8 @@ func (Format) Detect(in *payload.Input) bool {
 	for i := range in.Document.Children {
 		var l labels
 		l.read(&in.Document.Children[i])
-		marked = marked || cmp.Or(l.bn, l.bt, l.bu, l.bv, l.bver) != nil || l.n.Text() != "" && l.n.Value.Kind() == payload.Text
+		marked = marked || cmp.Or(l.bn, l.bt, l.bu, l.bv, l.bver) != nil ||
+			l.n.Text() != "" && l.n.Value.Kind() == payload.Text
 		if in.City && l.v != nil {
 			return true
 		}
@@ -125,7 +126,8 @@ func survey(entries []entry) pack {
 			first = e
 		default:
 			p.oneBase = p.oneBase && e.base == first.base
-			p.oneName = p.oneName && (e.base == first.base && e.name == first.name || e.base+e.name == first.base+first.name)
+			p.oneName = p.oneName &&
+				(e.base == first.base && e.name == first.name || e.base+e.name == first.base+first.name)
 			p.oneUnit = p.oneUnit && e.unit == first.unit
 		}
 	}

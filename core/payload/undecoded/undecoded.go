@@ -136,7 +136,8 @@ func (l *Log) Entries(now time.Time) []Entry {
 			}
 			return -1
 		}
-		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Pattern, b.Pattern), strings.Compare(a.Topic, b.Topic))
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Pattern, b.Pattern),
+			strings.Compare(a.Topic, b.Topic))
 	})
 	return out
 }
