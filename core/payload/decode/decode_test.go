@@ -85,6 +85,7 @@ func TestBareValues(t *testing.T) {
 		{"depot/7/temperature", "-3e2", "depot/7 | temperature = -300 *"},
 		{"/plant/7/pump/", "ON", "plant/7 | pump = true *"},
 		{"plant/7/pump", "off\r\n", "plant/7 | pump = false *"},
+		{"//", "1", "// | value = 1 *"},
 		{"level", "\xef\xbb\xbf7\x00", "level | value = 7 *"},
 		{"a/count", "18446744073709551615", "a | count = 18446744073709551615 *"},
 		{"a/count", "-9007199254740993", "a | count = -9007199254740993 *"},

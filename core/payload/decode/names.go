@@ -88,7 +88,7 @@ func (r *Result) defaults(bare bool) (device, measure string) {
 		return r.city.Device, r.city.Measure
 	}
 	topic := cmp.Or(strings.Trim(r.Source, "/"), r.Source)
-	if at := strings.LastIndexByte(topic, '/'); bare && at > 0 {
+	if at := strings.LastIndexByte(topic, '/'); bare && at > 0 && at < len(topic)-1 {
 		return topic[:at], topic[at+1:]
 	}
 	return topic, "value"
