@@ -133,21 +133,29 @@ func (b *Batch) Warn(format string, args ...any) {
 // WithLabel returns labels with one more, or unchanged if the label is empty, is present already or exceeds a limit.
 // It never modifies the given slice, which other readings may share.
 func WithLabel(labels []Label, name, value string) []Label {
-	if name == "" || value == "" || len(labels) >= LabelsMax || max(len(name), len(value)) > LabelBytesMax {
+	if len(labels) >= LabelsMax {
 		return labels
 	}
-	name = CleanText(name)
+	if name, value = cleanWithin(name, LabelBytesMax), cleanWithin(value, LabelBytesMax); name == "" || value == "" {
+		return labels
+	}
 	for _, l := range labels {
 		if l.Name == name {
 			return labels
 		}
 	}
-	return append(labels[:len(labels):len(labels)], Label{name, CleanText(value)})
+	return append(labels[:len(labels):len(labels)], Label{name, value})
 }
 
-func shortText(s string) string {
-	if len(s) > UnitBytesMax {
+func shortText(s string) string { return strings.TrimSpace(cleanWithin(s, UnitBytesMax)) }
+
+// cleanWithin is CleanText, but returns "" if the text exceeds a limit. Cleaning can make it longer.
+func cleanWithin(s string, bytesMax int) string {
+	if len(s) <= bytesMax {
+		s = CleanText(s)
+	}
+	if len(s) > bytesMax {
 		return ""
 	}
-	return CleanText(strings.TrimSpace(s))
+	return s
 }

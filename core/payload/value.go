@@ -30,8 +30,13 @@ type Value struct {
 	text     string
 }
 
-// Float returns a Number.
-func Float(f float64) Value { return Value{kind: Number, bits: math.Float64bits(f)} }
+// Float returns a Number. Negative zero becomes zero.
+func Float(f float64) Value {
+	if f == 0 {
+		return Value{kind: Number}
+	}
+	return Value{kind: Number, bits: math.Float64bits(f)}
+}
 
 // Float32 returns the Number with the shortest decimal form of f: 21.3 rather than 21.299999237060547.
 func Float32(f float32) Value {

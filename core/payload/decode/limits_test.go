@@ -86,6 +86,8 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add("m", []byte(`{'a':[[1797760800,nan],{"t":1797760800,"v":"1,5"}],gps:{lat:1,lon:2},"\u00e9":21,5}`))
 	f.Add("m", []byte("\xd9\xd9\xf7\xbf\x62ts\xc1\x1a\x6b\x27\xa7\x20\x81\x01\xc4\x82\x21\x19\x6a\xb3\xff"))
+	f.Add("x/a", []byte("-0e0"))
+	f.Add("m", []byte("{\"value\":1,\"unit\":\"C\xa0\",\"\\u0000\":\"x\",\"l\":\"\\u0000\",\"k\":\""+strings.Repeat("\xe9", 200)+"\"}"))
 	mapped := withMapping(f, `jq: '., .a?', device: "${field:a|-1}", time: t, fields: {"a*": {name: "*", scale: 2}}`)
 	f.Fuzz(func(t *testing.T, topic string, data []byte) {
 		for _, d := range []*Decoder{Default(), mapped} {

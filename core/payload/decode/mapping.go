@@ -198,7 +198,7 @@ func (rule *fieldRule) apply(r *payload.Reading, matched, statistic string) {
 		// A * in the new name stands for what the * in the pattern matched.
 		prefix, suffix, _ := strings.Cut(rule.pattern, "*")
 		star := strings.TrimSuffix(strings.TrimPrefix(matched, prefix), suffix)
-		r.Measure = strings.Replace(rule.Name, "*", star, 1) + statistic
+		r.Measure = cmp.Or(strings.Replace(rule.Name, "*", star, 1), matched) + statistic
 	}
 	if len(rule.values) > 0 {
 		if v, ok := rule.values[strings.ToLower(r.Value.String())]; ok {
