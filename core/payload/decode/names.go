@@ -122,7 +122,7 @@ func (mp *mapping) name(out *Result, readings []payload.Reading, names *expanded
 	for i := range readings {
 		r := &readings[i]
 		field, device := r.Measure, device
-		isMain := field == "" || field[0] == '.'
+		isMain := field == "" || field[0] == '.' && !out.Named
 		if !isMain && names.measure == "" && r.Device == "" {
 			device = whole
 		}
