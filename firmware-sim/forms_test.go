@@ -50,10 +50,12 @@ func TestSparkplugSession(t *testing.T) {
 	bdSeq := func(n uint64) []byte { return proto{}.bytes(2, declared("bdSeq", int64Type).number(11, n)) }
 
 	await("DDATA", 1)
-	f.devices[0].link.cut(0)
+	// The link stays down until the will is published: the broker drops it if a new connection takes over first.
+	f.devices[0].link.cut(time.Hour)
 	if death := await("NDEATH", 1); !bytes.Equal(death, bdSeq(0)) {
 		t.Errorf("last will %x", death)
 	}
+	f.devices[0].link.cut(0)
 	if birth := await("NBIRTH", 2); !bytes.HasPrefix(birth, bdSeq(1)) || !bytes.HasSuffix(birth, proto{}.number(3, 0)) {
 		t.Errorf("second birth %x", birth)
 	}

@@ -104,8 +104,9 @@ func (n *edgeNode) configure(o *paho.ClientOptions) {
 	connected := o.OnConnect
 	o.SetCleanSession(true).SetBinaryWill(deathTopic, n.bdSeqPayload(), 1, false)
 	o.SetReconnectingHandler(func(_ paho.Client, o *paho.ClientOptions) {
-		n.bdSeq.Add(1)
-		n.unborn.Store(true)
+		if !n.unborn.Swap(true) { // further attempts keep the number, which no birth has used
+			n.bdSeq.Add(1)
+		}
 		o.SetBinaryWill(deathTopic, n.bdSeqPayload(), 1, false)
 	})
 	o.SetOnConnectHandler(func(c paho.Client) {
