@@ -163,6 +163,9 @@ func (s *Session) declare(device string, e *envelope) (complete bool) {
 			return
 		}
 		d := definition{Name: m.name, Type: m.dataType, Unit: m.unit}
+		if d.Type > typeDateTimeArray { // the stored session has no name for it either
+			d.Type = 0
+		}
 		if m.hasAlias {
 			d.Alias = new(m.alias)
 		}
