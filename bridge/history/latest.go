@@ -49,7 +49,9 @@ func (l *Latest) Update(r *payload.Reading, a Arrival) bool {
 		l.Value, l.Unit, l.Time, l.Received = r.Value, cmp.Or(r.Unit, l.Unit), r.Time, a.Time
 	}
 	l.Separate = a.City && r.Primary
-	l.Pace.Heard(a.Time)
+	if l.Pace.Heard(a.Time); l.Pace.Last == a.Time {
+		l.Pace.Held = r.Interval
+	}
 	return replaced
 }
 

@@ -113,8 +113,12 @@ func (h *History) addLocked(r *payload.Reading, o *origin) error {
 		h.mu.leftOut.TooOld++
 		return errTooOld
 	}
+	values := cell{1, v, v, v}
+	if w := r.Window; w != nil {
+		values = cell{w.Count, w.Sum, w.Min, w.Max}
+	}
 	for _, s := range all {
-		h.countLocked(s.ID, uint32(r.Time/minuteMs), v)
+		h.countLocked(s.ID, uint32(r.Time/minuteMs), values)
 	}
 	o.entry.cover(r.Time)
 	h.taken.Inc()
@@ -156,7 +160,7 @@ func (h *History) seriesLocked(name Series, sender string) (*series, error) {
 	return s, nil
 }
 
-func (h *History) countLocked(id, minute uint32, v float64) {
+func (h *History) countLocked(id, minute uint32, values cell) {
 	minutes := h.mu.minutes[id]
 	if minutes == nil {
 		minutes = map[uint32]*cell{}
@@ -168,5 +172,5 @@ func (h *History) countLocked(id, minute uint32, v float64) {
 		minutes[minute] = c
 		h.mu.cells++
 	}
-	c.merge(cell{1, v, v, v})
+	c.merge(values)
 }

@@ -17,6 +17,8 @@ const (
 type Pace struct {
 	Last  int64 `cbor:"1,keyasint"`
 	Every int64 `cbor:"2,keyasint"` // 0: not known yet
+	// Held is how long the gateway may hold readings back: see payload.Reading.Interval.
+	Held int64 `cbor:"3,keyasint,omitempty"`
 }
 
 // Heard takes the time of a reading. One long gap hardly changes the pace.
@@ -39,5 +41,5 @@ func (p *Pace) Silent(nowMs int64) bool {
 	if p.Every > 0 {
 		limit = max(silentMin.Milliseconds(), silentTimes*p.Every)
 	}
-	return nowMs-p.Last > limit
+	return nowMs-p.Last > limit+p.Held
 }

@@ -32,6 +32,8 @@ const (
 // Batch collects the readings of one message and enforces the limits.
 type Batch struct {
 	Readings []Reading
+	// Faults are readings without a value, such as those of a failed poll.
+	Faults []Reading
 	// Skipped counts the values and times that could not be used. Warnings explains the first few.
 	Skipped  int
 	Warnings []string
@@ -78,6 +80,17 @@ func (b *Batch) Add(r Reading) {
 		b.bytes += len(l.Name) + len(l.Value)
 	}
 	b.Readings = append(b.Readings, r)
+}
+
+// AddFault appends a reading without a value. A message that has only such readings is ignored, not unrecognised.
+func (b *Batch) AddFault(r Reading) {
+	before := len(b.Readings)
+	r.Value = Bool(false) // so that Add checks and cleans the other fields
+	if b.Add(r); len(b.Readings) > before {
+		r, b.Readings = b.Readings[before], b.Readings[:before]
+		r.Value = Value{}
+		b.Faults, b.Ignored = append(b.Faults, r), true
+	}
 }
 
 func (b *Batch) wants(measure string) bool {

@@ -49,7 +49,23 @@ type Reading struct {
 	Primary bool
 	// Historical marks a value that belongs in the history but must not replace the current value.
 	Historical bool
+
+	// Interval is how long a gateway may hold back the series' readings, in milliseconds: the heartbeat of a dead band,
+	// or a window and its grace period. Silence means nothing until it has passed.
+	Interval int64
+	// Window is set on an aggregate. Value is then the mean, and Time the start of the window.
+	Window *Window
 }
+
+// Window summarises the readings of a series in a time range. Summaries can be merged in any order.
+type Window struct {
+	Millis        int64 // the length of the range
+	Count         int64
+	Min, Max, Sum float64
+}
+
+// QualityBad is the quality of a reading whose value could not be obtained.
+const QualityBad = "bad"
 
 // Position is a location in degrees (WGS 84).
 type Position struct{ Lat, Lon float64 }

@@ -6,6 +6,7 @@
 package canonical
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -51,8 +52,9 @@ func Append(dst []byte, r *payload.Reading) []byte {
 	if dst = append(dst, `,"value":`...); r.Value.Kind() == payload.Text {
 		dst = appendText(append(dst, "null"...), "text", r.Value.String())
 	} else {
-		dst = append(dst, r.Value.Numeral()...)
+		dst = append(dst, cmp.Or(r.Value.Numeral(), "null")...)
 	}
+	dst = appendReduction(dst, r)
 	for _, f := range [...][2]string{{"unit", r.Unit}, {"zone", r.Zone}, {"name", r.Name}, {"quality", r.Quality}} {
 		if f[1] != "" {
 			dst = appendText(dst, f[0], f[1])
@@ -113,8 +115,13 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 	if err != nil || r.Device == "" || r.Measure == "" {
 		return errIncomplete
 	}
+	if err := readReduction(doc, &r); err != nil {
+		return err
+	}
 	// A gateway with a wrong clock corrects the record's timestamp after it has written the payload.
-	if in.Header(headerClock) != nil {
+	if correction := in.Header(headerClock); correction != nil && r.Window != nil {
+		r.Time = windowStart(&in.Message, r.Time, correction)
+	} else if correction != nil {
 		r.Time = in.Time
 	}
 	lat, hasLat := doc.Lookup("lat").Float()
@@ -127,6 +134,10 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		}
 	}
 	out.Named = true
+	if text("type") == payload.None.String() {
+		out.AddFault(r)
+		return nil
+	}
 	out.Add(r)
 	return nil
 }

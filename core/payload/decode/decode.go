@@ -317,6 +317,9 @@ func (d *Decoder) finish(out *Result) {
 		kept++
 	}
 	out.Readings = out.Readings[:kept]
+	for i := range out.Faults {
+		d.devices.Apply(&out.Faults[i])
+	}
 	for i := 0; single && i < kept; i++ {
 		out.Readings[i].Primary = true
 	}
