@@ -17,6 +17,7 @@ const (
 	RoleConnect = "connect"
 	RoleBackup  = "backup"
 	RoleMonitor = "monitor"
+	RoleCommand = "command" // may send commands to devices
 )
 
 // RolePrefix begins the principal of an ACL that applies to all members of a role, as in "Role:gateway".
@@ -85,13 +86,16 @@ var builtIn = map[string][]grant{
 		useTopics(writing, systopic.Gateways, systopic.DeadLetter),
 		useTopics(reading, systopic.GatewayConfig),
 		useTopics(reading|writing, systopic.Devices, systopic.DeadLetterOf(MemberName)),
-		grants(reading, onGroup, "sluice.dead-letter"),
+		useTopics(reading, systopic.CommandsOf(MemberName)),
+		useTopics(writing, systopic.CommandStates, systopic.Presence),
+		grants(reading, onGroup, "sluice.dead-letter", systopic.CommandsOf(MemberName)),
 		idempotentWrite,
 	),
 	RoleBridge: slices.Concat(
 		useTopics(reading|writing, systopic.Alerts, systopic.AlertState),
 		useTopics(writing, systopic.DeadLetter),
 		grants(reading, onTopic, systopic.Restores, systopic.Gateways),
+		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),
 		grants(reading, onGroup, "sluice.alerts", "sluice.alerts.*", "bridge-*"),
 		grants(writing, onTxnID, "sluice.alerts.*", "bridge-*"),
 		idempotentWrite,
@@ -112,9 +116,14 @@ var builtIn = map[string][]grant{
 		[]grant{{kind: onCluster, names: []string{ClusterName}, operations: bit(kmsg.ACLOperationAlter),
 			scope: ExportCredentials}},
 	),
+	RoleCommand: slices.Concat(
+		useTopics(reading|writing, systopic.CommandsPrefix+wildcard),
+		grants(reading, onTopic, systopic.CommandStates, systopic.Presence),
+		idempotentWrite,
+	),
 	RoleMonitor: slices.Concat(
 		grants(describing, onTopic, wildcard),
-		grants(reading, onTopic, systopic.Gateways),
+		grants(reading, onTopic, systopic.Gateways, systopic.Presence),
 		grants(describing, onGroup, wildcard),
 		grants(describing, onCluster, ClusterName),
 	),

@@ -33,15 +33,28 @@ const (
 // readers skip records. It has no names or data, so whoever may read any topic may read it.
 const Restores = "sluice.restores"
 
+// Topics of two-way devices. Package devicemsg defines their records.
+const (
+	// CommandsPrefix and a gateway's name form the topic from which that gateway reads its commands.
+	CommandsPrefix = "sluice.commands."
+	CommandStates  = "sluice.command-states"
+	Presence       = "sluice.presence"
+)
+
+// CommandsOf returns the command topic of a gateway. The gateway's consumer group has the same name.
+func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
+
 // ConnectReplayPrefix and a connector's name form the topic through which its dead letters are replayed.
 const ConnectReplayPrefix = "sluice.connect-replay."
 
 var all = []string{
 	Offsets, Transactions, Shares, Metadata, Audit,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
+	CommandStates, Presence,
 }
 
-// All returns the names of Sluice's own topics, except those of [DeadLetterOf] and [ConnectReplayPrefix].
+// All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
+// [ConnectReplayPrefix].
 func All() []string { return slices.Clone(all) }
 
 // DeadLetterOf returns the dead-letter topic of a gateway that must not read the dead letters of others.
@@ -50,7 +63,7 @@ func DeadLetterOf(gateway string) string { return DeadLetter + "." + gateway }
 // Is reports whether topic is one of Sluice's own.
 func Is(topic string) bool {
 	return slices.Contains(all, topic) || strings.HasPrefix(topic, DeadLetter+".") ||
-		strings.HasPrefix(topic, ConnectReplayPrefix)
+		strings.HasPrefix(topic, ConnectReplayPrefix) || strings.HasPrefix(topic, CommandsPrefix)
 }
 
 // OfCore reports whether the core itself creates and writes topic.
@@ -71,6 +84,13 @@ var fleetSettings = Settings{1, map[string]string{
 	"segment.ms": "21600000", "min.cleanable.dirty.ratio": "0.2",
 }}
 
+// commandSettings keep a command and its states for twice its longest lifetime. Expiry counts from the core's
+// timestamp, because a sender's clock may be wrong.
+var commandSettings = Settings{1, map[string]string{
+	"cleanup.policy": "delete", "message.timestamp.type": "LogAppendTime",
+	"retention.ms": "1209600000", "segment.ms": "86400000",
+}}
+
 // The core accepts exactly these settings from a client that is not an administrator, and released gateways and bridges
 // send them. A change here must keep the earlier values acceptable.
 var settings = map[string]Settings{
@@ -82,7 +102,13 @@ var settings = map[string]Settings{
 	AlertState: {8, map[string]string{
 		"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000", "segment.bytes": "67108864",
 	}},
-	ConnectState: {1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"}},
+	ConnectState:  {1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"}},
+	CommandStates: commandSettings,
+	// A device that has been offline for 90 days is forgotten. Gateways rewrite the records of online devices.
+	Presence: {1, map[string]string{
+		"cleanup.policy": "compact,delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "7776000000",
+		"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
+	}},
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},
 }
@@ -96,6 +122,9 @@ func Standard(topic string) Settings {
 	s, ok := settings[topic]
 	if strings.HasPrefix(topic, ConnectReplayPrefix) {
 		s, ok = replaySettings, true
+	}
+	if strings.HasPrefix(topic, CommandsPrefix) {
+		s, ok = commandSettings, true
 	}
 	if !ok {
 		return Settings{Partitions: -1}

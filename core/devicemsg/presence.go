@@ -1,0 +1,194 @@
+package devicemsg
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Availability says whether a device or a gateway is connected.
+type Availability string
+
+// Gateways write Online and Offline. Readers derive Unreachable from a gateway's silence.
+const (
+	Online      Availability = "online"
+	Offline     Availability = "offline"
+	Unreachable Availability = "unknown"
+)
+
+// Presence is a record of the presence topic: one device at one gateway, or, without Device, a gateway's heartbeat.
+type Presence struct {
+	Device   string       `json:"device,omitempty"`
+	Gateway  string       `json:"gateway"`
+	State    Availability `json:"state"`
+	Since    time.Time    `json:"since"`
+	Protocol string       `json:"protocol,omitempty"` // mqtt, http or modbus
+	Client   string       `json:"client,omitempty"`   // the MQTT client id, if it is not the device's name
+	Reason   string       `json:"reason,omitempty"`   // why it is not online
+	// Run identifies one start of the gateway, and Seq orders the records of a run.
+	Run string `json:"run"`
+	Seq int64  `json:"seq"`
+	// Commands and HeartbeatSeconds are written in heartbeats. [PresenceTable] copies Commands to the devices.
+	Commands         bool `json:"commands,omitempty"`
+	HeartbeatSeconds int  `json:"heartbeat_seconds,omitempty"`
+}
+
+// Key returns the record's key. It includes the gateway, so that compaction cannot replace a roaming device's
+// "online" at its new gateway by a late "offline" from the old one.
+func (p Presence) Key() []byte {
+	if p.Device == "" {
+		return []byte(p.Gateway)
+	}
+	return []byte(p.Gateway + "/" + p.Device)
+}
+
+// Encode returns the record's value.
+func (p Presence) Encode() []byte { return marshal(p) }
+
+// DevicePresence is a device's presence over all gateways.
+type DevicePresence struct {
+	Presence
+	AlsoAt []string `json:"also_at,omitempty"` // other gateways at which the device is online
+}
+
+// PresenceTable folds the presence topic. The zero value is empty. It is not safe for concurrent use.
+type PresenceTable struct {
+	gateways map[string]*gatewayPresence
+	devices  map[string]map[string]Presence // by device and gateway
+}
+
+type gatewayPresence struct {
+	heartbeat Presence
+	run       string    // of its last record
+	heard     time.Time // the timestamp of its last record
+}
+
+// DefaultHeartbeat is the default interval of a gateway's heartbeats.
+const DefaultHeartbeat = 5 * time.Minute
+
+// heartbeatSlack lets a heartbeat wait for a leader election.
+const heartbeatSlack = 15 * time.Second
+
+func (g *gatewayPresence) silent(now time.Time) bool {
+	interval := cmp.Or(time.Duration(g.heartbeat.HeartbeatSeconds)*time.Second, DefaultHeartbeat)
+	return now.Sub(g.heard) > interval*3/2+heartbeatSlack
+}
+
+// Apply folds in the next record of the topic. A nil value removes its key.
+func (t *PresenceTable) Apply(key, value []byte, appended time.Time) error {
+	if t.devices == nil {
+		t.gateways, t.devices = map[string]*gatewayPresence{}, map[string]map[string]Presence{}
+	}
+	if value == nil {
+		t.remove(string(key))
+		return nil
+	}
+	var p Presence
+	if json.Unmarshal(value, &p) != nil || p.Gateway == "" || p.State == "" || string(p.Key()) != string(key) {
+		return fmt.Errorf("the record with the key %.60q is not a presence record", key)
+	}
+	g := t.gateways[p.Gateway]
+	if g == nil {
+		g = &gatewayPresence{heartbeat: Presence{Gateway: p.Gateway, State: Online, Since: appended}}
+		t.gateways[p.Gateway] = g
+	}
+	g.run, g.heard = p.Run, appended
+	// A request that timed out can be appended after its retry.
+	supersedes := func(old Presence) bool { return old.Run != p.Run || old.Seq <= p.Seq }
+	switch {
+	case p.Device == "" && supersedes(g.heartbeat):
+		g.heartbeat = p
+	case p.Device != "" && t.devices[p.Device] == nil:
+		t.devices[p.Device] = map[string]Presence{p.Gateway: p}
+	case p.Device != "" && supersedes(t.devices[p.Device][p.Gateway]):
+		t.devices[p.Device][p.Gateway] = p
+	}
+	return nil
+}
+
+func (t *PresenceTable) remove(key string) {
+	gateway, device, ok := strings.Cut(key, "/")
+	if !ok {
+		delete(t.gateways, gateway)
+	} else if delete(t.devices[device], gateway); len(t.devices[device]) == 0 {
+		delete(t.devices, device)
+	}
+}
+
+// current returns a device's record, corrected for the state of its gateway.
+func (t *PresenceTable) current(p Presence, now time.Time) Presence {
+	g := t.gateways[p.Gateway]
+	if g == nil {
+		g = &gatewayPresence{heard: p.Since}
+	}
+	p.Commands = g.heartbeat.Commands
+	switch {
+	case g.heartbeat.State == Offline && g.heartbeat.Run == g.run: // stopped in order, so nothing is connected
+		if p.State == Online {
+			p.State, p.Since, p.Reason = Offline, g.heartbeat.Since, "the gateway stopped"
+		}
+	case p.State != Online:
+	case g.run != p.Run:
+		p.State, p.Since, p.Reason = Unreachable, g.heartbeat.Since, "not reported since the gateway started"
+	case g.silent(now):
+		p.State, p.Since, p.Reason = Unreachable, g.heard, "the gateway is silent"
+	}
+	return p
+}
+
+// Device returns a device's presence at the gateway where it is online, or else where its state changed last.
+func (t *PresenceTable) Device(name string, now time.Time) (DevicePresence, bool) {
+	var all []Presence
+	for _, p := range t.devices[name] {
+		all = append(all, t.current(p, now))
+	}
+	if len(all) == 0 {
+		return DevicePresence{}, false
+	}
+	// Times can choose between gateways, because gateways write them by the core's clock.
+	slices.SortFunc(all, func(a, b Presence) int {
+		return cmp.Or(b.online()-a.online(), b.Since.Compare(a.Since), cmp.Compare(a.Gateway, b.Gateway))
+	})
+	d := DevicePresence{Presence: all[0]}
+	for _, p := range all[1:] {
+		if p.State == Online {
+			d.AlsoAt = append(d.AlsoAt, p.Gateway)
+		}
+	}
+	return d, true
+}
+
+func (p Presence) online() int {
+	if p.State == Online {
+		return 1
+	}
+	return 0
+}
+
+// Devices returns the presence of all devices, sorted by name.
+func (t *PresenceTable) Devices(now time.Time) []DevicePresence {
+	all := make([]DevicePresence, 0, len(t.devices))
+	for _, name := range slices.Sorted(maps.Keys(t.devices)) {
+		d, _ := t.Device(name, now)
+		all = append(all, d)
+	}
+	return all
+}
+
+// Gateways returns the presence of all gateways, sorted by name.
+func (t *PresenceTable) Gateways(now time.Time) []Presence {
+	all := make([]Presence, 0, len(t.gateways))
+	for _, name := range slices.Sorted(maps.Keys(t.gateways)) {
+		g := t.gateways[name]
+		p := g.heartbeat
+		if p.State == Online && g.silent(now) {
+			p.State, p.Since, p.Reason = Unreachable, g.heard, "the gateway is silent"
+		}
+		all = append(all, p)
+	}
+	return all
+}
