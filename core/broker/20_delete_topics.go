@@ -95,7 +95,7 @@ func (b *Broker) topicToDelete(w kmsg.DeleteTopicsRequestTopic) (*meta.Topic, *k
 	case kcode.None:
 		if topic.Internal {
 			return nil, kcode.Refuse(kcode.InvalidTopic,
-				"Topic %s is internal and cannot be deleted: it stores the state of groups or transactions.",
+				"Topic %s is internal and cannot be deleted: it stores the state of groups, transactions or schemas.",
 				topic.Name)
 		}
 		return topic, nil

@@ -31,7 +31,7 @@ func (b *Broker) autoCreate(ctx context.Context, names []string) map[string]int1
 			} else if _, err := b.internalTopic(ctx, name); err != nil {
 				refused[name] = kcode.LeaderNotAvailable
 			}
-		case meta.AuditTopic: // is there once the cluster has users or rights
+		case meta.AuditTopic, meta.SchemaTopic: // created with the first user or ACL, and with the first schema
 			refused[name] = kcode.UnknownTopicOrPartition
 		default:
 			s := systopic.Standard(name)

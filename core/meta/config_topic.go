@@ -34,6 +34,7 @@ type TopicSettings struct {
 	MinInsyncReplicas                        int
 	FlushMessages, FlushMs                   int64
 	Preallocate, UncleanLeaderElection       bool
+	KeySchema, ValueSchema                   SchemaValidation
 }
 
 // CleanupPolicy returns the policy as it is written in a topic's configuration.
@@ -179,7 +180,9 @@ const MessageBytesMax = record.StoredBatchBytesMax
 
 // Topics' settings change the core's behaviour through TopicSettings only. What a change of each
 // does is its [ConfigKey.Effect].
-var TopicConfigs = newConfigTable(topicLogKeys, topicCleanKeys, topicRecordKeys, topicRemoteKeys)
+var TopicConfigs = newConfigTable(topicLogKeys, topicCleanKeys, topicRecordKeys, topicRemoteKeys,
+	schemaKeys("key", func(s *TopicSettings) *SchemaValidation { return &s.KeySchema }),
+	schemaKeys("value", func(s *TopicSettings) *SchemaValidation { return &s.ValueSchema }))
 
 var topicLogKeys = []*ConfigKey{
 	intKey("segment.bytes", 1<<30, atLeast(1<<20), func(s *TopicSettings) *int64 { return &s.SegmentBytes },

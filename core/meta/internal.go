@@ -37,6 +37,9 @@ func CheckTopicChange(now map[string]string, c ConfigChange) *kcode.Refusal {
 
 // CheckTopicChange is the function of that name for a topic that exists. It also refuses to ask more of a coordinator's write than a majority of the replicas.
 func (i *Image) CheckTopicChange(c ConfigChange) *kcode.Refusal {
+	if refused := i.CheckSchemaLevel(c.Name, c.Set); refused != nil {
+		return refused
+	}
 	now := i.Config(c.Type, c.Name)
 	if t := i.Topic(c.Name); t != nil && ofCoordinators(c.Name) && c.Set[minInsync] != now[minInsync] {
 		if majority := int(t.ReplicationFactor)/2 + 1; NewTopicSettings(c.Set, nil).MinInsyncReplicas > majority {

@@ -39,9 +39,12 @@ const (
 	LevelEpochs Level = 15
 	// LevelLost is that of clusters in which a shard with several replicas can be lost: see [LoseShard].
 	LevelLost Level = 16
+	// LevelSchemas is that of clusters with a schema registry, whose state is in __schema_registry, and with topics
+	// that can require a registered schema.
+	LevelSchemas Level = 17
 
 	// levelNamed is the last of them.
-	levelNamed = LevelLost
+	levelNamed = LevelSchemas
 )
 
 // LevelNewest is the newest level that this release can read: the highest that has a name or that a command needs.

@@ -13,6 +13,7 @@ const (
 	OffsetsTopic     = systopic.Offsets
 	TransactionTopic = systopic.Transactions
 	ShareTopic       = systopic.Shares
+	SchemaTopic      = systopic.Schemas
 	AuditTopic       = systopic.Audit // kept by time, unlike the others
 )
 
@@ -38,7 +39,8 @@ func NormalizedName(topic string) string { return strings.ReplaceAll(topic, ".",
 
 // IsInternal tells whether the topic belongs to the cluster itself.
 func IsInternal(topic string) bool {
-	return topic == OffsetsTopic || topic == TransactionTopic || topic == ShareTopic || topic == AuditTopic
+	return topic == OffsetsTopic || topic == TransactionTopic || topic == ShareTopic || topic == SchemaTopic ||
+		topic == AuditTopic
 }
 
 // ValidateTopicName checks a name by Kafka's rules and refuses it with kcode.InvalidTopic.

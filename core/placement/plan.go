@@ -124,6 +124,9 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 			return kcode.Refuse(kcode.InvalidConfig, "%s", err.Error())
 		}
 	}
+	if refused := p.image.CheckSchemaLevel(t.Name, t.Configs); refused != nil {
+		return refused
+	}
 	return meta.CheckTopicChange(nil, meta.ConfigChange{Type: meta.ResourceTopic, Name: t.Name, Set: t.Configs})
 }
 

@@ -13,6 +13,7 @@ const (
 	Offsets      = "__consumer_offsets"
 	Transactions = "__transaction_state"
 	Shares       = "__share_group_state"
+	Schemas      = "__schema_registry"
 	Metadata     = "__cluster_metadata"
 	Audit        = "sluice.audit"
 )
@@ -48,7 +49,7 @@ func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
 const ConnectReplayPrefix = "sluice.connect-replay."
 
 var all = []string{
-	Offsets, Transactions, Shares, Metadata, Audit,
+	Offsets, Transactions, Shares, Schemas, Metadata, Audit,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
 	CommandStates, Presence,
 }
@@ -68,7 +69,8 @@ func Is(topic string) bool {
 
 // OfCore reports whether the core itself creates and writes topic.
 func OfCore(topic string) bool {
-	return topic == Offsets || topic == Transactions || topic == Shares || topic == Metadata || topic == Audit
+	return topic == Offsets || topic == Transactions || topic == Shares || topic == Schemas ||
+		topic == Metadata || topic == Audit
 }
 
 // Settings are the settings with which a topic is created. The replication factor is always the cluster's default.

@@ -28,6 +28,7 @@ type Profiles struct {
 type Profile struct {
 	Bootstrap []string    `yaml:"bootstrap,omitempty" json:"bootstrap,omitempty"`
 	HTTP      []string    `yaml:"http,omitempty" json:"http,omitempty"`
+	Registry  []string    `yaml:"registry,omitempty" json:"registry,omitempty"`
 	TLS       ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
 	SASL      ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
 }
@@ -89,7 +90,7 @@ func (ps *Profiles) Validate() error {
 		switch {
 		case name == "" || isPath(name):
 			return fmt.Errorf("invalid profile name %q: it must not be empty or look like a file name", name)
-		case len(p.Bootstrap)+len(p.HTTP) == 0:
+		case len(p.Bootstrap)+len(p.HTTP)+len(p.Registry) == 0:
 			return fmt.Errorf("profile %s: a bootstrap or http address is required", name)
 		case (p.TLS.Cert == "") != (p.TLS.Key == ""):
 			return fmt.Errorf("profile %s: a client certificate and its key must be given together", name)
@@ -188,7 +189,8 @@ func (p *Profile) Resolve(dir string) (err error) {
 func (p *Profile) Flags() map[string]string {
 	flags := map[string]string{
 		"bootstrap": strings.Join(p.Bootstrap, ","), "http": strings.Join(p.HTTP, ","),
-		"tls-ca": p.TLS.CA, "tls-cert": p.TLS.Cert, "tls-key": p.TLS.Key,
+		"registry": strings.Join(p.Registry, ","),
+		"tls-ca":   p.TLS.CA, "tls-cert": p.TLS.Cert, "tls-key": p.TLS.Key,
 		"sasl": p.SASL.Mechanism, "sasl-user": p.SASL.User,
 		"sasl-password-file": p.SASL.PasswordFile, "sasl-token-file": p.SASL.TokenFile,
 	}

@@ -13,10 +13,14 @@ import (
 var connectionFlags = map[string]struct{ usage, variable string }{
 	"bootstrap": {"Kafka addresses of the cluster, host:port,...", "SLUICE_BOOTSTRAP"},
 	"http":      {"HTTP addresses of nodes, tried in order, host:port,...", "SLUICE_HTTP"},
-	"tls":       {"use TLS; implied by the other --tls flags", ""},
-	"tls-ca":    {"CA certificate (PEM) to verify the cluster; by default the system's CAs", ""},
-	"tls-cert":  {"client certificate (PEM) for mTLS", ""},
-	"tls-key":   {"private key (PEM) of the client certificate", ""},
+	"registry": {
+		"URLs of the schema registry, tried in order; by default port 8081 on the hosts of --bootstrap",
+		"SLUICE_REGISTRY",
+	},
+	"tls":      {"use TLS; implied by the other --tls flags", ""},
+	"tls-ca":   {"CA certificate (PEM) to verify the cluster; by default the system's CAs", ""},
+	"tls-cert": {"client certificate (PEM) for mTLS", ""},
+	"tls-key":  {"private key (PEM) of the client certificate", ""},
 	"sasl": {
 		"SASL mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default with a user) or OAUTHBEARER", "SLUICE_SASL",
 	},
@@ -41,6 +45,7 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringSliceVarP(&p.Bootstrap, "bootstrap", "b", nil, connectionFlags["bootstrap"].usage)
 	f.StringSliceVar(&p.HTTP, "http", nil, connectionFlags["http"].usage)
+	f.StringSliceVar(&p.Registry, "registry", nil, connectionFlags["registry"].usage)
 	f.BoolVar(&p.TLS.Enabled, "tls", false, connectionFlags["tls"].usage)
 	for name, value := range map[string]*string{
 		"tls-ca": &p.TLS.CA, "tls-cert": &p.TLS.Cert, "tls-key": &p.TLS.Key, "sasl": &p.SASL.Mechanism,
@@ -66,7 +71,7 @@ func ApplyProfile(c *cobra.Command) error {
 		})
 	}
 	name := cmp.Or(c.Flag("profile").Value.String(), os.Getenv("SLUICE_PROFILE"))
-	if name == "" && given("bootstrap", "http") {
+	if name == "" && given("bootstrap", "http", "registry") {
 		return nil // the current profile's credentials must not be sent to another cluster
 	}
 	p, found, err := selectProfile(name)
@@ -81,6 +86,9 @@ func ApplyProfile(c *cobra.Command) error {
 	address := "bootstrap"
 	if c.Flag(address) == nil {
 		address = "http"
+	}
+	if c.Annotations[RegistryOnly] != "" && (values["registry"] != "" || given("registry")) {
+		address = "registry"
 	}
 	if values[address] == "" && !given(address) { // the default address would be another cluster
 		return Usagef(c, "the profile has no %s address: add one to it, or specify --%[1]s", address)
