@@ -24,6 +24,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/listener"
 	"sluice/edge/mqtt"
 	"sluice/edge/rejected"
 	"sluice/edge/sparkplug"
@@ -45,6 +46,7 @@ type Gateway struct {
 	formatFinal func() bool
 	exposition  func(written []byte) []byte
 	tokens      device.Tokens
+	listen      listener.Func
 
 	clock    *clock.Clock
 	buffer   *buffer.Buffer
@@ -71,6 +73,8 @@ type Options struct {
 	Exposition func(written []byte) []byte
 	// Tokens checks those that devices show in place of a password. Nil: none are taken.
 	Tokens device.Tokens
+	// Listen replaces the operating system's listeners if it is not nil.
+	Listen listener.Func
 }
 
 // Open recovers buffer and sessions, and listens; it serves nothing before Run.
@@ -96,7 +100,7 @@ func Open(c Config, o Options) (*Gateway, error) {
 
 func tryOpen(c Config, o Options) (*Gateway, error) {
 	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition,
-		tokens: o.Tokens, ready: make(chan struct{})}
+		tokens: o.Tokens, listen: o.Listen, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err
@@ -144,12 +148,13 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	}
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
-		FormatFinal: g.formatFinal, Refusals: g.refusals,
+		FormatFinal: g.formatFinal, Refusals: g.refusals, Listen: g.listen,
 	}); err != nil {
 		return err
 	}
 	if g.http, err = http.Open(g.config.HTTP, http.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, Refusals: g.refusals, Logger: g.logger.With("component", "http"), Exposition: g.exposition,
+		Listen: g.listen,
 	}); err != nil {
 		return err
 	}

@@ -6,9 +6,11 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,6 +48,13 @@ func combine(brokers []string, id string, connection, options []kgo.Opt) []kgo.O
 // Options validates the settings and returns the options that connect through a [Dialer] and authenticate.
 // The logger reports reloaded certificates and may be nil.
 func Options(t TLS, s SASL, logger *slog.Logger) ([]kgo.Opt, error) {
+	return OptionsOver(nil, t, s, logger)
+}
+
+// OptionsOver is [Options] with a replacement for the operating system's network; see [Dialer.Open].
+func OptionsOver(
+	open func(ctx context.Context, network, addr string) (net.Conn, error), t TLS, s SASL, logger *slog.Logger,
+) ([]kgo.Opt, error) {
 	options, err := s.Options()
 	if err != nil {
 		return nil, err
@@ -54,7 +63,7 @@ func Options(t TLS, s SASL, logger *slog.Logger) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(options, kgo.Dialer((&Dialer{TLS: config}).Dial)), nil
+	return append(options, kgo.Dialer((&Dialer{TLS: config, Open: open}).Dial)), nil
 }
 
 // TLS holds the TLS settings of a client. Naming a file enables TLS.

@@ -44,6 +44,9 @@ type Options struct {
 	Self meta.Node
 	// Listen is the TCP address for other nodes.
 	Listen string
+	// OpenListener and Dial replace the operating system's TCP if they are not nil.
+	OpenListener func(addr string) (net.Listener, error)
+	Dial         func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Join are addresses of nodes of the cluster. A data directory that belongs to none joins theirs, and without any founds a new one. A node that belongs
 	// to a cluster finds the others there when they have all moved.
 	Join []string
@@ -60,9 +63,10 @@ type Options struct {
 	Revocations *revocation.Guard
 
 	Defaults Defaults
-	// Heartbeat and CheckpointBytes are those of package shard; zero means its defaults.
+	// Heartbeat, CheckpointBytes and LogFileBytes are those of package shard; zero means its defaults.
 	Heartbeat       time.Duration
 	CheckpointBytes int64
+	LogFileBytes    int64
 	// JoinStable is how long a node has answered before it gets replicas; zero means 5 s.
 	JoinStable time.Duration
 	// UnusedAfter is how long a shard is without partitions before it is removed; zero means 10 minutes.
@@ -165,6 +169,7 @@ func (c *Controller) open() error {
 	}
 	c.groups, err = shard.NewNode(shard.Options{
 		FS: c.o.FS, Dir: c.o.DataDir, ClusterID: c.id.clusterID, Self: c.Server(), Listen: c.o.Listen,
+		OpenListener: c.o.OpenListener, Dial: c.o.Dial, LogFileBytes: c.o.LogFileBytes,
 		TLSServer: c.o.TLSServer, TLSClient: c.o.TLSClient, TLSOptional: c.o.TLSOptional, Revocations: c.o.Revocations, Resolve: c.resolve, Claimed: c.claimed,
 		Heartbeat: c.o.Heartbeat, CheckpointBytes: c.o.CheckpointBytes, Logger: c.log, GivenUp: givenUp, IsGivenUp: c.noteGivenUp,
 	})

@@ -66,6 +66,8 @@ type Handler interface {
 type Options struct {
 	Listen string      // host:port
 	TLS    *tls.Config // nil: plain HTTP
+	// OpenListener replaces the operating system's TCP listener if it is not nil.
+	OpenListener func(addr string) (net.Listener, error)
 	// Revocations ends the connections of clients whose certificates are taken back. Nil: none are.
 	Revocations *revocation.Guard
 	Components  map[string]Component // by the name under which /status shows them
@@ -104,7 +106,10 @@ func Open(o Options) (*Server, error) {
 	if o.Exposition == nil {
 		o.Exposition = func(written []byte) []byte { return written }
 	}
-	l, err := net.Listen("tcp", o.Listen)
+	if o.OpenListener == nil {
+		o.OpenListener = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+	}
+	l, err := o.OpenListener(o.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP: %w", err)
 	}

@@ -228,8 +228,7 @@ func (n *Node) dialAddr(ctx context.Context, addr string, all []string, kind str
 }
 
 func (n *Node) connect(ctx context.Context, addr string, all []string) (net.Conn, error) {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", addr)
+	c, err := n.o.Dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +249,7 @@ func (n *Node) connect(ctx context.Context, addr string, all []string) (net.Conn
 	case !n.o.TLSOptional:
 		return nil, fmt.Errorf("%w: %w", ErrWithoutTLS, err)
 	}
-	if c, err = d.DialContext(ctx, "tcp", addr); err == nil {
+	if c, err = n.o.Dial(ctx, "tcp", addr); err == nil {
 		tune(c)
 	}
 	return c, err

@@ -132,7 +132,7 @@ func (n *Node) hasEnded(id meta.NodeID) bool {
 	for {
 		refused, ending := false, false
 		for _, addr := range n.o.Resolve(id) {
-			switch err := listens(ctx, addr); {
+			switch err := n.listens(ctx, addr); {
 			case err == nil:
 				return false
 			case errors.Is(err, syscall.ECONNREFUSED):
@@ -150,9 +150,8 @@ func (n *Node) hasEnded(id meta.NodeID) bool {
 
 // listens connects to an address. While a process ends, its system still takes connections, and breaks them off: that is an error other than a refusal.
 // One connection in twenty is broken off so soon that the dial itself fails.
-func listens(ctx context.Context, addr string) error {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", addr)
+func (n *Node) listens(ctx context.Context, addr string) error {
+	c, err := n.o.Dial(ctx, "tcp", addr)
 	if errors.Is(err, syscall.ECONNRESET) {
 		return errBrokenOff
 	}

@@ -91,7 +91,7 @@ func openGroup(n *Node, id meta.ShardID, sm StateMachine) (*Group, error) {
 	g.fsm = &fsm{sm: sm, fail: g.fail, err: g.Err, progress: make(chan struct{}, 1),
 		load: func(index uint64, l *raft.Log) error { return g.log.GetLog(index, l) }, grew: g.grew}
 	g.peers = newPeers(func() uint64 { return g.raft().LastIndex() })
-	o := logOptions
+	o := n.logOptions()
 	o.Observe, o.Logger = g.wrote, g.slog
 	d, err := n.openDisk(id, o)
 	if err != nil {

@@ -81,6 +81,12 @@ func NewNode(o Options) (*Node, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.OpenListener == nil {
+		o.OpenListener = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+	}
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
+	}
 	if err := o.FS.MkdirAll(path.Join(o.Dir, shardsDir)); err != nil {
 		return nil, fmt.Errorf("create shard directory: %w", err)
 	}
@@ -91,7 +97,7 @@ func NewNode(o Options) (*Node, error) {
 	if err := n.sweep(); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", o.Listen)
+	l, err := o.OpenListener(o.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen for nodes: %w", err)
 	}

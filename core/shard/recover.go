@@ -58,7 +58,7 @@ func (n *Node) bootstrap(id meta.ShardID, voters []meta.Server) error {
 			return fmt.Errorf("remove leftover: %w", err)
 		}
 	}
-	log, err := raftlog.Open(fsys, path.Join(temp, logDir), logOptions)
+	log, err := raftlog.Open(fsys, path.Join(temp, logDir), n.logOptions())
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (n *Node) hasState(dir string) (bool, error) {
 	if err != nil {
 		return true, err
 	}
-	log, err := raftlog.Open(n.o.FS, path.Join(dir, logDir), logOptions)
+	log, err := raftlog.Open(n.o.FS, path.Join(dir, logDir), n.logOptions())
 	if errors.Is(err, raftlog.ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}

@@ -105,6 +105,9 @@ type Options struct {
 	Self meta.Server
 	// Listen is the TCP address for other nodes, for example "127.0.0.1:0".
 	Listen string
+	// OpenListener and Dial replace the operating system's TCP if they are not nil.
+	OpenListener func(addr string) (net.Listener, error)
+	Dial         func(ctx context.Context, network, addr string) (net.Conn, error)
 	// TLSServer and TLSClient switch to TLS; both or none. For mutual authentication the former
 	// requires client certificates and the latter has one.
 	TLSServer *tls.Config
@@ -127,6 +130,8 @@ type Options struct {
 	// CheckpointBytes of log since the last checkpoint cause the next; zero means
 	// DefaultCheckpointBytes.
 	CheckpointBytes int64
+	// LogFileBytes is the size of the files of Raft logs; zero means the defaults of package raftlog.
+	LogFileBytes int64
 	// Logger gets what a person should know; nil discards it.
 	Logger *slog.Logger
 

@@ -12,6 +12,14 @@ import (
 // logOptions bound what the log of a shard keeps in memory and prepares on disk.
 var logOptions = raftlog.Options{}
 
+func (n *Node) logOptions() raftlog.Options {
+	o := logOptions
+	if size := n.o.LogFileBytes; size > 0 {
+		o.FirstSegmentBytes, o.SegmentBytes = size, size
+	}
+	return o
+}
+
 // guardedStore is the log as Raft sees it. The library panics when it cannot read a committed entry
 // or store a term, which would end the process with all its shards. Here the replica fails instead,
 // and only the goroutine that asked ends: its deferred calls run, nothing wrong is ever returned.

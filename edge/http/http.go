@@ -51,6 +51,7 @@ type Options struct {
 	TLS      *tls.Config // for TLSListen
 	Refusals *rejected.Log
 	Logger   *slog.Logger
+	Listen   listener.Func // nil: the operating system's listeners
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 }
@@ -118,13 +119,13 @@ func Open(c Config, o Options) (*Server, error) {
 			Reason: "closed an unauthenticated connection to make room for others"})
 	})
 	s.metrics.set.NewGauge("sluice_http_unauthenticated_connections", func() float64 { return float64(limiter.Unauthenticated()) })
-	l, err := listener.Open(c.Listen, o.Logger)
+	l, err := o.Listen.Open(c.Listen, o.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("listen for http: %w", err)
 	}
 	s.listener = acceptor{limiter.Listener(l, false), s}
 	if c.TLSListen != "" {
-		if l, err = listener.Open(c.TLSListen, o.Logger); err != nil {
+		if l, err = o.Listen.Open(c.TLSListen, o.Logger); err != nil {
 			s.listener.Close()
 			return nil, fmt.Errorf("listen for https: %w", err)
 		}

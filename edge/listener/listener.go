@@ -25,6 +25,17 @@ func Open(addr string, logger *slog.Logger) (net.Listener, error) {
 	return w, nil
 }
 
+// Func replaces the operating system's listeners.
+type Func func(addr string) (net.Listener, error)
+
+// Open calls f, or the function [Open] if f is nil.
+func (f Func) Open(addr string, logger *slog.Logger) (net.Listener, error) {
+	if f == nil {
+		return Open(addr, logger)
+	}
+	return f(addr)
+}
+
 // NetworkIsLate says whether a listener failed only because the box's network is not up yet: no interface has its address, or no server of names can be asked.
 func NetworkIsLate(err error) bool {
 	var name *net.DNSError

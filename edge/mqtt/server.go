@@ -43,6 +43,7 @@ type Options struct {
 	StateFile string
 	Refusals  *rejected.Log
 	Logger    *slog.Logger
+	Listen    listener.Func // nil: the operating system's listeners
 	// FormatFinal says whether the journal may get notes that release 0.1 cannot read; nil: it may.
 	FormatFinal func() bool
 }
@@ -62,6 +63,7 @@ type Server struct {
 	store          *store
 	metrics        *meters
 	limiter        *listener.Limiter
+	network        listener.Func
 	poller         *poller // nil: there is none. Set before the first connection
 	subs           index
 	retained       retained
@@ -104,6 +106,7 @@ type Addrs struct{ TCP, TLS, WebSocket, SecureWebSocket net.Addr }
 func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
+	s.network = o.Listen
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.sessions, s.mu.waiting, s.mu.conns = map[string]*session{}, map[*session]struct{}{}, map[*conn]struct{}{}
@@ -163,7 +166,7 @@ func (s *Server) handOutOwn(own []byte) error {
 
 func (s *Server) listen(secure *tls.Config) error {
 	listen := func(addr string, secure bool) (net.Listener, error) {
-		l, err := listener.Open(addr, s.logger)
+		l, err := s.network.Open(addr, s.logger)
 		if err != nil {
 			return nil, fmt.Errorf("listen for mqtt: %w", err)
 		}
@@ -195,7 +198,7 @@ func (s *Server) listen(secure *tls.Config) error {
 		if web.addr == "" {
 			continue
 		}
-		l, err := listener.Open(web.addr, s.logger)
+		l, err := s.network.Open(web.addr, s.logger)
 		if err != nil {
 			return fmt.Errorf("listen for mqtt over websocket: %w", err)
 		}
@@ -261,6 +264,9 @@ func (s *Server) Run(ctx context.Context, flush func() error) error {
 
 // startPoller does without where no file descriptors are left.
 func (s *Server) startPoller() {
+	if s.network != nil { // its connections have no file descriptors
+		return
+	}
 	p, err := newPoller()
 	if err != nil {
 		s.logger.Warn("socket polling is unavailable; using one goroutine per connection", "error", err)

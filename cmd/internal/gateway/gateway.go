@@ -154,6 +154,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	}
 	g, err := edge.Open(own, edge.Options{
 		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.Final, Exposition: exposition.Text, Tokens: verifier,
+		Listen: c.listen(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)

@@ -38,6 +38,8 @@ type Uplink struct {
 	Lanes          []Lane        `yaml:"lanes"` // ways of their own for routes that name them, the most urgent one first
 	TLS            client.TLS    `yaml:"tls"`
 	SASL           client.SASL   `yaml:"sasl"`
+
+	network Network // nil: the operating system's
 }
 
 // Lane is a way of its own through the uplink.
@@ -159,7 +161,7 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.Final, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(), Logger: logger,
-		Reserved: c.InternalTopics(),
+		Reserved: c.InternalTopics(), Dial: u.dial(),
 	})
 	if err != nil {
 		return f.without(err)
@@ -175,7 +177,7 @@ func (f *forwarding) without(err error) (*forwarding, error) {
 
 // Options returns the connection options for clients other than the uplink.
 func (u *Uplink) Options(logger *slog.Logger) ([]kgo.Opt, error) {
-	return client.Options(u.TLS, u.SASL, logger)
+	return client.OptionsOver(u.dial(), u.TLS, u.SASL, logger)
 }
 
 // Client returns a client for the cluster that the gateway forwards to.

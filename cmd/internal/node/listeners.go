@@ -14,7 +14,6 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/meta"
 	"sluice/core/tlsfile"
-	"sluice/edge/listener"
 )
 
 // clientListener is an open listener for Kafka clients.
@@ -33,7 +32,7 @@ func (n *instance) openListeners() (err error) {
 		if err := n.configureTLS(&l); err != nil {
 			return err
 		}
-		if l.Listener.Listener, err = listener.Listen(config.Listen); err != nil {
+		if l.Listener.Listener, err = n.machine.listen(config.Listen); err != nil {
 			return fmt.Errorf("listen for Kafka clients (%s): %w", l.Name, err)
 		}
 		if l.advertised == "" {

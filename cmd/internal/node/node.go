@@ -39,6 +39,7 @@ func (a Addresses) String() string {
 
 // instance holds the parts of a node.
 type instance struct {
+	machine      Machine
 	config       conf.Core
 	logger       *slog.Logger
 	openSegments int // limit
@@ -52,8 +53,8 @@ type instance struct {
 	revocations *revocations
 }
 
-// Run opens a node, calls ready once it serves clients, and stops it when ctx is done.
-func Run(ctx context.Context, config conf.Core, logger *slog.Logger, ready func(Addresses)) error {
+// Run is like the function [Run], on this machine.
+func (m Machine) Run(ctx context.Context, config conf.Core, logger *slog.Logger, ready func(Addresses)) error {
 	remove, err := proc.WritePIDFile(config.PIDFile, logger)
 	if err != nil {
 		return err
@@ -65,7 +66,7 @@ func Run(ctx context.Context, config conf.Core, logger *slog.Logger, ready func(
 	}
 	var n *instance
 	if err := proc.AfterNetwork(ctx, logger, func() error {
-		n = &instance{config: config, logger: logger, openSegments: segmentsFor(files)}
+		n = &instance{machine: m, config: config, logger: logger, openSegments: segmentsFor(files)}
 		err := n.open()
 		if err != nil {
 			n.abandon()

@@ -10,7 +10,6 @@ import (
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/jwt"
-	"sluice/cmd/internal/machine"
 	"sluice/core/auth"
 	"sluice/core/broker"
 	"sluice/core/commitlog"
@@ -73,7 +72,7 @@ func (n *instance) openHost() error {
 			NumPartitions: c.Topics.Partitions, ReplicationFactor: c.Topics.ReplicationFactor,
 			OffsetsPartitions: c.Topics.OffsetsPartitions,
 		},
-		Logger: n.logger.With("component", "controller"),
+		OpenListener: n.machine.Listen, Dial: n.machine.Dial, Logger: n.logger.With("component", "controller"),
 	}
 	source, err := n.openCertificate("node", c.TLS.Node)
 	if err != nil {
@@ -82,20 +81,24 @@ func (n *instance) openHost() error {
 	if source != nil {
 		options.TLSServer, options.TLSClient = source.Server(), source.ClientOf
 	}
-	if options.FS, err = machine.Disk(n.logger, c.Data); err != nil {
+	if options.FS, err = n.machine.disk(n.logger, c.Data); err != nil {
 		return err
 	}
-	n.host, err = replica.Open(replica.Options{
-		Options: options, Files: commitlog.NewFiles(n.openSegments), Now: machine.Now, Version: buildinfo.Version(),
+	replicas := replica.Options{
+		Options: options, Files: commitlog.NewFiles(n.openSegments), Now: n.machine.now, Version: buildinfo.Version(),
 		ReserveBytes: c.ReserveBytes, ScrubBytesPerSecond: c.Scrub.BytesPerSecond, ScrubInterval: c.Scrub.Interval,
-	})
+	}
+	if n.machine.Tune != nil {
+		n.machine.Tune(&replicas)
+	}
+	n.host, err = replica.Open(replicas)
 	return err
 }
 
 func (n *instance) openBroker(authenticator *auth.Authenticator, first broker.FirstUser) (err error) {
 	c := &n.config
 	options := broker.Options{
-		Host: n.host, Now: machine.Now, Logger: n.logger.With("component", "broker"),
+		Host: n.host, Now: n.machine.now, Logger: n.logger.With("component", "broker"),
 		Auth: authenticator, LoginMax: c.LoginMax, FirstUser: first, Rights: c.ACL.Rules(),
 		Authenticates: c.TLS.HTTP.CA != "" || slices.ContainsFunc(c.AllListeners(), authenticates),
 		Warnings:      SecurityWarnings(c), Audit: broker.AuditOptions{Topic: c.Audit.Topic},
@@ -124,7 +127,7 @@ func (n *instance) openHTTP(authenticator *auth.Authenticator) error {
 	c, operations := &n.config, n.api()
 	options := rest.Options{
 		Listen: c.HTTP, Health: n.health, Version: buildinfo.Version(), Exposition: exposition.Text,
-		Profiles: c.Profiles, Logger: n.logger.With("component", "http"),
+		Profiles: c.Profiles, OpenListener: n.machine.Listen, Logger: n.logger.With("component", "http"),
 		Components: map[string]rest.Component{
 			"controller": n.host, "broker": n.broker, "certificates": &n.expiries, "revocation": n.revocations,
 			"gateways": newGatewayReports(n.host),
