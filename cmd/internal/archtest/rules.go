@@ -15,7 +15,7 @@ var topLevel = []string{
 
 // public are the packages of core that others may import; the rest is reached over the wire.
 var public = []string{
-	"core/record", "core/commitlog", "core/vfs", "core/revocation", "core/payload", "core/systopic",
+	"core/record", "core/commitlog", "core/vfs", "core/revocation", "core/serde", "core/payload", "core/systopic",
 	"core/wait", "core/hint", "core/leader", "core/secret", "core/tlsfile", "core/objstore", "core/scram",
 	"core/commitpause", "core/devicemsg",
 }
@@ -25,7 +25,7 @@ var layers = []string{
 	"core/internal/leaks", "core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
 	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause",
 	"core/vfs", "core/objstore", "core/devicemsg",
-	"core/record", "core/revocation", "core/payload", "core/systopic", "core/kafka", "core/meta",
+	"core/record", "core/revocation", "core/serde", "core/payload", "core/systopic", "core/kafka", "core/meta",
 	"core/auth", "core/commitlog", "core/quota", "core/telemetry", "core/acl", "core/audit", "core/raftlog",
 	"core/authorizer",
 	"core/coordinator",

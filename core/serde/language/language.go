@@ -1,0 +1,44 @@
+// Package language lists the schema languages. Importing it links all of them.
+package language
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"sluice/core/serde"
+	"sluice/core/serde/avro"
+)
+
+// Types returns the schema types, in the order of Confluent's registry.
+func Types() []string { return []string{serde.JSON, serde.Protobuf, serde.Avro} }
+
+// Parse parses a schema. It calls lookup, which may be nil, once for each direct or indirect reference.
+func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
+	var parse func(string, []serde.Dependency) (serde.Schema, error)
+	switch cmp.Or(d.Type, serde.Avro) {
+	case serde.Avro:
+		parse = avro.Parse
+	default:
+		return nil, fmt.Errorf("unknown schema type %q: use AVRO, PROTOBUF or JSON", serde.Abbreviate(d.Type))
+	}
+	dependencies, err := serde.Resolve(d, lookup)
+	if err != nil {
+		return nil, err
+	}
+	text := strings.TrimPrefix(d.Text, "\uFEFF")
+	if strings.TrimSpace(text) == "" {
+		return nil, errors.New("the schema is empty")
+	}
+	s, err := parse(text, dependencies)
+	if err != nil {
+		return nil, err
+	}
+	// The registry stores one of these texts, and must be able to parse it again.
+	if size := max(len(s.Text()), len(s.Normalized())); size > serde.TextBytesMax {
+		return nil, fmt.Errorf("the schema has %d bytes in its canonical form, and the limit is %d; split it with "+
+			"references", size, serde.TextBytesMax)
+	}
+	return s, nil
+}
