@@ -9,6 +9,8 @@ import (
 
 	"sluice/core/serde"
 	"sluice/core/serde/avro"
+	"sluice/core/serde/jsonschema"
+	"sluice/core/serde/protobuf"
 )
 
 // Types returns the schema types, in the order of Confluent's registry.
@@ -20,6 +22,10 @@ func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
 	switch cmp.Or(d.Type, serde.Avro) {
 	case serde.Avro:
 		parse = avro.Parse
+	case serde.Protobuf:
+		parse = protobuf.Parse
+	case serde.JSON:
+		parse = jsonschema.Parse
 	default:
 		return nil, fmt.Errorf("unknown schema type %q: use AVRO, PROTOBUF or JSON", serde.Abbreviate(d.Type))
 	}

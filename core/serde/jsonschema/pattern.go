@@ -1,0 +1,85 @@
+package jsonschema
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+	"sync"
+
+	"sluice/core/serde"
+)
+
+// Longer patterns, and those whose repetitions expand further, are kept but cannot be evaluated.
+const (
+	patternBytesMax        = 2000
+	patternInstructionsMax = 20_000
+)
+
+// pattern is a regular expression that is compiled when it is first used.
+type pattern struct {
+	source string
+
+	once     sync.Once
+	compiled *regexp.Regexp // nil if Go cannot evaluate it, as with lookahead and backreferences
+	size     int
+}
+
+// newPattern rejects only what is invalid in every dialect.
+func newPattern(source string) (*pattern, error) {
+	p := &pattern{source: source}
+	if len(source) > patternBytesMax {
+		return p, nil
+	}
+	var invalid *syntax.Error
+	// Without Unicode classes, which are expensive to expand.
+	if _, err := syntax.Parse(source, syntax.Perl&^syntax.UnicodeGroups); errors.As(err, &invalid) {
+		switch invalid.Code {
+		case syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrTrailingBackslash, syntax.ErrMissingBracket:
+			if !strings.Contains(source, "[^]") {
+				return p, fmt.Errorf("invalid regular expression %s: %s", serde.Describe(source), invalid.Code)
+			}
+		}
+	}
+	return p, nil
+}
+
+func (p *pattern) compile() {
+	if len(p.source) > patternBytesMax {
+		return
+	}
+	source := regexp.MustCompile(`\\\\|\\u[0-9a-fA-F]{4}`).ReplaceAllStringFunc(p.source, func(escape string) string {
+		if escape[1] == 'u' {
+			return `\x{` + escape[2:] + `}`
+		}
+		return escape
+	})
+	parsed, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
+		return
+	}
+	program, err := syntax.Compile(parsed.Simplify())
+	if err != nil {
+		return
+	}
+	if p.size = len(program.Inst) + 20*len(source); len(program.Inst) <= patternInstructionsMax {
+		p.compiled, _ = regexp.Compile(source) // it parsed above
+	}
+}
+
+// match reports whether the text contains a match. It accounts for its work with spend.
+func (p *pattern) match(text string, spend func(int) bool) (bool, error) {
+	if !spend(1) {
+		return false, errTooComplex
+	}
+	p.once.Do(p.compile)
+	if !spend(int(min(int64(p.size)*int64(32+len(text))/256, validationStepsMax))) {
+		return false, errTooComplex
+	}
+	if p.compiled == nil {
+		return false, fmt.Errorf("the pattern %s cannot be evaluated: lookaround, backreferences and very long patterns "+
+			"are not supported", serde.Describe(p.source))
+	}
+	return p.compiled.MatchString(text), nil
+}

@@ -1,0 +1,70 @@
+package protobuf
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"sluice/core/serde"
+)
+
+// Encode reads Protobuf's JSON mapping.
+func (s *schema) Encode(name string, text []byte) (_ []byte, err error) {
+	defer recoverTo(&err)
+	m, err := s.messageNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := serde.ParseJSON(text); err != nil { // for its limits and its messages
+		return nil, err
+	}
+	value := dynamicpb.NewMessage(m)
+	if err := (protojson.UnmarshalOptions{Resolver: dynamicpb.NewTypes(s.files)}).Unmarshal(text, value); err != nil {
+		return nil, fmt.Errorf("message %s: %w", m.FullName(), plain(err))
+	}
+	out, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(indexesOf(m), value)
+	if err != nil {
+		return nil, plain(err)
+	}
+	return out, nil
+}
+
+// messageNamed returns a message of the file by its name, with or without the package.
+func (s *schema) messageNamed(name string) (message, error) {
+	if s.file.Messages().Len() == 0 {
+		return nil, errors.New("the schema has no message")
+	}
+	if name == "" {
+		return s.file.Messages().Get(0), nil
+	}
+	for _, full := range []string{strings.TrimPrefix(name, "."), string(s.file.Package()) + "." + name} {
+		d, _ := s.files.FindDescriptorByName(protoreflect.FullName(full))
+		if m, ok := d.(message); ok && m.ParentFile() == s.file {
+			return m, nil
+		}
+	}
+	return nil, fmt.Errorf("the schema has no message %q; it has %s", name,
+		serde.Abbreviate(strings.Join(s.Names(), ", ")))
+}
+
+func indexesOf(m message) []byte {
+	var path []int
+	for ok := true; ok; m, ok = m.Parent().(message) {
+		path = append(path, m.Index())
+	}
+	if len(path) == 1 && path[0] == 0 {
+		return []byte{0}
+	}
+	out := binary.AppendVarint(nil, int64(len(path)))
+	for _, index := range slices.Backward(path) {
+		out = binary.AppendVarint(out, int64(index))
+	}
+	return out
+}
