@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -91,9 +92,17 @@ func TestDiskFilledBetweenTwoMessages(t *testing.T) {
 	disk := smallDisk(t, "64m")
 	c := testConfig(t)
 	c.DataDir, c.Buffer.ReserveBytes = filepath.Join(disk, "gateway"), 16<<20
-	g := startGateway(t, vfs.OS, c)
+	fault := vfs.NewFault(vfs.OS)
+	g := startGateway(t, fault, c)
 	g.await(func() bool { _, err := os.Stat(filepath.Join(c.DataDir, "spare")); return err == nil })
-	fillUp(t, filepath.Join(disk, "fat"))
+	// The disk fills after the first message is admitted, so that the gateway cannot notice it in advance.
+	fill := sync.OnceFunc(func() { fillUp(t, filepath.Join(disk, "fat")) })
+	fault.SetHook(func(op vfs.Op, path string) error {
+		if op == vfs.OpWrite && filepath.Ext(path) == ".log" {
+			fill()
+		}
+		return nil
+	})
 	big := strings.Repeat("x", 100_000)
 	stored := 0
 	for !g.Buffer().Full() {

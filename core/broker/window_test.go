@@ -22,19 +22,17 @@ func TestFetchWindow(t *testing.T) {
 	for range batches {
 		producer.produce(produceRequest(9, "window", [16]byte{}, 0, bigBatch(900_000)))
 	}
-	const tries = 5 // a machine that stands still makes a client look slow
-	for try := range tries {
-		sizes := windowSizes(t, c, batches, len(b))
-		if slices.Equal(sizes[:min(4, len(sizes))], []int{1, 2, 4, 5}) { // of 1, 2, 4, 8 MiB
-			return
-		}
-		t.Logf("try %d: answers of %v batches", try, sizes)
+	sizes, slow := windowSizes(t, c, batches, len(b))
+	want := []int{1, 2, 4, 5} // windows of 1, 2, 4 and 8 MiB
+	// A response that was read slowly, as on a stalled machine, rightly keeps the window from growing.
+	if n := min(slow+1, len(want)); len(sizes) < n || !slices.Equal(sizes[:n], want[:n]) {
+		t.Errorf("responses had %v batches, want %v in the first %d", sizes, want, n)
 	}
-	t.Errorf("the window did not grow in %d tries", tries)
 }
 
 // windowSizes reads a topic over a new connection and returns how many batches each answer had.
-func windowSizes(t *testing.T, c *testCluster, batches int64, batchBytes int) (sizes []int) {
+// slow is the index of the first response that took more than a second, or else their number.
+func windowSizes(t *testing.T, c *testCluster, batches int64, batchBytes int) (sizes []int, slow int) {
 	t.Helper()
 	conn := dialRaw(t, c.nodes[0].kafka)
 	for offset := int64(0); offset < batches; {
@@ -44,7 +42,11 @@ func windowSizes(t *testing.T, c *testCluster, batches int64, batchBytes int) (s
 			req.MinBytes = 1
 		}
 		req.MaxWaitMillis = int32((5 * time.Minute).Milliseconds())
+		began := time.Now()
 		p := conn.fetch(req)
+		if slow == len(sizes) && time.Since(began) <= time.Second {
+			slow++
+		}
 		if p.ErrorCode != kcode.None || len(p.RecordBatches) == 0 {
 			t.Fatalf("at %d: code %d, %d bytes", offset, p.ErrorCode, len(p.RecordBatches))
 		}
@@ -57,7 +59,7 @@ func windowSizes(t *testing.T, c *testCluster, batches int64, batchBytes int) (s
 		}
 		sizes = append(sizes, len(p.RecordBatches)/batchBytes)
 	}
-	return sizes
+	return sizes, slow
 }
 
 // TestFetchWindowTurns checks that no partition waits behind another for good, when each could fill the window.

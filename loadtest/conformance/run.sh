@@ -4,9 +4,6 @@
 # Tests on the list of those that may fail (loadtest/conformance/allow.txt) are not waited for: most of them need what is not served, and fail by
 # waiting. Those of `python` are not run, unless ALLOWED is set: then one that passes by now is told. Where others of a group go on when all that has to
 # pass has been told (franz-go's transactions, until its limit of five minutes), the next group begins beside them.
-# A group that fails is run once more, alone, and fails if it fails again: its programs have time limits of their own, and races of their own when they are
-# starved (seen: kafka-python's only member of a group assigns before it has metadata, and never again; aiokafka's producer, not idempotent by default, writes
-# twice when a leader that stood still for a second is replaced meanwhile). What failed first is shown.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 kit=$1; shift
@@ -49,6 +46,7 @@ told() {  # GROUP: has every test been told that has to pass?
     [ -z "$(comm -23 <(sort "$baseline") <({ may_fail "$1"; sed 's/^[A-Z]* \([^:]*\).*/\1/' "$results"; } | sort))" ]
 }
 
+[[ " $* " != *" librdkafka "* ]] || export CGO_ENABLED=1 # its suite links the C library, and make turns cgo off
 for try in 1 2 3; do # it fetches packages
   if "$kit/kit" setup "$@"; then break; fi
   [ "$try" -lt 3 ] || exit 1
@@ -73,14 +71,9 @@ for group in "$@"; do
   while kill -0 "${runs[$group]}" 2>/dev/null && ! told "$group"; do sleep 1; done
   echo "== $group: $((SECONDS - began)) s"
 done
-failed=()
-for group in "$@"; do
-  wait "${runs[$group]}" || failed+=("$group")
-  cat "$data/$group.out"
-done
 status=0
-for group in "${failed[@]}"; do
-  echo "conformance: $group has failed, and is run once more"
-  run "$group" "$data/$group-again" || status=1
+for group in "$@"; do
+  wait "${runs[$group]}" || status=1
+  cat "$data/$group.out"
 done
 exit "$status"
