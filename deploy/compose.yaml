@@ -18,8 +18,10 @@ services:
       - --listeners=OUTSIDE://:9094
       - --advertised-listeners=OUTSIDE://${ADDRESS:-127.0.0.1}:9092
       - --http=:9644
+      - --schema-registry=:8081
     ports:
       - "${ADDRESS:-127.0.0.1}:9092:9094"
+      - "${ADDRESS:-127.0.0.1}:8081:8081" # the schema registry
       - "127.0.0.1:9644:9644" # the admin API, which can change the cluster
     volumes: ["core:/var/lib/sluice"]
 

@@ -13,10 +13,11 @@ const (
 	partQuotas    = "quotas"
 	partUsers     = "users"
 	partPasswords = "passwords"
+	partSchemas   = "schemas"
 	partHidden    = "hidden" // topics and groups that the backup's user may not describe
 )
 
-var parts = []string{partSettings, partACLs, partQuotas, partUsers, partPasswords, partHidden}
+var parts = []string{partSettings, partACLs, partQuotas, partUsers, partPasswords, partSchemas, partHidden}
 
 // Exclusions are what a backup omits deliberately. A name that ends in * is a prefix.
 type Exclusions struct {

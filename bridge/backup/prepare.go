@@ -19,7 +19,8 @@ import (
 	"sluice/core/systopic"
 )
 
-// prepare checks all topics and groups before it changes anything, and then creates the missing topics.
+// prepare checks all topics and groups before it changes anything, and then restores the schemas and creates
+// the missing topics.
 func (r *restore) prepare(ctx context.Context, s *State) error {
 	topics, err := r.admin.ListTopics(uncached(ctx))
 	if err != nil {
@@ -39,6 +40,9 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 		return fmt.Errorf("%w: %s", ErrPartitions, abbreviate(differing))
 	}
 	if err := r.collectOffsets(ctx, s); err != nil {
+		return err
+	}
+	if err := r.restoreSchemas(ctx, s); err != nil {
 		return err
 	}
 	nodes, err := r.admin.ListBrokers(ctx)

@@ -37,6 +37,7 @@ type RestoreOptions struct {
 	AllowIncomplete bool          // the state may be that of a failed backup
 	Topics          []string      // only these topics, and no cluster settings; nil for all
 	Existing        Existing
+	SkipSchemas     bool         // leave the schema registry as it is
 	Progress        *Progress    // may be nil
 	Note            func(string) // reports what was skipped or adapted to the target; may be nil
 	Replaced        func(string) // reports each password, quota and setting that was overwritten; may be nil

@@ -110,6 +110,9 @@ func (r *run) save(ctx context.Context) (*State, error) {
 	if err := r.copyCut(ctx, s); err != nil {
 		return nil, err
 	}
+	if err := r.readSchemas(ctx, s); err != nil { // after the cut, so that every copied record has its schema
+		return nil, err
+	}
 	if err := r.findHidden(ctx, s); err != nil {
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func (r *run) begin(ctx context.Context) (*State, error) {
 			break
 		}
 	}
-	return &State{Format: formatNewest, Time: r.time, Cluster: found.Cluster, Excluded: r.Exclude}, nil
+	return &State{Format: formatNoSchemas, Time: r.time, Cluster: found.Cluster, Excluded: r.Exclude}, nil
 }
 
 // copyCut takes a cut and copies its records. A record that compaction removed before it was copied may have been

@@ -12,14 +12,17 @@ import (
 	"time"
 
 	"sluice/core/objstore"
+	"sluice/core/schemabackup"
 )
 
 const (
-	formatNewest = 2 // of states; a newer format is rejected
-	statesDir    = "states"
-	timeInNames  = "20060102T150405.000Z"
-	timePattern  = `\d{8}T\d{6}\.\d{3}Z`
-	sumPattern   = `\.[0-9a-f]{32}$` // what core/objstore appends to a name
+	formatNewest = 3 // of states; a newer format is rejected
+	// formatNoSchemas is written if there are no schemas, so that the previous release can restore the backup.
+	formatNoSchemas = 2
+	statesDir       = "states"
+	timeInNames     = "20060102T150405.000Z"
+	timePattern     = `\d{8}T\d{6}\.\d{3}Z`
+	sumPattern      = `\.[0-9a-f]{32}$` // what core/objstore appends to a name
 )
 
 var stateName = regexp.MustCompile(`^` + statesDir + `/` + timePattern + sumPattern)
@@ -36,6 +39,8 @@ type State struct {
 	ACLs     []ACL     `json:"acls,omitempty"`
 	Quotas   []Quota   `json:"quotas,omitempty"`
 	Users    []User    `json:"users,omitempty"`
+	// Schemas is the content of the schema registry.
+	Schemas []schemabackup.Record `json:"schemas,omitempty"`
 	// Incomplete lists what could not be read, and why.
 	Incomplete []string `json:"lacking,omitempty"`
 	// Excluded is what was omitted deliberately.

@@ -267,7 +267,7 @@ func (r *run) findHidden(ctx context.Context, s *State) error {
 	}
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if !systopic.OfCore(name) && !r.Exclude.topic(name) {
+		if name == systopic.Schemas && !r.Exclude.part(partSchemas) || !systopic.OfCore(name) && !r.Exclude.topic(name) {
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
 	}

@@ -36,6 +36,7 @@ import (
 	"sluice/cmd/internal/cli/profile"
 	"sluice/cmd/internal/cli/quota"
 	"sluice/cmd/internal/cli/readings"
+	"sluice/cmd/internal/cli/schema"
 	"sluice/cmd/internal/cli/setup"
 	"sluice/cmd/internal/cli/topic"
 	"sluice/cmd/internal/cli/transaction"
@@ -91,6 +92,7 @@ func rootCommand() *cobra.Command {
 		setup.Command(), configcmd.Command(), profile.Command(),
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), alert.Command(), user.Command(), acl.Command(), quota.Command(),
+		schema.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
 	root.Version = versionLine()

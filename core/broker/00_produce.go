@@ -57,6 +57,7 @@ type produce struct {
 	waited  time.Duration        // for room in the logs, and for the coordinator of its transaction
 
 	misdirected []misdirected
+	validator   *schemaValidator // nil until a topic requires a schema
 }
 
 // shardEntry collects the batches of one request that go into one entry.
@@ -173,6 +174,9 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 	}
 	rules := batchRules{settings: settings, version: p.version, now: p.now, transaction: p.transactionRule(part, group)}
 	batches, refused := rules.check(records)
+	if refused == nil {
+		refused = p.validateSchemas(topic.Name, settings, batches)
+	}
 	if refused != nil {
 		p.fail(slot, topic, refused)
 		return

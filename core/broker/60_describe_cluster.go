@@ -8,10 +8,12 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/schemabackup"
 )
 
 // DescribeCluster v0 to v2 (KIP-700). The controller is the leader of the metadata group. v1: endpoint type (KIP-919); only brokers can be asked.
 // v2: nodes that are registered and do not answer, on request (KIP-1073).
+// A restore uses the request to write the schema registry; see package schemabackup.
 func init() { register(60, 0, 2, nil, (*Broker).handleDescribeCluster) }
 
 // Endpoint types of KIP-919.
@@ -23,6 +25,12 @@ const (
 func (b *Broker) handleDescribeCluster(_ context.Context, r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
+	if restore, ok := schemabackup.Get[schemabackup.Request](&req.UnknownTags); ok {
+		return func(ctx context.Context) kafka.Response {
+			_ = schemabackup.Set(&resp.UnknownTags, b.restoreSchemas(ctx, r, restore)) // a Response always encodes
+			return resp
+		}
+	}
 	resp.EndpointType, resp.ControllerID = endpointBroker, int32(meta.NoNode)
 	resp.ClusterAuthorizedOperations = operationsUnknown
 	if refused := wrongEndpoint(req); refused != nil {

@@ -59,6 +59,8 @@ type Options struct {
 	// Rights are what holds beside the rights in the metadata: whom those do not bind, and what nobody has a right on.
 	Rights acl.Rules
 	Audit  AuditOptions
+	// SchemaRegistry is set if the node serves the schema registry's API.
+	SchemaRegistry bool
 	// Now is the wall clock, which gives LogAppendTime and the times of committed offsets; nil means time.Now. What lasts (sessions, timeouts) is measured
 	// by the monotonic reading of what it returns.
 	Now func() time.Time

@@ -13,6 +13,10 @@ import (
 
 // internalTopic returns a topic of the coordinators, which is created on its first use.
 func (b *Broker) internalTopic(ctx context.Context, name string) (*meta.Topic, error) {
+	return b.internalTopicOf(ctx, name, b.ctl.Defaults().OffsetsPartitions)
+}
+
+func (b *Broker) internalTopicOf(ctx context.Context, name string, partitions int32) (*meta.Topic, error) {
 	if t := b.ctl.Image().Topic(name); t != nil {
 		return t, nil
 	}
@@ -22,7 +26,7 @@ func (b *Broker) internalTopic(ctx context.Context, name string) (*meta.Topic, e
 		return t, nil
 	}
 	err := b.makeOwnTopic(ctx, meta.NewTopic{
-		Name: name, Partitions: b.ctl.Defaults().OffsetsPartitions,
+		Name: name, Partitions: partitions,
 		ReplicationFactor: b.internalReplication(b.ctl.Image()),
 		Configs: map[string]string{
 			"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600",

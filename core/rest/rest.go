@@ -106,15 +106,9 @@ func Open(o Options) (*Server, error) {
 	if o.Exposition == nil {
 		o.Exposition = func(written []byte) []byte { return written }
 	}
-	if o.OpenListener == nil {
-		o.OpenListener = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
-	}
-	l, err := o.OpenListener(o.Listen)
+	l, err := listen(o)
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP: %w", err)
-	}
-	if o.TLS != nil {
-		l = secureListener{l, o.TLS, o.Revocations}
 	}
 	s := &Server{options: o, listener: l, set: metrics.NewSet(), requests: make(map[string]*metrics.Counter), begun: time.Now()}
 	for _, path := range slices.Concat([]string{"/metrics", "/healthz", "/livez", "/status", "other"},
@@ -124,17 +118,36 @@ func Open(o Options) (*Server, error) {
 	return s, nil
 }
 
+func listen(o Options) (net.Listener, error) {
+	if o.OpenListener == nil {
+		o.OpenListener = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+	}
+	l, err := o.OpenListener(o.Listen)
+	if err == nil && o.TLS != nil {
+		l = secureListener{l, o.TLS, o.Revocations}
+	}
+	return l, err
+}
+
 // Addr is where the server listens.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
 // Run answers until ctx ends, and closes the listener.
 func (s *Server) Run(ctx context.Context) error {
-	server := &fasthttp.Server{
-		Handler: s.serve, Name: "sluice", Concurrency: connectionsMax, MaxRequestBodySize: requestBytesMax, ReadBufferSize: headBytesMax,
-		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, CloseOnShutdown: true, Logger: quiet{},
+	return run(ctx, newHTTPServer(s.serve), s.listener, s.options.Logger)
+}
+
+func newHTTPServer(handler fasthttp.RequestHandler) *fasthttp.Server {
+	return &fasthttp.Server{
+		Handler: handler, Name: "sluice", Concurrency: connectionsMax, MaxRequestBodySize: requestBytesMax,
+		ReadBufferSize: headBytesMax, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		CloseOnShutdown: true, Logger: quiet{},
 	}
+}
+
+func run(ctx context.Context, server *fasthttp.Server, listener net.Listener, logger *slog.Logger) error {
 	done := make(chan error, 1)
-	go func() { done <- server.Serve(s.listener) }()
+	go func() { done <- server.Serve(listener) }()
 	select {
 	case err := <-done:
 		return fmt.Errorf("serve HTTP: %w", err)
@@ -143,7 +156,7 @@ func (s *Server) Run(ctx context.Context) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if err := server.ShutdownWithContext(end); err != nil {
-		s.options.Logger.Warn("closed HTTP connections with unfinished responses", "error", err)
+		logger.Warn("closed HTTP connections with unfinished responses", "error", err)
 	}
 	<-done
 	return nil

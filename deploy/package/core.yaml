@@ -14,6 +14,9 @@ kafka: 127.0.0.1:9092
 node: 127.0.0.1:9093
 http: 127.0.0.1:9644
 
+# The schema registry is off until it has a listen address.
+#schemaRegistry: {listen: "127.0.0.1:8081"}
+
 # The node addresses of all nodes; use the same list on each. Set it before the first start: a node without it creates
 # a separate cluster.
 #join: ["10.0.0.1:9093", "10.0.0.2:9093", "10.0.0.3:9093"]

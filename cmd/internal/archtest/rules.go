@@ -17,19 +17,19 @@ var topLevel = []string{
 var public = []string{
 	"core/record", "core/commitlog", "core/vfs", "core/revocation", "core/serde", "core/payload", "core/systopic",
 	"core/wait", "core/hint", "core/leader", "core/secret", "core/tlsfile", "core/objstore", "core/scram",
-	"core/commitpause", "core/devicemsg",
+	"core/commitpause", "core/schemabackup", "core/devicemsg",
 }
 
 // layers lists core from its leaves upwards: a package imports only what stands before it.
 var layers = []string{
 	"core/internal/leaks", "core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
-	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause",
+	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause", "core/schemabackup",
 	"core/vfs", "core/objstore", "core/devicemsg",
 	"core/record", "core/revocation", "core/serde", "core/payload", "core/systopic", "core/kafka", "core/meta",
 	"core/auth", "core/commitlog", "core/quota", "core/telemetry", "core/acl", "core/audit", "core/raftlog",
 	"core/authorizer",
 	"core/coordinator",
-	"core/group", "core/txn", "core/share", "core/partition", "core/placement", "core/peer",
+	"core/group", "core/txn", "core/share", "core/schema", "core/partition", "core/placement", "core/peer",
 	"core/shard", "core/controller", "core/replica", "core/admin", "core/rest", "core/broker",
 }
 

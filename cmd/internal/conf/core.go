@@ -47,6 +47,8 @@ type Core struct {
 	ACL       ACL           `yaml:"acl"`
 	Audit     Audit         `yaml:"audit"`
 	Log       Log           `yaml:"log"`
+	// SchemaRegistry is the listener of the schema registry.
+	SchemaRegistry SchemaRegistry `yaml:"schemaRegistry"`
 	// Properties are Kafka broker settings, such as transaction.max.timeout.ms. Use the same on all nodes.
 	Properties Properties `yaml:"properties,omitempty"`
 }
@@ -148,6 +150,9 @@ func (c *Core) Validate() error {
 	if err := errors.Join(c.Scrub.validate(), c.Limits.validate(), c.Properties.validate()); err != nil {
 		return err
 	}
+	if err := c.SchemaRegistry.validate(); err != nil {
+		return err
+	}
 	for _, a := range []struct{ field, value string }{{"kafka", c.Kafka}, {"node", c.Node}, {"http", c.HTTP}} {
 		if a.value == "" && a.field != "node" {
 			continue
@@ -243,7 +248,7 @@ func (c *Core) validateHTTP() error {
 			return fmt.Errorf("httpHosts[%d]: %q: must be a host name, without a protocol, port or wildcard", i, name)
 		}
 	}
-	if c.HTTP == "" && c.TLS.HTTP.Cert != "" {
+	if c.HTTP == "" && c.SchemaRegistry.Listen == "" && c.TLS.HTTP.Cert != "" {
 		return errors.New("tls.http: requires http: set http to a listen address")
 	}
 	if _, err := principal.Parse(c.Login.PrincipalRules); err != nil && c.Kafka == "" { // else the listener was checked
@@ -254,7 +259,7 @@ func (c *Core) validateHTTP() error {
 
 // Authorities are the files of who signs the certificates of clients and nodes.
 func (c *Core) Authorities() (files []string) {
-	all := []string{c.TLS.Node.CA, c.TLS.HTTP.CA}
+	all := []string{c.TLS.Node.CA, c.TLS.HTTP.CA, c.SchemaRegistry.TLS.CA}
 	for _, l := range c.AllListeners() {
 		all = append(all, l.TLS.CA)
 	}

@@ -20,8 +20,12 @@ import (
 
 // api returns the API of a node.
 func (n *instance) api() *api.API {
+	node := routes.Node{Host: n.host, Authorize: n.authorizeCluster, Describe: n.describeCaller, Principal: n.principalOf}
+	if n.schemas != nil {
+		node.Schemas = n.schemas.registry
+	}
 	return api.New(api.Options{
-		Routes: routes.All(routes.Node{Host: n.host, Authorize: n.authorizeCluster, Describe: n.describeCaller}, reports{}),
+		Routes: routes.All(node, reports{}),
 		Dial:   n.dialAs, Seed: n.broker.RelayAddr(), Version: buildinfo.Version(), Hint: admin.KafkaHint,
 	})
 }

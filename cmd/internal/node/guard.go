@@ -118,7 +118,7 @@ func (n *instance) allow(who rest.Caller, action string, change bool) error {
 // hostNames returns the names that the Host header may have: httpHosts, this machine's name, and those of all nodes.
 func (n *instance) hostNames() []string {
 	own, _ := os.Hostname() // "" matches nothing
-	names := append([]string{own, hostOf(n.config.HTTP)}, n.config.HTTPHosts...)
+	names := append([]string{own, hostOf(n.config.HTTP), hostOf(n.config.SchemaRegistry.Listen)}, n.config.HTTPHosts...)
 	for _, node := range n.host.Image().Nodes() {
 		names = append(names, node.KafkaHost, hostOf(node.Name), hostOf(node.Addr), hostOf(node.HTTPAddr))
 		for _, l := range node.Listeners {

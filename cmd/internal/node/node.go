@@ -22,7 +22,8 @@ import (
 type Addresses struct {
 	ID                int32
 	Kafka, Node, HTTP string
-	Secure            bool // the HTTP port uses TLS
+	Secure            bool   // the HTTP port uses TLS
+	SchemaRegistry    string // a URL; "" if it is off
 }
 
 // String returns the line that a node prints when it is ready. Scripts wait for it.
@@ -33,6 +34,9 @@ func (a Addresses) String() string {
 		text += ", http https://" + a.HTTP
 	case a.HTTP != "":
 		text += ", http http://" + a.HTTP
+	}
+	if a.SchemaRegistry != "" {
+		text += ", schema registry " + a.SchemaRegistry
 	}
 	return text
 }
@@ -47,8 +51,9 @@ type instance struct {
 	listeners   []clientListener // the first is the default
 	host        *replica.Host
 	broker      *broker.Broker
-	http        *rest.Server // nil without an HTTP port
-	auditFile   *os.File     // nil if audit events go to the log
+	http        *rest.Server    // nil without an HTTP port
+	schemas     *schemaRegistry // nil if it is off
+	auditFile   *os.File        // nil if audit events go to the log
 	expiries    tlsfile.Ends
 	revocations *revocations
 }
@@ -101,6 +106,9 @@ func (n *instance) process() *proc.Process {
 	p.Add(proc.Part{
 		Name: "broker", Why: "accepts clients last and disconnects them first", Ready: n.broker.Ready(), Run: n.broker.Run,
 	})
+	if n.schemas != nil {
+		p.Add(proc.Part{Name: "schema registry", Why: "needs the broker", Run: n.schemas.service.Run})
+	}
 	return p
 }
 
@@ -108,6 +116,9 @@ func (n *instance) addresses() Addresses {
 	a := Addresses{ID: n.config.ID, Kafka: n.listeners[0].Addr().String(), Node: n.host.Addr()}
 	if n.http != nil {
 		a.HTTP, a.Secure = n.http.Addr().String(), n.config.TLS.HTTP.Cert != ""
+	}
+	if n.schemas != nil {
+		a.SchemaRegistry = n.schemas.url
 	}
 	return a
 }

@@ -44,7 +44,10 @@ func (n *instance) open() (err error) {
 		return err
 	}
 	authenticator := auth.New(auth.Options{Image: n.host.Image, Tokens: tokens})
-	if err := n.openBroker(authenticator, first); err != nil || n.config.HTTP == "" {
+	if err := n.openBroker(authenticator, first); err != nil {
+		return err
+	}
+	if err := n.openSchemaRegistry(authenticator); err != nil || n.config.HTTP == "" {
 		return err
 	}
 	return n.openHTTP(authenticator)
@@ -54,6 +57,9 @@ func (n *instance) open() (err error) {
 func (n *instance) abandon() {
 	for _, l := range n.listeners {
 		_ = l.Close()
+	}
+	if n.schemas != nil {
+		_ = n.schemas.service.Close()
 	}
 	if n.host != nil {
 		_ = n.host.Close()
@@ -102,6 +108,7 @@ func (n *instance) openBroker(authenticator *auth.Authenticator, first broker.Fi
 		Auth: authenticator, LoginMax: c.LoginMax, FirstUser: first, Rights: c.ACL.Rules(),
 		Authenticates: c.TLS.HTTP.CA != "" || slices.ContainsFunc(c.AllListeners(), authenticates),
 		Warnings:      SecurityWarnings(c), Audit: broker.AuditOptions{Topic: c.Audit.Topic},
+		SchemaRegistry: c.SchemaRegistry.Listen != "",
 		ConnectionsMax: c.Limits.Connections, ConnectionsPerHostMax: c.Limits.ConnectionsPerHost,
 		MemoryBytes: c.Limits.RequestBytes, UnsentBytes: c.Limits.UnsentBytes, Properties: meta.Properties(c.Properties),
 	}
@@ -137,6 +144,9 @@ func (n *instance) openHTTP(authenticator *auth.Authenticator) error {
 		Revocations: n.revocations.guard, Guard: n.guard(authenticator), Source: operations.CheckSource,
 	}
 	options.Routes["/readyz"] = rest.Route{Get: n.ready}
+	if n.schemas != nil {
+		options.Components["schemaRegistry"] = n.schemas.api
+	}
 	if conf.IsLoopback(c.HTTP) || len(c.HTTPHosts) > 0 {
 		options.Hosts = n.hostNames
 	}

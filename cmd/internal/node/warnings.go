@@ -32,6 +32,7 @@ func SecurityWarnings(c *conf.Core) (out []string) {
 	if c.TLS.NodeOptional {
 		warn("nodes without a certificate are accepted: remove tls.nodeOptional once all nodes have tls.node")
 	}
+	out = append(out, schemaRegistryWarnings(c)...)
 	if c.HTTP == "" {
 		return out
 	}

@@ -13,6 +13,7 @@ import (
 	"sluice/core/replica"
 	"sluice/core/rest"
 	"sluice/core/rest/api"
+	"sluice/core/schema/registry"
 )
 
 // Node is the node that serves the API. Operations on nodes and shards are not Kafka requests, so it authorizes them.
@@ -22,6 +23,9 @@ type Node struct {
 	Authorize func(who rest.Caller, alter bool) error
 	// Describe returns the caller's identity and permissions.
 	Describe func(who rest.Caller) (CallerInfo, error)
+	// Principal returns the principal whose ACLs apply to a caller.
+	Principal func(who rest.Caller) (string, error)
+	Schemas   *registry.Registry // nil if the schema registry is off
 }
 
 // CallerInfo is the response of GET me.

@@ -15,7 +15,7 @@ import (
 func All[G admin.Gateway](node Node, fleet admin.Fleet[G]) []api.Route {
 	return slices.Concat(
 		clusterRoutes(node), topicRoutes, configRoutes, messageRoutes(), groupRoutes, transactionRoutes, userRoutes,
-		aclRoutes, quotaRoutes, gatewayRoutes(fleet),
+		aclRoutes, quotaRoutes, gatewayRoutes(fleet), schemaRoutes(node),
 	)
 }
 

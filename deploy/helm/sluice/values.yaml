@@ -19,6 +19,9 @@ config: {}
 # The certificate must be valid for *.RELEASE-nodes.NAMESPACE.svc, RELEASE.NAMESPACE.svc and outside.advertise.
 tls: {secret: ""}
 
+# The schema registry, on port 8081 of the bootstrap Service. It uses TLS if tls.secret or config.tls.http is set.
+schemaRegistry: {enabled: true}
+
 # Annotations of the bootstrap Service.
 serviceAnnotations: {}
 
@@ -104,8 +107,8 @@ connect:
 # port 9644, which requires no authentication unless you configure it.
 networkPolicy:
   enabled: false
-  # The peers that may use port 9092, besides the pods of this release, in the format of a NetworkPolicy's "from":
-  # [{namespaceSelector: {matchLabels: {team: city}}}]. An empty list allows all peers.
+  # The peers that may use ports 9092 and 8081, besides the pods of this release, in the format of a NetworkPolicy's
+  # "from": [{namespaceSelector: {matchLabels: {team: city}}}]. An empty list allows all peers.
   clients: []
   # The peers that may use port 9644, such as Prometheus. An empty list allows only the core nodes.
   operators: []

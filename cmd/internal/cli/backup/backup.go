@@ -52,7 +52,7 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&o.exclude.Topics, "exclude-topics", nil, "topics to omit; a trailing * matches a prefix")
 	f.StringSliceVar(&o.exclude.Groups, "exclude-groups", nil, "groups to omit; a trailing * matches a prefix")
 	f.StringSliceVar(&o.exclude.Parts, "exclude", nil,
-		"parts to omit: settings, acls, quotas, users, passwords, or hidden "+
+		"parts to omit: settings, acls, quotas, users, passwords, schemas, or hidden "+
 			"(the topics and groups that this user may not describe)")
 	c.AddCommand(listCommand(), showCommand(), checkCommand())
 	return c

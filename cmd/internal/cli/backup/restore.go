@@ -23,7 +23,7 @@ type restoreRun struct {
 	skip   bool
 	append bool
 
-	incomplete bool
+	incomplete, skipSchemas bool
 }
 
 // RestoreCommand returns `sluice restore`.
@@ -31,9 +31,9 @@ func RestoreCommand() *cobra.Command {
 	var o restoreRun
 	c := &cobra.Command{
 		Use: "restore LOCATION", Short: "Restore a backup into a cluster", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Creates the topics of a backup, writes their records and translates the group offsets. " +
-			"It then restores\n" +
-			"cluster settings, ACLs, quotas and users. Run the same command again to resume an interrupted restore.\n" +
+		Long: "Restores the schema registry, creates the topics of a backup, writes their records and translates\n" +
+			"the group offsets. It then restores cluster settings, ACLs, quotas and users.\n" +
+			"Run the same command again to resume an interrupted restore.\n" +
 			"If a topic already has records, nothing is changed unless you pass --skip-existing or --append.\n\n" +
 			locationHelp,
 		Example: "  sluice restore /mnt/backup/city --profile new\n  sluice restore s3://backups/city --at " +
@@ -47,6 +47,7 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&o.topics, "topics", nil, "restore only these topics and their group offsets")
 	c.Flags().BoolVar(&o.skip, "skip-existing", false, "skip topics that already have records")
 	c.Flags().BoolVar(&o.append, "append", false, "append to topics that already have records")
+	c.Flags().BoolVar(&o.skipSchemas, "skip-schemas", false, "do not restore the schema registry")
 	return c
 }
 
@@ -82,7 +83,7 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	p, out := &backup.Progress{}, restoredOut{Notes: []string{}, Replaced: []string{}}
 	defer showProgress(c, p)()
 	options := backup.RestoreOptions{Client: client, Store: store, Timeout: o.Timeout, At: at, Topics: o.topics,
-		AllowIncomplete: o.incomplete, Progress: p,
+		AllowIncomplete: o.incomplete, SkipSchemas: o.skipSchemas, Progress: p,
 		Note:     func(text string) { out.Notes = append(out.Notes, text) },
 		Replaced: func(text string) { out.Replaced = append(out.Replaced, text) }}
 	if !cli.WantsJSON(c) { // at once, because a run that resumes this one does not repeat them
@@ -111,6 +112,10 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 
 // restoreHint is backupHint, and also says how to get out of an unfinished restore that repeating does not finish.
 func restoreHint(c *cobra.Command, err error) error {
+	if errors.Is(err, backup.ErrSchemas) {
+		return hint.With(err, "restore as an administrator into a Sluice cluster without conflicting schemas, or pass "+
+			"--skip-schemas; records that were written with a schema then cannot be decoded, or are decoded wrongly")
+	}
 	e, ok := errors.AsType[*backup.UnfinishedError](err)
 	if !ok || e.Cause != nil && !errors.Is(err, objstore.ErrCorrupt) {
 		return backupHint(c, err)

@@ -49,6 +49,8 @@ func Flags(c *cobra.Command) func() (conf.Core, error) {
 	f.StringVar(&flags.Node, "node", flags.Node, "listen address for other nodes")
 	f.StringVar(&flags.AdvertiseNode, "advertise-node", "", "address advertised to other nodes (default: that of --node)")
 	f.StringVar(&flags.HTTP, "http", flags.HTTP, "listen address for the console, API and metrics; empty to disable")
+	f.StringVar(&flags.SchemaRegistry.Listen, "schema-registry", "",
+		"listen address of the schema registry, such as 127.0.0.1:8081 (default: disabled)")
 	f.BoolVar(&flags.Profiles, "profiles", false, "serve pprof profiles at /debug/pprof/ on --http")
 	f.StringVar(&flags.Rack, "rack", "", "rack of the node; replicas are spread across racks")
 	f.StringSliceVar(&flags.Join, "join", nil,
@@ -68,6 +70,7 @@ func Flags(c *cobra.Command) func() (conf.Core, error) {
 			cli.Override(c, "node", &config.Node, flags.Node)
 			cli.Override(c, "advertise-node", &config.AdvertiseNode, flags.AdvertiseNode)
 			cli.Override(c, "http", &config.HTTP, flags.HTTP)
+			cli.Override(c, "schema-registry", &config.SchemaRegistry.Listen, flags.SchemaRegistry.Listen)
 			cli.Override(c, "profiles", &config.Profiles, flags.Profiles)
 			cli.Override(c, "rack", &config.Rack, flags.Rack)
 			cli.Override(c, "join", &config.Join, conf.TrimAddresses(flags.Join))

@@ -56,6 +56,8 @@ func Command() *cobra.Command {
 	f.StringVar(&o.core.Kafka, "kafka", o.core.Kafka, "listen address for Kafka clients")
 	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for other core nodes")
 	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address of the console, /metrics, /healthz and /status")
+	f.StringVar(&o.core.SchemaRegistry.Listen, "schema-registry", "127.0.0.1:8081",
+		"listen address of the schema registry; empty to disable. The default does not apply with --kafka")
 	f.StringVar(&o.edge.MQTT.Listen, "mqtt", o.edge.MQTT.Listen, "listen address for MQTT")
 	f.StringVar(&o.edge.MQTT.WebSocket.Listen, "websocket", o.edge.MQTT.WebSocket.Listen,
 		"listen address for MQTT over WebSocket")
@@ -75,6 +77,7 @@ func Command() *cobra.Command {
 	// At level info, the log would push the addresses off the screen.
 	f.StringVar(&o.log.Level, "log-level", "warn", "log level: debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		o.checkDefaultRegistry(c)
 		if err := o.complete(); err != nil {
 			return cli.Usage(c, err)
 		}

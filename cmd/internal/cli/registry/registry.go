@@ -36,6 +36,7 @@ func NewClient(c *cobra.Command, conn *cli.Connection) (*sr.Client, error) {
 	web := &http.Client{Timeout: conn.Timeout, Transport: &http.Transport{TLSClientConfig: config}}
 	return sr.NewClient(sr.URLs(urls...), sr.HTTPClient(web), sr.UserAgent("sluice-cli"),
 		sr.PreReq(func(req *http.Request) error {
+			req.Header.Set("Confluent-Accept-Unknown-Properties", "true") // responses then have GUIDs
 			if authorization != "" {
 				req.Header.Set("Authorization", authorization)
 			}

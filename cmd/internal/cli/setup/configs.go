@@ -18,6 +18,7 @@ const (
 	nodePort     = 9093
 	passwordPort = 9094
 	httpPort     = 9644
+	registryPort = 8081
 
 	// With --local, each further node adds nodePortStep to its ports, and each further gateway adds 1.
 	nodePortStep = 100
@@ -44,6 +45,7 @@ var templates = template.Must(template.New("").Option("missingkey=error").Funcs(
 // render fills the template of a file in dir. {{call .File NAME}} is the installed path of another file in dir.
 func (g *generator) render(dir, name string, values map[string]any) []byte {
 	values["Legacy"], values["Core"] = g.legacy, g.addresses(kafkaPort)
+	values["Registry"] = g.registryURLs()
 	values["File"] = func(name string) string { return strconv.Quote(g.installed(dir, name)) }
 	var text bytes.Buffer
 	if err := templates.ExecuteTemplate(&text, name+".tmpl", values); err != nil {
@@ -79,14 +81,31 @@ func (g *generator) addresses(port int) (out []string) {
 	return out
 }
 
-func (g *generator) coreConfig(i int) []byte {
-	http := ":" + strconv.Itoa(httpPort)
+// registryAddresses returns the address of the schema registry on each node. With --local, the first port is 8181,
+// because 8081 is the HTTP port of the second gateway.
+func (g *generator) registryAddresses() []string {
 	if g.local {
-		http = g.addresses(httpPort)[i]
+		return g.addresses(registryPort + nodePortStep)
+	}
+	return g.addresses(registryPort)
+}
+
+func (g *generator) registryURLs() (urls []string) {
+	for _, addr := range g.registryAddresses() {
+		urls = append(urls, "https://"+addr)
+	}
+	return urls
+}
+
+func (g *generator) coreConfig(i int) []byte {
+	http, registry := ":"+strconv.Itoa(httpPort), ":"+strconv.Itoa(registryPort)
+	if g.local {
+		http, registry = g.addresses(httpPort)[i], g.registryAddresses()[i]
 	}
 	return g.render(nodeDir(i), "core.yaml", map[string]any{
 		"ID": i + 1, "Data": g.dataDir(nodeDir(i), "sluice"), "HTTP": http, "Join": g.addresses(nodePort),
 		"Node": g.addresses(nodePort)[i], "Kafka": g.addresses(kafkaPort)[i], "Password": g.addresses(passwordPort)[i],
+		"RegistryListen": registry,
 	})
 }
 

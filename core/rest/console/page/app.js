@@ -8,6 +8,7 @@ import { nodeList } from "./nodes.js";
 import { gatewayList, gatewayView } from "./gateways.js";
 import { messageList, messageView } from "./messages.js";
 import { clusterSettings, nodeSettings, topicSettings, groupSettings } from "./settings.js";
+import { schemaComparison, subjectList, subjectView } from "./schemas.js";
 import { topicList, topicView } from "./topics.js";
 import { transactionList, transactionView } from "./transactions.js";
 import { userList } from "./users.js";
@@ -23,8 +24,10 @@ const views = [
   ["topics", topicList, true], ["topics/*", topicView, true], ["topics/*/messages", messageList, false], ["topics/*/messages/*/*", messageView, false], ["topics/*/settings", topicSettings, false],
   ["groups", groupList, true], ["groups/*", groupView, true], ["groups/*/settings", groupSettings, false], ["nodes", nodeList, true], ["nodes/*", nodeSettings, false], ["gateways", gatewayList, true], ["gateways/*/*", gatewayView, true],
   ["users", userList, false], ["transactions", transactionList, true], ["transactions/*", transactionView, true], ["settings", clusterSettings, false],
+  ["schemas", subjectList, false], ["schemas/*", subjectView, false], ["schemas/*/*", subjectView, false],
+  ["schemas/*/compare/*/*", schemaComparison, false],
 ];
-const tops = ["topics", "groups", "nodes", "gateways", "users", "transactions", "settings"];
+const tops = ["topics", "schemas", "groups", "nodes", "gateways", "users", "transactions", "settings"];
 const refreshMs = 5000;
 
 let turn = 0;  // of the last drawing: an earlier one that comes late is not shown

@@ -43,7 +43,11 @@ const byCode = {
   RESOURCE_NOT_FOUND: ["Resource not found.", "Ressource introuvable."],
   DUPLICATE_RESOURCE: ["The resource already exists.", "La ressource existe déjà."],
   MESSAGE_TOO_LARGE: ["The message is larger than the topic allows (max.message.bytes).", "Le message est plus grand que le topic ne le permet (max.message.bytes)."],
-  INVALID_RECORD: ["Invalid record. A compacted topic requires a key.", "Le topic n’accepte pas ce message. Un topic compacté exige une clé."],
+  INVALID_RECORD: [
+    "Invalid record. A compacted topic requires a key, and a topic with schema validation a registered schema.",
+    "Le topic n’accepte pas ce message. Un topic compacté exige une clé, et un topic qui valide les schémas un " +
+      "schéma enregistré.",
+  ],
   NOT_ENOUGH_REPLICAS: ["There are too few in-sync replicas to accept writes.", "Trop peu de répliques sont à jour : l’écriture est impossible."],
   KAFKA_STORAGE_ERROR: ["A disk in the cluster is full or has failed.", "Un disque du cluster est plein ou en panne."],
   THROTTLING_QUOTA_EXCEEDED: ["Quota exceeded. Try again later.", "Votre quota est atteint. Réessayez plus tard."],
@@ -55,7 +59,7 @@ const byCode = {
 const byStatus = {
   400: ["", "Requête invalide."], 401: ["Authentication required. Reload this page to log in.", "Connectez-vous d’abord : rechargez cette page."], 403: noRight, 404: ["", "Introuvable."],
   409: ["", "Ce n’est pas possible dans l’état actuel du cluster."], 413: ["", "La requête est trop volumineuse."], 429: ["", "Trop de demandes. Réessayez plus tard."], 500: ["", "Le nœud a rencontré une erreur."],
-  502: noAnswer, 503: noAnswer, 504: noAnswer,
+  422: ["", "Le schéma ou l’opération n’est pas valide."], 502: noAnswer, 503: noAnswer, 504: noAnswer,
 };
 
 /**

@@ -8,6 +8,9 @@
 {{- end }}
 {{- if .Values.tls.secret }}
 {{- $_ := set $config "tls" (dict "kafka" $files "node" (merge (dict "ca" "/etc/sluice/tls/ca.crt") $files)) }}
+{{- if and (.Values.schemaRegistry).enabled (not ((.Values.config).tls).http) }}
+{{- $_ := set $config "schemaRegistry" (dict "listen" ":8081" "tls" $files) }}
+{{- end }}
 {{- end }}
 {{- if .Values.outside.type }}
 {{- $outside := dict "name" "OUTSIDE" "listen" ":9094" }}

@@ -16,6 +16,9 @@ spec:
             matchLabels: {{- include "sluice.selector" (list . "core") | nindent 14 }}
     - ports:
         - {port: kafka}
+        {{- if (.Values.schemaRegistry).enabled }}
+        - {port: registry}
+        {{- end }}
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}

@@ -24,6 +24,9 @@ spec:
   selector: {{- include "sluice.selector" (list . "core") | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
+    {{- if (.Values.schemaRegistry).enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
 {{- if .Values.outside.type }}
 {{- range $i := until (int .Values.replicas) }}
 ---

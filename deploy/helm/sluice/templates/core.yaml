@@ -38,6 +38,9 @@ spec:
             - --node=:9093
             - --advertise-node=$(POD_NAME).{{ include "sluice.domain" . }}:9093
             - --http=:9644
+            {{- if (.Values.schemaRegistry).enabled }}
+            - --schema-registry=:8081
+            {{- end }}
             - --join={{ include "sluice.first" (list . 9093) }}
           env:
             - name: POD_NAME
@@ -50,6 +53,9 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: node, containerPort: 9093}
             - {name: http, containerPort: 9644}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- if .Values.outside.type }}
             - {name: outside, containerPort: 9094}
             {{- end }}

@@ -1,0 +1,42 @@
+package schema
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"sluice/cmd/internal/cli"
+)
+
+func deleteCommand() *cobra.Command {
+	var permanent bool
+	c := &cobra.Command{
+		Use: "delete SUBJECT [VERSION]", Short: "Delete a subject, or one of its versions",
+		Long: "Soft-deletes a subject or a version. Its schemas stay readable by id, so existing records can still be\n" +
+			"decoded. A second run with --permanent removes them.",
+		Args: cli.Args(cobra.RangeArgs(1, 2)),
+	}
+	c.Flags().BoolVar(&permanent, "permanent", false,
+		"remove what is soft-deleted; records that were written with it may become unreadable")
+	return withRegistry(c, func(s session) error {
+		version, err := s.version(1)
+		if err != nil {
+			return err
+		}
+		subject, how, verb := s.args[0], sr.SoftDelete, "soft-deleted"
+		if permanent {
+			how, verb = sr.HardDelete, "permanently deleted"
+		}
+		if len(s.args) == 1 {
+			_, err = s.client.DeleteSubject(s.ctx, subject, how)
+		} else {
+			err = s.client.DeleteSchema(s.ctx, subject, version, how)
+		}
+		if err != nil {
+			return err
+		}
+		out := map[string]any{"subject": subject, "deleted": true, "permanent": permanent}
+		return cli.Printf(c, out, "%s %s", verb, strings.Join(s.args, " version "))
+	})
+}

@@ -1,0 +1,85 @@
+package schema
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"sluice/cmd/internal/cli"
+)
+
+// export is the content of a registry.
+type export struct {
+	Versions []exported `json:"versions"`
+	Settings []settings `json:"settings"`
+}
+
+// exported is a version in the form of Confluent's API.
+type exported struct {
+	Subject    string               `json:"subject"`
+	Version    int                  `json:"version"`
+	ID         int                  `json:"id"`
+	GUID       string               `json:"guid,omitempty"`
+	Type       string               `json:"schemaType,omitempty"`
+	Schema     string               `json:"schema"`
+	References []sr.SchemaReference `json:"references,omitempty"`
+	Metadata   json.RawMessage      `json:"metadata,omitempty"`
+	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
+	Deleted    bool                 `json:"deleted,omitempty"`
+}
+
+func exportCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "export", Short: "Print all subjects, versions and settings as JSON, for `sluice schema import`",
+		Long: "Prints every version that the user may read, including soft-deleted ones, with its id. It also reads\n" +
+			"Confluent Schema Registry, Karapace and Redpanda.",
+		Example: "  sluice schema export --registry http://old-registry:8081 > schemas.json", Args: cli.Args(cobra.NoArgs),
+	}
+	return withRegistry(c, func(s session) error {
+		subjects, err := s.client.Subjects(sr.WithParams(s.ctx, sr.ShowDeleted))
+		if err != nil {
+			return err
+		}
+		global, err := s.settings(sr.GlobalSubject, true)
+		if err != nil {
+			return err
+		}
+		out := export{Versions: []exported{}, Settings: []settings{global}}
+		for _, subject := range slices.Sorted(slices.Values(subjects)) {
+			if err := s.exportSubject(&out, subject); err != nil {
+				return fmt.Errorf("export subject %s: %w", subject, err)
+			}
+		}
+		return cli.PrintJSON(c, out)
+	})
+}
+
+func (s session) exportSubject(out *export, subject string) error {
+	withDeleted := sr.WithParams(s.ctx, sr.ShowDeleted)
+	all, err := s.client.SubjectVersions(withDeleted, subject)
+	if err != nil {
+		return err
+	}
+	live, err := s.client.SubjectVersions(s.ctx, subject)
+	if err := ignoreNotFound(err); err != nil {
+		return err
+	}
+	for _, number := range all {
+		var v exported
+		path := fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), number)
+		if err := s.client.Do(withDeleted, "GET", path, nil, &v); err != nil {
+			return err
+		}
+		v.Deleted = !slices.Contains(live, number)
+		out.Versions = append(out.Versions, v)
+	}
+	own, err := s.settings(subject, false)
+	if own != (settings{Subject: subject}) {
+		out.Settings = append(out.Settings, own)
+	}
+	return err
+}
