@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 		}})
 	}
 	return p.Run(ctx, func() {
-		fmt.Fprintf(out, banner, b.URL(), core.HTTP, core.Kafka, edge, simulator, o.data)
+		fmt.Fprintf(out, banner, b.URL(), core.HTTP, core.Kafka, cmp.Or(core.SchemaRegistry, "off"), edge, simulator, o.data)
 	})
 }
 
@@ -75,6 +76,7 @@ const banner = `sluice dev: running; press Ctrl-C to stop
   Dashboard  %s
   Console    http://%s/
   Kafka      %s
+  Schemas    %s
   Gateway    %s
   Simulator  %s
   Data       %s
