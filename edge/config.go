@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"sluice/edge/buffer"
+	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	"sluice/edge/mqtt"
+	"sluice/edge/presence"
 	"sluice/edge/sparkplug"
 )
 
@@ -27,6 +29,8 @@ type Config struct {
 	Sparkplug sparkplug.Config `yaml:"sparkplug"`
 	Users     string           `yaml:"users"` // file of users
 	Devices   device.Config    `yaml:"devices"`
+	Commands  command.Config   `yaml:"commands"`
+	Presence  presence.Config  `yaml:"presence"`
 	// default: only where all listeners are on localhost, and neither users nor devices are known
 	AllowAnonymous *bool `yaml:"allowAnonymous"`
 }
@@ -57,11 +61,13 @@ const (
 // Default is a gateway on localhost.
 func Default() Config {
 	return Config{
-		DataDir: dataDirectory,
-		MQTT:    mqtt.Default(),
-		HTTP:    http.Default(),
-		Devices: device.Default(),
-		Buffer:  BufferConfig{ReserveBytes: reserveBytes, SegmentBytes: segmentBytes, WhenFull: buffer.Refuse, ThinEvery: 2},
+		DataDir:  dataDirectory,
+		MQTT:     mqtt.Default(),
+		HTTP:     http.Default(),
+		Devices:  device.Default(),
+		Commands: command.Default(),
+		Presence: presence.Default(),
+		Buffer:   BufferConfig{ReserveBytes: reserveBytes, SegmentBytes: segmentBytes, WhenFull: buffer.Refuse, ThinEvery: 2},
 	}
 }
 
@@ -81,6 +87,12 @@ func (c *Config) Validate() error {
 	}
 	if err := c.Devices.Validate(); err != nil {
 		return fmt.Errorf("devices.%w", err)
+	}
+	if err := c.Commands.Validate(); err != nil {
+		return fmt.Errorf("commands.%w", err)
+	}
+	if err := c.Presence.Validate(); err != nil && (c.Presence.Enabled || c.Commands.Enabled) {
+		return fmt.Errorf("presence.%w", err)
 	}
 	if err := c.Buffer.validate(); err != nil {
 		return fmt.Errorf("buffer.%w", err)

@@ -17,15 +17,18 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/devicemsg"
 	"sluice/core/payload/decode"
 	"sluice/core/vfs"
 	"sluice/edge/buffer"
 	"sluice/edge/clock"
+	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	"sluice/edge/listener"
 	"sluice/edge/mqtt"
+	"sluice/edge/presence"
 	"sluice/edge/rejected"
 	"sluice/edge/sparkplug"
 )
@@ -59,6 +62,11 @@ type Gateway struct {
 	http     *http.Server
 	sizes    *ingest.Sizes
 	ready    chan struct{}
+
+	machine   string
+	coreClock devicemsg.Clock
+	presence  *presence.Tracker // nil: disabled
+	commands  *command.Queue    // nil: disabled
 }
 
 // Options are what the process gives the gateway beside its configuration. Zero values stand for the defaults.
@@ -73,6 +81,8 @@ type Options struct {
 	Exposition func(written []byte) []byte
 	// Tokens checks those that devices show in place of a password. Nil: none are taken.
 	Tokens device.Tokens
+	// Machine identifies the hardware and the data directory, so that a copy of the directory is recognised.
+	Machine string
 	// Listen replaces the operating system's listeners if it is not nil.
 	Listen listener.Func
 }
@@ -100,7 +110,7 @@ func Open(c Config, o Options) (*Gateway, error) {
 
 func tryOpen(c Config, o Options) (*Gateway, error) {
 	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition,
-		tokens: o.Tokens, listen: o.Listen, ready: make(chan struct{})}
+		tokens: o.Tokens, listen: o.Listen, machine: o.Machine, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err
@@ -146,15 +156,21 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if err != nil {
 		return err
 	}
+	twoWay, err := g.openTwoWay(fs)
+	if err != nil {
+		return err
+	}
+	parts = append(parts, twoWay...)
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
 		FormatFinal: g.formatFinal, Refusals: g.refusals, Listen: g.listen,
+		Presence: g.presence, Commands: g.commands,
 	}); err != nil {
 		return err
 	}
 	if g.http, err = http.Open(g.config.HTTP, http.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, Refusals: g.refusals, Logger: g.logger.With("component", "http"), Exposition: g.exposition,
-		Listen: g.listen,
+		Listen: g.listen, Presence: g.presence, Commands: g.commands,
 	}); err != nil {
 		return err
 	}
@@ -256,6 +272,7 @@ func (g *Gateway) Reroute(rules []ingest.Rule) error {
 func (g *Gateway) Close() { g.close() }
 
 func (g *Gateway) close() {
+	g.presence.Close()
 	if g.http != nil {
 		g.http.Close()
 	}
@@ -324,6 +341,10 @@ func (g *Gateway) Run(ctx context.Context) error {
 	var following sync.WaitGroup
 	following.Go(func() { g.devices.Run(serving) })
 	following.Go(func() { _ = g.mappings.Run(serving, g.logger.With("component", "mappings")) })
+	defer g.presence.Close()
+	if g.commands != nil { // it stops after the protocols, which wait for it to store responses
+		following.Go(func() { g.commands.Run(committing) })
+	}
 	defer following.Wait()
 	httpDone, mqttDone := make(chan error, 1), make(chan error, 1)
 	go func() {

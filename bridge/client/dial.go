@@ -24,6 +24,9 @@ const (
 	// probeEvery is the TCP keepalive interval while a response is pending. Idle connections are not probed, because
 	// each probe costs bytes.
 	probeEvery = 5 * time.Second
+	// longPollProbeAfter replaces probeEvery as the silence before the first probe on a connection for long polls,
+	// where a response is always pending. It also keeps routers from dropping the connection.
+	longPollProbeAfter = time.Minute
 	// receiveBuffer limits the data in flight when the uplink truncates a response.
 	receiveBuffer = 16 << 10
 )
@@ -56,6 +59,21 @@ func (d *Dialer) Received() int64 { return d.received.Load() }
 // RoundTrip returns the duration of the last TCP handshake.
 func (d *Dialer) RoundTrip() time.Duration { return time.Duration(d.roundTrip.Load()) }
 
+type longPollsKey struct{}
+
+// ForLongPolls returns a context for requests that the server holds for minutes. A connection that is opened for such
+// a request is probed rarely.
+func ForLongPolls(ctx context.Context) context.Context {
+	return context.WithValue(ctx, longPollsKey{}, true)
+}
+
+func firstProbe(ctx context.Context) time.Duration {
+	if ctx.Value(longPollsKey{}) != nil {
+		return longPollProbeAfter
+	}
+	return probeEvery
+}
+
 // Dial opens a connection. It is meant for kgo.Dialer.
 func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	open := d.Open
@@ -72,7 +90,7 @@ func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 	c.lastRead.Store(time.Now().UnixNano())
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		c.tcp = tcp
-		tune(tcp)
+		tune(tcp, firstProbe(ctx))
 		setUserTimeout(tcp, deadAfter)
 	}
 	d.mu.Lock()

@@ -17,9 +17,9 @@ func limitReceive(_, _ string, c syscall.RawConn) error {
 }
 
 // tune configures keepalive probes, which stay off until a response is pending.
-func tune(c *net.TCPConn) {
+func tune(c *net.TCPConn, firstProbe time.Duration) {
 	_ = c.SetKeepAliveConfig(net.KeepAliveConfig{
-		Enable: false, Idle: probeEvery, Interval: probeEvery, Count: int(deadAfter / probeEvery),
+		Enable: false, Idle: firstProbe, Interval: probeEvery, Count: int(deadAfter / probeEvery),
 	})
 }
 

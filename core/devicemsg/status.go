@@ -121,7 +121,7 @@ func (p *Progress) Add(s Status) {
 	elsewhere := s.Gateway != p.Gateway && s.rank() <= 2 && p.rank() <= 2
 	switch {
 	case elsewhere && s.Final && !p.Final && p.State != "":
-	case elsewhere, s.rank() >= p.rank():
+	case elsewhere, s.rank() >= p.rank(), p.State == Refused: // a refused id may be used again
 		p.Status = s
 	}
 }

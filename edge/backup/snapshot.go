@@ -20,6 +20,7 @@ import (
 
 	"sluice/core/objstore"
 	"sluice/core/vfs"
+	"sluice/edge/command"
 )
 
 const (
@@ -197,6 +198,9 @@ func listFiles(fsys vfs.FS, dir, below string) ([]string, error) {
 
 // excluded reports whether a file is omitted: the lock, the reserved space, and derived or partly written files.
 func excluded(name string) bool {
+	if name == command.FileName { // a restored gateway must not send the commands that were waiting
+		return true
+	}
 	if slices.Contains([]string{"edge.lock", "spare", "format.finalize", "lost+found", stagingDir}, name) {
 		return true
 	}

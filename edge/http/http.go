@@ -20,9 +20,11 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/edge/buffer"
+	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
 	"sluice/edge/listener"
+	"sluice/edge/presence"
 	"sluice/edge/rejected"
 )
 
@@ -51,7 +53,9 @@ type Options struct {
 	TLS      *tls.Config // for TLSListen
 	Refusals *rejected.Log
 	Logger   *slog.Logger
-	Listen   listener.Func // nil: the operating system's listeners
+	Presence *presence.Tracker // nil: disabled
+	Commands *command.Queue    // nil: disabled; requires Presence
+	Listen   listener.Func     // nil: the operating system's listeners
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 }
@@ -81,6 +85,9 @@ type Server struct {
 	started    time.Time
 	stop       context.Context
 	cancel     context.CancelFunc
+	polling    context.Context // ends the polls for commands when the server begins to stop
+	presence   *presence.Tracker
+	commands   *command.Queue
 
 	mu struct {
 		sync.Mutex
@@ -113,6 +120,7 @@ func Open(c Config, o Options) (*Server, error) {
 		s.exposition = func(written []byte) []byte { return written }
 	}
 	s.stop, s.cancel = context.WithCancel(context.Background())
+	s.presence, s.commands = o.Presence, o.Commands
 	o.Journal.Register(journalKind, s.keys)
 	limiter := listener.NewLimiter(connectionsMax, func(a net.Addr) {
 		s.refusals.Add(rejected.Device{Kind: "connection", Address: a.String(),
@@ -188,6 +196,7 @@ func (s *Server) closeListeners() error {
 
 // Run serves until ctx ends, then lets the requests that are there finish.
 func (s *Server) Run(ctx context.Context) error {
+	s.polling = ctx
 	done := make(chan error, 2)
 	serving := 1
 	go func() { done <- s.server.Serve(s.listener) }()
@@ -242,6 +251,8 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		s.get(ctx, s.ping)
 	case path == "/query":
 		s.query(ctx)
+	case isCommands(ctx):
+		s.serveCommands(ctx)
 	case path == enrolPath:
 		s.enrol(ctx)
 	case len(path) >= len(ingestPath) && path[:len(ingestPath)] == ingestPath:

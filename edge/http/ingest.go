@@ -125,6 +125,9 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx) (topic, client string, login *d
 
 // expect answers Expect: 100-continue, so that a client does not send a body in vain.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
+	if isCommands(ctx) && ctx.IsPost() {
+		return fasthttp.StatusContinue
+	}
 	if !strings.HasPrefix(string(ctx.Path()), ingestPath) && !isWrite(ctx) {
 		s.handle(ctx)
 		return ctx.Response.StatusCode()
@@ -353,6 +356,7 @@ func lines(body []byte) ([]json.RawMessage, error) {
 // store waits for the disk. A request with a key that was stored already is answered as then; with another body it is another request, as of a device
 // that counts from 1 again after each start.
 func (s *Server) store(ctx *fasthttp.RequestCtx, inputs []ingest.Input) (int, error) {
+	s.seen(inputs)
 	wait, cancel := context.WithTimeout(s.stop, s.config.Timeout)
 	defer cancel()
 	name := ctx.Request.Header.Peek("Idempotency-Key")

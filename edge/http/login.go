@@ -63,7 +63,7 @@ func credentials(ctx *fasthttp.RequestCtx) (g given) {
 	return g
 }
 
-// mayPublish finds out who sends, and returns the client id.
+// mayPublish finds out who sends, and returns the client id. With the topic "", it only authenticates.
 func (s *Server) mayPublish(ctx *fasthttp.RequestCtx, topic string) (client string, login *device.Login, err error) {
 	g := credentials(ctx)
 	if !s.devices.Open() {
@@ -73,7 +73,7 @@ func (s *Server) mayPublish(ctx *fasthttp.RequestCtx, topic string) (client stri
 		if login.Named() {
 			g.Name = login.Name
 		}
-		if !login.MayPublish(g.Name, topic) {
+		if topic != "" && !login.MayPublish(g.Name, topic) {
 			return "", nil, refuse(fasthttp.StatusForbidden, fmt.Sprintf("%q may not publish to %q", g.Name, topic), "add the topic to the device's publish filters")
 		}
 	}

@@ -55,6 +55,7 @@ type conn struct {
 	largest   int    // packet that it may send
 	reasons   bool   // it wants to be told in words
 	idle      time.Duration
+	twoWay    *twoWay // nil without presence; set under session.out
 
 	// Owned by the reader.
 	read     time.Time // when the last bytes came

@@ -43,6 +43,7 @@ func (c *conn) connect(first byte, body []byte) error {
 	c.write(func(b []byte) []byte { return append(b, encode(ack)...) })
 	sess.resume(c, c.window(p))
 	sess.pump()
+	c.beginTwoWay(p)
 	c.server.endInTime(c)
 	return c.follow() // a device that was revoked before it was attached has not been looked at
 }

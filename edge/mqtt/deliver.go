@@ -15,6 +15,9 @@ import (
 
 // Prepare implements ingest.Local: most messages have no subscriber here, and cost a look at the index at most.
 func (s *Server) Prepare(in *ingest.Input) (local any, own []byte) {
+	if s.isCommandTopic(in.Topic) { // no device may forge a command
+		return nil, nil
+	}
 	keep := in.Retain
 	found := keep
 	s.subs.match(in.Topic, func(sess *session, sub *subscription) {

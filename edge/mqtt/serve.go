@@ -49,6 +49,7 @@ func (c *conn) over(err error) {
 // leave takes leave of the device.
 func (c *conn) leave(err error) {
 	c.count()
+	c.twoWay.end(err)
 	if c.session != nil {
 		c.server.detach(c)
 	}
@@ -257,6 +258,9 @@ func (c *conn) handlePublish(first byte, body []byte) error {
 	if err := c.flow(&p); err != nil {
 		return err
 	}
+	if c.server.isResponse(topic.name) {
+		return c.respond(&p, topic.name)
+	}
 	if !topic.allowed {
 		p.name = topic.name
 		return c.refuse(&p, packets.ErrNotAuthorized)
@@ -277,6 +281,7 @@ func (c *conn) handlePublish(first byte, body []byte) error {
 	if err := c.server.door.Check(&c.input); err != nil { // also before MQTT 5 the connection ends: nothing else says no
 		return violation(packets.ErrPacketTooLarge)
 	}
+	c.twoWay.observe(topic.name, p.payload)
 	for {
 		err := c.store(&p)
 		if err == nil || !errors.Is(err, errNoSpace) {
@@ -570,6 +575,7 @@ func (c *conn) handleAck(first byte, body []byte) error {
 			return appendAck(b, packets.Pubrel, id, c.version, packets.ErrPacketIdentifierNotFound.Code)
 		})
 	}
+	c.twoWay.acked(first>>4, id, reason)
 	return nil
 }
 

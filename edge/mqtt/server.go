@@ -28,9 +28,11 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"sluice/edge/buffer"
+	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
 	"sluice/edge/listener"
+	"sluice/edge/presence"
 	"sluice/edge/rejected"
 )
 
@@ -43,7 +45,9 @@ type Options struct {
 	StateFile string
 	Refusals  *rejected.Log
 	Logger    *slog.Logger
-	Listen    listener.Func // nil: the operating system's listeners
+	Presence  *presence.Tracker // nil: disabled
+	Commands  *command.Queue    // nil: disabled; requires Presence
+	Listen    listener.Func     // nil: the operating system's listeners
 	// FormatFinal says whether the journal may get notes that release 0.1 cannot read; nil: it may.
 	FormatFinal func() bool
 }
@@ -56,6 +60,8 @@ type Server struct {
 	logger   *slog.Logger
 	refusals *rejected.Log
 	begun    time.Time
+	presence *presence.Tracker
+	commands *command.Queue
 
 	askFinal func() bool // Options.FormatFinal
 	final    atomic.Bool // it has said yes, which is for ever
@@ -106,7 +112,7 @@ type Addrs struct{ TCP, TLS, WebSocket, SecureWebSocket net.Addr }
 func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
-	s.network = o.Listen
+	s.network, s.presence, s.commands = o.Listen, o.Presence, o.Commands
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.sessions, s.mu.waiting, s.mu.conns = map[string]*session{}, map[*session]struct{}{}, map[*conn]struct{}{}

@@ -296,7 +296,7 @@ func (s *session) freeIDLocked() uint16 {
 		if s.out.nextID++; s.out.nextID == 0 {
 			s.out.nextID = 1
 		}
-		if s.out.inflight[s.out.nextID] == nil {
+		if s.out.inflight[s.out.nextID] == nil && !s.reservedLocked(s.out.nextID) {
 			return s.out.nextID
 		}
 	}
@@ -418,7 +418,7 @@ func (s *session) revoke(u *device.Login) {
 	s.out.Lock()
 	var gone []string
 	for name, sub := range s.out.subs {
-		if !u.MaySubscribe(s.id, sub.Filter) {
+		if !u.MaySubscribe(s.id, sub.Filter) && !s.server.isCommandTopic(sub.Filter) {
 			gone = append(gone, name)
 		}
 	}

@@ -55,6 +55,7 @@ func (c *conn) handleSubscribe(first byte, body []byte) error {
 	ack := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Suback}, ProtocolVersion: c.version, PacketID: id, ReasonCodes: codes}
 	c.write(func(b []byte) []byte { return append(b, encode(ack)...) })
 	c.session.catchUp(begun)
+	c.twoWay.wake()
 	return nil
 }
 
@@ -70,7 +71,7 @@ func (c *conn) grant(sub *subscription) byte {
 		return packets.ErrQuotaExceeded.Code
 	case n >= filtersMax:
 		return 0x80
-	case !c.login.MaySubscribe(c.session.id, sub.Filter):
+	case !c.login.MaySubscribe(c.session.id, sub.Filter) && !c.server.isCommandTopic(sub.Filter):
 		c.server.refusals.Add(rejected.Device{Kind: "subscription", Client: c.name, Address: c.address(),
 			Reason: fmt.Sprintf("no permission to subscribe to %q", sub.Filter)})
 		if c.version == 5 {

@@ -62,6 +62,9 @@ func (h *agentHost) Apply(ctx context.Context) error {
 		if err := h.line.exchange(ctx, h.staged); err != nil {
 			return err
 		}
+		if err := connectDownlink(h.downlink, h.staged.Uplink, h.logger); err != nil {
+			return err
+		}
 	}
 	h.line.release()
 	h.devices.use(h.staged.Uplink)

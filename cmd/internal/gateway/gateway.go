@@ -65,7 +65,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	return errors.Join(c.checkTokens(), c.checkDevices(), c.Uplink.validate(), c.checkLanes(), c.Report.Validate(),
-		c.Remote.Validate(), c.Log.Validate())
+		c.Remote.Validate(), c.Log.Validate(), c.checkDownlink())
 }
 
 // Run serves until ctx ends, with its files on fs. serving is called once with the addresses when all of it serves.
@@ -154,7 +154,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	}
 	g, err := edge.Open(own, edge.Options{
 		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.Final, Exposition: exposition.Text, Tokens: verifier,
-		Listen: c.listen(),
+		Listen: c.listen(), Machine: fleet.Identity(c.DataDir),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
@@ -177,6 +177,9 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	g.Show(edge.Component{Name: "files", Part: w})
 	o := newOverview(c, g, up, r.remote)
 	o.files = w
+	if o.downlink, err = addDownlink(p, c, g, up, logger); err != nil {
+		return nil, errors.Join(err, closeUnused(g))
+	}
 	g.Show(edge.Component{Name: "gateway", Part: o})
 	p.Add(proc.Part{Name: "overview", Why: "it samples the backlog", Run: o.Run})
 	var devices *fleetCopy

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"sluice/bridge/downlink"
 	"sluice/bridge/fleet"
 	"sluice/edge"
 	"sluice/edge/buffer"
@@ -17,16 +18,17 @@ import (
 
 // overview is the gateway as a whole, for those who look after it: the same figures on the box, in the metrics and in the reports from afar.
 type overview struct {
-	name    string
-	id      string
-	version string
-	dataDir string
-	gateway *edge.Gateway
-	line    *line         // nil: the gateway only keeps
-	remote  *fleet.Remote // nil if remote configuration is disabled
-	agent   *fleet.Agent  // nil without reports and remote configuration; set before Run
-	files   *watcher
-	drain   fleet.DrainEstimator
+	name     string
+	id       string
+	version  string
+	dataDir  string
+	gateway  *edge.Gateway
+	line     *line         // nil: the gateway only keeps
+	remote   *fleet.Remote // nil if remote configuration is disabled
+	agent    *fleet.Agent  // nil without reports and remote configuration; set before Run
+	files    *watcher
+	downlink *downlink.Link // nil without commands and presence
+	drain    fleet.DrainEstimator
 }
 
 // started is when the process began.
@@ -77,6 +79,9 @@ func (o *overview) Report() fleet.Report {
 	r.Alarms = append(r.Alarms, o.gateway.Devices().Alarms()...)
 	if reason := o.gateway.Mappings().Status().Error; reason != "" {
 		r.Alarms = append(r.Alarms, "mappings not reloaded: "+reason)
+	}
+	if o.downlink != nil {
+		r.Alarms = append(r.Alarms, o.downlink.Alarms()...)
 	}
 	if o.files != nil {
 		r.Alarms = append(r.Alarms, o.files.files.Alarms()...)

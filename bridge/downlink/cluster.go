@@ -1,0 +1,190 @@
+package downlink
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/bridge/client"
+	"sluice/core/record"
+	"sluice/core/systopic"
+)
+
+const (
+	// requestTimeout is how long a request may make no progress.
+	requestTimeout = 30 * time.Second
+	// idleTimeout keeps a connection open between heartbeats, which costs fewer bytes than a TLS handshake. It is
+	// below the 10 minutes after which a broker closes an idle connection.
+	idleTimeout = 9 * time.Minute
+)
+
+// cluster sends single requests, so that an idle gateway causes no traffic but its fetches and heartbeats.
+type cluster struct {
+	mu     sync.Mutex
+	kafka  *kgo.Client
+	topics map[string]topic
+}
+
+// topic is partition 0 of a topic.
+type topic struct {
+	name   string
+	id     [16]byte
+	leader int32
+}
+
+func (t topic) idText() string { return hex.EncodeToString(t.id[:]) }
+
+func (c *cluster) use(brokers []string, options []kgo.Opt) error {
+	kafka, err := client.New(brokers, "sluice-gateway", options, kgo.DisableClientMetrics(),
+		kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
+		kgo.RequestRetries(3), kgo.ConnIdleTimeout(idleTimeout), kgo.MetadataMaxAge(time.Hour))
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	old := c.kafka
+	c.kafka, c.topics = kafka, map[string]topic{}
+	c.mu.Unlock()
+	if old != nil {
+		old.Close() // fails the requests in flight, which are then retried with the new client
+	}
+	return nil
+}
+
+func (c *cluster) client() *kgo.Client {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.kafka
+}
+
+func (c *cluster) close() { c.client().Close() }
+
+// forget makes the next use of a topic look up its leader again.
+func (c *cluster) forget(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.topics, name)
+}
+
+// topic finds a topic, and creates it if it does not exist.
+func (c *cluster) topic(ctx context.Context, name string) (topic, error) {
+	c.mu.Lock()
+	t, ok := c.topics[name]
+	c.mu.Unlock()
+	if ok {
+		return t, nil
+	}
+	t, err := c.describe(ctx, name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		if err = c.create(ctx, name); err == nil {
+			t, err = c.describe(ctx, name)
+		}
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		err = fmt.Errorf("%w (the gateway's user needs the gateway role, and the gateway's name must be the one "+
+			"in its user name)", err)
+	}
+	if err != nil {
+		return t, fmt.Errorf("find topic %s: %w", name, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.topics[name] = t
+	return t, nil
+}
+
+var errIncomplete = errors.New("the response does not contain the topic")
+
+func (c *cluster) describe(ctx context.Context, name string) (topic, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	resp, err := req.RequestWith(ctx, c.client())
+	if err != nil {
+		return topic{}, err
+	}
+	if len(resp.Topics) != 1 {
+		return topic{}, errIncomplete
+	}
+	t := resp.Topics[0]
+	switch err := kerr.ErrorForCode(t.ErrorCode); {
+	case err != nil:
+		return topic{}, err
+	case len(t.Partitions) > 1: // records would lose their order, and commands in the others would never be read
+		return topic{}, fmt.Errorf("it has %d partitions and must have 1: delete it, and the gateway creates it again",
+			len(t.Partitions))
+	case len(t.Partitions) == 0 || t.Partitions[0].Leader < 0:
+		return topic{}, kerr.LeaderNotAvailable
+	}
+	return topic{name, t.TopicID, t.Partitions[0].Leader}, nil
+}
+
+func (c *cluster) create(ctx context.Context, name string) error {
+	standard := systopic.Standard(name)
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic, t.NumPartitions, t.ReplicationFactor = name, standard.Partitions, -1
+	for key, value := range standard.Configs {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()), append(req.Topics, t)
+	resp, err := req.RequestWith(ctx, c.client())
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return fmt.Errorf("create it: %w", err)
+		}
+	}
+	return nil
+}
+
+// appended is where and when the core appended a batch.
+type appended struct {
+	topicID string
+	offset  int64
+	time    time.Time // zero if the topic keeps the producer's timestamps
+}
+
+func newBatch(records int) *record.Builder {
+	codec := record.None
+	if records > 1 {
+		codec = record.Gzip
+	}
+	return record.NewBuilder(record.BuilderOptions{
+		Codec: codec, ProducerID: record.NoProducer, ProducerEpoch: -1, BaseSequence: -1,
+	})
+}
+
+func (c *cluster) produce(ctx context.Context, t topic, batch *record.Builder) (a appended, err error) {
+	defer func() {
+		if err != nil {
+			c.forget(t.name)
+			err = fmt.Errorf("write to %s: %w", t.name, err)
+		}
+	}()
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, int32(requestTimeout.Milliseconds()/3)
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: t.name, TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build(nil)}},
+	}}
+	resp, err := req.RequestWith(ctx, c.client().Broker(int(t.leader)))
+	if err != nil {
+		return a, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return a, errIncomplete
+	}
+	p := resp.Topics[0].Partitions[0]
+	if a = (appended{topicID: t.idText(), offset: p.BaseOffset}); p.LogAppendTime > 0 {
+		a.time = time.UnixMilli(p.LogAppendTime)
+	}
+	return a, kerr.ErrorForCode(p.ErrorCode)
+}

@@ -1,0 +1,43 @@
+package command
+
+import (
+	"fmt"
+	"time"
+)
+
+// Config is the section `commands` of a gateway's configuration.
+type Config struct {
+	Enabled    bool          `yaml:"enabled"`
+	QueueLimit int           `yaml:"queueLimit"` // unfinished commands of one device
+	Poll       time.Duration `yaml:"poll"`       // how long the core holds a fetch of the command topic
+}
+
+const (
+	// openMax and openBytesMax limit the unfinished commands of all devices, which are held in memory. They leave room
+	// for two commands to each of mqtt.maxConnections devices.
+	openMax      = 50_000
+	openBytesMax = 32 << 20
+	// finishedMax limits the ids that are remembered to recognise a duplicate or a late response.
+	finishedMax = 50_000
+	// rememberFor is how long after its expiry and its end a command's id is remembered.
+	rememberFor = time.Hour
+	// unreportedMax stops the reading of commands while their states cannot be written to the core.
+	unreportedMax = 4 * openMax
+	// pollMax is the longest time for which a node holds a fetch.
+	pollMax = 5 * time.Minute
+)
+
+// Default returns the default settings, with which commands are disabled.
+func Default() Config { return Config{QueueLimit: 100, Poll: 4 * time.Minute} }
+
+// Validate returns an error that names the invalid setting.
+func (c *Config) Validate() error {
+	switch {
+	case !c.Enabled:
+	case c.QueueLimit < 1 || c.QueueLimit > openMax:
+		return fmt.Errorf("queueLimit: %d: must be from 1 to %d", c.QueueLimit, openMax)
+	case c.Poll < time.Second || c.Poll > pollMax:
+		return fmt.Errorf("poll: %v: must be from 1s to %v", c.Poll, pollMax)
+	}
+	return nil
+}

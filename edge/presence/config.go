@@ -1,0 +1,48 @@
+package presence
+
+import (
+	"fmt"
+	"time"
+
+	"sluice/core/devicemsg"
+)
+
+// Values of Config.Identity.
+const (
+	ByUser   = "user"   // the authenticated name, or the client id of an anonymous device
+	ByClient = "client" // the client id, for devices that share credentials
+)
+
+// Config is the section `presence` of a gateway's configuration.
+type Config struct {
+	Enabled     bool          `yaml:"enabled"`
+	Identity    string        `yaml:"identity"`    // what names a device, in presence and in commands
+	Heartbeat   time.Duration `yaml:"heartbeat"`   // between the records that show that the gateway is alive
+	Grace       time.Duration `yaml:"grace"`       // a device that reconnects within it stays online
+	HTTPTimeout time.Duration `yaml:"httpTimeout"` // an HTTP device stays online this long after a request
+}
+
+// Default returns the default settings, with which presence is disabled.
+func Default() Config {
+	return Config{
+		Identity: ByUser, Heartbeat: devicemsg.DefaultHeartbeat, Grace: 5 * time.Second, HTTPTimeout: 15 * time.Minute,
+	}
+}
+
+// heartbeatMax keeps the gateway's estimate of the core's time fresh.
+const heartbeatMax = 24 * time.Hour
+
+// Validate returns an error that names the invalid setting.
+func (c *Config) Validate() error {
+	switch {
+	case c.Identity != ByUser && c.Identity != ByClient:
+		return fmt.Errorf("identity: %q: must be %s or %s", c.Identity, ByUser, ByClient)
+	case c.Heartbeat < time.Second || c.Heartbeat > heartbeatMax:
+		return fmt.Errorf("heartbeat: %v: must be from 1s to 24h", c.Heartbeat)
+	case c.Grace < 0:
+		return fmt.Errorf("grace: %v: must not be negative", c.Grace)
+	case c.HTTPTimeout < time.Second:
+		return fmt.Errorf("httpTimeout: %v: must be at least 1s", c.HTTPTimeout)
+	}
+	return nil
+}
