@@ -162,11 +162,17 @@ func underReplicated(i *meta.Image) (n int) {
 	return n
 }
 
-func trio(t *testing.T) []*member {
+func trio(t *testing.T, changes ...func(*Options)) []*member {
 	t.Helper()
-	a := start(t, options(1))
-	b := start(t, options(2, a.Addr()))
-	c := start(t, options(3, "127.0.0.1:1", b.Addr())) // the first address answers nobody
+	changed := func(o Options) *member {
+		for _, change := range changes {
+			change(&o)
+		}
+		return start(t, o)
+	}
+	a := changed(options(1))
+	b := changed(options(2, a.Addr()))
+	c := changed(options(3, "127.0.0.1:1", b.Addr())) // the first address answers nobody
 	all := []*member{a, b, c}
 	a.eventually("three voters", func() bool { return voters(a) == 3 })
 	return all

@@ -10,9 +10,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice/core/controller"
+	"sluice/core/internal/memnet"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
 	"sluice/core/partition"
@@ -117,23 +119,18 @@ func TestDeadNodeIsNotWaitedForTwice(t *testing.T) {
 	served(t, append(rest, victim), "two2")
 }
 
-func TestStoppedNodeIsFencedAtOnce(t *testing.T) {
-	all := trio(t)
+func TestStoppedNodeIsFencedAtOnce(t *testing.T) { synctest.Test(t, stoppedNodeIsFencedAtOnce) }
+
+func stoppedNodeIsFencedAtOnce(t *testing.T) {
+	network := new(memnet.Network)
+	all := trio(t, func(o *Options) { o.OpenListener, o.Dial = network.Listen, network.Dial })
 	victim := leaderOf(t, all)
 	rest := others(all, victim)
-	for try := 1; ; try++ {
-		victim.stop()
-		gone := time.Now()
-		rest[0].eventually("fenced", func() bool { n, _ := rest[0].Image().Node(victim.Self()); return n.Fenced })
-		took := time.Since(gone)
-		if took <= silentAfter {
-			break
-		}
-		if try == 5 { // a machine that stands still for seconds does not do so each time
-			t.Fatalf("the others heard of it after %s: by its silence, not by its goodbye", took)
-		}
-		t.Logf("the others heard of it after %s", took)
-		victim = victim.restart()
+	victim.stop()
+	gone := time.Now()
+	rest[0].eventually("fenced", func() bool { n, _ := rest[0].Image().Node(victim.Self()); return n.Fenced })
+	if took := time.Since(gone); took >= silentAfter {
+		t.Fatalf("the node was fenced after %s: by a timeout, not by its own request", took)
 	}
 	rest[1].create(plain("t"))
 	served(t, rest, "t")

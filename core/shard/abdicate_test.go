@@ -10,7 +10,7 @@ import (
 
 // A leader whose entries do not get through, though its heartbeats do, is followed by one that can write, and is not given the lead back.
 func TestLeaderBehindANarrowLinkGivesWay(t *testing.T) {
-	attempts(t, func() error { return givesWay(t) })
+	simulated(t, givesWay)
 }
 
 func givesWay(t *testing.T) error {
@@ -84,7 +84,7 @@ func TestLinkHistory(t *testing.T) {
 
 // The links of all nodes were narrow in turn, not long ago. That is no reason to stay behind a link that is narrow now.
 func TestLeaderGivesWayToOneThatRestsWhenItsLinkHasTurned(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		old := c.leader()

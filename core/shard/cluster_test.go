@@ -8,8 +8,10 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"sluice/core/internal/memnet"
 	"sluice/core/internal/testlog"
 	"sluice/core/meta"
 	"sluice/core/vfs"
@@ -20,14 +22,17 @@ const testShard = meta.ShardID(7)
 // patience is how long tests wait for what must happen; they go on as soon as it does. Only a failure waits that long.
 const patience = 2 * time.Minute
 
-// cluster is some nodes in one process, with real sockets. Each pair of nodes is connected through
-// a gate per direction that a test can close.
+// cluster is some nodes in one process, with real sockets unless the test is simulated. Each pair of nodes is connected
+// through a gate per direction that a test can close.
 type cluster struct {
 	t     testing.TB
 	mu    sync.Mutex
 	nodes map[meta.NodeID]*member
 	gates map[[2]meta.NodeID]*gate
 	tune  func(meta.NodeID, *Options)
+
+	listen func(addr string) (net.Listener, error)
+	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 type member struct {
@@ -44,9 +49,19 @@ type member struct {
 
 func newCluster(t testing.TB, size int, tune func(meta.NodeID, *Options)) *cluster {
 	c := &cluster{t: t, nodes: map[meta.NodeID]*member{}, gates: map[[2]meta.NodeID]*gate{}, tune: tune}
+	c.listen = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+	c.dial = new(net.Dialer).DialContext
+	inBubble := time.Now().Year() == 2000 // where the clock of synctest starts
+	if inBubble {
+		network := new(memnet.Network)
+		c.listen, c.dial = network.Listen, network.Dial
+	}
 	t.Cleanup(c.close)
 	for i := range size {
 		c.add(meta.NodeID(i + 1))
+	}
+	if inBubble {
+		time.Sleep(time.Millisecond) // a node measures time from its start, and uses zero for "never"
 	}
 	for _, m := range c.nodes {
 		if err := m.node.Bootstrap(testShard, c.servers()); err != nil {
@@ -92,6 +107,7 @@ func (m *member) start() {
 	o := Options{
 		FS: m.fault, Dir: "data", ClusterID: func() string { return "test" }, Self: m.self,
 		Listen: "127.0.0.1:0", Resolve: func(to meta.NodeID) []string { return m.c.resolve(m.id, to) },
+		OpenListener: m.c.listen, Dial: m.c.dial,
 		Heartbeat: DefaultHeartbeat, Logger: testlog.Logger("node", int(m.id)),
 	}
 	if m.c.tune != nil {
@@ -166,7 +182,7 @@ func (c *cluster) resolve(from, to meta.NodeID) []string {
 	}
 	key := [2]meta.NodeID{from, to}
 	if c.gates[key] == nil {
-		c.gates[key] = newGate(c.t)
+		c.gates[key] = c.newGate()
 	}
 	c.gates[key].aim(m.node.Addr().String())
 	return []string{c.gates[key].addr()}
@@ -182,7 +198,7 @@ func (c *cluster) partition(id meta.NodeID, cut bool) {
 				continue
 			}
 			if c.gates[key] == nil {
-				c.gates[key] = newGate(c.t)
+				c.gates[key] = c.newGate()
 			}
 			c.gates[key].set(cut)
 		}
@@ -212,13 +228,13 @@ type gate struct {
 	mute  map[net.Conn]struct{} // what comes in there goes nowhere
 }
 
-func newGate(t testing.TB) *gate {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+func (c *cluster) newGate() *gate {
+	l, err := c.listen("127.0.0.1:0")
 	if err != nil {
-		t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	g := &gate{l: l, conns: map[net.Conn]struct{}{}, mute: map[net.Conn]struct{}{}}
-	g.wg.Go(g.run)
+	g.wg.Go(func() { g.run(c) })
 	return g
 }
 
@@ -289,7 +305,7 @@ func (g *gate) close() {
 	g.wg.Wait()
 }
 
-func (g *gate) run() {
+func (g *gate) run(c *cluster) {
 	for {
 		in, err := g.l.Accept()
 		if err != nil {
@@ -302,7 +318,7 @@ func (g *gate) run() {
 			in.Close()
 			continue
 		}
-		out, err := net.Dial("tcp", to)
+		out, err := c.dial(context.Background(), "tcp", to)
 		if err != nil {
 			in.Close()
 			continue
@@ -486,19 +502,12 @@ func (m *member) lead() {
 	})
 }
 
-// attempts has a test tried again, each time with a cluster of its own, that only holds while a leader keeps its place and the machine does
-// not stand still. What is right comes about sooner or later.
-func attempts(t *testing.T, try func() error) {
+// simulated runs a test in simulated time, where a busy machine delays nothing. Its clusters use a network in memory.
+func simulated(t *testing.T, test func(*testing.T) error) {
 	t.Helper()
-	const most = 8
-	for n := 1; ; n++ {
-		err := try()
-		if err == nil {
-			return
+	synctest.Test(t, func(t *testing.T) {
+		if err := test(t); err != nil {
+			t.Fatal(err)
 		}
-		if n == most {
-			t.Fatalf("try %d: %v", n, err)
-		}
-		t.Logf("try %d: %v", n, err)
-	}
+	})
 }

@@ -188,7 +188,7 @@ func TestWhatEndsDoubt(t *testing.T) {
 
 // The leader says so when a follower has lost what it had confirmed, once.
 func TestLeaderSeesALyingDisk(t *testing.T) {
-	attempts(t, func() error { return leaderSeesALyingDisk(t) })
+	simulated(t, leaderSeesALyingDisk)
 }
 
 func leaderSeesALyingDisk(t *testing.T) error {
@@ -214,7 +214,7 @@ func leaderSeesALyingDisk(t *testing.T) error {
 	liar.restart()
 	c.until("it has been told again", c.same(leader, liar))
 	if n := leader.group.metrics.forgotten.Get(); n != 1 {
-		return fmt.Errorf("the leader has seen it %d times, want once", n) // it does not lead any more, perhaps
+		return fmt.Errorf("the leader has seen it %d times, want once", n)
 	}
 	return nil
 }

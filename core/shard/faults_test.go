@@ -93,7 +93,7 @@ func TestCheckpointsCountWhatIsApplied(t *testing.T) {
 // A member that was away comes back with a tail of its own that is longer than the checkpoint it is
 // sent. The library cannot reach such a member again by itself.
 func TestCheckpointBelowTheEndOfTheLog(t *testing.T) {
-	attempts(t, func() error { return checkpointBelowTheEnd(t) })
+	simulated(t, checkpointBelowTheEnd)
 }
 
 func checkpointBelowTheEnd(t *testing.T) error {

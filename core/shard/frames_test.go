@@ -170,7 +170,7 @@ func TestFramesBesideEarlierReleases(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("encrypted=%v", encrypted), func(t *testing.T) {
 			c := newCluster(t, 3, func(id meta.NodeID, o *Options) {
-				o.withoutFrames = id == 2
+				o.withoutFrames, o.Heartbeat = id == 2, patience // real sockets: no leader is lost to a stall
 				if encrypted {
 					o.TLSServer = &tls.Config{Certificates: borrowed.TLS.Certificates}
 					o.TLSClient = func(names []string) *tls.Config {
@@ -189,15 +189,14 @@ func TestFramesBesideEarlierReleases(t *testing.T) {
 func leadsWithFrames(t *testing.T, c *cluster, id meta.NodeID) {
 	t.Helper()
 	leader := c.nodes[id]
-	attempts(t, func() (err error) {
-		leader.lead()
-		var last Future
-		for i := range 100 {
-			last = leader.group.Propose(fmt.Appendf(nil, "%d %d %s", id, i, bytes.Repeat([]byte{'x'}, i*i*i/5)))
-		}
-		_, err = last.Wait(context.Background())
-		return err
-	})
+	leader.lead()
+	var last Future
+	for i := range 100 {
+		last = leader.group.Propose(fmt.Appendf(nil, "%d %d %s", id, i, bytes.Repeat([]byte{'x'}, i*i*i/5)))
+	}
+	if _, err := last.Wait(context.Background()); err != nil {
+		t.Fatal(err)
+	}
 	for _, other := range c.others(id) {
 		m := c.nodes[other]
 		c.until("a follower has applied everything", func() bool { return slices.Equal(m.sm.all(), leader.sm.all()) })

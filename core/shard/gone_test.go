@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice/core/internal/memnet"
 	"sluice/core/meta"
 )
 
@@ -49,7 +50,8 @@ func TestHasEnded(t *testing.T) {
 		{"no such host", []string{"no such host:1"}, false},
 	} {
 		var asked atomic.Int32
-		n := &Node{ctx: context.Background(), o: Options{Resolve: func(meta.NodeID) []string { asked.Add(1); return c.addrs }}}
+		n := &Node{ctx: context.Background(), o: Options{Dial: new(net.Dialer).DialContext}}
+		n.o.Resolve = func(meta.NodeID) []string { asked.Add(1); return c.addrs }
 		if got := n.hasEnded(2); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
@@ -78,7 +80,8 @@ func TestHasEndedDuringTheDial(t *testing.T) {
 			ending.Close()
 		}()
 		<-ready
-		n := &Node{ctx: context.Background(), o: Options{Resolve: func(meta.NodeID) []string { asked.Store(true); return []string{ending.Addr().String()} }}}
+		n := &Node{ctx: context.Background(), o: Options{Dial: new(net.Dialer).DialContext}}
+		n.o.Resolve = func(meta.NodeID) []string { asked.Store(true); return []string{ending.Addr().String()} }
 		// A machine that stands still makes a listener look alive for that long.
 		if began := time.Now(); !n.hasEnded(2) && time.Since(began) < silentFor {
 			t.Fatalf("round %d: the node is taken for alive", round)
@@ -98,7 +101,7 @@ func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended.Close()
-	n := &Node{ctx: context.Background()}
+	n := &Node{ctx: context.Background(), o: Options{Dial: new(net.Dialer).DialContext}}
 	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
 	var asked atomic.Int32
 	n.o.Resolve = func(id meta.NodeID) []string {
@@ -117,15 +120,10 @@ func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
 
 // Who asks just after a connection broke learns that the process has ended.
 func TestAwaitGone(t *testing.T) {
-	ended, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended.Close()
-	attempts(t, func() error {
-		n := &Node{ctx: context.Background()}
+	simulated(t, func(t *testing.T) error {
+		n := &Node{ctx: context.Background(), o: Options{Dial: new(memnet.Network).Dial}}
 		n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
-		n.o.Resolve = func(meta.NodeID) []string { time.Sleep(goneWithin / 6); return []string{ended.Addr().String()} }
+		n.o.Resolve = func(meta.NodeID) []string { time.Sleep(goneWithin / 6); return []string{"127.0.0.1:1"} }
 		defer n.wg.Wait()
 		n.broke(2)
 		if n.AwaitGone(t.Context()); !n.Gone(2) {

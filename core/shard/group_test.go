@@ -98,7 +98,7 @@ func TestLeaderStops(t *testing.T) {
 }
 
 func TestCleanStopHandsOver(t *testing.T) {
-	attempts(t, func() error { return cleanStopHandsOver(t) })
+	simulated(t, cleanStopHandsOver)
 }
 
 func cleanStopHandsOver(t *testing.T) error {

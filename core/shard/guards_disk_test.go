@@ -18,7 +18,7 @@ import (
 )
 
 func TestGuard08SlowDiskLosesLeadership(t *testing.T) {
-	attempts(t, func() error { return slowDiskLosesLeadership(t) })
+	simulated(t, slowDiskLosesLeadership)
 }
 
 func slowDiskLosesLeadership(t *testing.T) error {
@@ -43,15 +43,19 @@ func slowDiskLosesLeadership(t *testing.T) error {
 	}
 	old.fault.SetHook(nil)
 	release()
-	if _, err := future.Wait(context.Background()); !errors.Is(err, ErrUnknown) {
+	_, err := future.Wait(context.Background())
+	if err != nil && !errors.Is(err, ErrUnknown) {
 		return fmt.Errorf("the proposal that hung: %w", err)
 	}
 	c.until("the old leader follows", c.same(old, next))
-	return nil // whether the entry is there depends on what the others had got of it
+	if _, committed := next.sm.get("stuck"); err == nil && !committed { // the followers may have received it early
+		return errors.New("the proposal that hung was acknowledged and is lost")
+	}
+	return nil
 }
 
 func TestGuard09FailedDiskStopsReplica(t *testing.T) {
-	attempts(t, func() error { return failedDiskStopsReplica(t) })
+	simulated(t, failedDiskStopsReplica)
 }
 
 func failedDiskStopsReplica(t *testing.T) error {

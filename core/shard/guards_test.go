@@ -40,7 +40,7 @@ func (c *cluster) same(ms ...*member) func() bool {
 }
 
 func TestGuard01LateCheckpoint(t *testing.T) {
-	attempts(t, func() error { return lateCheckpoint(t) })
+	simulated(t, lateCheckpoint)
 }
 
 func lateCheckpoint(t *testing.T) error {
@@ -471,7 +471,7 @@ func TestGuard06NothingIsAskedAfterTheEnd(t *testing.T) {
 
 // A follower may have applied, and shown, what its leader has only committed.
 func TestGuard06VerifyWaitsForWhatAFollowerShows(t *testing.T) {
-	attempts(t, func() error { return verifyWaits(t) })
+	simulated(t, verifyWaits)
 }
 
 func verifyWaits(t *testing.T) error {
@@ -507,7 +507,7 @@ func verifyWaits(t *testing.T) error {
 }
 
 func TestGuard06ChecksAreShared(t *testing.T) {
-	attempts(t, func() error { return checksAreShared(t) })
+	simulated(t, checksAreShared)
 }
 
 func checksAreShared(t *testing.T) (failed error) {

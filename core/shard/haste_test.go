@@ -13,7 +13,7 @@ import (
 
 // A follower that has not heard its leader for an election timeout grants a pre-vote, whenever its timer will come.
 func TestOverdueLeaderIsGivenUp(t *testing.T) {
-	attempts(t, func() error { return overdueLeaderIsGivenUp(t) })
+	simulated(t, overdueLeaderIsGivenUp)
 }
 
 func overdueLeaderIsGivenUp(t *testing.T) error {
@@ -35,7 +35,7 @@ func overdueLeaderIsGivenUp(t *testing.T) error {
 		return (<-answer).Response.(*raft.RequestPreVoteResponse).Granted
 	}
 	if ask() {
-		return errors.New("a leader that is well was given up") // unless nothing was heard of it for long
+		return errors.New("a leader that is well was given up")
 	}
 	for _, m := range c.nodes {
 		c.partition(m.id, true)
@@ -50,7 +50,7 @@ func overdueLeaderIsGivenUp(t *testing.T) error {
 
 // A replica that was to take the lead over hears of another leader of its term, and then no more: it does not keep its vote for that one.
 func TestVoteOfAFailedTransfer(t *testing.T) {
-	attempts(t, func() error { return voteOfAFailedTransfer(t) })
+	simulated(t, voteOfAFailedTransfer)
 }
 
 func voteOfAFailedTransfer(t *testing.T) error {
@@ -78,7 +78,7 @@ func voteOfAFailedTransfer(t *testing.T) error {
 	}
 	say(&raft.AppendEntriesRequest{RPCHeader: leader.rpcHeader(), Term: term})
 	if known, _ := r.raft.LeaderWithID(); r.raft.State() != raft.Candidate || known == "" {
-		return fmt.Errorf("it was no candidate any more: %s, leader %q", r.raft.State(), known) // the machine was slow
+		return fmt.Errorf("it was no candidate any more: %s, leader %q", r.raft.State(), known)
 	}
 	c.until("it gives its vote to who asks", func() bool {
 		answer := make(chan raft.RPCResponse, 1)

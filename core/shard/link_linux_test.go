@@ -2,13 +2,13 @@ package shard
 
 import (
 	"errors"
-	"fmt"
 	"net"
-	"slices"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"sluice/core/meta"
 )
 
 // dropPackets has the kernel throw away whatever arrives for a connection, as a link does that carries nothing.
@@ -74,37 +74,28 @@ func TestLinkIsToldFromAProcessThatDoesNotRead(t *testing.T) {
 // TestBusyLeaderBehindANarrowLinkGivesWay: a node that has far too much to do waits longer for its writes, and one that gave way a moment ago stays. Neither holds where the
 // link is seen to keep the entries back.
 func TestBusyLeaderBehindANarrowLinkGivesWay(t *testing.T) {
-	attempts(t, func() error {
-		c := newCluster(t, 3, nil)
-		defer c.close()
-		old := c.leader()
-		old.mustPut("before=1")
-		c.until("both followers are in sync", func() bool {
-			return !slices.ContainsFunc(old.group.Replicas(), func(r Replica) bool { return !r.InSync })
-		})
-		old.node.syncs.felt(strainMax)
+	c := newCluster(t, 3, func(_ meta.NodeID, o *Options) { o.Heartbeat = calm })
+	old := c.leader()
+	old.mustPut("before=1")
+	for !old.group.rest.isLongest() { // longer than the test waits, so only the kernel's evidence can end the leadership
 		old.group.rest.begin(time.Now())
+	}
+	c.until("the leader gives way", func() bool {
+		old.node.syncs.felt(strainMax)
 		for _, conn := range old.group.cur.Load().trans.stream.withEntries() {
-			if err := dropPackets(socketOf(conn.Conn)); err != nil { // its acknowledgements
-				return err
-			}
+			_ = dropPackets(socketOf(conn.Conn)) // drops its acknowledgements; fails if it has just been closed
 		}
-		began := time.Now()
-		old.group.Propose([]byte("stuck=1"))
-		c.until("the leader gives way, or is rid of the connections", func() bool {
-			return old.group.metrics.gaveWay.Get() > 0 || time.Since(began) > stuckFor+strainMax
-		})
-		if old.group.metrics.gaveWay.Get() == 0 {
-			return fmt.Errorf("the leader waits on after %v", time.Since(began))
+		if old.group.waiting() == 0 {
+			old.group.Propose([]byte("stuck=1"))
 		}
-		c.leader(c.others(old.id)...).mustPut("after=1")
-		return nil
+		return old.group.metrics.gaveWay.Get() > 0
 	})
+	c.leader(c.others(old.id)...).mustPut("after=1")
 }
 
 // A leader without a waiting write goes when another leader of its node has found the link narrow.
 func TestLeadersOfANodeLeaveItsLinkTogether(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		old := c.leader()

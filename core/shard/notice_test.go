@@ -13,7 +13,7 @@ func (m *member) awaitNotices(to meta.NodeID) {
 
 // The leader does nothing but send the notice, so no heartbeat and no timeout can bring the election about.
 func TestNoticeMakesAFollowerLead(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		old := c.leader()

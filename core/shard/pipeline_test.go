@@ -152,12 +152,12 @@ func (m *member) hang() (release func(error)) {
 
 // While the leader's disk is busy with an entry the followers' disks get it, too. It is not committed before the leader has it.
 func TestFollowersSyncWhileTheLeaderDoes(t *testing.T) {
-	attempts(t, func() error { return followersSyncWhileTheLeaderDoes(t, nil) })
+	simulated(t, func(t *testing.T) error { return followersSyncWhileTheLeaderDoes(t, nil) })
 }
 
 // What the followers have when the leader's disk fails is not confirmed by that leader. The next one decides.
 func TestLeaderFailsWhileFollowersSync(t *testing.T) {
-	attempts(t, func() error { return followersSyncWhileTheLeaderDoes(t, errors.New("input/output error")) })
+	simulated(t, func(t *testing.T) error { return followersSyncWhileTheLeaderDoes(t, errors.New("input/output error")) })
 }
 
 func followersSyncWhileTheLeaderDoes(t *testing.T, outcome error) error {

@@ -83,7 +83,7 @@ func TestPipelineRepeatsNothing(t *testing.T) {
 // A follower is told what is committed, and then nothing for as long as nothing happens; asked whether it has everything, it says so
 // all the same.
 func TestIdleFollowerIsLeftAlone(t *testing.T) {
-	attempts(t, func() error { return idleFollowerIsLeftAlone(t) })
+	simulated(t, idleFollowerIsLeftAlone)
 }
 
 func idleFollowerIsLeftAlone(t *testing.T) error {
@@ -231,7 +231,7 @@ func TestBeatsHurry(t *testing.T) {
 
 // Whoever asks an idle group's leader to prove itself does not wait for the moment of its heartbeats.
 func TestVerifyOfAnIdleGroupDoesNotWait(t *testing.T) {
-	attempts(t, func() error { return verifyDoesNotWait(t) })
+	simulated(t, verifyDoesNotWait)
 }
 
 func verifyDoesNotWait(t *testing.T) error {

@@ -12,7 +12,7 @@ import (
 // TestGuard11OnlyWhatIsSentIsRead lets a follower be behind by more than is in memory, and checks that the leader reads each entry about once. The
 // library asks for 128 entries whatever fits into a request: each would be read many times.
 func TestGuard11OnlyWhatIsSentIsRead(t *testing.T) {
-	attempts(t, func() error { return onlyWhatIsSentIsRead(t) })
+	simulated(t, onlyWhatIsSentIsRead)
 }
 
 func onlyWhatIsSentIsRead(t *testing.T) error {

@@ -13,21 +13,21 @@ import (
 
 // TestEndedLeaderIsNotWaitedFor: replicas of nodes that have far too much to do wait longer for their leader, but not for one whose process has ended.
 func TestEndedLeaderIsNotWaitedFor(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
-		old := c.leader()
-		old.mustPut("one")
+		old := c.followedLeader()
 		for _, id := range c.others(old.id) {
 			c.nodes[id].node.strain.felt(strainMax)
 		}
 		old.mustPut("two")
 		c.until("they are patient", func() bool { return c.nodes[c.others(old.id)[0]].group.patience() > 2*DefaultHeartbeat })
 		began := time.Now()
+		c.refuse(old.id)
 		old.crash()
 		old.group = nil
 		c.leader()
-		if took := time.Since(began); took > c.nodes[c.others(old.id)[0]].group.patience() {
+		if took := time.Since(began); took > 2*DefaultHeartbeat {
 			return fmt.Errorf("another replica leads after %v", took)
 		}
 		return nil
@@ -37,7 +37,7 @@ func TestEndedLeaderIsNotWaitedFor(t *testing.T) {
 // TestHandoverIsOneElection: where every sync takes a while, a leader that hands over is seen without a leader and with its old term. It does not take that for a lost
 // lease, and does not stand for election against its successor.
 func TestHandoverIsOneElection(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		leader := c.leader()

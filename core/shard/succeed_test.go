@@ -43,7 +43,7 @@ func (c *cluster) stoodAfter(term uint64) (n int) {
 }
 
 func TestEndedLeaderIsReplacedAtOnce(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		leader := c.followedLeader()
@@ -60,7 +60,7 @@ func TestEndedLeaderIsReplacedAtOnce(t *testing.T) {
 
 // A leader whose address refuses connections lives as long as its own connections stand.
 func TestLeaderThatRefusesConnectionsStays(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		leader := c.followedLeader()

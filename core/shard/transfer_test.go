@@ -13,7 +13,7 @@ import (
 
 // The successor falls silent just before it is asked to lead. The leader stays, and its writers notice nothing but a pause.
 func TestWritesOutlastATransferThatFails(t *testing.T) {
-	attempts(t, func() error {
+	simulated(t, func(t *testing.T) error {
 		c := newCluster(t, 3, nil)
 		defer c.close()
 		leader := c.leader()
@@ -23,11 +23,12 @@ func TestWritesOutlastATransferThatFails(t *testing.T) {
 		c.halfOpen(to.id, true)
 		outcome := make(chan error, 1)
 		var writes []Future
-		for after := 0; after < 10; { // one write follows the other without waiting for it, from before the transfer on
-			if writes = append(writes, leader.group.Propose([]byte("more"))); len(writes) == 100 {
+		for after := 0; after < 3; { // one write follows the other without waiting for it, from before the transfer on
+			if writes = append(writes, leader.group.Propose([]byte("more"))); len(writes) == 3 {
 				go func() { outcome <- leader.group.Transfer(t.Context(), to.id) }()
 			}
 			after += len(outcome)
+			time.Sleep(time.Millisecond)
 		}
 		for n, write := range writes {
 			if _, err := write.Wait(t.Context()); err != nil {

@@ -10,7 +10,7 @@ import (
 // TestMemberIsWantedAsSoonAsItAnswers keeps one member away long enough for the library to wait seconds
 // between its tries, and lets another one die once it is back: the two that are up are a majority at once.
 func TestMemberIsWantedAsSoonAsItAnswers(t *testing.T) {
-	attempts(t, func() error { return memberIsWanted(t) })
+	simulated(t, memberIsWanted)
 }
 
 func memberIsWanted(t *testing.T) error {
@@ -50,7 +50,7 @@ func memberIsWanted(t *testing.T) error {
 
 // The network forgets the connections to a follower and tells nobody. Once it can be reached again, what waits on them is not waited for.
 func TestForgottenConnections(t *testing.T) {
-	attempts(t, func() error { return forgottenConnections(t) })
+	simulated(t, forgottenConnections)
 }
 
 func forgottenConnections(t *testing.T) error {

@@ -22,7 +22,8 @@ var public = []string{
 
 // layers lists core from its leaves upwards: a package imports only what stands before it.
 var layers = []string{
-	"core/internal/leaks", "core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
+	"core/internal/leaks", "core/internal/memnet",
+	"core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
 	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause", "core/schemabackup",
 	"core/vfs", "core/objstore", "core/devicemsg",
 	"core/record", "core/revocation", "core/serde", "core/payload", "core/systopic", "core/kafka", "core/meta",
