@@ -170,7 +170,7 @@ func TestFramesBesideEarlierReleases(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("encrypted=%v", encrypted), func(t *testing.T) {
 			c := newCluster(t, 3, func(id meta.NodeID, o *Options) {
-				o.withoutFrames, o.Heartbeat = id == 2, patience // real sockets: no leader is lost to a stall
+				o.withoutFrames, o.Heartbeat = id == 2, calm
 				if encrypted {
 					o.TLSServer = &tls.Config{Certificates: borrowed.TLS.Certificates}
 					o.TLSClient = func(names []string) *tls.Config {
