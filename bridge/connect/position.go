@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/topics"
 	"sluice/core/systopic"
 )
 
@@ -135,11 +135,11 @@ func (t *intake) prepare(ctx context.Context) (int, error) {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	if err := ensure(ctx, admin, stateTopic); err != nil {
+	if err := topics.Ensure(ctx, admin, stateTopic); err != nil {
 		return 0, err
 	}
 	topic := t.Topics[0]
-	if err := ensure(ctx, admin, topic); err != nil {
+	if err := topics.Ensure(ctx, admin, topic); err != nil {
 		return 0, err
 	}
 	configs, err := admin.DescribeTopicConfigs(ctx, topic)
@@ -153,26 +153,6 @@ func (t *intake) prepare(ctx context.Context) (int, error) {
 		}
 	}
 	return recordBytes, nil
-}
-
-// ensure creates a missing topic with its standard settings. It checks first, because the user may lack the permission
-// to create topics.
-func ensure(ctx context.Context, admin *kadm.Client, topic string) error {
-	found, err := admin.ListTopics(ctx, topic)
-	if err != nil {
-		return fmt.Errorf("describe topic %s: %w", topic, err)
-	}
-	if err = found[topic].Err; errors.Is(err, kerr.UnknownTopicOrPartition) {
-		standard, configs := systopic.Standard(topic), map[string]*string{}
-		for name, value := range standard.Configs {
-			configs[name] = &value
-		}
-		_, err = admin.CreateTopic(ctx, standard.Partitions, -1, configs, topic)
-	}
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("find or create topic %s: %w", topic, err)
-	}
-	return nil
 }
 
 // resume shuts out a process that had the connector before, and finds how far it came. It reads up to a record of its own, which comes after all positions that count.

@@ -8,9 +8,9 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/topics"
 	"sluice/core/systopic"
 )
 
@@ -46,15 +46,7 @@ type Recorder struct {
 
 // CreateTopic creates systopic.Restores unless it exists.
 func CreateTopic(ctx context.Context, client *kgo.Client) error {
-	standard, configs := systopic.Standard(systopic.Restores), map[string]*string{}
-	for name, value := range standard.Configs {
-		configs[name] = &value
-	}
-	_, err := kadm.NewClient(client).CreateTopic(ctx, standard.Partitions, -1, configs, systopic.Restores)
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", systopic.Restores, err)
-	}
-	return nil
+	return topics.Create(ctx, kadm.NewClient(client), systopic.Restores)
 }
 
 // BeginCopy must be called before the first record is restored, and again when an interrupted restore resumes. Readers

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/topics"
 	"sluice/core/record"
 	"sluice/core/systopic"
 )
@@ -33,7 +34,7 @@ func ProducerOptions() []kgo.Opt {
 
 // Write appends letters to the dead-letter topic, which it creates if necessary.
 func Write(ctx context.Context, client *kgo.Client, letters []Letter) error {
-	if err := ensure(ctx, client, systopic.DeadLetter); err != nil {
+	if err := topics.Ensure(ctx, kadm.NewClient(client), systopic.DeadLetter); err != nil {
 		return err
 	}
 	for len(letters) > 0 {
@@ -95,32 +96,11 @@ func ReplayTopic(connector string) string { return systopic.ConnectReplayPrefix 
 // record again, it writes a new dead letter. The first call for a connector creates its ReplayTopic.
 func Replay(ctx context.Context, client *kgo.Client, l Letter) error {
 	topic := ReplayTopic(l.Connector)
-	if err := ensure(ctx, client, topic); err != nil {
+	if err := topics.Ensure(ctx, kadm.NewClient(client), topic); err != nil {
 		return err
 	}
 	if err := client.ProduceSync(ctx, l.whole(topic)).FirstErr(); err != nil {
 		return fmt.Errorf("write to %s: %w", topic, err)
-	}
-	return nil
-}
-
-// ensure creates a missing topic with its standard settings, the only ones that a user who is no administrator may
-// choose. It checks first, because the user may lack the permission to create topics.
-func ensure(ctx context.Context, client *kgo.Client, topic string) error {
-	admin := kadm.NewClient(client)
-	found, err := admin.ListTopics(ctx, topic)
-	if err == nil {
-		err = found[topic].Err
-	}
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		standard, configs := systopic.Standard(topic), map[string]*string{}
-		for name, value := range standard.Configs {
-			configs[name] = &value
-		}
-		_, err = admin.CreateTopic(ctx, standard.Partitions, -1, configs, topic)
-	}
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("find or create topic %s: %w", topic, err)
 	}
 	return nil
 }

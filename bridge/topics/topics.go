@@ -1,0 +1,42 @@
+// Package topics creates topics with their standard settings, which core/systopic defines. For Sluice's own topics,
+// these are the only settings that the core accepts from a user who is not an administrator.
+package topics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sluice/core/systopic"
+)
+
+// Create creates a topic unless it exists. It needs the permission to create the topic in both cases.
+func Create(ctx context.Context, admin *kadm.Client, topic string) error {
+	standard, configs := systopic.Standard(topic), map[string]*string{}
+	for name, value := range standard.Configs {
+		configs[name] = &value
+	}
+	_, err := admin.CreateTopic(ctx, standard.Partitions, -1, configs, topic)
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("create topic %s: %w", topic, err)
+	}
+	return nil
+}
+
+// Ensure is like Create, but needs only the permission to describe a topic that exists.
+func Ensure(ctx context.Context, admin *kadm.Client, topic string) error {
+	found, err := admin.ListTopics(ctx, topic)
+	if err == nil {
+		err = found[topic].Err
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return Create(ctx, admin, topic)
+	}
+	if err != nil {
+		return fmt.Errorf("describe topic %s: %w", topic, err)
+	}
+	return nil
+}
