@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"gopkg.in/ini.v1"
 )
 
@@ -30,13 +28,7 @@ type config struct {
 // openS3 parses BUCKET/PREFIX and reads the standard AWS environment variables.
 func openS3(location string, env func(string) string) (*s3, error) {
 	bucket, prefix, _ := strings.Cut(location, "/")
-	if bucket == "" {
-		return nil, errors.New("s3://: the bucket is missing: use s3://BUCKET/PREFIX")
-	}
-	if err := s3utils.CheckValidBucketName(bucket); err != nil {
-		return nil, fmt.Errorf("s3://%s: invalid bucket name: %w", bucket, err)
-	}
-	s := &s3{bucket: bucket, backoff: firstBackoff}
+	s := &s3{bucket: bucket, backoff: firstBackoff, attempts: attemptsMax}
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		s.prefix = prefix + "/"
 	}

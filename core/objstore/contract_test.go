@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 
@@ -23,14 +24,14 @@ func TestContract(t *testing.T) {
 	for kind, start := range map[string]func(testing.TB) (string, map[string]string){
 		"directory": func(t testing.TB) (string, map[string]string) { return filepath.Join(t.TempDir(), "new"), nil },
 		"gofakes3":  objstoretest.FakeS3,
-		"SeaweedFS": startSeaweedFS,
+		"SeaweedFS": objstoretest.SeaweedFS,
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			location, env := start(t)
 			for name, check := range map[string]func(*testing.T, *Store){
 				"objects": checkObjects, "foreign": checkForeignFiles, "streams": checkStreams,
-				"failure": checkFailedUpload, "cancel": checkCancel,
+				"failure": checkFailedUpload, "cancel": checkCancel, "move": checkMove, "swap": checkSwap,
 			} {
 				t.Run(name, func(t *testing.T) { check(t, open(t, location+"/my city+é=1/"+name, env)) })
 			}
@@ -166,5 +167,49 @@ func checkCancel(t *testing.T, s *Store) {
 	_, putErr := s.Put(ctx, "b", nil)
 	if !errors.Is(listErr, context.Canceled) || !errors.Is(putErr, context.Canceled) {
 		t.Errorf("after cancelling, List gives %v and Put gives %v", listErr, putErr)
+	}
+}
+
+func checkMove(t *testing.T, s *Store) {
+	ctx := t.Context()
+	_, err := s.Upload(ctx, "staged/a", strings.NewReader("rows"))
+	must(t, err)
+	must(t, s.Move(ctx, "staged/a", "date=2026-01-31/a"))
+	if err := s.Move(ctx, "staged/a", "date=2026-01-31/a"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("moving a file again gives %v", err)
+	}
+	if data, _, err := s.Load(ctx, "date=2026-01-31/a"); err != nil || string(data) != "rows" {
+		t.Errorf("the moved file has %q, %v", data, err)
+	}
+}
+
+// checkSwap has several writers append to a file. A swap that is not atomic loses one of the appends.
+func checkSwap(t *testing.T, s *Store) {
+	const writers, appends = 4, 5
+	ctx := t.Context()
+	must(t, errors.Join(s.CheckSwap(ctx, "probe"), s.CheckSwap(ctx, "probe")))
+	if err := s.Swap(ctx, "missing", nil, Version(Sum(nil))); !errors.Is(err, ErrConflict) {
+		t.Errorf("replacing a missing file gives %v", err)
+	}
+	var all sync.WaitGroup
+	for writer := range byte(writers) {
+		all.Go(func() {
+			for done := 0; done < appends; {
+				data, version, err := s.Load(ctx, "log")
+				if err == nil || errors.Is(err, fs.ErrNotExist) {
+					err = s.Swap(ctx, "log", append(data, 'a'+writer), version)
+				}
+				if err == nil {
+					done++
+				} else if !errors.Is(err, ErrConflict) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+	if data, _, err := s.Load(ctx, "log"); err != nil || len(data) != writers*appends {
+		t.Errorf("after %d appends the file has %q, %v", writers*appends, data, err)
 	}
 }

@@ -11,12 +11,17 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"sluice/core/vfs"
+	"sluice/core/wait"
 )
 
 // tempSuffix marks files that are being written.
 const tempSuffix = ".tmp"
+
+// lockPoll is about the time for which another process holds a lock: that of two syncs.
+const lockPoll = 10 * time.Millisecond
 
 // directory is the backend for a file system.
 type directory struct {
@@ -142,4 +147,54 @@ func (d *directory) remove(_ context.Context, name string) error {
 		return err
 	}
 	return nil
+}
+
+func (d *directory) move(_ context.Context, from, to string) error {
+	// Not mkdir, whose cache would miss that a program has removed the directory together with the files that it read.
+	if err := d.fs.MkdirAll(filepath.Dir(d.path(to))); err != nil {
+		return err
+	}
+	if err := d.fs.Rename(d.path(from), d.path(to)); err != nil {
+		return err
+	}
+	return errors.Join(d.fs.SyncDir(filepath.Dir(d.path(to))), d.fs.SyncDir(filepath.Dir(d.path(from))))
+}
+
+func (d *directory) load(ctx context.Context, name string) ([]byte, Version, error) {
+	data, err := d.get(ctx, name)
+	if err != nil {
+		return nil, "", err
+	}
+	return data, Version(Sum(data)), nil
+}
+
+func (d *directory) swap(ctx context.Context, name string, data []byte, old Version) error {
+	file := d.path(name)
+	if err := d.fs.MkdirAll(filepath.Dir(file)); err != nil {
+		return err
+	}
+	lock, err := d.lock(ctx, file+".lock"+tempSuffix)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
+	_, current, err := d.load(ctx, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if current != old {
+		return ErrConflict
+	}
+	_, err = d.write(ctx, file, file+tempSuffix, bytes.NewReader(data))
+	return err
+}
+
+// lock waits for the lock on a file.
+func (d *directory) lock(ctx context.Context, file string) (io.Closer, error) {
+	for {
+		lock, err := d.fs.Lock(file)
+		if !errors.Is(err, vfs.ErrLocked) || !wait.Sleep(ctx, lockPoll) {
+			return lock, err
+		}
+	}
 }

@@ -3,6 +3,8 @@
 // Put, Get and List work with objects whose name ends in their checksum, so each can be verified on its own. Upload,
 // ReadAt and Files work with plain files of any name and size, for formats that other programs read. Both kinds are
 // written atomically: when the call returns, the data is on disk or the S3 store has confirmed its checksum.
+//
+// Load and Swap update a small file that several processes share, by compare-and-swap.
 package objstore
 
 import (
@@ -18,6 +20,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"sluice/core/vfs"
 )
@@ -60,6 +64,9 @@ type backend interface {
 	// list visits the files below prefix, which is empty or ends in a slash, until visit returns false.
 	list(ctx context.Context, prefix string, visit func(Object) bool) error
 	remove(ctx context.Context, name string) error // nil if missing
+	move(ctx context.Context, from, to string) error
+	load(ctx context.Context, name string) ([]byte, Version, error)
+	swap(ctx context.Context, name string, data []byte, old Version) error
 }
 
 // Store is one location that holds objects. It is safe for concurrent use.
@@ -71,6 +78,9 @@ type Store struct {
 // Open returns the store at a location: s3://BUCKET/PREFIX, or a directory on fsys. It does not access the store.
 // env looks up the AWS environment variables that configure an S3 store.
 func Open(fsys vfs.FS, location string, env func(string) string) (*Store, error) {
+	if err := CheckLocation(location); err != nil {
+		return nil, err
+	}
 	if rest, ok := strings.CutPrefix(location, "s3://"); ok {
 		s, err := openS3(rest, env)
 		if err != nil {
@@ -78,13 +88,36 @@ func Open(fsys vfs.FS, location string, env func(string) string) (*Store, error)
 		}
 		return &Store{location, s}, nil
 	}
-	if scheme, _, ok := strings.Cut(location, "://"); ok {
-		return nil, fmt.Errorf("%s: %s is not supported: use a directory or s3://BUCKET/PREFIX", location, scheme)
-	}
 	return &Store{location, newDirectory(fsys, location)}, nil
 }
 
+// CheckLocation checks the syntax of a location. Unlike Open, it needs no credentials.
+func CheckLocation(location string) error {
+	scheme, rest, isURL := strings.Cut(location, "://")
+	bucket, _, _ := strings.Cut(rest, "/")
+	switch {
+	case !isURL:
+		return nil
+	case scheme != "s3":
+		return fmt.Errorf("%s: %s is not supported: use a directory or s3://BUCKET/PREFIX", location, scheme)
+	case bucket == "":
+		return errors.New("s3://: the bucket is missing: use s3://BUCKET/PREFIX")
+	}
+	if err := s3utils.CheckValidBucketName(bucket); err != nil {
+		return fmt.Errorf("s3://%s: invalid bucket name: %w", bucket, err)
+	}
+	return nil
+}
+
 func (s *Store) String() string { return s.location }
+
+// LimitAttempts sets how often a request to an S3 store is sent before it fails, for callers that have their own
+// retries. Call it before the store is used.
+func (s *Store) LimitAttempts(n int) {
+	if b, ok := s.backend.(*s3); ok {
+		b.attempts = n
+	}
+}
 
 // cause strips the path from a file system error, because the caller's message names it already.
 func cause(err error) error {
@@ -171,13 +204,17 @@ func (s *Store) Files(ctx context.Context, dir string) iter.Seq2[Object, error] 
 // at most partBytes in memory. If r or the store fails, no partial file becomes visible.
 func (s *Store) Upload(ctx context.Context, name string, r io.Reader) (int64, error) {
 	n, err := int64(0), errName
-	if fs.ValidPath(name) && name != "." && !strings.HasSuffix(name, tempSuffix) {
+	if validName(name) {
 		n, err = s.backend.upload(ctx, name, r)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("write %s to %s: %w", name, s.location, err)
 	}
 	return n, nil
+}
+
+func validName(name string) bool {
+	return fs.ValidPath(name) && name != "." && !strings.HasSuffix(name, tempSuffix)
 }
 
 var errName = errors.New(`invalid name: use a relative path without ".." that does not end in ` + tempSuffix)
@@ -215,6 +252,19 @@ func (s *Store) ReadAt(ctx context.Context, name string, p []byte, off int64) (i
 func (s *Store) Remove(ctx context.Context, name string) error {
 	if err := s.backend.remove(ctx, name); err != nil {
 		return fmt.Errorf("remove %s from %s: %w", name, s.location, cause(err))
+	}
+	return nil
+}
+
+// Move gives a file of up to 5 GiB another name, replacing an existing file. The new name appears atomically, but the
+// old one may remain after an error. If from does not exist, the error matches fs.ErrNotExist.
+func (s *Store) Move(ctx context.Context, from, to string) error {
+	err := errName
+	if validName(from) && validName(to) {
+		err = s.backend.move(ctx, from, to)
+	}
+	if err != nil {
+		return fmt.Errorf("move %s to %s in %s: %w", from, to, s.location, cause(err))
 	}
 	return nil
 }

@@ -37,10 +37,11 @@ const (
 
 // s3 is the backend for a bucket.
 type s3 struct {
-	client  *minio.Core
-	bucket  string
-	prefix  string        // empty, or ends in a slash
-	backoff time.Duration // before the second attempt
+	client   *minio.Core
+	bucket   string
+	prefix   string        // empty, or ends in a slash
+	backoff  time.Duration // before the second attempt
+	attempts int
 
 	autoStyle bool        // switch to virtual-host style when the store demands it
 	virtual   atomic.Bool // requests use virtual-host style
@@ -57,7 +58,7 @@ func (s *s3) call(ctx context.Context, operation func() error) error {
 			s.virtual.Store(true)
 			continue
 		}
-		if err == nil || !retriable(err) || attempt >= attemptsMax || !wait.Sleep(ctx, backoff) {
+		if err == nil || !retriable(err) || attempt >= s.attempts || !wait.Sleep(ctx, backoff) {
 			return err
 		}
 		backoff *= 2
@@ -80,10 +81,15 @@ func confirmed(etag string, err error) error {
 }
 
 func (s *s3) put(ctx context.Context, name string, data []byte) error {
+	return s.putWith(ctx, name, data, minio.PutObjectOptions{})
+}
+
+func (s *s3) putWith(ctx context.Context, name string, data []byte, o minio.PutObjectOptions) error {
 	md5Sum, sha256Sum := checksums(data)
+	o.DisableContentSha256 = true // disables only the chunked signature
 	return s.call(ctx, func() error {
 		info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), md5Sum,
-			sha256Sum, minio.PutObjectOptions{DisableContentSha256: true}) // disables only the chunked signature
+			sha256Sum, o)
 		return confirmed(info.ETag, err)
 	})
 }
@@ -169,13 +175,20 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 }
 
 func (s *s3) get(ctx context.Context, name string) ([]byte, error) {
+	data, _, err := s.load(ctx, name)
+	return data, err
+}
+
+func (s *s3) load(ctx context.Context, name string) ([]byte, Version, error) {
 	var data bytes.Buffer
+	var version Version
 	err := s.call(ctx, func() error {
 		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
 		if err != nil {
 			return err
 		}
 		defer func() { _ = body.Close() }()
+		version = Version(info.ETag)
 		if info.Size <= objectBytesMax {
 			data.Reset()
 			data.Grow(int(max(info.Size, 0)) + bytes.MinRead)
@@ -186,7 +199,7 @@ func (s *s3) get(ctx context.Context, name string) ([]byte, error) {
 		}
 		return err
 	})
-	return data.Bytes(), err
+	return data.Bytes(), version, err
 }
 
 func (s *s3) size(ctx context.Context, name string) (size int64, err error) {
@@ -271,6 +284,46 @@ func (s *s3) remove(ctx context.Context, name string) error {
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	return err
+}
+
+func (s *s3) move(ctx context.Context, from, to string) error {
+	err := s.call(ctx, func() error {
+		// A copy that fails late has status 200 and an error as its body, which the client takes for a result.
+		info, err := s.client.CopyObject(ctx, s.bucket, s.prefix+from, s.bucket, s.prefix+to, nil,
+			minio.CopySrcOptions{}, minio.PutObjectOptions{})
+		if err == nil && info.ETag == "" {
+			return errors.New("the store did not confirm the copy")
+		}
+		return err
+	})
+	if failure, ok := errors.AsType[*S3Error](err); ok && failure.Status == http.StatusBadRequest {
+		if _, missing := s.size(ctx, from); errors.Is(missing, fs.ErrNotExist) { // SeaweedFS returns InvalidArgument
+			return missing
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return s.remove(ctx, from)
+}
+
+func (s *s3) swap(ctx context.Context, name string, data []byte, old Version) error {
+	var o minio.PutObjectOptions
+	if old == "" {
+		o.SetMatchETagExcept("*")
+	} else {
+		o.SetMatchETag(string(old))
+	}
+	err := s.putWith(ctx, name, data, o)
+	failure, ok := errors.AsType[*S3Error](err)
+	if ok && (failure.Status == http.StatusPreconditionFailed || failure.Code == "ConditionalRequestConflict" ||
+		old != "" && errors.Is(err, fs.ErrNotExist)) {
+		return ErrConflict
+	}
+	if ok && failure.Status == http.StatusNotImplemented {
+		return ErrNoConditions
 	}
 	return err
 }

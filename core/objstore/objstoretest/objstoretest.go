@@ -1,4 +1,4 @@
-// Package objstoretest provides an S3 store for tests.
+// Package objstoretest provides S3 stores for tests.
 package objstoretest
 
 import (
