@@ -85,6 +85,9 @@ func ParseColumns(names []string) (Columns, error) {
 	return slices.DeleteFunc(slices.Clone(optionalColumns), unwanted), nil
 }
 
+// AllColumns returns every optional column.
+func AllColumns() Columns { return slices.Clone(optionalColumns) }
+
 // Names returns the names of the optional columns.
 func (cs Columns) Names() (names []string) {
 	for _, c := range cs {

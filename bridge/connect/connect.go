@@ -71,8 +71,9 @@ type Status struct {
 	Denied    bool      `json:"denied,omitempty"` // LastError is a missing permission
 
 	// These apply to a sink.
-	Replayed       int64            `json:"replayed"`   // dead letters among the written records
-	Duplicates     int64            `json:"duplicates"` // restored records that the destination already had
+	Replayed       int64            `json:"replayed"`           // dead letters among the written records
+	Duplicates     int64            `json:"duplicates"`         // restored records that the destination already had
+	Buffered       int64            `json:"buffered,omitempty"` // records that wait in memory for the next flush
 	PositionEvents []position.Event `json:"position_events,omitempty"`
 
 	// These apply to a connector that stores readings.

@@ -88,6 +88,7 @@ func (f *feed) writeAll(ctx context.Context, items []item) error {
 		n, rows, err := f.writeBatch(context.WithoutCancel(ctx), items, limit) // a shutdown awaits this one
 		throttled, isThrottled := errors.AsType[Throttled](err)
 		_, isRefusal := errors.AsType[Refusal](err)
+		rejections, _ := errors.AsType[Rejections](err)
 		switch {
 		case err == nil:
 			items, limit, delay = items[n:], min(max(1, 2*limit), f.rowLimit), waitMin
@@ -95,6 +96,13 @@ func (f *feed) writeAll(ctx context.Context, items []item) error {
 			f.runner.trouble(f.Name, err)
 			wait.Sleep(ctx, max(throttled.After, delay))
 			delay = min(2*delay, waitMax)
+		case len(rejections) > 0:
+			for i, reason := range rejections {
+				rows[i].write, rows[i].skipped = false, f.Skip && errors.Is(reason, ErrExpired)
+				if !rows[i].skipped {
+					rows[i].rejected = reason
+				}
+			}
 		case isRefusal && len(rows) == 1:
 			rows[0].write, rows[0].rejected, limit = false, err, 0
 		case isRefusal && len(rows) > 1:
@@ -124,6 +132,9 @@ func (f *feed) writeBatch(ctx context.Context, items []item, limit int) (n int, 
 	// Dead letters come first: after a crash they are repeated, but never lost.
 	if err := f.writeLetters(ctx, batch); err != nil {
 		return n, written, err
+	}
+	if sink, ok := f.Sink.(BufferedSink); ok {
+		return n, written, f.addToBuffer(sink, batch, rows)
 	}
 	if err := f.commit(ctx, rows, movesOf(batch)); err != nil {
 		return n, written, err
@@ -168,9 +179,7 @@ func (f *feed) commit(ctx context.Context, rows []Row, moves []Move) error {
 	if len(moves) == 0 {
 		return nil
 	}
-	slices.SortFunc(moves, func(a, b Move) int { // a database locks them in this order, which prevents deadlocks
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
-	})
+	sortMoves(moves)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	// A write to a hung file system cannot be cancelled, and must still fail the health check.
@@ -188,14 +197,26 @@ func (f *feed) commit(ctx context.Context, rows []Row, moves []Move) error {
 	if len(rows) >= f.rowLimit && time.Since(begun) < writeTimeout/4 {
 		f.rowLimit = min(2*f.rowLimit, rowsMax)
 	}
+	f.moved(moves)
+	return nil
+}
+
+// sortMoves sorts by partition. A database locks the positions in this order, which prevents deadlocks.
+func sortMoves(moves []Move) {
+	slices.SortFunc(moves, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+// moved records the positions that the sink has stored.
+func (f *feed) moved(moves []Move) {
 	for _, m := range moves {
 		p := f.owned[m.Partition]
 		p.at, p.stored, p.committed = m.To, Stored{Position: m.To, Found: true}, false
 	}
-	return nil
 }
 
-// finish counts a batch that is written. The connector is healthy again once no partition is blocked.
+// finish counts a batch that is written.
 func (f *feed) finish(batch []*item) {
 	f.runner.note(f.Name, func(s *Status) {
 		for _, it := range batch {
@@ -208,6 +229,11 @@ func (f *feed) finish(batch []*item) {
 			delete(f.lettered, it.key())
 		}
 	}
+	f.recoverUnlessBlocked()
+}
+
+// recoverUnlessBlocked marks the connector as healthy if none of its partitions is blocked.
+func (f *feed) recoverUnlessBlocked() {
 	for id := range f.blocked {
 		if f.owned[id] != nil {
 			return

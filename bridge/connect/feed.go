@@ -54,6 +54,8 @@ type feed struct {
 	lettered   map[letterKey]bool          // dead letters that are written, but not behind the position yet
 	tended     time.Time
 	findReplay time.Time // when to look up the replay topic next
+	// flushed and flushFailed are the result of the last flush of a BufferedSink. Both are false before the first.
+	flushed, flushFailed bool
 
 	// These belong to a session.
 	admin     *kgo.Client // not in the group; also produces the dead letters
@@ -69,6 +71,7 @@ type feed struct {
 	client      *kgo.Client
 	destination Destination
 	owned       map[position.Partition]*partition
+	buffer      buffer
 }
 
 func newFeed(r *Runner, c *Connector) *feed {
@@ -121,6 +124,7 @@ func (f *feed) consume(ctx context.Context) (err error) {
 	}
 	f.mu.Lock()
 	f.owned, f.checked, f.polled = map[position.Partition]*partition{}, time.Now(), time.Now()
+	f.buffer = buffer{session: ctx}
 	f.client, err = f.runner.newClient(append(f.tracker.Options(), groupoffset.ClientOption(),
 		kgo.ConsumerGroup(GroupPrefix+f.Name), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(), kgo.AdjustFetchOffsetsFn(f.assigned),
@@ -132,6 +136,7 @@ func (f *feed) consume(ctx context.Context) (err error) {
 		return err
 	}
 	defer leave(f.client)
+	defer f.flushAtEnd()
 	for err == nil && ctx.Err() == nil {
 		var items []item
 		if items, err = f.poll(ctx); err == nil {
@@ -150,7 +155,11 @@ func (f *feed) consume(ctx context.Context) (err error) {
 // poll returns the next records. Each refers to the state of its partition, which is replaced if the partition is
 // revoked and assigned again.
 func (f *feed) poll(ctx context.Context) ([]item, error) {
-	polling, cancel := context.WithTimeout(ctx, pollTimeout)
+	timeout := pollTimeout
+	if sink, ok := f.Sink.(BufferedSink); ok {
+		timeout = min(timeout, sink.FlushInterval())
+	}
+	polling, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	fetches := f.client.PollRecords(polling, rowsMax)
 	defer f.client.AllowRebalance()
@@ -176,6 +185,11 @@ func (f *feed) poll(ctx context.Context) ([]item, error) {
 func (f *feed) maintain(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if !time.Now().Before(f.buffer.deadline) {
+		if err := f.flush(); err != nil {
+			return err
+		}
+	}
 	if err := f.commitGroup(ctx); err != nil {
 		return err
 	}
@@ -212,7 +226,7 @@ func (f *feed) check(ctx context.Context) error {
 		f.runner.trouble(f.Name, err)
 		return nil
 	}
-	if time.Since(f.polled) >= checkEvery {
+	if retrying := f.flushFailed && len(f.buffer.positions) > 0; time.Since(f.polled) >= checkEvery && !retrying {
 		f.runner.recovered(f.Name)
 	}
 	if !f.replaying && f.hasReplayTopic(ctx) {

@@ -156,6 +156,7 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 // revoked is the group's callback for partitions that this process gives up.
 func (f *feed) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
 	f.mu.Lock()
+	f.flushBeforeRelease(partitions)
 	err := f.commitGroup(ctx)
 	f.mu.Unlock()
 	if err != nil {
@@ -168,6 +169,7 @@ func (f *feed) revoked(ctx context.Context, client *kgo.Client, partitions map[s
 func (f *feed) lost(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.flushBeforeRelease(partitions)
 	f.tracker.Forget(partitions)
 	for topic, ids := range partitions {
 		for _, n := range ids {

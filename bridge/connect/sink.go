@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,7 +30,7 @@ type Sink interface {
 	// Convert gives a record the form that Write expects. An error is permanent: it depends on the record alone.
 	Convert(r *kgo.Record) (any, error)
 	// Write returns nil when all rows are durable. It returns a Refusal only if one of the rows is at fault and none
-	// was written. After any other error the rows are retried.
+	// was written, or writing them again is harmless; the same applies to Rejections. After any other error the rows are retried.
 	Write(ctx context.Context, rows []Row) error
 	Close()
 }
@@ -90,6 +91,15 @@ type Refusal struct{ Err error }
 
 func (r Refusal) Error() string { return r.Err.Error() }
 func (r Refusal) Unwrap() error { return r.Err }
+
+// Rejections is like a Refusal, but identifies the rows at fault, which saves the connector from searching for them. It
+// maps their indexes to the reasons. The connector then writes the other rows again.
+type Rejections map[int]error
+
+func (r Rejections) Error() string { return fmt.Sprintf("the destination rejected %d records", len(r)) }
+
+// ErrExpired is a reason in Rejections. Connector.Skip applies to it, because a replay would not help.
+var ErrExpired = errors.New("a reading is older than the destination's retention period")
 
 // Throttled is the error of a destination that limits the rate of writes.
 type Throttled struct {

@@ -23,6 +23,7 @@ func (r *Runner) register(name string) {
 	counter("sluice_connect_skipped_total", func(s *Status) int64 { return s.Skipped })
 	counter("sluice_connect_replayed_total", func(s *Status) int64 { return s.Replayed })
 	counter("sluice_connect_duplicates_total", func(s *Status) int64 { return s.Duplicates })
+	counter("sluice_connect_buffered_records", func(s *Status) int64 { return s.Buffered })
 	counter("sluice_connect_ignored_total", func(s *Status) int64 { return s.Ignored })
 	counter("sluice_connect_omitted_text_readings_total", func(s *Status) int64 { return s.OmittedText })
 	counter("sluice_connect_skipped_fields_total", func(s *Status) int64 { return s.SkippedFields })

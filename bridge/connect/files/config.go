@@ -2,23 +2,75 @@ package files
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
 
 	"sluice/bridge/connect"
 )
 
-// Options configures a sink. It is the section files of a connector.
+// What a row of a Parquet file is.
+const (
+	Readings = "readings"
+	Records  = "records" // with a column for each field of the record's registered schema
+)
+
+const (
+	// flushIntervalDefault gives 144 files per day and topic, and stays below the lag at which the Prometheus rules
+	// of deploy/prometheus raise an alert.
+	flushIntervalDefault = 10 * time.Minute
+	// flushIntervalMin keeps an idle connector from polling continuously.
+	flushIntervalMin = 100 * time.Millisecond
+)
+
+// Options configures a sink. It is the section files of a connector, and has either Dir or Location.
 type Options struct {
 	Name    string   `yaml:"-"`       // of the connector
 	Dir     string   `yaml:"dir"`     // used by only one process of the connector
 	Format  string   `yaml:"format"`  // CSV, JSONLines or Parquet
 	Columns []string `yaml:"columns"` // optional columns of CSV and Parquet files
+
+	Location      string        `yaml:"location"` // s3://BUCKET/PREFIX or a directory, shared by all processes
+	Rows          string        `yaml:"rows"`     // Readings or Records
+	FlushInterval time.Duration `yaml:"flushInterval"`
 }
 
 // IsSet implements connect.SinkConfig.
-func (o Options) IsSet() bool { return o.Dir+o.Format != "" || len(o.Columns) > 0 }
+func (o Options) IsSet() bool {
+	return o.Dir+o.Format+o.Location+o.Rows != "" || len(o.Columns) > 0 || o.FlushInterval != 0
+}
 
 // NewSink implements connect.SinkConfig.
 func (o Options) NewSink(connector string) (connect.Sink, error) {
-	o.Name, o.Format = connector, cmp.Or(o.Format, CSV)
+	o.Name = connector
+	switch {
+	case o.Location != "" && o.Dir != "":
+		return nil, errors.New("location: cannot be combined with dir; use two connectors")
+	case o.Location != "":
+		return NewPartitioned(o)
+	case strings.HasPrefix(o.Dir, "s3://"):
+		return nil, fmt.Errorf("dir: %q is not a directory: set location instead of dir", o.Dir)
+	case o.Rows != "" && o.Rows != Readings:
+		return nil, fmt.Errorf("rows: %q: requires location instead of dir", o.Rows)
+	case o.FlushInterval != 0:
+		return nil, errors.New("flushInterval: requires location instead of dir")
+	}
+	o.Format = cmp.Or(o.Format, CSV)
 	return New(o)
+}
+
+// validatePartitioned checks the settings of a PartitionedSink, after the defaults have been applied.
+func (o Options) validatePartitioned() error {
+	switch {
+	case o.FlushInterval < flushIntervalMin:
+		return fmt.Errorf("flushInterval: %s: must be at least %s", o.FlushInterval, flushIntervalMin)
+	case o.Rows != Readings && o.Rows != Records:
+		return fmt.Errorf("rows: %q: must be %s or %s", o.Rows, Readings, Records)
+	case o.Rows == Records && o.Format == CSV:
+		return fmt.Errorf("rows: %s requires the format %s or %s", Records, Parquet, JSONLines)
+	case o.Rows == Records && len(o.Columns) > 0:
+		return fmt.Errorf("columns: applies only to rows: %s", Readings)
+	}
+	return nil
 }

@@ -1,7 +1,10 @@
-// Package files writes readings or records into files, one for each topic and hour, each record once.
+// Package files writes readings or records into files, each record exactly once.
 //
-// A file that says how long the others were stands in the directory while something is appended to them. What a crash leaves half written is cut off with its
-// help, and comes again.
+// Sink appends to one file per topic and hour in a local directory. A checkpoint holds the lengths of the files during
+// an append, so that an incomplete write can be truncated after a crash.
+//
+// PartitionedSink writes immutable files in Hive-style date partitions to an object store or a directory. DESIGN.md
+// describes its commit protocol.
 package files
 
 import (
@@ -13,6 +16,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +39,7 @@ func New(o Options) (*Sink, error) {
 		return nil, err
 	}
 	if o.Dir == "" {
-		return nil, errors.New("dir: an output directory is required")
+		return nil, errors.New("dir: an output directory is required, or a location for date partitions")
 	}
 	return &Sink{o: o, format: f}, nil
 }
@@ -100,8 +104,8 @@ func (s *Sink) Commit(_ context.Context, rows []connect.Row, moves []connect.Mov
 	}
 	hours := map[[2]string]*bytes.Buffer{} // by topic and hour
 	for _, r := range rows {
-		if topic := r.Record.Topic; !filepath.IsLocal(topic) || filepath.Base(topic) != topic { // from a dead letter
-			return connect.Refusal{Err: fmt.Errorf("invalid topic name %.100q", topic)}
+		if err := checkTopic(r.Record.Topic); err != nil {
+			return err
 		}
 		for _, l := range r.Value.([]line) {
 			key := [2]string{r.Record.Topic, l.time.UTC().Format(hourLayout)}
@@ -121,6 +125,16 @@ func (s *Sink) Commit(_ context.Context, rows []connect.Row, moves []connect.Mov
 	}
 	return s.book.append(texts, s.format.head, moves)
 }
+
+// checkTopic rejects a topic that is not a valid directory name. A replayed dead letter can name any topic.
+func checkTopic(topic string) error {
+	if !topicName.MatchString(topic) || topic == "." || topic == ".." {
+		return connect.Refusal{Err: fmt.Errorf("invalid topic name %.100q", topic)}
+	}
+	return nil
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
 // fileOf returns the file for an hour's lines. It passes over CSV files with other columns.
 func (s *Sink) fileOf(topic, hour string) (string, error) {

@@ -21,7 +21,7 @@ import (
 const integerBytes = 9
 
 // schemaOf builds the schema from a struct type, because a parquet.Group would sort the columns by name.
-func schemaOf(optional connect.Columns) *parquet.Schema {
+func schemaOf(optional connect.Columns, nullableValue bool) *parquet.Schema {
 	var fields []reflect.StructField
 	add := func(tag string, zero any) {
 		fields = append(fields, reflect.StructField{Name: fmt.Sprint("F", len(fields)), Type: reflect.TypeOf(zero),
@@ -31,7 +31,7 @@ func schemaOf(optional connect.Columns) *parquet.Schema {
 	add("zone,dict", "")
 	add("measure,dict", "")
 	add("device,dict", "")
-	if optional.HasText() {
+	if nullableValue {
 		add("value,optional", 0.0)
 	} else {
 		add("value", 0.0)
@@ -65,7 +65,7 @@ func writeParquet(from, to string, optional connect.Columns) error {
 		return fmt.Errorf("write a Parquet file: %w", err)
 	}
 	defer out.Close()
-	schema := schemaOf(optional)
+	schema := schemaOf(optional, optional.HasText())
 	w := parquet.NewWriter(out, schema, parquet.Compression(&parquet.Zstd), parquet.MaxRowsPerRowGroup(rowsInGroup))
 	lines := csv.NewReader(bufio.NewReader(in))
 	lines.ReuseRecord, lines.FieldsPerRecord = true, len(schema.Fields())

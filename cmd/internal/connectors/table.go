@@ -5,6 +5,7 @@ import (
 
 	"sluice/bridge/connect"
 	"sluice/bridge/connect/files"
+	"sluice/bridge/connect/influx"
 	"sluice/bridge/connect/mysql"
 	"sluice/bridge/connect/postgres"
 	"sluice/bridge/connect/web"
@@ -16,6 +17,7 @@ type sinkTable struct {
 	Postgres postgres.Options `yaml:"postgres"`
 	Files    files.Options    `yaml:"files"`
 	HTTP     web.Options      `yaml:"http"`
+	Influx   influx.Options   `yaml:"influx"`
 }
 
 // sourceTable has one line for each scheme of from.url.

@@ -1,0 +1,138 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/serde"
+)
+
+const (
+	// layoutsMax limits the cached layouts. Topics have a few versions of a schema each.
+	layoutsMax = 256
+	// partitionKey is the name in date=YYYY-MM-DD. Readers add it as a column, which would hide a field of that name.
+	partitionKey = "date"
+	// extraColumn holds the properties that a JSON record has and its schema does not declare. It is the last column.
+	extraColumn = "_extra"
+)
+
+// originFields are the columns that follow the fields of a record's schema.
+var originFields = []serde.Field{
+	{Name: "_timestamp", Type: &serde.Type{Kind: serde.Timestamp}},
+	{Name: "_partition", Type: &serde.Type{Kind: serde.Int32}},
+	{Name: "_offset", Type: &serde.Type{Kind: serde.Int64}},
+	{Name: "_key", Type: &serde.Type{Kind: serde.Bytes}},
+	{Name: "_schema_id", Type: &serde.Type{Kind: serde.String}},
+	{Name: extraColumn, Type: &serde.Type{Kind: serde.String}},
+}
+
+// recordLayout is the layout of the records of one schema.
+type recordLayout struct {
+	*layout
+	columns []column // the schema's fields, then originFields
+	wrapped bool     // the schema is not a record, and its value is the only field
+}
+
+// recordLayouts converts records that have a schema to Parquet rows.
+type recordLayouts struct {
+	byType map[*serde.Type]*recordLayout
+	latest map[string]*recordLayout // by topic; tombstones have no schema, and use this one
+}
+
+func newRecordLayout(t *serde.Type) *recordLayout {
+	l := &recordLayout{wrapped: t != nil && t.Kind != serde.Record}
+	var fields []serde.Field
+	if l.wrapped {
+		fields = []serde.Field{{Name: "value", Type: t}}
+	} else if t != nil {
+		fields = t.Fields
+	}
+	reserved := []string{partitionKey}
+	for _, f := range originFields {
+		reserved = append(reserved, f.Name)
+	}
+	var b columnBuilder
+	var root parquet.Node
+	l.columns, root = b.group(slices.Concat(withUniqueNames(fields, reserved...), originFields), 0)
+	l.layout = parquetLayout(parquet.NewSchema("record", root))
+	return l
+}
+
+// withUniqueNames appends underscores to names that are reserved or differ from an earlier one only in case, which SQL
+// ignores.
+func withUniqueNames(fields []serde.Field, reserved ...string) []serde.Field {
+	fields, taken := slices.Clone(fields), map[string]bool{"": true}
+	for _, name := range reserved {
+		taken[name] = true
+	}
+	for i := range fields {
+		for taken[strings.ToLower(fields[i].Name)] {
+			fields[i].Name += "_"
+		}
+		taken[strings.ToLower(fields[i].Name)] = true
+	}
+	return fields
+}
+
+// layoutOf returns the layout for a type, which is nil for a tombstone.
+func (ls *recordLayouts) layoutOf(topic string, t *serde.Type) *recordLayout {
+	if l := ls.latest[topic]; t == nil && l != nil {
+		return l
+	}
+	if ls.byType[t] == nil {
+		if ls.byType == nil || len(ls.byType) >= layoutsMax {
+			ls.byType, ls.latest = map[*serde.Type]*recordLayout{}, map[string]*recordLayout{}
+		}
+		ls.byType[t] = newRecordLayout(t)
+	}
+	ls.latest[topic] = ls.byType[t]
+	return ls.byType[t]
+}
+
+func (ls *recordLayouts) convert(r *kgo.Record, schema serde.ID, v serde.Value) (row, error) {
+	l := ls.layoutOf(r.Topic, v.Type)
+	object, _ := v.Data.(serde.Object)
+	if l.wrapped {
+		object = serde.Object{{Name: "value", Value: v.Data}}
+	}
+	s := shredder{leaves: make([]parquet.Row, len(l.kinds))}
+	fields := len(l.columns) - len(originFields)
+	if err := s.record(l.columns[:fields], object, levels{}); err != nil {
+		return row{}, err
+	}
+	var key, id, extra any
+	if r.Key != nil {
+		key = r.Key
+	}
+	if v.Type != nil {
+		id = schema.String()
+	}
+	if len(s.extra) > 0 {
+		extra = string(serde.AppendJSON(nil, s.extra))
+	}
+	for i, value := range []any{r.Timestamp, r.Partition, r.Offset, key, id, extra} {
+		if err := s.value(&l.columns[fields+i], value, levels{}); err != nil {
+			return row{}, err
+		}
+	}
+	return row{l.layout, dayOf(r.Timestamp), encodeRow(slices.Concat(s.leaves...))}, nil
+}
+
+// UsesSchemas implements connect.SchemaSink.
+func (s *PartitionedSink) UsesSchemas() bool { return s.layout == nil }
+
+// ConvertValue implements connect.SchemaSink.
+func (s *PartitionedSink) ConvertValue(r *kgo.Record, schema serde.ID, v serde.Value) (_ any, size int, _ error) {
+	one, err := s.records.convert(r, schema, v)
+	if err != nil {
+		return nil, 0, fmt.Errorf("convert the record to Parquet: %w", err)
+	}
+	return []row{one}, len(one.data), nil
+}
+
+var errNotDecoded = errors.New("the record was not decoded with its schema")

@@ -1,0 +1,96 @@
+package influx
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"sluice/bridge/connect"
+)
+
+const measurementDefault = "readings"
+
+// Options configures a sink. It is the section influx of a connector.
+type Options struct {
+	URL string `yaml:"url"` // of the server, without the path of its write endpoint
+
+	Database        string `yaml:"database"` // InfluxDB 1
+	RetentionPolicy string `yaml:"retentionPolicy"`
+	Org             string `yaml:"org"` // InfluxDB 2
+	Bucket          string `yaml:"bucket"`
+
+	// The files are read for each request.
+	User         string `yaml:"user"`
+	PasswordFile string `yaml:"passwordFile"`
+	TokenFile    string `yaml:"tokenFile"`
+
+	Measurement string        `yaml:"measurement"`
+	Columns     []string      `yaml:"columns"`   // optional fields
+	Retention   time.Duration `yaml:"retention"` // of the server; 0: the server reports it
+}
+
+// IsSet implements connect.SinkConfig.
+func (o Options) IsSet() bool {
+	return o.URL+o.Database+o.RetentionPolicy+o.Org+o.Bucket+o.User+o.PasswordFile+o.TokenFile+o.Measurement != "" ||
+		len(o.Columns) > 0 || o.Retention != 0
+}
+
+// NewSink implements connect.SinkConfig.
+func (o Options) NewSink(string) (connect.Sink, error) { return New(o) }
+
+// measurementName matches the names that need no escaping and that no server reserves.
+var measurementName = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]{0,199}$`)
+
+func (o Options) validate() error {
+	switch {
+	case o.Bucket != "" && o.Database+o.RetentionPolicy != "":
+		return errors.New("bucket: cannot be combined with database or retentionPolicy: " +
+			"use org and bucket for InfluxDB 2, and database for InfluxDB 1")
+	case (o.Bucket == "") != (o.Org == ""):
+		return errors.New("bucket: InfluxDB 2 requires both org and bucket")
+	case o.RetentionPolicy != "" && o.Database == "":
+		return errors.New("retentionPolicy: requires database")
+	case (o.User == "") != (o.PasswordFile == ""):
+		return errors.New("user: set both user and passwordFile, or neither")
+	case o.User != "" && o.TokenFile != "":
+		return errors.New("tokenFile: cannot be combined with user")
+	case o.Retention < 0:
+		return fmt.Errorf("retention: %s: must not be negative", o.Retention)
+	case !measurementName.MatchString(o.Measurement):
+		return fmt.Errorf("measurement: %q: use 1 to 200 letters, digits and _ . : -, starting with a letter or digit",
+			o.Measurement)
+	}
+	return nil
+}
+
+// server parses the URL. The errors omit it, because it may contain a password.
+func (o Options) server() (*url.URL, error) {
+	u, err := url.Parse(o.URL)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("url: must be an http:// or https:// URL with a host")
+	}
+	if u.RawQuery != "" || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/write") {
+		return nil, errors.New("url: must not include /write or a query: give the server's address, " +
+			"such as http://influx:8086, and set database, or org and bucket")
+	}
+	return u, nil
+}
+
+// writeURL returns the write endpoint of a server.
+func (o Options) writeURL(server *url.URL) string {
+	u, query := server.JoinPath("write"), url.Values{"precision": {"ms"}}
+	if o.Bucket != "" {
+		u = server.JoinPath("api/v2/write")
+	}
+	parameters := map[string]string{"db": o.Database, "rp": o.RetentionPolicy, "org": o.Org, "bucket": o.Bucket}
+	for name, value := range parameters {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	u.RawQuery = query.Encode()
+	return u.String()
+}
