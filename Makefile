@@ -164,6 +164,13 @@ boards: bin/sluice bin/loadtest ## Test the Grafana dashboards and Prometheus al
 	@promtool test rules deploy/prometheus/alerts_test.yml
 	@OFFSET=$${OFFSET:-17000} .ci/test.sh -tags boards -count=1 -timeout 10m ./cmd/internal/e2e/
 
+simulate: ## Simulate a cluster under faults for SEEDS=1-50; SEED=n replays one run with its logs
+	@go run ./cmd/internal/sim/simulate $(if $(SEEDS),-seeds $(SEEDS)) $(if $(SEED),-seed $(SEED)) \
+	  $(if $(WORKLOADS),-workloads $(WORKLOADS)) $(SIMULATE)
+
+simulate-bugs: ## Put known bugs back, and show after how many seeds the simulation finds each
+	@go run ./cmd/internal/sim/simulate -bugs '$(or $(BUGS),*)' -seeds $(or $(SEEDS),1-200) $(SIMULATE)
+
 chaos: bin/sluice-chaos bin/loadtest ## Inject FAULTS=200 faults into a cluster and verify its data (as root)
 	@exec bin/loadtest chaos --faults $(FAULTS) $(if $(SEED),--seed $(SEED)) --result .data/chaos/result.json \
 	  $(CHAOS) >/dev/null

@@ -57,7 +57,7 @@ func (a *admins) work(ctx context.Context, number int) error {
 		return err
 	}
 	defer client.Close()
-	for wait.Sleep(ctx, rand.N(2*adminEvery)) {
+	for wait.Sleep(ctx, rand.N(2*a.s.c.slowed(adminEvery))) {
 		n := a.done.Add(1)
 		c := a.pick(fmt.Sprintf("%s-meta-%d", a.s.c.Prefix, n/operationsPerTopic))
 		brokers := client.SeedBrokers()

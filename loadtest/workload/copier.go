@@ -21,15 +21,18 @@ type copier struct {
 	s       *Set
 	topic   string // of the copies; also the group id and the transactional id
 	options []kgo.Opt
+	late    lateRequests
 	session *kgo.GroupTransactSession // nil: the next transaction begins with a new one
 }
 
 // newCopiers returns a copier for each transaction protocol.
 func (s *Set) newCopiers() []*copier {
-	return []*copier{
-		{s: s, topic: s.c.Prefix + "-copies"},
-		{s: s, topic: s.c.Prefix + "-copies-older", options: []kgo.Opt{beforeKIP890()}},
+	if s.c.NoCopiers {
+		return nil
 	}
+	older := &copier{s: s, topic: s.c.Prefix + "-copies-older"}
+	older.options = s.c.beforeKIP890(&older.late)
+	return []*copier{{s: s, topic: s.c.Prefix + "-copies"}, older}
 }
 
 func (c *copier) Name() string { return "copies in " + c.topic }
@@ -38,7 +41,7 @@ func (c *copier) Run(ctx context.Context) error {
 	defer c.leave()
 	for ctx.Err() == nil {
 		c.next(ctx)
-		wait.Sleep(ctx, copyEvery)
+		wait.Sleep(ctx, c.s.c.slowed(copyEvery))
 	}
 	return nil
 }
@@ -60,6 +63,9 @@ func (c *copier) next(ctx context.Context) {
 }
 
 func (c *copier) transfer(ctx context.Context) (err error) {
+	if c.late.Swap(false) {
+		c.leave()
+	}
 	if c.session == nil {
 		id := c.topic
 		c.session, err = kgo.NewGroupTransactSession(append(c.s.c.options(

@@ -191,7 +191,7 @@ func (m *member) lost(_ context.Context, _ *kgo.Client, parts map[string][]int32
 
 // watchCommits asks for the committed offsets again and again.
 func (g *group) watchCommits(ctx context.Context) error {
-	for wait.Sleep(ctx, commitsEvery) {
+	for wait.Sleep(ctx, g.s.c.slowed(commitsEvery)) {
 		client, err := g.s.c.client(kgo.RetryTimeout(3 * time.Second)) // a new one each time: it knows no coordinator from before
 		if err != nil {
 			return err

@@ -40,11 +40,13 @@ func (s *Set) prepare(ctx context.Context, client *kgo.Client) error {
 		}
 		s.list = append(s.list, r)
 	}
-	w, err := s.newWatcher()
-	if err != nil {
-		return err
+	if !s.c.NoWatcher {
+		w, err := s.newWatcher()
+		if err != nil {
+			return err
+		}
+		s.list = append(s.list, w)
 	}
-	s.list = append(s.list, w)
 	if s.c.Members > 0 {
 		s.list = append(s.list, s.newGroup())
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"sluice/loadtest/history"
@@ -27,6 +29,8 @@ const (
 	abortedOf = 3
 	// transactionPartitions of the topic. Each transaction writes a record to all of them.
 	transactionPartitions = 4
+	// TransactionPartitions is the number of partitions of each of the TransactionTopics.
+	TransactionPartitions = transactionPartitions
 )
 
 // transactor writes transactions, one record to each partition of a topic, and commits most of them. When it does not learn how one has ended, another producer takes its
@@ -39,11 +43,28 @@ type transactor struct {
 	client  *kgo.Client // nil: the next transaction begins with a new producer
 	reads   bool        // at the end it reads everything, for all transactors
 	options []kgo.Opt
+	late    lateRequests
 }
 
 // beforeKIP890 selects the transaction protocol of clients before Kafka 4.0: the producer adds its partitions itself
 // and keeps its epoch from one transaction to the next.
-func beforeKIP890() kgo.Opt { return kgo.MaxVersions(kversion.V3_7_0()) }
+func (c *Config) beforeKIP890(late *lateRequests) []kgo.Opt {
+	options := []kgo.Opt{kgo.MaxVersions(kversion.V3_7_0())}
+	if c.AvoidLateRequests {
+		options = append(options, kgo.WithHooks(late))
+	}
+	return options
+}
+
+// lateRequests is true when a request may still arrive that would change the producer's next transaction.
+type lateRequests struct{ atomic.Bool }
+
+// OnBrokerE2E implements kgo.HookBrokerE2E.
+func (l *lateRequests) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
+	if k := kmsg.Key(key); e2e.Err() != nil && (k == kmsg.EndTxn || k == kmsg.TxnOffsetCommit) {
+		l.Store(true)
+	}
+}
 
 // newTransactors returns the producers, which alternate between the two protocols. The last reads the topic at the end.
 func (s *Set) newTransactors() (list []Workload) {
@@ -54,7 +75,7 @@ func (s *Set) newTransactors() (list []Workload) {
 			kgo.TransactionalID(t.name), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProduceRequestTimeout(produceTimeout),
 		}
 		if i%2 == 0 {
-			t.options = append(t.options, beforeKIP890())
+			t.options = append(t.options, s.c.beforeKIP890(&t.late)...)
 		}
 		list = append(list, t)
 	}
@@ -98,6 +119,9 @@ func (t *transactor) leave() {
 func (t *transactor) next(ctx context.Context, commit bool) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionMax)
 	defer cancel()
+	if t.late.Swap(false) {
+		t.leave()
+	}
 	if t.client == nil {
 		if t.client, err = t.s.c.client(t.options...); err != nil {
 			return err
@@ -115,7 +139,7 @@ func (t *transactor) next(ctx context.Context, commit bool) (err error) {
 	if err := t.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
-	wait.Sleep(ctx, transactionOpen)
+	wait.Sleep(ctx, t.s.c.slowed(transactionOpen))
 	if err := t.client.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
 		return fmt.Errorf("end: %w", err)
 	}

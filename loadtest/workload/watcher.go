@@ -37,7 +37,7 @@ func (s *Set) newWatcher() (*watcher, error) {
 func (w *watcher) Name() string { return "watcher" }
 
 func (w *watcher) Run(ctx context.Context) error {
-	for wait.Sleep(ctx, watchEvery) {
+	for wait.Sleep(ctx, w.s.c.slowed(watchEvery)) {
 		for _, t := range w.s.logs() {
 			w.look(ctx, t)
 		}

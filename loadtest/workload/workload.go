@@ -27,6 +27,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -66,7 +67,7 @@ type Config struct {
 	Writers           int     // default 3; -1 = none
 	Rate              float64 // records a second of all writers together; default 300
 	Size              int     // bytes of a value; default 200
-	Readers           int     // default 2
+	Readers           int     // default 2; -1 = none
 	Members           int     // of the consumer group, default 3; -1 = no group
 	Transactors       int     // producers with transactions, whose records another client copies exactly once; 0 = none
 	Sharers           int     // members of a share group; 0 = none
@@ -78,6 +79,16 @@ type Config struct {
 	Admins int
 	// Lag is what reads of metadata may lag behind: see history.Metadata.Lag.
 	Lag time.Duration
+
+	// NoWatcher and NoCopiers omit the client that checks the leaders' offsets, and those that copy transactions.
+	NoWatcher, NoCopiers bool
+	// Slowdown multiplies the pauses of the clients that have no rate; default 1.
+	Slowdown int
+	// AvoidLateRequests replaces a producer of the protocol before KIP-890 when a request that ends a transaction or
+	// commits its offsets gets no response. That request could otherwise take effect in the next transaction.
+	AvoidLateRequests bool
+	// Options are added to those of all Kafka clients.
+	Options []kgo.Opt
 
 	// Dial opens connections, for clients that live elsewhere (a network namespace); nil = net.Dialer with DialTimeout.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -105,6 +116,7 @@ func (c *Config) defaults() error {
 	orDefault(&c.DeviceRate, 40)
 	orDefault(&c.GatewayTopic, "mqtt")
 	orDefault(&c.Admins, 2)
+	orDefault(&c.Slowdown, 1)
 	if c.Writers < -1 || c.Rate <= 0 || c.Partitions < 1 || c.Size < minSize {
 		return fmt.Errorf("%d writers, %v records a second, %d partitions, %d bytes: all have to be positive (-1 writers are none), and values have at least %d bytes", c.Writers, c.Rate, c.Partitions, c.Size, minSize)
 	}
@@ -125,8 +137,11 @@ func (c *Config) options(opts ...kgo.Opt) []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return RetryBackoff }), kgo.RequestRetries(1 << 20), kgo.RetryTimeout(30 * time.Second),
 		kgo.MetadataMinAge(MetadataMinAge), kgo.MetadataMaxAge(metadataMaxAge), kgo.UnknownTopicRetries(-1),
 	}
-	return append(common, opts...)
+	return slices.Concat(common, c.Options, opts)
 }
+
+// slowed applies Slowdown to a pause.
+func (c *Config) slowed(d time.Duration) time.Duration { return d * time.Duration(c.Slowdown) }
 
 // client makes a Kafka client with the settings that all share.
 func (c *Config) client(opts ...kgo.Opt) (*kgo.Client, error) {

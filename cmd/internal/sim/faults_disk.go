@@ -1,0 +1,112 @@
+package sim
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/core/vfs"
+)
+
+func (f *fault) slowDisk() {
+	d, by := f.target.disk, f.scaled(10*time.Millisecond, time.Second)
+	d.slow += by
+	f.hold()
+	d.slow -= by
+}
+
+func (f *fault) stallDisk() {
+	f.target.disk.stalled++
+	f.hold()
+	f.target.disk.stalled--
+}
+
+// stallAllDisks imitates shared storage. A leader that steps down is then likely to lead again.
+func (f *fault) stallAllDisks() {
+	nodes := slices.Clone(f.nodes)
+	for _, m := range nodes {
+		m.disk.stalled++
+	}
+	f.sleep(f.between(300*time.Millisecond, 1200*time.Millisecond))
+	for _, m := range nodes {
+		m.disk.stalled--
+	}
+}
+
+func (f *fault) fullDisk() {
+	f.target.disk.addFull(1)
+	f.hold()
+	f.target.disk.addFull(-1)
+}
+
+// failingDisk fails some syncs, and some writes after their first bytes.
+func (f *fault) failingDisk() {
+	d := f.target.disk
+	d.failing++
+	d.troubled = true
+	f.hold()
+	d.failing--
+}
+
+// replaceDisk brings the scapegoat back with an empty disk, as `sluice core --replace` does.
+func (f *fault) replaceDisk() {
+	m := f.scapegoat
+	f.target = m
+	defer m.holdDown()()
+	m.cutPower()
+	m.disk.use(vfs.NewMem())
+	m.damaged, m.replacing = true, true
+	f.hold()
+}
+
+// corruptDisk flips a bit in a file of the scapegoat, or truncates or removes the file.
+func (f *fault) corruptDisk() {
+	m := f.scapegoat
+	f.target = m
+	suffix := pick(f.world, ".log", ".log", ".log", ".rlog", "index", "checkpoint")
+	running := suffix == ".log" && f.chance(0.5)
+	if !running {
+		defer m.holdDown()()
+		m.kill()
+	}
+	files := corruptible(m.disk, suffix)
+	if len(files) == 0 {
+		return
+	}
+	name := pick(f.world, files...)
+	data := must(vfs.ReadFile(m.disk.mem, name))
+	size := len(data)
+	if suffix == ".rlog" { // damage to the last write cannot be told from a power cut: see core/raftlog/FORMAT.md
+		size = min(len(bytes.TrimRight(data, "\x00"))/2, 1024)
+	}
+	if size == 0 {
+		return
+	}
+	m.damaged = true
+	file, at := must(m.disk.mem.Open(name)), f.rand.IntN(size)
+	switch how := f.rand.IntN(5); {
+	case how == 0 && !running && suffix != ".rlog":
+		f.logf("remove %s", name)
+		check(m.disk.mem.Remove(name))
+	case how == 1 && suffix != ".rlog":
+		f.logf("truncate %s from %d to %d bytes", name, size, at)
+		check(file.Truncate(int64(at)))
+	default:
+		f.logf("flip a bit of byte %d of %s", at, name)
+		must(file.WriteAt([]byte{data[at] ^ 1<<f.rand.IntN(8)}, int64(at)))
+	}
+	check(file.Sync())
+}
+
+// corruptible returns the files with a suffix, without the active segments of partitions.
+func corruptible(d *disk, suffix string) (list []string) {
+	files := slices.DeleteFunc(d.files(dataDir), func(name string) bool { return !strings.HasSuffix(name, suffix) })
+	for i, name := range files {
+		if suffix != ".log" || i+1 < len(files) && path.Dir(files[i+1]) == path.Dir(name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}

@@ -1,0 +1,73 @@
+package sim
+
+import "strings"
+
+// rarePaths names the code paths that the report counts, by the message that they log.
+var rarePaths = map[string]string{
+	"Installed remote snapshot": "snapshot installed",
+	"restarting raft after installing a checkpoint that precedes the end of the log": "snapshot installed inside the log",
+	"clearing log suffix":                                                   "log truncated",
+	"segment repaired from a peer":                                          "segment repaired",
+	"rebuilt a corrupt index":                                               "index rebuilt",
+	"rebuilding a corrupt replica":                                          "replica rebuilt",
+	"replica reopened":                                                      "replica reopened after a disk error",
+	"local metadata replica reopened":                                       "metadata reopened after a disk error",
+	"node liveness changed":                                                 "node fenced or unfenced",
+	"caught up after an unclean start":                                      "caught up after a power cut",
+	"closed unresponsive connections":                                       "unresponsive connections closed",
+	"moved a partition":                                                     "partition moved",
+	"changed the members of a shard":                                        "shard members changed",
+	"removed a node from the cluster":                                       "node removed",
+	"compacted a partition":                                                 "partition compacted",
+	"changed the members of the metadata group":                             "metadata members changed",
+	"segment differs from the checkpoint and will be fetched":               "segment fetched again",
+	"restarting a partition move: the switch to the target shard timed out": "partition move restarted",
+	"stepping down: writes are not committing in time although the followers respond": "slow leader stepped down",
+	"starting an election: the controller cannot reach the shard's leader":            "unreachable leader replaced",
+}
+
+// alarms begin messages that no simulated fault justifies.
+var alarms = []string{
+	"partition missed a transaction marker", "partition rejected a transaction marker",
+	"leader's log conflicts with this replica", "segment files are missing on all replicas",
+	"all replicas of a shard are empty", "corrupt segment has no intact replica", "uplink has stopped",
+}
+
+// damageAlarms begin messages that are justified only on a disk that the simulator has corrupted or replaced.
+var damageAlarms = []string{
+	"replica is corrupt", "local metadata replica is corrupt", "corrupt segment found", "buffer segment is corrupt",
+}
+
+// observe checks a line of a machine's log, and counts it if it shows a rare path.
+func (w *world) observe(e event) {
+	if path, ok := rarePaths[e.message]; ok {
+		w.count(path)
+	}
+	if e.message == "election won" {
+		w.elected(e.m, e.attr("shard"), e.attr("term"))
+	}
+	if hasPrefix(e.message, alarms) || !e.m.damaged && hasPrefix(e.message, damageAlarms) {
+		w.failf("alarm", "%s: %s", e.m.name, e.text)
+	}
+	if strings.HasPrefix(e.message, "replica lost acknowledged entries") && !w.scapegoat.damaged {
+		w.failf("alarm", "%s: %s", e.m.name, e.text)
+	}
+}
+
+func hasPrefix(text string, prefixes []string) bool {
+	for _, p := range prefixes {
+		if strings.HasPrefix(text, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// elected checks that a term has one leader.
+func (w *world) elected(m *machine, shard, term string) {
+	if other := w.terms[[2]string{shard, term}]; other != nil {
+		w.failf("two leaders", "%s and %s both won term %s of shard %s", other.name, m.name, term, shard)
+	}
+	w.terms[[2]string{shard, term}], w.leaders[shard], w.lastElected = m, m, m
+	w.result.Elections++
+}

@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/core/vfs"
+	"sluice/core/wait"
+	"sluice/loadtest/history"
+)
+
+// compareReplicas waits until the segment files of all replicas are intact and equal. Waiting lets followers apply
+// the last entries, and lets the scrub find and repair corruption.
+func (w *world) compareReplicas(ctx context.Context) {
+	if err := retry(ctx, func() error {
+		err := w.replicasDiffer()
+		if err != nil {
+			w.logf("replicas differ: %v", err)
+			wait.Sleep(ctx, 2*time.Second)
+		}
+		return err
+	}); err != nil {
+		w.failf("replicas differ", "%v", err)
+	}
+}
+
+func (w *world) replicasDiffer() error {
+	const copies = "replicas" // package history reads real files
+	check(os.RemoveAll(copies))
+	var dirs []string
+	for _, m := range w.nodes {
+		dirs = append(dirs, path.Join(copies, m.name))
+		check(os.MkdirAll(dirs[len(dirs)-1], 0o700))
+		for _, name := range m.disk.files(dataDir) {
+			// Other directories belong to partitions that are being deleted or moved.
+			if dir := path.Dir(name); strings.HasSuffix(name, ".log") && !isSetAside(dir) {
+				check(os.MkdirAll(path.Join(copies, m.name, dir), 0o700))
+				check(os.WriteFile(path.Join(copies, m.name, name), must(vfs.ReadFile(m.disk.mem, name)), 0o600))
+			}
+		}
+	}
+	for _, r := range must(history.FindReplicas(dirs...)) {
+		r.Compacted = true // offsets may be missing; the workloads know where they must not be
+		report := must(history.CompareReplicas(r))
+		if len(report.Violations) > 0 {
+			return fmt.Errorf("%v", report.Violations[0])
+		}
+		if ends := slices.DeleteFunc(report.Ends, func(end int64) bool { return end == 0 }); len(ends) > 0 &&
+			slices.Min(ends) != slices.Max(ends) {
+			return fmt.Errorf("%v end at %v", r.Dirs, ends)
+		}
+		w.result.Counts["batches compared between replicas"] += int(report.Batches)
+	}
+	return nil
+}
+
+func isSetAside(dir string) bool {
+	return strings.HasSuffix(dir, "-deleted") || strings.HasSuffix(dir, "-stray") || strings.HasSuffix(dir, "-move")
+}

@@ -1,0 +1,85 @@
+// Package report defines what the simulator's two programs exchange: the scenario of a run and its result.
+package report
+
+import (
+	"flag"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ExitUsage is the exit code of a run that could not begin. A panic exits with 2.
+const ExitUsage = 64
+
+// Scenario restricts what a seed may choose. The zero value restricts nothing.
+type Scenario struct {
+	Workloads string // comma-separated; "none" leaves only the probe
+	Faults    string // comma-separated faults and operations
+	Nodes     int
+	// Serial injects one fault at a time into a healthy cluster with default settings, to measure failovers.
+	Serial bool
+}
+
+// Flags registers the fields as command-line flags.
+func (s *Scenario) Flags(f *flag.FlagSet) {
+	f.StringVar(&s.Workloads, "workloads", s.Workloads, "run these workloads (comma-separated, or none) and no others")
+	f.StringVar(&s.Faults, "faults", s.Faults, "inject only these faults and operations (comma-separated)")
+	f.IntVar(&s.Nodes, "nodes", s.Nodes, "number of nodes at the start; 0 lets the seed choose")
+	f.BoolVar(&s.Serial, "serial", s.Serial, "inject one fault at a time and report the outage that each kind causes")
+}
+
+// Args returns the flags that select s.
+func (s Scenario) Args() (args []string) {
+	if s.Workloads != "" {
+		args = append(args, "-workloads="+s.Workloads)
+	}
+	if s.Faults != "" {
+		args = append(args, "-faults="+s.Faults)
+	}
+	if s.Nodes != 0 {
+		args = append(args, "-nodes="+strconv.Itoa(s.Nodes))
+	}
+	if s.Serial {
+		args = append(args, "-serial")
+	}
+	return args
+}
+
+// Result is the outcome of one seed.
+type Result struct {
+	Seed       uint64         `json:"seed"`
+	Trace      string         `json:"trace"` // hash of all log lines, and of the time and size of all network writes
+	Nodes      int            `json:"nodes"`
+	Workloads  []string       `json:"workloads"`
+	Simulated  time.Duration  `json:"simulated_ns"`
+	CPU        time.Duration  `json:"cpu_ns"`
+	Faults     map[string]int `json:"faults"`
+	Operations map[string]int `json:"operations"`
+	Counts     map[string]int `json:"counts"`    // work done and rare paths reached
+	Elections  int            `json:"elections"` // won in all shards since the first fault
+	// LongestOutage is the longest time for which a partition of the probe acknowledged no write.
+	LongestOutage time.Duration `json:"longest_outage_ns"`
+	// Failovers has an element for each fault of a serial run.
+	Failovers  []Failover `json:"failovers,omitempty"`
+	Violations []string   `json:"violations,omitempty"`
+}
+
+// Failover is what one fault cost until the cluster was healthy again.
+type Failover struct {
+	Fault     string        `json:"fault"`
+	Outage    time.Duration `json:"outage_ns"`
+	Elections int           `json:"elections"`
+}
+
+// Total returns the sum of the counts.
+func Total(counts map[string]int) (n int) {
+	for _, c := range counts {
+		n += c
+	}
+	return n
+}
+
+// Names splits a list of a scenario.
+func Names(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+}

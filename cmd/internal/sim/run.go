@@ -1,0 +1,203 @@
+// Package sim runs core nodes, a gateway and real clients in one process, on simulated time, network and disks. One
+// seed determines the whole run. docs/simulation.md describes how to use and extend it.
+//
+// It needs the patched runtime of package overlay. Package simulate builds it so, and runs one process for each seed.
+package sim
+
+import (
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice/cmd/internal/sim/report"
+	"sluice/cmd/internal/sim/simnet"
+)
+
+// The limits are in simulated time.
+const (
+	// setupLimit is for founding the cluster and creating the topics, without faults.
+	setupLimit = time.Minute
+	// minorityLimit is for every activity to succeed while one node stays faulty. It covers a group's session timeout,
+	// the timeout of a transaction and the clients' own timeouts, one after the other.
+	minorityLimit = 90 * time.Second
+	// recoveryLimit is for finishing all work and reading it back after the last fault has ended.
+	recoveryLimit = 3 * time.Minute
+)
+
+// Run simulates one seed and writes its log to out. It passes the result to done, which must not return: the
+// simulated programs are never shut down. Files that cannot be simulated are created in the working directory.
+func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.Result)) error {
+	if err := checkScenario(scenario); err != nil {
+		return err
+	}
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed)
+	cryptorand.Reader = rand.NewChaCha8(key)
+	runBubble(seed, func() {
+		w := newWorld(seed, scenario, out)
+		w.run()
+		w.result.Simulated, w.result.Trace = time.Since(w.trace.began), fmt.Sprintf("%016x", w.trace.hash)
+		done(w.result)
+	})
+	return nil
+}
+
+func checkScenario(s report.Scenario) error {
+	var faultNames []string
+	for _, k := range slices.Concat(faultKinds, operationKinds) {
+		faultNames = append(faultNames, k.name)
+	}
+	for _, name := range report.Names(s.Faults) {
+		if !slices.Contains(faultNames, name) {
+			return fmt.Errorf("unknown fault %q: choose from %v", name, faultNames)
+		}
+	}
+	for _, name := range report.Names(s.Workloads) {
+		if _, ok := workloadKinds[name]; !ok && name != "none" {
+			return fmt.Errorf("unknown workload %q: choose from %v", name, slices.Sorted(maps.Keys(workloadKinds)))
+		}
+	}
+	return nil
+}
+
+func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
+	w := &world{
+		scenario: scenario, rand: rand.New(rand.NewPCG(seed, 0)), trace: trace{began: time.Now(), out: out},
+		machines: map[*simnet.Host]*machine{}, lastProgress: map[string]time.Time{},
+		terms: map[[2]string]*machine{}, leaders: map[string]*machine{},
+	}
+	w.settings = w.chooseSettings()
+	w.result = report.Result{
+		Seed: seed, Nodes: w.settings.nodes,
+		Faults: map[string]int{}, Operations: map[string]int{}, Counts: map[string]int{},
+	}
+	for _, path := range rarePaths {
+		w.result.Counts[path] = 0
+	}
+	w.openNetwork()
+	for range w.settings.nodes {
+		w.addNode()
+	}
+	w.scapegoat = pick(w, w.nodes...)
+	w.operator = w.newOperator()
+	w.chooseWorkloads()
+	w.logf("seed %d: %+v, workloads %v", seed, w.settings, w.result.Workloads)
+	return w
+}
+
+// run goes through the phases of a run, and stops after the first that has a violation.
+func (w *world) run() {
+	if w.setUp(); w.failed() {
+		return
+	}
+	working, stopWorking := context.WithCancel(context.Background())
+	defer stopWorking()
+	var workers sync.WaitGroup
+	for _, l := range w.workloads {
+		workers.Go(func() { l.run(working) })
+	}
+	time.Sleep(w.between(200*time.Millisecond, 2*time.Second))
+
+	w.result.Elections = 0
+	faults := w.newInjector()
+	if faults.run(); w.failed() {
+		return
+	}
+	if !w.scenario.Serial {
+		w.logf("PHASE only a minority stays faulty")
+		faults.healMajority()
+		if w.requireProgress(); w.failed() {
+			return
+		}
+	}
+	w.logf("PHASE all faults end")
+	faults.healAll()
+	stopWorking()
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryLimit)
+	defer cancel()
+	w.await(ctx, "the workloads and operations", func() {
+		workers.Wait()
+		faults.running.Wait()
+	})
+	if !w.failed() {
+		w.verify(ctx)
+	}
+}
+
+func (w *world) setUp() {
+	ctx, cancel := context.WithTimeout(context.Background(), setupLimit)
+	defer cancel()
+	for _, m := range w.nodes {
+		m.start()
+	}
+	w.requireHealthy(ctx)
+	w.forAllWorkloads(ctx, "setup", workload.setup)
+	if w.gateway != nil {
+		w.gateway.start()
+	}
+	w.requireHealthy(ctx)
+}
+
+func (w *world) verify(ctx context.Context) {
+	w.logf("PHASE verify")
+	w.forAllWorkloads(ctx, "verify", workload.verify)
+	if w.requireHealthy(ctx); !w.failed() {
+		w.compareReplicas(ctx)
+	}
+}
+
+func (w *world) forAllWorkloads(ctx context.Context, phase string, fn func(workload, context.Context) error) {
+	var all sync.WaitGroup
+	for i, l := range w.workloads {
+		all.Go(func() {
+			if err := fn(l, ctx); err != nil {
+				w.failf(phase, "%s: %v", w.result.Workloads[i], err)
+			}
+		})
+	}
+	w.await(ctx, phase, all.Wait)
+}
+
+// await calls fn, which must return soon after ctx ends at the latest.
+func (w *world) await(ctx context.Context, what string, fn func()) {
+	done := make(chan struct{})
+	go func() {
+		fn()
+		close(done)
+	}()
+	deadline, _ := ctx.Deadline()
+	select {
+	case <-done:
+	case <-time.After(time.Until(deadline) + 10*time.Second):
+		w.failf("no progress", "%s did not end", what)
+	}
+}
+
+// requireProgress waits until every activity has succeeded under the remaining faults.
+func (w *world) requireProgress() {
+	time.Sleep(w.between(time.Second, 4*time.Second)) // for responses that were on their way
+	since := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), minorityLimit)
+	defer cancel()
+	if err := retry(ctx, func() error {
+		var stuck []string
+		for _, activity := range slices.Sorted(maps.Keys(w.lastProgress)) {
+			if w.lastProgress[activity].Before(since) {
+				stuck = append(stuck, activity)
+			}
+		}
+		if len(stuck) > 0 {
+			return fmt.Errorf("%q", stuck)
+		}
+		return nil
+	}); err != nil {
+		w.failf("no progress", "%v for %v, while only %s was faulty", err, minorityLimit, w.scapegoat.name)
+	}
+}

@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"cmp"
+	"time"
+)
+
+// settings are what the seed chooses for a whole run. Many are far smaller than in production, so that a short run
+// reaches what otherwise takes gigabytes or hours.
+type settings struct {
+	nodes, replicas   int
+	latency, syncTime time.Duration // typical values
+	jitterEvery       int           // mean number of steps between two short pauses in a process; 0 for none
+	clockSkew         time.Duration
+
+	checkpointBytes, logFileBytes, segmentBytes int64
+	internalPartitions                          int32
+	preferredDelay                              time.Duration
+
+	faults             int
+	faultGap, faultMax time.Duration // mean time between two faults, and the longest duration of one
+}
+
+func (w *world) chooseSettings() settings {
+	s := settings{
+		nodes:              cmp.Or(w.scenario.Nodes, pick(w, 1, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5)),
+		latency:            w.scaled(50*time.Microsecond, 5*time.Millisecond),
+		syncTime:           w.scaled(100*time.Microsecond, 10*time.Millisecond),
+		jitterEvery:        pick(w, 0, 100, 1000),
+		clockSkew:          pick(w, 0, 2*time.Second),
+		checkpointBytes:    pick[int64](w, 4<<10, 16<<10, 128<<10, 0),
+		logFileBytes:       pick[int64](w, 16<<10, 64<<10, 256<<10),
+		segmentBytes:       pick[int64](w, 2<<10, 8<<10, 64<<10),
+		internalPartitions: pick[int32](w, 1, 2, 3),
+		preferredDelay:     pick(w, time.Second, 0),
+		faults:             20 + w.rand.IntN(12),
+		faultGap:           w.scaled(400*time.Millisecond, 1600*time.Millisecond),
+		faultMax:           pick(w, 2*time.Second, 4*time.Second, 8*time.Second),
+	}
+	s.replicas = min(s.nodes, 3)
+	if s.nodes >= 5 && w.chance(0.5) {
+		s.replicas = 5
+	}
+	if w.scenario.Serial {
+		s.nodes = cmp.Or(w.scenario.Nodes, 3)
+		s.replicas, s.faults, s.faultMax = min(s.nodes, 3), 10, 8*time.Second
+		s.jitterEvery, s.checkpointBytes, s.preferredDelay = 0, 0, 0
+	}
+	return s
+}
