@@ -54,6 +54,7 @@ func (f *fault) failingDisk() {
 func (f *fault) replaceDisk() {
 	m := f.scapegoat
 	f.target = m
+	f.logf("%s gets an empty disk", m.name)
 	defer m.holdDown()()
 	m.cutPower()
 	m.disk.use(vfs.NewMem())
@@ -88,13 +89,13 @@ func (f *fault) corruptDisk() {
 	file, at := must(m.disk.mem.Open(name)), f.rand.IntN(size)
 	switch how := f.rand.IntN(5); {
 	case how == 0 && !running && suffix != ".rlog":
-		f.logf("remove %s", name)
+		f.logf("%s: remove %s", m.name, name)
 		check(m.disk.mem.Remove(name))
 	case how == 1 && suffix != ".rlog":
-		f.logf("truncate %s from %d to %d bytes", name, size, at)
+		f.logf("%s: truncate %s from %d to %d bytes", m.name, name, size, at)
 		check(file.Truncate(int64(at)))
 	default:
-		f.logf("flip a bit of byte %d of %s", at, name)
+		f.logf("%s: flip a bit of byte %d of %s", m.name, at, name)
 		must(file.WriteAt([]byte{data[at] ^ 1<<f.rand.IntN(8)}, int64(at)))
 	}
 	check(file.Sync())

@@ -114,9 +114,9 @@ func (in *injector) begin(k faultKind, target *machine) {
 	}
 	in.lastStruck = target
 	in.running.Go(func() {
-		in.logf("FAULT %s on %s for %v", k.name, target.name, f.duration)
+		in.logf("BEGIN %s on %s for %v", k.name, target.name, f.duration)
 		k.inject(f)
-		in.logf("END of %s on %s", k.name, f.target.name)
+		in.logf("END %s on %s", k.name, f.target.name)
 	})
 }
 

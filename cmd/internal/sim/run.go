@@ -176,7 +176,7 @@ func (w *world) await(ctx context.Context, what string, fn func()) {
 	select {
 	case <-done:
 	case <-time.After(time.Until(deadline) + 10*time.Second):
-		w.failf("no progress", "%s did not end", what)
+		w.failf("no progress", "%s did not end; health of the cluster: %v", what, w.health(context.Background()))
 	}
 }
 

@@ -37,12 +37,14 @@ type conn struct {
 
 	readDeadline, writeDeadline time.Time
 	readers                     int
-	wake                        *time.Timer // fires when a blocked Read can return
+	// These wake a blocked Read. One timer would do, but the runtime is slow to move a pending timer forward.
+	arrived, expired *time.Timer
 }
 
 func newConn(h *Host, port, service uint16) *conn {
-	c := &conn{host: h, port: port, service: service, wake: time.NewTimer(time.Hour)}
-	c.wake.Stop()
+	c := &conn{host: h, port: port, service: service, arrived: time.NewTimer(time.Hour), expired: time.NewTimer(time.Hour)}
+	c.arrived.Stop()
+	c.expired.Stop()
 	return c
 }
 
@@ -50,22 +52,19 @@ func (c *conn) finished() bool { return c.failure != nil || c.closed && len(c.ou
 
 func (c *conn) reachesPeer() bool { return c.dropped.IsZero() && c.host.n.reaches(c.host, c.peer.host) }
 
-// arm sets the timer of blocked readers to the next event.
+// arm sets the timers of blocked readers to the next event.
 func (c *conn) arm() {
 	if c.readers == 0 {
 		return
 	}
-	next := c.readDeadline
-	if len(c.inbox) > 0 && (next.IsZero() || c.inbox[0].arrival.Before(next)) {
-		next = c.inbox[0].arrival
-	}
 	switch {
 	case c.closed || c.failure != nil:
-		c.wake.Reset(0)
-	case next.IsZero():
-		c.wake.Stop()
-	default:
-		c.wake.Reset(time.Until(next))
+		c.arrived.Reset(0)
+	case len(c.inbox) > 0:
+		c.arrived.Reset(time.Until(c.inbox[0].arrival))
+	}
+	if !c.readDeadline.IsZero() {
+		c.expired.Reset(time.Until(c.readDeadline))
 	}
 }
 
@@ -160,7 +159,10 @@ func (c *conn) Read(p []byte) (int, error) {
 			c.readers++
 			c.arm()
 			mu.Unlock()
-			<-c.wake.C
+			select {
+			case <-c.arrived.C:
+			case <-c.expired.C:
+			}
 			mu.Lock()
 			c.readers--
 		case c.inbox[0].end == io.EOF: //nolint:errorlint // never wrapped
