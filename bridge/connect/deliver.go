@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/connect/letter"
+	"sluice/core/payload"
 	"sluice/core/wait"
 )
 
@@ -37,7 +38,10 @@ func (f *feed) deliver(ctx context.Context, items []item) error {
 		n := 0
 		f.mu.Lock()
 		for readings := 0; n < len(items) && readings < readingsMax; n++ {
-			f.prepare(&items[n])
+			if err := f.prepare(ctx, &items[n]); err != nil {
+				f.mu.Unlock()
+				return err
+			}
 			readings += items[n].readings
 		}
 		f.mu.Unlock()
@@ -50,19 +54,26 @@ func (f *feed) deliver(ctx context.Context, items []item) error {
 	return nil
 }
 
-func (f *feed) prepare(it *item) {
+func (f *feed) prepare(ctx context.Context, it *item) error {
 	if it.duplicate || it.record.Attrs.IsControl() {
-		return
+		return nil
 	}
 	if it.record.Topic == letter.ReplayTopic(f.Name) && letter.Is(it.record) {
 		l, _ := letter.Parse(it.record)
 		it.row = Row{Record: l.Record, Topic: l.TopicID}
 	}
-	if err := f.convert(it); err != nil && f.Skip {
+	if err := f.loadSchema(ctx, it.row.Record); err != nil {
+		return err
+	}
+	switch err := f.convert(it); {
+	case errors.Is(err, payload.ErrSchemaUnavailable): // not the record's fault, so it is read again
+		return err
+	case err != nil && f.Skip:
 		it.skipped = true
-	} else {
+	default:
 		it.rejected = err
 	}
+	return nil
 }
 
 func (f *feed) convert(it *item) (err error) {

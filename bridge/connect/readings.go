@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -53,6 +54,16 @@ func Readings(r *kgo.Record) (out []reading.Reading, err error) {
 		out = append(out, one)
 	}
 	return out, err
+}
+
+// loadSchema fetches the schema of a record if the sink stores its readings.
+func (f *feed) loadSchema(ctx context.Context, r *kgo.Record) error {
+	if sink, ok := f.Sink.(ReadingSink); ok && f.decoder.Mappings.Decoder().Schemas() != nil {
+		if _, decodes := sink.Columns(); decodes {
+			return reading.LoadSchema(ctx, f.decoder.Mappings, r)
+		}
+	}
+	return nil
 }
 
 // decode converts the readings of an item's record. An error is the reason why the record is not recognised.

@@ -77,8 +77,9 @@ func (c *consumer) consume(ctx context.Context) error {
 			kgo.FetchMaxWait(250 * time.Millisecond), kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20),
 		},
 		Log: c.positions, Health: c.source,
-		Since: func() time.Time { return c.since },
-		Reset: func(p pos.Partition) { delete(c.partitions, p) },
+		Since:   func() time.Time { return c.since },
+		Reset:   func(p pos.Partition) { delete(c.partitions, p) },
+		Prepare: func(ctx context.Context, f kgo.Fetches) error { return reading.LoadSchemas(ctx, c.decoder.Mappings, f) },
 	})
 	defer reader.Close()
 	for ctx.Err() == nil {

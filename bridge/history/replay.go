@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/client"
+	"sluice/bridge/reading"
 )
 
 // replayTimeout ends a rebuild when the cluster returns nothing for so long. It exceeds a leader election.
@@ -47,6 +48,9 @@ func (h *History) replayTopics(ctx context.Context, take func(*kgo.Record) error
 		}
 		for _, failed := range fetches.Errors() {
 			return fmt.Errorf("read topic %s: %w", failed.Topic, failed.Err)
+		}
+		if err := reading.LoadSchemas(ctx, h.o.Mappings, fetches); err != nil {
+			return err
 		}
 		for r := range fetches.RecordsAll() {
 			p := partition{r.Topic, r.Partition}

@@ -11,6 +11,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"sluice/bridge/position"
+	"sluice/bridge/reading"
 )
 
 const clientID = "sluice-history"
@@ -61,6 +62,7 @@ func (h *History) read(ctx context.Context) error {
 	reader := position.NewReader(position.ReaderOptions{
 		Brokers: h.o.Brokers, ClientID: clientID, KgoOptions: h.o.KgoOptions, Options: fetchOptions(),
 		Topics: h.o.Topics, Log: h.events, Health: &h.source, Stored: h.positions(),
+		Prepare: func(ctx context.Context, f kgo.Fetches) error { return reading.LoadSchemas(ctx, h.o.Mappings, f) },
 	})
 	defer reader.Close()
 	defer func() { h.setPositions(reader.Positions()) }()

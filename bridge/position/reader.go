@@ -38,6 +38,8 @@ type ReaderOptions struct {
 	Since func() time.Time
 	// Reset, if not nil, is called by Poll when offsets that it has returned before now belong to other records.
 	Reset func(Partition)
+	// Prepare, if not nil, is called before Poll returns records. After an error they are read again.
+	Prepare func(context.Context, kgo.Fetches) error
 }
 
 // Reader reads the committed records of all partitions of some topics, without a consumer group. It reconnects after
@@ -136,6 +138,11 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration, limit int) (re
 	cancel()
 	if err := cmp.Or(s.Check(ctx, fetches), ctx.Err()); err != nil {
 		return nil, err
+	}
+	if r.o.Prepare != nil {
+		if err := r.o.Prepare(ctx, fetches); err != nil {
+			return nil, err
+		}
 	}
 	for record := range fetches.RecordsAll() {
 		p := r.positions[Partition{record.Topic, record.Partition}]

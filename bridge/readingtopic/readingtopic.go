@@ -1,5 +1,5 @@
 // Package readingtopic decodes the records of some topics and writes their readings to another topic, in the canonical
-// format and keyed by device.
+// format or as Avro, and keyed by device.
 //
 // Each reading is written exactly once for consumers that read committed records: the readings and the offsets of the
 // consumer group are committed in one transaction. Several processes share the partitions. Each offset is stored with
@@ -50,6 +50,7 @@ type Options struct {
 	// TopicConfigs apply if the Writer creates Topic.
 	TopicConfigs map[string]*string
 	Mappings     *decode.Source // nil: only the built-in profiles apply
+	Avro         Registry       // registers the schema of the format avro; nil: the format is JSON
 	Logger       *slog.Logger   // nil discards
 }
 

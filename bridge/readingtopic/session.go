@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +17,7 @@ import (
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/record"
+	"sluice/core/serde"
 )
 
 const (
@@ -50,14 +52,18 @@ type session struct {
 	positions map[position.Partition]position.Position // before the open transaction
 	omitted   []omission
 
-	decoder reading.Decoder
-	value   []byte
-	headers []record.Header
+	decoder  reading.Decoder
+	schemaID int32 // 0: the format is JSON
+	value    []byte
+	headers  []record.Header
 }
 
 func (s *session) run(ctx context.Context, instance string) error {
 	inputs, err := s.prepare(ctx)
 	if err != nil {
+		return err
+	}
+	if err := s.registerSchema(ctx); err != nil {
 		return err
 	}
 	s.decoder.Mappings, s.positions = s.o.Mappings, map[position.Partition]position.Position{}
@@ -138,6 +144,9 @@ func (s *session) poll(ctx, waiting context.Context) (*kgo.Record, error) {
 	if err := s.tracker.Check(ctx, fetches); err != nil {
 		return nil, fmt.Errorf("consume in group %s: %w", s.group(), err)
 	}
+	if err := reading.LoadSchemas(ctx, s.o.Mappings, fetches); err != nil {
+		return nil, err
+	}
 	for r := range fetches.RecordsAll() {
 		return r, nil
 	}
@@ -211,14 +220,24 @@ func (s *session) produce(ctx context.Context, r *kgo.Record, counts *Counts, pr
 	}
 	for i := range result.Readings {
 		one := &result.Readings[i]
-		s.value = canonical.Append(s.value[:0], one)
-		s.kafka.Produce(ctx, &kgo.Record{Topic: s.o.Topic, Key: []byte(one.Device), Value: bytes.Clone(s.value),
+		s.kafka.Produce(ctx, &kgo.Record{Topic: s.o.Topic, Key: []byte(one.Device), Value: s.encode(one),
 			Headers: s.headersOf(message, one), Timestamp: timestamp}, produced.Promise())
 	}
 }
 
+func (s *session) encode(r *payload.Reading) []byte {
+	if s.schemaID != 0 {
+		s.value = appendAvro(s.value[:0], r)
+		return serde.Frame(s.schemaID, s.value)
+	}
+	s.value = canonical.Append(s.value[:0], r)
+	return bytes.Clone(s.value)
+}
+
 func (s *session) headersOf(m *payload.Message, r *payload.Reading) []kgo.RecordHeader {
-	s.headers = canonical.AppendHeaders(s.headers[:0], r)
+	if s.headers = canonical.AppendHeaders(s.headers[:0], r); s.schemaID != 0 {
+		s.headers = slices.DeleteFunc(s.headers, func(h record.Header) bool { return h.Key == payload.HeaderContentType })
+	}
 	for _, name := range [...]string{payload.HeaderGateway, payload.HeaderUser} {
 		// A longer value is not from a gateway, and could make the record too large for the topic.
 		if value := m.Header(name); value != nil && len(value) <= payload.NameBytesMax {

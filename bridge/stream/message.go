@@ -32,6 +32,9 @@ func (e *Engine) decode(r Record, to *route) *message {
 	m.Record, m.route, m.accepted = r, to, false
 	in := payload.Message{Topic: e.topic, Key: []byte(r.Key), Value: r.Value, Headers: r.Headers, Time: r.Time}
 	to.decoder(e.decoder).Decode(&in, &m.Result)
+	if unframed := m.Unframed(); unframed != nil {
+		m.Value = unframed // for the rules that name a field
+	}
 	m.revision = e.decoder.Revision(m.Mapping)
 	m.topic = cmp.Or(strings.Trim(m.Source, "/"), m.Source)
 	m.city, m.isCity = decode.ParseCity(m.Source)

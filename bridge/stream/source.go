@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/position"
+	"sluice/bridge/reading"
 )
 
 const (
@@ -160,6 +161,9 @@ func (s *source) poll(ctx context.Context) error {
 	defer cancel()
 	fetches := s.merge.poll(polling, s.client, s.topic)
 	if err := s.tracker.Check(ctx, fetches); err != nil {
+		return err
+	}
+	if err := reading.LoadSchemas(ctx, s.s.o.Mappings, fetches); err != nil {
 		return err
 	}
 	return s.merge.take(fetches)

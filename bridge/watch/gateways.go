@@ -2,6 +2,7 @@ package watch
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -168,7 +169,9 @@ func (f *gateways) newOrigin(r *kgo.Record, m *payload.Message) *origin {
 		return nil
 	}
 	o := &origin{topic: r.Topic}
-	if _, result := f.decoder.Decode(r); len(result.Readings) > 0 {
+	if _, result := f.decoder.Decode(r); errors.Is(result.Err, payload.ErrSchemaUnavailable) {
+		return nil // by the key's next record, the dashboard will have fetched the schema
+	} else if len(result.Readings) > 0 {
 		first := &result.Readings[0]
 		o.zone, o.device, o.name = strings.Clone(first.Zone), strings.Clone(first.Device), strings.Clone(first.Name)
 	}

@@ -14,6 +14,7 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/history"
 	"sluice/bridge/readingtopic"
+	"sluice/bridge/registry"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/proc"
@@ -27,6 +28,7 @@ type Bridge struct {
 	logger   *slog.Logger
 	kafka    []kgo.Opt // TLS and SASL
 	mappings *decode.Source
+	registry *registry.Client // nil without a schema registry
 	alerts   *alerts
 	reload   *reloader
 	history  *history.History     // nil without a data directory
@@ -68,6 +70,10 @@ func Open(config Config, logger *slog.Logger) (_ *Bridge, err error) {
 	if b.kafka, err = client.Options(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
+	if b.registry, err = config.SchemaRegistry.Open(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
+		return nil, err
+	}
+	b.mappings = b.registry.Attach(b.mappings)
 	steps := []func() error{b.configureDashboard, b.openAlerts, b.openReload, b.openHistory, b.openReadings}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -201,11 +207,14 @@ func (b *Bridge) openReadings() (err error) {
 	if c.Readings.Topic == "" {
 		return nil
 	}
-	b.readings, err = readingtopic.Open(readingtopic.Options{
+	o := readingtopic.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Inputs: c.Dashboard.Topics, Mappings: b.mappings,
 		Topic: c.Readings.Topic, TopicConfigs: c.Readings.TopicConfigs, Logger: b.loggerFor("readings-topic"),
-	})
-	if err != nil {
+	}
+	if c.Readings.Format == "avro" {
+		o.Avro = b.registry
+	}
+	if b.readings, err = readingtopic.Open(o); err != nil {
 		return err
 	}
 	b.options.Parts = append(b.options.Parts, dashboard.Part{

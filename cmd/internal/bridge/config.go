@@ -10,6 +10,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/history"
 	"sluice/bridge/readingtopic"
+	"sluice/bridge/registry"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/cmd/internal/conf"
@@ -18,17 +19,18 @@ import (
 
 // Config is the configuration of a bridge.
 type Config struct {
-	Core      []string        `yaml:"core"` // Kafka addresses of the cluster
-	TLS       client.TLS      `yaml:"tls"`
-	SASL      client.SASL     `yaml:"sasl"`
-	Data      string          `yaml:"data"`     // directory of the history; "": no history
-	Mappings  string          `yaml:"mappings"` // file; "": only the built-in profiles apply
-	Dashboard dashboardConfig `yaml:"dashboard"`
-	History   historyConfig   `yaml:"history"`
-	Readings  readingsConfig  `yaml:"readings"`
-	Alerts    alertsConfig    `yaml:"alerts"`
-	PIDFile   string          `yaml:"pidFile"`
-	Log       conf.Log        `yaml:"log"`
+	Core           []string        `yaml:"core"` // Kafka addresses of the cluster
+	TLS            client.TLS      `yaml:"tls"`
+	SASL           client.SASL     `yaml:"sasl"`
+	Data           string          `yaml:"data"`     // directory of the history; "": no history
+	Mappings       string          `yaml:"mappings"` // file; "": only the built-in profiles apply
+	SchemaRegistry registry.Config `yaml:"schemaRegistry"`
+	Dashboard      dashboardConfig `yaml:"dashboard"`
+	History        historyConfig   `yaml:"history"`
+	Readings       readingsConfig  `yaml:"readings"`
+	Alerts         alertsConfig    `yaml:"alerts"`
+	PIDFile        string          `yaml:"pidFile"`
+	Log            conf.Log        `yaml:"log"`
 
 	File string `yaml:"-"` // from which the configuration was read; its rules are reloaded
 }
@@ -41,6 +43,7 @@ func Default() Config {
 		SASL:      client.SASL{Setting: "sasl"},
 		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}},
 		History:   historyConfig{Bytes: limits.Size, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days},
+		Readings:  readingsConfig{Format: "json"},
 		Log:       conf.DefaultLog(),
 	}
 }
@@ -50,7 +53,8 @@ func (c *Config) Validate() error {
 	if len(c.Core) == 0 {
 		return errors.New("core: at least one Kafka address is required")
 	}
-	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.Readings.validate(c.Dashboard.Topics),
+	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
+		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
 		c.History.validate(), c.SASL.Validate(), c.Alerts.Set.Validate(), c.Log.Validate())
 }
 
@@ -124,13 +128,21 @@ func (h *historyConfig) validate() error {
 
 // readingsConfig configures the topic to which the bridge writes the readings of the dashboard's topics.
 type readingsConfig struct {
-	Topic string `yaml:"topic"` // "": disabled
+	Topic  string `yaml:"topic"`  // "": disabled
+	Format string `yaml:"format"` // json or avro
 
 	TopicConfigs map[string]*string `yaml:"-"` // apply if the bridge creates the topic
 }
 
-func (r *readingsConfig) validate(inputs []string) error {
-	if r.Topic == "" {
+func (r *readingsConfig) validate(inputs []string, hasRegistry bool) error {
+	switch {
+	case r.Format != "" && r.Format != "json" && r.Format != "avro":
+		return fmt.Errorf("readings.format: %q: must be json or avro", r.Format)
+	case r.Format == "avro" && r.Topic == "":
+		return errors.New("readings.format: avro requires readings.topic")
+	case r.Format == "avro" && !hasRegistry:
+		return errors.New("readings.format: avro requires schemaRegistry.urls")
+	case r.Topic == "":
 		return nil
 	}
 	if err := readingtopic.CheckTopic(r.Topic, inputs); err != nil {

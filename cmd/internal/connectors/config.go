@@ -10,19 +10,21 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/connect"
+	"sluice/bridge/registry"
 	"sluice/cmd/internal/conf"
 )
 
 // Config is the configuration of a process that runs connectors.
 type Config struct {
-	Core       []string          `yaml:"core"` // Kafka addresses of the cluster
-	TLS        client.TLS        `yaml:"tls"`
-	SASL       client.SASL       `yaml:"sasl"`
-	HTTP       string            `yaml:"http"`     // address for /healthz, /livez, /status and /metrics; "": none
-	Mappings   string            `yaml:"mappings"` // file; "": only the built-in profiles apply
-	Connectors []connectorConfig `yaml:"connectors"`
-	PIDFile    string            `yaml:"pidFile"`
-	Log        conf.Log          `yaml:"log"`
+	Core           []string          `yaml:"core"` // Kafka addresses of the cluster
+	TLS            client.TLS        `yaml:"tls"`
+	SASL           client.SASL       `yaml:"sasl"`
+	HTTP           string            `yaml:"http"`     // address for /healthz, /livez, /status and /metrics; "": none
+	Mappings       string            `yaml:"mappings"` // file; "": only the built-in profiles apply
+	SchemaRegistry registry.Config   `yaml:"schemaRegistry"`
+	Connectors     []connectorConfig `yaml:"connectors"`
+	PIDFile        string            `yaml:"pidFile"`
+	Log            conf.Log          `yaml:"log"`
 }
 
 // connectorConfig is one connector. A sink has Topics and one section of Sinks; a source has From and Topic.
@@ -57,7 +59,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	_, err := c.build()
-	return errors.Join(err, c.SASL.Validate(), c.Log.Validate())
+	return errors.Join(err, c.SASL.Validate(), c.SchemaRegistry.Validate(), c.Log.Validate())
 }
 
 // build creates the connectors, which validates their settings. It opens no connection.

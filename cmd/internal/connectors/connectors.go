@@ -32,6 +32,11 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 	if o.Mappings, err = decode.Open(config.Mappings); err != nil {
 		return err
 	}
+	schemas, err := config.SchemaRegistry.Open(config.TLS, config.SASL, logger.With("component", "tls"))
+	if err != nil {
+		return err
+	}
+	o.Mappings = schemas.Attach(o.Mappings)
 	if o.Connectors, err = config.build(); err != nil {
 		return err
 	}

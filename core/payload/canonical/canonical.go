@@ -133,6 +133,11 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 			r.Labels = payload.WithLabel(r.Labels, name, doc.Children[i].Text())
 		}
 	}
+	if labels := doc.Lookup("labels"); labels != nil { // the Avro form
+		for i := range labels.Children {
+			r.Labels = payload.WithLabel(r.Labels, labels.Children[i].Key, labels.Children[i].Text())
+		}
+	}
 	out.Named = true
 	if text("type") == payload.None.String() {
 		out.AddFault(r)
@@ -148,6 +153,10 @@ func value(doc *payload.Node) payload.Value {
 	switch kind := doc.Lookup("type").Text(); {
 	case kind == "text":
 		return payload.String(doc.Lookup("text").Text())
+	case kind == "integer": // the Avro form has the exact value in a field of its own
+		if exact, ok := payload.ParseNumber(cmp.Or(doc.Lookup("integer").Text(), doc.Lookup("text").Text())); ok {
+			return exact
+		}
 	case kind == "boolean" && numeric:
 		return payload.Bool(f != 0)
 	case kind == "number" && numeric:

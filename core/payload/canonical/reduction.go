@@ -42,7 +42,7 @@ func readReduction(doc *payload.Node, r *payload.Reading) error {
 	if interval, ok := number("interval_ms", 0, millisMax); ok {
 		r.Interval = int64(interval)
 	}
-	if doc.Lookup("window_ms") == nil {
+	if n := doc.Lookup("window_ms"); n == nil || n.Shape == payload.Null {
 		return nil
 	}
 	millis, hasMillis := number("window_ms", 1, millisMax)

@@ -29,6 +29,7 @@ type Decoder struct {
 	all      []*mapping // the user's, and then the profiles
 	timezone *time.Location
 	devices  *devicelist.List
+	schemas  payload.Schemas // nil without a registry
 
 	digest    uint64
 	revisions map[string]uint64
@@ -55,6 +56,7 @@ type Result struct {
 	format   payload.Format // the detected one
 	detected bool
 	parseErr error
+	unframed []byte
 }
 
 // Sender identifies who published the message: the authenticated user, or else the MQTT client id, or else Source.
@@ -84,12 +86,21 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.Reset()
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil
-	out.in = payload.Input{Message: *m, Timezone: d.timezone}
+	out.in, out.unframed = payload.Input{Message: *m, Timezone: d.timezone}, nil
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
 		return
 	}
+	if d.schemas != nil && d.schemas.Framed(&out.in.Message) {
+		d.decodeFramed(out)
+	} else {
+		d.decodePlain(out)
+	}
+}
+
+// decodePlain decodes a message whose value needs no schema.
+func (d *Decoder) decodePlain(out *Result) {
 	defer out.recover()
 	mp := d.match(out)
 	if out.Mapping = mp.Name; mp.Ignore {
@@ -232,6 +243,8 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 	switch {
 	case len(in.Value) == 0 || format == nil && len(payload.Trim(in.Value)) == 0:
 		return nil, errEmpty
+	case format == nil && looksFramed(in.Value):
+		return nil, errFramed
 	case format == nil && utf8.Valid(in.Value):
 		return nil, errText
 	case format == nil:

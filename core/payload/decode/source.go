@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice/core/payload"
 	"sluice/core/payload/devicelist"
 )
 
@@ -23,8 +24,9 @@ const (
 // Source provides the decoder for a mappings file, and reloads it when that file or its device list changes. A nil
 // Source provides the default decoder.
 type Source struct {
-	path  string
-	state atomic.Pointer[sourceState]
+	path    string
+	schemas payload.Schemas
+	state   atomic.Pointer[sourceState]
 
 	// Only Reload uses these.
 	devicesPath    string
@@ -161,6 +163,7 @@ func (s *Source) load() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.path, err)
 	}
+	d.schemas = s.schemas
 	status := Status{File: s.path, Mappings: len(c.Mappings), Devices: devices.Len(), Loaded: time.Now().UTC()}
 	s.state.Store(&sourceState{d, status})
 	return nil

@@ -104,8 +104,8 @@ func (p *printer) setFields(m protoreflect.Message) (fields []protoreflect.Field
 		fields = append(fields, f)
 		return true
 	})
-	slices.SortFunc(fields, func(a, b protoreflect.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
-	return sorted(p, fields, protoreflect.FieldDescriptor.TextName)
+	slices.SortFunc(fields, func(a, b field) int { return cmp.Compare(a.Number(), b.Number()) })
+	return fields
 }
 
 // values returns the value of a field, or each value of a repeated field or map.

@@ -113,7 +113,7 @@ func (p *printer) header() {
 	switch syntax := cmp.Or(fd.GetSyntax(), "proto2"); {
 	case p.isEdition():
 		p.line("edition = %q;", strings.TrimPrefix(fd.GetEdition().String(), "EDITION_"))
-	case syntax != "proto2" || !p.normalize && !p.noSyntax:
+	case syntax != "proto2" || p.normalize || !p.noSyntax:
 		p.line("syntax = %q;", syntax)
 	}
 	if fd.GetPackage() != "" {
@@ -239,24 +239,14 @@ func span(first, last, limit int32) string {
 }
 
 func (p *printer) reserved(ranges [][2]int32, limit int32, names []string) {
-	var spans, quoted []string
 	for _, r := range sorted(p, ranges, func(r [2]int32) int32 { return r[0] }) {
-		spans = append(spans, span(r[0], r[1], limit))
+		p.line("reserved %s;", span(r[0], r[1], limit))
 	}
 	for _, name := range sorted(p, names, itself) {
 		if !p.isEdition() {
 			name = quote(name)
 		}
-		quoted = append(quoted, name)
-	}
-	for _, list := range [][]string{spans, quoted} {
-		perLine := max(len(list), 1)
-		if p.normalize {
-			perLine = 1
-		}
-		for part := range slices.Chunk(list, perLine) {
-			p.line("reserved %s;", strings.Join(part, ", "))
-		}
+		p.line("reserved %s;", name)
 	}
 }
 
