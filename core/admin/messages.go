@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/payload"
+	"sluice/core/payload/decode"
 	"sluice/core/payload/display"
 )
 
@@ -25,13 +27,15 @@ type Message struct {
 	Timestamp *time.Time `json:"timestamp"` // null where the record has none
 	Key       *string    `json:"key"`       // null if absent or not UTF-8
 	KeyB64    []byte     `json:"keyBase64,omitempty"`
-	// Value is text, hexadecimal digits if Format is hex, or JSON for json, cbor, senml, sparkplug and readings.
+	// Value is text, hexadecimal digits if Format is hex, or JSON for all formats other than text and raw.
 	Value      *string          `json:"value"`
 	ValueB64   []byte           `json:"valueBase64,omitempty"` // replaces Value if Format is raw and it is not UTF-8
 	Format     string           `json:"format"`
 	ValueBytes int              `json:"valueBytes"`
 	Cut        bool             `json:"cut,omitempty"` // the value is truncated
 	Headers    []display.Header `json:"headers"`
+	// SchemaError is why a value that seems to name a schema is not decoded.
+	SchemaError string `json:"schemaError,omitempty"`
 	// Transaction is "aborted", or "open" while the outcome is unknown. It is absent for committed records.
 	Transaction string `json:"transaction,omitempty"`
 }
@@ -42,6 +46,48 @@ type viewer struct {
 	decode string
 	bytes  int
 	indent bool
+
+	schemas  display.Schemas              // nil unless they apply
+	mappings *decode.Source               // with schemas
+	load     func(*payload.Message) error // set with schemas
+}
+
+func (v *viewer) useSchemas(ctx context.Context, schemas display.Schemas) {
+	if schemas == nil || v.decode != "auto" && v.decode != "readings" {
+		return
+	}
+	var unavailable error // asking again for each record would use up the search's time
+	v.schemas, v.mappings, v.load = schemas, v.mappings.WithSchemas(schemas), func(m *payload.Message) error {
+		if unavailable == nil {
+			unavailable = schemas.Load(ctx, m)
+		}
+		return unavailable
+	}
+}
+
+// key returns a record's key as it is shown, and loads the schemas that the record names.
+func (v *viewer) key(m *payload.Message) []byte {
+	if v.schemas == nil || !v.schemas.Framed(m) {
+		return m.Key
+	}
+	_ = v.load(m) // schemaError reports it
+	return v.schemas.KeyText(m)
+}
+
+func (v *viewer) hasKey(r fetchedRecord, key string) bool {
+	return string(r.Key) == key ||
+		v.schemas != nil && string(v.key(&payload.Message{Key: r.Key, Value: r.Value, Headers: r.Headers})) == key
+}
+
+// schemaError returns why a value that names a schema cannot be decoded, or "".
+func (v *viewer) schemaError(m *payload.Message) string {
+	if v.schemas == nil || !v.schemas.Framed(m) {
+		return ""
+	}
+	if _, _, err := v.schemas.ValueJSON(m); err != nil {
+		return cmp.Or(v.load(m), err).Error()
+	}
+	return ""
 }
 
 func (v *viewer) message(partition int32, r fetchedRecord) Message {
@@ -53,8 +99,8 @@ func (v *viewer) message(partition int32, r fetchedRecord) Message {
 		at := display.ClampTime(time.UnixMilli(r.timestamp).UTC())
 		m.Timestamp = &at
 	}
-	m.Key, m.KeyB64 = copyText(r.Key)
 	shown := payload.Message{Topic: v.topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Time: r.timestamp}
+	m.Key, m.KeyB64 = copyText(v.key(&shown))
 	for _, h := range r.Headers {
 		j := display.Header{Name: h.Key}
 		j.Value, j.ValueB64 = copyText(h.Value)
@@ -66,6 +112,9 @@ func (v *viewer) message(partition int32, r fetchedRecord) Message {
 	} else if r.Value != nil {
 		text := ""
 		text, m.Format = v.text(&shown)
+		if m.Format == "hex" || m.Format == "text" {
+			m.SchemaError = v.schemaError(&shown)
+		}
 		m.Value, m.Cut = truncate(text, v.bytes)
 	}
 	return m
@@ -102,9 +151,9 @@ func (v *viewer) text(r *payload.Message) (text, format string) {
 
 func (v *viewer) decoded(r *payload.Message) (out []byte, format string, err error) {
 	if v.decode == "auto" {
-		return display.Detect(r)
+		return display.DetectWith(v.schemas, r)
 	}
-	decode, err := display.NewDecoder(v.decode, nil)
+	decode, err := display.NewDecoder(v.decode, v.mappings)
 	if err == nil {
 		out, err = decode(r)
 	}

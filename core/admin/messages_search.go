@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload/display"
 )
 
 // Limits of one search. Its result has a cursor from which the next search continues.
@@ -40,6 +42,7 @@ type MessageQuery struct {
 	Decode     string // a decoder of package display, "text", "hex", or "raw" for the whole value as it is stored
 	ValueBytes int    // values are truncated to this length
 	Indent     bool
+	Schemas    display.Schemas // decodes records that name a schema; may be nil
 }
 
 // FoundMessages are ordered by timestamp: ascending if the query has From, otherwise descending.
@@ -82,6 +85,7 @@ func (c *Client) SearchMessages(ctx context.Context, q MessageQuery) (out FoundM
 		MessageQuery: q, reader: topicReader{Client: c, topic: q.Topic}, started: time.Now(),
 		view: viewer{topic: q.Topic, decode: q.Decode, bytes: q.ValueBytes, indent: q.Indent},
 	}
+	s.view.useSchemas(ctx, q.Schemas)
 	if out.Omitted, err = s.open(ctx); err == nil {
 		out.Stopped, err = s.run(ctx)
 	}
@@ -270,7 +274,7 @@ func (s *search) add(r *offsetRange, matches []Message) {
 
 func (s *search) accepts(r fetchedRecord) bool {
 	text := []byte(s.Contains)
-	return (s.Key == "" || string(r.Key) == s.Key) && (bytes.Contains(r.Value, text) || bytes.Contains(r.Key, text))
+	return (s.Key == "" || s.view.hasKey(r, s.Key)) && (bytes.Contains(r.Value, text) || bytes.Contains(r.Key, text))
 }
 
 // merge orders the matches by timestamp. It keeps the order within each partition, so that a cursor can resume it.

@@ -39,13 +39,16 @@ func NewDecoder(name string, mappings *decode.Source) (Decoder, error) {
 			mappings.Decoder().Decode(m, &result)
 			return Marshal(ResultOf(&result))
 		}, nil
+	case "schema":
+		return schemaDecoder(SchemasOf(mappings))
 	case "auto":
+		schemas := SchemasOf(mappings)
 		return func(m *payload.Message) ([]byte, error) {
-			out, _, err := Detect(m)
+			out, _, err := DetectWith(schemas, m)
 			return out, err
 		}, nil
 	}
-	return nil, fmt.Errorf("invalid --decode %q: use readings, cbor, senml, json or auto", name)
+	return nil, fmt.Errorf("invalid --decode %q: use readings, cbor, senml, json, schema or auto", name)
 }
 
 func compactJSON(m *payload.Message) ([]byte, error) {

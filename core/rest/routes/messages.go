@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"sluice/core/admin"
+	"sluice/core/payload/framed"
 	"sluice/core/rest/api"
 )
 
@@ -26,12 +27,15 @@ var searchParameters = []api.Parameter{
 	{Name: "more", Text: "continue a search: the field more of its previous response", Default: ""},
 }
 
-func messageRoutes() []api.Route {
+func messageRoutes(node Node) []api.Route {
 	running := make(chan struct{}, searchesMax)
 	search := func(ctx context.Context, c call) (out admin.FoundMessages, err error) {
 		query, err := messageQuery(c)
 		if err != nil {
 			return out, err
+		}
+		if node.Schemas != nil {
+			query.Schemas = framed.New(schemaSource{node, c.Call})
 		}
 		select {
 		case running <- struct{}{}:

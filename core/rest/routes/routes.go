@@ -14,7 +14,7 @@ import (
 // All returns the routes below api.Prefix.
 func All[G admin.Gateway](node Node, fleet admin.Fleet[G]) []api.Route {
 	return slices.Concat(
-		clusterRoutes(node), topicRoutes, configRoutes, messageRoutes(), groupRoutes, transactionRoutes, userRoutes,
+		clusterRoutes(node), topicRoutes, configRoutes, messageRoutes(node), groupRoutes, transactionRoutes, userRoutes,
 		aclRoutes, quotaRoutes, gatewayRoutes(fleet), schemaRoutes(node),
 	)
 }

@@ -14,6 +14,7 @@ import (
 
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
@@ -21,6 +22,8 @@ import (
 
 // replay evaluates rules over past records and collects the resulting changes.
 type replay struct {
+	schemas *registry.Decoding // for readTopic
+
 	engines map[string]*stream.Engine // by topic
 	newest  map[string]int64          // the time of each topic's newest record, in ms
 	began   time.Time                 // of reading the topics; zero for a file, which ends with its last row
@@ -110,6 +113,9 @@ func (r *replay) readTopic(
 			return err
 		}
 		for record := merger.Pop(time.Now()); record != nil; record = merger.Pop(time.Now()) {
+			if err := r.schemas.Await(record, func() {}); err != nil {
+				return err
+			}
 			if !record.Attrs.IsControl() {
 				r.add(topic, stream.RecordOf(record, time.Now().UnixMilli()))
 			}

@@ -12,6 +12,7 @@ import (
 
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
 	"sluice/firmware-sim/recording"
 )
@@ -42,6 +43,7 @@ func testCommand() *cobra.Command {
 	f.StringVar(&o.from, "from", "earliest", "start position: earliest, an offset, a time, or an age such as -7d")
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.BoolVar(&o.french, "french", false, frenchUsage)
+	registry.AddFlag(c)
 	o.csvFormat = recording.AddFlags(f)
 	return c
 }
@@ -70,7 +72,9 @@ func (o *testOptions) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return err
 	}
-	r := newReplay(rules, mappings.Decoder())
+	schemas := registry.NewDecoding(c, &o.Connection, mappings)
+	r := newReplay(rules, schemas.Mappings.Decoder())
+	r.schemas = schemas
 	if o.csv != "" {
 		err = r.readCSV(o.csv, format, rules, c.ErrOrStderr())
 	} else {

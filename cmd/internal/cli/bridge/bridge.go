@@ -29,7 +29,11 @@ func Command() *cobra.Command {
 	f.StringVar(&flags.Alerts.File, "alerts", "", "file with alert rules and notification targets")
 	f.StringVar(&flags.Mappings, "mappings", "", cli.MappingsUsage)
 	f.StringVar(&flags.Readings.Topic, "readings-topic", "",
-		"topic to which all readings are written as flat JSON (default: none)")
+		"topic to which all readings are written (default: none)")
+	f.StringVar(&flags.Readings.Format, "readings-format", flags.Readings.Format,
+		"format of the readings topic: json, or avro with a registered schema")
+	f.StringSliceVar(&flags.SchemaRegistry.URLs, "registry", nil,
+		"URLs of the schema registry, for decoding Avro, Protobuf and JSON Schema records (default: none)")
 	f.StringVar(&flags.PIDFile, "pid-file", flags.PIDFile, "file to write the process id to")
 	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "log level: debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -57,6 +61,8 @@ func override(c *cobra.Command, config, flags *bridge.Config) {
 	cli.Override(c, "alerts", &config.Alerts.File, flags.Alerts.File)
 	cli.Override(c, "mappings", &config.Mappings, flags.Mappings)
 	cli.Override(c, "readings-topic", &config.Readings.Topic, flags.Readings.Topic)
+	cli.Override(c, "readings-format", &config.Readings.Format, flags.Readings.Format)
+	cli.Override(c, "registry", &config.SchemaRegistry.URLs, flags.SchemaRegistry.URLs)
 	cli.Override(c, "pid-file", &config.PIDFile, flags.PIDFile)
 	cli.Override(c, "log-level", &config.Log.Level, flags.Log.Level)
 }

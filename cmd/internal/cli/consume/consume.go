@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/display"
@@ -64,7 +65,9 @@ func Command() *cobra.Command {
 	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", "delimiter after each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print NULL for a null key or value")
 	f.StringVar(&o.decode, "decode", "", "show values as JSON: readings (as the bridge decodes them), cbor, "+
-		"senml (with full names and times), json (for -o json), or auto to detect the format")
+		"senml (with full names and times), json (for -o json), schema (Avro, Protobuf or JSON with a registered "+
+		"schema), or auto to detect the format")
+	registry.AddFlag(c)
 	f.StringVar(&o.mappings, "mappings", "", "mappings file for --decode readings (default: only the built-in profiles)")
 	f.BoolVar(&o.committed, "read-committed", false, "omit records of open and aborted transactions")
 	f.StringVar(&o.until, "until", "", "exit before this position")
@@ -133,6 +136,11 @@ func (o *options) consumer(c *cobra.Command, topics []string) (*consumer, error)
 	if err != nil {
 		return nil, err
 	}
+	if o.decode == "auto" || o.decode == "schema" || o.decode == "readings" {
+		r.schemas = registry.NewDecoding(c, &o.Connection, mappings)
+		r.schemas.Required = r.schemas.Required || o.decode == "schema"
+		r.schemas.Patient, mappings = r.until == nil && o.count == 0, r.schemas.Mappings
+	}
 	decode, err := display.NewDecoder(o.decode, mappings)
 	if err != nil {
 		return nil, err
@@ -140,7 +148,7 @@ func (o *options) consumer(c *cobra.Command, topics []string) (*consumer, error)
 	w := c.OutOrStdout()
 	r.out = &recordPrinter{
 		w: bufio.NewWriter(w), format: o.pieces(), json: cli.WantsJSON(c), terminal: cli.IsTerminal(w),
-		decode: decode, failed: r.notDecoded,
+		decode: decode, failed: r.notDecoded, schemas: display.SchemasOf(mappings),
 	}
 	if o.null {
 		r.out.null = "NULL"

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
 	"sluice/core/payload/display"
 )
@@ -24,6 +25,8 @@ import (
 // consumer is one run of the command. One goroutine prints records. Another monitors the topics (monitor.go): it starts
 // partitions, and detects missing leaders and recreated topics.
 type consumer struct {
+	schemas *registry.Decoding // nil unless --decode may need the registry
+
 	*options
 	c          *cobra.Command
 	names      []string
@@ -190,9 +193,13 @@ func (r *consumer) wakeWith(wake context.CancelFunc) {
 // print prints records, and marks them for commit once they are flushed.
 func (r *consumer) print(fetches kgo.Fetches, printed *int64) (enough bool, err error) {
 	var marked []*kgo.Record
+	var unavailable error
 	for record := range fetches.RecordsAll() {
 		if r.past(record) {
 			continue
+		}
+		if unavailable = r.awaitSchemas(record); unavailable != nil {
+			break
 		}
 		marked = append(marked, record)
 		if record.Attrs.IsControl() {
@@ -214,7 +221,18 @@ func (r *consumer) print(fetches kgo.Fetches, printed *int64) (enough bool, err 
 		return true, fmt.Errorf("print: %w", err)
 	}
 	r.client.MarkCommitRecords(marked...)
-	return enough, nil
+	if unavailable != nil && r.c.Context().Err() == nil {
+		return true, unavailable
+	}
+	return enough || unavailable != nil, nil
+}
+
+// awaitSchemas waits until a record can be decoded. The records before it are printed first.
+func (r *consumer) awaitSchemas(record *kgo.Record) error {
+	if r.schemas == nil {
+		return nil
+	}
+	return r.schemas.Await(record, func() { _ = r.out.w.Flush() }) // the error recurs at the next Flush
 }
 
 // past reports whether a record is beyond the requested range, and records the partition's progress.

@@ -21,6 +21,7 @@ type recordPrinter struct {
 	null     string // for a key or value that is null
 	terminal bool   // text of records must not control it
 	decode   display.Decoder
+	schemas  display.Schemas                // decodes keys; may be nil
 	failed   func(r *kgo.Record, err error) // called for values that decode rejects
 }
 
@@ -47,7 +48,7 @@ func (p *recordPrinter) field(verb byte, r *kgo.Record) {
 	case 'o':
 		fmt.Fprint(p.w, r.Offset)
 	case 'k':
-		p.text(r.Key)
+		p.text(p.key(r))
 	case 's':
 		if decoded, ok := p.decoded(r); ok {
 			p.text(decoded)
@@ -92,6 +93,15 @@ func (p *recordPrinter) text(b []byte) {
 	p.w.Write(b)
 }
 
+// key returns a record's key, decoded if it names a schema.
+func (p *recordPrinter) key(r *kgo.Record) []byte {
+	if p.schemas == nil {
+		return r.Key
+	}
+	m := bridgereading.MessageOf(r)
+	return p.schemas.KeyText(&m)
+}
+
 // decoded returns a value as JSON if --decode is given and succeeds.
 func (p *recordPrinter) decoded(r *kgo.Record) ([]byte, bool) {
 	if p.decode == nil || r.Value == nil {
@@ -132,7 +142,7 @@ func (p *recordPrinter) printJSON(r *kgo.Record) {
 		at := display.ClampTime(r.Timestamp.UTC())
 		out.Timestamp = &at
 	}
-	out.Key, out.KeyB64 = display.TextOrBytes(r.Key)
+	out.Key, out.KeyB64 = display.TextOrBytes(p.key(r))
 	if decoded, ok := p.decoded(r); ok {
 		out.Value = json.RawMessage(decoded)
 	} else {

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +74,9 @@ func Command() *cobra.Command {
 	f.StringVar(&o.bridge.Mappings, "mappings", "",
 		"mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
 	f.StringVar(&o.bridge.Readings.Topic, "readings-topic", readingtopic.StandardTopic,
-		"topic to which all readings are written as flat JSON; empty for none")
+		"topic to which all readings are written; empty for none")
+	f.StringVar(&o.bridge.Readings.Format, "readings-format", o.bridge.Readings.Format,
+		"format of the readings topic: json, or avro with a registered schema")
 	// At level info, the log would push the addresses off the screen.
 	f.StringVar(&o.log.Level, "log-level", "warn", "log level: debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -97,6 +100,9 @@ func (o *options) complete() error {
 
 	o.bridge.Data = filepath.Join(o.data, "bridge")
 	o.bridge.Core = []string{o.core.Kafka}
+	if listen := o.core.SchemaRegistry.Listen; listen != "" && !strings.HasSuffix(listen, ":0") {
+		o.bridge.SchemaRegistry.URLs = []string{"http://" + listen}
+	}
 	o.bridge.Readings.TopicConfigs = readingsTopicConfigs
 	if o.scenario == "" {
 		o.bridge.Dashboard.DefaultMap = exampleMap

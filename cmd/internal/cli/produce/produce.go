@@ -24,6 +24,8 @@ type produce struct {
 	null      bool
 	whole     bool
 	delimiter string
+
+	keys, values encoder
 }
 
 // Command returns `sluice produce`.
@@ -34,6 +36,7 @@ func Command() *cobra.Command {
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Example: "  echo 21.5 | sluice produce readings -k sensor-7\n" +
 			"  printf 'a:1\\nb:2\\n' | sluice produce readings -K :\n" +
+			`  echo '{"device":"a","celsius":21.5}' | sluice produce climate --schema latest` + "\n" +
 			`  echo '{"key":"a","value":"1","headers":{"unit":"C"}}' | sluice produce readings --json`,
 		RunE: o.run,
 	}
@@ -51,6 +54,7 @@ func Command() *cobra.Command {
 	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", `record delimiter in the input, such as \0`)
 	f.BoolVarP(&o.null, "null", "Z", false, "send empty values as null (tombstones)")
 	f.BoolVar(&o.whole, "whole", false, "send each file as one record")
+	o.addSchemaFlags(c)
 	return c
 }
 
@@ -72,6 +76,9 @@ func (o *produce) run(c *cobra.Command, list []string) error {
 	}
 	o.separator, o.delimiter = cli.Unescape(o.separator), cli.Unescape(o.delimiter)
 	o.byKey = o.partition < 0 && c.Flags().Changed("partition")
+	if err := o.openSchemas(c, list[0]); err != nil {
+		return err
+	}
 	s := &sender{produce: o, c: c, headers: headers, options: options, sent: Produced{Topic: list[0]}}
 	defer s.close()
 	if err := s.open(); err != nil {

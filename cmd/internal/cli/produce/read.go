@@ -40,7 +40,7 @@ func (p inputPosition) String() string {
 }
 
 func (o *produce) read(c *cobra.Command, files []string, each func(*kgo.Record, inputPosition) error) error {
-	if len(files) == 0 {
+	if each = o.encoding(each); len(files) == 0 {
 		return o.readOne(c.InOrStdin(), "", each)
 	}
 	for _, name := range files {

@@ -18,6 +18,7 @@ import (
 	bridgereading "sluice/bridge/reading"
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/cli/consume"
+	"sluice/cmd/internal/cli/registry"
 	"sluice/core/hint"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
@@ -60,6 +61,7 @@ func testCommand() *cobra.Command {
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "record header of the sample, as name=value")
 	f.IntVarP(&o.count, "count", "n", 10, "number of records to show")
 	f.StringVar(&o.from, "from", "-10000", "start position in each partition, as for consume --from")
+	registry.AddFlag(c)
 	return c
 }
 
@@ -77,10 +79,14 @@ func (o *testOptions) run(c *cobra.Command, topic []string) error {
 	if err != nil {
 		return err
 	}
-	decoder := bridgereading.Decoder{Mappings: source, Explain: true}
+	schemas := registry.NewDecoding(c, &o.Connection, source)
+	decoder := bridgereading.Decoder{Mappings: schemas.Mappings, Explain: true}
 	var all []testedMessage
 	failed := 0
 	for _, r := range records {
+		if err := schemas.Await(r, func() {}); err != nil {
+			return err
+		}
 		_, result := decoder.Decode(r)
 		t := testedOf(r, result)
 		if all = append(all, t); result.Err != nil {

@@ -94,7 +94,8 @@ export async function messageView(place) {
   const headers = m.headers.length ? card(word("headers"), [], facts(m.headers.map((h) => [h.name, h.value ?? h.valueBase64 ?? word("nullValue")]))) : null;
   const whole = m.cut ? button(word("whole", { b: bytes(m.valueBytes) }), () => place.go({ ...place.query, bytes: 64 << 20 })) : null;
   const badge = transactionBadge(m), notice = badge && el("p", {}, badge, " ", badge.title);
-  return [topicHead(topic, "messages"), card(`${topic} ${partition}:${offset}`, neighbours, notice, figures),
+  const undecoded = m.schemaError ? el("p", {}, word("notDecoded"), " ", m.schemaError) : null;
+  return [topicHead(topic, "messages"), card(`${topic} ${partition}:${offset}`, neighbours, notice, undecoded, figures),
     card(word("value"), [format], el("pre", { class: "value", tabindex: 0 }, m.value === null ? word("nullValue") : m.value), whole), headers].filter((n) => n !== null);
 }
 
