@@ -46,10 +46,11 @@ type Gateway struct {
 	logger *slog.Logger
 	lock   io.Closer
 
-	formatFinal func() bool
-	exposition  func(written []byte) []byte
-	tokens      device.Tokens
-	listen      listener.Func
+	formatFinal  func() bool
+	formatAllows func(version int) bool
+	exposition   func(written []byte) []byte
+	tokens       device.Tokens
+	listen       listener.Func
 
 	clock    *clock.Clock
 	buffer   *buffer.Buffer
@@ -77,6 +78,8 @@ type Options struct {
 	// FormatFinal says whether formats may be written that the release before this one cannot read. It turns true while the gateway
 	// runs, and never false again. Nil: they may.
 	FormatFinal func() bool
+	// FormatAllows is like FormatFinal, which covers version 2 of the formats, for any version. Nil: all are allowed.
+	FormatAllows func(version int) bool
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 	// Tokens checks those that devices show in place of a password. Nil: none are taken.
@@ -101,6 +104,9 @@ func Open(c Config, o Options) (*Gateway, error) {
 	if o.FormatFinal == nil {
 		o.FormatFinal = func() bool { return true }
 	}
+	if o.FormatAllows == nil {
+		o.FormatAllows = func(int) bool { return true }
+	}
 	g, err := tryOpen(c, o)
 	if errors.Is(err, commitlog.ErrCorrupt) { // the buffer has noted it, and mends it now
 		g, err = tryOpen(c, o)
@@ -110,7 +116,7 @@ func Open(c Config, o Options) (*Gateway, error) {
 
 func tryOpen(c Config, o Options) (*Gateway, error) {
 	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition,
-		tokens: o.Tokens, listen: o.Listen, machine: o.Machine, ready: make(chan struct{})}
+		formatAllows: o.FormatAllows, tokens: o.Tokens, listen: o.Listen, machine: o.Machine, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err
@@ -140,6 +146,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	}
 	if g.devices, err = device.Open(device.Options{
 		Config: g.config.Devices, Store: device.StoreIn(dir), Users: g.config.Users, Anonymous: g.config.anonymous(), OnlyAlone: g.config.AllowAnonymous == nil,
+		Now:    g.clock.Earliest,
 		Tokens: g.tokens, Authorities: g.config.MQTT.TLS.ClientCA, Logger: g.logger.With("component", "devices"),
 	}); err != nil {
 		return err
@@ -149,6 +156,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 		return err
 	}
 	g.refusals = rejected.New(g.logger.With("component", "devices"))
+	if secure != nil {
+		g.refusals.Hint = mqtt.HandshakeHint(secure, g.config.MQTT.TLS.Legacy)
+	}
 	if g.journal, err = ingest.OpenJournal(fs, filepath.Join(dir, "journal.position"), g.buffer, g.logger.With("component", "journal")); err != nil {
 		return err
 	}
@@ -163,7 +173,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	parts = append(parts, twoWay...)
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
-		FormatFinal: g.formatFinal, Refusals: g.refusals, Listen: g.listen,
+		FormatFinal: g.formatFinal, FormatAllows: g.formatAllows, Refusals: g.refusals, Listen: g.listen,
 		Presence: g.presence, Commands: g.commands,
 	}); err != nil {
 		return err
@@ -174,6 +184,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	}); err != nil {
 		return err
 	}
+	g.serveSessions()
 	g.http.Show(Component{Name: "buffer", Part: g.buffer})
 	g.http.Show(Component{Name: "clock", Part: g.clock})
 	g.http.Show(Component{Name: "mqtt", Part: g.mqtt})

@@ -210,10 +210,12 @@ func TestCredentials(t *testing.T) {
 		for _, c := range []struct {
 			what, user, password string
 			certificate          *tls.Certificate
-			code                 byte // 0xFE: there is no answer, as TLS does not come about
+			code                 byte
 		}{
-			{"right certificate", "", "", ptr(good["good"]), 0}, {"revoked certificate", "", "", ptr(good["gone"]), 5}, {"expired certificate", "", "", ptr(old["old"]), 0xFE},
-			{"certificate of somebody else", "", "", &stranger, 0xFE}, {"certificate of another name", "person", "x", ptr(good["good"]), 4},
+			{"right certificate", "", "", ptr(good["good"]), 0}, {"revoked certificate", "", "", ptr(good["gone"]), 5},
+			{"expired certificate", "", "", ptr(old["old"]), 4},
+			{"certificate of somebody else", "", "", &stranger, 4},
+			{"certificate of another name", "person", "x", ptr(good["good"]), 4},
 			{"right password", "person", "sesame", nil, 0}, {"wrong password", "person", "open", nil, 4}, {"revoked password", "left", "sesame", nil, 5},
 			{"unknown name", "nobody", "sesame", nil, 4}, {"nothing", "", "", nil, 4},
 		} {
@@ -223,7 +225,7 @@ func TestCredentials(t *testing.T) {
 				conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.certificate, nil } // also one that the gateway does not ask for
 			}
 			_, code, err := connected(t, options(broker, c.what, conf).SetUsername(c.user).SetPassword(c.password))
-			if code != c.code && (c.code != 0xFE || err == nil || code == 4 || code == 5) {
+			if code != c.code || code == 0 && err != nil {
 				t.Errorf("%s, %s: code %d, %v", broker, c.what, code, err)
 			}
 		}

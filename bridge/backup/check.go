@@ -23,11 +23,12 @@ type CheckResult struct {
 	Missing []string `json:"missing,omitempty"` // ranges that a complete backup needs
 }
 
-// ownFiles has the names of the files that backups write, by directory. The last two are those of edge/backup.
+// ownFiles has the names of the files that backups write, by directory. The last three are those of edge/backup.
 var ownFiles = map[string]*regexp.Regexp{
 	statesDir:   stateName,
 	topicsDir:   spanPattern,
 	"snapshots": regexp.MustCompile(`^snapshots/` + timePattern + sumPattern),
+	"devices":   regexp.MustCompile(`^devices/` + timePattern + sumPattern),
 	"chunks":    regexp.MustCompile(`^chunks/c` + sumPattern),
 }
 

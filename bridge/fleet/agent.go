@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/client"
 	"sluice/core/wait"
 )
 
@@ -97,6 +98,9 @@ type AgentStatus struct {
 	ClockOffset  *int64        // ms ahead of the cluster; nil if unknown
 	LinkError    string        // of the last exchange
 	Sent, Failed int64
+	// Rejected is why the cluster did not authenticate the gateway at RejectedAt; "" after a successful exchange.
+	Rejected   string
+	RejectedAt time.Time
 }
 
 // NewAgent returns the agent of the gateway with the given name and id. remote may be nil.
@@ -158,6 +162,11 @@ func (a *Agent) step(ctx context.Context) time.Duration {
 		a.metadata = a.metadata.Stale()
 	}
 	newer, err := a.contact(ctx, report)
+	if err == nil {
+		a.updateStatus(func(s *AgentStatus) { s.Rejected = "" })
+	} else if client.IsRejected(err) {
+		a.updateStatus(func(s *AgentStatus) { s.Rejected, s.RejectedAt = err.Error(), time.Now() })
+	}
 	switch {
 	case ctx.Err() != nil:
 		return 0

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -61,6 +62,45 @@ func (r Rollout) Publish(ctx context.Context, s *Session, configTopic string, ke
 	signed := Sign(key, r.To, NextRevision(time.Now(), last), r.Config)
 	_, err = s.Put(ctx, topic, r.To, signed.Encode())
 	return signed.Revision, err
+}
+
+// Replaced returns the configurations that the rollout will replace although they have another addressee: those for
+// single gateways if it is for all, and the one for all if it is for a single gateway.
+func (r Rollout) Replaced(
+	ctx context.Context, s *Session, configTopic string, key ed25519.PublicKey,
+) ([]Signed, error) {
+	topic, err := s.Have(ctx, configTopic)
+	if err != nil {
+		return nil, err
+	}
+	latest, err := s.Latest(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	var sent []Signed
+	for _, e := range latest {
+		if signed, err := DecodeSigned(e.Value); err == nil && signed.Verify(key) == nil {
+			sent = append(sent, signed)
+		}
+	}
+	return r.replaced(sent), nil
+}
+
+func (r Rollout) replaced(sent []Signed) (replaced []Signed) {
+	covers := func(wide, narrow string) bool {
+		return wide == Everybody || wide == narrow || strings.HasPrefix(narrow, wide+"/")
+	}
+	for _, old := range sent {
+		superseded := slices.ContainsFunc(sent, func(s Signed) bool {
+			return s.Revision > old.Revision && (covers(s.To, old.To) || covers(s.To, r.To))
+		})
+		overlaps := covers(r.To, old.To) || covers(old.To, r.To)
+		if old.To != r.To && overlaps && !superseded && strings.TrimSpace(old.Config) != "" {
+			replaced = append(replaced, old)
+		}
+	}
+	slices.SortFunc(replaced, func(a, b Signed) int { return strings.Compare(a.To, b.To) })
+	return replaced
 }
 
 // Outcome is what one gateway has done with a revision.

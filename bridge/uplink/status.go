@@ -17,12 +17,16 @@ type Status struct {
 	ProducerID int64     `json:"producer_id"`
 	Confirmed  int64     `json:"confirmed_offset"` // of the buffer: everything below is in the core
 	Synced     int64     `json:"buffer_end"`
-	Backlog    int64     `json:"backlog_records"` // between the two, the gateway's own records included
+	Backlog    int64     `json:"backlog_records"` // records for the core between the two
 	OpenRounds int       `json:"open_rounds"`
 	Partitions int       `json:"partitions"`
 	Error      string    `json:"error,omitempty"` // the last one, cleared by the next success
 	Alarm      string    `json:"alarm,omitempty"` // what a person has to look at; stays
 	AlarmTime  time.Time `json:"alarm_time,omitzero"`
+
+	// Rejected is why the cluster does not authenticate the gateway. It stays until the cluster responds again.
+	Rejected string    `json:"rejected,omitempty"`
+	Reached  time.Time `json:"-"` // when the cluster last responded
 
 	BacklogBytes  int64           `json:"backlog_bytes"`                // on disk, not sent yet
 	OldestSeconds float64         `json:"oldest_seconds"`               // how long the oldest record waits that is not in the core; 0 = none waits
@@ -52,6 +56,7 @@ type LaneStatus struct {
 	OldestSeconds float64 `json:"oldest_seconds"`
 
 	confirmed int64
+	birth     int64 // its records before this offset are sent by the default lane
 }
 
 // BlockedStatus is what waits for a partition that takes nothing.
@@ -117,19 +122,55 @@ func (u *Uplink) WritePrometheus(w io.Writer) {
 // Status may be called from anywhere.
 func (u *Uplink) Status() Status {
 	u.mu.Lock()
-	defer u.mu.Unlock()
 	s := u.status
+	u.mu.Unlock()
 	s.Synced = u.buffer.Synced()
-	s.Backlog = max(0, s.Synced-s.Confirmed)
 	s.PossiblyTwice, s.DeadLetters = int64(u.m.possiblyTwice.Get()), int64(u.m.deadLetters.Get())
 	s.Lanes = slices.Clone(s.Lanes)
+	u.countBacklog(&s)
 	for i := range s.Lanes {
-		l := &s.Lanes[i]
-		l.Backlog = max(0, s.Synced-l.confirmed)
-		l.BacklogBytes, l.OldestSeconds = waiting(u.buffer.Log(), l.confirmed, s.Synced)
-		s.BacklogBytes, s.OldestSeconds = max(s.BacklogBytes, l.BacklogBytes), max(s.OldestSeconds, l.OldestSeconds)
+		if l := &s.Lanes[i]; l.Backlog > 0 {
+			l.BacklogBytes, l.OldestSeconds = waiting(u.buffer.Log(), l.confirmed, s.Synced)
+			s.BacklogBytes, s.OldestSeconds = max(s.BacklogBytes, l.BacklogBytes), max(s.OldestSeconds, l.OldestSeconds)
+		}
 	}
 	return s
+}
+
+// countingBuffer is a Buffer that distinguishes records for the core from the gateway's own.
+type countingBuffer interface {
+	// Unsent returns the number of records for the core from an offset on, by the lane that they name.
+	Unsent(from int64) map[string]int64
+}
+
+// countBacklog sets the number of waiting records, in total and for each lane.
+func (u *Uplink) countBacklog(s *Status) {
+	b, ok := u.buffer.(countingBuffer)
+	main := slices.IndexFunc(s.Lanes, func(l LaneStatus) bool { return l.Name == DefaultLane })
+	if !ok || main < 0 {
+		s.Backlog = max(0, s.Synced-s.Confirmed)
+		for i := range s.Lanes {
+			s.Lanes[i].Backlog = max(0, s.Synced-s.Lanes[i].confirmed)
+		}
+		return
+	}
+	from := s.Lanes[main].confirmed
+	rest := b.Unsent(from)
+	for i := range s.Lanes {
+		if l := &s.Lanes[i]; i != main {
+			l.Backlog = b.Unsent(max(l.confirmed, l.birth))[l.Name]
+			s.Backlog += l.Backlog
+			if l.birth <= from {
+				delete(rest, l.Name)
+			} else {
+				rest[l.Name] = max(0, rest[l.Name]-b.Unsent(l.birth)[l.Name])
+			}
+		}
+	}
+	for _, n := range rest {
+		s.Lanes[main].Backlog += n
+		s.Backlog += n
+	}
 }
 
 // waiting measures what a log holds from an offset on: its size, and how old the batch there is, by the newest time in it.
@@ -152,7 +193,8 @@ func (u *Uplink) publish() {
 	for _, l := range u.lanes {
 		if l.aside == nil {
 			confirmed = min(confirmed, l.confirmed())
-			lanes = append(lanes, LaneStatus{Name: laneName(l.name), ProducerID: l.producerID, confirmed: l.confirmed()})
+			lanes = append(lanes, LaneStatus{Name: laneName(l.name), ProducerID: l.producerID,
+				confirmed: l.confirmed(), birth: l.birth})
 		}
 		open += l.openRounds()
 		partitions += len(l.parts)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/bridge/client"
 )
 
 // topicInfo is what the cluster says of a topic. A topic that cannot exist has impossible set.
@@ -56,11 +58,21 @@ func (u *Uplink) unreachable(err error) {
 	u.offline = true
 	u.m.errors.Inc()
 	u.setError("cannot reach the cluster: " + err.Error())
+	if client.IsRejected(err) {
+		u.mu.Lock()
+		u.status.Rejected = err.Error()
+		u.mu.Unlock()
+	}
 	u.warn("unreachable", "uplink cannot reach the cluster", "brokers", u.o.Brokers, "err", err)
 }
 
 // reachable notes that the cluster has answered something.
-func (u *Uplink) reachable() { u.offline = false }
+func (u *Uplink) reachable() {
+	u.offline = false
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.status.Rejected, u.status.Reached = "", time.Now()
+}
 
 // learn takes what metadata says of one topic.
 func (u *Uplink) learn(t *kmsg.MetadataResponseTopic) {

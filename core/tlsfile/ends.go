@@ -55,6 +55,39 @@ func (e *Ends) list() []end {
 	return out
 }
 
+// renewWithin is how long before its expiry a certificate raises an alarm.
+const renewWithin = 30 * 24 * time.Hour
+
+// RenewWithin returns how long before its expiry a certificate with the given validity period should have been
+// renewed. Automatic renewal usually happens when a third of the period is left, so it raises no alarm.
+func RenewWithin(validity time.Duration) time.Duration { return min(renewWithin, validity/4) }
+
+// Alarms describes the certificates that have expired or will expire soon, once per file.
+func (e *Ends) Alarms(now time.Time) (alarms []string) {
+	for _, end := range e.list() {
+		e.mu.Lock()
+		s := e.mu.sources[end.Use]
+		e.mu.Unlock()
+		within := renewWithin
+		if leaf := s.Certificate(); leaf != nil && leaf.NotAfter.Equal(end.End) {
+			within = RenewWithin(leaf.NotAfter.Sub(leaf.NotBefore))
+		}
+		if end.End.IsZero() || end.End.Sub(now) > within {
+			continue
+		}
+		verb := "expires"
+		if now.After(end.End) {
+			verb = "expired"
+		}
+		alarm := fmt.Sprintf("the certificate in %s %s at %s: replace it (`sluice init --renew` renews its own)",
+			end.File, verb, end.End.UTC().Format(time.RFC3339))
+		if !slices.Contains(alarms, alarm) {
+			alarms = append(alarms, alarm)
+		}
+	}
+	return alarms
+}
+
 // Status is what /status shows.
 func (e *Ends) Status() any { return e.list() }
 

@@ -201,7 +201,8 @@ func excluded(name string) bool {
 	if name == command.FileName { // a restored gateway must not send the commands that were waiting
 		return true
 	}
-	if slices.Contains([]string{"edge.lock", "spare", "format.finalize", "lost+found", stagingDir}, name) {
+	names := []string{"edge.lock", "admin.token", "spare", "format.finalize", "lost+found", stagingDir}
+	if slices.Contains(names, name) {
 		return true
 	}
 	return slices.Contains([]string{".tmp", ".slx", ".part", ".fill", ".filled", ".repair", ".stale", ".rewrite",

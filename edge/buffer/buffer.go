@@ -140,6 +140,9 @@ type Buffer struct {
 	failed    chan struct{}
 	damaged   int64 // records that were lost with a part of the disk, when it was opened
 
+	tally      tally
+	priorities priorities
+
 	fullTold time.Time // when the log last said that writes wait for space; owned by the committer
 
 	// Owned by the keeper.
@@ -179,6 +182,7 @@ func Open(o Options) (*Buffer, error) {
 	b.mu.open, b.mu.limit = newBatch(), min(queueBytesMin, o.QueueBytes)
 	b.synced.Store(log.End()) // what Open found is on disk: it synced what it kept
 	b.confirmed.Store(log.Start())
+	b.tally.uncounted = span{log.Start(), log.End()}
 	b.deliver = func([]any, int64) {}
 	b.metrics.observe(b)
 	return b, nil

@@ -99,6 +99,7 @@ func (b *Buffer) write(ctx context.Context, batches []*batch, out []byte) ([]byt
 		return out, fmt.Errorf("sync the buffer: %w", err)
 	}
 	b.written.Add(int64(len(out)))
+	b.tally.add(span{b.Synced(), end}, len(out), batches)
 	b.publish(end)
 	b.metrics.committed(records, len(out), begin)
 	return out, nil
@@ -134,7 +135,7 @@ func (b *Buffer) publish(end int64) {
 	b.synced.Store(end)
 	b.appended.Notify()
 	bytes := b.log.Bytes()
-	if b.o.BudgetBytes > 0 && bytes > b.o.BudgetBytes || b.written.Load() > b.slack.Load() {
+	if b.o.BudgetBytes > 0 && bytes > b.sharedBudget() || b.written.Load() > b.slack.Load() {
 		nudge(b.trim)
 	}
 	if b.o.WhenFull != Refuse && bytes > b.overrunAt.Load() {

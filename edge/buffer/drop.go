@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"sluice/core/commitlog"
@@ -25,11 +26,12 @@ const holdPatience = time.Second
 func (b *Buffer) shrink(ctx context.Context) {
 	for ctx.Err() == nil && b.log.Bytes() > b.limit() {
 		gave, err := false, error(nil)
+		protected := b.protectedLanes()
 		if b.o.WhenFull == Thin {
-			gave, err = b.thinNext()
+			gave, err = b.thinNext(protected)
 		}
 		if !gave && err == nil {
-			gave, err = b.dropNext()
+			gave, err = b.dropNext(protected)
 		}
 		if err != nil {
 			b.trouble("cannot free space in the buffer", err)
@@ -48,7 +50,7 @@ func (b *Buffer) dropAged(ctx context.Context) {
 		if len(segments) < 2 || !b.aged(segments[0]) {
 			return
 		}
-		gave, err := b.give(segments[0], newPick(causeOld, 0))
+		gave, err := b.give(segments[0], newPick(causeOld, 0), nil)
 		if err != nil {
 			b.trouble("cannot drop old messages", err)
 		}
@@ -72,17 +74,26 @@ func (b *Buffer) aged(s commitlog.SegmentInfo) bool {
 // remainder is what stays in a segment that has nothing more to give.
 type remainder struct {
 	planned span
-	untold  bool // messages or gap records for which new gap records would take more room
+	spared  []string // the priority lanes whose messages were kept
+	untold  bool     // messages or gap records for which new gap records would take more room
 }
 
+// final reports whether dropping the segment again would free nothing.
+func (r remainder) final(held span, protected []string) bool {
+	unprotected := func(lane string) bool { return !slices.Contains(protected, lane) }
+	return r.planned == held && !slices.ContainsFunc(r.spared, unprotected)
+}
+
+func (r remainder) empty() bool { return r.planned == span{} && !r.untold && len(r.spared) == 0 }
+
 // dropNext drops the messages of the oldest segment that has any which may go.
-func (b *Buffer) dropNext() (gave bool, err error) {
+func (b *Buffer) dropNext(protected []string) (gave bool, err error) {
 	segments := b.log.Segments()
 	for _, s := range segments[:max(len(segments)-1, 0)] {
-		if left, ok := b.bare[s.Base]; ok && left.planned == b.heldNow().and(span{s.Base, s.Next}) {
+		if left, ok := b.bare[s.Base]; ok && left.final(b.heldNow().and(span{s.Base, s.Next}), protected) {
 			continue
 		}
-		if gave, err = b.give(s, newPick(causeFull, 0)); gave || err != nil {
+		if gave, err = b.give(s, newPick(causeFull, 0), protected); gave || err != nil {
 			return gave, err
 		}
 	}
@@ -93,7 +104,7 @@ func (b *Buffer) dropNext() (gave bool, err error) {
 func (b *Buffer) passBare() {
 	segments := b.log.Segments()
 	for _, s := range segments[:max(len(segments)-1, 0)] {
-		if left, ok := b.bare[s.Base]; !ok || left != (remainder{}) || b.heldNow().and(span{s.Base, s.Next}) != (span{}) {
+		if left, ok := b.bare[s.Base]; !ok || !left.empty() || b.heldNow().and(span{s.Base, s.Next}) != (span{}) {
 			break
 		}
 		b.Confirm(s.Next) // dropped is done with, too
@@ -103,7 +114,7 @@ func (b *Buffer) passBare() {
 
 // thinNext thins out the next segment of the older half of the log. When it has come to the end of that it begins anew, so that the oldest part is the
 // thinnest; it is of no use any more when a whole pass has found nothing to take.
-func (b *Buffer) thinNext() (gave bool, err error) {
+func (b *Buffer) thinNext(protected []string) (gave bool, err error) {
 	for range 2 {
 		older := b.log.Bytes() / 2
 		for _, s := range b.log.Segments() {
@@ -114,7 +125,7 @@ func (b *Buffer) thinNext() (gave bool, err error) {
 				continue
 			}
 			b.thin.next = s.Next
-			if gave, err = b.give(s, b.thin.pick); gave || err != nil {
+			if gave, err = b.give(s, b.thin.pick, protected); gave || err != nil {
 				b.thin.gave = b.thin.gave || gave
 				return gave, err
 			}
@@ -190,13 +201,13 @@ func (b *Buffer) plans() (held span, planned int64) {
 // give takes the messages out of a closed segment that p does not keep, and the core does not have, after gap records that tell of them are on disk. It returns
 // false when there was nothing to take. A crash in between leaves both the records and the messages: the same gap may then be told twice, with the same offsets.
 //
-// What is planned stays, and so does what the gateway needs for its own recovery.
-func (b *Buffer) give(s commitlog.SegmentInfo, p *pick) (gave bool, err error) {
+// What is planned stays, and so do the protected lanes and what the gateway needs for its own recovery.
+func (b *Buffer) give(s commitlog.SegmentInfo, p *pick, protected []string) (gave bool, err error) {
 	g := newGaps(p.cause, p.every, s.Bytes)
 	all := span{s.Base, s.Next}
 	held, planned := b.plans()
 	held = held.and(all)
-	keep := b.keeper(p, g, held)
+	keep := b.keeper(p, g, held, protected)
 	thinned, err := b.log.Thin(s.Base, keep)
 	if err != nil {
 		return false, err
@@ -204,23 +215,25 @@ func (b *Buffer) give(s commitlog.SegmentInfo, p *pick) (gave bool, err error) {
 	told, err := g.entry(b.o.Gateway)
 	if gain := s.Bytes - thinned.New.Bytes - told.bytes(); err != nil || gain <= 0 || !b.lockUnless(all, held, planned) {
 		if gain <= 0 && p.every == 0 {
-			b.bare[s.Base] = remainder{planned: held, untold: len(g.byDevice) > 0}
+			b.bare[s.Base] = remainder{planned: held, spared: g.spared, untold: len(g.byDevice) > 0}
 		}
 		return false, errors.Join(err, thinned.Discard())
 	}
-	defer b.dropping.Unlock()
-	if err := b.tell(told); err != nil {
-		return false, errors.Join(err, thinned.Discard())
+	if err = b.tell(told); err == nil {
+		err = thinned.Commit()
+	} else {
+		err = errors.Join(err, thinned.Discard())
 	}
-	if err := thinned.Commit(); err != nil {
+	b.dropping.Unlock()
+	if err != nil {
 		return false, err
 	}
 	if p.every == 0 {
-		b.bare[s.Base] = remainder{planned: held}
+		b.bare[s.Base] = remainder{planned: held, spared: g.spared}
 	}
 	b.metrics.dropped.Add(int(g.messages))
 	b.warnOf(g)
-	return true, nil
+	return true, b.recount(all)
 }
 
 // warnEvery bounds the lines about what was given up, and about each kind of trouble: in a long outage, or on a full disk, they go on all the time.
@@ -244,7 +257,9 @@ func (b *Buffer) warnOf(g *gaps) {
 }
 
 // keeper decides which records of a segment stay, and counts the others in g.
-func (b *Buffer) keeper(p *pick, g *gaps, held span) func(offset, timestampMs int64, r record.Record) bool {
+func (b *Buffer) keeper(
+	p *pick, g *gaps, held span, protected []string,
+) func(offset, timestampMs int64, r record.Record) bool {
 	b.dropping.Lock()
 	passed := maps.Clone(b.passed)
 	b.dropping.Unlock()
@@ -258,6 +273,11 @@ func (b *Buffer) keeper(p *pick, g *gaps, held span) func(offset, timestampMs in
 			return true
 		case offset < confirmed || passed.has(laneOf(r), offset): // the core has it
 			return false
+		case slices.Contains(protected, laneOf(r)):
+			if !slices.Contains(g.spared, laneOf(r)) {
+				g.spared = append(g.spared, laneOf(r))
+			}
+			return true
 		case isGap(r):
 			g.addGap(topic, r)
 			return false

@@ -39,7 +39,8 @@ type gaps struct {
 	most     int
 	messages int64
 	byDevice map[gapKey]*Gap
-	err      error // the first record that could not be read
+	spared   []string // the protected lanes that have messages in the segment
+	err      error    // the first record that could not be read
 }
 
 func newGaps(cause string, every int, segmentBytes int64) *gaps {

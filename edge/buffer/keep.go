@@ -106,6 +106,9 @@ func (b *Buffer) keep(ctx context.Context) {
 	defer tick.Stop()
 	b.watchDisk()
 	for {
+		if b.countRecovered() {
+			nudge(b.trim)
+		}
 		b.look(ctx)
 		select {
 		case <-b.trim:
@@ -163,6 +166,7 @@ func (b *Buffer) removeBelow(offset int64) {
 		return
 	}
 	dropped := b.log.SetStart(start)
+	b.tally.forget(start)
 	if err := b.log.Unlink(dropped); err != nil {
 		b.trouble("cannot remove segments of the buffer", err)
 		return

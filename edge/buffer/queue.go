@@ -52,6 +52,7 @@ type batch struct {
 	notes    []byte
 	optional []byte
 	headers  []record.Header // scratch
+	usage    usage
 	locals   []any
 	acks     []ack
 	entries  int64
@@ -66,6 +67,7 @@ func newBatch() *batch {
 func (p *batch) reset() {
 	p.builder.Reset()
 	p.notes, p.optional, p.headers, p.acks = p.notes[:0], p.optional[:0], p.headers[:0], p.acks[:0]
+	p.usage = p.usage[:0]
 	clear(p.locals)
 	p.locals, p.entries, p.bytes = p.locals[:0], 0, 0
 }
@@ -75,6 +77,7 @@ func (p *batch) add(e *Entry) {
 		m := &e.Messages[i]
 		p.headers = appendHeaders(p.headers[:0], m.Topic, m.Headers)
 		p.builder.Add(m.TimestampMs, m.Key, m.Value, p.headers)
+		p.usage.addRecord(laneIn(m.Headers), m.Key, m.Value)
 	}
 	if e.Own != nil {
 		p.builder.Add(time.Now().UnixMilli(), []byte(e.OwnKey), e.Own, nil)
@@ -112,26 +115,23 @@ const entryOverheadBytes = 32
 // Put queues e and returns at once; its owner is told later. It returns Why for messages when they are refused, and
 // the error of the buffer when it works no more; then the owner is not told.
 func (b *Buffer) Put(e *Entry) error {
-	if len(e.Messages) > 0 {
-		if err := b.Admit(); err != nil {
+	for i := range e.Messages {
+		if err := b.AdmitLane(laneIn(e.Messages[i].Headers)); err != nil {
 			return err
 		}
 	}
 	return b.PutAdmitted(e)
 }
 
-// Admit returns Why, and counts the refusal.
-func (b *Buffer) Admit() error {
-	why := b.Why()
-	if why != nil {
-		b.metrics.refused.Inc()
-	}
-	return why
-}
+// Admit is AdmitLane for the default lane.
+func (b *Buffer) Admit() error { return b.AdmitLane(nil) }
 
 // PutAdmitted is Put for an entry that must not be refused any more. It fails only if the buffer has stopped or failed.
 func (b *Buffer) PutAdmitted(e *Entry) error {
 	size := e.bytes()
+	if b.Full() {
+		b.priorities.charge(e.Messages)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err := b.stateLocked(); err != nil {

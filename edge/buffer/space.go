@@ -46,6 +46,8 @@ var (
 type refusal struct {
 	cause string
 	err   error
+	// reserve is how much the priority lanes may still write, counted from when the buffer became full.
+	reserve int64
 }
 
 // disk is what the keeper knows of the disk.
@@ -208,13 +210,14 @@ func (b *Buffer) why() *refusal {
 	d := &b.disk
 	if d.low && (b.o.WhenFull == Refuse || d.free < b.enough()) {
 		if vfs.OutOfFiles(b.o.Dir) {
-			return &refusal{causeDisk, fmt.Errorf("%w: it has no free inodes (see df -i)", ErrDisk)}
+			return &refusal{causeDisk, fmt.Errorf("%w: it has no free inodes (see df -i)", ErrDisk), 0}
 		}
-		return &refusal{causeDisk, fmt.Errorf("%w (%d bytes)", ErrDisk, b.o.ReserveBytes)}
+		return &refusal{causeDisk, fmt.Errorf("%w (%d bytes)", ErrDisk, b.o.ReserveBytes), b.reserveWhenFull()}
 	}
 	if b.log.Bytes() > b.limit() {
 		return &refusal{causeBudget,
-			fmt.Errorf("%w: unconfirmed messages have reached buffer.budgetBytes (%d bytes)", ErrFull, b.o.BudgetBytes)}
+			fmt.Errorf("%w: unconfirmed messages have reached buffer.budgetBytes (%d bytes)", ErrFull, b.o.BudgetBytes),
+			b.reserveWhenFull()}
 	}
 	return nil
 }
@@ -223,7 +226,7 @@ func (b *Buffer) why() *refusal {
 func (b *Buffer) limit() int64 {
 	limit := int64(math.MaxInt64)
 	if b.o.BudgetBytes > 0 {
-		limit = b.o.BudgetBytes
+		limit = b.sharedBudget()
 	}
 	if b.disk.low && b.o.WhenFull != Refuse {
 		limit = min(limit, b.disk.most)
@@ -238,6 +241,7 @@ func (b *Buffer) refuse(r *refusal) {
 	case r != nil && (was == nil || was.cause != r.cause):
 		b.o.Logger.Warn("rejecting messages", "cause", r.err.Error(), "bytes", b.log.Bytes())
 	case r == nil && was != nil:
+		b.priorities.refill()
 		b.o.Logger.Info("accepting messages again", "was", was.err.Error())
 		b.mu.Lock()
 		defer b.mu.Unlock()

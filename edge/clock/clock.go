@@ -33,6 +33,8 @@ const (
 	erasMax = 1000
 	// noteEvery is how often the file is written while the clock is not set: after a power cut it is all that is known of that time.
 	noteEvery = time.Minute
+	// seenEvery is how often it is written otherwise, for Earliest.
+	seenEvery = 24 * time.Hour
 )
 
 // Set is the earliest time that a clock shows which was ever set.
@@ -87,6 +89,8 @@ type state struct {
 	Truth int64 `json:"truth_ms"`       // what Shift would be if the clock were right, since the last start of the machine
 	Known bool  `json:"known"`          // Truth means something
 	Core  bool  `json:"core,omitempty"` // the core told
+
+	Seen int64 `json:"seen_ms,omitempty"` // the last known time
 }
 
 // Options of Open.
@@ -153,6 +157,8 @@ func (c *Clock) Look(start, next, end int64) {
 		c.beginLocked(r, next, end)
 	case last.Unknown && r.Running-c.mu.noted >= noteEvery.Milliseconds():
 		last.Last = r.Wall
+	case c.mu.Known && r.Running+c.mu.Truth-c.mu.Seen >= seenEvery.Milliseconds() &&
+		r.Running-c.mu.noted >= noteEvery.Milliseconds():
 	default:
 		c.mu.shift = r.shift() // slewing is followed
 		return
@@ -210,6 +216,9 @@ func (c *Clock) correctLocked() {
 
 func (c *Clock) writeLocked(r Reading) {
 	c.mu.noted = r.Running
+	if c.mu.Known {
+		c.mu.Seen = r.Running + c.mu.Truth
+	}
 	data, err := json.Marshal(c.mu.state)
 	if err == nil {
 		err = vfs.WriteFile(c.o.FS, c.o.File, append(data, '\n'))
@@ -262,6 +271,17 @@ func (c *Clock) Now() time.Time {
 		return time.UnixMilli(r.Wall + add)
 	}
 	return time.UnixMilli(r.Wall)
+}
+
+// Earliest returns Now, and true, if the clock is set. Otherwise it returns the last time that the gateway recorded
+// with a set clock, which is a lower bound.
+func (c *Clock) Earliest() (t time.Time, known bool) {
+	if now := c.Now(); !now.Before(Set) {
+		return now, true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.UnixMilli(c.mu.Seen), false
 }
 
 // At corrects a time that the gateway gave to the message with that offset; false: nobody knows the time.

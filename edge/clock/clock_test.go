@@ -252,3 +252,15 @@ func TestTheFileStaysSmall(t *testing.T) {
 	}
 	b.start()
 }
+
+func TestEarliestAfterTheClockIsLost(t *testing.T) {
+	b := newBox(t, noon)
+	b.wait(2 * 24 * 3600)
+	b.take(1)
+	want := b.now.Wall
+	b.fs, b.now = b.fs.CrashClone(nil), Reading{100_000, 5000}
+	b.start()
+	if got, known := b.clock.Earliest(); known || got.UnixMilli() != want {
+		t.Errorf("got %d, %v; want %d, false", got.UnixMilli(), known, want)
+	}
+}

@@ -13,9 +13,6 @@ import (
 // ErrNotFound is returned when no device has the name.
 var ErrNotFound = errors.New("no device is named")
 
-// certificatesMax: a device has its certificate and the one before, so that it can renew it without being locked out.
-const certificatesMax = 2
-
 // Issuer gives certificates out, as part of a change of the store.
 type Issuer struct {
 	tx       *storeTx
@@ -38,14 +35,8 @@ func (a *authority) certify(d *Device, public crypto.PublicKey, now time.Time, l
 	if err != nil {
 		return nil, err
 	}
-	d.Certificates = newest(d.Certificates, certificateID(c))
-	d.Fingerprints = newest(d.Fingerprints, digestOf(c.Raw))
+	d.addCertificate(certificateID(c), digestOf(c.Raw), c.NotAfter.Unix())
 	return append(pemOf(c.Raw), a.pem()...), nil
-}
-
-// newest adds to a list of what counts, and leaves out what is too old.
-func newest(list []string, one string) []string {
-	return append(slices.Clone(list[max(0, len(list)-certificatesMax+1):]), one)
 }
 
 // IssueWithKey also makes the key, for a device that cannot make its own.
@@ -61,22 +52,23 @@ func (i Issuer) IssueWithKey(d *Device) (chain, key []byte, err error) {
 // Issue gives a device a certificate, and a key that was made for it.
 type Issue func(*Device) (chain, key []byte, err error)
 
-// Change says what a device becomes that somebody adds or changes.
+// Change says what a device becomes that somebody adds or changes. The ChangedMs of a new device is 0.
 type Change func(*Device, Issue) error
 
 // Apply returns the device after a change. before is what it was; the zero Device: it is new.
 func (change Change) Apply(name string, before Device, issue Issue) (Device, error) {
 	d := before
 	if d.Revoked { // it needs something new
-		d = Device{Rights: d.Rights, Limits: d.Limits}
+		d = Device{Rights: d.Rights, Limits: d.Limits, ChangedMs: d.ChangedMs}
 	}
-	d.Name, d.ChangedMs = name, time.Now().UnixMilli()
+	d.Name = name
 	if err := CheckName(name); err != nil {
 		return d, err
 	}
 	if err := change(&d, issue); err != nil {
 		return d, err
 	}
+	d.ChangedMs = time.Now().UnixMilli()
 	if err := d.Validate(); err != nil {
 		return d, fmt.Errorf("%q: %w", name, err)
 	}
@@ -232,7 +224,7 @@ func (d Device) Revoke() Device {
 	}
 	return Device{
 		Name: d.Name, Rights: d.Rights, Limits: d.Limits, Revoked: true, ChangedMs: time.Now().UnixMilli(), Fingerprints: d.Fingerprints,
-		Former: &credentials{d.Password, d.Certificates, d.Claim, d.Key},
+		Former: &credentials{d.Password, d.Certificates, d.Claim, d.Key}, Expires: d.Expires,
 	}
 }
 
@@ -259,6 +251,8 @@ type Listed struct {
 	Revoked      bool   `json:"revoked,omitempty"`
 	Password     bool   `json:"password"`
 	Certificates int    `json:"certificates"`
+	// Expires is the expiry of the certificate in use; zero if it is unknown.
+	Expires time.Time `json:"certificate_expires,omitzero"`
 	Rights
 	Limits  Limits    `json:"limits,omitzero"`
 	Changed time.Time `json:"changed"`
@@ -300,7 +294,7 @@ func (s Store) List() ([]Listed, error) {
 func (d *Device) Listed(fleet bool) Listed {
 	return Listed{
 		Name: d.Name, Fleet: fleet, Revoked: d.Revoked, Password: d.Password != "", Certificates: len(d.Certificates), Rights: d.Rights, Limits: d.Limits,
-		Changed: time.UnixMilli(d.ChangedMs).UTC(),
+		Changed: time.UnixMilli(d.ChangedMs).UTC(), Expires: d.certificateExpiry(),
 	}
 }
 

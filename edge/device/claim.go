@@ -34,6 +34,13 @@ type Claim struct {
 	Limits  Limits `json:"limits,omitzero"`
 }
 
+func (c *Claim) validate() error {
+	if _, err := path.Match(c.Names, ""); err != nil {
+		return fmt.Errorf("names: %q: %w", c.Names, err)
+	}
+	return errors.Join(c.Rights.Validate(), c.Limits.Validate())
+}
+
 func digestOf(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
@@ -41,10 +48,7 @@ func digestOf(text []byte) string {
 
 // NewClaim keeps a claim and returns its token. Claims that have ended go.
 func (s Store) NewClaim(c Claim) (token string, err error) {
-	if _, err := path.Match(c.Names, ""); err != nil {
-		return "", fmt.Errorf("names: %q: %w", c.Names, err)
-	}
-	if err := errors.Join(c.Rights.Validate(), c.Limits.Validate()); err != nil {
+	if err := c.validate(); err != nil {
 		return "", err
 	}
 	token = randomText()
@@ -111,9 +115,14 @@ func (r *Registry) Enrol(token string, requested []byte) (chain []byte, name str
 		return nil, name, refuse(ErrTaken, fmt.Sprintf("%q", name))
 	}
 	err = r.change(func(t *storeTx) error {
-		claim, err := t.claim(digest, name, r.now())
-		if err != nil {
+		claim, ofFleet, err := t.claim(digest, name, r.now())
+		switch {
+		case err != nil:
 			return err
+		case ofFleet && r.Config.Topic == "": // the gateway would not learn of its revocation
+			return refuse(ErrClaim, "it belongs to a fleet, and devices.topic is not set")
+		case ofFleet:
+			claim.Left -= r.enrolledWith(digest)
 		}
 		from, d, err := t.find(name)
 		if err != nil {
@@ -132,9 +141,10 @@ func (r *Registry) Enrol(token string, requested []byte) (chain []byte, name str
 			if from = fromStore; r.Config.Topic != "" {
 				from = fromFleet
 			}
-			claim.Left--
-			if err := t.tx.Bucket(bucketClaims).Put([]byte(digest), encode(claim)); err != nil {
-				return err
+			if claim.Left--; !ofFleet {
+				if err := t.tx.Bucket(bucketClaims).Put([]byte(digest), encode(claim)); err != nil {
+					return err
+				}
 			}
 		}
 		chain, err = r.issue(t, from, d.Device, asked)
@@ -167,6 +177,11 @@ type Claimed struct {
 // claimIDDigits are enough to tell claims apart.
 const claimIDDigits = 8
 
+// Listed returns the claim with the id that belongs to the digest of its token.
+func (c Claim) Listed(digest string) Claimed {
+	return Claimed{ID: digest[:min(len(digest), claimIDDigits)], Until: time.UnixMilli(c.UntilMs).UTC(), Claim: c}
+}
+
 // Claims returns the claims that have not ended, those that end first before the others.
 func (s Store) Claims() ([]Claimed, error) {
 	list := []Claimed{}
@@ -175,12 +190,11 @@ func (s Store) Claims() ([]Claimed, error) {
 			return err
 		}
 		return t.tx.Bucket(bucketClaims).ForEach(func(key, value []byte) error {
-			one := Claimed{ID: string(key[:min(len(key), claimIDDigits)])}
-			if err := json.Unmarshal(value, &one.Claim); err != nil {
+			var c Claim
+			if err := json.Unmarshal(value, &c); err != nil {
 				return fmt.Errorf("read claim: %w", err)
 			}
-			one.Until = time.UnixMilli(one.UntilMs).UTC()
-			if one.Until.After(time.Now()) && one.Left > 0 {
+			if one := c.Listed(string(key)); one.Until.After(time.Now()) && one.Left > 0 {
 				list = append(list, one)
 			}
 			return nil
@@ -199,28 +213,31 @@ func (s Store) EndClaims(ids []string) error {
 		claims := t.tx.Bucket(bucketClaims)
 		key, _ := claims.Cursor().Seek([]byte(id))
 		if len(id) < claimIDDigits || !bytes.HasPrefix(key, []byte(id)) {
-			return fmt.Errorf("no claim token has the id %q", id)
+			return fmt.Errorf("no claim token has the id %q; for a token of the fleet, add --fleet", id)
 		}
 		return claims.Delete(key)
 	})
 }
 
 // claim returns the claim of a token that may still be used for the name.
-func (t *storeTx) claim(digest, name string, now time.Time) (c Claim, err error) {
+func (t *storeTx) claim(digest, name string, now time.Time) (c Claim, ofFleet bool, err error) {
 	value := t.tx.Bucket(bucketClaims).Get([]byte(digest))
+	if b := t.tx.Bucket(bucketFleetClaims); value == nil && b != nil {
+		value, ofFleet = b.Get([]byte(digest)), true
+	}
 	if value == nil {
-		return c, refuse(ErrClaim, "it is unknown")
+		return c, false, refuse(ErrClaim, "it is unknown")
 	}
 	if err := json.Unmarshal(value, &c); err != nil {
-		return c, fmt.Errorf("read claim: %w", err)
+		return c, false, fmt.Errorf("read claim: %w", err)
 	}
 	if c.UntilMs < now.UnixMilli() {
-		return c, refuse(ErrClaim, "it has expired")
+		return c, false, refuse(ErrClaim, "it has expired")
 	}
 	if ok, err := path.Match(c.Names, name); c.Names != "" && (!ok || err != nil) {
-		return c, refuse(ErrClaim, fmt.Sprintf("it allows names that match %s, not %q", c.Names, name))
+		return c, false, refuse(ErrClaim, fmt.Sprintf("it allows names that match %s, not %q", c.Names, name))
 	}
-	return c, nil
+	return c, ofFleet, nil
 }
 
 // issue gives a device its certificate, and keeps it.
@@ -233,7 +250,7 @@ func (r *Registry) issue(t *storeTx, from source, d Device, asked request) (chai
 	return chain, t.keep(from, stored{Device: d})
 }
 
-// Renew gives a device another certificate. The one before counts until the next time.
+// Renew issues another certificate to a device. Its current one stays valid until it has used a newer one.
 func (r *Registry) Renew(l *Login, requested []byte) (chain []byte, err error) {
 	asked, err := parseRequest(requested)
 	if err != nil {
@@ -249,6 +266,9 @@ func (r *Registry) Renew(l *Login, requested []byte) (chain []byte, err error) {
 		}
 		if d == nil || d.Revoked {
 			return refuse(ErrRevoked, fmt.Sprintf("%q", l.Name))
+		}
+		if l.certificate != nil {
+			d.retireBefore(l.certificate.id)
 		}
 		chain, err = r.issue(t, from, d.Device, asked)
 		return err

@@ -18,6 +18,8 @@ import (
 var (
 	// ErrUnknown is returned when name, password, token or certificate are not those of a device.
 	ErrUnknown = errors.New("wrong name or password")
+	// ErrCertificate is ErrUnknown for a device that also presented a certificate that could not be verified.
+	ErrCertificate = fmt.Errorf("%w, and the certificate is not accepted", ErrUnknown)
 	// ErrRevoked is returned when a device, or the certificate that it shows, has been revoked.
 	ErrRevoked = errors.New("the device is revoked")
 	// ErrBusy is returned when too many passwords wait to be checked. The device may come again at once.
@@ -37,6 +39,8 @@ type Device struct {
 	Revoked      bool         `json:"revoked,omitempty" yaml:"-"`
 	Former       *credentials `json:"former,omitempty" yaml:"-"`     // of a revoked device, for when it is admitted again
 	ChangedMs    int64        `json:"changed_ms,omitempty" yaml:"-"` // since 1970
+	// Expires has the expiry of each of Certificates, in seconds since 1970. Earlier releases did not record it.
+	Expires map[string]int64 `json:"expires,omitempty" yaml:"-"`
 	// Claim and Key are of a device that enrolled: the claim token's digest, and that of its public key. It may ask again for its certificate.
 	Claim string `json:"claim,omitempty" yaml:"-"`
 	Key   string `json:"key,omitempty" yaml:"-"`
@@ -65,8 +69,9 @@ func CheckName(name string) error {
 		return errors.New("name: must not be empty")
 	case len(name) > nameBytesMax:
 		return fmt.Errorf("name: %.40q…: must have at most %d bytes", name, nameBytesMax)
-	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }) || strings.ContainsAny(name, "+#/:"):
-		return fmt.Errorf("name: %q: must not contain +, #, /, : or control characters", name)
+	case !utf8.ValidString(name), strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }),
+		strings.ContainsAny(name, "+#/"):
+		return fmt.Errorf("name: %q: must not contain +, #, / or control characters", name)
 	}
 	return nil
 }

@@ -293,12 +293,16 @@ func TestClaims(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, err, c.want)
 		}
 	}
-	// The certificate before the newest counts, the one before that does not.
+	// Older certificates are valid until a newer one has been used.
 	second := leaf(t, chain)
 	if chain, err = r.Renew(l, csr(t, "pump-1")); err != nil {
 		t.Fatal(err)
 	}
 	third := leaf(t, chain)
+	if err := errors.Join(r.show(first), r.show(second)); err != nil {
+		t.Error(err)
+	}
+	r.retireReplaced()
 	if a, b, c := r.show(first), r.show(second), r.show(third); !errors.Is(a, ErrRevoked) || b != nil || c != nil {
 		t.Errorf("first %v, second %v, third %v", a, b, c)
 	}

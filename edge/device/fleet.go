@@ -48,6 +48,8 @@ type News struct {
 	Overwritten map[string]bool
 	Anew        bool // the topic was read from its start: devices that are not there are gone, too
 	Position    []byte
+	// Claims are the fleet's claim tokens, by digest; nil: it was revoked.
+	Claims map[string]*Claim
 }
 
 // Copy takes over what was read of the fleet's topic. It returns the devices that enrolled here while another gateway gave the same name to another one: these are known to this gateway alone.
@@ -70,6 +72,9 @@ func (s Store) Copy(n News) (alone []string, err error) {
 			if apart {
 				alone = append(alone, name)
 			}
+		}
+		if err := t.copyClaims(n); err != nil {
+			return err
 		}
 		return t.tx.Bucket(bucketMeta).Put(keyPosition, n.Position)
 	})
@@ -129,7 +134,7 @@ func (d *stored) reconcile(said stored) (now stored, alone bool) {
 		if n == 0 || n != len(d.Fingerprints) || slices.Contains(said.Certificates, d.Certificates[n-1]) {
 			return said, false
 		}
-		now.Certificates, now.Fingerprints = newest(said.Certificates, d.Certificates[n-1]), newest(said.Fingerprints, d.Fingerprints[n-1])
+		now.addCertificate(d.Certificates[n-1], d.Fingerprints[n-1], d.Expires[d.Certificates[n-1]])
 		return now, false
 	}
 }

@@ -4,13 +4,17 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"sync/atomic"
+	"sync"
+	"time"
 )
 
-// Listener returns the configuration of a listener that takes devices' certificates, those of the gateway's own authority among them. Devices without one may connect, too, and log in by password or
-// token, unless base requires certificates and optional is false.
+// Listener returns the configuration of a listener that accepts devices' certificates: those of base's CAs, of the
+// gateway's own CA, and of the fleet.
+//
+// If base requires certificates and optional is false, the handshake fails without a valid one. Otherwise it accepts
+// any certificate and Login verifies it, because many devices present their manufacturer's certificate whenever they
+// are asked for one, and authenticate with a password.
 func (r *Registry) Listener(base *tls.Config, optional bool) *tls.Config {
-	var last atomic.Pointer[pool]
 	c := base.Clone()
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		now := base
@@ -23,81 +27,166 @@ func (r *Registry) Listener(base *tls.Config, optional bool) *tls.Config {
 				now = current
 			}
 		}
-		own := r.authorityNow()
 		now = now.Clone()
 		now.GetConfigForClient, now.Time = nil, r.now
-		if now.ClientCAs != nil && optional || now.ClientCAs == nil && (own != nil || r.Config.Topic != "") {
-			now.ClientAuth = tls.VerifyClientCertIfGiven
-		}
-		if own != nil {
-			p := last.Load()
-			if p == nil || p.base != now.ClientCAs || p.own != own {
-				p = newPool(now.ClientCAs, own)
-				last.Store(p)
-			}
-			now.ClientCAs = p.all
-		}
-		if r.Config.Topic != "" {
-			r.takeFleets(now)
-		}
+		r.requestCertificates(now, optional)
 		return now, nil
 	}
 	return c
 }
 
-// takeFleets also lets in devices that got their certificate from another gateway of the fleet. The authorities of all gateways would be too many to name in each handshake, so that none is named: clients then show
-// the certificate that they have, and its fingerprint decides.
-func (r *Registry) takeFleets(c *tls.Config) {
-	roots := c.ClientCAs
-	if roots == nil {
-		roots = x509.NewCertPool() // nil would stand for those of the system
+func (r *Registry) requestCertificates(c *tls.Config, optional bool) {
+	own, fleet := r.authorityNow(), r.Config.Topic != ""
+	if c.ClientCAs == nil && own == nil && !fleet {
+		return
 	}
-	c.ClientCAs = nil
-	switch c.ClientAuth {
-	case tls.RequireAndVerifyClientCert:
+	required := c.ClientCAs != nil && !optional && c.ClientAuth == tls.RequireAndVerifyClientCert
+	t := r.trust.Load()
+	if t == nil || t.base != c.ClientCAs || t.own != own {
+		t = newTrust(c.ClientCAs, own)
+		r.trust.Store(t)
+	}
+	c.ClientCAs = t.roots
+	if fleet { // its CAs are too many to name, and without names a client presents the certificate that it has
+		c.ClientCAs = nil
+	}
+	if _, known := r.earliest(); required && known && !fleet {
+		return
+	}
+	if c.ClientAuth = tls.RequestClientCert; required {
 		c.ClientAuth = tls.RequireAnyClientCert
-	case tls.VerifyClientCertIfGiven:
-		c.ClientAuth = tls.RequestClientCert
 	}
 	c.VerifyConnection = func(state tls.ConnectionState) error { // also when a session is resumed
-		if len(state.PeerCertificates) == 0 {
+		if !required {
 			return nil
 		}
-		return r.verify(state.PeerCertificates, roots)
+		_, err := r.verifyCached(state.PeerCertificates)
+		return err
 	}
 }
 
-// verify checks a certificate: a gateway of the fleet has given it to its device, or one of the authorities has signed it.
-func (r *Registry) verify(chain []*x509.Certificate, roots *x509.CertPool) error {
-	now, c := r.now(), chain[0]
-	if r.isFleets(c) {
-		if now.Before(c.NotBefore) || now.After(c.NotAfter) {
-			return x509.CertificateInvalidError{Cert: c, Reason: x509.Expired,
-				Detail: fmt.Sprintf("it is valid from %v to %v", c.NotBefore, c.NotAfter)}
+// trust holds the CAs of devices, and the certificates that were verified with them. HTTP authenticates every
+// request, so without the cache each request would cost a signature check.
+type trust struct {
+	base, roots *x509.CertPool
+	own         *authority
+
+	mu struct {
+		sync.Mutex
+		verified map[string]verification // by fingerprint
+	}
+}
+
+type verification struct {
+	chains [][]*x509.Certificate
+	at     time.Time
+}
+
+const (
+	// verifiedMax limits the cache, at about 5 kB per certificate. A full cache is emptied.
+	verifiedMax = 4096
+	// verifiedFor is how long a verification is reused, and so how late the expiry of a CA is noticed.
+	verifiedFor = time.Minute
+)
+
+func newTrust(base *x509.CertPool, own *authority) *trust {
+	t := &trust{base: base, own: own, roots: x509.NewCertPool()} // nil would stand for the system's CAs
+	t.mu.verified = map[string]verification{}
+	if base != nil {
+		t.roots = base.Clone()
+	}
+	if own != nil {
+		t.roots.AddCert(own.certificate)
+	}
+	return t
+}
+
+// verifyCached returns the chains that lead from a presented certificate to the listener's CAs.
+func (r *Registry) verifyCached(presented []*x509.Certificate) ([][]*x509.Certificate, error) {
+	t := r.trust.Load()
+	if t == nil { // the connection is not from Listener
+		t = newTrust(nil, r.authorityNow())
+		r.mu.RLock()
+		for _, ca := range r.mu.authorities {
+			t.roots.AddCert(ca)
 		}
-		return nil
+		r.mu.RUnlock()
 	}
-	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, more := range chain[1:] {
-		o.Intermediates.AddCert(more)
+	if r.isFleets(presented[0]) {
+		return [][]*x509.Certificate{presented}, r.verify(presented, t.roots)
 	}
-	if _, err := c.Verify(o); err != nil {
-		return fmt.Errorf("verify the device's certificate: %w", err)
+	key := digestOf(presented[0].Raw)
+	t.mu.Lock()
+	v, ok := t.mu.verified[key]
+	t.mu.Unlock()
+	if ok && time.Since(v.at) < verifiedFor && r.now().Before(presented[0].NotAfter) {
+		return v.chains, nil
+	}
+	chains, err := r.verifyChain(presented, t.roots)
+	if err != nil {
+		return nil, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.mu.verified) >= verifiedMax {
+		clear(t.mu.verified)
+	}
+	t.mu.verified[key] = verification{chains, time.Now()}
+	return chains, nil
+}
+
+// verify checks that a gateway of the fleet has issued the certificate to its device, or that one of roots signed it.
+func (r *Registry) verify(presented []*x509.Certificate, roots *x509.CertPool) error {
+	c := presented[0]
+	if !r.isFleets(c) {
+		_, err := r.verifyChain(presented, roots)
+		return err
+	}
+	if now := r.validationTime(presented[:1]); now.Before(c.NotBefore) || now.After(c.NotAfter) {
+		return x509.CertificateInvalidError{Cert: c, Reason: x509.Expired,
+			Detail: fmt.Sprintf("it is valid from %v to %v", c.NotBefore, c.NotAfter)}
 	}
 	return nil
 }
 
-// pool holds the authorities of devices. All connections share one: each of them keeps its configuration.
-type pool struct {
-	base, all *x509.CertPool
-	own       *authority
+func (r *Registry) verifyChain(presented []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Certificate, error) {
+	o := x509.VerifyOptions{
+		Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: r.validationTime(presented),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	for _, c := range presented[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	chains, err := presented[0].Verify(o)
+	if err != nil {
+		return nil, fmt.Errorf("verify the device's certificate: %w", err)
+	}
+	return chains, nil
 }
 
-func newPool(base *x509.CertPool, own *authority) *pool {
-	p := &pool{base: base, own: own, all: x509.NewCertPool()}
-	if base != nil {
-		p.all = base.Clone()
+// validationTime returns the time as of which certificates are validated. While the clock is not set, that is the
+// earliest possible time at which they and their CAs are valid, so those that are known to have expired are rejected.
+func (r *Registry) validationTime(presented []*x509.Certificate) time.Time {
+	t, known := r.earliest()
+	if known {
+		return t
 	}
-	p.all.AddCert(own.certificate)
-	return p
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, c := range presented {
+		t = later(t, c.NotBefore)
+		for _, ca := range r.mu.authorities {
+			if string(ca.RawSubject) == string(c.RawIssuer) {
+				t = later(t, ca.NotBefore)
+			}
+		}
+	}
+	return t
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }

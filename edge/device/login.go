@@ -1,6 +1,7 @@
 package device
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,16 +18,31 @@ type Credentials struct {
 	// Chains lead from the certificate to authorities that are trusted. Where all of them have one that a revocation list takes back, the certificate does not count.
 	Chains  [][]*x509.Certificate
 	Address string // of the host that sends them
+
+	unverified []*x509.Certificate // presented in a handshake that did not verify them
 }
 
 // Prove takes over the certificate of a connection, if it has one.
 func (c *Credentials) Prove(state tls.ConnectionState) {
-	if len(state.PeerCertificates) == 0 {
+	if len(state.VerifiedChains) == 0 {
+		c.unverified = state.PeerCertificates
 		return
 	}
 	c.Certificate, c.Chains = state.PeerCertificates[0], state.VerifiedChains
-	if len(c.Chains) == 0 { // the listener of a fleet verifies in its own way
-		c.Chains = [][]*x509.Certificate{state.PeerCertificates}
+}
+
+// SplitAtName corrects credentials that were sent as name:password and split at the first colon. Names such as MAC
+// addresses contain colons, so the name is the longest prefix that names a device.
+func (r *Registry) SplitAtName(c Credentials) Credentials {
+	room := max(nameBytesMax-len(c.Name), 0)
+	for end := min(len(c.Password), room); ; {
+		if end = bytes.LastIndexByte(c.Password[:end], ':'); end < 0 {
+			return c
+		}
+		if name := c.Name + ":" + string(c.Password[:end]); r.find(name) != nil {
+			c.Name, c.Password = name, c.Password[end+1:]
+			return c
+		}
 	}
 }
 
@@ -51,7 +67,26 @@ func Detail(err error) string {
 }
 
 // Login finds out who a device is. A certificate counts when the device names no other name than the one in it; else it needs a password or a token.
+// A certificate that cannot be verified is ignored.
 func (r *Registry) Login(ctx context.Context, c Credentials) (*Login, error) {
+	var invalid error
+	if len(c.unverified) > 0 {
+		c.Certificate = nil
+		if c.Chains, invalid = r.verifyCached(c.unverified); invalid == nil {
+			c.Certificate = c.unverified[0]
+		}
+	}
+	l, err := r.authenticate(ctx, c)
+	if invalid != nil && errors.Is(err, ErrUnknown) {
+		return nil, refuse(ErrCertificate, fmt.Sprintf("%v (%s)", invalid, Detail(err)))
+	}
+	if err == nil && l.certificate != nil {
+		r.noteUse(l)
+	}
+	return l, err
+}
+
+func (r *Registry) authenticate(ctx context.Context, c Credentials) (*Login, error) {
 	other := "" // than the name that it sends
 	if c.Certificate != nil {
 		shown := r.read(c.Certificate, c.Chains)
@@ -146,6 +181,26 @@ func (r *Registry) Again(l *Login) (*Login, error) {
 		now = &Login{Identity: i, Until: l.Until, certificate: l.certificate, password: l.password}
 	}
 	return r.proved(now)
+}
+
+// Current returns the permissions of a device that is not connected: before, which may be nil, if they are unchanged.
+// The error is ErrRevoked if the device is revoked or no longer exists, and ErrBusy if the store cannot be read.
+func (r *Registry) Current(name string, before *Login) (*Login, error) {
+	r.mu.RLock()
+	unreadable := r.mu.wrong != ""
+	r.mu.RUnlock()
+	switch i := r.find(name); {
+	case i == nil && unreadable:
+		return nil, ErrBusy
+	case i == nil:
+		return nil, refuse(ErrRevoked, fmt.Sprintf("the device %q was removed", name))
+	case i.Revoked:
+		return nil, refuse(ErrRevoked, fmt.Sprintf("the device %q was revoked", name))
+	case before != nil && before.Identity == i:
+		return before, nil
+	default:
+		return &Login{Identity: i}, nil
+	}
 }
 
 // Remaining is how long a login lasts; 0: no end.

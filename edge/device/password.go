@@ -4,11 +4,13 @@ import (
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base32"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,12 +21,19 @@ import (
 //
 //	$pbkdf2-sha256$iterations$salt$key
 //	$argon2id$v=19$m=KiB,t=passes,p=threads$salt$key
+//
+// The hashes of Mosquitto's password files are only read:
+//
+//	$7$iterations$salt$key   PBKDF2 with SHA-512
+//	$6$salt$key              SHA-512 of the password and the salt
 const (
-	pbkdf2Prefix     = "$pbkdf2-sha256$"
-	pbkdf2Iterations = 100_000 // about 30 ms on a small box
-	argon2Prefix     = "$argon2id$v=19$"
-	hashKeyBytes     = 32
-	saltBytes        = 16
+	pbkdf2Prefix          = "$pbkdf2-sha256$"
+	pbkdf2Iterations      = 100_000 // about 30 ms on a small box
+	argon2Prefix          = "$argon2id$v=19$"
+	mosquittoPBKDF2Prefix = "$7$"
+	mosquittoSHA512Prefix = "$6$"
+	hashKeyBytes          = 32
+	saltBytes             = 16
 )
 
 // Costs of argon2id. A password that a person chose gets the smallest memory that OWASP recommends: a box of 512 MB bears it. A generated one has 130 random bits,
@@ -91,23 +100,34 @@ func (d *Device) HasPassword(password []byte) bool {
 
 // passwordHash is one that was read.
 type passwordHash struct {
-	iterations int // of PBKDF2; 0: argon2id
+	prefix     string // of its form
+	iterations int    // of PBKDF2
 	argon2Cost
 	salt, key []byte
 }
 
 func parseHash(text string) (h passwordHash, err error) {
 	var cost string
-	if rest, ok := strings.CutPrefix(text, pbkdf2Prefix); ok {
+	for _, prefix := range []string{pbkdf2Prefix, argon2Prefix, mosquittoPBKDF2Prefix, mosquittoSHA512Prefix} {
+		if strings.HasPrefix(text, prefix) {
+			h.prefix = prefix
+		}
+	}
+	rest := text[len(h.prefix):]
+	switch h.prefix {
+	case "":
+		return h, errors.New("not a password hash: create one with `sluice-edge password`")
+	case mosquittoSHA512Prefix:
+		if _, err = h.rest("$" + rest); err == nil && len(h.key) != sha512.Size {
+			err = errors.New("key: must be 64 bytes in base64")
+		}
+		return h, err
+	case pbkdf2Prefix, mosquittoPBKDF2Prefix:
 		cost, err = h.rest(rest)
 		if h.iterations, _ = strconv.Atoi(cost); err == nil && (h.iterations < 1 || h.iterations > iterationsMax) {
 			err = fmt.Errorf("the number of iterations must be from 1 to %d", iterationsMax)
 		}
 		return h, err
-	}
-	rest, ok := strings.CutPrefix(text, argon2Prefix)
-	if !ok {
-		return h, errors.New("not a password hash: create one with `sluice-edge password`")
 	}
 	if cost, err = h.rest(rest); err != nil {
 		return h, err
@@ -126,10 +146,11 @@ func (h *passwordHash) rest(text string) (cost string, err error) {
 	if len(parts) != 3 {
 		return "", errors.New("not a password hash: create one with `sluice-edge password`")
 	}
-	if h.salt, err = base64.RawStdEncoding.DecodeString(parts[1]); err != nil {
+	if h.salt, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(parts[1], "=")); err != nil {
 		return "", errors.New("salt: invalid base64")
 	}
-	if h.key, err = base64.RawStdEncoding.DecodeString(parts[2]); err != nil || len(h.key) < 16 || len(h.key) > 64 {
+	h.key, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(parts[2], "="))
+	if err != nil || len(h.key) < 16 || len(h.key) > 64 {
 		return "", errors.New("key: must be 16 to 64 bytes in base64")
 	}
 	return parts[0], nil
@@ -137,10 +158,18 @@ func (h *passwordHash) rest(text string) (cost string, err error) {
 
 // is says whether the hash is that of the password. It takes as long as the hash costs.
 func (h *passwordHash) is(password []byte) bool {
-	if h.iterations == 0 {
-		key := argon2.IDKey(password, h.salt, h.passes, h.memoryKiB, h.threads, uint32(len(h.key)))
-		return subtle.ConstantTimeCompare(key, h.key) == 1
+	var key []byte
+	var err error
+	switch h.prefix {
+	case argon2Prefix:
+		key = argon2.IDKey(password, h.salt, h.passes, h.memoryKiB, h.threads, uint32(len(h.key)))
+	case pbkdf2Prefix:
+		key, err = pbkdf2.Key(sha256.New, string(password), h.salt, h.iterations, len(h.key))
+	case mosquittoPBKDF2Prefix:
+		key, err = pbkdf2.Key(sha512.New, string(password), h.salt, h.iterations, len(h.key))
+	case mosquittoSHA512Prefix:
+		sum := sha512.Sum512(slices.Concat(password, h.salt))
+		key = sum[:]
 	}
-	key, err := pbkdf2.Key(sha256.New, string(password), h.salt, h.iterations, len(h.key))
 	return err == nil && subtle.ConstantTimeCompare(key, h.key) == 1
 }

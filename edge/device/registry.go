@@ -34,6 +34,8 @@ type Options struct {
 	// Anonymous devices, without a name, may connect and do everything. With OnlyAlone they may as long as no device is known.
 	Anonymous, OnlyAlone bool
 	Logger               *slog.Logger
+	// Now returns the time, or a lower bound and false while the clock is not set. Nil: the system clock.
+	Now func() (t time.Time, known bool)
 }
 
 // Registry holds all devices in memory.
@@ -46,6 +48,9 @@ type Registry struct {
 	generation atomic.Int64
 	written    atomic.Int64 // when the store was written last, in nanoseconds since 1970
 	changed    func()
+	trust      atomic.Pointer[trust] // of the latest handshake
+
+	retireFailed bool // owned by Run
 
 	changing   sync.Mutex // held while this process changes the store
 	refreshing sync.Mutex // held while the store is read; guards seen and again
@@ -54,12 +59,14 @@ type Registry struct {
 
 	mu struct {
 		sync.RWMutex
-		devices   [sources]map[string]*Identity
-		last      [len(origins)]uint64 // changes of the store that are in devices
-		authority *authority
-		claims    map[string]bool // digests of the tokens with which devices may enrol
-		revoked   revocation.Lists
-		wrong     string // why the store cannot be read
+		devices     [sources]map[string]*Identity
+		last        [len(origins)]uint64 // changes of the store that are in devices
+		authority   *authority
+		claims      map[string]bool // digests of the tokens with which devices may enrol
+		revoked     revocation.Lists
+		authorities []*x509.Certificate
+		used        map[string]string // by device, the certificate whose first use is not in the store yet
+		wrong       string            // why the store cannot be read
 	}
 }
 
@@ -110,6 +117,7 @@ func (r *Registry) Run(ctx context.Context) {
 		select {
 		case <-tick.C:
 			r.look()
+			r.retireReplaced()
 		case <-ctx.Done():
 			return
 		}
@@ -144,7 +152,7 @@ func (r *Registry) refreshLocked() {
 			return err
 		}
 		claims := map[string]bool{}
-		if err := t.tx.Bucket(bucketClaims).ForEach(func(key, _ []byte) error {
+		if err := t.eachClaim(func(key, _ []byte, _ bool) error {
 			claims[string(key)] = true
 			return nil
 		}); err != nil {
@@ -272,7 +280,7 @@ func (r *Registry) ReloadFiles() error {
 		return err
 	}
 	r.mu.Lock()
-	r.mu.revoked = revoked
+	r.mu.revoked, r.mu.authorities = revoked, authorities
 	r.mu.Unlock()
 	r.tell()
 	return nil
@@ -324,12 +332,24 @@ func (r *Registry) authorityNow() *authority {
 	return r.mu.authority
 }
 
-// now is the time for what ends. A box whose clock was not set after a power cut takes the time at which the store was written last: no certificate of its own is younger.
-func (r *Registry) now() time.Time {
-	if now := time.Now(); now.Year() >= yearMin {
-		return now
+// earliest returns the time, or a lower bound and false while the clock is not set after a power cut.
+func (r *Registry) earliest() (t time.Time, known bool) {
+	if r.Now != nil {
+		t, known = r.Now()
+	} else {
+		t = time.Now()
+		known = t.Year() >= yearMin
 	}
-	return time.Unix(0, r.written.Load())
+	if known {
+		return t, true
+	}
+	return later(t, time.Unix(0, r.written.Load())), false
+}
+
+// now is the time against which expiry is checked.
+func (r *Registry) now() time.Time {
+	t, _ := r.earliest()
+	return t
 }
 
 // TakesTokens says whether a device may show a JWT.
@@ -343,9 +363,9 @@ func (r *Registry) WritePrometheus(w io.Writer) { r.set.WritePrometheus(w) }
 
 // Alarms are what a person has to mend.
 func (r *Registry) Alarms() []string {
+	all := r.expiryAlarms()
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := []string{}
 	if r.mu.wrong != "" {
 		all = append(all, "device changes are not applied: "+r.mu.wrong)
 	}

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -77,6 +78,16 @@ func (s Store) update(fn func(*storeTx) error) error {
 		return err
 	}
 	return vfs.OS.SyncDir(filepath.Dir(s.file))
+}
+
+// Export returns a consistent copy of the store's file.
+func (s Store) Export() ([]byte, error) {
+	var copied bytes.Buffer
+	err := s.view(func(t *storeTx) error {
+		_, err := t.tx.WriteTo(&copied)
+		return err
+	})
+	return copied.Bytes(), err
 }
 
 // createDir creates a data directory and its parents, so that devices can be added before the gateway's first start.

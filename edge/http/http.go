@@ -71,6 +71,8 @@ const (
 
 // Server is open between Open and the end of Run.
 type Server struct {
+	admin *adminRoute // nil: none
+
 	config     Config
 	door       *ingest.Door
 	devices    *device.Registry
@@ -253,6 +255,8 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		s.query(ctx)
 	case isCommands(ctx):
 		s.serveCommands(ctx)
+	case s.admin != nil && path == s.admin.path && secured(ctx) == nil:
+		s.serveAdmin(ctx)
 	case path == enrolPath:
 		s.enrol(ctx)
 	case len(path) >= len(ingestPath) && path[:len(ingestPath)] == ingestPath:

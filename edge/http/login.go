@@ -100,7 +100,7 @@ func (s *Server) logIn(g given) (*device.Login, error) {
 	if g.unread || g.token != "" && !s.devices.TakesTokens() {
 		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "the Authorization header is not basic authentication", hint: "send Basic and base64 of name:password", wwwAuth: true}
 	}
-	login, err := s.devices.Login(s.stop, g.Credentials)
+	login, err := s.devices.Login(s.stop, s.devices.SplitAtName(g.Credentials))
 	switch {
 	case err == nil:
 		return login, nil
@@ -108,6 +108,9 @@ func (s *Server) logIn(g given) (*device.Login, error) {
 		return nil, &refusal{code: fasthttp.StatusServiceUnavailable, text: err.Error(), hint: "send it again", retryAfter: time.Second}
 	case errors.Is(err, device.ErrRevoked):
 		return nil, refuse(fasthttp.StatusForbidden, err.Error(), "ask the gateway's administrator to add the device again")
+	case errors.Is(err, device.ErrCertificate):
+		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: err.Error(), wwwAuth: true,
+			hint: "use the device's name and password, or a certificate that this gateway accepts"}
 	case g.influx && g.token == "":
 		return nil, &refusal{
 			code: fasthttp.StatusUnauthorized, text: "wrong name or password", wwwAuth: true,

@@ -146,13 +146,26 @@ func (d *Door) Put(in *Input, s *Scratch) error {
 		defer d.tracker.Unlock()
 	}
 	// A refused message is offered again later. It must not be tracked or counted before then.
-	if err := d.buffer.Admit(); err != nil {
+	if err := d.admit(in); err != nil {
 		return err
 	}
 	s.readingsBytes = 0
 	d.fill(in, s)
 	defer s.release()
 	return d.buffer.PutAdmitted(&s.Entry)
+}
+
+// admit returns why the buffer refuses a message, or nil. A full buffer still accepts the priority lanes.
+func (d *Door) admit(in *Input) error {
+	if !d.buffer.Full() {
+		return nil
+	}
+	return d.buffer.AdmitLane(d.router.Load().find(in.Topic).lane)
+}
+
+// HasReserve reports whether the message's lane has space in a full buffer.
+func (d *Door) HasReserve(in *Input) bool {
+	return d.buffer.WhyNot(d.router.Load().find(in.Topic).lane) == nil
 }
 
 // scratchItemsMax and scratchBytesMax limit what an idle connection keeps after a large message.
@@ -236,8 +249,10 @@ func (d *Door) PutAll(ctx context.Context, inputs []Input, note []byte) (*buffer
 		d.tracker.Lock()
 		defer d.tracker.Unlock()
 	}
-	if err := d.buffer.Admit(); err != nil {
-		return nil, err
+	for i := range inputs {
+		if err := d.admit(&inputs[i]); err != nil {
+			return nil, err
+		}
 	}
 	e := d.entryOf(inputs)
 	e.Note = note

@@ -303,7 +303,7 @@ func (c *conn) publish(o *outbound, dup, bounded bool) (ok bool) {
 		qos: o.qos, dup: dup, retain: o.retain, id: o.id,
 	}
 	if o.msg.ExpiresMs != 0 {
-		left := (o.msg.ExpiresMs - time.Now().UnixMilli() + 999) / 1000
+		left := (o.msg.remaining(time.Now()).Milliseconds() + 999) / 1000
 		p.expiry, p.hasExpiry = uint32(max(left, 1)), true
 	}
 	c.w.Lock()

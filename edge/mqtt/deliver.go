@@ -35,7 +35,7 @@ func (s *Server) Prepare(in *ingest.Input) (local any, own []byte) {
 		QoS: in.QoS, Retain: in.Retain, From: in.Client,
 	}
 	if !in.Expires.IsZero() {
-		m.ExpiresMs = in.Expires.UnixMilli()
+		m.ExpiresMs, m.expires = in.Expires.UnixMilli(), in.Expires
 	}
 	if keep { // somebody must get it also after a crash
 		own = encodeMessage(m)
@@ -152,12 +152,32 @@ const keepTimeEvery = 100 * time.Millisecond
 func (s *Server) keepTime(ctx context.Context) {
 	tick := time.NewTicker(keepTimeEvery)
 	defer tick.Stop()
-	for {
+	for last := time.Now(); ; {
 		select {
-		case now := <-tick.C:
+		case <-tick.C:
+			now := time.Now()
+			if wall := now.Round(0).Sub(last.Round(0)); (wall - now.Sub(last)).Abs() > clockStepMin {
+				s.storeExpiries()
+			}
+			last = now
 			s.due(now)
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// clockStepMin is the smallest change of the system clock after which stored expiry times are rewritten.
+const clockStepMin = 10 * time.Second
+
+// storeExpiries rewrites the expiry times of the offline sessions after the system clock was set. In memory they use
+// the monotonic clock, but on disk they are wall-clock times.
+func (s *Server) storeExpiries() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for sess := range s.mu.waiting {
+		if !sess.recovered {
+			s.rememberLocked(sess)
 		}
 	}
 }

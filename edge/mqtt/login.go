@@ -77,11 +77,15 @@ func (s *Server) followDevices() {
 	s.mu.Lock()
 	for _, sess := range s.mu.sessions {
 		if sess.holder == nil {
+			s.followOfflineLocked(sess)
 			continue
 		}
 		now, err := s.devices.Again(sess.login)
 		if err != nil {
 			gone = append(gone, expelled{sess.holder, err})
+			if _, err := s.devices.Current(sess.owner, nil); errors.Is(err, device.ErrRevoked) {
+				sess.expiry = 0 // the session ends with the connection
+			}
 		} else if now != sess.login {
 			sess.login = now
 			sess.revoke(now)
@@ -90,6 +94,22 @@ func (s *Server) followDevices() {
 	s.mu.Unlock()
 	for _, g := range gone {
 		s.expel(g.conn, codeOf(g.why), device.Detail(g.why))
+	}
+}
+
+// followOfflineLocked applies the current permissions of a session's device while it is not connected. The session of
+// a revoked or removed device is deleted, so that nothing is queued for whoever gets its name next.
+func (s *Server) followOfflineLocked(sess *session) {
+	if sess.owner == "" {
+		return
+	}
+	now, err := s.devices.Current(sess.owner, sess.login)
+	switch {
+	case errors.Is(err, device.ErrRevoked):
+		s.discardLocked(sess, device.Detail(err))
+	case err == nil && now != sess.login:
+		sess.login = now
+		sess.revoke(now)
 	}
 }
 

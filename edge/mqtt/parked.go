@@ -3,6 +3,7 @@ package mqtt
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 
 	"sluice/edge/buffer"
@@ -30,6 +31,8 @@ type parked struct {
 	tag   buffer.Tag
 	one   receipt
 	bytes int
+	// stored is set if the message is in the buffer, and only its acknowledgement waits for the earlier ones.
+	stored bool
 }
 
 // errNoSpace is returned when as much waits as may wait.
@@ -51,12 +54,40 @@ func (s *Server) park(in *inbound, w parked) error {
 		return err
 	}
 	w.input.Delivered = true
-	in.parked = append(in.parked, &w)
+	s.appendParked(in, &w)
+	return nil
+}
+
+func (s *Server) appendParked(in *inbound, w *parked) {
+	in.parked = append(in.parked, w)
 	in.bytes += w.bytes
 	s.parked.Add(int64(w.bytes))
 	if !in.storing {
 		in.storing = true
 		s.storing.Go(func() { s.store1By1(in) })
+	}
+}
+
+// putReserved stores a message of a priority lane in a full buffer, ahead of the client's parked messages. MQTT
+// requires acknowledgements in order, so its own waits if one of those needs one. in is locked.
+func (c *conn) putReserved(p *publishPacket, in *inbound, one receipt) error {
+	s, e := c.server, &c.scratch.Entry
+	owner := e.Owner
+	deferred := owner != nil && slices.ContainsFunc(in.parked, func(w *parked) bool { return w.owner != nil })
+	if deferred {
+		e.Owner = nil
+	}
+	err := s.door.Put(&c.input, &c.scratch)
+	if e.Owner = owner; err != nil {
+		return err
+	}
+	if p.qos == 1 {
+		in.last.add(s.config.ReceiveMaximum, one)
+	}
+	if deferred {
+		s.appendParked(in, &parked{
+			input: ingest.Input{QoS: p.qos}, owner: owner, tag: e.Tag, one: one, bytes: parkedOverhead, stored: true,
+		})
 	}
 	return nil
 }
@@ -88,10 +119,16 @@ func (s *Server) store1By1(in *inbound) {
 func (s *Server) unpark(in *inbound, scratch *ingest.Scratch) error {
 	w := in.parked[0]
 	scratch.Entry.Note, scratch.Entry.Owner, scratch.Entry.Tag = w.note, w.owner, w.tag
-	if err := s.door.Put(&w.input, scratch); err != nil {
+	var err error
+	if w.stored {
+		err = s.door.Buffer().Put(&buffer.Entry{Owner: w.owner, Tag: w.tag})
+	} else {
+		err = s.door.Put(&w.input, scratch)
+	}
+	if err != nil {
 		return err
 	}
-	if w.one.id != 0 && w.input.QoS == 1 {
+	if !w.stored && w.one.id != 0 && w.input.QoS == 1 {
 		in.last.add(s.config.ReceiveMaximum, w.one)
 	}
 	in.parked[0] = nil

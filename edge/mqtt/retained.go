@@ -94,7 +94,7 @@ const lookMax = 5000
 func (r *retained) next(b *backlog) (m *message, more bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	now := time.Now().UnixMilli()
+	now := time.Now()
 	if !strings.ContainsAny(b.sub.Filter, "+#") {
 		k := r.topics[b.sub.Filter]
 		if k == nil || k.seq <= b.done || k.seq > b.until || k.m.expired(now) {

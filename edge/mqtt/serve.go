@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"runtime/debug"
-	"strings"
 	"syscall"
 	"time"
 
@@ -88,9 +87,6 @@ func (c *conn) explain(err error) {
 	reason := err.Error()
 	if name := packets.PacketNames[c.kind]; why != nil && why.detail == "" && c.kind > packets.Connect {
 		reason = name + ": " + reason
-	}
-	if strings.Contains(reason, "unsupported versions") || strings.Contains(reason, "no cipher suite") {
-		reason += "; set mqtt.tls.legacy for devices that support only old TLS versions or cipher suites"
 	}
 	c.server.refusals.Add(rejected.Device{Kind: "connection", Client: c.name, Address: c.address(), Reason: reason})
 }
@@ -515,6 +511,11 @@ func (c *conn) store2(p *publishPacket, in *inbound) error {
 func (c *conn) put(p *publishPacket, in *inbound, one receipt) error {
 	s := c.server
 	full := s.door.Buffer().Full()
+	if full && s.door.HasReserve(&c.input) {
+		if err := c.putReserved(p, in, one); !errors.Is(err, buffer.ErrFull) {
+			return err
+		}
+	}
 	if !full && len(in.parked) == 0 {
 		err := s.door.Put(&c.input, &c.scratch)
 		if err == nil && p.qos == 1 {

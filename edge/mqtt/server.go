@@ -50,6 +50,8 @@ type Options struct {
 	Listen    listener.Func     // nil: the operating system's listeners
 	// FormatFinal says whether the journal may get notes that release 0.1 cannot read; nil: it may.
 	FormatFinal func() bool
+	// FormatAllows reports whether the formats of a later version may be written; nil: they may.
+	FormatAllows func(version int) bool
 }
 
 // Server is open between Open and the end of Run.
@@ -65,6 +67,8 @@ type Server struct {
 
 	askFinal func() bool // Options.FormatFinal
 	final    atomic.Bool // it has said yes, which is for ever
+
+	formatAllows func(version int) bool
 
 	store          *store
 	metrics        *meters
@@ -113,6 +117,7 @@ func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
 	s.network, s.presence, s.commands = o.Listen, o.Presence, o.Commands
+	s.formatAllows = o.FormatAllows
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.sessions, s.mu.waiting, s.mu.conns = map[string]*session{}, map[*session]struct{}{}, map[*conn]struct{}{}
@@ -143,6 +148,7 @@ func Open(c Config, o Options) (_ *Server, err error) {
 
 // Recover hands out again what the store does not have yet.
 func (s *Server) Recover() error {
+	s.followDevices() // they may have changed while the gateway was stopped
 	from := s.applied.Load()
 	err := s.door.Buffer().Replay(from, func(_ int64, key string, value []byte) error {
 		if key != ingest.OwnLocal {
@@ -475,6 +481,7 @@ func (s *Server) Status() any {
 		"waiting_for_addresses": waits,
 		"connections":           len(s.mu.conns), "sessions": len(s.mu.sessions), "subscriptions": s.subs.count.Load(), "retained": s.retained.count(),
 		"waiting_for_room_bytes": s.parked.Load(),
+		"alarms":                 s.alarmsLocked(),
 		"listen":                 s.config.Listen, "webSocket": s.config.WebSocket.Listen, "tls": s.config.TLS.Listen, "webSocketTLS": s.config.WebSocket.TLSListen,
 	}
 }

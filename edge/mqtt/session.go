@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"sluice/edge/device"
+	"sluice/edge/rejected"
 )
 
 // message is what subscribers get. It is immutable once it is made; its slices are its own.
@@ -24,6 +26,7 @@ type message struct {
 
 	expiry    uint32 // of a will: counts from its publication
 	hasExpiry bool
+	expires   time.Time // ExpiresMs on the monotonic clock; zero after a restart
 }
 
 func (m *message) bytes() int64 {
@@ -34,7 +37,15 @@ func (m *message) bytes() int64 {
 const messageOverheadBytes = 200
 
 // expired messages are not delivered (MQTT-3.3.2-5).
-func (m *message) expired(nowMs int64) bool { return m.ExpiresMs != 0 && nowMs >= m.ExpiresMs }
+func (m *message) expired(now time.Time) bool { return m.ExpiresMs != 0 && m.remaining(now) <= 0 }
+
+// remaining returns the time until a message with an expiry expires.
+func (m *message) remaining(now time.Time) time.Duration {
+	if m.expires.IsZero() {
+		return time.UnixMilli(m.ExpiresMs).Sub(now)
+	}
+	return m.expires.Sub(now)
+}
 
 // States of a message on its way to a subscriber.
 const (
@@ -64,10 +75,12 @@ type session struct {
 	server *Server
 	lasts  atomic.Bool // has an expiry: survives its connection and the gateway's restart
 	conn   atomic.Pointer[conn]
+	// overflowed is set from when the full queue drops a message until the subscriber has caught up.
+	overflowed atomic.Bool
 
 	// Guarded by Server.mu.
 	holder *conn         // the connection that attached last; conn follows when its CONNACK is on the way
-	login  *device.Login // of holder
+	login  *device.Login // that the subscriptions were last checked against
 	owner  string        // name of the device that attached last
 	expiry uint32        // seconds; expiryNever
 	until  time.Time
@@ -84,6 +97,11 @@ type session struct {
 		subs     map[string]*subscription // by the name the client used
 		resend   []*outbound              // sent on an earlier connection, oldest first
 		queue    []*outbound
+		runs     []*run // the rest of the queue
+		inRuns   int    // messages
+		spent    []*run // removed from runs, and still in the store
+		dropped  int64  // messages that did not fit
+		warned   time.Time
 		backlog  []*backlog // retained messages for new subscriptions
 		turn     bool       // of the backlog, when live messages wait too
 		inflight map[uint16]*outbound
@@ -112,11 +130,13 @@ func (s *session) online() bool { return s.conn.Load() != nil }
 
 // send gives a message to the subscriber: now, or later when the window is full or nobody is connected.
 func (s *session) send(m *message, qos byte, retain bool, ids []int) {
-	o := &outbound{msg: m, qos: min(qos, m.QoS), retain: retain, ids: ids}
+	qos = min(qos, m.QoS)
 	c := s.conn.Load()
-	if o.qos == 0 {
-		if c != nil && !c.publish(o, false, true) {
-			s.server.metrics.dropped.Inc()
+	if qos == 0 {
+		if c != nil && !c.publish(&outbound{msg: m, retain: retain, ids: ids}, false, true) {
+			s.out.Lock()
+			defer s.out.Unlock()
+			s.dropLocked(m, "the subscriber reads too slowly, or the message exceeds its maximum packet size")
 		}
 		return
 	}
@@ -125,13 +145,16 @@ func (s *session) send(m *message, qos byte, retain bool, ids []int) {
 	if c == nil && !s.lasts.Load() {
 		return
 	}
-	if len(s.out.queue) >= s.server.config.QueueMessages || s.out.bytes+m.bytes() > s.server.config.QueueBytes {
-		s.server.metrics.dropped.Inc()
+	if s.queuedLocked() >= s.server.config.QueueMessages || s.out.bytes+m.bytes() > s.server.config.QueueBytes {
+		s.overflowLocked(m)
 		return
 	}
-	s.out.nextSeq++
-	o.seq = s.out.nextSeq
-	s.out.queue = append(s.out.queue, o)
+	if len(s.out.runs) > 0 || (c == nil || len(s.out.queue) >= runMax) && s.server.mayStoreRuns() {
+		s.appendToRunLocked(m, qos, retain, ids)
+	} else {
+		s.out.nextSeq++
+		s.out.queue = append(s.out.queue, &outbound{msg: m, qos: qos, retain: retain, ids: ids, seq: s.out.nextSeq})
+	}
 	s.out.bytes += m.bytes()
 	s.touchLocked()
 	s.pumpLocked()
@@ -156,7 +179,7 @@ func (s *session) pumpLocked() {
 	if c == nil {
 		return
 	}
-	now := time.Now().UnixMilli()
+	now := time.Now()
 	for s.out.used < s.out.window {
 		o, again := s.headLocked()
 		if s.out.turn = !s.out.turn; len(s.out.backlog) > 0 && !again && (o == nil || s.out.turn) {
@@ -166,6 +189,7 @@ func (s *session) pumpLocked() {
 			continue
 		}
 		if o == nil {
+			s.caughtUpLocked()
 			return
 		}
 		if o.msg.expired(now) && !again {
@@ -256,6 +280,9 @@ func (s *session) endBacklogLocked(sub *subscription) {
 func (s *session) headLocked() (o *outbound, again bool) {
 	if len(s.out.resend) > 0 {
 		return s.out.resend[0], true
+	}
+	if len(s.out.queue) == 0 && len(s.out.runs) > 0 {
+		s.expandRunLocked()
 	}
 	if len(s.out.queue) > 0 {
 		return s.out.queue[0], false
@@ -413,7 +440,8 @@ func (s *session) unsubscribe(name string) bool {
 	return sub != nil && s.server.subs.remove(s, sub)
 }
 
-// revoke ends the subscriptions that the device may not have, or not any more.
+// revoke ends the subscriptions that the device may not have, or not any more, and discards the queued messages that
+// it may not read.
 func (s *session) revoke(u *device.Login) {
 	s.out.Lock()
 	var gone []string
@@ -425,6 +453,11 @@ func (s *session) revoke(u *device.Login) {
 	s.out.Unlock()
 	for _, name := range gone {
 		s.unsubscribe(name)
+		s.server.refusals.Add(rejected.Device{Kind: "subscription", Client: s.id,
+			Reason: fmt.Sprintf("the subscription to %q was removed: the device no longer has permission", name)})
+	}
+	if len(gone) > 0 {
+		s.discardQueued(func(m *message) bool { return !u.MaySubscribe(s.id, m.Topic) })
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"sluice/edge/buffer"
+	"sluice/edge/clock"
 )
 
 // The store is a bbolt file with what sessions are and what waits for them, see FORMAT.md. It is written behind: every second, and
@@ -45,6 +46,7 @@ type store struct {
 	wake   chan struct{}
 	floor  *buffer.Floor
 	late   []write // of a writing that failed, for the next one
+	shared sharedMessages
 
 	mu struct {
 		sync.Mutex
@@ -72,6 +74,31 @@ type sessionState struct {
 	WillExpires bool            `cbor:"7,keyasint,omitempty"`
 	WillDelay   uint32          `cbor:"8,keyasint,omitempty"`
 	Owner       string          `cbor:"9,keyasint,omitempty"` // name of the device
+	Dropped     int64           `cbor:"10,keyasint,omitempty"`
+	Overflowed  bool            `cbor:"11,keyasint,omitempty"`
+}
+
+// lifetime is how long the session is kept after its connection has ended.
+func (s *sessionState) lifetime() time.Duration { return time.Duration(s.Expiry) * time.Second }
+
+// clockWasUnset reports whether the system clock had not been set when the session went offline.
+func (s *sessionState) clockWasUnset() bool {
+	return time.UnixMilli(s.UntilMs).Add(-s.lifetime()).Before(clock.Set)
+}
+
+// remaining returns the time until an offline session expires. If the clock was not set, then or now, the downtime is
+// unknown, and the session gets its whole lifetime again.
+func (s *sessionState) remaining(now time.Time) time.Duration {
+	if s.clockWasUnset() {
+		return s.lifetime()
+	}
+	return min(time.UnixMilli(s.UntilMs).Sub(now), s.lifetime())
+}
+
+// wallTime converts a deadline to the system clock as it is set now.
+func wallTime(deadline time.Time) time.Time {
+	now := time.Now()
+	return now.Add(deadline.Sub(now))
 }
 
 // queuedState is a message on its way to a subscriber.
@@ -108,6 +135,7 @@ func openStore(file string, s *Server) (*store, error) {
 		return nil, fmt.Errorf("open sessions in %s: %w", file, err)
 	}
 	st := &store{server: s, db: db, wake: make(chan struct{}, 1)}
+	st.shared.refs = map[*message]sharedRef{}
 	st.mu.sessions, st.mu.retained = map[*session]struct{}{}, map[string]struct{}{}
 	return st, nil
 }
@@ -211,8 +239,12 @@ func (st *store) capture() (writes []write, applied int64, touched bool, waiters
 	st.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for sess := range sessions {
-		writes = sess.captureLocked(writes)
+	for _, gone := range []bool{true, false} { // a new session reuses the keys of an ended one with the same client id
+		for sess := range sessions {
+			if sess.gone == gone {
+				writes = sess.captureLocked(writes)
+			}
+		}
 	}
 	for topic := range retained {
 		w := write{bucket: bucketRetained, key: []byte(topic)}
@@ -233,7 +265,7 @@ func (s *session) captureLocked(writes []write) []write {
 		if again := s.server.mu.sessions[s.id]; again == nil {
 			writes = append(writes, write{bucketSessions, []byte(s.id), nil})
 		}
-		return s.deleteQueueLocked(writes)
+		return s.captureRunsLocked(s.deleteQueueLocked(writes))
 	}
 	if s.out.dirty {
 		s.out.dirty = false
@@ -253,7 +285,7 @@ func (s *session) captureLocked(writes []write) []write {
 		o.stored, o.changed = true, false
 		writes = append(writes, write{bucketQueue, queueKey(s.id, o.seq), encodeQueued(o)})
 	})
-	return writes
+	return s.captureRunsLocked(writes)
 }
 
 func (s *session) deleteQueueLocked(writes []write) []write {
@@ -262,9 +294,11 @@ func (s *session) deleteQueueLocked(writes []write) []write {
 	}
 	s.eachLocked(func(o *outbound) {
 		if o.stored {
+			o.stored = false
 			writes = append(writes, write{bucketQueue, queueKey(s.id, o.seq), nil})
 		}
 	})
+	s.out.deleted = nil
 	return writes
 }
 
@@ -286,8 +320,9 @@ func (s *session) stateLocked() []byte {
 		return nil
 	}
 	st := sessionState{Expiry: s.expiry, Will: s.will, WillDelay: s.delay, Owner: s.owner}
+	st.Dropped, st.Overflowed = s.out.dropped, s.overflowed.Load()
 	if !s.until.IsZero() {
-		st.UntilMs = s.until.UnixMilli()
+		st.UntilMs = wallTime(s.until).UnixMilli()
 	}
 	if s.will != nil {
 		st.WillExpiry, st.WillExpires = s.will.expiry, s.will.hasExpiry
@@ -346,7 +381,8 @@ func (w *write) apply(b *bbolt.Bucket) error {
 func (st *store) load() error {
 	applied := st.server.door.Buffer().Log().Start()
 	err := st.db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{bucketMeta, bucketSessions, bucketQueue, bucketRetained} {
+		buckets := [][]byte{bucketMeta, bucketSessions, bucketQueue, bucketRuns, bucketMessages, bucketRetained}
+		for _, name := range buckets {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -381,6 +417,9 @@ func (st *store) loadAll(tx *bbolt.Tx) error {
 	if err := tx.Bucket(bucketQueue).ForEach(st.loadQueued); err != nil {
 		return err
 	}
+	if err := st.loadRuns(tx); err != nil {
+		return err
+	}
 	return tx.Bucket(bucketRetained).ForEach(func(topic, value []byte) error {
 		m := &message{}
 		if err := cbor.Unmarshal(value, m); err != nil {
@@ -399,11 +438,16 @@ func (st *store) loadSession(id, value []byte) error {
 	s := newSession(st.server, string(id))
 	now := time.Now()
 	s.expiry, s.will, s.delay, s.recovered = state.Expiry, state.Will, state.WillDelay, state.UntilMs == 0
-	s.owner = state.Owner
+	s.owner, s.out.dropped = state.Owner, state.Dropped
+	s.overflowed.Store(state.Overflowed)
 	s.lasts.Store(s.expiry > 0)
 	switch {
 	case state.UntilMs != 0:
-		s.until = time.UnixMilli(state.UntilMs)
+		s.until = now.Add(state.remaining(now))
+		if state.clockWasUnset() && !now.Before(clock.Set) { // from now on the downtime can be measured
+			s.out.dirty = true
+			st.touch(s)
+		}
 	case s.expiry == 0:
 		s.until = now.Add(willGrace)
 	case s.expiry != expiryNever:

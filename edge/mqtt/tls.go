@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -54,4 +55,37 @@ func (t *TLSConfig) Load() (*tls.Config, error) {
 		c.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	return c, nil
+}
+
+// HandshakeHint returns a function that gives the fix for the reason of a failed TLS handshake, or "" for any other
+// reason. c is the configuration of the listeners.
+func HandshakeHint(c *tls.Config, legacy bool) func(reason string) string {
+	return func(reason string) string {
+		has := func(text string) bool { return strings.Contains(reason, text) }
+		if has("remote error: tls:") && has("certificate") {
+			return "the device rejected the gateway's certificate: check the device's clock, its CA, " +
+				"and that mqtt.tls.cert names the address that it connects to"
+		}
+		algorithms := has("tls: no cipher suite") || has("tls: peer doesn't support")
+		var fixes []string
+		if !legacy && (algorithms || has("unsupported versions")) {
+			fixes = append(fixes, "set mqtt.tls.legacy for old TLS versions or cipher suites")
+		}
+		if algorithms && !hasRSAKey(c) {
+			fixes = append(fixes, "use an RSA key in mqtt.tls.cert for devices without ECDSA")
+		}
+		return strings.Join(fixes, ", or ")
+	}
+}
+
+func hasRSAKey(c *tls.Config) bool {
+	if c.GetConfigForClient != nil {
+		if current, err := c.GetConfigForClient(&tls.ClientHelloInfo{}); err == nil && current != nil {
+			c = current
+		}
+	}
+	return slices.ContainsFunc(c.Certificates, func(one tls.Certificate) bool {
+		_, ok := one.PrivateKey.(*rsa.PrivateKey)
+		return ok
+	})
 }

@@ -65,6 +65,9 @@ type lines struct {
 
 // Log is used by many goroutines at once.
 type Log struct {
+	// Hint returns the fix for a reason, or "". It may be nil. Set it before the first Add.
+	Hint func(reason string) string
+
 	logger  *slog.Logger
 	set     *metrics.Set
 	refused *metrics.Counter
@@ -114,6 +117,11 @@ func (l *Log) Takeover(client, before, now string) {
 func (l *Log) add(r Device, message string) {
 	now := time.Now()
 	r.Client, r.Reason = short(r.Client), short(r.Reason)
+	if l.Hint != nil {
+		if hint := l.Hint(r.Reason); hint != "" {
+			r.Reason += "; " + hint
+		}
+	}
 	device := r.Client
 	if device == "" {
 		device = Host(r.Address)

@@ -1,12 +1,15 @@
 // Package authority signs the certificates of a cluster, its gateways and its clients, and keeps them in PEM files.
 //
-// Keys are ECDSA P-256, which every device and client with TLS 1.2 knows. A certificate is for both ends of a connection: nodes and gateways are both.
+// Keys are ECDSA P-256, or RSA where devices must verify them, because many modems support nothing else.
+// A certificate is for both ends of a connection: nodes and gateways are both.
 package authority
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -15,6 +18,7 @@ import (
 	"math/big"
 	"net"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -34,15 +38,38 @@ var ErrNoKey = errors.New("has no private key of a CA in PEM format")
 // Authority signs certificates.
 type Authority struct {
 	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	key  crypto.Signer
 }
 
 // Pair is a certificate and its key in PEM form.
 type Pair struct{ Cert, Key []byte }
 
-// New makes an authority.
-func New(name string) (*Authority, error) {
-	key, err := newKey()
+// KeyType is the algorithm of a key.
+type KeyType int
+
+// The key types.
+const (
+	ECDSA KeyType = iota
+	RSA
+)
+
+// rsaBits is the size that all RSA devices support.
+const rsaBits = 2048
+
+// KeyTypeOf returns the type of a certificate's key.
+func KeyTypeOf(c *x509.Certificate) KeyType {
+	if c.PublicKeyAlgorithm == x509.RSA {
+		return RSA
+	}
+	return ECDSA
+}
+
+// New creates a CA with an ECDSA key.
+func New(name string) (*Authority, error) { return NewWithKey(name, ECDSA) }
+
+// NewWithKey creates a CA with a key of the given type.
+func NewWithKey(name string, keyType KeyType) (*Authority, error) {
+	key, err := newKey(keyType)
 	if err != nil {
 		return nil, err
 	}
@@ -80,8 +107,14 @@ func Load(certFile, keyFile string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", keyFile, err)
 	}
-	var ok bool
-	if a.key, ok = key.(*ecdsa.PrivateKey); !ok || !a.key.PublicKey.Equal(a.cert.PublicKey) {
+	matches := false
+	switch key := key.(type) {
+	case *ecdsa.PrivateKey:
+		a.key, matches = key, key.PublicKey.Equal(a.cert.PublicKey)
+	case *rsa.PrivateKey:
+		a.key, matches = key, key.PublicKey.Equal(a.cert.PublicKey)
+	}
+	if !matches {
 		return nil, fmt.Errorf("read %s: %w: it does not match %s", keyFile, ErrNoKey, certFile)
 	}
 	return a, nil
@@ -110,21 +143,41 @@ func (a *Authority) Sign(name string, valid time.Duration, hosts ...string) (Pai
 
 // SignSubject is like Sign, for a subject with more than a common name.
 func (a *Authority) SignSubject(subject pkix.Name, valid time.Duration, hosts ...string) (Pair, error) {
-	name := subject.CommonName
-	key, err := newKey()
+	return a.Issue(Request{Subject: subject, Validity: valid, Hosts: hosts})
+}
+
+// Request describes a certificate.
+type Request struct {
+	Subject  pkix.Name
+	Validity time.Duration
+	Hosts    []string // names and IP addresses
+	KeyType  KeyType
+	// ForDevices also lists each IPv4 address as a DNS name, because mbedTLS 2 and many modems compare only those.
+	ForDevices bool
+}
+
+// Issue creates a certificate and its key.
+func (a *Authority) Issue(r Request) (Pair, error) {
+	name := r.Subject.CommonName
+	key, err := newKey(r.KeyType)
 	if err != nil {
 		return Pair{}, err
 	}
-	template, err := template(name, valid)
+	template, err := template(name, r.Validity)
 	if err != nil {
 		return Pair{}, err
 	}
-	template.Subject = subject
+	template.Subject = r.Subject
 	template.KeyUsage, template.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil {
+	if r.KeyType == RSA { // for RSA key exchange
+		template.KeyUsage |= x509.KeyUsageKeyEncipherment
+	}
+	for _, host := range r.Hosts {
+		ip := net.ParseIP(host)
+		if ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
+		}
+		if ip == nil || r.ForDevices && !strings.Contains(host, ":") {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
@@ -135,8 +188,12 @@ func (a *Authority) SignSubject(subject pkix.Name, valid time.Duration, hosts ..
 	return encode(der, key)
 }
 
-func newKey() (*ecdsa.PrivateKey, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func newKey(keyType KeyType) (key crypto.Signer, err error) {
+	if keyType == RSA {
+		key, err = rsa.GenerateKey(rand.Reader, rsaBits)
+	} else {
+		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("generate key: %w", err)
 	}
@@ -155,7 +212,7 @@ func template(name string, valid time.Duration) (*x509.Certificate, error) {
 	return t, nil
 }
 
-func encode(der []byte, key *ecdsa.PrivateKey) (Pair, error) {
+func encode(der []byte, key crypto.Signer) (Pair, error) {
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return Pair{}, fmt.Errorf("encode key: %w", err)

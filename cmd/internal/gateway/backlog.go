@@ -8,8 +8,8 @@ import (
 )
 
 // backlog measures what the buffer holds from an offset on. Its age does not follow a clock that was wrong meanwhile.
-func backlog(b *buffer.Buffer, c *clock.Clock, confirmed int64) fleet.Backlog {
-	out := fleet.Backlog{Records: max(0, b.Synced()-confirmed)}
+func backlog(b *buffer.Buffer, c *clock.Clock, confirmed, records int64) fleet.Backlog {
+	out := fleet.Backlog{Records: records}
 	if out.Records == 0 {
 		return out
 	}
@@ -22,6 +22,14 @@ func backlog(b *buffer.Buffer, c *clock.Clock, confirmed int64) fleet.Backlog {
 		}
 	}
 	return out
+}
+
+// unsent returns the number of records for the core from an offset on, in all lanes.
+func unsent(b *buffer.Buffer, from int64) (total int64) {
+	for _, n := range b.Unsent(from) {
+		total += n
+	}
+	return total
 }
 
 // writtenAt is the time of the batch that holds an offset, in ms.

@@ -245,10 +245,15 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 		}
 	}
 	news := device.News{Devices: map[string]*device.Device{}, Overwritten: map[string]bool{}, Anew: len(text) == 0 || at.TopicID != topic.ID}
+	news.Claims = map[string]*device.Claim{}
 	if news.Anew {
 		at.Offsets = nil
 	}
 	next, err := s.Read(ctx, topic, at.Offsets, func(e fleet.Entry) {
+		if digest, ok := device.ClaimDigest(e.Key); ok {
+			news.Claims[digest] = f.decodeClaim(e)
+			return
+		}
 		value, ours := told[e.Key]
 		if _, other := news.Devices[e.Key]; ours && other && bytes.Equal(value, e.Value) { // somebody has written after our last reading, and we did behind him
 			news.Overwritten[e.Key] = true
@@ -277,6 +282,24 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 			"remove the local one and enrol it under another name", "device", fleet.Plain(name))
 	}
 	return err
+}
+
+// decodeClaim returns nil for a claim token that was revoked or is invalid.
+func (f *fleetCopy) decodeClaim(e fleet.Entry) *device.Claim {
+	if e.Value == nil {
+		return nil
+	}
+	c, err := device.DecodeClaim(e.Value)
+	if err != nil {
+		f.logger.Error("skipped an invalid record in the devices topic", "key", fleet.Plain(e.Key), "error", err)
+		return nil
+	}
+	return &c
+}
+
+// SyncDevices synchronises the device database of a stopped gateway with the fleet's topic, once.
+func SyncDevices(ctx context.Context, c Config) error {
+	return newFleetCopy(c, slog.New(slog.DiscardHandler)).copy(ctx)
 }
 
 // WritePrometheus writes the metrics.

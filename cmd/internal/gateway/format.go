@@ -17,7 +17,7 @@ import (
 
 const (
 	// formatVersion counts the formats of a gateway's files. It grows when a release writes what the one before it cannot read.
-	formatVersion = 2
+	formatVersion = 3
 	// formatFile is in the data directory. Releases of version 1 do not know it, and leave it alone.
 	formatFile = "format"
 	// finalizeFile asks the gateway that runs on the directory to end the trial.
@@ -125,6 +125,16 @@ func (f *format) Final() bool {
 	defer f.mu.Unlock()
 	return f.mu.state.Version == formatVersion
 }
+
+// Allows reports whether the formats of a version may be written. Once true it stays so.
+func (f *format) Allows(version int) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.state.Version >= version
+}
+
+// allowsVersion2 is for the components whose newest formats have version 2.
+func (f *format) allowsVersion2() bool { return f.Allows(2) }
 
 // Run counts the time until the formats are final.
 func (f *format) Run(ctx context.Context) error {

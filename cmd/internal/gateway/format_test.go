@@ -113,7 +113,7 @@ func TestFormatOutlivesAPowerCut(t *testing.T) {
 
 func TestFormatOfANewerReleaseIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"version":3}`: "newer release", `{"version":`: "corrupt", `{}`: "corrupt", `{"version":0}`: "corrupt",
+		`{"version":99}`: "newer release", `{"version":`: "corrupt", `{}`: "corrupt", `{"version":0}`: "corrupt",
 		"": "corrupt",
 	} {
 		fs := vfs.NewMem()

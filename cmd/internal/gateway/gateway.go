@@ -153,8 +153,8 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}
 	g, err := edge.Open(own, edge.Options{
-		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.Final, Exposition: exposition.Text, Tokens: verifier,
-		Listen: c.listen(), Machine: fleet.Identity(c.DataDir),
+		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.allowsVersion2, FormatAllows: f.Allows,
+		Exposition: exposition.Text, Tokens: verifier, Listen: c.listen(), Machine: fleet.Identity(c.DataDir),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)

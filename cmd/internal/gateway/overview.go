@@ -12,6 +12,7 @@ import (
 
 	"sluice/bridge/downlink"
 	"sluice/bridge/fleet"
+	"sluice/bridge/uplink"
 	"sluice/edge"
 	"sluice/edge/buffer"
 )
@@ -77,6 +78,7 @@ func (o *overview) Report() fleet.Report {
 		r.Alarms = append(r.Alarms, b.Reason)
 	}
 	r.Alarms = append(r.Alarms, o.gateway.Devices().Alarms()...)
+	r.Alarms = append(r.Alarms, o.gateway.SubscriberAlarms()...)
 	if reason := o.gateway.Mappings().Status().Error; reason != "" {
 		r.Alarms = append(r.Alarms, "mappings not reloaded: "+reason)
 	}
@@ -85,11 +87,13 @@ func (o *overview) Report() fleet.Report {
 	}
 	if o.files != nil {
 		r.Alarms = append(r.Alarms, o.files.files.Alarms()...)
+		r.Alarms = append(r.Alarms, o.files.ends.Alarms(o.gateway.Clock().Now())...)
 	}
 	if o.line != nil {
 		o.addUplink(&r)
 	} else {
-		r.Backlog = backlog(o.gateway.Buffer(), o.gateway.Clock(), b.Confirmed)
+		r.Backlog = backlog(o.gateway.Buffer(), o.gateway.Clock(), b.Confirmed,
+			unsent(o.gateway.Buffer(), b.Confirmed))
 	}
 	r.Backlog.Drain = o.drain.Estimate(now, r.Backlog.Records)
 	return r
@@ -99,11 +103,15 @@ func (o *overview) addUplink(r *fleet.Report) {
 	up := o.line.up.Load()
 	s := up.status()
 	r.LinkError, r.DeadLetters = s.Error, s.DeadLetters
-	r.Backlog = backlog(o.gateway.Buffer(), o.gateway.Clock(), s.Confirmed)
+	r.Backlog = backlog(o.gateway.Buffer(), o.gateway.Clock(), s.Confirmed, s.Backlog)
 	for _, b := range s.Blocked { // what its partition does not take has left the buffer, and waits all the same
 		r.Backlog.Records += b.Records
 		r.Backlog.Bytes += b.Bytes
 		r.Backlog.Age = max(r.Backlog.Age, int64(r.Time.Sub(b.Since).Seconds()))
+	}
+	if reason := rejection(s, o.agent.Status()); reason != "" {
+		r.Alarms = append(r.Alarms, "the cluster rejects this gateway's certificate or user; "+
+			"check uplink.tls and uplink.sasl: "+reason)
 	}
 	if up.stopped.Load() {
 		r.Alarms = append(r.Alarms, "the uplink has stopped")
@@ -111,6 +119,15 @@ func (o *overview) addUplink(r *fleet.Report) {
 	for _, a := range slices.Backward(s.Alarms) { // the latest first: a report has room for some
 		r.Alarms = append(r.Alarms, a.Message)
 	}
+}
+
+// rejection returns why the cluster does not authenticate the gateway, or "". An idle uplink does not connect, so the
+// agent may be the first to notice.
+func rejection(up uplink.Status, agent fleet.AgentStatus) string {
+	if up.Rejected == "" && agent.RejectedAt.After(up.Reached) {
+		return agent.Rejected
+	}
+	return up.Rejected
 }
 
 // Run follows how fast the backlog becomes less, until ctx ends.

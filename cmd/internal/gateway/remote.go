@@ -1,12 +1,15 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync/atomic"
 
+	"sluice/bridge/client"
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/conf"
 	"sluice/core/vfs"
@@ -29,12 +32,16 @@ var localOnly = []struct {
 
 // overlay applies a remote configuration over the local one and validates the result.
 func overlay(local Config, text string) (Config, error) {
+	return overlayWith(local, text, func(c *Config) conf.Validator { return c })
+}
+
+func overlayWith(local Config, text string, validator func(*Config) conf.Validator) (Config, error) {
 	c := conf.Copy(local)
 	if secret := conf.Secret([]byte(text)); secret != "" {
 		return c, fmt.Errorf("%s: secrets are not allowed in a remote configuration: "+
 			"name a file on the gateway host instead", secret)
 	}
-	if err := conf.Parse("remote configuration", []byte(text), &c); err != nil {
+	if err := conf.Parse("remote configuration", []byte(text), validator(&c)); err != nil {
 		return c, err
 	}
 	for _, f := range localOnly {
@@ -50,10 +57,33 @@ func overlay(local Config, text string) (Config, error) {
 
 // CheckRemote validates a configuration before it is sent. Only a gateway can check what depends on its local file.
 func CheckRemote(text string) error {
-	local, yes := Default(), true
-	local.AllowAnonymous = &yes // only the gateway knows whether it has users
-	_, err := overlay(local, text)
+	_, err := overlayWith(Default(), text, func(c *Config) conf.Validator { return (*partial)(c) })
 	return err
+}
+
+// partial is a remote configuration without the local file that it overrides.
+type partial Config
+
+// Validate assumes that the local file has every setting on which the given ones depend.
+func (p *partial) Validate() error {
+	const local = "local"
+	c := conf.Copy(Config(*p))
+	c.AllowAnonymous = new(true)
+	for _, file := range []*string{&c.MQTT.TLS.Cert, &c.MQTT.TLS.Key, &c.Uplink.TLS.Key} {
+		*file = cmp.Or(*file, local)
+	}
+	if c.Devices.JWT.Keys == "" {
+		c.Tokens.Keys = cmp.Or(c.Tokens.Keys, local)
+	}
+	c.Uplink.SASL = client.SASL{} // which of its settings are required depends on the others
+	if c.Uplink.Lanes == nil {
+		for _, r := range c.Routing {
+			if lane := (Lane{Name: r.Lane}); r.Lane != "" && !slices.Contains(c.Uplink.Lanes, lane) {
+				c.Uplink.Lanes = append(c.Uplink.Lanes, lane)
+			}
+		}
+	}
+	return c.Validate()
 }
 
 // layers is the local configuration with the remote one, if there is any, applied over it.

@@ -55,6 +55,18 @@ func (u *Uplink) lanes() (all []uplink.LaneOptions) {
 	return all
 }
 
+// priorityLanes returns all lanes but the last, by the names that their records carry.
+func (u *Uplink) priorityLanes() (names []string) {
+	for _, l := range u.Lanes {
+		names = append(names, l.Name)
+	}
+	if i := slices.Index(names, uplink.DefaultLane); i >= 0 {
+		names[i] = ""
+		return names[:len(names)-1]
+	}
+	return names
+}
+
 // checkLanes says which route names a lane that is not there.
 func (c *Config) checkLanes() error {
 	if err := uplink.CheckLanes(c.Uplink.lanes()); err != nil {
@@ -131,6 +143,7 @@ type forwarding struct {
 // openUplink returns nil when there is no core to forward to. On a full disk it returns an error, and what stands for the uplink until there is room.
 func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *slog.Logger) (*forwarding, error) {
 	u := c.Uplink
+	g.Buffer().Prioritize(u.priorityLanes())
 	if len(u.Core) == 0 {
 		return nil, nil
 	}
@@ -160,8 +173,8 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		FS: fs, Dir: dir, Brokers: u.Core, MachineID: machineID(), DiskID: inode(fs, dir), Codec: codecs[u.Compression], DeadLetter: u.DeadLetter,
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
-		FormatFinal: formats.Final, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(), Logger: logger,
-		Reserved: c.InternalTopics(), Dial: u.dial(),
+		FormatFinal: formats.allowsVersion2, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(),
+		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(),
 	})
 	if err != nil {
 		return f.without(err)
@@ -256,5 +269,6 @@ func (f *forwarding) status() uplink.Status {
 		return f.up.Status()
 	}
 	confirmed, end := f.buffer.Confirmed(), f.buffer.Synced()
-	return uplink.Status{ProducerID: -1, Confirmed: confirmed, Synced: end, Backlog: end - confirmed, Error: f.why.Error()}
+	return uplink.Status{ProducerID: -1, Confirmed: confirmed, Synced: end, Backlog: unsent(f.buffer, confirmed),
+		Error: f.why.Error()}
 }

@@ -2,6 +2,7 @@ package gateways
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -82,12 +83,17 @@ func (o *configure) run(c *cobra.Command, args []string) error {
 	}
 	rollout := fleet.Rollout{To: to, Config: config, Gateways: recipients}
 	var revision int64
+	var replaced []fleet.Signed
 	if err := session(c, &o.Connection, func(ctx context.Context, s *fleet.Session) (err error) {
+		if replaced, err = rollout.Replaced(ctx, s, o.configTopic, key.Public().(ed25519.PublicKey)); err != nil {
+			return err
+		}
 		revision, err = rollout.Publish(ctx, s, o.configTopic, key)
 		return err
 	}); err != nil {
 		return err
 	}
+	warnReplaced(c, replaced)
 	if o.wait > 0 {
 		return o.await(c, rollout, revision)
 	}
@@ -101,7 +107,22 @@ func (o *configure) run(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// readConfig reads and checks a file, as a gateway does.
+// warnReplaced prints the replaced configurations in full, so that the operator can merge and resend them.
+func warnReplaced(c *cobra.Command, replaced []fleet.Signed) {
+	for _, old := range replaced {
+		to := fleet.Plain(old.To)
+		if old.To == fleet.Everybody {
+			to = "all gateways"
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "warning: this replaces revision %d, which was sent to %s. "+
+			"To keep its settings, add them to the file and send it again:\n", old.Revision, to)
+		for line := range strings.Lines(old.Config) {
+			fmt.Fprintln(c.ErrOrStderr(), "    "+fleet.Plain(strings.TrimRight(line, "\r\n")))
+		}
+	}
+}
+
+// readConfig reads a file, and checks what does not depend on a gateway's local file.
 func readConfig(name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -5,22 +5,24 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"sluice/cmd/internal/authority"
+	"sluice/core/acl"
 )
 
 // In this file, base is the name of a certificate and its key in the output directory, without .pem and .key.
 
-func (g *generator) loadOrCreateCA(name string) (*authority.Authority, error) {
+func (g *generator) loadOrCreateCA(name string, keyType authority.KeyType) (*authority.Authority, error) {
 	base := filepath.Join(authorityDir, name)
 	if g.exists(base + ".pem") {
 		return authority.Load(g.path(base+".pem"), g.path(base+".key"))
 	}
-	ca, err := authority.New("Sluice " + name)
+	ca, err := authority.NewWithKey("Sluice "+name, keyType)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +42,11 @@ func (g *generator) issue(base string, ca *authority.Authority, name, unit strin
 	if unit != "" && !g.legacy {
 		subject.OrganizationalUnit = []string{unit}
 	}
-	pair, err := ca.SignSubject(subject, g.validity, hosts...)
+	request := authority.Request{Subject: subject, Validity: g.validity, Hosts: hosts}
+	if unit == acl.RoleGateway {
+		request.KeyType, request.ForDevices = authority.RSA, true
+	}
+	pair, err := ca.Issue(request)
 	g.fail(err)
 	g.writePair(base, pair)
 }
@@ -84,7 +90,10 @@ func (g *generator) reissue(base string) {
 	if filepath.Base(base) == "node" {
 		ca = g.nodeCA
 	}
-	pair, err := ca.SignSubject(old.Subject, g.validity, hostsIn(old)...)
+	pair, err := ca.Issue(authority.Request{
+		Subject: old.Subject, Validity: g.validity, Hosts: hostsIn(old), KeyType: authority.KeyTypeOf(old),
+		ForDevices: filepath.Base(base) == acl.RoleGateway,
+	})
 	g.fail(err)
 	g.writePair(base, pair)
 }
@@ -114,7 +123,7 @@ func HostsOf(file string) ([]string, error) {
 }
 
 func hostsIn(cert *x509.Certificate) []string {
-	hosts := slices.Clone(cert.DNSNames)
+	hosts := slices.DeleteFunc(slices.Clone(cert.DNSNames), func(name string) bool { return net.ParseIP(name) != nil })
 	for _, ip := range cert.IPAddresses {
 		hosts = append(hosts, ip.String())
 	}

@@ -60,10 +60,10 @@ type gatewayHost struct{ name, host string }
 
 // run returns the names of the files that it wrote.
 func (g *generator) run() (written []string, err error) {
-	if g.nodeCA, err = g.loadOrCreateCA("nodes"); err != nil {
+	if g.nodeCA, err = g.loadOrCreateCA("nodes", authority.ECDSA); err != nil {
 		return nil, err
 	}
-	if g.clientCA, err = g.loadOrCreateCA("clients"); err != nil {
+	if g.clientCA, err = g.loadOrCreateCA("clients", authority.RSA); err != nil { // devices verify its signature
 		return nil, err
 	}
 	if err := g.revokeAll(); err != nil { // first, because renewal replaces the compromised certificates

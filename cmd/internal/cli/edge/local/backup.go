@@ -49,6 +49,10 @@ func backupCommand(usage Usage) *cobra.Command {
 		if err != nil {
 			return withHint(err)
 		}
+		if err := rememberLocation(config.DataDir, args[0], locationOwner(config.DataDir)); err != nil {
+			fmt.Fprintln(c.ErrOrStderr(), "warning: device changes will not be copied to this location before the "+
+				"next backup:", err)
+		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %d files (%s); %s written\n", s.Time.Format(time.RFC3339),
 			len(s.Files), fleet.Bytes(s.Bytes()), fleet.Bytes(written))
 		return err
@@ -72,6 +76,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 		"use the latest backup at or before this time, such as 2026-01-31T12:00:00Z (default the latest)")
 	withoutCore := c.Flags().Bool("without-core", false,
 		"do not query the core; readings delivered since the backup are sent again")
+	oldDevices := c.Flags().Bool("old-devices", false,
+		"restore the devices as they were at that backup, which undoes later revocations (default: the latest devices)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
 		if err != nil {
@@ -90,11 +96,22 @@ func restoreCommand(usage Usage) *cobra.Command {
 		}
 		askCore := !*withoutCore && len(config.Uplink.Core) > 0
 		var out delivered.Result
+		devicesAt := s.Time
 		err = s.Restore(c.Context(), store, vfs.OS, config.DataDir, func(staging string) (err error) {
-			if askCore {
-				out, err = removeDelivered(c.Context(), staging, config)
+			if !*oldDevices {
+				if devicesAt, err = s.RestoreLatestDevices(c.Context(), store, vfs.OS, staging); err != nil {
+					return fmt.Errorf("restore the latest devices (--old-devices skips this): %w", err)
+				}
 			}
-			return err
+			if askCore {
+				if out, err = removeDelivered(c.Context(), staging, config); err != nil {
+					return err
+				}
+				if config.Devices.Topic != "" {
+					syncFleetDevices(c, config, staging)
+				}
+			}
+			return rememberLocation(staging, args[0], "")
 		})
 		if err != nil {
 			return withHint(err)
@@ -105,6 +122,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 			fmt.Fprintf(c.OutOrStdout(), "%d readings remain to be sent; %d were already delivered\n", out.Unsent,
 				out.Delivered)
 		}
+		fmt.Fprintf(c.ErrOrStderr(), "note: the devices are as of %s; repeat any later revocation before you start the "+
+			"gateway\n", devicesAt.Format(time.RFC3339))
 		return nil
 	}
 	return c

@@ -30,8 +30,8 @@ func deviceCommand(usage Usage) *cobra.Command {
 		Long: "Manages the devices in the gateway's data directory. " +
 			"A running gateway applies changes within a second.",
 	}
-	c.AddCommand(deviceAdd(usage), deviceList(usage), deviceRevoke(usage), deviceAdmit(usage), deviceRemove(usage),
-		deviceShare(usage), deviceEnrol(usage), deviceClaims(usage), deviceAuthority(usage))
+	c.AddCommand(deviceAdd(usage), deviceImport(usage), deviceList(usage), deviceRevoke(usage), deviceAdmit(usage),
+		deviceRemove(usage), deviceShare(usage), deviceEnrol(usage), deviceClaims(usage), deviceAuthority(usage))
 	return c
 }
 
@@ -50,6 +50,9 @@ type deviceStore interface {
 	Admit(names []string, inUsersFile func(name string) bool) error
 	Remove(names []string, inUsersFile func(name string) bool) error
 	List() ([]device.Listed, error)
+	NewClaim(device.Claim) (token string, err error)
+	Claims() ([]device.Claimed, error)
+	EndClaims(ids []string) error
 }
 
 func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
@@ -152,11 +155,27 @@ func (a *permissionFlags) warn(c *cobra.Command) {
 	}
 }
 
-// change applies the flags that were given to a device.
-func (a *permissionFlags) change(c *cobra.Command, d *device.Device) {
+// change applies the flags that were given to a device. An existing device keeps the permission whose flag is absent,
+// also if it had that from the gateway's defaults.
+func (a *permissionFlags) change(c *cobra.Command, d *device.Device, defaults device.Rights) error {
 	f := c.Flags()
 	if f.Changed("publish") || f.Changed("subscribe") {
-		d.Rights = a.Rights
+		if exists(d) && len(d.Publish)+len(d.Subscribe) == 0 {
+			if d.Rights = defaults; len(d.Publish)+len(d.Subscribe) == 0 {
+				d.Rights = device.Rights{Publish: []string{"#"}, Subscribe: []string{"#"}}
+			}
+		}
+		isEmpty := func(filter string) bool { return filter == "" }
+		if f.Changed("publish") {
+			d.Publish = slices.DeleteFunc(slices.Clone(a.Publish), isEmpty)
+		}
+		if f.Changed("subscribe") {
+			d.Subscribe = slices.DeleteFunc(slices.Clone(a.Subscribe), isEmpty)
+		}
+		if len(d.Publish)+len(d.Subscribe) == 0 {
+			return fmt.Errorf("%q would have no filters, which grants the default permissions: "+
+				"keep one filter, or revoke the device", d.Name)
+		}
 	}
 	for name, set := range map[string]func(){
 		"messages-per-second": func() { d.Limits.MessagesPerSecond = a.MessagesPerSecond },
@@ -167,6 +186,12 @@ func (a *permissionFlags) change(c *cobra.Command, d *device.Device) {
 			set()
 		}
 	}
+	return nil
+}
+
+// exists reports whether the device that a [device.Change] receives was already stored.
+func exists(d *device.Device) bool {
+	return d.ChangedMs != 0 || d.Password != "" || len(d.Certificates)+len(d.Publish)+len(d.Subscribe) > 0
 }
 
 // addResult is the output for one added device. It is the only place where a generated password appears.
@@ -175,9 +200,10 @@ type addResult struct {
 	Password    string `json:"password,omitempty"`
 	Certificate string `json:"certificate,omitempty"`
 	Key         string `json:"key,omitempty"`
+	device.Rights
 
 	chain, secret []byte // contents of the two files
-	isNew         bool   // the device had no credentials or permissions before
+	isNew         bool   // the device did not exist before
 }
 
 func deviceAdd(usage Usage) *cobra.Command {
@@ -185,7 +211,8 @@ func deviceAdd(usage Usage) *cobra.Command {
 		Use:   "add NAME...",
 		Short: "Add devices, or update existing ones",
 		Long: "Adds or updates devices. A device without credentials gets a password, which is printed only once.\n" +
-			"With --certificate DIR it gets a certificate instead, written to DIR as NAME.pem and NAME.key.",
+			"With --certificate DIR it gets a certificate instead, written to DIR as NAME.pem and NAME.key.\n" +
+			"An existing device keeps the settings whose flags are absent. --subscribe '' removes that permission.",
 		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n  sluice-edge device add pump-8 " +
 			"pump-9 --certificate keys",
 	}
@@ -215,9 +242,11 @@ func deviceAdd(usage Usage) *cobra.Command {
 		var out []addResult
 		if err := store.Add(args, config.Devices.CertificateLifetime,
 			func(one *device.Device, issue device.Issue) error {
-				a := addResult{Name: one.Name, isNew: one.Password == "" &&
-					len(one.Certificates)+len(one.Publish)+len(one.Subscribe) == 0}
-				permissions.change(c, one)
+				a := addResult{Name: one.Name, isNew: !exists(one)}
+				if err := permissions.change(c, one, config.Devices.Rights); err != nil {
+					return err
+				}
+				a.Rights = one.Rights
 				switch {
 				case *certificates != "":
 					if a.chain, a.secret, err = issue(one); err != nil {
@@ -238,6 +267,7 @@ func deviceAdd(usage Usage) *cobra.Command {
 			}); err != nil {
 			return err
 		}
+		defer d.backUp(c, config)
 		return d.output.print(c, out, func(w io.Writer) {
 			for _, a := range out {
 				fmt.Fprintln(w, a.text())
@@ -274,7 +304,9 @@ func (a *addResult) text() string {
 	if a.isNew {
 		return fleet.Plain(a.Name) + ": added"
 	}
-	return fleet.Plain(a.Name) + ": changed"
+	listed := device.Listed{Rights: a.Rights}
+	return fmt.Sprintf("%s: changed; publishes: %s; subscribes: %s", fleet.Plain(a.Name), filters(listed, a.Publish),
+		filters(listed, a.Subscribe))
 }
 
 // readPassword returns the hash of the password in a file, or "" if no file is named.
@@ -322,10 +354,11 @@ func deviceList(usage Usage) *cobra.Command {
 				return
 			}
 			t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tKNOWN TO\tCHANGED")
+			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tKNOWN TO\tCHANGED\tCERTIFICATE EXPIRES")
 			for _, one := range list {
-				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one), filters(one,
-					one.Publish), filters(one, one.Subscribe), scope(one), one.Changed.Format(time.RFC3339))
+				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one),
+					filters(one, one.Publish), filters(one, one.Subscribe), scope(one),
+					one.Changed.Format(time.RFC3339), expiry(one))
 			}
 			_ = t.Flush() // w is a buffer
 		})
@@ -348,6 +381,18 @@ func authMethods(d device.Listed) string {
 		return "token or certificate"
 	}
 	return strings.Join(ways, ", ")
+}
+
+func expiry(d device.Listed) string {
+	switch {
+	case d.Certificates == 0:
+		return "-"
+	case d.Expires.IsZero():
+		return "unknown"
+	case d.Expires.Before(time.Now()):
+		return d.Expires.Format(time.RFC3339) + " (expired)"
+	}
+	return d.Expires.Format(time.RFC3339)
 }
 
 func scope(d device.Listed) string {

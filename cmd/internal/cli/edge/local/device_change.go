@@ -35,6 +35,7 @@ func deviceChange(c *cobra.Command, usage Usage, done string,
 		if err := change(store, names, inUsersFile); err != nil {
 			return err
 		}
+		defer d.backUp(c, config)
 		return d.changed(c, done, names)
 	}
 	return c

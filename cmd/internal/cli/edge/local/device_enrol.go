@@ -24,6 +24,8 @@ func deviceEnrol(usage Usage) *cobra.Command {
 		Example: "  sluice-edge device enrol --uses 20 --for 8h --names 'pump-*'",
 	}
 	d := newDeviceFlags(c, usage)
+	c.Flags().BoolVar(&d.fleet, "fleet", false,
+		"create a token that works at all gateways that share devices, once they have polled devices.topic")
 	var permissions permissionFlags
 	permissions.flags(c)
 	uses := c.Flags().Int("uses", 1, "number of devices that may enrol with the token")
@@ -34,7 +36,7 @@ func deviceEnrol(usage Usage) *cobra.Command {
 		if *uses < 1 || *lifetime <= 0 {
 			return usage(c, errors.New("--uses and --for must be greater than 0"))
 		}
-		_, store, err := d.open(c)
+		_, store, err := d.store(c)
 		if err != nil {
 			return err
 		}
@@ -60,9 +62,10 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
 	}
 	d := newDeviceFlags(c, usage)
+	c.Flags().BoolVar(&d.fleet, "fleet", false, "manage the tokens that were created with --fleet")
 	end := c.Flags().StringSlice("end", nil, "ids of claim tokens to revoke")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		_, store, err := d.open(c)
+		config, store, err := d.store(c)
 		if err != nil {
 			return err
 		}
@@ -70,6 +73,7 @@ func deviceClaims(usage Usage) *cobra.Command {
 			if err := store.EndClaims(*end); err != nil {
 				return err
 			}
+			defer d.backUp(c, config)
 			return d.output.print(c, map[string]any{"ended": *end}, func(w io.Writer) {
 				for _, id := range *end {
 					fmt.Fprintln(w, id+": ended")

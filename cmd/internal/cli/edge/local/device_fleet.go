@@ -18,6 +18,7 @@ import (
 type fleetStore struct {
 	ctx    context.Context
 	config gateway.Config
+	claims map[string]device.Claim // by key, as the latest session read them
 }
 
 // session calls fn with the topic and the devices in it.
@@ -44,8 +45,13 @@ func (k *fleetStore) session(fn func(s *fleet.Session, topic fleet.Topic, known 
 		return err
 	}
 	known := map[string]device.Device{}
+	k.claims = map[string]device.Claim{}
 	for name, e := range latest {
-		if d, err := device.Decode(name, e.Value); err == nil {
+		if _, isClaim := device.ClaimDigest(name); isClaim {
+			if c, err := device.DecodeClaim(e.Value); err == nil {
+				k.claims[name] = c
+			}
+		} else if d, err := device.Decode(name, e.Value); err == nil {
 			known[name] = d
 		}
 	}
@@ -134,4 +140,64 @@ func (k *fleetStore) List() (list []device.Listed, err error) {
 	})
 	slices.SortFunc(list, func(a, b device.Listed) int { return strings.Compare(a.Name, b.Name) })
 	return list, err
+}
+
+// NewClaim implements deviceStore. It also deletes the expired tokens.
+func (k *fleetStore) NewClaim(c device.Claim) (string, error) {
+	token, key, value, err := device.NewFleetClaim(c)
+	if err != nil {
+		return "", err
+	}
+	return token, k.session(func(s *fleet.Session, topic fleet.Topic, _ map[string]device.Device) error {
+		for key, old := range k.claims {
+			if old.UntilMs < time.Now().UnixMilli() {
+				if _, err := s.Put(k.ctx, topic, key, nil); err != nil {
+					return err
+				}
+			}
+		}
+		_, err := s.Put(k.ctx, topic, key, value)
+		return err
+	})
+}
+
+// Claims implements deviceStore.
+func (k *fleetStore) Claims() ([]device.Claimed, error) {
+	list := []device.Claimed{}
+	err := k.session(func(_ *fleet.Session, _ fleet.Topic, known map[string]device.Device) error {
+		used := map[string]int{}
+		for _, d := range known {
+			used[d.ClaimUsed()]++
+		}
+		for key, c := range k.claims {
+			digest, _ := device.ClaimDigest(key)
+			c.Left = max(0, c.Left-used[digest]) // one without uses is listed, because removing a device frees a use
+			if one := c.Listed(digest); one.Until.After(time.Now()) {
+				list = append(list, one)
+			}
+		}
+		return nil
+	})
+	slices.SortFunc(list, func(a, b device.Claimed) int { return a.Until.Compare(b.Until) })
+	return list, err
+}
+
+// EndClaims implements deviceStore.
+func (k *fleetStore) EndClaims(ids []string) error {
+	return k.session(func(s *fleet.Session, topic fleet.Topic, _ map[string]device.Device) error {
+		keys := map[string]string{}
+		for key, c := range k.claims {
+			digest, _ := device.ClaimDigest(key)
+			keys[c.Listed(digest).ID] = key
+		}
+		if i := slices.IndexFunc(ids, func(id string) bool { return keys[id] == "" }); i >= 0 {
+			return fmt.Errorf("no claim token of the fleet has the id %q", ids[i])
+		}
+		for _, id := range ids {
+			if _, err := s.Put(k.ctx, topic, keys[id], nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

@@ -2,6 +2,7 @@ package local
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,5 +83,92 @@ func TestDeviceAddWarnsOfAnAsterisk(t *testing.T) {
 	out, err := run("device", "add", "pump-7", "--data", ".", "--publish", "city/*/temp")
 	if want := `warning: "city/*/temp": * is not an MQTT wildcard`; err != nil || !strings.Contains(out, want) {
 		t.Errorf("got %q, %v; want %q", out, err, want)
+	}
+}
+
+func TestDeviceAddKeepsTheOtherPermission(t *testing.T) {
+	for _, c := range []struct{ defaults, first, second, want string }{
+		{"", "--publish a --subscribe cmd", "--publish b", "publishes: b; subscribes: cmd"},
+		{"", "--publish a --subscribe cmd", "--subscribe other", "publishes: a; subscribes: other"},
+		{"", "--publish a --subscribe cmd", "--subscribe=", "publishes: a; subscribes: nothing"},
+		{"", "--publish a", "--publish b", "publishes: b; subscribes: nothing"},
+		{"", "--no-password", "--publish b --no-password", "publishes: b; subscribes: #"},
+		{"devices: {publish: a, subscribe: cmd}", "", "--publish b", "publishes: b; subscribes: cmd"},
+		{"", "--publish a", "--publish=", "would have no filters"},
+	} {
+		inEmptyDirectory(t, map[string]string{"packaged.yaml": "dataDir: d\n" + c.defaults})
+		if _, err := run(strings.Fields("device add pump " + c.first)...); err != nil {
+			t.Fatal(err)
+		}
+		out, err := run(strings.Fields("device add pump " + c.second)...)
+		if !strings.Contains(fmt.Sprint(out, err), c.want) {
+			t.Errorf("%+v: %q, %v", c, out, err)
+		}
+	}
+}
+
+func mustRun(t *testing.T, command string) string {
+	t.Helper()
+	out, err := run(strings.Fields(command)...)
+	if err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+	return out
+}
+
+// devicesIn lists the devices of a data directory; a revoked one has a minus sign.
+func devicesIn(t *testing.T, dir string) string {
+	t.Helper()
+	list, err := device.StoreIn(dir).List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, d := range list {
+		names = append(names, map[bool]string{true: "-"}[d.Revoked]+d.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestDeviceImport(t *testing.T) {
+	hash := ":$7$101$AAAAAAAAAAAAAAAA$" + strings.Repeat("A", 86) + "==\n"
+	inEmptyDirectory(t, map[string]string{
+		"packaged.yaml": "dataDir: d", "passwd": "a" + hash + "stolen" + hash, "bad": "b" + hash + "c:plain",
+	})
+	mustRun(t, "device add stolen")
+	mustRun(t, "device revoke stolen")
+	out := mustRun(t, "device import passwd")
+	for _, want := range []string{"a: imported", "skipped stolen, which is revoked", "1 devices may use all topics"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("got %q, want %q", out, want)
+		}
+	}
+	if _, err := run("device", "import", "bad"); err == nil || !strings.Contains(err.Error(), "bad: line 2") {
+		t.Errorf("got %v", err)
+	}
+	if got := devicesIn(t, "d"); got != "a -stolen" {
+		t.Errorf("devices: %s", got)
+	}
+}
+
+func TestRestoreKeepsLaterRevocations(t *testing.T) {
+	inEmptyDirectory(t, map[string]string{"d/buffer/0.log": ""})
+	mustRun(t, "device add a b c --data d")
+	mustRun(t, "backup place --data d")
+	mustRun(t, "device revoke a --data d")
+	mustRun(t, "device remove b --data d")
+	for dir, c := range map[string]struct{ flags, want string }{"new": {"", "-a c"}, "old": {"--old-devices", "a b c"}} {
+		mustRun(t, "restore place --without-core --data "+dir+" "+c.flags)
+		if got := devicesIn(t, dir); got != c.want {
+			t.Errorf("%s: %s, want %s", dir, got, c.want)
+		}
+	}
+	// A restored copy does not write to the original's backups.
+	if out := mustRun(t, "device revoke c --data old"); !strings.Contains(out, "a restore would undo it") {
+		t.Errorf("got %q", out)
+	}
+	mustRun(t, "restore place --without-core --data again")
+	if got := devicesIn(t, "again"); got != "-a c" {
+		t.Errorf("devices: %s", got)
 	}
 }

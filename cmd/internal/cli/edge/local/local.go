@@ -18,7 +18,7 @@ type Usage func(*cobra.Command, error) error
 func Commands(usage Usage) []*cobra.Command {
 	return []*cobra.Command{
 		statusCommand(usage), deadLettersCommand(usage), backupCommand(usage), restoreCommand(usage),
-		deviceCommand(usage), finalizeCommand(usage), passwordCommand(usage),
+		deviceCommand(usage), sessionCommand(usage), finalizeCommand(usage), passwordCommand(usage),
 	}
 }
 

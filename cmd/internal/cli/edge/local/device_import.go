@@ -1,0 +1,89 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"sluice/bridge/fleet"
+	"sluice/edge/device"
+)
+
+func deviceImport(usage Usage) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Import the users of a Mosquitto password file",
+		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. An existing device " +
+			"gets\nthe password from the file; a revoked one is skipped. If any line is invalid, nothing is imported.",
+		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
+	}
+	d := newDeviceFlags(c, usage)
+	d.withFleet(c)
+	var permissions permissionFlags
+	permissions.flags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return usage(c, errors.New("expected one password file"))
+		}
+		config, store, err := d.store(c)
+		if err != nil {
+			return err
+		}
+		names, hashes, err := readImport(c, args[0], store)
+		if err != nil {
+			return err
+		}
+		permissions.warn(c)
+		unrestricted := 0
+		defaults := config.Devices.Rights
+		err = store.Add(names, config.Devices.CertificateLifetime, func(one *device.Device, _ device.Issue) error {
+			err := permissions.change(c, one, defaults)
+			one.Password = hashes[one.Name]
+			if len(one.Publish)+len(one.Subscribe)+len(defaults.Publish)+len(defaults.Subscribe) == 0 {
+				unrestricted++
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if unrestricted > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: %d devices may use all topics; restrict them with --publish and "+
+				"--subscribe, or with the settings devices.publish and devices.subscribe\n", unrestricted)
+		}
+		defer d.backUp(c, config)
+		return d.changed(c, "imported", names)
+	}
+	return c
+}
+
+// readImport returns the users of a password file that are not revoked, and their hashes.
+func readImport(c *cobra.Command, file string, store deviceStore) ([]string, map[string]string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the password file: %w", err)
+	}
+	users, err := device.ParseMosquittoPasswords(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", file, err)
+	}
+	known, err := store.List()
+	if err != nil {
+		return nil, nil, err
+	}
+	revoked := map[string]bool{}
+	for _, d := range known {
+		revoked[d.Name] = d.Revoked
+	}
+	names, hashes := []string{}, map[string]string{}
+	for _, u := range users {
+		if revoked[u.Name] {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which is revoked\n", fleet.Plain(u.Name))
+			continue
+		}
+		names, hashes[u.Name] = append(names, u.Name), u.Password
+	}
+	return names, hashes, nil
+}

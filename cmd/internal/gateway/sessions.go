@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"sluice/edge"
+	"sluice/edge/mqtt"
+)
+
+// deleteBatch keeps a request with the longest client ids below the default of http.maxBodyBytes.
+const deleteBatch = 500
+
+// Sessions returns the MQTT sessions of the running gateway.
+func Sessions(ctx context.Context, c Config) (list []mqtt.SessionInfo, err error) {
+	err = requestSessions(ctx, c, http.MethodGet, nil, &list)
+	return list, err
+}
+
+// DeleteSessions deletes offline sessions of the running gateway.
+func DeleteSessions(ctx context.Context, c Config, clients []string) error {
+	done := 0
+	for batch := range slices.Chunk(clients, deleteBatch) {
+		body, err := json.Marshal(batch)
+		if err == nil {
+			err = requestSessions(ctx, c, http.MethodPost, body, new([]string))
+		}
+		if err != nil && done > 0 {
+			return fmt.Errorf("deleted the first %d sessions; of the others, %w", done, err)
+		}
+		if err != nil {
+			return err
+		}
+		done += len(batch)
+	}
+	return nil
+}
+
+func requestSessions(ctx context.Context, c Config, method string, body []byte, response any) error {
+	token, err := os.ReadFile(filepath.Join(c.DataDir, edge.AdminTokenFile))
+	if err != nil {
+		return fmt.Errorf("read the admin token: %w (start the gateway, select it with -c FILE, "+
+			"and run the command as root or as the gateway's user)", err)
+	}
+	address := reachable(c.HTTP.Listen)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+edge.SessionsPath, bytes.NewReader(body))
+	if err != nil {
+		return fmt.Errorf("query the gateway at %s: %w", address, err)
+	}
+	req.Header.Set("Authorization", "Bearer "+string(token))
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no proxy from the environment
+	resp, err := client.Do(req)
+	if err != nil {
+		return fmt.Errorf("cannot reach a gateway at %s: %w (check that it is running)", address, errors.Unwrap(err))
+	}
+	defer func() { _ = resp.Body.Close() }()
+	var failure struct{ Error string }
+	if resp.StatusCode != http.StatusOK {
+		response = &failure
+	}
+	if err := json.NewDecoder(resp.Body).Decode(response); err != nil {
+		return fmt.Errorf("the server at %s is not a gateway of this release (HTTP %d)", address, resp.StatusCode)
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("the gateway at %s: %s", address, failure.Error)
+	}
+	return nil
+}

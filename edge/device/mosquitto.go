@@ -1,0 +1,38 @@
+package device
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// ParseMosquittoPasswords returns the users of a Mosquitto password file, with their password hashes. Its errors name
+// the line and never show a password.
+func ParseMosquittoPasswords(text []byte) (users []Device, err error) {
+	content := strings.TrimPrefix(string(text), "\ufeff")
+	if strings.ContainsRune(content, 0) {
+		return nil, errors.New("the file is UTF-16 or binary: save it as UTF-8")
+	}
+	lines := map[string]int{}
+	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(content), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		at := strings.LastIndex(line, ":$")
+		if at < 0 {
+			return nil, fmt.Errorf("line %d: expected NAME:HASH; `mosquitto_passwd -U` hashes plain passwords", i+1)
+		}
+		d := Device{Name: strings.TrimSpace(line[:at]), Password: line[at+1:]}
+		if err := errors.Join(CheckName(d.Name), d.Validate()); err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		if first := lines[d.Name]; first > 0 {
+			return nil, fmt.Errorf("line %d: %q is already in line %d", i+1, d.Name, first)
+		}
+		lines[d.Name], users = i+1, append(users, d)
+	}
+	if len(users) == 0 {
+		return nil, errors.New("the file has no users")
+	}
+	return users, nil
+}
