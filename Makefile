@@ -201,6 +201,9 @@ transactions: bin/sluice ## Run franz-go's and Kafka's transaction checkers whil
 logins: bin/sluice ## Test every authentication mechanism with valid, wrong and expired credentials
 	@exec loadtest/logins/run.sh $(CLIENTS)
 
+schema-registry: bin/sluice ## Test the schema registry with four clients, in Avro, Protobuf and JSON Schema
+	@exec loadtest/schema-registry/run.sh $(CLIENTS)
+
 elections: bin/sluice ## Produce, consume and commit with five Kafka clients while leaders are killed
 	@exec loadtest/elections/run.sh
 

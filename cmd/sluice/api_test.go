@@ -164,8 +164,9 @@ func isKind(kind string, v any) bool {
 
 // TestAPI does with the API what the commands do, and finds it by them.
 func TestAPI(t *testing.T) {
-	node := startCore(t, t.TempDir())
+	node := startCore(t, t.TempDir(), "--schema-registry", "127.0.0.1:0")
 	c := newAPIClient(t, "http://"+node.address("http"))
+	callSchemaRoutes(t, c)
 
 	c.call(200, "POST", "/topics", `{"topic": "readings", "partitions": 3, "configs": {"retention.ms": "86400000"}}`)
 	c.call(409, "POST", "/topics", `{"topic": "readings"}`)

@@ -28,7 +28,7 @@ type site struct {
 	ports map[string]string
 }
 
-var wellKnownPort = regexp.MustCompile(`:(9[0-9]{3}|[18]88[34]|808[01]|8090|844[34])\b`)
+var wellKnownPort = regexp.MustCompile(`:(9[0-9]{3}|[18]88[34]|808[01]|8[123]81|8090|844[34])\b`)
 
 func newSite(t *testing.T) *site {
 	return &site{t, filepath.Join(t.TempDir(), "city"), map[string]string{}}

@@ -1,0 +1,47 @@
+// Serializes with @confluentinc/schemaregistry, and deserializes with a second client that must fetch the schema.
+const assert = require("node:assert/strict");
+const sr = require("@confluentinc/schemaregistry");
+const { create, createFileRegistry } = require("@bufbuild/protobuf");
+const { FileDescriptorProtoSchema, TimestampSchema } = require("@bufbuild/protobuf/wkt");
+
+const client = () => new sr.SchemaRegistryClient({ baseURLs: [process.env.REGISTRY] });
+const { VALUE } = sr.SerdeType;
+
+/** Returns the descriptor of a message that imports a well-known type. */
+function readingDescriptor() {
+  const file = create(FileDescriptorProtoSchema, {
+    name: "reading.proto", package: "city", syntax: "proto3", dependency: ["google/protobuf/timestamp.proto"],
+    messageType: [{
+      name: "Reading",
+      field: [
+        { name: "value", jsonName: "value", number: 1, type: 1, label: 1 },
+        { name: "at", jsonName: "at", number: 2, type: 11, label: 1, typeName: ".google.protobuf.Timestamp" },
+      ],
+    }],
+  });
+  return createFileRegistry(file, () => TimestampSchema.file).getMessage("city.Reading");
+}
+
+async function main() {
+  const descriptor = readingDescriptor();
+  // The client registers nothing unless it is told to.
+  const config = () => ({ autoRegisterSchemas: true });
+  const protobuf = new sr.ProtobufSerializer(client(), VALUE, config());
+  protobuf.registry.add(descriptor);
+  for (const [format, serializer, Deserializer, value] of [
+    ["avro", new sr.AvroSerializer(client(), VALUE, config()), sr.AvroDeserializer, { value: 21.5 }],
+    ["json", new sr.JsonSerializer(client(), VALUE, config()), sr.JsonDeserializer, { value: 21.5 }],
+    ["protobuf", protobuf, sr.ProtobufDeserializer, create(descriptor, { value: 21.5 })],
+  ]) {
+    const topic = "confluent-js-" + format, data = await serializer.serialize(topic, value);
+    assert.equal((await new Deserializer(client(), VALUE, {}).deserialize(topic, data)).value, 21.5);
+
+    const lookup = new serializer.constructor(client(), VALUE, {});
+    lookup.registry?.add(descriptor);
+    assert.deepEqual(await lookup.serialize(topic, value), data);
+    assert.deepEqual(await client().getAllVersions(topic + "-value"), [1]);
+    console.log("ok", topic);
+  }
+}
+
+main();

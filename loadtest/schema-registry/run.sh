@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Tests the schema registry with third-party clients on their default settings, in Avro, Protobuf and JSON Schema.
+#   loadtest/schema-registry/run.sh [CLIENT...]     confluent-kafka confluent-js kafkajs franz-go; by default all
+# Each program gets BROKER and REGISTRY in its environment. The clients are installed in .data/schema-registry.
+# OFFSET moves the ports, by default by 17000.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+programs=$PWD/loadtest/schema-registry tools=$PWD/.data/schema-registry offset=${OFFSET:-17000}
+clients=("$@")
+[ $# -gt 0 ] || clients=(confluent-kafka confluent-js kafkajs franz-go)
+
+# Installs the clients once for each set of versions.
+stamp=$tools/$(cat "$programs/python/requirements.txt" "$programs/node/package.json" | sha256sum | cut -c1-16)
+mkdir -p "$tools/node"
+cp "$programs"/node/* "$tools/node"
+if [ ! -e "$stamp" ]; then
+  python3 -m venv "$tools/python"
+  "$tools/python/bin/pip" install -q -r "$programs/python/requirements.txt"
+  npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$tools/node"
+  touch "$stamp"
+fi
+
+data=$(mktemp -d)
+export BROKER=127.0.0.1:$((9092 + offset)) REGISTRY=http://127.0.0.1:$((8081 + offset))
+bin/sluice core --data "$data/core" --kafka "$BROKER" --node 127.0.0.1:0 --http "" \
+  --schema-registry "${REGISTRY#http://}" >"$data/ready" 2>"$data/log" &
+node_pid=$!
+trap 'kill "$node_pid" 2>/dev/null; wait "$node_pid" || true; rm -rf "$data"' EXIT
+until [ -s "$data/ready" ]; do
+  kill -0 "$node_pid" 2>/dev/null || { cat "$data/log" >&2; exit 2; }
+  sleep 0.1
+done
+
+run() {
+  case $1 in
+    confluent-kafka) "$tools/python/bin/python" "$programs/python/confluent.py" ;;
+    confluent-js) node "$tools/node/confluent.js" ;;
+    kafkajs) node "$tools/node/kafkajs.js" ;;
+    franz-go) go run ./loadtest/schema-registry/franz-go ;;
+    *) echo "unknown client $1" >&2; return 2 ;;
+  esac
+}
+
+status=0
+for client in "${clients[@]}"; do
+  if run "$client"; then echo "PASS $client"; else echo "FAIL $client"; status=1; fi
+done
+exit $status
