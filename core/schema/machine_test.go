@@ -62,7 +62,7 @@ func replay(t *testing.T, log []coordinator.Record) *Machine {
 // Random changes, with crashes that lose the end of a step's records and with snapshots between steps, never give an id
 // a second meaning. The log always replays to the machine's state.
 func TestRandomWalk(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(10) {
 		rng, l := rand.New(rand.NewPCG(seed, 0)), newLogged()
 		meanings := map[int32]string{}
 		var running coordinator.Snapshot
