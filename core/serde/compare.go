@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// ComparisonStepsMax limits the work of comparing two schemas to a fraction of a second. Schemas of the maximum
-	// size take about a tenth of it; only unions with very many alternatives on both sides need more.
+	// ComparisonStepsMax limits the work of comparing two schemas to about a second. Schemas of the maximum size
+	// stay well below it; only unions with thousands of different alternatives on both sides need more.
 	ComparisonStepsMax = 2_000_000
 	// visitSteps is the cost of a pair of types, which is remembered, relative to that of a field or symbol.
 	visitSteps = 5

@@ -36,7 +36,10 @@ var layers = []string{
 
 // never says what a program must not link, however far away the import is.
 var never = map[string][]string{
-	"cmd/sluice-edge":  {"sluice/core/broker", "sluice/core/controller", "sluice/core/replica", "sluice/core/shard", "github.com/hashicorp/raft"},
+	"cmd/sluice-edge": {
+		"sluice/core/broker", "sluice/core/controller", "sluice/core/replica", "sluice/core/shard",
+		"github.com/hashicorp/raft", "sluice/core/serde",
+	},
 	"cmd/firmware-sim": {"sluice/core/", "sluice/edge", "sluice/bridge"},
 	"cmd/loadtest":     {"sluice/core/", "sluice/edge", "sluice/bridge"},
 }

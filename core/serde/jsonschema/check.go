@@ -10,21 +10,24 @@ import (
 )
 
 // Check reports where this schema may reject a document that the writer accepts. It errs towards reporting, with the
-// exceptions of Confluent's registry: oneOf counts as anyOf, keywords such as "properties" imply their type, and a
-// property with a default may become required.
+// exceptions of Confluent's registry: an alternative may be added to oneOf, keywords such as "properties" imply
+// their type, and a property with a default may become required.
 func (s *schema) Check(writer serde.Schema, d serde.Direction) []serde.Problem {
 	w, ok := writer.(*schema)
 	if !ok {
 		return serde.OtherType(s, writer, d)
 	}
-	c := checker{serde.NewComparison(d, "/"), &node{kind: "true"}}
+	c := checker{Comparison: serde.NewComparison(d, "/"), anything: &node{kind: "true"}, lastMatch: map[*node]int{}}
+	c.meter = newMeter(c.Spend)
 	c.at("#", s.root, w.root)
 	return c.Problems()
 }
 
 type checker struct {
 	*serde.Comparison
-	anything *node // what an absent subschema stands for
+	meter     meter
+	lastMatch map[*node]int // see anyAccepts
+	anything  *node         // what an absent subschema stands for
 }
 
 func (c checker) at(element string, r, w *node) { c.At(element, func() { c.compare(r, w) }) }
@@ -47,7 +50,10 @@ func (c checker) compare(r, w *node) {
 // combined takes allOf, anyOf and oneOf apart: first where every part must fit, then where one part is enough.
 func (c checker) combined(r, w *node) {
 	switch {
-	case !c.Spend(len(r.parts) + len(w.parts)):
+	case !c.Spend(len(w.parts)):
+	case r.kind == "oneOf" && w.kind == "anyOf" && c.Spend(len(r.parts)) && mayOverlap(r.parts) && mayOverlap(w.parts):
+		c.Report("COMBINED_TYPE_CHANGED", `{reader} has "oneOf" where {writer} has "anyOf", so it rejects a value that `+
+			"matches several alternatives; keep the keyword")
 	case w.isUnion():
 		for _, part := range w.parts {
 			c.compare(r, part)
@@ -56,11 +62,12 @@ func (c checker) combined(r, w *node) {
 		for _, part := range r.parts {
 			c.compare(part, w)
 		}
+	case r.isUnion() && c.anyAccepts(r, w):
 	case w.kind == "enum":
 		c.values(r, w)
 	case w.kind == "allOf" && slices.ContainsFunc(w.parts, func(part *node) bool { return c.accepts(r, part) }):
 	case r.isUnion():
-		c.union(r, w)
+		c.noAlternative(r, w)
 	case w.kind == "allOf":
 		c.compare(r, c.closest(w.parts, r, c.anything))
 	default:
@@ -68,11 +75,33 @@ func (c checker) combined(r, w *node) {
 	}
 }
 
-// union looks for an alternative that accepts the writer.
-func (c checker) union(r, w *node) {
-	if slices.ContainsFunc(r.parts, func(part *node) bool { return c.mayAccept(part.target(), w) && c.accepts(part, w) }) {
-		return
+// mayOverlap reports false if alternatives have different types, so that no value matches several.
+func mayOverlap(parts []*node) bool {
+	kinds := map[string]bool{}
+	for _, part := range parts {
+		p := part.target()
+		if kinds[strings.Replace(p.kind, "integer", "number", 1)] = true; p.implicit || len(p.parts) > 0 {
+			return len(parts) > 1
+		}
 	}
+	return len(kinds) < len(parts)
+}
+
+// anyAccepts looks for an alternative that accepts the writer. It begins where the last search ended, because two
+// versions of a long list of alternatives have mostly the same order.
+func (c checker) anyAccepts(r, w *node) bool {
+	for i := 0; i < len(r.parts) && c.Spend(1); i++ {
+		position := (c.lastMatch[r] + i) % len(r.parts)
+		if part := r.parts[position]; c.mayAccept(part.target(), w) && c.accepts(part, w) {
+			c.lastMatch[r] = position
+			return true
+		}
+	}
+	return false
+}
+
+// noAlternative reports that no alternative accepts the writer.
+func (c checker) noAlternative(r, w *node) {
 	if part := c.closest(r.parts, w, nil); part != nil {
 		c.compare(part, w)
 		return
@@ -130,8 +159,11 @@ func label(n *node) string {
 
 func (c checker) values(r, w *node) {
 	for _, key := range w.keys {
-		v := validator{spend: c.Spend}
-		if err := v.run(r, w.values[key]); err != nil && c.Spend(1) {
+		if !c.Spend(1) {
+			return
+		}
+		v := validator{meter: c.meter}
+		if err := v.run(r, w.values[key]); err != nil {
 			c.Report("ENUM_ARRAY_NARROWED", "{writer} allows the value %s, but {reader} does not; "+
 				c.Choose("keep that value", "do not add that value"), serde.Describe(w.values[key]))
 		}

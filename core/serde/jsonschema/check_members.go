@@ -36,7 +36,9 @@ func (c checker) object(r, w *node) {
 	}
 	c.patterns(r, w)
 	c.rest("additionalProperties", "ADDITIONAL_PROPERTIES", "properties", r, w)
-	c.at("propertyNames", r.names, w.names)
+	if r.names != nil {
+		c.at("propertyNames", r.names, c.namesOf(w))
+	}
 	for _, name := range r.dependents.order {
 		if own := w.dependents.byName[name]; own != nil {
 			c.at("dependencies/"+name, r.dependents.byName[name], own)
@@ -45,6 +47,18 @@ func (c checker) object(r, w *node) {
 				c.Choose("remove it", "keep it"), name)
 		}
 	}
+}
+
+// namesOf returns a schema of the names that an object's properties can have.
+func (c checker) namesOf(object *node) *node {
+	if c.others(object).kind == "false" && object.patterns == nil && object.names == nil {
+		names := &node{kind: "enum", values: map[string]any{}, keys: object.properties.order}
+		for _, name := range names.keys {
+			names.values[name] = name
+		}
+		return names
+	}
+	return cmp.Or(object.names, &node{kind: "string"})
 }
 
 func (c checker) required(r, w *node) {
@@ -68,7 +82,7 @@ func (c checker) matching(n *node, name string, unknown bool) (schemas []*node) 
 		if !c.Spend(1) {
 			break
 		}
-		if ok, err := p.match(name, c.Spend); ok || err != nil && unknown {
+		if ok, err := p.match(name, c.meter); ok || err != nil && unknown {
 			schemas = append(schemas, p.schema)
 		}
 	}

@@ -143,7 +143,7 @@ func (s *schema) Encode(message string, text []byte) ([]byte, error) {
 		return nil, err
 	}
 	steps := 0
-	v := validator{spend: func(n int) bool { steps += n; return steps <= validationStepsMax }}
+	v := validator{meter: newMeter(func(n int) bool { steps += n; return steps <= validationStepsMax })}
 	if err := v.run(s.root, document); err != nil {
 		return nil, err
 	}

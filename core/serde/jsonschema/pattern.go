@@ -68,13 +68,24 @@ func (p *pattern) compile() {
 	}
 }
 
-// match reports whether the text contains a match. It accounts for its work with spend.
-func (p *pattern) match(text string, spend func(int) bool) (bool, error) {
-	if !spend(1) {
+// meter limits the work of one validation or comparison.
+type meter struct {
+	spend    func(steps int) bool // reports whether the work may continue
+	compiled map[*pattern]bool    // the patterns whose compilation is counted
+}
+
+func newMeter(spend func(int) bool) meter { return meter{spend, map[*pattern]bool{}} }
+
+// match reports whether the text contains a match.
+func (p *pattern) match(text string, m meter) (bool, error) {
+	if !m.spend(1) {
 		return false, errTooComplex
 	}
-	p.once.Do(p.compile)
-	if !spend(int(min(int64(p.size)*int64(32+len(text))/256, validationStepsMax))) {
+	if p.once.Do(p.compile); !m.compiled[p] {
+		m.compiled[p] = true
+		m.spend(4 * p.size)
+	}
+	if !m.spend(int(min(int64(p.size)*int64(32+len(text))/256, validationStepsMax))) {
 		return false, errTooComplex
 	}
 	if p.compiled == nil {

@@ -23,7 +23,7 @@ const (
 var errTooComplex = errors.New("validating the value takes too many steps")
 
 type validator struct {
-	spend func(steps int) bool
+	meter
 	depth int
 	// undecided is why validation could not be completed. Unlike a violation, "not" must not reverse it.
 	undecided error
@@ -200,7 +200,7 @@ func (v *validator) typed(n *node, value any, seen evaluated) error {
 }
 
 func (v *validator) match(p *pattern, text string) bool {
-	ok, err := p.match(text, v.spend)
+	ok, err := p.match(text, v.meter)
 	if v.undecided == nil {
 		v.undecided = err
 	}
