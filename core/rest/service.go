@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/core/origin"
 )
 
 // serviceConnectionsMax is high because every producer and consumer may keep a connection. One costs about 30 KiB.
@@ -55,7 +57,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) serve(ctx *fasthttp.RequestCtx) {
 	guard, host := s.options.Guard, string(ctx.Host())
-	if s.options.Hosts != nil && (guard == nil || !guard.Needed()) && !isOwnHost(host, s.options.Hosts) {
+	if s.options.Hosts != nil && (guard == nil || !guard.Needed()) && !origin.IsOwnHost(host, s.options.Hosts) {
 		s.handler.Fail(ctx, fasthttp.StatusMisdirectedRequest, "The Host header is not a name of this node: use its "+
 			"IP address or an advertised name, or add the name to httpHosts in the node's configuration.")
 		return

@@ -3,10 +3,10 @@ package api
 import (
 	"mime"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/core/origin"
 )
 
 // CheckSource refuses what a web page elsewhere may have made a browser send.
@@ -19,16 +19,9 @@ func (a *API) CheckSource(ctx *fasthttp.RequestCtx) error {
 		return Refuse(http.StatusUnsupportedMediaType, "this method requires the header Content-Type: application/json").
 			Hinted("curl -H 'Content-Type: application/json' -d '{...}'")
 	}
-	return checkOrigin(string(ctx.Request.Header.Peek("Origin")), string(ctx.Request.Header.Peek("Sec-Fetch-Site")), string(ctx.Host()))
-}
-
-// checkOrigin refuses changes that a browser sends for a page of another server. Programs send no origin.
-func checkOrigin(origin, site, host string) error {
-	if origin == "" || site == "same-origin" {
-		return nil
+	from := string(ctx.Request.Header.Peek("Origin"))
+	if !origin.IsSame(from, string(ctx.Request.Header.Peek("Sec-Fetch-Site")), string(ctx.Host())) {
+		return Refuse(http.StatusForbidden, "cross-origin request from %q rejected", from)
 	}
-	if u, err := url.Parse(origin); err == nil && u.Host != "" && strings.EqualFold(u.Host, host) {
-		return nil
-	}
-	return Refuse(http.StatusForbidden, "cross-origin request from %q rejected", origin)
+	return nil
 }
