@@ -25,8 +25,9 @@ const (
 	linesPerSecondMax = 50
 	// repeatedMax is how many things are remembered that may repeat. Further ones are only counted.
 	repeatedMax = 10_000
-	// waitingBytesMax bounds the lines that wait for their place in the cluster: some ten thousand.
-	waitingBytesMax = 4 << 20
+	// waitingBytesMax bounds the lines that wait for their place in the cluster. It holds a command for each of
+	// 50,000 devices.
+	waitingBytesMax = 32 << 20
 	// tick is how often lines are sent there.
 	tick = time.Second
 	// farewell is how long a node that stops tries to send the last ones.

@@ -6,7 +6,7 @@ import (
 )
 
 // unwrittenMax bounds the lines that wait for the file: some MB. A disk that takes none for longer costs lines, and stops nobody who is served.
-const unwrittenMax = 10_000
+const unwrittenMax = 50_000
 
 // line is an event in its written form.
 type line struct {

@@ -58,6 +58,8 @@ type produce struct {
 
 	misdirected []misdirected
 	validator   *schemaValidator // nil until a topic requires a schema
+
+	principal, clientID string // for the audit of commands
 }
 
 // shardEntry collects the batches of one request that go into one entry.
@@ -94,6 +96,7 @@ func (b *Broker) handleProduce(ctx context.Context, r *kafka.Request) kafka.Repl
 	p := &produce{
 		b: b, ctx: ctx, conn: r.Conn, req: r.Body.(*kmsg.ProduceRequest), version: r.Version, image: b.ctl.Image(), now: b.opts.Now().UnixMilli(),
 		resp: kmsg.NewPtrProduceResponse(), groups: make(map[meta.ShardID]*shardEntry),
+		principal: r.Principal, clientID: r.ClientID,
 	}
 	defer func() { b.ctl.Admitted(p.asked) }()
 	defer func() { p.within.proposed(b) }() // also after a panic: its markers would wait for ever
@@ -189,6 +192,7 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 	if settings.LogAppendTime {
 		s.logAppendTime = p.now
 	}
+	p.auditCommands(topic.Name, batches)
 	p.b.metrics.producedBytes.Add(len(batches))
 	p.b.metrics.recompressed.Add(rules.recompressed)
 	p.add(id, group, part, partition.Append{Key: part.Key(), Batches: batches, Coordinator: p.within.news(part)}, s)
