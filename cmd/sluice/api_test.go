@@ -352,4 +352,5 @@ func TestAPIOfTransactionsAndGateways(t *testing.T) {
 var unseen = []string{
 	"GET /topics/{topic}/messages", "POST /cluster/drain", "POST /cluster/remove", "POST /cluster/move", "POST /cluster/recover",
 	"GET /transactions/{id}", "POST /transactions/{id}/abort", "POST /hanging-transactions/abort", "GET /gateways/{name}/{id}", "DELETE /gateways/{name}/{id}",
+	"GET /commands", "POST /commands", "GET /commands/{id}", "POST /commands/{id}/cancel", "GET /presence",
 }

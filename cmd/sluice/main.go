@@ -21,6 +21,7 @@ import (
 	"sluice/cmd/internal/cli/backup"
 	bridgecmd "sluice/cmd/internal/cli/bridge"
 	"sluice/cmd/internal/cli/cluster"
+	"sluice/cmd/internal/cli/command"
 	configcmd "sluice/cmd/internal/cli/config"
 	"sluice/cmd/internal/cli/connect"
 	"sluice/cmd/internal/cli/consume"
@@ -32,6 +33,7 @@ import (
 	"sluice/cmd/internal/cli/group"
 	"sluice/cmd/internal/cli/healthz"
 	"sluice/cmd/internal/cli/log"
+	"sluice/cmd/internal/cli/presence"
 	"sluice/cmd/internal/cli/produce"
 	"sluice/cmd/internal/cli/profile"
 	"sluice/cmd/internal/cli/quota"
@@ -93,6 +95,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), alert.Command(), user.Command(), acl.Command(), quota.Command(),
 		schema.Command(),
+		command.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
 	root.Version = versionLine()

@@ -1,0 +1,30 @@
+package command
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/cli"
+	"sluice/core/admin"
+	"sluice/core/devicemsg"
+)
+
+func cancelCommand() *cobra.Command {
+	var o follower
+	c := &cobra.Command{
+		Use: "cancel ID", Short: "Cancel a command that has not been delivered", Args: cli.Args(cobra.ExactArgs(1)),
+		Long: "Ask the gateway not to deliver a command. This has no effect if the gateway sends the command first.",
+	}
+	o.addFlags(c, ambiguousUsage, "wait for the final state, and exit with 1 unless the command was cancelled")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
+			f, err := client.FindCommand(ctx, args[0], o.gateway)
+			if err != nil {
+				return nil, err
+			}
+			return f, f.Cancel(ctx, localSender())
+		}, func(v *admin.Command) bool { return v.State == string(devicemsg.Cancelled) })
+	}
+	return c
+}

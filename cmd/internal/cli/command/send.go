@@ -1,0 +1,100 @@
+package command
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/cli"
+	"sluice/core/admin"
+	"sluice/core/devicemsg"
+)
+
+func sendCommand() *cobra.Command {
+	var o follower
+	var n admin.NewCommand
+	c := &cobra.Command{
+		Use: "send DEVICE [PAYLOAD]", Short: "Send a command to a device", Args: cli.Args(cobra.RangeArgs(1, 2)),
+		Long: "Send a command to a device through its gateway. DEVICE is a name that `sluice presence` lists.\n" +
+			"If the device is offline, the gateway keeps the command until it expires.",
+		Example: `  sluice command send street-light-1 '{"on":true}' --wait` + "\n" +
+			"  sluice command send plug-3 ON --topic cmnd/plug-3/POWER --response-topic stat/plug-3/RESULT --wait\n" +
+			"  sluice command send valve-2 --file close.bin --ttl 5m",
+	}
+	o.addFlags(c, "gateway to send through (default: where the device is online, or was last)",
+		"wait for the final state, and exit with 1 unless the command succeeded")
+	f := c.Flags()
+	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
+	ttl := f.String("ttl", "", "time after which an undelivered command expires, such as 90s or 2d (default 1h)")
+	timeout := f.String("response-timeout", "", "time that the device has to respond after the delivery (default 1m)")
+	reply := f.Bool("reply", false,
+		"whether the device sends a response (default: true, but false with --topic and no --response-topic)")
+	f.StringVar(&n.Expires, "expires", "", "expiry as an RFC 3339 time, instead of --ttl")
+	f.StringVar(&n.ID, "id", "", "id of the command; repeating a command with the same id sends it only once")
+	f.StringVar(&n.Topic, "topic", "", "MQTT topic on which the device receives the payload (default $sluice/commands/ID)")
+	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
+	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		data, err := readPayload(c, args[1:], *file)
+		if err != nil {
+			return err
+		}
+		n.Device, n.Gateway, n.TTL, n.Timeout = args[0], o.gateway, jsonText(*ttl), jsonText(*timeout)
+		if utf8.Valid(data) {
+			n.Payload = jsonText(string(data))
+		} else {
+			n.PayloadBase64 = base64.StdEncoding.EncodeToString(data)
+		}
+		if f.Changed("reply") {
+			n.Reply = reply
+		}
+		if err := n.Check(); err != nil {
+			return cli.Usage(c, err)
+		}
+		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
+			return client.SendCommand(ctx, n, localSender())
+		}, (*admin.Command).OK)
+	}
+	return c
+}
+
+func readPayload(c *cobra.Command, args []string, file string) ([]byte, error) {
+	switch {
+	case (len(args) == 1) == (file != ""):
+		return nil, cli.Usagef(c, "give the payload either as an argument or with --file; '' is an empty payload")
+	case file == "":
+		return []byte(args[0]), nil
+	}
+	in := c.InOrStdin()
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, fmt.Errorf("read the payload: %w", err)
+		}
+		defer func() { _ = f.Close() }()
+		in = f
+	}
+	data, err := io.ReadAll(io.LimitReader(in, devicemsg.PayloadBytesMax+1))
+	if err != nil {
+		return nil, fmt.Errorf("read the payload: %w", err)
+	}
+	if len(data) > devicemsg.PayloadBytesMax {
+		return nil, cli.Usagef(c, "--file %s: a payload must have at most %d bytes", file, devicemsg.PayloadBytesMax)
+	}
+	return data, nil
+}
+
+// jsonText returns a JSON string, or nil for empty text.
+func jsonText(text string) json.RawMessage {
+	if text == "" {
+		return nil
+	}
+	quoted, _ := json.Marshal(text) // a string always encodes
+	return quoted
+}

@@ -1,0 +1,24 @@
+package command
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/cli"
+	"sluice/core/admin"
+)
+
+func showCommand() *cobra.Command {
+	var o follower
+	c := &cobra.Command{
+		Use: "show ID", Short: "Show the state of a command and the device's response", Args: cli.Args(cobra.ExactArgs(1)),
+	}
+	o.addFlags(c, ambiguousUsage, "wait for the final state, and exit with 1 unless the command succeeded")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
+			return client.FindCommand(ctx, args[0], o.gateway)
+		}, (*admin.Command).OK)
+	}
+	return c
+}

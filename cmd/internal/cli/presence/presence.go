@@ -1,0 +1,82 @@
+// Package presence implements `sluice presence`, which shows whether devices are online.
+package presence
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/cli"
+	"sluice/core/admin"
+	"sluice/core/hint"
+	"sluice/core/systopic"
+)
+
+// Command returns `sluice presence`.
+func Command() *cobra.Command {
+	var conn cli.Connection
+	c := &cobra.Command{
+		Use: "presence [DEVICE...]", Short: "List devices as online, offline or unknown, with their gateways",
+		Long: "List devices as online, offline or unknown, with their gateways.\n" +
+			"A device is unknown if it was online when its gateway stopped sending heartbeats.",
+		Example: "  sluice presence --state offline\n  sluice presence street-light-1 -o json",
+		Args:    cobra.ArbitraryArgs,
+	}
+	conn.AddFlags(c)
+	gateway := c.Flags().StringP("gateway", "g", "", "list only the devices of this gateway")
+	state := c.Flags().String("state", "", "list only the devices in this state: online, offline or unknown")
+	c.RunE = func(c *cobra.Command, names []string) error {
+		if *state != "" && !slices.Contains(admin.PresenceStates, *state) {
+			return cli.Usagef(c, "invalid --state %q: use online, offline or unknown", *state)
+		}
+		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
+			log, err := client.ReadPresence(ctx)
+			if err != nil {
+				return err
+			}
+			now := time.Now()
+			if err := checkReported(log, *gateway, names, now); err != nil {
+				return err
+			}
+			if n := log.Invalid(); n > 0 {
+				_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: %d records in %s are not presence records\n", n, systopic.Presence)
+			}
+			return printDevices(c, slices.DeleteFunc(log.Devices(*gateway, *state, now), func(p admin.DevicePresence) bool {
+				return len(names) > 0 && !slices.Contains(names, p.Device)
+			}))
+		})
+	}
+	return c
+}
+
+// checkReported keeps an empty list from looking like "no device is offline".
+func checkReported(log *admin.PresenceLog, gateway string, devices []string, now time.Time) error {
+	const enable = "set presence.enabled or commands.enabled in the gateway's configuration"
+	switch gateways := log.Gateways(now); {
+	case len(gateways) == 0:
+		return hint.With(admin.NotFoundError("no gateway reports presence"), enable)
+	case gateway != "" && gateways[gateway] == "":
+		return hint.With(fmt.Errorf("the gateway %q does not report presence", gateway), "check the name, or "+enable)
+	}
+	for _, name := range devices {
+		if _, ok := log.Device(name, now); !ok {
+			return hint.With(fmt.Errorf("no gateway has reported the device %q", name),
+				"a device is named by its user name, or by its MQTT client id if it is anonymous")
+		}
+	}
+	return nil
+}
+
+func printDevices(c *cobra.Command, found []admin.DevicePresence) error {
+	return cli.Print(c, found, func(t *cli.Table) {
+		t.Row("DEVICE", "STATE", "GATEWAY", "SINCE", "PROTOCOL", "CLIENT", "REASON")
+		for _, p := range found {
+			gateways := strings.Join(append([]string{p.Gateway}, p.AlsoAt...), ",")
+			t.Row(p.Device, p.State, gateways, p.Since.Format(time.RFC3339), p.Protocol, p.Client, p.Reason)
+		}
+	})
+}

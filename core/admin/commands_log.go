@@ -1,0 +1,271 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"sluice/core/devicemsg"
+	"sluice/core/systopic"
+)
+
+const (
+	// commandLogBytesMax limits the memory of a CommandLog. It holds about 100,000 commands of usual size.
+	commandLogBytesMax = 64 << 20
+	// commandEntryBytes is the approximate size of a command in memory, without its record and response.
+	commandEntryBytes = 512
+)
+
+// CommandStates are the values of Command.State.
+var CommandStates = []string{
+	string(devicemsg.Queued), string(devicemsg.AtGateway), string(devicemsg.Delivered), string(devicemsg.Succeeded),
+	string(devicemsg.Failed), string(devicemsg.Expired), string(devicemsg.Cancelled), string(devicemsg.Refused),
+	string(devicemsg.Unknown),
+}
+
+// Command is a command for a device, with its current state.
+type Command struct {
+	ID      string    `json:"id"`
+	Device  string    `json:"device"`
+	Gateway string    `json:"gateway"`
+	State   string    `json:"state"`
+	Final   bool      `json:"final"` // the state changes only if a late report arrives
+	Reason  string    `json:"reason,omitempty"`
+	Sent    time.Time `json:"sent"`
+	Expires time.Time `json:"expires,omitzero"` // zero if the command is malformed
+	Updated time.Time `json:"updated"`
+	Sender  string    `json:"sender,omitempty"` // as the record says; the audit log has the authenticated user
+
+	Topic          string `json:"topic,omitempty"`
+	Payload        string `json:"payload,omitempty"`
+	PayloadBase64  []byte `json:"payload_base64,omitempty"` // instead of Payload if that is not UTF-8
+	Response       string `json:"response,omitempty"`
+	ResponseBase64 []byte `json:"response_base64,omitempty"`
+
+	Attempts        int  `json:"attempts,omitempty"`
+	CancelRequested bool `json:"cancel_requested,omitempty"`
+	// AlsoSentBy names other gateways that sent a command with this id to the device.
+	AlsoSentBy []string `json:"also_sent_by,omitempty"`
+}
+
+// OK reports whether the command has ended as its sender intended.
+func (c *Command) OK() bool {
+	return c.State == string(devicemsg.Succeeded) || c.State == string(devicemsg.Delivered) && c.Final
+}
+
+// CommandQuery selects commands. Empty fields select all.
+type CommandQuery struct {
+	ID, Device, Gateway string
+	Since               time.Time // when they were sent
+}
+
+// CommandLog joins the command topics with the topic of states. It is not safe for concurrent use.
+type CommandLog struct {
+	query    CommandQuery
+	commands tail
+	states   tail
+	entries  map[string][]*commandEntry // by id; each gateway has its own ids
+	bytes    int
+	omitted  int
+	invalid  int
+}
+
+type commandEntry struct {
+	command   devicemsg.Command
+	gateway   string
+	sent      time.Time
+	offset    int64
+	malformed error
+	cancelled bool
+	progress  devicemsg.Progress
+	bytes     int
+}
+
+// NewCommandLog returns an empty log. Refresh fills it.
+func NewCommandLog(q CommandQuery) *CommandLog {
+	return &CommandLog{query: q, commands: tail{since: q.Since}, entries: map[string][]*commandEntry{}}
+}
+
+// Refresh reads the records that were added since the last call.
+func (l *CommandLog) Refresh(ctx context.Context, c *Client) error {
+	err := l.refresh(ctx, c)
+	if errors.Is(err, errLogChanged) {
+		*l = *NewCommandLog(l.query)
+		return l.refresh(ctx, c)
+	}
+	return err
+}
+
+func (l *CommandLog) refresh(ctx context.Context, c *Client) error {
+	// The end of the states comes first, so that each state before it belongs to a command that is read below.
+	stateEnds, err := c.stableEnds(ctx, systopic.CommandStates)
+	if err != nil {
+		return err
+	}
+	topics, err := c.commandTopics(ctx, l.query.Gateway)
+	if err != nil {
+		return err
+	}
+	ends, err := c.stableEnds(ctx, topics...)
+	if err != nil {
+		return err
+	}
+	if err := l.commands.read(ctx, c, ends, l.addCommand); err != nil || len(l.entries) == 0 {
+		return err
+	}
+	if l.states.since.IsZero() {
+		l.states.since = l.sorted()[0].sent.Add(-clockDifferenceMax)
+	}
+	return l.states.read(ctx, c, stateEnds, l.addStatus)
+}
+
+// clockDifferenceMax is how far the clocks of two nodes may differ without hiding the first states of a command.
+const clockDifferenceMax = time.Hour
+
+// commandTopics returns the command topic of a gateway, or all that the client may describe.
+func (c *Client) commandTopics(ctx context.Context, gateway string) ([]string, error) {
+	if gateway != "" {
+		return []string{systopic.CommandsOf(gateway)}, nil
+	}
+	all, err := c.adm.ListTopics(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the command topics: %w", err)
+	}
+	other := func(name string) bool { return !strings.HasPrefix(name, systopic.CommandsPrefix) }
+	return slices.DeleteFunc(all.Names(), other), nil
+}
+
+func (l *CommandLog) find(gateway, id string) *commandEntry {
+	for _, e := range l.entries[id] {
+		if e.gateway == gateway {
+			return e
+		}
+	}
+	return nil
+}
+
+func (l *CommandLog) addCommand(topic string, r fetchedRecord) {
+	e := &commandEntry{
+		gateway: strings.TrimPrefix(topic, systopic.CommandsPrefix), sent: time.UnixMilli(r.timestamp).UTC(),
+		offset: r.offset, bytes: commandEntryBytes + len(r.Value),
+	}
+	e.command, e.malformed = devicemsg.ParseCommand(r.Key, r.Value, r.offset, e.sent)
+	switch c := &e.command; {
+	case c.Cancel != "":
+		if target := l.find(e.gateway, c.Cancel); target != nil {
+			target.cancelled = true
+		}
+	case !matches(l.query.ID, c.ID) || !matches(l.query.Device, c.Device) || e.sent.Before(l.query.Since):
+	case l.find(e.gateway, c.ID) == nil: // the gateway ignores a repeated id too
+		l.entries[c.ID] = append(l.entries[c.ID], e)
+		l.grow(e.bytes)
+	}
+}
+
+func (l *CommandLog) addStatus(_ string, r fetchedRecord) {
+	if l.entries[string(r.Key)] == nil {
+		return
+	}
+	s, err := devicemsg.ParseStatus(r.Value)
+	if err != nil {
+		l.invalid++
+	} else if e := l.find(s.Gateway, s.ID); e != nil {
+		e.progress.Add(s)
+		e.bytes += len(s.Response)
+		l.grow(len(s.Response))
+	}
+}
+
+// grow drops the oldest commands when the log is full.
+func (l *CommandLog) grow(bytes int) {
+	if l.bytes += bytes; l.bytes <= commandLogBytesMax {
+		return
+	}
+	for _, e := range l.sorted() {
+		if l.bytes <= commandLogBytesMax*3/4 {
+			return
+		}
+		id := e.command.ID
+		l.entries[id] = slices.DeleteFunc(l.entries[id], func(other *commandEntry) bool { return other == e })
+		if l.bytes, l.omitted = l.bytes-e.bytes, l.omitted+1; len(l.entries[id]) == 0 {
+			delete(l.entries, id)
+		}
+	}
+}
+
+// sorted returns all entries, the oldest first.
+func (l *CommandLog) sorted() []*commandEntry {
+	all := slices.Concat(slices.Collect(maps.Values(l.entries))...)
+	slices.SortFunc(all, compareEntries)
+	return all
+}
+
+func compareEntries(a, b *commandEntry) int {
+	return cmp.Or(a.sent.Compare(b.sent), cmp.Compare(a.gateway, b.gateway), cmp.Compare(a.offset, b.offset))
+}
+
+// Commands returns the commands, the newest first. device and state select some of them unless they are empty.
+func (l *CommandLog) Commands(device, state string, now time.Time) []Command {
+	var found []*commandEntry
+	for _, same := range l.entries {
+		for _, e := range same {
+			if matches(device, e.command.Device) {
+				found = append(found, e)
+			}
+		}
+	}
+	slices.SortFunc(found, compareEntries)
+	out := []Command{}
+	for _, e := range slices.Backward(found) {
+		if c := l.describe(e, now); matches(state, c.State) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+func (l *CommandLog) describe(e *commandEntry, now time.Time) Command {
+	s := e.progress.At(e.command, now)
+	if e.malformed != nil && e.progress.State == "" {
+		s.State, s.Final, s.Reason = devicemsg.Refused, true, e.malformed.Error() // as the gateway will report
+	}
+	c := Command{
+		ID: e.command.ID, Device: e.command.Device, Gateway: e.gateway, State: string(s.State), Final: s.Final,
+		Reason: s.Reason, Sent: e.sent, Expires: e.command.Expires, Updated: cmp.Or(s.Time.UTC(), e.sent),
+		Sender: e.command.Sender, Topic: e.command.Topic, Attempts: s.Attempts, CancelRequested: e.cancelled,
+	}
+	c.Payload, c.PayloadBase64 = textOrBytes(e.command.Payload)
+	c.Response, c.ResponseBase64 = textOrBytes(s.Response)
+	for _, other := range l.entries[c.ID] {
+		if other != e && other.command.Device == c.Device && s.Attempts > 0 {
+			c.AlsoSentBy = append(c.AlsoSentBy, other.progress.SentBy...)
+		}
+	}
+	return c
+}
+
+func textOrBytes(b []byte) (string, []byte) {
+	if utf8.Valid(b) {
+		return string(b), nil
+	}
+	return "", bytes.Clone(b)
+}
+
+// Warnings say why the log may be incomplete.
+func (l *CommandLog) Warnings() (list []string) {
+	if l.omitted > 0 {
+		list = append(list, fmt.Sprintf("the oldest %d commands are omitted because of the memory limit: "+
+			"select a device, a gateway or a shorter period", l.omitted))
+	}
+	if l.invalid > 0 {
+		list = append(list, fmt.Sprintf("%d records in %s are not command states", l.invalid, systopic.CommandStates))
+	}
+	return list
+}

@@ -1,0 +1,135 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"sluice/core/admin"
+	"sluice/core/rest/api"
+)
+
+const (
+	// waitSecondsMax leaves a call time to respond before the API's own timeout.
+	waitSecondsMax = 30
+	// waitingMax keeps half of the API's concurrent calls free for other requests.
+	waitingMax = 16
+)
+
+type commandPage struct {
+	Commands []admin.Command `json:"commands"`
+	Total    int             `json:"total"`
+	Warnings []string        `json:"warnings,omitempty"`
+}
+
+type presencePage struct {
+	Devices []admin.DevicePresence `json:"devices"`
+	Total   int                    `json:"total"`
+	Invalid int                    `json:"invalid_records,omitempty"`
+}
+
+func commandRoutes() []api.Route {
+	device := api.Parameter{Name: "device", Text: "only this device", Default: ""}
+	gateway := api.Parameter{Name: "gateway", Text: "only this gateway", Default: ""}
+	state := func(words []string) api.Parameter {
+		return api.Parameter{Name: "state", Text: "only this state", Default: "", Words: append([]string{""}, words...)}
+	}
+	since := api.Parameter{Name: "since", Text: "only commands sent from this RFC 3339 time on", Default: ""}
+	wait := api.Parameter{Name: "wait", Text: "seconds to wait for a final state", Default: 0, Most: waitSecondsMax}
+	waiting := make(waiters, waitingMax)
+	send := change("POST", "commands", "Send a command to a device", waiting.send)
+	cancel := change("POST", "commands/{id}/cancel", "Cancel a command that has not been delivered", waiting.cancel)
+	send.Parameters, cancel.Parameters = []api.Parameter{wait}, []api.Parameter{gateway, wait}
+	return []api.Route{
+		get("commands", "List commands, the newest first", listCommands,
+			paged(device, gateway, state(admin.CommandStates), since)...),
+		send,
+		get("commands/{id}", "Show the state of a command and the device's response", waiting.show, gateway, wait),
+		cancel,
+		get("presence", "List devices as online, offline or unknown", listPresence,
+			paged(device, gateway, state(admin.PresenceStates))...),
+	}
+}
+
+func listCommands(ctx context.Context, c call) (out commandPage, err error) {
+	q := admin.CommandQuery{Device: c.Text("device"), Gateway: c.Text("gateway")}
+	if text := c.Text("since"); text != "" {
+		if q.Since, err = time.Parse(time.RFC3339, text); err != nil {
+			return out, api.Refuse(http.StatusBadRequest, "invalid since %q: use a time such as 2026-07-01T14:00:00Z", text)
+		}
+	}
+	log, err := c.admin.ReadCommands(ctx, q)
+	if err != nil {
+		return out, err
+	}
+	out.Commands, out.Total = api.Page(c.Call, log.Commands("", c.Text("state"), time.Now()),
+		func(c admin.Command) string { return c.Device })
+	out.Warnings = log.Warnings()
+	return out, nil
+}
+
+func listPresence(ctx context.Context, c call) (out presencePage, err error) {
+	log, err := c.admin.ReadPresence(ctx)
+	if err != nil {
+		return out, err
+	}
+	var found []admin.DevicePresence
+	for _, p := range log.Devices(c.Text("gateway"), c.Text("state"), time.Now()) {
+		if name := c.Text("device"); name == "" || name == p.Device {
+			found = append(found, p)
+		}
+	}
+	out.Devices, out.Total = api.Page(c.Call, found, func(p admin.DevicePresence) string { return p.Device })
+	out.Invalid = log.Invalid()
+	return out, nil
+}
+
+// waiters has an element for each call that waits for a final state.
+type waiters chan struct{}
+
+func (w waiters) send(ctx context.Context, c call, n *admin.NewCommand) (admin.Command, error) {
+	f, err := c.admin.SendCommand(ctx, *n, admin.UserName(c.Who.Principal))
+	if err != nil {
+		return admin.Command{}, err
+	}
+	_ = w.wait(ctx, c, f) // the command was sent, so the caller needs its id whatever happens
+	return f.Command, nil
+}
+
+func (w waiters) show(ctx context.Context, c call) (admin.Command, error) {
+	f, err := c.admin.FindCommand(ctx, c.Path("id"), c.Text("gateway"))
+	if err != nil {
+		return admin.Command{}, err
+	}
+	err = w.wait(ctx, c, f)
+	return f.Command, err
+}
+
+func (w waiters) cancel(ctx context.Context, c call, _ *struct{}) (admin.Command, error) {
+	f, err := c.admin.FindCommand(ctx, c.Path("id"), c.Text("gateway"))
+	if err == nil {
+		err = f.Cancel(ctx, admin.UserName(c.Who.Principal))
+	}
+	if err != nil {
+		return admin.Command{}, err
+	}
+	err = w.wait(ctx, c, f)
+	return f.Command, err
+}
+
+// wait follows a command for as long as the call asks. A state that is not final by then is no error.
+func (w waiters) wait(ctx context.Context, c call, f *admin.FollowedCommand) error {
+	select {
+	case w <- struct{}{}:
+		defer func() { <-w }()
+	default:
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(c.Number("wait"))*time.Second)
+	defer cancel()
+	if err := f.Wait(ctx, nil); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return nil
+}
