@@ -61,6 +61,8 @@ type Change struct {
 	RecordKey string `json:"record_key,omitempty"`
 	// Gateway received the device's newest record. It is empty for the alerts of zones and topics.
 	Gateway string `json:"gateway,omitempty"`
+	// Interval is the heartbeat or window of the device's route, in milliseconds, by which a silence rule waited longer.
+	Interval int64 `json:"interval_ms,omitempty"`
 	// Reading is the text that a state rule compared.
 	Reading string `json:"reading,omitempty"`
 
@@ -187,7 +189,7 @@ func (r *rule) sentence(c *Change, language string) string {
 	text := c.where(w) + w["colon"]
 	switch {
 	case r.Function == "silence" && c.State == Firing:
-		return text + w["silence"] + span(r.Window)
+		return text + w["silence"] + span(c.Timeout(r.Window))
 	case r.Function == "silence":
 		return text + w["heard"]
 	case r.isState():

@@ -9,6 +9,7 @@ import (
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 	"sluice/core/record"
+	"sluice/core/systopic"
 )
 
 const (
@@ -110,6 +111,9 @@ func (e *Engine) Groups() int { return e.count }
 // Reach is how far back a new engine must begin to read, to fill its windows.
 func (e *Engine) Reach() time.Duration {
 	var reach time.Duration
+	if e.topic == systopic.Presence {
+		reach = defaultHorizon // a state has no further record for as long as it lasts
+	}
 	for _, r := range e.rules {
 		reach = max(reach, r.Window+r.Late)
 	}
@@ -130,6 +134,12 @@ func (e *Engine) Add(r Record) {
 	}
 	if r.Value == nil {
 		return
+	}
+	if e.topic == systopic.Presence {
+		var ok bool
+		if r, ok = e.presenceReading(r); !ok {
+			return
+		}
 	}
 	routes := e.matcher.routesOf(&r, e.topic, e.rules)
 	if len(routes) == 0 {
@@ -159,7 +169,9 @@ func (e *Engine) addTo(to *route, r Record) {
 		e.Counts.Unread++
 		return
 	}
-	e.correctTime(m)
+	if !e.timeAggregate(m) {
+		e.correctTime(m)
+	}
 	e.fed = e.fed[:0]
 	if len(to.whole) > 0 {
 		e.accept(m)
@@ -314,8 +326,8 @@ func (e *Engine) Advance(now int64) {
 				e.forget(g, now, ReasonRenamed)
 				continue
 			}
-			if g.follow(now); now-g.received > r.forgetAfter() {
-				e.forget(g, g.heard+r.forgetAfter(), ReasonForgotten)
+			if g.follow(now); now-g.received > g.forgetAfter() {
+				e.forget(g, g.heard+g.forgetAfter(), ReasonForgotten)
 			}
 		}
 	}

@@ -5,7 +5,10 @@ package stream
 func (g *group) evaluate(at tick, slice int64, n int) (result segment, exact bool) {
 	r := g.rule
 	result = segment{From: at, To: at}
-	from := slice - slicesPerWindow + 1
+	if r.followsPresence() {
+		n = g.currentPresence(n)
+	}
+	from := slice - g.windowSlices() + 1
 	switch {
 	case r.aggregate == aggregateLast && n > 0:
 		from, result.Text = g.cells[n-1].time/r.step, g.cells[n-1].text
@@ -61,9 +64,11 @@ func (g *group) scan(out *timeline, slice int64, next int, done func(segment, bo
 		if isReading {
 			continue
 		}
-		empty := next == 0 || g.cells[next-1].time/r.step <= slice-slicesPerWindow
+		empty := next == 0 || g.cells[next-1].time/r.step <= slice-g.windowSlices()
 		if slice++; empty {
 			slice = g.skipEmpty(slice, next, out.current, result.Class)
+		} else if g.interval > 0 && result.Class == classClear {
+			slice = g.skipHeld(slice, next)
 		}
 	}
 }
@@ -89,7 +94,7 @@ func (g *group) skipEmpty(slice int64, next int, current breach, c class) int64 
 	if c == classBeyond && !current.firing() {
 		to = min(to, (current.since.ms()+r.hold-1)/r.step)
 	}
-	if observed := max(g.first, g.grace) + slicesPerWindow - 1; observed >= slice {
+	if observed := max(g.first, g.grace) + g.windowSlices() - 1; observed >= slice {
 		to = min(to, observed)
 	}
 	for _, d := range g.discarded {
@@ -107,7 +112,7 @@ func (g *group) reevaluate(slice, through int64) {
 	slice = g.resumePoint(slice)
 	out := timeline{segments: r.engine.scratch[:0]}
 	out.addPart(g.segments, 0, boundaryTick(slice*r.step), r.hold)
-	affected, stop := boundaryTick((through+slicesPerWindow+1)*r.step), never
+	affected, stop := boundaryTick((through+g.windowSlices()+1)*r.step), never
 	g.scan(&out, slice, g.search(slice*r.step), func(result segment, exact bool) bool {
 		if result.From < affected {
 			return false

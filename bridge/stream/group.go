@@ -55,6 +55,9 @@ type group struct {
 	filling  int64 // until when more readings are expected for a gap
 	skew     int64 // the clock error by which the newest reading was corrected
 
+	// The time by which a silence rule's window is extended, and when a reading last had it; see reduced.go.
+	interval, intervalSeen int64
+
 	checkpoint *checkpoint // not stored; see clock.go
 
 	alerts    []alert  // that were reported and can still be corrected, by their start
@@ -99,33 +102,34 @@ func nextOf(list []offset, partition int32) int64 {
 // add evaluates a reading at its own time.
 func (g *group) add(s *sample) {
 	r, e := g.rule, g.rule.engine
-	c := cell{time: s.time, value: s.value, count: 1, text: g.textIndex(s.text)}
-	if r.aggregate == aggregateCount {
-		c.value = 0
-	}
+	c := s.cell()
+	c.text = g.textIndex(s.text)
 	late := e.present()-s.time > delayMin
 	if late {
 		r.lastLate = e.present()
 	}
-	if g.heard != 0 && s.time-g.heard > r.forgetAfter() {
-		g.advance((g.heard + r.forgetAfter()) / r.step) // as if the readings had been live
-		g.end(g.heard+r.forgetAfter(), ReasonForgotten)
+	if g.heard != 0 && s.time-g.heard > g.forgetAfter() {
+		g.advance((g.heard + g.forgetAfter()) / r.step) // as if the readings had been live
+		g.end(g.heard+g.forgetAfter(), ReasonForgotten)
 		g.reset()
 	}
 	if s.unit != "" && (s.time >= g.heard || g.unit == "") {
 		g.unit = s.unit
 	}
 	if s.time > g.heard {
-		g.append(c)
-	} else if g.fill(c); late {
-		g.filling = e.present() + drainPause
+		g.append(c, s)
+	} else {
+		g.noteInterval(s)
+		if g.fill(c); late {
+			g.filling = e.present() + drainPause
+		}
 	}
 	g.received, g.dirty = e.now, true
 	g.limitSize()
 }
 
 // append adds a reading that is newer than all others.
-func (g *group) append(c cell) {
+func (g *group) append(c cell, s *sample) {
 	r, e := g.rule, g.rule.engine
 	slice := c.time / r.step
 	switch {
@@ -144,6 +148,7 @@ func (g *group) append(c cell) {
 		g.review()
 	}
 	g.insert(c)
+	g.noteInterval(s)
 	g.now, g.heard, g.lag = slice, c.time, 0
 	g.evaluateNewest()
 	if e.now-c.time >= r.step {
@@ -158,6 +163,9 @@ func (g *group) fill(c cell) {
 	through := slice
 	if slice < g.first && g.rule.detectsAbsence() {
 		through = g.first // the window that began there was incomplete until now
+	}
+	if g.rule.followsPresence() {
+		through = g.now // a connection decides which of the later records count
 	}
 	g.first = min(g.first, slice)
 	if merged := g.insert(c); merged && slice == g.now {
@@ -190,7 +198,7 @@ func (g *group) advance(to int64) {
 // reading at the normal speed. Otherwise every pause in the backlog would look like missing readings.
 func (g *group) follow(now int64) {
 	r := g.rule
-	pause := r.Window.Milliseconds()
+	pause := r.Window.Milliseconds() + g.interval
 	if !r.detectsAbsence() {
 		pause = min(pause, drainPause)
 	}
@@ -199,6 +207,9 @@ func (g *group) follow(now int64) {
 	}
 	g.advance(now/r.step - g.lag)
 }
+
+// forgetAfter returns the milliseconds without readings after which the group is removed.
+func (g *group) forgetAfter() int64 { return g.rule.forgetAfter() + g.interval }
 
 // evaluated returns the time of the group's latest evaluation.
 func (g *group) evaluated() tick { return max(boundaryTick(g.now*g.rule.step), readingTick(g.heard)) }

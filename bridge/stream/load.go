@@ -134,6 +134,7 @@ func restore(r *rule, k groupKey, kept *groupState) (*group, error) {
 		filling: ev.Filling, skew: ev.Skew, alerts: ev.Alerts, open: kept.Open, serial: kept.Serial, burst: ev.Burst,
 		outbox: kept.Outbox, applied: kept.Applied, skip: slices.Clone(kept.Applied), pages: ev.Pages,
 		origin: kept.Origin, name: kept.Name, recordKey: kept.RecordKey, gateway: ev.Gateway, obsolete: kept.Obsolete,
+		interval: ev.Interval, intervalSeen: ev.IntervalSeen,
 	}
 	g.owner = payload.Owner{Zone: cmp.Or(g.origin.Zone, k.Zone), Device: cmp.Or(g.origin.Device, k.Device)}
 	if (g.open != nil) != slices.ContainsFunc(g.alerts, func(a alert) bool { return a.End == never }) {

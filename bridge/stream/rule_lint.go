@@ -59,7 +59,7 @@ func (r *Rule) lint() (all []error) {
 	if r.Function == "count" && r.Below != nil && *r.Below <= 0 {
 		never("below", "a count is never negative; below: 1 detects a window without readings", *r.Below)
 	}
-	return all
+	return append(all, r.lintPresence()...)
 }
 
 // patternList is a setting with patterns.

@@ -23,6 +23,10 @@ type sample struct {
 	value   float64
 	text    string // the reading, for a state rule
 	unit    string
+
+	window   *payload.Window // of an aggregate
+	interval int64           // see payload.Reading.Interval; only for a silence rule
+	gateway  uint32          // see rule.followsPresence
 }
 
 // collect adds the samples of a message to their groups, and counts what the rules skip.
@@ -31,7 +35,7 @@ func (e *Engine) collect(m *message) {
 		r := &m.Readings[i]
 		for _, mt := range e.matcher.matches(m.route, m.names(r)) {
 			switch {
-			case mt.Field != "" || !mt.hasLabels(r.Labels):
+			case mt.Field != "" || !mt.hasLabels(r.Labels) || mt.ignoresPresence(r):
 			case mt.Function != "silence":
 				e.collectValue(m, mt, r)
 			case (mt.measure || mt.whole) && !isOffline(r):
@@ -57,8 +61,11 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 	v, numeric := mt.number(r.Value)
 	t, timed := m.timeOf(r, mt.rule)
 	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
-	if mt.isState() {
+	if s.window = r.Window; mt.isState() {
 		s.text = strings.Clone(payload.Abbreviate(m.Spelling(r)))
+	}
+	if mt.followsPresence() {
+		s.gateway = gatewayTag(m)
 	}
 	// A count includes each number of a SenML pack, whatever its name.
 	inPack := m.Format == "senml" && r.Value.Kind() != payload.Boolean && !strings.HasSuffix(r.Measure, ".sum")
@@ -87,7 +94,7 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 // collectSign adds a sign of life for a silence rule.
 func (e *Engine) collectSign(m *message, mt *match, r *payload.Reading, guessed bool) {
 	s := sample{match: mt, from: m.names(r), name: r.Name, guessed: guessed, legacy: true, time: m.Time}
-	s.group = mt.messageGroup(m, s.from)
+	s.group, s.interval = mt.messageGroup(m, s.from), r.Interval
 	e.put(m, &s)
 }
 
@@ -109,6 +116,9 @@ func (e *Engine) collectFields(m *message) {
 			// A gateway has split the message into readings, and the field is one of their measures.
 			if s.value, ok = m.decodedField(mt.Field); !ok {
 				continue
+			}
+			if s.window = m.Readings[0].Window; mt.Function == "silence" {
+				s.window, s.interval = nil, m.Readings[0].Interval
 			}
 		} else if s.value, ok = decode.Field(m.Value, mt.Field); !ok {
 			e.Counts.Unread++

@@ -58,6 +58,9 @@ type events struct {
 	Skew      int64      `cbor:"13,keyasint,omitempty"`
 	Burst     int64      `cbor:"14,keyasint,omitempty"`
 	Gateway   string     `cbor:"15,keyasint,omitempty"`
+
+	Interval     int64 `cbor:"16,keyasint,omitempty"`
+	IntervalSeen int64 `cbor:"17,keyasint,omitempty"`
 }
 
 // level is the current breach in the form of earlier releases, which can thus take over again. Times are in
@@ -137,7 +140,7 @@ func (g *group) appendStates(out []State, outbox []Change) []State {
 			Aggregate: r.aggregate, Hold: r.hold, Cells: appendCells(nil, g.cells[len(g.pages)*pageCells:]),
 			Pages: g.pages, Discarded: g.discarded, Segments: g.segments, Alerts: g.alerts, Texts: g.texts, First: g.first,
 			Grace: g.grace, Received: g.received, Lag: g.lag, Filling: g.filling, Skew: g.skew, Burst: g.burst,
-			Gateway: g.gateway,
+			Gateway: g.gateway, Interval: g.interval, IntervalSeen: g.intervalSeen,
 		},
 	}
 	if c := g.open; c != nil {

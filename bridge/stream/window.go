@@ -36,13 +36,14 @@ func aggregateOf(function string) aggregate {
 
 // combine returns the aggregate of two cells.
 func (a aggregate) combine(c, other cell) cell {
-	c.count += other.count
-	switch a {
-	case aggregateLast:
+	if a == aggregateLast {
 		if other.time >= c.time {
-			c.time, c.value, c.text = other.time, other.value, other.text
+			c.time, c.value, c.text, c.count = other.time, other.value, other.text, other.count
 		}
 		return c
+	}
+	c.count += other.count
+	switch a {
 	case aggregateSum:
 		c.value += other.value
 	case aggregateMinimum:

@@ -15,6 +15,7 @@ import (
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
 	"sluice/core/payload/canonical"
+	"sluice/core/systopic"
 )
 
 const (
@@ -60,6 +61,9 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	w.source = source{
 		s: s, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{}, merge: NewMerger(),
 		isNew: from == nil || from.position.Next == nil,
+	}
+	if topic == systopic.Presence {
+		w.behind = 0 // its first records can be days old, but it is never a recording
 	}
 	w.engine.SetClock(now.UnixMilli())
 	if from == nil {
@@ -176,8 +180,8 @@ func (w *worker) fetch(ctx context.Context) (ok bool, err error) {
 // take gives a record to the engine.
 func (w *worker) take(r *kgo.Record, now int64) {
 	var age int64
-	if t := r.Timestamp.UnixMilli(); skew.Valid(t) {
-		age = max(0, now-t)
+	if t, m := r.Timestamp.UnixMilli(), reading.MessageOf(r); skew.Valid(t) && w.behind != 0 {
+		age = max(0, now-t-canonical.Interval(&m)) // an aggregate has the time at which its window began
 	}
 	if w.behind < 0 && age < recordingAge.Milliseconds() {
 		w.behind = 0

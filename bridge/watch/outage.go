@@ -24,7 +24,7 @@ type silence struct {
 	*stream.Change
 	gateway *gateway
 	heard   time.Time     // the gateway's last sign of life; zero if there was none since the bridge started
-	window  time.Duration // the rule's window and pending period
+	window  time.Duration // the rule's window and pending period, and the interval of the device's route
 }
 
 // silenceOf returns false unless c is the silence alert of a device behind a known gateway.
@@ -36,6 +36,7 @@ func (f *gateways) silenceOf(c *stream.Change, rules []stream.Rule) (silence, bo
 	if i := slices.IndexFunc(rules, func(r stream.Rule) bool { return r.Name == c.Rule }); i >= 0 {
 		s.window = cmp.Or(rules[i].Window, defaultWindow) + rules[i].For
 	}
+	s.window = c.Timeout(s.window)
 	o := f.keys[cmp.Or(c.Key, c.RecordKey, c.Device)]
 	if city := f.keys["city/"+c.Zone+"/"+c.Measure+"/"+c.Device]; city != nil {
 		o = city
