@@ -46,6 +46,9 @@ func (c *cluster) edge(l *launcher, name string, member int, data string) (*proc
 	config := fmt.Sprintf("dataDir: %s\nallowAnonymous: true\nmqtt: {listen: %q, webSocket: {listen: \"\"}}\nhttp: {listen: %q}\n"+
 		"buffer: {budgetBytes: %d, whenFull: drop-oldest}\nuplink: {core: [%s]%s}\n",
 		data, hostPort(at, mqttPort), hostPort(at, edgePort), bufferBytes, strings.Join(nodes, ", "), login)
+	if !c.foreign() {
+		config += "name: " + gatewayName + "\ncommands: {enabled: true}\n"
+	}
 	if err := os.WriteFile(file, []byte(config), 0o644); err != nil {
 		return nil, fmt.Errorf("write the gateway's configuration: %w", err)
 	}

@@ -18,12 +18,22 @@ import (
 const readMax = 5 * time.Minute
 
 // readBack reads a topic from its beginning to its end as it is now.
-func readBack(ctx context.Context, brokers []string, topic string) ([]history.Read, error) {
+func readBack(ctx context.Context, brokers []string, topic string) (reads []history.Read, err error) {
+	err = readTopic(ctx, brokers, topic, func(r *kgo.Record) { reads = append(reads, readOf(r)) })
+	return reads, err
+}
+
+func readRecords(ctx context.Context, brokers []string, topic string) (records []*kgo.Record, err error) {
+	err = readTopic(ctx, brokers, topic, func(r *kgo.Record) { records = append(records, r) })
+	return records, err
+}
+
+func readTopic(ctx context.Context, brokers []string, topic string, visit func(*kgo.Record)) error {
 	ctx, cancel := context.WithTimeout(ctx, readMax)
 	defer cancel()
 	c, err := kgo.NewClient(append(adminOptions(brokers), kgo.FetchMaxWait(250*time.Millisecond))...)
 	if err != nil {
-		return nil, fmt.Errorf("configure client: %w", err)
+		return fmt.Errorf("configure client: %w", err)
 	}
 	defer c.Close()
 	adm := kadm.NewClient(c)
@@ -35,7 +45,7 @@ func readBack(ctx context.Context, brokers []string, topic string) ([]history.Re
 		return errors.Join(startsErr, endsErr, starts.Error(), ends.Error())
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	left := map[int32]int64{}
 	ends.Each(func(o kadm.ListedOffset) {
@@ -44,20 +54,19 @@ func readBack(ctx context.Context, brokers []string, topic string) ([]history.Re
 		}
 	})
 	c.AddConsumePartitions(starts.KOffsets())
-	var reads []history.Read
 	for len(left) > 0 {
 		fetches := c.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("read %s: partitions %v were not read to their end: %w", topic, left, ctx.Err())
+			return fmt.Errorf("read %s: partitions %v were not read to their end: %w", topic, left, ctx.Err())
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset >= left[r.Partition]-1 {
 				delete(left, r.Partition)
 			}
-			reads = append(reads, readOf(r))
+			visit(r)
 		})
 	}
-	return reads, nil
+	return nil
 }
 
 // readOf takes a value apart; one that is not ours has a writer that nobody is.

@@ -86,6 +86,7 @@ type Report struct {
 	Acked       int                         `json:"acked"`
 	Did         map[string]int64            `json:"did"` // what the clients did
 	Workloads   map[string]*history.Verdict `json:"workloads"`
+	Commands    *CommandVerdict             `json:"commands,omitempty"`
 	Replicas    Replicas                    `json:"replicas"`
 	Twice       int64                       `json:"twice_and_counted"` // readings that came twice, and of which the gateways had said so
 	NotPossible []Kind                      `json:"not_possible"`      // kinds that need the fault switchboard or a gateway
@@ -125,6 +126,11 @@ func (r *Report) judge() {
 	for _, name := range slices.Sorted(maps.Keys(r.Workloads)) {
 		if v := r.Workloads[name]; v != nil && !v.OK() {
 			r.violate("%s: %v, first: %v", name, v.Counts, v.Violations[0])
+		}
+	}
+	if r.Commands != nil {
+		for _, text := range r.Commands.Violations {
+			r.violate("commands: %s", text)
 		}
 	}
 	for _, f := range r.Replicas.Few {
@@ -181,6 +187,10 @@ func (r *Report) WriteText(w io.Writer) {
 				"%s: sent %d, acknowledged %d, found %d, resent by the writer %d, in gap records %d; violations %v\n",
 				name, v.Sent, v.Acked, v.Found, v.Resent, v.Told, v.Counts)
 		}
+	}
+	if c := r.Commands; c != nil {
+		fmt.Fprintf(w, "commands: sent %d, deliveries %d, repeats %d, final states %v, unreported %d\n",
+			c.Sent, c.Deliveries, c.Repeats, c.States, c.Unreported)
 	}
 	fmt.Fprintf(w, "transactions: %d ended, %d of them aborted, %d with the protocol before KIP-890; %d copies\n",
 		r.Did["transactions"], r.Did["transactions_aborted"], r.Did["transactions_before_kip890"], r.Did["copies"])

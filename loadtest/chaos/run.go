@@ -78,6 +78,7 @@ type run struct {
 	cluster  *cluster
 	timeline *timeline // of the steady writer: what is judged
 	clients  *workloads
+	commands *commander // nil without a gateway
 	stalls   *stalls
 	start    time.Time
 	report   *Report
@@ -237,7 +238,14 @@ func (r *run) faultsAndVerdict(ctx context.Context) error {
 	if r.clients, err = r.startWorkloads(ctx); err != nil {
 		return err
 	}
-	if err := r.faults(ctx); err != nil {
+	if r.commands, err = r.startCommander(ctx); err == nil {
+		err = r.faults(ctx)
+	}
+	if err == nil {
+		err = r.checkCommands(ctx)
+	}
+	if err != nil {
+		r.commands.abandon()
 		r.clients.abandon()
 		return err
 	}

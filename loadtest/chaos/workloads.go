@@ -260,7 +260,7 @@ type Replicas struct {
 }
 
 // compactedTopics are those of gateways. A clock that jumps ahead closes their segments, so that a run can see them compacted.
-var compactedTopics = []string{"sluice.gateways", "sluice.gateway-config", "sluice.devices"}
+var compactedTopics = []string{"sluice.gateways", "sluice.gateway-config", "sluice.devices", "sluice.presence"}
 
 // compareReplicas looks at the disks of nodes that have stopped. Internal topics are compacted: their replicas clean up by themselves.
 func compareReplicas(nodes []string) (Replicas, error) {
