@@ -63,6 +63,10 @@ configs:
   gateway:
     content: |
       allowAnonymous: true
+      # To accept commands (docs/commands-send.md). Everyone who can reach port 9092 can then send them. The name
+      # selects the command topic; the default is the container's id, which changes when the container is recreated.
+      #name: gateway
+      #commands: {enabled: true}
   connect:
     content: |
       core: ["core:9092"]

@@ -40,8 +40,9 @@ type device struct {
 	window   chan struct{}
 	m        *counters
 
-	appliance *appliance // replaces topic and sensor if the device has a form
-	node      *edgeNode  // nil unless the form is Sparkplug
+	appliance *appliance   // replaces topic and sensor if the device has a form
+	node      *edgeNode    // nil unless the form is Sparkplug
+	light     *streetLight // replaces sensor
 }
 
 // newDevice draws a device's nature from the scenario's seed and its number.
@@ -96,6 +97,10 @@ func (d *device) configure(s *Scenario, m *counters) {
 	if d.node != nil {
 		d.node.configure(o)
 	}
+	if d.light != nil {
+		d.qos = 1
+		d.light.configure(o, d.id)
+	}
 	d.client = paho.NewClient(o)
 }
 
@@ -123,8 +128,14 @@ func (d *device) run(ctx context.Context, log *slog.Logger) {
 	if d.lose.Every > 0 {
 		drop = time.After(d.exponential(d.lose.Every))
 	}
+	var switched <-chan struct{}
+	if d.light != nil {
+		switched = d.light.switched
+	}
 	for {
 		select {
+		case <-switched:
+			next.Reset(0)
 		case <-ctx.Done():
 			if d.node != nil && d.client.IsConnectionOpen() {
 				death := d.node.death() // the broker discards the last will at a normal disconnection
@@ -167,6 +178,9 @@ func (d *device) measure(start, now time.Time) {
 func (d *device) messages(at, now time.Time) []Message {
 	if d.appliance != nil {
 		return d.appliance.measure(at, now, !d.client.IsConnectionOpen())
+	}
+	if d.light != nil {
+		return []Message{d.light.reading(d.topic, at)}
 	}
 	v, unit := d.sensor.read(now), d.sensor.kind.Unit
 	if d.senml {

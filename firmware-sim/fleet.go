@@ -51,6 +51,9 @@ func NewFleet(s Scenario, log *slog.Logger) (*Fleet, error) {
 	}
 	f := &Fleet{scenario: s, set: metrics.NewSet(), log: log}
 	f.m = newCounters(f.set)
+	for n := range s.StreetLights {
+		f.devices = append(f.devices, newStreetLight(&f.scenario, n+1, f.m))
+	}
 	for _, a := range s.appliances() {
 		f.devices = append(f.devices, newFormDevice(&f.scenario, a, f.m))
 	}

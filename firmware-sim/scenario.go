@@ -44,6 +44,8 @@ type Scenario struct {
 
 	// Forms is the number of devices of each form that run beside the city. See the function Forms.
 	Forms map[string]int `yaml:"forms"`
+	// StreetLights is the number of lamps that commands can switch.
+	StreetLights int `yaml:"street_lights"`
 }
 
 // QoSShares are the shares of devices that publish with each QoS; they add up to 1.
@@ -79,9 +81,10 @@ func Default() Scenario {
 // devicesPerForm is the number of devices of a form unless the user gives one. Shelly has two generations to show.
 const devicesPerForm = 2
 
-// Mixed is the default city together with two devices of each form.
+// Mixed is the default city together with two devices of each form and a street light in each zone.
 func Mixed() Scenario {
 	s := Default()
+	s.StreetLights = len(s.Zones)
 	if err := s.SetForms([]string{"all"}); err != nil {
 		panic("BUG: " + err.Error())
 	}
@@ -158,6 +161,9 @@ func (s *Scenario) Validate() error {
 	if err := s.validateForms(); err != nil {
 		return err
 	}
+	if s.StreetLights < 0 {
+		return fmt.Errorf("street_lights: %d: must not be negative", s.StreetLights)
+	}
 	if n := s.Devices(); s.DevicesPerSet < 0 || n < 1 || n > devicesMax {
 		return fmt.Errorf("devices_per_zone_and_kind: %d gives %d devices; one process supports 1 to %d",
 			s.DevicesPerSet, n, devicesMax)
@@ -192,7 +198,7 @@ func (s *Scenario) validateTimes() error {
 
 // Devices is how many devices the scenario has.
 func (s *Scenario) Devices() int {
-	n := len(s.Zones) * len(Kinds) * s.DevicesPerSet
+	n := len(s.Zones)*len(Kinds)*s.DevicesPerSet + s.StreetLights
 	for _, devices := range s.Forms {
 		n += devices
 	}

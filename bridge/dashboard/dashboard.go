@@ -66,6 +66,10 @@ type Options struct {
 	Gateways func() (list []Gateway, problem string)
 	// Thresholds returns the thresholds of the rules that apply to a chart, ready for JSON.
 	Thresholds func(Subject) any
+	// Routes are further endpoints, by method and path: "GET /api/v1/presence".
+	Routes map[string]Route
+	// Hosts are the public DNS names under which a POST may reach a route if there is no login.
+	Hosts []string
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 }

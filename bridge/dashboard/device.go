@@ -31,6 +31,8 @@ type lastMessage struct {
 	Topic     string `cbor:"4,keyasint"`
 	Payload   []byte `cbor:"5,keyasint"` // its start
 	Size      int    `cbor:"6,keyasint"`
+	User      string `cbor:"7,keyasint,omitempty"`
+	Client    string `cbor:"8,keyasint,omitempty"`
 }
 
 // keepMessageLocked remembers a message, unless the device has a newer one. It is called once per message and device.
@@ -50,9 +52,14 @@ func (m *model) keepMessageLocked(d *device, in *message) {
 	if last.Topic != in.topic {
 		last.Topic = strings.Clone(in.topic[:min(len(in.topic), payload.NameBytesMax)])
 	}
-	if gateway := in.record.Header(payload.HeaderGateway); last.Gateway != string(gateway) {
-		last.Gateway = string(gateway[:min(len(gateway), payload.NameBytesMax)])
+	keep := func(field *string, header string) {
+		if value := in.record.Header(header); *field != string(value) {
+			*field = string(value[:min(len(value), payload.NameBytesMax)])
+		}
 	}
+	keep(&last.Gateway, payload.HeaderGateway)
+	keep(&last.User, payload.HeaderUser)
+	keep(&last.Client, payload.HeaderClient)
 }
 
 // checkClock compares the newest time of the readings with their arrival. It stops at those of another device.

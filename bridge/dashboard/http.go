@@ -37,6 +37,8 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		if user, ok := d.who(ctx); ok {
 			d.say(ctx, user, d.sayings[p])
 		}
+	case d.o.Routes[string(ctx.Method())+" "+p] != nil:
+		d.serveRoute(ctx, d.o.Routes[string(ctx.Method())+" "+p])
 	case !ctx.IsGet() && !ctx.IsHead():
 		ctx.Error("method not allowed: use GET or HEAD", fasthttp.StatusMethodNotAllowed)
 	case p == "/healthz":

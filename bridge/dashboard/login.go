@@ -2,6 +2,8 @@ package dashboard
 
 import (
 	"context"
+	"crypto/aes"
+	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -24,6 +26,9 @@ type Login struct {
 	Check func(ctx context.Context, user, password string) (change bool, err error)
 	// Key signs what browsers keep. Nil: one of this process, so that everybody logs in again after a restart.
 	Key []byte
+	// KeepPassword gives routes the user's password. It travels in the cookie, encrypted with a key that exists only in
+	// the memory of this process.
+	KeepPassword bool
 }
 
 const (
@@ -38,16 +43,24 @@ const (
 
 // session is somebody who has logged in, as the browser keeps it.
 type session struct {
-	User   string    `json:"user"`
-	Change bool      `json:"change"`
-	Until  time.Time `json:"until"`
+	User     string    `json:"user"`
+	Change   bool      `json:"change"`
+	Until    time.Time `json:"until"`
+	password string
+}
+
+// cookieValue is a session with its encrypted password.
+type cookieValue struct {
+	session
+	Secret []byte `json:"secret,omitempty"`
 }
 
 // logins checks passwords, one at a time for each address.
 type logins struct {
 	Login
-	mu    sync.Mutex
-	hosts map[string]bool // that wait for an answer
+	passwords cipher.AEAD
+	mu        sync.Mutex
+	hosts     map[string]bool // that wait for an answer
 }
 
 func newLogins(l *Login) *logins {
@@ -55,11 +68,25 @@ func newLogins(l *Login) *logins {
 		return nil
 	}
 	out := &logins{Login: *l, hosts: map[string]bool{}}
-	if out.Key == nil {
+	if out.passwords = newPasswordCipher(); out.Key == nil {
 		out.Key = make([]byte, 32)
 		_, _ = rand.Read(out.Key) // never fails
 	}
 	return out
+}
+
+func newPasswordCipher() cipher.AEAD {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		panic("BUG: " + err.Error())
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
+	if err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return aead
 }
 
 var errBusy = errors.New("too many concurrent logins: try again in a moment")
@@ -85,12 +112,20 @@ func (l *logins) check(ctx context.Context, host, user, password string) (*sessi
 	if err != nil {
 		return nil, err
 	}
-	return &session{user, change, time.Now().Add(sessionLength)}, nil
+	s := &session{User: user, Change: change, Until: time.Now().Add(sessionLength)}
+	if l.KeepPassword {
+		s.password = password
+	}
+	return s, nil
 }
 
 // seal makes a cookie's value: the session, and a code that only this page can make.
 func (l *logins) seal(s *session) string {
-	text, err := json.Marshal(s)
+	value := cookieValue{session: *s}
+	if s.password != "" {
+		value.Secret = l.passwords.Seal(nil, nil, []byte(s.password), []byte(s.User))
+	}
+	text, err := json.Marshal(value)
 	if err != nil {
 		panic("BUG: encode session: " + err.Error())
 	}
@@ -112,11 +147,13 @@ func (l *logins) unseal(cookie string) *session {
 	if err != nil || codeErr != nil || !hmac.Equal(code, l.code(text)) {
 		return nil
 	}
-	s := &session{}
-	if json.Unmarshal(text, s) != nil || time.Now().After(s.Until) {
+	var value cookieValue
+	if json.Unmarshal(text, &value) != nil || time.Now().After(value.Until) {
 		return nil
 	}
-	return s
+	password, _ := l.passwords.Open(nil, nil, value.Secret, []byte(value.User)) // none after a restart
+	value.password = string(password)
+	return &value.session
 }
 
 // who returns the user of a request, by the cookie or by name and password (RFC 7617), and answers it when there is none.

@@ -17,6 +17,7 @@ function whatOf(a) {
   if (a.void) return word("withdrawn");
   if (a.summary) return word("summaryOf", { n: whole(a.summary.alerts) });
   if (a.own_text) return a.text[language] || a.text.en;
+  if (a.reading && a.topic === "sluice.presence") return named(wordsNow().presenceStates, a.reading);
   if (a.reading) {
     const v = a.reading === "true" ? word("yes") : a.reading === "false" ? word("no") : a.reading;
     return over ? word("backTo", { v }) : word("value") + word("colon") + v;
@@ -61,6 +62,9 @@ function affectedBy(a) {
 /** @param {any} a @returns {string} */
 function alertLink(a) {
   if (isBuiltin(a)) return a.rule.startsWith("sluice.gateway") ? viewLink("gateways", { name: a.key }) : "";
+  if (a.topic === "sluice.presence") {
+    return a.function === "silence" ? viewLink("gateways", { name: a.device }) : viewLink("presence", { q: a.device });
+  }
   if (!a.device && !a.zone) return "";
   const since = Date.parse(a.since), end = a.state === "resolved" ? Date.parse(a.time) : serverNow();
   const margin = Math.round(Math.max(hourMs / 2, (end - since) / 2)), recent = serverNow() - since < hourMs / 2;

@@ -22,6 +22,8 @@ function setLanguage(l) {
   drawAlerts();
   drawProblems();
   drawGateways();
+  drawPresence();
+  drawCommands();
   silentShown = -1;
   setTheme(localStorage.getItem("theme") || "auto");
 }
@@ -38,7 +40,9 @@ function setTheme(theme) {
 }
 
 /** @type {Record<string, (values: URLSearchParams) => Promise<void>>} */
-const views = { history: showHistory, found: showFound, zones: showZones, gateways: showGateways };
+const views = {
+  history: showHistory, found: showFound, zones: showZones, gateways: showGateways, presence: showPresence,
+};
 
 // showView shows what the address says. With arrived, somebody has just come here.
 async function showView(arrived = false) {
@@ -100,6 +104,7 @@ async function begin() {
   loadMap().catch(() => {});
   loadProblems().catch(() => {});
   loadGateways().catch(() => {});
+  loadPresence();
 }
 function connect() {
   if (source) source.close();
@@ -166,6 +171,7 @@ document.addEventListener("keydown", (e) => {
 listenToAlerts();
 listenToMap();
 listenToRange();
+listenToCommands();
 byId("compare").addEventListener("input", () => suggestDevices().catch(() => {}));
 byId("share").addEventListener("click", shareView);
 addEventListener("hashchange", () => showView(true));
@@ -177,6 +183,8 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => setL
 setInterval(() => { drawState(); drawAges(); }, 1000);
 repeat(refreshMs, async () => { if (document.body.dataset.view !== "overview") await showView(); });
 repeat(refreshMs, loadGateways);
+repeat(refreshMs, loadPresence);
+repeat(commandPollMs, followCommands);
 repeat(problemsRefreshMs, loadCurrentValues);
 repeat(mapRefreshMs, loadMap);
 repeat(problemsRefreshMs, loadProblems);

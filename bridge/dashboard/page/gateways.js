@@ -23,7 +23,10 @@ async function loadGateways() {
 function gatewayBadge(name) {
   const known = fleet.gateways.find((g) => g.name === name)?.state;
   if (!known) return "";
-  const state = known === "ok" && ["lost", "stale"].includes(currentState()) ? "unknown" : known;
+  // Heartbeats show a gateway's absence sooner than its hourly reports.
+  const heard = Object.hasOwn(presence.gateways, name) && !presenceProblem ? presence.gateways[name] : "online";
+  const state = known !== "ok" ? known : ["lost", "stale"].includes(currentState()) ? "unknown"
+    : heard === "online" ? known : heard;
   const badge = element("span", "tag", named(wordsNow().gatewayStates, state));
   badge.dataset.gateway = state;
   return badge;

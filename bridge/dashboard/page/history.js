@@ -43,6 +43,7 @@ async function showHistory(values) {
     }
     drawTitle(view, "");
   }
+  loadCommands(view); // it must not delay the charts
   drawRange(view);
   drawAlerts();
   const [from, to] = timeRange(view), subject = { zone: view.zone, device: view.device };

@@ -30,6 +30,7 @@ type Bridge struct {
 	mappings *decode.Source
 	registry *registry.Client // nil without a schema registry
 	alerts   *alerts
+	commands *commands
 	reload   *reloader
 	history  *history.History     // nil without a data directory
 	readings *readingtopic.Writer // nil without a readings topic
@@ -74,7 +75,9 @@ func Open(config Config, logger *slog.Logger) (_ *Bridge, err error) {
 		return nil, err
 	}
 	b.mappings = b.registry.Attach(b.mappings)
-	steps := []func() error{b.configureDashboard, b.openAlerts, b.openReload, b.openHistory, b.openReadings}
+	steps := []func() error{
+		b.configureDashboard, b.openAlerts, b.openCommands, b.openReload, b.openHistory, b.openReadings,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
@@ -105,7 +108,7 @@ func (b *Bridge) AddTo(p *proc.Process) {
 	if b.history != nil {
 		p.Add(proc.Part{Name: "history", Why: "the dashboard queries it", Run: b.history.Run})
 	}
-	p.Add(proc.Part{Name: "dashboard", Why: "serves the web page and the status", Run: b.dashboard.Run})
+	p.Add(proc.Part{Name: "dashboard", Why: "serves the web page and the status", Run: b.runDashboard})
 	p.Add(proc.Part{Name: "alerts", Why: "evaluates rules and sends notifications", Run: b.alerts.run})
 	p.Add(proc.Part{Name: "rules", Why: "reloads the alert rules", Run: b.reload.Run})
 	if b.readings != nil {
@@ -143,6 +146,9 @@ func (b *Bridge) configureDashboard() (err error) {
 		b.logger.Warn(m.Warning, "file", d.Map)
 	}
 	if warning := securityWarning(&b.options); warning != "" {
+		if d.Commands.Anonymous {
+			warning += "; with dashboard.commands.anonymous, anyone can also send commands to devices"
+		}
 		b.options.Warnings = append(b.options.Warnings, warning)
 		b.logger.Warn(warning, "see", "docs/dashboard.md")
 	}

@@ -74,6 +74,8 @@ type dashboardConfig struct {
 	TLS    certificate `yaml:"tls"`
 	Login  loginConfig `yaml:"login"`
 
+	Commands commandsConfig `yaml:"commands"`
+
 	DefaultMap []byte `yaml:"-"` // GeoJSON that applies if Map is empty
 }
 
@@ -98,7 +100,7 @@ func (d *dashboardConfig) validate() error {
 		return errors.New("dashboard.login: set either core or users, not both")
 	}
 	return errors.Join(conf.CheckAddress("dashboard.listen", d.Listen),
-		checkAddresses("dashboard.login.core", d.Login.Core))
+		checkAddresses("dashboard.login.core", d.Login.Core), d.Commands.validate(&d.Login))
 }
 
 // historyConfig limits the size of the history, and the retention of each resolution.

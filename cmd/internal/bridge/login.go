@@ -36,7 +36,7 @@ func (b *Bridge) login() (*dashboard.Login, error) {
 		return nil, err
 	}
 	if l.Users == "" {
-		return &dashboard.Login{Key: key, Check: b.checkClusterUser}, nil
+		return &dashboard.Login{Key: key, Check: b.checkClusterUser, KeepPassword: true}, nil
 	}
 	if _, err := device.ReadUsers(l.Users); err != nil {
 		return nil, fmt.Errorf("dashboard.login: %w", err)
@@ -94,7 +94,8 @@ func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (m
 	if user == "" || password == "" {
 		return false, dashboard.ErrPassword
 	}
-	topics, err := b.describeTopicsAs(ctx, user, password)
+	names := append([]string{stream.AlertTopic}, b.config.Dashboard.Topics...)
+	topics, err := b.describeTopicsAs(ctx, user, password, names...)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return false, dashboard.ErrPassword
 	}
@@ -119,10 +120,16 @@ func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (m
 	return mayWrite, nil
 }
 
-// describeTopicsAs returns the dashboard's topics and the alerts topic with the operations that a user may perform.
-func (b *Bridge) describeTopicsAs(ctx context.Context, user, password string) ([]kmsg.MetadataResponseTopic, error) {
-	sasl := client.SASL{Mechanism: "SCRAM-SHA-512", User: user, Password: password}
-	options, err := client.Options(b.config.TLS, sasl, b.logger)
+// optionsAs returns the options of a client that authenticates as a user of the cluster.
+func (b *Bridge) optionsAs(user, password string) ([]kgo.Opt, error) {
+	return client.Options(b.config.TLS, client.SASL{Mechanism: "SCRAM-SHA-512", User: user, Password: password}, b.logger)
+}
+
+// describeTopicsAs returns topics with the operations that a user may perform on them.
+func (b *Bridge) describeTopicsAs(
+	ctx context.Context, user, password string, topics ...string,
+) ([]kmsg.MetadataResponseTopic, error) {
+	options, err := b.optionsAs(user, password)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +140,7 @@ func (b *Bridge) describeTopicsAs(ctx context.Context, user, password string) ([
 	defer kafka.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	req.IncludeTopicAuthorizedOperations = true
-	for _, topic := range append([]string{stream.AlertTopic}, b.config.Dashboard.Topics...) {
+	for _, topic := range topics {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = &topic
 		req.Topics = append(req.Topics, t)

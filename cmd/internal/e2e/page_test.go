@@ -103,7 +103,8 @@ func TestPage(t *testing.T) {
 				t.Fatal(err)
 			}
 			until(t, ctx, "title", fmt.Sprintf("document.querySelector('h1').textContent.includes(%q)", l.title))
-			until(t, ctx, "six zones of six charts", "document.querySelectorAll('.zone').length === 6 && document.querySelectorAll('.measure .line[d]').length === 36")
+			until(t, ctx, "six zones of seven charts", "document.querySelectorAll('.zone').length === 6 && "+
+				"document.querySelectorAll('.measure .line[d]').length === 42")
 			until(t, ctx, "names", fmt.Sprintf("document.body.innerText.includes(%q) && document.body.innerText.includes(%q)", l.zone, l.kind))
 			until(t, ctx, "devices whose names are numbers", fmt.Sprintf("/^%s \\d+$/.test(document.querySelector('#feed .device').textContent)", l.device))
 			until(t, ctx, "language", fmt.Sprintf("document.documentElement.lang === %q", l.language))

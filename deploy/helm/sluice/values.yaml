@@ -59,7 +59,8 @@ gateway:
   users: ""
   # A Secret with tls.crt and tls.key. It adds MQTT over TLS (port 8883), WebSocket over TLS (8084) and HTTPS (8443).
   tls: {secret: ""}
-  # Additional settings of gateways. See docs/configuration.md.
+  # Additional settings of gateways. See docs/configuration.md. With commands: {enabled: true}, each pod reads the
+  # topic sluice.commands.POD-NAME; docs/commands-send.md lists the ACLs that restrict who may send.
   config: {}
 
 # The bridge serves the dashboard on port 8090, keeps the history and evaluates alerts.

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"sluice/bridge/readingtopic"
+	"sluice/bridge/stream"
 	"sluice/cmd/internal/bridge"
 	"sluice/cmd/internal/buildinfo"
 	"sluice/cmd/internal/cli"
@@ -30,6 +32,12 @@ var (
 var readingsTopicConfigs = map[string]*string{
 	"retention.bytes": new("16777216"), // for each partition
 	"segment.bytes":   new("4194304"),
+}
+
+// streetLightButtons switch the simulator's street lights.
+var streetLightButtons = []bridge.CommandButton{
+	{Label: stream.Text{EN: "Switch on", FR: "Allumer"}, Devices: []string{"street-light-*"}, Payload: `{"on":true}`},
+	{Label: stream.Text{EN: "Switch off", FR: "Éteindre"}, Devices: []string{"street-light-*"}, Payload: `{"on":false}`},
 }
 
 type options struct {
@@ -66,7 +74,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.bridge.Dashboard.Listen, "page", o.bridge.Dashboard.Listen, "listen address of the dashboard")
 	f.StringVar(&o.sim, "sim", "127.0.0.1:8091", "listen address of the simulator's /metrics, /healthz and /status")
 	f.StringVar(&o.scenario, "scenario", "",
-		"simulator scenario file (default: 1,008 sensors in six zones and 22 devices of common kinds)")
+		"simulator scenario file (default: 1,008 sensors in six zones, 6 street lights and 22 other devices)")
 	f.IntVar(&o.devices, "devices", -1,
 		"minimum number of simulated devices; 0 for none, -1 for the number that the scenario defines")
 	f.StringVar(&o.bridge.Alerts.File, "alerts", "",
@@ -97,12 +105,16 @@ func (o *options) complete() error {
 	o.edge.DataDir = filepath.Join(o.data, "edge")
 	o.edge.Uplink.Core = []string{o.core.Kafka}
 	o.edge.Version = buildinfo.Version()
+	o.edge.Commands.Enabled, o.edge.Presence.Heartbeat = true, 10*time.Second
 
 	o.bridge.Data = filepath.Join(o.data, "bridge")
 	o.bridge.Core = []string{o.core.Kafka}
 	if listen := o.core.SchemaRegistry.Listen; listen != "" && !strings.HasSuffix(listen, ":0") {
 		o.bridge.SchemaRegistry.URLs = []string{"http://" + listen}
 	}
+	// On a network address, everyone could switch the devices that a user has connected.
+	o.bridge.Dashboard.Commands.Anonymous = conf.IsLoopback(o.bridge.Dashboard.Listen)
+	o.bridge.Dashboard.Commands.Buttons = streetLightButtons
 	o.bridge.Readings.TopicConfigs = readingsTopicConfigs
 	if o.scenario == "" {
 		o.bridge.Dashboard.DefaultMap = exampleMap

@@ -146,3 +146,7 @@ func (g *generator) backupConfig() []byte {
 func (g *generator) adminProfile() []byte {
 	return g.render(personDir, profilesFile, map[string]any{"HTTP": g.addresses(httpPort)})
 }
+
+func (g *generator) senderProfile(name string) []byte {
+	return g.render(senderPrefix+name, "sender.yaml", map[string]any{"Name": name, "HTTP": g.addresses(httpPort)})
+}

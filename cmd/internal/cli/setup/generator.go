@@ -25,6 +25,7 @@ const (
 	backupDir     = "backup"
 	nodePrefix    = "node-"
 	gatewayPrefix = "gateway-"
+	senderPrefix  = "sender-"
 
 	passwordFile = "admin.password"
 	profilesFile = "profiles.yaml"
@@ -43,6 +44,7 @@ type generator struct {
 	absDir     string
 	newNodes   []string // hosts; empty if the existing nodes are to be used
 	gateways   []gatewayHost
+	senders    []string
 	bridgeHost string
 	etc        string
 	local      bool
@@ -89,6 +91,10 @@ func (g *generator) run() (written []string, err error) {
 	}
 	for _, gateway := range g.gateways {
 		g.writeGateway(gateway)
+	}
+	for _, name := range g.senders {
+		g.writeClient(senderPrefix+name, name, acl.RoleCommand)
+		g.write(filepath.Join(senderPrefix+name, profilesFile), g.senderProfile(name))
 	}
 	if g.bridgeHost != "" {
 		g.writeClient(bridgeDir, "bridge", acl.RoleBridge, slices.Concat([]string{g.bridgeHost}, loopback)...)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -49,6 +50,7 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.StringSliceVar(&nodes, "nodes", nil, "host names or IP addresses of all nodes, in the order of their ids")
 	f.StringSliceVar(&gateways, "gateways", nil, "gateways to add, each as NAME or NAME=HOST")
+	f.StringSliceVar(&g.senders, "senders", nil, "names of applications or people that may send commands to devices")
 	f.StringVar(&g.bridgeHost, "bridge", "", "host name or IP address of the bridge, which serves the dashboard")
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory in which the files will be installed on their hosts")
 	f.BoolVar(&g.local, "local", false,
@@ -81,8 +83,8 @@ func isHost(s string) bool { return hostName.MatchString(s) || net.ParseIP(s) !=
 
 // configure validates the flags and completes g.
 func (g *generator) configure(nodes, gateways []string) (err error) {
-	if len(nodes) == 0 && len(gateways) == 0 && g.bridgeHost == "" && !g.renew && len(g.revoke) == 0 {
-		return errors.New("nothing to do: use --nodes, --gateways, --bridge, --renew or --revoke")
+	if len(nodes) == 0 && len(gateways)+len(g.senders) == 0 && g.bridgeHost == "" && !g.renew && len(g.revoke) == 0 {
+		return errors.New("nothing to do: use --nodes, --gateways, --bridge, --senders, --renew or --revoke")
 	}
 	if g.absDir, err = filepath.Abs(g.dir); err != nil {
 		return err
@@ -115,7 +117,25 @@ func (g *generator) configure(nodes, gateways []string) (err error) {
 			return err
 		}
 	}
+	return g.checkSenders()
+}
+
+func (g *generator) checkSenders() error {
+	for _, name := range g.senders {
+		switch {
+		case g.legacy:
+			return errors.New("--senders: an earlier release created this directory without roles: use sluice user add")
+		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
+			return fmt.Errorf("--senders %q: must have up to %d letters, digits, '.', '_' and '-'", name, gatewayNameMax)
+		}
+	}
 	return nil
+}
+
+// lacksCommandRole reports whether an earlier release wrote the configuration of the first node.
+func (g *generator) lacksCommandRole() bool {
+	text, err := os.ReadFile(g.path(nodeDir(0), "core.yaml"))
+	return err == nil && !strings.Contains(string(text), "User:command/")
 }
 
 var (
@@ -176,6 +196,10 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	if g.legacy {
 		text.WriteString("An earlier release created this directory, so its certificates have no roles. " +
 			"To restrict the cluster, see \"Restrict an existing cluster\" in docs/security.md.\n")
+	}
+	if len(g.senders) > 0 && g.lacksCommandRole() {
+		text.WriteString(`The nodes' configuration lacks the role of senders. Add command: {users: ["User:command/*"]} ` +
+			"to acl.roles in each core.yaml, and restart the nodes.\n")
 	}
 	if old := g.nodesWithoutCRL(); len(g.revoke) > 0 && len(old) > 0 {
 		fmt.Fprintf(&text, "An earlier release has configured %s: set tls.revocationList to %s in core.yaml there, "+

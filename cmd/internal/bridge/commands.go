@@ -1,0 +1,266 @@
+package bridge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/bridge/client"
+	"sluice/bridge/dashboard"
+	"sluice/bridge/stream"
+	"sluice/core/admin"
+	"sluice/core/systopic"
+)
+
+const (
+	// commandsShown is how many commands a device's page lists.
+	commandsShown = 10
+	// requestTimeout is sent with the Kafka requests that have one.
+	requestTimeout = 10 * time.Second
+	// permissionInterval is how long the bridge remembers whether a user of the cluster may view commands.
+	permissionInterval = time.Minute
+)
+
+// What a user may do with commands. The page has a text for each.
+const (
+	accessSend   = "send"
+	accessView   = "view"   // the configuration does not allow sending
+	accessLogin  = "login"  // the user must log in again
+	accessDenied = "denied" // the user may not read commands
+)
+
+// commands serves presence and commands to the dashboard.
+type commands struct {
+	bridge   *Bridge
+	config   *commandsConfig
+	client   *admin.Client // set by runDashboard
+	presence sharedLog[*admin.PresenceLog]
+	log      sharedLog[*admin.CommandLog]
+
+	mu          sync.Mutex
+	permissions map[string]permission // by user of the cluster
+}
+
+type permission struct {
+	mayView bool
+	until   time.Time
+}
+
+func (b *Bridge) openCommands() error {
+	c := &commands{bridge: b, config: &b.config.Dashboard.Commands, permissions: map[string]permission{}}
+	c.presence.turn, c.presence.log = make(chan struct{}, 1), &admin.PresenceLog{}
+	c.log.turn, c.log.log = make(chan struct{}, 1), admin.NewCommandLog(admin.CommandQuery{})
+	b.commands, b.options.Hosts = c, c.config.Hosts
+	b.options.Routes = map[string]dashboard.Route{
+		"GET /api/v1/presence": c.listPresence, "GET /api/v1/commands": c.showDevice,
+		"POST /api/v1/commands": c.send, "POST /api/v1/commands/cancel": c.cancel,
+	}
+	return nil
+}
+
+// runDashboard runs the dashboard with the Kafka client that its routes share.
+func (b *Bridge) runDashboard(ctx context.Context) error {
+	kafka, err := newCommandClient(b.config.Core, b.kafka)
+	if err != nil {
+		return err
+	}
+	defer kafka.Close()
+	b.commands.client = admin.New(kafka, requestTimeout)
+	return b.dashboard.Run(ctx)
+}
+
+func newCommandClient(brokers []string, connection []kgo.Opt) (*kgo.Client, error) {
+	return client.New(brokers, "sluice-dashboard", connection, kgo.MetadataMinAge(refreshInterval),
+		kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics())
+}
+
+// deviceCommands is the response of the dashboard's GET /api/v1/commands.
+type deviceCommands struct {
+	Presence *admin.DevicePresence `json:"presence"` // null if no gateway reports the device
+	// OtherClient is set if the device shares its name in presence with another client, which would get the command.
+	OtherClient bool            `json:"other_client,omitempty"`
+	Access      string          `json:"access,omitempty"` // "" if its gateway does not accept commands
+	Buttons     []offeredButton `json:"buttons"`
+	Commands    []admin.Command `json:"commands"`
+}
+
+type offeredButton struct {
+	Label   stream.Text      `json:"label"`
+	Command admin.NewCommand `json:"command"`
+}
+
+func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, error) {
+	out, device := deviceCommands{Buttons: []offeredButton{}, Commands: []admin.Command{}}, r.Query("device")
+	if device == "" {
+		return nil, dashboard.StatusError{Status: http.StatusBadRequest, Message: "device is required"}
+	}
+	connection, hasReadings := c.bridge.dashboard.Connection(r.Query("zone"), device)
+	if !hasReadings {
+		connection.Client = device // an actuator is known only from presence
+	}
+	err := c.presence.use(ctx, c.client, func(log *admin.PresenceLog) {
+		if p, ok := presenceOf(log, connection, time.Now()); ok {
+			out.Presence = &p
+		}
+	})
+	p := out.Presence
+	if err != nil && !isDenied(err) {
+		return nil, err
+	} else if p == nil || !p.Commands {
+		return out, nil
+	}
+	clientID := cmp.Or(p.Client, p.Device)
+	out.OtherClient = hasReadings && p.Device == connection.User && p.Protocol == "mqtt" && clientID != connection.Client
+	if out.Access, err = c.access(ctx, r); err != nil || out.Access == accessLogin || out.Access == accessDenied {
+		return out, err
+	}
+	for _, b := range c.config.Buttons {
+		if stream.Fits(b.Devices, device) {
+			out.Buttons = append(out.Buttons, offeredButton{b.Label, b.command(device, p.Device, clientID)})
+		}
+	}
+	err = c.log.use(ctx, c.client, func(log *admin.CommandLog) {
+		all := log.Commands(p.Device, "", time.Now())
+		out.Commands = all[:min(len(all), commandsShown)]
+	})
+	return out, err
+}
+
+// access returns what a user may do. For a user of the cluster, the core decides about each command.
+func (c *commands) access(ctx context.Context, r *dashboard.Request) (string, error) {
+	switch {
+	case len(c.bridge.config.Dashboard.Login.Core) > 0:
+	case c.config.Anonymous || r.User != "" && slices.Contains(c.config.Senders, r.User):
+		return accessSend, nil
+	default:
+		return accessView, nil
+	}
+	if r.Password == "" {
+		return accessLogin, nil
+	}
+	switch mayView, err := c.mayView(ctx, r); {
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return accessLogin, nil // the password has changed
+	case !mayView:
+		return accessDenied, err
+	}
+	return accessSend, nil
+}
+
+func (c *commands) mayView(ctx context.Context, r *dashboard.Request) (bool, error) {
+	c.mu.Lock()
+	known := c.permissions[r.User]
+	c.mu.Unlock()
+	if time.Now().Before(known.until) {
+		return known.mayView, nil
+	}
+	topics, err := c.bridge.describeTopicsAs(ctx, r.User, r.Password, systopic.CommandStates)
+	if err != nil {
+		return false, fmt.Errorf("check the permissions of %s: %w", r.User, err)
+	}
+	mayView := len(topics) == 1 && topics[0].ErrorCode == 0 &&
+		topics[0].AuthorizedOperations&(1<<kmsg.ACLOperationRead) != 0
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.permissions[r.User] = permission{mayView, time.Now().Add(permissionInterval)}
+	return mayView, nil
+}
+
+func (c *commands) send(ctx context.Context, r *dashboard.Request) (any, error) {
+	var n admin.NewCommand
+	return c.change(ctx, r, &n, func(client *admin.Client, sender string) (*admin.FollowedCommand, error) {
+		return client.SendCommand(ctx, n, sender)
+	})
+}
+
+func (c *commands) cancel(ctx context.Context, r *dashboard.Request) (any, error) {
+	var which struct{ ID, Gateway string }
+	return c.change(ctx, r, &which, func(client *admin.Client, sender string) (*admin.FollowedCommand, error) {
+		f, err := client.FindCommand(ctx, which.ID, which.Gateway)
+		if err != nil {
+			return nil, err
+		}
+		return f, f.Cancel(ctx, sender)
+	})
+}
+
+// change decodes a request into body, and calls do if the user may send commands. A user of the cluster acts with the
+// user's own credentials, so the bridge needs no permission to send, and the audit log names the person.
+func (c *commands) change(
+	ctx context.Context, r *dashboard.Request, body any,
+	do func(client *admin.Client, sender string) (*admin.FollowedCommand, error),
+) (any, error) {
+	if err := c.checkSender(ctx, r); err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(bytes.NewReader(r.Body))
+	d.DisallowUnknownFields()
+	if d.Decode(body) != nil {
+		return nil, withStatus(admin.InvalidError("the body must be a JSON object with the fields in docs/commands-send.md"))
+	}
+	acting := c.client
+	if brokers := c.bridge.config.Dashboard.Login.Core; len(brokers) > 0 {
+		options, err := c.bridge.optionsAs(r.User, r.Password)
+		if err != nil {
+			return nil, err
+		}
+		kafka, err := newCommandClient(brokers, options)
+		if err != nil {
+			return nil, err
+		}
+		defer kafka.Close()
+		acting = admin.New(kafka, requestTimeout)
+	}
+	f, err := do(acting, fmt.Sprintf("%s (dashboard, %s)", cmp.Or(r.User, "anonymous"), r.Address))
+	if err != nil {
+		return nil, withStatus(err)
+	}
+	return f.Command, nil
+}
+
+func (c *commands) checkSender(ctx context.Context, r *dashboard.Request) error {
+	access, err := c.access(ctx, r)
+	refusal := dashboard.StatusError{Status: http.StatusForbidden}
+	switch {
+	case err != nil || access == accessSend:
+		return err
+	case access == accessLogin:
+		refusal.Status, refusal.Message = http.StatusUnauthorized, "log in again to send commands"
+	case access == accessDenied:
+		refusal.Message = r.User + " may not send commands: an administrator can grant the role command"
+	case r.User != "":
+		refusal.Message = r.User + " may not send commands: add the name to dashboard.commands.senders"
+	default:
+		refusal.Message = "sending commands is disabled: set dashboard.login, or dashboard.commands.anonymous"
+	}
+	return refusal
+}
+
+func withStatus(err error) error {
+	out := dashboard.StatusError{Status: http.StatusServiceUnavailable, Message: strings.TrimSpace(err.Error())}
+	switch {
+	case errors.As(err, new(admin.InvalidError)):
+		out.Status = http.StatusBadRequest
+	case errors.As(err, new(admin.NotFoundError)):
+		out.Status = http.StatusNotFound
+	case errors.As(err, new(admin.ConflictError)):
+		out.Status = http.StatusConflict
+	case isDenied(err):
+		out.Status = http.StatusForbidden
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		out.Status = http.StatusUnauthorized
+	}
+	return out
+}

@@ -1,0 +1,129 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sluice/bridge/dashboard"
+	"sluice/core/admin"
+)
+
+const (
+	// refreshInterval limits how often browsers make the bridge read a topic.
+	refreshInterval = 250 * time.Millisecond
+	// deniedInterval replaces it after a denial, because each one leaves an entry in the audit log.
+	deniedInterval = 5 * time.Minute
+	// presenceRowsMax is the size of a page of the presence list.
+	presenceRowsMax = 500
+)
+
+// sharedLog is a copy of some topics that requests bring up to date, so it costs nothing while no browser needs it.
+type sharedLog[L interface {
+	Refresh(context.Context, *admin.Client) error
+}] struct {
+	turn chan struct{} // a mutex that a request can give up on; it guards the fields below
+	log  L
+	err  error
+	due  time.Time
+}
+
+// use calls read with the current log, unless the topics cannot be read.
+func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(L)) error {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !time.Now().Before(s.due) {
+		s.err = s.log.Refresh(ctx, client)
+		if s.due = time.Now().Add(refreshInterval); isDenied(s.err) {
+			s.due = time.Now().Add(deniedInterval)
+		}
+	}
+	if s.err == nil {
+		read(s.log)
+	}
+	return s.err
+}
+
+func isDenied(err error) bool { return errors.Is(err, kerr.TopicAuthorizationFailed) }
+
+// presenceOf returns the presence of the connection that carries a device. A gateway names connections either by user
+// or by client id.
+func presenceOf(log *admin.PresenceLog, c dashboard.Connection, now time.Time) (admin.DevicePresence, bool) {
+	byUser, hasUser := log.Device(c.User, now)
+	byClient, hasClient := log.Device(c.Client, now)
+	// Sources such as Modbus report each device under its own name.
+	if own, ok := log.Device(c.Device, now); ok && own.Gateway == c.Gateway && !hasUser && !hasClient {
+		return own, true
+	}
+	if hasUser && (byUser.Gateway == c.Gateway || !hasClient || byClient.Gateway != c.Gateway) {
+		return byUser, true
+	}
+	return byClient, hasClient
+}
+
+// presenceList is the response of the dashboard's /api/v1/presence.
+type presenceList struct {
+	Counts   map[string]int    `json:"counts"`   // of all devices, by state
+	Gateways map[string]string `json:"gateways"` // their states
+	Devices  []presenceRow     `json:"devices"`
+	Total    int               `json:"total"`
+	Denied   bool              `json:"denied,omitempty"` // the bridge may not read the topic
+}
+
+type presenceRow struct {
+	admin.DevicePresence
+	// These name a device on the dashboard whose readings come through this connection.
+	Zone          string `json:"zone,omitempty"`
+	ReadingDevice string `json:"reading_device,omitempty"`
+}
+
+func (c *commands) listPresence(ctx context.Context, r *dashboard.Request) (any, error) {
+	out := presenceList{Counts: map[string]int{}, Gateways: map[string]string{}, Devices: []presenceRow{}}
+	offset, _ := strconv.Atoi(r.Query("offset")) // 0 if it is missing
+	limit, _ := strconv.Atoi(r.Query("limit"))
+	limit = min(cmp.Or(max(0, limit), presenceRowsMax), presenceRowsMax)
+	state, search, now := r.Query("state"), strings.ToLower(r.Query("q")), time.Now()
+	err := c.presence.use(ctx, c.client, func(log *admin.PresenceLog) {
+		out.Gateways = log.Gateways(now)
+		for _, p := range log.Devices("", "", now) {
+			out.Counts[p.State]++
+			if state != "" && state != p.State || !strings.Contains(strings.ToLower(p.Device), search) {
+				continue
+			}
+			if out.Total++; out.Total > offset && len(out.Devices) < limit {
+				out.Devices = append(out.Devices, presenceRow{DevicePresence: p})
+			}
+		}
+	})
+	if out.Denied = isDenied(err); err != nil && !out.Denied {
+		return nil, err
+	}
+	c.linkReadings(out.Devices)
+	return out, nil
+}
+
+func (c *commands) linkReadings(rows []presenceRow) {
+	if len(rows) == 0 {
+		return
+	}
+	byName := map[[2]string]*presenceRow{}
+	for i := range rows {
+		byName[[2]string{rows[i].Gateway, rows[i].Device}] = &rows[i]
+	}
+	for _, d := range c.bridge.dashboard.Connections() {
+		row := cmp.Or(byName[[2]string{d.Gateway, d.User}], byName[[2]string{d.Gateway, d.Client}],
+			byName[[2]string{d.Gateway, d.Device}])
+		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) {
+			row.Zone, row.ReadingDevice = d.Zone, d.Device
+		}
+	}
+}
