@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -143,7 +144,9 @@ func Load(path string) (Scenario, error) {
 	return s, nil
 }
 
-var level = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
+var level = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
+})
 
 // Validate names the first field that cannot be meant.
 func (s *Scenario) Validate() error {
@@ -154,7 +157,7 @@ func (s *Scenario) Validate() error {
 		return errors.New("zones: at least one is needed")
 	}
 	for i, z := range s.Zones {
-		if !level.MatchString(z) || slices.Contains(s.Zones[:i], z) {
+		if !level().MatchString(z) || slices.Contains(s.Zones[:i], z) {
 			return fmt.Errorf("zones: %q is listed twice, or has characters other than letters, digits, _ . -", z)
 		}
 	}

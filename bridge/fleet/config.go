@@ -3,6 +3,7 @@ package fleet
 import (
 	"fmt"
 	"regexp"
+	"sync"
 	"time"
 
 	"sluice/core/systopic"
@@ -60,11 +61,13 @@ func (r *RemoteConfig) Validate() error {
 	return CheckTopic("remote.topic", r.Topic)
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+var topicName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+})
 
 // CheckTopic returns an error that names the setting unless topic is a valid Kafka topic name.
 func CheckTopic(setting, topic string) error {
-	if !topicName.MatchString(topic) {
+	if !topicName().MatchString(topic) {
 		return fmt.Errorf("%s: %q: must be the name of a Kafka topic", setting, topic)
 	}
 	return nil

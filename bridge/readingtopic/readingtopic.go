@@ -70,12 +70,14 @@ type Writer struct {
 	committed map[position.Partition]commit
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+var topicName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+})
 
 // CheckTopic returns why topic cannot receive the readings of inputs, or nil.
 func CheckTopic(topic string, inputs []string) error {
 	switch {
-	case !topicName.MatchString(topic):
+	case !topicName().MatchString(topic):
 		return fmt.Errorf("invalid topic %q: use at most 249 letters, digits, dots, - and _", topic)
 	case strings.HasPrefix(topic, "sluice.") && topic != StandardTopic || strings.HasPrefix(topic, "__"):
 		return fmt.Errorf("topic %q is reserved: use %s, or a name that does not begin with sluice. or __",

@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -128,13 +129,15 @@ func (s *Sink) Commit(_ context.Context, rows []connect.Row, moves []connect.Mov
 
 // checkTopic rejects a topic that is not a valid directory name. A replayed dead letter can name any topic.
 func checkTopic(topic string) error {
-	if !topicName.MatchString(topic) || topic == "." || topic == ".." {
+	if !topicName().MatchString(topic) || topic == "." || topic == ".." {
 		return connect.Refusal{Err: fmt.Errorf("invalid topic name %.100q", topic)}
 	}
 	return nil
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+var topicName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+})
 
 // fileOf returns the file for an hour's lines. It passes over CSV files with other columns.
 func (s *Sink) fileOf(topic, hour string) (string, error) {

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"sluice/bridge/connect"
@@ -42,7 +43,9 @@ func (o Options) IsSet() bool {
 func (o Options) NewSink(string) (connect.Sink, error) { return New(o) }
 
 // measurementName matches the names that need no escaping and that no server reserves.
-var measurementName = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]{0,199}$`)
+var measurementName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]{0,199}$`)
+})
 
 func (o Options) validate() error {
 	switch {
@@ -59,7 +62,7 @@ func (o Options) validate() error {
 		return errors.New("tokenFile: cannot be combined with user")
 	case o.Retention < 0:
 		return fmt.Errorf("retention: %s: must not be negative", o.Retention)
-	case !measurementName.MatchString(o.Measurement):
+	case !measurementName().MatchString(o.Measurement):
 		return fmt.Errorf("measurement: %q: use 1 to 200 letters, digits and _ . : -, starting with a letter or digit",
 			o.Measurement)
 	}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Listener is a listener for Kafka clients with a name of its own, for clients that reach the node in another way than the rest. Clients are told the addresses
@@ -44,7 +45,7 @@ type NamedAddress struct{ Name, Addr string }
 func (u *URLs) Set(text string) error {
 	for part := range strings.SplitSeq(text, ",") {
 		name, addr, ok := strings.Cut(strings.TrimSpace(part), "://")
-		if !ok || !listenerName.MatchString(name) {
+		if !ok || !listenerName().MatchString(name) {
 			return fmt.Errorf("%q: must be NAME://HOST:PORT, with commas between several", part)
 		}
 		if slices.ContainsFunc(*u, func(a NamedAddress) bool { return strings.EqualFold(a.Name, name) }) {
@@ -96,7 +97,9 @@ func (c *Core) listener(name string) *Listener {
 	return &c.Listeners[i]
 }
 
-var listenerName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
+var listenerName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
+})
 
 func (c *Core) validateListeners() error {
 	if c.Kafka == "" && len(c.Listeners) == 0 {
@@ -142,7 +145,7 @@ func (l Listener) besides(field string, other Listener) error {
 }
 
 func (l Listener) validate(field string) error {
-	if !listenerName.MatchString(l.Name) {
+	if !listenerName().MatchString(l.Name) {
 		return fmt.Errorf("%s.name: %q: must be a name of letters, digits, dots, dashes and underscores", field, l.Name)
 	}
 	if l.Listen == "" {

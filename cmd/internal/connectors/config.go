@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"sluice/bridge/client"
 	"sluice/bridge/connect"
@@ -79,11 +80,13 @@ func (c *Config) build() ([]connect.Connector, error) {
 }
 
 // connectorName matches names that are valid in a group id, a file name and a metric label.
-var connectorName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
+var connectorName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
+})
 
 // build returns errors that begin with the name of the invalid setting.
 func (c *connectorConfig) build() (out connect.Connector, err error) {
-	if !connectorName.MatchString(c.Name) {
+	if !connectorName().MatchString(c.Name) {
 		return out, fmt.Errorf("name: %q: use 1 to 100 letters, digits, dots, - and _, starting with a letter or digit",
 			c.Name)
 	}
