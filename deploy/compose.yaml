@@ -42,7 +42,7 @@ services:
     image: sluice:latest
     restart: unless-stopped
     stop_grace_period: 180s
-    command: [bridge, "--core=core:9092", "--page=:8090", "--data=/var/lib/sluice"]
+    command: [bridge, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", "--data=/var/lib/sluice"]
     # --live: tools that restart unhealthy containers must not restart the bridge while it waits for the core.
     healthcheck: {test: [CMD, /usr/bin/sluice, healthz, --live, "--http=127.0.0.1:8090"]}
     ports: ["${ADDRESS:-127.0.0.1}:8090:8090"]
@@ -70,6 +70,7 @@ configs:
   connect:
     content: |
       core: ["core:9092"]
+      schemaRegistry: {urls: ["http://core:8081"]}
       http: ":8091"
       connectors:
         - name: archive

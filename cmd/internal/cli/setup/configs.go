@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"embed"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -90,7 +91,12 @@ func (g *generator) registryAddresses() []string {
 	return g.addresses(registryPort)
 }
 
+// registryURLs returns nil for existing nodes that were generated without the schema registry.
 func (g *generator) registryURLs() (urls []string) {
+	if config, err := os.ReadFile(filepath.Join(g.absDir, nodeDir(0), "core.yaml")); err == nil &&
+		!bytes.Contains(config, []byte("\nschemaRegistry:")) {
+		return nil
+	}
 	for _, addr := range g.registryAddresses() {
 		urls = append(urls, "https://"+addr)
 	}

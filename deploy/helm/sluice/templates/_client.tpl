@@ -10,6 +10,9 @@ portName, scheme (of the health check) and stopSeconds.
 {{- $component := list $root .name }}
 {{- $config := set .config "core" (splitList "," (include "sluice.first" (list $root 9092))) }}
 {{- if $root.Values.tls.secret }}{{ $_ := set $config "tls" (dict "ca" "/etc/sluice/tls/ca.crt") }}{{ end }}
+{{- if ($root.Values.schemaRegistry).enabled }}
+{{- $_ := set $config "schemaRegistry" (dict "urls" (list (include "sluice.registry" $root))) }}
+{{- end }}
 {{- $config = mergeOverwrite $config (deepCopy $values.config) }}
 {{- $files := merge (dict (print .name ".yaml") (toYaml $config)) $values.files }}
 apiVersion: v1

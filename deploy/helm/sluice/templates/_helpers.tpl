@@ -71,3 +71,8 @@ capabilities: {drop: [ALL]}
     {{- end }}
     resources: {requests: {storage: {{ .size | quote }}}}
 {{- end }}
+
+{{/* The URL of the schema registry. */}}
+{{- define "sluice.registry" -}}
+http{{ if or .Values.tls.secret ((.Values.config).tls).http }}s{{ end }}://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:8081
+{{- end }}
