@@ -157,7 +157,7 @@ e2e-tools: build .data/python .data/seaweedfs
 
 # Runs the examples of the manual.
 .data/python:
-	@.ci/venv.sh $@ kafka-python==3.0.12 pandas==3.1.2
+	@.ci/venv.sh $@ kafka-python==3.0.12 pymodbus==3.16.3 pyserial==3.5 pandas==3.1.2
 
 boards: bin/sluice bin/loadtest ## Test the Grafana dashboards and Prometheus alerts against a live cluster
 	@promtool check config deploy/prometheus/prometheus.yml
@@ -210,7 +210,13 @@ elections: bin/sluice ## Produce, consume and commit with five Kafka clients whi
 flink: bin/sluice ## Copy a topic exactly once with Flink, while the job fails and a node is killed
 	@exec loadtest/flink/run.sh
 
+modbus: .data/python ## Compare Modbus TCP and RTU with mbpoll, against pymodbus (needs mbpoll and socat)
+	@.ci/test.sh -count=1 -run Pymodbus ./edge/modbus/ -python '$(CURDIR)/.data/python/bin/python'
+
 ##@ Measurements
+
+dead-band: ## Measure the bytes that a dead band saves on the CSV files in RECORDINGS=../shared/data/nab
+	@go test -count=1 -v -run Savings ./edge/reduce/ -recordings '$(abspath $(or $(RECORDINGS),../shared/data/nab))'
 
 bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/performance.md
 	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" --page docs/performance.md -o text $(BENCH)

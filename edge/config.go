@@ -11,8 +11,10 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/modbus"
 	"sluice/edge/mqtt"
 	"sluice/edge/presence"
+	"sluice/edge/source"
 	"sluice/edge/sparkplug"
 )
 
@@ -33,6 +35,9 @@ type Config struct {
 	Presence  presence.Config  `yaml:"presence"`
 	// default: only where all listeners are on localhost, and neither users nor devices are known
 	AllowAnonymous *bool `yaml:"allowAnonymous"`
+
+	Modbus      []modbus.Line   `yaml:"modbus"`
+	MQTTSources []source.Config `yaml:"mqttSources"`
 }
 
 // BufferConfig bounds what the gateway keeps for the core.
@@ -101,6 +106,9 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("timezone: %w", err)
 	}
 	if _, err := ingest.NewRouter(c.Routing); err != nil {
+		return err
+	}
+	if err := c.validateInputs(); err != nil {
 		return err
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {

@@ -62,6 +62,7 @@ type Gateway struct {
 	mqtt     *mqtt.Server
 	http     *http.Server
 	sizes    *ingest.Sizes
+	inputs   inputs
 	ready    chan struct{}
 
 	machine   string
@@ -192,6 +193,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	g.http.Show(Component{Name: "identities", Part: g.devices})
 	for _, c := range parts {
 		g.http.Show(c)
+	}
+	if err := g.openInputs(); err != nil {
+		return err
 	}
 	// What is only in the log comes back last: both registered their ledgers, and sessions must be there to get their messages.
 	if err := g.journal.Replay(); err != nil {
@@ -357,6 +361,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		following.Go(func() { g.commands.Run(committing) })
 	}
 	defer following.Wait()
+	awaitInputs := g.inputs.start(serving)
 	httpDone, mqttDone := make(chan error, 1), make(chan error, 1)
 	go func() {
 		err := g.http.Run(serving)
@@ -369,6 +374,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		mqttDone <- g.mqtt.Run(serving, func() error {
 			err := <-httpDone
 			<-journaling
+			awaitInputs()
 			if g.buffer.Err() == nil { // the next start replays nothing
 				late, cancel := context.WithTimeout(committing, checkpointTime)
 				err = errors.Join(err, g.lastCheckpoint(late))

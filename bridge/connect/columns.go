@@ -32,17 +32,30 @@ type Column struct {
 // Columns are the optional columns of a table. They follow time, zone, measure, device, value and unit.
 type Columns []Column
 
-const textColumn = "text"
+const textColumn, qualityColumn = "text", "quality"
 
 var optionalColumns = Columns{
 	{"type", TextColumn, func(r *payload.Reading) (string, bool) { return r.Value.Kind().String(), true }},
 	{textColumn, TextColumn, func(r *payload.Reading) (string, bool) { return valueOfKind(r, payload.Text) }},
 	{"integer", IntegerColumn, func(r *payload.Reading) (string, bool) { return valueOfKind(r, payload.Integer) }},
 	{"labels", JSONColumn, labels},
-	{"quality", TextColumn, func(r *payload.Reading) (string, bool) { return r.Quality, r.Quality != "" }},
+	{qualityColumn, TextColumn, func(r *payload.Reading) (string, bool) { return r.Quality, r.Quality != "" }},
 	{"name", TextColumn, func(r *payload.Reading) (string, bool) { return r.Name, r.Name != "" }},
 	{"lat", NumberColumn, coordinate(func(p *payload.Position) float64 { return p.Lat })},
 	{"lon", NumberColumn, coordinate(func(p *payload.Position) float64 { return p.Lon })},
+	{"window_count", NumberColumn, ofWindow(func(w *payload.Window) float64 { return float64(w.Count) })},
+	{"window_min", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Min })},
+	{"window_max", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Max })},
+	{"window_sum", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Sum })},
+}
+
+func ofWindow(of func(*payload.Window) float64) func(*payload.Reading) (string, bool) {
+	return func(r *payload.Reading) (string, bool) {
+		if r.Window == nil {
+			return "", false
+		}
+		return strconv.FormatFloat(of(r.Window), 'g', -1, 64), true
+	}
 }
 
 func valueOfKind(r *payload.Reading, kind payload.Kind) (string, bool) {

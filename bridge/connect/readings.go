@@ -31,6 +31,9 @@ func (cs Columns) Decode(r *kgo.Record) ([]payload.Reading, error) {
 
 // omit removes the readings that the table cannot store, and returns how many of them were text.
 func (cs Columns) omit(result *decode.Result) (texts int64) {
+	if slices.ContainsFunc(cs, func(c Column) bool { return c.Name == qualityColumn }) { // it explains their NULL
+		result.Readings = append(result.Readings, result.Faults...)
+	}
 	keepText := cs.HasText()
 	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool {
 		if year := time.UnixMilli(r.Time).UTC().Year(); year < 1 || year > lastYear {
@@ -70,11 +73,11 @@ func (f *feed) loadSchema(ctx context.Context, r *kgo.Record) error {
 func (f *feed) decode(sink ReadingSink, columns Columns, it *item) error {
 	message, result := f.decoder.Decode(it.row.Record)
 	f.runner.undecodedOf(f.Name).Observe(message, result, time.Now())
-	it.ignored = result.Ignored
 	if result.Err != nil {
 		return result.Err
 	}
 	it.omittedText = columns.omit(result)
+	it.ignored = result.Ignored && len(result.Readings) == 0
 	it.skippedFields = int64(result.Skipped)
 	if it.readings = len(result.Readings); it.readings > 0 {
 		it.row.Value, it.write = sink.ConvertReadings(it.row.Record, result.Readings), true

@@ -145,6 +145,9 @@ func (c *consumer) take(r *kgo.Record) {
 	in := message{readings: result.Readings, Arrival: history.ArrivalOf(m, result, now), again: again}
 	in.record, in.topic, in.warnings = m, result.Source, result.Warnings
 	first, refusal := c.model.add(&in)
+	if len(result.Faults) > 0 {
+		c.model.addFaults(result.Faults, in.Time)
+	}
 	if refusal != nil {
 		c.undecoded.Add(m, result, "readings are not shown: "+refusal.Error(), now)
 	} else if in.conflict != "" {

@@ -74,7 +74,7 @@ func (d *device) checkClock(readings []payload.Reading, in *message) {
 	}
 	newest, timed := int64(0), false
 	for i := 0; i < len(readings) && readings[i].Device == d.id; i++ {
-		if !readings[i].Historical {
+		if !readings[i].Historical && readings[i].Window == nil { // a window starts long before it arrives
 			newest, timed = max(newest, readings[i].Time), true
 		}
 	}
@@ -167,6 +167,9 @@ func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 func (s *series) measured() int64 {
 	if s.device.clock.Offset != 0 {
 		return s.Received
+	}
+	if s.window != nil {
+		return min(s.Time+s.window.Millis, s.Received)
 	}
 	return min(s.Time, s.Received)
 }

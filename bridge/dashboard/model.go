@@ -75,6 +75,7 @@ type series struct {
 	words    string // the measure, folded for the search
 	sender   string // who it is charged to
 	quality  string
+	window   *payload.Window // if the value is the mean of a window
 	topic    string // with labels, decides which rules apply
 	labels   []payload.Label
 	position *payload.Position
@@ -141,20 +142,31 @@ func (m *model) add(in *message) (first bool, refusal error) {
 			continue
 		}
 		if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() < clockTolerance {
-			s.zone.add(min(r.Time, now.UnixMilli()), v)
+			s.zone.add(min(r.Time, now.UnixMilli()), v, r.Window)
 		} else if current && !r.Historical && !slices.Contains(offClock, s) {
 			offClock = append(offClock, s)
 		}
 	}
 	for _, s := range offClock {
 		if v, numeric := s.Value.Float(); numeric {
-			s.zone.add(in.Time, v)
+			s.zone.add(in.Time, v, s.window)
 		}
 	}
 	if !in.again {
 		m.total, m.refused = m.total+int64(len(in.readings)), m.refused+refused
 	}
 	return first, refusal
+}
+
+// addFaults marks the current values of series whose device could not be read. Their age keeps growing.
+func (m *model) addFaults(faults []payload.Reading, arrival int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range faults {
+		if s := m.series[reading.SourceOf(&faults[i])]; s != nil && arrival >= s.Received {
+			s.quality = faults[i].Quality
+		}
+	}
 }
 
 // updateLocked applies a reading to its series and device, and reports whether it became the current value.
@@ -166,7 +178,7 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	s.generation = m.generation
 	current := s.Update(r, in.Arrival)
 	if current {
-		s.quality, s.topic = r.Quality, d.message.Topic
+		s.quality, s.topic, s.window = r.Quality, d.message.Topic, r.Window
 		if !slices.Equal(s.labels, r.Labels) {
 			s.labels = slices.Clone(r.Labels)
 		}
@@ -233,7 +245,7 @@ func (s *series) silent(nowMs int64) bool {
 	if s.Separate {
 		return s.Pace.Silent(nowMs)
 	}
-	pace := reading.Pace{Last: s.device.last}
+	pace := reading.Pace{Last: s.device.last, Held: s.device.heartbeat.Pace.Held}
 	if b := s.device.heartbeat; b.regularity() > 0 {
 		pace.Every = b.Pace.Every
 	}

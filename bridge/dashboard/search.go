@@ -38,6 +38,18 @@ type found struct {
 	Measured   int64  `json:"measured"` // the time from which the value's age counts
 	Gateway    string `json:"gateway,omitempty"`
 	ClockError int64  `json:"clock_error_ms,omitempty"`
+
+	Interval int64      `json:"interval_ms,omitempty"` // how long the gateway may hold readings back
+	Window   *windowOut `json:"window,omitempty"`      // if Value is the mean of a window
+}
+
+// windowOut is a payload.Window in JSON.
+type windowOut struct {
+	Millis int64   `json:"ms"`
+	Count  int64   `json:"count"`
+	Min    float64 `json:"min"`
+	Max    float64 `json:"max"`
+	Sum    float64 `json:"sum"`
 }
 
 // search selects series. Each word must be in a series' names, in one of its spellings.
@@ -127,6 +139,7 @@ func (s *series) found(nowMs int64) found {
 		Measured: s.measured(), Gateway: s.device.message.Gateway, ClockError: s.device.clock.Offset,
 	}
 	out.Value, _ = s.Value.Float()
+	out.Interval, out.Window = s.Pace.Held, (*windowOut)(s.window)
 	if s.Value.Kind() != payload.Number {
 		out.Text = s.Value.String()
 	}

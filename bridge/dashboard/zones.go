@@ -161,7 +161,7 @@ func (z *zoneMeasure) clear() {
 }
 
 // add puts a value into its bucket, unless that is older than the ring. The time must not be in the future.
-func (z *zoneMeasure) add(timeMs int64, v float64) {
+func (z *zoneMeasure) add(timeMs int64, v float64, w *payload.Window) {
 	n := timeMs / bucketLength.Milliseconds()
 	if z.buckets == nil || n < 0 || n <= z.newest-int64(bucketCount) {
 		return
@@ -170,8 +170,11 @@ func (z *zoneMeasure) add(timeMs int64, v float64) {
 	if b.number != n {
 		*b = bucket{number: n, min: v, max: v}
 	}
-	b.sum, b.count = b.sum+v, b.count+1
-	b.min, b.max = min(b.min, v), max(b.max, v)
+	if w == nil {
+		w = &payload.Window{Count: 1, Min: v, Max: v, Sum: v}
+	}
+	b.sum, b.count = b.sum+w.Sum, b.count+w.Count
+	b.min, b.max = min(b.min, w.Min), max(b.max, w.Max)
 	z.newest, z.changed = max(z.newest, n), true
 }
 

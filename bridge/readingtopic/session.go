@@ -204,8 +204,9 @@ func (s *session) produce(ctx context.Context, r *kgo.Record, counts *Counts, pr
 	now := time.Now()
 	message, result := s.decoder.Decode(r)
 	s.undecodedLog().Observe(message, result, now)
+	result.Readings = append(result.Readings, result.Faults...)
 	switch {
-	case result.Ignored:
+	case result.Ignored && len(result.Faults) == 0:
 		counts.Ignored++
 	case result.Err != nil:
 		counts.Unrecognised++

@@ -64,7 +64,7 @@ func NewDecoding(mappings *decode.Source, budgetBytes int64) *Decoding {
 
 // decode replaces the one record in s.Entry with those of its readings. The original stays unless it was decoded
 // completely.
-func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes, dryRun bool) {
+func (d *Door) decode(c *route, in *Input, s *Scratch, dryRun bool) {
 	original := s.Entry.Messages[0]
 	m := payload.Message{
 		Topic: string(original.Topic), Key: original.Key, Value: original.Value, Headers: original.Headers,
@@ -73,15 +73,15 @@ func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes, dryRun 
 	if c.rule.NoHeaders { // the readings must still be named after their sender
 		m.Headers = append(s.appendStandardHeaders(nil, in), m.Headers...)
 	}
-	result := d.results.Get().(*decode.Result)
-	defer d.results.Put(result)
-	if d.mappings.Decoder().Decode(&m, result); result.Ignored {
+	result := d.decoding.results.Get().(*decode.Result)
+	defer d.decoding.results.Put(result)
+	if d.decoding.mappings.Decoder().Decode(&m, result); result.Ignored {
 		return
 	}
-	room := min(messageReadingsBytesMax, d.entryBytes-s.readingsBytes)
+	room := min(messageReadingsBytesMax, d.decoding.entryBytes-s.readingsBytes)
 	records, size, err := c.readingRecords(in, original, result.Readings, room)
 	if err == nil {
-		err = sizes.check(records)
+		err = d.sizes.check(records)
 	}
 	if err != nil {
 		records, size, result.Readings, result.Err = nil, 0, nil, err
@@ -89,7 +89,7 @@ func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes, dryRun 
 	s.readingsBytes += size
 	reason := reasonOf(&m, result)
 	if !dryRun {
-		d.count(&m, result, reason)
+		d.decoding.count(&m, result, reason)
 	}
 	if reason != "" {
 		original.Headers = withError(without(original.Headers, HeaderError), reason)
@@ -100,7 +100,9 @@ func (d *Decoding) decode(c *route, in *Input, s *Scratch, sizes *Sizes, dryRun 
 	if reason != "" || c.rule.KeepOriginal {
 		records = append(records, original)
 	}
-	s.Entry.Messages = records
+	if s.Entry.Messages = records; !dryRun {
+		d.reduce(&c.rule, result.Readings, in.Time, s)
+	}
 }
 
 // reasonOf returns why a message was not decoded completely, or "".
@@ -135,6 +137,7 @@ func (c *route) readingRecords(
 	var headers []record.Header
 	for i := range readings {
 		r := &readings[i]
+		r.Interval = c.rule.interval()
 		if i == 0 || r.Primary != readings[i-1].Primary {
 			headers = canonical.AppendHeaders(slices.Clip(shared), r)
 		}

@@ -45,6 +45,8 @@ type Input struct {
 	// Headers are required to decode the payload, so even a rule with NoHeaders keeps them. They never come from the
 	// device.
 	Headers []record.Header
+	// Notes are optional journal notes that Put stores in the same batch as the message.
+	Notes []byte
 
 	gateway string // the gateway's name, set by the door
 }
@@ -95,6 +97,7 @@ type Door struct {
 	name     string
 	decoding *Decoding
 	tracker  Tracker // may be nil
+	reducer  Reducer // may be nil
 }
 
 // NewDoor joins router and buffer.
@@ -137,6 +140,7 @@ type Scratch struct {
 	topic   []byte
 
 	readingsBytes int64 // of the entry so far
+	reducing      bool  // the reducer is locked until the entry is queued
 }
 
 // Put routes in, which Check has let pass, and queues it with what is already in s.Entry (Note, Owner, Tag). It does not wait.
@@ -152,7 +156,7 @@ func (d *Door) Put(in *Input, s *Scratch) error {
 	s.readingsBytes = 0
 	d.fill(in, s)
 	defer s.release()
-	return d.buffer.PutAdmitted(&s.Entry)
+	return d.queue(&s.Entry, s)
 }
 
 // admit returns why the buffer refuses a message, or nil. A full buffer still accepts the priority lanes.
@@ -215,12 +219,12 @@ func (d *Door) route(in *Input, s *Scratch, dryRun bool) {
 	in.gateway = d.name
 	c := d.router.Load().find(in.Topic)
 	if c.records(in, s); c.rule.Decode && !in.clears() {
-		d.decoding.decode(c, in, s, d.sizes, dryRun)
+		d.decode(c, in, s, dryRun)
 	}
 }
 
 func (d *Door) fill(in *Input, s *Scratch) {
-	if s.Entry.Optional = s.Entry.Optional[:0]; d.tracks(in) {
+	if s.Entry.Optional = append(s.Entry.Optional[:0], in.Notes...); d.tracks(in) {
 		s.Entry.Optional = d.tracker.Track(in, s.Entry.Optional)
 	}
 	d.route(in, s, false)
@@ -254,22 +258,23 @@ func (d *Door) PutAll(ctx context.Context, inputs []Input, note []byte) (*buffer
 			return nil, err
 		}
 	}
-	e := d.entryOf(inputs)
+	var s Scratch
+	e := d.entryOf(inputs, &s)
 	e.Note = note
 	ticket := buffer.NewTicket(e)
-	if err := d.buffer.PutAdmitted(e); err != nil {
+	if err := d.queue(e, &s); err != nil {
 		return nil, err
 	}
 	return ticket, nil
 }
 
-func (d *Door) entryOf(inputs []Input) *buffer.Entry {
+func (d *Door) entryOf(inputs []Input, s *Scratch) *buffer.Entry {
 	e := &buffer.Entry{}
 	var locals []any
-	var s Scratch
 	for i := range inputs {
-		s = Scratch{readingsBytes: s.readingsBytes} // every message keeps its own memory until all of them are queued
-		d.fill(&inputs[i], &s)
+		// Every message keeps its own memory until all of them are queued.
+		*s = Scratch{readingsBytes: s.readingsBytes, reducing: s.reducing}
+		d.fill(&inputs[i], s)
 		e.Messages = append(e.Messages, s.Entry.Messages...)
 		e.Optional, e.Own = append(e.Optional, s.Entry.Optional...), append(e.Own, s.Entry.Own...)
 		if s.Entry.Local != nil {

@@ -61,6 +61,7 @@ func compile(rule Rule) route {
 	if err != nil {
 		panic("BUG: a validated zone cannot be loaded: " + err.Error())
 	}
+	rule.Decode = rule.Decode || rule.reduces()
 	c := route{rule: rule, zone: zone, topic: must(rule.Topic), noKey: rule.Key == "-", timestamp: parseTimestamp(rule.Timestamp)}
 	if c.topic.constant() {
 		c.constantTopic = []byte(rule.Topic)
@@ -98,6 +99,16 @@ func (r *Router) Route(in *Input, s *Scratch) []buffer.Message {
 }
 
 func (c *route) records(in *Input, s *Scratch) {
+	m := c.record(in, s)
+	if c.rule.Normalise == "" && c.timestamp.gateway() || in.clears() {
+		s.Entry.Messages = append(s.Entry.Messages[:0], m)
+		return
+	}
+	s.Entry.Messages = c.normalise(in, m, s.Entry.Messages[:0])
+}
+
+// record returns the record of a message with its payload unchanged and the arrival time as its timestamp.
+func (c *route) record(in *Input, s *Scratch) buffer.Message {
 	s.headers, s.key, s.topic = s.headers[:0], s.key[:0], s.topic[:0]
 	m := buffer.Message{
 		Topic: c.coreTopic(in, s), Key: c.recordKey(in, s), Value: in.value(), TimestampMs: in.Time.UnixMilli(),
@@ -113,11 +124,7 @@ func (c *route) records(in *Input, s *Scratch) {
 	}
 	s.headers = append(s.headers, in.Headers...)
 	m.Headers = s.headers
-	if c.rule.Normalise == "" && c.timestamp.gateway() || in.clears() {
-		s.Entry.Messages = append(s.Entry.Messages[:0], m)
-		return
-	}
-	s.Entry.Messages = c.normalise(in, m, s.Entry.Messages[:0])
+	return m
 }
 
 // coreTopic fills the template in. What Kafka does not allow in a name becomes '_': a device's topic must not stop the uplink.

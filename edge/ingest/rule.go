@@ -27,6 +27,11 @@ type Rule struct {
 
 	Decode       bool `yaml:"decode"`       // stores one record per reading, in the canonical format
 	KeepOriginal bool `yaml:"keepOriginal"` // with Decode: also stores messages that were decoded completely
+
+	// DeadBand and Window imply Decode.
+	DeadBand    *DeadBand     `yaml:"deadBand"`
+	Window      time.Duration `yaml:"window"`      // stores one aggregate of a series' numbers per window
+	WindowGrace time.Duration `yaml:"windowGrace"` // how long a window stays open after its end
 }
 
 // Limits of rules, so that a mistake in a file is found when it is read.
@@ -138,13 +143,19 @@ func (r Rule) validateWords() error {
 }
 
 func (r Rule) validateDecode() error {
+	if err := r.validateReduction(); err != nil {
+		return err
+	}
+	r.Decode = r.Decode || r.reduces()
 	switch {
 	case r.KeepOriginal && !r.Decode:
 		return errors.New("keepOriginal: requires decode: true")
 	case r.Decode && r.Normalise != "":
-		return fmt.Errorf("normalise: %q: cannot be combined with decode; remove one of them", r.Normalise)
+		return fmt.Errorf("normalise: %q: cannot be combined with decode, deadBand or window; remove one of them",
+			r.Normalise)
 	case r.Decode && r.Format != "" && r.Format != formatAuto:
-		return fmt.Errorf("format: %q: cannot be combined with decode; set the format in a mapping", r.Format)
+		return fmt.Errorf("format: %q: cannot be combined with decode, deadBand or window; set the format in a mapping",
+			r.Format)
 	}
 	return nil
 }

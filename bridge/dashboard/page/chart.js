@@ -131,7 +131,7 @@ class Chart {
   show(data) {
     this.data = data;
     this.lines = [data, ...data.with]
-      .map((l, i) => ({ ...l, segments: segments(l.points, data.step), colour: `--line${i}` }))
+      .map((l, i) => ({ ...l, segments: segments(l.points, data.step, l.current?.interval_ms), colour: `--line${i}` }))
       .filter((l, i) => !i || l.points.length || l.current);
     this.states = this.lines.every((l) => l.current?.type === "boolean");
     const shape = JSON.stringify([this.states, this.lines.map((l) => [unitName(l.unit), themeColour(l.colour)])]);

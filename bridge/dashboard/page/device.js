@@ -39,6 +39,11 @@ function tile(m, view) {
   if (selected) box.setAttribute("aria-current", "true");
   box.dataset.severity = measureSeverity(m);
   box.append(element("span", "", kindName(m.measure)), element("strong", "", valueText(asReading(m))), age(m.measured));
+  if (m.window) {
+    const { ms, count, min, max } = m.window;
+    box.append(element("span", "", word("windowMean", { n: whole(count), d: duration(ms), min: number(min),
+      max: number(max) })));
+  }
   if (m.quality && m.quality !== "good") box.append(element("span", "failed", m.quality));
   return box;
 }

@@ -4,7 +4,8 @@
 /**
  * @typedef {{zone: string, measure: string, device: string, value: number, unit?: string, time: number,
  *   silent?: boolean, type: string, text?: string, name?: string, quality?: string, lat?: number, lon?: number,
- *   received: number, measured: number, gateway?: string, clock_error_ms?: number}} Device
+ *   received: number, measured: number, gateway?: string, clock_error_ms?: number, interval_ms?: number,
+ *   window?: {ms: number, count: number, min: number, max: number}}} Device
  */
 
 const silentFirst = 5, refreshMs = 5000;

@@ -13,9 +13,12 @@ function gapLimit(points, step) {
   // Readings near the edge of a minute fall into either one, so a single empty minute proves nothing.
   return usual === step && step > 60000 ? 1.5 * step : 1.5 * usual + step;
 }
-/** @param {Point[]} points @param {number} step @returns {Point[][]} the points, split at each gap */
-function segments(points, step) {
-  const limit = gapLimit(points, step), out = /** @type {Point[][]} */ ([]);
+/**
+ * @param {Point[]} points @param {number} step @param {number} [held] how long a gateway may hold readings back
+ * @returns {Point[][]} the points, split at each gap
+ */
+function segments(points, step, held = 0) {
+  const limit = gapLimit(points, step) + held, out = /** @type {Point[][]} */ ([]);
   points.forEach((p, i) => i && p.t - points[i - 1].t <= limit ? out[out.length - 1].push(p) : out.push([p]));
   return out;
 }
@@ -26,7 +29,8 @@ function stateBands(line, step, to) {
   const points = line.before ? [line.before, ...line.points] : line.points, current = line.current;
   const stateOf = (/** @type {Point} */ p) => p.l < p.h ? "mixed" : p.h ? "true" : "false";
   const repeats = points.filter((p, i) => i && p.l === p.h && stateOf(p) === stateOf(points[i - 1])).length;
-  const limit = repeats >= intervalsMin && repeats > points.length / 2 ? gapLimit(points, step) : Infinity;
+  const regular = repeats >= intervalsMin && repeats > points.length / 2;
+  const limit = regular ? gapLimit(points, step) + (current?.interval_ms || 0) : Infinity;
   const end = Math.min(to, serverNow()), out = /** @type {StateBand[]} */ ([]);
   const add = (/** @type {number} */ from, /** @type {number} */ until, /** @type {StateBand["state"]} */ state) => {
     const last = out[out.length - 1];

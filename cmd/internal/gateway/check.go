@@ -7,13 +7,17 @@ import (
 
 	"sluice/core/payload/decode"
 	"sluice/edge/device"
+	"sluice/edge/modbus"
 )
 
-// CheckFiles reads the users and mappings files. A missing file is not an error, because it may exist only on the
-// gateway host.
+// CheckFiles reads the users file, the mappings and the register maps. A missing file is not an error, because it may
+// exist only on the gateway host.
 func (c *Config) CheckFiles() error {
 	if _, err := decode.Open(c.Mappings); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("mappings: %w", err)
+	}
+	if err := modbus.CheckFiles(c.Modbus); err != nil {
+		return err
 	}
 	if c.Users == "" {
 		return nil

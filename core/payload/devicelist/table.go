@@ -52,7 +52,7 @@ func openTable(data []byte) (*table, error) {
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
 		return nil, errors.New("the file is a spreadsheet: save it as CSV")
 	}
-	text := decodeText(data)
+	text := DecodeText(data)
 	for _, separator := range ",;\t|" {
 		t := &table{reader: csv.NewReader(strings.NewReader(text))}
 		t.reader.Comma, t.reader.FieldsPerRecord, t.reader.TrimLeadingSpace = separator, -1, separator != '\t'
@@ -69,8 +69,8 @@ func openTable(data []byte) (*table, error) {
 	return nil, errors.New(`no header row: the list needs a column "device" and at least one of name, zone, lat and lon`)
 }
 
-// decodeText converts the file to UTF-8 with line feeds.
-func decodeText(data []byte) string {
+// DecodeText converts a file in UTF-8, UTF-16 or Windows-1252 to UTF-8 with line feeds.
+func DecodeText(data []byte) string {
 	order := encoding.LittleEndian
 	if len(data) > 1 && data[0] == 0 {
 		order = encoding.BigEndian

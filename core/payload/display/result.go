@@ -25,6 +25,9 @@ func ResultOf(r *decode.Result) Result {
 	for i := range r.Readings {
 		out.Readings = append(out.Readings, canonical.Append(nil, &r.Readings[i]))
 	}
+	for i := range r.Faults {
+		out.Readings, out.Ignored = append(out.Readings, canonical.Append(nil, &r.Faults[i])), false
+	}
 	for _, w := range r.Warnings {
 		if r.Err == nil || !strings.HasPrefix(r.Err.Error(), w) {
 			out.Warnings = append(out.Warnings, w)

@@ -93,7 +93,7 @@ func (o *testOptions) run(c *cobra.Command, topic []string) error {
 			failed++
 		}
 		if !cli.WantsJSON(c) {
-			err = errors.Join(err, t.print(c, result.Readings))
+			err = errors.Join(err, t.print(c, slices.Concat(result.Readings, result.Faults)))
 		}
 	}
 	if cli.WantsJSON(c) {
@@ -255,6 +255,10 @@ func details(r *payload.Reading) string {
 	}
 	if r.Quality != "" {
 		parts = append(parts, "quality="+r.Quality)
+	}
+	if w := r.Window; w != nil {
+		parts = append(parts, fmt.Sprintf("window=%v count=%d min=%v max=%v sum=%v",
+			time.Duration(w.Millis)*time.Millisecond, w.Count, w.Min, w.Max, w.Sum))
 	}
 	if r.Historical {
 		parts = append(parts, "historical")

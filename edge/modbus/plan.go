@@ -1,0 +1,44 @@
+package modbus
+
+import (
+	"cmp"
+	"slices"
+)
+
+// block is a range of addresses that one request reads.
+type block struct {
+	table          table
+	address, count int
+	points         []*point // by address
+}
+
+// plan merges points into few requests. A request never splits a point, and spans at most gap unmapped addresses in a
+// row.
+func plan(points []*point, gap, registers int) (blocks []block) {
+	byAddress := func(a, b *point) int { return cmp.Or(cmp.Compare(a.table, b.table), a.address-b.address) }
+	for _, p := range slices.SortedStableFunc(slices.Values(points), byAddress) {
+		limit := registers
+		if p.table.bits() {
+			limit = min(bitsMax, registers*16)
+		}
+		if n := len(blocks); n > 0 {
+			b := &blocks[n-1]
+			if b.table == p.table && p.address <= b.address+b.count+gap && p.end()-b.address <= limit {
+				b.count, b.points = max(b.count, p.end()-b.address), append(b.points, p)
+				continue
+			}
+		}
+		blocks = append(blocks, block{p.table, p.address, p.count, []*point{p}})
+	}
+	return blocks
+}
+
+// split divides a block that the unit has rejected, so that one wrong address does not spoil its neighbours. It returns
+// nil if all its points have the same addresses.
+func (b *block) split() []block {
+	if !slices.ContainsFunc(b.points, func(p *point) bool { return p.count != b.count }) {
+		return nil
+	}
+	half := len(b.points) / 2
+	return append(plan(b.points[:half], 0, registersMax), plan(b.points[half:], 0, registersMax)...)
+}

@@ -1,0 +1,192 @@
+package modbus
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"sluice/core/payload"
+)
+
+var tables = map[string]table{
+	"coil": coils, "discrete": discreteInputs, "discreteinput": discreteInputs, "holding": holdingRegisters,
+	"holdingregister": holdingRegisters, "input": inputRegisters, "inputregister": inputRegisters,
+}
+
+// types gives the kind and the number of registers of each type.
+var types = map[string]struct {
+	kind  kind
+	count int
+}{
+	"bool": {boolean, 1}, "uint16": {unsigned, 1}, "int16": {signed, 1}, "uint32": {unsigned, 2}, "int32": {signed, 2},
+	"uint64": {unsigned, 4}, "int64": {signed, 4}, "float32": {float, 2}, "float64": {float, 4}, "string": {text, 0},
+}
+
+// parser reads the cells of a row. It keeps the first error.
+type parser struct {
+	row
+	err error
+}
+
+func (r *parser) has(field string) bool { return r.cells[field] != "" }
+
+func (r *parser) fail(field, format string, args ...any) {
+	if r.err == nil {
+		r.err = fmt.Errorf("%s: %q: %s", field, payload.Abbreviate(r.cells[field]), fmt.Sprintf(format, args...))
+	}
+}
+
+// forbid rejects fields that would have no effect.
+func (r *parser) forbid(reason string, fields ...string) {
+	for _, field := range fields {
+		if r.has(field) {
+			r.fail(field, "%s", reason)
+		}
+	}
+}
+
+// grouped matches numbers such as 1,000, which may be a thousand or one.
+var grouped = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$`)
+
+// value returns a decimal or hexadecimal number. Leading zeros do not mean octal.
+func (r *parser) value(field string) payload.Value {
+	cell := strings.ReplaceAll(r.cells[field], "\u2212", "-")
+	if digits, ok := strings.CutPrefix(strings.ToLower(cell), "0x"); ok {
+		if n, err := strconv.ParseUint(digits, 16, 64); err == nil {
+			return payload.Uint(n)
+		}
+	} else if grouped.MatchString(cell) && (r.semicolons || strings.Contains(cell, ",")) {
+		r.fail(field, "ambiguous: remove a thousands separator, or add a 0 after the decimals")
+	} else if n, err := strconv.ParseInt(cell, 10, 64); err == nil {
+		return payload.Int(n)
+	} else if n, err := strconv.ParseUint(cell, 10, 64); err == nil {
+		return payload.Uint(n)
+	} else if f, err := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64); err == nil &&
+		math.Abs(f) <= payload.NumberMax {
+		return payload.Float(f)
+	}
+	r.fail(field, "must be a number")
+	return payload.Int(0)
+}
+
+func (r *parser) number(field string, otherwise float64) float64 {
+	if !r.has(field) {
+		return otherwise
+	}
+	f, _ := r.value(field).Float()
+	return f
+}
+
+// integer returns a required whole number, or low after an error.
+func (r *parser) integer(field string, low, high int) int {
+	f := r.number(field, math.NaN())
+	if f != math.Trunc(f) || f < float64(low) || f > float64(high) {
+		r.fail(field, "must be a whole number from %d to %d", low, high)
+		return low
+	}
+	return int(f)
+}
+
+func (r *parser) flag(field string) bool {
+	switch strings.ToLower(r.cells[field]) {
+	case "true", "yes", "1", "x", "vrai", "oui":
+		return true
+	case "", "false", "no", "0", "faux", "non":
+	default:
+		r.fail(field, "must be true or false")
+	}
+	return false
+}
+
+// point validates the row.
+func (row row) point(defaultOrder string) (*point, error) {
+	r := &parser{row: row}
+	p := &point{name: payload.CleanText(r.cells["name"]), unit: payload.CleanText(r.cells["unit"])}
+	p.table = tables[strings.TrimSuffix(letters(r.cells["table"]), "s")]
+	switch {
+	case p.name == "" || len(p.name) > payload.NameBytesMax:
+		r.fail("name", "must be 1 to %d bytes long", payload.NameBytesMax)
+	case len(p.unit) > payload.UnitBytesMax:
+		r.fail("unit", "must be at most %d bytes long", payload.UnitBytesMax)
+	case p.table == 0:
+		r.fail("table", "must be holding, input, coil or discrete; a manual's 40001 is table holding, address 0")
+	}
+	r.readType(p)
+	p.address = r.integer("address", 0, 1<<16-p.count)
+	if !p.table.bits() {
+		var err error
+		p.order, err = parseOrder(cmp.Or(r.cells["order"], defaultOrder))
+		p.order.swapWords, r.err = p.order.swapWords && p.kind != text, cmp.Or(r.err, err)
+	}
+	r.readConversion(p)
+	r.readWriting(p)
+	return p, r.err
+}
+
+func (r *parser) readType(p *point) {
+	name := letters(r.cells["type"])
+	if name == "" && (p.table.bits() || r.has("bit") && !r.has("bits")) {
+		name = "bool"
+	}
+	t, known := types[cmp.Or(name, "uint16")]
+	p.kind, p.count = t.kind, max(1, t.count)
+	switch {
+	case !known:
+		r.fail("type", "must be bool, int16, uint16, int32, uint32, int64, uint64, float32, float64 or string")
+	case p.table.bits() && p.kind != boolean:
+		r.fail("type", "a coil or discrete input is a bool")
+	case p.table.bits():
+		r.forbid("does not apply to a coil or discrete input", "bit", "bits", "length", "noValue")
+	case p.kind == text:
+		p.count = r.integer("length", 1, registersMax)
+		r.forbid("does not apply to a string", "bit", "bits", "noValue")
+	case r.has("length") && r.number("length", 0) != float64(p.count):
+		r.fail("length", "the type %s takes %d registers", cmp.Or(name, "uint16"), p.count)
+	case p.kind == float:
+		r.forbid("does not apply to a floating-point number", "bit", "bits")
+	case r.has("bits"):
+		p.bit = r.integer("bit", 0, 16*p.count-1)
+		p.bits = r.integer("bits", 1, 16*p.count-p.bit)
+	case r.has("bit"):
+		p.kind, p.bit, p.bits = boolean, r.integer("bit", 0, 16*p.count-1), 1
+	}
+}
+
+func (r *parser) readConversion(p *point) {
+	p.scale, p.offset = r.number("scale", 1), r.number("offset", 0)
+	if p.scale == 0 {
+		r.fail("scale", "must not be 0")
+	}
+	if p.scaled() && (p.kind == boolean || p.kind == text) {
+		r.forbid("applies only to numbers", "scale", "offset")
+	}
+	if !r.has("noValue") || r.err != nil {
+		return
+	}
+	raw, fits := p.rawOf(r.value("noValue"))
+	if digits, ok := strings.CutPrefix(strings.ToLower(r.cells["noValue"]), "0x"); ok { // the bits themselves
+		n, err := strconv.ParseUint(digits, 16, 16*p.count)
+		raw, fits = n, err == nil
+	}
+	if p.noValue = &raw; !fits {
+		r.fail("noValue", "the type cannot hold this value; write the registers' content as in 0xFFFF")
+	}
+}
+
+func (r *parser) readWriting(p *point) {
+	p.writable, p.min, p.max = r.flag("writable"), r.number("min", math.Inf(-1)), r.number("max", math.Inf(1))
+	switch {
+	case !p.writable:
+		r.forbid("limits written values, so it requires writable: true", "min", "max")
+	case p.table != coils && p.table != holdingRegisters:
+		r.fail("writable", "only coils and holding registers can be written")
+	case p.kind == text || p.bits > 0:
+		r.fail("writable", "strings and bits of a register cannot be written")
+	case p.min > p.max:
+		r.err = cmp.Or(r.err, errors.New("min is greater than max"))
+	}
+}

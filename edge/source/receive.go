@@ -1,0 +1,108 @@
+package source
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"sluice/core/payload"
+	"sluice/edge/buffer"
+	"sluice/edge/ingest"
+)
+
+// causeTooLarge is the cause in the gap record of a message that cannot be stored.
+const causeTooLarge = "too large"
+
+// respondAfterSync makes the buffer trigger a response when the scratch entry and all earlier ones are on disk.
+func (c *connection) respondAfterSync(ctx context.Context, kind byte, id uint16) error {
+	select {
+	case c.slots <- struct{}{}:
+		c.scratch.Entry.Owner, c.scratch.Entry.Tag = c.owner, buffer.Tag(kind)<<20|buffer.Tag(id)
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// skip queues only the response of the scratch entry, with notes.
+func (c *connection) skip(notes []byte) error {
+	return c.door.Buffer().Put(&buffer.Entry{Optional: notes, Owner: c.scratch.Entry.Owner, Tag: c.scratch.Entry.Tag})
+}
+
+func (c *connection) release(ctx context.Context, p incoming) error {
+	if len(p.body) < 2 {
+		return errNotMQTT
+	}
+	if err := c.respondAfterSync(ctx, packets.Pubcomp, binary.BigEndian.Uint16(p.body)); err != nil {
+		return err
+	}
+	return c.skip(nil)
+}
+
+// receive stores a message. While the buffer is full it waits, and the broker keeps the messages that follow.
+func (c *connection) receive(ctx context.Context, p incoming) error {
+	m := packets.Packet{FixedHeader: p.header, ProtocolVersion: c.config.protocol()}
+	if m.PublishDecode(p.body) != nil {
+		return errNotMQTT
+	}
+	if c.scratch.Entry.Owner = nil; p.header.Qos > 0 {
+		response := [...]byte{1: packets.Puback, 2: packets.Pubrec}[p.header.Qos]
+		if err := c.respondAfterSync(ctx, response, m.PacketID); err != nil {
+			return err
+		}
+	}
+	in := ingest.Input{
+		Client: c.config.Name, Topic: m.TopicName, Payload: m.Payload, QoS: p.header.Qos, Retain: p.header.Retain,
+		Properties: userProperties(m.Properties.User), ContentType: m.Properties.ContentType, Time: time.Now(),
+		Delivered: true, // republishing it could form a loop with the broker
+	}
+	tooLarge := c.door.Check(&in)
+	if p.header.Remaining > len(p.body) {
+		tooLarge = fmt.Errorf("%w: it has %d bytes", ingest.ErrTooLarge, p.header.Remaining)
+	}
+	for {
+		if err := c.door.Buffer().Room(ctx, true); err != nil {
+			return err
+		}
+		if err := c.store(&in, &m, tooLarge); !errors.Is(err, buffer.ErrFull) {
+			return err
+		}
+	}
+}
+
+func (c *connection) store(in *ingest.Input, m *packets.Packet, tooLarge error) error {
+	r, topic := receipt{m.PacketID, hashOf(in.Topic, in.Payload)}, hashOf(in.Topic, nil)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if m.FixedHeader.Dup && c.memory.has(r) {
+		c.status.Duplicates++
+		return c.skip(nil)
+	}
+	count, queue := &c.status.Stored, func(notes []byte) error {
+		in.Notes = notes
+		return c.door.Put(in, &c.scratch)
+	}
+	switch {
+	case in.Retain && (c.config.SkipRetained || c.memory.topics[topic] == r.hash): // each subscription repeats them
+		count, queue = &c.status.Retained, c.skip
+	case tooLarge != nil: // MQTT cannot refuse it, and without a response it would block the session
+		count, queue = &c.status.TooLarge, func(notes []byte) error {
+			c.logger.Error("message not stored", "topic", payload.Abbreviate(in.Topic), "error", tooLarge)
+			now := in.Time.UnixMilli()
+			gap := buffer.Gap{Device: in.Topic, Cause: causeTooLarge, Count: 1, FirstTimeMs: now, LastTimeMs: now}
+			if err := c.door.PutGap(in, gap); err != nil {
+				return err
+			}
+			return c.skip(notes)
+		}
+	}
+	err := c.changeLocked(opMessage, binary.BigEndian.AppendUint64(appendReceipt(nil, r), topic), queue)
+	if err == nil {
+		*count++
+	}
+	return err
+}
