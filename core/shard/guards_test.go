@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -80,7 +81,8 @@ func lateCheckpoint(t *testing.T) error {
 	if !resp.Success {
 		return fmt.Errorf("refused in term %d, sent in %d", resp.Term, req.Term)
 	}
-	req.Term-- // of a deposed leader: it must learn that it is
+	synctest.Wait() // the follower responds before it is ready for the next checkpoint
+	req.Term--      // of a deposed leader: it must learn that it is
 	if err := leader.trans().InstallSnapshot(serverID(f.self), serverAddress(f.self), req, &resp, bytes.NewReader(old)); err != nil {
 		return err
 	}
