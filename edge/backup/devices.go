@@ -14,9 +14,9 @@ import (
 	"sluice/edge/device"
 )
 
-// devicesDir holds a copy of the device database that is newer than the snapshots. A device that is revoked after a
+// DevicesDir holds a copy of the device database that is newer than the snapshots. A device that is revoked after a
 // backup must stay revoked when the disk is lost, so the revocation cannot wait for the next snapshot.
-const devicesDir = "devices"
+const DevicesDir = "devices"
 
 // SaveDevices copies the device database of a data directory to a location that has a snapshot.
 func SaveDevices(ctx context.Context, store *objstore.Store, dir string) error {
@@ -35,7 +35,7 @@ func SaveDevices(ctx context.Context, store *objstore.Store, dir string) error {
 	// The copy must sort last even if the clock is wrong.
 	times := []time.Time{time.Now(), latest.Time.Add(time.Millisecond), at.Add(time.Millisecond)}
 	at = slices.MaxFunc(times, time.Time.Compare)
-	if _, err := store.Put(ctx, devicesDir+"/"+at.UTC().Format(timeInNames), data); err != nil {
+	if _, err := store.Put(ctx, DevicesDir+"/"+at.UTC().Format(timeInNames), data); err != nil {
 		return err
 	}
 	for _, o := range old {
@@ -46,9 +46,9 @@ func SaveDevices(ctx context.Context, store *objstore.Store, dir string) error {
 
 // deviceCopies lists the copies of the device database, oldest first, and returns the time of the latest.
 func deviceCopies(ctx context.Context, store *objstore.Store) (copies []objstore.Object, latest time.Time, err error) {
-	found, err := store.List(ctx, devicesDir)
+	found, err := store.List(ctx, DevicesDir)
 	for _, o := range found {
-		if at, err := time.Parse(timeInNames, o.Base()); err == nil && path.Dir(o.Name) == devicesDir {
+		if at, err := time.Parse(timeInNames, o.Base()); err == nil && path.Dir(o.Name) == DevicesDir {
 			copies, latest = append(copies, o), at
 		}
 	}

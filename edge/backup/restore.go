@@ -47,7 +47,7 @@ func (s *Snapshot) Restore(
 	if err := prepare(staging); err != nil {
 		return err
 	}
-	if err := errors.Join(restrict(staging), giveToOwner(dir)); err != nil {
+	if err := errors.Join(restrict(staging), giveToOwner(dir, dir)); err != nil {
 		return err
 	}
 	return moveUp(fsys, staging, dir)
@@ -86,9 +86,12 @@ func restrict(dir string) error {
 	return nil
 }
 
-// giveToOwner gives everything below dir to the owner of dir when root restores, because the gateway has its own user.
-func giveToOwner(dir string) error {
-	info, err := os.Stat(dir)
+// InheritOwner gives a file or directory that root has created to the owner of its parent directory.
+func InheritOwner(name string) error { return giveToOwner(name, filepath.Dir(name)) }
+
+// giveToOwner gives everything below dir to the owner of model when root runs, because the gateway has its own user.
+func giveToOwner(dir, model string) error {
+	info, err := os.Stat(model)
 	if err != nil || os.Geteuid() != 0 {
 		return err
 	}

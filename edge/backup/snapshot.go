@@ -201,7 +201,9 @@ func excluded(name string) bool {
 	if name == command.FileName { // a restored gateway must not send the commands that were waiting
 		return true
 	}
-	names := []string{"edge.lock", "admin.token", "spare", "format.finalize", "lost+found", stagingDir}
+	names := []string{
+		"edge.lock", "admin.token", "backup.location", "spare", "format.finalize", "lost+found", stagingDir,
+	}
 	if slices.Contains(names, name) {
 		return true
 	}

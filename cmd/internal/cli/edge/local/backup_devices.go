@@ -54,7 +54,11 @@ func rememberLocation(dir, location, identity string) (err error) {
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(vfs.OS, filepath.Join(dir, locationFile), append(text, '\n'))
+	file := filepath.Join(dir, locationFile)
+	if err := vfs.WriteFile(vfs.OS, file, append(text, '\n')); err != nil {
+		return err
+	}
+	return backup.InheritOwner(file)
 }
 
 // backUp copies the changed device database to the gateway's backup location, if it has one. The change itself has
@@ -87,7 +91,10 @@ func saveDevices(ctx context.Context, dir string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, devicesTimeout)
 	defer cancel()
-	return backup.SaveDevices(ctx, store, dir)
+	if err := backup.SaveDevices(ctx, store, dir); err != nil || !filepath.IsAbs(last.Location) {
+		return err
+	}
+	return backup.InheritOwner(filepath.Join(last.Location, backup.DevicesDir))
 }
 
 // syncFleetDevices applies what has changed in the fleet's topic to a restored data directory, before any device can
