@@ -149,6 +149,11 @@ var registryExchanges = []exchange{
 func TestSchemaRegistryAPI(t *testing.T) {
 	_, url := startRegistry(t)
 	checkExchanges(t, sender(t, url), registryExchanges)
+	checkExchanges(t, sender(t, url, "Confluent-Accept-Unknown-Properties", "true"), []exchange{
+		{"POST /subjects/t-value/versions", schemaBody(orderV1, ""),
+			`200 {"subject":"t-value","version":1,"id":1,"guid":"99fc56e5-0652-91cc-5754-3f97ee242de9"}`},
+		{"GET /schemas/guids/99fc56e5-0652-91cc-5754-3f97ee242de9", "", `200 {"id":1,`},
+	})
 	for _, c := range [][3]string{
 		{"Origin", "http://page.example", rejected(40301)}, {"Host", "page.example", rejected(421)},
 		{"Content-Type", "text/plain", rejected(415)}, {"Accept", "text/html", rejected(406)},

@@ -88,7 +88,7 @@ func (s *schemas) run(ctx context.Context) {
 func (s *schemas) register(ctx context.Context, web *http.Client, subject string) (id int, ok bool) {
 	s.next++
 	text := fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":"f%d","type":"int","default":0}]}`,
-		s.next-s.w.rand.IntN(3))
+		s.next+s.w.rand.IntN(3))
 	id, err := s.anyNode(web).RegisterSchema(ctx, subject, sr.Schema{Schema: text}, -1, -1)
 	if err != nil {
 		s.checkError("register", err)

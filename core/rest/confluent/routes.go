@@ -241,7 +241,8 @@ func register(r *request) (any, error) {
 	if err != nil || !r.acceptsNewFields() {
 		return schemaResponse{ID: v.ID}, err
 	}
-	return r.response(v)
+	// Without the schema, a client caches what it sent. Python's needs that to be a Protobuf descriptor, and not text.
+	return schemaResponse{Subject: v.Subject, Version: v.Number, ID: v.ID, GUID: v.GUID}, nil
 }
 
 func lookup(r *request) (any, error) {

@@ -65,31 +65,30 @@ def main() -> None:
     reading = protobuf_class()
     variants: dict[str, dict[str, Any]] = {
         "defaults": {},
+        "shared-cache": {},
         "lookup": {"auto.register.schemas": False},
         "header": {"schema.id.serializer": header_schema_id_serializer},
     }
-    formats: dict[str, tuple[Callable[..., Any], Callable[[], Any], Any]] = {
-        "avro": (
-            lambda conf: AvroSerializer(registry(), AVRO, conf=conf),
-            lambda: AvroDeserializer(registry()),
-            {"value": 21.5},
-        ),
+    formats: dict[str, tuple[Callable[..., Any], Callable[..., Any], Any]] = {
+        "avro": (lambda client, conf: AvroSerializer(client, AVRO, conf=conf), AvroDeserializer, {"value": 21.5}),
         "json": (
-            lambda conf: JSONSerializer(JSON, registry(), conf=conf),
-            lambda: JSONDeserializer(None, schema_registry_client=registry()),
+            lambda client, conf: JSONSerializer(JSON, client, conf=conf),
+            lambda client: JSONDeserializer(None, schema_registry_client=client),
             {"value": 21.5},
         ),
         "protobuf": (
-            lambda conf: ProtobufSerializer(reading, registry(), conf),
-            lambda: ProtobufDeserializer(reading, schema_registry_client=registry()),
+            lambda client, conf: ProtobufSerializer(reading, client, conf),
+            lambda client: ProtobufDeserializer(reading, schema_registry_client=client),
             reading(place={"name": "École"}, at={"seconds": 1}),
         ),
     }
     for name, (serializer, deserializer, value) in formats.items():
         for variant, conf in variants.items():
-            topic = f"python-{name}-{variant}"
-            serializer({})(value, SerializationContext(topic, MessageField.VALUE))  # registers the schema
-            round_trip(topic, serializer(conf), deserializer(), value)
+            topic, client = f"python-{name}-{variant}", registry()
+            if variant == "lookup":  # another producer registers the schema
+                serializer(registry(), {})(value, SerializationContext(topic, MessageField.VALUE))
+            reader = client if variant == "shared-cache" else registry()
+            round_trip(topic, serializer(client, conf), deserializer(reader), value)
 
 
 if __name__ == "__main__":
