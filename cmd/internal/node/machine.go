@@ -26,7 +26,11 @@ type Machine struct {
 // listen opens a listener for Kafka clients.
 func (m Machine) listen(addr string) (net.Listener, error) {
 	if m.Listen == nil {
-		return listener.Listen(addr)
+		l, err := listener.Listen(addr)
+		if err != nil {
+			return nil, err
+		}
+		return quietListener{l}, nil
 	}
 	return m.Listen(addr)
 }
