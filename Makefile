@@ -204,6 +204,9 @@ logins: bin/sluice ## Test every authentication mechanism with valid, wrong and 
 schema-registry: bin/sluice ## Test the schema registry with four clients, in Avro, Protobuf and JSON Schema
 	@exec loadtest/schema-registry/run.sh $(CLIENTS)
 
+commands: bin/sluice ## Send commands with kcat to Paho, MQTT.js, mosquitto_sub and curl as devices
+	@exec loadtest/commands/run.sh
+
 elections: bin/sluice ## Produce, consume and commit with five Kafka clients while leaders are killed
 	@exec loadtest/elections/run.sh
 

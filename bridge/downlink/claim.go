@@ -43,7 +43,7 @@ func (l *Link) acquire(ctx context.Context, t topic) error {
 	defer l.claims.Unlock()
 	l.claims.held = false
 	l.o.Queue.Adopt(stored, open)
-	l.o.Tracker.Refresh() // the other copy may have overwritten records
+	l.o.Tracker.Refresh(false) // the other copy may have overwritten records
 	return l.commitClaim(ctx, t)
 }
 

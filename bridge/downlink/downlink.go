@@ -44,7 +44,7 @@ type Tracker interface {
 	Changed() <-chan struct{}
 	Pending(limit int) []devicemsg.Presence
 	Reported([]devicemsg.Presence)
-	Refresh()
+	Refresh(stale bool)
 	Stop()
 }
 

@@ -151,9 +151,9 @@ func (l *Link) producePresence(ctx context.Context, records []devicemsg.Presence
 	s := &l.presence
 	if s.topicID == "" {
 		s.refreshed = sent
-	} else if a.topicID != s.topicID || a.offset <= s.offset || sent.Sub(s.refreshed) > refreshEvery {
+	} else if stale := a.topicID != s.topicID || a.offset <= s.offset; stale || sent.Sub(s.refreshed) > refreshEvery {
 		s.refreshed = sent
-		l.o.Tracker.Refresh()
+		l.o.Tracker.Refresh(stale)
 	}
 	s.topicID, s.offset = a.topicID, a.offset
 	return nil

@@ -183,20 +183,23 @@ func (q *Queue) Claimed(c devicemsg.Claim) {
 	if q.behind || c.Position != q.position {
 		return // another claim follows
 	}
-	resumed := !q.owner
-	q.owner = true
-	q.forgetRuns(runsKept)
-	now, verified := q.o.Clock.Now()
-	for _, e := range q.openEntries() {
-		if e.State != "" && !resumed {
-			continue
+	if !q.owner {
+		q.owner = true
+		q.forgetRuns(runsKept)
+		for _, d := range q.devices {
+			q.touch(d)
 		}
-		q.touch(q.devices[e.Device])
-		if e.State == "" && !(verified && q.endIfDue(e, now)) {
+		q.nudge()
+	}
+	now, verified := q.o.Clock.Now()
+	for _, e := range q.unclaimed {
+		if !e.Final && !(verified && q.endIfDue(e, now)) {
 			e.State = devicemsg.AtGateway
 			q.report(e, "", nil)
+			q.touch(q.devices[e.Device])
 		}
 	}
+	q.unclaimed = nil
 }
 
 // Suspend holds all commands back, because another gateway with this name has taken over.
@@ -221,6 +224,7 @@ func (q *Queue) Adopt(c devicemsg.Claim, open []devicemsg.Record) {
 		// The other copy has reported its end, or it is in open, or it will be read again.
 		q.dequeue(e)
 		q.forget(e)
+		e.Final = true // for an attempt or a handler that still refers to it
 	}
 	for _, r := range open {
 		command, err := devicemsg.ParseCommand(r.Key, r.Value, r.Offset, r.Appended)

@@ -87,6 +87,9 @@ func (q *Queue) enqueue(e *entry) {
 	d := q.device(e.Device)
 	d.open = append(d.open, e)
 	q.count(e.command, 1)
+	if e.State == "" {
+		q.unclaimed = append(q.unclaimed, e)
+	}
 }
 
 // dequeue removes an open command from its device's queue and drops its content.

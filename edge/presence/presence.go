@@ -39,7 +39,6 @@ type Options struct {
 type Tracker struct {
 	config  Config
 	o       Options
-	run     string
 	started time.Time
 	changed wait.Notifier
 
@@ -50,6 +49,7 @@ type Tracker struct {
 	mu        sync.Mutex
 	devices   map[string]*device
 	pending   []*device // have an unreported change, oldest first
+	run       string
 	seq       int64
 	online    int
 	untracked int64
@@ -168,7 +168,7 @@ func (t *Tracker) find(name string) *device {
 func (t *Tracker) arrive(name, protocol, client string) *device {
 	d := t.find(name)
 	if d != nil && d.record.State != devicemsg.Online {
-		if d.record.Protocol, d.record.Client = protocol, client; client == name {
+		if d.record.Protocol, d.record.Client = protocol, client; client == name || len(client) > devicemsg.NameBytesMax {
 			d.record.Client = ""
 		}
 		t.set(d, devicemsg.Online, "", time.Now())

@@ -46,8 +46,8 @@ func (t *Tracker) Pending(limit int) []devicemsg.Presence {
 	changes := statefile.Changes{}
 	t.mu.Lock()
 	for _, d := range t.pending[:min(limit, len(t.pending))] {
-		if d.record.Since.IsZero() {
-			d.record.Gateway, d.record.Run, d.record.Since = t.o.Gateway, t.run, t.coreTime(d.changed)
+		if d.record.Gateway, d.record.Run = t.o.Gateway, t.run; d.record.Since.IsZero() {
+			d.record.Since = t.coreTime(d.changed)
 		}
 		if d.record.State == devicemsg.Online && !d.stored {
 			d.stored = true
@@ -97,10 +97,14 @@ func (t *Tracker) store(changes statefile.Changes) {
 	t.fileFailed = err != nil
 }
 
-// Refresh reports all tracked devices again, for a topic that has lost or is about to lose their records.
-func (t *Tracker) Refresh() {
+// Refresh reports all tracked devices again. stale says that the topic may have outdated records, as after a restore.
+// A new run then turns the "online" of a device that has since left into unknown.
+func (t *Tracker) Refresh(stale bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if stale {
+		t.run = devicemsg.NewID()
+	}
 	for _, d := range t.devices {
 		if d.record.State != "" {
 			t.queue(d)

@@ -1,0 +1,74 @@
+# shellcheck shell=bash
+# Starts one node and one gateway for the scripts in this directory, and stops them on exit.
+# OFFSET moves the ports; the default is 18000.
+offset=${OFFSET:-18000}
+broker=127.0.0.1:$((9092 + offset)) mqtt_port=$((9000 + offset)) http=127.0.0.1:$((9080 + offset))
+dir=$(mktemp -d "${TMPDIR:-/tmp}/commands-XXXXXX")
+city=$dir/city
+pids=()
+
+give_up() {
+  echo "commands: $*" >&2
+  exit 2
+}
+
+finish() {
+  local status=$?
+  kill "${pids[@]}" 2>/dev/null || true
+  wait 2>/dev/null || true
+  if [ "$status" = 0 ]; then rm -rf "$dir"; else echo "commands: logs and data are left in $dir" >&2; fi
+}
+trap finish EXIT
+trap 'exit 130' INT TERM HUP
+
+# await SECONDS COMMAND... repeats a command until it succeeds.
+await() {
+  local until=$((SECONDS + $1))
+  shift
+  until "$@"; do
+    [ "$SECONDS" -lt "$until" ] || return 1
+    sleep 0.1
+  done
+}
+
+# start NAME runs `sluice NAME` with $dir/NAME.yaml, and waits until it serves.
+start() {
+  bin/sluice "$1" -c "$dir/$1.yaml" >"$dir/$1.out" 2>>"$dir/$1.log" &
+  pids+=($!)
+  await 60 test -s "$dir/$1.out" || give_up "sluice $1 does not start: $(tail -5 "$dir/$1.log")"
+}
+
+# start_stack plain|tls GATEWAY_SETTINGS. With tls, the node requires certificates and denies what no role allows.
+start_stack() {
+  local tls=
+  cat >"$dir/core.yaml" <<END
+data: $dir/core
+kafka: $broker
+node: 127.0.0.1:$((9093 + offset))
+http: 127.0.0.1:$((9644 + offset))
+END
+  if [ "$1" = tls ]; then
+    bin/sluice init "$city" --nodes 127.0.0.1 --gateways gw1,gw2,sender >/dev/null
+    cat >>"$dir/core.yaml" <<END
+tls: {kafka: {cert: $city/node-1/kafka.pem, key: $city/node-1/kafka.key, ca: $city/node-1/clients.pem}}
+login: {clientAuth: required, principalRules: 'RULE:^CN=([^,]+),OU=([^,]+)\$/\$2\/\$1/, DEFAULT'}
+acl:
+  superUsers: ["User:admin"]
+  allowEveryoneIfNoAclFound: false
+  roles:
+    gateway: {users: ["User:gateway/*"], write: [mqtt]}
+    command: {users: ["User:gateway/sender"]}
+END
+    tls=", tls: {cert: $city/gateway-gw1/gateway.pem, key: $city/gateway-gw1/gateway.key, ca: $city/authority/clients.pem}"
+  fi
+  cat >"$dir/edge.yaml" <<END
+name: gw1
+dataDir: $dir/edge
+mqtt: {listen: "127.0.0.1:$mqtt_port", webSocket: {listen: ""}}
+http: {listen: "$http"}
+uplink: {core: ["$broker"]$tls}
+$2
+END
+  start core
+  start edge
+}
