@@ -8,12 +8,17 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"sluice/loadtest/internal/wait"
 )
 
 // reconnectBackoff is how long a client leaves a node alone that has let a request time out. Without it franz-go connects again at once for each
 // request that waits for that node, each with a time limit of its own, one after the other, before it asks the new leader. (The Java client has
 // reconnect.backoff.ms for that.)
 const reconnectBackoff = 500 * time.Millisecond
+
+// refusalTime slows down franz-go, which repeats AddPartitionsToTxn without a pause while a node is left alone.
+const refusalTime = 20 * time.Millisecond
 
 // dialer opens one client's connections.
 type dialer struct {
@@ -31,6 +36,7 @@ func (d *dialer) open(ctx context.Context, network, address string) (net.Conn, e
 	left := time.Until(d.till[address])
 	d.mu.Unlock()
 	if left > 0 {
+		wait.Sleep(ctx, refusalTime)
 		// What a node says that is not there: clients ask another one then.
 		return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}

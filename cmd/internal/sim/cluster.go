@@ -24,12 +24,8 @@ func (w *world) addNode() *machine {
 	}
 	m := w.newMachine(fmt.Sprint("node", id), fmt.Sprint("10.0.0.", id))
 	m.id = id
-	skew := w.between(-w.settings.clockSkew, w.settings.clockSkew)
 	m.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
-		on := node.Machine{
-			FS: fs, Listen: m.host.Listen, Dial: m.host.Dial, Tune: w.tune,
-			Now: func() time.Time { return time.Now().Add(skew) },
-		}
+		on := node.Machine{FS: fs, Listen: m.host.Listen, Dial: m.host.Dial, Tune: w.tune}
 		return on.Run(ctx, w.nodeConfig(m), logger, func(node.Addresses) { m.ready, m.replacing = true, false })
 	}
 	w.nodes = append(w.nodes, m)

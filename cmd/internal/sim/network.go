@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/cmd/internal/sim/simnet"
+	"sluice/core/wait"
 )
 
 const (
@@ -97,7 +98,7 @@ func (w *world) kafkaOptions(name string) []kgo.Opt {
 		kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second),
 		kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(10 * time.Second),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
-		kgo.DisableClientMetrics(), kgo.WithLogger(clientLogger{w, name}),
+		kgo.DisableClientMetrics(), kgo.AlwaysRetryEOF(), kgo.WithLogger(clientLogger{w, name}),
 	}
 }
 
@@ -118,7 +119,11 @@ func dialer(h *simnet.Host, timeout time.Duration) dialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return h.Dial(ctx, network, addr)
+		conn, err := h.Dial(ctx, network, addr)
+		if err != nil {
+			wait.Sleep(ctx, 20*time.Millisecond) // franz-go repeats some requests without a pause
+		}
+		return conn, err
 	}
 }
 

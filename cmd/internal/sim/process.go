@@ -45,15 +45,7 @@ func (w *world) newProcess() *process {
 
 // step runs inside the runtime's blocking operations, so it may wait only with time.Sleep.
 func (p *process) step() {
-	now := time.Now()
-	if p.steps++; !now.Equal(p.instant) {
-		p.instant, p.steps = now, 0
-	} else if p.steps > spinSteps {
-		p.w.count("busy loop")
-		time.Sleep(spinStep)
-		p.instant = time.Now()
-		p.steps = spinSteps - 100 // a loop that goes on is slowed down sooner
-	}
+	p.slowBusyLoop()
 	if t := p.trap; t != nil && inside(t.function) {
 		p.trap = nil
 		close(t.caught)
@@ -69,6 +61,19 @@ func (p *process) step() {
 	}
 	for !p.Dead && !p.pausedUntil.IsZero() && time.Now().Before(p.pausedUntil) {
 		time.Sleep(min(time.Until(p.pausedUntil), resumeCheck))
+	}
+}
+
+// slowBusyLoop makes computing take time when a process does not stop computing.
+func (p *process) slowBusyLoop() {
+	now := time.Now()
+	if p.steps++; !now.Equal(p.instant) {
+		p.instant, p.steps = now, 0
+	} else if p.steps > spinSteps {
+		p.w.count("busy loop")
+		time.Sleep(spinStep)
+		p.instant = time.Now()
+		p.steps = spinSteps - 100 // a loop that goes on is slowed down sooner
 	}
 }
 

@@ -26,9 +26,9 @@ const (
 	setupLimit = time.Minute
 	// minorityLimit is for every activity to succeed while one node stays faulty. It covers a group's session timeout,
 	// the timeout of a transaction and the clients' own timeouts, one after the other.
-	minorityLimit = 90 * time.Second
+	minorityLimit = time.Minute
 	// recoveryLimit is for finishing all work and reading it back after the last fault has ended.
-	recoveryLimit = 3 * time.Minute
+	recoveryLimit = 90 * time.Second
 )
 
 // Run simulates one seed and writes its log to out. It passes the result to done, which must not return: the
@@ -42,6 +42,9 @@ func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.
 	cryptorand.Reader = rand.NewChaCha8(key)
 	runBubble(seed, func() {
 		w := newWorld(seed, scenario, out)
+		clients := w.newProcess()
+		clients.Hook = clients.slowBusyLoop
+		enter(&clients.goroutines)
 		w.run()
 		w.result.Simulated, w.result.Trace = time.Since(w.trace.began), fmt.Sprintf("%016x", w.trace.hash)
 		done(w.result)

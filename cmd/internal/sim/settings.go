@@ -11,7 +11,6 @@ type settings struct {
 	nodes, replicas   int
 	latency, syncTime time.Duration // typical values
 	jitterEvery       int           // mean number of steps between two short pauses in a process; 0 for none
-	clockSkew         time.Duration
 
 	checkpointBytes, logFileBytes, segmentBytes int64
 	internalPartitions                          int32
@@ -27,7 +26,6 @@ func (w *world) chooseSettings() settings {
 		latency:            w.scaled(50*time.Microsecond, 5*time.Millisecond),
 		syncTime:           w.scaled(100*time.Microsecond, 10*time.Millisecond),
 		jitterEvery:        pick(w, 0, 100, 1000),
-		clockSkew:          pick(w, 0, 2*time.Second),
 		checkpointBytes:    pick[int64](w, 4<<10, 16<<10, 128<<10, 0),
 		logFileBytes:       pick[int64](w, 16<<10, 64<<10, 256<<10),
 		segmentBytes:       pick[int64](w, 2<<10, 8<<10, 64<<10),

@@ -52,7 +52,7 @@ func stock(prefix string, configure func(*world, *loads.Config)) func(*world) wo
 			Rate: pick[float64](w, 5, 10, 30), Size: pick(w, 50, 300, 2000), Slowdown: pick(w, 3, 5, 8),
 			Lag: time.Hour, // a node that is cut off describes topics from its memory
 			Options: []kgo.Opt{
-				kgo.DisableClientMetrics(), kgo.WithLogger(clientLogger{w, prefix}),
+				kgo.DisableClientMetrics(), kgo.AlwaysRetryEOF(), kgo.WithLogger(clientLogger{w, prefix}),
 				kgo.ProducerBatchCompression(pick(w, kgo.NoCompression(), kgo.SnappyCompression())),
 				kgo.MetadataMinAge(250 * time.Millisecond),
 			},
