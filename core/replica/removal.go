@@ -81,11 +81,12 @@ func (h *Host) shallOpen(image *meta.Image, s *meta.Shard) bool {
 	return s.Has(h.Server()) && (h.isCurrent() || h.HasReplica(s.ID))
 }
 
-// shallFound tells whether this node founds its replica of a shard. Once a leader was reported the group exists, and whoever has no
-// replica waits for what the leader sends: a founder whose replica was removed, and that is wanted again, would otherwise come back
-// as an empty voter with a vote of its own. An old image may not know of the leader.
-func (h *Host) shallFound(s *meta.Shard) bool {
-	return s.Term == 0 && h.isCurrent() && slices.Contains(s.Founding, h.Server())
+// shallFound reports whether the shard is new and this node is one of its founders. An old image may not know of the
+// shard's first leader.
+func (h *Host) shallFound(s *meta.Shard) bool { return s.Term == 0 && h.isFounder(s) }
+
+func (h *Host) isFounder(s *meta.Shard) bool {
+	return h.isCurrent() && slices.Contains(s.Founding, h.Server())
 }
 
 // removeReplicas deletes the replicas that have a record saying so, and says that it has. A record in an old image may be of an

@@ -1,0 +1,33 @@
+package replica
+
+import (
+	"testing"
+
+	"sluice/core/meta"
+)
+
+// A founder that has missed a shard's first election must vote, or two of three replicas cannot elect a leader.
+func TestLateFounderVotes(t *testing.T) {
+	t.Parallel()
+	all := trio(t)
+	all[2].stop()
+	all[0].create(meta.NewTopic{
+		Name: "late", Partitions: -1, ReplicationFactor: -1, Assignments: map[int32][]meta.NodeID{0: {1, 2, 3}},
+	})
+	served(t, all[:2], "late")
+	id := all[0].Image().Topic("late").Partitions[0].Shard
+	all[0].eventually("the report of the first leader", func() bool { return all[0].Image().Shard(id).Term > 0 })
+
+	all[1].crash()
+	all[0].crash()
+	first, late := launch(t, all[0].o), launch(t, all[2].o)
+	first.awaitReady().eventually("an election with the late founder's vote", func() bool {
+		g, open := first.Groups().Group(id)
+		if !open {
+			return false
+		}
+		_, serves := g.Serving()
+		return serves
+	})
+	late.awaitReady()
+}
