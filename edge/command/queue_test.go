@@ -190,6 +190,20 @@ func TestCopiesDoNotReplay(t *testing.T) {
 	}
 }
 
+func TestRestoredTopicIsNotReplayed(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		c := r.connect(Unacknowledged)
+		r.produce(`{"cancel":"nothing"}`, `{}`)
+		// The restore shifts the offsets, and with them the default id.
+		r.core.records = r.core.records[1:]
+		r.core.records[0].Offset = 0
+		r.Rewind("restored")
+		time.Sleep(time.Second)
+		r.produce(`{"id":"new"}`)
+		c.expect("946684800000-1", "new")
+	})
+}
+
 func (c *core) progress(id string) (p devicemsg.Progress) {
 	for _, s := range c.statuses {
 		if s.ID == id {
