@@ -12,7 +12,7 @@ import (
 // PutReadings queues readings that the gateway has obtained itself, all or none. in describes their origin and selects
 // the route; it has no payload. PutReadings does not wait, and returns buffer.ErrFull if the buffer is full.
 func (d *Door) PutReadings(in *Input, readings []payload.Reading) error {
-	if err := d.buffer.Admit(); err != nil {
+	if err := d.admit(in); err != nil {
 		return err
 	}
 	var s Scratch

@@ -76,10 +76,12 @@ func (p *poller) schedule(u *polled) {
 }
 
 func (p *poller) poll(ctx context.Context, u *polled) {
-	if b := p.o.Door.Buffer(); b.Full() {
+	in := u.input()
+	if !p.o.Door.HasReserve(&in) {
 		p.miss(u)
 		return
-	} else if b.Room(ctx, false) != nil {
+	}
+	if p.o.Door.Buffer().Room(ctx, false) != nil {
 		return // the gateway is stopping
 	}
 	p.storeGap(u)
@@ -87,7 +89,7 @@ func (p *poller) poll(ctx context.Context, u *polled) {
 	if ctx.Err() != nil {
 		return
 	}
-	in := u.input()
+	in.Time = time.Now()
 	readings := make([]payload.Reading, len(samples))
 	for i, s := range samples {
 		readings[i] = payload.Reading{

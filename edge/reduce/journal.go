@@ -162,6 +162,9 @@ func (l ledger) restore(id uint64, data []byte) error {
 	}
 	w.key = windowKey{string(t.Series), t.Start, t.Millis}
 	w.setSummary(data)
+	if len(t.Headers) > 0 && string(t.Headers[0][0]) == buffer.HeaderLane {
+		w.lane = t.Headers[0][1]
+	}
 	now := time.Now()
 	remaining := min(max(t.Start+t.Millis-now.UnixMilli(), 0), t.Millis) // whatever the clock shows
 	w.deadline = now.Add(time.Duration(remaining+t.GraceMs) * time.Millisecond)

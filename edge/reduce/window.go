@@ -32,6 +32,7 @@ type window struct {
 	id       uint64
 	key      windowKey
 	template []byte // encoded; it is needed only in the journal and when the window closes
+	lane     []byte // of the uplink; nil for the default one
 	summary  payload.Window
 	// gatewayTime is set while all readings have had their arrival time, which a wrong clock of the gateway affects.
 	gatewayTime bool
@@ -60,6 +61,9 @@ func (r *Reducer) aggregate(
 		w = &window{
 			id: r.lastID + 1, key: key, template: encodeTemplate(key, reading, m, grace, r.buffer.Synced()),
 			summary: payload.Window{Millis: millis, Min: v, Max: v}, gatewayTime: true, deadline: deadline,
+		}
+		if len(m.Headers) > 0 && m.Headers[0].Key == buffer.HeaderLane {
+			w.lane = bytes.Clone(m.Headers[0].Value)
 		}
 		if r.windowBytes+w.bytes() > r.windowBytesMax {
 			r.overLimit(counts, "open windows", r.windowBytesMax)
@@ -105,18 +109,15 @@ func (r *Reducer) remove(w *window) {
 	}
 }
 
-// closeWindows stores the aggregates of the windows that are due, or of all, oldest first. While the buffer is full the
-// windows stay open, and in the journal.
+// closeWindows stores the aggregates of the windows that are due, or of all, oldest first. While the buffer has no
+// room for its lane, a window stays open and in the journal.
 func (r *Reducer) closeWindows(all bool) {
 	r.Lock()
 	defer r.Unlock()
-	if r.buffer.Full() {
-		return
-	}
 	now := time.Now()
 	var due []*window
 	for _, w := range r.byID {
-		if all || !now.Before(w.deadline) {
+		if (all || !now.Before(w.deadline)) && r.buffer.WhyNot(w.lane) == nil {
 			due = append(due, w)
 		}
 	}

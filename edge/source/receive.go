@@ -64,8 +64,8 @@ func (c *connection) receive(ctx context.Context, p incoming) error {
 	if p.header.Remaining > len(p.body) {
 		tooLarge = fmt.Errorf("%w: it has %d bytes", ingest.ErrTooLarge, p.header.Remaining)
 	}
-	for {
-		if err := c.door.Buffer().Room(ctx, true); err != nil {
+	for full := false; ; full = true { // at first, the message's lane may have reserved space
+		if err := c.door.Buffer().Room(ctx, full); err != nil {
 			return err
 		}
 		if err := c.store(&in, &m, tooLarge); !errors.Is(err, buffer.ErrFull) {
