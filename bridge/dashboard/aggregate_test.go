@@ -35,7 +35,7 @@ func TestAggregatesAndFaults(t *testing.T) {
 		t.Error(diff)
 	}
 	points := m.snapshot().Series[0].Points
-	if p := points[len(points)-1]; p != (pointOut{now - 66_000, 2, -1, 4, 3}) && p != (pointOut{now, 2, -1, 4, 3}) {
+	if p := points[len(points)-1]; p != (pointOut{now, 2, -1, 4, 3}) {
 		t.Errorf("the zone's chart has %+v", p)
 	}
 	now += 65 * minute
