@@ -134,7 +134,7 @@ func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
 // Run answers until ctx ends, and closes the listener.
 func (s *Server) Run(ctx context.Context) error {
-	return run(ctx, newHTTPServer(s.serve), s.listener, s.options.Logger)
+	return serveUntil(ctx, newHTTPServer(s.serve), s.listener, s.options.Logger)
 }
 
 func newHTTPServer(handler fasthttp.RequestHandler) *fasthttp.Server {
@@ -145,7 +145,7 @@ func newHTTPServer(handler fasthttp.RequestHandler) *fasthttp.Server {
 	}
 }
 
-func run(ctx context.Context, server *fasthttp.Server, listener net.Listener, logger *slog.Logger) error {
+func serveUntil(ctx context.Context, server *fasthttp.Server, listener net.Listener, logger *slog.Logger) error {
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(listener) }()
 	select {

@@ -52,7 +52,7 @@ func (s *Service) Run(ctx context.Context) error {
 	server.ErrorHandler = func(ctx *fasthttp.RequestCtx, _ error) {
 		s.handler.Fail(ctx, fasthttp.StatusBadRequest, "The HTTP request is invalid or incomplete.")
 	}
-	return run(ctx, server, s.listener, s.options.Logger)
+	return serveUntil(ctx, server, s.listener, s.options.Logger)
 }
 
 func (s *Service) serve(ctx *fasthttp.RequestCtx) {
