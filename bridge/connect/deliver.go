@@ -65,7 +65,7 @@ func (f *feed) prepare(ctx context.Context, it *item) error {
 	if err := f.loadSchema(ctx, it.row.Record); err != nil {
 		return err
 	}
-	switch err := f.convert(it); {
+	switch err := f.convert(ctx, it); {
 	case errors.Is(err, payload.ErrSchemaUnavailable): // not the record's fault, so it is read again
 		return err
 	case err != nil && f.Skip:
@@ -76,10 +76,13 @@ func (f *feed) prepare(ctx context.Context, it *item) error {
 	return nil
 }
 
-func (f *feed) convert(it *item) (err error) {
+func (f *feed) convert(ctx context.Context, it *item) (err error) {
 	r := it.row.Record
 	if year := r.Timestamp.UTC().Year(); year < 1 || year > lastYear {
 		return fmt.Errorf("the record's timestamp is out of range (year %d)", year)
+	}
+	if f.UsesSchemas() {
+		return f.decodeWithSchema(ctx, it)
 	}
 	if sink, ok := f.Sink.(ReadingSink); ok {
 		if columns, ok := sink.Columns(); ok {

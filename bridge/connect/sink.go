@@ -29,8 +29,8 @@ type Sink interface {
 	Open(ctx context.Context) error
 	// Convert gives a record the form that Write expects. An error is permanent: it depends on the record alone.
 	Convert(r *kgo.Record) (any, error)
-	// Write returns nil when all rows are durable. It returns a Refusal only if one of the rows is at fault and none
-	// was written, or writing them again is harmless; the same applies to Rejections. After any other error the rows are retried.
+	// Write returns nil when all rows are durable. It returns a Refusal or Rejections only if one of the rows is at
+	// fault, and if none was written or writing them again is harmless. After any other error the rows are retried.
 	Write(ctx context.Context, rows []Row) error
 	Close()
 }

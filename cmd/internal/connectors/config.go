@@ -74,6 +74,9 @@ func (c *Config) build() ([]connect.Connector, error) {
 		if slices.ContainsFunc(all, func(other connect.Connector) bool { return other.Name == one.Name }) {
 			return nil, fmt.Errorf("connectors[%d].name: duplicate name %q", i, one.Name)
 		}
+		if one.UsesSchemas() && len(c.SchemaRegistry.URLs) == 0 {
+			return nil, fmt.Errorf("connectors[%d].files.rows: records requires schemaRegistry.urls", i)
+		}
 		all = append(all, one)
 	}
 	return all, nil
