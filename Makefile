@@ -108,7 +108,7 @@ unit:
 	@.ci/test.sh -p $(TOGETHER) -timeout 20m ./...
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
-E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL
+E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
 E2E := .ci/test.sh -tags e2e -count=1 -timeout 20m
 
 e2e-go: build bin/sluice-chaos
@@ -147,17 +147,18 @@ race-short: ## Run the concurrent packages with the race detector, without the s
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
 e2e-tools: build .data/python .data/seaweedfs
-	@$(E2E) -run '$(E2E_TOOLS)' ./cmd/internal/e2e/
+	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" $(E2E) -run '$(E2E_TOOLS)' ./cmd/internal/e2e/
 	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" .ci/test.sh -count=1 -run '^TestContract$$' ./core/objstore/
 
-# An S3 server for the contract test of core/objstore.
+# An S3 server for the tests of core/objstore and the file sink.
 .data/seaweedfs:
 	@if command -v micromamba >/dev/null; then micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge seaweedfs; \
 	elif ! command -v weed >/dev/null; then echo "skipped: the tests against SeaweedFS need weed or micromamba"; fi
 
 # Runs the examples of the manual.
 .data/python:
-	@.ci/venv.sh $@ kafka-python==3.0.12 pymodbus==3.16.3 pyserial==3.5 pandas==3.1.2
+	@.ci/venv.sh $@ kafka-python==3.0.12 pymodbus==3.16.3 pyserial==3.5 pandas==3.1.2 \
+	  duckdb==1.5.5 duckdb-extension-httpfs==1.5.5 pyarrow==27.0.0
 
 boards: bin/sluice bin/loadtest ## Test the Grafana dashboards and Prometheus alerts against a live cluster
 	@promtool check config deploy/prometheus/prometheus.yml
@@ -215,6 +216,9 @@ flink: bin/sluice ## Copy a topic exactly once with Flink, while the job fails a
 
 modbus: .data/python ## Compare Modbus TCP and RTU with mbpoll, against pymodbus (needs mbpoll and socat)
 	@.ci/test.sh -count=1 -run Pymodbus ./edge/modbus/ -python '$(CURDIR)/.data/python/bin/python'
+
+spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
+	@exec loadtest/spark/run.sh
 
 ##@ Measurements
 

@@ -11,6 +11,7 @@ installed() {
     chromium) command -v chromium chromium-browser google-chrome ;;
     default-jdk-headless) command -v javac ;;
     e2fsprogs) command -v mkfs.ext4 ;;
+    influxdb) command -v influxd ;;
     iproute2) command -v ip ;;
     mariadb-client-core) command -v mariadb mysql ;;
     mariadb-server-core) command -v mariadbd mysqld ;;
@@ -49,15 +50,15 @@ lacking() {
 
 # install_packages NEED...
 install_packages() {
-  local package options
+  # These packages start a server and enable it at boot. The tests start their own.
+  local package options servers=" prometheus pgbouncer influxdb victoria-metrics "
   for package in $(absent "$@"); do
     echo "== installing $package"
     [ -n "${apt_updated:-}" ] || retry apt-get update -qq || return
     apt_updated=yes options=()
-    [[ $package != prometheus && $package != pgbouncer && $package != npm ]] || options=(--no-install-recommends)
+    [[ $servers != *" $package "* && $package != npm ]] || options=(--no-install-recommends)
     DEBIAN_FRONTEND=noninteractive retry apt-get install -y -qq "${options[@]}" "$package" >/dev/null || return
-    # These packages start a server. The tests start their own.
-    if [[ $package == prometheus || $package == pgbouncer ]]; then
+    if [[ $servers == *" $package "* ]]; then
       service "$package" stop >/dev/null || true
       update-rc.d "$package" disable >/dev/null || true
     fi

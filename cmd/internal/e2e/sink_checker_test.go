@@ -64,6 +64,9 @@ func startContract(t *testing.T, sink sinkUnderTest, ports int) *contract {
 	if sink.address != "" {
 		c.destination = startFaultProxy(t, sink.address, func([]byte) bool { return true }, c.step)
 		section = strings.ReplaceAll(section, "ADDRESS", c.destination.Addr().String())
+		for i := range sink.env {
+			sink.env[i] = strings.ReplaceAll(sink.env[i], "ADDRESS", c.destination.Addr().String())
+		}
 	}
 	c.must(os.WriteFile(c.dir+"/connect.yaml", fmt.Appendf(nil,
 		"{core: [%q], http: %q, connectors: [{name: contract, topics: [%s], %s}]}",
@@ -136,7 +139,7 @@ func (c *contract) startConnector() {
 	if os.Geteuid() == 0 { // file permissions must apply
 		command = append([]string{"setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"}, command...)
 	}
-	c.connector = launch(c.T, "sluice connect runs", nil, command[0], command[1:]...)
+	c.connector = launch(c.T, "sluice connect runs", c.sink.env, command[0], command[1:]...)
 	c.victim.Store(c.connector)
 }
 
@@ -156,24 +159,25 @@ func (c *contract) createTopic(partitions int32) {
 }
 
 // evictMembers spares the test the session timeout of a killed connector.
-func (c *contract) evictMembers() {
-	groups, err := c.admin.DescribeGroups(c.Context(), contractGroup)
-	c.must(err)
+func evictMembers(t *testing.T, client *kgo.Client, group string) {
+	groups, err := kadm.NewClient(client).DescribeGroups(t.Context(), group)
+	noError(t, err)
 	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Group = contractGroup
-	for _, m := range groups[contractGroup].Members {
+	req.Group = group
+	for _, m := range groups[group].Members {
 		req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID})
 	}
-	_, err = req.RequestWith(c.Context(), c.client)
-	c.must(err)
+	_, err = req.RequestWith(t.Context(), client)
+	noError(t, err)
 }
 
-// records returns n new readings, of which the second is one to reject. They are two days late.
+// records returns n new readings, of which the second is one to reject. They are two days late, and have different
+// times, because a time-series database keeps one value per series and time.
 func (c *contract) records(n int) (records []*kgo.Record) {
 	for i := range n {
 		c.produced++
 		r := &kgo.Record{Key: fmt.Appendf(nil, "city/n/count/%d", i), Value: fmt.Append(nil, c.produced),
-			Timestamp: time.Now().Add(-48 * time.Hour)}
+			Timestamp: time.Now().Add(-48*time.Hour + time.Duration(c.produced)*time.Millisecond)}
 		if i == 1 {
 			r.Key, r.Value = []byte("note"), fmt.Append(nil, "poison number ", c.produced)
 		}

@@ -27,6 +27,8 @@ import (
 type sinkUnderTest struct {
 	// section is the sink's YAML. ADDRESS in it stands for a proxy in front of address.
 	section string
+	// env has further environment variables of the connector. It can contain ADDRESS too.
+	env []string
 	// address is the destination's, if it has one. The proxy takes it down, slows it, and finds the steps of a write.
 	address string
 	// read returns the content of the destination, as results of readingEntry or recordEntry.
@@ -122,7 +124,7 @@ func (c *contract) killAtEachStep() {
 			}
 			return
 		}
-		c.evictMembers()
+		evictMembers(c.T, c.client, contractGroup)
 		c.startConnector()
 		c.compare(fmt.Sprint("kill -9 at step ", step))
 	}

@@ -37,22 +37,23 @@ import (
 var (
 	sinksWithoutTools = map[string]func(*testing.T) sinkUnderTest{
 		"files-csv": fileSink("csv"), "files-jsonl": fileSink("jsonl"), "files-parquet": fileSink("parquet"),
-		"http": httpSink,
+		"files-partitions": partitionedDirectorySink, "http": httpSink,
 	}
-	sinksInPostgres = map[string]func(*testing.T) sinkUnderTest{
+	sinksWithServers = map[string]func(*testing.T) sinkUnderTest{
 		"postgres-readings": postgresSink("readings"), "postgres-records": postgresSink("records"),
+		"files-s3": bucketSink, "influx-influxdb": influxDBSink, "influx-victoriametrics": victoriaMetricsSink,
 	}
 )
 
 func TestSinkContract(t *testing.T) { runSinkContract(t, sinksWithoutTools) }
 
-func TestSinkContractInPostgres(t *testing.T) {
+func TestSinkContractInPostgresSeaweedFSAndInflux(t *testing.T) {
 	startDatabase(t)
-	runSinkContract(t, sinksInPostgres)
+	runSinkContract(t, sinksWithServers)
 }
 
 func TestEverySinkHasAContract(t *testing.T) {
-	names := slices.AppendSeq(slices.Collect(maps.Keys(sinksWithoutTools)), maps.Keys(sinksInPostgres))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(sinksWithoutTools)), maps.Keys(sinksWithServers))
 	sections, _ := reflect.TypeOf(connectors.Config{}.Connectors).Elem().FieldByName("Sinks")
 	for field := range sections.Type.Fields() {
 		section := field.Tag.Get("yaml")
@@ -76,10 +77,7 @@ func fileSink(format string) func(*testing.T) sinkUnderTest {
 			section: fmt.Sprintf("files: {dir: %q, format: %s}", dir, format),
 			read:    func() ([]string, error) { return readSinkFiles(filepath.Join(dir, contractTopic)) },
 			faults: map[string]func() func(){
-				"denied": func() func() {
-					noError(t, os.Chmod(dir, 0o555))
-					return func() { noError(t, os.Chmod(dir, 0o755)) }
-				},
+				"denied": readOnly(t, dir),
 				"down": func() func() { // a link to a volume that is not mounted
 					noError(t, os.Rename(dir, dir+".away"), os.Symlink(dir+".missing/out", dir))
 					return func() { noError(t, os.Remove(dir), os.Rename(dir+".away", dir)) }
@@ -94,6 +92,13 @@ func fileSink(format string) func(*testing.T) sinkUnderTest {
 			s.rejects = func(*kgo.Record) bool { return false }
 		}
 		return s
+	}
+}
+
+func readOnly(t *testing.T, dir string) func() func() {
+	return func() func() {
+		noError(t, os.Chmod(dir, 0o555))
+		return func() { noError(t, os.Chmod(dir, 0o755)) }
 	}
 }
 
