@@ -31,10 +31,11 @@ func (cs Columns) Decode(r *kgo.Record) ([]payload.Reading, error) {
 
 // omit removes the readings that the table cannot store, and returns how many of them were text.
 func (cs Columns) omit(result *decode.Result) (texts int64) {
-	if slices.ContainsFunc(cs, func(c Column) bool { return c.Name == qualityColumn }) { // it explains their NULL
+	keepText := cs.HasText()
+	// A failed poll has no value. Only tables with text allow that, and quality explains it.
+	if keepText && slices.ContainsFunc(cs, func(c Column) bool { return c.Name == qualityColumn }) {
 		result.Readings = append(result.Readings, result.Faults...)
 	}
-	keepText := cs.HasText()
 	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool {
 		if year := time.UnixMilli(r.Time).UTC().Year(); year < 1 || year > lastYear {
 			result.Warn("measure %q: the time is in the year %d", payload.Abbreviate(r.Measure), year)

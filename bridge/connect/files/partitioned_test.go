@@ -301,3 +301,20 @@ func TestBacklogOfManyDays(t *testing.T) {
 		t.Errorf("%d files with %d different readings, want %d with %d", files, len(values), days, days*polls)
 	}
 }
+
+// A failed poll has no value, so it is a row only where that column is nullable.
+func TestFailedPoll(t *testing.T) {
+	t.Parallel()
+	r := &kgo.Record{Topic: "mqtt", Timestamp: hour,
+		Headers: []kgo.RecordHeader{{Key: "ingest.format", Value: []byte("reading")}},
+		Value: []byte(`{"time":"2026-07-01T09:00:00.000Z","device":"d","measure":"m","type":"none","value":null,` +
+			`"quality":"bad"}`)}
+	for want, columns := range [][]string{{"quality"}, nil} {
+		s := openDirectory(t, Options{Columns: columns})
+		value, err := s.Convert(r)
+		noError(t, err, s.Write(t.Context(), []connect.Row{{Record: r, Topic: "id", Value: value}}))
+		if got := len(visible(t, s)); got != want {
+			t.Errorf("the columns %v give %d rows, want %d", columns, got, want)
+		}
+	}
+}

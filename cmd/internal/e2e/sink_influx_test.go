@@ -184,7 +184,7 @@ func TestLateAndRejectedReadingsInInflux(t *testing.T) {
 - {name: victoria, topics: [mqtt], influx: {url: %q}}`, influxDB, victoria))
 
 	both := []string{"1 a -1", "1.5 a 0", fmt.Sprint("2 a ", -3*day), "3 " + awkward + " 0", "4 end%5C 0"}
-	packed := func(value int, at int64) string { return fmt.Sprint(value, " pack ", at/1000*1000-now) }
+	packed := func(value int, at int64) string { return fmt.Sprint(value, " pack/level ", at/1000*1000-now) }
 	expectPoints(t, now, func() ([]storedPoint, error) { return pointsInInfluxDB(influxDB) },
 		append(slices.Clone(both), fmt.Sprint("7 future ", 3*day), packed(8, now)))
 	expectPoints(t, now, func() ([]storedPoint, error) { return pointsInVictoriaMetrics(victoria) },
