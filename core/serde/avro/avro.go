@@ -7,6 +7,8 @@ package avro
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -116,6 +118,22 @@ func (s *schema) Names() (names []string) {
 		}
 	}
 	return names
+}
+
+// CheckNamespaces rejects a namespace that Avro's libraries reject. Parse accepts it, because older registries did.
+func CheckNamespaces(parsed serde.Schema) error {
+	s, ok := parsed.(*schema)
+	if !ok {
+		return nil
+	}
+	for _, full := range slices.Sorted(maps.Keys(s.names)) {
+		for part := range strings.SplitSeq(full, ".") {
+			if err := checkName(part); err != nil && !s.names[full].imported {
+				return fmt.Errorf("namespace %q: %w", s.names[full].namespace, err)
+			}
+		}
+	}
+	return nil
 }
 
 func describe(root *node) *serde.Type {

@@ -39,8 +39,10 @@ type file struct {
 	descriptor protoreflect.FileDescriptor
 	linked     linker.File
 	// written has the type names as the text spells them, by the address of their resolved form in proto.
-	written  map[**string]string
-	noSyntax bool
+	written map[**string]string
+	// undefined has the text of custom options without a definition, by the options message that had them.
+	undefined map[proto.Message][]string
+	noSyntax  bool
 }
 
 // compiler compiles one schema and its imports.
@@ -49,10 +51,12 @@ type compiler struct {
 	files      map[string]*file // nil while a file is being compiled
 	registry   *protoregistry.Files
 	symbols    linker.Symbols
+	extensions map[string]bool // the short names of those in all files so far
 }
 
 func newCompiler(references map[string]string) *compiler {
-	return &compiler{references: references, files: map[string]*file{}, registry: new(protoregistry.Files)}
+	return &compiler{references: references, files: map[string]*file{}, registry: new(protoregistry.Files),
+		extensions: map[string]bool{}}
 }
 
 // load compiles an import. A reference replaces a built-in file, except for the well-known types.
@@ -111,6 +115,7 @@ func (c *compiler) compile(path, text string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.setAsideUndefined(f)
 	if f.linked, err = c.link(parsed, imports); err != nil {
 		return nil, located(err)
 	}

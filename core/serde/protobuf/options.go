@@ -3,7 +3,6 @@ package protobuf
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -51,7 +50,7 @@ func (p *printer) optionLines(options proto.Message, separate bool) {
 	}
 }
 
-// options returns each option as "name = value". Custom options that no import defines are left out.
+// options returns each option as "name = value". A descriptor's custom options that no import defines are left out.
 func (p *printer) options(options proto.Message) (list []string) {
 	if !options.ProtoReflect().IsValid() {
 		return nil
@@ -76,7 +75,7 @@ func (p *printer) options(options proto.Message) (list []string) {
 			list = append(list, name+" = "+value)
 		}
 	}
-	return list
+	return append(list, p.undefined[options]...)
 }
 
 // optionName returns the full name of a custom option, with a leading dot if the file could hide it.
@@ -152,9 +151,7 @@ func (p *printer) value(f protoreflect.FieldDescriptor, v protoreflect.Value) (t
 	case []byte:
 		text = quote(string(x))
 	case float32, float64:
-		if text = strings.ToLower(strings.TrimPrefix(fmt.Sprint(x), "+")); v.Float() == 0 && math.Signbit(v.Float()) {
-			text = "-0.0"
-		}
+		text = floatText(x)
 	default:
 		text = fmt.Sprint(x)
 	}
@@ -163,6 +160,13 @@ func (p *printer) value(f protoreflect.FieldDescriptor, v protoreflect.Value) (t
 		p.err = errTextTooLong
 	}
 	return text
+}
+
+func floatText(number any) string {
+	if text := fmt.Sprint(number); text != "-0" {
+		return strings.ToLower(strings.TrimPrefix(text, "+"))
+	}
+	return "-0.0"
 }
 
 func enclose(open, end string, members []string) string {

@@ -1,0 +1,152 @@
+package language
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"sluice/core/serde"
+	"sluice/core/serde/avro"
+)
+
+func mustParse(t *testing.T, kind, text string) serde.Schema {
+	t.Helper()
+	s, err := Parse(serde.Definition{Type: kind, Text: text}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// numbered joins count copies of a format, whose arguments are the copy's number and the previous one.
+func numbered(count int, separator, format string) string {
+	parts := make([]string, count)
+	for i := range parts {
+		parts[i] = strings.NewReplacer("$n", fmt.Sprint(i+1), "$p", fmt.Sprint(i)).Replace(format)
+	}
+	return strings.Join(parts, separator)
+}
+
+// doubling is an Avro union whose last record expands to 2^60 empty records.
+var doubling = `[{"type":"record","name":"r0","fields":[]},` + numbered(60, ",", `{"type":"record","name":"r$n",`+
+	`"fields":[{"name":"a","type":"r$p","default":{}},{"name":"b","type":"r$p","default":{}}]}`) + "]"
+
+func TestSchemaLimits(t *testing.T) {
+	const deep = "it is nested more than 200 levels deep"
+	for _, c := range []struct{ kind, text, want string }{
+		{serde.Avro, strings.Repeat(" ", serde.TextBytesMax) + `"int"`, "the limit is 1048576"},
+		{serde.Avro, strings.Repeat(`{"type":"array","items":`, 201) + `"int"` + strings.Repeat("}", 201), deep},
+		{serde.Avro, `{"type":"fixed","size":1,"name":"` + strings.Repeat("a", 1025) + `"}`, "longer than 1024 bytes"},
+		{serde.JSON, strings.Repeat(`{"not":`, 201) + "true" + strings.Repeat("}", 201), deep},
+		{serde.JSON, `{"$id":"` + strings.Repeat("a", 2049) + `"}`, "longer than 2048 bytes"},
+		{serde.Protobuf, strings.Repeat("message M{", 201), deep},
+		{serde.Protobuf, "option (a)" + strings.Repeat(" .b", 201) + "=1;", deep},
+		{serde.Protobuf, "message " + strings.Repeat("a", 1025) + "{}", "longer than 1024 bytes"},
+		{serde.Protobuf, "message M{reserved " + numbered(10_001, ",", "$n") + ";}", "more than 10000 fields"},
+		{"XML", "<a/>", `unknown schema type "XML"`},
+		{serde.Protobuf, "\uFEFF\r\n", "the schema is empty"},
+	} {
+		if _, err := Parse(serde.Definition{Type: c.kind, Text: c.text}, nil); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%.40s: %v", c.text, err)
+		}
+	}
+}
+
+func TestComparisonLimit(t *testing.T) {
+	t.Parallel()
+	union := func(name string) serde.Schema {
+		return mustParse(t, serde.Avro, "["+numbered(2000, ",", `{"type":"fixed","size":1,"name":"`+name+`$n"}`)+"]")
+	}
+	if got := union("a").Check(union("b"), serde.Backward); len(got) != 1 || got[0].Code != "COMPARISON_TOO_COMPLEX" {
+		t.Error(got)
+	}
+	for kind, text := range map[string]string{
+		serde.Avro: doubling, serde.JSON: `{"oneOf":[` + numbered(3000, ",", `{"const":$n}`) + "]}",
+		serde.Protobuf: "message M0{}" + numbered(60, "", "message M$n{optional M$p a=1;optional M$p b=2;}"),
+	} {
+		if got := serde.Compare(mustParse(t, kind, text), mustParse(t, kind, text), true, true); got != nil {
+			t.Error(kind, got)
+		}
+		other := mustParse(t, serde.JSON, "{}")
+		if got := other.Check(mustParse(t, kind, text), serde.Backward); (len(got) == 0) != (kind == serde.JSON) {
+			t.Error(kind, got)
+		}
+	}
+}
+
+func TestSmallRecordsCannotGrowLarge(t *testing.T) {
+	t.Parallel()
+	var nested []byte
+	for range 300 {
+		nested = protowire.AppendBytes([]byte{0x0a}, nested)
+	}
+	for _, c := range []struct {
+		kind, text, data string
+		want             error
+	}{
+		{serde.Avro, `{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\xff\xff\xff\xff\x7f", serde.ErrTooLarge},
+		{serde.Avro, doubling, "\x78", serde.ErrTooLarge},
+		{serde.Avro, `{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}`, "", serde.ErrTooDeep},
+		{serde.Protobuf, "message M{repeated M m=1;" + numbered(1000, "", "optional int32 f$n=1$n;") + "}",
+			"\x00" + strings.Repeat("\x0a\x00", 100), serde.ErrTooLarge},
+		{serde.Protobuf, "message M{optional M m=1;}", "\x00" + string(nested), serde.ErrTooDeep},
+		{serde.JSON, `{"type":"array","items":{"properties":{` + numbered(1000, ",", `"p$n":{}`) + "}}}",
+			"[" + numbered(100, ",", "{}") + "]", serde.ErrTooLarge},
+	} {
+		if _, err := mustParse(t, c.kind, c.text).Decode([]byte(c.data)); !errors.Is(err, c.want) {
+			t.Errorf("%.40s: %v", c.text, err)
+		}
+	}
+	if _, err := mustParse(t, serde.Avro, doubling).Encode("", []byte(`{"r60":{}}`)); err == nil {
+		t.Error("2^60 defaults were encoded")
+	}
+	if _, err := mustParse(t, serde.JSON, `{"not":{"$ref":"#"}}`).Encode("", []byte("1")); err == nil {
+		t.Error("an endless schema accepted a value")
+	}
+}
+
+func TestBuiltInImports(t *testing.T) {
+	imports := `import "confluent/meta.proto"; import "confluent/type/decimal.proto"; import "confluent/type/variant.proto";`
+	for folder, names := range map[string]string{
+		"protobuf": "any api descriptor duration empty field_mask source_context struct timestamp type wrappers",
+		"type": "calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text " +
+			"money month phone_number postal_address quaternion timeofday",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			imports += fmt.Sprintf(`import "google/%s/%s.proto";`, folder, name)
+		}
+	}
+	if names := mustParse(t, serde.Protobuf, imports+"message M{optional google.type.Money m=1;}").Names(); len(names) != 1 {
+		t.Error(names)
+	}
+}
+
+func TestUndefinedCustomOptionsAreKept(t *testing.T) {
+	const text = `option java_package = "a";
+option (my.file).a = -1.5;
+
+message M {
+  option (my) = { a : "b" };
+
+  optional int32 f = 1 [
+    deprecated = true,
+    (unit) = "°C"
+  ];
+}
+`
+	if got := mustParse(t, serde.Protobuf, text).Text(); got != text {
+		t.Error(got)
+	}
+}
+
+func TestCheckNamespaces(t *testing.T) {
+	for namespace, valid := range map[string]bool{"": true, "a.b_1": true, "a-b": false, "a..b": false} {
+		s := mustParse(t, serde.Avro, `{"type":"fixed","size":1,"name":"F","namespace":"`+namespace+`"}`)
+		if err := avro.CheckNamespaces(s); (err == nil) != valid {
+			t.Error(namespace, err)
+		}
+	}
+}
