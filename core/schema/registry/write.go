@@ -9,6 +9,7 @@ import (
 
 	"sluice/core/schema"
 	"sluice/core/serde"
+	"sluice/core/serde/avro"
 )
 
 // Registration is a request to add a version to a subject.
@@ -83,6 +84,9 @@ func (r *Registry) plan(ctx context.Context, who Caller, q Registration) (*schem
 	})
 	if found || err != nil {
 		return nil, existing, err
+	}
+	if err := avro.CheckNamespaces(p.parsed); err != nil && q.ID == 0 { // an imported schema stays as it is
+		return nil, existing, schema.Errorf(schema.InvalidSchema, "Invalid schema: %v", err)
 	}
 	messages, err := r.incompatibilities(ctx, p.parsed, p.basis.Compatibility, p.predecessors)
 	if len(messages) > 0 {

@@ -3,7 +3,8 @@
 /**
  * Message is a record as the API returns it with decode=raw. Bytes that are not UTF-8 are in the Base64 fields.
  * @typedef {{partition: number, offset: number, timestamp: string|null, key: string|null, keyBase64?: string,
- *   value: string|null, valueBase64?: string, headers: object[], transaction?: string}} Message
+ *   value: string|null, valueBase64?: string, headers: object[], transaction?: string,
+ *   schemaError?: string}} Message
  * @typedef {{type: string, head: string, line: (m: Message) => string}} Format
  */
 
