@@ -151,7 +151,7 @@ alerts: {rules: [{name: warm, topic: climate, field: temperature, function: last
 	r.down.Store(false)
 	r.await(8091, "/status", `"written":1,`)
 	r.await(8090, "/api/v1/devices", "plant/7", "21.5")
-	r.await(8090, "/api/v1/alerts", `"rule":"warm"`)
+	r.await(8090, "/api/v1/alerts?device=plant/7", `"warm"`)
 	r.expect("sluice consume sluice.readings --from earliest -n 1 --read-committed --decode schema", true,
 		`"device":"plant/7","measure":"temperature","type":"number","value":21.5,"integer":null`)
 	if status := r.await(8090, "/status"); regexp.MustCompile(`"unrecognised":[1-9]`).MatchString(status) {

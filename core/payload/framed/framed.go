@@ -83,8 +83,8 @@ func (p part) mismatch(err error) error {
 	return fmt.Errorf("the payload does not match schema %s: %w", p.id, err)
 }
 
-// ValueJSON returns a message's value as JSON, and its format: avro, protobuf or json-schema. Like Unframe, it uses only
-// the schemas that Load has fetched.
+// ValueJSON returns a message's value as JSON, and its format: avro, protobuf or json-schema. Like Unframe, it uses
+// only the schemas that Load has fetched.
 func (d *Decoder) ValueJSON(m *payload.Message) (out []byte, format string, err error) {
 	return d.toJSON(valueOf(m))
 }

@@ -109,7 +109,8 @@ func TestSmallRecordsCannotGrowLarge(t *testing.T) {
 }
 
 func TestBuiltInImports(t *testing.T) {
-	imports := `import "confluent/meta.proto"; import "confluent/type/decimal.proto"; import "confluent/type/variant.proto";`
+	imports := `import "confluent/meta.proto"; import "confluent/type/decimal.proto";
+		import "confluent/type/variant.proto";`
 	for folder, names := range map[string]string{
 		"protobuf": "any api descriptor duration empty field_mask source_context struct timestamp type wrappers",
 		"type": "calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text " +
@@ -119,7 +120,8 @@ func TestBuiltInImports(t *testing.T) {
 			imports += fmt.Sprintf(`import "google/%s/%s.proto";`, folder, name)
 		}
 	}
-	if names := mustParse(t, serde.Protobuf, imports+"message M{optional google.type.Money m=1;}").Names(); len(names) != 1 {
+	s := mustParse(t, serde.Protobuf, imports+"message M{optional google.type.Money m=1;}")
+	if names := s.Names(); len(names) != 1 {
 		t.Error(names)
 	}
 }

@@ -72,7 +72,8 @@ func (p *printer) line(format string, args ...any) {
 
 // section separates a part of a file or block from the previous one.
 func (p *printer) section(present bool) {
-	if b := p.out.Bytes(); present && len(b) > 0 && !bytes.HasSuffix(b, []byte("{\n")) && !bytes.HasSuffix(b, []byte("\n\n")) {
+	b := p.out.Bytes()
+	if present && len(b) > 0 && !bytes.HasSuffix(b, []byte("{\n")) && !bytes.HasSuffix(b, []byte("\n\n")) {
 		p.out.WriteByte('\n')
 	}
 }

@@ -83,7 +83,7 @@ func (d *describer) single(f field) *serde.Type {
 	return &serde.Type{Kind: kind}
 }
 
-// wellKnown returns the name of a message that has a JSON form of its own, "wrapper" for Int32Value and the like, or "".
+// wellKnown returns the name of a message that has a JSON form of its own, "wrapper" for Int32Value etc., or "".
 func wellKnown(m message) string {
 	switch m.ParentFile().Path() {
 	case "google/protobuf/wrappers.proto":

@@ -94,7 +94,7 @@ func (e *encoder) lookup(c *cobra.Command, server *sr.Client, subject string) (i
 	return int32(found.ID), registry.Explain(err)
 }
 
-// encode leaves null as it is. Text that is not JSON of the schema is tried as a string, so -k sensor-7 needs no quotes.
+// encode leaves null as it is. Text that is not JSON of the schema is tried as a string, so a key needs no quotes.
 func (e *encoder) encode(text []byte) ([]byte, error) {
 	if e.schema == nil || text == nil {
 		return text, nil

@@ -23,7 +23,8 @@ import (
 // retryInterval separates two attempts to reach the registry.
 const retryInterval = time.Second
 
-const unavailableHint = "set schemaRegistry.listen in the node's configuration, or give the registry's URL with --registry"
+const unavailableHint = "set schemaRegistry.listen in the node's configuration, " +
+	"or give the registry's URL with --registry"
 
 // Decoding lets a command decode records that name a schema. It contacts the registry only when it meets one.
 type Decoding struct {
