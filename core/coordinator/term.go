@@ -242,7 +242,7 @@ func (t *Term[E]) arm(wake *time.Timer) {
 		wake.Reset(time.Hour)
 		return
 	}
-	wake.Reset(time.Until(at))
+	wake.Reset(at.Sub(t.o.Now()))
 }
 
 // take steps a request of the queue.
