@@ -2,7 +2,7 @@
 # Sends commands with kcat to Paho (Python), MQTT.js, mosquitto_sub and curl as devices, on a node that denies what no
 # role allows. The clients are installed in .data/commands.
 # Exit code 1: a case failed; 2: the test could not be run.
-# shellcheck disable=SC2016 # $sluice is part of the MQTT topics
+# shellcheck disable=SC2016,SC2317 # $sluice is part of the MQTT topics; check calls its arguments
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=loadtest/commands/stack.sh
@@ -17,7 +17,8 @@ cp loadtest/commands/device.mjs "$tools"
 # kafka USER ARGUMENT... runs kcat with the certificate of a user.
 kafka() {
   kcat -b "$broker" -X security.protocol=SSL -X "ssl.ca.location=$city/authority/clients.pem" \
-    -X "ssl.certificate.location=$city/gateway-$1/gateway.pem" -X "ssl.key.location=$city/gateway-$1/gateway.key" "${@:2}"
+    -X "ssl.certificate.location=$city/gateway-$1/gateway.pem" \
+    -X "ssl.key.location=$city/gateway-$1/gateway.key" "${@:2}"
 }
 send() { echo "$1" | kafka sender -P -t sluice.commands.gw1; }
 background() {

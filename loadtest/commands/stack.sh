@@ -59,7 +59,8 @@ acl:
     gateway: {users: ["User:gateway/*"], write: [mqtt]}
     command: {users: ["User:gateway/sender"]}
 END
-    tls=", tls: {cert: $city/gateway-gw1/gateway.pem, key: $city/gateway-gw1/gateway.key, ca: $city/authority/clients.pem}"
+    tls=", tls: {cert: $city/gateway-gw1/gateway.pem, key: $city/gateway-gw1/gateway.key,"
+    tls+=" ca: $city/authority/clients.pem}"
   fi
   cat >"$dir/edge.yaml" <<END
 name: gw1
