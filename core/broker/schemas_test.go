@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
@@ -140,5 +141,34 @@ func TestSchemasNeedAFinalizedUpgrade(t *testing.T) {
 	}
 	if list, err := registry.New(c.nodes[0].broker.Schemas()).Subjects(ctx, anybody, "", true); err != nil || list != nil {
 		t.Errorf("subjects: %v, %v", list, err)
+	}
+}
+
+// framedBatch has one record whose key and value have a schema id.
+func framedBatch(id int32) record.Batch {
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Add(time.Now().UnixMilli(), serde.Frame(id, nil), serde.Frame(id, nil), nil)
+	return b.Build(nil)
+}
+
+func proveSchemaValidation(part string) func(*proof) {
+	return func(p *proof) {
+		p.create()
+		p.send(framedBatch(99), kcode.None)
+		p.alter("confluent."+part+".schema.validation", "true")
+		p.send(framedBatch(99), kcode.InvalidRecord)
+	}
+}
+
+func proveSubjectStrategy(part string) func(*proof) {
+	return func(p *proof) {
+		v, err := registerFixed(p.c.nodes[0], "acme.R", 1)
+		if err != nil {
+			p.Fatal(err)
+		}
+		p.create("confluent." + part + ".schema.validation=true")
+		p.send(framedBatch(v.ID), kcode.InvalidRecord)
+		p.alter("confluent."+part+".subject.name.strategy", meta.RecordNameStrategy)
+		p.send(framedBatch(v.ID), kcode.None)
 	}
 }

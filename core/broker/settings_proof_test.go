@@ -21,6 +21,11 @@ import (
 
 // topicProofs show for each setting of a topic that a change of it has its effect.
 var topicProofs = map[string]func(*proof){
+	"confluent.key.schema.validation":       proveSchemaValidation("key"),
+	"confluent.value.schema.validation":     proveSchemaValidation("value"),
+	"confluent.key.subject.name.strategy":   proveSubjectStrategy("key"),
+	"confluent.value.subject.name.strategy": proveSubjectStrategy("value"),
+
 	"cleanup.policy": func(p *proof) {
 		p.create("internal.segment.bytes=1024", "cleanup.policy=compact", "min.cleanable.dirty.ratio=1", "retention.ms=1")
 		p.fill("k")

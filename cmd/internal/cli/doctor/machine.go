@@ -44,6 +44,14 @@ func nodeMachine(ctx context.Context, config conf.Core) *doctor.Machine {
 		m.Certificates = append(m.Certificates,
 			doctor.Certificate{Setting: "tls.http", Cert: h.Cert, Key: h.Key, Names: httpNames})
 	}
+	if r := config.SchemaRegistry; r.Listen != "" {
+		m.Listen = append(m.Listen, doctor.Address{Setting: "schemaRegistry.listen", Addr: r.Listen})
+		if r.TLS.Cert != "" {
+			m.Certificates = append(m.Certificates, doctor.Certificate{
+				Setting: "schemaRegistry.tls", Cert: r.TLS.Cert, Key: r.TLS.Key, Names: namesFor("", r.Listen),
+			})
+		}
+	}
 	return m
 }
 
