@@ -59,6 +59,21 @@ func (g *Group) voters() int {
 	return n
 }
 
+// promote returns the next change that gives a member its vote. A voter on the node's former data directory is removed
+// first. With both, the node would have two of four votes, and its failure would stop the group, or end it for good if
+// its disk were lost again.
+func (g *Group) promote(s meta.Server) Change {
+	for _, x := range g.Members {
+		if x.Voter && x.Server.Node == s.Node {
+			if !g.spares(x.Server) {
+				return Change{}
+			}
+			return Change{Remove, x.Server}
+		}
+	}
+	return Change{Promote, s}
+}
+
 // towards returns the next change towards the wanted voters of a shard. The order keeps the group safe: a new member copies what
 // there is before it votes; an old one goes when there is a voter more than are wanted, all of those that answer in sync; the leader
 // last, after it has handed over. One member is added at a time.
@@ -69,7 +84,7 @@ func (g *Group) Towards(want []meta.Server) Change {
 		switch {
 		case !ok || x.Voter || !g.Usable(s):
 		case x.InSync:
-			return Change{Promote, s}
+			return g.promote(s)
 		default:
 			coming = true
 		}
@@ -176,7 +191,7 @@ func (g *Group) TowardsQuorum(q *Quorum) Change {
 		case !ok && g.Usable(s):
 			return Change{Add, s}
 		case ok && !x.Voter && x.InSync && g.Usable(s) && !q.Bad(s) && good < q.Target:
-			return Change{Promote, s}
+			return g.promote(s)
 		}
 	}
 	return g.withoutBad(q)

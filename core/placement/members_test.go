@@ -131,6 +131,28 @@ func TestMetadataVotes(t *testing.T) {
 	}
 }
 
+// A node with a new data directory never has two votes, in a shard or in the metadata group.
+func TestReplacedVoterGoesBeforeItsSuccessorVotes(t *testing.T) {
+	old, successor := srv(3), meta.Server{Node: 3, Incarnation: "b"}
+	want := append(servers(1, 2), successor)
+	quorum := &Quorum{Nodes: want, Target: 3, Bad: func(meta.Server) bool { return false }}
+	waiting, behind := Member{Server: successor, InSync: true}, Member{Server: srv(2), Voter: true}
+	for _, c := range []struct {
+		members []Member
+		next    Change
+	}{
+		{append(group(1, 2), Member{Server: old, Voter: true}), Change{Add, successor}},
+		{append(group(1), behind, Member{Server: old, Voter: true}, waiting), Change{}},
+		{append(group(1, 2), Member{Server: old, Voter: true}, waiting), Change{Remove, old}},
+		{append(group(1, 2), waiting), Change{Promote, successor}},
+	} {
+		g := &Group{Members: c.members, Self: srv(1), Usable: func(s meta.Server) bool { return s != old }}
+		if shard, metadata := g.Towards(want), g.TowardsQuorum(quorum); shard != c.next || metadata != c.next {
+			t.Errorf("%+v: next is %v in a shard and %v in the metadata, want %v", c.members, shard, metadata, c.next)
+		}
+	}
+}
+
 // Whoever drains or dies, the group keeps a majority, and ends with as many good voters as it can have.
 func TestMetadataVotesComeToRest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
