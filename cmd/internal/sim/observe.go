@@ -15,6 +15,7 @@ var rarePaths = map[string]string{
 	"node liveness changed":                                                 "node fenced or unfenced",
 	"caught up after an unclean start":                                      "caught up after a power cut",
 	"closed unresponsive connections":                                       "unresponsive connections closed",
+	"removed unused shards":                                                 "unused shard removed",
 	"moved a partition":                                                     "partition moved",
 	"changed the members of a shard":                                        "shard members changed",
 	"removed a node from the cluster":                                       "node removed",
