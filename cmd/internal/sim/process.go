@@ -17,7 +17,7 @@ const (
 	trapDepth = 24
 )
 
-// process is one run of a program. The runtime calls step whenever one of its goroutines wakes up or locks a mutex.
+// process is one run of a program. The runtime calls step when one of its goroutines wakes up, selects or locks.
 type process struct {
 	goroutines
 	w *world

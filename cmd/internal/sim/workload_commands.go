@@ -206,8 +206,7 @@ func (c *commands) check(all map[string]*issued) {
 			c.w.failf("command", "%s was sent, but is not in the topic", t.id)
 			continue
 		}
-		// The gateway goes by the clock of one node, which may be behind by the skew.
-		if late := t.at.Sub(command.Expires); late > c.w.settings.clockSkew {
+		if late := t.at.Sub(command.Expires); late > 0 {
 			c.w.failf("command", "%s was sent %v after its expiry", t.id, late)
 		}
 		if command.offset < last[command.Device] {
