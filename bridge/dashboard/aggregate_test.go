@@ -46,4 +46,13 @@ func TestAggregatesAndFaults(t *testing.T) {
 	if now++; !current().Silent {
 		t.Error("the device is not silent after five of its periods and the interval")
 	}
+	m.addFaults([]payload.Reading{{Zone: "north", Device: "meter", Measure: "power", Quality: "bad", Time: now}}, now)
+	for _, quality := range []string{"bad", ""} { // the window in which the device failed, and the next one
+		now += minute
+		r.Time = now - minute - 5000
+		m.add(&message{readings: []payload.Reading{r}, Arrival: history.Arrival{Time: now}})
+		if got := current().Quality; got != quality {
+			t.Errorf("the quality is %q, want %q", got, quality)
+		}
+	}
 }

@@ -76,7 +76,8 @@ type series struct {
 	sender   string // who it is charged to
 	quality  string
 	window   *payload.Window // if the value is the mean of a window
-	topic    string // with labels, decides which rules apply
+	failed   int64           // the time of the last reading without a value
+	topic    string          // with labels, decides which rules apply
 	labels   []payload.Label
 	position *payload.Position
 	zone     *zoneMeasure // nil without a zone or a number
@@ -164,7 +165,7 @@ func (m *model) addFaults(faults []payload.Reading, arrival int64) {
 	defer m.mu.Unlock()
 	for i := range faults {
 		if s := m.series[reading.SourceOf(&faults[i])]; s != nil && arrival >= s.Received {
-			s.quality = faults[i].Quality
+			s.quality, s.failed = faults[i].Quality, faults[i].Time
 		}
 	}
 }
@@ -179,6 +180,9 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	current := s.Update(r, in.Arrival)
 	if current {
 		s.quality, s.topic, s.window = r.Quality, d.message.Topic, r.Window
+		if r.Window != nil && r.Time <= s.failed && s.failed <= in.Time { // it closed after the device had failed
+			s.quality = payload.QualityBad
+		}
 		if !slices.Equal(s.labels, r.Labels) {
 			s.labels = slices.Clone(r.Labels)
 		}

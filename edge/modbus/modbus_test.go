@@ -404,7 +404,13 @@ func TestWrites(t *testing.T) {
 		{"on", `{"setpoint":null}`, "", "refused: the payload must be"},
 		{"on", `{"setpoint":1} x`, "", "refused: the payload must be"},
 	} {
-		outcome, request := fmt.Sprint(r.write(c.device, c.body)), ""
+		err := r.write(c.device, c.body)
+		outcome, request := fmt.Sprint(err), ""
+		if errors.Is(err, command.ErrRefused) {
+			outcome = "refused: " + outcome
+		} else if errors.Is(err, command.ErrNoAnswer) {
+			outcome = "no answer: " + outcome
+		}
 		for len(writes) > 0 {
 			request += <-writes
 		}

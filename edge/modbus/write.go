@@ -27,7 +27,7 @@ func (p *poller) command(ctx context.Context, u *polled, body []byte) (response 
 	}()
 	request, err := u.writeRequest(body)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", command.ErrRefused, err)
+		return nil, withState(err, command.ErrRefused)
 	}
 	done := make(chan error, 1)
 	select {
@@ -38,8 +38,11 @@ func (p *poller) command(ctx context.Context, u *polled, body []byte) (response 
 	}
 }
 
-var errTooLate = fmt.Errorf("%w: the command expired or the gateway stopped before the line was free",
+var errTooLate = withState(errors.New("the command expired or the gateway stopped before the line was free"),
 	command.ErrRefused)
+
+// withState wraps the error that selects a command's state, and keeps its text out of the reason.
+func withState(reason, state error) error { return fmt.Errorf("%w%.0w", reason, state) }
 
 // write runs on the goroutine of the line.
 func (p *poller) write(ctx context.Context, u *polled, request []byte) error {
@@ -56,7 +59,7 @@ func (p *poller) write(ctx context.Context, u *polled, request []byte) error {
 	case rejected && !errors.Is(err, noTarget) && !errors.Is(err, acknowledged):
 		return err
 	}
-	return fmt.Errorf("%w: %w; the unit may have applied the write", command.ErrNoAnswer, err)
+	return withState(fmt.Errorf("%w; the unit may have applied the write", err), command.ErrNoAnswer)
 }
 
 // writeRequest returns the request for a command's payload.

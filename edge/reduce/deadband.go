@@ -37,7 +37,7 @@ func (r *Reducer) omit(settings *ingest.DeadBand, reading *payload.Reading, m *b
 			counts.Omitted++
 			return true
 		}
-		r.removeBand(series, b)
+		r.removeBand(series)
 		if late { // or a clock was set back. Either way the next reading is stored too, and becomes the reference.
 			counts.Late++
 			return false
@@ -82,9 +82,11 @@ func number(v payload.Value) (float64, bool) {
 	return f, ok && v.Kind() != payload.Boolean
 }
 
-func (r *Reducer) removeBand(series string, b *band) {
-	delete(r.bands, series)
-	r.bandBytes -= b.bytes
+func (r *Reducer) removeBand(series string) {
+	if b := r.bands[series]; b != nil {
+		delete(r.bands, series)
+		r.bandBytes -= b.bytes
+	}
 }
 
 // sweepBands forgets the series whose heartbeat is due. Their next reading would be stored anyway.
@@ -94,7 +96,7 @@ func (r *Reducer) sweepBands() {
 	now := time.Now()
 	for series, b := range r.bands {
 		if !now.Before(b.due) {
-			r.removeBand(series, b)
+			r.removeBand(series)
 		}
 	}
 }

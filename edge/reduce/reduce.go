@@ -104,6 +104,9 @@ func (r *Reducer) Reduce(
 	counts.Readings++
 	switch kind := reading.Value.Kind(); {
 	case rule.Window > 0 && (kind == payload.Number || kind == payload.Integer):
+		if rule.DeadBand != nil { // a failed poll after this number is a change, even if it equals an earlier one
+			r.removeBand(seriesOf(reading, m))
+		}
 		return !r.aggregate(rule, reading, m, arrival, counts, notes)
 	case rule.DeadBand != nil:
 		return !r.omit(rule.DeadBand, reading, m, counts)

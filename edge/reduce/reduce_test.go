@@ -296,6 +296,18 @@ func TestLateReadingGivesASecondAggregate(t *testing.T) {
 	})
 }
 
+func TestFailedPollAfterANumberIsAChange(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := start(t, vfs.NewMem(), ingest.Rule{Window: time.Minute, DeadBand: &ingest.DeadBand{}})
+		fault, number := payload.Reading{Quality: payload.QualityBad}, payload.Reading{Value: payload.Int(1)}
+		for _, one := range []payload.Reading{fault, fault, number, fault} {
+			one.Device, one.Measure, one.Time = "meter", "power", noon.UnixMilli()
+			must(t, r.door.PutReadings(&ingest.Input{Topic: "modbus/meter", Time: noon}, []payload.Reading{one}))
+		}
+		r.expectCounts(Counts{Readings: 4, Omitted: 1, Aggregated: 1})
+	})
+}
+
 func TestLimitsStoreReadingsUnreduced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := start(t, vfs.NewMem(), ingest.Rule{Window: time.Minute, DeadBand: &ingest.DeadBand{}})
