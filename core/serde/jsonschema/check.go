@@ -223,8 +223,8 @@ func implies(w *node, keyword string, limit *big.Rat) bool {
 		}
 	}
 	switch {
-	case own == nil:
-		return false
+	case own == nil: // a count is never below 0
+		return !isNumeric(w.kind) && isMinimum(keyword) && limit.Sign() == 0
 	case keyword == "multipleOf":
 		return new(big.Rat).Quo(own, limit).IsInt()
 	case isMinimum(keyword):

@@ -332,8 +332,8 @@ func (k keywords) array(n *node) {
 	items, _ := k.Get("items")
 	if _, isTuple := items.([]any); isTuple {
 		n.prefix, n.rest = k.list("items"), k.one("additionalItems")
-	} else if n.rest = k.one("items"); k.scope.draft >= 2020 {
-		n.prefix = k.list("prefixItems")
+	} else { // also in draft 7, which applies to the schemas that generators write without $schema
+		n.prefix, n.rest = k.list("prefixItems"), k.one("items")
 	}
 	n.contains = k.one("contains")
 	n.unique, _ = get[bool](k, "uniqueItems", "a boolean")
