@@ -1,6 +1,6 @@
 // Package registry is the schema registry's client for the bridge, connectors and the commands that decode records.
 //
-// It tells a registry that lacks a schema from one that cannot answer, so that consumers wait for the latter.
+// It tells a registry that lacks a schema from one that cannot respond, so that consumers wait for the latter.
 package registry
 
 import (
@@ -28,13 +28,13 @@ const (
 // Client implements framed.Source. It is safe for concurrent use.
 type Client struct {
 	servers []*sr.Client
-	current atomic.Int32 // the server that answered last
+	current atomic.Int32 // the server that responded last
 }
 
-// New returns a client that asks the servers in turn until one answers.
+// New returns a client that asks the servers in turn until one responds.
 func New(servers ...*sr.Client) *Client { return &Client{servers: servers} }
 
-// call repeats a request on the next server unless the answer was a success or a client error.
+// call repeats a request on the next server unless the response was a success or a client error.
 func (c *Client) call(ctx context.Context, request func(*sr.Client) error) (err error) {
 	first := int(c.current.Load())
 	for i := range c.servers {
@@ -59,25 +59,25 @@ func explain(err error) error {
 	case !ok:
 		return err
 	case rejected.ErrorCode == codeDenied:
-		return health.Deny(answerError{rejected, framed.ErrDenied})
+		return health.Deny(responseError{rejected, framed.ErrDenied})
 	case rejected.ErrorCode >= codeSubjectMissing && rejected.ErrorCode <= codeSchemaMissing:
-		return answerError{rejected, framed.ErrNotFound}
+		return responseError{rejected, framed.ErrNotFound}
 	case rejected.StatusCode == http.StatusUnauthorized:
 		return health.Deny(fmt.Errorf("%s: %w: check the user and password", rejected.URL, ErrUnauthenticated))
 	}
 	return fmt.Errorf("%s: HTTP status %d: %.1000s", rejected.URL, rejected.StatusCode, strings.TrimSpace(err.Error()))
 }
 
-// answerError has the registry's message, and its meaning for a decoder.
-type answerError struct {
+// responseError has the registry's message, and its meaning for a decoder.
+type responseError struct {
 	error
 	meaning error
 }
 
-// definitionOf converts the answer to a fetch.
+// definitionOf converts the response to a fetch.
 func definitionOf(s sr.Schema, err error) (serde.Definition, error) {
-	if answer, ok := errors.AsType[answerError](err); ok {
-		return serde.Definition{}, answer.meaning
+	if response, ok := errors.AsType[responseError](err); ok {
+		return serde.Definition{}, response.meaning
 	} else if err == nil && s.Schema == "" {
 		err = errors.New("the response has no schema: check that the URL is that of a schema registry")
 	}
@@ -132,7 +132,7 @@ func (c *Client) Register(ctx context.Context, subject string, d serde.Definitio
 	var found sr.SubjectSchema
 	err := c.call(ctx, func(server *sr.Client) (err error) {
 		found, err = server.LookupSchema(ctx, subject, s)
-		if _, answered := errors.AsType[*sr.ResponseError](err); answered {
+		if _, responded := errors.AsType[*sr.ResponseError](err); responded {
 			found.ID, err = server.RegisterSchema(ctx, subject, s, -1, -1)
 		}
 		return err
