@@ -106,6 +106,15 @@ func (c *client) close() {
 	}
 }
 
+// abort closes the link and discards what it has not delivered. After an ordinary close the kernel keeps
+// retransmitting, and a write could reach the unit after its command has expired, or after a newer write.
+func (c *client) abort() {
+	if conn, ok := c.link.(*net.TCPConn); ok {
+		_ = conn.SetLinger(0) // it fails only if the connection is closed already
+	}
+	c.close()
+}
+
 // read returns the data of count registers or bits.
 func (c *client) read(ctx context.Context, unit byte, t table, address, count int) ([]byte, error) {
 	size := 2 * count
@@ -164,14 +173,14 @@ func (c *client) exchange(
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		err = errTimeout
 	case !errors.Is(err, errGarbled) && !errors.Is(err, errNotTCP):
-		c.close()
+		c.abort()
 		return nil, true, errClosed
 	}
 	if c.endpoint.rtu {
 		c.quietUntil, c.lateUntil[unit] = time.Now().Add(c.timeout), time.Now().Add(lateTimeouts*c.timeout)
 	}
 	if !c.endpoint.serial {
-		c.close() // a device that has restarted may never reset the connection
+		c.abort() // a device that has restarted may never reset the connection
 	}
 	return nil, true, err
 }

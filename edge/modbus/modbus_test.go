@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -233,6 +234,24 @@ func TestRTUUnitIsLeftAloneAfterATimeout(t *testing.T) {
 		if must(t, c.prepare(t.Context(), byte(unit))); time.Since(began) < least {
 			t.Errorf("unit %d may get a request after %v", unit, time.Since(began))
 		}
+	}
+}
+
+func TestWriteThatTimesOutIsNotRetransmitted(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer func() { _ = l.Close() }()
+	c := newClient(&Line{URL: "tcp://" + l.Addr().String(), Timeout: time.Minute})
+	must(t, c.open(t.Context()))
+	conn, err := l.Accept()
+	must(t, err)
+	defer func() { _ = conn.Close() }()
+	c.timeout = 10 * time.Millisecond
+	_, err = c.write(t.Context(), 1, requestOf(writeRegister, 0, 1))
+	equal(t, err.Error(), errTimeout.Error())
+	if _, err := io.ReadAll(conn); !errors.Is(err, syscall.ECONNRESET) {
+		t.Fatalf("the connection was not reset: %v", err)
 	}
 }
 

@@ -41,8 +41,8 @@ function tile(m, view) {
   box.append(element("span", "", kindName(m.measure)), element("strong", "", valueText(asReading(m))), age(m.measured));
   if (m.window) {
     const { ms, count, min, max } = m.window;
-    box.append(element("span", "", word("windowMean", { n: whole(count), d: duration(ms), min: valueText({ v: min }),
-      max: valueText({ v: max }) })));
+    box.append(element("span", "", word("windowMean", { n: whole(count), d: duration(ms),
+      min: valueText({ ...asReading(m), v: min }), max: valueText({ ...asReading(m), v: max }) })));
   }
   if (m.quality && m.quality !== "good") box.append(element("span", "failed", m.quality));
   return box;
