@@ -281,7 +281,8 @@ func TestFrenchReasons(t *testing.T) {
 	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrShareUsed)
 	for _, pattern := range []string{
 		"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go",
-		"bridge/dashboard/model.go",
+		"bridge/dashboard/model.go", "core/devicemsg/*.go", "edge/presence/*.go", "edge/command/*.go",
+		"edge/mqtt/commands.go",
 	} {
 		names, _ := fs.Glob(os.DirFS("../.."), pattern) // the patterns are valid
 		for _, name := range names {

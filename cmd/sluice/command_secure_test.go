@@ -61,7 +61,7 @@ func (s *site) startStreetLight() (stop func()) {
 func (s *site) sendFromDashboard() {
 	const password, api = "a long password", "https://127.0.0.1:8090/api/v1/"
 	for _, user := range []string{"command/alice", "bob", "carol"} {
-		ok(s.T, password+"\n", s.as(adminCertificate, "user add "+user+" --password-stdin")...)
+		ok(s.T, password+"\n", s.as(adminCertificate, "user add "+user+" --password-file -")...)
 		ok(s.T, "", s.as(adminCertificate, "acl add "+user+" --allow read --topic mqtt")...)
 	}
 	for _, topic := range []string{"sluice.presence", "sluice.command-states", "sluice.commands.depot"} {

@@ -50,6 +50,7 @@ func TestInitAgain(t *testing.T) {
 		"--revoke authority":       "must be a directory with certificates",
 		"--revoke ../city":         "must be a directory with certificates",
 		"":                         "nothing to do",
+		"--senders a/b":            "--senders",
 		"--gateways admin":         "reserved for another principal",
 		"--gateways Anonymous=h":   "reserved for another principal",
 		"--gateways a.b,a_b":       "too similar",

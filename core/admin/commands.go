@@ -22,6 +22,10 @@ import (
 // A wait polls often at first, because an online device responds within milliseconds.
 const commandPollMin, commandPollMax = 20 * time.Millisecond, time.Second
 
+// reportGrace is how long a wait outlasts the expiry, for the report of a gateway that collected the command just
+// before.
+const reportGrace = 2 * time.Second
+
 // NewCommand is a command to send. Apart from Gateway, it has the fields of a command's record.
 type NewCommand struct {
 	Device  string `json:"device"`
@@ -108,7 +112,7 @@ func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (
 	f.Command = f.log.describe(&commandEntry{command: parsed, gateway: n.Gateway, sent: now}, now)
 	if f.log.Refresh(ctx, c) == nil && f.entry() != nil {
 		f.behind = f.entry().sent.Sub(now)
-		f.update()
+		f.update(0)
 	}
 	return f, nil
 }
@@ -181,8 +185,14 @@ func (c *Client) writeCommand(ctx context.Context, gateway, device string, value
 	}
 }
 
+// IsDenied reports whether a client lacks permission for a topic. One that may write to no topic at all is already
+// denied a producer id, with an error about the cluster.
+func IsDenied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
+}
+
 func withPermissionHint(err error) error {
-	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if IsDenied(err) {
 		return hint.With(err, "commands require the role command, or the ACLs in docs/commands-send.md")
 	}
 	return err
@@ -210,7 +220,7 @@ func (c *Client) FindCommand(ctx context.Context, id, gateway string) (*Followed
 	case 1:
 		l.query.Gateway = found[0].gateway
 		f := &FollowedCommand{client: c, log: l}
-		f.update()
+		f.update(0)
 		return f, nil
 	default:
 		return nil, ConflictError(fmt.Sprintf("%d gateways have a command with the id %s, such as %s: name one of them",
@@ -223,8 +233,8 @@ func (f *FollowedCommand) entry() *commandEntry {
 	return f.log.find(f.log.query.Gateway, f.log.query.ID)
 }
 
-func (f *FollowedCommand) update() {
-	now := time.Now().Add(f.behind)
+func (f *FollowedCommand) update(grace time.Duration) {
+	now := time.Now().Add(f.behind - grace)
 	if e := f.entry(); e != nil {
 		f.Command = f.log.describe(e, now)
 	} else if !f.Final && now.After(f.Expires) {
@@ -245,7 +255,7 @@ func (f *FollowedCommand) Wait(ctx context.Context, changed func(Command)) (err 
 			return withPermissionHint(err)
 		}
 		if was := f.State; err == nil {
-			if f.update(); f.State != was && changed != nil {
+			if f.update(reportGrace); f.State != was && changed != nil {
 				changed(f.Command)
 			}
 		}

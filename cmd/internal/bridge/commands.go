@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -116,7 +115,7 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 		}
 	})
 	p := out.Presence
-	if err != nil && !isDenied(err) {
+	if err != nil && !admin.IsDenied(err) {
 		return nil, err
 	} else if p == nil || !p.Commands {
 		return out, nil
@@ -249,7 +248,7 @@ func (c *commands) checkSender(ctx context.Context, r *dashboard.Request) error 
 }
 
 func withStatus(err error) error {
-	out := dashboard.StatusError{Status: http.StatusServiceUnavailable, Message: strings.TrimSpace(err.Error())}
+	out := dashboard.StatusError{Status: http.StatusServiceUnavailable, Message: err.Error()}
 	switch {
 	case errors.As(err, new(admin.InvalidError)):
 		out.Status = http.StatusBadRequest
@@ -257,7 +256,7 @@ func withStatus(err error) error {
 		out.Status = http.StatusNotFound
 	case errors.As(err, new(admin.ConflictError)):
 		out.Status = http.StatusConflict
-	case isDenied(err):
+	case admin.IsDenied(err):
 		out.Status = http.StatusForbidden
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		out.Status = http.StatusUnauthorized

@@ -3,12 +3,9 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sluice/bridge/dashboard"
 	"sluice/core/admin"
@@ -43,7 +40,7 @@ func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(
 	}
 	if !time.Now().Before(s.due) {
 		s.err = s.log.Refresh(ctx, client)
-		if s.due = time.Now().Add(refreshInterval); isDenied(s.err) {
+		if s.due = time.Now().Add(refreshInterval); admin.IsDenied(s.err) {
 			s.due = time.Now().Add(deniedInterval)
 		}
 	}
@@ -52,8 +49,6 @@ func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(
 	}
 	return s.err
 }
-
-func isDenied(err error) bool { return errors.Is(err, kerr.TopicAuthorizationFailed) }
 
 // presenceOf returns the presence of the connection that carries a device. A gateway names connections either by user
 // or by client id.
@@ -104,7 +99,7 @@ func (c *commands) listPresence(ctx context.Context, r *dashboard.Request) (any,
 			}
 		}
 	})
-	if out.Denied = isDenied(err); err != nil && !out.Denied {
+	if out.Denied = admin.IsDenied(err); err != nil && !out.Denied {
 		return nil, err
 	}
 	c.linkReadings(out.Devices)
