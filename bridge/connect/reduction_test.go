@@ -19,7 +19,8 @@ func TestRowsOfAggregatesAndFailedPolls(t *testing.T) {
 		want    string
 	}{
 		{mean, []string{"window_count", "window_min", "window_max", "window_sum"}, `["2" "3" "-1" "4" "6"]`},
-		{fault, []string{"quality"}, `["" "bad"]`},
+		{fault, []string{"text", "quality"}, `["" "" "bad"]`},
+		{fault, []string{"quality"}, "[]"}, // value is NOT NULL
 		{fault, nil, "[]"},
 	} {
 		c.reading.Device, c.reading.Measure = "meter", "power"

@@ -3,15 +3,14 @@ package stream
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/position"
+	"sluice/bridge/topics"
 	"sluice/core/systopic"
 )
 
@@ -27,16 +26,8 @@ var statePartitions = uint32(systopic.Standard(StateTopic).Partitions)
 // EnsureTopics makes the topics of the alerts where they are missing.
 func EnsureTopics(ctx context.Context, admin *kadm.Client) error {
 	for _, topic := range []string{AlertTopic, StateTopic} {
-		standard, configs := systopic.Standard(topic), map[string]*string{}
-		for name, value := range standard.Configs {
-			configs[name] = &value
-		}
-		resp, err := admin.CreateTopic(ctx, standard.Partitions, -1, configs, topic)
-		if err == nil {
-			err = resp.Err
-		}
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("create topic %s: %w", topic, err)
+		if err := topics.Create(ctx, admin, topic); err != nil {
+			return err
 		}
 	}
 	return nil

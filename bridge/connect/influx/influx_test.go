@@ -192,6 +192,21 @@ func TestLimitsOfVictoriaMetrics(t *testing.T) {
 	}
 }
 
+func TestUnavailableMetrics(t *testing.T) {
+	for status, want := range map[int]string{403: "written", 404: "written", 503: "retried"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+		}))
+		s, err := New(Options{URL: server.URL, Database: "d"})
+		if err == nil {
+			err = s.Open(t.Context())
+		}
+		if server.Close(); outcome(err) != want {
+			t.Errorf("status %d gives %v", status, err)
+		}
+	}
+}
+
 func TestRecordLargerThanARequest(t *testing.T) {
 	const readings = 30_000
 	lines := make(chan int, 10)

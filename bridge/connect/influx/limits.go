@@ -69,10 +69,13 @@ func parseRetention(metrics []byte) time.Duration {
 // discover finds the limits of the server. VictoriaMetrics also accepts the settings for InfluxDB, so they do not show
 // which server it is.
 func (s *Sink) discover(ctx context.Context) (limits, error) {
-	l := limits{retention: s.o.Retention, victoria: s.o.Database+s.o.Bucket == ""}
+	l := limits{retention: s.o.Retention, victoria: s.limits.victoria || s.o.Database+s.o.Bucket == ""}
 	resp, body, err := s.request(ctx, http.MethodGet, s.server.JoinPath("metrics").String(), nil, metricsBytesMax)
 	if err != nil {
 		return l, err
+	}
+	if resp.StatusCode >= http.StatusInternalServerError || resp.StatusCode == http.StatusTooManyRequests {
+		return l, fmt.Errorf("read /metrics: %w", failure(resp, body)) // it must not pass for a server without limits
 	}
 	if retention := parseRetention(body); retention > 0 {
 		if l.victoria = true; l.retention == 0 || retention < l.retention {
@@ -80,7 +83,7 @@ func (s *Sink) discover(ctx context.Context) (limits, error) {
 		}
 	}
 	if l.victoria && l.retention == 0 {
-		if resp.StatusCode >= http.StatusInternalServerError || isDenial(resp) {
+		if isDenial(resp) {
 			return l, fmt.Errorf("read the retention period from /metrics (or set retention): %w", failure(resp, body))
 		}
 		return l, errors.New("the server does not report a retention period in /metrics: " +
