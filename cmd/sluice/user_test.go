@@ -17,6 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/node"
 	"sluice/core/admin"
 )
@@ -143,7 +144,7 @@ func TestSecurityWarnings(t *testing.T) {
 			"nobody can authenticate on the HTTP port"},
 		fmt.Sprintf(twoCAs+`http: ""`, dir, other): nil,
 	} {
-		c := conf.DefaultCore()
+		c := coreconf.DefaultCore()
 		if err := conf.Parse("core.yaml", []byte(text), &c); err != nil {
 			t.Fatal(err)
 		}
@@ -222,7 +223,7 @@ func TestSuperUsersThatMatchNobody(t *testing.T) {
 	for _, principal := range []string{"user:admin", "User: admin", "User:a;User:b"} {
 		text := fmt.Sprintf("acl: {superUsers: [%q]}", principal)
 		fails(t, 2, "config check --kind core "+write(t, text), "acl.superUsers[0]", "matches no user")
-		c := conf.DefaultCore()
+		c := coreconf.DefaultCore()
 		if err := conf.Parse("core.yaml", []byte(text), &c); err != nil {
 			t.Fatalf("a node must still start with %s: %v", principal, err)
 		}

@@ -2,7 +2,7 @@
 // Sizes and durations may have units (20GB, 7d), and a single value may stand for a list. It also prints
 // configurations, with their secrets redacted.
 //
-// A file describes one process: a core node ([Core]), or any other type with YAML tags and a Validate method.
+// A file describes one process: any type with YAML tags and a Validate method.
 package conf
 
 import (

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 )
@@ -14,4 +15,24 @@ func (l Log) Logger(w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
+}
+
+// Log says how a process writes its log.
+type Log struct {
+	Level  string `yaml:"level"`  // debug, info, warn, error
+	Format string `yaml:"format"` // text, json
+}
+
+// DefaultLog is what every process of the house does.
+func DefaultLog() Log { return Log{Level: "info", Format: "text"} }
+
+// Validate names the field and the value that are wrong.
+func (l Log) Validate() error {
+	if _, ok := levels[l.Level]; !ok {
+		return fmt.Errorf("log.level: %q: must be debug, info, warn or error", l.Level)
+	}
+	if l.Format != "text" && l.Format != "json" {
+		return fmt.Errorf("log.format: %q: must be text or json", l.Format)
+	}
+	return nil
 }

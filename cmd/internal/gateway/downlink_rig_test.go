@@ -13,7 +13,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/node"
 	"sluice/core/devicemsg"
@@ -33,7 +33,7 @@ type commandCore struct {
 
 // startNode starts a real node, because kfake ignores message.timestamp.type.
 func startNode(t *testing.T) (broker string) {
-	config := conf.DefaultCore()
+	config := coreconf.DefaultCore()
 	config.Data, config.Kafka, config.Node, config.HTTP = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", ""
 	config.FoundAfter, config.Topics.OffsetsPartitions = 0, 1
 	ctx, cancel := context.WithCancel(context.Background())

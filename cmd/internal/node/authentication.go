@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/acl"
 	"sluice/core/auth/principal"
 	"sluice/core/broker"
@@ -20,13 +20,13 @@ const (
 )
 
 var clientAuthTypes = map[string]tls.ClientAuthType{
-	conf.ClientAuthRequired: tls.RequireAndVerifyClientCert, conf.ClientAuthRequested: tls.VerifyClientCertIfGiven,
-	conf.ClientAuthNone: tls.NoClientCert,
+	coreconf.ClientAuthRequired: tls.RequireAndVerifyClientCert, coreconf.ClientAuthRequested: tls.VerifyClientCertIfGiven,
+	coreconf.ClientAuthNone: tls.NoClientCert,
 }
 
 // authenticates reports whether clients of a listener can have an identity.
-func authenticates(l conf.Listener) bool {
-	return len(l.LoginMechanisms()) > 0 || l.CertificateOfClients() != conf.ClientAuthNone
+func authenticates(l coreconf.Listener) bool {
+	return len(l.LoginMechanisms()) > 0 || l.CertificateOfClients() != coreconf.ClientAuthNone
 }
 
 // configureTLS sets up the listener's certificate, if it has one, and the mapping of client certificates to principals.

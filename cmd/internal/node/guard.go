@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/admin"
 	"sluice/core/auth"
 	"sluice/core/auth/principal"
@@ -41,10 +41,10 @@ func (n *instance) guard(authenticator *auth.Authenticator) *rest.Guard {
 func (n *instance) needsLogin() bool { return alwaysNeedsLogin(&n.config) || n.broker.NeedsLogin() }
 
 // alwaysNeedsLogin reports whether the HTTP port requires authentication even without users and ACLs.
-func alwaysNeedsLogin(c *conf.Core) bool { return c.TLS.HTTP.CA != "" || !hasOpenListener(c) }
+func alwaysNeedsLogin(c *coreconf.Core) bool { return c.TLS.HTTP.CA != "" || !hasOpenListener(c) }
 
-func hasOpenListener(c *conf.Core) bool {
-	return slices.ContainsFunc(c.AllListeners(), func(l conf.Listener) bool { return l.Open() })
+func hasOpenListener(c *coreconf.Core) bool {
+	return slices.ContainsFunc(c.AllListeners(), func(l coreconf.Listener) bool { return l.Open() })
 }
 
 // offers reports whether the listener has a SASL mechanism for tokens (bearer) or for passwords.

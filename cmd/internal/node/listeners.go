@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/kafka"
 	"sluice/core/meta"
 	"sluice/core/tlsfile"
@@ -19,7 +19,7 @@ import (
 // clientListener is an open listener for Kafka clients.
 type clientListener struct {
 	kafka.Listener
-	config      conf.Listener
+	config      coreconf.Listener
 	certificate *tlsfile.Source // nil without TLS
 	advertised  string          // host:port
 }

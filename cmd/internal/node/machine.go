@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/machine"
 	"sluice/core/replica"
 	"sluice/core/vfs"
@@ -50,6 +50,6 @@ func (m Machine) now() time.Time {
 }
 
 // Run opens a node, calls ready once it serves clients, and stops it when ctx is done.
-func Run(ctx context.Context, config conf.Core, logger *slog.Logger, ready func(Addresses)) error {
+func Run(ctx context.Context, config coreconf.Core, logger *slog.Logger, ready func(Addresses)) error {
 	return Machine{}.Run(ctx, config, logger, ready)
 }

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"os"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/proc"
 	"sluice/core/broker"
 	"sluice/core/controller"
@@ -44,7 +44,7 @@ func (a Addresses) String() string {
 // instance holds the parts of a node.
 type instance struct {
 	machine      Machine
-	config       conf.Core
+	config       coreconf.Core
 	logger       *slog.Logger
 	openSegments int // limit
 
@@ -59,7 +59,7 @@ type instance struct {
 }
 
 // Run is like the function [Run], on this machine.
-func (m Machine) Run(ctx context.Context, config conf.Core, logger *slog.Logger, ready func(Addresses)) error {
+func (m Machine) Run(ctx context.Context, config coreconf.Core, logger *slog.Logger, ready func(Addresses)) error {
 	remove, err := proc.WritePIDFile(config.PIDFile, logger)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"sluice/cmd/internal/buildinfo"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/jwt"
 	"sluice/core/auth"
@@ -163,7 +164,7 @@ func (n *instance) openHTTP(authenticator *auth.Authenticator) error {
 
 // openCertificate returns nil if c is not set. The node reports the certificate's expiry, and checks peers for
 // revocation.
-func (n *instance) openCertificate(use string, c conf.Certificate) (*tlsfile.Source, error) {
+func (n *instance) openCertificate(use string, c coreconf.Certificate) (*tlsfile.Source, error) {
 	if c.Cert == "" {
 		return nil, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/auth"
 	"sluice/core/rest"
 	"sluice/core/rest/confluent"
@@ -49,7 +50,7 @@ func (n *instance) openSchemaRegistry(authenticator *auth.Authenticator) error {
 	return nil
 }
 
-func schemaRegistryWarnings(c *conf.Core) (out []string) {
+func schemaRegistryWarnings(c *coreconf.Core) (out []string) {
 	listen, certificate := c.SchemaRegistry.Listen, c.RegistryTLS()
 	if listen == "" {
 		return nil

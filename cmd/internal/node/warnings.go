@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/tlsfile"
 )
 
 // SecurityWarnings returns the weaknesses of a configuration, each in the form "problem: fix".
-func SecurityWarnings(c *conf.Core) (out []string) {
+func SecurityWarnings(c *coreconf.Core) (out []string) {
 	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	for _, err := range c.ACL.Lint() {
 		warn("%v", err)
@@ -21,7 +22,7 @@ func SecurityWarnings(c *conf.Core) (out []string) {
 		if l.Protocol() == "SASL_PLAINTEXT" && !conf.IsLoopback(l.Listen) {
 			warn("listener %s at %s is not encrypted: give it a TLS certificate", l.Name, l.Listen)
 		}
-		if c.TLS.Node.CA != "" && l.CertificateOfClients() != conf.ClientAuthNone &&
+		if c.TLS.Node.CA != "" && l.CertificateOfClients() != coreconf.ClientAuthNone &&
 			tlsfile.Shared(c.TLS.Node.CA, l.TLS.CA) {
 			warn("a client certificate of listener %s is also valid on the node port: use a separate CA for tls.node", l.Name)
 		}
@@ -53,6 +54,6 @@ func SecurityWarnings(c *conf.Core) (out []string) {
 	return out
 }
 
-func acceptsWithoutCertificate(l conf.Listener) bool {
-	return l.CertificateOfClients() != conf.ClientAuthRequired
+func acceptsWithoutCertificate(l coreconf.Listener) bool {
+	return l.CertificateOfClients() != coreconf.ClientAuthRequired
 }

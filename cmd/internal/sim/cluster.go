@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/node"
 	"sluice/core/meta"
 	"sluice/core/replica"
@@ -32,8 +32,8 @@ func (w *world) addNode() *machine {
 	return m
 }
 
-func (w *world) nodeConfig(m *machine) conf.Core {
-	s, c := &w.settings, conf.DefaultCore()
+func (w *world) nodeConfig(m *machine) coreconf.Core {
+	s, c := &w.settings, coreconf.DefaultCore()
 	c.ID, c.Data, c.Replace, c.Rack = int32(m.id), dataDir, m.replacing, fmt.Sprint("rack", m.id)
 	c.Kafka, c.Node, c.HTTP = address(m.host, kafkaPort), address(m.host, nodePort), address(m.host, httpPort)
 	if len(w.nodes) > 1 {
@@ -42,7 +42,7 @@ func (w *world) nodeConfig(m *machine) conf.Core {
 	c.Limits.Connections = 10_000 // the default depends on the real machine
 	c.Topics.OffsetsPartitions = s.internalPartitions
 	c.Scrub.Interval = 20 * time.Second
-	c.Properties = conf.Properties{
+	c.Properties = coreconf.Properties{
 		"group.initial.rebalance.delay.ms":         "100",
 		"group.consumer.min.session.timeout.ms":    "6000",
 		"group.consumer.session.timeout.ms":        "6000",
@@ -56,7 +56,7 @@ func (w *world) nodeConfig(m *machine) conf.Core {
 		"group.share.record.lock.duration.ms":      "5000",
 	}
 	for _, l := range w.workloads {
-		if l, ok := l.(interface{ configureNode(*conf.Core, string) }); ok {
+		if l, ok := l.(interface{ configureNode(*coreconf.Core, string) }); ok {
 			l.configureNode(&c, m.host.IP())
 		}
 	}

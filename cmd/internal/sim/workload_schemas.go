@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/core/wait"
 )
 
@@ -43,7 +43,9 @@ func newSchemas(w *world) workload {
 	return &schemas{w: w, texts: map[int]string{}, ids: map[string]int{}}
 }
 
-func (s *schemas) configureNode(c *conf.Core, ip string) { c.SchemaRegistry.Listen = ip + registryPort }
+func (s *schemas) configureNode(c *coreconf.Core, ip string) {
+	c.SchemaRegistry.Listen = ip + registryPort
+}
 
 func (s *schemas) setup(context.Context) error {
 	for i := range schemaClients {

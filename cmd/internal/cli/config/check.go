@@ -10,6 +10,7 @@ import (
 	"sluice/cmd/internal/bridge"
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/gateway"
 	"sluice/core/hint"
 	"sluice/core/payload/decode"
@@ -71,7 +72,7 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 	switch config := config.(type) {
 	case *gateway.Config:
 		err = errors.Join(config.Lint()...)
-	case *conf.Core:
+	case *coreconf.Core:
 		err = errors.Join(config.ACL.Lint()...)
 	case *bridge.AlertRules:
 		err = stream.LintRules(config.Rules)

@@ -15,11 +15,12 @@ import (
 	"sluice/cmd/internal/cli/edge"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/connectors"
+	"sluice/cmd/internal/coreconf"
 )
 
 // FileKinds returns the defaults of each kind of configuration file.
 var FileKinds = map[string]func() conf.Validator{
-	"core":    func() conf.Validator { c := conf.DefaultCore(); return &c },
+	"core":    func() conf.Validator { c := coreconf.DefaultCore(); return &c },
 	"edge":    func() conf.Validator { c := edge.DefaultEdgeFile(); return &c },
 	"bridge":  func() conf.Validator { c := bridge.Default(); return &c },
 	"alerts":  func() conf.Validator { return &bridge.AlertRules{} },

@@ -8,6 +8,7 @@ import (
 
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/node"
 )
 
@@ -34,10 +35,10 @@ func Command() *cobra.Command {
 
 // Flags defines the flags of a node on c. The function that it returns loads the configuration: the defaults, then the
 // file, then the flags that were given.
-func Flags(c *cobra.Command) func() (conf.Core, error) {
+func Flags(c *cobra.Command) func() (coreconf.Core, error) {
 	var file string
-	var listen, advertise conf.URLs
-	flags, f := conf.DefaultCore(), c.Flags()
+	var listen, advertise coreconf.URLs
+	flags, f := coreconf.DefaultCore(), c.Flags()
 	f.StringVarP(&file, "config", "c", "", "configuration file; flags override it")
 	f.Int32Var(&flags.ID, "id", flags.ID, "node id, unique in the cluster")
 	f.StringVar(&flags.Data, "data", flags.Data, "data directory")
@@ -59,8 +60,8 @@ func Flags(c *cobra.Command) func() (conf.Core, error) {
 		"take over the id of a node whose data directory was lost (requires --join)")
 	f.StringVar(&flags.PIDFile, "pid-file", "", "file to write the process id to")
 	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "debug, info, warn or error")
-	return func() (conf.Core, error) {
-		config := conf.DefaultCore()
+	return func() (coreconf.Core, error) {
+		config := coreconf.DefaultCore()
 		err := cli.LoadConfig(c, file, &config, func() {
 			cli.Override(c, "id", &config.ID, flags.ID)
 			cli.Override(c, "data", &config.Data, flags.Data)

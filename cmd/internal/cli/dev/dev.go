@@ -16,6 +16,7 @@ import (
 	"sluice/cmd/internal/buildinfo"
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/gateway"
 )
 
@@ -42,7 +43,7 @@ var streetLightButtons = []bridge.CommandButton{
 
 type options struct {
 	data     string
-	core     conf.Core
+	core     coreconf.Core
 	bridge   bridge.Config
 	edge     gateway.Config
 	sim      string // the simulator's HTTP address
@@ -53,7 +54,7 @@ type options struct {
 
 // Command returns `sluice dev`.
 func Command() *cobra.Command {
-	o := options{core: conf.DefaultCore(), bridge: bridge.Default(), edge: gateway.Default(), log: conf.DefaultLog()}
+	o := options{core: coreconf.DefaultCore(), bridge: bridge.Default(), edge: gateway.Default(), log: conf.DefaultLog()}
 	c := &cobra.Command{
 		Use: "dev", Short: "Run a core node, a gateway, the dashboard and simulated devices in one process",
 		Long: "Run a core node, a gateway, the dashboard and simulated devices in one process, for development.\n" +

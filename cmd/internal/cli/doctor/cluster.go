@@ -24,7 +24,7 @@ import (
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/cli/gateways"
 	"sluice/cmd/internal/cli/setup"
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/doctor"
 	"sluice/cmd/internal/gateway"
 	"sluice/core/admin"
@@ -126,7 +126,7 @@ func brokersOf(cluster *doctor.Cluster, known []string) []string {
 }
 
 // kafkaAsNode makes the connection use the node's own CA and certificate, unless flags configure TLS.
-func kafkaAsNode(n *cli.Connection, t conf.CoreTLS) {
+func kafkaAsNode(n *cli.Connection, t coreconf.CoreTLS) {
 	if n.TLS || n.Files != (tlsfile.Files{}) || t.Kafka.Cert == "" {
 		return
 	}
@@ -138,7 +138,7 @@ func kafkaAsNode(n *cli.Connection, t conf.CoreTLS) {
 
 // httpAsNode makes the client use the node's own CA and certificate. It may connect to an address that the certificate
 // does not name, so it verifies the certificate's first name.
-func httpAsNode(d *cli.HTTPClient, t conf.CoreTLS) {
+func httpAsNode(d *cli.HTTPClient, t coreconf.CoreTLS) {
 	if t.HTTP.Cert == "" {
 		return
 	}
@@ -182,7 +182,7 @@ func reported(c *cobra.Command, n cli.Connection) ([]doctor.Reported, error) {
 }
 
 // advertisedByNodes lists the addresses that the live nodes advertise.
-func advertisedByNodes(ctx context.Context, cluster *doctor.Cluster, config conf.Core) ([]doctor.Told, error) {
+func advertisedByNodes(ctx context.Context, cluster *doctor.Cluster, config coreconf.Core) ([]doctor.Told, error) {
 	o, err := cluster.Overview()
 	if err != nil {
 		return nil, doctor.Unavailable(err)

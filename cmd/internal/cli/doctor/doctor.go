@@ -16,6 +16,7 @@ import (
 	configcmd "sluice/cmd/internal/cli/config"
 	corecmd "sluice/cmd/internal/cli/core"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/doctor"
 	"sluice/cmd/internal/gateway"
 )
@@ -77,7 +78,7 @@ type options struct {
 }
 
 // checks returns the checks for the configured node or gateway.
-func (o *options) checks(c *cobra.Command, load func() (conf.Core, error)) ([]doctor.Check, error) {
+func (o *options) checks(c *cobra.Command, load func() (coreconf.Core, error)) ([]doctor.Check, error) {
 	if err := o.parseHTTPFlag(c); err != nil {
 		return nil, err
 	}
@@ -123,7 +124,7 @@ func (o *options) parseHTTPFlag(c *cobra.Command) error {
 	return nil
 }
 
-func (o *options) nodeChecks(c *cobra.Command, config conf.Core) []doctor.Check {
+func (o *options) nodeChecks(c *cobra.Command, config coreconf.Core) []doctor.Check {
 	if !o.named && config.HTTP != "" {
 		o.nodes.Addrs = []string{doctor.Dialled(config.HTTP)}
 	}

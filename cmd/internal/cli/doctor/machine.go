@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/doctor"
 	"sluice/cmd/internal/gateway"
 	"sluice/core/vfs"
@@ -15,7 +15,7 @@ import (
 const defaultFilesNeeded = 8192
 
 // nodeMachine describes what a core node needs of this machine.
-func nodeMachine(ctx context.Context, config conf.Core) *doctor.Machine {
+func nodeMachine(ctx context.Context, config coreconf.Core) *doctor.Machine {
 	m := &doctor.Machine{FS: vfs.OS, Data: config.Data, ReserveBytes: config.ReserveBytes, Files: defaultFilesNeeded}
 	if n := config.Limits.Connections; n > 0 {
 		m.Files = uint64(n) * 5 / 3 // a node uses three fifths of its files for clients

@@ -1,13 +1,13 @@
-package conf
+package coreconf
 
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"sluice/cmd/internal/conf"
 	"sluice/core/auth/principal"
 	"sluice/core/secret"
 )
@@ -137,42 +137,10 @@ func (u FirstUser) validate() error {
 		return nil
 	case u.Name == "":
 		return errors.New("firstUser.name: must be set when a password is")
-	case u.Password == Redacted:
+	case u.Password == conf.Redacted:
 		return errors.New("firstUser.password: was redacted when this configuration was printed: set it again")
 	case (u.Password == "") == (u.PasswordFile == ""):
 		return errors.New("firstUser: needs either password or passwordFile")
-	}
-	return nil
-}
-
-// Tokens says which tokens (JWT) hold: where clients log in by OAUTHBEARER, and at a gateway, where devices show them in place of a password.
-type Tokens struct {
-	Keys      string        `yaml:"keys"`               // file or URL of the public keys of who issues them
-	CA        string        `yaml:"ca"`                 // PEM file of who signs the URL's certificate; "" for the system's authorities
-	Issuer    string        `yaml:"issuer"`             // "" for any
-	Audience  []string      `yaml:"audience,omitempty"` // one of which a token must be meant for; none for any
-	UserClaim string        `yaml:"userClaim"`
-	ClockSkew time.Duration `yaml:"clockSkew"`
-}
-
-// clockSkewMax: a token must not outlive its expiry by long.
-const clockSkewMax = 10 * time.Minute
-
-// DefaultTokens takes the user from the claim sub.
-func DefaultTokens() Tokens { return Tokens{UserClaim: "sub", ClockSkew: 30 * time.Second} }
-
-// Validate names the setting and the value that are wrong.
-func (t Tokens) Validate() error {
-	if t.ClockSkew < 0 || t.ClockSkew > clockSkewMax {
-		return fmt.Errorf("tokens.clockSkew: %v: must be from 0 to %v", t.ClockSkew, clockSkewMax)
-	}
-	if strings.Contains(t.Keys, "://") {
-		if u, err := url.Parse(t.Keys); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil {
-			return errors.New("tokens.keys: must be a file, or a URL such as https://login.example.com/keys, without user and password")
-		}
-	}
-	if t.Keys == "" && (t.CA != "" || t.Issuer != "" || len(t.Audience) > 0) {
-		return errors.New("tokens.keys: must be set when ca, issuer or audience is")
 	}
 	return nil
 }

@@ -1,14 +1,16 @@
-package conf
+package coreconf
 
 import (
 	"maps"
 	"testing"
+
+	"sluice/cmd/internal/conf"
 )
 
 func TestProperties(t *testing.T) {
 	c := DefaultCore()
 	text := "properties:\n  transaction.max.timeout.ms: 3600000\n  delete.topic.enable: false\n"
-	if err := Parse("core.yaml", []byte(text), &c); err != nil {
+	if err := conf.Parse("core.yaml", []byte(text), &c); err != nil {
 		t.Fatal(err)
 	}
 	want := Properties{"transaction.max.timeout.ms": "3600000", "delete.topic.enable": "false"}
@@ -18,7 +20,7 @@ func TestProperties(t *testing.T) {
 
 	c = DefaultCore()
 	const rejection = "core.yaml: properties: broker.rack: use the field rack of this file instead"
-	if err := Parse("core.yaml", []byte("properties: {broker.rack: a}"), &c); err == nil || err.Error() != rejection {
+	if err := conf.Parse("core.yaml", []byte("properties: {broker.rack: a}"), &c); err == nil || err.Error() != rejection {
 		t.Errorf("got %v, want %s", err, rejection)
 	}
 }

@@ -1,4 +1,4 @@
-package conf
+package coreconf
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"sluice/cmd/internal/conf"
 )
 
 // Each file of testdata/bad begins with a comment: the message it must give.
@@ -28,8 +30,8 @@ func TestBadFiles(t *testing.T) {
 			}
 			first, _, _ := strings.Cut(string(text), "\n")
 			c := DefaultCore()
-			err = Load(name, &c)
-			if !errors.Is(err, ErrInvalid) {
+			err = conf.Load(name, &c)
+			if !errors.Is(err, conf.ErrInvalid) {
 				t.Fatalf("the error is %v", err)
 			}
 			if diff := cmp.Diff(name+": "+strings.TrimPrefix(first, "# "), err.Error()); diff != "" {
@@ -41,7 +43,7 @@ func TestBadFiles(t *testing.T) {
 
 func TestAGoodFileStandsOverTheDefaults(t *testing.T) {
 	c := DefaultCore()
-	if err := Load("testdata/good.yaml", &c); err != nil {
+	if err := conf.Load("testdata/good.yaml", &c); err != nil {
 		t.Fatal(err)
 	}
 	want := DefaultCore()
@@ -56,17 +58,17 @@ func TestAGoodFileStandsOverTheDefaults(t *testing.T) {
 
 func TestAnEmptyFileIsTheDefaults(t *testing.T) {
 	c := DefaultCore()
-	if err := Parse("empty", nil, &c); err != nil || !cmp.Equal(c, DefaultCore()) {
+	if err := conf.Parse("empty", nil, &c); err != nil || !cmp.Equal(c, DefaultCore()) {
 		t.Errorf("%v, %+v", err, c)
 	}
 }
 
 func TestAMissingOrEndlessFile(t *testing.T) {
 	c := DefaultCore()
-	if err := Load("testdata/none.yaml", &c); !errors.Is(err, os.ErrNotExist) || errors.Is(err, ErrInvalid) {
+	if err := conf.Load("testdata/none.yaml", &c); !errors.Is(err, os.ErrNotExist) || errors.Is(err, conf.ErrInvalid) {
 		t.Errorf("the error is %v", err)
 	}
-	if err := Load("/dev/zero", &c); !errors.Is(err, ErrInvalid) {
+	if err := conf.Load("/dev/zero", &c); !errors.Is(err, conf.ErrInvalid) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -83,7 +85,7 @@ func TestPrintLeavesSecretsOut(t *testing.T) {
 	v := secrets{User: "ada", Password: "p1", URL: "amqp://bob:p2@host/x", List: []map[string]string{{"password": "p3", "passwordFile": "/f"}}}
 	v.SASL.ClientSecret, v.SASL.TokenFile = "p4", "/run/token"
 	var out bytes.Buffer
-	if err := Print(&out, v); err != nil {
+	if err := conf.Print(&out, v); err != nil {
 		t.Fatal(err)
 	}
 	want := `user: ada
@@ -105,11 +107,11 @@ list:
 func TestPrintedConfigurationCanBeRead(t *testing.T) {
 	var out bytes.Buffer
 	want := DefaultCore()
-	if err := Print(&out, want); err != nil {
+	if err := conf.Print(&out, want); err != nil {
 		t.Fatal(err)
 	}
 	got := Core{FoundAfter: want.FoundAfter} // stands in no file
-	if err := Parse("printed", out.Bytes(), &got); err != nil {
+	if err := conf.Parse("printed", out.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
 	if got.Join = nil; !cmp.Equal(got, want) {
@@ -118,21 +120,21 @@ func TestPrintedConfigurationCanBeRead(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	if names := Names(&Core{}); !slices.Contains(names, "pidFile") || slices.Contains(names, "replace") {
+	if names := conf.Names(&Core{}); !slices.Contains(names, "pidFile") || slices.Contains(names, "replace") {
 		t.Errorf("the names are %v", names)
 	}
 }
 
 func TestLogger(t *testing.T) {
 	var out bytes.Buffer
-	logger := Log{Level: "warn", Format: "json"}.Logger(&out)
+	logger := conf.Log{Level: "warn", Format: "json"}.Logger(&out)
 	logger.Info("no")
 	logger.Warn("yes", slog.Int("n", 1))
 	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, `"msg":"yes","n":1`) {
 		t.Errorf("the log is %q", got)
 	}
 	out.Reset()
-	DefaultLog().Logger(&out).Info("text")
+	conf.DefaultLog().Logger(&out).Info("text")
 	if !strings.Contains(out.String(), "msg=text") {
 		t.Errorf("the log is %q", out.String())
 	}

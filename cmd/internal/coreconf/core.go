@@ -1,14 +1,16 @@
-package conf
+// Package coreconf is the configuration of a core node. It is separate from package conf, so that gateways do not link
+// the metadata and ACL packages.
+package coreconf
 
 import (
 	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"sluice/cmd/internal/conf"
 	"sluice/core/auth/principal"
 )
 
@@ -43,10 +45,10 @@ type Core struct {
 	// LoginMax is how long a login holds (connections.max.reauth.ms); 0: as long as the connection.
 	LoginMax  time.Duration `yaml:"loginMax"`
 	FirstUser FirstUser     `yaml:"firstUser"`
-	Tokens    Tokens        `yaml:"tokens"`
+	Tokens    conf.Tokens   `yaml:"tokens"`
 	ACL       ACL           `yaml:"acl"`
 	Audit     Audit         `yaml:"audit"`
-	Log       Log           `yaml:"log"`
+	Log       conf.Log      `yaml:"log"`
 	// SchemaRegistry is the listener of the schema registry.
 	SchemaRegistry SchemaRegistry `yaml:"schemaRegistry"`
 	// Properties are Kafka broker settings, such as transaction.max.timeout.ms. Use the same on all nodes.
@@ -98,12 +100,6 @@ type Audit struct {
 	Topic bool   `yaml:"topic"` // also sluice.audit, once the cluster has users or ACLs
 }
 
-// Log says how a process writes its log.
-type Log struct {
-	Level  string `yaml:"level"`  // debug, info, warn, error
-	Format string `yaml:"format"` // text, json
-}
-
 // foundAfter is enough for the leader of a cluster that goes on without this node: it calls twice a second.
 const foundAfter = 1500 * time.Millisecond
 
@@ -126,15 +122,12 @@ func DefaultCore() Core {
 		FoundAfter: foundAfter,
 		Scrub:      Scrub{BytesPerSecond: 8 << 20, Interval: 24 * time.Hour},
 		Topics:     Topics{Partitions: 3, OffsetsPartitions: 10},
-		Tokens:     DefaultTokens(),
+		Tokens:     conf.DefaultTokens(),
 		// Clusters without authentication know everybody by this name: their first ACL must not stop them.
 		ACL: ACL{SuperUsers: []string{"User:ANONYMOUS"}, AllowEveryone: true}, Audit: Audit{Topic: true}, OpenMetrics: true,
-		Log: DefaultLog(),
+		Log: conf.DefaultLog(),
 	}
 }
-
-// DefaultLog is what every process of the house does.
-func DefaultLog() Log { return Log{Level: "info", Format: "text"} }
 
 // Validate names the field and the value that are wrong.
 func (c *Core) Validate() error {
@@ -157,7 +150,7 @@ func (c *Core) Validate() error {
 		if a.value == "" && a.field != "node" {
 			continue
 		}
-		if err := CheckAddress(a.field, a.value); err != nil {
+		if err := conf.CheckAddress(a.field, a.value); err != nil {
 			return err
 		}
 	}
@@ -165,7 +158,7 @@ func (c *Core) Validate() error {
 		return fmt.Errorf("node: %q: the port must not be 0, because it is advertised to other nodes", c.Node)
 	}
 	for i, addr := range c.Join {
-		if err := CheckAddress(fmt.Sprintf("join[%d]", i), addr); err != nil {
+		if err := conf.CheckAddress(fmt.Sprintf("join[%d]", i), addr); err != nil {
 			return err
 		}
 	}
@@ -244,7 +237,7 @@ func (t CoreTLS) validate() error {
 // validateHTTP checks the certificate of the port http, whose clients' certificates name users by the rules of the first listener.
 func (c *Core) validateHTTP() error {
 	for i, name := range c.HTTPHosts {
-		if name == "" || strings.ContainsAny(name, notInHosts+":") {
+		if name == "" || strings.ContainsAny(name, conf.NotInHosts+":") {
 			return fmt.Errorf("httpHosts[%d]: %q: must be a host name, without a protocol, port or wildcard", i, name)
 		}
 	}
@@ -284,47 +277,6 @@ func (c Certificate) validate(field string) error {
 		return fmt.Errorf("%s.cert: must be set when key or ca is", field)
 	case c.Cert != "" && c.Key == "":
 		return fmt.Errorf("%s.key: must be set when cert is", field)
-	}
-	return nil
-}
-
-// Validate names the field and the value that are wrong.
-func (l Log) Validate() error {
-	if _, ok := levels[l.Level]; !ok {
-		return fmt.Errorf("log.level: %q: must be debug, info, warn or error", l.Level)
-	}
-	if l.Format != "text" && l.Format != "json" {
-		return fmt.Errorf("log.format: %q: must be text or json", l.Format)
-	}
-	return nil
-}
-
-// notInHosts are characters that lists, quoting and unfilled templates leave in an address.
-const notInHosts = " \t\r\n,;\"'${}()<>/*"
-
-// TrimAddresses returns a flag's list without the spaces around its commas.
-func TrimAddresses(list []string) (out []string) {
-	for _, addr := range list {
-		out = append(out, strings.TrimSpace(addr))
-	}
-	return out
-}
-
-// CheckAddress accepts host:port with a port from 0 to 65535.
-func CheckAddress(field, addr string) error {
-	host, port, err := net.SplitHostPort(addr)
-	switch {
-	case strings.Contains(addr, "://"):
-		return fmt.Errorf("%s: %q: must be host:port, without a protocol", field, addr)
-	case err != nil && strings.Count(addr, ":") > 1 && !strings.Contains(addr, ","):
-		return fmt.Errorf("%s: %q: must be host:port, with brackets around an IPv6 address: [::1]:9092", field, addr)
-	case err != nil:
-		return fmt.Errorf("%s: %q: must be host:port", field, addr)
-	case strings.ContainsAny(host, notInHosts):
-		return fmt.Errorf("%s: %q: the host must be a name or an IP address", field, addr)
-	}
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return fmt.Errorf("%s: %q: the port must be a number up to 65535", field, addr)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package conf
+package coreconf
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"sluice/cmd/internal/conf"
 )
 
 // Listener is a listener for Kafka clients with a name of its own, for clients that reach the node in another way than the rest. Clients are told the addresses
@@ -151,7 +153,7 @@ func (l Listener) validate(field string) error {
 	if l.Listen == "" {
 		return fmt.Errorf("%s.listen: must be set for listener %s", field, l.Name)
 	}
-	if err := CheckAddress(field+".listen", l.Listen); err != nil {
+	if err := conf.CheckAddress(field+".listen", l.Listen); err != nil {
 		return err
 	}
 	if err := checkAdvertised(field+".advertise", l.Advertise); err != nil {
@@ -181,7 +183,7 @@ func checkAdvertised(field, addr string) error {
 	if addr == "" {
 		return nil
 	}
-	if err := CheckAddress(field, addr); err != nil {
+	if err := conf.CheckAddress(field, addr); err != nil {
 		return err
 	}
 	if _, port, _ := net.SplitHostPort(addr); port == "0" {

@@ -1,8 +1,10 @@
-package conf
+package coreconf
 
 import (
 	"cmp"
 	"errors"
+
+	"sluice/cmd/internal/conf"
 )
 
 // SchemaRegistry configures a node's listener for the schema registry.
@@ -17,7 +19,7 @@ func (c *Core) RegistryTLS() Certificate { return cmp.Or(c.SchemaRegistry.TLS, c
 func (r SchemaRegistry) validate() error {
 	switch {
 	case r.Listen != "":
-		return errors.Join(CheckAddress("schemaRegistry.listen", r.Listen), r.TLS.validate("schemaRegistry.tls"))
+		return errors.Join(conf.CheckAddress("schemaRegistry.listen", r.Listen), r.TLS.validate("schemaRegistry.tls"))
 	case r.TLS != Certificate{}:
 		return errors.New("schemaRegistry.tls: requires schemaRegistry.listen: set it to a listen address")
 	}

@@ -1,0 +1,43 @@
+package conf
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Tokens says which JWTs are accepted: from OAUTHBEARER clients, and from devices that send one as their password.
+type Tokens struct {
+	Keys      string        `yaml:"keys"`               // file or URL of the public keys of who issues them
+	CA        string        `yaml:"ca"`                 // CA certificate of the URL; "" for the system's CAs
+	Issuer    string        `yaml:"issuer"`             // "" for any
+	Audience  []string      `yaml:"audience,omitempty"` // one of which a token must be meant for; none for any
+	UserClaim string        `yaml:"userClaim"`
+	ClockSkew time.Duration `yaml:"clockSkew"`
+}
+
+// clockSkewMax: a token must not outlive its expiry by long.
+const clockSkewMax = 10 * time.Minute
+
+// DefaultTokens takes the user from the claim sub.
+func DefaultTokens() Tokens { return Tokens{UserClaim: "sub", ClockSkew: 30 * time.Second} }
+
+// Validate names the setting and the value that are wrong.
+func (t Tokens) Validate() error {
+	if t.ClockSkew < 0 || t.ClockSkew > clockSkewMax {
+		return fmt.Errorf("tokens.clockSkew: %v: must be from 0 to %v", t.ClockSkew, clockSkewMax)
+	}
+	if strings.Contains(t.Keys, "://") {
+		u, err := url.Parse(t.Keys)
+		if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil {
+			return errors.New("tokens.keys: must be a file, or a URL such as https://login.example.com/keys, " +
+				"without user and password")
+		}
+	}
+	if t.Keys == "" && (t.CA != "" || t.Issuer != "" || len(t.Audience) > 0) {
+		return errors.New("tokens.keys: must be set when ca, issuer or audience is")
+	}
+	return nil
+}
