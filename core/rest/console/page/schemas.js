@@ -43,7 +43,8 @@ export async function subjectView(place) {
   /** @type {Schema} */
   const shown = await call("schemas/" + at(subject, version));
   // A user may be allowed to read a referenced version, but not the rest of its subject.
-  const all = await call("schemas/" + at(subject) + query({ limit: pageRows, skip: place.query.skip })).catch((error) => {
+  const page = query({ limit: pageRows, skip: place.query.skip });
+  const all = await call("schemas/" + at(subject) + page).catch((error) => {
     if (error.status !== 403) throw error;
     return { compatibility: "–", mode: "–", versions: [shown], total: 1 };
   });
