@@ -17,6 +17,7 @@ type transcript struct {
 	kind       string
 	references map[string]string
 	schema     serde.Schema // of the last parse
+	anyOptions bool         // custom options may be undefined; a descriptor cannot hold those
 }
 
 func (s *transcript) parse(text string) (serde.Schema, error) {
@@ -36,6 +37,9 @@ func (s *transcript) checkStable(t *testing.T, schema serde.Schema) {
 		again, err := s.parse(text)
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
+		}
+		if i == 2 && s.anyOptions && strings.Contains(schema.Text(), "(") {
+			continue
 		}
 		if i < 2 && again.Text() != text || again.Normalized() != schema.Normalized() {
 			t.Fatalf("%s\nbecomes\n%s\nand normalized\n%s", text, again.Text(), again.Normalized())
@@ -177,7 +181,7 @@ func FuzzSchemas(f *testing.F) {
 	f.Add(uint8(2), `{"type":"record","name":"a.R","fields":[{"name":"a","type":["null",{"type":"map","values":"R"}]}]}`,
 		[]byte("\x02\x02\x02a\x00\x00"))
 	f.Fuzz(func(t *testing.T, kind uint8, text string, data []byte) {
-		s := transcript{kind: Types()[kind%3]}
+		s := transcript{kind: Types()[kind%3], anyOptions: true}
 		schema, err := s.parse(text)
 		if err != nil {
 			return
