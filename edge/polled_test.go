@@ -74,32 +74,26 @@ func TestWaitingDevicesDoNotHoldUpOthers(t *testing.T) {
 	for i := range 4 * runtime.GOMAXPROCS(0) {
 		names = append(names, fmt.Sprint("greedy", i))
 	}
-	g.addWithPassword("x", func(d *device.Device) { d.Limits = device.Limits{MessagesPerSecond: 1} }, names...)
+	g.addWithPassword("x", func(d *device.Device) { d.Limits = device.Limits{BytesPerSecond: 1} }, names...)
 	g.addWithPassword("x", nil, "light")
 	light, _ := g.connect(4, hello{id: "light", user: "light", password: "x"})
-	var greedy []*rawDevice
 	for _, name := range names {
 		d, _ := g.connect(4, hello{id: name, user: name, password: "x"})
-		d.publish(publish{topic: "a", payload: "x", qos: 1, id: 1})
+		d.publish(publish{topic: "a", payload: strings.Repeat("x", 10_000), qos: 1, id: 1})
 		d.acked(puback, 1)
-		for id := range uint16(3) { // the next ones have to wait for seconds
-			d.publish(publish{topic: "a", payload: "x", qos: 1, id: id + 2})
-		}
-		greedy = append(greedy, d)
+		d.publish(publish{topic: "a", payload: "waits for hours", qos: 1, id: 2})
 	}
-	began := time.Now()
+	g.await(func() bool {
+		var metrics strings.Builder
+		g.Devices().WritePrometheus(&metrics)
+		return strings.Contains(metrics.String(), fmt.Sprintf("sluice_devices_limited_messages_total %d\n", len(names)))
+	})
 	for id := range uint16(100) {
 		light.publish(publish{topic: "a", payload: "x", qos: 1, id: id + 1})
 		light.acked(puback, id+1)
 	}
-	took := time.Since(began)
-	for _, d := range greedy {
-		for id := range uint16(3) {
-			d.acked(puback, id+2)
-		}
-	}
-	if all := time.Since(began); took > all/2 {
-		t.Errorf("a light device took %v, and those that had to wait %v", took, all)
+	if got, want := len(g.stored()), len(names)+100; got != want {
+		t.Errorf("%d messages are stored, want %d", got, want)
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *session) info() SessionInfo {
 		Queued:        s.queuedLocked() + len(s.out.inflight), QueuedBytes: s.out.bytes, Dropped: s.out.dropped,
 	}
 	if !s.until.IsZero() {
-		info.Expires = wallTime(s.until).UTC().Truncate(time.Second)
+		info.Expires = s.server.wallTime(s.until).UTC().Truncate(time.Second)
 	}
 	return info
 }

@@ -152,14 +152,14 @@ const keepTimeEvery = 100 * time.Millisecond
 func (s *Server) keepTime(ctx context.Context) {
 	tick := time.NewTicker(keepTimeEvery)
 	defer tick.Stop()
-	for last := time.Now(); ; {
+	for last, lastWall := time.Now(), s.wall().Round(0); ; {
 		select {
 		case <-tick.C:
-			now := time.Now()
-			if wall := now.Round(0).Sub(last.Round(0)); (wall - now.Sub(last)).Abs() > clockStepMin {
+			now, wall := time.Now(), s.wall().Round(0)
+			if (wall.Sub(lastWall) - now.Sub(last)).Abs() > clockStepMin {
 				s.storeExpiries()
 			}
-			last = now
+			last, lastWall = now, wall
 			s.due(now)
 		case <-ctx.Done():
 			return

@@ -62,6 +62,7 @@ type Server struct {
 	logger   *slog.Logger
 	refusals *rejected.Log
 	begun    time.Time
+	wall     func() time.Time // the system clock, which can be set
 	presence *presence.Tracker
 	commands *command.Queue
 
@@ -117,7 +118,7 @@ func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
 	s.network, s.presence, s.commands = o.Listen, o.Presence, o.Commands
-	s.formatAllows = o.FormatAllows
+	s.formatAllows, s.wall = o.FormatAllows, time.Now
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.sessions, s.mu.waiting, s.mu.conns = map[string]*session{}, map[*session]struct{}{}, map[*conn]struct{}{}

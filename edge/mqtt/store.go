@@ -96,10 +96,7 @@ func (s *sessionState) remaining(now time.Time) time.Duration {
 }
 
 // wallTime converts a deadline to the system clock as it is set now.
-func wallTime(deadline time.Time) time.Time {
-	now := time.Now()
-	return now.Add(deadline.Sub(now))
-}
+func (s *Server) wallTime(deadline time.Time) time.Time { return s.wall().Add(time.Until(deadline)) }
 
 // queuedState is a message on its way to a subscriber.
 type queuedState struct {
@@ -322,7 +319,7 @@ func (s *session) stateLocked() []byte {
 	st := sessionState{Expiry: s.expiry, Will: s.will, WillDelay: s.delay, Owner: s.owner}
 	st.Dropped, st.Overflowed = s.out.dropped, s.overflowed.Load()
 	if !s.until.IsZero() {
-		st.UntilMs = wallTime(s.until).UnixMilli()
+		st.UntilMs = s.server.wallTime(s.until).UnixMilli()
 	}
 	if s.will != nil {
 		st.WillExpiry, st.WillExpires = s.will.expiry, s.will.hasExpiry
