@@ -68,6 +68,11 @@ func (s *Server) appendParked(in *inbound, w *parked) {
 	}
 }
 
+// hasParked reports whether a message on the topic waits for room. A later one must not overtake it. in is locked.
+func (in *inbound) hasParked(topic string) bool {
+	return slices.ContainsFunc(in.parked, func(w *parked) bool { return w.input.Topic == topic })
+}
+
 // putReserved stores a message of a priority lane in a full buffer, ahead of the client's parked messages. MQTT
 // requires acknowledgements in order, so its own waits if one of those needs one. in is locked.
 func (c *conn) putReserved(p *publishPacket, in *inbound, one receipt) error {

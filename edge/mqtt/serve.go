@@ -511,7 +511,7 @@ func (c *conn) store2(p *publishPacket, in *inbound) error {
 func (c *conn) put(p *publishPacket, in *inbound, one receipt) error {
 	s := c.server
 	full := s.door.Buffer().Full()
-	if full && s.door.HasReserve(&c.input) {
+	if full && s.door.HasReserve(&c.input) && !in.hasParked(c.input.Topic) {
 		if err := c.putReserved(p, in, one); !errors.Is(err, buffer.ErrFull) {
 			return err
 		}
