@@ -26,6 +26,7 @@ func TestCheckRemoteLeavesLocalSettingsToTheGateway(t *testing.T) {
 		"mqtt: {tls: {listen: ':8883'}}":                                          "",
 		"http: {tlsListen: ':8443'}":                                              "",
 		"tokens: {issuer: a}":                                                     "",
+		"modbus: [{url: 'tcp://a:1', units: [{name: a, map: m, writes: true}]}]":  "",
 		"uplink: {tls: {cert: new.pem}, sasl: {user: other}}":                     "",
 		"uplink: {compression: rar}":                                              "must be none, gzip",
 		"uplink: {lanes: [{name: a}]}\nrouting: [{filter: a, topic: a, lane: b}]": "is not in uplink.lanes",

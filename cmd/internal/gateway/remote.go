@@ -69,6 +69,9 @@ func (p *partial) Validate() error {
 	const local = "local"
 	c := conf.Copy(Config(*p))
 	c.AllowAnonymous = new(true)
+	if len(c.Modbus) > 0 { // writes require commands
+		c.Commands.Enabled = true
+	}
 	for _, file := range []*string{&c.MQTT.TLS.Cert, &c.MQTT.TLS.Key, &c.Uplink.TLS.Key} {
 		*file = cmp.Or(*file, local)
 	}
