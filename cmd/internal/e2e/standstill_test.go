@@ -4,8 +4,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -14,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Where the machine of all nodes stands still for a while, everybody leads on afterwards what it has led.
-func TestLeadersOutliveAStandstill(t *testing.T) {
+// After all nodes were paused together, they accept writes again without a restart. How long that takes is measured by
+// the simulator's fault pause-all.
+func TestClusterOutlivesAStandstill(t *testing.T) {
 	c := startCluster(t, t.TempDir())
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(10*time.Millisecond))
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,60 +25,26 @@ func TestLeadersOutliveAStandstill(t *testing.T) {
 	adm := kadm.NewClient(client)
 	const partitions = 6
 	createTopic(t, adm, partitions, "led")
-	leaders := func() (all []int32, err error) {
-		topics, err := adm.ListTopics(context.Background(), "led")
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range topics["led"].Partitions.Sorted() {
-			if p.Leader < 0 {
-				return nil, fmt.Errorf("partition %d has no leader", p.Partition)
+	produce := func(wantOffset int64) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for p := range int32(partitions) {
+			r, err := client.ProduceSync(ctx, &kgo.Record{Topic: "led", Partition: p}).First()
+			if err != nil || r.Offset != wantOffset {
+				t.Fatalf("partition %d: offset %d, %v; want offset %d", p, r.Offset, err, wantOffset)
 			}
-			all = append(all, p.Leader)
 		}
-		if len(all) != partitions {
-			return nil, fmt.Errorf("%d partitions are told", len(all))
-		}
-		return all, nil
 	}
-	steadyLeaders := func() (now []int32) {
-		wait(t, "leaders stay for a second", func() error {
-			before, err := leaders()
-			if err != nil {
-				return err
-			}
-			time.Sleep(time.Second)
-			if now, err = leaders(); err == nil && !slices.Equal(before, now) {
-				err = fmt.Errorf("%v became %v", before, now)
-			}
-			return err
-		})
-		return now
-	}
-	const tries = 3 // on a busy machine one of the nodes may run again much later than the others
-	for try := 1; ; try++ {
-		before := steadyLeaders()
-		var nodes []int
+	signal := func(s syscall.Signal) {
 		for _, name := range []string{"core-1", "core-2", "core-3"} {
-			nodes = append(nodes, c.pid(name))
-		}
-		for _, s := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
-			for _, pid := range nodes {
-				if err := syscall.Kill(pid, s); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if s == syscall.SIGSTOP {
-				time.Sleep(1500 * time.Millisecond) // three times as long as a follower waits for its leader
+			if err := syscall.Kill(c.pid(name), s); err != nil {
+				t.Fatal(err)
 			}
 		}
-		after := steadyLeaders()
-		if slices.Equal(before, after) {
-			return
-		}
-		if try == tries {
-			t.Fatalf("standstill %d: leaders were %v and are %v", try, before, after)
-		}
-		t.Logf("standstill %d: leaders were %v and are %v", try, before, after)
 	}
+	produce(0)
+	signal(syscall.SIGSTOP)
+	time.Sleep(1500 * time.Millisecond) // three times as long as a follower waits for its leader
+	signal(syscall.SIGCONT)
+	produce(1)
 }
