@@ -113,10 +113,10 @@ var registryExchanges = []exchange{
 	{"DELETE /subjects/invoice", "", "200 [1]"},
 	{"DELETE /subjects/invoice", "", rejected(40404)},
 	{"GET /schemas/ids/3", "", `200 {"references":`},
-	{"DELETE /subjects/a%2Fb/versions/latest", "", "200 1"},
-	{"DELETE /subjects/a%2Fb?permanent=true", "", rejected(42206)},
-	{"GET /subjects?deletedOnly=true", "", `200 ["a/b","invoice"]`},
+	{"DELETE /subjects/a%2Fb", "", rejected(42206)},
+	{"GET /subjects?deletedOnly=true", "", `200 ["invoice"]`},
 	{"DELETE /subjects/invoice/versions/1?permanent=true", "", "200 1"},
+	{"DELETE /subjects/a%2Fb/versions/latest", "", "200 1"},
 	{"GET /schemas/ids/3", "", rejected(40403)},
 	{"POST /subjects/x/versions", schemaBody(`"int"`, ""), `200 {"id":4}`},
 

@@ -77,15 +77,15 @@ func (m *Machine) delete(d *Delete) error {
 	return nil
 }
 
-// checkDelete keeps a referenced version. Even a soft-deleted referrer prevents a permanent delete, because records
-// that were written with it must stay readable.
+// checkDelete keeps a referenced version. Even a soft-deleted referrer prevents the delete, because records that were
+// written with it must stay readable.
 func (s *State) checkDelete(v Version, d *Delete) error {
 	if d.Permanent && !v.Deleted {
 		return Errorf(VersionNotSoftDeleted, "Subject '%s' Version %d was not deleted first before being permanently "+
 			"deleted", v.Subject, v.Number)
 	}
-	for _, id := range s.ReferencedBy(v.Key(), d.Permanent) {
-		for _, referrer := range s.VersionsOf(id, d.Permanent) {
+	for _, id := range s.ReferencedBy(v.Key(), true) {
+		for _, referrer := range s.VersionsOf(id, true) {
 			if _, too := slices.BinarySearch(d.Versions, referrer.Number); !too || referrer.Subject != d.Subject {
 				return Errorf(StillReferenced, "One or more references exist to the schema "+
 					"{magic=1,keytype=SCHEMA,subject=%s,version=%d}.", v.Subject, v.Number)
