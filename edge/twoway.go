@@ -18,7 +18,7 @@ func (g *Gateway) openTwoWay(fs vfs.FS) (parts []Component, err error) {
 	}
 	if g.presence, err = presence.Open(c.Presence, presence.Options{
 		FS: fs, File: filepath.Join(c.DataDir, presence.FileName), Gateway: g.name, Clock: &g.coreClock,
-		Logger: g.logger.With("component", "presence"),
+		Logger: g.logger.With("component", "presence"), Registered: g.devices.Has,
 	}); err != nil {
 		return nil, err
 	}

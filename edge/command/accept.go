@@ -56,6 +56,7 @@ func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int
 		return fmt.Errorf("not reading commands until the %d waiting command states are written to the core", n)
 	}
 	p, seen := q.position, 0
+	q.sweptForRoom = false
 	for _, r := range records {
 		if p.Last, p.LastMs = r.Offset, r.Appended.UnixMilli(); p.LastMs > p.SeenThroughMs {
 			p.SeenThroughMs = 0
@@ -90,6 +91,8 @@ func (q *Queue) accept(r devicemsg.Record) {
 			return
 		}
 	}
+	now, verified := q.o.Clock.Now()
+	expired := verified && !now.Before(c.Expires)
 	switch {
 	case old != nil && old.Digest == e.Digest:
 		q.metrics.GetOrCreateCounter(duplicatesMetric).Inc()
@@ -99,8 +102,8 @@ func (q *Queue) accept(r devicemsg.Record) {
 		if err == nil {
 			err = fmt.Errorf("id: %q: an earlier command with other content has this id; use a new one", c.ID)
 		}
-	case err == nil:
-		err = q.room(&c)
+	case err == nil && !expired:
+		err = q.makeRoom(&c)
 	}
 	if err != nil {
 		// The entry is not remembered, so the sender may try again with the same id.
@@ -110,8 +113,23 @@ func (q *Queue) accept(r devicemsg.Record) {
 	}
 	e.command = &c
 	q.enqueue(e)
+	if expired { // the expired part of a backlog must not fill the queue
+		q.endIfDue(e, now)
+		return
+	}
 	q.changes.Put(commandKey+e.id, c)
 	q.save(e)
+}
+
+// makeRoom ends the commands that are due before it refuses one. Run does not end them while commands are held back.
+func (q *Queue) makeRoom(c *devicemsg.Command) error {
+	if now, verified := q.o.Clock.Now(); verified && !q.sweptForRoom && q.room(c) != nil {
+		q.sweptForRoom = true
+		for _, e := range q.openEntries() {
+			q.endIfDue(e, now)
+		}
+	}
+	return q.room(c)
 }
 
 func (q *Queue) room(c *devicemsg.Command) error {

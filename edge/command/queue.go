@@ -53,15 +53,16 @@ type Queue struct {
 	handlers sync.WaitGroup
 	watching atomic.Int64 // open commands with a response topic
 
-	mu        sync.Mutex
-	entries   map[string]*entry // open and finished, by id
-	finished  []*entry          // oldest first
-	unclaimed []*entry          // held until the core has a claim that covers them
-	devices   map[string]*device
-	touched   []*device // may have something to send
-	open      int
-	bytes     int   // of the open commands' payloads
-	serial    int64 // of the last entry or report
+	mu           sync.Mutex
+	entries      map[string]*entry // open and finished, by id
+	finished     []*entry          // oldest first
+	unclaimed    []*entry          // held until the core has a claim that covers them
+	devices      map[string]*device
+	touched      []*device // may have something to send
+	open         int
+	bytes        int   // of the open commands' payloads
+	sweptForRoom bool  // in the current call of Accept, so that many refusals cost one sweep
+	serial       int64 // of the last entry or report
 
 	outbox   []report // not yet in the core, oldest first
 	durable  int64    // reports up to this serial are on disk

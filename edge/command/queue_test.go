@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -93,6 +94,23 @@ func TestBacklogIsHeldUntilItsCancellationsAreRead(t *testing.T) {
 		r.produce(`{"cancel":"a"}`)
 		c.expect()
 		r.expect("a cancelled")
+	})
+}
+
+func TestExpiredCommandsDoNotFillTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		r := start(t, fs, &core{}, "")
+		r.produce(slices.Repeat([]string{`{"ttl":5}`}, 4)...)
+		r.stop()
+		time.Sleep(time.Minute)
+		r = start(t, fs, r.core, "")
+		c := r.connect(Acknowledged)
+		r.produce(append(slices.Repeat([]string{`{"expires":"1999-01-01T00:00:00Z"}`}, 150), `{"id":"valid"}`)...)
+		c.expect("valid")
+		if got := r.stateCounter(devicemsg.Expired).Get(); got != 154 {
+			t.Errorf("%d commands expired, want 154", got)
+		}
 	})
 }
 

@@ -220,6 +220,9 @@ func (r *Registry) MayUse(l *Login, client string) bool {
 	return i == nil || i.source == fromFile
 }
 
+// Has reports whether a device or user has this name.
+func (r *Registry) Has(name string) bool { return r.find(name) != nil }
+
 // MayTakeOver says whether a device may take over a client id that another one used last: only when that one is gone.
 func (r *Registry) MayTakeOver(l *Login, owner string) bool {
 	if owner == "" || owner == l.Name {

@@ -33,6 +33,8 @@ type Options struct {
 	Gateway string // its name
 	Clock   *devicemsg.Clock
 	Logger  *slog.Logger
+	// Registered reports whether a device or user has a name. No other client may use it.
+	Registered func(name string) bool
 }
 
 // Tracker holds the presence of a gateway's devices. A nil tracker ignores connections.
@@ -93,6 +95,9 @@ func Open(c Config, o Options) (*Tracker, error) {
 
 // Name returns the name of a device in presence and commands, or "" if it has none. user is "" if it is anonymous.
 func (t *Tracker) Name(user, client string) string {
+	if client != user && t.o.Registered(client) {
+		client = ""
+	}
 	name := cmp.Or(user, client)
 	if t.config.Identity == ByClient {
 		name = cmp.Or(client, user)

@@ -20,6 +20,7 @@ func open(t *testing.T, fs vfs.FS) *Tracker {
 	clock.Observe(noon, time.Now())
 	tracker, err := Open(Default(), Options{
 		FS: fs, File: FileName, Gateway: "gw", Clock: clock, Logger: slog.New(slog.DiscardHandler),
+		Registered: func(name string) bool { return name == "lamp" || name == "fleet" },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +42,19 @@ func expect(t *testing.T, tracker *Tracker, after time.Duration, want ...string)
 	}
 	if !slices.Equal(got, want) {
 		t.Fatalf("reported %q, want %q", got, want)
+	}
+}
+
+func TestNoClientTakesTheNameOfAUser(t *testing.T) {
+	tracker := open(t, vfs.NewMem())
+	for _, c := range []struct{ identity, user, client, want string }{
+		{ByUser, "lamp", "random", "lamp"}, {ByUser, "", "plug", "plug"}, {ByUser, "", "lamp", ""},
+		{ByClient, "fleet", "plug", "plug"}, {ByClient, "fleet", "lamp", "fleet"}, {ByClient, "lamp", "lamp", "lamp"},
+	} {
+		tracker.config.Identity = c.identity
+		if got := tracker.Name(c.user, c.client); got != c.want {
+			t.Errorf("%+v: the name is %q", c, got)
+		}
 	}
 }
 
