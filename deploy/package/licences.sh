@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Prints the licences of Go, of uPlot and of all modules that the programs were built from: most of them want to be passed on with the programs.
+# Prints the licences of Go, of the embedded files and of all modules that the programs were built from:
+# most of them want to be passed on with the programs.
 #   deploy/package/licences.sh PROGRAM...
 set -euo pipefail
 show() {  # NAME DIR
@@ -11,5 +12,6 @@ show() {  # NAME DIR
 }
 show Go "$(go env GOROOT)"
 show uPlot "$(dirname "${BASH_SOURCE[0]}")/../../bridge/dashboard/page/uplot" # embedded in the dashboard
+show "Built-in Protobuf imports" "$(dirname "${BASH_SOURCE[0]}")/../../core/serde/protobuf/builtin"
 go version -m "$@" | awk '$1 == "dep" { print $2 "@" $3 }' | sort -u | xargs go mod download -json |
   sed -n 's/^\t"\(Path\|Dir\)": "\(.*\)",\?$/\2/p' | while read -r module && read -r dir; do show "$module" "$dir"; done

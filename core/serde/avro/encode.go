@@ -165,10 +165,8 @@ func (e *encoder) union(n *node, v any, at position) error {
 		}
 	}
 	only := n.nonNull()
-	_, isNumber := v.(json.Number)
-	_, hasDouble := n.index["double"]
 	for i, b := range n.branches {
-		if (v == nil) != (b.kind == "null") || b.kind == "float" && isNumber && hasDouble && !fitsFloat(v) {
+		if (v == nil) != (b.kind == "null") || n.hasBetterBranch(b, v) {
 			e.steps++
 			continue
 		}
@@ -184,6 +182,24 @@ func (e *encoder) union(n *node, v any, at position) error {
 		return closest
 	}
 	return fmt.Errorf("expected one of %s, got %s", n, serde.Describe(v))
+}
+
+// hasBetterBranch reports whether branch b of a union may round a number that another branch keeps.
+func (n *node) hasBetterBranch(b *node, v any) bool {
+	if _, isNumber := v.(json.Number); !isNumber || b.kind != "float" && b.kind != "double" {
+		return false
+	}
+	exactMax := int64(1 << 53)
+	if b.kind == "float" {
+		exactMax = 1 << 24
+	}
+	if long, ok := n.index["long"]; ok && n.branches[long].logical == "" {
+		if i, ok := serde.Integer(v); ok && (i > exactMax || i < -exactMax) {
+			return true
+		}
+	}
+	_, hasDouble := n.index["double"]
+	return b.kind == "float" && hasDouble && !fitsFloat(v)
 }
 
 // fitsFloat reports whether a number keeps its digits as a float.

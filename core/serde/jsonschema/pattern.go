@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"sluice/core/serde"
 )
@@ -15,21 +17,38 @@ import (
 const (
 	patternBytesMax        = 2000
 	patternInstructionsMax = 20_000
+	patternFoldedRangesMax = 20 // see foldedRanges
 )
 
 // pattern is a regular expression that is compiled when it is first used.
 type pattern struct {
 	source string
 
-	once     sync.Once
-	compiled *regexp.Regexp // nil if Go cannot evaluate it, as with lookahead and backreferences
-	size     int
+	once      sync.Once
+	compiled  *regexp.Regexp // nil if Go cannot evaluate it, as with lookahead and backreferences
+	size      int
+	foldSteps int // what compiling its folded ranges costs
+}
+
+// foldedRanges returns how many ranges of a pattern may end beyond ASCII and ignore case. The parser visits every
+// character in such a range, which can take milliseconds.
+func foldedRanges(source string) (count int) {
+	ignoresCase := func(group string) bool { return strings.HasPrefix(strings.TrimLeft(group, "msU"), "i") }
+	if !slices.ContainsFunc(strings.Split(source, "(?")[1:], ignoresCase) {
+		return 0
+	}
+	for _, end := range strings.Split(source, "-")[1:] {
+		if end != "" && end[0] >= utf8.RuneSelf || strings.HasPrefix(end, `\x{`) || strings.HasPrefix(end, `\u`) {
+			count++
+		}
+	}
+	return count
 }
 
 // newPattern rejects only what is invalid in every dialect.
 func newPattern(source string) (*pattern, error) {
 	p := &pattern{source: source}
-	if len(source) > patternBytesMax {
+	if len(source) > patternBytesMax || foldedRanges(source) > 0 {
 		return p, nil
 	}
 	var invalid *syntax.Error
@@ -46,9 +65,11 @@ func newPattern(source string) (*pattern, error) {
 }
 
 func (p *pattern) compile() {
-	if len(p.source) > patternBytesMax {
+	folded := foldedRanges(p.source)
+	if len(p.source) > patternBytesMax || folded > patternFoldedRangesMax {
 		return
 	}
+	p.size, p.foldSteps = 20*len(p.source), 20_000*folded // also if the parser fails
 	source := regexp.MustCompile(`\\\\|\\u[0-9a-fA-F]{4}`).ReplaceAllStringFunc(p.source, func(escape string) string {
 		if escape[1] == 'u' {
 			return `\x{` + escape[2:] + `}`
@@ -63,7 +84,7 @@ func (p *pattern) compile() {
 	if err != nil {
 		return
 	}
-	if p.size = len(program.Inst) + 20*len(source); len(program.Inst) <= patternInstructionsMax {
+	if p.size += len(program.Inst); len(program.Inst) <= patternInstructionsMax {
 		p.compiled, _ = regexp.Compile(source) // it parsed above
 	}
 }
@@ -83,7 +104,7 @@ func (p *pattern) match(text string, m meter) (bool, error) {
 	}
 	if p.once.Do(p.compile); !m.compiled[p] {
 		m.compiled[p] = true
-		m.spend(4 * p.size)
+		m.spend(4*p.size + p.foldSteps)
 	}
 	if !m.spend(int(min(int64(p.size)*int64(32+len(text))/256, validationStepsMax))) {
 		return false, errTooComplex

@@ -121,10 +121,10 @@ func (s *shape) convert(value any, budget *serde.Budget) (_ any, err error) {
 			return v, nil
 		}
 	case json.Number:
-		if i, ok := serde.Integer(v); ok && kind == serde.Int64 {
-			return i, nil
-		} else if f, err := v.Float64(); err == nil && kind == serde.Float64 {
+		if f, err := v.Float64(); err == nil && kind == serde.Float64 {
 			return f, nil
+		} else if i, ok := serde.Integer(v); ok && kind == serde.Int64 {
+			return i, nil
 		}
 	case []any:
 		if kind == serde.List {

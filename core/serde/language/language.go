@@ -39,6 +39,9 @@ func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
 	}
 	s, err := parse(text, dependencies)
 	if err != nil {
+		if other := likelyType(text); other != "" && cmp.Or(d.Type, serde.Avro) == serde.Avro {
+			err = fmt.Errorf("%w; if the schema is of type %s, set that as its schemaType", err, other)
+		}
 		return nil, err
 	}
 	// The registry stores one of these texts, and must be able to parse it again.
@@ -47,4 +50,16 @@ func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
 			"references", size, serde.TextBytesMax)
 	}
 	return s, nil
+}
+
+// likelyType recognizes schemas that are not Avro, which is the type of those that are sent without one.
+func likelyType(text string) string {
+	switch isObject := strings.HasPrefix(strings.TrimSpace(text), "{"); {
+	case isObject && strings.Contains(text, `"fields"`):
+	case isObject && (strings.Contains(text, `"$schema"`) || strings.Contains(text, `"properties"`)):
+		return serde.JSON
+	case !isObject && strings.Contains(text, "message ") && strings.Contains(text, ";"):
+		return serde.Protobuf
+	}
+	return ""
 }

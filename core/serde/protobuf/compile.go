@@ -31,7 +31,7 @@ const (
 // builtin has the files that clients import without registering them. They are text, and not generated Go packages, so
 // that they cost no memory until a schema imports them.
 //
-//go:embed builtin
+//go:embed builtin/confluent builtin/google
 var builtin embed.FS
 
 type file struct {
@@ -107,7 +107,11 @@ func (c *compiler) compile(path, text string) (*file, error) {
 			return nil, err
 		}
 	}
-	f, parsed, err := parse(path, text)
+	s, err := newSource(text)
+	if err != nil {
+		return nil, err
+	}
+	f, parsed, err := parse(path, s)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +121,7 @@ func (c *compiler) compile(path, text string) (*file, error) {
 	}
 	c.setAsideUndefined(f)
 	if f.linked, err = c.link(parsed, imports); err != nil {
-		return nil, located(err)
+		return nil, s.located(err)
 	}
 	// The linker's descriptors keep the syntax tree in memory, and are slow to search.
 	if f.descriptor, err = protodesc.NewFile(f.proto, c.registry); err == nil {
@@ -142,30 +146,15 @@ func (c *compiler) link(parsed parser.Result, imports linker.Files) (linker.File
 	return linked, linked.ValidateOptions(handler, &c.symbols)
 }
 
-// located rewrites an error of the compiler so that it gives the position without the file's made-up name.
-func located(err error) error {
-	var at reporter.ErrorWithPos
-	switch {
-	case !errors.As(err, &at):
-		return err
-	case at.GetPosition().Line == 0:
-		return at.Unwrap()
-	}
-	return fmt.Errorf("line %d, column %d: %w", at.GetPosition().Line, at.GetPosition().Col, at.Unwrap())
-}
-
-func parse(path, text string) (*file, parser.Result, error) {
-	if err := checkText(text); err != nil {
-		return nil, nil, err
-	}
+func parse(path string, s source) (*file, parser.Result, error) {
 	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	tree, err := parser.Parse(path, strings.NewReader(s.text), handler)
 	if err != nil {
-		return nil, nil, located(err)
+		return nil, nil, s.located(err)
 	}
 	parsed, err := parser.ResultFromAST(tree, false, handler)
 	if err != nil {
-		return nil, nil, located(err)
+		return nil, nil, s.located(err)
 	}
 	if err := checkSizes(parsed.FileDescriptorProto()); err != nil {
 		return nil, nil, err
@@ -173,7 +162,7 @@ func parse(path, text string) (*file, parser.Result, error) {
 	if adoptMapEntries(parsed.FileDescriptorProto()) {
 		parsed = parser.ResultWithoutAST(parsed.FileDescriptorProto())
 	} else if parsed, err = parser.ResultFromAST(tree, true, handler); err != nil {
-		return nil, nil, located(err)
+		return nil, nil, s.located(err)
 	}
 	f := &file{proto: parsed.FileDescriptorProto(), noSyntax: tree.Syntax == nil}
 	f.rememberNames()

@@ -2,7 +2,6 @@ package protobuf
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
@@ -19,46 +18,6 @@ const (
 	// pairs. Java's generated code fails well below this.
 	membersMax = 10_000
 )
-
-// checkText rejects deep nesting and long names before the compiler, which has no such limits, sees them.
-func checkText(text string) error {
-	depth, dots, word := 0, 0, 0
-	for i := 0; i < len(text); i++ {
-		word++
-		switch c := text[i]; {
-		case c == '"' || c == '\'':
-			for i++; i < len(text) && text[i] != c && text[i] != '\n'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
-			word = 0
-		case strings.HasPrefix(text[i:], "//"):
-			comment, _, _ := strings.Cut(text[i:], "\n")
-			i, word = i+len(comment), 0
-		case strings.HasPrefix(text[i:], "/*"):
-			comment, _, _ := strings.Cut(text[i+2:], "*/")
-			i, word = i+len(comment)+3, 0
-		case c == '{' || c == '[' || c == '<':
-			depth, dots, word = depth+1, 0, 0
-		case c == '}' || c == ']' || c == '>':
-			depth, dots, word = max(depth-1, 0), 0, 0
-		case c == ';' || c == ',' || c == '=' || c == ':':
-			dots, word = 0, 0
-		case c == '.':
-			dots++
-		case c <= ' ':
-			word = 0
-		}
-		if depth > serde.DepthMax || dots > serde.DepthMax {
-			return serde.ErrTooDeep
-		}
-		if word > nameBytesMax {
-			return fmt.Errorf("the name %s is longer than %d bytes", serde.Describe(text[i+1-word:i]), nameBytesMax)
-		}
-	}
-	return nil
-}
 
 func checkSizes(fd *descriptorpb.FileDescriptorProto) error {
 	if len(fd.Dependency) > serde.ReferencesMax {
