@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unique"
 
 	"sluice/core/serde"
 )
@@ -34,6 +35,9 @@ type node struct {
 	size     int
 	elem     *node
 	branches []*node
+	// fieldNames is equal for records with the same field names. A union counts its records by it in alike.
+	fieldNames unique.Handle[string]
+	alike      map[unique.Handle[string]]int
 
 	logical          string // "" unless it is known and valid for the kind
 	precision, scale int
@@ -94,6 +98,9 @@ func Parse(text string, dependencies []serde.Dependency) (serde.Schema, error) {
 	root, err := p.document(text, false)
 	if err != nil {
 		return nil, fmt.Errorf("invalid Avro schema: %w", err)
+	}
+	for _, n := range p.unions { // only now are the records that contain a union complete
+		n.countAlike()
 	}
 	s := &schema{root: root, names: p.names, typ: sync.OnceValue(func() *serde.Type { return describe(root) })}
 	s.text, s.normalized = printer{names: p.names}.text(root), printer{names: p.names, normalize: true}.text(root)
@@ -179,6 +186,18 @@ func (n *node) nonNull() (only *node) {
 		}
 	}
 	return only
+}
+
+func (n *node) countAlike() {
+	if n.nonNull() != nil {
+		return
+	}
+	n.alike = map[unique.Handle[string]]int{}
+	for _, b := range n.branches {
+		if b.kind == "record" {
+			n.alike[b.fieldNames]++
+		}
+	}
 }
 
 func kindOf(n *node) serde.Kind {

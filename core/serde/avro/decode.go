@@ -97,17 +97,30 @@ func (d *decoder) value(n *node, depth int) (any, error) {
 		}
 		return n.symbols[i], d.budget.Spend(0, len(n.symbols[i]))
 	case "union":
-		i, err := d.choice(n, len(n.branches))
-		if err != nil {
-			return nil, err
-		}
-		return d.value(n.branches[i], depth)
+		return d.union(n, depth)
 	case "record":
 		return d.record(n, depth+1)
 	case "array":
 		return d.array(n, depth+1)
 	}
 	return d.entries(n, depth+1)
+}
+
+// union returns the value of the branch. It names a record that only its name distinguishes from another branch.
+func (d *decoder) union(n *node, depth int) (any, error) {
+	i, err := d.choice(n, len(n.branches))
+	if err != nil {
+		return nil, err
+	}
+	b := n.branches[i]
+	if n.alike[b.fieldNames] < 2 {
+		return d.value(b, depth)
+	}
+	if err := d.budget.Spend(1, len(b.full)); err != nil {
+		return nil, err
+	}
+	v, err := d.value(b, depth+1)
+	return serde.Object{{Name: b.full, Value: v}}, err
 }
 
 func (d *decoder) fixedWidth(kind string) (any, error) {

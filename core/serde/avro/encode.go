@@ -157,7 +157,8 @@ func (e *encoder) union(n *node, v any, at position) error {
 		return e.value(n.branches[i], v, at)
 	}
 	var closest error
-	if object, _ := v.(serde.Object); len(object) == 1 && !at.isDefault {
+	object, _ := v.(serde.Object)
+	if len(object) == 1 && !at.isDefault {
 		if i, ok := n.index[object[0].Name]; ok {
 			if closest = try(i, object[0].Value); closest == nil {
 				return nil
@@ -165,17 +166,20 @@ func (e *encoder) union(n *node, v any, at position) error {
 		}
 	}
 	only := n.nonNull()
-	for i, b := range n.branches {
-		if (v == nil) != (b.kind == "null") || n.hasBetterBranch(b, v) {
-			e.steps++
-			continue
-		}
-		err := try(i, v)
-		if err == nil || e.steps > e.stepsMax {
-			return err
-		}
-		if closest == nil && (b == only || errors.As(err, new(*serde.FieldError))) {
-			closest = err
+	for _, complete := range [...]bool{true, false} { // first the records that need no defaults
+		for i, b := range n.branches {
+			if complete != (b.kind == "record" && len(b.fields) == len(object)) || (v == nil) != (b.kind == "null") ||
+				n.hasBetterBranch(b, v) {
+				e.steps++
+				continue
+			}
+			err := try(i, v)
+			if err == nil || e.steps > e.stepsMax {
+				return err
+			}
+			if closest == nil && (b == only || errors.As(err, new(*serde.FieldError))) {
+				closest = err
+			}
 		}
 	}
 	if closest != nil {
@@ -267,17 +271,29 @@ func (e *encoder) scalar(n *node, v any, isDefault bool) (ok bool) {
 	return ok
 }
 
+// parseAnyYear is time.Parse for all years that a decoded value can have, such as that of the highest timestamp.
+func parseAnyYear(layout, text string) (time.Time, error) {
+	end := strings.IndexByte(text[min(1, len(text)):], '-') + 1 // 0 if there is none
+	year, err := strconv.ParseInt(text[:end], 10, 30)
+	if err != nil || end <= len("2006") {
+		return time.Parse(layout, text)
+	}
+	substitute := 2000 + year%400 // it has the same leap day
+	t, err := time.Parse(layout, strconv.FormatInt(substitute, 10)+text[end:])
+	return t.UTC().AddDate(int(year-substitute), 0, 0), err
+}
+
 func parseTime(text, logical string) (int64, bool) {
 	if logical == "date" {
-		t, err := time.Parse(time.DateOnly, text)
+		t, err := parseAnyYear(time.DateOnly, text)
 		return t.Unix() / (24 * 60 * 60), err == nil
 	}
-	t, err := time.Parse(time.RFC3339Nano, text)
+	t, err := parseAnyYear(time.RFC3339Nano, text)
 	switch logical {
 	case "timestamp-millis":
-		return t.UnixMilli(), err == nil
+		return t.UnixMilli(), err == nil && time.UnixMilli(t.UnixMilli()).Unix() == t.Unix()
 	case "timestamp-micros":
-		return t.UnixMicro(), err == nil
+		return t.UnixMicro(), err == nil && time.UnixMicro(t.UnixMicro()).Unix() == t.Unix()
 	}
 	return t.UnixNano(), err == nil && logical == "timestamp-nanos" && time.Unix(0, t.UnixNano()).Equal(t)
 }

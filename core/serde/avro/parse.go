@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 	"unicode"
+	"unique"
 
 	"sluice/core/serde"
 )
@@ -23,6 +25,7 @@ type parser struct {
 	names    map[string]*node
 	defined  map[string]bool // by the current document
 	imported bool
+	unions   []*node
 }
 
 func (p *parser) document(text string, imported bool) (*node, error) {
@@ -122,6 +125,7 @@ func (p *parser) union(list []any, namespace string) (*node, error) {
 		}
 		n.index[b.label()], n.branches = i, append(n.branches, b)
 	}
+	p.unions = append(p.unions, n)
 	return n, nil
 }
 
@@ -315,6 +319,7 @@ func (p *parser) fields(n *node, o serde.Object) error {
 		}
 		f.name, n.index[name], n.fields = name, i, append(n.fields, f)
 	}
+	n.fieldNames = unique.Make(strings.Join(slices.Sorted(maps.Keys(n.index)), " "))
 	return nil
 }
 

@@ -195,3 +195,42 @@ func TestMissingSchemaTypeIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestDecodedJSONIsEncodedAsTheSameRecord(t *testing.T) {
+	const events = `["null",
+		{"type":"record","name":"a.Created","fields":[{"name":"id","type":"int"},
+			{"name":"by","type":"int","default":0}]},
+		{"type":"record","name":"a.Opened","fields":[{"name":"id","type":"int"}]},
+		{"type":"record","name":"a.Deleted","fields":[{"name":"id","type":"int"}]},
+		{"type":"record","name":"a.Seen","fields":[{"name":"by","type":"int"}]},
+		{"type":"record","name":"a.Reset","fields":[]}]`
+	const defaults = `[{"type":"record","name":"A","fields":[{"name":"x","type":"int","default":0}]},
+		{"type":"record","name":"B","fields":[]}]`
+	const millis = `{"type":"long","logicalType":"timestamp-millis"}`
+	const enums = `syntax="proto3"; enum E{Z=0;} message M{E e=1; repeated M l=2; map<string,E> m=3; string s=4;}`
+	for _, c := range []struct{ kind, text, data, json string }{
+		{serde.Avro, events, "\x02\x02\x04", `{"id":1,"by":2}`},
+		{serde.Avro, events, "\x04\x02", `{"a.Opened":{"id":1}}`},
+		{serde.Avro, events, "\x06\x02", `{"a.Deleted":{"id":1}}`},
+		{serde.Avro, events, "\x08\x02", `{"by":1}`},
+		{serde.Avro, defaults, "\x02", `{}`},
+		{serde.Avro, millis, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", `"292278994-08-17T07:12:55.807Z"`},
+		{serde.Avro, millis, "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", `"-292275055-05-16T16:47:04.192Z"`},
+		{serde.Avro, `{"type":"int","logicalType":"date"}`, "\xfe\xff\xff\xff\x0f", `"5881580-07-11"`},
+		{serde.Protobuf, enums, "\x00\x12\x02\x08\x07\x1a\x05\x0a\x01k\x10\x08\x22\x019",
+			`{"e":"Z","l":[{"e":"7","l":[],"m":{},"s":""}],"m":{"k":"8"},"s":"9"}`},
+	} {
+		s := mustParse(t, c.kind, c.text)
+		if v, err := s.Decode([]byte(c.data)); err != nil || string(serde.AppendJSON(nil, v.Data)) != c.json {
+			t.Errorf("decoded %s, %v; want %s", serde.AppendJSON(nil, v.Data), err, c.json)
+		}
+		if data, err := s.Encode("", []byte(c.json)); err != nil || string(data) != c.data {
+			t.Errorf("%s: encoded %q, %v; want %q", c.json, data, err, c.data)
+		}
+	}
+	for _, text := range []string{`"292278995-01-01T00:00:00Z"`, `""`, `"-"`} {
+		if _, err := mustParse(t, serde.Avro, millis).Encode("", []byte(text)); err == nil {
+			t.Errorf("%s was accepted", text)
+		}
+	}
+}

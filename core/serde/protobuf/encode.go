@@ -1,10 +1,12 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -22,8 +24,12 @@ func (s *schema) Encode(name string, text []byte) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := serde.ParseJSON(text); err != nil { // for its limits and its messages
+	document, err := serde.ParseJSON(text)
+	if err != nil {
 		return nil, err
+	}
+	if unquoteEnumNumbers(m, document) {
+		text = serde.AppendJSON(nil, document)
 	}
 	value := dynamicpb.NewMessage(m)
 	if err := (protojson.UnmarshalOptions{Resolver: dynamicpb.NewTypes(s.files)}).Unmarshal(text, value); err != nil {
@@ -34,6 +40,40 @@ func (s *schema) Encode(name string, text []byte) (_ []byte, err error) {
 		return nil, plain(err)
 	}
 	return out, nil
+}
+
+// unquoteEnumNumbers replaces strings such as "7" in enum fields by numbers, and reports whether there were any. That
+// is how Decode shows a number without a symbol.
+func unquoteEnumNumbers(m message, document any) (found bool) {
+	visit := func(f field, v *any) {
+		if text, _ := (*v).(string); f.Enum() != nil {
+			if number, err := strconv.ParseInt(text, 10, 32); err == nil {
+				*v, found = number, true
+			}
+		} else if f.Message() != nil && wellKnown(f.Message()) == "" && unquoteEnumNumbers(f.Message(), *v) {
+			found = true
+		}
+	}
+	object, _ := document.(serde.Object)
+	for i, member := range object {
+		f := cmp.Or(m.Fields().ByJSONName(member.Name), m.Fields().ByName(protoreflect.Name(member.Name)))
+		list, _ := member.Value.([]any)
+		entries, _ := member.Value.(serde.Object)
+		switch {
+		case f == nil:
+		case f.IsMap():
+			for j := range entries {
+				visit(f.MapValue(), &entries[j].Value)
+			}
+		case f.IsList():
+			for j := range list {
+				visit(f, &list[j])
+			}
+		default:
+			visit(f, &object[i].Value)
+		}
+	}
+	return found
 }
 
 // messageNamed returns a message of the file by its name, with or without the package.
