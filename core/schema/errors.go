@@ -24,6 +24,7 @@ const (
 	InvalidSubject        = 42208
 	TooLarge              = 42209
 	InvalidRuleSet        = 42210
+	Internal              = 500
 	// Unavailable means that the request may or may not have been carried out, and can be repeated.
 	Unavailable = 50301
 )

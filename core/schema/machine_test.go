@@ -171,6 +171,14 @@ func TestIDsAfterARestoreOrALostLog(t *testing.T) {
 	if r := lost.do(lost.plan("s", "a")); r.ID != 5_000_001 {
 		t.Errorf("after a lost log: %+v", r)
 	}
+
+	lost = &logged{Machine: NewMachine(true), now: lost.now}
+	lost.do(Command{Configure: &Configure{Subject: "s", Set: Settings{Mode: Import}}})
+	imported := lost.plan("s", "a")
+	imported.Register.Schema.ID = 10
+	if old, next := lost.do(imported), lost.do(lost.plan("t", "b")); old.ID != 10 || next.ID != 5_000_001 {
+		t.Errorf("an import after a lost log: %+v, then %+v", old, next)
+	}
 }
 
 func TestLimits(t *testing.T) {

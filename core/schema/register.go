@@ -91,6 +91,9 @@ func (m *Machine) register(now time.Time, r *Register) (Result, error) {
 	if err := s.checkRoom(schema.size() - stored.size()); err != nil {
 		return Result{}, err
 	}
+	if m.lostLog && s.lastID == 0 { // also for an import, which may lack the newest of the lost ids
+		m.write(lastIDChange(skipIDs(0, now)))
+	}
 	if stored.Text == "" {
 		m.write(schemaChange(schema))
 	}

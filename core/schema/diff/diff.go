@@ -31,10 +31,32 @@ type Line struct {
 // Indent indents a JSON text, and returns any other unchanged. The result has no final newline.
 func Indent(text string) string {
 	var out bytes.Buffer
-	if json.Indent(&out, []byte(text), "", "  ") == nil && out.Len() <= indentedBytesMax {
+	if indentFits(text) && json.Indent(&out, []byte(text), "", "  ") == nil {
 		text = out.String()
 	}
 	return strings.TrimRight(text, "\n")
+}
+
+// indentFits estimates the size of an indented JSON text without building it.
+func indentFits(text string) bool {
+	size, depth, quoted := len(text), 0, false
+	for i := 0; i < len(text) && size <= indentedBytesMax; i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+			size += 2 + 4*depth // the first and the last line
+		case c == '}' || c == ']':
+			depth--
+		case c == ',':
+			size += 1 + 2*depth
+		}
+	}
+	return size <= indentedBytesMax
 }
 
 // Lines returns all lines of two indented texts, with the fewest removals and additions.

@@ -24,3 +24,13 @@ func TestLines(t *testing.T) {
 		t.Errorf("two large texts give %d lines", n)
 	}
 }
+
+func TestIndentLeavesADeepAndLongTextAlone(t *testing.T) {
+	deep := strings.Repeat("[", 190) + strings.Repeat("1,", 100_000) + "1" + strings.Repeat("]", 190)
+	if got := Indent(deep); got != deep {
+		t.Errorf("%d bytes became %d", len(deep), len(got))
+	}
+	if got := Indent(`["\"` + deep + `"]`); got != "[\n  \"\\\""+deep+"\"\n]" {
+		t.Errorf("brackets in a string count as nesting: %.20q", got)
+	}
+}

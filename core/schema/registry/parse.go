@@ -136,8 +136,13 @@ func (r *Registry) referenced(reference serde.Reference) (d serde.Definition, er
 	return d, err
 }
 
-// compute runs work that can take long for a large schema.
-func (r *Registry) compute(ctx context.Context, work func()) error {
+// compute runs work that can take long for a large schema. A panic fails only the request, and not the node.
+func (r *Registry) compute(ctx context.Context, work func()) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = schema.Errorf(schema.Internal, "Checking the schema failed: %v. Report this bug with the schema.", cause)
+		}
+	}()
 	if ctx.Err() == nil {
 		select {
 		case r.parsing <- struct{}{}:
@@ -173,7 +178,9 @@ func (r *Registry) Format(ctx context.Context, s schema.Schema, format string) (
 	if err != nil {
 		return "", err
 	}
-	return parsed.Format(format), nil
+	var text string
+	err = r.compute(ctx, func() { text = parsed.Format(format) })
+	return text, err
 }
 
 // incompatibilities returns the problems with the first of the versions that has any.
