@@ -17,10 +17,10 @@ import (
 // A batch is full when it reaches one of these limits. They apply to all its files together, so a backlog uses the same
 // memory however many days it spans.
 const (
-	// batchMemoryMax holds a few million readings.
+	// batchMemoryMax applies after compression.
 	batchMemoryMax = 32 << 20
-	// batchBytesMax applies before compression. It limits the time that a flush takes, and the size of a text file.
-	batchBytesMax = 256 << 20
+	// batchBytesMax applies before compression. It is about two million readings, which a shutdown has time to encode.
+	batchBytesMax = 128 << 20
 	// batchFilesMax limits the requests of a flush. It is more than five years of dates.
 	batchFilesMax = 2000
 )

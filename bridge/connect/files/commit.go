@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -82,8 +83,11 @@ func (t *table) stage(ctx context.Context, b *batch, fence, commit string) ([]pe
 			}
 			contents := f.open()
 			defer func() { _ = contents.Close() }()
-			_, err := t.store.Upload(ctx, staged, contents)
-			return err
+			defer context.AfterFunc(ctx, func() { _ = contents.Close() })() // Upload cannot interrupt a read
+			if _, err := t.store.Upload(ctx, staged, contents); !errors.Is(err, io.ErrClosedPipe) {
+				return err
+			}
+			return fmt.Errorf("encode a file: %w", ctx.Err())
 		})
 	}
 	return files, g.Wait()

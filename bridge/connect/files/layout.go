@@ -13,6 +13,9 @@ import (
 const (
 	// rowGroupBytes limits the memory that writing a Parquet file takes. It applies to the encoded rows.
 	rowGroupBytes = 8 << 20
+	// rowsPerWrite spreads the writer's cost per call and column. A row of largeRowBytes is written at once.
+	rowsPerWrite  = 64
+	largeRowBytes = 4 << 10
 	// pageBytes is the buffer of a column. All columns together get at most pagesBytes, for schemas with thousands.
 	pageBytes  = 64 << 10
 	pagesBytes = 4 << 20
@@ -90,16 +93,25 @@ func (l *layout) write(w io.Writer, rows iter.Seq[[]byte]) error {
 func (l *layout) writeParquet(to io.Writer, rows iter.Seq[[]byte]) error {
 	w := parquet.NewWriter(to, l.schema, parquet.Compression(&parquet.Zstd),
 		parquet.PageBufferSize(min(pageBytes, pagesBytes/len(l.kinds))))
-	one, size := make([]parquet.Row, 1), 0
+	group, n, size := make([]parquet.Row, rowsPerWrite), 0, 0
 	for data := range rows {
-		one[0] = l.decodeRow(one[0][:0], data)
-		_, err := w.WriteRows(one)
-		if size += len(data); size >= rowGroupBytes && err == nil {
+		group[n] = l.decodeRow(group[n][:0], data)
+		if n, size = n+1, size+len(data); n < len(group) && size < rowGroupBytes && len(data) < largeRowBytes {
+			continue
+		}
+		_, err := w.WriteRows(group[:n])
+		if len(data) >= largeRowBytes {
+			group[n-1] = nil // frees its values
+		}
+		if n = 0; size >= rowGroupBytes && err == nil {
 			size, err = 0, w.Flush()
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if _, err := w.WriteRows(group[:n]); err != nil {
+		return err
 	}
 	return w.Close()
 }

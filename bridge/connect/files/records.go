@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/parquet-go/parquet-go"
@@ -63,18 +64,20 @@ func newRecordLayout(t *serde.Type) *recordLayout {
 	return l
 }
 
-// withUniqueNames appends underscores to names that are reserved or differ from an earlier one only in case, which SQL
-// ignores.
+// withUniqueNames appends _, _2, _3 and so on to names that are reserved or differ from an earlier one only in case,
+// which SQL ignores.
 func withUniqueNames(fields []serde.Field, reserved ...string) []serde.Field {
-	fields, taken := slices.Clone(fields), map[string]bool{"": true}
+	fields, uses := slices.Clone(fields), map[string]int{"": 1}
 	for _, name := range reserved {
-		taken[name] = true
+		uses[name] = 1
 	}
-	for i := range fields {
-		for taken[strings.ToLower(fields[i].Name)] {
-			fields[i].Name += "_"
+	for i, f := range fields {
+		for base := strings.ToLower(f.Name); uses[strings.ToLower(fields[i].Name)] > 0; uses[base]++ {
+			if fields[i].Name = f.Name + "_"; uses[base] > 1 {
+				fields[i].Name += strconv.Itoa(uses[base])
+			}
 		}
-		taken[strings.ToLower(fields[i].Name)] = true
+		uses[strings.ToLower(fields[i].Name)] = 1
 	}
 	return fields
 }

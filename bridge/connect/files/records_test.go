@@ -84,3 +84,17 @@ func TestRecordColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestUniqueNames(t *testing.T) {
+	var fields []serde.Field
+	for _, name := range []string{"ab", "Ab", "ab_2", "aB", "AB", "ab_", ""} {
+		fields = append(fields, field(name, serde.Bool))
+	}
+	var got []string
+	for _, f := range withUniqueNames(fields) {
+		got = append(got, f.Name)
+	}
+	if diff := cmp.Diff([]string{"ab", "Ab_", "ab_2", "aB_3", "AB_4", "ab__", "_"}, got); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -64,23 +64,27 @@ func produceSample(t *testing.T, client *kgo.Client, from, to int) {
 func awaitConnector(t *testing.T, name string, records int64) {
 	t.Helper()
 	wait(t, "the connector has the records", func() error {
-		resp, err := http.Get("http://" + port(8091) + "/status")
-		if err != nil {
-			return err
-		}
-		var status struct{ Connectors []connect.Status }
-		err = errors.Join(json.NewDecoder(resp.Body).Decode(&status), resp.Body.Close())
-		missing := records
-		for _, s := range status.Connectors {
-			if s.Name == name {
-				missing -= s.Written + s.Buffered + s.Refused
-			}
-		}
-		if err == nil && missing > 0 {
-			return fmt.Errorf("%d are missing: %+v", missing, status)
+		s, err := connectorStatus(name)
+		if err == nil && s.Written+s.Buffered+s.Refused < records {
+			return fmt.Errorf("want %d: %+v", records, s)
 		}
 		return err
 	})
+}
+
+func connectorStatus(name string) (found connect.Status, err error) {
+	resp, err := http.Get("http://" + port(8091) + "/status")
+	if err != nil {
+		return found, err
+	}
+	var status struct{ Connectors []connect.Status }
+	err = errors.Join(json.NewDecoder(resp.Body).Decode(&status), resp.Body.Close())
+	for _, s := range status.Connectors {
+		if s.Name == name {
+			found = s
+		}
+	}
+	return found, err
 }
 
 // startCoreWithRegistry is like startCoreWithInput. The schema registry is at port(8081).

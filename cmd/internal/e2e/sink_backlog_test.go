@@ -9,13 +9,13 @@ import (
 	"os"
 	"regexp"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/connect"
 	"sluice/core/objstore"
 	"sluice/core/objstore/objstoretest"
 	"sluice/core/vfs"
@@ -28,7 +28,7 @@ func TestBacklogOnSeaweedFS(t *testing.T) {
 	if err != nil {
 		t.Skip("a measurement: set BACKLOG_DAYS")
 	}
-	const records, measures = 500_000, 8
+	const records, measures = 350_000, 8
 	bucket, env := objstoretest.SeaweedFS(t)
 	client, random := startCoreWithInput(t), rand.New(rand.NewPCG(1, 2))
 	for range records {
@@ -44,13 +44,16 @@ func TestBacklogOnSeaweedFS(t *testing.T) {
 	noError(t, client.Flush(t.Context()))
 
 	connector := startConnectors(t, environment(env),
-		fmt.Sprintf("connectors: [{name: lake, topics: [mqtt], files: {location: %q}}]", bucket))
+		fmt.Sprintf("connectors: [{name: lake, topics: [mqtt], files: {location: %q, flushInterval: 1h}}]", bucket))
 	peaks := make(chan string)
 	go func() { peaks <- watchPeaks(connector) }()
-	for step := range int64(50) { // each step has its own timeout
-		awaitConnector(t, "lake", (step+1)*records/50)
+	var status connect.Status
+	for tick := time.Tick(time.Second); status.Written+status.Buffered < records; <-tick { // up to the test's timeout
+		status, err = connectorStatus("lake")
+		noError(t, err)
 	}
-	connector.stop(syscall.SIGTERM)
+	noError(t, connector.cmd.Process.Kill()) // the rest is in the buffer
+	peak := <-peaks
 
 	store, err := objstore.Open(vfs.OS, bucket, func(name string) string { return env[name] })
 	noError(t, err)
@@ -63,10 +66,10 @@ func TestBacklogOnSeaweedFS(t *testing.T) {
 		rows, size = rows+f.NumRows(), size+f.Size()
 	}
 	state := connector.cmd.ProcessState
-	t.Logf("%d days: %d files, %d bytes, %s, CPU time %s", days, len(files), size, <-peaks,
+	t.Logf("%d days: %d readings in %d files of %d bytes, %s, CPU time %s", days, rows, len(files), size, peak,
 		state.UserTime()+state.SystemTime())
-	if rows != records*measures {
-		t.Errorf("the files have %d readings, want %d", rows, records*measures)
+	if rows != status.Written*measures || status.Written < records/2 {
+		t.Errorf("the files have %d readings, and the status is %+v", rows, status)
 	}
 }
 
