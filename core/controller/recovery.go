@@ -188,6 +188,19 @@ func (r *Recoveries) Done(id meta.ShardID) (since time.Time, was bool) {
 	return x.since, true
 }
 
+// Forget drops what is known of a replica that is about to be deleted. It returns false while the replica is still
+// being closed or renewed.
+func (r *Recoveries) Forget(id meta.ShardID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if x := r.list[id]; x != nil && x.busy {
+		return false
+	}
+	delete(r.list, id)
+	delete(r.past, id)
+	return true
+}
+
 // Cause returns why a replica has stopped, nil when it has not.
 func (r *Recoveries) Cause(id meta.ShardID) error {
 	r.mu.Lock()

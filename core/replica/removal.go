@@ -104,6 +104,9 @@ func (h *Host) removeReplicas(ctx context.Context) error {
 		if h.deleted[id] {
 			continue // and said so: it comes back in the image
 		}
+		if !h.Recoveries().Forget(id) {
+			continue // the reconciler is woken when the replica is released
+		}
 		if err := h.removeReplica(id); err != nil {
 			errs = append(errs, fmt.Errorf("remove replica of shard %d: %w", id, err))
 			continue

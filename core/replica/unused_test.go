@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,4 +50,23 @@ func TestUnusedShardsGo(t *testing.T) {
 	load(t, all, "t", 2)
 	holds(t, all, "t", 2)
 	holds(t, all, "kept", 5)
+}
+
+// A replica that is deleted while it is stopped must not keep its node unhealthy.
+func TestDeletedReplicaIsNoLongerStopped(t *testing.T) {
+	t.Parallel()
+	o := options(1)
+	o.UnusedAfter = 200 * time.Millisecond
+	m := start(t, o)
+	m.create(plain("t"))
+	topic := m.Image().Topic("t")
+	id := topic.Partitions[0].Shard
+	m.Recoveries().Failed(id, syscall.EIO, false, time.Hour)
+	m.forget(topic)
+	m.eventually("the removal of the shard", func() bool {
+		return m.Image().Shard(id) == nil && len(m.Image().ReplicaRemovals(m.Server())) == 0
+	})
+	if stopped := m.Recoveries().Status(); len(stopped) > 0 {
+		t.Errorf("stopped replicas: %+v", stopped)
+	}
 }
