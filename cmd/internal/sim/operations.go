@@ -30,10 +30,10 @@ var operationKinds = []faultKind{
 
 // operator administers the cluster through the Kafka protocol and the HTTP port.
 type operator struct {
-	w        *world
-	http     *http.Client
-	kafka    *kadm.Client
-	changing bool // a node joins or leaves
+	w       *world
+	http    *http.Client
+	kafka   *kadm.Client
+	drained bool
 }
 
 func (w *world) newOperator() *operator {
@@ -142,11 +142,10 @@ func (f *fault) join() {
 // drain moves all replicas off a node and removes it. If no node is spare, it adds one first.
 func (f *fault) drain() {
 	o, m, ctx := f.operator, f.target, context.Background() // the run fails if this does not end
-	if o.changing || m.id == 0 || m == f.scapegoat {
+	if o.drained || m.id == 0 || m == f.scapegoat {
 		return
 	}
-	o.changing = true
-	defer func() { o.changing = false }()
+	o.drained = true // only one, so that clients keep a working bootstrap address
 	if len(f.nodes) <= f.settings.replicas {
 		f.addNode().start()
 	}

@@ -24,6 +24,9 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 	if err != nil || len(patches) == 0 {
 		return fmt.Errorf("no patch in %s matches %q", bugsDir, o.bugs)
 	}
+	if o.control, err = build(ctx, dir, filepath.Join(dir, "control"), o.patches); err != nil {
+		return err
+	}
 	var missed []string
 	for _, patch := range patches {
 		name := strings.TrimSuffix(filepath.Base(patch), ".patch")
@@ -50,7 +53,7 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 
 func (o options) searchBug(ctx context.Context, name, how string) (found bool, err error) {
 	err = o.search(ctx, func(r report.Result) bool {
-		if found = len(r.Violations) > 0; found {
+		if found = len(r.Violations) > 0 && o.passesWithoutBug(ctx, r.Seed); found {
 			fmt.Printf("%s: found by %s after %d seeds (seed %d)\n    %s\n",
 				name, how, r.Seed-o.first+1, r.Seed, r.Violations[0])
 		}
@@ -60,6 +63,16 @@ func (o options) searchBug(ctx context.Context, name, how string) (found bool, e
 		fmt.Printf("%s: missed by %s in %d seeds\n", name, how, o.last-o.first+1)
 	}
 	return found, err
+}
+
+// passesWithoutBug keeps an unrelated failure from counting as the bug's.
+func (o options) passesWithoutBug(ctx context.Context, seed uint64) bool {
+	o.program = o.control
+	r, err := o.runOnce(ctx, seed, false)
+	if len(r.Violations) > 0 {
+		fmt.Printf("seed %d also fails without the bug: %s\n", seed, r.Violations[0])
+	}
+	return err == nil && len(r.Violations) == 0
 }
 
 func (o options) searchDirected(ctx context.Context, name, patch string) (bool, error) {

@@ -28,6 +28,7 @@ type options struct {
 	bugs        string
 	results     string
 	program     string
+	control     string // the program without the bug that is searched for
 	timeout     time.Duration
 }
 
