@@ -8,7 +8,7 @@ services:
   core:
     image: sluice:latest
     restart: unless-stopped
-    stop_grace_period: 120s # for a clean shutdown; Docker's default is 10 s
+    stop_grace_period: 150s # for a clean shutdown; Docker's default is 10 s
     # Containers connect to core:9092. Other clients use the listener OUTSIDE, which advertises the published port.
     command:
       - core
@@ -28,7 +28,7 @@ services:
   gateway:
     image: sluice:latest
     restart: unless-stopped
-    stop_grace_period: 180s
+    stop_grace_period: 240s
     command: [edge, --config=/etc/sluice/edge.yaml, --data=/var/lib/sluice/edge, "--mqtt=:1883", "--websocket=:8083", "--http=:8080", "--core=core:9092"]
     configs: [{source: gateway, target: /etc/sluice/edge.yaml}]
     healthcheck: {test: [CMD, /usr/bin/sluice, healthz, "--http=127.0.0.1:8080"]}

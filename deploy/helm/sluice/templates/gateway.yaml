@@ -18,7 +18,7 @@ spec:
         checksum/config: {{ include (print $.Template.BasePath "/gateway-config.yaml") . | sha256sum }}
     spec:
       {{- /* The time is that of deploy/package/sluice-edge.service. */}}
-      {{- include "sluice.pod" (list (dict "terminationGracePeriodSeconds" 180) .Values.gateway.pod) | nindent 6 }}
+      {{- include "sluice.pod" (list (dict "terminationGracePeriodSeconds" 240) .Values.gateway.pod) | nindent 6 }}
       containers:
         - name: gateway
           image: {{ .Values.image | quote }}
