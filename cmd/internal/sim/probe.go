@@ -56,7 +56,7 @@ func newProbe(w *world) *probe {
 	p := &probe{w: w, host: w.host("probe"), every: pick(w, 100*time.Millisecond, 200*time.Millisecond)}
 	p.size = pick(w, 20, 300, 2000)
 	if w.scenario.Serial {
-		p.every, p.size = 50*time.Millisecond, 2000
+		p.every, p.size = 100*time.Millisecond, 4000
 	}
 	for i := range int32(3) {
 		p.partitions = append(p.partitions, &probePartition{index: i, links: map[*machine]*probeLink{}})

@@ -14,7 +14,7 @@ func TestBugPatchesApply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	patches, _ := filepath.Glob("../bugs/*.patch")
+	patches, _ := filepath.Glob("../[bw]*/*.patch") // bugs and without
 	if len(patches) < 10 {
 		t.Errorf("found %d bug patches, want at least 10", len(patches))
 	}
