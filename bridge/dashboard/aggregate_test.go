@@ -22,7 +22,7 @@ func TestAggregatesAndFaults(t *testing.T) {
 	for range 4 { // a steady offset between the readings' times and their arrivals is not a wrong clock
 		now += minute
 		r.Time = now - minute - 5000
-		_ = m.add(&message{
+		_, _ = m.add(&message{
 			readings: []payload.Reading{r}, Arrival: history.Arrival{Time: now}, record: &payload.Message{Time: now},
 		})
 	}
@@ -50,7 +50,7 @@ func TestAggregatesAndFaults(t *testing.T) {
 	for _, quality := range []string{"bad", ""} { // the window in which the device failed, and the next one
 		now += minute
 		r.Time = now - minute - 5000
-		_ = m.add(&message{readings: []payload.Reading{r}, Arrival: history.Arrival{Time: now}})
+		_, _ = m.add(&message{readings: []payload.Reading{r}, Arrival: history.Arrival{Time: now}})
 		if got := current().Quality; got != quality {
 			t.Errorf("the quality is %q, want %q", got, quality)
 		}
