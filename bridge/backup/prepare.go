@@ -184,5 +184,20 @@ func (r *restore) prepareTopic(ctx context.Context, t *Topic, current kadm.Topic
 	if len(r.checkpoints) == 0 {
 		r.replaced("the settings of the empty topic %s", t.Name)
 	}
+	r.suspendValidation(ctx, t)
 	return wrap(r.alter(ctx, kmsg.ConfigResourceTypeTopic, t.Name, settingsOf(lenient), nil), "change topic %s", t.Name)
+}
+
+// suspendValidation turns off the schema validation that the backup's settings will turn on again. A topic can have
+// records from before it required a schema, or of deleted versions. These settings are not in lenient, because other
+// brokers reject their names.
+func (r *restore) suspendValidation(ctx context.Context, t *Topic) {
+	for _, name := range [...]string{"confluent.key.schema.validation", "confluent.value.schema.validation"} {
+		if _, ok := t.Settings[name]; !ok {
+			continue
+		}
+		if err := r.alter(ctx, kmsg.ConfigResourceTypeTopic, t.Name, nil, []string{name}); err != nil {
+			r.note("cannot turn off %s of topic %s during the restore: %v", name, t.Name, err)
+		}
+	}
 }

@@ -212,16 +212,20 @@ func TestSchemasInABackup(t *testing.T) {
 	register("gone", `"int"`)
 	register("orders-value", orderV1)
 	register("orders-value", orderV2)
-	for _, line := range []string{"delete gone", "delete gone --permanent", "delete orders-value 1",
-		"config orders-value --compatibility full", "config --mode readonly"} {
+	for _, line := range []string{"delete gone", "delete gone --permanent", "config orders-value --compatibility full"} {
 		succeeds(t, "schema "+line)
 	}
-	succeeds(t, "topic create orders -c confluent.value.schema.validation=true")
-	ok(t, "\x00\x00\x00\x00\x03\x02\x00\n", "produce", "orders")
+	const create = "topic create orders -c confluent.value.schema.validation=true"
+	succeeds(t, create)
+	ok(t, "\x00\x00\x00\x00\x02\x02\n", "produce", "orders")
+	for _, line := range []string{"delete orders-value 1", "config --mode readonly"} {
+		succeeds(t, "schema "+line)
+	}
 	succeeds(t, "backup "+place)
 	want := succeeds(t, "schema export")
 
 	startRegistry(t)
+	succeeds(t, create) // it would reject the record, whose version is deleted
 	succeeds(t, "restore "+place)
 	if got := succeeds(t, "schema export"); got != want {
 		t.Errorf("restored:\n%s\nwant:\n%s", got, want)
