@@ -93,9 +93,10 @@ func (c *Config) Open(t client.TLS, s client.SASL, logger *slog.Logger) (*Client
 }
 
 // Attach returns mappings that also decode records with this registry's schemas. A nil Client changes nothing.
-func (c *Client) Attach(mappings *decode.Source) *decode.Source {
+func (c *Client) Attach(mappings *decode.Source, logger *slog.Logger) *decode.Source {
 	if c == nil {
 		return mappings
 	}
+	c.logger = logger
 	return mappings.WithSchemas(framed.New(c))
 }

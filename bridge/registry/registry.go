@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -29,6 +30,7 @@ const (
 type Client struct {
 	servers []*sr.Client
 	current atomic.Int32 // the server that responded last
+	logger  *slog.Logger // nil until Attach
 }
 
 // New returns a client that asks the servers in turn until one responds.
@@ -74,10 +76,15 @@ type responseError struct {
 	meaning error
 }
 
+func meaningOf(err error) error {
+	response, _ := errors.AsType[responseError](err)
+	return response.meaning
+}
+
 // definitionOf converts the response to a fetch.
 func definitionOf(s sr.Schema, err error) (serde.Definition, error) {
-	if response, ok := errors.AsType[responseError](err); ok {
-		return serde.Definition{}, response.meaning
+	if meaning := meaningOf(err); meaning != nil {
+		return serde.Definition{}, meaning
 	} else if err == nil && s.Schema == "" {
 		err = errors.New("the response has no schema: check that the URL is that of a schema registry")
 	}
@@ -104,6 +111,10 @@ func (c *Client) ByID(ctx context.Context, id serde.ID) (serde.Definition, error
 		}
 		return err
 	})
+	if c.logger != nil && errors.Is(meaningOf(err), framed.ErrDenied) { // the decoder asks again only after a while
+		c.logger.Warn("records are not decoded, because access to their schema is denied", "schema", id.String(),
+			"error", err)
+	}
 	return definitionOf(found.Schema, err)
 }
 

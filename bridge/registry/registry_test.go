@@ -4,10 +4,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"sluice/bridge/client"
@@ -106,5 +108,23 @@ func TestValidate(t *testing.T) {
 		if c.Validate() == nil {
 			t.Errorf("%+v is valid", c)
 		}
+	}
+}
+
+func TestADeniedSchemaIsLoggedOnce(t *testing.T) {
+	c := Config{URLs: []string{answering(t, 403, `{"error_code": 40301, "message": "User:bridge is denied"}`)}}
+	registry, err := c.Open(client.TLS{}, client.SASL{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	decoder := framed.Of(registry.Attach(nil, slog.New(slog.NewTextHandler(&log, nil))))
+	for range 2 {
+		if _, err := decoder.Schema(t.Context(), serde.ID{Number: 7}); !errors.Is(err, framed.ErrDenied) {
+			t.Error(err)
+		}
+	}
+	if got := log.String(); strings.Count(got, "schema=7") != 1 || !strings.Contains(got, "User:bridge is denied") {
+		t.Error(got)
 	}
 }

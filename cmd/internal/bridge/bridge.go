@@ -74,7 +74,7 @@ func Open(config Config, logger *slog.Logger) (_ *Bridge, err error) {
 	if b.registry, err = config.SchemaRegistry.Open(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
-	b.mappings = b.registry.Attach(b.mappings)
+	b.mappings = b.registry.Attach(b.mappings, b.loggerFor("schemas"))
 	steps := []func() error{
 		b.configureDashboard, b.openAlerts, b.openCommands, b.openReload, b.openHistory, b.openReadings,
 	}

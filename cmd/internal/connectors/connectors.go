@@ -36,7 +36,7 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 	if err != nil {
 		return err
 	}
-	o.Mappings = schemas.Attach(o.Mappings)
+	o.Mappings = schemas.Attach(o.Mappings, logger.With("component", "schemas"))
 	if o.Connectors, err = config.build(); err != nil {
 		return err
 	}
