@@ -103,9 +103,9 @@ func TestSpreadsheetsReadLikeYAML(t *testing.T) {
 		}
 		equal(t, got.points, want.points)
 	}
-	got, err := parseMap([]byte("name,table,address,Gain\na,input,0,10"), false, "CDAB")
+	got, err := parseMap([]byte("name,table,address,Page,# Gain\na,input,0,10,int16"), false, "CDAB")
 	must(t, err)
-	equal(t, []any{got.ignored, got.points[0].order}, []any{[]string{"Gain"}, order{swapWords: true}})
+	equal(t, []any{got.ignored, got.points[0].order}, []any{[]string{"Page"}, order{swapWords: true}})
 }
 
 func TestInvalidMaps(t *testing.T) {
@@ -113,6 +113,7 @@ func TestInvalidMaps(t *testing.T) {
 	for file, want := range map[string]string{
 		"name,address\na,40001":              `line 2: table: "": must be holding, input, coil or discrete; a manual's`,
 		"name,table,address,addr\n":          `the columns "address" and "addr" both give the address`,
+		"name,table,Address (1-based)\n":     `the column "Address (1-based)" counts from 1`,
 		"a,b\n1,2":                           "no header row",
 		"PK\x03\x04":                         "the file is a spreadsheet",
 		header:                               "the map has 0 points",
@@ -137,6 +138,36 @@ func TestInvalidMaps(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", file, err, want)
 		}
 	}
+}
+
+func TestColumnsThatAffectValuesAreNeverIgnored(t *testing.T) {
+	for fix, titles := range map[string][]string{
+		fixScale: {"Scaling", "Gain", "Divisor", "Resolution", "CT ratio", "Échelle", "Decimal places", "Factor (1/x)"},
+		fixOrder: {"Endianness", "WordSwap", "byte_ordering"},
+		fixType:  {"Format", "Data format", "Signed", "Datentyp", "Size"},
+	} {
+		for _, title := range titles {
+			_, err := parseMap([]byte("name,table,address,"+title+"\na,input,0,10"), false, "")
+			if err == nil || !strings.Contains(err.Error(), fix) || !strings.Contains(err.Error(), title) {
+				t.Errorf("%s: got %v, want %s", title, err, fix)
+			}
+		}
+	}
+	for cell, fix := range map[string]string{"INT16": fixType, "CDAB": fixOrder, "Little endian": fixOrder} {
+		_, err := parseMap([]byte("name,table,address,Rodzaj\na,input,0,"+cell), false, "")
+		equal(t, fmt.Sprint(err), "line 2: "+unknownColumn("Rodzaj", fix).Error())
+	}
+	m, err := parseMap([]byte("# Name,Table,Address,Type,Word order,Size,Operation,Information,Factory default,Signal\n"+
+		"p,4x,0,REAL,CDAB,2,R,x,1,y"), false, "")
+	must(t, err)
+	equal(t, m.points, []*point{pointOf(t, "type: float32, order: CDAB")})
+	equal(t, m.ignored, []string{"Size", "Operation", "Information", "Factory default", "Signal"})
+}
+
+func TestAllInvalidRowsAreReported(t *testing.T) {
+	_, err := parseMap([]byte("name,table,address\n"+strings.Repeat("a,input,0\n", 24)), false, "")
+	lines := strings.Split(fmt.Sprint(err), "\n")
+	equal(t, lines[problemsMax-1:], []string{`line 22: name: "a" is also in line 2`, "and 3 more"})
 }
 
 func TestPlan(t *testing.T) {

@@ -24,6 +24,8 @@ const (
 	mapBytesMax = 8 << 20
 	// headerRowsMax is how many rows of a CSV file are searched for the header.
 	headerRowsMax = 50
+	// problemsMax is how many invalid rows an error lists, so that it fits on a screen.
+	problemsMax = 20
 )
 
 // fields are those of a point.
@@ -36,7 +38,7 @@ var fields = []string{
 var synonyms = map[string]string{
 	"measure": "name", "registertype": "table", "addr": "address", "datatype": "type", "byteorder": "order",
 	"factor": "scale", "multiplier": "scale", "scalefactor": "scale", "units": "unit", "minimum": "min",
-	"maximum": "max", "comment": "description", "notes": "description",
+	"maximum": "max", "comment": "description", "notes": "description", "wordorder": "order",
 }
 
 // row is the definition of a point as its file has it.
@@ -90,17 +92,25 @@ func parseMap(data []byte, isYAML bool, defaultOrder string) (m registerMap, err
 		return m, fmt.Errorf("the map has %d points: it must have 1 to %d", len(rows), pointsMax)
 	}
 	lines := map[string]int{}
+	var problems []error
 	for _, r := range rows {
 		p, err := r.point(defaultOrder)
 		if err != nil {
-			return m, fmt.Errorf("line %d: %w", r.line, err)
+			problems = append(problems, fmt.Errorf("line %d: %w", r.line, err))
+		} else if first, twice := lines[p.name]; twice {
+			problems = append(problems, fmt.Errorf("line %d: name: %q is also in line %d", r.line, p.name, first))
+		} else {
+			m.points, lines[p.name] = append(m.points, p), r.line
 		}
-		if first, twice := lines[p.name]; twice {
-			return m, fmt.Errorf("line %d: name: %q is also in line %d", r.line, p.name, first)
-		}
-		m.points, lines[p.name] = append(m.points, p), r.line
 	}
-	return m, nil
+	return m, joinProblems(problems)
+}
+
+func joinProblems(problems []error) error {
+	if more := len(problems) - problemsMax; more > 0 {
+		problems = append(problems[:problemsMax], fmt.Errorf("and %d more", more))
+	}
+	return errors.Join(problems...)
 }
 
 func yamlRows(text string) (rows []row, err error) {
@@ -142,6 +152,9 @@ func csvRows(text string) (rows []row, ignored []string, err error) {
 		for range headerRowsMax {
 			header, _ := r.Read() // a title above the header may be anything
 			columns := make([]string, len(header))
+			if len(header) > 0 { // the header itself may be written as a comment row
+				header[0] = uncommentRequired(header[0])
+			}
 			for i, title := range header {
 				columns[i] = fieldOf(title)
 			}
@@ -153,8 +166,19 @@ func csvRows(text string) (rows []row, ignored []string, err error) {
 	return nil, nil, errors.New(`no header row with the columns "name" and "address"; a YAML file must end in .yaml`)
 }
 
+// uncommentRequired removes a # before the title of a column that every map must have.
+func uncommentRequired(title string) string {
+	if bare := strings.TrimLeft(title, "# "); slices.Contains([]string{"name", "table", "address"}, fieldOf(bare)) {
+		return bare
+	}
+	return title
+}
+
 // fieldOf returns the field that a column's title names, or "".
 func fieldOf(title string) string {
+	if commentedOut(title) {
+		return ""
+	}
 	title, _, _ = strings.Cut(title, "(") // Address (decimal)
 	title = letters(title)
 	if i := slices.IndexFunc(fields, func(f string) bool { return strings.EqualFold(f, title) }); i >= 0 {
@@ -174,12 +198,21 @@ func letters(text string) string {
 }
 
 func csvBody(r *csv.Reader, header, columns []string) (rows []row, ignored []string, err error) {
+	var problems []error
 	for i, field := range columns {
 		if first := slices.Index(columns, field); field != "" && field != "description" && first < i {
 			return nil, nil, fmt.Errorf("the columns %q and %q both give the %s", header[first], header[i], field)
-		} else if field == "" && letters(header[i]) != "" {
+		} else if err := checkTitle(header[i], field, columns); err != nil {
+			problems = append(problems, err)
+		} else if field == "" && letters(header[i]) != "" && !commentedOut(header[i]) {
 			ignored = append(ignored, header[i])
 		}
+		if len(problems) > problemsMax {
+			break
+		}
+	}
+	if len(problems) > 0 {
+		return nil, nil, errors.Join(problems...)
 	}
 	for {
 		cells, err := r.Read()
@@ -197,6 +230,10 @@ func csvBody(r *csv.Reader, header, columns []string) (rows []row, ignored []str
 					"contain %q", one.line, len(cells), len(columns), r.Comma)
 			} else if cell != "" && columns[i] != "" && columns[i] != "description" {
 				one.cells[columns[i]] = cell
+			} else if cell != "" && columns[i] == "" && !strings.HasPrefix(cells[0], "#") {
+				if err := checkIgnoredCell(header[i], cell); err != nil {
+					return nil, nil, fmt.Errorf("line %d: %w", one.line, err)
+				}
 			}
 		}
 		if len(one.cells) > 0 && !strings.HasPrefix(cells[0], "#") && !slices.Equal(cells, header) {

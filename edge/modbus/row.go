@@ -15,6 +15,7 @@ import (
 var tables = map[string]table{
 	"coil": coils, "discrete": discreteInputs, "discreteinput": discreteInputs, "holding": holdingRegisters,
 	"holdingregister": holdingRegisters, "input": inputRegisters, "inputregister": inputRegisters,
+	"0x": coils, "1x": discreteInputs, "3x": inputRegisters, "4x": holdingRegisters,
 }
 
 // types gives the kind and the number of registers of each type.
@@ -24,6 +25,10 @@ var types = map[string]struct {
 }{
 	"bool": {boolean, 1}, "uint16": {unsigned, 1}, "int16": {signed, 1}, "uint32": {unsigned, 2}, "int32": {signed, 2},
 	"uint64": {unsigned, 4}, "int64": {signed, 4}, "float32": {float, 2}, "float64": {float, 4}, "string": {text, 0},
+	// Vendors' names that leave no doubt about the size.
+	"u16": {unsigned, 1}, "u32": {unsigned, 2}, "u64": {unsigned, 4}, "s16": {signed, 1}, "s32": {signed, 2},
+	"s64": {signed, 4}, "i16": {signed, 1}, "i32": {signed, 2}, "i64": {signed, 4}, "f32": {float, 2}, "f64": {float, 4},
+	"real": {float, 2}, "lreal": {float, 4},
 }
 
 // parser reads the cells of a row. It keeps the first error.

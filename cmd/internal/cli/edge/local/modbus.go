@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/cmd/internal/conf"
 	"sluice/core/payload"
 	"sluice/edge/modbus"
 )
@@ -62,12 +63,17 @@ func modbusReadCommand(usage Usage) *cobra.Command {
 		}
 		result, err := modbus.Read(c.Context(), line)
 		if err != nil {
-			return usage(c, err)
+			return invalidMap{err}
 		}
 		return printSamples(c, *output, result)
 	}
 	return c
 }
+
+// invalidMap has the exit code of an invalid configuration, and does not refer to --help.
+type invalidMap struct{ error }
+
+func (e invalidMap) Unwrap() []error { return []error{e.error, conf.ErrInvalid} }
 
 // pointOut is a sample as the command prints it.
 type pointOut struct {
