@@ -111,6 +111,9 @@ func (e *Engine) collectFields(m *message) {
 		if s.from.Measure = m.fieldMeasure(mt.Field); !mt.measure && !Fits(mt.Measures, s.from.Measure) {
 			continue
 		}
+		if mt.Function == "silence" && len(m.Readings) > 0 {
+			s.interval = m.Readings[0].Interval
+		}
 		var ok bool
 		if m.Format == (canonical.Format{}).Name() {
 			// A gateway has split the message into readings, and the field is one of their measures.
@@ -118,7 +121,7 @@ func (e *Engine) collectFields(m *message) {
 				continue
 			}
 			if s.window = m.Readings[0].Window; mt.Function == "silence" {
-				s.window, s.interval = nil, m.Readings[0].Interval
+				s.window = nil
 			}
 		} else if s.value, ok = decode.Field(m.Value, mt.Field); !ok {
 			e.Counts.Unread++

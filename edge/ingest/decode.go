@@ -78,6 +78,14 @@ func (d *Door) decode(c *route, in *Input, s *Scratch, dryRun bool) {
 	if d.decoding.mappings.Decoder().Decode(&m, result); result.Ignored {
 		return
 	}
+	if c.heartbeat != nil && !d.tracks(in) { // the messages of a tracked protocol depend on each other
+		reason := reasonOf(&m, result)
+		if s.Entry.Messages[0].Headers = c.filteredHeaders(original.Headers, reason); !dryRun {
+			d.decoding.count(&m, result, reason)
+			d.filter(&c.rule, result.Readings, reason == "", s)
+		}
+		return
+	}
 	room := min(messageReadingsBytesMax, d.decoding.entryBytes-s.readingsBytes)
 	records, size, err := c.readingRecords(in, original, result.Readings, room)
 	if err == nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/record"
 	"sluice/edge/buffer"
 )
 
@@ -102,6 +104,9 @@ type Reducer interface {
 	// Reduce reports whether m, the record of r, is to be stored. It appends optional journal notes, and copies what
 	// it keeps.
 	Reduce(rule *Rule, r *payload.Reading, m *buffer.Message, arrival time.Time, notes *[]byte) (store bool)
+	// Filter reports whether m, the original message of the readings, is to be stored: if the dead band lets one of
+	// them pass, or if they are not all of its content.
+	Filter(rule *Rule, readings []payload.Reading, m *buffer.Message, complete bool) (store bool)
 }
 
 // ReduceWith sets the reducer. Call it before the first message. Without one, all readings are stored.
@@ -112,10 +117,7 @@ func (d *Door) reduce(rule *Rule, readings []payload.Reading, arrival time.Time,
 	if d.reducer == nil || !rule.reduces() || len(readings) == 0 {
 		return
 	}
-	if !s.reducing {
-		d.reducer.Lock()
-		s.reducing = true
-	}
+	d.lockReducer(s)
 	all, kept := s.Entry.Messages, 0
 	for i := range all {
 		if i >= len(readings) || d.reducer.Reduce(rule, &readings[i], &all[i], arrival, &s.Entry.Optional) {
@@ -125,6 +127,32 @@ func (d *Door) reduce(rule *Rule, readings []payload.Reading, arrival time.Time,
 	}
 	clear(all[kept:])
 	s.Entry.Messages = all[:kept]
+}
+
+// filter removes the original message from s.Entry if the dead band omits all its readings.
+func (d *Door) filter(rule *Rule, readings []payload.Reading, complete bool, s *Scratch) {
+	if d.reducer == nil || len(readings) == 0 {
+		return
+	}
+	if d.lockReducer(s); !d.reducer.Filter(rule, readings, &s.Entry.Messages[0], complete) {
+		clear(s.Entry.Messages)
+		s.Entry.Messages = s.Entry.Messages[:0]
+	}
+}
+
+// filteredHeaders adds the heartbeat to the headers of an original message, and why it was not decoded completely.
+func (c *route) filteredHeaders(headers []record.Header, reason string) []record.Header {
+	if reason != "" {
+		headers = withError(without(headers, HeaderError), reason)
+	}
+	return append(slices.Clip(headers), record.Header{Key: canonical.HeaderInterval, Value: c.heartbeat})
+}
+
+func (d *Door) lockReducer(s *Scratch) {
+	if !s.reducing {
+		d.reducer.Lock()
+		s.reducing = true
+	}
 }
 
 // queue puts e into the buffer, and releases the reducer if filling s has locked it.

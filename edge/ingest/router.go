@@ -18,6 +18,9 @@ type Router struct {
 }
 
 type route struct {
+	// heartbeat is the value of the interval header, if the route has a dead band that stores whole messages.
+	heartbeat []byte
+
 	rule          Rule
 	topic, key    template
 	constantTopic []byte
@@ -61,6 +64,7 @@ func compile(rule Rule) route {
 	if err != nil {
 		panic("BUG: a validated zone cannot be loaded: " + err.Error())
 	}
+	filters := rule.DeadBand != nil && rule.Window == 0 && !rule.Decode
 	rule.Decode = rule.Decode || rule.reduces()
 	c := route{rule: rule, zone: zone, topic: must(rule.Topic), noKey: rule.Key == "-", timestamp: parseTimestamp(rule.Timestamp)}
 	if c.topic.constant() {
@@ -68,6 +72,9 @@ func compile(rule Rule) route {
 	}
 	if rule.Lane != "" && rule.Lane != DefaultLane {
 		c.lane = []byte(rule.Lane)
+	}
+	if filters {
+		c.heartbeat = strconv.AppendInt(nil, rule.interval(), 10)
 	}
 	if rule.Key != "" && !c.noKey {
 		c.key = must(rule.Key)

@@ -28,7 +28,7 @@ type Rule struct {
 	Decode       bool `yaml:"decode"`       // stores one record per reading, in the canonical format
 	KeepOriginal bool `yaml:"keepOriginal"` // with Decode: also stores messages that were decoded completely
 
-	// DeadBand and Window imply Decode.
+	// Window implies Decode. Without either of them, DeadBand stores or omits whole messages.
 	DeadBand    *DeadBand     `yaml:"deadBand"`
 	Window      time.Duration `yaml:"window"`      // stores one aggregate of a series' numbers per window
 	WindowGrace time.Duration `yaml:"windowGrace"` // how long a window stays open after its end

@@ -96,11 +96,7 @@ func New(o Options) *Reducer {
 func (r *Reducer) Reduce(
 	rule *ingest.Rule, reading *payload.Reading, m *buffer.Message, arrival time.Time, notes *[]byte,
 ) (store bool) {
-	counts := r.routes[rule.Filter]
-	if counts == nil {
-		counts = &Counts{}
-		r.routes[rule.Filter] = counts
-	}
+	counts := r.countsOf(rule)
 	counts.Readings++
 	switch kind := reading.Value.Kind(); {
 	case rule.Window > 0 && (kind == payload.Number || kind == payload.Integer):
@@ -112,6 +108,15 @@ func (r *Reducer) Reduce(
 		return !r.omit(rule.DeadBand, reading, m, counts)
 	}
 	return true
+}
+
+func (r *Reducer) countsOf(rule *ingest.Rule) *Counts {
+	counts := r.routes[rule.Filter]
+	if counts == nil {
+		counts = &Counts{}
+		r.routes[rule.Filter] = counts
+	}
+	return counts
 }
 
 // seriesOf identifies the readings that may be compared or aggregated with each other.

@@ -182,7 +182,9 @@ func TestDeadBand(t *testing.T) {
 		"the wider band applies": {ingest.DeadBand{Percent: 10, Absolute: 1}, []string{"0", "1", "2"},
 			[]string{"0s 0", "0s 2"}},
 		"by measure": {ingest.DeadBand{Absolute: 0.5, Measures: map[string]float64{"h": 5}},
-			[]string{`{"t":1,"h":40}`, `{"t":2,"h":44}`}, []string{"0s 1", "0s 40", "0s 2"}},
+			[]string{`{"t":1,"h":40}`, `{"t":1,"h":44}`, `{"t":2,"h":46}`}, []string{"0s 1", "0s 40", "0s 2", "0s 46"}},
+		"text fields": {half, []string{`{"t":1,"status":"ok"}`, `{"t":1,"status":"ok"}`, `{"t":1,"status":"FAULT"}`},
+			[]string{"0s 1", "0s 1"}},
 		"booleans": {ingest.DeadBand{Absolute: 5}, []string{"ON", "ON", "OFF", "0"},
 			[]string{"0s true", "0s false", "0s 0"}},
 		"large integers": {ingest.DeadBand{}, []string{"9007199254740992", "9007199254740992", "9007199254740993"},
@@ -196,15 +198,40 @@ func TestDeadBand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				r := start(t, vfs.NewMem(), ingest.Rule{DeadBand: &c.band})
-				r.send(c.sent...)
-				r.expect(c.want...)
-				if counts := r.status().Counts; counts.Readings-counts.Omitted != int64(len(c.want)) {
-					t.Errorf("counted %+v", counts)
+				for _, decoded := range []bool{false, true} {
+					r := start(t, vfs.NewMem(), ingest.Rule{DeadBand: &c.band, Decode: decoded})
+					r.send(c.sent...)
+					r.expect(c.want...)
+					if counts := r.status().Counts; counts.Readings-counts.Omitted != int64(len(c.want)) {
+						t.Errorf("counted %+v", counts)
+					}
 				}
 			})
 		})
 	}
+}
+
+func TestDeadBandStoresWholeMessagesUnlessItDecodes(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		sent := []string{`{"t":1,"h":40}`, `{"t":1,"h":41}`, `{"t":3,"h":41}`, `{"t":3,"h":42}`, `{"t":3,"h":nan}`}
+		rule := ingest.Rule{DeadBand: &ingest.DeadBand{Absolute: 1}}
+		r := start(t, vfs.NewMem(), rule)
+		r.send(sent...)
+		var got []string
+		for _, m := range r.messages() {
+			got = append(got, fmt.Sprintf("%s %s %s", m.Key, m.Value, m.Header("gateway.interval")))
+		}
+		want := []string{ // 42 is compared with the 41 that was stored beside the 3
+			`plant/7/t {"t":1,"h":40} 900000`, `plant/7/t {"t":3,"h":41} 900000`, `plant/7/t {"t":3,"h":nan} 900000`,
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Fatal(diff)
+		}
+		rule.Decode = true
+		r = start(t, vfs.NewMem(), rule)
+		r.send(sent...)
+		r.expect("0s 1", "0s 40", "0s 3", "0s 42")
+	})
 }
 
 func TestHeartbeatAndRestart(t *testing.T) {

@@ -9,6 +9,10 @@ import (
 	"sluice/core/payload"
 )
 
+// HeaderInterval is on a device's own message that has passed a dead band. It has the Interval of the message's
+// readings, in decimal.
+const HeaderInterval = "gateway.interval"
+
 const (
 	intervalField = `,"interval_ms":`
 	// millisMax limits intervals and windows to a year, so that sums of times cannot overflow.
@@ -70,13 +74,22 @@ func windowStart(m *payload.Message, start int64, correction []byte) int64 {
 	return start
 }
 
-// Interval returns the Interval of a record's reading without decoding it, or 0.
+// Interval returns the Interval of a record's readings without decoding them, or 0.
 func Interval(m *payload.Message) int64 {
 	if !IsReading(m) {
-		return 0
+		return IntervalHeader(m)
 	}
 	_, rest, _ := bytes.Cut(m.Value, []byte(intervalField)) // within a string, the quotes would be escaped
-	digits := rest[:max(0, bytes.IndexAny(rest, ",}"))]
+	return max(parseInterval(rest[:max(0, bytes.IndexAny(rest, ",}"))]), IntervalHeader(m))
+}
+
+// IntervalHeader returns the value of HeaderInterval, or 0.
+func IntervalHeader(m *payload.Message) int64 { return parseInterval(m.Header(HeaderInterval)) }
+
+func parseInterval(digits []byte) int64 {
+	if len(digits) == 0 { // the usual case, for which ParseInt would allocate an error
+		return 0
+	}
 	if ms, err := strconv.ParseInt(string(digits), 10, 64); err == nil && ms > 0 && ms <= millisMax {
 		return ms
 	}

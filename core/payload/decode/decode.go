@@ -97,6 +97,11 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	} else {
 		d.decodePlain(out)
 	}
+	if interval := canonical.IntervalHeader(m); interval > 0 {
+		for i := range out.Readings {
+			out.Readings[i].Interval = max(out.Readings[i].Interval, interval)
+		}
+	}
 }
 
 // decodePlain decodes a message whose value needs no schema.
