@@ -17,11 +17,15 @@ const (
 // Clock is a gateway's estimate of the core's time, by which commands expire. The estimate is an upper bound, so an
 // error makes a command expire early and never late. The zero value is an unverified clock.
 type Clock struct {
+	// Wall replaces the wall clock in tests, which cannot set the machine's. It may be nil.
+	Wall func() time.Time
+
 	changed wait.Notifier
 
 	mu       sync.Mutex
 	core     time.Time // the core's time was no later than this at local
 	local    time.Time
+	wall     time.Time // the wall clock at local
 	verified bool
 }
 
@@ -38,7 +42,14 @@ func (c *Clock) Observe(core, sent time.Time) {
 	if !c.verified {
 		defer c.changed.Notify()
 	}
-	c.core, c.local, c.verified = latest.UTC(), now, true
+	c.core, c.local, c.wall, c.verified = latest.UTC(), now, c.wallAt(now), true
+}
+
+func (c *Clock) wallAt(now time.Time) time.Time {
+	if c.Wall != nil {
+		now = c.Wall()
+	}
+	return now.Round(0)
 }
 
 func (c *Clock) estimate(now time.Time) time.Time {
@@ -55,7 +66,7 @@ func (c *Clock) Now() (now time.Time, verified bool) {
 		return now.UTC(), false
 	}
 	// The monotonic clock stops while the machine is suspended, which looks like a step of the wall clock.
-	if step := now.Round(0).Sub(c.local.Round(0)) - now.Sub(c.local); c.verified && step.Abs() > stepMax {
+	if step := c.wallAt(now).Sub(c.wall) - now.Sub(c.local); c.verified && step.Abs() > stepMax {
 		c.verified = false
 		c.changed.Notify()
 	}

@@ -177,6 +177,41 @@ func TestRestartHoldsCommandsUntilTheClockIsVerified(t *testing.T) {
 	})
 }
 
+func TestWallClockStepHoldsCommands(t *testing.T) {
+	for step, want := range map[time.Duration][]string{
+		time.Hour:        {"long"}, // as after a suspension, which the monotonic clock does not count
+		-time.Hour:       {"short", "long"},
+		-2 * time.Second: {"short", "long"},
+	} {
+		inBubble(t, func(t *testing.T, r *rig) {
+			r.produce(`{"id":"short","ttl":600}`, `{"id":"long","ttl":7200}`)
+			r.wallStep.Store(int64(step))
+			c := r.connect(Unacknowledged)
+			time.Sleep(time.Minute)
+			c.expect()
+			if held := r.status().Held; held != "the clock has not been verified against the core" {
+				t.Errorf("after a step of %v, held because %q", step, held)
+			}
+			r.o.Clock.Observe(time.Now().Add(max(0, step)), time.Now())
+			time.Sleep(5 * time.Minute)
+			c.expect(want...)
+		})
+	}
+}
+
+func TestAnswerThatNamesAnotherDeviceIsRejected(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.produce(`{"id":"a"}`)
+		r.connect(Acknowledged).expect("a")
+		a := Answer{ID: "a", Device: "other", User: "u", State: devicemsg.Succeeded, Exact: true}
+		if err := r.Answer(a); !errors.Is(err, ErrNoCommand) {
+			t.Fatalf("got %v, want %v", err, ErrNoCommand)
+		}
+		a.Device = "d"
+		r.must(r.Answer(a))
+	})
+}
+
 func TestCopiesDoNotReplay(t *testing.T) {
 	for _, kind := range []string{"disk image", "other machine", "no file"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -19,6 +19,8 @@ type Answer struct {
 	Device, User string
 	State        devicemsg.State // Delivered, Succeeded or Failed
 	Response     []byte
+	// Exact is set if the answer names its device, so that it cannot count for another device of the same user.
+	Exact bool
 }
 
 // Answer records an acknowledgement or a response. Call [Queue.Sync] before confirming a response to the device.
@@ -44,7 +46,7 @@ func (e *entry) mayAnswer(a Answer) bool {
 	if e.Attempts == 0 { // only another copy of the gateway can have sent it
 		return e.State == devicemsg.Unknown && e.Device == a.Device
 	}
-	return e.User != handlerUser && (e.Device == a.Device || e.User == a.User)
+	return e.User != handlerUser && (e.Device == a.Device || !a.Exact && e.User == a.User)
 }
 
 func (q *Queue) delivered(e *entry) {

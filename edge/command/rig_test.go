@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,18 +32,21 @@ func (c *core) change(change func()) {
 // rig is a running queue. It does the downlink's work when a test calls sync.
 type rig struct {
 	*Queue
-	t    *testing.T
-	core *core
-	stop func()
-	seen int // statuses that expect has checked
+	t        *testing.T
+	core     *core
+	stop     func()
+	seen     int           // statuses that expect has checked
+	wallStep *atomic.Int64 // nanoseconds by which the wall clock has been set
 }
 
 func start(t *testing.T, fs vfs.FS, c *core, machine string) *rig {
 	t.Helper()
 	config := Default()
 	config.QueueLimit = 4
+	step := new(atomic.Int64)
+	clock := &devicemsg.Clock{Wall: func() time.Time { return time.Now().Add(time.Duration(step.Load())) }}
 	q, err := Open(config, Options{
-		FS: fs, File: FileName, Gateway: "gw", Machine: machine, Clock: &devicemsg.Clock{},
+		FS: fs, File: FileName, Gateway: "gw", Machine: machine, Clock: clock,
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -51,7 +55,7 @@ func start(t *testing.T, fs vfs.FS, c *core, machine string) *rig {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); q.Run(ctx) }()
-	r := &rig{Queue: q, t: t, core: c, stop: func() { cancel(); <-done }, seen: len(c.statuses)}
+	r := &rig{Queue: q, t: t, core: c, stop: func() { cancel(); <-done }, seen: len(c.statuses), wallStep: step}
 	t.Cleanup(r.stop)
 	return r
 }

@@ -208,7 +208,7 @@ func (s *Server) respond(ctx *fasthttp.RequestCtx, who caller, path string) erro
 	if err != nil {
 		return err
 	}
-	a := command.Answer{ID: id, Device: who.device, User: who.user, State: state, Response: body}
+	a := command.Answer{ID: id, Device: who.device, User: who.user, State: state, Response: body, Exact: true}
 	if err := s.commands.Answer(a); err != nil {
 		return refuse(fasthttp.StatusNotFound, err.Error(), "use the Sluice-Command-Id header of GET /v1/commands")
 	}
