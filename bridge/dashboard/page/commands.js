@@ -55,7 +55,8 @@ function drawCommands() {
   if (!d.access) return;
   const maySend = d.access === "send", shared = { name: p.device, client: p.client || p.device };
   setText("command-note", !maySend ? wordsNow().commandAccess[d.access]
-    : d.other_client ? word("otherClient", shared) : p.state === "online" ? "" : word("commandWaits"));
+    : d.other_client ? word("otherClient", shared) : p.state === "online" ? ""
+      : p.protocol === "modbus" ? word("commandTriedOnce") : word("commandWaits"));
   byId("command-login").hidden = d.access !== "login";
   byId("command-custom").hidden = !maySend;
   // A button names no target, so it must not reach another client that has the same name.

@@ -106,6 +106,8 @@ const words = {
       login: "Log in again to view and send commands.", denied: "You have no permission to view or send commands.",
     },
     commandWaits: "The device is not online. A command waits for it until the command expires.",
+    commandTriedOnce: "The device is not online. A Modbus write does not wait for it: it is tried once, as soon as " +
+      "it reaches the gateway.",
     otherClient: "The user {name} is connected as another client, {client}, which would receive the command. " +
       "Give each device its own user, or set presence.identity: client on the gateway.",
     commandRejected: "The request was rejected: {why}",
@@ -288,6 +290,8 @@ const words = {
       denied: "Vous n’avez pas l’autorisation de voir ni d’envoyer des commandes.",
     },
     commandWaits: "L’appareil n’est pas en ligne. Une commande l’attend jusqu’à son expiration.",
+    commandTriedOnce: "L’appareil n’est pas en ligne. Une écriture Modbus ne l’attend pas : elle est tentée une " +
+      "seule fois, dès qu’elle atteint la passerelle.",
     otherClient: "L’utilisateur {name} est connecté avec un autre client, {client}, qui recevrait la commande. " +
       "Donnez à chaque appareil son utilisateur, ou réglez presence.identity: client sur la passerelle.",
     commandRejected: "La demande a été rejetée : {why}",
