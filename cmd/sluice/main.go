@@ -102,7 +102,7 @@ func rootCommand() *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().Bool("version", false, "print the version")
 	root.SilenceErrors, root.SilenceUsage = true, true
-	root.SetFlagErrorFunc(cli.Usage)
+	root.SetFlagErrorFunc(cli.FlagError)
 	root.PersistentFlags().StringP("output", "o", "text", "output format: text or json")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if o := cli.OutputFormat(c); o != "text" && o != "json" {

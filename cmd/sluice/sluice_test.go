@@ -168,6 +168,7 @@ func TestWrongUsage(t *testing.T) {
 		{"topic create", "requires at least 1 arg"},
 		{"topic create a -c retention.ms", `invalid --config "retention.ms": use name=value`},
 		{"topic alter a", "nothing to alter"},
+		{"command send valve-1 -5.5", "put all flags first and write `-- -5.5`"},
 		{"topic list --nix", "unknown flag: --nix"},
 		{"topic list -o xml", `invalid --output "xml": use text or json`},
 		{"topic list -b nowhere", `--bootstrap: "nowhere": must be host:port`},

@@ -47,6 +47,17 @@ func (u usageError) Unwrap() error { return u.err }
 // Usage marks an error as wrong usage of a command.
 func Usage(c *cobra.Command, err error) error { return usageError{err, c.CommandPath()} }
 
+// FlagError is Usage for an invalid flag. It explains how to pass a negative number, which looks like a flag.
+func FlagError(c *cobra.Command, err error) error {
+	rest, ok := strings.CutPrefix(err.Error(), "unknown shorthand flag: '")
+	if ok && strings.IndexAny(rest, "0123456789.") == 0 {
+		_, argument, _ := strings.Cut(rest, " in ")
+		return Usagef(c, "%s was read as a flag: to pass a negative number, put all flags first "+
+			"and write `-- %[1]s`", argument)
+	}
+	return Usage(c, err)
+}
+
 // Usagef is Usage with a formatted error.
 func Usagef(c *cobra.Command, format string, args ...any) error {
 	return Usage(c, fmt.Errorf(format, args...))

@@ -113,6 +113,15 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestSecondsMayBeADuration(t *testing.T) {
+	p := Parameter{Name: "wait", Default: 0, Most: 30, Seconds: true}
+	for text, want := range map[string]any{"5": 5, "5s": 5, "0.5m": 30, "1m": nil, "-5s": nil, "500ms": nil} {
+		if got, err := p.parse(text); got != want || (err != nil) != (want == nil) {
+			t.Errorf("%s: got %v, %v, want %v", text, got, err, want)
+		}
+	}
+}
+
 // TestForeignPages: what a page of another server can make a browser send changes nothing and shows nothing.
 func TestForeignPages(t *testing.T) {
 	open := serve(t)

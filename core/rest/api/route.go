@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/valyala/fasthttp"
 )
@@ -28,6 +29,7 @@ type Parameter struct {
 	Default    any // a string, an int or a bool, which is also its type
 	Most       int // of a number; it is at least 0
 	Words      []string
+	Seconds    bool // the number may also be written as a duration, such as 5s
 }
 
 // Get is a route that shows something.
@@ -88,6 +90,9 @@ func (p *Parameter) parse(text string) (any, error) {
 	switch p.Default.(type) {
 	case int:
 		n, err := strconv.Atoi(text)
+		if d, bad := time.ParseDuration(text); p.Seconds && bad == nil && d%time.Second == 0 {
+			n, err = int(d/time.Second), nil
+		}
 		if err != nil || n < 0 || n > p.Most {
 			return nil, Refuse(http.StatusBadRequest, "invalid %s %q: use a number from 0 to %d", p.Name, text, p.Most)
 		}

@@ -36,7 +36,9 @@ func commandRoutes() []api.Route {
 		return api.Parameter{Name: "state", Text: "only this state", Default: "", Words: append([]string{""}, words...)}
 	}
 	since := api.Parameter{Name: "since", Text: "only commands sent from this RFC 3339 time on", Default: ""}
-	wait := api.Parameter{Name: "wait", Text: "seconds to wait for a final state", Default: 0, Most: waitSecondsMax}
+	wait := api.Parameter{
+		Name: "wait", Text: "seconds to wait for a final state", Default: 0, Most: waitSecondsMax, Seconds: true,
+	}
 	waiting := make(waiters, waitingMax)
 	send := change("POST", "commands", "Send a command to a device", waiting.send)
 	cancel := change("POST", "commands/{id}/cancel", "Cancel a command that has not been delivered", waiting.cancel)
