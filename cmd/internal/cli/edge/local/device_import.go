@@ -15,14 +15,16 @@ func deviceImport(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import the users of a Mosquitto password file",
-		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. An existing device " +
-			"gets\nthe password from the file; a revoked one is skipped. If any line is invalid, nothing is imported.",
+		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. A name that is " +
+			"already\na device or in the users file is skipped unless --replace is set, and a revoked one always.\n" +
+			"If any line is invalid, nothing is imported.",
 		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
 	}
 	d := newDeviceFlags(c, usage)
 	d.withFleet(c)
 	var permissions permissionFlags
 	permissions.flags(c)
+	replace := c.Flags().Bool("replace", false, "replace the passwords of existing devices and users")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return usage(c, errors.New("expected one password file"))
@@ -31,7 +33,11 @@ func deviceImport(usage Usage) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		names, hashes, err := readImport(c, args[0], store)
+		inUsersFile, err := usersOf(config)
+		if err != nil {
+			return err
+		}
+		names, hashes, err := readImport(c, args[0], store, inUsersFile, *replace)
 		if err != nil {
 			return err
 		}
@@ -59,15 +65,17 @@ func deviceImport(usage Usage) *cobra.Command {
 	return c
 }
 
-// readImport returns the users of a password file that are not revoked, and their hashes.
-func readImport(c *cobra.Command, file string, store deviceStore) ([]string, map[string]string, error) {
+// readImport returns the users of a password file that are to be imported, and their hashes.
+func readImport(
+	c *cobra.Command, file string, store deviceStore, inUsersFile func(string) bool, replace bool,
+) ([]string, map[string]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the password file: %w", err)
 	}
 	users, err := device.ParseMosquittoPasswords(text)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", file, err)
+		return nil, nil, fmt.Errorf("%s: %w; nothing was imported", file, err)
 	}
 	known, err := store.List()
 	if err != nil {
@@ -79,11 +87,19 @@ func readImport(c *cobra.Command, file string, store deviceStore) ([]string, map
 	}
 	names, hashes := []string{}, map[string]string{}
 	for _, u := range users {
-		if revoked[u.Name] {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which is revoked\n", fleet.Plain(u.Name))
+		var why string
+		switch isRevoked, exists := revoked[u.Name]; {
+		case isRevoked:
+			why = "is revoked"
+		case exists && !replace:
+			why = "is already a device; use --replace to replace its password"
+		case inUsersFile(u.Name) && !replace:
+			why = "is in the users file; use --replace to override its password and permissions there"
+		default:
+			names, hashes[u.Name] = append(names, u.Name), u.Password
 			continue
 		}
-		names, hashes[u.Name] = append(names, u.Name), u.Password
+		fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which %s\n", fleet.Plain(u.Name), why)
 	}
 	return names, hashes, nil
 }

@@ -151,6 +151,24 @@ func TestDeviceImport(t *testing.T) {
 	}
 }
 
+func TestDeviceImportKeepsExistingPasswords(t *testing.T) {
+	hash := ":$7$101$AAAAAAAAAAAAAAAA$" + strings.Repeat("A", 86) + "==\n"
+	inEmptyDirectory(t, map[string]string{
+		"packaged.yaml": "dataDir: d\nusers: users.yaml", "passwd": "a" + hash + "shared" + hash,
+		"users.yaml": "users: [{name: shared, password: '" + strings.Trim(hash, ":\n") + "'}]",
+	})
+	mustRun(t, "device add a")
+	const want = "warning: skipped a, which is already a device; use --replace to replace its password\n" +
+		"warning: skipped shared, which is in the users file; " +
+		"use --replace to override its password and permissions there\n"
+	if out := mustRun(t, "device import passwd"); !strings.Contains(out, want) || strings.Contains(out, "imported") {
+		t.Errorf("got %q, want %q", out, want)
+	}
+	if out := mustRun(t, "device import passwd --replace"); !strings.Contains(out, "a: imported\nshared: imported") {
+		t.Errorf("got %q", out)
+	}
+}
+
 func TestRestoreKeepsLaterRevocations(t *testing.T) {
 	inEmptyDirectory(t, map[string]string{"d/buffer/0.log": ""})
 	mustRun(t, "device add a b c --data d")
