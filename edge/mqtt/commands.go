@@ -25,6 +25,10 @@ const (
 	failedSuffix   = "/failed"
 )
 
+// pubackGrace is how long the next command waits for the PUBACK of one that was answered or has ended. Many clients
+// respond first and acknowledge just afterwards; some never acknowledge.
+const pubackGrace = time.Second
+
 // twoWay connects an MQTT connection to presence and to its device's commands.
 //
 // Commands bypass the session's queue and store. The command queue decides whether one is sent again, because it must
@@ -39,6 +43,7 @@ type twoWay struct {
 	// The command that awaits its PUBACK; guarded by session.out.
 	packetID  uint16
 	commandID string
+	passedAt  time.Time // when the queue first offered a later command
 }
 
 // beginTwoWay is called after the CONNACK. An anonymous client without an id has no name that anyone could use.
@@ -142,11 +147,20 @@ func (t *twoWay) readyLocked(c *devicemsg.Command) command.Readiness {
 		return command.NotReady
 	case qos == 0:
 		return command.Unacknowledged
+	case t.packetID != 0 && t.givesUpLocked(c):
 	case t.packetID != 0 || sess.out.used >= sess.out.window:
 		t.blocked.Store(true)
 		return command.NotReady
 	}
 	return command.Acknowledged
+}
+
+// givesUpLocked reports whether next may take the place of the command that awaits its PUBACK.
+func (t *twoWay) givesUpLocked(next *devicemsg.Command) bool {
+	if t.passedAt.IsZero() && next.ID != t.commandID {
+		t.passedAt = time.Now()
+	}
+	return !t.passedAt.IsZero() && time.Since(t.passedAt) >= pubackGrace
 }
 
 // Send implements command.Receiver.
@@ -170,8 +184,10 @@ func (t *twoWay) Send(_ context.Context, c *devicemsg.Command, as command.Readin
 		return fmt.Errorf("the command is larger than the device's maximum packet size of %d bytes", t.conn.maxPacket)
 	}
 	if o.qos > 0 {
-		t.packetID, t.commandID = o.id, c.ID
-		sess.out.used++
+		if t.packetID == 0 {
+			sess.out.used++
+		}
+		t.packetID, t.commandID, t.passedAt = o.id, c.ID, time.Time{}
 	}
 	return nil
 }
