@@ -1,11 +1,13 @@
 package edge
 
 import (
+	"errors"
 	"path/filepath"
 
 	"sluice/core/devicemsg"
 	"sluice/core/vfs"
 	"sluice/edge/command"
+	"sluice/edge/device"
 	"sluice/edge/presence"
 )
 
@@ -27,11 +29,18 @@ func (g *Gateway) openTwoWay(fs vfs.FS) (parts []Component, err error) {
 	}
 	if g.commands, err = command.Open(c.Commands, command.Options{
 		FS: fs, File: filepath.Join(c.DataDir, command.FileName), Gateway: g.name, Machine: g.machine,
-		Clock: &g.coreClock, Logger: g.logger.With("component", "commands"),
+		Clock: &g.coreClock, Logger: g.logger.With("component", "commands"), Registration: g.registration,
 	}); err != nil {
 		return nil, err
 	}
 	return append(parts, Component{Name: "commands", Part: g.commands}), nil
+}
+
+func (g *Gateway) registration(name string) command.Registration {
+	instance, err := g.devices.Instance(name)
+	return command.Registration{
+		Instance: instance, Revoked: errors.Is(err, device.ErrRevoked), Unreadable: errors.Is(err, device.ErrBusy),
+	}
 }
 
 // Commands returns the queue of commands, or nil if they are disabled.

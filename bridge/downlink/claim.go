@@ -33,8 +33,15 @@ func (l *Link) acquire(ctx context.Context, t topic) error {
 	if err != nil || !foreign {
 		return err
 	}
-	open, err := l.openRecords(ctx, t, stored)
+	same, err := l.hasHistory(ctx, t, stored.Position)
 	if err != nil {
+		return err
+	}
+	var open []devicemsg.Record
+	if !same { // the claim comes from a backup, after which the other copy may have taken any command
+		now, _ := l.o.Clock.Now()
+		stored.SeenThroughMs = max(stored.SeenThroughMs, now.UnixMilli())
+	} else if open, err = l.openRecords(ctx, t, stored); err != nil {
 		return err
 	}
 	l.o.Logger.Warn("this gateway was restored, replaced or cloned; it does not send the commands that were "+
@@ -81,9 +88,6 @@ func (l *Link) suspend() {
 func (l *Link) openRecords(ctx context.Context, t topic, c devicemsg.Claim) (open []devicemsg.Record, err error) {
 	if len(c.Open) == 0 {
 		return nil, nil
-	}
-	if same, err := l.hasHistory(ctx, t, c.Position); err != nil || !same {
-		return nil, err
 	}
 	for f := (fetched{next: c.Open[0], behind: true}); f.behind && f.next < c.Next; {
 		if f, err = l.cluster.fetch(ctx, t, f.next, 0); err != nil {

@@ -27,7 +27,7 @@ const stopTimeout = 2 * time.Second
 // Queue is the gateway's store of commands. edge/command implements and documents it.
 type Queue interface {
 	Position() devicemsg.Position
-	Rewind(topicID string)
+	Rewind(topicID string, reportedThroughMs int64)
 	Accept(ctx context.Context, records []devicemsg.Record, next int64, behind bool) error
 	Owns(devicemsg.Claim) bool
 	Claim(context.Context) (devicemsg.Claim, error)

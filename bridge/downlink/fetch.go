@@ -147,7 +147,11 @@ func (l *Link) verifyPosition(ctx context.Context, t topic) error {
 		l.o.Logger.Warn("the command topic was recreated or restored; reading it from the start, "+
 			"without the commands that were read before", "topic", t.name)
 	}
-	l.o.Queue.Rewind(t.idText())
+	stored, _, err := l.foreignClaim(ctx, t)
+	if err != nil {
+		return err
+	}
+	l.o.Queue.Rewind(t.idText(), stored.LastMs)
 	return nil
 }
 

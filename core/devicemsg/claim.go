@@ -22,6 +22,8 @@ type Position struct {
 	LastMs int64 `json:"last_ms,omitempty"`
 	// SeenThroughMs is set after a restore of the topic. Records up to this timestamp were read before it.
 	SeenThroughMs int64 `json:"seen_through_ms,omitempty"`
+	// ReportedThroughMs is set with it. The restored core has no states of the records after this timestamp.
+	ReportedThroughMs int64 `json:"reported_through_ms,omitempty"`
 }
 
 // Claim is the metadata of a gateway's committed offset. It tells a restored, replaced or cloned gateway which

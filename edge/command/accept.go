@@ -27,11 +27,15 @@ func (q *Queue) setPosition(p devicemsg.Position) {
 	}
 }
 
-// Rewind starts at the beginning of a topic that is new, recreated or restored.
-func (q *Queue) Rewind(topicID string) {
+// Rewind starts at the beginning of a topic that is new, recreated or restored. reportedThroughMs is the timestamp of
+// the last record that the core knows to have been collected.
+func (q *Queue) Rewind(topicID string, reportedThroughMs int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.setPosition(devicemsg.Position{TopicID: topicID, SeenThroughMs: max(q.position.LastMs, q.position.SeenThroughMs)})
+	q.setPosition(devicemsg.Position{
+		TopicID: topicID, SeenThroughMs: max(q.position.LastMs, q.position.SeenThroughMs),
+		ReportedThroughMs: reportedThroughMs,
+	})
 	for _, e := range q.openEntries() {
 		e.Offset = -1
 		q.save(e)
@@ -59,10 +63,10 @@ func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int
 	q.sweptForRoom = false
 	for _, r := range records {
 		if p.Last, p.LastMs = r.Offset, r.Appended.UnixMilli(); p.LastMs > p.SeenThroughMs {
-			p.SeenThroughMs = 0
+			p.SeenThroughMs, p.ReportedThroughMs = 0, 0
 			q.accept(r)
-		} else {
-			seen++
+		} else if seen++; p.LastMs > p.ReportedThroughMs {
+			q.reportAgain(r)
 		}
 	}
 	if seen > 0 {
@@ -73,6 +77,28 @@ func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int
 	q.setPosition(p)
 	q.mu.Unlock()
 	return q.Sync(ctx)
+}
+
+// reportAgain gives a state to a skipped command of a restored topic. Senders would otherwise take it for one that was
+// never sent.
+func (q *Queue) reportAgain(r devicemsg.Record) {
+	c, err := devicemsg.ParseCommand(r.Key, r.Value, r.Offset, r.Appended)
+	if err != nil || c.Cancel != "" {
+		return
+	}
+	switch old := q.entries[c.ID]; {
+	case old == nil:
+		e := &entry{
+			id: c.ID, Serial: q.nextSerial(), Offset: r.Offset, Device: c.Device, Digest: digest(r, c.Device),
+			State: devicemsg.Unknown, Deadline: c.Expires,
+		}
+		q.remember(e)
+		q.report(e, "the cluster was restored from a backup, and the command may have been sent before that", nil)
+	case old.State != "":
+		e := *old
+		e.Offset = r.Offset
+		q.publish(&e, "reported again, without any response, after the cluster was restored from a backup", nil)
+	}
 }
 
 func digest(r devicemsg.Record, device string) uint64 {
@@ -111,7 +137,7 @@ func (q *Queue) accept(r devicemsg.Record) {
 		q.publish(e, err.Error(), nil)
 		return
 	}
-	e.command = &c
+	e.command, e.Instance = &c, q.o.Registration(c.Device).Instance
 	q.enqueue(e)
 	if expired { // the expired part of a backlog must not fill the queue
 		q.endIfDue(e, now)

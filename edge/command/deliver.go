@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,6 +96,7 @@ func (q *Queue) plan(sweep bool) (attempts []attempt) {
 					q.endIfDue(e, now)
 				}
 			}
+			q.explainWait(d, now)
 			q.touch(d)
 		}
 	}
@@ -107,6 +109,31 @@ func (q *Queue) plan(sweep bool) (attempts []attempt) {
 		}
 	}
 	return attempts
+}
+
+// explainAfter is the number of sweeps, about one a second, after which a connected device's commands say why they
+// wait. A device normally subscribes sooner after it has connected.
+const explainAfter = 5
+
+// explainWait reports, once for each command, why it is not sent although its device is connected.
+func (q *Queue) explainWait(d *device, now time.Time) {
+	if len(d.links) == 0 {
+		return
+	}
+	var blocker *entry
+	for _, e := range d.open {
+		if e.State == devicemsg.AtGateway && e.Attempts == 0 {
+			if e.waited++; e.waited == explainAfter && blocker != nil {
+				q.publish(e, "waiting for the earlier command "+blocker.id, nil)
+			} else if e.waited == explainAfter {
+				q.publish(e, fmt.Sprintf("the device is connected, but it is not ready or not subscribed to %q",
+					cmp.Or(e.command.Topic, "$sluice/commands/+")), nil)
+			}
+		}
+		if blocker == nil && (!e.passed(now) || e.command.ResponseTopic != "" || e.User == handlerUser) {
+			blocker = e
+		}
+	}
 }
 
 // next returns the attempt for the first command of a device that still has to be sent.
@@ -188,9 +215,13 @@ func unsent(e *entry, state devicemsg.State) devicemsg.State {
 	return state
 }
 
-// endIfDue ends a command that has expired or timed out, and reports whether it did.
+// endIfDue ends a command that has expired, timed out or lost its device, and reports whether it did.
 func (q *Queue) endIfDue(e *entry, now time.Time) bool {
-	switch {
+	switch r := q.o.Registration(e.Device); {
+	case r.Revoked:
+		q.finish(e, unsent(e, devicemsg.Refused), "the device was revoked", nil)
+	case e.Instance != "" && e.Instance != r.Instance && !r.Unreadable:
+		q.finish(e, unsent(e, devicemsg.Refused), "the device was removed or replaced", nil)
 	case e.Attempts == 0 && e.Cancelled:
 		q.finish(e, devicemsg.Cancelled, "", nil)
 	case e.Attempts == 0 && !now.Before(e.command.Expires):

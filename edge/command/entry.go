@@ -13,6 +13,8 @@ type entry struct {
 	Offset int64  `json:"offset"` // -1 after the topic was restored or recreated
 	Device string `json:"device,omitempty"`
 	Digest uint64 `json:"digest,omitempty"` // of the record
+	// Instance is that of the device's Registration when the command arrived.
+	Instance string `json:"instance,omitempty"`
 	// State is "" until the core has the claim that covers the command.
 	State    devicemsg.State `json:"state,omitempty"`
 	Final    bool            `json:"final,omitempty"`
@@ -28,6 +30,7 @@ type entry struct {
 	command *devicemsg.Command // nil once final
 	link    *Link              // which owes the acknowledgement
 	planned bool               // the first attempt is waiting for its sync
+	waited  int                // sweeps during which its device was connected and it was not sent
 }
 
 // passed reports whether the command was sent and will not be sent again.

@@ -39,6 +39,15 @@ type Options struct {
 	Machine string
 	Clock   *devicemsg.Clock
 	Logger  *slog.Logger
+	// Registration looks a device up. It is called with the queue's lock held, and may be nil.
+	Registration func(device string) Registration
+}
+
+// Registration is what the device registry says about a name.
+type Registration struct {
+	// Instance changes when the name passes to another device. It is "" if the name is not registered.
+	Instance            string
+	Revoked, Unreadable bool
 }
 
 // Queue holds the commands of one gateway. Methods change its state in memory. Run syncs the changes, and only then
@@ -88,6 +97,9 @@ func newRound() *round { return &round{done: make(chan struct{})} }
 
 // Open reads the stored commands. It sends none before the first call of [Queue.Claimed].
 func Open(c Config, o Options) (*Queue, error) {
+	if o.Registration == nil {
+		o.Registration = func(string) Registration { return Registration{} }
+	}
 	q := &Queue{
 		config: c, o: o, wake: make(chan struct{}, 1), entries: map[string]*entry{}, devices: map[string]*device{},
 		runs: map[string]run{}, changes: statefile.Changes{}, round: newRound(), behind: true,

@@ -212,6 +212,60 @@ func TestAnswerThatNamesAnotherDeviceIsRejected(t *testing.T) {
 	})
 }
 
+func TestCommandsEndWithTheirDevice(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		set := func(to Registration) {
+			r.mu.Lock()
+			r.o.Registration = func(string) Registration { return to }
+			r.mu.Unlock()
+			time.Sleep(2 * tickEvery)
+		}
+		r.produce(`{"id":"early"}`)
+		set(Registration{Instance: "1"}) // a command may precede its device
+		r.produce(`{"id":"a"}`)
+		set(Registration{Unreadable: true})
+		r.expect("early at-gateway", "a at-gateway")
+		set(Registration{Instance: "2"})
+		r.expect("a refused")
+		r.connect(Acknowledged).expect("early")
+		set(Registration{Revoked: true})
+		r.produce(`{"id":"b"}`)
+		r.expect("early unknown", "b refused")
+	})
+}
+
+func TestWaitingCommandsSayWhy(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.produce(`{"id":"a","topic":"cmd/x"}`, `{"id":"b"}`)
+		time.Sleep(time.Minute)
+		r.expect("a at-gateway", "b at-gateway")
+		r.connect(NotReady)
+		time.Sleep(time.Minute)
+		r.expect("a at-gateway", "b at-gateway")
+		if a, b := r.core.progress("a").Reason, r.core.progress("b").Reason; b != "waiting for the earlier command a" ||
+			a != `the device is connected, but it is not ready or not subscribed to "cmd/x"` {
+			t.Errorf("the reasons are %q and %q", a, b)
+		}
+	})
+}
+
+func TestStatesAreReportedAgainAfterARestore(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.produce(`{"id":"saved","ttl":1}`)
+		backup := r.core.claim
+		time.Sleep(time.Minute)
+		r.produce(`{"id":"done"}`, `{"id":"open"}`)
+		c := r.connect(Acknowledged)
+		r.answer("done", devicemsg.Succeeded, "ok")
+		r.collect()
+		r.seen = len(r.core.statuses)
+		r.Rewind("restored", backup.LastMs)
+		r.sync()
+		r.expect("done succeeded", "open at-gateway")
+		c.expect("done", "open")
+	})
+}
+
 func TestCopiesDoNotReplay(t *testing.T) {
 	for _, kind := range []string{"disk image", "other machine", "no file"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -250,7 +304,7 @@ func TestRestoredTopicIsNotReplayed(t *testing.T) {
 		// The restore shifts the offsets, and with them the default id.
 		r.core.records = r.core.records[1:]
 		r.core.records[0].Offset = 0
-		r.Rewind("restored")
+		r.Rewind("restored", 0)
 		time.Sleep(time.Second)
 		r.produce(`{"id":"new"}`)
 		c.expect("946684800000-1", "new")

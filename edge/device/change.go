@@ -2,6 +2,7 @@ package device
 
 import (
 	"crypto"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -61,6 +62,9 @@ func (change Change) Apply(name string, before Device, issue Issue) (Device, err
 	if d.Revoked { // it needs something new
 		d = Device{Rights: d.Rights, Limits: d.Limits, ChangedMs: d.ChangedMs}
 	}
+	if d.Name == "" {
+		d.Instance = newInstance()
+	}
 	d.Name = name
 	if err := CheckName(name); err != nil {
 		return d, err
@@ -74,6 +78,8 @@ func (change Change) Apply(name string, before Device, issue Issue) (Device, err
 	}
 	return d, nil
 }
+
+func newInstance() string { return rand.Text()[:10] }
 
 // Add adds devices to this gateway, or changes those that are there, with the fleet's among them. All of them are on disk when it returns, or none.
 func (s Store) Add(names []string, lifetime time.Duration, change Change) error {
@@ -224,7 +230,7 @@ func (d Device) Revoke() Device {
 	}
 	return Device{
 		Name: d.Name, Rights: d.Rights, Limits: d.Limits, Revoked: true, ChangedMs: time.Now().UnixMilli(), Fingerprints: d.Fingerprints,
-		Former: &credentials{d.Password, d.Certificates, d.Claim, d.Key}, Expires: d.Expires,
+		Former: &credentials{d.Password, d.Certificates, d.Claim, d.Key}, Expires: d.Expires, Instance: d.Instance,
 	}
 }
 

@@ -138,6 +138,7 @@ func (r *Registry) Enrol(token string, requested []byte) (chain []byte, name str
 			return refuse(ErrClaim, "it has no uses left")
 		case !again:
 			d = &stored{Device: Device{Name: name, Rights: claim.Rights, Limits: claim.Limits, Claim: digest, Key: asked.key}}
+			d.Instance = newInstance()
 			if from = fromStore; r.Config.Topic != "" {
 				from = fromFleet
 			}

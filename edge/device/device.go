@@ -39,6 +39,8 @@ type Device struct {
 	Revoked      bool         `json:"revoked,omitempty" yaml:"-"`
 	Former       *credentials `json:"former,omitempty" yaml:"-"`     // of a revoked device, for when it is admitted again
 	ChangedMs    int64        `json:"changed_ms,omitempty" yaml:"-"` // since 1970
+	// Instance distinguishes the devices that have had this name. Earlier releases did not record it.
+	Instance string `json:"instance,omitempty" yaml:"-"`
 	// Expires has the expiry of each of Certificates, in seconds since 1970. Earlier releases did not record it.
 	Expires map[string]int64 `json:"expires,omitempty" yaml:"-"`
 	// Claim and Key are of a device that enrolled: the claim token's digest, and that of its public key. It may ask again for its certificate.

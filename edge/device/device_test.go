@@ -27,6 +27,23 @@ import (
 	"sluice/core/revocation"
 )
 
+func TestInstanceChangesOnlyWithTheDevice(t *testing.T) {
+	keep := Change(func(*Device, Issue) error { return nil })
+	apply := func(before Device) Device {
+		d, err := keep.Apply("a", before, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	first := apply(Device{})
+	admitted, _ := first.Revoke().Admit()
+	if id := first.Instance; id == "" || apply(first).Instance != id || admitted.Instance != id ||
+		apply(Device{}).Instance == id || apply(first.Revoke()).Instance == id {
+		t.Errorf("the instance %q does not follow its device", id)
+	}
+}
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func write(t *testing.T, text []byte) string {

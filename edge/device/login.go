@@ -2,6 +2,7 @@ package device
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -222,6 +223,24 @@ func (r *Registry) MayUse(l *Login, client string) bool {
 
 // Has reports whether a device or user has this name.
 func (r *Registry) Has(name string) bool { return r.find(name) != nil }
+
+// Instance returns a text that changes when a name passes to another device. It is "" for a name that is unknown or
+// only in the users file. The error is ErrRevoked, or ErrBusy if the store cannot be read.
+func (r *Registry) Instance(name string) (string, error) {
+	r.mu.RLock()
+	unreadable := r.mu.wrong != ""
+	r.mu.RUnlock()
+	switch i := r.find(name); {
+	case unreadable:
+		return "", ErrBusy
+	case i == nil || i.source == fromFile:
+		return "", nil
+	case i.Revoked:
+		return "", ErrRevoked
+	default:
+		return cmp.Or(i.Instance, "-"), nil
+	}
+}
 
 // MayTakeOver says whether a device may take over a client id that another one used last: only when that one is gone.
 func (r *Registry) MayTakeOver(l *Login, owner string) bool {

@@ -97,6 +97,7 @@ func TestCommandsOverHTTP(t *testing.T) {
 	expect("GET", "?device=meter&wait=120", "", 200, "a", "reset")
 	expect("GET", "?device=meter", "", 200, "a", "reset") // as if the first response was lost
 	expect("POST", "/b?device=meter", "", 404, "", "no command with this id was sent")
+	expect("POST", "/a?device=other", "", 404, "", "no command with this id was sent")
 	expect("POST", "/a/failed?device=meter", "busy", 204, "", "")
 	expect("GET", "?device=meter", "", 200, "b", "")
 	expect("POST", "/b/ack?device=meter", "", 204, "", "")
@@ -177,6 +178,35 @@ func TestRestartKeepsCommandsAndARestoreDoesNotReplayThem(t *testing.T) {
 	c.send(`{"id":"new","device":"lamp"}`)
 	c.start(config).connect("lamp", nil, allCommands).receive("$sluice/commands/new ")
 	c.await("b", devicemsg.Unknown, "")
+}
+
+func TestMissingPubackDoesNotBlockLaterCommands(t *testing.T) {
+	c := newCommandCore(t)
+	lamp := c.start(c.config()).connect("lamp", nil, allCommands)
+	c.send(`{"id":"a","device":"lamp"}`, `{"id":"b","device":"lamp"}`)
+	lamp.receive("$sluice/commands/a ")
+	lamp.wait(lamp.Publish("$sluice/responses/a", 1, false, ""))
+	lamp.receive("$sluice/commands/b ").Ack()
+	c.await("b", devicemsg.Delivered, "")
+}
+
+func TestRestoringClusterAndGatewayDoesNotReplayCommands(t *testing.T) {
+	c := newCommandCore(t)
+	g := c.start(c.config())
+	c.send(`{"id":"first","device":"valve"}`)
+	c.await("first", devicemsg.AtGateway, "")
+	g.stop()
+	c.send(`{"id":"a","device":"lamp"}`)
+	// A restored cluster has the claim of its backup, which names the topic's earlier id.
+	topic, offsets := systopic.CommandsOf("gw"), kadm.Offsets{}
+	offsets.Add(kadm.Offset{Topic: topic, At: 1, LeaderEpoch: -1,
+		Metadata: `{"topic_id":"earlier","next":1,"last_ms":1,"run":"predecessor","seq":9}`})
+	c.must(kadm.NewClient(c.kafka).CommitAllOffsets(c.ctx, topic, offsets))
+
+	lamp := c.start(c.config()).connect("lamp", nil, allCommands)
+	c.await("a", devicemsg.Unknown, "")
+	c.send(`{"id":"new","device":"lamp"}`)
+	lamp.receive("$sluice/commands/new ")
 }
 
 func TestOnlyTheNewestCloneDeliversCommands(t *testing.T) {
