@@ -131,8 +131,8 @@ func (l *lane) countCopied() {
 	if n := l.synced() - from; l.copied && n > 0 {
 		l.u.m.possiblyTwice.Add(int(n))
 		l.u.alarm("copied", fmt.Sprintf("this data directory was copied, "+
-			"restored or moved from another host or disk; %d unsent records are duplicated if the other copy sends "+
-			"them too", n))
+			"restored or moved from another host or disk; its unsent records are duplicated if the other copy sends "+
+			"them too (at most %d, a count that includes the gateway's internal records)", n))
 	}
 }
 

@@ -132,7 +132,7 @@ func (f *FollowedCommand) checkSame(c devicemsg.Command) error {
 func (c *Client) gatewayOf(ctx context.Context, device string) (string, error) {
 	presence, err := c.ReadPresence(ctx)
 	if err != nil {
-		return "", fmt.Errorf("find the gateway of %q: %w", device, err)
+		return "", withPermissionHint(fmt.Errorf("find the gateway of %q: %w", device, err))
 	}
 	switch p, ok := presence.Device(device, time.Now()); {
 	case !ok:
