@@ -179,7 +179,7 @@ func TestWrongUsage(t *testing.T) {
 		{"produce a --acks 2", `invalid --acks "2": use`},
 		{"consume a --from soon", `invalid --from "soon": use`},
 		{"consume a --until soon", `invalid --until "soon": use`},
-		{"consume a --decode avro", `invalid --decode "avro": use readings, cbor, senml, json or auto`},
+		{"consume a --decode avro", `invalid --decode "avro": use readings, cbor, senml, json, schema or auto`},
 		{"produce a -H x", `invalid --header "x": use name=value`},
 		{"produce a --delimiter=", "--delimiter is empty"},
 		{"consume a --strategies best", `invalid --strategies "best": use range, roundrobin, cooperative-sticky, sticky`},

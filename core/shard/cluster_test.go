@@ -47,10 +47,16 @@ type member struct {
 	stop  func() error
 }
 
+func emptyCluster(t testing.TB, tune func(meta.NodeID, *Options)) *cluster {
+	return &cluster{
+		t: t, nodes: map[meta.NodeID]*member{}, gates: map[[2]meta.NodeID]*gate{}, tune: tune,
+		listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
+		dial:   new(net.Dialer).DialContext,
+	}
+}
+
 func newCluster(t testing.TB, size int, tune func(meta.NodeID, *Options)) *cluster {
-	c := &cluster{t: t, nodes: map[meta.NodeID]*member{}, gates: map[[2]meta.NodeID]*gate{}, tune: tune}
-	c.listen = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
-	c.dial = new(net.Dialer).DialContext
+	c := emptyCluster(t, tune)
 	inBubble := time.Now().Year() == 2000 // where the clock of synctest starts
 	if inBubble {
 		network := new(memnet.Network)

@@ -80,7 +80,7 @@ func newPowerLab(t *testing.T) *powerLab {
 		t: t, alive: map[meta.NodeID]*vfs.Mem{}, began: time.Now(), synced: map[meta.NodeID]*vfs.Mem{}, images: map[meta.NodeID]*image{}, acked: map[partition.Key][]acked{},
 		starts: map[partition.Key]int64{}, gone: map[partition.Key]bool{}, members: map[meta.NodeID]*powerMember{}, random: rand.New(rand.NewPCG(powerSeed(t), 0)),
 	}
-	l.cluster = &cluster{t: t, nodes: map[meta.NodeID]*member{}, gates: map[[2]meta.NodeID]*gate{}, tune: l.tune}
+	l.cluster = emptyCluster(t, l.tune)
 	t.Cleanup(l.cluster.close)
 	old := logOptions
 	t.Cleanup(func() { logOptions = old })
