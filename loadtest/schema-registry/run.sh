@@ -34,8 +34,8 @@ done
 run() {
   case $1 in
     confluent-kafka) "$tools/python/bin/python" "$programs/python/confluent.py" ;;
-    confluent-js) node "$tools/node/confluent.js" ;;
-    kafkajs) node "$tools/node/kafkajs.js" ;;
+    confluent-js) node "$tools/node/confluent.mjs" ;;
+    kafkajs) node "$tools/node/kafkajs.mjs" ;;
     franz-go) go run ./loadtest/schema-registry/franz-go ;;
     *) echo "unknown client $1" >&2; return 2 ;;
   esac

@@ -1,6 +1,6 @@
 // Registers, encodes and decodes with @kafkajs/confluent-schema-registry. A second client must fetch the schema.
-const assert = require("node:assert/strict");
-const { SchemaRegistry } = require("@kafkajs/confluent-schema-registry");
+import assert from "node:assert/strict";
+import { SchemaRegistry } from "@kafkajs/confluent-schema-registry";
 
 const client = () => new SchemaRegistry({ host: process.env.REGISTRY });
 
@@ -24,4 +24,4 @@ async function main() {
   }
 }
 
-main();
+await main();

@@ -1,8 +1,8 @@
 // Serializes with @confluentinc/schemaregistry, and deserializes with a second client that must fetch the schema.
-const assert = require("node:assert/strict");
-const sr = require("@confluentinc/schemaregistry");
-const { create, createFileRegistry } = require("@bufbuild/protobuf");
-const { FileDescriptorProtoSchema, TimestampSchema } = require("@bufbuild/protobuf/wkt");
+import assert from "node:assert/strict";
+import sr from "@confluentinc/schemaregistry";
+import { create, createFileRegistry } from "@bufbuild/protobuf";
+import { FileDescriptorProtoSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
 
 const client = () => new sr.SchemaRegistryClient({ baseURLs: [process.env.REGISTRY] });
 const { VALUE } = sr.SerdeType;
@@ -44,4 +44,4 @@ async function main() {
   }
 }
 
-main();
+await main();
