@@ -168,6 +168,15 @@ func (c checker) rest(keyword, code, what string, r, w *node) {
 }
 
 func (c checker) array(r, w *node) {
+	restricts := func(item *node) bool { return c.resolve(item).target().kind != "true" }
+	if len(w.prefix) == 0 && c.others(w).kind != "false" && slices.ContainsFunc(r.prefix, restricts) {
+		// Confluent's registry and Karapace reject this even if the types fit.
+		c.At("items", func() {
+			c.Report("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", "{reader} has a schema for each position of the array, and "+
+				"{writer} does not; keep the form of \"items\"")
+		})
+		return
+	}
 	for i := 0; i < max(len(r.prefix), len(w.prefix)) && c.Spend(1); i++ {
 		c.at("items/"+strconv.Itoa(i), cmp.Or(r.item(i), r.sealed), cmp.Or(w.item(i), w.sealed))
 	}

@@ -47,16 +47,17 @@ type file struct {
 
 // compiler compiles one schema and its imports.
 type compiler struct {
-	references map[string]string
-	files      map[string]*file // nil while a file is being compiled
-	registry   *protoregistry.Files
-	symbols    linker.Symbols
-	extensions map[string]bool // the short names of those in all files so far
+	dependencies []serde.Dependency
+	references   map[string]string
+	files        map[string]*file // nil while a file is being compiled
+	registry     *protoregistry.Files
+	symbols      linker.Symbols
+	extensions   map[string]bool // the short names of those in all files so far
 }
 
-func newCompiler(references map[string]string) *compiler {
-	return &compiler{references: references, files: map[string]*file{}, registry: new(protoregistry.Files),
-		extensions: map[string]bool{}}
+func newCompiler(dependencies []serde.Dependency) *compiler {
+	return &compiler{dependencies: dependencies, references: serde.ByName(dependencies), files: map[string]*file{},
+		registry: new(protoregistry.Files), extensions: map[string]bool{}}
 }
 
 // load compiles an import. A reference replaces a built-in file, except for the well-known types.
@@ -90,6 +91,7 @@ func (c *compiler) load(path string) (f *file, err error) {
 func isWellKnown(path string) bool { return strings.HasPrefix(path, "google/protobuf/") }
 
 func (c *compiler) imports(fd *descriptorpb.FileDescriptorProto) (linked linker.Files, err error) {
+	c.standIn(fd.GetName(), fd.Dependency)
 	for _, path := range fd.Dependency {
 		f, err := c.load(path)
 		if err != nil {

@@ -75,7 +75,15 @@ func (p *printer) options(options proto.Message) (list []string) {
 			list = append(list, name+" = "+value)
 		}
 	}
-	return append(list, p.undefined[options]...)
+	list = append(list, p.undefined[options]...)
+	if p.normalize { // by name, as in Confluent's registry; the values of a repeated option keep their order
+		name := func(option string) string {
+			name, _, _ := strings.Cut(option, " = ")
+			return strings.Trim(name, "(.)")
+		}
+		slices.SortStableFunc(list, func(a, b string) int { return strings.Compare(name(a), name(b)) })
+	}
+	return list
 }
 
 // optionName returns the full name of a custom option, with a leading dot if the file could hide it.

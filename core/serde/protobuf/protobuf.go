@@ -28,7 +28,7 @@ type schema struct {
 // Parse parses .proto text, or a FileDescriptorProto in base64, whose imports are built in or among the dependencies.
 func Parse(text string, dependencies []serde.Dependency) (_ serde.Schema, err error) {
 	defer recoverTo(&err)
-	c := newCompiler(serde.ByName(dependencies))
+	c := newCompiler(dependencies)
 	f, err := c.compile(rootPath, text)
 	if err != nil {
 		return nil, fmt.Errorf("invalid Protobuf schema: %w", err)
