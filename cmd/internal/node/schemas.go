@@ -41,7 +41,7 @@ func (n *instance) openSchemaRegistry(authenticator *auth.Authenticator) error {
 	if source != nil {
 		options.TLS, s.url = source.ServerAsking(tls.VerifyClientCertIfGiven), "https://"
 	}
-	s.api = confluent.New(s.registry, n.principalOf)
+	s.api = confluent.New(s.registry, n.host.ClusterID, n.principalOf)
 	if s.service, err = rest.OpenService(options, s.api); err != nil {
 		return fmt.Errorf("listen for the schema registry: %w", err)
 	}

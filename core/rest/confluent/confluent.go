@@ -45,10 +45,10 @@ type API struct {
 }
 
 // New returns the API. principal returns a caller's principal, or an error whose method Status gives the HTTP status.
-func New(r *registry.Registry, principal func(rest.Caller) (string, error)) *API {
+func New(r *registry.Registry, clusterID func() string, principal func(rest.Caller) (string, error)) *API {
 	set := metrics.NewSet()
 	return &API{
-		registry: r, principal: principal, routes: routes(), bodies: semaphore.NewWeighted(bodiesBytesMax),
+		registry: r, principal: principal, routes: routes(clusterID), bodies: semaphore.NewWeighted(bodiesBytesMax),
 		metrics: set, seconds: set.NewPrometheusHistogram("sluice_schema_request_seconds"),
 	}
 }

@@ -15,10 +15,11 @@ type route struct {
 	handle       handler
 }
 
-func routes() []route {
+func routes(clusterID func() string) []route {
 	constant := func(v any) handler { return func(*request) (any, error) { return v, nil } }
 	list := []route{
 		{"GET", "", constant(struct{}{})},
+		{"GET", "v1/metadata/id", func(*request) (any, error) { return identity(clusterID()), nil }},
 		{"GET", "contexts", constant([]string{"."})},
 		{"GET", "schemas", listSchemas},
 		{"GET", "schemas/types", constant(language.Types())},
@@ -48,6 +49,12 @@ func routes() []route {
 			route{"DELETE", "mode" + suffix, deleteMode})
 	}
 	return list
+}
+
+// identity tells a client which Kafka cluster the registry belongs to.
+func identity(clusterID string) any {
+	clusters := map[string]string{"kafka-cluster": clusterID, "schema-registry-cluster": "schema-registry"}
+	return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}
 }
 
 // schemaResponse is a schema or a version.

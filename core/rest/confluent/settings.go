@@ -1,6 +1,7 @@
 package confluent
 
 import (
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -70,6 +71,9 @@ func putConfig(r *request) (any, error) {
 // deleteConfig responds with the deleted configuration.
 func deleteConfig(r *request) (any, error) {
 	old, err := r.config()
+	if rejected, ok := errors.AsType[*schema.Error](err); ok && rejected.Code == schema.CompatibilityNotSet {
+		rejected.Code = schema.SubjectNotFound // as in Confluent's registry
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -23,8 +23,8 @@ import (
 // retryInterval separates two attempts to reach the registry.
 const retryInterval = time.Second
 
-const unavailableHint = "set schemaRegistry.listen in the node's configuration, " +
-	"or give the registry's URL with --registry"
+const unavailableHint = "give the registry's URL with --registry: a node prints it when it starts, " +
+	"if its configuration sets schemaRegistry.listen"
 
 // Decoding lets a command decode records that name a schema. It contacts the registry only when it meets one.
 type Decoding struct {
@@ -87,6 +87,8 @@ func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 			return invalid
 		case errors.Is(err, client.ErrUnauthenticated):
 			return err
+		case errors.Is(err, errOtherCluster):
+			return Explain(err)
 		case !d.Patient && time.Since(began) >= d.timeout:
 			return hint.With(err, unavailableHint)
 		default:

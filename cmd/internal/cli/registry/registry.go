@@ -2,6 +2,7 @@
 package registry
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"sluice/cmd/internal/cli"
@@ -29,11 +31,19 @@ func NewClient(c *cobra.Command, conn *cli.Connection) (*sr.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	urls, err := registryURLs(c, conn.Bootstrap, config != nil)
+	given, err := c.Flags().GetStringSlice("registry")
+	if err != nil {
+		return nil, err
+	}
+	given = conf.TrimAddresses(given)
+	urls, err := registryURLs(c, given, conn.Bootstrap, config != nil)
 	if err != nil {
 		return nil, err
 	}
 	web := &http.Client{Timeout: conn.Timeout, Transport: &http.Transport{TLSClientConfig: config}}
+	if len(given) == 0 {
+		web.Transport = &sameCluster{next: web.Transport, clusterID: func() (string, error) { return clusterID(c, *conn) }}
+	}
 	return sr.NewClient(sr.URLs(urls...), sr.HTTPClient(web), sr.UserAgent("sluice-cli"),
 		sr.PreReq(func(req *http.Request) error {
 			req.Header.Set("Confluent-Accept-Unknown-Properties", "true") // responses then have GUIDs
@@ -44,12 +54,17 @@ func NewClient(c *cobra.Command, conn *cli.Connection) (*sr.Client, error) {
 		}))
 }
 
-func registryURLs(c *cobra.Command, bootstrap []string, secure bool) ([]string, error) {
-	given, err := c.Flags().GetStringSlice("registry")
-	if err != nil {
-		return nil, err
-	}
-	urls := conf.TrimAddresses(given)
+// clusterID takes a copy of the connection, because the command may be using its own.
+func clusterID(c *cobra.Command, conn cli.Connection) (id string, err error) {
+	err = conn.WithAdmin(c, func(ctx context.Context, admin *kadm.Client) error {
+		metadata, err := admin.BrokerMetadata(ctx)
+		id = metadata.Cluster
+		return err
+	})
+	return id, err
+}
+
+func registryURLs(c *cobra.Command, urls, bootstrap []string, secure bool) ([]string, error) {
 	if len(urls) == 0 {
 		for _, addr := range conf.TrimAddresses(bootstrap) {
 			if err := conf.CheckAddress("--bootstrap", addr); err != nil {
@@ -78,9 +93,11 @@ func registryURLs(c *cobra.Command, bootstrap []string, secure bool) ([]string, 
 // Explain rewords an error of the client for a person, and adds the fix.
 func Explain(err error) error {
 	if failed, ok := errors.AsType[*url.Error](err); ok {
+		if hint.Of(failed.Err) != "" {
+			return failed.Err
+		}
 		return hint.With(fmt.Errorf("connect to the schema registry: %s: %w", failed.URL, failed.Err),
-			"set schemaRegistry.listen in the node's configuration, or give the registry's URL with --registry; "+
-				"an https URL may need --tls-ca")
+			unavailableHint+"; an https URL may need --tls-ca")
 	}
 	rejected, ok := errors.AsType[*sr.ResponseError](err)
 	switch {
