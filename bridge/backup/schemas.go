@@ -89,7 +89,7 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 		return nil
 	case len(s.Schemas) == 0:
 		if len(r.Topics) == 0 { // the lost cluster may have assigned its first ids after the backup
-			if err := r.sendSchemas(ctx, begin); err != nil && !errors.Is(err, errNoRegistry) {
+			if _, err := r.sendSchemas(ctx, begin); err != nil && !errors.Is(err, errNoRegistry) {
 				r.note("the schema registry may assign ids again that were assigned after the backup: %v", err)
 			}
 		}
@@ -100,10 +100,18 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 		checks = append(checks, schemabackup.Request{Records: chunk, CheckOnly: true})
 		writes = append(writes, schemabackup.Request{Records: chunk})
 	}
+	var added []string
 	for _, q := range slices.Concat(checks, []schemabackup.Request{begin}, writes) {
-		if err := r.sendSchemas(ctx, q); err != nil {
+		subjects, err := r.sendSchemas(ctx, q)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrSchemas, err)
 		}
+		added = append(added, subjects...)
+	}
+	if len(added) > 0 && len(r.Topics) > 0 { // the user selected no schemas, and may have deleted these on purpose
+		slices.Sort(added)
+		r.note("the schema registry lacked %d schema versions of the backup, which were restored too, in these "+
+			"subjects: %s", len(added), abbreviate(slices.Compact(added)))
 	}
 	return nil
 }
@@ -135,23 +143,25 @@ func chunks(records []schemabackup.Record) (list [][]schemabackup.Record) {
 
 var errNoRegistry = errors.New("the cluster has no Sluice schema registry")
 
-func (c *cluster) sendSchemas(ctx context.Context, q schemabackup.Request) error {
+// sendSchemas returns the subject of each version that the request added.
+func (c *cluster) sendSchemas(ctx context.Context, q schemabackup.Request) ([]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if err := schemabackup.Set(&req.UnknownTags, q); err != nil {
-		return err
+		return nil, err
 	}
 	resp, err := req.RequestWith(ctx, c.client)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	switch result, ok := schemabackup.Get[schemabackup.Response](&resp.UnknownTags); {
+	result, ok := schemabackup.Get[schemabackup.Response](&resp.UnknownTags)
+	switch {
 	case !ok:
-		return errNoRegistry
+		return nil, errNoRegistry
 	case result.Problem != "":
-		return errors.New(result.Problem)
+		return nil, errors.New(result.Problem)
 	}
-	return nil
+	return result.Added, nil
 }

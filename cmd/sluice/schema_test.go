@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/text/encoding/unicode"
 
 	"sluice/core/audit"
@@ -73,6 +75,9 @@ func rejected(code int) string { return fmt.Sprintf(`%.3s {"error_code":%d,`, fm
 
 const referencesOrder = `,"references":[{"name":"Order","subject":"a/b","version":1}]`
 
+var deletedOrder = rejected(42201) + `"message":"Invalid schema: the reference \"Order\" names version 1 of ` +
+	`subject 'a/b', which is soft-deleted. `
+
 var registryExchanges = []exchange{
 	{"GET /subjects", "", "200 []"},
 	{"GET /associations/resources//t", "", rejected(404)},
@@ -119,9 +124,13 @@ var registryExchanges = []exchange{
 	{"DELETE /subjects/a%2Fb/versions/latest", "", "200 1"},
 	{"GET /schemas/ids/3", "", rejected(40403)},
 	{"POST /subjects/x/versions", schemaBody(`"int"`, ""), `200 {"id":4}`},
+	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Register that schema"},
+	{"POST /subjects/a%2Fb/versions", schemaBody(orderV1, ""), `200 {"id":1}`},
+	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Reference version 2,"},
 
 	// Only a transitive level looks beyond the latest version.
 	{"GET /config/x", "", rejected(40408)},
+	{"DELETE /config/x", "", rejected(40401)},
 	{"PUT /config/x", `{"compatibility":"none"}`, `200 {"compatibility":"NONE"}`},
 	{"POST /subjects/x/versions", schemaBody(`"string"`, ""), `200 {"id":5}`},
 	{"PUT /config/x", `{"compatibility":"FULL_TRANSITIVE"}`, "200"},
@@ -146,9 +155,25 @@ var registryExchanges = []exchange{
 	{"GET /mode/z?defaultToGlobal=true", "", `200 {"mode":"READONLY"}`},
 }
 
+func clusterIDOf(t *testing.T) string {
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	metadata, err := kadm.NewClient(client).BrokerMetadata(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return metadata.Cluster
+}
+
 func TestSchemaRegistryAPI(t *testing.T) {
 	_, url := startRegistry(t)
 	checkExchanges(t, sender(t, url), registryExchanges)
+	checkExchanges(t, sender(t, url), []exchange{
+		{"GET /v1/metadata/id", "", `200 {"scope":{"clusters":{"kafka-cluster":"` + clusterIDOf(t) + `",`},
+	})
 	checkExchanges(t, sender(t, url, "Confluent-Accept-Unknown-Properties", "true"), []exchange{
 		{"POST /subjects/t-value/versions", schemaBody(orderV1, ""),
 			`200 {"subject":"t-value","version":1,"id":1,"guid":"99fc56e5-0652-91cc-5754-3f97ee242de9"}`},
@@ -169,6 +194,7 @@ func TestSchemaCommands(t *testing.T) {
 	bad, importing := writeFile(t, "bad.avsc", orderBad), writeFile(t, "invoice.avsc", invoice)
 	for _, c := range [][2]string{
 		{"register z/orders " + v1, "registered z/orders version 1 with id 1\n"},
+		{"register invoices --dry-run --reference Order=z/orders:latest " + importing, "compatible at the level"},
 		{"register z/orders --dry-run " + v2, "compatible at the level BACKWARD\n"},
 		{"register z/orders " + v2, "registered z/orders version 2 with id 2\n"},
 		{"register invoices --reference Order=z/orders:1 " + importing, "version 1 with id 3\n"},
@@ -186,6 +212,12 @@ func TestSchemaCommands(t *testing.T) {
 	}
 	failsWith(t, "schema register z/orders "+bad, "is incompatible with an earlier schema", "Order.id")
 	failsWith(t, "schema compare z/orders --file "+bad, "the schema is incompatible")
+	failsWith(t, "schema compare invoices --file "+importing, "add --reference Order=z/orders:1")
+	failsWith(t, "schema register invoices "+importing, "add --reference Order=z/orders:1")
+	failsWith(t, "schema delete z/orders", "with --permanent: invoices version 1")
+	if r := sluice(t, "", "schema", "show", "invoices"); !strings.Contains(r.err, "--reference Order=z/orders:1") {
+		t.Errorf("show does not name the references: %+v", r)
+	}
 	failsWith(t, "schema list --registry 127.0.0.1:"+freePort(t), "connect to the schema registry", "--registry")
 	fails(t, 2, "schema show z/orders first", `invalid version "first"`)
 
@@ -239,7 +271,14 @@ func TestSchemasInABackup(t *testing.T) {
 	}
 
 	startRegistry(t)
+	if r := sluice(t, "", "restore", place, "--topics", "orders"); !strings.Contains(r.out+r.err,
+		"lacked 2 schema versions of the backup, which were restored too, in these subjects: orders-value") {
+		t.Errorf("the restore of one topic does not report the schemas: %+v", r)
+	}
+
+	startRegistry(t)
 	register("other", `"long"`)
+	failsWith(t, "restore --topics orders "+place, "--skip-schemas if the selected topics use no schemas")
 	failsWith(t, "restore "+place, "The schema with id 1 differs between the backup and the cluster.", "--skip-schemas")
 	succeeds(t, "restore --skip-schemas "+place)
 	succeeds(t, "restore "+empty)
@@ -311,6 +350,11 @@ func TestSchemaRegistryPermissions(t *testing.T) {
 		{"PUT /config/invoices-key", `{"compatibility":"NONE"}`, denied},
 		{"PUT /mode", `{"mode":"READONLY"}`, denied},
 	})
+	r := sluice(t, "", "schema", "export", "--sasl-user", "alice", "--sasl-password-file", password)
+	if !strings.Contains(r.out, `"id": 2,`) ||
+		!strings.Contains(r.err, "exported 3 versions; subjects that this user may not describe are not included") {
+		t.Errorf("a limited export: %+v", r)
+	}
 	core.stop()
 	var events []string
 	text, _ := os.ReadFile(s.path("audit.log"))

@@ -26,11 +26,12 @@ func (b *Broker) restoreSchemas(ctx context.Context, r *kafka.Request, q schemab
 	}
 	ctx, cancel := context.WithTimeout(ctx, schemaRestoreTimeout)
 	defer cancel()
-	if _, err := s.Submit(ctx, schema.Command{Restore: (*schema.Restore)(&q)}); err != nil {
+	result, err := s.Submit(ctx, schema.Command{Restore: (*schema.Restore)(&q)})
+	if err != nil {
 		return schemabackup.Response{Problem: err.Error()}
 	}
 	if !q.CheckOnly {
 		s.Audit(access, action, fmt.Sprintf("%d records", len(q.Records)), true)
 	}
-	return schemabackup.Response{}
+	return schemabackup.Response{Added: result.Added}
 }

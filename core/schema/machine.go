@@ -25,6 +25,8 @@ type Result struct {
 	ID      int32  `cbor:"3,keyasint,omitempty"`
 	Version int32  `cbor:"4,keyasint,omitempty"`
 	GUID    string `cbor:"5,keyasint,omitempty"`
+	// Of a Restore: the subject of each version that it added.
+	Added []string `cbor:"6,keyasint,omitempty"`
 }
 
 // Event is a command that waits for its Result.
@@ -66,7 +68,7 @@ func (m *Machine) Step(now time.Time, e Event) coordinator.Effects {
 	case e.Configure != nil:
 		err = m.configure(e.Configure)
 	case e.Restore != nil:
-		err = m.restore(now, e.Restore)
+		result.Added, err = m.restore(now, e.Restore)
 	default:
 		err = Errorf(NotPermitted, "The coordinator of the schema registry does not know this command: upgrade it.")
 	}

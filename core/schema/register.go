@@ -105,7 +105,7 @@ func (m *Machine) register(now time.Time, r *Register) (Result, error) {
 func (s *State) numberFor(r *Register) (int32, error) {
 	for _, reference := range r.Schema.References {
 		if v, _ := s.at(reference.Key()); v.Deleted && r.Schema.ID == 0 {
-			return 0, missingReference(reference)
+			return 0, s.deletedReference(reference, v)
 		}
 	}
 	latest, _ := s.Version(r.Subject, Latest, true) // 0 if there is none

@@ -30,17 +30,17 @@ func skipIDs(last int32, now time.Time) int32 {
 // is rejected if a record gives an id or a version another meaning.
 type Restore schemabackup.Request
 
-func (m *Machine) restore(now time.Time, r *Restore) error {
+func (m *Machine) restore(now time.Time, r *Restore) (added []string, err error) {
 	var missing []change
 	bytes := 0
 	for _, record := range r.Records {
 		c, err := decode([]byte(record.Key), record.Value)
 		if err != nil {
-			return Errorf(InvalidSchema, "The backup of the schema registry is invalid: %v", err)
+			return nil, Errorf(InvalidSchema, "The backup of the schema registry is invalid: %v", err)
 		}
 		lacks, err := m.state.lacks(c)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if lacks {
 			missing = append(missing, c)
@@ -50,15 +50,18 @@ func (m *Machine) restore(now time.Time, r *Restore) error {
 		}
 	}
 	if err := m.state.checkRoom(bytes); err != nil || r.CheckOnly {
-		return err
+		return nil, err
 	}
 	if r.Begin {
 		m.write(lastIDChange(max(m.state.lastID, skipIDs(r.LastID, now))))
 	}
 	for _, c := range missing {
 		m.write(c)
+		if c.version != nil {
+			added = append(added, c.subject)
+		}
 	}
-	return nil
+	return added, nil
 }
 
 // lacks reports whether a record of a backup adds something, and returns an error if it conflicts with the state.

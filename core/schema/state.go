@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -140,6 +141,15 @@ func (s *State) Referenced(r Reference) (Version, error) {
 func missingReference(r Reference) *Error {
 	return Errorf(InvalidSchema, "Invalid schema: the reference %q names version %d of subject '%s', which does not "+
 		"exist. Register it first.", r.Name, r.Version, r.Subject)
+}
+
+func (s *State) deletedReference(r Reference, deleted Version) *Error {
+	fix := "Register that schema again, and reference the new version."
+	if v, ok := s.Find(r.Subject, deleted.Digest, "", false); ok {
+		fix = fmt.Sprintf("Reference version %d, which has the same schema.", v.Number)
+	}
+	return Errorf(InvalidSchema, "Invalid schema: the reference %q names version %d of subject '%s', which is "+
+		"soft-deleted. %s", r.Name, r.Version, r.Subject, fix)
 }
 
 // Find returns the latest version of a subject whose schema has the digest. Failing that, it returns the latest one

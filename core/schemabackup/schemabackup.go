@@ -35,7 +35,8 @@ type Request struct {
 
 // Response has the reason why a request failed, if it did.
 type Response struct {
-	Problem string `json:"problem,omitempty"`
+	Problem string   `json:"problem,omitempty"`
+	Added   []string `json:"added,omitempty"` // the subject of each version that the registry lacked
 }
 
 // Set stores a message in the tagged fields. It fails if a record's value is not JSON.

@@ -71,7 +71,7 @@ func (s session) printCheck(lines []diff.Line, schema sr.Schema, version int) er
 	subject := s.args[0]
 	result, err := s.client.CheckCompatibility(sr.WithParams(s.ctx, sr.Verbose), subject, version, schema)
 	if err != nil {
-		return err
+		return s.suggestReferences(err, schema)
 	}
 	level := s.client.Compatibility(sr.WithParams(s.ctx, sr.DefaultToGlobal), subject)[0]
 	if level.Err != nil {

@@ -34,7 +34,7 @@ func deleteCommand() *cobra.Command {
 			err = s.client.DeleteSchema(s.ctx, subject, version, how)
 		}
 		if err != nil {
-			return err
+			return s.nameReferrers(err, subject, version)
 		}
 		out := map[string]any{"subject": subject, "deleted": true, "permanent": permanent}
 		return cli.Printf(c, out, "%s %s", verb, strings.Join(s.args, " version "))

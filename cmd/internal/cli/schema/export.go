@@ -54,13 +54,44 @@ func exportCommand() *cobra.Command {
 				return fmt.Errorf("export subject %s: %w", subject, err)
 			}
 		}
+		if err := s.exportReferenced(&out); err != nil {
+			return err
+		}
+		s.note("exported %d versions; subjects that this user may not describe are not included", len(out.Versions))
 		return cli.PrintJSON(c, out)
 	})
 }
 
+// exportReferenced adds the versions that the user may read only because an exported schema references them.
+func (s session) exportReferenced(out *export) error {
+	have := map[sr.SchemaReference]bool{}
+	for _, v := range out.Versions {
+		have[sr.SchemaReference{Subject: v.Subject, Version: v.Version}] = true
+	}
+	for i := 0; i < len(out.Versions); i++ { // the list grows
+		for _, r := range out.Versions[i].References {
+			if r.Name = ""; have[r] {
+				continue
+			}
+			v, err := s.exportVersion(r.Subject, r.Version)
+			if err != nil {
+				return fmt.Errorf("export version %d of subject %s, which %s references: %w", r.Version, r.Subject,
+					out.Versions[i].Subject, err)
+			}
+			have[r], out.Versions = true, append(out.Versions, v)
+		}
+	}
+	return nil
+}
+
+func (s session) exportVersion(subject string, number int) (v exported, err error) {
+	path := fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), number)
+	err = s.client.Do(sr.WithParams(s.ctx, sr.ShowDeleted), "GET", path, nil, &v)
+	return v, err
+}
+
 func (s session) exportSubject(out *export, subject string) error {
-	withDeleted := sr.WithParams(s.ctx, sr.ShowDeleted)
-	all, err := s.client.SubjectVersions(withDeleted, subject)
+	all, err := s.client.SubjectVersions(sr.WithParams(s.ctx, sr.ShowDeleted), subject)
 	if err != nil {
 		return err
 	}
@@ -69,9 +100,8 @@ func (s session) exportSubject(out *export, subject string) error {
 		return err
 	}
 	for _, number := range all {
-		var v exported
-		path := fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), number)
-		if err := s.client.Do(withDeleted, "GET", path, nil, &v); err != nil {
+		v, err := s.exportVersion(subject, number)
+		if err != nil {
 			return err
 		}
 		v.Deleted = !slices.Contains(live, number)

@@ -6,8 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -79,17 +77,4 @@ func readText(c *cobra.Command, file string) (string, error) {
 		return "", fmt.Errorf("read %s: it is not UTF-8 text: save it as UTF-8", file)
 	}
 	return strings.ReplaceAll(string(data), "\r\n", "\n"), nil
-}
-
-func parseReferences(c *cobra.Command, flags []string) (list []sr.SchemaReference, err error) {
-	pattern := regexp.MustCompile(`^([^=]+)=(.+):(\d{1,9})$`)
-	for _, flag := range flags {
-		m := pattern.FindStringSubmatch(flag)
-		if m == nil {
-			return nil, cli.Usagef(c, "invalid --reference %q: use NAME=SUBJECT:VERSION", flag)
-		}
-		version, _ := strconv.Atoi(m[3])
-		list = append(list, sr.SchemaReference{Name: m[1], Subject: m[2], Version: version})
-	}
-	return list, nil
 }

@@ -39,7 +39,7 @@ func registerCommand() *cobra.Command {
 		}
 		v, err := s.client.CreateSchema(s.ctx, s.args[0], schema)
 		if err != nil {
-			return err
+			return s.suggestReferences(err, schema)
 		}
 		return cli.Printf(c, summary(v), "registered %s version %d with id %d", v.Subject, v.Version, v.ID)
 	})

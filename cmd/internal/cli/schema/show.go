@@ -37,6 +37,9 @@ func showCommand() *cobra.Command {
 			for line := range strings.SplitSeq(diff.Indent(out.Schema), "\n") {
 				t.Row(line)
 			}
+			if len(v.References) > 0 { // on standard error, so that the output stays a valid schema
+				s.note("this schema was registered with %s", referenceFlags(v.References))
+			}
 		})
 	})
 }
