@@ -72,9 +72,9 @@ func (h *commandHistory) during(c *sentCommand, kinds ...Kind) bool {
 	})
 }
 
-// mayBeUnreported is true if the gateway lost its disk's newer contents, or dropped records from a full buffer.
+// mayBeUnreported is true if the gateway lost its disk's newer contents.
 func (h *commandHistory) mayBeUnreported(c *sentCommand) bool {
-	return h.during(c, GatewayRestore, GatewayCopy, GatewayFlood)
+	return h.during(c, GatewayRestore, GatewayCopy)
 }
 
 // finalStates returns the final states by id. A command has several after a late response, or at a copied gateway.
