@@ -93,6 +93,9 @@ func (f *feed) serve(ctx context.Context) (err error) {
 	}
 	opening, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+	if sink, ok := f.Sink.(SchemaSink); ok {
+		sink.SetLogger(f.runner.o.Logger.With("connector", f.Name))
+	}
 	if err := f.Sink.Open(opening); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +20,8 @@ type SchemaSink interface {
 	Sink
 	// UsesSchemas reports whether the sink is configured to do so.
 	UsesSchemas() bool
+	// SetLogger is called before Open, with the logger for warnings about changes of a schema.
+	SetLogger(*slog.Logger)
 	// ConvertValue gives a record the form that Write expects, and returns its size in bytes. A tombstone has the zero
 	// Value. An error is permanent.
 	ConvertValue(r *kgo.Record, schema serde.ID, v serde.Value) (value any, size int, err error)

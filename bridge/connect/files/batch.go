@@ -70,6 +70,7 @@ type fileKey struct {
 // file holds rows, each preceded by its length.
 type file struct {
 	layout *layout
+	number int      // how many files the batch had before
 	blocks [][]byte // compressed
 	tail   []byte
 }
@@ -90,7 +91,7 @@ func (b *batch) add(records []connect.Row) error {
 		for _, one := range r.Value.([]row) {
 			key := fileKey{r.Record.Topic, one.day, one.layout.columns}
 			if b.files[key] == nil {
-				b.files[key] = &file{layout: one.layout}
+				b.files[key] = &file{layout: one.layout, number: len(b.files)}
 			}
 			b.memory += b.files[key].add(one.data)
 			b.bytes += len(one.data)

@@ -8,6 +8,8 @@ import (
 	"unique"
 
 	"github.com/parquet-go/parquet-go"
+
+	"sluice/core/serde"
 )
 
 const (
@@ -30,6 +32,7 @@ type layout struct {
 	schema  *parquet.Schema
 	kinds   []parquet.Kind        // of the leaf columns
 	columns unique.Handle[string] // equal for layouts that can share a file
+	fields  []serde.Field         // of a record's schema, with their own names and stored types
 }
 
 func parquetLayout(schema *parquet.Schema) *layout {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"time"
 
@@ -30,6 +31,7 @@ const (
 type PartitionedSink struct {
 	o       Options
 	env     func(string) string
+	log     *slog.Logger
 	format  format
 	layout  *layout // nil for Parquet files of records
 	records recordLayouts
@@ -50,7 +52,7 @@ func NewPartitioned(o Options) (*PartitionedSink, error) {
 	if err := objstore.CheckLocation(o.Location); err != nil {
 		return nil, fmt.Errorf("location: %w", err)
 	}
-	s := &PartitionedSink{o: o, env: os.Getenv, format: f}
+	s := &PartitionedSink{o: o, env: os.Getenv, log: slog.Default(), format: f}
 	switch {
 	case o.Format != Parquet:
 		s.layout = &layout{suffix: f.suffix, head: f.head}
@@ -166,7 +168,7 @@ func (s *PartitionedSink) Commit(ctx context.Context, rows []connect.Row, moves 
 	if err := b.add(rows); err != nil {
 		return err
 	}
-	return explain(s.table.commit(ctx, &b, moves))
+	return s.commit(ctx, &b, moves)
 }
 
 // FlushInterval implements connect.BufferedSink.
@@ -181,5 +183,12 @@ func (s *PartitionedSink) Buffer(rows []connect.Row) (full bool, err error) {
 // Flush implements connect.BufferedSink.
 func (s *PartitionedSink) Flush(ctx context.Context, moves []connect.Move) error {
 	defer s.Close()
-	return explain(s.table.commit(ctx, &s.buffer, moves))
+	return s.commit(ctx, &s.buffer, moves)
+}
+
+func (s *PartitionedSink) commit(ctx context.Context, b *batch, moves []connect.Move) error {
+	if err := s.table.nameColumns(ctx, b, s.log); err != nil {
+		return explain(err)
+	}
+	return explain(s.table.commit(ctx, b, moves))
 }

@@ -1,11 +1,12 @@
 package files
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
-	"strconv"
-	"strings"
+	"unique"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -53,33 +54,21 @@ func newRecordLayout(t *serde.Type) *recordLayout {
 	} else if t != nil {
 		fields = t.Fields
 	}
-	reserved := []string{partitionKey}
-	for _, f := range originFields {
-		reserved = append(reserved, f.Name)
+	fields = storedFields(fields, 0)
+	// The names are provisional until table.nameColumns. Rows share a file only if they will get the same ones.
+	l.layout, l.columns = layoutOfFields(new(catalog).name(fields))
+	identity, err := json.Marshal(fields)
+	if err != nil {
+		panic("BUG: encode the fields of a schema: " + err.Error())
 	}
-	var b columnBuilder
-	var root parquet.Node
-	l.columns, root = b.group(slices.Concat(withUniqueNames(fields, reserved...), originFields), 0)
-	l.layout = parquetLayout(parquet.NewSchema("record", root))
+	l.layout.fields, l.layout.columns = fields, unique.Make(string(identity))
 	return l
 }
 
-// withUniqueNames appends _, _2, _3 and so on to names that are reserved or differ from an earlier one only in case,
-// which SQL ignores.
-func withUniqueNames(fields []serde.Field, reserved ...string) []serde.Field {
-	fields, uses := slices.Clone(fields), map[string]int{"": 1}
-	for _, name := range reserved {
-		uses[name] = 1
-	}
-	for i, f := range fields {
-		for base := strings.ToLower(f.Name); uses[strings.ToLower(fields[i].Name)] > 0; uses[base]++ {
-			if fields[i].Name = f.Name + "_"; uses[base] > 1 {
-				fields[i].Name += strconv.Itoa(uses[base])
-			}
-		}
-		uses[strings.ToLower(fields[i].Name)] = 1
-	}
-	return fields
+// layoutOfFields returns the layout for stored fields with unique names.
+func layoutOfFields(fields []serde.Field) (*layout, []column) {
+	columns, root := new(columnBuilder).group(slices.Concat(fields, originFields))
+	return parquetLayout(parquet.NewSchema("record", root)), columns
 }
 
 // layoutOf returns the layout for a type, which is nil for a tombstone.
@@ -128,6 +117,9 @@ func (ls *recordLayouts) convert(r *kgo.Record, schema serde.ID, v serde.Value) 
 
 // UsesSchemas implements connect.SchemaSink.
 func (s *PartitionedSink) UsesSchemas() bool { return s.layout == nil }
+
+// SetLogger implements connect.SchemaSink.
+func (s *PartitionedSink) SetLogger(log *slog.Logger) { s.log = log }
 
 // ConvertValue implements connect.SchemaSink.
 func (s *PartitionedSink) ConvertValue(r *kgo.Record, schema serde.ID, v serde.Value) (_ any, size int, _ error) {

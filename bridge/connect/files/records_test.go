@@ -63,6 +63,9 @@ func TestRecordColumns(t *testing.T) {
 			map[string]string{"Date_": "true/0/1 ", "a": "false/0/1 ", "A_": "<null>/0/0 "}},
 		"undeclared": {list(recordOf(field("a", serde.Any))), []any{object("a", []any{true}, "b", "x")},
 			map[string]string{"value.list.element.a": "[true]/0/4 ", "_extra": `{"value.0.b":"x"}/0/1 `}},
+		"dotted": {recordOf(serde.Field{Name: "o", Type: recordOf(field("a", serde.Bool))}),
+			object("o", object("a", true, "q", "x"), "o.q", "y"),
+			map[string]string{"o.a": "true/0/2 ", "_extra": `{"o.q":"x","o\\.q":"y"}/0/1 `}},
 		"no fields": {recordOf(serde.Field{Name: "e", Type: recordOf()}), object("e", serde.Object{}),
 			map[string]string{"e": "{}/0/1 "}},
 		"decimal": {cents, serde.Scaled{Unscaled: big.NewInt(-2), Scale: 2}, map[string]string{"value": "\xff\xfe/0/1 "}},
@@ -91,7 +94,7 @@ func TestUniqueNames(t *testing.T) {
 		fields = append(fields, field(name, serde.Bool))
 	}
 	var got []string
-	for _, f := range withUniqueNames(fields) {
+	for _, f := range new(catalog).name(fields) {
 		got = append(got, f.Name)
 	}
 	if diff := cmp.Diff([]string{"ab", "Ab_", "ab_2", "aB_3", "AB_4", "ab__", "_"}, got); diff != "" {

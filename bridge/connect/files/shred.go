@@ -41,24 +41,41 @@ var leafNodes = map[serde.Kind]parquet.Node{
 	serde.Timestamp: parquet.Timestamp(parquet.Microsecond), // Spark cannot read nanoseconds
 }
 
-func (b *columnBuilder) build(t *serde.Type, depth int) (c column, node parquet.Node) {
-	c = column{Type: *t, first: b.leaves}
+// storedType replaces the parts of a type that Parquet or its readers do not support.
+func storedType(t serde.Type, depth int) *serde.Type {
 	nested := t.Kind == serde.Record || t.Kind == serde.List || t.Kind == serde.Map
 	switch {
 	case nested && depth >= nestingMax, t.Kind == serde.Record && len(t.Fields) == 0: // Parquet has no empty groups
-		c.Kind = serde.Any
+		return &serde.Type{Kind: serde.Any}
 	case t.Kind == serde.Decimal && t.Precision > decimalDigitsMax:
-		c.Kind = serde.String
+		return &serde.Type{Kind: serde.String}
+	case t.Kind == serde.Record:
+		t.Fields = storedFields(t.Fields, depth+1)
+	case nested:
+		t.Elem = storedType(*t.Elem, depth+1)
 	}
+	return &t
+}
+
+func storedFields(fields []serde.Field, depth int) (stored []serde.Field) {
+	for _, f := range fields {
+		stored = append(stored, serde.Field{Name: f.Name, Type: storedType(*f.Type, depth)})
+	}
+	return stored
+}
+
+// build takes a stored type whose fields have unique names.
+func (b *columnBuilder) build(t *serde.Type) (c column, node parquet.Node) {
+	c = column{Type: *t, first: b.leaves}
 	switch c.Kind {
 	case serde.Record:
-		c.children, node = b.group(withUniqueNames(t.Fields), depth+1)
+		c.children, node = b.group(t.Fields)
 	case serde.List:
-		element, elementNode := b.build(t.Elem, depth+1)
+		element, elementNode := b.build(t.Elem)
 		c.children, node = []column{element}, parquet.List(elementNode)
 	case serde.Map:
 		b.leaves++
-		element, elementNode := b.build(t.Elem, depth+1)
+		element, elementNode := b.build(t.Elem)
 		c.children, node = []column{element}, parquet.Map(parquet.String(), elementNode)
 	case serde.Decimal:
 		b.leaves++
@@ -71,10 +88,10 @@ func (b *columnBuilder) build(t *serde.Type, depth int) (c column, node parquet.
 	return c, parquet.Optional(node)
 }
 
-func (b *columnBuilder) group(fields []serde.Field, depth int) (columns []column, _ parquet.Node) {
+func (b *columnBuilder) group(fields []serde.Field) (columns []column, _ parquet.Node) {
 	g := orderedGroup{Group: parquet.Group{}}
 	for _, f := range fields {
-		c, node := b.build(f.Type, depth)
+		c, node := b.build(f.Type)
 		columns, g.Group[f.Name] = append(columns, c), node
 		g.fields = append(g.fields, parquet.Group{f.Name: node}.Fields()...)
 	}
@@ -126,10 +143,13 @@ func (s *shredder) member(name any, c *column, v any, l levels) error {
 	return s.value(c, v, l)
 }
 
+// pathEscaper keeps the path of a name with a dot distinct from that of a nested name.
+var pathEscaper = strings.NewReplacer(`\`, `\\`, ".", `\.`)
+
 func (s *shredder) pathText(more ...any) string {
 	var parts []string
 	for _, part := range slices.Concat(s.path, more) {
-		parts = append(parts, fmt.Sprint(part))
+		parts = append(parts, pathEscaper.Replace(fmt.Sprint(part)))
 	}
 	return strings.Join(parts, ".")
 }

@@ -110,7 +110,7 @@ func (t *table) current(ctx context.Context) (*state, error) {
 // state. That may already include the change, if only the response to the swap was lost.
 func (t *table) update(ctx context.Context, change func(*state) (changed bool, err error)) error {
 	t.cached = nil
-	for attempt := 1; ; attempt++ {
+	return retryConflicts(ctx, func() error {
 		s, version, err := t.read(ctx)
 		if err != nil {
 			return err
@@ -123,7 +123,14 @@ func (t *table) update(ctx context.Context, change func(*state) (changed bool, e
 		if err != nil {
 			panic("BUG: encode a connector's state: " + err.Error())
 		}
-		err = t.store.Swap(ctx, t.path(stateName), data, version)
+		return t.store.Swap(ctx, t.path(stateName), data, version)
+	})
+}
+
+// retryConflicts repeats a read, change and swap while another process gets in between.
+func retryConflicts(ctx context.Context, swap func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := swap()
 		if !errors.Is(err, objstore.ErrConflict) || attempt == swapAttemptsMax ||
 			!wait.Sleep(ctx, mathrand.N(time.Duration(attempt)*swapBackoffStep)) {
 			return err
