@@ -37,12 +37,17 @@ func (c *Connector) UsesSchemas() bool {
 func (f *feed) decodeWithSchema(ctx context.Context, it *item) (err error) {
 	m := reading.MessageOf(it.row.Record)
 	var v serde.Value
+	var schema serde.ID
 	if m.Value != nil {
-		if v, err = framed.Of(f.decoder.Mappings).Value(ctx, &m); err != nil {
+		decoder := framed.Of(f.decoder.Mappings)
+		if v, err = decoder.Value(ctx, &m); err != nil {
+			return err
+		}
+		schema, _, _ = serde.Unframe(m.Header(serde.ValueHeader), m.Value)
+		if schema, err = decoder.Numbered(ctx, schema); err != nil {
 			return err
 		}
 	}
-	schema, _, _ := serde.Unframe(m.Header(serde.ValueHeader), m.Value)
 	value, size, err := f.Sink.(SchemaSink).ConvertValue(it.row.Record, schema, v)
 	it.row.Value, it.write, it.readings = value, err == nil, size/bytesPerReading
 	return err

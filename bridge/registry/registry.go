@@ -118,6 +118,29 @@ func (c *Client) ByID(ctx context.Context, id serde.ID) (serde.Definition, error
 	return definitionOf(found.Schema, err)
 }
 
+// NumberOf returns the numeric id of a schema that is named by its GUID, for framed.Decoder.Numbered.
+func (c *Client) NumberOf(ctx context.Context, id serde.ID) (int32, error) {
+	var found []sr.ContextID
+	err := c.call(ctx, func(server *sr.Client) (err error) {
+		found, err = server.SchemaIDsByGUID(ctx, id.String())
+		if rejected, ok := errors.AsType[*sr.ResponseError](err); ok && rejected.StatusCode == http.StatusNotFound {
+			return nil // also from a registry that lacks this request
+		}
+		return err
+	})
+	if meaning := meaningOf(err); meaning != nil {
+		return 0, meaning
+	} else if err != nil {
+		return 0, err
+	}
+	for _, f := range found {
+		if f.Context == "." { // the default context, in which ByID looks
+			return int32(f.ID), nil
+		}
+	}
+	return 0, framed.ErrNotFound
+}
+
 // ByReference implements framed.Source. It also finds versions that are soft-deleted.
 func (c *Client) ByReference(ctx context.Context, ref serde.Reference) (serde.Definition, error) {
 	found, err := c.Version(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)

@@ -1,6 +1,7 @@
 package framed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type Decoder struct {
 
 type entry struct {
 	schema serde.Schema
+	number int32 // of a schema that was fetched by GUID: 0 until Numbered asks, and -1 if the registry does not say
 	bytes  int
 	used   time.Time
 }
@@ -88,6 +90,39 @@ func (d *Decoder) Schema(ctx context.Context, id serde.ID) (serde.Schema, error)
 		return nil, err
 	}
 	return e.schema, nil
+}
+
+// numberSource is a Source that can translate a GUID.
+type numberSource interface {
+	NumberOf(ctx context.Context, id serde.ID) (int32, error)
+}
+
+// Numbered returns the numeric form of the id of a loaded schema, or the id itself if the registry has none. An error
+// wraps payload.ErrSchemaUnavailable.
+func (d *Decoder) Numbered(ctx context.Context, id serde.ID) (serde.ID, error) {
+	source, ok := d.source.(numberSource)
+	if id.Number != 0 || !ok {
+		return id, nil
+	}
+	d.mu.Lock()
+	e := cmp.Or(d.schemas[id], &entry{})
+	number := e.number
+	d.mu.Unlock()
+	if number == 0 {
+		var err error
+		if number, err = source.NumberOf(ctx, id); isFinal(err) {
+			number = -1
+		} else if err != nil {
+			return id, fmt.Errorf("fetch the id of schema %s: %w: %w", id, payload.ErrSchemaUnavailable, err)
+		}
+		d.mu.Lock()
+		e.number = number
+		d.mu.Unlock()
+	}
+	if number <= 0 {
+		return id, nil
+	}
+	return serde.ID{Number: number}, nil
 }
 
 func isFinal(err error) bool { return errors.Is(err, ErrNotFound) || errors.Is(err, ErrDenied) }

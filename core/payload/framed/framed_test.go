@@ -184,3 +184,31 @@ func TestCache(t *testing.T) {
 		}
 	})
 }
+
+func (r *fakeRegistry) NumberOf(_ context.Context, id serde.ID) (int32, error) {
+	if r.requests++; id.GUID != guid {
+		return 0, ErrNotFound
+	}
+	return 2, r.down
+}
+
+func TestNumbered(t *testing.T) {
+	registry, known, other := newRegistry(), serde.ID{GUID: guid}, serde.ID{GUID: [16]byte{0xff}}
+	registry.schemas[other] = serde.Definition{Text: `"int"`}
+	d := New(registry)
+	for id, want := range map[serde.ID]serde.ID{known: {Number: 2}, other: other, {Number: 1}: {Number: 1}} {
+		if _, err := d.Schema(t.Context(), id); err != nil {
+			t.Fatal(err)
+		}
+		before := registry.requests
+		for range 2 {
+			if got, err := d.Numbered(t.Context(), id); got != want || err != nil || registry.requests > before+1 {
+				t.Errorf("%s: got %s, %v after %d requests, want %s", id, got, err, registry.requests-before, want)
+			}
+		}
+	}
+	registry.down = errors.New("connection refused")
+	if _, err := New(registry).Numbered(t.Context(), known); !errors.Is(err, payload.ErrSchemaUnavailable) {
+		t.Errorf("got %v, want a temporary error", err)
+	}
+}
