@@ -48,6 +48,10 @@ func (f *fault) failingDisk() {
 	d.troubled = true
 	f.hold()
 	d.failing--
+	if f.target.id == 0 { // after a disk error, an uplink waits for an operator to restart the gateway
+		f.target.kill()
+		f.target.start()
+	}
 }
 
 // replaceDisk brings the scapegoat back with an empty disk, as `sluice core --replace` does.

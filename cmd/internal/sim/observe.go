@@ -31,7 +31,7 @@ var rarePaths = map[string]string{
 var alarms = []string{
 	"partition missed a transaction marker", "partition rejected a transaction marker",
 	"leader's log conflicts with this replica", "segment files are missing on all replicas",
-	"all replicas of a shard are empty", "corrupt segment has no intact replica", "uplink has stopped",
+	"all replicas of a shard are empty", "corrupt segment has no intact replica",
 }
 
 // damageAlarms begin messages that are justified only on a disk that the simulator has corrupted or replaced.
@@ -47,10 +47,9 @@ func (w *world) observe(e event) {
 	if e.message == "election won" {
 		w.elected(e.m, e.attr("shard"), e.attr("term"))
 	}
-	if hasPrefix(e.message, alarms) || !e.m.damaged && hasPrefix(e.message, damageAlarms) {
-		w.failf("alarm", "%s: %s", e.m.name, e.text)
-	}
-	if strings.HasPrefix(e.message, "replica lost acknowledged entries") && !w.scapegoat.damaged {
+	if hasPrefix(e.message, alarms) || hasPrefix(e.message, damageAlarms) && !e.m.damaged ||
+		strings.HasPrefix(e.message, "replica lost acknowledged entries") && !w.scapegoat.damaged ||
+		strings.HasPrefix(e.message, "uplink has stopped") && !e.m.disk.troubled {
 		w.failf("alarm", "%s: %s", e.m.name, e.text)
 	}
 }

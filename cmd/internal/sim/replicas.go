@@ -48,7 +48,7 @@ func (w *world) replicasDiffer() error {
 		r.Compacted = true // offsets may be missing; the workloads know where they must not be
 		report := must(history.CompareReplicas(r))
 		if len(report.Violations) > 0 {
-			return fmt.Errorf("%v", report.Violations[0])
+			return fmt.Errorf("%s: %s; files: %s", r.Name, report.Violations[0].Detail, w.listFiles(r.Name))
 		}
 		if ends := slices.DeleteFunc(report.Ends, func(end int64) bool { return end == 0 }); len(ends) > 0 &&
 			slices.Min(ends) != slices.Max(ends) {
@@ -57,6 +57,19 @@ func (w *world) replicasDiffer() error {
 		w.result.Counts["batches compared between replicas"] += int(report.Batches)
 	}
 	return nil
+}
+
+// listFiles describes the segment files of a partition on each node.
+func (w *world) listFiles(partition string) (list string) {
+	for _, m := range w.nodes {
+		list += "\n        " + m.name + ":"
+		for _, name := range m.disk.files(dataDir) {
+			if strings.HasPrefix(name, path.Join(dataDir, partition)) && strings.Contains(name, ".log") {
+				list += fmt.Sprintf(" %s=%d", strings.TrimLeft(path.Base(name), "0"), must(m.disk.mem.Stat(name)).Size())
+			}
+		}
+	}
+	return list
 }
 
 func isSetAside(dir string) bool {
