@@ -51,6 +51,7 @@ type Gateway struct {
 	exposition   func(written []byte) []byte
 	tokens       device.Tokens
 	listen       listener.Func
+	readClock    func() clock.Reading
 
 	clock    *clock.Clock
 	buffer   *buffer.Buffer
@@ -89,6 +90,8 @@ type Options struct {
 	Machine string
 	// Listen replaces the operating system's listeners if it is not nil.
 	Listen listener.Func
+	// ReadClock replaces the operating system's clocks if it is not nil.
+	ReadClock func() clock.Reading
 }
 
 // Open recovers buffer and sessions, and listens; it serves nothing before Run.
@@ -117,7 +120,8 @@ func Open(c Config, o Options) (*Gateway, error) {
 
 func tryOpen(c Config, o Options) (*Gateway, error) {
 	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition,
-		formatAllows: o.FormatAllows, tokens: o.Tokens, listen: o.Listen, machine: o.Machine, ready: make(chan struct{})}
+		formatAllows: o.FormatAllows, tokens: o.Tokens, listen: o.Listen, readClock: o.ReadClock,
+		machine: o.Machine, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err
@@ -133,7 +137,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if g.lock, err = fs.Lock(filepath.Join(dir, LockFile)); err != nil {
 		return fmt.Errorf("lock data directory %s (is another gateway running on it?): %w", dir, err)
 	}
-	if g.clock, err = clock.Open(clock.Options{FS: fs, File: filepath.Join(dir, "clock"), Logger: g.logger.With("component", "clock")}); err != nil {
+	if g.clock, err = clock.Open(clock.Options{
+		FS: fs, File: filepath.Join(dir, "clock"), Read: g.readClock, Logger: g.logger.With("component", "clock"),
+	}); err != nil {
 		return err
 	}
 	b := g.config.Buffer

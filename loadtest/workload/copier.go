@@ -104,7 +104,10 @@ func (c *copier) transfer(ctx context.Context) (err error) {
 func (c *copier) Finish(ctx context.Context) error {
 	defer c.leave()
 	for {
-		c.next(ctx)
+		for copied := int64(-1); copied < c.s.stats.Copies.Load(); { // comparing takes far longer than copying
+			copied = c.s.stats.Copies.Load()
+			c.next(ctx)
+		}
 		done, err := c.compare(ctx)
 		if done {
 			return nil

@@ -37,6 +37,7 @@ type Config struct {
 	Version string `yaml:"-"` // of the program
 
 	source *source // nil for flags alone
+	clock  Clock   // nil: the operating system's
 }
 
 // source is where a configuration was read from.
@@ -154,7 +155,8 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	}
 	g, err := edge.Open(own, edge.Options{
 		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.allowsVersion2, FormatAllows: f.Allows,
-		Exposition: exposition.Text, Tokens: verifier, Listen: c.listen(), Machine: fleet.Identity(c.DataDir),
+		Exposition: exposition.Text, Tokens: verifier, Listen: c.listen(), ReadClock: c.readClock(),
+		Machine: fleet.Identity(c.DataDir),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)

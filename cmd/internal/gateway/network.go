@@ -3,6 +3,8 @@ package gateway
 import (
 	"context"
 	"net"
+
+	"sluice/edge/clock"
 )
 
 // Network replaces the operating system's sockets.
@@ -13,6 +15,20 @@ type Network interface {
 
 // UseNetwork makes the gateway's listeners and its connections to the core use n.
 func (c *Config) UseNetwork(n Network) { c.Uplink.network = n }
+
+// Clock replaces the operating system's wall clock and uptime.
+type Clock interface{ ReadClock() clock.Reading }
+
+// UseClock makes the gateway detect steps of the wall clock with k.
+func (c *Config) UseClock(k Clock) { c.clock = k }
+
+// readClock returns nil for the operating system's clocks.
+func (c *Config) readClock() func() clock.Reading {
+	if c.clock == nil {
+		return nil
+	}
+	return c.clock.ReadClock
+}
 
 // listen returns nil for the operating system's network.
 func (c *Config) listen() func(addr string) (net.Listener, error) {

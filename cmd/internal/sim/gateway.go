@@ -14,6 +14,7 @@ import (
 
 	"sluice/cmd/internal/gateway"
 	"sluice/core/vfs"
+	"sluice/edge/clock"
 )
 
 const (
@@ -27,6 +28,11 @@ type gatewayMachine struct{ *machine }
 
 func (g *gatewayMachine) mqttAddr() string { return address(g.host, mqttPort) }
 func (g *gatewayMachine) httpAddr() string { return address(g.host, gatewayHTTPPort) }
+
+// ReadClock implements gateway.Clock. The real uptime would look like a wall clock that keeps jumping.
+func (g *gatewayMachine) ReadClock() clock.Reading {
+	return clock.Reading{Wall: time.Now().UnixMilli(), Running: time.Since(g.w.trace.began).Milliseconds()}
+}
 
 // useGateway adds a gateway to the run, unless it has one. Workloads call it in their constructors.
 func (w *world) useGateway() *gatewayMachine {
@@ -44,6 +50,7 @@ func (w *world) useGateway() *gatewayMachine {
 	base.Uplink.Linger = pick(w, 0, 50*time.Millisecond, 500*time.Millisecond)
 	base.Uplink.Compression = pick(w, "none", "snappy", "snappy", "gzip")
 	base.UseNetwork(g.host)
+	base.UseClock(g)
 	g.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
 		c := base
 		c.Uplink.Core = w.addresses(kafkaPort)
