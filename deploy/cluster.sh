@@ -48,7 +48,8 @@ wait_ready() {  # NAME HOST:PORT
   local deadline=$((SECONDS + ready_within_s))
   until get_ok "$2" /healthz; do
     [ -z "$stopping" ] || return 1
-    alive "$1" || { echo "cluster: $1 exited during startup; the last lines of $data/$1.log:" >&2; tail -5 "$data/$1.log" >&2; return 1; }
+    # Not `alive`: the command line of a process is empty while it executes another program.
+    running "$(cat "$data/$1.pid")" || { echo "cluster: $1 exited during startup; the last lines of $data/$1.log:" >&2; tail -5 "$data/$1.log" >&2; return 1; }
     [ "$SECONDS" -lt "$deadline" ] || { echo "cluster: $1 is not ready after $ready_within_s s; see $data/$1.log" >&2; return 1; }
     sleep 0.1
   done
