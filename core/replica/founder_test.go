@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 
 	"sluice/core/meta"
@@ -30,4 +31,28 @@ func TestLateFounderVotes(t *testing.T) {
 		return serves
 	})
 	late.awaitReady()
+}
+
+// A founder whose Raft directories were deleted has acknowledged entries, and must not return as an empty voter.
+func TestFounderThatLostItsReplicaIsNotLate(t *testing.T) {
+	t.Parallel()
+	m := start(t, options(1))
+	m.create(plain("t"))
+	served(t, []*member{m}, "t")
+	s := m.Image().Shard(m.Image().Topic("t").Partitions[0].Shard)
+	m.stop()
+	if err := m.o.FS.RemoveAll("/data/shards"); err != nil {
+		t.Fatal(err)
+	}
+	if m.isLateFounder(s) {
+		t.Error("a founder that has the shard's partitions may bootstrap its replica again")
+	}
+	for i := range m.Image().Topic("t").Partitions {
+		if err := m.o.FS.RemoveAll(fmt.Sprint("/data/t-", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !m.isLateFounder(s) {
+		t.Error("a founder without a trace of the shard may not bootstrap its replica")
+	}
 }

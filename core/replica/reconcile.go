@@ -95,7 +95,7 @@ func (h *Host) openShard(ctx context.Context, run *errgroup.Group, s *meta.Shard
 	// A founder bootstraps its replica also after the others have elected a leader. Without a configuration it would
 	// refuse to vote, and the shard would stop if one of them failed before the leader had reached it. Bootstrap does
 	// nothing for a replica that has existed before, so a founder that was removed never returns as an empty voter.
-	if h.isFounder(s) {
+	if h.shallFound(s) || h.isLateFounder(s) {
 		if h.shallFound(s) && s.Generation > 0 && !h.HasReplica(s.ID) { // the shard was lost and is recreated
 			if err := h.groups.Forget(s.ID); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -87,6 +88,26 @@ func (h *Host) shallFound(s *meta.Shard) bool { return s.Term == 0 && h.isFounde
 
 func (h *Host) isFounder(s *meta.Shard) bool {
 	return h.isCurrent() && slices.Contains(s.Founding, h.Server())
+}
+
+// isLateFounder reports whether this node is a founder that has no trace of the shard. A directory of one of its
+// partitions shows that the node had a replica and has lost it with its mark. It must not vote with an empty log then.
+func (h *Host) isLateFounder(s *meta.Shard) bool {
+	if !h.isFounder(s) || h.HasReplica(s.ID) {
+		return false
+	}
+	for topic := range h.Image().ShardTopics(s.ID) {
+		for i, p := range topic.Partitions {
+			if p.Shard != s.ID {
+				continue
+			}
+			dir := filepath.Join(h.o.DataDir, fmt.Sprintf("%s-%d", topic.Name, i))
+			if _, err := h.o.FS.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // removeReplicas deletes the replicas that have a record saying so, and says that it has. A record in an old image may be of an
