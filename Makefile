@@ -259,6 +259,9 @@ compiled: compiled-race compiled-cross
 compiled-race:
 	@CGO_ENABLED=1 go list -race -export -deps -test $(CONCURRENT) >/dev/null
 
+compiled-simulator:
+	@go run ./cmd/internal/sim/simulate -seeds 1-1 -workloads none >/dev/null
+
 compiled-cross:
 	@set -e; for arch in arm64 arm; do \
 	  GOARCH=$$arch GOARM=7 go list -export -deps $(addprefix ./cmd/,$(BINARIES)) >/dev/null; done
