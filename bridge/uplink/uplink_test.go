@@ -513,7 +513,7 @@ func TestRolledBackJournal(t *testing.T) {
 	b.add(series("mqtt", 1, 8, 10)...)
 	u = start(t, b, fs, c, func(o *Options) { o.DiskID = "2" })
 	b.until(u.Uplink)
-	if s := u.Status(); !strings.Contains(s.Alarm, "5 unsent records") || s.PossiblyTwice != 5 {
+	if s := u.Status(); !strings.Contains(s.Alarm, "at most 5,") || s.PossiblyTwice != 5 {
 		t.Errorf("alarm = %q, %d counted", s.Alarm, s.PossiblyTwice)
 	}
 	got := read(t, c, "mqtt", 13)["device-0"] // 5, 3 and the 5 that the old journal did not know of
