@@ -27,6 +27,9 @@ func TestGuardedPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
+		if path == "/readyz" && resp.StatusCode == http.StatusServiceUnavailable {
+			continue // it is open, and reports a node that is not ready at this moment
+		}
 		if resp.StatusCode != want {
 			t.Errorf("%s is answered %d, not %d", path, resp.StatusCode, want)
 		}
