@@ -81,7 +81,7 @@ func (c *cluster) latestValues(ctx context.Context, of topicPartition) (map[stri
 }
 
 // restoreSchemas merges the backup's schemas into the registry, unless any of them conflicts with it. It does so even
-// for selected topics, because only their records tell which schemas they need.
+// for selected topics, because only their records show which schemas they need.
 func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 	begin := schemabackup.Request{Begin: true, LastID: lastSchemaID(s.Schemas)}
 	switch {

@@ -1,6 +1,6 @@
 // Package registry is the schema registry's client for the bridge, connectors and the commands that decode records.
 //
-// It tells a registry that lacks a schema from one that cannot respond, so that consumers wait for the latter.
+// It distinguishes a missing schema from an unavailable registry, so that consumers wait for the latter.
 package registry
 
 import (

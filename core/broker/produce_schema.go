@@ -92,7 +92,7 @@ func header(r record.Record, name string) (value []byte) {
 	return value
 }
 
-// reason returns why a key or value is rejected, or "". It returns an error if the registry cannot tell.
+// reason returns why a key or value is rejected, or "". It returns an error if the registry is unavailable.
 func (v *schemaValidator) reason(topic, part string, rule meta.SchemaValidation, header, data []byte) (string, error) {
 	if !rule.Required || data == nil {
 		return "", nil

@@ -26,7 +26,7 @@ type Position struct {
 	ReportedThroughMs int64 `json:"reported_through_ms,omitempty"`
 }
 
-// Claim is the metadata of a gateway's committed offset. It tells a restored, replaced or cloned gateway which
+// Claim is the metadata of a gateway's committed offset. It shows a restored, replaced or cloned gateway which
 // commands another copy has taken.
 type Claim struct {
 	Position

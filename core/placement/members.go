@@ -60,7 +60,7 @@ func (g *Group) voters() int {
 }
 
 // promote returns the next change that gives a member its vote. A voter on the node's former data directory is removed
-// first. With both, the node would have two of four votes, and its failure would stop the group, or end it for good if
+// first. With both, the node would have two of four votes, and its failure would stop the group, or destroy it if
 // its disk were lost again.
 func (g *Group) promote(s meta.Server) Change {
 	for _, x := range g.Members {

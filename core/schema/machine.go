@@ -43,7 +43,7 @@ type Machine struct {
 	records []coordinator.Record // of the current step
 }
 
-// NewMachine returns an empty machine. lostLog tells it that the log may lack records that it once had.
+// NewMachine returns an empty machine. lostLog means that the log may lack records that it once had.
 func NewMachine(lostLog bool) *Machine { return &Machine{state: NewState(), lostLog: lostLog} }
 
 // Replay implements coordinator.Machine.

@@ -45,7 +45,7 @@ func addDownlink(p *proc.Process, c Config, g *edge.Gateway, up *line, logger *s
 		Name: "downlink", Why: "it reports the devices offline, so it must stop before the gateway",
 		Run: func(ctx context.Context) error {
 			select {
-			case <-up.released: // a remote configuration on trial may lead to somebody else's cluster
+			case <-up.released: // a remote configuration on trial may lead to another cluster
 			case <-ctx.Done():
 			}
 			return link.Run(ctx)

@@ -159,7 +159,7 @@ func (c *commandCore) start(config gateway.Config) *commandGateway {
 	return g
 }
 
-// awaitMetric polls, because a gateway has no other way to tell a process outside it.
+// awaitMetric polls, because a gateway does not push its metrics.
 func (g *commandGateway) awaitMetric(line string) {
 	g.t.Helper()
 	for tick := time.Tick(10 * time.Millisecond); ; <-tick {

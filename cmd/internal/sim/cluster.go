@@ -68,7 +68,7 @@ func (w *world) tune(o *replica.Options) {
 	s := &w.settings
 	o.CheckpointBytes, o.LogFileBytes, o.PreferredDelay = s.checkpointBytes, s.logFileBytes, s.preferredDelay
 	o.JoinStable, o.RetentionInterval, o.CompactionInterval = time.Second, 2*time.Second, 2*time.Second
-	o.UnusedAfter = 4 * time.Second // idle shards take most of a run's processor time
+	o.UnusedAfter = 4 * time.Second // idle shards take most of a run's CPU time
 }
 
 // requireHealthy waits until every program serves, every replica is in sync, and nothing moves.

@@ -83,7 +83,7 @@ func (f *fault) corruptDisk() {
 	name := pick(f.world, files...)
 	data := must(vfs.ReadFile(m.disk.mem, name))
 	size := len(data)
-	if suffix == ".rlog" { // damage to the last write cannot be told from a power cut: see core/raftlog/FORMAT.md
+	if suffix == ".rlog" { // damage to the last write looks like a power cut: see core/raftlog/FORMAT.md
 		size = min(len(bytes.TrimRight(data, "\x00"))/2, 1024)
 	}
 	if size == 0 {

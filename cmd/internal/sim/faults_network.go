@@ -33,7 +33,7 @@ func (w *world) cut(from, to []*simnet.Host, bothWays bool) (heal func()) {
 	}
 }
 
-// isolate cuts the target off from everybody.
+// isolate cuts the target off from all other hosts.
 func (f *fault) isolate() {
 	all := slices.Concat(hostsOf(f.nodes...), f.clients)
 	if f.gateway != nil {

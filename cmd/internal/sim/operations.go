@@ -16,7 +16,7 @@ import (
 	"sluice/core/replica"
 )
 
-// nodesMax limits the cluster, because each node costs processor time.
+// nodesMax limits the cluster, because each node costs CPU time.
 const nodesMax = 6
 
 // operationKinds are what an operator does to the cluster while faults happen. Workloads change their own topics.
@@ -158,7 +158,7 @@ func (f *fault) drain() {
 		time.Sleep(time.Second)
 	}
 	f.nodes = slices.DeleteFunc(f.nodes, func(other *machine) bool { return other == m })
-	m.holdDown() // for good, once it has exited
+	m.holdDown() // permanently, once it has exited
 }
 
 // removed reports whether a node that knows the metadata leader no longer lists m.

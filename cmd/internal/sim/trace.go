@@ -24,7 +24,7 @@ var traceTable = crc64.MakeTable(crc64.ECMA)
 func (t *trace) write(source, text string) {
 	t.line = fmt.Appendf(t.line[:0], "%11.6f %-7s %s\n", time.Since(t.began).Seconds(), source, text)
 	t.hash = crc64.Update(t.hash, traceTable, t.line)
-	_, _ = t.out.Write(t.line) // nobody could be told
+	_, _ = t.out.Write(t.line) // there is no other place to report an error
 }
 
 // mix adds an event to the hash without printing it.

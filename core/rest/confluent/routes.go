@@ -51,7 +51,7 @@ func routes(clusterID func() string) []route {
 	return list
 }
 
-// identity tells a client which Kafka cluster the registry belongs to.
+// identity returns the id of the Kafka cluster that the registry belongs to.
 func identity(clusterID string) any {
 	clusters := map[string]string{"kafka-cluster": clusterID, "schema-registry-cluster": "schema-registry"}
 	return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}

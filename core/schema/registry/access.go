@@ -70,7 +70,7 @@ func about(subject string) string {
 	return fmt.Sprintf("subject '%s'", subject)
 }
 
-// denySchema does not tell the caller the subject.
+// denySchema does not reveal the subject to the caller.
 func (r *Registry) denySchema(who Caller, v schema.Version) error {
 	r.cluster.Audit(who.onSubject(describe, v.Subject), actionRead, fmt.Sprintf("id %d", v.ID), false)
 	return schema.Errorf(schema.Forbidden, "%s is denied access to schema %d: it needs %s on a topic whose subject "+

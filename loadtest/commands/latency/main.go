@@ -1,4 +1,4 @@
-// Latency sends commands one at a time to a device that responds at once, and prints how long they take.
+// Command latency sends commands one at a time to a device that responds at once, and prints how long they take.
 package main
 
 import (

@@ -24,7 +24,7 @@ function readingDescriptor() {
 
 async function main() {
   const descriptor = readingDescriptor();
-  // The client registers nothing unless it is told to.
+  // The client registers nothing by default.
   const config = () => ({ autoRegisterSchemas: true });
   const protobuf = new sr.ProtobufSerializer(client(), VALUE, config());
   protobuf.registry.add(descriptor);

@@ -74,7 +74,7 @@ func (d *Decoding) ByReference(ctx context.Context, ref serde.Reference) (serde.
 // Await fetches the schemas of a record. While the registry is unavailable, it calls waiting, says so and waits.
 func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 	ctx := d.c.Context()
-	for began, told := time.Now(), false; !d.absent; told = true {
+	for began, notified := time.Now(), false; !d.absent; notified = true {
 		err := reading.LoadSchema(ctx, d.Mappings, r)
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -92,7 +92,7 @@ func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 		case !d.Patient && time.Since(began) >= d.timeout:
 			return hint.With(err, unavailableHint)
 		default:
-			if !told {
+			if !notified {
 				waiting()
 				d.note("%v; waiting", err)
 			}

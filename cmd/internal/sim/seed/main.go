@@ -1,4 +1,4 @@
-// Seed runs one seed of the simulation and writes its result to standard output as JSON. Package simulate builds it
+// Command seed runs one seed of the simulation and prints its result as JSON. Command simulate builds it
 // with the patched runtime and starts it with the environment that it needs.
 package main
 

@@ -125,7 +125,7 @@ func (h *Host) CloseAll() {
 	h.each((*conn).close)
 }
 
-// SetPower switches the host on or off. A host that is switched off forgets its sockets and tells nobody.
+// SetPower switches the host on or off. A host that is switched off drops its sockets without notifying peers.
 func (h *Host) SetPower(on bool) {
 	h.n.mu.Lock()
 	defer h.n.mu.Unlock()

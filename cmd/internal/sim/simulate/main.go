@@ -1,5 +1,5 @@
-// Simulate builds the simulator with the patched Go runtime and runs seeds, each in a process of its own. It must be
-// started inside the module. `make simulate` calls it; docs/simulation.md describes its use.
+// Command simulate builds the simulator with the patched Go runtime and runs each seed in a process of its own. It must
+// run inside the module. `make simulate` calls it; docs/simulation.md describes its use.
 package main
 
 import (
