@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -29,7 +31,30 @@ func (d *Dialer) secure(ctx context.Context, c *connection, addr string) (net.Co
 		d.checkClock(err)
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", addr, err), c.Close())
 	}
-	return secured, nil
+	return &tlsConnection{Conn: secured}, nil
+}
+
+// tlsConnection reports why a server rejected the client's certificate. In TLS 1.3 the client's handshake ends before
+// the server verifies it, so the server's alert can be unread when the first write fails with a broken pipe.
+type tlsConnection struct {
+	*tls.Conn
+	reading atomic.Bool // a reader exists, and receives any alert
+}
+
+func (c *tlsConnection) Read(b []byte) (int, error) {
+	c.reading.Store(true)
+	return c.Conn.Read(b)
+}
+
+func (c *tlsConnection) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)) && !c.reading.Load() {
+		// The connection is closed, so this returns at once.
+		if _, alert := c.Conn.Read(make([]byte, 1)); IsRejected(alert) {
+			return n, alert
+		}
+	}
+	return n, err
 }
 
 // configure enables session resumption, which saves several KB per connection. Changed CAs reset the session cache.

@@ -75,7 +75,7 @@ func handshake(t *testing.T, d *Dialer, served tls.Certificate) (resumed bool, e
 	}
 	defer c.Close()
 	_, err = c.Read(make([]byte, 5))
-	return c.(*tls.Conn).ConnectionState().DidResume, err
+	return c.(*tlsConnection).ConnectionState().DidResume, err
 }
 
 // A gateway without a clock battery starts in the past. In a synctest bubble, the year is 2000.
@@ -117,4 +117,36 @@ func TestCertificatesAndClocks(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // the other ends see that the connections are closed
 	})
+}
+
+func TestRejectedCertificateIsReportedByAFailedWrite(t *testing.T) {
+	served, pool := certificate(t, 2000, 2100)
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+		Certificates: []tls.Certificate{served}, ClientAuth: tls.RequireAnyClientCert,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		if c, err := listener.Accept(); err == nil {
+			_ = c.(*tls.Conn).Handshake()
+			_ = c.Close()
+		}
+	}()
+	d := &Dialer{TLS: func(string) *tls.Config { return &tls.Config{ServerName: "core", RootCAs: pool} }}
+	c, err := d.Dial(t.Context(), "tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	<-closed
+	for err == nil { // the first write may precede the server's reset
+		_, err = c.Write([]byte("request"))
+	}
+	if !IsRejected(err) {
+		t.Errorf("got %v, want the server's alert", err)
+	}
 }
