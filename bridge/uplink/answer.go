@@ -22,6 +22,7 @@ func (e produced) apply(u *Uplink) error {
 		u.unreachable(e.err)
 	} else {
 		u.reachable()
+		e.parts[0].lane.pace.link.observe(e.took < slowAnswer)
 	}
 	for i, p := range e.parts {
 		p.inFlight = false

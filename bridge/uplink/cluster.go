@@ -140,6 +140,7 @@ type produced struct {
 	batches []*batch
 	ids     [][16]byte // of the topics, as they were when it was sent
 	resp    *kmsg.ProduceResponse
+	took    time.Duration
 	err     error
 }
 
@@ -168,8 +169,8 @@ func (c *cluster) produce(leader int32, parts []*partition) {
 	c.start(c.link.now().deadline(size), func(ctx context.Context) event {
 		began := time.Now()
 		resp, err := c.broker(leader).Request(ctx, req)
-		c.link.measure(size, time.Since(began), err)
-		out.err = err
+		out.took, out.err = time.Since(began), err
+		c.link.measure(size, out.took, err)
 		if err == nil {
 			out.resp = resp.(*kmsg.ProduceResponse)
 		}

@@ -17,7 +17,7 @@ func (u *Uplink) dispatch() (time.Duration, error) {
 			wait = 0
 		}
 		if !l.lingering.IsZero() && !l.blocked && !u.offline && l.producerID >= 0 && l.openRounds() < l.roundsMax() {
-			wait = min(wait, max(time.Millisecond, l.lingering.Add(u.o.Linger).Sub(now)))
+			wait = min(wait, max(time.Millisecond, l.due().Sub(now)))
 		}
 		if !l.unsynced.IsZero() && now.Sub(l.unsynced) >= idleWait/2 || !l.passed.IsZero() && now.Sub(l.passed) >= l.passedWait() { // no round has carried it to disk for a while
 			if err := l.commit(); err != nil {

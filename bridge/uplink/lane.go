@@ -50,6 +50,7 @@ type lane struct {
 	ranged bool       // left counts, or did when the open rounds were cut
 
 	lingering time.Time // since when records wait uncut
+	pace      pace
 
 	diverted []*batch            // planned, to be put aside
 	done     uint64              // the last round that is complete together with all before it
@@ -84,9 +85,11 @@ func (l *lane) cut() error {
 		return nil
 	}
 	l.u.m.rounds.Add(len(plans))
+	began := time.Now()
 	if err := l.commit(plans...); err != nil {
 		return err
 	}
+	l.pace.disk.observe(time.Since(began) < slowSync)
 	if err := l.divert(); err != nil {
 		return err
 	}
@@ -140,10 +143,7 @@ func (l *lane) cutOne() (*round, error) {
 		l.lingering = time.Time{}
 		return nil, nil
 	}
-	if l.lingering.IsZero() {
-		l.lingering = time.Now()
-	}
-	if end-l.cutAt < fullCut && time.Since(l.lingering) < u.o.Linger {
+	if l.lingers(end) {
 		return nil, nil
 	}
 	batchBytes := u.cluster.link.now().batchBytes()
@@ -163,6 +163,7 @@ func (l *lane) cutOne() (*round, error) {
 		l.pass(p.To)
 		return nil, nil
 	}
+	l.pace.cut(time.Now(), p.To-p.From, p.To < end)
 	return l.openRound(s, p)
 }
 
@@ -190,7 +191,7 @@ func (u *Uplink) roundBytes(batchBytes int) int64 {
 
 // pass goes on to offset, for nothing before it has to be sent. That need not be on disk soon: after a crash it is found out again.
 func (l *lane) pass(offset int64) {
-	l.cutAt, l.lingering = offset, time.Time{}
+	l.cutAt, l.lingering, l.pace.behind = offset, time.Time{}, false
 	l.progress++
 	if l.passed.IsZero() {
 		l.passed = time.Now()

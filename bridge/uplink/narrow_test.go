@@ -121,10 +121,11 @@ func narrowed(t *testing.T, w *narrow, do func(t *testing.T, b *buffer, c *kfake
 		b := newBuffer(t, fs)
 		do(t, b, c, func(more ...func(*Options)) running {
 			return start(t, b, fs, c, func(o *Options) {
+				o.Dial, o.Linger, o.Codec = w.dial, 0, record.None
+				o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 				for _, change := range more {
 					change(o)
 				}
-				o.Dial, o.Linger, o.Codec, o.Logger = w.dial, 50*time.Millisecond, record.None, slog.New(slog.NewTextHandler(t.Output(), nil))
 			})
 		})
 	})

@@ -94,12 +94,10 @@ func (l *lane) takeIn() {
 		l.lingering = time.Time{}
 		return
 	}
-	if l.lingering.IsZero() {
-		l.lingering = time.Now()
-	}
-	if end-l.cutAt < fullCut && time.Since(l.lingering) < l.u.o.Linger {
+	if l.lingers(end) {
 		return
 	}
+	l.pace.cut(time.Now(), end-l.cutAt, false)
 	l.left = append(slices.Clone(l.left), interval{l.cutAt, end})
 	if n := len(l.left); n > 1 && l.left[n-2].To == l.left[n-1].From {
 		l.left = append(l.left[:n-2], interval{l.left[n-2].From, end})

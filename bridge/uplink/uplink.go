@@ -41,8 +41,6 @@ const (
 	openRoundsMax = 8
 	// asideBytesDefault is what may wait for a partition that takes nothing.
 	asideBytesDefault = 256 << 20
-	// lingerDefault is how long a small round waits for company: rounds cost a sync each, and the boxes have SD cards.
-	lingerDefault = 50 * time.Millisecond
 	// requestBytesMax bounds one Produce request, far below the usual socket.request.max.bytes of 100 MiB.
 	requestBytesMax = 8 << 20
 	// produceTimeout is what the cluster is given to commit a batch; requestTimeout adds the way there and back over a poor link.
@@ -97,7 +95,7 @@ type Options struct {
 	Reserved   []string      // topics that take no readings, besides those of package systopic
 	BytesPerS  int64         // bandwidth cap; 0 = none
 	Windows    []Window      // times of day in which it sends; none = always
-	Linger     time.Duration // 50 ms
+	Linger     time.Duration // how long a small round waits for more records; 0 = as pace.go decides
 	KgoOptions []kgo.Opt     // SASL
 
 	TLS  func(host string) *tls.Config                                     // the configuration of a connection to host; nil = no TLS
@@ -107,6 +105,8 @@ type Options struct {
 	Clock  Clock // nil: the gateway's clock is right
 	// TopicSize is told max.message.bytes of each topic, where the cluster tells it, so that what a topic does not take is refused at the door. Nil: nobody is.
 	TopicSize func(topic string, maxMessageBytes int)
+	// Frugal makes rounds wait for more records as they do on a slow disk. Linger overrides it.
+	Frugal bool
 	// OpenBytes bounds what is planned at a time, so that a buffer with a small budget can drop something; 0 = openRoundsMax full rounds.
 	OpenBytes int64
 	// Lanes are ways of their own for records that name them (HeaderLane), the most urgent one first. The default lane comes last, unless it is in the list
@@ -142,9 +142,6 @@ func (o *Options) defaults() error {
 	}
 	if o.DeadLetter == "" {
 		o.DeadLetter = DefaultDeadLetter
-	}
-	if o.Linger == 0 {
-		o.Linger = lingerDefault
 	}
 	if o.WhenFull == "" {
 		o.WhenFull = Refuse

@@ -90,7 +90,7 @@ const lingerMax = time.Minute
 
 // defaultUplink compresses with gzip: every Kafka client reads it, while some need a library of their own for the other codecs.
 func defaultUplink() Uplink {
-	return Uplink{Core: []string{"127.0.0.1:9092"}, Compression: "gzip", Linger: 50 * time.Millisecond}
+	return Uplink{Core: []string{"127.0.0.1:9092"}, Compression: "gzip"}
 }
 
 var codecs = map[string]record.Codec{"none": record.None, "gzip": record.Gzip, "snappy": record.Snappy, "lz4": record.LZ4, "zstd": record.Zstd}
@@ -174,7 +174,7 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.allowsVersion2, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(),
-		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(),
+		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(), Frugal: c.Buffer.Linger > 0,
 	})
 	if err != nil {
 		return f.without(err)

@@ -1,0 +1,79 @@
+package uplink
+
+import (
+	"math"
+	"time"
+)
+
+// The pace of rounds when Options.Linger is not set. A round costs a journal sync and some hundred bytes per
+// partition, so records wait for each other only where that cost matters. DESIGN.md has the measurements.
+const (
+	// costlyWait is how long a round's first record waits on a slow disk, or on a slow or metered link.
+	costlyWait = 50 * time.Millisecond
+	// Cellular, satellite and radio links need longer than slowAnswer for any request, and SD cards longer than
+	// slowSync for a sync.
+	slowAnswer = 10 * time.Millisecond
+	slowSync   = 2 * time.Millisecond
+	// slowSamples consecutive slow requests or syncs mark the link or the disk as slow. Fewer may be a stall.
+	slowSamples = 16
+	// gapPerRate separates rounds by this much for each record per second, up to costlyWait. Under load, larger
+	// rounds leave the processor to the devices.
+	gapPerRate = time.Microsecond
+)
+
+// quickness tells whether an operation has been quick recently. The zero value is slow.
+type quickness int
+
+func (q *quickness) observe(quick bool) {
+	if quick {
+		*q = slowSamples
+	} else if *q > 0 {
+		*q--
+	}
+}
+
+// pace decides when a lane's waiting records become a round.
+type pace struct {
+	link, disk quickness
+	rate       float64   // records per second, averaged over about a second before lastCut
+	lastCut    time.Time // of the last round
+	behind     bool      // the last round could not take all waiting records
+}
+
+// cut notes a round of n records.
+func (p *pace) cut(now time.Time, n int64, behind bool) {
+	p.rate = p.rate*math.Exp(-now.Sub(p.lastCut).Seconds()) + float64(n)
+	p.lastCut, p.behind = now, behind
+}
+
+// due returns when records that have waited since first become a round. open tells whether an earlier round awaits
+// its response, and frugal whether the operator has limited the link or the disk.
+func (p *pace) due(first time.Time, open, frugal bool) time.Time {
+	switch {
+	case p.behind:
+		return first
+	case open && p.link == 0: // a partition takes one batch at a time, so the records would wait anyway
+		return first.Add(requestTarget)
+	case open || frugal || p.link == 0 || p.disk == 0:
+		return first.Add(costlyWait)
+	}
+	return p.lastCut.Add(time.Duration(min(p.rate*float64(gapPerRate), float64(costlyWait))))
+}
+
+// due returns when the lane's waiting records become a round.
+func (l *lane) due() time.Time {
+	o := &l.u.o
+	if o.Linger != 0 {
+		return l.lingering.Add(o.Linger)
+	}
+	return l.pace.due(l.lingering, l.openRounds() > 0, o.Frugal || o.BytesPerS > 0 || len(o.Windows) > 0)
+}
+
+// lingers reports whether the records up to end wait for more.
+func (l *lane) lingers(end int64) bool {
+	now := time.Now()
+	if l.lingering.IsZero() {
+		l.lingering = now
+	}
+	return end-l.cutAt < fullCut && now.Before(l.due())
+}
