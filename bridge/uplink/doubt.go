@@ -238,7 +238,7 @@ func sameRecords(b record.Batch, plan batchPlan) bool {
 	var sum uint32
 	var scratch []byte
 	err := b.Each(func(r record.Record) error {
-		sum, scratch = checksum(sum, scratch, b.FirstTimestamp()+r.TimestampDelta, r)
+		sum, scratch = checksum(sum, scratch, b.FirstTimestamp()+r.TimestampDelta, r.Raw())
 		return nil
 	})
 	return err == nil && sum == plan.CRC

@@ -127,29 +127,48 @@ func readChunk(log *commitlog.Log, from, bytesMax, end int64) ([]byte, int64, er
 	return data, chunk.Next(), err
 }
 
+// averageBytes is the average size of the span's records.
+func (s span) averageBytes() int {
+	bytes, count := 0, 0
+	for _, b := range s.batches {
+		bytes, count = bytes+len(b), count+int(b.Count())
+	}
+	return bytes / max(count, 1)
+}
+
 // errStop ends a walk over a span early.
 var errStop = errors.New("stop")
 
 // each calls fn for every record that is to be forwarded, in order. The record aliases memory that is valid during fn only.
-func (s span) each(fn func(offset int64, topic string, timestamp int64, r record.Record) error) error {
+func (s span) each(fn func(offset int64, topic string, timestamp int64, r record.Raw) error) error {
+	var topic, lane string // converted only when they change
 	for _, b := range s.batches {
-		err := b.Each(func(r record.Record) error {
-			offset := b.BaseOffset() + int64(r.OffsetDelta)
-			if offset < s.from || offset >= s.to || len(r.Headers) == 0 || r.Headers[0].Key != HeaderTo {
+		base, first := b.BaseOffset(), b.FirstTimestamp()
+		err := b.EachRaw(func(r record.Raw) error {
+			offset, timestamp := base+int64(r.OffsetDelta), first+r.TimestampDelta
+			if offset < s.from || offset >= s.to {
 				return nil
 			}
-			topic, lane := string(r.Headers[0].Value), ""
-			r.Headers = r.Headers[1:]
-			if len(r.Headers) > 0 && r.Headers[0].Key == HeaderLane {
-				lane = string(r.Headers[0].Value)
-				r.Headers = r.Headers[1:]
+			to, forwarded := r.Headers.Cut(HeaderTo)
+			if !forwarded {
+				return nil
+			}
+			if topic != string(to) {
+				topic = string(to)
+			}
+			if name, _ := r.Headers.Cut(HeaderLane); lane != string(name) {
+				lane = string(name)
 			}
 			if s.takes != nil && !s.takes(lane, offset) {
 				return nil
 			}
-			timestamp := b.FirstTimestamp() + r.TimestampDelta
 			if len(s.corrections) > 0 {
-				timestamp, r = s.clock.Correct(s.corrections, offset, timestamp, r)
+				decoded, err := r.Decode()
+				if err != nil {
+					return err
+				}
+				timestamp, decoded = s.clock.Correct(s.corrections, offset, timestamp, decoded)
+				r = decoded.Raw()
 			}
 			return fn(offset, topic, timestamp, r)
 		})
@@ -196,8 +215,13 @@ type routes interface {
 // plan decides where a round that begins at s.from ends, and which batches it has, of about batchBytes before compression at most. The sequences are not given out here. An empty plan has To == From.
 func plan(s span, id uint64, deadLetter string, to routes, batchBytes int) (roundPlan, error) {
 	p := roundPlan{ID: id, From: s.from, To: s.to, Partitions: map[string]int32{}, Clock: s.corrections}
-	sizes, counts, order := map[target]int{}, map[target]int32{}, []target(nil)
-	err := s.each(func(offset int64, topic string, _ int64, r record.Record) error {
+	type share struct {
+		target
+		bytes int
+		count int32
+	}
+	shares, order := map[target]*share{}, []*share(nil)
+	err := s.each(func(offset int64, topic string, _ int64, r record.Raw) error {
 		if _, ok := p.Partitions[topic]; !ok {
 			n := to.partitionCount(topic)
 			if to.onlyDeadLetters(topic) {
@@ -213,22 +237,24 @@ func plan(s span, id uint64, deadLetter string, to routes, batchBytes int) (roun
 			p.Partitions[topic] = n
 		}
 		t := p.source(topic, r.Key)
-		size := len(r.Key) + len(r.Value) + 64*(1+len(r.Headers))
-		if counts[t] > 0 && sizes[t]+size > batchBytes {
+		size := len(r.Key) + len(r.Value) + 64*(1+r.Headers.Count)
+		sh := shares[t]
+		if sh == nil {
+			sh = &share{target: t}
+			shares[t], order = sh, append(order, sh)
+		} else if sh.bytes+size > batchBytes {
 			p.To = offset
 			return errStop
 		}
-		if counts[t] == 0 {
-			order = append(order, t)
-		}
-		sizes[t] += size
-		counts[t]++
+		sh.bytes += size
+		sh.count++
 		return nil
 	})
-	for _, t := range order {
-		b := batchPlan{Target: t, Count: counts[t], Aside: to.isAside(t)}
+	for _, sh := range order {
+		t := sh.target
+		b := batchPlan{Target: t, Count: sh.count, Aside: to.isAside(t)}
 		if p.Partitions[t.Topic] == noSuchTopic {
-			b = batchPlan{Source: &t, Count: counts[t], Reason: to.whyNot(t.Topic)}
+			b = batchPlan{Source: &t, Count: sh.count, Reason: to.whyNot(t.Topic)}
 			b.Target = deadLetterOf(deadLetter, to.partitionCount(deadLetter), t)
 		}
 		p.Batches = append(p.Batches, b)
@@ -252,38 +278,54 @@ type built struct {
 func build(s span, p *roundPlan, codec record.Codec) ([]built, error) {
 	builders := make([]*record.Builder, len(p.Batches))
 	batches := make([]built, len(p.Batches))
-	bySource := map[target][]int{}
+	type feed struct {
+		batches []int // those that take records of one source
+		seen    int32
+	}
+	bySource, average := map[target]*feed{}, s.averageBytes()
 	for i, b := range p.Batches {
 		builders[i] = record.NewBuilder(record.BuilderOptions{Codec: codec})
 		builders[i].SetProducer(b.ProducerID, b.Epoch, b.Sequence)
+		builders[i].Grow(min(int(b.Count)*average, batchBytesMax))
 		source := b.Target
 		if b.Source != nil {
 			source = *b.Source
 		}
-		bySource[source] = append(bySource[source], i)
+		if bySource[source] == nil {
+			bySource[source] = &feed{}
+		}
+		bySource[source].batches = append(bySource[source].batches, i)
 	}
-	seen := map[target]int32{}
 	var scratch []byte
-	err := s.each(func(offset int64, topic string, timestamp int64, r record.Record) error {
+	err := s.each(func(offset int64, topic string, timestamp int64, r record.Raw) error {
 		if offset >= p.To {
 			return errStop
 		}
-		t := p.source(topic, r.Key)
-		index := seen[t]
-		seen[t]++
-		for _, i := range bySource[t] {
+		f := bySource[p.source(topic, r.Key)]
+		if f == nil {
+			return nil
+		}
+		index := f.seen
+		f.seen++
+		for _, i := range f.batches {
 			b := &p.Batches[i]
 			if index < b.First || index >= b.First+b.Count {
 				continue
 			}
 			out, at := r, timestamp
-			switch {
-			case b.Source != nil:
-				out, at = asDeadLetter(r, timestamp, b)
-			case b.Latest != 0 && timestamp > b.Latest:
-				out, at = withoutTime(r, timestamp)
+			if b.Source != nil || b.Latest != 0 && timestamp > b.Latest {
+				decoded, err := r.Decode()
+				if err != nil {
+					return err
+				}
+				if b.Source != nil {
+					decoded, at = asDeadLetter(decoded, timestamp, b)
+				} else {
+					decoded, at = withoutTime(decoded, timestamp)
+				}
+				out = decoded.Raw()
 			}
-			builders[i].Add(at, out.Key, out.Value, out.Headers)
+			builders[i].AddRaw(at, out.Key, out.Value, out.Headers)
 			batches[i].sum, scratch = checksum(batches[i].sum, scratch, at, out)
 		}
 		return nil
@@ -325,23 +367,16 @@ func withoutTime(r record.Record, timestamp int64) (record.Record, int64) {
 	return r, noTimestamp
 }
 
-// checksum extends crc by one record, fields with their lengths; scratch is reused.
-func checksum(crc uint32, scratch []byte, timestamp int64, r record.Record) (uint32, []byte) {
+// checksum extends crc by one record: its timestamp, key, value and headers as in a batch. scratch is reused.
+func checksum(crc uint32, scratch []byte, timestamp int64, r record.Raw) (uint32, []byte) {
 	s := binary.AppendVarint(scratch[:0], timestamp)
-	field := func(b []byte) {
-		if b == nil {
+	for _, field := range [][]byte{r.Key, r.Value} {
+		if field == nil {
 			s = binary.AppendVarint(s, -1)
-			return
+		} else {
+			s = append(binary.AppendVarint(s, int64(len(field))), field...)
 		}
-		s = binary.AppendVarint(s, int64(len(b)))
-		s = append(s, b...)
 	}
-	field(r.Key)
-	field(r.Value)
-	for _, h := range r.Headers {
-		s = binary.AppendVarint(s, int64(len(h.Key)))
-		s = append(s, h.Key...)
-		field(h.Value)
-	}
+	s = append(s, r.Headers.Bytes...)
 	return crc32.Update(crc, castagnoli, s), s
 }

@@ -3,6 +3,8 @@ package record
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
+	"slices"
 )
 
 // DefaultLevel is the codec's own default compression level.
@@ -54,6 +56,13 @@ func (b *Builder) SetProducer(id int64, epoch int16, baseSequence int32) {
 // arguments. A batch holds at most 2^31-1 records and BatchBytesMax bytes: the
 // caller looks at Bytes.
 func (b *Builder) Add(timestampMs int64, key, value []byte, headers []Header) {
+	r := b.next(timestampMs, key, value)
+	r.Headers = headers
+	b.records = appendRecord(b.records, r)
+}
+
+// next counts a record and returns it with its deltas.
+func (b *Builder) next(timestampMs int64, key, value []byte) Record {
 	if b.count == math.MaxInt32 {
 		panic("BUG: record batch overflows its count")
 	}
@@ -61,10 +70,12 @@ func (b *Builder) Add(timestampMs int64, key, value []byte, headers []Header) {
 		b.firstMs, b.maxMs = timestampMs, timestampMs
 	}
 	b.maxMs = max(b.maxMs, timestampMs)
-	r := Record{OffsetDelta: b.count, TimestampDelta: timestampMs - b.firstMs, Key: key, Value: value, Headers: headers}
-	b.records = appendRecord(b.records, r)
 	b.count++
+	return Record{OffsetDelta: b.count - 1, TimestampDelta: timestampMs - b.firstMs, Key: key, Value: value}
 }
+
+// Grow makes room for n more bytes of records.
+func (b *Builder) Grow(n int) { b.records = slices.Grow(b.records, n) }
 
 // Len returns the number of records added since Reset.
 func (b *Builder) Len() int { return int(b.count) }
@@ -133,19 +144,24 @@ func (b *Builder) attributes() uint16 {
 //
 // Varints are zigzag; a length of -1 is null.
 func appendRecord(dst []byte, r Record) []byte {
-	dst = binary.AppendVarint(dst, int64(recordBytes(r)))
+	n := 0
+	for _, h := range r.Headers {
+		n += varintBytes(int64(len(h.Key))) + len(h.Key) + fieldBytes(h.Value)
+	}
+	return appendHeaders(appendFront(dst, r, len(r.Headers), n), r.Headers)
+}
+
+// appendFront appends r up to its header count. The headers that follow have headerBytes.
+func appendFront(dst []byte, r Record, headers, headerBytes int) []byte {
+	n := 1 + varintBytes(r.TimestampDelta) + varintBytes(int64(r.OffsetDelta))
+	n += fieldBytes(r.Key) + fieldBytes(r.Value) + varintBytes(int64(headers)) + headerBytes
+	dst = binary.AppendVarint(dst, int64(n))
 	dst = append(dst, 0)
 	dst = binary.AppendVarint(dst, r.TimestampDelta)
 	dst = binary.AppendVarint(dst, int64(r.OffsetDelta))
 	dst = appendBytes(dst, r.Key)
 	dst = appendBytes(dst, r.Value)
-	dst = binary.AppendVarint(dst, int64(len(r.Headers)))
-	for _, h := range r.Headers {
-		dst = binary.AppendVarint(dst, int64(len(h.Key)))
-		dst = append(dst, h.Key...)
-		dst = appendBytes(dst, h.Value)
-	}
-	return dst
+	return binary.AppendVarint(dst, int64(headers))
 }
 
 func appendBytes(dst, p []byte) []byte {
@@ -154,16 +170,6 @@ func appendBytes(dst, p []byte) []byte {
 	}
 	dst = binary.AppendVarint(dst, int64(len(p)))
 	return append(dst, p...)
-}
-
-// recordBytes returns the length of r's body, which precedes it.
-func recordBytes(r Record) int {
-	n := 1 + varintBytes(r.TimestampDelta) + varintBytes(int64(r.OffsetDelta))
-	n += fieldBytes(r.Key) + fieldBytes(r.Value) + varintBytes(int64(len(r.Headers)))
-	for _, h := range r.Headers {
-		n += varintBytes(int64(len(h.Key))) + len(h.Key) + fieldBytes(h.Value)
-	}
-	return n
 }
 
 func fieldBytes(p []byte) int {
@@ -175,10 +181,5 @@ func fieldBytes(p []byte) int {
 
 func varintBytes(v int64) int {
 	u := uint64(v<<1) ^ uint64(v>>63)
-	n := 1
-	for u >= 0x80 {
-		u >>= 7
-		n++
-	}
-	return n
+	return (bits.Len64(u|1) + 6) / 7
 }

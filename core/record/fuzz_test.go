@@ -44,6 +44,14 @@ func FuzzBatch(f *testing.F) {
 			_ = b.Timestamp(r)
 			return nil
 		})
+		rawErr := b.EachRaw(func(r Raw) error {
+			r.Headers.Cut("a")
+			_, err := r.Decode()
+			return err
+		})
+		if (rawErr == nil) != (err == nil) {
+			t.Fatalf("Each: %v; EachRaw: %v", err, rawErr)
+		}
 		if valid == nil && b.Codec() == None && err != nil {
 			t.Fatalf("valid, but: %v", err)
 		}

@@ -74,7 +74,9 @@ func (b Batch) Timestamp(r Record) int64 {
 // Each calls fn for the records of the batch in order, until it returns an
 // error, which Each then returns. Record and all it holds are valid during the
 // call only. Other errors wrap ErrCorrupt or ErrInvalid.
-func (b Batch) Each(fn func(Record) error) error {
+func (b Batch) Each(fn func(Record) error) error { return each(b, (*decoder).record, fn) }
+
+func each[R any](b Batch, read func(*decoder) R, fn func(R) error) error {
 	records, release, err := b.records()
 	if err != nil {
 		return err
@@ -85,7 +87,7 @@ func (b Batch) Each(fn func(Record) error) error {
 		if records, err = d.frame(records); err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
-		r := d.record()
+		r := read(&d)
 		if d.err != nil {
 			return fmt.Errorf("record %d: %w", i, d.err)
 		}
@@ -119,6 +121,7 @@ func (b Batch) records() (records []byte, release func(), err error) {
 type decoder struct {
 	body    []byte
 	headers []Header // reused
+	keys    []string // of the previous record's headers; the next record usually has the same
 	err     error
 }
 
@@ -141,6 +144,11 @@ func (d *decoder) fail(what string) {
 }
 
 func (d *decoder) varint(what string) int64 {
+	if len(d.body) > 0 && d.body[0] < 0x80 { // most lengths and deltas have one byte
+		n := int64(d.body[0])
+		d.body = d.body[1:]
+		return n>>1 ^ -(n & 1)
+	}
 	n, used := binary.Varint(d.body)
 	if used <= 0 {
 		d.fail(what)
@@ -178,7 +186,7 @@ func (d *decoder) record() Record {
 	d.attributes()
 	r := Record{TimestampDelta: d.varint("timestamp delta"), OffsetDelta: d.varint32("offset delta")}
 	r.Key, r.Value = d.bytes("key"), d.bytes("value")
-	r.Headers = d.readHeaders()
+	r.Headers = d.decodeHeaders(d.headerCount())
 	d.end()
 	return r
 }
@@ -209,15 +217,18 @@ func (d *decoder) headerCount() int {
 	return int(n)
 }
 
-func (d *decoder) readHeaders() []Header {
-	n := d.headerCount()
+func (d *decoder) decodeHeaders(n int) []Header {
 	if n == 0 {
 		return nil
 	}
 	d.headers = d.headers[:0]
-	for range n {
-		key := d.headerKey()
-		d.headers = append(d.headers, Header{Key: string(key), Value: d.bytes("header value")})
+	for i := range n {
+		if key := d.headerKey(); i == len(d.keys) {
+			d.keys = append(d.keys, string(key))
+		} else if d.keys[i] != string(key) {
+			d.keys[i] = string(key)
+		}
+		d.headers = append(d.headers, Header{Key: d.keys[i], Value: d.bytes("header value")})
 	}
 	return d.headers
 }
