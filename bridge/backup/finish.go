@@ -93,7 +93,7 @@ func (r *restore) writeIfSupported(ctx context.Context, s *State, n int, api kms
 	switch {
 	case err != nil:
 	case !exists:
-		err = errors.New("this cluster does not support them")
+		err = errors.New("the target cluster does not support the Kafka API that restores them")
 	default:
 		err = write(ctx, s)
 	}

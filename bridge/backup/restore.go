@@ -51,7 +51,7 @@ var (
 	// ErrActiveGroups is returned when groups whose offsets are to be restored have members.
 	ErrActiveGroups = errors.New("these groups have active consumers")
 	// ErrPartial is returned, with the state, when the records were restored but some metadata was not.
-	ErrPartial = errors.New("the records were restored, but not everything else")
+	ErrPartial = errors.New("the records were restored, but some metadata was not")
 )
 
 // Restore writes a backup into a cluster. Called again with the same options, it resumes an interrupted restore.
@@ -203,7 +203,7 @@ func (r *restore) partition(ctx context.Context, t *Topic, i int) error {
 	}
 	var err error
 	if w.mapping, err = r.beginMapping(ctx, t, i); err != nil {
-		return fmt.Errorf("record the offset mapping of %s: %w", of, err)
+		return fmt.Errorf("record the mapping from original to restored offsets of %s: %w", of, err)
 	}
 	if w.checkpoint.Offset >= p.End {
 		return w.complete(ctx)

@@ -117,7 +117,7 @@ func (r *run) save(ctx context.Context) (*State, error) {
 		return nil, err
 	}
 	if err := r.readBack(ctx, s); err != nil {
-		return nil, fmt.Errorf("read the backup back: %w", err)
+		return nil, fmt.Errorf("verify the new backup: %w", err)
 	}
 	if err := s.write(ctx, r.Store); err != nil {
 		return nil, err

@@ -141,12 +141,13 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 	_, durable := f.Sink.(PositionSink)
 	switch {
 	case durable && !s.stored.Found && s.commit.by == byOther && from.Next > 0:
-		logger.Info("the destination has no position; continuing where the connector's previous destination stopped")
+		logger.Info("the destination has no stored offset; continuing where the connector's previous destination stopped")
 	case s.commit.by == byThis && s.commit.offset > from.Next && (!stored || from.TopicID == s.topicID):
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})
 	case !stored && s.stored.Found && s.commit.by != byOther && from.Next != s.stored.Next:
-		logger.Warn("resuming from the consumer group instead of the destination's position", "stored", s.stored.Next)
+		logger.Warn("resuming from the consumer group's offset instead of the offset stored in the destination",
+			"stored", s.stored.Next)
 	case stored && s.commit.by == byOperator && !s.stored.Legacy && s.commit.offset < from.Next:
 		logger.Warn("ignoring a reset of the consumer group: the destination already has these records; " +
 			"to write them again, use an empty destination")

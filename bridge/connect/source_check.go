@@ -20,7 +20,7 @@ func (t *intake) report(now Mark) {
 			"connector", t.Name, "column", t.Source.Column(), "rows", now.Future)
 	}
 	if now.Warning != "" && now.Warning != before.Warning {
-		t.runner.o.Logger.Warn("the source can miss rows", "connector", t.Name, "reason", now.Warning)
+		t.runner.o.Logger.Warn("the source connector may miss rows of its table", "connector", t.Name, "reason", now.Warning)
 	}
 }
 
@@ -65,7 +65,8 @@ func (t *intake) rewind(ctx context.Context, clock time.Time) error {
 	}
 	t.mark = nil
 	t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-	t.runner.o.Logger.Warn("the position was ahead of the database's clock and was moved back; rows may be copied twice",
+	t.runner.o.Logger.Warn("the last copied timestamp was ahead of the database's clock and was moved back; "+
+		"rows may be copied twice",
 		"connector", t.Name, "column", t.Source.Column(), "from", from, "to", to)
 	return nil
 }

@@ -148,7 +148,8 @@ func (d *Dashboard) loadDetails() time.Time {
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			d.o.Logger.Warn("cannot read the devices' details; they return with the next messages", "file", name,
+			d.o.Logger.Warn("cannot read the devices' saved text values and last messages; they reappear as new messages arrive",
+				"file", name,
 				"error", err)
 		}
 		return since
@@ -178,7 +179,8 @@ func (d *Dashboard) keepDetails(ctx context.Context) error {
 		case <-time.After(detailsInterval):
 		}
 		if err := d.saveDetails(); err != nil {
-			d.o.Logger.Warn("text values and last messages will be outdated after a restart", "error", err)
+			d.o.Logger.Warn("cannot save the devices' text values and last messages; they will be outdated after a restart",
+				"error", err)
 		}
 	}
 	return nil

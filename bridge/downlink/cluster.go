@@ -117,7 +117,7 @@ func (c *cluster) describe(ctx context.Context, name string) (topic, error) {
 	case err != nil:
 		return topic{}, err
 	case len(t.Partitions) > 1: // records would lose their order, and commands in the others would never be read
-		return topic{}, fmt.Errorf("it has %d partitions and must have 1: delete it, and the gateway creates it again",
+		return topic{}, fmt.Errorf("the topic has %d partitions and must have 1: delete it, and the gateway creates it again",
 			len(t.Partitions))
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader < 0:
 		return topic{}, kerr.LeaderNotAvailable

@@ -145,7 +145,7 @@ func (l *Link) verifyPosition(ctx context.Context, t topic) error {
 	}
 	if p.TopicID != "" {
 		l.o.Logger.Warn("the command topic was recreated or restored; reading it from the start, "+
-			"without the commands that were read before", "topic", t.name)
+			"and skipping the commands that were already read", "topic", t.name)
 	}
 	stored, _, err := l.foreignClaim(ctx, t)
 	if err != nil {

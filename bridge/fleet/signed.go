@@ -74,7 +74,7 @@ func DecodeSigned(text []byte) (Signed, error) {
 		return s, fmt.Errorf("decode configuration: %w", err)
 	}
 	if s.Revision <= 0 || len(s.Config) > ConfigBytesMax {
-		return s, fmt.Errorf("decode configuration: revision %d with %d bytes", s.Revision, len(s.Config))
+		return s, fmt.Errorf("decode configuration: invalid revision (%d) or size (%d bytes)", s.Revision, len(s.Config))
 	}
 	return s, nil
 }

@@ -55,7 +55,7 @@ type plan struct {
 // history is unchanged after an error or a kill. Only Run calls it, so nothing is counted meanwhile.
 func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (Report, error) {
 	if reason := h.o.Mappings.Status().Error; reason != "" {
-		return Report{}, fmt.Errorf("fix the mappings first: %s", reason)
+		return Report{}, fmt.Errorf("fix the errors in the mappings file before rebuilding the history: %s", reason)
 	}
 	if err := h.save(now); err != nil {
 		return Report{}, err

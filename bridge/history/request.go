@@ -34,7 +34,7 @@ const (
 )
 
 // ErrNotRunning is returned by RequestRebuild if no bridge has the history open.
-var ErrNotRunning = errors.New("no bridge is running with this history")
+var ErrNotRunning = errors.New("no bridge is running with this history directory")
 
 type outcome struct {
 	Report Report `json:"report"`

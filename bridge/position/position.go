@@ -181,7 +181,8 @@ func ParseTrail(text string) (Trail, error) {
 				continue
 			}
 		}
-		return Trail{}, fmt.Errorf("invalid item %q in the trail of a stored position: set the trail to an empty text",
+		return Trail{}, fmt.Errorf("invalid item %q in the field `trail` of a stored consumer position: "+
+			"set that field to an empty string",
 			item)
 	}
 	return p.Trail, nil

@@ -25,7 +25,7 @@ const (
 )
 
 // errTopicsChanged ends a session without a failure. The next session uses the new topics and partitions.
-var errTopicsChanged = errors.New("a topic was created, deleted or extended")
+var errTopicsChanged = errors.New("an input topic was created or deleted, or has new partitions")
 
 type topicState struct {
 	id         [16]byte

@@ -38,14 +38,14 @@ func (s *Stream) openLedger(ctx context.Context, partition int32) *ledger {
 	client, err := s.newProducer(
 		kgo.TransactionalID(fmt.Sprintf("%s.%d", Group, partition)), kgo.TransactionTimeout(transactionTimeout))
 	if err != nil {
-		s.o.Logger.Info("transactions are unavailable; writing alerts without them", "error", err)
+		s.o.Logger.Info("Kafka transactions are unavailable; writing alerts without transactions", "error", err)
 		return l
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if _, _, err := client.ProducerID(ctx); err != nil {
 		client.Close()
-		s.o.Logger.Info("transactions are unavailable; writing alerts without them", "error", err)
+		s.o.Logger.Info("Kafka transactions are unavailable; writing alerts without transactions", "error", err)
 		return l
 	}
 	l.client = client

@@ -46,10 +46,10 @@ func (e *Engine) Load(s State) error {
 	case err == nil && len(key) == 7:
 		e.loading.pages[string(s.Key)] = s.Value
 	default:
-		return fmt.Errorf("invalid state key %.200q: expected a list of 2, 4, 6 or 7 names", s.Key)
+		return fmt.Errorf("invalid key %.200q in the saved alert state: expected a list of 2, 4, 6 or 7 names", s.Key)
 	}
 	if err != nil {
-		return fmt.Errorf("read the state of %.200q: %w", s.Key, err)
+		return fmt.Errorf("read the saved alert state of %.200q: %w", s.Key, err)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (e *Engine) loadGroup(name string, k groupKey, value []byte) error {
 		return err
 	}
 	if kept.Version > stateVersion {
-		return errors.New("it was written by a newer release")
+		return errors.New("the saved alert state was written by a newer release")
 	}
 	r, fate := e.ruleNamed(name), carryRemove
 	if r != nil && r.By == kept.By {

@@ -68,7 +68,7 @@ func (s *Stream) note(w *worker) {
 	for _, skipped := range t.Skipped {
 		if k := [2]string{skipped.Rule, skipped.Reason}; !s.mu.logged[k] {
 			s.mu.logged[k] = true
-			s.o.Logger.Warn("a rule skips data; /status has the counts", "rule", skipped.Rule,
+			s.o.Logger.Warn("an alert rule skips some readings or records; /status shows how many", "rule", skipped.Rule,
 				"skipped", skipTexts[skipped.Reason][0], "names", skipped.Names, "fix", skipped.Fix)
 		}
 	}

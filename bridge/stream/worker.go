@@ -32,10 +32,11 @@ const (
 )
 
 // errPaused is returned when the process stood still for so long that another bridge may have taken over.
-var errPaused = errors.New("the bridge was paused; reloading the saved state")
+var errPaused = errors.New("the bridge process was suspended, so another bridge may have taken over; " +
+	"reloading the saved alert state")
 
 // errLost ends workers whose partition another bridge has.
-var errLost = errors.New("another bridge has taken over")
+var errLost = errors.New("another bridge has taken over the evaluation of alerts")
 
 // worker judges the readings of one topic.
 type worker struct {
@@ -72,7 +73,8 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	w.engine.now = from.position.Now
 	for _, st := range from.states {
 		if err := w.engine.Load(st); err != nil {
-			s.o.Logger.Warn("saved state is unusable; resetting its group", "error", err)
+			s.o.Logger.Warn("the saved state of an alert rule is unusable; resetting it for the affected group of readings",
+				"error", err)
 		}
 	}
 	if w.source.isNew {

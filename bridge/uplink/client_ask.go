@@ -14,7 +14,7 @@ import (
 )
 
 // errNotTold is returned when the cluster does not answer such a question, now or later: it is too old for it, or the user may not ask.
-var errNotTold = errors.New("the cluster does not provide this information")
+var errNotTold = errors.New("the cluster is too old for this request, or does not permit it")
 
 // producersTag is the tagged field of a DescribeProducers request that limits Sluice's answer to the producers that it names. Kafka ignores it.
 const producersTag = 0x536c

@@ -346,7 +346,7 @@ func (j *journal) rewrite() error {
 // replace puts a file with this frame in the place of the old one.
 func (j *journal) replace(frame []byte) error {
 	if len(frame) > frameHeader+frameBytesMax {
-		return j.fail("rewrite", fmt.Errorf("its state has %d bytes, which exceeds the size limit", len(frame)))
+		return j.fail("rewrite", fmt.Errorf("the uplink's state has %d bytes, which exceeds the size limit", len(frame)))
 	}
 	if err := j.close(); err != nil {
 		return j.fail("close", err)

@@ -39,7 +39,7 @@ func (u *Uplink) refused(p *partition, r *kmsg.ProduceResponseTopicPartition, ca
 	case b.plan.Source != nil || p.Topic == u.o.DeadLetter:
 		return u.keepRefused(p, cause)
 	case u.partitionCount(u.o.DeadLetter) < 1:
-		u.retry(p, fmt.Errorf("rejected, and there is no dead-letter topic: %w", cause))
+		u.retry(p, fmt.Errorf("records were rejected, and there is no dead-letter topic: %w", cause))
 		return nil
 	}
 	u.warn("refused", "uplink: records were rejected permanently and go to the dead-letter topic", "topic", p.Topic,

@@ -335,7 +335,8 @@ func build(s span, p *roundPlan, codec record.Codec) ([]built, error) {
 	}
 	for i, b := range builders {
 		if b.Len() != int(p.Batches[i].Count) {
-			return nil, fmt.Errorf("found %d records for %s, but %d were planned", b.Len(), p.Batches[i].Target,
+			return nil, fmt.Errorf("found %d buffered records for %s, but the uplink journal lists %d",
+				b.Len(), p.Batches[i].Target,
 				p.Batches[i].Count)
 		}
 		batches[i].raw, batches[i].wire = b.Bytes(), b.Build(nil)

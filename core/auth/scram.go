@@ -86,7 +86,7 @@ func (x *scramExchange) finish(message string) ([]byte, error) {
 	h, signed := hashOf(x.mechanism), x.signed+","+bare
 	key := mac(h, x.credential.StoredKey, signed)
 	if len(proof) != len(key) {
-		return nil, fmt.Errorf("%w: proof of %d bytes", errMessage, len(proof))
+		return nil, fmt.Errorf("%w: the SCRAM proof has the wrong length (%d bytes)", errMessage, len(proof))
 	}
 	subtle.XORBytes(key, key, proof)
 	stored := h()
@@ -134,7 +134,7 @@ func parseClientFirst(message string) (f clientFirst, err error) {
 	f.header, f.bare = message[:len(message)-len(bare)], bare
 	attributes := strings.Split(bare, ",")
 	if len(attributes) < 2 || !strings.HasPrefix(attributes[0], "n=") || !strings.HasPrefix(attributes[1], "r=") {
-		return f, fmt.Errorf("%w: a user and a nonce must come first", errMessage)
+		return f, fmt.Errorf("%w: the SCRAM message must begin with a user name and a nonce", errMessage)
 	}
 	if f.user, err = saslName(attributes[0][2:]); err != nil {
 		return f, err
@@ -173,7 +173,7 @@ func parseClientFinal(message, header, nonce string) (bare string, proof []byte,
 	binding, rest, _ := strings.Cut(bare, ",")
 	both, _, _ := strings.Cut(rest, ",")
 	if binding != "c="+base64.StdEncoding.EncodeToString([]byte(header)) || !strings.HasPrefix(both, "r=") || !strings.HasSuffix(both, nonce) {
-		return "", nil, fmt.Errorf("%w: the client-final message does not match the first", errMessage)
+		return "", nil, fmt.Errorf("%w: the client-final message does not match the client-first message", errMessage)
 	}
 	return bare, proof, nil
 }

@@ -160,7 +160,7 @@ func (b *Broker) watchAdministrators(ctx context.Context) {
 			b.log.Warn(EveryoneAdministers, "see", "docs/security.md")
 			warned = true
 		case !open && warned:
-			b.log.Info("administration of the cluster is now restricted")
+			b.log.Info("administration of the cluster is now restricted to authorized users")
 			warned = false
 		}
 		select {

@@ -70,7 +70,8 @@ func (b *Broker) Dial(ctx context.Context, who Client, addr string) (net.Conn, e
 func (b *Broker) dialRelay(ctx context.Context, who Client, node meta.NodeID) (net.Conn, error) {
 	body := peer.Encode(who)
 	if len(body) > math.MaxUint16 {
-		return nil, fmt.Errorf("relay a client: its principal is too long (%d bytes)", len(who.Principal))
+		return nil, fmt.Errorf("relay a client's connection to another node: its principal is too long (%d bytes)",
+			len(who.Principal))
 	}
 	conn, err := b.ctl.Groups().Dial(ctx, node, kindRelay)
 	if err != nil {
@@ -78,7 +79,7 @@ func (b *Broker) dialRelay(ctx context.Context, who Client, node meta.NodeID) (n
 	}
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...)); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("relay a client to node %d: %w", node, err)
+		return nil, fmt.Errorf("relay a client's connection to node %d: %w", node, err)
 	}
 	return conn, nil
 }
@@ -158,7 +159,7 @@ func readIntroduction(r io.Reader) (who Client, err error) {
 		return who, err
 	}
 	if err = peer.Decode(body, &who); err == nil && who.Principal == "" {
-		err = errors.New("the relayed client has no principal")
+		err = errors.New("a client connection relayed by another node has no principal")
 	}
 	return who, err
 }

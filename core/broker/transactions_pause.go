@@ -80,7 +80,7 @@ func (g *commitGate) begin(id string, terms map[string]any) error {
 		return nil
 	}
 	if len(g.pauses) >= pausesMax {
-		return fmt.Errorf("%d other backups have paused commits", pausesMax)
+		return fmt.Errorf("%d other backups are already pausing transaction commits", pausesMax)
 	}
 	if g.pauses == nil {
 		g.pauses = map[string]pause{}
@@ -98,7 +98,8 @@ func (g *commitGate) end(id string, terms map[string]any) error {
 	g.resumed.Notify()
 	switch {
 	case !ok || time.Until(p.until) <= 0:
-		return fmt.Errorf("the offsets were not read within %s, the limit for pausing commits", commitpause.Max)
+		return fmt.Errorf("the backup did not read the offsets within %s, the limit for pausing transaction commits",
+			commitpause.Max)
 	case !maps.Equal(p.terms, terms):
 		return errors.New("a coordinator has moved")
 	}

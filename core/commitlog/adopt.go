@@ -171,7 +171,7 @@ func (l *Log) takePrefix(s *segment, info SegmentInfo, suffix string) (int64, er
 		return 0, l.setAside(s)
 	}
 	if err := s.data.rename(l.path(s.base, suffix)); err != nil {
-		return 0, fmt.Errorf("keep beginning of segment: %w", err)
+		return 0, fmt.Errorf("keep the beginning of a segment for reuse: %w", err)
 	}
 	return resume, l.forget(s)
 }
@@ -269,4 +269,4 @@ func (l *Log) segmentLocked(base int64) (int, *segment) {
 }
 
 // errReplaced is returned by a writer whose segment the log no longer misses.
-var errReplaced = fmt.Errorf("%w: the segment is not listed as missing", ErrOutOfRange)
+var errReplaced = fmt.Errorf("%w: the segment being fetched is no longer listed as missing", ErrOutOfRange)

@@ -71,7 +71,7 @@ func (l *Log) appendRun(w *staging, list []staged) (int, error) {
 	}
 	defer s.data.release()
 	if err := s.data.wrote(); err != nil {
-		return 0, l.fail(fmt.Errorf("append: segment was not synced: %w", err))
+		return 0, l.fail(fmt.Errorf("append: the segment could not be synced to disk: %w", err))
 	}
 	pieces := w.pieces(run)
 	if err := vfs.WritePieces(file, pieces, t.bytes); err != nil {

@@ -112,7 +112,7 @@ func readFull(file vfs.File, p []byte, off int64) error {
 		return nil
 	}
 	if err == io.EOF || err == nil { //nolint:errorlint // ReaderAt returns it bare
-		return fmt.Errorf("%w: %s ends at %d", ErrCorrupt, file.Name(), off+int64(n))
+		return fmt.Errorf("%w: %s ends unexpectedly at byte %d", ErrCorrupt, file.Name(), off+int64(n))
 	}
 	return unreadable(file, off, err)
 }

@@ -123,12 +123,14 @@ func (m Manifest) validate() error {
 	next := int64(0)
 	for i, s := range m.Segments {
 		if s.Base < next || s.Next <= s.Base || s.Bytes <= 0 {
-			return fmt.Errorf("%w: segment %d: base %d, next %d, %d bytes", ErrManifest, i, s.Base, s.Next, s.Bytes)
+			return fmt.Errorf("%w: segment %d has an invalid range or size: base offset %d, next offset %d, %d bytes",
+				ErrManifest, i, s.Base, s.Next, s.Bytes)
 		}
 		next = s.Next
 	}
 	if m.Start < 0 || m.Start > m.End || next > m.End {
-		return fmt.Errorf("%w: start %d, end %d, segments to %d", ErrManifest, m.Start, m.End, next)
+		return fmt.Errorf("%w: start offset %d and end offset %d do not fit segments that end at offset %d",
+			ErrManifest, m.Start, m.End, next)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func IndexPart(fsys vfs.FS, dir, name string, base, bytes int64, c Config) error
 	s.data.drop()
 	s.index.h.drop()
 	if err != nil {
-		return fmt.Errorf("index copy of segment %d: %w", base, errors.Join(err, DropIndex(fsys, dir, base)))
+		return fmt.Errorf("build the index for a copy of segment %d: %w", base, errors.Join(err, DropIndex(fsys, dir, base)))
 	}
 	return nil
 }

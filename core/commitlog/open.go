@@ -382,7 +382,7 @@ func (l *Log) restoreLonger(f found, s *segment, info SegmentInfo) error {
 	same, err := l.beginsWith(s, info)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("compare a longer segment: %w", err)
+		return fmt.Errorf("verify a segment that is longer than its checkpoint records: %w", err)
 	case !same:
 		return l.restoreOther(f, s, info)
 	}
@@ -414,7 +414,7 @@ func (l *Log) beginsWith(s *segment, info SegmentInfo) (bool, error) {
 func (l *Log) restoreOther(f found, s *segment, info SegmentInfo) error {
 	s.data.drop()
 	if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, staleSuffix)); err != nil {
-		return fmt.Errorf("move mismatching segment aside: %w", err)
+		return fmt.Errorf("move aside a segment that does not match the checkpoint: %w", err)
 	}
 	if err := l.syncRenames(); err != nil {
 		return err
@@ -456,7 +456,7 @@ func (l *Log) restoreMissing(f found, s *segment, info SegmentInfo, last bool, s
 	switch {
 	case short > 0:
 		if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, suffix)); err != nil {
-			return fmt.Errorf("move short segment aside: %w", err)
+			return fmt.Errorf("move aside a segment that is shorter than expected: %w", err)
 		}
 		if err := l.syncRenames(); err != nil {
 			return err
@@ -499,7 +499,7 @@ func (l *Log) adoptPart(base int64, suffix string) (int64, error) {
 func (l *Log) adoptFill(base int64, suffix string) (int64, error) {
 	mark, err := vfs.ReadFile(l.fs, l.path(base, fillMarkSuffix))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("read mark of partial segment: %w", err)
+		return 0, fmt.Errorf("read the progress file of a partly copied segment: %w", err)
 	}
 	stat, err := l.fs.Stat(l.path(base, fillSuffix))
 	filled := decodeFillMark(mark)

@@ -142,7 +142,7 @@ func (l *Log) locate(c *Chunk, v view, offset, maxBytes int64) error {
 	c.position, c.next = scan.pos, offset
 	head, size, err := scan.header()
 	if err == io.EOF && offset < v.next { //nolint:errorlint // header returns it bare at the limit
-		return scan.corrupt(fmt.Errorf("no batch with offset %d before offset %d", offset, v.next))
+		return scan.corrupt(fmt.Errorf("no batch contains offset %d, although the segment ends at offset %d", offset, v.next))
 	}
 	if err == io.EOF { //nolint:errorlint // as above
 		return nil
@@ -183,7 +183,7 @@ func (l *Log) seek(scan *scanner, v view, offset int64) error {
 		scan.pos = e.position
 		head, _, headErr := scan.header()
 		if headErr != nil || head.BaseOffset() != e.offset && e.position > 0 {
-			err = fmt.Errorf("%w: no batch with offset %d at %d", errIndex, e.offset, e.position)
+			err = fmt.Errorf("%w: no batch with offset %d at byte %d", errIndex, e.offset, e.position)
 		}
 	}
 	if err != nil {

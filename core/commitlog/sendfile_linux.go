@@ -39,7 +39,7 @@ func sendFile(conn *net.TCPConn, f *os.File, offset, length int64) (n int64, err
 				sendErr = fmt.Errorf("sendfile: %w", err)
 				return true
 			case sent == 0:
-				sendErr = fmt.Errorf("%w: %s ends at %d: %w", ErrCorrupt, f.Name(), at, io.ErrUnexpectedEOF)
+				sendErr = fmt.Errorf("%w: %s ends at byte %d: %w", ErrCorrupt, f.Name(), at, io.ErrUnexpectedEOF)
 				return true
 			}
 			n += int64(sent)

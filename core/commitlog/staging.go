@@ -43,7 +43,7 @@ func (w *staging) take(parts [][]byte, next int64, leaderEpoch int32) error {
 				return fmt.Errorf("append: %w", err)
 			}
 			if b.LastOffsetDelta() < 0 {
-				return fmt.Errorf("append: %w: last offset delta %d", record.ErrInvalid, b.LastOffsetDelta())
+				return fmt.Errorf("append: %w: the last offset delta %d is negative", record.ErrInvalid, b.LastOffsetDelta())
 			}
 			room += copied(b)
 			rest = after

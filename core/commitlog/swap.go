@@ -260,7 +260,7 @@ func (l *Log) restoreStaged(f found, s *segment, info SegmentInfo) (found bool, 
 		return false, fmt.Errorf("sync log directory: %w", err)
 	}
 	if err := l.fs.Rename(l.stagedPartPath(info), l.path(info.Base, partSuffix)); err != nil {
-		return false, fmt.Errorf("resume partial rewritten segment: %w", err)
+		return false, fmt.Errorf("resume the partial copy of a compacted segment: %w", err)
 	}
 	f.parts[info.Base] = true
 	return false, nil

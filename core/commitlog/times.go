@@ -29,7 +29,7 @@ func (l *Log) LookupTime(ts int64) (offset, timestamp int64, ok bool, err error)
 			if errors.Is(err, ErrCorrupt) {
 				l.suspect(s.base, err)
 			}
-			return -1, -1, false, fmt.Errorf("look up time %d: %w", ts, err)
+			return -1, -1, false, fmt.Errorf("look up the offset for timestamp %d: %w", ts, err)
 		case offset >= 0:
 			return offset, timestamp, true, nil
 		}

@@ -27,7 +27,7 @@ var (
 	// ErrOtherCluster is returned when the data directory belongs to another cluster than the addresses in Join.
 	ErrOtherCluster = errors.New("the data directory belongs to another cluster")
 	// errNotAllThere is returned while nodes that are to begin a cluster together wait for each other.
-	errNotAllThere = errors.New("waiting for all founding nodes")
+	errNotAllThere = errors.New("waiting for all initial nodes of the new cluster")
 )
 
 // claim is the call of a node of another cluster that takes this one for a member.
@@ -109,8 +109,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot record that this cluster is no longer new; after a restart, this node may stop if "+
-			"another cluster contacts it as a member", "err", err)
+		c.log.Warn("cannot save that this node's cluster is established; after a restart, "+
+			"the node may stop if a node of another cluster contacts it as a member", "err", err)
 	}
 	return false
 }
@@ -214,7 +214,7 @@ func (c *Controller) awaitFounders(ctx context.Context) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			c.log.Warn("serving clients although not all founding nodes have joined", "err", err)
+			c.log.Warn("serving clients although not all initial nodes of the new cluster have joined", "err", err)
 			return
 		}
 	}

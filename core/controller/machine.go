@@ -121,7 +121,7 @@ func (m *machine) Capture() (shard.Checkpoint, error) { return captured{m.state.
 func (m *machine) Restore(index uint64, r io.Reader) error {
 	image, err := meta.ReadSnapshot(r)
 	if err != nil {
-		err = fmt.Errorf("restore metadata at %d: %w", index, err)
+		err = fmt.Errorf("restore the metadata snapshot at index %d: %w", index, err)
 		if errors.Is(err, meta.ErrNewer) { // another try would end no better
 			m.failed.Store(&err)
 		}

@@ -173,7 +173,7 @@ func (c *Coordinator) replayConsumer(kind int16, r Record) error {
 		name = k.String()
 	}
 	if err := k.Complete(); err != nil {
-		return fmt.Errorf("%w: key of a consumer group: %w", coordinator.ErrRecord, err)
+		return fmt.Errorf("%w: decode the record key of a consumer group: %w", coordinator.ErrRecord, err)
 	}
 	g := c.groups[id]
 	if r.Value == nil {
@@ -187,7 +187,7 @@ func (c *Coordinator) replayConsumer(kind int16, r Record) error {
 	v.Int16()
 	read := c.reader(kind, &v, r)
 	if err := v.Complete(); err != nil {
-		return fmt.Errorf("%w: kind %d of consumer group %q: %w", coordinator.ErrRecord, kind, id, err)
+		return fmt.Errorf("%w: decode a record of type %d of consumer group %q: %w", coordinator.ErrRecord, kind, id, err)
 	}
 	if g == nil {
 		g = c.create(id, time.Time{})

@@ -109,7 +109,7 @@ func fromNullable(s *string) string {
 // not kept. The error wraps coordinator.ErrRecord.
 func (c *Coordinator) Replay(r Record) error {
 	if len(r.Key) < 2 {
-		return fmt.Errorf("%w: key of %d bytes", coordinator.ErrRecord, len(r.Key))
+		return fmt.Errorf("%w: the record key is too short (%d bytes)", coordinator.ErrRecord, len(r.Key))
 	}
 	switch version := int16(r.Key[0])<<8 | int16(r.Key[1]); version {
 	case 0, 1:
@@ -144,7 +144,7 @@ func (c *Coordinator) replayOffset(key, value []byte, within *coordinator.Transa
 	}
 	v := kmsg.NewOffsetCommitValue()
 	if err := v.ReadFrom(value); err != nil {
-		return fmt.Errorf("%w: offset of group %q: %w", coordinator.ErrRecord, k.Group, err)
+		return fmt.Errorf("%w: decode a committed offset of group %q: %w", coordinator.ErrRecord, k.Group, err)
 	}
 	o := Offset{
 		Offset: v.Offset, LeaderEpoch: v.LeaderEpoch, Metadata: v.Metadata, TopicID: v.TopicID,

@@ -59,7 +59,7 @@ func (c *Coordinator) replayShare(kind int16, r Record) error {
 		member = k.String()
 	}
 	if err := k.Complete(); err != nil {
-		return fmt.Errorf("%w: key of a share group: %w", coordinator.ErrRecord, err)
+		return fmt.Errorf("%w: decode the record key of a share group: %w", coordinator.ErrRecord, err)
 	}
 	g := c.groups[id]
 	if r.Value == nil {
@@ -72,7 +72,7 @@ func (c *Coordinator) replayShare(kind int16, r Record) error {
 	v.Int16()
 	read := c.shareReader(kind, &v)
 	if err := v.Complete(); err != nil {
-		return fmt.Errorf("%w: kind %d of share group %q: %w", coordinator.ErrRecord, kind, id, err)
+		return fmt.Errorf("%w: decode a record of type %d of share group %q: %w", coordinator.ErrRecord, kind, id, err)
 	}
 	if g == nil {
 		g = c.createShare(id, time.Time{})

@@ -57,7 +57,8 @@ func writeFrame(w *frameWriter, frame []byte, cuts []Cut) (int64, error) {
 			return sent, err
 		}
 		if n != c.Payload.Len() {
-			return sent, fmt.Errorf("payload wrote %d of %d bytes: %w", n, c.Payload.Len(), io.ErrShortWrite)
+			return sent, fmt.Errorf("wrote only %d of %d bytes of a response's payload: %w",
+				n, c.Payload.Len(), io.ErrShortWrite)
 		}
 	}
 	_, err := w.Write(frame[at:])

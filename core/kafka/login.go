@@ -159,7 +159,7 @@ func (c *Conn) checkLogin(h fixedHeader) error {
 func (c *Conn) readToken(a *arrival, length int32) (frame, error) {
 	f := frame{fixedHeader: fixedHeader{key: keySASLAuthenticate}, token: true}
 	if length < 0 || length > frameBytesMaxUnauthenticated {
-		return f, fmt.Errorf("%w: a token of %d bytes", ErrFrameSize, length)
+		return f, fmt.Errorf("%w: a SASL token of %d bytes", ErrFrameSize, length)
 	}
 	if err := c.checkLogin(f.fixedHeader); err != nil {
 		return f, err
@@ -167,7 +167,7 @@ func (c *Conn) readToken(a *arrival, length int32) (frame, error) {
 	f.rest = make([]byte, length)
 	a.begin(int(length), nil)
 	if err := a.fill(f.rest); err != nil {
-		return f, fmt.Errorf("read a token of %d bytes: %w", length, err)
+		return f, fmt.Errorf("read a SASL token of %d bytes: %w", length, err)
 	}
 	return f, nil
 }

@@ -192,7 +192,7 @@ func checkSnapshot(raw []byte) (body []byte, err error) {
 	case len(raw) > snapshotBytesMax:
 		return nil, fmt.Errorf("read metadata snapshot: more than %d bytes: %w", snapshotBytesMax, ErrCorrupt)
 	case len(raw) < head+tail || string(raw[:len(snapshotMagic)]) != snapshotMagic:
-		return nil, fmt.Errorf("read metadata snapshot: no magic: %w", ErrCorrupt)
+		return nil, fmt.Errorf("read metadata snapshot: no magic number: %w", ErrCorrupt)
 	case raw[head-1] > snapshotVersion:
 		return nil, fmt.Errorf("read metadata snapshot: version %d: %w", raw[head-1], ErrNewer)
 	}
@@ -237,7 +237,7 @@ func (t *transition) restore(it item) error {
 	case itemCredential, itemRight, itemQuota, itemToken:
 		return t.restoreIdentity(it)
 	}
-	return fmt.Errorf("read metadata snapshot: item of kind %d: %w", it.Kind, ErrNewer)
+	return fmt.Errorf("read metadata snapshot: decode an item of type %d: %w", it.Kind, ErrNewer)
 }
 
 func (t *transition) restoreCluster(c clusterItem) {

@@ -136,7 +136,7 @@ type checkedProvider struct {
 func (p checkedProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := p.Provider.RetrieveWithCredContext(&credentials.CredContext{Client: p.client, Context: cc.Context})
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("it has no access key")
+		err = errors.New("the credential source returned no access key")
 	}
 	if err == nil {
 		return v, nil

@@ -126,7 +126,7 @@ func TestNoOtherCredentialSource(t *testing.T) {
 	for want, env := range map[string]map[string]string{
 		"no credentials":               {},
 		"different credential sources": {profileVariable: "default", instanceVariable: roles},
-		"it has no access key":         {profileVariable: "empty"},
+		"returned no access key":       {profileVariable: "empty"},
 		"AWS_PROFILE selects":          {profileVariable: "missing"},
 		"role_arn":                     {profileVariable: "role"},
 		"401 Unauthorized":             {containerVariable: roles + "/container"},

@@ -255,7 +255,8 @@ func (s *s3) list(ctx context.Context, prefix string, visit func(Object) bool) e
 			case info.Err != nil:
 				return info.Err
 			case info.Key == first:
-				return permanentError{errors.New("the listing is truncated, and the store cannot continue it")}
+				return permanentError{errors.New("the listing is truncated, and the S3 store cannot return the next page " +
+					"of objects")}
 			case first == "":
 				first = info.Key
 			}
@@ -294,7 +295,7 @@ func (s *s3) move(ctx context.Context, from, to string) error {
 		info, err := s.client.CopyObject(ctx, s.bucket, s.prefix+from, s.bucket, s.prefix+to, nil,
 			minio.CopySrcOptions{}, minio.PutObjectOptions{})
 		if err == nil && info.ETag == "" {
-			return errors.New("the store did not confirm the copy")
+			return errors.New("the S3 store did not confirm that the object was copied")
 		}
 		return err
 	})

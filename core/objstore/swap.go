@@ -11,7 +11,7 @@ type Version string
 
 var (
 	// ErrConflict is returned by Swap if the file does not have the expected version.
-	ErrConflict = errors.New("another write has changed the file")
+	ErrConflict = errors.New("another writer has changed the file since it was read")
 	// ErrNoConditions means that a store cannot do a Swap.
 	ErrNoConditions = errors.New("the store does not support conditional writes (If-Match and If-None-Match)")
 )

@@ -218,7 +218,8 @@ func (s *Set) flush() {
 // readInfo takes from a batch what deciding on it needs.
 func readInfo(b record.Batch, base int64) (batchInfo, error) {
 	if b.Magic() != 2 || b.LastOffsetDelta() < 0 {
-		return batchInfo{}, fmt.Errorf("%w: magic %d, last offset delta %d", ErrInvalidBatch, b.Magic(), b.LastOffsetDelta())
+		return batchInfo{}, fmt.Errorf("%w: magic %d must be 2, and last offset delta %d must not be negative",
+			ErrInvalidBatch, b.Magic(), b.LastOffsetDelta())
 	}
 	info := batchInfo{
 		producer: b.ProducerID(), epoch: b.ProducerEpoch(), sequence: b.BaseSequence(),
@@ -226,7 +227,7 @@ func readInfo(b record.Batch, base int64) (batchInfo, error) {
 		transactional: b.IsTransactional(), control: b.IsControl(),
 	}
 	if info.transactional && info.producer < 0 {
-		return batchInfo{}, fmt.Errorf("%w: transactional without a producer", ErrInvalidBatch)
+		return batchInfo{}, fmt.Errorf("%w: a transactional batch has no producer id", ErrInvalidBatch)
 	}
 	if info.control && info.producer >= 0 {
 		var epoch int32

@@ -121,7 +121,7 @@ func (c *compacting) leave(k Key) {
 
 // ErrNotListed is returned when a partition is to be compacted or staged that no durable checkpoint of this replica names: replaying the entry that creates it would empty its
 // directory, on all replicas after a power cut.
-var ErrNotListed = errors.New("the partition is not in a checkpoint yet")
+var ErrNotListed = errors.New("the partition cannot be compacted or copied until a checkpoint includes it")
 
 // Listed tells whether a durable checkpoint of this replica names a partition.
 func (s *Set) Listed(k Key) bool {
@@ -286,7 +286,8 @@ func (s *Set) readStaged(q *moveRequest) (*commitlog.Chunk, error) {
 	}
 	n := min(q.Max>>32, q.Bytes-q.From, pieceBytesMax)
 	if q.From < 0 || n <= 0 || q.Base < 0 {
-		return nil, fmt.Errorf("%w: piece from %d of %d bytes", ErrProtocol, q.From, q.Bytes)
+		return nil, fmt.Errorf("%w: invalid request for data from byte %d of a segment of %d bytes",
+			ErrProtocol, q.From, q.Bytes)
 	}
 	return p.log.ReadStaged(commitlog.SegmentInfo{Base: q.Base, Bytes: q.Bytes, CRC: uint32(q.Max)}, q.From, n)
 }

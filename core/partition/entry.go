@@ -212,7 +212,7 @@ func splitEntry(data []byte) (kind byte, body []byte, err error) {
 		return 0, nil, fmt.Errorf("%w: kind %d", ErrInvalidEntry, kind)
 	}
 	if v := data[1]; v == 0 || v > entryVersion {
-		return 0, nil, fmt.Errorf("entry of kind %d has version %d: %w", kind, v, ErrVersion)
+		return 0, nil, fmt.Errorf("raft entry of kind %d has version %d: %w", kind, v, ErrVersion)
 	}
 	return kind, data[entryHeaderBytes:], nil
 }
@@ -225,12 +225,13 @@ type appendItems struct {
 
 func decodeAppend(body []byte) (appendItems, error) {
 	if len(body) < appendHeaderBytes {
-		return appendItems{}, fmt.Errorf("%w: append of %d bytes", ErrInvalidEntry, len(body))
+		return appendItems{}, fmt.Errorf("%w: the append entry is too short (%d bytes)", ErrInvalidEntry, len(body))
 	}
 	n := int64(binary.BigEndian.Uint32(body))
 	body = body[appendHeaderBytes:]
 	if n*appendItemBytes > int64(len(body)) {
-		return appendItems{}, fmt.Errorf("%w: %d items in %d bytes", ErrInvalidEntry, n, len(body))
+		return appendItems{}, fmt.Errorf("%w: %d items do not fit in an append entry of %d bytes",
+			ErrInvalidEntry, n, len(body))
 	}
 	items := appendItems{rest: body, count: int(n)}
 	return items, items.check()
@@ -271,7 +272,7 @@ func (it *appendItems) next() (Append, error) {
 		a.Coordinator, rest = coordinator.Stamp(binary.BigEndian.Uint64(rest)), rest[stampBytes:]
 	}
 	if n > int64(len(rest)) {
-		return Append{}, fmt.Errorf("%w: %d bytes of batches, %d left", ErrInvalidEntry, n, len(rest))
+		return Append{}, fmt.Errorf("%w: the batches need %d bytes, but only %d are left", ErrInvalidEntry, n, len(rest))
 	}
 	a.Batches, it.rest = rest[:n:n], rest[n:]
 	return a, nil

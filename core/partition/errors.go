@@ -24,9 +24,9 @@ var (
 	ErrDeleted = errors.New("partition was deleted")
 	// ErrFrozen is returned for an append to a partition that is being handed to another shard: the
 	// same batch will be accepted there, or here again when the move is called off.
-	ErrFrozen = errors.New("partition is frozen for a move")
+	ErrFrozen = errors.New("partition is frozen: it accepts no writes while it moves to another shard")
 	// ErrNotFrozen is returned when the state of a frozen partition is asked for and it is not.
-	ErrNotFrozen = errors.New("partition is not frozen for that move")
+	ErrNotFrozen = errors.New("partition is not frozen (closed to writes) for the requested move to another shard")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
 	ErrConflict = errors.New("the shard still has an earlier copy of the partition")
@@ -64,7 +64,7 @@ var (
 	ErrRemoved = errors.New("partition removed")
 	// ErrStopped is returned for every entry of a set whose storage has failed.
 	// The entry is committed; whether it is applied here is unknown to the caller.
-	ErrStopped = errors.New("partition set stopped after a storage failure")
+	ErrStopped = errors.New("the shard's partitions stopped after a storage failure")
 	// ErrClosed is returned when a closed set is used.
 	ErrClosed = errors.New("partition set closed")
 	// ErrProtocol is returned when a peer breaks the segments protocol.

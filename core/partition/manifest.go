@@ -99,13 +99,13 @@ func readManifest(r io.Reader, shard meta.ShardID) (manifestHeader, []*section, 
 		return h, nil, err
 	}
 	if h.Shard != shard {
-		return h, nil, fmt.Errorf("%w: belongs to shard %d, not %d", ErrCorruptManifest, h.Shard, shard)
+		return h, nil, fmt.Errorf("%w: it belongs to shard %d, not %d", ErrCorruptManifest, h.Shard, shard)
 	}
 	var sections []*section
 	for i := int64(0); i < h.Partitions; i++ {
 		body, err := readFrame(br)
 		if err != nil {
-			return h, nil, fmt.Errorf("partition %d of %d: %w", i, h.Partitions, err)
+			return h, nil, fmt.Errorf("read partition %d of %d in the manifest: %w", i, h.Partitions, err)
 		}
 		sec, err := decodeSection(body)
 		if err != nil {

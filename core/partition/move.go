@@ -80,7 +80,7 @@ func (s *Set) applyMove(kind byte, body []byte) any {
 		return s.refuseEntry(err)
 	}
 	if b.Move == 0 {
-		return s.refuseEntry(fmt.Errorf("%w: a move without an id", ErrInvalidEntry))
+		return s.refuseEntry(fmt.Errorf("%w: a partition move has no id", ErrInvalidEntry))
 	}
 	p := s.partitions[Key{b.Topic, b.Index}]
 	if p == nil {
@@ -144,7 +144,8 @@ func (s *Set) applyAdopt(body []byte) any {
 		return s.refuseEntry(fmt.Errorf("%w: %w", ErrInvalidEntry, err))
 	}
 	if b.Move == 0 || b.EpochBase < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: adopt by move %d with epoch base %d", ErrInvalidEntry, b.Move, b.EpochBase))
+		return s.refuseEntry(fmt.Errorf("%w: a moved partition has an invalid move id (%d) or base leader epoch (%d)",
+			ErrInvalidEntry, b.Move, b.EpochBase))
 	}
 	if p := s.partitions[sec.key()]; p != nil && p.arrived == b.Move {
 		return nil
@@ -294,7 +295,7 @@ func (h *manifestHeader) decode(body []byte) error {
 		h.moves = append(h.moves, savedMove{m.Topic, m.Index, m.Arrived, m.Frozen})
 	}
 	if !slices.IsSortedFunc(h.moves, func(a, b savedMove) int { return cmp.Or(compareKeys(a.key(), b.key()), -1) }) {
-		return fmt.Errorf("%w: moves are not in order", ErrCorruptManifest)
+		return fmt.Errorf("%w: the list of partition moves is not sorted", ErrCorruptManifest)
 	}
 	return nil
 }

@@ -107,10 +107,10 @@ func OpenStage(o StageOptions) (*Stage, error) {
 	s.mu.sealed = make(map[int64]commitlog.SegmentInfo)
 	var err error
 	if s.dir, err = o.Dirs.openStage(s); err != nil {
-		return nil, fmt.Errorf("open stage of %s-%d: %w", o.Name, o.Key.Index, err)
+		return nil, fmt.Errorf("open the staging directory of %s-%d: %w", o.Name, o.Key.Index, err)
 	}
 	if err := s.survey(); err != nil {
-		return nil, fmt.Errorf("open stage of %s-%d: %w", o.Name, o.Key.Index, err)
+		return nil, fmt.Errorf("open the staging directory of %s-%d: %w", o.Name, o.Key.Index, err)
 	}
 	return s, nil
 }
@@ -213,7 +213,8 @@ func (s *Stage) Seal(ctx context.Context, section []byte) error {
 		return err
 	}
 	if sec.key() != s.o.Key {
-		return fmt.Errorf("%w: seal %s with the state of %s", ErrProtocol, s.o.Key, sec.key())
+		return fmt.Errorf("%w: cannot complete the copy of partition %s with the state of partition %s",
+			ErrProtocol, s.o.Key, sec.key())
 	}
 	want := &seal{manifest: sec.Log, done: make(chan struct{})}
 	s.mu.Lock()
@@ -240,7 +241,7 @@ func (s *Stage) Seal(ctx context.Context, section []byte) error {
 	case <-s.ended:
 		return s.sealedByEnd()
 	case <-ctx.Done():
-		return fmt.Errorf("seal the copy of %s-%d: %w", s.o.Name, s.o.Key.Index, ctx.Err())
+		return fmt.Errorf("complete the copy of partition %s-%d: %w", s.o.Name, s.o.Key.Index, ctx.Err())
 	}
 }
 
@@ -252,7 +253,7 @@ func (s *Stage) sealedByEnd() error {
 	if s.mu.adopted {
 		return nil
 	}
-	return fmt.Errorf("seal the copy of %s-%d: %w", s.o.Name, s.o.Key.Index, errStageClosed)
+	return fmt.Errorf("complete the copy of partition %s-%d: %w", s.o.Name, s.o.Key.Index, errStageClosed)
 }
 
 func equalManifests(a, b commitlog.Manifest) bool {
@@ -325,7 +326,7 @@ func (s *Stage) round(ctx context.Context, round int) (copied int64, err error) 
 		return 0, nil
 	}
 	defer done()
-	err = fmt.Errorf("%w: no replica of the source is reachable", ErrPeer)
+	err = fmt.Errorf("%w: no replica of the source shard is reachable", ErrPeer)
 	for _, peer := range s.o.Sources() {
 		if copied, err = s.copyFrom(ctx, peer); err == nil || ctx.Err() != nil || s.Taken() {
 			return copied, nil

@@ -115,7 +115,8 @@ func (p *Partition) Read(offset, maxBytes int64, readCommitted bool) (*commitlog
 	}
 	limit := p.end.Load()
 	if offset < p.start.Load() || offset > limit {
-		return nil, fmt.Errorf("read offset %d of %d to %d: %w", offset, p.start.Load(), limit, ErrOutOfRange)
+		return nil, fmt.Errorf("read offset %d of a log with offsets %d to %d: %w",
+			offset, p.start.Load(), limit, ErrOutOfRange)
 	}
 	if readCommitted {
 		limit = p.stable.Load()

@@ -105,7 +105,7 @@ func (p *producer) check(b *batchInfo, known bool) verdict {
 		return verdict{}
 	}
 	if b.sequence < 0 {
-		return verdict{err: fmt.Errorf("%w: producer %d without a sequence", ErrInvalidBatch, b.producer)}
+		return verdict{err: fmt.Errorf("%w: producer %d sent no sequence number", ErrInvalidBatch, b.producer)}
 	}
 	if known {
 		if v, done := p.checkSequence(b); done {

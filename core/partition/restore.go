@@ -108,7 +108,7 @@ func (s *Set) leaveLost(p *Partition, all, missing []commitlog.SegmentInfo) erro
 func (s *Set) readopt(p *Partition, sec *section) error {
 	missing, err := p.log.Adopt(sec.Log)
 	if err != nil {
-		return fmt.Errorf("adopt manifest of %s-%d: %w", p.name, p.key.Index, err)
+		return fmt.Errorf("apply the checkpoint's segment list to %s-%d: %w", p.name, p.key.Index, err)
 	}
 	p.log.Configure(s.logConfig(sec.Config, sec.dirty))
 	s.adopt(p, sec)

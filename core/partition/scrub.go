@@ -209,7 +209,8 @@ func (s *Scrubber) found(x scrubbed, base int64, err error) {
 	s.damaged.Inc()
 	if x.set.corrupt.add(x.p, base, true, err) {
 		x.set.metrics.damageSeen.Inc()
-		s.log.Error("corrupt segment found by the scrub", "partition", x.p.dir, "segment", base, "err", err)
+		s.log.Error("corrupt segment found by the scrub (background checksum verification)",
+			"partition", x.p.dir, "segment", base, "err", err)
 	}
 }
 

@@ -202,7 +202,7 @@ func (sec *section) decode(b []byte) error {
 		}
 	}
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes after the last element", len(rest))
+		err = fmt.Errorf("%d unexpected bytes after the last element", len(rest))
 	}
 	sec.arrivals = arrivals{rows: saved.Rows, closed: saved.Closed}
 	return err
@@ -217,11 +217,12 @@ func decodeSection(b []byte) (*section, error) {
 		return nil, fmt.Errorf("%w: partition %q-%d", ErrCorruptManifest, sec.Name, sec.Index)
 	}
 	if !slices.IsSortedFunc(sec.arrivals.rows, func(a, b arrival) int { return cmp.Or(cmp.Compare(a.Offset, b.Offset), -1) }) {
-		return nil, fmt.Errorf("%w: arrivals of %q-%d are not in order", ErrCorruptManifest, sec.Name, sec.Index)
+		return nil, fmt.Errorf("%w: the arrival times of %q-%d are not sorted by offset",
+			ErrCorruptManifest, sec.Name, sec.Index)
 	}
 	for i := range sec.Producers {
 		if n := len(sec.Producers[i].Batches); n > rememberedBatches {
-			return nil, fmt.Errorf("%w: producer with %d batches", ErrCorruptManifest, n)
+			return nil, fmt.Errorf("%w: a producer's state has too many batches (%d)", ErrCorruptManifest, n)
 		}
 	}
 	return sec, nil

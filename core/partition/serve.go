@@ -119,7 +119,8 @@ func (s *Set) readPiece(q *pieceRequest) (*commitlog.Chunk, error) {
 	}
 	n := min(q.Max, q.Bytes-q.From, pieceBytesMax)
 	if q.From < 0 || n <= 0 {
-		return nil, fmt.Errorf("%w: piece from %d of %d bytes", ErrProtocol, q.From, q.Bytes)
+		return nil, fmt.Errorf("%w: invalid request for data from byte %d of a segment of %d bytes",
+			ErrProtocol, q.From, q.Bytes)
 	}
 	n = s.catchUp.serve.Piece(n)
 	if s.corrupt.has(p, q.Base) {

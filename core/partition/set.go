@@ -232,7 +232,7 @@ func (s *Set) open(sec *section, fresh bool) (*Partition, []commitlog.SegmentInf
 	k := sec.key()
 	dir, marked, err := s.o.Dirs.claim(claim{key: k, shard: s.o.Shard, move: sec.arrived}, sec.Name, fresh)
 	if err != nil {
-		return nil, nil, fmt.Errorf("claim directory of %s-%d: %w", sec.Name, k.Index, err)
+		return nil, nil, fmt.Errorf("take ownership of the directory of %s-%d: %w", sec.Name, k.Index, err)
 	}
 	p := &Partition{key: k, name: sec.Name, dir: dir, arrived: sec.arrived}
 	c := s.logConfig(sec.Config, sec.dirty)
@@ -272,7 +272,8 @@ func (s *Set) applyCreate(body []byte, term uint64) any {
 		return s.refuseEntry(err)
 	}
 	if !ValidName(c.Name) || c.Index < 0 || leaderEpoch(c.EpochBase, term) < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: create %q-%d with epoch base %d in term %d", ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
+		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d with base leader epoch %d in raft term %d",
+			ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
 	}
 	if s.partitions[Key{c.Topic, c.Index}] != nil {
 		return nil
@@ -362,7 +363,8 @@ func (s *Set) moveStart(p *Partition, offset int64) StartResult {
 		offset = p.next
 	}
 	if offset < 0 || offset > p.next {
-		return StartResult{Start: p.log.Start(), Err: fmt.Errorf("start at %d of a log that ends at %d: %w", offset, p.next, ErrOutOfRange)}
+		return StartResult{Start: p.log.Start(), Err: fmt.Errorf("set the start offset to %d in a log that ends at %d: %w",
+			offset, p.next, ErrOutOfRange)}
 	}
 	if offset <= p.log.Start() || s.Err() != nil {
 		return StartResult{Start: p.log.Start()}

@@ -21,7 +21,8 @@ func (s *Store) DeleteRange(lo, hi uint64) error {
 	case hi >= st.last:
 		return s.truncate(func(n *state) { n.last = lo - 1 })
 	}
-	return s.latch(fmt.Errorf("delete entries %d to %d of %d to %d: only a prefix or a suffix can be deleted",
+	return s.latch(fmt.Errorf("delete entries %d to %d of a log with entries %d to %d: "+
+		"only a prefix or a suffix can be deleted",
 		lo, hi, st.first, st.last))
 }
 

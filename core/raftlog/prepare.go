@@ -124,7 +124,7 @@ func (s *Store) offer(spare *segment) error {
 func (s *Store) rename(g *segment) (*segment, error) {
 	life := s.newLife()
 	if err := s.fs.Rename(s.path(g.life), s.path(life)); err != nil {
-		return nil, fmt.Errorf("rename spare raft log file: %w", err)
+		return nil, fmt.Errorf("rename preallocated raft log file: %w", err)
 	}
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return nil, fmt.Errorf("sync raft log directory: %w", err)

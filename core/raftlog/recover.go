@@ -226,7 +226,7 @@ func (s *Store) replay(chain []*found) error {
 		s.mu.segments = append(s.mu.segments, f.segment)
 		pos := position{segment: f.segment, off: fileHeaderBytes, seq: f.header.firstSeq, prevCRC: f.header.prevCRC}
 		if i > 0 && (pos.seq != s.write.pos.seq || pos.prevCRC != s.write.pos.prevCRC) {
-			return fmt.Errorf("%w: %s ends at sequence %d, %s begins at %d", ErrDamaged,
+			return fmt.Errorf("%w: %s ends at sequence %d, but the next file %s begins at %d", ErrDamaged,
 				chain[i-1].file.Name(), s.write.pos.seq-1, f.file.Name(), pos.seq)
 		}
 		s.write.pos = pos
@@ -290,7 +290,7 @@ func (s *Store) replayRecord(f *found, h recordHeader, payload []byte, known *bo
 			return err
 		}
 		if *known && st.last > s.mu.state.last {
-			return fmt.Errorf("state refers to entry %d, but the last entry is %d", st.last, s.mu.state.last)
+			return fmt.Errorf("a state record refers to entry %d, but the last entry is %d", st.last, s.mu.state.last)
 		}
 		for _, g := range s.mu.segments {
 			g.cut(st.last)
@@ -328,7 +328,7 @@ func (s *Store) settle(chain, rest []*found) error {
 	}
 	s.mu.segments, s.mu.newest = kept, kept[len(kept)-1].life
 	if st.last != 0 && next != st.last+1 {
-		return fmt.Errorf("%w: entry %d of %d to %d is missing", ErrDamaged, next, st.first, st.last)
+		return fmt.Errorf("%w: entry %d is missing from the range %d to %d", ErrDamaged, next, st.first, st.last)
 	}
 	size, _ := s.nextSize()
 	for _, f := range rest {

@@ -183,7 +183,7 @@ func Size(buf []byte) (int64, error) {
 	case (magic == 0 || magic == 1) && n >= messageBytesMin && n <= BatchBytesMax:
 		return 0, fmt.Errorf("%w: magic %d", ErrMagic, magic)
 	case !ok:
-		return 0, fmt.Errorf("%w: batch of %d bytes", ErrCorrupt, n)
+		return 0, fmt.Errorf("%w: invalid batch length of %d bytes", ErrCorrupt, n)
 	case magic != magicV2:
 		return 0, fmt.Errorf("%w: magic %d", ErrMagic, magic)
 	case len(buf) < HeaderBytes:
@@ -226,7 +226,7 @@ func (b Batch) Validate() error {
 		return err
 	}
 	if n != int64(len(b)) {
-		return fmt.Errorf("%w: %d bytes, header says %d", ErrCorrupt, len(b), n)
+		return fmt.Errorf("%w: the batch has %d bytes, but its header says %d", ErrCorrupt, len(b), n)
 	}
 	if err := b.CheckCRC(); err != nil {
 		return err
@@ -266,7 +266,7 @@ func (b Batch) validateFraming() error {
 		}
 	}
 	if len(rest) != 0 {
-		return fmt.Errorf("%w: %d bytes after the last record", ErrInvalid, len(rest))
+		return fmt.Errorf("%w: %d bytes after the last record of the batch", ErrInvalid, len(rest))
 	}
 	return nil
 }

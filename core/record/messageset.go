@@ -78,7 +78,7 @@ func (c *converter) message(m message, inner bool) error {
 	}
 	switch {
 	case m.magic != c.magic:
-		return fmt.Errorf("%w: magic %d after %d", ErrInvalid, m.magic, c.magic)
+		return fmt.Errorf("%w: a message with magic %d follows one with magic %d", ErrInvalid, m.magic, c.magic)
 	case m.codec == None:
 		return c.record(m)
 	case inner:
@@ -101,7 +101,7 @@ func (c *converter) record(m message) error {
 
 func (c *converter) open(m message) error {
 	if m.codec > LZ4 { // Zstandard came with v2
-		return fmt.Errorf("%w: codec %d in magic %d", ErrCodec, m.codec, m.magic)
+		return fmt.Errorf("%w: codec %d is not allowed with magic %d", ErrCodec, m.codec, m.magic)
 	}
 	if c.codec == None {
 		c.codec = m.codec
@@ -129,7 +129,7 @@ func nextMessage(set []byte) (m message, rest []byte, err error) {
 	}
 	n := int64(int32(binary.BigEndian.Uint32(set[offLength:]))) + LogOverheadBytes
 	if n < messageBytesMin || n > int64(len(set)) {
-		return m, nil, fmt.Errorf("%w: message of %d bytes, %d left", ErrCorrupt, n, len(set))
+		return m, nil, fmt.Errorf("%w: invalid message length of %d bytes, with %d left", ErrCorrupt, n, len(set))
 	}
 	whole := set[:n]
 	crc := binary.BigEndian.Uint32(whole[LogOverheadBytes:])
@@ -178,7 +178,7 @@ func messageField(body []byte, what string) (field, rest []byte, err error) {
 		return nil, body, nil
 	}
 	if n < 0 || n > int64(len(body)) {
-		return nil, nil, fmt.Errorf("%w: %s of %d bytes, %d left", ErrInvalid, what, n, len(body))
+		return nil, nil, fmt.Errorf("%w: invalid %s length of %d bytes, with %d left", ErrInvalid, what, n, len(body))
 	}
 	return body[:n:n], body[n:], nil
 }

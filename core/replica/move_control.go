@@ -71,7 +71,7 @@ func (s *stages) copies(q *copiesRequest) *copiesAnswer {
 func (s *stages) seal(ctx context.Context, q *sealRequest) error {
 	r := s.get(stageKey{partition.Key{Topic: q.Topic, Index: q.Index}, q.Move})
 	if r == nil {
-		return fmt.Errorf("%w: node %d has no copy for move %d", errMissing, s.h.Self(), q.Move)
+		return fmt.Errorf("%w: node %d has no copy of the partition for move %d", errMissing, s.h.Self(), q.Move)
 	}
 	return r.Seal(ctx, q.Section)
 }
@@ -97,7 +97,7 @@ func (h *Host) freeze(ctx context.Context, q *freezeRequest) (*freezeAnswer, err
 	leader, _, ok := h.LeaderOf(q.Shard)
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("freeze: shard %d has no leader", q.Shard)
+		return nil, fmt.Errorf("stop writes to a moving partition: shard %d has no leader", q.Shard)
 	case leader == h.Self():
 		return h.freezeHere(ctx, q)
 	}
@@ -122,12 +122,13 @@ func (h *Host) freezeHere(ctx context.Context, q *freezeRequest) (*freezeAnswer,
 		section, err = r.set.Frozen(q.key(), q.Move)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("state of frozen partition %s: %w", q.key(), err)
+		return nil, fmt.Errorf("read the state of the moving partition %s: %w", q.key(), err)
 	}
 	term, ok := r.group.Serving()
 	p, there := r.set.Get(q.key())
 	if !ok || !there {
-		return nil, fmt.Errorf("freeze partition %s: node %d does not lead shard %d", q.key(), h.Self(), q.Shard)
+		return nil, fmt.Errorf("stop writes to the moving partition %s: node %d does not lead shard %d",
+			q.key(), h.Self(), q.Shard)
 	}
 	return &freezeAnswer{Section: section, LeaderEpoch: p.LeaderEpoch(term)}, nil
 }

@@ -45,7 +45,7 @@ const (
 
 var (
 	// errMissing is returned when a node lacks what a move needs of it.
-	errMissing = errors.New("data required for the move is missing")
+	errMissing = errors.New("data required for the partition move is missing")
 	// errMoveOver is returned when the metadata no longer have the move.
 	errMoveOver = errors.New("the move has ended")
 )
@@ -177,7 +177,8 @@ func (r *replica) unfreeze(ctx context.Context, f partition.FrozenPartition) err
 	if err != nil && !errors.Is(err, errMoveOver) {
 		return fmt.Errorf("unfreeze partition %s: %w", f.Key, err)
 	}
-	r.h.log.Info("unfroze a partition because its move was cancelled", "shard", r.id, "partition", f.Key, "move", f.Move)
+	r.h.log.Info("resumed writes to a partition because its move was cancelled",
+		"shard", r.id, "partition", f.Key, "move", f.Move)
 	return nil
 }
 
@@ -468,7 +469,8 @@ func (r *replica) sealAll(ctx context.Context, s *meta.Shard, key stageKey, sect
 		}
 	}
 	if grace == nil {
-		return fmt.Errorf("copies are stored on only %d of %d replicas: %w", sealed, len(s.Voters), errors.Join(errs...))
+		return fmt.Errorf("the moving partition is copied to only %d of %d replicas: %w",
+			sealed, len(s.Voters), errors.Join(errs...))
 	}
 	return nil
 }

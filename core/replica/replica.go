@@ -340,7 +340,7 @@ func (r *replica) confirm(ctx context.Context, removals []meta.Removal) error {
 	}
 	_, err := r.h.Submit(ctx, &meta.ConfirmRemovals{Removals: removals})
 	if err != nil {
-		return fmt.Errorf("confirm removals of shard %d: %w", r.id, err)
+		return fmt.Errorf("confirm the removal of partitions from shard %d: %w", r.id, err)
 	}
 	return nil
 }
@@ -413,7 +413,7 @@ func (r *replica) retain(ctx context.Context, image *meta.Image) error {
 		return nil
 	}
 	if _, err := r.group.Propose(partition.EncodeStart(starts)).Wait(ctx); err != nil {
-		return fmt.Errorf("propose retention of shard %d: %w", r.id, err)
+		return fmt.Errorf("propose the deletion of expired records in shard %d: %w", r.id, err)
 	}
 	r.h.metrics.retentions.Add(len(starts))
 	return nil

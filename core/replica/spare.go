@@ -94,9 +94,9 @@ func (d *disks) useSpare() {
 		err = d.h.o.FS.SyncDir(d.h.o.DataDir)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.h.log.Error("cannot remove the spare file", "err", err)
+		d.h.log.Error("cannot remove the spare file, which reserves space for recovery from a full disk", "err", err)
 		return
 	}
-	d.h.log.Warn("disk is full; removed the spare file to free space", "bytes", d.spare.size)
+	d.h.log.Warn("disk is full; removed the spare file to free the space that it reserved", "bytes", d.spare.size)
 	d.spare.size = 0
 }

@@ -141,7 +141,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		panic("BUG: restoring something that is not our checkpoint")
 	}
 	if err := f.sm.Restore(c.meta.Index, r); err != nil {
-		err = fmt.Errorf("restore state at %d: %w", c.meta.Index, err)
+		err = fmt.Errorf("restore the checkpoint at index %d: %w", c.meta.Index, err)
 		f.fail(err)
 		return err
 	}

@@ -155,7 +155,7 @@ func (g *Group) Committed(ctx context.Context) ([]Replica, error) {
 	replicas := g.Replicas()
 	p := g.submit(ctx, held, barrierEntry)
 	if _, err := p.Wait(ctx); err != nil {
-		return nil, fmt.Errorf("commit members of shard %d: %w", g.id, err)
+		return nil, fmt.Errorf("commit the membership change of shard %d: %w", g.id, err)
 	}
 	if now, leads := g.leads(); !leads || now != term {
 		return nil, ErrNotLeader

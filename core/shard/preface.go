@@ -54,7 +54,7 @@ var answerText = map[byte]string{
 // errGivenUp is returned between a node that has begun shards anew and one of their former members.
 var errGivenUp = errors.New("the cluster was rescued without one of the two nodes")
 
-var errBadPreface = errors.New("connection does not begin with a preface")
+var errBadPreface = errors.New("connection does not begin with the handshake of the node-to-node protocol")
 
 type preface struct {
 	shard                   meta.ShardID

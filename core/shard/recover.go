@@ -32,7 +32,7 @@ func (n *Node) Bootstrap(id meta.ShardID, voters []meta.Server) error {
 		if open.member() {
 			return nil
 		}
-		return fmt.Errorf("bootstrap shard %d: it is already open and waiting to be added", id)
+		return fmt.Errorf("bootstrap shard %d: its replica is already open and waiting to be added to the raft group", id)
 	}
 	// A replica that was here once is opened as it is, and one that was removed waits to be added, however the shard began.
 	// The metadata is the exception: a node that could not join a cluster may found one.
@@ -194,7 +194,8 @@ func reconcile(log *raftlog.Store, points *checkpoints) error {
 		return nil
 	}
 	if info.First > index+1 {
-		return fmt.Errorf("%w: the log begins at %d, the checkpoint ends at %d", ErrDamaged, info.First, index)
+		return fmt.Errorf("%w: entries are missing: the log begins at %d, the checkpoint ends at %d",
+			ErrDamaged, info.First, index)
 	}
 	drop := info.Last < index
 	if !drop && index >= info.First {

@@ -26,8 +26,8 @@ const (
 
 var (
 	errTransferToSelf  = errors.New("this node is already the leader")
-	errSuccessorBehind = errors.New("the successor did not catch up in time")
-	errNotDeposed      = errors.New("the successor did not start an election in time")
+	errSuccessorBehind = errors.New("the target of the leadership transfer did not catch up in time")
+	errNotDeposed      = errors.New("the target of the leadership transfer did not start an election in time")
 )
 
 // transfer is one attempt to hand over leadership. Proposals wait for its outcome: rejected clients would learn that
@@ -101,7 +101,7 @@ func (g *Group) transferTo(r *raft.Raft, to meta.Server) raft.Future {
 	err := trans.TimeoutNow(serverID(to), serverAddress(to), request, &raft.TimeoutNowResponse{})
 	switch {
 	case err != nil && !deposed():
-		return finished{fmt.Errorf("ask the successor to start an election: %w", err)}
+		return finished{fmt.Errorf("ask the target of the leadership transfer to start an election: %w", err)}
 	case !g.pollTransfer(g.heartbeat, deposed):
 		return finished{errNotDeposed}
 	}

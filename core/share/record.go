@@ -65,7 +65,7 @@ func (c *Coordinator) Replay(r Record) error {
 	}
 	position, err := readValue(r.Value)
 	if err != nil {
-		return fmt.Errorf("%w: position of group %q: %w", coordinator.ErrRecord, group, err)
+		return fmt.Errorf("%w: decode the state of share group %q: %w", coordinator.ErrRecord, group, err)
 	}
 	c.keep(group, p, position)
 	c.epoch = max(c.epoch, position.epoch)

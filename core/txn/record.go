@@ -45,7 +45,7 @@ func (t *transaction) record() Record {
 // and value are not kept. The error wraps coordinator.ErrRecord.
 func (c *Coordinator) Replay(r Record) error {
 	if len(r.Key) < 2 {
-		return fmt.Errorf("%w: key of %d bytes", coordinator.ErrRecord, len(r.Key))
+		return fmt.Errorf("%w: the record key is too short (%d bytes)", coordinator.ErrRecord, len(r.Key))
 	}
 	if version := int16(r.Key[0])<<8 | int16(r.Key[1]); version != keyVersion {
 		return nil
@@ -66,7 +66,8 @@ func (c *Coordinator) Replay(r Record) error {
 		return fmt.Errorf("%w: transactional id %q: %w", coordinator.ErrRecord, k.TransactionalID, err)
 	}
 	if v.State < 0 || int(v.State) >= states {
-		return fmt.Errorf("%w: transactional id %q has state %d", coordinator.ErrRecord, k.TransactionalID, v.State)
+		return fmt.Errorf("%w: transactional id %q has the unknown state %d",
+			coordinator.ErrRecord, k.TransactionalID, v.State)
 	}
 	if t == nil {
 		t = c.create(k.TransactionalID)

@@ -49,7 +49,7 @@ func (o *Options) mend() (records int64, err error) {
 		o.Logger.Error("buffer segment is corrupt; messages lost", "first_offset", l.From, "messages", l.To-l.From)
 	}
 	if err := o.FS.Remove(o.damagedPath()); err != nil {
-		return 0, fmt.Errorf("clear the corruption mark: %w", err)
+		return 0, fmt.Errorf("clear the buffer's corruption mark: %w", err)
 	}
 	return records, o.FS.SyncDir(filepath.Dir(o.Dir))
 }

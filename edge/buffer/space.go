@@ -216,7 +216,7 @@ func (b *Buffer) why() *refusal {
 	}
 	if b.log.Bytes() > b.limit() {
 		return &refusal{causeBudget,
-			fmt.Errorf("%w: unconfirmed messages have reached buffer.budgetBytes (%d bytes)", ErrFull, b.o.BudgetBytes),
+			fmt.Errorf("%w: messages not yet forwarded have reached buffer.budgetBytes (%d bytes)", ErrFull, b.o.BudgetBytes),
 			b.reserveWhenFull()}
 	}
 	return nil

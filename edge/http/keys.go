@@ -140,7 +140,7 @@ func (k *keys) expireLocked(now time.Time) {
 // Apply implements ingest.Ledger.
 func (k *keys) Apply(note []byte) error {
 	if len(note) < 17 {
-		return errors.New("http journal entry: too short")
+		return errors.New("the journal entry of an HTTP idempotency key is truncated")
 	}
 	n, size := binary.Uvarint(note[16:])
 	if size <= 0 {

@@ -138,7 +138,7 @@ func (j *Journal) Run(ctx context.Context) {
 			continue
 		}
 		if err := j.Checkpoint(ctx); err != nil {
-			j.logger.Warn("cannot write the journal's state", "error", err)
+			j.logger.Warn("cannot write a checkpoint to the gateway's journal", "error", err)
 			continue
 		}
 		told, until = j.buffer.Log().Bytes(), j.buffer.Synced()

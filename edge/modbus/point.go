@@ -80,7 +80,7 @@ func (p *point) end() int { return p.address + p.count }
 func (p *point) scaled() bool { return p.scale != 1 || p.offset != 0 }
 
 var (
-	errNoValue   = errors.New("the unit reports no value")
+	errNoValue   = errors.New("the Modbus device reports no value")
 	errNotFinite = errors.New("the value is not a number or is out of range: check type and order")
 )
 

@@ -38,7 +38,7 @@ func (p *poller) command(ctx context.Context, u *polled, body []byte) (response 
 	}
 }
 
-var errTooLate = withState(errors.New("the command expired or the gateway stopped before the line was free"),
+var errTooLate = withState(errors.New("the command expired or the gateway stopped before the Modbus line was free"),
 	command.ErrRefused)
 
 // withState wraps the error that selects a command's state, and keeps its text out of the reason.

@@ -109,7 +109,7 @@ type queuedState struct {
 }
 
 // errUnreadable says that reading the file has ended the process several times.
-var errUnreadable = errors.New("the gateway crashed repeatedly while reading the file at startup")
+var errUnreadable = errors.New("the gateway crashed repeatedly while reading the session database at startup")
 
 // damagedSuffix is put behind the name of a file that cannot be read.
 const damagedSuffix = ".damaged"
@@ -420,7 +420,7 @@ func (st *store) loadAll(tx *bbolt.Tx) error {
 	return tx.Bucket(bucketRetained).ForEach(func(topic, value []byte) error {
 		m := &message{}
 		if err := cbor.Unmarshal(value, m); err != nil {
-			return fmt.Errorf("retained message of %q: %w", topic, err)
+			return fmt.Errorf("read the retained message of %q: %w", topic, err)
 		}
 		st.server.retained.set(m, math.MaxInt)
 		return nil
@@ -471,7 +471,7 @@ func (st *store) loadSession(id, value []byte) error {
 
 func (st *store) loadQueued(key, value []byte) error {
 	if len(key) < 9 {
-		return fmt.Errorf("queue key %x: too short", key)
+		return fmt.Errorf("the key %x of a queued message is too short", key)
 	}
 	s := st.server.mu.sessions[string(key[:len(key)-9])]
 	if s == nil {

@@ -18,8 +18,9 @@ func AddFlags(f FlagSet) func() (Options, error) {
 	var order, decimal, zone string
 	f.StringVar(&o.TimeColumn, "time-column", "", "time column, by name or number (the first is 1)")
 	f.StringVar(&o.ValueColumn, "value-column", "", "value column, by name or number")
-	f.StringVar(&order, "date-order", "", "dmy, mdy or ymd, for dates such as 03/02/2026")
-	f.StringVar(&decimal, "decimal", "", "comma or point, for numbers such as 1,234")
+	f.StringVar(&order, "date-order", "",
+		"order of day, month and year in CSV dates: dmy, mdy or ymd, for dates such as 03/02/2026")
+	f.StringVar(&decimal, "decimal", "", "decimal separator in the CSV file: comma or point, for numbers such as 1,234")
 	f.StringVar(&o.Separator, "separator", "", "character between columns")
 	f.StringVar(&o.Encoding, "encoding", "", "encoding of the file, such as windows-1251")
 	f.StringVar(&zone, "timezone", "UTC", "time zone for times without an offset, such as Europe/Paris")

@@ -146,7 +146,8 @@ func (t *table) readCatalog(ctx context.Context, topic string) (*catalog, objsto
 			name, t.store, c.Format)
 	}
 	if err != nil || c.Format != catalogFormat || !validEntries(c.Columns) {
-		return nil, "", fmt.Errorf("%s in %s is corrupt: restore it, or delete it to name the columns anew",
+		return nil, "", fmt.Errorf("%s in %s is corrupt: restore it, or delete it so that the sink assigns the column "+
+			"names again",
 			name, t.store)
 	}
 	return c, version, nil
@@ -195,7 +196,7 @@ func (t *table) nameColumns(ctx context.Context, b *batch, log *slog.Logger) err
 		}
 		for _, attributes := range c.renamed {
 			log.With("topic", topic).Warn("a field is stored in a column with another name, "+
-				"because its own name belongs to a different field or type", attributes...)
+				"because the column of its own name already holds a different field or type", attributes...)
 		}
 		for _, f := range files {
 			f.layout = named[f.layout]

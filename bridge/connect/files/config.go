@@ -46,7 +46,7 @@ func (o Options) NewSink(connector string) (connect.Sink, error) {
 	o.Name = connector
 	switch {
 	case o.Location != "" && o.Dir != "":
-		return nil, errors.New("location: cannot be combined with dir; use two connectors")
+		return nil, errors.New("location: cannot be combined with dir; to write to both, use two connectors")
 	case o.Location != "":
 		return NewPartitioned(o)
 	case strings.HasPrefix(o.Dir, "s3://"):
@@ -70,7 +70,7 @@ func (o Options) validatePartitioned() error {
 	case o.Rows == Records && o.Format == CSV:
 		return fmt.Errorf("rows: %s requires the format %s or %s", Records, Parquet, JSONLines)
 	case o.Rows == Records && len(o.Columns) > 0:
-		return fmt.Errorf("columns: applies only to rows: %s", Readings)
+		return fmt.Errorf("columns: applies only to connectors with the setting rows: %s", Readings)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func New(o Options) (*Sink, error) {
 		return nil, err
 	}
 	if o.Dir == "" {
-		return nil, errors.New("dir: an output directory is required, or a location for date partitions")
+		return nil, errors.New("dir: an output directory is required, or set location to write files partitioned by date")
 	}
 	return &Sink{o: o, format: f}, nil
 }

@@ -91,7 +91,7 @@ func (s *Sink) discover(ctx context.Context) (limits, error) {
 	}
 	isText := func(c connect.Column) bool { return c.Type == connect.TextColumn || c.Type == connect.JSONColumn }
 	if i := slices.IndexFunc(s.columns, isText); l.victoria && i >= 0 {
-		return l, fmt.Errorf("VictoriaMetrics cannot store text: remove %s from columns", s.columns[i].Name)
+		return l, fmt.Errorf("VictoriaMetrics cannot store text: remove %s from the columns setting", s.columns[i].Name)
 	}
 	return l, nil
 }

@@ -45,7 +45,7 @@ func (s *Sink) checkIntegers(rows [][]any) error {
 	column, limit := slices.Index(s.kind.columns, "value"), math.Ldexp(1, s.shape.valueBits-1)
 	for _, row := range rows {
 		if v, ok := row[column].(float64); ok && (v != math.Trunc(v) || v < -limit || v >= limit) {
-			return fmt.Errorf("the integer column value of table %s cannot hold %v: change it to double precision",
+			return fmt.Errorf("the integer column `value` of table %s cannot hold %v: change it to double precision",
 				s.o.Table, v)
 		}
 	}

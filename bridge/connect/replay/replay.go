@@ -115,7 +115,7 @@ func (q *Queue) hand(ctx context.Context, e *Entry) error {
 	e.Rejected = fmt.Errorf("the record %s/%d@%d was not replayed: %w", e.Record.Topic, e.Record.Partition,
 		e.Record.Offset, err)
 	if err := letter.Write(ctx, q.client, []letter.Letter{e.Letter}); err != nil {
-		return fmt.Errorf("%w; keep it as a dead letter: %w", e.Rejected, err)
+		return fmt.Errorf("%w; writing it back to the dead-letter topic also failed: %w", e.Rejected, err)
 	}
 	return nil
 }

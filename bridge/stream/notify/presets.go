@@ -140,7 +140,7 @@ func (t *Twilio) send(ctx context.Context, c *connection, m *message) (results [
 	credentials := base64.StdEncoding.EncodeToString([]byte(cmp.Or(t.KeySID, t.Account) + ":" + m.secret))
 	for _, to := range m.recipientsOf(t.To) {
 		if c.pause() > 0 {
-			results = append(results, Result{to, errors.New("not sent, because the service has asked for a pause")})
+			results = append(results, Result{to, errors.New("not sent, because the service is rate limiting requests")})
 			continue
 		}
 		form.Set("To", to)

@@ -130,7 +130,7 @@ func (n *Notifier) enrol(ctx context.Context, t *Target) error {
 	}
 	have, err := admin.FetchOffsets(ctx, groupOf(t))
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return fmt.Errorf("fetch the target's offset: %w", err)
+		return fmt.Errorf("fetch the notification target's offset in the alerts topic: %w", err)
 	}
 	if _, known := have.Lookup(stream.AlertTopic, 0); known {
 		return nil
@@ -141,7 +141,7 @@ func (n *Notifier) enrol(ctx context.Context, t *Target) error {
 	}
 	done, err := admin.CommitOffsets(ctx, groupOf(t), ends.Offsets())
 	if err = errors.Join(err, done.Error()); err != nil && !errors.Is(err, kerr.UnknownMemberID) {
-		return fmt.Errorf("commit the target's initial offset: %w", err)
+		return fmt.Errorf("commit the notification target's initial offset: %w", err)
 	}
 	return nil
 }
@@ -338,7 +338,7 @@ func (s *session) commit(ctx context.Context) error {
 	case errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
 		return nil // another bridge is joining; the next step commits, unless the partition is revoked
 	case err != nil:
-		return fmt.Errorf("commit the target's offset: %w", err)
+		return fmt.Errorf("commit the notification target's offset: %w", err)
 	}
 	s.committed = at
 	return nil

@@ -82,7 +82,7 @@ func (t *Target) check() error {
 	case t.Name == "" || len(t.Name) > 100 || strings.ContainsFunc(t.Name, unprintable):
 		return errors.New("name: must have 1 to 100 printable characters")
 	case groupOf(t) == stream.BuiltinGroup:
-		return errors.New("name: is reserved: choose another")
+		return errors.New("name: this target name is reserved: choose another")
 	case len(t.transports()) != 1:
 		return errors.New("set exactly one of webhook.url, mail.server, mqtt.broker, alertmanager.url, slack, " +
 			"teams.url and twilio.account")
@@ -144,7 +144,8 @@ func (t *Target) checkTiming() error {
 	case t.MaxPerHour < 0:
 		return fmt.Errorf("maxPerHour %d: must not be negative", t.MaxPerHour)
 	case t.Heartbeat > 0 && (paced || t.Builtin || len(t.Rules) > 0 || t.Severity != ""):
-		return errors.New("heartbeat: such a target gets no alerts: move the settings for alerts to another target")
+		return errors.New("heartbeat: a target that sends heartbeats gets no alerts: " +
+			"move the settings for alerts to another target")
 	case t.Alertmanager.configured() && paced:
 		return errors.New("alertmanager: remove groupBy, groupWait, groupInterval, repeatInterval, maxPerHour and " +
 			"firingOnly, and set them in Alertmanager's own configuration")

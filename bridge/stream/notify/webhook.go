@@ -103,7 +103,7 @@ func (c *connection) do(ctx context.Context, r request) error {
 	}
 	if pause := answer.RetryAfter(resp.Header, time.Now()); pause > 0 {
 		c.pauseFor(pause)
-		err = fmt.Errorf("%w; it asks to retry after %v", err, pause.Round(time.Second))
+		err = fmt.Errorf("%w; the service asks to retry after %v", err, pause.Round(time.Second))
 	}
 	if final {
 		return refused{err}

@@ -176,7 +176,7 @@ func (q *Queue) find(ctx context.Context) (t fleet.Topic, err error) {
 // the reason and it remains a dead letter.
 func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err error) {
 	if q.client == nil {
-		return nil, errors.New("uplink.core is empty: there is no cluster to resend to")
+		return nil, errors.New("uplink.core is empty: there is no cluster to resend the dead letters to")
 	}
 	if cause := uplink.CheckTopic(d.Topic, q.reserved); cause != nil {
 		return cause, q.Skip(ctx, d)

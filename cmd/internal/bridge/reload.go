@@ -49,7 +49,7 @@ func (b *Bridge) openReload() error {
 	c := &b.config
 	b.reload = newReloader(c.File, c.Alerts.File, b.alerts.stream.SetRules, b.loggerFor("rules"))
 	if err := stream.LintRules(c.Alerts.Set.Rules); err != nil {
-		b.reload.logger.Warn("a rule can never match", "error", err)
+		b.reload.logger.Warn("an alert rule can never match", "error", err)
 	}
 	set := metrics.NewSet()
 	set.NewGauge("sluice_alerts_reload_failed", func() float64 { return float64(len(b.reload.Alarms())) })
@@ -68,7 +68,7 @@ func newReloader(configFile, alertsFile string, apply func([]stream.Rule), logge
 			continue
 		}
 		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-			logger.Info("rules are not reloaded, because a pipe can be read only once", "file", path)
+			logger.Info("alert rules are not reloaded, because their file is a pipe, which can be read only once", "file", path)
 			return r
 		}
 		paths = append(paths, path)

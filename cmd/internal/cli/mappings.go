@@ -11,10 +11,11 @@ import (
 )
 
 // MappingsUsage is the help text of --mappings.
-const MappingsUsage = "mappings file for decoding payloads (default: only the built-in profiles)"
+const MappingsUsage = "file of rules that decode payloads into readings (default: only the built-in device profiles)"
 
 // TestMappingsUsage is the help text of --mappings for commands that use OpenMappings.
-const TestMappingsUsage = "mappings file (default: .data/dev/mappings.yaml from sluice dev, if it exists)"
+const TestMappingsUsage = "file of payload decoding rules (default: .data/dev/mappings.yaml from sluice dev, " +
+	"if it exists)"
 
 // OpenMappings loads the mappings for a command that predicts what a bridge does.
 func OpenMappings(c *cobra.Command, path string) (*decode.Source, error) {

@@ -107,7 +107,8 @@ func (c *connectorConfig) sink() (connect.Sink, error) {
 	names, set := c.Sinks.sections()
 	switch {
 	case c.Topic != "":
-		return nil, errors.New("topic: applies only to a source (from); list the input topics of a sink in topics")
+		return nil, errors.New("topic: applies only to a source connector (one with `from`); " +
+			"list the input topics of a sink in `topics`")
 	case len(c.Topics) == 0:
 		return nil, errors.New("topics: at least one topic is required")
 	case len(set) != 1:
@@ -123,7 +124,7 @@ func (c *connectorConfig) sink() (connect.Sink, error) {
 func (c *connectorConfig) source() (connect.Source, error) {
 	switch _, set := c.Sinks.sections(); {
 	case len(c.Topics) > 0:
-		return nil, errors.New("topics: applies only to a sink; set the output topic of a source in topic")
+		return nil, errors.New("topics: applies only to a sink; set the output topic of a source in `topic`")
 	case c.Topic == "":
 		return nil, errors.New("topic: the output topic is required")
 	case len(set) > 0:

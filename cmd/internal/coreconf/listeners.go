@@ -174,8 +174,8 @@ func (l Listener) validateNamedProtocol(field string) error {
 	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
 		return nil
 	}
-	return fmt.Errorf("%s.name: %q: the name is a security protocol, but the listener would use %s: set its tls and "+
-		"login sections to match the name, or rename it", field, l.Name, l.Protocol())
+	return fmt.Errorf("%s.name: %q: the name is a security protocol, but the listener's settings imply the protocol %s: "+
+		"set its tls and login sections to match the name, or rename it", field, l.Name, l.Protocol())
 }
 
 // checkAdvertised accepts an address that others can connect to, and none.

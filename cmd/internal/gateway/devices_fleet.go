@@ -152,7 +152,7 @@ func (f *fleetCopy) judge(err error) {
 	}
 	f.known = f.known.Stale()
 	if f.mu.wrong == "" {
-		f.logger.Warn("cannot synchronise devices with the fleet; using the local copy", "topic",
+		f.logger.Warn("cannot synchronise the device list that gateways share; using the local copy", "topic",
 			f.config.Devices.Topic, "waiting", len(waiting), "error", err)
 	}
 	f.mu.wrong = err.Error()
@@ -241,7 +241,7 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 	var at position
 	if len(text) > 0 {
 		if err := json.Unmarshal(text, &at); err != nil {
-			return fmt.Errorf("read the position in the devices topic: %w", err)
+			return fmt.Errorf("read the saved offset of the devices topic: %w", err)
 		}
 	}
 	news := device.News{Devices: map[string]*device.Device{}, Overwritten: map[string]bool{}, Anew: len(text) == 0 || at.TopicID != topic.ID}

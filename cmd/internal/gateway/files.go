@@ -74,7 +74,7 @@ func (w *watcher) reroute(now *Config, r *layers) error {
 	before := *now
 	now.Routing = c.Routing
 	if !sameButRoutes(before, c) {
-		w.logger.Warn("only the routes of the changed configuration were applied; other settings require a restart",
+		w.logger.Warn("the configuration file changed, but only its routes were applied; other settings require a restart",
 			"file", now.source.file)
 	}
 	return nil

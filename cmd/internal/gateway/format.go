@@ -201,7 +201,8 @@ func (f *format) asked() bool {
 func (f *format) troubleLocked(what string) {
 	f.mu.calm = 0
 	f.mu.state.Trial.Trouble, f.mu.state.Trial.TroubleAt = what, time.Now().UTC()
-	f.logger.Warn("the rollback period has restarted; automatic finalization of the upgrade is postponed", "reason",
+	f.logger.Warn("a problem occurred after the upgrade; automatic finalization is postponed, "+
+		"so a rollback stays possible", "reason",
 		what)
 }
 
@@ -232,7 +233,7 @@ func (f *format) finaliseLocked() error {
 	f.mu.state = state
 	if f.asked() {
 		if err := f.fs.Remove(filepath.Join(f.dir, finalizeFile)); err != nil {
-			f.logger.Warn("cannot remove the finalize request", "error", err)
+			f.logger.Warn("cannot remove the request file of `sluice edge finalize`", "error", err)
 		}
 	}
 	f.logger.Info("upgrade finalized; the previous release can no longer open this data directory")

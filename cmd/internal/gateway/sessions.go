@@ -33,7 +33,7 @@ func DeleteSessions(ctx context.Context, c Config, clients []string) error {
 			err = requestSessions(ctx, c, http.MethodPost, body, new([]string))
 		}
 		if err != nil && done > 0 {
-			return fmt.Errorf("deleted the first %d sessions; of the others, %w", done, err)
+			return fmt.Errorf("deleted the first %d sessions, but not the others: %w", done, err)
 		}
 		if err != nil {
 			return err

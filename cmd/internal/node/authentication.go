@@ -77,6 +77,6 @@ func (n *instance) firstUser() (broker.FirstUser, error) {
 	if _, missing := os.Stat(filepath.Join(n.config.Data, "node.json")); missing != nil {
 		return broker.FirstUser{}, err
 	}
-	n.logger.Warn("firstUser is ignored: its password cannot be read", "error", err)
+	n.logger.Warn("the firstUser setting is ignored: its password cannot be read", "error", err)
 	return broker.FirstUser{}, nil
 }

@@ -34,7 +34,7 @@ func AfterNetwork(ctx context.Context, logger *slog.Logger, open func() error) e
 			return err
 		}
 		if err = AfterPredecessor(ctx, logger, open); err == nil {
-			logger.Info("the address is now available")
+			logger.Info("the listen address is now available")
 		}
 	}
 	return err

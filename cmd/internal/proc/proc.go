@@ -33,7 +33,7 @@ const (
 const StopTimeout = 25 * time.Second
 
 // ErrStopTimeout is returned when a part did not stop within StopTimeout.
-var ErrStopTimeout = errors.New("did not stop in time")
+var ErrStopTimeout = errors.New("the component did not stop in time")
 
 // Part is one piece of a process.
 type Part struct {

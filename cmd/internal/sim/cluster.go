@@ -109,14 +109,14 @@ func (w *world) judge(o *replica.Overview) error {
 	voters := 0
 	for _, n := range o.Nodes {
 		if n.State != "live" || n.DiskLow {
-			return fmt.Errorf("node %d is %s; low disk: %v", n.ID, n.State, n.DiskLow)
+			return fmt.Errorf("node %d is not healthy: its state is %s; low disk: %v", n.ID, n.State, n.DiskLow)
 		}
 		if n.Metadata == "leader" || n.Metadata == "voter" {
 			voters++
 		}
 	}
 	if voters < min((len(w.nodes)-1)|1, 3) {
-		return fmt.Errorf("the metadata has %d voters", voters)
+		return fmt.Errorf("the metadata quorum has only %d voters", voters)
 	}
 	if i := slices.IndexFunc(o.Shards, func(s replica.ShardOverview) bool {
 		return s.Leader == meta.NoNode || s.Lost || len(s.InSync) != int(s.ReplicationFactor) ||

@@ -79,7 +79,7 @@ func (a *acls) verify(ctx context.Context) error {
 			}
 			for topic, want := range a.denied {
 				if listed[topic] != want {
-					return fmt.Errorf("%s has the ACL of %s: %v, want %v", m.name, topic, listed[topic], want)
+					return fmt.Errorf("node %s lists the deny ACL of topic %s: got %v, want %v", m.name, topic, listed[topic], want)
 				}
 			}
 		}

@@ -78,14 +78,15 @@ func (c *compaction) verify(ctx context.Context) error {
 	for _, r := range records {
 		sent := c.acked[history.Place{Partition: r.Partition, Offset: r.Offset}]
 		if sent == nil || string(sent.Key) != string(r.Key) || string(sent.Value) != string(r.Value) {
-			return fmt.Errorf("offset %d of partition %d has %s=%.20q, which was not acknowledged there",
+			return fmt.Errorf("offset %d of partition %d has the record %s=%.20q, which was not acknowledged at that offset",
 				r.Offset, r.Partition, r.Key, r.Value)
 		}
 		values[string(r.Key)] = string(r.Value)
 	}
 	for key, r := range c.last {
 		if values[key] != string(r.Value) {
-			return fmt.Errorf("%s is %.20q instead of %.20q, from offset %d", key, values[key], r.Value, r.Offset)
+			return fmt.Errorf("key %s has the value %.20q instead of %.20q, which was written at offset %d",
+				key, values[key], r.Value, r.Offset)
 		}
 	}
 	return nil

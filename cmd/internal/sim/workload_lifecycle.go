@@ -169,7 +169,8 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		return err
 	}
 	if l.life != life && !l.deleted[life] {
-		return fmt.Errorf("the topic has the id %v instead of %v, which was not deleted", l.life, life)
+		return fmt.Errorf("the topic has the id %v instead of %v, although the topic with that id was not deleted",
+			l.life, life)
 	}
 	records, err := l.w.readAll(ctx, lifecycleTopic)
 	if err != nil {
@@ -183,11 +184,12 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		}
 		switch value, acked := l.acked[at]; {
 		case parseNumbered(r).Writer != l.life.String():
-			return fmt.Errorf("%+v has %.40q, from a deleted topic", at, r.Value)
+			return fmt.Errorf("the record at %+v has the value %.40q, from a deleted topic", at, r.Value)
 		case r.Offset < l.trimmed[r.Partition]:
-			return fmt.Errorf("%+v is back after the deletion of records below %d", at, l.trimmed[r.Partition])
+			return fmt.Errorf("the record at %+v reappeared after the deletion of records below offset %d",
+				at, l.trimmed[r.Partition])
 		case acked && value != string(r.Value):
-			return fmt.Errorf("%+v has %.40q instead of %.40q", at, r.Value, value)
+			return fmt.Errorf("the record at %+v has the value %.40q instead of %.40q", at, r.Value, value)
 		}
 		delete(l.acked, at)
 	}

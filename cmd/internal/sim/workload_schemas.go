@@ -162,13 +162,14 @@ func (s *schemas) verify(ctx context.Context) error {
 		stored := map[schemaVersion]int{}
 		for _, v := range all {
 			if text, ok := s.texts[v.ID]; ok && text != v.Schema.Schema {
-				return fmt.Errorf("%s has %s for id %d, which was given to %s", ip, v.Schema.Schema, v.ID, text)
+				return fmt.Errorf("node %s has the schema %s for id %d, which was assigned to the schema %s",
+					ip, v.Schema.Schema, v.ID, text)
 			}
 			stored[schemaVersion{v.Subject, v.ID}]++
 		}
 		for _, v := range s.versions {
 			if stored[v] != 1 {
-				return fmt.Errorf("%s has %d versions of %s with id %d, and not one", ip, stored[v], v.subject, v.id)
+				return fmt.Errorf("node %s has %d versions of subject %s with id %d, want 1", ip, stored[v], v.subject, v.id)
 			}
 		}
 	}

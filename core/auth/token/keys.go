@@ -123,7 +123,7 @@ func (k *Keys) remember(text []byte) {
 		err = vfs.WriteFile(vfs.OS, k.source.Cache, kept)
 	}
 	if err != nil {
-		k.source.Logger.Warn("cannot cache the token keys for the next start", "error", err)
+		k.source.Logger.Warn("cannot cache the token verification keys for the next start", "error", err)
 	}
 }
 
@@ -277,7 +277,7 @@ func parseKeys(text []byte) (set jose.JSONWebKeySet, err error) {
 		}
 	}
 	if err == nil && len(set.Keys) == 0 {
-		err = errors.New("there is no public key")
+		err = errors.New("there is no public key to verify tokens with")
 	}
 	return set, err
 }

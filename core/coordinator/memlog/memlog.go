@@ -185,7 +185,7 @@ func (l *Log) accept(b record.Batch) error {
 	if b.IsControl() {
 		by := endedBy(b)
 		if by > 0 && by < p.coordinator {
-			return fmt.Errorf("marker of coordinator %d after %d", by, p.coordinator)
+			return fmt.Errorf("transaction marker of coordinator epoch %d follows one of the newer epoch %d", by, p.coordinator)
 		}
 		p.open, p.coordinator = -1, max(p.coordinator, by)
 	}

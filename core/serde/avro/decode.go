@@ -19,7 +19,7 @@ func (s *schema) Decode(data []byte) (serde.Value, error) {
 	d := decoder{rest: data, budget: serde.NewBudget(len(data))}
 	v, err := d.value(s.root, 0)
 	if err == nil && len(d.rest) > 0 {
-		err = fmt.Errorf("%d bytes follow the value", len(d.rest))
+		err = fmt.Errorf("%d unexpected bytes follow the value", len(d.rest))
 	}
 	if err != nil {
 		return serde.Value{}, err
@@ -139,7 +139,7 @@ func (d *decoder) fixedWidth(kind string) (any, error) {
 	case kind == "double":
 		return math.Float64frombits(binary.LittleEndian.Uint64(data)), nil
 	case data[0] > 1:
-		return nil, fmt.Errorf("a boolean has the value %d", data[0])
+		return nil, fmt.Errorf("a boolean has the value %d instead of 0 or 1", data[0])
 	default:
 		return data[0] == 1, nil
 	}
@@ -181,7 +181,7 @@ func (d *decoder) binary(n *node) (_ any, err error) {
 	case n.logical != "decimal":
 		return slices.Clone(data), nil
 	case len(data) > precisionMax:
-		return nil, fmt.Errorf("a decimal has %d bytes", len(data))
+		return nil, fmt.Errorf("a decimal has %d bytes, which exceeds the limit", len(data))
 	}
 	unscaled := new(big.Int).SetBytes(data)
 	if len(data) > 0 && data[0] >= 0x80 {

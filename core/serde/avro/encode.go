@@ -140,7 +140,7 @@ func (e *encoder) record(n *node, object serde.Object, at position) error {
 		case nullable && f.typ.kind == "union":
 			err = e.value(f.typ, nil, at)
 		default:
-			err = errors.New("it is missing and has no default")
+			err = errors.New("the field is missing and has no default")
 		}
 		if err != nil {
 			return serde.InField(f.name, err)

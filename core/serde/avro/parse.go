@@ -143,7 +143,7 @@ func (p *parser) object(o serde.Object, namespace string) (n *node, err error) {
 		key := map[string]string{"array": "items", "map": "values"}[kind]
 		elem, ok := o.Get(key)
 		if !ok {
-			return nil, fmt.Errorf("a type %q needs %q", kind, key)
+			return nil, fmt.Errorf("a type %q needs %q as an attribute", kind, key)
 		}
 		n.elem, err = p.parse(elem, namespace)
 	default:

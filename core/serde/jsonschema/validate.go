@@ -59,7 +59,7 @@ func (v *validator) validate(n *node, value any, seen evaluated) error {
 	case "true":
 		return nil
 	case "false":
-		return errors.New("the schema does not allow it")
+		return errors.New("the schema does not allow this value")
 	case "allOf":
 		return v.all(n, value, seen)
 	case "anyOf", "oneOf":
@@ -211,7 +211,7 @@ func (v *validator) match(p *pattern, text string) bool {
 func checkCount(n *node, suffix string, count int) error {
 	for keyword, side := range map[string]int{"min" + suffix: -1, "max" + suffix: 1} {
 		if limit := n.bounds[keyword]; limit != nil && big.NewRat(int64(count), 1).Cmp(limit) == side {
-			return fmt.Errorf("%q is %s, but it has %d", keyword, decimal(limit), count)
+			return fmt.Errorf("the schema's %q is %s, but the value has %d", keyword, decimal(limit), count)
 		}
 	}
 	return nil
@@ -243,7 +243,7 @@ func (v *validator) number(n *node, number json.Number) error {
 		if keyword == "multipleOf" && !new(big.Rat).Quo(x, limit).IsInt() ||
 			keyword == "minimum" && order < 0 || keyword == "exclusiveMinimum" && order <= 0 ||
 			keyword == "maximum" && order > 0 || keyword == "exclusiveMaximum" && order >= 0 {
-			return fmt.Errorf("%q is %s, but the value is %s", keyword, decimal(limit), serde.Describe(number))
+			return fmt.Errorf("the schema's %q is %s, but the value is %s", keyword, decimal(limit), serde.Describe(number))
 		}
 	}
 	return nil
@@ -266,7 +266,7 @@ func (v *validator) object(n *node, o serde.Object, seen evaluated) error {
 	}
 	for _, name := range n.required {
 		if !present[name] {
-			return serde.InField(name, errors.New("it is required but missing"))
+			return serde.InField(name, errors.New("the field is required but missing"))
 		}
 	}
 	return checkCount(n, "Properties", len(o))
@@ -274,7 +274,7 @@ func (v *validator) object(n *node, o serde.Object, seen evaluated) error {
 
 func (v *validator) property(n *node, m serde.Member, seen evaluated) error {
 	if err := v.validate(n.names, m.Name, nil); err != nil {
-		return fmt.Errorf("its name is invalid: %w", err)
+		return fmt.Errorf("the field's name is invalid: %w", err)
 	}
 	var schemas []*node
 	if declared := n.properties.byName[m.Name]; declared != nil {

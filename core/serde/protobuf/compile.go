@@ -217,7 +217,7 @@ func (f *file) rememberNames() {
 func (c *compiler) textOf(path string, data []byte) (string, error) {
 	f := &file{proto: new(descriptorpb.FileDescriptorProto)}
 	if err := (proto.UnmarshalOptions{RecursionLimit: serde.DepthMax}).Unmarshal(data, f.proto); err != nil {
-		return "", errors.New("it is neither .proto text nor a FileDescriptorProto in base64")
+		return "", errors.New("the schema is neither .proto text nor a FileDescriptorProto in base64")
 	}
 	f.proto.Name, f.proto.SourceCodeInfo = &path, nil
 	err := checkSizes(f.proto)

@@ -48,7 +48,7 @@ func (s *schema) selectMessage(data []byte) (m message, rest []byte, err error) 
 			index = next()
 		}
 		if index < 0 || index >= int64(messages.Len()) {
-			return nil, nil, errors.New("the message indexes name no message of the schema")
+			return nil, nil, errors.New("the record's message indexes match no message type of the schema")
 		}
 		m = messages.Get(int(index))
 		messages = m.Messages()

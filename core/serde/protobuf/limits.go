@@ -21,7 +21,7 @@ const (
 
 func checkSizes(fd *descriptorpb.FileDescriptorProto) error {
 	if len(fd.Dependency) > serde.ReferencesMax {
-		return fmt.Errorf("it has more than %d imports", serde.ReferencesMax)
+		return fmt.Errorf("the schema has more than %d imports", serde.ReferencesMax)
 	}
 	return walk.DescriptorProtos(fd, func(name protoreflect.FullName, element proto.Message) error {
 		members := 0

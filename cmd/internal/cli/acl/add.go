@@ -30,7 +30,8 @@ func addCommand() *cobra.Command {
 	}
 	conn.AddFlags(c)
 	s.addFlags(c, false)
-	c.Flags().BoolVar(&closeOpen, "close", false, "confirm the first ACL on a resource that is open to all users")
+	c.Flags().BoolVar(&closeOpen, "close", false,
+		"confirm adding the first ACL to a resource that is open to all users, which locks the others out")
 	c.RunE = func(c *cobra.Command, users []string) error {
 		list, err := s.newACLs(c, users)
 		if err != nil {

@@ -34,7 +34,8 @@ func ackCommand() *cobra.Command {
 	o.AddFlags(c)
 	c.Flags().StringVar(&o.by, "by", currentUser(), "name to record with the acknowledgement")
 	c.Flags().StringVar(&o.note, "note", "", "comment to record with the acknowledgement")
-	c.Flags().BoolVar(&o.all, "all", false, "acknowledge all firing alerts, and the delayed alerts that have ended")
+	c.Flags().BoolVar(&o.all, "all", false,
+		"acknowledge all firing alerts, and the resolved alerts that were raised late, from a backlog")
 	return c
 }
 

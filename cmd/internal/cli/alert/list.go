@@ -24,7 +24,8 @@ func listCommand() *cobra.Command {
 		Use: "list", Short: "List firing alerts, most severe first", Args: cli.Args(cobra.NoArgs), RunE: o.run,
 	}
 	o.AddFlags(c)
-	c.Flags().BoolVarP(&o.all, "all", "a", false, "include resolved alerts, and the silent devices of offline gateways")
+	c.Flags().BoolVarP(&o.all, "all", "a", false,
+		"include resolved alerts, and alerts about devices that are silent because their gateway is offline")
 	c.Flags().BoolVar(&o.french, "french", false, frenchUsage)
 	return c
 }

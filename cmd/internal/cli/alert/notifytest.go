@@ -16,7 +16,7 @@ import (
 func notifyTestCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "notify-test FILE [TARGET...]", Short: "Send a test message to notification targets",
-		Long: "Send a test message to the targets in FILE, or to those that are named, and print the result for each\n" +
+		Long: "Send a test message to all notification targets in FILE, or to each TARGET, and print the result for each\n" +
 			"recipient. FILE is an alerts file or a bridge's configuration. The cluster is not needed.\n\n" +
 			"Run it on the bridge's host, as the bridge's user, so that it has the same files and network access.",
 		Example: "  sluice alert notify-test alerts.yaml\n  sluice alert notify-test alerts.yaml 'night shift'",

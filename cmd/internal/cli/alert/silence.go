@@ -36,11 +36,12 @@ func silenceCommand() *cobra.Command {
 	}
 	o.AddFlags(c)
 	f := c.Flags()
-	f.StringVar(&o.matcher.Rule, "rule", "", "pattern for the rule name")
-	f.StringVar(&o.matcher.Zone, "zone", "", "pattern for the zone")
-	f.StringVar(&o.matcher.Measure, "measure", "", "pattern for the measure")
-	f.StringVar(&o.matcher.Device, "device", "", "pattern for the device")
-	f.StringVar(&o.matcher.Key, "key", "", "pattern for the record key")
+	f.StringVar(&o.matcher.Rule, "rule", "", "silence alerts whose rule name matches this pattern")
+	f.StringVar(&o.matcher.Zone, "zone", "", "silence alerts whose zone matches this pattern")
+	f.StringVar(&o.matcher.Measure, "measure", "",
+		"silence alerts whose measure, such as temperature, matches this pattern")
+	f.StringVar(&o.matcher.Device, "device", "", "silence alerts whose device matches this pattern")
+	f.StringVar(&o.matcher.Key, "key", "", "silence alerts whose record key matches this pattern")
 	f.DurationVar(&o.duration, "for", time.Hour, "duration of the silence")
 	f.StringVar(&o.matcher.By, "by", currentUser(), "name to record with the silence")
 	f.StringVar(&o.matcher.Note, "note", "", "comment to record with the silence")

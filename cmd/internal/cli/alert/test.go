@@ -29,7 +29,7 @@ func testCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "test FILE", Short: "Test alert rules against stored records or a CSV file",
 		Long: "Print the alerts that the rules in FILE would have raised. No notification is sent.\n" +
-			"Readings and records that a rule skips are reported on standard error.\n\n" +
+			"Readings and records that a rule cannot evaluate are reported on standard error.\n\n" +
 			"A CSV file needs a column of times and one of values. Its encoding, separator, and date and number\n" +
 			"formats are detected; if the file is ambiguous, the error names the flag to set. The columns zone,\n" +
 			"measure, device, key and unit are optional. The default device is the file's name.",

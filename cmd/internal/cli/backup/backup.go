@@ -37,7 +37,7 @@ func Command() *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Backs up records, topic settings, group offsets, cluster settings, ACLs, quotas and users while the\n" +
 			"cluster runs. Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
-			"The exit code is 1 unless the backup is consistent and has everything that is not excluded.\n\n" +
+			"The exit code is 1 unless the backup is consistent and complete, apart from what you excluded.\n\n" +
 			locationHelp,
 		Example: "  sluice backup /mnt/backup/city\n  sluice backup s3://backups/city --keep 30\n  sluice backup " +
 			"check s3://backups/city",
@@ -47,8 +47,8 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.IntVar(&o.keep, "keep", 0, "number of complete backups to keep; older ones are deleted (default all)")
 	f.DurationVar(&o.wait, "wait", backup.DefaultWait, "how long to wait for open transactions")
-	f.StringVar(&o.verify, "verify", "all", "files of this backup to read back: "+
-		"all, or new (not those that it shares with the previous backup)")
+	f.StringVar(&o.verify, "verify", "all",
+		"which files to verify after the backup: all, or new (skips files shared with the previous backup)")
 	f.StringSliceVar(&o.exclude.Topics, "exclude-topics", nil, "topics to omit; a trailing * matches a prefix")
 	f.StringSliceVar(&o.exclude.Groups, "exclude-groups", nil, "groups to omit; a trailing * matches a prefix")
 	f.StringSliceVar(&o.exclude.Parts, "exclude", nil,

@@ -25,7 +25,7 @@ func recoverCommand() *cobra.Command {
 	client.AddFlags(c)
 	c.Flags().BoolVar(&loseData, "lose-data", false, "confirm that the shard's records are lost (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
-		"also discard a complete copy on the node to which the shard was being moved")
+		"if the shard was being moved, also discard the complete copy on the target node")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {

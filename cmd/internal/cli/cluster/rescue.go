@@ -24,8 +24,8 @@ func rescueCommand() *cobra.Command {
 		Use: "rescue --data DIR --lost ID,...", Short: "Recover from one surviving node after a majority of disks is lost",
 		Args: cli.Args(cobra.NoArgs),
 		Long: "Recover the shards that have permanently lost their majority, from the replicas of one stopped node.\n" +
-			"Records that were acknowledged after the last entry of those replicas are lost.\n\n" +
-			"Without --begin the command changes nothing and shows each replica's last entry. Run it on every surviving\n" +
+			"Acknowledged records that had not reached this node's replicas are lost.\n\n" +
+			"Without --begin the command changes nothing and shows each replica's last Raft entry. Run it on every surviving\n" +
 			"node, then use --begin on the node with the newest entries.\n" +
 			"Never restart a lost node with its old data directory.",
 		Example: "  sluice cluster rescue --data /var/lib/sluice --lost 2,3\n" +
@@ -34,7 +34,7 @@ func rescueCommand() *cobra.Command {
 	c.Flags().StringVar(&data, "data", "data", "data directory of the stopped node")
 	c.Flags().Int32SliceVar(&lost, "lost", nil, "ids of the nodes whose disks are permanently lost")
 	c.Flags().BoolVar(&begin, "begin", false,
-		"perform the rescue: each of these shards continues with only this node's replica (loses data)")
+		"perform the rescue: each shard without a majority continues with only this node's replica (loses data)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if len(lost) == 0 {
 			return cli.Usage(c, errors.New("--lost is required: list the nodes whose disks are lost"))

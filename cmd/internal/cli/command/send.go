@@ -27,14 +27,14 @@ func sendCommand() *cobra.Command {
 			"  sluice command send plug-3 ON --topic cmnd/plug-3/POWER --response-topic stat/plug-3/RESULT --wait\n" +
 			"  sluice command send valve-2 --file close.bin --ttl 5m",
 	}
-	o.addFlags(c, "gateway to send through (default: where the device is online, or was last)",
+	o.addFlags(c, "gateway to send through (default: the one where the device is online, or was last online)",
 		"wait for the final state, and exit with 1 unless the command succeeded")
 	f := c.Flags()
 	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
 	ttl := f.String("ttl", "", "time after which an undelivered command expires, such as 90s or 2d (default 1h)")
 	timeout := f.String("response-timeout", "", "time that the device has to respond after the delivery (default 1m)")
 	reply := f.Bool("reply", false,
-		"whether the device sends a response (default: true, but false with --topic and no --response-topic)")
+		"whether the device sends a response (default: true, unless --topic is set without --response-topic)")
 	f.StringVar(&n.Expires, "expires", "", "expiry as an RFC 3339 time, instead of --ttl")
 	f.StringVar(&n.ID, "id", "", "id of the command; repeating a command with the same id sends it only once")
 	f.StringVar(&n.Topic, "topic", "", "MQTT topic on which the device receives the payload (default $sluice/commands/ID)")

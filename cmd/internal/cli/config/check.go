@@ -28,7 +28,8 @@ func checkCommand() *cobra.Command {
 		Long:    "Validate configuration files, and the certificates, rules and mappings that they refer to.",
 		Example: "  sluice config check /etc/sluice/core.yaml\n  sluice config check --no-files city/node-1/core.yaml",
 	}
-	c.Flags().StringVar(&o.kind, "kind", "", "mappings, "+kindNames+" (default: detected from the file)")
+	c.Flags().StringVar(&o.kind, "kind", "",
+		"file type: mappings, "+kindNames+" (default: detected from the file)")
 	c.Flags().BoolVar(&o.noFiles, "no-files", false,
 		"do not open the files that the configuration refers to; use it to check another host's configuration")
 	c.RunE = func(c *cobra.Command, files []string) error {

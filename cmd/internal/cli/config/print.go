@@ -16,7 +16,7 @@ func printCommand() *cobra.Command {
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		Example: "  sluice config print core.yaml\n  sluice config print --kind core",
 	}
-	c.Flags().StringVar(&kind, "kind", "", kindNames+" (default: detected from the file)")
+	c.Flags().StringVar(&kind, "kind", "", "file type: "+kindNames+" (default: detected from the file)")
 	c.RunE = func(c *cobra.Command, files []string) (err error) {
 		var config conf.Validator
 		switch {

@@ -68,9 +68,10 @@ func Command() *cobra.Command {
 		"senml (with full names and times), json (for -o json), schema (Avro, Protobuf or JSON with a registered "+
 		"schema), or auto to detect the format")
 	registry.AddFlag(c)
-	f.StringVar(&o.mappings, "mappings", "", "mappings file for --decode readings (default: only the built-in profiles)")
+	f.StringVar(&o.mappings, "mappings", "",
+		"file of payload decoding rules for --decode readings (default: only the built-in device profiles)")
 	f.BoolVar(&o.committed, "read-committed", false, "omit records of open and aborted transactions")
-	f.StringVar(&o.until, "until", "", "exit before this position")
+	f.StringVar(&o.until, "until", "", "stop before this offset or time, and exit")
 	f.StringSliceVar(&o.strategies, "strategies", defaultStrategies,
 		"partition assignment strategies in order of preference; all members of a group must share one")
 	return c

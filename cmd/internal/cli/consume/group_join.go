@@ -36,7 +36,7 @@ func (r *consumer) checkCoordinator(ctx context.Context) bool {
 		}
 	}
 	if !errors.Is(err, context.Canceled) {
-		r.cannotJoin(fmt.Errorf("it has no coordinator: %w", err), time.Now())
+		r.cannotJoin(fmt.Errorf("the group has no coordinator: %w", err), time.Now())
 	}
 	return false
 }

@@ -55,11 +55,11 @@ func Flags(c *cobra.Command) func() (coreconf.Core, error) {
 	f.BoolVar(&flags.Profiles, "profiles", false, "serve pprof profiles at /debug/pprof/ on --http")
 	f.StringVar(&flags.Rack, "rack", "", "rack of the node; replicas are spread across racks")
 	f.StringSliceVar(&flags.Join, "join", nil,
-		"node addresses of the cluster, used to join it and to find nodes whose addresses have changed")
+		"--node addresses of other nodes, used to join the cluster and to find nodes whose addresses have changed")
 	f.BoolVar(&flags.Replace, "replace", false,
 		"take over the id of a node whose data directory was lost (requires --join)")
 	f.StringVar(&flags.PIDFile, "pid-file", "", "file to write the process id to")
-	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "debug, info, warn or error")
+	f.StringVar(&flags.Log.Level, "log-level", flags.Log.Level, "log level: debug, info, warn or error")
 	return func() (coreconf.Core, error) {
 		config := coreconf.DefaultCore()
 		err := cli.LoadConfig(c, file, &config, func() {

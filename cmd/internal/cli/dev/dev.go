@@ -67,7 +67,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for other core nodes")
 	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address of the console, /metrics, /healthz and /status")
 	f.StringVar(&o.core.SchemaRegistry.Listen, "schema-registry", "127.0.0.1:8081",
-		"listen address of the schema registry; empty to disable. The default does not apply with --kafka")
+		"listen address of the schema registry; empty to disable. With --kafka, it is disabled by default")
 	f.StringVar(&o.edge.MQTT.Listen, "mqtt", o.edge.MQTT.Listen, "listen address for MQTT")
 	f.StringVar(&o.edge.MQTT.WebSocket.Listen, "websocket", o.edge.MQTT.WebSocket.Listen,
 		"listen address for MQTT over WebSocket")
@@ -81,7 +81,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.bridge.Alerts.File, "alerts", "",
 		"file with alert rules and notification targets (default: example rules for the simulated city)")
 	f.StringVar(&o.bridge.Mappings, "mappings", "",
-		"mappings file; changes apply without a restart (default: mappings.yaml in the data directory)")
+		"file of payload decoding rules; changes apply without a restart (default: mappings.yaml in the data directory)")
 	f.StringVar(&o.bridge.Readings.Topic, "readings-topic", readingtopic.StandardTopic,
 		"topic to which all readings are written; empty for none")
 	f.StringVar(&o.bridge.Readings.Format, "readings-format", o.bridge.Readings.Format,

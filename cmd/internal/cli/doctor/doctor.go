@@ -52,7 +52,8 @@ func Command() *cobra.Command {
 	o.kafka.Timeout = checkTimeout
 	c.Flag("timeout").DefValue, c.Flag("timeout").Usage = checkTimeout.String(), "timeout of each check"
 	c.Flag("bootstrap").DefValue = "[]"
-	c.Flag("bootstrap").Usage = "Kafka addresses: host:port,... (SLUICE_BOOTSTRAP; default: the advertised ones)"
+	c.Flag("bootstrap").Usage = "Kafka addresses: host:port,... (SLUICE_BOOTSTRAP; default: " +
+		"the addresses that the nodes advertise)"
 	c.Flags().StringVar(&o.writeTo, "write-to", "", "directory for the disk test (default: the data directory)")
 	c.Flags().Int64Var(&o.lag, "lag", defaultLagLimit, "consumer lag, in records, above which a group is reported")
 	c.RunE = func(c *cobra.Command, _ []string) error {

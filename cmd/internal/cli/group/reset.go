@@ -23,7 +23,7 @@ func resetCommand() *cobra.Command {
 	}
 	conn.AddFlags(c)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil,
-		"TOPIC or TOPIC:PARTITION,... (repeatable; default all partitions with a committed offset)")
+		"partitions to reset, as TOPIC or TOPIC:PARTITION,... (repeatable; default all partitions with a committed offset)")
 	c.Flags().StringVar(&to, "to", "", "new position (required)")
 	c.Flags().BoolVar(&reset.DryRun, "dry-run", false, "show the new offsets without committing them")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {

@@ -48,7 +48,7 @@ func Command() *cobra.Command {
 	f.StringVarP(&o.separator, "key-separator", "K", "", "separator between key and value; escapes such as \\t work")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of all records as name=value (repeatable)")
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all, 1 (as durable as all in Sluice) or 0")
+	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all, 1 or 0; in Sluice, 1 is as durable as all")
 	f.BoolVar(&o.json, "json", false,
 		`read JSON lines such as {"key":"k","value":"v","headers":{"h":"x"},"partition":0,"timestamp":1769860800000}`)
 	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", `record delimiter in the input, such as \0`)

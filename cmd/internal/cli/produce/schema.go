@@ -35,7 +35,8 @@ func (o *produce) addSchemaFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.values.name, "schema", "", "encode JSON values with a registered schema: latest (of the subject "+
 		"TOPIC-value), an id, or SUBJECT[:VERSION]")
-	f.StringVar(&o.keys.name, "key-schema", "", "like --schema, for keys and the subject TOPIC-key")
+	f.StringVar(&o.keys.name, "key-schema", "",
+		"encode JSON keys with a registered schema: latest (of the subject TOPIC-key), an id, or SUBJECT[:VERSION]")
 	f.StringVar(&o.values.message, "message", "", "Protobuf message type of the values (default: the schema's first)")
 	f.StringVar(&o.keys.message, "key-message", "", "Protobuf message type of the keys (default: the schema's first)")
 	registry.AddFlag(c)
@@ -100,7 +101,7 @@ func (e *encoder) encode(text []byte) ([]byte, error) {
 		return text, nil
 	}
 	if text = bytes.TrimPrefix(text, []byte(ByteOrderMark)); !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8 text: a schema needs JSON as input")
+		return nil, errors.New("the input is not UTF-8 text: encoding with a schema requires JSON")
 	}
 	encoded, err := e.schema.Encode(e.message, text)
 	if start := bytes.TrimSpace(text); err != nil && (len(start) == 0 || start[0] != '{' && start[0] != '[') {

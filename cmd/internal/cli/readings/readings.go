@@ -14,7 +14,8 @@ import (
 
 // Command returns `sluice readings`.
 func Command() *cobra.Command {
-	return cli.Parent("readings", "Test how messages are decoded, show the built-in profiles, and rebuild the history",
+	return cli.Parent("readings",
+		"Test how messages are decoded, show the built-in device profiles, and rebuild the history",
 		testCommand(), profilesCommand(), rebuildCommand())
 }
 

@@ -19,7 +19,7 @@ func rebuildCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rebuild", Short: "Rebuild the history with the current mappings", Args: cli.Args(cobra.NoArgs),
 		Long: "Make the running bridge decode its topics again, and wait for the result. Run this on the bridge's host.\n" +
-			"The history is replaced only for the period for which the topics still have all records.\n" +
+			"Only the period that the topics still retain completely is replaced in the history of readings.\n" +
 			"Older history is kept.",
 		Example: "  sluice readings rebuild                                # the history of sluice dev\n" +
 			"  sluice readings rebuild --data /var/lib/sluice-bridge",

@@ -44,8 +44,9 @@ func testCommand() *cobra.Command {
 	var o testOptions
 	c := &cobra.Command{
 		Use: "test [TOPIC]", Short: "Show the readings in a sample message, or in the latest records of a topic",
-		Long: "Show the readings in a sample message, or in the latest records of a core topic (default: mqtt), and " +
-			"the mapping that matched.\nA sample needs no cluster. The exit code is 1 if a message is not recognised.",
+		Long: "Show the readings in a sample message, or in the latest records of a core topic (default: mqtt), " +
+			"and the mapping that matched.\n" +
+			"Testing a sample message needs no cluster. The exit code is 1 if a message is not recognised.",
 		Example: "  sluice readings test -t plant/7/climate -m '{\"temperature\": 21.5, \"door\": \"ON\"}'\n" +
 			"  sluice readings test --mappings mappings.yaml -t 'plant/#' mqtt",
 		Args: cli.Args(cobra.MaximumNArgs(1)), RunE: o.run,
@@ -54,11 +55,11 @@ func testCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "",
-		"MQTT topic of the sample; without a sample, an MQTT topic filter that selects the records")
-	f.StringVarP(&o.message, "message", "m", "", "payload of the sample")
-	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample; - for standard input")
-	f.BoolVar(&o.hex, "hex", false, "the sample is written in hexadecimal")
-	f.StringArrayVarP(&o.headers, "header", "H", nil, "record header of the sample, as name=value")
+		"MQTT topic of the sample message; without a sample, an MQTT topic filter that selects the records")
+	f.StringVarP(&o.message, "message", "m", "", "payload of the sample message")
+	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample message; - for standard input")
+	f.BoolVar(&o.hex, "hex", false, "read the sample's payload as hexadecimal")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "record header of the sample message, as name=value")
 	f.IntVarP(&o.count, "count", "n", 10, "number of records to show")
 	f.StringVar(&o.from, "from", "-10000", "start position in each partition, as for consume --from")
 	registry.AddFlag(c)

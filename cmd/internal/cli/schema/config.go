@@ -20,8 +20,8 @@ func configCommand() *cobra.Command {
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}
 	c.Flags().StringVar(&compatibility, "compatibility", "",
-		"none, backward, forward or full; add _transitive to check all versions and not only the latest")
-	c.Flags().StringVar(&mode, "mode", "", "readwrite, readonly, readonly_override or import")
+		"compatibility level: none, backward, forward or full; add _transitive to check all versions and not only the latest")
+	c.Flags().StringVar(&mode, "mode", "", "mode to set: readwrite, readonly, readonly_override or import")
 	return withRegistry(c, func(s session) error {
 		subject := sr.GlobalSubject
 		if len(s.args) > 0 {

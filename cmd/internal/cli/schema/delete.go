@@ -18,7 +18,7 @@ func deleteCommand() *cobra.Command {
 		Args: cli.Args(cobra.RangeArgs(1, 2)),
 	}
 	c.Flags().BoolVar(&permanent, "permanent", false,
-		"remove what is soft-deleted; records that were written with it may become unreadable")
+		"permanently remove a soft-deleted subject or version; records written with it may become unreadable")
 	return withRegistry(c, func(s session) error {
 		version, err := s.version(1)
 		if err != nil {

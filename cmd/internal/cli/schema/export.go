@@ -35,8 +35,8 @@ type exported struct {
 func exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "export", Short: "Print all subjects, versions and settings as JSON, for `sluice schema import`",
-		Long: "Prints every version that the user may read, including soft-deleted ones, with its id. It also reads\n" +
-			"Confluent Schema Registry, Karapace and Redpanda.",
+		Long: "Prints every schema version that the user may read, including soft-deleted ones, " +
+			"with its id. It can also export from\nConfluent Schema Registry, Karapace and Redpanda.",
 		Example: "  sluice schema export --registry http://old-registry:8081 > schemas.json", Args: cli.Args(cobra.NoArgs),
 	}
 	return withRegistry(c, func(s session) error {

@@ -25,7 +25,8 @@ type fileFlags struct {
 
 func (f *fileFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.kind, "type", "",
-		"avro, protobuf or json (JSON Schema); by default that of the file's extension: .avsc, .proto or .json")
+		"schema type: avro, protobuf or json (JSON Schema); by default taken from the file's extension: .avsc, "+
+			".proto or .json")
 	c.Flags().StringArrayVar(&f.references, "reference", nil,
 		"a registered schema that this one imports, as NAME=SUBJECT:VERSION; repeatable")
 }

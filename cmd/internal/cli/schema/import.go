@@ -17,9 +17,10 @@ import (
 func importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import the output of `sluice schema export`, with the same ids and versions",
-		Long: "Sets the mode IMPORT, registers every version with its id, copies the compatibility settings, and\n" +
-			"resets the mode. It stops at the first error and stays in the mode IMPORT, so that no client takes an id\n" +
-			"that is still to be imported. It can be run again. Modes are not copied.",
+		Long: "Puts the registry in IMPORT mode, registers every schema version with its id, " +
+			"copies the compatibility settings, and\n" +
+			"resets the mode. It stops at the first error and stays in IMPORT mode, so that no client is assigned an id\n" +
+			"that is still to be imported. You can run the command again. The source registry's modes are not copied.",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	return withRegistry(c, func(s session) error {

@@ -54,11 +54,12 @@ func Command() *cobra.Command {
 	f.StringVar(&g.bridgeHost, "bridge", "", "host name or IP address of the bridge, which serves the dashboard")
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory in which the files will be installed on their hosts")
 	f.BoolVar(&g.local, "local", false,
-		"run everything on this machine: use separate ports, and keep files and data in DIR; later runs remember this")
+		"run everything on this machine: use separate ports, and keep files and data in DIR; "+
+			"later runs in DIR keep this mode")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "validity of new certificates")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates; the CAs are kept")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
-		"subdirectories of DIR whose certificates are revoked and reissued, or certificate files that are only revoked")
+		"revoke and reissue the certificates in these subdirectories of DIR; a certificate file is revoked but not reissued")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		g.dir = args[0]
 		if (g.local || g.exists(localMarker)) && f.Changed("etc") {
@@ -124,7 +125,8 @@ func (g *generator) checkSenders() error {
 	for _, name := range g.senders {
 		switch {
 		case g.legacy:
-			return errors.New("--senders: an earlier release created this directory without roles: use sluice user add")
+			return errors.New("--senders: an earlier release created this directory, without roles for command senders: " +
+				"use sluice user add")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
 			return fmt.Errorf("--senders %q: must have up to %d letters, digits, '.', '_' and '-'", name, gatewayNameMax)
 		}

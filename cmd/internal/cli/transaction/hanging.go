@@ -19,7 +19,8 @@ func hangingCommand() *cobra.Command {
 	}
 	conn.AddFlags(c)
 	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "search only these topics")
-	c.Flags().DurationVar(&idle, "silent-for", 15*time.Minute, "minimum age of the transaction's last record")
+	c.Flags().DurationVar(&idle, "silent-for", 15*time.Minute,
+		"list only transactions whose last record is at least this old")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			list, err := client.FindHanging(ctx, topics, idle)

@@ -45,7 +45,7 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 		}
 	}
 	if len(missed) > 0 {
-		return fmt.Errorf("%d of %d bugs were not found: %v", len(missed), len(patches), missed)
+		return fmt.Errorf("the simulator did not detect %d of %d injected bugs: %v", len(missed), len(patches), missed)
 	}
 	fmt.Printf("all %d bugs were found\n", len(patches))
 	return nil

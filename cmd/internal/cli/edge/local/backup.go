@@ -20,7 +20,7 @@ import (
 	"sluice/edge/backup"
 )
 
-const locationHelp = objstore.LocationHelp + "\nEach gateway needs its own location."
+const locationHelp = objstore.LocationHelp + "\nEach gateway needs its own backup location."
 
 func backupCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
@@ -65,10 +65,9 @@ func restoreCommand(usage Usage) *cobra.Command {
 		Use:   "restore LOCATION",
 		Short: "Restore a gateway's backup into an empty data directory",
 		Args:  oneLocation(usage),
-		Long: "Restores a backup into an empty data directory. It then removes the readings that have reached the " +
-			"core\n" +
+		Long: "Restores a backup into an empty data directory. It then removes the readings that have reached the core\n" +
 			"since the backup, which requires Read permission on their topics. The gateway sends the rest when it\n" +
-			"starts. Stop the old gateway first, or readings that both send are duplicated.\n\n" + locationHelp,
+			"starts. Stop the old gateway first, or both gateways send the same readings.\n\n" + locationHelp,
 		Example: "  sluice-edge restore -c edge.yaml s3://backups/pump-7",
 	}
 	load := newSettings(c).load
@@ -77,7 +76,7 @@ func restoreCommand(usage Usage) *cobra.Command {
 	withoutCore := c.Flags().Bool("without-core", false,
 		"do not query the core; readings delivered since the backup are sent again")
 	oldDevices := c.Flags().Bool("old-devices", false,
-		"restore the devices as they were at that backup, which undoes later revocations (default: the latest devices)")
+		"restore the device list of the selected backup, which undoes later revocations (default: the latest list)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
 		if err != nil {

@@ -76,7 +76,7 @@ func (d *deviceFlags) store(c *cobra.Command) (gateway.Config, deviceStore, erro
 		return config, nil, err
 	}
 	if len(config.Uplink.Core) == 0 {
-		return config, nil, d.usage(c, errors.New("--fleet requires --core or uplink.core"))
+		return config, nil, d.usage(c, errors.New("--fleet requires the cluster's address: set --core or uplink.core"))
 	}
 	return config, &fleetStore{ctx: c.Context(), config: config}, nil
 }
@@ -173,8 +173,8 @@ func (a *permissionFlags) change(c *cobra.Command, d *device.Device, defaults de
 			d.Subscribe = slices.DeleteFunc(slices.Clone(a.Subscribe), isEmpty)
 		}
 		if len(d.Publish)+len(d.Subscribe) == 0 {
-			return fmt.Errorf("%q would have no filters, which grants the default permissions: "+
-				"keep one filter, or revoke the device", d.Name)
+			return fmt.Errorf("%q would have no topic filters, which grants the default permissions: keep one filter, "+
+				"or revoke the device", d.Name)
 		}
 	}
 	for name, set := range map[string]func(){

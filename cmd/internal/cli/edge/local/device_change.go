@@ -101,7 +101,7 @@ func deviceShare(usage Usage) *cobra.Command {
 			"once the cluster is reachable.\nThe devices keep their credentials.",
 	}
 	d := newDeviceFlags(c, usage)
-	all := c.Flags().Bool("all", false, "all devices that are not revoked")
+	all := c.Flags().Bool("all", false, "share all local devices that are not revoked")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if (len(names) == 0) != *all {
 			return usage(c, errors.New("expected either NAME or --all"))

@@ -25,7 +25,7 @@ func deviceEnrol(usage Usage) *cobra.Command {
 	}
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"create a token that works at all gateways that share devices, once they have polled devices.topic")
+		"create a token that works at all gateways that share the device list, once they have read it from the core")
 	var permissions permissionFlags
 	permissions.flags(c)
 	uses := c.Flags().Int("uses", 1, "number of devices that may enrol with the token")
@@ -62,7 +62,8 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
 	}
 	d := newDeviceFlags(c, usage)
-	c.Flags().BoolVar(&d.fleet, "fleet", false, "manage the tokens that were created with --fleet")
+	c.Flags().BoolVar(&d.fleet, "fleet", false,
+		"manage the claim tokens that all gateways share (created with enrol --fleet)")
 	end := c.Flags().StringSlice("end", nil, "ids of claim tokens to revoke")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		config, store, err := d.store(c)

@@ -15,8 +15,8 @@ func deviceImport(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import the users of a Mosquitto password file",
-		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. A name that is " +
-			"already\na device or in the users file is skipped unless --replace is set, and a revoked one always.\n" +
+		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. A name that is already\n" +
+			"a device or in the users file is skipped unless --replace is set. Revoked devices are always skipped.\n" +
 			"If any line is invalid, nothing is imported.",
 		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
 	}

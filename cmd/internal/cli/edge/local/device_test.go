@@ -94,7 +94,7 @@ func TestDeviceAddKeepsTheOtherPermission(t *testing.T) {
 		{"", "--publish a", "--publish b", "publishes: b; subscribes: nothing"},
 		{"", "--no-password", "--publish b --no-password", "publishes: b; subscribes: #"},
 		{"devices: {publish: a, subscribe: cmd}", "", "--publish b", "publishes: b; subscribes: cmd"},
-		{"", "--publish a", "--publish=", "would have no filters"},
+		{"", "--publish a", "--publish=", "would have no topic filters"},
 	} {
 		inEmptyDirectory(t, map[string]string{"packaged.yaml": "dataDir: d\n" + c.defaults})
 		if _, err := run(strings.Fields("device add pump " + c.first)...); err != nil {

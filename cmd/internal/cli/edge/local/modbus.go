@@ -47,8 +47,10 @@ func modbusReadCommand(usage Usage) *cobra.Command {
 	unit := &line.Units[0]
 	f.StringVar(&unit.Map, "map", "", "register map: a CSV or YAML file (required)")
 	unit.ID = f.Int("id", 1, "unit id (slave address) of the device")
-	f.StringVar(&unit.Order, "order", "ABCD", "byte order of points that name none: ABCD, CDAB, BADC or DCBA")
-	f.IntVar(&unit.MaxGap, "max-gap", 0, "consecutive unmapped addresses that one request may include")
+	f.StringVar(&unit.Order, "order", "ABCD",
+		"default byte order of the values in the register map: ABCD, CDAB, BADC or DCBA")
+	f.IntVar(&unit.MaxGap, "max-gap", 0,
+		"maximum number of consecutive addresses outside the register map that one request may read")
 	f.IntVar(&unit.MaxRegisters, "max-registers", 125, "maximum number of registers in one request")
 	f.IntVar(&line.Baud, "baud", 0, "baud rate of a serial line (default 19200)")
 	f.StringVar(&line.Parity, "parity", "", "parity of a serial line: even, odd or none (default even)")

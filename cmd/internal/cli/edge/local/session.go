@@ -78,8 +78,8 @@ func sessionDelete(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete CLIENT-ID...",
 		Short: "Delete offline MQTT sessions",
-		Long: "Deletes offline sessions with their subscriptions and queued messages. " +
-			"Records for the core are not affected.",
+		Long: "Deletes offline sessions with their subscriptions and queued messages. Messages buffered for the core are " +
+			"not affected.",
 		Example: "  sluice-edge session delete historian -c edge.yaml",
 	}
 	d := newDeviceFlags(c, usage)
