@@ -106,7 +106,13 @@ func (c *mqttLoad) run(ctx context.Context, s *schedule, qos byte, payload func(
 		if !ok {
 			break
 		}
-		if err := c.publish(ctx, at, n, qos, payload); err != nil {
+		err := c.publish(ctx, at, n, qos, payload)
+		// This client's next message may be due much later, so a buffered one would wait for it. Only QoS 0
+		// without a rate fills the buffer.
+		if err == nil && (qos > 0 || s.interval > 0) {
+			err = c.c.Flush()
+		}
+		if err != nil {
 			c.meter.Failed(err)
 			return err
 		}
@@ -128,32 +134,16 @@ func (c *mqttLoad) publish(ctx context.Context, at time.Time, n int64, qos byte,
 	var id uint16
 	select {
 	case id = <-c.slots:
-	default: // the window is full: let go what is written, then wait
-		if err := c.c.Flush(); err != nil {
-			return err
-		}
-		select {
-		case id = <-c.slots:
-		case <-c.c.Closed():
-			return fmt.Errorf("connection lost: %w", c.c.Err())
-		case <-ctx.Done():
-			return nil
-		}
+	case <-c.c.Closed():
+		return fmt.Errorf("connection lost: %w", c.c.Err())
+	case <-ctx.Done():
+		return nil
 	}
 	c.mu.Lock()
 	c.began[id] = at
 	c.mu.Unlock()
-	if err := c.c.Publish(c.topic, payload(n), qos, id, false); err != nil {
-		return err
-	}
-	if len(c.slots) == 0 || alone(at) {
-		return c.c.Flush()
-	}
-	return nil
+	return c.c.Publish(c.topic, payload(n), qos, id, false)
 }
-
-// alone tells whether an operation's moment has only just come: then nothing more is due at once, and the message must not wait for company.
-func alone(at time.Time) bool { return time.Since(at) < time.Millisecond }
 
 // drain waits for the acknowledgements that are still due.
 func (c *mqttLoad) drain(ctx context.Context) error {
