@@ -227,7 +227,8 @@ dead-band: ## Measure the bytes that a dead band saves on the CSV files in RECOR
 	@go test -count=1 -v -run Savings ./edge/reduce/ -recordings '$(abspath $(or $(RECORDINGS),../shared/data/nab))'
 
 bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/performance.md
-	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" --page docs/performance.md -o text $(BENCH)
+	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" -o text --result .data/bench.json \
+	  --page docs/performance.md --readme README.md --sizing docs/sizing.md $(BENCH)
 
 scale: bin/sluice bin/loadtest ## Measure memory, CPU time and failover with 10 to 10,000 partitions
 	@exec bin/loadtest scale --sluice bin/sluice --data .data/scale -o text $(SCALE)

@@ -39,6 +39,20 @@ func (k Kafka) ensure(ctx context.Context, c *kgo.Client) error {
 	return created(ctx, c, k.Partitions, k.ReplicationFactor, nil, k.Topic)
 }
 
+// Create creates the topic with these settings, and waits until all its partitions have leaders.
+func (k Kafka) Create(ctx context.Context, configs map[string]*string) error {
+	c, err := k.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := created(ctx, c, k.Partitions, k.ReplicationFactor, configs, k.Topic); err != nil {
+		return err
+	}
+	_, _, err = bounds(ctx, c, k.Topic)
+	return err
+}
+
 // Produce is a load of records.
 type Produce struct {
 	Kafka

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,15 +18,19 @@ import (
 	"sluice/loadtest/bench"
 )
 
+// benchDuration keeps a whole benchmark near 20 minutes.
+const benchDuration = 5 * time.Second
+
 func benchCommand(o *common) *cobra.Command {
 	var b bench.Config
-	var result, page string
+	var result, page, readme, sizing string
 	c := &cobra.Command{
 		Use: "bench", Short: "Benchmark Sluice against Apache Kafka and Mosquitto, or against another build",
-		Long: "Starts three nodes each of Sluice and Apache Kafka, a gateway and Mosquitto. Runs each workload on\n" +
-			"both systems alternately, and reports the medians and their ratio. With --against, another build of\n" +
-			"Sluice replaces Kafka and Mosquitto. The other systems and the workloads come from the conformance kit.\n" +
-			"Loads:" + strings.Join(bench.Names(), ", "),
+		Long: "Starts Sluice and the other systems: Apache Kafka, Mosquitto, and Telegraf between the two. Runs each\n" +
+			"workload on the systems alternately, and reports the medians and their ratio. With --against, another\n" +
+			"build of Sluice replaces the other systems. A run lasts 5s by default, and twice --duration in\n" +
+			"path-rate, path-history, path-20 and direct-20. If a workload fails, the others still run.\n" +
+			"Workloads: " + strings.Join(bench.Names(), ", "),
 		Example: "  loadtest bench --only produce-1k,acks-1000 -d 5s -o text\n" +
 			"  loadtest bench --against /tmp/before/sluice --only e2e-500 -o text",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -34,8 +39,18 @@ func benchCommand(o *common) *cobra.Command {
 			}
 			ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP) // Kafka would outlive a closed terminal
 			defer stop()
-			b.Duration, b.Progress = o.until(0), o.progress()
+			b.Duration, b.Progress = cmp.Or(o.duration, benchDuration), o.progress()
 			b.Readings = func(n int) [][]byte { return firmwaresim.Default().Readings(time.Now(), n) }
+			save := func(w io.Writer, r *bench.Report) (err error) {
+				if result != "" {
+					err = keep(r, result)
+				}
+				if page != "" {
+					err = errors.Join(err, figures(w, r, page, readme, sizing))
+				}
+				return err
+			}
+			b.Finished = func(r *bench.Report) { _ = save(io.Discard, r) } // the last call below reports errors
 			r, err := b.Run(ctx)
 			if errors.Is(err, bench.ErrUnfit) {
 				return fmt.Errorf("%w: %w", errUsage, err)
@@ -43,12 +58,7 @@ func benchCommand(o *common) *cobra.Command {
 			if r == nil {
 				return err
 			}
-			if result != "" {
-				err = errors.Join(err, keep(r, result))
-			}
-			if page != "" {
-				err = errors.Join(err, figures(c.ErrOrStderr(), r, page))
-			}
+			err = errors.Join(err, save(c.ErrOrStderr(), r))
 			if o.out == "text" {
 				return errors.Join(err, r.Text(c.OutOrStdout()))
 			}
@@ -58,23 +68,35 @@ func benchCommand(o *common) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&b.Sluice, "sluice", besideUs("sluice"), "Path of the sluice binary")
 	f.StringVar(&b.Against, "against", "", "Path of another sluice binary to compare with")
+	f.BoolVar(&b.Alone, "alone", false, "Measure only Sluice, without the other systems")
+	f.StringVar(&b.EdgeConfig, "edge-config", "",
+		"YAML to add to the gateway's configuration, such as 'uplink: {compression: zstd}'")
 	f.StringVar(&b.Kit, "kit", "../shared/kit", "Path of the conformance kit")
 	f.StringVar(&b.Data, "data", ".data/bench", "Data directory for all systems, on the disk to be measured")
 	f.StringSliceVar(&b.Only, "only", nil, "Run only these workloads")
 	f.IntVar(&b.Turns, "turns", 3, "Number of runs of each workload on each system")
-	f.DurationVar(&b.Rest, "rest", time.Second,
+	f.DurationVar(&b.Rest, "rest", 500*time.Millisecond,
 		"Pause before each run, after syncing earlier writes to disk; 0 skips both")
 	f.StringVar(&page, "page", "", "Also write the results into this Markdown file, between its two markers")
+	f.StringVar(&readme, "readme", "", "With --page, also write the main results into this Markdown file")
+	f.StringVar(&sizing, "sizing", "", "With --page, also write the sizing tables into this Markdown file")
 	f.StringVar(&result, "result", "", "Also write all runs as JSON to this file")
+	c.MarkFlagsMutuallyExclusive("alone", "against")
 	return c
 }
 
 // figures writes the rows that were measured to their end into a page. A run that is not for pages says so.
-func figures(w io.Writer, r *bench.Report, page string) error {
+func figures(w io.Writer, r *bench.Report, page, readme, sizing string) error {
 	err := r.WritePage(page)
 	if errors.Is(err, bench.ErrNotForPage) {
 		fmt.Fprintln(w, err)
 		return nil
+	}
+	if err == nil && readme != "" {
+		err = bench.WriteHeadlines(page, readme)
+	}
+	if err == nil && sizing != "" {
+		err = bench.WriteSizing(page, sizing)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,14 +13,15 @@ import (
 	"syscall"
 	"time"
 
+	"sluice/loadtest"
 	"sluice/loadtest/internal/wait"
 )
 
 // ErrUnfit is returned when a run cannot begin as it was asked for: no kit, an unknown row, a directory in use.
 var ErrUnfit = errors.New("cannot run")
 
-// warmUp bounds how long both clusters are written to before anything counts, where one is Kafka: Java compiles its code while it runs.
-const warmUp = 10 * time.Second
+// runSlack is how much longer than its duration a run may take before it fails, so that one run cannot stall the rest.
+const runSlack = 90 * time.Second
 
 // Config says what is measured.
 type Config struct {
@@ -33,6 +35,10 @@ type Config struct {
 	Rest     time.Duration        // before each load, for what the one before has left to do; 0: the disk is not waited for either
 	Readings func(n int) [][]byte // makes readings as devices send them
 	Progress io.Writer            // nil: silent
+
+	Alone      bool          // measure only Sluice
+	EdgeConfig string        // YAML that is added to the configuration of Sluice's gateways
+	Finished   func(*Report) // called after each row, if not nil
 }
 
 // run is one measurement of several rows.
@@ -43,7 +49,8 @@ type run struct {
 	report   *Report
 }
 
-// Run measures the rows one after the other. What was measured before an error is in the report.
+// Run measures the rows one after the other. If a row fails, its systems are restarted and the other rows still run.
+// The report has all that was measured, also when there is an error.
 func (c Config) Run(ctx context.Context) (*Report, error) {
 	chosen, err := choose(c.Only)
 	if err != nil {
@@ -65,17 +72,19 @@ func (c Config) Run(ctx context.Context) (*Report, error) {
 	}
 	defer release()
 	r.report = &Report{Begun: time.Now().UTC().Truncate(time.Second), Turns: c.Turns, Seconds: c.Duration.Seconds(), Against: c.Against != "", Machine: machine(r.Data)}
+	r.report.Custom = c.Alone || c.EdgeConfig != ""
 	r.say("%d workloads, %d runs of %v on each system, %s", len(chosen), c.Turns, c.Duration, r.report.Machine)
-	for _, p := range []protocol{kafka, mqtt} {
-		rows := slices.DeleteFunc(slices.Clone(chosen), func(x row) bool { return x.protocol != p })
-		if len(rows) == 0 {
-			continue
-		}
-		if err := r.contest(ctx, r.systems(p), rows); err != nil {
-			return r.report, err
+	var errs []error
+	for _, s := range sections {
+		left := slices.DeleteFunc(slices.Clone(chosen), func(x row) bool { return x.protocol != s.protocol })
+		for len(left) > 0 && ctx.Err() == nil {
+			if left, err = r.contest(ctx, s, left); err != nil {
+				r.say("FAILED: %v", err)
+				errs = append(errs, err)
+			}
 		}
 	}
-	return r.report, nil
+	return r.report, errors.Join(append(errs, ctx.Err())...)
 }
 
 func (r *run) say(format string, args ...any) {
@@ -84,43 +93,71 @@ func (r *run) say(format string, args ...any) {
 	}
 }
 
-// contest starts both systems, puts the loads on them in turns, and ends them.
-func (r *run) contest(ctx context.Context, both [2]system, rows []row) error {
-	var names [2]System
-	for i, s := range both {
+// contest starts the systems of a table, measures rows until one fails, and stops the systems. It returns the rows
+// that are still to be measured: none if the systems did not start.
+func (r *run) contest(ctx context.Context, table section, rows []row) (left []row, err error) {
+	all := r.systems(table.protocol)
+	names := make([]System, len(all))
+	for i, s := range all {
 		defer s.stop()
-		r.say("starting %s", s.name())
-		if err := s.start(ctx); err != nil {
-			return fmt.Errorf("start %s: %w", s.name(), err)
+		if slices.ContainsFunc(rows, row.usesCluster) {
+			r.say("starting %s", s.name())
+			if err := s.start(ctx); err != nil {
+				return nil, fmt.Errorf("start %s: %w", s.name(), err)
+			}
 		}
 		version, err := s.version(ctx)
 		if err != nil {
-			return fmt.Errorf("read the version of %s: %w", s.name(), err)
+			return nil, fmt.Errorf("read the version of %s: %w", s.name(), err)
 		}
 		names[i] = System{s.name(), version}
 	}
-	if rows[0].protocol == kafka && r.Against == "" {
-		for _, s := range both {
-			if _, err := r.warm(ctx, s); err != nil {
-				return fmt.Errorf("warm up %s: %w", s.name(), err)
-			}
+	if err := r.warm(ctx, table, all); err != nil {
+		return nil, err
+	}
+	for i, x := range rows {
+		result := &Row{Name: x.name, Load: x.title, Protocol: x.protocol}
+		copy(result.Systems[:], names)
+		r.report.Rows = append(r.report.Rows, result)
+		if err := r.turns(ctx, x, x.columns(all), result); err != nil {
+			return rows[i+1:], fmt.Errorf("%s: %w", x.name, err)
+		}
+		result.finished = true
+		if r.Finished != nil {
+			r.Finished(r.report)
 		}
 	}
-	for _, x := range rows {
-		result := &Row{Name: x.name, Load: x.title, Protocol: x.protocol, Systems: names}
-		r.report.Rows = append(r.report.Rows, result)
-		if err := r.turns(ctx, x, both, result); err != nil {
-			return fmt.Errorf("%s: %w", x.name, err)
+	return nil, nil
+}
+
+// warm runs workloads that do not count before a comparison with Kafka, because Java compiles its code while it runs.
+func (r *run) warm(ctx context.Context, table section, all []system) error {
+	if r.Against != "" || r.Alone || len(table.warmUp) == 0 {
+		return nil
+	}
+	loads, err := choose(table.warmUp)
+	if err != nil {
+		return err
+	}
+	for i, duration := range []time.Duration{r.Duration / 2, 2 * r.Duration} { // Sluice, Kafka
+		for _, x := range loads {
+			if _, err := r.once(ctx, x, all[i], "warm-up-"+x.name, duration/time.Duration(len(loads))); err != nil {
+				return fmt.Errorf("warm up %s: %w", all[i].name(), err)
+			}
 		}
 	}
 	return nil
 }
 
 // turns measures one row.
-func (r *run) turns(ctx context.Context, x row, both [2]system, result *Row) error {
+func (r *run) turns(ctx context.Context, x row, columns []system, result *Row) error {
+	duration := r.Duration
+	if x.long {
+		duration *= 2
+	}
 	if x.prepare != nil {
-		for _, s := range both {
-			l := r.load(s, x.name)
+		for _, s := range columns {
+			l := r.load(s.cluster(), x.name, duration)
 			defer l.forget(ctx)
 			if err := x.prepare(ctx, l); err != nil {
 				return fmt.Errorf("prepare %s: %w", s.name(), err)
@@ -128,12 +165,16 @@ func (r *run) turns(ctx context.Context, x row, both [2]system, result *Row) err
 		}
 	}
 	for turn := range r.Turns {
-		for i, s := range both {
-			values, err := r.once(ctx, x, s, turn)
+		for i, s := range columns {
+			topic := x.name
+			if x.prepare == nil {
+				topic = fmt.Sprintf("%s-%d-%d", x.name, turn+1, i+1)
+			}
+			values, err := r.once(ctx, x, s, topic, duration)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.name(), err)
 			}
-			result.Runs[i] = append(result.Runs[i], values)
+			*result.runs(i) = append(*result.runs(i), values)
 			result.summarize(x.figures)
 			r.say("%s, %d of %d, %s: %s", x.name, turn+1, r.Turns, s.name(), x.shown(values))
 		}
@@ -141,36 +182,39 @@ func (r *run) turns(ctx context.Context, x row, both [2]system, result *Row) err
 	return nil
 }
 
-// once puts one load on one system.
-func (r *run) once(ctx context.Context, x row, s system, turn int) (Values, error) {
-	if x.protocol == mqtt { // a gateway keeps what it took, and each run begins with an empty one
-		s.stop()
-		if err := s.start(ctx); err != nil {
+// once puts one load on one system. The topic and all processes but the cluster's are new, unless the row prepares
+// its topic.
+func (r *run) once(ctx context.Context, x row, s system, topic string, duration time.Duration) (Values, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, duration+runSlack, errors.New("the run timed out"))
+	defer cancel()
+	var to target
+	if x.usesCluster() {
+		to = s.cluster()
+	}
+	l := r.load(to, topic, duration)
+	if len(to.brokers) > 0 && x.prepare == nil {
+		defer l.forget(ctx)
+		k := loadtest.Kafka{Brokers: to.brokers, Topic: topic, Partitions: partitionCount, ReplicationFactor: nodeCount}
+		if err := k.Create(ctx, to.topicConfig); err != nil {
 			return nil, err
 		}
+	}
+	defer l.to.close()
+	if err := os.MkdirAll(l.to.others.Data, 0o755); err != nil {
+		return nil, fmt.Errorf("create data directory: %w", err)
+	}
+	if err := s.open(ctx, l.to, x.needs, topic); err != nil {
+		return nil, err
 	}
 	if err := r.calm(ctx); err != nil {
 		return nil, err
 	}
-	if x.prepare != nil {
-		return x.measure(ctx, r.load(s, x.name))
-	}
-	l := r.load(s, fmt.Sprintf("%s-%d", x.name, turn+1))
-	if x.protocol == kafka {
-		defer l.forget(ctx)
-	}
 	return x.measure(ctx, l)
 }
 
-func (r *run) load(s system, topic string) *load {
-	return &load{kit: r.kit, to: s, duration: r.Duration, topic: topic, payloads: r.payloads}
-}
-
-func (r *run) warm(ctx context.Context, s system) (Values, error) {
-	l := r.load(s, "warm-up")
-	l.duration = min(warmUp, r.Duration)
-	defer l.forget(ctx)
-	return produce("-size", "1024")(ctx, l)
+func (r *run) load(to target, topic string, duration time.Duration) *load {
+	to.others.Data = filepath.Join(r.Data, runDir)
+	return &load{kit: r.kit, to: &to, duration: duration, topic: topic, payloads: r.payloads}
 }
 
 // calm waits until the disk has what earlier runs wrote: Kafka and Mosquitto leave that to the kernel, which would do it while the other system is measured.

@@ -18,17 +18,19 @@ func TestTurnsMediansRatio(t *testing.T) {
 	}
 	x := r.Rows[0]
 	// Runs 1 and 2 are the warm-up.
-	if ours, theirs := numbers(x.values(0, "mb_s")), numbers(x.values(1, "mb_s")); ours != "3.00 5.00 7.00" || theirs != "4.00 6.00 8.00" {
+	ours, theirs := numbers(x.values(0, "mb_s")), numbers(x.values(1, "mb_s"))
+	if ours != "3.00 6.00 9.00" || theirs != "4.00 7.00 10.0" {
 		t.Errorf("runs %s and %s", ours, theirs)
 	}
-	if f := x.Figures[0]; f.Unit != "MB/s" || f.Medians != [2]float64{5, 6} || ratio(f.Ratio) != "0.83" {
+	if f := x.Figures[0]; f.Unit != "MB/s" || f.Medians != [2]float64{6, 7} || f.FsyncRatio != 0.75 {
 		t.Errorf("%+v", f)
 	}
 	if x.Systems != [2]System{{"Sluice", "1.2.3"}, {"Apache Kafka", "4.3.1"}} {
 		t.Errorf("%+v", x.Systems)
 	}
 	var text bytes.Buffer
-	if err := r.Text(&text); err != nil || !strings.Contains(text.String(), "3.00 5.00 7.00 | 4.00 6.00 8.00") {
+	const want = "produce-1k MB/s 6.00 7.00 0.86 8.00 0.75 3.00 6.00 9.00 | 4.00 7.00 10.0 | 5.00 8.00 11.0"
+	if err := r.Text(&text); err != nil || !strings.Contains(strings.Join(strings.Fields(text.String()), " "), want) {
 		t.Errorf("%v\n%s", err, &text)
 	}
 }
@@ -57,6 +59,22 @@ func TestLoadWithErrors(t *testing.T) {
 	r, err := fakes(t, map[string]string{"load/kafka-load": `echo '{"errors":7,"mb_s":900}'`}).Run(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "7 errors") || len(r.Rows) > 0 {
 		t.Errorf("%v, %+v", err, r)
+	}
+}
+
+func TestRowsAfterAFailedRowStillRun(t *testing.T) {
+	c := fakes(t, map[string]string{
+		"load/kafka-load": `case "$*" in *produce-100b*) echo broken >&2; exit 1; esac; echo '{"mb_s":1}'`,
+	})
+	c.Alone, c.Turns, c.Only = true, 1, []string{"produce-1k", "produce-100b", "produce-zstd"}
+	var finished []string
+	c.Finished = func(r *Report) { finished = append(finished, r.Rows[len(r.Rows)-1].Name) }
+	_, err := c.Run(t.Context())
+	if want := "produce-100b: Sluice: load/kafka-load: exit status 1: broken"; err == nil || err.Error() != want {
+		t.Errorf("error %v, want %s", err, want)
+	}
+	if got := strings.Join(finished, " "); got != "produce-1k produce-zstd" {
+		t.Errorf("finished: %s", got)
 	}
 }
 

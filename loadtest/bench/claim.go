@@ -11,6 +11,7 @@ import (
 const (
 	oursDir    = "sluice"
 	againstDir = "against"
+	runDir     = "run" // of the processes that serve one run only
 )
 
 // claim takes a directory for this run, and ends and removes what a killed run has left in it.
@@ -26,10 +27,9 @@ func claim(dir string) (release func(), err error) {
 		lock.Close()
 		return nil, fmt.Errorf("%w: another run uses %s", ErrUnfit, dir)
 	}
-	for _, p := range []peer{kafkaIn(dir, ""), mosquittoIn(dir, "")} {
-		p.stop()
-	}
-	for _, name := range []string{oursDir, againstDir} { // their nodes have ended with the run
+	left := kafkaIn(dir, "")
+	left.stop()
+	for _, name := range []string{oursDir, againstDir, runDir} { // their nodes have ended with the run
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			lock.Close()
 			return nil, fmt.Errorf("remove old data: %w", err)

@@ -1,6 +1,6 @@
-// Package bench measures Sluice beside another system: Apache Kafka and Mosquitto, as the kit of clients starts them, or another build of Sluice.
-// Both run on this machine, and each load goes to one and then to the other, several times, so that a change of the machine meets both. What
-// counts are the medians and their ratio.
+// Package bench measures Sluice beside other systems: Apache Kafka, Mosquitto, the two with Telegraf between them, or
+// another build of Sluice. All run on this machine, and each workload goes to one system after the other, several
+// times, so that a change in the machine's speed affects them all. The results are the medians and their ratio.
 //
-// It judges nothing, and it is a stranger to Sluice: it knows the program's command line, Kafka's protocol and MQTT.
+// It sets no targets, and uses only Sluice's public interfaces: the command line, metrics, Kafka's protocol and MQTT.
 package bench

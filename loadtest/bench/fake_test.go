@@ -54,7 +54,7 @@ func actSluice(args []string) {
 func serveKafka(port string) {
 	n, err := strconv.Atoi(port)
 	must(err)
-	_, err = kfake.NewCluster(kfake.Ports(n))
+	_, err = kfake.NewCluster(kfake.Ports(n, 0, 0))
 	must(err)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/loadtest"
+	"sluice/loadtest/internal/wait"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // A load is one that a row puts on one system.
 type load struct {
 	kit      kit
-	to       system
+	to       *target
 	duration time.Duration
 	topic    string
 	payloads func() payloads
@@ -35,13 +36,12 @@ type Values map[string]float64
 // kafka runs the kit's load for Kafka.
 func (l *load) kafka(ctx context.Context, args ...string) (Values, error) {
 	var pids []string
-	for _, pid := range l.to.pids() {
+	for _, pid := range l.to.nodes {
 		pids = append(pids, strconv.Itoa(pid))
 	}
-	return l.kit.load(ctx, "load/kafka-load", append([]string{"-b", l.to.address(), "-topic", l.topic, "-pids", strings.Join(pids, ",")}, args...)...)
+	common := []string{"-b", strings.Join(l.to.brokers, ","), "-topic", l.topic, "-pids", strings.Join(pids, ",")}
+	return l.kit.load(ctx, "load/kafka-load", append(common, args...)...)
 }
-
-func (l *load) brokers() []string { return strings.Split(l.to.address(), ",") }
 
 func (l *load) seconds() string { return strconv.FormatFloat(l.duration.Seconds(), 'f', -1, 64) }
 
@@ -68,21 +68,56 @@ func deliver(rate string) func(context.Context, *load) (Values, error) {
 	}
 }
 
-// publish runs the kit's load for MQTT.
+// publish runs the kit's load for MQTT. The CPU time is that of the gateway or Mosquitto, without the cluster.
 func publish(connections, window int) func(context.Context, *load) (Values, error) {
 	return func(ctx context.Context, l *load) (Values, error) {
-		before, err := busy(l.to.pids())
+		first, err := l.startForwarding(ctx)
 		if err != nil {
 			return nil, err
 		}
-		v, err := l.kit.load(ctx, "load/mqtt-load", "-addr", l.to.address(), "-conns", strconv.Itoa(connections), "-window", strconv.Itoa(window), "-seconds", l.seconds())
+		before, err := loadtest.BusyTime(l.to.broker.PID())
 		if err != nil {
 			return nil, err
 		}
-		after, err := busy(l.to.pids())
+		v, err := l.kit.load(ctx, "load/mqtt-load", "-addr", l.to.mqtt, "-conns", strconv.Itoa(connections),
+			"-window", strconv.Itoa(window), "-seconds", l.seconds())
+		if err != nil {
+			return nil, err
+		}
+		after, err := loadtest.BusyTime(l.to.broker.PID())
+		if err != nil {
+			return nil, err
+		}
 		v[cpuPerAck.key] = float64((after - before).Microseconds()) / max(v["acks"], 1)
-		return v, err
+		if first > 0 {
+			// A gateway could raise its rate of acknowledgements by forwarding less.
+			delivered, err := l.to.gateway.Metric(ctx, deliveredCounter)
+			v[forwarded.key] = 100 * (delivered - first) / max(v["acks"], 1)
+			return v, err
+		}
+		return v, nil
 	}
+}
+
+const deliveredCounter = "sluice_uplink_delivered_records_total"
+
+// startForwarding has a gateway deliver a few messages, so that its uplink is connected when the measurement begins.
+// It returns their number, which is 0 if there is no gateway or no core.
+func (l *load) startForwarding(ctx context.Context) (float64, error) {
+	if l.to.gateway == nil || len(l.to.brokers) == 0 {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstWithin)
+	defer cancel()
+	if _, err := connectAll(ctx, l, newFlow()); err != nil {
+		return 0, err
+	}
+	for wait.Sleep(ctx, pollInterval) {
+		if n, err := l.to.gateway.Metric(ctx, deliveredCounter); err != nil || n >= connections*firstMessages {
+			return n, err
+		}
+	}
+	return 0, fmt.Errorf("the first messages were not forwarded: %w: %s", ctx.Err(), l.to.logs())
 }
 
 // busy is the processor time that processes have used.
@@ -99,12 +134,12 @@ func busy(pids []int) (sum time.Duration, err error) {
 
 // forget deletes the load's topic, so that the disk does not fill. A topic that stays does no harm beyond that.
 func (l *load) forget(ctx context.Context) {
-	if ctx.Err() != nil {
-		return // the whole cluster goes
+	if ctx.Err() != nil || len(l.to.brokers) == 0 {
+		return // the whole cluster goes, or there is none
 	}
 	ctx, cancel := context.WithTimeout(ctx, forgetWithin)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(l.brokers()...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(l.to.brokers...))
 	if err != nil {
 		panic(fmt.Sprintf("BUG: options of a client: %v", err))
 	}

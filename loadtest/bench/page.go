@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,47 +18,75 @@ const (
 // A page has medians of at least so many runs of at least this length.
 const (
 	pageTurns    = 3
-	pageDuration = 10 * time.Second
+	pageDuration = 5 * time.Second
 )
 
 // ErrNotForPage is returned when a run says too little for a page.
 var ErrNotForPage = fmt.Errorf(
-	"page not updated: it requires medians of at least %d runs of %v against Kafka and Mosquitto", pageTurns, pageDuration)
+	"page not updated: it requires medians of at least %d runs of %v against Kafka and Mosquitto, "+
+		"with default settings", pageTurns, pageDuration)
 
 // A section is the table of one protocol.
 type section struct {
 	protocol protocol
 	peer     string
-	about    string // what is true of all rows
+	columns  []string // those between Sluice's and the date
+	about    string   // what is true of all rows
+	warmUp   []string // the workloads that warm up Kafka
 }
 
 var sections = []section{
-	{kafka, "Apache Kafka",
-		"Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
+	{protocol: wholePath, peer: stackName, columns: []string{stackName, "ratio"},
+		warmUp: []string{"path-rate", "direct-2000"},
+		about: "10,000 devices on 50 connections publish 72-byte JSON readings with QoS 1. " +
+			"Three nodes, 12 partitions.\n" +
+			"Sluice syncs each message on the gateway and on a majority of nodes; " +
+			"the other system never waits for a sync."},
+	{protocol: kafka, peer: "Apache Kafka", columns: []string{"Apache Kafka", "ratio", fsyncName, "ratio"},
+		warmUp: []string{"produce-1k"},
+		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 			"Sluice acknowledges a record after syncing it on a majority of replicas; " +
-			"Kafka does not sync before it acknowledges."},
-	{mqtt, "Mosquitto",
-		"256-byte messages with QoS 1, no subscribers, and no core behind the gateway.\n" +
-			"The gateway acknowledges a message after syncing it to disk; Mosquitto keeps messages in memory."},
+			"by default, Kafka does not sync first.\n" +
+			"Kafka with fsync has `flush.messages=1`, the topic's form of `log.flush.interval.messages=1`."},
+	{protocol: mqtt, peer: "Mosquitto", columns: []string{"Mosquitto", "ratio"},
+		about: "256-byte messages with QoS 1 and no subscribers. " +
+			"The gateway has a core, of three nodes, only in the forwarding rows.\n" +
+			"The gateway acknowledges a message after syncing it to disk; " +
+			"Mosquitto keeps messages in memory and forwards none."},
 }
 
 // WritePage puts the figures into the tables of a page and leaves the rest of it alone. A row that was not measured now keeps its figures, unless
 // the machine or the peer is another one.
 func (r *Report) WritePage(path string) error {
-	if r.Turns < pageTurns || r.Seconds < pageDuration.Seconds() || r.Against {
+	if r.Turns < pageTurns || r.Seconds < pageDuration.Seconds() || r.Against || r.Custom {
 		return ErrNotForPage
 	}
+	return rewrite(path, r.tables)
+}
+
+// generated splits a page at its markers.
+func generated(path string) (before, between, after string, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("read the page: %w", err)
+		return "", "", "", fmt.Errorf("read the page: %w", err)
 	}
 	before, rest, begins := strings.Cut(string(text), pageBegin)
-	old, after, ends := strings.Cut(rest, pageEnd)
+	between, after, ends := strings.Cut(rest, pageEnd)
 	if !begins || !ends {
-		return fmt.Errorf("%s has no line %q with a line %q after it", path, strings.TrimSpace(pageBegin), strings.TrimSpace(pageEnd))
+		err = fmt.Errorf("%s has no line %q with a line %q after it",
+			path, strings.TrimSpace(pageBegin), strings.TrimSpace(pageEnd))
+	}
+	return before, between, after, err
+}
+
+// rewrite replaces the text between the markers of a page.
+func rewrite(path string, change func(old string) string) error {
+	before, old, after, err := generated(path)
+	if err != nil {
+		return err
 	}
 	fresh := path + ".new"
-	if err := os.WriteFile(fresh, []byte(before+pageBegin+r.tables(old)+pageEnd+after), 0o644); err != nil {
+	if err := os.WriteFile(fresh, []byte(before+pageBegin+change(old)+pageEnd+after), 0o644); err != nil {
 		return errors.Join(fmt.Errorf("write the page: %w", err), os.Remove(fresh))
 	}
 	return os.Rename(fresh, path)
@@ -74,7 +103,7 @@ func (r *Report) tables(old string) string {
 	return strings.Join(list, "\n")
 }
 
-func (s section) title() string { return "### Compared with " + s.peer }
+func (s section) title() string { return "### Compared with " + s.peer + " " }
 
 // find returns the section in a page's tables.
 func (s section) find(tables string) string {
@@ -88,12 +117,11 @@ func (s section) find(tables string) string {
 
 // table is one section. Rows of the old one stay where the text above them would be the same.
 func (r *Report) table(s section, old string) string {
-	lines := make(map[string]string)
+	measured := make(map[string]*Row)
 	var head string
 	for _, x := range r.Rows {
-		if x.Protocol == s.protocol && len(x.Runs[1]) == r.Turns {
-			head = r.head(s, x.Systems[1].Version)
-			lines[x.Name] = x.line(r.Begun)
+		if x.Protocol == s.protocol && x.finished {
+			head, measured[x.Name] = r.head(s, x.Systems[1].Version), x
 		}
 	}
 	if head == "" {
@@ -101,10 +129,13 @@ func (r *Report) table(s section, old string) string {
 	}
 	earlier, same := strings.CutPrefix(old, head)
 	for _, x := range rows {
-		if line, measured := lines[x.name]; measured {
-			head += line
-		} else if same && x.protocol == s.protocol {
-			head += lineOf(earlier, x.label())
+		for i, label := range x.labels() {
+			if result := measured[x.name]; result != nil {
+				figures := result.Figures[i*lineFigures : min((i+1)*lineFigures, len(result.Figures))]
+				head += result.line(s, label, figures, r.Begun)
+			} else if same && x.protocol == s.protocol {
+				head += lineOf(earlier, label)
+			}
 		}
 	}
 	return head
@@ -112,19 +143,25 @@ func (r *Report) table(s section, old string) string {
 
 func (r *Report) head(s section, version string) string {
 	return fmt.Sprintf(
-		"%s %s\n%s\nMedians of %d alternating runs on %s.\nThe load generator shares the CPUs. "+
-			"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | %s | ratio | measured |\n"+
-			"|---|---|---|---|---|\n",
-		s.title(), version, s.about, r.Turns, r.Machine, s.peer)
+		"%s%s\n%s\nMedians of %d alternating runs on %s.\nThe load generator shares the CPUs. "+
+			"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | %s | measured |\n|%s\n",
+		s.title(), version, s.about, r.Turns, r.Machine, strings.Join(s.columns, " | "),
+		strings.Repeat("---|", len(s.columns)+3))
 }
 
-// label is the first cell of a row, by which it is found again.
-func (x row) label() string {
-	var units []string
-	for _, f := range x.figures {
-		units = append(units, f.unit)
+// lineFigures is how many figures of a row share a line of a table.
+const lineFigures = 2
+
+// labels are the first cells of a row's lines, by which they are found again.
+func (x row) labels() (list []string) {
+	for figures := range slices.Chunk(x.figures, lineFigures) {
+		var units []string
+		for _, f := range figures {
+			units = append(units, f.unit)
+		}
+		list = append(list, x.title+": "+strings.Join(units, "; "))
 	}
-	return x.title + ": " + strings.Join(units, "; ")
+	return list
 }
 
 func lineOf(table, label string) string {
@@ -136,14 +173,27 @@ func lineOf(table, label string) string {
 	return ""
 }
 
-// line is a row of a page's table, with the day and the version of Sluice.
-func (x *Row) line(begun time.Time) string {
-	var units, ours, theirs, ratios []string
-	for _, f := range x.Figures {
-		units, ratios = append(units, f.Unit), append(ratios, ratio(f.Ratio))
-		ours, theirs = append(ours, number(f.Medians[0])), append(theirs, number(f.Medians[1]))
+// line is a line of a page's table, with the day and the version of Sluice.
+func (x *Row) line(s section, label string, figures []Figure, begun time.Time) string {
+	cells := []string{label}
+	for column := range 1 + len(s.columns)/2 {
+		var values, ratios []string
+		for _, f := range figures {
+			value, quotient := x.cells(column, f)
+			values, ratios = append(values, value), append(ratios, quotient)
+		}
+		if cells = append(cells, joinFigures(values)); column > 0 {
+			cells = append(cells, joinFigures(ratios))
+		}
 	}
-	cells := []string{x.Load + ": " + strings.Join(units, "; "), strings.Join(ours, "; "), strings.Join(theirs, "; "), strings.Join(ratios, "; "),
-		begun.Format(time.DateOnly) + ", " + x.Systems[0].Version}
-	return "| " + strings.Join(cells, " | ") + " |\n"
+	return tableLine(append(cells, begun.Format(time.DateOnly)+", "+x.Systems[0].Version)...)
 }
+
+func joinFigures(list []string) string {
+	if !slices.ContainsFunc(list, func(s string) bool { return s != none }) {
+		return none
+	}
+	return strings.Join(list, "; ")
+}
+
+func tableLine(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

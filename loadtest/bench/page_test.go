@@ -20,6 +20,7 @@ func measured(peer System, day int, v float64, names ...string) *Report {
 					one.Runs[0], one.Runs[1] = append(one.Runs[0], Values{x.figures[0].key: v, x.figures[1].key: 1}), append(one.Runs[1], Values{x.figures[0].key: 4, x.figures[1].key: 2})
 				}
 				one.summarize(x.figures)
+				one.finished = true
 				r.Rows = append(r.Rows, one)
 			}
 		}
@@ -31,13 +32,17 @@ const (
 	kafkaHead = "### Compared with Apache Kafka 4.3.1\n" +
 		"Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 		"Sluice acknowledges a record after syncing it on a majority of replicas; " +
-		"Kafka does not sync before it acknowledges.\n" +
+		"by default, Kafka does not sync first.\n" +
+		"Kafka with fsync has `flush.messages=1`, the topic's form of `log.flush.interval.messages=1`.\n" +
 		"Medians of 3 alternating runs on 2 processors.\nThe load generator shares the CPUs. " +
-		"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | Apache Kafka | ratio | measured |\n" +
-		"|---|---|---|---|---|\n"
+		"The ratio is Sluice divided by the other system.\n\n" +
+		"| workload | Sluice | Apache Kafka | ratio | Kafka with fsync | ratio | measured |\n" +
+		"|---|---|---|---|---|---|---|\n"
 	mqttHead = "### Compared with Mosquitto 2\n" +
-		"256-byte messages with QoS 1, no subscribers, and no core behind the gateway.\n" +
-		"The gateway acknowledges a message after syncing it to disk; Mosquitto keeps messages in memory.\n" +
+		"256-byte messages with QoS 1 and no subscribers. " +
+		"The gateway has a core, of three nodes, only in the forwarding rows.\n" +
+		"The gateway acknowledges a message after syncing it to disk; " +
+		"Mosquitto keeps messages in memory and forwards none.\n" +
 		"Medians of 3 alternating runs on 2 processors.\nThe load generator shares the CPUs. " +
 		"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | Mosquitto | ratio | measured |\n" +
 		"|---|---|---|---|---|\n"
@@ -50,13 +55,16 @@ func TestPage(t *testing.T) {
 	}
 	kafka43, kafka44, mosquitto2 := System{"Apache Kafka", "4.3.1"}, System{"Apache Kafka", "4.4.0"}, System{"Mosquitto", "2"}
 	interrupted := measured(kafka43, 5, 99, "e2e-500")
-	interrupted.Rows[0].Runs[1] = interrupted.Rows[0].Runs[1][:2]
+	interrupted.Rows[0].finished = false
 	const (
 		e2eLine = "| end-to-end latency at 500 records/s, 1 KB: p50 ms; p99 ms | 2.00; 1.00 | 4.00; 2.00 | 0.50; " +
-			"0.50 | 2026-03-01, v1ns |\n"
-		produceLine = "| produce 1 KB, random letters: MB/s; CPU s/GB | 2.00; 1.00 | 4.00; 2.00 | 0.50; 0.50 | 2026-03-01, v1ns |\n"
-		later       = "| produce 1 KB, random letters: MB/s; CPU s/GB | 8.00; 1.00 | 4.00; 2.00 | 2.00; 0.50 | 2026-03-03, v3ns |\n"
-		acksLine    = "| QoS 1, 1,000 connections, 1 in flight each: acks/s; CPU µs/ack | 2.00; 1.00 | 4.00; 2.00 | 0.50; 0.50 | 2026-03-02, v2ns |\n"
+			"0.50 | – | – | 2026-03-01, v1ns |\n"
+		produceLine = "| produce 1 KB, random letters: MB/s; CPU s/GB | 2.00; 1.00 | 4.00; 2.00 | " +
+			"0.50; 0.50 | – | – | 2026-03-01, v1ns |\n"
+		later = "| produce 1 KB, random letters: MB/s; CPU s/GB | 8.00; 1.00 | 4.00; 2.00 | " +
+			"2.00; 0.50 | – | – | 2026-03-03, v3ns |\n"
+		acksLine = "| QoS 1, 1,000 connections, 1 in flight each: acks/s; CPU µs/ack | 2.00; 1.00 | " +
+			"4.00; 2.00 | 0.50; 0.50 | 2026-03-02, v2ns |\n"
 	)
 	for _, step := range []struct {
 		what   string
@@ -88,8 +96,9 @@ func TestPageIsLeftAlone(t *testing.T) {
 	}
 	peer := System{"Apache Kafka", "4.3.1"}
 	short, few, against := measured(peer, 1, 2, "e2e-500"), measured(peer, 1, 2, "e2e-500"), measured(peer, 1, 2, "e2e-500")
-	short.Seconds, few.Turns, against.Against = 5, 1, true
-	for _, r := range []*Report{short, few, against} {
+	custom := measured(peer, 1, 2, "e2e-500")
+	short.Seconds, few.Turns, against.Against, custom.Custom = 4, 1, true, true
+	for _, r := range []*Report{short, few, against, custom} {
 		if err := r.WritePage(page); !errors.Is(err, ErrNotForPage) {
 			t.Error(err)
 		}
@@ -121,8 +130,10 @@ func TestPageOfTheManual(t *testing.T) {
 		}
 	}
 	for _, x := range rows {
-		if lineOf(string(text), x.label()) == "" {
-			t.Errorf("the page has no row %q", x.label())
+		for _, label := range x.labels() {
+			if lineOf(string(text), label) == "" {
+				t.Errorf("the page has no row %q", label)
+			}
 		}
 	}
 }

@@ -2,10 +2,8 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -25,8 +23,7 @@ type peer struct {
 	at      string
 }
 
-func (p *peer) address() string { return p.at }
-func (p *peer) pids() []int     { return servers(p.program, p.dir) }
+func (p *peer) pids() []int { return servers(p.program, p.dir) }
 
 func (p *peer) stop() {
 	for end := time.Now().Add(killWithin); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
@@ -74,14 +71,16 @@ func kafkaIn(data string, k kit) peer {
 	return peer{kit: k, dir: filepath.Join(data, "kafka"), program: "kafka.Kafka"}
 }
 
-func mosquittoIn(data string, k kit) peer {
-	return peer{kit: k, dir: filepath.Join(data, "mosquitto"), program: "mosquitto"}
-}
-
 // apacheKafka is a cluster of three nodes.
 type apacheKafka struct{ peer }
 
 func (k *apacheKafka) name() string { return "Apache Kafka" }
+
+func (k *apacheKafka) cluster() target {
+	return target{brokers: strings.Split(k.at, ","), nodes: k.pids()}
+}
+
+func (k *apacheKafka) open(context.Context, *target, part, string) error { return nil }
 
 func (k *apacheKafka) settings() string { return k.dir + ".properties" }
 
@@ -107,33 +106,16 @@ func (k *apacheKafka) version(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// mosquitto keeps everything in memory.
-type mosquitto struct{ peer }
+// fsyncKafka is the same cluster with topics that sync every write. flush.messages is the topic's form of the broker
+// setting log.flush.interval.messages, so no second cluster has to be started and warmed up.
+type fsyncKafka struct{ *apacheKafka }
 
-func (m *mosquitto) name() string { return "Mosquitto" }
+func (fsyncKafka) name() string                { return fsyncName }
+func (fsyncKafka) start(context.Context) error { return nil }
+func (fsyncKafka) stop()                       {}
 
-func (m *mosquitto) start(ctx context.Context) error {
-	port, err := freePorts(0)
-	if err != nil {
-		return err
-	}
-	// It needs the kit's cache for its configuration only.
-	return m.begin(ctx, []string{"MOSQUITTO_PORT=" + strconv.Itoa(port), "KIT_CACHE=" + m.dir}, "peers/mosquitto", "start")
-}
-
-func (m *mosquitto) version(ctx context.Context) (string, error) {
-	pids := m.pids()
-	if len(pids) == 0 {
-		return "", errors.New("the process has exited")
-	}
-	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pids[0]))
-	if err != nil {
-		return "", err
-	}
-	out, _ := exec.CommandContext(ctx, program, "-h").Output() // its exit code is 3
-	_, version, _ := strings.Cut(strings.SplitN(string(out), "\n", 2)[0], "version ")
-	if version == "" {
-		return "", fmt.Errorf("%s -h prints no version", program)
-	}
-	return version, nil
+func (k fsyncKafka) cluster() target {
+	t := k.apacheKafka.cluster()
+	t.topicConfig = map[string]*string{"flush.messages": new("1")}
+	return t
 }

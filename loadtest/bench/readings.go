@@ -47,9 +47,10 @@ func produceReadings(which func(payloads) [][]byte, codec string) func(context.C
 	return func(ctx context.Context, l *load) (Values, error) {
 		values := which(l.payloads())
 		p := loadtest.Produce{Duration: l.duration, Acks: "all", Idempotent: true, Compression: codec, Linger: 5 * time.Millisecond, BatchBytes: 1_000_000}
-		p.Kafka = loadtest.Kafka{Brokers: l.brokers(), Topic: l.topic, Partitions: 12, ReplicationFactor: 3,
+		p.Kafka = loadtest.Kafka{Brokers: l.to.brokers, Topic: l.topic,
+			Partitions: partitionCount, ReplicationFactor: nodeCount,
 			Options: []kgo.Opt{kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, true, true, nil))}}
-		before, err := busy(l.to.pids())
+		before, err := busy(l.to.nodes)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +58,7 @@ func produceReadings(which func(payloads) [][]byte, codec string) func(context.C
 		if err != nil {
 			return nil, err
 		}
-		after, err := busy(l.to.pids())
+		after, err := busy(l.to.nodes)
 		v[cpuPerGB.key] = (after - before).Seconds() / (v["bytes"] / 1e9)
 		return v, err
 	}

@@ -5,22 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// inProcess is a system that the test runs itself.
-type inProcess struct {
-	system
-	brokers []string
-}
-
-func (s inProcess) address() string { return strings.Join(s.brokers, ",") }
-func (s inProcess) pids() []int     { return []int{os.Getpid()} }
 
 func reading(n int) []byte { return fmt.Appendf(nil, `{"value":%d}`, n) }
 
@@ -39,7 +29,8 @@ func TestProduceReadings(t *testing.T) {
 	}
 	defer cluster.Close()
 	p := makePayloads(manyReadings)
-	l := &load{to: inProcess{brokers: cluster.ListenAddrs()}, duration: 100 * time.Millisecond, topic: "readings", payloads: func() payloads { return p }}
+	l := &load{to: &target{brokers: cluster.ListenAddrs(), nodes: []int{os.Getpid()}},
+		duration: 100 * time.Millisecond, topic: "readings", payloads: func() payloads { return p }}
 	v, err := produceReadings(packed, "zstd")(t.Context(), l)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +59,8 @@ func TestProduceReadings(t *testing.T) {
 func TestProduceReadingsInterrupted(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
-	l := &load{to: inProcess{brokers: []string{"127.0.0.1:1"}}, duration: time.Minute, topic: "readings", payloads: func() payloads { return payloads{single: manyReadings(10)} }}
+	l := &load{to: &target{brokers: []string{"127.0.0.1:1"}},
+		duration: time.Minute, topic: "readings", payloads: func() payloads { return payloads{single: manyReadings(10)} }}
 	if _, err := produceReadings(single, "none")(ctx, l); err == nil {
 		t.Error("an interrupted load counts")
 	}

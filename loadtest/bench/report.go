@@ -16,8 +16,9 @@ type Report struct {
 	Begun   time.Time `json:"begun"`
 	Machine string    `json:"machine"`
 	Turns   int       `json:"turns"`
-	Seconds float64   `json:"seconds"` // of one load
-	Against bool      `json:"against"` // another build of Sluice, and no peer
+	Seconds float64   `json:"seconds"`          // of one load
+	Against bool      `json:"against"`          // another build of Sluice, and no peer
+	Custom  bool      `json:"custom,omitempty"` // Sluice alone, or with settings other than its defaults
 	Rows    []*Row    `json:"rows"`
 }
 
@@ -34,7 +35,9 @@ type Row struct {
 	Protocol protocol    `json:"protocol"`
 	Systems  [2]System   `json:"systems"`
 	Figures  []Figure    `json:"figures"`
-	Runs     [2][]Values `json:"runs"` // all that the loads have told, in the order of the turns
+	Runs     [2][]Values `json:"runs"`                 // all that the loads have told, in the order of the turns
+	Fsync    []Values    `json:"fsync_runs,omitempty"` // the runs of Kafka with fsync
+	finished bool
 }
 
 // Figure is one number of a row.
@@ -42,7 +45,49 @@ type Figure struct {
 	Unit    string     `json:"unit"`
 	Medians [2]float64 `json:"medians"`
 	Ratio   float64    `json:"ratio"` // of the first to the second; 0 where there is none
-	key     string
+	// FsyncMedian and FsyncRatio compare the first system with Kafka with fsync, if the row has that column.
+	FsyncMedian float64 `json:"fsync_median,omitempty"`
+	FsyncRatio  float64 `json:"fsync_ratio,omitempty"`
+	key         string
+}
+
+const (
+	// fsyncColumn follows the two systems of a row.
+	fsyncColumn, fsyncName = 2, "Kafka with fsync"
+	// none stands for a figure that a system does not have.
+	none = "–"
+)
+
+func (x *Row) runs(column int) *[]Values {
+	if column == fsyncColumn {
+		return &x.Fsync
+	}
+	return &x.Runs[column]
+}
+
+// value returns the median of a figure, or its sum for lost messages. It is false if the system has no such figure.
+func (x *Row) value(column int, key string) (v float64, ok bool) {
+	values := x.values(column, key)
+	if key != lost.key {
+		return medianOf(values), len(values) > 0
+	}
+	for _, n := range values {
+		v += n
+	}
+	return v, len(values) > 0
+}
+
+// cells returns a system's figure as text, and the ratio of the first system's to it.
+func (x *Row) cells(column int, f Figure) (value, quotient string) {
+	v, ok := x.value(column, f.key)
+	if !ok {
+		return none, none
+	}
+	value = figure{f.key, f.Unit}.format(v)
+	if v == 0 {
+		return value, none
+	}
+	return value, ratio(f.Medians[0] / v)
 }
 
 // summarize computes the figures of the runs that there are.
@@ -51,10 +96,13 @@ func (x *Row) summarize(figures []figure) {
 	for _, f := range figures {
 		one := Figure{Unit: f.unit, key: f.key}
 		for i := range x.Runs {
-			one.Medians[i] = medianOf(x.values(i, f.key))
+			one.Medians[i], _ = x.value(i, f.key)
 		}
 		if one.Medians[1] != 0 {
 			one.Ratio = one.Medians[0] / one.Medians[1]
+		}
+		if one.FsyncMedian, _ = x.value(fsyncColumn, f.key); one.FsyncMedian != 0 {
+			one.FsyncRatio = one.Medians[0] / one.FsyncMedian
 		}
 		x.Figures = append(x.Figures, one)
 	}
@@ -63,8 +111,10 @@ func (x *Row) summarize(figures []figure) {
 // values are those of one figure, by turns.
 func (x *Row) values(system int, key string) []float64 {
 	var list []float64
-	for _, v := range x.Runs[system] {
-		list = append(list, v[key])
+	for _, v := range *x.runs(system) {
+		if value, ok := v[key]; ok {
+			list = append(list, value)
+		}
 	}
 	return list
 }
@@ -83,15 +133,29 @@ func medianOf(values []float64) float64 {
 func (r *Report) Text(w io.Writer) error {
 	fmt.Fprintf(w, "%s; %d x %v s, %s\n", r.Machine, r.Turns, r.Seconds, r.Begun.Format(time.DateTime))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	var before [2]System
+	var before string
 	for _, x := range r.Rows {
-		if x.Systems != before {
-			fmt.Fprintf(t, "\n\t\t%s %s\t%s %s\tratio\truns\n", x.Systems[0].Name, x.Systems[0].Version, x.Systems[1].Name, x.Systems[1].Version)
-			before = x.Systems
+		names := []string{x.Systems[0].Name + " " + x.Systems[0].Version}
+		if x.Systems[1].Name != "" {
+			names = append(names, x.Systems[1].Name+" "+x.Systems[1].Version+"\tratio")
+		}
+		if len(x.Fsync) > 0 {
+			names = append(names, fsyncName+"\tratio")
+		}
+		if head := strings.Join(names, "\t"); head != before {
+			_, _ = fmt.Fprintf(t, "\n\t\t%s\truns\n", head)
+			before = head
 		}
 		for _, f := range x.Figures {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s | %s\n", x.Name, f.Unit, number(f.Medians[0]), number(f.Medians[1]), ratio(f.Ratio),
-				numbers(x.values(0, f.key)), numbers(x.values(1, f.key)))
+			cells, runs := []string{x.Name, f.Unit}, []string{}
+			for column := range names {
+				value, quotient := x.cells(column, f)
+				if cells = append(cells, value); column > 0 {
+					cells = append(cells, quotient)
+				}
+				runs = append(runs, numbers(x.values(column, f.key)))
+			}
+			_, _ = fmt.Fprintf(t, "%s\t%s\n", strings.Join(cells, "\t"), strings.Join(runs, " | "))
 		}
 	}
 	return t.Flush()

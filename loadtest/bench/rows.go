@@ -3,6 +3,8 @@ package bench
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -10,36 +12,76 @@ import (
 type protocol string
 
 const (
-	kafka protocol = "kafka"
-	mqtt  protocol = "mqtt"
+	kafka     protocol = "kafka"
+	mqtt      protocol = "mqtt"
+	wholePath protocol = "path" // MQTT in, Kafka out
 )
 
 // A figure is one number of a row. Its key is the name under which the load tells it.
 type figure struct{ key, unit string }
 
 var (
-	megabytes  = figure{"mb_s", "MB/s"}
-	records    = figure{"records_s", "records/s"}
-	cpuPerGB   = figure{"server_cpu_s_per_gb", "CPU s/GB"}
-	median     = figure{"p50_ms", "p50 ms"}
-	slowest    = figure{"p99_ms", "p99 ms"}
-	acks       = figure{"acks_per_s", "acks/s"}
-	cpuPerAck  = figure{"server_cpu_us_per_ack", "CPU µs/ack"}
-	endToEnd   = []figure{median, slowest}
-	durableAck = []figure{acks, cpuPerAck}
+	megabytes = figure{"mb_s", "MB/s"}
+	records   = figure{"records_s", "records/s"}
+	cpuPerGB  = figure{"server_cpu_s_per_gb", "CPU s/GB"}
+	median    = figure{"p50_ms", "p50 ms"}
+	slowest   = figure{"p99_ms", "p99 ms"}
+	acks      = figure{"acks_per_s", "acks/s"}
+	cpuPerAck = figure{"server_cpu_us_per_ack", "CPU µs/ack"}
+	forwarded = figure{"forwarded_percent", "% forwarded during the run"}
+
+	messages      = figure{"messages_s", "messages/s"}
+	lost          = figure{"lost", "lost"} // the sum of all runs, where other figures are medians
+	memory        = figure{"server_rss_mb", "memory MB"}
+	cpuPerMessage = figure{"server_cpu_us_per_message", "CPU µs/message"}
+	nodeCPU       = figure{"node_cpu_us_per_message", "CPU µs/message per node"}
+	nodeDisk      = figure{"node_disk_bytes_per_message", "disk B/message per node"}
+	bridgeCPU     = figure{"bridge_cpu_us_per_message", "bridge CPU µs/message"}
+	bufferBytes   = figure{"buffer_bytes_per_message", "buffer B/message"}
+	uplinkBytes   = figure{"uplink_bytes_per_message", "uplink B/message"}
+
+	endToEnd     = []figure{median, slowest}
+	durableAck   = []figure{acks, cpuPerAck}
+	forwardedAck = []figure{acks, cpuPerAck, forwarded}
 )
+
+func (f figure) format(v float64) string {
+	if f == lost {
+		return strconv.Itoa(int(v))
+	}
+	return number(v)
+}
 
 // A row is one load, and what is told of it.
 type row struct {
 	name, title string
 	protocol    protocol
-	figures     []figure
+	figures     []figure                           // a page has two on each line
+	needs       part                               // 0 is the cluster alone
+	long        bool                               // runs last twice the configured duration
 	prepare     func(context.Context, *load) error // once for each system, before its turns; they share a topic then
 	measure     func(context.Context, *load) (Values, error)
 }
 
 // rows is the table. A connection of acks-N is one device.
 var rows = []row{
+	{name: "path-rate", title: "MQTT to consumer, full rate", protocol: wholePath, needs: brokerPart | clusterPart,
+		figures: []figure{messages, lost, median, slowest, cpuPerMessage, memory, nodeCPU, nodeDisk,
+			bufferBytes, uplinkBytes},
+		long: true, measure: along(publishAtFullRate, consumer)},
+	{name: "path-2000", title: "MQTT to consumer, 2,000 messages/s", protocol: wholePath,
+		needs: brokerPart | clusterPart, measure: along(publishAt(2000), consumer),
+		figures: []figure{median, slowest, cpuPerMessage, lost, nodeCPU, nodeDisk, bufferBytes, uplinkBytes}},
+	{name: "direct-2000", title: "produce to consumer, 2,000 messages/s", protocol: wholePath, figures: endToEnd,
+		measure: along(produceAt(2000), consumer)},
+	{name: "path-20", title: "MQTT to consumer, 20 messages/s", protocol: wholePath, needs: brokerPart | clusterPart,
+		figures: []figure{median, slowest, nodeDisk, lost, bufferBytes, uplinkBytes},
+		long:    true, measure: along(publishAt(20), consumer)},
+	{name: "direct-20", title: "produce to consumer, 20 messages/s", protocol: wholePath, figures: endToEnd,
+		long: true, measure: along(produceAt(20), consumer)},
+	{name: "path-history", title: "MQTT to history, full rate", protocol: wholePath,
+		needs: brokerPart | clusterPart | bridgePart, long: true, measure: along(publishAtFullRate, history),
+		figures: []figure{messages, lost, median, slowest, cpuPerMessage, memory, bridgeCPU}},
 	{name: "produce-1k", title: "produce 1 KB, random letters", protocol: kafka, figures: []figure{megabytes, cpuPerGB}, measure: produce("-size", "1024")},
 	{name: "produce-100b", title: "produce 100 B, random letters", protocol: kafka, figures: []figure{records, cpuPerGB}, measure: produce("-size", "100")},
 	{name: "produce-zstd", title: "produce 1 KB, random letters, client-side zstd",
@@ -57,9 +99,16 @@ var rows = []row{
 		protocol: kafka, figures: endToEnd, measure: deliver("5000")},
 	{name: "e2e-500", title: "end-to-end latency at 500 records/s, 1 KB",
 		protocol: kafka, figures: endToEnd, measure: deliver("500")},
-	{name: "acks-50", title: "QoS 1, 50 connections, 20 in flight each", protocol: mqtt, figures: durableAck, measure: publish(50, 20)},
-	{name: "acks-1", title: "QoS 1, 1 connection, 1,000 in flight", protocol: mqtt, figures: durableAck, measure: publish(1, 1000)},
-	{name: "acks-1000", title: "QoS 1, 1,000 connections, 1 in flight each", protocol: mqtt, figures: durableAck, measure: publish(1000, 1)},
+	{name: "acks-50", title: "QoS 1, 50 connections, 20 in flight each", protocol: mqtt, needs: brokerPart,
+		figures: durableAck, measure: publish(50, 20)},
+	{name: "acks-1", title: "QoS 1, 1 connection, 1,000 in flight", protocol: mqtt, needs: brokerPart,
+		figures: durableAck, measure: publish(1, 1000)},
+	{name: "acks-1000", title: "QoS 1, 1,000 connections, 1 in flight each", protocol: mqtt, needs: brokerPart,
+		figures: durableAck, measure: publish(1000, 1)},
+	{name: "forward-50", title: "QoS 1, 50 connections, 20 in flight each, forwarding", protocol: mqtt,
+		needs: brokerPart | clusterPart, figures: forwardedAck, measure: publish(50, 20)},
+	{name: "forward-1000", title: "QoS 1, 1,000 connections, 1 in flight each, forwarding", protocol: mqtt,
+		needs: brokerPart | clusterPart, figures: forwardedAck, measure: publish(1000, 1)},
 }
 
 // Names are those of all rows.
@@ -75,7 +124,20 @@ func Names() []string {
 func (x row) shown(v Values) string {
 	var list []string
 	for _, f := range x.figures {
-		list = append(list, fmt.Sprint(number(v[f.key]), " ", f.unit))
+		if value, ok := v[f.key]; ok {
+			list = append(list, fmt.Sprint(f.format(value), " ", f.unit))
+		}
 	}
 	return strings.Join(list, ", ")
 }
+
+// columns returns the systems that run the row. Only Sluice has a history, and a sync makes no difference to reading.
+func (x row) columns(all []system) []system {
+	return slices.DeleteFunc(slices.Clone(all), func(s system) bool {
+		_, isSluice := s.(*sluice)
+		_, syncs := s.(fsyncKafka)
+		return x.needs&bridgePart != 0 && !isSluice || x.prepare != nil && syncs
+	})
+}
+
+func (x row) usesCluster() bool { return x.needs != brokerPart }

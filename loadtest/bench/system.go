@@ -15,46 +15,92 @@ import (
 	"sluice/loadtest"
 )
 
+// Every cluster has three nodes, and every topic has a replica on each.
+const nodeCount, partitionCount = 3, 12
+
 // A system takes part in the comparison, with processes of its own.
 type system interface {
 	name() string
 	version(context.Context) (string, error)
-	// start returns when the system serves, with no data of earlier times.
+	// start starts the system's cluster, with no data of earlier times. It serves all runs of a table.
 	start(context.Context) error
-	// address is where clients connect: host:port, or several with commas between them.
-	address() string
-	// pids are the processes that serve.
-	pids() []int
-	// stop ends every process and removes the data, also after a start that has failed.
+	// cluster returns the addresses and processes of that cluster.
+	cluster() target
+	// open starts the other processes that one run needs, and adds them to t.
+	open(ctx context.Context, t *target, needs part, topic string) error
+	// stop ends the cluster and removes its data, also after a start that has failed.
 	stop()
 }
 
-// systems are the two that a protocol's loads go to.
-func (r *run) systems(p protocol) [2]system {
-	ours, theirs := loadtest.Nodes{Binary: r.Sluice, Data: filepath.Join(r.Data, oursDir)}, loadtest.Nodes{Binary: r.Against, Data: filepath.Join(r.Data, againstDir)}
+// A part is a set of servers that a workload needs.
+type part int
+
+const (
+	brokerPart  part = 1 << iota // the gateway, or Mosquitto
+	clusterPart                  // with brokerPart, messages are forwarded to it
+	bridgePart
+)
+
+// A target is what one run sends its load to.
+type target struct {
+	brokers     []string
+	nodes       []int              // the process ids of the cluster
+	topicConfig map[string]*string // for the run's topic
+
+	others          loadtest.Nodes // the processes of this run only
+	mqtt            string
+	broker          *loadtest.Node // the gateway, or Mosquitto
+	gateway, bridge *loadtest.Node // nil unless the run has them
+	forwarder       *loadtest.Node
+}
+
+func (t *target) close() {
+	t.others.End()
+	_ = os.RemoveAll(t.others.Data) // the next benchmark clears the directory first
+}
+
+// logs returns the end of the logs that explain why messages are not forwarded.
+func (t *target) logs() (text string) {
+	for _, n := range []*loadtest.Node{t.broker, t.forwarder, t.bridge} {
+		if n != nil {
+			text += "\n" + n.Name + ": " + n.LogTail()
+		}
+	}
+	return text
+}
+
+// systems returns the columns of a table. Sluice is the first.
+func (r *run) systems(p protocol) []system {
+	build := func(title, binary, dir string) system {
+		nodes := loadtest.Nodes{Binary: binary, Data: filepath.Join(r.Data, dir)}
+		return &sluice{Nodes: nodes, title: title, edgeConfig: r.EdgeConfig}
+	}
+	ours, theirs := build("Sluice", r.Sluice, oursDir), &apacheKafka{kafkaIn(r.Data, r.kit)}
 	switch {
-	case p == kafka && r.Against != "":
-		return [2]system{&cluster{nodes{Nodes: ours, title: r.Sluice}}, &cluster{nodes{Nodes: theirs, title: r.Against}}}
-	case p == kafka:
-		return [2]system{&cluster{nodes{Nodes: ours, title: "Sluice"}}, &apacheKafka{kafkaIn(r.Data, r.kit)}}
 	case r.Against != "":
-		return [2]system{&gateway{nodes: nodes{Nodes: ours, title: r.Sluice}}, &gateway{nodes: nodes{Nodes: theirs, title: r.Against}}}
+		return []system{build(r.Sluice, r.Sluice, oursDir), build(r.Against, r.Against, againstDir)}
+	case r.Alone:
+		return []system{ours}
+	case p == kafka:
+		return []system{ours, theirs, fsyncKafka{theirs}}
+	case p == mqtt:
+		return []system{ours, mosquitto{}}
 	default:
-		return [2]system{&gateway{nodes: nodes{Nodes: ours, title: "Sluice"}}, &mosquitto{mosquittoIn(r.Data, r.kit)}}
+		return []system{ours, &telegrafStack{apacheKafka: theirs}}
 	}
 }
 
-// nodes are processes of Sluice.
-type nodes struct {
+// sluice is a build of Sluice: three core nodes, and a gateway and a bridge for the runs that need them.
+type sluice struct {
 	loadtest.Nodes
-	title string
+	title, edgeConfig string
 }
 
-func (n *nodes) name() string { return n.title }
-func (n *nodes) pids() []int  { return n.PIDs() }
+func (s *sluice) name() string    { return s.title }
+func (s *sluice) cluster() target { return target{brokers: s.Brokers(), nodes: s.PIDs()} }
 
-func (n *nodes) version(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, n.Binary, "version").Output()
+func (s *sluice) version(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, s.Binary, "version").Output()
 	if err != nil {
 		return "", err
 	}
@@ -65,39 +111,45 @@ func (n *nodes) version(ctx context.Context) (string, error) {
 	return f[1], nil
 }
 
-func (n *nodes) stop() {
-	n.End()
-	_ = os.RemoveAll(n.Data) // the next run clears the directory first
-}
-
-// cluster is three core nodes.
-type cluster struct{ nodes }
-
-func (c *cluster) address() string { return strings.Join(c.Brokers(), ",") }
-
-func (c *cluster) start(ctx context.Context) (err error) {
-	c.Count = 3
-	if c.Port, err = freePorts(0, 1, 2, 10, 11, 12, 20, 21, 22); err != nil {
+func (s *sluice) start(ctx context.Context) (err error) {
+	s.Count = nodeCount
+	if s.Port, err = freePorts(0, 1, 2, 10, 11, 12, 20, 21, 22); err != nil {
 		return err
 	}
-	return c.Start(ctx)
+	return s.Start(ctx)
 }
 
-// gateway keeps what it takes: it has no core, as Mosquitto has no subscriber.
-type gateway struct {
-	nodes
-	mqtt string
+func (s *sluice) stop() {
+	s.End()
+	_ = os.RemoveAll(s.Data) // the next run clears the directory first
 }
 
-func (g *gateway) address() string { return g.mqtt }
-
-func (g *gateway) start(ctx context.Context) (err error) {
-	if g.Port, err = freePorts(0, 1, 2); err != nil {
+func (s *sluice) open(ctx context.Context, t *target, needs part, topic string) error {
+	if needs&brokerPart == 0 {
+		return nil
+	}
+	port, err := freePorts(0, 1, 2)
+	if err != nil {
 		return err
 	}
-	g.mqtt, err = g.StartGateway(ctx)
+	dir, core := t.others.Data, strings.Join(t.brokers, ",")
+	config := filepath.Join(dir, "edge.yaml")
+	text := fmt.Sprintf("name: %s\nrouting: [{filter: '#', topic: %[1]s}]\n%s\n", topic, s.edgeConfig)
+	if err := os.WriteFile(config, []byte(text), 0o644); err != nil {
+		return fmt.Errorf("write the gateway's configuration: %w", err)
+	}
+	t.mqtt = loopback(port)
+	t.gateway, err = t.others.Add(ctx, "edge", loopback(port+1), s.Binary, "edge", "-c", config, "--core", core,
+		"--data", filepath.Join(dir, "edge"), "--mqtt", t.mqtt, "--http", loopback(port+1), "--websocket", "")
+	if t.broker = t.gateway; err != nil || needs&bridgePart == 0 {
+		return err
+	}
+	t.bridge, err = t.others.Add(ctx, "bridge", loopback(port+2), s.Binary, "bridge", "--core", core,
+		"--data", filepath.Join(dir, "bridge"), "--page", loopback(port+2), "--topics", topic)
 	return err
 }
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 // Ports are taken from below those that the kernel gives to clients.
 const (
@@ -118,7 +170,7 @@ func freePorts(distances ...int) (int, error) {
 
 func free(base int, distances []int) bool {
 	for _, d := range distances {
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(base+d))
+		l, err := net.Listen("tcp", loopback(base+d))
 		if err != nil {
 			return false
 		}
