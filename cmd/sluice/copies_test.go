@@ -148,7 +148,7 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 		t.Errorf("of another topic: %q", got)
 	}
 	if r := sluice(t, "", "edge", "dead-letters", "resend", "--data", data, "--core",
-		core.address("kafka")); r.code != 0 || r.out != "0 resent, 1 rejected again\n" {
+		core.address("kafka")); r.code != 1 || r.out != "0 resent, 1 rejected again\n" {
 		t.Errorf("while the topic still refuses it: %+v", r)
 	}
 	ok(t, "", "topic", "alter", "mqtt", "--config", "cleanup.policy=delete")

@@ -32,8 +32,9 @@ func TestDevicesCannotWriteToOwnTopics(t *testing.T) {
 	letters := func(command string) string {
 		return ok(t, "", "edge", "dead-letters", command, "-c", config, "--data", data, "--core", core.address("kafka"))
 	}
-	if got, want := letters("resend"), fmt.Sprintf("0 resent, %d rejected again\n", 2*len(own)); got != want {
-		t.Errorf("resend printed %q, want %q", got, want)
+	r := sluice(t, "", "edge", "dead-letters", "resend", "-c", config, "--data", data, "--core", core.address("kafka"))
+	if want := fmt.Sprintf("0 resent, %d rejected again\n", 2*len(own)); r.code != 1 || r.out != want {
+		t.Errorf("resend: %+v, want exit code 1 and %q", r, want)
 	}
 	listed := letters("list")
 	if n := strings.Count(listed, "it is an internal topic"); n != 2*len(own) {

@@ -10,6 +10,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/bridge/client"
+	"sluice/bridge/client/rejection"
 	"sluice/bridge/connect/letter"
 	"sluice/bridge/fleet"
 	"sluice/bridge/groupoffset"
@@ -85,6 +88,7 @@ type Queue struct {
 	client   *kgo.Client
 	session  *fleet.Session
 
+	rejections   rejection.Watcher
 	ofConnectors int
 }
 
@@ -106,7 +110,11 @@ func Open(o Options) (q *Queue, err error) {
 	if len(o.Brokers) == 0 {
 		return q, nil
 	}
-	q.client, err = client.New(o.Brokers, "sluice-dead-letters", o.Connection,
+	connection, err := q.watched(o.Connection)
+	if err != nil {
+		return nil, err
+	}
+	q.client, err = client.New(o.Brokers, "sluice-dead-letters", connection,
 		kgo.DisableClientMetrics(), kgo.RecordDeliveryTimeout(deliveryTimeout), kgo.ProducerLinger(0),
 		kgo.ProducerBatchMaxBytes(recordBytesMax), kgo.BrokerMaxWriteBytes(2*recordBytesMax), groupoffset.ClientOption())
 	if err != nil {
@@ -114,6 +122,23 @@ func Open(o Options) (q *Queue, err error) {
 	}
 	q.session = fleet.NewSession(q.client)
 	return q, nil
+}
+
+// watched returns the connection options with a dialer that passes the responses to q.rejections.
+func (q *Queue) watched(connection []kgo.Opt) ([]kgo.Opt, error) {
+	unused, err := kgo.NewClient(connection...) // only a client can read options
+	if err != nil {
+		return nil, fmt.Errorf("create Kafka client: %w", err)
+	}
+	defer unused.Close()
+	dial := unused.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	return append(slices.Clone(connection), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return q.rejections.Watch(conn), nil
+	})), nil
 }
 
 // Close closes the connections.
@@ -188,17 +213,19 @@ func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err erro
 	cause = q.client.ProduceSync(ctx, r).FirstErr()
 	var response *kerr.Error
 	switch {
-	case cause != nil && (!errors.As(cause, &response) || response.Retriable):
-		return nil, fmt.Errorf("send %s to %s: %w", d.Position(), d.Topic, cause)
-	case d.Partition >= 0 && cause != nil:
-		d.Reason = response.Message
-		return cause, q.Skip(ctx, d)
-	case d.Partition >= 0:
+	case cause == nil && d.Partition >= 0:
 		return nil, q.commit(ctx, d)
-	case cause != nil:
-		return cause, nil
+	case cause == nil:
+		return nil, uplink.KeptDone(vfs.OS, q.dir, d.Offset)
+	case !errors.As(cause, &response) || response.Retriable:
+		return nil, fmt.Errorf("send %s to %s: %w", d.Position(), d.Topic, cause)
 	}
-	return nil, uplink.KeptDone(vfs.OS, q.dir, d.Offset)
+	d.Reason = response.Message
+	if last, ok := q.rejections.Last(r.Partition); ok && errors.Is(cause, last.Code) && last.Message != "" {
+		d.Reason += ": " + last.Message
+		cause = &kerr.Error{Message: response.Message, Code: response.Code, Description: last.Message}
+	}
+	return cause, q.Skip(ctx, d)
 }
 
 // record returns the original record.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/client/rejection"
 	"sluice/core/admin"
 	"sluice/core/hint"
 )
@@ -25,7 +26,7 @@ type sender struct {
 	client     *kgo.Client
 	large      *kgo.Client // for records that go alone; nil until there is one
 	acked      *ackTracker
-	rejections rejections
+	rejections rejection.Watcher
 	stop       context.CancelCauseFunc // of the context that records are sent with
 	sent       Produced
 }
@@ -33,7 +34,7 @@ type sender struct {
 func (s *sender) open() (err error) {
 	s.limit = topicLimits{bytes: batchBytesUnknown}
 	s.acked = newAckTracker(s.Timeout, func(partition int32) { s.stop(stalledError{partition, s.Timeout}) })
-	s.WrapConn = s.rejections.watch
+	s.WrapConn = s.rejections.Watch
 	s.options = append(s.options, kgo.WithHooks(s.acked))
 	batches := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return max(s.limit.bytes, batchBytesMin) })
 	if s.client, err = s.produce.NewClient(s.c, append(s.options, batches)...); err != nil {
@@ -164,8 +165,8 @@ func (s *sender) failed(r *kgo.Record, at inputPosition, err error) error {
 	case !r.Context.(*inFlight).partitioned || errors.Is(err, context.Canceled):
 		return err
 	}
-	if reason, ok := s.rejections.of(r.Partition); ok {
-		err = admin.Explain(err, reason.message)
+	if reason, ok := s.rejections.Last(r.Partition); ok {
+		err = admin.Explain(err, reason.Message)
 	}
 	return fmt.Errorf("partition %d: %w", r.Partition, err)
 }
@@ -188,12 +189,12 @@ func (s *sender) diagnose(cause error) error {
 	if stalled.partition == unknownPartition {
 		return hint.With(fmt.Errorf("%w: the topic's metadata is unavailable", cause), checkStatus)
 	}
-	reason, rejected := s.rejections.of(stalled.partition)
-	if rejected && reason.message != "" {
-		return hint.With(fmt.Errorf("partition %d: %w: %s", stalled.partition, cause, reason.message), checkStatus)
+	reason, rejected := s.rejections.Last(stalled.partition)
+	if rejected && reason.Message != "" {
+		return hint.With(fmt.Errorf("partition %d: %w: %s", stalled.partition, cause, reason.Message), checkStatus)
 	}
 	if rejected {
-		cause = fmt.Errorf("%w (%s)", cause, admin.CodeName(reason.code))
+		cause = fmt.Errorf("%w (%s)", cause, admin.CodeName(reason.Code))
 	}
 	return admin.Diagnose(s.c.Context(), s.client, s.sent.Topic, stalled.partition, cause)
 }

@@ -69,7 +69,8 @@ func lettersResend(usage Usage) *cobra.Command {
 		Args:    noArguments(usage),
 		Example: "  sluice-edge dead-letters resend -c edge.yaml --topic pictures",
 		Long: "Resends dead letters to their topics. Fix the cause first, for example by raising max.message.bytes.\n" +
-			"Records that are rejected again remain dead letters. An interruption can cause duplicates.\n" +
+			"Records that are rejected again remain dead letters, and the exit code is 1.\n" +
+			"An interruption can cause duplicates.\n" +
 			"The dead letters of connectors are never resent; see sluice connect dead-letters.",
 	}
 	load := toolSettings(c).load
@@ -102,7 +103,8 @@ func lettersResend(usage Usage) *cobra.Command {
 				return nil
 			}
 			rejected++
-			fmt.Fprintf(c.ErrOrStderr(), "%s rejected %s again: %v\n", letter.Topic, letter.Position(), cause)
+			fmt.Fprintf(c.ErrOrStderr(), "%s rejected %s again: %s\n", letter.Topic, letter.Position(),
+				fleet.Plain(cause.Error()))
 			return nil
 		})
 		fmt.Fprintf(c.OutOrStdout(), "%d resent, %d rejected again\n", sent, rejected)
@@ -111,6 +113,9 @@ func lettersResend(usage Usage) *cobra.Command {
 				"use --all-gateways to include them\n", others, name)
 		}
 		noteConnectors(c, l)
+		if err == nil && rejected > 0 {
+			return fmt.Errorf("%d records remain dead letters; fix the cause and resend them", rejected)
+		}
 		return err
 	}
 	return c

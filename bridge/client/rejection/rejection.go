@@ -1,4 +1,6 @@
-package produce
+// Package rejection recovers the error messages of Produce responses, which kgo discards. They name the cause, such as
+// a full disk or a missing schema, so the responses are decoded a second time as they are read from the connection.
+package rejection
 
 import (
 	"encoding/binary"
@@ -9,35 +11,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// rejections keeps the last error of each partition. kgo retries most errors and discards their message, which may name
-// a full disk, so Produce responses are decoded a second time as they are read from the connection.
-type rejections struct {
+// Watcher keeps the last error of each partition number, whatever its topic. The zero value is ready for use.
+type Watcher struct {
 	mu struct {
 		sync.Mutex
-		rejected map[int32]rejection
+		rejected map[int32]Rejection
 	}
 }
 
-type rejection struct {
-	code    error
-	message string
+// Rejection is the error of a partition in a Produce response.
+type Rejection struct {
+	Code    error
+	Message string // may be empty
 }
 
-// responseBytesMax limits the responses that are decoded twice. Those of this command are far smaller.
+// responseBytesMax limits the responses that are decoded twice. Those for one topic are far smaller.
 const responseBytesMax = 1 << 20
 
-func (a *rejections) of(partition int32) (rejection, bool) {
+// Last returns the error in the last response for a partition, if it had one.
+func (a *Watcher) Last(partition int32) (Rejection, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r, ok := a.mu.rejected[partition]
 	return r, ok
 }
 
-func (a *rejections) take(resp *kmsg.ProduceResponse) {
+func (a *Watcher) take(resp *kmsg.ProduceResponse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.rejected == nil {
-		a.mu.rejected = make(map[int32]rejection)
+		a.mu.rejected = make(map[int32]Rejection)
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -45,33 +48,33 @@ func (a *rejections) take(resp *kmsg.ProduceResponse) {
 			if p.ErrorCode == 0 {
 				continue
 			}
-			r := rejection{code: kerr.ErrorForCode(p.ErrorCode)}
+			r := Rejection{Code: kerr.ErrorForCode(p.ErrorCode)}
 			if p.ErrorMessage != nil {
-				r.message = *p.ErrorMessage
+				r.Message = *p.ErrorMessage
 			}
-			if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].ErrorMessage != nil { // the first record that is wrong, and why
-				r.message = *p.ErrorRecords[0].ErrorMessage
+			if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].ErrorMessage != nil { // of the first invalid record
+				r.Message = *p.ErrorRecords[0].ErrorMessage
 			}
 			a.mu.rejected[p.Partition] = r
 		}
 	}
 }
 
-// watch returns the connection with its answers read.
-func (a *rejections) watch(conn net.Conn) net.Conn { return &watchedConn{Conn: conn, rejections: a} }
+// Watch returns a connection whose Produce responses the watcher sees.
+func (a *Watcher) Watch(conn net.Conn) net.Conn { return &watchedConn{Conn: conn, watcher: a} }
 
 // watchedConn observes a connection. The client writes whole requests from one goroutine, and reads from another.
 type watchedConn struct {
 	net.Conn
-	rejections *rejections
-	head       []byte // size and correlation id of the answer that comes
-	body       []byte // the rest of it, if it is wanted
-	left       int    // bytes of it that did not come yet
-	version    int16  // of the request; -1 if the answer is not wanted
+	watcher *Watcher
+	head    []byte // size and correlation id of the current response
+	body    []byte // the rest of it, if it is wanted
+	left    int    // bytes of it that have not arrived
+	version int16  // of the request; -1 if the response is not wanted
 
 	mu struct {
 		sync.Mutex
-		versions map[int32]int16 // of the Produce requests that wait, by correlation id
+		versions map[int32]int16 // of the Produce requests in flight, by correlation id
 	}
 }
 
@@ -96,7 +99,7 @@ func (w *watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// feed takes the next bytes of an answer, and returns those after it.
+// feed takes the next bytes of a response, and returns those after it.
 func (w *watchedConn) feed(b []byte) []byte {
 	const headBytes = 8
 	if len(w.head) < headBytes {
@@ -140,12 +143,12 @@ func (w *watchedConn) end() {
 	resp := kmsg.NewPtrProduceResponse()
 	resp.SetVersion(w.version)
 	if resp.IsFlexible() {
-		if len(body) == 0 || body[0] != 0 { // tags in the head, which no version has
+		if len(body) == 0 || body[0] != 0 { // no version has tags in the header
 			return
 		}
 		body = body[1:]
 	}
 	if resp.ReadFrom(body) == nil {
-		w.rejections.take(resp)
+		w.watcher.take(resp)
 	}
 }
