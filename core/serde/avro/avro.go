@@ -90,10 +90,15 @@ type schema struct {
 // Parse parses a schema that may use the named types of its dependencies.
 func Parse(text string, dependencies []serde.Dependency) (serde.Schema, error) {
 	p := parser{names: map[string]*node{}}
+	seen := map[string]bool{}
 	for _, d := range dependencies {
-		if _, err := p.document(d.Text, true); err != nil {
+		_, err := p.document(d.Text, true)
+		if err != nil && seen[d.Name] {
+			p.discardDocument() // another version of an earlier reference; Confluent's serializers also use the first
+		} else if err != nil {
 			return nil, fmt.Errorf("reference %q: %w", d.Name, err)
 		}
+		seen[d.Name] = true
 	}
 	root, err := p.document(text, false)
 	if err != nil {

@@ -23,18 +23,27 @@ const (
 
 type parser struct {
 	names    map[string]*node
-	defined  map[string]bool // by the current document
+	defined  map[string]*node // the current document's names, each with the type that it had before, or nil
 	imported bool
 	unions   []*node
 }
 
 func (p *parser) document(text string, imported bool) (*node, error) {
+	p.defined, p.imported = map[string]*node{}, imported
 	document, err := serde.ParseJSON(blankComments([]byte(text)))
 	if err != nil {
 		return nil, err
 	}
-	p.defined, p.imported = map[string]bool{}, imported
 	return p.parse(document, "")
+}
+
+// discardDocument undoes the definitions of the last document.
+func (p *parser) discardDocument() {
+	for name, previous := range p.defined {
+		if p.names[name] = previous; previous == nil {
+			delete(p.names, name)
+		}
+	}
 }
 
 // blankComments overwrites comments with spaces. Avro's Java library allows them, so schema files have them.
@@ -221,11 +230,11 @@ func (p *parser) named(n *node, o serde.Object, namespace string) error {
 	if err := n.setName(o, namespace); err != nil {
 		return err
 	}
-	if p.defined[n.full] {
+	if _, twice := p.defined[n.full]; twice {
 		return fmt.Errorf("type %q is defined twice; after its definition, use only its name", n.full)
 	}
 	previous := p.names[n.full]
-	p.names[n.full], p.defined[n.full], n.imported = n, true, p.imported
+	p.names[n.full], p.defined[n.full], n.imported = n, previous, p.imported
 	var err error
 	switch n.kind {
 	case "enum":

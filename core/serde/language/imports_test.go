@@ -40,3 +40,37 @@ func TestNormalizedOptionsAreSortedByName(t *testing.T) {
 		t.Errorf("normalized: %s", s.Normalized())
 	}
 }
+
+// As in Confluent's registry, the version that the references reach first applies everywhere.
+func TestAvroSchemaReachesTwoVersionsOfAType(t *testing.T) {
+	money := func(version int) serde.Reference {
+		return serde.Reference{Name: "Money", Subject: "money", Version: version}
+	}
+	order := serde.Reference{Name: "Order", Subject: "order", Version: 1}
+	registry := map[serde.Reference]serde.Definition{
+		money(1): {Text: `{"type":"record","name":"Money","fields":[{"name":"cents","type":"int"}]}`},
+		money(2): {Text: `{"type":"record","name":"Money","fields":[{"name":"cents","type":"int"},
+			{"name":"unit","type":{"type":"enum","name":"Unit","symbols":["EUR"]},"default":"EUR"}]}`},
+		order: {Text: `{"type":"record","name":"Order","fields":[{"name":"price","type":"Money"}]}`,
+			References: []serde.Reference{money(1)}},
+	}
+	const bill = `{"type":"record","name":"Bill","fields":[{"name":"o","type":"Order"},{"name":"tax","type":"Money"}]}`
+	for _, c := range []struct {
+		references []serde.Reference
+		data, want string
+	}{
+		{[]serde.Reference{order, money(2)}, "\x02\x04", `{"o":{"price":{"cents":1}},"tax":{"cents":2}}`},
+		{[]serde.Reference{money(2), order}, "\x02\x00\x04\x00",
+			`{"o":{"price":{"cents":1,"unit":"EUR"}},"tax":{"cents":2,"unit":"EUR"}}`},
+	} {
+		s, err := Parse(serde.Definition{Text: bill, References: c.references},
+			func(r serde.Reference) (serde.Definition, error) { return registry[r], nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		v, err := s.Decode([]byte(c.data))
+		if got := string(serde.AppendJSON(nil, v.Data)); err != nil || got != c.want {
+			t.Errorf("%v: got %s, %v; want %s", c.references, got, err, c.want)
+		}
+	}
+}
