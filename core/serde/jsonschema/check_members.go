@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // others returns the schema of the properties or items that are not declared.
@@ -36,7 +37,7 @@ func (c checker) object(r, w *node) {
 	}
 	c.patterns(r, w)
 	c.rest("additionalProperties", "ADDITIONAL_PROPERTIES", "properties", r, w)
-	if r.names != nil {
+	if r.names != nil && !c.allowsAnyName(r.names.target()) {
 		c.at("propertyNames", r.names, c.namesOf(w))
 	}
 	for _, name := range r.dependents.order {
@@ -47,6 +48,17 @@ func (c checker) object(r, w *node) {
 				c.Choose("remove it", "keep it"), name)
 		}
 	}
+}
+
+// allowsAnyName reports whether the only constraint on names is a pattern such as "a*". It matches the empty string and
+// has no anchor, so every name contains a match.
+func (c checker) allowsAnyName(names *node) bool {
+	if names.kind != "string" || len(names.bounds) > 0 || names.pattern == nil ||
+		strings.ContainsAny(names.pattern.source, `^$\`) {
+		return false
+	}
+	ok, _ := names.pattern.match("", c.meter)
+	return ok
 }
 
 // namesOf returns a schema of the names that an object's properties can have.
