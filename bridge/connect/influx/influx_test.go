@@ -124,6 +124,11 @@ func TestResponses(t *testing.T) {
 		{400, `{"code":"invalid","message":"unable to parse 'x': bad timestamp"}`, "split"},
 		{422, version2 + `partial write: points beyond retention policy dropped=1"}`, "rejected [1]"},
 		{422, version2 + conflict + `1"}`, "split"},
+		{422, version2 + `partial write: dropped 2 points outside retention policy of duration 24h0m0s - oldest point ` +
+			`m,a=b at 2022-05-09T10:22:00Z dropped because it violates a Retention Policy Lower Bound at ` +
+			`2025-03-05T16:34:57Z dropped=2 for database: 91040e1b for retention policy: autogen"}`, "rejected [1 2]"},
+		{500, `{"code":"internal error","message":"unexpected error writing points to database: partial write: ` +
+			`points beyond retention policy dropped=1"}`, "rejected [1]"},
 		{401, "", "denied"},
 		{404, `{"error":"database not found"}`, "retried"},
 		{413, "", "split"},

@@ -22,7 +22,8 @@ var (
 	// every record into a dead letter.
 	pointsAtFault = regexp.MustCompile(`partial write|unable to parse|field type conflict`)
 	expired       = regexp.MustCompile(`(beyond|outside) retention policy`)
-	droppedCount  = regexp.MustCompile(`dropped=([0-9]+)\s*$`)
+	// droppedCount ends the message, except that InfluxDB 1.12 and later releases of 2.7 add where they wrote to.
+	droppedCount = regexp.MustCompile(`dropped=([0-9]+)( for (database|retention policy): .*)?$`)
 )
 
 // message returns the text of an error response of InfluxDB 1, InfluxDB 2 or another server.
@@ -64,12 +65,14 @@ func evaluate(resp *http.Response, body []byte, points []point, rejected connect
 	if _, throttled := errors.AsType[connect.Throttled](err); status == http.StatusRequestEntityTooLarge && !throttled {
 		return connect.Refusal{Err: err}
 	}
-	if status != http.StatusBadRequest && status != http.StatusUnprocessableEntity || !pointsAtFault.MatchString(text) {
-		return err
-	}
 	dropped := 0
 	if found := droppedCount.FindStringSubmatch(text); found != nil {
 		dropped, _ = strconv.Atoi(found[1]) // too large if it overflows
+	}
+	invalid := status == http.StatusBadRequest || status == http.StatusUnprocessableEntity ||
+		status == http.StatusInternalServerError && dropped > 0 // as early releases of InfluxDB 2 respond
+	if !invalid || !pointsAtFault.MatchString(text) {
+		return err
 	}
 	switch {
 	case dropped == 0 || dropped > len(points):
