@@ -39,6 +39,16 @@ async function main() {
     const lookup = new serializer.constructor(client(), VALUE, {});
     lookup.registry?.add(descriptor);
     assert.deepEqual(await lookup.serialize(topic, value), data);
+
+    // With the GUID in a header, which the serializer takes from the response to a registration or a lookup.
+    for (const options of [config(), {}]) {
+      const headers = {}, schemaIdSerializer = sr.HeaderSchemaIdSerializer;
+      const byGuid = new serializer.constructor(client(), VALUE, { ...options, schemaIdSerializer });
+      byGuid.registry?.add(descriptor);
+      const bare = await byGuid.serialize(topic, value, headers);
+      assert.equal(headers[sr.VALUE_SCHEMA_ID_HEADER][0], 1);
+      assert.equal((await new Deserializer(client(), VALUE, {}).deserialize(topic, bare, headers)).value, 21.5);
+    }
     assert.deepEqual(await client().getAllVersions(topic + "-value"), [1]);
     console.log("ok", topic);
   }

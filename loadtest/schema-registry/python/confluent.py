@@ -68,6 +68,7 @@ def main() -> None:
         "shared-cache": {},
         "lookup": {"auto.register.schemas": False},
         "header": {"schema.id.serializer": header_schema_id_serializer},
+        "lookup-header": {"auto.register.schemas": False, "schema.id.serializer": header_schema_id_serializer},
     }
     formats: dict[str, tuple[Callable[..., Any], Callable[..., Any], Any]] = {
         "avro": (lambda client, conf: AvroSerializer(client, AVRO, conf=conf), AvroDeserializer, {"value": 21.5}),
@@ -85,7 +86,7 @@ def main() -> None:
     for name, (serializer, deserializer, value) in formats.items():
         for variant, conf in variants.items():
             topic, client = f"python-{name}-{variant}", registry()
-            if variant == "lookup":  # another producer registers the schema
+            if variant.startswith("lookup"):  # another producer registers the schema
                 serializer(registry(), {})(value, SerializationContext(topic, MessageField.VALUE))
             reader = client if variant == "shared-cache" else registry()
             round_trip(topic, serializer(client, conf), deserializer(reader), value)
