@@ -64,7 +64,12 @@ type streams struct {
 
 // run executes one command line and returns the process's exit code.
 func run(ctx context.Context, args []string, s streams) int {
-	root := rootCommand()
+	var root *cobra.Command
+	if len(args) > 0 && args[0] == "core" { // the other commands would occupy memory for as long as the node runs
+		root = newRoot(corecmd.Command())
+	} else {
+		root = rootCommand()
+	}
 	root.SetArgs(args)
 	root.SetIn(s.in)
 	root.SetOut(s.out)
@@ -89,7 +94,7 @@ func run(ctx context.Context, args []string, s streams) int {
 }
 
 func rootCommand() *cobra.Command {
-	root := cli.Parent("sluice", "Stream sensor data from MQTT and HTTP devices to Kafka clients",
+	return newRoot(
 		dev.Command(), corecmd.Command(), edge.Command(), bridgecmd.Command(), connect.Command(),
 		setup.Command(), configcmd.Command(), profile.Command(),
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
@@ -98,6 +103,10 @@ func rootCommand() *cobra.Command {
 		command.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
+}
+
+func newRoot(commands ...*cobra.Command) *cobra.Command {
+	root := cli.Parent("sluice", "Stream sensor data from MQTT and HTTP devices to Kafka clients", commands...)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().Bool("version", false, "print the version")

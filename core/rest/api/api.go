@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -51,12 +52,13 @@ type Options struct {
 type API struct {
 	o        Options
 	turns    chan struct{} // one for each call under way
-	document []byte
+	document func() []byte
 }
 
 // New returns an API.
 func New(o Options) *API {
-	return &API{o: o, turns: make(chan struct{}, callsMax), document: describe(o.Routes, o.Version)}
+	document := sync.OnceValue(func() []byte { return describe(o.Routes, o.Version) })
+	return &API{o: o, turns: make(chan struct{}, callsMax), document: document}
 }
 
 // Serve implements rest.Handler.
@@ -89,7 +91,7 @@ func (a *API) answer(ctx *fasthttp.RequestCtx, who rest.Caller) (any, error) {
 		method = http.MethodGet
 	}
 	if path == documentPath && method == http.MethodGet {
-		return json.RawMessage(a.document), nil
+		return json.RawMessage(a.document()), nil
 	}
 	route, values, err := a.find(method, path)
 	if err != nil {

@@ -3,6 +3,7 @@ package core
 
 import (
 	"fmt"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,8 @@ func Command() *cobra.Command {
 		}
 		return node.Run(c.Context(), config, config.Log.Logger(c.ErrOrStderr()), func(a node.Addresses) {
 			_, _ = fmt.Fprintln(c.OutOrStdout(), a) // a node keeps serving without its standard output
+			// The runtime would keep the pages that initialization and log recovery have used.
+			debug.FreeOSMemory()
 		})
 	}
 	return c
