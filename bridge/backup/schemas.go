@@ -80,8 +80,7 @@ func (c *cluster) latestValues(ctx context.Context, of topicPartition) (map[stri
 	return values, nil
 }
 
-// restoreSchemas merges the backup's schemas into the registry, unless any of them conflicts with it. It does so even
-// for selected topics, because only their records show which schemas they need.
+// restoreSchemas merges the backup's schemas into the registry.
 func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 	begin := schemabackup.Request{Begin: true, LastID: lastSchemaID(s.Schemas)}
 	switch {
@@ -95,13 +94,19 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 		}
 		return nil
 	}
-	var checks, writes []schemabackup.Request
-	for _, chunk := range chunks(s.Schemas) {
-		checks = append(checks, schemabackup.Request{Records: chunk, CheckOnly: true})
-		writes = append(writes, schemabackup.Request{Records: chunk})
+	records, err := r.restorableSchemas(ctx, s)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSchemas, err)
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	requests := []schemabackup.Request{begin}
+	for _, chunk := range chunks(records) {
+		requests = append(requests, schemabackup.Request{Records: chunk})
 	}
 	var added []string
-	for _, q := range slices.Concat(checks, []schemabackup.Request{begin}, writes) {
+	for _, q := range requests {
 		subjects, err := r.sendSchemas(ctx, q)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrSchemas, err)
@@ -112,6 +117,34 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 		slices.Sort(added)
 		r.note("the schema registry lacked %d schema versions of the backup, which were restored too, in these "+
 			"subjects: %s", len(added), abbreviate(slices.Compact(added)))
+	}
+	return nil
+}
+
+// restorableSchemas returns all records of the backup if the registry accepts them. Otherwise selected topics get those
+// that they need. That is not the default, because it takes a second pass over the topics' records.
+func (r *restore) restorableSchemas(ctx context.Context, s *State) ([]schemabackup.Record, error) {
+	rejected := r.checkSchemas(ctx, s.Schemas)
+	if rejected == nil || len(r.Topics) == 0 {
+		return s.Schemas, rejected
+	}
+	needed, err := r.neededSchemas(ctx, s)
+	if err == nil {
+		err = r.checkSchemas(ctx, needed)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.note("restoring only the schemas that these topics need, if any, because the whole registry cannot be "+
+		"restored: %v", rejected)
+	return needed, nil
+}
+
+func (c *cluster) checkSchemas(ctx context.Context, records []schemabackup.Record) error {
+	for _, chunk := range chunks(records) {
+		if _, err := c.sendSchemas(ctx, schemabackup.Request{Records: chunk, CheckOnly: true}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

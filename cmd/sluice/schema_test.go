@@ -278,12 +278,50 @@ func TestSchemasInABackup(t *testing.T) {
 
 	startRegistry(t)
 	register("other", `"long"`)
-	failsWith(t, "restore --topics orders "+place, "--skip-schemas if the selected topics use no schemas")
+	succeeds(t, "restore --topics orders "+place) // it does not use id 1
+	succeeds(t, "topic delete orders")
 	failsWith(t, "restore "+place, "The schema with id 1 differs between the backup and the cluster.", "--skip-schemas")
 	succeeds(t, "restore --skip-schemas "+place)
 	succeeds(t, "restore "+empty)
 	if id := register("new", `"null"`); id <= 100_000 {
 		t.Errorf("after restoring a backup without schemas, the next id is %d", id)
+	}
+}
+
+func TestRestoreOfTopicsPassesOverUnrelatedSchemaConflicts(t *testing.T) {
+	startRegistry(t)
+	place := t.TempDir()
+	for _, line := range []string{
+		"schema register unrelated " + writeFile(t, "u.avsc", `"int"`),
+		"schema register order " + writeFile(t, "o.avsc", orderV1),
+		"schema register invoice --reference Order=order:1 " + writeFile(t, "i.avsc", invoice),
+		"schema register invoices-key " + writeFile(t, "k.avsc", `"string"`),
+		"topic create invoices", "topic create plain", "topic create numbers",
+	} {
+		succeeds(t, line)
+	}
+	ok(t, "\x00\x00\x00\x00\x03\x02\n", "produce", "invoices")
+	ok(t, "\x00\x00\x00\x00\x01\x02\n", "produce", "numbers")
+	ok(t, "text\n", "produce", "plain")
+	succeeds(t, "backup "+place)
+
+	startRegistry(t)
+	succeeds(t, "schema register other "+writeFile(t, "l.avsc", `"long"`))
+	failsWith(t, "restore --topics numbers "+place, "The schema with id 1 differs")
+	for _, c := range []struct{ topic, subjects string }{
+		{"plain", "other"}, {"invoices", "invoice invoices-key order other"},
+	} {
+		r := sluice(t, "", "restore", "--topics", c.topic, place)
+		if r.code != 0 || !has("only the schemas that these topics need", "The schema with id 1 differs")(r.err) {
+			t.Errorf("restore of %s: %+v", c.topic, r)
+		}
+		var subjects []string
+		for _, line := range strings.Split(strings.TrimSpace(succeeds(t, "schema list")), "\n")[1:] {
+			subjects = append(subjects, strings.Fields(line)[0])
+		}
+		if got := strings.Join(subjects, " "); got != c.subjects {
+			t.Errorf("after the restore of %s, the subjects are %s, want %s", c.topic, got, c.subjects)
+		}
 	}
 }
 
@@ -306,6 +344,15 @@ func TestSchemaValidationMakesDeadLetters(t *testing.T) {
 	letters := succeeds(t, "consume sluice.dead-letter --from earliest -n 2 -o json")
 	if !has("the record's value has no schema id", "The schema id 9 of the record's value is not registered")(letters) {
 		t.Errorf("the dead letters are %s", letters)
+	}
+	reasons := has("INVALID_RECORD: ", "the record's value has no schema id", "The schema id 9 of the record's value")
+	flags := " --data " + data + " --core " + core.address("kafka")
+	r := sluice(t, "", strings.Fields("edge dead-letters resend"+flags)...)
+	if r.code != 1 || r.out != "0 resent, 2 rejected again\n" || !reasons(r.err) {
+		t.Errorf("resend: %+v", r)
+	}
+	if listed := succeeds(t, "edge dead-letters list"+flags); !reasons(listed) {
+		t.Errorf("after resend, the dead letters are %s", listed)
 	}
 }
 

@@ -112,10 +112,6 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 
 // restoreHint is backupHint, and also says how to get out of an unfinished restore that repeating does not finish.
 func restoreHint(c *cobra.Command, err error) error {
-	if errors.Is(err, backup.ErrSchemas) && c.Flags().Changed("topics") {
-		return hint.With(err, "pass --skip-schemas if the selected topics use no schemas, or only ones that the cluster "+
-			"still has with the same ids; otherwise restore as an administrator into a cluster without conflicting schemas")
-	}
 	if errors.Is(err, backup.ErrSchemas) {
 		return hint.With(err, "restore as an administrator into a Sluice cluster without conflicting schemas, or pass "+
 			"--skip-schemas; records that were written with a schema then cannot be decoded, or are decoded wrongly")
