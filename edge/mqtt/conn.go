@@ -20,7 +20,7 @@ import (
 
 // Bounds of one connection's memory.
 const (
-	// readBytesMin is enough for most devices' packets; most connections are idle and keep only this.
+	// readBytesMin is enough for most devices' packets.
 	readBytesMin = 1 << 10
 	// readBytesMax is one read of a busy connection, and what is kept after a large packet.
 	readBytesMax = 64 << 10
@@ -58,17 +58,13 @@ type conn struct {
 	twoWay    *twoWay // nil without presence; set under session.out
 
 	// Owned by the reader.
-	read     time.Time // when the last bytes came
-	received int       // messages that are not counted yet
-	buf      []byte    // [from, to) is read and not yet handled
-	from, to int
-	scratch  ingest.Scratch
-	input    ingest.Input
-	props    []byte
-	topics   map[string]*knownTopic
-	aliases  map[uint16]*knownTopic
-	open2    map[uint16]struct{} // QoS 2 ids of this connection between PUBLISH and PUBREL
-	crowd    struct {            // what came while the queue was crowded
+	read       time.Time // when the last bytes came
+	received   int       // messages that are not counted yet
+	*workspace           // nil while a polled connection is idle
+	topics     map[string]*knownTopic
+	aliases    map[uint16]*knownTopic
+	open2      map[uint16]struct{} // QoS 2 ids of this connection between PUBLISH and PUBREL
+	crowd      struct {            // what came while the queue was crowded
 		since time.Time
 		bytes int
 	}
@@ -88,9 +84,17 @@ type conn struct {
 		closing bool // after what is in out
 		closed  bool
 		deaf    bool // nobody reads any more
-		polled  bool // nc is closed, sock is not
 	}
 	finished chan struct{} // closed with the network connection
+}
+
+// workspace is the memory that a connection needs only while it reads and handles packets.
+type workspace struct {
+	buf      []byte // [from, to) is read and not yet handled
+	from, to int
+	scratch  ingest.Scratch
+	input    ingest.Input
+	props    []byte
 }
 
 // knownTopic is a topic name whose checks are done.
@@ -120,6 +124,7 @@ var errDone = errors.New("the client disconnected")
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, nc: nc, version: 4, largest: s.config.MaxPacketBytes, resume: make(chan struct{}, 1), finished: make(chan struct{})}
+	c.workspace = s.takeWorkspace()
 	c.turn.Store(1)
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.owner = buffer.NewOwner(c.told)
@@ -226,7 +231,7 @@ func (c *conn) makeSpace() {
 	case c.from == c.to:
 		if c.to == len(c.buf) && len(c.buf) < readBytesMax { // a full read: the device is busy
 			c.buf = make([]byte, 2*len(c.buf))
-		} else if len(c.buf) > readBytesMax || len(c.buf) > readBytesMin && c.to < len(c.buf)/16 {
+		} else if len(c.buf) > readBytesMax || len(c.buf) > readBytesMin && c.to > 0 && c.to < len(c.buf)/16 {
 			c.buf = make([]byte, max(readBytesMin, min(len(c.buf)/2, readBytesMax)))
 		}
 		c.from, c.to = 0, 0
@@ -264,12 +269,24 @@ func (c *conn) writtenLocked() bool {
 	if c.sock == nil {
 		return false
 	}
-	rest, _ := c.sock.write(c.w.out) // the writer meets the error again
+	rest, done, _ := c.sock.write(c.w.out) // the writer meets the error again
 	c.w.out = c.w.out[:copy(c.w.out, rest)]
 	if len(rest) == 0 && cap(c.w.out) > readBytesMin {
 		c.w.out = nil
 	}
-	return len(rest) == 0
+	return done
+}
+
+// writeLater leaves b to the writer goroutine, which also sends what is added until it runs.
+func (c *conn) writeLater(b []byte) {
+	c.w.Lock()
+	defer c.w.Unlock()
+	if c.w.closing || c.w.closed {
+		return
+	}
+	c.w.out = append(c.w.out, b...)
+	c.server.waiting.Add(int64(len(b)))
+	c.startWriterLocked()
 }
 
 func (c *conn) startWriterLocked() {
@@ -329,10 +346,7 @@ func (c *conn) publish(o *outbound, dup, bounded bool) (ok bool) {
 func (c *conn) flush() {
 	for {
 		c.w.Lock()
-		if c.sock != nil {
-			c.leaveRuntimeLocked()
-		}
-		if len(c.w.out) == 0 || c.w.closed {
+		if len(c.w.out) == 0 && !c.sock.hasUnsent() || c.w.closed {
 			c.w.writing = false
 			closing := c.w.closing
 			if cap(c.w.out) > readBytesMin {

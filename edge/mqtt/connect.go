@@ -38,9 +38,10 @@ func (c *conn) connect(first byte, body []byte) error {
 	}
 	c.session = sess
 	listener.LoggedIn(c.nc)
+	c.poll()
 	sess.revoke(c.login) // its subscriptions may be older than its rights
 	ack.SessionPresent = present
-	c.write(func(b []byte) []byte { return append(b, encode(ack)...) })
+	c.writeLater(encode(ack))
 	sess.resume(c, c.window(p))
 	sess.pump()
 	c.beginTwoWay(p)

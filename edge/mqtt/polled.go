@@ -1,10 +1,8 @@
 package mqtt
 
 import (
+	"crypto/tls"
 	"errors"
-	"io"
-	"net"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -14,9 +12,8 @@ import (
 	"sluice/edge/listener"
 )
 
-// A polled connection has no goroutine that waits for it: a few loops (poller) wait for all of them, and read what has come. These are the connections
-// over plain TCP, once they have logged in. Most devices send one message and wait for its acknowledgement. To wake a goroutine for each, to have it find out
-// by a second read that there is no more, and to move a deadline cost more than the message.
+// A polled connection has no goroutine of its own: a few loops (poller.go) wait for all of them and read what arrives.
+// Connections over TCP and TLS are polled once they have logged in. DESIGN.md compares this with a goroutine each.
 
 // polled is what a polled connection has beside the rest.
 type polled struct {
@@ -34,42 +31,33 @@ type polled struct {
 // runner is a goroutine that runs a loop, until it has to wait for something else.
 type runner struct{ loop *loop }
 
-// poll has the poller read from now on. false: it is not of that kind.
-func (c *conn) poll() bool {
-	limited, ok := c.nc.(*listener.Conn) // with TLS or WebSocket it is below others
-	if !ok || c.server.poller == nil || listener.TCP(limited) == nil {
-		return false
+// poll hands the connection to the poller, if it can. The caller holds the turn, and has written no packet yet.
+func (c *conn) poll() {
+	tcp := listener.TCP(c.nc)
+	if _, web := c.nc.(*webSocket); web || tcp == nil || c.server.poller == nil {
+		return
 	}
-	s, err := c.server.poller.take(c, listener.TCP(limited))
+	s, err := c.server.poller.take(c, tcp)
 	if err != nil {
-		return false // no file descriptors left, as a rule
+		return // no file descriptors left, as a rule
 	}
 	c.w.Lock()
 	defer c.w.Unlock()
-	if !c.w.closed {
-		err = s.loop.watch(s)
+	if c.w.closed || c.w.closing || s.loop.watch(s) != nil {
+		_ = unix.Close(s.fd)
+		return
 	}
-	if c.w.closed || err != nil {
-		unix.Close(s.fd)
-		return false
+	c.sock = s
+	if secure, ok := c.nc.(*tls.Conn); ok {
+		s.tls = secure.NetConn().(*tlsTransport)
+		s.tls.sock = s
 	}
-	if c.sock = s; !c.w.writing {
-		c.leaveRuntimeLocked()
-	}
+	_ = tcp.Close() // or the runtime's poller would also be woken for each message
 	if c.idle > 0 {
 		c.alarm = time.AfterFunc(c.idle, func() {
 			c.due.Store(true)
 			c.look(nil)
 		})
-	}
-	return true
-}
-
-// leaveRuntimeLocked closes what the runtime knows of a polled connection, or it would be woken for each message, too. Nobody is writing there.
-func (c *conn) leaveRuntimeLocked() {
-	if !c.w.polled {
-		c.w.polled = true
-		c.nc.Close()
 	}
 }
 
@@ -108,34 +96,59 @@ func (c *conn) mayWait() {
 
 // receive handles all packets that have come.
 func (c *conn) receive() error {
-	for taken, empty := 0, false; ; {
+	if c.workspace == nil {
+		c.workspace = c.server.takeWorkspace()
+	}
+	c.sock.drained, c.sock.taken = false, 0
+	for {
 		if err := c.handleRead(); err != nil {
 			return err
-		}
-		if empty {
-			c.count()
-			return c.pause()
 		}
 		if c.server.stopping.Load() {
 			return errStopped
 		}
 		c.makeSpace()
-		space := c.buf[c.to:]
-		n, err := c.sock.read(space)
-		if n == 0 && err == nil {
-			return io.EOF
-		}
-		if err != nil && !errors.Is(err, unix.EAGAIN) {
-			return err
-		}
-		if n > 0 {
+		n, err := c.sock.read(c.buf[c.to:])
+		switch {
+		case n > 0: // TLS repeats an error that came with data
 			c.to += n
 			c.read = time.Now()
+		case errors.Is(err, unix.EAGAIN):
+			c.count()
+			c.releaseWorkspace()
+			c.flushUnsent()
+			return c.pause()
+		default:
+			return err
 		}
-		empty = n == 0 || n < len(space) && !c.sock.hung.Load() // a device that has hung up may have sent something before
-		if taken += n; taken > readBytesMax {                   // a busy device does not keep the others waiting
-			c.mayWait()
-		}
+	}
+}
+
+func (s *Server) takeWorkspace() *workspace {
+	if w, ok := s.workspaces.Get().(*workspace); ok {
+		return w
+	}
+	return &workspace{}
+}
+
+// releaseWorkspace lets other connections use the workspace, unless it holds part of a packet or has grown to fit this
+// device's traffic.
+func (c *conn) releaseWorkspace() {
+	if c.to == 0 && len(c.buf) == readBytesMin {
+		c.server.workspaces.Put(c.workspace)
+		c.workspace = nil
+	}
+}
+
+// flushUnsent starts the writer if TLS has replied to what it read, and the socket did not take the reply.
+func (c *conn) flushUnsent() {
+	if !c.sock.hasUnsent() {
+		return
+	}
+	c.w.Lock()
+	defer c.w.Unlock()
+	if !c.w.closed {
+		c.startWriterLocked()
 	}
 }
 
@@ -176,76 +189,6 @@ func (c *conn) pause() error {
 	}
 	c.alarm.Reset(left)
 	return nil
-}
-
-// socket is a TCP connection without the runtime's poller.
-type socket struct {
-	fd    int
-	conn  *conn
-	loop  *loop
-	hung  atomic.Bool   // the device sends no more, or the connection is broken
-	waits atomic.Bool   // somebody does, for room
-	room  chan struct{} // nudged when there may be room again
-}
-
-func (s *socket) read(b []byte) (int, error) {
-	for {
-		n, err := receive(s.fd, b)
-		if err != unix.EINTR {
-			return n, err
-		}
-	}
-}
-
-// write returns what the connection does not take now.
-func (s *socket) write(b []byte) (rest []byte, err error) {
-	for len(b) > 0 {
-		n, err := send(s.fd, b)
-		switch err {
-		case nil:
-			b = b[n:]
-		case unix.EINTR:
-		case unix.EAGAIN:
-			return b, nil
-		default:
-			return b, os.NewSyscallError("send", err)
-		}
-	}
-	return nil, nil
-}
-
-// writeAll waits until all is written, the patience is at its end, or the connection closes.
-func (s *socket) writeAll(b []byte, patience time.Duration, closed <-chan struct{}) error {
-	s.waits.Store(true)
-	defer s.waits.Store(false)
-	b, err := s.write(b)
-	if err != nil || len(b) == 0 {
-		return err
-	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
-	for {
-		select {
-		case <-s.room:
-		case <-late.C:
-			return os.ErrDeadlineExceeded
-		case <-closed:
-			return net.ErrClosed
-		}
-		if b, err = s.write(b); err != nil || len(b) == 0 {
-			return err
-		}
-	}
-}
-
-// writable is called with each event of the connection.
-func (s *socket) writable() {
-	if s.waits.Load() {
-		select {
-		case s.room <- struct{}{}:
-		default:
-		}
-	}
 }
 
 // closeSocketLocked gives the socket's number back when nobody uses it any more.

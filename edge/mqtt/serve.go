@@ -21,7 +21,7 @@ import (
 // serve is the goroutine of a new connection. It stays, and reads, unless the poller does.
 func (c *conn) serve() {
 	err := c.guarded(c.hello)
-	if err == nil && c.poll() {
+	if err == nil && c.sock != nil {
 		c.attend() // what came with the CONNECT
 		return
 	}

@@ -75,7 +75,8 @@ type Server struct {
 	metrics        *meters
 	limiter        *listener.Limiter
 	network        listener.Func
-	poller         *poller // nil: there is none. Set before the first connection
+	poller         *poller   // nil: there is none. Set before the first connection
+	workspaces     sync.Pool // of *workspace
 	subs           index
 	retained       retained
 	listeners      []net.Listener
@@ -201,7 +202,7 @@ func (s *Server) listen(secure *tls.Config) error {
 		}
 		s.addrs.TLS = l.Addr()
 		last := &s.listeners[len(s.listeners)-1]
-		*last = tls.NewListener(*last, secure)
+		*last = tlsListener{*last, secure}
 	}
 	for _, web := range []struct {
 		addr string
