@@ -76,6 +76,7 @@ func command() *cobra.Command {
 			return fmt.Errorf("%w: %w", err, errUsage)
 		}
 		config.Version = version
+		proc.LimitGarbage()
 		return gateway.Run(c.Context(), vfs.OS, config, config.Log.Logger(c.ErrOrStderr()), func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice-edge serves:", addresses)
 		})

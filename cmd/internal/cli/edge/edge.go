@@ -13,6 +13,7 @@ import (
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/machine"
+	"sluice/cmd/internal/proc"
 )
 
 func DefaultEdgeFile() gateway.Config { return gateway.Default() }
@@ -40,6 +41,7 @@ func Command() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		proc.LimitGarbage()
 		return gateway.Run(c.Context(), fs, config, logger, func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice edge serves:", addresses)
 		})

@@ -1,0 +1,36 @@
+package proc
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"testing"
+	"time"
+)
+
+func TestGCPercent(t *testing.T) {
+	for live, want := range map[uint64]int{0: 100, 32 << 20: 100, 64 << 20: 50, 8 << 30: 34} {
+		if got := gcPercent(live); got != want {
+			t.Errorf("%d live bytes: got %d, want %d", live, got, want)
+		}
+	}
+}
+
+func TestLimitGarbageFollowsTheHeap(t *testing.T) {
+	t.Setenv("GOGC", "")
+	LimitGarbage()
+	collectUntil := func(want uint64) {
+		t.Helper()
+		percent := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+			runtime.GC()
+			if metrics.Read(percent); percent[0].Value.Uint64() == want {
+				return
+			}
+		}
+		t.Fatalf("GOGC is %d, want %d", percent[0].Value.Uint64(), want)
+	}
+	large := make([]byte, 4*garbageBytes)
+	collectUntil(gcPercentMin)
+	runtime.KeepAlive(large)
+	collectUntil(gcPercentDefault)
+}
