@@ -56,7 +56,8 @@ func connectionHint(err error) string {
 		return "the server rejected the TLS handshake: give a valid client certificate with --tls-cert and --tls-key; " +
 			"the node's log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return "check the user name and password, or reset it with `sluice user passwd`; the node's log has the reason"
+		return "check the token, or the user name and password (`sluice user passwd` resets it); " +
+			"the node's log has the reason"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
 		return "use --sasl to select a mechanism that the listener offers (its setting login.mechanisms)"
 	case is[*kgo.ErrFirstReadEOF](err):
