@@ -126,6 +126,7 @@ func (f *Fleet) ServeHTTP(ctx context.Context, l net.Listener, exposition func(w
 	stop, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	err := server.ShutdownWithContext(stop)
+	_ = l.Close() // Shutdown does not close it if Serve has not begun
 	<-stopped
 	return err
 }

@@ -182,7 +182,9 @@ func (d *Dashboard) Run(ctx context.Context) error {
 		<-ctx.Done()
 		stop, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		return server.ShutdownWithContext(stop)
+		err := server.ShutdownWithContext(stop)
+		_ = d.listener.Close() // Shutdown does not close it if Serve has not begun
+		return err
 	})
 	if err := g.Wait(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("serve the dashboard: %w", err)

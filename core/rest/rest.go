@@ -158,6 +158,7 @@ func serveUntil(ctx context.Context, server *fasthttp.Server, listener net.Liste
 	if err := server.ShutdownWithContext(end); err != nil {
 		logger.Warn("closed HTTP connections with unfinished responses", "error", err)
 	}
+	_ = listener.Close() // Shutdown does not close it if Serve has not begun
 	<-done
 	return nil
 }

@@ -190,6 +190,8 @@ func (b *Board) Serve(ctx context.Context, l net.Listener) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	_ = server.ShutdownWithContext(end) // what is cut off is a harness that has ended its process
+
+	_ = l.Close() // Shutdown does not close it if Serve has not begun
 	<-done
 	return nil
 }

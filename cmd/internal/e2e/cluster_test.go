@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -55,11 +56,32 @@ func root(t *testing.T) string {
 
 // process is a program of ours under test.
 type process struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	out  bytes.Buffer
-	done chan struct{} // closed when it has ended
-	err  error         // how it ended
+	t     *testing.T
+	cmd   *exec.Cmd
+	out   bytes.Buffer
+	later tail          // what it wrote after it began to serve
+	done  chan struct{} // closed when it has ended
+	err   error         // how it ended
+}
+
+// tail keeps the end of what is written to it.
+type tail struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (t *tail) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.text = append(t.text, b...)
+	t.text = t.text[max(0, len(t.text)-32<<10):]
+	return len(b), nil
+}
+
+func (t *tail) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return string(t.text)
 }
 
 // launch starts a program and waits for a line with the words that say it serves.
@@ -81,7 +103,7 @@ func launch(t *testing.T, serving string, env []string, name string, args ...str
 			p.out.WriteString(lines.Text() + "\n")
 			if strings.Contains(lines.Text(), serving) {
 				close(served)
-				io.Copy(io.Discard, r)
+				_, _ = io.Copy(&p.later, r)
 				return
 			}
 		}
@@ -106,7 +128,7 @@ func (p *process) stop(s syscall.Signal) {
 	select {
 	case <-p.done:
 		if p.err != nil {
-			p.t.Errorf("%s ended with %v", p.cmd.Path, p.err)
+			p.t.Errorf("%s ended with %v\n%s", p.cmd.Path, p.err, &p.later)
 		}
 	case <-time.After(patience):
 		p.t.Fatalf("%s has not stopped after %v", p.cmd.Path, patience)
