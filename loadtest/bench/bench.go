@@ -141,7 +141,7 @@ func (r *run) warm(ctx context.Context, table section, all []system) error {
 	}
 	for i, duration := range []time.Duration{r.Duration / 2, 2 * r.Duration} { // Sluice, Kafka
 		for _, x := range loads {
-			if _, err := r.once(ctx, x, all[i], "warm-up-"+x.name, duration/time.Duration(len(loads))); err != nil {
+			if _, err := r.once(ctx, x, all[i], "warm-up-"+x.name, duration); err != nil {
 				return fmt.Errorf("warm up %s: %w", all[i].name(), err)
 			}
 		}
@@ -222,6 +222,7 @@ func (r *run) calm(ctx context.Context) error {
 	if r.Rest == 0 {
 		return nil
 	}
+	wait.Sleep(ctx, r.Rest) // first, so that the previous topic is deleted and need not be written
 	synced := make(chan struct{})
 	go func() {
 		syscall.Sync()
@@ -232,7 +233,6 @@ func (r *run) calm(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	wait.Sleep(ctx, r.Rest)
 	return ctx.Err()
 }
 
