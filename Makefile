@@ -97,7 +97,9 @@ clean: ## Remove bin, dist and all local data in .data
 
 ##@ Tests that need only Go
 
-test: unit e2e-go ## Run the unit, integration and end-to-end tests that need only Go
+# The three parts mostly wait, so they run at the same time.
+test: build bin/sluice-chaos ## Run the unit, integration and end-to-end tests that need only Go
+	@$(MAKE) --no-print-directory -j unit-packages unit-commands e2e-go
 
 # $(call slow,SECONDS) matches the tests that take at least that long.
 slow = ^($(shell awk '/^(Test|Fuzz|Example)/ && $$2 >= $(1) { print $$1 }' .ci/slow-tests.txt | paste -sd'|' -))$$
@@ -106,11 +108,22 @@ test-short: ## Run the fast tests, for the edit loop
 	@.ci/test.sh -short -skip '$(call slow,1)' -p $(TOGETHER) -timeout 5m ./...
 
 unit:
-	@.ci/test.sh -p $(TOGETHER) -timeout 20m ./...
+	@$(MAKE) --no-print-directory -j unit-packages unit-commands
+
+# go test starts packages in the order of its arguments, so the longest come first.
+unit-packages:
+	@.ci/test.sh -p $(TOGETHER) -timeout 20m ./core/broker ./edge $$(go list -e ./... | grep -vx sluice/cmd/sluice)
+
+# $(call workers,N) runs each test in its own process, N at a time.
+workers = -exec '"$(CURDIR)/.ci/workers.sh" $(1)'
+
+unit-commands:
+	@.ci/test.sh $(call workers,$(CPUS)) -timeout 20m ./cmd/sluice
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
-E2E := .ci/test.sh -tags e2e -count=1 -timeout 20m
+# There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
+E2E := .ci/test.sh $(call workers,2) -tags e2e -count=1 -timeout 20m
 
 e2e-go: build bin/sluice-chaos
 ifeq ($(shell uname),Linux)
@@ -161,10 +174,11 @@ e2e-tools: build .data/python .data/seaweedfs
 	@.ci/venv.sh $@ kafka-python==3.0.12 pymodbus==3.16.3 pyserial==3.5 pandas==3.1.2 \
 	  duckdb==1.5.5 duckdb-extension-httpfs==1.5.5 pyarrow==27.0.0
 
+# The offset keeps its ports below those of the end-to-end tests, which run at the same time in CI.
 boards: bin/sluice bin/loadtest ## Test the Grafana dashboards and Prometheus alerts against a live cluster
 	@promtool check config deploy/prometheus/prometheus.yml
 	@promtool test rules deploy/prometheus/alerts_test.yml
-	@OFFSET=$${OFFSET:-17000} .ci/test.sh -tags boards -count=1 -timeout 10m ./cmd/internal/e2e/
+	@OFFSET=$${OFFSET:-1000} .ci/test.sh -tags boards -count=1 -timeout 10m ./cmd/internal/e2e/
 
 simulate: ## Simulate a cluster under faults for SEEDS=1-50; SEED=n replays one run with its logs
 	@go run ./cmd/internal/sim/simulate $(if $(SEEDS),-seeds $(SEEDS)) $(if $(SEED),-seed $(SEED)) \

@@ -27,12 +27,19 @@ import (
 // patience bounds waits for things that take a second or two on a quiet machine: only a failure waits so long.
 const patience = 2 * time.Minute
 
-// offset moves every port, so that the tests run beside a cluster on the usual ones; OFFSET in the environment sets another.
+// portsPerWorker separates the workers of .ci/workers.sh. The tests' ports range from 1883 to below 11883, so only two
+// workers fit between the default offset and the ephemeral ports, which start at 32768.
+const portsPerWorker = 10000
+
+// offset moves every port, so that the tests run beside a cluster on the usual ones. OFFSET in the environment sets
+// another.
 var offset = func() int {
-	if n, err := strconv.Atoi(os.Getenv("OFFSET")); err == nil {
-		return n
+	base, err := strconv.Atoi(os.Getenv("OFFSET"))
+	if err != nil {
+		base = 10000
 	}
-	return 10000
+	worker, _ := strconv.Atoi(os.Getenv("TEST_WORKER"))
+	return base + worker*portsPerWorker
 }()
 
 func port(p int) string { return "127.0.0.1:" + strconv.Itoa(p+offset) }

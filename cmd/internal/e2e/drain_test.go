@@ -13,7 +13,7 @@ import (
 func TestGatewayDrains(t *testing.T) {
 	const readings = 20_000
 	measure := func(t *testing.T, l loadtest.Drain) loadtest.DrainResult {
-		l.Nodes = loadtest.Nodes{Binary: filepath.Join(root(t), "bin", "sluice"), Data: t.TempDir(), Port: 20000 + offset}
+		l.Nodes = loadtest.Nodes{Binary: filepath.Join(root(t), "bin", "sluice"), Data: t.TempDir(), Port: 11500 + offset}
 		l.MQTT = loadtest.MQTT{Clients: 5, Window: 20, Messages: readings}
 		r, err := l.Run(t.Context())
 		if err != nil {

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Runs each test of a package in its own process, WORKERS at a time. It is for tests that mostly wait but cannot call
+# t.Parallel, because they set environment variables, send signals or use fixed ports.
+#   go test -exec "$PWD/.ci/workers.sh WORKERS" PACKAGE
+# TEST_WORKER holds the worker's number, from 0. Go does not cache the results of a run with -exec.
+set -euo pipefail
+
+# work DIR NUMBER BINARY FLAG... runs the tests of DIR/list that no other worker has claimed.
+work() {
+  local dir=$1 number=$2 name status=0
+  shift 2
+  while read -r name; do
+    mkdir "$dir/$name" 2>/dev/null || continue
+    if ! TEST_WORKER=$number "$@" "-test.run=^$name\$" </dev/null >"$dir/$name/output" 2>&1; then
+      status=1
+      echo "the process of $name failed" >>"$dir/$name/output"
+    fi
+    sed -e '/^PASS$/d' -e '/^testing: warning: no tests to run$/d' "$dir/$name/output"
+  done <"$dir/list"
+  return $status
+}
+
+if [ "$1" = --work ]; then
+  work "${@:2}"
+  exit
+fi
+
+workers=$1 pattern=.
+shift
+for flag in "$@"; do
+  case $flag in -test.run=*) pattern=${flag#*=} ;; esac
+done
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+"$1" "-test.list=$pattern" | grep -E '^(Test|Fuzz|Example)' >"$dir/list"
+# xargs starts the workers, because the background jobs of a shell ignore SIGINT.
+seq 0 $((workers - 1)) | xargs -P "$workers" -I '{}' "$0" --work "$dir" '{}' "$@"
