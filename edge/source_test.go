@@ -20,6 +20,7 @@ import (
 
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/porttest"
 	"sluice/core/record"
 	"sluice/core/vfs"
 	"sluice/edge/ingest"
@@ -182,24 +183,12 @@ type mosquitto struct {
 	log strings.Builder
 }
 
-// reservePort binds a port without listening. Another program can listen there, but the system does not hand it out.
-func reservePort(t *testing.T) string {
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	failOn(t, err)
-	t.Cleanup(func() { _ = syscall.Close(fd) })
-	failOn(t, syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
-	failOn(t, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	address, err := syscall.Getsockname(fd)
-	failOn(t, err)
-	return strconv.Itoa(address.(*syscall.SockaddrInet4).Port)
-}
-
 // startMosquitto uses the default settings unless it is given lines for a configuration file.
 func startMosquitto(t *testing.T, settings ...string) *mosquitto {
 	if _, err := exec.LookPath("mosquitto"); err != nil {
 		t.Skip("mosquitto is not installed")
 	}
-	port := reservePort(t)
+	port := strconv.Itoa(porttest.Reserve(t))
 	m := &mosquitto{t: t, address: "127.0.0.1:" + port}
 	if m.args = []string{"-v", "-p", port}; len(settings) > 0 {
 		file := filepath.Join(t.TempDir(), "mosquitto.conf")

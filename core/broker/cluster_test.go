@@ -24,6 +24,7 @@ import (
 	"sluice/core/internal/testlog"
 	"sluice/core/kafka"
 	"sluice/core/meta"
+	"sluice/core/porttest"
 	"sluice/core/replica"
 	"sluice/core/shard"
 	"sluice/core/vfs"
@@ -81,7 +82,10 @@ func startClusterWith(t testing.TB, n int, change func(*testNode)) *testCluster 
 	c := &testCluster{t: t}
 	dir := t.TempDir()
 	for i := range n {
-		node := &testNode{t: t, id: meta.NodeID(i + 1), dir: filepath.Join(dir, fmt.Sprint("node", i+1)), kafka: "127.0.0.1:0", internal: "127.0.0.1:0", fs: vfs.OS}
+		node := &testNode{
+			t: t, id: meta.NodeID(i + 1), dir: filepath.Join(dir, fmt.Sprint("node", i+1)),
+			kafka: porttest.Address(t), internal: porttest.Address(t), fs: vfs.OS,
+		}
 		if i > 0 {
 			node.join = []string{c.nodes[0].internal}
 		}

@@ -12,6 +12,7 @@ import (
 	"sluice/core/internal/testlog"
 	"sluice/core/meta"
 	"sluice/core/placement"
+	"sluice/core/porttest"
 	"sluice/core/shard"
 	"sluice/core/vfs"
 )
@@ -54,6 +55,9 @@ func start(t *testing.T, o Options) *member { t.Helper(); return launch(t, o).aw
 
 func launch(t *testing.T, o Options) *member {
 	t.Helper()
+	if o.Listen == "127.0.0.1:0" {
+		o.Listen = porttest.Address(t)
+	}
 	c, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

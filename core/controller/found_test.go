@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice/core/meta"
+	"sluice/core/porttest"
 	"sluice/core/vfs"
 )
 
@@ -119,12 +120,7 @@ func freeAddresses(t *testing.T, n int) []string {
 	t.Helper()
 	out := make([]string, n)
 	for i := range out {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		out[i] = l.Addr().String()
+		out[i] = porttest.Address(t)
 	}
 	return out
 }

@@ -15,6 +15,7 @@ import (
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
 	"sluice/core/partition"
+	"sluice/core/porttest"
 	"sluice/core/vfs"
 )
 
@@ -58,6 +59,9 @@ func replacing(o Options) Options {
 // launch opens and runs a node.
 func launch(t *testing.T, o Options, before ...func(*Host)) *member {
 	t.Helper()
+	if o.Listen == "127.0.0.1:0" {
+		o.Listen = porttest.Address(t)
+	}
 	c, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"sluice/core/internal/memnet"
 	"sluice/core/meta"
+	"sluice/core/porttest"
 )
 
 // TestHasEnded asks about nodes that live, that have ended, that are just ending, and of which nothing is known.
@@ -20,11 +21,7 @@ func TestHasEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer alive.Close()
-	ended, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended.Close()
+	ended := porttest.Address(t)
 	ending, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -43,8 +40,8 @@ func TestHasEnded(t *testing.T) {
 		want  bool
 	}{
 		{"alive", []string{alive.Addr().String()}, false},
-		{"ended", []string{ended.Addr().String()}, true},
-		{"moved to another address", []string{ended.Addr().String(), alive.Addr().String()}, false},
+		{"ended", []string{ended}, true},
+		{"moved to another address", []string{ended, alive.Addr().String()}, false},
 		{"ending", []string{ending.Addr().String()}, true},
 		{"no address", nil, false},
 		{"no such host", []string{"no such host:1"}, false},
@@ -96,17 +93,13 @@ func TestConnectionThatBreaksDuringTheQuestionCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer alive.Close()
-	ended, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended.Close()
+	ended := porttest.Address(t)
 	n := &Node{ctx: context.Background(), o: Options{Dial: new(net.Dialer).DialContext}}
 	n.gone.since, n.gone.asking = map[meta.NodeID]time.Time{}, map[meta.NodeID]*question{}
 	var asked atomic.Int32
 	n.o.Resolve = func(id meta.NodeID) []string {
 		if asked.Add(1) > 1 {
-			return []string{ended.Addr().String()}
+			return []string{ended}
 		}
 		n.broke(id)
 		return []string{alive.Addr().String()}

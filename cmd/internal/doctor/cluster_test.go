@@ -13,6 +13,7 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/core/meta"
+	"sluice/core/porttest"
 	"sluice/core/replica"
 	"sluice/core/vfs"
 )
@@ -274,16 +275,12 @@ func TestAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer open.Close()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
+	closed := porttest.Address(t)
 	found := Addresses(func(context.Context) ([]Told, error) {
-		return []Told{{Node: 1, Addr: open.Addr().String()}, {Node: 2, Addr: closed.Addr().String()}}, nil
+		return []Told{{Node: 1, Addr: open.Addr().String()}, {Node: 2, Addr: closed}}, nil
 	}, &Machine{}).Look(t.Context())
 	if got := states(found); !strings.HasPrefix(got,
-		"error: "+closed.Addr().String()+" (advertised by node 2) cannot be reached from here: dial tcp") || len(found) != 1 {
+		"error: "+closed+" (advertised by node 2) cannot be reached from here: dial tcp") || len(found) != 1 {
 		t.Error(got)
 	}
 	none := Addresses(func(context.Context) ([]Told, error) { return nil, errors.New("no node responds") }, &Machine{})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"sluice/core/porttest"
 	"sluice/core/wait"
 )
 
@@ -66,12 +66,7 @@ func SeaweedFS(t testing.TB) (location string, env map[string]string) {
 // FreePorts returns ports on loopback that are not in use.
 func FreePorts(t testing.TB, n int) (ports []int) {
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = l.Close() }()
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		ports = append(ports, porttest.Reserve(t))
 	}
 	return ports
 }
