@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Measures the unit and integration tests and rewrites .ci/slow-tests.txt. Run it on an idle machine when
 # `make test-short` or `make race-short` has become slow.
-#   .ci/slow-tests.sh [LOG]      LOG is the output of an earlier `go test -v ./...`
+#   .ci/slow-tests.sh [LOG]      LOG is the output of an earlier `GOFLAGS='-v -count=1' make unit`
 set -euo pipefail
 dir=$(dirname "${BASH_SOURCE[0]}")
 if [ $# = 0 ]; then
   set -- "$(mktemp)"
-  (cd "$dir/.." && go test -v -count=1 -timeout 30m ./...) >"$1" || { echo "tests failed: see $1" >&2; exit 1; }
+  (cd "$dir/.." && GOFLAGS='-v -count=1' make unit) >"$1" || { echo "tests failed: see $1" >&2; exit 1; }
 fi
 # A test's own time excludes its parallel subtests, so the longest of them counts too.
 measured=$(sed -nE 's/^ *--- (PASS|FAIL): ([^ /]+)[^ ]* \(([0-9]+)\.[0-9]+s\)$/\2 \3/p' "$1" |

@@ -11,7 +11,8 @@ work() {
   shift 2
   while read -r name; do
     mkdir "$dir/$name" 2>/dev/null || continue
-    if ! TEST_WORKER=$number "$@" "-test.run=^$name\$" </dev/null >"$dir/$name/output" 2>&1; then
+    # A test that hangs prints its stacks before go test's own timeout kills this script.
+    if ! TEST_WORKER=$number "$@" -test.timeout=10m "-test.run=^$name\$" </dev/null >"$dir/$name/output" 2>&1; then
       status=1
       echo "the process of $name failed" >>"$dir/$name/output"
     fi

@@ -23,7 +23,8 @@ func TestInitRevokes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(strings.Replace(string(text), "127.0.0.1:9094", "127.0.0.1:0", 1)), 0o600); err != nil {
+	anyPorts := strings.NewReplacer("127.0.0.1:9094", "127.0.0.1:0", ":8081", ":0")
+	if err := os.WriteFile(file, []byte(anyPorts.Replace(string(text))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	at := "127.0.0.1:" + freePort(t)
