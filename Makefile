@@ -122,12 +122,12 @@ unit-commands:
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
-# There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
-E2E := .ci/test.sh $(call workers,2) -tags e2e -count=1 -timeout 20m
+E2E := .ci/test.sh -tags e2e -count=1 -timeout 20m
 
+# There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
 e2e-go: build bin/sluice-chaos
 ifeq ($(shell uname),Linux)
-	@$(E2E) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
+	@$(E2E) $(call workers,2) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
 else
 	@echo "skipped: the end-to-end tests need Linux"
 endif
