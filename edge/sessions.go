@@ -28,7 +28,7 @@ func (g *Gateway) SubscriberAlarms() []string { return g.mqtt.Alarms() }
 func (g *Gateway) serveSessions() {
 	token := rand.Text()
 	if err := os.WriteFile(filepath.Join(g.config.DataDir, AdminTokenFile), []byte(token), 0o600); err != nil {
-		g.logger.Warn("cannot write the admin token; sessions cannot be listed or deleted", "error", err)
+		g.logger.Warn("cannot write the admin token file; MQTT sessions cannot be listed or deleted", "error", err)
 		return
 	}
 	g.http.HandleAdmin(SessionsPath, token, g.handleSessions)

@@ -45,7 +45,7 @@ func TestClusterCommands(t *testing.T) {
 		{"move 1 --to 1,2", "Shard 1 has 1 replicas"},
 		{"move 1 --to 9", "Node 9 is not registered"},
 		{"move 99 --to 1", "Shard 99 does not exist"},
-		{"recover 1 --lose-data", "Shard 1 has its data"},
+		{"recover 1 --lose-data", "Shard 1 still has its data"},
 		{"status --http 127.0.0.1:1", "hint: check that a node is running"},
 	} {
 		if r := sluice(t, "", append([]string{"cluster"}, strings.Fields(c.args)...)...); r.code != 1 || !strings.Contains(r.err, c.want) {

@@ -60,7 +60,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *k
 				"The exact match for entity type %s requires a name.", c.EntityType)
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
 			return kcode.Refuse(kcode.InvalidRequest,
-				"The match type for entity type %s does not take a name.", c.EntityType)
+				"The quota filter for entity type %s must not have a name unless its match type is exact.", c.EntityType)
 		}
 		types[c.EntityType] = true
 	}

@@ -25,7 +25,7 @@ func (b *Broker) tellUnheeded() {
 				holds = *e.value
 			}
 			b.log.Warn(
-				"stored setting is not in effect: remove it or set a valid value",
+				"a stored configuration value is not in effect because this release rejects it: remove it or set a valid value",
 				"resource", kind, "name", name, "setting", e.key.Name,
 				"stored", stored, "holds", holds, "reason", meta.ValidateConfig(int8(kind), name, e.key.Name, stored))
 		}

@@ -38,7 +38,7 @@ func (r *transactionRule) check(b record.Batch) *kcode.Refusal {
 			"batch of producer %d epoch %d does not belong to the request's transaction (producer %d epoch %d)",
 			b.ProducerID(), b.ProducerEpoch(), r.producer.ProducerID, r.producer.Epoch)
 	case !r.joined: // this node has begun to lead it since the coordinator was asked
-		return kcode.Refuse(kcode.NotLeaderOrFollower, "the partition has not joined the producer's transaction yet")
+		return kcode.Refuse(kcode.NotLeaderOrFollower, "the partition has not been added to the producer's transaction yet")
 	}
 	return nil
 }
@@ -194,7 +194,8 @@ func (w *produceTxn) rule(k partition.Key, leaderEpoch int32) transactionRule {
 	switch {
 	case w == nil:
 		return transactionRule{refused: kcode.Refuse(kcode.InvalidTxnState,
-			"a transactional batch requires a transactional id in the request, and a finalized cluster upgrade")}
+			"a transactional batch requires a transactional id in the request, "+
+				"and the cluster upgrade must be finalized (sluice cluster finalize)")}
 	case w.byItself && !w.begun:
 		return transactionRule{refused: kcode.Refuse(kcode.NotEnoughReplicas, "the producer's transaction is ending; retry")}
 	case w.refused[k] != kcode.None:

@@ -57,7 +57,8 @@ func (t *transactions) count(before, after txn.Stats) {
 	m.evictedIDs.Add(int(after.Evicted - before.Evicted))
 	m.rejectedIDs.Add(int(after.Rejected - before.Rejected))
 	if after.Evicted > before.Evicted && t.evictedIDLog.allow() {
-		t.b.log.Warn("transaction coordinator is full; the transactional ids that were idle longest expired early",
+		t.b.log.Warn("transaction coordinator is full; it evicted the least recently used transactional ids before "+
+			"their expiry",
 			"evicted", after.Evicted-before.Evicted,
 			"fix", "reuse transactional ids, or lower transactional.id.expiration.ms")
 	}

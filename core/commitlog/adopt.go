@@ -171,7 +171,7 @@ func (l *Log) takePrefix(s *segment, info SegmentInfo, suffix string) (int64, er
 		return 0, l.setAside(s)
 	}
 	if err := s.data.rename(l.path(s.base, suffix)); err != nil {
-		return 0, fmt.Errorf("keep the beginning of a segment for reuse: %w", err)
+		return 0, fmt.Errorf("rename a segment file to reuse its first bytes: %w", err)
 	}
 	return resume, l.forget(s)
 }

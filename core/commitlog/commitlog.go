@@ -129,7 +129,7 @@ func (m Manifest) validate() error {
 		next = s.Next
 	}
 	if m.Start < 0 || m.Start > m.End || next > m.End {
-		return fmt.Errorf("%w: start offset %d and end offset %d do not fit segments that end at offset %d",
+		return fmt.Errorf("%w: the log's start offset %d and end offset %d are inconsistent; its segments end at offset %d",
 			ErrManifest, m.Start, m.End, next)
 	}
 	return nil

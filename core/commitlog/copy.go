@@ -93,7 +93,7 @@ func (c *Copy) Sum(n int64) error {
 // Check tells whether the file begins with a whole segment. When other bytes came, the error wraps ErrCorrupt and the copy begins anew.
 func (c *Copy) Check(want SegmentInfo) error {
 	if c.have < want.Bytes {
-		return fmt.Errorf("only %d of %d bytes were received", c.have, want.Bytes)
+		return fmt.Errorf("the segment copy is incomplete: only %d of %d bytes were received", c.have, want.Bytes)
 	}
 	err := c.Sum(want.Bytes)
 	if err == nil && c.crc != want.CRC {

@@ -110,7 +110,7 @@ type DumpHeader struct {
 
 // ErrDamaged is returned by Dump when it has shown all batches and some were
 // not valid.
-var ErrDamaged = fmt.Errorf("%w: not all batches are valid", ErrCorrupt)
+var ErrDamaged = fmt.Errorf("%w: the segment contains invalid record batches", ErrCorrupt)
 
 // Dump writes what is in a segment file, one line for each batch and record,
 // in the words of Kafka's dump tool. Damage is shown as far as it can be

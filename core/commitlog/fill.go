@@ -111,7 +111,7 @@ func (w *segmentWriter) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	if off < 0 || off+int64(len(p)) > w.part.want.Bytes {
-		return 0, fmt.Errorf("write segment %d: %d bytes at position %d exceed its size of %d",
+		return 0, fmt.Errorf("write segment %d: a write of %d bytes at position %d is outside the segment's %d bytes",
 			w.s.base, len(p), off, w.part.want.Bytes)
 	}
 	if err := w.s.data.wrote(); err != nil {

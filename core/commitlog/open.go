@@ -382,7 +382,7 @@ func (l *Log) restoreLonger(f found, s *segment, info SegmentInfo) error {
 	same, err := l.beginsWith(s, info)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("verify a segment that is longer than its checkpoint records: %w", err)
+		return fmt.Errorf("verify a segment that is longer than the size in the checkpoint: %w", err)
 	case !same:
 		return l.restoreOther(f, s, info)
 	}

@@ -92,7 +92,7 @@ func (w *repairWriter) Resume() int64 { return w.part.copy.Have() }
 
 func (w *repairWriter) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 || off+int64(len(p)) > w.part.want.Bytes {
-		return 0, fmt.Errorf("repair segment %d: %d bytes at position %d exceed its size of %d",
+		return 0, fmt.Errorf("repair segment %d: a write of %d bytes at position %d is outside the segment's %d bytes",
 			w.s.base, len(p), off, w.part.want.Bytes)
 	}
 	return w.part.copy.WriteAt(p, off)

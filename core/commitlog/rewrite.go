@@ -147,7 +147,7 @@ func (r *rewriting) closed() []source {
 	return list
 }
 
-var errTableFull = errors.New("compaction key table is full")
+var errTableFull = errors.New("the in-memory table of record keys for log compaction is full")
 
 // remember fills the table from the dirty part.
 func (r *rewriting) remember(segments []source) error {

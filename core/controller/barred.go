@@ -24,7 +24,8 @@ func (c *Controller) barredPath() string { return filepath.Join(c.o.DataDir, bar
 // bar notes why the directory must not serve, and returns that.
 func (c *Controller) bar(why error) error {
 	if err := vfs.WriteFile(c.o.FS, c.barredPath(), []byte(why.Error()+"\n")); err != nil {
-		return errors.Join(why, fmt.Errorf("write the file that blocks restarts on this data directory: %w", err))
+		return errors.Join(why, fmt.Errorf("write node.barred, the file that prevents the node from restarting with this "+
+			"data directory: %w", err))
 	}
 	return why
 }

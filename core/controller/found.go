@@ -109,8 +109,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot save that this node's cluster is established; after a restart, "+
-			"the node may stop if a node of another cluster contacts it as a member", "err", err)
+		c.log.Warn("cannot save the node's identity file; after a restart, "+
+			"the node may treat its cluster as newly created, and stop if another cluster contacts it as a member", "err", err)
 	}
 	return false
 }

@@ -31,7 +31,7 @@ var (
 	// ErrNoIdentity is returned when a data directory holds shards but no identity file.
 	ErrNoIdentity = errors.New("data directory has shards but no " + identityFile + ": restore the file, or start with an empty directory")
 	// ErrNewer is returned when a file was written by a newer release.
-	ErrNewer = errors.New("written by a newer release: upgrade this node")
+	ErrNewer = errors.New("the data was written by a newer release: upgrade this node")
 )
 
 // identity is who the data directory is: `<data>/node.json` (FORMAT.md).

@@ -29,9 +29,8 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d does not exist.", q.Shard)}, nil
 	case !image.HasLost(s):
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Shard %d has its data and needs no recovery. "+
-				"If individual files are lost, delete the partition's records up to the end of those files "+
-				"(kafka-delete-records.sh).", s.ID)}, nil
+			"Shard %d still has its data and needs no recovery. If individual segment files are lost, "+
+				"delete the partition's records up to the end of those files (kafka-delete-records.sh).", s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
 			"Node %d has a full copy of shard %d from an unfinished move, but cannot become leader without node %d: "+

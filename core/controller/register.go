@@ -233,8 +233,8 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	}
 	if q.Returns && !slices.Contains(owner.Former, q.Node.Incarnation) {
 		return kcode.Refuse(kcode.BrokerIDNotRegistered,
-			"Node id %d belongs to another data directory (incarnation %s), and this directory was abandoned. "+
-				"Start the node with an empty directory to rejoin",
+			"Node id %d now belongs to another data directory (incarnation %s), "+
+				"so this directory can no longer be used. Start the node with an empty directory to rejoin",
 			owner.ID, owner.Incarnation)
 	}
 	if !owner.Fenced || q.Replace || l.silent(owner.Server()) >= idFreeAfter {
@@ -248,7 +248,7 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	news := l.mu.wantsID.news(q.Node.Server().String())
 	l.mu.Unlock()
 	if news {
-		l.c.log.Warn("a node with another data directory is trying to register with the id of an unresponsive node",
+		l.c.log.Warn("a node is trying to register with the id of an unresponsive node, but has a different data directory",
 			"node", owner.ID, "address", q.Node.Addr, "answer", refusal.Message)
 	}
 	return refusal

@@ -96,7 +96,8 @@ func (c *Controller) othersOf(id meta.ShardID) (out []meta.NodeID) {
 // wanted have not changed, so it is added again as a new one.
 func (c *Controller) serveRenew(ctx context.Context, from meta.NodeID, q *renewRequest) (struct{}, error) {
 	if q.Server.Node != from || from == c.Self() {
-		return struct{}{}, fmt.Errorf("rebuild replica of node %d: requested by a different node (%d)", q.Server.Node, from)
+		return struct{}{}, fmt.Errorf("rebuild replica of node %d: only that node may request the rebuild, "+
+			"but the request came from node %d", q.Server.Node, from)
 	}
 	g, ok := c.groups.Group(q.Shard)
 	if !ok {

@@ -42,7 +42,7 @@ func TestMalformedCommandsHaveAnIDAndAReason(t *testing.T) {
 		{"{\x00}\x00", position, "the record is not UTF-8 text"},
 		{`{"id":"a/b","device":"d"}`, position, `id: "a/b": must have 1 to 128`},
 		{`{"id":7,"device":"d"}`, position, "id: must be a JSON string"},
-		{`{"expiry":"5m","id":"a","device":"d"}`, "a", `unknown field "expiry"; the fields are`},
+		{`{"expiry":"5m","id":"a","device":"d"}`, "a", `unknown field "expiry"; the fields of a command are`},
 		{`{"id":"a"}`, "a", "device: must be set"},
 		{`{"id":"a","device":"d","ttl":0}`, "a", "ttl: 0: must be a positive duration"},
 		{`{"id":"a","device":"d","ttl":"8d"}`, "a", `ttl: "8d": must be a positive duration of at most 7 days`},

@@ -44,8 +44,8 @@ func unmarshalStrict(value []byte, j *commandJSON) error {
 	case errors.As(err, &mismatch):
 		return fmt.Errorf("%s: must be a JSON string", mismatch.Field)
 	}
-	return fmt.Errorf("%.80s; the fields are id, device, payload, payload_base64, content_type, topic, response_topic, "+
-		"reply, ttl, expires, timeout, sender and cancel", strings.TrimPrefix(err.Error(), "json: "))
+	return fmt.Errorf("%.80s; the fields of a command are id, device, payload, payload_base64, content_type, topic, "+
+		"response_topic, reply, ttl, expires, timeout, sender and cancel", strings.TrimPrefix(err.Error(), "json: "))
 }
 
 // parseDuration reads a number of seconds, or a string such as "90s" or "2d". It returns 0 for an absent field.

@@ -159,7 +159,8 @@ func (c *Conn) checkLogin(h fixedHeader) error {
 func (c *Conn) readToken(a *arrival, length int32) (frame, error) {
 	f := frame{fixedHeader: fixedHeader{key: keySASLAuthenticate}, token: true}
 	if length < 0 || length > frameBytesMaxUnauthenticated {
-		return f, fmt.Errorf("%w: a SASL token of %d bytes", ErrFrameSize, length)
+		return f, fmt.Errorf("%w: the SASL token's length (%d bytes) is negative or exceeds the limit for "+
+			"unauthenticated clients", ErrFrameSize, length)
 	}
 	if err := c.checkLogin(f.fixedHeader); err != nil {
 		return f, err

@@ -13,7 +13,7 @@ import (
 const commandVersion = 1
 
 // ErrNewer is returned when a command or snapshot was written by a newer release.
-var ErrNewer = errors.New("written by a newer release: upgrade this node")
+var ErrNewer = errors.New("the metadata was written by a newer release: upgrade this node")
 
 // RequestID is chosen by whoever asks for a command and stays the same in its retries.
 type RequestID [16]byte

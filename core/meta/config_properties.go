@@ -179,7 +179,7 @@ func validateProperty(name, value string) error {
 		}
 		return nil
 	case k.file != "":
-		return fmt.Errorf("use the field %s of this file instead", k.file)
+		return fmt.Errorf("remove this property, and set %s in the same configuration file instead", k.file)
 	case k.Effect() == Works:
 		return errors.New("this is a dynamic setting: remove it here and set it on the running cluster, " +
 			"in the console or with kafka-configs.sh --entity-type brokers --entity-default")

@@ -16,7 +16,8 @@ func TestPropertiesValidate(t *testing.T) {
 		{"offsets.retention.minutes", "0", `offsets.retention.minutes: invalid value "0": Value must be at least 1`},
 		{"offset.retention.minutes", "1",
 			"offset.retention.minutes: unknown setting: check the spelling against docs/kafka-differences.md, or remove it"},
-		{"num.partitions", "1", "num.partitions: use the field topics.partitions of this file instead"},
+		{"num.partitions", "1", "num.partitions: remove this property, " +
+			"and set topics.partitions in the same configuration file instead"},
 		{"log.retention.ms", "1", "log.retention.ms: this is a dynamic setting: remove it here and set it on the " +
 			"running cluster, in the console or with kafka-configs.sh --entity-type brokers --entity-default"},
 		{"group.min.session.timeout.ms", "2000000", "group.min.session.timeout.ms (2000000) is greater than " +

@@ -218,7 +218,8 @@ func (s *Set) flush() {
 // readInfo takes from a batch what deciding on it needs.
 func readInfo(b record.Batch, base int64) (batchInfo, error) {
 	if b.Magic() != 2 || b.LastOffsetDelta() < 0 {
-		return batchInfo{}, fmt.Errorf("%w: magic %d must be 2, and last offset delta %d must not be negative",
+		return batchInfo{}, fmt.Errorf("%w: the batch has magic byte %d (must be 2) and last offset delta %d (must not be "+
+			"negative)",
 			ErrInvalidBatch, b.Magic(), b.LastOffsetDelta())
 	}
 	info := batchInfo{

@@ -93,7 +93,8 @@ func plainLen(body []byte) (int, error) {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", ErrInvalidEntry, err)
 	case n > plainBytesMax:
-		return 0, fmt.Errorf("%w: it decompresses to %d bytes, more than %d", ErrInvalidEntry, n, plainBytesMax)
+		return 0, fmt.Errorf("%w: the raft entry decompresses to %d bytes, and the limit is %d",
+			ErrInvalidEntry, n, plainBytesMax)
 	}
 	return n, nil
 }

@@ -320,7 +320,7 @@ func (d *Dirs) settleLocked(names ...string) error {
 }
 
 // errInTheWay is returned when somebody else's file has a name that is needed.
-var errInTheWay = errors.New("the path exists and does not belong to this node: move it elsewhere")
+var errInTheWay = errors.New("a file or directory that does not belong to this node is at this path: move it elsewhere")
 
 // renameLocked moves a directory; what stands at the new name from an earlier
 // life of the same partition goes.
@@ -348,7 +348,7 @@ func (d *Dirs) moveLocked(from, to string) error {
 	}
 	d.mu.changed, d.mu.renamed[from], d.mu.renamed[to] = true, true, true
 	if err := d.fs.Rename(filepath.Join(d.root, from), filepath.Join(d.root, to)); err != nil {
-		return fmt.Errorf("set partition directory aside: %w", err)
+		return fmt.Errorf("rename partition directory: %w", err)
 	}
 	return nil
 }

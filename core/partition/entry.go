@@ -230,7 +230,7 @@ func decodeAppend(body []byte) (appendItems, error) {
 	n := int64(binary.BigEndian.Uint32(body))
 	body = body[appendHeaderBytes:]
 	if n*appendItemBytes > int64(len(body)) {
-		return appendItems{}, fmt.Errorf("%w: %d items do not fit in an append entry of %d bytes",
+		return appendItems{}, fmt.Errorf("%w: the raft entry declares %d appends, too many for its %d bytes",
 			ErrInvalidEntry, n, len(body))
 	}
 	items := appendItems{rest: body, count: int(n)}
@@ -246,7 +246,7 @@ func (it appendItems) check() error {
 		}
 	}
 	if len(it.rest) != 0 {
-		return fmt.Errorf("%w: %d bytes after the last item", ErrInvalidEntry, len(it.rest))
+		return fmt.Errorf("%w: %d unexpected bytes after the last append in the raft entry", ErrInvalidEntry, len(it.rest))
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (it *appendItems) next() (Append, error) {
 	rest := it.rest[appendItemBytes:]
 	switch {
 	case flags > flagStamp:
-		return Append{}, fmt.Errorf("append item has flags %#x: %w", flags, ErrVersion)
+		return Append{}, fmt.Errorf("an append in a raft entry has unknown flags %#x: %w", flags, ErrVersion)
 	case flags == flagCoordinator && len(rest) < coordinatorBytes, flags == flagStamp && len(rest) < stampBytes:
 		return Append{}, fmt.Errorf("%w: truncated item", ErrInvalidEntry)
 	case flags == flagCoordinator:
@@ -272,7 +272,8 @@ func (it *appendItems) next() (Append, error) {
 		a.Coordinator, rest = coordinator.Stamp(binary.BigEndian.Uint64(rest)), rest[stampBytes:]
 	}
 	if n > int64(len(rest)) {
-		return Append{}, fmt.Errorf("%w: the batches need %d bytes, but only %d are left", ErrInvalidEntry, n, len(rest))
+		return Append{}, fmt.Errorf("%w: the record batches are declared as %d bytes, but only %d remain in the raft entry",
+			ErrInvalidEntry, n, len(rest))
 	}
 	a.Batches, it.rest = rest[:n:n], rest[n:]
 	return a, nil

@@ -29,9 +29,9 @@ var (
 	ErrNotFrozen = errors.New("partition is not frozen (closed to writes) for the requested move to another shard")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
-	ErrConflict = errors.New("the shard still has an earlier copy of the partition")
+	ErrConflict = errors.New("the target shard has not yet removed an earlier copy of the partition")
 	// ErrChanged is returned for a swap of segments that the partition does not have any more, or not in the state they were rewritten in.
-	ErrChanged = errors.New("partition has changed since it was compacted")
+	ErrChanged = errors.New("the partition's segments changed while they were being compacted")
 	// ErrOutOfOrderSequence is returned when a producer's batch does not follow
 	// its last one, or does not begin a new epoch with sequence 0.
 	ErrOutOfOrderSequence = errors.New("out of order sequence")
@@ -56,7 +56,7 @@ var (
 	ErrInvalidEntry = errors.New("invalid entry")
 	// ErrVersion is returned when an entry, a manifest or a peer's frame was
 	// written by a newer release.
-	ErrVersion = errors.New("version is newer than this release supports")
+	ErrVersion = errors.New("the format version is newer than this release supports")
 	// ErrCorruptManifest is returned when a checkpoint's manifest fails its
 	// checksum or ends early.
 	ErrCorruptManifest = errors.New("corrupt manifest")

@@ -145,7 +145,8 @@ func readFrame(r io.Reader) ([]byte, error) {
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
 	if n > frameBytesMax {
-		return nil, fmt.Errorf("%w: a frame of %d bytes exceeds the size limit", ErrCorruptManifest, n)
+		return nil, fmt.Errorf("%w: a frame of %d bytes in the checkpoint manifest exceeds the maximum frame size",
+			ErrCorruptManifest, n)
 	}
 	body, err := readExactly(r, n)
 	if err != nil {

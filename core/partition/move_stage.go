@@ -213,7 +213,7 @@ func (s *Stage) Seal(ctx context.Context, section []byte) error {
 		return err
 	}
 	if sec.key() != s.o.Key {
-		return fmt.Errorf("%w: cannot complete the copy of partition %s with the state of partition %s",
+		return fmt.Errorf("%w: the copy of partition %s cannot be completed: the received state belongs to partition %s",
 			ErrProtocol, s.o.Key, sec.key())
 	}
 	want := &seal{manifest: sec.Log, done: make(chan struct{})}

@@ -125,7 +125,7 @@ func (p *Partition) Read(offset, maxBytes int64, readCommitted bool) (*commitlog
 		return nil, nil
 	}
 	if p.doubtful.Load() {
-		return nil, fmt.Errorf("read offset %d before the segments are verified: %w", offset, ErrMissing)
+		return nil, fmt.Errorf("cannot read offset %d until the partition's segments are verified: %w", offset, ErrMissing)
 	}
 	chunk, err := p.log.Read(offset, maxBytes, limit)
 	if err != nil && p.Removed() {

@@ -87,11 +87,12 @@ type verdict struct {
 // known tells whether p was remembered or is fresh.
 func (p *producer) check(b *batchInfo, known bool) verdict {
 	if known && b.epoch < p.epoch {
-		return verdict{err: fmt.Errorf("%w: producer %d uses epoch %d, the partition has seen %d",
+		return verdict{err: fmt.Errorf("%w: producer %d uses epoch %d, but the partition already has its newer epoch %d",
 			ErrInvalidProducerEpoch, b.producer, b.epoch, p.epoch)}
 	}
 	if b.control && b.coordinator.Epoch() > 0 && b.coordinator.Epoch() < p.coordinator.Epoch() {
-		return verdict{err: fmt.Errorf("%w: producer %d, coordinator epoch %d, the partition has seen %d",
+		return verdict{err: fmt.Errorf("%w: the transaction marker of producer %d has coordinator epoch %d, "+
+			"but the partition already has the newer epoch %d",
 			ErrCoordinatorFenced, b.producer, b.coordinator.Epoch(), p.coordinator.Epoch())}
 	}
 	if b.marker && p.open && b.coordinator.Misses(p.coordinator) {
@@ -136,7 +137,7 @@ func (p *producer) checkSequence(b *batchInfo) (v verdict, done bool) {
 	}
 	if p.forgotten(b) {
 		return verdict{duplicate: true, base: -1, err: fmt.Errorf(
-			"%w: producer %d sent sequence %d again, the last is %d",
+			"%w: producer %d sent sequence %d again; its latest sequence is %d",
 			ErrDuplicateSequence, b.producer, b.sequence, p.lastSeq)}, true
 	}
 	return verdict{err: p.outOfOrder(b, want)}, true

@@ -219,7 +219,7 @@ func (s *Set) postpone(x *corruptSegment, unrepairable bool, err error) {
 }
 
 // errNoPeer is returned when there is nobody to repair from.
-var errNoPeer = errors.New("there is no other replica")
+var errNoPeer = errors.New("the partition has no other replica to repair the segment from")
 
 // repairFromPeers asks one peer after the other. It is unrepairable when all have answered that they cannot.
 func (s *Set) repairFromPeers(ctx context.Context, x *corruptSegment, info commitlog.SegmentInfo) (unrepairable bool, err error) {

@@ -202,7 +202,7 @@ func (sec *section) decode(b []byte) error {
 		}
 	}
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d unexpected bytes after the last element", len(rest))
+		err = fmt.Errorf("%d unexpected bytes at the end of a partition's state", len(rest))
 	}
 	sec.arrivals = arrivals{rows: saved.Rows, closed: saved.Closed}
 	return err

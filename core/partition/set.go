@@ -272,7 +272,8 @@ func (s *Set) applyCreate(body []byte, term uint64) any {
 		return s.refuseEntry(err)
 	}
 	if !ValidName(c.Name) || c.Index < 0 || leaderEpoch(c.EpochBase, term) < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d with base leader epoch %d in raft term %d",
+		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: its name, "+
+			"index or leader epoch is invalid (base epoch %d, raft term %d)",
 			ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
 	}
 	if s.partitions[Key{c.Topic, c.Index}] != nil {

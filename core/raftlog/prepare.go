@@ -51,7 +51,7 @@ const spaceWait = time.Second
 // waitForSpace keeps the wish for a file. The log goes on meanwhile: it fails only when it needs a file that it cannot
 // have.
 func (s *Store) waitForSpace(ctx context.Context, err error) {
-	s.o.Logger.Warn("no space for the next raft log file", "err", err)
+	s.o.Logger.Warn("not enough disk space to preallocate the next raft log file", "err", err)
 	t := time.NewTimer(spaceWait)
 	defer t.Stop()
 	select {
@@ -171,10 +171,10 @@ func (s *Store) removeUnused(life uint64) error {
 // reserve takes the file's space from the file system, so that a full disk shows here and not in the middle of an entry.
 func (g *segment) reserve() error {
 	if err := vfs.Allocate(g.file, g.size); err != nil {
-		return fmt.Errorf("reserve raft log file: %w", err)
+		return fmt.Errorf("preallocate raft log file: %w", err)
 	}
 	if err := g.file.Sync(); err != nil {
-		return fmt.Errorf("sync reserved raft log file: %w", err)
+		return fmt.Errorf("sync preallocated raft log file: %w", err)
 	}
 	return nil
 }
@@ -196,13 +196,13 @@ func (g *segment) fill(slowly func() bool) error {
 	for off := int64(0); off < g.size; {
 		n := min(fillBytes, g.size-off)
 		if _, err := g.file.WriteAt(zeroes[:n], off); err != nil {
-			return fmt.Errorf("fill raft log file: %w", err)
+			return fmt.Errorf("fill raft log file with zeros: %w", err)
 		}
 		if off += n; off < g.size && !slowly() {
 			continue
 		}
 		if err := g.file.Sync(); err != nil {
-			return fmt.Errorf("sync filled raft log file: %w", err)
+			return fmt.Errorf("sync zero-filled raft log file: %w", err)
 		}
 		if off < g.size {
 			time.Sleep(fillPause)

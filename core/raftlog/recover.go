@@ -127,7 +127,7 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		}
 	}
 	if last == nil {
-		return nil, nil, fmt.Errorf("%w: no file has a header", ErrDamaged)
+		return nil, nil, fmt.Errorf("%w: none of its files has a header", ErrDamaged)
 	}
 	for f := last; f != nil; f = byLife[f.header.prevLife] {
 		chain = append([]*found{f}, chain...)
@@ -226,7 +226,7 @@ func (s *Store) replay(chain []*found) error {
 		s.mu.segments = append(s.mu.segments, f.segment)
 		pos := position{segment: f.segment, off: fileHeaderBytes, seq: f.header.firstSeq, prevCRC: f.header.prevCRC}
 		if i > 0 && (pos.seq != s.write.pos.seq || pos.prevCRC != s.write.pos.prevCRC) {
-			return fmt.Errorf("%w: %s ends at sequence %d, but the next file %s begins at %d", ErrDamaged,
+			return fmt.Errorf("%w: %s ends at record number %d, but the next file %s begins at number %d", ErrDamaged,
 				chain[i-1].file.Name(), s.write.pos.seq-1, f.file.Name(), pos.seq)
 		}
 		s.write.pos = pos
@@ -235,7 +235,7 @@ func (s *Store) replay(chain []*found) error {
 		}
 	}
 	if !known {
-		return fmt.Errorf("%w: no state record found", ErrDamaged)
+		return fmt.Errorf("%w: it has no record of the raft state (term, vote and entry range)", ErrDamaged)
 	}
 	return nil
 }
@@ -290,7 +290,8 @@ func (s *Store) replayRecord(f *found, h recordHeader, payload []byte, known *bo
 			return err
 		}
 		if *known && st.last > s.mu.state.last {
-			return fmt.Errorf("a state record refers to entry %d, but the last entry is %d", st.last, s.mu.state.last)
+			return fmt.Errorf("the saved raft state has %d as its last entry, but the log ends at entry %d",
+				st.last, s.mu.state.last)
 		}
 		for _, g := range s.mu.segments {
 			g.cut(st.last)

@@ -14,7 +14,7 @@ const (
 	maxCandidateBytes = 1 << 10
 )
 
-var errUnknownKey = errors.New("raft log stores only the term and the vote")
+var errUnknownKey = errors.New("unsupported key or value: the raft log stores only the current term and vote")
 
 // SetUint64 stores the current term and returns when it is synced; the term it has already is not
 // written again. The term of a vote is kept in memory until its candidate comes: half a vote never

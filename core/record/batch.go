@@ -237,9 +237,10 @@ func (b Batch) Validate() error {
 	case b.Count() <= 0:
 		return fmt.Errorf("%w: %d records", ErrInvalid, b.Count())
 	case int64(b.LastOffsetDelta()) != int64(b.Count())-1:
-		return fmt.Errorf("%w: %d records but last offset delta %d", ErrInvalid, b.Count(), b.LastOffsetDelta())
+		return fmt.Errorf("%w: the batch has %d records, which does not match its last offset delta %d",
+			ErrInvalid, b.Count(), b.LastOffsetDelta())
 	case b.ProducerID() >= 0 && b.BaseSequence() < 0 && !b.IsControl():
-		return fmt.Errorf("%w: producer id without sequence", ErrInvalid)
+		return fmt.Errorf("%w: the batch has a producer id without sequence number", ErrInvalid)
 	case b.Codec() == None:
 		return b.validateFraming()
 	}
@@ -266,7 +267,7 @@ func (b Batch) validateFraming() error {
 		}
 	}
 	if len(rest) != 0 {
-		return fmt.Errorf("%w: %d bytes after the last record of the batch", ErrInvalid, len(rest))
+		return fmt.Errorf("%w: %d unexpected bytes after the last record of the batch", ErrInvalid, len(rest))
 	}
 	return nil
 }

@@ -129,7 +129,8 @@ func nextMessage(set []byte) (m message, rest []byte, err error) {
 	}
 	n := int64(int32(binary.BigEndian.Uint32(set[offLength:]))) + LogOverheadBytes
 	if n < messageBytesMin || n > int64(len(set)) {
-		return m, nil, fmt.Errorf("%w: invalid message length of %d bytes, with %d left", ErrCorrupt, n, len(set))
+		return m, nil, fmt.Errorf("%w: invalid message length of %d bytes; %d bytes remain in the message set",
+			ErrCorrupt, n, len(set))
 	}
 	whole := set[:n]
 	crc := binary.BigEndian.Uint32(whole[LogOverheadBytes:])
@@ -154,7 +155,7 @@ func readMessage(whole []byte) (m message, err error) {
 		m.logAppend = attributes&attrLogAppend != 0
 		body = body[8:]
 	default:
-		return m, fmt.Errorf("%w: magic %d in a message set", ErrMagic, m.magic)
+		return m, fmt.Errorf("%w: a message set must have magic byte 0 or 1, not %d", ErrMagic, m.magic)
 	}
 	if m.key, body, err = messageField(body, "key"); err != nil {
 		return m, err
@@ -163,7 +164,7 @@ func readMessage(whole []byte) (m message, err error) {
 		return m, err
 	}
 	if len(body) != 0 {
-		return m, fmt.Errorf("%w: %d bytes after the value", ErrInvalid, len(body))
+		return m, fmt.Errorf("%w: %d unexpected bytes after the message's value", ErrInvalid, len(body))
 	}
 	return m, nil
 }
@@ -178,7 +179,7 @@ func messageField(body []byte, what string) (field, rest []byte, err error) {
 		return nil, body, nil
 	}
 	if n < 0 || n > int64(len(body)) {
-		return nil, nil, fmt.Errorf("%w: invalid %s length of %d bytes, with %d left", ErrInvalid, what, n, len(body))
+		return nil, nil, fmt.Errorf("%w: invalid %s length of %d bytes; %d bytes remain", ErrInvalid, what, n, len(body))
 	}
 	return body[:n:n], body[n:], nil
 }

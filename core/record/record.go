@@ -96,7 +96,7 @@ func each[R any](b Batch, read func(*decoder) R, fn func(R) error) error {
 		}
 	}
 	if len(records) != 0 {
-		return fmt.Errorf("%w: %d bytes after the last record", ErrInvalid, len(records))
+		return fmt.Errorf("%w: %d unexpected bytes after the last record", ErrInvalid, len(records))
 	}
 	return nil
 }

@@ -334,7 +334,7 @@ func (k *compactor) whileRoom(ctx context.Context) (context.Context, context.Can
 // room tells whether so many bytes more leave the disk's reserve alone.
 func (k *compactor) room(bytes int64) error {
 	if own := k.h.disks.own(); own != nil && own.FreeBytes < own.ReserveBytes+uint64(bytes) {
-		return fmt.Errorf("%w: %d bytes free, %d reserved, up to %d needed",
+		return fmt.Errorf("%w: %d bytes are free, of which %d are reserved, and compaction needs up to %d",
 			errNoRoom, own.FreeBytes, own.ReserveBytes, bytes)
 	}
 	return nil

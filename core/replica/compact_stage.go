@@ -86,7 +86,7 @@ func (k *compactor) stage(ctx context.Context, c *candidate, applied uint64, seg
 	}
 	if len(errs) > 0 {
 		k.skipped.Add(len(errs))
-		k.h.log.Info("a replica will fetch the compacted segments later",
+		k.h.log.Info("a replica did not receive the compacted segments in advance and will fetch them later",
 			"topic", c.topic, "partition", c.key.Index, "err", errors.Join(errs...))
 	}
 	return nil
@@ -156,7 +156,8 @@ func (k *compactor) serveStage(ctx context.Context, q *stageRequest) (*stageAnsw
 			k.mu.jobs[q.key()] = job
 		default:
 			k.mu.Unlock()
-			return nil, fmt.Errorf("%w: node %d is staging too many compactions", errMissing, k.h.Self())
+			return nil, fmt.Errorf("%w: node %d is already fetching the segments of too many compactions",
+				errMissing, k.h.Self())
 		}
 	}
 	k.mu.Unlock()
@@ -220,7 +221,7 @@ func (k *compactor) getStaged(ctx context.Context, q *stageRequest) error {
 	for until := time.Now().Add(stageAppliedWait); r.group.AppliedIndex() < q.Applied; wait.Sleep(ctx,
 		5*time.Millisecond) {
 		if ctx.Err() != nil || time.Now().After(until) {
-			return fmt.Errorf("%w: node %d has not applied entry %d", errMissing, k.h.Self(), q.Applied)
+			return fmt.Errorf("%w: node %d has not applied raft entry %d yet", errMissing, k.h.Self(), q.Applied)
 		}
 	}
 	if err := errors.Join(listed(ctx, r, q.key()), k.room(q.bytes())); err != nil {

@@ -293,7 +293,8 @@ func (d *disks) warnScarce(reserve, need uint64) {
 	d.mu.scarce = d.mu.scarce || first
 	d.mu.Unlock()
 	if first {
-		d.h.log.Warn("disk reserve is smaller than this node's maximum in-flight writes; a burst can fill the disk",
+		d.h.log.Warn("the reserved disk space is smaller than this node's maximum in-flight writes; "+
+			"a burst of writes can fill the disk",
 			"reserve", reserve, "inFlight", need)
 	}
 }
@@ -356,8 +357,8 @@ func (d *disks) learn(node meta.NodeID, now DiskState, since int64) {
 	}
 	switch {
 	case now.Full && !last.Full:
-		log.Warn("disk is nearly full; transferring leaderships; shards reject records and offset commits " +
-			"unless a majority of their replicas is on other disks")
+		log.Warn("disk is nearly full; moving shard leadership off the node; " +
+			"a shard rejects records and offset commits unless a majority of its replicas is on other disks")
 		d.h.Tick().Notify() // what is led here is handed over at once
 	case now.Low && !last.Low:
 		log.Warn("disk space is low; until space is freed, shards reject records unless a majority of their " +

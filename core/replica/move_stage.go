@@ -193,7 +193,7 @@ func (s *stages) sweep() {
 	}
 	left, err := s.h.dirs.Leftovers()
 	if err != nil {
-		s.h.log.Warn("cannot list leftover partition copies", "err", err)
+		s.h.log.Warn("cannot list the partition copies left over from earlier partition moves", "err", err)
 		return
 	}
 	s.swept = len(left) == 0 && !moving
@@ -202,7 +202,7 @@ func (s *stages) sweep() {
 			continue
 		}
 		if err := s.h.dirs.RemoveLeftover(l); err != nil {
-			s.h.log.Warn("cannot remove a leftover partition copy", "err", err)
+			s.h.log.Warn("cannot remove a partition copy left over from an earlier partition move", "err", err)
 		}
 	}
 }

@@ -152,7 +152,7 @@ func (h *Host) setReplica(id meta.ShardID, r *replica) {
 
 func (h *Host) runSet(ctx context.Context, r *replica) {
 	if err := r.set.Run(ctx); err != nil && ctx.Err() == nil {
-		h.log.Error("the partitions of a shard stopped after an error", "shard", r.id, "err", err)
+		h.log.Error("a shard's partitions are unavailable on this node after an error", "shard", r.id, "err", err)
 		h.progress.Notify()
 	}
 }

@@ -30,7 +30,7 @@ func (r *replica) relieve(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	if err := r.h.CatchUp(ctx); err != nil { // the fence may have been taken back, and a new leader needs the controller
-		return fmt.Errorf("replace the fenced leader of shard %d: %w", r.id, err)
+		return fmt.Errorf("read the latest metadata before replacing the unreachable leader of shard %d: %w", r.id, err)
 	}
 	if now, turn := r.turnToRelieve(); turn != 0 && now == term {
 		r.h.log.Info("starting an election: the controller cannot reach the shard's leader", "shard", r.id)

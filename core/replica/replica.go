@@ -298,7 +298,7 @@ func (r *replica) dropLeftovers(ctx context.Context) error {
 		return !has
 	})
 	if err := r.commitRemovals(ctx, &proposals{group: r.group}, left); err != nil {
-		return fmt.Errorf("delete partitions of shard %d, which lacks segments: %w", r.id, err)
+		return fmt.Errorf("remove obsolete partitions from shard %d while its leader is missing segments: %w", r.id, err)
 	}
 	return nil
 }

@@ -97,6 +97,7 @@ func (d *disks) useSpare() {
 		d.h.log.Error("cannot remove the spare file, which reserves space for recovery from a full disk", "err", err)
 		return
 	}
-	d.h.log.Warn("disk is full; removed the spare file to free the space that it reserved", "bytes", d.spare.size)
+	d.h.log.Warn("disk is full; freed space by deleting the spare file, which is preallocated for this case",
+		"bytes", d.spare.size)
 	d.spare.size = 0
 }

@@ -18,7 +18,8 @@ const deletedTimeout = 2 * time.Second
 func (h *Host) vacate(ctx context.Context, id meta.ShardID) bool {
 	keys, err := h.dirs.Unclaimed(id)
 	if err != nil {
-		h.log.Warn("cannot list deleted partitions on a full disk", "shard", id, "err", err)
+		h.log.Warn("disk is full, and the directories of deleted partitions cannot be listed to free space",
+			"shard", id, "err", err)
 		return false
 	}
 	image := h.Image()
@@ -39,7 +40,8 @@ func (h *Host) vacate(ctx context.Context, id meta.ShardID) bool {
 	}
 	files, err := h.dirs.Vacate(id, deleted)
 	if err != nil {
-		h.log.Warn("cannot remove all files of deleted partitions from a full disk", "shard", id, "err", err)
+		h.log.Warn("disk is full, and some files of deleted partitions cannot be removed to free space",
+			"shard", id, "err", err)
 	}
 	if files > 0 {
 		h.log.Info("removed the files of deleted partitions from a full disk", "shard", id, "files", files)

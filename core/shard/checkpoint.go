@@ -39,7 +39,7 @@ var (
 	errStale = errors.New("a newer checkpoint already exists")
 	// errInstalling is returned to Raft when a checkpoint that is to be installed covers no more
 	// than what has been applied.
-	errInstalling = errors.New("checkpoint is older than the applied index")
+	errInstalling = errors.New("the checkpoint is not newer than the raft entries that this replica has applied")
 )
 
 // checkpoints is a raft.SnapshotStore that keeps one checkpoint. A second, older one would be of no
@@ -173,7 +173,7 @@ func checkFile(f vfs.File) (*raft.SnapshotMeta, error) {
 	length := int64(binary.LittleEndian.Uint64(foot[:]))
 	metaLength := int64(binary.LittleEndian.Uint32(foot[12:]))
 	if length < 0 || metaLength < metaHeaderBytes || metaLength > maxMetaBytes || size != length+metaLength+footerBytes {
-		return nil, errors.New("section lengths do not match the file size")
+		return nil, errors.New("the lengths in the checkpoint file's footer do not match the file size")
 	}
 	b := make([]byte, metaLength)
 	if n, err := f.ReadAt(b, length); int64(n) < metaLength {

@@ -55,7 +55,8 @@ func (n *Node) welcome(c net.Conn) (p preface, g *Group, fn Handler, err error) 
 		return p, nil, nil, fmt.Errorf("respond to preface: %w", err)
 	}
 	if answer != answerWelcome {
-		return p, nil, nil, fmt.Errorf("%w: from %q, kind %q: %s", ErrRefused, p.from, p.kind, answerText[answer])
+		return p, nil, nil, fmt.Errorf("%w: sender %q, connection kind %q: %s",
+			ErrRefused, p.from, p.kind, answerText[answer])
 	}
 	return p, g, fn, c.SetDeadline(time.Time{})
 }

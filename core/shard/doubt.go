@@ -86,7 +86,7 @@ func (g *Group) doubtful() bool {
 	case g.holds(told):
 		g.slog.Info("caught up after an unclean start")
 	case now.Sub(d.since) >= lasts:
-		g.slog.Info("no leader found after an unclean start; taking part in elections")
+		g.slog.Info("no leader found after an unclean start; this replica now votes although it may lack entries")
 	default:
 		return true
 	}

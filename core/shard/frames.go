@@ -51,7 +51,8 @@ var errBadFrame = errors.New("invalid AppendEntries frame")
 // appendRequest appends what a request has before the data of its entries.
 func appendRequest(b []byte, a *raft.AppendEntriesRequest) ([]byte, error) {
 	if len(a.Entries) > maxFrameEntries || len(a.ID)+len(a.Addr) > maxFrameNames {
-		return nil, fmt.Errorf("%w: %d entries or %d bytes of server names exceed the limit",
+		return nil, fmt.Errorf("%w: the request has too many raft entries (%d), "+
+			"or the leader's id and address are too long (%d bytes)",
 			errBadFrame, len(a.Entries), len(a.ID)+len(a.Addr))
 	}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(a.Entries)))
@@ -93,7 +94,8 @@ func readRequest(r *bufio.Reader) (*raft.AppendEntriesRequest, error) {
 	count, id := int(binary.BigEndian.Uint16(b)), int(binary.BigEndian.Uint16(b[2:]))
 	names := id + int(binary.BigEndian.Uint16(b[4:]))
 	if count > maxFrameEntries || names > maxFrameNames || b[7] != 0 {
-		return nil, fmt.Errorf("%w: invalid header with %d entries and %d bytes of server names", errBadFrame, count, names)
+		return nil, fmt.Errorf("%w: invalid header (%d raft entries, %d bytes for the leader's id and address)",
+			errBadFrame, count, names)
 	}
 	size := requestBytes + names + count*entryHeadBytes
 	if b, err = r.Peek(size); err != nil {
@@ -142,7 +144,8 @@ func parseEntries(heads []byte) (entries []*raft.Log, buffers [][]byte, err erro
 		total += entrySize(h)
 	}
 	if total > maxFrameBytes {
-		return nil, nil, fmt.Errorf("%w: %d bytes of entries exceed the limit", errBadFrame, total)
+		return nil, nil, fmt.Errorf("%w: the raft entries total %d bytes, more than the maximum frame size",
+			errBadFrame, total)
 	}
 	logs := make([]raft.Log, len(heads)/entryHeadBytes)
 	entries = make([]*raft.Log, len(logs))

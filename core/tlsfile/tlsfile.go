@@ -187,7 +187,7 @@ func (s *Source) ServerAsking(auth tls.ClientAuthType) *tls.Config {
 func (s *Source) VerifyClient(chain []*x509.Certificate) error {
 	roots := s.current().pool
 	if len(chain) == 0 || roots == nil {
-		return errors.New("no client certificate, or no CA to verify it")
+		return errors.New("cannot verify the client: it presented no client certificate, or no CA is configured")
 	}
 	o := x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -261,7 +261,7 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) err
 	if _, err := chain[0].Verify(o); err != nil {
 		return fmt.Errorf("verify the server's certificate: %w", err)
 	}
-	first := errors.New("no host name to verify")
+	first := errors.New("no host name to check the server's certificate against")
 	for i, name := range names {
 		err := chain[0].VerifyHostname(name)
 		if err == nil {

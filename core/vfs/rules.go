@@ -104,16 +104,16 @@ func newActiveRule(rule Rule) (*activeRule, error) {
 	a := &activeRule{Rule: rule}
 	ops, known := classOps[rule.Op]
 	if !known {
-		return nil, fmt.Errorf("op %q: must be sync, write, create, read or any", rule.Op)
+		return nil, fmt.Errorf("invalid fault injection op %q: must be sync, write, create, read or any", rule.Op)
 	}
 	if _, known := modeIndex[rule.Mode]; !known {
-		return nil, fmt.Errorf("mode %q: must be fail, slow, lie or full", rule.Mode)
+		return nil, fmt.Errorf("invalid fault injection mode %q: must be fail, slow, lie or full", rule.Mode)
 	}
 	switch {
 	case rule.Mode == Lie && (rule.Op == SyncCall || rule.Op == AnyCall):
 		ops = classOps[SyncCall]
 	case rule.Mode == Lie, rule.Mode == Full && fullOps[rule.Op] == nil:
-		return nil, fmt.Errorf("mode %s does not apply to op %s", rule.Mode, rule.Op)
+		return nil, fmt.Errorf("fault injection mode %s does not apply to op %s", rule.Mode, rule.Op)
 	case rule.Mode == Full:
 		ops = fullOps[rule.Op]
 	}

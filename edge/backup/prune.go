@@ -29,7 +29,7 @@ func finish(ctx context.Context, store *objstore.Store, name string, keep int) e
 	}
 	err = prune(ctx, store, found[:len(found)-keep], found[len(found)-keep:])
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("the backup was written, but --keep needs permission to read and delete: %w", err)
+		return fmt.Errorf("the backup was written, but --keep needs permission to read and delete older backups: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("remove old backups: %w", err)

@@ -27,7 +27,7 @@ func (o *Options) noteDamage() func(base int64, err error) {
 				err = errors.Join(f.Close(), files.SyncDir(filepath.Dir(path)))
 			}
 			if err != nil {
-				logger.Error("cannot mark the buffer as corrupt", "error", err)
+				logger.Error("cannot create the marker file that triggers a repair of the corrupt buffer", "error", err)
 			}
 		})
 	}
@@ -49,7 +49,7 @@ func (o *Options) mend() (records int64, err error) {
 		o.Logger.Error("buffer segment is corrupt; messages lost", "first_offset", l.From, "messages", l.To-l.From)
 	}
 	if err := o.FS.Remove(o.damagedPath()); err != nil {
-		return 0, fmt.Errorf("clear the buffer's corruption mark: %w", err)
+		return 0, fmt.Errorf("remove the buffer's corruption marker file after the repair: %w", err)
 	}
 	return records, o.FS.SyncDir(filepath.Dir(o.Dir))
 }

@@ -197,7 +197,7 @@ func (b *Buffer) dropSpare() bool {
 	}
 	b.slack.Store(0) // the keeper looks after the next write
 	if err := b.o.removeSpare(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		b.o.Logger.Error("cannot release the reserved space", "error", err)
+		b.o.Logger.Error("cannot delete the spare file, which reserves disk space for the gateway", "error", err)
 		return false
 	}
 	b.spare.Store(0)

@@ -131,10 +131,11 @@ func Open(o Options) (*Clock, error) {
 		return c, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the clock history: %w", err)
+		return nil, fmt.Errorf("read the history of clock corrections: %w", err)
 	}
 	if err := json.Unmarshal(data, &c.mu.state); err != nil {
-		o.Logger.Warn("cannot read the clock history; earlier timestamps are not corrected", "file", o.File, "error", err)
+		o.Logger.Warn("cannot read the history of clock corrections; earlier timestamps are not corrected",
+			"file", o.File, "error", err)
 		c.mu.state = state{}
 	}
 	return c, nil
@@ -224,7 +225,7 @@ func (c *Clock) writeLocked(r Reading) {
 		err = vfs.WriteFile(c.o.FS, c.o.File, append(data, '\n'))
 	}
 	if err != nil {
-		c.o.Logger.Warn("cannot save the clock history", "error", err)
+		c.o.Logger.Warn("cannot save the history of clock corrections", "error", err)
 	}
 }
 

@@ -71,7 +71,8 @@ func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int
 	}
 	if seen > 0 {
 		q.metrics.GetOrCreateCounter(duplicatesMetric).Add(seen)
-		q.o.Logger.Info("skipped commands that were read before the command topic was restored", "commands", seen)
+		q.o.Logger.Info("skipped duplicate commands: the gateway had already read them before the command topic was restored",
+			"commands", seen)
 	}
 	p.Next, q.behind = next, behind
 	q.setPosition(p)
@@ -177,7 +178,7 @@ func (q *Queue) cancel(id string) error {
 		return fmt.Errorf("cancel: %q: this gateway has no such command", id)
 	case e.State == devicemsg.Cancelled || e.Cancelled:
 	case e.Final:
-		return fmt.Errorf("cancel: %q: the command has already ended as %s", id, e.State)
+		return fmt.Errorf("cancel: %q: the command has already ended; its final state is %s", id, e.State)
 	case e.Attempts == 0:
 		q.finish(e, devicemsg.Cancelled, "", nil)
 	default:

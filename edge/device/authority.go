@@ -126,7 +126,7 @@ func (s authorityState) authority() (*authority, error) {
 	key, err := x509.ParsePKCS8PrivateKey(s.Key)
 	signer, ok := key.(crypto.Signer)
 	if err != nil || !ok {
-		return nil, errors.New("read the key of the device CA: not a signing key")
+		return nil, errors.New("read the key of the device CA: it is not a PKCS #8 private key that can sign")
 	}
 	return &authority{certificate, signer}, nil
 }

@@ -36,7 +36,7 @@ var places = map[string]func(*x509.Certificate) []string{
 func parseNameRule(text string) (r nameRule, err error) {
 	place, pattern, more := strings.Cut(text, ":")
 	if r.values = places[place]; r.values == nil {
-		return r, fmt.Errorf("%q: must begin with cn, subject, serial, dns, uri or email", text)
+		return r, fmt.Errorf("%q: must begin with a certificate field: cn, subject, serial, dns, uri or email", text)
 	}
 	if more {
 		if r.pattern, err = regexp.Compile("^(?:" + pattern + ")$"); err != nil {

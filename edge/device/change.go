@@ -177,7 +177,7 @@ func (s Store) Remove(names []string, elsewhere func(name string) bool) error {
 		case d != nil:
 			return t.keep(from, stored{Device: Device{Name: name}, Gone: true})
 		case elsewhere(name):
-			return fmt.Errorf("%q is in the users file: remove it there", name)
+			return fmt.Errorf("the device %q is in the users file: remove it there", name)
 		}
 		return fmt.Errorf("%w %q", ErrNotFound, name)
 	})

@@ -214,7 +214,7 @@ func (s Store) EndClaims(ids []string) error {
 		claims := t.tx.Bucket(bucketClaims)
 		key, _ := claims.Cursor().Seek([]byte(id))
 		if len(id) < claimIDDigits || !bytes.HasPrefix(key, []byte(id)) {
-			return fmt.Errorf("no claim token has the id %q; for a token that gateways share, add --fleet", id)
+			return fmt.Errorf("no claim token has the id %q; if the token is shared by all gateways, add --fleet", id)
 		}
 		return claims.Delete(key)
 	})

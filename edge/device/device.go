@@ -19,7 +19,7 @@ var (
 	// ErrUnknown is returned when name, password, token or certificate are not those of a device.
 	ErrUnknown = errors.New("wrong name or password")
 	// ErrCertificate is ErrUnknown for a device that also presented a certificate that could not be verified.
-	ErrCertificate = fmt.Errorf("%w, and the certificate is not accepted", ErrUnknown)
+	ErrCertificate = fmt.Errorf("%w, and the client certificate could not be verified", ErrUnknown)
 	// ErrRevoked is returned when a device, or the certificate that it shows, has been revoked.
 	ErrRevoked = errors.New("the device is revoked")
 	// ErrBusy is returned when too many passwords wait to be checked. The device may come again at once.

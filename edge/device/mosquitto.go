@@ -27,7 +27,7 @@ func ParseMosquittoPasswords(text []byte) (users []Device, err error) {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if first := lines[d.Name]; first > 0 {
-			return nil, fmt.Errorf("line %d: %q is already in line %d", i+1, d.Name, first)
+			return nil, fmt.Errorf("line %d: the user %q is already in line %d", i+1, d.Name, first)
 		}
 		lines[d.Name], users = i+1, append(users, d)
 	}

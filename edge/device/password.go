@@ -125,7 +125,7 @@ func parseHash(text string) (h passwordHash, err error) {
 	case pbkdf2Prefix, mosquittoPBKDF2Prefix:
 		cost, err = h.rest(rest)
 		if h.iterations, _ = strconv.Atoi(cost); err == nil && (h.iterations < 1 || h.iterations > iterationsMax) {
-			err = fmt.Errorf("the number of iterations must be from 1 to %d", iterationsMax)
+			err = fmt.Errorf("the password hash's number of iterations must be from 1 to %d", iterationsMax)
 		}
 		return h, err
 	}
@@ -134,7 +134,7 @@ func parseHash(text string) (h passwordHash, err error) {
 	}
 	n, err := fmt.Sscanf(cost, "m=%d,t=%d,p=%d", &h.memoryKiB, &h.passes, &h.threads)
 	if err != nil || n != 3 || h.passes < 1 || h.passes > passesMax || h.threads < 1 || h.threads > threadsMax || h.memoryKiB < 8 || h.memoryKiB > memoryKiBMax {
-		return h, fmt.Errorf("the Argon2 cost is invalid or exceeds m=%d,t=%d,p=%d", memoryKiBMax, passesMax,
+		return h, fmt.Errorf("the password hash's Argon2 cost is invalid or exceeds m=%d,t=%d,p=%d", memoryKiBMax, passesMax,
 			threadsMax)
 	}
 	return h, nil

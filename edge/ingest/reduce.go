@@ -74,8 +74,8 @@ func (r *Rule) validateReduction() error {
 	case r.Window%time.Second != 0:
 		return fmt.Errorf("window: %v: must be a whole number of seconds", r.Window)
 	case r.Window != 0 && (b.Absolute != 0 || b.Percent != 0 || len(b.Measures) > 0):
-		return errors.New("deadBand: with window, numbers are aggregated and the dead band applies only to booleans " +
-			"and text: remove absolute, percent and measures")
+		return errors.New("deadBand: with window set, the dead band applies only to booleans and text, " +
+			"because numbers are aggregated: remove the settings absolute, percent and measures")
 	}
 	widths := map[string]float64{"absolute": b.Absolute, "percent": b.Percent}
 	for measure, width := range b.Measures {

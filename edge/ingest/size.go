@@ -92,7 +92,7 @@ func (s *Sizes) check(messages []buffer.Message) error {
 			size = len(b.Build(nil))
 		}
 		if size+laterBytes > most {
-			return fmt.Errorf("%w: it has %d bytes as sent to the core, and topic %s accepts %d", ErrTooLarge, size,
+			return fmt.Errorf("%w: it has %d bytes as a record batch, and topic %s accepts at most %d", ErrTooLarge, size,
 				m.Topic, most-laterBytes)
 		}
 	}

@@ -177,7 +177,7 @@ type Conn struct {
 	gone             chan struct{}
 }
 
-var errHandshakeBytes = errors.New("the client's part of the TLS handshake is too large")
+var errHandshakeBytes = errors.New("the client sent too much data during the TLS handshake")
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {

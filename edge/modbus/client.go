@@ -61,7 +61,8 @@ var (
 	errGarbled = errors.New("no valid response: check baud, parity and wiring, and that no two units have the same id")
 	errNotTCP  = errors.New("invalid response: if the device is a serial converter, try rtu+tcp://")
 	errClosed  = errors.New("the connection was closed")
-	errNoise   = errors.New("the serial line is never silent: check the wiring, and that there is no other master")
+	errNoise   = errors.New("the serial line has continuous traffic or noise: check the wiring, " +
+		"and that there is no other master")
 )
 
 // responded reports whether the result of a request came from the unit itself.

@@ -52,7 +52,7 @@ func commentedOut(title string) bool { return strings.HasPrefix(strings.TrimSpac
 func checkTitle(title, field string, columns []string) error {
 	switch {
 	case field == "scale" && matches(divisorRemark, title):
-		return fmt.Errorf("the column %q does not seem to hold multipliers: %s", title, fixScale)
+		return fmt.Errorf("the title of column %q suggests divisors or exponents, not multipliers: %s", title, fixScale)
 	case field == "address" && matches(addressRemark, title):
 		return fmt.Errorf(`the column %q counts from 1: subtract 1 from each address, and rename it to "address"`, title)
 	case field != "" || commentedOut(title) || title == "":
@@ -84,5 +84,6 @@ func checkIgnoredCell(title, cell string) error {
 }
 
 func unknownColumn(title, fix string) error {
-	return fmt.Errorf("the column %q is unknown, and seems to affect the values: %s; %s", title, fix, fixOther)
+	return fmt.Errorf("the column %q is unknown, but seems to describe how values are decoded: %s; %s",
+		title, fix, fixOther)
 }

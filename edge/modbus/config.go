@@ -81,7 +81,7 @@ func parseURL(text string) (endpoint, error) {
 // Validate checks a list of lines. It does not read the register maps.
 func Validate(lines []Line) error {
 	if len(lines) > linesMax {
-		return fmt.Errorf("modbus: %d lines: at most %d are allowed", len(lines), linesMax)
+		return fmt.Errorf("modbus: %d entries: at most %d are allowed", len(lines), linesMax)
 	}
 	ports, names := map[string]bool{}, map[string]bool{}
 	for i, l := range lines {

@@ -112,7 +112,7 @@ func TestInvalidMaps(t *testing.T) {
 	const header = "name,table,address,type,scale,bit,writable\n"
 	for file, want := range map[string]string{
 		"name,address\na,40001":              `line 2: table: "": must be holding, input, coil or discrete; a manual's`,
-		"name,table,address,addr\n":          `the columns "address" and "addr" both give the address`,
+		"name,table,address,addr\n":          `the register map's columns "address" and "addr" both map to the field`,
 		"name,table,Address (1-based)\n":     `the column "Address (1-based)" counts from 1`,
 		"a,b\n1,2":                           "no header row",
 		"PK\x03\x04":                         "the file is a spreadsheet",
@@ -127,7 +127,7 @@ func TestInvalidMaps(t *testing.T) {
 		header + "a,input,0,,,16":            `line 2: bit: "16": must be a whole number from 0 to 15`,
 		header + "a,input,0,,,,yes":          `line 2: writable: "yes": only coils and holding registers`,
 		header + "a,coil,0,int16":            `line 2: type: "int16": a coil or discrete input is a bool`,
-		header + "a,input,0\n\na,input,1":    `line 4: name: "a" is also in line 2`,
+		header + "a,input,0\n\na,input,1":    `line 4: name: "a" is already used by the point in line 2`,
 		"points:\n- {name: a, adress: 1}":    `line 2: unknown field "adress"`,
 		"points:\n- {name: [a]}":             "line 2: a point must have fields with single values",
 		"points: []\norder: CDAB":            `the file must have only the list "points"`,
@@ -167,7 +167,7 @@ func TestColumnsThatAffectValuesAreNeverIgnored(t *testing.T) {
 func TestAllInvalidRowsAreReported(t *testing.T) {
 	_, err := parseMap([]byte("name,table,address\n"+strings.Repeat("a,input,0\n", 24)), false, "")
 	lines := strings.Split(fmt.Sprint(err), "\n")
-	equal(t, lines[problemsMax-1:], []string{`line 22: name: "a" is also in line 2`, "and 3 more"})
+	equal(t, lines[problemsMax-1:], []string{`line 22: name: "a" is already used by the point in line 2`, "and 3 more"})
 }
 
 func TestPlan(t *testing.T) {

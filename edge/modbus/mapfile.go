@@ -98,7 +98,8 @@ func parseMap(data []byte, isYAML bool, defaultOrder string) (m registerMap, err
 		if err != nil {
 			problems = append(problems, fmt.Errorf("line %d: %w", r.line, err))
 		} else if first, twice := lines[p.name]; twice {
-			problems = append(problems, fmt.Errorf("line %d: name: %q is also in line %d", r.line, p.name, first))
+			problems = append(problems, fmt.Errorf("line %d: name: %q is already used by the point in line %d",
+				r.line, p.name, first))
 		} else {
 			m.points, lines[p.name] = append(m.points, p), r.line
 		}
@@ -201,7 +202,8 @@ func csvBody(r *csv.Reader, header, columns []string) (rows []row, ignored []str
 	var problems []error
 	for i, field := range columns {
 		if first := slices.Index(columns, field); field != "" && field != "description" && first < i {
-			return nil, nil, fmt.Errorf("the columns %q and %q both give the %s", header[first], header[i], field)
+			return nil, nil, fmt.Errorf("the register map's columns %q and %q both map to the field %s: remove one of them",
+				header[first], header[i], field)
 		} else if err := checkTitle(header[i], field, columns); err != nil {
 			problems = append(problems, err)
 		} else if field == "" && letters(header[i]) != "" && !commentedOut(header[i]) {

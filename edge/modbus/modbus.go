@@ -45,7 +45,7 @@ func Open(lines []Line, o Options) (*Master, error) {
 				return nil, fmt.Errorf("modbus[%d].units[%d].map: %w", i, j, err)
 			}
 			if len(u.ignored) > 0 {
-				o.Logger.Warn("the register map has columns that are ignored", "file", c.Map, "columns", u.ignored)
+				o.Logger.Warn("ignoring unknown columns in the register map", "file", c.Map, "columns", u.ignored)
 			}
 			one := &polled{unit: u, status: Status{Name: c.Name, URL: l.URL, ID: c.id(), Points: len(u.points)}}
 			p.units = append(p.units, one)

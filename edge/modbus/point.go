@@ -80,8 +80,9 @@ func (p *point) end() int { return p.address + p.count }
 func (p *point) scaled() bool { return p.scale != 1 || p.offset != 0 }
 
 var (
-	errNoValue   = errors.New("the Modbus device reports no value")
-	errNotFinite = errors.New("the value is not a number or is out of range: check type and order")
+	errNoValue   = errors.New("the Modbus device reports no value: it returned the point's noValue")
+	errNotFinite = errors.New("the value is not a number or is out of range: " +
+		"check type and order (byte order) in the register map")
 )
 
 // decode returns the point's value from the data of a read that began at the address first.
@@ -188,7 +189,8 @@ func (p *point) encode(v payload.Value) ([]byte, error) {
 	}
 	raw, ok := p.rawOf(unscaled)
 	if !ok {
-		return nil, fmt.Errorf("%v is outside the range of the point's type, or not a multiple of %v", v, p.scale)
+		return nil, fmt.Errorf("%v is outside the range of the point's type, or not a multiple of %v (the point's scale)",
+			v, p.scale)
 	}
 	data := make([]byte, 2*p.count)
 	for i := range data {

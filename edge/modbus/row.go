@@ -192,6 +192,6 @@ func (r *parser) readWriting(p *point) {
 	case p.kind == text || p.bits > 0:
 		r.fail("writable", "strings and bits of a register cannot be written")
 	case p.min > p.max:
-		r.err = cmp.Or(r.err, errors.New("min is greater than max"))
+		r.err = cmp.Or(r.err, errors.New("the point's min is greater than its max"))
 	}
 }

@@ -84,7 +84,7 @@ func (u *unit) read(ctx context.Context, c *client) (samples []Sample, silent er
 func (p *point) sample(data []byte, first int, err error) Sample {
 	s := Sample{Name: p.name, Unit: p.unit, Table: p.table.String(), Address: p.address, Err: err}
 	if errors.Is(err, illegalAddress) && p.address > 30000 && p.address < 50000 {
-		s.Err = fmt.Errorf("%w; addresses start at 0, so a manual's 40001 or 30001 is address 0", err)
+		s.Err = fmt.Errorf("%w; addresses start at 0, so register 40001 or 30001 in the device's manual is address 0", err)
 	}
 	if err != nil {
 		return s

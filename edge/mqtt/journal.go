@@ -111,7 +111,7 @@ func (in *inbound) apply(op byte, rest []byte, most int, now uint32) error {
 			in.applyMessage(&f, most, now, true)
 		}
 	default:
-		return fmt.Errorf("operation %q is unknown: a newer release wrote it", op)
+		return fmt.Errorf("journal operation %q is unknown: a newer release wrote it", op)
 	}
 	if !f.end() {
 		return fmt.Errorf("operation %q: truncated", op)

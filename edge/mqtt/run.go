@@ -213,7 +213,7 @@ func (st *store) loadRun(key, value []byte, byID map[uint64]*message) error {
 	for i, id := range state.Messages {
 		m := byID[id]
 		if m == nil {
-			return fmt.Errorf("queue of %q: message %d is missing", s.id, id)
+			return fmt.Errorf("the message queue of client %q refers to message %d, which is missing", s.id, id)
 		}
 		r.messages[i], st.shared.refs[m] = m, sharedRef{id, st.shared.refs[m].count + 1}
 		s.out.bytes += m.bytes()

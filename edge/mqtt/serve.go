@@ -98,7 +98,8 @@ func (c *conn) guarded(part func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			c.server.metrics.panics.Inc()
-			c.server.logger.Error("a connection's packet caused a panic", "client", c.clientID(), "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
+			c.server.logger.Error("panic while handling an MQTT packet from a client",
+				"client", c.clientID(), "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
 			err = violation(packets.ErrImplementationSpecificError)
 		}
 	}()

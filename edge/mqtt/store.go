@@ -390,7 +390,8 @@ func (st *store) load() error {
 				return err
 			}
 		} else if v[0] > storeVersion {
-			return fmt.Errorf("version %d was written by a newer release; this release supports %d", v[0], storeVersion)
+			return fmt.Errorf("session database version %d was written by a newer release; this release supports %d",
+				v[0], storeVersion)
 		}
 		if v := meta.Get(keyApplied); len(v) == 8 {
 			applied = max(applied, int64(binary.BigEndian.Uint64(v)))

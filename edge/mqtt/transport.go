@@ -14,7 +14,7 @@ const (
 	unsentBytesMax = 4 * tlsRecordBytes
 )
 
-var errUnsent = errors.New("the client does not read the replies to its TLS messages")
+var errUnsent = errors.New("too much unsent TLS data: the client is not reading from its connection")
 
 // tlsListener is tls.NewListener for connections that can be polled.
 type tlsListener struct {

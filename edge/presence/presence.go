@@ -78,7 +78,8 @@ func Open(c Config, o Options) (*Tracker, error) {
 		return nil, fmt.Errorf("read presence: %w", err)
 	}
 	if file.Damaged() {
-		o.Logger.Warn("the file of online devices is corrupt; some devices stay unknown until they connect",
+		o.Logger.Warn("the file that lists online devices is corrupt; the presence of some devices is unknown until "+
+			"they connect",
 			"file", o.File)
 	}
 	t := &Tracker{config: c, o: o, run: devicemsg.NewID(), started: time.Now(), file: file, devices: map[string]*device{}}

@@ -136,7 +136,8 @@ func (r *Reducer) overLimit(counts *Counts, what string, limit int) {
 	counts.OverLimit++
 	if time.Since(r.warned) >= sweepInterval {
 		r.warned = time.Now()
-		r.logger.Warn("memory limit for dead bands and aggregation windows reached; further readings are stored unreduced",
+		r.logger.Warn("memory limit for dead bands and aggregation windows reached; "+
+			"further readings are stored without filtering or aggregation",
 			"of", what, "bytes_max", limit)
 	}
 }

@@ -19,7 +19,8 @@ func TestProperties(t *testing.T) {
 	}
 
 	c = DefaultCore()
-	const rejection = "core.yaml: properties: broker.rack: use the field rack of this file instead"
+	const rejection = "core.yaml: properties: broker.rack: " +
+		"remove this property, and set rack in the same configuration file instead"
 	if err := conf.Parse("core.yaml", []byte("properties: {broker.rack: a}"), &c); err == nil || err.Error() != rejection {
 		t.Errorf("got %v, want %s", err, rejection)
 	}

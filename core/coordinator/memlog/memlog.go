@@ -185,7 +185,8 @@ func (l *Log) accept(b record.Batch) error {
 	if b.IsControl() {
 		by := endedBy(b)
 		if by > 0 && by < p.coordinator {
-			return fmt.Errorf("transaction marker of coordinator epoch %d follows one of the newer epoch %d", by, p.coordinator)
+			return fmt.Errorf("the transaction marker has coordinator epoch %d, "+
+				"but the log already has a marker with the newer epoch %d", by, p.coordinator)
 		}
 		p.open, p.coordinator = -1, max(p.coordinator, by)
 	}

@@ -268,7 +268,8 @@ func TestSenML(t *testing.T) {
 		{"lab/1", "\x81\xa3\x00\x61t\x01\x61K\x02\x19\x01\x2c", "lab/1 | t = 300 K *"},
 		{"lab/1", `[{"n":"a","v":1,"x_":1},{"n":"b","v":2,"x":1}]`,
 			"lab/1 | b = 2\nwarning: SenML record 0: unknown mandatory field \"x_\""},
-		{"lab/1", `[{"bver":11,"n":"a","v":1}]`, "error: senml record 0: version 11 is newer than 10"},
+		{"lab/1", `[{"bver":11,"n":"a","v":1}]`,
+			"error: senml record 0: version 11 is not supported; the highest supported version is 10"},
 		{"lab/1", `[{"v":230,"i":2}]`, "lab/1 | v = 230\nlab/1 | i = 2"},
 	})
 }

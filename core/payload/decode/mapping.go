@@ -237,7 +237,7 @@ func (t template) require(in *payload.Input, setting string) (string, error) {
 		text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '/' }), "/")
 	}
 	if text = strings.Trim(text, "/"); text == "" {
-		return "", fmt.Errorf("%s is empty for this message", setting)
+		return "", fmt.Errorf("the mapping's %s setting expands to an empty value for this message", setting)
 	}
 	return text, nil
 }

@@ -85,7 +85,7 @@ func TestMappingSettings(t *testing.T) {
 		`displayName: "${field:n}"`: {{"m", `{"n":"Cellar","t":1}`, "m | t = 1 name:Cellar *"}},
 		`ignore: true`:              {{"m", "1", "ignored"}},
 		`format: senml`: {{"m", `{"t":1}`,
-			"error: the payload is not SenML: a pack is an array of records"}},
+			"error: the payload is not SenML: it must be an array of records"}},
 		`format: cbor`:                                          {{"m/t", "\xf9\x3e\x00", "m | t = 1.5 *"}},
 		`jq: 'split(";") | {t: .[0], rh: .[1]}'`:                {{"m", "21.5;60\n", "m | rh = 60\nm | t = 21.5"}},
 		`format: bytes, jq: '{t: ((.[0] * 256 + .[1]) / 100)}'`: {{"m", "\x08\x66", "m | t = 21.5 *"}},

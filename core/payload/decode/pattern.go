@@ -58,7 +58,7 @@ func ParseFilter(text string) (Filter, error) {
 		case strings.Contains(level, "+") && level != "+":
 			return Filter{}, errors.New("+ must be a whole level; use * to match part of a level")
 		case level == "**" && slices.Index(levels, "**") != i:
-			return Filter{}, errors.New("only one level may be **")
+			return Filter{}, errors.New("a filter may contain the wildcard ** only once")
 		}
 	}
 	return Filter{levels, lettersOf(text)}, nil

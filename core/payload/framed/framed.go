@@ -21,7 +21,7 @@ var (
 	ErrNotFound = errors.New("it is not in the registry")
 	// ErrDenied is how a Source says that the user may not read this schema. It is final like ErrNotFound, because
 	// any producer could otherwise stop a consumer by naming another subject's schema.
-	ErrDenied = errors.New("access is denied: grant Describe on the topic that its subject is named after")
+	ErrDenied = errors.New("access is denied: grant Describe on the topic that the schema's subject is named after")
 )
 
 // Source fetches schemas. Any error other than ErrNotFound and ErrDenied means that the registry is unavailable.

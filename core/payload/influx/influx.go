@@ -118,7 +118,7 @@ func parseAll(body []byte, out *payload.Batch) (points []point) {
 	fields := 0
 	for number, line := range Lines(body) {
 		if fields >= payload.FieldsMax {
-			out.Warn("line %d and those after it: the message has more than %d fields", number, payload.FieldsMax)
+			out.Warn("ignored line %d and all later lines: the message has more than %d fields", number, payload.FieldsMax)
 			break
 		}
 		p, err := parse(number, line)

@@ -198,7 +198,7 @@ func TestValidate(t *testing.T) {
 
 func TestFieldsAreLimited(t *testing.T) {
 	result := decodeBody(strings.Repeat("m a=1,b=2\n", payload.FieldsMax), "")
-	want := []string{"line 50001 and those after it: the message has more than 100000 fields"}
+	want := []string{"ignored line 50001 and all later lines: the message has more than 100000 fields"}
 	if len(result.Readings) != payload.FieldsMax || !cmp.Equal(result.Warnings, want) {
 		t.Errorf("%d readings, warnings %q", len(result.Readings), result.Warnings)
 	}

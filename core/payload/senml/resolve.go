@@ -156,7 +156,7 @@ func (l *labels) read(n *payload.Node) {
 }
 
 var (
-	errNotPack       = errors.New("the payload is not SenML: a pack is an array of records")
+	errNotPack       = errors.New("the payload is not SenML: it must be an array of records")
 	errNameType      = errors.New("not SenML: the name is not a string")
 	errTimeType      = errors.New("not SenML: the time is not a number")
 	errNoMeasurement = errors.New("the senml pack has no measurement")
@@ -176,7 +176,8 @@ func resolve(pack *payload.Node, out []entry) ([]entry, error) {
 		var l labels
 		l.read(&pack.Children[i])
 		if version, _ := l.bver.Float(); version > versionMax {
-			return nil, fmt.Errorf("senml record %d: version %v is newer than %d", i, version, versionMax)
+			return nil, fmt.Errorf("senml record %d: version %v is not supported; the highest supported version is %d",
+				i, version, versionMax)
 		}
 		base.bn, base.bt, base.bu = cmp.Or(l.bn, base.bn), cmp.Or(l.bt, base.bt), cmp.Or(l.bu, base.bu)
 		base.bv, base.bs = cmp.Or(l.bv, base.bv), cmp.Or(l.bs, base.bs)

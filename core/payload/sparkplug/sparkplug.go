@@ -76,7 +76,8 @@ func readHeader(in *payload.Input, out *payload.Batch) (h header) {
 		out.Warn("sequence gap: expected seq %d, received %d; messages were lost", h.Gap.Expected, h.Gap.Received)
 	}
 	if h.Truncated {
-		out.Warn("the edge node exceeds the gateway's limits on Sparkplug metrics or devices; some are not resolved")
+		out.Warn("the edge node has more Sparkplug metrics or devices than the gateway can track; " +
+			"some metrics are not resolved")
 	}
 	return h
 }
@@ -159,7 +160,7 @@ func (d *decoder) timeOf(ms uint64, fallback int64) int64 {
 	}
 	if !d.clockWarning {
 		d.clockWarning = true
-		d.out.Warn("invalid timestamp %d: the node's clock is not set; the record's time is used", ms)
+		d.out.Warn("invalid timestamp %d: the edge node's clock is not set; the record's time is used", ms)
 	}
 	return fallback
 }

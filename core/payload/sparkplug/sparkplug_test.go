@@ -167,7 +167,7 @@ func TestWithoutAGateway(t *testing.T) {
 	check(t, input("NBIRTH/n", unhex(pyBirth), nil), "g/n online=true\ng/n offset=-87 @0s\ng/n count=7 @0s")
 	check(t, input("NDATA/n", unhex(pyData), nil),
 		`unknown alias 1: the gateway has no birth message that declares it; request a rebirth
-		field "count": the integer has no type, and no birth message declares one`)
+		field "count": the metric has an integer value but no data type, and no birth message declares one`)
 	check(t, input("NDEATH/n", unhex(pyDeath), nil), "g/n online=false")
 	check(t, input("NCMD/n", unhex(pyScalars), nil), "ignored")
 	check(t, input("NDATA/n", unhex(jsRebirth), nil), "ignored")
@@ -181,7 +181,7 @@ func TestTimestamps(t *testing.T) {
 		`g/n seconds=1 @0s
 		g/n uptime=1
 		g/n max=1
-		invalid timestamp 5000: the node's clock is not set; the record's time is used`)
+		invalid timestamp 5000: the edge node's clock is not set; the record's time is used`)
 }
 
 func TestBadMetricsDoNotCostTheOthers(t *testing.T) {

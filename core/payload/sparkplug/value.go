@@ -66,7 +66,7 @@ func (t dataType) size() int {
 	return 8
 }
 
-var errNoType = errors.New("the integer has no type, and no birth message declares one")
+var errNoType = errors.New("the metric has an integer value but no data type, and no birth message declares one")
 
 // scalar interprets a value. Only integers depend on the declared type.
 func (v raw) scalar(t dataType) (payload.Value, error) {
@@ -97,7 +97,7 @@ func (v raw) scalar(t dataType) (payload.Value, error) {
 	case t == 0:
 		return payload.Value{}, errNoType
 	}
-	return payload.Value{}, fmt.Errorf("an integer is not a valid %v", t)
+	return payload.Value{}, fmt.Errorf("the metric has an integer value, but its data type is %v", t)
 }
 
 var (

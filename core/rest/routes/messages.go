@@ -42,7 +42,8 @@ func messageRoutes(node Node) []api.Route {
 			defer func() { <-running }()
 			return c.admin.SearchMessages(ctx, query)
 		case <-ctx.Done():
-			return out, api.Refuse(http.StatusServiceUnavailable, "%d other searches are running", searchesMax)
+			return out, api.Refuse(http.StatusServiceUnavailable,
+				"%d other searches are running, which is the limit; try again later", searchesMax)
 		}
 	}
 	return []api.Route{

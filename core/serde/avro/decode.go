@@ -38,7 +38,7 @@ func (d *decoder) long() (int64, error) {
 	case size == 0:
 		return 0, errTruncated
 	case size < 0:
-		return 0, errors.New("a number has more than 64 bits")
+		return 0, errors.New("a variable-length integer has more than 64 bits")
 	}
 	d.rest = d.rest[size:]
 	return v, nil
@@ -70,7 +70,7 @@ func (d *decoder) text() (string, error) {
 func (d *decoder) choice(n *node, count int) (int64, error) {
 	i, err := d.long()
 	if err == nil && (i < 0 || i >= int64(count)) {
-		err = fmt.Errorf("index %d is out of range for %s", i, n)
+		err = fmt.Errorf("union branch or enum index %d is out of range for %s", i, n)
 	}
 	return i, err
 }
@@ -181,7 +181,7 @@ func (d *decoder) binary(n *node) (_ any, err error) {
 	case n.logical != "decimal":
 		return slices.Clone(data), nil
 	case len(data) > precisionMax:
-		return nil, fmt.Errorf("a decimal has %d bytes, which exceeds the limit", len(data))
+		return nil, fmt.Errorf("a decimal value of %d bytes is too large to decode", len(data))
 	}
 	unscaled := new(big.Int).SetBytes(data)
 	if len(data) > 0 && data[0] >= 0x80 {

@@ -152,7 +152,7 @@ func (p *parser) object(o serde.Object, namespace string) (n *node, err error) {
 		key := map[string]string{"array": "items", "map": "values"}[kind]
 		elem, ok := o.Get(key)
 		if !ok {
-			return nil, fmt.Errorf("a type %q needs %q as an attribute", kind, key)
+			return nil, fmt.Errorf("a schema of type %q requires the attribute %q", kind, key)
 		}
 		n.elem, err = p.parse(elem, namespace)
 	default:
@@ -171,7 +171,7 @@ func required[T any](o serde.Object, key, what string) (T, error) {
 	case !present:
 		return v, fmt.Errorf("%q is missing", key)
 	case !ok:
-		return v, fmt.Errorf("%q must be %s, not %s", key, what, serde.Describe(value))
+		return v, fmt.Errorf("the attribute %q must be %s, not %s", key, what, serde.Describe(value))
 	}
 	return v, nil
 }
@@ -199,7 +199,7 @@ func stringList(o serde.Object, key string) (texts []string, err error) {
 	for _, element := range list {
 		text, ok := element.(string)
 		if !ok {
-			return nil, fmt.Errorf("%q must contain strings, not %s", key, serde.Describe(element))
+			return nil, fmt.Errorf("the attribute %q must contain strings, not %s", key, serde.Describe(element))
 		}
 		texts = append(texts, text)
 	}
@@ -299,7 +299,7 @@ func (n *node) setSymbols(o serde.Object) (err error) {
 		n.index[symbol] = i
 	}
 	if symbol, ok := n.fallback.(string); ok && !slices.Contains(n.symbols, symbol) {
-		return fmt.Errorf("the default %s is not one of the symbols", serde.Describe(symbol))
+		return fmt.Errorf("the enum's default %s is not one of the symbols", serde.Describe(symbol))
 	}
 	return nil
 }

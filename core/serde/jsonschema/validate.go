@@ -149,7 +149,7 @@ func (v *validator) union(n *node, value any, seen evaluated) error {
 	case closest != nil && !errors.As(closest, new(typeError)):
 		return fmt.Errorf("no alternative matches: %w", closest)
 	}
-	return fmt.Errorf("%s has none of the allowed types", serde.Describe(value))
+	return fmt.Errorf("the value %s has none of the allowed types", serde.Describe(value))
 }
 
 type typeError struct {
@@ -211,7 +211,7 @@ func (v *validator) match(p *pattern, text string) bool {
 func checkCount(n *node, suffix string, count int) error {
 	for keyword, side := range map[string]int{"min" + suffix: -1, "max" + suffix: 1} {
 		if limit := n.bounds[keyword]; limit != nil && big.NewRat(int64(count), 1).Cmp(limit) == side {
-			return fmt.Errorf("the schema's %q is %s, but the value has %d", keyword, decimal(limit), count)
+			return fmt.Errorf("the schema's %q is %s, but the value's size is %d", keyword, decimal(limit), count)
 		}
 	}
 	return nil

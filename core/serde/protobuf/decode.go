@@ -121,7 +121,7 @@ func (d *decoder) add(f field, slot *any, wire protowire.Type, raw []byte, depth
 	packed := repeated && wire == protowire.BytesType && want != wire && want != protowire.StartGroupType
 	switch {
 	case wire != want && !packed:
-		return fmt.Errorf("the data is not of type %s", typeOf(f))
+		return fmt.Errorf("the field's wire type does not match its declared type %s", typeOf(f))
 	case wire == protowire.BytesType:
 		raw, _ = protowire.ConsumeBytes(raw)
 	case wire == protowire.StartGroupType:
