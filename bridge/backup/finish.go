@@ -93,7 +93,7 @@ func (r *restore) writeIfSupported(ctx context.Context, s *State, n int, api kms
 	switch {
 	case err != nil:
 	case !exists:
-		err = errors.New("the target cluster does not support the Kafka API that restores them")
+		err = errors.New("the target cluster does not support the Kafka API that is needed to restore this metadata")
 	default:
 		err = write(ctx, s)
 	}
@@ -158,7 +158,8 @@ func (r *restore) users(ctx context.Context, s, before *State) {
 	}
 	known, err := r.credentials(ctx)
 	if err == nil && known == nil {
-		err = errors.New("passwords can be restored only into a Sluice cluster, by a user who may alter it")
+		err = errors.New("passwords can be restored only into a Sluice cluster, " +
+			"by a user with Alter permission on the cluster")
 	}
 	if err == nil {
 		err = r.writeUsers(ctx, s)

@@ -47,7 +47,7 @@ var (
 	// ErrExists is returned when topics to be restored already have records.
 	ErrExists = errors.New("these topics already have records")
 	// ErrPartitions is returned when a topic exists with another number of partitions than in the backup.
-	ErrPartitions = errors.New("the number of partitions differs, so keys would map to other partitions")
+	ErrPartitions = errors.New("the number of partitions differs from the backup, so keys would map to other partitions")
 	// ErrActiveGroups is returned when groups whose offsets are to be restored have members.
 	ErrActiveGroups = errors.New("these groups have active consumers")
 	// ErrPartial is returned, with the state, when the records were restored but some metadata was not.

@@ -99,7 +99,7 @@ func newSchemaSelection(records []schemabackup.Record) (*schemaSelection, error)
 			s.byID[v.ID] = append(s.byID[v.ID], r.Key)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the backup's record %s is invalid: %w", r.Key, err)
+			return nil, fmt.Errorf("the schema registry record %s in the backup is invalid: %w", r.Key, err)
 		}
 	}
 	return s, nil

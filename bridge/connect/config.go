@@ -41,7 +41,7 @@ func (c SourceConfig) Validate() error {
 	case c.Table.Column == "":
 		return errors.New("column: an incrementing column is required, such as an id or a timestamp")
 	case c.Interval() < pollIntervalMin:
-		return fmt.Errorf("every: %s: must be at least %s", c.Every, pollIntervalMin)
+		return fmt.Errorf("every: %s: the poll interval must be at least %s", c.Every, pollIntervalMin)
 	}
 	return nil
 }

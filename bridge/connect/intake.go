@@ -73,7 +73,7 @@ func (t *intake) begin(ctx context.Context) error {
 	case after == "":
 		after = now.Value
 	case isTime == now.Clock.IsZero():
-		return fmt.Errorf("from.after: %q does not match the type of %s", after, t.Source.Column())
+		return fmt.Errorf("from.after: %q does not match the type of the column %s", after, t.Source.Column())
 	case isTime && at.After(now.Clock):
 		return fmt.Errorf("from.after: %q is ahead of the database's clock", after)
 	case isTime:

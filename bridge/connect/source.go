@@ -107,7 +107,7 @@ func (t *Table) ZonelessClock(utc, server time.Time) (clock time.Time, warning s
 // Validate checks the settings that need no database. An error begins with the name of the setting.
 func (t *Table) Validate() error {
 	if _, isTime := parseTime(t.After); t.After != "" && !isTime && parseNumber(t.After) == nil {
-		return fmt.Errorf("after: %q: use a number, or a time such as 2026-01-31T12:00:00Z", t.After)
+		return fmt.Errorf("after: %q: the start value must be a number, or a time such as 2026-01-31T12:00:00Z", t.After)
 	}
 	_, _, err := t.ZonelessClock(time.Time{}, time.Time{})
 	return err

@@ -16,11 +16,13 @@ func (t *intake) report(now Mark) {
 	now.Warning = strings.Trim(t.gap+"; "+now.Warning, "; ")
 	t.runner.note(t.Name, func(s *Status) { s.FutureRows, s.Warning = now.Future, now.Warning })
 	if now.Future > 0 && before.FutureRows == 0 {
-		t.runner.o.Logger.Warn("rows have a time in the future; they are copied when the database's clock reaches it",
+		t.runner.o.Logger.Warn("some rows have a timestamp in the future; they are copied when the database's clock "+
+			"reaches that time",
 			"connector", t.Name, "column", t.Source.Column(), "rows", now.Future)
 	}
 	if now.Warning != "" && now.Warning != before.Warning {
-		t.runner.o.Logger.Warn("the source connector may miss rows of its table", "connector", t.Name, "reason", now.Warning)
+		t.runner.o.Logger.Warn("the source connector may fail to copy some rows of its table",
+			"connector", t.Name, "reason", now.Warning)
 	}
 }
 
@@ -65,8 +67,8 @@ func (t *intake) rewind(ctx context.Context, clock time.Time) error {
 	}
 	t.mark = nil
 	t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-	t.runner.o.Logger.Warn("the last copied timestamp was ahead of the database's clock and was moved back; "+
-		"rows may be copied twice",
+	t.runner.o.Logger.Warn("the source's position was ahead of the database's clock, "+
+		"so it was reset to an earlier time; rows may be copied twice",
 		"connector", t.Name, "column", t.Source.Column(), "from", from, "to", to)
 	return nil
 }

@@ -47,7 +47,7 @@ var geometryTypes = map[string]struct {
 }
 
 var (
-	errNoLocation = errors.New("the geometry or a coordinate is null or empty")
+	errNoLocation = errors.New("a GeoJSON geometry or coordinate is null or empty")
 	errPosition   = errors.New("a position must be a longitude and a latitude in degrees: export the file as WGS 84")
 )
 

@@ -88,8 +88,8 @@ func (c *cluster) topic(ctx context.Context, name string) (topic, error) {
 		}
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		err = fmt.Errorf("%w (the gateway's user needs the gateway role, and the gateway's name must be the one "+
-			"in its user name)", err)
+		err = fmt.Errorf("%w (the gateway's user needs the gateway role, and its user name must contain this gateway's name)",
+			err)
 	}
 	if err != nil {
 		return t, fmt.Errorf("find topic %s: %w", name, err)

@@ -49,7 +49,7 @@ type AgentSettings struct {
 }
 
 // ErrRestart is returned by [Host.Stage] for a configuration that cannot be applied while the gateway runs.
-var ErrRestart = errors.New("the configuration requires a restart")
+var ErrRestart = errors.New("the new configuration takes effect only after a restart of the gateway")
 
 // Host is the gateway that an agent runs in.
 type Host interface {

@@ -54,7 +54,7 @@ func OpenRemote(
 		return nil, fmt.Errorf("lock data directory %s (is another gateway running on it?): %w", dir, err)
 	}
 	if err != nil { // a full disk must not keep the gateway from starting
-		r.logger.Warn("cannot lock the remote configuration", "error", err)
+		r.logger.Warn("cannot acquire the lock file of the remote configuration", "error", err)
 	}
 	if r.mu.state, err = LoadState(fs, r.file); err != nil {
 		r.logger.Error("cannot load the remote configuration; using only the local file", "error", err)

@@ -109,7 +109,7 @@ func shorten(text string) string {
 func DecodeReport(text []byte) (Report, error) {
 	var r Report
 	if len(text) > reportBytesMax {
-		return r, fmt.Errorf("decode report: longer than %d bytes", reportBytesMax)
+		return r, fmt.Errorf("decode a gateway's status report: it is longer than %d bytes", reportBytesMax)
 	}
 	if err := json.Unmarshal(text, &r); err != nil {
 		return r, fmt.Errorf("decode report: %w", err)
@@ -131,7 +131,8 @@ func CheckName(name string) error {
 	case len(name) > nameMax:
 		return fmt.Errorf("name: %q: must not be longer than %d bytes", name, nameMax)
 	case name == Everybody || strings.Contains(name, "/") || !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return fmt.Errorf("name: %q: must be printable, without a slash, and not %s", name, Everybody)
+		return fmt.Errorf("name: %q: must be printable text without a slash, and must not be %s",
+			name, Everybody)
 	}
 	return nil
 }

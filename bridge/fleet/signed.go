@@ -68,13 +68,14 @@ func (s *Signed) Encode() []byte {
 func DecodeSigned(text []byte) (Signed, error) {
 	var s Signed
 	if len(text) > signedBytesMax {
-		return s, fmt.Errorf("decode configuration: longer than %d bytes", signedBytesMax)
+		return s, fmt.Errorf("decode the remote configuration: it is longer than %d bytes", signedBytesMax)
 	}
 	if err := json.Unmarshal(text, &s); err != nil {
 		return s, fmt.Errorf("decode configuration: %w", err)
 	}
 	if s.Revision <= 0 || len(s.Config) > ConfigBytesMax {
-		return s, fmt.Errorf("decode configuration: invalid revision (%d) or size (%d bytes)", s.Revision, len(s.Config))
+		return s, fmt.Errorf("decode the remote configuration: invalid revision (%d) or size (%d bytes)",
+			s.Revision, len(s.Config))
 	}
 	return s, nil
 }

@@ -65,7 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: the topics are missing records up to %s",
+		return Report{}, fmt.Errorf("nothing to rebuild: the history can be rebuilt only for a period that the topics "+
+			"retain completely, and they are missing records up to %s",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)
@@ -77,7 +78,7 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 	draft.decoder.Mappings = decode.Fixed(h.o.Mappings.Decoder()) // a reload must not apply to half of the records
 	draft.register()
 	if draft.store, err = openStore(file, h.store.calendar.place); err != nil {
-		return Report{}, fmt.Errorf("open the copy of the history: %w", err)
+		return Report{}, fmt.Errorf("open the temporary copy of the history for the rebuild: %w", err)
 	}
 	report, err := draft.refill(ctx, records, p, now)
 	if err == nil {
@@ -117,7 +118,7 @@ func (h *History) plan(ctx context.Context, records replay) (*plan, error) {
 // refill empties the period of a plan and counts the records again. h is the draft.
 func (h *History) refill(ctx context.Context, records replay, p *plan, now time.Time) (report Report, err error) {
 	if h.daysFrom, err = h.store.clear(p); err != nil {
-		return report, fmt.Errorf("clear the copy of the history: %w", err)
+		return report, fmt.Errorf("clear the period to rebuild in the temporary copy of the history: %w", err)
 	}
 	if err := h.load(); err != nil {
 		return report, err
@@ -144,7 +145,7 @@ func (h *History) refill(ctx context.Context, records replay, p *plan, now time.
 		return report, err
 	}
 	if report.Records != p.records {
-		return report, errors.New("records were deleted during the rebuild; run it again")
+		return report, errors.New("records were deleted during the rebuild of the history; run the rebuild again")
 	}
 	report.To, report.Readings, report.LeftOut = now.UTC().Truncate(time.Second), int64(h.taken.Get()), h.mu.leftOut
 	report.Unrecognised = h.unrecognised

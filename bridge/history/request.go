@@ -63,7 +63,8 @@ func RequestRebuild(ctx context.Context, dir string) (Report, error) {
 		case !waiting && !running:
 			return readOutcome(dir)
 		case ctx.Err() != nil:
-			return Report{}, fmt.Errorf("wait for the rebuild, which continues if it has begun: %w", ctx.Err())
+			return Report{}, fmt.Errorf("stopped waiting for the history rebuild; if it has begun, "+
+				"it continues in the bridge: %w", ctx.Err())
 		case running:
 			deadline = time.Now().Add(acceptTimeout)
 		case time.Now().After(deadline):
@@ -138,7 +139,7 @@ func (h *History) untilRequest(ctx context.Context, work func(context.Context)) 
 func (h *History) serveRequest(ctx context.Context) error {
 	path := func(name string) string { return filepath.Join(h.o.Dir, name) }
 	if err := errors.Join(os.RemoveAll(path(outcomeName)), os.Rename(path(requestName), path(runningName))); err != nil {
-		return fmt.Errorf("accept the request for a rebuild: %w", err)
+		return fmt.Errorf("start the requested history rebuild: %w", err)
 	}
 	h.rebuilding.Store(true)
 	defer h.rebuilding.Store(false)
@@ -161,7 +162,7 @@ func (h *History) serveRequest(ctx context.Context) error {
 		err = os.WriteFile(path(outcomeName), text, 0o600)
 	}
 	if err := errors.Join(err, removeDraft(h.o.Dir)); err != nil {
-		return fmt.Errorf("write the outcome of the rebuild: %w", err)
+		return fmt.Errorf("write the result file of the history rebuild: %w", err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ var (
 )
 
 // ErrNewer is returned for a file that a later release has written.
-var ErrNewer = errors.New("the file was written by a newer release")
+var ErrNewer = errors.New("the history file was written by a newer release")
 
 const (
 	// openTimeout is what another process gets to let go of the file.

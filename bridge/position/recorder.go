@@ -116,7 +116,8 @@ func encodeRuns(runs []run) []byte {
 }
 
 // errMapping is returned for a mapping that cannot be decoded.
-var errMapping = errors.New("the offset mapping of a restore is corrupt or was written by a newer release")
+var errMapping = errors.New("the mapping from original to restored offsets is corrupt or was written by a " +
+	"newer release")
 
 // offsetMax keeps sums of decoded offsets from overflowing.
 const offsetMax = 1 << 60

@@ -73,7 +73,7 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	w.engine.now = from.position.Now
 	for _, st := range from.states {
 		if err := w.engine.Load(st); err != nil {
-			s.o.Logger.Warn("the saved state of an alert rule is unusable; resetting it for the affected group of readings",
+			s.o.Logger.Warn("the saved state of an alert rule is unusable; resetting the rule's state for the affected readings",
 				"error", err)
 		}
 	}

@@ -343,7 +343,7 @@ func (u *Uplink) endAsides() error {
 			return err
 		}
 		if err := a.remove(); err != nil {
-			return fmt.Errorf("remove the local queue of partition %s: %w", a.target, err)
+			return fmt.Errorf("remove the on-disk queue for the blocked partition %s: %w", a.target, err)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ const (
 )
 
 // errAnswerTooLong is returned when an answer would cost more than it is worth.
-var errAnswerTooLong = errors.New("the response is too large for a slow link")
+var errAnswerTooLong = errors.New("the cluster's response is too large to download over a slow uplink")
 
 // connect opens a connection for the client library.
 func (l *link) connect(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -184,7 +184,7 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w: it does not begin with the records of one partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w: its first bytes are not the records of a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

@@ -14,7 +14,8 @@ import (
 )
 
 // errNotTold is returned when the cluster does not answer such a question, now or later: it is too old for it, or the user may not ask.
-var errNotTold = errors.New("the cluster is too old for this request, or does not permit it")
+var errNotTold = errors.New("the cluster's version does not support this request, " +
+	"or the user is not authorized to send it")
 
 // producersTag is the tagged field of a DescribeProducers request that limits Sluice's answer to the producers that it names. Kafka ignores it.
 const producersTag = 0x536c

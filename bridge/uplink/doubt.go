@@ -143,7 +143,7 @@ func (a *asked) lookAtProducers(ctx context.Context, c logs, leaderEpoch int32) 
 }
 
 // errNotCommitted is returned when a batch is in the leader's log and its replicas are not that far.
-var errNotCommitted = errors.New("the leader's latest records are not replicated yet")
+var errNotCommitted = errors.New("the partition leader's latest records are not replicated yet")
 
 // committed returns nil when all that the leader has written is committed. What it knows of producers covers that, and it may still be lost with the leader.
 func (a *asked) committed(ctx context.Context, c logs, leaderEpoch int32) error {

@@ -214,7 +214,7 @@ func eachEntry(data []byte, name string, fn func(frame int, e entry) error) erro
 				err = fn(frame, e)
 			}
 			if err != nil {
-				return fmt.Errorf("%s: entry before byte %d: %w", name, offset, err)
+				return fmt.Errorf("%s: invalid journal entry that ends at byte %d: %w", name, offset, err)
 			}
 			body = rest
 		}
@@ -247,7 +247,8 @@ func (s *journalState) apply(e entry) error {
 	switch {
 	case e.State != nil:
 		if e.State.Version > journalVersion {
-			return fmt.Errorf("written by a newer release (version %d; this release supports %d)", e.State.Version,
+			return fmt.Errorf("the uplink journal was written by a newer release (version %d; this release supports %d)",
+				e.State.Version,
 				journalVersion)
 		}
 		*s = *e.State
@@ -346,7 +347,8 @@ func (j *journal) rewrite() error {
 // replace puts a file with this frame in the place of the old one.
 func (j *journal) replace(frame []byte) error {
 	if len(frame) > frameHeader+frameBytesMax {
-		return j.fail("rewrite", fmt.Errorf("the uplink's state has %d bytes, which exceeds the size limit", len(frame)))
+		return j.fail("rewrite", fmt.Errorf("the uplink's state has %d bytes, which exceeds the size limit of a "+
+			"journal entry", len(frame)))
 	}
 	if err := j.close(); err != nil {
 		return j.fail("close", err)

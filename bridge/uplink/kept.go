@@ -156,7 +156,7 @@ func KeptDone(fsys vfs.FS, dir string, offsets ...int64) error {
 		text = append(strconv.AppendInt(text, offset, 10), '\n')
 	}
 	if err := vfs.WriteFile(fsys, filepath.Join(dir, keptResent), text); err != nil {
-		return fmt.Errorf("record resent dead letters: %w", err)
+		return fmt.Errorf("save the list of dead letters that were resent: %w", err)
 	}
 	return nil
 }

@@ -94,13 +94,13 @@ func readSpan(log *commitlog.Log, from, end, bytesMax int64) (span, error) {
 	for s.to < end && bytesMax > 0 {
 		data, next, err := readChunk(log, s.to, bytesMax, end)
 		if err != nil {
-			return span{}, fmt.Errorf("read buffer at offset %d: %w", s.to, err)
+			return span{}, fmt.Errorf("read the disk buffer at offset %d: %w", s.to, err)
 		}
 		bytesMax -= int64(len(data))
 		for len(data) > 0 {
 			b, rest, err := record.Next(data)
 			if err != nil {
-				return span{}, fmt.Errorf("read buffer at offset %d: %w", s.to, err)
+				return span{}, fmt.Errorf("read the disk buffer at offset %d: %w", s.to, err)
 			}
 			s.batches = append(s.batches, b)
 			data = rest
@@ -120,7 +120,7 @@ func readChunk(log *commitlog.Log, from, bytesMax, end int64) ([]byte, int64, er
 		return nil, 0, err
 	}
 	if chunk == nil || chunk.Len() == 0 {
-		return nil, 0, errors.New("no data at an offset that the buffer reports as synced")
+		return nil, 0, errors.New("the disk buffer returned no data for an offset that it reports as written to disk")
 	}
 	defer chunk.Release()
 	data, err := chunk.Bytes()
@@ -176,7 +176,7 @@ func (s span) each(fn func(offset int64, topic string, timestamp int64, r record
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("decode buffer batch at offset %d: %w", b.BaseOffset(), err)
+			return fmt.Errorf("decode the batch at offset %d of the disk buffer: %w", b.BaseOffset(), err)
 		}
 	}
 	return nil

@@ -49,7 +49,8 @@ func openLocal(dir, bridge string, logger *slog.Logger) *local {
 		err = json.Unmarshal(text, &l.firing)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		logger.Warn("cannot read the local alerts of the previous run", "file", l.file, "error", err)
+		logger.Warn("cannot read the file of local alerts that were firing before the bridge restarted",
+			"file", l.file, "error", err)
 	}
 	for _, a := range l.firing {
 		l.changes = append(l.changes, a.Change) // it may not have been sent
@@ -66,7 +67,7 @@ func (l *local) save() {
 		err = vfs.WriteFile(vfs.OS, l.file, text)
 	}
 	if err != nil {
-		l.logger.Warn("cannot save the local alerts", "file", l.file, "error", err)
+		l.logger.Warn("cannot save the bridge's firing local alerts to their file", "file", l.file, "error", err)
 	}
 }
 

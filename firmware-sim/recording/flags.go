@@ -21,8 +21,8 @@ func AddFlags(f FlagSet) func() (Options, error) {
 	f.StringVar(&order, "date-order", "",
 		"order of day, month and year in CSV dates: dmy, mdy or ymd, for dates such as 03/02/2026")
 	f.StringVar(&decimal, "decimal", "", "decimal separator in the CSV file: comma or point, for numbers such as 1,234")
-	f.StringVar(&o.Separator, "separator", "", "character between columns")
-	f.StringVar(&o.Encoding, "encoding", "", "encoding of the file, such as windows-1251")
+	f.StringVar(&o.Separator, "separator", "", "character that separates the columns of the CSV file")
+	f.StringVar(&o.Encoding, "encoding", "", "character encoding of the CSV file, such as windows-1251")
 	f.StringVar(&zone, "timezone", "UTC", "time zone for times without an offset, such as Europe/Paris")
 	f.StringArrayVar(&o.Missing, "missing", nil, "value that marks a missing reading, such as -200 (repeatable)")
 	return func() (_ Options, err error) {

@@ -195,8 +195,8 @@ func (t *table) nameColumns(ctx context.Context, b *batch, log *slog.Logger) err
 			return err
 		}
 		for _, attributes := range c.renamed {
-			log.With("topic", topic).Warn("a field is stored in a column with another name, "+
-				"because the column of its own name already holds a different field or type", attributes...)
+			log.With("topic", topic).Warn("a field is written to a renamed column, because a column with the field's name "+
+				"already holds a different field or type", attributes...)
 		}
 		for _, f := range files {
 			f.layout = named[f.layout]

@@ -156,7 +156,7 @@ func (s *shredder) pathText(more ...any) string {
 
 func (s *shredder) value(c *column, v any, l levels) error {
 	if s.count > rowValuesMax {
-		return fmt.Errorf("the row has more than %d values", rowValuesMax)
+		return fmt.Errorf("the row has more than %d values, which is the limit for one Parquet row", rowValuesMax)
 	}
 	if v == nil {
 		s.addNulls(c, l)

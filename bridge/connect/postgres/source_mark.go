@@ -79,7 +79,7 @@ func (s *Source) Last(ctx context.Context) (connect.Mark, error) {
 			strconv.Itoa(connect.FutureRowsMax) + ") future"
 		future := m.Clock.Add(connect.ClockMargin).Format(connect.TimeLayout)
 		if err := s.conn.QueryRow(ctx, query, future).Scan(&m.Future); err != nil {
-			return m, fmt.Errorf("count the future rows of table %s: %w", s.o.Table, err)
+			return m, fmt.Errorf("count the rows of table %s that have a timestamp in the future: %w", s.o.Table, err)
 		}
 	}
 	if m.Value, err = s.Highest(ctx, upTo); err != nil {

@@ -81,7 +81,8 @@ type request struct {
 func (c *connection) do(ctx context.Context, r request) error {
 	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, http.MethodPost), r.url, bytes.NewReader(r.body))
 	if err != nil || req.URL.Host == "" {
-		return errors.New("the URL or the method is invalid: check them and the secret")
+		return errors.New("the notification target's URL or HTTP method is invalid: check both, " +
+			"and any secret that is inserted into the URL")
 	}
 	req.Header = r.header
 	if strings.HasPrefix(req.URL.Path, "/v1/ingest/") { // a gateway: rules must recognise the message

@@ -47,7 +47,7 @@ func (a *Authority) ownList(text []byte) (*x509.RevocationList, error) {
 		return nil, err
 	}
 	if list.Number == nil {
-		return nil, errors.New("the CRL has no number")
+		return nil, errors.New("the CRL has no CRL number extension")
 	}
 	return list, list.CheckSignatureFrom(a.cert)
 }

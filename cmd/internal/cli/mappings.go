@@ -11,7 +11,7 @@ import (
 )
 
 // MappingsUsage is the help text of --mappings.
-const MappingsUsage = "file of rules that decode payloads into readings (default: only the built-in device profiles)"
+const MappingsUsage = "file of rules that decode payloads into readings (default: built-in rules only)"
 
 // TestMappingsUsage is the help text of --mappings for commands that use OpenMappings.
 const TestMappingsUsage = "file of payload decoding rules (default: .data/dev/mappings.yaml from sluice dev, " +

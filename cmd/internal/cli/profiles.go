@@ -102,7 +102,7 @@ func (ps *Profiles) Validate() error {
 		}
 	}
 	if _, ok := ps.Profiles[ps.Current]; !ok && ps.Current != "" {
-		return fmt.Errorf("current: profile %q does not exist", ps.Current)
+		return fmt.Errorf("current: the selected profile %q does not exist", ps.Current)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (t Tokens) Validate() error {
 		}
 	}
 	if t.Keys == "" && (t.CA != "" || t.Issuer != "" || len(t.Audience) > 0) {
-		return errors.New("tokens.keys: must be set when ca, issuer or audience is")
+		return errors.New("tokens.keys: must be set when ca, issuer or audience is set")
 	}
 	return nil
 }

@@ -128,7 +128,8 @@ func (c *connectorConfig) source() (connect.Source, error) {
 	case c.Topic == "":
 		return nil, errors.New("topic: the output topic is required")
 	case len(set) > 0:
-		return nil, fmt.Errorf("from: cannot be combined with %s; use two connectors", set[0].name)
+		return nil, fmt.Errorf("from: cannot be combined with %s, because a connector is either a source or a sink; "+
+			"use two connectors", set[0].name)
 	}
 	if err := c.From.Validate(); err != nil {
 		return nil, fmt.Errorf("from.%w", err)

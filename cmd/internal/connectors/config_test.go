@@ -49,7 +49,7 @@ func TestConnectFile(t *testing.T) {
 		{from + "table: t, column: id}, files: {dir: /srv}}]", "connectors[0].from: cannot be combined with files"},
 		{from + "column: id}}]", "connectors[0].from.table: a table name"},
 		{from + "table: t}}]", "connectors[0].from.column: an incrementing"},
-		{from + "table: t, column: id, every: 100ms}}]", "connectors[0].from.every: 100ms: must be at least 2s"},
+		{from + "table: t, column: id, every: 100ms}}]", "connectors[0].from.every: 100ms: the poll interval must be at least 2s"},
 		{begin + "from: {url: 'mysql://u@h/d', table: t, column: id}}]", "connectors[0].topics: applies only to a sink"},
 		{"connectors: [{name: a, from: {url: 'mysql://u@h/d', table: t, column: id}}]",
 			"connectors[0].topic: the output topic"},

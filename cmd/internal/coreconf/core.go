@@ -274,9 +274,9 @@ func (c *Core) validateRevocations() error {
 func (c Certificate) validate(field string) error {
 	switch {
 	case c.Cert == "" && (c.Key != "" || c.CA != ""):
-		return fmt.Errorf("%s.cert: must be set when key or ca is", field)
+		return fmt.Errorf("%s.cert: must be set when key or ca is set", field)
 	case c.Cert != "" && c.Key == "":
-		return fmt.Errorf("%s.key: must be set when cert is", field)
+		return fmt.Errorf("%s.key: must be set when cert is set", field)
 	}
 	return nil
 }

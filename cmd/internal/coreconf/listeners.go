@@ -108,7 +108,7 @@ func (c *Core) validateListeners() error {
 		return errors.New("kafka: must be an address, host:port, unless the listeners setting defines a listener")
 	}
 	if c.Kafka == "" && (c.Advertise != "" || c.TLS.Kafka.Cert != "") {
-		return errors.New("kafka: must be set when advertise or tls.kafka is")
+		return errors.New("kafka: must be set when advertise or tls.kafka is set")
 	}
 	if first := c.FirstListener(); c.Kafka != "" {
 		if err := first.validateLogin("login", "tls.kafka"); err != nil {
@@ -190,7 +190,8 @@ func checkAdvertised(field, addr string) error {
 		return fmt.Errorf("%s: %q: the port must not be 0", field, addr)
 	}
 	if wildcard(addr) {
-		return fmt.Errorf("%s: %q: must be an address that others can connect to", field, addr)
+		return fmt.Errorf("%s: %q: must be an address that others can connect to, not a wildcard such as 0.0.0.0",
+			field, addr)
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func (u FirstUser) validate() error {
 	case u == FirstUser{}:
 		return nil
 	case u.Name == "":
-		return errors.New("firstUser.name: must be set when a password is")
+		return errors.New("firstUser.name: must be set when a password is set")
 	case u.Password == conf.Redacted:
 		return errors.New("firstUser.password: was redacted when this configuration was printed: set it again")
 	case (u.Password == "") == (u.PasswordFile == ""):

@@ -222,7 +222,8 @@ func (f *fleetCopy) exchange(ctx context.Context, s *fleet.Session, topic fleet.
 		told = map[string][]byte{}
 		for _, w := range waiting {
 			if value, ok := before[w.Name]; ok && bytes.Equal(value, w.Value) {
-				return fmt.Errorf("write to %s: the record for %q is missing after it was written", topic.Name, w.Name)
+				return fmt.Errorf("write to %s: the record for the device %q was written, "+
+					"but is missing when the topic is read back", topic.Name, w.Name)
 			}
 			if _, err := s.Put(ctx, topic, w.Name, w.Value); err != nil {
 				return err
@@ -279,7 +280,7 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 	alone, err := f.store.Copy(news)
 	for _, name := range alone {
 		f.logger.Error("two devices enrolled with the same name while their gateways were offline; "+
-			"remove the local one and enrol it under another name", "device", fleet.Plain(name))
+			"remove this gateway's device and enrol it under another name", "device", fleet.Plain(name))
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func openFormat(fsys vfs.FS, dir string, logger *slog.Logger) (*format, error) {
 				"and the gateway upgrades the directory again", f.path(), data)
 		}
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("read format of the data directory: %w", err)
+		return nil, fmt.Errorf("read the format version of the data directory: %w", err)
 	case f.used():
 		state.Version = 1
 	default:
@@ -156,7 +156,7 @@ func (f *format) begin() {
 	}
 	t.Boot = boot
 	f.noteLocked()
-	f.logger.Info("keeping the previous release's formats, so that a rollback is possible", "for",
+	f.logger.Info("keeping the previous release's data formats, so that a rollback is possible", "for",
 		(trialTime - f.mu.calm).Round(time.Second))
 }
 
@@ -210,7 +210,7 @@ func (f *format) troubleLocked(what string) {
 func (f *format) noteLocked() {
 	f.mu.state.Trial.CalmSeconds = int64(f.mu.calm / time.Second)
 	if err := f.write(f.mu.state); err != nil {
-		f.logger.Warn("cannot save the format of the data directory", "error", err)
+		f.logger.Warn("cannot write the file that records the data directory's format version", "error", err)
 	}
 }
 
@@ -233,7 +233,7 @@ func (f *format) finaliseLocked() error {
 	f.mu.state = state
 	if f.asked() {
 		if err := f.fs.Remove(filepath.Join(f.dir, finalizeFile)); err != nil {
-			f.logger.Warn("cannot remove the request file of `sluice edge finalize`", "error", err)
+			f.logger.Warn("cannot remove the file with which `sluice edge finalize` requested finalization", "error", err)
 		}
 	}
 	f.logger.Info("upgrade finalized; the previous release can no longer open this data directory")

@@ -32,7 +32,7 @@ func TestValidate(t *testing.T) {
 		`routing[0].lane: "alarms" is not in uplink.lanes`: func(c *Config) {
 			c.Routing = []ingest.Rule{{Filter: "#", Topic: "a", Lane: "alarms"}}
 		},
-		"uplink.tls.key: must be set when cert is":              func(c *Config) { c.Uplink.TLS.Cert = "a.pem" },
+		"uplink.tls.key: must be set when cert is set":          func(c *Config) { c.Uplink.TLS.Cert = "a.pem" },
 		`log.level: "loud": must be debug, info, warn or error`: func(c *Config) { c.Log.Level = "loud" },
 	} {
 		c := Default()

@@ -114,7 +114,7 @@ func (u *Uplink) validate() error {
 		return err
 	}
 	if u.TLS.Cert != "" && u.TLS.Key == "" {
-		return errors.New("uplink.tls.key: must be set when cert is")
+		return errors.New("uplink.tls.key: must be set when cert is set")
 	}
 	return u.SASL.Validate()
 }

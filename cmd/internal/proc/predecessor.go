@@ -47,7 +47,7 @@ func AfterPredecessor(ctx context.Context, logger *slog.Logger, open func() erro
 	deadline := time.Now().Add(predecessorTimeout)
 	err := open()
 	if heldByOther(err) {
-		logger.Info("a port or data directory is in use, waiting for its release",
+		logger.Info("a port or data directory is in use; waiting until it is free",
 			"error", err, "at_most", predecessorTimeout)
 	}
 	for heldByOther(err) && time.Now().Before(deadline) {

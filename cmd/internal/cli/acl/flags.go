@@ -22,7 +22,7 @@ type selection struct {
 
 func (s *selection) addFlags(c *cobra.Command, isFilter bool) {
 	allow, deny := "operations to allow: "+operations, "operations to deny; a denial overrides any allow ACL"
-	from := "client IP addresses (default all)"
+	from := "client IP addresses that the ACLs apply to (default all)"
 	if isFilter {
 		allow, deny = "match ACLs that allow these operations", "match ACLs that deny these operations"
 		from = "match ACLs for these client IP addresses"
@@ -34,7 +34,8 @@ func (s *selection) addFlags(c *cobra.Command, isFilter bool) {
 	f.StringSliceVar(&s.topics, "topic", nil, "topic name, a prefix such as 'plant.*', or '*' for all")
 	f.StringSliceVar(&s.groups, "group", nil, "group name, prefix or '*'")
 	f.StringSliceVar(&s.transactionalIDs, "transactional-id", nil, "transactional id, prefix or '*'")
-	f.BoolVar(&s.cluster, "cluster", false, "the cluster resource, which covers settings, ACLs and users")
+	f.BoolVar(&s.cluster, "cluster", false,
+		"select the cluster resource, which controls access to settings, ACLs and users")
 }
 
 func (s *selection) resources() (out []admin.ACLResource) {

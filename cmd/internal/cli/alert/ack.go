@@ -32,7 +32,7 @@ func ackCommand() *cobra.Command {
 			"  sluice alert ack --all",
 	}
 	o.AddFlags(c)
-	c.Flags().StringVar(&o.by, "by", currentUser(), "name to record with the acknowledgement")
+	c.Flags().StringVar(&o.by, "by", currentUser(), "name of the person who acknowledges the alerts")
 	c.Flags().StringVar(&o.note, "note", "", "comment to record with the acknowledgement")
 	c.Flags().BoolVar(&o.all, "all", false,
 		"acknowledge all firing alerts, and the resolved alerts that were raised late, from a backlog")

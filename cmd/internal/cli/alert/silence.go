@@ -43,7 +43,7 @@ func silenceCommand() *cobra.Command {
 	f.StringVar(&o.matcher.Device, "device", "", "silence alerts whose device matches this pattern")
 	f.StringVar(&o.matcher.Key, "key", "", "silence alerts whose record key matches this pattern")
 	f.DurationVar(&o.duration, "for", time.Hour, "duration of the silence")
-	f.StringVar(&o.matcher.By, "by", currentUser(), "name to record with the silence")
+	f.StringVar(&o.matcher.By, "by", currentUser(), "name of the person who silences the alerts")
 	f.StringVar(&o.matcher.Note, "note", "", "comment to record with the silence")
 	f.StringVar(&o.end, "end", "", "end the silence with this id")
 	f.BoolVar(&o.list, "list", false, "list the active silences")

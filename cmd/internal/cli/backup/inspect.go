@@ -68,7 +68,7 @@ func showCommand() *cobra.Command {
 		Example: "  sluice backup show /mnt/backup/city --at 2026-09-21T03:00:00Z",
 	}
 	at := c.Flags().String("at", "", atHelp)
-	incomplete := c.Flags().Bool("allow-incomplete", false, "also consider incomplete backups")
+	incomplete := c.Flags().Bool("allow-incomplete", false, "allow an incomplete backup to be selected")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		when, err := parseAt(c, *at)
 		if err != nil {

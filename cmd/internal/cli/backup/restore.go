@@ -43,7 +43,7 @@ func RestoreCommand() *cobra.Command {
 	o.AddFlags(c)
 	c.Flags().StringVar(&o.at, "at", "", atHelp)
 	c.Flags().BoolVar(&o.incomplete, "allow-incomplete", false,
-		"also consider incomplete backups, which lack data and may contain partial transactions")
+		"allow restoring an incomplete backup, which lacks data and may contain partial transactions")
 	c.Flags().StringSliceVar(&o.topics, "topics", nil, "restore only these topics and their group offsets")
 	c.Flags().BoolVar(&o.skip, "skip-existing", false, "skip topics that already have records")
 	c.Flags().BoolVar(&o.append, "append", false, "append to topics that already have records")

@@ -15,7 +15,8 @@ func Command() *cobra.Command {
 	var file string
 	flags := bridge.Default()
 	c := &cobra.Command{
-		Use: "bridge", Short: "Run the dashboard, the history of readings, and alerts", Args: cli.Args(cobra.NoArgs),
+		Use: "bridge", Short: "Run the bridge, which serves the dashboard, " +
+			"stores the history of readings and evaluates alerts", Args: cli.Args(cobra.NoArgs),
 		Example: "  sluice bridge --core 127.0.0.1:9092 --page 127.0.0.1:8090 --data /var/lib/sluice-bridge",
 	}
 	f := c.Flags()

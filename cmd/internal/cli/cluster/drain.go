@@ -22,7 +22,7 @@ func drainCommand() *cobra.Command {
 			"The drain continues if the command is interrupted. `sluice cluster undrain` cancels it.",
 	}
 	client.AddFlags(c)
-	c.Flags().BoolVar(&wait, "wait", true, "wait until the node is empty")
+	c.Flags().BoolVar(&wait, "wait", true, "wait until the node has no replicas left")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		node, err := nodeArg(c, list[0])
 		if err != nil {

@@ -20,7 +20,7 @@ func recoverCommand() *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Recreate a shard that `sluice cluster status` shows as lost. A shard is lost when each of its replicas was\n" +
 			"on a node that returned with an empty data directory or was removed with --force.\n\n" +
-			"Its partitions become available again and are empty. Consumers continue according to auto.offset.reset.",
+			"The shard's partitions become available again and are empty. Consumers continue according to auto.offset.reset.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&loseData, "lose-data", false, "confirm that the shard's records are lost (required)")

@@ -18,8 +18,8 @@ func removeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a drained or dead node from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Remove a node from the cluster. A running node must be drained first, and exits when it is removed.\n\n" +
-			"--force removes a dead node that still has replicas. Other nodes take them over; if none can, the shards\n" +
-			"continue with fewer replicas. A removed node cannot rejoin with its old data directory.",
+			"--force removes a dead node that still has replicas. The replicas move to other nodes; if none is available, " +
+			"the shards\ncontinue with fewer replicas. A removed node cannot rejoin with its old data directory.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&body.Force, "force", false, "remove a dead node that has replicas")

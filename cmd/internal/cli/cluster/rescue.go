@@ -23,7 +23,8 @@ func rescueCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rescue --data DIR --lost ID,...", Short: "Recover from one surviving node after a majority of disks is lost",
 		Args: cli.Args(cobra.NoArgs),
-		Long: "Recover the shards that have permanently lost their majority, from the replicas of one stopped node.\n" +
+		Long: "Recover the shards that have permanently lost a majority of their replicas, " +
+			"using the replicas on one stopped node.\n" +
 			"Acknowledged records that had not reached this node's replicas are lost.\n\n" +
 			"Without --begin the command changes nothing and shows each replica's last Raft entry. Run it on every surviving\n" +
 			"node, then use --begin on the node with the newest entries.\n" +

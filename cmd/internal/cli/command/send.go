@@ -28,7 +28,7 @@ func sendCommand() *cobra.Command {
 			"  sluice command send valve-2 --file close.bin --ttl 5m",
 	}
 	o.addFlags(c, "gateway to send through (default: the one where the device is online, or was last online)",
-		"wait for the final state, and exit with 1 unless the command succeeded")
+		"wait for the device command's final state; the exit code is 1 unless it succeeded")
 	f := c.Flags()
 	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
 	ttl := f.String("ttl", "", "time after which an undelivered command expires, such as 90s or 2d (default 1h)")
@@ -36,7 +36,7 @@ func sendCommand() *cobra.Command {
 	reply := f.Bool("reply", false,
 		"whether the device sends a response (default: true, unless --topic is set without --response-topic)")
 	f.StringVar(&n.Expires, "expires", "", "expiry as an RFC 3339 time, instead of --ttl")
-	f.StringVar(&n.ID, "id", "", "id of the command; repeating a command with the same id sends it only once")
+	f.StringVar(&n.ID, "id", "", "id of the command; a command that is repeated with the same id is sent only once")
 	f.StringVar(&n.Topic, "topic", "", "MQTT topic on which the device receives the payload (default $sluice/commands/ID)")
 	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
 	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")

@@ -14,7 +14,7 @@ func showCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show ID", Short: "Show the state of a command and the device's response", Args: cli.Args(cobra.ExactArgs(1)),
 	}
-	o.addFlags(c, ambiguousUsage, "wait for the final state, and exit with 1 unless the command succeeded")
+	o.addFlags(c, ambiguousUsage, "wait for the device command's final state; the exit code is 1 unless it succeeded")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
 			return client.FindCommand(ctx, args[0], o.gateway)

@@ -64,12 +64,12 @@ func Command() *cobra.Command {
 	f.StringVarP(&o.separator, "key-separator", "K", "", "print the key and this separator before the value")
 	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", "delimiter after each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print NULL for a null key or value")
-	f.StringVar(&o.decode, "decode", "", "show values as JSON: readings (as the bridge decodes them), cbor, "+
-		"senml (with full names and times), json (for -o json), schema (Avro, Protobuf or JSON with a registered "+
-		"schema), or auto to detect the format")
+	f.StringVar(&o.decode, "decode", "", "decode values from this format and show them as JSON: "+
+		"readings (as the bridge decodes them), cbor, senml (with full names and times), json (for -o json), schema (Avro, "+
+		"Protobuf or JSON with a registered schema), or auto to detect the format")
 	registry.AddFlag(c)
 	f.StringVar(&o.mappings, "mappings", "",
-		"file of payload decoding rules for --decode readings (default: only the built-in device profiles)")
+		"file of rules that decode payloads when --decode is readings (default: built-in rules only)")
 	f.BoolVar(&o.committed, "read-committed", false, "omit records of open and aborted transactions")
 	f.StringVar(&o.until, "until", "", "stop before this offset or time, and exit")
 	f.StringSliceVar(&o.strategies, "strategies", defaultStrategies,

@@ -58,7 +58,7 @@ func (r *consumer) tryFetch(ctx context.Context, found kadm.TopicDetail, partiti
 		for _, p := range t.Partitions {
 			switch p.ErrorCode {
 			case kerr.OffsetNotAvailable.Code: // kerr's description would blame an election
-				return errors.New("OFFSET_NOT_AVAILABLE: the leader is missing the segment")
+				return errors.New("OFFSET_NOT_AVAILABLE: the partition's leader is missing the log segment with this offset")
 			case kerr.KafkaStorageError.Code, kerr.CorruptMessage.Code, kerr.UnknownServerError.Code:
 				return kerr.ErrorForCode(p.ErrorCode)
 			}

@@ -33,16 +33,17 @@ func configureCommand() *cobra.Command {
 	var o configure
 	c := &cobra.Command{
 		Use: "configure NAME|--all FILE", Short: "Send a signed remote configuration to one gateway or to all",
-		Long: "Sends a configuration that overrides the gateway's local file. " +
-			"It contains only the settings that differ,\n" +
-			"and replaces the previous remote configuration; an empty file removes all overrides. Each gateway\n" +
-			"validates and applies it, and rolls it back if it cannot reach the cluster with it.",
+		Long: "Sends a configuration that overrides the gateway's local file. FILE needs only the settings that differ.\n" +
+			"It replaces the previous remote configuration; an empty file removes all overrides.\n" +
+			"Each gateway validates and applies the new configuration.\n" +
+			"A gateway that then cannot reach the cluster rolls the change back.",
 		Example: "  sluice gateways key fleet.key\n  sluice gateways configure pump-7 night.yaml --sign fleet.key " +
 			"--wait 1h\n  sluice gateways configure --all night.yaml --sign fleet.key",
 	}
 	o.Options.flags(c)
 	f := c.Flags()
-	f.BoolVar(&o.all, "all", false, "send to all gateways that trust the key, including future ones")
+	f.BoolVar(&o.all, "all", false,
+		"send to all gateways that trust the signing key, including gateways that are added later")
 	f.StringVar(&o.key, "sign", "", "private key file, created by 'sluice gateways key'")
 	f.StringVar(&o.configTopic, "config-topic", fleet.DefaultRemoteConfig().Topic,
 		"topic that the gateways read configurations from")

@@ -20,8 +20,8 @@ func Command() *cobra.Command {
 	list := listCommand()
 	c := cli.Parent("gateways", "Manage gateways remotely", list, showCommand(), configureCommand(), keyCommand(),
 		forgetCommand())
-	c.Long = "Shows the reports that gateways send to their cluster, " +
-		"and sends them configurations.\nWithout a subcommand, lists all gateways."
+	c.Long = "Shows the status reports that gateways send to their cluster, and sends configurations to gateways.\n" +
+		"Without a subcommand, lists all gateways."
 	c.Example = "  sluice gateways -b core-1:9092\n  sluice gateways show pump-7\n  sluice gateways -o json"
 	unknown := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -86,7 +86,8 @@ type Options struct {
 
 func (o *Options) flags(c *cobra.Command) {
 	o.Connection.AddFlags(c)
-	c.Flags().StringVar(&o.Topic, "topic", fleet.DefaultReportConfig().Topic, "topic that the gateways report to")
+	c.Flags().StringVar(&o.Topic, "topic", fleet.DefaultReportConfig().Topic,
+		"topic to which the gateways send their status reports")
 }
 
 // session runs fn within --timeout, and retries it while a partition has no leader.

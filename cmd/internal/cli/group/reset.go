@@ -24,7 +24,8 @@ func resetCommand() *cobra.Command {
 	conn.AddFlags(c)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil,
 		"partitions to reset, as TOPIC or TOPIC:PARTITION,... (repeatable; default all partitions with a committed offset)")
-	c.Flags().StringVar(&to, "to", "", "new position (required)")
+	c.Flags().StringVar(&to, "to", "",
+		"position to reset the offsets to, such as earliest, an offset or a time (required)")
 	c.Flags().BoolVar(&reset.DryRun, "dry-run", false, "show the new offsets without committing them")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if to == "" {

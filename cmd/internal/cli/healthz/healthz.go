@@ -20,7 +20,7 @@ func Command() *cobra.Command {
 	}
 	d.AddFlags(c)
 	live := c.Flags().Bool("live", false,
-		"check only that a bridge or connector process responds (/livez), as a liveness probe should")
+		"liveness probe: check only that a bridge or connector process responds (/livez)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		path := "/healthz"
 		if *live {

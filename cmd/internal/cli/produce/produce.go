@@ -44,9 +44,9 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.Int32VarP(&o.partition, "partition", "p", -1,
 		"target partition, or -1 to choose it by key; an explicit -1 also overrides the partition in --json lines")
-	f.StringVarP(&o.key, "key", "k", "", "key of all records")
+	f.StringVarP(&o.key, "key", "k", "", "key to set on every record")
 	f.StringVarP(&o.separator, "key-separator", "K", "", "separator between key and value; escapes such as \\t work")
-	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of all records as name=value (repeatable)")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "header to add to every record, as name=value (repeatable)")
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all, 1 or 0; in Sluice, 1 is as durable as all")
 	f.BoolVar(&o.json, "json", false,

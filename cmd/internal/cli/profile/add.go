@@ -42,7 +42,7 @@ func importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import the profiles of a file, such as the one that `sluice init` writes",
 		Long: "Import the profiles of a file, and switch to its current profile.\n" +
-			"Certificates and keys are not copied: the profiles refer to them where they are.",
+			"Certificates and keys are not copied: the profiles refer to the original files.",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	c.Flags().BoolVar(&replace, "replace", false, replaceUsage)

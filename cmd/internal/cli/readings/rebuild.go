@@ -19,7 +19,7 @@ func rebuildCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rebuild", Short: "Rebuild the history with the current mappings", Args: cli.Args(cobra.NoArgs),
 		Long: "Make the running bridge decode its topics again, and wait for the result. Run this on the bridge's host.\n" +
-			"Only the period that the topics still retain completely is replaced in the history of readings.\n" +
+			"The history of readings is replaced only for the period whose records are all still in the topics.\n" +
 			"Older history is kept.",
 		Example: "  sluice readings rebuild                                # the history of sluice dev\n" +
 			"  sluice readings rebuild --data /var/lib/sluice-bridge",

@@ -55,13 +55,14 @@ func testCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "",
-		"MQTT topic of the sample message; without a sample, an MQTT topic filter that selects the records")
+		"MQTT topic of the sample message; when records are read from the cluster, an MQTT topic filter that selects them")
 	f.StringVarP(&o.message, "message", "m", "", "payload of the sample message")
 	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample message; - for standard input")
 	f.BoolVar(&o.hex, "hex", false, "read the sample's payload as hexadecimal")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "record header of the sample message, as name=value")
 	f.IntVarP(&o.count, "count", "n", 10, "number of records to show")
-	f.StringVar(&o.from, "from", "-10000", "start position in each partition, as for consume --from")
+	f.StringVar(&o.from, "from", "-10000",
+		"where to start reading each partition; accepts the same values as sluice consume --from")
 	registry.AddFlag(c)
 	return c
 }

@@ -15,7 +15,7 @@ import (
 func configCommand() *cobra.Command {
 	var compatibility, mode string
 	c := &cobra.Command{
-		Use: "config [SUBJECT]", Short: "Show or set the compatibility level and the mode, globally or of a subject",
+		Use: "config [SUBJECT]", Short: "Show or set the compatibility level and the mode of the registry or of one subject",
 		Example: "  sluice schema config orders-value --compatibility full_transitive",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}

@@ -18,7 +18,7 @@ func registerCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "register SUBJECT FILE", Short: "Register a schema as the next version of a subject",
 		Long: "Registers the schema in FILE (- for standard input), if it is compatible with the subject. If the\n" +
-			"subject has the schema already, it prints that version. The values of topic T have the subject T-value.",
+			"subject has the schema already, it prints that version. The subject for the values of topic T is T-value.",
 		Example: "  sluice schema register orders-value order.avsc\n" +
 			"  sluice schema register orders-value order.proto --reference money.proto=money:1",
 		Args: cli.Args(cobra.ExactArgs(2)),

@@ -52,11 +52,11 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&gateways, "gateways", nil, "gateways to add, each as NAME or NAME=HOST")
 	f.StringSliceVar(&g.senders, "senders", nil, "names of applications or people that may send commands to devices")
 	f.StringVar(&g.bridgeHost, "bridge", "", "host name or IP address of the bridge, which serves the dashboard")
-	f.StringVar(&g.etc, "etc", defaultEtc, "directory in which the files will be installed on their hosts")
+	f.StringVar(&g.etc, "etc", defaultEtc, "directory on the target hosts in which you will install the generated files")
 	f.BoolVar(&g.local, "local", false,
 		"run everything on this machine: use separate ports, and keep files and data in DIR; "+
 			"later runs in DIR keep this mode")
-	f.Var((*conf.DurationFlag)(&g.validity), "valid", "validity of new certificates")
+	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates; the CAs are kept")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
 		"revoke and reissue the certificates in these subdirectories of DIR; a certificate file is revoked but not reissued")
@@ -126,7 +126,7 @@ func (g *generator) checkSenders() error {
 		switch {
 		case g.legacy:
 			return errors.New("--senders: an earlier release created this directory, without roles for command senders: " +
-				"use sluice user add")
+				"create each sender with sluice user add")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
 			return fmt.Errorf("--senders %q: must have up to %d letters, digits, '.', '_' and '-'", name, gatewayNameMax)
 		}
@@ -167,7 +167,8 @@ func (g *generator) checkGatewayName(name string) error {
 	case exists:
 		return nil
 	case similar != "":
-		return fmt.Errorf("the name is too similar to that of the gateway %s: choose a different name", similar)
+		return fmt.Errorf("the name is too similar to that of the gateway %s (only case, '.' or '_' differ): "+
+			"choose a different name", similar)
 	case len(name) > gatewayNameMax:
 		return fmt.Errorf("the name must have at most %d characters", gatewayNameMax)
 	}

@@ -25,7 +25,7 @@ func createCommand() *cobra.Command {
 	f := c.Flags()
 	f.Int32VarP(&options.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the cluster's default")
 	f.Int16VarP(&options.Replicas, "replicas", "r", -1,
-		"replication factor: 3 tolerates one node failure, 2 does not; -1 uses the cluster's default")
+		"replication factor: at least 3 is needed to tolerate a node failure; -1 uses the cluster's default")
 	f.StringArrayVarP(&configs, "config", "c", nil, "topic setting as name=value (repeatable)")
 	f.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail if the topic already exists")
 	f.BoolVar(&options.ValidateOnly, "validate-only", false, "validate the request without creating the topic")

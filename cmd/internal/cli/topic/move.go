@@ -31,7 +31,8 @@ func moveCommand() *cobra.Command {
 	f.IntVarP(&move.Factor, "replication-factor", "r", 0, "new replication factor")
 	f.BoolVar(&move.Cancel, "cancel", false, "cancel reassignments that are in progress")
 	f.Int64Var(&move.Throttle, "throttle", 0,
-		"rate limit for moves, in bytes per second for each node; it stays in effect unless --wait is given")
+		"rate limit for moving replicas, in bytes per second per node; "+
+			"the limit remains after the move unless --wait is given")
 	f.BoolVarP(&await, "wait", "w", false, "show progress and wait for completion")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := move.Validate(); err != nil {

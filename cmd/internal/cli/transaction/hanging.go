@@ -18,7 +18,7 @@ func hangingCommand() *cobra.Command {
 		Use: "hanging", Short: "Find hanging transactions, which no coordinator will complete", Args: cli.Args(cobra.NoArgs),
 	}
 	conn.AddFlags(c)
-	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "search only these topics")
+	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "search only these topics for hanging transactions")
 	c.Flags().DurationVar(&idle, "silent-for", 15*time.Minute,
 		"list only transactions whose last record is at least this old")
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -74,7 +74,7 @@ func restoreCommand(usage Usage) *cobra.Command {
 	at := c.Flags().String("at", "",
 		"use the latest backup at or before this time, such as 2026-01-31T12:00:00Z (default the latest)")
 	withoutCore := c.Flags().Bool("without-core", false,
-		"do not query the core; readings delivered since the backup are sent again")
+		"do not check which readings reached the core after the backup; those readings are then sent again")
 	oldDevices := c.Flags().Bool("old-devices", false,
 		"restore the device list of the selected backup, which undoes later revocations (default: the latest list)")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -99,7 +99,7 @@ func restoreCommand(usage Usage) *cobra.Command {
 		err = s.Restore(c.Context(), store, vfs.OS, config.DataDir, func(staging string) (err error) {
 			if !*oldDevices {
 				if devicesAt, err = s.RestoreLatestDevices(c.Context(), store, vfs.OS, staging); err != nil {
-					return fmt.Errorf("restore the latest devices (--old-devices skips this): %w", err)
+					return fmt.Errorf("restore the latest device list (--old-devices skips this): %w", err)
 				}
 			}
 			if askCore {

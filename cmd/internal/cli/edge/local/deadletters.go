@@ -18,8 +18,8 @@ func deadLettersCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dead-letters",
 		Short: "List and resend readings that their topic rejected",
-		Long: "Readings that their topic rejects permanently go to the dead-letter topic, " +
-			"with the reason.\nIf that topic rejects them too, they stay on the gateway.\n" +
+		Long: "If a topic permanently rejects a reading, the gateway writes it to the dead-letter topic with the reason.\n" +
+			"If the dead-letter topic also rejects it, the reading stays on the gateway.\n" +
 			"The cluster, data directory and topic come from the gateway's configuration. The gateway may be running.",
 	}
 	c.AddCommand(lettersList(usage), lettersResend(usage))
@@ -35,7 +35,7 @@ func lettersList(usage Usage) *cobra.Command {
 	}
 	load := toolSettings(c).load
 	output := outputFlag(c)
-	topic := c.Flags().String("topic", "", "only the dead letters of this topic")
+	topic := c.Flags().String("topic", "", "select only the dead letters that this topic rejected")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := output.check(); err != nil {
 			return usage(c, err)
@@ -71,10 +71,10 @@ func lettersResend(usage Usage) *cobra.Command {
 		Long: "Resends dead letters to their topics. Fix the cause first, for example by raising max.message.bytes.\n" +
 			"Records that are rejected again remain dead letters, and the exit code is 1.\n" +
 			"An interruption can cause duplicates.\n" +
-			"The dead letters of connectors are never resent; see sluice connect dead-letters.",
+			"This command does not resend the dead letters of connectors; see sluice connect dead-letters.",
 	}
 	load := toolSettings(c).load
-	topic := c.Flags().String("topic", "", "only the dead letters of this topic")
+	topic := c.Flags().String("topic", "", "select only the dead letters that this topic rejected")
 	now := c.Flags().Bool("now", false,
 		"set the timestamps to the current time; use it for readings that were rejected because of their timestamp")
 	all := c.Flags().Bool("all-gateways", false, "also resend the dead letters of other gateways that share the topic")
@@ -114,7 +114,7 @@ func lettersResend(usage Usage) *cobra.Command {
 		}
 		noteConnectors(c, l)
 		if err == nil && rejected > 0 {
-			return fmt.Errorf("%d records remain dead letters; fix the cause and resend them", rejected)
+			return fmt.Errorf("%d records were rejected again and remain dead letters; fix the cause and resend them", rejected)
 		}
 		return err
 	}

@@ -62,8 +62,8 @@ func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
 // withFleet adds the flag for devices that all gateways share.
 func (d *deviceFlags) withFleet(c *cobra.Command) {
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"manage the device list that all gateways share, not this gateway's local list; the shared list is stored "+
-			"in the core topic that devices.topic sets (default "+systopic.Devices+")")
+		"manage the device list that all gateways share instead of this gateway's own; it is stored "+
+			"in the core topic named by the setting devices.topic (default "+systopic.Devices+")")
 }
 
 // store returns the device store that the command line selects.
@@ -212,7 +212,8 @@ func deviceAdd(usage Usage) *cobra.Command {
 		Short: "Add devices, or update existing ones",
 		Long: "Adds or updates devices. A device without credentials gets a password, which is printed only once.\n" +
 			"With --certificate DIR it gets a certificate instead, written to DIR as NAME.pem and NAME.key.\n" +
-			"An existing device keeps the settings whose flags are absent. --subscribe '' removes that permission.",
+			"For an existing device, only the settings that you pass as flags change.\n" +
+			"--subscribe '' removes the device's permission to subscribe.",
 		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n  sluice-edge device add pump-8 " +
 			"pump-9 --certificate keys",
 	}

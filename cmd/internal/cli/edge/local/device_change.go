@@ -68,9 +68,8 @@ func deviceRevoke(usage Usage) *cobra.Command {
 	return deviceChange(&cobra.Command{
 		Use:   "revoke NAME...",
 		Short: "Revoke the credentials of devices and disconnect them",
-		Long: "Revokes the passwords, certificates and tokens of devices, " +
-			"and disconnects them within a second.\nA fleet device is revoked on all gateways once the cluster is " +
-			"reachable.\n" +
+		Long: "Revokes the passwords, certificates and tokens of devices, and disconnects them within a second.\n" +
+			"A device that the gateways share is revoked on all of them once the cluster is reachable.\n" +
 			"`admit` undoes a revocation. `add` gives a revoked device new credentials.",
 	}, usage, "revoked", deviceStore.Revoke)
 }
@@ -88,8 +87,8 @@ func deviceRemove(usage Usage) *cobra.Command {
 	return deviceChange(&cobra.Command{
 		Use:   "remove NAME...",
 		Short: "Remove devices, so that their names can be reused",
-		Long: "Removes devices and disconnects them within a second. " +
-			"Their names can then be enrolled again.\nRecords that they have sent are kept.",
+		Long: "Removes devices and disconnects them within a second. Their names can then be enrolled again.\n" +
+			"Records that the devices have already sent are kept.",
 	}, usage, "removed", deviceStore.Remove)
 }
 
@@ -97,7 +96,7 @@ func deviceShare(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "share [NAME...]",
 		Short: "Share this gateway's devices with the fleet",
-		Long: "Shares local devices with all gateways of the fleet, " +
+		Long: "Shares devices that are registered on this gateway with all gateways of the fleet, " +
 			"once the cluster is reachable.\nThe devices keep their credentials.",
 	}
 	d := newDeviceFlags(c, usage)

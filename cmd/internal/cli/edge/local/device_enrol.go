@@ -58,7 +58,7 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Use:     "claims",
 		Short:   "List or revoke claim tokens",
 		Args:    noArguments(usage),
-		Long:    "Lists the valid claim tokens. --end revokes tokens; devices that have enrolled are not affected.",
+		Long:    "Lists the valid claim tokens. --end revokes tokens; devices that have already enrolled are not affected.",
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
 	}
 	d := newDeviceFlags(c, usage)

@@ -17,9 +17,8 @@ func finalizeCommand(usage Usage) *cobra.Command {
 		Use:   "finalize",
 		Args:  noArguments(usage),
 		Short: "Finalize an upgrade now, which prevents a rollback",
-		Long: "Switches the data directory to this release's formats now, " +
-			"instead of after a day of stable operation.\n" +
-			"The previous release can then no longer open it. The gateway may be running.",
+		Long: "Switches the data directory to this release's formats now, instead of after a day of stable operation.\n" +
+			"The previous release can then no longer open the directory. The gateway may be running.",
 	}
 	c.Flags().StringVarP(&file, "config", "c", "", toolConfigUsage)
 	c.Flags().StringVar(&data, "data", gateway.Default().DataDir, "the gateway's data directory")

@@ -1,2 +1,2 @@
-# tls.kafka.key: must be set when cert is
+# tls.kafka.key: must be set when cert is set
 tls: {kafka: {cert: a.pem}}
