@@ -44,6 +44,9 @@ func (l *Log) adopt(m Manifest) error {
 		segments[i] = kept
 	}
 	for _, s := range old {
+		if err := l.removeReplaced(s); err != nil {
+			return err
+		}
 		if err := l.setAside(s); err != nil {
 			return err
 		}
@@ -114,10 +117,8 @@ func (l *Log) adoptSegment(s *segment, info SegmentInfo, last bool) (*segment, e
 		l.flush(s.index)
 		return s, nil
 	}
-	if s != nil && s.unsettled { // the manifest counts already: nothing needs what it has replaced
-		if err := l.removeFile(s.base, dataSuffix); err != nil {
-			return nil, fmt.Errorf("remove replaced segment: %w", err)
-		}
+	if err := l.removeReplaced(s); err != nil {
+		return nil, err
 	}
 	if staged, err := l.adoptStaged(s, info); staged != nil || err != nil {
 		return staged, err
@@ -135,6 +136,18 @@ func (l *Log) adoptSegment(s *segment, info SegmentInfo, last bool) (*segment, e
 	fresh.data = l.files.handle(l.fs, l.path(info.Base, suffix))
 	l.setMissing(fresh, info, resume)
 	return fresh, nil
+}
+
+// removeReplaced removes the file that s has replaced, if their swap is not settled. s may be nil. SettleSwap would
+// leave the file once s is gone, and the adopted manifest is durable, so nothing needs it.
+func (l *Log) removeReplaced(s *segment) error {
+	if s == nil || !s.unsettled {
+		return nil
+	}
+	if err := l.removeFile(s.base, dataSuffix); err != nil {
+		return fmt.Errorf("remove replaced segment: %w", err)
+	}
+	return nil
 }
 
 // adoptStaged returns the segment for info if it was staged here for a swap that the manifest has behind it.
