@@ -221,7 +221,8 @@ func (s *Set) postpone(x *corruptSegment, unrepairable bool, err error) {
 // errNoPeer is returned when there is nobody to repair from.
 var errNoPeer = errors.New("the partition has no other replica to repair the segment from")
 
-// repairFromPeers asks one peer after the other. It is unrepairable when all have answered that they cannot.
+// repairFromPeers asks one peer after the other. It is unrepairable when all have answered that they cannot, and none
+// of them is merely behind or ahead of this replica.
 func (s *Set) repairFromPeers(ctx context.Context, x *corruptSegment, info commitlog.SegmentInfo) (unrepairable bool, err error) {
 	var peers []Peer
 	if s.o.Peers != nil {
@@ -234,7 +235,7 @@ func (s *Set) repairFromPeers(ctx context.Context, x *corruptSegment, info commi
 		}
 		s.log.Info("cannot repair segment from peer",
 			"peer", peer.Name, "partition", x.p.dir, "segment", x.base, "err", err)
-		unrepairable = unrepairable && errors.Is(err, ErrPeer)
+		unrepairable = unrepairable && errors.Is(err, ErrPeer) && !errors.Is(err, errOutOfStep)
 	}
 	return unrepairable, err
 }

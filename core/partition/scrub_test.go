@@ -286,3 +286,24 @@ func TestScrubPace(t *testing.T) {
 		t.Error("scrubbed although it is off")
 	}
 }
+
+// A peer that has yet to write a segment is no evidence that the segment is lost, and that the operator should skip it.
+func TestLaggingPeerDoesNotMakeASegmentUnrepairable(t *testing.T) {
+	s, key := longScenario()
+	srv := newServer(t, s)
+	p, _ := srv.set.Get(key)
+	segments := p.log.Segments()
+	short := newScenario()
+	short.applyAll()
+	lagging := newServer(t, short)
+	empty := &server{replica: newReplica(t, vfs.NewMem(), "/data")}
+	t.Cleanup(empty.wg.Wait)
+	for name, peer := range map[string]*server{"without the segment": lagging, "without the partition": empty} {
+		srv.set.o.Peers = func() []Peer { return []Peer{peer.peer()} }
+		last := segments[len(segments)-1]
+		unrepairable, err := srv.set.repairFromPeers(t.Context(), &corruptSegment{p: p, base: last.Base}, last)
+		if unrepairable || !errors.Is(err, errOutOfStep) {
+			t.Errorf("a peer %s: unrepairable is %v, with %v", name, unrepairable, err)
+		}
+	}
+}

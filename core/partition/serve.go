@@ -37,7 +37,7 @@ func Serve(ctx context.Context, conn net.Conn, lookup func(meta.ShardID) (*Set, 
 	if h.Version > segmentsVersion {
 		answer.Error = "newer protocol version"
 	} else if !ok {
-		answer.Error = "shard is not on this node"
+		answer.Error = text(outOfStep(errors.New("shard is not on this node")))
 	}
 	if err := writeMessage(conn, &answer); err != nil || answer.Error != "" {
 		return endOfConn(ctx, err)
@@ -110,12 +110,18 @@ func text(err error) string {
 	return err.Error()
 }
 
+// errOutOfStep begins the refusal of a replica that has applied fewer or more entries than the one that asks. It says
+// nothing about the state of the segment there. Its text is part of the segments protocol.
+var errOutOfStep = errors.New("the replica is behind or ahead")
+
+func outOfStep(why error) error { return fmt.Errorf("%w: %w", errOutOfStep, why) }
+
 // readPiece returns the bytes that a peer asked for, which the caller releases.
 // Only what this replica has applied, and has itself, is served.
 func (s *Set) readPiece(q *pieceRequest) (*commitlog.Chunk, error) {
 	p, ok := s.Get(Key{q.Topic, q.Index})
 	if !ok {
-		return nil, ErrUnknownPartition
+		return nil, outOfStep(ErrUnknownPartition)
 	}
 	n := min(q.Max, q.Bytes-q.From, pieceBytesMax)
 	if q.From < 0 || n <= 0 {
@@ -130,12 +136,15 @@ func (s *Set) readPiece(q *pieceRequest) (*commitlog.Chunk, error) {
 	if errors.Is(err, ErrMissing) && contains(p.log.Missing(), q.Base) {
 		return nil, errLacksToo
 	}
+	if errors.Is(err, ErrMissing) || errors.Is(err, ErrOutOfRange) {
+		return nil, outOfStep(err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if chunk.Len() < n {
 		chunk.Release()
-		return nil, fmt.Errorf("%w: segment %d is shorter than %d bytes", ErrOutOfRange, q.Base, q.Bytes)
+		return nil, outOfStep(fmt.Errorf("%w: segment %d is shorter than %d bytes", ErrOutOfRange, q.Base, q.Bytes))
 	}
 	return chunk, nil
 }

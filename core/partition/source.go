@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"sluice/core/commitlog"
@@ -62,6 +63,9 @@ func (c *source) ask(message any) (bytes int64, err error) {
 	}
 	if a.Error == errLacksToo.Error() {
 		return 0, fmt.Errorf("%w: %w", ErrPeer, errLacksToo)
+	}
+	if why, ok := strings.CutPrefix(a.Error, errOutOfStep.Error()); ok {
+		return 0, fmt.Errorf("%w: %w%s", ErrPeer, errOutOfStep, why)
 	}
 	if a.Error != "" {
 		return 0, fmt.Errorf("%w: %s", ErrPeer, a.Error)
