@@ -87,6 +87,22 @@ func (d *Dirs) keptNameLocked(dir string) (string, error) {
 	}
 }
 
+// RemoveRemains removes the directory of a partition if a power cut has left it without its partition.metadata.
+// RemoveShard cannot tell whose such a directory is. The removal is durable after the next Sync.
+func (d *Dirs) RemoveRemains(k Key, topic string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	dir := preferredDir(k, topic)
+	_, claimed := d.mu.claimed[dir]
+	if there, err := d.exists(dir); err != nil || !there || claimed {
+		return err
+	}
+	if _, who, err := d.ownerOf(dir); err != nil || who != remains {
+		return err
+	}
+	return d.removeLocked(dir)
+}
+
 // RemoveShard removes the directories of a shard's partitions that nobody has claimed: this node is no longer a member of the shard.
 func (d *Dirs) RemoveShard(shard meta.ShardID) error {
 	names, err := d.fs.List(d.root)

@@ -12,6 +12,7 @@ import (
 
 	"sluice/core/controller"
 	"sluice/core/meta"
+	"sluice/core/partition"
 	"sluice/core/placement"
 	"sluice/core/shard"
 )
@@ -163,11 +164,24 @@ func (h *Host) removeReplica(id meta.ShardID) error {
 		}
 	}
 	delete(h.onDisk, id)
-	if err := h.dirs.RemoveShard(id); err != nil {
+	if err := errors.Join(h.removeRemains(id), h.dirs.RemoveShard(id)); err != nil {
 		return err
 	}
 	h.log.Info("deleted the replica of a shard", "shard", id)
 	return nil
+}
+
+// removeRemains removes what a power cut has left of a shard's partitions before their first checkpoint.
+func (h *Host) removeRemains(id meta.ShardID) error {
+	var errs []error
+	for topic := range h.Image().ShardTopics(id) {
+		for _, p := range topic.Partitions {
+			if p.Shard == id {
+				errs = append(errs, h.dirs.RemoveRemains(partition.Key{Topic: topic.ID, Index: p.Index}, topic.Name))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // stop ends what the replica runs and waits for it.

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"errors"
+	"io/fs"
+	"testing"
+
+	"sluice/core/vfs"
+)
+
+// A power cut before a partition's first checkpoint can keep its segments and lose its partition.metadata.
+func TestRemovedReplicaLeavesNoRemains(t *testing.T) {
+	t.Parallel()
+	m := start(t, options(1))
+	m.create(plain("t"))
+	served(t, []*member{m}, "t")
+	id := m.Image().Topic("t").Partitions[0].Shard
+	m.stop()
+	if err := errors.Join(m.o.FS.Remove("/data/t-0/partition.metadata"),
+		vfs.WriteFile(m.o.FS, "/data/t-0/00000000000000000000.log", []byte("records"))); err != nil {
+		t.Fatal(err)
+	}
+	m.setReplica(id, nil)
+	if err := m.removeReplica(id); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.o.FS.Stat("/data/t-0"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the partition's directory is still there: %v", err)
+	}
+}
