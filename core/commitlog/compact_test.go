@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -530,5 +531,71 @@ func TestSwapForTheSameSegment(t *testing.T) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, dataSuffix) })
 	if err != nil || !slices.Equal(names, []string{"00000000000000000000.log", "00000000000000000004.log"}) {
 		t.Errorf("%v %v", names, err)
+	}
+}
+
+// A replica installs a checkpoint while a swap is not settled, and a later compaction has merged the swapped segment
+// into its predecessor.
+func TestAdoptRemovesTheFileThatAnUnsettledSwapReplaced(t *testing.T) {
+	mem := vfs.NewMem()
+	l, _, err := OpenAt(mem, "log", Config{SegmentBytes: 1}, Manifest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	for range 3 {
+		mustAppend(t, l, batch("v", 2, 100))
+	}
+	m := l.Manifest()
+	rewritten := m.Segments[1]
+	rewritten.Bytes--
+	groups := []SwapGroup{{Old: []SegmentInfo{m.Segments[1]}, New: rewritten}}
+	if _, err := l.Swap(groups); err != nil {
+		t.Fatal(err)
+	}
+	m.Segments = slices.Delete(m.Segments, 1, 2)
+	if _, err := l.Adopt(m); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.SettleSwap(groups), l.RemoveStale()); err != nil {
+		t.Fatal(err)
+	}
+	names, err := mem.List("log")
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, dataSuffix) })
+	if err != nil || !slices.Equal(names, []string{"00000000000000000000.log", "00000000000000000004.log"}) {
+		t.Errorf("files %v, %v", names, err)
+	}
+}
+
+// A compaction merges two segments, and the next one removes all records of the second. The result is the first again.
+func TestSettlingKeepsASegmentThatALaterSwapProducedAgain(t *testing.T) {
+	mem := vfs.NewMem()
+	l, _, err := OpenAt(mem, "log", Config{SegmentBytes: 1}, Manifest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	for range 3 {
+		mustAppend(t, l, batch("v", 2, 100))
+	}
+	old := l.Segments()
+	first, err := vfs.ReadFile(mem, l.SegmentPath(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	merged := SegmentInfo{Base: 0, Next: old[1].Next, Bytes: old[0].Bytes + 1}
+	merge, back := []SwapGroup{{Old: old[:2], New: merged}}, []SwapGroup{{Old: []SegmentInfo{merged}, New: old[0]}}
+	if err := vfs.WriteFile(mem, l.stagedPath(old[0]), first); err != nil {
+		t.Fatal(err)
+	}
+	for _, groups := range [][]SwapGroup{merge, back} {
+		if _, err := l.Swap(groups); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, groups := range [][]SwapGroup{merge, back} {
+		if err := errors.Join(l.SettleSwap(groups), l.Verify(0, false, nil)); err != nil {
+			t.Errorf("after settling swap %d: %v", i+1, err)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 )
 
 // Fits tells whether the segments that a swap replaces are what the log has, in one piece each, and not the last. It depends on nothing but the list of segments, so
@@ -158,24 +159,25 @@ func (l *Log) settleSwap(groups []SwapGroup) error {
 		return err
 	}
 	var errs error
+	used := l.stagedInUse()
 	for _, g := range groups {
-		errs = errors.Join(errs, l.settleGroup(g))
+		errs = errors.Join(errs, l.settleGroup(g, used))
 	}
 	return errs
 }
 
-func (l *Log) settleGroup(g SwapGroup) error {
+// settleGroup keeps the files named in used: a later compaction may have produced a replaced segment again.
+func (l *Log) settleGroup(g SwapGroup, used map[string]bool) error {
 	var errs error
 	if g.New.Bytes > 0 {
 		errs = l.settleSegment(g.New)
 	}
 	for _, old := range g.Old {
-		gone := []string{l.stagedPath(old)}
-		if old != g.New { // otherwise it may be being fetched
-			gone = append(gone, l.stagedPartPath(old))
-		}
-		for _, path := range gone {
-			if err := l.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		for _, name := range []string{stagedName(old), stagedPartName(old)} {
+			if used[name] {
+				continue
+			}
+			if err := l.fs.Remove(filepath.Join(l.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				errs = errors.Join(errs, err)
 			}
 		}

@@ -78,6 +78,7 @@ func (s *Set) sweep(seq uint64) error {
 			if err := d.partition.log.SettleSwap(d.swapped); err != nil && !d.partition.Removed() {
 				errs = append(errs, err)
 			}
+			d.partition.unsettled.Add(-1)
 		case !d.partition.Removed():
 			if err := d.partition.log.Unlink(d.segments); err != nil && !d.partition.Removed() {
 				errs = append(errs, err)

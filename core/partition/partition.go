@@ -30,6 +30,7 @@ type Partition struct {
 	frozen             atomic.Uint64 // the move that it is frozen for, 0: none
 	dirty              atomic.Int64  // the first offset that was never compacted; apply stores it
 	swaps              atomic.Uint64 // how often compacted segments came; see ReadCommitted
+	unsettled          atomic.Int32  // swaps whose replaced files wait for a checkpoint
 	listed             atomic.Bool   // a durable checkpoint of this replica names it: its directory outlives a crash
 
 	waiter struct {

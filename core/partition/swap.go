@@ -96,6 +96,7 @@ func (s *Set) replaced(p *Partition, groups []commitlog.SwapGroup) {
 	s.catchUp.replaced(p, groups)
 	s.metrics.swaps.Inc()
 	if len(groups) > 0 {
+		p.unsettled.Add(1)
 		s.doomed.add(doomed{partition: p, swapped: groups})
 	}
 }
@@ -134,6 +135,13 @@ func (s *Set) Unsettled() int {
 		}
 	}
 	return n
+}
+
+// Settled reports whether all swaps of a partition are settled. Nothing may be staged before that. A compaction can
+// produce the very segment that the previous one replaced, and settling that swap would remove the staged file.
+func (s *Set) Settled(k Key) bool {
+	p, ok := s.Get(k)
+	return !ok || p.unsettled.Load() == 0
 }
 
 // Dirty returns the first offset that was never compacted, 0 when none was.

@@ -264,7 +264,7 @@ func (c *candidate) due() bool {
 
 // round compacts one partition.
 func (k *compactor) round(ctx context.Context, c *candidate) error {
-	if err := listed(ctx, c.r, c.key); err != nil {
+	if err := prepareStaging(ctx, c.r, c.key); err != nil {
 		return err
 	}
 	if p, ok := c.r.set.Get(c.key); ok {
@@ -303,13 +303,16 @@ func (k *compactor) round(ctx context.Context, c *candidate) error {
 	return nil
 }
 
-// listed takes a checkpoint if none names the partition yet.
-func listed(ctx context.Context, r *replica, k partition.Key) error {
-	if r.set.Listed(k) {
+// prepareStaging takes a checkpoint if none names the partition yet, or if its last swap waits for one.
+func prepareStaging(ctx context.Context, r *replica, k partition.Key) error {
+	if r.set.Listed(k) && r.set.Settled(k) {
 		return nil
 	}
 	if err := r.group.Checkpoint(ctx); err != nil {
 		return fmt.Errorf("checkpoint before a compaction: %w", err)
+	}
+	if !r.set.Settled(k) {
+		return fmt.Errorf("%w: its previous compaction is not in a checkpoint yet", partition.ErrChanged)
 	}
 	return nil
 }

@@ -224,7 +224,7 @@ func (k *compactor) getStaged(ctx context.Context, q *stageRequest) error {
 			return fmt.Errorf("%w: node %d has not applied raft entry %d yet", errMissing, k.h.Self(), q.Applied)
 		}
 	}
-	if err := errors.Join(listed(ctx, r, q.key()), k.room(q.bytes())); err != nil {
+	if err := errors.Join(prepareStaging(ctx, r, q.key()), k.room(q.bytes())); err != nil {
 		return err
 	}
 	ctx, stop := k.whileRoom(ctx)

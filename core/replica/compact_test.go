@@ -347,3 +347,31 @@ func TestCompactedPartitionMoves(t *testing.T) {
 		t.Errorf("after it was compacted again: %s", l.wrong(last))
 	}
 }
+
+func TestCompactionSettlesThePreviousSwapFirst(t *testing.T) {
+	t.Parallel()
+	o := options(1)
+	o.CompactionInterval = time.Hour
+	m := start(t, o)
+	m.create(compactTopic("t", 1))
+	all := []*member{m}
+	served(t, all, "t")
+	l := newKeyedLoad(t, m, "t")
+	for round := range 2 {
+		l.write(all, 200)
+		var c *candidate
+		m.eventually("a partition to compact", func() bool { c = m.compact.choose(nil); return c != nil })
+		hook := func(step string) {
+			if n := c.r.set.Unsettled(); n != 0 {
+				t.Errorf("round %d, step %s: %d swaps are not settled", round, step, n)
+			}
+		}
+		m.compact.step.Store(&hook)
+		if err := m.compact.round(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		if c.r.set.Settled(c.key) {
+			t.Fatalf("round %d: the swap is settled without a checkpoint", round)
+		}
+	}
+}
