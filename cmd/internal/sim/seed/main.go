@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"runtime/pprof"
 
 	"sluice/cmd/internal/sim"
@@ -21,6 +22,7 @@ func main() {
 	logs := flag.Bool("log", false, "write the logs of all machines to standard error")
 	profile := flag.String("cpuprofile", "", "write a CPU profile to this file; the run is then not repeatable")
 	flag.Parse()
+	runtime.MemProfileRate = 0
 	out := io.Discard
 	if *logs {
 		out = os.Stderr
