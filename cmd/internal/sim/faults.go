@@ -26,12 +26,14 @@ var faultKinds = []faultKind{
 	{"full-disk", 2, lasting, (*fault).fullDisk},
 	{"failing-disk", 2, lasting, (*fault).failingDisk},
 	{"corrupt-disk", 2, replicated, (*fault).corruptDisk},
+	{"corrupt-snapshot", 1, replicated, (*fault).corruptAfterSnapshot},
 	{"replace-disk", 1, replicated, (*fault).replaceDisk},
 
 	{"isolate", 3, lasting, (*fault).isolate},
 	{"separate", 3, lasting, (*fault).separate},
 	{"one-way", 2, lasting, (*fault).oneWay},
 	{"cut-link", 2, lasting, (*fault).cutLink},
+	{"cut-controller", 1, replicated, (*fault).cutController},
 	{"split", 1, replicated, (*fault).split},
 	{"cut-clients", 1, 0, (*fault).cutClients},
 	{"slow-link", 1, lasting, (*fault).slowLink},
@@ -39,12 +41,32 @@ var faultKinds = []faultKind{
 	{"reset", 2, 0, (*fault).reset},
 	{"half-open", 1, 0, (*fault).halfOpen},
 	{"delay-request", 4, 0, (*fault).delayRequests},
+	{"delay-marker", 1, replicated, (*fault).delayMarker},
+
+	{"isolate-then-kill", 1, replicated, thenKill((*fault).isolate)},
+	{"half-open-then-kill", 1, replicated, thenKill((*fault).halfOpen)},
 }
 
 func (f *fault) kill() {
 	defer f.target.holdDown()()
 	f.target.kill()
 	f.hold()
+}
+
+// thenKill kills another node soon after a fault, so that the majority needs the node that has just recovered.
+func thenKill(first func(*fault)) func(*fault) {
+	return func(f *fault) {
+		first(f)
+		if other := f.otherNode(f.target); f.sleep(f.between(0, 3*time.Second)) {
+			f.target = other
+			f.kill()
+		}
+	}
+}
+
+// otherNode returns a random node other than m. There must be one.
+func (w *world) otherNode(m *machine) *machine {
+	return pick(w, slices.DeleteFunc(slices.Clone(w.nodes), func(other *machine) bool { return other == m })...)
 }
 
 // restart stops the program as SIGTERM does.
@@ -113,9 +135,6 @@ func (f *fault) pause() {
 		return
 	}
 	p.pausedUntil = time.Now().Add(f.duration)
-	if f.majorityHealed.Err() != nil {
-		p.pausedUntil = time.Now().Add(2 * minorityLimit)
-	}
 	f.hold()
 	p.pausedUntil = time.Time{}
 }

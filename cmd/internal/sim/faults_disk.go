@@ -76,14 +76,35 @@ func (f *fault) corruptDisk() {
 		defer m.holdDown()()
 		m.kill()
 	}
-	files := corruptible(m.disk, suffix)
-	if len(files) == 0 {
+	if files := corruptible(m.disk, suffix); len(files) > 0 {
+		f.corrupt(pick(f.world, files...), running)
+	}
+}
+
+// corruptAfterSnapshot lets the scapegoat fall behind, and corrupts segments just after it has installed a snapshot. It
+// then restarts from a checkpoint that another node has taken.
+func (f *fault) corruptAfterSnapshot() {
+	m := f.scapegoat
+	f.target, f.duration = m, max(f.duration, 2*time.Second)
+	f.kill()
+	installs := func(path string, on *machine) bool { return on == m && path == snapshotInstalled }
+	if f.awaitPath(2*time.Second, installs) == nil {
 		return
 	}
-	name := pick(f.world, files...)
+	defer m.holdDown()()
+	m.kill()
+	files := shuffled(f.world, corruptible(m.disk, ".log"))
+	for _, name := range files[:min(len(files), 8)] {
+		f.corrupt(name, false)
+	}
+}
+
+// corrupt damages a file of the target.
+func (f *fault) corrupt(name string, running bool) {
+	m, raftLog := f.target, strings.HasSuffix(name, ".rlog")
 	data := must(vfs.ReadFile(m.disk.mem, name))
 	size := len(data)
-	if suffix == ".rlog" { // damage to the last write looks like a power cut: see core/raftlog/FORMAT.md
+	if raftLog { // damage to the last write looks like a power cut: see core/raftlog/FORMAT.md
 		size = min(len(bytes.TrimRight(data, "\x00"))/2, 1024)
 	}
 	if size == 0 {
@@ -92,10 +113,10 @@ func (f *fault) corruptDisk() {
 	m.damaged = true
 	file, at := must(m.disk.mem.Open(name)), f.rand.IntN(size)
 	switch how := f.rand.IntN(5); {
-	case how == 0 && !running && suffix != ".rlog":
+	case how == 0 && !running && !raftLog:
 		f.logf("%s: remove %s", m.name, name)
 		check(m.disk.mem.Remove(name))
-	case how == 1 && suffix != ".rlog":
+	case how == 1 && !raftLog:
 		f.logf("%s: truncate %s from %d to %d bytes", m.name, name, size, at)
 		check(file.Truncate(int64(at)))
 	default:

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -60,13 +61,21 @@ func (f *fault) oneWay() {
 
 // cutLink cuts the target off from one node, in one direction or both.
 func (f *fault) cutLink() {
-	others := slices.DeleteFunc(slices.Clone(f.nodes), func(m *machine) bool { return m == f.target })
-	if len(others) == 0 {
+	if len(f.nodes) == 1 && f.target == f.nodes[0] {
 		return
 	}
-	ends := shuffled(f.world, hostsOf(f.target, pick(f.world, others...)))
+	ends := shuffled(f.world, hostsOf(f.target, f.otherNode(f.target)))
 	defer f.cut(ends[:1], ends[1:], f.chance(0.6))()
 	f.hold()
+}
+
+// cutController cuts the link between the controller and another node for long enough to fence that node, which still
+// leads its shards.
+func (f *fault) cutController() {
+	controller := f.leaders["0"]
+	f.target = f.otherNode(controller)
+	defer f.cut(hostsOf(controller), hostsOf(f.target), true)()
+	f.sleep(f.between(4*time.Second, 6*time.Second))
 }
 
 // split divides nodes and clients into two sides.
@@ -124,6 +133,19 @@ func (f *fault) delayRequests() {
 			func(w simnet.Write) bool { return w.Port == nodePort && w.Request == request && f.chance(share/10) },
 		)})
 	}
+	f.arm(armed...)
+}
+
+// delayMarker holds back a request with transaction markers until the coordinator, which waits for 10 seconds, has sent
+// them again.
+func (f *fault) delayMarker() {
+	f.arm(&delay{by: f.between(10*time.Second, 12*time.Second), matches: func(w simnet.Write) bool {
+		return w.Port == nodePort && bytes.Contains(w.Data, []byte("transaction markers"))
+	}})
+}
+
+// arm lets each delay catch one write during the fault.
+func (f *fault) arm(armed ...*delay) {
 	f.delays = append(f.delays, armed...)
 	f.sleep(f.duration)
 	f.delays = slices.DeleteFunc(f.delays, func(d *delay) bool { return slices.Contains(armed, d) })

@@ -71,24 +71,37 @@ func (in *injector) run() {
 	for len(faults) == 0 && in.scenario.Faults == "" {
 		faults = in.choose(faultKinds)
 	}
+	var victim *machine
 	for range in.settings.faults {
-		if len(operations) > 0 && !in.scenario.Serial && in.chance(0.3) {
+		if len(operations) > 0 && !in.scenario.Serial && victim == nil && in.chance(0.3) {
 			k := pick(in.world, operations...)
 			in.result.Operations[k.name]++
-			in.begin(k, in.chooseTarget())
-			time.Sleep(in.scaled(time.Millisecond, in.settings.faultGap))
+			in.begin(k, in.chooseTarget(), in.chooseDuration())
+			victim = in.pass(in.scaled(time.Millisecond, in.settings.faultGap))
 		}
 		if len(faults) > 0 && in.scenario.Serial {
 			in.measure(pick(in.world, faults...))
 		} else if len(faults) > 0 {
 			k := pick(in.world, faults...)
 			in.result.Faults[k.name]++
-			in.begin(k, in.chooseTarget())
+			if !slices.Contains(in.nodes, victim) {
+				victim = in.chooseTarget()
+			}
+			in.begin(k, victim, in.chooseDuration())
 		}
-		if time.Sleep(time.Duration(in.rand.ExpFloat64() * float64(in.settings.faultGap))); in.failed() {
+		if victim = in.pass(time.Duration(in.rand.ExpFloat64() * float64(in.settings.faultGap))); in.failed() {
 			return
 		}
 	}
+}
+
+// pass lets the time between two faults pass. It may instead wait for a rare path, and return the node that took it.
+func (in *injector) pass(gap time.Duration) *machine {
+	if in.chance(in.settings.ambushShare) {
+		return in.awaitPath(2*gap, func(string, *machine) bool { return in.chance(0.5) })
+	}
+	time.Sleep(gap)
+	return nil
 }
 
 // measure injects a fault into a healthy cluster, and records what it costs.
@@ -96,7 +109,7 @@ func (in *injector) measure(k faultKind) {
 	elections := in.result.Elections
 	in.probe.takeOutage()
 	in.result.Faults[k.name]++
-	in.begin(k, pick(in.world, in.nodes...))
+	in.begin(k, pick(in.world, in.nodes...), in.between(in.settings.faultMax/2, in.settings.faultMax))
 	in.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryLimit)
 	defer cancel()
@@ -107,11 +120,12 @@ func (in *injector) measure(k faultKind) {
 		report.Failover{Fault: k.name, Outage: in.probe.takeOutage(), Elections: in.result.Elections - elections})
 }
 
-func (in *injector) begin(k faultKind, target *machine) {
-	f := &fault{injector: in, target: target, duration: in.scaled(in.settings.faultMax/30, in.settings.faultMax)}
-	if in.scenario.Serial {
-		f.duration = in.between(in.settings.faultMax/2, in.settings.faultMax)
-	}
+func (in *injector) chooseDuration() time.Duration {
+	return in.scaled(in.settings.faultMax/30, in.settings.faultMax)
+}
+
+func (in *injector) begin(k faultKind, target *machine, duration time.Duration) {
+	f := &fault{injector: in, target: target, duration: duration}
 	in.lastStruck = target
 	in.running.Go(func() {
 		in.logf("BEGIN %s on %s for %v", k.name, target.name, f.duration)
@@ -134,14 +148,16 @@ func (in *injector) chooseTarget() *machine {
 	return m
 }
 
-// healMajority ends all faults but those of the scapegoat, and gives it one more.
+// healMajority gives the scapegoat one more fault, and ends those of the others. If it fails first, the others must
+// recover without its help.
 func (in *injector) healMajority() {
-	in.endMajority()
+	defer in.endMajority()
 	kinds := slices.DeleteFunc(in.choose(faultKinds), func(k faultKind) bool { return k.traits&lasting == 0 })
 	if len(kinds) > 0 && in.settings.replicas >= 3 {
 		k := pick(in.world, kinds...)
 		in.result.Faults[k.name]++
-		in.begin(k, in.scapegoat)
+		in.begin(k, in.scapegoat, 2*minorityLimit)
+		time.Sleep(pick(in.world, 0, in.between(0, 1500*time.Millisecond)))
 	}
 }
 
@@ -156,12 +172,12 @@ func (f *fault) hold() {
 }
 
 // until waits for an event, for at most limit and not beyond the phase of overlapping faults.
-func (f *fault) until(event <-chan struct{}, limit time.Duration) bool {
+func (in *injector) until(event <-chan struct{}, limit time.Duration) bool {
 	select {
 	case <-event:
 		return true
 	case <-time.After(limit):
-	case <-f.majorityHealed.Done():
+	case <-in.majorityHealed.Done():
 	}
 	return false
 }

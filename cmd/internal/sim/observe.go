@@ -2,9 +2,11 @@ package sim
 
 import "strings"
 
+const snapshotInstalled = "snapshot installed"
+
 // rarePaths names the code paths that the report counts, by the message that they log.
 var rarePaths = map[string]string{
-	"Installed remote snapshot": "snapshot installed",
+	"Installed remote snapshot": snapshotInstalled,
 	"restarting raft after installing a checkpoint that precedes the end of the log": "snapshot installed inside the log",
 	"clearing log suffix":                                                   "log truncated",
 	"segment repaired from a peer":                                          "segment repaired",
@@ -39,17 +41,21 @@ var damageAlarms = []string{
 	"replica is corrupt", "local metadata replica is corrupt", "corrupt segment found", "buffer segment is corrupt",
 }
 
+// These begin messages that are justified only after a disk fault.
+const lostEntries, uplinkStopped = "replica lost acknowledged entries", "uplink has stopped"
+
 // observe checks a line of a machine's log, and counts it if it shows a rare path.
 func (w *world) observe(e event) {
 	if path, ok := rarePaths[e.message]; ok {
 		w.count(path)
+		w.spring(path, e.m)
 	}
 	if e.message == "election won" {
 		w.elected(e.m, e.attr("shard"), e.attr("term"))
 	}
 	if hasPrefix(e.message, alarms) || hasPrefix(e.message, damageAlarms) && !e.m.damaged ||
-		strings.HasPrefix(e.message, "replica lost acknowledged entries") && !w.scapegoat.damaged ||
-		strings.HasPrefix(e.message, "uplink has stopped") && !e.m.disk.troubled {
+		strings.HasPrefix(e.message, lostEntries) && !w.scapegoat.damaged ||
+		strings.HasPrefix(e.message, uplinkStopped) && !e.m.disk.troubled {
 		w.failf("alarm", "%s: %s", e.m.name, e.text)
 	}
 }

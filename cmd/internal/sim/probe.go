@@ -132,6 +132,9 @@ func (p *probe) write(part *probePartition, m *machine, link *probeLink) {
 	}
 	p.writes[number].Acked, p.writes[number].Place = true, &history.Place{Partition: part.index, Offset: offset}
 	p.noteOutage(part)
+	if gap := time.Since(part.lastAck); gap > 2*p.every {
+		p.w.result.Unavailable += gap / time.Duration(len(p.partitions))
+	}
 	part.leader, part.lastAck = m, time.Now()
 	p.w.progress(part.activity())
 }

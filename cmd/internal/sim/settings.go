@@ -18,6 +18,7 @@ type settings struct {
 
 	faults             int
 	faultGap, faultMax time.Duration // mean time between two faults, and the longest duration of one
+	ambushShare        float64       // of the faults that wait for a rare path, and strike the node that takes it
 }
 
 func (w *world) chooseSettings() settings {
@@ -34,6 +35,7 @@ func (w *world) chooseSettings() settings {
 		faults:             20 + w.rand.IntN(12),
 		faultGap:           w.scaled(400*time.Millisecond, 1600*time.Millisecond),
 		faultMax:           pick(w, 2*time.Second, 4*time.Second, 8*time.Second),
+		ambushShare:        pick(w, 0, 0.3, 0.8),
 	}
 	s.replicas = min(s.nodes, 3)
 	if s.nodes >= 5 && w.chance(0.5) {
@@ -42,7 +44,7 @@ func (w *world) chooseSettings() settings {
 	if w.scenario.Serial {
 		s.nodes = cmp.Or(w.scenario.Nodes, 3)
 		s.replicas, s.faults, s.faultMax = min(s.nodes, 3), 10, 8*time.Second
-		s.jitterEvery, s.checkpointBytes, s.preferredDelay = 0, 0, 0
+		s.jitterEvery, s.checkpointBytes, s.preferredDelay, s.ambushShare = 0, 0, 0, 0
 	}
 	return s
 }

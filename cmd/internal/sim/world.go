@@ -41,6 +41,7 @@ type world struct {
 	terms                   map[[2]string]*machine // by shard and term
 	leaders                 map[string]*machine    // the latest by shard
 	lastElected, lastStruck *machine
+	ambushes                []*ambush
 }
 
 // logf adds a line to the trace.

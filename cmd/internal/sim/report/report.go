@@ -59,6 +59,8 @@ type Result struct {
 	Elections  int            `json:"elections"` // won in all shards since the first fault
 	// LongestOutage is the longest time for which a partition of the probe acknowledged no write.
 	LongestOutage time.Duration `json:"longest_outage_ns"`
+	// Unavailable is the sum of a partition's outages, as the mean of the probe's partitions.
+	Unavailable time.Duration `json:"unavailable_ns"`
 	// Failovers has an element for each fault of a serial run.
 	Failovers  []Failover `json:"failovers,omitempty"`
 	Violations []string   `json:"violations,omitempty"`

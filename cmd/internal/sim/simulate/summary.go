@@ -40,13 +40,15 @@ func (s *summary) print() {
 	operations := s.table("Operation", func(r report.Result) map[string]int { return r.Operations })
 	s.table("Work and rare paths", func(r report.Result) map[string]int { return r.Counts })
 	s.printFailovers()
-	var simulated, cpu time.Duration
+	var simulated, unavailable, cpu time.Duration
 	elections := 0
 	for _, r := range s.results {
 		simulated, cpu, elections = simulated+r.Simulated, cpu+r.CPU, elections+r.Elections
+		unavailable += r.Unavailable
 	}
-	fmt.Printf("\n%d seeds, %d failed, %d faults, %d operations, %d elections, %v simulated, %v CPU\n", len(s.results),
-		len(s.failed), faults, operations, elections, simulated.Round(time.Second), cpu.Round(time.Second))
+	fmt.Printf("\n%d seeds, %d failed, %d faults, %d operations, %d elections, %v simulated, %v unavailable, %v CPU\n",
+		len(s.results), len(s.failed), faults, operations, elections,
+		simulated.Round(time.Second), unavailable.Round(time.Second), cpu.Round(time.Second))
 }
 
 // table prints in how many seeds and how often each thing happened, and returns the total.
