@@ -77,8 +77,8 @@ func (h *Host) shallOpen(image *meta.Image, s *meta.Shard) bool {
 	switch {
 	case h.replica(s.ID) != nil || image.RemovesReplica(s.ID, h.Server()) || !h.Recoveries().MayOpen(s.ID) || h.o.Files.WholeFailed() != nil:
 		return false
-	case h.onDisk[s.ID]:
-		return true
+	case h.onDisk[s.ID] || h.Recoveries().Cause(s.ID) != nil:
+		return true // a replica that is being moved away votes until its group has removed it
 	}
 	return s.Has(h.Server()) && (h.isCurrent() || h.HasReplica(s.ID))
 }

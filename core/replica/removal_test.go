@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"testing"
 
+	"sluice/core/meta"
 	"sluice/core/vfs"
 )
 
@@ -26,5 +27,20 @@ func TestRemovedReplicaLeavesNoRemains(t *testing.T) {
 	}
 	if _, err := m.o.FS.Stat("/data/t-0"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the partition's directory is still there: %v", err)
+	}
+}
+
+// The metadata no longer lists a replica that is being moved away, but its group may need its vote to finish the move.
+func TestStoppedReplicaIsReopenedWhileItMovesAway(t *testing.T) {
+	t.Parallel()
+	m := start(t, options(1))
+	m.stop()
+	elsewhere := &meta.Shard{ID: 99, Voters: []meta.Server{{Node: 2}}}
+	if m.shallOpen(m.Image(), elsewhere) {
+		t.Error("a node opens a shard that it has never had")
+	}
+	m.Recoveries().Failed(elsewhere.ID, errors.New("input/output error"), false, 0)
+	if !m.shallOpen(m.Image(), elsewhere) {
+		t.Error("a replica that a disk error has stopped is not reopened")
 	}
 }
