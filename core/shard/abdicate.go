@@ -13,21 +13,6 @@ const stuckFor = 750 * time.Millisecond
 // stuckInLink is the same where the kernel shows that the link holds the entries back. A busy machine adds nothing to it.
 const stuckInLink = 500 * time.Millisecond
 
-// After one leader of a node has given way the others there follow for narrowFor, where a write waits for stuckTogether: they share the link, and so do the answers to their
-// clients.
-const (
-	narrowFor     = 5 * time.Second
-	stuckTogether = 150 * time.Millisecond
-)
-
-// stuckAfter is how long a write may wait now.
-func (n *Node) stuckAfter() time.Duration {
-	if at := n.narrow.Load(); at != 0 && time.Since(n.started)-time.Duration(at) < narrowFor {
-		return stuckTogether
-	}
-	return stuckFor
-}
-
 // stuckStrains is how many times what a node has felt of a strain a write may wait longer: it has to be given the processor and the disk here and at the others, and an
 // election costs both more than it waits for.
 const stuckStrains = 3
@@ -45,11 +30,10 @@ func (g *Group) stuck(waited time.Duration, now time.Time) (stuck, byLink bool) 
 	if waited < linkInterval {
 		return false, false
 	}
-	after := g.node.stuckAfter()
 	if g.linkHolds(now) {
-		return waited >= min(after, stuckInLink), true
+		return waited >= stuckInLink, true
 	}
-	return waited >= after+stuckStrains*g.node.slack() && !g.wasStill(), false
+	return waited >= stuckFor+stuckStrains*g.node.slack() && !g.wasStill(), false
 }
 
 // leaveLink has every leader of this node give way. Those with few writes would be slow to find the link narrow themselves, and their clients' answers wait in it too.
@@ -84,7 +68,6 @@ func (g *Group) giveWay(now time.Time, linkIsNarrow bool) {
 	}
 	g.gaveWayIn = term
 	g.rest.begin(now)
-	g.node.narrow.Store(int64(time.Since(g.node.started)))
 	g.metrics.gaveWay.Inc()
 	g.leaveToOthers()
 	if known {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"sluice/core/meta"
@@ -37,7 +36,6 @@ type Node struct {
 	syncs     strain // of the disk
 	gone      gone
 	notices   notices
-	narrow    atomic.Int64 // when a leader here gave way last, in nanoseconds since started; 0: none did
 
 	mu struct {
 		sync.Mutex
