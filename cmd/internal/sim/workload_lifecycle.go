@@ -176,12 +176,17 @@ func (l *lifecycle) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	starts := map[int32]int64{}
+	var starts kadm.ListedOffsets // after the read, because retention may have overtaken the reader
+	if err := retry(ctx, func() (err error) {
+		starts, err = l.admin.ListStartOffsets(ctx, lifecycleTopic)
+		return errors.Join(err, starts.Error())
+	}); err != nil {
+		return err
+	}
+	hasRecords := map[int32]bool{}
 	for _, r := range records {
 		at := history.Place{Partition: r.Partition, Offset: r.Offset}
-		if _, ok := starts[r.Partition]; !ok {
-			starts[r.Partition] = r.Offset
-		}
+		hasRecords[r.Partition] = true
 		switch value, acked := l.acked[at]; {
 		case parseNumbered(r).Writer != l.life.String():
 			return fmt.Errorf("the record at %+v has the value %.40q, from a deleted topic", at, r.Value)
@@ -194,10 +199,9 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		delete(l.acked, at)
 	}
 	for at := range l.acked {
-		start, hasRecords := starts[at.Partition]
 		switch {
 		case at.Offset < max(l.allowed[at.Partition], l.late[at.Partition]):
-		case l.retention && hasRecords && at.Offset < start:
+		case l.retention && hasRecords[at.Partition] && at.Offset < starts[lifecycleTopic][at.Partition].Offset:
 			l.w.count("records expired")
 		default:
 			return fmt.Errorf("the acknowledged record at %+v is lost", at)
