@@ -61,7 +61,9 @@ func build(ctx context.Context, dir, program string, patches []string) (string, 
 	if err := goBuild("runtime", "sync", "time", "reflect", "unique", "hash/maphash"); err != nil {
 		return "", t.mismatch(err)
 	}
-	if err := goBuild("-tags", "simulation", "-ldflags=-w", "-o", program, "./cmd/internal/sim/seed"); err != nil {
+	// Nodes exchange their version, so with the commit in it, a change to the manual would give the seeds other runs.
+	err = goBuild("-tags", "simulation", "-buildvcs=false", "-ldflags=-w", "-o", program, "./cmd/internal/sim/seed")
+	if err != nil {
 		return "", fmt.Errorf("build the simulator: %w", err)
 	}
 	return program, nil
