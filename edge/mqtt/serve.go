@@ -311,8 +311,10 @@ func (c *conn) topicOf(p *publishPacket) (*knownTopic, error) {
 		}
 		name := string(p.topic)
 		t = &knownTopic{name, c.mayPublish(c.session.id, name)}
-		if c.topics == nil || len(c.topics) >= topicsMax {
+		if c.topics == nil {
 			c.topics = map[string]*knownTopic{}
+		} else if len(c.topics) >= topicsMax {
+			clear(c.topics)
 		}
 		c.topics[name] = t
 	}
