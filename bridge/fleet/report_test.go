@@ -51,7 +51,8 @@ func TestReportsStaySmall(t *testing.T) {
 
 func TestWhatIsNoReportIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "unexpected end", "[]": "cannot unmarshal", `{"name":""}`: "must not be empty", `{"name":"a/b"}`: "without a slash", `{"name":"*"}`: "not *",
+		"": "unexpected end", "[]": "cannot unmarshal", `{"name":""}`: "must not be empty",
+		`{"name":"a/b"}`: "without a slash", `{"name":"*"}`: "must not be *",
 		`{"name":"a\u001b[2J"}`: "printable", `{"name":"` + strings.Repeat("a", 101) + `"}`: "longer than 100", strings.Repeat(" ", reportBytesMax+1): "longer than",
 	} {
 		if _, err := DecodeReport([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -126,11 +126,11 @@ func TestGlob(t *testing.T) {
 
 func TestRulesAreChecked(t *testing.T) {
 	for want, rule := range map[string]Rule{
-		`op "open"`:                      {Op: "open", Mode: Fail},
-		`mode "break"`:                   {Mode: "break"},
-		"lie does not apply to op write": {Op: WriteCall, Mode: Lie},
-		"full does not apply to op sync": {Op: SyncCall, Mode: Full},
-		"rule 0: mode \"\": m":           {},
+		`op "open"`:                               {Op: "open", Mode: Fail},
+		`mode "break"`:                            {Mode: "break"},
+		"lie does not apply to op write":          {Op: WriteCall, Mode: Lie},
+		"full does not apply to op sync":          {Op: SyncCall, Mode: Full},
+		`rule 0: invalid fault injection mode ""`: {},
 	} {
 		if _, err := NewRules("data", []Rule{rule}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -215,7 +215,9 @@ func TestSenMLInCBOR(t *testing.T) {
 
 func TestSenMLThatIsRefused(t *testing.T) {
 	for payload, reason := range map[string]string{
-		`[]`: "no measurement", `{}`: "not SenML", `[{"v":1}]`: "no name", `[{"bver":11,"n":"a","v":1}]`: "newer", `[{"n":"a"}]`: "no measurement", `[{"n":5,"v":1}]`: "not SenML",
+		`[]`: "no measurement", `{}`: "not SenML", `[{"v":1}]`: "no name",
+		`[{"bver":11,"n":"a","v":1}]`: "version 11 is not supported",
+		`[{"n":"a"}]`:                 "no measurement", `[{"n":5,"v":1}]`: "not SenML",
 	} {
 		if _, err := ParseSenML(false, []byte(payload), noon); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("%s: error %v, want %q", payload, err, reason)

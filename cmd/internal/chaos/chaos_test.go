@@ -104,7 +104,7 @@ func TestRules(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	_, client := serving(t)
 	for _, c := range []struct{ path, body, want string }{
-		{"/fs", `{"rules":[{"op":"sync","mode":"fail"},{"mode":"burn"}]}`, `rule 1: mode "burn"`},
+		{"/fs", `{"rules":[{"op":"sync","mode":"fail"},{"mode":"burn"}]}`, `1: invalid fault injection mode "burn"`},
 		{"/fs", `{"rules":[{"mode":"slow","delay":50}]}`, `unknown field "delay"`},
 		{"/fs", `{"rules":[{"mode":"slow","delayMs":-1}]}`, "out of range"},
 		{"/fs", `x`, "decode request"},
