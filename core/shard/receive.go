@@ -81,6 +81,7 @@ func (t *transport) receive(rpc raft.RPC, stop <-chan struct{}) {
 			t.g.challenged.Store(c.Term)
 		}
 		outdone := t.g.outdoes(c)
+		c.ID = t.g.candidateID(c.ID, c.LastLogTerm, c.LastLogIndex)
 		if t.forward(rpc, stop) && outdone {
 			t.g.cur.Load().elect()
 		}
@@ -90,6 +91,7 @@ func (t *transport) receive(rpc raft.RPC, stop <-chan struct{}) {
 			return
 		}
 		t.g.hasten()
+		c.ID = t.g.candidateID(c.ID, c.LastLogTerm, c.LastLogIndex)
 		t.forward(rpc, stop)
 	case *raft.TimeoutNowRequest:
 		if !t.g.member() || !t.g.sm.Complete() {
