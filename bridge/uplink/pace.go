@@ -46,15 +46,13 @@ func (p *pace) cut(now time.Time, n int64, behind bool) {
 	p.lastCut, p.behind = now, behind
 }
 
-// due returns when records that have waited since first become a round. open tells whether an earlier round awaits
-// its response, and frugal whether the operator has limited the link or the disk.
-func (p *pace) due(first time.Time, open, frugal bool) time.Time {
+// due returns when records that have waited since first become a round. open is the number of earlier rounds that
+// await their response, and frugal tells whether the operator has limited the link or the disk.
+func (p *pace) due(first time.Time, open int, frugal bool) time.Time {
 	switch {
-	case p.behind:
-		return first
-	case open && p.link == 0: // a partition takes one batch at a time, so the records would wait anyway
+	case open > 1 || open > 0 && p.link == 0: // a partition takes one batch at a time, so they would wait anyway
 		return first.Add(requestTarget)
-	case open || frugal || p.link == 0 || p.disk == 0:
+	case open > 0 || frugal || p.link == 0 || p.disk == 0:
 		return first.Add(costlyWait)
 	}
 	return p.lastCut.Add(time.Duration(min(p.rate*float64(gapPerRate), float64(costlyWait))))
@@ -63,10 +61,13 @@ func (p *pace) due(first time.Time, open, frugal bool) time.Time {
 // due returns when the lane's waiting records become a round.
 func (l *lane) due() time.Time {
 	o := &l.u.o
-	if o.Linger != 0 {
+	switch {
+	case l.pace.behind:
+		return l.lingering
+	case o.Linger != 0:
 		return l.lingering.Add(o.Linger)
 	}
-	return l.pace.due(l.lingering, l.openRounds() > 0, o.Frugal || o.BytesPerS > 0 || len(o.Windows) > 0)
+	return l.pace.due(l.lingering, l.openRounds(), o.Frugal || o.BytesPerS > 0 || len(o.Windows) > 0)
 }
 
 // lingers reports whether the records up to end wait for more.

@@ -113,6 +113,32 @@ func TestPace(t *testing.T) {
 	}
 }
 
+// A backlog of large records does not wait one linger for each round.
+func TestLingerDoesNotLimitThroughput(t *testing.T) {
+	w := &narrow{kbit: 1_000_000, roundTrip: time.Millisecond}
+	narrowed(t, w, func(t *testing.T, b *buffer, _ *kfake.Cluster, run func(...func(*Options)) running) {
+		r := rand.New(rand.NewPCG(1, 2))
+		for range 100 {
+			b.add(random(r, 50_000))
+		}
+		u := run(func(o *Options) { o.Linger = 10 * time.Second })
+		drained(t, b, 15*time.Second)
+		if err := u.stop(); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+// When a fast link turns slow, small rounds do not queue up behind each other.
+func TestAtMostTwoSmallRoundsAreOpen(t *testing.T) {
+	p, now := pace{link: slowSamples, disk: slowSamples}, time.Now()
+	for open, want := range map[int]time.Duration{1: costlyWait, 2: requestTarget} {
+		if got := p.due(now, open, false).Sub(now); got != want {
+			t.Errorf("records wait %v behind %d rounds, want %v", got, open, want)
+		}
+	}
+}
+
 func TestRoundsGrowWithLoad(t *testing.T) {
 	for rate, want := range map[int64]time.Duration{2000: 2 * time.Millisecond, 200_000: costlyWait} {
 		p, now := pace{link: 1, disk: 1}, time.Now()
@@ -120,7 +146,7 @@ func TestRoundsGrowWithLoad(t *testing.T) {
 			now = now.Add(10 * time.Millisecond)
 			p.cut(now, rate/100, false)
 		}
-		if gap := p.due(now, false, false).Sub(now).Round(time.Millisecond); gap != want {
+		if gap := p.due(now, 0, false).Sub(now).Round(time.Millisecond); gap != want {
 			t.Errorf("%d records per second: a round every %v, want %v", rate, gap, want)
 		}
 	}
