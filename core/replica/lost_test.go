@@ -21,6 +21,11 @@ func TestShardLosesAllOfItsDisks(t *testing.T) {
 	replace := func(i int, o Options) {
 		t.Helper()
 		all[i].stop()
+		// A leader that has not noticed the loss of its majority would copy the records to the new disk.
+		first.eventually("the other replica to step down", func() bool {
+			leader, _, ok := all[3-i].LeaderOf(id)
+			return !ok || leader != all[3-i].Self()
+		})
 		all[i] = start(t, replacing(o))
 		first.eventually("three voters of the metadata", func() bool {
 			votes := quorumOf(first.askAll(t.Context(), first.Image()))
