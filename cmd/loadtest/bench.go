@@ -75,7 +75,7 @@ func benchCommand(o *common) *cobra.Command {
 	f.StringVar(&b.Data, "data", ".data/bench", "Data directory for all systems, on the disk to be measured")
 	f.StringSliceVar(&b.Only, "only", nil, "Run only these workloads")
 	f.IntVar(&b.Turns, "turns", 3, "Number of runs of each workload on each system")
-	f.DurationVar(&b.Rest, "rest", 500*time.Millisecond,
+	f.DurationVar(&b.Rest, "rest", time.Second,
 		"Pause before each run, followed by a sync of earlier writes to disk; 0 skips both")
 	f.StringVar(&page, "page", "", "Also write the results into this Markdown file, between its two markers")
 	f.StringVar(&readme, "readme", "", "With --page, also write the main results into this Markdown file")
