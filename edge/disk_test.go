@@ -30,6 +30,12 @@ func smallDisk(t *testing.T, size string) string {
 	return dir
 }
 
+// hasSpare reports whether the gateway has reserved its space. The file exists before that, and is empty then.
+func hasSpare(dataDir string) bool {
+	info, err := os.Stat(filepath.Join(dataDir, "spare"))
+	return err == nil && info.Size() > 0
+}
+
 // fillUp leaves no byte.
 func fillUp(t *testing.T, name string) {
 	t.Helper()
@@ -58,7 +64,7 @@ func TestDiskFullToTheLastByte(t *testing.T) {
 	if code, answer := post("one"); code != http.StatusOK {
 		t.Fatalf("HTTP %d %s", code, answer)
 	}
-	g.await(func() bool { _, err := os.Stat(filepath.Join(c.DataDir, "spare")); return err == nil })
+	g.await(func() bool { return hasSpare(c.DataDir) })
 	fillUp(t, filepath.Join(disk, "fat"))
 	g.await(func() bool { return g.Buffer().Full() })
 	for range 2 {
@@ -94,7 +100,7 @@ func TestDiskFilledBetweenTwoMessages(t *testing.T) {
 	c.DataDir, c.Buffer.ReserveBytes = filepath.Join(disk, "gateway"), 16<<20
 	fault := vfs.NewFault(vfs.OS)
 	g := startGateway(t, fault, c)
-	g.await(func() bool { _, err := os.Stat(filepath.Join(c.DataDir, "spare")); return err == nil })
+	g.await(func() bool { return hasSpare(c.DataDir) })
 	// The disk fills after the first message is admitted, so that the gateway cannot notice it in advance.
 	fill := sync.OnceFunc(func() { fillUp(t, filepath.Join(disk, "fat")) })
 	fault.SetHook(func(op vfs.Op, path string) error {
@@ -126,7 +132,7 @@ func TestDiskWithoutRoomForFiles(t *testing.T) {
 	c := testConfig(t)
 	c.DataDir, c.Buffer.ReserveBytes = filepath.Join(disk, "gateway"), 16<<20
 	g := startGateway(t, vfs.OS, c)
-	g.await(func() bool { _, err := os.Stat(filepath.Join(c.DataDir, "spare")); return err == nil })
+	g.await(func() bool { return hasSpare(c.DataDir) })
 	var small []string
 	for stat := (unix.Statfs_t{Ffree: 100}); stat.Ffree > 8; {
 		name := filepath.Join(disk, strconv.Itoa(len(small)))
