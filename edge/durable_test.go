@@ -302,7 +302,7 @@ func TestFullDisk(t *testing.T) {
 	g.await(func() bool { return g.Buffer().Full() })
 	five.publish(publish{topic: "a", payload: "no", qos: 1, id: 1})
 	if first, body := five.next(); first != puback || body[2] != 0x97 ||
-		!strings.Contains(string(body), "the disk is down to its reserve") {
+		!strings.Contains(string(body), "free disk space has fallen to the reserve") {
 		t.Fatalf("PUBACK %q, want 0x97 and the disk", body)
 	}
 	five.publish(publish{topic: "a", payload: "no", qos: 2, id: 2})

@@ -45,8 +45,8 @@ func (c *cluster) readCheckpoints(ctx context.Context) (map[topicPartition]check
 			continue
 		}
 		if err := json.Unmarshal([]byte(o.Metadata), &m); err != nil {
-			return nil, fmt.Errorf("read the restore checkpoint: "+
-				"the group %s has offsets from another application: delete the group", RestoreGroup)
+			return nil, fmt.Errorf("read the restore checkpoint: the consumer group %s is reserved for restore progress, "+
+				"but has offsets from another application: delete the group", RestoreGroup)
 		}
 		out[topicPartition{o.Topic, int(o.Partition)}] = m
 	}

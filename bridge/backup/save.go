@@ -25,7 +25,7 @@ const (
 )
 
 // ErrOtherCluster is returned when the location holds the backup of another cluster.
-var ErrOtherCluster = errors.New("the location holds the backup of another cluster")
+var ErrOtherCluster = errors.New("the backup location already holds a backup of another cluster")
 
 // SaveOptions configure Save.
 type SaveOptions struct {

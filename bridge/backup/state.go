@@ -192,7 +192,7 @@ func Select(ctx context.Context, store *objstore.Store, at time.Time, incomplete
 	case skipped > 0:
 		err = fmt.Errorf("%w in %s: there are only %d incomplete backups", ErrNone, store, skipped)
 	case len(found) > 0:
-		err = fmt.Errorf("%w in %s at or before that time: the oldest is from %s", ErrNone, store,
+		err = fmt.Errorf("%w in %s at or before the requested time: the oldest backup is from %s", ErrNone, store,
 			timeOf(found[0]).Format(time.RFC3339))
 	default:
 		err = fmt.Errorf("%w in %s", ErrNone, store)

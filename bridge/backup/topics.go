@@ -276,7 +276,7 @@ func (r *run) findHidden(ctx context.Context, s *State) error {
 	}
 	resp, err := req.RequestWith(ctx, r.client)
 	if err != nil {
-		return fmt.Errorf("check for topics that this user may not describe: %w", err)
+		return fmt.Errorf("check whether the backup omits topics because this user lacks Describe permission: %w", err)
 	}
 	for _, t := range resp.Topics { // the others were created or deleted after the cut
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && t.Topic != nil {

@@ -109,7 +109,7 @@ func (s *SASL) oneOf(settings []setting) error {
 	case len(set) == 0:
 		return fmt.Errorf("%s: must be set", s.path(strings.Join(names, " or ")))
 	case len(set) > 1:
-		return fmt.Errorf("%s: only one of them can be set", s.path(strings.Join(set, " and ")))
+		return fmt.Errorf("%s: only one of these settings can be set", s.path(strings.Join(set, " and ")))
 	}
 	return nil
 }

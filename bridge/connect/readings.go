@@ -38,7 +38,8 @@ func (cs Columns) omit(result *decode.Result) (texts int64) {
 	}
 	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool {
 		if year := time.UnixMilli(r.Time).UTC().Year(); year < 1 || year > lastYear {
-			result.Warn("measure %q: the time is in the year %d, which is out of range", payload.Abbreviate(r.Measure), year)
+			result.Warn("a reading of the measure %q has a timestamp in the year %d, which is out of range",
+				payload.Abbreviate(r.Measure), year)
 			return true
 		}
 		if r.Value.Kind() == payload.Text && !keepText {

@@ -141,8 +141,8 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 	_, durable := f.Sink.(PositionSink)
 	switch {
 	case durable && !s.stored.Found && s.commit.by == byOther && from.Next > 0:
-		logger.Info("the destination has no stored offset; continuing from the offset that the connector committed for its " +
-			"previous destination")
+		logger.Info("the sink's destination has no stored offset; resuming from the consumer group's offset, " +
+			"which the connector committed while it wrote to a different destination")
 	case s.commit.by == byThis && s.commit.offset > from.Next && (!stored || from.TopicID == s.topicID):
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})

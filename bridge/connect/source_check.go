@@ -125,8 +125,8 @@ func (t *intake) stop(ctx context.Context, reason string) error {
 }
 
 func (t *intake) stoppedError() error {
-	return fmt.Errorf("the ids of %s have restarted: rows up to %s were copied, but %s; "+
-		"rename the connector to copy the table again, and set from.after to omit the rows up to an id",
+	return fmt.Errorf("the ids of %s have restarted from a lower value: rows up to %s were copied, but %s; "+
+		"to copy the table again, rename the connector, and set from.after if rows up to some id should be skipped",
 		t.Source.Column(), t.After, t.Stopped)
 }
 

@@ -67,8 +67,8 @@ func (t *intake) followTopic(ctx context.Context) error {
 			return t.returnTo(ctx, p, restore.Backup)
 		}
 	}
-	return fmt.Errorf("topic %s was restored from the backup of %s, and the connector's position at that time is "+
-		"not known: rename the connector, and set from.after to the highest value of %s in the topic",
+	return fmt.Errorf("topic %s was restored from the backup of %s, and the last row that the connector had copied by "+
+		"then is not known: rename the connector, and set from.after to the highest value of column %s in the topic",
 		topic, restore.Backup, t.Source.Column())
 }
 

@@ -69,7 +69,7 @@ func ParseMap(text []byte) (*Map, error) {
 	case file.Type != "FeatureCollection":
 		return nil, errors.New("read GeoJSON: the top-level object must be a FeatureCollection")
 	case err != nil:
-		return nil, fmt.Errorf("read GeoJSON: %s has an unexpected %s", wrongType.Field, wrongType.Value)
+		return nil, fmt.Errorf("read GeoJSON: the field %s has the wrong JSON type (%s)", wrongType.Field, wrongType.Value)
 	}
 	m, positions := &Map{}, 0
 	var skipped []int

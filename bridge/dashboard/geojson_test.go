@@ -25,7 +25,7 @@ func TestGeoJSON(t *testing.T) {
 		{`"a"`, `{"type":"Polygon","coordinates":[]}`, skipped},
 		{`"a"`, `{"type":"Point","coordinates":[2]}`, "read GeoJSON: features[0]: a position must be"},
 		{`"a"`, `{"type":"Point","coordinates":[146000,6836000]}`, "read GeoJSON: features[0]: a position must be"},
-		{`"a"`, `"POINT (2 48)"`, "read GeoJSON: features.geometry has an unexpected string"},
+		{`"a"`, `"POINT (2 48)"`, "read GeoJSON: the field features.geometry has the wrong JSON type (string)"},
 	} {
 		m, err := ParseMap(collection(c.name, c.geometry))
 		got := fmt.Sprint(err)

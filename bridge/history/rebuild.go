@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: the history can be rebuilt only for a period that the topics "+
-			"retain completely, and they are missing records up to %s",
+		return Report{}, fmt.Errorf("nothing to rebuild: the history can be rebuilt only for a period whose records are "+
+			"all still in the topics, and records are missing up to %s",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

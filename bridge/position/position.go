@@ -181,7 +181,7 @@ func ParseTrail(text string) (Trail, error) {
 				continue
 			}
 		}
-		return Trail{}, fmt.Errorf("invalid item %q in the field `trail` of a stored consumer position: "+
+		return Trail{}, fmt.Errorf("the stored consumer position is corrupt: its field `trail` has the invalid item %q; "+
 			"set that field to an empty string",
 			item)
 	}

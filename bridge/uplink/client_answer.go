@@ -184,7 +184,7 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w: its first bytes are not the records of a single partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w: it does not begin like a Fetch response for a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

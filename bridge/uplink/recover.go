@@ -234,8 +234,8 @@ func (l *lane) rebuild() error {
 
 func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, error) {
 	fail := func(err error) (*round, error) {
-		return nil, fmt.Errorf("cannot rebuild the unconfirmed batches from the disk buffer (send round %d, "+
-			"buffer offsets %d to %d): %w",
+		return nil, fmt.Errorf("cannot rebuild the batches that were sent but not acknowledged (send round %d, "+
+			"disk buffer offsets %d to %d): %w",
 			plan.ID, plan.From, plan.To-1, err)
 	}
 	s, err := l.spanOf(&plan)

@@ -122,8 +122,8 @@ func TestDoctorIsRefused(t *testing.T) {
 	ok(t, "", "acl", "add", "admin", "--allow", "all", "--cluster", "--close")
 	t.Setenv("SLUICE_HTTP", "")
 	for want, login := range map[string][]string{
-		"User:eve may not describe the cluster": {"--sasl-user", "eve", "--sasl-password-file", secret},
-		"requires valid credentials":            nil,
+		"User:eve does not have describe permission": {"--sasl-user", "eve", "--sasl-password-file", secret},
+		"requires valid credentials":                 nil,
 	} {
 		flags := []string{"--data", t.TempDir(), "--kafka", p.address("kafka"), "--node", p.address("node"),
 			"--http", p.address("http"), "--timeout", "4s"}

@@ -52,7 +52,8 @@ func TestGuardedPort(t *testing.T) {
 	ok(t, "", append([]string{"acl", "add", "bob", "--allow", "alter", "--cluster", "--close"}, plain...)...)
 	ok(t, "", append([]string{"acl", "add", "alice", "--allow", "describe", "--cluster"}, plain...)...)
 	ok(t, "", "cluster", "status")
-	if r := sluice(t, "", "cluster", "balance"); r.code != 1 || !strings.Contains(r.err, "User:alice may not alter the cluster") {
+	if r := sluice(t, "", "cluster", "balance"); r.code != 1 ||
+		!strings.Contains(r.err, "User:alice does not have alter permission on the cluster") {
 		t.Errorf("changing the cluster without the right: %d %q", r.code, r.err)
 	}
 }

@@ -32,7 +32,7 @@ func TestPartitionBesideAStoppedReplica(t *testing.T) {
 		return strings.Contains(out, "partition 0: ") && !strings.Contains(out, "partition 1: ")
 	}, "topic", "describe", "t")
 	if r := sluice(t, "", "consume", "t", "--from", "earliest", "-e", "--timeout", "5s"); r.code != 1 ||
-		r.out != "b\n" || !strings.Contains(r.err, "partition 0: its leader, node 1, responds") {
+		r.out != "b\n" || !strings.Contains(r.err, "partition 0: the partition's leader, node 1, responds") {
 		t.Errorf("%+v", r)
 	}
 }

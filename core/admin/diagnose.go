@@ -97,10 +97,11 @@ func DiagnosePartition(
 		switch {
 		case other >= 0:
 			out.unreachable = true
-			out.Err = fmt.Errorf("its leader, node %d, advertises the same address as node %d, %s",
+			out.Err = fmt.Errorf("the partition's leader, node %d, advertises the same address as node %d, %s",
 				p.Leader, nodes[other].NodeID, address)
 		case reached[p.Leader]:
-			out.notServing, out.Err = true, fmt.Errorf("its leader, node %d, responds but does not serve it", p.Leader)
+			out.notServing, out.Err = true, fmt.Errorf("the partition's leader, node %d, "+
+				"responds but does not serve the partition", p.Leader)
 		default:
 			out.unreachable, out.Err = true, fmt.Errorf("%w at its advertised address %s", out.Err, address)
 		}

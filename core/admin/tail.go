@@ -112,7 +112,7 @@ func (t *tail) begin(ctx context.Context, c *Client, ends tailEnds) (err error) 
 	var starts kadm.ListedOffsets
 	if len(topics) > 0 {
 		if starts, err = c.adm.ListOffsetsAfterMilli(ctx, max(0, t.since.UnixMilli()), topics...); err != nil {
-			return fmt.Errorf("find the offset of a time in %s: %w", topics[0], err)
+			return fmt.Errorf("look up offsets by timestamp in topic %s: %w", topics[0], err)
 		}
 	}
 	for p, end := range ends {

@@ -28,7 +28,7 @@ func (x *bearerExchange) Next(ctx context.Context, message []byte) ([]byte, *Ide
 		return nil, nil, err
 	}
 	if x.a.opts.Tokens == nil {
-		return nil, nil, fmt.Errorf("%w: no keys are configured for tokens", ErrCredentials)
+		return nil, nil, fmt.Errorf("%w: no token verification keys are configured (tokens.keys)", ErrCredentials)
 	}
 	user, until, err := x.a.opts.Tokens.Verify(ctx, token, time.Now())
 	if err == nil && as != "" && as != user {
@@ -45,7 +45,7 @@ func (x *bearerExchange) Next(ctx context.Context, message []byte) ([]byte, *Ide
 // LoginByToken returns the principal that a token of OAUTHBEARER names. A failure is delayed like that of Login.
 func (a *Authenticator) LoginByToken(ctx context.Context, host, token string) (principal string, err error) {
 	if a.opts.Tokens == nil {
-		return "", fmt.Errorf("%w: no keys are configured for tokens", ErrCredentials)
+		return "", fmt.Errorf("%w: no token verification keys are configured (tokens.keys)", ErrCredentials)
 	}
 	began := time.Now()
 	user, _, err := a.opts.Tokens.Verify(ctx, token, began)

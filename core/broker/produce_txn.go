@@ -194,8 +194,8 @@ func (w *produceTxn) rule(k partition.Key, leaderEpoch int32) transactionRule {
 	switch {
 	case w == nil:
 		return transactionRule{refused: kcode.Refuse(kcode.InvalidTxnState,
-			"a transactional batch requires a transactional id in the request, "+
-				"and the cluster upgrade must be finalized (sluice cluster finalize)")}
+			"cannot accept a transactional batch: the request has no transactional id, "+
+				"or the cluster upgrade is not finalized (run `sluice cluster finalize`)")}
 	case w.byItself && !w.begun:
 		return transactionRule{refused: kcode.Refuse(kcode.NotEnoughReplicas, "the producer's transaction is ending; retry")}
 	case w.refused[k] != kcode.None:

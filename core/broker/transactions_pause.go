@@ -98,8 +98,8 @@ func (g *commitGate) end(id string, terms map[string]any) error {
 	g.resumed.Notify()
 	switch {
 	case !ok || time.Until(p.until) <= 0:
-		return fmt.Errorf("the backup took longer than %s to read the offsets; "+
-			"transaction commits cannot be paused for longer",
+		return fmt.Errorf("the backup took longer than %s to read the offsets, "+
+			"which is the longest that a backup may pause transaction commits",
 			commitpause.Max)
 	case !maps.Equal(p.terms, terms):
 		return errors.New("a coordinator has moved")

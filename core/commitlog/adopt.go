@@ -184,7 +184,7 @@ func (l *Log) takePrefix(s *segment, info SegmentInfo, suffix string) (int64, er
 		return 0, l.setAside(s)
 	}
 	if err := s.data.rename(l.path(s.base, suffix)); err != nil {
-		return 0, fmt.Errorf("rename a segment file to reuse its first bytes: %w", err)
+		return 0, fmt.Errorf("rename a partial segment file so that its copy can be resumed: %w", err)
 	}
 	return resume, l.forget(s)
 }

@@ -263,7 +263,8 @@ func (x *index) readEntries(file vfs.File, buf *[]byte, first, n int64) ([]byte,
 	block := (*buf)[:n*entrySize]
 	if _, err := file.ReadAt(block, indexHeaderBytes+first*entrySize); err != nil {
 		if errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("%w: the file %s ends before entry %d", errIndex, file.Name(), first+n-1)
+			return nil, fmt.Errorf("%w: the file %s is truncated: it ends before index entry %d",
+				errIndex, file.Name(), first+n-1)
 		}
 		return nil, err
 	}

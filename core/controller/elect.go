@@ -53,7 +53,7 @@ func (c *Controller) ElectPreferred(ctx context.Context, id meta.ShardID) error 
 	if leader == c.Self() {
 		answer = c.elect(ctx, id)
 	} else if err := c.peers.Call(ctx, leader, "elect", &electRequest{Shard: id}, &answer); err != nil {
-		return fmt.Errorf("ask node %d to transfer shard %d: %w", leader, id, err)
+		return fmt.Errorf("ask node %d to transfer the leadership of shard %d: %w", leader, id, err)
 	}
 	switch answer.Outcome {
 	case elected:

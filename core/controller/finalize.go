@@ -79,6 +79,6 @@ func (c *Controller) whyNotReady(ctx context.Context, n meta.Node, level meta.Le
 // errNotFinalised refuses a command that the cluster's level does not allow.
 func errNotFinalised(need meta.Level, image *meta.Image) *kcode.Refusal {
 	return kcode.Refuse(kcode.UnsupportedVersion,
-		"This operation requires format level %d, but the cluster is at level %d. "+
-			"Run `sluice cluster finalize` when all nodes run the new release.", need, image.Level())
+		"This operation requires data format level %d, but the cluster is at level %d. Run `sluice cluster finalize` when "+
+			"all nodes run the new release.", need, image.Level())
 }

@@ -46,8 +46,9 @@ func (c *Controller) claimed(cluster string, by meta.Server) {
 
 func (c *Controller) errClaimed(x claim) error {
 	return fmt.Errorf(
-		"%w: node %d of cluster %s contacts it as node %d, but %s has no data of that cluster. "+
-			"Check that the disk is mounted", ErrClaimed, x.by.Node, x.cluster, c.Self(), c.o.DataDir)
+		"%w: node %d of cluster %s knows this node as its member %d, "+
+			"but the data directory %s has no data of that cluster. Check that the disk "+
+			"is mounted", ErrClaimed, x.by.Node, x.cluster, c.Self(), c.o.DataDir)
 }
 
 // found makes this node the first and only voter of a new cluster's metadata. An empty directory may be a disk that is not mounted, so the node first
@@ -109,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot save the node's identity file; after a restart, "+
-			"the node may treat its cluster as newly created, and stop if another cluster contacts it as a member", "err", err)
+		c.log.Warn("cannot record in the node's identity file that the cluster is established; after a restart, "+
+			"the node may stop if another cluster claims it as a member", "err", err)
 	}
 	return false
 }

@@ -147,7 +147,8 @@ func (id *identity) load(node meta.NodeID) error {
 	case f.NodeID != node:
 		return fmt.Errorf("open %s as node %d: %w: it was written by node %d", id.dir, node, ErrOtherNode, f.NodeID)
 	case f.Incarnation == "":
-		return fmt.Errorf("read %s: incarnation is missing: %w", id.path(), ErrNoIdentity)
+		return fmt.Errorf("read %s: the file lacks the data directory's unique id (incarnation): %w",
+			id.path(), ErrNoIdentity)
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()

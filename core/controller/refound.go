@@ -33,8 +33,9 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 				"delete the partition's records up to the end of those files (kafka-delete-records.sh).", s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Node %d has a full copy of shard %d from an unfinished move, but cannot become leader without node %d: "+
-				"restore that node's disk, or discard the copy with --lose-copy.",
+			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
+				"but cannot become leader without the vote of node %d: restore the second node's disk, "+
+				"or discard the copy with --lose-copy.",
 			s.Voters[0].Node, s.ID, s.Leaving[0].Node)}, nil
 	}
 	cmd := x.refound(s)

@@ -102,7 +102,7 @@ func (c *Controller) WaitIndex(ctx context.Context, index uint64) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for metadata index %d: %w", index, ctx.Err())
+			return fmt.Errorf("wait for this node to apply the metadata log up to index %d: %w", index, ctx.Err())
 		}
 	}
 }

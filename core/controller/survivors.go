@@ -27,7 +27,8 @@ func Survivors(fsys vfs.FS, dir string, lost []meta.NodeID, begin bool) (self me
 	}
 	defer func() { err = errors.Join(err, id.close()) }()
 	if slices.Contains(lost, f.NodeID) {
-		return f.NodeID, nil, fmt.Errorf("node %d cannot be listed as lost: this is its own data directory", f.NodeID)
+		return f.NodeID, nil, fmt.Errorf("node %d cannot be listed in --lost, because the data directory being rescued "+
+			"belongs to that node", f.NodeID)
 	}
 	found, err = shard.Survivors(fsys, dir, id.server(), lost, false)
 	if err != nil || !begin {

@@ -129,7 +129,9 @@ func (c *Init) apply(t *transition) Result {
 func (c *RegisterNode) apply(t *transition) Result {
 	if level := max(c.Level, LevelFirst); level < t.Level() {
 		return Result{Err: kcode.Refuse(kcode.UnsupportedVersion,
-			"Node %d runs a release that reads formats up to level %d, and the cluster was finalised at level %d: start the node with a newer release", c.Node.ID, level, t.Level())}
+			"Node %d runs a release that supports data formats only up to level %d, "+
+				"but the cluster's upgrade was finalized at level %d: "+
+				"start the node with a newer release", c.Node.ID, level, t.Level())}
 	}
 	n := c.Node
 	n.Fenced, n.Draining = false, false

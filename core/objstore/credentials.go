@@ -50,7 +50,8 @@ func (c *config) credentialSource() (credentialSource, error) {
 			continue
 		}
 		if found.variable != "" {
-			return found, fmt.Errorf("s3://: %s and %s select different credential sources: unset one of them",
+			return found, fmt.Errorf("s3://: the environment variables %s and %s select different credential sources: "+
+				"unset one of them",
 				found.variable, s.variable)
 		}
 		found = s

@@ -320,7 +320,8 @@ func (d *Dirs) settleLocked(names ...string) error {
 }
 
 // errInTheWay is returned when somebody else's file has a name that is needed.
-var errInTheWay = errors.New("a file or directory that does not belong to this node is at this path: move it elsewhere")
+var errInTheWay = errors.New("the path is occupied by a file or directory that does not belong to this node: " +
+	"move it elsewhere")
 
 // renameLocked moves a directory; what stands at the new name from an earlier
 // life of the same partition goes.

@@ -225,7 +225,8 @@ type appendItems struct {
 
 func decodeAppend(body []byte) (appendItems, error) {
 	if len(body) < appendHeaderBytes {
-		return appendItems{}, fmt.Errorf("%w: the append entry is too short (%d bytes)", ErrInvalidEntry, len(body))
+		return appendItems{}, fmt.Errorf("%w: the raft entry that appends record batches is too short (%d bytes)",
+			ErrInvalidEntry, len(body))
 	}
 	n := int64(binary.BigEndian.Uint32(body))
 	body = body[appendHeaderBytes:]

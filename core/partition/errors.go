@@ -26,7 +26,8 @@ var (
 	// same batch will be accepted there, or here again when the move is called off.
 	ErrFrozen = errors.New("partition is frozen: it accepts no writes while it moves to another shard")
 	// ErrNotFrozen is returned when the state of a frozen partition is asked for and it is not.
-	ErrNotFrozen = errors.New("partition is not frozen (closed to writes) for the requested move to another shard")
+	ErrNotFrozen = errors.New("the partition's state cannot be sent to the target shard, " +
+		"because writes have not been stopped for this move")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
 	ErrConflict = errors.New("the target shard has not yet removed an earlier copy of the partition")
@@ -64,7 +65,7 @@ var (
 	ErrRemoved = errors.New("partition removed")
 	// ErrStopped is returned for every entry of a set whose storage has failed.
 	// The entry is committed; whether it is applied here is unknown to the caller.
-	ErrStopped = errors.New("the shard's partitions stopped after a storage failure")
+	ErrStopped = errors.New("the shard has stopped serving its partitions on this node after a storage failure")
 	// ErrClosed is returned when a closed set is used.
 	ErrClosed = errors.New("partition set closed")
 	// ErrProtocol is returned when a peer breaks the segments protocol.

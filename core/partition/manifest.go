@@ -99,7 +99,7 @@ func readManifest(r io.Reader, shard meta.ShardID) (manifestHeader, []*section, 
 		return h, nil, err
 	}
 	if h.Shard != shard {
-		return h, nil, fmt.Errorf("%w: it belongs to shard %d, not %d", ErrCorruptManifest, h.Shard, shard)
+		return h, nil, fmt.Errorf("%w: the manifest belongs to shard %d, not shard %d", ErrCorruptManifest, h.Shard, shard)
 	}
 	var sections []*section
 	for i := int64(0); i < h.Partitions; i++ {
@@ -133,7 +133,7 @@ func readManifestHeader(r io.Reader) (h manifestHeader, err error) {
 		return h, fmt.Errorf("%w: decode header: %w", ErrCorruptManifest, err)
 	}
 	if h.Version > manifestVersion {
-		return h, fmt.Errorf("manifest has version %d: %w", h.Version, ErrVersion)
+		return h, fmt.Errorf("the checkpoint manifest has format version %d: %w", h.Version, ErrVersion)
 	}
 	return h, nil
 }

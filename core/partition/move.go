@@ -80,7 +80,7 @@ func (s *Set) applyMove(kind byte, body []byte) any {
 		return s.refuseEntry(err)
 	}
 	if b.Move == 0 {
-		return s.refuseEntry(fmt.Errorf("%w: a partition move has no id", ErrInvalidEntry))
+		return s.refuseEntry(fmt.Errorf("%w: the entry for a partition move has no move id", ErrInvalidEntry))
 	}
 	p := s.partitions[Key{b.Topic, b.Index}]
 	if p == nil {

@@ -80,7 +80,8 @@ func (c *source) describe(k Key) (m commitlog.Manifest, err error) {
 		return m, err
 	}
 	if n < 0 || n > describeBytesMax {
-		return m, fmt.Errorf("%w: invalid manifest size of %d bytes", ErrProtocol, n)
+		return m, fmt.Errorf("%w: the source node announced a partition manifest with an invalid size of %d bytes",
+			ErrProtocol, n)
 	}
 	body, err := readExactly(c.conn, n)
 	if err != nil {
@@ -106,7 +107,8 @@ func (c *source) piece(op uint8, k Key, seg commitlog.SegmentInfo, from int64, b
 		return nil, err
 	}
 	if n <= 0 || n > int64(len(buf)) {
-		return nil, fmt.Errorf("%w: invalid chunk size of %d bytes", ErrProtocol, n)
+		return nil, fmt.Errorf("%w: the source node announced a segment chunk with an invalid size of %d bytes",
+			ErrProtocol, n)
 	}
 	if _, err := io.ReadFull(c.conn, buf[:n]); err != nil {
 		return nil, fmt.Errorf("read piece: %w", err)

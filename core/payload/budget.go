@@ -20,9 +20,9 @@ const (
 // Errors of Budget.Add.
 var (
 	ErrTooManyMeasures = fmt.Errorf("the device has more than %d measures", MeasuresMax)
-	ErrTooManySeries   = errors.New("the limit on series is reached")
-	ErrShareUsed       = errors.New("the limit on series is nearly reached, and this source has used its share " +
-		"of that limit")
+	ErrTooManySeries   = errors.New("the maximum number of time series is reached")
+	ErrShareUsed       = errors.New("the maximum number of time series is nearly reached, " +
+		"and this sender or group of devices already has its share of them")
 )
 
 // Budget limits the series that a component keeps in memory, so that a device that invents names cannot exhaust

@@ -133,7 +133,8 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		chain = append([]*found{f}, chain...)
 		delete(byLife, f.life)
 		if len(chain) > 1 && f.header.firstSeq >= chain[1].header.firstSeq {
-			return nil, nil, fmt.Errorf("%w: %s refers to itself as its predecessor", ErrDamaged, f.file.Name())
+			return nil, nil, fmt.Errorf("%w: the file %s names itself as the previous file of the log",
+				ErrDamaged, f.file.Name())
 		}
 	}
 	inChain := map[uint64]bool{}
@@ -221,7 +222,8 @@ func (s *Store) replay(chain []*found) error {
 	known := false // a state has been read
 	for i, f := range chain {
 		if f.size < f.header.size {
-			return fmt.Errorf("%w: %s has %d bytes, but was created with %d", ErrDamaged, f.file.Name(), f.size, f.header.size)
+			return fmt.Errorf("%w: the file %s is truncated: it has %d bytes, but was created with %d bytes",
+				ErrDamaged, f.file.Name(), f.size, f.header.size)
 		}
 		s.mu.segments = append(s.mu.segments, f.segment)
 		pos := position{segment: f.segment, off: fileHeaderBytes, seq: f.header.firstSeq, prevCRC: f.header.prevCRC}

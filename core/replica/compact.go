@@ -312,7 +312,7 @@ func prepareStaging(ctx context.Context, r *replica, k partition.Key) error {
 		return fmt.Errorf("checkpoint before a compaction: %w", err)
 	}
 	if !r.set.Settled(k) {
-		return fmt.Errorf("%w: its previous compaction is not in a checkpoint yet", partition.ErrChanged)
+		return fmt.Errorf("%w: the partition's previous compaction is not included in a checkpoint yet", partition.ErrChanged)
 	}
 	return nil
 }

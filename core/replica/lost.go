@@ -54,7 +54,7 @@ func (h *Host) markIfLost(ctx context.Context, image *meta.Image, s *meta.Shard)
 		}
 	}
 	if controller.OneError(h.Submit(ctx, &meta.LoseShard{Shard: s.ID, ModIndex: s.ModIndex, Term: s.Term})) == nil { // else the next round tries again
-		h.log.Error("all replicas of a shard are empty", "shard", s.ID, "partitions", s.Partitions,
+		h.log.Error("all replicas of a shard are empty: its data is lost", "shard", s.ID, "partitions", s.Partitions,
 			"hint", "restore the previous data directories, or discard the records with sluice cluster recover")
 	}
 }

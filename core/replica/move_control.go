@@ -71,7 +71,8 @@ func (s *stages) copies(q *copiesRequest) *copiesAnswer {
 func (s *stages) seal(ctx context.Context, q *sealRequest) error {
 	r := s.get(stageKey{partition.Key{Topic: q.Topic, Index: q.Index}, q.Move})
 	if r == nil {
-		return fmt.Errorf("%w: node %d has no copy of the partition for move %d", errMissing, s.h.Self(), q.Move)
+		return fmt.Errorf("%w: node %d has no copy of the partition that is being moved (move id %d)",
+			errMissing, s.h.Self(), q.Move)
 	}
 	return r.Seal(ctx, q.Section)
 }

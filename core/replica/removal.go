@@ -47,7 +47,7 @@ func (r *replica) tellRemoved(ctx context.Context, s *meta.Shard) error {
 	}
 	cmd := &meta.ReplicasRemoved{Shard: s.ID, Generation: s.Generation, Servers: gone}
 	if err := controller.OneError(r.h.Submit(ctx, cmd)); err != nil {
-		return fmt.Errorf("report replicas removed from shard %d: %w", s.ID, err)
+		return fmt.Errorf("report to the controller that replicas were removed from shard %d: %w", s.ID, err)
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ const (
 
 // Errors of values that exceed a limit.
 var (
-	ErrTooDeep  = errors.New("it is nested more than 200 levels deep")
+	ErrTooDeep  = errors.New("the schema or value is nested more than 200 levels deep")
 	ErrTooLarge = errors.New("the decoded value is too large: the limit is 1 MiB plus 1024 times the size of " +
 		"the record, and at most 64 MiB")
 )

@@ -55,7 +55,7 @@ func (n *Node) welcome(c net.Conn) (p preface, g *Group, fn Handler, err error) 
 		return p, nil, nil, fmt.Errorf("respond to preface: %w", err)
 	}
 	if answer != answerWelcome {
-		return p, nil, nil, fmt.Errorf("%w: sender %q, connection kind %q: %s",
+		return p, nil, nil, fmt.Errorf("%w: from node %q, connection type %q: %s",
 			ErrRefused, p.from, p.kind, answerText[answer])
 	}
 	return p, g, fn, c.SetDeadline(time.Time{})
@@ -115,7 +115,7 @@ func (n *Node) Dial(ctx context.Context, to meta.NodeID, kind string) (net.Conn,
 // KindJoin.
 func (n *Node) DialAddr(ctx context.Context, addr, kind string) (net.Conn, error) {
 	if kind != KindJoin {
-		return nil, fmt.Errorf("dial %s: connection kind %q requires a node id", addr, kind)
+		return nil, fmt.Errorf("dial %s: a connection of type %q cannot be opened without the peer's node id", addr, kind)
 	}
 	return n.dial(ctx, []string{addr}, preface{kind: kind})
 }

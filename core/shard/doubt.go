@@ -86,7 +86,8 @@ func (g *Group) doubtful() bool {
 	case g.holds(told):
 		g.slog.Info("caught up after an unclean start")
 	case now.Sub(d.since) >= lasts:
-		g.slog.Info("no leader found after an unclean start; this replica now votes although it may lack entries")
+		g.slog.Info("no leader found after an unclean start; this replica now votes in elections although it may lack " +
+			"raft entries")
 	default:
 		return true
 	}

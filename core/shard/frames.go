@@ -139,7 +139,7 @@ func parseEntries(heads []byte) (entries []*raft.Log, buffers [][]byte, err erro
 	total := int64(0)
 	for h := heads; len(h) > 0; h = h[entryHeadBytes:] {
 		if h[25]|h[26]|h[27] != 0 {
-			return nil, nil, fmt.Errorf("%w: an entry has fields from a newer release", errBadFrame)
+			return nil, nil, fmt.Errorf("%w: a raft entry uses header fields that only a newer release supports", errBadFrame)
 		}
 		total += entrySize(h)
 	}

@@ -92,7 +92,8 @@ func (g *Group) compare(e *raft.Log) error {
 func (g *Group) compareWithCheckpoint(e *raft.Log) error {
 	index, term := g.points.current()
 	if e.Index < index && e.Term > term || e.Index == index && e.Term != term {
-		return fmt.Errorf("%w: entry %d has term %d on the leader, but the checkpoint here ends at %d with term %d",
+		return fmt.Errorf("%w: raft entry %d has term %d on the leader, but this replica's checkpoint ends at entry %d "+
+			"with term %d",
 			ErrContradicts, e.Index, e.Term, index, term)
 	}
 	return nil

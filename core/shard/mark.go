@@ -50,7 +50,7 @@ func parseContradicts(mark string) (common commit, err error) {
 
 func (n *Node) setMark(id meta.ShardID, mark string) error {
 	if err := vfs.WriteFile(n.o.FS, n.dir(id)+markSuffix, []byte(mark)); err != nil {
-		return fmt.Errorf("mark shard %d as %s: %w", id, strings.TrimSpace(mark), err)
+		return fmt.Errorf("write the .mark file of shard %d with the state %s: %w", id, strings.TrimSpace(mark), err)
 	}
 	return nil
 }

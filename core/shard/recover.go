@@ -194,7 +194,7 @@ func reconcile(log *raftlog.Store, points *checkpoints) error {
 		return nil
 	}
 	if info.First > index+1 {
-		return fmt.Errorf("%w: entries are missing: the log begins at %d, the checkpoint ends at %d",
+		return fmt.Errorf("%w: raft entries are missing: the log begins at entry %d, but the checkpoint ends at entry %d",
 			ErrDamaged, info.First, index)
 	}
 	drop := info.Last < index
@@ -209,7 +209,7 @@ func reconcile(log *raftlog.Store, points *checkpoints) error {
 		return nil
 	}
 	if err := log.DeleteRange(info.First, info.Last); err != nil {
-		return fmt.Errorf("delete log before checkpoint %d: %w", index, err)
+		return fmt.Errorf("delete the raft log entries that the checkpoint at index %d replaces: %w", index, err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ var (
 	// ErrFull is returned when messages are refused: the budget is used up by messages that the core has not confirmed, or the disk is full.
 	ErrFull = errors.New("the buffer is full")
 	// ErrDisk is returned, and is ErrFull too, when the disk has less than its reserve left, whatever the buffer holds.
-	ErrDisk = fmt.Errorf("%w: the disk is down to its reserve", ErrFull)
+	ErrDisk = fmt.Errorf("%w: free disk space has fallen to the reserve (buffer.reserveBytes)", ErrFull)
 )
 
 // refusal is why messages are refused now. Its text stays the same as long as the cause does, for it is an alarm, too.

@@ -28,7 +28,7 @@ func TestMosquittoPasswords(t *testing.T) {
 		"\xff\xfep\x00": "UTF-16",
 		"\npump:secret": "line 2: expected NAME:HASH",
 		"pump:$secret":  "line 1: password: not a password hash",
-		"pump:$6$AAAA$" + strings.Repeat("A", 22): "line 1: password: key: must be 64 bytes",
+		"pump:$6$AAAA$" + strings.Repeat("A", 22): "line 1: password: the last part of the password hash must be 64 bytes",
 		"a/" + mosquittoPBKDF2:                    "line 1: name:",
 		mosquittoPBKDF2 + "\n" + mosquittoPBKDF2:  `line 2: the user "pump-7" is already in line 1`,
 	} {

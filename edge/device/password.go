@@ -119,7 +119,7 @@ func parseHash(text string) (h passwordHash, err error) {
 		return h, errors.New("not a password hash: create one with `sluice-edge password`")
 	case mosquittoSHA512Prefix:
 		if _, err = h.rest("$" + rest); err == nil && len(h.key) != sha512.Size {
-			err = errors.New("key: must be 64 bytes in base64")
+			err = errors.New("the last part of the password hash must be 64 bytes in base64")
 		}
 		return h, err
 	case pbkdf2Prefix, mosquittoPBKDF2Prefix:
@@ -151,7 +151,7 @@ func (h *passwordHash) rest(text string) (cost string, err error) {
 	}
 	h.key, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(parts[2], "="))
 	if err != nil || len(h.key) < 16 || len(h.key) > 64 {
-		return "", errors.New("key: must be 16 to 64 bytes in base64")
+		return "", errors.New("the last part of the password hash must be 16 to 64 bytes in base64")
 	}
 	return parts[0], nil
 }

@@ -95,7 +95,8 @@ func (r *Registry) retireReplaced() {
 		return nil
 	})
 	if err != nil && !r.retireFailed {
-		r.Logger.Warn("cannot record that devices use their new certificates; the old ones stay valid", "error", err)
+		r.Logger.Warn("cannot save that devices have switched to their renewed certificates; "+
+			"their previous certificates stay valid", "error", err)
 	}
 	r.retireFailed = err != nil
 }

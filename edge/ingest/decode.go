@@ -155,7 +155,7 @@ func (c *route) readingRecords(
 			m.Key = []byte(r.Device)
 		}
 		if size += m.Bytes(); size > room {
-			return nil, 0, fmt.Errorf("the records of %d readings would exceed %d bytes; "+
+			return nil, 0, fmt.Errorf("the message decodes to %d readings, whose records would exceed the limit of %d bytes; "+
 				"send fewer readings per message", len(readings), room)
 		}
 		records = append(records, m)

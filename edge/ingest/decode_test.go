@@ -129,7 +129,8 @@ func TestReadingsThatDoNotFitLeaveTheOriginal(t *testing.T) {
 	many := "{" + strings.Join(fields, ",") + "}"
 	d := newDoor(t, Rule{Decode: true})
 	d.DecodeWith(NewDecoding(nil, 1<<20))
-	reason := "ingest.error=the records of 2000 readings would exceed 262144 bytes; send fewer readings per message"
+	reason := "ingest.error=the message decodes to 2000 readings, whose records would exceed the limit of 262144 " +
+		"bytes; send fewer readings per message"
 	same(t, through(d, Input{Payload: []byte(many)}), []out{{"t", "plant/7", many, noonMs, headers(reason)}})
 
 	d.Sizes().Compress(record.Codec(0))

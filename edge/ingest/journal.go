@@ -56,7 +56,8 @@ func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logge
 		return nil, fmt.Errorf("read journal position: %w", err)
 	default:
 		if j.start, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err != nil {
-			logger.Warn("cannot read the journal position; replaying the whole buffer", "file", file, "error", err)
+			logger.Warn("cannot read the saved offset at which recovery starts; scanning the whole disk buffer",
+				"file", file, "error", err)
 			j.start = b.Log().Start()
 		}
 	}

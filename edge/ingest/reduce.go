@@ -70,12 +70,13 @@ func (r *Rule) validateReduction() error {
 	case !r.reduces():
 		return nil
 	case r.KeepOriginal:
-		return errors.New("keepOriginal: cannot be combined with deadBand or window, because it stores every message")
+		return errors.New("keepOriginal: cannot be combined with deadBand or window: keepOriginal stores every message, " +
+			"and those settings reduce what is stored")
 	case r.Window%time.Second != 0:
 		return fmt.Errorf("window: %v: must be a whole number of seconds", r.Window)
 	case r.Window != 0 && (b.Absolute != 0 || b.Percent != 0 || len(b.Measures) > 0):
-		return errors.New("deadBand: with window set, the dead band applies only to booleans and text, " +
-			"because numbers are aggregated: remove the settings absolute, percent and measures")
+		return errors.New("deadBand: remove absolute, percent and measures: they filter numbers, " +
+			"but a route with the window setting aggregates numbers and applies the dead band only to booleans and text")
 	}
 	widths := map[string]float64{"absolute": b.Absolute, "percent": b.Percent}
 	for measure, width := range b.Measures {

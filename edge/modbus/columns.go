@@ -52,7 +52,8 @@ func commentedOut(title string) bool { return strings.HasPrefix(strings.TrimSpac
 func checkTitle(title, field string, columns []string) error {
 	switch {
 	case field == "scale" && matches(divisorRemark, title):
-		return fmt.Errorf("the title of column %q suggests divisors or exponents, not multipliers: %s", title, fixScale)
+		return fmt.Errorf("the title of the register map's column %q suggests that it holds divisors or exponents, "+
+			"but a scale must be a multiplier: %s", title, fixScale)
 	case field == "address" && matches(addressRemark, title):
 		return fmt.Errorf(`the column %q counts from 1: subtract 1 from each address, and rename it to "address"`, title)
 	case field != "" || commentedOut(title) || title == "":
@@ -84,6 +85,6 @@ func checkIgnoredCell(title, cell string) error {
 }
 
 func unknownColumn(title, fix string) error {
-	return fmt.Errorf("the column %q is unknown, but seems to describe how values are decoded: %s; %s",
+	return fmt.Errorf("the register map has the unknown column %q, which may affect how values are decoded: %s; %s",
 		title, fix, fixOther)
 }

@@ -129,7 +129,7 @@ func TestInvalidMaps(t *testing.T) {
 		header + "a,coil,0,int16":            `line 2: type: "int16": a coil or discrete input is a bool`,
 		header + "a,input,0\n\na,input,1":    `line 4: name: "a" is already used by the point in line 2`,
 		"points:\n- {name: a, adress: 1}":    `line 2: unknown field "adress"`,
-		"points:\n- {name: [a]}":             "line 2: a point must have fields with single values",
+		"points:\n- {name: [a]}":             "line 2: a point of the register map must be a YAML mapping",
 		"points: []\norder: CDAB":            `the file must have only the list "points"`,
 		"name;table;address\na;input;30.001": `line 2: address: "30.001": ambiguous`,
 	} {

@@ -132,7 +132,8 @@ func yamlRows(text string) (rows []row, err error) {
 	for _, node := range file.Points {
 		r := row{line: node.Line}
 		if node.Decode(&r.cells) != nil {
-			return nil, fmt.Errorf("line %d: a point must have fields with single values, each field once", r.line)
+			return nil, fmt.Errorf("line %d: a point of the register map must be a YAML mapping with scalar values and no "+
+				"duplicate keys", r.line)
 		}
 		for field, cell := range r.cells {
 			if !slices.Contains(fields, field) {

@@ -80,7 +80,8 @@ func (p *point) end() int { return p.address + p.count }
 func (p *point) scaled() bool { return p.scale != 1 || p.offset != 0 }
 
 var (
-	errNoValue   = errors.New("the Modbus device reports no value: it returned the point's noValue")
+	errNoValue = errors.New("the Modbus device has no measurement: it returned the placeholder value that the " +
+		"register map lists as noValue")
 	errNotFinite = errors.New("the value is not a number or is out of range: " +
 		"check type and order (byte order) in the register map")
 )
@@ -189,7 +190,8 @@ func (p *point) encode(v payload.Value) ([]byte, error) {
 	}
 	raw, ok := p.rawOf(unscaled)
 	if !ok {
-		return nil, fmt.Errorf("%v is outside the range of the point's type, or not a multiple of %v (the point's scale)",
+		return nil, fmt.Errorf("%v cannot be written to the register: it is out of range for the point's type, "+
+			"or not a multiple of the point's scale %v",
 			v, p.scale)
 	}
 	data := make([]byte, 2*p.count)

@@ -38,7 +38,8 @@ func (p *poller) command(ctx context.Context, u *polled, body []byte) (response 
 	}
 }
 
-var errTooLate = withState(errors.New("the command expired or the gateway stopped before the Modbus line was free"),
+var errTooLate = withState(errors.New("the command was not sent: it expired, or the gateway stopped, "+
+	"while the Modbus line was busy"),
 	command.ErrRefused)
 
 // withState wraps the error that selects a command's state, and keeps its text out of the reason.

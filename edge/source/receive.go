@@ -62,7 +62,7 @@ func (c *connection) receive(ctx context.Context, p incoming) error {
 	}
 	tooLarge := c.door.Check(&in)
 	if p.header.Remaining > len(p.body) {
-		tooLarge = fmt.Errorf("%w: it has %d bytes", ingest.ErrTooLarge, p.header.Remaining)
+		tooLarge = fmt.Errorf("%w: the MQTT packet has %d bytes", ingest.ErrTooLarge, p.header.Remaining)
 	}
 	for full := false; ; full = true { // at first, the message's lane may have reserved space
 		if err := c.door.Buffer().Room(ctx, full); err != nil {

@@ -80,7 +80,7 @@ func (l ledger) Apply(note []byte) error {
 			return l.restore(&node{id: name, sender: sender}, data)
 		}
 	default:
-		return fmt.Errorf("sparkplug journal entry: unknown operation %q: a newer release wrote it", op)
+		return fmt.Errorf("a journal entry for Sparkplug state has the unknown operation %q: a newer release wrote it", op)
 	}
 	return nil
 }

@@ -135,8 +135,9 @@ func (t *table) publish(ctx context.Context, files []pendingFile) error {
 			return err
 		}
 		if len(lost) > 0 {
-			return fmt.Errorf("committed files are missing from %s: %s: unless another program has processed them, "+
-				"their rows are lost; exclude _sluice/ from lifecycle rules", t.store, strings.Join(lost, ", "))
+			return fmt.Errorf("committed output files are missing from %s: %s: "+
+				"their rows are lost unless another program has processed them; "+
+				"exclude _sluice/ from the object store's lifecycle rules", t.store, strings.Join(lost, ", "))
 		}
 	}
 	return nil

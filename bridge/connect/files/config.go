@@ -52,9 +52,9 @@ func (o Options) NewSink(connector string) (connect.Sink, error) {
 	case strings.HasPrefix(o.Dir, "s3://"):
 		return nil, fmt.Errorf("dir: %q is not a directory: set location instead of dir", o.Dir)
 	case o.Rows != "" && o.Rows != Readings:
-		return nil, fmt.Errorf("rows: %q: requires location instead of dir", o.Rows)
+		return nil, fmt.Errorf("rows: %q: this value requires the location setting instead of the dir setting", o.Rows)
 	case o.FlushInterval != 0:
-		return nil, errors.New("flushInterval: requires location instead of dir")
+		return nil, errors.New("flushInterval: applies only to connectors that use the location setting instead of dir")
 	}
 	o.Format = cmp.Or(o.Format, CSV)
 	return New(o)

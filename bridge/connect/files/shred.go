@@ -256,7 +256,8 @@ func decimalBytes(precision int) int { return powerOfTen(precision).BitLen()/8 +
 // decimalValue returns the unscaled value in big-endian two's complement.
 func decimalValue(v serde.Scaled, precision int) (parquet.Value, error) {
 	if v.Unscaled.CmpAbs(powerOfTen(precision)) >= 0 {
-		return parquet.Value{}, fmt.Errorf("%.50s has more than the %d digits that the schema allows", v, precision)
+		return parquet.Value{}, fmt.Errorf("the decimal %.50s has more than the %d digits that the schema allows",
+			v, precision)
 	}
 	size := decimalBytes(precision)
 	complement := new(big.Int).Mod(v.Unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))

@@ -38,7 +38,7 @@ type limits struct {
 func (l limits) check(millis int64, now time.Time) error {
 	switch at := time.UnixMilli(millis).UTC(); {
 	case l.retention > 0 && at.Before(now.Add(-l.retention+clockMargin)):
-		return fmt.Errorf("%w: its time is %s, and the period is %g days", connect.ErrExpired,
+		return fmt.Errorf("%w: the reading's time is %s, and the retention period is %g days", connect.ErrExpired,
 			at.Format(time.RFC3339), l.retention.Hours()/24)
 	case millis > timeMax || millis < -timeMax,
 		l.victoria && (millis <= 0 || at.After(now.Add(victoriaAheadMax-clockMargin))):

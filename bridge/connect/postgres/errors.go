@@ -38,7 +38,7 @@ func (s *Sink) classify(err error) error {
 	case e.Code == checkViolation && e.ConstraintName == "":
 		return fmt.Errorf("%w: %s Create that partition, or a DEFAULT partition", err, e.Detail)
 	case e.Code == notNullViolation && e.ColumnName != "" && !slices.Contains(s.kind.columns, e.ColumnName):
-		return fmt.Errorf("%w: the sink does not write this column; give it a default", err)
+		return fmt.Errorf("%w: the sink does not write this NOT NULL column; give it a default value", err)
 	case e.Code == uniqueViolation && isOffsetKey(e.Detail):
 		return fmt.Errorf("%w: a recreated or restored topic reuses offsets; add the column `time` to this unique key", err)
 	case e.Code == invalidBinary || e.Code == badCopyFormat:

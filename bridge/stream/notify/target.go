@@ -144,8 +144,8 @@ func (t *Target) checkTiming() error {
 	case t.MaxPerHour < 0:
 		return fmt.Errorf("maxPerHour %d: must not be negative", t.MaxPerHour)
 	case t.Heartbeat > 0 && (paced || t.Builtin || len(t.Rules) > 0 || t.Severity != ""):
-		return errors.New("heartbeat: a target that sends heartbeats gets no alerts: move its alert settings, " +
-			"such as rules and severity, to another target")
+		return errors.New("heartbeat: a notification target that sends heartbeats cannot also send alerts: " +
+			"move its alert settings, such as rules and severity, to another target")
 	case t.Alertmanager.configured() && paced:
 		return errors.New("alertmanager: remove groupBy, groupWait, groupInterval, repeatInterval, maxPerHour and " +
 			"firingOnly, and set them in Alertmanager's own configuration")
@@ -198,7 +198,7 @@ func atLeast(severity, least string) bool {
 
 func (t *Target) needSecret(what string) error {
 	if t.Secret == "" && t.SecretFile == "" {
-		return fmt.Errorf("set secret or secretFile to %s", what)
+		return fmt.Errorf("a secret is required: set secret or secretFile to provide %s", what)
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func TestInvalidTargets(t *testing.T) {
 		"unknown placeholder {txt}":        {Teams: Teams{URL: "http://h/", Text: "{txt}"}},
 		`groupBy "room": must be one of`:   {Webhook: hook, GroupBy: []string{"room"}},
 		"repeatInterval 5ns: must be":      {Webhook: hook, RepeatInterval: 5},
-		"sends heartbeats gets no alerts":  {Webhook: hook, Heartbeat: time.Minute, Builtin: true},
+		"cannot also send alerts":          {Webhook: hook, Heartbeat: time.Minute, Builtin: true},
 		"Alertmanager's own configuration": {Alertmanager: Alertmanager{URL: "http://h/"}, MaxPerHour: 1},
 		"international number":             {Twilio: Twilio{Account: "AC1", From: "+1", To: []string{"06 12"}}},
 		`mail.tls "ssl"`:                   mail(func(m *Mail) { m.TLS = "ssl" }),

@@ -47,7 +47,8 @@ func checkURL(t *Target, field, template string) error {
 	u, err := url.Parse(placeholder.ReplaceAllString(template, marker))
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return fmt.Errorf("%s %q: must be an http:// or https:// URL, or {secret}", field, template)
+		return fmt.Errorf("%s %q: must be an http:// or https:// URL, or the placeholder {secret} to take the URL from the "+
+			"target's secret", field, template)
 	case strings.Contains(u.Host, marker):
 		return fmt.Errorf("%s %q: the host must not contain a placeholder", field, template)
 	}

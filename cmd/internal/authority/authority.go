@@ -33,7 +33,7 @@ const (
 )
 
 // ErrNoKey is returned when a file holds no private key that can sign.
-var ErrNoKey = errors.New("has no private key of a CA in PEM format")
+var ErrNoKey = errors.New("the file has no CA private key in PEM format")
 
 // Authority signs certificates.
 type Authority struct {
@@ -115,7 +115,7 @@ func Load(certFile, keyFile string) (*Authority, error) {
 		a.key, matches = key, key.PublicKey.Equal(a.cert.PublicKey)
 	}
 	if !matches {
-		return nil, fmt.Errorf("read %s: %w: it does not match %s", keyFile, ErrNoKey, certFile)
+		return nil, fmt.Errorf("read %s: %w: it does not match the certificate in %s", keyFile, ErrNoKey, certFile)
 	}
 	return a, nil
 }

@@ -32,7 +32,7 @@ func TestConnectFile(t *testing.T) {
 		{begin + "files: {location: /a, rows: records, format: csv}}]", "files.rows: records requires the format"},
 		{begin + "files: {location: /a, flushInterval: 1ms}}]", "files.flushInterval: 1ms: must be at least"},
 		{begin + "files: {location: /a, rows: records}}]", "files.rows: records requires schemaRegistry.urls"},
-		{begin + "files: {dir: /a, rows: records}}]", "requires location instead of dir"},
+		{begin + "files: {dir: /a, rows: records}}]", "requires the location setting"},
 		{begin + "influx: {url: 'http://h:8428', retention: 31d}}]", ""},
 		{begin + "influx: {url: 'http://h/write?db=a&p=pw-x'}}]", "influx.url: must not include /write"},
 		{begin + "influx: {url: 'http://h', bucket: b}}]", "influx.bucket: InfluxDB 2 requires both"},

@@ -163,7 +163,7 @@ func (c *Core) Validate() error {
 		}
 	}
 	if c.Replace && len(c.Join) == 0 {
-		return errors.New("replace: requires the join setting: set join to the addresses of other nodes of the cluster")
+		return errors.New("replace: this setting also requires join: set join to the addresses of other nodes of the cluster")
 	}
 	return errors.Join(checkAdvertised("advertise", c.Advertise), checkAdvertised("advertiseNode", c.AdvertiseNode), c.validateListeners(),
 		c.validateLogins(), c.Topics.validate(), c.TLS.validate(), c.validateHTTP(), c.validateRevocations(), c.ACL.validate(), c.Log.Validate())
@@ -242,7 +242,7 @@ func (c *Core) validateHTTP() error {
 		}
 	}
 	if c.HTTP == "" && c.SchemaRegistry.Listen == "" && c.TLS.HTTP.Cert != "" {
-		return errors.New("tls.http: requires http: set http to a listen address")
+		return errors.New("tls.http: TLS is configured, but the HTTP listener is off: set http to a listen address")
 	}
 	if _, err := principal.Parse(c.Login.PrincipalRules); err != nil && c.Kafka == "" { // else the listener was checked
 		return fmt.Errorf("login.principalRules: %w", err)

@@ -134,8 +134,8 @@ func (c *Core) validateListeners() error {
 // besides returns why two listeners cannot both be there.
 func (l Listener) besides(field string, other Listener) error {
 	if strings.EqualFold(l.Name, other.Name) {
-		return fmt.Errorf("%s.name: %q: already used by the listener at %s (the listener of the kafka setting is "+
-			"named after its security protocol)", field, l.Name, other.Listen)
+		return fmt.Errorf("%s.name: %q: the listener at %s already has this name (the listener that the kafka setting "+
+			"defines is named after its security protocol)", field, l.Name, other.Listen)
 	}
 	_, port, _ := net.SplitHostPort(l.Listen)
 	_, taken, _ := net.SplitHostPort(other.Listen)
@@ -174,8 +174,8 @@ func (l Listener) validateNamedProtocol(field string) error {
 	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
 		return nil
 	}
-	return fmt.Errorf("%s.name: %q: the name is a security protocol, but the listener's settings imply the protocol %s: "+
-		"set its tls and login sections to match the name, or rename it", field, l.Name, l.Protocol())
+	return fmt.Errorf("%s.name: %q: the listener is named after one security protocol, but its settings select another, "+
+		"%s: change its tls and login sections to match the name, or rename it", field, l.Name, l.Protocol())
 }
 
 // checkAdvertised accepts an address that others can connect to, and none.

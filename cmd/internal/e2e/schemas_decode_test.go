@@ -97,7 +97,7 @@ func TestCommandsUseSchemas(t *testing.T) {
 	r := newSchemaRig(t)
 	r.runExample()
 	r.expect(`echo '{"temperature": "warm"}' | sluice produce climate --schema 1`, false,
-		`line 1: encode the value: it does not match schema 1: field "temperature": expected double, got "warm"`)
+		`line 1: encode the value: the input does not match schema 1: field "temperature": expected double, got "warm"`)
 	r.expect(`echo 1 | sluice produce other --schema latest`, false, "subject other-value has no schema")
 	r.expect(`echo '"string"' > key.avsc; sluice schema register air-key key.avsc
 		echo 'syntax = "proto3"; message A {} message Air { int32 co2 = 1; }' > air.proto
@@ -109,8 +109,8 @@ func TestCommandsUseSchemas(t *testing.T) {
 		sluice readings test copy -o json`, true, `hall={"co2":412}`, `"protobuf"`, `"co2"`)
 	r.await(9644, "/api/v1/topics/copy/messages?key=hall", `"key":"hall"`, `"value":"{\"co2\":412}"`, `"protobuf"`)
 	r.expect(`printf '\0\0\0\0\143\377' | sluice produce junk --whole
-		sluice consume junk --from earliest -e --decode auto`, true, "schema 99, but it is not in the registry")
-	r.await(9644, "/api/v1/topics/junk/messages", `"schemaError":"the payload seems to name schema 99`)
+		sluice consume junk --from earliest -e --decode auto`, true, "schema 99, but the schema is not in the registry")
+	r.await(9644, "/api/v1/topics/junk/messages", `"schemaError":"the payload appears to begin with the id of schema 99`)
 
 	r.down.Store(true)
 	r.expect("sluice consume climate -g g -e --decode auto --timeout 2s", false, "the schema registry is unavailable")

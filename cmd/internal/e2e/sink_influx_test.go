@@ -191,7 +191,7 @@ func TestLateAndRejectedReadingsInInflux(t *testing.T) {
 		append(both, fmt.Sprint("5 conflict ", -5*day), packed(8, now), packed(9, now-20*day)))
 
 	want := map[string]string{"influxdb 5": "field type conflict", "influxdb 6": "older than the destination's retention",
-		"influxdb 8": "beyond retention policy", "victoria 6": "the period is 31 days", "victoria 7": "device's clock"}
+		"influxdb 8": "beyond retention policy", "victoria 6": "period is 31 days", "victoria 7": "device's clock"}
 	letters := newClient(t, kgo.SeedBrokers(port(9092)), kgo.ConsumeTopics(systopic.DeadLetter))
 	wait(t, "the dead letters", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -73,8 +73,8 @@ func openFormat(fsys vfs.FS, dir string, logger *slog.Logger) (*format, error) {
 	case err == nil:
 		state = formatState{}
 		if err := json.Unmarshal(data, &state); err != nil || state.Version < 1 {
-			return nil, fmt.Errorf("%s: the file is corrupt (%q); write {\"version\":1} to it, "+
-				"and the gateway upgrades the directory again", f.path(), data)
+			return nil, fmt.Errorf("%s: the file is corrupt (content: %q); replace its content with {\"version\":1}, "+
+				"and the gateway upgrades the data directory again", f.path(), data)
 		}
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("read the format version of the data directory: %w", err)
@@ -233,7 +233,7 @@ func (f *format) finaliseLocked() error {
 	f.mu.state = state
 	if f.asked() {
 		if err := f.fs.Remove(filepath.Join(f.dir, finalizeFile)); err != nil {
-			f.logger.Warn("cannot remove the file with which `sluice edge finalize` requested finalization", "error", err)
+			f.logger.Warn("cannot remove the request file that `sluice edge finalize` created", "error", err)
 		}
 	}
 	f.logger.Info("upgrade finalized; the previous release can no longer open this data directory")

@@ -27,7 +27,7 @@ func TestValidateSASL(t *testing.T) {
 		{"{mechanism: PLAIN, user: u}", "uplink.sasl.password or passwordFile: must be set"},
 		{
 			"{mechanism: PLAIN, user: u, password: hidden, passwordFile: f}",
-			"uplink.sasl.password and passwordFile: only one of them can be set",
+			"uplink.sasl.password and passwordFile: only one of these settings can be set",
 		},
 		{
 			"{mechanism: PLAIN, user: u, password: hidden, token: hidden}",

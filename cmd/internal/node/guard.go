@@ -110,7 +110,8 @@ func (n *instance) allow(who rest.Caller, action string, change bool) error {
 		}
 	}
 	if !n.broker.Allowed(principal, who.Host, action, operation) {
-		return statusError{fmt.Errorf("%s may not %s the cluster", principal, admin.Keyword(operation)), http.StatusForbidden}
+		return statusError{fmt.Errorf("the principal %s does not have %s permission on the cluster",
+			principal, admin.Keyword(operation)), http.StatusForbidden}
 	}
 	return nil
 }

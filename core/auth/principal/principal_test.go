@@ -78,14 +78,14 @@ func TestRules(t *testing.T) {
 
 func TestBadRules(t *testing.T) {
 	for text, want := range map[string]string{
-		"RULE:a/b":            "a slash must end",
+		"RULE:a/b":            "a slash is missing",
 		"RULE:(/b/":           "missing closing )",
 		"RULE:a/b/X":          "missing comma before",
-		"default":             "a rule is DEFAULT or",
+		"default":             "rule must be DEFAULT or",
 		"DEFAULT RULE:a/b/":   "missing comma before",
-		`RULE:a\/b/`:          "a slash must end",
+		`RULE:a\/b/`:          "a slash is missing",
 		"RULE:(?!a)b/c/":      "invalid or unsupported Perl syntax",
-		"DEFAULT,RULE:a/b/,x": "a rule is DEFAULT or",
+		"DEFAULT,RULE:a/b/,x": "rule must be DEFAULT or",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)

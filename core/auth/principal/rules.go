@@ -49,12 +49,12 @@ func parseRule(text string) (r rule, rest string, err error) {
 	}
 	rest, ok := strings.CutPrefix(text, "RULE:")
 	if !ok {
-		return r, "", fmt.Errorf("%.40q: a rule is DEFAULT or RULE:pattern/replacement/", text)
+		return r, "", fmt.Errorf("%.40q: a principal mapping rule must be DEFAULT or RULE:pattern/replacement/", text)
 	}
 	pattern, rest, closed := cutSlash(rest)
 	replacement, rest, closedToo := cutSlash(rest)
 	if !closed || !closedToo {
-		return r, "", fmt.Errorf("%.40q: a slash must end the pattern and the replacement", text)
+		return r, "", fmt.Errorf("%.40q: a slash is missing: the rule must have the form RULE:pattern/replacement/", text)
 	}
 	if r.pattern, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
 		return r, "", fmt.Errorf("%.40q: %w", text, err)

@@ -149,7 +149,7 @@ func (s *Service) deadLetterTopic(ctx context.Context, name string) (*meta.Topic
 	if topic := s.opts.Host.Image().Topic(name); topic != nil {
 		return topic, nil
 	}
-	return nil, errors.New("the new topic is not in this node's metadata yet")
+	return nil, errors.New("the dead-letter topic was created, but is not in this node's metadata yet")
 }
 
 // sendDeadLetters passes dead letters to the leader of their partition.

@@ -308,7 +308,7 @@ func (mp *mapping) explain(out *Result) error {
 	case out.Partial:
 		return errNull
 	case len(mp.Select) > 0:
-		return fmt.Errorf("no field matches select %q", []string(mp.Select))
+		return fmt.Errorf("no field of the payload matches the mapping's select setting %q", []string(mp.Select))
 	}
 	return errNoValue
 }

@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	errJQSteps = fmt.Errorf("the program ran for more than %d steps", jqStepsMax)
-	errJQTime  = fmt.Errorf("the program ran for more than %v", jqTimeMax)
+	errJQSteps = fmt.Errorf("the jq program exceeded the limit of %d steps", jqStepsMax)
+	errJQTime  = fmt.Errorf("the jq program exceeded the time limit of %v", jqTimeMax)
 )
 
 // program is a compiled jq program. It cannot read files or the environment.

@@ -52,7 +52,7 @@ func TestMappingSettings(t *testing.T) {
 		`select: [env, "p*", mode, seq]`: {
 			{"m", `{"env":{"t":1},"p1":2,"x":nan,"mode":"eco","seq":4}`,
 				"m | env.t = 1\nm | p1 = 2\nm | mode = \"eco\"\nm | seq = 4"},
-			{"m", `{"x":1}`, `error: no field matches select ["env" "p*" "mode" "seq"]`},
+			{"m", `{"x":1}`, `error: no field of the payload matches the mapping's select setting ["env" "p*" "mode" "seq"]`},
 			{"m/pressure", "3", "m | pressure = 3 *"},
 		},
 		`exclude: [wifi, "*.raw"]`: {{"m", `{"wifi":{"rssi":1},"t":{"raw":2,"c":3}}`, "m | t.c = 3 *"}},
@@ -95,7 +95,7 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"list":[]}`, "ignored"},
 			{"m", `{"list":3}`, "error: jq: cannot iterate over: number (3)"},
 		},
-		`jq: 'def f: f; f'`: {{"m", "{}", "error: jq: the program ran for more than 2000000 steps"}},
+		`jq: 'def f: f; f'`: {{"m", "{}", "error: jq: the jq program exceeded the limit of 2000000 steps"}},
 		`jq: 'repeat(1)'`: {{"m", "{}",
 			"error: jq: invalid output: the payload has more than 100000 fields"}},
 		`jq: 'reduce range(99) as $i (1; [.])'`: {{"m", "{}",

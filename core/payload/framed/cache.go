@@ -142,7 +142,7 @@ func (d *Decoder) fetch(ctx context.Context, id serde.ID) (*entry, error) {
 	}
 	definition, err := count(d.source.ByID(ctx, id))
 	if isFinal(err) {
-		return nil, unknownError{fmt.Errorf("the payload seems to name schema %s, but %w", id, err)}
+		return nil, unknownError{fmt.Errorf("the payload appears to begin with the id of schema %s, but %w", id, err)}
 	}
 	if err == nil {
 		e.schema, err = language.Parse(definition, func(ref serde.Reference) (serde.Definition, error) {

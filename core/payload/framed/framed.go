@@ -18,7 +18,7 @@ var (
 	// ErrNotFramed is returned for a key or value that names no schema.
 	ErrNotFramed = errors.New("the payload does not begin with a schema id")
 	// ErrNotFound is how a Source says that the registry has no such schema.
-	ErrNotFound = errors.New("it is not in the registry")
+	ErrNotFound = errors.New("the schema is not in the registry")
 	// ErrDenied is how a Source says that the user may not read this schema. It is final like ErrNotFound, because
 	// any producer could otherwise stop a consumer by naming another subject's schema.
 	ErrDenied = errors.New("access is denied: grant Describe on the topic that the schema's subject is named after")

@@ -95,7 +95,7 @@ func TestReadings(t *testing.T) {
 		{payload.Message{Value: frame(1, avroValue[:8])},
 			`error: the payload does not match schema 1: field "temperature": the data ends unexpectedly`},
 		{payload.Message{Value: frame(9, "\xff")},
-			"error: the payload seems to name schema 9, but it is not in the registry"},
+			"error: the payload appears to begin with the id of schema 9, but the schema is not in the registry"},
 		{payload.Message{Value: frame(5, "\xff")}, `error: fetch schema 5: invalid Avro schema: unknown type "nonsense"; ` +
 			"define it before it is used, or add a reference to it"},
 	} {

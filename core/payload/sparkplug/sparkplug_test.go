@@ -160,7 +160,7 @@ func TestCompression(t *testing.T) {
 	_, _ = w.Write(make([]byte, InflatedBytesMax+1))
 	w.Close()
 	check(t, input("NDATA/n", pb(payloadUUID, "SPBV1.0_COMPRESSED", payloadBody, bomb.Bytes()), nil),
-		"error: decompress Sparkplug B payload: it is larger than 8388608 bytes")
+		"error: decompress Sparkplug B payload: the decompressed payload is larger than 8388608 bytes")
 }
 
 func TestWithoutAGateway(t *testing.T) {

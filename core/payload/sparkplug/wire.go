@@ -196,7 +196,7 @@ func inflate(compressed []byte) (data []byte, err error) {
 		return nil, err
 	}
 	if data, err = io.ReadAll(io.LimitReader(r, InflatedBytesMax+1)); len(data) > InflatedBytesMax {
-		return nil, fmt.Errorf("it is larger than %d bytes", InflatedBytesMax)
+		return nil, fmt.Errorf("the decompressed payload is larger than %d bytes", InflatedBytesMax)
 	}
 	return data, err
 }

@@ -58,7 +58,8 @@ func listCommands(ctx context.Context, c call) (out commandPage, err error) {
 	q := admin.CommandQuery{Device: c.Text("device"), Gateway: c.Text("gateway")}
 	if text := c.Text("since"); text != "" {
 		if q.Since, err = time.Parse(time.RFC3339, text); err != nil {
-			return out, api.Refuse(http.StatusBadRequest, "invalid since %q: use a time such as 2026-07-01T14:00:00Z", text)
+			return out, api.Refuse(http.StatusBadRequest,
+				"invalid value %q for the parameter since: use a time such as 2026-07-01T14:00:00Z", text)
 		}
 	}
 	log, err := c.admin.ReadCommands(ctx, q)

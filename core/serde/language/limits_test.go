@@ -35,7 +35,7 @@ var doubling = `[{"type":"record","name":"r0","fields":[]},` + numbered(60, ",",
 	`"fields":[{"name":"a","type":"r$p","default":{}},{"name":"b","type":"r$p","default":{}}]}`) + "]"
 
 func TestSchemaLimits(t *testing.T) {
-	const deep = "it is nested more than 200 levels deep"
+	const deep = "the schema or value is nested more than 200 levels deep"
 	for _, c := range []struct{ kind, text, want string }{
 		{serde.Avro, strings.Repeat(" ", serde.TextBytesMax) + `"int"`, "the limit is 1048576"},
 		{serde.Avro, strings.Repeat(`{"type":"array","items":`, 201) + `"int"` + strings.Repeat("}", 201), deep},

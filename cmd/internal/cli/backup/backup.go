@@ -140,7 +140,7 @@ func incompleteError(problems []string) error {
 	case strings.Contains(all, "transaction"):
 		fix = "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
 	}
-	return hint.With(fmt.Errorf("the backup is incomplete, and no older one was deleted: %s", text), fix)
+	return hint.With(fmt.Errorf("the backup is incomplete, so older backups were not deleted: %s", text), fix)
 }
 
 // summary is what `backup -o json` and `backup list -o json` print for a backup.

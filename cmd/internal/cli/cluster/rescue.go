@@ -46,7 +46,7 @@ func rescueCommand() *cobra.Command {
 		}
 		self, found, err := controller.Survivors(vfs.OS, data, nodes, begin)
 		if err != nil {
-			return node.StartHint(fmt.Errorf("rescue the shards of %s: %w", data, err))
+			return node.StartHint(fmt.Errorf("rescue the shards in the data directory %s: %w", data, err))
 		}
 		return printSurvivors(c, self, found, begin)
 	}

@@ -108,7 +108,8 @@ func replayLettersCommand() *cobra.Command {
 		}
 		err = cli.Printf(c, result, "%d dead letters replayed to connector %s", result.Replayed, args[0])
 		if err == nil && result.Damaged > 0 {
-			err = fmt.Errorf("%d dead letters are incomplete and were dropped: read those records from their topics",
+			err = fmt.Errorf("%d dead letters were not replayed because parts of them are missing: "+
+				"read the original records from their source topics",
 				result.Damaged)
 		}
 		if result.Rejected > 0 {

@@ -110,7 +110,7 @@ func (e *encoder) encode(text []byte) ([]byte, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it does not match schema %d: %w", e.id, err)
+		return nil, fmt.Errorf("the input does not match schema %d: %w", e.id, err)
 	}
 	return serde.Frame(e.id, encoded), nil
 }
