@@ -55,7 +55,7 @@ func isUsage(err error) bool { return errors.Is(err, errUsage) || errors.Is(err,
 
 func command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "sluice-edge", Short: "Run a gateway that buffers MQTT and HTTP messages and forwards them to the core",
+		Use: "sluice-edge", Short: "Run a gateway that buffers MQTT and HTTP messages and forwards them to the cluster",
 		Version:       version,
 		SilenceErrors: true, SilenceUsage: true, Example: "  sluice-edge --data /var/lib/sluice-edge --core core-1:9092\n  sluice-edge -c edge.yaml",
 	}

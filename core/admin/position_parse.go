@@ -8,9 +8,16 @@ import (
 	"time"
 )
 
-// PositionHelp lists the forms that ParsePosition accepts.
-const PositionHelp = "earliest, latest, an offset (1500), a number of records before the end (-10),\n" +
-	"a time (2026-01-31, \"2026-01-31 14:00\", 14:00, 2026-01-31T14:00:00Z; local time if it has no zone),\n" +
+// PositionHelp describes the forms that ParsePosition accepts, for the help text of a command.
+const PositionHelp = "A position can be earliest, latest, or an offset such as 1500.\n" +
+	"A negative position counts records back from the end: -10 is the tenth record from the end.\n" +
+	"A position can also be a time: 2026-01-31, \"2026-01-31 14:00\", 14:00 or 2026-01-31T14:00:00Z.\n" +
+	"A time without a time zone is interpreted as local time.\n" +
+	"A time can also be relative: now, today, yesterday, or a negative duration such as -90m, -2d or -1d12h."
+
+// positionForms lists the same forms for an error message.
+const positionForms = "earliest, latest, an offset (1500), a number of records before the end (-10), " +
+	"a time (2026-01-31, \"2026-01-31 14:00\", 14:00, 2026-01-31T14:00:00Z; local time if it has no zone), " +
 	"now, today, yesterday, or a relative time (-90m, -2d, -1d12h)"
 
 // ParsePosition parses a position. Its error begins with the quoted text, so that the caller can prefix a name.
@@ -41,7 +48,7 @@ func parsePositionAt(text string, now time.Time) (Position, error) {
 	if t, ok := parseTime(text, now); ok {
 		return positionAt(t), nil
 	}
-	return Position{}, fmt.Errorf("%q: use %s", text, strings.ReplaceAll(PositionHelp, "\n", " "))
+	return Position{}, fmt.Errorf("%q: use %s", text, positionForms)
 }
 
 // positionAt is the position of a time, 1970 at the earliest: in ListOffsets negative times have other meanings.

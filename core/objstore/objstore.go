@@ -27,9 +27,10 @@ import (
 )
 
 // LocationHelp describes the argument of Open in the help text of a command.
-const LocationHelp = "LOCATION is a directory, or s3://BUCKET/PREFIX in an S3-compatible store. For S3, set the\n" +
-	"environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, outside AWS, AWS_ENDPOINT_URL.\n" +
-	"For profiles, roles and custom CAs, see object-storage.md in the manual."
+const LocationHelp = "LOCATION is where the backups are stored: a directory, or s3://BUCKET/PREFIX for S3.\n" +
+	"For S3, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.\n" +
+	"For S3-compatible storage outside AWS, also set AWS_ENDPOINT_URL.\n" +
+	"For AWS profiles, IAM roles and custom CAs, see object-storage.md in the manual."
 
 // ErrCorrupt is returned for an object whose contents do not match the checksum in its name.
 var ErrCorrupt = errors.New("the file is corrupt: its checksum does not match")

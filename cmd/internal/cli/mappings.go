@@ -11,11 +11,11 @@ import (
 )
 
 // MappingsUsage is the help text of --mappings.
-const MappingsUsage = "file of rules that decode payloads into readings (default: built-in rules only)"
+const MappingsUsage = "file of rules for decoding message payloads into sensor readings (default: built-in rules only)"
 
 // TestMappingsUsage is the help text of --mappings for commands that use OpenMappings.
-const TestMappingsUsage = "file of payload decoding rules (default: .data/dev/mappings.yaml from sluice dev, " +
-	"if it exists)"
+const TestMappingsUsage = "file of rules for decoding message payloads (default: .data/dev/mappings.yaml, " +
+	"if that file exists)"
 
 // OpenMappings loads the mappings for a command that predicts what a bridge does.
 func OpenMappings(c *cobra.Command, path string) (*decode.Source, error) {

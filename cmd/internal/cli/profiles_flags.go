@@ -17,12 +17,13 @@ var connectionFlags = map[string]struct{ usage, variable string }{
 		"URLs of the schema registry, tried in order; by default port 8081 on the hosts of --bootstrap",
 		"SLUICE_REGISTRY",
 	},
-	"tls":      {"use TLS; implied by the other --tls flags", ""},
+	"tls":      {"connect with TLS; any --tls-* flag also enables TLS", ""},
 	"tls-ca":   {"CA certificate (PEM) to verify the cluster; by default the system's CAs", ""},
 	"tls-cert": {"client certificate (PEM) for mTLS", ""},
 	"tls-key":  {"private key (PEM) of the client certificate", ""},
 	"sasl": {
-		"SASL mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default with a user) or OAUTHBEARER", "SLUICE_SASL",
+		"SASL mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; " +
+			"SCRAM-SHA-512 is the default if you give a user name", "SLUICE_SASL",
 	},
 	"sasl-user":          {"user name", "SLUICE_SASL_USER"},
 	"sasl-password-file": {"file with the user's password; without it you are prompted", "SLUICE_SASL_PASSWORD_FILE"},
@@ -57,7 +58,8 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 
 func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
-		"connection profile: a name or a file; by default the current one, unless an address is given (SLUICE_PROFILE)")
+		"name or file of the connection profile (saved addresses and credentials) to use; "+
+			"by default the current profile, unless you give a cluster address (SLUICE_PROFILE)")
 }
 
 // ApplyProfile sets the connection flags that were not given from the selected profile, if the command has any.

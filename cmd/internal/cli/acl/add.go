@@ -19,19 +19,20 @@ func addCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "add USER... --allow OPERATION,... --topic TOPIC", Short: "Allow or deny operations on resources",
 		Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: "Allow or deny operations on resources. Read, write, delete and alter imply describe.\n\n" +
-			"With acl.allowEveryoneIfNoAclFound, resources without an ACL are open to all users. The first ACL on\n" +
-			"such a resource locks out everyone else, so it requires --close. Add ACLs for its current users,\n" +
-			"such as gateways, first.",
+		Long: "Allow or deny operations on resources. Allowing read, write, delete or alter also allows describe.\n\n" +
+			"If the setting acl.allowEveryoneIfNoAclFound is true, a resource without ACLs is open to all users.\n" +
+			"Adding the first ACL to an open resource locks out all other users, " +
+			"so you must confirm it with --close.\n" +
+			"Before you restrict an open resource, add ACLs for the clients that use it, such as gateways.",
 		Example: "  sluice acl add alice bob --allow read --topic plant.temperature --group analytics\n" +
 			"  sluice acl add Role:gateway --allow write --topic 'plant.*'\n" +
-			"  sluice acl add carol --allow all --cluster --topic '*' --group '*' --close\n" +
+			"  sluice acl add carol --allow all --cluster --topic '*' --group '*' --close  # an administrator\n" +
 			"  sluice acl add '*' --deny all --topic plant.secret --from 10.0.0.7",
 	}
 	conn.AddFlags(c)
 	s.addFlags(c, false)
 	c.Flags().BoolVar(&closeOpen, "close", false,
-		"confirm adding the first ACL to a resource that is open to all users, which locks the others out")
+		"confirm that you want to add the first ACL to a resource; users without an ACL then lose access to it")
 	c.RunE = func(c *cobra.Command, users []string) error {
 		list, err := s.newACLs(c, users)
 		if err != nil {

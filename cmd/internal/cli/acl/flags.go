@@ -31,9 +31,11 @@ func (s *selection) addFlags(c *cobra.Command, isFilter bool) {
 	f.StringSliceVar(&s.allow, "allow", nil, allow)
 	f.StringSliceVar(&s.deny, "deny", nil, deny)
 	f.StringSliceVar(&s.hosts, "from", nil, from)
-	f.StringSliceVar(&s.topics, "topic", nil, "topic name, a prefix such as 'plant.*', or '*' for all")
-	f.StringSliceVar(&s.groups, "group", nil, "group name, prefix or '*'")
-	f.StringSliceVar(&s.transactionalIDs, "transactional-id", nil, "transactional id, prefix or '*'")
+	f.StringSliceVar(&s.topics, "topic", nil, "topic: a name, a prefix such as 'plant.*', or '*' for all topics")
+	f.StringSliceVar(&s.groups, "group", nil,
+		"consumer group: a name, a prefix such as 'billing-*', or '*' for all groups")
+	f.StringSliceVar(&s.transactionalIDs, "transactional-id", nil,
+		"transactional id: an exact id, a prefix such as 'billing-*', or '*' for all ids")
 	f.BoolVar(&s.cluster, "cluster", false,
 		"select the cluster resource, which controls access to settings, ACLs and users")
 }

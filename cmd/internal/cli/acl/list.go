@@ -14,7 +14,7 @@ func listCommand() *cobra.Command {
 	var conn cli.Connection
 	var s selection
 	c := &cobra.Command{
-		Use: "list [USER...]", Short: "List all ACLs, or those of users or resources",
+		Use: "list [USER...]", Short: "List all ACLs, or only the ACLs of the given users or resources",
 		Example: "  sluice acl list\n  sluice acl list alice\n  sluice acl list --topic plant.temperature",
 	}
 	conn.AddFlags(c)

@@ -17,8 +17,9 @@ func removeCommand() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use: "remove [USER...]", Short: "Remove the ACLs that match all given flags",
-		Long: "Remove the ACLs that match the users and all given flags, and print them.\n\n" +
-			"With acl.allowEveryoneIfNoAclFound, removing the last ACL of a resource opens it to all users.",
+		Long: "Remove the ACLs that match the given users and all given flags, and print the removed ACLs.\n\n" +
+			"If the setting acl.allowEveryoneIfNoAclFound is true, " +
+			"removing a resource's last ACL opens it to all users.",
 		Example: "  sluice acl remove alice --topic plant.temperature\n  sluice acl remove bob --allow write\n" +
 			"  sluice acl remove --all",
 	}

@@ -84,7 +84,7 @@ func currentUser() string {
 	return os.Getenv("USER")
 }
 
-const frenchUsage = "show the alert texts in French"
+const frenchUsage = "show the alert messages in French"
 
 func textIn(t stream.Text, french bool) string {
 	if french {

@@ -25,7 +25,7 @@ func listCommand() *cobra.Command {
 	}
 	o.AddFlags(c)
 	c.Flags().BoolVarP(&o.all, "all", "a", false,
-		"include resolved alerts, and alerts about devices that are silent because their gateway is offline")
+		"also list resolved alerts, and alerts about devices that send no data because their gateway is offline")
 	c.Flags().BoolVar(&o.french, "french", false, frenchUsage)
 	return c
 }

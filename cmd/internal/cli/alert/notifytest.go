@@ -16,11 +16,16 @@ import (
 func notifyTestCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "notify-test FILE [TARGET...]", Short: "Send a test message to notification targets",
-		Long: "Send a test message to all notification targets in FILE, or to each TARGET, and print the result for each\n" +
-			"recipient. FILE is an alerts file or a bridge's configuration. The cluster is not needed.\n\n" +
-			"Run it on the bridge's host, as the bridge's user, so that it has the same files and network access.",
-		Example: "  sluice alert notify-test alerts.yaml\n  sluice alert notify-test alerts.yaml 'night shift'",
-		Args:    cli.Args(cobra.MinimumNArgs(1)), RunE: runNotifyTest,
+		Long: "Send a test notification to the notification targets in FILE, " +
+			"and print the result for each recipient.\n" +
+			"To test only some notification targets, give their names as TARGET arguments.\n" +
+			"FILE is a file of alert rules, or the configuration file of `sluice bridge`.\n" +
+			"Sending a test notification needs no connection to the cluster.\n\n" +
+			"Run this command on the same host and as the same user as `sluice bridge`, " +
+			"to test with its files and network.",
+		Example: "  sluice alert notify-test alerts.yaml\n" +
+			"  sluice alert notify-test alerts.yaml 'night shift'  # test only the target with this name",
+		Args: cli.Args(cobra.MinimumNArgs(1)), RunE: runNotifyTest,
 	}
 }
 

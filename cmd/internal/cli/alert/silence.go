@@ -29,7 +29,7 @@ func silenceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "silence", Short: "Suppress notifications for a period, or list and end silences",
 		Long: "Suppress the notifications of matching alerts for a period, for example during maintenance.\n" +
-			"Silenced alerts are still listed. In a pattern, * matches any text.",
+			"Silenced alerts are still listed. In the patterns that select alerts, * matches any text.",
 		Example: "  sluice alert silence --zone north --for 2h --note 'New sensors'\n" +
 			"  sluice alert silence --list\n  sluice alert silence --end 5d0c8e2f9a",
 		Args: cli.Args(cobra.NoArgs), RunE: o.run,
@@ -37,15 +37,16 @@ func silenceCommand() *cobra.Command {
 	o.AddFlags(c)
 	f := c.Flags()
 	f.StringVar(&o.matcher.Rule, "rule", "", "silence alerts whose rule name matches this pattern")
-	f.StringVar(&o.matcher.Zone, "zone", "", "silence alerts whose zone matches this pattern")
+	f.StringVar(&o.matcher.Zone, "zone", "",
+		"silence alerts whose zone (the area that the device is in) matches this pattern")
 	f.StringVar(&o.matcher.Measure, "measure", "",
-		"silence alerts whose measure, such as temperature, matches this pattern")
+		"silence alerts whose measured quantity, such as temperature, matches this pattern")
 	f.StringVar(&o.matcher.Device, "device", "", "silence alerts whose device matches this pattern")
 	f.StringVar(&o.matcher.Key, "key", "", "silence alerts whose record key matches this pattern")
-	f.DurationVar(&o.duration, "for", time.Hour, "duration of the silence")
+	f.DurationVar(&o.duration, "for", time.Hour, "how long to silence the alerts")
 	f.StringVar(&o.matcher.By, "by", currentUser(), "name of the person who silences the alerts")
 	f.StringVar(&o.matcher.Note, "note", "", "comment to record with the silence")
-	f.StringVar(&o.end, "end", "", "end the silence with this id")
+	f.StringVar(&o.end, "end", "", "id of an active silence to end now")
 	f.BoolVar(&o.list, "list", false, "list the active silences")
 	return c
 }

@@ -28,19 +28,25 @@ func testCommand() *cobra.Command {
 	var o testOptions
 	c := &cobra.Command{
 		Use: "test FILE", Short: "Test alert rules against stored records or a CSV file",
-		Long: "Print the alerts that the rules in FILE would have raised. No notification is sent.\n" +
-			"Readings and records that a rule cannot evaluate are reported on standard error.\n\n" +
-			"A CSV file needs a column of times and one of values. Its encoding, separator, and date and number\n" +
-			"formats are detected; if the file is ambiguous, the error names the flag to set. The columns zone,\n" +
-			"measure, device, key and unit are optional. The default device is the file's name.",
-		Example: "  sluice alert test alerts.yaml --from -7d\n  sluice alert test alerts.yaml --rule hot --csv machine.csv",
-		Args:    cli.Args(cobra.ExactArgs(1)), RunE: o.run,
+		Long: "Test the alert rules in FILE on past data, and print the alerts that they raise. " +
+			"No notification is sent.\n" +
+			"If an alert rule cannot evaluate a reading or record, the command reports that on standard error.\n\n" +
+			"The file given with --csv needs a time column and a value column.\n" +
+			"The CSV file may also have columns named zone, measure, device, key and unit.\n" +
+			"If the CSV file has no device column, its file name is used as the device name.\n" +
+			"The CSV file's encoding, separator, date format and number format are detected automatically.\n" +
+			"If the format of the CSV file is ambiguous, the error message names the flag to set.",
+		Example: "  sluice alert test alerts.yaml --from -7d  # test the rules on the last seven days\n" +
+			"  sluice alert test alerts.yaml --rule hot --csv machine.csv  # test one rule on a CSV file",
+		Args: cli.Args(cobra.ExactArgs(1)), RunE: o.run,
 	}
 	o.AddFlags(c)
 	f := c.Flags()
 	f.StringVar(&o.rule, "rule", "", "test only the rule with this name")
-	f.StringVar(&o.csv, "csv", "", "read this CSV file instead of the rules' topics")
-	f.StringVar(&o.from, "from", "earliest", "start position: earliest, an offset, a time, or an age such as -7d")
+	f.StringVar(&o.csv, "csv", "",
+		"test the alert rules on the readings in this CSV file instead of on records from the cluster")
+	f.StringVar(&o.from, "from", "earliest",
+		"where to start reading the topics: earliest, an offset, a time, or a relative time such as -7d")
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.BoolVar(&o.french, "french", false, frenchUsage)
 	registry.AddFlag(c)

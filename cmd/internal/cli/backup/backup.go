@@ -35,9 +35,10 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup LOCATION", Short: "Back up the cluster's records, settings and offsets to a directory or S3",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Backs up records, topic settings, group offsets, cluster settings, ACLs, quotas and users while the\n" +
-			"cluster runs. Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
-			"The exit code is 1 unless the backup is consistent and complete, apart from what you excluded.\n\n" +
+		Long: "Back up a running cluster: records, topic settings, group offsets, cluster settings, ACLs, " +
+			"quotas and users.\n" +
+			"Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
+			"The exit code is 1 if the backup is inconsistent, or lacks anything that you did not exclude.\n\n" +
 			locationHelp,
 		Example: "  sluice backup /mnt/backup/city\n  sluice backup s3://backups/city --keep 30\n  sluice backup " +
 			"check s3://backups/city",
@@ -46,14 +47,16 @@ func Command() *cobra.Command {
 	o.AddFlags(c)
 	f := c.Flags()
 	f.IntVar(&o.keep, "keep", 0, "number of complete backups to keep; older ones are deleted (default all)")
-	f.DurationVar(&o.wait, "wait", backup.DefaultWait, "how long to wait for open transactions")
+	f.DurationVar(&o.wait, "wait", backup.DefaultWait, "how long the backup waits for open transactions to end")
 	f.StringVar(&o.verify, "verify", "all",
-		"which files to verify after the backup: all, or new (skips files shared with the previous backup)")
-	f.StringSliceVar(&o.exclude.Topics, "exclude-topics", nil, "topics to omit; a trailing * matches a prefix")
-	f.StringSliceVar(&o.exclude.Groups, "exclude-groups", nil, "groups to omit; a trailing * matches a prefix")
+		"which backup files to verify afterwards: \"all\", or \"new\" to skip files reused from the previous backup")
+	f.StringSliceVar(&o.exclude.Topics, "exclude-topics", nil,
+		"topics to omit from the backup; a name that ends in * is a prefix")
+	f.StringSliceVar(&o.exclude.Groups, "exclude-groups", nil,
+		"consumer groups to omit from the backup; a name that ends in * is a prefix")
 	f.StringSliceVar(&o.exclude.Parts, "exclude", nil,
-		"parts to omit: settings, acls, quotas, users, passwords, schemas, or hidden "+
-			"(the topics and groups that this user may not describe)")
+		"what to omit from the backup: settings, acls, quotas, users, passwords, schemas or hidden; "+
+			"\"hidden\" means the topics and groups for which you lack the Describe permission")
 	c.AddCommand(listCommand(), showCommand(), checkCommand())
 	return c
 }

@@ -21,7 +21,7 @@ const atHelp = "use the latest complete backup at or before this time (default t
 func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list LOCATION", Short: "List the backups and their status", Args: cli.Args(cobra.ExactArgs(1)),
-		Long:    "Lists the backups of a cluster, and whether each is complete.\n\n" + locationHelp,
+		Long:    "List the backups of a cluster, and show whether each backup is complete.\n\n" + locationHelp,
 		Example: "  sluice backup list s3://backups/city",
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -63,12 +63,13 @@ func showCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show LOCATION", Short: "Show the offset range of each partition in a backup",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Shows the offset range of each partition in a backup. With -o json it also shows settings, " +
+		Long: "Show the offset range of each partition in a backup. With -o json, also show settings, " +
 			"groups and ACLs.\n\n" + locationHelp,
 		Example: "  sluice backup show /mnt/backup/city --at 2026-09-21T03:00:00Z",
 	}
 	at := c.Flags().String("at", "", atHelp)
-	incomplete := c.Flags().Bool("allow-incomplete", false, "allow an incomplete backup to be selected")
+	incomplete := c.Flags().Bool("allow-incomplete", false,
+		"also consider incomplete backups when choosing the backup to show")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		when, err := parseAt(c, *at)
 		if err != nil {
@@ -115,12 +116,12 @@ func checkCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "check LOCATION", Short: "Verify the checksums and completeness of a backup",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Verifies every file of a cluster or gateway backup, and ignores other files.\n" +
+		Long: "Verify every file of a cluster backup or gateway backup. Unrelated files in LOCATION are ignored.\n" +
 			"The exit code is 1 if a file is corrupt or missing, or if there is no complete backup.\n\n" + locationHelp,
 		Example: "  sluice backup check /mnt/backup/city",
 	}
 	remove := c.Flags().Bool("remove-damaged", false,
-		"delete corrupt files, so that the next backup copies their records again")
+		"delete corrupt backup files, so that the next backup copies the affected records again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		store, err := openStore(c, args[0])
 		if err != nil {

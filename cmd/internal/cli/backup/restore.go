@@ -31,10 +31,12 @@ func RestoreCommand() *cobra.Command {
 	var o restoreRun
 	c := &cobra.Command{
 		Use: "restore LOCATION", Short: "Restore a backup into a cluster", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Restores the schema registry, creates the topics of a backup, writes their records and translates\n" +
-			"the group offsets. It then restores cluster settings, ACLs, quotas and users.\n" +
+		Long: "Restore a backup into a cluster: first the schemas, then the topics and their records.\n" +
+			"The committed offsets of consumer groups are translated to the offsets of the restored records.\n" +
+			"Cluster settings, ACLs, quotas and users are restored last.\n" +
 			"Run the same command again to resume an interrupted restore.\n" +
-			"If a topic already has records, nothing is changed unless you pass --skip-existing or --append.\n\n" +
+			"If a topic to restore already has records, nothing is changed unless you pass --skip-existing or " +
+			"--append.\n\n" +
 			locationHelp,
 		Example: "  sluice restore /mnt/backup/city --profile new\n  sluice restore s3://backups/city --at " +
 			"2026-09-21T03:00:00Z --topics readings",
@@ -44,9 +46,10 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().StringVar(&o.at, "at", "", atHelp)
 	c.Flags().BoolVar(&o.incomplete, "allow-incomplete", false,
 		"allow restoring an incomplete backup, which lacks data and may contain partial transactions")
-	c.Flags().StringSliceVar(&o.topics, "topics", nil, "restore only these topics and their group offsets")
-	c.Flags().BoolVar(&o.skip, "skip-existing", false, "skip topics that already have records")
-	c.Flags().BoolVar(&o.append, "append", false, "append to topics that already have records")
+	c.Flags().StringSliceVar(&o.topics, "topics", nil,
+		"restore only these topics, and the consumer groups' offsets for them")
+	c.Flags().BoolVar(&o.skip, "skip-existing", false, "do not restore topics that already have records")
+	c.Flags().BoolVar(&o.append, "append", false, "if a topic already has records, append the restored records to it")
 	c.Flags().BoolVar(&o.skipSchemas, "skip-schemas", false, "do not restore the schema registry")
 	return c
 }

@@ -15,24 +15,27 @@ func Command() *cobra.Command {
 	var file string
 	flags := bridge.Default()
 	c := &cobra.Command{
-		Use: "bridge", Short: "Run the bridge, which serves the dashboard, " +
-			"stores the history of readings and evaluates alerts", Args: cli.Args(cobra.NoArgs),
+		Use:     "bridge",
+		Short:   "Run the bridge, the service that hosts the dashboard, stores sensor history and evaluates alert rules",
+		Args:    cli.Args(cobra.NoArgs),
 		Example: "  sluice bridge --core 127.0.0.1:9092 --page 127.0.0.1:8090 --data /var/lib/sluice-bridge",
 	}
 	f := c.Flags()
 	f.StringVarP(&file, "config", "c", "", "configuration file; flags override it")
 	f.StringSliceVar(&flags.Core, "core", flags.Core, "Kafka addresses of the cluster")
 	f.StringVar(&flags.Dashboard.Listen, "page", flags.Dashboard.Listen, "listen address of the dashboard")
-	f.StringVar(&flags.Data, "data", "", "directory for the history of readings (default: no history)")
+	f.StringVar(&flags.Data, "data", "",
+		"directory in which to store the history of sensor readings (default: no history is stored)")
 	f.StringVar(&flags.Dashboard.Map, "map", "",
-		"GeoJSON file with the outlines of the zones (default: derived from device positions)")
-	f.StringSliceVar(&flags.Dashboard.Topics, "topics", flags.Dashboard.Topics, "topics that the dashboard reads")
+		"GeoJSON file with the areas (zones) to draw on the dashboard's map (default: derived from device positions)")
+	f.StringSliceVar(&flags.Dashboard.Topics, "topics", flags.Dashboard.Topics,
+		"Kafka topics whose records the dashboard shows")
 	f.StringVar(&flags.Alerts.File, "alerts", "", "file with alert rules and notification targets")
 	f.StringVar(&flags.Mappings, "mappings", "", cli.MappingsUsage)
 	f.StringVar(&flags.Readings.Topic, "readings-topic", "",
-		"topic to which all readings are written (default: none)")
+		"topic to which the decoded sensor readings are written (default: none)")
 	f.StringVar(&flags.Readings.Format, "readings-format", flags.Readings.Format,
-		"format of the readings topic: json, or avro with a registered schema")
+		"format of the records written to --readings-topic: json, or avro (uses the schema registry)")
 	f.StringSliceVar(&flags.SchemaRegistry.URLs, "registry", nil,
 		"URLs of the schema registry, for decoding Avro, Protobuf and JSON Schema records (default: none)")
 	f.StringVar(&flags.PIDFile, "pid-file", flags.PIDFile, "file to write the process id to")

@@ -15,9 +15,10 @@ func balanceCommand() *cobra.Command {
 	var wait bool
 	c := &cobra.Command{
 		Use: "balance", Short: "Balance replicas and leaders across the nodes", Args: cli.Args(cobra.NoArgs),
-		Long: "Balance replicas across racks and nodes, and leaders across nodes, with as few moves as possible.\n" +
-			"With auto.balance.enable (the default), this happens automatically when a node joins, or rejoins\n" +
-			"with an empty data directory.",
+		Long: "Spread replicas evenly across racks and nodes, and leaders evenly across nodes, " +
+			"with as few moves as possible.\n" +
+			"The cluster also balances itself when a node joins, or rejoins with an empty data directory.\n" +
+			"Automatic balancing is controlled by the setting auto.balance.enable, which is on by default.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&wait, "wait", true, "wait for completion")

@@ -17,9 +17,9 @@ func drainCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "drain NODE", Short: "Move all replicas and leaders off a node, before decommissioning it",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Move a node's replicas, leaderships and vote in the metadata quorum to other nodes, and show the\n" +
-			"progress.\n" +
-			"The drain continues if the command is interrupted. `sluice cluster undrain` cancels it.",
+		Long: "Drain a node: move its replicas and leader roles to other nodes, and show the progress.\n" +
+			"If the drained node is a voter in the metadata quorum, another node takes over that role.\n" +
+			"Draining continues if you interrupt this command. To cancel it, run `sluice cluster undrain`.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&wait, "wait", true, "wait until the node has no replicas left")
@@ -65,7 +65,9 @@ func drainText(o *replica.Overview, node int32) (text string, done bool) {
 func undrainCommand() *cobra.Command {
 	var client cli.HTTPClient
 	c := &cobra.Command{
-		Use: "undrain NODE", Short: "Allow a drained node to hold replicas again", Args: cli.Args(cobra.ExactArgs(1)),
+		Use:   "undrain NODE",
+		Short: "Undo 'sluice cluster drain', so that the node can hold replicas again",
+		Args:  cli.Args(cobra.ExactArgs(1)),
 	}
 	client.AddFlags(c)
 	c.RunE = func(c *cobra.Command, list []string) error {

@@ -16,10 +16,13 @@ func finalizeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "finalize", Short: "Finalize a rolling upgrade; afterwards it cannot be rolled back",
 		Args: cli.Args(cobra.NoArgs),
-		Long: "Finalize a rolling upgrade. Until then the cluster writes only formats that the previous release can read,\n" +
-			"so nodes can be rolled back, and features that need new formats are unavailable.\n\n" +
-			"All nodes must be online and run the new release: restart or remove dead nodes first.\n" +
-			"`sluice cluster status` shows the current format level. A new cluster does not need to be finalized.",
+		Long: "Finalize a rolling upgrade, so that the cluster starts to write the new release's data formats.\n" +
+			"Until you finalize an upgrade, you can roll nodes back to the previous release.\n" +
+			"Features that need the new data formats are unavailable until you finalize the upgrade.\n\n" +
+			"To finalize an upgrade, all nodes must be online and run the new release. " +
+			"Restart or remove dead nodes first.\n" +
+			"`sluice cluster status` shows which version of the data formats (the format level) the cluster writes.\n" +
+			"A newly created cluster already writes the newest data formats, so you need not run this command on it.",
 	}
 	client.AddFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {

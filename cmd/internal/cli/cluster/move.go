@@ -20,11 +20,15 @@ func moveCommand() *cobra.Command {
 	var to []int32
 	var wait bool
 	c := &cobra.Command{
-		Use: "move SHARD --to NODE,NODE,...", Short: "Move the replicas of a shard to other nodes",
-		Args: cli.Args(cobra.ExactArgs(1)), Example: "  sluice cluster move 3 --to 4,1,2",
+		Use:   "move SHARD --to NODE,NODE,...",
+		Short: "Move the replicas of a shard (a Raft group of partitions) to other nodes",
+		Args:  cli.Args(cobra.ExactArgs(1)),
+		Example: "  sluice cluster move 3 --to 4,1,2  # move shard 3 to nodes 4, 1 and 2, " +
+			"with node 4 as preferred leader",
 	}
 	client.AddFlags(c)
-	c.Flags().Int32SliceVar(&to, "to", nil, "ids of the target nodes, the preferred leader first")
+	c.Flags().Int32SliceVar(&to, "to", nil,
+		"ids of the nodes that will hold the replicas; the first node becomes the preferred leader")
 	c.Flags().BoolVar(&wait, "wait", true, "wait for completion")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)

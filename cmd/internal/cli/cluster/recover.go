@@ -18,14 +18,17 @@ func recoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover SHARD --lose-data", Short: "Recreate a shard that has lost all replicas (loses data)",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Recreate a shard that `sluice cluster status` shows as lost. A shard is lost when each of its replicas was\n" +
-			"on a node that returned with an empty data directory or was removed with --force.\n\n" +
-			"The shard's partitions become available again and are empty. Consumers continue according to auto.offset.reset.",
+		Long: "Recreate a shard (a Raft group of partitions) that `sluice cluster status` shows as lost.\n" +
+			"A shard (a Raft group of partitions) is lost when none of its replicas exists any more.\n" +
+			"A replica is gone if its node restarted with an empty data directory, or was removed with --force.\n\n" +
+			"The recreated partitions are available again, but empty. " +
+			"Consumers continue according to auto.offset.reset.",
 	}
 	client.AddFlags(c)
-	c.Flags().BoolVar(&loseData, "lose-data", false, "confirm that the shard's records are lost (required)")
+	c.Flags().BoolVar(&loseData, "lose-data", false,
+		"confirm that you accept the loss of all records in the recreated partitions (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
-		"if the shard was being moved, also discard the complete copy on the target node")
+		"if the lost partitions were being moved to another node, also discard that node's complete copy of their data")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {

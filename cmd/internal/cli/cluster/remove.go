@@ -17,14 +17,17 @@ func removeCommand() *cobra.Command {
 	var body admin.RemoveBody
 	c := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a drained or dead node from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Remove a node from the cluster. A running node must be drained first, and exits when it is removed.\n\n" +
-			"--force removes a dead node that still has replicas. The replicas move to other nodes; if none is available, " +
-			"the shards\ncontinue with fewer replicas. A removed node cannot rejoin with its old data directory.",
+		Long: "Remove a node from the cluster. A running node exits when it is removed.\n" +
+			"Before you remove a running node, move its replicas away with `sluice cluster drain`.\n\n" +
+			"--force removes a dead node that still has replicas, and reassigns those replicas to other nodes.\n" +
+			"If no other node can take a dead node's replicas, " +
+			"the affected partitions continue with fewer replicas.\n" +
+			"A removed node cannot rejoin the cluster with its old data directory.",
 	}
 	client.AddFlags(c)
-	c.Flags().BoolVar(&body.Force, "force", false, "remove a dead node that has replicas")
+	c.Flags().BoolVar(&body.Force, "force", false, "remove a dead node even if replicas are still assigned to it")
 	c.Flags().BoolVar(&body.LoseData, "lose-data", false,
-		"with --force, remove the node even if it has the only replica of a shard (loses data)")
+		"with --force, remove the node even if it has the only replica of some partitions (loses data)")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		node, err := nodeArg(c, list[0])
 		if err != nil {

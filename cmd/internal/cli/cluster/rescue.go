@@ -23,19 +23,26 @@ func rescueCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rescue --data DIR --lost ID,...", Short: "Recover from one surviving node after a majority of disks is lost",
 		Args: cli.Args(cobra.NoArgs),
-		Long: "Recover the shards that have permanently lost a majority of their replicas, " +
-			"using the replicas on one stopped node.\n" +
-			"Acknowledged records that had not reached this node's replicas are lost.\n\n" +
-			"Without --begin the command changes nothing and shows each replica's last Raft entry. Run it on every surviving\n" +
-			"node, then use --begin on the node with the newest entries.\n" +
-			"Never restart a lost node with its old data directory.",
-		Example: "  sluice cluster rescue --data /var/lib/sluice --lost 2,3\n" +
-			"  sluice cluster rescue --data /var/lib/sluice --lost 2,3 --begin",
+		Long: "Recover the shards (Raft groups of partitions) that have permanently lost a majority of " +
+			"their replicas.\n" +
+			"The rescue runs on one stopped node, and restarts replication from that node's replicas.\n" +
+			"Acknowledged records are lost if they had not been replicated to the node on which you run " +
+			"the rescue.\n\n" +
+			"Without --begin, the command changes nothing and only shows the last Raft log entry of each replica.\n" +
+			"First run the command without --begin on every surviving node, " +
+			"to find the node with the newest Raft log entries.\n" +
+			"Then run the command with --begin on the node that has the newest Raft log entries.\n" +
+			"After a rescue, never restart a node listed in --lost with its old data directory.",
+		Example: "  sluice cluster rescue --data /var/lib/sluice --lost 2,3  # dry run, " +
+			"after the loss of nodes 2 and 3\n" +
+			"  sluice cluster rescue --data /var/lib/sluice --lost 2,3 --begin  # recover from the loss of " +
+			"nodes 2 and 3",
 	}
 	c.Flags().StringVar(&data, "data", "data", "data directory of the stopped node")
 	c.Flags().Int32SliceVar(&lost, "lost", nil, "ids of the nodes whose disks are permanently lost")
 	c.Flags().BoolVar(&begin, "begin", false,
-		"perform the rescue: each shard without a majority continues with only this node's replica (loses data)")
+		"perform the recovery instead of a dry run: partitions that lost their quorum continue from this node's "+
+			"replica alone (loses data)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if len(lost) == 0 {
 			return cli.Usage(c, errors.New("--lost is required: list the nodes whose disks are lost"))

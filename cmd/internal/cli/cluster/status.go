@@ -17,7 +17,9 @@ import (
 func statusCommand() *cobra.Command {
 	var client cli.HTTPClient
 	c := &cobra.Command{
-		Use: "status", Short: "Show nodes, shards and the progress of moves", Args: cli.Args(cobra.NoArgs),
+		Use:     "status",
+		Short:   "Show the nodes, the shards (Raft groups of partitions) and the progress of replica moves",
+		Args:    cli.Args(cobra.NoArgs),
 		Example: "  sluice cluster status --http 10.0.0.1:9644,10.0.0.2:9644",
 	}
 	client.AddFlags(c)

@@ -14,9 +14,11 @@ func cancelCommand() *cobra.Command {
 	var o follower
 	c := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a command that has not been delivered", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Ask the gateway not to deliver a command. This has no effect if the gateway sends the command first.",
+		Long: "Ask the gateway not to deliver a command to its device. " +
+			"This has no effect if the gateway has already sent it.",
 	}
-	o.addFlags(c, ambiguousUsage, "wait for the device command's final state; the exit code is 1 unless it was cancelled")
+	o.addFlags(c, ambiguousUsage,
+		"wait for the outcome, and exit with code 1 if the command to the device was not cancelled")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
 			f, err := client.FindCommand(ctx, args[0], o.gateway)

@@ -38,7 +38,8 @@ func (o *follower) addFlags(c *cobra.Command, gatewayUsage, waitUsage string) {
 	c.Flags().BoolVarP(&o.wait, "wait", "w", false, waitUsage)
 }
 
-const ambiguousUsage = "gateway of the command; needed only if several gateways have a command with this id"
+const ambiguousUsage = "gateway that the command was sent through; " +
+	"needed only if several gateways have a command with the same id"
 
 // follow obtains a command within --timeout, waits for its final state if --wait is set, and prints it. After a wait,
 // it returns an error unless ok accepts the outcome.

@@ -22,16 +22,18 @@ func listCommand() *cobra.Command {
 	var q admin.CommandQuery
 	var since time.Duration
 	c := &cobra.Command{
-		Use: "list [DEVICE]", Short: "List commands and their states, the newest first",
+		Use: "list [DEVICE]", Short: "List the commands sent to devices and their states, newest first",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		Example: "  sluice command list street-light-1\n  sluice command list --state expired --since 1d",
 	}
 	conn.AddFlags(c)
 	f := c.Flags()
-	f.StringVarP(&q.Gateway, "gateway", "g", "", "list only the commands of this gateway")
-	f.Var((*conf.DurationFlag)(&since), "since", "list only the commands that were sent within this time, such as 1d")
-	state := f.String("state", "", "list only the commands in this state: "+strings.Join(admin.CommandStates, ", "))
-	limit := f.Int("limit", 100, "maximum number of commands; 0 for all")
+	f.StringVarP(&q.Gateway, "gateway", "g", "", "list only the commands sent through this gateway")
+	f.Var((*conf.DurationFlag)(&since), "since",
+		"list only the commands sent within this period before now, such as 1d")
+	state := f.String("state", "",
+		"list only the device commands in this state: "+strings.Join(admin.CommandStates, ", "))
+	limit := f.Int("limit", 100, "maximum number of device commands to list; 0 for no limit")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		switch {
 		case *state != "" && !slices.Contains(admin.CommandStates, *state):

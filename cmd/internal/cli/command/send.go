@@ -27,16 +27,19 @@ func sendCommand() *cobra.Command {
 			"  sluice command send plug-3 ON --topic cmnd/plug-3/POWER --response-topic stat/plug-3/RESULT --wait\n" +
 			"  sluice command send valve-2 --file close.bin --ttl 5m",
 	}
-	o.addFlags(c, "gateway to send through (default: the one where the device is online, or was last online)",
-		"wait for the device command's final state; the exit code is 1 unless it succeeded")
+	o.addFlags(c,
+		"gateway that delivers the command (default: the gateway to which the device is or was last connected)",
+		"wait for the outcome, and exit with code 1 if the command to the device did not succeed")
 	f := c.Flags()
 	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
 	ttl := f.String("ttl", "", "time after which an undelivered command expires, such as 90s or 2d (default 1h)")
-	timeout := f.String("response-timeout", "", "time that the device has to respond after the delivery (default 1m)")
+	timeout := f.String("response-timeout", "",
+		"how long to wait for the device's response after the command is delivered (default 1m)")
 	reply := f.Bool("reply", false,
-		"whether the device sends a response (default: true, unless --topic is set without --response-topic)")
-	f.StringVar(&n.Expires, "expires", "", "expiry as an RFC 3339 time, instead of --ttl")
-	f.StringVar(&n.ID, "id", "", "id of the command; a command that is repeated with the same id is sent only once")
+		"expect a response from the device (default: true, but false if you set --topic and omit --response-topic)")
+	f.StringVar(&n.Expires, "expires", "",
+		"time (RFC 3339) at which the command expires if it is still undelivered; an alternative to --ttl")
+	f.StringVar(&n.ID, "id", "", "id to give the command; if you retry with the same id, the command is sent only once")
 	f.StringVar(&n.Topic, "topic", "", "MQTT topic on which the device receives the payload (default $sluice/commands/ID)")
 	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
 	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")

@@ -12,9 +12,12 @@ import (
 func showCommand() *cobra.Command {
 	var o follower
 	c := &cobra.Command{
-		Use: "show ID", Short: "Show the state of a command and the device's response", Args: cli.Args(cobra.ExactArgs(1)),
+		Use:   "show ID",
+		Short: "Show the state of a command sent to a device, and the device's response",
+		Args:  cli.Args(cobra.ExactArgs(1)),
 	}
-	o.addFlags(c, ambiguousUsage, "wait for the device command's final state; the exit code is 1 unless it succeeded")
+	o.addFlags(c, ambiguousUsage,
+		"wait for the outcome, and exit with code 1 if the command to the device did not succeed")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
 			return client.FindCommand(ctx, args[0], o.gateway)

@@ -25,7 +25,8 @@ func checkCommand() *cobra.Command {
 	var o checkOptions
 	c := &cobra.Command{
 		Use: "check FILE...", Short: "Validate configuration files", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long:    "Validate configuration files, and the certificates, rules and mappings that they refer to.",
+		Long: "Validate configuration files, and the certificates, " +
+			"alert rules and decoding rules that they refer to.",
 		Example: "  sluice config check /etc/sluice/core.yaml\n  sluice config check --no-files city/node-1/core.yaml",
 	}
 	c.Flags().StringVar(&o.kind, "kind", "",

@@ -12,7 +12,7 @@ import (
 func printCommand() *cobra.Command {
 	var kind string
 	c := &cobra.Command{
-		Use: "print [FILE]", Short: "Print the effective configuration, with defaults and without secrets",
+		Use: "print [FILE]", Short: "Print the effective configuration, with defaults filled in and secrets hidden",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		Example: "  sluice config print core.yaml\n  sluice config print --kind core",
 	}

@@ -26,8 +26,10 @@ func listLettersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [CONNECTOR]", Short: "List dead letters that have not been replayed",
 		Args: cli.Args(cobra.MaximumNArgs(1)),
-		Long: "List the dead letters of one connector or of all: position, connector, original topic, partition and " +
-			"offset, size\nand reason. With -o json, each line is an object that also has the key and value in base64.",
+		Long: "List the dead letters (rejected records) of one sink connector, or of all connectors.\n" +
+			"Each dead letter is listed with its position, connector, original topic, partition and offset, " +
+			"size and error.\n" +
+			"With -o json, each dead letter is printed as one JSON object that also has the key and value in base64.",
 		Example: "  sluice connect dead-letters list archive",
 	}
 	var connection cli.Connection
@@ -62,8 +64,10 @@ func replayLettersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "replay CONNECTOR", Short: "Replay dead letters to the connector that rejected them",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Replay dead letters to the connector that rejected them. Fix the cause first: a record that is rejected " +
-			"again\nbecomes a new dead letter. Nothing is written to the source topic. The connector need not be running.",
+		Long: "Send dead letters (rejected records) again to the sink connector that rejected them.\n" +
+			"Fix the cause of the rejection first: a record that is rejected again becomes a new dead letter.\n" +
+			"Replayed records are not written back to their original topic.\n" +
+			"You can replay dead letters while the connector is stopped.",
 		Example: "  sluice connect dead-letters replay archive",
 	}
 	var connection cli.Connection

@@ -39,16 +39,33 @@ func Command() *cobra.Command {
 	var o options
 	c := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Example: "  sluice consume readings --from earliest -e\n" +
-			"  sluice consume readings --from -2d --until -1d --decode auto\n" +
-			"  sluice consume readings -g billing -f '%T %k=%s\\n'\n" +
-			"  sluice consume readings -p 0 --from -10 -o json",
+		Example: "  sluice consume readings --from earliest -e  # print all existing records, then exit\n" +
+			"  sluice consume readings --from -2d --until -1d --decode auto  # from two days ago until one day ago\n" +
+			"  sluice consume readings -g billing -f '%T %k=%s\\n'  # print the timestamp, key and value\n" +
+			"  sluice consume readings -p 0 --from -10 -o json  # start with the last 10 records of partition 0",
 		Long: "Print the records of topics as they arrive.\n\n" +
-			"--from and --until accept " + admin.PositionHelp + ".\n\n" +
-			"--format supports %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T timestamp in ms,\n" +
-			"%d date and time, %K and %S key and value length (-1 for null), %R value length as four bytes,\n" +
-			"and \\n, \\t, \\r, \\0, \\xNN and %%. With -o json, each record is one line that `produce --json` accepts.\n\n" +
-			"Control characters are escaped on a terminal, but not in files and pipes.\n" +
+			"--from and --until each take a position in the log.\n" + admin.PositionHelp + "\n\n" +
+			"In --format, %t is the topic, %p the partition, %o the offset, %k the key, " +
+			"%s the value and %h the headers.\n" +
+			"In --format, %T is the record's timestamp in milliseconds, " +
+			"and %d is that timestamp as a date and time.\n" +
+			"In --format, %K is the length of the key and %S the length of the value; the length of null is -1.\n" +
+			"In --format, %R is the length of the value as a binary, big-endian 32-bit integer.\n" +
+			"--format also accepts the escape sequences \\n, \\t, \\r, \\0 and \\xNN, " +
+			"and %% for a percent sign.\n" +
+			"With -o json, each record is printed as one line of JSON, " +
+			"which `sluice produce --json` accepts as input.\n\n" +
+			"--decode cbor converts CBOR values to JSON.\n" +
+			"--decode senml prints SenML (RFC 8428) values as JSON, " +
+			"with base names and relative times resolved.\n" +
+			"--decode schema converts Avro, Protobuf and JSON Schema values to JSON, using the schema registry.\n" +
+			"--decode readings extracts the sensor readings from each value, as the dashboard does, " +
+			"and prints them as JSON.\n" +
+			"--decode json parses values as JSON, so that -o json prints them as nested JSON instead of " +
+			"as strings.\n" +
+			"--decode auto detects the format of each value.\n\n" +
+			"Control characters in records are escaped when the output is a terminal, " +
+			"but not when it is a file or a pipe.\n" +
 			"The exit code is 0 after Ctrl-C or when the output pipe is closed.",
 		RunE: o.run,
 	}
@@ -56,24 +73,28 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions")
 	f.StringVar(&o.start, "from", "",
-		"start position; a group's committed offsets take precedence (default latest, or earliest with --group)")
+		"offset or time at which to start, unless the group has committed offsets (default: latest, "+
+			"or earliest with --group)")
 	f.StringVarP(&o.group, "group", "g", "", "consume as a member of this group, and commit offsets")
 	f.Int64VarP(&o.count, "count", "n", 0, "exit after this many records")
-	f.BoolVarP(&o.exit, "exit", "e", false, "exit at the current end of the topics")
-	f.StringVarP(&o.format, "format", "f", "", "output format of a record (default %s and a line feed)")
-	f.StringVarP(&o.separator, "key-separator", "K", "", "print the key and this separator before the value")
-	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", "delimiter after each record")
+	f.BoolVarP(&o.exit, "exit", "e", false, "exit after the last existing record, instead of waiting for new records")
+	f.StringVarP(&o.format, "format", "f", "",
+		"template for printing each record, such as '%k=%s' for key=value (default: the value and a newline)")
+	f.StringVarP(&o.separator, "key-separator", "K", "", "print each record as its key, this separator, and its value")
+	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", "text to print after each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print NULL for a null key or value")
-	f.StringVar(&o.decode, "decode", "", "decode values from this format and show them as JSON: "+
-		"readings (as the bridge decodes them), cbor, senml (with full names and times), json (for -o json), schema (Avro, "+
-		"Protobuf or JSON with a registered schema), or auto to detect the format")
+	f.StringVar(&o.decode, "decode", "",
+		"convert record values to JSON from this format: cbor, senml, json, schema (uses the schema registry), "+
+			"readings (extracts sensor readings) or auto (detects the format)")
 	registry.AddFlag(c)
 	f.StringVar(&o.mappings, "mappings", "",
-		"file of rules that decode payloads when --decode is readings (default: built-in rules only)")
+		"file of rules for extracting sensor readings from record values; used with '--decode readings' (default: "+
+			"built-in rules only)")
 	f.BoolVar(&o.committed, "read-committed", false, "omit records of open and aborted transactions")
-	f.StringVar(&o.until, "until", "", "stop before this offset or time, and exit")
+	f.StringVar(&o.until, "until", "", "exit on reaching this offset or time (exclusive)")
 	f.StringSliceVar(&o.strategies, "strategies", defaultStrategies,
-		"partition assignment strategies in order of preference; all members of a group must share one")
+		"partition assignment strategies in order of preference; "+
+			"the members of a group need at least one strategy in common")
 	return c
 }
 

@@ -46,19 +46,23 @@ func Flags(c *cobra.Command) func() (coreconf.Core, error) {
 	f.Int32Var(&flags.ID, "id", flags.ID, "node id, unique in the cluster")
 	f.StringVar(&flags.Data, "data", flags.Data, "data directory")
 	f.StringVar(&flags.Kafka, "kafka", flags.Kafka, "listen address for Kafka clients")
-	f.StringVar(&flags.Advertise, "advertise", "", "address advertised to Kafka clients (default: that of --kafka)")
+	f.StringVar(&flags.Advertise, "advertise", "",
+		"address advertised to Kafka clients (default: the --kafka listen address)")
 	f.Var(&listen, "listeners", "additional Kafka listeners: NAME://HOST:PORT,...")
 	f.Var(&advertise, "advertised-listeners",
 		"advertised addresses of the listeners in --listeners: NAME://HOST:PORT,...")
 	f.StringVar(&flags.Node, "node", flags.Node, "listen address for other nodes")
-	f.StringVar(&flags.AdvertiseNode, "advertise-node", "", "address advertised to other nodes (default: that of --node)")
-	f.StringVar(&flags.HTTP, "http", flags.HTTP, "listen address for the console, API and metrics; empty to disable")
+	f.StringVar(&flags.AdvertiseNode, "advertise-node", "",
+		"address advertised to other nodes (default: the --node listen address)")
+	f.StringVar(&flags.HTTP, "http", flags.HTTP,
+		"listen address for the web console, the HTTP API and metrics; empty to disable")
 	f.StringVar(&flags.SchemaRegistry.Listen, "schema-registry", "",
 		"listen address of the schema registry, such as 127.0.0.1:8081 (default: disabled)")
-	f.BoolVar(&flags.Profiles, "profiles", false, "serve pprof profiles at /debug/pprof/ on --http")
+	f.BoolVar(&flags.Profiles, "profiles", false, "serve Go pprof profiles at /debug/pprof/ on the --http address")
 	f.StringVar(&flags.Rack, "rack", "", "rack of the node; replicas are spread across racks")
 	f.StringSliceVar(&flags.Join, "join", nil,
-		"--node addresses of other nodes, used to join the cluster and to find nodes whose addresses have changed")
+		"addresses of other nodes (their --node listeners); used to join the cluster, "+
+			"and to find nodes whose address has changed")
 	f.BoolVar(&flags.Replace, "replace", false,
 		"take over the id of a node whose data directory was lost (requires --join)")
 	f.StringVar(&flags.PIDFile, "pid-file", "", "file to write the process id to")

@@ -56,18 +56,19 @@ type options struct {
 func Command() *cobra.Command {
 	o := options{core: coreconf.DefaultCore(), bridge: bridge.Default(), edge: gateway.Default(), log: conf.DefaultLog()}
 	c := &cobra.Command{
-		Use: "dev", Short: "Run a core node, a gateway, the dashboard and simulated devices in one process",
-		Long: "Run a core node, a gateway, the dashboard and simulated devices in one process, for development.\n" +
-			"Data is kept across restarts. To run three nodes as separate processes, use `make cluster`.",
+		Use: "dev", Short: "Run a broker, a gateway, the dashboard and simulated devices in one process",
+		Long: "Run a broker, a gateway, the dashboard and simulated devices in one process, for development.\n" +
+			"Data is kept across restarts. To run three brokers as separate processes instead, use `make cluster`.",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", filepath.Join(".data", "dev"), "data directory")
 	f.StringVar(&o.core.Kafka, "kafka", o.core.Kafka, "listen address for Kafka clients")
 	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for other core nodes")
-	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address of the console, /metrics, /healthz and /status")
+	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address for the web console, /metrics, /healthz and /status")
 	f.StringVar(&o.core.SchemaRegistry.Listen, "schema-registry", "127.0.0.1:8081",
-		"listen address of the schema registry; empty to disable. With --kafka, it is disabled by default")
+		"listen address of the schema registry; empty to disable; if you set --kafka, "+
+			"the registry runs only if you also set this flag")
 	f.StringVar(&o.edge.MQTT.Listen, "mqtt", o.edge.MQTT.Listen, "listen address for MQTT")
 	f.StringVar(&o.edge.MQTT.WebSocket.Listen, "websocket", o.edge.MQTT.WebSocket.Listen,
 		"listen address for MQTT over WebSocket")
@@ -75,17 +76,19 @@ func Command() *cobra.Command {
 	f.StringVar(&o.bridge.Dashboard.Listen, "page", o.bridge.Dashboard.Listen, "listen address of the dashboard")
 	f.StringVar(&o.sim, "sim", "127.0.0.1:8091", "listen address of the simulator's /metrics, /healthz and /status")
 	f.StringVar(&o.scenario, "scenario", "",
-		"simulator scenario file (default: 1,008 sensors in six zones, 6 street lights and 22 other devices)")
+		"file that describes the devices to simulate (default: a city with 1,008 sensors, "+
+			"6 street lights and 22 other devices)")
 	f.IntVar(&o.devices, "devices", -1,
-		"minimum number of simulated devices; 0 for none, -1 for the number that the scenario defines")
+		"simulate at least this many devices; 0 disables the simulator, and -1 uses the number in the --scenario file")
 	f.StringVar(&o.bridge.Alerts.File, "alerts", "",
 		"file with alert rules and notification targets (default: example rules for the simulated city)")
 	f.StringVar(&o.bridge.Mappings, "mappings", "",
-		"file of payload decoding rules; changes apply without a restart (default: mappings.yaml in the data directory)")
+		"file of rules for decoding message payloads; changes apply without a restart (default: "+
+			"mappings.yaml in the data directory)")
 	f.StringVar(&o.bridge.Readings.Topic, "readings-topic", readingtopic.StandardTopic,
-		"topic to which all readings are written; empty for none")
+		"topic to which the decoded sensor readings are written; empty for none")
 	f.StringVar(&o.bridge.Readings.Format, "readings-format", o.bridge.Readings.Format,
-		"format of the readings topic: json, or avro with a registered schema")
+		"format of the records written to --readings-topic: json, or avro (uses the schema registry)")
 	// At level info, the log would push the addresses off the screen.
 	f.StringVar(&o.log.Level, "log-level", "warn", "log level: debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -34,10 +34,13 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Run health checks on this machine and the cluster, and suggest fixes",
 		Args: cli.Args(cobra.NoArgs),
-		Long: "Run health checks on this machine and the cluster, and suggest a fix for each finding. Pass the\n" +
-			"configuration file and flags of the local node, or the configuration file of a gateway.\n\n" +
-			"Nothing is changed. The disk test writes at most 34 MB, which are removed afterwards.\n\n" +
-			"Exit codes: 0 no errors (there may be warnings), 1 errors, 2 wrong usage.",
+		Long: "Run health checks on this machine and the cluster, and suggest a fix for each problem found.\n" +
+			"To check a broker on this machine, pass the configuration file and flags that the broker runs with.\n" +
+			"To check a gateway on this machine, pass the gateway's configuration file.\n\n" +
+			"The checks change nothing, except that the disk test writes up to 34 MB of temporary data and then " +
+			"deletes it.\n\n" +
+			"The exit code is 0 if the checks find no errors (warnings are allowed), 1 if they do, " +
+			"and 2 for invalid usage.",
 		Example: "  sluice doctor\n  sluice doctor -c /etc/sluice/core.yaml\n  sluice doctor --http " +
 			"10.0.0.1:9644,10.0.0.2:9644 -o json",
 	}
@@ -47,15 +50,18 @@ func Command() *cobra.Command {
 		_ = c.Flags().MarkHidden(name)
 	}
 	c.Flag("config").Usage = "configuration file of the node or gateway; flags override it"
-	c.Flag("http").Usage = "HTTP addresses of nodes, the local one first: host:port,... (SLUICE_HTTP)"
+	c.Flag("http").Usage = "HTTP addresses of the nodes to check, as host:port,...; " +
+		"list this machine's node first (SLUICE_HTTP)"
 	o.kafka.AddFlags(c)
 	o.kafka.Timeout = checkTimeout
 	c.Flag("timeout").DefValue, c.Flag("timeout").Usage = checkTimeout.String(), "timeout of each check"
 	c.Flag("bootstrap").DefValue = "[]"
 	c.Flag("bootstrap").Usage = "Kafka addresses: host:port,... (SLUICE_BOOTSTRAP; default: " +
 		"the addresses that the nodes advertise)"
-	c.Flags().StringVar(&o.writeTo, "write-to", "", "directory for the disk test (default: the data directory)")
-	c.Flags().Int64Var(&o.lag, "lag", defaultLagLimit, "consumer lag, in records, above which a group is reported")
+	c.Flags().StringVar(&o.writeTo, "write-to", "",
+		"directory in which the disk test writes its temporary data (default: the data directory)")
+	c.Flags().Int64Var(&o.lag, "lag", defaultLagLimit,
+		"report consumer groups whose lag exceeds this number of records")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if o.kafka.Timeout <= 0 {
 			return cli.Usage(c, fmt.Errorf("--timeout %v: must be more than 0", o.kafka.Timeout))

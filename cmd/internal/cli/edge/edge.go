@@ -21,7 +21,7 @@ func DefaultEdgeFile() gateway.Config { return gateway.Default() }
 // Command returns `sluice edge`.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "edge", Short: "Run a gateway that buffers MQTT and HTTP messages and forwards them to the core",
+		Use: "edge", Short: "Run a gateway that buffers MQTT and HTTP messages and forwards them to the cluster",
 		Args:    cli.Args(cobra.NoArgs),
 		Example: "  sluice edge --data /var/lib/sluice-edge\n  sluice edge -c edge.yaml",
 	}

@@ -33,23 +33,29 @@ func configureCommand() *cobra.Command {
 	var o configure
 	c := &cobra.Command{
 		Use: "configure NAME|--all FILE", Short: "Send a signed remote configuration to one gateway or to all",
-		Long: "Sends a configuration that overrides the gateway's local file. FILE needs only the settings that differ.\n" +
-			"It replaces the previous remote configuration; an empty file removes all overrides.\n" +
+		Long: "Send the settings in FILE to a gateway, where they override the local configuration file.\n" +
+			"FILE needs to contain only the settings that differ from the gateway's local configuration.\n" +
+			"FILE replaces all settings sent to the gateway earlier, so an empty FILE removes all overrides.\n" +
 			"Each gateway validates and applies the new configuration.\n" +
-			"A gateway that then cannot reach the cluster rolls the change back.",
-		Example: "  sluice gateways key fleet.key\n  sluice gateways configure pump-7 night.yaml --sign fleet.key " +
-			"--wait 1h\n  sluice gateways configure --all night.yaml --sign fleet.key",
+			"If a gateway cannot reach the cluster with the new configuration, it rolls the change back.",
+		Example: "  sluice gateways key fleet.key\n" +
+			"  sluice gateways configure pump-7 night.yaml --sign fleet.key --wait 1h  # send night.yaml to the " +
+			"gateway pump-7\n" +
+			"  sluice gateways configure --all night.yaml --sign fleet.key  # send night.yaml to all gateways",
 	}
 	o.Options.flags(c)
 	f := c.Flags()
 	f.BoolVar(&o.all, "all", false,
-		"send to all gateways that trust the signing key, including gateways that are added later")
-	f.StringVar(&o.key, "sign", "", "private key file, created by 'sluice gateways key'")
+		"send the configuration to all gateways that trust the key in --sign, including gateways that are added later")
+	f.StringVar(&o.key, "sign", "",
+		"file with the private key that signs the configuration; create it with 'sluice gateways key'")
 	f.StringVar(&o.configTopic, "config-topic", fleet.DefaultRemoteConfig().Topic,
 		"topic that the gateways read configurations from")
 	f.BoolVar(&o.force, "force", false,
-		"send even if the gateway has sent no status report, or lacks the setting remote.publicKey")
-	f.DurationVar(&o.wait, "wait", 0, "wait up to this long for the gateways to report the outcome")
+		"send the configuration even if the gateway has never reported its status, "+
+			"or has no public key to verify it with (setting remote.publicKey)")
+	f.DurationVar(&o.wait, "wait", 0,
+		"how long to wait for the gateways to report whether they applied the configuration")
 	c.RunE = o.run
 	return c
 }

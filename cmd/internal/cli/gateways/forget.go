@@ -15,7 +15,8 @@ func forgetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "forget NAME/ID", Short: "Remove a decommissioned gateway from the list",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Removes a decommissioned gateway from the list. If it still runs, it reappears with its next report.",
+		Long: "Remove a decommissioned gateway from the output of `sluice gateways list`.\n" +
+			"A gateway that is still running is listed again when it sends its next status report.",
 	}
 	o.flags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -20,8 +20,8 @@ func Command() *cobra.Command {
 	list := listCommand()
 	c := cli.Parent("gateways", "Manage gateways remotely", list, showCommand(), configureCommand(), keyCommand(),
 		forgetCommand())
-	c.Long = "Shows the status reports that gateways send to their cluster, and sends configurations to gateways.\n" +
-		"Without a subcommand, lists all gateways."
+	c.Long = "Show the status reports that gateways send to their cluster, and send configurations to gateways.\n" +
+		"Without a subcommand, `sluice gateways` lists all gateways."
 	c.Example = "  sluice gateways -b core-1:9092\n  sluice gateways show pump-7\n  sluice gateways -o json"
 	unknown := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 
 func listCommand() *cobra.Command {
 	var o Options
-	c := &cobra.Command{Use: "list", Short: "List all gateways with their health and backlog",
+	c := &cobra.Command{Use: "list", Short: "List all gateways with their health and their backlog of unsent messages",
 		Args: cli.Args(cobra.NoArgs)}
 	o.flags(c)
 	watch := c.Flags().BoolP("watch", "w", false, "keep running, and print the list again when it changes")

@@ -16,8 +16,10 @@ func keyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "key FILE", Short: "Create the key that signs remote configurations, or print its public key",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Creates a private key in FILE unless it exists, and prints the public key as a line for a gateway's\n" +
-			"configuration. Anyone who has FILE can reconfigure every gateway that trusts the key.",
+		Long: "Create a private key for signing gateway configurations, and store it in FILE. " +
+			"An existing FILE is kept.\n" +
+			"The command prints the public key as a line to add to each gateway's configuration file.\n" +
+			"Keep the private key secret: anyone who has it can reconfigure every gateway that trusts the key.",
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := publicKey(args[0])
 			if err != nil {

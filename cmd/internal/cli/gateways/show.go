@@ -10,7 +10,8 @@ import (
 
 func showCommand() *cobra.Command {
 	var o Options
-	c := &cobra.Command{Use: "show NAME", Short: "Show a gateway's latest report", Args: cli.Args(cobra.ExactArgs(1))}
+	c := &cobra.Command{Use: "show NAME",
+		Short: "Show a gateway's latest status report", Args: cli.Args(cobra.ExactArgs(1))}
 	o.flags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		all, err := o.Read(c)

@@ -11,7 +11,7 @@ import (
 
 // Command returns `sluice group`.
 func Command() *cobra.Command {
-	remove := cli.DeleteCommand("group", "Delete empty groups and their offsets",
+	remove := cli.DeleteCommand("group", "Delete consumer groups that have no members, and their committed offsets",
 		(*admin.Client).DeleteGroups, kerr.GroupIDNotFound)
 	return cli.Parent("group", "List, describe and delete consumer groups, show lag, and reset offsets",
 		listCommand(), describeCommand(), remove, resetCommand())

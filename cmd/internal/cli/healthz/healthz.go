@@ -20,7 +20,8 @@ func Command() *cobra.Command {
 	}
 	d.AddFlags(c)
 	live := c.Flags().Bool("live", false,
-		"liveness probe: check only that a bridge or connector process responds (/livez)")
+		"check only that the process responds (/livez); "+
+			"use it as the liveness probe of 'sluice bridge' and 'sluice connect'")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		path := "/healthz"
 		if *live {

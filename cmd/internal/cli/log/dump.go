@@ -25,14 +25,17 @@ func dumpCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "dump PATH...", Short: "Print and verify the data files of a core node or a gateway",
 		Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: "Print and verify data files: segments of a partition or of a gateway's buffer (*.log), Raft logs (*.rlog),\n" +
-			"checkpoints, and the journal of a gateway's uplink.\n\n" +
-			"A path is a file or a directory. The files are only read, and may be in use.\n" +
+		Long: "Print the contents of data files, and verify their checksums.\n" +
+			"The command reads log segments (*.log) of partitions and of gateway buffers, " +
+			"Raft logs (*.rlog) and checkpoints.\n" +
+			"The command also reads the journal file in which a gateway records what it has sent to the cluster.\n\n" +
+			"Each argument is a file or a directory. The files are only read, " +
+			"so a running server may be using them.\n" +
 			"The exit code is 1 if a checksum does not match.",
 		Example: "  sluice log dump data/readings-0\n  sluice log dump --records -o json edge/buffer\n" +
 			"  sluice log dump data/shards/0",
 	}
-	c.Flags().BoolVarP(&o.Records, "records", "r", false, "also print the records of segments")
+	c.Flags().BoolVarP(&o.Records, "records", "r", false, "also print the individual records in log segment files")
 	c.RunE = func(c *cobra.Command, paths []string) error {
 		o.JSON = cli.WantsJSON(c)
 		files, err := filesIn(paths)

@@ -22,7 +22,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "presence [DEVICE...]", Short: "List devices as online, offline or unknown, with their gateways",
 		Long: "List devices as online, offline or unknown, with their gateways.\n" +
-			"A device's state is unknown if it was online when its gateway stopped sending heartbeats.",
+			"A device is listed as unknown if its gateway stopped sending heartbeats while the device was online.",
 		Example: "  sluice presence --state offline\n  sluice presence street-light-1 -o json",
 		Args:    cobra.ArbitraryArgs,
 	}

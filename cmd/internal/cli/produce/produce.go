@@ -32,8 +32,9 @@ type produce struct {
 func Command() *cobra.Command {
 	var o produce
 	c := &cobra.Command{
-		Use: "produce TOPIC [FILE...]", Short: "Produce the lines of files or of standard input as records",
-		Args: cli.Args(cobra.MinimumNArgs(1)),
+		Use:   "produce TOPIC [FILE...]",
+		Short: "Produce one record for each line of the given files or of standard input",
+		Args:  cli.Args(cobra.MinimumNArgs(1)),
 		Example: "  echo 21.5 | sluice produce readings -k sensor-7\n" +
 			"  printf 'a:1\\nb:2\\n' | sluice produce readings -K :\n" +
 			`  echo '{"device":"a","celsius":21.5}' | sluice produce climate --schema latest` + "\n" +
@@ -43,15 +44,17 @@ func Command() *cobra.Command {
 	o.AddFlags(c)
 	f := c.Flags()
 	f.Int32VarP(&o.partition, "partition", "p", -1,
-		"target partition, or -1 to choose it by key; an explicit -1 also overrides the partition in --json lines")
+		"partition to write to, or -1 to partition by key; if you pass -1 explicitly, "+
+			"the \"partition\" field of --json input is ignored")
 	f.StringVarP(&o.key, "key", "k", "", "key to set on every record")
-	f.StringVarP(&o.separator, "key-separator", "K", "", "separator between key and value; escapes such as \\t work")
+	f.StringVarP(&o.separator, "key-separator", "K", "",
+		"split each input line into key and value at this separator; escape sequences such as \\t are allowed")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "header to add to every record, as name=value (repeatable)")
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all, 1 or 0; in Sluice, 1 is as durable as all")
+	f.StringVar(&o.acks, "acks", "all", "producer acks: all, 1 or 0; in Sluice, acks=1 is as durable as acks=all")
 	f.BoolVar(&o.json, "json", false,
 		`read JSON lines such as {"key":"k","value":"v","headers":{"h":"x"},"partition":0,"timestamp":1769860800000}`)
-	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", `record delimiter in the input, such as \0`)
+	f.StringVarP(&o.delimiter, "delimiter", "D", "\n", `text that separates the records in the input, such as \0`)
 	f.BoolVarP(&o.null, "null", "Z", false, "send empty values as null (tombstones)")
 	f.BoolVar(&o.whole, "whole", false, "send each file as one record")
 	o.addSchemaFlags(c)

@@ -33,12 +33,16 @@ type encoder struct {
 
 func (o *produce) addSchemaFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&o.values.name, "schema", "", "encode JSON values with a registered schema: latest (of the subject "+
-		"TOPIC-value), an id, or SUBJECT[:VERSION]")
+	f.StringVar(&o.values.name, "schema", "",
+		"serialize JSON input values with this schema from the registry: a schema id, SUBJECT[:VERSION], "+
+			"or \"latest\" for the latest version of the subject TOPIC-value")
 	f.StringVar(&o.keys.name, "key-schema", "",
-		"encode JSON keys with a registered schema: latest (of the subject TOPIC-key), an id, or SUBJECT[:VERSION]")
-	f.StringVar(&o.values.message, "message", "", "Protobuf message type of the values (default: the schema's first)")
-	f.StringVar(&o.keys.message, "key-message", "", "Protobuf message type of the keys (default: the schema's first)")
+		"serialize JSON input keys with this schema from the registry: a schema id, SUBJECT[:VERSION], "+
+			"or \"latest\" for the latest version of the subject TOPIC-key")
+	f.StringVar(&o.values.message, "message", "",
+		"Protobuf message type of the values (default: the first message type in the schema)")
+	f.StringVar(&o.keys.message, "key-message", "",
+		"Protobuf message type of the keys (default: the first message type in the schema)")
 	registry.AddFlag(c)
 }
 

@@ -19,7 +19,8 @@ func addCommand() *cobra.Command {
 	var p cli.Profile
 	var replace bool
 	c := &cobra.Command{
-		Use: "add NAME", Short: "Add a profile and make it the current one", Args: cli.Args(cobra.ExactArgs(1)),
+		Use:   "add NAME",
+		Short: "Add a connection profile and make it the current one", Args: cli.Args(cobra.ExactArgs(1)),
 		Example: "  sluice profile add plant -b core-1:9094 --http core-1:9644 --tls-ca cluster.pem --sasl-user alice",
 	}
 	p.AddFlags(c)
@@ -41,7 +42,7 @@ func importCommand() *cobra.Command {
 	var replace bool
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import the profiles of a file, such as the one that `sluice init` writes",
-		Long: "Import the profiles of a file, and switch to its current profile.\n" +
+		Long: "Import the connection profiles in a file, and switch to the profile that the file marks as current.\n" +
 			"Certificates and keys are not copied: the profiles refer to the original files.",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}

@@ -17,10 +17,12 @@ func Command() *cobra.Command {
 	c := cli.Parent("profile", "Manage connection profiles",
 		listCommand(), showCommand(), useCommand(), addCommand(), importCommand(), removeCommand())
 	c.Long = "A connection profile stores the addresses of a cluster, TLS settings and credentials under a name.\n" +
-		"Commands use the current profile unless an address is given by a flag or an environment variable.\n" +
-		"--profile and SLUICE_PROFILE select another profile; flags then override its values.\n\n" +
+		"Commands use the current connection profile, " +
+		"unless a flag or an environment variable gives a cluster address.\n" +
+		"To use another connection profile, pass --profile or set SLUICE_PROFILE. " +
+		"Flags override that profile's values.\n\n" +
 		"Profiles are stored in ~/.config/sluice/profiles.yaml, or in the file that SLUICE_PROFILES names.\n" +
-		"They contain the paths of keys and passwords, never the secrets themselves."
+		"A connection profile contains the paths of key files and password files, never the secrets themselves."
 	return c
 }
 
@@ -70,7 +72,7 @@ func listCommand() *cobra.Command {
 
 func showCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "show [NAME]", Short: "Show a profile, by default the current one, as the equivalent flags",
+		Use: "show [NAME]", Short: "Print a connection profile (by default the current one) as command-line flags",
 		Args: cli.Args(cobra.MaximumNArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {

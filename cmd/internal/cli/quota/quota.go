@@ -18,8 +18,13 @@ func Command() *cobra.Command {
 
 func addEntityFlags(c *cobra.Command) {
 	for _, kind := range admin.QuotaEntityTypes {
-		c.Flags().String(kind, "", "select the quotas of this "+kind)
-		c.Flags().Bool(kind+"-default", false, "select the default quotas for each "+kind)
+		noun := kind
+		if kind == "ip" {
+			noun = "IP address"
+		}
+		c.Flags().String(kind, "", "select the quotas of this "+noun)
+		c.Flags().Bool(kind+"-default", false,
+			"select the default quotas, which apply to each "+noun+" that has no quota of its own")
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func removeCommand() *cobra.Command {
 	var conn cli.Connection
 	c := &cobra.Command{
-		Use: "remove [NAME...]", Short: "Remove the named quotas of a client, or all of them",
+		Use: "remove [NAME...]", Short: "Remove the given quotas of a client, or all its quotas if you name none",
 		Args: cli.Args(cobra.ArbitraryArgs), Example: "  sluice quota remove --user alice producer_byte_rate",
 	}
 	conn.AddFlags(c)

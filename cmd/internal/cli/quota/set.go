@@ -14,7 +14,7 @@ func setCommand() *cobra.Command {
 	var conn cli.Connection
 	c := &cobra.Command{
 		Use: "set NAME=VALUE...", Short: "Set client quotas", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: "Set client quotas. Each applies per node.\n\n" +
+		Long: "Set client quotas. Each broker enforces a quota separately.\n\n" +
 			"  producer_byte_rate        bytes produced per second\n" +
 			"  consumer_byte_rate        bytes fetched per second\n" +
 			"  request_percentage        request processing time, in percent of one CPU\n" +

@@ -15,14 +15,18 @@ import (
 // Command returns `sluice readings`.
 func Command() *cobra.Command {
 	return cli.Parent("readings",
-		"Test how messages are decoded, show the built-in device profiles, and rebuild the history",
+		"Test how device messages are decoded, show the built-in decoding rules, and rebuild the sensor history",
 		testCommand(), profilesCommand(), rebuildCommand())
 }
 
 func profilesCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "profiles [NAME]", Short: "List the built-in device profiles, or print one as a mappings file",
-		Example: "  sluice readings profiles tasmota > mappings.yaml", Args: cli.Args(cobra.MaximumNArgs(1)),
+		Use: "profiles [NAME]",
+		Short: "List the built-in decoding rules for device families such as Tasmota, " +
+			"or print one family's rules as YAML",
+		Example: "  sluice readings profiles tasmota > mappings.yaml  # save the built-in decoding rules for " +
+			"Tasmota devices",
+		Args: cli.Args(cobra.MaximumNArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, name []string) error {
 		var names []string

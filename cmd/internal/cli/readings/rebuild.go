@@ -18,13 +18,16 @@ import (
 func rebuildCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rebuild", Short: "Rebuild the history with the current mappings", Args: cli.Args(cobra.NoArgs),
-		Long: "Make the running bridge decode its topics again, and wait for the result. Run this on the bridge's host.\n" +
-			"The history of readings is replaced only for the period whose records are all still in the topics.\n" +
+		Long: "Rebuild the history of sensor readings: the running `sluice bridge` process decodes its " +
+			"topics again.\n" +
+			"Run this command on the host of `sluice bridge`. The command waits until the rebuild ends.\n" +
+			"Sensor history is rebuilt only for the period for which the topics still hold every record.\n" +
 			"Older history is kept.",
-		Example: "  sluice readings rebuild                                # the history of sluice dev\n" +
+		Example: "  sluice readings rebuild                                # for a local sluice dev process\n" +
 			"  sluice readings rebuild --data /var/lib/sluice-bridge",
 	}
-	dir := c.Flags().String("data", filepath.Join(".data", "dev"), "data directory of the bridge or of sluice dev")
+	dir := c.Flags().String("data", filepath.Join(".data", "dev"),
+		"data directory of the running 'sluice bridge' or 'sluice dev' process")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		report, err := history.RequestRebuild(c.Context(), *dir)
 		if errors.Is(err, fs.ErrNotExist) {

@@ -44,21 +44,25 @@ func testCommand() *cobra.Command {
 	var o testOptions
 	c := &cobra.Command{
 		Use: "test [TOPIC]", Short: "Show the readings in a sample message, or in the latest records of a topic",
-		Long: "Show the readings in a sample message, or in the latest records of a core topic (default: mqtt), " +
-			"and the mapping that matched.\n" +
-			"Testing a sample message needs no cluster. The exit code is 1 if a message is not recognised.",
+		Long: "Decode a sample message, and show its sensor readings and the decoding rule (mapping) that matched.\n" +
+			"Without a sample message, the command decodes the latest records of a Kafka topic, " +
+			"by default the topic mqtt.\n" +
+			"You can test a sample message without a cluster.\n" +
+			"The exit code is 1 if the format of a message is not recognised.",
 		Example: "  sluice readings test -t plant/7/climate -m '{\"temperature\": 21.5, \"door\": \"ON\"}'\n" +
-			"  sluice readings test --mappings mappings.yaml -t 'plant/#' mqtt",
+			"  sluice readings test --mappings mappings.yaml -t 'plant/#' mqtt  # decode records of the " +
+			"Kafka topic mqtt",
 		Args: cli.Args(cobra.MaximumNArgs(1)), RunE: o.run,
 	}
 	o.AddFlags(c)
 	f := c.Flags()
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "",
-		"MQTT topic of the sample message; when records are read from the cluster, an MQTT topic filter that selects them")
+		"MQTT topic of the sample message; without a sample message, "+
+			"test only the records that match this MQTT topic filter")
 	f.StringVarP(&o.message, "message", "m", "", "payload of the sample message")
 	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample message; - for standard input")
-	f.BoolVar(&o.hex, "hex", false, "read the sample's payload as hexadecimal")
+	f.BoolVar(&o.hex, "hex", false, "interpret the payload of the sample message as hexadecimal digits")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "record header of the sample message, as name=value")
 	f.IntVarP(&o.count, "count", "n", 10, "number of records to show")
 	f.StringVar(&o.from, "from", "-10000",

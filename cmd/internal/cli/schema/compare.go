@@ -18,11 +18,14 @@ func compareCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use: "compare SUBJECT [OLD [NEW]]", Short: "Show the differences between two versions, and their compatibility",
-		Long: "Compares version OLD with version NEW, or with --file. NEW is by default the latest version. OLD is by\n" +
-			"default the version before it, or the latest with --file. The exit code is 1 if the new schema is\n" +
-			"incompatible with OLD at the subject's compatibility level.",
-		Example: "  sluice schema compare orders-value 1 2\n  sluice schema compare orders-value --file order.avsc",
-		Args:    cli.Args(cobra.RangeArgs(1, 3)),
+		Long: "Compare two versions of a subject's schema, OLD and NEW.\n" +
+			"By default, the latest version of the schema is compared with the version before it.\n" +
+			"With --file, the schema in that file is compared with version OLD, by default the latest version.\n" +
+			"The exit code is 1 if the new schema is incompatible with the old one under the subject's " +
+			"compatibility level.",
+		Example: "  sluice schema compare orders-value 1 2  # compare versions 1 and 2\n" +
+			"  sluice schema compare orders-value --file order.avsc",
+		Args: cli.Args(cobra.RangeArgs(1, 3)),
 	}
 	c.Flags().StringVar(&file, "file", "", "file with the new schema; - for standard input")
 	flags.add(c)

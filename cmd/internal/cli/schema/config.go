@@ -15,13 +15,18 @@ import (
 func configCommand() *cobra.Command {
 	var compatibility, mode string
 	c := &cobra.Command{
-		Use: "config [SUBJECT]", Short: "Show or set the compatibility level and the mode of the registry or of one subject",
+		Use: "config [SUBJECT]",
+		Short: "Show or set the compatibility level and mode (such as read-only) of the schema registry or " +
+			"of one subject",
 		Example: "  sluice schema config orders-value --compatibility full_transitive",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}
 	c.Flags().StringVar(&compatibility, "compatibility", "",
-		"compatibility level: none, backward, forward or full; add _transitive to check all versions and not only the latest")
-	c.Flags().StringVar(&mode, "mode", "", "mode to set: readwrite, readonly, readonly_override or import")
+		"compatibility level: none, backward, forward or full; append _transitive, as in full_transitive, "+
+			"to check against all versions instead of only the latest")
+	c.Flags().StringVar(&mode, "mode", "",
+		"schema registry mode to set: readwrite, readonly, import, "+
+			"or readonly_override (read-only even for subjects that have their own mode)")
 	return withRegistry(c, func(s session) error {
 		subject := sr.GlobalSubject
 		if len(s.args) > 0 {

@@ -13,8 +13,9 @@ func deleteCommand() *cobra.Command {
 	var permanent bool
 	c := &cobra.Command{
 		Use: "delete SUBJECT [VERSION]", Short: "Delete a subject, or one of its versions",
-		Long: "Soft-deletes a subject or a version. Its schemas stay readable by id, so existing records can still be\n" +
-			"decoded. A second run with --permanent removes them.",
+		Long: "Soft-delete a subject, or one version of it.\n" +
+			"Soft-deleted schemas can still be fetched by id, so existing records can still be decoded.\n" +
+			"To remove soft-deleted schemas permanently, run the command again with --permanent.",
 		Args: cli.Args(cobra.RangeArgs(1, 2)),
 	}
 	c.Flags().BoolVar(&permanent, "permanent", false,

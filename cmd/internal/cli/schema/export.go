@@ -35,8 +35,9 @@ type exported struct {
 func exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "export", Short: "Print all subjects, versions and settings as JSON, for `sluice schema import`",
-		Long: "Prints every schema version that the user may read, including soft-deleted ones, " +
-			"with its id. It can also export from\nConfluent Schema Registry, Karapace and Redpanda.",
+		Long: "Print every schema version that you may read, with its schema id. " +
+			"Soft-deleted versions are included.\n" +
+			"You can also export schemas from Confluent Schema Registry, Karapace and Redpanda.",
 		Example: "  sluice schema export --registry http://old-registry:8081 > schemas.json", Args: cli.Args(cobra.NoArgs),
 	}
 	return withRegistry(c, func(s session) error {

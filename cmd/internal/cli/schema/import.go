@@ -17,10 +17,12 @@ import (
 func importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import the output of `sluice schema export`, with the same ids and versions",
-		Long: "Puts the registry in IMPORT mode, registers every schema version with its id, " +
-			"copies the compatibility settings, and\n" +
-			"resets the mode. It stops at the first error and stays in IMPORT mode, so that no client is assigned an id\n" +
-			"that is still to be imported. You can run the command again. The source registry's modes are not copied.",
+		Long: "Import exported schemas with their original ids, and their compatibility settings.\n" +
+			"The schema registry is switched to IMPORT mode during the import, and its mode is reset afterwards.\n" +
+			"The import stops at the first error. You can then run the command again.\n" +
+			"After a failed import, the registry stays in IMPORT mode, " +
+			"so that new schemas cannot take ids that the import needs.\n" +
+			"The modes (such as read-only) of the source registry and its subjects are not imported.",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	return withRegistry(c, func(s session) error {

@@ -17,15 +17,19 @@ func registerCommand() *cobra.Command {
 	var normalize, dryRun bool
 	c := &cobra.Command{
 		Use: "register SUBJECT FILE", Short: "Register a schema as the next version of a subject",
-		Long: "Registers the schema in FILE (- for standard input), if it is compatible with the subject. If the\n" +
-			"subject has the schema already, it prints that version. The subject for the values of topic T is T-value.",
+		Long: "Register the schema in FILE (- for standard input) under SUBJECT, " +
+			"if it passes the compatibility check.\n" +
+			"If the same schema is already registered under the subject, the command prints the existing version.\n" +
+			"The subject for a topic's record values is named TOPIC-value, such as orders-value.",
 		Example: "  sluice schema register orders-value order.avsc\n" +
 			"  sluice schema register orders-value order.proto --reference money.proto=money:1",
 		Args: cli.Args(cobra.ExactArgs(2)),
 	}
 	file.add(c)
-	c.Flags().BoolVar(&normalize, "normalize", false, "store the normalized form of the schema")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check compatibility; the exit code is 1 if it is incompatible")
+	c.Flags().BoolVar(&normalize, "normalize", false,
+		"normalize the schema before registering it, so that differences such as the order of properties are ignored")
+	c.Flags().BoolVar(&dryRun, "dry-run", false,
+		"check compatibility without registering the schema; the exit code is 1 if the schema is incompatible")
 	return withRegistry(c, func(s session) error {
 		schema, err := file.read(c, s.args[1])
 		if err != nil {

@@ -14,7 +14,8 @@ func showCommand() *cobra.Command {
 	var id int
 	c := &cobra.Command{
 		Use: "show SUBJECT [VERSION]", Short: "Print a schema; by default the latest version",
-		Long:    "Prints the text of a schema. With -o json, it also prints the id, the type and the references.",
+		Long: "Print the text of a schema. With -o json, also print its id, " +
+			"its type and the schemas that it references.",
 		Example: "  sluice schema show orders-value 2\n  sluice schema show --id 7", Args: cli.Args(cobra.MaximumNArgs(2)),
 	}
 	c.Flags().IntVar(&id, "id", 0, "select the schema by its id instead of a subject")

@@ -28,12 +28,14 @@ const (
 
 const long = `Write the certificates and configuration files of a secure cluster.
 
-DIR gets a directory for each node and gateway, and for the bridge, the connectors and the backup job. Copy each to
-` + defaultEtc + ` on its host. DIR/person has the administrator's credentials and connection profile. DIR/authority has
-the signing keys: keep it in a safe place, and off these hosts.
+In DIR, the command creates one subdirectory for each broker and each gateway.
+The command also creates subdirectories for the bridge (the dashboard server), the connectors and the backup job.
+Copy each component's subdirectory to ` + defaultEtc + ` on the host that runs the component.
+The subdirectory DIR/person contains the administrator's credentials and connection profile.
+The subdirectory DIR/authority contains the private signing keys: store it safely, and not on any component's host.
 
-The cluster denies access by default. Each component authenticates with its certificate, which gives it a role with
-only the permissions that it needs.
+The generated configuration makes the cluster deny access by default.
+Each component authenticates with its own certificate, and gets a role with only the permissions that it needs.
 
 Existing files are not changed, so you can run the command again to add a gateway or a node.`
 
@@ -48,18 +50,22 @@ func Command() *cobra.Command {
 			"  sluice init city --gateways depot\n  sluice init city --renew\n  sluice init city --revoke gateway-depot",
 	}
 	f := c.Flags()
-	f.StringSliceVar(&nodes, "nodes", nil, "host names or IP addresses of all nodes, in the order of their ids")
-	f.StringSliceVar(&gateways, "gateways", nil, "gateways to add, each as NAME or NAME=HOST")
+	f.StringSliceVar(&nodes, "nodes", nil, "host names or IP addresses of all brokers, ordered by node id")
+	f.StringSliceVar(&gateways, "gateways", nil,
+		"gateways to generate certificates and configuration for, each as NAME or NAME=HOST")
 	f.StringSliceVar(&g.senders, "senders", nil, "names of applications or people that may send commands to devices")
-	f.StringVar(&g.bridgeHost, "bridge", "", "host name or IP address of the bridge, which serves the dashboard")
-	f.StringVar(&g.etc, "etc", defaultEtc, "directory on the target hosts in which you will install the generated files")
+	f.StringVar(&g.bridgeHost, "bridge", "",
+		"host name or IP address of the machine that will run the dashboard ('sluice bridge')")
+	f.StringVar(&g.etc, "etc", defaultEtc, "directory into which you will copy the generated files on each host")
 	f.BoolVar(&g.local, "local", false,
-		"run everything on this machine: use separate ports, and keep files and data in DIR; "+
-			"later runs in DIR keep this mode")
+		"configure all components to run on this machine, "+
+			"on separate ports and with their data in the output directory; "+
+			"the directory keeps this mode when you run init again")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
-	f.BoolVar(&g.renew, "renew", false, "reissue all certificates; the CAs are kept")
+	f.BoolVar(&g.renew, "renew", false, "reissue all certificates, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
-		"revoke and reissue the certificates in these subdirectories of DIR; a certificate file is revoked but not reissued")
+		"certificates to revoke: give a host's subdirectory to revoke and reissue all its certificates, "+
+			"or a certificate file to revoke it without a replacement")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		g.dir = args[0]
 		if (g.local || g.exists(localMarker)) && f.Changed("etc") {

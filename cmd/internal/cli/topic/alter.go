@@ -15,7 +15,8 @@ func alterCommand() *cobra.Command {
 	var configs []string
 	c := &cobra.Command{
 		Use: "alter TOPIC", Short: "Add partitions to a topic, or change its settings", Args: cli.Args(cobra.ExactArgs(1)),
-		Example: "  sluice topic alter readings -c retention.ms=3600000 -d segment.ms",
+		Example: "  sluice topic alter readings -c retention.ms=3600000 -d segment.ms  # set retention.ms, " +
+			"and reset segment.ms",
 	}
 	conn.AddFlags(c)
 	f := c.Flags()

@@ -19,7 +19,7 @@ func moveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "move TOPIC", Short: "Reassign a topic's partitions, or change its replication factor",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Example: "  sluice topic move readings --to 2,3,4 --wait\n" +
+		Example: "  sluice topic move readings --to 2,3,4 --wait  # move the replicas to nodes 2, 3 and 4\n" +
 			"  sluice topic move readings --replication-factor 3 --throttle 10000000 --wait\n" +
 			"  sluice topic move readings --cancel",
 	}
@@ -27,12 +27,12 @@ func moveCommand() *cobra.Command {
 	f := c.Flags()
 	f.Int32SliceVarP(&move.Partitions, "partitions", "p", nil, "partitions to move; all if omitted")
 	f.Int32SliceVar(&move.To, "to", nil,
-		"ids of the target nodes; the partitions' preferred leaders are assigned to them round-robin")
+		"ids of the nodes to move the replicas to; preferred leaders are spread over these nodes round-robin")
 	f.IntVarP(&move.Factor, "replication-factor", "r", 0, "new replication factor")
 	f.BoolVar(&move.Cancel, "cancel", false, "cancel reassignments that are in progress")
 	f.Int64Var(&move.Throttle, "throttle", 0,
-		"rate limit for moving replicas, in bytes per second per node; "+
-			"the limit remains after the move unless --wait is given")
+		"replication throttle for the move, in bytes per second per node; "+
+			"it is removed after the move only if you pass --wait")
 	f.BoolVarP(&await, "wait", "w", false, "show progress and wait for completion")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := move.Validate(); err != nil {

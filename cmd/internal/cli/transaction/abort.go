@@ -15,13 +15,14 @@ func abortCommand() *cobra.Command {
 	var h admin.HangingBody
 	c := &cobra.Command{
 		Use: "abort {ID... | --topic TOPIC --partition N --producer ID}", Short: "Abort open transactions",
-		Long: "Abort the open transactions of transactional ids. Their producers are fenced.\n\n" +
-			"To abort a transaction that `sluice transaction hanging` found, specify its topic, partition and producer.",
+		Long: "Abort the open transactions of the given transactional ids, and fence their producers.\n\n" +
+			"To abort a transaction that `sluice transaction hanging` found, specify its topic, " +
+			"partition and producer.",
 	}
 	conn.AddFlags(c)
-	c.Flags().StringVarP(&h.Topic, "topic", "t", "", "topic of a hanging transaction")
-	c.Flags().Int32Var(&h.Partition, "partition", 0, "partition of a hanging transaction")
-	c.Flags().Int64Var(&h.Producer, "producer", -1, "producer id of a hanging transaction")
+	c.Flags().StringVarP(&h.Topic, "topic", "t", "", "topic of the hanging transaction to abort")
+	c.Flags().Int32Var(&h.Partition, "partition", 0, "partition of the hanging transaction to abort")
+	c.Flags().Int64Var(&h.Producer, "producer", -1, "producer id of the hanging transaction to abort")
 	c.RunE = func(c *cobra.Command, ids []string) error {
 		if (h.Topic == "") != (h.Producer < 0) || (h.Topic == "") == (len(ids) == 0) {
 			return cli.Usagef(c, "specify transactional ids, or --topic, --partition and --producer")

@@ -13,7 +13,7 @@ import (
 func describeCommand() *cobra.Command {
 	var conn cli.Connection
 	c := &cobra.Command{
-		Use: "describe ID...", Short: "Show the producer and the open transaction of transactional ids",
+		Use: "describe ID...", Short: "Show the producer and the open transaction of each given transactional id",
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 	}
 	conn.AddFlags(c)

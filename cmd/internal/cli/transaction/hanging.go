@@ -15,7 +15,9 @@ func hangingCommand() *cobra.Command {
 	var topics []string
 	var idle time.Duration
 	c := &cobra.Command{
-		Use: "hanging", Short: "Find hanging transactions, which no coordinator will complete", Args: cli.Args(cobra.NoArgs),
+		Use:   "hanging",
+		Short: "Find hanging transactions: open transactions that no coordinator will ever commit or abort",
+		Args:  cli.Args(cobra.NoArgs),
 	}
 	conn.AddFlags(c)
 	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "search only these topics for hanging transactions")

@@ -15,7 +15,8 @@ func listCommand() *cobra.Command {
 	var filter admin.TransactionFilter
 	c := &cobra.Command{Use: "list", Short: "List transactional ids and their state", Args: cli.Args(cobra.NoArgs)}
 	conn.AddFlags(c)
-	c.Flags().StringSliceVar(&filter.States, "state", nil, "list only ids in these states, such as Ongoing or Empty")
+	c.Flags().StringSliceVar(&filter.States, "state", nil,
+		"list only transactional ids in these states, such as Ongoing or Empty")
 	c.Flags().DurationVar(&filter.OpenFor, "open-for", 0, "list only transactions that have been open at least this long")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {

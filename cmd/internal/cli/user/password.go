@@ -20,7 +20,8 @@ func passwordCommand(adding bool, c *cobra.Command) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&file, "password-file", "", "file with the new password, or - for standard input (default: prompt)")
 	f.StringSliceVar(&scram.Mechanisms, "mechanism", scram.Mechanisms,
-		"SCRAM mechanisms to store the password for; PLAIN uses the same credential")
+		"SCRAM mechanisms for which to store a credential; "+
+			"SASL/PLAIN passwords are checked against the stored SCRAM credential")
 	f.Int32Var(&scram.Iterations, "iterations", scram.Iterations, "SCRAM iteration count, 4096 to 16384")
 	c.Args = cli.Args(cobra.ExactArgs(1))
 	c.RunE = func(c *cobra.Command, args []string) error {

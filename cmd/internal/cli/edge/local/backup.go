@@ -27,7 +27,8 @@ func backupCommand(usage Usage) *cobra.Command {
 		Use:   "backup LOCATION",
 		Short: "Back up the gateway's data directory to a directory or S3",
 		Args:  oneLocation(usage),
-		Long: "Backs up unsent readings, sessions, retained messages and devices. The gateway may be running.\n\n" +
+		Long: "Back up a gateway's unsent readings, MQTT sessions, retained messages and registered devices.\n" +
+			"You can back up a gateway while it is running.\n\n" +
 			locationHelp,
 		Example: "  sluice-edge backup -c edge.yaml s3://backups/pump-7 --keep 7",
 	}
@@ -65,18 +66,24 @@ func restoreCommand(usage Usage) *cobra.Command {
 		Use:   "restore LOCATION",
 		Short: "Restore a gateway's backup into an empty data directory",
 		Args:  oneLocation(usage),
-		Long: "Restores a backup into an empty data directory. It then removes the readings that have reached the core\n" +
-			"since the backup, which requires Read permission on their topics. The gateway sends the rest when it\n" +
-			"starts. Stop the old gateway first, or both gateways send the same readings.\n\n" + locationHelp,
+		Long: "Restore a gateway backup into an empty data directory.\n" +
+			"To avoid duplicates, the restore drops buffered records that the old gateway delivered after " +
+			"the backup.\n" +
+			"To find the records that were already delivered, the restore needs Read permission on their topics.\n" +
+			"When the restored gateway starts, it sends the remaining buffered records to the cluster.\n" +
+			"Stop the old gateway before you restore its backup, " +
+			"or both gateways will send the same records.\n\n" + locationHelp,
 		Example: "  sluice-edge restore -c edge.yaml s3://backups/pump-7",
 	}
 	load := newSettings(c).load
 	at := c.Flags().String("at", "",
 		"use the latest backup at or before this time, such as 2026-01-31T12:00:00Z (default the latest)")
 	withoutCore := c.Flags().Bool("without-core", false,
-		"do not check which readings reached the core after the backup; those readings are then sent again")
+		"restore without contacting the cluster; records that the gateway delivered after the backup are then sent "+
+			"again as duplicates")
 	oldDevices := c.Flags().Bool("old-devices", false,
-		"restore the device list of the selected backup, which undoes later revocations (default: the latest list)")
+		"restore the device list as it was at the time of the backup, instead of the latest list; "+
+			"devices revoked since then can connect again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
 		if err != nil {

@@ -18,9 +18,12 @@ func deadLettersCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dead-letters",
 		Short: "List and resend readings that their topic rejected",
-		Long: "If a topic permanently rejects a reading, the gateway writes it to the dead-letter topic with the reason.\n" +
-			"If the dead-letter topic also rejects it, the reading stays on the gateway.\n" +
-			"The cluster, data directory and topic come from the gateway's configuration. The gateway may be running.",
+		Long: "If the cluster permanently rejects a record, the gateway writes the record and the error to a " +
+			"dead-letter topic.\n" +
+			"If the dead-letter topic also rejects a record, that record stays on the gateway's disk.\n" +
+			"These commands read the cluster address, data directory and dead-letter topic from the gateway's " +
+			"configuration.\n" +
+			"You can list and resend dead letters while the gateway is running.",
 	}
 	c.AddCommand(lettersList(usage), lettersResend(usage))
 	return c
@@ -29,13 +32,14 @@ func deadLettersCommand(usage Usage) *cobra.Command {
 func lettersList(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List dead letters that have not been resent",
+		Short:   "List the dead letters (rejected records) that have not been resent",
 		Args:    noArguments(usage),
 		Example: "  sluice-edge dead-letters list -c edge.yaml",
 	}
 	load := toolSettings(c).load
 	output := outputFlag(c)
-	topic := c.Flags().String("topic", "", "select only the dead letters that this topic rejected")
+	topic := c.Flags().String("topic", "",
+		"select only the dead letters (rejected records) that were destined for this topic")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := output.check(); err != nil {
 			return usage(c, err)
@@ -68,16 +72,20 @@ func lettersResend(usage Usage) *cobra.Command {
 		Short:   "Resend the gateway's dead letters to their topics",
 		Args:    noArguments(usage),
 		Example: "  sluice-edge dead-letters resend -c edge.yaml --topic pictures",
-		Long: "Resends dead letters to their topics. Fix the cause first, for example by raising max.message.bytes.\n" +
+		Long: "Resend dead letters (rejected records) to the topics that they were destined for.\n" +
+			"Fix the cause of the rejection first, for example by raising the topic's max.message.bytes.\n" +
 			"Records that are rejected again remain dead letters, and the exit code is 1.\n" +
-			"An interruption can cause duplicates.\n" +
-			"This command does not resend the dead letters of connectors; see sluice connect dead-letters.",
+			"If you interrupt this command, records can be duplicated.\n" +
+			"For records that a sink connector rejected, use `sluice connect dead-letters` instead.",
 	}
 	load := toolSettings(c).load
-	topic := c.Flags().String("topic", "", "select only the dead letters that this topic rejected")
+	topic := c.Flags().String("topic", "",
+		"select only the dead letters (rejected records) that were destined for this topic")
 	now := c.Flags().Bool("now", false,
-		"set the timestamps to the current time; use it for readings that were rejected because of their timestamp")
-	all := c.Flags().Bool("all-gateways", false, "also resend the dead letters of other gateways that share the topic")
+		"resend the records with the current time as their timestamp; "+
+			"use this if they were rejected for an invalid timestamp")
+	all := c.Flags().Bool("all-gateways", false,
+		"also resend the records that other gateways wrote to the same dead-letter topic")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		l, name, err := openQueue(load)
 		if err != nil {

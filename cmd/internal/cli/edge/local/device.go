@@ -27,8 +27,9 @@ func deviceCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "device",
 		Short: "Add, list, revoke, remove and provision a gateway's devices",
-		Long: "Manages the devices in the gateway's data directory. " +
-			"A running gateway applies changes within a second.",
+		Long: "Manage the devices that are registered with a gateway. " +
+			"The device list is stored in its data directory.\n" +
+			"A running gateway applies changes to its device list within a second.",
 	}
 	c.AddCommand(deviceAdd(usage), deviceImport(usage), deviceList(usage), deviceRevoke(usage), deviceAdmit(usage),
 		deviceRemove(usage), deviceShare(usage), deviceEnrol(usage), deviceClaims(usage), deviceAuthority(usage))
@@ -62,8 +63,9 @@ func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
 // withFleet adds the flag for devices that all gateways share.
 func (d *deviceFlags) withFleet(c *cobra.Command) {
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"manage the device list that all gateways share instead of this gateway's own; it is stored "+
-			"in the core topic named by the setting devices.topic (default "+systopic.Devices+")")
+		"use the device list that all gateways share, instead of this gateway's own list; "+
+			"the shared list is stored in the Kafka topic that the setting devices.topic "+
+			"names (default "+systopic.Devices+")")
 }
 
 // store returns the device store that the command line selects.
@@ -134,16 +136,17 @@ type permissionFlags struct {
 func (a *permissionFlags) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&a.Publish, "publish", nil,
-		"topic filter the device may publish to; may contain ${user} and ${client} "+
-			"(default: the setting devices.publish)")
+		"MQTT topic filter that the device may publish to; "+
+			"${user} and ${client} stand for its user name and client id (default: "+
+			"the gateway setting devices.publish)")
 	f.StringArrayVar(&a.Subscribe, "subscribe", nil,
-		"topic filter the device may subscribe to (default: the setting devices.subscribe)")
+		"MQTT topic filter that the device may subscribe to (default: the gateway setting devices.subscribe)")
 	f.IntVar(&a.MessagesPerSecond, "messages-per-second", 0,
-		"rate limit in messages per second (default: from the setting devices.limits)")
+		"maximum messages per second that the device may send (default: the gateway setting devices.limits)")
 	f.Int64Var(&a.BytesPerSecond, "bytes-per-second", 0,
-		"rate limit in bytes per second (default: from the setting devices.limits)")
+		"maximum bytes per second that the device may send (default: the gateway setting devices.limits)")
 	f.IntVar(&a.MessageBytes, "message-bytes", 0,
-		"maximum message size in bytes (default: from the setting devices.limits)")
+		"maximum size in bytes of a message from the device (default: the gateway setting devices.limits)")
 }
 
 // warn prints the filters that are valid, but probably not what was meant.
@@ -210,12 +213,15 @@ func deviceAdd(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME...",
 		Short: "Add devices, or update existing ones",
-		Long: "Adds or updates devices. A device without credentials gets a password, which is printed only once.\n" +
-			"With --certificate DIR it gets a certificate instead, written to DIR as NAME.pem and NAME.key.\n" +
+		Long: "Add or update devices. A device that has no credentials gets a generated password, " +
+			"which is printed only once.\n" +
+			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
+			"DIR/NAME.key) instead.\n" +
 			"For an existing device, only the settings that you pass as flags change.\n" +
-			"--subscribe '' removes the device's permission to subscribe.",
-		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n  sluice-edge device add pump-8 " +
-			"pump-9 --certificate keys",
+			"To remove a device's permission to subscribe, pass an empty value: --subscribe ''.",
+		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n" +
+			"  sluice-edge device add pump-8 pump-9 --certificate keys  # write their certificates to the " +
+			"directory keys",
 	}
 	d := newDeviceFlags(c, usage)
 	d.withFleet(c)
@@ -224,9 +230,9 @@ func deviceAdd(usage Usage) *cobra.Command {
 	certificates := c.Flags().String("certificate", "",
 		"issue a client certificate, and write it and its key to this directory")
 	passwordFile := c.Flags().String("password-file", "",
-		"file that contains the password, or - for standard input (default: generate one)")
+		"file that contains the device's password, or - for standard input (default: a generated password)")
 	noPassword := c.Flags().Bool("no-password", false,
-		"set no password: the device uses a token, or a certificate from another CA")
+		"give the device no password, because it authenticates with a token or with a certificate from an external CA")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return usage(c, errors.New("NAME is missing"))
@@ -334,7 +340,7 @@ func readPassword(c *cobra.Command, file string) (string, error) {
 func deviceList(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List the devices, except those in the users file",
+		Short:   "List the registered devices (not the accounts in the gateway's users file)",
 		Args:    noArguments(usage),
 		Example: "  sluice-edge device list -c edge.yaml",
 	}

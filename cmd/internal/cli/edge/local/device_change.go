@@ -68,9 +68,12 @@ func deviceRevoke(usage Usage) *cobra.Command {
 	return deviceChange(&cobra.Command{
 		Use:   "revoke NAME...",
 		Short: "Revoke the credentials of devices and disconnect them",
-		Long: "Revokes the passwords, certificates and tokens of devices, and disconnects them within a second.\n" +
-			"A device that the gateways share is revoked on all of them once the cluster is reachable.\n" +
-			"`admit` undoes a revocation. `add` gives a revoked device new credentials.",
+		Long: "Revoke the passwords, certificates and tokens of devices, " +
+			"and disconnect the devices within a second.\n" +
+			"If a device is on the list that all gateways share, " +
+			"every gateway revokes it once the cluster is reachable.\n" +
+			"To undo a revocation, use `sluice-edge device admit`.\n" +
+			"To give a revoked device new credentials, use `sluice-edge device add`.",
 	}, usage, "revoked", deviceStore.Revoke)
 }
 
@@ -78,8 +81,8 @@ func deviceAdmit(usage Usage) *cobra.Command {
 	return deviceChange(&cobra.Command{
 		Use:   "admit NAME...",
 		Short: "Undo the revocation of devices",
-		Long: "Allows revoked devices to connect again with their previous password or certificate.\n" +
-			"If the credentials were compromised, use `add` to issue new ones instead.",
+		Long: "Allow revoked devices to connect again with their previous password or certificate.\n" +
+			"If a device's credentials were compromised, issue new ones with `sluice-edge device add` instead.",
 	}, usage, "admitted", deviceStore.Admit)
 }
 
@@ -87,7 +90,8 @@ func deviceRemove(usage Usage) *cobra.Command {
 	return deviceChange(&cobra.Command{
 		Use:   "remove NAME...",
 		Short: "Remove devices, so that their names can be reused",
-		Long: "Removes devices and disconnects them within a second. Their names can then be enrolled again.\n" +
+		Long: "Remove devices, and disconnect them within a second. " +
+			"New devices can then register under the same names.\n" +
 			"Records that the devices have already sent are kept.",
 	}, usage, "removed", deviceStore.Remove)
 }
@@ -96,11 +100,14 @@ func deviceShare(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "share [NAME...]",
 		Short: "Share this gateway's devices with the fleet",
-		Long: "Shares devices that are registered on this gateway with all gateways of the fleet, " +
-			"once the cluster is reachable.\nThe devices keep their credentials.",
+		Long: "Share devices that are registered on this gateway, " +
+			"so that they can connect to any gateway of the cluster.\n" +
+			"The other gateways receive the shared devices once the cluster is reachable.\n" +
+			"The devices keep their credentials.",
 	}
 	d := newDeviceFlags(c, usage)
-	all := c.Flags().Bool("all", false, "share all local devices that are not revoked")
+	all := c.Flags().Bool("all", false,
+		"share all of this gateway's devices with the other gateways, except revoked devices")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if (len(names) == 0) != *all {
 			return usage(c, errors.New("expected either NAME or --all"))

@@ -18,20 +18,22 @@ func deviceEnrol(usage Usage) *cobra.Command {
 		Use:   "enrol",
 		Short: "Create a claim token for provisioning new devices",
 		Args:  noArguments(usage),
-		Long: "Prints a claim token. A new device sends it with a certificate signing request to /v1/enrol on " +
-			"the\ngateway's HTTPS port, and receives its certificate. " +
-			"The request's common name becomes the device's name.",
-		Example: "  sluice-edge device enrol --uses 20 --for 8h --names 'pump-*'",
+		Long: "Create and print a claim token, with which a new device can request its client certificate.\n" +
+			"To get its certificate, a device sends the token and a CSR to /v1/enrol on the gateway's HTTPS port.\n" +
+			"The common name (CN) in the certificate signing request becomes the device's name.",
+		Example: "  sluice-edge device enrol --uses 20 --for 8h --names 'pump-*'  # a token for 20 devices, " +
+			"valid for 8 hours",
 	}
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"create a token that works at all gateways that share the device list, once they have read it from the core")
+		"make the token valid at every gateway that uses the shared device list; "+
+			"each gateway accepts it after its next poll of the cluster")
 	var permissions permissionFlags
 	permissions.flags(c)
-	uses := c.Flags().Int("uses", 1, "number of devices that may enrol with the token")
-	lifetime := c.Flags().Duration("for", 24*time.Hour, "lifetime of the token")
+	uses := c.Flags().Int("uses", 1, "number of devices that may use the token to get a certificate")
+	lifetime := c.Flags().Duration("for", 24*time.Hour, "how long the token is valid")
 	names := c.Flags().String("names", "",
-		"pattern of allowed device names, such as 'pump-*' (default: any unused name)")
+		"pattern that the names of the new devices must match, such as 'pump-*' (default: any unused name)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *uses < 1 || *lifetime <= 0 {
 			return usage(c, errors.New("--uses and --for must be greater than 0"))
@@ -55,16 +57,18 @@ func deviceEnrol(usage Usage) *cobra.Command {
 
 func deviceClaims(usage Usage) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "claims",
-		Short:   "List or revoke claim tokens",
-		Args:    noArguments(usage),
-		Long:    "Lists the valid claim tokens. --end revokes tokens; devices that have already enrolled are not affected.",
+		Use:   "claims",
+		Short: "List or revoke claim tokens",
+		Args:  noArguments(usage),
+		Long: "List the valid claim tokens, with which new devices request their certificates.\n" +
+			"--end revokes claim tokens. Devices that already got a certificate with a revoked token are not affected.",
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
 	}
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"manage the claim tokens that all gateways share (created with enrol --fleet)")
-	end := c.Flags().StringSlice("end", nil, "ids of claim tokens to revoke")
+		"list or revoke the provisioning tokens that are valid at all gateways, "+
+			"which 'sluice-edge device enrol --fleet' creates")
+	end := c.Flags().StringSlice("end", nil, "revoke the claim tokens (device provisioning tokens) that have these ids")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		config, store, err := d.store(c)
 		if err != nil {
@@ -112,8 +116,9 @@ func deviceAuthority(usage Usage) *cobra.Command {
 		Use:   "authority",
 		Short: "Print the CA certificate for this gateway's devices",
 		Args:  noArguments(usage),
-		Long: "Prints the certificate of the CA that signs this gateway's device certificates.\nAdd it to " +
-			"mqtt.tls.clientCA on another gateway to accept the same devices there.",
+		Long: "Print the certificate of the CA that signs this gateway's device certificates.\n" +
+			"To make another gateway accept the same devices, " +
+			"add this CA certificate to its setting mqtt.tls.clientCA.",
 	}
 	d := newDeviceFlags(c, usage)
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -15,9 +15,11 @@ func deviceImport(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import the users of a Mosquitto password file",
-		Long: "Adds each user of a Mosquitto password file as a device that keeps its password. A name that is already\n" +
-			"a device or in the users file is skipped unless --replace is set. Revoked devices are always skipped.\n" +
-			"If any line is invalid, nothing is imported.",
+		Long: "Import the users of a Mosquitto password file as devices. The devices keep their passwords.\n" +
+			"A name that the gateway already knows, as a device or from its users file, " +
+			"is skipped unless you pass --replace.\n" +
+			"The import always skips devices whose credentials were revoked.\n" +
+			"If any line of the password file is invalid, nothing is imported.",
 		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
 	}
 	d := newDeviceFlags(c, usage)

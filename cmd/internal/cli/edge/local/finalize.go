@@ -17,8 +17,11 @@ func finalizeCommand(usage Usage) *cobra.Command {
 		Use:   "finalize",
 		Args:  noArguments(usage),
 		Short: "Finalize an upgrade now, which prevents a rollback",
-		Long: "Switches the data directory to this release's formats now, instead of after a day of stable operation.\n" +
-			"The previous release can then no longer open the directory. The gateway may be running.",
+		Long: "Finalize a gateway upgrade: switch the data directory to this release's file formats now.\n" +
+			"Without this command, an upgraded gateway switches to the new file formats after a day of stable " +
+			"operation.\n" +
+			"After an upgrade is finalized, the previous release can no longer open the data directory.\n" +
+			"You can finalize an upgrade while the gateway is running.",
 	}
 	c.Flags().StringVarP(&file, "config", "c", "", toolConfigUsage)
 	c.Flags().StringVar(&data, "data", gateway.Default().DataDir, "the gateway's data directory")

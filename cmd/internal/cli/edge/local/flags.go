@@ -29,21 +29,22 @@ var stringFlags = []struct {
 	{"log-level", "log level: debug, info, warn or error",
 		func(c *gateway.Config) *string { return &c.Log.Level }},
 	{"mappings",
-		"file of rules that decode payloads into readings, for routes that set decode: true (default: built-in rules only)",
+		"file of rules for decoding message payloads into sensor readings; " +
+			"applies to the gateway's routes that have 'decode: true' (default: built-in rules only)",
 		func(c *gateway.Config) *string { return &c.Mappings }},
-	{"core-tls-ca", "CA certificate (PEM) of the core (default: the system's CAs)",
+	{"core-tls-ca", "CA certificate (PEM) for verifying the cluster's certificates (default: the system's CAs)",
 		func(c *gateway.Config) *string { return &c.Uplink.TLS.CA }},
-	{"core-tls-cert", "client certificate (PEM) for mTLS to the core",
+	{"core-tls-cert", "client certificate (PEM) for mTLS to the cluster",
 		func(c *gateway.Config) *string { return &c.Uplink.TLS.Cert }},
 	{"core-tls-key", "private key (PEM) of the client certificate",
 		func(c *gateway.Config) *string { return &c.Uplink.TLS.Key }},
-	{"core-sasl", "SASL mechanism for the core: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+	{"core-sasl", "SASL mechanism for connecting to the cluster: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
 		func(c *gateway.Config) *string { return &c.Uplink.SASL.Mechanism }},
-	{"core-user", "user name for PLAIN and SCRAM",
+	{"core-user", "SASL user name (PLAIN or SCRAM) for connecting to the cluster",
 		func(c *gateway.Config) *string { return &c.Uplink.SASL.User }},
-	{"core-password-file", "file that contains the user's password",
+	{"core-password-file", "file that contains the SASL password for connecting to the cluster",
 		func(c *gateway.Config) *string { return &c.Uplink.SASL.PasswordFile }},
-	{"core-token-file", "file that contains the token for OAUTHBEARER",
+	{"core-token-file", "file that contains the SASL/OAUTHBEARER token for connecting to the cluster",
 		func(c *gateway.Config) *string { return &c.Uplink.SASL.TokenFile }},
 }
 
@@ -66,8 +67,9 @@ func newSettings(c *cobra.Command) *settings {
 	}
 	uplink := &s.flags.Uplink
 	f.StringSliceVar(&uplink.Core, "core", uplink.Core,
-		"Kafka addresses of the core; empty to buffer without forwarding")
-	f.BoolVar(&uplink.TLS.Enabled, "core-tls", false, "use TLS to the core; implied by the other --core-tls flags")
+		"Kafka bootstrap addresses of the cluster; if empty, the gateway buffers messages but does not forward them")
+	f.BoolVar(&uplink.TLS.Enabled, "core-tls", false,
+		"connect to the cluster with TLS; any --core-tls-* flag also enables TLS")
 	return s
 }
 

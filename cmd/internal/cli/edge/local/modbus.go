@@ -30,10 +30,12 @@ func modbusReadCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "read URL --map FILE",
 		Short: "Read every point of a register map once and print the values",
-		Long: "Reads every point of a register map once and prints the values. It writes nothing, and needs no " +
-			"running gateway. URL is tcp://HOST:PORT, rtu:///dev/DEVICE for a serial line, or rtu+tcp://HOST:PORT " +
-			"for RTU through a serial converter.\n\n" +
-			"Exit codes: 0 all points were read, 1 at least one was not, 2 wrong usage or an invalid map.",
+		Long: "Read all registers in a register map from a Modbus device once, and print their values.\n" +
+			"The command writes nothing to the Modbus device, and needs no running gateway.\n" +
+			"URL is tcp://HOST:PORT for Modbus TCP, or rtu:///dev/DEVICE for Modbus RTU on a serial line.\n" +
+			"For Modbus RTU through a serial-to-TCP converter, URL is rtu+tcp://HOST:PORT.\n\n" +
+			"The exit code is 0 if all values were read, 1 if any read failed, " +
+			"and 2 for invalid usage or an invalid map file.",
 		Example: "  sluice-edge modbus read tcp://192.168.1.20:502 --map meter.csv\n" +
 			"  sluice-edge modbus read rtu:///dev/ttyUSB0 --baud 9600 --parity none --id 7 --map meter.yaml",
 	}
@@ -45,18 +47,18 @@ func modbusReadCommand(usage Usage) *cobra.Command {
 	}
 	line, f := modbus.Line{Units: []modbus.Unit{{Name: "unit"}}}, c.Flags()
 	unit := &line.Units[0]
-	f.StringVar(&unit.Map, "map", "", "register map: a CSV or YAML file (required)")
-	unit.ID = f.Int("id", 1, "unit id (slave address) of the device")
+	f.StringVar(&unit.Map, "map", "", "CSV or YAML file that lists the Modbus registers to read (required)")
+	unit.ID = f.Int("id", 1, "Modbus unit id (slave address) of the device")
 	f.StringVar(&unit.Order, "order", "ABCD",
-		"default byte order of the values in the register map: ABCD, CDAB, BADC or DCBA")
+		"byte order of Modbus values for which the --map file specifies none: ABCD, CDAB, BADC or DCBA")
 	f.IntVar(&unit.MaxGap, "max-gap", 0,
-		"maximum number of consecutive addresses outside the register map that one request may read")
-	f.IntVar(&unit.MaxRegisters, "max-registers", 125, "maximum number of registers in one request")
+		"read Modbus registers in one request even if up to this many unused addresses lie between them")
+	f.IntVar(&unit.MaxRegisters, "max-registers", 125, "maximum number of Modbus registers to read in one request")
 	f.IntVar(&line.Baud, "baud", 0, "baud rate of a serial line (default 19200)")
 	f.StringVar(&line.Parity, "parity", "", "parity of a serial line: even, odd or none (default even)")
 	f.IntVar(&line.StopBits, "stop-bits", 0, "stop bits of a serial line: 1 or 2 (default 1)")
 	f.DurationVar(&line.Timeout, "timeout", time.Second, "how long to wait for each response")
-	f.DurationVar(&line.Pause, "pause", 0, "how long to wait before each request")
+	f.DurationVar(&line.Pause, "pause", 0, "how long to wait before each Modbus request")
 	output := outputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		line.URL = args[0]

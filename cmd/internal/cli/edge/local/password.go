@@ -14,10 +14,11 @@ import (
 
 func passwordCommand(usage Usage) *cobra.Command {
 	return &cobra.Command{
-		Use:     "password",
-		Args:    noArguments(usage),
-		Short:   "Hash a password for the users file",
-		Long:    "Reads a password from standard input and prints its hash for the users file.",
+		Use:   "password",
+		Args:  noArguments(usage),
+		Short: "Hash a password for the users file",
+		Long: "Read a password from standard input, and print its hash for use in the gateway's file of " +
+			"user accounts.",
 		Example: "  sluice-edge password < pump-7.txt",
 		RunE: func(c *cobra.Command, _ []string) error {
 			password, err := passwordLine(c.InOrStdin())

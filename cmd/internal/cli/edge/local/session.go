@@ -19,7 +19,8 @@ func sessionCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "session",
 		Short: "List and delete the gateway's MQTT sessions",
-		Long:  "Manages the MQTT sessions of the running gateway. Run it as root or as the gateway's user.",
+		Long: "Manage the MQTT sessions of the running gateway. " +
+			"Run these commands as root or as the gateway's Unix user.",
 	}
 	c.AddCommand(sessionList(usage), sessionDelete(usage))
 	return c
@@ -78,9 +79,10 @@ func sessionDelete(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete CLIENT-ID...",
 		Short: "Delete offline MQTT sessions",
-		Long: "Deletes offline sessions with their subscriptions and queued messages. Messages buffered for the core are " +
-			"not affected.",
-		Example: "  sluice-edge session delete historian -c edge.yaml",
+		Long: "Delete the MQTT sessions of disconnected clients, including their subscriptions and queued messages.\n" +
+			"Deleting a session does not affect messages that are waiting to be forwarded to the cluster.",
+		Example: "  sluice-edge session delete historian -c edge.yaml  # delete the MQTT session of the client " +
+			"id historian",
 	}
 	d := newDeviceFlags(c, usage)
 	offline := c.Flags().Bool("all-offline", false, "delete the sessions of all clients that are not connected")

@@ -15,9 +15,10 @@ func statusCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the local gateway: backlog, alarms, clock and disk",
-		Long: "Shows the health of the local gateway. The HTTP address comes from its configuration file or " +
-			"--http.\n\n" +
-			"Exit codes: 0 healthy, 1 the gateway is unreachable, 2 wrong usage, 3 the gateway has an alarm.",
+		Long: "Show the health of the gateway on this machine.\n" +
+			"The gateway's HTTP address is taken from its configuration file, or from --http.\n\n" +
+			"The exit code is 0 if the gateway is healthy, 1 if it is unreachable, 2 for invalid usage, " +
+			"3 if it has an alarm.",
 		Example: "  sluice-edge status -c edge.yaml\n  sluice-edge status --http 127.0.0.1:8080 -o json",
 	}
 	c.Args = noArguments(usage)
