@@ -175,6 +175,9 @@ type Conn struct {
 	until            atomic.Pointer[time.Time] // of the read deadline
 	once             sync.Once
 	gone             chan struct{}
+
+	beforeRead    func()       // see BeforeRead
+	checkInterval atomic.Int64 // a time.Duration; 0 outside the function Write
 }
 
 var errHandshakeBytes = errors.New("the client sent too much data during the TLS handshake")
@@ -182,6 +185,9 @@ var errHandshakeBytes = errors.New("the client sent too much data during the TLS
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.secured.Load() {
+		if c.beforeRead != nil {
+			c.beforeRead()
+		}
 		return c.Conn.Read(p)
 	}
 	c.rest()
@@ -202,7 +208,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	if !c.secured.Load() {
 		c.rest()
 	}
-	return c.Conn.Write(p)
+	return c.writeRenewing(p)
 }
 
 // work waits for a processor, no longer than a read may take.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"sluice/edge/buffer"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
+	"sluice/edge/listener"
 )
 
 // Bounds of one connection's memory.
@@ -59,8 +59,9 @@ type conn struct {
 
 	// Owned by the reader.
 	read       time.Time // when the last bytes came
-	received   int       // messages that are not counted yet
-	*workspace           // nil while a polled connection is idle
+	alive      readDeadline
+	received   int // messages that are not counted yet
+	*workspace     // nil while a polled connection is idle
 	topics     map[string]*knownTopic
 	aliases    map[uint16]*knownTopic
 	open2      map[uint16]struct{} // QoS 2 ids of this connection between PUBLISH and PUBREL
@@ -207,7 +208,8 @@ func (c *conn) fill() error {
 	c.makeSpace()
 	c.count()
 	if c.idle > 0 {
-		c.readUntil(time.Now().Add(c.idle))
+		c.alive = readDeadline{deadline: time.Now().Add(c.idle)}
+		c.readUntil(c.alive.deadline)
 	}
 	n, err := c.nc.Read(c.buf[c.to:])
 	c.to += n
@@ -218,8 +220,8 @@ func (c *conn) fill() error {
 	if err == nil {
 		err = io.ErrNoProgress
 	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return violation(packets.ErrKeepAliveTimeout)
+	if deadlinePassed(err) {
+		return c.readTimeout()
 	}
 	return err
 }
@@ -373,6 +375,9 @@ func (c *conn) flush() {
 			c.w.Unlock()
 		}
 		if err != nil {
+			if errors.Is(err, listener.ErrStalled) {
+				c.logWriteTimeout()
+			}
 			c.close()
 		}
 		if sess := c.session; sess != nil && len(b) >= outBytesMin/2 { // it may have been what others had to wait for
@@ -385,9 +390,7 @@ func (c *conn) transmit(b []byte, sock *socket) error {
 	if sock != nil {
 		return sock.writeAll(b, c.server.config.WriteTimeout, c.finished)
 	}
-	c.nc.SetWriteDeadline(time.Now().Add(c.server.config.WriteTimeout))
-	_, err := c.nc.Write(b)
-	return err
+	return listener.Write(c.nc, b, c.server.config.WriteTimeout)
 }
 
 // close ends the network connection; what waits is lost.

@@ -108,12 +108,16 @@ func (c *conn) receive() error {
 			return errStopped
 		}
 		c.makeSpace()
+		taken := c.sock.taken
 		n, err := c.sock.read(c.buf[c.to:])
 		switch {
 		case n > 0: // TLS repeats an error that came with data
 			c.to += n
 			c.read = time.Now()
 		case errors.Is(err, unix.EAGAIN):
+			if c.sock.taken != taken { // part of a TLS record
+				c.read = time.Now()
+			}
 			c.count()
 			c.releaseWorkspace()
 			c.flushUnsent()

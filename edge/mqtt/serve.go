@@ -78,7 +78,7 @@ func (c *conn) explain(err error) {
 	var why *stop
 	_, web := c.nc.(*webSocket)
 	switch {
-	case errors.As(err, &why) && (why.code != packets.ErrKeepAliveTimeout || c.session == nil):
+	case errors.As(err, &why) && why.code != packets.ErrKeepAliveTimeout:
 	case why == nil && c.session == nil && !web && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, syscall.ECONNRESET) &&
 		!errors.Is(err, context.Canceled) && !errors.Is(err, errDone):
 	default:
@@ -108,6 +108,7 @@ func (c *conn) guarded(part func() error) (err error) {
 
 // listen reads until the connection ends.
 func (c *conn) listen() error {
+	c.watchRawReads()
 	for {
 		first, body, err := c.next()
 		if err != nil {

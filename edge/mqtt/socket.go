@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"sluice/edge/listener"
 )
 
 // socket is a TCP connection without the runtime's poller.
@@ -100,21 +102,27 @@ func (s *socket) hasUnsent() bool {
 	return len(s.tls.mu.unsent) > 0
 }
 
-// writeAll waits until all is written, the patience is at its end, or the connection closes.
-func (s *socket) writeAll(b []byte, patience time.Duration, closed <-chan struct{}) error {
+// writeAll waits until all is written, the client has taken no bytes for the timeout, or the connection closes.
+func (s *socket) writeAll(b []byte, timeout time.Duration, closed <-chan struct{}) error {
 	s.waits.Store(true)
 	defer s.waits.Store(false)
 	b, done, err := s.write(b)
 	if err != nil || done {
 		return err
 	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
+	var stall listener.Stall
+	size, interval := len(b), listener.CheckInterval(timeout)
+	check := time.NewTimer(interval)
+	defer check.Stop()
 	for {
 		select {
 		case <-s.room:
-		case <-late.C:
-			return os.ErrDeadlineExceeded
+		case <-check.C:
+			if err := stall.Check(listener.BytesAcked(s.fd) + uint64(size-len(b))); err != nil {
+				return err
+			}
+			check.Reset(interval)
+			continue
 		case <-closed:
 			return net.ErrClosed
 		}

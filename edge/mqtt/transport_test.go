@@ -52,6 +52,15 @@ func TestTLSTransportKeepsWhatTheSocketDoesNotTake(t *testing.T) {
 	}
 }
 
+func selfSigned(t *testing.T) *tls.Config {
+	t.Helper()
+	public, key, err := ed25519.GenerateKey(nil)
+	check(t, err)
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
+	check(t, err)
+	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+}
+
 // polledTLS returns both ends of a TLS connection, with the server's end polled.
 func polledTLS(t *testing.T) (*conn, *tls.Conn) {
 	t.Helper()
@@ -61,11 +70,7 @@ func polledTLS(t *testing.T) (*conn, *tls.Conn) {
 			t.Fatal(err)
 		}
 	}
-	public, key, err := ed25519.GenerateKey(nil)
-	must(err)
-	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
-	must(err)
-	config := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	config := selfSigned(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(err)
 	defer func() { _ = l.Close() }()

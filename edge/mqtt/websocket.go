@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -50,6 +51,9 @@ type handshakes struct{ server *Server }
 func (h handshakes) Write(line []byte) (int, error) {
 	if _, rest, ok := strings.Cut(string(line), " handshake error from "); ok {
 		address, reason, _ := strings.Cut(strings.TrimSpace(rest), ": ")
+		if strings.HasSuffix(reason, os.ErrDeadlineExceeded.Error()) {
+			reason = h.server.connectTimeout(noHandshake).Error()
+		}
 		h.server.refusals.Add(rejected.Device{Kind: "connection", Address: address, Reason: reason})
 	}
 	return len(line), nil
