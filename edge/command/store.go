@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"sluice/core/devicemsg"
+	"sluice/core/smallsort"
 	"sluice/edge/statefile"
 )
 
@@ -78,7 +79,7 @@ func (e *entry) load(value, command []byte) error {
 }
 
 func (q *Queue) restore(entries []*entry) {
-	slices.SortFunc(q.outbox, func(a, b report) int { return cmp.Compare(a.Serial, b.Serial) })
+	smallsort.Func(q.outbox, func(a, b report) int { return cmp.Compare(a.Serial, b.Serial) })
 	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.Serial, b.Serial) })
 	for _, e := range entries {
 		if e.Final {

@@ -11,8 +11,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"time"
+
+	"sluice/core/smallsort"
 )
 
 // Errors of Enrol and Renew.
@@ -204,7 +205,7 @@ func (s Store) Claims() ([]Claimed, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	slices.SortFunc(list, func(a, b Claimed) int { return a.Until.Compare(b.Until) })
+	smallsort.Func(list, func(a, b Claimed) int { return a.Until.Compare(b.Until) })
 	return list, err
 }
 

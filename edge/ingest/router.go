@@ -2,13 +2,13 @@ package ingest
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"sluice/core/payload"
 	"sluice/core/record"
+	"sluice/core/smallsort"
 	"sluice/edge/buffer"
 )
 
@@ -83,7 +83,7 @@ func compile(rule Rule) route {
 		c.headers = append(c.headers, headerTemplate{name, must(text)})
 	}
 	// The order of a map would differ from start to start, and with it the bytes of a record.
-	slices.SortFunc(c.headers, func(a, b headerTemplate) int { return strings.Compare(a.name, b.name) })
+	smallsort.Func(c.headers, func(a, b headerTemplate) int { return strings.Compare(a.name, b.name) })
 	return c
 }
 

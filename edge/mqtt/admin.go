@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"sluice/core/smallsort"
 )
 
 // SessionInfo describes a session.
@@ -28,7 +30,7 @@ func (s *Server) Sessions() []SessionInfo {
 	for _, sess := range s.allSessions() {
 		list = append(list, sess.info())
 	}
-	slices.SortFunc(list, func(a, b SessionInfo) int { return cmp.Compare(a.Client, b.Client) })
+	smallsort.Func(list, func(a, b SessionInfo) int { return cmp.Compare(a.Client, b.Client) })
 	return list
 }
 

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"sluice/core/smallsort"
+
 	"github.com/VictoriaMetrics/metrics"
 )
 
@@ -205,7 +207,7 @@ func (l *Log) Status() any {
 	for _, e := range l.mu.entries {
 		all = append(all, *e)
 	}
-	slices.SortFunc(all, func(a, b entry) int {
+	smallsort.Func(all, func(a, b entry) int {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Reason, b.Reason))
 	})
 	return map[string]any{"refused": all[:min(len(all), shownMax)], "refusals": l.refused.Get()}

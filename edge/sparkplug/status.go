@@ -3,13 +3,13 @@ package sparkplug
 import (
 	"cmp"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 
 	"sluice/core/payload/sparkplug"
+	"sluice/core/smallsort"
 )
 
 // faultsShownMax limits the nodes that /status lists.
@@ -85,7 +85,7 @@ func (t *Tracker) Status() any {
 		}
 	}
 	t.Unlock()
-	slices.SortFunc(s.ByNode, func(a, b Faults) int {
+	smallsort.Func(s.ByNode, func(a, b Faults) int {
 		return cmp.Or(b.Last.Compare(a.Last), strings.Compare(a.Node, b.Node))
 	})
 	s.ByNode = s.ByNode[:min(len(s.ByNode), faultsShownMax)]

@@ -17,13 +17,13 @@ var topLevel = []string{
 var public = []string{
 	"core/record", "core/commitlog", "core/vfs", "core/revocation", "core/serde", "core/payload", "core/systopic",
 	"core/wait", "core/hint", "core/leader", "core/secret", "core/tlsfile", "core/objstore", "core/scram",
-	"core/origin", "core/porttest",
+	"core/origin", "core/porttest", "core/smallsort",
 	"core/commitpause", "core/schemabackup", "core/devicemsg",
 }
 
 // layers lists core from its leaves upwards: a package imports only what stands before it.
 var layers = []string{
-	"core/origin", "core/porttest",
+	"core/origin", "core/porttest", "core/smallsort",
 	"core/internal/leaks", "core/internal/memnet",
 	"core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
 	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause", "core/schemabackup",

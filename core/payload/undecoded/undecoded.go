@@ -5,7 +5,6 @@ package undecoded
 import (
 	"cmp"
 	"encoding/hex"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/smallsort"
 )
 
 const (
@@ -129,7 +129,7 @@ func (l *Log) Entries(now time.Time) []Entry {
 	for _, e := range l.entries {
 		out = append(out, *e)
 	}
-	slices.SortFunc(out, func(a, b Entry) int {
+	smallsort.Func(out, func(a, b Entry) int {
 		if a.Partial != b.Partial {
 			if a.Partial {
 				return 1

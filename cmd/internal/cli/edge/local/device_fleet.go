@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice/cmd/internal/gateway"
+	"sluice/core/smallsort"
 	"sluice/core/systopic"
 
 	"sluice/bridge/fleet"
@@ -138,7 +139,7 @@ func (k *fleetStore) List() (list []device.Listed, err error) {
 		}
 		return nil
 	})
-	slices.SortFunc(list, func(a, b device.Listed) int { return strings.Compare(a.Name, b.Name) })
+	smallsort.Func(list, func(a, b device.Listed) int { return strings.Compare(a.Name, b.Name) })
 	return list, err
 }
 
@@ -178,7 +179,7 @@ func (k *fleetStore) Claims() ([]device.Claimed, error) {
 		}
 		return nil
 	})
-	slices.SortFunc(list, func(a, b device.Claimed) int { return a.Until.Compare(b.Until) })
+	smallsort.Func(list, func(a, b device.Claimed) int { return a.Until.Compare(b.Until) })
 	return list, err
 }
 
