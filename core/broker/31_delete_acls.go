@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,14 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/wait"
+)
+
+const (
+	// catchUpAttemptTimeout limits the wait for one metadata leader, which may have been replaced.
+	catchUpAttemptTimeout = 3 * time.Second
+	// catchUpRetryDelay separates the attempts during an election.
+	catchUpRetryDelay = 50 * time.Millisecond
 )
 
 // DeleteAcls v1 to v3. Each filter is answered with the ACLs that it found. All of them are deleted together, or none.
@@ -20,6 +29,7 @@ func (b *Broker) handleDeleteACLs(_ context.Context, r *kafka.Request) kafka.Rep
 		resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 		resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
 		change, found := &meta.AlterRights{}, make([][]meta.Right, len(req.Filters))
+		stale := b.awaitCurrentMetadata(ctx) // otherwise the filters could miss an ACL, which would stay in force
 		for i, f := range req.Filters {
 			filter := &acl.Filter{
 				Kind: f.ResourceType, Pattern: f.ResourcePatternType, Name: f.ResourceName,
@@ -27,6 +37,10 @@ func (b *Broker) handleDeleteACLs(_ context.Context, r *kafka.Request) kafka.Rep
 			}
 			if refused := filter.Validate(); refused != nil {
 				refused.Put(&resp.Results[i].ErrorCode, &resp.Results[i].ErrorMessage)
+				continue
+			}
+			if stale != nil {
+				stale.Put(&resp.Results[i].ErrorCode, &resp.Results[i].ErrorMessage)
 				continue
 			}
 			found[i] = filter.Find(b.ctl.Image())
@@ -39,6 +53,24 @@ func (b *Broker) handleDeleteACLs(_ context.Context, r *kafka.Request) kafka.Rep
 			}
 		}
 		return resp
+	}
+}
+
+// awaitCurrentMetadata waits until this node has every metadata change that was committed before the call.
+func (b *Broker) awaitCurrentMetadata(ctx context.Context) *kcode.Refusal {
+	ctx, cancel := adminContext(ctx, 0)
+	defer cancel()
+	for {
+		attempt, cancel := context.WithTimeout(ctx, catchUpAttemptTimeout)
+		err := b.ctl.CatchUp(attempt)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if !wait.Sleep(ctx, catchUpRetryDelay) {
+			return kcode.Refuse(kcode.RequestTimedOut, "Node %d cannot get the current metadata (%v). "+
+				"Try again, and check `sluice cluster status`.", b.self(), err)
+		}
 	}
 }
 
