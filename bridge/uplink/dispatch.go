@@ -175,7 +175,8 @@ func (u *Uplink) retry(p *partition, err error) {
 	if p.lane.aside != nil { // each try carries a batch over a link that others need
 		wait = asideBackoff(p.tries)
 		u.cluster.lacking = true
-	} else {
+	}
+	if p.lane.aside == nil || leaderMayHaveChanged(err) {
 		u.cluster.stale = true
 	}
 	p.notBefore = time.Now().Add(wait)
@@ -189,4 +190,10 @@ func (u *Uplink) retry(p *partition, err error) {
 		u.warn("produce "+err.Error(), "uplink cannot deliver; retrying", "topic", p.Topic, "partition", p.Partition,
 			"tries", p.tries, "err", err)
 	}
+}
+
+// leaderMayHaveChanged reports whether a request failed without a response, or with an error that Kafka retries.
+func leaderMayHaveChanged(err error) bool {
+	var code *kerr.Error
+	return !errors.As(err, &code) || code.Retriable
 }
