@@ -22,3 +22,18 @@ func (g *Group) skipCheckpointed(a *raft.AppendEntriesRequest) *raft.AppendEntri
 	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0 // the library does not look up a previous entry at index 0
 	return &rest
 }
+
+// logCovers reports whether this replica's log contains the last entry of a leader's checkpoint, and therefore all
+// entries before it (guard 25 in DESIGN.md). Installing the checkpoint would replace records that are here with the
+// names of segment files, which the leader itself may still have to fetch.
+//
+// The log must already have matched a request of this leader. Otherwise an equal index and term prove too little
+// after a start from outdated copies (lineage.go).
+func (g *Group) logCovers(req *raft.InstallSnapshotRequest) bool {
+	if g.lineage.term != req.Term || g.disputes(req.Term) {
+		return false
+	}
+	var own raft.Log
+	known, err := g.head(req.LastLogIndex, &own)
+	return err == nil && known && own.Term == req.LastLogTerm
+}

@@ -129,3 +129,20 @@ func TestGuard23RequestsOverlapTheCheckpoint(t *testing.T) {
 		t.Errorf("an entry that conflicts with the checkpoint: success is %v: %v", ok, err)
 	}
 }
+
+// The follower's log may be the only reachable copy of the records: a checkpoint only names their segment files.
+func TestGuard25CheckpointKeepsMatchingLog(t *testing.T) {
+	s := newScriptedLeader(t)
+	at := commit{term: s.checkpoint.Term, index: s.checkpoint.Index}
+	if ok, err := s.append(10, commit{}, 0, slices.Repeat([]uint64{at.term}, int(at.index))...); !ok {
+		t.Fatalf("the entries were rejected: %v", err)
+	}
+	s.installCheckpoint(10)
+	if index, _ := s.to.group.points.current(); index != 0 {
+		t.Fatalf("the checkpoint at index %d has replaced a log that contains its last entry", index)
+	}
+	if ok, err := s.append(10, at, at.index+1, 10); !ok {
+		t.Fatalf("the entry after the checkpoint was rejected: %v", err)
+	}
+	s.awaitApplied(append(slices.Repeat([]string{fmt.Sprint("term ", at.term)}, int(at.index)), "term 10")...)
+}

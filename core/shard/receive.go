@@ -211,7 +211,7 @@ func (t *transport) install(in install, stop <-chan struct{}) {
 		return
 	}
 	r := t.g.raft()
-	if in.req.LastLogIndex <= r.AppliedIndex() {
+	if in.req.LastLogIndex <= r.AppliedIndex() || t.g.logCovers(in.req) {
 		term := r.CurrentTerm()
 		in.rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: t.header(), Term: term, Success: in.req.Term >= term}, nil)
 		return
