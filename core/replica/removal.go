@@ -156,6 +156,9 @@ func (h *Host) removeReplica(id meta.ShardID) error {
 		r.stop()
 	}
 	if err := h.groups.Remove(id); err != nil {
+		if r != nil { // the next attempt deletes only directories that no open partition holds
+			err = errors.Join(err, r.set.Close())
+		}
 		return err
 	}
 	if r != nil {
