@@ -100,6 +100,8 @@ type Host struct {
 
 	onDisk  map[meta.ShardID]bool // replicas found at the start; belongs to reconcile
 	deleted map[meta.ShardID]bool // replicas deleted, and that told; belongs to reconcile
+
+	startIsSlow bool // slowStart has passed since the start; belongs to reconcile
 }
 
 // Open opens the node's controller and what its replicas need. It starts nothing: Run does. Errors wrap those of controller.Open.

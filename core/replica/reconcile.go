@@ -32,6 +32,7 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 	h.findReplicas()
 	sweep := time.NewTicker(orphanInterval)
 	defer sweep.Stop()
+	slow := time.After(slowStart)
 	for {
 		changed, progress := h.Changed(), h.progress.Wait()
 		h.closeFailed(ctx, run)
@@ -52,6 +53,8 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 		case <-progress:
 		case <-current:
 			current = nil
+		case <-slow:
+			h.startIsSlow = true
 		case <-h.Recoveries().Due():
 		case <-sweep.C:
 			h.removeOrphans(time.Now())
@@ -64,10 +67,11 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 
 func (h *Host) openWanted(ctx context.Context, run *errgroup.Group) error {
 	image := h.Image()
-	errs := make([]error, len(image.Shards()))
+	shards := slices.Concat(image.Shards(), h.unlistedShards(image))
+	errs := make([]error, len(shards))
 	var openers errgroup.Group
 	openers.SetLimit(openersMax)
-	for i, s := range image.Shards() {
+	for i, s := range shards {
 		if err := h.removeOutdated(s); err != nil {
 			errs[i] = fmt.Errorf("recreate shard %d: %w", s.ID, err)
 			continue

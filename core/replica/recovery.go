@@ -127,6 +127,8 @@ func (r *replica) mustYield() string {
 		return "local segments are corrupt"
 	case r.h.disks.full(r.h.Self()):
 		return "local disk is nearly full"
+	case r.leadsWhileStarting():
+		return "this node is still starting"
 	}
 	return ""
 }
@@ -135,7 +137,8 @@ func (r *replica) mustYield() string {
 // is none this replica goes on to lead: it serves what is good.
 func (r *replica) yield(ctx context.Context, why string) (handed bool) {
 	for _, x := range r.group.Replicas() {
-		if x.Server.Node == r.h.Self() || !x.Voter || !x.InSync || x.Rests || !r.usable(x.Server) || r.h.disks.full(x.Server.Node) {
+		usable := r.usable(x.Server) || r.leadsWhileStarting() && !r.h.isCurrent() // an old image has old fences
+		if x.Server.Node == r.h.Self() || !x.Voter || !x.InSync || x.Rests || !usable || r.h.disks.full(x.Server.Node) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, transferTimeout)

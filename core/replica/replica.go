@@ -52,6 +52,7 @@ type replica struct {
 	// The rest belongs to run.
 	term           uint64
 	since          time.Time // of the term
+	servingSince   time.Time // zero while this replica does not serve as the leader
 	preferredSince time.Time // the preferred leader is in sync since then; zero: it is not
 	reported       *meta.ReportShard
 	reportedAt     time.Time
@@ -97,9 +98,12 @@ func (r *replica) round(ctx context.Context) error {
 		return nil
 	}
 	if !ok {
-		r.term = 0
+		r.term, r.servingSince = 0, time.Time{}
 		r.doneTerm.Store(0)
 		return errors.Join(r.reportNone(ctx), r.dropLeftovers(ctx), r.relieve(ctx))
+	}
+	if r.servingSince.IsZero() {
+		r.servingSince = time.Now()
 	}
 	r.leaderless, r.unreached = time.Time{}, time.Time{}
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
