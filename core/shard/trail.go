@@ -18,6 +18,22 @@ const retryCheckpoint = time.Second
 // tellFailures in a row are more than a change of members explains.
 const tellFailures = 5
 
+// incompleteFactor times the checkpoint interval is written between the checkpoints of a replica that lacks data. It
+// equals trailingFactor, so the log needs about as much space as for a follower that is behind.
+const incompleteFactor = trailingFactor
+
+// checkpointInterval returns the bytes of log after which a checkpoint is due.
+//
+// A replica that lacks data keeps its log for longer. If the leader fails, this replica may have the newest log and be
+// elected. It must then send entries to the follower that has the data: a checkpoint would make that follower drop its
+// log and fetch segments that neither of them has in full.
+func (g *Group) checkpointInterval() int64 {
+	if g.sm.Complete() {
+		return g.node.o.CheckpointBytes
+	}
+	return incompleteFactor * g.node.o.CheckpointBytes
+}
+
 // checkpointWhenDue takes a checkpoint whenever enough log was written since the last.
 func (g *Group) checkpointWhenDue() {
 	failures := 0
@@ -27,7 +43,7 @@ func (g *Group) checkpointWhenDue() {
 			return
 		case <-g.due:
 		}
-		if g.sinceBytes.Load() < g.node.o.CheckpointBytes {
+		if g.sinceBytes.Load() < g.checkpointInterval() {
 			continue
 		}
 		err := g.Checkpoint(g.ctx)
