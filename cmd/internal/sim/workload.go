@@ -74,7 +74,13 @@ func (w *world) topicConfigs(configs map[string]string) map[string]*string {
 }
 
 // readAll returns the committed records of a topic, without markers. It waits for open transactions to end.
-func (w *world) readAll(ctx context.Context, topic string) (records []*kgo.Record, err error) {
+func (w *world) readAll(ctx context.Context, topic string) ([]*kgo.Record, error) {
+	return w.readGrown(ctx, topic, 1)
+}
+
+// readGrown is readAll for a topic that is known to have at least this many partitions. As in Kafka, a node answers
+// Metadata from its own copy, which may lack partitions that were added recently.
+func (w *world) readGrown(ctx context.Context, topic string, partitions int) (records []*kgo.Record, err error) {
 	options := append(w.kafkaOptions("reader of "+topic), kgo.ConsumeTopics(topic), kgo.KeepControlRecords(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(250*time.Millisecond))
 	err = retry(ctx, func() error {
@@ -82,7 +88,7 @@ func (w *world) readAll(ctx context.Context, topic string) (records []*kgo.Recor
 		defer cancel()
 		client := must(kgo.NewClient(options...))
 		defer client.Close()
-		ends, err := endsToRead(ctx, kadm.NewClient(client), topic)
+		ends, err := endsToRead(ctx, kadm.NewClient(client), topic, partitions)
 		for records = nil; err == nil && len(ends) > 0; {
 			fetches := client.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
@@ -103,13 +109,13 @@ func (w *world) readAll(ctx context.Context, topic string) (records []*kgo.Recor
 }
 
 // endsToRead returns the end offsets of the partitions that have records.
-func endsToRead(ctx context.Context, client *kadm.Client, topic string) (map[int32]int64, error) {
+func endsToRead(ctx context.Context, client *kadm.Client, topic string, partitions int) (map[int32]int64, error) {
 	starts, err := client.ListStartOffsets(ctx, topic)
-	if err = errors.Join(err, starts.Error()); err != nil {
+	if err = errors.Join(err, checkListed(starts, topic, partitions)); err != nil {
 		return nil, fmt.Errorf("list start offsets of %s: %w", topic, err)
 	}
 	ends, err := client.ListEndOffsets(ctx, topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
+	if err = errors.Join(err, checkListed(ends, topic, partitions)); err != nil {
 		return nil, fmt.Errorf("list end offsets of %s: %w", topic, err)
 	}
 	until := map[int32]int64{}
@@ -119,6 +125,17 @@ func endsToRead(ctx context.Context, client *kadm.Client, topic string) (map[int
 		}
 	}
 	return until, nil
+}
+
+// checkListed returns an error unless offsets were listed for at least this many partitions.
+func checkListed(offsets kadm.ListedOffsets, topic string, partitions int) error {
+	if err := offsets.Error(); err != nil {
+		return err
+	}
+	if n := len(offsets[topic]); n < partitions {
+		return fmt.Errorf("the metadata lists only %d of %d partitions", n, partitions)
+	}
+	return nil
 }
 
 // accept records the violations of a verdict.

@@ -172,14 +172,18 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		return fmt.Errorf("the topic has the id %v instead of %v, although the topic with that id was not deleted",
 			l.life, life)
 	}
-	records, err := l.w.readAll(ctx, lifecycleTopic)
+	partitions := 1
+	for at := range l.acked {
+		partitions = max(partitions, int(at.Partition)+1)
+	}
+	records, err := l.w.readGrown(ctx, lifecycleTopic, partitions)
 	if err != nil {
 		return err
 	}
 	var starts kadm.ListedOffsets // after the read, because retention may have overtaken the reader
 	if err := retry(ctx, func() (err error) {
 		starts, err = l.admin.ListStartOffsets(ctx, lifecycleTopic)
-		return errors.Join(err, starts.Error())
+		return errors.Join(err, checkListed(starts, lifecycleTopic, partitions))
 	}); err != nil {
 		return err
 	}
