@@ -24,7 +24,7 @@ func (b *Broker) handleIncrementalAlterConfigs(_ context.Context, r *kafka.Reque
 		resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		var batch alterBatch
 		for _, resource := range req.Resources {
-			change, refused := b.changeConfigs(resource)
+			change, refused := b.changeConfigs(ctx, resource)
 			batch.add(change, refused)
 		}
 		for i, refused := range b.alterConfigs(ctx, &batch, req.ValidateOnly) {
@@ -37,10 +37,17 @@ func (b *Broker) handleIncrementalAlterConfigs(_ context.Context, r *kafka.Reque
 	}
 }
 
-func (b *Broker) changeConfigs(r kmsg.IncrementalAlterConfigsRequestResource) (meta.ConfigChange, *kcode.Refusal) {
+func (b *Broker) changeConfigs(
+	ctx context.Context, r kmsg.IncrementalAlterConfigsRequestResource,
+) (meta.ConfigChange, *kcode.Refusal) {
 	change := meta.ConfigChange{Type: int8(r.ResourceType), Name: r.ResourceName, Set: make(map[string]string)}
 	for name := range duplicates(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return c.Name }) {
 		return change, kcode.Refuse(kcode.InvalidRequest, "Error due to duplicate config keys: %s", name)
+	}
+	if slices.ContainsFunc(r.Configs, editsList) { // an outdated list would undo the previous change
+		if stale := b.awaitCurrentMetadata(ctx); stale != nil {
+			return change, stale
+		}
 	}
 	now := b.ctl.Image().Config(change.Type, change.Name)
 	for _, c := range r.Configs {
@@ -55,6 +62,10 @@ func (b *Broker) changeConfigs(r kmsg.IncrementalAlterConfigsRequestResource) (m
 		change.Set[c.Name] = value
 	}
 	return change, b.checkChange(change)
+}
+
+func editsList(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+	return c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract
 }
 
 // operate returns what the setting will be.
