@@ -25,7 +25,7 @@ func TestConfigurationFiles(t *testing.T) {
 				for _, path := range slices.Sorted(maps.Keys(was)) {
 					if got, ok := is[path]; !ok {
 						t.Errorf("%s: %s is gone", file, path)
-					} else if got != was[path] {
+					} else if got != was[path] && newDefaults[path+" "+was[path]] != got {
 						t.Errorf("%s: %s is %q, and was %q", file, path, got, was[path])
 					}
 				}
@@ -47,6 +47,9 @@ func TestConfigurationFiles(t *testing.T) {
 		}
 	})
 }
+
+// newDefaults maps a setting and its earlier default to the current one. CHANGELOG.md must explain each.
+var newDefaults = map[string]string{".uplink.linger 50ms": "0s"}
 
 var kindFlag = regexp.MustCompile(`--kind string +(.*);`)
 
