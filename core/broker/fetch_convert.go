@@ -79,7 +79,7 @@ func (r *fetchRead) convert(format int8) error {
 		longer, err := b.AppendMessageSet(set, format, r.want.offset)
 		switch {
 		case err != nil && len(set) == 0:
-			return fmt.Errorf("convert batch at offset %d: %w", b.BaseOffset(), err)
+			return fmt.Errorf("convert the record batch at offset %d to an older message format: %w", b.BaseOffset(), err)
 		case err != nil, len(set) > 0 && len(longer) > int(r.want.maxBytes): // the next answer begins with it
 			batches = nil
 			continue

@@ -98,8 +98,8 @@ func (g *commitGate) end(id string, terms map[string]any) error {
 	g.resumed.Notify()
 	switch {
 	case !ok || time.Until(p.until) <= 0:
-		return fmt.Errorf("the backup took longer than %s to read the offsets, "+
-			"which is the longest that a backup may pause transaction commits",
+		return fmt.Errorf("a backup may pause transaction commits for at most %s, "+
+			"and this backup took longer to read the offsets",
 			commitpause.Max)
 	case !maps.Equal(p.terms, terms):
 		return errors.New("a coordinator has moved")
@@ -167,7 +167,8 @@ func awaitMarkers(ctx context.Context, terms map[string]any, verifyOnly bool) er
 					return nil
 				}
 				if err != nil || !wait.Sleep(ctx, drainPoll) {
-					return fmt.Errorf("the coordinator of %s is unavailable or cannot complete a commit", name)
+					return fmt.Errorf("cannot pause transaction commits for a backup: "+
+						"the coordinator of %s is unavailable or cannot complete a commit", name)
 				}
 			}
 		})

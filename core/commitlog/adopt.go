@@ -184,7 +184,7 @@ func (l *Log) takePrefix(s *segment, info SegmentInfo, suffix string) (int64, er
 		return 0, l.setAside(s)
 	}
 	if err := s.data.rename(l.path(s.base, suffix)); err != nil {
-		return 0, fmt.Errorf("rename a partial segment file so that its copy can be resumed: %w", err)
+		return 0, fmt.Errorf("rename a partly copied segment file in order to resume copying it: %w", err)
 	}
 	return resume, l.forget(s)
 }
@@ -282,4 +282,5 @@ func (l *Log) segmentLocked(base int64) (int, *segment) {
 }
 
 // errReplaced is returned by a writer whose segment the log no longer misses.
-var errReplaced = fmt.Errorf("%w: the segment being fetched is no longer listed as missing", ErrOutOfRange)
+var errReplaced = fmt.Errorf("%w: the segment was deleted or replaced while it was being copied from another replica",
+	ErrOutOfRange)

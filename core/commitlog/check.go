@@ -129,16 +129,17 @@ func (k *checker) place(b record.Batch) error {
 	base, expected := b.BaseOffset(), k.next
 	if expected < 0 { // the first holds the offset asked for
 		if base > k.want && !k.gaps || b.NextOffset() <= k.want {
-			return fmt.Errorf("the batch has offsets %d to %d, want offset %d", base, b.LastOffset(), k.want)
+			return fmt.Errorf("the record batch has offsets %d to %d, which do not include the requested offset %d",
+				base, b.LastOffset(), k.want)
 		}
 	} else if base < expected || base > expected && !k.gaps {
-		return fmt.Errorf("the batch has base offset %d, want %d", base, expected)
+		return fmt.Errorf("the record batch has base offset %d, but %d was expected", base, expected)
 	}
 	if k.epoch == nil {
 		return nil
 	}
 	if want := k.epoch(base); want >= 0 && b.LeaderEpoch() != want {
-		return fmt.Errorf("the batch has leader epoch %d, want %d", b.LeaderEpoch(), want)
+		return fmt.Errorf("the record batch has leader epoch %d, but %d was expected", b.LeaderEpoch(), want)
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func (k *checker) follow() error {
 	if next == k.next || next > k.next && k.gaps {
 		return nil
 	}
-	return k.corrupt(fmt.Errorf("the next batch has base offset %d, want %d", next, k.next))
+	return k.corrupt(fmt.Errorf("the next record batch has base offset %d, but %d was expected", next, k.next))
 }
 
 // sum is the CRC32C of a range of the file, however long a damaged length says that it is.

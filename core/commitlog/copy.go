@@ -97,7 +97,7 @@ func (c *Copy) Check(want SegmentInfo) error {
 	}
 	err := c.Sum(want.Bytes)
 	if err == nil && c.crc != want.CRC {
-		err = fmt.Errorf("%w: %s: CRC %08x, want %08x", ErrCorrupt, c.file.Name(), c.crc, want.CRC)
+		err = fmt.Errorf("%w: %s has CRC %08x, but %08x was expected", ErrCorrupt, c.file.Name(), c.crc, want.CRC)
 	}
 	if errors.Is(err, ErrCorrupt) {
 		c.Restart()

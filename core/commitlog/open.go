@@ -382,7 +382,7 @@ func (l *Log) restoreLonger(f found, s *segment, info SegmentInfo) error {
 	same, err := l.beginsWith(s, info)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("verify a segment that is longer than the size in the checkpoint: %w", err)
+		return fmt.Errorf("verify a segment file that is larger than its size in the shard's checkpoint: %w", err)
 	case !same:
 		return l.restoreOther(f, s, info)
 	}
@@ -414,7 +414,8 @@ func (l *Log) beginsWith(s *segment, info SegmentInfo) (bool, error) {
 func (l *Log) restoreOther(f found, s *segment, info SegmentInfo) error {
 	s.data.drop()
 	if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, staleSuffix)); err != nil {
-		return fmt.Errorf("move aside a segment that does not match the checkpoint: %w", err)
+		return fmt.Errorf("rename a segment file that does not match the shard's checkpoint, "+
+			"before fetching the segment again: %w", err)
 	}
 	if err := l.syncRenames(); err != nil {
 		return err
@@ -456,7 +457,7 @@ func (l *Log) restoreMissing(f found, s *segment, info SegmentInfo, last bool, s
 	switch {
 	case short > 0:
 		if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, suffix)); err != nil {
-			return fmt.Errorf("move aside a segment that is shorter than expected: %w", err)
+			return fmt.Errorf("rename a segment file that is shorter than expected, before fetching the segment again: %w", err)
 		}
 		if err := l.syncRenames(); err != nil {
 			return err

@@ -183,7 +183,8 @@ func (l *Log) seek(scan *scanner, v view, offset int64) error {
 		scan.pos = e.position
 		head, _, headErr := scan.header()
 		if headErr != nil || head.BaseOffset() != e.offset && e.position > 0 {
-			err = fmt.Errorf("%w: no batch with offset %d at byte %d", errIndex, e.offset, e.position)
+			err = fmt.Errorf("%w: the index locates the batch with offset %d at byte %d of the segment, "+
+				"but the batch is not there", errIndex, e.offset, e.position)
 		}
 	}
 	if err != nil {

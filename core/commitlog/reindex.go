@@ -59,7 +59,8 @@ func (l *Log) readIndex(s *segment, pace func(n int) error) error {
 		for ; len(block) > 0; block = block[entrySize:] {
 			e, ok := x.parseEntry(block[:entrySize])
 			if !ok || e.offset <= last.offset || e.position <= last.position {
-				return fmt.Errorf("%w: the file %s has an invalid entry at or after entry number %d", errIndex, file.Name(), first)
+				return fmt.Errorf("%w: the index file %s has an invalid entry at or after entry number %d",
+					errIndex, file.Name(), first)
 			}
 			last = e
 		}

@@ -173,7 +173,8 @@ func (w *repairWriter) install(t *tally) error {
 		return err
 	}
 	if t.crc != s.crc { // no append runs
-		return fmt.Errorf("%w: %s: data appended after the corruption was detected is also corrupt",
+		return fmt.Errorf("%w: cannot repair %s: the records appended to it after the corruption was detected are "+
+			"corrupt too",
 			ErrCorrupt, w.file.Name())
 	}
 	if err := w.sync(); err != nil {

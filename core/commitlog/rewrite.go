@@ -270,7 +270,7 @@ func eachBatch(file vfs.File, info SegmentInfo, pace func(int) error, fn func(re
 		buf = append(buf[:0], rest...)
 	}
 	if sum != info.CRC {
-		return fmt.Errorf("%w: %s: CRC %08x, want %08x", ErrCorrupt, file.Name(), sum, info.CRC)
+		return fmt.Errorf("%w: %s has CRC %08x, but %08x was expected", ErrCorrupt, file.Name(), sum, info.CRC)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrChanged is returned when the segment that was thinned out has gone, or is another one by now.
-var ErrChanged = errors.New("the segment was modified concurrently")
+var ErrChanged = errors.New("the segment was deleted or replaced while it was being rewritten")
 
 // Thinned is a copy of a closed segment without some of its records. It is no part of the log before Commit, and needs Commit or Discard.
 type Thinned struct {

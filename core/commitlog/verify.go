@@ -80,7 +80,7 @@ func (l *Log) verify(base int64, fromDisk bool, pace func(n int) error) error {
 	}
 	sum, err := checksum(l.files, file, info.Bytes, pace)
 	if err == nil && sum != info.CRC {
-		err = fmt.Errorf("%w: %s: CRC %08x, want %08x", ErrCorrupt, file.Name(), sum, info.CRC)
+		err = fmt.Errorf("%w: %s has CRC %08x, but %08x was expected", ErrCorrupt, file.Name(), sum, info.CRC)
 	}
 	if errors.Is(err, ErrCorrupt) && l.gone(s) {
 		return ErrMissing // another file may have had the name by then

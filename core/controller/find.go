@@ -61,7 +61,7 @@ func (c *Controller) answerFind(_ context.Context, _ meta.NodeID, q *findRequest
 }
 
 // errOtherCluster is returned to a node that asks a node of another cluster.
-var errOtherCluster = errors.New("this node belongs to another cluster")
+var errOtherCluster = errors.New("the two nodes do not belong to the same cluster")
 
 // whereabouts lists the nodes that have moved as far as this one knows, and itself.
 func (c *Controller) whereabouts() *findRequest {

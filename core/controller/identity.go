@@ -143,7 +143,7 @@ func (id *identity) load(node meta.NodeID) error {
 	}
 	switch {
 	case f.Version > identityVersion:
-		return fmt.Errorf("read %s: version %d: %w", id.path(), f.Version, ErrNewer)
+		return fmt.Errorf("read %s: unsupported format version %d: %w", id.path(), f.Version, ErrNewer)
 	case f.NodeID != node:
 		return fmt.Errorf("open %s as node %d: %w: it was written by node %d", id.dir, node, ErrOtherNode, f.NodeID)
 	case f.Incarnation == "":

@@ -47,7 +47,7 @@ func (c *Controller) Renew(ctx context.Context, id meta.ShardID, wanted func() b
 var errNotLed = errors.New("not the shard's leader")
 
 // errAlone is returned when a damaged replica has nobody to begin anew from.
-var errAlone = errors.New("no other node has a replica to rebuild from")
+var errAlone = errors.New("cannot rebuild the corrupt replica: no other node has a replica of the shard")
 
 type renewRequest struct {
 	Shard  meta.ShardID `cbor:"1,keyasint"`

@@ -71,7 +71,8 @@ func checkLength(length int32, authenticated bool) error {
 		limit = frameBytesMaxUnauthenticated
 	}
 	if length < fixedHeaderBytes || length > limit {
-		return fmt.Errorf("%w: %d bytes, expected %d to %d", ErrFrameSize, length, fixedHeaderBytes, limit)
+		return fmt.Errorf("%w: the request has %d bytes, but must have %d to %d",
+			ErrFrameSize, length, fixedHeaderBytes, limit)
 	}
 	return nil
 }
@@ -86,7 +87,8 @@ func checkKey(key int16, length int32) error {
 		limit = groupFrameBytesMax
 	}
 	if length > limit {
-		return fmt.Errorf("%w: %d bytes for API key %d, the limit is %d", ErrFrameSize, length, key, limit)
+		return fmt.Errorf("%w: the request has %d bytes, and the limit for API key %d is %d",
+			ErrFrameSize, length, key, limit)
 	}
 	return nil
 }

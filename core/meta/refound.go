@@ -51,7 +51,8 @@ func (c *RefoundShard) apply(t *transition) Result {
 	case slices.Equal(s.Founding, c.Voters):
 		return Result{}
 	default:
-		return Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d has not lost its data.", c.Shard)}
+		return Result{Err: kcode.Refuse(kcode.InvalidRequest,
+			"Shard %d cannot be recreated, because it has not lost its data.", c.Shard)}
 	}
 	if err := t.checkVoters(&ShardAssignment{Shard: c.Shard, Voters: c.Voters}); err != nil {
 		return Result{Err: err}

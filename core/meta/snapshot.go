@@ -194,7 +194,7 @@ func checkSnapshot(raw []byte) (body []byte, err error) {
 	case len(raw) < head+tail || string(raw[:len(snapshotMagic)]) != snapshotMagic:
 		return nil, fmt.Errorf("read metadata snapshot: no magic number: %w", ErrCorrupt)
 	case raw[head-1] > snapshotVersion:
-		return nil, fmt.Errorf("read metadata snapshot: version %d: %w", raw[head-1], ErrNewer)
+		return nil, fmt.Errorf("read metadata snapshot: unsupported format version %d: %w", raw[head-1], ErrNewer)
 	}
 	end := len(raw) - tail
 	if crc := crc32.Checksum(raw[:end], castagnoli); crc != binary.LittleEndian.Uint32(raw[end:]) {

@@ -231,7 +231,7 @@ func decodeAppend(body []byte) (appendItems, error) {
 	n := int64(binary.BigEndian.Uint32(body))
 	body = body[appendHeaderBytes:]
 	if n*appendItemBytes > int64(len(body)) {
-		return appendItems{}, fmt.Errorf("%w: the raft entry declares %d appends, too many for its %d bytes",
+		return appendItems{}, fmt.Errorf("%w: the raft entry declares %d partition writes, more than fit in its %d bytes",
 			ErrInvalidEntry, n, len(body))
 	}
 	items := appendItems{rest: body, count: int(n)}
@@ -247,7 +247,8 @@ func (it appendItems) check() error {
 		}
 	}
 	if len(it.rest) != 0 {
-		return fmt.Errorf("%w: %d unexpected bytes after the last append in the raft entry", ErrInvalidEntry, len(it.rest))
+		return fmt.Errorf("%w: the raft entry has %d unexpected bytes after its last record batch",
+			ErrInvalidEntry, len(it.rest))
 	}
 	return nil
 }
@@ -264,7 +265,7 @@ func (it *appendItems) next() (Append, error) {
 	rest := it.rest[appendItemBytes:]
 	switch {
 	case flags > flagStamp:
-		return Append{}, fmt.Errorf("an append in a raft entry has unknown flags %#x: %w", flags, ErrVersion)
+		return Append{}, fmt.Errorf("a raft entry with record batches has the unknown flags %#x: %w", flags, ErrVersion)
 	case flags == flagCoordinator && len(rest) < coordinatorBytes, flags == flagStamp && len(rest) < stampBytes:
 		return Append{}, fmt.Errorf("%w: truncated item", ErrInvalidEntry)
 	case flags == flagCoordinator:

@@ -26,11 +26,12 @@ var (
 	// same batch will be accepted there, or here again when the move is called off.
 	ErrFrozen = errors.New("partition is frozen: it accepts no writes while it moves to another shard")
 	// ErrNotFrozen is returned when the state of a frozen partition is asked for and it is not.
-	ErrNotFrozen = errors.New("the partition's state cannot be sent to the target shard, " +
-		"because writes have not been stopped for this move")
+	ErrNotFrozen = errors.New("the state of the partition being moved cannot be sent to the target shard until writes " +
+		"to the partition are stopped")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
-	ErrConflict = errors.New("the target shard has not yet removed an earlier copy of the partition")
+	ErrConflict = errors.New("the partition cannot be moved into the target shard until that shard has deleted its " +
+		"earlier copy of the partition")
 	// ErrChanged is returned for a swap of segments that the partition does not have any more, or not in the state they were rewritten in.
 	ErrChanged = errors.New("the partition's segments changed while they were being compacted")
 	// ErrOutOfOrderSequence is returned when a producer's batch does not follow
@@ -71,5 +72,5 @@ var (
 	// ErrProtocol is returned when a peer breaks the segments protocol.
 	ErrProtocol = errors.New("segment transfer protocol error")
 	// ErrPeer is returned when a peer cannot serve the segment asked for.
-	ErrPeer = errors.New("peer cannot serve the segment")
+	ErrPeer = errors.New("the other replica cannot send the requested segment")
 )

@@ -138,7 +138,8 @@ func (s *Set) verify(ctx context.Context, p *Partition, seg commitlog.SegmentInf
 		s.catchUp.update(p, func(w *incomplete) { w.unverified = without(w.unverified, seg.Base) })
 		p.wake()
 	case errors.Is(err, commitlog.ErrCorrupt):
-		s.log.Warn("segment differs from the checkpoint and will be fetched", "partition", p.dir, "segment", seg.Base, "err", err)
+		s.log.Warn("segment does not match the checkpoint and will be fetched from another replica",
+			"partition", p.dir, "segment", seg.Base, "err", err)
 		s.quarantine(p, seg.Base)
 	default:
 		s.fail(fmt.Errorf("verify restored segment: %w", err))
@@ -248,7 +249,7 @@ func (s *Set) fetchFailed(p *Partition, seg commitlog.SegmentInfo, err error) er
 		s.fail(err)
 		return err
 	}
-	return fmt.Errorf("%w: the segment is no longer needed: %w", ErrPeer, err)
+	return fmt.Errorf("%w: the partition no longer needs the segment that was being fetched: %w", ErrPeer, err)
 }
 
 // transfer fetches what a file lacks of a segment, at the rate of a replica that catches up.

@@ -69,7 +69,8 @@ func (m manifestWriter) header(h manifestHeader) error {
 
 func (m manifestWriter) frame(body []byte) error {
 	if len(body) > frameBytesMax { // the checkpoint before is better than one that nobody can read
-		return fmt.Errorf("write manifest: partition state of %d bytes exceeds the limit of %d", len(body), frameBytesMax)
+		return fmt.Errorf("write the shard's checkpoint: a partition's state has %d bytes, and the limit is %d",
+			len(body), frameBytesMax)
 	}
 	var head [frameHeaderBytes]byte
 	binary.BigEndian.PutUint32(head[:], uint32(len(body)))
@@ -99,13 +100,13 @@ func readManifest(r io.Reader, shard meta.ShardID) (manifestHeader, []*section, 
 		return h, nil, err
 	}
 	if h.Shard != shard {
-		return h, nil, fmt.Errorf("%w: the manifest belongs to shard %d, not shard %d", ErrCorruptManifest, h.Shard, shard)
+		return h, nil, fmt.Errorf("%w: the checkpoint belongs to shard %d, not shard %d", ErrCorruptManifest, h.Shard, shard)
 	}
 	var sections []*section
 	for i := int64(0); i < h.Partitions; i++ {
 		body, err := readFrame(br)
 		if err != nil {
-			return h, nil, fmt.Errorf("read partition %d of %d in the manifest: %w", i, h.Partitions, err)
+			return h, nil, fmt.Errorf("read partition %d of %d in the shard's checkpoint: %w", i, h.Partitions, err)
 		}
 		sec, err := decodeSection(body)
 		if err != nil {
@@ -123,7 +124,7 @@ func readManifestHeader(r io.Reader) (h manifestHeader, err error) {
 		return h, cutShort(err)
 	}
 	if string(magic) != manifestMagic {
-		return h, fmt.Errorf("%w: invalid magic number %q", ErrCorruptManifest, magic)
+		return h, fmt.Errorf("%w: the shard's checkpoint begins with the invalid magic number %q", ErrCorruptManifest, magic)
 	}
 	body, err := readFrame(r)
 	if err != nil {

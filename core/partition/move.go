@@ -80,7 +80,8 @@ func (s *Set) applyMove(kind byte, body []byte) any {
 		return s.refuseEntry(err)
 	}
 	if b.Move == 0 {
-		return s.refuseEntry(fmt.Errorf("%w: the entry for a partition move has no move id", ErrInvalidEntry))
+		return s.refuseEntry(fmt.Errorf("%w: a raft entry that belongs to a partition move lacks the id of that move",
+			ErrInvalidEntry))
 	}
 	p := s.partitions[Key{b.Topic, b.Index}]
 	if p == nil {
@@ -295,7 +296,7 @@ func (h *manifestHeader) decode(body []byte) error {
 		h.moves = append(h.moves, savedMove{m.Topic, m.Index, m.Arrived, m.Frozen})
 	}
 	if !slices.IsSortedFunc(h.moves, func(a, b savedMove) int { return cmp.Or(compareKeys(a.key(), b.key()), -1) }) {
-		return fmt.Errorf("%w: the list of partition moves is not sorted", ErrCorruptManifest)
+		return fmt.Errorf("%w: the partition moves in the shard's checkpoint are not sorted by partition", ErrCorruptManifest)
 	}
 	return nil
 }

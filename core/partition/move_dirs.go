@@ -15,7 +15,7 @@ func (d *Dirs) openStage(s *Stage) (path string, err error) {
 	defer d.mu.Unlock()
 	c := s.claim()
 	if d.mu.stages[c] != nil {
-		return "", fmt.Errorf("%s is already being copied", c.key)
+		return "", fmt.Errorf("partition %s is already being copied to this node for a partition move", c.key)
 	}
 	for _, holder := range d.mu.claimed {
 		if holder == c {
@@ -86,7 +86,7 @@ func (d *Dirs) Leftovers() ([]Leftover, error) {
 			return nil, err
 		case who == remains:
 			if err := d.removeLocked(name); err != nil {
-				return nil, fmt.Errorf("remove unfinished staging directory: %w", err)
+				return nil, fmt.Errorf("remove the incomplete temporary directory of a partition move: %w", err)
 			}
 		case who == ofPartition && d.mu.stages[c] == nil:
 			left = append(left, Leftover{Key: c.key, Shard: c.shard, Move: c.move, path: path})
@@ -103,7 +103,7 @@ func (d *Dirs) RemoveLeftover(l Leftover) error {
 		return nil
 	}
 	if err := d.removeLocked(filepath.Base(l.path)); err != nil {
-		return fmt.Errorf("remove leftover staging directory: %w", err)
+		return fmt.Errorf("remove the temporary directory left over from a partition move: %w", err)
 	}
 	return nil
 }

@@ -107,10 +107,10 @@ func OpenStage(o StageOptions) (*Stage, error) {
 	s.mu.sealed = make(map[int64]commitlog.SegmentInfo)
 	var err error
 	if s.dir, err = o.Dirs.openStage(s); err != nil {
-		return nil, fmt.Errorf("open the staging directory of %s-%d: %w", o.Name, o.Key.Index, err)
+		return nil, fmt.Errorf("open the temporary directory for the move of partition %s-%d: %w", o.Name, o.Key.Index, err)
 	}
 	if err := s.survey(); err != nil {
-		return nil, fmt.Errorf("open the staging directory of %s-%d: %w", o.Name, o.Key.Index, err)
+		return nil, fmt.Errorf("open the temporary directory for the move of partition %s-%d: %w", o.Name, o.Key.Index, err)
 	}
 	return s, nil
 }
@@ -213,7 +213,7 @@ func (s *Stage) Seal(ctx context.Context, section []byte) error {
 		return err
 	}
 	if sec.key() != s.o.Key {
-		return fmt.Errorf("%w: the copy of partition %s cannot be completed: the received state belongs to partition %s",
+		return fmt.Errorf("%w: cannot finish moving partition %s: the source shard sent the state of partition %s instead",
 			ErrProtocol, s.o.Key, sec.key())
 	}
 	want := &seal{manifest: sec.Log, done: make(chan struct{})}
@@ -326,7 +326,7 @@ func (s *Stage) round(ctx context.Context, round int) (copied int64, err error) 
 		return 0, nil
 	}
 	defer done()
-	err = fmt.Errorf("%w: no replica of the source shard is reachable", ErrPeer)
+	err = fmt.Errorf("%w: cannot copy the partition being moved: no replica of its source shard is reachable", ErrPeer)
 	for _, peer := range s.o.Sources() {
 		if copied, err = s.copyFrom(ctx, peer); err == nil || ctx.Err() != nil || s.Taken() {
 			return copied, nil

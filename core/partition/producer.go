@@ -96,8 +96,8 @@ func (p *producer) check(b *batchInfo, known bool) verdict {
 			ErrCoordinatorFenced, b.producer, b.coordinator.Epoch(), p.coordinator.Epoch())}
 	}
 	if b.marker && p.open && b.coordinator.Misses(p.coordinator) {
-		return verdict{err: fmt.Errorf("%w: %w: producer %d: the marker is for transaction %d, but the partition's "+
-			"open transaction is %d",
+		return verdict{err: fmt.Errorf("%w: %w: producer %d: the commit or abort marker is for transaction %d, "+
+			"but the partition's open transaction is %d",
 			ErrInvalidProducerEpoch, coordinator.ErrOtherTransaction,
 			b.producer, b.coordinator.Number(), p.coordinator.Number())}
 	}

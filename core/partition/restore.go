@@ -97,7 +97,8 @@ func (s *Set) leaveLost(p *Partition, all, missing []commitlog.SegmentInfo) erro
 		return nil
 	}
 	if err := p.log.Roll(); err != nil {
-		return fmt.Errorf("start a new segment after the lost segment of %s-%d: %w", p.name, p.key.Index, err)
+		return fmt.Errorf("roll a new segment for partition %s-%d, whose active segment is lost: %w",
+			p.name, p.key.Index, err)
 	}
 	return nil
 }
@@ -108,7 +109,8 @@ func (s *Set) leaveLost(p *Partition, all, missing []commitlog.SegmentInfo) erro
 func (s *Set) readopt(p *Partition, sec *section) error {
 	missing, err := p.log.Adopt(sec.Log)
 	if err != nil {
-		return fmt.Errorf("apply the checkpoint's segment list to %s-%d: %w", p.name, p.key.Index, err)
+		return fmt.Errorf("update the segments of partition %s-%d to match the shard's checkpoint: %w",
+			p.name, p.key.Index, err)
 	}
 	p.log.Configure(s.logConfig(sec.Config, sec.dirty))
 	s.adopt(p, sec)

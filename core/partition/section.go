@@ -202,7 +202,7 @@ func (sec *section) decode(b []byte) error {
 		}
 	}
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d unexpected bytes at the end of a partition's state", len(rest))
+		err = fmt.Errorf("the saved state of a partition ends with %d unexpected bytes", len(rest))
 	}
 	sec.arrivals = arrivals{rows: saved.Rows, closed: saved.Closed}
 	return err
@@ -222,7 +222,7 @@ func decodeSection(b []byte) (*section, error) {
 	}
 	for i := range sec.Producers {
 		if n := len(sec.Producers[i].Batches); n > rememberedBatches {
-			return nil, fmt.Errorf("%w: a producer's state has too many batches (%d)", ErrCorruptManifest, n)
+			return nil, fmt.Errorf("%w: the saved state of a producer lists too many recent batches (%d)", ErrCorruptManifest, n)
 		}
 	}
 	return sec, nil

@@ -232,7 +232,7 @@ func (s *Set) open(sec *section, fresh bool) (*Partition, []commitlog.SegmentInf
 	k := sec.key()
 	dir, marked, err := s.o.Dirs.claim(claim{key: k, shard: s.o.Shard, move: sec.arrived}, sec.Name, fresh)
 	if err != nil {
-		return nil, nil, fmt.Errorf("take ownership of the directory of %s-%d: %w", sec.Name, k.Index, err)
+		return nil, nil, fmt.Errorf("open or create the directory of partition %s-%d: %w", sec.Name, k.Index, err)
 	}
 	p := &Partition{key: k, name: sec.Name, dir: dir, arrived: sec.arrived}
 	c := s.logConfig(sec.Config, sec.dirty)

@@ -37,7 +37,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errBadRecord is returned when bytes are not a record of the file that holds them.
-var errBadRecord = errors.New("the bytes are not a valid record of this raft log file")
+var errBadRecord = errors.New("the raft log file contains an invalid record")
 
 type fileHeader struct {
 	life, prevLife, firstSeq uint64

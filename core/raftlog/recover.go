@@ -127,13 +127,13 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		}
 	}
 	if last == nil {
-		return nil, nil, fmt.Errorf("%w: none of its files has a header", ErrDamaged)
+		return nil, nil, fmt.Errorf("%w: none of the log's files has a header", ErrDamaged)
 	}
 	for f := last; f != nil; f = byLife[f.header.prevLife] {
 		chain = append([]*found{f}, chain...)
 		delete(byLife, f.life)
 		if len(chain) > 1 && f.header.firstSeq >= chain[1].header.firstSeq {
-			return nil, nil, fmt.Errorf("%w: the file %s names itself as the previous file of the log",
+			return nil, nil, fmt.Errorf("%w: the header of %s gives a previous log file that does not precede it",
 				ErrDamaged, f.file.Name())
 		}
 	}
@@ -237,7 +237,7 @@ func (s *Store) replay(chain []*found) error {
 		}
 	}
 	if !known {
-		return fmt.Errorf("%w: it has no record of the raft state (term, vote and entry range)", ErrDamaged)
+		return fmt.Errorf("%w: the log contains no record of the raft state (term, vote and entry range)", ErrDamaged)
 	}
 	return nil
 }
@@ -262,7 +262,7 @@ func (s *Store) replayFile(f *found, stop uint64, known *bool) error {
 			return err
 		}
 		if err := s.replayRecord(f, h, payload, known); err != nil {
-			return fmt.Errorf("%w: %s at %d: %w", ErrDamaged, f.file.Name(), p.off, err)
+			return fmt.Errorf("%w: %s at byte %d: %w", ErrDamaged, f.file.Name(), p.off, err)
 		}
 		p.off += recordSpace(int64(h.length))
 		p.seq++
@@ -280,7 +280,8 @@ func (s *Store) endOfFile(w *window, f *found) error {
 		return err
 	}
 	if lost {
-		return fmt.Errorf("%w: %s at %d: a synced record is invalid", ErrDamaged, f.file.Name(), p.off)
+		return fmt.Errorf("%w: %s at byte %d: a record that was already synced to disk is invalid",
+			ErrDamaged, f.file.Name(), p.off)
 	}
 	return nil
 }
@@ -292,7 +293,8 @@ func (s *Store) replayRecord(f *found, h recordHeader, payload []byte, known *bo
 			return err
 		}
 		if *known && st.last > s.mu.state.last {
-			return fmt.Errorf("the saved raft state has %d as its last entry, but the log ends at entry %d",
+			return fmt.Errorf("the raft log ends too early: its saved state lists entry %d as the last, "+
+				"but the last entry found is %d",
 				st.last, s.mu.state.last)
 		}
 		for _, g := range s.mu.segments {

@@ -123,10 +123,10 @@ func (s *Store) dispose(g *segment) {
 
 func (s *Store) remove(g *segment) error {
 	if err := g.file.Close(); err != nil {
-		return fmt.Errorf("close dropped raft log file: %w", err)
+		return fmt.Errorf("close a raft log file that is no longer needed: %w", err)
 	}
 	if err := s.fs.Remove(s.path(g.life)); err != nil {
-		return fmt.Errorf("remove dropped raft log file: %w", err)
+		return fmt.Errorf("delete a raft log file that is no longer needed: %w", err)
 	}
 	return nil
 }

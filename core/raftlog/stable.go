@@ -40,7 +40,7 @@ func (s *Store) Set(key, val []byte) error {
 	s.write.Lock()
 	defer s.write.Unlock()
 	if string(key) != keyVoteCand || len(val) > maxCandidateBytes {
-		return fmt.Errorf("set %q (%d bytes): %w", key, len(val), errUnknownKey)
+		return fmt.Errorf("store the key %q (value of %d bytes) in the raft log: %w", key, len(val), errUnknownKey)
 	}
 	st := s.snapshot()
 	term := s.write.stagedVote

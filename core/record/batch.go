@@ -210,7 +210,7 @@ func Next(buf []byte) (b Batch, rest []byte, err error) {
 // CheckCRC returns an error that wraps ErrCorrupt when the CRC is wrong.
 func (b Batch) CheckCRC() error {
 	if sum := crc32.Checksum(b[offAttributes:], castagnoli); sum != b.CRC() {
-		return fmt.Errorf("%w: CRC %08x, computed %08x", ErrCorrupt, b.CRC(), sum)
+		return fmt.Errorf("%w: the stored CRC is %08x, but the data has CRC %08x", ErrCorrupt, b.CRC(), sum)
 	}
 	return nil
 }
@@ -260,7 +260,8 @@ func (b Batch) validateFraming() error {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 		if delta := d.skipTo(); delta != i {
-			return fmt.Errorf("%w: record %d has offset delta %d", ErrInvalid, i, delta)
+			return fmt.Errorf("%w: the offset delta of record %d must equal its position in the batch, but is %d",
+				ErrInvalid, i, delta)
 		}
 		if d.err != nil {
 			return fmt.Errorf("record %d: %w", i, d.err)

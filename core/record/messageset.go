@@ -135,7 +135,7 @@ func nextMessage(set []byte) (m message, rest []byte, err error) {
 	whole := set[:n]
 	crc := binary.BigEndian.Uint32(whole[LogOverheadBytes:])
 	if sum := crc32.ChecksumIEEE(whole[offMagic:]); sum != crc {
-		return m, nil, fmt.Errorf("%w: CRC %08x, computed %08x", ErrCorrupt, crc, sum)
+		return m, nil, fmt.Errorf("%w: the stored CRC is %08x, but the data has CRC %08x", ErrCorrupt, crc, sum)
 	}
 	m, err = readMessage(whole)
 	return m, set[n:], err

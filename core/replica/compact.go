@@ -309,10 +309,11 @@ func prepareStaging(ctx context.Context, r *replica, k partition.Key) error {
 		return nil
 	}
 	if err := r.group.Checkpoint(ctx); err != nil {
-		return fmt.Errorf("checkpoint before a compaction: %w", err)
+		return fmt.Errorf("write a checkpoint of the shard before compacting a partition: %w", err)
 	}
 	if !r.set.Settled(k) {
-		return fmt.Errorf("%w: the partition's previous compaction is not included in a checkpoint yet", partition.ErrChanged)
+		return fmt.Errorf("%w: cannot compact the partition again until its shard has checkpointed the previous compaction",
+			partition.ErrChanged)
 	}
 	return nil
 }

@@ -82,11 +82,13 @@ func (k *compactor) stage(ctx context.Context, c *candidate, applied uint64, seg
 	}
 	wg.Wait()
 	if have <= voters/2 {
-		return fmt.Errorf("compacted segments are stored on only %d of %d replicas: %w", have, voters, errors.Join(errs...))
+		return fmt.Errorf("only %d of %d replicas received the compacted segments, but a majority is required: %w",
+			have, voters, errors.Join(errs...))
 	}
 	if len(errs) > 0 {
 		k.skipped.Add(len(errs))
-		k.h.log.Info("a replica did not receive the compacted segments in advance and will fetch them later",
+		k.h.log.Info("a replica could not fetch the new segments during a compaction; "+
+			"it will fetch them after the compaction",
 			"topic", c.topic, "partition", c.key.Index, "err", errors.Join(errs...))
 	}
 	return nil
@@ -156,7 +158,7 @@ func (k *compactor) serveStage(ctx context.Context, q *stageRequest) (*stageAnsw
 			k.mu.jobs[q.key()] = job
 		default:
 			k.mu.Unlock()
-			return nil, fmt.Errorf("%w: node %d is already fetching the segments of too many compactions",
+			return nil, fmt.Errorf("%w: node %d cannot fetch the compacted segments now: too many other compactions are queued",
 				errMissing, k.h.Self())
 		}
 	}

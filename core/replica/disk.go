@@ -293,8 +293,8 @@ func (d *disks) warnScarce(reserve, need uint64) {
 	d.mu.scarce = d.mu.scarce || first
 	d.mu.Unlock()
 	if first {
-		d.h.log.Warn("the disk reserve (reserveBytes) is smaller than the amount of data that this node can have in "+
-			"flight; a burst of writes can fill the disk",
+		d.h.log.Warn("the disk space kept free (reserveBytes) is less than the size of the writes that this node can have "+
+			"in flight; a burst of writes can fill the disk",
 			"reserve", reserve, "inFlight", need)
 	}
 }

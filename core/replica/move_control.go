@@ -98,7 +98,7 @@ func (h *Host) freeze(ctx context.Context, q *freezeRequest) (*freezeAnswer, err
 	leader, _, ok := h.LeaderOf(q.Shard)
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("stop writes to a moving partition: shard %d has no leader", q.Shard)
+		return nil, fmt.Errorf("cannot stop writes to a partition in order to move it: shard %d has no leader", q.Shard)
 	case leader == h.Self():
 		return h.freezeHere(ctx, q)
 	}
@@ -123,12 +123,13 @@ func (h *Host) freezeHere(ctx context.Context, q *freezeRequest) (*freezeAnswer,
 		section, err = r.set.Frozen(q.key(), q.Move)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the state of the moving partition %s: %w", q.key(), err)
+		return nil, fmt.Errorf("read the state of partition %s, which is being moved to another shard: %w", q.key(), err)
 	}
 	term, ok := r.group.Serving()
 	p, there := r.set.Get(q.key())
 	if !ok || !there {
-		return nil, fmt.Errorf("stop writes to the moving partition %s: node %d does not lead shard %d",
+		return nil, fmt.Errorf("cannot stop writes to partition %s in order to move it: "+
+			"node %d is not the leader of shard %d",
 			q.key(), h.Self(), q.Shard)
 	}
 	return &freezeAnswer{Section: section, LeaderEpoch: p.LeaderEpoch(term)}, nil

@@ -379,7 +379,7 @@ func (r *replica) switchOver(ctx context.Context, s *meta.Shard, m meta.Moving) 
 		return
 	}
 	st.errs[key] = err.Error()
-	r.h.log.Info("cannot switch a partition to its target shard yet",
+	r.h.log.Info("cannot complete the move of a partition to another shard yet",
 		"topic", m.Topic.Name, "partition", m.Partition.Index, "move", key.move, "err", err)
 }
 
@@ -469,7 +469,8 @@ func (r *replica) sealAll(ctx context.Context, s *meta.Shard, key stageKey, sect
 		}
 	}
 	if grace == nil {
-		return fmt.Errorf("the moving partition is copied to only %d of %d replicas: %w",
+		return fmt.Errorf("only %d of %d target replicas have a full copy of the partition being moved; "+
+			"this node and a majority need one: %w",
 			sealed, len(s.Voters), errors.Join(errs...))
 	}
 	return nil

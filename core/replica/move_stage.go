@@ -128,7 +128,8 @@ func (s *stages) open(ctx context.Context, m meta.Moving, key stageKey) {
 		Slots:   s.slots, Throttle: s.in, Logger: s.h.log,
 	})
 	if err != nil {
-		s.h.log.Warn("cannot start copying a partition", "topic", m.Topic.Name, "partition", key.key.Index, "err", err)
+		s.h.log.Warn("cannot start copying a partition that is being moved to another shard; will retry",
+			"topic", m.Topic.Name, "partition", key.key.Index, "err", err)
 		return // the next round tries again
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -152,7 +153,7 @@ func (s *stages) end() {
 		}
 		s.finish(r)
 		if err := r.Discard(); err != nil {
-			s.h.log.Warn("cannot remove a partition copy", "err", err)
+			s.h.log.Warn("cannot delete the temporary copy of a partition after its move ended", "err", err)
 		}
 	}
 }

@@ -62,10 +62,10 @@ func (h *Host) closeFailed(ctx context.Context, run *errgroup.Group) {
 // renewWhole begins anew with syncing the whole file system, while no log is open.
 func (h *Host) renewWhole() {
 	if err := h.whole.Close(); err != nil {
-		h.log.Warn("cannot close the handle used to sync the file system", "err", err)
+		h.log.Warn("cannot close the file descriptor used to sync the whole file system", "err", err)
 	}
 	if err := h.openWhole(); err != nil {
-		h.log.Error("cannot reopen the handle used to sync the file system", "err", err)
+		h.log.Error("cannot reopen the file descriptor used to sync the whole file system", "err", err)
 	}
 }
 

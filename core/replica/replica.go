@@ -271,7 +271,7 @@ func (r *replica) create(ctx context.Context, image *meta.Image, s *meta.Shard) 
 	}
 	removals := image.Removals(r.id)
 	if err := r.commitRemovals(ctx, p, removals); err != nil {
-		return fmt.Errorf("reconcile partitions of shard %d: %w", r.id, err)
+		return fmt.Errorf("create, configure or delete the partitions of shard %d to match the metadata: %w", r.id, err)
 	}
 	r.level = image.Level()
 	return r.confirm(ctx, removals)
@@ -302,7 +302,8 @@ func (r *replica) dropLeftovers(ctx context.Context) error {
 		return !has
 	})
 	if err := r.commitRemovals(ctx, &proposals{group: r.group}, left); err != nil {
-		return fmt.Errorf("remove obsolete partitions from shard %d while its leader is missing segments: %w", r.id, err)
+		return fmt.Errorf("remove deleted or moved partitions from shard %d (its leader is still missing segment files): %w",
+			r.id, err)
 	}
 	return nil
 }
@@ -322,7 +323,8 @@ func (r *replica) createTopic(ctx context.Context, p *proposals, image *meta.Ima
 		var entry []byte
 		switch {
 		case !ok && part.Arrived != 0:
-			return fmt.Errorf("%w: %s-%d was moved into shard %d but is missing", errMissing, t.Name, part.Index, r.id)
+			return fmt.Errorf("%w: the metadata lists partition %s-%d as moved into shard %d, but this replica does not have it",
+				errMissing, t.Name, part.Index, r.id)
 		case !ok:
 			entry = partition.EncodeCreate(partition.Create{Key: key, Name: t.Name, EpochBase: part.EpochBase, Config: config})
 		case have.Config() != config:
@@ -344,7 +346,7 @@ func (r *replica) confirm(ctx context.Context, removals []meta.Removal) error {
 	}
 	_, err := r.h.Submit(ctx, &meta.ConfirmRemovals{Removals: removals})
 	if err != nil {
-		return fmt.Errorf("confirm the removal of partitions from shard %d: %w", r.id, err)
+		return fmt.Errorf("report to the controller that partitions were removed from shard %d: %w", r.id, err)
 	}
 	return nil
 }

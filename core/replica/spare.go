@@ -97,7 +97,7 @@ func (d *disks) useSpare() {
 		d.h.log.Error("cannot remove the spare file, which reserves space for recovery from a full disk", "err", err)
 		return
 	}
-	d.h.log.Warn("disk is full; freed space by deleting the spare file, which is preallocated for this case",
+	d.h.log.Warn("disk is full; deleted the spare file, which reserves space for recovery from a full disk",
 		"bytes", d.spare.size)
 	d.spare.size = 0
 }

@@ -100,7 +100,7 @@ func decode(key, value []byte) (change, error) {
 		err = json.Unmarshal(value, into)
 	}
 	if err == nil && !valid() {
-		err = errors.New("a required field is missing")
+		err = errors.New("a record in the schema registry's log lacks a required field")
 	}
 	if err != nil {
 		return c, fmt.Errorf("%w: key %.100q: %w", coordinator.ErrRecord, key, err)

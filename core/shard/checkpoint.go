@@ -36,7 +36,7 @@ const (
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 	// errStale is returned when a newer checkpoint was installed while one was being written.
-	errStale = errors.New("a newer checkpoint already exists")
+	errStale = errors.New("the checkpoint is obsolete: a newer one was installed while it was being written")
 	// errInstalling is returned to Raft when a checkpoint that is to be installed covers no more
 	// than what has been applied.
 	errInstalling = errors.New("the checkpoint is not newer than the raft entries that this replica has applied")

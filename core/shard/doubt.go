@@ -84,7 +84,7 @@ func (g *Group) doubtful() bool {
 	}
 	switch {
 	case g.holds(told):
-		g.slog.Info("caught up after an unclean start")
+		g.slog.Info("replica has caught up with the leader after an unclean start")
 	case now.Sub(d.since) >= lasts:
 		g.slog.Info("no leader found after an unclean start; this replica now votes in elections although it may lack " +
 			"raft entries")
@@ -196,7 +196,7 @@ func (g *Group) knowsBoot() (bool, error) {
 	boot := vfs.Boot(g.node.o.FS)
 	raw, err := vfs.ReadFile(g.node.o.FS, g.bootFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("read boot id of shard %d: %w", g.id, err)
+		return false, fmt.Errorf("read the operating system's boot id that was saved for shard %d: %w", g.id, err)
 	}
 	return boot != "" && strings.TrimSuffix(string(raw), "\n") == boot, nil
 }

@@ -29,7 +29,7 @@ const (
 func (n *Node) mark(id meta.ShardID) (string, error) {
 	raw, err := vfs.ReadFile(n.o.FS, n.dir(id)+markSuffix)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the .mark file of shard %d: %w", id, err)
+		return "", fmt.Errorf("read the .mark file, which records the state of this node's replica of shard %d: %w", id, err)
 	}
 	if m := string(raw); m == markHad || m == markRemoved || strings.HasPrefix(m, markContradicts) {
 		return m, nil
@@ -43,14 +43,16 @@ func contradictsMark(common commit) string {
 
 func parseContradicts(mark string) (common commit, err error) {
 	if _, err := fmt.Sscanf(mark, markContradicts+"%d %d\n", &common.index, &common.term); err != nil {
-		return common, fmt.Errorf("%w: invalid mark file content %q: %w", ErrDamaged, mark, err)
+		return common, fmt.Errorf("%w: the .mark file, which records the replica's state, has the invalid content %q: %w",
+			ErrDamaged, mark, err)
 	}
 	return common, nil
 }
 
 func (n *Node) setMark(id meta.ShardID, mark string) error {
 	if err := vfs.WriteFile(n.o.FS, n.dir(id)+markSuffix, []byte(mark)); err != nil {
-		return fmt.Errorf("write the .mark file of shard %d with the state %s: %w", id, strings.TrimSpace(mark), err)
+		return fmt.Errorf("write the .mark file, which records the state of this node's replica of shard %d (new "+
+			"state: %s): %w", id, strings.TrimSpace(mark), err)
 	}
 	return nil
 }
@@ -61,7 +63,7 @@ func (n *Node) checkMark(id meta.ShardID, mark string, term uint64) error {
 	case strings.HasPrefix(mark, markContradicts):
 		return nil
 	case mark == markHad && term == 0:
-		return fmt.Errorf("%w: its raft log is missing", ErrDamaged)
+		return fmt.Errorf("%w: the replica's raft log is missing", ErrDamaged)
 	case mark != markHad && term > 0:
 		return n.setMark(id, markHad)
 	}
@@ -88,7 +90,7 @@ func (n *Node) Forget(id meta.ShardID) error {
 		err = n.o.FS.SyncDir(path.Join(n.o.Dir, shardsDir))
 	}
 	if err != nil {
-		return fmt.Errorf("remove the .mark file of shard %d: %w", id, err)
+		return fmt.Errorf("remove the .mark file, which records the state of this node's replica of shard %d: %w", id, err)
 	}
 	return nil
 }

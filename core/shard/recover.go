@@ -32,7 +32,8 @@ func (n *Node) Bootstrap(id meta.ShardID, voters []meta.Server) error {
 		if open.member() {
 			return nil
 		}
-		return fmt.Errorf("bootstrap shard %d: its replica is already open and waiting to be added to the raft group", id)
+		return fmt.Errorf("cannot bootstrap shard %d: this node already has a replica of it, "+
+			"which is waiting to join the shard's existing raft group", id)
 	}
 	// A replica that was here once is opened as it is, and one that was removed waits to be added, however the shard began.
 	// The metadata is the exception: a node that could not join a cluster may found one.

@@ -174,7 +174,7 @@ func (r *replica) elect() {
 func (g *Group) restart() { signal(g.again) }
 
 func (g *Group) startAnew() {
-	g.slog.Info("restarting raft after installing a checkpoint that precedes the end of the log")
+	g.slog.Info("restarting raft: the installed checkpoint ends before the local raft log ends")
 	g.cur.Load().stop()
 	if err := reconcile(g.log, g.points); err != nil {
 		g.fail(err)

@@ -35,7 +35,7 @@ var (
 	ErrNotLeader = errors.New("not the leader of the shard")
 	// ErrUnknown is returned when a proposal's fate is unknown: it may have been appended and may
 	// still be committed by another leader.
-	ErrUnknown = errors.New("outcome of the proposal is unknown")
+	ErrUnknown = errors.New("it is unknown whether the proposed raft entry will be committed")
 	// ErrTooLarge is returned when an entry is larger than MaxEntryBytes. It was not appended.
 	ErrTooLarge = errors.New("entry exceeds the size limit of the raft log")
 	// ErrNotInSync is returned when leadership should go to a replica that is behind, does not

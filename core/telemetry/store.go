@@ -99,7 +99,7 @@ func (s *Store) put(now time.Time, c Client, sub Subscription, points []Point, l
 		known = &client{series: make(map[string]float64)}
 	}
 	if !last && now.Sub(known.pushed) < sub.Interval/2 { // clients begin at a random moment of the interval
-		return fmt.Errorf("%w: the client pushed them too soon; the push interval is %v", ErrTooSoon, sub.Interval)
+		return fmt.Errorf("%w: the client pushed metrics too soon; the push interval is %v", ErrTooSoon, sub.Interval)
 	}
 	s.mu.clients[c.Instance] = known
 	s.mu.pushes++
