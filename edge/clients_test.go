@@ -441,8 +441,9 @@ func TestMemoryOfAThousandConnections(t *testing.T) {
 
 func TestConfigThatIsRefused(t *testing.T) {
 	const usersMissing = "users: a listener is not on localhost, but no authentication is configured: " +
-		"name a users file, set allowAnonymous: false and add devices with `sluice edge device add`, " +
-		"or set allowAnonymous: true"
+		"do one of these: (1) name a users file; " +
+		"(2) set allowAnonymous: false and add devices with `sluice edge device add`; " +
+		"(3) set allowAnonymous: true"
 	for want, change := range map[string]func(*Config){
 		"dataDir: must not be empty": func(c *Config) { c.DataDir = "" },
 		`mqtt.listen: "1883": must be host:port: address 1883: missing port in address`: func(c *Config) {

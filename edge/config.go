@@ -112,9 +112,9 @@ func (c *Config) Validate() error {
 		return err
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
-		return errors.New("users: a listener is not on localhost, but no authentication is configured: " +
-			"name a users file, set allowAnonymous: false and add devices with `sluice edge device add`, " +
-			"or set allowAnonymous: true")
+		return errors.New("users: a listener is not on localhost, but no authentication is configured: do one of " +
+			"these: (1) name a users file; (2) set allowAnonymous: " +
+			"false and add devices with `sluice edge device add`; (3) set allowAnonymous: true")
 	}
 	return nil
 }

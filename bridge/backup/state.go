@@ -122,7 +122,8 @@ func (s *State) write(ctx context.Context, store *objstore.Store) error {
 	}
 	found, err := States(ctx, store)
 	if err == nil && !slices.ContainsFunc(found, func(o objstore.Object) bool { return o.Name == name }) {
-		err = fmt.Errorf("%s accepted the upload of %s, but does not list that file", store, name)
+		err = fmt.Errorf("the backup location %s accepted the upload of %s, but the file is missing from its listing",
+			store, name)
 	}
 	if err == nil {
 		_, err = store.Get(ctx, name)
@@ -190,7 +191,7 @@ func Select(ctx context.Context, store *objstore.Store, at time.Time, incomplete
 	}
 	switch {
 	case skipped > 0:
-		err = fmt.Errorf("%w in %s: there are only %d incomplete backups", ErrNone, store, skipped)
+		err = fmt.Errorf("%w in %s: found only incomplete backups (%d)", ErrNone, store, skipped)
 	case len(found) > 0:
 		err = fmt.Errorf("%w in %s at or before the requested time: the oldest backup is from %s", ErrNone, store,
 			timeOf(found[0]).Format(time.RFC3339))

@@ -142,7 +142,7 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 	switch {
 	case durable && !s.stored.Found && s.commit.by == byOther && from.Next > 0:
 		logger.Info("the sink's destination has no stored offset; resuming from the consumer group's offset, " +
-			"which the connector committed while it wrote to a different destination")
+			"so records that the connector wrote to its previous destination are not written again")
 	case s.commit.by == byThis && s.commit.offset > from.Next && (!stored || from.TopicID == s.topicID):
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})
@@ -150,8 +150,8 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 		logger.Warn("resuming from the consumer group's offset instead of the offset stored in the destination",
 			"stored", s.stored.Next)
 	case stored && s.commit.by == byOperator && !s.stored.Legacy && s.commit.offset < from.Next:
-		logger.Warn("ignoring a reset of the consumer group: the destination already has these records; " +
-			"to write them again, use an empty destination")
+		logger.Warn("ignoring a reset of the consumer group to an earlier offset: the sink's destination already has " +
+			"the records from that offset; to write them again, use an empty destination")
 	}
 }
 

@@ -73,8 +73,8 @@ type Move struct {
 }
 
 // ErrPositionChanged means that the destination went back in time, or that another process has written to it.
-var ErrPositionChanged = errors.New("the offset stored in the destination has changed: the destination was restored, " +
-	"or another process wrote to it")
+var ErrPositionChanged = errors.New("the consumer offset that the sink stores in its destination changed " +
+	"unexpectedly: the destination was restored, or another process wrote to it")
 
 // Sharer is a Sink with a limit for one Write. The position is committed after each one.
 type Sharer interface {

@@ -67,8 +67,8 @@ func (t *intake) rewind(ctx context.Context, clock time.Time) error {
 	}
 	t.mark = nil
 	t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-	t.runner.o.Logger.Warn("the source's position was ahead of the database's clock, "+
-		"so it was reset to an earlier time; rows may be copied twice",
+	t.runner.o.Logger.Warn("the timestamp up to which the source connector has copied rows was ahead of the "+
+		"database's clock, so it was reset to an earlier time; rows may be copied twice",
 		"connector", t.Name, "column", t.Source.Column(), "from", from, "to", to)
 	return nil
 }
@@ -125,8 +125,8 @@ func (t *intake) stop(ctx context.Context, reason string) error {
 }
 
 func (t *intake) stoppedError() error {
-	return fmt.Errorf("the ids of %s have restarted from a lower value: rows up to %s were copied, but %s; "+
-		"to copy the table again, rename the connector, and set from.after if rows up to some id should be skipped",
+	return fmt.Errorf("the ids of column %s have restarted from a lower value: rows up to %s were copied, but %s; "+
+		"to copy the table again, rename the connector (and set from.after to skip the rows up to a given id)",
 		t.Source.Column(), t.After, t.Stopped)
 }
 

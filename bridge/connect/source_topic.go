@@ -67,8 +67,9 @@ func (t *intake) followTopic(ctx context.Context) error {
 			return t.returnTo(ctx, p, restore.Backup)
 		}
 	}
-	return fmt.Errorf("topic %s was restored from the backup of %s, and the last row that the connector had copied by "+
-		"then is not known: rename the connector, and set from.after to the highest value of column %s in the topic",
+	return fmt.Errorf("topic %s was restored from the backup of %s, and the connector cannot determine which table "+
+		"rows the restored topic contains: rename the connector, "+
+		"and set from.after to the highest value of column %s in the topic",
 		topic, restore.Backup, t.Source.Column())
 }
 
@@ -80,7 +81,8 @@ func (t *intake) returnTo(ctx context.Context, p sourcePosition, backup string) 
 	}
 	if t.gap, t.mark = "", nil; from != p.After {
 		t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-		t.runner.o.Logger.Warn("topic was restored from a backup; copying the rows since the backup again",
+		t.runner.o.Logger.Warn("topic was restored from a backup; "+
+			"the source connector copies the table rows that are newer than the backup again",
 			"connector", t.Name, "topic", t.Topics[0], "backup", backup, "from", from, "to", p.After)
 	}
 	return nil

@@ -145,8 +145,8 @@ func (l *Link) producePresence(ctx context.Context, records []devicemsg.Presence
 		return err
 	}
 	if a.time.IsZero() {
-		return fmt.Errorf("cannot read the core's clock from the produce response: "+
-			"set message.timestamp.type=LogAppendTime on topic %s", t.name)
+		return fmt.Errorf("the produce response has no broker timestamp, which the gateway needs to check when "+
+			"commands expire: set message.timestamp.type=LogAppendTime on topic %s", t.name)
 	}
 	l.o.Clock.Observe(a.time, sent)
 	s := &l.presence

@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: the history can be rebuilt only for a period whose records are "+
-			"all still in the topics, and records are missing up to %s",
+		return Report{}, fmt.Errorf("nothing to rebuild: the topics lack some records from before %s, "+
+			"so the history can be rebuilt only from that time on, which is in the future",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)
@@ -118,7 +118,8 @@ func (h *History) plan(ctx context.Context, records replay) (*plan, error) {
 // refill empties the period of a plan and counts the records again. h is the draft.
 func (h *History) refill(ctx context.Context, records replay, p *plan, now time.Time) (report Report, err error) {
 	if h.daysFrom, err = h.store.clear(p); err != nil {
-		return report, fmt.Errorf("clear the period to rebuild in the temporary copy of the history: %w", err)
+		return report, fmt.Errorf("delete the old aggregates of the period being rebuilt from the temporary copy of "+
+			"the history: %w", err)
 	}
 	if err := h.load(); err != nil {
 		return report, err
@@ -145,7 +146,8 @@ func (h *History) refill(ctx context.Context, records replay, p *plan, now time.
 		return report, err
 	}
 	if report.Records != p.records {
-		return report, errors.New("records were deleted during the rebuild of the history; run the rebuild again")
+		return report, errors.New("records in the input topics were deleted during the rebuild of the history; " +
+			"run the rebuild again")
 	}
 	report.To, report.Readings, report.LeftOut = now.UTC().Truncate(time.Second), int64(h.taken.Get()), h.mu.leftOut
 	report.Unrecognised = h.unrecognised

@@ -83,7 +83,8 @@ func CheckTopic(topic string, inputs []string) error {
 		return fmt.Errorf("topic %q is reserved: use %s, or a name that does not begin with sluice. or __",
 			topic, StandardTopic)
 	case slices.Contains(inputs, topic):
-		return fmt.Errorf("topic %q is also an input, so its readings would be copied endlessly: use another", topic)
+		return fmt.Errorf("the output topic %q is also an input topic, so its readings would be copied endlessly: "+
+			"use another output topic", topic)
 	}
 	return nil
 }

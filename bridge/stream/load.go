@@ -46,7 +46,8 @@ func (e *Engine) Load(s State) error {
 	case err == nil && len(key) == 7:
 		e.loading.pages[string(s.Key)] = s.Value
 	default:
-		return fmt.Errorf("invalid record key %.200q in the saved alert state: expected a JSON array of 2, 4, 6 or 7 strings",
+		return fmt.Errorf("invalid record key %.200q in the topic that stores the alert state: "+
+			"expected a JSON array of 2, 4, 6 or 7 strings",
 			s.Key)
 	}
 	if err != nil {

@@ -100,7 +100,7 @@ func (l *lane) openAside(t target, why string) (*aside, error) {
 	u := l.u
 	a := &aside{of: l, target: t, dir: filepath.Join(l.dir(), asideDir, t.String()), since: time.Now(), why: why, given: map[int][]int64{}}
 	fail := func(err error) (*aside, error) {
-		return nil, fmt.Errorf("queue records for the blocked partition %s: %w", t, err)
+		return nil, fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", t, err)
 	}
 	logDir := filepath.Join(a.dir, "log")
 	if err := u.o.FS.MkdirAll(logDir); err != nil {
@@ -161,7 +161,7 @@ func (l *lane) setAside(p *partition, why string) error {
 		}
 	}
 	if err := a.adopt(p); err != nil {
-		return fmt.Errorf("queue records for the blocked partition %s: %w", p.target, err)
+		return fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", p.target, err)
 	}
 	for _, b := range p.queue {
 		l.moved(p, b)
@@ -265,7 +265,7 @@ func (l *lane) divert() error {
 			}
 		}
 		if err := a.append(records, last[t]); err != nil {
-			return fmt.Errorf("queue records for the blocked partition %s: %w", t, err)
+			return fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", t, err)
 		}
 		if err := a.shrink(); err != nil {
 			return err
@@ -343,7 +343,8 @@ func (u *Uplink) endAsides() error {
 			return err
 		}
 		if err := a.remove(); err != nil {
-			return fmt.Errorf("remove the on-disk queue for the blocked partition %s: %w", a.target, err)
+			return fmt.Errorf("remove the on-disk queue of records that were waiting for partition %s: %w",
+				a.target, err)
 		}
 	}
 	return nil

@@ -23,7 +23,8 @@ const (
 )
 
 // errAnswerTooLong is returned when an answer would cost more than it is worth.
-var errAnswerTooLong = errors.New("the cluster's response is too large to download over a slow uplink")
+var errAnswerTooLong = errors.New("the cluster's response exceeds the size limit that the gateway sets to save " +
+	"uplink bandwidth")
 
 // connect opens a connection for the client library.
 func (l *link) connect(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -184,7 +185,8 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w: it does not begin like a Fetch response for a single partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w, and it cannot be shortened, "+
+			"because it is not a Fetch response for a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

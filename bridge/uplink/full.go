@@ -63,7 +63,8 @@ func (a *aside) shrink() error {
 		gave, err := a.give(every)
 		switch {
 		case err != nil:
-			return fmt.Errorf("drop queued records of the blocked partition %s to free disk space: %w", a.target, err)
+			return fmt.Errorf("free disk space by dropping the records queued for partition %s, "+
+				"which is not accepting writes: %w", a.target, err)
 		case !gave && every == 0:
 			return nil
 		case !gave:

@@ -21,7 +21,8 @@ var laneNames = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // CheckLanes says what is wrong with the lanes of a configuration.
 func CheckLanes(lanes []LaneOptions) error {
 	if len(lanes) > lanesMax {
-		return fmt.Errorf("%d lanes: at most %d are allowed, because each lane reads the gateway's whole disk buffer",
+		return fmt.Errorf("%d uplink lanes are configured: at most %d are allowed, "+
+			"because each lane reads the gateway's whole disk buffer",
 			len(lanes), lanesMax)
 	}
 	for i, l := range lanes {

@@ -234,8 +234,8 @@ func (l *lane) rebuild() error {
 
 func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, error) {
 	fail := func(err error) (*round, error) {
-		return nil, fmt.Errorf("cannot rebuild the batches that were sent but not acknowledged (send round %d, "+
-			"disk buffer offsets %d to %d): %w",
+		return nil, fmt.Errorf("cannot rebuild the unacknowledged batches from the disk buffer to resend them (send "+
+			"round %d, disk buffer offsets %d to %d): %w",
 			plan.ID, plan.From, plan.To-1, err)
 	}
 	s, err := l.spanOf(&plan)
@@ -248,8 +248,8 @@ func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, err
 	}
 	for i := range batches {
 		if plan.Batches[i].CRC != batches[i].sum {
-			return fail(fmt.Errorf("the batch for %s was rebuilt from the disk buffer, "+
-				"but its checksum does not match the uplink journal",
+			return fail(fmt.Errorf("the batch for partition %s was rebuilt from the disk buffer to be resent, "+
+				"but its checksum differs from the one recorded when it was first sent",
 				plan.Batches[i].Target))
 		}
 	}
@@ -281,7 +281,8 @@ func (l *lane) spanOf(p *roundPlan) (span, error) {
 	s, err := readSpan(l.log, p.From, p.To, int64(roundBytesMax)<<8)
 	s.clock, s.corrections, s.takes = l.u.o.Clock, p.Clock, l.filter()
 	if err == nil && s.to != p.To {
-		err = fmt.Errorf("the gateway's disk buffer ends at offset %d, before the last record that the uplink journal lists",
+		err = fmt.Errorf("the gateway's disk buffer ends at offset %d, "+
+			"so it lacks records that were sent without acknowledgement and must be resent",
 			s.to)
 	}
 	return s, err

@@ -120,7 +120,7 @@ func readChunk(log *commitlog.Log, from, bytesMax, end int64) ([]byte, int64, er
 		return nil, 0, err
 	}
 	if chunk == nil || chunk.Len() == 0 {
-		return nil, 0, errors.New("the disk buffer returned no data for an offset that it reports as written to disk")
+		return nil, 0, errors.New("the disk buffer returned no records at an offset below its end offset")
 	}
 	defer chunk.Release()
 	data, err := chunk.Bytes()
@@ -335,7 +335,8 @@ func build(s span, p *roundPlan, codec record.Codec) ([]built, error) {
 	}
 	for i, b := range builders {
 		if b.Len() != int(p.Batches[i].Count) {
-			return nil, fmt.Errorf("found %d buffered records for %s, but the uplink journal lists %d",
+			return nil, fmt.Errorf("cannot resend a batch: the disk buffer has %d of its records for partition %s, "+
+				"but the uplink's journal of sent batches lists %d",
 				b.Len(), p.Batches[i].Target,
 				p.Batches[i].Count)
 		}

@@ -132,7 +132,7 @@ type LaneOptions struct {
 
 func (o *Options) defaults() error {
 	if o.Dir == "" || len(o.Brokers) == 0 {
-		return errors.New("uplink: Dir and Brokers are required")
+		return errors.New("uplink: the options Dir and Brokers must both be set")
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS

@@ -18,7 +18,8 @@ func finish(ctx context.Context, store *objstore.Store, name string, keep int) e
 		return err
 	}
 	if !slices.ContainsFunc(found, func(o objstore.Object) bool { return o.Name == name }) {
-		return fmt.Errorf("%s accepted the upload of %s but does not list it: check the location", store, name)
+		return fmt.Errorf("the backup location %s accepted the upload of %s, "+
+			"but the file is missing from its listing: check the location", store, name)
 	}
 	if latest := found[len(found)-1]; latest.Name != name {
 		return fmt.Errorf("the backup was written, but a restore would choose %s, which has a later time: correct "+

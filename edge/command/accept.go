@@ -57,7 +57,8 @@ func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int
 	q.mu.Lock()
 	if n := len(q.outbox); n >= unreportedMax {
 		q.mu.Unlock()
-		return fmt.Errorf("not reading new commands until %d pending status updates are written to the core", n)
+		return fmt.Errorf("not reading new commands until %d pending command status updates are written to the cluster",
+			n)
 	}
 	p, seen := q.position, 0
 	q.sweptForRoom = false

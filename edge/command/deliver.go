@@ -26,7 +26,8 @@ const (
 )
 
 // ErrNotSent is returned by a receiver that has ceased to be ready. The command keeps waiting.
-var ErrNotSent = errors.New("the device is no longer ready to receive the command")
+var ErrNotSent = errors.New("the command was not sent, because the device's connection cannot accept it now; " +
+	"the command stays queued")
 
 // Receiver is one connection of a device. The queue calls it with its lock held, so the methods must neither block nor
 // call the queue.

@@ -93,7 +93,8 @@ func (q *Queue) restore(entries []*entry) {
 // begin starts a run. A copied or damaged file may lack attempts that were made, so it must not match any claim.
 func (q *Queue) begin(machine string) {
 	if q.file.Damaged() {
-		q.o.Logger.Error("the file of commands is corrupt; unfinished commands will be reported as unknown",
+		q.o.Logger.Error("the file that stores the state of device commands is corrupt; "+
+			"the outcome of unfinished commands will be reported as unknown",
 			"file", q.o.File)
 	}
 	if q.file.Damaged() || machine != q.o.Machine {

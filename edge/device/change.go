@@ -240,9 +240,9 @@ func (d Device) Admit() (Device, error) {
 	case !d.Revoked:
 		return d, fmt.Errorf("%q is not revoked", d.Name)
 	case d.Former == nil:
-		return d, fmt.Errorf("the previous credentials of %q are no longer stored: "+
-			"issue new ones with `sluice edge device add`, or run `sluice edge device remove` so that the device can "+
-			"enrol again", d.Name)
+		return d, fmt.Errorf("cannot undo the revocation: the previous credentials of %q are no longer stored: issue "+
+			"new ones with `sluice edge device add`, "+
+			"or run `sluice edge device remove` so that the device can enrol again", d.Name)
 	}
 	had := d.Former
 	d.Password, d.Certificates, d.Claim, d.Key = had.Password, had.Certificates, had.Claim, had.Key

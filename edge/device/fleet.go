@@ -18,7 +18,7 @@ func Decode(name string, value []byte) (d Device, err error) {
 		return d, errors.New("the record's value is not a valid JSON device entry")
 	}
 	if d.Name != name {
-		return d, fmt.Errorf("the key %q differs from the device name %q", name, d.Name)
+		return d, fmt.Errorf("the record key %q differs from the device name %q in the record's value", name, d.Name)
 	}
 	if err := CheckName(name); err != nil {
 		return d, err

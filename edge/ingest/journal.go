@@ -56,7 +56,8 @@ func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logge
 		return nil, fmt.Errorf("read journal position: %w", err)
 	default:
 		if j.start, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err != nil {
-			logger.Warn("cannot read the saved offset at which recovery starts; scanning the whole disk buffer",
+			logger.Warn("cannot read the file with the offset of the last checkpoint; "+
+				"scanning the whole disk buffer to recover the gateway's state",
 				"file", file, "error", err)
 			j.start = b.Log().Start()
 		}
@@ -164,7 +165,7 @@ func (j *Journal) Checkpoint(ctx context.Context) error {
 			return j.buffer.Put(&buffer.Entry{Note: AppendNote(nil, kind, body)})
 		})
 		if err != nil {
-			return fmt.Errorf("write the state of kind %q to the journal: %w", kind, err)
+			return fmt.Errorf("write a checkpoint of the gateway's state (journal entry type %q): %w", kind, err)
 		}
 	}
 	t, err := j.buffer.PutTicket(ctx, &buffer.Entry{})

@@ -75,8 +75,8 @@ func (r *Rule) validateReduction() error {
 	case r.Window%time.Second != 0:
 		return fmt.Errorf("window: %v: must be a whole number of seconds", r.Window)
 	case r.Window != 0 && (b.Absolute != 0 || b.Percent != 0 || len(b.Measures) > 0):
-		return errors.New("deadBand: remove absolute, percent and measures: they filter numbers, " +
-			"but a route with the window setting aggregates numbers and applies the dead band only to booleans and text")
+		return errors.New("deadBand: remove absolute, percent and measures, or remove the route's window setting: " +
+			"with a window, numbers are aggregated, and the dead band filters only booleans and text")
 	}
 	widths := map[string]float64{"absolute": b.Absolute, "percent": b.Percent}
 	for measure, width := range b.Measures {

@@ -154,7 +154,8 @@ func (r Rule) validateDecode() error {
 		return fmt.Errorf("normalise: %q: cannot be combined with decode, deadBand or window; remove one of them",
 			r.Normalise)
 	case r.Decode && r.Format != "" && r.Format != formatAuto:
-		return fmt.Errorf("format: %q: cannot be combined with decode, deadBand or window; set the format in a mapping",
+		return fmt.Errorf("format: %q: cannot be combined with decode, deadBand or window; "+
+			"set the payload format in the mappings file instead",
 			r.Format)
 	}
 	return nil

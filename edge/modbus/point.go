@@ -80,8 +80,8 @@ func (p *point) end() int { return p.address + p.count }
 func (p *point) scaled() bool { return p.scale != 1 || p.offset != 0 }
 
 var (
-	errNoValue = errors.New("the Modbus device has no measurement: it returned the placeholder value that the " +
-		"register map lists as noValue")
+	errNoValue = errors.New("the Modbus device has no measurement for this point: " +
+		"it returned the value that the register map's noValue field defines as \"not available\"")
 	errNotFinite = errors.New("the value is not a number or is out of range: " +
 		"check type and order (byte order) in the register map")
 )

@@ -63,8 +63,8 @@ func Validate(sources []Config) error {
 				return fmt.Errorf("mqttSources[%d].name: %q is also the name of mqttSources[%d]", i, c.Name, j)
 			}
 			if c.ClientID != "" && earlier.ClientID == c.ClientID && earlier.Broker == c.Broker {
-				return fmt.Errorf("mqttSources[%d].clientId: %q is also used by mqttSources[%d], and the broker "+
-					"would disconnect them in turn", i, c.ClientID, j)
+				return fmt.Errorf("mqttSources[%d].clientId: %q is also used by mqttSources[%d], "+
+					"and a broker allows only one connection per client id: use different ids", i, c.ClientID, j)
 			}
 		}
 	}

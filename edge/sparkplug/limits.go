@@ -28,8 +28,8 @@ func (t *Tracker) makeRoom(notes []byte) []byte {
 		t.metrics.evicted.Inc()
 		if time.Since(t.warned) >= warnInterval {
 			t.warned = time.Now()
-			t.logger.Warn("size limit for Sparkplug state reached; an evicted edge node's metric aliases are unknown until "+
-				"its next birth message",
+			t.logger.Warn("size limit for Sparkplug state reached; evicted an edge node, "+
+				"whose metric aliases cannot be resolved to names until its next birth message",
 				"node", payload.Abbreviate(n.id), "nodes_max", t.nodesMax, "bytes_max", t.bytesMax)
 		}
 	}

@@ -146,8 +146,8 @@ func (t *table) readCatalog(ctx context.Context, topic string) (*catalog, objsto
 			name, t.store, c.Format)
 	}
 	if err != nil || c.Format != catalogFormat || !validEntries(c.Columns) {
-		return nil, "", fmt.Errorf("%s in %s is corrupt: restore it, or delete it so that the sink assigns the column "+
-			"names again",
+		return nil, "", fmt.Errorf("the sink's column catalog %s in %s is corrupt: restore it, "+
+			"or delete it so that the sink assigns the column names again",
 			name, t.store)
 	}
 	return c, version, nil

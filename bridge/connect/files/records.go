@@ -130,4 +130,5 @@ func (s *PartitionedSink) ConvertValue(r *kgo.Record, schema serde.ID, v serde.V
 	return []row{one}, len(one.data), nil
 }
 
-var errNotDecoded = errors.New("the record was not decoded with its schema")
+var errNotDecoded = errors.New("the record cannot be written as a row, " +
+	"because its value was not decoded with its schema")

@@ -87,8 +87,8 @@ func (t *table) read(ctx context.Context) (*state, objstore.Version, error) {
 			name, t.store, s.Format)
 	}
 	if err != nil || s.ID == "" || s.Partitions == nil {
-		return nil, "", fmt.Errorf("%s in %s is corrupt: restore it, or delete it to continue from the consumer "+
-			"group's offsets",
+		return nil, "", fmt.Errorf("the sink's state file %s in %s is corrupt: restore it, "+
+			"or delete it to continue from the consumer group's offsets",
 			name, t.store)
 	}
 	return s, version, nil

@@ -66,7 +66,7 @@ func New(o Options) (*Sink, error) {
 	case o.Rows != Records:
 		return nil, fmt.Errorf("rows: %q: must be %s or %s", o.Rows, Readings, Records)
 	case len(optional) > 0:
-		return nil, fmt.Errorf("columns: applies only to connectors with the setting rows: %s", Readings)
+		return nil, fmt.Errorf("columns: applies only to connectors whose `rows` setting is %s", Readings)
 	}
 	if o.Table == "" {
 		return nil, errors.New("table: a table name is required")

@@ -49,7 +49,7 @@ func (c *commandsConfig) validate(login *loginConfig) error {
 		return errors.New("dashboard.commands.anonymous: cannot be combined with dashboard.login: remove one of them")
 	case len(c.Senders) > 0 && login.Users == "":
 		return errors.New("dashboard.commands.senders: requires dashboard.login.users; " +
-			"with login.core, the cluster's ACLs decide who may send")
+			"if you use dashboard.login.core, remove senders: the cluster's ACLs decide who may send commands")
 	}
 	for i := range c.Buttons {
 		if err := c.Buttons[i].validate(); err != nil {

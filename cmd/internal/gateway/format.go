@@ -201,8 +201,8 @@ func (f *format) asked() bool {
 func (f *format) troubleLocked(what string) {
 	f.mu.calm = 0
 	f.mu.state.Trial.Trouble, f.mu.state.Trial.TroubleAt = what, time.Now().UTC()
-	f.logger.Warn("a problem occurred after the upgrade; automatic finalization is postponed, "+
-		"so a rollback stays possible", "reason",
+	f.logger.Warn("a problem occurred after the upgrade; "+
+		"the gateway keeps the previous release's data formats for longer, so a rollback stays possible", "reason",
 		what)
 }
 
@@ -218,7 +218,8 @@ func (f *format) noteLocked() {
 func (f *format) finalisedLocked() bool {
 	err := f.finaliseLocked()
 	if err != nil {
-		f.logger.Warn("cannot finalize the upgrade yet", "error", err)
+		f.logger.Warn("cannot finalize the upgrade yet (switch the data directory to this release's "+
+			"formats); will retry", "error", err)
 		f.mu.calm = trialTime - formatRetry
 	}
 	return err == nil

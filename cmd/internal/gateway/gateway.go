@@ -93,7 +93,8 @@ func Run(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving 
 		err := serve(ctx, fs, r, logger, serving)
 		if errors.Is(err, commitlog.ErrCorrupt) && ctx.Err() == nil && mended < mendMax {
 			mended++
-			logger.Error("buffer segment is corrupt; restarting the gateway's components without it", "error", err)
+			logger.Error("buffer segment is corrupt; restarting the gateway's components and skipping the corrupt data",
+				"error", err)
 			continue
 		}
 		if !errors.Is(err, errReconfigure) || ctx.Err() != nil {

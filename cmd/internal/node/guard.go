@@ -61,7 +61,7 @@ func (l *clientListener) completesHandshake(state *tls.ConnectionState) bool {
 
 // acceptByListener implements rest.Guard.Accept.
 func (n *instance) acceptByListener(bearer bool, state *tls.ConnectionState) error {
-	err := errors.New("passwords are not accepted, because no Kafka listener of this node accepts them")
+	err := errors.New("passwords are not accepted over HTTP, because no Kafka listener of this node accepts them")
 	for _, l := range n.listeners {
 		if !l.offers(bearer) {
 			continue
@@ -69,8 +69,8 @@ func (n *instance) acceptByListener(bearer bool, state *tls.ConnectionState) err
 		if l.completesHandshake(state) {
 			return nil
 		}
-		err = fmt.Errorf("a client certificate is required in addition to the password or token, as on the "+
-			"Kafka listener %s", l.Name)
+		err = fmt.Errorf("a client certificate is required in addition to the password or token, "+
+			"because HTTP requests must meet the requirements of the Kafka listener %s", l.Name)
 	}
 	return err
 }

@@ -68,7 +68,7 @@ func (l *lifecycle) find(ctx context.Context) error {
 			configs["retention.bytes"], configs["internal.segment.bytes"] = "3000", "2048"
 		}
 		_, err := l.admin.CreateTopic(ctx, 1, int16(l.w.settings.replicas), l.w.topicConfigs(configs), lifecycleTopic)
-		return errors.Join(errors.New("the topic is not known yet"), err)
+		return errors.Join(errors.New("the test topic is not in the cluster's metadata yet"), err)
 	}
 	l.topic = kadm.TopicDetail{ID: t.TopicID, Partitions: kadm.PartitionDetails{}}
 	for _, p := range t.Partitions {
@@ -169,7 +169,7 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		return err
 	}
 	if l.life != life && !l.deleted[life] {
-		return fmt.Errorf("the topic has the id %v instead of %v, although the topic with that id was not deleted",
+		return fmt.Errorf("the topic's id is now %v, but the test never deleted the topic with the previous id %v",
 			l.life, life)
 	}
 	partitions := 1

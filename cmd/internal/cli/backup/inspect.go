@@ -156,7 +156,8 @@ func checkCommand() *cobra.Command {
 			if len(found.Damaged) > 0 && !*remove {
 				fix = "use --remove-damaged, so that the next backup copies again what the cluster still has"
 			}
-			return hint.With(fmt.Errorf("the backup is incomplete: %d files are corrupt and %d parts are missing",
+			return hint.With(fmt.Errorf("the backup is incomplete: %d files are corrupt and %d files or offset "+
+				"ranges are missing",
 				len(found.Damaged), len(found.Missing)), fix)
 		}
 		if err == nil && found.Backups == 0 {

@@ -106,7 +106,7 @@ func replayLettersCommand() *cobra.Command {
 		}
 		switch {
 		case err != nil && result.Replayed > 0:
-			return fmt.Errorf("after %d dead letters were replayed: %w", result.Replayed, err)
+			return fmt.Errorf("replay failed after %d dead letters were replayed: %w", result.Replayed, err)
 		case err != nil:
 			return err
 		}

@@ -136,7 +136,8 @@ func shardOf(name string) (meta.ShardID, error) {
 	}
 	id, err := strconv.Atoi(filepath.Base(filepath.Dir(full)))
 	if err != nil {
-		return 0, hint.With(fmt.Errorf("%s: a checkpoint's directory must be named after its shard", name),
+		return 0, hint.With(fmt.Errorf("%s: cannot determine the shard of this checkpoint file: "+
+			"its directory must be named after the shard's number", name),
 			"its path is DATA/shards/NUMBER/checkpoint")
 	}
 	return meta.ShardID(id), nil

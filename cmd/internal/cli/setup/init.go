@@ -131,8 +131,8 @@ func (g *generator) checkSenders() error {
 	for _, name := range g.senders {
 		switch {
 		case g.legacy:
-			return errors.New("--senders: this directory was created by an earlier release and defines no role for users who " +
-				"send commands: create each of these users with `sluice user add`")
+			return errors.New("--senders: this setup directory was created by an earlier release and defines no role " +
+				"for users who send commands: create each of these users with `sluice user add`")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
 			return fmt.Errorf("--senders %q: must have up to %d letters, digits, '.', '_' and '-'", name, gatewayNameMax)
 		}

@@ -170,7 +170,7 @@ func openStore(c *cobra.Command, usage Usage, load func() (gateway.Config, error
 func withHint(err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w: free disk space (--keep deletes old backups) and run the command again", err)
+		return fmt.Errorf("%w: free some disk space (--keep deletes old backups) and run the command again", err)
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("%w: stop the gateway that uses the data directory", err)
 	case errors.Is(err, delivered.ErrQuery):

@@ -176,8 +176,9 @@ func (a *permissionFlags) change(c *cobra.Command, d *device.Device, defaults de
 			d.Subscribe = slices.DeleteFunc(slices.Clone(a.Subscribe), isEmpty)
 		}
 		if len(d.Publish)+len(d.Subscribe) == 0 {
-			return fmt.Errorf("%q would have no topic filters, which grants the default permissions: keep one filter, "+
-				"or revoke the device", d.Name)
+			return fmt.Errorf("the device %q would have no topic filters left, "+
+				"and a device without filters gets the default permissions: keep one filter, or revoke the device",
+				d.Name)
 		}
 	}
 	for name, set := range map[string]func(){
