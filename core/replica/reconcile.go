@@ -165,7 +165,7 @@ func (h *Host) runSet(ctx context.Context, r *replica) {
 func (h *Host) shardPeers(id meta.ShardID) []partition.Peer {
 	s := h.Image().Shard(id)
 	if s == nil {
-		return nil
+		return unknownPeers
 	}
 	var out []partition.Peer
 	for _, v := range slices.Concat(s.Voters, s.Leaving) { // those that leave have the data still

@@ -1,11 +1,15 @@
 package replica
 
 import (
+	"context"
+	"errors"
 	"maps"
+	"net"
 	"slices"
 	"time"
 
 	"sluice/core/meta"
+	"sluice/core/partition"
 )
 
 // slowStart is how long a starting node waits for the metadata before it acts so that its shards work without it. It
@@ -37,6 +41,12 @@ func (h *Host) unlistedShards(image *meta.Image) []*meta.Shard {
 	}
 	return out
 }
+
+// unknownPeers stands for the other members of such a shard. A replica without peers would conclude that it is the only
+// one, and give up the segments that it lacks.
+var unknownPeers = []partition.Peer{{Name: "unknown", Dial: func(context.Context) (net.Conn, error) {
+	return nil, errors.New("this node's metadata does not list the shard's replicas yet")
+}}}
 
 // leadsWhileStarting reports whether this replica has led for slowStart on a node that accepts no clients. Nothing else
 // would replace it: the node may still answer the controller's pings, and without writes a hung disk goes unnoticed.

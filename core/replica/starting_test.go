@@ -62,6 +62,9 @@ func TestStartingNodeVotesInUnlistedShard(t *testing.T) {
 		if restarted.Image().Shard(id) != nil || !restarted.isStarting() {
 			t.Fatal("node 3 has caught up with the metadata, so the test proves nothing")
 		}
+		if len(restarted.shardPeers(id)) == 0 {
+			t.Error("node 3 takes its replica for the only one")
+		}
 
 		unreachable[1].Store("")
 		unreachable[3].Store("")
