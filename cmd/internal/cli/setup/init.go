@@ -60,7 +60,7 @@ func Command() *cobra.Command {
 	f.BoolVar(&g.local, "local", false,
 		"configure all components to run on this machine, "+
 			"on separate ports and with their data in the output directory; "+
-			"the directory keeps this mode when you run init again")
+			"later runs of init on that directory imply --local")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,

@@ -82,8 +82,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 		"restore without contacting the cluster; records that the gateway delivered after the backup are then sent "+
 			"again as duplicates")
 	oldDevices := c.Flags().Bool("old-devices", false,
-		"restore the device list as it was at the time of the backup, instead of the latest list; "+
-			"devices revoked since then can connect again")
+		"restore the device list from the selected backup, instead of the newest copy in the backup location; "+
+			"devices revoked after that backup can connect again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
 		if err != nil {

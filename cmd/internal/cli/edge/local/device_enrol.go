@@ -27,7 +27,7 @@ func deviceEnrol(usage Usage) *cobra.Command {
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
 		"make the token valid at every gateway that uses the shared device list; "+
-			"each gateway accepts it after its next poll of the cluster")
+			"a gateway accepts the token after it next fetches that list from the cluster")
 	var permissions permissionFlags
 	permissions.flags(c)
 	uses := c.Flags().Int("uses", 1, "number of devices that may use the token to get a certificate")
@@ -66,8 +66,8 @@ func deviceClaims(usage Usage) *cobra.Command {
 	}
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"list or revoke the provisioning tokens that are valid at all gateways, "+
-			"which 'sluice-edge device enrol --fleet' creates")
+		"list or revoke the claim tokens that all gateways share, "+
+			"which you create with 'sluice-edge device enrol --fleet'")
 	end := c.Flags().StringSlice("end", nil, "revoke the claim tokens (device provisioning tokens) that have these ids")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		config, store, err := d.store(c)

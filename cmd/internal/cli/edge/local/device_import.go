@@ -16,8 +16,8 @@ func deviceImport(usage Usage) *cobra.Command {
 		Use:   "import FILE",
 		Short: "Import the users of a Mosquitto password file",
 		Long: "Import the users of a Mosquitto password file as devices. The devices keep their passwords.\n" +
-			"A name that the gateway already knows, as a device or from its users file, " +
-			"is skipped unless you pass --replace.\n" +
+			"Unless you pass --replace, the import skips names that are already " +
+			"in the gateway's device list or users file.\n" +
 			"The import always skips devices whose credentials were revoked.\n" +
 			"If any line of the password file is invalid, nothing is imported.",
 		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
