@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot record in the node's identity file that the cluster is established; after a restart, "+
-			"the node may stop if another cluster claims it as a member", "err", err)
+		c.log.Warn("cannot record in the node's identity file that its cluster is no longer new; after a restart, "+
+			"the node may stop if another cluster contacts it as one of that cluster's own nodes", "err", err)
 	}
 	return false
 }

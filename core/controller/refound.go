@@ -34,7 +34,7 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
 			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
-				"but cannot become leader without the vote of node %d: restore the second node's disk, "+
+				"but cannot become leader without another node's vote: restore the disk of node %d, "+
 				"or discard the copy with --lose-copy.",
 			s.Voters[0].Node, s.ID, s.Leaving[0].Node)}, nil
 	}

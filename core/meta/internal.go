@@ -44,7 +44,8 @@ func (i *Image) CheckTopicChange(c ConfigChange) *kcode.Refusal {
 	if t := i.Topic(c.Name); t != nil && ofCoordinators(c.Name) && c.Set[minInsync] != now[minInsync] {
 		if majority := int(t.ReplicationFactor)/2 + 1; NewTopicSettings(c.Set, nil).MinInsyncReplicas > majority {
 			return kcode.Refuse(kcode.InvalidConfig,
-				"Writes to %s always wait for a majority of its replicas (%d replicas), so %s cannot be set higher than that.",
+				"Writes to %s always wait for a majority of its replicas, which is %d, "+
+					"so %s cannot be set higher than that.",
 				c.Name, majority, minInsync)
 		}
 	}

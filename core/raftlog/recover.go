@@ -133,7 +133,7 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		chain = append([]*found{f}, chain...)
 		delete(byLife, f.life)
 		if len(chain) > 1 && f.header.firstSeq >= chain[1].header.firstSeq {
-			return nil, nil, fmt.Errorf("%w: the header of %s gives a previous log file that does not precede it",
+			return nil, nil, fmt.Errorf("%w: log files are out of order: %s does not begin before its successor",
 				ErrDamaged, f.file.Name())
 		}
 	}

@@ -274,7 +274,7 @@ func (d *disks) look() {
 	case err != nil && !failed:
 		d.h.log.Warn("cannot read the free disk space", "dir", d.h.o.DataDir, "err", err)
 	case err == nil && failed:
-		d.h.log.Info("free disk space is readable again", "dir", d.h.o.DataDir)
+		d.h.log.Info("the amount of free disk space can be read again", "dir", d.h.o.DataDir)
 	}
 	if err != nil {
 		return

@@ -97,7 +97,7 @@ func Read(file string, authorities []*x509.Certificate, before Lists) (Lists, er
 	if issuer, lacks := r.lacks(authorities, before); lacks {
 		return r, fmt.Errorf(
 			"read revocation list in %s: the active CRL of %s is missing from the file; "+
-				"removing it would accept its revoked certificates again", file, issuer)
+				"without it, the certificates that this CA revoked would be accepted again", file, issuer)
 	}
 	return r, nil
 }

@@ -36,7 +36,8 @@ func appendReduction(dst []byte, r *payload.Reading) []byte {
 	return dst
 }
 
-var errAggregate = errors.New("invalid aggregate: window_ms and count must be positive, with min, max and sum")
+var errAggregate = errors.New("invalid aggregate: window_ms and count must be positive, " +
+	"and min, max and sum must be valid numbers")
 
 func readReduction(doc *payload.Node, r *payload.Reading) error {
 	number := func(name string, low, high float64) (float64, bool) {
