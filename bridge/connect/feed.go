@@ -249,7 +249,8 @@ func (f *feed) hasReplayTopic(ctx context.Context) bool {
 	_, err := topicID(ctx, f.admin, letter.ReplayTopic(f.Name))
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		if f.findReplay.IsZero() {
-			f.runner.o.Logger.Warn("dead letters cannot be replayed: grant the connector's user Read permission on the topic",
+			f.runner.o.Logger.Warn("dead letters cannot be replayed: "+
+				"grant the connector's user Read permission on the connector's replay topic",
 				"connector", f.Name, "topic", letter.ReplayTopic(f.Name))
 		}
 		f.findReplay = time.Now().Add(deniedReplayEvery)

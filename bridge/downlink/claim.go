@@ -44,8 +44,8 @@ func (l *Link) acquire(ctx context.Context, t topic) error {
 	} else if open, err = l.openRecords(ctx, t, stored); err != nil {
 		return err
 	}
-	l.o.Logger.Warn("this gateway was restored, replaced or cloned; to avoid duplicates, commands accepted before "+
-		"that are not sent to devices, and the unfinished ones are reported with the state \"unknown\"",
+	l.o.Logger.Warn("this gateway was restored, replaced or cloned; to avoid duplicates, previously accepted "+
+		"commands are not sent to devices, and the unfinished ones are reported with the state \"unknown\"",
 		"unfinished", len(open))
 	l.claims.Lock()
 	defer l.claims.Unlock()

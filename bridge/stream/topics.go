@@ -107,7 +107,7 @@ func (l *ledger) load(ctx context.Context) (topics map[string]*kept, err error) 
 	marker := &kgo.Record{Topic: StateTopic, Partition: partition, Key: []byte(`[]`), Value: []byte(`{}`)}
 	if err := s.client.ProduceSync(ctx, marker).FirstErr(); err != nil {
 		return nil, fmt.Errorf("take over the evaluation of alerts: "+
-			"write to topic %s the record that fences the previous bridge: %w", StateTopic, err)
+			"fence the previous bridge by writing a record to topic %s: %w", StateTopic, err)
 	}
 	client, err := s.newClient(kgo.FetchMaxWait(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{StateTopic: {partition: kgo.NewOffset().AtStart()}}))

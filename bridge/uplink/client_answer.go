@@ -185,8 +185,8 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w, and it cannot be shortened, "+
-			"because it is not a Fetch response for a single partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w; the gateway can truncate an oversized response "+
+			"only if it is a Fetch response for a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

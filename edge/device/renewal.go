@@ -95,7 +95,7 @@ func (r *Registry) retireReplaced() {
 		return nil
 	})
 	if err != nil && !r.retireFailed {
-		r.Logger.Warn("cannot write to the device database that devices now use their renewed certificates; "+
+		r.Logger.Warn("cannot update the device database after devices logged in with renewed certificates; "+
 			"their previous certificates stay valid", "error", err)
 	}
 	r.retireFailed = err != nil

@@ -28,7 +28,7 @@ func (s *Source) Last(ctx context.Context) (m connect.Mark, err error) {
 			" LIMIT " + strconv.Itoa(connect.FutureRowsMax) + ") future"
 		future := m.Clock.Add(connect.ClockMargin).Format(connect.TimeLayout)
 		if err := s.db.QueryRowContext(ctx, query, future).Scan(&m.Future); err != nil {
-			return m, fmt.Errorf("count the future rows of table %s: %w", s.o.Table, err)
+			return m, fmt.Errorf("count the rows of table %s that have a timestamp in the future: %w", s.o.Table, err)
 		}
 	}
 	m.Value, err = s.Highest(ctx, upTo)
@@ -59,7 +59,7 @@ func (s *Source) Highest(ctx context.Context, upTo string) (value string, err er
 	err = s.db.QueryRowContext(ctx, "SELECT "+s.column+" FROM "+s.table+" WHERE "+s.column+condition+
 		" ORDER BY "+s.column+" DESC LIMIT 1", args...).Scan(&value)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
-		return "", fmt.Errorf("query the last row of table %s: %w", s.o.Table, err)
+		return "", fmt.Errorf("query the highest value of the incrementing column in table %s: %w", s.o.Table, err)
 	}
 	return value, nil
 }

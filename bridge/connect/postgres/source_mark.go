@@ -123,7 +123,7 @@ func (s *Source) Highest(ctx context.Context, upTo string) (value string, err er
 	err = s.conn.QueryRow(ctx, "SELECT "+s.column+"::text FROM "+s.table+" WHERE "+s.column+condition+
 		" ORDER BY "+s.column+" DESC LIMIT 1", args...).Scan(&value)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		return "", fmt.Errorf("query the last row of table %s: %w", s.o.Table, err)
+		return "", fmt.Errorf("query the highest value of the incrementing column in table %s: %w", s.o.Table, err)
 	}
 	return value, nil
 }

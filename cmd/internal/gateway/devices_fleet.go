@@ -280,7 +280,8 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 	alone, err := f.store.Copy(news)
 	for _, name := range alone {
 		f.logger.Error("two devices enrolled with the same name while their gateways were offline; "+
-			"remove this gateway's device and enrol it under another name", "device", fleet.Plain(name))
+			"remove the device that enrolled at this gateway, and enrol it under another name",
+			"device", fleet.Plain(name))
 	}
 	return err
 }

@@ -117,7 +117,7 @@ func replayLettersCommand() *cobra.Command {
 				result.Damaged)
 		}
 		if result.Rejected > 0 {
-			err = errors.Join(err, fmt.Errorf("%d dead letters were not replayed and remain listed: "+
+			err = errors.Join(err, fmt.Errorf("%d dead letters were not replayed and remain in the dead-letter list: "+
 				"check max.message.bytes and the other settings of topic %s", result.Rejected,
 				letter.ReplayTopic(args[0])))
 		}
