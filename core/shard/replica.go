@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"sync"
 	"time"
 
@@ -23,9 +24,6 @@ type replica struct {
 	once   sync.Once
 
 	setting sync.Mutex // held while the library's settings are changed
-
-	asking sync.Mutex // held while leadership is verified
-	ended  bool       // guarded by asking
 }
 
 func (g *Group) config() *raft.Config {
@@ -98,25 +96,31 @@ func (r *replica) stop() {
 			r.g.slog.Debug("cannot close the raft transport", "err", err)
 		}
 		close(r.quit)
-		r.asking.Lock() // not for long: a leader without connections steps down, and answers then
-		r.ended = true
-		r.asking.Unlock()
 		_ = r.raft.Shutdown().Error() // it only waits
 		<-r.trans.stopped
 	})
 }
 
-// verify asks the library whether this replica still leads. begin is called before, and has heartbeats that wait for each other
-// sent at once. The library never answers what is in its
-// channel when it is shut down, and takes questions after that: so none is asked then, and stop waits for the one that is under way.
+// verify asks the library whether this replica still leads. begin is called first, and has heartbeats that wait for
+// each other sent at once. It returns ErrRaftShutdown as soon as the replica stops.
 func (r *replica) verify(begin func()) error {
-	r.asking.Lock()
-	defer r.asking.Unlock()
-	if r.ended {
+	select {
+	case <-r.quit:
 		return raft.ErrRaftShutdown
+	default:
 	}
 	begin()
-	return r.raft.VerifyLeader().Error()
+	return cancelOn(r.quit, r.raft.VerifyLeader()).Error()
+}
+
+// cancelOn makes a future of the library fail with ErrRaftShutdown when quit is closed. The library never answers a
+// queued leadership check after its shutdown, or after guardedStore has ended its main goroutine. Its futures have an
+// exported field for this purpose, but VerifyLeader does not set it and returns an unexported type.
+func cancelOn(quit chan struct{}, f raft.Future) raft.Future {
+	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // otherwise it already has its result
+		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(quit))
+	}
+	return f
 }
 
 // set changes settings of the library. Each of its calls replaces them all.
