@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,9 +65,12 @@ func (f *fault) cutLink() {
 	if len(f.nodes) == 1 && f.target == f.nodes[0] {
 		return
 	}
-	ends := shuffled(f.world, hostsOf(f.target, f.otherNode(f.target)))
-	defer f.cut(ends[:1], ends[1:], f.chance(0.6))()
+	ends := shuffled(f.world, []*machine{f.target, f.otherNode(f.target)})
+	link := &brokenLink{[2]*machine(ends), sync.OnceFunc(f.cut(hostsOf(ends[0]), hostsOf(ends[1]), f.chance(0.6)))}
+	f.brokenLinks = append(f.brokenLinks, link)
 	f.hold()
+	link.heal()
+	f.brokenLinks = slices.DeleteFunc(slices.Clone(f.brokenLinks), func(l *brokenLink) bool { return l == link })
 }
 
 // cutController cuts the link between the controller and another node for long enough to fence that node, which still

@@ -187,20 +187,28 @@ func (w *world) await(ctx context.Context, what string, fn func()) {
 func (w *world) requireProgress() {
 	time.Sleep(w.between(time.Second, 4*time.Second)) // for responses that were on their way
 	since := time.Now()
+	stuck := w.awaitProgress(since)
+	if len(stuck) > 0 && w.healCoordinatorLinks(stuck) {
+		w.count("coordinator links healed")
+		stuck = w.awaitProgress(since)
+	}
+	if len(stuck) > 0 {
+		w.failf("no progress", "%q for %v, while only %s was faulty", stuck, minorityLimit, w.scapegoat.name)
+	}
+}
+
+// awaitProgress waits up to minorityLimit, and returns the activities that have not succeeded since a given time.
+func (w *world) awaitProgress(since time.Time) (stuck []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), minorityLimit)
 	defer cancel()
-	if err := retry(ctx, func() error {
-		var stuck []string
-		for _, activity := range slices.Sorted(maps.Keys(w.lastProgress)) {
-			if w.lastProgress[activity].Before(since) {
-				stuck = append(stuck, activity)
-			}
-		}
+	_ = retry(ctx, func() error {
+		stuck = slices.DeleteFunc(slices.Sorted(maps.Keys(w.lastProgress)), func(activity string) bool {
+			return !w.lastProgress[activity].Before(since)
+		})
 		if len(stuck) > 0 {
 			return fmt.Errorf("%q", stuck)
 		}
 		return nil
-	}); err != nil {
-		w.failf("no progress", "%v for %v, while only %s was faulty", err, minorityLimit, w.scapegoat.name)
-	}
+	})
+	return stuck
 }

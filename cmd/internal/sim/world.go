@@ -32,7 +32,8 @@ type world struct {
 	operator *operator
 	// scapegoat is the only node whose data is ever destroyed, so a majority always keeps its promises. It is also the
 	// minority that stays faulty while the others must make progress.
-	scapegoat *machine
+	scapegoat   *machine
+	brokenLinks []*brokenLink
 
 	workloads    []workload
 	probe        *probe
