@@ -241,6 +241,7 @@ func (s *Set) open(sec *section, fresh bool) (*Partition, []commitlog.SegmentInf
 	c.Damaged = func(base int64, err error) { s.damageSeen(p, base, err) }
 	log, missing, err := commitlog.OpenAt(s.o.Dirs.at(dir), dir, c, sec.Log)
 	if err != nil {
+		s.o.Dirs.release(dir) // Close does not know this partition, and a claimed directory is never removed
 		return nil, nil, fmt.Errorf("open log of %s-%d: %w", sec.Name, k.Index, err)
 	}
 	p.log = log
