@@ -128,7 +128,7 @@ func (s *SASL) checkExtensions() error {
 	notText := func(r rune) bool { return (r < ' ' || r > '~') && !strings.ContainsRune("\t\r\n", r) }
 	for name, value := range s.Extensions {
 		if name == "" || name == "auth" || strings.ContainsFunc(name, notLetter) {
-			return fmt.Errorf("%s: %q: an extension name must consist of letters, and the name auth is reserved",
+			return fmt.Errorf("%s: %q: a SASL extension name must contain only letters; the name auth is reserved",
 				s.path("extensions"), name)
 		}
 		if strings.ContainsFunc(value, notText) {

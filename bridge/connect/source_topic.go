@@ -82,7 +82,7 @@ func (t *intake) returnTo(ctx context.Context, p sourcePosition, backup string) 
 	if t.gap, t.mark = "", nil; from != p.After {
 		t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
 		t.runner.o.Logger.Warn("topic was restored from a backup; "+
-			"the source connector copies the table rows that are newer than the backup again",
+			"the source connector recopies the table rows that are newer than the backup",
 			"connector", t.Name, "topic", t.Topics[0], "backup", backup, "from", from, "to", p.After)
 	}
 	return nil

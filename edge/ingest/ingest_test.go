@@ -115,7 +115,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 			Filter: "a", Topic: "a b",
 		},
 		`routing[0].topic: ${0}: unknown placeholder: use topic, client, user, gateway, ` +
-			`qos or the number of a level, starting at 1`: {
+			`qos or the position of an MQTT topic level, starting at 1`: {
 			Filter: "a", Topic: "${0}",
 		},
 		`routing[0].key: "${1": ${ has no closing brace`: {

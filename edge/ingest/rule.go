@@ -213,7 +213,7 @@ func parsePlace(name string) (piece, error) {
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 1 || n > levelMax {
 		return piece{}, fmt.Errorf("${%s}: unknown placeholder: use topic, client, user, gateway, "+
-			"qos or the number of a level, starting at 1", name)
+			"qos or the position of an MQTT topic level, starting at 1", name)
 	}
 	return piece{what: 'l', level: n}, nil
 }

@@ -164,7 +164,7 @@ const words = {
       "has several values with the same time": "a plusieurs valeurs au même instant",
       "; convert one with a mapping": " ; convertissez l’une d’elles avec un mapping",
       "the reading is left out of its zone's history": "l’historique de la zone omet la mesure",
-      "because its unit differs from the zone's": "car son unité diffère de celle de la zone",
+      "because its unit differs from the zone's unit": "car son unité diffère de celle de la zone",
       "; convert the unit with a mapping": " ; convertissez l’unité avec un mapping",
       "and is left out of the average of zone": "et est exclue de la moyenne de la zone",
       ", whose unit is": ", dont l’unité est",

@@ -82,7 +82,7 @@ func (l *Mail) check(*Target) error {
 	case l.OAuth == MailOAuth{}:
 		return nil
 	case l.User == "" || l.Password != "" || l.PasswordFile != "":
-		return errors.New("mail.oauth: requires user, and neither password nor passwordFile")
+		return errors.New("mail.oauth: requires user, and cannot be combined with password or passwordFile")
 	case l.OAuth.TokenFile == "" && l.OAuth.TokenEndpoint == "":
 		return errors.New("mail.oauth: set tokenFile or tokenEndpoint")
 	default:
