@@ -114,7 +114,8 @@ func TestProduceNamesTheFullDisk(t *testing.T) {
 	}
 	startCore(t, t.TempDir(), "-c", config)
 	ok(t, "", "topic", "create", "t", "-p", "1")
-	if r := sluice(t, "b\n", "produce", "t", "--timeout", "5s"); r.code != 1 || !strings.Contains(r.err, "partition 0: no acknowledgement for 5s: The disk of node 1 is low: ") {
+	if r := sluice(t, "b\n", "produce", "t", "--timeout", "5s"); r.code != 1 || !strings.Contains(r.err,
+		"partition 0: no acknowledgement for 5s: The disk of node 1 is low on space: ") {
 		t.Errorf("exit code %d, %q", r.code, r.err)
 	}
 	eventually(t, has("partition 0: the disk of node 1 is full"), "topic", "describe", "t")

@@ -21,7 +21,7 @@ const lowDiskCode = kcode.NotEnoughReplicas
 // lowDisk refuses a batch for a shard that waits for disk space, and names a voter that lacks it.
 func lowDisk(d replica.NodeDisk) *kcode.Refusal {
 	return kcode.Refuse(lowDiskCode,
-		"The disk of node %d is low: %s free, %s reserved. The batch was not stored and can be retried. "+
+		"The disk of node %d is low on space: %s free, %s reserved. The batch was not stored and can be retried. "+
 			"Free disk space, delete topics or records, or shorten retention.",
 		d.Node, bytesText(d.FreeBytes), bytesText(d.ReserveBytes))
 }

@@ -95,7 +95,8 @@ func produceWaitsForADisk(t *testing.T, nodes int) {
 	if p.BaseOffset != -1 || p.ErrorMessage == nil {
 		t.Fatalf("produce to a low disk: %+v", p)
 	}
-	for _, part := range []string{"The disk of node ", " is low: ", "40.0 MiB free", "64.0 MiB", "delete topics or records"} {
+	for _, part := range []string{"The disk of node ", " is low on space: ", "40.0 MiB free", "64.0 MiB",
+		"delete topics or records"} {
 		if !strings.Contains(*p.ErrorMessage, part) {
 			t.Errorf("the message lacks %q: %s", part, *p.ErrorMessage)
 		}

@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot record in the node's identity file that its cluster is no longer new; after a restart, "+
-			"the node may stop if another cluster contacts it as one of that cluster's own nodes", "err", err)
+		c.log.Warn("cannot update the node's identity file; after a restart, if another cluster contacts this node "+
+			"as a member, the node may assume that it created its own cluster by mistake and stop", "err", err)
 	}
 	return false
 }

@@ -22,7 +22,7 @@ var (
 	ErrTooManyMeasures = fmt.Errorf("the device has more than %d measures", MeasuresMax)
 	ErrTooManySeries   = errors.New("the maximum number of time series is reached")
 	ErrShareUsed       = errors.New("the maximum number of time series is nearly reached, " +
-		"and this sender or group of devices already has its share of them")
+		"and this sender or group of devices already has as many series as it is allowed")
 )
 
 // Budget limits the series that a component keeps in memory, so that a device that invents names cannot exhaust

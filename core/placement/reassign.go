@@ -67,7 +67,9 @@ func (p *Planner) reassignOne(item *Reassignment, keepFactor bool, change *meta.
 	}
 	here := p.image.Shard(part.Shard)
 	if have := len(here.Voters); keepFactor && have != len(item.Replicas) {
-		return kcode.Refuse(kcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d", have, len(item.Replicas))
+		return kcode.Refuse(kcode.InvalidReplicationFactor,
+			"The replication factor is changed from %d to %d, but the request does not allow it to change.",
+			have, len(item.Replicas))
 	}
 	if p.image.HasLost(here) {
 		return kcode.Refuse(kcode.InvalidRequest, "Partition %s:%d has lost its data and cannot be moved.",

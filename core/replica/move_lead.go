@@ -470,7 +470,7 @@ func (r *replica) sealAll(ctx context.Context, s *meta.Shard, key stageKey, sect
 	}
 	if grace == nil {
 		return fmt.Errorf("only %d of %d target replicas have a full copy of the partition being moved; "+
-			"this node and a majority need one: %w",
+			"a majority, including this node, must have a full copy: %w",
 			sealed, len(s.Voters), errors.Join(errs...))
 	}
 	return nil

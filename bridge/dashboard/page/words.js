@@ -189,7 +189,7 @@ const words = {
       "the maximum number of time series is reached": "la limite de séries est atteinte",
       "the maximum number of time series is nearly reached,": "la limite de séries est presque atteinte,",
       "and this sender or group of devices": "et cet émetteur ou groupe d’appareils",
-      "already has its share of them": "a épuisé sa part",
+      "already has as many series as it is allowed": "a épuisé sa part",
       "field \"": "champ \"",
     },
     connecting: "Connexion…", live: "En direct", lost: "Connexion perdue, reconnexion…",

@@ -53,10 +53,11 @@ func ParseFilter(text string) (Filter, error) {
 		case text == "":
 			return Filter{}, errors.New("must not be empty")
 		case strings.Contains(level, "#") && (level != "#" || i != len(levels)-1):
-			return Filter{}, errors.New("# must be the whole last level; use ** to match several levels in " +
-				"another position")
+			return Filter{}, errors.New("# must be the whole last level of the topic filter; use ** to match " +
+				"several levels in another position")
 		case strings.Contains(level, "+") && level != "+":
-			return Filter{}, errors.New("+ must be a whole level; use * to match part of a level")
+			return Filter{}, errors.New("+ must be a whole level of the topic filter; use * to match " +
+				"part of a level")
 		case level == "**" && slices.Index(levels, "**") != i:
 			return Filter{}, errors.New("a filter may contain the wildcard ** only once")
 		}
