@@ -113,7 +113,7 @@ func (g *gatewayStub) presence() {
 		g.Error(out)
 	}
 	g.fails(1, `no gateway has reported the device "lump"`, "presence lump")
-	g.fails(1, `the gateway "pier" does not report presence`, "presence --gateway pier")
+	g.fails(1, `the gateway "pier" does not report which devices are online`, "presence --gateway pier")
 	g.fails(2, `invalid --state "up"`, "presence --state up")
 }
 

@@ -46,9 +46,9 @@ func TestInitAgain(t *testing.T) {
 		t.Errorf("a renewed certificate is for %v, %v", hosts, err)
 	}
 	for args, want := range map[string]string{
-		"--revoke node-3":          "must be a directory with certificates",
-		"--revoke authority":       "must be a directory with certificates",
-		"--revoke ../city":         "must be a directory with certificates",
+		"--revoke node-3":          "must be a subdirectory of",
+		"--revoke authority":       "must be a subdirectory of",
+		"--revoke ../city":         "must be a subdirectory of",
 		"":                         "nothing to do",
 		"--senders a/b":            "--senders",
 		"--gateways admin":         "reserved for another principal",

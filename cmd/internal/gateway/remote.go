@@ -39,7 +39,7 @@ func overlayWith(local Config, text string, validator func(*Config) conf.Validat
 	c := conf.Copy(local)
 	if secret := conf.Secret([]byte(text)); secret != "" {
 		return c, fmt.Errorf("%s: secrets are not allowed in a remote configuration: "+
-			"name a file on the gateway host instead", secret)
+			"store the secret in a file on the gateway host, and refer to that file instead", secret)
 	}
 	if err := conf.Parse("remote configuration", []byte(text), validator(&c)); err != nil {
 		return c, err

@@ -239,7 +239,7 @@ func (c *commands) checkPresence(ctx context.Context) error {
 		return fmt.Errorf("a connected device is not online: %+v", d)
 	}
 	if d, known := table.Device(sleepyDevice, time.Now()); known && d.State != devicemsg.Offline {
-		return fmt.Errorf("a device that has left is not offline: %+v", d)
+		return fmt.Errorf("a disconnected device is not offline: %+v", d)
 	}
 	return nil
 }

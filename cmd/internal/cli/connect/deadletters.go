@@ -27,8 +27,8 @@ func listLettersCommand() *cobra.Command {
 		Use: "list [CONNECTOR]", Short: "List dead letters that have not been replayed",
 		Args: cli.Args(cobra.MaximumNArgs(1)),
 		Long: "List the dead letters (rejected records) of one sink connector, or of all connectors.\n" +
-			"Each dead letter is listed with its position, connector, original topic, partition and offset, " +
-			"size and error.\n" +
+			"The columns are: position in the dead-letter topic, connector, " +
+			"original TOPIC/PARTITION@OFFSET, value size, and error.\n" +
 			"With -o json, each dead letter is printed as one JSON object that also has the key and value in base64.",
 		Example: "  sluice connect dead-letters list archive",
 	}

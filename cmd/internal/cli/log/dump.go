@@ -30,7 +30,7 @@ func dumpCommand() *cobra.Command {
 			"Raft logs (*.rlog) and checkpoints.\n" +
 			"The command also reads the journal file in which a gateway records what it has sent to the cluster.\n\n" +
 			"Each argument is a file or a directory. The files are only read, " +
-			"so a running server may be using them.\n" +
+			"so you can run the command while a server is using them.\n" +
 			"The exit code is 1 if a checksum does not match.",
 		Example: "  sluice log dump data/readings-0\n  sluice log dump --records -o json edge/buffer\n" +
 			"  sluice log dump data/shards/0",

@@ -60,7 +60,8 @@ func checkReported(log *admin.PresenceLog, gateway string, devices []string, now
 	case len(gateways) == 0:
 		return hint.With(admin.NotFoundError("no gateway reports presence"), enable)
 	case gateway != "" && gateways[gateway] == "":
-		return hint.With(fmt.Errorf("the gateway %q does not report presence", gateway), "check the name, or "+enable)
+		return hint.With(fmt.Errorf("the gateway %q does not report which devices are online", gateway),
+			"check the name, or "+enable)
 	}
 	for _, name := range devices {
 		if _, ok := log.Device(name, now); !ok {

@@ -38,7 +38,7 @@ func profilesCommand() *cobra.Command {
 		if len(name) == 1 {
 			i := slices.Index(names, strings.ToLower(name[0]))
 			if i < 0 {
-				return cli.Usage(c, fmt.Errorf("unknown profile %q: the profiles are %s",
+				return cli.Usage(c, fmt.Errorf("unknown decoding profile %q: the profiles are %s",
 					name[0], strings.Join(names, ", ")))
 			}
 			text = decode.Profiles()[i].Text

@@ -17,7 +17,7 @@ import (
 func importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import the output of `sluice schema export`, with the same ids and versions",
-		Long: "Import exported schemas with their original ids, and their compatibility settings.\n" +
+		Long: "Import exported schemas with their original ids. Compatibility settings are also imported.\n" +
 			"The schema registry is switched to IMPORT mode during the import, and its mode is reset afterwards.\n" +
 			"The import stops at the first error. You can then run the command again.\n" +
 			"After a failed import, the registry stays in IMPORT mode, " +

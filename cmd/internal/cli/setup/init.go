@@ -134,7 +134,8 @@ func (g *generator) checkSenders() error {
 			return errors.New("--senders: this setup directory was created by an earlier release and defines no role " +
 				"for users who send commands: create each of these users with `sluice user add`")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
-			return fmt.Errorf("--senders %q: must have up to %d letters, digits, '.', '_' and '-'", name, gatewayNameMax)
+			return fmt.Errorf("--senders %q: must have at most %d characters (letters, digits, '.', '_' and '-'), "+
+				"and begin and end with a letter or digit", name, gatewayNameMax)
 		}
 	}
 	return nil

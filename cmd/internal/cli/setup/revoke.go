@@ -27,8 +27,8 @@ func (g *generator) certificatesOf(name string) (files []string, err error) {
 		}
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("--revoke %q: must be a directory with certificates in %s, such as node-1, "+
-			"or a certificate file, NAME.pem", name, g.dir)
+		return nil, fmt.Errorf("--revoke %q: must be a subdirectory of %s that contains certificates (such as node-1), "+
+			"or a certificate file (NAME.pem)", name, g.dir)
 	}
 	return files, nil
 }

@@ -59,7 +59,7 @@ func (o *options) setSeeds(text string) (err error) {
 		return err
 	}
 	if _, err := fmt.Sscanf(text, "%d-%d", &o.first, &o.last); err != nil || o.first < 1 || o.last < o.first {
-		return errors.New("must be a range of positive numbers such as 1-50, or new:N")
+		return errors.New("must be a range of positive seeds such as 1-50, or new:N for N seeds chosen by the clock")
 	}
 	return nil
 }

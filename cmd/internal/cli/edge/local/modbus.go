@@ -140,7 +140,7 @@ func printSamples(c *cobra.Command, o output, result modbus.Result) error {
 		_ = table.Flush()
 	})
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%d of %d points could not be read; %s", failed, len(points), first)
+		err = fmt.Errorf("%d of %d values in the register map could not be read; %s", failed, len(points), first)
 	}
 	return err
 }

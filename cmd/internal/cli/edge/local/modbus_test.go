@@ -45,7 +45,7 @@ NAME         TABLE  ADDRESS  VALUE  UNIT  RAW        QUALITY
 voltage      input  0        230.5  V     4366 8000  good
 temperature  input  2        -8.7   Cel   FFA9       good
 pump         coil   0        -                       bad: exception 2: illegal data address
-Error: 1 of 3 points could not be read; pump: exception 2: illegal data address
+Error: 1 of 3 values in the register map could not be read; pump: exception 2: illegal data address
 `
 	if out.String() != want {
 		t.Fatalf("got\n%s\nwant\n%s", &out, want)
