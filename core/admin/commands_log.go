@@ -136,7 +136,7 @@ func (c *Client) commandTopics(ctx context.Context, gateway string) ([]string, e
 	}
 	all, err := c.adm.ListTopics(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the command topics: %w", err)
+		return nil, fmt.Errorf("list the topics that carry device commands: %w", err)
 	}
 	other := func(name string) bool { return !strings.HasPrefix(name, systopic.CommandsPrefix) }
 	return slices.DeleteFunc(all.Names(), other), nil
