@@ -76,7 +76,7 @@ func TestRecordColumns(t *testing.T) {
 		}
 	}
 	for want, v := range map[string]serde.Value{
-		`field "value": 100.00 has more than the 4 digits`: {Type: cents,
+		`"value": the decimal 100.00 has more than the 4 digits`: {Type: cents,
 			Data: serde.Scaled{Unscaled: big.NewInt(10000), Scale: 2}},
 		"the year 300000 is out of range": {Type: &serde.Type{Kind: serde.Timestamp},
 			Data: time.Date(300000, 1, 1, 0, 0, 0, 0, time.UTC)},
