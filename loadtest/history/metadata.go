@@ -138,7 +138,13 @@ func (m *Metadata) operations() map[string][]porcupine.Operation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string][]porcupine.Operation{}
+	changes := map[string][]*MetaOp{} // by topic: the successful changes that have not returned yet, oldest first
 	for _, o := range m.mu.events {
+		open := slices.DeleteFunc(changes[o.call.Topic], func(c *MetaOp) bool { return c.ended < o.began })
+		if o.answer.Outcome == Done && !o.fromMemory() {
+			open = append(open, o)
+		}
+		changes[o.call.Topic] = open
 		op := porcupine.Operation{ClientId: o.client, Input: o.call, Call: o.began, Output: o.answer, Return: o.ended}
 		switch {
 		case o.answer.Outcome == Unknown && o.call.Operation >= DescribeTopic, o.answer.Outcome == Ineffective:
@@ -147,6 +153,10 @@ func (m *Metadata) operations() map[string][]porcupine.Operation {
 			op.Return = math.MaxInt64
 		case m.mu.lag > 0 && o.fromMemory():
 			op.Call = m.earlierLocked(o.began)
+		}
+		// Nodes apply a change at different times. Until it has returned, one may still show the state before it.
+		if o.fromMemory() && len(open) > 0 {
+			op.Call = min(op.Call, open[0].began)
 		}
 		out[o.call.Topic] = append(out[o.call.Topic], op)
 	}

@@ -91,6 +91,23 @@ func TestMetadataAtTheSameTime(t *testing.T) {
 	}
 }
 
+// Two nodes may disagree about a change until it has returned, but not afterwards.
+func TestMetadataWhileAChangeSpreads(t *testing.T) {
+	h := New(nil)
+	m := h.Metadata()
+	change := m.Call(0, create(3))
+	m.Call(1, create(2)).Return(is(Exists))
+	m.Call(1, lookAtConfig()).Return(is(Missing))
+	change.Return(withID("1"))
+	if v := h.Check(); !v.OK() {
+		t.Error(v.Violations)
+	}
+	m.Call(1, lookAtConfig()).Return(is(Missing))
+	if h.Check().OK() {
+		t.Error("a topic is missing after its creation has returned")
+	}
+}
+
 // Answers from a node's memory may lag behind if that is allowed, but not further than that, and effects may not.
 func TestMetadataLag(t *testing.T) {
 	for _, c := range []struct {
