@@ -123,7 +123,7 @@ func (r *sourceRig) expect(want ...string) {
 func (r *sourceRig) expectStopped(reason string) {
 	r.Helper()
 	r.status("the restart is reported", func(s connect.Status) bool {
-		return strings.Contains(s.LastError, "ids of t.id have restarted") && strings.Contains(s.LastError, reason)
+		return strings.Contains(s.LastError, "t.id have restarted") && strings.Contains(s.LastError, reason)
 	})
 }
 
