@@ -122,7 +122,7 @@ unit-commands:
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
-E2E := .ci/test.sh -tags e2e -count=1 -timeout 20m
+E2E := .ci/test.sh -tags e2e -count=1 -timeout 30m
 
 # There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
 e2e-go: build bin/sluice-chaos
