@@ -47,7 +47,7 @@ func (p *pace) cut(now time.Time, n int64, behind bool) {
 }
 
 // due returns when records that have waited since first become a round. open is the number of earlier rounds that
-// await their response, and frugal tells whether the operator has limited the link or the disk.
+// await their response, and frugal reports whether the operator has limited the link or the disk.
 func (p *pace) due(first time.Time, open int, frugal bool) time.Time {
 	switch {
 	case open > 1 || open > 0 && p.link == 0: // a partition takes one batch at a time, so they would wait anyway
