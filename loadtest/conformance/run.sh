@@ -60,7 +60,9 @@ until grep -q '^sluice cluster:' "$data/cluster.out"; do
 done
 run() {  # GROUP DIRECTORY
   local options=$PYTEST_ADDOPTS
-  [ "$1" != python ] || options+=" -o 'pythonpath=\"$PWD/loadtest/conformance\"' -p kafka_python_join"  # the file says why
+  # Each plugin explains the race that it removes.
+  [ "$1" != python ] ||
+    options+=" -o 'pythonpath=\"$PWD/loadtest/conformance\"' -p kafka_python_join -p confluent_callbacks"
   PYTEST_ADDOPTS=$options "$kit/kit" run -b 127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292 -r 3 -m 127.0.0.1:1883 -a "$allow" -o "$2" "$1"
 }
 declare -A runs
