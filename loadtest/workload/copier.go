@@ -72,6 +72,7 @@ func (c *copier) transfer(ctx context.Context) (err error) {
 			kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProduceRequestTimeout(produceTimeout),
 			kgo.ConsumerGroup(id), kgo.ConsumeTopics(c.s.transactionTopic()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(heartbeatEvery), kgo.FetchMaxWait(fetchWait),
+			kgo.RebalanceTimeout(transactionTimeout), // also limits the wait for a JoinGroup on a half-open connection
 		), c.options...)...)
 		if err != nil {
 			return fmt.Errorf("configure client: %w", err)

@@ -45,6 +45,7 @@ var faultKinds = []faultKind{
 
 	{"isolate-then-kill", 1, replicated, thenKill((*fault).isolate)},
 	{"half-open-then-kill", 1, replicated, thenKill((*fault).halfOpen)},
+	{"move-then-kill", 1, replicated | lasting, (*fault).moveThenKill},
 }
 
 func (f *fault) kill() {
@@ -62,6 +63,21 @@ func thenKill(first func(*fault)) func(*fault) {
 			f.kill()
 		}
 	}
+}
+
+// moveThenKill moves a partition of the probe to the target and to a node that is down, which can create a shard. That
+// node returns only after the target has been killed, so the shard needs the vote of a replica that has never run.
+func (f *fault) moveThenKill() {
+	late := f.otherNode(f.target)
+	release := late.holdDown()
+	late.kill()
+	if f.target.id != 0 {
+		f.moveProbe(f.target, late)
+	}
+	defer f.target.holdDown()()
+	f.target.kill()
+	release()
+	f.hold()
 }
 
 // otherNode returns a random node other than m. There must be one.

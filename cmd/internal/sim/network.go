@@ -37,13 +37,20 @@ type delay struct {
 	by      time.Duration
 }
 
+// clientRateMin is the lowest rate at which a machine sends to a client, in bytes per second. The workloads' clients
+// wait only 500 ms for a response, so at 1 kB/s they would not even receive that of ApiVersions.
+const clientRateMin = 4000
+
 func (w *world) latency(write simnet.Write) time.Duration {
 	w.trace.mix(len(write.Data))
 	d := w.between(w.settings.latency/2, 2*w.settings.latency)
 	if from := w.machines[write.From]; from != nil {
 		d += from.latency
-		if from.bytesPerSecond > 0 {
-			d += time.Duration(len(write.Data)) * time.Second / time.Duration(from.bytesPerSecond)
+		if rate := from.bytesPerSecond; rate > 0 {
+			if w.machines[write.To] == nil {
+				rate = max(rate, clientRateMin)
+			}
+			d += time.Duration(len(write.Data)) * time.Second / time.Duration(rate)
 		}
 	}
 	if to := w.machines[write.To]; to != nil {

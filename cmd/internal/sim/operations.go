@@ -118,6 +118,23 @@ func (f *fault) movePartitions() {
 	f.logf("operator: move %v: %v", req, err)
 }
 
+// moveProbe reassigns a partition of the probe to these nodes and random others, and gives the move time to start.
+func (f *fault) moveProbe(leader, follower *machine) {
+	ctx, cancel := context.WithTimeout(f.allHealed, 3*time.Second)
+	defer cancel()
+	to := []int32{int32(leader.id), int32(follower.id)}
+	for _, id := range f.placement(len(f.nodes)) {
+		if len(to) < f.settings.replicas && !slices.Contains(to, id) {
+			to = append(to, id)
+		}
+	}
+	var req kadm.AlterPartitionAssignmentsReq
+	req.Assign(probeTopic, pick(f.world, f.probe.partitions...).index, to)
+	_, err := f.operator.kafka.AlterPartitionAssignments(ctx, req)
+	f.logf("operator: move %v: %v", req, err)
+	<-ctx.Done()
+}
+
 func (f *fault) moveShard() {
 	if o, err := f.operator.overview(f.majorityHealed); err == nil && len(o.Shards) > 0 {
 		s := pick(f.world, o.Shards...)
