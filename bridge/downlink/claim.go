@@ -18,7 +18,7 @@ import (
 // takeOverAfter is how long a superseded gateway leaves new commands to the other one before it takes them itself.
 const takeOverAfter = 30 * time.Second
 
-var errSuperseded = errors.New("another gateway with the same name has taken over the commands: " +
+var errSuperseded = errors.New("another gateway with the same name has taken over sending commands to devices: " +
 	"give each gateway its own name")
 
 // acquire makes sure that the claim in the core is this gateway's, and takes over from another copy if it is not.
@@ -44,8 +44,8 @@ func (l *Link) acquire(ctx context.Context, t topic) error {
 	} else if open, err = l.openRecords(ctx, t, stored); err != nil {
 		return err
 	}
-	l.o.Logger.Warn("this gateway was restored, replaced or cloned; to avoid duplicates, previously accepted "+
-		"commands are not sent to devices, and the unfinished ones are reported with the state \"unknown\"",
+	l.o.Logger.Warn("this gateway was restored, replaced or cloned; to avoid duplicates, it does not send devices "+
+		"the commands that were accepted earlier, and it reports unfinished commands with the state \"unknown\"",
 		"unfinished", len(open))
 	l.claims.Lock()
 	defer l.claims.Unlock()

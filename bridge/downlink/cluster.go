@@ -100,7 +100,7 @@ func (c *cluster) topic(ctx context.Context, name string) (topic, error) {
 	return t, nil
 }
 
-var errIncomplete = errors.New("the response does not contain the topic")
+var errIncomplete = errors.New("the core's response does not contain the requested topic")
 
 func (c *cluster) describe(ctx context.Context, name string) (topic, error) {
 	req := kmsg.NewPtrMetadataRequest()
@@ -117,7 +117,8 @@ func (c *cluster) describe(ctx context.Context, name string) (topic, error) {
 	case err != nil:
 		return topic{}, err
 	case len(t.Partitions) > 1: // records would lose their order, and commands in the others would never be read
-		return topic{}, fmt.Errorf("the topic has %d partitions and must have 1: delete it, and the gateway creates it again",
+		return topic{}, fmt.Errorf("the topic has %d partitions and must have 1: "+
+			"delete the topic so that the gateway recreates it",
 			len(t.Partitions))
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader < 0:
 		return topic{}, kerr.LeaderNotAvailable

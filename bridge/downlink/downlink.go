@@ -105,7 +105,8 @@ func (l *Link) Run(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		if err := l.stop(ctx); err != nil {
-			l.o.Logger.Warn("cannot report that the gateway has stopped; the presence of its devices will be shown as unknown",
+			l.o.Logger.Warn("cannot report that the gateway has stopped; "+
+				"the online status (presence) of its devices will be shown as unknown",
 				"error", err)
 		}
 	}

@@ -39,7 +39,7 @@ func Publish(ctx context.Context, client *kgo.Client, changes ...Change) error {
 	for i, c := range changes {
 		value, err := json.Marshal(c)
 		if err != nil {
-			return fmt.Errorf("encode an alert change: %w", err)
+			return fmt.Errorf("encode an alert's state change as JSON: %w", err)
 		}
 		records[i] = &kgo.Record{Topic: AlertTopic, Key: c.recordKey(), Value: value, Timestamp: time.Now()}
 	}
@@ -122,7 +122,7 @@ func (l *ledger) load(ctx context.Context) (topics map[string]*kept, err error) 
 			return nil, ctx.Err()
 		}
 		if err := fetches.Err(); err != nil {
-			return nil, fmt.Errorf("read the saved state from %s: %w", StateTopic, err)
+			return nil, fmt.Errorf("read the saved alert state from topic %s: %w", StateTopic, err)
 		}
 		for r := range fetches.RecordsAll() {
 			at = r.Offset

@@ -73,7 +73,8 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	w.engine.now = from.position.Now
 	for _, st := range from.states {
 		if err := w.engine.Load(st); err != nil {
-			s.o.Logger.Warn("the saved state of an alert rule is unusable; resetting the rule's state for the affected readings",
+			s.o.Logger.Warn("cannot load a record of the saved alert state; "+
+				"the state in that record is reset",
 				"error", err)
 		}
 	}

@@ -140,7 +140,7 @@ func (k *keys) expireLocked(now time.Time) {
 // Apply implements ingest.Ledger.
 func (k *keys) Apply(note []byte) error {
 	if len(note) < 17 {
-		return errors.New("the journal entry of an HTTP idempotency key is truncated")
+		return errors.New("the disk buffer has a truncated journal entry for an HTTP idempotency key")
 	}
 	n, size := binary.Uvarint(note[16:])
 	if size <= 0 {

@@ -102,7 +102,7 @@ func TestTemplatedTopicIsAlwaysValid(t *testing.T) {
 
 func TestRulesThatAreRefused(t *testing.T) {
 	for want, rule := range map[string]Rule{
-		`routing[0].filter: filter "a/#/b": # must be the whole last level`: {
+		`routing[0].filter: filter "a/#/b": # must be the whole last level of the filter, as in plant/#`: {
 			Filter: "a/#/b", Topic: "t",
 		},
 		`routing[0].filter: filter "a+": + must be a whole level`: {

@@ -56,7 +56,7 @@ func OpenJournal(files vfs.FS, file string, b *buffer.Buffer, logger *slog.Logge
 		return nil, fmt.Errorf("read journal position: %w", err)
 	default:
 		if j.start, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err != nil {
-			logger.Warn("cannot read the file with the offset of the last checkpoint; "+
+			logger.Warn("cannot read the file that stores the last checkpoint's offset; "+
 				"scanning the whole disk buffer to recover the gateway's state",
 				"file", file, "error", err)
 			j.start = b.Log().Start()
@@ -87,7 +87,7 @@ func (j *Journal) Replay() error {
 		switch key {
 		case buffer.KeyJournal:
 			if err := j.apply(value, func(err error) error { return err }); err != nil {
-				return fmt.Errorf("journal record at offset %d: %w", offset, err)
+				return fmt.Errorf("recover the gateway's state from the disk buffer: journal record at offset %d: %w", offset, err)
 			}
 		case buffer.KeyOptionalJournal:
 			return j.apply(value, func(err error) error {
@@ -104,11 +104,12 @@ func (j *Journal) apply(notes []byte, failed func(error) error) error {
 	for len(notes) > 0 {
 		size, n := binary.Uvarint(notes[1:])
 		if n <= 0 || uint64(len(notes)-1-n) < size {
-			return failed(errors.New("a journal entry is truncated"))
+			return failed(errors.New("a journal entry in the disk buffer is truncated"))
 		}
 		var err error
 		if l := j.ledgers[notes[0]]; l == nil {
-			err = fmt.Errorf("a journal entry of unknown kind %q: a newer release wrote it", notes[0])
+			err = fmt.Errorf("a journal entry in the disk buffer has the unknown kind %q: "+
+				"a newer release wrote the entry", notes[0])
 		} else {
 			err = l.Apply(notes[1+n : 1+n+int(size)])
 		}

@@ -76,7 +76,8 @@ func (r *Rule) validateReduction() error {
 		return fmt.Errorf("window: %v: must be a whole number of seconds", r.Window)
 	case r.Window != 0 && (b.Absolute != 0 || b.Percent != 0 || len(b.Measures) > 0):
 		return errors.New("deadBand: remove absolute, percent and measures, or remove the route's window setting: " +
-			"with a window, numbers are aggregated, and the dead band filters only booleans and text")
+			"these thresholds apply to numeric readings, which a window aggregates instead; " +
+			"with a window, deadBand filters only boolean and text readings")
 	}
 	widths := map[string]float64{"absolute": b.Absolute, "percent": b.Percent}
 	for measure, width := range b.Measures {

@@ -68,7 +68,7 @@ func ValidFilter(filter string) error {
 	levels := strings.Split(filter, "/")
 	for i, level := range levels {
 		if strings.Contains(level, "#") && (level != "#" || i != len(levels)-1) {
-			return fmt.Errorf("filter %q: # must be the whole last level", filter)
+			return fmt.Errorf("filter %q: # must be the whole last level of the filter, as in plant/#", filter)
 		}
 		if strings.Contains(level, "+") && level != "+" {
 			return fmt.Errorf("filter %q: + must be a whole level", filter)
@@ -151,7 +151,8 @@ func (r Rule) validateDecode() error {
 	case r.KeepOriginal && !r.Decode:
 		return errors.New("keepOriginal: requires decode: true")
 	case r.Decode && r.Normalise != "":
-		return fmt.Errorf("normalise: %q: cannot be combined with decode, deadBand or window; remove one of them",
+		return fmt.Errorf("normalise: %q: cannot be combined with decode, deadBand or window; "+
+			"remove either normalise or those settings",
 			r.Normalise)
 	case r.Decode && r.Format != "" && r.Format != formatAuto:
 		return fmt.Errorf("format: %q: cannot be combined with decode, deadBand or window; "+

@@ -276,7 +276,7 @@ func (c *connection) subscribed(p incoming) error {
 		} else if code < c.config.qos() {
 			qos0 = append(qos0, filter)
 			c.logger.Warn("the broker grants only QoS 0, so messages are lost while the source is disconnected; "+
-				"set qos: 0 to accept that", "filter", filter)
+				"set qos: 0 if this loss is acceptable", "filter", filter)
 		}
 	}
 	c.mu.Lock()

@@ -78,7 +78,7 @@ func readReceipt(data []byte) receipt {
 	return receipt{binary.BigEndian.Uint16(data), binary.BigEndian.Uint64(data[2:])}
 }
 
-var errTruncated = errors.New("a journal entry for an MQTT source is truncated")
+var errTruncated = errors.New("the disk buffer has a truncated journal entry for an MQTT source")
 
 func (m *memory) apply(op byte, data []byte) error {
 	switch op {
@@ -104,7 +104,8 @@ func (m *memory) apply(op byte, data []byte) error {
 			m.filters = strings.Split(string(data), "\x00")
 		}
 	default:
-		return fmt.Errorf("a journal entry for an MQTT source has the unknown operation %q: a newer release wrote it", op)
+		return fmt.Errorf("an MQTT source's journal entry in the disk buffer has the unknown operation %q: "+
+			"a newer release wrote the entry", op)
 	}
 	return nil
 }

@@ -123,8 +123,8 @@ func (s *sender) undelivered(m *message, recipients []string, err error) {
 	s.count("sluice_notify_undelivered_total", len(recipients))
 	s.update(func(s *Status) { s.Undelivered += int64(len(recipients)) })
 	s.noteFailure(fmt.Errorf("%v: %w", recipients, err))
-	s.logger.Warn("notification was not delivered to all recipients", "alert", m.Alert, "recipients", recipients,
-		"error", err)
+	s.logger.Warn("notification was not delivered to one or more recipients", "alert", m.Alert,
+		"recipients", recipients, "error", err)
 }
 
 // trouble records why the alerts topic cannot be read for the target, and logs it when it is new.

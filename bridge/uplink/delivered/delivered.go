@@ -85,7 +85,7 @@ func Remove(ctx context.Context, fsys vfs.FS, dir string, segmentBytes int64, cl
 	}
 	log, err := commitlog.Open(fsys, filepath.Join(dir, "buffer"), commitlog.Config{SegmentBytes: segmentBytes})
 	if err != nil {
-		return out, fmt.Errorf("open the restored buffer: %w", err)
+		return out, fmt.Errorf("open the gateway's restored disk buffer: %w", err)
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
 	if err := log.Roll(); err != nil { // only closed segments can be rewritten
@@ -123,7 +123,7 @@ func findUnsent(fsys vfs.FS, log *commitlog.Log, dir string, from int64, inFligh
 				})
 			}
 			if err != nil {
-				return nil, fmt.Errorf("read the restored buffer: %w", err)
+				return nil, fmt.Errorf("read the gateway's restored disk buffer: %w", err)
 			}
 		}
 	}

@@ -219,7 +219,7 @@ func (k *Keys) failed(err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("read keys for tokens from %s: %w", k.source.Location, err)
+	err = fmt.Errorf("read the token verification keys from %s: %w", k.source.Location, err)
 	k.source.Logger.Error("cannot reload the token keys; keeping the previous ones", "error", err)
 	return err
 }

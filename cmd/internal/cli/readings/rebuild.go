@@ -18,8 +18,8 @@ import (
 func rebuildCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rebuild", Short: "Rebuild the history with the current mappings", Args: cli.Args(cobra.NoArgs),
-		Long: "Rebuild the history of sensor readings: the running `sluice bridge` process decodes its " +
-			"topics again.\n" +
+		Long: "Rebuild the history of sensor readings: the running `sluice bridge` process decodes " +
+			"the source Kafka topics again.\n" +
 			"Run this command on the host of `sluice bridge`. The command waits until the rebuild ends.\n" +
 			"Sensor history is rebuilt only for the period for which the topics still hold every record.\n" +
 			"Older history is kept.",

@@ -84,7 +84,7 @@ func saveDevices(ctx context.Context, dir string) error {
 	var last backupLocation
 	if json.Unmarshal(text, &last) != nil || last.Identity != locationOwner(dir) {
 		return errors.New("the data directory was restored or copied since the last backup, " +
-			"so the backup location saved in it is not used")
+			"so the previous backup location is not used")
 	}
 	store, err := objstore.Open(vfs.OS, last.Location, os.Getenv)
 	if err != nil {

@@ -64,8 +64,8 @@ func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
 func (d *deviceFlags) withFleet(c *cobra.Command) {
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
 		"use the device list that all gateways share, instead of this gateway's own list; "+
-			"the shared list is stored in the Kafka topic that the setting devices.topic "+
-			"names (default "+systopic.Devices+")")
+			"the shared list is stored in a Kafka topic "+
+			"(the setting devices.topic, default "+systopic.Devices+")")
 }
 
 // store returns the device store that the command line selects.
@@ -217,7 +217,7 @@ func deviceAdd(usage Usage) *cobra.Command {
 		Long: "Add or update devices. A device that has no credentials gets a generated password, " +
 			"which is printed only once.\n" +
 			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
-			"DIR/NAME.key) instead.\n" +
+			"DIR/NAME.key), not a password.\n" +
 			"For an existing device, only the settings that you pass as flags change.\n" +
 			"To remove a device's permission to subscribe, pass an empty value: --subscribe ''.",
 		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n" +

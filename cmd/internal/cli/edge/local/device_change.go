@@ -117,8 +117,8 @@ func deviceShare(usage Usage) *cobra.Command {
 			return err
 		}
 		if config.Devices.Topic == "" {
-			return usage(c, fmt.Errorf("devices.topic is not set: set it, for example to %s, "+
-				"and name the configuration file with -c", systopic.Devices))
+			return usage(c, fmt.Errorf("devices.topic is not set: set it in the gateway's configuration file, "+
+				"for example to %s, and pass that file with -c", systopic.Devices))
 		}
 		if names, err = store.Share(names); err != nil {
 			return err
