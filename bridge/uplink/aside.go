@@ -363,8 +363,8 @@ func (a *aside) remove() error {
 			p.end, p.length = mine.end, mine.length
 		}
 	}
-	u.o.Logger.Info("partition is no longer blocked", "partition", a.target.String(), "waited",
-		time.Since(a.since).Round(time.Second))
+	u.o.Logger.Info("partition is no longer blocked: no records are queued separately for it any more",
+		"partition", a.target.String(), "waited", time.Since(a.since).Round(time.Second))
 	return nil
 }
 

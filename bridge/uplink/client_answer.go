@@ -185,7 +185,7 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w; the gateway can truncate an oversized response "+
+		return nil, fmt.Errorf("%w; a response can be truncated to fit the limit "+
 			"only if it is a Fetch response for a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)

@@ -21,13 +21,15 @@ var laneNames = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // CheckLanes says what is wrong with the lanes of a configuration.
 func CheckLanes(lanes []LaneOptions) error {
 	if len(lanes) > lanesMax {
-		return fmt.Errorf("%d uplink lanes are configured: at most %d are allowed, "+
+		return fmt.Errorf("%d uplink lanes (independently forwarded classes of messages) are configured: "+
+			"at most %d are allowed, "+
 			"because each lane reads the gateway's whole disk buffer",
 			len(lanes), lanesMax)
 	}
 	for i, l := range lanes {
 		if !laneNames.MatchString(l.Name) {
-			return fmt.Errorf("%q: a lane name must have up to 32 lower-case letters, digits and hyphens", l.Name)
+			return fmt.Errorf("%q: a lane name in the uplink configuration must consist of "+
+				"at most 32 lower-case letters, digits and hyphens", l.Name)
 		}
 		if slices.ContainsFunc(lanes[:i], func(o LaneOptions) bool { return o.Name == l.Name }) {
 			return fmt.Errorf("%q is listed twice", l.Name)

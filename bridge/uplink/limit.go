@@ -41,7 +41,8 @@ func ParseWindow(s string) (Window, error) {
 	var fh, fm, th, tm int
 	if n, err := fmt.Sscanf(s, "%d:%d-%d:%d", &fh, &fm, &th, &tm); n != 4 || err != nil || len(s) > 11 ||
 		fh < 0 || fh > 24 || th < 0 || th > 24 || fm < 0 || fm > 59 || tm < 0 || tm > 59 {
-		return Window{}, fmt.Errorf("invalid window %q: use times of day such as 22:00-06:00", s)
+		return Window{}, fmt.Errorf("invalid window %q: "+
+			"give the times of day between which the gateway may send, such as 22:00-06:00", s)
 	}
 	return Window{fh*60 + fm, th*60 + tm}, nil
 }

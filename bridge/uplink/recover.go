@@ -234,8 +234,8 @@ func (l *lane) rebuild() error {
 
 func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, error) {
 	fail := func(err error) (*round, error) {
-		return nil, fmt.Errorf("cannot rebuild the unacknowledged batches from the disk buffer to resend them (send "+
-			"round %d, disk buffer offsets %d to %d): %w",
+		return nil, fmt.Errorf("cannot rebuild the unacknowledged batches from the disk buffer to resend them "+
+			"(batch set %d, disk buffer offsets %d to %d): %w",
 			plan.ID, plan.From, plan.To-1, err)
 	}
 	s, err := l.spanOf(&plan)
@@ -281,8 +281,8 @@ func (l *lane) spanOf(p *roundPlan) (span, error) {
 	s, err := readSpan(l.log, p.From, p.To, int64(roundBytesMax)<<8)
 	s.clock, s.corrections, s.takes = l.u.o.Clock, p.Clock, l.filter()
 	if err == nil && s.to != p.To {
-		err = fmt.Errorf("the gateway's disk buffer ends at offset %d, "+
-			"so it lacks records that were sent without acknowledgement and must be resent",
+		err = fmt.Errorf("some unacknowledged records that must be resent are missing from "+
+			"the gateway's disk buffer, which ends at offset %d",
 			s.to)
 	}
 	return s, err

@@ -335,7 +335,8 @@ func build(s span, p *roundPlan, codec record.Codec) ([]built, error) {
 	}
 	for i, b := range builders {
 		if b.Len() != int(p.Batches[i].Count) {
-			return nil, fmt.Errorf("cannot resend a batch: the disk buffer has %d of its records for partition %s, "+
+			return nil, fmt.Errorf("cannot resend a batch: the disk buffer has %d of the batch's records "+
+				"for partition %s, "+
 				"but the uplink's journal of sent batches lists %d",
 				b.Len(), p.Batches[i].Target,
 				p.Batches[i].Count)

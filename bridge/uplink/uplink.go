@@ -260,7 +260,7 @@ func (u *Uplink) close() {
 			err = errors.Join(err, l.log.Close())
 		}
 		if err != nil {
-			u.o.Logger.Warn("cannot close the uplink journal", "err", err)
+			u.o.Logger.Warn("cannot close the uplink's journal of sent batches or its on-disk queue", "err", err)
 		}
 	}
 }

@@ -140,8 +140,8 @@ func (p *Planner) checkCollision(name string, normalized map[string]string) *kco
 	switch own := meta.OwnTopicLike(name); {
 	case collides && own == name:
 		return kcode.Refuse(kcode.InvalidTopic,
-			"Topic '%s' collides with existing topic: %s. Sluice requires this name: "+
-				"copy the records of %[2]s to another topic, then delete it.", name, other)
+			"Topic '%s' collides with existing topic: %s. Sluice needs the first name for its own topic: "+
+				"copy the records of %[2]s to another topic, then delete the original topic.", name, other)
 	case collides:
 		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s", name, other)
 	case own != "" && own != name:
@@ -249,7 +249,8 @@ func (p *Planner) placeByHand(lists [][]meta.NodeID, rf int) ([]meta.ShardID, *k
 		id, ok := p.place.exactly(list)
 		if !ok {
 			return nil, kcode.Refuse(kcode.PolicyViolation,
-				"The cluster has reached its limit of %d distinct replica assignments; use an existing one.", shardsMax)
+				"The cluster has reached its limit of %d distinct replica assignments; "+
+					"use a replica assignment that already exists.", shardsMax)
 		}
 		shards[i] = id
 	}

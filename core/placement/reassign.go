@@ -82,7 +82,8 @@ func (p *Planner) reassignOne(item *Reassignment, keepFactor bool, change *meta.
 	id, ok := p.place.exactly(item.Replicas)
 	if !ok {
 		return kcode.Refuse(kcode.PolicyViolation,
-			"The cluster has reached its limit of %d distinct replica assignments; use an existing one.", shardsMax)
+			"The cluster has reached its limit of %d distinct replica assignments; "+
+				"use a replica assignment that already exists.", shardsMax)
 	}
 	change.To = id
 	return nil

@@ -210,13 +210,14 @@ func (b *Buffer) why() *refusal {
 	d := &b.disk
 	if d.low && (b.o.WhenFull == Refuse || d.free < b.enough()) {
 		if vfs.OutOfFiles(b.o.Dir) {
-			return &refusal{causeDisk, fmt.Errorf("%w: it has no free inodes (see df -i)", ErrDisk), 0}
+			return &refusal{causeDisk, fmt.Errorf("%w: the disk has no free inodes (see df -i)", ErrDisk), 0}
 		}
 		return &refusal{causeDisk, fmt.Errorf("%w (%d bytes)", ErrDisk, b.o.ReserveBytes), b.reserveWhenFull()}
 	}
 	if b.log.Bytes() > b.limit() {
 		return &refusal{causeBudget,
-			fmt.Errorf("%w: messages not yet forwarded have reached buffer.budgetBytes (%d bytes)", ErrFull, b.o.BudgetBytes),
+			fmt.Errorf("%w: the messages not yet forwarded have reached the size limit buffer.budgetBytes (%d bytes)",
+				ErrFull, b.o.BudgetBytes),
 			b.reserveWhenFull()}
 	}
 	return nil

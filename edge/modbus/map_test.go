@@ -116,7 +116,7 @@ func TestInvalidMaps(t *testing.T) {
 		"name,table,Address (1-based)\n":     `the column "Address (1-based)" counts from 1`,
 		"a,b\n1,2":                           "no header row",
 		"PK\x03\x04":                         "the file is a spreadsheet",
-		header:                               "the map has 0 points",
+		header:                               "the register map has 0 points",
 		header + "a,input,":                  `line 2: address: "": must be a whole number from 0 to 65535`,
 		header + "a,input,65535,float32":     `line 2: address: "65535": must be a whole number from 0 to 65534`,
 		header + "a,input,0,float":           `line 2: type: "float": must be bool, int16,`,

@@ -89,7 +89,7 @@ func parseMap(data []byte, isYAML bool, defaultOrder string) (m registerMap, err
 		return m, err
 	}
 	if len(rows) == 0 || len(rows) > pointsMax {
-		return m, fmt.Errorf("the map has %d points: it must have 1 to %d", len(rows), pointsMax)
+		return m, fmt.Errorf("the register map has %d points: it must have 1 to %d", len(rows), pointsMax)
 	}
 	lines := map[string]int{}
 	var problems []error

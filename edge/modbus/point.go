@@ -81,9 +81,9 @@ func (p *point) scaled() bool { return p.scale != 1 || p.offset != 0 }
 
 var (
 	errNoValue = errors.New("the Modbus device has no measurement for this point: " +
-		"it returned the value that the register map's noValue field defines as \"not available\"")
+		"it returned the placeholder for a missing value (noValue in the register map)")
 	errNotFinite = errors.New("the value is not a number or is out of range: " +
-		"check type and order (byte order) in the register map")
+		"check the point's data type (type) and byte order (order) in the register map")
 )
 
 // decode returns the point's value from the data of a read that began at the address first.

@@ -20,7 +20,8 @@ var speeds = map[int]uint32{
 func openSerial(path string, l *Line) (*os.File, error) {
 	fd, err := unix.Open(path, unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("open %s: %w: add the user to the port's group, usually dialout", path, err)
+		return nil, fmt.Errorf("open %s: %w: add the user to the group that owns the serial port, usually dialout",
+			path, err)
 	} else if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("open %s: %w: check the adapter; a systemd service needs PrivateDevices=no", path, err)
 	} else if err != nil {
@@ -36,7 +37,7 @@ func openSerial(path string, l *Line) (*os.File, error) {
 func configureSerial(fd int, l *Line) error {
 	// Two masters on one port would read each other's responses.
 	if errors.Is(unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
-		return errors.New("another program, such as a running gateway, is using the port")
+		return errors.New("another program, such as a running gateway, is using the serial port")
 	}
 	t := unix.Termios{Cflag: unix.CS8 | unix.CREAD | unix.CLOCAL | speeds[cmp.Or(l.Baud, baudDefault)]}
 	t.Cc[unix.VMIN] = 1

@@ -115,7 +115,8 @@ func Load(certFile, keyFile string) (*Authority, error) {
 		a.key, matches = key, key.PublicKey.Equal(a.cert.PublicKey)
 	}
 	if !matches {
-		return nil, fmt.Errorf("read %s: %w: it does not match the certificate in %s", keyFile, ErrNoKey, certFile)
+		return nil, fmt.Errorf("read %s: %w: the key does not match the CA certificate in %s",
+			keyFile, ErrNoKey, certFile)
 	}
 	return a, nil
 }

@@ -102,7 +102,8 @@ func (ps *Profiles) Validate() error {
 		}
 	}
 	if _, ok := ps.Profiles[ps.Current]; !ok && ps.Current != "" {
-		return fmt.Errorf("current: the selected profile %q does not exist", ps.Current)
+		return fmt.Errorf("the \"current\" field of the profiles file names the profile %q, which does not exist",
+			ps.Current)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
 		"name or file of the connection profile (saved addresses and credentials) to use; "+
-			"by default the current profile, unless you give a cluster address (SLUICE_PROFILE)")
+			"the current profile is used if you give neither this flag nor a cluster address (SLUICE_PROFILE)")
 }
 
 // ApplyProfile sets the connection flags that were not given from the selected profile, if the command has any.

@@ -77,6 +77,7 @@ func (n *instance) firstUser() (broker.FirstUser, error) {
 	if _, missing := os.Stat(filepath.Join(n.config.Data, "node.json")); missing != nil {
 		return broker.FirstUser{}, err
 	}
-	n.logger.Warn("the firstUser setting is ignored: its password cannot be read", "error", err)
+	n.logger.Warn("ignoring the firstUser setting, which defines the cluster's first user: "+
+		"cannot read that user's password", "error", err)
 	return broker.FirstUser{}, nil
 }

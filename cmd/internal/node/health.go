@@ -46,9 +46,9 @@ func allInSync(node meta.NodeID, o *replica.Overview) error {
 		copying := slices.ContainsFunc(s.Copies, func(x replica.CopyOverview) bool { return x.Node == node })
 		switch {
 		case s.Leader == meta.NoNode:
-			return fmt.Errorf("shard %d has no leader", s.ID)
+			return fmt.Errorf("shard %d has no leader (a shard is a Raft group that replicates partitions)", s.ID)
 		case copying || slices.Contains(s.Adding, node) || !slices.Contains(s.InSync, node):
-			return fmt.Errorf("the replica of shard %d is not in sync", s.ID)
+			return fmt.Errorf("this node's replica of shard %d is not in sync with the shard's leader", s.ID)
 		}
 	}
 	return nil

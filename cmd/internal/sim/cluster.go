@@ -122,7 +122,7 @@ func (w *world) judge(o *replica.Overview) error {
 		return s.Leader == meta.NoNode || s.Lost || len(s.InSync) != int(s.ReplicationFactor) ||
 			len(s.Adding)+len(s.Removing)+len(s.Copies)+len(s.Hopeless) > 0
 	}); i >= 0 {
-		return fmt.Errorf("a shard is not in sync: %+v", o.Shards[i])
+		return fmt.Errorf("the replicas of a shard (Raft group) are not all in sync: %+v", o.Shards[i])
 	}
 	return nil
 }

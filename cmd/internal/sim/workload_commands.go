@@ -192,7 +192,7 @@ func (c *commands) finished(ctx context.Context, all map[string]*issued) error {
 	}
 	for id, command := range all {
 		if !command.progress.Final {
-			return fmt.Errorf("command %s has no final state: %+v", id, command.progress)
+			return fmt.Errorf("device command %s has no final state: %+v", id, command.progress)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func Parse(data []byte) (*List, error) {
 			return nil, fmt.Errorf("line %d: device %q is also on line %d, with other values", t.line, id, lines[id])
 		}
 		if l.devices[id], lines[id] = d, t.line; len(l.devices) > devicesMax {
-			return nil, fmt.Errorf("the list has more than %d devices", devicesMax)
+			return nil, fmt.Errorf("the device list has more than %d devices", devicesMax)
 		}
 	}
 	if t.err != nil {
@@ -96,7 +96,8 @@ func parseRow(t *table) (id string, d Device, err error) {
 	case id == "" && d.Name+d.Zone+lat+lon != "":
 		return id, d, errors.New("the device column is empty")
 	case rounded.MatchString(id):
-		return id, d, fmt.Errorf("invalid device %q: a spreadsheet has rounded it; format the column as text", id)
+		return id, d, fmt.Errorf("invalid device id %q: a spreadsheet has rounded it to scientific notation; "+
+			"format the device column as text", id)
 	case max(len(id), len(d.Name), len(d.Zone)) > payload.NameBytesMax:
 		return id, d, fmt.Errorf("a value is longer than %d bytes", payload.NameBytesMax)
 	case isBlank(lat) && isBlank(lon):
@@ -105,7 +106,8 @@ func parseRow(t *table) (id string, d Device, err error) {
 	y, okLat := degrees(lat, "N", "S")
 	x, okLon := degrees(lon, "E", "W")
 	if d.Position = payload.NewPosition(y, x); !okLat || !okLon || d.Position == nil {
-		return id, d, fmt.Errorf("invalid position %q, %q: use decimal degrees, such as 48.39 and -4.49", lat, lon)
+		return id, d, fmt.Errorf("invalid position %q, %q: "+
+			"give latitude and longitude in decimal degrees, such as 48.39 and -4.49", lat, lon)
 	}
 	return id, d, nil
 }

@@ -73,13 +73,13 @@ func build(ctx context.Context, dir, program string, patches []string) (string, 
 func (t toolchain) patchableRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOMODCACHE").Output()
 	if err == nil && strings.HasPrefix(t.goroot, strings.TrimSpace(string(out))+string(filepath.Separator)) {
-		err = fmt.Errorf("%s was downloaded into the module cache, where it cannot be patched: "+
+		err = fmt.Errorf("the toolchain %s is in the Go module cache, where the simulator cannot patch its runtime: "+
 			"install this version of Go, and put it first in PATH", t.version)
 	}
 	return t.goroot, err
 }
 
 func (t toolchain) mismatch(err error) error {
-	return fmt.Errorf("the runtime patch does not fit %s: use Go 1.26, or adapt "+
+	return fmt.Errorf("the Go runtime patch does not apply to %s: use Go 1.26, or adapt "+
 		"cmd/internal/sim/overlay/runtime.patch (only the simulator needs it): %w", t.version, err)
 }
