@@ -80,7 +80,7 @@ func CheckTopic(topic string, inputs []string) error {
 	case !topicName().MatchString(topic):
 		return fmt.Errorf("invalid topic %q: use at most 249 letters, digits, dots, - and _", topic)
 	case strings.HasPrefix(topic, "sluice.") && topic != StandardTopic || strings.HasPrefix(topic, "__"):
-		return fmt.Errorf("topic %q is reserved: use %s, or a name that does not begin with sluice. or __",
+		return fmt.Errorf("topic %q is reserved: use %s, or a name without the prefix 'sluice.' or '__'",
 			topic, StandardTopic)
 	case slices.Contains(inputs, topic):
 		return fmt.Errorf("the output topic %q is also an input topic, so its readings would be copied endlessly: "+

@@ -49,8 +49,8 @@ func openLocal(dir, bridge string, logger *slog.Logger) *local {
 		err = json.Unmarshal(text, &l.firing)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		logger.Warn("cannot read the file of firing local alerts (health alerts that this bridge raises itself); "+
-			"their state from before the restart is lost",
+		logger.Warn("cannot read the saved state of local alerts (this bridge's own health alerts); "+
+			"the list of alerts that were firing before the restart is lost",
 			"file", l.file, "error", err)
 	}
 	for _, a := range l.firing {
@@ -68,8 +68,8 @@ func (l *local) save() {
 		err = vfs.WriteFile(vfs.OS, l.file, text)
 	}
 	if err != nil {
-		l.logger.Warn("cannot save the firing local alerts (health alerts that this bridge raises itself) "+
-			"to their file", "file", l.file, "error", err)
+		l.logger.Warn("cannot save the state of local alerts (this bridge's own health alerts)",
+			"file", l.file, "error", err)
 	}
 }
 

@@ -146,7 +146,8 @@ func (u *multipart) send(ctx context.Context, part []byte, r io.Reader) (size in
 func (u *multipart) sendPart(ctx context.Context, data []byte) error {
 	number := len(u.parts) + 1
 	if number > partsMax {
-		return fmt.Errorf("the file exceeds the limit of %d parts of %d bytes", partsMax, partBytes)
+		return fmt.Errorf("the file exceeds the multipart upload limit of %d parts of %d bytes each",
+			partsMax, partBytes)
 	}
 	o := minio.PutObjectPartOptions{DisableContentSha256: true}
 	o.Md5Base64, o.Sha256Hex = checksums(data)

@@ -51,7 +51,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	isObject := resp.Header.Get("ETag") != "" && req.URL.RawQuery == ""
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") && resp.ContentLength != 0 && !isObject {
 		_ = resp.Body.Close()
-		return nil, fmt.Errorf("%w: it returned a web page instead of an S3 response", errNotS3)
+		return nil, fmt.Errorf("%w: received a web page instead of an S3 response", errNotS3)
 	}
 	// The client insists on two details that some stores omit and that do not matter here.
 	if req.Method == http.MethodDelete {

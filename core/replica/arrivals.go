@@ -64,7 +64,7 @@ func (r *replica) noteArrivals(ctx context.Context, image *meta.Image) error {
 		return nil
 	}
 	if _, err := r.group.Propose(entry).Wait(ctx); err != nil {
-		return fmt.Errorf("replicate the record arrival times for the partitions of shard %d: %w", r.id, err)
+		return fmt.Errorf("replicate the arrival times of records (used for retention) in shard %d: %w", r.id, err)
 	}
 	return nil
 }

@@ -274,7 +274,7 @@ func (d *disks) look() {
 	case err != nil && !failed:
 		d.h.log.Warn("cannot read the free disk space", "dir", d.h.o.DataDir, "err", err)
 	case err == nil && failed:
-		d.h.log.Info("the amount of free disk space can be read again", "dir", d.h.o.DataDir)
+		d.h.log.Info("checking the free disk space works again", "dir", d.h.o.DataDir)
 	}
 	if err != nil {
 		return
@@ -293,8 +293,8 @@ func (d *disks) warnScarce(reserve, need uint64) {
 	d.mu.scarce = d.mu.scarce || first
 	d.mu.Unlock()
 	if first {
-		d.h.log.Warn("the disk space kept free (reserveBytes) is less than the size of the writes that this node can have "+
-			"in flight; a burst of writes can fill the disk",
+		d.h.log.Warn("the reserved disk space (reserveBytes) is less than the maximum size of this node's "+
+			"in-flight writes; a burst of writes can fill the disk",
 			"reserve", reserve, "inFlight", need)
 	}
 }
@@ -353,18 +353,18 @@ func (d *disks) learn(node meta.NodeID, now DiskState, since int64) {
 	d.mu.Unlock()
 	log := d.h.log.With("disk", node, "free", now.FreeBytes, "reserve", now.ReserveBytes)
 	if now.spent() && !last.spent() {
-		log.Warn("disk is full; its replicas stop until space is freed")
+		log.Warn("disk is full; the shard replicas on this disk stop until space is freed")
 	}
 	switch {
 	case now.Full && !last.Full:
-		log.Warn("disk is nearly full; moving shard leadership off the node; " +
-			"a shard rejects records and offset commits unless a majority of its replicas is on other disks")
+		log.Warn("disk is nearly full; moving shard leadership off the disk's node; " +
+			"a shard rejects records and offset commits unless a majority of its replicas have enough disk space")
 		d.h.Tick().Notify() // what is led here is handed over at once
 	case now.Low && !last.Low:
-		log.Warn("disk space is low; until space is freed, shards reject records unless a majority of their " +
-			"replicas is on other disks")
+		log.Warn("disk space is low; until space is freed, a shard rejects records unless a majority of its " +
+			"replicas have enough disk space")
 	case now.Low && last.Full && !now.Full:
-		log.Info("disk is no longer nearly full, but space is still low")
+		log.Info("disk is no longer nearly full, but free space has not fully recovered")
 	case last.Low && !now.Low:
 		log.Info("disk space has recovered")
 	}

@@ -40,7 +40,7 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 		var retry <-chan time.Time
 		if err != nil {
 			if err.Error() != last {
-				h.log.Error("cannot open all shards of this node", "err", err)
+				h.log.Error("cannot open or remove some shard replicas on this node", "err", err)
 			}
 			last = err.Error()
 			retry, wait = time.After(wait), min(2*wait, reconcileWaitMax)

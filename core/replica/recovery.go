@@ -172,7 +172,8 @@ func (h *Host) Health() error {
 	}
 	for _, r := range h.Recoveries().Status() {
 		if !r.Damaged && time.Since(r.Since) >= unwellAfter {
-			return fmt.Errorf("the replica of shard %d stopped at %s: %s", r.Shard, r.Since.Format(time.RFC3339), r.Cause)
+			return fmt.Errorf("the replica of shard %d has been stopped since %s: %s",
+				r.Shard, r.Since.Format(time.RFC3339), r.Cause)
 		}
 	}
 	return nil

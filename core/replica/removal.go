@@ -27,7 +27,8 @@ func (r *replica) keepMembers(ctx context.Context, s *meta.Shard) error {
 	if err := controller.ChangeMembers(ctx, r.group, next); err != nil {
 		return err
 	}
-	r.h.log.Info("changed the members of a shard", "shard", r.id, "change", next.Action.String(), "server", next.Server)
+	r.h.log.Info("changed the members of a shard's raft group",
+		"shard", r.id, "change", next.Action.String(), "server", next.Server)
 	return nil
 }
 

@@ -215,7 +215,7 @@ func (r *replica) reportNone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	if _, err := r.h.Submit(ctx, &meta.ReportShard{Shard: r.id, Term: s.Term, Leader: meta.NoNode, ISR: s.ISR}); err != nil {
-		return fmt.Errorf("report that shard %d has no leader: %w", r.id, err)
+		return fmt.Errorf("report to the controller that shard %d has no leader: %w", r.id, err)
 	}
 	return nil
 }
@@ -302,8 +302,8 @@ func (r *replica) dropLeftovers(ctx context.Context) error {
 		return !has
 	})
 	if err := r.commitRemovals(ctx, &proposals{group: r.group}, left); err != nil {
-		return fmt.Errorf("remove deleted or moved partitions from shard %d (its leader is still missing segment files): %w",
-			r.id, err)
+		return fmt.Errorf("remove deleted or moved partitions from shard %d while its leader waits for "+
+			"missing segment files: %w", r.id, err)
 	}
 	return nil
 }

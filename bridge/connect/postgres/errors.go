@@ -36,12 +36,12 @@ func (s *Sink) classify(err error) error {
 	case !ok:
 		return err
 	case e.Code == checkViolation && e.ConstraintName == "":
-		return fmt.Errorf("%w: %s Create that partition, or a DEFAULT partition", err, e.Detail)
+		return fmt.Errorf("%w: %s Create a table partition for this row, or a DEFAULT partition", err, e.Detail)
 	case e.Code == notNullViolation && e.ColumnName != "" && !slices.Contains(s.kind.columns, e.ColumnName):
 		return fmt.Errorf("%w: the sink does not write this NOT NULL column; give it a default value", err)
 	case e.Code == uniqueViolation && isOffsetKey(e.Detail):
 		return fmt.Errorf("%w: a recreated or restored topic reuses offsets, "+
-			"so a unique key on the offset rejects new records; add the column `time` to this unique key", err)
+			"so new records violate the table's unique key on the offset; add the column `time` to that key", err)
 	case e.Code == invalidBinary || e.Code == badCopyFormat:
 		return fmt.Errorf("%w: check the types of the table's columns", err)
 	case strings.HasPrefix(e.Code, dataException), strings.HasPrefix(e.Code, constraintViolation),

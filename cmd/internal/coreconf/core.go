@@ -182,7 +182,8 @@ func wildcard(addr string) bool {
 func (s Scrub) validate() error {
 	switch {
 	case s.BytesPerSecond != -1 && s.BytesPerSecond < scrubBytesMin:
-		return fmt.Errorf("scrub.bytesPerSecond: %d: must be -1 (never) or at least %d", s.BytesPerSecond, scrubBytesMin)
+		return fmt.Errorf("scrub.bytesPerSecond: %d: must be -1 (no scrubbing) or at least %d",
+			s.BytesPerSecond, scrubBytesMin)
 	case s.Interval < scrubMin:
 		return fmt.Errorf("scrub.interval: %s: must be at least %s", s.Interval, scrubMin)
 	}
@@ -266,7 +267,8 @@ func (c *Core) Authorities() (files []string) {
 
 func (c *Core) validateRevocations() error {
 	if c.TLS.RevocationList != "" && len(c.Authorities()) == 0 {
-		return errors.New("tls.revocationList: requires a listener that verifies client certificates (ca)")
+		return errors.New("tls.revocationList: requires a listener that verifies client certificates: " +
+			"set a listener's ca")
 	}
 	return nil
 }

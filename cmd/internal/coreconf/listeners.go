@@ -134,14 +134,14 @@ func (c *Core) validateListeners() error {
 // besides returns why two listeners cannot both be there.
 func (l Listener) besides(field string, other Listener) error {
 	if strings.EqualFold(l.Name, other.Name) {
-		return fmt.Errorf("%s.name: %q: the listener at %s already has this name (the listener that the kafka setting "+
-			"defines is named after its security protocol)", field, l.Name, other.Listen)
+		return fmt.Errorf("%s.name: %q: the listener at %s already has this name (the default listener, "+
+			"set by `kafka`, uses its security protocol as its name)", field, l.Name, other.Listen)
 	}
 	_, port, _ := net.SplitHostPort(l.Listen)
 	_, taken, _ := net.SplitHostPort(other.Listen)
 	if port == taken && port != "0" && (l.Listen == other.Listen || wildcard(l.Listen) || wildcard(other.Listen)) {
-		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q (use another port; if that is "+
-			"the default listener, you can disable it with kafka: '' in the configuration file)",
+		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q: use another port (if the conflict "+
+			"is with the default listener, you can disable that listener with kafka: '' in the configuration file)",
 			field, l.Listen, other.Name, other.Listen)
 	}
 	return nil
@@ -175,8 +175,8 @@ func (l Listener) validateNamedProtocol(field string) error {
 	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
 		return nil
 	}
-	return fmt.Errorf("%s.name: %q: the listener is named after one security protocol, but its settings select another, "+
-		"%s: change its tls and login sections to match the name, or rename it", field, l.Name, l.Protocol())
+	return fmt.Errorf("%s.name: %q: the name is that of a security protocol, but the listener uses %s: "+
+		"rename the listener, or change its tls and login sections to match the name", field, l.Name, l.Protocol())
 }
 
 // checkAdvertised accepts an address that others can connect to, and none.

@@ -60,7 +60,8 @@ func (r Role) validate(field string) error {
 	for _, topic := range slices.Concat(r.Read, r.Write) {
 		name := strings.ReplaceAll(strings.TrimSuffix(topic, "*"), acl.MemberName, "x")
 		if topic == "" || meta.ValidateTopicName("x"+name) != nil {
-			return fmt.Errorf("%s: %q: must be a topic name, which may contain %s and end in *", field, topic, acl.MemberName)
+			return fmt.Errorf("%s: %q: must be a topic name; the placeholder %s and a trailing * are allowed",
+				field, topic, acl.MemberName)
 		}
 	}
 	for i, user := range r.Users {
@@ -91,7 +92,7 @@ func (a ACL) Lint() (errs []error) {
 func checkPrincipals(field string, principals []string) error {
 	for i, p := range principals {
 		if kind, name, _ := strings.Cut(p, ":"); kind == "" || name == "" {
-			return fmt.Errorf("%s[%d]: %q: must be written as User:alice", field, i, p)
+			return fmt.Errorf("%s[%d]: %q: must be a principal, such as User:alice", field, i, p)
 		}
 	}
 	return nil

@@ -21,7 +21,8 @@ func (r SchemaRegistry) validate() error {
 	case r.Listen != "":
 		return errors.Join(conf.CheckAddress("schemaRegistry.listen", r.Listen), r.TLS.validate("schemaRegistry.tls"))
 	case r.TLS != Certificate{}:
-		return errors.New("schemaRegistry.tls: requires schemaRegistry.listen: set it to a listen address")
+		return errors.New("schemaRegistry.tls: TLS is configured, but the schema registry is off: " +
+			"set schemaRegistry.listen to a listen address")
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ var rarePaths = map[string]string{
 	"closed unresponsive connections":                              "unresponsive connections closed",
 	"removed unused shards":                                        "unused shard removed",
 	"moved a partition":                                            "partition moved",
-	"changed the members of a shard":                               "shard members changed",
+	"changed the members of a shard's raft group":                  "shard members changed",
 	"removed a node from the cluster":                              "node removed",
 	"compacted a partition":                                        "partition compacted",
 	"changed the members of the metadata group":                    "metadata members changed",

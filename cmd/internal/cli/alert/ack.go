@@ -26,7 +26,7 @@ func ackCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "ack {ALERT... | --all}", Short: "Acknowledge alerts", RunE: o.run,
 		Long: "Acknowledge alerts. ALERT is an id from `sluice alert list`, or a unique prefix of one.\n" +
-			"In the output of `sluice alert list -o json`, the fields `alert` and `id` are both valid as ALERT.\n" +
+			"ALERT can also be the value of the `alert` or `id` field in the output of `sluice alert list -o json`.\n" +
 			"If any of the given alert ids is unknown, no alert is acknowledged.",
 		Example: "  sluice alert ack 3f9c2ab41d --note 'Replacing the fan'\n" +
 			"  sluice alert ack 3f9c 77e0 a1b2  # acknowledge three alerts by the prefixes of their ids\n" +
@@ -36,8 +36,8 @@ func ackCommand() *cobra.Command {
 	c.Flags().StringVar(&o.by, "by", currentUser(), "name of the person who acknowledges the alerts")
 	c.Flags().StringVar(&o.note, "note", "", "comment to record with the acknowledgement")
 	c.Flags().BoolVar(&o.all, "all", false,
-		"acknowledge all firing alerts, and also the resolved alerts that were detected late, "+
-			"for example in a gateway's backlog")
+		"acknowledge all firing alerts, and also resolved alerts that were raised by delayed readings, "+
+			"such as a gateway's backlog")
 	return c
 }
 

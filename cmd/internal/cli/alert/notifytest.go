@@ -22,7 +22,7 @@ func notifyTestCommand() *cobra.Command {
 			"FILE is a file of alert rules, or the configuration file of `sluice bridge`.\n" +
 			"Sending a test notification needs no connection to the cluster.\n\n" +
 			"Run this command on the same host and as the same user as `sluice bridge`, " +
-			"to test with its files and network.",
+			"so that the test has the same file and network access as the bridge.",
 		Example: "  sluice alert notify-test alerts.yaml\n" +
 			"  sluice alert notify-test alerts.yaml 'night shift'  # test only the target with this name",
 		Args: cli.Args(cobra.MinimumNArgs(1)), RunE: runNotifyTest,

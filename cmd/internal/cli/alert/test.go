@@ -32,7 +32,7 @@ func testCommand() *cobra.Command {
 			"No notification is sent.\n" +
 			"If an alert rule cannot evaluate a reading or record, the command reports that on standard error.\n\n" +
 			"The file given with --csv needs a time column and a value column.\n" +
-			"The CSV file may also have columns named zone, measure, device, key and unit.\n" +
+			"The CSV file may also have these optional columns: `zone`, `measure`, `device`, `key` and `unit`.\n" +
 			"If the CSV file has no device column, its file name is used as the device name.\n" +
 			"The CSV file's encoding, separator, date format and number format are detected automatically.\n" +
 			"If the format of the CSV file is ambiguous, the error message names the flag to set.",

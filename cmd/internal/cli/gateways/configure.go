@@ -53,7 +53,7 @@ func configureCommand() *cobra.Command {
 		"topic that the gateways read configurations from")
 	f.BoolVar(&o.force, "force", false,
 		"send the configuration even if the gateway has never reported its status, "+
-			"or has no public key to verify it with (setting remote.publicKey)")
+			"or has no public key (remote.publicKey) to verify the configuration's signature")
 	f.DurationVar(&o.wait, "wait", 0,
 		"how long to wait for the gateways to report whether they applied the configuration")
 	c.RunE = o.run
@@ -228,7 +228,8 @@ func (o *configure) await(c *cobra.Command, rollout fleet.Rollout, revision int6
 		}
 	}
 	if n > 0 {
-		err := fmt.Errorf("%d of %d gateways have not applied revision %d", n, len(outcomes), revision)
+		err := fmt.Errorf("%d of %d gateways have not applied revision %d of the configuration",
+			n, len(outcomes), revision)
 		if pending > 0 {
 			err = hint.With(err, "offline gateways fetch it when they reconnect; `sluice gateways` shows the outcome")
 		}

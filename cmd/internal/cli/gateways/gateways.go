@@ -167,7 +167,7 @@ func configurationOf(c *fleet.Configuration) string {
 func find(all []fleet.Gateway, name string) ([]fleet.Gateway, error) {
 	out := fleet.Match(all, name)
 	if len(out) == 0 {
-		return nil, hint.With(fmt.Errorf("no gateway named %q has reported", name),
+		return nil, hint.With(fmt.Errorf("no gateway named %q has reported its status", name),
 			"`sluice gateways` lists the known gateways")
 	}
 	return out, nil

@@ -59,8 +59,8 @@ func Command() *cobra.Command {
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory into which you will copy the generated files on each host")
 	f.BoolVar(&g.local, "local", false,
 		"configure all components to run on this machine, "+
-			"on separate ports and with their data in the output directory; "+
-			"later runs of init on that directory imply --local")
+			"on separate ports, and to store their data in the output directory; "+
+			"later runs of 'sluice init' on the same directory use --local automatically")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
@@ -131,8 +131,8 @@ func (g *generator) checkSenders() error {
 	for _, name := range g.senders {
 		switch {
 		case g.legacy:
-			return errors.New("--senders: this setup directory was created by an earlier release and defines no role " +
-				"for users who send commands: create each of these users with `sluice user add`")
+			return errors.New("--senders: the output directory was created by an earlier release and has no role " +
+				"for command senders: create each sender with `sluice user add`")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
 			return fmt.Errorf("--senders %q: must have at most %d characters (letters, digits, '.', '_' and '-'), "+
 				"and begin and end with a letter or digit", name, gatewayNameMax)
@@ -177,7 +177,7 @@ func (g *generator) checkGatewayName(name string) error {
 		return fmt.Errorf("the name is too similar to that of the gateway %s (only case, '.' or '_' differ): "+
 			"choose a different name", similar)
 	case len(name) > gatewayNameMax:
-		return fmt.Errorf("the name must have at most %d characters", gatewayNameMax)
+		return fmt.Errorf("the gateway's name must have at most %d characters", gatewayNameMax)
 	}
 	return nil
 }

@@ -1,2 +1,2 @@
-# acl.roles.gateway: "city/*/temp": must be a topic name, which may contain {name} and end in *
+# acl.roles.gateway: "city/*/temp": must be a topic name; the placeholder {name} and a trailing * are allowed
 acl: {roles: {gateway: {users: "User:a", write: "city/*/temp"}}}
