@@ -441,7 +441,7 @@ func TestMemoryOfAThousandConnections(t *testing.T) {
 
 func TestConfigThatIsRefused(t *testing.T) {
 	const usersMissing = "users: a listener is not on localhost, but no authentication is configured: " +
-		"do one of these: (1) name a users file; " +
+		"do one of these: (1) set users to the path of a users file; " +
 		"(2) set allowAnonymous: false and add devices with `sluice edge device add`; " +
 		"(3) set allowAnonymous: true"
 	for want, change := range map[string]func(*Config){

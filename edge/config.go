@@ -113,7 +113,7 @@ func (c *Config) Validate() error {
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
 		return errors.New("users: a listener is not on localhost, but no authentication is configured: do one of " +
-			"these: (1) name a users file; (2) set allowAnonymous: " +
+			"these: (1) set users to the path of a users file; (2) set allowAnonymous: " +
 			"false and add devices with `sluice edge device add`; (3) set allowAnonymous: true")
 	}
 	return nil

@@ -148,8 +148,8 @@ func (d *Dashboard) loadDetails() time.Time {
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			d.o.Logger.Warn("cannot read the dashboard's cache file, which holds the latest string-valued readings "+
-				"and the last message of each device; they reappear as new messages arrive",
+			d.o.Logger.Warn("cannot read the dashboard's cache file; each device's last message, and readings "+
+				"whose values are strings, will reappear as new messages arrive",
 				"file", name,
 				"error", err)
 		}
@@ -180,8 +180,8 @@ func (d *Dashboard) keepDetails(ctx context.Context) error {
 		case <-time.After(detailsInterval):
 		}
 		if err := d.saveDetails(); err != nil {
-			d.o.Logger.Warn("cannot save the dashboard's cache file, which holds the latest string-valued readings "+
-				"and the last message of each device; they will be outdated after a restart",
+			d.o.Logger.Warn("cannot save the dashboard's cache file; each device's last message, and readings "+
+				"whose values are strings, will be outdated after a restart",
 				"error", err)
 		}
 	}

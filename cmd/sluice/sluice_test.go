@@ -189,7 +189,7 @@ func TestWrongUsage(t *testing.T) {
 		{"edge --core nowhere", `uplink.core[0]: "nowhere": must be host:port`},
 		{"bridge --topics= ", "dashboard.topics: at least one topic is required"},
 		{"config check " + bad, "hint: `sluice config print --kind core`"},
-		{"config print", "name a file"},
+		{"config print", "specify a configuration file"},
 		{"config print --kind moon", `--kind "moon": must be core, edge, bridge, alerts or connect`},
 		{"version now", "unknown command"},
 		{"doctor --http nowhere", `--http: "nowhere": must be host:port`},

@@ -276,7 +276,7 @@ func (q *request) deny(part kmsg.Request, kind kmsg.ACLResourceType, depth int) 
 	why := Denied(kind)
 	if kind == kmsg.ACLResourceTypeTopic && q.protected != "" {
 		why = kcode.Refuse(why.Code, "%s Only an administrator (ALTER on the cluster) can change, truncate or delete "+
-			"%s, or create it with other settings.", why.Message, q.protected)
+			"the system topic %s, or create it with non-standard settings.", why.Message, q.protected)
 	}
 	resp := q.opts.Reject(part, why)
 	if resp == nil {

@@ -14,7 +14,7 @@ func ParseHostLimits(v string) (map[string]int, error) {
 	for _, e := range SplitList(v) {
 		at := strings.LastIndexByte(e, ':')
 		if at < 0 {
-			return nil, fmt.Errorf("%s is not an address:number pair such as 10.0.0.7:20", e)
+			return nil, fmt.Errorf("%s is not an IP address followed by a connection limit, such as 10.0.0.7:20", e)
 		}
 		addr, err := netip.ParseAddr(strings.Trim(e[:at], "[]"))
 		if err != nil {

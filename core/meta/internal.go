@@ -23,7 +23,8 @@ func CheckTopicChange(now map[string]string, c ConfigChange) *kcode.Refusal {
 	if policy, set := c.Set[cleanupPolicy]; set && ofCoordinators(c.Name) {
 		if list := SplitList(policy); !slices.Contains(list, "compact") || slices.Contains(list, "delete") { // it would be shown and have no effect
 			return kcode.Refuse(kcode.InvalidConfig,
-				"The cleanup.policy of the internal topic %s must be compact: its coordinators delete obsolete records.", c.Name)
+				"The cleanup.policy of the internal topic %s must be compact, "+
+					"because the coordinators themselves delete the topic's obsolete records.", c.Name)
 		}
 	}
 	// Lags that an earlier release let in stop no change that leaves them as they are.
@@ -44,8 +45,8 @@ func (i *Image) CheckTopicChange(c ConfigChange) *kcode.Refusal {
 	if t := i.Topic(c.Name); t != nil && ofCoordinators(c.Name) && c.Set[minInsync] != now[minInsync] {
 		if majority := int(t.ReplicationFactor)/2 + 1; NewTopicSettings(c.Set, nil).MinInsyncReplicas > majority {
 			return kcode.Refuse(kcode.InvalidConfig,
-				"Writes to %s always wait for a majority of its replicas, which is %d, "+
-					"so %s cannot be set higher than that.",
+				"Writes to topic %s always wait for a majority of the replicas (%d), "+
+					"so %s cannot exceed that number.",
 				c.Name, majority, minInsync)
 		}
 	}

@@ -143,8 +143,8 @@ func (c *RegisterNode) apply(t *transition) Result {
 	if known && old.Incarnation != n.Incarnation {
 		if !old.Fenced {
 			return Result{Err: kcode.Refuse(kcode.DuplicateBrokerRegistration,
-				"Node id %d belongs to another data directory (incarnation %s) whose node is running: give this "+
-					"node an id of its own, or stop the other one first", n.ID, old.Incarnation)}
+				"Node id %d belongs to another data directory (unique id %s), whose node is running: give this "+
+					"node a different node id, or stop the other node first", n.ID, old.Incarnation)}
 		}
 		t.replaceServer(old.Server(), n.Server())
 		t.dropReplicaRemovals(old.Server())

@@ -154,7 +154,8 @@ func readFrame(r io.Reader) ([]byte, error) {
 		return nil, cutShort(err)
 	}
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return nil, fmt.Errorf("%w: checksum mismatch in a frame of %d bytes", ErrCorruptManifest, n)
+		return nil, fmt.Errorf("%w: checksum mismatch in a frame of %d bytes in the checkpoint manifest",
+			ErrCorruptManifest, n)
 	}
 	return body, nil
 }

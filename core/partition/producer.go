@@ -87,7 +87,7 @@ type verdict struct {
 // known tells whether p was remembered or is fresh.
 func (p *producer) check(b *batchInfo, known bool) verdict {
 	if known && b.epoch < p.epoch {
-		return verdict{err: fmt.Errorf("%w: producer %d uses epoch %d, but the partition already has its newer epoch %d",
+		return verdict{err: fmt.Errorf("%w: producer %d uses epoch %d, but its current epoch in this partition is %d",
 			ErrInvalidProducerEpoch, b.producer, b.epoch, p.epoch)}
 	}
 	if b.control && b.coordinator.Epoch() > 0 && b.coordinator.Epoch() < p.coordinator.Epoch() {

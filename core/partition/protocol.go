@@ -85,7 +85,7 @@ func readMessage(conn net.Conn, m any) error {
 	}
 	n := binary.BigEndian.Uint16(head[:])
 	if n > messageBytesMax {
-		return fmt.Errorf("%w: a message of %d bytes exceeds the size limit", ErrProtocol, n)
+		return fmt.Errorf("%w: a message of %d bytes from another node exceeds the size limit", ErrProtocol, n)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(conn, body); err != nil {

@@ -94,7 +94,7 @@ type Set struct {
 // has adopted a checkpoint that names it, or apply has created it again.
 func Open(o Options) (*Set, error) {
 	if o.FS == nil || o.Dirs == nil {
-		return nil, errors.New("open partition set: file system and directories are required")
+		return nil, errors.New("open a shard's partitions: file system and directories are required")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

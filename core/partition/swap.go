@@ -52,7 +52,8 @@ func (s *Set) applySwap(body []byte) any {
 		return ErrChanged
 	}
 	if err := p.swap(&b); err != nil {
-		s.fail(fmt.Errorf("swap segments of %s-%d: %w", p.name, p.key.Index, err))
+		s.fail(fmt.Errorf("replace segments of partition %s-%d with their compacted versions: %w",
+			p.name, p.key.Index, err))
 		return nil
 	}
 	s.replaced(p, b.Groups)

@@ -84,10 +84,12 @@ func (s *Sink) discover(ctx context.Context) (limits, error) {
 	}
 	if l.victoria && l.retention == 0 {
 		if isDenial(resp) {
-			return l, fmt.Errorf("read the retention period from /metrics (or set retention): %w", failure(resp, body))
+			return l, fmt.Errorf("read the retention period from the server's /metrics "+
+				"(alternatively, set retention in the connector's configuration): %w", failure(resp, body))
 		}
 		return l, errors.New("the server does not report a retention period in /metrics: " +
-			"set database for InfluxDB 1, org and bucket for InfluxDB 2, or retention for VictoriaMetrics")
+			"in the connector's configuration, set database (InfluxDB 1), org and bucket (InfluxDB 2), " +
+			"or retention (VictoriaMetrics)")
 	}
 	isText := func(c connect.Column) bool { return c.Type == connect.TextColumn || c.Type == connect.JSONColumn }
 	if i := slices.IndexFunc(s.columns, isText); l.victoria && i >= 0 {

@@ -47,7 +47,8 @@ func (r *Refusal) Hint() string { return r.hint }
 // BodyError returns the error for a request body that encoding/json rejected.
 func BodyError(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return Refuse(http.StatusBadRequest, "invalid request body: unexpected %s for %q", wrong.Value, wrong.Field).
+		return Refuse(http.StatusBadRequest, "invalid request body: a JSON %s is not valid for the field %q",
+			wrong.Value, wrong.Field).
 			Hinted("see the types in " + Prefix + documentPath)
 	}
 	return Refuse(http.StatusBadRequest, "invalid request body: %s", strings.TrimPrefix(err.Error(), "json: "))

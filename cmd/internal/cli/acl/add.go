@@ -21,9 +21,10 @@ func addCommand() *cobra.Command {
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: "Allow or deny operations on resources. Allowing read, write, delete or alter also allows describe.\n\n" +
 			"If the setting acl.allowEveryoneIfNoAclFound is true, a resource without ACLs is open to all users.\n" +
-			"Adding the first ACL to an open resource locks out all other users, " +
-			"so you must confirm it with --close.\n" +
-			"Before you restrict an open resource, add ACLs for the clients that use it, such as gateways.",
+			"If a resource is open to all users, adding its first ACL locks out users without an ACL " +
+			"and requires --close.\n" +
+			"Before you restrict a resource that is open to all users, " +
+			"add ACLs for its clients, such as gateways.",
 		Example: "  sluice acl add alice bob --allow read --topic plant.temperature --group analytics\n" +
 			"  sluice acl add Role:gateway --allow write --topic 'plant.*'\n" +
 			"  sluice acl add carol --allow all --cluster --topic '*' --group '*' --close  # an administrator\n" +

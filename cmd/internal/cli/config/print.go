@@ -25,7 +25,8 @@ func printCommand() *cobra.Command {
 		case kind != "":
 			config, err = defaultsOf(c, kind)
 		default:
-			err = cli.Usage(c, errors.New("name a file, or use --kind to print the defaults of "+kindNames))
+			err = cli.Usage(c, errors.New("specify a configuration file, or use --kind to print the defaults of "+
+				kindNames))
 		}
 		if err != nil {
 			return err

@@ -112,7 +112,7 @@ func replayLettersCommand() *cobra.Command {
 		}
 		err = cli.Printf(c, result, "%d dead letters replayed to connector %s", result.Replayed, args[0])
 		if err == nil && result.Damaged > 0 {
-			err = fmt.Errorf("%d dead letters were not replayed because parts of them are missing: "+
+			err = fmt.Errorf("%d dead letters were not replayed because they are incomplete or corrupt: "+
 				"read the original records from their source topics",
 				result.Damaged)
 		}
