@@ -66,7 +66,7 @@ func (s *Session) fetch(ctx context.Context, topic Topic, partition int32, at, e
 		return 0, err
 	}
 	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return 0, errors.New("the response does not contain the partition")
+		return 0, errors.New("the Fetch response does not contain the requested partition")
 	}
 	fetched := resp.Topics[0].Partitions[0]
 	switch err := kerr.ErrorForCode(fetched.ErrorCode); {

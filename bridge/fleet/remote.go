@@ -57,7 +57,7 @@ func OpenRemote(
 		r.logger.Warn("cannot acquire the lock file of the remote configuration", "error", err)
 	}
 	if r.mu.state, err = LoadState(fs, r.file); err != nil {
-		r.logger.Error("cannot load the remote configuration; using only the local file", "error", err)
+		r.logger.Error("cannot load the remote configuration; using only the local configuration file", "error", err)
 	}
 	if r.mu.state.Trial != nil {
 		r.update((*State).Start)
@@ -78,7 +78,8 @@ func (r *Remote) update(fn func(*State)) {
 	defer r.mu.Unlock()
 	fn(&r.mu.state)
 	if err := r.mu.state.Save(r.fs, r.file); err != nil {
-		r.logger.Error("cannot save the remote configuration's state; it is lost at the next restart", "error", err)
+		r.logger.Error("cannot save the remote configuration's state file; unsaved changes are lost at the next restart",
+			"error", err)
 	}
 }
 
@@ -105,8 +106,8 @@ func (r *Remote) Load(parse func(text string) error) bool {
 	}
 	if err := parse(signed.Config); err != nil {
 		r.mu.unusable = err.Error()
-		r.logger.Error("remote configuration is invalid; using only the local file", "revision", signed.Revision,
-			"error", err)
+		r.logger.Error("remote configuration is invalid; using only the local configuration file",
+			"revision", signed.Revision, "error", err)
 		return false
 	}
 	return true
@@ -122,7 +123,8 @@ func (r *Remote) Failed(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.unusable = cause.Error()
-	r.logger.Error("cannot start with the remote configuration; using only the local file", "error", cause)
+	r.logger.Error("cannot start with the remote configuration; using only the local configuration file",
+		"error", cause)
 }
 
 func (r *Remote) rollBack(reason string) {

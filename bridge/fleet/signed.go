@@ -22,7 +22,7 @@ const signedBytesMax = 6*ConfigBytesMax + 4096
 
 var (
 	// ErrSignature is returned for a configuration that the key's owner has not signed, or not so.
-	ErrSignature = errors.New("the signature does not match remote.publicKey")
+	ErrSignature = errors.New("the configuration's signature does not match remote.publicKey")
 	// ErrKey is returned for text that is no key of the right kind.
 	ErrKey = errors.New("not an Ed25519 key")
 )
@@ -120,7 +120,7 @@ func ParsePrivate(text []byte) (ed25519.PrivateKey, error) {
 	}
 	private, ok := key.(ed25519.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("%w: the key uses another algorithm", ErrKey)
+		return nil, fmt.Errorf("%w: the key uses an unsupported algorithm", ErrKey)
 	}
 	return private, nil
 }
@@ -146,7 +146,7 @@ func ParsePublic(text string) (ed25519.PublicKey, error) {
 	}
 	public, ok := key.(ed25519.PublicKey)
 	if !ok {
-		return nil, fmt.Errorf("%w: the key uses another algorithm", ErrKey)
+		return nil, fmt.Errorf("%w: the key uses an unsupported algorithm", ErrKey)
 	}
 	return public, nil
 }

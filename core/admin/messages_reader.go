@@ -200,5 +200,5 @@ func (r *topicReader) request(
 			return fetchResponse{p, readCommitted}, kerr.ErrorForCode(p.ErrorCode)
 		}
 	}
-	return fetchResponse{}, fmt.Errorf("the response of node %d lacks the partition", node)
+	return fetchResponse{}, fmt.Errorf("the Fetch response of node %d does not contain the requested partition", node)
 }

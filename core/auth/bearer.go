@@ -32,7 +32,7 @@ func (x *bearerExchange) Next(ctx context.Context, message []byte) ([]byte, *Ide
 	}
 	user, until, err := x.a.opts.Tokens.Verify(ctx, token, time.Now())
 	if err == nil && as != "" && as != user {
-		err = errors.New("the authorization id differs from the user")
+		err = errors.New("the SASL authorization id differs from the user name")
 	}
 	if err != nil {
 		x.refused = fmt.Errorf("%w: %w", ErrCredentials, err)

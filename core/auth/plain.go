@@ -20,7 +20,7 @@ func (x *plainExchange) Next(ctx context.Context, message []byte) ([]byte, *Iden
 	}
 	as, user, password := parts[0], parts[1], parts[2]
 	if as != "" && as != user {
-		return nil, nil, fmt.Errorf("%w: the authorization id differs from the user", ErrCredentials)
+		return nil, nil, fmt.Errorf("%w: the SASL authorization id differs from the user name", ErrCredentials)
 	}
 	who, err := x.a.checkPassword(ctx, user, password)
 	if err != nil {

@@ -143,7 +143,7 @@ func parseClientFirst(message string) (f clientFirst, err error) {
 		return f, fmt.Errorf("%w: the nonce must be printable", errMessage)
 	}
 	if as != "" && as != "a="+attributes[0][2:] {
-		return f, fmt.Errorf("%w: the authorization id differs from the user", ErrCredentials)
+		return f, fmt.Errorf("%w: the SASL authorization id differs from the user name", ErrCredentials)
 	}
 	for _, extension := range attributes[2:] {
 		f.token = f.token || strings.EqualFold(extension, "tokenauth=true")

@@ -243,7 +243,9 @@ func (p *produce) enough(id meta.ShardID, g *shard.Group, settings *meta.TopicSe
 		return nil
 	}
 	if want > have {
-		return kcode.Refuse(kcode.NotEnoughReplicas, "min.insync.replicas is %d, and the topic has %d replicas: lower it, or add replicas", want, have)
+		return kcode.Refuse(kcode.NotEnoughReplicas,
+			"min.insync.replicas is %d, and the topic has %d replicas: lower min.insync.replicas, or add replicas",
+			want, have)
 	}
 	if synced := p.inSync(id, g); synced < want {
 		return kcode.Refuse(kcode.NotEnoughReplicas, "min.insync.replicas is %d, and %d of %d replicas are in sync", want, synced, have)

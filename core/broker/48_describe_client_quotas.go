@@ -57,7 +57,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *k
 			return kcode.Refuse(kcode.InvalidRequest, "Unknown match type %d", c.MatchType)
 		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
 			return kcode.Refuse(kcode.InvalidRequest,
-				"The exact match for entity type %s requires a name.", c.EntityType)
+				"The quota filter for entity type %s must have a name if its match type is exact.", c.EntityType)
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
 			return kcode.Refuse(kcode.InvalidRequest,
 				"The quota filter for entity type %s must not have a name unless its match type is exact.", c.EntityType)

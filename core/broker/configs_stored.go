@@ -25,7 +25,8 @@ func (b *Broker) tellUnheeded() {
 				holds = *e.value
 			}
 			b.log.Warn(
-				"a stored configuration value is not in effect because this release rejects it: remove it or set a valid value",
+				"a stored configuration value is invalid in this release and is not in effect: "+
+					"remove the setting or set a valid value",
 				"resource", kind, "name", name, "setting", e.key.Name,
 				"stored", stored, "holds", holds, "reason", meta.ValidateConfig(int8(kind), name, e.key.Name, stored))
 		}

@@ -24,7 +24,8 @@ func (l *capacityLog) observe(before, after group.Stats) {
 		l.log.Error("group coordinator is full: new groups or members are rejected",
 			"empty_groups", after.Groups[group.Empty], "members", after.Members, "fix", groupCapacityFix)
 	case after.Usage >= groupUsageWarning && after.Usage > before.Usage && l.warned.allow():
-		l.log.Warn("group coordinator is nearly full", "percent", int(100*after.Usage),
+		l.log.Warn("group coordinator is nearly full: it is close to its limit on groups or on member state size",
+			"percent", int(100*after.Usage),
 			"empty_groups", after.Groups[group.Empty], "members", after.Members, "fix", groupCapacityFix)
 	}
 }

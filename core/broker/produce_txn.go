@@ -120,8 +120,8 @@ func (t *transactions) checkPreviousEnded(
 	}
 	t.metrics.missedMarkers.Inc()
 	if t.missedMarkerLog.allow() {
-		t.b.log.Error("partition missed a transaction marker; the records of its open transaction will be committed "+
-			"or aborted with the producer's next transaction",
+		t.b.log.Error("partition missed a transaction marker; the records of the unfinished transaction will be "+
+			"committed or aborted together with the producer's next transaction",
 			"topic", part.Name(), "partition", part.Key().Index, "producer", producer.ProducerID, "offset", part.End(),
 			"fix", "compare this producer's last records before the offset with the application's own state")
 	}
@@ -197,7 +197,8 @@ func (w *produceTxn) rule(k partition.Key, leaderEpoch int32) transactionRule {
 			"cannot accept a transactional batch: the request has no transactional id, "+
 				"or the cluster upgrade is not finalized (run `sluice cluster finalize`)")}
 	case w.byItself && !w.begun:
-		return transactionRule{refused: kcode.Refuse(kcode.NotEnoughReplicas, "the producer's transaction is ending; retry")}
+		return transactionRule{refused: kcode.Refuse(kcode.NotEnoughReplicas,
+			"the producer's transaction is being committed or aborted; retry the request")}
 	case w.refused[k] != kcode.None:
 		return transactionRule{refused: kcode.Refuse(w.refused[k],
 			"the transaction coordinator did not add the partition to the transaction: %s", kcode.Name(w.refused[k]))}

@@ -54,7 +54,7 @@ func (b *Broker) Dial(ctx context.Context, who Client, addr string) (net.Conn, e
 	}
 	id, err := strconv.ParseInt(host, 10, 32)
 	if err != nil {
-		return nil, fmt.Errorf("dial %s: not a node id", addr)
+		return nil, fmt.Errorf("dial %s: the host part of the address must be a node id", addr)
 	}
 	if node := meta.NodeID(id); node != b.self() {
 		return b.dialRelay(ctx, who, node)
@@ -70,7 +70,8 @@ func (b *Broker) Dial(ctx context.Context, who Client, addr string) (net.Conn, e
 func (b *Broker) dialRelay(ctx context.Context, who Client, node meta.NodeID) (net.Conn, error) {
 	body := peer.Encode(who)
 	if len(body) > math.MaxUint16 {
-		return nil, fmt.Errorf("relay a client's connection to another node: its principal is too long (%d bytes)",
+		return nil, fmt.Errorf("relay a client's connection to another node: "+
+			"the client's principal is too long (%d bytes)",
 			len(who.Principal))
 	}
 	conn, err := b.ctl.Groups().Dial(ctx, node, kindRelay)

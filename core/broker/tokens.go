@@ -32,7 +32,8 @@ func mayAskForTokens(r *kafka.Request) *kcode.Refusal {
 	who := sessionOf(r.Conn).who
 	if r.Principal == "User:ANONYMOUS" || who != nil && who.Delegated || who == nil && !r.Conn.Encrypted() {
 		return kcode.Refuse(kcode.DelegationTokenRequestNotAllowed,
-			"Delegation token requests need a client that has authenticated by other means than a delegation token.")
+			"Delegation token requests require an authenticated client that did not authenticate "+
+				"with a delegation token.")
 	}
 	return nil
 }

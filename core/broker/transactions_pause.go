@@ -99,7 +99,7 @@ func (g *commitGate) end(id string, terms map[string]any) error {
 	switch {
 	case !ok || time.Until(p.until) <= 0:
 		return fmt.Errorf("a backup may pause transaction commits for at most %s, "+
-			"and this backup took longer to read the offsets",
+			"but this backup needed more time than that to read the offsets",
 			commitpause.Max)
 	case !maps.Equal(p.terms, terms):
 		return errors.New("a coordinator has moved")

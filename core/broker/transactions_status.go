@@ -63,7 +63,7 @@ func (t *transactions) count(before, after txn.Stats) {
 			"fix", "reuse transactional ids, or lower transactional.id.expiration.ms")
 	}
 	if after.Rejected > before.Rejected && t.rejectedIDLog.allow() {
-		t.b.log.Error("transaction coordinator is full of open transactions; new transactional ids are rejected",
+		t.b.log.Error("transaction coordinator has too many open transactions; new transactional ids are rejected",
 			"open", after.IDs[txn.Ongoing],
 			"fix", "stop the producers that leave transactions open, or lower transaction.max.timeout.ms")
 	}

@@ -90,7 +90,8 @@ func (u *users) makeFirst(ctx context.Context) {
 				u.b.log.Info("created the first user", "user", first.Name)
 				return
 			} else if ctx.Err() == nil {
-				u.b.log.Error("cannot create the first user yet, retrying", "user", first.Name, "error", err)
+				u.b.log.Error("cannot create the cluster's first SASL user yet, retrying",
+					"user", first.Name, "error", err)
 			}
 		}
 		wait.Sleep(ctx, firstUserRetry)

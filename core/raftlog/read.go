@@ -68,12 +68,14 @@ func (s *Store) GetHead(index uint64, l *raft.Log) (whole bool, err error) {
 	defer s.release(g)
 	var b [recordHeaderBytes + entryHeaderBytes]byte
 	if _, err := g.file.ReadAt(b[:], off); err != nil {
-		return false, s.latch(fmt.Errorf("read raft log entry %d in %s at %d: %w", index, g.file.Name(), off, err))
+		return false, s.latch(fmt.Errorf("read raft log entry %d in %s at byte %d: %w",
+			index, g.file.Name(), off, err))
 	}
 	h := decodeRecordHeader(b[:])
 	clear(b[recordHeaderBytes+24:]) // no extensions: they are not here
 	if err := decodeEntry(b[recordHeaderBytes:], h.raftType, l); err != nil || h.kind != kindEntry || l.Index != index {
-		return false, s.latch(fmt.Errorf("read raft log entry %d in %s at %d: %w", index, g.file.Name(), off, ErrDamaged))
+		return false, s.latch(fmt.Errorf("read raft log entry %d in %s at byte %d: %w",
+			index, g.file.Name(), off, ErrDamaged))
 	}
 	l.Data = nil
 	return false, nil
@@ -83,14 +85,14 @@ func readEntry(g *segment, off, end int64, index uint64, l *raft.Log) error {
 	b := make([]byte, min(end-off, recordSpace(maxPayloadBytes)))
 	n, err := g.file.ReadAt(b, off)
 	if n < len(b) && !errors.Is(err, io.EOF) { // a torn file may end before a record's padding
-		return fmt.Errorf("read raft log entry %d in %s at %d: %w", index, g.file.Name(), off, err)
+		return fmt.Errorf("read raft log entry %d in %s at byte %d: %w", index, g.file.Name(), off, err)
 	}
 	h, p, err := parseRecord(b[:n], g.life)
 	if err == nil && h.kind == kindEntry {
 		err = decodeEntry(p, h.raftType, l)
 	}
 	if err != nil || h.kind != kindEntry || l.Index != index {
-		return fmt.Errorf("read raft log entry %d in %s at %d: %w", index, g.file.Name(), off, ErrDamaged)
+		return fmt.Errorf("read raft log entry %d in %s at byte %d: %w", index, g.file.Name(), off, ErrDamaged)
 	}
 	return nil
 }

@@ -133,7 +133,8 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		chain = append([]*found{f}, chain...)
 		delete(byLife, f.life)
 		if len(chain) > 1 && f.header.firstSeq >= chain[1].header.firstSeq {
-			return nil, nil, fmt.Errorf("%w: log files are out of order: %s does not begin before its successor",
+			return nil, nil, fmt.Errorf("%w: log files are out of order: "+
+				"the first record number of %s is not lower than that of the next file",
 				ErrDamaged, f.file.Name())
 		}
 	}

@@ -156,7 +156,7 @@ func serveUntil(ctx context.Context, server *fasthttp.Server, listener net.Liste
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if err := server.ShutdownWithContext(end); err != nil {
-		logger.Warn("closed HTTP connections with unfinished responses", "error", err)
+		logger.Warn("closed HTTP connections at shutdown before their responses were complete", "error", err)
 	}
 	_ = listener.Close() // Shutdown does not close it if Serve has not begun
 	<-done

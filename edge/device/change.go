@@ -177,7 +177,7 @@ func (s Store) Remove(names []string, elsewhere func(name string) bool) error {
 		case d != nil:
 			return t.keep(from, stored{Device: Device{Name: name}, Gone: true})
 		case elsewhere(name):
-			return fmt.Errorf("the device %q is in the users file: remove it there", name)
+			return fmt.Errorf("the device %q is defined in the users file: edit that file to remove the device", name)
 		}
 		return fmt.Errorf("%w %q", ErrNotFound, name)
 	})
@@ -202,7 +202,7 @@ func (s Store) Share(names []string) (shared []string, err error) {
 			return err
 		}
 		if d == nil || d.Gone {
-			return fmt.Errorf("this gateway has no local device named %q", name)
+			return fmt.Errorf("no device named %q is registered locally on this gateway", name)
 		}
 		if err := t.put(fromStore, stored{Device: Device{Name: name}, Gone: true}); err != nil {
 			return err
@@ -240,8 +240,8 @@ func (d Device) Admit() (Device, error) {
 	case !d.Revoked:
 		return d, fmt.Errorf("%q is not revoked", d.Name)
 	case d.Former == nil:
-		return d, fmt.Errorf("cannot undo the revocation: the previous credentials of %q are no longer stored: issue "+
-			"new ones with `sluice edge device add`, "+
+		return d, fmt.Errorf("cannot undo the revocation: the previous credentials of %q are no longer stored; "+
+			"issue new credentials with `sluice edge device add`, "+
 			"or run `sluice edge device remove` so that the device can enrol again", d.Name)
 	}
 	had := d.Former

@@ -220,7 +220,7 @@ func (r *Registry) judge(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if why != "" && why != r.mu.wrong {
-		r.Logger.Error("cannot read the device database; changes are not applied", "error", why)
+		r.Logger.Error("cannot read the device database; changes to devices are not applied", "error", why)
 	}
 	r.mu.wrong = why
 }

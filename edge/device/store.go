@@ -121,12 +121,12 @@ func (s Store) open(readOnly bool, fn func(*bbolt.DB) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("open devices in %s: the file is corrupt: %v", s.file, r)
+			err = fmt.Errorf("open the device database %s: the file is corrupt: %v", s.file, r)
 		}
 	}()
 	db, err := bbolt.Open(s.file, 0o600, &bbolt.Options{Timeout: storePatience, ReadOnly: readOnly, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true})
 	if err != nil {
-		return fmt.Errorf("open devices in %s: %w", s.file, err)
+		return fmt.Errorf("open the device database %s: %w", s.file, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	return fn(db)
@@ -168,7 +168,8 @@ func (t *storeTx) check() error {
 		return fs.ErrNotExist
 	}
 	if v := t.tx.Bucket(bucketMeta).Get(keyVersion); len(v) != 1 || v[0] != storeVersion {
-		return fmt.Errorf("open devices: the file has version %v, and this release reads version %d", v, storeVersion)
+		return fmt.Errorf("open the device database: the file has format version %v, and this release reads version %d",
+			v, storeVersion)
 	}
 	return nil
 }

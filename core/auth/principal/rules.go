@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNoRule is returned when no rule fits a name.
-var ErrNoRule = errors.New("no rule of ssl.principal.mapping.rules matches")
+var ErrNoRule = errors.New("no rule in ssl.principal.mapping.rules matches the name")
 
 // rule changes the names that its pattern fits as a whole. One without a pattern, DEFAULT, leaves every name as it is.
 type rule struct {

@@ -20,12 +20,12 @@ import (
 // defaults can multiply both.
 const encodeStepsMax = 16 << 20
 
-var errTooComplex = errors.New("the value takes too many steps to encode; name the branch of each union, as in " +
+var errTooComplex = errors.New("the value is too complex to encode; name the branch of each union, as in " +
 	`{"type name": value}`)
 
 func (s *schema) Encode(message string, text []byte) ([]byte, error) {
 	if message != "" {
-		return nil, errors.New("only a Protobuf schema has message types")
+		return nil, errors.New("a message type can be specified only for a Protobuf schema")
 	}
 	document, err := serde.ParseJSON(text)
 	if err != nil {

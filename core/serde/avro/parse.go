@@ -255,7 +255,7 @@ func (p *parser) named(n *node, o serde.Object, namespace string) error {
 		return fmt.Errorf("%s: %w", n, err)
 	}
 	if shallow := (printer{normalize: true, shallow: true}); previous != nil && shallow.text(previous) != shallow.text(n) {
-		return fmt.Errorf("type %q has another definition in a referenced schema", n.full)
+		return fmt.Errorf("type %q is defined differently in a referenced schema", n.full)
 	}
 	return nil
 }

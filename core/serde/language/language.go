@@ -40,7 +40,7 @@ func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
 	s, err := parse(text, dependencies)
 	if err != nil {
 		if other := likelyType(text); other != "" && cmp.Or(d.Type, serde.Avro) == serde.Avro {
-			err = fmt.Errorf("%w; if the schema is of type %s, set that as its schemaType", err, other)
+			err = fmt.Errorf("%w; if the schema is of type %s, set schemaType to that type", err, other)
 		}
 		return nil, err
 	}

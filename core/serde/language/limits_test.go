@@ -186,8 +186,8 @@ func TestUnionsDoNotRoundIntegers(t *testing.T) {
 
 func TestMissingSchemaTypeIsExplained(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"type":"object","properties":{}}`:                             "type JSON, set that as its schemaType",
-		`syntax = "proto3"; message M {}`:                               "type PROTOBUF, set that as its schemaType",
+		`{"type":"object","properties":{}}`:                             "type JSON, set schemaType to that type",
+		`syntax = "proto3"; message M {}`:                               "type PROTOBUF, set schemaType to that type",
 		`{"type":"record","name":"R","fields":[{"name":"properties"}]}`: `"type" is missing`,
 	} {
 		if _, err := Parse(serde.Definition{Text: text}, nil); !strings.HasSuffix(fmt.Sprint(err), want) {

@@ -38,7 +38,8 @@ func Command() *cobra.Command {
 		Long: "Back up a running cluster: records, topic settings, group offsets, cluster settings, ACLs, " +
 			"quotas and users.\n" +
 			"Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
-			"The exit code is 1 if the backup is inconsistent, or lacks anything that you did not exclude.\n\n" +
+			"The exit code is 1 if the backup is inconsistent, " +
+			"or if data that you did not exclude is missing from it.\n\n" +
 			locationHelp,
 		Example: "  sluice backup /mnt/backup/city\n  sluice backup s3://backups/city --keep 30\n  sluice backup " +
 			"check s3://backups/city",

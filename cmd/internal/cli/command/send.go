@@ -36,7 +36,7 @@ func sendCommand() *cobra.Command {
 	timeout := f.String("response-timeout", "",
 		"how long to wait for the device's response after the command is delivered (default 1m)")
 	reply := f.Bool("reply", false,
-		"expect a response from the device (default: true, but false if you set --topic and omit --response-topic)")
+		"expect a response from the device (default: true, unless --topic is set without --response-topic)")
 	f.StringVar(&n.Expires, "expires", "",
 		"time (RFC 3339) at which the command expires if it is still undelivered; an alternative to --ttl")
 	f.StringVar(&n.ID, "id", "", "id to give the command; if you retry with the same id, the command is sent only once")

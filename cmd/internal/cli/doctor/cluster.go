@@ -34,7 +34,7 @@ import (
 )
 
 // errNoHTTP is returned when there is no HTTP address to query.
-var errNoHTTP = errors.New("the node has no HTTP port (http is empty)")
+var errNoHTTP = errors.New("the node has no HTTP port (its http setting is empty)")
 
 // cluster returns the view of the cluster that all checks share.
 func (o *options) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Cluster {

@@ -27,7 +27,7 @@ func dumpCommand() *cobra.Command {
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: "Print the contents of data files, and verify their checksums.\n" +
 			"The command reads log segments (*.log) of partitions and of gateway buffers, " +
-			"Raft logs (*.rlog) and checkpoints.\n" +
+			"Raft logs (*.rlog) and the checkpoint files of shards.\n" +
 			"The command also reads the journal file in which a gateway records what it has sent to the cluster.\n\n" +
 			"Each argument is a file or a directory. The files are only read, " +
 			"so you can run the command while a server is using them.\n" +

@@ -137,7 +137,7 @@ func shardOf(name string) (meta.ShardID, error) {
 	id, err := strconv.Atoi(filepath.Base(filepath.Dir(full)))
 	if err != nil {
 		return 0, hint.With(fmt.Errorf("%s: cannot determine the shard of this checkpoint file: "+
-			"its directory must be named after the shard's number", name),
+			"the name of the file's directory must be the shard number", name),
 			"its path is DATA/shards/NUMBER/checkpoint")
 	}
 	return meta.ShardID(id), nil

@@ -17,7 +17,7 @@ func Command() *cobra.Command {
 	c := cli.Parent("profile", "Manage connection profiles",
 		listCommand(), showCommand(), useCommand(), addCommand(), importCommand(), removeCommand())
 	c.Long = "A connection profile stores the addresses of a cluster, TLS settings and credentials under a name.\n" +
-		"Commands use the current connection profile, " +
+		"CLI commands use the current connection profile, " +
 		"unless a flag or an environment variable gives a cluster address.\n" +
 		"To use another connection profile, pass --profile or set SLUICE_PROFILE. " +
 		"Flags override that profile's values.\n\n" +
