@@ -38,7 +38,7 @@ func (cs Columns) omit(result *decode.Result) (texts int64) {
 	}
 	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool {
 		if year := time.UnixMilli(r.Time).UTC().Year(); year < 1 || year > lastYear {
-			result.Warn("a reading of the measure %q has a timestamp in the year %d, which is out of range",
+			result.Warn("the timestamp of a %q reading is out of range (year %d)",
 				payload.Abbreviate(r.Measure), year)
 			return true
 		}

@@ -67,8 +67,8 @@ func (t *intake) followTopic(ctx context.Context) error {
 			return t.returnTo(ctx, p, restore.Backup)
 		}
 	}
-	return fmt.Errorf("topic %s was restored from the backup of %s, and the connector cannot determine which table "+
-		"rows the restored topic contains: rename the connector, "+
+	return fmt.Errorf("topic %s was restored from the backup taken at %s, and the connector cannot determine which "+
+		"table rows the restored topic contains: rename the connector, "+
 		"and set from.after to the highest value of column %s in the topic",
 		topic, restore.Backup, t.Source.Column())
 }

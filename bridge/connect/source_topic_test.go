@@ -107,7 +107,7 @@ func TestSourceFollowsItsTopic(t *testing.T) {
 			last := &kgo.Record{Topic: stateTopic, Key: []byte("x"), Value: positions[len(positions)-1].Value}
 			s.must(client.ProduceSync(s.Context(), last).FirstErr())
 			topic()
-		}, rows: "1", failed: "topic t was restored from the backup of B1"},
+		}, rows: "1", failed: "topic t was restored from the backup taken at B1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

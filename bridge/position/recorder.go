@@ -54,7 +54,7 @@ func CreateTopic(ctx context.Context, client *kgo.Client) error {
 func BeginCopy(ctx context.Context, client *kgo.Client, c Copy) (*Recorder, error) {
 	key, err := json.Marshal(c)
 	if err != nil {
-		return nil, fmt.Errorf("encode the offset mapping: %w", err)
+		return nil, fmt.Errorf("encode the mapping from original to restored offsets: %w", err)
 	}
 	r := &Recorder{client: client, key: key}
 	if err := r.write(ctx, []byte{mappingFormat, typeBegin}); err != nil {
@@ -100,7 +100,7 @@ func (r *Recorder) Finish(ctx context.Context) error {
 func (r *Recorder) write(ctx context.Context, value []byte) error {
 	record := &kgo.Record{Topic: systopic.Restores, Key: r.key, Value: value}
 	if err := r.client.ProduceSync(ctx, record).FirstErr(); err != nil {
-		return fmt.Errorf("write the offset mapping to topic %s: %w", systopic.Restores, err)
+		return fmt.Errorf("write the mapping from original to restored offsets to topic %s: %w", systopic.Restores, err)
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func replayCommand() *cobra.Command {
 	format := recording.AddFlags(f)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if p.Topic == "" || p.QoS > 2 || p.Speed < 0 {
-			return fmt.Errorf("%w: --topic is required, --qos is 0, 1 or 2, --speed is 0 or more", errUsage)
+			return fmt.Errorf("%w: --topic is required, --qos must be 0, 1 or 2, and --speed must be 0 or more",
+				errUsage)
 		}
 		if p.Format, err = format(); err != nil {
 			return fmt.Errorf("%w: %v", errUsage, err)

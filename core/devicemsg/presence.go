@@ -89,7 +89,7 @@ func (t *PresenceTable) Apply(key, value []byte, appended time.Time) error {
 	}
 	var p Presence
 	if json.Unmarshal(value, &p) != nil || p.Gateway == "" || p.State == "" || string(p.Key()) != string(key) {
-		return fmt.Errorf("the record with the key %.60q is not a presence record", key)
+		return fmt.Errorf("the record with the key %.60q is not a valid presence (online status) record", key)
 	}
 	g := t.gateways[p.Gateway]
 	if g == nil {

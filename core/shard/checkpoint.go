@@ -168,7 +168,8 @@ func checkFile(f vfs.File) (*raft.SnapshotMeta, error) {
 		return nil, errors.New("footer is missing")
 	}
 	if v := binary.LittleEndian.Uint32(foot[20:]); v != checkpointVersion {
-		return nil, fmt.Errorf("unsupported format version %d: this release reads version %d", v, checkpointVersion)
+		return nil, fmt.Errorf("unsupported checkpoint format version %d: this release reads version %d",
+			v, checkpointVersion)
 	}
 	length := int64(binary.LittleEndian.Uint64(foot[:]))
 	metaLength := int64(binary.LittleEndian.Uint32(foot[12:]))

@@ -223,7 +223,7 @@ func (n *Node) dialAddr(ctx context.Context, addr string, all []string, kind str
 		if errors.Is(err, errGivenUp) && n.o.IsGivenUp != nil {
 			n.o.IsGivenUp(addr)
 		}
-		return nil, fmt.Errorf("dial %s for %s: %w", addr, kind, err)
+		return nil, fmt.Errorf("dial %s for a connection of type %s: %w", addr, kind, err)
 	}
 	return c, nil
 }

@@ -48,7 +48,8 @@ func (g *Group) beginDispute(a *raft.AppendEntriesRequest, common commit, cause 
 	g.lineage.dispute = &dispute{term: a.Term, common: common, cause: cause}
 	err := g.resolveDispute(a)
 	if errors.Is(err, errDisputed) {
-		g.slog.Warn("leader's log conflicts with this replica; keeping local data until a majority accepts that log",
+		g.slog.Warn("leader's log conflicts with this replica; "+
+			"keeping local data until a majority of replicas accepts the leader's log",
 			"server", string(a.ID), "term", a.Term, "err", cause)
 	}
 	return err

@@ -84,10 +84,10 @@ func (g *Group) doubtful() bool {
 	}
 	switch {
 	case g.holds(told):
-		g.slog.Info("replica has caught up with the leader after an unclean start")
+		g.slog.Info("replica has caught up with the leader after a possible power loss")
 	case now.Sub(d.since) >= lasts:
-		g.slog.Info("no leader found after an unclean start; this replica now votes in elections although it may lack " +
-			"raft entries")
+		g.slog.Info("replica has not caught up with a leader after a possible power loss; " +
+			"it now votes in elections although it may lack raft entries")
 	default:
 		return true
 	}

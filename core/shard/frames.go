@@ -94,7 +94,7 @@ func readRequest(r *bufio.Reader) (*raft.AppendEntriesRequest, error) {
 	count, id := int(binary.BigEndian.Uint16(b)), int(binary.BigEndian.Uint16(b[2:]))
 	names := id + int(binary.BigEndian.Uint16(b[4:]))
 	if count > maxFrameEntries || names > maxFrameNames || b[7] != 0 {
-		return nil, fmt.Errorf("%w: invalid header (%d raft entries, %d bytes for the leader's id and address)",
+		return nil, fmt.Errorf("%w: invalid frame header (%d raft entries, %d bytes for the leader's id and address)",
 			errBadFrame, count, names)
 	}
 	size := requestBytes + names + count*entryHeadBytes

@@ -52,7 +52,7 @@ var answerText = map[byte]string{
 }
 
 // errGivenUp is returned between a node that has begun shards anew and one of their former members.
-var errGivenUp = errors.New("one of the two nodes no longer belongs to the cluster, " +
+var errGivenUp = errors.New("this node or its peer no longer belongs to the cluster, " +
 	"because `sluice cluster rescue` listed it as lost")
 
 var errBadPreface = errors.New("connection does not begin with the handshake of the node-to-node protocol")

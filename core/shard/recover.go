@@ -74,7 +74,7 @@ func (n *Node) bootstrap(id meta.ShardID, voters []meta.Server) error {
 		return fmt.Errorf("rename new directory: %w", err)
 	}
 	if err := fsys.SyncDir(path.Join(n.o.Dir, shardsDir)); err != nil {
-		return fmt.Errorf("sync directory of shards: %w", err)
+		return fmt.Errorf("sync the directory that contains the shards: %w", err)
 	}
 	n.noteFounded(id)
 	return nil

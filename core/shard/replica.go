@@ -178,7 +178,7 @@ func (r *replica) elect() {
 func (g *Group) restart() { signal(g.again) }
 
 func (g *Group) startAnew() {
-	g.slog.Info("restarting raft: the installed checkpoint ends before the local raft log ends")
+	g.slog.Info("restarting raft: the local log extends beyond the newly installed checkpoint")
 	g.cur.Load().stop()
 	if err := reconcile(g.log, g.points); err != nil {
 		g.fail(err)

@@ -67,11 +67,12 @@ func (g *Group) Transfer(ctx context.Context, to meta.NodeID) error {
 			continue
 		}
 		if !rep.InSync {
-			return fmt.Errorf("transfer shard %d to %s: %w", g.id, rep.Server, ErrNotInSync)
+			return fmt.Errorf("transfer leadership of shard %d to %s: %w", g.id, rep.Server, ErrNotInSync)
 		}
 		return g.change(ctx, "transfer", rep.Server, func(r *raft.Raft) raft.Future { return g.transferTo(r, rep.Server) })
 	}
-	return fmt.Errorf("transfer shard %d to node %d: the node has no voting replica of this shard", g.id, to)
+	return fmt.Errorf("transfer leadership of shard %d to node %d: the node has no voting replica of this shard",
+		g.id, to)
 }
 
 // transferTo returns when this replica is no longer the leader, or the transfer has failed.

@@ -136,8 +136,8 @@ func (l ledger) Apply(note []byte) error {
 	}
 	op, data := note[0], note[1+n:]
 	if op != opOpen && op != opUpdate && op != opClose {
-		return fmt.Errorf("a journal entry for an aggregation window has the unknown operation %q: a newer release wrote it",
-			op)
+		return fmt.Errorf("the saved state of an aggregation window has an entry with the unknown operation %q: "+
+			"a newer release wrote the entry", op)
 	}
 	if op != opClose && len(data) < summaryBytes {
 		return errTruncated

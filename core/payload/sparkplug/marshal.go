@@ -17,10 +17,10 @@ const (
 )
 
 // ErrNewerVersion is returned for a session that a later release has saved.
-var ErrNewerVersion = errors.New("the Sparkplug session was saved by a newer release")
+var ErrNewerVersion = errors.New("the saved Sparkplug session state was written by a newer release")
 
 var (
-	errCorrupt = errors.New("the Sparkplug session is corrupt")
+	errCorrupt = errors.New("the saved Sparkplug session state is corrupt")
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 

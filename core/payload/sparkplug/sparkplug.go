@@ -77,7 +77,7 @@ func readHeader(in *payload.Input, out *payload.Batch) (h header) {
 	}
 	if h.Truncated {
 		out.Warn("the edge node has more Sparkplug metrics or devices than the gateway can track; " +
-			"some metrics are not resolved")
+			"some metric definitions or devices are missing")
 	}
 	return h
 }

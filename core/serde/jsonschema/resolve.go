@@ -188,7 +188,8 @@ func (x *index) find(reference string, s scope) (located, error) {
 	case !ok && u.Host == "json-schema.org":
 		return located{true, s}, nil // a value that is itself a schema is not checked
 	case !ok:
-		return l, fmt.Errorf("%s is not part of the schema; register that schema, and add a reference with the name %s",
+		return l, fmt.Errorf("%s refers to an unknown schema; "+
+			"register the referenced schema, and add a reference with the name %s",
 			serde.Describe(reference), serde.Describe(name))
 	case u.Fragment == "":
 	case u.Fragment[0] == '/':

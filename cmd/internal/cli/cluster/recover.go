@@ -20,7 +20,8 @@ func recoverCommand() *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Recreate a shard (a Raft group of partitions) that `sluice cluster status` shows as lost.\n" +
 			"A shard (a Raft group of partitions) is lost when none of its replicas exists any more.\n" +
-			"A replica is gone if its node restarted with an empty data directory, or was removed with --force.\n\n" +
+			"A replica ceases to exist when its node restarts with an empty data directory " +
+			"or is removed with --force.\n\n" +
 			"The recreated partitions are available again, but empty. " +
 			"Consumers continue according to auto.offset.reset.",
 	}
