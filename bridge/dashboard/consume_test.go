@@ -235,7 +235,7 @@ func TestInventedNamesCrowdOutNobody(t *testing.T) {
 	}
 	var p problems
 	b.get("/api/v1/problems", &p)
-	want := "readings are not shown: the device has more than 2000 measures"
+	want := "readings are not shown: the device has more than 2000 measures (kinds of reading)"
 	if len(p.Undecoded) != 1 || p.Undecoded[0].Reason != want {
 		t.Errorf("problems: %+v", p)
 	}

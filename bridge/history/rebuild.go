@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: the topics no longer have all records from before %s, "+
-			"so only the history after that time can be rebuilt, and that time is in the future",
+		return Report{}, fmt.Errorf("nothing to rebuild: a rebuild cannot start before %s, which is in the future, "+
+			"because some of the earlier records are no longer in the topics",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

@@ -15,7 +15,7 @@ var (
 	errAhead  = errors.New("the reading's time is more than an hour ahead; check the device's clock")
 	errTooOld = errors.New("the reading's time is before the period that the history keeps; check the device's clock")
 	errUnit   = errors.New("the reading is left out of its zone's history " +
-		"because its unit differs from the zone's unit; convert the unit with a mapping")
+		"because the zone's other readings use a different unit; convert the unit with a mapping")
 )
 
 // unitHold is how long a zone keeps its unit without a reading in that unit.

@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot update the node's identity file; after a restart, if another cluster contacts this node "+
-			"as a member, the node may assume that it created its own cluster by mistake and stop", "err", err)
+		c.log.Warn("cannot record in node.json that this cluster is established; after a restart, "+
+			"this node may stop if another cluster claims it as a member", "err", err)
 	}
 	return false
 }

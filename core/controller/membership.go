@@ -100,7 +100,7 @@ func (x *execution) moveShard(ctx context.Context, q *moveRequest) (meta.Result,
 	}
 	if n := int(s.ReplicationFactor); len(q.Nodes) != n {
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidReplicaAssignment,
-			"Shard %d has %d replicas: specify the same number of nodes.", s.ID, n)}, nil
+			"Shard %d has %d replicas: specify exactly one node for each replica.", s.ID, n)}, nil
 	}
 	a := meta.ShardAssignment{Shard: s.ID, Generation: s.Generation, From: s.Voters}
 	for _, id := range q.Nodes {

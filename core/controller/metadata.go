@@ -28,7 +28,7 @@ func (c *Controller) openMetadata(ctx context.Context) error {
 		}
 		if len(c.othersOf(meta.MetadataShard)) == 0 {
 			return fmt.Errorf(
-				"open the metadata group: %w: this cluster has no other node to repair it from; "+
+				"open the metadata group: %w: this cluster has no other node from which to repair the metadata; "+
 					"keep %s and restore from a backup", err, c.o.DataDir)
 		}
 		c.recoveries.Failed(meta.MetadataShard, err, true, RecoveryWait)

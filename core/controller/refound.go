@@ -29,13 +29,13 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d does not exist.", q.Shard)}, nil
 	case !image.HasLost(s):
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Shard %d still has its data and needs no recovery. If individual segment files are lost, "+
-				"delete the partition's records up to the end of those files (kafka-delete-records.sh).", s.ID)}, nil
+			"Shard %d still has its data and needs no recovery. If a partition has lost segment files, "+
+				"use kafka-delete-records.sh to delete its records up to the end of the last lost segment.", s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
 			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
-				"but cannot become leader without another node's vote: restore the disk of node %d, "+
-				"or discard the copy with --lose-copy.",
+				"but cannot become the shard's leader without another node's vote. "+
+				"Restore the disk of node %d so that it can vote, or discard the copy with --lose-copy.",
 			s.Voters[0].Node, s.ID, s.Leaving[0].Node)}, nil
 	}
 	cmd := x.refound(s)

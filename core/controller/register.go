@@ -242,7 +242,7 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	}
 	refusal := kcode.Refuse(notFreeYet,
 		"Node id %d belongs to another data directory (incarnation %s), which was active less than %s ago. "+
-			"To replace it, start this node with --replace",
+			"To take over the id, start this node with --replace",
 		owner.ID, owner.Incarnation, idFreeAfter)
 	l.mu.Lock()
 	news := l.mu.wantsID.news(q.Node.Server().String())

@@ -19,10 +19,10 @@ const (
 
 // Errors of Budget.Add.
 var (
-	ErrTooManyMeasures = fmt.Errorf("the device has more than %d measures", MeasuresMax)
+	ErrTooManyMeasures = fmt.Errorf("the device has more than %d measures (kinds of reading)", MeasuresMax)
 	ErrTooManySeries   = errors.New("the maximum number of time series is reached")
 	ErrShareUsed       = errors.New("the maximum number of time series is nearly reached, " +
-		"and this sender or group of devices already has as many series as it is allowed")
+		"and this sender or group of devices has used up its share of the series")
 )
 
 // Budget limits the series that a component keeps in memory, so that a device that invents names cannot exhaust

@@ -166,8 +166,8 @@ func (q *Queue) room(c *devicemsg.Command) error {
 			"or raise commands.queueLimit on the gateway", len(d.open))
 	}
 	if q.open >= openMax || q.bytes+len(c.Payload) > openBytesMax {
-		return fmt.Errorf("the gateway already has %d unfinished commands with %d bytes (the limits are %d and %d): "+
-			"wait, or cancel some", q.open, q.bytes, openMax, openBytesMax)
+		return fmt.Errorf("the gateway already has %d unfinished commands with %d bytes of payload "+
+			"(the limits are %d commands and %d bytes): wait, or cancel some", q.open, q.bytes, openMax, openBytesMax)
 	}
 	return nil
 }

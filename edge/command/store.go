@@ -61,8 +61,8 @@ func (q *Queue) load() (err error) {
 			entries, q.serial = append(entries, e), max(q.serial, e.Serial)
 		}
 		if err != nil {
-			return fmt.Errorf("read %s: the value of %q is invalid (%w); delete the file, and the gateway reports "+
-				"its unfinished commands as unknown", q.o.File, key, err)
+			return fmt.Errorf("read %s: the value of %q is invalid (%w); delete the file to recover; "+
+				"the gateway then reports the outcome of unfinished commands as unknown", q.o.File, key, err)
 		}
 	}
 	q.restore(entries)

@@ -71,12 +71,12 @@ type ledger struct{ s *Server }
 // Apply takes a note at a start. A client whose session is not in the store gets one for its ids: it may come back with them.
 func (l ledger) Apply(note []byte) error {
 	if len(note) == 0 {
-		return errors.New("mqtt journal entry: empty")
+		return errors.New("mqtt session state in the buffer: an entry is empty")
 	}
 	op := note[0]
 	size, n := binary.Uvarint(note[1:])
 	if n <= 0 || uint64(len(note)-1-n) < size {
-		return errors.New("mqtt journal entry: the client id is truncated")
+		return errors.New("mqtt session state in the buffer: an entry's client id is truncated")
 	}
 	client, rest := string(note[1+n:1+n+int(size)]), note[1+n+int(size):]
 	in := l.s.inboundOf(client, op)
@@ -84,7 +84,7 @@ func (l ledger) Apply(note []byte) error {
 		return nil
 	}
 	if err := in.apply(op, rest, l.s.config.ReceiveMaximum, l.s.clock(time.Now())); err != nil {
-		return fmt.Errorf("mqtt journal entry of client %q: %w", client, err)
+		return fmt.Errorf("restore the mqtt session state of client %q from the buffer: %w", client, err)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (in *inbound) apply(op byte, rest []byte, most int, now uint32) error {
 			in.applyMessage(&f, most, now, true)
 		}
 	default:
-		return fmt.Errorf("journal operation %q is unknown: a newer release wrote it", op)
+		return fmt.Errorf("unknown operation %q in the stored session state: a newer release wrote it", op)
 	}
 	if !f.end() {
 		return fmt.Errorf("operation %q: truncated", op)

@@ -462,7 +462,7 @@ func (s *Server) recoveredFor() time.Duration {
 // putNote writes a note without anybody waiting for it.
 func (s *Server) putNote(note []byte) {
 	if err := s.door.Buffer().Put(&buffer.Entry{Note: note}); err != nil && !errors.Is(err, buffer.ErrStopped) {
-		s.logger.Warn("cannot write a session change to the journal", "error", err)
+		s.logger.Warn("cannot write a change of a client's session state to the buffer", "error", err)
 	}
 }
 

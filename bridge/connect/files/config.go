@@ -50,7 +50,7 @@ func (o Options) NewSink(connector string) (connect.Sink, error) {
 	case o.Location != "":
 		return NewPartitioned(o)
 	case strings.HasPrefix(o.Dir, "s3://"):
-		return nil, fmt.Errorf("dir: %q is not a directory: set location instead of dir", o.Dir)
+		return nil, fmt.Errorf("dir: %q is an S3 URL, not a directory: set location instead of dir", o.Dir)
 	case o.Rows != "" && o.Rows != Readings:
 		return nil, fmt.Errorf("rows: %q: this value requires the location setting instead of the dir setting", o.Rows)
 	case o.FlushInterval != 0:

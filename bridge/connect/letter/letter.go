@@ -169,7 +169,8 @@ func (d *Reader) Add(r *kgo.Record) (l Letter, complete bool, err error) {
 	delete(d.partial, l.ID())
 	var original kmsg.Record
 	if p.parts != of || original.ReadFrom(p.data) != nil {
-		return l, false, fmt.Errorf("dead letter %s: some of its %d parts are missing or damaged", l.ID(), of)
+		return l, false, fmt.Errorf("dead letter %s was split into %d records, and some of them are missing or corrupt",
+			l.ID(), of)
 	}
 	l.Record.Key, l.Record.Value = original.Key, original.Value
 	for _, h := range original.Headers {

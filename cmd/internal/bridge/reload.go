@@ -119,7 +119,7 @@ func (r *reloader) reload() error {
 	r.apply(rules)
 	r.status.Store(&reloadStatus{Loaded: time.Now().UTC(), RestartRequired: !same})
 	if len(rules) == 0 {
-		r.logger.Warn("the reloaded files have no rules; no readings are evaluated")
+		r.logger.Warn("the reloaded files have no alert rules; no readings are evaluated for alerts")
 	}
 	if !same {
 		r.logger.Warn("only the rules were reloaded; notification targets and other settings require a restart")

@@ -202,8 +202,7 @@ func (f *format) troubleLocked(what string) {
 	f.mu.calm = 0
 	f.mu.state.Trial.Trouble, f.mu.state.Trial.TroubleAt = what, time.Now().UTC()
 	f.logger.Warn("a problem occurred after the upgrade; "+
-		"the gateway keeps the previous release's data formats for longer, so a rollback stays possible", "reason",
-		what)
+		"postponing the switch to the new data formats, so that a rollback remains possible", "reason", what)
 }
 
 // noteLocked keeps the time that counts. Where it cannot be written the old note stands, and the day takes longer.

@@ -100,7 +100,7 @@ func (e *entry) millis(in *payload.Input, out *payload.Batch) int64 {
 	}
 	t, err := Time(e.seconds(arrival), arrival)
 	if err != nil {
-		out.Warn("SenML record %d: %v; the record's time is used", e.index, err)
+		out.Warn("SenML record %d: %v; the Kafka record's timestamp is used", e.index, err)
 		return in.Time
 	}
 	return t.UnixMilli()

@@ -45,7 +45,7 @@ func TestSchemaLimits(t *testing.T) {
 		{serde.Protobuf, strings.Repeat("message M{", 201), deep},
 		{serde.Protobuf, "option (a)" + strings.Repeat(" .b", 201) + "=1;", deep},
 		{serde.Protobuf, "message " + strings.Repeat("a", 1025) + "{}", "longer than 1024 bytes"},
-		{serde.Protobuf, "message M{reserved " + numbered(10_001, ",", "$n") + ";}", "more than 10000 fields"},
+		{serde.Protobuf, "message M{reserved " + numbered(10_001, ",", "$n") + ";}", "more than 10000 members"},
 		{"XML", "<a/>", `unknown schema type "XML"`},
 		{serde.Protobuf, "\uFEFF\r\n", "the schema is empty"},
 	} {

@@ -79,7 +79,7 @@ func unquoteEnumNumbers(m message, document any) (found bool) {
 // messageNamed returns a message of the file by its name, with or without the package.
 func (s *schema) messageNamed(name string) (message, error) {
 	if s.file.Messages().Len() == 0 {
-		return nil, errors.New("the schema has no message")
+		return nil, errors.New("the schema defines no message type")
 	}
 	if name == "" {
 		return s.file.Messages().Get(0), nil
@@ -90,7 +90,7 @@ func (s *schema) messageNamed(name string) (message, error) {
 			return m, nil
 		}
 	}
-	return nil, fmt.Errorf("the schema has no message %q; it has %s", name,
+	return nil, fmt.Errorf("the schema has no message type %q; it defines %s", name,
 		serde.Abbreviate(strings.Join(s.Names(), ", ")))
 }
 

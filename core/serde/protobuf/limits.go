@@ -35,7 +35,8 @@ func checkSizes(fd *descriptorpb.FileDescriptorProto) error {
 		case len(name) > nameBytesMax:
 			return fmt.Errorf("the name %s is longer than %d bytes", serde.Describe(string(name)), nameBytesMax)
 		case members > membersMax:
-			return fmt.Errorf("%s has more than %d fields, values and reserved ranges", name, membersMax)
+			return fmt.Errorf("%s has more than %d members in total (such as fields, enum values and reserved ranges)",
+				name, membersMax)
 		}
 		return nil
 	})

@@ -44,7 +44,8 @@ func Command() *cobra.Command {
 			"  sluice consume readings -g billing -f '%T %k=%s\\n'  # print the timestamp, key and value\n" +
 			"  sluice consume readings -p 0 --from -10 -o json  # start with the last 10 records of partition 0",
 		Long: "Print the records of topics as they arrive.\n\n" +
-			"--from and --until each take a position in the log.\n" + admin.PositionHelp + "\n\n" +
+			"--from and --until each take a position in a partition, such as an offset or a time.\n" +
+			admin.PositionHelp + "\n\n" +
 			"In --format, %t is the topic, %p the partition, %o the offset, %k the key, " +
 			"%s the value and %h the headers.\n" +
 			"In --format, %T is the record's timestamp in milliseconds, " +
