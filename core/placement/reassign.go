@@ -68,7 +68,8 @@ func (p *Planner) reassignOne(item *Reassignment, keepFactor bool, change *meta.
 	here := p.image.Shard(part.Shard)
 	if have := len(here.Voters); keepFactor && have != len(item.Replicas) {
 		return kcode.Refuse(kcode.InvalidReplicationFactor,
-			"The replication factor is changed from %d to %d, but the request does not allow it to change.",
+			"The replication factor is changed from %d to %d by the requested assignment, "+
+				"which is not allowed because AllowReplicationFactorChange is false.",
 			have, len(item.Replicas))
 	}
 	if p.image.HasLost(here) {

@@ -67,8 +67,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 		Short: "Restore a gateway's backup into an empty data directory",
 		Args:  oneLocation(usage),
 		Long: "Restore a gateway backup into an empty data directory.\n" +
-			"To avoid duplicates, the restore drops buffered records that the old gateway delivered after " +
-			"the backup.\n" +
+			"To avoid duplicates, the restore skips those records in the backup that the old gateway " +
+			"has since delivered to the cluster.\n" +
 			"To find the records that were already delivered, the restore needs Read permission on their topics.\n" +
 			"When the restored gateway starts, it sends the remaining buffered records to the cluster.\n" +
 			"Stop the old gateway before you restore its backup, " +
