@@ -119,7 +119,7 @@ func LoadState(fsys vfs.FS, name string) (State, error) {
 		err = json.Unmarshal(text, &s)
 	}
 	if err == nil && s.Version != stateVersion {
-		err = fmt.Errorf("remote configuration file format version %d is not supported by this release", s.Version)
+		err = fmt.Errorf("the file's format version %d is not supported by this release", s.Version)
 	}
 	if err != nil {
 		return State{Version: stateVersion}, fmt.Errorf("read the remote configuration in %s: %w", name, err)

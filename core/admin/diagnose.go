@@ -97,7 +97,7 @@ func DiagnosePartition(
 		switch {
 		case other >= 0:
 			out.unreachable = true
-			out.Err = fmt.Errorf("the partition's leader, node %d, advertises the same address as node %d, %s",
+			out.Err = fmt.Errorf("the partition's leader, node %d, advertises the same address as node %d (%s)",
 				p.Leader, nodes[other].NodeID, address)
 		case reached[p.Leader]:
 			out.notServing, out.Err = true, fmt.Errorf("the partition's leader, node %d, "+

@@ -12,7 +12,7 @@ func TestDiagnoseLeader(t *testing.T) {
 		{NodeID: 2, Host: "c", Port: 1}, {NodeID: 3, Host: "c", Port: 1}}
 	for leader, want := range []struct{ text, hint string }{
 		{"does not respond at its advertised address a:1", "--advertise"}, {"responds but does not serve", "/healthz"},
-		{"the same address as node 3, c:1", "--advertise"},
+		{"the same address as node 3 (c:1)", "--advertise"},
 	} {
 		got := DiagnosePartition(nodes, map[int32]bool{1: true, 2: true}, kadm.PartitionDetail{Leader: int32(leader)}, nil)
 		if !strings.Contains(got.Error(), want.text) || !strings.Contains(got.Hint(), want.hint) {

@@ -142,7 +142,7 @@ func (t *table) readCatalog(ctx context.Context, topic string) (*catalog, objsto
 	}
 	err = json.Unmarshal(data, c)
 	if c.Format > catalogFormat {
-		return nil, "", fmt.Errorf("%s in %s has format %d, which a later release wrote: upgrade sluice",
+		return nil, "", fmt.Errorf("%s in %s was written by a later release (format version %d): upgrade sluice",
 			name, t.store, c.Format)
 	}
 	if err != nil || c.Format != catalogFormat || !validEntries(c.Columns) {
@@ -195,8 +195,8 @@ func (t *table) nameColumns(ctx context.Context, b *batch, log *slog.Logger) err
 			return err
 		}
 		for _, attributes := range c.renamed {
-			log.With("topic", topic).Warn("a field is written to a renamed column, because a column with the field's name "+
-				"already holds a different field or type", attributes...)
+			log.With("topic", topic).Warn("a field is written to a column with a different name, "+
+				"because the column with the field's name already holds a different field or type", attributes...)
 		}
 		for _, f := range files {
 			f.layout = named[f.layout]

@@ -231,7 +231,7 @@ func TestDamagedState(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                      "is corrupt",
 		`{"format":2,"id":[1]}`: "upgrade sluice",
-		`{"format":1,"id":"a","pending":[{"staged":"_sluice/x","name":"t/a.parquet"}]}`: "t/a.parquet: their rows",
+		`{"format":1,"id":"a","pending":[{"staged":"_sluice/x","name":"t/a.parquet"}]}`: "t/a.parquet); their rows",
 	} {
 		s := openDirectory(t, Options{})
 		noError(t, os.WriteFile(filepath.Join(s.o.Location, s.table.path(stateName)), []byte(text), 0o600))

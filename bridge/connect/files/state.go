@@ -83,7 +83,7 @@ func (t *table) read(ctx context.Context) (*state, objstore.Version, error) {
 	}
 	err = json.Unmarshal(data, s)
 	if s.Format > stateFormat {
-		return nil, "", fmt.Errorf("%s in %s has format %d, which a later release wrote: upgrade sluice",
+		return nil, "", fmt.Errorf("%s in %s was written by a later release (format version %d): upgrade sluice",
 			name, t.store, s.Format)
 	}
 	if err != nil || s.ID == "" || s.Partitions == nil {

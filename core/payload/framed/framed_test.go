@@ -97,7 +97,7 @@ func TestReadings(t *testing.T) {
 		{payload.Message{Value: frame(9, "\xff")},
 			"error: the payload appears to begin with the id of schema 9, but the schema is not in the registry"},
 		{payload.Message{Value: frame(5, "\xff")}, `error: fetch schema 5: invalid Avro schema: unknown type "nonsense"; ` +
-			"define it before it is used, or add a reference to it"},
+			"define it before it is used, or reference the schema that defines it"},
 	} {
 		if got := describe(t, d, c.m); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)

@@ -103,7 +103,8 @@ func (p *parser) lookup(name, namespace string) (*node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("unknown type %s; define it before it is used, or add a reference to it", serde.Describe(name))
+	return nil, fmt.Errorf("unknown type %s; define it before it is used, or reference the schema that defines it",
+		serde.Describe(name))
 }
 
 // qualify returns the full name that a name has in a namespace.

@@ -19,7 +19,7 @@ func finalizeCommand() *cobra.Command {
 		Long: "Finalize a rolling upgrade, so that the cluster starts to write the new release's data formats.\n" +
 			"Until you finalize an upgrade, you can roll nodes back to the previous release.\n" +
 			"Features that need the new data formats are unavailable until you finalize the upgrade.\n\n" +
-			"To finalize an upgrade, all nodes must be online and run the new release. " +
+			"Before you finalize an upgrade, all nodes must be online and running the new release.\n" +
 			"Restart or remove dead nodes first.\n" +
 			"`sluice cluster status` shows which version of the data formats (the format level) the cluster writes.\n" +
 			"A newly created cluster already writes the newest data formats, so you need not run this command on it.",

@@ -29,8 +29,8 @@ func recoverCommand() *cobra.Command {
 	c.Flags().BoolVar(&loseData, "lose-data", false,
 		"confirm that you accept the loss of all records in the recreated partitions (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
-		"recreate the shard even if an unfinished move left a complete copy of its data "+
-			"on a node that cannot become leader; that copy is discarded")
+		"recreate the shard even if a node has a complete copy from an unfinished replica move; "+
+			"that node cannot become the shard's leader, and its copy is discarded")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {
