@@ -128,7 +128,7 @@ func (q *Queue) accept(r devicemsg.Record) {
 	case old != nil: // the refusal must not look like the end of the other command
 		e.id = devicemsg.PositionID(r.Offset, r.Appended)
 		if err == nil {
-			err = fmt.Errorf("id: %q: an earlier command with other content has this id; use a new one", c.ID)
+			err = fmt.Errorf("id: %q: this id was already used for a different command; use a new id", c.ID)
 		}
 	case err == nil && !expired:
 		err = q.makeRoom(&c)

@@ -174,7 +174,7 @@ func (q *Queue) commit() {
 	q.mu.Lock()
 	switch {
 	case err != nil && q.err == nil:
-		q.o.Logger.Error("cannot store commands; none is sent until the disk works again", "error", err)
+		q.o.Logger.Error("cannot store commands; sending is paused until writes to the disk succeed", "error", err)
 	case err == nil && q.err != nil:
 		q.o.Logger.Info("commands can be stored again")
 	}

@@ -74,7 +74,7 @@ func (f *Files) Run(ctx context.Context, signals <-chan os.Signal) error {
 				f.look(one, now)
 			}
 		case <-signals:
-			f.Logger.Info("SIGHUP received; reloading all files")
+			f.Logger.Info("SIGHUP received; reloading all watched files")
 			for _, one := range f.list {
 				one.seen = one.stamps()
 				f.read(one, time.Now())

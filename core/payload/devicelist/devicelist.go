@@ -69,7 +69,8 @@ func Parse(data []byte) (*List, error) {
 			continue
 		}
 		if other, twice := l.devices[id]; twice && !d.equal(other) {
-			return nil, fmt.Errorf("line %d: device %q is also on line %d, with other values", t.line, id, lines[id])
+			return nil, fmt.Errorf("line %d: device %q is also on line %d, with a different name, zone or position",
+				t.line, id, lines[id])
 		}
 		if l.devices[id], lines[id] = d, t.line; len(l.devices) > devicesMax {
 			return nil, fmt.Errorf("the device list has more than %d devices", devicesMax)
@@ -94,7 +95,7 @@ func parseRow(t *table) (id string, d Device, err error) {
 	lat, lon := t.cell(columnLat), t.cell(columnLon)
 	switch {
 	case id == "" && d.Name+d.Zone+lat+lon != "":
-		return id, d, errors.New("the device column is empty")
+		return id, d, errors.New("the row has no device id")
 	case rounded.MatchString(id):
 		return id, d, fmt.Errorf("invalid device id %q: a spreadsheet has rounded it to scientific notation; "+
 			"format the device column as text", id)

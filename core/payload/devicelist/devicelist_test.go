@@ -49,11 +49,11 @@ func TestInvalidLists(t *testing.T) {
 		"":                           "no header row",
 		"a,b\n1,2":                   "no header row",
 		"PK\x03\x04…":                "save it as CSV",
-		header + "a,A,48,39,-4,49":   "line 2: 6 values, but the header has 4 columns",
+		header + "a,A,48,39,-4,49":   "line 2: the row has 6 values, but the header has 4 columns",
 		header + "a,A,98,2":          `line 2: invalid position "98", "2"`,
 		header + "a,A,48,":           `line 2: invalid position "48", ""`,
 		header + "a,A\n\na,B":        `line 4: device "a" is also on line 2`,
-		header + ",A":                "line 2: the device column is empty",
+		header + ",A":                "line 2: the row has no device id",
 		header + "8.61234E+14,Modem": "a spreadsheet has rounded it",
 		header + "a,\"A\nb,B":        "line 2: invalid quotes",
 	} {

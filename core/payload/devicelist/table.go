@@ -123,8 +123,8 @@ func (t *table) next() bool {
 	t.row = row
 	t.line, _ = t.reader.FieldPos(0)
 	if len(row) > len(t.header) && strings.TrimSpace(strings.Join(row[len(t.header):], "")) != "" {
-		t.err = fmt.Errorf("line %d: %d values, but the header has %d columns: quote values that contain %q",
-			t.line, len(row), len(t.header), t.reader.Comma)
+		t.err = fmt.Errorf("line %d: the row has %d values, but the header has %d columns: "+
+			"if a value contains %q, enclose the value in quotes", t.line, len(row), len(t.header), t.reader.Comma)
 		return false
 	}
 	if slices.Equal(row, t.header) { // repeated on each page of a report
