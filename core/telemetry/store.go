@@ -94,7 +94,7 @@ func (s *Store) put(now time.Time, c Client, sub Subscription, points []Point, l
 	known := s.mu.clients[c.Instance]
 	if known == nil {
 		if s.forgetLocked(now); len(s.mu.clients) >= clientsMax {
-			return fmt.Errorf("%w: this node has reached its limit of %d reporting clients", ErrTooSoon, clientsMax)
+			return fmt.Errorf("%w: this node accepts metrics from at most %d clients", ErrTooSoon, clientsMax)
 		}
 		known = &client{series: make(map[string]float64)}
 	}

@@ -92,7 +92,8 @@ func (t *Tracker) store(changes statefile.Changes) {
 	}
 	err := t.file.Commit(changes)
 	if err != nil && !t.fileFailed {
-		t.o.Logger.Warn("cannot store which devices are online; after a crash their presence would be unknown", "error", err)
+		t.o.Logger.Warn("cannot save the list of online devices; after a crash, their presence would be unknown",
+			"error", err)
 	}
 	t.fileFailed = err != nil
 }

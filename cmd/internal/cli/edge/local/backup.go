@@ -67,9 +67,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 		Short: "Restore a gateway's backup into an empty data directory",
 		Args:  oneLocation(usage),
 		Long: "Restore a gateway backup into an empty data directory.\n" +
-			"To avoid duplicates, the restore skips those records in the backup that the old gateway " +
-			"has since delivered to the cluster.\n" +
-			"To find the records that were already delivered, the restore needs Read permission on their topics.\n" +
+			"To avoid duplicates, the restore skips records that the cluster already has.\n" +
+			"To check for duplicates, the restore needs Read permission on the destination topics.\n" +
 			"When the restored gateway starts, it sends the remaining buffered records to the cluster.\n" +
 			"Stop the old gateway before you restore its backup, " +
 			"or both gateways will send the same records.\n\n" + locationHelp,
@@ -79,10 +78,10 @@ func restoreCommand(usage Usage) *cobra.Command {
 	at := c.Flags().String("at", "",
 		"use the latest backup at or before this time, such as 2026-01-31T12:00:00Z (default the latest)")
 	withoutCore := c.Flags().Bool("without-core", false,
-		"restore without contacting the cluster; records that the gateway delivered after the backup are then sent "+
-			"again as duplicates")
+		"restore without contacting the cluster; the restored gateway may then resend records "+
+			"that the cluster already has")
 	oldDevices := c.Flags().Bool("old-devices", false,
-		"restore the device list from the selected backup, instead of the newest copy in the backup location; "+
+		"restore the device list as it was in the selected backup, instead of the latest saved list; "+
 			"devices revoked after that backup can connect again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
@@ -106,7 +105,8 @@ func restoreCommand(usage Usage) *cobra.Command {
 		err = s.Restore(c.Context(), store, vfs.OS, config.DataDir, func(staging string) (err error) {
 			if !*oldDevices {
 				if devicesAt, err = s.RestoreLatestDevices(c.Context(), store, vfs.OS, staging); err != nil {
-					return fmt.Errorf("restore the latest device list (--old-devices skips this): %w", err)
+					return fmt.Errorf("cannot restore the latest device list: %w "+
+						"(pass --old-devices to use the list in the selected backup)", err)
 				}
 			}
 			if askCore {

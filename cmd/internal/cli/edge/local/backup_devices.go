@@ -84,7 +84,7 @@ func saveDevices(ctx context.Context, dir string) error {
 	var last backupLocation
 	if json.Unmarshal(text, &last) != nil || last.Identity != locationOwner(dir) {
 		return errors.New("the data directory was restored or copied since the last backup, " +
-			"so the previous backup location is not used")
+			"so device changes are no longer saved to the backup location")
 	}
 	store, err := objstore.Open(vfs.OS, last.Location, os.Getenv)
 	if err != nil {

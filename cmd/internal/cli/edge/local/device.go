@@ -63,9 +63,9 @@ func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
 // withFleet adds the flag for devices that all gateways share.
 func (d *deviceFlags) withFleet(c *cobra.Command) {
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"use the device list that all gateways share, instead of this gateway's own list; "+
-			"the shared list is stored in a Kafka topic "+
-			"(the setting devices.topic, default "+systopic.Devices+")")
+		"use the shared device list instead of this gateway's own list; "+
+			"all gateways read the shared list from the Kafka topic "+
+			"set by devices.topic (default "+systopic.Devices+")")
 }
 
 // store returns the device store that the command line selects.
@@ -113,10 +113,10 @@ func (d *deviceFlags) beforeFirstStart(c *cobra.Command, dir string) error {
 	switch {
 	case c.Flags().Changed("data"):
 		if _, err := os.Stat(dir); err != nil {
-			return fmt.Errorf("no gateway has run in %s: correct --data, or create the directory (%w)", dir, err)
+			return fmt.Errorf("cannot find the data directory %s: correct --data, or create it (%w)", dir, err)
 		}
 	case d.settings.configFile() == "":
-		return fmt.Errorf("no gateway has run in %s: name its configuration file with -c, "+
+		return fmt.Errorf("no gateway data found in %s: specify the gateway's configuration file with -c, "+
 			"or its data directory with --data", dir)
 	default:
 		if _, err := d.settings.load(); err != nil {
@@ -176,8 +176,8 @@ func (a *permissionFlags) change(c *cobra.Command, d *device.Device, defaults de
 			d.Subscribe = slices.DeleteFunc(slices.Clone(a.Subscribe), isEmpty)
 		}
 		if len(d.Publish)+len(d.Subscribe) == 0 {
-			return fmt.Errorf("the device %q would have no topic filters left, "+
-				"and a device without filters gets the default permissions: keep one filter, or revoke the device",
+			return fmt.Errorf("cannot remove all topic filters from the device %q, "+
+				"because it would then get the default permissions: keep at least one filter, or revoke the device",
 				d.Name)
 		}
 	}
@@ -218,7 +218,7 @@ func deviceAdd(usage Usage) *cobra.Command {
 			"which is printed only once.\n" +
 			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
 			"DIR/NAME.key), not a password.\n" +
-			"For an existing device, only the settings that you pass as flags change.\n" +
+			"When you update a device, any setting that you do not specify keeps its current value.\n" +
 			"To remove a device's permission to subscribe, pass an empty value: --subscribe ''.",
 		Example: "  sluice-edge device add pump-7 --publish 'plant/${user}/#'\n" +
 			"  sluice-edge device add pump-8 pump-9 --certificate keys  # write their certificates to the " +

@@ -82,7 +82,8 @@ func deviceAdmit(usage Usage) *cobra.Command {
 		Use:   "admit NAME...",
 		Short: "Undo the revocation of devices",
 		Long: "Allow revoked devices to connect again with their previous password or certificate.\n" +
-			"If a device's credentials were compromised, issue new ones with `sluice-edge device add` instead.",
+			"If a device's credentials were compromised, do not undo the revocation. " +
+			"Issue new credentials with `sluice-edge device add`.",
 	}, usage, "admitted", deviceStore.Admit)
 }
 

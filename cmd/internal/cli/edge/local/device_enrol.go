@@ -60,8 +60,8 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Use:   "claims",
 		Short: "List or revoke claim tokens",
 		Args:  noArguments(usage),
-		Long: "List the valid claim tokens, with which new devices request their certificates.\n" +
-			"--end revokes claim tokens. Devices that already got a certificate with a revoked token are not affected.",
+		Long: "List the valid claim tokens. A new device uses a claim token to request its certificate.\n" +
+			"--end revokes claim tokens. Revoking a token does not affect certificates that were already issued.",
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
 	}
 	d := newDeviceFlags(c, usage)

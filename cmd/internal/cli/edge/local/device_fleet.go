@@ -192,7 +192,7 @@ func (k *fleetStore) EndClaims(ids []string) error {
 			keys[c.Listed(digest).ID] = key
 		}
 		if i := slices.IndexFunc(ids, func(id string) bool { return keys[id] == "" }); i >= 0 {
-			return fmt.Errorf("no claim token created with --fleet has the id %q", ids[i])
+			return fmt.Errorf("claim token id %q not found among the tokens that all gateways share", ids[i])
 		}
 		for _, id := range ids {
 			if _, err := s.Put(k.ctx, topic, keys[id], nil); err != nil {

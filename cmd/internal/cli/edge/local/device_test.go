@@ -58,8 +58,8 @@ func TestDeviceAddFindsTheGateway(t *testing.T) {
 			files: map[string]string{"packaged.yaml": packaged, "data/buffer/x": ""}, dir: "data",
 		},
 		"existing --data": {files: map[string]string{"new/x": ""}, flags: "--data new", dir: "new"},
-		"mistyped --data": {flags: "--data typo", problem: "no gateway has run in typo: correct --data"},
-		"nothing named":   {problem: "name its configuration file with -c"},
+		"mistyped --data": {flags: "--data typo", problem: "data directory typo: correct --data"},
+		"nothing named":   {problem: "specify the gateway's configuration file with -c"},
 		"invalid file":    {files: map[string]string{"packaged.yaml": "dataDri: x"}, problem: "dataDri"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestDeviceAddKeepsTheOtherPermission(t *testing.T) {
 		{"", "--publish a", "--publish b", "publishes: b; subscribes: nothing"},
 		{"", "--no-password", "--publish b --no-password", "publishes: b; subscribes: #"},
 		{"devices: {publish: a, subscribe: cmd}", "", "--publish b", "publishes: b; subscribes: cmd"},
-		{"", "--publish a", "--publish=", "would have no topic filters"},
+		{"", "--publish a", "--publish=", "cannot remove all topic filters"},
 	} {
 		inEmptyDirectory(t, map[string]string{"packaged.yaml": "dataDir: d\n" + c.defaults})
 		if _, err := run(strings.Fields("device add pump " + c.first)...); err != nil {
