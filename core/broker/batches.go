@@ -57,7 +57,8 @@ func (r *batchRules) check(records []byte) ([]byte, *kcode.Refusal) {
 func checkMagic(b []byte) *kcode.Refusal {
 	const magicAt = 16
 	if len(b) > magicAt && b[magicAt] < 2 {
-		return kcode.Refuse(kcode.InvalidRecord, "Produce requests with version 3 and above take only record batches of magic 2, not %d", b[magicAt])
+		return kcode.Refuse(kcode.InvalidRecord,
+			"Produce requests with version 3 or later require record batches with magic value 2, not %d", b[magicAt])
 	}
 	return nil
 }

@@ -73,7 +73,8 @@ func (u *users) endLogins(ctx context.Context) {
 			return who == nil || who.Holds(last)
 		})
 		if ended > 0 {
-			u.b.log.Info("closed connections whose credentials were changed or deleted", "connections", ended)
+			u.b.log.Info("disconnected clients because their credentials were changed or deleted",
+				"connections", ended)
 		}
 	}
 }

@@ -236,10 +236,10 @@ func (c *commands) checkPresence(ctx context.Context) error {
 		check(table.Apply(r.Key, r.Value, r.Timestamp))
 	}
 	if d, _ := table.Device(steadyDevice, time.Now()); d.State != devicemsg.Online {
-		return fmt.Errorf("a connected device is not online: %+v", d)
+		return fmt.Errorf("a device is connected, but is not reported as online: %+v", d)
 	}
 	if d, known := table.Device(sleepyDevice, time.Now()); known && d.State != devicemsg.Offline {
-		return fmt.Errorf("a disconnected device is not offline: %+v", d)
+		return fmt.Errorf("a device has disconnected, but is not reported as offline: %+v", d)
 	}
 	return nil
 }

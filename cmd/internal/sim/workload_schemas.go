@@ -162,14 +162,15 @@ func (s *schemas) verify(ctx context.Context) error {
 		stored := map[schemaVersion]int{}
 		for _, v := range all {
 			if text, ok := s.texts[v.ID]; ok && text != v.Schema.Schema {
-				return fmt.Errorf("node %s has the schema %s for id %d, which was assigned to the schema %s",
+				return fmt.Errorf("node %s returns schema %s for id %d, but that id was assigned to schema %s",
 					ip, v.Schema.Schema, v.ID, text)
 			}
 			stored[schemaVersion{v.Subject, v.ID}]++
 		}
 		for _, v := range s.versions {
 			if stored[v] != 1 {
-				return fmt.Errorf("node %s has %d versions of subject %s with id %d, want 1", ip, stored[v], v.subject, v.id)
+				return fmt.Errorf("node %s has %d versions of subject %s that use schema id %d, want 1",
+					ip, stored[v], v.subject, v.id)
 			}
 		}
 	}

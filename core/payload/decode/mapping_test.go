@@ -79,7 +79,7 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"when":"2026-12-20 10:00","ts":1797760000,"a":1}`, "m | a = 1" + ten + " *"},
 			{"m", `[{"when":1797760800,"a":1},{"when":1797760801,"a":2}]`,
 				"m | a = 1" + ten + " *\nm | a = 2 @2026-12-20T10:00:01Z *"},
-			{"m", `{"a":1}`, "m | a = 1 *\nwarning: time field \"when\" is missing; the record's time is used"},
+			{"m", `{"a":1}`, "m | a = 1 *\nwarning: time field \"when\" is missing; the Kafka record's timestamp is used"},
 			{"city/n/noise/7", `{"when":1797760800,"value":1}`, "7 | noise = 1" + ten + " zone:n *"},
 		},
 		`displayName: "${field:n}"`: {{"m", `{"n":"Cellar","t":1}`, "m | t = 1 name:Cellar *"}},

@@ -26,7 +26,7 @@ func Extract(in *payload.Input, out *payload.Batch) {
 	w := walker{in: in, out: out}
 	w.node(in.Document, scope{Reading: payload.Reading{Time: in.Time}, top: true})
 	if len(out.Readings) > 0 && len(in.TimeFields) > 0 && !in.FixedTime && !w.timed {
-		out.Warn("time field %q is missing; the record's time is used", in.TimeFields[0])
+		out.Warn("time field %q is missing; the Kafka record's timestamp is used", in.TimeFields[0])
 	}
 }
 
