@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: a rebuild cannot start before %s, which is in the future, "+
-			"because some of the earlier records are no longer in the topics",
+		return Report{}, fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
+			"so only the history from %s onward can be rebuilt, and that time is in the future",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)
@@ -118,7 +118,7 @@ func (h *History) plan(ctx context.Context, records replay) (*plan, error) {
 // refill empties the period of a plan and counts the records again. h is the draft.
 func (h *History) refill(ctx context.Context, records replay, p *plan, now time.Time) (report Report, err error) {
 	if h.daysFrom, err = h.store.clear(p); err != nil {
-		return report, fmt.Errorf("clear the period to be rebuilt in the temporary copy of the history: %w", err)
+		return report, fmt.Errorf("rebuild: delete the old data from the temporary copy of the history: %w", err)
 	}
 	if err := h.load(); err != nil {
 		return report, err

@@ -44,7 +44,8 @@ func (h *History) replayTopics(ctx context.Context, take func(*kgo.Record) error
 		fetches := client.PollRecords(within, pollMax)
 		cancel()
 		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
-			return fmt.Errorf("read the topics: no records for %v; check that the cluster is available", replayTimeout)
+			return fmt.Errorf("read the topics: no records received within %v; check that the cluster is available",
+				replayTimeout)
 		}
 		for _, failed := range fetches.Errors() {
 			return fmt.Errorf("read topic %s: %w", failed.Topic, failed.Err)

@@ -12,8 +12,8 @@ import (
 
 // Reasons for leaving a reading out. The others are those of payload.Budget.
 var (
-	errAhead  = errors.New("the reading's time is more than an hour ahead; check the device's clock")
-	errTooOld = errors.New("the reading's time is before the period that the history keeps; check the device's clock")
+	errAhead  = errors.New("the reading's time is more than an hour in the future; check the device's clock")
+	errTooOld = errors.New("the reading is older than the history's retention period; check the device's clock")
 	errUnit   = errors.New("the reading is left out of its zone's history " +
 		"because the zone's other readings use a different unit; convert the unit with a mapping")
 )

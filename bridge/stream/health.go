@@ -47,8 +47,9 @@ func (s *Stream) Health() error {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(s.mu.topics)) {
 		if blocked := time.Since(s.mu.topics[topic].noted); blocked > stuckAfter {
-			all = append(all, fmt.Errorf("alerts of topic %s: the core has not responded for %s: check that %s and %s "+
-				"have leaders", topic, blocked.Round(time.Second), AlertTopic, StateTopic))
+			all = append(all, fmt.Errorf("alerts of topic %s: evaluation is blocked because the core has not responded "+
+				"for %s; check that the partitions of the topics %s and %s have leaders",
+				topic, blocked.Round(time.Second), AlertTopic, StateTopic))
 		}
 	}
 	return errors.Join(all...)

@@ -68,8 +68,8 @@ func (s *Stream) note(w *worker) {
 	for _, skipped := range t.Skipped {
 		if k := [2]string{skipped.Rule, skipped.Reason}; !s.mu.logged[k] {
 			s.mu.logged[k] = true
-			s.o.Logger.Warn("an alert rule skips some readings or records; /status shows how many", "rule", skipped.Rule,
-				"skipped", skipTexts[skipped.Reason][0], "names", skipped.Names, "fix", skipped.Fix)
+			s.o.Logger.Warn("an alert rule has skipped some of its input; see /status for the counts",
+				"rule", skipped.Rule, "skipped", skipTexts[skipped.Reason][0], "names", skipped.Names, "fix", skipped.Fix)
 		}
 	}
 }

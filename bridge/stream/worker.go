@@ -73,8 +73,7 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	w.engine.now = from.position.Now
 	for _, st := range from.states {
 		if err := w.engine.Load(st); err != nil {
-			s.o.Logger.Warn("cannot load a record of the saved alert state; "+
-				"the state in that record is reset",
+			s.o.Logger.Warn("cannot load a record of the saved alert state; continuing without that part of the state",
 				"error", err)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // uses a field that the library reads only from old protocol versions.
 const markAccepted = "accepted by a majority"
 
-var errDisputed = errors.New("the follower has committed entries that conflict with this leader's log")
+var errDisputed = errors.New("the follower's committed entries conflict with this leader's log")
 
 // dispute is a contradiction with the leader of a term.
 type dispute struct {

@@ -86,8 +86,8 @@ func (g *Group) doubtful() bool {
 	case g.holds(told):
 		g.slog.Info("replica has caught up with the leader after a possible power loss")
 	case now.Sub(d.since) >= lasts:
-		g.slog.Info("replica has not caught up with a leader after a possible power loss; " +
-			"it now votes in elections although it may lack raft entries")
+		g.slog.Info("replica timed out waiting to catch up with a leader after a possible power loss; " +
+			"it resumes voting, but may be missing raft entries")
 	default:
 		return true
 	}

@@ -125,7 +125,7 @@ func (g *Group) change(ctx context.Context, what string, s meta.Server, fn func(
 	}
 	p := g.queue.aside(held, func() raft.Future { return fn(g.raft()) })
 	if _, err := p.Wait(ctx); err != nil {
-		return fmt.Errorf("%s %s of shard %d: %w", what, s, g.id, err)
+		return fmt.Errorf("%s %s in shard %d: %w", what, s, g.id, err)
 	}
 	g.slog.Info(what, "server", s.String())
 	return nil
@@ -134,7 +134,7 @@ func (g *Group) change(ctx context.Context, what string, s meta.Server, fn func(
 // Demote takes a member's vote and keeps it as a member. It waits as RemoveServer does.
 func (g *Group) Demote(ctx context.Context, s meta.Server) error {
 	if err := g.await(ctx, func() bool { return g.canSpare(s) }); err != nil {
-		return fmt.Errorf("demote %s of shard %d: %w: %w", s, g.id, ErrNotInSync, err)
+		return fmt.Errorf("demote voter %s in shard %d: %w: %w", s, g.id, ErrNotInSync, err)
 	}
 	return g.change(ctx, "demote voter", s, func(r *raft.Raft) raft.Future {
 		return r.DemoteVoter(serverID(s), 0, stopTimeout)

@@ -52,8 +52,8 @@ var answerText = map[byte]string{
 }
 
 // errGivenUp is returned between a node that has begun shards anew and one of their former members.
-var errGivenUp = errors.New("this node or its peer no longer belongs to the cluster, " +
-	"because `sluice cluster rescue` listed it as lost")
+var errGivenUp = errors.New("either this node or its peer was declared lost by `sluice cluster rescue` " +
+	"and no longer belongs to the cluster")
 
 var errBadPreface = errors.New("connection does not begin with the handshake of the node-to-node protocol")
 

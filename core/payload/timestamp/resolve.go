@@ -44,7 +44,7 @@ func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Ba
 		err = errNoZone
 	}
 	if err != nil {
-		out.Warn("field %q: %v; the record's time is used", payload.Abbreviate(n.Key), err)
+		out.Warn("field %q: %v; the Kafka record's timestamp is used", payload.Abbreviate(n.Key), err)
 		return fallback
 	}
 	return t.UnixMilli()
