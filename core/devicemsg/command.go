@@ -200,7 +200,7 @@ func (c *Command) validate() error {
 	}
 	switch {
 	case len(c.Payload) > PayloadBytesMax:
-		return fmt.Errorf("payload: %d bytes: must have at most %d", len(c.Payload), PayloadBytesMax)
+		return fmt.Errorf("payload: %d bytes: must be at most %d bytes long", len(c.Payload), PayloadBytesMax)
 	case c.TTL != 0 && !c.Expires.IsZero():
 		return errors.New("ttl: must not be set together with expires")
 	case c.TTL < 0 || c.TTL > TTLMax:
@@ -220,7 +220,8 @@ func CheckID(id string) error {
 		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._:-", r)
 	}
 	if strings.Trim(id, ".") == "" || len(id) > idBytesMax || strings.ContainsFunc(id, invalid) {
-		return fmt.Errorf("%.60q: must have 1 to %d ASCII letters, digits, '.', '_', ':' and '-'", id, idBytesMax)
+		return fmt.Errorf("%.60q: must have 1 to %d characters; use only ASCII letters, digits, '.', '_', ':' and '-'",
+			id, idBytesMax)
 	}
 	return nil
 }
@@ -235,7 +236,8 @@ func CheckDevice(name string) error {
 
 func checkTopic(field, topic string) error {
 	if strings.ContainsAny(topic, "+#") || strings.HasPrefix(topic, "$sluice/") {
-		return fmt.Errorf("%s: %.60q: must be an MQTT topic without + and #, and not below $sluice/", field, topic)
+		return fmt.Errorf("%s: %.60q: must be an MQTT topic without + and #, and must not start with $sluice/",
+			field, topic)
 	}
 	return checkText(field, topic)
 }

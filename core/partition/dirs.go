@@ -320,8 +320,8 @@ func (d *Dirs) settleLocked(names ...string) error {
 }
 
 // errInTheWay is returned when somebody else's file has a name that is needed.
-var errInTheWay = errors.New("this node needs the path for a partition, but an unrelated file or directory " +
-	"is there: move that file or directory elsewhere")
+var errInTheWay = errors.New("an unrelated file or directory occupies this path, which a partition needs: " +
+	"move the file or directory elsewhere")
 
 // renameLocked moves a directory; what stands at the new name from an earlier
 // life of the same partition goes.

@@ -26,8 +26,8 @@ var (
 	// same batch will be accepted there, or here again when the move is called off.
 	ErrFrozen = errors.New("partition is frozen: it accepts no writes while it moves to another shard")
 	// ErrNotFrozen is returned when the state of a frozen partition is asked for and it is not.
-	ErrNotFrozen = errors.New("writes to the partition have not been stopped for this move, " +
-		"so the partition's state cannot be sent to the target shard")
+	ErrNotFrozen = errors.New("cannot send the partition's state to the target shard: " +
+		"the partition move has not stopped writes to the partition")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
 	ErrConflict = errors.New("the partition cannot be moved into the target shard until that shard has deleted its " +

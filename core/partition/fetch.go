@@ -234,7 +234,7 @@ func (s *Set) fetchSegment(ctx context.Context, from *source, p *Partition, seg 
 	if len(p.log.Missing()) == 0 {
 		if err := p.log.RemoveStale(); err != nil {
 			s.metrics.sweepErrors.Inc()
-			s.log.Warn("could not remove replaced segments", "partition", p.dir, "err", err)
+			s.log.Warn("cannot remove obsolete segment files", "partition", p.dir, "err", err)
 		}
 	}
 	return nil

@@ -106,7 +106,8 @@ func readManifest(r io.Reader, shard meta.ShardID) (manifestHeader, []*section, 
 	for i := int64(0); i < h.Partitions; i++ {
 		body, err := readFrame(br)
 		if err != nil {
-			return h, nil, fmt.Errorf("read partition %d of %d in the shard's checkpoint: %w", i, h.Partitions, err)
+			return h, nil, fmt.Errorf("read the shard's checkpoint after %d of its %d partitions: %w",
+				i, h.Partitions, err)
 		}
 		sec, err := decodeSection(body)
 		if err != nil {

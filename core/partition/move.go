@@ -145,7 +145,8 @@ func (s *Set) applyAdopt(body []byte) any {
 		return s.refuseEntry(fmt.Errorf("%w: %w", ErrInvalidEntry, err))
 	}
 	if b.Move == 0 || b.EpochBase < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: a moved partition has an invalid move id (%d) or base leader epoch (%d)",
+		return s.refuseEntry(fmt.Errorf("%w: cannot add a moved partition to the shard: the move id (%d) must not "+
+			"be 0, and the base value for its leader epochs (%d) must not be negative",
 			ErrInvalidEntry, b.Move, b.EpochBase))
 	}
 	if p := s.partitions[sec.key()]; p != nil && p.arrived == b.Move {
@@ -296,7 +297,8 @@ func (h *manifestHeader) decode(body []byte) error {
 		h.moves = append(h.moves, savedMove{m.Topic, m.Index, m.Arrived, m.Frozen})
 	}
 	if !slices.IsSortedFunc(h.moves, func(a, b savedMove) int { return cmp.Or(compareKeys(a.key(), b.key()), -1) }) {
-		return fmt.Errorf("%w: the partition moves in the shard's checkpoint are not sorted by partition", ErrCorruptManifest)
+		return fmt.Errorf("%w: the shard's checkpoint has a list of partition moves that is not sorted by partition",
+			ErrCorruptManifest)
 	}
 	return nil
 }

@@ -241,7 +241,7 @@ func (s *Stage) Seal(ctx context.Context, section []byte) error {
 	case <-s.ended:
 		return s.sealedByEnd()
 	case <-ctx.Done():
-		return fmt.Errorf("complete the copy of partition %s-%d: %w", s.o.Name, s.o.Key.Index, ctx.Err())
+		return fmt.Errorf("finish copying partition %s-%d for its move: %w", s.o.Name, s.o.Key.Index, ctx.Err())
 	}
 }
 
@@ -253,7 +253,7 @@ func (s *Stage) sealedByEnd() error {
 	if s.mu.adopted {
 		return nil
 	}
-	return fmt.Errorf("complete the copy of partition %s-%d: %w", s.o.Name, s.o.Key.Index, errStageClosed)
+	return fmt.Errorf("finish copying partition %s-%d for its move: %w", s.o.Name, s.o.Key.Index, errStageClosed)
 }
 
 func equalManifests(a, b commitlog.Manifest) bool {

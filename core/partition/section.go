@@ -217,7 +217,7 @@ func decodeSection(b []byte) (*section, error) {
 		return nil, fmt.Errorf("%w: partition %q-%d", ErrCorruptManifest, sec.Name, sec.Index)
 	}
 	if !slices.IsSortedFunc(sec.arrivals.rows, func(a, b arrival) int { return cmp.Or(cmp.Compare(a.Offset, b.Offset), -1) }) {
-		return nil, fmt.Errorf("%w: the record arrival times saved for partition %q-%d are not sorted by offset",
+		return nil, fmt.Errorf("%w: the saved arrival times of the records in partition %q-%d are not sorted by offset",
 			ErrCorruptManifest, sec.Name, sec.Index)
 	}
 	for i := range sec.Producers {

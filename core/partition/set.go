@@ -94,7 +94,7 @@ type Set struct {
 // has adopted a checkpoint that names it, or apply has created it again.
 func Open(o Options) (*Set, error) {
 	if o.FS == nil || o.Dirs == nil {
-		return nil, errors.New("open a shard's partitions: file system and directories are required")
+		return nil, errors.New("open a shard's partitions: Options.FS and Options.Dirs must be set")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -273,8 +273,8 @@ func (s *Set) applyCreate(body []byte, term uint64) any {
 		return s.refuseEntry(err)
 	}
 	if !ValidName(c.Name) || c.Index < 0 || leaderEpoch(c.EpochBase, term) < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: its name, "+
-			"index or leader epoch is invalid (base epoch %d, raft term %d)",
+		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: the topic name or partition number is "+
+			"invalid, or no valid leader epoch results from epoch base %d and raft term %d",
 			ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
 	}
 	if s.partitions[Key{c.Topic, c.Index}] != nil {
@@ -316,7 +316,7 @@ func (s *Set) drop(p *Partition) error {
 	s.catchUp.forget(p)
 	s.corrupt.forget(p)
 	if err := p.log.Close(); err != nil {
-		return fmt.Errorf("close log of deleted %s-%d: %w", p.name, p.key.Index, err)
+		return fmt.Errorf("close the log of deleted partition %s-%d: %w", p.name, p.key.Index, err)
 	}
 	path, err := s.o.Dirs.setAside(s.claimOf(p), p.name, p.dir)
 	if err != nil {

@@ -21,8 +21,8 @@ func addCommand() *cobra.Command {
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: "Allow or deny operations on resources. Allowing read, write, delete or alter also allows describe.\n\n" +
 			"If the setting acl.allowEveryoneIfNoAclFound is true, a resource without ACLs is open to all users.\n" +
-			"If a resource is open to all users, adding its first ACL locks out users without an ACL " +
-			"and requires --close.\n" +
+			"Adding the first ACL to such a resource requires --close, " +
+			"because users without an ACL then lose access.\n" +
 			"Before you restrict a resource that is open to all users, " +
 			"add ACLs for its clients, such as gateways.",
 		Example: "  sluice acl add alice bob --allow read --topic plant.temperature --group analytics\n" +
@@ -33,7 +33,7 @@ func addCommand() *cobra.Command {
 	conn.AddFlags(c)
 	s.addFlags(c, false)
 	c.Flags().BoolVar(&closeOpen, "close", false,
-		"confirm that you want to add the first ACL to a resource; users without an ACL then lose access to it")
+		"confirm restricting a resource that is open to all users; users without an ACL lose access to it")
 	c.RunE = func(c *cobra.Command, users []string) error {
 		list, err := s.newACLs(c, users)
 		if err != nil {
