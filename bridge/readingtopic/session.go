@@ -142,7 +142,7 @@ func (s *session) step(ctx context.Context) (committed bool, err error) {
 func (s *session) poll(ctx, waiting context.Context) (*kgo.Record, error) {
 	fetches := s.kafka.PollRecords(waiting, 1)
 	if err := s.tracker.Check(ctx, fetches); err != nil {
-		return nil, fmt.Errorf("consume in group %s: %w", s.group(), err)
+		return nil, fmt.Errorf("fetch records for consumer group %s: %w", s.group(), err)
 	}
 	if err := reading.LoadSchemas(ctx, s.o.Mappings, fetches); err != nil {
 		return nil, err

@@ -140,8 +140,8 @@ func (p *Planner) checkCollision(name string, normalized map[string]string) *kco
 	switch own := meta.OwnTopicLike(name); {
 	case collides && own == name:
 		return kcode.Refuse(kcode.InvalidTopic,
-			"Topic '%s' collides with existing topic: %s. Sluice needs the first name for its own topic: "+
-				"copy the records of %[2]s to another topic, then delete the original topic.", name, other)
+			"Topic '%s' collides with existing topic: %s. Sluice cannot create its own topic until you "+
+				"copy the records of %[2]s to another topic and delete the existing topic.", name, other)
 	case collides:
 		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s", name, other)
 	case own != "" && own != name:
@@ -211,7 +211,8 @@ func (p *Planner) checkReplicationFactor(rf int16) *kcode.Refusal {
 
 func noMajority(rf int16) *kcode.Refusal {
 	return kcode.Refuse(kcode.InvalidReplicationFactor,
-		"Unable to replicate the partition %d time(s): too few brokers are alive for a majority of the replicas.", rf)
+		"Unable to replicate the partition %d time(s): "+
+			"too few brokers are alive to host a majority of the replicas.", rf)
 }
 
 func (p *Planner) assignByHand(t *meta.NewTopic, spec *meta.TopicSpec, budget *int) *kcode.Refusal {

@@ -348,7 +348,7 @@ func TestNamesOfOwnTopicsStayFree(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := w.create(plain("sluice.alerts"))[0].Err; err == nil || !strings.Contains(err.Message,
-		"copy the records of sluice_alerts to another topic, then delete the original topic") {
+		"copy the records of sluice_alerts to another topic and delete the existing topic") {
 		t.Errorf("beside a topic that collides: %v", err)
 	}
 }

@@ -68,7 +68,7 @@ func (p *Planner) reassignOne(item *Reassignment, keepFactor bool, change *meta.
 	here := p.image.Shard(part.Shard)
 	if have := len(here.Voters); keepFactor && have != len(item.Replicas) {
 		return kcode.Refuse(kcode.InvalidReplicationFactor,
-			"The replication factor is changed from %d to %d by the requested assignment, "+
+			"The requested assignment would change the replication factor from %d to %d, "+
 				"which is not allowed because AllowReplicationFactorChange is false.",
 			have, len(item.Replicas))
 	}

@@ -312,7 +312,8 @@ func prepareStaging(ctx context.Context, r *replica, k partition.Key) error {
 		return fmt.Errorf("write a checkpoint of the shard before compacting a partition: %w", err)
 	}
 	if !r.set.Settled(k) {
-		return fmt.Errorf("%w: cannot compact the partition again until its shard has checkpointed the previous compaction",
+		return fmt.Errorf("%w: cannot compact the partition again until a checkpoint of its shard "+
+			"includes the result of the previous compaction",
 			partition.ErrChanged)
 	}
 	return nil

@@ -87,8 +87,8 @@ func (k *compactor) stage(ctx context.Context, c *candidate, applied uint64, seg
 	}
 	if len(errs) > 0 {
 		k.skipped.Add(len(errs))
-		k.h.log.Info("a replica could not fetch the new segments during a compaction; "+
-			"it will fetch them after the compaction",
+		k.h.log.Info("a replica could not fetch the compacted segments; "+
+			"it will fetch them after the compaction completes",
 			"topic", c.topic, "partition", c.key.Index, "err", errors.Join(errs...))
 	}
 	return nil

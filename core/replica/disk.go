@@ -274,7 +274,7 @@ func (d *disks) look() {
 	case err != nil && !failed:
 		d.h.log.Warn("cannot read the free disk space", "dir", d.h.o.DataDir, "err", err)
 	case err == nil && failed:
-		d.h.log.Info("checking the free disk space works again", "dir", d.h.o.DataDir)
+		d.h.log.Info("the free disk space can be read again", "dir", d.h.o.DataDir)
 	}
 	if err != nil {
 		return
@@ -357,14 +357,14 @@ func (d *disks) learn(node meta.NodeID, now DiskState, since int64) {
 	}
 	switch {
 	case now.Full && !last.Full:
-		log.Warn("disk is nearly full; moving shard leadership off the disk's node; " +
-			"a shard rejects records and offset commits unless a majority of its replicas have enough disk space")
+		log.Warn("disk is nearly full, so shard leadership is moving to other nodes. " +
+			"A shard accepts records and offset commits only if a majority of its replicas have enough disk space")
 		d.h.Tick().Notify() // what is led here is handed over at once
 	case now.Low && !last.Low:
-		log.Warn("disk space is low; until space is freed, a shard rejects records unless a majority of its " +
+		log.Warn("disk space is low; a shard accepts records only if a majority of its " +
 			"replicas have enough disk space")
 	case now.Low && last.Full && !now.Full:
-		log.Info("disk is no longer nearly full, but free space has not fully recovered")
+		log.Info("free disk space has increased, but is still low")
 	case last.Low && !now.Low:
 		log.Info("disk space has recovered")
 	}

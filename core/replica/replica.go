@@ -302,7 +302,7 @@ func (r *replica) dropLeftovers(ctx context.Context) error {
 		return !has
 	})
 	if err := r.commitRemovals(ctx, &proposals{group: r.group}, left); err != nil {
-		return fmt.Errorf("remove deleted or moved partitions from shard %d while its leader waits for "+
+		return fmt.Errorf("clean up deleted or moved partitions in shard %d, whose leader is "+
 			"missing segment files: %w", r.id, err)
 	}
 	return nil
@@ -323,7 +323,8 @@ func (r *replica) createTopic(ctx context.Context, p *proposals, image *meta.Ima
 		var entry []byte
 		switch {
 		case !ok && part.Arrived != 0:
-			return fmt.Errorf("%w: the metadata lists partition %s-%d as moved into shard %d, but this replica does not have it",
+			return fmt.Errorf("%w: partition %s-%d was moved to shard %d according to the metadata, "+
+				"but this replica does not have the partition",
 				errMissing, t.Name, part.Index, r.id)
 		case !ok:
 			entry = partition.EncodeCreate(partition.Create{Key: key, Name: t.Name, EpochBase: part.EpochBase, Config: config})
@@ -393,9 +394,9 @@ func (r *replica) preferLeader(ctx context.Context, s *meta.Shard) error {
 	}
 	r.preferredSince = time.Now() // a transfer that fails is tried again as late
 	if err := r.group.Transfer(ctx, preferred); err != nil {
-		return fmt.Errorf("transfer shard %d to its preferred leader %d: %w", r.id, preferred, err)
+		return fmt.Errorf("transfer leadership of shard %d to its preferred leader, node %d: %w", r.id, preferred, err)
 	}
-	r.h.log.Info("transferred shard to its preferred leader", "shard", r.id, "node", preferred)
+	r.h.log.Info("transferred shard leadership to the preferred leader", "shard", r.id, "node", preferred)
 	return nil
 }
 
@@ -419,7 +420,7 @@ func (r *replica) retain(ctx context.Context, image *meta.Image) error {
 		return nil
 	}
 	if _, err := r.group.Propose(partition.EncodeStart(starts)).Wait(ctx); err != nil {
-		return fmt.Errorf("propose the deletion of expired records in shard %d: %w", r.id, err)
+		return fmt.Errorf("delete expired records in shard %d: %w", r.id, err)
 	}
 	r.h.metrics.retentions.Add(len(starts))
 	return nil

@@ -21,7 +21,7 @@ func (o *Options) noteDamage() func(base int64, err error) {
 	path, files, logger := o.damagedPath(), o.FS, o.Logger
 	return func(_ int64, damage error) {
 		once.Do(func() {
-			logger.Error("buffer segment is corrupt; it is repaired when the buffer is reopened", "error", damage)
+			logger.Error("buffer segment is corrupt; it will be repaired when the buffer is reopened", "error", damage)
 			f, err := files.Create(path) // empty: it needs no room on the disk
 			if err == nil {
 				err = errors.Join(f.Close(), files.SyncDir(filepath.Dir(path)))

@@ -21,9 +21,9 @@ func rebuildCommand() *cobra.Command {
 		Long: "Rebuild the history of sensor readings: the running `sluice bridge` process decodes " +
 			"the source Kafka topics again.\n" +
 			"Run this command on the host of `sluice bridge`. The command waits until the rebuild ends.\n" +
-			"Sensor history is rebuilt only for the period for which the topics still hold every record.\n" +
+			"The rebuild covers only the period whose records are all still in the topics.\n" +
 			"Older history is kept.",
-		Example: "  sluice readings rebuild                                # for a local sluice dev process\n" +
+		Example: "  sluice readings rebuild                                # if 'sluice dev' runs locally\n" +
 			"  sluice readings rebuild --data /var/lib/sluice-bridge",
 	}
 	dir := c.Flags().String("data", filepath.Join(".data", "dev"),

@@ -58,8 +58,8 @@ func testCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "",
-		"MQTT topic of the sample message; without a sample message, "+
-			"an MQTT topic filter that selects the Kafka records to decode")
+		"MQTT topic of the sample message. If you give no sample message, "+
+			"only the Kafka records that match this MQTT topic filter are decoded")
 	f.StringVarP(&o.message, "message", "m", "", "payload of the sample message")
 	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample message; - for standard input")
 	f.BoolVar(&o.hex, "hex", false, "interpret the payload of the sample message as hexadecimal digits")
