@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot record in node.json that this cluster is established; after a restart, "+
-			"this node may stop if another cluster claims it as a member", "err", err)
+		c.log.Warn("cannot record in node.json that this cluster is no longer new; after a restart, "+
+			"this node may stop if it is contacted by another cluster that lists it as a member", "err", err)
 	}
 	return false
 }

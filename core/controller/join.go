@@ -37,7 +37,7 @@ var (
 	// ErrRemoved is returned when this node was removed from the cluster: what its data directory holds is not needed any more.
 	ErrRemoved = errors.New("this node was removed from the cluster")
 	// errNotFencedYet is returned while a node's id belongs to a directory that does not answer and is not known to be dead.
-	errNotFencedYet = errors.New("another node is registered with this node id; it is not responding, " +
+	errNotFencedYet = errors.New("the node id is in use by another node, which is not responding " +
 		"but was active recently")
 	// errNotFounded is returned while the first leader has not yet committed the cluster's id.
 	errNotFounded = errors.New("the cluster is being created")

@@ -140,7 +140,8 @@ func (x *execution) removeNode(ctx context.Context, q *removeRequest) (meta.Resu
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
 			"Node %d is the last one in the cluster and cannot be removed.", n.ID)}, nil
 	case q.Force && !dead:
-		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Node %d is alive: drain it, or stop it first.", n.ID)}, nil
+		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
+			"Node %d is alive: drain or stop it before you remove it.", n.ID)}, nil
 	case !q.Force && x.votes(n.Server()):
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
 			"Node %d is still a voter of the metadata group: drain it first.", n.ID)}, nil
@@ -202,7 +203,8 @@ func (l *lead) abandon(ctx context.Context, n meta.Node, loseData bool) (*kcode.
 					"restart that node, or discard the data with --lose-data.", n.ID, s.ID, s.Partitions), nil
 		case !b.HasMajority(s):
 			return kcode.Refuse(kcode.InvalidRequest,
-				"Shard %d has no majority of its replicas online: restart node %d or another replica's node first.",
+				"Shard %d does not have a majority of its replicas online: "+
+					"first restart node %d or another node that has a replica of the shard.",
 				s.ID, n.ID), nil
 		}
 		cmd.Items = append(cmd.Items, b.Without(s, at))

@@ -29,13 +29,14 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d does not exist.", q.Shard)}, nil
 	case !image.HasLost(s):
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Shard %d still has its data and needs no recovery. If a partition has lost segment files, "+
-				"use kafka-delete-records.sh to delete its records up to the end of the last lost segment.", s.ID)}, nil
+			"Shard %d still has its data and needs no recovery. If only some segment files of a partition are lost, "+
+				"use kafka-delete-records.sh to delete the partition's records up to the end of the last lost segment.",
+			s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
-				"but cannot become the shard's leader without another node's vote. "+
-				"Restore the disk of node %d so that it can vote, or discard the copy with --lose-copy.",
+			"Node %d has a full copy of shard %d from an unfinished reassignment. "+
+				"To become the shard's leader, it needs the vote of node %d. "+
+				"Restore that node's disk, or discard the copy with --lose-copy.",
 			s.Voters[0].Node, s.ID, s.Leaving[0].Node)}, nil
 	}
 	cmd := x.refound(s)

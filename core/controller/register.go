@@ -233,7 +233,7 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	}
 	if q.Returns && !slices.Contains(owner.Former, q.Node.Incarnation) {
 		return kcode.Refuse(kcode.BrokerIDNotRegistered,
-			"Node id %d now belongs to another data directory (incarnation %s), "+
+			"Node id %d now belongs to another data directory (unique id %s), "+
 				"so this directory can no longer be used. Start the node with an empty directory to rejoin",
 			owner.ID, owner.Incarnation)
 	}
@@ -241,7 +241,7 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 		return nil
 	}
 	refusal := kcode.Refuse(notFreeYet,
-		"Node id %d belongs to another data directory (incarnation %s), which was active less than %s ago. "+
+		"Node id %d belongs to another data directory (unique id %s), which was active less than %s ago. "+
 			"To take over the id, start this node with --replace",
 		owner.ID, owner.Incarnation, idFreeAfter)
 	l.mu.Lock()

@@ -91,7 +91,7 @@ func (c Certificate) read() shown {
 		_, err = tls.X509KeyPair(text, key)
 	}
 	if err != nil {
-		s.err = fmt.Errorf("load the certificate with the key %s: %w", c.Key, err)
+		s.err = fmt.Errorf("load the certificate's private key from %s: %w", c.Key, err)
 	}
 	return s
 }

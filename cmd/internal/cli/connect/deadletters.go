@@ -64,10 +64,10 @@ func replayLettersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "replay CONNECTOR", Short: "Replay dead letters to the connector that rejected them",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Send dead letters (rejected records) again to the sink connector that rejected them.\n" +
+		Long: "Send dead letters (rejected records) back to the sink connector that rejected them.\n" +
 			"Fix the cause of the rejection first: a record that is rejected again becomes a new dead letter.\n" +
 			"Replayed records are not written back to their original topic.\n" +
-			"You can replay dead letters while the connector is stopped.",
+			"You can replay dead letters even while the connector is stopped.",
 		Example: "  sluice connect dead-letters replay archive",
 	}
 	var connection cli.Connection

@@ -32,7 +32,7 @@ func moveCommand() *cobra.Command {
 	f.BoolVar(&move.Cancel, "cancel", false, "cancel reassignments that are in progress")
 	f.Int64Var(&move.Throttle, "throttle", 0,
 		"replication throttle for the move, in bytes per second per node; "+
-			"it is removed after the move only if you pass --wait")
+			"the throttle remains after the move unless you pass --wait")
 	f.BoolVarP(&await, "wait", "w", false, "show progress and wait for completion")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := move.Validate(); err != nil {
