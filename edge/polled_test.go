@@ -25,8 +25,8 @@ func TestSilentDevicesCostNoGoroutine(t *testing.T) {
 func TestKeepAlive(t *testing.T) {
 	g := startGateway(t, vfs.OS, testConfig(t))
 	talking, _ := g.connect(4, hello{id: "talking", keepAlive: 1})
+	began, ended := time.Now(), make(chan struct{}) // before the gateway starts the silent device's timer
 	silent, _ := g.connect(4, hello{id: "silent", keepAlive: 1})
-	began, ended := time.Now(), make(chan struct{})
 	go func() {
 		defer close(ended)
 		silent.ends()
