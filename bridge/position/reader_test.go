@@ -291,7 +291,7 @@ func TestStalledClient(t *testing.T) {
 			return req.MaxWaitMillis > 0 && !fixed.Load()
 		})
 		r.expect("")
-		r.expectHealth("no records arrive")
+		r.expectHealth("fetches are returning none")
 		fixed.Store(true)
 		r.expect("a")
 		r.expectHealth("<nil>")

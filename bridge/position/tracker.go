@@ -35,7 +35,7 @@ const (
 // ErrChanged is returned when the positions must be resumed again, with a new client. It is not a failure.
 var ErrChanged = errors.New("a partition's log was recreated, restored or truncated")
 
-var errStalled = errors.New("no records arrive although the partition has unread records; reconnecting")
+var errStalled = errors.New("the partition has unread records, but fetches are returning none; reconnecting")
 
 // Tracker verifies the positions of one consuming client. Its methods may be called from any goroutine.
 type Tracker struct {

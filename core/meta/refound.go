@@ -82,7 +82,8 @@ func (c *RefoundShard) apply(t *transition) Result {
 func (t *transition) emptyPartitions(s *Shard) *kcode.Refusal {
 	for m := range t.MovesTo(s.ID) {
 		return kcode.Refuse(kcode.InvalidRequest,
-			"Partition %s-%d is being moved into the shard: cancel its reassignment first.", m.Topic.Name, m.Partition.Index)
+			"Partition %s-%d is being moved to the shard that you want to recreate: cancel its reassignment first.",
+			m.Topic.Name, m.Partition.Index)
 	}
 	var changed []*Topic
 	for topic := range t.ShardTopics(s.ID) {

@@ -143,7 +143,7 @@ func (c *RegisterNode) apply(t *transition) Result {
 	if known && old.Incarnation != n.Incarnation {
 		if !old.Fenced {
 			return Result{Err: kcode.Refuse(kcode.DuplicateBrokerRegistration,
-				"Node id %d belongs to another data directory (unique id %s), whose node is running: give this "+
+				"Node id %d is in use by a running node with another data directory (unique id %s): give this "+
 					"node a different node id, or stop the other node first", n.ID, old.Incarnation)}
 		}
 		t.replaceServer(old.Server(), n.Server())
@@ -389,7 +389,7 @@ func (t *transition) touchAll() {
 
 func (c *AllocateProducerIDs) apply(t *transition) Result {
 	if c.Count <= 0 {
-		return Result{Err: kcode.Refuse(kcode.InvalidRequest, "Invalid size %d of a producer id block.", c.Count)}
+		return Result{Err: kcode.Refuse(kcode.InvalidRequest, "Invalid producer id block size: %d.", c.Count)}
 	}
 	first := t.nextProducer
 	t.nextProducer += c.Count

@@ -72,6 +72,7 @@ func (l *dropLog) flush() {
 func (l *dropLog) deadLetterFailed(now time.Time, err error) {
 	if now.Sub(l.failed) >= dropLogInterval {
 		l.failed = now
-		l.logger.Warn("cannot write dead letters of a share group", "retrying", !errors.Is(err, ErrNoTopic), "err", err)
+		l.logger.Warn("cannot write a share group's dropped records to the dead-letter topic",
+			"retrying", !errors.Is(err, ErrNoTopic), "err", err)
 	}
 }

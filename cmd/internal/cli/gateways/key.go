@@ -17,7 +17,7 @@ func keyCommand() *cobra.Command {
 		Use: "key FILE", Short: "Create the key that signs remote configurations, or print its public key",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Create a private key for signing gateway configurations, and store it in FILE. " +
-			"An existing FILE is kept.\n" +
+			"If FILE already exists, the command uses the key in it instead.\n" +
 			"The command prints the public key as a line to add to each gateway's configuration file.\n" +
 			"Keep the private key secret: anyone who has it can reconfigure every gateway that trusts the key.",
 		RunE: func(c *cobra.Command, args []string) error {
