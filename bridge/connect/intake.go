@@ -150,7 +150,7 @@ func (t *intake) hold() {
 func (t *intake) take(ctx context.Context, upTo string) error {
 	// The query has no timeout, because sorting a large table may take any time. A stall still fails the health check.
 	stalled := time.AfterFunc(t.runner.stallTime, func() {
-		t.runner.trouble(t.Name, fmt.Errorf("no row was copied for %s: "+
+		t.runner.trouble(t.Name, fmt.Errorf("no row was copied in the last %s: "+
 			"check that the table is not locked, that column %s has an index, "+
 			"and that the database and the cluster respond",
 			t.runner.stallTime, t.Source.Column()))

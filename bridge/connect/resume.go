@@ -142,7 +142,7 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 	switch {
 	case durable && !s.stored.Found && s.commit.by == byOther && from.Next > 0:
 		logger.Info("the sink's destination has no stored offset; resuming from the consumer group's offset, " +
-			"so records that the connector wrote to its previous destination are not written again")
+			"so records already written to a previous destination are not copied to this one")
 	case s.commit.by == byThis && s.commit.offset > from.Next && (!stored || from.TopicID == s.topicID):
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})

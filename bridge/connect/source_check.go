@@ -67,8 +67,8 @@ func (t *intake) rewind(ctx context.Context, clock time.Time) error {
 	}
 	t.mark = nil
 	t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-	t.runner.o.Logger.Warn("the source connector's last copied timestamp is ahead of the database's clock; "+
-		"resuming from an earlier time, so rows may be copied twice",
+	t.runner.o.Logger.Warn("the source connector has copied rows up to a time that is ahead of the "+
+		"database's clock; resuming from an earlier time, so rows may be copied twice",
 		"connector", t.Name, "column", t.Source.Column(), "from", from, "to", to)
 	return nil
 }

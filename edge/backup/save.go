@@ -30,8 +30,8 @@ const (
 var databases = []string{"sessions.db", device.StoreFile}
 
 // ErrBusy is returned when a database changed during every attempt to copy it.
-var ErrBusy = errors.New("the session or device database changed during every attempt to copy it: try again, " +
-	"or stop the gateway")
+var ErrBusy = errors.New("the session database or the device database changed during every attempt to copy it: " +
+	"try again, or stop the gateway")
 
 // SaveOptions configure Save.
 type SaveOptions struct {

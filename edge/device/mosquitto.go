@@ -20,14 +20,15 @@ func ParseMosquittoPasswords(text []byte) (users []Device, err error) {
 		}
 		at := strings.LastIndex(line, ":$")
 		if at < 0 {
-			return nil, fmt.Errorf("line %d: expected NAME:HASH; `mosquitto_passwd -U` hashes plain passwords", i+1)
+			return nil, fmt.Errorf("line %d: expected NAME:HASH; "+
+				"if the file has plaintext passwords, hash them with `mosquitto_passwd -U`", i+1)
 		}
 		d := Device{Name: strings.TrimSpace(line[:at]), Password: line[at+1:]}
 		if err := errors.Join(CheckName(d.Name), d.Validate()); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if first := lines[d.Name]; first > 0 {
-			return nil, fmt.Errorf("line %d: the user %q is already in line %d", i+1, d.Name, first)
+			return nil, fmt.Errorf("line %d: the user %q is already defined on line %d", i+1, d.Name, first)
 		}
 		lines[d.Name], users = i+1, append(users, d)
 	}

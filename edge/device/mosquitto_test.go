@@ -30,7 +30,7 @@ func TestMosquittoPasswords(t *testing.T) {
 		"pump:$secret":  "line 1: password: not a password hash",
 		"pump:$6$AAAA$" + strings.Repeat("A", 22): "line 1: password: the last part of the password hash must be 64 bytes",
 		"a/" + mosquittoPBKDF2:                    "line 1: name:",
-		mosquittoPBKDF2 + "\n" + mosquittoPBKDF2:  `line 2: the user "pump-7" is already in line 1`,
+		mosquittoPBKDF2 + "\n" + mosquittoPBKDF2:  `line 2: the user "pump-7" is already defined on line 1`,
 	} {
 		_, err := ParseMosquittoPasswords([]byte(text))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {

@@ -101,7 +101,7 @@ func (c *Config) Validate() error {
 	for _, o := range c.WebSocket.Origins {
 		if u, err := url.Parse(o); !slices.Contains(hostless, o) && (err != nil || u.Host == "") {
 			return fmt.Errorf("webSocket.origins: %q: must be a scheme and host (such as https://city.example), "+
-				"\"null\" (for apps), \"file://\" (for apps), or \"*\"", o)
+				"\"*\" for all origins, or \"null\" or \"file://\" for web pages bundled with an app", o)
 		}
 	}
 	return c.validateBounds()

@@ -71,12 +71,12 @@ type ledger struct{ s *Server }
 // Apply takes a note at a start. A client whose session is not in the store gets one for its ids: it may come back with them.
 func (l ledger) Apply(note []byte) error {
 	if len(note) == 0 {
-		return errors.New("mqtt session state in the buffer: an entry is empty")
+		return errors.New("the buffer contains an empty mqtt session state entry")
 	}
 	op := note[0]
 	size, n := binary.Uvarint(note[1:])
 	if n <= 0 || uint64(len(note)-1-n) < size {
-		return errors.New("mqtt session state in the buffer: an entry's client id is truncated")
+		return errors.New("the buffer contains an mqtt session state entry with a truncated client id")
 	}
 	client, rest := string(note[1+n:1+n+int(size)]), note[1+n+int(size):]
 	in := l.s.inboundOf(client, op)

@@ -136,7 +136,7 @@ func (r *Reducer) overLimit(counts *Counts, what string, limit int) {
 	counts.OverLimit++
 	if time.Since(r.warned) >= sweepInterval {
 		r.warned = time.Now()
-		r.logger.Warn("memory limit for dead bands and aggregation windows reached; "+
+		r.logger.Warn("reached the memory limit for dead bands and aggregation windows; "+
 			"further readings are stored without filtering or aggregation",
 			"of", what, "bytes_max", limit)
 	}

@@ -81,8 +81,8 @@ func (o *Overlay) Apply(patch string) error {
 			text = "\n" + string(data) // so that the first line begins like all others
 		}
 		if n := strings.Count(text, h.before); n != 1 {
-			return fmt.Errorf("the patch does not apply: %s has the following lines of a hunk %d times instead of once:%s",
-				path, n, h.before)
+			return fmt.Errorf("the patch does not apply to %s: a hunk must match exactly once, "+
+				"but these lines match %d times:%s", path, n, h.before)
 		}
 		o.files[path] = strings.Replace(text, h.before, h.after, 1)
 	}

@@ -34,8 +34,8 @@ func TestApply(t *testing.T) {
 	for _, c := range []struct{ name, patch, want, err string }{
 		{name: "first line", patch: header + "-a\n+A\n b\n", want: "A\nb\n\nab\nb\n"},
 		{name: "two hunks", patch: header + "\n+c\n@@ -1 +1 @@\n ab\n-b\n", want: "a\nb\n\nc\nab\n"},
-		{name: "ambiguous", patch: header + "-b\n", err: "lines of a hunk 2 times instead of once"},
-		{name: "outdated", patch: header + " a\n-c\n", err: "lines of a hunk 0 times instead of once"},
+		{name: "ambiguous", patch: header + "-b\n", err: "these lines match 2 times"},
+		{name: "outdated", patch: header + " a\n-c\n", err: "these lines match 0 times"},
 		{name: "no diff", patch: "Text.\n", err: "the patch changes nothing"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
