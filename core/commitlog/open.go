@@ -243,7 +243,7 @@ func (r *recovery) removeAfter(last int) error {
 		s.data.drop()
 		s.index.h.drop()
 		if err := r.l.removeFile(r.f.bases[i], dataSuffix); err != nil {
-			return fmt.Errorf("remove segment that follows a partly written segment: %w", err)
+			return fmt.Errorf("remove a segment that follows a partly written segment: %w", err)
 		}
 		if err := r.l.removeFile(r.f.bases[i], indexSuffix); err != nil {
 			return err
@@ -382,7 +382,7 @@ func (l *Log) restoreLonger(f found, s *segment, info SegmentInfo) error {
 	same, err := l.beginsWith(s, info)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("verify a segment file that is larger than its size in the shard's checkpoint: %w", err)
+		return fmt.Errorf("verify a segment file that exceeds the size recorded in the shard's checkpoint: %w", err)
 	case !same:
 		return l.restoreOther(f, s, info)
 	}
@@ -414,8 +414,8 @@ func (l *Log) beginsWith(s *segment, info SegmentInfo) (bool, error) {
 func (l *Log) restoreOther(f found, s *segment, info SegmentInfo) error {
 	s.data.drop()
 	if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, staleSuffix)); err != nil {
-		return fmt.Errorf("rename a segment file that does not match the shard's checkpoint, "+
-			"before fetching the segment again: %w", err)
+		return fmt.Errorf("a segment file does not match the shard's checkpoint and must be fetched again, "+
+			"but renaming the file failed: %w", err)
 	}
 	if err := l.syncRenames(); err != nil {
 		return err
@@ -457,7 +457,8 @@ func (l *Log) restoreMissing(f found, s *segment, info SegmentInfo, last bool, s
 	switch {
 	case short > 0:
 		if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, suffix)); err != nil {
-			return fmt.Errorf("rename a segment file that is shorter than expected, before fetching the segment again: %w", err)
+			return fmt.Errorf("a segment file is shorter than expected and must be fetched again, "+
+				"but renaming the file failed: %w", err)
 		}
 		if err := l.syncRenames(); err != nil {
 			return err

@@ -78,7 +78,7 @@ func readReceipt(data []byte) receipt {
 	return receipt{binary.BigEndian.Uint16(data), binary.BigEndian.Uint64(data[2:])}
 }
 
-var errTruncated = errors.New("the disk buffer has a truncated journal entry for an MQTT source")
+var errTruncated = errors.New("the saved state of an MQTT source in the disk buffer has a truncated entry")
 
 func (m *memory) apply(op byte, data []byte) error {
 	switch op {
@@ -104,8 +104,8 @@ func (m *memory) apply(op byte, data []byte) error {
 			m.filters = strings.Split(string(data), "\x00")
 		}
 	default:
-		return fmt.Errorf("an MQTT source's journal entry in the disk buffer has the unknown operation %q: "+
-			"a newer release wrote the entry", op)
+		return fmt.Errorf("the saved state of an MQTT source in the disk buffer has an entry with "+
+			"the unknown operation %q: a newer release wrote the entry", op)
 	}
 	return nil
 }

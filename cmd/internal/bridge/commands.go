@@ -167,7 +167,7 @@ func (c *commands) mayView(ctx context.Context, r *dashboard.Request) (bool, err
 	}
 	topics, err := c.bridge.describeTopicsAs(ctx, r.User, r.Password, systopic.CommandStates)
 	if err != nil {
-		return false, fmt.Errorf("check the permissions of %s: %w", r.User, err)
+		return false, fmt.Errorf("look up the permissions of user %s: %w", r.User, err)
 	}
 	mayView := len(topics) == 1 && topics[0].ErrorCode == 0 &&
 		topics[0].AuthorizedOperations&(1<<kmsg.ACLOperationRead) != 0

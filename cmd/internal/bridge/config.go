@@ -119,11 +119,13 @@ func (h *historyConfig) validate() error {
 	case h.Bytes < historyBytesMin:
 		return fmt.Errorf("history.bytes: %d: must be at least %d", h.Bytes, historyBytesMin)
 	case h.Minutes < 24*time.Hour:
-		return fmt.Errorf("history.minutes: %v: must be at least 24h", h.Minutes)
+		return fmt.Errorf("history.minutes: %v: the retention of per-minute aggregates must be at least 24h", h.Minutes)
 	case h.Hours < h.Minutes:
-		return fmt.Errorf("history.hours: %v: must be at least history.minutes (%v)", h.Hours, h.Minutes)
+		return fmt.Errorf("history.hours: %v: the retention of hourly aggregates must be at least "+
+			"as long as history.minutes (%v)", h.Hours, h.Minutes)
 	case h.Days < h.Hours:
-		return fmt.Errorf("history.days: %v: must be at least history.hours (%v)", h.Days, h.Hours)
+		return fmt.Errorf("history.days: %v: the retention of daily aggregates must be at least "+
+			"as long as history.hours (%v)", h.Days, h.Hours)
 	}
 	return nil
 }

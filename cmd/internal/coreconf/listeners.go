@@ -48,7 +48,7 @@ func (u *URLs) Set(text string) error {
 	for part := range strings.SplitSeq(text, ",") {
 		name, addr, ok := strings.Cut(strings.TrimSpace(part), "://")
 		if !ok || !listenerName().MatchString(name) {
-			return fmt.Errorf("%q: must be NAME://HOST:PORT, with commas between several", part)
+			return fmt.Errorf("%q: must be NAME://HOST:PORT; separate multiple listeners with commas", part)
 		}
 		if slices.ContainsFunc(*u, func(a NamedAddress) bool { return strings.EqualFold(a.Name, name) }) {
 			return fmt.Errorf("%q: the listener name %s is used twice", part, name)
@@ -105,7 +105,7 @@ var listenerName = sync.OnceValue(func() *regexp.Regexp {
 
 func (c *Core) validateListeners() error {
 	if c.Kafka == "" && len(c.Listeners) == 0 {
-		return errors.New("kafka: must be an address, host:port, unless the listeners setting defines a listener")
+		return errors.New("kafka: no Kafka listener is configured: set kafka to host:port, or add one under listeners")
 	}
 	if c.Kafka == "" && (c.Advertise != "" || c.TLS.Kafka.Cert != "") {
 		return errors.New("kafka: must be set when advertise or tls.kafka is set")
@@ -140,8 +140,8 @@ func (l Listener) besides(field string, other Listener) error {
 	_, port, _ := net.SplitHostPort(l.Listen)
 	_, taken, _ := net.SplitHostPort(other.Listen)
 	if port == taken && port != "0" && (l.Listen == other.Listen || wildcard(l.Listen) || wildcard(other.Listen)) {
-		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q: use another port (if the conflict "+
-			"is with the default listener, you can disable that listener with kafka: '' in the configuration file)",
+		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q: use another port. If the conflict "+
+			"is with the default listener, you can instead disable it: set kafka: '' in the configuration file",
 			field, l.Listen, other.Name, other.Listen)
 	}
 	return nil
@@ -175,7 +175,7 @@ func (l Listener) validateNamedProtocol(field string) error {
 	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
 		return nil
 	}
-	return fmt.Errorf("%s.name: %q: the name is that of a security protocol, but the listener uses %s: "+
+	return fmt.Errorf("%s.name: %q: the listener is named after a security protocol, but it uses %s: "+
 		"rename the listener, or change its tls and login sections to match the name", field, l.Name, l.Protocol())
 }
 

@@ -90,10 +90,11 @@ func (l *Listener) validateLogin(field, tls string) error {
 	case strings.HasSuffix(login.Protocol, "SSL") && l.TLS.Cert == "":
 		return fmt.Errorf("%s.protocol: %s: needs %s.cert and %s.key", field, login.Protocol, tls, tls)
 	case login.Protocol != "" && login.Protocol != l.Protocol():
-		return fmt.Errorf("%s.protocol: %s: conflicts with the listener's settings: the certificate and "+
-			"mechanisms imply %s", field, login.Protocol, l.Protocol())
+		return fmt.Errorf("%s.protocol: %s: conflicts with the listener's TLS and SASL settings, "+
+			"which imply the protocol %s", field, login.Protocol, l.Protocol())
 	case login.ClientAuth != "" && login.ClientAuth != ClientAuthNone && l.TLS.CA == "":
-		return fmt.Errorf("%s.clientAuth: %s: needs %s.ca, the CA of the clients", field, login.ClientAuth, tls)
+		return fmt.Errorf("%s.clientAuth: %s: needs %s.ca, the CA that verifies client certificates",
+			field, login.ClientAuth, tls)
 	case !slices.Contains([]string{"", ClientAuthRequired, ClientAuthRequested, ClientAuthNone}, login.ClientAuth):
 		return fmt.Errorf("%s.clientAuth: %q: must be required, requested or none", field, login.ClientAuth)
 	}

@@ -1,2 +1,2 @@
-# kafka: must be an address, host:port, unless the listeners setting defines a listener
+# kafka: no Kafka listener is configured: set kafka to host:port, or add one under listeners
 kafka: ""
