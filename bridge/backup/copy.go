@@ -126,7 +126,7 @@ func (r *run) awaitStable(ctx context.Context, of topicPartition, p *Partition, 
 		if time.Now().After(deadline) {
 			i := slices.IndexFunc(p.Open, func(t OpenTransaction) bool { return t.First == stable })
 			p.End = max(stable, p.Start)
-			return fmt.Errorf("%w: %s, and did not commit or abort it within %s",
+			return fmt.Errorf("%w: %s; the transaction was not committed or aborted within %s",
 				errOpen, openText(of, p.Open[max(i, 0)]), r.Wait)
 		}
 		if !wait.Sleep(ctx, stablePoll) {

@@ -159,7 +159,7 @@ func (f *partitionRestore) resolve(at int64) {
 // save writes the offset mapping and the translated group offsets, and then the checkpoint.
 func (f *partitionRestore) save(ctx context.Context) error {
 	if err := f.mapping.Flush(ctx); err != nil {
-		return fmt.Errorf("record the mapping from original to restored offsets of %s: %w", f.of, err)
+		return fmt.Errorf("%s: save the mapping from original to restored offsets: %w", f.of, err)
 	}
 	for _, o := range f.found {
 		at := kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.at, LeaderEpoch: -1, Metadata: o.Metadata}

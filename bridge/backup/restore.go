@@ -203,7 +203,7 @@ func (r *restore) partition(ctx context.Context, t *Topic, i int) error {
 	}
 	var err error
 	if w.mapping, err = r.beginMapping(ctx, t, i); err != nil {
-		return fmt.Errorf("record the mapping from original to restored offsets of %s: %w", of, err)
+		return fmt.Errorf("%s: save the mapping from original to restored offsets: %w", of, err)
 	}
 	if w.checkpoint.Offset >= p.End {
 		return w.complete(ctx)

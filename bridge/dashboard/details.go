@@ -148,8 +148,8 @@ func (d *Dashboard) loadDetails() time.Time {
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			d.o.Logger.Warn("cannot read the dashboard's cache file; each device's last message, and readings "+
-				"whose values are strings, will reappear as new messages arrive",
+			d.o.Logger.Warn("cannot read the dashboard's cache file; text readings and each device's "+
+				"last message will be missing until new messages arrive",
 				"file", name,
 				"error", err)
 		}
@@ -180,8 +180,8 @@ func (d *Dashboard) keepDetails(ctx context.Context) error {
 		case <-time.After(detailsInterval):
 		}
 		if err := d.saveDetails(); err != nil {
-			d.o.Logger.Warn("cannot save the dashboard's cache file; each device's last message, and readings "+
-				"whose values are strings, will be outdated after a restart",
+			d.o.Logger.Warn("cannot save the dashboard's cache file; after a restart, text readings and "+
+				"each device's last message will be outdated",
 				"error", err)
 		}
 	}

@@ -450,7 +450,7 @@ func TestInvalidSettings(t *testing.T) {
 		"deadBand.absolute: -1":         {DeadBand: &ingest.DeadBand{Absolute: -1}},
 		"deadBand.measures.t: -1":       {DeadBand: &ingest.DeadBand{Measures: map[string]float64{"t": -1}}},
 		"deadBand.heartbeat: 48h0m0s":   {DeadBand: &ingest.DeadBand{Heartbeat: 48 * time.Hour}},
-		"deadBand: remove absolute":     {DeadBand: &ingest.DeadBand{Percent: 1}, Window: time.Minute},
+		"deadBand: the settings":        {DeadBand: &ingest.DeadBand{Percent: 1}, Window: time.Minute},
 		"window: 1.5s":                  {Window: 1500 * time.Millisecond},
 		"window: -1s":                   {Window: -time.Second},
 		"windowGrace: requires window":  {WindowGrace: time.Second},

@@ -35,7 +35,8 @@ type options struct {
 func parseFlags() (o options) {
 	o.first, o.last = 1, 50
 	o.scenario.Flags(flag.CommandLine)
-	flag.Func("seeds", "run the seeds FIRST-LAST, or new:N for N seeds chosen by the clock (default 1-50)", o.setSeeds)
+	flag.Func("seeds", "run the seeds FIRST-LAST, or new:N for N seeds derived from the current time "+
+		"(default 1-50)", o.setSeeds)
 	flag.Uint64Var(&o.seed, "seed", 0, "replay this seed and print its logs")
 	flag.IntVar(&o.parallel, "parallel", runtime.GOMAXPROCS(0), "number of seeds that run at the same time")
 	flag.BoolVar(&o.twice, "twice", false, "run each seed twice and compare the traces")
@@ -59,7 +60,8 @@ func (o *options) setSeeds(text string) (err error) {
 		return err
 	}
 	if _, err := fmt.Sscanf(text, "%d-%d", &o.first, &o.last); err != nil || o.first < 1 || o.last < o.first {
-		return errors.New("must be a range of positive seeds such as 1-50, or new:N for N seeds chosen by the clock")
+		return errors.New("must be a range of positive seeds such as 1-50, " +
+			"or new:N for N seeds derived from the current time")
 	}
 	return nil
 }
