@@ -21,7 +21,7 @@ const (
 var (
 	ErrTooManyMeasures = fmt.Errorf("the device has more than %d measures (kinds of reading)", MeasuresMax)
 	ErrTooManySeries   = errors.New("the maximum number of time series is reached")
-	ErrShareUsed       = errors.New("the maximum number of time series is nearly reached, " +
+	ErrShareUsed       = errors.New("the number of time series is close to the limit, " +
 		"and this sender or group of devices has used up its share of the series")
 )
 

@@ -240,7 +240,7 @@ func (b Batch) Validate() error {
 		return fmt.Errorf("%w: the batch has %d records, which does not match its last offset delta %d",
 			ErrInvalid, b.Count(), b.LastOffsetDelta())
 	case b.ProducerID() >= 0 && b.BaseSequence() < 0 && !b.IsControl():
-		return fmt.Errorf("%w: the batch has a producer id without sequence number", ErrInvalid)
+		return fmt.Errorf("%w: the batch has a producer id but no sequence number", ErrInvalid)
 	case b.Codec() == None:
 		return b.validateFraming()
 	}

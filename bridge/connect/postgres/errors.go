@@ -36,7 +36,7 @@ func (s *Sink) classify(err error) error {
 	case !ok:
 		return err
 	case e.Code == checkViolation && e.ConstraintName == "":
-		return fmt.Errorf("%w: %s Create a table partition for this row, or a DEFAULT partition", err, e.Detail)
+		return fmt.Errorf("%w (%s); create a table partition for this row, or a DEFAULT partition", err, e.Detail)
 	case e.Code == notNullViolation && e.ColumnName != "" && !slices.Contains(s.kind.columns, e.ColumnName):
 		return fmt.Errorf("%w: the sink does not write this NOT NULL column; give it a default value", err)
 	case e.Code == uniqueViolation && isOffsetKey(e.Detail):

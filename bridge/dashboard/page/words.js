@@ -188,7 +188,7 @@ const words = {
       "readings are not shown:": "des mesures ne sont pas affichées :",
       "the device has more than 2000 measures (kinds of reading)": "l’appareil a plus de 2 000 grandeurs",
       "the maximum number of time series is reached": "la limite de séries est atteinte",
-      "the maximum number of time series is nearly reached,": "la limite de séries est presque atteinte,",
+      "the number of time series is close to the limit,": "la limite de séries est presque atteinte,",
       "and this sender or group of devices": "et cet émetteur ou groupe d’appareils",
       "has used up its share of the series": "a épuisé sa part",
       "field \"": "champ \"",

@@ -46,8 +46,8 @@ func Parse(d serde.Definition, lookup serde.Lookup) (serde.Schema, error) {
 	}
 	// The registry stores one of these texts, and must be able to parse it again.
 	if size := max(len(s.Text()), len(s.Normalized())); size > serde.TextBytesMax {
-		return nil, fmt.Errorf("the schema has %d bytes in its canonical form, and the limit is %d; split it with "+
-			"references", size, serde.TextBytesMax)
+		return nil, fmt.Errorf("the schema's canonical form is %d bytes, which exceeds the limit of %d; "+
+			"split it into smaller schemas and use schema references", size, serde.TextBytesMax)
 	}
 	return s, nil
 }

@@ -79,7 +79,8 @@ func (c *compiler) load(path string) (f *file, err error) {
 	if data, err := builtin.ReadFile("builtin/" + path); err == nil && (!referenced || isWellKnown(path)) {
 		text = string(data)
 	} else if !referenced {
-		return nil, fmt.Errorf("import %s is not built in; register that file, and add a reference with this name",
+		return nil, fmt.Errorf("import %s is not built in; register the imported file as a schema, "+
+			"and add a schema reference whose name is the import path",
 			serde.Describe(path))
 	}
 	if f, err = c.compile(path, text); err != nil {

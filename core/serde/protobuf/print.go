@@ -24,7 +24,8 @@ type (
 // optionBytesMax limits the text that is built for options, in which each level of nesting counts again.
 const optionBytesMax = 16 * serde.TextBytesMax
 
-var errTextTooLong = errors.New("the schema has more than 1 MiB as .proto text; split it with references")
+var errTextTooLong = errors.New("the schema's .proto text exceeds 1 MiB; " +
+	"split it into smaller schemas and use schema references")
 
 // printer writes a file in the layout of Confluent's registry, without comments.
 type printer struct {

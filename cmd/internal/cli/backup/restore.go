@@ -35,8 +35,8 @@ func RestoreCommand() *cobra.Command {
 			"The committed offsets of consumer groups are translated to the offsets of the restored records.\n" +
 			"Cluster settings, ACLs, quotas and users are restored last.\n" +
 			"Run the same command again to resume an interrupted restore.\n" +
-			"If a topic to restore already has records, nothing is changed unless you pass --skip-existing or " +
-			"--append.\n\n" +
+			"If any target topic already has records, the command restores nothing unless you pass " +
+			"--skip-existing or --append.\n\n" +
 			locationHelp,
 		Example: "  sluice restore /mnt/backup/city --profile new\n  sluice restore s3://backups/city --at " +
 			"2026-09-21T03:00:00Z --topics readings",
