@@ -100,7 +100,8 @@ func (l *lane) openAside(t target, why string) (*aside, error) {
 	u := l.u
 	a := &aside{of: l, target: t, dir: filepath.Join(l.dir(), asideDir, t.String()), since: time.Now(), why: why, given: map[int][]int64{}}
 	fail := func(err error) (*aside, error) {
-		return nil, fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", t, err)
+		return nil, fmt.Errorf("partition %s is not accepting writes, and queuing its records on disk failed: %w",
+			t, err)
 	}
 	logDir := filepath.Join(a.dir, "log")
 	if err := u.o.FS.MkdirAll(logDir); err != nil {
@@ -161,7 +162,8 @@ func (l *lane) setAside(p *partition, why string) error {
 		}
 	}
 	if err := a.adopt(p); err != nil {
-		return fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", p.target, err)
+		return fmt.Errorf("partition %s is not accepting writes, and queuing its records on disk failed: %w",
+			p.target, err)
 	}
 	for _, b := range p.queue {
 		l.moved(p, b)
@@ -265,7 +267,8 @@ func (l *lane) divert() error {
 			}
 		}
 		if err := a.append(records, last[t]); err != nil {
-			return fmt.Errorf("queue records on disk for partition %s, which is not accepting writes: %w", t, err)
+			return fmt.Errorf("partition %s is not accepting writes, and queuing its records on disk failed: %w",
+				t, err)
 		}
 		if err := a.shrink(); err != nil {
 			return err
@@ -363,7 +366,7 @@ func (a *aside) remove() error {
 			p.end, p.length = mine.end, mine.length
 		}
 	}
-	u.o.Logger.Info("partition is no longer blocked: no records are queued separately for it any more",
+	u.o.Logger.Info("partition is no longer blocked: its temporary on-disk queue was empty and has been removed",
 		"partition", a.target.String(), "waited", time.Since(a.since).Round(time.Second))
 	return nil
 }

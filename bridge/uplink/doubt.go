@@ -259,7 +259,7 @@ func (a asked) apply(u *Uplink) error {
 		if ke := (*kerr.Error)(nil); !errors.As(a.err, &ke) { // no answer: that says nothing of the partition
 			u.unreachable(a.err)
 		}
-		u.retry(p, fmt.Errorf("check which unacknowledged records reached the partition: %w", a.err))
+		u.retry(p, fmt.Errorf("cannot determine which unacknowledged records reached the partition: %w", a.err))
 		return nil
 	}
 	u.reachable()

@@ -63,8 +63,8 @@ func (a *aside) shrink() error {
 		gave, err := a.give(every)
 		switch {
 		case err != nil:
-			return fmt.Errorf("free disk space by dropping the records queued for partition %s, "+
-				"which is not accepting writes: %w", a.target, err)
+			return fmt.Errorf("partition %s is not accepting writes, "+
+				"and dropping records from its on-disk queue to free space failed: %w", a.target, err)
 		case !gave && every == 0:
 			return nil
 		case !gave:

@@ -347,8 +347,8 @@ func (j *journal) rewrite() error {
 // replace puts a file with this frame in the place of the old one.
 func (j *journal) replace(frame []byte) error {
 	if len(frame) > frameHeader+frameBytesMax {
-		return j.fail("rewrite", fmt.Errorf("the uplink's record of what it has sent takes %d bytes, "+
-			"which exceeds the size limit of one entry in the uplink's journal file", len(frame)))
+		return j.fail("rewrite", fmt.Errorf("the uplink's delivery state is %d bytes, "+
+			"which exceeds the size limit of a single journal entry", len(frame)))
 	}
 	if err := j.close(); err != nil {
 		return j.fail("close", err)

@@ -21,9 +21,8 @@ var laneNames = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // CheckLanes says what is wrong with the lanes of a configuration.
 func CheckLanes(lanes []LaneOptions) error {
 	if len(lanes) > lanesMax {
-		return fmt.Errorf("%d uplink lanes (independently forwarded classes of messages) are configured: "+
-			"at most %d are allowed, "+
-			"because each lane reads the gateway's whole disk buffer",
+		return fmt.Errorf("%d lanes are configured, but at most %d are allowed, "+
+			"because the gateway reads its whole disk buffer once for each lane",
 			len(lanes), lanesMax)
 	}
 	for i, l := range lanes {

@@ -235,7 +235,7 @@ func (l *lane) rebuild() error {
 func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, error) {
 	fail := func(err error) (*round, error) {
 		return nil, fmt.Errorf("cannot rebuild the unacknowledged batches from the disk buffer to resend them "+
-			"(batch set %d, disk buffer offsets %d to %d): %w",
+			"(send round %d, disk buffer offsets %d to %d): %w",
 			plan.ID, plan.From, plan.To-1, err)
 	}
 	s, err := l.spanOf(&plan)
