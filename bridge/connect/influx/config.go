@@ -63,8 +63,8 @@ func (o Options) validate() error {
 	case o.Retention < 0:
 		return fmt.Errorf("retention: %s: must not be negative", o.Retention)
 	case !measurementName().MatchString(o.Measurement):
-		return fmt.Errorf("measurement: %q: use 1 to 200 letters, digits and _ . : -, starting with a letter or digit",
-			o.Measurement)
+		return fmt.Errorf("measurement: %q: must start with a letter or digit, and consist of at most 200 "+
+			"letters, digits, underscores, periods, colons and hyphens", o.Measurement)
 	}
 	return nil
 }
@@ -76,8 +76,9 @@ func (o Options) server() (*url.URL, error) {
 		return nil, errors.New("url: must be an http:// or https:// URL with a host")
 	}
 	if u.RawQuery != "" || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/write") {
-		return nil, errors.New("url: must not include /write or a query: give the server's address, " +
-			"such as http://influx:8086, and set database, or org and bucket")
+		return nil, errors.New("url: must not include /write or a query string: use the server's base URL, " +
+			"such as http://influx:8086; specify the destination in the database setting (InfluxDB 1) " +
+			"or in the org and bucket settings (InfluxDB 2)")
 	}
 	return u, nil
 }

@@ -88,8 +88,8 @@ func (s *Sink) discover(ctx context.Context) (limits, error) {
 				"(alternatively, set retention in the connector's configuration): %w", failure(resp, body))
 		}
 		return l, errors.New("the server does not report a retention period in /metrics: " +
-			"in the connector's configuration, set database (InfluxDB 1), org and bucket (InfluxDB 2), " +
-			"or retention (VictoriaMetrics)")
+			"if it is VictoriaMetrics, set retention in the connector's configuration; " +
+			"if it is InfluxDB 1, set database; if it is InfluxDB 2, set org and bucket")
 	}
 	isText := func(c connect.Column) bool { return c.Type == connect.TextColumn || c.Type == connect.JSONColumn }
 	if i := slices.IndexFunc(s.columns, isText); l.victoria && i >= 0 {

@@ -91,7 +91,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		if !in.FixedTime {
 			var err error
 			if r.Time, err = p.timeOf(unit, in.Time); err != nil {
-				out.Warn("line %d: %v; the record's time is used", p.line, err)
+				out.Warn("line %d: %v; the Kafka record's timestamp is used", p.line, err)
 			}
 		}
 		for _, f := range p.fields {

@@ -129,7 +129,7 @@ func TestTimestamps(t *testing.T) {
 	}
 	check(t, "m v=1 52000", "", `in | m.v = number "1"
 		line 1: invalid time 52000: expected seconds, milliseconds, microseconds or nanoseconds since 1970; `+
-		`the record's time is used`)
+		`the Kafka record's timestamp is used`)
 
 	var out payload.Batch
 	in := payload.Input{Message: payload.Message{Value: []byte("m v=1 1797760800"), Time: arrival}, FixedTime: true}
@@ -159,7 +159,7 @@ func TestBadLinesAndFieldsDoNotCostTheOthers(t *testing.T) {
 		field "m.x": invalid value "" in line 2
 		field "m.n": invalid value "99999999999999999999i" in line 2
 		field "m.s": invalid value "\"unterminated" in line 3
-		line 6: invalid timestamp "noon": expected an integer; the record's time is used
+		line 6: invalid timestamp "noon": expected an integer; the Kafka record's timestamp is used
 		field "m.v": number out of range in line 8`)
 }
 
