@@ -30,7 +30,7 @@ const (
 // Errors that end connections of clients that have not logged in.
 var (
 	// errLoginFirst is returned for a request that is served only after the login.
-	errLoginFirst = errors.New("request before SASL authentication: configure SASL in the client")
+	errLoginFirst = errors.New("received a request before SASL authentication: configure SASL in the client")
 	// errLoginTimeout is returned when a login takes too long.
 	errLoginTimeout = errors.New("SASL authentication timed out")
 	// errLoginRefused is returned when a login has failed, after that was answered.

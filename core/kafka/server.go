@@ -184,7 +184,7 @@ func (s *Server) accept(ctx context.Context, l Listener, wg *sync.WaitGroup) err
 			return nil
 		}
 		if errors.Is(err, net.ErrClosed) {
-			return fmt.Errorf("accept on listener %s: %w", l.Name, err)
+			return fmt.Errorf("accept a connection on listener %s: %w", l.Name, err)
 		}
 		if err != nil {
 			s.log.warn("accept failed", "listener", l.Name, "error", err)

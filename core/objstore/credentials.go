@@ -143,8 +143,8 @@ func (p checkedProvider) RetrieveWithCredContext(cc *credentials.CredContext) (c
 		return v, nil
 	}
 	// The cause is not wrapped: a missing credentials file must not look like a missing object.
-	failure := errors.New("get S3 credentials from the source that the environment variable " + p.variable +
-		" selects: " + err.Error())
+	failure := errors.New("get S3 credentials using the environment variable " + p.variable +
+		": " + err.Error())
 	if _, local := errors.AsType[*os.PathError](err); local || p.variable == profileVariable {
 		return v, permanentError{failure}
 	}

@@ -127,7 +127,7 @@ func TestNoOtherCredentialSource(t *testing.T) {
 		"no credentials":               {},
 		"different credential sources": {profileVariable: "default", instanceVariable: roles},
 		"returned no access key":       {profileVariable: "empty"},
-		"AWS_PROFILE selects":          {profileVariable: "missing"},
+		"variable AWS_PROFILE":         {profileVariable: "missing"},
 		"role_arn":                     {profileVariable: "role"},
 		"401 Unauthorized":             {containerVariable: roles + "/container"},
 		"no such file":                 {identityVariable: home + "/missing", "AWS_ENDPOINT_URL_STS": roles + "/sts"},

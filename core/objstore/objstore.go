@@ -102,7 +102,7 @@ func CheckLocation(location string) error {
 	case scheme != "s3":
 		return fmt.Errorf("%s: %s is not supported: use a directory or s3://BUCKET/PREFIX", location, scheme)
 	case bucket == "":
-		return errors.New("s3://: the bucket is missing: use s3://BUCKET/PREFIX")
+		return errors.New("s3://: the URL has no bucket name: use s3://BUCKET/PREFIX")
 	}
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {
 		return fmt.Errorf("s3://%s: invalid bucket name: %w", bucket, err)

@@ -92,7 +92,7 @@ func TestInvalidConfiguration(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty.pem")
 	must(t, os.WriteFile(empty, nil, 0o600))
 	for _, c := range []struct{ location, variable, value, want string }{
-		{"s3://", "", "", "the bucket is missing"},
+		{"s3://", "", "", "the URL has no bucket name"},
 		{"s3://a bucket", "", "", "invalid bucket name"},
 		{"ftp://host/dir", "", "", "ftp is not supported"},
 		{"s3://backups", "AWS_ENDPOINT_URL", "store:9000", `"store:9000": must be http://`},

@@ -256,8 +256,8 @@ func (s *s3) list(ctx context.Context, prefix string, visit func(Object) bool) e
 			case info.Err != nil:
 				return info.Err
 			case info.Key == first:
-				return permanentError{errors.New("the listing is truncated, and the S3 store cannot return the next page " +
-					"of objects")}
+				return permanentError{errors.New("the S3 store returned only part of the list of objects, " +
+					"and cannot return the next page")}
 			case first == "":
 				first = info.Key
 			}

@@ -140,7 +140,7 @@ func TestStoresThatFail(t *testing.T) {
 		"web page": {respond(200, "Content-Type", "text/html", "<html><body>Sign in</body></html>"),
 			"not an S3 store", "not an S3 store", "check AWS_ENDPOINT_URL"},
 		"truncated listing": {respond(200, "Content-Type", "text/xml", truncated),
-			"has no ETag", "the listing is truncated", "check AWS_ENDPOINT_URL"},
+			"has no ETag", "only part of the list of objects", "check AWS_ENDPOINT_URL"},
 		"other region": {respond(301, "X-Amz-Bucket-Region", "eu-north-1", ""),
 			"in the region eu-north-1", "in the region eu-north-1", "set AWS_REGION=eu-north-1"},
 		"redirect": {respond(307, "Location", "/elsewhere", ""), "status 307", "status 307", "check the bucket name"},

@@ -88,10 +88,10 @@ func NewVolatile(inner FS, root string, o VolatileOptions) (*Volatile, error) {
 	}
 	stage := filepath.Join(v.root, volatileDir)
 	if err := inner.RemoveAll(stage); err != nil {
-		return nil, fmt.Errorf("remove unlinked files: %w", err)
+		return nil, fmt.Errorf("remove the staging directory for new files: %w", err)
 	}
 	if err := inner.MkdirAll(stage); err != nil {
-		return nil, fmt.Errorf("create directory for unlinked files: %w", err)
+		return nil, fmt.Errorf("create the staging directory for new files: %w", err)
 	}
 	v.holdSpace()
 	return v, nil

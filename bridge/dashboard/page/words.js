@@ -181,7 +181,6 @@ const words = {
       "in the mappings file": "dans le fichier de mappings",
       ": the device's clock is not set": " : l’horloge de l’appareil n’est pas réglée",
       "; the Kafka record's timestamp is used": " ; l’horodatage de l’enregistrement Kafka est utilisé",
-      "; the record's time is used": " ; l’heure de l’enregistrement est utilisée",
       "the reading's time is more than an hour in the future": "l’heure de la mesure avance de plus d’une heure",
       "the reading is older than the history's retention period": "la mesure précède la période conservée",
       "; check the device's clock": " ; vérifiez l’horloge de l’appareil",
