@@ -60,7 +60,8 @@ func (s *SASL) Validate() error {
 	}
 	for _, v := range []setting{{"password", s.Password}, {"token", s.Token}, {"clientSecret", s.ClientSecret}} {
 		if v.value == secret.Redacted {
-			return fmt.Errorf("%s: was redacted when this configuration was printed: set it again", s.path(v.name))
+			return fmt.Errorf("%s: the value is a placeholder for a redacted secret: replace it with the real value",
+				s.path(v.name))
 		}
 	}
 	password := []setting{{"user", s.User}, {"password", s.Password}, {"passwordFile", s.PasswordFile}}
@@ -90,7 +91,8 @@ func (s *SASL) Validate() error {
 func (s *SASL) noneOf(settings []setting) error {
 	for _, v := range settings {
 		if v.value != "" {
-			return fmt.Errorf("%s: is not used with the mechanism %s: remove it", s.path(v.name), s.Mechanism)
+			return fmt.Errorf("%s: this setting does not apply to the SASL mechanism %s: remove the setting",
+				s.path(v.name), s.Mechanism)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func TestInvalidConditionsAndSelections(t *testing.T) {
 		"equals: [a], by: zone":          `by "zone": one device's last reading would hide those of the others`,
 		"equals: ['']":                   `equals "": no reading has this value`,
 		"notEquals: [nan]":               `notEquals "nan": no reading has this value`,
-		"above: 1, filter: [a/#/b]":      `filter "a/#/b": # must be the whole last level`,
+		"above: 1, filter: [a/#/b]":      `filter "a/#/b": # must be alone in the last level`,
 		"above: 1, filter: [$share/g/a]": `filter "$share/g/a": is a shared subscription`,
 		"above: 1, labels: {site: []}":   `labels "site": needs a label's name and a pattern`,
 		"above: 1, labels: {a: ['[']}":   `labels "[": invalid pattern`,

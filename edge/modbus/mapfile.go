@@ -220,8 +220,8 @@ func csvBody(r *csv.Reader, header, columns []string) (rows []row, ignored []str
 	for {
 		cells, err := r.Read()
 		if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, nil, fmt.Errorf("line %d: invalid quotes: enclose the value in quotes and double each quote "+
-				"in it", parseErr.StartLine)
+			return nil, nil, fmt.Errorf("line %d: invalid quotes: enclose the value in double quotes, "+
+				`and write each " inside the value as ""`, parseErr.StartLine)
 		} else if err != nil {
 			return rows, ignored, nil
 		}

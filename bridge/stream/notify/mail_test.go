@@ -207,11 +207,11 @@ func TestMailTLS(t *testing.T) {
 		tls, user, ca, want string
 	}{
 		"opportunistic":     {s, "", "", "", "<nil>"},
-		"required":          {s, "starttls", "", "", "set ca to the certificate of its CA"},
-		"password":          {s, "", "u", "", "set ca to the certificate of its CA"},
+		"required":          {s, "starttls", "", "", "specify the server's CA certificate"},
+		"password":          {s, "", "u", "", "specify the server's CA certificate"},
 		"password and CA":   {s, "", "u", s.ca, "<nil>"},
 		"implicit":          {implicit, "implicit", "", implicit.ca, "<nil>"},
-		"implicit, no CA":   {implicit, "implicit", "", "", "set ca to the certificate of its CA"},
+		"implicit, no CA":   {implicit, "implicit", "", "", "specify the server's CA certificate"},
 		"CA, but plaintext": {plain, "", "", s.ca, "does not support STARTTLS"},
 	} {
 		target := tc.server.target("night@example.org")

@@ -37,7 +37,8 @@ func (s *Slack) configured() bool { return s.URL != "" || s.Channel != "" }
 func (s *Slack) check(t *Target) error {
 	if s.Channel != "" {
 		if s.URL == secretPlaceholder {
-			return errors.New("slack.channel: an incoming webhook has a fixed channel: remove channel or url")
+			return errors.New("slack.channel: an incoming webhook has a fixed channel; " +
+				"remove either slack.channel or slack.url")
 		}
 		if err := t.needSecret("the bot token"); err != nil {
 			return fmt.Errorf("slack.channel: %w", err)
@@ -115,7 +116,7 @@ func (t *Twilio) configured() bool { return t.Account != "" }
 
 func (t *Twilio) check(target *Target) error {
 	if t.From == "" || len(t.To) == 0 {
-		return errors.New("twilio: from and to are required")
+		return errors.New("twilio.from and twilio.to are required")
 	}
 	for _, to := range t.To {
 		if !phoneNumber.MatchString(to) {

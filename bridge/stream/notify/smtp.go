@@ -57,7 +57,8 @@ func (l *Mail) connect(ctx context.Context, c *connection) (*smtp.Client, error)
 	}
 	session, err := client.DialToSMTPClientWithContext(ctx)
 	if _, unverified := errors.AsType[*tls.CertificateVerificationError](err); unverified {
-		return nil, fmt.Errorf("start TLS with the mail server: %w; set ca to the certificate of its CA", err)
+		return nil, fmt.Errorf("start TLS with the mail server: %w; "+
+			`specify the server's CA certificate in the target's "ca" setting`, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start a session with the mail server: %w", cmp.Or(ctx.Err(), err))

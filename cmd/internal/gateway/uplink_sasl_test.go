@@ -31,12 +31,12 @@ func TestValidateSASL(t *testing.T) {
 		},
 		{
 			"{mechanism: PLAIN, user: u, password: hidden, token: hidden}",
-			"uplink.sasl.token: is not used with the mechanism PLAIN",
+			"uplink.sasl.token: this setting does not apply to the SASL mechanism PLAIN",
 		},
-		{"{mechanism: PLAIN, user: u, password: hidden, extensions: {a: b}}", "uplink.sasl.extensions: is not used"},
+		{"{mechanism: PLAIN, user: u, password: hidden, extensions: {a: b}}", "uplink.sasl.extensions: this setting"},
 		{"{mechanism: OAUTHBEARER}", "uplink.sasl.token or tokenFile or tokenEndpoint: must be set"},
-		{"{mechanism: OAUTHBEARER, token: hidden, user: u}", "uplink.sasl.user: is not used"},
-		{"{mechanism: OAUTHBEARER, token: hidden, scope: s}", "uplink.sasl.scope: is not used"},
+		{"{mechanism: OAUTHBEARER, token: hidden, user: u}", "uplink.sasl.user: this setting"},
+		{"{mechanism: OAUTHBEARER, token: hidden, scope: s}", "uplink.sasl.scope: this setting"},
 		{
 			"{mechanism: OAUTHBEARER, tokenEndpoint: 'https://a/token', clientSecret: hidden}",
 			"uplink.sasl.clientId: must be set",
@@ -58,7 +58,7 @@ func TestValidateSASL(t *testing.T) {
 			"{mechanism: OAUTHBEARER, token: hidden, extensions: {a: \"b\\x01auth=c\"}}",
 			"uplink.sasl.extensions.a: must be",
 		},
-		{"{mechanism: PLAIN, user: u, password: <redacted>}", "uplink.sasl.password: was redacted when"},
+		{"{mechanism: PLAIN, user: u, password: <redacted>}", "uplink.sasl.password: the value is a placeholder"},
 		{"{mechanism: PLAIN, username: u}", `unknown field "username" (known: clientId,`},
 	} {
 		text, want := c[0], c[1]

@@ -168,7 +168,7 @@ func TestInvalidMappings(t *testing.T) {
 		"mappings: []\n---\nmappings: []":       "second YAML document",
 		"mappings:\n  - name: m":                `line 2: mapping "m": match is missing`,
 		"mappings: [{match: {topic: a/b}}]":     "use filter for MQTT topics",
-		"mappings: [{match: {filter: a/#/b}}]":  `invalid filter "a/#/b": # must be the whole last level`,
+		"mappings: [{match: {filter: a/#/b}}]":  `invalid filter "a/#/b": # must be alone in the last level`,
 		"mappings: [{match: {filter: a+}}]":     "+ must be a whole level",
 		"mappings: [{match: {filter: a/${1}}}]": "quote values that contain",
 		one + "fields: {t: {factor: 2}}": `line 4: unknown setting "factor": ` +

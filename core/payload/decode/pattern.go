@@ -53,8 +53,8 @@ func ParseFilter(text string) (Filter, error) {
 		case text == "":
 			return Filter{}, errors.New("must not be empty")
 		case strings.Contains(level, "#") && (level != "#" || i != len(levels)-1):
-			return Filter{}, errors.New("# must be the whole last level of the topic filter; use ** to match " +
-				"several levels in another position")
+			return Filter{}, errors.New("# must be alone in the last level of the topic filter; use ** to match " +
+				"several levels elsewhere in the filter")
 		case strings.Contains(level, "+") && level != "+":
 			return Filter{}, errors.New("+ must be a whole level of the topic filter; use * to match " +
 				"part of a level")
