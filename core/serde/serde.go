@@ -97,8 +97,8 @@ type resolver struct {
 func (r *resolver) visit(d Definition, depth int) (height int, err error) {
 	switch r.bytes += len(d.Text); {
 	case len(d.Text) > TextBytesMax:
-		return 0, fmt.Errorf("the schema has %d bytes, and the limit is %d; split it with references",
-			len(d.Text), TextBytesMax)
+		return 0, fmt.Errorf("the schema has %d bytes, and the limit is %d; "+
+			"split it into smaller schemas that use schema references", len(d.Text), TextBytesMax)
 	case r.bytes > TotalBytesMax:
 		return 0, fmt.Errorf("the schema and its references have more than %d bytes", TotalBytesMax)
 	case max(len(d.References), len(r.heights)) > ReferencesMax:

@@ -67,8 +67,8 @@ func Command() *cobra.Command {
 	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for other core nodes")
 	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address for the web console, /metrics, /healthz and /status")
 	f.StringVar(&o.core.SchemaRegistry.Listen, "schema-registry", "127.0.0.1:8081",
-		"listen address of the schema registry; empty to disable; if you set --kafka, "+
-			"the registry runs only if you also set this flag")
+		"listen address of the schema registry; empty to disable it; "+
+			"when --kafka is set, the registry is disabled by default")
 	f.StringVar(&o.edge.MQTT.Listen, "mqtt", o.edge.MQTT.Listen, "listen address for MQTT")
 	f.StringVar(&o.edge.MQTT.WebSocket.Listen, "websocket", o.edge.MQTT.WebSocket.Listen,
 		"listen address for MQTT over WebSocket")

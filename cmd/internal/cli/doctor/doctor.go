@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 			"To check a gateway on this machine, pass the gateway's configuration file.\n\n" +
 			"The checks change nothing, except that the disk test writes up to 34 MB of temporary data and then " +
 			"deletes it.\n\n" +
-			"The exit code is 0 if the checks find no errors (warnings are allowed), 1 if they do, " +
+			"The exit code is 0 if the checks find no errors (warnings are allowed), 1 if they find errors, " +
 			"and 2 for invalid usage.",
 		Example: "  sluice doctor\n  sluice doctor -c /etc/sluice/core.yaml\n  sluice doctor --http " +
 			"10.0.0.1:9644,10.0.0.2:9644 -o json",
