@@ -41,16 +41,16 @@ var sections = []section{
 		about: "10,000 devices on 50 connections publish 72-byte JSON readings with QoS 1. " +
 			"Three nodes, 12 partitions.\n" +
 			"Sluice syncs each message on the gateway and on a majority of nodes; " +
-			"the other system never waits for a sync."},
+			"the other system acknowledges without syncing to disk."},
 	{protocol: kafka, peer: "Apache Kafka", columns: []string{"Apache Kafka", "ratio", fsyncName, "ratio"},
 		warmUp: []string{"produce-1k"},
 		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 			"Sluice acknowledges a record after syncing it on a majority of replicas; " +
 			"by default, Kafka does not sync first.\n" +
-			"Kafka with fsync has `flush.messages=1`, the topic's form of `log.flush.interval.messages=1`."},
+			"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`."},
 	{protocol: mqtt, peer: "Mosquitto", columns: []string{"Mosquitto", "ratio"},
 		about: "256-byte messages with QoS 1 and no subscribers. " +
-			"The gateway has a core, of three nodes, only in the forwarding rows.\n" +
+			"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
 			"The gateway acknowledges a message after syncing it to disk; " +
 			"Mosquitto keeps messages in memory and forwards none."},
 }
@@ -143,7 +143,7 @@ func (r *Report) table(s section, old string) string {
 
 func (r *Report) head(s section, version string) string {
 	return fmt.Sprintf(
-		"%s%s\n%s\nMedians of %d alternating runs on %s.\nThe load generator shares the CPUs. "+
+		"%s%s\n%s\nMedians of %d alternating runs on %s.\nThe load generator uses the same CPUs. "+
 			"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | %s | measured |\n|%s\n",
 		s.title(), version, s.about, r.Turns, r.Machine, strings.Join(s.columns, " | "),
 		strings.Repeat("---|", len(s.columns)+3))

@@ -44,8 +44,8 @@ func Command() *cobra.Command {
 	o.AddFlags(c)
 	f := c.Flags()
 	f.Int32VarP(&o.partition, "partition", "p", -1,
-		"partition to write to, or -1 to choose it by key; "+
-			"setting this flag overrides the \"partition\" field of --json input")
+		"partition to write to, unless a line of --json input specifies its own; "+
+			"pass -1 to choose the partition by key for all records")
 	f.StringVarP(&o.key, "key", "k", "", "key to set on every record")
 	f.StringVarP(&o.separator, "key-separator", "K", "",
 		"split each input line into key and value at this separator; escape sequences such as \\t are allowed")
