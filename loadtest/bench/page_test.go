@@ -33,17 +33,17 @@ const (
 		"Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 		"Sluice acknowledges a record after syncing it on a majority of replicas; " +
 		"by default, Kafka does not sync first.\n" +
-		"Kafka with fsync has `flush.messages=1`, the topic's form of `log.flush.interval.messages=1`.\n" +
-		"Medians of 3 alternating runs on 2 processors.\nThe load generator shares the CPUs. " +
+		"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`.\n" +
+		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
 		"The ratio is Sluice divided by the other system.\n\n" +
 		"| workload | Sluice | Apache Kafka | ratio | Kafka with fsync | ratio | measured |\n" +
 		"|---|---|---|---|---|---|---|\n"
 	mqttHead = "### Compared with Mosquitto 2\n" +
 		"256-byte messages with QoS 1 and no subscribers. " +
-		"The gateway has a core, of three nodes, only in the forwarding rows.\n" +
+		"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
 		"The gateway acknowledges a message after syncing it to disk; " +
 		"Mosquitto keeps messages in memory and forwards none.\n" +
-		"Medians of 3 alternating runs on 2 processors.\nThe load generator shares the CPUs. " +
+		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
 		"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | Mosquitto | ratio | measured |\n" +
 		"|---|---|---|---|---|\n"
 )
