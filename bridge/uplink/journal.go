@@ -370,6 +370,9 @@ func (j *journal) replace(frame []byte) error {
 
 // resume opens the file that is there, to go on behind its last whole frame.
 func (j *journal) resume() error {
+	if err := j.fs.SyncDir(j.dir); err != nil { // the last process may have ended before it synced the file's name
+		return err
+	}
 	f, err := j.fs.Open(j.path())
 	if err != nil {
 		return err

@@ -65,3 +65,41 @@ func TestJournalOnAFullDisk(t *testing.T) {
 		t.Errorf("after %d bytes: %v", j.end, err)
 	}
 }
+
+// On a full disk the journal continues in the file that it finds, whose name may not have been synced.
+func TestResumedJournalIsDurable(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFault(mem)
+	if _, err := openJournal(disk, "/j"); err != nil {
+		t.Fatal(err)
+	}
+	disk.SetHook(func(op vfs.Op, _ string) error {
+		if op == vfs.OpSyncDir {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if _, err := openJournal(disk, "/j"); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("rewriting the journal: %v, want EIO", err)
+	}
+	disk.SetHook(func(op vfs.Op, _ string) error {
+		if op == vfs.OpCreate {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	j, err := openJournal(disk, "/j")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := j.commit(someEntries()[:2]...); err != nil {
+		t.Fatal(err)
+	}
+	kept, err := openJournal(mem.CrashClone(nil), "/j")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := string(kept.whole()), string(j.whole()); got != want {
+		t.Errorf("the state after a power cut is %q, want %q", got, want)
+	}
+}

@@ -177,3 +177,46 @@ func TestCutFileIsDamage(t *testing.T) {
 		t.Fatalf("%d of %d files", cut, len(names))
 	}
 }
+
+// A recycled file whose new name could not be synced is the spare after the log is reopened.
+func TestUnsyncedNameOfASpareLosesNothing(t *testing.T) {
+	mem := vfs.NewMem()
+	fault := vfs.NewFault(mem)
+	o := Options{FirstSegmentBytes: 4 << 10, SegmentBytes: 4 << 10}
+	s, m := mustOpen(t, fault, o), newModel()
+	fill := func() {
+		for range 30 {
+			logs := entries(m.last+1, 1, 200)
+			must(t, s.StoreLogs(logs))
+			m.store(logs)
+		}
+	}
+	for range 3 {
+		fill()
+		must(t, s.prepare())
+	}
+	fill()
+	must(t, s.DeleteRange(1, m.last-1))
+	m.deleteRange(1, m.last-1)
+	renamed := false
+	fault.SetHook(func(op vfs.Op, _ string) error {
+		if renamed = renamed || op == vfs.OpRename; renamed && op == vfs.OpSyncDir {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if err := s.prepare(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("recycling a file: %v, want EIO", err)
+	}
+	must(t, s.Close())
+
+	s = mustOpen(t, mem, o)
+	for spare := s.mu.spare; s.write.pos.segment != spare; {
+		logs := entries(m.last+1, 1, 200)
+		must(t, s.StoreLogs(logs))
+		m.store(logs)
+	}
+	if diff := m.diff(mustOpen(t, mem.CrashClone(nil), o)); diff != "" {
+		t.Errorf("after a power cut: %s", diff)
+	}
+}

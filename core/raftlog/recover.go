@@ -33,6 +33,11 @@ func (s *Store) recover() error {
 	if len(files) == 0 {
 		return s.createFirst()
 	}
+	// A crash or an I/O error may have come between renaming a file and syncing its name. Records written to that file
+	// would be lost with the name.
+	if err := s.fs.SyncDir(s.dir); err != nil {
+		return fmt.Errorf("sync raft log directory: %w", err)
+	}
 	chain, rest, err := s.chain(files)
 	if err != nil {
 		return err

@@ -85,6 +85,10 @@ func openCheckpoints(fsys vfs.FS, dir string) (*checkpoints, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	c.meta = r.meta
+	// Its rename may not have been synced, and the log entries that it covers are about to be deleted.
+	if err := fsys.SyncDir(dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("sync checkpoint directory: %w", err), r.Close())
+	}
 	return c, r.Close()
 }
 

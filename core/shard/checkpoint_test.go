@@ -2,7 +2,9 @@ package shard
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -73,4 +75,34 @@ func TestCheckpointsOnAFullDisk(t *testing.T) {
 		t.Fatalf("after a restart: %v", err)
 	}
 	check(5, 1<<10)
+}
+
+// The log entries that a checkpoint covers are deleted once it has been opened, so it must survive a power cut.
+func TestOpenedCheckpointIsDurable(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFault(mem)
+	open := func(fsys vfs.FS) *checkpoints {
+		points, err := openCheckpoints(fsys, ".")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return points
+	}
+	s, err := open(disk).Create(1, 7, 1, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk.SetHook(func(op vfs.Op, _ string) error {
+		if op == vfs.OpSyncDir {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if err := s.Close(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("installing the checkpoint: %v, want EIO", err)
+	}
+	opened, _ := open(mem).current()
+	if kept, _ := open(mem.CrashClone(nil)).current(); opened != 7 || kept != 7 {
+		t.Errorf("opened checkpoint %d, and %d after a power cut; want 7 and 7", opened, kept)
+	}
 }
