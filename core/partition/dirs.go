@@ -121,6 +121,12 @@ func (d *Dirs) readOrigin() error {
 // Root returns the data directory.
 func (d *Dirs) Root() string { return d.root }
 
+// ShardOf returns the shard that the metadata file in a partition's directory names.
+func (d *Dirs) ShardOf(path string) (meta.ShardID, error) {
+	c, err := d.readMetadata(path)
+	return c.shard, err
+}
+
 // ValidName tells whether a topic's name can be a directory's name.
 func ValidName(name string) bool {
 	return name != "" && len(name) <= 249 && name != "." && name != ".." && !strings.ContainsAny(name, "/\\\x00")

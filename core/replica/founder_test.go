@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sluice/core/meta"
+	"sluice/core/vfs"
 )
 
 // A founder that has missed a shard's first election must vote, or two of three replicas cannot elect a leader.
@@ -54,5 +55,32 @@ func TestFounderThatLostItsReplicaIsNotLate(t *testing.T) {
 	}
 	if !m.isLateFounder(s) {
 		t.Error("a founder without a trace of the shard may not bootstrap its replica")
+	}
+}
+
+// A partition that was moved while the node was down still has a directory there, which belongs to its old shard.
+func TestLateFounderWithDirectoriesOfAnotherShard(t *testing.T) {
+	t.Parallel()
+	m := start(t, options(1))
+	m.create(plain("t"))
+	served(t, []*member{m}, "t")
+	topic := m.Image().Topic("t")
+	s := m.Image().Shard(topic.Partitions[0].Shard)
+	m.stop()
+	removeAll(t, m.o.FS, fmt.Sprint("/data/shards/", s.ID))
+	for i := range topic.Partitions {
+		text := fmt.Sprintf("version: 0\ntopic_id: %s\nindex: %d\nshard: 99\n", topic.ID, i)
+		if err := vfs.WriteFile(m.o.FS, fmt.Sprintf("/data/t-%d/partition.metadata", i), []byte(text)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if m.isLateFounder(s) {
+		t.Error("a founder that has lost the old shard's replica may bootstrap the new one")
+	}
+	if err := m.o.FS.MkdirAll("/data/shards/99"); err != nil {
+		t.Fatal(err)
+	}
+	if !m.isLateFounder(s) {
+		t.Error("a founder that has only the old shard's directories may not bootstrap its replica")
 	}
 }

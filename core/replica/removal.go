@@ -104,12 +104,19 @@ func (h *Host) isLateFounder(s *meta.Shard) bool {
 				continue
 			}
 			dir := filepath.Join(h.o.DataDir, fmt.Sprintf("%s-%d", topic.Name, i))
-			if _, err := h.o.FS.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := h.o.FS.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !h.belongsToReplica(dir) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// belongsToReplica reports whether a partition's directory belongs to a replica that this node still has, as it does
+// if the partition was moved out of that shard while the node was down.
+func (h *Host) belongsToReplica(dir string) bool {
+	owner, err := h.dirs.ShardOf(dir)
+	return err == nil && h.HasReplica(owner)
 }
 
 // removeReplicas deletes the replicas that have a record saying so, and says that it has. A record in an old image may be of an
