@@ -227,7 +227,8 @@ func TestIDOfASilentNodeIsKept(t *testing.T) {
 		})
 	})
 	back := start(t, all[1].o)
-	if err := spare.ends(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "is running") {
+	const inUse = "in use by a running node"
+	if err := spare.ends(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), inUse) {
 		t.Fatal(err)
 	}
 	back.stop()
@@ -235,7 +236,7 @@ func TestIDOfASilentNodeIsKept(t *testing.T) {
 	o.Replace = true
 	replacement := start(t, o)
 
-	if err := launch(t, back.o).ends(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "is running") {
+	if err := launch(t, back.o).ends(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), inUse) {
 		t.Fatalf("the former directory, while the new one lives: %v", err)
 	}
 	replacement.stop()
