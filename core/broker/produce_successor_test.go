@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
 	"sluice/core/record"
+	"sluice/core/shard"
 )
 
 // A writer goes on while its leader hands over. The first refusal names the successor.
@@ -17,13 +19,19 @@ func TestRefusalAfterAHandoverNamesTheSuccessor(t *testing.T) {
 	const rounds = 10
 	named, leader := 0, c.steady("led", 0)
 	for range rounds {
-		c.await("a leader", func() bool {
+		var g *shard.Group
+		var next int32
+		c.await("a leader whose successor is in sync", func() bool { // the published ISR may be outdated
 			node, _, ok := c.nodes[0].ctl.LeaderOf(id)
-			leader = int32(node)
-			return ok
+			if !ok {
+				return false
+			}
+			leader, next = int32(node), int32(node)%3+1
+			g, ok = c.node(leader).ctl.Groups().Group(id)
+			return ok && slices.ContainsFunc(g.Replicas(), func(r shard.Replica) bool {
+				return r.Server.Node == meta.NodeID(next) && r.InSync
+			})
 		})
-		next := leader%3 + 1
-		g, _ := c.node(leader).ctl.Groups().Group(id)
 		conn := dialRaw(t, c.node(leader).kafka)
 		handed := make(chan error, 1)
 		go func() { handed <- g.Transfer(t.Context(), meta.NodeID(next)) }()
