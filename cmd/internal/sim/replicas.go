@@ -6,8 +6,11 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"sluice/core/vfs"
 	"sluice/core/wait"
@@ -17,11 +20,15 @@ import (
 // compareReplicas waits until the segment files of all replicas are intact and equal. Waiting lets followers apply
 // the last entries, and lets the scrub find and repair corruption.
 func (w *world) compareReplicas(ctx context.Context) {
+	var starts kadm.ListedOffsets // needed only if the files differ
 	if err := retry(ctx, func() error {
-		err := w.replicasDiffer()
+		err := w.replicasDiffer(starts)
 		if err != nil {
 			w.logf("replicas differ: %v", err)
 			wait.Sleep(ctx, 2*time.Second)
+			if listed, err := w.operator.kafka.ListStartOffsets(ctx); err == nil {
+				starts = listed
+			}
 		}
 		return err
 	}); err != nil {
@@ -29,19 +36,16 @@ func (w *world) compareReplicas(ctx context.Context) {
 	}
 }
 
-func (w *world) replicasDiffer() error {
+func (w *world) replicasDiffer(starts kadm.ListedOffsets) error {
 	const copies = "replicas" // package history reads real files
 	check(os.RemoveAll(copies))
 	var dirs []string
 	for _, m := range w.nodes {
 		dirs = append(dirs, path.Join(copies, m.name))
 		check(os.MkdirAll(dirs[len(dirs)-1], 0o700))
-		for _, name := range m.disk.files(dataDir) {
-			// Other directories belong to partitions that are being deleted or moved.
-			if dir := path.Dir(name); strings.HasSuffix(name, ".log") && !isSetAside(dir) {
-				check(os.MkdirAll(path.Join(copies, m.name, dir), 0o700))
-				check(os.WriteFile(path.Join(copies, m.name, name), must(vfs.ReadFile(m.disk.mem, name)), 0o600))
-			}
+		for _, name := range liveSegments(m.disk.files(dataDir), starts) {
+			check(os.MkdirAll(path.Join(copies, m.name, path.Dir(name)), 0o700))
+			check(os.WriteFile(path.Join(copies, m.name, name), must(vfs.ReadFile(m.disk.mem, name)), 0o600))
 		}
 	}
 	for _, r := range must(history.FindReplicas(dirs...)) {
@@ -57,6 +61,25 @@ func (w *world) replicasDiffer() error {
 		w.result.Counts["batches compared between replicas"] += int(report.Batches)
 	}
 	return nil
+}
+
+// liveSegments selects the segments from sorted file names. It omits those of partitions that are being deleted or
+// moved, and those below the log start offset: they stay until the next checkpoint, but are no longer replicated.
+func liveSegments(files []string, starts kadm.ListedOffsets) (live []string) {
+	startOf := map[string]int64{}
+	starts.Each(func(o kadm.ListedOffset) { startOf[fmt.Sprint(o.Topic, "-", o.Partition)] = o.Offset })
+	for _, name := range files {
+		dir := path.Dir(name)
+		base, err := strconv.ParseInt(strings.TrimSuffix(path.Base(name), ".log"), 10, 64)
+		if err != nil || isSetAside(dir) {
+			continue
+		}
+		if n := len(live); n > 0 && path.Dir(live[n-1]) == dir && base <= startOf[path.Base(dir)] {
+			live = live[:n-1]
+		}
+		live = append(live, name)
+	}
+	return live
 }
 
 // listFiles describes the segment files of a partition on each node.
