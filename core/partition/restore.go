@@ -59,6 +59,14 @@ func (s *Set) restore(h manifestHeader, sections []*section) error {
 			return err
 		}
 	}
+	if trusted {
+		return nil
+	}
+	// If the replica stopped while it was installing this checkpoint, the partitions to drop are still on disk.
+	if err := s.o.Dirs.setAsideUnclaimed(s.o.Shard); err != nil {
+		s.metrics.sweepErrors.Inc()
+		s.log.Warn("cannot set aside the directories of partitions that the checkpoint does not contain", "err", err)
+	}
 	return nil
 }
 

@@ -13,6 +13,32 @@ import (
 // what a power cut has left. A clock that jumps does not shorten it.
 const StrayKeep = 24 * time.Hour
 
+// setAsideUnclaimed makes strays of a shard's directories that no open partition uses. A partition that a later log
+// entry creates or moves here still finds its directory under that name.
+func (d *Dirs) setAsideUnclaimed(shard meta.ShardID) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	names, err := d.fs.List(d.root)
+	if err != nil {
+		return fmt.Errorf("list data directory: %w", err)
+	}
+	var errs []error
+	for _, name := range names {
+		if _, held := d.mu.claimed[name]; held || strings.HasSuffix(name, straySuffix) ||
+			strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, moveSuffix) {
+			continue
+		}
+		c, who, err := d.ownerOf(name)
+		if err == nil && who == ofPartition && c.shard == shard && !d.isClaimedLocked(c) {
+			n, _ := parseDirName(name)
+			topic, _, _ := cutLast(n.plain, "-")
+			err = d.renameLocked(name, ownDir(c, topic)+straySuffix)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
 // RemoveStrays deletes directories that were set aside and have been seen for StrayKeep by this process. A set may still
 // want one of its own, as long as it has not been opened: needed tells so of a shard, and of all shards of this node where it is not known whose
 // a directory is (known is false). It returns the names of those that are gone.

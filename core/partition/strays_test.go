@@ -60,3 +60,29 @@ func TestStraysGoWhenNobodyCanWantThem(t *testing.T) {
 		}
 	}
 }
+
+// A replica that stops between storing the leader's checkpoint and restoring it never drops the deleted partitions.
+func TestPartitionThatAnInstalledCheckpointLacksIsSetAside(t *testing.T) {
+	leader, e, deleted := openWith(t, vfs.NewMem())
+	follower := newReplica(t, vfs.NewMem(), "/data")
+	follower.apply(e.log, 1)
+	follower.checkpoint()
+	e.add(1, EncodeDelete(deleted.key))
+	leader.apply(e.log, len(e.log))
+	leader.checkpoint()
+	follower.manifest, follower.manifestAt = leader.manifest, leader.manifestAt
+	follower.restart(nil)
+	const stray = "t-0.74000000000000000000000000000000-stray"
+	if got, want := follower.names(), "origin.id\n"+stray+"\n"; got != want {
+		t.Errorf("the data directory has\n%swant\n%s", got, want)
+	}
+
+	// A partition that was created after the checkpoint is set aside too, and gets its directory back.
+	e.add(1, EncodeCreate(Create{Key: Key{topicID("u"), 0}, Name: "u"}))
+	follower.apply(e.log, len(e.log))
+	follower.restart(nil)
+	follower.apply(e.log, len(e.log))
+	if got, want := follower.names(), "origin.id\n"+stray+"\nu-0\n"; got != want {
+		t.Errorf("after replaying the log, the data directory has\n%swant\n%s", got, want)
+	}
+}
