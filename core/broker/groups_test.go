@@ -331,6 +331,11 @@ func (c *testCluster) awaitCoordinator(name string) {
 func TestLeaveAtAnotherNode(t *testing.T) {
 	c := startCluster(t, 3)
 	client := c.client()
+	// Creating the offsets topic can take longer than a LeaveGroup request waits.
+	c.await("the group's coordinator", func() bool {
+		resp, err := (&kmsg.HeartbeatRequest{Group: "leavers", MemberID: "m"}).RequestWith(testContext(t), client)
+		return err == nil && resp.ErrorCode == kcode.UnknownMemberID
+	})
 	for node := range 3 {
 		resp, err := client.Broker(node+1).Request(testContext(t), versionRequest(13, 4, "leavers", meta.TopicID{}))
 		if err != nil {
