@@ -102,7 +102,7 @@ func (c *CheckResult) findMissing(ctx context.Context, store *objstore.Store) er
 		c.Backups++
 		for _, text := range s.missing(copies) {
 			if !reported[text] {
-				c.Missing = append(c.Missing, text+", in backups up to that of "+s.Time.Format(time.RFC3339))
+				c.Missing = append(c.Missing, text+"; the latest affected backup is from "+s.Time.Format(time.RFC3339))
 			}
 			reported[text] = true
 		}

@@ -56,7 +56,7 @@ func (c *cluster) readCheckpoints(ctx context.Context) (map[topicPartition]check
 func (c *cluster) saveCheckpoint(ctx context.Context, of topicPartition, m checkpoint) error {
 	text, err := json.Marshal(m)
 	if err != nil {
-		panic("BUG: a mark does not encode: " + err.Error())
+		panic("BUG: encode a restore checkpoint: " + err.Error())
 	}
 	return c.commit(ctx, RestoreGroup, kadm.Offset{Topic: of.topic, Partition: int32(of.partition), At: m.Offset,
 		LeaderEpoch: -1, Metadata: string(text)})

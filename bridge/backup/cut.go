@@ -37,7 +37,7 @@ func (c *cut) fail(format string, args ...any) {
 // failed records that what could not be read.
 func (c *cut) failed(what string, err error) {
 	c.unavailable = c.unavailable || !isPermanent(err)
-	c.fail("%s: %s", what, reason(err))
+	c.fail("cannot read %s: %s", what, reason(err))
 }
 
 // reason is the text of an error. Kafka's long descriptions are omitted, because a message lists many errors.
@@ -67,7 +67,7 @@ func (r *run) takeCut(ctx context.Context) (*cut, error) {
 		case c.unavailable && time.Since(began) >= r.Timeout:
 			return c, nil
 		case !c.unavailable && time.Since(began) >= r.Wait:
-			c.fail("no consistent cut within %s: %s", r.Wait, c.inconsistent)
+			c.fail("cannot take a consistent snapshot within %s: %s", r.Wait, c.inconsistent)
 			return c, nil
 		}
 		// Commits get at least as much time as the attempt has taken from them.
@@ -88,7 +88,7 @@ func (r *run) readCut(ctx context.Context, c *cut) (err error) {
 	return ctx.Err()
 }
 
-var errNoPause = errors.New("commits cannot be paused")
+var errNoPause = errors.New("transaction commits cannot be paused")
 
 // pausedCut reads a cut while no transaction commits. It returns errNoPause if a node lacks the extension or denies it.
 func (r *run) pausedCut(ctx context.Context) (*cut, error) {
@@ -205,7 +205,7 @@ func (r *run) quietCut(ctx context.Context) (*cut, error) {
 	}
 	after := r.transactionalProducers(ctx, c, partitionsOf(c.topics))
 	if !maps.EqualFunc(before, after, slices.Equal) {
-		c.inconsistent = "transactions were written during every attempt"
+		c.inconsistent = "transactional producers were writing during every attempt"
 	}
 	for of, p := range eachPartition(c.topics) {
 		for _, state := range after[of] {
@@ -216,8 +216,8 @@ func (r *run) quietCut(ctx context.Context) (*cut, error) {
 		}
 	}
 	if c.inconsistent != "" {
-		c.inconsistent += ", and commits cannot be paused, which takes a current Sluice cluster and the role backup " +
-			"or Alter on the cluster"
+		c.inconsistent += ", and the backup cannot pause transaction commits (pausing requires an up-to-date " +
+			"Sluice cluster, and a user with the backup role or Alter permission on the cluster)"
 	}
 	return c, nil
 }

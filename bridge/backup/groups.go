@@ -67,7 +67,7 @@ func (r *run) addGroup(c *cut, g Group, err error) {
 	case err == nil, errors.Is(err, kerr.GroupIDNotFound): // deleted since it was listed
 	case errors.Is(err, kerr.GroupAuthorizationFailed) && r.Exclude.part(partHidden):
 	case errors.Is(err, kerr.UnstableOffsetCommit):
-		c.inconsistent = "an open transaction has offsets of group " + g.Name
+		c.inconsistent = "an open transaction has pending offset commits for group " + g.Name
 	default:
 		c.failed("group "+g.Name, err)
 	}

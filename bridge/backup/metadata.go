@@ -86,8 +86,8 @@ func (c *cluster) readMetadata(ctx context.Context, s *State) error {
 		}
 	}
 	if n := s.MissingPasswords(); n > 0 && !s.Excluded.part(partPasswords) {
-		s.Incomplete = append(s.Incomplete, fmt.Sprintf("passwords: reading those of %d credentials takes a Sluice "+
-			"cluster, and the role backup or Alter on the cluster", n))
+		s.Incomplete = append(s.Incomplete, fmt.Sprintf("passwords: cannot read %d SCRAM credentials (reading them "+
+			"requires a Sluice cluster, and a user with the backup role or Alter permission on the cluster)", n))
 	}
 	return nil
 }
@@ -130,7 +130,8 @@ func (c *cluster) readSettings(ctx context.Context, s *State) error {
 func (s *State) addSettings(kind string, found kadm.ResourceConfigs, source kmsg.ConfigSource) {
 	for _, r := range found {
 		if r.Err != nil && !(errors.Is(r.Err, kerr.GroupAuthorizationFailed) && s.Excluded.part(partHidden)) {
-			s.Incomplete = append(s.Incomplete, fmt.Sprintf("the settings of %s %s: %s", kind, r.Name, reason(r.Err)))
+			s.Incomplete = append(s.Incomplete,
+				fmt.Sprintf("cannot read the settings of %s %s: %s", kind, r.Name, reason(r.Err)))
 		}
 		for name, value := range dynamicValues(r.Configs, source) {
 			s.Settings = append(s.Settings, Setting{kind, r.Name, name, value})

@@ -32,8 +32,8 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 	var differing []string
 	for _, t := range s.Topics {
 		if n := len(topics[t.Name].Partitions); n > 0 && n != len(t.Partitions) {
-			differing = append(differing, fmt.Sprintf("topic %s has %d in the cluster but %d in the backup", t.Name, n,
-				len(t.Partitions)))
+			differing = append(differing, fmt.Sprintf("topic %s has %d partitions in the cluster but %d in the backup",
+				t.Name, n, len(t.Partitions)))
 		}
 	}
 	if len(differing) > 0 {
@@ -108,8 +108,8 @@ func (r *restore) prepareMappings(ctx context.Context) error {
 		}
 	}
 	r.unmapped, r.mappings = true, nil
-	r.note("sinks, alerts and the history will read the restored topics from their start: "+
-		"only an administrator can write the offset mapping to %s", systopic.Restores)
+	r.note("the bridge's sinks, alerts and history will read the restored topics from the beginning, because only "+
+		"an administrator can save the mapping from original to restored offsets in topic %s", systopic.Restores)
 	return nil
 }
 
@@ -197,7 +197,7 @@ func (r *restore) suspendValidation(ctx context.Context, t *Topic) {
 			continue
 		}
 		if err := r.alter(ctx, kmsg.ConfigResourceTypeTopic, t.Name, nil, []string{name}); err != nil {
-			r.note("cannot turn off %s of topic %s during the restore: %v", name, t.Name, err)
+			r.note("cannot turn off the setting %s of topic %s during the restore: %v", name, t.Name, err)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func Save(ctx context.Context, o SaveOptions) (*State, error) {
 	}
 	if err := r.commitReach(ctx, s.Topics); err != nil {
 		r.note("the backup age metric and its alert do not reflect this backup: "+
-			"commit the offsets of group %s: %v", ReachGroup, err)
+			"cannot record the backup in the offsets of group %s: %v", ReachGroup, err)
 	}
 	return s, wrap(prune(ctx, o.Store, o.Keep), "the backup is complete, but older ones were not deleted")
 }

@@ -89,7 +89,8 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 	case len(s.Schemas) == 0:
 		if len(r.Topics) == 0 { // the lost cluster may have assigned its first ids after the backup
 			if _, err := r.sendSchemas(ctx, begin); err != nil && !errors.Is(err, errNoRegistry) {
-				r.note("the schema registry may assign ids again that were assigned after the backup: %v", err)
+				r.note("the schema registry may reuse schema ids that the original cluster assigned "+
+					"after the backup: %v", err)
 			}
 		}
 		return nil
@@ -115,7 +116,7 @@ func (r *restore) restoreSchemas(ctx context.Context, s *State) error {
 	}
 	if len(added) > 0 && len(r.Topics) > 0 { // the user selected no schemas, and may have deleted these on purpose
 		slices.Sort(added)
-		r.note("the schema registry lacked %d schema versions of the backup, which were restored too, in these "+
+		r.note("also restored %d schema versions that were missing from the schema registry, in these "+
 			"subjects: %s", len(added), abbreviate(slices.Compact(added)))
 	}
 	return nil

@@ -114,7 +114,7 @@ type Setting struct {
 func (s *State) write(ctx context.Context, store *objstore.Store) error {
 	text, err := json.MarshalIndent(s, "", " ")
 	if err != nil {
-		panic("BUG: a state does not encode: " + err.Error())
+		panic("BUG: encode the backup's state file: " + err.Error())
 	}
 	name, err := store.Put(ctx, statesDir+"/"+s.Time.Format(timeInNames), text)
 	if err != nil {

@@ -255,8 +255,8 @@ func (r *run) findHidden(ctx context.Context, s *State) error {
 	}
 	names, err := r.allTopicNames(ctx)
 	if isPermanent(err) {
-		s.Incomplete = append(s.Incomplete, "the list of all topics and groups, which takes Describe on the cluster: "+
-			reason(err))
+		s.Incomplete = append(s.Incomplete, "cannot read the list of all topics and groups, which requires Describe "+
+			"permission on the cluster: "+reason(err))
 		return nil
 	}
 	if err != nil {

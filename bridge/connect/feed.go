@@ -111,7 +111,7 @@ func (f *feed) serve(ctx context.Context) (err error) {
 	}
 	defer f.tracker.Close()
 	if err = f.consume(ctx); errors.Is(err, position.ErrChanged) || errors.Is(err, ErrPositionChanged) {
-		f.runner.o.Logger.Info("connector reloads its positions", "connector", f.Name, "reason", err)
+		f.runner.o.Logger.Info("connector is reloading its offsets", "connector", f.Name, "reason", err)
 		return nil
 	}
 	return err

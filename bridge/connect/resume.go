@@ -147,7 +147,8 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})
 	case !stored && s.stored.Found && s.commit.by != byOther && from.Next != s.stored.Next:
-		logger.Warn("resuming from the consumer group's offset instead of the offset stored in the destination",
+		logger.Warn("resuming from the consumer group's offset instead of the offset stored in the destination, "+
+			"for example because the group's offsets were reset or the destination was emptied",
 			"stored", s.stored.Next)
 	case stored && s.commit.by == byOperator && !s.stored.Legacy && s.commit.offset < from.Next:
 		logger.Warn("ignoring a reset of the consumer group to an earlier offset: the sink's destination already has " +

@@ -95,8 +95,9 @@ func (t *Table) ZonelessClock(utc, server time.Time) (clock time.Time, warning s
 		return utc.Add(time.Duration(offset) * time.Second), "", nil
 	}
 	if !server.Equal(utc) {
-		warning = fmt.Sprintf("column %s has no time zone and the database does not use UTC, so times up to %s in "+
-			"the future may go undetected: set from.clockZone", t.Column, server.Sub(utc).Abs())
+		warning = fmt.Sprintf("column %s has no time zone and the database does not use UTC, so the connector may "+
+			"not detect timestamps that are up to %s in the future: set from.clockZone to the zone of the column's values",
+			t.Column, server.Sub(utc).Abs())
 	}
 	if server.After(utc) {
 		return server, warning, nil

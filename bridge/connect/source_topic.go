@@ -58,7 +58,7 @@ func (t *intake) followTopic(ctx context.Context) error {
 	case restore.Backup == "":
 		// The position keeps the old id until the next rows, because a restore may yet fill the new topic.
 		t.gap = fmt.Sprintf("topic %s was recreated and may lack the rows up to %s = %s: "+
-			"to copy them, rename the connector and set from.after to omit the rows that the topic has",
+			"to copy them, rename the connector (and set from.after to skip the rows up to a given value)",
 			topic, t.Source.Column(), t.After)
 		return nil
 	}

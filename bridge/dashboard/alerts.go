@@ -60,7 +60,8 @@ func (d *Dashboard) acknowledge(ctx context.Context, s said) error {
 		s.Alerts = append(s.Alerts, s.Alert)
 	}
 	if len(s.Alerts) > bulkMax {
-		return badRequest(fmt.Sprintf("alerts: %d exceed the limit of %d: send several requests", len(s.Alerts), bulkMax))
+		return badRequest(fmt.Sprintf("the request lists %d alerts, but the limit is %d: send several requests",
+			len(s.Alerts), bulkMax))
 	}
 	if bulk, ok := d.o.Alerts.(BulkAcknowledger); ok && s.Alert == "" {
 		return bulk.AcknowledgeAll(ctx, s.Alerts, s.By, s.Note)
@@ -96,7 +97,7 @@ func (d *Dashboard) say(ctx *fasthttp.RequestCtx, user *session, do func(context
 	}
 	if user != nil {
 		if !user.Change {
-			fail(ctx, fasthttp.StatusForbidden, user.User+" has no write permission on sluice.alerts")
+			fail(ctx, fasthttp.StatusForbidden, user.User+" has no write permission on the topic sluice.alerts")
 			return
 		}
 		s.By = user.User

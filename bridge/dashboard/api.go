@@ -58,14 +58,15 @@ func parseChart(args *fasthttp.Args, now time.Time) (c chart, err error) {
 	text := func(name string) string { return string(args.Peek(name)) }
 	c.Series = history.Series{Zone: text("zone"), Measure: text("measure"), Device: text("device")}
 	if c.Zone+c.Device == "" || c.Measure == "" {
-		return c, badRequest("measure is required, with zone, device or both")
+		return c, badRequest("the query parameter `measure` is required, together with `zone`, `device` or both")
 	}
 	if c.from, c.to, err = parseRange(args, now); err != nil {
 		return c, err
 	}
 	zones, devices := args.PeekMulti("with_zone"), args.PeekMulti("with_device")
 	if len(zones) != len(devices) || len(devices) > comparedMax {
-		return c, badRequest(fmt.Sprintf("with_zone and with_device must come in pairs, at most %d", comparedMax))
+		return c, badRequest(fmt.Sprintf(
+			"the query parameters `with_zone` and `with_device` must come in pairs, at most %d pairs", comparedMax))
 	}
 	for i := range devices {
 		c.with = append(c.with, history.Series{Zone: string(zones[i]), Measure: c.Measure, Device: string(devices[i])})
@@ -97,7 +98,7 @@ func parseRange(args *fasthttp.Args, now time.Time) (from, to time.Time, err err
 		return from, to, err
 	}
 	if from, err = parseTime("from", string(args.Peek("from")), to.Add(-24*time.Hour)); err == nil && !from.Before(to) {
-		err = badRequest("from must be before to")
+		err = badRequest("the query parameter `from` must be an earlier time than `to`")
 	}
 	return from, to, err
 }

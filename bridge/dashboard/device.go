@@ -155,7 +155,7 @@ func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 	args := ctx.QueryArgs()
 	key := deviceKey{string(args.Peek("zone")), string(args.Peek("device"))}
 	if key.id == "" {
-		fail(ctx, fasthttp.StatusBadRequest, "device is required, with zone if the device has one")
+		fail(ctx, fasthttp.StatusBadRequest, "the query parameter `device` is required, and `zone` if the device has one")
 	} else if details, ok := d.model.details(key, d.o.HideSamples); ok {
 		writeJSON(ctx, details)
 	} else {
@@ -179,7 +179,7 @@ func (d *Dashboard) writeAlerts(ctx *fasthttp.RequestCtx) {
 	text := func(name string) string { return string(ctx.QueryArgs().Peek(name)) }
 	from, to, err := parseRange(ctx.QueryArgs(), time.Now())
 	if err == nil && text("zone")+text("device") == "" {
-		err = badRequest("zone, device or both are required")
+		err = badRequest("at least one of the query parameters `zone` and `device` is required")
 	}
 	if err != nil {
 		fail(ctx, fasthttp.StatusBadRequest, err.Error())

@@ -90,7 +90,7 @@ func ParseMap(text []byte) (*Map, error) {
 			positionsMax)
 	}
 	if len(skipped) > 0 {
-		m.Warning = fmt.Sprintf("the map omits %d features, first those with the indexes %v: %v", len(skipped),
+		m.Warning = fmt.Sprintf("the map omits %d features, including those at the indexes %v: %v", len(skipped),
 			skipped[:min(len(skipped), skippedNamedMax)], errNoLocation)
 	}
 	return m, nil

@@ -138,7 +138,7 @@ func (m *model) add(in *message) (first bool, refusal error) {
 		}
 		if s.zone.revised = s.zone.revised || in.again; payload.UnitsConflict(s.zone.unit, cmp.Or(r.Unit, s.Unit)) {
 			in.conflict = fmt.Sprintf("%q has the unit %s and is left out of the average of zone %q, whose unit is %s"+
-				"; convert one with a mapping",
+				"; convert the unit with a mapping",
 				payload.Abbreviate(r.Measure), cmp.Or(r.Unit, s.Unit), payload.Abbreviate(r.Zone), s.zone.unit)
 			continue
 		}

@@ -228,7 +228,8 @@ func (a *Agent) failed(ctx context.Context, err error) time.Duration {
 	if left := time.Until(a.trialDeadline); left > 0 {
 		return min(delay, trialBackoffMax, left)
 	}
-	a.remote.rollBack(fmt.Sprintf("the link did not come up within %v: %v", a.settings.Remote.ConfirmWithin, a.cause))
+	a.remote.rollBack(fmt.Sprintf("the gateway did not reach the cluster within %v (remote.confirmWithin): %v",
+		a.settings.Remote.ConfirmWithin, a.cause))
 	a.reconfigure(ctx)
 	return 0
 }

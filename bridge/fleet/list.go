@@ -50,7 +50,8 @@ func FindTopic(ctx context.Context, s *Session, name string) (Topic, error) {
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return Topic{}, hint.With(NoReportsError(name),
-			"gateways report every few minutes to the cluster in their uplink.core; --topic selects another topic")
+			"gateways report every few minutes to the cluster named in their uplink.core setting; "+
+				"if they report to another topic, select it with --topic")
 	}
 	return found[name], err
 }

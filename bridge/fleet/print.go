@@ -28,11 +28,11 @@ func (r *Report) Print(w io.Writer) error {
 	if r.LinkError != "" {
 		line("link", "%s", r.LinkError)
 	}
-	line("refused devices", "%d since the start", r.Refused)
+	line("refused devices", "%d since the gateway started", r.Refused)
 	if r.LastRefused != "" {
 		line("", "last: %s", r.LastRefused)
 	}
-	line("dead letters", "%d since the start", r.DeadLetters)
+	line("dead letters", "%d since the gateway started", r.DeadLetters)
 	line("clock", "%s", r.Clock)
 	line("disk", "%s", r.Disk)
 	if r.Configuration != nil {

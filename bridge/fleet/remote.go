@@ -117,7 +117,7 @@ func (r *Remote) Load(parse func(text string) error) bool {
 // back; a confirmed one is ignored until the process ends or a new one arrives.
 func (r *Remote) Failed(cause error) {
 	if r.OnTrial() {
-		r.rollBack("the gateway cannot start with it: " + cause.Error())
+		r.rollBack("the gateway cannot start with the new configuration: " + cause.Error())
 		return
 	}
 	r.mu.Lock()
@@ -165,8 +165,8 @@ func (r *Remote) offer(s *State, e Entry, name, id string) bool {
 	if err := signed.Verify(r.key); err != nil { // its revision cannot be trusted either
 		s.Refuse(signed.Revision, err)
 	} else if s.Offer(signed, r.check) {
-		r.logger.Info("trying a remote configuration", "revision", signed.Revision, "link_must_be_up_within",
-			r.config.ConfirmWithin)
+		r.logger.Info("trying a remote configuration; it is rolled back unless the gateway reaches the cluster in time",
+			"revision", signed.Revision, "link_must_be_up_within", r.config.ConfirmWithin)
 		return true
 	}
 	r.logger.Error("remote configuration rejected", "revision", signed.Revision, "reason", s.Reason)

@@ -125,7 +125,7 @@ func (r Rollout) Outcomes(reports []Gateway, revision int64) (outcomes []Outcome
 		case c.Revision > revision || c.Trial > revision:
 			o.Outcome = "replaced by a newer one"
 		case c.Trial == revision:
-			o.Reason = "the trial is in progress"
+			o.Reason = "the gateway is still testing the new configuration"
 			pending++
 		default:
 			pending++

@@ -80,7 +80,8 @@ func (s *State) Start() {
 		return
 	}
 	if s.Starts++; s.Starts > startsMax {
-		s.RollBack(fmt.Sprintf("the gateway was started %d times before the link came up", startsMax))
+		s.RollBack(fmt.Sprintf(
+			"the gateway started %d times with the new configuration without reaching the cluster", startsMax))
 	}
 }
 

@@ -29,7 +29,7 @@ var messages = map[Kind]string{
 	Restored:           "topic was restored from a backup; position translated",
 	Truncated:          "partition was truncated or rolled back; position moved back",
 	Lost:               "records were deleted before they were read",
-	DestinationRewound: "destination went back in time; writing the missing records again",
+	DestinationRewound: "destination has lost records that were written to it; writing them again",
 }
 
 // Event is such a change.

@@ -160,12 +160,12 @@ func (r *resolution) findCopies(ctx context.Context) (copied processed, unusable
 	}
 	if n := len(copied.spans); err == nil && n > 0 && copied.spans[n-1].next > r.log.end {
 		// The restore has finished since the log was inspected, or the log has been rolled back since the restore.
-		return processed{}, "the log ends before its restored records", r.confirmEnd(ctx)
+		return processed{}, "the partition no longer has all the records that were restored into it", r.confirmEnd(ctx)
 	}
 	for _, w := range copied.witnesses {
 		record, err := r.recordAt(ctx, r.log, w.next-1)
 		if err != nil || record != nil && markOf(record).sum != w.sum {
-			return processed{}, "the backup has other records than this reader has processed at the same offsets", err
+			return processed{}, "the backup's records differ from those this reader processed at the same offsets", err
 		}
 	}
 	return copied, "", err

@@ -164,7 +164,7 @@ func units(unit string) string {
 // words are the sentences about an alert, by its function.
 var words = map[string]map[string]string{
 	"en": {"average": "average", "minimum": "minimum", "maximum": "maximum", "rate": "change per minute", "count": "readings", "above": "above", "below": "below", "back": "no longer", "in": " in ",
-		"silence": "no reading for ", "heard": "readings come again", "colon": ": ", "device": "device ",
+		"silence": "no reading for ", "heard": "readings have resumed", "colon": ": ", "device": "device ",
 		"last": "value"},
 	"fr": {"average": "moyenne", "minimum": "minimum", "maximum": "maximum", "rate": "variation par minute", "count": "mesures", "above": "au-dessus de", "below": "en dessous de", "back": "n’est plus", "in": ", ",
 		"silence": "aucune mesure depuis ", "heard": "les mesures reviennent", "colon": " : ", "device": "capteur ",

@@ -79,13 +79,14 @@ func (r *Rule) lintPresence() (all []error) {
 		return nil
 	}
 	if !r.hasCondition() && r.Function != "count" {
-		all = append(all, r.wrong("topic", "can never match: presence is not a number; use equals: offline", r.Topic))
+		all = append(all, r.wrong("topic", "can never match: presence is not a number; "+
+			`use "equals: offline" instead of a threshold`, r.Topic))
 	}
 	for _, state := range r.Equals {
 		is := func(a devicemsg.Availability) bool { return sameState(parseState(state), parseState(string(a))) }
 		if !is(devicemsg.Online) && !is(devicemsg.Offline) {
 			all = append(all, r.wrong("equals", "can never match: use online or offline; "+
-				"function: silence detects a silent gateway, whose devices are unknown", state))
+				`to detect a gateway that has stopped reporting (its devices show as unknown), use "function: silence"`, state))
 		}
 	}
 	return all

@@ -78,7 +78,7 @@ func (t *Text) UnmarshalYAML(n *yaml.Node) error {
 	delete(texts, "en")
 	if delete(texts, "fr"); err != nil || len(texts) > 0 {
 		return &yaml.TypeError{Errors: []string{
-			fmt.Sprintf("line %d: text: must be one text, or a mapping with en and fr", n.Line),
+			fmt.Sprintf("line %d: text: must be a string, or a YAML mapping with the keys en and fr", n.Line),
 		}}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (r *Rule) check() error {
 		all = append(all, r.checkCondition()...)
 	}
 	refuse((r.isState() || r.Function == "last") && (r.By == "zone" || r.By == "topic"), "by",
-		"one device's last reading would hide those of the others: use device or key", r.By)
+		"one device's last reading would hide those of the others: "+`use "by: device" or "by: key"`, r.By)
 	refuse(r.Window != 0 && (r.Window < windowMin || r.Window > windowMax), "window", fmt.Sprintf("must be from %v to %v", windowMin, windowMax), r.Window)
 	refuse(r.For < 0 || r.For > windowMax, "for", fmt.Sprintf("must be from 0 to %v", windowMax), r.For)
 	refuse(r.Late < 0 || r.Late > horizonMax, "late", "must be from 0 to 366d", r.Late)
@@ -197,12 +197,13 @@ func (r *Rule) checkThresholds() (all []error) {
 	case r.isState(): // see checkCondition
 	case r.Function == "silence":
 		if r.Above != nil || r.Below != nil || r.Until != nil {
-			all = append(all, r.wrong("function", "silence takes no threshold: set the timeout with window"))
+			all = append(all, r.wrong("function", `silence takes no threshold: set the timeout in "window"`))
 		}
 	case r.Above == nil && r.Below == nil:
-		all = append(all, r.wrong("above", "a threshold is required: set above or below, or equals for a state"))
+		all = append(all, r.wrong("above",
+			`a threshold is required: set "above" or "below", or set "equals" to match a value such as open`))
 	case r.Above != nil && r.Below != nil:
-		all = append(all, r.wrong("below", "cannot be combined with above: write two rules", *r.Below))
+		all = append(all, r.wrong("below", `cannot be combined with "above": write two rules`, *r.Below))
 	case r.Until == nil:
 	case r.Above != nil && *r.Until > *r.Above:
 		all = append(all, r.wrong("until", fmt.Sprintf("must not be above the threshold %v", *r.Above), *r.Until))

@@ -35,10 +35,10 @@ func (r *Rule) lint() (all []error) {
 	}
 	switch {
 	case strings.ContainsAny(r.Topic, "/+#"):
-		never("topic", fmt.Sprintf("topic is a topic of the core; for an MQTT topic, write topic: mqtt and filter: %q",
+		never("topic", fmt.Sprintf("expected a Kafka topic; for an MQTT topic, write topic: mqtt and filter: %q",
 			r.Topic), r.Topic)
 	case !topicName.MatchString(r.Topic):
-		never("topic", "name one topic of the core, with only letters, digits, dots, hyphens and underscores", r.Topic)
+		never("topic", "name one Kafka topic, with only letters, digits, dots, hyphens and underscores", r.Topic)
 	case r.Topic == systopic.Alerts || r.Topic == systopic.AlertState:
 		never("topic", "alerts do not trigger alerts; name a topic with readings", r.Topic)
 	}
@@ -57,7 +57,7 @@ func (r *Rule) lint() (all []error) {
 		never("field", "write field names separated by dots, such as data.0.temperature", r.Field)
 	}
 	if r.Function == "count" && r.Below != nil && *r.Below <= 0 {
-		never("below", "a count is never negative; below: 1 detects a window without readings", *r.Below)
+		never("below", `a count is never negative; use "below: 1" to detect a window without readings`, *r.Below)
 	}
 	return append(all, r.lintPresence()...)
 }

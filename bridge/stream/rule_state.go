@@ -121,12 +121,14 @@ func (r *Rule) checkCondition() (all []error) {
 			all = append(all, r.wrong(field, why, value...))
 		}
 	}
-	reject(len(r.Equals) > 0 && len(r.NotEquals) > 0, field, "cannot be combined with equals: write two rules")
-	reject(r.Field != "", "field", "cannot be combined with "+field+": put the path in measures", r.Field)
+	reject(len(r.Equals) > 0 && len(r.NotEquals) > 0, field, `cannot be combined with "equals": write two rules`)
+	reject(r.Field != "", "field",
+		`cannot be combined with "`+field+`": list the field's path in "measures" instead`, r.Field)
 	reject(!slices.Contains([]string{"", "last", "count"}, r.Function), "function",
-		"cannot be combined with "+field+": use last or count", r.Function)
+		`cannot be combined with "`+field+`": use "function: last" or "function: count"`, r.Function)
 	reject(r.isState() && (r.Above != nil || r.Below != nil || r.Until != nil), field,
-		"takes no threshold: remove above, below and until, or set function: count to count the matching readings")
+		`takes no threshold: remove "above", "below" and "until", `+
+			`or set "function: count" to count the matching readings`)
 	for _, text := range slices.Concat(r.Equals, r.NotEquals) {
 		n, _ := parseState(text).Float()
 		reject(strings.TrimSpace(text) == "" || math.IsNaN(n) || math.IsInf(n, 0), field,

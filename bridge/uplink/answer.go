@@ -101,7 +101,7 @@ func (u *Uplink) answered(p *partition, r *kmsg.ProduceResponseTopicPartition) e
 		return u.recognised(p, b)
 	case kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID:
 		u.alarm("sequences unknown", fmt.Sprintf("%s: the cluster no longer has this gateway's sequence numbers "+
-			"(%v); they are reset", p.target, err))
+			"(%v); the gateway is resetting them", p.target, err))
 		u.retry(p, err)
 		p.ask, p.unknown = true, true
 	case kerr.InvalidProducerEpoch, kerr.ProducerFenced:

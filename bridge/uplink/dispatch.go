@@ -120,7 +120,7 @@ func (u *Uplink) dispatchLane(l *lane, now time.Time) (time.Duration, error) {
 func (u *Uplink) collect(p *partition, r requests) {
 	if p.leader < 0 {
 		u.cluster.stale = true
-		p.fails("it has no leader")
+		p.fails("the partition has no leader")
 		return
 	}
 	if p.ask || p.queue[0].doubt {

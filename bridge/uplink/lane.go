@@ -134,7 +134,8 @@ func (l *lane) cutOne() (*round, error) {
 	}
 	l.hold(true)
 	if start := l.log.Start(); l.cutAt < start {
-		u.alarm("dropped", fmt.Sprintf("the buffer dropped offsets %d to %d before they were forwarded", l.cutAt, start-1))
+		u.alarm("dropped", fmt.Sprintf("the disk buffer dropped the records at offsets %d to %d "+
+			"before they were sent to the cluster", l.cutAt, start-1))
 		u.m.dropped.Add(int(start - l.cutAt))
 		l.cutAt = start
 	}

@@ -31,7 +31,7 @@ func CheckLanes(lanes []LaneOptions) error {
 				"at most 32 lower-case letters, digits and hyphens", l.Name)
 		}
 		if slices.ContainsFunc(lanes[:i], func(o LaneOptions) bool { return o.Name == l.Name }) {
-			return fmt.Errorf("%q is listed twice", l.Name)
+			return fmt.Errorf("the lane name %q is listed twice", l.Name)
 		}
 	}
 	return nil

@@ -82,7 +82,8 @@ func (l *lane) takeIn() {
 	start, end := l.log.Start(), l.synced()
 	for len(l.left) > 0 && l.left[0].From < start {
 		gone := min(start, l.left[0].To) - l.left[0].From
-		l.u.alarm("dropped", fmt.Sprintf("the buffer dropped %d records before they were forwarded", gone))
+		l.u.alarm("dropped", fmt.Sprintf("the disk buffer dropped %d records "+
+			"before they were sent to the cluster", gone))
 		l.u.m.dropped.Add(int(gone))
 		l.left = slices.Clone(l.left)
 		if l.left[0].From += gone; l.left[0].From == l.left[0].To {

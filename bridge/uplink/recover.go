@@ -48,8 +48,8 @@ func (u *Uplink) beginJournal(dir string, log *commitlog.Log, damage error) (*jo
 		return nil, errors.Join(err, j.close(), u.o.FS.Rename(file+damagedSuffix, file))
 	}
 	u.m.possiblyTwice.Add(int(n))
-	u.alarm("journal damaged", fmt.Sprintf("%v: the journal was moved aside, "+
-		"and everything in the buffer is sent again; %d records are possible duplicates", damage, n))
+	u.alarm("journal damaged", fmt.Sprintf("%v: the uplink's journal of sent batches was moved aside, "+
+		"and everything in the disk buffer is sent again; %d records are possible duplicates", damage, n))
 	return j, nil
 }
 
@@ -101,15 +101,16 @@ func (l *lane) matchBuffer() {
 		return
 	}
 	if known && same {
-		l.forget(slices.IndexFunc(s.Rounds, func(r roundPlan) bool { return r.To > end }), "the end of the buffer is missing")
+		l.forget(slices.IndexFunc(s.Rounds, func(r roundPlan) bool { return r.To > end }),
+			"the newest records of the disk buffer are missing")
 		s.Offset, s.Seen = min(s.Offset, end), min(s.Seen, end)
 		s.Left = slices.DeleteFunc(s.Left, func(v interval) bool { return v.To > end })
 		return
 	}
 	n := end - log.Start()
 	l.u.m.possiblyTwice.Add(int(n))
-	l.u.alarm("buffer replaced", fmt.Sprintf("the buffer was reset or replaced by an older copy; "+
-		"all its %d records are sent, with possible duplicates", n))
+	l.u.alarm("buffer replaced", fmt.Sprintf("the disk buffer was reset or replaced by an older copy; "+
+		"all %d records in it are sent to the cluster, with possible duplicates", n))
 	s.Rounds, s.Offset, s.Started, s.First, s.Left, s.Seen = nil, log.Start(), true, firstOf(log), nil, 0
 }
 
@@ -131,8 +132,8 @@ func (l *lane) countCopied() {
 	if n := l.synced() - from; l.copied && n > 0 {
 		l.u.m.possiblyTwice.Add(int(n))
 		l.u.alarm("copied", fmt.Sprintf("this data directory was copied, "+
-			"restored or moved from another host or disk; its unsent records are duplicated if the other copy sends "+
-			"them too (at most %d, a count that includes the gateway's internal records)", n))
+			"restored or moved from another host or disk; if the other copy also runs, the cluster receives "+
+			"the unsent records twice (number of records: at most %d, including the gateway's internal records)", n))
 	}
 }
 
@@ -192,7 +193,8 @@ func (l *lane) forget(i int, why string) {
 		}
 	}
 	l.u.m.possiblyTwice.Add(n)
-	l.u.alarm("plan lost", fmt.Sprintf("%s: %d unconfirmed records are sent again and are possible duplicates", why, n))
+	l.u.alarm("plan lost", fmt.Sprintf("%s: %d unacknowledged records are sent again "+
+		"and are possible duplicates", why, n))
 	if s.Seen > 0 {
 		s.giveBack(s.Rounds[i:])
 		l.left = s.Left

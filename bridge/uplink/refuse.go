@@ -26,8 +26,9 @@ func (u *Uplink) refused(p *partition, r *kmsg.ProduceResponseTopicPartition, ca
 	case noTime && b.plan.Source == nil && b.plan.Latest == 0 && u.o.FormatFinal():
 		again := b.plan
 		again.Latest = keptTime(b.wire.MaxTimestamp(), time.Now())
-		u.warn("time ahead", "uplink: a topic rejects timestamps that are too far ahead; "+
-			"sending the records without them", "topic", p.Topic, "newest", time.UnixMilli(b.wire.MaxTimestamp()).UTC())
+		u.warn("time ahead", "uplink: a topic rejects timestamps that are too far in the future; "+
+			"resending the affected records without their timestamps",
+			"topic", p.Topic, "newest", time.UnixMilli(b.wire.MaxTimestamp()).UTC())
 		return p.lane.replace(p, again)
 	case len(runs) == 0 || !all && b.plan.Source != nil:
 		first, second := halves(b.plan)
@@ -129,8 +130,8 @@ func (u *Uplink) keepRefused(p *partition, cause error) error {
 		return err
 	}
 	u.m.keptLetters.Add(int(b.plan.Count))
-	u.alarm("dead letters kept", fmt.Sprintf("%s rejected a dead letter (%v): it is kept on the gateway; "+
-		"see `sluice-edge dead-letters list`", p.target, cause))
+	u.alarm("dead letters kept", fmt.Sprintf("partition %s of the dead-letter topic rejected records (%v); "+
+		"they are kept on the gateway: see `sluice-edge dead-letters list`", p.target, cause))
 	p.queue = p.queue[1:]
 	l.moved(p, b)
 	p.tries, p.notBefore, p.failing = 0, time.Time{}, failure{}
@@ -166,8 +167,8 @@ func (u *Uplink) bury(p *partition) error {
 		u.retry(p, errors.New("the partition no longer exists, and there is no dead-letter topic"))
 		return nil
 	}
-	u.alarm("partition gone", fmt.Sprintf("%s: the partition no longer exists; "+
-		"its unconfirmed records go to the dead-letter topic", p.target))
+	u.alarm("partition gone", fmt.Sprintf("partition %s no longer exists; "+
+		"its unacknowledged records go to the dead-letter topic", p.target))
 	return p.lane.replace(p, u.deadLetter(p.queue[0].plan, "the partition is gone", false))
 }
 

@@ -97,6 +97,7 @@ func (u *Uplink) watchRetention(topic string, b *batch) {
 	}
 	u.m.expired.Add(int(b.plan.Count))
 	u.alarm("retention of "+topic,
-		fmt.Sprintf("readings from %s were sent to topic %s, which deletes records older than %v (retention.ms)",
+		fmt.Sprintf("readings dated %s UTC or earlier were sent to topic %s and may be deleted at once, "+
+			"because they are older than the topic's retention of %v (retention.ms)",
 			time.UnixMilli(newest).UTC().Format(time.DateTime), topic, keeps))
 }

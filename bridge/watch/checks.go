@@ -31,8 +31,8 @@ func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.
 				"Les alertes du topic %s sont en retard : %d enregistrements attendent leur évaluation", t.Topic, t.Backlog)
 			findings = append(findings, lag)
 		} else if behind == 0 && t.Backlog == 0 {
-			lag.text = textf("The evaluation of the topic %s has caught up",
-				"L’évaluation du topic %s a rattrapé son retard", t.Topic)
+			lag.text = textf("Alert evaluation for the topic %s has caught up",
+				"L’évaluation des alertes du topic %s a rattrapé son retard", t.Topic)
 			findings = append(findings, lag)
 		}
 		if f := checkUnevaluated(&t, now); f.firing || running >= unevaluatedFor {
@@ -48,7 +48,8 @@ func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.
 					"La règle « %s » ne correspond à aucune mesure du topic %s ; vérifiez-la avec sluice alert test",
 					r.Name, r.Topic)
 			default:
-				f.text = textf("The rule “%s” matches readings", "La règle « %s » correspond à des mesures", r.Name)
+				f.text = textf("The rule “%s” now matches readings",
+					"La règle « %s » correspond désormais à des mesures", r.Name)
 			}
 			findings = append(findings, f)
 		}
@@ -59,8 +60,8 @@ func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.
 func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 	f := finding{subject: subject{stream.NotEvaluated, t.Topic}, severity: "warning", value: float64(t.Unevaluated)}
 	if f.firing = t.Unevaluated > 0 && now.Sub(t.LastUnevaluated) < unevaluatedFor; !f.firing {
-		f.text = textf("All readings of the topic %s are evaluated again",
-			"Toutes les mesures du topic %s sont de nouveau évaluées", t.Topic)
+		f.text = textf("Alert rules no longer skip readings of the topic %s",
+			"Les règles d’alerte n’ignorent plus de mesures du topic %s", t.Topic)
 		return f
 	}
 	var names []string
@@ -71,8 +72,9 @@ func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 	}
 	slices.Sort(names)
 	f.text = textf(
-		"Readings of the topic %s were not evaluated, because they are too old or exceed a limit (%s); see /status",
-		"Des mesures du topic %s n’ont pas été évaluées, car trop anciennes ou au-delà d’une limite (%s) ; voir /status",
+		"Alert rules skipped readings of the topic %s that are too old or exceed a limit (devices: %s); see /status",
+		"Les règles d’alerte ont ignoré des mesures du topic %s, trop anciennes ou au-delà d’une limite "+
+			"(appareils : %s) ; voir /status",
 		t.Topic, abbreviate(slices.Compact(names)))
 	return f
 }
@@ -85,7 +87,7 @@ func checkTargets(targets []notify.Status, now time.Time) (findings []finding) {
 		case !t.Active:
 			continue
 		case t.Failing.IsZero() && t.Sent > 0:
-			f.text = textf("Notifications to “%s” are delivered again",
+			f.text = textf("Notifications to “%s” work again",
 				"Les notifications vers « %s » arrivent de nouveau", t.Name)
 		case !t.Failing.IsZero() && now.Sub(t.Failing) >= failingAfter:
 			f.firing = true
@@ -122,7 +124,8 @@ func checkRemoved(raised map[subject]stream.Change, rules []stream.Rule, targets
 
 // unconfigured returns the finding that resolves the alert of a subject that was removed.
 func unconfigured(s subject) finding {
-	text := textf("“%s” is no longer configured", "« %s » ne figure plus dans la configuration", s.key)
+	text := textf("The alert is resolved, because “%s” is no longer configured",
+		"L’alerte est résolue, car « %s » ne figure plus dans la configuration", s.key)
 	return finding{subject: s, text: text}
 }
 

@@ -71,7 +71,7 @@ func replay(ctx context.Context, p firmwaresim.Replay, file string, quiet bool) 
 		last = at
 		if now := time.Now(); !quiet && now.Sub(shown) > progressEvery {
 			shown = now
-			fmt.Fprintf(os.Stderr, "\r%-60s", fmt.Sprintf("%d rows, up to %s", rows, at))
+			fmt.Fprintf(os.Stderr, "\r%-60s", fmt.Sprintf("%d rows, up to timestamp %s", rows, at))
 		}
 	}
 	played, err := p.Run(ctx, in)
@@ -82,9 +82,9 @@ func replay(ctx context.Context, p firmwaresim.Replay, file string, quiet bool) 
 }
 
 func summary(played firmwaresim.Played, file, topic, last string) string {
-	s := fmt.Sprintf("%d rows of %s acknowledged on %s", played.Rows, file, topic)
+	s := fmt.Sprintf("%d rows of %s published to topic %s", played.Rows, file, topic)
 	if played.Rows > 0 {
-		s += ", up to " + last
+		s += ", up to timestamp " + last
 	}
 	if played.Gaps > 0 {
 		s += fmt.Sprintf("; %d skipped because they have no value", played.Gaps)

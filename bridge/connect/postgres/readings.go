@@ -60,7 +60,7 @@ func (s *Sink) checkColumns() error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return fmt.Errorf("table %s does not match the columns setting; run: ALTER TABLE %s %s",
+	return fmt.Errorf("table %s does not match the connector's `columns` setting; run: ALTER TABLE %s %s",
 		s.o.Table, table, strings.Join(changes, ", "))
 }
 

@@ -29,7 +29,7 @@ const (
 )
 
 // errReassigned ends a session whose partition another bridge may have.
-var errReassigned = errors.New("the target was reassigned")
+var errReassigned = errors.New("the notification target may have been reassigned to another bridge")
 
 // session sends a target's alerts while this bridge has the partition in the target's consumer group.
 type session struct {

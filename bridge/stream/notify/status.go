@@ -92,7 +92,7 @@ func (s *sender) sent(partial error) {
 
 func (s *sender) recovered() {
 	if !s.current().Failing.IsZero() {
-		s.logger.Info("notifications are delivered again")
+		s.logger.Info("notification delivery has resumed")
 	}
 	s.update(func(s *Status) { s.Failing, s.LastError = time.Time{}, "" })
 }

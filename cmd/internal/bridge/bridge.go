@@ -106,7 +106,7 @@ func (b *Bridge) AddTo(p *proc.Process) {
 		return b.mappings.Run(ctx, b.loggerFor("mappings"))
 	}})
 	if b.history != nil {
-		p.Add(proc.Part{Name: "history", Why: "the dashboard queries it", Run: b.history.Run})
+		p.Add(proc.Part{Name: "history", Why: "stores past readings for the dashboard", Run: b.history.Run})
 	}
 	p.Add(proc.Part{Name: "dashboard", Why: "serves the web page and the status", Run: b.runDashboard})
 	p.Add(proc.Part{Name: "alerts", Why: "evaluates rules and sends notifications", Run: b.alerts.run})

@@ -103,7 +103,9 @@ type offeredButton struct {
 func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, error) {
 	out, device := deviceCommands{Buttons: []offeredButton{}, Commands: []admin.Command{}}, r.Query("device")
 	if device == "" {
-		return nil, dashboard.StatusError{Status: http.StatusBadRequest, Message: "device is required"}
+		return nil, dashboard.StatusError{
+			Status: http.StatusBadRequest, Message: `the query parameter "device" is required`,
+		}
 	}
 	connection, hasReadings := c.bridge.dashboard.Connection(r.Query("zone"), device)
 	if !hasReadings {
@@ -238,7 +240,7 @@ func (c *commands) checkSender(ctx context.Context, r *dashboard.Request) error 
 	case access == accessLogin:
 		refusal.Status, refusal.Message = http.StatusUnauthorized, "log in again to send commands"
 	case access == accessDenied:
-		refusal.Message = r.User + " may not send commands: an administrator can grant the role command"
+		refusal.Message = r.User + ` may not send commands: an administrator can grant the role "command"`
 	case r.User != "":
 		refusal.Message = r.User + " may not send commands: add the name to dashboard.commands.senders"
 	default:

@@ -61,7 +61,7 @@ func (c *commandsConfig) validate(login *loginConfig) error {
 
 func (b *CommandButton) validate() error {
 	if b.Label == (stream.Text{}) || len(b.Devices) == 0 {
-		return errors.New(`label and devices are required; devices: ["*"] selects all`)
+		return errors.New(`the fields "label" and "devices" are required; devices: ["*"] selects all devices`)
 	}
 	for _, pattern := range b.Devices {
 		if _, err := path.Match(pattern, ""); err != nil {

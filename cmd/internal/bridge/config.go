@@ -97,7 +97,7 @@ func (d *dashboardConfig) validate() error {
 	case (d.TLS.Cert == "") != (d.TLS.Key == ""):
 		return errors.New("dashboard.tls: cert and key must be set together")
 	case len(d.Login.Core) > 0 && d.Login.Users != "":
-		return errors.New("dashboard.login: set either core or users, not both")
+		return errors.New("dashboard.login: set either dashboard.login.core or dashboard.login.users, not both")
 	}
 	return errors.Join(conf.CheckAddress("dashboard.listen", d.Listen),
 		checkAddresses("dashboard.login.core", d.Login.Core), d.Commands.validate(&d.Login))

@@ -59,10 +59,11 @@ func connectionHint(err error) string {
 		return "check the token, or the user name and password (`sluice user passwd` resets it); " +
 			"the node's log has the reason"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
-		return "use --sasl to select a mechanism that the listener offers (its setting login.mechanisms)"
+		return "use --sasl to select a mechanism that the listener offers " +
+			"(see login.mechanisms in the node's configuration)"
 	case is[*kgo.ErrFirstReadEOF](err):
-		return "the listener may require TLS (--tls-ca) or authentication (--sasl-user); `sluice profile` stores both, " +
-			"but with an address (-b) a profile applies only if --profile names it"
+		return "the listener may require TLS (--tls-ca) or authentication (--sasl-user); " +
+			"--bootstrap disables the current connection profile, so add --profile NAME to use saved credentials"
 	}
 	return ""
 }

@@ -58,8 +58,8 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 
 func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
-		"name or file of the connection profile (saved addresses and credentials) to use; "+
-			"the current profile is used if you give neither this flag nor a cluster address (SLUICE_PROFILE)")
+		"name or file of the connection profile (saved addresses and credentials) to use "+
+			"(default: $SLUICE_PROFILE, or else the current profile if you give no cluster address)")
 }
 
 // ApplyProfile sets the connection flags that were not given from the selected profile, if the command has any.

@@ -71,7 +71,8 @@ func (o *listOptions) print(c *cobra.Command, alerts []stream.Alert) error {
 	if err := table.Flush(); err != nil || hidden == 0 {
 		return err
 	}
-	_, err := fmt.Fprintf(c.ErrOrStderr(), "silent devices of offline gateways: %d; --all lists them\n", hidden)
+	_, err := fmt.Fprintf(c.ErrOrStderr(),
+		"alerts hidden because the device's gateway is offline: %d; --all lists them\n", hidden)
 	return err
 }
 

@@ -96,7 +96,7 @@ func selectTargets(targets []notify.Target, wanted []string) ([]notify.Target, e
 		names = append(names, t.Name)
 	}
 	if len(names) == 0 {
-		return nil, errors.New("has no targets under notify")
+		return nil, errors.New("has no notification targets in its `notify` section")
 	}
 	for _, name := range wanted {
 		if !slices.Contains(names, name) {

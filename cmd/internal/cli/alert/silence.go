@@ -97,7 +97,8 @@ func (o *silenceOptions) run(c *cobra.Command, _ []string) error {
 		}
 		if o.end == "" && !book.Knows(&change) {
 			_, _ = fmt.Fprintln(c.ErrOrStderr(), "note: the silence matches no firing or recent alert; "+
-				"it applies to later ones if its names are spelled as in `sluice readings test`")
+				"it applies to later alerts, but check that its patterns match the zone, device and measure "+
+				"that `sluice readings test` shows")
 		}
 		if cli.WantsJSON(c) {
 			return cli.PrintJSON(c, change)

@@ -120,7 +120,8 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 	case !s.Complete():
 		return incompleteError(s.Incomplete)
 	case errors.Is(err, fs.ErrPermission):
-		return hint.With(err, "allow this user to delete files, or omit --keep; the next run deletes what is left")
+		return hint.With(err, "allow this user to delete files at the backup location, so that the next run "+
+			"can delete the old backups; or omit --keep")
 	}
 	return backupHint(c, err)
 }
@@ -136,11 +137,12 @@ func incompleteError(problems []string) error {
 	fix := "`sluice cluster status` shows which nodes are down"
 	switch all := strings.Join(problems, " "); {
 	case strings.Contains(all, "AUTHORIZATION_FAILED") || strings.Contains(all, "passwords: "):
-		fix = "give this user the role backup or its permissions, and remove DENY ACLs that apply to it; " +
+		fix = "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
 			"or omit these parts with --exclude-topics, --exclude-groups or --exclude"
 	case strings.Contains(all, " is unfinished"):
-		fix = "wait for the restore, or resume it by running its command again; " +
-			"if you have abandoned it, run `sluice group delete " + backup.RestoreGroup + "`"
+		fix = "wait for the restore to finish, or resume it by running the same `sluice restore` command again; " +
+			"if you have abandoned the restore, delete its saved progress with " +
+			"`sluice group delete " + backup.RestoreGroup + "`"
 	case strings.Contains(all, "transaction"):
 		fix = "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
 	}
@@ -247,14 +249,15 @@ func backupHint(c *cobra.Command, err error) error {
 	case errors.Is(err, backup.ErrPartitions):
 		return hint.With(err, "stop the clients that recreate these topics, and delete them with `sluice topic delete`")
 	case errors.Is(err, backup.ErrPartial):
-		return hint.With(err, "apply the rest by hand, or remove the cause and repeat with --skip-existing; "+
-			"`sluice backup show -o json` has the values")
+		return hint.With(err, "fix the cause and repeat the restore with --skip-existing, "+
+			"or apply the missing metadata manually; `sluice backup show -o json` shows the values")
 	case errors.Is(err, backup.ErrNone):
 		return hint.With(err, "check the location; `sluice backup list` shows its backups, "+
-			"and --allow-incomplete selects a failed one")
+			"and --allow-incomplete lets you select an incomplete backup")
 	case errors.Is(err, objstore.ErrCorrupt), errors.Is(err, backup.ErrMissing):
-		return hint.With(err, "`sluice backup check` lists the damage; after --remove-damaged, the next backup "+
-			"copies these records again; `sluice restore --at` selects an older backup")
+		return hint.With(err, "run `sluice backup check` to list the corrupt and missing files; "+
+			"add --remove-damaged so that the next backup copies the affected records again. "+
+			"To restore an older backup instead, use `sluice restore --at`")
 	case objstore.Hint(err) != "":
 		return hint.With(err, objstore.Hint(err))
 	case errors.Is(err, fs.ErrPermission):

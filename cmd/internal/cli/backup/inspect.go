@@ -151,10 +151,11 @@ func checkCommand() *cobra.Command {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "checked %d files (%s)\n", found.Files, fleet.Bytes(found.Bytes))
 		}
 		if n := len(found.Damaged) + len(found.Missing); err == nil && n > 0 {
-			fix := "run the backup again: the new one has the missing records that are still at the source. " +
+			fix := "run the backup again: it copies the missing records if the cluster or gateway still has them. " +
 				"Older backups may remain damaged, and are reported until --keep deletes them"
 			if len(found.Damaged) > 0 && !*remove {
-				fix = "use --remove-damaged, so that the next backup copies again what the cluster still has"
+				fix = "use --remove-damaged to delete the corrupt files; " +
+					"the next backup then copies the affected records again, if the cluster still has them"
 			}
 			return hint.With(fmt.Errorf("the backup is incomplete: %d files are corrupt and %d files or offset "+
 				"ranges are missing",
@@ -163,7 +164,8 @@ func checkCommand() *cobra.Command {
 		if err == nil && found.Backups == 0 {
 			if _, err = edgebackup.At(c.Context(), store, time.Time{}); errors.Is(err, edgebackup.ErrNone) {
 				return hint.With(fmt.Errorf("no complete backup in %s", store),
-					"check the location, and that its file system is mounted; `sluice backup list` shows failed backups")
+					"check the location, and that its file system is mounted; "+
+						"`sluice backup list` shows incomplete backups")
 			}
 		}
 		return err

@@ -117,18 +117,19 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 func restoreHint(c *cobra.Command, err error) error {
 	if errors.Is(err, backup.ErrSchemas) {
 		return hint.With(err, "restore as an administrator into a Sluice cluster without conflicting schemas, or pass "+
-			"--skip-schemas; records that were written with a schema then cannot be decoded, or are decoded wrongly")
+			"--skip-schemas. With --skip-schemas, records that were written with a schema cannot be decoded, "+
+			"or are decoded incorrectly")
 	}
 	e, ok := errors.AsType[*backup.UnfinishedError](err)
 	if !ok || e.Cause != nil && !errors.Is(err, objstore.ErrCorrupt) {
 		return backupHint(c, err)
 	}
-	fix := "to resume it, run its command again"
+	fix := "to resume the unfinished restore, run its original `sluice restore` command again"
 	if e.Cause != nil {
-		fix = "to resume it, replace the file with an intact copy and run the same command again"
+		fix = "to resume the restore, replace the corrupt file with an intact copy and run the same command again"
 	}
-	fix += ". To restore another backup (--at) or other topics instead, first run `sluice group delete " +
-		backup.RestoreGroup + "`"
+	fix += ". To restore another backup (--at) or other topics instead, first abandon the unfinished restore " +
+		"with `sluice group delete " + backup.RestoreGroup + "`"
 	if len(e.Created) > 0 {
 		fix += " and `sluice topic delete " + strings.Join(e.Created, " ") + "`"
 	}

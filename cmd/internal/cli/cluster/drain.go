@@ -51,7 +51,8 @@ func drainText(o *replica.Overview, node int32) (text string, done bool) {
 	case n.Replicas == 0 && n.Metadata == "follower":
 		return "", true
 	case n.Replicas == 0:
-		return fmt.Sprintf("node %d: no replicas left, transferring its metadata vote", node), false
+		return fmt.Sprintf("node %d: no replicas left, transferring its voter role in the metadata quorum",
+			node), false
 	}
 	text = fmt.Sprintf("node %d: %d replicas left, %d leaders; %s", node, n.Replicas, n.Leaders, movingText(o))
 	for _, b := range o.Blocked {

@@ -33,7 +33,8 @@ func finalizeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Printf(c, map[string]meta.Level{"level": o.Level}, "finalized: format level %d", o.Level)
+		return cli.Printf(c, map[string]meta.Level{"level": o.Level},
+			"upgrade finalized: the cluster now writes data format level %d", o.Level)
 	}
 	return c
 }
@@ -43,5 +44,5 @@ func levelText(o *replica.Overview) string {
 	if o.Level >= o.Newest {
 		return fmt.Sprintf("format level %d", o.Level)
 	}
-	return fmt.Sprintf("format level %d, %d after `sluice cluster finalize`", o.Level, o.Newest)
+	return fmt.Sprintf("format level %d (`sluice cluster finalize` raises it to %d)", o.Level, o.Newest)
 }

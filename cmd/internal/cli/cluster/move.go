@@ -67,7 +67,8 @@ func moveText(o *replica.Overview, id meta.ShardID, to []int32) (text string, do
 	s := &o.Shards[at]
 	switch {
 	case !slices.Equal(s.Replicas, admin.NodeIDs(to)):
-		return fmt.Sprintf("shard %d: the target was changed to %s", id, joinNodes(s.Replicas)), true
+		return fmt.Sprintf("shard %d: another reassignment changed the target nodes to %s",
+			id, joinNodes(s.Replicas)), true
 	case len(s.Adding) == 0 && len(s.Removing) == 0 && s.Leader != meta.NoNode:
 		return "", true
 	}

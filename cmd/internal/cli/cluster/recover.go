@@ -19,7 +19,7 @@ func recoverCommand() *cobra.Command {
 		Use: "recover SHARD --lose-data", Short: "Recreate a shard that has lost all replicas (loses data)",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Recreate a shard (a Raft group of partitions) that `sluice cluster status` shows as lost.\n" +
-			"A shard (a Raft group of partitions) is lost when none of its replicas exists any more.\n" +
+			"A shard is lost when none of its replicas exists any more.\n" +
 			"A replica ceases to exist when its node restarts with an empty data directory " +
 			"or is removed with --force.\n\n" +
 			"The recreated partitions are available again, but empty. " +

@@ -21,8 +21,9 @@ func rescueCommand() *cobra.Command {
 	var lost []int32
 	var begin bool
 	c := &cobra.Command{
-		Use: "rescue --data DIR --lost ID,...", Short: "Recover from one surviving node after a majority of disks is lost",
-		Args: cli.Args(cobra.NoArgs),
+		Use:   "rescue --data DIR --lost ID,...",
+		Short: "Rebuild the cluster from one surviving node after a majority of disks is lost",
+		Args:  cli.Args(cobra.NoArgs),
 		Long: "Recover the shards (Raft groups of partitions) that have permanently lost a majority of " +
 			"their replicas.\n" +
 			"The rescue runs on one stopped node, and restarts replication from that node's replicas.\n" +
@@ -69,7 +70,7 @@ func printSurvivors(c *cobra.Command, self meta.NodeID, found []shard.Survivor, 
 	}
 	t := cli.NewTable(c, "SHARD", "MEMBERS", "LAST ENTRY", "WRITTEN")
 	for _, s := range found {
-		name, written := fmt.Sprint(s.Shard), "before the checkpoint"
+		name, written := fmt.Sprint(s.Shard), "unknown (compacted into a Raft snapshot)"
 		if s.Shard == meta.MetadataShard {
 			name = "metadata"
 		}
@@ -87,8 +88,9 @@ func printSurvivors(c *cobra.Command, self meta.NodeID, found []shard.Survivor, 
 	}
 	const loss = "Records that were acknowledged after the times above"
 	if !begun {
-		return cli.Printf(c, nil, "nothing was changed. --begin makes these replicas the only ones. %s are then lost.", loss)
+		return cli.Printf(c, nil, "dry run: nothing was changed. With --begin, each shard above continues from "+
+			"this node's replica alone. %s are then lost.", loss)
 	}
-	return cli.Printf(c, nil, "node %d now has the only replicas. Start it, then start the lost nodes with empty data "+
-		"directories, --join and --replace. %s are lost.", self, loss)
+	return cli.Printf(c, nil, "node %d now has the only replica of each shard above. Start this node, then start "+
+		"each lost node with an empty data directory and the flags --join and --replace. %s are lost.", self, loss)
 }

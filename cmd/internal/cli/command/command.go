@@ -61,7 +61,7 @@ func (o *follower) follow(
 			report(f.Command)
 			if err := f.Wait(c.Context(), report); err != nil {
 				return hint.With(fmt.Errorf("wait for the command %s: %w", f.ID, err), cmp.Or(hint.Of(err),
-					"the command remains valid: use `sluice command show` or `sluice command cancel`"))
+					"the device may still receive the command: use `sluice command show` or `sluice command cancel`"))
 			}
 		}
 		if err := printCommand(c, &f.Command); err != nil || !o.wait || ok(&f.Command) {

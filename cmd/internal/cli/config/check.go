@@ -30,7 +30,7 @@ func checkCommand() *cobra.Command {
 		Example: "  sluice config check /etc/sluice/core.yaml\n  sluice config check --no-files city/node-1/core.yaml",
 	}
 	c.Flags().StringVar(&o.kind, "kind", "",
-		"file type: mappings, "+kindNames+" (default: detected from the file)")
+		"file type: mappings (decoding rules), "+kindNames+" (default: detected from the file)")
 	c.Flags().BoolVar(&o.noFiles, "no-files", false,
 		"do not open the files that the configuration refers to; use it to check another host's configuration")
 	c.RunE = func(c *cobra.Command, files []string) error {
@@ -89,7 +89,8 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 	}
 	if err := checkCertificates(config); err != nil {
 		return "", hint.With(fmt.Errorf("%s: %w", name, err),
-			"run the check on the file's host, as a user who can read the keys, or skip the files with --no-files")
+			"run the check on the host that uses this configuration, as a user who can read the private keys, "+
+				"or pass --no-files to skip the files that the configuration refers to")
 	}
 	if err := checkOtherFiles(config); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)

@@ -49,8 +49,9 @@ func listLettersCommand() *cobra.Command {
 			})
 		})
 		if restored > 0 {
-			c.PrintErrf("warning: %d of these letters were restored from a backup. If they were replayed after it was "+
-				"taken, another replay delivers them twice: check the destination first\n", restored)
+			c.PrintErrf("warning: %d of these dead letters were restored from a backup and may have been "+
+				"replayed since the backup was taken; to avoid duplicates, check the connector's destination "+
+				"before you replay them\n", restored)
 		}
 		if err != nil || listed > 0 || cli.WantsJSON(c) {
 			return err
@@ -101,8 +102,8 @@ func replayLettersCommand() *cobra.Command {
 			})
 		})
 		if restored > 0 {
-			c.PrintErrf("warning: %d letters were restored from a backup. If they were also replayed after it was "+
-				"taken, the destination receives them twice\n", restored)
+			c.PrintErrf("warning: %d of the replayed dead letters were restored from a backup. If they had "+
+				"already been replayed since the backup was taken, the destination receives them twice\n", restored)
 		}
 		switch {
 		case err != nil && result.Replayed > 0:
@@ -118,8 +119,8 @@ func replayLettersCommand() *cobra.Command {
 		}
 		if result.Rejected > 0 {
 			err = errors.Join(err, fmt.Errorf("%d dead letters were not replayed and remain in the dead-letter list: "+
-				"check max.message.bytes and the other settings of topic %s", result.Rejected,
-				letter.ReplayTopic(args[0])))
+				"the connector's replay topic %s rejected them; check its max.message.bytes and other settings",
+				result.Rejected, letter.ReplayTopic(args[0])))
 		}
 		return err
 	}
@@ -129,7 +130,8 @@ func replayLettersCommand() *cobra.Command {
 // noteUnknown points out a name that may be mistyped. That is no error, because a connector need not have letters.
 func noteUnknown(c *cobra.Command, q *replay.Queue, connector string) {
 	if names := q.Connectors(); connector != "" && len(names) > 0 && !slices.Contains(names, connector) {
-		c.PrintErrf("warning: no dead letter names the connector %q; the topic has letters of: %s\n", connector,
+		c.PrintErrf("warning: connector %q has no dead letters; check the name. "+
+			"The dead-letter topic only has dead letters of: %s\n", connector,
 			fleet.Plain(strings.Join(names, ", ")))
 	}
 }

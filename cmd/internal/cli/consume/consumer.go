@@ -319,7 +319,7 @@ func (r *consumer) notDecoded(record *kgo.Record, err error) {
 		return
 	}
 	r.undecoded = true
-	r.note("%s partition %d offset %d: %v; such values are printed unchanged",
+	r.note("%s partition %d offset %d: %v; values that cannot be decoded are printed unchanged",
 		record.Topic, record.Partition, record.Offset, err)
 }
 

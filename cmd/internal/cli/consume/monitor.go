@@ -299,7 +299,7 @@ func (r *consumer) setAvailabilityLocked(topic string, p *partitionState, partit
 		r.mu.wake() // so that finished can time out
 	} else if p.assigned && !p.reported && time.Since(p.absent) > r.gracePeriod() {
 		p.reported = true
-		r.note("%s %v; waiting for it", topic, p.cause)
+		r.note("%s %v; waiting for the partition to become available", topic, p.cause)
 	}
 }
 
@@ -357,7 +357,7 @@ func (r *consumer) finished(now time.Time) (bool, error) {
 	if r.group != "" && assigned == 0 && !r.mu.others {
 		idle := !r.mu.idle.IsZero() && now.Sub(r.mu.idle) > r.gracePeriod()
 		if idle {
-			r.note("the other members of group %s are assigned all partitions", r.group)
+			r.note("nothing to read: all partitions are assigned to other members of group %s", r.group)
 		}
 		return idle, nil
 	}

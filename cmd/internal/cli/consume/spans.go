@@ -56,7 +56,8 @@ func (r *consumer) noteBeyond(topic string, ends map[int32]int64) {
 		return
 	}
 	t.ahead = true
-	r.note("--from %d is an offset beyond the end of %s, which is %d; write a time as %s or -90m",
+	r.note("--from %d is an offset beyond the end of topic %s (highest end offset: %d); "+
+		"if you meant a time, write it as %s or -90m",
 		r.from.Offset, topic, end, timeMeant(r.from.Offset))
 }
 

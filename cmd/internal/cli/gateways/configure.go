@@ -110,7 +110,8 @@ func (o *configure) run(c *cobra.Command, args []string) error {
 	if len(recipients) > 0 {
 		to = strings.Join(keys(recipients), ", ")
 	}
-	fmt.Fprintf(c.OutOrStdout(), "revision %d was sent to %s; `sluice gateways` shows the outcome\n", revision, to)
+	fmt.Fprintf(c.OutOrStdout(), "configuration revision %d was sent to %s; "+
+		"`sluice gateways` shows whether it was applied\n", revision, to)
 	return nil
 }
 
@@ -121,8 +122,9 @@ func warnReplaced(c *cobra.Command, replaced []fleet.Signed) {
 		if old.To == fleet.Everybody {
 			to = "all gateways"
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "warning: this replaces revision %d, which was sent to %s. "+
-			"To keep its settings, add them to the file and send it again:\n", old.Revision, to)
+		fmt.Fprintf(c.ErrOrStderr(), "warning: this replaces revision %d of the configuration, which was sent to %s. "+
+			"To keep the following settings from that revision, add them to your file and rerun the command:\n",
+			old.Revision, to)
 		for line := range strings.Lines(old.Config) {
 			fmt.Fprintln(c.ErrOrStderr(), "    "+fleet.Plain(strings.TrimRight(line, "\r\n")))
 		}

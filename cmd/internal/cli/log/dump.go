@@ -76,7 +76,7 @@ func filesIn(paths []string) ([]string, error) {
 		if len(found) == 0 {
 			return nil, hint.With(fmt.Errorf("%s contains no data file", path),
 				"specify DATA/TOPIC-PARTITION or DATA/shards/NUMBER of a node, or DATA/buffer or DATA/uplink of a gateway; "+
-					"an empty log has no file")
+					"DATA is the data directory; an empty log has no file")
 		}
 		out = append(out, found...)
 	}

@@ -138,7 +138,7 @@ func shardOf(name string) (meta.ShardID, error) {
 	if err != nil {
 		return 0, hint.With(fmt.Errorf("%s: cannot determine the shard of this checkpoint file: "+
 			"the name of the file's directory must be the shard number", name),
-			"its path is DATA/shards/NUMBER/checkpoint")
+			"the expected path is DATA/shards/NUMBER/checkpoint, where DATA is the node's data directory")
 	}
 	return meta.ShardID(id), nil
 }

@@ -43,7 +43,8 @@ func Command() *cobra.Command {
 				return err
 			}
 			if n := log.Invalid(); n > 0 {
-				_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: %d records in %s are not presence records\n", n, systopic.Presence)
+				_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: skipped %d records in topic %s that are not presence records\n",
+					n, systopic.Presence)
 			}
 			return printDevices(c, slices.DeleteFunc(log.Devices(*gateway, *state, now), func(p admin.DevicePresence) bool {
 				return len(names) > 0 && !slices.Contains(names, p.Device)

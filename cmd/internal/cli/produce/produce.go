@@ -45,7 +45,7 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.Int32VarP(&o.partition, "partition", "p", -1,
 		"partition to write to, unless a line of --json input specifies its own; "+
-			"pass -1 to choose the partition by key for all records")
+			"an explicit -1 partitions all records by key, even those lines")
 	f.StringVarP(&o.key, "key", "k", "", "key to set on every record")
 	f.StringVarP(&o.separator, "key-separator", "K", "",
 		"split each input line into key and value at this separator; escape sequences such as \\t are allowed")

@@ -17,7 +17,8 @@ import (
 
 func rebuildCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "rebuild", Short: "Rebuild the history with the current mappings", Args: cli.Args(cobra.NoArgs),
+		Use: "rebuild", Short: "Rebuild the history of sensor readings with the current decoding rules",
+		Args: cli.Args(cobra.NoArgs),
 		Long: "Rebuild the history of sensor readings: the running `sluice bridge` process decodes " +
 			"the source Kafka topics again.\n" +
 			"Run this command on the host of `sluice bridge`. The command waits until the rebuild ends.\n" +
@@ -35,11 +36,12 @@ func rebuildCommand() *cobra.Command {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return hint.With(fmt.Errorf("no history in %s", *dir), "name the bridge's data directory with --data")
+			return hint.With(fmt.Errorf("no history of sensor readings in directory %s", *dir),
+				"specify the bridge's data directory with --data")
 		case errors.Is(err, fs.ErrPermission):
-			return hint.With(err, "run the command as the bridge's user")
+			return hint.With(err, "run the command as the operating system user that runs the bridge")
 		case errors.Is(err, history.ErrNotRunning):
-			return hint.With(err, "start the bridge with the corrected mappings, then run this command again")
+			return hint.With(err, "start the bridge with the new decoding rules (--mappings), then run this command again")
 		case err != nil:
 			return err
 		case cli.WantsJSON(c):
@@ -57,23 +59,25 @@ func printRebuild(w io.Writer, r *history.Report) {
 		fmt.Fprintf(w, "Replaced the whole history, until %s.\n", at(r.To))
 	} else {
 		fmt.Fprintf(w, "Replaced the history from %s until %s.\n", at(r.From), at(r.To))
-		fmt.Fprintf(w, "Kept the points before %s: the topics no longer hold all records of that time.\n", at(r.From))
+		fmt.Fprintf(w, "Kept the history before %s: the topics no longer hold all records of that period.\n",
+			at(r.From))
 	}
 	if !r.DaysFrom.IsZero() {
-		fmt.Fprintf(w, "Kept the daily points before %s: the first day cannot be split into hours.\n", at(r.DaysFrom))
+		fmt.Fprintf(w, "Kept the daily aggregates before %s: the replaced period starts partway through a day "+
+			"whose hourly aggregates have expired or are not aligned with local midnight.\n", at(r.DaysFrom))
 	}
-	fmt.Fprintf(w, "Records read: %d. Readings counted: %d. Series added: %d, removed: %d.\n",
+	fmt.Fprintf(w, "Records read: %d. Readings aggregated: %d. Series added: %d, removed: %d.\n",
 		r.Records, r.Readings, r.SeriesAdded, r.SeriesRemoved)
 	for _, other := range []struct {
 		what string
 		n    int64
 	}{
-		{"Readings before the replaced period, not counted again", r.Earlier},
+		{"Readings left out because they are older than the replaced period", r.Earlier},
 		{"Unrecognised records", r.Unrecognised},
 		{"Readings left out because they are text", r.LeftOut.Text},
-		{"Readings left out because their time is more than an hour ahead", r.LeftOut.Ahead},
-		{"Readings left out because they are older than the history keeps", r.LeftOut.TooOld},
-		{"Readings left out because of the limits on series", r.LeftOut.SeriesLimit},
+		{"Readings left out because their timestamp is more than an hour in the future", r.LeftOut.Ahead},
+		{"Readings left out because they are older than the history's retention period", r.LeftOut.TooOld},
+		{"Readings left out because a limit on the number of time series was reached", r.LeftOut.SeriesLimit},
 	} {
 		if other.n > 0 {
 			fmt.Fprintf(w, "%s: %d.\n", other.what, other.n)

@@ -43,7 +43,7 @@ type testOptions struct {
 func testCommand() *cobra.Command {
 	var o testOptions
 	c := &cobra.Command{
-		Use: "test [TOPIC]", Short: "Show the readings in a sample message, or in the latest records of a topic",
+		Use: "test [TOPIC]", Short: "Decode a sample message, or a topic's latest records, into sensor readings",
 		Long: "Decode a sample message, and show its sensor readings and the decoding rule (mapping) that matched.\n" +
 			"Without a sample message, the command decodes the latest records of a Kafka topic, " +
 			"by default the topic mqtt.\n" +
@@ -150,7 +150,7 @@ func (o *testOptions) payload(c *cobra.Command) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(data) > sampleBytesMax:
-		return nil, fmt.Errorf("it is larger than %d MiB", sampleBytesMax>>20)
+		return nil, fmt.Errorf("the payload is larger than %d MiB", sampleBytesMax>>20)
 	case !o.hex:
 		return data, nil
 	}
@@ -170,7 +170,7 @@ func (o *testOptions) latest(c *cobra.Command, topic string) (found []*kgo.Recor
 	case o.count < 1:
 		return nil, cli.Usage(c, fmt.Errorf("invalid --count %d: use 1 or more", o.count))
 	case strings.Contains(topic, "/"):
-		return nil, cli.Usage(c, fmt.Errorf("%q is not a core topic: select MQTT topics with -t", topic))
+		return nil, cli.Usage(c, fmt.Errorf("%q is not a Kafka topic name: select MQTT topics with -t", topic))
 	}
 	newest := func() {
 		slices.SortStableFunc(found, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
@@ -233,7 +233,7 @@ func (t *testedMessage) print(c *cobra.Command, readings []payload.Reading) erro
 		row(facts, "unused fields:", strings.Join(t.Unused, ", ")+" (in the mapping, but not in this message)")
 	}
 	if t.Ignored {
-		row(facts, "ignored:", "this message is not meant to contain readings")
+		row(facts, "ignored:", "this kind of message (such as a command or a tombstone) has no readings")
 	} else if t.Error != "" {
 		row(facts, "not recognised:", t.Error)
 	}

@@ -23,8 +23,8 @@ import (
 // retryInterval separates two attempts to reach the registry.
 const retryInterval = time.Second
 
-const unavailableHint = "give the registry's URL with --registry: a node prints it when it starts, " +
-	"if its configuration sets schemaRegistry.listen"
+const unavailableHint = "give the registry's URL with --registry; " +
+	"a node that has schemaRegistry.listen set prints the URL at startup"
 
 // Decoding lets a command decode records that name a schema. It contacts the registry only when it meets one.
 type Decoding struct {
@@ -82,7 +82,8 @@ func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 		switch _, invalid := d.open(); {
 		case !d.Required:
 			d.absent = true
-			d.note("%v; records that name a schema are not decoded; to wait for a registry, give --registry", err)
+			d.note("%v; records that refer to a schema are not decoded; "+
+				"to retry until the registry is available, give --registry", err)
 		case invalid != nil:
 			return invalid
 		case errors.Is(err, client.ErrUnauthenticated):

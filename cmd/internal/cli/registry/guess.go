@@ -65,7 +65,7 @@ func (t *sameCluster) verify(host string, resp *http.Response) error {
 	}
 	ours, err := t.clusterID()
 	if err != nil {
-		return hint.With(fmt.Errorf("check that %s belongs to the cluster: %w", host, err),
+		return hint.With(fmt.Errorf("cannot verify that the schema registry at %s belongs to the cluster: %w", host, err),
 			"correct --bootstrap, or give the registry's URL with --registry")
 	}
 	if theirs != ours {

@@ -51,8 +51,8 @@ func backupCommand(usage Usage) *cobra.Command {
 			return withHint(err)
 		}
 		if err := rememberLocation(config.DataDir, args[0], locationOwner(config.DataDir)); err != nil {
-			fmt.Fprintln(c.ErrOrStderr(), "warning: device changes will not be copied to this location before the "+
-				"next backup:", err)
+			fmt.Fprintln(c.ErrOrStderr(), "warning: the backup succeeded, but its location could not be recorded, "+
+				"so changes to the device list will not be copied there until the next backup:", err)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %d files (%s); %s written\n", s.Time.Format(time.RFC3339),
 			len(s.Files), fleet.Bytes(s.Bytes()), fleet.Bytes(written))
@@ -122,14 +122,14 @@ func restoreCommand(usage Usage) *cobra.Command {
 		if err != nil {
 			return withHint(err)
 		}
-		fmt.Fprintf(c.OutOrStdout(), "restored %s from the backup of %s made at %s\n", config.DataDir,
+		fmt.Fprintf(c.OutOrStdout(), "restored directory %s from the backup of gateway %s made at %s\n", config.DataDir,
 			fleet.Plain(s.Gateway), s.Time.Format(time.RFC3339))
 		if askCore {
 			fmt.Fprintf(c.OutOrStdout(), "%d readings remain to be sent; %d were already delivered\n", out.Unsent,
 				out.Delivered)
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "note: the devices are as of %s; repeat any later revocation before you start the "+
-			"gateway\n", devicesAt.Format(time.RFC3339))
+		fmt.Fprintf(c.ErrOrStderr(), "note: the restored device list was saved at %s; if you revoked devices "+
+			"after that time, revoke them again before you start the gateway\n", devicesAt.Format(time.RFC3339))
 		return nil
 	}
 	return c

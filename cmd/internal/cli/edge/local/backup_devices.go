@@ -84,7 +84,7 @@ func saveDevices(ctx context.Context, dir string) error {
 	var last backupLocation
 	if json.Unmarshal(text, &last) != nil || last.Identity != locationOwner(dir) {
 		return errors.New("the data directory was restored or copied since the last backup, " +
-			"so device changes are no longer saved to the backup location")
+			"and the backup location may belong to the original gateway")
 	}
 	store, err := objstore.Open(vfs.OS, last.Location, os.Getenv)
 	if err != nil {
@@ -105,7 +105,8 @@ func syncFleetDevices(c *cobra.Command, config gateway.Config, dir string) {
 	defer cancel()
 	config.DataDir = dir
 	if err := gateway.SyncDevices(ctx, config); err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: fleet devices that were revoked since the backup can connect until the "+
-			"gateway has read %s: %v\n", config.Devices.Topic, err)
+		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot read the shared device list from the topic %s; devices "+
+			"revoked since the backup can connect until the gateway has read that list: %v\n",
+			config.Devices.Topic, err)
 	}
 }

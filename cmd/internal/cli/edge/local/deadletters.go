@@ -17,7 +17,7 @@ import (
 func deadLettersCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dead-letters",
-		Short: "List and resend readings that their topic rejected",
+		Short: "List and resend records that the cluster rejected",
 		Long: "If the cluster permanently rejects a record, the gateway writes the record and the error to a " +
 			"dead-letter topic.\n" +
 			"If the dead-letter topic also rejects a record, that record stays on the gateway's disk.\n" +
@@ -131,7 +131,8 @@ func lettersResend(usage Usage) *cobra.Command {
 
 func noteConnectors(c *cobra.Command, q *deadletter.Queue) {
 	if q.OfConnectors() > 0 {
-		fmt.Fprintln(c.ErrOrStderr(), "the topic also has dead letters of connectors; see sluice connect dead-letters")
+		fmt.Fprintln(c.ErrOrStderr(), "the dead-letter topic also contains records that connectors rejected; "+
+			"to manage those, see sluice connect dead-letters")
 	}
 }
 

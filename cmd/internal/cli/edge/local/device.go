@@ -313,8 +313,8 @@ func (a *addResult) text() string {
 		return fleet.Plain(a.Name) + ": added"
 	}
 	listed := device.Listed{Rights: a.Rights}
-	return fmt.Sprintf("%s: changed; publishes: %s; subscribes: %s", fleet.Plain(a.Name), filters(listed, a.Publish),
-		filters(listed, a.Subscribe))
+	return fmt.Sprintf("%s: changed; may publish to: %s; may subscribe to: %s", fleet.Plain(a.Name),
+		filters(listed, a.Publish), filters(listed, a.Subscribe))
 }
 
 // readPassword returns the hash of the password in a file, or "" if no file is named.
@@ -362,7 +362,7 @@ func deviceList(usage Usage) *cobra.Command {
 				return
 			}
 			t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tKNOWN TO\tCHANGED\tCERTIFICATE EXPIRES")
+			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tREGISTERED ON\tCHANGED\tCERTIFICATE EXPIRES")
 			for _, one := range list {
 				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one),
 					filters(one, one.Publish), filters(one, one.Subscribe), scope(one),
@@ -406,9 +406,9 @@ func expiry(d device.Listed) string {
 func scope(d device.Listed) string {
 	switch {
 	case d.Waiting:
-		return "the fleet (not synchronised yet)"
+		return "all gateways (local change not synchronised yet)"
 	case d.Fleet:
-		return "the fleet"
+		return "all gateways"
 	}
 	return "this gateway"
 }

@@ -100,7 +100,7 @@ func deviceRemove(usage Usage) *cobra.Command {
 func deviceShare(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "share [NAME...]",
-		Short: "Share this gateway's devices with the fleet",
+		Short: "Share this gateway's devices with the cluster's other gateways",
 		Long: "Share devices that are registered on this gateway, " +
 			"so that they can connect to any gateway of the cluster.\n" +
 			"The other gateways receive the shared devices once the cluster is reachable.\n" +

@@ -96,7 +96,7 @@ func readImport(
 		case exists && !replace:
 			why = "is already a device; use --replace to replace its password"
 		case inUsersFile(u.Name) && !replace:
-			why = "is in the users file; use --replace to override its password and permissions there"
+			why = "is in the users file; use --replace to add a device that takes precedence over that user"
 		default:
 			names, hashes[u.Name] = append(names, u.Name), u.Password
 			continue

@@ -39,7 +39,8 @@ func finalizeCommand(usage Usage) *cobra.Command {
 		if err := gateway.Finalize(c.Context(), vfs.OS, config.DataDir); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(c.OutOrStdout(), "%s now uses the formats of this release\n", config.DataDir)
+		_, err := fmt.Fprintf(c.OutOrStdout(), "the data directory %s now uses the file formats of this release\n",
+			config.DataDir)
 		return err
 	}
 	return c

@@ -114,7 +114,8 @@ func pointOf(s modbus.Sample) pointOut {
 
 func printSamples(c *cobra.Command, o output, result modbus.Result) error {
 	if len(result.IgnoredColumns) > 0 {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "these columns of the map are ignored: %q\n", result.IgnoredColumns)
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "ignoring unknown columns in the register map: %q\n",
+			result.IgnoredColumns)
 	}
 	var points []pointOut
 	failed, first := 0, ""
