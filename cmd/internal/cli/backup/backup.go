@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -134,19 +136,28 @@ func incompleteError(problems []string) error {
 	if more := len(problems) - problemsShown; more > 0 {
 		text += fmt.Sprintf("; and %d more, which `sluice backup list -o json` shows", more)
 	}
-	fix := "`sluice cluster status` shows which nodes are down"
-	switch all := strings.Join(problems, " "); {
-	case strings.Contains(all, "AUTHORIZATION_FAILED") || strings.Contains(all, "passwords: "):
-		fix = "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
+	err := fmt.Errorf("the backup is incomplete, so older backups were not deleted: %s", text)
+	return hint.With(err, incompleteFix(problems))
+}
+
+// incompleteFix returns the advice for a backup's problems. They contain the names of topics and groups, so a single
+// word in them proves nothing.
+func incompleteFix(problems []string) string {
+	matches := func(pattern string) bool {
+		return slices.ContainsFunc(problems, regexp.MustCompile(pattern).MatchString)
+	}
+	switch {
+	case matches(`AUTHORIZATION_FAILED|^passwords: `):
+		return "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
 			"or omit these parts with --exclude-topics, --exclude-groups or --exclude"
-	case strings.Contains(all, " is unfinished"):
-		fix = "wait for the restore to finish, or resume it by running the same `sluice restore` command again; " +
+	case matches(` is unfinished`):
+		return "wait for the restore to finish, or resume it by running the same `sluice restore` command again; " +
 			"if you have abandoned the restore, delete its saved progress with " +
 			"`sluice group delete " + backup.RestoreGroup + "`"
-	case strings.Contains(all, "transaction"):
-		fix = "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
+	case matches(`has a transaction open|an open transaction|transactional producers were writing`):
+		return "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
 	}
-	return hint.With(fmt.Errorf("the backup is incomplete, so older backups were not deleted: %s", text), fix)
+	return "`sluice cluster status` shows which nodes are down"
 }
 
 // summary is what `backup -o json` and `backup list -o json` print for a backup.

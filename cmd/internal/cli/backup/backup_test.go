@@ -1,0 +1,26 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAdviceForAnIncompleteBackupDependsOnTheCause(t *testing.T) {
+	const down, wait, role = "which nodes are down", "raise --wait", "`backup` role"
+	const inconsistent = "cannot take a consistent snapshot within 1m0s: "
+	for problem, want := range map[string]string{
+		"transactions/0: LEADER_NOT_AVAILABLE":                                      down,
+		"cannot read the settings of passwords: REQUEST_TIMED_OUT":                  down,
+		"cannot read the state of transactions: COORDINATOR_NOT_AVAILABLE":          down,
+		inconsistent + "1 of 8 group and transaction coordinators are unavailable":  down,
+		inconsistent + "producer 7 has a transaction open in t/0 since offset 3":    wait,
+		inconsistent + "an open transaction has pending offset commits for group g": wait,
+		inconsistent + "transactional producers were writing during every attempt":  wait,
+		"passwords: cannot read 2 SCRAM credentials":                                role,
+		"topic transactions: TOPIC_AUTHORIZATION_FAILED":                            role,
+	} {
+		if got := incompleteFix([]string{problem}); !strings.Contains(got, want) {
+			t.Errorf("%s: the advice is %q, want %q", problem, got, want)
+		}
+	}
+}
