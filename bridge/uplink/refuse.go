@@ -163,8 +163,12 @@ func (u *Uplink) lost(p *partition, now time.Time) bool {
 
 // bury makes p's first batch a dead letter because p is lost.
 func (u *Uplink) bury(p *partition) error {
-	if u.partitionCount(u.o.DeadLetter) < 1 || !p.lane.mayRenumber(p) {
+	if u.partitionCount(u.o.DeadLetter) < 1 {
 		u.retry(p, errors.New("the partition no longer exists, and there is no dead-letter topic"))
+		return nil
+	}
+	if !p.lane.mayRenumber(p) {
+		u.retry(p, errors.New("the partition no longer exists; waiting for a producer id to write its dead letters"))
 		return nil
 	}
 	u.alarm("partition gone", fmt.Sprintf("partition %s no longer exists; "+
