@@ -117,10 +117,10 @@ func (s *Scenario) SetForms(items []string) error {
 func (s *Scenario) validateForms() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Forms)) {
 		if !slices.Contains(Forms(), name) {
-			return fmt.Errorf("forms: unknown form %q: use %s", name, strings.Join(Forms(), ", "))
+			return fmt.Errorf("forms: unknown device type %q: use %s", name, strings.Join(Forms(), ", "))
 		}
 		if n := s.Forms[name]; n < 0 || n > formDevicesMax {
-			return fmt.Errorf("forms: %s: %d is not between 0 and %d", name, n, formDevicesMax)
+			return fmt.Errorf("forms: %s: %d devices: must be between 0 and %d", name, n, formDevicesMax)
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (s *Scenario) validateTimes() error {
 	case s.Clock.OffsetMax < 0 || s.Clock.DriftPPMMax < 0:
 		return errors.New("clock: offset_max and drift_ppm_max cannot be negative")
 	case s.Reconnect.Every < 0 || s.Reconnect.Down < 0:
-		return errors.New("reconnect: every and down cannot be negative")
+		return errors.New("reconnect.every and reconnect.down cannot be negative")
 	case s.OfflineQueue < 1 || s.OfflineQueue > 100000:
 		return fmt.Errorf("offline_queue: %d is not between 1 and 100000", s.OfflineQueue)
 	case s.ConnectRate < 1:

@@ -37,7 +37,7 @@ var skipTexts = map[string][2]string{
 		"check the clocks of these devices"},
 	SkipLate: {"readings that arrived later than the rule's `horizon` setting allows",
 		"check the clocks of these devices, or increase the rule's horizon"},
-	SkipApproximate: {"readings that were no longer in memory when a late reading for their window arrived",
+	SkipApproximate: {"the window of late readings because it was no longer in memory, and evaluated each alone",
 		"to keep more readings in memory, use a longer window or select fewer devices"},
 	SkipNotification: {"Sluice's own alert notifications, which arrived in the rule's topic",
 		"no action is required; to exclude the notifications' MQTT topics, narrow the rule's `keys`"},

@@ -193,7 +193,7 @@ func IsDenied(err error) bool {
 
 func withPermissionHint(err error) error {
 	if IsDenied(err) {
-		return hint.With(err, "commands require the role command, or the ACLs in docs/commands-send.md")
+		return hint.With(err, "device commands require the role `command`, or the ACLs in docs/commands-send.md")
 	}
 	return err
 }
@@ -223,7 +223,7 @@ func (c *Client) FindCommand(ctx context.Context, id, gateway string) (*Followed
 		f.update(0)
 		return f, nil
 	default:
-		return nil, ConflictError(fmt.Sprintf("%d gateways have a command with the id %s, such as %s: name one of them",
+		return nil, ConflictError(fmt.Sprintf("%d gateways have a command with the id %s: name one of them, such as %s",
 			len(found), id, min(found[0].gateway, found[1].gateway)))
 	}
 }

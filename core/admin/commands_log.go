@@ -265,7 +265,8 @@ func (l *CommandLog) Warnings() (list []string) {
 			"select a device, a gateway or a shorter period", l.omitted))
 	}
 	if l.invalid > 0 {
-		list = append(list, fmt.Sprintf("%d records in %s are not command states", l.invalid, systopic.CommandStates))
+		list = append(list, fmt.Sprintf("skipped %d records in topic %s that are not valid command states",
+			l.invalid, systopic.CommandStates))
 	}
 	return list
 }

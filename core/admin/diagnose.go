@@ -118,7 +118,7 @@ func describeOutage(leader int32, replicas, offline []int32) string {
 	if len(offline) > 1 {
 		verb = "are"
 	}
-	missing := fmt.Sprintf("%s of its replicas %s %s offline", nodesText(offline), JoinInts(replicas), verb)
+	missing := fmt.Sprintf("its replicas are on %s, and %s %s offline", nodesText(replicas), nodesText(offline), verb)
 	switch {
 	case leader < 0 && len(offline) == 0:
 		return "it has no leader"

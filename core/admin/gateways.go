@@ -42,7 +42,7 @@ func DescribeGateway[G Gateway](ctx context.Context, c *Client, fleet Fleet[G], 
 	if i := slices.IndexFunc(list, func(g G) bool { return g.Key() == key }); i >= 0 {
 		return list[i], nil
 	}
-	return out, NotFoundError(fmt.Sprintf("gateway %q has not reported", key))
+	return out, NotFoundError(fmt.Sprintf("gateway %q has not reported its status to the cluster", key))
 }
 
 // ForgetGateway removes a gateway from the list. It reappears if it reports again.

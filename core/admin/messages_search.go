@@ -162,7 +162,7 @@ func (s *search) resume() error {
 		var partition int32
 		var offset int64
 		if _, err := fmt.Sscanf(item, "%d:%d", &partition, &offset); err != nil {
-			return invalid("invalid cursor %q: use the field more of an earlier response", s.Cursor)
+			return invalid("invalid cursor %q: use the `more` field of an earlier response", s.Cursor)
 		}
 		offsets[partition] = offset
 	}

@@ -170,7 +170,7 @@ func (l *Log) writeLocked(e Event) {
 	l.written.Inc()
 	text, err := json.Marshal(e)
 	if err != nil {
-		panic("BUG: an event is no JSON: " + err.Error())
+		panic("BUG: cannot encode an audit event as JSON: " + err.Error())
 	}
 	text = append(text, '\n')
 	l.queueLocked(e, text)

@@ -330,7 +330,7 @@ func (p *produce) applied(slots []produceSlot, result any) {
 		return
 	}
 	if !ok || len(results) != len(slots) {
-		panic("BUG: the result of an append does not fit its entry")
+		panic("BUG: applying a Raft entry did not return one append result per partition")
 	}
 	for i, s := range slots {
 		slot := &p.resp.Topics[s.topic].Partitions[s.partition]

@@ -139,10 +139,12 @@ func (r *batchRules) checkTime(b record.Batch) *kcode.Refusal {
 		return nil
 	}
 	if ts := b.MaxTimestamp(); r.settings.TimestampAfterMaxMs >= 0 && ts-r.now > r.settings.TimestampAfterMaxMs {
-		return kcode.Refuse(kcode.InvalidTimestamp, "timestamp %d is more than %d ms after the broker's time", ts, r.settings.TimestampAfterMaxMs)
+		return kcode.Refuse(kcode.InvalidTimestamp, "timestamp %d is more than %d ms after the broker's time "+
+			"(message.timestamp.after.max.ms)", ts, r.settings.TimestampAfterMaxMs)
 	}
 	if ts := b.FirstTimestamp(); ts >= 0 && r.now-ts > r.settings.TimestampBeforeMaxMs && r.settings.TimestampBeforeMaxMs >= 0 {
-		return kcode.Refuse(kcode.InvalidTimestamp, "timestamp %d is more than %d ms before the broker's time", ts, r.settings.TimestampBeforeMaxMs)
+		return kcode.Refuse(kcode.InvalidTimestamp, "timestamp %d is more than %d ms before the broker's time "+
+			"(message.timestamp.before.max.ms)", ts, r.settings.TimestampBeforeMaxMs)
 	}
 	return nil
 }

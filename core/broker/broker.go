@@ -108,7 +108,7 @@ var apis = map[int16]api{}
 // register makes a key served and advertised. needs says what a sender must be allowed. It is called by init functions only.
 func register(key, minVersion, maxVersion int16, needs needs, handle handleFunc) {
 	if _, ok := apis[key]; ok {
-		panic(fmt.Sprintf("BUG: key %d is registered twice", key))
+		panic(fmt.Sprintf("BUG: API key %d is registered twice", key))
 	}
 	versions := kafka.Versions{Key: key, Min: minVersion, Max: maxVersion}
 	apis[key] = api{versions: versions, needs: needs, policy: needs.policy(key), handle: handle}
@@ -242,7 +242,7 @@ func (b *Broker) Ready() <-chan struct{} { return b.ready }
 func (b *Broker) Serve(ctx context.Context, r *kafka.Request) kafka.Reply {
 	a, ok := apis[r.Key]
 	if !ok {
-		panic(fmt.Sprintf("BUG: key %d is in the table but not registered", r.Key))
+		panic(fmt.Sprintf("BUG: API key %d is advertised but has no registered handler", r.Key))
 	}
 	b.quotas.meet(r.Conn)
 	return b.admit(ctx, r, a)

@@ -192,7 +192,7 @@ func (l *internalLog) Append(batches []byte) error {
 	if r, ok := result.([]partition.AppendResult); ok && len(r) == 1 {
 		return l.outcome(r[0].Err)
 	}
-	panic(fmt.Sprintf("BUG: append answered with %T", result))
+	panic(fmt.Sprintf("BUG: appending to an internal topic returned an unexpected result (%T)", result))
 }
 
 // Bounds returns the first offset and the last stable one.
@@ -207,7 +207,7 @@ func (l *internalLog) Cut(start int64) error {
 	if r, ok := result.([]partition.StartResult); ok && len(r) == 1 {
 		return l.outcome(r[0].Err)
 	}
-	panic(fmt.Sprintf("BUG: start answered with %T", result))
+	panic(fmt.Sprintf("BUG: setting the log start offset returned an unexpected result (%T)", result))
 }
 
 // Producer returns where the partition is with a producer.

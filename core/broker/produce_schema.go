@@ -123,7 +123,7 @@ func (v *schemaValidator) reason(topic, part string, rule meta.SchemaValidation,
 			part, topic)
 	default:
 		reason = fmt.Sprintf("The schema id %s of the record's %s is not registered under a subject that topic %s "+
-			"accepts with %s.", id, part, topic, rule.Strategy)
+			"accepts (subject name strategy: %s).", id, part, topic, rule.Strategy)
 	}
 	if len(v.verdicts) < errorRecordsMax { // arbitrary bytes make arbitrarily many ids
 		v.verdicts[use] = reason

@@ -123,7 +123,8 @@ func (t *transactions) checkPreviousEnded(
 		t.b.log.Error("partition missed a transaction marker; the records of the unfinished transaction will be "+
 			"committed or aborted together with the producer's next transaction",
 			"topic", part.Name(), "partition", part.Key().Index, "producer", producer.ProducerID, "offset", part.End(),
-			"fix", "compare this producer's last records before the offset with the application's own state")
+			"fix", "check that the producer's last records before the logged offset have the outcome "+
+				"(commit or abort) that the application intended")
 	}
 }
 

@@ -177,8 +177,8 @@ func (s *Schemas) ensureTopic(ctx context.Context) (*meta.Topic, error) {
 		return nil, schema.Errorf(schema.NotPermitted, "The schema registry is read-only until the upgrade is "+
 			"finalized: upgrade all nodes, then run `sluice cluster finalize`.")
 	case image.Topic(meta.SchemaTopic) != nil && s.b.schemaTopic() == nil:
-		return nil, schema.Errorf(schema.NotPermitted, "The schema registry needs the name %s, which an ordinary "+
-			"topic has: copy its records to another topic, then delete it.", meta.SchemaTopic)
+		return nil, schema.Errorf(schema.NotPermitted, "The schema registry cannot create its internal topic %s: "+
+			"an ordinary topic has that name. Copy the records to another topic, then delete %[1]s.", meta.SchemaTopic)
 	}
 	return s.b.internalTopicOf(ctx, meta.SchemaTopic, 1)
 }

@@ -102,7 +102,7 @@ func (g *commitGate) end(id string, terms map[string]any) error {
 			"but this backup needed more time than that to read the offsets",
 			commitpause.Max)
 	case !maps.Equal(p.terms, terms):
-		return errors.New("a coordinator has moved")
+		return errors.New("a group or transaction coordinator has moved while transaction commits were paused")
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func awaitMarkers(ctx context.Context, terms map[string]any, verifyOnly bool) er
 				}
 				if err != nil || !wait.Sleep(ctx, drainPoll) {
 					return fmt.Errorf("cannot pause transaction commits for a backup: "+
-						"the coordinator of %s is unavailable or cannot complete a commit", name)
+						"the transaction coordinator for partition %s is unavailable or cannot complete a commit", name)
 				}
 			}
 		})

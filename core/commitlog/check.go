@@ -110,7 +110,7 @@ func (k *checker) batch() (next, size int64, err error) {
 	case size > k.end-k.pos:
 		return 0, 0, k.corrupt(record.ErrShort)
 	case b.LastOffsetDelta() < 0:
-		return 0, 0, k.corrupt(fmt.Errorf("last offset delta %d", b.LastOffsetDelta()))
+		return 0, 0, k.corrupt(fmt.Errorf("the last offset delta %d is negative", b.LastOffsetDelta()))
 	}
 	if err := k.place(b); err != nil {
 		return 0, 0, k.corrupt(err)

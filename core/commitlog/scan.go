@@ -106,7 +106,7 @@ func (s *scanner) header() (record.Batch, int64, error) {
 		err = record.ErrShort
 	}
 	if err == nil && record.Batch(head).LastOffsetDelta() < 0 {
-		err = fmt.Errorf("last offset delta %d", record.Batch(head).LastOffsetDelta())
+		err = fmt.Errorf("the last offset delta %d is negative", record.Batch(head).LastOffsetDelta())
 	}
 	if err != nil {
 		return nil, 0, s.corrupt(err)

@@ -40,7 +40,7 @@ type Response struct {
 func Set[M Request | Response](tags *kmsg.Tags, m M) {
 	value, err := json.Marshal(m)
 	if err != nil {
-		panic("BUG: a commit pause does not encode: " + err.Error())
+		panic("BUG: cannot encode the request or response for pausing transaction commits: " + err.Error())
 	}
 	tags.Set(Tag, value)
 }

@@ -68,8 +68,9 @@ func (c *Controller) watchGivenUp(ctx context.Context) error {
 	select {
 	case by := <-c.givenUpBy:
 		return c.bar(fmt.Errorf(
-			"%w: the node at %s has rebuilt its shards without the replicas in %s. Start this node with an empty directory, "+
-				"--join and --replace", ErrGivenUp, by, c.o.DataDir))
+			"%w: `sluice cluster rescue` declared this node lost, and the node at %s has rebuilt the shards "+
+				"without the replicas in %s. Start this node with an empty directory, --join and --replace",
+			ErrGivenUp, by, c.o.DataDir))
 	case <-ctx.Done():
 		return nil
 	}

@@ -46,7 +46,7 @@ func (c *Controller) claimed(cluster string, by meta.Server) {
 
 func (c *Controller) errClaimed(x claim) error {
 	return fmt.Errorf(
-		"%w: node %d of cluster %s knows this node as its member %d, "+
+		"%w: node %d of cluster %s lists this node (id %d) as a member, "+
 			"but the data directory %s has no data of that cluster. Check that the disk "+
 			"is mounted", ErrClaimed, x.by.Node, x.cluster, c.Self(), c.o.DataDir)
 }

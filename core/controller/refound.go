@@ -34,14 +34,15 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 			s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Node %d has a full copy of shard %d from an unfinished reassignment. "+
-				"To become the shard's leader, it needs the vote of node %d. "+
-				"Restore that node's disk, or discard the copy with --lose-copy.",
-			s.Voters[0].Node, s.ID, s.Leaving[0].Node)}, nil
+			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
+				"but cannot become the shard's leader without the vote of the lost replica on node %d. "+
+				"Restore the disk of node %d, or discard the copy with --lose-copy.",
+			s.Voters[0].Node, s.ID, s.Leaving[0].Node, s.Leaving[0].Node)}, nil
 	}
 	cmd := x.refound(s)
 	if cmd == nil {
-		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "No node is available for shard %d.", s.ID)}, nil
+		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
+			"Shard %d cannot be recreated, because no node is available to host it.", s.ID)}, nil
 	}
 	return x.commit(ctx, cmd)
 }

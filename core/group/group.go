@@ -260,7 +260,7 @@ func (m *member) vote(candidates []string) string {
 			}
 		}
 	}
-	panic("BUG: member knows none of the candidates")
+	panic("BUG: member supports none of the candidate protocols")
 }
 
 // matches tells whether the member says again what it said before.

@@ -193,7 +193,7 @@ func (c *Coordinator) rejoin(g *group, e Join, now time.Time) {
 	case g.state == Stable && m.matches(e.Protocols) && g.leader != m.id:
 		c.answerJoin(g, m, e.Ticket, false)
 	case g.state == Empty:
-		panic("BUG: member of an empty group")
+		panic("BUG: a known member rejoins a group whose state is Empty")
 	default:
 		// The leader may have seen new partitions: its word is enough for a rebalance.
 		c.update(g, m, e)

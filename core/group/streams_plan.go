@@ -235,7 +235,9 @@ func (p *planner) complete() (out plan) {
 		tasks += int(n)
 	}
 	if tasks > streamsTasksMax {
-		return plan{problem: problem(WronglyPartitioned, "The application has %d tasks, one for each partition that a subtopology reads. At most %d are served.", tasks, streamsTasksMax)}
+		return plan{problem: problem(WronglyPartitioned,
+			"The application has %d tasks, one for each partition that a subtopology reads. The limit is %d tasks.",
+			tasks, streamsTasksMax)}
 	}
 	out.missing, out.problem = p.compare(wanted)
 	return out

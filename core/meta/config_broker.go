@@ -60,7 +60,7 @@ const (
 const (
 	docKept   = "Accepted for compatibility with Kafka tools; has no effect. "
 	docThread = docKept + "Sluice does not use thread pools."
-	docRaft   = docKept + "Replication uses Raft within each shard."
+	docRaft   = docKept + "Partitions are replicated with Raft."
 	docRemote = docKept + noRemote
 	noRemote  = "Remote storage is not supported."
 )
@@ -72,7 +72,7 @@ var brokerLogKeys = []*ConfigKey{
 		"Retention time in hours if neither retention.ms nor log.retention.ms is set."),
 	nullKey("log.retention.minutes", TypeInt, ReadOnly, "Like log.retention.hours, in minutes."),
 	brokerKey("log.retention.check.interval.ms", TypeLong, "300000", ReadOnly,
-		"Interval at which a shard's leader checks for expired segments."),
+		"Interval at which a partition's leader checks for expired segments."),
 	brokerKey("log.roll.hours", TypeInt, "168", ReadOnly,
 		"Segment roll time in hours if neither segment.ms nor log.roll.ms is set."),
 	brokerKey("log.roll.jitter.hours", TypeInt, "0", ReadOnly,
@@ -80,19 +80,20 @@ var brokerLogKeys = []*ConfigKey{
 	brokerKey("log.flush.scheduler.interval.ms", TypeLong, "9223372036854775807", ReadOnly,
 		docKept+"Records are synced before they are acknowledged."),
 	brokerKey("log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", ReadOnly,
-		docKept+"Checkpoints are triggered by log size."),
+		docKept+"Recovery checkpoints are triggered by the size of the Raft log."),
 	brokerKey("log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", ReadOnly,
 		docKept+"Log start offsets are replicated through Raft."),
 	brokerKey("log.cleaner.threads", TypeInt, "1", PerBroker,
 		"Number of partitions that a node compacts concurrently. "+
-			"Compaction uses only disk bandwidth left by live traffic, and about 50 MiB of memory per partition.").
+			"Each needs about 50 MiB of memory. Compaction uses only spare disk bandwidth.").
 		limit(between(1, 16)).upTo(16),
 	brokerKey("log.cleaner.enable", TypeBoolean, "true", ReadOnly, "Whether log compaction is enabled."),
 	brokerKey("log.cleaner.io.max.bytes.per.second", TypeDouble, "1.7976931348623157E308", PerBroker,
-		"Maximum compaction I/O of a node in bytes per second. Compaction uses only disk bandwidth left by live traffic.").
+		"Maximum compaction I/O of a node in bytes per second. Compaction uses only spare disk bandwidth.").
 		limit(rate),
 	brokerKey("log.cleaner.dedupe.buffer.size", TypeLong, "134217728", ClusterWide,
-		docKept+"One pass tracks a million keys in about 50 MiB; partitions with more keys need several passes.").
+		docKept+"One compaction pass tracks a million keys in about 50 MiB of memory; "+
+			"partitions with more keys need several passes.").
 		limit(atLeast(1)).stays(),
 	brokerKey("log.cleaner.io.buffer.size", TypeInt, "524288", ClusterWide,
 		docKept+"The I/O buffer is 256 KiB.").limit(atLeast(0)).stays(),
@@ -129,7 +130,8 @@ var brokerNodeKeys = []*ConfigKey{
 	nullKey("broker.rack", TypeString, ReadOnly,
 		"The rack of this broker. Replicas are spread across racks, and consumers that set client.rack fetch from a "+
 			"replica in their rack.").decidedBy("rack"),
-	brokerKey("process.roles", TypeList, "broker,controller", ReadOnly, "Every node serves clients and takes part in the metadata group."),
+	brokerKey("process.roles", TypeList, "broker,controller", ReadOnly,
+		"Every node serves clients and is a member of the Raft group that stores the cluster metadata."),
 	brokerKey("num.partitions", TypeInt, "3", ReadOnly,
 		"Default number of partitions of a new topic.").decidedBy("topics.partitions"),
 	brokerKey("default.replication.factor", TypeInt, "3", ReadOnly,
@@ -143,10 +145,10 @@ var brokerNodeKeys = []*ConfigKey{
 	brokerKey("leader.imbalance.check.interval.seconds", TypeLong, "5", ReadOnly,
 		"Time that the preferred replica must be in sync before leadership returns to it."),
 	brokerKey("leader.imbalance.per.broker.percentage", TypeInt, "0", ReadOnly,
-		docKept+"Every shard returns to its preferred leader."),
+		docKept+"Leadership returns to the preferred replica however small the imbalance is."),
 	brokerKey(AutoBalanceEnable, TypeBoolean, "true", ClusterWide,
-		"Whether replicas and leaders are rebalanced automatically when a node joins, returns or stays dead. "+
-			"Draining works regardless of this setting."),
+		"Whether replicas and leaders are rebalanced automatically when a node joins, returns, or is down for "+
+			"longer than auto.balance.dead.node.ms. A node can be drained regardless of this setting."),
 	brokerKey(AutoBalanceDeadMs, TypeLong, "600000", ClusterWide,
 		"Time after which the replicas of an unresponsive node are recreated on other nodes, if possible; "+
 			"0 disables this.").limit(atLeast(0)),
@@ -166,10 +168,12 @@ var brokerNodeKeys = []*ConfigKey{
 	brokerKey("num.replica.fetchers", TypeInt, "1", ClusterWide, docRaft).limit(atLeast(0)).stays(),
 	nullKey("leader.replication.throttled.rate", TypeLong, PerBroker,
 		"Maximum bytes per second that a broker sends to replicas that are catching up or moving. Default: "+
-			"the bandwidth left by live traffic, 8 to 64 MiB/s. Live replication is not throttled.").limit(atLeast(1)),
+			"8 to 64 MiB/s, depending on client traffic. Replication to in-sync replicas is not throttled.").
+		limit(atLeast(1)),
 	nullKey("follower.replication.throttled.rate", TypeLong, PerBroker,
 		"Maximum bytes per second that a broker receives for replicas that are catching up or moving. Default: "+
-			"the bandwidth left by live traffic, 8 to 64 MiB/s. Live replication is not throttled.").limit(atLeast(1)),
+			"8 to 64 MiB/s, depending on client traffic. Replication to in-sync replicas is not throttled.").
+		limit(atLeast(1)),
 	nullKey("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, PerBroker,
 		docKept+"A broker has only one data directory.").limit(atLeast(1)).always(),
 	brokerKey("broker.heartbeat.interval.ms", TypeInt, "500", ReadOnly,
@@ -177,7 +181,7 @@ var brokerNodeKeys = []*ConfigKey{
 	brokerKey("broker.session.timeout.ms", TypeInt, "3000", ReadOnly,
 		"Time after which an unresponsive node is considered dead."),
 	brokerKey("controller.quorum.election.timeout.ms", TypeInt, "500", ReadOnly,
-		"Election timeout of the metadata group."),
+		"Election timeout of the Raft group that stores the cluster metadata."),
 	brokerKey("controller.quorum.fetch.timeout.ms", TypeInt, "500", ReadOnly, docRaft),
 	brokerKey("controller.quorum.request.timeout.ms", TypeInt, "2000", ReadOnly, docRaft),
 	brokerKey("controller.quorum.voters", TypeList, "", ReadOnly, docKept+"A node joins with --join."),

@@ -17,7 +17,8 @@ var GroupConfigs = newConfigTable(groupLimitKeys(), []*ConfigKey{
 	{Name: "errors.deadletterqueue.copy.record.enable", Type: TypeBoolean, Default: "true", Update: PerBroker,
 		Doc: "Whether dead letters contain the original record. Otherwise they contain only its position and the reason."},
 	{Name: "share.auto.offset.reset", Type: TypeString, Default: "latest", Update: PerBroker, check: shareReset,
-		Doc: "Start offset of a share group that has none yet: latest, earliest, or by_duration: with an ISO 8601 duration."},
+		Doc: "Start offset of a share group that has none yet: latest, earliest, or " +
+			"by_duration:<ISO 8601 duration>, such as by_duration:PT24H."},
 	{Name: "share.isolation.level", Type: TypeString, Default: "read_uncommitted", Update: PerBroker, check: oneOf("read_committed", "read_uncommitted"),
 		Doc: "Whether a share group reads records of open and aborted transactions."},
 	{Name: "share.renew.acknowledge.enable", Type: TypeBoolean, Default: "true", Update: PerBroker,

@@ -56,7 +56,7 @@ var brokerGroupKeys = []*ConfigKey{
 		TypeList, "classic,consumer,streams", ReadOnly, "The enabled group protocols."),
 	brokerKey("group.coordinator.threads", TypeInt, "4", ReadOnly, docThread),
 	brokerKey("group.coordinator.append.linger.ms", TypeInt, "-1", ReadOnly,
-		docKept+"Commits are batched while a sync is in progress."),
+		docKept+"Offset commits that arrive during a disk sync are written together in the next one."),
 	brokerKey("group.consumer.assignors", TypeList, "uniform,range", ReadOnly, "The assignors that a consumer group can use."),
 	brokerKey("group.consumer.migration.policy", TypeString, "bidirectional", ReadOnly, "Whether groups may change between the classic and the consumer protocol."),
 	brokerKey("offsets.topic.num.partitions", TypeInt, "10", ReadOnly,

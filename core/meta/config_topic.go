@@ -198,7 +198,8 @@ var topicLogKeys = []*ConfigKey{
 		"Maximum jitter subtracted from segment.ms per partition, so that partitions do not all roll at once.",
 		ConfigSynonym{"log.roll.jitter.ms", 1}, ConfigSynonym{"log.roll.jitter.hours", hourMs}),
 	intKey("segment.index.bytes", 10<<20, atLeast(4096), func(s *TopicSettings) *int64 { return &s.SegmentIndexBytes },
-		"Maximum size of a segment's index. If index.interval.bytes would exceed it, the index becomes sparser.",
+		"Maximum size of a segment's index. "+
+			"To stay within this size, index entries are spaced further apart than index.interval.bytes if necessary.",
 		same("log.index.size.max.bytes")...),
 	intKey("index.interval.bytes", 4096, atLeast(0), func(s *TopicSettings) *int64 { return &s.IndexIntervalBytes },
 		"Approximate number of log bytes between two offset index entries. "+
@@ -215,9 +216,10 @@ var topicLogKeys = []*ConfigKey{
 	boolKey("preallocate", func(s *TopicSettings) *bool { return &s.Preallocate },
 		docKept+"Segment files are never preallocated.", same("log.preallocate")...).stays(),
 	longKey("file.delete.delay.ms", 60_000, atLeast(0), func(s *TopicSettings) *int64 { return &s.FileDeleteDelayMs },
-		docKept+"A deleted segment's file is kept until its readers finish, but not beyond the next checkpoint.",
+		docKept+"A deleted segment's file is kept until its readers finish, "+
+			"but not beyond the next checkpoint of the partition's shard.",
 		same("log.segment.delete.delay.ms")...).within(between(0, 60_000),
-		"A deleted segment's file is removed at the next checkpoint."),
+		"A deleted segment's file is removed at the next checkpoint of the partition's shard."),
 }
 
 var topicCleanKeys = []*ConfigKey{
@@ -252,7 +254,7 @@ var topicCleanKeys = []*ConfigKey{
 var topicRecordKeys = []*ConfigKey{
 	textKey("compression.type", TypeString, "producer", oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
 		func(s *TopicSettings, v string) { s.CompressionType = strings.TrimSpace(v) },
-		"Compression codec of stored batches. With producer, batches are stored as sent; "+
+		"Compression codec of stored batches. With the value 'producer', batches are stored as sent; "+
 			"otherwise batches in another codec are recompressed.",
 		same("compression.type")...),
 	levelKey("compression.gzip.level", -1, gzipLevel, func(s *TopicSettings) *int { return &s.GzipLevel },

@@ -118,7 +118,8 @@ func (t *transition) assignShard(a *ShardAssignment) *kcode.Refusal {
 	case s.Lost:
 		return kcode.Refuse(kcode.InvalidRequest, "Shard %d has lost its data and cannot be moved.", a.Shard)
 	case s.Generation != a.Generation || !slices.Equal(s.Voters, a.From):
-		return kcode.Refuse(kcode.InvalidRequest, "Shard %d was changed concurrently.", a.Shard)
+		return kcode.Refuse(kcode.InvalidRequest,
+			"Shard %d was changed concurrently by another operation: check its replicas and try again.", a.Shard)
 	}
 	if err := t.checkVoters(a); err != nil {
 		return err

@@ -108,7 +108,7 @@ func (s *Set) applyAppend(body []byte, term uint64) any {
 	for i := range results {
 		item, err := items.next()
 		if err != nil {
-			panic("BUG: append entry changed while applied")
+			panic("BUG: a raft entry with record batches changed while it was being applied")
 		}
 		results[i] = s.appendItem(item, term)
 	}

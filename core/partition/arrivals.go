@@ -51,8 +51,8 @@ func (s *Set) arrived(k Key, a arrival) error {
 	case p == nil:
 		return nil // deleted or moved since
 	case a.Offset < 0 || a.Offset > p.next || a.Time < 0:
-		return fmt.Errorf("%w: a raft entry with the arrival time of records in partition %s has an invalid "+
-			"offset (%d) or time (%d)",
+		return fmt.Errorf("%w: partition %s: invalid offset (%d) or time (%d) "+
+			"in a raft entry that stores when records arrived",
 			ErrInvalidEntry, k, a.Offset, a.Time)
 	case p.frozen.Load() != 0:
 		return nil // the target of the move has its state already

@@ -27,7 +27,7 @@ var (
 	ErrFrozen = errors.New("partition is frozen: it accepts no writes while it moves to another shard")
 	// ErrNotFrozen is returned when the state of a frozen partition is asked for and it is not.
 	ErrNotFrozen = errors.New("cannot send the partition's state to the target shard: " +
-		"the partition move has not stopped writes to the partition")
+		"writes to the partition must be paused for this move first")
 	// ErrConflict is returned when a partition is to be adopted whose earlier life in the shard has
 	// not been removed yet.
 	ErrConflict = errors.New("the partition cannot be moved into the target shard until that shard has deleted its " +
@@ -68,7 +68,7 @@ var (
 	// The entry is committed; whether it is applied here is unknown to the caller.
 	ErrStopped = errors.New("the shard has stopped serving its partitions on this node after a storage failure")
 	// ErrClosed is returned when a closed set is used.
-	ErrClosed = errors.New("partition set closed")
+	ErrClosed = errors.New("the shard's partitions have been closed on this node")
 	// ErrProtocol is returned when a peer breaks the segments protocol.
 	ErrProtocol = errors.New("segment transfer protocol error")
 	// ErrPeer is returned when a peer cannot serve the segment asked for.

@@ -32,10 +32,10 @@ const (
 )
 
 // errTaken is returned when a stage is used after its directory was adopted.
-var errTaken = errors.New("stage was adopted")
+var errTaken = errors.New("the copy of the moved partition is already in use by the target shard")
 
 // errStageClosed is returned to who waits for a copy that was closed before it was whole.
-var errStageClosed = errors.New("copy was closed")
+var errStageClosed = errors.New("copying was stopped before it was complete")
 
 // StageOptions configure a Stage. All but Slots and Logger are required.
 type StageOptions struct {

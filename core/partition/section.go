@@ -165,7 +165,7 @@ const (
 
 func (sec *section) appendTail(b []byte) []byte {
 	if b[0] != sectionArray {
-		panic("BUG: a section has another number of elements")
+		panic("BUG: the encoded state of a partition is not a CBOR array of 10 elements")
 	}
 	var tail []any
 	known := savedArrivals{Closed: sec.arrivals.closed, Rows: sec.arrivals.rows}

@@ -35,7 +35,7 @@ func Serve(ctx context.Context, conn net.Conn, lookup func(meta.ShardID) (*Set, 
 	set, ok := lookup(h.Shard)
 	answer := answerHead{Version: segmentsVersion}
 	if h.Version > segmentsVersion {
-		answer.Error = "newer protocol version"
+		answer.Error = "the requesting node uses a newer protocol version than the serving node"
 	} else if !ok {
 		answer.Error = text(outOfStep(errors.New("shard is not on this node")))
 	}

@@ -169,7 +169,7 @@ func (s *Set) Err() error {
 func (s *Set) fail(err error) {
 	if s.err.CompareAndSwap(nil, &err) {
 		s.metrics.failures.Inc()
-		s.log.Error("partition set stopped", "err", err)
+		s.log.Error("the shard's partitions on this node stopped after an error", "err", err)
 	}
 }
 

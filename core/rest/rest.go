@@ -283,7 +283,7 @@ func failure(message, hint string) []byte {
 	}
 	text, err := json.Marshal(body)
 	if err != nil {
-		panic("BUG: an error message is no JSON: " + err.Error())
+		panic("BUG: encode an error response as JSON: " + err.Error())
 	}
 	return append(text, '\n')
 }

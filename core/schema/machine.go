@@ -70,7 +70,8 @@ func (m *Machine) Step(now time.Time, e Event) coordinator.Effects {
 	case e.Restore != nil:
 		result.Added, err = m.restore(now, e.Restore)
 	default:
-		err = Errorf(NotPermitted, "The coordinator of the schema registry does not know this command: upgrade it.")
+		err = Errorf(NotPermitted, "The node that coordinates the schema registry does not support this operation: "+
+			"upgrade that node.")
 	}
 	if err != nil && !errors.As(err, &result.Err) {
 		panic("BUG: an error of the schema registry has no code: " + err.Error())

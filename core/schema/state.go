@@ -146,7 +146,7 @@ func missingReference(r Reference) *Error {
 func (s *State) deletedReference(r Reference, deleted Version) *Error {
 	fix := "Register that schema again, and reference the new version."
 	if v, ok := s.Find(r.Subject, deleted.Digest, "", false); ok {
-		fix = fmt.Sprintf("Reference version %d, which has the same schema.", v.Number)
+		fix = fmt.Sprintf("Change the reference to version %d, which has the same schema.", v.Number)
 	}
 	return Errorf(InvalidSchema, "Invalid schema: the reference %q names version %d of subject '%s', which is "+
 		"soft-deleted. %s", r.Name, r.Version, r.Subject, fix)

@@ -52,7 +52,7 @@ func (n *Node) welcome(c net.Conn) (p preface, g *Group, fn Handler, err error) 
 		g, fn, answer = n.judge(p)
 	}
 	if _, err = c.Write([]byte{answer}); err != nil {
-		return p, nil, nil, fmt.Errorf("respond to preface: %w", err)
+		return p, nil, nil, fmt.Errorf("respond to connection preface: %w", err)
 	}
 	if answer != answerWelcome {
 		return p, nil, nil, fmt.Errorf("%w: from node %q, connection type %q: %s",
@@ -261,11 +261,11 @@ func introduce(ctx context.Context, c net.Conn, hello []byte) error {
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if _, err := c.Write(hello); err != nil {
-		return fmt.Errorf("write preface: %w", err)
+		return fmt.Errorf("write connection preface: %w", err)
 	}
 	var answer [1]byte
 	if _, err := c.Read(answer[:]); err != nil {
-		return fmt.Errorf("read preface response: %w", err)
+		return fmt.Errorf("read response to connection preface: %w", err)
 	}
 	if answer[0] == answerGivenUp {
 		return fmt.Errorf("%w: %w", ErrRefused, errGivenUp)

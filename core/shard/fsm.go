@@ -138,7 +138,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	c, ok := inner.(*checkpointReader)
 	if !ok {
-		panic("BUG: restoring something that is not our checkpoint")
+		panic("BUG: Restore was called with a reader that is not a checkpointReader")
 	}
 	if err := f.sm.Restore(c.meta.Index, r); err != nil {
 		err = fmt.Errorf("restore the checkpoint at index %d: %w", c.meta.Index, err)

@@ -79,7 +79,8 @@ func (e *Ends) Alarms(now time.Time) (alarms []string) {
 		if now.After(end.End) {
 			verb = "expired"
 		}
-		alarm := fmt.Sprintf("the certificate in %s %s at %s: replace it (`sluice init --renew` renews its own)",
+		alarm := fmt.Sprintf("the certificate in %s %s at %s: replace it "+
+			"(if `sluice init` created it, use `sluice init --renew`)",
 			end.File, verb, end.End.UTC().Format(time.RFC3339))
 		if !slices.Contains(alarms, alarm) {
 			alarms = append(alarms, alarm)

@@ -56,7 +56,7 @@ func (g *gaps) add(topic string, r record.Record, offset, timestampMs int64) {
 func (g *gaps) addGap(topic string, r record.Record) {
 	var v struct{ Gap Gap }
 	if err := json.Unmarshal(r.Value, &v); err != nil {
-		g.err = cmp.Or(g.err, fmt.Errorf("read gap record: %w", err))
+		g.err = cmp.Or(g.err, fmt.Errorf("decode a gap record (a report of dropped messages): %w", err))
 		return
 	}
 	g.count(topic, laneOf(r), v.Gap)

@@ -64,7 +64,7 @@ func read() Reading {
 func running() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("BUG: the system has no running time: " + err.Error())
+		panic("BUG: cannot read the system uptime (CLOCK_BOOTTIME): " + err.Error())
 	}
 	return time.Duration(t.Nano())
 }

@@ -95,11 +95,13 @@ func (q *Queue) reportAgain(r devicemsg.Record) {
 			State: devicemsg.Unknown, Deadline: c.Expires,
 		}
 		q.remember(e)
-		q.report(e, "the cluster was restored from a backup, and the command may have been sent before that", nil)
+		q.report(e, "the cluster was restored from a backup; "+
+			"the command may have been sent to the device before the restore", nil)
 	case old.State != "":
 		e := *old
 		e.Offset = r.Offset
-		q.publish(&e, "reported again, without any response, after the cluster was restored from a backup", nil)
+		q.publish(&e, "this state was reported again after the cluster was restored from a backup; "+
+			"the device's response, if any, is not included", nil)
 	}
 }
 
@@ -258,7 +260,8 @@ func (q *Queue) Suspend() {
 // Adopt continues from the claim of another copy of this gateway. That copy may have sent any command that it had
 // taken, so none of them is sent again. open has the records of the commands that it had not finished.
 func (q *Queue) Adopt(c devicemsg.Claim, open []devicemsg.Record) {
-	const reason = "the gateway was restored, replaced or cloned after it took the command, which may have been sent"
+	const reason = "the gateway was restored, replaced or cloned after it read the command; " +
+		"the command may already have been sent to the device"
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.owner, q.behind = false, true

@@ -121,7 +121,8 @@ func (r *Registry) Enrol(token string, requested []byte) (chain []byte, name str
 		case err != nil:
 			return err
 		case ofFleet && r.Config.Topic == "": // the gateway would not learn of its revocation
-			return refuse(ErrClaim, "it belongs to a fleet, and devices.topic is not set")
+			return refuse(ErrClaim, "it is a fleet token (shared by all gateways), "+
+				"which requires the setting devices.topic on this gateway")
 		case ofFleet:
 			claim.Left -= r.enrolledWith(digest)
 		}
@@ -259,7 +260,9 @@ func (r *Registry) Renew(l *Login, requested []byte) (chain []byte, err error) {
 		return nil, err
 	}
 	if asked.Subject.CommonName != l.Name || l.source == fromFile {
-		return nil, refuse(ErrTaken, fmt.Sprintf("%q requests a certificate for %q", l.Name, asked.Subject.CommonName))
+		return nil, refuse(ErrTaken, fmt.Sprintf("the device %q requests a certificate for %q; a device can renew "+
+			"only its own certificate, and only if the device is not defined in the users file",
+			l.Name, asked.Subject.CommonName))
 	}
 	err = r.change(func(t *storeTx) error {
 		from, d, err := t.find(l.Name)

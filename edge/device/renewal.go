@@ -120,6 +120,7 @@ func (r *Registry) expiryAlarms() []string {
 	first := slices.MinFunc(due, func(a, b *Identity) int {
 		return cmp.Or(a.certificateExpiry().Compare(b.certificateExpiry()), cmp.Compare(a.Name, b.Name))
 	})
-	return []string{fmt.Sprintf("device certificates have expired or expire soon (%d; the first is that of %.64q, at "+
-		"%s): renew them, or revoke the devices", len(due), first.Name, first.certificateExpiry().Format(time.RFC3339))}
+	return []string{fmt.Sprintf("device certificates have expired or expire soon "+
+		"(%d in total; earliest expiry: device %.64q, at %s): renew them, or revoke the devices",
+		len(due), first.Name, first.certificateExpiry().Format(time.RFC3339))}
 }

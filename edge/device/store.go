@@ -268,7 +268,7 @@ func sequenceKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n)
 func encode(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic("BUG: it does not encode: " + err.Error())
+		panic("BUG: cannot encode a device database record as JSON: " + err.Error())
 	}
 	return text
 }

@@ -210,7 +210,8 @@ func (s *Server) respond(ctx *fasthttp.RequestCtx, who caller, path string) erro
 	}
 	a := command.Answer{ID: id, Device: who.device, User: who.user, State: state, Response: body, Exact: true}
 	if err := s.commands.Answer(a); err != nil {
-		return refuse(fasthttp.StatusNotFound, err.Error(), "use the Sluice-Command-Id header of GET /v1/commands")
+		return refuse(fasthttp.StatusNotFound, err.Error(),
+			"take the command ID from the Sluice-Command-Id header of the response to GET /v1/commands")
 	}
 	ctx.SetStatusCode(fasthttp.StatusNoContent)
 	return s.sync()

@@ -53,7 +53,9 @@ func (s *Server) certify(ctx *fasthttp.RequestCtx) ([]byte, error) {
 			return nil, err
 		}
 		if !login.Named() {
-			return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "a claim token is missing", hint: "send Authorization: Bearer and the token that `sluice edge device enrol` prints", wwwAuth: true}
+			return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "a claim token is missing",
+				hint:    "send the header Authorization: Bearer TOKEN, with a token from `sluice edge device enrol`",
+				wwwAuth: true}
 		}
 		chain, err = s.devices.Renew(login, body)
 	}
@@ -76,8 +78,9 @@ func refuseEnrol(err error) error {
 	case errors.Is(err, device.ErrRevoked):
 		return refuse(fasthttp.StatusForbidden, err.Error(), "ask the gateway's administrator to add the device again")
 	case errors.Is(err, device.ErrTaken):
-		return refuse(fasthttp.StatusConflict, err.Error(), "the request's common name is the device's name; "+
-			"a device that has lost its key can enrol again after `sluice edge device remove`")
+		return refuse(fasthttp.StatusConflict, err.Error(),
+			"the common name in the certificate signing request must be the device's own, unique name; "+
+				"a device that has lost its key can enrol again after `sluice edge device remove`")
 	case errors.Is(err, device.ErrRequest):
 		return refuse(fasthttp.StatusBadRequest, err.Error(),
 			"send a PKCS #10 request, as created by `openssl req -new`, with the device's name as the common name")

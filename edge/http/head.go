@@ -82,7 +82,8 @@ func notHTTP(b []byte) *refusal {
 // writtenOut finds line ends that were sent as the four characters \r\n.
 func writtenOut(line []byte) *refusal {
 	if bytes.Contains(line, []byte(`\r\n`)) {
-		return refuse(http.StatusBadRequest, `the line ends are missing: \r\n was sent as text`, "send the bytes 13 and 10; in a shell, printf writes them and echo does not")
+		return refuse(http.StatusBadRequest, `the line ends are missing: \r\n was sent as text`,
+			"end each line with CR LF (bytes 13 and 10); in a shell, use printf instead of echo")
 	}
 	return nil
 }
@@ -173,7 +174,8 @@ func (h *head) first(line []byte) []byte {
 func (h *head) check() *refusal {
 	switch {
 	case !h.hosted && h.newer:
-		return refuse(http.StatusBadRequest, "the Host header is missing", "HTTP/1.1 needs a line Host: with the gateway's name or address")
+		return refuse(http.StatusBadRequest, "the Host header is missing",
+			"HTTP/1.1 requires a Host header with the gateway's name or address")
 	case h.chunked && h.sized:
 		return refuse(http.StatusBadRequest, "the request has both Content-Length and Transfer-Encoding", "send one of them")
 	case h.chunked:

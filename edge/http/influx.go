@@ -37,7 +37,8 @@ func bucketTopic(ctx *fasthttp.RequestCtx) (string, error) {
 	if string(ctx.Path()) == writePathV1 {
 		parameter = "db"
 	}
-	hint := fmt.Sprintf("%s?%s=plant writes to the MQTT topic %splant", ctx.Path(), parameter, influxTopic)
+	hint := fmt.Sprintf("for example, %s?%s=plant writes to the MQTT topic %splant",
+		ctx.Path(), parameter, influxTopic)
 	name := ctx.QueryArgs().Peek(parameter)
 	if len(name) == 0 {
 		return "", refuse(fasthttp.StatusBadRequest, "the parameter "+parameter+" is required", hint)

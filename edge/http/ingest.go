@@ -150,7 +150,7 @@ func topicOf(ctx *fasthttp.RequestCtx) (string, error) {
 		raw, at = string(ctx.Path()), 0
 	}
 	topic, err := url.PathUnescape(raw[at+len(ingestPath):])
-	hint := "POST /v1/ingest/city/north/temperature is the MQTT topic city/north/temperature"
+	hint := "for example, POST /v1/ingest/city/north/temperature publishes to the MQTT topic city/north/temperature"
 	switch {
 	case err != nil:
 		return "", refuse(fasthttp.StatusBadRequest, "the topic has invalid percent-encoding: "+err.Error(), hint)

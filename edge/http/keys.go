@@ -144,7 +144,7 @@ func (k *keys) Apply(note []byte) error {
 	}
 	n, size := binary.Uvarint(note[16:])
 	if size <= 0 {
-		return errors.New("http journal entry: truncated")
+		return errors.New("the disk buffer has a truncated journal entry for an HTTP idempotency key")
 	}
 	at := time.Now()
 	if seconds, ok := binary.Uvarint(note[16+size:]); ok > 0 {

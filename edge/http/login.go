@@ -87,7 +87,8 @@ func (s *Server) mayPublish(ctx *fasthttp.RequestCtx, topic string) (client stri
 	case client == "":
 		client = anonymousClient
 	case len(client) > clientBytesMax || !utf8.ValidString(client):
-		return "", nil, refuse(fasthttp.StatusBadRequest, "X-Client-Id is not a client id", "at most 1024 bytes of UTF-8")
+		return "", nil, refuse(fasthttp.StatusBadRequest, "the X-Client-Id header is not a valid client id",
+			"use at most 1024 bytes of UTF-8")
 	case login != nil && !s.devices.MayUse(login, client):
 		return "", nil, refuse(fasthttp.StatusForbidden, fmt.Sprintf("the client id %q is the name of another device",
 			client), "omit X-Client-Id, or use a different one")
@@ -98,7 +99,9 @@ func (s *Server) mayPublish(ctx *fasthttp.RequestCtx, topic string) (client stri
 // logIn answers the errors of devices with HTTP's codes.
 func (s *Server) logIn(g given) (*device.Login, error) {
 	if g.unread || g.token != "" && !s.devices.TakesTokens() {
-		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: "the Authorization header is not basic authentication", hint: "send Basic and base64 of name:password", wwwAuth: true}
+		return nil, &refusal{code: fasthttp.StatusUnauthorized,
+			text: "the Authorization header is not basic authentication",
+			hint: "send Authorization: Basic followed by name:password in base64", wwwAuth: true}
 	}
 	login, err := s.devices.Login(s.stop, s.devices.SplitAtName(g.Credentials))
 	switch {
@@ -114,7 +117,7 @@ func (s *Server) logIn(g given) (*device.Login, error) {
 	case g.influx && g.token == "":
 		return nil, &refusal{
 			code: fasthttp.StatusUnauthorized, text: "wrong name or password", wwwAuth: true,
-			hint: "as a token, use name:password",
+			hint: "use the device's name:password as the InfluxDB token",
 		}
 	case g.token != "":
 		return nil, &refusal{code: fasthttp.StatusUnauthorized, text: device.Detail(err),

@@ -91,7 +91,8 @@ func (j *Journal) Replay() error {
 			}
 		case buffer.KeyOptionalJournal:
 			return j.apply(value, func(err error) error {
-				j.logger.Warn("optional journal entry skipped", "offset", offset, "error", err)
+				j.logger.Warn("skipped an unreadable optional journal entry while recovering the gateway's state",
+					"offset", offset, "error", err)
 				return nil
 			})
 		}

@@ -63,7 +63,8 @@ func ValidTopic(name string) error {
 // ValidFilter says whether filter is an MQTT topic filter.
 func ValidFilter(filter string) error {
 	if filter == "" || len(filter) > 65535 || !utf8.ValidString(filter) || strings.ContainsRune(filter, 0) {
-		return fmt.Errorf("filter %q: not a topic filter", filter)
+		return fmt.Errorf("filter %q: not a topic filter: must be 1 to 65535 bytes of UTF-8 without null characters",
+			filter)
 	}
 	levels := strings.Split(filter, "/")
 	for i, level := range levels {

@@ -170,7 +170,7 @@ func (u *Unit) validate(rtu bool) error {
 	case u.MaxRegisters < 0 || u.MaxRegisters > registersMax:
 		return fmt.Errorf("maxRegisters: %d: must be from 1 to %d", u.MaxRegisters, registersMax)
 	case u.WriteMultiple && !u.Writes:
-		return errors.New("writeMultiple: requires writes: true")
+		return errors.New(`writeMultiple: requires "writes: true" on the same unit`)
 	}
 	return nil
 }

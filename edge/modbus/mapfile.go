@@ -122,7 +122,7 @@ func yamlRows(text string) (rows []row, err error) {
 	d.KnownFields(true)
 	err = d.Decode(&file)
 	if _, wrongShape := errors.AsType[*yaml.TypeError](err); wrongShape || errors.Is(err, io.EOF) {
-		return nil, errors.New(`the file must have only the list "points"`)
+		return nil, errors.New(`the file must have a single top-level key, "points", whose value is a list`)
 	} else if err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
@@ -165,7 +165,8 @@ func csvRows(text string) (rows []row, ignored []string, err error) {
 			}
 		}
 	}
-	return nil, nil, errors.New(`no header row with the columns "name" and "address"; a YAML file must end in .yaml`)
+	return nil, nil, errors.New(`no header row with the columns "name" and "address" was found: ` +
+		"the file was read as CSV because its name does not end in .yaml, .yml or .json")
 }
 
 // uncommentRequired removes a # before the title of a column that every map must have.

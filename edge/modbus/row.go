@@ -65,7 +65,8 @@ func (r *parser) value(field string) payload.Value {
 			return payload.Uint(n)
 		}
 	} else if grouped.MatchString(cell) && (r.semicolons || strings.Contains(cell, ",")) {
-		r.fail(field, "ambiguous: remove a thousands separator, or add a 0 after the decimals")
+		r.fail(field, "ambiguous number: if the separator marks thousands, remove it (1234); "+
+			"if it marks decimals, append a 0 (1.2340)")
 	} else if n, err := strconv.ParseInt(cell, 10, 64); err == nil {
 		return payload.Int(n)
 	} else if n, err := strconv.ParseUint(cell, 10, 64); err == nil {
@@ -118,7 +119,8 @@ func (row row) point(defaultOrder string) (*point, error) {
 	case len(p.unit) > payload.UnitBytesMax:
 		r.fail("unit", "must be at most %d bytes long", payload.UnitBytesMax)
 	case p.table == 0:
-		r.fail("table", "must be holding, input, coil or discrete; a manual's 40001 is table holding, address 0")
+		r.fail("table", "must be holding, input, coil or discrete; "+
+			`register 40001 in the device's manual is address 0 in the table "holding"`)
 	}
 	r.readType(p)
 	p.address = r.integer("address", 0, 1<<16-p.count)
@@ -143,14 +145,15 @@ func (r *parser) readType(p *point) {
 	case !known:
 		r.fail("type", "must be bool, int16, uint16, int32, uint32, int64, uint64, float32, float64 or string")
 	case p.table.bits() && p.kind != boolean:
-		r.fail("type", "a coil or discrete input is a bool")
+		r.fail("type", "must be bool for a coil or discrete input")
 	case p.table.bits():
 		r.forbid("does not apply to a coil or discrete input", "bit", "bits", "length", "noValue")
 	case p.kind == text:
 		p.count = r.integer("length", 1, registersMax)
 		r.forbid("does not apply to a string", "bit", "bits", "noValue")
 	case r.has("length") && r.number("length", 0) != float64(p.count):
-		r.fail("length", "the type %s takes %d registers", cmp.Or(name, "uint16"), p.count)
+		r.fail("length", "must be %d, the number of registers that the type %s occupies",
+			p.count, cmp.Or(name, "uint16"))
 	case p.kind == float:
 		r.forbid("does not apply to a floating-point number", "bit", "bits")
 	case r.has("bits"):
@@ -178,7 +181,8 @@ func (r *parser) readConversion(p *point) {
 		raw, fits = n, err == nil
 	}
 	if p.noValue = &raw; !fits {
-		r.fail("noValue", "the type cannot hold this value; write the registers' content as in 0xFFFF")
+		r.fail("noValue", "does not fit the point's type: give the raw register contents in hexadecimal, "+
+			"such as 0xFFFF")
 	}
 }
 
@@ -186,11 +190,11 @@ func (r *parser) readWriting(p *point) {
 	p.writable, p.min, p.max = r.flag("writable"), r.number("min", math.Inf(-1)), r.number("max", math.Inf(1))
 	switch {
 	case !p.writable:
-		r.forbid("limits written values, so it requires writable: true", "min", "max")
+		r.forbid("applies only to writes: remove the limit, or set writable: true", "min", "max")
 	case p.table != coils && p.table != holdingRegisters:
 		r.fail("writable", "only coils and holding registers can be written")
 	case p.kind == text || p.bits > 0:
-		r.fail("writable", "strings and bits of a register cannot be written")
+		r.fail("writable", "a point that is a string or a bit field of a register cannot be written")
 	case p.min > p.max:
 		r.err = cmp.Or(r.err, errors.New("the point's min is greater than its max"))
 	}

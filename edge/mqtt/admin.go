@@ -70,12 +70,13 @@ func (s *Server) endOffline(clients []string) error {
 		case sess == nil:
 			return fmt.Errorf("%w: the client id %q has no session", ErrNotDeleted, id)
 		case sess.holder != nil:
-			return fmt.Errorf("%w: %q is connected: stop the client, or revoke its device", ErrNotDeleted, id)
+			return fmt.Errorf("%w: client %q is connected: stop the client, or revoke the device's credentials",
+				ErrNotDeleted, id)
 		}
 	}
 	for _, id := range clients {
 		if sess := s.mu.sessions[id]; sess != nil { // nil if it is named twice
-			s.discardLocked(sess, "an operator deleted it")
+			s.discardLocked(sess, "an operator requested the deletion")
 		}
 	}
 	return nil

@@ -126,7 +126,7 @@ func (s *Server) endInTime(c *conn) {
 	if left == 0 {
 		return
 	}
-	timer := time.AfterFunc(left, func() { s.expel(c, packets.ErrNotAuthorized, "its token has expired") })
+	timer := time.AfterFunc(left, func() { s.expel(c, packets.ErrNotAuthorized, "the token has expired") })
 	context.AfterFunc(c.ctx, func() { timer.Stop() })
 }
 
@@ -157,6 +157,6 @@ func (c *conn) limit(p *publishPacket, bytes int) error {
 }
 
 func limitsOf(l *device.Login) string {
-	return fmt.Sprintf("%d messages and %d bytes per second (0: no limit)", l.Limits.MessagesPerSecond,
-		l.Limits.BytesPerSecond)
+	return fmt.Sprintf("the limit is %d messages and %d bytes per second (0 means unlimited)",
+		l.Limits.MessagesPerSecond, l.Limits.BytesPerSecond)
 }

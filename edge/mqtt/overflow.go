@@ -26,7 +26,7 @@ func (s *session) dropLocked(m *message, reason string) {
 
 // overflowLocked drops a message because the queue is full, and raises the alarm.
 func (s *session) overflowLocked(m *message) {
-	s.dropLocked(m, "its queue has reached mqtt.queueMessages or mqtt.queueBytes")
+	s.dropLocked(m, "the subscriber's queue has reached mqtt.queueMessages or mqtt.queueBytes")
 	if !s.overflowed.Swap(true) {
 		s.out.dirty = true // the alarm survives a restart
 		s.touchLocked()

@@ -69,7 +69,7 @@ func encodeTemplate(key windowKey, r *payload.Reading, m *buffer.Message, grace 
 	}
 	data, err := cbor.Marshal(t)
 	if err != nil {
-		panic("BUG: the template of a window does not encode: " + err.Error())
+		panic("BUG: cannot encode the record template of an aggregation window: " + err.Error())
 	}
 	return data
 }
@@ -126,7 +126,7 @@ func (w *window) setSummary(data []byte) {
 // ledger implements ingest.Ledger.
 type ledger struct{ *Reducer }
 
-var errTruncated = errors.New("window journal entry: truncated")
+var errTruncated = errors.New("the saved state of an aggregation window has a truncated entry")
 
 // Apply replays a note. Updates of an unknown window precede its note in a checkpoint, which includes them.
 func (l ledger) Apply(note []byte) error {

@@ -141,7 +141,7 @@ func (r *Reducer) closeWindows(all bool) {
 func (r *Reducer) recordOf(w *window, now time.Time) buffer.Message {
 	t, err := decodeTemplate(w.template)
 	if err != nil {
-		panic("BUG: the template of an open window does not decode: " + err.Error())
+		panic("BUG: cannot decode the record template of an open aggregation window: " + err.Error())
 	}
 	s := &w.summary
 	reading := t.reading()

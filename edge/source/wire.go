@@ -95,7 +95,7 @@ func refusal(code byte) error {
 	reason := "see the broker's log"
 	switch code {
 	case 1, 0x84:
-		reason = "it does not support this MQTT version; change version"
+		reason = "it does not support this MQTT version; change the source's \"version\" setting (3.1.1 or 5)"
 	case 2, 0x85:
 		reason = "it does not accept the client id; set clientId"
 	case 3, 0x88, 0x89:

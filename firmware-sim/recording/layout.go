@@ -87,7 +87,7 @@ func detect(sample []byte, o Options, legacy encoding.Encoding) (layout, error) 
 		}
 	}
 	if start := bytes.TrimSpace(sample)[0]; start == '{' || start == '[' {
-		return layout{}, errors.New("this is JSON, not a table: save it as CSV")
+		return layout{}, errors.New("the file is JSON, not a table: convert it to CSV")
 	}
 	for _, s := range try {
 		if err := invalidTime(read(sample, s, legacy), o); err != nil {
@@ -114,7 +114,8 @@ func invalidTime(rows []record, o Options) error {
 	if _, ok := moment(rows[1].fields[c], o.DateOrder, true); ok {
 		return nil
 	}
-	return fmt.Errorf("line %d: %q %w, and no row has a time and a value; correct the times, or set --time-column",
+	return fmt.Errorf("no row has a time and a value: on line %d, %q %w; "+
+		"correct the timestamps, or select another column with --time-column",
 		rows[1].line, rows[1].fields[c], errNotTime)
 }
 
@@ -128,10 +129,12 @@ func spoilt(rows []record) error {
 			}
 			n, _ := strconv.ParseFloat(text, 64)
 			if timely(rows[i-1].fields[c]) && n > 25569 && n < 73051 { // 1970 to 2099
-				return fmt.Errorf("%q holds day numbers of a spreadsheet: give the column the format of a date and time, and save the table again", rows[i-1].fields[c])
+				return fmt.Errorf("column %q holds spreadsheet date serial numbers, not timestamps: "+
+					"format the column as date and time, and save the table again", rows[i-1].fields[c])
 			}
 			if n > 1e9 && strings.ContainsAny(text, "eE") {
-				return fmt.Errorf("%q holds %s, which a spreadsheet has shortened: give the column a format with all digits, and save the table again", rows[i-1].fields[c], f)
+				return fmt.Errorf("column %q holds %s, probably rounded to scientific notation by a spreadsheet: "+
+					"format the column to show all digits, and save the table again", rows[i-1].fields[c], f)
 			}
 		}
 	}
@@ -284,7 +287,7 @@ func (l *layout) column(name, option string, width int) (int, error) {
 	for i := range all {
 		all[i] = i
 	}
-	return 0, fmt.Errorf("%s %q: there is no such column; there are %s", option, name, l.names(all))
+	return 0, fmt.Errorf("%s %q: there is no such column; available columns: %s", option, name, l.names(all))
 }
 
 // names lists columns for an error.
@@ -372,8 +375,8 @@ func (l *layout) findTime(data []record, o Options, epoch bool) error {
 	if slices.Contains(days, l.date) && len(clocks) == 1 {
 		l.clock = clocks[0]
 	} else if slices.Contains(days, l.date) && len(clocks) > 1 {
-		return fmt.Errorf("the date is in %s, and several columns hold times of day: %s; "+
-			"save the table with only one of them", l.name(l.date), l.names(clocks))
+		return fmt.Errorf("cannot choose a time of day for the dates in %s: several columns hold times of day (%s); "+
+			"keep only one of these columns", l.name(l.date), l.names(clocks))
 	}
 	return nil
 }
@@ -498,7 +501,8 @@ func orderOf(data []record, l layout, o Options) (DateOrder, error) {
 	}
 	switch {
 	case dayFirst != "" && monthFirst != "":
-		return OrderUnknown, fmt.Errorf("%q begins with the day and %q with the month: the table was put together from two, or its dates were changed by a program", dayFirst, monthFirst)
+		return OrderUnknown, fmt.Errorf("the table mixes date formats: %q begins with the day and %q with the month; "+
+			"use the same format in all rows", dayFirst, monthFirst)
 	case dayFirst != "":
 		return DayFirst, nil
 	case monthFirst != "":

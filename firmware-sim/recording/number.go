@@ -157,5 +157,5 @@ func ParseDecimal(s string) (Decimal, error) {
 	case "point", ".":
 		return DecimalPoint, nil
 	}
-	return DecimalUnknown, fmt.Errorf("decimal %q: must be comma or point", s)
+	return DecimalUnknown, fmt.Errorf("invalid --decimal %q: must be comma or point", s)
 }

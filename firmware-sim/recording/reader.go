@@ -212,7 +212,8 @@ func (r *Reader) Next() (Row, error) {
 func (r *Reader) row(fields []string) (row Row, ok bool, err error) {
 	l := &r.layout
 	if n := len(l.header); n > 0 && l.separator == ',' && len(fields) > n && !blank(fields[n:]) {
-		return row, false, fmt.Errorf("it has %d columns, the header has %d: save the table with semicolons if its numbers have a decimal comma", len(fields), n)
+		return row, false, fmt.Errorf("the row has %d columns, but the header has %d: "+
+			"save the table with semicolons if its numbers have a decimal comma", len(fields), n)
 	}
 	at, err := l.when(fields, r.o.Location)
 	if err != nil {
@@ -228,7 +229,8 @@ func (r *Reader) row(fields []string) (row Row, ok bool, err error) {
 	}
 	text, unit := cutUnit(fields[l.value])
 	if unit != l.unit && numeric(text) {
-		return row, false, fmt.Errorf("value %q is not %s like the first value: save the table without units",
+		return row, false, fmt.Errorf("value %q is not %s, but the column's first value is: "+
+			"convert all values to the same unit",
 			fields[l.value], in(l.unit))
 	}
 	value, err := number(text, l.decimal)

@@ -64,7 +64,7 @@ func Parse(name string, text []byte, into Validator) error {
 		var z normalizer
 		root = z.normalize(root, reflect.TypeOf(into), "")
 		if z.visited > nodesMax {
-			return invalid(name, "its aliases expand to too many values")
+			return invalid(name, "has too many values after its YAML aliases (*name) are expanded")
 		}
 		if len(z.problems) > 0 {
 			return invalid(name, strings.Join(z.problems, "; "))

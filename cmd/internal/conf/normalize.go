@@ -113,7 +113,7 @@ func (z *normalizer) mapping(n *yaml.Node, t reflect.Type, path string, custom b
 		z.mismatch(n, top, errors.New("is nested too deeply"))
 		return n
 	case n.Kind != yaml.MappingNode:
-		z.mismatch(n, path, fmt.Errorf("must be a mapping (name: value)%s", known(" with some of: ", fields)))
+		z.mismatch(n, path, fmt.Errorf("must be a mapping (name: value)%s", known(" with any of these fields: ", fields)))
 		return n
 	}
 	out := *n

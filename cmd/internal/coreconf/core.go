@@ -163,7 +163,7 @@ func (c *Core) Validate() error {
 		}
 	}
 	if c.Replace && len(c.Join) == 0 {
-		return errors.New("replace: this setting also requires join: set join to the addresses of other nodes of the cluster")
+		return errors.New("replace: requires the `join` setting: set `join` to the addresses of other cluster nodes")
 	}
 	return errors.Join(checkAdvertised("advertise", c.Advertise), checkAdvertised("advertiseNode", c.AdvertiseNode), c.validateListeners(),
 		c.validateLogins(), c.Topics.validate(), c.TLS.validate(), c.validateHTTP(), c.validateRevocations(), c.ACL.validate(), c.Log.Validate())

@@ -37,7 +37,7 @@ const (
 
 func judgeClocks(all []clock, nodes int) []Finding {
 	if len(all) < 2 {
-		return unseen("Set `http` of the nodes to an address that this machine can reach.",
+		return unseen("Change each node's `http` setting to an address that this machine can reach.",
 			"no node's HTTP port can be reached from here")
 	}
 	ahead, behind := all[0], all[0]

@@ -35,10 +35,11 @@ func Unavailable(err error) error {
 }
 
 // seeNodes is the advice of checks that depend on one that has failed.
-const seeNodes = "Fix the findings of `nodes` first."
+const seeNodes = "First fix the problems that the `nodes` check reports."
 
 // seeBrokers is the advice of checks that ask as Kafka clients.
-const seeBrokers = "Fix the findings of `nodes` and `shards` first, or check --bootstrap and --tls-ca."
+const seeBrokers = "First fix the problems that the `nodes` and `shards` checks report, " +
+	"or verify --bootstrap and --tls-ca."
 
 // check is a check of what nodes show.
 func (c *Cluster) check(name string, judge func(o *replica.Overview) []Finding) Check {

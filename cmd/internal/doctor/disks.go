@@ -35,12 +35,13 @@ func judgeDisks(o *replica.Overview, known []replica.NodeDisk) []Finding {
 		if i := slices.IndexFunc(known, func(d replica.NodeDisk) bool { return d.Node == n.ID }); i >= 0 {
 			reserve, low = known[i].ReserveBytes, known[i].Low
 		}
-		text := fmt.Sprintf("%s are free on the disk of node %d, and the reserve is %s", fleet.Bytes(int64(free)), n.ID, fleet.Bytes(int64(reserve)))
+		text := fmt.Sprintf("%s are free on the disk of node %d, and the reserve (`reserveBytes`) is %s",
+			fleet.Bytes(int64(free)), n.ID, fleet.Bytes(int64(reserve)))
 		switch {
 		case low && holdsUp(o, known, n.ID):
 			out = append(out, failure(advice, "%s: producers are blocked", text))
 		case low:
-			out = append(out, failure(advice, "%s: its replicas stop when it is full", text))
+			out = append(out, failure(advice, "%s: the node's replicas will stop if the disk fills up", text))
 		case free/nearReserves < reserve:
 			out = append(out, warning(advice, "%s: the reserve is almost reached", text))
 		}

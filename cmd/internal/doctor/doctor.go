@@ -92,7 +92,7 @@ func await(ctx context.Context, answer <-chan []Finding, late <-chan time.Time, 
 		return found
 	default:
 		return unseen("Increase --timeout; if that does not help, the disk or node being checked is hanging.",
-			fmt.Sprintf("it took longer than %v", timeout))
+			fmt.Sprintf("the check took longer than %v", timeout))
 	}
 }
 

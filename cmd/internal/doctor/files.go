@@ -46,8 +46,8 @@ func parseFileLimit(limits string) (uint64, error) {
 const filesLeast = 256
 
 func judgeFiles(who string, limit, wanted uint64) []Finding {
-	const advice = "Raise it with `ulimit -n`, or LimitNOFILE= in the systemd unit, to at least %d, and restart the " +
-		"process."
+	const advice = "Raise the open file limit to at least %d (`ulimit -n`, or LimitNOFILE= in the systemd unit), " +
+		"and restart the process."
 	switch {
 	case limit < filesLeast:
 		return []Finding{failure(fmt.Sprintf(advice, wanted), "%s may open %d files, which is too few", who, limit)}

@@ -16,8 +16,8 @@ func Gateway(ask func(context.Context) (fleet.Report, error), m *Machine) Check 
 			return judgeGateway(r)
 		}
 		if !m.Begun() {
-			return []Finding{warning("Start it with `sluice edge` and the same file.", "the gateway has never run here: %v",
-				err)}
+			return []Finding{warning("Start it with `sluice edge` and the same configuration file.",
+				"the gateway has never run here: %v", err)}
 		}
 		return []Finding{failure("Start the gateway, and check its log if it exits.", "%v", err)}
 	}}
@@ -58,8 +58,8 @@ func judgeOffset(whose string, r fleet.Report) *Finding {
 	if offset.Abs() < apartMuch {
 		return nil
 	}
-	f := warning("Run an NTP client on the gateway; until then it corrects the timestamps that it sends.", "%s is %s",
-		whose, r.Clock)
+	f := warning("Run an NTP client on the gateway; until then, the gateway corrects the timestamps that it sends.",
+		"%s is %s", whose, r.Clock)
 	return &f
 }
 

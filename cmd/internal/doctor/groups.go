@@ -37,8 +37,8 @@ func judgeGroups(all []Group, usual int64) []Finding {
 		case g.Err != nil:
 			unknown = append(unknown, fmt.Sprintf("%s (%v)", g.Name, g.Err))
 		case g.Restore:
-			out = append(out, warning("If `sluice restore` is not running, run the same command again; "+
-				"`sluice group describe "+g.Name+"` shows its topics.",
+			out = append(out, warning("If `sluice restore` is no longer running, rerun it with the same arguments; "+
+				"`sluice group describe "+g.Name+"` shows the affected topics.",
 				"a restore is unfinished: topics may lack records, and backups are incomplete"))
 		case g.Lag <= usual:
 		case g.Members > 0:
@@ -58,7 +58,8 @@ func judgeGroups(all []Group, usual int64) []Finding {
 			"high consumer lag and no members: %s", some(idle)))
 	}
 	if len(unknown) > 0 {
-		out = append(out, warning("Fix the findings of `nodes` and `shards` first.", "not checked: %s", some(unknown)))
+		out = append(out, warning("First fix the problems that the `nodes` and `shards` checks report.",
+			"not checked: %s", some(unknown)))
 	}
 	if out == nil {
 		return fine("%d checked, none with a lag above %d records", len(all), usual)

@@ -44,7 +44,7 @@ func (p port) owner(answers bool) string {
 	case p.held() && p.holder.ours():
 		return p.holder.String()
 	case p.held() && p.holder.PID == 0 && answers:
-		return "the process that responds here"
+		return "the running node or gateway"
 	}
 	return ""
 }
@@ -96,7 +96,7 @@ func judgeHeld(owners, free []string, alone bool) []Finding {
 	case len(owners) == 1:
 		return fine("%s", owners[0])
 	case len(free) > 0:
-		return fine("nothing runs here yet; available: %s", strings.Join(free, ", "))
+		return fine("nothing runs here yet; available addresses: %s", strings.Join(free, ", "))
 	}
 	return fine("no fixed ports are configured")
 }

@@ -46,11 +46,11 @@ func judgeSpace(dir string, free, size, reserve uint64) []Finding {
 	case free == 0:
 		return []Finding{failure(advice, "the disk of %s has no free space or no free inodes", dir)}
 	case free < reserve:
-		return []Finding{failure(advice, "%s of %s are free on the disk of %s, less than the reserve of %s: writes depend "+
-			"on the space of other nodes", text(free), text(size), dir, text(reserve))}
+		return []Finding{failure(advice, "%s of %s are free on the disk of %s, less than the reserve of %s "+
+			"(`reserveBytes`): new writes may be rejected", text(free), text(size), dir, text(reserve))}
 	case free/nearReserves < reserve:
-		return []Finding{warning(advice, "%s of %s are free on the disk of %s, close to the reserve of %s", text(free),
-			text(size), dir, text(reserve))}
+		return []Finding{warning(advice, "%s of %s are free on the disk of %s, close to the reserve of %s "+
+			"(`reserveBytes`)", text(free), text(size), dir, text(reserve))}
 	}
 	return fine("%s of %s are free on the disk of %s, the reserve is %s", text(free), text(size), dir, text(reserve))
 }

@@ -96,18 +96,18 @@ func (m Machine) Run(ctx context.Context, config coreconf.Core, logger *slog.Log
 func (n *instance) process() *proc.Process {
 	p := proc.New(n.logger)
 	if n.http != nil {
-		p.Add(proc.Part{Name: "http", Why: "reports the status while the node starts and stops", Run: n.http.Run})
+		p.Add(proc.Part{Name: "http", Why: "runs first, to report the node's startup and shutdown", Run: n.http.Run})
 	}
-	p.Add(proc.Part{Name: "revocation lists", Why: "apply whenever connections are accepted", Run: n.revocations.Run})
+	p.Add(proc.Part{Name: "revocation lists", Why: "needed before connections are accepted", Run: n.revocations.Run})
 	p.Add(proc.Part{
-		Name: "controller", Why: "provides metadata and shards, and transfers leadership when it stops",
+		Name: "controller", Why: "starts before the broker, which needs its metadata and Raft groups",
 		Ready: n.host.Ready(), Run: n.host.Run,
 	})
 	p.Add(proc.Part{
-		Name: "broker", Why: "accepts clients last and disconnects them first", Ready: n.broker.Ready(), Run: n.broker.Run,
+		Name: "broker", Why: "starts after the controller, stops before it", Ready: n.broker.Ready(), Run: n.broker.Run,
 	})
 	if n.schemas != nil {
-		p.Add(proc.Part{Name: "schema registry", Why: "needs the broker", Run: n.schemas.service.Run})
+		p.Add(proc.Part{Name: "schema registry", Why: "needs the broker to be running", Run: n.schemas.service.Run})
 	}
 	return p
 }
@@ -131,13 +131,14 @@ func StartHint(err error) error {
 	case errors.Is(err, controller.ErrRemoved):
 		return hint.With(err, "its replicas were moved to other nodes; it can join again with an empty data directory")
 	case errors.Is(err, controller.ErrClaimed):
-		return hint.With(err, "mount the disk that has its data. If the disk is lost, start with --replace, an empty "+
-			"directory, and --join HOST:PORT of another node. To move the node to another cluster, first remove it from "+
-			"the old one (sluice cluster remove --force)")
+		return hint.With(err, "mount the disk that has this node's data. If the disk is lost, start with --replace, "+
+			"an empty directory, and --join HOST:PORT of another node. To move the node to another cluster, first remove "+
+			"it from the old one (sluice cluster remove --force)")
 	case errors.Is(err, controller.ErrOtherCluster):
 		return hint.With(err, "start the node with its own data directory, or with the --join addresses of its cluster")
 	case errors.Is(err, controller.ErrOtherNode):
-		return hint.With(err, "start with the --id that the directory was created with, or choose another with --data")
+		return hint.With(err, "start with the --id that the directory was created with, or choose another "+
+			"directory with --data")
 	}
 	return err
 }

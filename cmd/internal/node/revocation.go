@@ -111,7 +111,7 @@ func (r *revocations) Alarms() []string {
 	all := append(r.files.Alarms(), r.guard.Alarms()...)
 	for _, listener := range slices.Sorted(maps.Keys(r.own)) {
 		if c := r.own[listener].Certificate(); c != nil && r.guard.Revoked(c) {
-			all = append(all, fmt.Sprintf("the node's own certificate of %s, with the serial number %s, "+
+			all = append(all, fmt.Sprintf("the node's own certificate for listener %s, with the serial number %s, "+
 				"is revoked: peers reject it until it is replaced", listener, revocation.Serial(c)))
 		}
 	}

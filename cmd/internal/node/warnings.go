@@ -24,7 +24,8 @@ func SecurityWarnings(c *coreconf.Core) (out []string) {
 		}
 		if c.TLS.Node.CA != "" && l.CertificateOfClients() != coreconf.ClientAuthNone &&
 			tlsfile.Shared(c.TLS.Node.CA, l.TLS.CA) {
-			warn("a client certificate of listener %s is also valid on the node port: use a separate CA for tls.node", l.Name)
+			warn("client certificates of listener %s are also valid on the node port, so a client can act as a node: "+
+				"use a separate CA for tls.node", l.Name)
 		}
 	}
 	if c.TLS.Node.Cert == "" && !conf.IsLoopback(c.Node) {

@@ -20,8 +20,8 @@ const (
 // dropHints name the remedy for each reason.
 var dropHints = [share.DropReasons]string{
 	share.DroppedAtLimit: "fix the consumer, or raise share.delivery.count.limit or share.record.lock.duration.ms; " +
-		"errors.deadletterqueue.topic.name keeps a copy of such records",
-	share.DroppedRejected: "errors.deadletterqueue.topic.name keeps a copy of rejected records",
+		"to keep a copy of dropped records, set the group's errors.deadletterqueue.topic.name",
+	share.DroppedRejected: "to keep a copy of rejected records, set the group's errors.deadletterqueue.topic.name",
 	share.DroppedDeleted:  "add consumers, or raise the topic's retention.ms and retention.bytes",
 }
 

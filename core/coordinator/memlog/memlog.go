@@ -13,7 +13,7 @@ import (
 )
 
 // ErrDeposed is returned to a term that is over.
-var ErrDeposed = errors.New("another term has begun")
+var ErrDeposed = errors.New("the coordinator was replaced: a newer leader term has begun")
 
 // Log is the partition. Each term has a Term of it.
 type Log struct {

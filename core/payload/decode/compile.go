@@ -101,11 +101,12 @@ func (c *compiler) compile() {
 
 func (c *compiler) compileMatch() {
 	if len(c.Match.Topic)+len(c.Match.Filter)+len(c.Match.Has)+len(c.Match.Payload) == 0 {
-		c.fail(`match is missing: set its topic, filter, has or payload, or use filter: "#" for all messages`)
+		c.fail(`match is missing: add a "match" setting with "topic", "filter", "has" or "payload"; ` +
+			`filter: "#" matches all messages`)
 	}
 	for _, topic := range c.Match.Topic {
 		if strings.ContainsAny(topic, "/+#") {
-			c.fail("invalid topic %q: topic is the name of a core topic; use filter for MQTT topics", topic)
+			c.fail("invalid topic %q: the topic setting takes a Kafka topic name; use filter for MQTT topics", topic)
 		}
 	}
 	for _, text := range c.Match.Filter {
@@ -167,7 +168,7 @@ func (c *compiler) compileFields() {
 		rule := &c.fields[i]
 		rule.unit = c.template("unit of field "+rule.pattern, rule.Unit)
 		if stars := strings.Count(rule.Name, "*"); stars > 1 || stars == 1 && strings.Count(rule.pattern, "*") != 1 {
-			c.fail("invalid name %q of field %q: a name may contain one * if the pattern has exactly one",
+			c.fail("invalid name %q of field %q: a name may contain one * only if the field pattern has exactly one *",
 				rule.Name, rule.pattern)
 		}
 		if scale := *cmp.Or(rule.Scale, new(1.0)); scale == 0 || !(math.Abs(scale+rule.Offset) <= payload.NumberMax) {

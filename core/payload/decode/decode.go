@@ -75,9 +75,9 @@ func (d *Decoder) Devices() *devicelist.List { return d.devices }
 
 var (
 	errEmpty   = errors.New("the payload is empty")
-	errText    = errors.New(`the payload is text in no known format; a mapping with "format: text" keeps or parses it`)
-	errBinary  = errors.New(`the payload is binary in no known format; a mapping with "format: bytes" and jq parses it`)
-	errNoValue = errors.New(`the payload has no number or boolean; a mapping with "text" keeps text fields`)
+	errText    = errors.New(`the payload is text in no known format; a mapping with "format: text" can keep or parse it`)
+	errBinary  = errors.New(`the payload is binary in no known format; a mapping with "format: bytes" and jq can parse it`)
+	errNoValue = errors.New(`the payload has no number or boolean; a mapping with "text" can keep text fields as readings`)
 	errNull    = errors.New("all values in the payload are null")
 )
 

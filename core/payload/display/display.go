@@ -20,7 +20,7 @@ import (
 type Decoder func(*payload.Message) ([]byte, error)
 
 // ErrPlain is returned by the decoder "auto" for a value that is neither JSON nor CBOR. It is shown as it is.
-var ErrPlain = errors.New("the payload is plain")
+var ErrPlain = errors.New("the payload is neither JSON nor CBOR")
 
 // NewDecoder returns the decoder with the given name, or nil for "". Nil mappings select the built-in profiles.
 func NewDecoder(name string, mappings *decode.Source) (Decoder, error) {

@@ -40,7 +40,8 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 			}
 		}
 		if unnamed++; unnamed > arrayMax {
-			w.out.Skip(s.Measure, fmt.Sprintf("only the first %d elements without a time or a name are read", arrayMax))
+			w.out.Skip(s.Measure,
+				fmt.Sprintf("only the first %d array elements without a time or a name are read", arrayMax))
 			return
 		}
 		indexed := s.child(key)

@@ -113,7 +113,7 @@ func (d *Decoder) Numbered(ctx context.Context, id serde.ID) (serde.ID, error) {
 		if number, err = source.NumberOf(ctx, id); isFinal(err) {
 			number = -1
 		} else if err != nil {
-			return id, fmt.Errorf("fetch the id of schema %s: %w: %w", id, payload.ErrSchemaUnavailable, err)
+			return id, fmt.Errorf("fetch the numeric id of schema %s: %w: %w", id, payload.ErrSchemaUnavailable, err)
 		}
 		d.mu.Lock()
 		e.number = number

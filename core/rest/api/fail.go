@@ -106,7 +106,7 @@ func (a *API) fail(ctx *fasthttp.RequestCtx, err error) {
 	}
 	text, encoding := json.MarshalIndent(f, "", "  ")
 	if encoding != nil {
-		panic("BUG: an error is no JSON: " + encoding.Error())
+		panic("BUG: encode an error response as JSON: " + encoding.Error())
 	}
 	ctx.ResetBody()
 	ctx.SetStatusCode(statusOf(err))

@@ -39,7 +39,7 @@ func describe(routes []Route, version string) []byte {
 		"security": []object{{}, {"basic": []string{}}, {"bearer": []string{}}},
 	})
 	if err != nil {
-		panic("BUG: the description is no JSON: " + err.Error())
+		panic("BUG: encode the OpenAPI document as JSON: " + err.Error())
 	}
 	return text
 }
@@ -135,7 +135,7 @@ func (s schemas) of(t reflect.Type) object {
 	case reflect.Struct:
 		return s.named(t)
 	}
-	panic(fmt.Sprintf("BUG: %v has no schema", t))
+	panic(fmt.Sprintf("BUG: Go type %v has no OpenAPI schema", t))
 }
 
 // named adds the schema of a struct to the others and refers to it.

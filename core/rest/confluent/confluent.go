@@ -130,7 +130,8 @@ func (a *API) serve(ctx *fasthttp.RequestCtx, who rest.Caller) (any, error) {
 		return nil, httpError(http.StatusNotAcceptable)
 	}
 	if !ctx.IsGet() && !ctx.IsHead() && len(ctx.Request.Header.Peek("Origin")) > 0 {
-		return nil, schema.Errorf(schema.Forbidden, "A web page may not change the schema registry: use the console.")
+		return nil, schema.Errorf(schema.Forbidden, "Requests from a browser (with an Origin header) may not "+
+			"change the schema registry: use a client outside the browser, such as the sluice schema command.")
 	}
 	if ctx.IsPost() || ctx.IsPut() {
 		size := int64(ctx.Request.Header.ContentLength())

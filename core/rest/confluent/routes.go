@@ -176,8 +176,8 @@ func listSchemas(r *request) (any, error) {
 			return nil, err
 		}
 		if list, bytes = append(list, out), bytes+len(out.Schema); bytes > bodiesBytesMax {
-			return nil, schema.Errorf(schema.TooLarge, "The schemas have more than %d bytes: request fewer, with "+
-				"subjectPrefix, or offset and limit.", bodiesBytesMax)
+			return nil, schema.Errorf(schema.TooLarge, "The response would exceed %d bytes of schemas: "+
+				"filter with the subjectPrefix parameter, or page with the offset and limit parameters.", bodiesBytesMax)
 		}
 	}
 	return list, nil

@@ -35,7 +35,7 @@ func commandRoutes() []api.Route {
 	state := func(words []string) api.Parameter {
 		return api.Parameter{Name: "state", Text: "only this state", Default: "", Words: append([]string{""}, words...)}
 	}
-	since := api.Parameter{Name: "since", Text: "only commands sent from this RFC 3339 time on", Default: ""}
+	since := api.Parameter{Name: "since", Text: "only commands sent at or after this RFC 3339 time", Default: ""}
 	wait := api.Parameter{
 		Name: "wait", Text: "seconds to wait for a final state", Default: 0, Most: waitSecondsMax, Seconds: true,
 	}

@@ -31,7 +31,7 @@ func configsOf(path, parameter, subject string, kind kmsg.ConfigResourceType) []
 	}
 	alter := func(ctx context.Context, c call, b *admin.ConfigChange) (changedItem, error) {
 		if b.Empty() {
-			return changedItem{}, admin.InvalidError("nothing to alter: specify set or reset")
+			return changedItem{}, admin.InvalidError(`nothing to alter: specify the field "set" or "reset"`)
 		}
 		if err := c.admin.AlterConfigs(ctx, kind, c.Path(parameter), *b); err != nil {
 			return changedItem{}, fmt.Errorf("alter settings: %w", err)

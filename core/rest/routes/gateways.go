@@ -27,7 +27,7 @@ func gatewayRoutes[G admin.Gateway](fleet admin.Fleet[G]) []api.Route {
 	}
 	return []api.Route{
 		get("gateways", "List gateways and their status", list, paged(api.Parameter{
-			Name: "sort", Text: "by name, or by state with alarms and silent gateways first",
+			Name: "sort", Text: "sort by name, or by state: alarm, then silent (report overdue), then ok",
 			Default: "name", Words: []string{"name", "state"},
 		})...),
 		get("gateways/{name}/{id}", "Show the last report of a gateway", describe),

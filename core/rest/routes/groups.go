@@ -14,7 +14,8 @@ import (
 var groupRoutes = []api.Route{
 	get("groups", "List groups with their size and lag", listGroups, paged(
 		api.Parameter{Name: "state", Text: "only groups in this state, such as Stable or Empty", Default: ""},
-		api.Parameter{Name: "sort", Text: "by name, or by lag, descending", Default: "name", Words: []string{"name", "lag"}},
+		api.Parameter{Name: "sort", Text: "sort by name, or by lag (highest first)", Default: "name",
+			Words: []string{"name", "lag"}},
 	)...),
 	get("groups/{group}", "Show the members, committed offsets and lag of a group", describeGroup, api.Paged...),
 	deletion("groups/{group}", "group", "Delete an empty group and its offsets", (*admin.Client).DeleteGroups),
@@ -55,7 +56,7 @@ func listGroups(ctx context.Context, c call) (out groupPage, err error) {
 	}
 	if rows = api.Find(c.Call, rows, name); len(rows) > sortedGroupsMax {
 		return out, api.Refuse(http.StatusBadRequest, "cannot sort %d groups by lag: the limit is %d",
-			len(rows), sortedGroupsMax).Hinted("narrow the list with the parameter search")
+			len(rows), sortedGroupsMax).Hinted(`filter the groups by name with the "search" parameter`)
 	}
 	err = addLag(ctx, c, rows)
 	unknown := new(int64(-1))

@@ -22,9 +22,9 @@ var searchParameters = []api.Parameter{
 	{Name: "limit", Text: "maximum number of records", Default: 50, Most: 500},
 	{Name: "decode", Text: "how to display values; raw returns them whole and undecoded", Default: "auto",
 		Words: []string{"auto", "readings", "json", "cbor", "senml", "text", "hex", "raw"}},
-	{Name: "bytes", Text: "truncate each value to this length", Default: 4096, Most: 64 << 20},
+	{Name: "bytes", Text: "truncate each value to this many bytes", Default: 4096, Most: 64 << 20},
 	{Name: "indent", Text: "indent JSON values", Default: false},
-	{Name: "more", Text: "continue a search: the field more of its previous response", Default: ""},
+	{Name: "more", Text: `cursor to continue a search: pass the "more" field of the previous response`, Default: ""},
 }
 
 func messageRoutes(node Node) []api.Route {

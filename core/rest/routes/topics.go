@@ -149,7 +149,7 @@ func createTopic(ctx context.Context, c call, b *newTopic) (admin.CreatedTopic, 
 
 func alterTopic(ctx context.Context, c call, b *admin.AlteredTopic) (changedItem, error) {
 	if b.Empty() && b.Partitions == 0 {
-		return changedItem{}, admin.InvalidError("nothing to alter: specify partitions, set or reset")
+		return changedItem{}, admin.InvalidError(`nothing to alter: specify the field "partitions", "set" or "reset"`)
 	}
 	return changedItem{c.Path("topic")}, c.admin.AlterTopic(ctx, c.Path("topic"), *b)
 }

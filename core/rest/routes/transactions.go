@@ -21,7 +21,8 @@ var transactionRoutes = []api.Route{
 		}),
 	get("hanging-transactions", "Find hanging transactions, which no coordinator will complete", findHanging, paged(
 		api.Parameter{Name: "topic", Text: "search only this topic", Default: ""},
-		api.Parameter{Name: "silentSeconds", Text: "minimum age of the last record", Default: 900, Most: 1 << 30},
+		api.Parameter{Name: "silentSeconds", Default: 900, Most: 1 << 30,
+			Text: "only transactions whose last record is at least this many seconds old"},
 	)...),
 	change("POST", "hanging-transactions/abort", "Abort a hanging transaction",
 		func(ctx context.Context, c call, b *admin.HangingBody) (changedItem, error) {

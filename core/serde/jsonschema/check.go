@@ -150,7 +150,7 @@ func label(n *node) string {
 	case "false":
 		return "no value"
 	case "enum":
-		return "only the listed values"
+		return `only the values listed in "enum" or "const"`
 	case "allOf", "not", "if":
 		return `a schema with "` + n.kind + `"`
 	}

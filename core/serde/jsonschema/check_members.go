@@ -116,12 +116,13 @@ func (c checker) readersProperty(name string, r, object *node) {
 	case allowed[0].target().kind == "true":
 		c.Report("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", "property %q is declared only in {reader}, and {writer} allows "+
 			"any value under that name; "+c.Choose(`properties can be added only after a version with `+
-			`"additionalProperties": false, so register one with the subject's compatibility set to NONE, or use FORWARD`,
+			`"additionalProperties": false, so register such a version with the subject's compatibility `+
+			`set to NONE, or use FORWARD compatibility`,
 			`keep the property, or set "additionalProperties": false`), name)
 	default:
 		c.Report("PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "property %q of {reader} does not accept "+
-			`all that "additionalProperties" or "patternProperties" of {writer} allows; `+
-			c.Choose("give it that type", "keep the property"), name)
+			`every value that "additionalProperties" or "patternProperties" of {writer} allows; `+
+			c.Choose("give the property the type that the keyword specifies", "keep the property"), name)
 	}
 }
 
@@ -140,7 +141,7 @@ func (c checker) writersProperty(name string, object, w *node) {
 	default:
 		c.Report("PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "property %q of {writer} does not fit "+
 			`"additionalProperties" or "patternProperties" of {reader}; `+
-			c.Choose("keep the property", "give it that type"), name)
+			c.Choose("keep the property", "give the property the type that the keyword specifies"), name)
 	}
 }
 

@@ -198,7 +198,7 @@ func (x *index) find(reference string, s scope) (located, error) {
 		l, ok = x.byURL[withoutFragment(l.scope.base)+"#"+u.Fragment]
 	}
 	if !ok {
-		return l, fmt.Errorf("%s does not exist", serde.Describe(reference))
+		return l, fmt.Errorf("the reference target %s does not exist", serde.Describe(reference))
 	}
 	return l, nil
 }

@@ -66,7 +66,7 @@ func (v *validator) validate(n *node, value any, seen evaluated) error {
 		return v.union(n, value, seen)
 	case "not":
 		if v.validate(n.parts[0], value, nil) == nil {
-			return errors.New(`it matches the schema under "not"`)
+			return errors.New(`the value must not match the schema under "not"`)
 		}
 		return nil
 	case "if":
@@ -141,7 +141,7 @@ func (v *validator) union(n *node, value any, seen evaluated) error {
 	}
 	switch {
 	case matches > 1 && n.kind == "oneOf":
-		return errors.New(`it matches several alternatives of "oneOf"`)
+		return errors.New(`the value matches several alternatives of "oneOf", but must match exactly one`)
 	case matches > 0:
 		return nil
 	case len(n.parts) == 1 || errors.As(closest, new(*serde.FieldError)):
@@ -322,7 +322,7 @@ func (v *validator) array(n *node, list []any, seen evaluated) error {
 		}
 		if n.unique {
 			if keys[v.key(item)] = true; len(keys) <= i {
-				return serde.InField(name, errors.New(`it repeats an earlier item, and "uniqueItems" is set`))
+				return serde.InField(name, errors.New(`the item is a duplicate, and "uniqueItems" is set`))
 			}
 		}
 	}

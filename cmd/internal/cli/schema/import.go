@@ -61,8 +61,8 @@ func (s session) importAll(in export) error {
 		}
 		err := s.client.DeleteSchema(s.ctx, v.Subject, v.Version, sr.SoftDelete)
 		if e, ok := errors.AsType[*sr.ResponseError](err); ok && e.ErrorCode == sr.ErrReferenceExists.Code {
-			s.c.PrintErrf("note: version %d of subject %s is not soft-deleted, because it is referenced\n", v.Version,
-				v.Subject)
+			s.c.PrintErrf("note: version %d of subject %s is soft-deleted in the export, but was imported as active, "+
+				"because another schema references it\n", v.Version, v.Subject)
 		} else if err != nil {
 			return fmt.Errorf("soft-delete version %d of subject %s: %w", v.Version, v.Subject, err)
 		}

@@ -81,10 +81,10 @@ func (s session) nameReferrers(err error, subject string, version int) error {
 			names = append(names, name)
 		}
 	}
-	fix := "first delete the versions that reference it, and repeat that with --permanent"
+	fix := "first soft-delete the referencing versions, then delete them with --permanent"
 	switch more := len(names) - referrersMax; {
 	case len(names) == 0:
-		return hint.With(err, fix+"; they may be in subjects that you may not read")
+		return hint.With(err, fix+"; those versions may be in subjects that you lack permission to read")
 	case more > 0:
 		names = append(names[:referrersMax], fmt.Sprintf("and %d more", more))
 	}

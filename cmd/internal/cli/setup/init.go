@@ -53,7 +53,8 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&nodes, "nodes", nil, "host names or IP addresses of all brokers, ordered by node id")
 	f.StringSliceVar(&gateways, "gateways", nil,
 		"gateways to generate certificates and configuration for, each as NAME or NAME=HOST")
-	f.StringSliceVar(&g.senders, "senders", nil, "names of applications or people that may send commands to devices")
+	f.StringSliceVar(&g.senders, "senders", nil,
+		"names of applications or people that may send commands to devices; each gets a certificate and a profile")
 	f.StringVar(&g.bridgeHost, "bridge", "",
 		"host name or IP address of the machine that will run the dashboard ('sluice bridge')")
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory into which you will copy the generated files on each host")
@@ -197,7 +198,8 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	}
 	text.WriteString("\n")
 	if !g.local {
-		fmt.Fprintf(&text, "Copy each node-N and gateway-NAME, and bridge, connect and backup, to %s on its host.\n", g.etc)
+		fmt.Fprintf(&text, "Copy each component's subdirectory (node-N, gateway-NAME, bridge, connect, backup) "+
+			"to %s on the host that runs the component.\n", g.etc)
 	}
 	fmt.Fprintf(&text, "Keep %s in a safe place: its keys give full access to the cluster.\n", g.path(authorityDir))
 	if len(g.newNodes) > 0 {
@@ -208,12 +210,14 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 			"To restrict the cluster, see \"Restrict an existing cluster\" in docs/security.md.\n")
 	}
 	if len(g.senders) > 0 && g.lacksCommandRole() {
-		text.WriteString(`The nodes' configuration lacks the role of senders. Add command: {users: ["User:command/*"]} ` +
-			"to acl.roles in each core.yaml, and restart the nodes.\n")
+		text.WriteString("The nodes' configuration lacks the role that lets --senders send commands. " +
+			"Add this line under acl.roles in each core.yaml, and restart the nodes:\n" +
+			`  command: {users: ["User:command/*"]}` + "\n")
 	}
 	if old := g.nodesWithoutCRL(); len(g.revoke) > 0 && len(old) > 0 {
 		fmt.Fprintf(&text, "An earlier release has configured %s: set tls.revocationList to %s in core.yaml there, "+
-			"and restart these nodes.\n", strings.Join(old, ", "), g.installed(old[0], RevokedFile))
+			"and restart these nodes. Until then, they accept revoked certificates.\n",
+			strings.Join(old, ", "), g.installed(old[0], RevokedFile))
 	}
 	_, err := fmt.Fprint(c.OutOrStdout(), text.String())
 	return err

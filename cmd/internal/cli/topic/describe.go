@@ -47,7 +47,7 @@ func printTopic(out *cli.Table, t admin.DescribedTopic) {
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		note := ""
 		if stored, ok := t.Stored[name]; ok {
-			note = fmt.Sprintf("  (the stored value %s is not in effect)", stored)
+			note = fmt.Sprintf("  (the stored value %s is invalid in this release and is not in effect)", stored)
 		}
 		out.Linef("  %s=%s%s", name, t.Configs[name], note)
 	}

@@ -77,7 +77,7 @@ func awaitMove(c *cobra.Command, client *admin.Client, moved admin.MovedTopic, t
 		}
 		line := fmt.Sprintf("%d of %d partitions moved", len(moved.Partitions)-p.Remaining, len(moved.Partitions))
 		if p.TotalBytes > 0 {
-			line += fmt.Sprintf(", %d of %d bytes of the others copied", p.CopiedBytes, p.TotalBytes)
+			line += fmt.Sprintf(", %d of %d bytes copied for the remaining partitions", p.CopiedBytes, p.TotalBytes)
 		}
 		if line != last {
 			c.PrintErrln(line)
