@@ -131,7 +131,7 @@ func (a *API) serve(ctx *fasthttp.RequestCtx, who rest.Caller) (any, error) {
 	}
 	if !ctx.IsGet() && !ctx.IsHead() && len(ctx.Request.Header.Peek("Origin")) > 0 {
 		return nil, schema.Errorf(schema.Forbidden, "Requests from a browser (with an Origin header) may not "+
-			"change the schema registry: use a client outside the browser, such as the sluice schema command.")
+			"change the schema registry through this API: use the Sluice web console, or a non-browser client.")
 	}
 	if ctx.IsPost() || ctx.IsPut() {
 		size := int64(ctx.Request.Header.ContentLength())
