@@ -467,7 +467,8 @@ func TestConfigThatIsRefused(t *testing.T) {
 		`buffer.whenFull: "drop": must be refuse, drop-oldest or thin`: func(c *Config) {
 			c.Buffer.WhenFull = "drop"
 		},
-		`routing[0].filter: filter "": not a topic filter`: func(c *Config) {
+		`routing[0].filter: filter "": not a topic filter: ` +
+			"must be 1 to 65535 bytes of UTF-8 without null characters": func(c *Config) {
 			c.Routing = append(c.Routing, ingest.Rule{Topic: "t"})
 		},
 		usersMissing: func(c *Config) { c.MQTT.Listen = "0.0.0.0:1883" },

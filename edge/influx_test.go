@@ -42,7 +42,8 @@ func TestInfluxWrites(t *testing.T) {
 		"400 invalid unable to parse line 2: no fields: expected measurement[,tag=value] field=value [timestamp] "+
 			"(nothing was stored)",
 		`400 invalid invalid precision "d": use ns, us, ms, s, m or h (nothing was stored)`,
-		"400 invalid the parameter bucket is required (/api/v2/write?bucket=plant writes to the MQTT topic influx/plant)",
+		"400 invalid the parameter bucket is required "+
+			"(for example, /api/v2/write?bucket=plant writes to the MQTT topic influx/plant)",
 		"400 invalid the topic contains + or # (wildcards are for subscribing)",
 	)
 	all := g.stored()
@@ -68,7 +69,7 @@ func TestInfluxAuthentication(t *testing.T) {
 	g := startGatewayWith(t, Options{Tokens: signed{}}, c)
 	g.addWithPassword("se:cret", func(d *device.Device) { d.Publish = []string{"influx/plant"} }, "pump")
 	const path, wrong = "/api/v2/write?bucket=plant",
-		"401 unauthorized wrong name or password (as a token, use name:password)"
+		"401 unauthorized wrong name or password (use the device's name:password as the InfluxDB token)"
 	same(t, []string{
 		g.write(path, "m v=1", "Authorization", "Token pump:se:cret"),
 		g.write(path, "m v=2", "Authorization", "Token eyJ.pump.99999999999"),

@@ -195,7 +195,7 @@ func TestScenarioErrors(t *testing.T) {
 		"broker: ''":                       "broker: must be set",
 		"devices_per_zone_and_kind: 99999": "devices_per_zone_and_kind",
 		"devices_per_zone_and_kind: 0":     "devices_per_zone_and_kind",
-		"forms: {tasmotta: 1}":             "forms: unknown form \"tasmotta\": use json, senml, tasmota,",
+		"forms: {tasmotta: 1}":             "forms: unknown device type \"tasmotta\": use json, senml, tasmota,",
 		"forms: {shelly: -1}":              "forms: shelly: -1",
 		"offline_queue: 0":                 "offline_queue",
 		"reconnect: {every: -1s}":          "reconnect",

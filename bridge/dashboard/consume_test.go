@@ -312,7 +312,7 @@ func TestAZoneWithTwoUnits(t *testing.T) {
 	b.send("c", "city/cold/t/3", "39.2 °F")
 	var s Status
 	const want = `"t" has the unit °F and is left out of the average of zone "cold", whose unit is Cel; ` +
-		"convert one with a mapping"
+		"convert the unit with a mapping"
 	if b.get("/status", &s); len(s.Undecoded) != 1 || s.Undecoded[0].Count != 1 || s.Undecoded[0].Reason != want {
 		t.Errorf("undecoded: %+v", s.Undecoded)
 	}

@@ -18,11 +18,11 @@ func parseRules(t *testing.T, text string) (rules []Rule) {
 
 func TestInvalidConditionsAndSelections(t *testing.T) {
 	for settings, want := range map[string]string{
-		"equals: [a], notEquals: [b]":    "notEquals: cannot be combined with equals",
+		"equals: [a], notEquals: [b]":    `notEquals: cannot be combined with "equals"`,
 		"equals: [a], above: 1":          "equals: takes no threshold",
-		"equals: [a], function: average": `function "average": cannot be combined with equals: use last or count`,
+		"equals: [a], function: average": `function "average": cannot be combined with "equals": use "function: last"`,
 		"equals: [a], function: count":   "above: a threshold is required",
-		"equals: [a], field: door":       `field "door": cannot be combined with equals: put the path in measures`,
+		"equals: [a], field: door":       `field "door": cannot be combined with "equals": list the field's path in "measures"`,
 		"equals: [a], by: zone":          `by "zone": one device's last reading would hide those of the others`,
 		"equals: ['']":                   `equals "": no reading has this value`,
 		"notEquals: [nan]":               `notEquals "nan": no reading has this value`,
@@ -41,7 +41,7 @@ func TestInvalidConditionsAndSelections(t *testing.T) {
 func TestRulesThatCanNeverMatch(t *testing.T) {
 	for settings, want := range map[string]string{
 		"topic: city/+/t, above: 1":              `write topic: mqtt and filter: "city/+/t"`,
-		"topic: 'plant.*', above: 1":             "name one topic of the core",
+		"topic: 'plant.*', above: 1":             "name one Kafka topic",
 		"topic: sluice.alerts, above: 1":         "alerts do not trigger alerts",
 		"topic: t, keys: [a/+/b], above: 1":      `write filter: "a/+/b", or use *`,
 		"topic: t, devices: [a/#], above: 1":     `write filter: "a/#", or use *`,

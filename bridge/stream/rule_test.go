@@ -13,7 +13,7 @@ func TestWrongRulesAreNamed(t *testing.T) {
 		{"- name: a\n  above: 1", `line 1: rule "a": topic: is required`},
 		{"- name: a\n  topic: t", `line 1: rule "a": above: a threshold is required`},
 		{"- name: a\n  topic: t\n  above: 1\n  window: 1ms", `line 4: rule "a": window 1ms: must be from 1s to 744h0m0s`},
-		{"- name: a\n  topic: t\n  above: 1\n  below: 0", `line 4: rule "a": below 0: cannot be combined with above`},
+		{"- name: a\n  topic: t\n  above: 1\n  below: 0", `line 4: rule "a": below 0: cannot be combined with "above"`},
 		{"- name: a\n  topic: t\n  above: 1\n  until: 2", `line 4: rule "a": until 2: must not be above the threshold 1`},
 		{"- name: a\n  topic: t\n  above: 1\n  by: town",
 			`line 4: rule "a": by "town": must be one of zone, device, key, topic`},

@@ -181,13 +181,13 @@ func TestChecks(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{
 		"true Alerts for the topic slow are late: 7 records wait to be evaluated",
-		"true Readings of the topic slow were not evaluated, because they are too old or exceed a limit (freezer); " +
+		"true Alert rules skipped readings of the topic slow that are too old or exceed a limit (devices: freezer); " +
 			"see /status",
 		"true The rule “typo” has matched no reading in the topic slow; check it with sluice alert test",
-		"false The rule “fine” matches readings",
+		"false The rule “fine” now matches readings",
 		"true Notifications to “down” fail: HTTP 503",
-		"false Notifications to “up” are delivered again",
-		"false “old” is no longer configured",
+		"false Notifications to “up” work again",
+		"false The alert is resolved, because “old” is no longer configured",
 	}, got); diff != "" {
 		t.Error(diff)
 	}

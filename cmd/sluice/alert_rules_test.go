@@ -19,7 +19,7 @@ func TestConfigCheckOfRulesAsPeopleTypeThem(t *testing.T) {
 		`topic: "city/+/t/#", above: 30`:               `write topic: mqtt and filter: "city/+/t/#"`,
 		`topic: mqtt, keys: ["city/+/t/#"], above: 30`: `write filter: "city/+/t/#", or use *`,
 		`topic: mqtt, above: "30"`:                     `rules[0].above: "30": must be a number`,
-		`topic: mqtt, above: 30, text: {de: heiß}`:     "text: must be one text, or a mapping with en and fr",
+		`topic: mqtt, above: 30, text: {de: heiß}`:     "text: must be a string, or a YAML mapping with the keys en and fr",
 		`topic: mqtt, filter: "city/+/t/#", above: 30`: "",
 		`topic: mqtt, function: silence, window: 1d`:   "",
 		`topic: mqtt, above: 30, zones: north`:         "",
@@ -73,7 +73,7 @@ func TestAlertTestReadsTablesAsTheyAreSaved(t *testing.T) {
 func TestAlertTestRejectsTablesThatItWouldMisread(t *testing.T) {
 	rules := writeFile(t, "alerts.yaml", shortestRule)
 	for table, want := range map[string]string{
-		"timestamp,value\n46106.3333,45.5\n":       "day numbers of a spreadsheet",
+		"timestamp,value\n46106.3333,45.5\n":       "spreadsheet date serial numbers",
 		"timestamp,value\n03/02/2026 08:00,45.5\n": "--date-order dmy",
 		"time,t,rh\n2026-03-25 08:00,45.5,60\n":    "--value-column",
 		"timestamp,value\n":                        "no row with a time and a value",
@@ -140,7 +140,7 @@ func TestAlertListShowsCausesAndDelays(t *testing.T) {
 	ok(t, string(lines), "produce", stream.AlertTopic, "-k", "test")
 	r := sluice(t, "", "alert", "list")
 	if !has(stream.GatewayOffline, "mute", "firing (delayed)")(r.out) || strings.Contains(r.out, "lost") ||
-		r.err != "silent devices of offline gateways: 1; --all lists them\n" {
+		r.err != "alerts hidden because the device's gateway is offline: 1; --all lists them\n" {
 		t.Errorf("got %q and %q", r.out, r.err)
 	}
 	if got := ok(t, "", "alert", "list", "--all"); !has("lost", "firing (gateway offline)")(got) {

@@ -34,7 +34,8 @@ func TestClusterCommands(t *testing.T) {
 	}
 	eventually(t, func(out string) bool { return out == "balanced\n" }, "cluster", "balance")
 	// a new cluster is
-	if got := ok(t, "", "cluster", "finalize"); got != fmt.Sprintf("finalized: format level %d\n", meta.LevelNewest) {
+	if got := ok(t, "", "cluster", "finalize"); got !=
+		fmt.Sprintf("upgrade finalized: the cluster now writes data format level %d\n", meta.LevelNewest) {
 		t.Errorf("finalize printed %q", got)
 	}
 	eventually(t, func(out string) bool { return out == "shard 1: replicas on 1\n" }, "cluster", "move", "1", "--to", "1")

@@ -30,7 +30,7 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 	}
 	for _, certificate := range []string{"bridge/bridge", "gateway-depot/gateway", "connect/connect"} {
 		r := sluice(t, "", s.as(certificate, send+" --gateway depot")...)
-		if r.code != 1 || !has("TOPIC_AUTHORIZATION_FAILED", "the role command")(r.err) {
+		if r.code != 1 || !has("TOPIC_AUTHORIZATION_FAILED", "the role `command`")(r.err) {
 			t.Errorf("%s: %+v", certificate, r)
 		}
 	}

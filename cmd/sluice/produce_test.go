@@ -97,10 +97,10 @@ func TestProduceNamesWhatIsMissing(t *testing.T) {
 	ok(t, "a\n", "produce", "t")
 	two.stop()
 	eventually(t, has("dead"), "cluster", "status")
-	eventually(t, has("partition 0: it has no leader, node 2 of its replicas "), "topic", "describe", "t")
+	eventually(t, has("partition 0: it has no leader, its replicas are on "), "topic", "describe", "t")
 	r := sluice(t, "b\n", "produce", "t", "--timeout", "5s")
-	for _, want := range []string{"produce to t: partition 0: no acknowledgement for 5s", "node 2 of its replicas ",
-		" is offline; nothing was stored", "hint: restart node 2"} {
+	for _, want := range []string{"produce to t: partition 0: no acknowledgement for 5s", "its replicas are on ",
+		"node 2 is offline; nothing was stored", "hint: restart node 2"} {
 		if r.code != 1 || !strings.Contains(r.err, want) {
 			t.Errorf("exit code %d, %q, want %q", r.code, r.err, want)
 		}

@@ -126,7 +126,7 @@ var registryExchanges = []exchange{
 	{"POST /subjects/x/versions", schemaBody(`"int"`, ""), `200 {"id":4}`},
 	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Register that schema"},
 	{"POST /subjects/a%2Fb/versions", schemaBody(orderV1, ""), `200 {"id":1}`},
-	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Reference version 2,"},
+	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Change the reference to version 2,"},
 
 	// Only a transitive level looks beyond the latest version.
 	{"GET /config/x", "", rejected(40408)},
@@ -272,7 +272,7 @@ func TestSchemasInABackup(t *testing.T) {
 
 	startRegistry(t)
 	if r := sluice(t, "", "restore", place, "--topics", "orders"); !strings.Contains(r.out+r.err,
-		"lacked 2 schema versions of the backup, which were restored too, in these subjects: orders-value") {
+		"also restored 2 schema versions that were missing from the schema registry, in these subjects: orders-value") {
 		t.Errorf("the restore of one topic does not report the schemas: %+v", r)
 	}
 

@@ -66,7 +66,7 @@ func TestValidateTopicConfig(t *testing.T) {
 		{"flush.messages", "1", ""},
 		{"file.delete.delay.ms", "90000",
 			"Invalid value 90000 for configuration file.delete.delay.ms: Value must be no more than 60000. " +
-				"A deleted segment's file is removed at the next checkpoint."},
+				"A deleted segment's file is removed at the next checkpoint of the partition's shard."},
 		{"leader.replication.throttled.replicas", "0:1,1:2", ""},
 		{"leader.replication.throttled.replicas", "*", ""},
 		{"leader.replication.throttled.replicas", "0",
@@ -96,7 +96,7 @@ func TestValidateOtherResources(t *testing.T) {
 			"Cannot update these configs dynamically: Set(node.id). Set it in the node's configuration file (id)"},
 		{ResourceBroker, "replica.lag.time.max.ms", "2",
 			"Cannot update these configs dynamically: Set(replica.lag.time.max.ms). The value is fixed in Sluice. " +
-				"Replication uses Raft within each shard."},
+				"Partitions are replicated with Raft."},
 		{ResourceBroker, "my.plugin.setting", "x", "Unknown broker config name: my.plugin.setting"},
 		{ResourceBroker, "num.io.threads", "16",
 			"Invalid value 16 for configuration num.io.threads: The value is fixed at 8 and cannot be changed. " +

@@ -62,7 +62,7 @@ func (s *Server) Serve(ctx context.Context, from meta.NodeID, raw net.Conn) {
 
 func (s *Server) answer(ctx context.Context, from meta.NodeID, req *request) *response {
 	if req.Version > version {
-		return &response{Status: statusFailed, Message: "request from a newer release"}
+		return &response{Status: statusFailed, Message: "unsupported request from a newer release"}
 	}
 	handle, ok := s.handlers[req.name()]
 	if !ok {

@@ -40,7 +40,7 @@ func decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
 // Decompress returns what is compressed in src. Errors wrap ErrInvalid; more than limit bytes are one.
 func Decompress(c Codec, src []byte, limit int) ([]byte, error) {
 	if c == None && len(src) > limit {
-		return nil, fmt.Errorf("%w: %d bytes exceed the limit of %d", ErrInvalid, len(src), limit)
+		return nil, fmt.Errorf("%w: the uncompressed data has %d bytes; the limit is %d", ErrInvalid, len(src), limit)
 	}
 	return decompressTo(nil, c, src, min(limit, RecordsBytesMax))
 }

@@ -129,7 +129,7 @@ type decoder struct {
 func (d *decoder) frame(buf []byte) ([]byte, error) {
 	n, used := binary.Varint(buf)
 	if used <= 0 || n < 0 || n > int64(len(buf)-used) {
-		return nil, fmt.Errorf("%w: length of record", ErrInvalid)
+		return nil, fmt.Errorf("%w: invalid record length", ErrInvalid)
 	}
 	d.err = nil
 	d.body = buf[used : used+int(n)]
@@ -201,7 +201,7 @@ func (d *decoder) attributes() {
 
 func (d *decoder) end() {
 	if len(d.body) != 0 {
-		d.fail("bytes after the last header")
+		d.fail("unexpected bytes after the last header of a record")
 	}
 }
 

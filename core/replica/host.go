@@ -147,7 +147,7 @@ func (h *Host) openWhole() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("open file system: %w", err)
+		return fmt.Errorf("open the file system of the data directory: %w", err)
 	}
 	h.whole = w
 	h.o.Files.UseWhole(w)

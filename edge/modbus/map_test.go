@@ -111,7 +111,7 @@ func TestSpreadsheetsReadLikeYAML(t *testing.T) {
 func TestInvalidMaps(t *testing.T) {
 	const header = "name,table,address,type,scale,bit,writable\n"
 	for file, want := range map[string]string{
-		"name,address\na,40001":              `line 2: table: "": must be holding, input, coil or discrete; a manual's`,
+		"name,address\na,40001":              `line 2: table: "": must be holding, input, coil or discrete; register 40001`,
 		"name,table,address,addr\n":          `the register map's columns "address" and "addr" both map to the field`,
 		"name,table,Address (1-based)\n":     `the column "Address (1-based)" counts from 1`,
 		"a,b\n1,2":                           "no header row",
@@ -126,11 +126,11 @@ func TestInvalidMaps(t *testing.T) {
 		header + "a,input,0,,1,,,x":          "line 2: 8 values, but the header has 7 columns",
 		header + "a,input,0,,,16":            `line 2: bit: "16": must be a whole number from 0 to 15`,
 		header + "a,input,0,,,,yes":          `line 2: writable: "yes": only coils and holding registers`,
-		header + "a,coil,0,int16":            `line 2: type: "int16": a coil or discrete input is a bool`,
+		header + "a,coil,0,int16":            `line 2: type: "int16": must be bool for a coil or discrete input`,
 		header + "a,input,0\n\na,input,1":    `line 4: name: "a" is already used by the point in line 2`,
 		"points:\n- {name: a, adress: 1}":    `line 2: unknown field "adress"`,
 		"points:\n- {name: [a]}":             "line 2: a point of the register map must be a YAML mapping",
-		"points: []\norder: CDAB":            `the file must have only the list "points"`,
+		"points: []\norder: CDAB":            `the file must have a single top-level key, "points"`,
 		"name;table;address\na;input;30.001": `line 2: address: "30.001": ambiguous`,
 	} {
 		if _, err := parseMap([]byte(file), strings.HasPrefix(file, "points"), ""); err == nil ||

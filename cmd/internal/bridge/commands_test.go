@@ -19,7 +19,7 @@ func TestWhoMaySendCommands(t *testing.T) {
 		{`{login: {core: ["127.0.0.1:1"]}}`, "alice", "log in again"},
 		{"{login: {users: u.yaml}, commands: {anonymous: true}}", "", "cannot be combined with dashboard.login"},
 		{"{commands: {senders: [alice]}}", "", "requires dashboard.login.users"},
-		{"{commands: {buttons: [{label: On}]}}", "", "buttons[0]: label and devices are required"},
+		{"{commands: {buttons: [{label: On}]}}", "", `buttons[0]: the fields "label" and "devices" are required`},
 		{"{commands: {buttons: [{label: On, devices: [a], ttl: soon}]}}", "", "buttons[0]: invalid command: ttl"},
 	} {
 		b := &Bridge{config: Default()}

@@ -64,7 +64,7 @@ func TestWrongValuesAreExplained(t *testing.T) {
 		"list: [{}, {on: maybe}]": `line 1: list[1].on: "maybe": must be true or false`,
 		"name: {zone}":            `line 1: name: must be a single value; quote text that begins with { or [`,
 		"password: hunter2":       `line 1: password: must be a whole number`,
-		"inner: 5":                `line 1: inner: "5": must be a mapping (name: value) with some of: age, ages,`,
+		"inner: 5":                `line 1: inner: "5": must be a mapping (name: value) with any of these fields: age, ages,`,
 		"- a":                     `line 1: the file: must be a mapping`,
 		"inner: {agee: 1d}":       `line 1: unknown field "agee" (known: age, ages,`,
 		"count: 1\ncount: 2":      `line 2: mapping key "count" already defined at line 1`,

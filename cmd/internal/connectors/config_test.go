@@ -32,7 +32,7 @@ func TestConnectFile(t *testing.T) {
 		{begin + "files: {location: /a, rows: records, format: csv}}]",
 			"files.rows: the value records requires `format` to be"},
 		{begin + "files: {location: /a, flushInterval: 1ms}}]", "files.flushInterval: 1ms: must be at least"},
-		{begin + "files: {location: /a, rows: records}}]", "files.rows: records requires schemaRegistry.urls"},
+		{begin + "files: {location: /a, rows: records}}]", "files.rows: the value records requires schemaRegistry.urls"},
 		{begin + "files: {dir: /a, rows: records}}]", "requires the location setting"},
 		{begin + "influx: {url: 'http://h:8428', retention: 31d}}]", ""},
 		{begin + "influx: {url: 'http://h/write?db=a&p=pw-x'}}]", "influx.url: must not include /write"},

@@ -60,9 +60,9 @@ func TestJudgeSpace(t *testing.T) {
 		want string
 	}{
 		{50 * gb, "ok: 50 GB of 100 GB are free on the disk of d, the reserve is 1.0 GB"},
-		{1.5 * gb, "warning: 1.5 GB of 100 GB are free on the disk of d, close to the reserve of 1.0 GB"},
-		{0.5 * gb, "error: 500 MB of 100 GB are free on the disk of d, less than the reserve of 1.0 GB: writes depend on " +
-			"the space of other nodes"},
+		{1.5 * gb, "warning: 1.5 GB of 100 GB are free on the disk of d, close to the reserve of 1.0 GB (`reserveBytes`)"},
+		{0.5 * gb, "error: 500 MB of 100 GB are free on the disk of d, less than the reserve of 1.0 GB (`reserveBytes`): " +
+			"new writes may be rejected"},
 		{0, "error: the disk of d has no free space or no free inodes"},
 	} {
 		judged(t, fmt.Sprint(c.free), judgeSpace("d", c.free, 100*gb, gb), c.want)
@@ -186,10 +186,10 @@ func TestJudgePorts(t *testing.T) {
 		want    string
 	}{
 		{[]port{{kafka, nil, Process{}}, {node, nil, Process{}}}, false,
-			"ok: nothing runs here yet; available: 127.0.0.1:9092 (kafka), 127.0.0.1:9093 (node)"},
+			"ok: nothing runs here yet; available addresses: 127.0.0.1:9092 (kafka), 127.0.0.1:9093 (node)"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, syscall.EADDRINUSE, us}}, false, "ok: sluice (process 7) holds 127.0.0.1:9092 (kafka), 127.0.0.1:9093 (node)"},
 		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, true,
-			"ok: the process that responds here holds 127.0.0.1:9092 (kafka)"},
+			"ok: the running node or gateway holds 127.0.0.1:9092 (kafka)"},
 		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, false, "warning: 127.0.0.1:9092 (kafka) is held by a process of another user"},
 		{[]port{{kafka, syscall.EADDRINUSE, java}, {node, nil, Process{}}}, false, "error: 127.0.0.1:9092 (kafka) is held by java (process 8)"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, nil, Process{}}}, false,
@@ -222,7 +222,7 @@ func TestPortsNameTheProcess(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		judged(t, "closed", Ports(m).Look(t.Context()), "ok: nothing runs here yet; available: "+addr+" (kafka)")
+		judged(t, "closed", Ports(m).Look(t.Context()), "ok: nothing runs here yet; available addresses: "+addr+" (kafka)")
 	}
 }
 

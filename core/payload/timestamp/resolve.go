@@ -25,7 +25,7 @@ func FromValue(v payload.Value, zone *time.Location, arrival time.Time) (time.Ti
 // probe is a zone in which a date without an offset is a different time than in UTC.
 var probe = time.FixedZone("", 3600)
 
-var errNoZone = errors.New(`the time has no offset; set "timezone" in the mappings file`)
+var errNoZone = errors.New(`the time has no UTC offset; set "timezone" in the mappings file`)
 
 // Resolve returns the time in a field, in milliseconds. If that time is invalid or ambiguous, it adds a warning to out
 // and returns fallback.
@@ -44,7 +44,8 @@ func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Ba
 		err = errNoZone
 	}
 	if err != nil {
-		out.Warn("field %q: %v; the Kafka record's timestamp is used", payload.Abbreviate(n.Key), err)
+		out.Warn("field %q: %v; the Kafka record's timestamp is used "+
+			"unless an enclosing object has a time", payload.Abbreviate(n.Key), err)
 		return fallback
 	}
 	return t.UnixMilli()

@@ -33,7 +33,7 @@ func TestEntries(t *testing.T) {
 		{Pattern: "plant/+/t", Count: 2, Reason: "invalid JSON: the payload ends unexpectedly",
 			SampleTopic: "plant/pump-8/t", Sample: `{"a":`, SampleBytes: 5},
 		{Pattern: "cam", Count: 1, SampleTopic: "cam", Sample: "00ff", SampleHex: true, SampleBytes: 2,
-			Reason: `the payload is binary in no known format; a mapping with "format: bytes" and jq parses it`},
+			Reason: `the payload is binary in no known format; a mapping with "format: bytes" and jq can parse it`},
 		{Pattern: "plant/+/t", Partial: true, Count: 1, Reason: `field "a": not a number`,
 			SampleTopic: "plant/7/t", Sample: `{"a":nan,"b":1}`, SampleBytes: 15},
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestLevelText(t *testing.T) {
 	if got := levelText(&replica.Overview{Level: 5,
-		Newest: 6}); got != "format level 5, 6 after `sluice cluster finalize`" {
+		Newest: 6}); got != "format level 5 (`sluice cluster finalize` raises it to 6)" {
 		t.Errorf("before an upgrade is finalised: %q", got)
 	}
 }
@@ -32,11 +32,11 @@ func TestClusterProgress(t *testing.T) {
 		text != "shard 3: leader 1, in sync 1, +2 -1 2: 3.0 MiB left at 1.5 KiB/s" {
 		t.Errorf("%q %t", text, done)
 	}
-	if text, done := moveText(o, 3, []int32{4}); !done || !strings.Contains(text, "the target was changed to 2") {
+	if text, done := moveText(o, 3, []int32{4}); !done || !strings.Contains(text, "changed the target nodes to 2") {
 		t.Errorf("%q %t", text, done)
 	}
 	o.Nodes[0].Replicas = 0
-	if text, done := drainText(o, 1); done || !strings.Contains(text, "transferring its metadata vote") {
+	if text, done := drainText(o, 1); done || !strings.Contains(text, "transferring its voter role") {
 		t.Errorf("%q %t", text, done)
 	}
 	o.Nodes[0].Metadata = "follower"

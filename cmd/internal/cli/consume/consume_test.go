@@ -38,7 +38,7 @@ func TestConsumeWithNothingToDo(t *testing.T) {
 			t.Errorf("%+v: %t, %v", step, done, err)
 		}
 	}
-	if got := errs.String(); got != "sluice: the other members of group g are assigned all partitions\n" {
+	if got := errs.String(); got != "sluice: nothing to read: all partitions are assigned to other members of group g\n" {
 		t.Errorf("it said %q", got)
 	}
 }
@@ -106,10 +106,10 @@ func TestWhatHeals(t *testing.T) {
 func TestConsumeFromBehindTheEnd(t *testing.T) {
 	for offset, want := range map[int64]string{
 		7: "",
-		8: "sluice: --from 8 is an offset beyond the end of t, which is 7; write a time as " +
-			"2026-01-31T14:00:00Z or -90m\n",
-		1798223078612: "sluice: --from 1798223078612 is an offset beyond the end of t, which is 7; " +
-			"write a time as 2026-12-25T18:24:38.612Z or -90m\n",
+		8: "sluice: --from 8 is an offset beyond the end of topic t (highest end offset: 7); " +
+			"if you meant a time, write it as 2026-01-31T14:00:00Z or -90m\n",
+		1798223078612: "sluice: --from 1798223078612 is an offset beyond the end of topic t (highest end offset: 7); " +
+			"if you meant a time, write it as 2026-12-25T18:24:38.612Z or -90m\n",
 	} {
 		var errs bytes.Buffer
 		r := &consumer{c: Command(), from: admin.Position{Kind: admin.AtOffset, Offset: offset}}

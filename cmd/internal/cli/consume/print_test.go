@@ -106,7 +106,7 @@ func TestDecode(t *testing.T) {
 		{"auto", "application/senml+json", senmlJSON, resolved},
 		{"auto", "application/cbor", encode(21.5), "21.5"},
 		{"auto", "", encode([]int{1, 2}), "[1,2]"},
-		{"auto", "", "21.5 C", `(the payload is plain)21.5 C`},
+		{"auto", "", "21.5 C", `(the payload is neither JSON nor CBOR)21.5 C`},
 	} {
 		decode, err := display.NewDecoder(c.how, nil)
 		if err != nil {

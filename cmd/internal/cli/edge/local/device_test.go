@@ -88,12 +88,12 @@ func TestDeviceAddWarnsOfAnAsterisk(t *testing.T) {
 
 func TestDeviceAddKeepsTheOtherPermission(t *testing.T) {
 	for _, c := range []struct{ defaults, first, second, want string }{
-		{"", "--publish a --subscribe cmd", "--publish b", "publishes: b; subscribes: cmd"},
-		{"", "--publish a --subscribe cmd", "--subscribe other", "publishes: a; subscribes: other"},
-		{"", "--publish a --subscribe cmd", "--subscribe=", "publishes: a; subscribes: nothing"},
-		{"", "--publish a", "--publish b", "publishes: b; subscribes: nothing"},
-		{"", "--no-password", "--publish b --no-password", "publishes: b; subscribes: #"},
-		{"devices: {publish: a, subscribe: cmd}", "", "--publish b", "publishes: b; subscribes: cmd"},
+		{"", "--publish a --subscribe cmd", "--publish b", "may publish to: b; may subscribe to: cmd"},
+		{"", "--publish a --subscribe cmd", "--subscribe other", "may publish to: a; may subscribe to: other"},
+		{"", "--publish a --subscribe cmd", "--subscribe=", "may publish to: a; may subscribe to: nothing"},
+		{"", "--publish a", "--publish b", "may publish to: b; may subscribe to: nothing"},
+		{"", "--no-password", "--publish b --no-password", "may publish to: b; may subscribe to: #"},
+		{"devices: {publish: a, subscribe: cmd}", "", "--publish b", "may publish to: b; may subscribe to: cmd"},
 		{"", "--publish a", "--publish=", "cannot remove all topic filters"},
 	} {
 		inEmptyDirectory(t, map[string]string{"packaged.yaml": "dataDir: d\n" + c.defaults})
@@ -160,7 +160,7 @@ func TestDeviceImportKeepsExistingPasswords(t *testing.T) {
 	mustRun(t, "device add a")
 	const want = "warning: skipped a, which is already a device; use --replace to replace its password\n" +
 		"warning: skipped shared, which is in the users file; " +
-		"use --replace to override its password and permissions there\n"
+		"use --replace to add a device that takes precedence over that user\n"
 	if out := mustRun(t, "device import passwd"); !strings.Contains(out, want) || strings.Contains(out, "imported") {
 		t.Errorf("got %q, want %q", out, want)
 	}

@@ -40,7 +40,7 @@ func TestModbusRead(t *testing.T) {
 	c.SetErr(&out)
 	c.SilenceUsage = true
 	_ = c.Execute() // it prints its error
-	const want = `these columns of the map are ignored: ["Page"]
+	const want = `ignoring unknown columns in the register map: ["Page"]
 NAME         TABLE  ADDRESS  VALUE  UNIT  RAW        QUALITY
 voltage      input  0        230.5  V     4366 8000  good
 temperature  input  2        -8.7   Cel   FFA9       good
