@@ -153,15 +153,17 @@ func TestTimesAndIdentifiersAreNotMeasures(t *testing.T) {
 		{"m/1", `[{"time":"2026-12-20 11:07:00","a":1},{"time":"2026-12-20 12:07:00","a":2}]`, `m/1 | a = 1 *
 			m/1 | a = 2 *
 			warning: field "time": the time has no UTC offset; set "timezone" in the mappings file; ` +
-			`the Kafka record's timestamp is used unless an enclosing object has a time`},
+			`the Kafka record's timestamp is used`},
 		// A local time that agrees with the record's time loses nothing. Any other ambiguous time is reported.
 		{"m/1", `{"time":"2026-12-20 13:06:58","a":1}`, "m/1 | a = 1 *"},
 		{"m/1", `{"time":"2026-12-20 11:52:00","a":1}`, `m/1 | a = 1 *
 			warning: field "time": the time has no UTC offset; set "timezone" in the mappings file; ` +
-			`the Kafka record's timestamp is used unless an enclosing object has a time`},
+			`the Kafka record's timestamp is used`},
+		{"m/1", `{"ts":1797760800,"b":{"time":"soon","a":1}}`, `m/1 | b.a = 1 @2026-12-20T10:00:00Z *
+			warning: field "time": "soon" is not a time; the enclosing object's time is used`},
 		{"m/1", `{"time":"1970-01-01T00:00:09Z","a":1}`, `m/1 | a = 1 *
 			warning: field "time": invalid time 1970-01-01T00:00:09Z: the device's clock is not set; ` +
-			`the Kafka record's timestamp is used unless an enclosing object has a time`},
+			`the Kafka record's timestamp is used`},
 	})
 }
 
@@ -297,8 +299,7 @@ func TestCityKeys(t *testing.T) {
 		{key, `[{"n":5,"v":51,"u":""}]`, main},
 		{key, `[{"v":51,"t":"2026-12-20T10:00:00Z"}]`, "7 | noise = 51 @2026-12-20T10:00:00Z zone:north *"},
 		{key, `[{"v":51,"t":"soon"}]`, main +
-			"\nwarning: field \"t\": \"soon\" is not a time; the Kafka record's timestamp is used " +
-			"unless an enclosing object has a time"},
+			"\nwarning: field \"t\": \"soon\" is not a time; the Kafka record's timestamp is used"},
 		{key, `[{"n":"a","v":51,"t":1797760800}]`, "7 | noise = 51 @2026-12-20T10:00:00Z zone:north *"},
 		{key, `[{"bn":"ws1:","n":"t","v":21},{"n":"p","v":101300}]`, "7 | t = 21 zone:north\n7 | p = 101300 zone:north"},
 		{key, `{"ts":1797760800,"t":21}`, "7 | t = 21 @2026-12-20T10:00:00Z zone:north *"},

@@ -94,8 +94,7 @@ func (w *walker) timeOf(n *payload.Node, s *scope) int64 {
 	in, t := w.in, unwrap(n)
 	switch {
 	case t.Shape == payload.Array:
-		w.out.Warn("field %q: an array is not a time; the Kafka record's timestamp is used "+
-			"unless an enclosing object has a time", payload.Abbreviate(n.Key))
+		w.out.Warn("field %q: an array is not a time; %s", payload.Abbreviate(n.Key), timestamp.FallbackText(in, s.Time))
 		return s.Time
 	case t.Text() == "":
 		return s.Time

@@ -160,8 +160,8 @@ func (d *decoder) timeOf(ms uint64, fallback int64) int64 {
 	}
 	if !d.clockWarning {
 		d.clockWarning = true
-		d.out.Warn("invalid timestamp %d: the edge node's clock is not set; the Kafka record's timestamp is used"+
-			", or the metric's time for a data set row", ms)
+		d.out.Warn("invalid timestamp %d: the edge node's clock is not set; %s",
+			ms, timestamp.FallbackText(d.in, fallback))
 	}
 	return fallback
 }

@@ -181,8 +181,7 @@ func TestTimestamps(t *testing.T) {
 		`g/n seconds=1 @0s
 		g/n uptime=1
 		g/n max=1
-		invalid timestamp 5000: the edge node's clock is not set; the Kafka record's timestamp is used`+
-			`, or the metric's time for a data set row`)
+		invalid timestamp 5000: the edge node's clock is not set; the Kafka record's timestamp is used`)
 }
 
 func TestBadMetricsDoNotCostTheOthers(t *testing.T) {

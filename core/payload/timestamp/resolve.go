@@ -44,11 +44,18 @@ func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Ba
 		err = errNoZone
 	}
 	if err != nil {
-		out.Warn("field %q: %v; the Kafka record's timestamp is used "+
-			"unless an enclosing object has a time", payload.Abbreviate(n.Key), err)
+		out.Warn("field %q: %v; %s", payload.Abbreviate(n.Key), err, FallbackText(in, fallback))
 		return fallback
 	}
 	return t.UnixMilli()
+}
+
+// FallbackText ends a warning about an invalid time. It names the time that replaces it.
+func FallbackText(in *payload.Input, fallback int64) string {
+	if fallback == in.Time {
+		return "the Kafka record's timestamp is used"
+	}
+	return "the enclosing object's time is used"
 }
 
 func hasOffset(v payload.Value, inUTC, arrival time.Time) bool {
