@@ -516,7 +516,7 @@ func TestTokens(t *testing.T) {
 	r.add(t, "pump", password(""))
 	for want, c := range map[string]struct{ user, token string }{
 		"": {"", "eyJ.pump.new"}, `is for "pump"`: {"valve", "eyJ.pump.new"}, "the token has expired": {"pump",
-			"eyJ.pump.old"}, `is for "valve", the user name is ""`: {"", "eyJ.valve.new"},
+			"eyJ.pump.old"}, `is for "valve", which is not a registered device`: {"", "eyJ.valve.new"},
 	} {
 		l, err := r.Login(t.Context(), Credentials{Name: c.user, Password: []byte(c.token)})
 		if want == "" && (err != nil || l.Name != "pump" || r.Remaining(l) < 50*time.Minute) {

@@ -140,9 +140,12 @@ func (r *Registry) byToken(ctx context.Context, c Credentials) (*Login, error) {
 	if err != nil {
 		return nil, refuse(ErrUnknown, err.Error())
 	}
-	i := r.find(name)
-	if c.Name != "" && c.Name != name || i == nil {
+	if c.Name != "" && c.Name != name {
 		return nil, refuse(ErrUnknown, fmt.Sprintf("the token is for %q, the user name is %q", name, Shown(c.Name)))
+	}
+	i := r.find(name)
+	if i == nil {
+		return nil, refuse(ErrUnknown, fmt.Sprintf("the token is for %q, which is not a registered device", name))
 	}
 	return r.proved(&Login{Identity: i, Until: until})
 }
