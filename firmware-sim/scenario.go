@@ -158,7 +158,7 @@ func (s *Scenario) Validate() error {
 	}
 	for i, z := range s.Zones {
 		if !level().MatchString(z) || slices.Contains(s.Zones[:i], z) {
-			return fmt.Errorf("zones: %q is listed twice, or has characters other than letters, digits, _ . -", z)
+			return fmt.Errorf("zones: %q is listed twice, or is not 1 to 64 letters, digits or the characters _ . -", z)
 		}
 	}
 	if err := s.validateForms(); err != nil {

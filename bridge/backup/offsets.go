@@ -188,5 +188,5 @@ func (f *partitionRestore) complete(ctx context.Context) error {
 	if err := f.save(ctx); err != nil {
 		return err
 	}
-	return wrap(f.mapping.Finish(ctx), "record the offset mapping of %s", f.of)
+	return wrap(f.mapping.Finish(ctx), "%s: save the mapping from original to restored offsets", f.of)
 }

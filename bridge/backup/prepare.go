@@ -108,8 +108,9 @@ func (r *restore) prepareMappings(ctx context.Context) error {
 		}
 	}
 	r.unmapped, r.mappings = true, nil
-	r.note("the bridge's sinks, alerts and history will read the restored topics from the beginning, because only "+
-		"an administrator can save the mapping from original to restored offsets in topic %s", systopic.Restores)
+	r.note("the bridge's sinks, alerts and history will read the restored topics from the beginning: "+
+		"this user cannot save the mapping from original to restored offsets in topic %s, which requires "+
+		"an administrator", systopic.Restores)
 	return nil
 }
 

@@ -169,7 +169,7 @@ func (f *feed) poll(ctx context.Context) ([]item, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.tracker.Check(ctx, fetches); err != nil {
-		return nil, fmt.Errorf("read the topics: %w", err)
+		return nil, fmt.Errorf("consume the connector's topics: %w", err)
 	}
 	items := make([]item, 0, fetches.NumRecords())
 	for r := range fetches.RecordsAll() {

@@ -47,7 +47,7 @@ func (b Backlog) String() string {
 	}
 	text := fmt.Sprintf("%d records, %s, the oldest %s old", b.Records, Bytes(b.Bytes), Duration(b.Age))
 	if b.Drain != nil {
-		text += ", drained in about " + Duration(*b.Drain)
+		text += ", expected to drain in about " + Duration(*b.Drain)
 	}
 	return text
 }

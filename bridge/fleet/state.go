@@ -132,7 +132,7 @@ func LoadState(fsys vfs.FS, name string) (State, error) {
 func (s *State) Save(fsys vfs.FS, name string) error {
 	text, err := json.Marshal(s)
 	if err != nil {
-		panic("BUG: a state does not encode: " + err.Error())
+		panic("BUG: encode the remote configuration's state file: " + err.Error())
 	}
 	if err := vfs.WriteFile(fsys, name, append(text, '\n')); err != nil {
 		return fmt.Errorf("save the remote configuration: %w", err)

@@ -173,7 +173,8 @@ func (r *Rule) check() error {
 		all = append(all, r.checkCondition()...)
 	}
 	refuse((r.isState() || r.Function == "last") && (r.By == "zone" || r.By == "topic"), "by",
-		"one device's last reading would hide those of the others: "+`use "by: device" or "by: key"`, r.By)
+		"this rule evaluates only the latest reading, so one device's last reading would hide those of the others: "+
+			`use "by: device" or "by: key"`, r.By)
 	refuse(r.Window != 0 && (r.Window < windowMin || r.Window > windowMax), "window", fmt.Sprintf("must be from %v to %v", windowMin, windowMax), r.Window)
 	refuse(r.For < 0 || r.For > windowMax, "for", fmt.Sprintf("must be from 0 to %v", windowMax), r.For)
 	refuse(r.Late < 0 || r.Late > horizonMax, "late", "must be from 0 to 366d", r.Late)
@@ -197,7 +198,8 @@ func (r *Rule) checkThresholds() (all []error) {
 	case r.isState(): // see checkCondition
 	case r.Function == "silence":
 		if r.Above != nil || r.Below != nil || r.Until != nil {
-			all = append(all, r.wrong("function", `silence takes no threshold: set the timeout in "window"`))
+			all = append(all, r.wrong("function",
+				`"silence" takes no threshold: remove "above", "below" and "until", and set the timeout in "window"`))
 		}
 	case r.Above == nil && r.Below == nil:
 		all = append(all, r.wrong("above",

@@ -40,7 +40,7 @@ func (r *Rule) lint() (all []error) {
 	case !topicName.MatchString(r.Topic):
 		never("topic", "name one Kafka topic, with only letters, digits, dots, hyphens and underscores", r.Topic)
 	case r.Topic == systopic.Alerts || r.Topic == systopic.AlertState:
-		never("topic", "alerts do not trigger alerts; name a topic with readings", r.Topic)
+		never("topic", "the topic stores alerts, and alerts do not trigger alerts; use a topic with readings", r.Topic)
 	}
 	for _, list := range r.patternLists() {
 		for _, p := range list.patterns {

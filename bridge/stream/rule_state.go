@@ -132,7 +132,7 @@ func (r *Rule) checkCondition() (all []error) {
 	for _, text := range slices.Concat(r.Equals, r.NotEquals) {
 		n, _ := parseState(text).Float()
 		reject(strings.TrimSpace(text) == "" || math.IsNaN(n) || math.IsInf(n, 0), field,
-			"no reading has this value: use text, a boolean or a finite number", text)
+			"no reading can have this value: use non-empty text, a boolean or a finite number", text)
 	}
 	return all
 }

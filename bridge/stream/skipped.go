@@ -37,15 +37,17 @@ var skipTexts = map[string][2]string{
 		"check the clocks of these devices"},
 	SkipLate: {"readings that arrived later than the rule's `horizon` setting allows",
 		"check the clocks of these devices, or increase the rule's horizon"},
-	SkipApproximate: {"the window of late readings because it was no longer in memory, and evaluated each alone",
-		"to keep more readings in memory, use a longer window or select fewer devices"},
+	SkipApproximate: {"aggregation for late readings, because the other readings in their time window were no " +
+		"longer in memory; each late reading was evaluated alone",
+		"to reduce memory use, select fewer devices, or increase the rule's `window` so that it stores fewer aggregates"},
 	SkipNotification: {"Sluice's own alert notifications, which arrived in the rule's topic",
 		"no action is required; to exclude the notifications' MQTT topics, narrow the rule's `keys`"},
 	SkipRefused: {"readings that exceed the limits on the number of groups (series evaluated separately)",
 		"narrow the rule's measures or devices, or ignore these devices with a mapping"},
 	SkipNoField: {"records without a number or boolean in the rule's field",
 		"check the field's path, or narrow the rule's devices or keys"},
-	SkipUnit: {"readings whose unit differs from the rest of their group, and evaluated them per device instead",
+	SkipUnit: {"aggregation for readings whose unit differs from that of the other devices in their zone or topic; " +
+		"these readings were evaluated per device",
 		"convert them with the `scale`, `offset` and `unit` settings of a mapping"},
 	SkipUnrecognised: {"records that could not be decoded", "`sluice readings test` shows the reason"},
 }

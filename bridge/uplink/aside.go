@@ -89,7 +89,7 @@ func (l *lane) openAsides() error {
 		if i < 1 || err != nil {
 			continue
 		}
-		if _, err := l.openAside(target{name[:i], int32(n)}, "it was blocked before the last restart"); err != nil {
+		if _, err := l.openAside(target{name[:i], int32(n)}, "already blocked before the last restart"); err != nil {
 			return err
 		}
 	}
@@ -262,7 +262,7 @@ func (l *lane) divert() error {
 		a := l.asides[t]
 		if a == nil { // its plan is on disk, and the process ended before it was there
 			var err error
-			if a, err = l.openAside(t, "it was blocked before the last restart"); err != nil {
+			if a, err = l.openAside(t, "already blocked before the last restart"); err != nil {
 				return err
 			}
 		}

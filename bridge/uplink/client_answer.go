@@ -185,8 +185,8 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w; a response can be truncated to fit the limit "+
-			"only if it is a Fetch response for a single partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w; the response cannot be truncated, "+
+			"because it could not be parsed as a Fetch response for a single partition", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

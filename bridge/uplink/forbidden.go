@@ -11,7 +11,7 @@ import (
 	"sluice/core/systopic"
 )
 
-const internalReason = "it is an internal topic, which takes no readings"
+const internalReason = "it is an internal topic, which does not accept readings"
 
 // CheckTopic returns why no reading may be written to topic, or nil. reserved are further topics of Sluice's own.
 func CheckTopic(topic string, reserved []string) error {

@@ -21,17 +21,17 @@ var laneNames = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // CheckLanes says what is wrong with the lanes of a configuration.
 func CheckLanes(lanes []LaneOptions) error {
 	if len(lanes) > lanesMax {
-		return fmt.Errorf("%d lanes are configured, but at most %d are allowed, "+
+		return fmt.Errorf("%d priority lanes are configured, but at most %d are allowed, "+
 			"because the gateway reads its whole disk buffer once for each lane",
 			len(lanes), lanesMax)
 	}
 	for i, l := range lanes {
 		if !laneNames.MatchString(l.Name) {
-			return fmt.Errorf("%q: a lane name in the uplink configuration must consist of "+
+			return fmt.Errorf("%q: the name of a priority lane must consist of "+
 				"at most 32 lower-case letters, digits and hyphens", l.Name)
 		}
 		if slices.ContainsFunc(lanes[:i], func(o LaneOptions) bool { return o.Name == l.Name }) {
-			return fmt.Errorf("the lane name %q is listed twice", l.Name)
+			return fmt.Errorf("the priority lane %q is listed twice", l.Name)
 		}
 	}
 	return nil

@@ -72,9 +72,10 @@ func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 	}
 	slices.Sort(names)
 	f.text = textf(
-		"Alert rules skipped readings of the topic %s that are too old or exceed a limit (devices: %s); see /status",
+		"Alert rules skipped readings of the topic %s that are too old or exceed a limit on the number of "+
+			"groups of readings that rules track (devices: %s); see the bridge's /status",
 		"Les règles d’alerte ont ignoré des mesures du topic %s, trop anciennes ou au-delà d’une limite "+
-			"(appareils : %s) ; voir /status",
+			"du nombre de groupes de mesures suivis (appareils : %s) ; voir /status sur le bridge",
 		t.Topic, abbreviate(slices.Compact(names)))
 	return f
 }

@@ -23,7 +23,7 @@ func TestACLCommands(t *testing.T) {
 	}
 	first := []string{"acl", "add", "alice", "--allow", "read,write", "--topic", "plant.*", "--group", "g"}
 	if r := sluice(t, "", first...); r.code != 1 || !strings.Contains(r.err,
-		"topic plant.* has no ACL and is open to all users") || !strings.Contains(r.err, "hint: confirm with --close") {
+		"topic plant.* has no ACL and is open to all users") || !strings.Contains(r.err, "repeat the command with --close") {
 		t.Errorf("the first ACL: %d %q", r.code, r.err)
 	}
 	want := "RESOURCE      USER   PERMISSION  OPERATION  FROM\ngroup g       alice  allow  read       *\ntopic plant.* " +

@@ -110,7 +110,7 @@ func TestBackupOfAGateway(t *testing.T) {
 
 	restored := t.TempDir()
 	if text := ok(t, "", "edge", "restore", "--data", restored, "--core", core.address("kafka"),
-		place); !strings.Contains(text, "1 readings remain to be sent; 1 were already delivered") {
+		place); !strings.Contains(text, "1 records remain to be sent; 1 were already delivered") {
 		t.Errorf("restore printed %q", text)
 	}
 	if r := sluice(t, "", "edge", "restore", "--data", restored, place); r.code != 1 || !strings.Contains(r.err, "is not empty") {

@@ -53,7 +53,8 @@ func (n NewCommand) encode(sender string) ([]byte, devicemsg.Command, error) {
 		NewCommand
 		Sender string `json:"sender,omitempty"`
 	}{n, sender}) != nil {
-		return nil, devicemsg.Command{}, invalid("invalid command: payload, ttl and timeout must be valid JSON")
+		return nil, devicemsg.Command{}, invalid(
+			"invalid command: one of the fields payload, ttl and timeout is not a valid JSON value")
 	}
 	parsed, err := devicemsg.ParseCommand(nil, value.Bytes(), 0, time.Now())
 	if err != nil {
@@ -137,7 +138,7 @@ func (c *Client) gatewayOf(ctx context.Context, device string) (string, error) {
 	switch p, ok := presence.Device(device, time.Now()); {
 	case !ok:
 		return "", hint.With(NotFoundError(fmt.Sprintf("no gateway has reported the device %q", device)),
-			"`sluice presence` lists the devices; for one that has not connected yet, name its gateway")
+			"list the devices with `sluice presence`; if the device has not connected yet, specify its gateway (--gateway)")
 	case len(p.AlsoAt) > 0:
 		return "", ConflictError(fmt.Sprintf("the device %q is online at the gateways %s and %s: name one of them",
 			device, p.Gateway, strings.Join(p.AlsoAt, ", ")))
@@ -193,7 +194,8 @@ func IsDenied(err error) bool {
 
 func withPermissionHint(err error) error {
 	if IsDenied(err) {
-		return hint.With(err, "device commands require the role `command`, or the ACLs in docs/commands-send.md")
+		return hint.With(err, "device commands require the role `command` (acl.roles in the nodes' configuration) "+
+			"or equivalent ACLs: ask an administrator to grant either to your user; see docs/commands-send.md")
 	}
 	return err
 }

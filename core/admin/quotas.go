@@ -92,7 +92,7 @@ func (c *Client) AlterQuotas(ctx context.Context, change QuotaChange) error {
 		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: name, Remove: true})
 	}
 	if len(entry.Entity) != len(change.Entity) || len(entry.Entity) == 0 || len(entry.Ops) == 0 {
-		return invalid("specify an entity of the types user, client-id or ip, and the quotas to set or remove")
+		return invalid("specify a quota entity (user, client-id or ip) and at least one quota to set or remove")
 	}
 	altered, err := c.adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 	for _, a := range altered {

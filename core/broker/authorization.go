@@ -135,8 +135,8 @@ func (b *Broker) NeedsLogin() bool {
 
 // EveryoneAdministers is the warning for a cluster that authenticates its clients but does not restrict them.
 const EveryoneAdministers = "any authenticated user can administer the cluster, including its users and ACLs: " +
-	"to restrict administration to the user ADMIN, run `sluice acl add ADMIN --allow all --cluster --close` " +
-	"and remove any ACLs that allow User:* to alter the cluster"
+	"to restrict administration, run `sluice acl add ADMIN --allow all --cluster --close`, " +
+	"where ADMIN is the administrator's user name; then remove any ACLs that allow User:* to alter the cluster"
 
 // Warnings returns the current security warnings of the node.
 func (b *Broker) Warnings() []string {

@@ -85,7 +85,7 @@ func (p preface) encode() ([]byte, error) {
 func readPreface(r io.Reader) (p preface, version byte, err error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return p, 0, fmt.Errorf("read preface: %w", err)
+		return p, 0, fmt.Errorf("read connection preface: %w", err)
 	}
 	n := int(binary.BigEndian.Uint16(head[6:]))
 	if string(head[:4]) != prefaceMagic || n < 4 || n+8 > maxPrefaceBytes {
@@ -96,7 +96,7 @@ func readPreface(r io.Reader) (p preface, version byte, err error) {
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return p, 0, fmt.Errorf("read preface: %w", err)
+		return p, 0, fmt.Errorf("read connection preface: %w", err)
 	}
 	p.shard = meta.ShardID(binary.BigEndian.Uint32(body))
 	rest := body[4:]

@@ -51,7 +51,7 @@ func detect(sample []byte, o Options, legacy encoding.Encoding) (layout, error) 
 	if o.Separator != "" {
 		s := []rune(strings.ReplaceAll(o.Separator, `\t`, "\t"))
 		if len(s) != 1 || strings.ContainsRune("\"\r\n", s[0]) {
-			return layout{}, fmt.Errorf("separator %q: must be one character", o.Separator)
+			return layout{}, fmt.Errorf("separator %q: must be one character, and not a quote or line break", o.Separator)
 		}
 		try = s
 	}

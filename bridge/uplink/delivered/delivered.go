@@ -26,7 +26,7 @@ import (
 )
 
 // ErrQuery is returned when the cluster cannot be read.
-var ErrQuery = errors.New("cannot check whether the cluster already has the readings in the backup")
+var ErrQuery = errors.New("cannot check whether the cluster already has the records in the backup")
 
 // Result counts the records that were unsent at the time of the backup.
 type Result struct {

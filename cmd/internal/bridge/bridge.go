@@ -108,7 +108,7 @@ func (b *Bridge) AddTo(p *proc.Process) {
 	if b.history != nil {
 		p.Add(proc.Part{Name: "history", Why: "stores past readings for the dashboard", Run: b.history.Run})
 	}
-	p.Add(proc.Part{Name: "dashboard", Why: "serves the web page and the status", Run: b.runDashboard})
+	p.Add(proc.Part{Name: "dashboard", Why: "serves the dashboard and /status", Run: b.runDashboard})
 	p.Add(proc.Part{Name: "alerts", Why: "evaluates rules and sends notifications", Run: b.alerts.run})
 	p.Add(proc.Part{Name: "rules", Why: "reloads the alert rules", Run: b.reload.Run})
 	if b.readings != nil {

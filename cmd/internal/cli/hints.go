@@ -62,8 +62,8 @@ func connectionHint(err error) string {
 		return "use --sasl to select a mechanism that the listener offers " +
 			"(see login.mechanisms in the node's configuration)"
 	case is[*kgo.ErrFirstReadEOF](err):
-		return "the listener may require TLS (--tls-ca) or authentication (--sasl-user); " +
-			"--bootstrap disables the current connection profile, so add --profile NAME to use saved credentials"
+		return "the listener may require TLS (--tls-ca) or authentication (--sasl-user). " +
+			"If you pass --bootstrap, saved credentials are used only if you also pass --profile NAME"
 	}
 	return ""
 }

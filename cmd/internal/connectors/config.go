@@ -75,7 +75,7 @@ func (c *Config) build() ([]connect.Connector, error) {
 			return nil, fmt.Errorf("connectors[%d].name: duplicate name %q", i, one.Name)
 		}
 		if one.UsesSchemas() && len(c.SchemaRegistry.URLs) == 0 {
-			return nil, fmt.Errorf("connectors[%d].files.rows: the value records requires schemaRegistry.urls", i)
+			return nil, fmt.Errorf("connectors[%d].files.rows: \"records\" requires schemaRegistry.urls to be set", i)
 		}
 		all = append(all, one)
 	}

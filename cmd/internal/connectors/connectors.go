@@ -57,7 +57,7 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 		addr = server.Addr()
 		p.Add(proc.Part{Name: "http", Why: "reports the status until the connectors have stopped", Run: server.Run})
 	}
-	p.Add(proc.Part{Name: "connectors", Why: "copy the data", Run: runner.Run})
+	p.Add(proc.Part{Name: "connectors", Why: "runs the source and sink connectors", Run: runner.Run})
 	return p.Run(ctx, func() { serving(addr) })
 }
 

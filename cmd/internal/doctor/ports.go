@@ -87,9 +87,10 @@ func judgeHeld(owners, free []string, alone bool) []Finding {
 	const advice = "Run `sluice doctor` with the process's configuration file and flags, or choose other addresses."
 	switch {
 	case len(owners) > 1:
-		return []Finding{warning(advice, "several processes run here: %s", strings.Join(owners, "; "))}
+		return []Finding{warning(advice, "several Sluice processes hold the configured ports: %s",
+			strings.Join(owners, "; "))}
 	case len(owners) == 1 && len(free) > 0:
-		return []Finding{warning(advice, "%s, but not %s: it runs with a different configuration", owners[0],
+		return []Finding{warning(advice, "%s, but not %s: that process uses a different configuration", owners[0],
 			strings.Join(free, ", "))}
 	case !alone:
 		return nil

@@ -123,14 +123,14 @@ func judgeSpeed(dir string, s speed, err error) []Finding {
 		return []Finding{failure("Check the directory, the disk and the system log.",
 			"the disk of %s cannot be written to: %v", dir, err)}
 	case s.sync >= syncHangs:
-		return []Finding{failure(advice, "fsync takes %s on the disk of %s (maximum %s), and every write waits for one",
+		return []Finding{failure(advice, "fsync takes %s on the disk of %s (slowest: %s); every write waits for an fsync",
 			text(s.sync), dir, text(s.slowest))}
 	case s.sync >= syncSlow:
-		return []Finding{warning(advice, "fsync takes %s on the disk of %s (maximum %s), and every write waits for one",
+		return []Finding{warning(advice, "fsync takes %s on the disk of %s (slowest: %s); every write waits for an fsync",
 			text(s.sync), dir, text(s.slowest))}
 	case s.bytesPerS < bytesSlow:
 		return []Finding{warning(advice, "the disk of %s writes only %s/s", dir, fleet.Bytes(s.bytesPerS))}
 	}
-	return fine("fsync takes %s on the disk of %s (maximum %s), which writes %s/s", text(s.sync), dir, text(s.slowest),
-		fleet.Bytes(s.bytesPerS))
+	return fine("fsync takes %s on the disk of %s (slowest: %s); write throughput is %s/s", text(s.sync), dir,
+		text(s.slowest), fleet.Bytes(s.bytesPerS))
 }

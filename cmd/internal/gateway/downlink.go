@@ -42,7 +42,7 @@ func addDownlink(p *proc.Process, c Config, g *edge.Gateway, up *line, logger *s
 	}
 	g.Show(edge.Component{Name: "downlink", Part: link})
 	p.Add(proc.Part{
-		Name: "downlink", Why: "it reports the devices offline, so it must stop before the gateway",
+		Name: "downlink", Why: "reports devices as offline at shutdown, so must stop before the gateway",
 		Run: func(ctx context.Context) error {
 			select {
 			case <-up.released: // a remote configuration on trial may lead to another cluster

@@ -168,15 +168,18 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 		return nil, errors.Join(err, closeUnused(g))
 	}
 	w.gateway = g
-	p.Add(proc.Part{Name: "gateway", Why: "it acknowledges devices even without the core", Ready: g.Ready(), Run: g.Run})
+	p.Add(proc.Part{
+		Name: "gateway", Why: "acknowledges messages from devices even when the cluster is unreachable",
+		Ready: g.Ready(), Run: g.Run,
+	})
 	if up != nil {
 		g.Show(edge.Component{Name: "uplink", Part: up})
-		p.Add(proc.Part{Name: "uplink", Why: "it reads the buffer, so it must stop before the buffer closes", Run: up.Run})
+		p.Add(proc.Part{Name: "uplink", Why: "reads the buffer, so must stop before the buffer closes", Run: up.Run})
 		f.alarm = up.alarm
 	}
 	g.Show(edge.Component{Name: "format", Part: f})
-	p.Add(proc.Part{Name: "format", Why: "it measures how long the other components have run", Run: f.Run})
-	p.Add(proc.Part{Name: "files", Why: "it reloads the gateway's files", Run: w.Run})
+	p.Add(proc.Part{Name: "format", Why: "finalizes an upgrade after a period without failures", Run: f.Run})
+	p.Add(proc.Part{Name: "files", Why: "reloads the gateway's files when they change", Run: w.Run})
 	g.Show(edge.Component{Name: "files", Part: w})
 	o := newOverview(c, g, up, r.remote)
 	o.files = w
@@ -184,11 +187,11 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 		return nil, errors.Join(err, closeUnused(g))
 	}
 	g.Show(edge.Component{Name: "gateway", Part: o})
-	p.Add(proc.Part{Name: "overview", Why: "it samples the backlog", Run: o.Run})
+	p.Add(proc.Part{Name: "overview", Why: "samples the size of the uplink backlog", Run: o.Run})
 	var devices *fleetCopy
 	if up != nil && c.Devices.Topic != "" {
 		devices = newFleetCopy(c, logger)
-		p.Add(proc.Part{Name: "devices", Why: "it synchronises the fleet's devices", Run: devices.Run})
+		p.Add(proc.Part{Name: "devices", Why: "synchronises the device list that gateways share", Run: devices.Run})
 		g.Show(edge.Component{Name: "fleet", Part: devices})
 	}
 	if up != nil && (c.Report.Interval > 0 || r.remote != nil) {
@@ -198,7 +201,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 		if o.agent, err = host.newAgent(c); err != nil {
 			return nil, errors.Join(err, closeUnused(g))
 		}
-		p.Add(proc.Part{Name: "agent", Why: "it reports on the other components and may reconfigure them", Run: o.agent.Run})
+		p.Add(proc.Part{Name: "agent", Why: "reports status and applies remote configuration", Run: o.agent.Run})
 	}
 	return g, nil
 }

@@ -129,7 +129,8 @@ func StartHint(err error) error {
 	case errors.Is(err, controller.ErrInUse):
 		return hint.With(err, "stop the process that uses this directory, or choose another one with --data")
 	case errors.Is(err, controller.ErrRemoved):
-		return hint.With(err, "its replicas were moved to other nodes; it can join again with an empty data directory")
+		return hint.With(err, "this node's replicas were moved to other nodes; "+
+			"to rejoin the cluster, start the node with an empty data directory")
 	case errors.Is(err, controller.ErrClaimed):
 		return hint.With(err, "mount the disk that has this node's data. If the disk is lost, start with --replace, "+
 			"an empty directory, and --join HOST:PORT of another node. To move the node to another cluster, first remove "+

@@ -136,7 +136,7 @@ func restoreHint(c *cobra.Command, err error) error {
 	if len(e.Appended) > 0 {
 		fix += "; the records that were appended to " + strings.Join(e.Appended, ", ") + " remain"
 	}
-	return hint.With(err, fix+". `sluice backup check` shows whether a location has damaged files")
+	return hint.With(err, fix+". To find corrupt files in the backup, run `sluice backup check`")
 }
 
 func (out restoredOut) print(c *cobra.Command) error {

@@ -72,6 +72,6 @@ func moveText(o *replica.Overview, id meta.ShardID, to []int32) (text string, do
 	case len(s.Adding) == 0 && len(s.Removing) == 0 && s.Leader != meta.NoNode:
 		return "", true
 	}
-	return fmt.Sprintf("shard %d: leader %s, in sync %s, %s",
+	return fmt.Sprintf("shard %d: leader %s, in-sync replicas %s, replica moves: %s",
 		id, leaderText(s), joinNodes(s.InSync), movesText(s)), false
 }

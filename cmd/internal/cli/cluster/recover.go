@@ -30,7 +30,7 @@ func recoverCommand() *cobra.Command {
 		"confirm that you accept the loss of all records in the recreated partitions (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
 		"recreate the shard even if a node has a complete copy from an unfinished replica move; "+
-			"that node cannot become the shard's leader, and its copy is discarded")
+			"the cluster cannot use such a copy, so the copy is discarded")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {

@@ -162,8 +162,9 @@ func unrepairableText(o *replica.Overview) string {
 	var lines []string
 	for _, s := range o.Shards {
 		for _, x := range s.Hopeless {
-			lines = append(lines, fmt.Sprintf("shard %d: node %d has %s missing or corrupt, with no intact replica; "+
-				"see its log and /status", s.ID, x.Node, segmentsText(x.Segments)))
+			lines = append(lines, fmt.Sprintf("shard %d: node %d has %s missing or corrupt, "+
+				"and no other replica has an intact copy; see that node's log and /status endpoint",
+				s.ID, x.Node, segmentsText(x.Segments)))
 		}
 	}
 	return strings.Join(lines, "\n")

@@ -15,7 +15,7 @@ func cancelCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a command that has not been delivered", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Ask the gateway not to deliver a command to its device. " +
-			"This has no effect if the gateway has already sent it.",
+			"If the command was already sent, cancelling only stops retries.",
 	}
 	o.addFlags(c, ambiguousUsage,
 		"wait for the outcome, and exit with code 1 if the command to the device was not cancelled")

@@ -93,7 +93,7 @@ func printCommand(c *cobra.Command, v *admin.Command) error {
 		if v.Attempts > 1 {
 			row("Attempts", strconv.Itoa(v.Attempts))
 		}
-		row("Also sent by", strings.Join(v.AlsoSentBy, ", "))
+		row("Also sent by gateways", strings.Join(v.AlsoSentBy, ", "))
 	})
 }
 

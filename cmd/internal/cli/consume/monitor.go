@@ -150,7 +150,7 @@ func (r *consumer) missing(name string) error {
 		return &fatalError{errors.New("the topic was deleted")}
 	case t.reported:
 	case t.known:
-		r.note("topic %s was deleted; waiting for a new one", name)
+		r.note("topic %s was deleted; waiting for it to be recreated", name)
 	default:
 		r.note("topic %s does not exist; waiting for it", name)
 	}

@@ -48,11 +48,11 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 	var core node.Addresses
 	var edge string
 	p := proc.New(logger)
-	p.Add(withReady("core", "other components connect to the core", func(ctx context.Context, ready func()) error {
+	p.Add(withReady("core", "starts first; the others connect to it", func(ctx context.Context, ready func()) error {
 		return node.Run(ctx, o.core, logger, func(a node.Addresses) { core = a; ready() })
 	}))
 	b.AddTo(p)
-	p.Add(withReady("edge", "the gateway receives device messages", func(ctx context.Context, ready func()) error {
+	p.Add(withReady("edge", "must be ready before devices connect", func(ctx context.Context, ready func()) error {
 		disk, err := machine.Disk(logger, o.edge.DataDir)
 		if err != nil {
 			return err
@@ -62,7 +62,7 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 	simulator := "off"
 	if devices != nil {
 		simulator = "http://" + o.sim + "/metrics"
-		p.Add(proc.Part{Name: "simulator", Why: "devices need the gateway", Run: func(ctx context.Context) error {
+		p.Add(proc.Part{Name: "simulator", Why: "starts after the gateway is ready", Run: func(ctx context.Context) error {
 			return o.simulate(ctx, devices)
 		}})
 	}

@@ -15,7 +15,7 @@ func resetCommand() *cobra.Command {
 	var topics []string
 	var to string
 	c := &cobra.Command{
-		Use: "reset-offsets GROUP", Short: "Reset the committed offsets of an empty group",
+		Use: "reset-offsets GROUP", Short: "Reset the committed offsets of a group that has no members",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Reset the committed offsets of a group. Stop its consumers first.\n\n" +
 			"--to takes the position in the log to reset the offsets to.\n" + admin.PositionHelp,

@@ -75,8 +75,8 @@ func filesIn(paths []string) ([]string, error) {
 		}
 		if len(found) == 0 {
 			return nil, hint.With(fmt.Errorf("%s contains no data file", path),
-				"specify DATA/TOPIC-PARTITION or DATA/shards/NUMBER of a node, or DATA/buffer or DATA/uplink of a gateway; "+
-					"DATA is the data directory; an empty log has no file")
+				"either the log is empty or the path is wrong; specify a subdirectory of the data directory: "+
+					"TOPIC-PARTITION or shards/NUMBER on a node, buffer or uplink on a gateway")
 		}
 		out = append(out, found...)
 	}

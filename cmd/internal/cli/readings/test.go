@@ -118,7 +118,8 @@ func (o *testOptions) sample(c *cobra.Command, topic string) ([]*kgo.Record, err
 	case err != nil:
 		return nil, err
 	case o.mqttTopic == "" || strings.ContainsAny(o.mqttTopic, "+#"):
-		return nil, cli.Usage(c, errors.New("a sample needs its MQTT topic, without wildcards: add -t plant/7/temperature"))
+		return nil, cli.Usage(c, errors.New("a sample message requires an MQTT topic without wildcards: "+
+			"specify one with -t, such as -t plant/7/temperature"))
 	case c.Flags().Changed("message") && o.file != "":
 		return nil, cli.Usage(c, errors.New("--message and --file cannot be used together"))
 	}

@@ -83,7 +83,7 @@ func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 		case !d.Required:
 			d.absent = true
 			d.note("%v; records that refer to a schema are not decoded; "+
-				"to retry until the registry is available, give --registry", err)
+				"to wait for the schema registry instead, specify its URL with --registry", err)
 		case invalid != nil:
 			return invalid
 		case errors.Is(err, client.ErrUnauthenticated):

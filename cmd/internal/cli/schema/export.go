@@ -58,7 +58,8 @@ func exportCommand() *cobra.Command {
 		if err := s.exportReferenced(&out); err != nil {
 			return err
 		}
-		s.note("exported %d versions; subjects that this user may not describe are not included", len(out.Versions))
+		s.note("exported %d versions; any subjects for which you lack the Describe permission are omitted",
+			len(out.Versions))
 		return cli.PrintJSON(c, out)
 	})
 }

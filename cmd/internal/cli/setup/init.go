@@ -206,17 +206,19 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 		fmt.Fprintf(&text, "To administer the cluster, run: sluice profile import %s\n", g.path(personDir, profilesFile))
 	}
 	if g.legacy {
-		text.WriteString("An earlier release created this directory, so its certificates have no roles. " +
-			"To restrict the cluster, see \"Restrict an existing cluster\" in docs/security.md.\n")
+		text.WriteString("An earlier release created this directory, so its certificates have no roles (predefined " +
+			"permissions). To limit each component's permissions, " +
+			"see \"Restrict an existing cluster\" in docs/security.md.\n")
 	}
 	if len(g.senders) > 0 && g.lacksCommandRole() {
-		text.WriteString("The nodes' configuration lacks the role that lets --senders send commands. " +
-			"Add this line under acl.roles in each core.yaml, and restart the nodes:\n" +
+		text.WriteString("The nodes' configuration lacks the role that allows the users in --senders " +
+			"to send commands to devices. Add this line under acl.roles in each core.yaml, and restart the nodes:\n" +
 			`  command: {users: ["User:command/*"]}` + "\n")
 	}
 	if old := g.nodesWithoutCRL(); len(g.revoke) > 0 && len(old) > 0 {
-		fmt.Fprintf(&text, "An earlier release has configured %s: set tls.revocationList to %s in core.yaml there, "+
-			"and restart these nodes. Until then, they accept revoked certificates.\n",
+		fmt.Fprintf(&text, "These nodes have no certificate revocation list configured: %s. "+
+			"Set tls.revocationList to %s in each node's core.yaml, "+
+			"and restart the nodes. Until then, they accept revoked certificates.\n",
 			strings.Join(old, ", "), g.installed(old[0], RevokedFile))
 	}
 	_, err := fmt.Fprint(c.OutOrStdout(), text.String())

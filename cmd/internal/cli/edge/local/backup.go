@@ -125,7 +125,7 @@ func restoreCommand(usage Usage) *cobra.Command {
 		fmt.Fprintf(c.OutOrStdout(), "restored directory %s from the backup of gateway %s made at %s\n", config.DataDir,
 			fleet.Plain(s.Gateway), s.Time.Format(time.RFC3339))
 		if askCore {
-			fmt.Fprintf(c.OutOrStdout(), "%d readings remain to be sent; %d were already delivered\n", out.Unsent,
+			fmt.Fprintf(c.OutOrStdout(), "%d records remain to be sent; %d were already delivered\n", out.Unsent,
 				out.Delivered)
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "note: the restored device list was saved at %s; if you revoked devices "+

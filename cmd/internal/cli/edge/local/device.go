@@ -362,7 +362,7 @@ func deviceList(usage Usage) *cobra.Command {
 				return
 			}
 			t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tREGISTERED ON\tCHANGED\tCERTIFICATE EXPIRES")
+			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tSCOPE\tCHANGED\tCERTIFICATE EXPIRES")
 			for _, one := range list {
 				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one),
 					filters(one, one.Publish), filters(one, one.Subscribe), scope(one),
@@ -406,7 +406,7 @@ func expiry(d device.Listed) string {
 func scope(d device.Listed) string {
 	switch {
 	case d.Waiting:
-		return "all gateways (local change not synchronised yet)"
+		return "all gateways (a change made on this gateway is not synchronised yet)"
 	case d.Fleet:
 		return "all gateways"
 	}

@@ -58,11 +58,11 @@ func deviceEnrol(usage Usage) *cobra.Command {
 func deviceClaims(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "claims",
-		Short: "List or revoke claim tokens",
+		Short: "List or revoke claim tokens (device provisioning tokens)",
 		Args:  noArguments(usage),
 		Long: "List the valid claim tokens. A new device uses a claim token to request its certificate.\n" +
 			"--end revokes claim tokens. Revoking a token does not affect certificates that were already issued.",
-		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c",
+		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c  # revoke the token with this id",
 	}
 	d := newDeviceFlags(c, usage)
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
@@ -100,7 +100,7 @@ func writeClaims(w io.Writer, list []device.Claimed) {
 		return
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "ID\tNAMES\tDEVICES LEFT\tUNTIL")
+	fmt.Fprintln(t, "ID\tALLOWED NAMES\tUSES LEFT\tEXPIRES")
 	for _, one := range list {
 		names := one.Names
 		if names == "" {

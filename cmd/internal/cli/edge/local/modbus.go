@@ -29,7 +29,7 @@ func modbusCommand(usage Usage) *cobra.Command {
 func modbusReadCommand(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "read URL --map FILE",
-		Short: "Read every point of a register map once and print the values",
+		Short: "Read all registers in a register map once and print their values",
 		Long: "Read all registers in a register map from a Modbus device once, and print their values.\n" +
 			"The command writes nothing to the Modbus device, and needs no running gateway.\n" +
 			"URL is tcp://HOST:PORT for Modbus TCP, or rtu:///dev/DEVICE for Modbus RTU on a serial line.\n" +
