@@ -111,8 +111,11 @@ func (c *connectorConfig) sink() (connect.Sink, error) {
 			"list the input topics of a sink in `topics`")
 	case len(c.Topics) == 0:
 		return nil, errors.New("topics: at least one topic is required")
-	case len(set) != 1:
+	case len(set) == 0:
 		return nil, fmt.Errorf("%s: a sink needs exactly one of the sections %s", names[0], strings.Join(names, ", "))
+	case len(set) > 1:
+		return nil, fmt.Errorf("%s: cannot be combined with the section %s: write one connector for each destination",
+			set[1].name, set[0].name)
 	}
 	sink, err := set[0].NewSink(c.Name)
 	if err != nil {
