@@ -180,7 +180,7 @@ func (s *Scenario) Validate() error {
 		}
 	}
 	if sum := s.QoS.AtMostOnce + s.QoS.AtLeastOnce + s.QoS.ExactlyOnce; sum < 0.999 || sum > 1.001 {
-		return fmt.Errorf("qos: the shares add up to %v, not 1", sum)
+		return fmt.Errorf("qos: the shares of devices that use QoS 0, 1 and 2 add up to %v, not 1", sum)
 	}
 	return s.validateTimes()
 }

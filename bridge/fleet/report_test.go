@@ -130,7 +130,7 @@ func TestPrint(t *testing.T) {
 	}
 	for _, want := range []string{
 		"gateway          pump-7/1a2b3c4d\n", "version          1.2, up 1m40s\n",
-		"backlog          5000 records, 1.0 MB, the oldest 10m old, drained in about 1m\n",
+		"backlog          5000 records, 1.0 MB, the oldest 10m old, expected to drain in about 1m\n",
 		"alarms           one\n                 two�[2J\n", "refused devices  3 since the gateway started\n",
 		"clock            synchronised, 1.5s behind the core\n",
 		"disk             1.1 GB of 17 GB free\n", "configuration    remote revision 7\n",

@@ -113,7 +113,7 @@ type Outcome struct {
 // Outcomes finds each recipient's outcome for a revision in the reports, and counts the recipients that have none yet.
 func (r Rollout) Outcomes(reports []Gateway, revision int64) (outcomes []Outcome, pending int) {
 	for _, recipient := range r.Gateways {
-		o := Outcome{Gateway: recipient.Key(), Outcome: "no result reported yet"}
+		o := Outcome{Gateway: recipient.Key(), Outcome: "no answer yet"}
 		var c Configuration
 		i := slices.IndexFunc(reports, func(g Gateway) bool { return g.Key() == o.Gateway })
 		if i >= 0 && reports[i].Configuration != nil {
@@ -123,7 +123,7 @@ func (r Rollout) Outcomes(reports []Gateway, revision int64) (outcomes []Outcome
 		case c.Last == revision:
 			o.Outcome, o.Reason = c.Outcome, c.Reason
 		case c.Revision > revision || c.Trial > revision:
-			o.Outcome = "replaced by a newer configuration"
+			o.Outcome = "replaced by a newer one"
 		case c.Trial == revision:
 			o.Reason = "the gateway is still testing the new configuration"
 			pending++

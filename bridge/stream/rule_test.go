@@ -22,7 +22,7 @@ func TestWrongRulesAreNamed(t *testing.T) {
 			`line 4: rule "a": horizon 9000h0m0s: must be from 0 to 366d`},
 		{"- name: a\n  topic: t\n  above: .nan", `line 3: rule "a": above NaN: must be a finite number`},
 		{"- name: a\n  topic: t\n  above: 1\n  text: {en: '{city}'}", `line 4: rule "a": text "{city}": unknown placeholder`},
-		{"- name: a\n  topic: t\n  function: silence\n  above: 1", `line 3: rule "a": function: silence takes no threshold`},
+		{"- name: a\n  topic: t\n  function: silence\n  above: 1", `line 3: rule "a": function: "silence" takes no threshold`},
 		{"- name: a\n  topic: t\n  above: 1\n- name: a\n  topic: t\n  above: 1", `line 4: rule "a": name: duplicate name`},
 		{"- name: a\n  topic: t\n  aboveall: 1", `line 3: field aboveall not found in type stream.Rule`},
 		{"- name: a\n  topic: t\n  above: hot", "line 3: cannot unmarshal !!str `hot` into float64"},

@@ -40,7 +40,7 @@ func TestReadingsOfASample(t *testing.T) {
 		"readings test -t a/b --hex -m a1616107": {0, "format:   cbor", ""},
 		"readings test -t a/b -m hello": {1, "not recognised:  the payload is text",
 			"1 of 1 messages not recognised"},
-		"readings test -m 1":             {2, "", "a sample needs its MQTT topic"},
+		"readings test -m 1":             {2, "", "a sample message requires an MQTT topic"},
 		"readings test -t a --hex -m xy": {1, "", "invalid hexadecimal payload"},
 		"readings test plant/7":          {2, "", "select MQTT topics with -t"},
 		"readings profiles tasmota":      {0, "mappings:", ""},

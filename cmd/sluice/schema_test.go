@@ -399,7 +399,7 @@ func TestSchemaRegistryPermissions(t *testing.T) {
 	})
 	r := sluice(t, "", "schema", "export", "--sasl-user", "alice", "--sasl-password-file", password)
 	if !strings.Contains(r.out, `"id": 2,`) ||
-		!strings.Contains(r.err, "exported 3 versions; subjects that this user may not describe are not included") {
+		!strings.Contains(r.err, "exported 3 versions; any subjects for which you lack the Describe permission are omitted") {
 		t.Errorf("a limited export: %+v", r)
 	}
 	core.stop()

@@ -78,7 +78,7 @@ func (s shareBroker) AutoCreate(ctx context.Context, topic string) error {
 		return delivery.ErrNoTopic
 	}
 	if code := s.b.autoCreate(ctx, []string{topic})[topic]; code != kcode.None {
-		return fmt.Errorf("create the topic: %s", kcode.Name(code))
+		return fmt.Errorf("create topic %s automatically: %s", topic, kcode.Name(code))
 	}
 	return nil
 }

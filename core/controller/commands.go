@@ -112,7 +112,7 @@ func indexCommands(specs ...commandSpec) commandTable {
 	for i := range specs {
 		s := &specs[i]
 		if t.byNumber[s.number] != nil || t.byBody[s.body] != nil {
-			panic(fmt.Sprintf("BUG: command %d with a %s is in the table twice", s.number, s.body))
+			panic(fmt.Sprintf("BUG: command number %d or its body type %s is registered twice", s.number, s.body))
 		}
 		t.byNumber[s.number], t.byBody[s.body] = s, s
 	}

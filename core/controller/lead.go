@@ -148,5 +148,5 @@ func (l *lead) propose(ctx context.Context, id meta.RequestID, cmd meta.Command)
 	case error:
 		return meta.Result{}, fmt.Errorf("apply metadata command: %w", res)
 	}
-	panic("BUG: metadata machine answered with an unknown type")
+	panic("BUG: the metadata state machine returned a result of an unknown type")
 }

@@ -290,7 +290,8 @@ func checkTopology(t *Topology) *kcode.Refusal {
 		}
 		for _, g := range s.CopartitionGroups {
 			if !within(g.SourceTopics, len(s.SourceTopics)) || !within(g.RepartitionSourceTopics, len(s.RepartitionSourceTopics)) {
-				return invalid("Subtopology %s joins topics that it does not read.", s.SubtopologyID)
+				return invalid("A copartition group of subtopology %s has a source topic index that is out of range.",
+					s.SubtopologyID)
 			}
 		}
 	}

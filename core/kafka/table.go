@@ -45,7 +45,7 @@ func NewTable(versions []Versions) *Table {
 func (t *Table) add(v Versions) {
 	req := kmsg.RequestForKey(v.Key)
 	if req == nil || v.Min < 0 || v.Min > v.Max || v.Max > req.MaxVersion() {
-		panic(fmt.Sprintf("BUG: no such versions of the protocol: %+v", v))
+		panic(fmt.Sprintf("BUG: unknown API key or invalid version range: %+v", v))
 	}
 	for int(v.Key) >= len(t.byKey) {
 		t.byKey = append(t.byKey, Versions{Key: int16(len(t.byKey)), Min: 0, Max: -1})

@@ -105,7 +105,7 @@ var brokerLogKeys = []*ConfigKey{
 	brokerKey("num.recovery.threads.per.data.dir", TypeInt, "2", ClusterWide, docThread).limit(atLeast(1)).stays(),
 	brokerKey("num.replica.alter.log.dirs.threads", TypeInt, "1", ReadOnly, docKept+"A broker has one data directory."),
 	brokerKey("log.dir.failure.timeout.ms", TypeLong, "30000", ReadOnly,
-		docKept+"A replica stops as soon as a write fails."),
+		docKept+"A replica stops as soon as a disk write fails."),
 	brokerKey("producer.id.expiration.ms", TypeInt, "86400000", ClusterWide,
 		docKept+"A partition keeps the state of its last 20,000 producers, regardless of idle time.").
 		limit(atLeast(1)).within(atLeast(86_400_000),
@@ -190,9 +190,9 @@ var brokerNodeKeys = []*ConfigKey{
 		docKept+"Nodes use a dedicated listener for internal traffic."),
 	nullKey("metadata.log.dir", TypeString, ReadOnly, "Metadata is stored in the data directory."),
 	brokerKey("metadata.log.segment.bytes", TypeInt, "1073741824", ReadOnly,
-		docKept+"The metadata log is truncated at checkpoints."),
+		docKept+"The metadata log is truncated when a node saves a checkpoint (a snapshot of the metadata)."),
 	brokerKey("metadata.max.retention.bytes", TypeLong, "104857600", ReadOnly,
-		docKept+"The metadata log is truncated at checkpoints."),
+		docKept+"The metadata log is truncated when a node saves a checkpoint (a snapshot of the metadata)."),
 	brokerKey("metadata.max.idle.interval.ms", TypeInt, "500", ReadOnly, docKept+"Raft heartbeats are used instead."),
 	brokerKey("background.threads", TypeInt, "10", ClusterWide, docThread).limit(atLeast(1)).stays(),
 

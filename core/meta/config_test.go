@@ -66,7 +66,7 @@ func TestValidateTopicConfig(t *testing.T) {
 		{"flush.messages", "1", ""},
 		{"file.delete.delay.ms", "90000",
 			"Invalid value 90000 for configuration file.delete.delay.ms: Value must be no more than 60000. " +
-				"A deleted segment's file is removed at the next checkpoint of the partition's shard."},
+				"A deleted segment's file is removed at the next checkpoint (snapshot) of the partition's Raft group."},
 		{"leader.replication.throttled.replicas", "0:1,1:2", ""},
 		{"leader.replication.throttled.replicas", "*", ""},
 		{"leader.replication.throttled.replicas", "0",

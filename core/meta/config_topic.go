@@ -217,9 +217,9 @@ var topicLogKeys = []*ConfigKey{
 		docKept+"Segment files are never preallocated.", same("log.preallocate")...).stays(),
 	longKey("file.delete.delay.ms", 60_000, atLeast(0), func(s *TopicSettings) *int64 { return &s.FileDeleteDelayMs },
 		docKept+"A deleted segment's file is kept until its readers finish, "+
-			"but not beyond the next checkpoint of the partition's shard.",
+			"but not beyond the next checkpoint (snapshot) of the partition's Raft group.",
 		same("log.segment.delete.delay.ms")...).within(between(0, 60_000),
-		"A deleted segment's file is removed at the next checkpoint of the partition's shard."),
+		"A deleted segment's file is removed at the next checkpoint (snapshot) of the partition's Raft group."),
 }
 
 var topicCleanKeys = []*ConfigKey{

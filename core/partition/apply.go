@@ -189,7 +189,8 @@ func (s *Set) write(p *Partition) {
 		return
 	}
 	if base != w.base {
-		panic(fmt.Sprintf("BUG: %s-%d: batches were promised offset %d and got %d", p.name, p.key.Index, w.base, base))
+		panic(fmt.Sprintf("BUG: %s-%d: batches were assigned base offset %d, but the log appended them at offset %d",
+			p.name, p.key.Index, w.base, base))
 	}
 	p.version++
 	s.metrics.writes.Inc()

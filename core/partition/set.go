@@ -274,7 +274,7 @@ func (s *Set) applyCreate(body []byte, term uint64) any {
 	}
 	if !ValidName(c.Name) || c.Index < 0 || leaderEpoch(c.EpochBase, term) < 0 {
 		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: the topic name or partition number is "+
-			"invalid, or no valid leader epoch results from epoch base %d and raft term %d",
+			"invalid, or the leader epoch (base value %d plus raft term %d) is out of range",
 			ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
 	}
 	if s.partitions[Key{c.Topic, c.Index}] != nil {

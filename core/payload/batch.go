@@ -118,7 +118,7 @@ func (r *Reading) Check() string {
 	case len(r.Value.text) > TextBytesMax:
 		return fmt.Sprintf("text is longer than %d bytes", TextBytesMax)
 	case max(len(r.Device), len(r.Measure), len(r.Zone)) > NameBytesMax:
-		return fmt.Sprintf("name is longer than %d bytes", NameBytesMax)
+		return fmt.Sprintf("the device, measure or zone name is longer than %d bytes", NameBytesMax)
 	}
 	return ""
 }

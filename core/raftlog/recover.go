@@ -374,7 +374,7 @@ func (s *Store) createFirst() error {
 		return err
 	}
 	if _, err := f.WriteAt(fileHeader{life: life, firstSeq: 1, size: seg.size}.encode(), 0); err != nil {
-		return fmt.Errorf("write first header: %w", err)
+		return fmt.Errorf("write the header of the first file: %w", err)
 	}
 	s.write.pos = position{segment: seg, off: fileHeaderBytes, seq: 1}
 	s.write.Lock()

@@ -219,7 +219,7 @@ func Serial(c *x509.Certificate) string { return fmt.Sprintf("%02X", c.SerialNum
 // Alarms are what a person has to mend.
 func (g *Guard) Alarms() []string {
 	lists := g.now()
-	return lists.Alarms(time.Now(), "the CA files (ca) have")
+	return lists.Alarms(time.Now(), `the CA files in the "ca" settings have`)
 }
 
 // ListStatus is what /status shows of a list.

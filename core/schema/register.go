@@ -133,7 +133,8 @@ func (m *Machine) identify(now time.Time, schema Schema) (Schema, error) {
 			last = skipIDs(0, now)
 		}
 		if last == math.MaxInt32 {
-			return schema, Errorf(NotPermitted, "The schema registry has assigned the highest id, %d.", last)
+			return schema, Errorf(NotPermitted,
+				"The schema registry has no id left for a new schema: it has reached the maximum id, %d.", last)
 		}
 		schema.ID = last + 1
 	}

@@ -68,10 +68,10 @@ func (n *Node) bootstrap(id meta.ShardID, voters []meta.Server) error {
 		return err
 	}
 	if err := fsys.SyncDir(temp); err != nil {
-		return fmt.Errorf("sync new directory: %w", err)
+		return fmt.Errorf("sync the new replica's temporary directory: %w", err)
 	}
 	if err := fsys.Rename(temp, n.dir(id)); err != nil {
-		return fmt.Errorf("rename new directory: %w", err)
+		return fmt.Errorf("rename the new replica's temporary directory to its final name: %w", err)
 	}
 	if err := fsys.SyncDir(path.Join(n.o.Dir, shardsDir)); err != nil {
 		return fmt.Errorf("sync the directory that contains the shards: %w", err)

@@ -81,7 +81,7 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 	}
 	text, err := json.Marshal(out)
 	if err != nil {
-		panic("BUG: a snapshot does not encode: " + err.Error())
+		panic("BUG: cannot encode the backup's manifest as JSON: " + err.Error())
 	}
 	name, err := o.Store.Put(ctx, snapshotsDir+"/"+out.Time.Format(timeInNames), text)
 	if err != nil {

@@ -164,7 +164,7 @@ func checkTopic(topic string) error {
 	switch {
 	case len(topic) > topicBytesMax || !utf8.ValidString(topic) || strings.ContainsRune(topic, 0):
 		return refuse(fasthttp.StatusBadRequest, "the topic is not a valid MQTT topic",
-			"at most 65535 bytes of UTF-8 without null characters")
+			"use a topic of at most 65535 bytes of UTF-8 without null characters")
 	case strings.ContainsAny(topic, "+#"):
 		return refuse(fasthttp.StatusBadRequest, "the topic contains + or #", "wildcards are for subscribing")
 	}

@@ -160,7 +160,7 @@ func (u *Unit) validate(rtu bool) error {
 	case u.Map == "":
 		return errors.New("map: must name the file of a register map, in YAML or CSV")
 	case len(u.Zone) > payload.NameBytesMax:
-		return fmt.Errorf("zone: must be at most %d bytes long", payload.NameBytesMax)
+		return fmt.Errorf("zone: the location name must be at most %d bytes long", payload.NameBytesMax)
 	case u.Interval != 0 && (u.Interval < intervalMin || u.Interval > intervalMax):
 		return fmt.Errorf("interval: %v: must be from %v to 24h", u.Interval, intervalMin)
 	case badOrder != nil:

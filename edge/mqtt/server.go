@@ -159,7 +159,7 @@ func (s *Server) Recover() error {
 		return s.handOutOwn(value)
 	})
 	if err != nil {
-		return fmt.Errorf("recover subscribers' messages: %w", err)
+		return fmt.Errorf("recover messages for MQTT subscribers from the disk buffer: %w", err)
 	}
 	s.applied.Store(s.door.Buffer().Log().End())
 	return nil

@@ -279,7 +279,8 @@ func (l *layout) column(name, option string, width int) (int, error) {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return 0, fmt.Errorf("%s %q: %d columns have this name; give the number of one, the first is 1", option, name, len(found))
+		return 0, fmt.Errorf("%s %q: %d columns have this name; use a column number instead (the first is 1)",
+			option, name, len(found))
 	case err == nil && n >= 1 && n <= width:
 		return n - 1, nil
 	}
@@ -526,7 +527,7 @@ func (l *layout) timestamp(fields []string) string {
 // when reads the time of a row.
 func (l *layout) when(fields []string, zone *time.Location) (time.Time, error) {
 	if l.date >= len(fields) || fields[l.date] == "" {
-		return time.Time{}, fmt.Errorf("no time found in %s", l.name(l.date))
+		return time.Time{}, fmt.Errorf("no time found in %s: the field is empty or missing", l.name(l.date))
 	}
 	if l.date < len(l.header) && strings.HasSuffix(l.header[l.date], "(UTC)") {
 		zone = time.UTC

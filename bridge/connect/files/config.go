@@ -68,7 +68,7 @@ func (o Options) validatePartitioned() error {
 	case o.Rows != Readings && o.Rows != Records:
 		return fmt.Errorf("rows: %q: must be %s or %s", o.Rows, Readings, Records)
 	case o.Rows == Records && o.Format == CSV:
-		return fmt.Errorf("rows: the value %s requires `format` to be %s or %s", Records, Parquet, JSONLines)
+		return fmt.Errorf("rows: %q requires `format` to be %s or %s", Records, Parquet, JSONLines)
 	case o.Rows == Records && len(o.Columns) > 0:
 		return fmt.Errorf("columns: applies only to connectors whose `rows` setting is %s", Readings)
 	}

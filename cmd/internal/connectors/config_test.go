@@ -30,7 +30,7 @@ func TestConnectFile(t *testing.T) {
 		{begin + "files: {location: 'gs://lake'}}]", "files.location: gs://lake: gs is not supported"},
 		{begin + "files: {location: /a, dir: /b}}]", "files.location: cannot be combined"},
 		{begin + "files: {location: /a, rows: records, format: csv}}]",
-			"files.rows: the value records requires `format` to be"},
+			"files.rows: \"records\" requires `format` to be"},
 		{begin + "files: {location: /a, flushInterval: 1ms}}]", "files.flushInterval: 1ms: must be at least"},
 		{begin + "files: {location: /a, rows: records}}]", "files.rows: \"records\" requires schemaRegistry.urls"},
 		{begin + "files: {dir: /a, rows: records}}]", "requires the location setting"},

@@ -94,11 +94,11 @@ func TestJudgeSpeed(t *testing.T) {
 		want  string
 	}{
 		{speed{time.Millisecond, 3 * time.Millisecond, 200e6}, nil,
-			"ok: fsync takes 1ms on the disk of d (maximum 3ms), which writes 200 MB/s"},
+			"ok: fsync takes 1ms on the disk of d (slowest: 3ms); write throughput is 200 MB/s"},
 		{speed{200 * time.Millisecond, time.Second, 200e6}, nil,
-			"warning: fsync takes 200ms on the disk of d (maximum 1s), and every write waits for one"},
+			"warning: fsync takes 200ms on the disk of d (slowest: 1s); every write waits for an fsync"},
 		{speed{2 * time.Second, 3 * time.Second, 1e6}, nil,
-			"error: fsync takes 2s on the disk of d (maximum 3s), and every write waits for one"},
+			"error: fsync takes 2s on the disk of d (slowest: 3s); every write waits for an fsync"},
 		{speed{time.Millisecond, time.Millisecond, 2e6}, nil, "warning: the disk of d writes only 2.0 MB/s"},
 		{speed{}, syscall.EROFS, "error: the disk of d cannot be written to: read-only file system"},
 		{speed{}, fs.ErrPermission, "warning: not checked: permission denied"},
@@ -193,10 +193,10 @@ func TestJudgePorts(t *testing.T) {
 		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, false, "warning: 127.0.0.1:9092 (kafka) is held by a process of another user"},
 		{[]port{{kafka, syscall.EADDRINUSE, java}, {node, nil, Process{}}}, false, "error: 127.0.0.1:9092 (kafka) is held by java (process 8)"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, nil, Process{}}}, false,
-			"warning: sluice (process 7) holds 127.0.0.1:9092 (kafka), but not 127.0.0.1:9093 (node): it runs with a " +
+			"warning: sluice (process 7) holds 127.0.0.1:9092 (kafka), but not 127.0.0.1:9093 (node): that process uses a " +
 				"different configuration"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, syscall.EADDRINUSE, Process{9, "sluice"}}}, false,
-			"warning: several processes run here: sluice (process 7) holds 127.0.0.1:9092 (kafka); sluice (process 9) holds 127.0.0.1:9093 (node)"},
+			"warning: several Sluice processes hold the configured ports: sluice (process 7) holds 127.0.0.1:9092 (kafka); sluice (process 9) holds 127.0.0.1:9093 (node)"},
 		{[]port{{kafka, syscall.EADDRNOTAVAIL, Process{}}}, false, "warning: no interface of this machine has the address 127.0.0.1:9092 (kafka)"},
 		{[]port{{kafka, syscall.EACCES, Process{}}}, false, "error: this user may not listen on 127.0.0.1:9092 (kafka)"},
 		{[]port{{kafka, errors.New("nonsense"), Process{}}}, false,

@@ -26,7 +26,7 @@ func TestValidate(t *testing.T) {
 		`uplink.windows[0]: invalid window "always"`: func(c *Config) {
 			c.Uplink.Windows = []string{"always"}
 		},
-		`uplink.lanes: "Not so": a lane name`: func(c *Config) {
+		`uplink.lanes: "Not so": the name of a priority lane`: func(c *Config) {
 			c.Uplink.Lanes = []Lane{{Name: "Not so"}}
 		},
 		`routing[0].lane: "alarms" is not in uplink.lanes`: func(c *Config) {

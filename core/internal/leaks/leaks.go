@@ -16,7 +16,7 @@ func Main(m *testing.M, patience time.Duration) {
 	code := m.Run()
 	if code == 0 {
 		if err := find(patience); err != nil {
-			fmt.Fprintln(os.Stderr, "goroutines are left:", err)
+			fmt.Fprintln(os.Stderr, "goroutines are still running after the tests:", err)
 			code = 1
 		}
 	}

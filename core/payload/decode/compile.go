@@ -87,7 +87,7 @@ func (c *compiler) compile() {
 		c.fail("%v", err)
 	}
 	if len(c.Position.Lat) != len(c.Position.Lon) {
-		c.fail("position needs one lon for each lat")
+		c.fail(`the "position" setting needs one lon for each lat: list the same number of fields in "lat" and "lon"`)
 	}
 	c.device, c.measure = c.template("device", c.Device), c.template("measure", c.Measure)
 	c.displayName = c.template("displayName", c.DisplayName)

@@ -32,8 +32,9 @@ func TestLimits(t *testing.T) {
 		{"m", "{" + repeat(payload.FieldsMax, `"f%d":1,`) + "}", "error: " + payload.ErrTooManyFields.Error()},
 		{"m", "\x82" + strings.Repeat("\x99\xea\x60"+strings.Repeat("\x01", 60_000), 2),
 			"error: " + payload.ErrTooManyFields.Error()},
-		{"m", `{"` + long + `":1,"a":2}`, "m | a = 2\nwarning: field \"" + long[:64] + "…\": name is longer than 512 bytes"},
-		{long, `{"a":2}`, `error: measure "a": name is longer than 512 bytes`},
+		{"m", `{"` + long + `":1,"a":2}`, "m | a = 2\nwarning: field \"" + long[:64] + "…\": " +
+			"the device or measure name is longer than 512 bytes"},
+		{long, `{"a":2}`, `error: measure "a": the device, measure or zone name is longer than 512 bytes`},
 		{"m/a", `{"value":"` + strings.Repeat("x", payload.TextBytesMax+1) + `"}`,
 			`error: field "value": text is longer than 4096 bytes`},
 	})

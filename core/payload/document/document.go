@@ -80,7 +80,7 @@ func (w *walker) fits(s *scope) bool {
 	if max(len(s.Measure), len(s.Device)) <= payload.NameBytesMax {
 		return true
 	}
-	w.out.Skip(s.Measure, fmt.Sprintf("name is longer than %d bytes", payload.NameBytesMax))
+	w.out.Skip(s.Measure, fmt.Sprintf("the device or measure name is longer than %d bytes", payload.NameBytesMax))
 	return false
 }
 

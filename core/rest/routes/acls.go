@@ -59,7 +59,7 @@ func addACL(ctx context.Context, c call, b *newACL) (admin.ACLEntry, error) {
 	if open, ok := errors.AsType[admin.OpenResourceError](err); ok {
 		err = api.Refuse(http.StatusConflict, "%v", open).
 			Hinted(`to confirm, repeat the request with "close": true; ` +
-				"start with the ACLs for the resource's current users, such as gateways, which otherwise lose access")
+				"first add ACLs for the resource's current users, such as gateways, or they will lose access")
 	}
 	return acl.Entry(), err
 }

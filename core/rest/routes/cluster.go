@@ -116,7 +116,7 @@ func clusterRoutes(n Node) []api.Route {
 	out := []api.Route{
 		api.Get("me", "Show the authenticated user and the node that responds",
 			func(_ context.Context, c *api.Call) (CallerInfo, error) { return n.Describe(c.Who) }),
-		api.Get("cluster", "Show nodes, shards and the progress of moves",
+		api.Get("cluster", "Show nodes, shards and the progress of replica moves",
 			func(ctx context.Context, c *api.Call) (*replica.Overview, error) {
 				if err := n.Authorize(c.Who, false); err != nil {
 					return nil, err

@@ -12,7 +12,7 @@ import (
 )
 
 var groupRoutes = []api.Route{
-	get("groups", "List groups with their size and lag", listGroups, paged(
+	get("groups", "List groups with their member count and lag", listGroups, paged(
 		api.Parameter{Name: "state", Text: "only groups in this state, such as Stable or Empty", Default: ""},
 		api.Parameter{Name: "sort", Text: "sort by name, or by lag (highest first)", Default: "name",
 			Words: []string{"name", "lag"}},

@@ -122,7 +122,7 @@ func (c checker) readersProperty(name string, r, object *node) {
 	default:
 		c.Report("PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "property %q of {reader} does not accept "+
 			`every value that "additionalProperties" or "patternProperties" of {writer} allows; `+
-			c.Choose("give the property the type that the keyword specifies", "keep the property"), name)
+			c.Choose("give the property the type that those keywords specify for it", "keep the property"), name)
 	}
 }
 
@@ -141,7 +141,7 @@ func (c checker) writersProperty(name string, object, w *node) {
 	default:
 		c.Report("PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "property %q of {writer} does not fit "+
 			`"additionalProperties" or "patternProperties" of {reader}; `+
-			c.Choose("keep the property", "give the property the type that the keyword specifies"), name)
+			c.Choose("keep the property", "give the property the type that those keywords specify for it"), name)
 	}
 }
 

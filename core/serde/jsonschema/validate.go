@@ -20,7 +20,7 @@ const (
 	validationDepthMax = 20 * serde.DepthMax
 )
 
-var errTooComplex = errors.New("validating the value takes too many steps")
+var errTooComplex = errors.New("the value or the schema is too complex: validating the value takes too many steps")
 
 type validator struct {
 	meter

@@ -42,7 +42,7 @@ func addCommand() *cobra.Command {
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			added, err := client.AddACLs(ctx, list, closeOpen)
 			if _, ok := errors.AsType[admin.OpenResourceError](err); ok {
-				return hint.With(err, "to confirm, repeat the command with --close; start with the ACLs for the "+
+				return hint.With(err, "to confirm, repeat the command with --close; first add ACLs for the "+
 					"resource's current users, such as gateways, which otherwise lose access")
 			}
 			if len(added) == 0 {

@@ -29,7 +29,7 @@ func TestClusterProgress(t *testing.T) {
 		t.Errorf("%q %t", text, done)
 	}
 	if text, done := moveText(o, 3, []int32{2}); done ||
-		text != "shard 3: leader 1, in sync 1, +2 -1 2: 3.0 MiB left at 1.5 KiB/s" {
+		text != "shard 3: leader 1, in-sync replicas 1, replica moves: +2 -1 2: 3.0 MiB left at 1.5 KiB/s" {
 		t.Errorf("%q %t", text, done)
 	}
 	if text, done := moveText(o, 3, []int32{4}); !done || !strings.Contains(text, "changed the target nodes to 2") {
