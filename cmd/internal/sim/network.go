@@ -41,11 +41,22 @@ type delay struct {
 // wait only 500 ms for a response, so at 1 kB/s they would not even receive that of ApiVersions.
 const clientRateMin = 4000
 
+// lastingLatencyMax limits the latency of a slow link while the workloads must make progress. A request to a
+// coordinator crosses that link up to six times, and must still get its response within the clients' 500 ms.
+const lastingLatencyMax = 60 * time.Millisecond
+
+func (w *world) addedLatency(m *machine) time.Duration {
+	if w.mustProgress {
+		return min(m.latency, lastingLatencyMax)
+	}
+	return m.latency
+}
+
 func (w *world) latency(write simnet.Write) time.Duration {
 	w.trace.mix(len(write.Data))
 	d := w.between(w.settings.latency/2, 2*w.settings.latency)
 	if from := w.machines[write.From]; from != nil {
-		d += from.latency
+		d += w.addedLatency(from)
 		if rate := from.bytesPerSecond; rate > 0 {
 			if w.machines[write.To] == nil {
 				rate = max(rate, clientRateMin)
@@ -54,7 +65,7 @@ func (w *world) latency(write simnet.Write) time.Duration {
 		}
 	}
 	if to := w.machines[write.To]; to != nil {
-		d += to.latency
+		d += w.addedLatency(to)
 	}
 	if i := slices.IndexFunc(w.delays, func(d *delay) bool { return d.matches(write) }); i >= 0 {
 		d += w.delays[i].by

@@ -116,6 +116,7 @@ func (w *world) run() {
 	if !w.scenario.Serial {
 		w.logf("PHASE only a minority stays faulty")
 		faults.healMajority()
+		w.mustProgress = true
 		if w.requireProgress(); w.failed() {
 			return
 		}

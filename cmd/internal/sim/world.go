@@ -34,6 +34,8 @@ type world struct {
 	// minority that stays faulty while the others must make progress.
 	scapegoat   *machine
 	brokenLinks []*brokenLink
+	// mustProgress is set once only the scapegoat is faulty.
+	mustProgress bool
 
 	workloads    []workload
 	probe        *probe
