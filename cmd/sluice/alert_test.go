@@ -101,7 +101,7 @@ func TestRulesOverAFile(t *testing.T) {
 		t.Errorf("check of a wrong file: %d %q", r.code, r.err)
 	}
 	bad := writeFile(t, "bad.csv", "timestamp,value\nsoon,20\n")
-	if r := sluice(t, "", "alert", "test", rules, "--csv", bad); r.code != 1 || !strings.Contains(r.err, `bad.csv: line 2`) {
+	if r := sluice(t, "", "alert", "test", rules, "--csv", bad); r.code != 1 || !strings.Contains(r.err, `on line 2,`) {
 		t.Errorf("a wrong file of readings: %d %q", r.code, r.err)
 	}
 }

@@ -158,7 +158,8 @@ func (s *State) checkIdentity(schema Schema) error {
 func (s *State) checkRoom(bytes int) error {
 	if s.bytes+bytes > BytesMax || s.entries() >= EntriesMax {
 		return Errorf(TooLarge, "The schema registry is full: it has %d of at most %d bytes of schemas, and %d of at "+
-			"most %d ids and versions. Delete unused subjects permanently.", s.bytes, BytesMax, s.entries(), EntriesMax)
+			"most %d ids, versions and subject settings. Delete unused subjects permanently.",
+			s.bytes, BytesMax, s.entries(), EntriesMax)
 	}
 	return nil
 }
