@@ -156,6 +156,8 @@ func incompleteFix(problems []string) string {
 			"`sluice group delete " + backup.RestoreGroup + "`"
 	case matches(`has a transaction open|an open transaction|transactional producers were writing`):
 		return "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
+	case matches(`other backups are already pausing|may pause transaction commits for at most`):
+		return "raise --wait, or run the backup when no other backup is running and the cluster is less busy"
 	}
 	return "`sluice cluster status` shows which nodes are down"
 }

@@ -16,6 +16,7 @@ func TestAdviceForAnIncompleteBackupDependsOnTheCause(t *testing.T) {
 		inconsistent + "producer 7 has a transaction open in t/0 since offset 3":    wait,
 		inconsistent + "an open transaction has pending offset commits for group g": wait,
 		inconsistent + "transactional producers were writing during every attempt":  wait,
+		inconsistent + "4 other backups are already pausing transaction commits":    wait,
 		"passwords: cannot read 2 SCRAM credentials":                                role,
 		"topic transactions: TOPIC_AUTHORIZATION_FAILED":                            role,
 	} {
