@@ -35,7 +35,7 @@ var skipTexts = map[string][2]string{
 		"use `equals` in the rule, or convert the text to numbers with the `values` setting of a mapping"},
 	SkipHistorical: {"readings that are marked as historical but have no timestamp in the past",
 		"check the clocks of these devices"},
-	SkipLate: {"readings that arrived later than the rule's `horizon` setting allows",
+	SkipLate: {"readings that are older than the rule's `horizon` setting allows",
 		"check the clocks of these devices, or increase the rule's horizon"},
 	SkipApproximate: {"aggregation for late readings, because the other readings in their time window were no " +
 		"longer in memory; each late reading was evaluated alone",
