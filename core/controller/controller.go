@@ -319,7 +319,9 @@ func (c *Controller) LeaderOf(id meta.ShardID) (node meta.NodeID, term uint64, o
 	if g, ok := c.groups.Group(id); ok && g.Err() == nil {
 		node, term, ok := g.Leader()
 		if s == nil || term >= s.Term {
-			return node, term, ok && !c.groups.Gone(node)
+			// With a stalled disk this replica cannot record that it has been deposed.
+			deposed := node == c.Self() && c.groups.DiskStalled() && s != nil && len(s.Voters) > 1
+			return node, term, ok && !deposed && !c.groups.Gone(node)
 		}
 	}
 	if s == nil || s.Leader == meta.NoNode {

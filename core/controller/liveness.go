@@ -165,7 +165,7 @@ func (l *lead) checkAlive(ctx context.Context, n meta.Node) (alive, leaving bool
 	var pong pingAnswer
 	err := l.c.peers.Call(call, n.ID, "ping", nil, &pong)
 	itself := err == nil && pong.Server == n.Server()
-	alive, leaving = itself && !pong.Leaving, itself && pong.Leaving
+	alive, leaving = itself && !pong.Leaving && !pong.DiskStalled, itself && pong.Leaving
 	l.setDown(n.Server(), !alive)
 	l.mu.Lock()
 	defer l.mu.Unlock()

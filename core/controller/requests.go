@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -26,6 +27,8 @@ type pingAnswer struct {
 	Level meta.Level `cbor:"4,keyasint,omitempty"`
 	// Room is what the node's disk has for new partitions.
 	Room placement.Room `cbor:"5,keyasint"`
+	// DiskStalled: the node cannot apply metadata or lead, so it is treated like one that does not respond.
+	DiskStalled bool `cbor:"6,keyasint,omitempty"`
 }
 
 // awaitRequest asks a node to wait until it has applied Index and knows a leader of each shard, in
@@ -53,6 +56,9 @@ func (c *Controller) handleRequests() {
 	peer.Handle(c.requests, "ping", c.answerPing)
 	peer.Handle(c.requests, "index", func(ctx context.Context, _ meta.NodeID, _ *struct{}) (uint64, error) { return c.lead.readIndex(ctx) })
 	peer.Handle(c.requests, "await", func(ctx context.Context, _ meta.NodeID, q *awaitRequest) (awaitAnswer, error) {
+		if c.groups.DiskStalled() {
+			return awaitAnswer{}, errors.New("the node's disk is stalled")
+		}
 		return c.await(ctx, q), nil
 	})
 	peer.Handle(c.requests, "command", c.answerCommand)
@@ -77,6 +83,7 @@ func (c *Controller) handleRequests() {
 
 func (c *Controller) answerPing(context.Context, meta.NodeID, *struct{}) (*pingAnswer, error) {
 	a := &pingAnswer{Server: c.Server(), Leaving: c.leaving.Load(), Level: c.level, Room: c.replicas.Room()}
+	a.DiskStalled = c.groups.DiskStalled()
 	if disk := c.replicas.Disk(); disk != nil {
 		a.Disk = peer.Encode(disk)
 	}

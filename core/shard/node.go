@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice/core/meta"
@@ -34,6 +35,7 @@ type Node struct {
 	pulse     *pulse
 	strain    strain // of the processor
 	syncs     strain // of the disk
+	stalled   atomic.Bool
 	gone      gone
 	notices   notices
 

@@ -35,6 +35,7 @@ func (n *Node) beat() {
 		n.strain.fade()
 		n.syncs.fade()
 		n.strain.felt(answerHops * time.Since(due))
+		n.checkDisk()
 	}
 }
 

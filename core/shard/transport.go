@@ -92,6 +92,9 @@ func (t *transport) mayLead() error {
 	if t.g.log.Busy() > t.g.heartbeat+min(t.g.node.strain.now(), strainHeartbeats*t.g.heartbeat) { // a write that waits for the processor says nothing of the disk
 		return errSlowDisk
 	}
+	if t.g.node.DiskStalled() {
+		return errSlowDisk
+	}
 	return t.g.Err()
 }
 

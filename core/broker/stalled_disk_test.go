@@ -1,0 +1,57 @@
+package broker
+
+import (
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/vfs"
+)
+
+// A node that waits for its disk never learns of newer leaders. It must stop naming itself, and must not keep the
+// shards that have nothing to write: their requests depend on coordinators that it can no longer find.
+func TestNodeWithStalledDiskGivesUpAllShards(t *testing.T) {
+	t.Parallel()
+	c := startClusterWith(t, 3, func(n *testNode) { n.fs = vfs.NewFault(n.fs) })
+	c.create("orders", 6, nil)
+	led := map[int32][]int32{}
+	for p := range int32(6) {
+		leader := c.steady("orders", p)
+		led[leader] = append(led[leader], p)
+	}
+	victim := c.node(c.steady("orders", 0))
+	partitions := victim.ctl.Image().Topic("orders").Partitions
+	inAnotherShard := func(p int32) bool { return partitions[p].Shard != partitions[0].Shard }
+	if !slices.ContainsFunc(led[int32(victim.id)], inAnotherShard) {
+		t.Fatalf("node %d leads only one shard: %v", victim.id, led)
+	}
+	stalled := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(stalled) })
+	defer resume()
+	victim.fs.(*vfs.Fault).SetHook(func(op vfs.Op, _ string) error {
+		if op == vfs.OpWrite || op == vfs.OpSync {
+			<-stalled
+		}
+		return nil
+	})
+	producer := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	producer.Produce(t.Context(), &kgo.Record{Topic: "orders", Partition: 0}, nil)
+
+	for _, n := range c.nodes {
+		for _, p := range partitions {
+			c.await("no node names the stalled one as a leader", func() bool {
+				leader, _, ok := n.ctl.LeaderOf(p.Shard)
+				return ok && leader != victim.id || !ok && n == victim
+			})
+		}
+	}
+	fenced := func() bool {
+		n, _ := c.nodes[int(victim.id)%len(c.nodes)].ctl.Image().Node(victim.id)
+		return n.Fenced
+	}
+	c.await("the stalled node is fenced", fenced)
+	resume()
+	c.await("the node is unfenced", func() bool { return !fenced() })
+}
