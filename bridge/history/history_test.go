@@ -19,7 +19,7 @@ import (
 	"sluice/core/payload"
 )
 
-func open(t *testing.T, dir string, l Limits) *History {
+func open(t testing.TB, dir string, l Limits) *History {
 	t.Helper()
 	h, err := Open(Options{Dir: dir, Limits: l})
 	if err != nil {

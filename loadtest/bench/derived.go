@@ -82,7 +82,7 @@ const (
 	plannedShare    = 0.5 // of a measured maximum
 	gatewayDevices  = 20_000
 	bridgeDevices   = 100_000
-	historyBytesDay = 15_000 // of one device, from "History size"
+	historyBytesDay = 30_000 // of one device, from "History size"
 	fleetDevices    = 1_000_000
 	messagesPerDay  = 24 * 60 * 60 / reportSeconds
 )

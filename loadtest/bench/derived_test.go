@@ -55,7 +55,7 @@ func TestDerivedFigures(t *testing.T) {
 		"`acks=all` | 90.0 MB/s | Kafka: 80.0 MB/s; with fsync: 45.0 MB/s |\n",
 		"| Gateway | 25,000 | 20,000 | 21.6 GB, during an outage only |\n",
 		"three | 60,000 | 600,000 | 17.3 GB with small batches; 1.73 GB with large ones |\n",
-		"| Bridge | 8,000 | 80,000 | 150 MB |\n",
+		"| Bridge | 8,000 | 80,000 | 300 MB |\n",
 		"per gateway | 50 | 50 |\n", "per bridge | 13 | 13 |\n",
 		"| 10.0 cores | 0.20 cores |\n", "| 1,730 GB | 173 GB |\n", "| 240 Mbit/s | 16.0 Mbit/s |\n",
 	} {
