@@ -32,7 +32,7 @@ func backupCommand(usage Usage) *cobra.Command {
 			locationHelp,
 		Example: "  sluice-edge backup -c edge.yaml s3://backups/pump-7 --keep 7",
 	}
-	load := toolSettings(c).load
+	load := toolSettings(c, "data").load
 	keep := c.Flags().Int("keep", 0, "number of backups to keep; older ones are deleted (default all)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
@@ -74,7 +74,9 @@ func restoreCommand(usage Usage) *cobra.Command {
 			"or both gateways will send the same records.\n\n" + locationHelp,
 		Example: "  sluice-edge restore -c edge.yaml s3://backups/pump-7",
 	}
-	load := newSettings(c).load
+	settings := newSettings(c)
+	settings.showOnly("data", "core")
+	load := settings.load
 	at := c.Flags().String("at", "",
 		"use the latest backup at or before this time, such as 2026-01-31T12:00:00Z (default the latest)")
 	withoutCore := c.Flags().Bool("without-core", false,

@@ -36,7 +36,7 @@ func lettersList(usage Usage) *cobra.Command {
 		Args:    noArguments(usage),
 		Example: "  sluice-edge dead-letters list -c edge.yaml",
 	}
-	load := toolSettings(c).load
+	load := toolSettings(c, "data").load
 	output := outputFlag(c)
 	topic := c.Flags().String("topic", "",
 		"select only the dead letters (rejected records) that were destined for this topic")
@@ -78,7 +78,7 @@ func lettersResend(usage Usage) *cobra.Command {
 			"If you interrupt this command, records can be duplicated.\n" +
 			"For records that a sink connector rejected, use `sluice connect dead-letters` instead.",
 	}
-	load := toolSettings(c).load
+	load := toolSettings(c, "data", "core").load
 	topic := c.Flags().String("topic", "",
 		"select only the dead letters (rejected records) that were destined for this topic")
 	now := c.Flags().Bool("now", false,

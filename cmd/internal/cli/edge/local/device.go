@@ -57,11 +57,12 @@ type deviceStore interface {
 }
 
 func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
-	return &deviceFlags{usage: usage, settings: toolSettings(c), output: outputFlag(c)}
+	return &deviceFlags{usage: usage, settings: toolSettings(c, "data"), output: outputFlag(c)}
 }
 
 // withFleet adds the flag for devices that all gateways share.
 func (d *deviceFlags) withFleet(c *cobra.Command) {
+	d.settings.show("core")
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
 		"use the shared device list instead of this gateway's own list; "+
 			"all gateways read the shared list from the Kafka topic "+

@@ -25,6 +25,7 @@ func deviceEnrol(usage Usage) *cobra.Command {
 			"valid for 8 hours",
 	}
 	d := newDeviceFlags(c, usage)
+	d.settings.show("core")
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
 		"make the token valid at every gateway that uses the shared device list; "+
 			"a gateway accepts the token after it next fetches that list from the cluster")
@@ -65,6 +66,7 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c  # revoke the token with this id",
 	}
 	d := newDeviceFlags(c, usage)
+	d.settings.show("core")
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
 		"list or revoke the claim tokens that all gateways share, "+
 			"which you create with 'sluice-edge device enrol --fleet'")

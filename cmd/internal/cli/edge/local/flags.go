@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
@@ -74,11 +76,42 @@ func newSettings(c *cobra.Command) *settings {
 }
 
 // toolSettings is newSettings for commands that operate on an existing gateway, which may be the packaged one.
-func toolSettings(c *cobra.Command) *settings {
+// The help lists only the flags in used: see show.
+func toolSettings(c *cobra.Command, used ...string) *settings {
 	s := newSettings(c)
 	s.findPackaged = true
 	c.Flag("config").Usage = toolConfigUsage
+	s.showOnly(used...)
 	return s
+}
+
+// toolUsages describe flags to the user of a command that does not run the gateway.
+var toolUsages = map[string]string{
+	"data": "the gateway's data directory",
+	"http": "HTTP address of the running gateway",
+	"core": "Kafka bootstrap addresses of the cluster",
+}
+
+// showOnly hides the flags of the settings that a command does not use. They are still accepted, so that a script can
+// pass the same flags to the gateway and to its tools.
+func (s *settings) showOnly(used ...string) {
+	for _, flag := range stringFlags {
+		s.command.Flag(flag.name).Hidden = true
+	}
+	s.command.Flag("core").Hidden, s.command.Flag("core-tls").Hidden = true, true
+	for _, name := range used {
+		s.show(name)
+	}
+}
+
+// show lists one of toolUsages in the help, together with the flags that extend its name, such as --core-user.
+func (s *settings) show(name string) {
+	s.command.Flag(name).Usage = toolUsages[name]
+	s.command.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Name == name || strings.HasPrefix(f.Name, name+"-") {
+			f.Hidden = false
+		}
+	})
 }
 
 const toolConfigUsage = "the gateway's configuration file (default /etc/sluice/edge.yaml, if it exists)"

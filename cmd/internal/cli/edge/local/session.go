@@ -34,6 +34,7 @@ func sessionList(usage Usage) *cobra.Command {
 		Example: "  sluice-edge session list -c edge.yaml",
 	}
 	d := newDeviceFlags(c, usage)
+	d.settings.show("http")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		config, err := d.config(c)
 		if err != nil {
@@ -85,6 +86,7 @@ func sessionDelete(usage Usage) *cobra.Command {
 			"id historian",
 	}
 	d := newDeviceFlags(c, usage)
+	d.settings.show("http")
 	offline := c.Flags().Bool("all-offline", false, "delete the sessions of all clients that are not connected")
 	c.RunE = func(c *cobra.Command, clients []string) error {
 		if (len(clients) == 0) != *offline {

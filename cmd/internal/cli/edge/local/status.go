@@ -22,7 +22,7 @@ func statusCommand(usage Usage) *cobra.Command {
 		Example: "  sluice-edge status -c edge.yaml\n  sluice-edge status --http 127.0.0.1:8080 -o json",
 	}
 	c.Args = noArguments(usage)
-	load := toolSettings(c).load // only the HTTP address matters here
+	load := toolSettings(c, "http").load
 	output := outputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		config, invalid := load()
