@@ -101,7 +101,7 @@ func (s *Scenario) SetForms(items []string) error {
 		if !found {
 			n = devicesPerForm
 		} else if err != nil {
-			return fmt.Errorf("forms: invalid number of devices in %q: write for example %s=10", item, name)
+			return fmt.Errorf("invalid number of devices in --forms %q: write for example %s=10", item, name)
 		}
 		names := []string{name}
 		if name == "all" {
@@ -117,10 +117,11 @@ func (s *Scenario) SetForms(items []string) error {
 func (s *Scenario) validateForms() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Forms)) {
 		if !slices.Contains(Forms(), name) {
-			return fmt.Errorf("forms: unknown device type %q: use %s", name, strings.Join(Forms(), ", "))
+			return fmt.Errorf("unknown device type %q in the \"forms\" option: use %s", name, strings.Join(Forms(), ", "))
 		}
 		if n := s.Forms[name]; n < 0 || n > formDevicesMax {
-			return fmt.Errorf("forms: %s: %d devices: must be between 0 and %d", name, n, formDevicesMax)
+			return fmt.Errorf("invalid count %d for device type %q in the \"forms\" option: must be between 0 and %d",
+				n, name, formDevicesMax)
 		}
 	}
 	return nil

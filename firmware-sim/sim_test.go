@@ -195,8 +195,8 @@ func TestScenarioErrors(t *testing.T) {
 		"broker: ''":                       "broker: must be set",
 		"devices_per_zone_and_kind: 99999": "devices_per_zone_and_kind",
 		"devices_per_zone_and_kind: 0":     "devices_per_zone_and_kind",
-		"forms: {tasmotta: 1}":             "forms: unknown device type \"tasmotta\": use json, senml, tasmota,",
-		"forms: {shelly: -1}":              "forms: shelly: -1",
+		"forms: {tasmotta: 1}":             `unknown device type "tasmotta" in the "forms" option: use json, senml, tasmota,`,
+		"forms: {shelly: -1}":              `invalid count -1 for device type "shelly"`,
 		"offline_queue: 0":                 "offline_queue",
 		"reconnect: {every: -1s}":          "reconnect",
 	} {

@@ -233,7 +233,7 @@ func (r *run) sameLog(ctx context.Context, of topicPartition, was Partition) (bo
 	req.Add(of.topic, int32(of.partition), was.Epoch)
 	found, err := r.admin.OffsetForLeaderEpoch(ctx, req)
 	o := found[of.topic][int32(of.partition)]
-	return o.Err == nil && o.EndOffset >= was.End, wrap(err, "check for a truncated log")
+	return o.Err == nil && o.EndOffset >= was.End, wrap(err, "cannot determine whether the log was truncated")
 }
 
 // dropSmall forgets the last span if it is small and its records are still in the source, so that they are copied

@@ -96,7 +96,8 @@ func (t *Table) ZonelessClock(utc, server time.Time) (clock time.Time, warning s
 	}
 	if !server.Equal(utc) {
 		warning = fmt.Sprintf("column %s has no time zone and the database does not use UTC, so the connector may "+
-			"not detect timestamps that are up to %s in the future: set from.clockZone to the zone of the column's values",
+			"copy a row up to %s before its timestamp and then miss new rows with earlier timestamps: "+
+			"set from.clockZone to the time zone of the column's values",
 			t.Column, server.Sub(utc).Abs())
 	}
 	if server.After(utc) {

@@ -126,7 +126,8 @@ func (t *intake) stop(ctx context.Context, reason string) error {
 
 func (t *intake) stoppedError() error {
 	return fmt.Errorf("the ids of column %s have restarted from a lower value: rows up to %s were copied, but %s; "+
-		"to copy the table again, rename the connector (and set from.after to skip the rows up to a given id)",
+		"rename the connector to reset its position; it then copies the whole table, "+
+		"or only the rows after from.after if you set that option",
 		t.Source.Column(), t.After, t.Stopped)
 }
 

@@ -58,7 +58,8 @@ func (t *intake) followTopic(ctx context.Context) error {
 	case restore.Backup == "":
 		// The position keeps the old id until the next rows, because a restore may yet fill the new topic.
 		t.gap = fmt.Sprintf("topic %s was recreated and may lack the rows up to %s = %s: "+
-			"to copy them, rename the connector (and set from.after to skip the rows up to a given value)",
+			"to copy them, rename the connector, which resets its position; it then copies the whole table, "+
+			"or only the rows after from.after if you set that option",
 			topic, t.Source.Column(), t.After)
 		return nil
 	}
@@ -68,7 +69,7 @@ func (t *intake) followTopic(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("topic %s was restored from the backup taken at %s, and the connector cannot determine which "+
-		"table rows the restored topic contains: rename the connector, "+
+		"rows the topic contains: rename the connector to reset its position, "+
 		"and set from.after to the highest value of column %s in the topic",
 		topic, restore.Backup, t.Source.Column())
 }

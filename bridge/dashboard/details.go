@@ -120,7 +120,7 @@ func encodeDetails(details *storedDetails) ([]byte, error) {
 func decodeDetails(data []byte) (*storedDetails, error) {
 	const headBytes = len(detailsMagic) + 4
 	if len(data) < headBytes || !strings.HasPrefix(string(data[:headBytes]), detailsMagic) {
-		return nil, errors.New("unknown format or version")
+		return nil, errors.New("the cache file has an unknown format or version")
 	}
 	if binary.BigEndian.Uint32(data[len(detailsMagic):]) != crc32.Checksum(data[headBytes:], castagnoli) {
 		return nil, errors.New("checksum mismatch")

@@ -37,7 +37,8 @@ func TestStates(t *testing.T) {
 		"a newer one during a trial":    {[]func(*State){offer(1), confirm, offer(2), offer(3), back}, 1, Configuration{Revision: 1, Last: 3, Outcome: RolledBack, Reason: "no link"}},
 		"power cuts during a trial":     {[]func(*State){offer(1), start, start, start, confirm}, 1, Configuration{Revision: 1, Last: 1, Outcome: Applied}},
 		"too many of them": {[]func(*State){offer(1), start, start, start, start}, 0,
-			Configuration{Last: 1, Outcome: RolledBack, Reason: "the gateway started 3 times with the new configuration without reaching the cluster"}},
+			Configuration{Last: 1, Outcome: RolledBack,
+				Reason: "the gateway started 3 times with the new configuration without reaching the cluster"}},
 		"starts without a trial": {[]func(*State){offer(1), confirm, start, start, start, start}, 1, Configuration{Revision: 1, Last: 1, Outcome: Applied}},
 	} {
 		var s State

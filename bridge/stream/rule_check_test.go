@@ -22,7 +22,8 @@ func TestInvalidConditionsAndSelections(t *testing.T) {
 		"equals: [a], above: 1":          "equals: takes no threshold",
 		"equals: [a], function: average": `function "average": cannot be combined with "equals": use "function: last"`,
 		"equals: [a], function: count":   "above: a threshold is required",
-		"equals: [a], field: door":       `field "door": cannot be combined with "equals": list the field's path in "measures"`,
+		"equals: [a], field: door": `field "door": cannot be combined with "equals": list the field's path in ` +
+			`"measures"`,
 		"equals: [a], by: zone":          `by "zone": this rule evaluates only the latest reading`,
 		"equals: ['']":                   `equals "": no reading can have this value`,
 		"notEquals: [nan]":               `notEquals "nan": no reading can have this value`,

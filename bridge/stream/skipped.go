@@ -33,7 +33,8 @@ var skipTexts = map[string][2]string{
 		"to evaluate them, list them in the rule's measures"},
 	SkipText: {"text readings",
 		"use `equals` in the rule, or convert the text to numbers with the `values` setting of a mapping"},
-	SkipHistorical: {"readings that are marked as historical but have no timestamp in the past",
+	SkipHistorical: {"readings that the device marked as historical, but whose timestamp is missing or " +
+		"not in the past",
 		"check the clocks of these devices"},
 	SkipLate: {"readings that are older than the rule's `horizon` setting allows",
 		"check the clocks of these devices, or increase the rule's horizon"},
@@ -42,7 +43,8 @@ var skipTexts = map[string][2]string{
 		"to reduce memory use, select fewer devices, or increase the rule's `window` so that it stores fewer aggregates"},
 	SkipNotification: {"Sluice's own alert notifications, which arrived in the rule's topic",
 		"no action is required; to exclude the notifications' MQTT topics, narrow the rule's `keys`"},
-	SkipRefused: {"readings that exceed the limits on the number of groups (series evaluated separately)",
+	SkipRefused: {"readings that would start a new group of readings after a limit on the number of groups " +
+		"was reached",
 		"narrow the rule's measures or devices, or ignore these devices with a mapping"},
 	SkipNoField: {"records without a number or boolean in the rule's field",
 		"check the field's path, or narrow the rule's devices or keys"},

@@ -168,7 +168,8 @@ func (u *Uplink) bury(p *partition) error {
 		return nil
 	}
 	if !p.lane.mayRenumber(p) {
-		u.retry(p, errors.New("the partition no longer exists; waiting for a producer id to write its dead letters"))
+		u.retry(p, errors.New("the partition no longer exists; its unacknowledged records go to the "+
+			"dead-letter topic once the cluster assigns a producer id to the gateway"))
 		return nil
 	}
 	u.alarm("partition gone", fmt.Sprintf("partition %s no longer exists; "+

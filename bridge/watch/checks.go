@@ -72,10 +72,11 @@ func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 	}
 	slices.Sort(names)
 	f.text = textf(
-		"Alert rules skipped readings of the topic %s that are too old or exceed a limit on the number of "+
-			"groups of readings that rules track (devices: %s); see the bridge's /status",
-		"Les règles d’alerte ont ignoré des mesures du topic %s, trop anciennes ou au-delà d’une limite "+
-			"du nombre de groupes de mesures suivis (appareils : %s) ; voir /status sur le bridge",
+		"Alert rules skipped readings of the topic %s (devices: %s): the readings are too old, or the rules "+
+			"have reached a limit on how many series they evaluate separately; see the bridge's /status",
+		"Les règles d’alerte ont ignoré des mesures du topic %s (appareils : %s) : les mesures sont trop "+
+			"anciennes, ou les règles ont atteint le nombre maximal de séries évaluées séparément ; "+
+			"voir /status sur le bridge",
 		t.Topic, abbreviate(slices.Compact(names)))
 	return f
 }

@@ -144,7 +144,8 @@ func TestConsumeWithoutOnePartition(t *testing.T) {
 	eventually(t, has("dead"), "cluster", "status")
 	r := sluice(t, "", "consume", "t", "--from", "earliest", "-e", "--timeout", "5s")
 	if r.code != 1 || r.out != "in "+left+"\n" || !strings.Contains(r.err, "consume t: partition "+lost+": ") ||
-		!strings.Contains(r.err, "its replicas are on node 2, and node 2 is offline") || !strings.Contains(r.err, "hint: restart node 2") {
+		!strings.Contains(r.err, "its replicas are on node 2, and node 2 is offline") || !strings.Contains(r.err,
+		"hint: restart node 2") {
 		t.Errorf("all partitions: %+v", r)
 	}
 	if got := ok(t, "", "consume", "t", "--from", "earliest", "-n", "1", "-p", left); got != "in "+left+"\n" {

@@ -69,7 +69,8 @@ func TestInitRevokes(t *testing.T) {
 	if err := os.WriteFile(file, text[:strings.Index(string(text), "  revocationList")], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := ok(t, "", "init", home, "--revoke", "person"); !strings.Contains(got, "configured: node-1. Set tls.revocationList") {
+	if got := ok(t, "", "init", home, "--revoke", "person"); !strings.Contains(got,
+		"configured: node-1. Set tls.revocationList") {
 		t.Errorf("beside an older configuration it says %s", got)
 	}
 }

@@ -70,7 +70,8 @@ func TestReadingsRebuild(t *testing.T) {
 	check(err)
 	check(os.WriteFile(mappings, []byte(`mappings: [{match: {filter: "m/#"}, device: right}]`), 0o600))
 	want := "Replaced the history from " + old.Add(time.Hour).UTC().Format(time.RFC3339)
-	if out := ok(t, "", "readings", "rebuild", "--data", dir); !has(want, "Records read: 1. Readings aggregated: 1.")(out) {
+	if out := ok(t, "", "readings", "rebuild", "--data", dir); !has(want,
+		"Records read: 1. Readings aggregated: 1.")(out) {
 		t.Errorf("the report is %s", out)
 	}
 	awaitBody(t, points("m/1"), `"points":[`+point(old, 1)+"]")

@@ -222,7 +222,8 @@ func TestRevokedNode(t *testing.T) {
 	eventually(t, alive(false), "cluster", "status")
 	eventually(t, func(string) bool { // each node reads the list in its own time
 		_, text := httpGet(t, "http://"+second.address("http")+"/status?component=revocation")
-		return strings.Contains(text, fmt.Sprintf("the node's own certificate for listener node, with the serial number %X", two.Leaf.SerialNumber))
+		return strings.Contains(text,
+			fmt.Sprintf("the node's own certificate for listener node, with the serial number %X", two.Leaf.SerialNumber))
 	}, "cluster", "status")
 	second.stop()
 	r.sign("two")

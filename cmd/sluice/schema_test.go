@@ -126,7 +126,8 @@ var registryExchanges = []exchange{
 	{"POST /subjects/x/versions", schemaBody(`"int"`, ""), `200 {"id":4}`},
 	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Register that schema"},
 	{"POST /subjects/a%2Fb/versions", schemaBody(orderV1, ""), `200 {"id":1}`},
-	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder + "Change the reference to version 2,"},
+	{"POST /subjects/invoice/versions", schemaBody(invoice, referencesOrder), deletedOrder +
+		"Change the reference to version 2,"},
 
 	// Only a transitive level looks beyond the latest version.
 	{"GET /config/x", "", rejected(40408)},

@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot mark this cluster as established in node.json; if another cluster lists this node as a "+
-			"member after a restart, the node may treat its own cluster as created by mistake and stop", "err", err)
+		c.log.Warn("cannot update node.json: check the data disk. The file still marks the cluster as newly created, "+
+			"so after a restart this node may stop if a node of another cluster contacts it", "err", err)
 	}
 	return false
 }

@@ -23,8 +23,8 @@ func CheckTopicChange(now map[string]string, c ConfigChange) *kcode.Refusal {
 	if policy, set := c.Set[cleanupPolicy]; set && ofCoordinators(c.Name) {
 		if list := SplitList(policy); !slices.Contains(list, "compact") || slices.Contains(list, "delete") { // it would be shown and have no effect
 			return kcode.Refuse(kcode.InvalidConfig,
-				"The cleanup.policy of the internal topic %s must be compact, "+
-					"because the coordinators themselves delete the topic's obsolete records.", c.Name)
+				"The cleanup.policy of the internal topic %s must be compact. "+
+					"Other policies would have no effect, because only the coordinators remove records from this topic.", c.Name)
 		}
 	}
 	// Lags that an earlier release let in stop no change that leaves them as they are.

@@ -32,7 +32,7 @@ const (
 )
 
 // errTaken is returned when a stage is used after its directory was adopted.
-var errTaken = errors.New("cannot continue copying the moved partition: the target shard already uses the copy")
+var errTaken = errors.New("the partition has already moved to the target shard, or the copying was cancelled")
 
 // errStageClosed is returned to who waits for a copy that was closed before it was whole.
 var errStageClosed = errors.New("copying was stopped before it was complete")

@@ -43,7 +43,7 @@ func judgeDisks(o *replica.Overview, known []replica.NodeDisk) []Finding {
 		case low:
 			out = append(out, failure(advice, "%s: the node's replicas will stop if the disk fills up", text))
 		case free/nearReserves < reserve:
-			out = append(out, warning(advice, "%s: the reserve is almost reached", text))
+			out = append(out, warning(advice, "%s: free space is close to that minimum", text))
 		}
 	}
 	if out == nil {

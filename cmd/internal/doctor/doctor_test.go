@@ -48,7 +48,8 @@ func TestRun(t *testing.T) {
 		if took := time.Since(begun); took != time.Minute+grace {
 			t.Errorf("it took %v", took)
 		}
-		want := "warning: not checked: the check took longer than 1m0s; ok: all is well; warning: not checked: context deadline " +
+		want := "warning: not checked: the check took longer than 1m0s; ok: all is well; warning: not checked: " +
+			"context deadline " +
 			"exceeded"
 		judged(t, "run", got, want)
 		for i, name := range []string{"hangs", "quick", "gives up"} {

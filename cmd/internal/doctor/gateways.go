@@ -106,7 +106,8 @@ func judgeGateways(all []Reported) []Finding {
 		{silent, "silent: ", "Check their power and network; `sluice gateways forget` removes a decommissioned gateway."},
 		{alarmed, "with an alarm: ", "Fix the causes; `sluice gateways show` has the details."},
 		{waiting, "with a backlog: ", "Check their network and their `uplink` settings."},
-		{wrong, "with a wrong clock: ", "Run an NTP client on them; until then they correct the timestamps that they send."},
+		{wrong, "with a wrong clock: ", "Run an NTP client on these gateways. Until then, they use the core's clock " +
+			"to correct the timestamps that they send."},
 	} {
 		if len(f.list) > 0 {
 			out = append(out, warning(f.advice, "%s%s", f.text, some(f.list)))

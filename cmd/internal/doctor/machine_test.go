@@ -196,7 +196,8 @@ func TestJudgePorts(t *testing.T) {
 			"warning: sluice (process 7) holds 127.0.0.1:9092 (kafka), but not 127.0.0.1:9093 (node): that process uses a " +
 				"different configuration"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, syscall.EADDRINUSE, Process{9, "sluice"}}}, false,
-			"warning: several Sluice processes hold the configured ports: sluice (process 7) holds 127.0.0.1:9092 (kafka); sluice (process 9) holds 127.0.0.1:9093 (node)"},
+			"warning: several Sluice processes hold the configured ports: sluice (process 7) holds 127.0.0.1:9092 " +
+				"(kafka); sluice (process 9) holds 127.0.0.1:9093 (node)"},
 		{[]port{{kafka, syscall.EADDRNOTAVAIL, Process{}}}, false, "warning: no interface of this machine has the address 127.0.0.1:9092 (kafka)"},
 		{[]port{{kafka, syscall.EACCES, Process{}}}, false, "error: this user may not listen on 127.0.0.1:9092 (kafka)"},
 		{[]port{{kafka, errors.New("nonsense"), Process{}}}, false,

@@ -27,7 +27,8 @@ func addCommand() *cobra.Command {
 			"add ACLs for its clients, such as gateways.",
 		Example: "  sluice acl add alice bob --allow read --topic plant.temperature --group analytics\n" +
 			"  sluice acl add Role:gateway --allow write --topic 'plant.*'\n" +
-			"  sluice acl add carol --allow all --cluster --topic '*' --group '*' --close  # an administrator\n" +
+			"  sluice acl add carol --allow all --cluster --topic '*' --group '*' --close" +
+			"  # an administrator; --close confirms that users without an ACL lose access\n" +
 			"  sluice acl add '*' --deny all --topic plant.secret --from 10.0.0.7",
 	}
 	conn.AddFlags(c)
@@ -42,8 +43,8 @@ func addCommand() *cobra.Command {
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			added, err := client.AddACLs(ctx, list, closeOpen)
 			if _, ok := errors.AsType[admin.OpenResourceError](err); ok {
-				return hint.With(err, "to confirm, repeat the command with --close; first add ACLs for the "+
-					"resource's current users, such as gateways, which otherwise lose access")
+				return hint.With(err, "--close confirms the end of open access. First use it to add ACLs for the "+
+					"resource's current users, such as gateways; then repeat the command with --close")
 			}
 			if len(added) == 0 {
 				return err

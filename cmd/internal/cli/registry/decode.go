@@ -82,8 +82,8 @@ func (d *Decoding) Await(r *kgo.Record, waiting func()) error {
 		switch _, invalid := d.open(); {
 		case !d.Required:
 			d.absent = true
-			d.note("%v; records that refer to a schema are not decoded; "+
-				"to wait for the schema registry instead, specify its URL with --registry", err)
+			d.note("%v; records that refer to a schema are not decoded. "+
+				"If you specify --registry URL, the command waits for the schema registry to become available", err)
 		case invalid != nil:
 			return invalid
 		case errors.Is(err, client.ErrUnauthenticated):

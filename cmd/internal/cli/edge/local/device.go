@@ -363,7 +363,7 @@ func deviceList(usage Usage) *cobra.Command {
 				return
 			}
 			t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tSCOPE\tCHANGED\tCERTIFICATE EXPIRES")
+			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tDEFINED FOR\tCHANGED\tCERTIFICATE EXPIRES")
 			for _, one := range list {
 				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one),
 					filters(one, one.Publish), filters(one, one.Subscribe), scope(one),
