@@ -18,14 +18,19 @@ func stallFollower(c *testCluster) (follower, other *testNode, resume func()) {
 		leader, _ := n.ctl.Leader()
 		return leader != n.id
 	})]
+	return follower, c.nodes[int(follower.id)%len(c.nodes)], stallDisk(follower)
+}
+
+// stallDisk blocks all writes of a node until resume.
+func stallDisk(n *testNode) (resume func()) {
 	stalled := make(chan struct{})
-	follower.fs.(*vfs.Fault).SetHook(func(op vfs.Op, _ string) error {
+	n.fs.(*vfs.Fault).SetHook(func(op vfs.Op, _ string) error {
 		if op == vfs.OpWrite || op == vfs.OpSync {
 			<-stalled
 		}
 		return nil
 	})
-	return follower, c.nodes[int(follower.id)%len(c.nodes)], sync.OnceFunc(func() { close(stalled) })
+	return sync.OnceFunc(func() { close(stalled) })
 }
 
 func TestAppendConfigOnNodeWithStaleMetadata(t *testing.T) {

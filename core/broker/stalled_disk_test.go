@@ -2,7 +2,6 @@ package broker
 
 import (
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,15 +26,8 @@ func TestNodeWithStalledDiskGivesUpAllShards(t *testing.T) {
 	if !slices.ContainsFunc(led[int32(victim.id)], inAnotherShard) {
 		t.Fatalf("node %d leads only one shard: %v", victim.id, led)
 	}
-	stalled := make(chan struct{})
-	resume := sync.OnceFunc(func() { close(stalled) })
+	resume := stallDisk(victim)
 	defer resume()
-	victim.fs.(*vfs.Fault).SetHook(func(op vfs.Op, _ string) error {
-		if op == vfs.OpWrite || op == vfs.OpSync {
-			<-stalled
-		}
-		return nil
-	})
 	producer := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
 	producer.Produce(t.Context(), &kgo.Record{Topic: "orders", Partition: 0}, nil)
 
@@ -54,4 +46,28 @@ func TestNodeWithStalledDiskGivesUpAllShards(t *testing.T) {
 	c.await("the stalled node is fenced", fenced)
 	resume()
 	c.await("the node is unfenced", func() bool { return !fenced() })
+}
+
+// No other node can take over a shard with one replica, so its node stays the leader and can still serve reads.
+func TestNodeWithStalledDiskKeepsUnreplicatedShards(t *testing.T) {
+	t.Parallel()
+	c := startClusterWith(t, 3, func(n *testNode) { n.fs = vfs.NewFault(n.fs) })
+	controller, _ := c.nodes[0].ctl.Leader()
+	if _, err := c.admin().CreateTopic(testContext(t), 3, 1, nil, "single"); err != nil {
+		t.Fatal(err)
+	}
+	c.known("single")
+	p := int32(0)
+	for c.steady("single", p) == int32(controller) {
+		p++
+	}
+	victim := c.node(c.steady("single", p))
+	defer stallDisk(victim)()
+	producer := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	producer.Produce(t.Context(), &kgo.Record{Topic: "single", Partition: p}, nil)
+	c.await("the stall is detected", victim.ctl.Groups().DiskStalled)
+
+	if leader, _, ok := victim.ctl.LeaderOf(victim.ctl.Image().Topic("single").Partitions[p].Shard); !ok {
+		t.Errorf("node %d no longer names itself as the leader", leader)
+	}
 }

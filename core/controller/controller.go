@@ -320,7 +320,7 @@ func (c *Controller) LeaderOf(id meta.ShardID) (node meta.NodeID, term uint64, o
 		node, term, ok := g.Leader()
 		if s == nil || term >= s.Term {
 			// With a stalled disk this replica cannot record that it has been deposed.
-			deposed := node == c.Self() && c.groups.DiskStalled() && s != nil && len(s.Voters) > 1
+			deposed := node == c.Self() && g.Unfit()
 			return node, term, ok && !deposed && !c.groups.Gone(node)
 		}
 	}

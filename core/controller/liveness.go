@@ -2,11 +2,13 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"sluice/core/meta"
 	"sluice/core/placement"
+	"sluice/core/shard"
 )
 
 const (
@@ -165,12 +167,20 @@ func (l *lead) checkAlive(ctx context.Context, n meta.Node) (alive, leaving bool
 	var pong pingAnswer
 	err := l.c.peers.Call(call, n.ID, "ping", nil, &pong)
 	itself := err == nil && pong.Server == n.Server()
-	alive, leaving = itself && !pong.Leaving && !pong.DiskStalled, itself && pong.Leaving
+	stalled := pong.DiskStalled && !l.needed(n.Server())
+	alive, leaving = itself && !pong.Leaving && !stalled, itself && pong.Leaving
 	l.setDown(n.Server(), !alive)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.room[n.ID] = pong.Room
 	return alive, leaving
+}
+
+// needed reports whether a shard cannot fail over from a server. Fencing it would also end the reads from that shard.
+func (l *lead) needed(server meta.Server) bool {
+	return slices.ContainsFunc(l.c.Image().Shards(), func(s *meta.Shard) bool {
+		return s.Has(server) && len(s.Voters) < shard.FailoverVoters
+	})
 }
 
 func (l *lead) heardSince(s meta.Server, since time.Time) bool {

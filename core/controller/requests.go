@@ -27,7 +27,7 @@ type pingAnswer struct {
 	Level meta.Level `cbor:"4,keyasint,omitempty"`
 	// Room is what the node's disk has for new partitions.
 	Room placement.Room `cbor:"5,keyasint"`
-	// DiskStalled: the node cannot apply metadata or lead, so it is treated like one that does not respond.
+	// DiskStalled: the node may be unable to apply metadata or to lead.
 	DiskStalled bool `cbor:"6,keyasint,omitempty"`
 }
 

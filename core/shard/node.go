@@ -33,9 +33,9 @@ type Node struct {
 	spare     spare
 	moments   moments
 	pulse     *pulse
-	strain    strain // of the processor
-	syncs     strain // of the disk
-	stalled   atomic.Bool
+	strain    strain       // of the processor
+	syncs     strain       // of the disk
+	blocked   atomic.Int64 // for how long a write has been blocked: see checkDisk
 	gone      gone
 	notices   notices
 

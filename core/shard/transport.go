@@ -92,7 +92,7 @@ func (t *transport) mayLead() error {
 	if t.g.log.Busy() > t.g.heartbeat+min(t.g.node.strain.now(), strainHeartbeats*t.g.heartbeat) { // a write that waits for the processor says nothing of the disk
 		return errSlowDisk
 	}
-	if t.g.node.DiskStalled() {
+	if t.g.Unfit() {
 		return errSlowDisk
 	}
 	return t.g.Err()
@@ -204,6 +204,9 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	<-t.ready
+	if t.g.Unfit() {
+		return errSlowDisk
+	}
 	if t.g.doubtful() || t.g.lineage.lacks(a.LastLogTerm, a.LastLogIndex) {
 		return errDoubtful
 	}
@@ -222,6 +225,9 @@ func (t *transport) answered(id raft.ServerID, err error) error {
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	<-t.ready
+	if t.g.Unfit() {
+		return errSlowDisk
+	}
 	if err := t.g.awaitCertainty(); err != nil {
 		return err
 	}
