@@ -87,7 +87,7 @@ func IsFor(to, name, id string) bool { return to == Everybody || to == name || t
 func NextRevision(now time.Time, last int64) int64 {
 	n, err := strconv.ParseInt(now.UTC().Format("20060102150405"), 10, 64)
 	if err != nil {
-		panic("BUG: parse the current time as a revision number: " + err.Error())
+		panic("BUG: derive a remote configuration's revision number from the current time: " + err.Error())
 	}
 	return max(n, last+1)
 }
