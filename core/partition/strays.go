@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -24,8 +25,7 @@ func (d *Dirs) setAsideUnclaimed(shard meta.ShardID) error {
 	}
 	var errs []error
 	for _, name := range names {
-		if _, held := d.mu.claimed[name]; held || strings.HasSuffix(name, straySuffix) ||
-			strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, moveSuffix) {
+		if d.isHeldOrSetAsideLocked(name) {
 			continue
 		}
 		c, who, err := d.ownerOf(name)
@@ -37,6 +37,38 @@ func (d *Dirs) setAsideUnclaimed(shard meta.ShardID) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// SetAsideRemains makes strays of the directories that have lost their partition.metadata and that no open partition
+// uses. Call it only while every replica of this node is open, because one that opens may claim such a directory.
+func (d *Dirs) SetAsideRemains() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	names, err := d.fs.List(d.root)
+	if err != nil {
+		return fmt.Errorf("list data directory: %w", err)
+	}
+	var errs []error
+	for _, name := range names {
+		if d.isHeldOrSetAsideLocked(name) {
+			continue
+		}
+		_, who, err := d.ownerOf(name)
+		if err == nil && who == remains {
+			// An empty directory bears no sign of being ours.
+			if files, _ := d.fs.List(filepath.Join(d.root, name)); len(files) > 0 {
+				err = d.renameLocked(name, name+unknownSuffix)
+			}
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (d *Dirs) isHeldOrSetAsideLocked(name string) bool {
+	_, held := d.mu.claimed[name]
+	return held || strings.HasSuffix(name, straySuffix) || strings.HasSuffix(name, deletedSuffix) ||
+		strings.HasSuffix(name, moveSuffix)
 }
 
 // RemoveStrays deletes directories that were set aside and have been seen for StrayKeep by this process. A set may still

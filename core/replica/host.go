@@ -102,6 +102,8 @@ type Host struct {
 	deleted map[meta.ShardID]bool // replicas deleted, and that told; belongs to reconcile
 
 	startIsSlow bool // slowStart has passed since the start; belongs to reconcile
+	// remainsChecked: setAsideRemains has run since the start and since the last removal of a replica.
+	remainsChecked bool
 }
 
 // Open opens the node's controller and what its replicas need. It starts nothing: Run does. Errors wrap those of controller.Open.

@@ -23,6 +23,18 @@ func (h *Host) removeOrphans(now time.Time) {
 	}
 }
 
+// setAsideRemains finds what a power cut has left of partitions that were moved or deleted before their replica was
+// opened again. Such a directory does not say which shard it belongs to, so this waits until no replica can want it.
+func (h *Host) setAsideRemains() {
+	if h.remainsChecked || !h.isCurrent() || h.mayWant(0, false) {
+		return
+	}
+	h.remainsChecked = true
+	if err := h.dirs.SetAsideRemains(); err != nil {
+		h.log.Warn("cannot set aside an orphaned directory", "err", err)
+	}
+}
+
 // mayWant tells whether the replica of a shard, or with known false any replica of this node, may still look for a directory: one that is open
 // has claimed its own, and one that lacks data may be closed and opened again.
 func (h *Host) mayWant(id meta.ShardID, known bool) bool {

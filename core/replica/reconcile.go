@@ -37,6 +37,7 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 		changed, progress := h.Changed(), h.progress.Wait()
 		h.closeFailed(ctx, run)
 		err := errors.Join(h.openWanted(ctx, run), h.removeReplicas(ctx))
+		h.setAsideRemains()
 		var retry <-chan time.Time
 		if err != nil {
 			if err.Error() != last {

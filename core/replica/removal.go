@@ -175,6 +175,7 @@ func (h *Host) removeReplica(id meta.ShardID) error {
 		}
 	}
 	delete(h.onDisk, id)
+	h.remainsChecked = false
 	if err := errors.Join(h.removeRemains(id), h.dirs.RemoveShard(id)); err != nil {
 		return err
 	}
