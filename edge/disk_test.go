@@ -104,7 +104,8 @@ func TestDiskFilledBetweenTwoMessages(t *testing.T) {
 	// The disk fills after the first message is admitted, so that the gateway cannot notice it in advance.
 	fill := sync.OnceFunc(func() { fillUp(t, filepath.Join(disk, "fat")) })
 	fault.SetHook(func(op vfs.Op, path string) error {
-		if op == vfs.OpWrite && filepath.Ext(path) == ".log" {
+		// The gateway may release its spare file while the disk is filling. That waits, or fillUp would take its space.
+		if op == vfs.OpWrite && filepath.Ext(path) == ".log" || op == vfs.OpRemove && filepath.Base(path) == "spare" {
 			fill()
 		}
 		return nil
