@@ -21,7 +21,7 @@ type copier struct {
 	s       *Set
 	topic   string // of the copies; also the group id and the transactional id
 	options []kgo.Opt
-	late    lateRequests
+	late    LateRequests
 	session *kgo.GroupTransactSession // nil: the next transaction begins with a new one
 }
 

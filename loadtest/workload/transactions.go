@@ -43,12 +43,12 @@ type transactor struct {
 	client  *kgo.Client // nil: the next transaction begins with a new producer
 	reads   bool        // at the end it reads everything, for all transactors
 	options []kgo.Opt
-	late    lateRequests
+	late    LateRequests
 }
 
 // beforeKIP890 selects the transaction protocol of clients before Kafka 4.0: the producer adds its partitions itself
 // and keeps its epoch from one transaction to the next.
-func (c *Config) beforeKIP890(late *lateRequests) []kgo.Opt {
+func (c *Config) beforeKIP890(late *LateRequests) []kgo.Opt {
 	options := []kgo.Opt{kgo.MaxVersions(kversion.V3_7_0())}
 	if c.AvoidLateRequests {
 		options = append(options, kgo.WithHooks(late))
@@ -56,11 +56,11 @@ func (c *Config) beforeKIP890(late *lateRequests) []kgo.Opt {
 	return options
 }
 
-// lateRequests is true when a request may still arrive that would change the producer's next transaction.
-type lateRequests struct{ atomic.Bool }
+// LateRequests is true when a request may still arrive that would change the producer's next transaction.
+type LateRequests struct{ atomic.Bool }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
-func (l *lateRequests) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
+func (l *LateRequests) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
 	if k := kmsg.Key(key); e2e.Err() != nil && (k == kmsg.EndTxn || k == kmsg.TxnOffsetCommit) {
 		l.Store(true)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"sluice/core/wait"
 	"sluice/loadtest/history"
+	loads "sluice/loadtest/workload"
 )
 
 func init() { register("zombies", 0.25, newZombies) }
@@ -47,7 +48,8 @@ func (z *zombies) run(ctx context.Context) {
 	defer all.Wait()
 	all.Go(func() { z.consume(ctx) })
 	for ctx.Err() == nil {
-		client, err := z.start(ctx)
+		late := new(loads.LateRequests)
+		client, err := z.start(ctx, late)
 		if err != nil {
 			wait.Sleep(ctx, 200*time.Millisecond)
 			continue
@@ -56,17 +58,17 @@ func (z *zombies) run(ctx context.Context) {
 		generation := z.newest
 		all.Go(func() {
 			defer end()
-			z.produce(ctx, client, generation)
+			z.produce(ctx, client, generation, late)
 		})
 		<-life.Done()
 	}
 }
 
 // start returns a producer that has fenced all earlier ones.
-func (z *zombies) start(ctx context.Context) (*kgo.Client, error) {
+func (z *zombies) start(ctx context.Context, late *loads.LateRequests) (*kgo.Client, error) {
 	options := z.options[:len(z.options):len(z.options)]
-	if z.w.chance(0.5) { // before KIP-890, a repeated EndTxn could end the next transaction
-		options = append(options, kgo.MaxVersions(kversion.V3_7_0()), kgo.RequestRetries(0))
+	if z.w.chance(0.5) { // before KIP-890, a delayed EndTxn could end the next transaction
+		options = append(options, kgo.MaxVersions(kversion.V3_7_0()), kgo.WithHooks(late))
 	}
 	client := must(kgo.NewClient(options...))
 	if _, _, err := client.ProducerID(ctx); err != nil {
@@ -77,9 +79,9 @@ func (z *zombies) start(ctx context.Context) (*kgo.Client, error) {
 	return client, nil
 }
 
-func (z *zombies) produce(ctx context.Context, client *kgo.Client, generation int) {
+func (z *zombies) produce(ctx context.Context, client *kgo.Client, generation int, late *loads.LateRequests) {
 	defer client.Close()
-	for number := int64(0); ctx.Err() == nil; number++ {
+	for number := int64(0); ctx.Err() == nil && !late.Load(); number++ {
 		if err := z.transact(ctx, client, generation, number); err != nil {
 			z.w.logf("zombie %d ends: %v", generation, err)
 			if generation < z.newest {
