@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,15 +20,24 @@ func init() {
 
 // acls denies access to topics and allows it again. In the end every node must have each confirmed change.
 type acls struct {
-	w      *world
-	client *kgo.Client
-	denied map[string]bool // by topic; without those whose last change had no response
+	w       *world
+	options []kgo.Opt
+	denied  map[string]bool // by topic; without those whose last change had no response
 }
 
+// aclTimeout allows for the 10 s after which a change is confirmed if a node responds but cannot apply it.
+const aclTimeout = 12 * time.Second
+
 func (a *acls) setup(context.Context) error {
-	// A change is confirmed after up to 10 s if a node responds but cannot apply it.
-	a.client = a.w.kafka("acls", kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(12*time.Second))
+	a.options = append(a.w.kafkaOptions("acls"), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(aclTimeout))
 	return nil
+}
+
+// connect returns a new client, and takes the nodes in turn. A client that is kept would spend aclTimeout on each of
+// its dead connections, and again on each of its attempts to reach a node that is still starting.
+func (a *acls) connect(turn int) *kgo.Client {
+	nodes := a.w.addresses(kafkaPort)
+	return must(kgo.NewClient(append(slices.Clip(a.options), kgo.SeedBrokers(nodes[turn%len(nodes)]))...))
 }
 
 func (a *acls) run(ctx context.Context) {
@@ -37,7 +47,7 @@ func (a *acls) run(ctx context.Context) {
 			topic, deny = earlier, false
 		}
 		delete(a.denied, topic)
-		if a.change(ctx, topic, deny) == nil {
+		if a.change(ctx, n, topic, deny) == nil {
 			a.denied[topic] = deny
 			a.w.progress("ACL changes")
 			a.w.count("ACL changes")
@@ -45,8 +55,11 @@ func (a *acls) run(ctx context.Context) {
 	}
 }
 
-func (a *acls) change(ctx context.Context, topic string, deny bool) error {
-	admin := kadm.NewClient(a.client)
+func (a *acls) change(ctx context.Context, turn int, topic string, deny bool) error {
+	ctx, cancel := context.WithTimeout(ctx, aclTimeout)
+	defer cancel()
+	admin := kadm.NewClient(a.connect(turn))
+	defer admin.Close()
 	acl := kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).
 		Deny("User:guest").DenyHosts("*")
 	if deny {
@@ -67,9 +80,11 @@ func (a *acls) verify(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	client := a.connect(0)
+	defer client.Close()
 	return retry(ctx, func() error {
 		for _, m := range a.w.nodes {
-			resp, err := req.RequestWith(ctx, a.client.Broker(m.id))
+			resp, err := req.RequestWith(ctx, client.Broker(m.id))
 			if err != nil {
 				return err
 			}
