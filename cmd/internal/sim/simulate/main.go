@@ -60,7 +60,7 @@ func (o *options) setSeeds(text string) (err error) {
 		return err
 	}
 	if _, err := fmt.Sscanf(text, "%d-%d", &o.first, &o.last); err != nil || o.first < 1 || o.last < o.first {
-		return errors.New("must be a range of positive seeds such as 1-50, " +
+		return errors.New("must be a rising range of positive seeds such as 1-50, " +
 			"or new:N for N seeds derived from the current time")
 	}
 	return nil
@@ -89,6 +89,8 @@ func run(ctx context.Context, o options) error {
 		if o.program, err = build(ctx, dir, o.program, o.patches); err != nil {
 			return err
 		}
+	} else if len(o.patches) > 0 {
+		return fmt.Errorf("cannot apply -patch, because %s is already built: remove that file, or omit -program", o.program)
 	}
 	if o.seed != 0 {
 		o.first, o.last = o.seed, o.seed
