@@ -129,6 +129,8 @@ func (r *replica) mustYield() string {
 		return "local disk is nearly full"
 	case r.leadsWhileStarting():
 		return "this node is still starting"
+	case r.leadsWithoutMetadata():
+		return "this node's metadata replica has stopped"
 	}
 	return ""
 }

@@ -51,5 +51,15 @@ var unknownPeers = []partition.Peer{{Name: "unknown", Dial: func(context.Context
 // leadsWhileStarting reports whether this replica has led for slowStart on a node that accepts no clients. Nothing else
 // would replace it: the node may still answer the controller's pings, and without writes a hung disk goes unnoticed.
 func (r *replica) leadsWhileStarting() bool {
-	return r.h.isStarting() && !r.servingSince.IsZero() && time.Since(r.servingSince) >= slowStart
+	return r.h.isStarting() && r.hasLedFor(slowStart)
+}
+
+// leadsWithoutMetadata reports whether this replica has led for slowStart on a node whose metadata replica has failed.
+// Such a leader creates no partitions and completes no moves, and nothing replaces it while its shard has no writes.
+func (r *replica) leadsWithoutMetadata() bool {
+	return r.hasLedFor(slowStart) && r.h.Recoveries().Cause(meta.MetadataShard) != nil
+}
+
+func (r *replica) hasLedFor(d time.Duration) bool {
+	return !r.servingSince.IsZero() && time.Since(r.servingSince) >= d
 }

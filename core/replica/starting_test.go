@@ -3,7 +3,9 @@ package replica
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -110,5 +112,31 @@ func TestStartingNodeGivesUpLeadership(t *testing.T) {
 		if n, _ := a.Image().Node(3); n.Fenced || !starting.isStarting() {
 			t.Fatal("node 3 is fenced or ready, so the test proves nothing")
 		}
+	})
+}
+
+// Only the metadata replica fails, because the shard has nothing to write.
+func TestNodeWithoutMetadataGivesUpLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		all := trio(t, func(o *Options) {
+			o.OpenListener, o.Dial, o.FS = network.Listen, network.Dial, vfs.NewFault(o.FS)
+		})
+		id := createOn(t, all, 3, 1, 2)
+		all[2].eventually("node 3 to lead", func() bool { return all[2].servingTerm(id) > 0 })
+		term := all[2].servingTerm(id)
+
+		all[2].o.FS.(*vfs.Fault).SetHook(func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && strings.Contains(name, "/shards/0/") {
+				return syscall.EIO
+			}
+			return nil
+		})
+		all[0].create(meta.NewTopic{
+			Name: "u", Partitions: -1, ReplicationFactor: -1, Assignments: map[int32][]meta.NodeID{0: {1}},
+		})
+		all[0].eventually("another leader", func() bool {
+			return max(all[0].servingTerm(id), all[1].servingTerm(id)) > term
+		})
 	})
 }
