@@ -34,6 +34,23 @@ func TestLateFounderVotes(t *testing.T) {
 	late.awaitReady()
 }
 
+// A founder that is drained before it has ever opened the shard stays a voter until a leader has removed it.
+func TestLateFounderOpensAShardThatItIsLeaving(t *testing.T) {
+	t.Parallel()
+	m := start(t, options(1))
+	m.stop()
+	self, other := []meta.Server{m.Server()}, []meta.Server{{Node: 2}}
+	if !m.shallOpen(m.Image(), &meta.Shard{ID: 99, Term: 2, Founding: self, Voters: other, Leaving: self}) {
+		t.Error("a founder does not open a shard that still needs its vote")
+	}
+	if m.shallOpen(m.Image(), &meta.Shard{ID: 99, Term: 2, Founding: self, Voters: other}) {
+		t.Error("a founder opens a shard that has removed it")
+	}
+	if m.shallOpen(m.Image(), &meta.Shard{ID: 99, Term: 2, Founding: other, Voters: other, Leaving: self}) {
+		t.Error("a node opens a shard that it is leaving, and that has never counted on it")
+	}
+}
+
 // A founder whose Raft directories were deleted has acknowledged entries, and must not return as an empty voter.
 func TestFounderThatLostItsReplicaIsNotLate(t *testing.T) {
 	t.Parallel()

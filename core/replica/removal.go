@@ -80,6 +80,8 @@ func (h *Host) shallOpen(image *meta.Image, s *meta.Shard) bool {
 		return false
 	case h.onDisk[s.ID] || h.Recoveries().Cause(s.ID) != nil:
 		return true // a replica that is being moved away votes until its group has removed it
+	case slices.Contains(s.Leaving, h.Server()):
+		return h.isLateFounder(s) // it counts towards the majority until then, although it has never run
 	}
 	return s.Has(h.Server()) && (h.isCurrent() || h.HasReplica(s.ID))
 }
