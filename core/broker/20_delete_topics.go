@@ -18,12 +18,12 @@ func init() { register(20, 0, 6, needs{{toDelete, deletedTopics}}, (*Broker).han
 var deletedTopics = resources{Kind: kmsg.ACLResourceTypeTopic, Field: "Topics", Since: 6, Older: "TopicNames"}
 
 func (b *Broker) handleDeleteTopics(_ context.Context, r *kafka.Request) kafka.Reply {
-	req := r.Body.(*kmsg.DeleteTopicsRequest)
+	req, authorized := r.Body.(*kmsg.DeleteTopicsRequest), b.ctl.Image()
 	return func(ctx context.Context) kafka.Response {
 		ctx, cancel := adminContext(ctx, req.TimeoutMillis)
 		defer cancel()
 		resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-		resp.Topics = b.deleteTopics(ctx, r, wantedDeletes(req))
+		resp.Topics = b.deleteTopics(ctx, r, authorized, wantedDeletes(req))
 		return resp
 	}
 }
@@ -40,13 +40,24 @@ func wantedDeletes(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopi
 	return out
 }
 
-func (b *Broker) deleteTopics(ctx context.Context, r *kafka.Request, wanted []kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
+// deleteTopics takes the metadata with which the request was authorized.
+func (b *Broker) deleteTopics(
+	ctx context.Context, r *kafka.Request, authorized *meta.Image, wanted []kmsg.DeleteTopicsRequestTopic,
+) []kmsg.DeleteTopicsResponseTopic {
 	out := make([]kmsg.DeleteTopicsResponseTopic, len(wanted))
 	var ids []meta.TopicID
 	var at, partitions []int
 	named := make(map[meta.TopicID]bool, len(wanted))
+	stale := b.awaitCurrentMetadata(ctx) // otherwise a topic could be reported as missing, and stay
 	for i, w := range wanted {
 		topic, refused := b.topicToDelete(w)
+		switch {
+		case stale != nil:
+			refused = stale
+		case refused == nil && w.Topic == nil && authorized.TopicByID(topic.ID) == nil:
+			// The ACLs could not be checked without the topic's name. Clients repeat the request after this error.
+			refused = kcode.Refuse(kcode.NotController, "Node %d has only just learned of this topic. Try again.", b.self())
+		}
 		if refused == nil && named[topic.ID] {
 			refused = kcode.Refuse(kcode.InvalidRequest, "Duplicate topic in the request.")
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/core/acl"
+	"sluice/core/kafka/kcode"
 	"sluice/core/vfs"
 )
 
@@ -85,4 +86,32 @@ func TestDeleteACLsOnNodeWithStaleMetadata(t *testing.T) {
 		t.Fatalf("got %+v, want one deleted ACL", got)
 	}
 	c.await("the ACL is deleted", func() bool { return len(all.Find(other.ctl.Image())) == 0 })
+}
+
+func TestDeleteTopicsOnNodeWithStaleMetadata(t *testing.T) {
+	t.Parallel()
+	c := startClusterWith(t, 3, func(n *testNode) { n.fs = vfs.NewFault(n.fs) })
+	follower, other, resume := stallFollower(c)
+	defer resume()
+	create := kmsg.NewPtrCreateTopicsRequest()
+	for _, name := range []string{"by-name", "by-id"} {
+		create.Topics = append(create.Topics,
+			kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 3})
+	}
+	dialRaw(t, other.kafka).send(create)
+	c.await("the topics are committed", func() bool { return other.ctl.Image().Topic("by-id") != nil })
+
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Version, req.TimeoutMillis = 6, 60_000
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("by-name")}, {TopicID: other.ctl.Image().Topic("by-id").ID}}
+	conn := dialRaw(t, follower.kafka)
+	defer time.AfterFunc(200*time.Millisecond, resume).Stop() // any delay gives the same result
+	got := ask[*kmsg.DeleteTopicsResponse](conn, req).Topics
+	if got[1].ErrorCode == kcode.NotController {
+		req.Topics = req.Topics[1:]
+		got[1] = ask[*kmsg.DeleteTopicsResponse](conn, req).Topics[0]
+	}
+	if got[0].ErrorCode != 0 || got[1].ErrorCode != 0 {
+		t.Fatalf("error codes %d and %d, want both topics deleted", got[0].ErrorCode, got[1].ErrorCode)
+	}
 }
