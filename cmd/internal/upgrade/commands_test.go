@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -29,7 +30,9 @@ func TestCommandLines(t *testing.T) {
 				for flag, value := range was.flags {
 					flags++
 					if got, ok := is.flags[flag]; !ok {
-						t.Errorf("%s --%s is gone", line, flag)
+						if !accepts(now.program(name), command, flag) {
+							t.Errorf("%s --%s is gone", line, flag)
+						}
 					} else if got != value {
 						t.Errorf("%s --%s is %q, and was %q", line, flag, got, value)
 					}
@@ -40,6 +43,11 @@ func TestCommandLines(t *testing.T) {
 			}
 		}
 	})
+}
+
+// accepts reports whether a command still takes a flag that its help no longer lists. 1 is a value of most types.
+func accepts(program string, command []string, flag string) bool {
+	return exec.Command(program, append(slices.Clone(command), "--"+flag+"=1", "--help")...).Run() == nil
 }
 
 // help is what a command says of itself.
