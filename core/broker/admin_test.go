@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -386,17 +385,21 @@ func TestDescribeLogDirsOfFollowers(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("sized", 1, nil)
 	c.fill("sized", 100)
-	var sizes []int64
+	var conns []*rawConn
 	for _, n := range c.nodes {
-		began := time.Now()
-		size := dirSize(dialRaw(t, n.kafka), "sized")
-		if time.Since(began) < appliedTimeout { // after that time a node may report what it has
-			sizes = append(sizes, size)
+		conns = append(conns, dialRaw(t, n.kafka))
+	}
+	// A node waits only briefly for its replica. TestSettledFollowerHasAcknowledgedEntries checks that in simulated time.
+	c.without("equal sizes", func() string {
+		var sizes []int64
+		for _, conn := range conns {
+			sizes = append(sizes, dirSize(conn, "sized"))
 		}
-	}
-	if len(sizes) == 0 || sizes[0] < 500 || slices.Min(sizes) != slices.Max(sizes) {
-		t.Errorf("the replicas that responded in time have %v bytes", sizes)
-	}
+		if sizes[0] < 500 || slices.Min(sizes) != slices.Max(sizes) {
+			return fmt.Sprintf("the replicas have %v bytes", sizes)
+		}
+		return ""
+	})
 }
 
 // dirSize is what a node says that partition 0 of a topic takes there, 0 when it has none.

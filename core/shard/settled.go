@@ -32,14 +32,25 @@ func (g *Group) Settled(ctx context.Context) error {
 	before := g.mu.heard.times
 	g.mu.Unlock()
 	asked := time.Now()
-	for !g.settled(before, time.Since(asked) >= settledAfter) {
+	// The leader's next message may have been sent before the call, with an older commit index. The entries that have
+	// arrived by then may be committed too, so they are waited for as well.
+	var received uint64
+	for {
+		late := time.Since(asked) >= settledAfter
+		if g.settled(before, late) {
+			if received == 0 {
+				received = g.raft().LastIndex()
+			}
+			if _, leads := g.leads(); leads || late || g.raft().AppliedIndex() >= received && g.settled(before, late) {
+				return nil
+			}
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	return nil
 }
 
 func (g *Group) settled(before uint64, late bool) bool {
