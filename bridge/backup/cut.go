@@ -216,8 +216,8 @@ func (r *run) quietCut(ctx context.Context) (*cut, error) {
 		}
 	}
 	if c.inconsistent != "" {
-		c.inconsistent += ", and the backup cannot pause transaction commits (pausing requires an up-to-date " +
-			"Sluice cluster, and a user with the backup role or Alter permission on the cluster)"
+		c.inconsistent += ", and the backup cannot pause transaction commits. Pausing needs an up-to-date Sluice " +
+			"cluster. It also needs the backup role or Alter permission on the cluster"
 	}
 	return c, nil
 }

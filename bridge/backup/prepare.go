@@ -108,9 +108,8 @@ func (r *restore) prepareMappings(ctx context.Context) error {
 		}
 	}
 	r.unmapped, r.mappings = true, nil
-	r.note("the bridge's sinks, alerts and history will read the restored topics from the beginning: "+
-		"this user cannot save the mapping from original to restored offsets in topic %s, which requires "+
-		"an administrator", systopic.Restores)
+	r.note("the bridge's sinks, alerts and history will read the restored topics from the beginning. Only an "+
+		"administrator can save the offset mapping (topic %s) that lets them resume", systopic.Restores)
 	return nil
 }
 

@@ -141,18 +141,18 @@ func (f *feed) reportStart(p position.Partition, s start, from position.Position
 	_, durable := f.Sink.(PositionSink)
 	switch {
 	case durable && !s.stored.Found && s.commit.by == byOther && from.Next > 0:
-		logger.Info("the sink's destination has no stored offset; resuming from the consumer group's offset, " +
-			"so records already written to a previous destination are not copied to this one")
+		logger.Info("the sink's destination has no stored offset, so the sink resumes from the consumer group's " +
+			"offset. Earlier records are not copied to this destination")
 	case s.commit.by == byThis && s.commit.offset > from.Next && (!stored || from.TopicID == s.topicID):
 		f.runner.events[f.Name].Report(position.Event{Kind: position.DestinationRewound, Topic: p.Topic,
 			Partition: p.ID, From: s.commit.offset, To: from.Next})
 	case !stored && s.stored.Found && s.commit.by != byOther && from.Next != s.stored.Next:
-		logger.Warn("resuming from the consumer group's offset instead of the offset stored in the destination, "+
-			"for example because the group's offsets were reset or the destination was emptied",
+		logger.Warn("resuming from the consumer group's offset, not from the offset stored in the destination. The "+
+			"group may have been reset, or the destination emptied",
 			"stored", s.stored.Next)
 	case stored && s.commit.by == byOperator && !s.stored.Legacy && s.commit.offset < from.Next:
-		logger.Warn("ignoring a reset of the consumer group to an earlier offset: the sink's destination already has " +
-			"the records from that offset; to write them again, use an empty destination")
+		logger.Warn("ignoring a reset of the consumer group to an earlier offset, because the sink has already written " +
+			"those records. To write them again, use an empty destination")
 	}
 }
 

@@ -95,9 +95,8 @@ func (t *Table) ZonelessClock(utc, server time.Time) (clock time.Time, warning s
 		return utc.Add(time.Duration(offset) * time.Second), "", nil
 	}
 	if !server.Equal(utc) {
-		warning = fmt.Sprintf("column %s has no time zone and the database does not use UTC, so the connector may "+
-			"copy a row up to %s before its timestamp and then miss new rows with earlier timestamps: "+
-			"set from.clockZone to the time zone of the column's values",
+		warning = fmt.Sprintf("the connector may miss rows, because column %s has no time zone and the database's time "+
+			"zone differs from UTC by %s. Set from.clockZone to the time zone of the column's values",
 			t.Column, server.Sub(utc).Abs())
 	}
 	if server.After(utc) {

@@ -57,9 +57,8 @@ func (t *intake) followTopic(ctx context.Context) error {
 		return t.storePosition(ctx, t.sourcePosition)
 	case restore.Backup == "":
 		// The position keeps the old id until the next rows, because a restore may yet fill the new topic.
-		t.gap = fmt.Sprintf("topic %s was recreated and may lack the rows up to %s = %s: "+
-			"to copy them, rename the connector, which resets its position; it then copies the whole table, "+
-			"or only the rows after from.after if you set that option",
+		t.gap = fmt.Sprintf("topic %s was recreated and may lack the rows up to %s = %s. To copy the table again, "+
+			"rename the connector. If from.after is set, only the rows after that value are copied",
 			topic, t.Source.Column(), t.After)
 		return nil
 	}
@@ -68,9 +67,9 @@ func (t *intake) followTopic(ctx context.Context) error {
 			return t.returnTo(ctx, p, restore.Backup)
 		}
 	}
-	return fmt.Errorf("topic %s was restored from the backup taken at %s, and the connector cannot determine which "+
-		"rows the topic contains: rename the connector to reset its position, "+
-		"and set from.after to the highest value of column %s in the topic",
+	return fmt.Errorf("topic %s was restored from the backup taken at %s. The connector cannot determine which rows "+
+		"the topic contains. Set from.after to the highest value of column %s in the topic. Then rename the connector "+
+		"to reset its position",
 		topic, restore.Backup, t.Source.Column())
 }
 

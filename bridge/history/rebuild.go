@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
-			"so only the history from %s onward can be rebuilt, and that time is in the future",
+		return Report{}, fmt.Errorf("nothing to rebuild: the earliest time that can be rebuilt (%s) is in the future, "+
+			"because some records are no longer in the topics",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

@@ -181,8 +181,8 @@ func ParseTrail(text string) (Trail, error) {
 				continue
 			}
 		}
-		return Trail{}, fmt.Errorf("the stored consumer position is corrupt: its field `trail` (checksums used to "+
-			"detect log truncation) has the invalid item %q; set that field to an empty string",
+		return Trail{}, fmt.Errorf("the stored consumer position is corrupt: invalid item %q in its field `trail`. Set "+
+			"that field to an empty string",
 			item)
 	}
 	return p.Trail, nil

@@ -47,8 +47,8 @@ func (s *Stream) Health() error {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(s.mu.topics)) {
 		if blocked := time.Since(s.mu.topics[topic].noted); blocked > stuckAfter {
-			all = append(all, fmt.Errorf("alerts of topic %s: evaluation is blocked because the core has not responded "+
-				"for %s; check that the partitions of the topics %s and %s have leaders",
+			all = append(all, fmt.Errorf("alert evaluation is blocked for topic %s: the cluster has not responded for %s. "+
+				"Check that all partitions of the topics %s and %s have leaders",
 				topic, blocked.Round(time.Second), AlertTopic, StateTopic))
 		}
 	}

@@ -131,9 +131,9 @@ func (l *lane) countCopied() {
 	from := max(l.log.Start(), l.journal.state.Offset)
 	if n := l.synced() - from; l.copied && n > 0 {
 		l.u.m.possiblyTwice.Add(int(n))
-		l.u.alarm("copied", fmt.Sprintf("this data directory was copied, "+
-			"restored or moved from another host or disk; if the other copy also runs, the cluster receives "+
-			"the unsent records twice (number of records: at most %d, including the gateway's internal records)", n))
+		l.u.alarm("copied", fmt.Sprintf("this data directory was copied, restored or moved from another host or disk. "+
+			"If the other copy also runs, the cluster receives duplicate records (at most %d, including internal "+
+			"records)", n))
 	}
 }
 
@@ -250,8 +250,7 @@ func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, err
 	}
 	for i := range batches {
 		if plan.Batches[i].CRC != batches[i].sum {
-			return fail(fmt.Errorf("the batch for partition %s was rebuilt from the disk buffer to be resent, "+
-				"but its checksum differs from the one recorded when it was first sent",
+			return fail(fmt.Errorf("the checksum of the batch for partition %s has changed since the batch was first sent",
 				plan.Batches[i].Target))
 		}
 	}

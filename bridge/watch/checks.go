@@ -72,11 +72,10 @@ func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 	}
 	slices.Sort(names)
 	f.text = textf(
-		"Alert rules skipped readings of the topic %s (devices: %s): the readings are too old, or the rules "+
-			"have reached a limit on how many series they evaluate separately; see the bridge's /status",
-		"Les règles d’alerte ont ignoré des mesures du topic %s (appareils : %s) : les mesures sont trop "+
-			"anciennes, ou les règles ont atteint le nombre maximal de séries évaluées séparément ; "+
-			"voir /status sur le bridge",
+		"Alert rules skipped readings of the topic %s (devices: %s). Either the readings are too old, or the rules "+
+			"have reached a limit on the number of series. See the bridge's /status",
+		"Les règles d’alerte ont ignoré des mesures du topic %s (appareils : %s). Soit les mesures sont trop "+
+			"anciennes, soit les règles ont atteint le nombre maximal de séries. Voir /status sur le bridge",
 		t.Topic, abbreviate(slices.Compact(names)))
 	return f
 }

@@ -70,7 +70,7 @@ func runFlags(c *cobra.Command) func(context.Context) error {
 	f.IntVarP(&devices, "devices", "n", 0, "minimum number of devices, spread evenly over zones and kinds")
 	f.StringSliceVar(&forms, "forms", nil, "device types to simulate, each as TYPE or TYPE=COUNT; "+
 		"TYPE is \"all\" or one of "+strings.Join(firmwaresim.Forms(), ", ")+
-		"; these devices replace the default city sensors unless you also give --devices or --scenario")
+		". Without --devices or --scenario, only these devices are simulated")
 	f.StringVar(&listen, "listen", "127.0.0.1:8091", "address of /metrics, /healthz and /status; empty for none")
 	f.BoolVarP(&verbose, "verbose", "v", false, "log the events of individual devices")
 	return func(ctx context.Context) error {

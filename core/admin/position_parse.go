@@ -16,9 +16,9 @@ const PositionHelp = "A position can be earliest, latest, or an offset such as 1
 	"A time can also be relative: now, today, yesterday, or a negative duration such as -90m, -2d or -1d12h."
 
 // positionForms lists the same forms for an error message.
-const positionForms = "earliest, latest, an offset (1500), a number of records before the end (-10), " +
-	"a time (2026-01-31, \"2026-01-31 14:00\", 14:00, 2026-01-31T14:00:00Z; local time if it has no zone), " +
-	"now, today, yesterday, or a relative time (-90m, -2d, -1d12h)"
+const positionForms = "earliest, latest, an offset (1500), a number of records before the end (-10), a local " +
+	"time (2026-01-31, \"2026-01-31 14:00\", 14:00), a time with a zone (2026-01-31T14:00:00Z), or a relative time " +
+	"(now, today, yesterday, -90m, -1d12h)"
 
 // ParsePosition parses a position. Its error begins with the quoted text, so that the caller can prefix a name.
 func ParsePosition(text string) (Position, error) { return parsePositionAt(text, time.Now()) }

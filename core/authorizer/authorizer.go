@@ -152,9 +152,8 @@ func (z *Authorizer) CheckLockout(sender acl.Access, change *meta.AlterRights) *
 	if isAdministrator(acl.New(z.opts.Rules, slices.Values(left)), sender) {
 		return nil
 	}
-	return kcode.Refuse(kcode.PolicyViolation, "This change would remove the permission of %s to change ACLs. "+
-		"First allow that user to ALTER the cluster, or name a super user in the nodes' configuration "+
-		"(acl.superUsers).", sender.Principal)
+	return kcode.Refuse(kcode.PolicyViolation, "This change would remove the permission of %s to change ACLs. First "+
+		"grant that user ALTER on the cluster, or set acl.superUsers in the nodes' configuration.", sender.Principal)
 }
 
 // Denied returns Kafka's authorization error for a resource type.

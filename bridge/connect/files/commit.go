@@ -135,9 +135,8 @@ func (t *table) publish(ctx context.Context, files []pendingFile) error {
 			return err
 		}
 		if len(lost) > 0 {
-			return fmt.Errorf("committed output files are missing from %s (%s); "+
-				"their rows are lost unless another program has processed them; "+
-				"files are staged in _sluice/, so exclude that prefix from the object store's lifecycle rules",
+			return fmt.Errorf("committed output files are missing from %s (%s); their rows are lost unless another "+
+				"program has processed them. Exclude the staging prefix _sluice/ from the object store's lifecycle rules",
 				t.store, strings.Join(lost, ", "))
 		}
 	}

@@ -76,9 +76,8 @@ func (o Options) server() (*url.URL, error) {
 		return nil, errors.New("url: must be an http:// or https:// URL with a host")
 	}
 	if u.RawQuery != "" || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/write") {
-		return nil, errors.New("url: must not include /write or a query string: use the server's base URL, " +
-			"such as http://influx:8086; specify the destination in the database setting (InfluxDB 1) " +
-			"or in the org and bucket settings (InfluxDB 2)")
+		return nil, errors.New("url: must not include /write or a query string. Use a base URL such as " +
+			"http://influx:8086. Then set database (InfluxDB 1), or org and bucket (InfluxDB 2)")
 	}
 	return u, nil
 }

@@ -87,9 +87,8 @@ func (s *Sink) discover(ctx context.Context) (limits, error) {
 			return l, fmt.Errorf("read the retention period from the server's /metrics "+
 				"(alternatively, set retention in the connector's configuration): %w", failure(resp, body))
 		}
-		return l, errors.New("the server does not report a retention period in /metrics: " +
-			"if it is VictoriaMetrics, set retention in the connector's configuration; " +
-			"if it is InfluxDB 1, set database; if it is InfluxDB 2, set org and bucket")
+		return l, errors.New("the server does not report a retention period in /metrics. For VictoriaMetrics, set " +
+			"retention in the connector's configuration. For InfluxDB 1, set database. For InfluxDB 2, set org and bucket")
 	}
 	isText := func(c connect.Column) bool { return c.Type == connect.TextColumn || c.Type == connect.JSONColumn }
 	if i := slices.IndexFunc(s.columns, isText); l.victoria && i >= 0 {

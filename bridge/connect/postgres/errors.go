@@ -40,8 +40,8 @@ func (s *Sink) classify(err error) error {
 	case e.Code == notNullViolation && e.ColumnName != "" && !slices.Contains(s.kind.columns, e.ColumnName):
 		return fmt.Errorf("%w: the sink does not write this NOT NULL column; give it a default value", err)
 	case e.Code == uniqueViolation && isOffsetKey(e.Detail):
-		return fmt.Errorf("%w: a recreated or restored topic reuses offsets, "+
-			"so new records violate the table's unique key on the offset; add the column `time` to that key", err)
+		return fmt.Errorf("%w: a recreated or restored topic reuses offsets. Add the column `time` to the table's "+
+			"unique key", err)
 	case e.Code == invalidBinary || e.Code == badCopyFormat:
 		return fmt.Errorf("%w: check the types of the table's columns", err)
 	case strings.HasPrefix(e.Code, dataException), strings.HasPrefix(e.Code, constraintViolation),

@@ -140,8 +140,8 @@ func (l Listener) besides(field string, other Listener) error {
 	_, port, _ := net.SplitHostPort(l.Listen)
 	_, taken, _ := net.SplitHostPort(other.Listen)
 	if port == taken && port != "0" && (l.Listen == other.Listen || wildcard(l.Listen) || wildcard(other.Listen)) {
-		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q: use another port. If the conflict "+
-			"is with the default listener, you can instead disable it: set kafka: '' in the configuration file",
+		return fmt.Errorf("%s.listen: %q: port already used by listener %s at %q. Use another port. If that listener "+
+			"is the default one, you can instead disable it with kafka: '' in the configuration file",
 			field, l.Listen, other.Name, other.Listen)
 	}
 	return nil

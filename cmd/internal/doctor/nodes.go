@@ -16,9 +16,9 @@ func Nodes(c *Cluster, m *Machine) Check {
 			return judgeNodes(o, c.visits(ctx, o))
 		}
 		if errors.As(err, new(RefusedError)) {
-			const advice = "Authenticate as a user who may describe the cluster (--sasl-user, --sasl-token-file or " +
-				"--tls-cert, and --tls-ca for HTTPS), or use --profile. " +
-				"`sluice acl add USER --allow describe --cluster` grants the permission."
+			const advice = "Authenticate with --profile, --sasl-user, --sasl-token-file or --tls-cert. For HTTPS, add " +
+				"--tls-ca. The user needs the Describe permission on the cluster: `sluice acl add USER --allow describe " +
+				"--cluster`."
 			return []Finding{failure(advice, "a node responds, but denies access: %v", err)}
 		}
 		if !c.Chosen && !m.Begun() {

@@ -46,8 +46,8 @@ func DeleteSessions(ctx context.Context, c Config, clients []string) error {
 func requestSessions(ctx context.Context, c Config, method string, body []byte, response any) error {
 	token, err := os.ReadFile(filepath.Join(c.DataDir, edge.AdminTokenFile))
 	if err != nil {
-		return fmt.Errorf("read the admin token: %w (start the gateway, pass its configuration file "+
-			"with -c FILE, and run the command as root or as the gateway's user)", err)
+		return fmt.Errorf("read the admin token: %w. Check that the gateway is running. Run this command as root or as "+
+			"the gateway's user, with -c and the gateway's configuration file", err)
 	}
 	address := reachable(c.HTTP.Listen)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)

@@ -132,9 +132,9 @@ func StartHint(err error) error {
 		return hint.With(err, "this node's replicas were moved to other nodes; "+
 			"to rejoin the cluster, start the node with an empty data directory")
 	case errors.Is(err, controller.ErrClaimed):
-		return hint.With(err, "mount the disk that has this node's data. If the disk is lost, start with --replace, "+
-			"an empty directory, and --join HOST:PORT of another node. To move the node to another cluster, first remove "+
-			"it from the old one (sluice cluster remove --force)")
+		return hint.With(err, "mount the disk that has this node's data. If the disk is lost, start with an empty data "+
+			"directory and --replace --join HOST:PORT (another node's address). To move the node to another cluster, "+
+			"first run `sluice cluster remove --force` on the old cluster")
 	case errors.Is(err, controller.ErrOtherCluster):
 		return hint.With(err, "start the node with its own data directory, or with the --join addresses of its cluster")
 	case errors.Is(err, controller.ErrOtherNode):

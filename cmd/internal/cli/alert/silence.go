@@ -96,9 +96,8 @@ func (o *silenceOptions) run(c *cobra.Command, _ []string) error {
 			return err
 		}
 		if o.end == "" && !book.Knows(&change) {
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), "note: the silence matches no firing or recent alert; "+
-				"it applies to later alerts, but check that its patterns match the zone, device and measure "+
-				"that `sluice readings test` shows")
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "note: the silence matches no firing or recent alert. It still applies "+
+				"to future alerts. Check its zone, device and measure against the output of `sluice readings test`")
 		}
 		if cli.WantsJSON(c) {
 			return cli.PrintJSON(c, change)

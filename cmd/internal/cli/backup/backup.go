@@ -151,9 +151,8 @@ func incompleteFix(problems []string) string {
 		return "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
 			"or omit these parts with --exclude-topics, --exclude-groups or --exclude"
 	case matches(` is unfinished`):
-		return "wait for the restore to finish, or resume it by running the same `sluice restore` command again; " +
-			"if you have abandoned the restore, delete its saved progress with " +
-			"`sluice group delete " + backup.RestoreGroup + "`"
+		return "wait for the restore to finish, or resume it by repeating the `sluice restore` command. If you have " +
+			"abandoned the restore, run `sluice group delete " + backup.RestoreGroup + "`"
 	case matches(`has a transaction open|an open transaction|transactional producers were writing`):
 		return "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
 	case matches(`other backups are already pausing|may pause transaction commits for at most`):
@@ -268,9 +267,8 @@ func backupHint(c *cobra.Command, err error) error {
 		return hint.With(err, "check the location; `sluice backup list` shows its backups, "+
 			"and --allow-incomplete lets you select an incomplete backup")
 	case errors.Is(err, objstore.ErrCorrupt), errors.Is(err, backup.ErrMissing):
-		return hint.With(err, "run `sluice backup check` to list the corrupt and missing files; "+
-			"add --remove-damaged so that the next backup copies the affected records again. "+
-			"To restore an older backup instead, use `sluice restore --at`")
+		return hint.With(err, "run `sluice backup check` to list the corrupt and missing files. Add --remove-damaged "+
+			"so that the next backup replaces them. To restore an older backup, use `sluice restore --at`")
 	case objstore.Hint(err) != "":
 		return hint.With(err, objstore.Hint(err))
 	case errors.Is(err, fs.ErrPermission):

@@ -151,8 +151,8 @@ func checkCommand() *cobra.Command {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "checked %d files (%s)\n", found.Files, fleet.Bytes(found.Bytes))
 		}
 		if n := len(found.Damaged) + len(found.Missing); err == nil && n > 0 {
-			fix := "run the backup again: it copies the missing records if the cluster or gateway still has them. " +
-				"Older backups may remain damaged, and are reported until --keep deletes them"
+			fix := "run the backup again to copy the missing records, if the cluster or gateway still has them. Older " +
+				"backups may remain damaged until --keep deletes them"
 			if len(found.Damaged) > 0 && !*remove {
 				fix = "use --remove-damaged to delete the corrupt files; " +
 					"the next backup then copies the affected records again, if the cluster still has them"

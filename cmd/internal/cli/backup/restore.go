@@ -116,9 +116,8 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 // restoreHint is backupHint, and also says how to get out of an unfinished restore that repeating does not finish.
 func restoreHint(c *cobra.Command, err error) error {
 	if errors.Is(err, backup.ErrSchemas) {
-		return hint.With(err, "restore as an administrator into a Sluice cluster without conflicting schemas, or pass "+
-			"--skip-schemas. With --skip-schemas, records that were written with a schema cannot be decoded, "+
-			"or are decoded incorrectly")
+		return hint.With(err, "restore as an administrator into a Sluice cluster that has no conflicting schemas. Or "+
+			"pass --skip-schemas, but then records that use a schema cannot be decoded correctly")
 	}
 	e, ok := errors.AsType[*backup.UnfinishedError](err)
 	if !ok || e.Cause != nil && !errors.Is(err, objstore.ErrCorrupt) {

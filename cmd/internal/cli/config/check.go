@@ -89,8 +89,8 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 	}
 	if err := checkCertificates(config); err != nil {
 		return "", hint.With(fmt.Errorf("%s: %w", name, err),
-			"run the check on the host that uses this configuration, as a user who can read the private keys, "+
-				"or pass --no-files to skip the files that the configuration refers to")
+			"run the check on the host that uses this configuration, as a user who can read the private keys. To check "+
+				"only the configuration itself, pass --no-files")
 	}
 	if err := checkOtherFiles(config); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)

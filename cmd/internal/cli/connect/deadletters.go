@@ -49,9 +49,8 @@ func listLettersCommand() *cobra.Command {
 			})
 		})
 		if restored > 0 {
-			c.PrintErrf("warning: %d of these dead letters were restored from a backup and may have been "+
-				"replayed since the backup was taken; to avoid duplicates, check the connector's destination "+
-				"before you replay them\n", restored)
+			c.PrintErrf("warning: %d of these dead letters were restored from a backup and may already have been "+
+				"replayed. To avoid duplicates, check the connector's destination before you replay them\n", restored)
 		}
 		if err != nil || listed > 0 || cli.WantsJSON(c) {
 			return err
@@ -102,8 +101,8 @@ func replayLettersCommand() *cobra.Command {
 			})
 		})
 		if restored > 0 {
-			c.PrintErrf("warning: %d of the replayed dead letters were restored from a backup. If they had "+
-				"already been replayed since the backup was taken, the destination receives them twice\n", restored)
+			c.PrintErrf("warning: %d of the replayed dead letters were restored from a backup. If they were replayed "+
+				"before, the destination receives them twice\n", restored)
 		}
 		switch {
 		case err != nil && result.Replayed > 0:

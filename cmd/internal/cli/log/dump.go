@@ -75,8 +75,8 @@ func filesIn(paths []string) ([]string, error) {
 		}
 		if len(found) == 0 {
 			return nil, hint.With(fmt.Errorf("%s contains no data file", path),
-				"either the log is empty or the path is wrong; specify a subdirectory of the data directory: "+
-					"TOPIC-PARTITION or shards/NUMBER on a node, buffer or uplink on a gateway")
+				"the log is empty or the path is wrong. On a node, specify DATA-DIR/TOPIC-PARTITION or "+
+					"DATA-DIR/shards/NUMBER. On a gateway, specify DATA-DIR/buffer or DATA-DIR/uplink")
 		}
 		out = append(out, found...)
 	}

@@ -63,9 +63,9 @@ func printRebuild(w io.Writer, r *history.Report) {
 			at(r.From))
 	}
 	if !r.DaysFrom.IsZero() {
-		fmt.Fprintf(w, "Kept the daily aggregates before %s, including the day on which the replaced period "+
-			"starts. That day cannot be recomputed from its hourly aggregates: they have expired, "+
-			"or local midnight does not fall on a full UTC hour.\n", at(r.DaysFrom))
+		fmt.Fprintf(w, "Kept the daily aggregates before %s. The first day of the replaced period cannot be "+
+			"recomputed. Either its hourly aggregates have expired, or local midnight is not on a full UTC "+
+			"hour.\n", at(r.DaysFrom))
 	}
 	fmt.Fprintf(w, "Records read: %d. Readings aggregated: %d. Series added: %d, removed: %d.\n",
 		r.Records, r.Readings, r.SeriesAdded, r.SeriesRemoved)

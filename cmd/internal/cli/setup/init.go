@@ -59,9 +59,8 @@ func Command() *cobra.Command {
 		"host name or IP address of the machine that will run the dashboard ('sluice bridge')")
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory into which you will copy the generated files on each host")
 	f.BoolVar(&g.local, "local", false,
-		"configure all components to run on this machine, "+
-			"on separate ports, and to store their data in the output directory; "+
-			"later runs of 'sluice init' on the same directory use --local automatically")
+		"configure all components for this machine, with separate ports and with their data in the output directory. "+
+			"Later runs of 'sluice init' on that directory keep this option")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,

@@ -105,8 +105,8 @@ func syncFleetDevices(c *cobra.Command, config gateway.Config, dir string) {
 	defer cancel()
 	config.DataDir = dir
 	if err := gateway.SyncDevices(ctx, config); err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot read the shared device list from the topic %s; devices "+
-			"revoked since the backup can connect until the gateway has read that list: %v\n",
+		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot read the shared device list from the topic %s: %v. Until the "+
+			"gateway reads that list, devices revoked since the backup can still connect\n",
 			config.Devices.Topic, err)
 	}
 }

@@ -64,9 +64,8 @@ func newDeviceFlags(c *cobra.Command, usage Usage) *deviceFlags {
 func (d *deviceFlags) withFleet(c *cobra.Command) {
 	d.settings.show("core")
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"use the shared device list instead of this gateway's own list; "+
-			"all gateways read the shared list from the Kafka topic "+
-			"set by devices.topic (default "+systopic.Devices+")")
+		"use the device list that all gateways share, instead of this gateway's own list. The setting devices.topic "+
+			"names the shared list's Kafka topic (default "+systopic.Devices+")")
 }
 
 // store returns the device store that the command line selects.

@@ -27,8 +27,7 @@ func deviceEnrol(usage Usage) *cobra.Command {
 	d := newDeviceFlags(c, usage)
 	d.settings.show("core")
 	c.Flags().BoolVar(&d.fleet, "fleet", false,
-		"make the token valid at every gateway that uses the shared device list; "+
-			"a gateway accepts the token after it next fetches that list from the cluster")
+		"make the token valid at all gateways that use the shared device list, once they have fetched the updated list")
 	var permissions permissionFlags
 	permissions.flags(c)
 	uses := c.Flags().Int("uses", 1, "number of devices that may use the token to get a certificate")
