@@ -112,9 +112,10 @@ func (c *Config) Validate() error {
 		return err
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
-		return errors.New("users: a listener is not on localhost, but no authentication is configured: do one of " +
-			"these: (1) set users to the path of a users file; (2) set allowAnonymous: " +
-			"false and add devices with `sluice edge device add`; (3) set allowAnonymous: true")
+		return errors.New("users: a listener is not on localhost, but no authentication is configured. " +
+			"Set users to the path of a users file, " +
+			"or set allowAnonymous: false and run `sluice edge device add`. " +
+			"To accept any client, set allowAnonymous: true")
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ func (b *Broker) handleRemoveRaftVoter(_ context.Context, r *kafka.Request) kafk
 		case refused != nil:
 		case votes(b.ctl.Quorum(ctx), req.VoterID):
 			refused = kcode.Refuse(kcode.PolicyViolation,
-				"The cluster selects the voters of its metadata quorum automatically. Run `sluice cluster drain %d` to move the "+
-					"voter role and all replicas off the node.", req.VoterID)
+				"Voters cannot be removed directly. Run `sluice cluster drain %d` "+
+					"to move the voter role and all replicas off the node.", req.VoterID)
 		default:
 			refused = kcode.Refuse(kcode.VoterNotFound, "Node %d is not a voter.", req.VoterID)
 		}

@@ -134,9 +134,9 @@ func (b *Broker) NeedsLogin() bool {
 }
 
 // EveryoneAdministers is the warning for a cluster that authenticates its clients but does not restrict them.
-const EveryoneAdministers = "any authenticated user can administer the cluster, including its users and ACLs: " +
-	"to restrict administration, run `sluice acl add ADMIN --allow all --cluster --close`, " +
-	"where ADMIN is the administrator's user name; then remove any ACLs that allow User:* to alter the cluster"
+const EveryoneAdministers = "any authenticated user can administer the cluster. " +
+	"Run `sluice acl add ADMIN --allow all --cluster --close`, with the administrator's user name as ADMIN. " +
+	"Then remove any ACLs that allow User:* to alter the cluster"
 
 // Warnings returns the current security warnings of the node.
 func (b *Broker) Warnings() []string {

@@ -30,9 +30,9 @@ func (b *Broker) connectionLimits(l kafka.ConnectionLimits) kafka.ConnectionLimi
 func (b *Broker) checkConnections(value string) *kcode.Refusal {
 	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil && n > b.opts.ConnectionsMax {
 		return kcode.Refuse(kcode.InvalidConfig,
-			"Invalid value %d for configuration max.connections: Value must be no more than %d, the limit of node "+
-				"%d. "+
-				"Raise limits.connections or the open file limit of that node", n, b.opts.ConnectionsMax, b.self())
+			"Invalid value %d for configuration max.connections: Value must be no more than %d. "+
+				"To allow more, raise the limits.connections setting or the open file limit on node %d.",
+			n, b.opts.ConnectionsMax, b.self())
 	}
 	return nil
 }

@@ -189,8 +189,8 @@ func (l *lead) abandon(ctx context.Context, n meta.Node, loseData bool) (*kcode.
 			continue
 		case slices.Contains(s.Leaving, n.Server()) && !loseData && !l.goesOn(s, n.ID):
 			return kcode.Refuse(kcode.InvalidRequest,
-				"Shard %d (%d partitions) is being moved off node %d, and the move needs that node's replica: restart that node, "+
-					"or discard the data with --lose-data.", s.ID, s.Partitions, n.ID), nil
+				"Shard %d (%d partitions) cannot finish moving off node %d while that node is down. "+
+					"Restart the node, or discard the data with --lose-data.", s.ID, s.Partitions, n.ID), nil
 		case at < 0:
 			continue
 		}

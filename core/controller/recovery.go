@@ -252,9 +252,9 @@ func (r *Recoveries) Status() (out []RecoveryStatus) {
 	return out
 }
 
-const damageHint = "the replica is rebuilt once the other replicas of the shard have a leader and are in sync; " +
-	"nothing is deleted before then. " +
-	"If they are permanently lost, copy this data directory before you try anything else"
+const damageHint = "this replica will be rebuilt when the shard's other replicas have a leader and are in sync. " +
+	"Its files are kept until then. " +
+	"If the other replicas are permanently lost, back up this data directory before you do anything else"
 
 // FirstWait is how long a replica that has stopped waits before it is opened again.
 func FirstWait(g *shard.Group) time.Duration {

@@ -29,13 +29,13 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d does not exist.", q.Shard)}, nil
 	case !image.HasLost(s):
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Shard %d still has its data and needs no recovery. If only some segment files of a partition are lost, "+
-				"use kafka-delete-records.sh to delete the partition's records up to the end of the last lost segment.",
+			"Shard %d still has its data and needs no recovery. If a partition has lost segment files, "+
+				"run kafka-delete-records.sh up to the end offset of the last lost segment.",
 			s.ID)}, nil
 	case hasCopy(s) && !q.LoseCopy:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest,
-			"Node %d has a full copy of shard %d from an unfinished reassignment, "+
-				"but cannot become the shard's leader without the vote of the lost replica on node %d. "+
+			"An unfinished reassignment left node %d with a full copy of shard %d. "+
+				"The copy is unusable without the lost replica on node %d. "+
 				"Restore the disk of node %d, or discard the copy with --lose-copy.",
 			s.Voters[0].Node, s.ID, s.Leaving[0].Node, s.Leaving[0].Node)}, nil
 	}

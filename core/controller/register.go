@@ -215,8 +215,8 @@ func (l *lead) runsElsewhere(ctx context.Context, q *registerRequest) *kcode.Ref
 			continue
 		}
 		refusal := kcode.Refuse(kcode.DuplicateBrokerRegistration,
-			"Node %d is already running at %s on a copy of this data directory. Stop one of the two; "+
-				"an additional node needs its own id and an empty directory", n.ID, addr)
+			"Node %d is already running at %s on a copy of this data directory. Stop one of the two nodes. "+
+				"To add a node, use a new id and an empty directory", n.ID, addr)
 		l.c.log.Warn("rejected a node that was started on a copy of a running node's data directory",
 			"node", n.ID, "address", n.Addr, "answer", refusal.Message)
 		return refusal
@@ -233,8 +233,8 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	}
 	if q.Returns && !slices.Contains(owner.Former, q.Node.Incarnation) {
 		return kcode.Refuse(kcode.BrokerIDNotRegistered,
-			"Node id %d now belongs to another data directory (unique id %s), "+
-				"so this directory can no longer be used. Start the node with an empty directory to rejoin",
+			"This data directory is obsolete: node id %d now belongs to another data directory (unique id %s). "+
+				"To rejoin, start the node with an empty directory",
 			owner.ID, owner.Incarnation)
 	}
 	if !owner.Fenced || q.Replace || l.silent(owner.Server()) >= idFreeAfter {

@@ -92,8 +92,7 @@ var brokerLogKeys = []*ConfigKey{
 		"Maximum compaction I/O of a node in bytes per second. Compaction uses only spare disk bandwidth.").
 		limit(rate),
 	brokerKey("log.cleaner.dedupe.buffer.size", TypeLong, "134217728", ClusterWide,
-		docKept+"One compaction pass tracks a million keys in about 50 MiB of memory; "+
-			"partitions with more keys need several passes.").
+		docKept+"Compaction uses about 50 MiB of memory and handles a million keys per pass.").
 		limit(atLeast(1)).stays(),
 	brokerKey("log.cleaner.io.buffer.size", TypeInt, "524288", ClusterWide,
 		docKept+"The I/O buffer is 256 KiB.").limit(atLeast(0)).stays(),
@@ -147,8 +146,8 @@ var brokerNodeKeys = []*ConfigKey{
 	brokerKey("leader.imbalance.per.broker.percentage", TypeInt, "0", ReadOnly,
 		docKept+"Leadership returns to the preferred replica however small the imbalance is."),
 	brokerKey(AutoBalanceEnable, TypeBoolean, "true", ClusterWide,
-		"Whether replicas and leaders are rebalanced automatically when a node joins, returns, or is down for "+
-			"longer than auto.balance.dead.node.ms. A node can be drained regardless of this setting."),
+		"Whether to rebalance replicas and leaders when a node joins, returns, or is down for "+
+			"longer than auto.balance.dead.node.ms. Draining a node works either way."),
 	brokerKey(AutoBalanceDeadMs, TypeLong, "600000", ClusterWide,
 		"Time after which the replicas of an unresponsive node are recreated on other nodes, if possible; "+
 			"0 disables this.").limit(atLeast(0)),
@@ -167,12 +166,12 @@ var brokerNodeKeys = []*ConfigKey{
 		ReadOnly, "A consumer that sets client.rack is directed to a replica in that rack."),
 	brokerKey("num.replica.fetchers", TypeInt, "1", ClusterWide, docRaft).limit(atLeast(0)).stays(),
 	nullKey("leader.replication.throttled.rate", TypeLong, PerBroker,
-		"Maximum bytes per second that a broker sends to replicas that are catching up or moving. Default: "+
-			"8 to 64 MiB/s, depending on client traffic. Replication to in-sync replicas is not throttled.").
+		"Maximum bytes per second that a broker sends to out-of-sync or moving replicas. "+
+			"The default varies with client traffic, from 8 to 64 MiB/s.").
 		limit(atLeast(1)),
 	nullKey("follower.replication.throttled.rate", TypeLong, PerBroker,
-		"Maximum bytes per second that a broker receives for replicas that are catching up or moving. Default: "+
-			"8 to 64 MiB/s, depending on client traffic. Replication to in-sync replicas is not throttled.").
+		"Maximum bytes per second that a broker receives for out-of-sync or moving replicas. "+
+			"The default varies with client traffic, from 8 to 64 MiB/s.").
 		limit(atLeast(1)),
 	nullKey("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, PerBroker,
 		docKept+"A broker has only one data directory.").limit(atLeast(1)).always(),

@@ -11,9 +11,9 @@ import (
 // the group exists. Kafka 4.2's names; KIP-848, KIP-932, KIP-1071. Classic groups have no such settings.
 var GroupConfigs = newConfigTable(groupLimitKeys(), []*ConfigKey{
 	{Name: "errors.deadletterqueue.topic.name", Type: TypeString, Update: PerBroker, check: deadLetterTopic,
-		Doc: "Dead-letter topic for records that a share group rejects or cannot deliver (KIP-1191); empty disables it. " +
-			"Its name must begin with " + DeadLetterPrefix +
-			", so that this setting cannot be used to write to arbitrary topics."},
+		Doc: "Dead-letter topic for records that a share group rejects or cannot deliver (KIP-1191). " +
+			`The name must have the prefix "` + DeadLetterPrefix +
+			`". Empty means no dead-letter topic.`},
 	{Name: "errors.deadletterqueue.copy.record.enable", Type: TypeBoolean, Default: "true", Update: PerBroker,
 		Doc: "Whether dead letters contain the original record. Otherwise they contain only its position and the reason."},
 	{Name: "share.auto.offset.reset", Type: TypeString, Default: "latest", Update: PerBroker, check: shareReset,

@@ -33,8 +33,7 @@ var brokerNetworkKeys = []*ConfigKey{
 	brokerKey("max.connections.per.ip.overrides", TypeString, "", PerBroker,
 		"Per-address overrides of max.connections.per.ip, as address:number pairs.").limit(hostLimits),
 	brokerKey("max.connection.creation.rate", TypeInt, "2147483647", PerBroker,
-		docKept+"There is no broker-wide connection rate limit. "+
-			"Use the connection_creation_rate quota per address, or max.connections and max.connections.per.ip.").
+		docKept+"To limit the connection rate of an IP address, use the connection_creation_rate quota.").
 		limit(atLeast(0)).stays(),
 	brokerKey("connections.max.idle.ms", TypeLong, "600000", ReadOnly, "Idle time after which a connection is closed."),
 	brokerKey("connections.max.reauth.ms", TypeLong, "0", ReadOnly,

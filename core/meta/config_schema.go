@@ -32,8 +32,8 @@ func schemaKeys(part string, field func(*TopicSettings) *SchemaValidation) []*Co
 	known := oneOf(TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy)
 	return []*ConfigKey{
 		boolKey(schemaKeyPrefix+part+".schema.validation", func(s *TopicSettings) *bool { return &field(s).Required },
-			"Whether a record's "+part+" must be null or have the id of a schema that is registered under the "+
-				"topic's subject. The data itself is not checked."),
+			"Whether each non-null record "+part+" must have a schema id that is registered under the "+
+				"topic's subject. Only the id is checked, not the data."),
 		textKey(schemaKeyPrefix+part+".subject.name.strategy", TypeString, strategyPackage+TopicNameStrategy,
 			func(v string) string { return known(strategy(v)) },
 			func(s *TopicSettings, v string) { field(s).Strategy = strategy(v) },

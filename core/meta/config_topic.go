@@ -191,8 +191,8 @@ var topicLogKeys = []*ConfigKey{
 	hidden(intKey("internal.segment.bytes", 1<<30, atLeast(1024), func(s *TopicSettings) *int64 { return &s.SegmentBytes },
 		"Like segment.bytes without its lower limit, for tests.")),
 	longKey("segment.ms", 7*dayMs, atLeast(1), func(s *TopicSettings) *int64 { return &s.SegmentMs },
-		"A new segment is rolled when a record arrives that is this much newer than the segment's first record, even if "+
-			"the segment is not full.",
+		"Maximum time span of a segment, measured from its first record. "+
+			"A record beyond that span starts a new segment.",
 		ConfigSynonym{"log.roll.ms", 1}, ConfigSynonym{"log.roll.hours", hourMs}),
 	longKey("segment.jitter.ms", 0, atLeast(0), func(s *TopicSettings) *int64 { return &s.SegmentJitterMs },
 		"Maximum jitter subtracted from segment.ms per partition, so that partitions do not all roll at once.",
@@ -207,25 +207,25 @@ var topicLogKeys = []*ConfigKey{
 		same("log.index.interval.bytes")...),
 	longKey("flush.messages", math.MaxInt64, atLeast(1), func(s *TopicSettings) *int64 { return &s.FlushMessages },
 		docKept+
-			"Every record is synced to disk on a majority of replicas before it is acknowledged, regardless of this value.",
+			"Every record is synced to disk on a majority of replicas before it is acknowledged.",
 		same("log.flush.interval.messages")...).always(),
 	longKey("flush.ms", math.MaxInt64, atLeast(0), func(s *TopicSettings) *int64 { return &s.FlushMs },
 		docKept+
-			"Every record is synced to disk on a majority of replicas before it is acknowledged, regardless of this value.",
+			"Every record is synced to disk on a majority of replicas before it is acknowledged.",
 		same("log.flush.interval.ms", "log.flush.scheduler.interval.ms")...).always(),
 	boolKey("preallocate", func(s *TopicSettings) *bool { return &s.Preallocate },
 		docKept+"Segment files are never preallocated.", same("log.preallocate")...).stays(),
 	longKey("file.delete.delay.ms", 60_000, atLeast(0), func(s *TopicSettings) *int64 { return &s.FileDeleteDelayMs },
-		docKept+"A deleted segment's file is kept until its readers finish, "+
-			"but not beyond the next checkpoint (snapshot) of the partition's Raft group.",
+		docKept+"A deleted segment's file is removed when its readers finish, "+
+			"or at the next Raft snapshot at the latest.",
 		same("log.segment.delete.delay.ms")...).within(between(0, 60_000),
 		"A deleted segment's file is removed at the next checkpoint (snapshot) of the partition's Raft group."),
 }
 
 var topicCleanKeys = []*ConfigKey{
 	textKey("cleanup.policy", TypeList, "delete", listOf("compact", "delete"), setCleanupPolicy,
-		"Retention policy: delete removes segments beyond retention.ms or retention.bytes; "+
-			"compact keeps the last record of each key; both can be combined; an empty list keeps everything.",
+		`Retention policy: "delete", "compact", or both. An empty list keeps everything. `+
+			`"delete" applies retention.ms and retention.bytes. "compact" keeps the last record of each key.`,
 		same("log.cleanup.policy")...),
 	longKey("retention.ms", 7*dayMs, atLeast(-1), func(s *TopicSettings) *int64 { return &s.RetentionMs },
 		"Retention time if cleanup.policy includes delete. "+
@@ -243,7 +243,7 @@ var topicCleanKeys = []*ConfigKey{
 		"Minimum age of a record before compaction can remove it.", same("log.cleaner.min.compaction.lag.ms")...),
 	longKey("max.compaction.lag.ms", math.MaxInt64, atLeast(1), func(s *TopicSettings) *int64 { return &s.MaxCompactionLagMs },
 		"Maximum time for which a record stays uncompacted. "+
-			"The active segment is rolled when a record arrives that is this much newer than its first record.",
+			"Like segment.ms, it also limits the time span of a segment.",
 		same("log.cleaner.max.compaction.lag.ms")...),
 	textKey("min.cleanable.dirty.ratio", TypeDouble, "0.5", ratio, setDirtyRatio,
 		"Minimum ratio of uncompacted data that triggers compaction. "+
@@ -281,18 +281,14 @@ var topicRecordKeys = []*ConfigKey{
 		same("log.message.timestamp.after.max.ms")...),
 	levelKey("min.insync.replicas", 1, atLeast(1), func(s *TopicSettings) *int { return &s.MinInsyncReplicas },
 		"Minimum number of in-sync replicas for a write with acks=all. "+
-			"Every write is stored on a majority before it is acknowledged, so values up to the majority have no effect.",
+			"A majority of the replicas is always required, even if this value is lower.",
 		same("min.insync.replicas")...),
 	boolKey("unclean.leader.election.enable", func(s *TopicSettings) *bool { return &s.UncleanLeaderElection },
 		docKept+"A replica that lacks acknowledged records is never elected.", same("unclean.leader.election.enable")...).stays(),
 	textKey("leader.replication.throttled.replicas", TypeList, "", throttledReplicas, nil,
-		docKept+"Set by Kafka's reassignment tool, as partition:broker pairs or *. "+
-			"leader.replication.throttled.rate applies to every replica that is catching up or moving, regardless of this "+
-			"list.").always(),
+		docKept+"All out-of-sync or moving replicas are throttled by leader.replication.throttled.rate.").always(),
 	textKey("follower.replication.throttled.replicas", TypeList, "", throttledReplicas, nil,
-		docKept+"Set by Kafka's reassignment tool, as partition:broker pairs or *. "+
-			"follower.replication.throttled.rate applies to every replica that is catching up or moving, regardless of "+
-			"this list.").always(),
+		docKept+"All out-of-sync or moving replicas are throttled by follower.replication.throttled.rate.").always(),
 }
 
 var topicRemoteKeys = []*ConfigKey{

@@ -129,9 +129,8 @@ func (c *Init) apply(t *transition) Result {
 func (c *RegisterNode) apply(t *transition) Result {
 	if level := max(c.Level, LevelFirst); level < t.Level() {
 		return Result{Err: kcode.Refuse(kcode.UnsupportedVersion,
-			"Node %d runs a release that supports data formats only up to level %d, "+
-				"but the cluster's upgrade was finalized at level %d: "+
-				"start the node with a newer release", c.Node.ID, level, t.Level())}
+			"Node %d runs a release that is too old: it supports data format level %d, but the cluster uses level %d. "+
+				"To join the cluster, start the node with a newer release", c.Node.ID, level, t.Level())}
 	}
 	n := c.Node
 	n.Fenced, n.Draining = false, false
@@ -143,8 +142,8 @@ func (c *RegisterNode) apply(t *transition) Result {
 	if known && old.Incarnation != n.Incarnation {
 		if !old.Fenced {
 			return Result{Err: kcode.Refuse(kcode.DuplicateBrokerRegistration,
-				"Node id %d is in use by a running node with another data directory (unique id %s): give this "+
-					"node a different node id, or stop the other node first", n.ID, old.Incarnation)}
+				"Node id %d is in use by a running node with another data directory (unique id %s). "+
+					"Give this node a different id, or stop the other node first", n.ID, old.Incarnation)}
 		}
 		t.replaceServer(old.Server(), n.Server())
 		t.dropReplicaRemovals(old.Server())

@@ -219,8 +219,8 @@ func (s *Set) flush() {
 // readInfo takes from a batch what deciding on it needs.
 func readInfo(b record.Batch, base int64) (batchInfo, error) {
 	if b.Magic() != 2 || b.LastOffsetDelta() < 0 {
-		return batchInfo{}, fmt.Errorf("%w: a batch must have magic byte 2 and a non-negative last offset delta, "+
-			"but this batch has magic byte %d and last offset delta %d",
+		return batchInfo{}, fmt.Errorf("%w: magic byte is %d (must be 2), "+
+			"last offset delta is %d (must not be negative)",
 			ErrInvalidBatch, b.Magic(), b.LastOffsetDelta())
 	}
 	info := batchInfo{

@@ -66,9 +66,8 @@ func (d *Dirs) reclaimLocked(c claim, name, home string) error {
 	}
 	d.Logger.Warn("partition directory is inaccessible; the partition uses a new directory",
 		"dir", filepath.Join(d.root, home), "err", err,
-		"hint", "if the inaccessible directory contains the partition's records, "+
-			"give the node's user read and write permission on it "+
-			"or move its .log files to the new directory, then restart the node")
+		"hint", "to recover any records in the inaccessible directory, give the node's user read and write access to it "+
+			"and restart the node. Alternatively, move its .log files to the new directory and restart")
 	return nil
 }
 

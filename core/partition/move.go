@@ -145,8 +145,8 @@ func (s *Set) applyAdopt(body []byte) any {
 		return s.refuseEntry(fmt.Errorf("%w: %w", ErrInvalidEntry, err))
 	}
 	if b.Move == 0 || b.EpochBase < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: cannot add a moved partition to the shard: the move id (%d) must not "+
-			"be 0, and the base value for its leader epochs (%d) must not be negative",
+		return s.refuseEntry(fmt.Errorf("%w: cannot add a moved partition to the shard: "+
+			"move id is %d (must not be 0), base leader epoch is %d (must not be negative)",
 			ErrInvalidEntry, b.Move, b.EpochBase))
 	}
 	if p := s.partitions[sec.key()]; p != nil && p.arrived == b.Move {

@@ -273,8 +273,8 @@ func (s *Set) applyCreate(body []byte, term uint64) any {
 		return s.refuseEntry(err)
 	}
 	if !ValidName(c.Name) || c.Index < 0 || leaderEpoch(c.EpochBase, term) < 0 {
-		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: the topic name or partition number is "+
-			"invalid, or the leader epoch (base value %d plus raft term %d) is out of range",
+		return s.refuseEntry(fmt.Errorf("%w: cannot create partition %q-%d: "+
+			"invalid topic name, partition number or leader epoch (base epoch %d + Raft term %d)",
 			ErrInvalidEntry, c.Name, c.Index, c.EpochBase, term))
 	}
 	if s.partitions[Key{c.Topic, c.Index}] != nil {

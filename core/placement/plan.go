@@ -140,8 +140,8 @@ func (p *Planner) checkCollision(name string, normalized map[string]string) *kco
 	switch own := meta.OwnTopicLike(name); {
 	case collides && own == name:
 		return kcode.Refuse(kcode.InvalidTopic,
-			"Topic '%s' collides with existing topic: %s. Sluice cannot create its internal topic '%[1]s' "+
-				"until you copy the records of %[2]s to another topic and delete the existing topic.", name, other)
+			"Topic '%s' collides with existing topic: %s. Sluice needs '%[1]s' as an internal topic. "+
+				"To free the name, copy the records of %[2]s to another topic and delete the existing topic.", name, other)
 	case collides:
 		return kcode.Refuse(kcode.InvalidTopic, "Topic '%s' collides with existing topic: %s", name, other)
 	case own != "" && own != name:

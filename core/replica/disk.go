@@ -358,7 +358,7 @@ func (d *disks) learn(node meta.NodeID, now DiskState, since int64) {
 	switch {
 	case now.Full && !last.Full:
 		log.Warn("disk is nearly full, so shard leadership is moving to other nodes. " +
-			"A shard accepts records and offset commits only if a majority of its replicas have enough disk space")
+			"Writes and offset commits need free disk space on a majority of a shard's replicas")
 		d.h.Tick().Notify() // what is led here is handed over at once
 	case now.Low && !last.Low:
 		log.Warn("disk space is low; a shard accepts records only if a majority of its " +

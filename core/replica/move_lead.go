@@ -469,8 +469,8 @@ func (r *replica) sealAll(ctx context.Context, s *meta.Shard, key stageKey, sect
 		}
 	}
 	if grace == nil {
-		return fmt.Errorf("only %d of %d target replicas have a full copy of the partition being moved; "+
-			"a majority, including this node, must have a full copy: %w",
+		return fmt.Errorf("only %d of %d target replicas have a full copy of the partition "+
+			"(the move needs a majority that includes this node): %w",
 			sealed, len(s.Voters), errors.Join(errs...))
 	}
 	return nil

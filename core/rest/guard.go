@@ -131,9 +131,9 @@ func (g *Guard) accepts(bearer bool, ctx *fasthttp.RequestCtx) error {
 }
 
 func refuseLogin(ctx *fasthttp.RequestCtx, why string) {
-	fail(ctx, fasthttp.StatusUnauthorized, why, "authenticate as on the node's Kafka listeners: with a password "+
-		"(curl -u USER, --sasl-user), a token (Authorization: Bearer, --sasl-token-file), "+
-		"or a client certificate if tls.http.ca is set (curl --cert, --tls-cert)")
+	fail(ctx, fasthttp.StatusUnauthorized, why, "use your Kafka password (curl -u USER, --sasl-user) "+
+		"or token (Authorization: Bearer, --sasl-token-file). "+
+		"If the node sets tls.http.ca, a client certificate also works (curl --cert, --tls-cert)")
 	ctx.Response.Header.Set("WWW-Authenticate", `Basic realm="sluice", charset="UTF-8"`)
 }
 

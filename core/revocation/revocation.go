@@ -96,8 +96,8 @@ func Read(file string, authorities []*x509.Certificate, before Lists) (Lists, er
 	}
 	if issuer, lacks := r.lacks(authorities, before); lacks {
 		return r, fmt.Errorf(
-			"read revocation list in %s: the CRL of CA %s is in use but is now missing from the file; "+
-				"without that CRL, the certificates that the CA revoked would be accepted again", file, issuer)
+			"read revocation list in %s: the file no longer contains the CRL of CA %s. "+
+				"Add the CRL back, so that the certificates it lists stay revoked", file, issuer)
 	}
 	return r, nil
 }

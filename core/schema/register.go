@@ -157,8 +157,8 @@ func (s *State) checkIdentity(schema Schema) error {
 
 func (s *State) checkRoom(bytes int) error {
 	if s.bytes+bytes > BytesMax || s.entries() >= EntriesMax {
-		return Errorf(TooLarge, "The schema registry is full: it has %d of at most %d bytes of schemas, and %d of at "+
-			"most %d ids, versions and subject settings. Delete unused subjects permanently.",
+		return Errorf(TooLarge, "The schema registry is full: %d of %d bytes and %d of %d entries "+
+			"(ids, versions and subject settings) are used. Permanently delete unused subjects.",
 			s.bytes, BytesMax, s.entries(), EntriesMax)
 	}
 	return nil

@@ -22,9 +22,8 @@ func finish(ctx context.Context, store *objstore.Store, name string, keep int) e
 			"but the file is missing from its listing: check the location", store, name)
 	}
 	if latest := found[len(found)-1]; latest.Name != name {
-		return fmt.Errorf("the backup was written, but a restore would choose the backup %s, "+
-			"which has a later timestamp: correct this host's clock, "+
-			"or delete that backup from %s if its timestamp is wrong", latest.Name, store)
+		return fmt.Errorf("the backup was written, but a restore would use %s, which has a later timestamp. "+
+			"Either correct this host's clock, or delete that backup from %s if its timestamp is wrong", latest.Name, store)
 	}
 	if keep <= 0 || len(found) <= keep {
 		return nil

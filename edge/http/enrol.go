@@ -79,8 +79,8 @@ func refuseEnrol(err error) error {
 		return refuse(fasthttp.StatusForbidden, err.Error(), "ask the gateway's administrator to add the device again")
 	case errors.Is(err, device.ErrTaken):
 		return refuse(fasthttp.StatusConflict, err.Error(),
-			"the common name in the certificate signing request must be the device's own, unique name; "+
-				"a device that has lost its key can enrol again after `sluice edge device remove`")
+			"use the device's own, unique name as the common name of the certificate signing request. "+
+				"If the device has lost its key, run `sluice edge device remove` and enrol it again")
 	case errors.Is(err, device.ErrRequest):
 		return refuse(fasthttp.StatusBadRequest, err.Error(),
 			"send a PKCS #10 request, as created by `openssl req -new`, with the device's name as the common name")

@@ -100,8 +100,8 @@ func (c *Config) Validate() error {
 	}
 	for _, o := range c.WebSocket.Origins {
 		if u, err := url.Parse(o); !slices.Contains(hostless, o) && (err != nil || u.Host == "") {
-			return fmt.Errorf("webSocket.origins: %q: must be a scheme and host (such as https://city.example), "+
-				"\"*\" for all origins, or \"null\" or \"file://\" for web pages bundled with an app", o)
+			return fmt.Errorf("webSocket.origins: %q: must be a scheme and host, such as https://city.example. "+
+				`Use "*" for all origins. For pages bundled with an app, use "null" or "file://"`, o)
 		}
 	}
 	return c.validateBounds()

@@ -63,8 +63,8 @@ func HandshakeHint(c *tls.Config, legacy bool) func(reason string) string {
 	return func(reason string) string {
 		has := func(text string) bool { return strings.Contains(reason, text) }
 		if has("remote error: tls:") && has("certificate") {
-			return "the device rejected the gateway's certificate: check the device's clock and trusted CA, " +
-				"and that mqtt.tls.cert is valid for the address that the device connects to"
+			return "the device rejected the gateway's certificate. Check the device's clock and trusted CA. " +
+				"Also check that mqtt.tls.cert covers the address that the device connects to"
 		}
 		algorithms := has("tls: no cipher suite") || has("tls: peer doesn't support")
 		var fixes []string

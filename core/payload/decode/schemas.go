@@ -10,8 +10,9 @@ import (
 	"sluice/core/payload/json"
 )
 
-var errFramed = errors.New("the payload is binary and may begin with a schema id; if it does, set " +
-	`schemaRegistry.urls on the bridge or connector; otherwise use a mapping with "format: bytes" and jq`)
+var errFramed = errors.New("the payload is binary and may begin with a schema id. " +
+	"If it uses a schema registry, set schemaRegistry.urls on the bridge or connector. " +
+	`Otherwise, parse it in a mapping with "format: bytes" and jq`)
 
 // WithSchemas returns a Source whose decoders also decode records that name a schema. It must be called before s is
 // used, and s must not be used afterwards.

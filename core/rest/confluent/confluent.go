@@ -130,8 +130,9 @@ func (a *API) serve(ctx *fasthttp.RequestCtx, who rest.Caller) (any, error) {
 		return nil, httpError(http.StatusNotAcceptable)
 	}
 	if !ctx.IsGet() && !ctx.IsHead() && len(ctx.Request.Header.Peek("Origin")) > 0 {
-		return nil, schema.Errorf(schema.Forbidden, "Requests from a browser (with an Origin header) may not "+
-			"change the schema registry through this API: use the Sluice web console, or a non-browser client.")
+		return nil, schema.Errorf(schema.Forbidden,
+			"This API is read-only for browsers (requests with an Origin header). "+
+				"To change the schema registry, use the Sluice web console or a non-browser client.")
 	}
 	if ctx.IsPost() || ctx.IsPut() {
 		size := int64(ctx.Request.Header.ContentLength())

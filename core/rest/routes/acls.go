@@ -58,8 +58,8 @@ func addACL(ctx context.Context, c call, b *newACL) (admin.ACLEntry, error) {
 	}
 	if open, ok := errors.AsType[admin.OpenResourceError](err); ok {
 		err = api.Refuse(http.StatusConflict, "%v", open).
-			Hinted(`"close": true confirms the end of open access. First use it to add ACLs for the ` +
-				`resource's current users, such as gateways; then repeat the request with it`)
+			Hinted("first add ACLs for the resource's current users, such as gateways. Then repeat this request. " +
+				`Set "close": true in these requests to confirm that open access ends`)
 	}
 	return acl.Entry(), err
 }

@@ -115,9 +115,9 @@ func (c checker) readersProperty(name string, r, object *node) {
 	case slices.ContainsFunc(allowed, func(w *node) bool { return c.accepts(r, w) }):
 	case allowed[0].target().kind == "true":
 		c.Report("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", "property %q is declared only in {reader}, and {writer} allows "+
-			"any value under that name; "+c.Choose(`to add properties, either use FORWARD compatibility, `+
-			`or first register a version with "additionalProperties": false `+
-			`(set the subject's compatibility to NONE while you register it)`,
+			"any value under that name; "+c.Choose("to add properties, use FORWARD compatibility. "+
+			`Alternatively, switch the subject to NONE, register a version with "additionalProperties": false, `+
+			"and switch back",
 			`keep the property, or set "additionalProperties": false`), name)
 	default:
 		c.Report("PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "property %q of {reader} does not accept "+
