@@ -440,10 +440,10 @@ func TestMemoryOfAThousandConnections(t *testing.T) {
 }
 
 func TestConfigThatIsRefused(t *testing.T) {
-	const usersMissing = "users: a listener is not on localhost, but no authentication is configured: " +
-		"do one of these: (1) set users to the path of a users file; " +
-		"(2) set allowAnonymous: false and add devices with `sluice edge device add`; " +
-		"(3) set allowAnonymous: true"
+	const usersMissing = "users: a listener is not on localhost, but no authentication is configured. " +
+		"Set users to the path of a users file, " +
+		"or set allowAnonymous: false and run `sluice edge device add`. " +
+		"To accept any client, set allowAnonymous: true"
 	for want, change := range map[string]func(*Config){
 		"dataDir: must not be empty": func(c *Config) { c.DataDir = "" },
 		`mqtt.listen: "1883": must be host:port: address 1883: missing port in address`: func(c *Config) {

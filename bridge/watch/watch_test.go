@@ -181,8 +181,8 @@ func TestChecks(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{
 		"true Alerts for the topic slow are late: 7 records wait to be evaluated",
-		"true Alert rules skipped readings of the topic slow (devices: freezer): the readings are too old, or the " +
-			"rules have reached a limit on how many series they evaluate separately; see the bridge's /status",
+		"true Alert rules skipped readings of the topic slow (devices: freezer). Either the readings are too old, or the " +
+			"rules have reached a limit on the number of series. See the bridge's /status",
 		"true The rule “typo” has matched no reading in the topic slow; check it with sluice alert test",
 		"false The rule “fine” now matches readings",
 		"true Notifications to “down” fail: HTTP 503",
