@@ -123,7 +123,7 @@ func (g *Group) change(ctx context.Context, what string, s meta.Server, fn func(
 	if err != nil {
 		return err
 	}
-	p := g.queue.aside(held, func() raft.Future { return fn(g.raft()) })
+	p := g.queue.aside(held, func() raft.Future { return g.cur.Load().call(fn) })
 	if _, err := p.Wait(ctx); err != nil {
 		return fmt.Errorf("%s %s in shard %d: %w", what, s, g.id, err)
 	}

@@ -140,8 +140,7 @@ func (q *proposals) run() {
 	}
 }
 
-// answer waits for one proposal. The library leaves some unanswered for ever when it is shut down
-// with them: Wait does not depend on it, and neither does stopping.
+// answer waits for the result of one proposal, or until its replica stops.
 func (q *proposals) answer(p *proposal) {
 	q.oldest.Store(int64(p.began.Sub(q.g.node.started)))
 	p.err = p.f.Error()

@@ -113,12 +113,26 @@ func (r *replica) verify(begin func()) error {
 	return cancelOn(r.quit, r.raft.VerifyLeader()).Error()
 }
 
+// call makes a request to the library. The future fails with ErrRaftShutdown as soon as the replica stops.
+func (r *replica) call(request func(*raft.Raft) raft.Future) raft.Future {
+	return cancelOn(r.quit, request(r.raft))
+}
+
+// shutdownFields caches the index of the field ShutdownCh for each type of future. A lookup by name allocates.
+var shutdownFields sync.Map
+
 // cancelOn makes a future of the library fail with ErrRaftShutdown when quit is closed. The library never answers a
-// queued leadership check after its shutdown, or after guardedStore has ended its main goroutine. Its futures have an
-// exported field for this purpose, but VerifyLeader does not set it and returns an unexported type.
+// queued request after its shutdown, or after guardedStore has ended its main goroutine. Its futures have an exported
+// field for this purpose, but its methods do not set it and return unexported types.
 func cancelOn(quit chan struct{}, f raft.Future) raft.Future {
 	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // otherwise it already has its result
-		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(quit))
+		index, ok := shutdownFields.Load(v.Type())
+		if !ok {
+			field, _ := v.Type().Elem().FieldByName("ShutdownCh")
+			index, _ = shutdownFields.LoadOrStore(v.Type(), field.Index)
+		}
+		path, _ := index.([]int)
+		v.Elem().FieldByIndex(path).Set(reflect.ValueOf(quit))
 	}
 	return f
 }

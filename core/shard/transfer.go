@@ -160,7 +160,7 @@ func (g *Group) submit(ctx context.Context, held room, call func(*raft.Raft) raf
 		}
 		q.submitted.Add(1)
 	}
-	return q.follow(call(g.raft()), held)
+	return q.follow(g.cur.Load().call(call), held)
 }
 
 func barrierEntry(r *raft.Raft) raft.Future { return r.Barrier(0) }
