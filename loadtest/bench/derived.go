@@ -15,14 +15,12 @@ type published string
 // value returns a figure of a row for one system, or NaN if the tables do not have it.
 func (p published) value(name string, f figure, column int) float64 {
 	x := rows[slices.IndexFunc(rows, func(x row) bool { return x.name == name })]
-	at := slices.Index(x.figures, f)
-	cells := strings.Split(lineOf(string(p), x.labels()[at/lineFigures]), " | ")
-	cell := max(1, 2*column) // a ratio follows each system but the first
+	cells := strings.Split(lineOf(string(p), x.label(f)), " | ")
+	cell := 1 + max(1, 2*column) // a ratio follows each system but the first
 	if cell >= len(cells) {
 		return math.NaN()
 	}
-	texts := strings.Split(cells[cell], "; ")
-	v, err := strconv.ParseFloat(strings.ReplaceAll(texts[min(at%lineFigures, len(texts)-1)], ",", ""), 64)
+	v, err := strconv.ParseFloat(strings.ReplaceAll(cells[cell], ",", ""), 64)
 	if err != nil {
 		return math.NaN()
 	}
@@ -124,8 +122,8 @@ func (p published) sizing() string {
 		"| Resource | Calculation | Small batches | Large batches |\n|---|---|---|---|\n" +
 		tableLine("Gateways", "1,000,000 ÷ devices per gateway", count(perGateway), count(perGateway)) +
 		tableLine("Bridges", "1,000,000 ÷ devices per bridge", count(perBridge), count(perBridge)) +
-		perMessage("CPU of each of three nodes", nodeCPU, "100,000 × CPU time per message per node × 2",
-			fleetRate/1e6/plannedShare, " cores") +
+		perMessage("CPU of each of three nodes", nodeCPU,
+			"100,000 × CPU time per message per node × 2 for headroom", fleetRate/1e6/plannedShare, " cores") +
 		perMessage("Disk per day on each of three nodes", nodeDisk, "8.64 billion × disk bytes per message per node",
 			fleetDevices*messagesPerDay/1e9, " GB") +
 		perMessage("Uplinks of all gateways", uplinkBytes, "100,000 × uplink bytes per message × 8",

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 )
@@ -36,19 +35,19 @@ type section struct {
 }
 
 var sections = []section{
-	{protocol: wholePath, peer: stackName, columns: []string{stackName, "ratio"},
+	{protocol: wholePath, peer: stackName, columns: []string{stackName, "Ratio"},
 		warmUp: []string{"path-rate", "direct-2000"},
 		about: "10,000 devices on 50 connections publish 72-byte JSON readings with QoS 1. " +
 			"Three nodes, 12 partitions.\n" +
 			"Sluice syncs each message on the gateway and on a majority of nodes; " +
 			"the other system acknowledges without syncing to disk."},
-	{protocol: kafka, peer: "Apache Kafka", columns: []string{"Apache Kafka", "ratio", fsyncName, "ratio"},
-		warmUp: []string{"produce-1k"},
+	{protocol: kafka, peer: "Apache Kafka", warmUp: []string{"produce-1k"},
+		columns: []string{"Apache Kafka", "Ratio to Kafka", fsyncName, "Ratio to " + fsyncName},
 		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 			"Sluice acknowledges a record after syncing it on a majority of replicas; " +
 			"by default, Kafka does not sync first.\n" +
 			"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`."},
-	{protocol: mqtt, peer: "Mosquitto", columns: []string{"Mosquitto", "ratio"},
+	{protocol: mqtt, peer: "Mosquitto", columns: []string{"Mosquitto", "Ratio"},
 		about: "256-byte messages with QoS 1 and no subscribers. " +
 			"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
 			"The gateway acknowledges a message after syncing it to disk; " +
@@ -129,12 +128,11 @@ func (r *Report) table(s section, old string) string {
 	}
 	earlier, same := strings.CutPrefix(old, head)
 	for _, x := range rows {
-		for i, label := range x.labels() {
+		for i, f := range x.figures {
 			if result := measured[x.name]; result != nil {
-				figures := result.Figures[i*lineFigures : min((i+1)*lineFigures, len(result.Figures))]
-				head += result.line(s, label, figures, r.Begun)
+				head += result.line(s, x.label(f), result.Figures[i], r.Begun)
 			} else if same && x.protocol == s.protocol {
-				head += lineOf(earlier, label)
+				head += lineOf(earlier, x.label(f))
 			}
 		}
 	}
@@ -144,25 +142,14 @@ func (r *Report) table(s section, old string) string {
 func (r *Report) head(s section, version string) string {
 	return fmt.Sprintf(
 		"%s%s\n%s\nMedians of %d alternating runs on %s.\nThe load generator uses the same CPUs. "+
-			"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | %s | measured |\n|%s\n",
+			"The ratio is Sluice divided by the other system.\n\n"+
+			"| Workload | Metric | Sluice | %s | Date, commit |\n|%s\n",
 		s.title(), version, s.about, r.Turns, r.Machine, strings.Join(s.columns, " | "),
-		strings.Repeat("---|", len(s.columns)+3))
+		strings.Repeat("---|", len(s.columns)+4))
 }
 
-// lineFigures is how many figures of a row share a line of a table.
-const lineFigures = 2
-
-// labels are the first cells of a row's lines, by which they are found again.
-func (x row) labels() (list []string) {
-	for figures := range slices.Chunk(x.figures, lineFigures) {
-		var units []string
-		for _, f := range figures {
-			units = append(units, f.unit)
-		}
-		list = append(list, x.title+": "+strings.Join(units, "; "))
-	}
-	return list
-}
+// label returns the first two cells of the line for one figure of a row. They identify the line.
+func (x row) label(f figure) string { return x.title + " | " + f.metric }
 
 func lineOf(table, label string) string {
 	for line := range strings.Lines(table) {
@@ -174,26 +161,15 @@ func lineOf(table, label string) string {
 }
 
 // line is a line of a page's table, with the day and the version of Sluice.
-func (x *Row) line(s section, label string, figures []Figure, begun time.Time) string {
+func (x *Row) line(s section, label string, f Figure, begun time.Time) string {
 	cells := []string{label}
 	for column := range 1 + len(s.columns)/2 {
-		var values, ratios []string
-		for _, f := range figures {
-			value, quotient := x.cells(column, f)
-			values, ratios = append(values, value), append(ratios, quotient)
-		}
-		if cells = append(cells, joinFigures(values)); column > 0 {
-			cells = append(cells, joinFigures(ratios))
+		value, quotient := x.cells(column, f)
+		if cells = append(cells, value); column > 0 {
+			cells = append(cells, quotient)
 		}
 	}
 	return tableLine(append(cells, begun.Format(time.DateOnly)+", "+x.Systems[0].Version)...)
-}
-
-func joinFigures(list []string) string {
-	if !slices.ContainsFunc(list, func(s string) bool { return s != none }) {
-		return none
-	}
-	return strings.Join(list, "; ")
 }
 
 func tableLine(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

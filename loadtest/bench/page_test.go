@@ -36,16 +36,18 @@ const (
 		"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`.\n" +
 		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
 		"The ratio is Sluice divided by the other system.\n\n" +
-		"| workload | Sluice | Apache Kafka | ratio | Kafka with fsync | ratio | measured |\n" +
-		"|---|---|---|---|---|---|---|\n"
+		"| Workload | Metric | Sluice | Apache Kafka | Ratio to Kafka | Kafka with fsync | " +
+		"Ratio to Kafka with fsync | Date, commit |\n" +
+		"|---|---|---|---|---|---|---|---|\n"
 	mqttHead = "### Compared with Mosquitto 2\n" +
 		"256-byte messages with QoS 1 and no subscribers. " +
 		"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
 		"The gateway acknowledges a message after syncing it to disk; " +
 		"Mosquitto keeps messages in memory and forwards none.\n" +
 		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
-		"The ratio is Sluice divided by the other system.\n\n| workload | Sluice | Mosquitto | ratio | measured |\n" +
-		"|---|---|---|---|---|\n"
+		"The ratio is Sluice divided by the other system.\n\n" +
+		"| Workload | Metric | Sluice | Mosquitto | Ratio | Date, commit |\n" +
+		"|---|---|---|---|---|---|\n"
 )
 
 func TestPage(t *testing.T) {
@@ -57,14 +59,17 @@ func TestPage(t *testing.T) {
 	interrupted := measured(kafka43, 5, 99, "e2e-500")
 	interrupted.Rows[0].finished = false
 	const (
-		e2eLine = "| end-to-end latency at 500 records/s, 1 KB: p50 ms; p99 ms | 2.00; 1.00 | 4.00; 2.00 | 0.50; " +
-			"0.50 | – | – | 2026-03-01, v1ns |\n"
-		produceLine = "| produce 1 KB, random letters: MB/s; CPU s/GB | 2.00; 1.00 | 4.00; 2.00 | " +
-			"0.50; 0.50 | – | – | 2026-03-01, v1ns |\n"
-		later = "| produce 1 KB, random letters: MB/s; CPU s/GB | 8.00; 1.00 | 4.00; 2.00 | " +
-			"2.00; 0.50 | – | – | 2026-03-03, v3ns |\n"
-		acksLine = "| QoS 1, 1,000 connections, 1 in flight each: acks/s; CPU µs/ack | 2.00; 1.00 | " +
-			"4.00; 2.00 | 0.50; 0.50 | 2026-03-02, v2ns |\n"
+		e2e     = "| end-to-end latency at 500 records/s, 1 KB | "
+		e2eLine = e2e + "p50 latency, ms | 2.00 | 4.00 | 0.50 | – | – | 2026-03-01, v1ns |\n" +
+			e2e + "p99 latency, ms | 1.00 | 2.00 | 0.50 | – | – | 2026-03-01, v1ns |\n"
+		produce     = "| produce 1 KB, random letters | "
+		produceLine = produce + "Throughput, MB/s | 2.00 | 4.00 | 0.50 | – | – | 2026-03-01, v1ns |\n" +
+			produce + "CPU seconds per GB | 1.00 | 2.00 | 0.50 | – | – | 2026-03-01, v1ns |\n"
+		later = produce + "Throughput, MB/s | 8.00 | 4.00 | 2.00 | – | – | 2026-03-03, v3ns |\n" +
+			produce + "CPU seconds per GB | 1.00 | 2.00 | 0.50 | – | – | 2026-03-03, v3ns |\n"
+		qos1     = "| QoS 1, 1,000 connections, 1 in flight each | "
+		acksLine = qos1 + "Acknowledgements per second | 2.00 | 4.00 | 0.50 | 2026-03-02, v2ns |\n" +
+			qos1 + "CPU µs per acknowledgement | 1.00 | 2.00 | 0.50 | 2026-03-02, v2ns |\n"
 	)
 	for _, step := range []struct {
 		what   string
@@ -130,9 +135,9 @@ func TestPageOfTheManual(t *testing.T) {
 		}
 	}
 	for _, x := range rows {
-		for _, label := range x.labels() {
-			if lineOf(string(text), label) == "" {
-				t.Errorf("the page has no row %q", label)
+		for _, f := range x.figures {
+			if lineOf(string(text), x.label(f)) == "" {
+				t.Errorf("the page has no row %q", x.label(f))
 			}
 		}
 	}

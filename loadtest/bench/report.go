@@ -83,7 +83,7 @@ func (x *Row) cells(column int, f Figure) (value, quotient string) {
 	if !ok {
 		return none, none
 	}
-	value = figure{f.key, f.Unit}.format(v)
+	value = figure{key: f.key}.format(v)
 	if v == 0 {
 		return value, none
 	}

@@ -18,27 +18,30 @@ const (
 )
 
 // A figure is one number of a row. Its key is the name under which the load tells it.
-type figure struct{ key, unit string }
+type figure struct {
+	key, unit string
+	metric    string // its name on a page
+}
 
 var (
-	megabytes = figure{"mb_s", "MB/s"}
-	records   = figure{"records_s", "records/s"}
-	cpuPerGB  = figure{"server_cpu_s_per_gb", "CPU s/GB"}
-	median    = figure{"p50_ms", "p50 ms"}
-	slowest   = figure{"p99_ms", "p99 ms"}
-	acks      = figure{"acks_per_s", "acks/s"}
-	cpuPerAck = figure{"server_cpu_us_per_ack", "CPU µs/ack"}
-	forwarded = figure{"forwarded_percent", "% forwarded during the run"}
+	megabytes = figure{"mb_s", "MB/s", "Throughput, MB/s"}
+	records   = figure{"records_s", "records/s", "Records per second"}
+	cpuPerGB  = figure{"server_cpu_s_per_gb", "CPU s/GB", "CPU seconds per GB"}
+	median    = figure{"p50_ms", "p50 ms", "p50 latency, ms"}
+	slowest   = figure{"p99_ms", "p99 ms", "p99 latency, ms"}
+	acks      = figure{"acks_per_s", "acks/s", "Acknowledgements per second"}
+	cpuPerAck = figure{"server_cpu_us_per_ack", "CPU µs/ack", "CPU µs per acknowledgement"}
+	forwarded = figure{"forwarded_percent", "% forwarded during the run", "% of messages forwarded during the run"}
 
-	messages      = figure{"messages_s", "messages/s"}
-	lost          = figure{"lost", "lost"} // the sum of all runs, where other figures are medians
-	memory        = figure{"server_rss_mb", "memory MB"}
-	cpuPerMessage = figure{"server_cpu_us_per_message", "CPU µs/message"}
-	nodeCPU       = figure{"node_cpu_us_per_message", "CPU µs/message per node"}
-	nodeDisk      = figure{"node_disk_bytes_per_message", "disk B/message per node"}
-	bridgeCPU     = figure{"bridge_cpu_us_per_message", "bridge CPU µs/message"}
-	bufferBytes   = figure{"buffer_bytes_per_message", "buffer B/message"}
-	uplinkBytes   = figure{"uplink_bytes_per_message", "uplink B/message"}
+	messages      = figure{"messages_s", "messages/s", "Messages per second"}
+	lost          = figure{"lost", "lost", "Lost messages"} // the sum of all runs, where other figures are medians
+	memory        = figure{"server_rss_mb", "memory MB", "Memory, MB"}
+	cpuPerMessage = figure{"server_cpu_us_per_message", "CPU µs/message", "CPU µs per message"}
+	nodeCPU       = figure{"node_cpu_us_per_message", "CPU µs/message per node", "CPU µs per message, per node"}
+	nodeDisk      = figure{"node_disk_bytes_per_message", "disk B/message per node", "Disk bytes per message, per node"}
+	bridgeCPU     = figure{"bridge_cpu_us_per_message", "bridge CPU µs/message", "CPU µs per message, on the bridge"}
+	bufferBytes   = figure{"buffer_bytes_per_message", "buffer B/message", "Gateway buffer bytes per message"}
+	uplinkBytes   = figure{"uplink_bytes_per_message", "uplink B/message", "Bytes sent to the core per message"}
 
 	endToEnd     = []figure{median, slowest}
 	durableAck   = []figure{acks, cpuPerAck}
@@ -46,7 +49,7 @@ var (
 )
 
 func (f figure) format(v float64) string {
-	if f == lost {
+	if f.key == lost.key {
 		return strconv.Itoa(int(v))
 	}
 	return number(v)
@@ -56,7 +59,7 @@ func (f figure) format(v float64) string {
 type row struct {
 	name, title string
 	protocol    protocol
-	figures     []figure                           // a page has two on each line
+	figures     []figure                           // a page has a line for each
 	needs       part                               // 0 is the cluster alone
 	long        bool                               // runs last twice the configured duration
 	prepare     func(context.Context, *load) error // once for each system, before its turns; they share a topic then
@@ -79,7 +82,7 @@ var rows = []row{
 		long:    true, measure: along(publishAt(20), consumer)},
 	{name: "direct-20", title: "produce to consumer, 20 messages/s", protocol: wholePath, figures: endToEnd,
 		long: true, measure: along(produceAt(20), consumer)},
-	{name: "path-history", title: "MQTT to history, full rate", protocol: wholePath,
+	{name: "path-history", title: "MQTT to dashboard history, full rate", protocol: wholePath,
 		needs: brokerPart | clusterPart | bridgePart, long: true, measure: along(publishAtFullRate, history),
 		figures: []figure{messages, lost, median, slowest, cpuPerMessage, memory, bridgeCPU}},
 	{name: "produce-1k", title: "produce 1 KB, random letters", protocol: kafka, figures: []figure{megabytes, cpuPerGB}, measure: produce("-size", "1024")},
