@@ -43,8 +43,8 @@ func addCommand() *cobra.Command {
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			added, err := client.AddACLs(ctx, list, closeOpen)
 			if _, ok := errors.AsType[admin.OpenResourceError](err); ok {
-				return hint.With(err, "first use --close to add ACLs for the resource's current users, such as gateways. "+
-					"Then repeat the command with --close")
+				return hint.With(err, "--close confirms the end of open access. First use it to add ACLs for the "+
+					"resource's current users, such as gateways; then repeat the command with --close")
 			}
 			if len(added) == 0 {
 				return err
