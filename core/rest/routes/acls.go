@@ -58,8 +58,8 @@ func addACL(ctx context.Context, c call, b *newACL) (admin.ACLEntry, error) {
 	}
 	if open, ok := errors.AsType[admin.OpenResourceError](err); ok {
 		err = api.Refuse(http.StatusConflict, "%v", open).
-			Hinted("first add ACLs for the resource's current users, such as gateways. Then repeat this request. " +
-				`Set "close": true in these requests to confirm that open access ends`)
+			Hinted(`set "close": true to confirm that users without an ACL lose access. ` +
+				"Add ACLs for the resource's current users, such as gateways, first")
 	}
 	return acl.Entry(), err
 }

@@ -29,8 +29,7 @@ func recoverCommand() *cobra.Command {
 	c.Flags().BoolVar(&loseData, "lose-data", false,
 		"confirm that you accept the loss of all records in the recreated partitions (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
-		"recreate the shard even if an unfinished replica move left a complete copy on a node; that copy is unusable "+
-			"and is discarded")
+		"recreate the shard even if that discards a copy of its data that an unfinished replica move left on a node")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {
