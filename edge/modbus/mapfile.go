@@ -165,8 +165,8 @@ func csvRows(text string) (rows []row, ignored []string, err error) {
 			}
 		}
 	}
-	return nil, nil, errors.New(`the CSV file has no header row with the columns "name" and "address". ` +
-		"If the file is YAML or JSON, its name must end in .yaml, .yml or .json")
+	return nil, nil, errors.New(`no header row with the columns "name" and "address" was found: ` +
+		"the file was read as CSV because its name does not end in .yaml, .yml or .json")
 }
 
 // uncommentRequired removes a # before the title of a column that every map must have.
