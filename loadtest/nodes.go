@@ -357,7 +357,7 @@ func usageOf(pid int) (usage, error) {
 	}
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return u, fmt.Errorf("count files of process %d: %w", pid, err)
+		return u, fmt.Errorf("count open files of process %d: %w", pid, err)
 	}
 	u.files = len(open)
 	u.busy, err = BusyTime(pid)
@@ -371,11 +371,11 @@ const ticksPerSecond = 100
 func BusyTime(pid int) (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return 0, fmt.Errorf("read times of process %d: %w", pid, err)
+		return 0, fmt.Errorf("read CPU times of process %d: %w", pid, err)
 	}
 	f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name before may hold spaces
 	if len(f) < 13 {
-		return 0, fmt.Errorf("read times of process %d: %d fields", pid, len(f))
+		return 0, fmt.Errorf("read CPU times of process %d: %d fields", pid, len(f))
 	}
 	user, _ := strconv.ParseInt(f[11], 10, 64) // the kernel writes numbers
 	system, _ := strconv.ParseInt(f[12], 10, 64)

@@ -72,7 +72,7 @@ func (c *rawConn) receive(resp kmsg.Response) (int64, error) {
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
 	if n < 4 || n > rawResponseMax {
-		return 0, fmt.Errorf("response claims %d bytes", n)
+		return 0, fmt.Errorf("invalid response size of %d bytes", n)
 	}
 	if resp == nil {
 		_, err := io.CopyN(io.Discard, c.br, n)

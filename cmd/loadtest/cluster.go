@@ -126,7 +126,7 @@ func (o *common) printPhases(w io.Writer, whole any, phases []loadtest.PhaseResu
 			fmt.Fprintf(w, "    first error: %s\n", p.FirstError)
 		}
 		if len(p.Seen) > 0 {
-			fmt.Fprintf(w, "    seen: %s\n", counts(p.Seen))
+			fmt.Fprintf(w, "    client counters: %s\n", counts(p.Seen))
 		}
 	}
 	return nil

@@ -141,7 +141,7 @@ func (l *load) forget(ctx context.Context) {
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.to.brokers...))
 	if err != nil {
-		panic(fmt.Sprintf("BUG: options of a client: %v", err))
+		panic(fmt.Sprintf("BUG: invalid client options: %v", err))
 	}
 	defer client.Close()
 	_, _ = kadm.NewClient(client).DeleteTopics(ctx, l.topic)

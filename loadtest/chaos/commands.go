@@ -66,7 +66,7 @@ func (r *run) startCommander(ctx context.Context) (*commander, error) {
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.ProduceRequestTimeout(time.Second),
 		kgo.RequestTimeoutOverhead(time.Second), kgo.DialTimeout(time.Second))
 	if err != nil {
-		return nil, fmt.Errorf("configure the sender of commands: %w", err)
+		return nil, fmt.Errorf("configure the command producer: %w", err)
 	}
 	var sending, receiving context.Context
 	sending, c.stopSending = context.WithCancel(context.WithoutCancel(ctx))

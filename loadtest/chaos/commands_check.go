@@ -127,7 +127,7 @@ func (h *commandHistory) checkDeliveries(v *CommandVerdict) map[int]bool {
 	for _, d := range h.deliveries {
 		n, err := strconv.Atoi(d.payload)
 		if err != nil || n < 0 || n >= len(h.sent) || h.sent[n].offset < 0 || h.sent[n].device != d.device {
-			v.violate("invented: %s received %q, which was not stored for it", d.device, d.payload)
+			v.violate("invented: %s received %q, which matches no stored command for that device", d.device, d.payload)
 			continue
 		}
 		c := &h.sent[n]

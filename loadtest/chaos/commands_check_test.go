@@ -62,7 +62,7 @@ func TestCommandCheckFindsViolations(t *testing.T) {
 		"repeat with a new id": {func(h *commandHistory) { h.deliveries[1].id = "x" },
 			"wrong id: command 0 (a) arrived as x"},
 		"other device": {func(h *commandHistory) { h.deliveries[2].device = "valve" },
-			`invented: valve received "1", which was not stored for it`},
+			`invented: valve received "1", which matches no stored command for that device`},
 		"unfinished":           {unfinished, "no final state: command 1 (b) for lamp"},
 		"unfinished, restored": {func(h *commandHistory) { unfinished(h); fault(h, GatewayRestore, 5) }, ""},
 		"unfinished, restored later": {func(h *commandHistory) { unfinished(h); fault(h, GatewayRestore, 100) },

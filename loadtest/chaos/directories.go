@@ -23,7 +23,7 @@ func (r *run) unmounted(node int, p *process) action {
 	begin := func(ctx context.Context) error {
 		p.kill()
 		if err := os.Rename(d.data(), d.away()); err != nil {
-			return fmt.Errorf("hide the data of %s: %w", p.name, err)
+			return fmt.Errorf("move the data directory of %s aside: %w", p.name, err)
 		}
 		err := p.start(ctx)
 		return errors.Join(err, p.mayEnd())
@@ -35,7 +35,7 @@ func (r *run) unmounted(node int, p *process) action {
 			r.report.violate("%s created a new cluster, %q, in an empty directory: %v", p.name, id, err)
 		}
 		if err := errors.Join(d.lose(), os.Rename(d.away(), d.data())); err != nil {
-			return fmt.Errorf("mount the data of %s: %w", p.name, err)
+			return fmt.Errorf("restore the data directory of %s: %w", p.name, err)
 		}
 		return p.start(ctx)
 	}

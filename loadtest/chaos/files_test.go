@@ -195,7 +195,8 @@ func TestReplicasAreOnNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Few) != 1 || got.Few[0] != "steady-0: 2" || len(got.Twice) != 1 || !strings.HasPrefix(got.Twice[0], "steady-0: 2 in ") || single(dirs) == nil {
+	if len(got.Few) != 1 || got.Few[0] != "steady-0: found on 2 nodes" || len(got.Twice) != 1 ||
+		!strings.HasPrefix(got.Twice[0], "steady-0: 2 directories in ") || single(dirs) == nil {
 		t.Errorf("%+v", got)
 	}
 	if err := os.RemoveAll(filepath.Join(dirs[0], "steady-0.17.3")); err != nil {

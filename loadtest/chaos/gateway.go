@@ -237,7 +237,8 @@ func (r *run) gatewayCopied(f Fault) action {
 			if err := p.start(ctx); err != nil {
 				return err
 			}
-			if err := c.await(ctx, readyMax, p.name+" serves", func() error { return c.gatewayServes(ctx, member) }); err != nil {
+			if err := c.await(ctx, readyMax, "wait for "+p.name,
+				func() error { return c.gatewayServes(ctx, member) }); err != nil {
 				return err
 			}
 		}
@@ -245,7 +246,7 @@ func (r *run) gatewayCopied(f Fault) action {
 	}
 	end := func(ctx context.Context) error {
 		if err := c.drained(ctx, c.spareMember()); err != nil {
-			r.report.violate("fault %d (%v): the copy: %v", f.Number, f, err)
+			r.report.violate("fault %d (%v): cloned gateway: %v", f.Number, f, err)
 		}
 		r.count(ctx, c.spareMember())
 		r.stopCleanly(c.copy)
@@ -275,7 +276,7 @@ func (r *run) gatewayRestored() action {
 		from := acked.Load()
 		if err := c.await(ctx, healMax, "wait for acknowledgements after the backup", func() error {
 			if n := acked.Load() - from; n < newerReadings {
-				return fmt.Errorf("%w: %d", errUnhealthy, n)
+				return fmt.Errorf("%w: only %d readings acknowledged", errUnhealthy, n)
 			}
 			return nil
 		}); err != nil {

@@ -65,11 +65,11 @@ var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, T
 func get(ctx context.Context, url string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return nil, fmt.Errorf("ask: %w", err)
+		return nil, fmt.Errorf("HTTP request: %w", err)
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask: %w", err)
+		return nil, fmt.Errorf("HTTP request: %w", err)
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
@@ -186,16 +186,17 @@ func judgeViews(views []view) error {
 func (v view) judgeNodes(nodes int) error {
 	c := &v.Controller
 	if !c.Ready || len(c.Nodes) < nodes {
-		return fmt.Errorf("%w: ready %v, knows %d nodes of %d", errUnhealthy, c.Ready, len(c.Nodes), nodes)
+		return fmt.Errorf("%w: controller ready %v, %d of %d nodes registered",
+			errUnhealthy, c.Ready, len(c.Nodes), nodes)
 	}
 	for _, n := range c.Nodes {
 		if n.Fenced {
-			return fmt.Errorf("%w: sees node %d fenced", errUnhealthy, n.ID)
+			return fmt.Errorf("%w: node %d is fenced", errUnhealthy, n.ID)
 		}
 	}
 	for _, d := range c.Disks {
 		if d.Low {
-			return fmt.Errorf("%w: sees the disk of node %d low", errUnhealthy, d.Node)
+			return fmt.Errorf("%w: node %d is low on disk space", errUnhealthy, d.Node)
 		}
 	}
 	return nil
@@ -203,7 +204,8 @@ func (v view) judgeNodes(nodes int) error {
 
 func (s shardView) judge() error {
 	if s.Lost || s.Leader <= 0 || len(s.ISR) < len(s.Replicas) {
-		return fmt.Errorf("%w: lost %v, leader %d, in sync %v of %v", errUnhealthy, s.Lost, s.Leader, s.ISR, s.Replicas)
+		return fmt.Errorf("%w: lost %v, leader %d, ISR %v, replicas %v",
+			errUnhealthy, s.Lost, s.Leader, s.ISR, s.Replicas)
 	}
 	if s.Replica == nil {
 		return nil
@@ -214,20 +216,20 @@ func (s shardView) judge() error {
 func (r *replicaView) judge() error {
 	switch {
 	case r.Error != "":
-		return fmt.Errorf("%w: its replica has failed: %s", errUnhealthy, r.Error)
+		return fmt.Errorf("%w: local replica has failed: %s", errUnhealthy, r.Error)
 	case r.Leader <= 0:
-		return fmt.Errorf("%w: its replica knows no leader", errUnhealthy)
+		return fmt.Errorf("%w: local replica has no known leader", errUnhealthy)
 	case !r.Complete:
-		return fmt.Errorf("%w: its replica is not complete", errUnhealthy)
+		return fmt.Errorf("%w: local replica is missing checkpoint data", errUnhealthy)
 	case r.leads() && !r.Serving:
-		return fmt.Errorf("%w: it leads and does not serve", errUnhealthy)
+		return fmt.Errorf("%w: local replica is the leader but is not serving requests", errUnhealthy)
 	}
 	if !r.leads() {
 		return nil
 	}
 	for _, one := range r.Replicas {
 		if !one.InSync {
-			return fmt.Errorf("%w: replica %s is behind", errUnhealthy, one.Server)
+			return fmt.Errorf("%w: replica %s is out of sync", errUnhealthy, one.Server)
 		}
 	}
 	return nil

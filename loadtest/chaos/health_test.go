@@ -35,18 +35,24 @@ func TestHealthy(t *testing.T) {
 
 func TestUnhealthy(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, says string }{
-		"a node that starts":         {`"Ready":true`, `"Ready":false`, "ready false"},
-		"a node nobody knows of":     {`,{"ID":2}],"Disks"`, `],"Disks"`, "knows 1 nodes of 2"},
-		"a fenced node":              {`{"ID":2}],"Disks"`, `{"ID":2,"Fenced":true}],"Disks"`, "sees node 2 fenced"},
-		"a low disk":                 {`{"Node":2}`, `{"Node":2,"Low":true}`, "disk of node 2 low"},
-		"metadata without a leader":  {`"Leader","Leader":1,"Serving":true,"Complete":true,"Replicas":[{"Server":"1.a"`, `"Leader","Leader":0,"Serving":true,"Complete":true,"Replicas":[{"Server":"1.a"`, "knows no leader"},
-		"a replica behind":           {`[{"Server":"2.b","InSync":true}]`, `[{"Server":"2.b","InSync":false}]`, "replica 2.b is behind"},
-		"not in sync":                {`"ISR":[1,2]`, `"ISR":[1]`, "in sync [1] of [1 2]"},
-		"a lost shard":               {`"ID":5,`, `"ID":5,"Lost":true,`, "lost true"},
-		"a failed replica":           {`"Replica":{`, `"Replica":{"Error":"disk",`, "has failed: disk"},
-		"a leader that does not yet": {`"Replica":{"State":"Leader","Leader":1,"Serving":true`, `"Replica":{"State":"Leader","Leader":1,"Serving":false`, "does not serve"},
-		"a replica with holes":       {`"Serving":true,"Complete":true,"Replicas":[{"Server":"2.b"`, `"Serving":true,"Complete":false,"Replicas":[{"Server":"2.b"`, "not complete"},
-		"two leaders or none":        {`"Replica":{"State":"Leader"`, `"Replica":{"State":"Candidate"`, "shard 5 has 0 leaders"},
+		"a node that starts":     {`"Ready":true`, `"Ready":false`, "ready false"},
+		"a node nobody knows of": {`,{"ID":2}],"Disks"`, `],"Disks"`, "1 of 2 nodes registered"},
+		"a fenced node":          {`{"ID":2}],"Disks"`, `{"ID":2,"Fenced":true}],"Disks"`, "node 2 is fenced"},
+		"a low disk":             {`{"Node":2}`, `{"Node":2,"Low":true}`, "node 2 is low on disk space"},
+		"metadata without a leader": {`"Leader","Leader":1,"Serving":true,"Complete":true,"Replicas":[{"Server":"1.a"`,
+			`"Leader","Leader":0,"Serving":true,"Complete":true,"Replicas":[{"Server":"1.a"`,
+			"no known leader"},
+		"a replica behind": {`[{"Server":"2.b","InSync":true}]`, `[{"Server":"2.b","InSync":false}]`,
+			"replica 2.b is out of sync"},
+		"not in sync":      {`"ISR":[1,2]`, `"ISR":[1]`, "ISR [1], replicas [1 2]"},
+		"a lost shard":     {`"ID":5,`, `"ID":5,"Lost":true,`, "lost true"},
+		"a failed replica": {`"Replica":{`, `"Replica":{"Error":"disk",`, "has failed: disk"},
+		"a leader that does not yet": {`"Replica":{"State":"Leader","Leader":1,"Serving":true`,
+			`"Replica":{"State":"Leader","Leader":1,"Serving":false`, "is not serving"},
+		"a replica with holes": {`"Serving":true,"Complete":true,"Replicas":[{"Server":"2.b"`,
+			`"Serving":true,"Complete":false,"Replicas":[{"Server":"2.b"`, "missing checkpoint data"},
+		"two leaders or none": {`"Replica":{"State":"Leader"`, `"Replica":{"State":"Candidate"`,
+			"shard 5 has 0 leaders"},
 	} {
 		sick := strings.Replace(wellLeader, c.old, c.new, 1)
 		if sick == wellLeader {

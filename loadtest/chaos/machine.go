@@ -103,13 +103,13 @@ func (o owned) file() string { return filepath.Join(registry, o.ID+".json") }
 func (o owned) write() error {
 	data, err := json.Marshal(o)
 	if err != nil {
-		panic("BUG: encode the run's entry: " + err.Error())
+		panic("BUG: encode the run's cleanup record: " + err.Error())
 	}
 	if err := os.MkdirAll(registry, 0o755); err != nil {
-		return fmt.Errorf("create registry: %w", err)
+		return fmt.Errorf("create the directory for cleanup records: %w", err)
 	}
 	if err := os.WriteFile(o.file(), data, 0o644); err != nil {
-		return fmt.Errorf("write the run's entry: %w", err)
+		return fmt.Errorf("write the run's cleanup record: %w", err)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (o owned) alive() bool { return o.Started != "" && started(o.PID) == o.Star
 func sweep(ctx context.Context) error {
 	entries, err := filepath.Glob(filepath.Join(registry, "*.json"))
 	if err != nil {
-		return fmt.Errorf("list registry: %w", err)
+		return fmt.Errorf("list cleanup records: %w", err)
 	}
 	var errs []error
 	for _, file := range entries {

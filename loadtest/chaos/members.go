@@ -58,7 +58,7 @@ func (c *cluster) membership(ctx context.Context) (m membership, err error) {
 		err = json.Unmarshal(body, &m)
 	}
 	if err != nil {
-		return m, fmt.Errorf("members of the cluster: %w", err)
+		return m, fmt.Errorf("read cluster membership: %w", err)
 	}
 	return m, nil
 }
@@ -81,7 +81,8 @@ func (m membership) settled() error {
 func (m membership) whole() error {
 	for _, s := range m.Shards {
 		if s.Lost || len(s.Replicas) < s.ReplicationFactor {
-			return fmt.Errorf("%w: shard %d: lost %v, replicas %v of %d", errUnhealthy, s.ID, s.Lost, s.Replicas, s.ReplicationFactor)
+			return fmt.Errorf("%w: shard %d: lost %v, replicas %v, replication factor %d",
+				errUnhealthy, s.ID, s.Lost, s.Replicas, s.ReplicationFactor)
 		}
 	}
 	return m.settled()
@@ -98,7 +99,8 @@ func (m membership) shares(node int) (share string, err error) {
 		}
 	}
 	if share == "" || most-least > 1 {
-		return "", fmt.Errorf("%w: node %d has no share yet: %+v", errUnhealthy, node, m.Nodes)
+		return "", fmt.Errorf("%w: replicas and leaders are not yet rebalanced to node %d: %+v",
+			errUnhealthy, node, m.Nodes)
 	}
 	return share, m.settled()
 }
@@ -107,7 +109,8 @@ func (m membership) shares(node int) (share string, err error) {
 func (m membership) empty(node int) error {
 	for _, n := range m.Nodes {
 		if n.ID == node && (n.Replicas > 0 || n.Metadata != "follower") {
-			return fmt.Errorf("%w: node %d has %d replicas, is %s of the metadata", errUnhealthy, node, n.Replicas, n.Metadata)
+			return fmt.Errorf("%w: node %d is not drained: %d replicas, metadata role %s",
+				errUnhealthy, node, n.Replicas, n.Metadata)
 		}
 	}
 	return nil
@@ -126,7 +129,7 @@ func (m membership) has(node int) bool {
 func (c *cluster) post(ctx context.Context, path string, body any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
-		panic("BUG: encode a change: " + err.Error())
+		panic("BUG: encode admin request: " + err.Error())
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.http(1)+path, bytes.NewReader(data))
 	if err != nil {
@@ -159,7 +162,7 @@ func (r *run) joins(f Fault) action {
 	end := func(ctx context.Context) error {
 		share, err := r.share(ctx)
 		if err == nil {
-			r.note(fmt.Sprintf("had %s after %v", share, round(time.Since(began))))
+			r.note(fmt.Sprintf("new node had %s after %v", share, round(time.Since(began))))
 			wait.Sleep(ctx, f.For) // ctx is that of the run's own work, and does not end
 			err = r.leave(ctx)
 		}

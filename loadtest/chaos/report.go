@@ -51,7 +51,7 @@ func (o Outcome) doubtful() bool {
 func (o Outcome) excused() bool { return o.Judged && o.Worst.Long > unavailableMax && !o.over() }
 
 func (o Outcome) excuse() string {
-	text := fmt.Sprintf("fault %d (%s, on %s): %v on %s, machine stalled or busy for %v",
+	text := fmt.Sprintf("fault %d (%s, on %s): write gap of %v on %s, machine stalled or busy for %v",
 		o.Number, o.Text, o.On, round(o.Worst.Long), o.Worst.Who, round(o.Stalled))
 	if o.Passed {
 		text += fmt.Sprintf("; when repeated %v", round(o.Second.Long))
@@ -169,14 +169,16 @@ func (r *Report) WriteText(w io.Writer) {
 		"\nseed %d: %d faults of %d in %v, %d acknowledged writes; longest gap before the first fault %v; "+
 			"machine stalled or busy for %v\n", r.Seed,
 		len(r.Faults), r.Planned, r.Took.Round(time.Second), r.Acked, round(r.QuietGap.Long), r.Lost.Round(time.Second))
-	fmt.Fprintf(w, "%-14s %5s  %10s %10s %10s  %10s %10s\n", "fault", "count", "gap p50", "gap max", "stock max", "heal p50", "heal max")
+	fmt.Fprintf(w, "%-14s %5s  %10s %10s %16s  %12s %12s\n",
+		"fault", "count", "gap p50", "gap max", "franz-go gap max", "recovery p50", "recovery max")
 	for _, k := range slices.Sorted(maps.Keys(r.Kinds)) {
 		s := r.Kinds[k]
 		bound := ""
 		if k.judged() {
-			bound = fmt.Sprintf("  (at most %v: %d over)", unavailableMax, s.OverBound)
+			bound = fmt.Sprintf("  (limit %v, exceeded %d times)", unavailableMax, s.OverBound)
 		}
-		fmt.Fprintf(w, "%-14s %5d  %10v %10v %10v  %10v %10v%s\n", k, s.Count, round(s.GapP50), round(s.GapMax), round(s.StockMax), round(s.HealP50), round(s.HealMax), bound)
+		fmt.Fprintf(w, "%-14s %5d  %10v %10v %16v  %12v %12v%s\n", k, s.Count, round(s.GapP50), round(s.GapMax),
+			round(s.StockMax), round(s.HealP50), round(s.HealMax), bound)
 	}
 	if len(r.NotPossible) > 0 {
 		fmt.Fprintf(w, "unsupported faults: %v\n", r.NotPossible)
@@ -192,7 +194,8 @@ func (r *Report) WriteText(w io.Writer) {
 		fmt.Fprintf(w, "commands: sent %d, deliveries %d, repeats %d, final states %v, unreported %d\n",
 			c.Sent, c.Deliveries, c.Repeats, c.States, c.Unreported)
 	}
-	fmt.Fprintf(w, "transactions: %d ended, %d of them aborted, %d with the protocol before KIP-890; %d copies\n",
+	fmt.Fprintf(w,
+		"transactions: %d ended, %d of them aborted, %d with the protocol before KIP-890; %d records copied\n",
 		r.Did["transactions"], r.Did["transactions_aborted"], r.Did["transactions_before_kip890"], r.Did["copies"])
 	fmt.Fprintf(w, "replicas: %d partitions, %d identical batches, %d with a shorter replica, %d divergences\n",
 		r.Replicas.Partitions, r.Replicas.Batches, r.Replicas.Shorter, len(r.Replicas.Divergent))
@@ -200,7 +203,7 @@ func (r *Report) WriteText(w io.Writer) {
 		fmt.Fprintf(w, "%d duplicate readings, all reported by the gateway as possible duplicates\n", r.Twice)
 	}
 	for _, text := range r.Excused {
-		fmt.Fprintf(w, "excused: %s\n", text)
+		fmt.Fprintf(w, "slow recovery attributed to the machine: %s\n", text)
 	}
 	if r.Failed != "" {
 		fmt.Fprintf(w, "the run was aborted: %s\n", r.Failed)

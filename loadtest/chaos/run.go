@@ -391,7 +391,7 @@ func (r *run) heal(ctx context.Context, o *Outcome, node int) (healed bool, unti
 		}
 		o.Wrong, o.Helped = err.Error(), help.what
 		r.evidence(ctx, o.Number)
-		r.say("     NOT RECOVERED: %v; the node is %s", err, help.what)
+		r.say("     NOT RECOVERED: %v; the node will be %s", err, help.what)
 		if err = help.do(ctx, node); err == nil {
 			err = r.awaitRecovery(ctx, o)
 		}
@@ -468,7 +468,8 @@ func (r *run) replace(ctx context.Context, node int) error {
 
 // told is an outcome in a line.
 func (o Outcome) told() string {
-	text := fmt.Sprintf("longest gap %v (%s; stock clients %v), ", round(o.Worst.Long), o.Worst.Who, round(o.Stock.Long))
+	text := fmt.Sprintf("longest gap %v (%s; franz-go clients %v), ",
+		round(o.Worst.Long), o.Worst.Who, round(o.Stock.Long))
 	if o.Stalled > 0 {
 		text += fmt.Sprintf("machine stalled or busy for %v of it, ", round(o.Stalled))
 	}

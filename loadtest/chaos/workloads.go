@@ -313,12 +313,12 @@ func (r *Replicas) place(one history.Replicas, nodes []string) {
 			}
 		}
 		if n > 1 {
-			r.Twice = append(r.Twice, fmt.Sprintf("%s: %d in %s", one.Name, n, node))
+			r.Twice = append(r.Twice, fmt.Sprintf("%s: %d directories in %s", one.Name, n, node))
 		}
 		on += min(n, 1)
 	}
 	if on < replication {
-		r.Few = append(r.Few, fmt.Sprintf("%s: %d", one.Name, on))
+		r.Few = append(r.Few, fmt.Sprintf("%s: found on %d nodes", one.Name, on))
 	}
 }
 

@@ -35,7 +35,7 @@ await() {
 start() {
   bin/sluice "$1" -c "$dir/$1.yaml" >"$dir/$1.out" 2>>"$dir/$1.log" &
   pids+=($!)
-  await 60 test -s "$dir/$1.out" || give_up "sluice $1 does not start: $(tail -5 "$dir/$1.log")"
+  await 60 test -s "$dir/$1.out" || give_up "sluice $1 failed to start: $(tail -5 "$dir/$1.log")"
 }
 
 # start_stack plain|tls GATEWAY_SETTINGS. With tls, the node requires certificates and denies what no role allows.

@@ -9,7 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 kit=$1; shift
 allow=loadtest/conformance/allow.txt
 if [ ! -x "$kit/kit" ]; then
-  echo "conformance: there is no kit at $kit; say where it is with KIT=path" >&2
+  echo "conformance: kit not found at $kit; set KIT=path" >&2
   exit 2
 fi
 for group in "$@"; do [ -d "$kit/groups/$group" ] || { echo "conformance: the kit has no group '$group'" >&2; exit 2; }; done

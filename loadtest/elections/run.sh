@@ -47,7 +47,7 @@ begin() {  # CLIENT ROLE produce|consume
     confluent-kafka) command=("$tools/python/bin/python" "$programs/python/confluent.py") ;;
     java) command=(java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -Dorg.slf4j.simpleLogger.showDateTime=true
       '-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS' -cp "$tools/java:$tools/java/*" Elections) ;;
-    *) give_up "there is no client $1" ;;
+    *) give_up "unknown client $1" ;;
   esac
   PYTHONDONTWRITEBYTECODE=1 "${command[@]}" "${arguments[@]}" >"$data/$1-$2.out" 2>"$data/$1-$2.log" </dev/null &
   pids[$1-$2]=$!
@@ -60,7 +60,7 @@ end() {  # CLIENT-ROLE WITHIN: a program that does not end by itself, or badly, 
   kill -KILL "$pid" 2>/dev/null || true
   wait "$pid" || status=$?
   unset "pids[$1]"
-  [ "$status" = 0 ] || echo "$(date +%s%3N) error the program has ended with $status, see $1.log" >>"$data/$1.out"
+  [ "$status" = 0 ] || echo "$(date +%s%3N) error client exited with status $status, see $1.log" >>"$data/$1.out"
 }
 
 finish() {
@@ -84,7 +84,7 @@ whole() { leading=$(leaders); }
 await() {  # WITHIN WHAT COMMAND...
   local deadline=$((SECONDS + $1)) what=$2; shift 2
   until "$@"; do
-    [ "$SECONDS" -lt "$deadline" ] || give_up "there is not $what in time; see $data, and: $(bin/sluice cluster status 2>&1)"
+    [ "$SECONDS" -lt "$deadline" ] || give_up "timed out waiting for $what; see $data; cluster status: $(bin/sluice cluster status 2>&1)"
     sleep 0.1
   done
 }
@@ -93,11 +93,11 @@ now_ms() { date +%s%3N; }
 
 elect() {  # kills the next node that leads something, and starts it again when the others have elected
   local next=$1 due=$2 wait
-  await "$whole_within_s" 'a whole cluster' whole
+  await "$whole_within_s" 'a healthy cluster' whole
   wait=$((due - $(now_ms)))
   if [ "$wait" -gt 0 ]; then sleep "$((wait / 1000)).$(printf %03d $((wait % 1000)))"; fi
   until [[ " $leading " == *" $next "* ]]; do next=$((next % 3 + 1)); done
-  echo "$(date +%T.%3N) kill node $next, of the leaders $leading"
+  echo "$(date +%T.%3N) kill node $next (current leaders: $leading)"
   kill -KILL "$(cat "$data/core-$next.pid")"
   killed=$next killed_ms=$(now_ms)
   sleep 2
@@ -136,7 +136,7 @@ for client in "${clients[@]}"; do
   begin "$client" consume-1 consume
   begin "$client" consume-2 consume
 done
-for client in "${clients[@]}"; do await 60 "a group of the readers of $client" joined "$client"; done
+for client in "${clients[@]}"; do await 60 "the consumer group of $client" joined "$client"; done
 for client in "${clients[@]}"; do begin "$client" produce produce; done
 for client in "${clients[@]}"; do await 60 "the first record of $client" grep -q acked "$data/$client-produce.out"; done
 
@@ -146,7 +146,7 @@ killed=0 killed_ms=$(now_ms)
 for ((i = 0; i < elections; i++)); do
   elect $((killed % 3 + 1)) $((killed_ms + between_min_s * 1000 + RANDOM % ((between_max_s - between_min_s) * 1000)))
 done
-await "$whole_within_s" 'a whole cluster' whole
+await "$whole_within_s" 'a healthy cluster' whole
 sleep 3
 
 for client in "${clients[@]}"; do end "$client-produce" "$written_within_s"; done
@@ -154,7 +154,7 @@ for client in "${clients[@]}"; do
   deadline=$((SECONDS + read_within_s))
   until committed "$client"; do
     if [ "$SECONDS" -ge "$deadline" ]; then
-      echo "$(now_ms) error not everything is committed $read_within_s s after the last record" >>"$data/$client-consume-1.out"
+      echo "$(now_ms) error offsets are still uncommitted $read_within_s s after the last record" >>"$data/$client-consume-1.out"
       break
     fi
     sleep 0.2

@@ -64,7 +64,7 @@ public class Copy {
   /** The job fails once on its way, and goes on from its last checkpoint. */
   private static String failOnce(String value) {
     if (Integer.parseInt(value) == RECORDS / 4 && FAILED.compareAndSet(false, true)) {
-      throw new IllegalStateException("fails once");
+      throw new IllegalStateException("injected failure to test checkpoint recovery");
     }
     return value;
   }

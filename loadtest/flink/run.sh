@@ -34,7 +34,7 @@ finish() {
 }
 trap finish EXIT
 trap 'exit 130' INT TERM HUP
-until [ -s "$dir/cluster.out" ]; do kill -0 "$cluster" 2>/dev/null || give_up "the cluster does not start"; sleep 0.1; done
+until [ -s "$dir/cluster.out" ]; do kill -0 "$cluster" 2>/dev/null || give_up "the cluster failed to start"; sleep 0.1; done
 BROKERS=127.0.0.1:$((9092 + OFFSET)),127.0.0.1:$((9192 + OFFSET)),127.0.0.1:$((9292 + OFFSET))
 export BROKERS
 

@@ -100,7 +100,7 @@ func (v *Verdict) judge(w *Write, places []Place) {
 	case len(places) > 1 && w.Resent:
 		v.Resent++
 	case len(places) > 1:
-		v.add(Doubled, w.Writer, w.Number, "is at %v", places)
+		v.add(Doubled, w.Writer, w.Number, "stored more than once, at %v", places)
 	}
 	if !w.Acked {
 		v.Unknown++

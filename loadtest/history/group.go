@@ -184,7 +184,8 @@ func (m *Member) inOrder(gp *groupPartition, o *owned, r Record) {
 	}
 	if r.Offset < o.committed && !doubtful {
 		v.Kind = CommitBack
-		gp.report(v, "%s begins at %d, though %d had been committed before the partition was assigned to it", m.session.name, r.Offset, o.committed)
+		gp.report(v, "%s starts at %d, but %d was committed before the partition was assigned to it",
+			m.session.name, r.Offset, o.committed)
 	}
 }
 

@@ -45,10 +45,12 @@ func (s *Session) Ends(t *Topic, partition int32, end, start int64) {
 	p := t.parts[partition]
 	g := s.at(p)
 	if end >= 0 && end < g.end {
-		p.report(Violation{Kind: EndBack, Offset: end}, "%s saw the end at %d, and now at %d", s.name, g.end, end)
+		p.report(Violation{Kind: EndBack, Offset: end},
+			"%s saw the end offset decrease from %d to %d", s.name, g.end, end)
 	}
 	if start >= 0 && start < g.start {
-		p.report(Violation{Kind: StartBack, Offset: start}, "%s saw the start at %d, and now at %d", s.name, g.start, start)
+		p.report(Violation{Kind: StartBack, Offset: start},
+			"%s saw the start offset decrease from %d to %d", s.name, g.start, start)
 	}
 	g.end, g.start = max(g.end, end), max(g.start, start)
 	p.mu.Lock()
@@ -61,7 +63,7 @@ func (s *Session) Ends(t *Topic, partition int32, end, start int64) {
 func (p *partition) startsLocked(who string, start int64) {
 	if start > p.mu.start && start > p.mu.allowed {
 		p.report(Violation{Kind: Trimmed, Offset: start},
-			"%s saw the start at %d; deletion was requested only up to %d", who, start, p.mu.allowed)
+			"%s got start offset %d, but deletion was requested only up to %d", who, start, p.mu.allowed)
 	}
 	p.mu.start = max(p.mu.start, start)
 }

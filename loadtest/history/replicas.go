@@ -139,10 +139,10 @@ func (r *ReplicaReport) compare(front, all []*diskLog) {
 	}
 	for _, l := range all {
 		if l.batch != nil && l.base() > first.base() && l.base() < first.last()+1 {
-			r.add(Diverged, l.base(), "%s has a batch that begins within one of %s", l.dir, first.dir)
+			r.add(Diverged, l.base(), "%s has a batch that starts inside a batch of %s", l.dir, first.dir)
 		}
 		if l.started && l.batch != nil && l.base() > first.base() {
-			r.add(Diverged, first.base(), "%s has no batch at this offset, %s has", l.dir, first.dir)
+			r.add(Diverged, first.base(), "%s has no batch at this offset, but %s has one", l.dir, first.dir)
 		}
 	}
 }

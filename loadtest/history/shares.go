@@ -41,7 +41,8 @@ func (s *Shares) Accepted(partition int32, offset int64, answered bool) {
 	}
 	switch one := &(*list)[offset]; {
 	case answered && *one == accepted:
-		s.h.bad.put(Violation{Kind: Redone, Where: s.where(partition), Offset: offset, Detail: "accepted twice, and both times confirmed"})
+		s.h.bad.put(Violation{Kind: Redone, Where: s.where(partition), Offset: offset,
+			Detail: "accepted twice, and the broker confirmed both acknowledgements"})
 	case answered:
 		*one = accepted
 	default:
@@ -57,7 +58,7 @@ func (s *Shares) Done(partition int32, below int64) {
 	for offset := range below {
 		if offset >= int64(len(list)) || list[offset] == untouched {
 			s.h.bad.put(Violation{Kind: Undelivered, Where: s.where(partition), Offset: offset,
-				Detail: "the share group passed it, but no member accepted it"})
+				Detail: "below the share group's start offset, but no member accepted it"})
 		}
 	}
 }

@@ -61,7 +61,7 @@ login() {  # CLIENT, with the environment above
     sarama) "$tools/sarama" ;;
     kafkajs) node "$tools/node/logins.js" ;;
     sluice) sluice_login ;;
-    *) give_up "there is no client $1" ;;
+    *) give_up "unknown client $1" ;;
   esac
 }
 
@@ -75,7 +75,7 @@ try() {  # CLIENT MECHANISM CREDENTIALS WANTED
   printf '%-16s %-14s %-20s %-8s %s s\n' "$1" "$2" "$3" "$got" "$((SECONDS - began))"
   if [ "$got" != "$4" ]; then
     failed=1
-    printf '  expected: %s; it said: %s\n' "$4" "${said:-nothing within $within s}"
+    printf '  expected: %s; output: %s\n' "$4" "${said:-nothing within $within s}"
   fi
 }
 
@@ -107,7 +107,7 @@ tokens: {keys: $dir/keys.json, issuer: test, audience: [sluice]}
 node: 127.0.0.1:$((9093 + offset))
 http: 127.0.0.1:$((9644 + offset))
 END
-until [ -s "$dir/issuer.out" ]; do kill -0 "${pids[0]}" || give_up "the login service does not start"; sleep 0.1; done
+until [ -s "$dir/issuer.out" ]; do kill -0 "${pids[0]}" || give_up "the token issuer failed to start"; sleep 0.1; done
 bin/sluice core -c "$dir/core.yaml" >"$dir/core.out" 2>"$dir/core.log" &
 pids+=($!)
 until [ -s "$dir/core.out" ]; do kill -0 "${pids[1]}" 2>/dev/null || give_up "$(cat "$dir/core.log")"; sleep 0.1; done
@@ -125,7 +125,7 @@ for client in "${clients[@]}"; do
   done
   NAME=nobody try "$client" SCRAM-SHA-512 'unknown user' refused
   if [ "$client" = kcat ] && ! kcat -V | grep -q 'builtin.features=.*oidc'; then
-    echo 'kcat             OAUTHBEARER    not tried: its librdkafka was built without oidc'
+    echo 'kcat             OAUTHBEARER    skipped: its librdkafka was built without oidc'
   else
     try "$client" OAUTHBEARER 'right token' ok
   fi

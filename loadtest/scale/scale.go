@@ -426,7 +426,7 @@ func (r *run) rates(ctx context.Context, size int) error {
 			if err != nil {
 				return err
 			}
-			r.say("  %d written (%s): %.0f/s, p99 %.0f ms", parts, spread, got.PerSecond, got.P99Ms)
+			r.say("  produce to %d partitions (%s): %.0f/s, p99 %.0f ms", parts, spread, got.PerSecond, got.P99Ms)
 			r.row.Rates = append(r.row.Rates, got)
 		}
 	}

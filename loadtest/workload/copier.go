@@ -114,7 +114,7 @@ func (c *copier) Finish(ctx context.Context) error {
 			return nil
 		}
 		if !wait.Sleep(ctx, watchEvery) {
-			return errors.Join(errors.New("the copies are not complete"), err)
+			return errors.Join(errors.New("the transactional copy is incomplete"), err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (s *Set) Forget(ctx context.Context) error {
 	defer client.Close()
 	adm, t := kadm.NewClient(client), s.ingested
 	below := kadm.Offsets{}
-	err = patiently(ctx, "readers reach the end of "+t.Name(), func() error {
+	err = patiently(ctx, "wait for consumers to reach the end of "+t.Name(), func() error {
 		ends, err := adm.ListEndOffsets(ctx, t.Name())
 		if err = errors.Join(err, ends.Error()); err != nil {
 			return err
@@ -26,7 +26,7 @@ func (s *Set) Forget(ctx context.Context) error {
 		ends.Each(func(o kadm.ListedOffset) {
 			below.AddOffset(o.Topic, o.Partition, o.Offset, -1)
 			if to := t.ReadTo(o.Partition); to < o.Offset {
-				err = fmt.Errorf("partition %d was read to %d of %d", o.Partition, to, o.Offset)
+				err = fmt.Errorf("partition %d was read up to offset %d, end offset %d", o.Partition, to, o.Offset)
 			}
 		})
 		return err

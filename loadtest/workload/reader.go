@@ -76,7 +76,7 @@ func (r *reader) pass(ctx context.Context, n int, d time.Duration, until map[str
 		}
 	}
 	if until != nil && !reached(until) {
-		return fmt.Errorf("not read to the end: %v are missing", until)
+		return fmt.Errorf("end offsets not reached: %v", until)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (r *reader) Finish(ctx context.Context) error {
 		if err == nil && reached(until) && (r.s.c.History.Unread() == 0 || time.Now().After(late)) {
 			return nil
 		}
-		r.s.c.Logger.Debug("final reading", "reader", r.name, "pass", pass, "error", err)
+		r.s.c.Logger.Debug("final read is incomplete", "reader", r.name, "pass", pass, "error", err)
 		if !wait.Sleep(ctx, watchEvery) {
 			return fmt.Errorf("read to the end: %w", ctx.Err())
 		}

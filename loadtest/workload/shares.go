@@ -172,7 +172,8 @@ func (g *shares) judge(ctx context.Context, adm *kadm.Client) error {
 	at := groups[g.id()].Offsets[topic]
 	for p := range g.s.topic.Partitions() {
 		if end, _ := ends.Lookup(topic, p); end.Offset > 0 && at[p].StartOffset < end.Offset {
-			return fmt.Errorf("%w: it is at %d of %d in partition %d", errLeft, at[p].StartOffset, end.Offset, p)
+			return fmt.Errorf("%w: start offset %d, end offset %d in partition %d",
+				errLeft, at[p].StartOffset, end.Offset, p)
 		}
 	}
 	for p := range g.s.topic.Partitions() {

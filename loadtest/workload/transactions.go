@@ -239,7 +239,8 @@ func stableEnds(ctx context.Context, adm *kadm.Client, topic string) (map[int32]
 	until := map[int32]int64{}
 	ends.Each(func(o kadm.ListedOffset) {
 		if s, _ := stable.Lookup(topic, o.Partition); s.Offset < o.Offset {
-			err = fmt.Errorf("%w: %s-%d is stable up to %d of %d", errOpen, topic, o.Partition, s.Offset, o.Offset)
+			err = fmt.Errorf("%w: %s-%d has last stable offset %d, end offset %d",
+				errOpen, topic, o.Partition, s.Offset, o.Offset)
 		}
 		if o.Offset > 0 {
 			until[o.Partition] = o.Offset

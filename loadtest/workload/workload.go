@@ -118,7 +118,9 @@ func (c *Config) defaults() error {
 	orDefault(&c.Admins, 2)
 	orDefault(&c.Slowdown, 1)
 	if c.Writers < -1 || c.Rate <= 0 || c.Partitions < 1 || c.Size < minSize {
-		return fmt.Errorf("%d writers, %v records a second, %d partitions, %d bytes: all have to be positive (-1 writers are none), and values have at least %d bytes", c.Writers, c.Rate, c.Partitions, c.Size, minSize)
+		return fmt.Errorf("invalid writers (%d), rate (%v), partitions (%d) or value size (%d): "+
+			"all must be positive (writers may be -1 for none), and the size at least %d bytes",
+			c.Writers, c.Rate, c.Partitions, c.Size, minSize)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (b *Board) FS(inner vfs.FS, root, volatile string) (vfs.FS, error) {
 			return nil, err
 		}
 		if d.volatile, err = vfs.NewVolatile(inner, root, vfs.VolatileOptions{Seed: seed}); err != nil {
-			return nil, fmt.Errorf("keep writes in memory: %w", err)
+			return nil, fmt.Errorf("set up the volatile file system: %w", err)
 		}
 		inner = d.volatile
 	}
@@ -165,11 +165,11 @@ func (b *Board) Stats() Stats {
 // Listen binds the socket. A file that a killed process left there is replaced.
 func Listen(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("listen for the switchboard: %w", err)
+		return nil, fmt.Errorf("listen for fault injection requests: %w", err)
 	}
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("listen for the switchboard: %w", err)
+		return nil, fmt.Errorf("listen for fault injection requests: %w", err)
 	}
 	return l, nil
 }
@@ -184,7 +184,7 @@ func (b *Board) Serve(ctx context.Context, l net.Listener) error {
 	go func() { done <- server.Serve(l) }()
 	select {
 	case err := <-done:
-		return fmt.Errorf("serve the switchboard: %w", err)
+		return fmt.Errorf("serve fault injection requests: %w", err)
 	case <-ctx.Done():
 	}
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)

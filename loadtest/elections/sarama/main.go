@@ -48,7 +48,7 @@ func produce(ctx context.Context, config *sarama.Config, brokers []string, topic
 	config.Producer.Return.Successes = true // so does the SyncProducer
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	if err != nil {
-		return fmt.Errorf("make the producer: %w", err)
+		return fmt.Errorf("create producer: %w", err)
 	}
 	for number := 0; ctx.Err() == nil; number++ {
 		say("sent %d", number)
@@ -69,7 +69,7 @@ func produceAsync(ctx context.Context, config *sarama.Config, brokers []string, 
 	config.Producer.Return.Successes = true
 	producer, err := sarama.NewAsyncProducer(brokers, config)
 	if err != nil {
-		return fmt.Errorf("make the producer: %w", err)
+		return fmt.Errorf("create producer: %w", err)
 	}
 	say("repeats")
 	var answers sync.WaitGroup

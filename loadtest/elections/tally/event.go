@@ -41,7 +41,7 @@ func parse(member, text string) ([]event, error) {
 func parseLine(line string) (e event, err error) {
 	var ms int64
 	if _, err := fmt.Sscan(line, &ms, &e.kind); err != nil {
-		return e, fmt.Errorf("want a time and a word: %w", err)
+		return e, fmt.Errorf("expected a timestamp and an event type: %w", err)
 	}
 	e.at = time.UnixMilli(ms)
 	_, rest, _ := strings.Cut(line, e.kind)
@@ -54,7 +54,7 @@ func parseLine(line string) (e event, err error) {
 		e.text = strings.TrimSpace(rest)
 	case "committed", "repeats":
 	default:
-		err = fmt.Errorf("unknown word %q", e.kind)
+		err = fmt.Errorf("unknown event type %q", e.kind)
 	}
 	return e, err
 }

@@ -12,7 +12,8 @@ import (
 
 func main() {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "CLIENT\tSENT\tACKNOWLEDGED\tRECEIVED\tLOST\tDOUBLED\tOUT OF ORDER\tREAD AGAIN\tTHOUGH COMMITTED\tLONGEST WAIT\tERRORS")
+	fmt.Fprintln(table, "CLIENT\tSENT\tACKNOWLEDGED\tRECEIVED\tLOST\tDUPLICATED\tOUT OF ORDER\t"+
+		"REDELIVERED\tREDELIVERED AFTER COMMIT\tLONGEST WAIT\tERRORS")
 	var failed []*tally
 	for _, client := range os.Args[2:] {
 		t, err := read(os.Args[1], client)
@@ -38,13 +39,13 @@ func main() {
 func read(directory, client string) (*tally, error) {
 	files, err := filepath.Glob(filepath.Join(directory, client+"-*.out"))
 	if err != nil {
-		return nil, fmt.Errorf("find the lines of %s: %w", client, err)
+		return nil, fmt.Errorf("find the event logs of %s: %w", client, err)
 	}
 	var events []event
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
-			return nil, fmt.Errorf("read the lines of %s: %w", client, err)
+			return nil, fmt.Errorf("read the event log of %s: %w", client, err)
 		}
 		of, err := parse(filepath.Base(name), string(text))
 		if err != nil {
