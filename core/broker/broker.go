@@ -11,7 +11,6 @@ import (
 	"io"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,7 +83,7 @@ type Broker struct {
 	queues     refusedBatches
 	relay      *relay
 	converting chan struct{} // has one element for each answer that is being converted
-	internal   sync.Mutex    // one creation of an internal topic at a time
+	internal   chan struct{} // one creation of an internal topic at a time
 	unmade     unmadeTopics
 	parts      map[string]part
 	ready      chan struct{}
@@ -156,7 +155,7 @@ func New(o Options) (*Broker, error) {
 	b := &Broker{
 		opts: o, ctl: o.Host, log: o.Logger, table: versionTable(), metrics: newBrokerMetrics(),
 		sessions: newSessionCache(), producers: newProducerIDs(), leaderless: newLeaderless(), telemetry: telemetry.NewStore(), parts: make(map[string]part), ready: make(chan struct{}),
-		relay: newRelay(), converting: make(chan struct{}, conversionsMax),
+		relay: newRelay(), converting: make(chan struct{}, conversionsMax), internal: make(chan struct{}, 1),
 	}
 	b.authorizer = b.newAuthorizer()
 	b.ctl.Groups().Handle(kindRelay, b.relay.serve)

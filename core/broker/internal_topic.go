@@ -20,8 +20,12 @@ func (b *Broker) internalTopicOf(ctx context.Context, name string, partitions in
 	if t := b.ctl.Image().Topic(name); t != nil {
 		return t, nil
 	}
-	b.internal.Lock()
-	defer b.internal.Unlock()
+	select {
+	case b.internal <- struct{}{}:
+		defer func() { <-b.internal }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("create %s: %w", name, ctx.Err())
+	}
 	if t := b.ctl.Image().Topic(name); t != nil {
 		return t, nil
 	}

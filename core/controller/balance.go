@@ -60,8 +60,10 @@ func (l *lead) runBalance(ctx context.Context) {
 
 // balanceRound plans and commits the next changes. It holds the lock of planning, so that no topic is placed meanwhile.
 func (l *lead) balanceRound(ctx context.Context) error {
-	l.planning.Lock()
-	defer l.planning.Unlock()
+	if err := l.planning.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer l.planning.Release(1)
 	if l.c.Image().ClusterID() == "" {
 		return nil
 	}

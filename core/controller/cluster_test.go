@@ -152,11 +152,13 @@ func TestRegistrationOutlivesAnEarlierSilence(t *testing.T) {
 	m := start(t, options(1))
 	l, gone := m.lead, meta.Node{ID: 2, Incarnation: "x"}
 	asked := time.Now()
-	l.planning.Lock() // the registration is on its way
+	if err := l.planning.Acquire(t.Context(), 1); err != nil { // the registration is on its way
+		t.Fatal(err)
+	}
 	fenced := make(chan bool)
 	go func() { fenced <- l.fence(t.Context(), gone, asked) }()
 	l.setDown(gone.Server(), false)
-	l.planning.Unlock()
+	l.planning.Release(1)
 	if <-fenced {
 		t.Error("a node that has registered is said to be gone, as it was silent before")
 	}

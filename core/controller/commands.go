@@ -180,8 +180,10 @@ func (x *execution) entry(ctx context.Context, q *entryRequest) (meta.Result, er
 // allocateProducerIDs first advances the counter to the wall clock in milliseconds, as initCluster does. After a rescue
 // or a restore from copies the counter has gone back, while running producers still use the ids that it would repeat.
 func (x *execution) allocateProducerIDs(ctx context.Context, q *meta.AllocateProducerIDs) (meta.Result, error) {
-	x.allocating.Lock()
-	defer x.allocating.Unlock()
+	if err := x.allocating.Acquire(ctx, 1); err != nil {
+		return meta.Result{}, err
+	}
+	defer x.allocating.Release(1)
 	if gap := time.Now().UnixMilli() - x.c.Image().NextProducerID(); gap > 0 {
 		if _, err := x.commit(ctx, &meta.AllocateProducerIDs{Count: gap}); err != nil {
 			return meta.Result{}, err

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"sluice/core/meta"
 	"sluice/core/peer"
 	"sluice/core/placement"
@@ -18,12 +20,12 @@ type lead struct {
 	c *Controller
 
 	// planning is held from the look at the metadata until what was planned is committed.
-	planning sync.Mutex
+	planning *semaphore.Weighted
 	unused   map[meta.ShardID]time.Time // since when nothing uses a shard; under planning
 	wereDead []meta.NodeID              // silent for so long that they have lost replicas or leads, and not back yet; under planning
 
 	// allocating keeps concurrent allocations from each advancing the producer ids by the same gap.
-	allocating sync.Mutex
+	allocating *semaphore.Weighted
 
 	mu struct {
 		sync.Mutex
@@ -40,7 +42,7 @@ type lead struct {
 }
 
 func newLead(c *Controller) *lead {
-	l := &lead{c: c}
+	l := &lead{c: c, planning: semaphore.NewWeighted(1), allocating: semaphore.NewWeighted(1)}
 	l.mu.seen, l.mu.down, l.mu.alive = make(map[meta.Server]time.Time), make(map[meta.Server]bool), make(map[meta.Server]time.Time)
 	l.mu.room = make(map[meta.NodeID]placement.Room)
 	return l
@@ -102,8 +104,10 @@ func (l *lead) execute(ctx context.Context, c *command) (meta.Result, error) {
 // plan returns the answer and the shards that are waited for. A plan never meets metadata that it has not seen, since only one is made and committed at a
 // time. A command that an earlier leader has committed already is found by its id.
 func (l *lead) plan(ctx context.Context, c *command) (meta.Result, []meta.ShardID, error) {
-	l.planning.Lock()
-	defer l.planning.Unlock()
+	if err := l.planning.Acquire(ctx, 1); err != nil {
+		return meta.Result{}, nil, fmt.Errorf("wait for earlier metadata commands: %w", err)
+	}
+	defer l.planning.Release(1)
 	before := l.c.Image()
 	if res, ok := before.Answer(c.id); ok {
 		return res, c.spec.concerns(c.body, before), nil

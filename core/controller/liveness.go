@@ -146,8 +146,10 @@ func (l *lead) ping(ctx context.Context, n meta.Node) {
 // without, one that was committed while a ping was on its way would be undone, and a node that has just become ready be gone until the next
 // ping. Clients would be told for good that there are too few brokers.
 func (l *lead) fence(ctx context.Context, n meta.Node, since time.Time) bool {
-	l.planning.Lock()
-	defer l.planning.Unlock()
+	if err := l.planning.Acquire(ctx, 1); err != nil {
+		return false
+	}
+	defer l.planning.Release(1)
 	if l.heardSince(n.Server(), since) {
 		return false
 	}
