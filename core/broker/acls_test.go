@@ -166,7 +166,9 @@ func (l *lockedBuffer) events(t *testing.T) (all []audit.Event) {
 }
 
 // TestAudit: changes and denials are in the log with who and from where, reads and writes once, and sluice.audit has it all.
-func TestAudit(t *testing.T) {
+func TestAudit(t *testing.T) { simulated(t, testAudit) }
+
+func testAudit(t *testing.T) {
 	var file lockedBuffer
 	c := startClusterWith(t, 3, func(n *testNode) {
 		n.audit = AuditOptions{File: &file, Topic: true}

@@ -123,22 +123,19 @@ func TestCreateTopicsValidateOnly(t *testing.T) {
 	}
 }
 
-// A change is answered when every live node shows it. Where one was not waited for, as it had missed a ping, it may be late.
-func TestReadAfterWriteOnEveryNode(t *testing.T) {
-	beside(t)
+// A change is answered when every live node shows it.
+func TestReadAfterWriteOnEveryNode(t *testing.T) { simulated(t, testReadAfterWriteOnEveryNode) }
+
+func testReadAfterWriteOnEveryNode(t *testing.T) {
 	c := startCluster(t, 3)
 	writer := dialRaw(t, c.nodes[0].kafka)
 	readers := []*rawConn{dialRaw(t, c.nodes[1].kafka), dialRaw(t, c.nodes[2].kafka)}
 	for i := range 5 {
 		name := fmt.Sprint("topic-", i)
-		before := c.unsettled()
 		shown := func(what string, wrong func() string) {
 			t.Helper()
 			if last := wrong(); last != "" {
-				if c.unsettled() == before {
-					t.Fatalf("%s is answered: %s", what, last)
-				}
-				c.without(what, wrong)
+				t.Fatalf("%s is answered: %s", what, last)
 			}
 		}
 		if got := ask[*kmsg.CreateTopicsResponse](writer, newCreate(7, createOne(name, 3, 3))).Topics[0]; got.ErrorCode != 0 {
@@ -380,8 +377,9 @@ func TestDescribeLogDirs(t *testing.T) {
 }
 
 // What was acknowledged is in the sizes of every replica, also of one that had only heard of the records.
-func TestDescribeLogDirsOfFollowers(t *testing.T) {
-	beside(t)
+func TestDescribeLogDirsOfFollowers(t *testing.T) { simulated(t, testDescribeLogDirsOfFollowers) }
+
+func testDescribeLogDirsOfFollowers(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("sized", 1, nil)
 	c.fill("sized", 100)

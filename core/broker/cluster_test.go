@@ -35,7 +35,7 @@ func TestMain(m *testing.M) { leaks.Main(m, testTimeout) }
 // testTimeout bounds what a test waits for; it is far above what anything takes, on a busy machine as well.
 const testTimeout = 3 * time.Minute
 
-// testCluster is one to three nodes in this process, on real sockets and a real file system.
+// testCluster is one to three nodes in this process, on a real file system.
 type testCluster struct {
 	t     testing.TB
 	nodes []*testNode
@@ -137,7 +137,7 @@ func (c *testCluster) metadataVoters() int {
 func (n *testNode) start() {
 	n.t.Helper()
 	log := cmp.Or(testlog.Logger("node", n.id), slog.New(slog.NewTextHandler(testLog{n.t, n.id}, &slog.HandlerOptions{Level: slog.LevelInfo})))
-	l, err := net.Listen("tcp", n.kafka)
+	l, err := testListen(n.kafka)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func (n *testNode) start() {
 	n.kafka = addr.String()
 	listeners, self := []kafka.Listener{{Name: "PLAINTEXT", Listener: l}}, meta.Node{ID: n.id, Rack: fmt.Sprint("rack", n.id), KafkaHost: addr.IP.String(), KafkaPort: int32(addr.Port)}
 	if n.outside != "" {
-		second, err := net.Listen("tcp", n.outside)
+		second, err := testListen(n.outside)
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -157,7 +157,7 @@ func (n *testNode) start() {
 	}
 	n.ctl, err = replica.Open(replica.Options{ReserveBytes: n.reserve, RetentionInterval: n.retention, Now: n.now, Options: controller.Options{
 		FS: n.fs, DataDir: n.dir, Listen: n.internal, Join: n.join, Heartbeat: heartbeat, Defaults: n.defaults, Logger: log, Level: n.level,
-		Self: self,
+		Self: self, OpenListener: testListen, Dial: testDial,
 	}})
 	if err != nil {
 		n.t.Fatal(err)
@@ -219,7 +219,8 @@ func (c *testCluster) node(id int32) *testNode { return c.nodes[id-1] }
 // client returns a client of the cluster; it closes with the test.
 func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.bootstrap()...), kgo.UnknownTopicRetries(-1)}, opts...)...)
+	defaults := []kgo.Opt{kgo.SeedBrokers(c.bootstrap()...), kgo.UnknownTopicRetries(-1), kgo.Dialer(testDial)}
+	cl, err := kgo.NewClient(append(defaults, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -308,9 +309,6 @@ func (c *testCluster) without(what string, wrong func() string) {
 		}
 	}
 }
-
-// unsettled counts the changes that were answered before every node had them: on a busy machine one misses a ping now and then.
-func (c *testCluster) unsettled() int { return c.sum("sluice_controller_unsettled_commands_total") }
 
 // sum adds the values of a counter, with whatever labels, of all nodes.
 func (c *testCluster) sum(counter string) (n int) {

@@ -51,8 +51,9 @@ func TestElectLeadersErrors(t *testing.T) {
 }
 
 // Without a majority there is no leader to hand over, and no unclean election makes one.
-func TestElectLeadersWithoutMajority(t *testing.T) {
-	beside(t)
+func TestElectLeadersWithoutMajority(t *testing.T) { simulated(t, testElectLeadersWithoutMajority) }
+
+func testElectLeadersWithoutMajority(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("t", 1, nil)
 	image := c.nodes[0].ctl.Image()

@@ -9,7 +9,9 @@ import (
 )
 
 // TestListeners reaches a cluster through two listeners. Node 3 has only one, as while the second is being introduced.
-func TestListeners(t *testing.T) {
+func TestListeners(t *testing.T) { simulated(t, testListeners) }
+
+func testListeners(t *testing.T) {
 	c := startClusterWith(t, 3, func(n *testNode) {
 		if n.id < 3 {
 			n.outside = "127.0.0.1:0"

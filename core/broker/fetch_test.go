@@ -167,8 +167,9 @@ func TestFetchSession(t *testing.T) {
 }
 
 // TestFollowerFetch checks that a client is sent to the replica in its rack, and served there (KIP-392).
-func TestFollowerFetch(t *testing.T) {
-	beside(t)
+func TestFollowerFetch(t *testing.T) { simulated(t, testFollowerFetch) }
+
+func testFollowerFetch(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("racks", 1, nil)
 	leader := c.steady("racks", 0)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,9 +37,12 @@ func (c *testCluster) awaitLag(what, name string, ok func(records, seconds float
 }
 
 // TestLagOfGroups: the coordinator tells how far a group is behind, wherever the partitions are led, until the group or the topic is gone.
-func TestLagOfGroups(t *testing.T) {
-	clock := &wallClock{}
-	c := startClusterWith(t, 3, func(n *testNode) { n.now = clock.now })
+func TestLagOfGroups(t *testing.T) { simulated(t, testLagOfGroups) }
+
+func testLagOfGroups(t *testing.T) {
+	var ahead atomic.Int64
+	now := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	c := startClusterWith(t, 3, func(n *testNode) { n.now = now })
 	c.create("readings", 6, nil)
 	c.fill("readings", 60)
 	commit := func(name string, at int64) {
@@ -52,7 +56,7 @@ func TestLagOfGroups(t *testing.T) {
 	commit("beyond", 60)
 	c.awaitLag("the lag of a group that has read nothing", "behind", func(records, seconds float64) bool { return records == 60 && seconds < 3600 })
 	c.awaitLag("no lag of a group that has read everything", "beyond", func(records, seconds float64) bool { return records == 0 && seconds == 0 })
-	clock.jump(time.Hour)
+	ahead.Store(int64(time.Hour))
 	c.awaitLag("an hour of lag", "behind", func(records, seconds float64) bool { return records == 60 && seconds >= 3600 && seconds < 7200 })
 
 	c.eventually(func(ctx context.Context, adm *kadm.Client) error {
@@ -107,6 +111,10 @@ func TestLagIsMeasuredOnceForAll(t *testing.T) {
 // TestLagEndsWithTheLastReadableRecord: many consumers commit the offset behind the last record that they got. What follows it there, markers and an aborted
 // transaction, is nothing that they have left unread.
 func TestLagEndsWithTheLastReadableRecord(t *testing.T) {
+	simulated(t, testLagEndsWithTheLastReadableRecord)
+}
+
+func testLagEndsWithTheLastReadableRecord(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 1, nil)
 	cl := c.transactional("writer")

@@ -261,7 +261,7 @@ func (c *testCluster) awaitState(name, state string) (g kadm.DescribedGroup) {
 func (c *testCluster) eventually(try func(ctx context.Context, adm *kadm.Client) error) {
 	c.t.Helper()
 	for deadline := time.Now().Add(testTimeout); ; <-time.After(10 * time.Millisecond) {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(c.bootstrap()...))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(c.bootstrap()...), kgo.Dialer(testDial))
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -328,7 +328,9 @@ func (c *testCluster) awaitCoordinator(name string) {
 }
 
 // TestLeaveAtAnotherNode: a member that leaves is let go by the group's coordinator, whichever node it asks.
-func TestLeaveAtAnotherNode(t *testing.T) {
+func TestLeaveAtAnotherNode(t *testing.T) { simulated(t, testLeaveAtAnotherNode) }
+
+func testLeaveAtAnotherNode(t *testing.T) {
 	c := startCluster(t, 3)
 	client := c.client()
 	// Creating the offsets topic can take longer than a LeaveGroup request waits.
@@ -518,8 +520,9 @@ func TestOffsetsOfARecreatedTopic(t *testing.T) {
 
 // TestCoordinatorFailover stops the coordinator's node again and again while a client commits rising offsets: what was acknowledged never goes back, and
 // after every failover the group works on.
-func TestCoordinatorFailover(t *testing.T) {
-	beside(t)
+func TestCoordinatorFailover(t *testing.T) { simulated(t, testCoordinatorFailover) }
+
+func testCoordinatorFailover(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 1, nil)
 	var acked int64
@@ -574,8 +577,9 @@ func (c *testCluster) coordinator(name string) (node int32) {
 }
 
 // TestGroupGoesOnAfterFailover: members keep their ids and partitions when another node takes their group over.
-func TestGroupGoesOnAfterFailover(t *testing.T) {
-	beside(t)
+func TestGroupGoesOnAfterFailover(t *testing.T) { simulated(t, testGroupGoesOnAfterFailover) }
+
+func testGroupGoesOnAfterFailover(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 6, nil)
 	o := newOwners(t)

@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice/core/meta"
@@ -19,4 +22,25 @@ func TestRefusedInternalTopicIsLoggedOnceAMinute(t *testing.T) {
 			t.Errorf("want %+v", step)
 		}
 	}
+}
+
+func TestInternalTopicWaiterKeepsItsDeadline(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		if err := errors.Join(c.nodes[1].stop(), c.nodes[2].stop()); err != nil {
+			t.Fatal(err)
+		}
+		b := c.nodes[0].broker
+		c.await("the controller to step down", func() bool { _, ok := b.ctl.Leader(); return !ok })
+		go func() { _, _ = b.internalTopic(t.Context(), meta.OffsetsTopic) }() // waits for a majority
+		synctest.Wait()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		_, err := b.internalTopic(ctx, meta.SchemaTopic)
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != time.Second {
+			t.Errorf("got %v after %v, want a timeout after 1s", err, took)
+		}
+	})
 }

@@ -14,8 +14,9 @@ import (
 )
 
 // Clients that are told a few times that there is no leader give up.
-func TestAnswersWaitForAnElection(t *testing.T) {
-	beside(t)
+func TestAnswersWaitForAnElection(t *testing.T) { simulated(t, testAnswersWaitForAnElection) }
+
+func testAnswersWaitForAnElection(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("t", 1, nil)
 	ctx, last := testContext(t), c.nodes[2]

@@ -35,7 +35,8 @@ func startLogins(t *testing.T, n int, change func(*testNode)) *testCluster {
 // clientOf returns a client of one node that logs in.
 func (c *testCluster) clientOf(node int, by sasl.Mechanism) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[node].outside), kgo.SASL(by), kgo.RetryTimeout(10*time.Second))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[node].outside), kgo.SASL(by), kgo.RetryTimeout(10*time.Second),
+		kgo.Dialer(testDial))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -59,7 +60,9 @@ func setPassword(t *testing.T, admin *kadm.Client, user, password string) {
 }
 
 // TestEveryNodeKnowsUsersAtOnce: also one that was away, and after another node has taken the metadata over.
-func TestEveryNodeKnowsUsersAtOnce(t *testing.T) {
+func TestEveryNodeKnowsUsersAtOnce(t *testing.T) { simulated(t, testEveryNodeKnowsUsersAtOnce) }
+
+func testEveryNodeKnowsUsersAtOnce(t *testing.T) {
 	c := startLogins(t, 3, func(*testNode) {})
 	c.create("readings", 3, nil)
 	logIn := func(user, password string, want error) {
@@ -316,7 +319,9 @@ func TestALoginIsRenewedInTime(t *testing.T) {
 }
 
 // TestLoginsEnd: a connection ends on every node when the password that it logged in with is changed or deleted, and the others go on.
-func TestLoginsEnd(t *testing.T) {
+func TestLoginsEnd(t *testing.T) { simulated(t, testLoginsEnd) }
+
+func testLoginsEnd(t *testing.T) {
 	c := startLogins(t, 3, func(*testNode) {})
 	conns := make(map[string][]*rawConn)
 	for _, user := range []string{"alice", "bob"} {

@@ -19,7 +19,9 @@ import (
 
 // TestFilesLostOnEveryReplica: somebody has taken two partitions' directories away from all nodes. The other partitions of their shard are served. One of the two
 // comes back with its directory, and the other one when its records are deleted.
-func TestFilesLostOnEveryReplica(t *testing.T) {
+func TestFilesLostOnEveryReplica(t *testing.T) { simulated(t, testFilesLostOnEveryReplica) }
+
+func testFilesLostOnEveryReplica(t *testing.T) {
 	c := startCluster(t, 3)
 	topics := []string{"healthy", "restored", "abandoned"}
 	for _, topic := range topics {

@@ -19,9 +19,10 @@ import (
 )
 
 func TestProduceWaitsForADisk(t *testing.T) {
-	beside(t)
 	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) { produceWaitsForADisk(t, nodes) })
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			simulated(t, func(t *testing.T) { produceWaitsForADisk(t, nodes) })
+		})
 	}
 }
 
@@ -190,7 +191,10 @@ func TestWhatFollowsARefusedBatchWaits(t *testing.T) {
 // TestRejectedBatchIsForgottenAfterAMove: another node accepts the rejected batch, and the partition returns to a
 // shard that is still in the same term.
 func TestRejectedBatchIsForgottenAfterAMove(t *testing.T) {
-	beside(t)
+	simulated(t, testRejectedBatchIsForgottenAfterAMove)
+}
+
+func testRejectedBatchIsForgottenAfterAMove(t *testing.T) {
 	var disks []*vfs.Fault
 	c := startClusterWith(t, 3, func(n *testNode) {
 		disk := vfs.NewFault(n.fs)
@@ -254,7 +258,10 @@ func (c *testCluster) commitRaw(groupID, topic string, id [16]byte) int16 {
 
 // TestTopicsAreNotCreatedOnFullDisks: a replica that could not make a partition's directory would stop, with the other partitions of its shard.
 func TestTopicsAreNotCreatedOnFullDisks(t *testing.T) {
-	beside(t)
+	simulated(t, testTopicsAreNotCreatedOnFullDisks)
+}
+
+func testTopicsAreNotCreatedOnFullDisks(t *testing.T) {
 	var disks []*vfs.Fault
 	c := startClusterWith(t, 3, func(n *testNode) {
 		disk := vfs.NewFault(n.fs)

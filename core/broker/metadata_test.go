@@ -25,8 +25,9 @@ func metadataRequest(version int16, topics ...string) *kmsg.MetadataRequest {
 	return req
 }
 
-func TestMetadataVersions(t *testing.T) {
-	beside(t)
+func TestMetadataVersions(t *testing.T) { simulated(t, testMetadataVersions) }
+
+func testMetadataVersions(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("seen", 6, nil)
 	conn := dialRaw(t, c.nodes[1].kafka)
@@ -94,8 +95,9 @@ func TestMetadataAllNoneAndById(t *testing.T) {
 	}
 }
 
-func TestMetadataCreatesTopics(t *testing.T) {
-	beside(t)
+func TestMetadataCreatesTopics(t *testing.T) { simulated(t, testMetadataCreatesTopics) }
+
+func testMetadataCreatesTopics(t *testing.T) {
 	c := startCluster(t, 3)
 	conn := dialRaw(t, c.nodes[2].kafka)
 	long := strings.Repeat("x", 250)

@@ -155,8 +155,9 @@ func TestMovesUnderLoad(t *testing.T) {
 	l.stop()
 }
 
-func TestReassignmentsAreChecked(t *testing.T) {
-	beside(t)
+func TestReassignmentsAreChecked(t *testing.T) { simulated(t, testReassignmentsAreChecked) }
+
+func testReassignmentsAreChecked(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("t", 2, nil)
 	for _, test := range []struct {
@@ -226,8 +227,9 @@ func (c *testCluster) listed(topic string, partition int32) (r kadm.ListPartitio
 }
 
 // TestMoveIsHeldBackAndCancelled: a move that is throttled is seen to be under way, can be cancelled, and goes on once it may.
-func TestMoveIsHeldBackAndCancelled(t *testing.T) {
-	beside(t)
+func TestMoveIsHeldBackAndCancelled(t *testing.T) { simulated(t, testMoveIsHeldBackAndCancelled) }
+
+func testMoveIsHeldBackAndCancelled(t *testing.T) {
 	c := startCluster(t, 3)
 	if err := c.createOn("t", []int32{1}); err != nil {
 		t.Fatal(err)
@@ -296,7 +298,10 @@ func (c *testCluster) createOn(topic string, replicas []int32) error {
 
 // TestCoordinatorFollowsItsPartition: committed offsets are told by whoever has the group after the move of its partition, and never older ones.
 func TestCoordinatorFollowsItsPartition(t *testing.T) {
-	beside(t)
+	simulated(t, testCoordinatorFollowsItsPartition)
+}
+
+func testCoordinatorFollowsItsPartition(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("t", 1, nil)
 	adm := c.admin()

@@ -156,7 +156,9 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	}
 }
 
-func TestInitProducerID(t *testing.T) {
+func TestInitProducerID(t *testing.T) { simulated(t, testInitProducerID) }
+
+func testInitProducerID(t *testing.T) {
 	c := startCluster(t, 3)
 	seen := make(map[int64]bool)
 	for _, n := range c.nodes {

@@ -12,7 +12,10 @@ import (
 
 // A writer goes on while its leader hands over. The first refusal names the successor.
 func TestRefusalAfterAHandoverNamesTheSuccessor(t *testing.T) {
-	beside(t)
+	simulated(t, testRefusalAfterAHandoverNamesTheSuccessor)
+}
+
+func testRefusalAfterAHandoverNamesTheSuccessor(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("led", 1, nil)
 	id := c.nodes[0].ctl.Image().Topic("led").Partitions[0].Shard
@@ -46,12 +49,11 @@ func TestRefusalAfterAHandoverNamesTheSuccessor(t *testing.T) {
 			}
 		}
 		if err := <-handed; err != nil {
-			t.Log(err)
+			t.Error(err)
 		}
 		c.await("all replicas in sync", func() bool { return len(c.nodes[0].ctl.ISR(id)) == 3 })
 	}
-	t.Logf("named in %d of %d", named, rounds)
-	if named <= rounds/2 { // a busy machine makes a handover fail or last now and then
+	if named != rounds {
 		t.Errorf("the successor was named after %d of %d handovers", named, rounds)
 	}
 }

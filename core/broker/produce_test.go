@@ -134,7 +134,9 @@ func TestIdempotence(t *testing.T) {
 }
 
 // TestProducePipelined sends many requests without waiting: they are appended in their order.
-func TestProducePipelined(t *testing.T) {
+func TestProducePipelined(t *testing.T) { simulated(t, testProducePipelined) }
+
+func testProducePipelined(t *testing.T) {
 	c := startCluster(t, 3)
 	try := 0
 	c.without("200 requests with the same leader", func() string {
@@ -240,8 +242,9 @@ func TestLogAppendTime(t *testing.T) {
 }
 
 // TestWrongLeader checks that a follower's answer names the leader (KIP-951).
-func TestWrongLeader(t *testing.T) {
-	beside(t)
+func TestWrongLeader(t *testing.T) { simulated(t, testWrongLeader) }
+
+func testWrongLeader(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("led", 1, nil)
 	c.without("the leader's name", func() string {
@@ -259,8 +262,9 @@ func TestWrongLeader(t *testing.T) {
 }
 
 // TestMinInsyncReplicas stops one of three nodes: what asks for all three is refused, what asks for two goes on.
-func TestMinInsyncReplicas(t *testing.T) {
-	beside(t)
+func TestMinInsyncReplicas(t *testing.T) { simulated(t, testMinInsyncReplicas) }
+
+func testMinInsyncReplicas(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("all", 1, map[string]string{"min.insync.replicas": "3"})
 	c.create("most", 1, map[string]string{"min.insync.replicas": "2"})

@@ -24,7 +24,9 @@ func producersOf(c *rawConn, topic string, partition int32, ids ...int64) kmsg.D
 	return ask[*kmsg.DescribeProducersResponse](c, req).Topics[0].Partitions[0]
 }
 
-func TestDescribeProducers(t *testing.T) {
+func TestDescribeProducers(t *testing.T) { simulated(t, testDescribeProducers) }
+
+func testDescribeProducers(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("told", 1, nil)
 	leader := c.steady("told", 0)

@@ -113,7 +113,10 @@ func TestOffsetsOfADeletedTopic(t *testing.T) {
 }
 
 func TestOffsetsAreReplicatedWhateverTheTopicDefault(t *testing.T) {
-	beside(t)
+	simulated(t, testOffsetsAreReplicatedWhateverTheTopicDefault)
+}
+
+func testOffsetsAreReplicatedWhateverTheTopicDefault(t *testing.T) {
 	c := startClusterWith(t, 3, func(n *testNode) { n.defaults.ReplicationFactor = 1 })
 	c.awaitCoordinator("g")
 	c.known(meta.OffsetsTopic)

@@ -12,7 +12,9 @@ import (
 )
 
 // TestQuorum: every node tells who votes on the metadata and how far each member is, and says why nobody else can change that.
-func TestQuorum(t *testing.T) {
+func TestQuorum(t *testing.T) { simulated(t, testQuorum) }
+
+func testQuorum(t *testing.T) {
 	c := startCluster(t, 3)
 	for _, n := range c.nodes {
 		conn := dialRaw(t, n.kafka)
@@ -63,7 +65,9 @@ func TestQuorum(t *testing.T) {
 }
 
 // TestNodesAreUnregistered: a node with replicas stays, one that was drained goes.
-func TestNodesAreUnregistered(t *testing.T) {
+func TestNodesAreUnregistered(t *testing.T) { simulated(t, testNodesAreUnregistered) }
+
+func testNodesAreUnregistered(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 1, nil)
 	conn := dialRaw(t, c.nodes[0].kafka)

@@ -169,7 +169,9 @@ func TestClientsAreThrottled(t *testing.T) {
 
 // TestMutationsAreThrottled: the cluster counts the partitions that a client creates and deletes, whichever node it asks. What is too much is refused, or makes an
 // older client pause.
-func TestMutationsAreThrottled(t *testing.T) {
+func TestMutationsAreThrottled(t *testing.T) { simulated(t, testMutationsAreThrottled) }
+
+func testMutationsAreThrottled(t *testing.T) {
 	c := startCluster(t, 3)
 	create := func(conn *rawConn, version int16, topic string, partitions int32) (code int16, throttle int32) {
 		req := kmsg.NewPtrCreateTopicsRequest()

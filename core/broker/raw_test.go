@@ -24,7 +24,7 @@ type rawConn struct {
 
 func dialRaw(t testing.TB, addr string) *rawConn {
 	t.Helper()
-	nc, err := net.DialTimeout("tcp", addr, testTimeout)
+	nc, err := testDial(testContext(t), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,9 @@ func (n *testNode) relayed(who Client, opts ...kgo.Opt) *kgo.Client {
 }
 
 // A client of the HTTP port writes and reads through one node what others lead, and has the rights of its user on each of them.
-func TestRelay(t *testing.T) {
+func TestRelay(t *testing.T) { simulated(t, testRelay) }
+
+func testRelay(t *testing.T) {
 	c := startClusterWith(t, 3, func(n *testNode) { n.rights = acl.Rules{SuperUsers: []string{"User:root"}, Closed: true} })
 	ctx := testContext(t)
 	root := c.node(1).relayed(Client{"User:root", "192.0.2.1"})

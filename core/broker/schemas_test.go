@@ -24,8 +24,9 @@ func registerFixed(node *testNode, subject string, n int) (schema.Version, error
 	return registry.New(node.broker.Schemas()).Register(testContext(node.t), anybody, q)
 }
 
-func TestSchemasThroughEveryNode(t *testing.T) {
-	t.Parallel()
+func TestSchemasThroughEveryNode(t *testing.T) { simulated(t, testSchemasThroughEveryNode) }
+
+func testSchemasThroughEveryNode(t *testing.T) {
 	c := startCluster(t, 3)
 	versions := make([]schema.Version, 9)
 	var running sync.WaitGroup

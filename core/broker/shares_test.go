@@ -52,8 +52,9 @@ func take(ctx context.Context, t *testing.T, cl *kgo.Client, n int, how func(*kg
 func accept(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }
 
 // TestShareGroup: two members read one partition. What one releases comes again, to anybody, and is counted.
-func TestShareGroup(t *testing.T) {
-	beside(t)
+func TestShareGroup(t *testing.T) { simulated(t, testShareGroup) }
+
+func testShareGroup(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("jobs", 1, nil)
 	c.setGroup("workers", "share.auto.offset.reset", "earliest")

@@ -23,7 +23,10 @@ import (
 // TestTransactionsKeepOutcomeAfterMove moves a partition away while a transaction is open, so that another node writes
 // the marker, and then back to a shard that is still in the same Raft term.
 func TestTransactionsKeepOutcomeAfterMove(t *testing.T) {
-	beside(t)
+	simulated(t, testTransactionsKeepOutcomeAfterMove)
+}
+
+func testTransactionsKeepOutcomeAfterMove(t *testing.T) {
 	c := startCluster(t, 3)
 	if err := c.createOn("readings", []int32{1}); err != nil {
 		t.Fatal(err)
@@ -252,8 +255,9 @@ func TestJoinWaitsForTheTopic(t *testing.T) {
 
 // TestOffsetsStayInTheirTerm moves a group's partition away and back while a TxnOffsetCommit waits for the transaction
 // coordinator. The other leader may have written the marker, so the new term must not take the offsets.
-func TestOffsetsStayInTheirTerm(t *testing.T) {
-	beside(t)
+func TestOffsetsStayInTheirTerm(t *testing.T) { simulated(t, testOffsetsStayInTheirTerm) }
+
+func testOffsetsStayInTheirTerm(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 1, nil)
 	ctx := testContext(t)

@@ -68,7 +68,9 @@ func (c *testCluster) readCommitted(topic string, n int) []string {
 	return got
 }
 
-func TestTransactions(t *testing.T) {
+func TestTransactions(t *testing.T) { simulated(t, testTransactions) }
+
+func testTransactions(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 2, nil)
 	for name, opts := range map[string][]kgo.Opt{"new": nil, "older": {olderClient()}} {
@@ -164,6 +166,10 @@ func TestTransactionTimesOut(t *testing.T) {
 
 // TestCoordinatorDiesAfterTheDecision: the next one tells the partitions.
 func TestCoordinatorDiesAfterTheDecision(t *testing.T) {
+	simulated(t, testCoordinatorDiesAfterTheDecision)
+}
+
+func testCoordinatorDiesAfterTheDecision(t *testing.T) {
 	c := startCluster(t, 3)
 	c.create("readings", 6, nil)
 	cl := c.transactional("moving")
