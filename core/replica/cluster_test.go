@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,6 +46,8 @@ func options(id meta.NodeID, join ...string) Options {
 		Options: controller.Options{
 			FS: vfs.NewMem(), DataDir: "/data", Listen: "127.0.0.1:0", Join: join, Heartbeat: heartbeat, Logger: testlog.Logger("node", id),
 			Self: meta.Node{ID: id, KafkaHost: "localhost", KafkaPort: 9000 + int32(id), Rack: fmt.Sprint("rack", id)},
+
+			LogFileBytes: 128 << 10, // the default would preallocate megabytes of memory for each shard
 		},
 		RetentionInterval: 100 * time.Millisecond, PreferredDelay: 3 * time.Second,
 	}
@@ -76,10 +79,12 @@ func launch(t *testing.T, o Options, before ...func(*Host)) *member {
 		defer close(m.done)
 		m.err = c.Run(ctx)
 	}()
-	t.Cleanup(func() {
+	// Package testing keeps the cleanup functions of parallel tests until all have ended. OnceFunc releases its
+	// argument after the call, and with it the node's in-memory disk.
+	t.Cleanup(sync.OnceFunc(func() {
 		cancel()
 		<-m.done
-	})
+	}))
 	return m
 }
 
