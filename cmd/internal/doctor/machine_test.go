@@ -97,6 +97,8 @@ func TestJudgeSpeed(t *testing.T) {
 			"ok: fsync takes 1ms on the disk of d (slowest: 3ms); write throughput is 200 MB/s"},
 		{speed{200 * time.Millisecond, time.Second, 200e6}, nil,
 			"warning: fsync takes 200ms on the disk of d (slowest: 1s); every write waits for an fsync"},
+		{speed{500 * time.Millisecond, time.Second, 200e6}, nil,
+			"error: fsync takes 500ms on the disk of d (slowest: 1s); every write waits for an fsync"},
 		{speed{2 * time.Second, 3 * time.Second, 1e6}, nil,
 			"error: fsync takes 2s on the disk of d (slowest: 3s); every write waits for an fsync"},
 		{speed{time.Millisecond, time.Millisecond, 2e6}, nil, "warning: the disk of d writes only 2.0 MB/s"},

@@ -106,8 +106,8 @@ func writeSynced(ctx context.Context, f vfs.File, data []byte, at int64) (time.D
 // What a disk should do. Spinning disks sync in 10 to 20 ms, cards and network disks take longer.
 const (
 	syncSlow  = 100 * time.Millisecond
-	syncHangs = time.Second // nodes that wait so long for their disks lose their leaderships
-	bytesSlow = 5 << 20     // a day of readings would take hours to copy
+	syncHangs = 500 * time.Millisecond // elections time out if votes take so long to sync
+	bytesSlow = 5 << 20                // a day of readings would take hours to copy
 )
 
 func judgeSpeed(dir string, s speed, err error) []Finding {
