@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,8 +62,9 @@ func (g *gateway) addCertified(lifetime time.Duration, names ...string) map[stri
 
 func (g *gateway) addWithPassword(password string, change func(*device.Device), names ...string) {
 	g.t.Helper()
+	hash := device.HashChosen(password) // slow, so not while the database is locked
 	if err := device.StoreIn(g.config.DataDir).Add(names, time.Hour, func(d *device.Device, _ device.Issue) error {
-		d.Password = device.HashChosen(password)
+		d.Password = hash
 		if change != nil {
 			change(d)
 		}
@@ -555,10 +557,17 @@ func TestManyLogInAtOnce(t *testing.T) {
 	g.addWithPassword("sesame", nil, append(names, "steady")...)
 	d, _ := g.connect(4, hello{id: "steady", clean: true, user: "steady", password: "sesame"})
 	var all sync.WaitGroup
+	var accepted atomic.Int64
 	begin := time.Now()
 	for _, name := range names {
 		all.Go(func() {
-			if _, code, err := connected(t, options("tcp://"+g.Addrs().TCP.String(), name, nil).SetUsername(name).SetPassword("sesame")); code != 0 {
+			// The gateway may turn a device away, but only after it has waited in the queue for that long.
+			const serverUnavailable, queueTimeout = 3, 20 * time.Second
+			o := options("tcp://"+g.Addrs().TCP.String(), name, nil).SetUsername(name).SetPassword("sesame")
+			switch _, code, err := connected(t, o); {
+			case code == 0:
+				accepted.Add(1)
+			case code != serverUnavailable || time.Since(begin) < queueTimeout:
 				t.Errorf("%s: code %d, %v", name, code, err)
 			}
 		})
@@ -578,7 +587,7 @@ func TestManyLogInAtOnce(t *testing.T) {
 		}
 	}
 	t.Logf("%d devices in %v; meanwhile %d messages, the slowest acknowledged after %v", len(names), time.Since(begin), sent, longest)
-	if sent < len(names) {
-		t.Errorf("%d messages while %d devices logged in", sent, len(names))
+	if n := int(accepted.Load()); n == 0 || sent < n {
+		t.Errorf("%d messages while %d devices logged in", sent, n)
 	}
 }

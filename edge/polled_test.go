@@ -103,10 +103,13 @@ func TestSlowSubscriberGetsAll(t *testing.T) {
 	c.MQTT.WriteTimeout = patience
 	g := startGateway(t, vfs.OS, c)
 	slow, _ := g.connect(4, hello{id: "slow"})
-	slow.nc.(*net.TCPConn).SetReadBuffer(4 << 10)
+	// A buffer below the window that the handshake announced would drop segments, and wait for each retransmission.
+	if err := slow.nc.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
+		t.Fatal(err)
+	}
 	slow.subscribe("a", 1)
 	d, _ := g.connect(4, hello{id: "device"})
-	const messages = 300
+	const messages = 320
 	payload := func(id uint16) string { return fmt.Sprint(id, strings.Repeat("x", 10_000)) }
 	for id := range uint16(messages) { // more than the kernel and the connection hold
 		d.publish(publish{topic: "a", payload: payload(id), qos: 1, id: id + 1})

@@ -72,9 +72,15 @@ func TestInsideAndOutside(t *testing.T) {
 
 // TestAddressThatNobodyReaches is the commonest mistake with containers: the node answers, and sends its clients to where they find nothing.
 func TestAddressThatNobodyReaches(t *testing.T) {
-	startCore(t, t.TempDir(), "--advertise", "127.0.0.1:1")
+	data := t.TempDir()
+	node := startCore(t, data)
+	ok(t, "a\n", "produce", "t") // creating the topic may take longer than the timeouts below
+	node.stop()
+	node = startCore(t, data, "--advertise", "127.0.0.1:1")
+	ready := func(string) bool { code, _ := httpGet(t, "http://"+node.address("http")+"/readyz"); return code == 200 }
+	eventually(t, ready, "healthz", "--http", node.address("http"))
 	for _, c := range []struct{ args, want string }{
-		{"produce t --timeout 2s", "advertised address 127.0.0.1:1"}, // makes the topic
+		{"produce t --timeout 2s", "advertised address 127.0.0.1:1"},
 		{"consume t --from earliest -e --timeout 2s", "advertised address 127.0.0.1:1"},
 		{"topic create u --timeout 2s", "dial tcp 127.0.0.1:1"},
 	} {

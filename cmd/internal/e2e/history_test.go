@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/loadtest/history"
 	"sluice/loadtest/workload"
 )
@@ -27,7 +29,11 @@ const (
 func TestWorkloadsOnAHealthyCluster(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	h := history.New(nil)
-	set, err := workload.New(workload.Config{Brokers: brokers, Gateways: []string{mqtt}, History: h})
+	set, err := workload.New(workload.Config{
+		Brokers: brokers, Gateways: []string{mqtt}, History: h,
+		// The workloads' own timeout is short, to measure failovers. On a slow disk, every commit would exceed it.
+		Options: []kgo.Opt{kgo.RequestTimeoutOverhead(10 * time.Second)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
