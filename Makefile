@@ -97,9 +97,10 @@ clean: ## Remove bin, dist and all local data in .data
 
 ##@ Tests that need only Go
 
-# The three parts mostly wait, so they run at the same time.
+# The tests that run whole nodes in real time come last, so that they do not compete with the compiler and the linker.
 test: build bin/sluice-chaos ## Run the unit, integration and end-to-end tests that need only Go
-	@$(MAKE) --no-print-directory -j unit-packages unit-commands e2e-go
+	@$(MAKE) --no-print-directory -j unit-packages unit-storage
+	@$(MAKE) --no-print-directory -j unit-commands e2e-go
 
 # $(call slow,SECONDS) matches the tests that take at least that long.
 slow = ^($(shell awk '/^(Test|Fuzz|Example)/ && $$2 >= $(1) { print $$1 }' .ci/slow-tests.txt | paste -sd'|' -))$$
@@ -108,17 +109,25 @@ test-short: ## Run the fast tests, for the edit loop
 	@.ci/test.sh -short -skip '$(call slow,1)' -p $(TOGETHER) -timeout 5m ./...
 
 unit:
-	@$(MAKE) --no-print-directory -j unit-packages unit-commands
+	@$(MAKE) --no-print-directory -j unit-packages unit-storage
+	@$(MAKE) --no-print-directory unit-commands
+
+# These packages test the file system, so their temporary files stay on disk.
+STORAGE := $(addprefix sluice/,core/vfs core/commitlog core/raftlog core/partition edge/buffer cmd/internal/doctor)
+
+unit-storage:
+	@.ci/test.sh -p 1 -timeout 20m $(STORAGE)
 
 # go test starts packages in the order of its arguments, so the longest come first.
 unit-packages:
-	@.ci/test.sh -p $(TOGETHER) -timeout 20m ./core/broker ./edge $$(go list -e ./... | grep -vx sluice/cmd/sluice)
+	@.ci/in-memory.sh .ci/test.sh -p $(TOGETHER) -timeout 20m ./core/replica ./core/broker ./core/shard ./edge \
+	  $$(go list -e ./... | grep -vx $(addprefix -e ,sluice/cmd/sluice $(STORAGE)))
 
 # $(call workers,N) runs each test in its own process, N at a time.
 workers = -exec '"$(CURDIR)/.ci/workers.sh" $(1)'
 
 unit-commands:
-	@.ci/test.sh $(call workers,$(CPUS)) -timeout 20m ./cmd/sluice
+	@.ci/in-memory.sh .ci/test.sh $(call workers,$(CPUS)) -timeout 20m ./cmd/sluice
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
@@ -127,7 +136,7 @@ E2E := .ci/test.sh -tags e2e -count=1 -timeout 30m
 # There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
 e2e-go: build bin/sluice-chaos
 ifeq ($(shell uname),Linux)
-	@$(E2E) $(call workers,2) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
+	@.ci/in-memory.sh $(E2E) $(call workers,2) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
 else
 	@echo "skipped: the end-to-end tests need Linux"
 endif
