@@ -346,7 +346,7 @@ func (t *Term[E]) release(committed uint64) {
 func (t *Term[E]) deliver(a Answer) {
 	answer, ok := t.waiting[a.Ticket]
 	if !ok {
-		panic(fmt.Sprintf("BUG: second answer to one request about %q: %T", a.Entity, a.Response))
+		panic(fmt.Sprintf("BUG: a request for %q got a second response (%T)", a.Entity, a.Response))
 	}
 	delete(t.waiting, a.Ticket)
 	answer <- a.Response

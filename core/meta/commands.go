@@ -67,7 +67,7 @@ func indexCommands[K comparable](key func(commandSpec) K) map[K]commandSpec {
 	m := make(map[K]commandSpec, len(commands))
 	for _, s := range commands {
 		if _, ok := m[key(s)]; ok {
-			panic(fmt.Sprintf("BUG: command %s, kind %d, is in the table twice", s.typ, s.kind))
+			panic(fmt.Sprintf("BUG: metadata command %s (kind %d) is registered twice", s.typ, s.kind))
 		}
 		m[key(s)] = s
 	}
@@ -77,7 +77,7 @@ func indexCommands[K comparable](key func(commandSpec) K) map[K]commandSpec {
 func specOf(c Command) commandSpec {
 	s, ok := commandsByType[reflect.TypeOf(c)]
 	if !ok {
-		panic(fmt.Sprintf("BUG: command %T is not in the table", c))
+		panic(fmt.Sprintf("BUG: metadata command %T is not registered", c))
 	}
 	return s
 }

@@ -35,7 +35,7 @@ const (
 var errTaken = errors.New("the partition has already moved to the target shard, or the copying was cancelled")
 
 // errStageClosed is returned to who waits for a copy that was closed before it was whole.
-var errStageClosed = errors.New("copying was stopped before it was complete")
+var errStageClosed = errors.New("copying the partition was stopped before it was complete")
 
 // StageOptions configure a Stage. All but Slots and Logger are required.
 type StageOptions struct {

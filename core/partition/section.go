@@ -149,7 +149,7 @@ func (sec *section) encode() []byte {
 	}
 	b, err := cbor.Marshal(sec)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: encode section of %s-%d: %v", sec.Name, sec.Index, err))
+		panic(fmt.Sprintf("BUG: encode the state of partition %s-%d: %v", sec.Name, sec.Index, err))
 	}
 	return sec.appendTail(b)
 }
@@ -180,7 +180,7 @@ func (sec *section) appendTail(b []byte) []byte {
 	for _, element := range tail {
 		e, err := cbor.Marshal(element)
 		if err != nil {
-			panic(fmt.Sprintf("BUG: encode the end of a section: %v", err))
+			panic(fmt.Sprintf("BUG: encode the last part of a partition's state: %v", err))
 		}
 		b = append(b, e...)
 	}

@@ -47,7 +47,7 @@ var (
 	// errMissing is returned when a node lacks what a move needs of it.
 	errMissing = errors.New("data required for the partition move is missing")
 	// errMoveOver is returned when the metadata no longer have the move.
-	errMoveOver = errors.New("the move has ended")
+	errMoveOver = errors.New("the partition move has already finished or was cancelled")
 )
 
 // moving is what a replica knows of the moves out of and into its shard.

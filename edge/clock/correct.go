@@ -79,7 +79,7 @@ func (c *Clock) Correct(corrections []byte, offset, timestampMs int64, r record.
 	if d == nil || !bytes.Equal(d.from, corrections) {
 		d = &decoded{from: bytes.Clone(corrections)}
 		if err := cbor.Unmarshal(corrections, &d.all); err != nil {
-			panic(fmt.Sprintf("BUG: corrections do not decode: %v", err))
+			panic(fmt.Sprintf("BUG: cannot decode the clock corrections: %v", err))
 		}
 		c.last.Store(d)
 	}

@@ -198,7 +198,7 @@ func (st *store) run(ctx context.Context) error {
 		if err != nil && !failing {
 			st.server.logger.Error("cannot store sessions; retrying", "error", err)
 		} else if err == nil && failing {
-			st.server.logger.Info("storing sessions has recovered")
+			st.server.logger.Info("MQTT sessions can be stored again")
 		}
 		failing = err != nil
 	}

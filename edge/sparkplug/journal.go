@@ -35,7 +35,7 @@ func appendNote(dst []byte, op byte, name, sender string, data []byte) []byte {
 	return ingest.AppendNote(dst, journalKind, noteBody(op, name, sender, data))
 }
 
-var errTruncated = errors.New("sparkplug journal entry: truncated")
+var errTruncated = errors.New("a journal entry for Sparkplug state is truncated")
 
 func parseNote(body []byte) (op byte, name, sender string, data []byte, err error) {
 	if len(body) == 0 {

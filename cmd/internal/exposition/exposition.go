@@ -46,7 +46,7 @@ func parse(text string) map[string]Family {
 		}
 		words := strings.SplitN(line, " ", 3)
 		if len(words) < 3 || all[words[0]] != (Family{}) {
-			panic(fmt.Sprintf("BUG: families.txt: %q lacks its type or help, or is there twice", line))
+			panic(fmt.Sprintf("BUG: families.txt: the metric %q has no type or help text, or is a duplicate", line))
 		}
 		all[words[0]] = Family{Type: words[1], Help: words[2]}
 	}
