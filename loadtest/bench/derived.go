@@ -120,12 +120,13 @@ func (p published) sizing() string {
 	}
 	return text + "\nA million devices send 100,000 messages per second, or 8.64 billion per day:\n\n" +
 		"| Resource | Calculation | Small batches | Large batches |\n|---|---|---|---|\n" +
-		tableLine("Gateways", "1,000,000 ÷ devices per gateway", count(perGateway), count(perGateway)) +
-		tableLine("Bridges", "1,000,000 ÷ devices per bridge", count(perBridge), count(perBridge)) +
+		tableLine("Gateways", "1,000,000 devices ÷ devices per gateway", count(perGateway), count(perGateway)) +
+		tableLine("Bridges", "1,000,000 devices ÷ devices per bridge", count(perBridge), count(perBridge)) +
 		perMessage("CPU of each of three nodes", nodeCPU,
-			"100,000 × CPU time per message per node × 2 for headroom", fleetRate/1e6/plannedShare, " cores") +
-		perMessage("Disk per day on each of three nodes", nodeDisk, "8.64 billion × disk bytes per message per node",
-			fleetDevices*messagesPerDay/1e9, " GB") +
-		perMessage("Uplinks of all gateways", uplinkBytes, "100,000 × uplink bytes per message × 8",
+			"100,000 messages/s × CPU time per message per node × 2 for headroom",
+			fleetRate/1e6/plannedShare, " cores") +
+		perMessage("Disk per day on each of three nodes", nodeDisk,
+			"8.64 billion messages × disk bytes per message per node", fleetDevices*messagesPerDay/1e9, " GB") +
+		perMessage("Uplinks of all gateways", uplinkBytes, "100,000 messages/s × uplink bytes per message × 8 bits",
 			fleetRate*8/1e6, " Mbit/s")
 }
