@@ -11,6 +11,7 @@ import (
 
 // Alarms overtake what a gateway has taken during an outage, and then all of it arrives.
 func TestGatewayDrains(t *testing.T) {
+	t.Setenv("TMPDIR", "/var/tmp") // the test counts disk writes, and the usual directory may be in memory
 	const readings = 20_000
 	measure := func(t *testing.T, l loadtest.Drain) loadtest.DrainResult {
 		l.Nodes = loadtest.Nodes{Binary: filepath.Join(root(t), "bin", "sluice"), Data: t.TempDir(), Port: 11500 + offset}
