@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice/core/objstore"
@@ -72,7 +73,10 @@ func TestChangesWhileItIsCopied(t *testing.T) {
 }
 
 // With a limit, old snapshots go, and the chunks that only they had.
-func TestKeep(t *testing.T) {
+// On simulated time, all backups would begin in the same millisecond.
+func TestKeep(t *testing.T) { synctest.Test(t, testKeep) }
+
+func testKeep(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	v, err := objstore.Open(vfs.OS, t.TempDir(), nil)
 	if err != nil {

@@ -62,6 +62,7 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 	if s.have, err = chunks(ctx, o.Store); err != nil {
 		return nil, 0, err
 	}
+	time.Sleep(time.Millisecond) // backups are ordered by their time in milliseconds, so no two may have the same
 	out := &Snapshot{Format: formatNewest, Time: time.Now().UTC().Truncate(time.Millisecond), Gateway: o.Gateway}
 	all, err := listFiles(o.FS, o.Dir, "")
 	if _, missing := o.FS.Stat(s.path("buffer")); err == nil && missing != nil {
