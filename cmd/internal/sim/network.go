@@ -52,15 +52,24 @@ func (w *world) addedLatency(m *machine) time.Duration {
 	return m.latency
 }
 
+// bytesPerSecond returns the limit of a machine's connections, or 0 for none. Clients have none while the workloads
+// must make progress: a consumer whose backlog takes longer than its timeout to fetch would retry forever.
+func (w *world) bytesPerSecond(from *machine, toClient bool) int {
+	switch {
+	case !toClient || from.bytesPerSecond == 0:
+		return from.bytesPerSecond
+	case w.mustProgress:
+		return 0
+	}
+	return max(from.bytesPerSecond, clientRateMin)
+}
+
 func (w *world) latency(write simnet.Write) time.Duration {
 	w.trace.mix(len(write.Data))
 	d := w.between(w.settings.latency/2, 2*w.settings.latency)
 	if from := w.machines[write.From]; from != nil {
 		d += w.addedLatency(from)
-		if rate := from.bytesPerSecond; rate > 0 {
-			if w.machines[write.To] == nil {
-				rate = max(rate, clientRateMin)
-			}
+		if rate := w.bytesPerSecond(from, w.machines[write.To] == nil); rate > 0 {
 			d += time.Duration(len(write.Data)) * time.Second / time.Duration(rate)
 		}
 	}
