@@ -55,6 +55,7 @@ func (g *Group) start() (r *replica, err error) {
 	r.trans = newTransport(g)
 	r.trans.replica = r
 	r.store.early = r.trans.sendEarly
+	r.store.termStored = r.extendElection
 	trans := r.trans // r is nil when an error is returned
 	defer func() {
 		if p := recover(); p != nil {
@@ -171,11 +172,7 @@ func (r *replica) nudge() {
 	if r.raft.State() != raft.Leader {
 		wait = r.g.leaderPatience()
 	}
-	for _, more := range []time.Duration{1, 0} {
-		_ = r.set(func(c *raft.ReloadableConfig) { // what was valid stays so
-			c.HeartbeatTimeout, c.ElectionTimeout = wait+more, wait+more
-		})
-	}
+	r.setTimeouts(wait, wait)
 }
 
 // elect lets the replica stand for election at once. It is what the library does when leadership is

@@ -3,6 +3,7 @@ package shard
 import (
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -32,6 +33,8 @@ type guardedStore struct {
 	early   func([]*raft.Log) []*raft.Log
 	writing atomic.Pointer[[]*raft.Log] // what early has returned, until it is stored
 	gate    termGate
+	// termStored is called with the duration of each write of the current term; it must not block.
+	termStored func(time.Duration)
 }
 
 // StoreLogs implements raft.LogStore.
@@ -106,9 +109,13 @@ func (s *guardedStore) SetUint64(key []byte, val uint64) error {
 	if string(key) == "CurrentTerm" {
 		s.gate.raise(val)
 	}
+	began := time.Now()
 	err := s.Store.SetUint64(key, val)
-	if err != nil && s.running.Load() && string(key) == "CurrentTerm" {
-		s.die(err)
+	if s.running.Load() && string(key) == "CurrentTerm" {
+		if err != nil {
+			s.die(err)
+		}
+		s.termStored(time.Since(began))
 	}
 	return err
 }

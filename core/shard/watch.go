@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -36,6 +37,7 @@ func (g *Group) watch() {
 	failed, logFailed := g.failed, g.log.Failed()
 	passed := make(chan uint64, 1)
 	asked := uint64(0)
+	var pending atomic.Uint64 // the term of the barrier in flight, or 0
 	for {
 		r := g.cur.Load()
 		linkIsNarrow := false
@@ -53,8 +55,8 @@ func (g *Group) watch() {
 			linkIsNarrow = true
 		case <-tick.C:
 			tick.Reset(UntilEven(watchInterval))
-			if asked != 0 && asked == g.raft().CurrentTerm() && g.barrier() != asked {
-				asked = 0 // the barrier failed, or is late: ask again
+			if asked != 0 && asked == g.raft().CurrentTerm() && g.barrier() != asked && pending.Load() != asked {
+				asked = 0 // the barrier failed: ask again
 			}
 		case term := <-passed:
 			g.setBarrier(term)
@@ -71,7 +73,11 @@ func (g *Group) watch() {
 		g.giveWay(time.Now(), linkIsNarrow)
 		if term := g.refresh(); term != asked && term != 0 {
 			asked = term
-			g.wg.Go(func() { g.passBarrier(term, passed) })
+			pending.Store(term)
+			g.wg.Go(func() {
+				defer pending.CompareAndSwap(term, 0)
+				g.passBarrier(term, passed)
+			})
 		}
 	}
 }
