@@ -26,6 +26,6 @@ func (f *Fleet) handle(ctx *fasthttp.RequestCtx, exposition func([]byte) []byte)
 		ctx.SetContentType("application/json")
 		ctx.SetBody(append(b, '\n'))
 	default:
-		ctx.Error("try /metrics, /healthz or /status", fasthttp.StatusNotFound)
+		ctx.Error("path not found: try /metrics, /healthz or /status", fasthttp.StatusNotFound)
 	}
 }

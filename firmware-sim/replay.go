@@ -44,7 +44,7 @@ type sent struct {
 // then is waited for, and counted.
 func (p Replay) Run(ctx context.Context, r io.Reader) (Played, error) {
 	if p.QoS > 2 || p.Speed < 0 || p.Topic == "" {
-		return Played{}, fmt.Errorf("replay: topic %q, QoS %d, speed %v: the topic is required, "+
+		return Played{}, fmt.Errorf("invalid replay options (topic %q, QoS %d, speed %v): the topic is required, "+
 			"QoS must be 0 to 2, and speed must not be negative", p.Topic, p.QoS, p.Speed)
 	}
 	rows, err := recording.Open(r, p.Format)

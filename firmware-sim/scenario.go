@@ -159,7 +159,8 @@ func (s *Scenario) Validate() error {
 	}
 	for i, z := range s.Zones {
 		if !level().MatchString(z) || slices.Contains(s.Zones[:i], z) {
-			return fmt.Errorf("zones: %q is listed twice, or is not 1 to 64 letters, digits or the characters _ . -", z)
+			return fmt.Errorf("zones: invalid or duplicate name %q: "+
+				"use 1 to 64 letters, digits, underscores, dots or hyphens", z)
 		}
 	}
 	if err := s.validateForms(); err != nil {
@@ -169,7 +170,8 @@ func (s *Scenario) Validate() error {
 		return fmt.Errorf("street_lights: %d: must not be negative", s.StreetLights)
 	}
 	if n := s.Devices(); s.DevicesPerSet < 0 || n < 1 || n > devicesMax {
-		return fmt.Errorf("devices_per_zone_and_kind: %d gives %d devices; one process supports 1 to %d",
+		return fmt.Errorf("devices_per_zone_and_kind: %d results in %d devices in total; "+
+			"one simulator process supports 1 to %d",
 			s.DevicesPerSet, n, devicesMax)
 	}
 	if s.Interval < intervalMin {

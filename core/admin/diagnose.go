@@ -125,7 +125,7 @@ func describeOutage(leader int32, replicas, offline []int32) string {
 	case leader < 0:
 		return "it has no leader, " + missing
 	case len(offline) == 0:
-		return fmt.Sprintf("its leader, node %d, does not respond", leader)
+		return fmt.Sprintf("the partition's leader, node %d, does not respond", leader)
 	}
 	return missing
 }

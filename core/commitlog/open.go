@@ -414,8 +414,8 @@ func (l *Log) beginsWith(s *segment, info SegmentInfo) (bool, error) {
 func (l *Log) restoreOther(f found, s *segment, info SegmentInfo) error {
 	s.data.drop()
 	if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, staleSuffix)); err != nil {
-		return fmt.Errorf("a segment file does not match the shard's checkpoint and must be fetched again, "+
-			"but renaming the file failed: %w", err)
+		return fmt.Errorf("rename an outdated segment file (it does not match the shard's checkpoint) "+
+			"before fetching the segment from another replica: %w", err)
 	}
 	if err := l.syncRenames(); err != nil {
 		return err
@@ -457,8 +457,8 @@ func (l *Log) restoreMissing(f found, s *segment, info SegmentInfo, last bool, s
 	switch {
 	case short > 0:
 		if err := l.fs.Rename(l.path(s.base, dataSuffix), l.path(s.base, suffix)); err != nil {
-			return fmt.Errorf("a segment file is shorter than expected and must be fetched again, "+
-				"but renaming the file failed: %w", err)
+			return fmt.Errorf("rename a truncated segment file "+
+				"before fetching the segment from another replica: %w", err)
 		}
 		if err := l.syncRenames(); err != nil {
 			return err

@@ -43,7 +43,7 @@ func (c *Controller) barred() error {
 	if strings.HasPrefix(string(raw), ErrGivenUp.Error()) {
 		kind = ErrGivenUp
 	}
-	return fmt.Errorf("%w%s (detected at an earlier start; delete %s if this no longer applies)",
+	return fmt.Errorf("%w%s (this error was saved by an earlier run; if its cause is fixed, delete %s)",
 		kind, strings.TrimPrefix(strings.TrimSpace(string(raw)), kind.Error()), c.barredPath())
 }
 

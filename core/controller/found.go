@@ -68,7 +68,7 @@ func (c *Controller) found(ctx context.Context) error {
 		return fmt.Errorf("create cluster: %w", ctx.Err())
 	}
 	if err := c.groups.Bootstrap(meta.MetadataShard, []meta.Server{c.Server()}); err != nil {
-		return fmt.Errorf("bootstrap the metadata group: %w", err)
+		return fmt.Errorf("bootstrap the metadata raft group: %w", err)
 	}
 	id := newUUID()
 	if err := c.id.change(func(f *identityJSON) { f.ClusterID, f.Young = id, true }); err != nil {
@@ -110,8 +110,8 @@ func (c *Controller) watchClaims(ctx context.Context) error {
 // stays notes that the cluster is not young any more.
 func (c *Controller) stays() (young bool) {
 	if err := c.id.change(func(f *identityJSON) { f.Young = false }); err != nil {
-		c.log.Warn("cannot update node.json: check the data disk. The file still marks the cluster as newly created, "+
-			"so after a restart this node may stop if a node of another cluster contacts it", "err", err)
+		c.log.Warn("cannot record in node.json that the cluster is no longer new: check the data disk. "+
+			"After a restart, this node may shut down if a node of another cluster contacts it", "err", err)
 	}
 	return false
 }

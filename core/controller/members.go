@@ -35,7 +35,7 @@ func (m *members) run(ctx context.Context) {
 		for m.c.lead.serving() == nil && ctx.Err() == nil {
 			changed, err := m.pass(ctx)
 			if err != nil {
-				m.c.log.Warn("cannot change the members of the metadata group", "err", err)
+				m.c.log.Warn("cannot change the members of the metadata raft group", "err", err)
 			}
 			if !changed || err != nil {
 				break

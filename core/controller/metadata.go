@@ -21,14 +21,14 @@ func (c *Controller) openMetadata(ctx context.Context) error {
 			return nil
 		}
 		if cause := c.machine.Err(); errors.Is(cause, meta.ErrNewer) { // Raft does not pass it on
-			return fmt.Errorf("open the metadata group: %w", cause)
+			return fmt.Errorf("open the metadata raft group: %w", cause)
 		}
 		if !errors.Is(err, shard.ErrDamaged) {
-			return fmt.Errorf("open the metadata group: %w", err)
+			return fmt.Errorf("open the metadata raft group: %w", err)
 		}
 		if len(c.othersOf(meta.MetadataShard)) == 0 {
 			return fmt.Errorf(
-				"open the metadata group: %w: this cluster has no other node from which to repair the metadata; "+
+				"open the metadata raft group: %w: this cluster has no other node from which to repair the metadata; "+
 					"keep %s and restore from a backup", err, c.o.DataDir)
 		}
 		c.recoveries.Failed(meta.MetadataShard, err, true, RecoveryWait)

@@ -51,7 +51,7 @@ func (t *Table) add(v Versions) {
 		t.byKey = append(t.byKey, Versions{Key: int16(len(t.byKey)), Min: 0, Max: -1})
 	}
 	if t.byKey[v.Key].Max >= 0 {
-		panic(fmt.Sprintf("BUG: key %d is registered twice", v.Key))
+		panic(fmt.Sprintf("BUG: API key %d is registered twice", v.Key))
 	}
 	t.byKey[v.Key] = v
 }

@@ -198,7 +198,7 @@ func checkSnapshot(raw []byte) (body []byte, err error) {
 	}
 	end := len(raw) - tail
 	if crc := crc32.Checksum(raw[:end], castagnoli); crc != binary.LittleEndian.Uint32(raw[end:]) {
-		return nil, fmt.Errorf("read metadata snapshot: checksum of %d bytes does not match: %w", end, ErrCorrupt)
+		return nil, fmt.Errorf("read metadata snapshot: checksum mismatch in %d bytes of data: %w", end, ErrCorrupt)
 	}
 	return raw[head:end], nil
 }

@@ -28,9 +28,9 @@ type S3Error struct {
 }
 
 func (r *S3Error) Error() string {
-	text := fmt.Sprintf("the store returned HTTP status %d", r.Status)
+	text := fmt.Sprintf("the S3 store returned HTTP status %d", r.Status)
 	if r.Code != "" {
-		text = strings.TrimSuffix(fmt.Sprintf("the store returned %s: %s", r.Code, r.Message), ": ")
+		text = strings.TrimSuffix(fmt.Sprintf("the S3 store returned %s: %s", r.Code, r.Message), ": ")
 	}
 	if r.wrongRegion() {
 		text += fmt.Sprintf(" (the bucket is in the region %s)", r.Region)

@@ -234,7 +234,7 @@ func (s *s3) readAt(ctx context.Context, name string, p []byte, off int64) (n in
 		}
 		defer func() { _ = body.Close() }()
 		if off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off)) {
-			return permanentError{errors.New("the store ignored the Range header")}
+			return permanentError{errors.New("the S3 store ignored the Range header")}
 		}
 		n, err = fill(body, p)
 		return err

@@ -13,7 +13,7 @@ var (
 	// ErrConflict is returned by Swap if the file does not have the expected version.
 	ErrConflict = errors.New("another writer has changed the file since it was read")
 	// ErrNoConditions means that a store cannot do a Swap.
-	ErrNoConditions = errors.New("the store does not support conditional writes (If-Match and If-None-Match)")
+	ErrNoConditions = errors.New("the object store does not support conditional writes (If-Match and If-None-Match)")
 )
 
 // Load returns the contents of a small file and their version. If it does not exist, the error matches fs.ErrNotExist.

@@ -106,7 +106,7 @@ func readManifest(r io.Reader, shard meta.ShardID) (manifestHeader, []*section, 
 	for i := int64(0); i < h.Partitions; i++ {
 		body, err := readFrame(br)
 		if err != nil {
-			return h, nil, fmt.Errorf("read the shard's checkpoint after %d of its %d partitions: %w",
+			return h, nil, fmt.Errorf("read the shard's checkpoint (%d of %d partitions read so far): %w",
 				i, h.Partitions, err)
 		}
 		sec, err := decodeSection(body)

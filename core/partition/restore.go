@@ -65,7 +65,8 @@ func (s *Set) restore(h manifestHeader, sections []*section) error {
 	// If the replica stopped while it was installing this checkpoint, the partitions to drop are still on disk.
 	if err := s.o.Dirs.setAsideUnclaimed(s.o.Shard); err != nil {
 		s.metrics.sweepErrors.Inc()
-		s.log.Warn("cannot set aside the directories of partitions that the checkpoint does not contain", "err", err)
+		s.log.Warn("cannot add the -stray suffix to directories of partitions that are not in the shard's checkpoint",
+			"err", err)
 	}
 	return nil
 }

@@ -139,7 +139,7 @@ func (s *Store) chain(files []*found) (chain, rest []*found, err error) {
 		delete(byLife, f.life)
 		if len(chain) > 1 && f.header.firstSeq >= chain[1].header.firstSeq {
 			return nil, nil, fmt.Errorf("%w: log files are out of order: "+
-				"the first record number of %s is not lower than that of the next file",
+				"%s must begin at a lower record number than the next file",
 				ErrDamaged, f.file.Name())
 		}
 	}
@@ -374,7 +374,7 @@ func (s *Store) createFirst() error {
 		return err
 	}
 	if _, err := f.WriteAt(fileHeader{life: life, firstSeq: 1, size: seg.size}.encode(), 0); err != nil {
-		return fmt.Errorf("write the header of the first file: %w", err)
+		return fmt.Errorf("write the header of the first raft log file: %w", err)
 	}
 	s.write.pos = position{segment: seg, off: fileHeaderBytes, seq: 1}
 	s.write.Lock()

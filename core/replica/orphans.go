@@ -31,7 +31,7 @@ func (h *Host) setAsideRemains() {
 	}
 	h.remainsChecked = true
 	if err := h.dirs.SetAsideRemains(); err != nil {
-		h.log.Warn("cannot set aside an orphaned directory", "err", err)
+		h.log.Warn("cannot add the -stray suffix to an orphaned partition directory", "err", err)
 	}
 }
 

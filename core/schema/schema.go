@@ -107,9 +107,9 @@ func CheckSubject(name string) error {
 	var reason string
 	switch {
 	case name == "" || len(name) > SubjectBytesMax:
-		reason = fmt.Sprintf("it must have 1 to %d bytes", SubjectBytesMax)
+		reason = fmt.Sprintf("the name must be 1 to %d bytes long", SubjectBytesMax)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
-		reason = "it must be UTF-8 text without control characters"
+		reason = "the name must be UTF-8 text without control characters"
 	case name == "." || name == ".." || name == "__GLOBAL" || name == "__EMPTY":
 		reason = "the name is reserved"
 	case strings.HasPrefix(name, ":."):

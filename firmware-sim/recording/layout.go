@@ -376,8 +376,8 @@ func (l *layout) findTime(data []record, o Options, epoch bool) error {
 	if slices.Contains(days, l.date) && len(clocks) == 1 {
 		l.clock = clocks[0]
 	} else if slices.Contains(days, l.date) && len(clocks) > 1 {
-		return fmt.Errorf("cannot choose a time of day for the dates in %s: several columns hold times of day (%s); "+
-			"keep only one of these columns", l.name(l.date), l.names(clocks))
+		return fmt.Errorf("the date is in %s, but several columns hold a time of day (%s): "+
+			"keep only one time-of-day column", l.name(l.date), l.names(clocks))
 	}
 	return nil
 }

@@ -229,7 +229,7 @@ func (r *Reader) row(fields []string) (row Row, ok bool, err error) {
 	}
 	text, unit := cutUnit(fields[l.value])
 	if unit != l.unit && numeric(text) {
-		return row, false, fmt.Errorf("value %q is not %s, unlike the column's first value: "+
+		return row, false, fmt.Errorf("value %q must be %s, like the column's first value: "+
 			"convert all values to the same unit",
 			fields[l.value], in(l.unit))
 	}

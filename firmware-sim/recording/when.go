@@ -25,7 +25,7 @@ const (
 var (
 	errNotTime = errors.New("is not a time such as 2014-04-01 00:05:00")
 	// errOrder is returned for a date that can be read with the day or with the month first.
-	errOrder = errors.New("may begin with the day or with the month: use --date-order dmy or --date-order mdy")
+	errOrder = errors.New("is an ambiguous date (day or month first): use --date-order dmy or --date-order mdy")
 )
 
 // stamp is what a field says of a moment: a date, a time of day, or both.

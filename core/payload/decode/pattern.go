@@ -51,7 +51,7 @@ func ParseFilter(text string) (Filter, error) {
 	for i, level := range levels {
 		switch {
 		case text == "":
-			return Filter{}, errors.New("must not be empty")
+			return Filter{}, errors.New("a topic filter must not be empty")
 		case strings.Contains(level, "#") && (level != "#" || i != len(levels)-1):
 			return Filter{}, errors.New("# must be alone in the last level of the topic filter; use ** to match " +
 				"several levels elsewhere in the filter")

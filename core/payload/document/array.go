@@ -41,7 +41,7 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 		}
 		if unnamed++; unnamed > arrayMax {
 			w.out.Skip(s.Measure,
-				fmt.Sprintf("only the first %d array elements without a time or a name are read", arrayMax))
+				fmt.Sprintf("the rest of the array is skipped: more than %d elements have no time or name", arrayMax))
 			return
 		}
 		indexed := s.child(key)

@@ -159,7 +159,7 @@ var (
 	errNotPack       = errors.New("the payload is not SenML: it must be an array of records")
 	errNameType      = errors.New("not SenML: the name is not a string")
 	errTimeType      = errors.New("not SenML: the time is not a number")
-	errNoMeasurement = errors.New("the senml pack has no measurement")
+	errNoMeasurement = errors.New("the SenML payload has no measurement")
 )
 
 // resolve applies the base fields and appends the records that have a value to out.

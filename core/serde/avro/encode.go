@@ -92,7 +92,7 @@ func expected(n *node, isDefault bool) string {
 		return "a symbol of " + n.String()
 	case isDefault:
 	case n.logical == "decimal":
-		return fmt.Sprintf("a number with up to %d digits, %d of them after the point", n.precision, n.scale)
+		return fmt.Sprintf("a number with up to %d digits, %d of them after the decimal point", n.precision, n.scale)
 	case n.logical == "date":
 		return "a date such as 2026-01-31"
 	case n.logical == "uuid":

@@ -136,7 +136,7 @@ func (s *schema) Decode(data []byte) (serde.Value, error) {
 // Encode validates the document and returns it without white space.
 func (s *schema) Encode(message string, text []byte) ([]byte, error) {
 	if message != "" {
-		return nil, errors.New("only a Protobuf schema has message types")
+		return nil, errors.New("a message type can be specified only for a Protobuf schema")
 	}
 	document, err := serde.ParseJSON(text)
 	if err != nil {

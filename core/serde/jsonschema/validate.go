@@ -211,7 +211,7 @@ func (v *validator) match(p *pattern, text string) bool {
 func checkCount(n *node, suffix string, count int) error {
 	for keyword, side := range map[string]int{"min" + suffix: -1, "max" + suffix: 1} {
 		if limit := n.bounds[keyword]; limit != nil && big.NewRat(int64(count), 1).Cmp(limit) == side {
-			return fmt.Errorf("the value violates the schema: the keyword %q is %s, but the value's size is %d",
+			return fmt.Errorf("the schema sets %q to %s, but the value's size is %d",
 				keyword, decimal(limit), count)
 		}
 	}
@@ -244,7 +244,7 @@ func (v *validator) number(n *node, number json.Number) error {
 		if keyword == "multipleOf" && !new(big.Rat).Quo(x, limit).IsInt() ||
 			keyword == "minimum" && order < 0 || keyword == "exclusiveMinimum" && order <= 0 ||
 			keyword == "maximum" && order > 0 || keyword == "exclusiveMaximum" && order >= 0 {
-			return fmt.Errorf("the value violates the schema: the keyword %q is %s, but the value is %s",
+			return fmt.Errorf("the schema sets %q to %s, but the value is %s",
 				keyword, decimal(limit), serde.Describe(number))
 		}
 	}
