@@ -74,7 +74,8 @@ func chaosCommand(o *common) *cobra.Command {
 	f.IntVar(&c.Faults, "faults", 200, "Number of faults")
 	f.DurationVar(&c.DurationMax, "duration-max", 50*time.Minute, "Start no further fault after this time")
 	f.BoolVar(&short, "short", false, fmt.Sprintf(
-		"Inject each kind of fault once: --faults %d --duration-max %v --again %d", shortFaults, shortDuration, shortAgain))
+		"Inject each kind of fault once; shorthand for --faults %d --duration-max %v --again %d",
+		shortFaults, shortDuration, shortAgain))
 	f.IntVar(&c.Again, "again", 0,
 		"Number of faults that may be repeated after a slow recovery, to distinguish an outage from a busy machine")
 	f.StringSliceVar(&kinds, "only", nil, "Inject only these kinds of faults")

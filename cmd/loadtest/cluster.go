@@ -83,8 +83,8 @@ func catchUpCommand(o *common) *cobra.Command {
 			}
 			if o.out == "text" {
 				fmt.Fprintf(c.OutOrStdout(),
-					"wrote %.0f MB at %.0f MB/s; in sync %.1f s after the restart (%.0f MB/s); "+
-						"fetched %.0f MB, of which %.0f MB before the second kill\n",
+					"wrote %.0f MB at %.0f MB/s; the restarted node caught up in %.1f s (%.0f MB/s) "+
+						"and fetched %.0f MB in total (%.0f MB before it was killed a second time)\n",
 					r.WrittenMB, r.WriteMBPerS, r.CatchUpSeconds, r.CatchUpMBPerS, r.FetchedMB, r.FetchedBeforeMB)
 			}
 			return missed(r.Failures)

@@ -24,7 +24,7 @@ var (
 	// errUsage marks what is the caller's mistake: exit code 2.
 	errUsage = errors.New("usage")
 	// errWrong is returned when a verification has found something wrong: exit code 1.
-	errWrong = errors.New("the log does not match the records that were written")
+	errWrong = errors.New("the records in the topic do not match the records that were written")
 )
 
 func main() {

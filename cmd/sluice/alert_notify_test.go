@@ -36,7 +36,7 @@ func TestNotifyTest(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	if r := sluice(t, "", "alert", "notify-test", file, "sms"); r.code != 2 ||
-		!strings.Contains(r.err, `has no target named "sms": it has operations, chat`) {
+		!strings.Contains(r.err, `has no notification target named "sms": choose from operations, chat`) {
 		t.Errorf("%+v", r)
 	}
 }

@@ -86,7 +86,7 @@ func TestDeadLettersOfOtherGateways(t *testing.T) {
 		core.address("kafka")}
 	command := func(args ...string) []string { return slices.Concat(south[:2], args, south[2:]) }
 	if r := sluice(t, "", command("resend")...); r.out != "0 resent, 0 rejected again\n" ||
-		!strings.Contains(r.err, "1 dead letters of gateways other than south") {
+		!strings.Contains(r.err, "1 dead letters were skipped because they are not from this gateway (south)") {
 		t.Errorf("resend: %+v", r)
 	}
 	if got := ok(t, "", command("list")...); strings.Count(got, "\n") != 1 || !strings.HasSuffix(got, "gateway north\n") {

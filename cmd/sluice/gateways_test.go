@@ -97,7 +97,8 @@ func TestConfigureGateways(t *testing.T) {
 		{"--sign " + other + " --wait " + wait + " pump-7 " + route, 1, "1 of 1 gateways have not applied revision"},
 		{"--sign " + key + " --wait " + wait + " pump-7 " + write(t, "mqtt: {listen: '"+core.address("kafka")+"'}"), 1,
 			"1 of 1 gateways have not applied revision"},
-		{"--sign " + key + " --wait " + wait + " --all " + route, 0, "warning: this replaces revision"},
+		{"--sign " + key + " --wait " + wait + " --all " + route, 0,
+			"warning: your file replaces configuration revision"},
 	} {
 		r := sluice(t, "", append([]string{"gateways", "configure"}, strings.Fields(c.args)...)...)
 		if r.code != c.code || !strings.Contains(r.err, c.want) {

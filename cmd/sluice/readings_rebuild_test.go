@@ -69,7 +69,7 @@ func TestReadingsRebuild(t *testing.T) {
 	_, err = kadm.NewClient(client).DeleteRecords(t.Context(), kadm.Offsets{"mqtt": {0: {Topic: "mqtt", At: 1}}})
 	check(err)
 	check(os.WriteFile(mappings, []byte(`mappings: [{match: {filter: "m/#"}, device: right}]`), 0o600))
-	want := "Replaced the history from " + old.Add(time.Hour).UTC().Format(time.RFC3339)
+	want := "Rebuilt the sensor history from " + old.Add(time.Hour).UTC().Format(time.RFC3339)
 	if out := ok(t, "", "readings", "rebuild", "--data", dir); !has(want,
 		"Records read: 1. Readings aggregated: 1.")(out) {
 		t.Errorf("the report is %s", out)

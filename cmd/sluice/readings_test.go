@@ -39,7 +39,7 @@ func TestReadingsOfASample(t *testing.T) {
 	for line, want := range map[string]result{
 		"readings test -t a/b --hex -m a1616107": {0, "format:   cbor", ""},
 		"readings test -t a/b -m hello": {1, "not recognised:  the payload is text",
-			"1 of 1 messages not recognised"},
+			"1 of 1 messages could not be decoded"},
 		"readings test -m 1":             {2, "", "a sample message requires an MQTT topic"},
 		"readings test -t a --hex -m xy": {1, "", "invalid hexadecimal payload"},
 		"readings test plant/7":          {2, "", "select MQTT topics with -t"},

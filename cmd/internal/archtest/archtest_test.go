@@ -66,7 +66,7 @@ func files(pairs ...string) fstest.MapFS {
 func TestViolations(t *testing.T) {
 	for _, c := range []struct{ name, file, src, want string }{
 		{"nothing", "core/vfs/more.go", "package vfs\n", ""},
-		{"top level", "pkg/x.txt", "", "pkg: does not belong at the top level"},
+		{"top level", "pkg/x.txt", "", "pkg: is not allowed in the repository's root directory"},
 		{"comment", "core/acl/acl.go", "package acl\n", "core/acl: no package comment"},
 		{"core imports edge", "core/vfs/bad.go", "package vfs\nimport _ \"sluice/edge\"\n", "core/vfs/bad.go: imports sluice/edge: core imports nothing outside core"},
 		{"core upwards", "core/record/bad.go", "package record\nimport _ \"sluice/core/shard\"\n", "core/record/bad.go: imports sluice/core/shard: core/shard stands above core/record"},
@@ -97,9 +97,12 @@ func TestLinksAreFollowed(t *testing.T) {
 	m["cmd/internal/conf/conf.go"] = &fstest.MapFile{Data: []byte("// Package conf is.\npackage conf\nimport _ \"sluice/core/broker\"\n")}
 	m["cmd/sluice-edge/conf.go"] = &fstest.MapFile{Data: []byte("package main\nimport _ \"sluice/cmd/internal/conf\"\n")}
 	want := []string{
-		"cmd/sluice-edge: links sluice/core/broker by way of cmd/sluice-edge -> cmd/internal/conf",
-		"cmd/sluice-edge: links sluice/core/shard by way of cmd/sluice-edge -> cmd/internal/conf -> core/broker",
-		"cmd/sluice-edge: links github.com/hashicorp/raft by way of cmd/sluice-edge -> cmd/internal/conf -> core/broker -> core/shard",
+		"cmd/sluice-edge: must not depend on sluice/core/broker, but imports it via " +
+			"cmd/sluice-edge -> cmd/internal/conf",
+		"cmd/sluice-edge: must not depend on sluice/core/shard, but imports it via " +
+			"cmd/sluice-edge -> cmd/internal/conf -> core/broker",
+		"cmd/sluice-edge: must not depend on github.com/hashicorp/raft, but imports it via " +
+			"cmd/sluice-edge -> cmd/internal/conf -> core/broker -> core/shard",
 	}
 	if diff := cmp.Diff(want, violations(t, m)); diff != "" {
 		t.Error(diff)

@@ -60,7 +60,7 @@ func (t *Tree) topLevel() []string {
 	var out []string
 	for _, name := range t.TopLevel {
 		if name[0] != '.' && !slices.Contains(topLevel, name) {
-			out = append(out, fmt.Sprintf("%s: does not belong at the top level", name))
+			out = append(out, fmt.Sprintf("%s: is not allowed in the repository's root directory", name))
 		}
 	}
 	return out
@@ -166,7 +166,8 @@ func (t *Tree) linked() []string {
 		for queue := []string{program}; len(queue) > 0; queue = queue[1:] {
 			for _, target := range slices.Sorted(maps.Keys(t.Packages[queue[0]].Imports)) {
 				if forbidden(target, never[program]) {
-					out = append(out, fmt.Sprintf("%s: links %s by way of %s", program, target, trace(way, queue[0])))
+					out = append(out, fmt.Sprintf("%s: must not depend on %s, but imports it via %s",
+						program, target, trace(way, queue[0])))
 				}
 				to, ours := t.inModule(target)
 				if _, seen := way[to]; ours && !seen && t.Packages[to] != nil {

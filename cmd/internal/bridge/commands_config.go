@@ -48,8 +48,9 @@ func (c *commandsConfig) validate(login *loginConfig) error {
 	case c.Anonymous && (len(login.Core) > 0 || login.Users != ""):
 		return errors.New("dashboard.commands.anonymous: cannot be combined with dashboard.login: remove one of them")
 	case len(c.Senders) > 0 && login.Users == "":
-		return errors.New("dashboard.commands.senders: requires dashboard.login.users; " +
-			"if you use dashboard.login.core, remove senders: the cluster's ACLs decide who may send commands")
+		return errors.New("dashboard.commands.senders: requires dashboard.login.users. " +
+			"If you use dashboard.login.core instead, remove the senders setting, " +
+			"because the cluster's ACLs then decide who may send commands")
 	}
 	for i := range c.Buttons {
 		if err := c.Buttons[i].validate(); err != nil {

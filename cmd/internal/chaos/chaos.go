@@ -80,7 +80,7 @@ func (b *Board) FS(inner vfs.FS, root, volatile string) (vfs.FS, error) {
 			return nil, err
 		}
 		if d.volatile, err = vfs.NewVolatile(inner, root, vfs.VolatileOptions{Seed: seed}); err != nil {
-			return nil, fmt.Errorf("set up the volatile file system: %w", err)
+			return nil, fmt.Errorf("set up the file system that simulates power loss: %w", err)
 		}
 		inner = d.volatile
 	}

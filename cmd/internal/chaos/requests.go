@@ -55,14 +55,15 @@ func (b *Board) postClock(body []byte) error {
 		return err
 	}
 	if req.OffsetMs < -offsetMaxMs || req.OffsetMs > offsetMaxMs {
-		return fmt.Errorf("offsetMs %d: must be within %d", req.OffsetMs, offsetMaxMs)
+		return fmt.Errorf("offsetMs %d: must be within +/-%d", req.OffsetMs, offsetMaxMs)
 	}
 	offset := time.Duration(req.OffsetMs) * time.Millisecond
 	switch {
 	case !req.System:
 		b.clock.Set(offset)
 	case shiftSystem == nil:
-		return errors.New("the system's clock cannot be set: build with the overlay of .ci/clock.sh and the tag chaosclock")
+		return errors.New("this build cannot shift the system clock: " +
+			"run `.ci/clock.sh DIR`, then build with `-overlay DIR/overlay.json` and the build tag chaosclock")
 	default:
 		shiftSystem(offset)
 	}

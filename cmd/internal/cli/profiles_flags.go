@@ -58,8 +58,8 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 
 func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
-		"name or file of the connection profile (saved addresses and credentials). Defaults to $SLUICE_PROFILE. If "+
-			"that is unset, commands without a cluster address use the current profile")
+		"name or file of the connection profile (saved addresses and credentials). Defaults to $SLUICE_PROFILE. "+
+			"If you give neither a profile nor a cluster address, the current profile is used")
 }
 
 // ApplyProfile sets the connection flags that were not given from the selected profile, if the command has any.

@@ -32,8 +32,8 @@ func (t Tokens) Validate() error {
 	if strings.Contains(t.Keys, "://") {
 		u, err := url.Parse(t.Keys)
 		if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil {
-			return errors.New("tokens.keys: must be a file, or a URL such as https://login.example.com/keys, " +
-				"without user and password")
+			return errors.New("tokens.keys: must be a file, or a URL such as https://login.example.com/keys; " +
+				"the URL must not contain a user name or password")
 		}
 	}
 	if t.Keys == "" && (t.CA != "" || t.Issuer != "" || len(t.Audience) > 0) {

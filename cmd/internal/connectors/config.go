@@ -131,7 +131,7 @@ func (c *connectorConfig) source() (connect.Source, error) {
 	case c.Topic == "":
 		return nil, errors.New("topic: the output topic is required")
 	case len(set) > 0:
-		return nil, fmt.Errorf("from: cannot be combined with %s, because a connector is either a source or a sink; "+
+		return nil, fmt.Errorf("from: a source connector cannot also have the sink section %s: "+
 			"use two connectors", set[0].name)
 	}
 	if err := c.From.Validate(); err != nil {

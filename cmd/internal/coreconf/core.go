@@ -268,7 +268,7 @@ func (c *Core) Authorities() (files []string) {
 func (c *Core) validateRevocations() error {
 	if c.TLS.RevocationList != "" && len(c.Authorities()) == 0 {
 		return errors.New("tls.revocationList: requires a listener that verifies client certificates: " +
-			"set a listener's ca")
+			"set `ca` in a listener's TLS settings")
 	}
 	return nil
 }

@@ -175,7 +175,7 @@ func (l Listener) validateNamedProtocol(field string) error {
 	if l.Login.Protocol != "" || !slices.Contains(protocols, name) || strings.Contains(l.Protocol(), strings.TrimSuffix(name, protocolPlain)) {
 		return nil
 	}
-	return fmt.Errorf("%s.name: %q: the listener is named after a security protocol, but it uses %s: "+
+	return fmt.Errorf("%s.name: %q: the name implies a different security protocol than the listener uses (%s): "+
 		"rename the listener, or change its tls and login sections to match the name", field, l.Name, l.Protocol())
 }
 

@@ -96,7 +96,7 @@ func (l *Listener) validateLogin(field, tls string) error {
 		return fmt.Errorf("%s.clientAuth: %s: needs %s.ca, the CA that verifies client certificates",
 			field, login.ClientAuth, tls)
 	case !slices.Contains([]string{"", ClientAuthRequired, ClientAuthRequested, ClientAuthNone}, login.ClientAuth):
-		return fmt.Errorf("%s.clientAuth: %q: must be required, requested or none", field, login.ClientAuth)
+		return fmt.Errorf("%s.clientAuth: %q: must be 'required', 'requested' or 'none'", field, login.ClientAuth)
 	}
 	for _, m := range l.Login.Mechanisms {
 		if !slices.Contains(mechanisms, m) {
@@ -139,7 +139,7 @@ func (u FirstUser) validate() error {
 	case u.Name == "":
 		return errors.New("firstUser.name: must be set when a password is set")
 	case u.Password == conf.Redacted:
-		return errors.New("firstUser.password: was redacted when this configuration was printed: set it again")
+		return errors.New("firstUser.password: was redacted by `sluice config print`: set the real password")
 	case (u.Password == "") == (u.PasswordFile == ""):
 		return errors.New("firstUser: needs either password or passwordFile")
 	}
@@ -150,7 +150,7 @@ func (u FirstUser) validate() error {
 func (c *Core) validateLogins() error {
 	for _, l := range c.AllListeners() {
 		if slices.Contains(l.LoginMechanisms(), mechanismTokens) && c.Tokens.Keys == "" {
-			return fmt.Errorf("tokens.keys: must be set: the listener %s offers OAUTHBEARER", l.Name)
+			return fmt.Errorf("tokens.keys: must be set, because the listener %s offers OAUTHBEARER", l.Name)
 		}
 	}
 	if c.LoginMax < 0 || c.LoginMax > 0 && c.LoginMax < loginMaxMin {

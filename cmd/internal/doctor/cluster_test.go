@@ -123,12 +123,15 @@ func TestJudgeDisks(t *testing.T) {
 		{nil, nil, "ok: 3 of 3 nodes report their free space, and all have enough"},
 		{func(o *replica.Overview) { o.Nodes[1].DiskFreeBytes = nil }, nil,
 			"ok: 2 of 3 nodes report their free space, and all have enough"},
-		{free(1e9), low, "error: 1.0 GB are free on the disk of node 2, and the reserve (`reserveBytes`) is 2.0 GB: " +
+		{free(1e9), low, "error: 1.0 GB are free on the disk of node 2, " +
+			"and the required minimum (`reserveBytes`) is 2.0 GB: " +
 			"the node's replicas will stop if the disk fills up"},
 		{func(o *replica.Overview) { free(1e9)(o); o.Nodes[2].DiskFreeBytes = nil }, more,
-			"error: 1.0 GB are free on the disk of node 2, and the reserve (`reserveBytes`) is 2.0 GB: producers are blocked"},
+			"error: 1.0 GB are free on the disk of node 2, " +
+				"and the required minimum (`reserveBytes`) is 2.0 GB: producers are blocked"},
 		{free(1.5e9), nil,
-			"warning: 1.5 GB are free on the disk of node 2, and the reserve (`reserveBytes`) is 1.1 GB: free space is " +
+			"warning: 1.5 GB are free on the disk of node 2, " +
+				"and the required minimum (`reserveBytes`) is 1.1 GB: free space is " +
 				"close to that minimum"},
 	} {
 		judged(t, c.want, judgeDisks(three(c.change), c.known), c.want)

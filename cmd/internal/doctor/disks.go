@@ -35,7 +35,7 @@ func judgeDisks(o *replica.Overview, known []replica.NodeDisk) []Finding {
 		if i := slices.IndexFunc(known, func(d replica.NodeDisk) bool { return d.Node == n.ID }); i >= 0 {
 			reserve, low = known[i].ReserveBytes, known[i].Low
 		}
-		text := fmt.Sprintf("%s are free on the disk of node %d, and the reserve (`reserveBytes`) is %s",
+		text := fmt.Sprintf("%s are free on the disk of node %d, and the required minimum (`reserveBytes`) is %s",
 			fleet.Bytes(int64(free)), n.ID, fleet.Bytes(int64(reserve)))
 		switch {
 		case low && holdsUp(o, known, n.ID):

@@ -157,7 +157,7 @@ func TestSpeedWritesNothingOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	disk.SetFree(1 << 20)
 	judged(t, "full", Speed(&Machine{FS: disk, Data: dir, ReserveBytes: 1}).Look(t.Context()),
-		"warning: not checked: the disk of "+dir+" has too little space for a test")
+		"warning: not checked: "+dir+" has too little free space for the disk speed test")
 	if n := disk.Calls(vfs.OpCreate); n != 0 {
 		t.Errorf("%d files were made", n)
 	}
@@ -192,8 +192,10 @@ func TestJudgePorts(t *testing.T) {
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, syscall.EADDRINUSE, us}}, false, "ok: sluice (process 7) holds 127.0.0.1:9092 (kafka), 127.0.0.1:9093 (node)"},
 		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, true,
 			"ok: the running node or gateway holds 127.0.0.1:9092 (kafka)"},
-		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, false, "warning: 127.0.0.1:9092 (kafka) is held by a process of another user"},
-		{[]port{{kafka, syscall.EADDRINUSE, java}, {node, nil, Process{}}}, false, "error: 127.0.0.1:9092 (kafka) is held by java (process 8)"},
+		{[]port{{kafka, syscall.EADDRINUSE, Process{}}}, false,
+			"warning: 127.0.0.1:9092 (kafka) is in use by a process of another user"},
+		{[]port{{kafka, syscall.EADDRINUSE, java}, {node, nil, Process{}}}, false,
+			"error: 127.0.0.1:9092 (kafka) is in use by java (process 8)"},
 		{[]port{{kafka, syscall.EADDRINUSE, us}, {node, nil, Process{}}}, false,
 			"warning: sluice (process 7) holds 127.0.0.1:9092 (kafka), but not 127.0.0.1:9093 (node): that process uses a " +
 				"different configuration"},
@@ -221,7 +223,8 @@ func TestPortsNameTheProcess(t *testing.T) {
 		addr := "127.0.0.1:" + number
 		m := &Machine{Listen: []Address{{"kafka", addr}, {"node", "127.0.0.1:0"}}, Answers: func(context.Context) bool { return false }}
 		name, _ := os.ReadFile("/proc/self/comm")
-		judged(t, listen, Ports(m).Look(t.Context()), fmt.Sprintf("error: %s (kafka) is held by %s (process %d)", addr, strings.TrimSpace(string(name)), os.Getpid()))
+		judged(t, listen, Ports(m).Look(t.Context()), fmt.Sprintf("error: %s (kafka) is in use by %s (process %d)",
+			addr, strings.TrimSpace(string(name)), os.Getpid()))
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -106,12 +106,15 @@ func judgeHeld(owners, free []string, alone bool) []Finding {
 func judgeTaken(p port) Finding {
 	switch {
 	case p.held() && p.holder.PID == 0:
-		return warning("Run `sluice doctor` as root to identify the process.", "%s is held by a process of another user", p)
+		return warning("Run `sluice doctor` as root to identify the process.",
+			"%s is in use by a process of another user", p)
 	case p.held():
-		return failure(fmt.Sprintf("Stop that process, or set `%s` to another address.", p.Setting), "%s is held by %s", p, p.holder)
+		return failure(fmt.Sprintf("Stop that process, or set `%s` to another address.", p.Setting),
+			"%s is in use by %s", p, p.holder)
 	case listener.NetworkIsLate(p.err):
-		return warning(fmt.Sprintf("Bring the interface up, or correct `%s`: the process waits for the address when it "+
-			"starts.", p.Setting), "no interface of this machine has the address %s", p)
+		return warning(fmt.Sprintf("Bring the network interface up, or correct `%s`. "+
+			"At startup, Sluice waits until the address is available.", p.Setting),
+			"no interface of this machine has the address %s", p)
 	case errors.Is(p.err, syscall.EACCES):
 		return failure(fmt.Sprintf("Set `%s` to port 1024 or above, or grant CAP_NET_BIND_SERVICE.", p.Setting),
 			"this user may not listen on %s", p)

@@ -38,7 +38,8 @@ func Speed(m *Machine) Check {
 		if free, err := m.FS.Free(dir); err == nil {
 			size, _ := vfs.Size(m.FS, dir)
 			if free < m.reserve(size)+2*writtenAtMost {
-				return unseen("Free some space first.", fmt.Sprintf("the disk of %s has too little space for a test", dir))
+				return unseen("Free some space first.",
+					fmt.Sprintf("%s has too little free space for the disk speed test", dir))
 			}
 		}
 		s, err := measure(ctx, m.FS, dir)

@@ -19,7 +19,7 @@ func (c *Config) checkDownlink() error {
 	}
 	if name := c.EffectiveName(); c.Commands.Enabled && fleet.CheckTopic("", systopic.CommandsOf(name)) != nil {
 		return fmt.Errorf("name: %q: must have only ASCII letters, digits, '.', '_' and '-' when commands are enabled, "+
-			"because it is part of the name of the command topic", name)
+			"because the gateway's command topic is named after the gateway", name)
 	}
 	return nil
 }

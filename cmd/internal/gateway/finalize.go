@@ -61,7 +61,7 @@ func (f *format) ask(ctx context.Context) error {
 			if err := f.fs.Remove(request); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-			return fmt.Errorf("the gateway in %s did not respond within %v: "+
+			return fmt.Errorf("the gateway that uses the data directory %s did not respond within %v: "+
 				"check that it runs this release and that its disk is not full", f.dir, finalizeWait)
 		}
 	}

@@ -50,8 +50,8 @@ func overlayWith(local Config, text string, validator func(*Config) conf.Validat
 		}
 	}
 	if len(c.Uplink.Core) == 0 {
-		return c, errors.New("uplink.core: must not be empty in a remote configuration: " +
-			"the gateway could no longer be managed through the cluster")
+		return c, errors.New("uplink.core: a remote configuration must not clear this setting: " +
+			"without the cluster's address, the gateway cannot be managed remotely")
 	}
 	return c, nil
 }

@@ -30,7 +30,7 @@ func TestConfigurationsFromAfarStandAboveTheFile(t *testing.T) {
 		"remote: {interval: 1s}":       "remote: can only be changed in the",
 		"pidFile: /x":                  "pidFile: can only",
 		"log: {level: debug}":          "log: can only",
-		"uplink: {core: []}":           "uplink.core: must not be empty",
+		"uplink: {core: []}":           "uplink.core: a remote configuration must not clear",
 		"uplink: {compression: rar}":   "must be none, gzip",
 		"upling: {}":                   `unknown field "upling"`,
 		"uplink: {tls: {password: x}}": "uplink.tls.password: secrets are not allowed",

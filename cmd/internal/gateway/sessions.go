@@ -68,7 +68,8 @@ func requestSessions(ctx context.Context, c Config, method string, body []byte, 
 		response = &failure
 	}
 	if err := json.NewDecoder(resp.Body).Decode(response); err != nil {
-		return fmt.Errorf("the server at %s is not a gateway of this release (HTTP %d)", address, resp.StatusCode)
+		return fmt.Errorf("unexpected response from %s (HTTP %d): "+
+			"the server is not a gateway, or runs a different Sluice release", address, resp.StatusCode)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("the gateway at %s: %s", address, failure.Error)

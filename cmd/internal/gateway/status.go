@@ -48,8 +48,8 @@ func Ask(ctx context.Context, listen string) (fleet.Report, error) {
 	}
 	err = json.NewDecoder(io.LimitReader(resp.Body, statusBytesMax)).Decode(&status)
 	if err != nil || status.Gateway == nil {
-		return fleet.Report{}, fmt.Errorf("the server at %s is not a gateway of this release (HTTP %d)", address,
-			resp.StatusCode)
+		return fleet.Report{}, fmt.Errorf("unexpected response from %s (HTTP %d): "+
+			"the server is not a gateway, or runs a different Sluice release", address, resp.StatusCode)
 	}
 	return *status.Gateway, nil
 }

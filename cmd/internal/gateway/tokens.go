@@ -38,7 +38,8 @@ func (c *Config) tokens() conf.Tokens {
 
 func (c *Config) checkTokens() error {
 	if c.Tokens.Keys != "" && c.Devices.JWT.Keys != "" {
-		return errors.New("devices.jwt: is the former name of the tokens section, and both are set: remove one of them")
+		return errors.New("devices.jwt: this section was renamed to `tokens`, and the configuration has both: " +
+			"remove one of them")
 	}
 	t := c.tokens()
 	return t.Validate()

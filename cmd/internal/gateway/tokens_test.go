@@ -77,7 +77,7 @@ func TestTokensOfDevices(t *testing.T) {
 	}
 	c := Default()
 	if err := conf.Parse("both", []byte("tokens: {keys: a}\ndevices: {jwt: {keys: b}}"), &c); err == nil ||
-		!strings.Contains(err.Error(), "devices.jwt: is the former name") {
+		!strings.Contains(err.Error(), "devices.jwt: this section was renamed") {
 		t.Error(err)
 	}
 	if verifier, err := (&watcher{}).openTokens(Default(), slog.New(slog.DiscardHandler)); verifier != nil || err != nil {

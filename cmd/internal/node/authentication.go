@@ -77,7 +77,7 @@ func (n *instance) firstUser() (broker.FirstUser, error) {
 	if _, missing := os.Stat(filepath.Join(n.config.Data, "node.json")); missing != nil {
 		return broker.FirstUser{}, err
 	}
-	n.logger.Warn("ignoring the firstUser setting, which defines the cluster's first user: "+
-		"cannot read that user's password", "error", err)
+	n.logger.Warn("cannot read the password of the cluster's initial user; ignoring the firstUser setting",
+		"error", err)
 	return broker.FirstUser{}, nil
 }

@@ -70,7 +70,7 @@ func (n *instance) acceptByListener(bearer bool, state *tls.ConnectionState) err
 			return nil
 		}
 		err = fmt.Errorf("a client certificate is required in addition to the password or token, "+
-			"because HTTP requests must meet the requirements of the Kafka listener %s", l.Name)
+			"because HTTP requests follow the authentication rules of the Kafka listener %s", l.Name)
 	}
 	return err
 }

@@ -94,7 +94,7 @@ func (a *acls) verify(ctx context.Context) error {
 			}
 			for topic, want := range a.denied {
 				if listed[topic] != want {
-					return fmt.Errorf("node %s has the wrong ACLs for topic %s: deny ACL exists: %v, want %v",
+					return fmt.Errorf("node %s has the wrong ACLs for topic %s (has a deny ACL: got %v, want %v)",
 						m.name, topic, listed[topic], want)
 				}
 			}

@@ -193,7 +193,8 @@ func (l *lifecycle) verify(ctx context.Context) error {
 		hasRecords[r.Partition] = true
 		switch value, acked := l.acked[at]; {
 		case parseNumbered(r).Writer != l.life.String():
-			return fmt.Errorf("the record at %+v has the value %.40q, from a deleted topic", at, r.Value)
+			return fmt.Errorf("the record at %+v has the value %.40q, "+
+				"which was written before the topic was deleted and recreated", at, r.Value)
 		case r.Offset < l.trimmed[r.Partition]:
 			return fmt.Errorf("the record at %+v reappeared after the deletion of records below offset %d",
 				at, l.trimmed[r.Partition])

@@ -157,7 +157,7 @@ func (s *schemas) verify(ctx context.Context) error {
 			all, err = registryAt(s.clients[0], ip).AllSchemas(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("list the schemas of %s: %w", ip, err)
+			return fmt.Errorf("list the schemas on node %s: %w", ip, err)
 		}
 		stored := map[schemaVersion]int{}
 		for _, v := range all {

@@ -36,8 +36,8 @@ func ackCommand() *cobra.Command {
 	c.Flags().StringVar(&o.by, "by", currentUser(), "name of the person who acknowledges the alerts")
 	c.Flags().StringVar(&o.note, "note", "", "comment to record with the acknowledgement")
 	c.Flags().BoolVar(&o.all, "all", false,
-		"acknowledge all firing alerts; also acknowledge alerts that were detected late, "+
-			"for example in a gateway's backlog, and are already resolved")
+		"acknowledge all firing alerts, and also resolved alerts that were detected late "+
+			"(for example, in readings that a gateway had buffered)")
 	return c
 }
 

@@ -53,10 +53,11 @@ func (r *replay) readCSV(name string, format recording.Options, rules []stream.R
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if t.Gaps() > 0 {
-		fmt.Fprintf(notes, "%s: rows without a value were skipped (%d)\n", name, t.Gaps())
+		fmt.Fprintf(notes, "%s: skipped %d rows that have no value\n", name, t.Gaps())
 	}
 	if _, hasMaximum := t.Cell("maximum"); hasMaximum && format.ValueColumn == "" {
-		fmt.Fprintf(notes, "%s: evaluated the column %q; --value-column selects another\n", name, t.ValueColumn())
+		fmt.Fprintf(notes, "%s: the values were read from the column %q; "+
+			"use --value-column to select another column\n", name, t.ValueColumn())
 	}
 	for i, record := range records {
 		record.Offset = int64(i)

@@ -72,7 +72,7 @@ func (o *listOptions) print(c *cobra.Command, alerts []stream.Alert) error {
 		return err
 	}
 	_, err := fmt.Fprintf(c.ErrOrStderr(),
-		"alerts hidden because the device's gateway is offline: %d; --all lists them\n", hidden)
+		"%d alerts are hidden because their devices' gateways are offline; use --all to list them\n", hidden)
 	return err
 }
 

@@ -100,7 +100,8 @@ func selectTargets(targets []notify.Target, wanted []string) ([]notify.Target, e
 	}
 	for _, name := range wanted {
 		if !slices.Contains(names, name) {
-			return nil, fmt.Errorf("has no target named %q: it has %s", name, strings.Join(names, ", "))
+			return nil, fmt.Errorf("has no notification target named %q: choose from %s",
+				name, strings.Join(names, ", "))
 		}
 	}
 	return slices.DeleteFunc(targets, func(t notify.Target) bool {

@@ -77,7 +77,7 @@ func (r *replay) reportSkipped(w io.Writer) {
 		}
 		for _, rule := range r.engines[topic].Unused() {
 			fmt.Fprintf(w, "rule %q evaluated no readings: its patterns must match the zone, device and "+
-				"measure that `sluice readings test` shows, in the same case\n", rule)
+				"measure that `sluice readings test` shows (matching is case-sensitive)\n", rule)
 		}
 	}
 }

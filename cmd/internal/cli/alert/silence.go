@@ -59,7 +59,8 @@ func (o *silenceOptions) validate() error {
 	patterns := map[string]string{"rule": m.Rule, "zone": m.Zone, "measure": m.Measure, "device": m.Device, "key": m.Key}
 	for flag, pattern := range patterns {
 		if _, err := path.Match(pattern, ""); err != nil {
-			return fmt.Errorf("--%s %q: invalid pattern: escape a literal [ or \\ with \\", flag, pattern)
+			return fmt.Errorf("--%s %q: invalid pattern: "+
+				"to match a literal '[' or '\\', put a backslash before it", flag, pattern)
 		}
 	}
 	if o.duration <= 0 {

@@ -41,7 +41,7 @@ func Command() *cobra.Command {
 			"quotas and users.\n" +
 			"Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
 			"The exit code is 1 if the backup is inconsistent, " +
-			"or if data that you did not exclude is missing from it.\n\n" +
+			"or if data is missing from it (other than data that you excluded).\n\n" +
 			locationHelp,
 		Example: "  sluice backup /mnt/backup/city\n  sluice backup s3://backups/city --keep 30\n  sluice backup " +
 			"check s3://backups/city",

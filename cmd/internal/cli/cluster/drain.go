@@ -19,7 +19,7 @@ func drainCommand() *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Drain a node: move its replicas and leader roles to other nodes, and show the progress.\n" +
 			"If the drained node is a voter in the metadata quorum, another node takes over that role.\n" +
-			"Draining continues if you interrupt this command. To cancel it, run `sluice cluster undrain`.",
+			"Draining continues if you interrupt this command. To cancel the drain, run `sluice cluster undrain`.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&wait, "wait", true, "wait until the node has no replicas left")
@@ -54,7 +54,8 @@ func drainText(o *replica.Overview, node int32) (text string, done bool) {
 		return fmt.Sprintf("node %d: no replicas left, transferring its voter role in the metadata quorum",
 			node), false
 	}
-	text = fmt.Sprintf("node %d: %d replicas left, %d leaders; %s", node, n.Replicas, n.Leaders, movingText(o))
+	text = fmt.Sprintf("node %d: %d replicas left, of which %d are leaders; %s",
+		node, n.Replicas, n.Leaders, movingText(o))
 	for _, b := range o.Blocked {
 		if int32(b.Node) == node {
 			return text + "\n" + blockedText(o), false

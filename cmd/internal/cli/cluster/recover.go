@@ -29,7 +29,8 @@ func recoverCommand() *cobra.Command {
 	c.Flags().BoolVar(&loseData, "lose-data", false,
 		"confirm that you accept the loss of all records in the recreated partitions (required)")
 	c.Flags().BoolVar(&loseCopy, "lose-copy", false,
-		"recreate the shard even if that discards a copy of its data that an unfinished replica move left on a node")
+		"recreate the shard even if a node still has a copy of its data from an unfinished replica move; "+
+			"that copy is discarded")
 	c.RunE = func(c *cobra.Command, list []string) error {
 		shard, err := strconv.ParseUint(list[0], 10, 32)
 		switch {

@@ -162,7 +162,7 @@ func unrepairableText(o *replica.Overview) string {
 	var lines []string
 	for _, s := range o.Shards {
 		for _, x := range s.Hopeless {
-			lines = append(lines, fmt.Sprintf("shard %d: node %d has %s missing or corrupt, "+
+			lines = append(lines, fmt.Sprintf("shard %d: the replica on node %d has missing or corrupt data in %s, "+
 				"and no other replica has an intact copy; see that node's log and /status endpoint",
 				s.ID, x.Node, segmentsText(x.Segments)))
 		}

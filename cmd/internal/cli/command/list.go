@@ -30,7 +30,7 @@ func listCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVarP(&q.Gateway, "gateway", "g", "", "list only the commands sent through this gateway")
 	f.Var((*conf.DurationFlag)(&since), "since",
-		"list only the commands sent at most this long ago, such as 1d")
+		"list only the commands sent within this period, such as 1d for the last 24 hours")
 	state := f.String("state", "",
 		"list only the device commands in this state: "+strings.Join(admin.CommandStates, ", "))
 	limit := f.Int("limit", 100, "maximum number of device commands to list; 0 for no limit")

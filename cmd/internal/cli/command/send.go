@@ -41,7 +41,8 @@ func sendCommand() *cobra.Command {
 		"time (RFC 3339) at which the command expires if it is still undelivered; an alternative to --ttl")
 	f.StringVar(&n.ID, "id", "", "id to give the command; if you retry with the same id, the command is sent only once")
 	f.StringVar(&n.Topic, "topic", "",
-		"MQTT topic on which the device receives the payload (default $sluice/commands/ID, with the command's id)")
+		"MQTT topic on which the device receives the payload "+
+			"(default $sluice/commands/ID, where ID is the command's id)")
 	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
 	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")
 	c.RunE = func(c *cobra.Command, args []string) error {

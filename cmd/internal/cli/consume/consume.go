@@ -50,21 +50,22 @@ func Command() *cobra.Command {
 			"%s the value and %h the headers.\n" +
 			"In --format, %T is the record's timestamp in milliseconds, " +
 			"and %d is that timestamp as a date and time.\n" +
-			"In --format, %K is the length of the key and %S the length of the value; the length of null is -1.\n" +
+			"In --format, %K is the length of the key and %S the length of the value; both are -1 for null.\n" +
 			"In --format, %R is the length of the value as a binary, big-endian 32-bit integer.\n" +
-			"--format also accepts the escape sequences \\n, \\t, \\r, \\0 and \\xNN, " +
+			"The --format template also accepts the escape sequences \\n, \\t, \\r, \\0 and \\xNN, " +
 			"and %% for a percent sign.\n" +
 			"With -o json, each record is printed as one line of JSON, " +
 			"which `sluice produce --json` accepts as input.\n\n" +
-			"--decode cbor converts CBOR values to JSON.\n" +
-			"--decode senml prints SenML (RFC 8428) values as JSON, " +
+			"Use --decode cbor to convert CBOR values to JSON.\n" +
+			"Use --decode senml to print SenML (RFC 8428) values as JSON, " +
 			"with base names and relative times resolved.\n" +
-			"--decode schema converts Avro, Protobuf and JSON Schema values to JSON, using the schema registry.\n" +
-			"--decode readings extracts the sensor readings from each value, as the dashboard does, " +
-			"and prints them as JSON.\n" +
-			"--decode json parses values as JSON, so that -o json prints them as nested JSON instead of " +
+			"Use --decode schema to convert Avro, Protobuf and JSON Schema values to JSON " +
+			"with the schema registry.\n" +
+			"Use --decode readings to extract the sensor readings from each value, as the dashboard does, " +
+			"and print them as JSON.\n" +
+			"Use --decode json to parse values as JSON, so that -o json prints them as nested JSON instead of " +
 			"as strings.\n" +
-			"--decode auto detects the format of each value.\n\n" +
+			"Use --decode auto to detect the format of each value.\n\n" +
 			"Control characters in records are escaped when the output is a terminal, " +
 			"but not when it is a file or a pipe.\n" +
 			"The exit code is 0 after Ctrl-C or when the output pipe is closed.",

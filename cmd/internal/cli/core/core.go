@@ -51,7 +51,7 @@ func Flags(c *cobra.Command) func() (coreconf.Core, error) {
 	f.Var(&listen, "listeners", "additional Kafka listeners: NAME://HOST:PORT,...")
 	f.Var(&advertise, "advertised-listeners",
 		"advertised addresses of the listeners in --listeners: NAME://HOST:PORT,...")
-	f.StringVar(&flags.Node, "node", flags.Node, "listen address for other nodes")
+	f.StringVar(&flags.Node, "node", flags.Node, "listen address for connections from other nodes")
 	f.StringVar(&flags.AdvertiseNode, "advertise-node", "",
 		"address advertised to other nodes (default: the --node listen address)")
 	f.StringVar(&flags.HTTP, "http", flags.HTTP,

@@ -64,7 +64,7 @@ func Command() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.data, "data", filepath.Join(".data", "dev"), "data directory")
 	f.StringVar(&o.core.Kafka, "kafka", o.core.Kafka, "listen address for Kafka clients")
-	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for other core nodes")
+	f.StringVar(&o.core.Node, "node", o.core.Node, "listen address for connections from other core nodes")
 	f.StringVar(&o.core.HTTP, "http", o.core.HTTP, "listen address for the web console, /metrics, /healthz and /status")
 	f.StringVar(&o.core.SchemaRegistry.Listen, "schema-registry", "127.0.0.1:8081",
 		"listen address of the schema registry; empty to disable it; "+

@@ -122,7 +122,7 @@ func warnReplaced(c *cobra.Command, replaced []fleet.Signed) {
 		if old.To == fleet.Everybody {
 			to = "all gateways"
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "warning: this replaces revision %d of the configuration, which was sent to %s. "+
+		fmt.Fprintf(c.ErrOrStderr(), "warning: your file replaces configuration revision %d, sent earlier to %s. "+
 			"To keep the following settings from that revision, add them to your file and rerun the command:\n",
 			old.Revision, to)
 		for line := range strings.Lines(old.Config) {

@@ -18,7 +18,7 @@ func resetCommand() *cobra.Command {
 		Use: "reset-offsets GROUP", Short: "Reset the committed offsets of a group that has no members",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Reset the committed offsets of a group. Stop its consumers first.\n\n" +
-			"--to takes the position in the log to reset the offsets to.\n" + admin.PositionHelp,
+			"The --to flag specifies the group's new position in each partition.\n" + admin.PositionHelp,
 		Example: "  sluice group reset-offsets billing --topic readings --to earliest\n" +
 			"  sluice group reset-offsets billing --topic readings:0,2 --to 2026-01-31T12:00:00Z --dry-run",
 	}

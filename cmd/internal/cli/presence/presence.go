@@ -67,7 +67,7 @@ func checkReported(log *admin.PresenceLog, gateway string, devices []string, now
 	for _, name := range devices {
 		if _, ok := log.Device(name, now); !ok {
 			return hint.With(fmt.Errorf("no gateway has reported the device %q", name),
-				"a device is named by its user name, or by its MQTT client id if it is anonymous")
+				"specify the device's user name, or its MQTT client id if the device connects anonymously")
 		}
 	}
 	return nil

@@ -44,8 +44,8 @@ func Command() *cobra.Command {
 	o.AddFlags(c)
 	f := c.Flags()
 	f.Int32VarP(&o.partition, "partition", "p", -1,
-		`partition to write to; a "partition" field in --json input takes precedence. `+
-			"Pass -1 explicitly to ignore that field and partition all records by key")
+		`partition to write to, unless a --json input line has its own "partition" field. `+
+			"To ignore those fields and partition all records by key, pass --partition=-1")
 	f.StringVarP(&o.key, "key", "k", "", "key to set on every record")
 	f.StringVarP(&o.separator, "key-separator", "K", "",
 		"split each input line into key and value at this separator; escape sequences such as \\t are allowed")

@@ -56,16 +56,16 @@ func rebuildCommand() *cobra.Command {
 func printRebuild(w io.Writer, r *history.Report) {
 	at := func(t time.Time) string { return t.Format(time.RFC3339) }
 	if r.From.IsZero() {
-		fmt.Fprintf(w, "Replaced the whole history, until %s.\n", at(r.To))
+		fmt.Fprintf(w, "Rebuilt the whole sensor history up to %s.\n", at(r.To))
 	} else {
-		fmt.Fprintf(w, "Replaced the history from %s until %s.\n", at(r.From), at(r.To))
-		fmt.Fprintf(w, "Kept the history before %s: the topics no longer hold all records of that period.\n",
+		fmt.Fprintf(w, "Rebuilt the sensor history from %s to %s.\n", at(r.From), at(r.To))
+		fmt.Fprintf(w, "The history before %s is unchanged: some of its records are no longer in the topics.\n",
 			at(r.From))
 	}
 	if !r.DaysFrom.IsZero() {
-		fmt.Fprintf(w, "Kept the daily aggregates before %s. The first day of the replaced period cannot be "+
-			"recomputed. Either its hourly aggregates have expired, or local midnight is not on a full UTC "+
-			"hour.\n", at(r.DaysFrom))
+		fmt.Fprintf(w, "The daily aggregates before %s are unchanged. The first day of the rebuilt period cannot be "+
+			"recomputed from hourly aggregates: either they have expired, "+
+			"or the time zone's UTC offset is not a whole number of hours.\n", at(r.DaysFrom))
 	}
 	fmt.Fprintf(w, "Records read: %d. Readings aggregated: %d. Series added: %d, removed: %d.\n",
 		r.Records, r.Readings, r.SeriesAdded, r.SeriesRemoved)

@@ -58,8 +58,8 @@ func testCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.mappings, "mappings", "", cli.TestMappingsUsage)
 	f.StringVarP(&o.mqttTopic, "mqtt-topic", "t", "",
-		"MQTT topic of the sample message. If you give no sample message, "+
-			"only the Kafka records that match this MQTT topic filter are decoded")
+		"MQTT topic of the sample message. Without a sample message, "+
+			"this flag is an MQTT topic filter that selects the Kafka records to decode")
 	f.StringVarP(&o.message, "message", "m", "", "payload of the sample message")
 	f.StringVarP(&o.file, "file", "f", "", "file with the payload of the sample message; - for standard input")
 	f.BoolVar(&o.hex, "hex", false, "interpret the payload of the sample message as hexadecimal digits")
@@ -106,7 +106,7 @@ func (o *testOptions) run(c *cobra.Command, topic []string) error {
 		err = cli.PrintJSON(c, all)
 	}
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%d of %d messages not recognised", failed, len(records))
+		err = fmt.Errorf("%d of %d messages could not be decoded", failed, len(records))
 	}
 	return err
 }

@@ -35,7 +35,7 @@ type exported struct {
 func exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "export", Short: "Print all subjects, versions and settings as JSON, for `sluice schema import`",
-		Long: "Print every schema version that you may read, with its schema id. " +
+		Long: "Print all schema versions that you have permission to read, with their schema ids. " +
 			"Soft-deleted versions are included.\n" +
 			"You can also export schemas from Confluent Schema Registry, Karapace and Redpanda.",
 		Example: "  sluice schema export --registry http://old-registry:8081 > schemas.json", Args: cli.Args(cobra.NoArgs),

@@ -19,7 +19,7 @@ func importCommand() *cobra.Command {
 		Use: "import FILE", Short: "Import the output of `sluice schema export`, with the same ids and versions",
 		Long: "Import exported schemas with their original ids. Compatibility settings are also imported.\n" +
 			"The schema registry is switched to IMPORT mode during the import, and its mode is reset afterwards.\n" +
-			"The import stops at the first error. You can then run the command again.\n" +
+			"The import stops at the first error. To retry a failed import, run the same command again.\n" +
 			"After a failed import, the registry stays in IMPORT mode, " +
 			"so that new schemas cannot take ids that the import needs.\n" +
 			"The modes (such as read-only) of the source registry and its subjects are not imported.",

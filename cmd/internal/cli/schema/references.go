@@ -58,8 +58,8 @@ func (s session) suggestReferences(err error, sent sr.Schema) error {
 	if len(v.References) == 0 {
 		return err
 	}
-	return hint.With(err, fmt.Sprintf("version %d has references; if the file uses them, add %s", v.Version,
-		referenceFlags(v.References)))
+	return hint.With(err, fmt.Sprintf("version %d of the subject references other schemas; "+
+		"if your schema also uses them, add %s", v.Version, referenceFlags(v.References)))
 }
 
 // nameReferrers adds the referring versions to the error of a delete. The server's message cannot name them, because

@@ -131,8 +131,8 @@ func (g *generator) checkSenders() error {
 	for _, name := range g.senders {
 		switch {
 		case g.legacy:
-			return errors.New("--senders: the output directory was created by an earlier release and has no role " +
-				"for command senders: create each sender with `sluice user add`")
+			return errors.New("--senders: the configuration in the output directory is from an earlier release, " +
+				"and has no ACL role for sending device commands: create each sender with `sluice user add`")
 		case !hostName.MatchString(name) || len(name) > gatewayNameMax:
 			return fmt.Errorf("--senders %q: must have at most %d characters (letters, digits, '.', '_' and '-'), "+
 				"and begin and end with a letter or digit", name, gatewayNameMax)

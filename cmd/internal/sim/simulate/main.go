@@ -60,7 +60,7 @@ func (o *options) setSeeds(text string) (err error) {
 		return err
 	}
 	if _, err := fmt.Sscanf(text, "%d-%d", &o.first, &o.last); err != nil || o.first < 1 || o.last < o.first {
-		return errors.New("must be a rising range of positive seeds such as 1-50, " +
+		return errors.New("must be a range of seeds such as 1-50 (positive numbers, lowest first), " +
 			"or new:N for N seeds derived from the current time")
 	}
 	return nil

@@ -104,5 +104,5 @@ func (s *summary) err(o options) error {
 	if len(args) > 0 {
 		replay += " SIMULATE='" + strings.Join(args, " ") + "'"
 	}
-	return fmt.Errorf("failed seeds: %v; replay one with its logs: %s", s.failed, replay)
+	return fmt.Errorf("failed seeds: %v; to replay a failed seed and see its logs, run: %s", s.failed, replay)
 }

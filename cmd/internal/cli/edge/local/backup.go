@@ -51,8 +51,8 @@ func backupCommand(usage Usage) *cobra.Command {
 			return withHint(err)
 		}
 		if err := rememberLocation(config.DataDir, args[0], locationOwner(config.DataDir)); err != nil {
-			fmt.Fprintln(c.ErrOrStderr(), "warning: the backup succeeded, but its location could not be saved, so device "+
-				"changes will not be copied there automatically before the next backup:", err)
+			fmt.Fprintln(c.ErrOrStderr(), "warning: the backup succeeded, but changes to the device list will not be "+
+				"added to it automatically, because the backup location could not be saved:", err)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %d files (%s); %s written\n", s.Time.Format(time.RFC3339),
 			len(s.Files), fleet.Bytes(s.Bytes()), fleet.Bytes(written))

@@ -84,7 +84,7 @@ func saveDevices(ctx context.Context, dir string) error {
 	var last backupLocation
 	if json.Unmarshal(text, &last) != nil || last.Identity != locationOwner(dir) {
 		return errors.New("the data directory was restored or copied since the last backup, " +
-			"and the backup location may belong to the original gateway")
+			"so its saved backup location may belong to another gateway")
 	}
 	store, err := objstore.Open(vfs.OS, last.Location, os.Getenv)
 	if err != nil {

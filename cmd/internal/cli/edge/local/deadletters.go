@@ -117,7 +117,7 @@ func lettersResend(usage Usage) *cobra.Command {
 		})
 		fmt.Fprintf(c.OutOrStdout(), "%d resent, %d rejected again\n", sent, rejected)
 		if others > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "%d dead letters of gateways other than %s were not resent; "+
+			fmt.Fprintf(c.ErrOrStderr(), "%d dead letters were skipped because they are not from this gateway (%s); "+
 				"use --all-gateways to include them\n", others, name)
 		}
 		noteConnectors(c, l)

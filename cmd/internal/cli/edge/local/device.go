@@ -28,7 +28,7 @@ func deviceCommand(usage Usage) *cobra.Command {
 		Use:   "device",
 		Short: "Add, list, revoke, remove and provision a gateway's devices",
 		Long: "Manage the devices that are registered with a gateway. " +
-			"The device list is stored in its data directory.\n" +
+			"The device list is stored in the gateway's data directory.\n" +
 			"A running gateway applies changes to its device list within a second.",
 	}
 	c.AddCommand(deviceAdd(usage), deviceImport(usage), deviceList(usage), deviceRevoke(usage), deviceAdmit(usage),
@@ -362,7 +362,7 @@ func deviceList(usage Usage) *cobra.Command {
 				return
 			}
 			t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tDEFINED FOR\tCHANGED\tCERTIFICATE EXPIRES")
+			fmt.Fprintln(t, "NAME\tAUTHENTICATION\tPUBLISHES\tSUBSCRIBES\tSCOPE\tCHANGED\tCERTIFICATE EXPIRES")
 			for _, one := range list {
 				fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", fleet.Plain(one.Name), authMethods(one),
 					filters(one, one.Publish), filters(one, one.Subscribe), scope(one),

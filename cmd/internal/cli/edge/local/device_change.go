@@ -70,8 +70,8 @@ func deviceRevoke(usage Usage) *cobra.Command {
 		Short: "Revoke the credentials of devices and disconnect them",
 		Long: "Revoke the passwords, certificates and tokens of devices, " +
 			"and disconnect the devices within a second.\n" +
-			"If a device is on the list that all gateways share, " +
-			"every gateway revokes it once the cluster is reachable.\n" +
+			"If a device is in the shared device list, " +
+			"the other gateways receive its revocation once the cluster is reachable.\n" +
 			"To undo a revocation, use `sluice-edge device admit`.\n" +
 			"To give a revoked device new credentials, use `sluice-edge device add`.",
 	}, usage, "revoked", deviceStore.Revoke)

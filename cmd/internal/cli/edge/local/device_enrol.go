@@ -61,7 +61,8 @@ func deviceClaims(usage Usage) *cobra.Command {
 		Short: "List or revoke claim tokens (device provisioning tokens)",
 		Args:  noArguments(usage),
 		Long: "List the valid claim tokens. A new device uses a claim token to request its certificate.\n" +
-			"--end revokes claim tokens. Revoking a token does not affect certificates that were already issued.",
+			"To revoke claim tokens, pass their ids to --end.\n" +
+			"Revoking a token does not affect certificates that were already issued.",
 		Example: "  sluice-edge device claims\n  sluice-edge device claims --end 1f2e3d4c  # revoke the token with this id",
 	}
 	d := newDeviceFlags(c, usage)

@@ -1,2 +1,2 @@
-# firstUser.password: was redacted when this configuration was printed: set it again
+# firstUser.password: was redacted by `sluice config print`: set the real password
 firstUser: {name: admin, password: <redacted>}

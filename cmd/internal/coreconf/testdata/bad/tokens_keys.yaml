@@ -1,2 +1,2 @@
-# tokens.keys: must be set: the listener SASL_PLAINTEXT offers OAUTHBEARER
+# tokens.keys: must be set, because the listener SASL_PLAINTEXT offers OAUTHBEARER
 login: {mechanisms: [OAUTHBEARER]}
