@@ -441,7 +441,7 @@ func TestMemoryOfAThousandConnections(t *testing.T) {
 
 func TestConfigThatIsRefused(t *testing.T) {
 	const usersMissing = "users: a listener is not on localhost, but no authentication is configured. " +
-		"Set users to the path of a users file, " +
+		"Set `users` to the path of a users file, " +
 		"or set allowAnonymous: false and run `sluice edge device add`. " +
 		"To accept any client, set allowAnonymous: true"
 	for want, change := range map[string]func(*Config){

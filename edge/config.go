@@ -113,7 +113,7 @@ func (c *Config) Validate() error {
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
 		return errors.New("users: a listener is not on localhost, but no authentication is configured. " +
-			"Set users to the path of a users file, " +
+			"Set `users` to the path of a users file, " +
 			"or set allowAnonymous: false and run `sluice edge device add`. " +
 			"To accept any client, set allowAnonymous: true")
 	}

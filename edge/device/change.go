@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNotFound is returned when no device has the name.
-var ErrNotFound = errors.New("no device is named")
+var ErrNotFound = errors.New("unknown device")
 
 // Issuer gives certificates out, as part of a change of the store.
 type Issuer struct {

@@ -238,7 +238,8 @@ func (t *storeTx) claim(digest, name string, now time.Time) (c Claim, ofFleet bo
 		return c, false, refuse(ErrClaim, "it has expired")
 	}
 	if ok, err := path.Match(c.Names, name); c.Names != "" && (!ok || err != nil) {
-		return c, false, refuse(ErrClaim, fmt.Sprintf("it allows names that match %s, not %q", c.Names, name))
+		return c, false, refuse(ErrClaim, fmt.Sprintf("the token allows only device names that match %s, not %q",
+			c.Names, name))
 	}
 	return c, ofFleet, nil
 }

@@ -30,7 +30,7 @@ func ClaimDigest(key string) (digest string, ok bool) {
 // DecodeClaim reads the value of a claim token's record.
 func DecodeClaim(value []byte) (c Claim, err error) {
 	if json.Unmarshal(value, &c) != nil {
-		return c, errors.New("the record's value is not valid JSON that describes a claim token")
+		return c, errors.New("the record's value cannot be decoded as a claim token in JSON")
 	}
 	return c, c.validate()
 }

@@ -15,7 +15,7 @@ func (d Device) Encode() []byte { return encode(d) }
 func Decode(name string, value []byte) (d Device, err error) {
 	if err := json.Unmarshal(value, &d); err != nil {
 		// the decoder's words could hold a part of it
-		return d, errors.New("the record's value is not valid JSON that describes a device")
+		return d, errors.New("the record's value cannot be decoded as a device definition in JSON")
 	}
 	if d.Name != name {
 		return d, fmt.Errorf("the record key %q differs from the device name %q in the record's value", name, d.Name)

@@ -144,7 +144,7 @@ func (r *Registry) verify(presented []*x509.Certificate, roots *x509.CertPool) e
 	}
 	if now := r.validationTime(presented[:1]); now.Before(c.NotBefore) || now.After(c.NotAfter) {
 		return x509.CertificateInvalidError{Cert: c, Reason: x509.Expired,
-			Detail: fmt.Sprintf("the certificate is valid from %v to %v", c.NotBefore, c.NotAfter)}
+			Detail: fmt.Sprintf("the certificate is valid only from %v to %v", c.NotBefore, c.NotAfter)}
 	}
 	return nil
 }

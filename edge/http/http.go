@@ -364,7 +364,8 @@ func failFor(ctx *fasthttp.RequestCtx, err error) {
 		fail(ctx, fasthttp.StatusRequestEntityTooLarge, err.Error(), "send it in parts, or raise max.message.bytes of the core's topic")
 	case errors.Is(err, buffer.ErrDisk):
 		ctx.Response.Header.Set("Retry-After", "5")
-		fail(ctx, fasthttp.StatusInsufficientStorage, err.Error(), "free space on the gateway's disk, then send it again")
+		fail(ctx, fasthttp.StatusInsufficientStorage, err.Error(),
+			"free up space on the gateway's disk, then send the request again")
 	case errors.Is(err, buffer.ErrFull):
 		ctx.Response.Header.Set("Retry-After", "5")
 		fail(ctx, fasthttp.StatusTooManyRequests, err.Error(),

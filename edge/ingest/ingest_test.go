@@ -105,7 +105,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 		`routing[0].filter: filter "a/#/b": # must be the whole last level of the filter, as in plant/#`: {
 			Filter: "a/#/b", Topic: "t",
 		},
-		`routing[0].filter: filter "a+": + must be a whole level`: {
+		`routing[0].filter: filter "a+": + must be a whole level of the filter, as in plant/+/temperature`: {
 			Filter: "a+", Topic: "t",
 		},
 		`routing[0].topic: a topic's name must not be empty`: {

@@ -75,8 +75,8 @@ func (r *Rule) validateReduction() error {
 	case r.Window%time.Second != 0:
 		return fmt.Errorf("window: %v: must be a whole number of seconds", r.Window)
 	case r.Window != 0 && (b.Absolute != 0 || b.Percent != 0 || len(b.Measures) > 0):
-		return errors.New("deadBand: the settings absolute, percent and measures cannot be combined with window. " +
-			"Remove those settings, or remove window")
+		return errors.New("deadBand: the settings `absolute`, `percent` and `measures` " +
+			"cannot be combined with `window`. Remove those settings, or remove `window`")
 	}
 	widths := map[string]float64{"absolute": b.Absolute, "percent": b.Percent}
 	for measure, width := range b.Measures {

@@ -72,7 +72,7 @@ func ValidFilter(filter string) error {
 			return fmt.Errorf("filter %q: # must be the whole last level of the filter, as in plant/#", filter)
 		}
 		if strings.Contains(level, "+") && level != "+" {
-			return fmt.Errorf("filter %q: + must be a whole level", filter)
+			return fmt.Errorf("filter %q: + must be a whole level of the filter, as in plant/+/temperature", filter)
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func commentedOut(title string) bool { return strings.HasPrefix(strings.TrimSpac
 func checkTitle(title, field string, columns []string) error {
 	switch {
 	case field == "scale" && matches(divisorRemark, title):
-		return fmt.Errorf("the title of the register map's column %q suggests divisors or exponents, "+
+		return fmt.Errorf("the register map's column %q seems to hold divisors or exponents, "+
 			"but a scale must be a multiplier: %s", title, fixScale)
 	case field == "address" && matches(addressRemark, title):
 		return fmt.Errorf(`the column %q counts from 1: subtract 1 from each address, and rename it to "address"`, title)

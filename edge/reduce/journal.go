@@ -136,8 +136,8 @@ func (l ledger) Apply(note []byte) error {
 	}
 	op, data := note[0], note[1+n:]
 	if op != opOpen && op != opUpdate && op != opClose {
-		return fmt.Errorf("the saved state of an aggregation window has an entry with the unknown operation %q: "+
-			"a newer release wrote the entry", op)
+		return fmt.Errorf("unknown operation %q in the saved state of an aggregation window: "+
+			"a newer release wrote it", op)
 	}
 	if op != opClose && len(data) < summaryBytes {
 		return errTruncated

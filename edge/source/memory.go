@@ -104,8 +104,8 @@ func (m *memory) apply(op byte, data []byte) error {
 			m.filters = strings.Split(string(data), "\x00")
 		}
 	default:
-		return fmt.Errorf("the saved state of an MQTT source in the disk buffer has an entry with "+
-			"the unknown operation %q: a newer release wrote the entry", op)
+		return fmt.Errorf("unknown operation %q in an MQTT source's saved state in the disk buffer: "+
+			"a newer release wrote it", op)
 	}
 	return nil
 }
