@@ -124,7 +124,7 @@ func (s *State) missing(copies map[string][]span) (out []string) {
 }
 
 // ErrMissing is returned when the store lacks files that a backup needs.
-var ErrMissing = errors.New("the backup lacks records")
+var ErrMissing = errors.New("some records are missing from the backup")
 
 // listComplete lists the copies in the store, and verifies that they have all records of the state.
 func (s *State) listComplete(ctx context.Context, store *objstore.Store) (map[string][]span, error) {

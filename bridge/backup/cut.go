@@ -88,7 +88,8 @@ func (r *run) readCut(ctx context.Context, c *cut) (err error) {
 	return ctx.Err()
 }
 
-var errNoPause = errors.New("transaction commits cannot be paused")
+var errNoPause = errors.New("the cluster cannot pause transaction commits for the backup: " +
+	"the request is unsupported or was denied")
 
 // pausedCut reads a cut while no transaction commits. It returns errNoPause if a node lacks the extension or denies it.
 func (r *run) pausedCut(ctx context.Context) (*cut, error) {

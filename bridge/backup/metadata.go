@@ -325,8 +325,8 @@ func (c *cluster) writeSettings(ctx context.Context, s *State, report func(strin
 			continue
 		}
 		if was := v.Value; v.capMinISR(len(nodes)) {
-			report(fmt.Sprintf("%s is %s instead of %s: this cluster has too few nodes for the original value", v.Name,
-				v.Value, was))
+			report(fmt.Sprintf("%s is lowered to %s: this cluster has too few nodes for the backup's value of %s",
+				v.Name, v.Value, was))
 		}
 		byResource[[2]string{v.Kind, v.Of}] = append(byResource[[2]string{v.Kind, v.Of}], v)
 	}

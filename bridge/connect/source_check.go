@@ -67,8 +67,8 @@ func (t *intake) rewind(ctx context.Context, clock time.Time) error {
 	}
 	t.mark = nil
 	t.runner.note(t.Name, func(s *Status) { s.Rewinds++ })
-	t.runner.o.Logger.Warn("the source connector has copied rows up to a time that is ahead of the "+
-		"database's clock; resuming from an earlier time, so rows may be copied twice",
+	t.runner.o.Logger.Warn("the source connector's saved timestamp is ahead of the database's clock; "+
+		"resuming from an earlier time, so rows may be copied twice",
 		"connector", t.Name, "column", t.Source.Column(), "from", from, "to", to)
 	return nil
 }
@@ -125,8 +125,8 @@ func (t *intake) stop(ctx context.Context, reason string) error {
 }
 
 func (t *intake) stoppedError() error {
-	return fmt.Errorf("the ids of column %s have restarted from a lower value: rows up to %s were copied, but %s; "+
-		"rename the connector to reset its position; it then copies the whole table, "+
+	return fmt.Errorf("the ids of column %s have restarted from a lower value: rows up to %s were copied, but %s. "+
+		"To continue, rename the connector, which resets its position. It then copies the whole table, "+
 		"or only the rows after from.after if you set that option",
 		t.Source.Column(), t.After, t.Stopped)
 }

@@ -58,7 +58,7 @@ func (t *intake) followTopic(ctx context.Context) error {
 	case restore.Backup == "":
 		// The position keeps the old id until the next rows, because a restore may yet fill the new topic.
 		t.gap = fmt.Sprintf("topic %s was recreated and may lack the rows up to %s = %s. To copy the table again, "+
-			"rename the connector. If from.after is set, only the rows after that value are copied",
+			"rename the connector. If from.after is set, the new copy starts after that value",
 			topic, t.Source.Column(), t.After)
 		return nil
 	}

@@ -44,8 +44,8 @@ func (l *Link) acquire(ctx context.Context, t topic) error {
 	} else if open, err = l.openRecords(ctx, t, stored); err != nil {
 		return err
 	}
-	l.o.Logger.Warn("this gateway was restored, replaced or cloned. To avoid duplicates, it does not send devices "+
-		"the commands that its previous instance accepted. Unfinished commands get the state \"unknown\"",
+	l.o.Logger.Warn("this gateway was restored, replaced or cloned. To avoid duplicates, commands accepted by "+
+		"its previous instance are not sent to devices. Unfinished commands get the state \"unknown\"",
 		"unfinished", len(open))
 	l.claims.Lock()
 	defer l.claims.Unlock()

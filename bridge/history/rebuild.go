@@ -65,8 +65,8 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 		return Report{}, err
 	}
 	if p.from > now.UnixMilli() {
-		return Report{}, fmt.Errorf("nothing to rebuild: the earliest time that can be rebuilt (%s) is in the future, "+
-			"because some records are no longer in the topics",
+		return Report{}, fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
+			"so the history can be rebuilt only from %s onward, which is in the future",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

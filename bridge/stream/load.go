@@ -140,8 +140,8 @@ func restore(r *rule, k groupKey, kept *groupState) (*group, error) {
 	}
 	g.owner = payload.Owner{Zone: cmp.Or(g.origin.Zone, k.Zone), Device: cmp.Or(g.origin.Device, k.Device)}
 	if (g.open != nil) != slices.ContainsFunc(g.alerts, func(a alert) bool { return a.End == never }) {
-		return nil, errors.New("the saved state is inconsistent: " +
-			"its current status and its list of alerts disagree on whether an alert is open")
+		return nil, errors.New("the saved alert state is inconsistent: " +
+			"an alert is open in either the current status or the list of alerts, but not in both")
 	}
 	for _, d := range ev.Discarded {
 		g.discarded = append(g.discarded, interval{From: slice(d.From), To: ((d.To+1)*kept.Step - 1) / r.step})

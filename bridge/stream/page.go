@@ -22,7 +22,7 @@ const (
 
 var (
 	castagnoli     = crc32.MakeTable(crc32.Castagnoli)
-	errInvalidCell = errors.New("the saved readings are corrupt")
+	errInvalidCell = errors.New("the readings in the saved alert state are corrupt")
 )
 
 // appendPages appends the pages that differ from the stored ones, and deletes those that are no longer needed.

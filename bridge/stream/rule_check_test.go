@@ -41,12 +41,12 @@ func TestInvalidConditionsAndSelections(t *testing.T) {
 
 func TestRulesThatCanNeverMatch(t *testing.T) {
 	for settings, want := range map[string]string{
-		"topic: city/+/t, above: 1":              `write topic: mqtt and filter: "city/+/t"`,
+		"topic: city/+/t, above: 1":              "set `topic: mqtt` and `filter: \"city/+/t\"`",
 		"topic: 'plant.*', above: 1":             "name one Kafka topic",
 		"topic: sluice.alerts, above: 1":         "alerts do not trigger alerts",
-		"topic: t, keys: [a/+/b], above: 1":      `write filter: "a/+/b", or use *`,
-		"topic: t, devices: [a/#], above: 1":     `write filter: "a/#", or use *`,
-		"topic: t, zones: [+], above: 1":         "+ and # are not wildcards here; use *",
+		"topic: t, keys: [a/+/b], above: 1":      "set `filter: \"a/+/b\"` instead, or use *",
+		"topic: t, devices: [a/#], above: 1":     "set `filter: \"a/#\"` instead, or use *",
+		"topic: t, zones: [+], above: 1":         "+ and # are not wildcards in this setting; use *",
 		"topic: t, field: $.data.t, above: 1":    "write field names separated by dots",
 		"topic: t, function: count, below: 0":    "a count is never negative",
 		`topic: t, keys: ['a/\+'], above: 1`:     "",

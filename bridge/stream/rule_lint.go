@@ -35,7 +35,7 @@ func (r *Rule) lint() (all []error) {
 	}
 	switch {
 	case strings.ContainsAny(r.Topic, "/+#"):
-		never("topic", fmt.Sprintf("expected a Kafka topic; for an MQTT topic, write topic: mqtt and filter: %q",
+		never("topic", fmt.Sprintf("expected a Kafka topic; for an MQTT topic, set `topic: mqtt` and `filter: %q`",
 			r.Topic), r.Topic)
 	case !topicName.MatchString(r.Topic):
 		never("topic", "name one Kafka topic, with only letters, digits, dots, hyphens and underscores", r.Topic)
@@ -47,9 +47,10 @@ func (r *Rule) lint() (all []error) {
 			switch {
 			case !mqttWildcard.MatchString(p):
 			case list.field == "keys" || list.field == "devices":
-				never(list.field, fmt.Sprintf("+ and # are not wildcards here; write filter: %q, or use *", p), p)
+				never(list.field, fmt.Sprintf("+ and # are not wildcards in this setting; "+
+					"set `filter: %q` instead, or use *", p), p)
 			default:
-				never(list.field, `+ and # are not wildcards here; use *, or \ before a literal + or #`, p)
+				never(list.field, `+ and # are not wildcards in this setting; use *, or \ before a literal + or #`, p)
 			}
 		}
 	}

@@ -185,8 +185,8 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w; the response cannot be truncated, "+
-			"because it could not be parsed as a Fetch response for a single partition", errAnswerTooLong)
+		return nil, fmt.Errorf("%w; the part within the limit is unusable, "+
+			"because it cannot be parsed as a single-partition Fetch response", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)
 	if !flexible {

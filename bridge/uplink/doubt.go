@@ -292,9 +292,9 @@ func (a asked) apply(u *Uplink) error {
 		p.lane.touch(p)
 	}
 	if a.foreign {
-		u.alarm("number used twice", fmt.Sprintf("a copy of this gateway's data directory has sent other records to "+
-			"partition %s with the same sequence numbers. This gateway resends its unacknowledged records under a new "+
-			"producer id", p.target))
+		u.alarm("number used twice", fmt.Sprintf("a gateway running on a copy of this data directory has sent "+
+			"different records to partition %s with the same sequence numbers. "+
+			"This gateway resends its unacknowledged records under a new producer id", p.target))
 	}
 	switch {
 	case old > 0: // a copy of the disk may go on with these numbers

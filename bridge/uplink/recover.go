@@ -236,8 +236,8 @@ func (l *lane) rebuild() error {
 
 func (l *lane) rebuildRound(plan roundPlan, done map[target]uint64) (*round, error) {
 	fail := func(err error) (*round, error) {
-		return nil, fmt.Errorf("cannot rebuild the unacknowledged batches from the disk buffer to resend them "+
-			"(send round %d, disk buffer offsets %d to %d): %w",
+		return nil, fmt.Errorf("cannot resend a set of unacknowledged batches (id %d): "+
+			"rebuilding them from disk buffer offsets %d to %d failed: %w",
 			plan.ID, plan.From, plan.To-1, err)
 	}
 	s, err := l.spanOf(&plan)

@@ -49,7 +49,7 @@ func openLocal(dir, bridge string, logger *slog.Logger) *local {
 		err = json.Unmarshal(text, &l.firing)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		logger.Warn("cannot read the saved state of local alerts (this bridge's own health alerts); "+
+		logger.Warn("cannot read the saved state of this bridge's own health alerts; "+
 			"the list of alerts that were firing before the restart is lost",
 			"file", l.file, "error", err)
 	}
@@ -68,7 +68,7 @@ func (l *local) save() {
 		err = vfs.WriteFile(vfs.OS, l.file, text)
 	}
 	if err != nil {
-		l.logger.Warn("cannot save the state of local alerts (this bridge's own health alerts)",
+		l.logger.Warn("cannot save the state of this bridge's own health alerts",
 			"file", l.file, "error", err)
 	}
 }

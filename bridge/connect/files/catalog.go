@@ -195,8 +195,8 @@ func (t *table) nameColumns(ctx context.Context, b *batch, log *slog.Logger) err
 			return err
 		}
 		for _, attributes := range c.renamed {
-			log.With("topic", topic).Warn("a field is written to a column with a different name, "+
-				"because the column with the field's name already holds a different field or type", attributes...)
+			log.With("topic", topic).Warn("column name conflict: writing a field under another column name, "+
+				"because its own name is already used for a different field or type", attributes...)
 		}
 		for _, f := range files {
 			f.layout = named[f.layout]

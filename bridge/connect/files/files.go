@@ -40,8 +40,8 @@ func New(o Options) (*Sink, error) {
 		return nil, err
 	}
 	if o.Dir == "" {
-		return nil, errors.New("dir: an output directory is required unless location is set; " +
-			"use location to write files partitioned by date")
+		return nil, errors.New("dir: an output directory is required: set `dir`, " +
+			"or set `location` to write files partitioned by date")
 	}
 	return &Sink{o: o, format: f}, nil
 }

@@ -47,9 +47,9 @@ func failure(resp *http.Response, body []byte) error {
 	case after > 0 || status == http.StatusTooManyRequests:
 		return connect.Throttled{Err: err, After: after}
 	case status == http.StatusNotFound:
-		return fmt.Errorf("%w: check url, and create the database or bucket if it does not exist", err)
+		return fmt.Errorf("%w: check the url setting, and create the database or bucket if it does not exist", err)
 	case status < http.StatusBadRequest:
-		return fmt.Errorf("%w: check url, which must lead directly to InfluxDB or VictoriaMetrics", err)
+		return fmt.Errorf("%w: check that the url setting points directly to InfluxDB or VictoriaMetrics", err)
 	}
 	return err
 }
