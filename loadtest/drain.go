@@ -237,6 +237,7 @@ func (r *DrainResult) Text(w io.Writer) {
 			r.DrainSeconds, r.DrainedPerSecond, r.SentPerReading)
 	}
 	if len(r.AlarmSeconds) > 0 {
-		fmt.Fprintf(w, "alarms: arrived after %.1f to %.1f s, with %d readings still waiting\n", slices.Min(r.AlarmSeconds), slices.Max(r.AlarmSeconds), r.BacklogLeft)
+		fmt.Fprintf(w, "alarms: latency %.1f to %.1f s; %d readings were still in the backlog after the last alarm\n",
+			slices.Min(r.AlarmSeconds), slices.Max(r.AlarmSeconds), r.BacklogLeft)
 	}
 }

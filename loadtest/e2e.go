@@ -27,7 +27,7 @@ const lateMax = 30 * time.Second
 func (l EndToEnd) Run(ctx context.Context) (Result, error) {
 	if l.Rate <= 0 {
 		return Result{}, fmt.Errorf(
-			"an end-to-end run requires --rate; without it, the latency would be that of the client's own queue")
+			"an end-to-end run requires --rate; without it, the run would measure queuing time in the client")
 	}
 	l.Size = max(l.Size, e2eHeader)
 	reader, err := l.reader(ctx)

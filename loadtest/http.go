@@ -100,7 +100,7 @@ func post(client *fasthttp.Client, url string, body []byte, want int) error {
 		Accepted int `json:"accepted"`
 	}
 	if err := json.Unmarshal(resp.Body(), &answer); err != nil || answer.Accepted != want {
-		return fmt.Errorf("response is %s, want %d accepted", bytes.TrimSpace(resp.Body()), want)
+		return fmt.Errorf("unexpected response %s: expected %d accepted messages", bytes.TrimSpace(resp.Body()), want)
 	}
 	return nil
 }

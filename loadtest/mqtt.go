@@ -155,7 +155,8 @@ func (c *mqttLoad) drain(ctx context.Context) error {
 		case <-c.c.Closed():
 			return fmt.Errorf("connection lost: %w", c.c.Err())
 		case <-late.C:
-			return fmt.Errorf("client %d: acknowledgements are missing %v after the last message", c.number, mqttwire.Timeout)
+			return fmt.Errorf("client %d: timed out after %v waiting for the remaining acknowledgements",
+				c.number, mqttwire.Timeout)
 		case <-ctx.Done():
 			return nil
 		}

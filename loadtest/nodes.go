@@ -375,7 +375,7 @@ func BusyTime(pid int) (time.Duration, error) {
 	}
 	f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name before may hold spaces
 	if len(f) < 13 {
-		return 0, fmt.Errorf("read CPU times of process %d: %d fields", pid, len(f))
+		return 0, fmt.Errorf("read CPU times of process %d: too few fields (%d) in /proc/PID/stat", pid, len(f))
 	}
 	user, _ := strconv.ParseInt(f[11], 10, 64) // the kernel writes numbers
 	system, _ := strconv.ParseInt(f[12], 10, 64)

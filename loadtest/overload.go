@@ -140,7 +140,8 @@ func (l Overload) attacks(ctx context.Context, run *phases, suffix string) error
 func (l Overload) judge(r *OverloadResult) {
 	for _, p := range r.Phases {
 		if p.Errors > 0 {
-			r.Failures = append(r.Failures, fmt.Sprintf("%s: %d errors of the well-behaved client: %s", p.Phase, p.Errors, p.FirstError))
+			r.Failures = append(r.Failures, fmt.Sprintf("%s: the well-behaved client had %d errors; the first: %s",
+				p.Phase, p.Errors, p.FirstError))
 		}
 		if p99 := time.Duration(p.ProduceMs["p99"] * float64(time.Millisecond)); l.P99Max > 0 && p99 > l.P99Max {
 			r.Failures = append(r.Failures, fmt.Sprintf("%s: produce p99 latency of %v exceeds the limit of %v",
@@ -148,7 +149,7 @@ func (l Overload) judge(r *OverloadResult) {
 		}
 		for name, peak := range p.Peak {
 			if peak.RSSMB*1e6 > float64(l.RSSMax) {
-				r.Failures = append(r.Failures, fmt.Sprintf("%s: %s used %.0f MB, which exceeds the limit of %.0f",
+				r.Failures = append(r.Failures, fmt.Sprintf("%s: %s used %.0f MB of memory (RSS); the limit is %.0f MB",
 					p.Phase, name, peak.RSSMB, float64(l.RSSMax)/1e6))
 			}
 		}

@@ -257,7 +257,8 @@ func (v Verify) writer(ctx context.Context, run, name string, partitions int, s 
 	late, cancel := context.WithTimeout(ctx, v.Late)
 	defer cancel()
 	if err := c.Flush(late); err != nil && ctx.Err() == nil {
-		m.Failed(fmt.Errorf("writer %s: acknowledgements are missing %v after the last write: %w", name, v.Late, err))
+		m.Failed(fmt.Errorf("writer %s: timed out after %v waiting for the remaining acknowledgements: %w",
+			name, v.Late, err))
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ const (
 
 // ErrNotForPage is returned when a run says too little for a page.
 var ErrNotForPage = fmt.Errorf(
-	"page not updated: it requires medians of at least %d runs of %v against Kafka and Mosquitto, "+
-		"with default settings", pageTurns, pageDuration)
+	"the benchmark results page was not updated: an update requires at least %d runs of %v each, "+
+		"against Kafka and Mosquitto, with default settings", pageTurns, pageDuration)
 
 // A section is the table of one protocol.
 type section struct {
@@ -72,7 +72,7 @@ func generated(path string) (before, between, after string, err error) {
 	before, rest, begins := strings.Cut(string(text), pageBegin)
 	between, after, ends := strings.Cut(rest, pageEnd)
 	if !begins || !ends {
-		err = fmt.Errorf("%s has no line %q with a line %q after it",
+		err = fmt.Errorf("%s must contain the start marker %q and, after it, the end marker %q",
 			path, strings.TrimSpace(pageBegin), strings.TrimSpace(pageEnd))
 	}
 	return before, between, after, err

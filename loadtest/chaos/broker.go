@@ -84,7 +84,7 @@ func (r *run) allowGateway(ctx context.Context) error {
 		err = errors.Join(err, a.Err)
 	}
 	if err != nil {
-		return fmt.Errorf("allow the gateway to write: %w", err)
+		return fmt.Errorf("create the ACLs that allow the gateway to write: %w", err)
 	}
 	return nil
 }

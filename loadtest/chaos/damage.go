@@ -48,7 +48,8 @@ func damage(data string, f Fault) (harm, error) {
 		}
 		return harm{file: name, what: fmt.Sprintf("%s truncated from %d to %d bytes", name, info.Size(), at)}, nil
 	}
-	return harm{file: name, what: fmt.Sprintf("%s: bit %d of byte %d of %d flipped", name, f.Value%8, at, info.Size())}, flip(file, at, f.Value%8)
+	return harm{file: name, what: fmt.Sprintf("%s: flipped bit %d of byte %d (the file has %d bytes)",
+		name, f.Value%8, at, info.Size())}, flip(file, at, f.Value%8)
 }
 
 // repaired says which damaged segment is not yet as another node has it.

@@ -204,7 +204,7 @@ func (v view) judgeNodes(nodes int) error {
 
 func (s shardView) judge() error {
 	if s.Lost || s.Leader <= 0 || len(s.ISR) < len(s.Replicas) {
-		return fmt.Errorf("%w: lost %v, leader %d, ISR %v, replicas %v",
+		return fmt.Errorf("%w: all replicas lost: %v, leader %d, ISR %v, replicas %v",
 			errUnhealthy, s.Lost, s.Leader, s.ISR, s.Replicas)
 	}
 	if s.Replica == nil {

@@ -45,7 +45,7 @@ func TestUnhealthy(t *testing.T) {
 		"a replica behind": {`[{"Server":"2.b","InSync":true}]`, `[{"Server":"2.b","InSync":false}]`,
 			"replica 2.b is out of sync"},
 		"not in sync":      {`"ISR":[1,2]`, `"ISR":[1]`, "ISR [1], replicas [1 2]"},
-		"a lost shard":     {`"ID":5,`, `"ID":5,"Lost":true,`, "lost true"},
+		"a lost shard":     {`"ID":5,`, `"ID":5,"Lost":true,`, "all replicas lost: true"},
 		"a failed replica": {`"Replica":{`, `"Replica":{"Error":"disk",`, "has failed: disk"},
 		"a leader that does not yet": {`"Replica":{"State":"Leader","Leader":1,"Serving":true`,
 			`"Replica":{"State":"Leader","Leader":1,"Serving":false`, "is not serving"},

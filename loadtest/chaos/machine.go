@@ -103,13 +103,13 @@ func (o owned) file() string { return filepath.Join(registry, o.ID+".json") }
 func (o owned) write() error {
 	data, err := json.Marshal(o)
 	if err != nil {
-		panic("BUG: encode the run's cleanup record: " + err.Error())
+		panic("BUG: encode the list of this run's resources: " + err.Error())
 	}
 	if err := os.MkdirAll(registry, 0o755); err != nil {
-		return fmt.Errorf("create the directory for cleanup records: %w", err)
+		return fmt.Errorf("create the directory that tracks each run's resources for cleanup: %w", err)
 	}
 	if err := os.WriteFile(o.file(), data, 0o644); err != nil {
-		return fmt.Errorf("write the run's cleanup record: %w", err)
+		return fmt.Errorf("save the list of this run's resources for later cleanup: %w", err)
 	}
 	return nil
 }

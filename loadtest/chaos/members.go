@@ -81,7 +81,7 @@ func (m membership) settled() error {
 func (m membership) whole() error {
 	for _, s := range m.Shards {
 		if s.Lost || len(s.Replicas) < s.ReplicationFactor {
-			return fmt.Errorf("%w: shard %d: lost %v, replicas %v, replication factor %d",
+			return fmt.Errorf("%w: shard %d: all replicas lost: %v, assigned replicas %v, replication factor %d",
 				errUnhealthy, s.ID, s.Lost, s.Replicas, s.ReplicationFactor)
 		}
 	}
@@ -162,7 +162,7 @@ func (r *run) joins(f Fault) action {
 	end := func(ctx context.Context) error {
 		share, err := r.share(ctx)
 		if err == nil {
-			r.note(fmt.Sprintf("new node had %s after %v", share, round(time.Since(began))))
+			r.note(fmt.Sprintf("the new node had taken over %s after %v", share, round(time.Since(began))))
 			wait.Sleep(ctx, f.For) // ctx is that of the run's own work, and does not end
 			err = r.leave(ctx)
 		}
@@ -255,7 +255,8 @@ func (p *process) wasRemoved() error {
 		return nil
 	}
 	//nolint:errorlint // how is nil after a clean exit
-	return errors.Join(fmt.Errorf("%s did not exit as a removed node: %v; end of its log: %q", p.name, how, words), err)
+	return errors.Join(fmt.Errorf("%s exited without the exit code or log message expected of a removed node: %v; "+
+		"end of its log: %q", p.name, how, words), err)
 }
 
 // lastWords are the end of a log.

@@ -103,7 +103,7 @@ func usedBy(pid string) (time.Duration, error) {
 func ticks(fields []string, which ...int) (sum time.Duration, err error) {
 	for _, i := range which {
 		if i >= len(fields) {
-			return 0, fmt.Errorf("CPU times: only %d fields", len(fields))
+			return 0, fmt.Errorf("parse CPU times from /proc: too few fields (%d)", len(fields))
 		}
 		n, err := strconv.ParseInt(fields[i], 10, 64)
 		if err != nil {

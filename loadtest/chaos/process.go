@@ -193,7 +193,7 @@ func (p *process) stop(bound time.Duration) error {
 	p.signal(syscall.SIGQUIT)
 	p.wait(dumpMax)
 	p.kill()
-	return fmt.Errorf("%s did not stop within %v and was killed; its stacks are in its log", p.name, bound)
+	return fmt.Errorf("%s did not stop within %v and was killed; see the goroutine dump in its log", p.name, bound)
 }
 
 // dumpMax bounds the writing of a program's stacks.

@@ -51,10 +51,11 @@ func (o Outcome) doubtful() bool {
 func (o Outcome) excused() bool { return o.Judged && o.Worst.Long > unavailableMax && !o.over() }
 
 func (o Outcome) excuse() string {
-	text := fmt.Sprintf("fault %d (%s, on %s): write gap of %v on %s, machine stalled or busy for %v",
+	text := fmt.Sprintf("fault %d (%s, on %s): no write acknowledged for %v on %s; "+
+		"the test machine was stalled or busy for %v of that time",
 		o.Number, o.Text, o.On, round(o.Worst.Long), o.Worst.Who, round(o.Stalled))
 	if o.Passed {
-		text += fmt.Sprintf("; when repeated %v", round(o.Second.Long))
+		text += fmt.Sprintf("; when the fault was repeated, no write was acknowledged for %v", round(o.Second.Long))
 	}
 	return text
 }
@@ -166,8 +167,9 @@ func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 // WriteText writes the report for people.
 func (r *Report) WriteText(w io.Writer) {
 	fmt.Fprintf(w,
-		"\nseed %d: %d faults of %d in %v, %d acknowledged writes; longest gap before the first fault %v; "+
-			"machine stalled or busy for %v\n", r.Seed,
+		"\nseed %d: injected %d of %d planned faults in %v, %d acknowledged writes; "+
+			"longest gap between acknowledgements before the first fault: %v; "+
+			"test machine stalled or busy for %v\n", r.Seed,
 		len(r.Faults), r.Planned, r.Took.Round(time.Second), r.Acked, round(r.QuietGap.Long), r.Lost.Round(time.Second))
 	fmt.Fprintf(w, "%-14s %5s  %10s %10s %16s  %12s %12s\n",
 		"fault", "count", "gap p50", "gap max", "franz-go gap max", "recovery p50", "recovery max")
@@ -186,30 +188,33 @@ func (r *Report) WriteText(w io.Writer) {
 	for _, name := range slices.Sorted(maps.Keys(r.Workloads)) {
 		if v := r.Workloads[name]; v != nil {
 			fmt.Fprintf(w,
-				"%s: sent %d, acknowledged %d, found %d, resent by the writer %d, in gap records %d; violations %v\n",
+				"%s: sent %d, acknowledged %d, found %d, resent by the writer %d, "+
+					"reported as dropped by the gateway %d; violations %v\n",
 				name, v.Sent, v.Acked, v.Found, v.Resent, v.Told, v.Counts)
 		}
 	}
 	if c := r.Commands; c != nil {
-		fmt.Fprintf(w, "commands: sent %d, deliveries %d, repeats %d, final states %v, unreported %d\n",
+		fmt.Fprintf(w,
+			"commands: sent %d, deliveries %d, redeliveries %d, final states %v, no final state reported %d\n",
 			c.Sent, c.Deliveries, c.Repeats, c.States, c.Unreported)
 	}
 	fmt.Fprintf(w,
 		"transactions: %d ended, %d of them aborted, %d with the protocol before KIP-890; %d records copied\n",
 		r.Did["transactions"], r.Did["transactions_aborted"], r.Did["transactions_before_kip890"], r.Did["copies"])
-	fmt.Fprintf(w, "replicas: %d partitions, %d identical batches, %d with a shorter replica, %d divergences\n",
+	fmt.Fprintf(w, "replica comparison: %d partitions, %d identical batches, "+
+		"%d partitions where a replica's log is shorter, %d divergences\n",
 		r.Replicas.Partitions, r.Replicas.Batches, r.Replicas.Shorter, len(r.Replicas.Divergent))
 	if r.Twice > 0 {
 		fmt.Fprintf(w, "%d duplicate readings, all reported by the gateway as possible duplicates\n", r.Twice)
 	}
 	for _, text := range r.Excused {
-		fmt.Fprintf(w, "slow recovery attributed to the machine: %s\n", text)
+		fmt.Fprintf(w, "slow recovery attributed to the test machine: %s\n", text)
 	}
 	if r.Failed != "" {
 		fmt.Fprintf(w, "the run was aborted: %s\n", r.Failed)
 	}
 	if r.OK() {
-		fmt.Fprintln(w, "OK: nothing lost, duplicated, reordered, torn or divergent")
+		fmt.Fprintln(w, "OK: nothing lost, duplicated or reordered; no partial transactions; no divergent replicas")
 		return
 	}
 	fmt.Fprintf(w, "%d violations:\n  %s\nreplay with --seed %d; the nodes' logs are in %s\n",

@@ -59,7 +59,8 @@ func (o Options) validate() error {
 	case o.Broker == "" && o.Nodes < 3:
 		return fmt.Errorf("%w: %d nodes: at least 3 are required to tolerate a failure", ErrOptions, o.Nodes)
 	case o.Faults < 1 || o.DurationMax <= 0 || o.Rate <= 0 || o.DeviceRate <= 0:
-		return fmt.Errorf("%w: faults %d, duration %v, rates %v and %v: all must be positive",
+		return fmt.Errorf("%w: the number of faults (%d), duration (%v), rate (%v) and device rate (%v) "+
+			"must all be positive",
 			ErrOptions, o.Faults, o.DurationMax, o.Rate, o.DeviceRate)
 	}
 	known := append(Conditions{Switchboard: true, Gateway: true}.kinds(), LyingLead)
@@ -468,10 +469,10 @@ func (r *run) replace(ctx context.Context, node int) error {
 
 // told is an outcome in a line.
 func (o Outcome) told() string {
-	text := fmt.Sprintf("longest gap %v (%s; franz-go clients %v), ",
+	text := fmt.Sprintf("longest gap between acknowledged writes: %v on %s (%v for franz-go clients), ",
 		round(o.Worst.Long), o.Worst.Who, round(o.Stock.Long))
 	if o.Stalled > 0 {
-		text += fmt.Sprintf("machine stalled or busy for %v of it, ", round(o.Stalled))
+		text += fmt.Sprintf("test machine stalled or busy for %v of the longest gap, ", round(o.Stalled))
 	}
 	if o.Did != "" {
 		text = o.Did + ", " + text

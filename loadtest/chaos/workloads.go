@@ -333,7 +333,8 @@ func single(nodes []string) error {
 		found.place(one, nodes)
 	}
 	if len(found.Twice) > 0 {
-		return fmt.Errorf("%w: two directories on one node: %s", errUnhealthy, strings.Join(found.Twice, ", "))
+		return fmt.Errorf("%w: a partition has more than one directory on the same node: %s",
+			errUnhealthy, strings.Join(found.Twice, ", "))
 	}
 	return nil
 }

@@ -82,7 +82,9 @@ func checkOrder(v *Verdict, sent map[id]*Write, reads []Read, found map[id][]Pla
 		}
 		s := stream{r.Partition, r.Writer}
 		if h, ok := highest[s]; ok && r.Number < h && len(found[k]) == 0 && !w.Resent {
-			v.add(Reordered, r.Writer, r.Number, "partition %d offset %d: comes after number %d of the same writer", r.Partition, r.Offset, h)
+			v.add(Reordered, r.Writer, r.Number,
+				"partition %d offset %d: stored after record %d, which the same writer sent later",
+				r.Partition, r.Offset, h)
 		}
 		highest[s] = max(highest[s], r.Number)
 		found[k] = append(found[k], r.Place)

@@ -71,7 +71,8 @@ func (p *partition) check(v *Verdict) {
 		again, moved := w.lies(p, offset, number, v)
 		h, ok := highest[e.writer]
 		if ok && number < h && !again && !moved {
-			v.put(Violation{Kind: Reordered, Where: p.String(), Writer: w.name, Number: number, Offset: offset, Detail: fmt.Sprintf("comes after number %d of the same writer", h)})
+			v.put(Violation{Kind: Reordered, Where: p.String(), Writer: w.name, Number: number, Offset: offset,
+				Detail: fmt.Sprintf("is stored after record %d, which the same writer sent later", h)})
 		}
 		highest[e.writer] = max(h, number)
 	})

@@ -268,7 +268,7 @@ func readBatch(in *bufio.Reader) ([]byte, error) {
 		return nil, io.EOF
 	}
 	if errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: %d bytes at the end of the file", errDamaged, len(head))
+		return nil, fmt.Errorf("%w: the file ends with an incomplete batch header (%d bytes)", errDamaged, len(head))
 	}
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func parseCPU(stat string) (time.Duration, error) {
 	const utime, stime = 11, 12 // counted from the field after the name
 	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 	if len(f) <= stime {
-		return 0, fmt.Errorf("CPU time: %q has %d fields after the name", stat, len(f))
+		return 0, fmt.Errorf("parse CPU time: %q has too few fields (%d) after the process name", stat, len(f))
 	}
 	var ticks int64
 	for _, field := range []string{f[utime], f[stime]} {

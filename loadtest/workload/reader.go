@@ -43,7 +43,7 @@ func (r *reader) Run(ctx context.Context) error {
 }
 
 // errPosition ends a pass: a broker has said that a position is out of range.
-var errPosition = errors.New("position out of range")
+var errPosition = errors.New("the fetch offset is out of range")
 
 // pass reads everything from the start, with a client and a session of its own, for a time or until it has reached all of until.
 func (r *reader) pass(ctx context.Context, n int, d time.Duration, until map[string]map[int32]int64) error {

@@ -96,7 +96,7 @@ type Config struct {
 
 func (c *Config) defaults() error {
 	if len(c.Brokers) == 0 || c.History == nil {
-		return errors.New("a workload needs brokers and a history")
+		return errors.New("a workload requires Config.Brokers and Config.History")
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
