@@ -165,7 +165,7 @@ func TestFleetSharesItsDevices(t *testing.T) {
 		}
 	}
 	if r := sluice(t, "", "edge", "device", "revoke", "nobody", "--data", data); r.code != 1 ||
-		!strings.Contains(r.err, `no device is named "nobody"`) {
+		!strings.Contains(r.err, `unknown device "nobody"`) {
 		t.Errorf("exit code %d, %q", r.code, r.err)
 	}
 }

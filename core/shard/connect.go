@@ -55,7 +55,7 @@ func (n *Node) welcome(c net.Conn) (p preface, g *Group, fn Handler, err error) 
 		return p, nil, nil, fmt.Errorf("respond to connection preface: %w", err)
 	}
 	if answer != answerWelcome {
-		return p, nil, nil, fmt.Errorf("%w: from node %q, connection type %q: %s",
+		return p, nil, nil, fmt.Errorf("%w (node %q requested a connection of type %q): %s",
 			ErrRefused, p.from, p.kind, answerText[answer])
 	}
 	return p, g, fn, c.SetDeadline(time.Time{})

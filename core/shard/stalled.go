@@ -24,7 +24,7 @@ func (n *Node) checkDisk() {
 	n.blocked.Store(min(int64(n.longestWrite()), n.blocked.Load()+int64(n.pulse.every)))
 	switch stalled := n.DiskStalled(); {
 	case stalled && !was:
-		n.log.Warn("a disk write has not completed; this node gives up its leaderships", "after", stalledAfter.String())
+		n.log.Warn("a disk write is stalled; this node steps down as leader of its shards", "after", stalledAfter.String())
 	case was && !stalled:
 		n.log.Info("disk writes are completing again")
 	}

@@ -107,7 +107,7 @@ func writeSynced(ctx context.Context, f vfs.File, data []byte, at int64) (time.D
 // What a disk should do. Spinning disks sync in 10 to 20 ms, cards and network disks take longer.
 const (
 	syncSlow  = 100 * time.Millisecond
-	syncHangs = 500 * time.Millisecond // elections time out if votes take so long to sync
+	syncHangs = 500 * time.Millisecond // elections then take several seconds, and fail at twice this time
 	bytesSlow = 5 << 20                // a day of readings would take hours to copy
 )
 
