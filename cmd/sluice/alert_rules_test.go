@@ -140,7 +140,7 @@ func TestAlertListShowsCausesAndDelays(t *testing.T) {
 	ok(t, string(lines), "produce", stream.AlertTopic, "-k", "test")
 	r := sluice(t, "", "alert", "list")
 	if !has(stream.GatewayOffline, "mute", "firing (delayed)")(r.out) || strings.Contains(r.out, "lost") ||
-		r.err != "1 alerts are hidden because their devices' gateways are offline; use --all to list them\n" {
+		r.err != "1 alert(s) hidden because the device's gateway is offline; use --all to list them\n" {
 		t.Errorf("got %q and %q", r.out, r.err)
 	}
 	if got := ok(t, "", "alert", "list", "--all"); !has("lost", "firing (gateway offline)")(got) {

@@ -53,7 +53,7 @@ func (r *replay) readCSV(name string, format recording.Options, rules []stream.R
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if t.Gaps() > 0 {
-		fmt.Fprintf(notes, "%s: skipped %d rows that have no value\n", name, t.Gaps())
+		fmt.Fprintf(notes, "%s: skipped %d row(s) without a value\n", name, t.Gaps())
 	}
 	if _, hasMaximum := t.Cell("maximum"); hasMaximum && format.ValueColumn == "" {
 		fmt.Fprintf(notes, "%s: the values were read from the column %q; "+

@@ -72,7 +72,7 @@ func (o *listOptions) print(c *cobra.Command, alerts []stream.Alert) error {
 		return err
 	}
 	_, err := fmt.Fprintf(c.ErrOrStderr(),
-		"%d alerts are hidden because their devices' gateways are offline; use --all to list them\n", hidden)
+		"%d alert(s) hidden because the device's gateway is offline; use --all to list them\n", hidden)
 	return err
 }
 

@@ -25,7 +25,7 @@ func TestClusterProgress(t *testing.T) {
 		}},
 	}
 	if text, done := drainText(o, 1); done ||
-		text != "node 1: 2 replicas left, of which 1 are leaders; 1 shards moving, 3.0 MiB left at 1.5 KiB/s" {
+		text != "node 1: 2 replicas left, including 1 leader(s); 1 shards moving, 3.0 MiB left at 1.5 KiB/s" {
 		t.Errorf("%q %t", text, done)
 	}
 	if text, done := moveText(o, 3, []int32{2}); done ||

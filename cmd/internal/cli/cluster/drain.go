@@ -54,7 +54,7 @@ func drainText(o *replica.Overview, node int32) (text string, done bool) {
 		return fmt.Sprintf("node %d: no replicas left, transferring its voter role in the metadata quorum",
 			node), false
 	}
-	text = fmt.Sprintf("node %d: %d replicas left, of which %d are leaders; %s",
+	text = fmt.Sprintf("node %d: %d replicas left, including %d leader(s); %s",
 		node, n.Replicas, n.Leaders, movingText(o))
 	for _, b := range o.Blocked {
 		if int32(b.Node) == node {
