@@ -187,8 +187,8 @@ func TestScenarioErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"zonez: [a]":                       "zonez",
 		"zones: []":                        "zones: at least one",
-		"zones: [a, a]":                    "zones: \"a\"",
-		"zones: ['a/b']":                   "zones: \"a/b\"",
+		"zones: [a, a]":                    "zones: invalid or duplicate name \"a\"",
+		"zones: ['a/b']":                   "zones: invalid or duplicate name \"a/b\"",
 		"interval: 1ms":                    "interval: 1ms",
 		"jitter: 2":                        "jitter: 2",
 		"qos: {1: 0.2}":                    "qos: the shares",

@@ -418,7 +418,7 @@ func TestFewerNodes(t *testing.T) {
 		func(text string) { notes = append(notes, text) }); err != nil {
 		t.Fatal(err)
 	}
-	if len(notes) != 1 || !strings.Contains(notes[0], "is 1 instead of 2") {
+	if len(notes) != 1 || !strings.Contains(notes[0], "is lowered to 1") || !strings.HasSuffix(notes[0], "value of 2") {
 		t.Errorf("the cluster's own setting: %q", notes)
 	}
 }

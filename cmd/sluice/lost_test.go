@@ -36,7 +36,8 @@ func TestLostFilesOfTheOnlyReplica(t *testing.T) {
 		!strings.Contains(r.err, "partition 0: the records from offset 0 are unavailable") {
 		t.Errorf("reading what is lost: exit code %d, %q", r.code, r.err)
 	}
-	eventually(t, has("node 1 has 2 segments missing or corrupt"), "cluster", "status", "--http", p.address("http"))
+	eventually(t, has("node 1 has missing or corrupt data in 2 segments"),
+		"cluster", "status", "--http", p.address("http"))
 	client, err := kgo.NewClient(kgo.SeedBrokers(p.address("kafka")))
 	if err != nil {
 		t.Fatal(err)
