@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +18,35 @@ func offsetsOf(answer map[string]any) (out []string) {
 		out = append(out, fmt.Sprintf("%v:%v", dig(m, "partition"), dig(m, "offset")))
 	}
 	return out
+}
+
+// The oldest and the newest match are both in the partition that is searched last, behind records that do not match.
+func TestFilteredSearchOrdersAllPartitions(t *testing.T) {
+	node := startCore(t, t.TempDir())
+	c := newAPIClient(t, "http://"+node.address("http"))
+	ok(t, "", "topic", "create", "t", "-p", "2")
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), kgo.DefaultProduceTopic("t"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	start := time.Now().Add(-time.Hour)
+	for i := range 30 {
+		r := &kgo.Record{Partition: 1, Value: []byte("other"), Timestamp: start.Add(time.Duration(i) * time.Second)}
+		if i >= 1 && i <= 3 {
+			r.Partition, r.Value = int32(i%2), []byte("match")
+		}
+		if err := client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for query, want := range map[string]string{"limit=1": "1:2", "limit=2": "1:2 0:0", "limit=1&from=earliest": "1:1"} {
+		got := offsetsOf(c.call(200, "GET", "/topics/t/messages?contains=match&"+query, ""))
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %s", query, got, want)
+		}
+	}
 }
 
 // TestMessages writes messages of all kinds and finds them by offset, time, key and text.

@@ -73,7 +73,8 @@ type offsetRange struct {
 	partition int32
 	low, high int64
 	window    int64
-	matches   []Message // in search order, at most Limit
+	matches   []Message  // in search order, at most Limit
+	reached   *time.Time // the timestamp of the last record read, in search order
 }
 
 func (r *offsetRange) done() bool { return r.low >= r.high }
@@ -186,7 +187,7 @@ func (s *search) run(ctx context.Context) (stopped string, err error) {
 	for busy := true; busy; {
 		busy = false
 		for _, r := range s.ranges {
-			if r.done() || len(r.matches) >= s.Limit || filtered && s.matches >= s.Limit {
+			if r.done() || len(r.matches) >= s.Limit || filtered && s.outranked(r) {
 				continue
 			}
 			if stopped := s.exceeded(); stopped != "" {
@@ -199,6 +200,22 @@ func (s *search) run(ctx context.Context) (stopped string, err error) {
 		}
 	}
 	return "", nil
+}
+
+// outranked reports whether enough matches precede the unread records of a partition to fill the result.
+func (s *search) outranked(r *offsetRange) bool {
+	if s.matches < s.Limit || r.reached == nil {
+		return false
+	}
+	unread, ahead := Message{Timestamp: r.reached}, 0
+	for _, other := range s.ranges {
+		for _, m := range other.matches {
+			if !s.before(unread, m) {
+				ahead++
+			}
+		}
+	}
+	return ahead >= s.Limit
 }
 
 func (s *search) exceeded() string {
@@ -216,7 +233,11 @@ func (s *search) stepBackward(ctx context.Context, r *offsetRange) error {
 	from, bytesBefore := max(r.low, r.high-r.window), s.reader.bytes
 	var matches []Message
 	dropped := false
+	r.reached = nil
 	first, err := s.reader.read(ctx, r.partition, from, r.high, func(rec fetchedRecord) {
+		if r.reached == nil {
+			r.reached = new(time.UnixMilli(rec.timestamp))
+		}
 		if rec.offset < r.low || !s.accepts(rec) {
 			return
 		}
@@ -248,7 +269,9 @@ func (s *search) stepBackward(ctx context.Context, r *offsetRange) error {
 func (s *search) stepForward(ctx context.Context, r *offsetRange) error {
 	var matches []Message
 	room := s.Limit - len(r.matches)
+	var reached time.Time
 	_, next, err := s.reader.fetch(ctx, r.partition, r.low, r.high, func(rec fetchedRecord) {
+		reached, r.reached = time.UnixMilli(rec.timestamp), &reached
 		if rec.offset >= r.low && len(matches) < room && s.accepts(rec) {
 			matches = append(matches, s.view.message(r.partition, rec))
 		}
