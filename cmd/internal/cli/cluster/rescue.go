@@ -22,7 +22,7 @@ func rescueCommand() *cobra.Command {
 	var begin bool
 	c := &cobra.Command{
 		Use:   "rescue --data DIR --lost ID,...",
-		Short: "Rebuild the cluster from one surviving node after a majority of disks is lost",
+		Short: "Rebuild the cluster from the surviving nodes after a majority of disks is lost",
 		Args:  cli.Args(cobra.NoArgs),
 		Long: "Recover the shards (Raft groups of partitions) that have permanently lost a majority of " +
 			"their replicas.\n" +
@@ -33,6 +33,9 @@ func rescueCommand() *cobra.Command {
 			"First run the command without --begin on every surviving node, " +
 			"to find the node with the newest Raft log entries.\n" +
 			"Then run the command with --begin on the node that has the newest Raft log entries.\n" +
+			"If several nodes survived, follow the procedure in docs/backup.md to rescue their shards too.\n" +
+			"Finish all rescues before you replace the lost nodes, because a later rescue would also declare " +
+			"the replacements lost.\n" +
 			"After a rescue, never restart a node listed in --lost with its old data directory.",
 		Example: "  sluice cluster rescue --data /var/lib/sluice --lost 2,3  # dry run, " +
 			"after the loss of nodes 2 and 3\n" +
@@ -89,8 +92,12 @@ func printSurvivors(c *cobra.Command, self meta.NodeID, found []shard.Survivor, 
 	const loss = "Records that were acknowledged after the times above"
 	if !begun {
 		return cli.Printf(c, nil, "dry run: nothing was changed. With --begin, each shard above continues from "+
-			"this node's replica alone. %s are then lost.", loss)
+			"this node's replica alone. %s are then lost.\n"+
+			"Do not pass --begin if you have already replaced a node listed in --lost: "+
+			"the rescue would shut the replacement down.", loss)
 	}
-	return cli.Printf(c, nil, "node %d now has the only replica of each shard above. Start this node, then start "+
-		"each lost node with an empty data directory and the flags --join and --replace. %s are lost.", self, loss)
+	return cli.Printf(c, nil, "node %d now has the only replica of each shard above. %s are lost.\n"+
+		"1. Start this node.\n"+
+		"2. If other nodes survived, rescue their shards too, as described in docs/backup.md.\n"+
+		"3. Start each lost node with an empty data directory and the flags --join and --replace.", self, loss)
 }
