@@ -105,9 +105,7 @@ func (b *Broker) topicToDelete(w kmsg.DeleteTopicsRequestTopic) (*meta.Topic, *k
 	switch code {
 	case kcode.None:
 		if topic.Internal {
-			return nil, kcode.Refuse(kcode.InvalidTopic,
-				"Topic %s is internal and cannot be deleted: it stores the state of groups, transactions or schemas.",
-				topic.Name)
+			return nil, kcode.Refuse(kcode.InvalidTopic, "Topic %s is internal and cannot be deleted.", topic.Name)
 		}
 		return topic, nil
 	case kcode.UnknownTopicID:

@@ -184,6 +184,10 @@ func validateProperty(name, value string) error {
 		return errors.New("this is a dynamic setting: remove it here and set it on the running cluster, " +
 			"in the console or with kafka-configs.sh --entity-type brokers --entity-default")
 	}
+	millis := BrokerConfigs.Key(strings.NewReplacer(".hours", ".ms", ".minutes", ".ms").Replace(name))
+	if millis != nil && millis.Effect() == Works {
+		return fmt.Errorf("remove this property, and set %s on the running cluster instead", millis.Name)
+	}
 	return fmt.Errorf("this setting cannot be changed in Sluice: remove it. %s", strings.TrimPrefix(k.Doc, docKept))
 }
 

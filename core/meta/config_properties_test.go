@@ -20,6 +20,8 @@ func TestPropertiesValidate(t *testing.T) {
 			"and set topics.partitions in the same configuration file instead"},
 		{"log.retention.ms", "1", "log.retention.ms: this is a dynamic setting: remove it here and set it on the " +
 			"running cluster, in the console or with kafka-configs.sh --entity-type brokers --entity-default"},
+		{"log.retention.hours", "720", "log.retention.hours: remove this property, " +
+			"and set log.retention.ms on the running cluster instead"},
 		{"group.min.session.timeout.ms", "2000000", "group.min.session.timeout.ms (2000000) is greater than " +
 			"group.max.session.timeout.ms (1800000): change one of them"},
 		{"group.consumer.session.timeout.ms", "6000", "group.consumer.min.session.timeout.ms (45000) is greater than " +
