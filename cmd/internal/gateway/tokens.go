@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"sluice/cmd/internal/conf"
@@ -23,17 +25,31 @@ func defaultTokens() conf.Tokens {
 	return t
 }
 
-// tokens says which tokens devices may show. devices.jwt has older names of the same settings.
-func (c *Config) tokens() conf.Tokens {
+// tokens merges the section tokens with devices.jwt, which has the former names of the same settings.
+// If a setting has different values under its two names, the section with the keys wins and conflicts lists it.
+func (c *Config) tokens() (t conf.Tokens, conflicts []string) {
 	t, old := c.Tokens, c.Devices.JWT
-	if old.Keys == "" {
-		return t
+	if t.Keys = cmp.Or(old.Keys, t.Keys); t.Keys == "" {
+		return t, nil
 	}
-	t.Keys, t.Issuer, t.UserClaim = old.Keys, old.Issuer, old.Claim
-	if old.Audience != "" {
-		t.Audience = []string{old.Audience}
+	useOld := func(name string, newIsSet, equal bool) bool {
+		if newIsSet && !equal {
+			conflicts = append(conflicts, name)
+		}
+		return !newIsSet || old.Keys != ""
 	}
-	return t
+	if old.Issuer != "" && useOld("tokens.issuer", t.Issuer != "", t.Issuer == old.Issuer) {
+		t.Issuer = old.Issuer
+	}
+	audience := []string{old.Audience}
+	if old.Audience != "" && useOld("tokens.audience", len(t.Audience) > 0, slices.Equal(t.Audience, audience)) {
+		t.Audience = audience
+	}
+	isSet := func(claim string) bool { return claim != "" && claim != defaultTokens().UserClaim }
+	if isSet(old.Claim) && useOld("tokens.userClaim", isSet(t.UserClaim), t.UserClaim == old.Claim) {
+		t.UserClaim = old.Claim
+	}
+	return t, conflicts
 }
 
 func (c *Config) checkTokens() error {
@@ -41,7 +57,7 @@ func (c *Config) checkTokens() error {
 		return errors.New("devices.jwt: this section was renamed to `tokens`, and the configuration has both: " +
 			"remove one of them")
 	}
-	t := c.tokens()
+	t, _ := c.tokens()
 	return t.Validate()
 }
 
@@ -55,7 +71,11 @@ func (l lenient) Verify(ctx context.Context, text string, now time.Time) (name s
 
 // openTokens returns what checks the tokens of devices, nil when none are taken. A file of keys is followed.
 func (w *watcher) openTokens(c Config, logger *slog.Logger) (device.Tokens, error) {
-	t := c.tokens()
+	t, conflicts := c.tokens()
+	if len(conflicts) > 0 {
+		logger.Warn("tokens and devices.jwt have different values for the same settings; "+
+			"the values in the section that sets keys are used", "settings", conflicts)
+	}
 	verifier, err := jwt.Open(t, filepath.Join(c.DataDir, tokenKeysFile), logger)
 	if verifier == nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -50,6 +51,8 @@ func TestTokensOfDevices(t *testing.T) {
 	for name, text := range map[string]string{
 		"address": "tokens: {keys: " + s.URL + ", issuer: city, audience: [gateways, all], userClaim: device}", "file": "tokens: {keys: " + file + ", issuer: city, audience: [gateways], userClaim: device}",
 		"older names": "devices: {jwt: {keys: " + file + ", issuer: city, audience: gateways, claim: device}}",
+		"old keys":    "devices: {jwt: {keys: " + file + "}}\ntokens: {audience: gateways, userClaim: device}",
+		"new keys":    "tokens: {keys: " + file + "}\ndevices: {jwt: {audience: gateways, claim: device}}",
 	} {
 		c := Default()
 		if err := conf.Parse(name, []byte(text+"\ndataDir: "+t.TempDir()), &c); err != nil {
@@ -82,5 +85,27 @@ func TestTokensOfDevices(t *testing.T) {
 	}
 	if verifier, err := (&watcher{}).openTokens(Default(), slog.New(slog.DiscardHandler)); verifier != nil || err != nil {
 		t.Errorf("without keys: %v, %v", verifier, err)
+	}
+}
+
+func TestTokenSettingsAreMerged(t *testing.T) {
+	const current, former = "issuer: a, audience: b, userClaim: c", "issuer: x, audience: y, claim: z"
+	const all = "[tokens.issuer tokens.audience tokens.userClaim]"
+	for _, row := range [][3]string{
+		{current, "keys: k", "k a [b] c []"},
+		{"keys: k", former, "k x [y] z []"},
+		{"keys: k, " + current, former, "k a [b] c " + all},
+		{current, "keys: k, " + former, "k x [y] z " + all},
+		{"keys: k, issuer: x", former, "k x [y] z []"},
+		{"", former, "  [] sub []"}, // without keys, no token is accepted
+	} {
+		c, text := Default(), "tokens: {"+row[0]+"}\ndevices: {jwt: {"+row[1]+"}}"
+		if err := conf.Parse("edge.yaml", []byte(text), &c); err != nil {
+			t.Fatal(err)
+		}
+		m, conflicts := c.tokens()
+		if got := fmt.Sprintf("%s %s %v %s %v", m.Keys, m.Issuer, m.Audience, m.UserClaim, conflicts); got != row[2] {
+			t.Errorf("%s: got %q, want %q", text, got, row[2])
+		}
 	}
 }
