@@ -76,6 +76,9 @@ func Parse(name string, text []byte, into Validator) error {
 	if err := into.Validate(); err != nil {
 		return invalid(name, err.Error())
 	}
+	if path := findSetting(text, func(_, value string) bool { return redactedPart.MatchString(value) }); path != "" {
+		return invalid(name, path+": was redacted by `sluice config print`: set the real value")
+	}
 	return nil
 }
 
@@ -146,57 +149,4 @@ func Node(v any) (*yaml.Node, error) {
 	}
 	redact(&node)
 	return &node, nil
-}
-
-// secretName matches the names of values that must not be shown. Names of files that hold secrets are shown.
-var secretName = regexp.MustCompile(`(?i)(password|passphrase|secret|token|credentials?|api-?key|privatekey|authorization|cookie)$`)
-
-// secretPlace stands in a template where a secret is put in, as in "Bearer {secret}".
-const secretPlace = "{secret}"
-
-// userinfo matches the password of a URL.
-var userinfo = regexp.MustCompile(`(://[^/:@\s]*):[^/@\s]*@`)
-
-func redact(n *yaml.Node) {
-	if n.Kind == yaml.ScalarNode {
-		n.Value = userinfo.ReplaceAllString(n.Value, "${1}:"+Redacted+"@")
-	}
-	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 1 && secretName.MatchString(n.Content[i-1].Value) && child.Value != "" && !strings.Contains(child.Value, secretPlace) {
-			*child = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: Redacted}
-			continue
-		}
-		redact(child)
-	}
-}
-
-// Secret returns the name of the first setting in a file's text that holds a secret, "" when there is none.
-func Secret(text []byte) string {
-	var document yaml.Node
-	if yaml.Unmarshal(text, &document) != nil {
-		return "" // whoever reads it will say what is wrong
-	}
-	return secretIn(&document, "")
-}
-
-func secretIn(n *yaml.Node, path string) string {
-	if n.Kind == yaml.ScalarNode && userinfo.MatchString(n.Value) {
-		return strings.TrimPrefix(path, ".")
-	}
-	for i, child := range n.Content {
-		within := path
-		if n.Kind == yaml.MappingNode {
-			if i%2 == 0 {
-				continue
-			}
-			name := n.Content[i-1].Value
-			if within += "." + name; secretName.MatchString(name) && child.Value != "" {
-				return strings.TrimPrefix(within, ".")
-			}
-		}
-		if found := secretIn(child, within); found != "" {
-			return found
-		}
-	}
-	return ""
 }

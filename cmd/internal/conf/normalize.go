@@ -48,7 +48,7 @@ func (z *normalizer) mismatch(n *yaml.Node, path string, why error) {
 		path = "the file"
 	}
 	if n.Kind == yaml.ScalarNode && !secretName.MatchString(path) {
-		path += ": " + strconv.Quote(userinfo.ReplaceAllString(n.Value, "${1}:"+Redacted+"@"))
+		path += ": " + strconv.Quote(redactValue(path, n.Value))
 	}
 	z.report(n, "%s: %v", path, why)
 }

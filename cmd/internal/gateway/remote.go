@@ -59,6 +59,10 @@ func overlayWith(local Config, text string, validator func(*Config) conf.Validat
 // CheckRemote validates a configuration before it is sent. Only a gateway can check what depends on its local file.
 func CheckRemote(text string) error {
 	_, err := overlayWith(Default(), text, func(c *Config) conf.Validator { return (*partial)(c) })
+	if setting := conf.SecretURL([]byte(text)); err == nil && setting != "" {
+		return fmt.Errorf("%s: the URL contains a secret, and secrets are not allowed in a remote configuration: "+
+			"set this URL in the gateway's local configuration", setting)
+	}
 	return err
 }
 

@@ -88,3 +88,13 @@ func TestReachable(t *testing.T) {
 		}
 	}
 }
+
+func TestRemoteURLWithSecretIsNotSent(t *testing.T) {
+	const text = "tokens: {keys: 'https://login.example/keys?token=S'}"
+	if err := CheckRemote(text); err == nil || !strings.Contains(err.Error(), "tokens.keys: the URL contains") {
+		t.Errorf("sending: %v", err)
+	}
+	if _, err := overlay(Default(), text); err != nil {
+		t.Errorf("a configuration that an earlier release stored: %v", err)
+	}
+}
