@@ -188,6 +188,23 @@ func TestSchemaRegistryAPI(t *testing.T) {
 	}
 }
 
+func TestSchemaCompareAtTransitiveLevel(t *testing.T) {
+	startRegistry(t)
+	record := func(field string) string {
+		return writeFile(t, "r.avsc", `{"type":"record","name":"R","fields":[`+field+`]}`)
+	}
+	succeeds(t, "schema register s "+record(`{"name":"a","type":"long"}`))
+	succeeds(t, "schema register s "+record(""))
+	file := record(`{"name":"a","type":"string","default":""}`)
+	succeeds(t, "schema compare s --file "+file)
+	succeeds(t, "schema config s --compatibility backward_transitive")
+	failsWith(t, "schema compare s --file "+file, "the schema is incompatible")
+	const want = "compatible with version 2; other versions were not checked"
+	if got := succeeds(t, "schema compare s 2 --file "+file); !strings.Contains(got, want) {
+		t.Errorf("printed %q, want %q", got, want)
+	}
+}
+
 func TestSchemaCommands(t *testing.T) {
 	_, source := startRegistry(t)
 	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(orderV1 + "\r\n")

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -22,7 +23,9 @@ func compareCommand() *cobra.Command {
 			"By default, the latest version of the schema is compared with the version before it.\n" +
 			"With --file, the schema in that file is compared with version OLD, by default the latest version.\n" +
 			"The exit code is 1 if the new schema is incompatible with the old one under the subject's " +
-			"compatibility level.",
+			"compatibility level.\n" +
+			"With --file and without OLD, a transitive level checks the file against all versions, " +
+			"as registration does.",
 		Example: "  sluice schema compare orders-value 1 2  # compare versions 1 and 2\n" +
 			"  sluice schema compare orders-value --file order.avsc",
 		Args: cli.Args(cobra.RangeArgs(1, 3)),
@@ -49,7 +52,11 @@ func compareCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.printCheck(diff.Lines(older.Schema.Schema, newer.Schema.Schema), newer.Schema, older.Version)
+		against := older.Version
+		if file != "" && len(s.args) == 1 {
+			against = allVersions
+		}
+		return s.printCheck(diff.Lines(older.Schema.Schema, newer.Schema.Schema), newer.Schema, against)
 	})
 }
 
@@ -83,7 +90,10 @@ func (s session) printCheck(lines []diff.Line, schema sr.Schema, version int) er
 	out := comparison{lines, level.Level.String(), result.Is, result.Messages}
 	err = cli.Print(s.c, out, func(t *cli.Table) {
 		printChanges(t, lines)
-		if out.Compatible {
+		if out.Compatible && version != allVersions && strings.HasSuffix(out.Level, "_TRANSITIVE") {
+			t.Linef("compatible with version %d; other versions were not checked, although the level is %s",
+				version, out.Level)
+		} else if out.Compatible {
 			t.Linef("compatible at the level %s", out.Level)
 		}
 		for _, problem := range out.Problems {
