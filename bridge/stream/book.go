@@ -191,6 +191,14 @@ func (b *Book) WasSilenced(c *Change, written time.Time) bool {
 	return found
 }
 
+// NeedsAttention reports whether an alert is firing and unacknowledged.
+func (b *Book) NeedsAttention(alert string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a := b.mu.alerts[alert]
+	return a != nil && a.State == Firing && a.Acknowledged == nil
+}
+
 func (b *Book) silencedLocked(c *Change, now time.Time) bool {
 	for _, s := range b.mu.silences {
 		if s.Until.After(now) && s.about(c) {

@@ -28,6 +28,9 @@ type courier struct {
 	deferred []*delivery
 	// finish is called when a message needs no more attempts. rejection is nil if a recipient accepted it.
 	finish func(ctx context.Context, entries []entry, rejection error) error
+	// withhold, if set, is called before the first attempt, and returns true to take an entry out of the message.
+	// Retries are not withheld: they must keep their id, and only a success clears the target's failing state.
+	withhold func(entry) bool
 }
 
 // delivery is a message and the state of its retries.
@@ -49,12 +52,7 @@ func (d *delivery) nextBackoff() time.Duration {
 func (c *courier) flush(ctx context.Context) error {
 	messages := c.queue.due(time.Now())
 	for n, entries := range messages {
-		changes := make([]stream.Change, len(entries))
-		for i := range entries {
-			changes[i] = entries[i].Change
-		}
-		d := &delivery{message: newMessage(c.target, changes...), entries: entries}
-		d.reminder = !slices.ContainsFunc(entries, func(e entry) bool { return !e.reminder })
+		d := &delivery{entries: entries}
 		if err := c.deliver(ctx, d); err != nil {
 			if !d.until.IsZero() { // a recipient has accepted it
 				n++
@@ -66,12 +64,33 @@ func (c *courier) flush(ctx context.Context) error {
 	return c.retryDeferred(ctx)
 }
 
-// deliver tries until a recipient has the message, or the service has rejected it permanently.
+// compose builds the message from the entries that are not withheld, and reports whether there are any.
+func (c *courier) compose(d *delivery) bool {
+	if c.withhold != nil {
+		d.entries = slices.DeleteFunc(d.entries, c.withhold)
+	}
+	if len(d.entries) == 0 {
+		return false
+	}
+	changes := make([]stream.Change, len(d.entries))
+	for i := range d.entries {
+		changes[i] = d.entries[i].Change
+	}
+	d.message = newMessage(c.target, changes...)
+	d.reminder = !slices.ContainsFunc(d.entries, func(e entry) bool { return !e.reminder })
+	return true
+}
+
+// deliver tries until a recipient has the message, the service has rejected it permanently, or all of it is withheld.
 func (c *courier) deliver(ctx context.Context, d *delivery) error {
 	defer c.waiting()()
 	for refusals := 0; ; {
 		if pause := c.pause(); pause > 0 && !wait.Sleep(ctx, pause) {
 			return ctx.Err()
+		}
+		if d.message == nil && !c.compose(d) {
+			c.queue.charge(-1, time.Now())
+			return nil
 		}
 		results := c.send(ctx, d.message)
 		if slices.ContainsFunc(results, func(r Result) bool { return r.Err == nil }) {

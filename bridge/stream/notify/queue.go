@@ -36,6 +36,7 @@ type entry struct {
 	record   *kgo.Record // nil for reminders and local alerts
 	reminder bool
 	leftover bool // it was written before the session began
+	silenced bool // it was held because of a silence
 	group    string
 	ready    time.Time // when its groupWait ends
 }

@@ -56,6 +56,12 @@ func (n *Notifier) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return client.New(n.o.Brokers, "sluice-notify", n.o.KgoOptions, options...)
 }
 
+func (n *Notifier) newSession(to *sender) *session {
+	s := &session{book: n.o.Book, watcher: n.o.Watcher, held: map[string]entry{}}
+	s.courier = courier{sender: to, queue: newQueue(to.target), finish: s.finishMessage, withhold: s.holdSilenced}
+	return s
+}
+
 // serve joins the target's group, and sends alerts from when it is assigned the partition. It always returns an error.
 func (n *Notifier) serve(ctx context.Context, to *sender) (err error) {
 	if err := n.enrol(ctx, to.target); err != nil {
@@ -70,8 +76,7 @@ func (n *Notifier) serve(ctx context.Context, to *sender) (err error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := &session{book: n.o.Book, watcher: n.o.Watcher, held: map[string]entry{}}
-	s.courier = courier{sender: to, queue: newQueue(to.target), finish: s.finishMessage}
+	s := n.newSession(to)
 	s.queue.refilled = to.refilled
 	defer func() { to.refilled = s.queue.refilled }()
 	assigned := make(chan checkpoint, 1)
@@ -169,6 +174,7 @@ func (s *session) step(ctx context.Context, assigned <-chan checkpoint) error {
 	}
 	if now := time.Now(); now.Sub(s.reviewed) >= tick {
 		s.reviewed = now
+		s.queue.waiting = slices.DeleteFunc(s.queue.waiting, s.holdSilenced)
 		s.release(now)
 		s.remind(now)
 	}
@@ -206,7 +212,7 @@ func (s *session) take(ctx context.Context, r *kgo.Record) error {
 	}
 	// The copy does not keep the whole fetch in memory.
 	e := entry{record: &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Offset: r.Offset}}
-	e.leftover = r.Timestamp.Before(s.began)
+	e.record.Timestamp, e.leftover = r.Timestamp, r.Timestamp.Before(s.began)
 	if r.Attrs.IsControl() || json.Unmarshal(r.Value, &e.Change) != nil || s.endsSuppressed(&e.Change) ||
 		!s.target.wants(&e.Change) || !s.seen.add(e.ID) {
 		s.progress.finish(r.Offset)
@@ -216,17 +222,38 @@ func (s *session) take(ctx context.Context, r *kgo.Record) error {
 		return err
 	}
 	_, again := s.held[e.Alert]
-	endsInAlertmanager := e.State == stream.Resolved && s.target.Alertmanager.configured()
-	silenced := s.book.IsSilenced(&e.Change, time.Now()) && !endsInAlertmanager
 	switch hold, cause := s.hold(&e.Change); {
-	case again, silenced && s.book.WasSilenced(&e.Change, r.Timestamp):
+	case again:
 		s.progress.finish(r.Offset)
-	case hold || cause != nil || silenced: // a change from before a silence is not written again when that ends
+	case s.holdSilenced(e):
+	case hold || cause != nil:
 		s.held[e.Alert] = e
 	default:
 		s.queue.add(e, time.Now())
 	}
 	return nil
+}
+
+// holdSilenced reports whether a silence prevents sending e. If so, e is held until the silence ends, or dropped.
+func (s *session) holdSilenced(e entry) bool {
+	earlier, held := s.held[e.Alert]
+	ends := held && earlier.State == stream.Firing && e.State == stream.Resolved
+	if ends { // the alert fired and resolved before either change was sent
+		delete(s.held, e.Alert)
+		s.progress.finish(earlier.record.Offset)
+	}
+	endsInAlertmanager := e.State == stream.Resolved && s.target.Alertmanager.configured()
+	switch {
+	case endsInAlertmanager, !ends && !s.book.IsSilenced(&e.Change, time.Now()):
+		return false
+	case e.reminder:
+	case held, s.book.WasSilenced(&e.Change, e.record.Timestamp):
+		s.progress.finish(e.record.Offset)
+	default: // a change from before a silence is not written again when that ends
+		e.silenced = true
+		s.held[e.Alert] = e
+	}
+	return true
 }
 
 func (s *session) awaitBook(ctx context.Context, offset int64) error {
@@ -277,7 +304,7 @@ func (s *session) endsSuppressed(c *stream.Change) bool {
 }
 
 // release queues the held alerts whose gateway is online and that are not silenced. It waits for unread records, which
-// may resolve them.
+// may resolve them. An alert that was acknowledged or resolved by the end of its silence is not reported as firing.
 func (s *session) release(now time.Time) {
 	if s.progress.next < s.book.Read() {
 		return
@@ -286,7 +313,11 @@ func (s *session) release(now time.Time) {
 	for _, e := range slices.SortedFunc(maps.Values(s.held), byOffset) {
 		if hold, _ := s.hold(&e.Change); !hold && !s.book.IsSilenced(&e.Change, now) {
 			delete(s.held, e.Alert)
-			s.queue.add(e, now)
+			if e.silenced && e.State == stream.Firing && e.Summary == nil && !s.book.NeedsAttention(e.Alert) {
+				s.progress.finish(e.record.Offset)
+			} else {
+				s.queue.add(e, now)
+			}
 		}
 	}
 }

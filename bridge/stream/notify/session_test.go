@@ -195,3 +195,57 @@ func TestUnsentMessagesAreRefunded(t *testing.T) {
 		t.Errorf("got %v and an allowance of %d, want an error and 2", err, c.queue.allowance(time.Now()))
 	}
 }
+
+func TestSilenceHoldsQueuedChanges(t *testing.T) {
+	resolved, ack := hot("a"), hot("a")
+	resolved.ID, resolved.State = "a-resolved", stream.Resolved
+	ack.ID, ack.State = "a-acknowledged", stream.Acknowledged
+	for name, c := range map[string]struct {
+		target Target
+		queued []stream.Change
+		want   string // after the silence
+	}{
+		"firing":       {Target{}, []stream.Change{hot("a")}, "a-firing"},
+		"grouped":      {Target{GroupBy: []string{"rule"}}, []stream.Change{hot("a")}, "a-firing"},
+		"resolved":     {Target{}, []stream.Change{resolved}, "a-resolved"},
+		"both":         {Target{}, []stream.Change{hot("a"), resolved}, ""},
+		"firingOnly":   {Target{FiringOnly: true}, []stream.Change{hot("a"), resolved}, ""},
+		"acknowledged": {Target{}, []stream.Change{hot("a"), ack}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			url, came := service(t, 200)
+			c.target.Name, c.target.MaxPerHour, c.target.Webhook = "t", 3, Webhook{URL: url, Body: "{id}"}
+			n := Open(Options{Book: stream.NewBook(), Targets: []Target{c.target}})
+			s := n.newSession(n.senders[0])
+			s.queue.wait, s.finish = 0, func(context.Context, []entry, error) error { return nil }
+			now, other := time.Now(), hot("b")
+			other.Key = "other"
+			for i := range c.queued {
+				c.queued[i].Key = "silenced"
+			}
+			silence := stream.Silence(stream.Change{Key: "silenced"}, now, now.Add(time.Hour))
+			for i, change := range append(c.queued, other, silence) {
+				r := &kgo.Record{Offset: int64(i), Timestamp: now.Add(-time.Second), Value: mustJSON(change)}
+				s.book.Take(r.Offset, r.Timestamp, r.Value)
+				if err := s.take(t.Context(), r); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := s.flush(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got, left := receive(t, came).body, s.queue.allowance(time.Now()); got != "b-firing" || left != 2 {
+				t.Fatalf("during the silence: got %s with %d messages left, want b-firing with 2", got, left)
+			}
+			s.progress.finish(int64(len(c.queued)))
+			s.release(now.Add(2 * time.Hour))
+			got := ""
+			for _, e := range s.queue.waiting {
+				got += e.ID
+			}
+			if got != c.want || len(s.progress.open) != len(s.queue.waiting) {
+				t.Errorf("after the silence: queued %q with open offsets %v, want %q", got, s.progress.open, c.want)
+			}
+		})
+	}
+}

@@ -25,7 +25,7 @@ type Status struct {
 	Failing time.Time `json:"failing_since,omitzero"`
 	// Undelivered counts the recipients that did not get a message that others got.
 	Undelivered int64 `json:"undelivered"`
-	// Queued changes wait for their group or the rate limit. Held ones are silence alerts of a quiet gateway.
+	// Queued changes wait for their group or the rate limit. Held ones wait for a quiet gateway or a silence to end.
 	Queued int `json:"queued"`
 	Held   int `json:"held"`
 	// Suppressed counts the silence alerts that were never sent, because their gateway's alert replaced them.
