@@ -86,6 +86,9 @@ func (d *Dashboard) unsilence(ctx context.Context, s said) error {
 }
 
 // say takes {"alert":…,"by":…,"note":…} from somebody who may change alerts.
+//
+// It does not call checkSource, which rejects unlisted host names and some proxies that rewrite the Host header. A page
+// of another origin cannot send JSON, because the CORS preflight fails. Only a login prevents DNS rebinding.
 func (d *Dashboard) say(ctx *fasthttp.RequestCtx, user *session, do func(context.Context, said) error) {
 	var s said
 	if !readJSON(ctx, &s) {

@@ -267,3 +267,50 @@ func TestMap(t *testing.T) {
 		t.Errorf("%d devices, %s", len(got.Devices), diff)
 	}
 }
+
+func TestAlertChangesFromBrowsers(t *testing.T) {
+	d := page(Options{Alerts: &spoken{}})
+	const origin, body = "\nOrigin: http://city.example.org", `{"alert":"a1","minutes":1}`
+	for path := range d.sayings {
+		for text, want := range map[string]int{ // what a page of another origin can send
+			"OPTIONS " + path + origin + "\nAccess-Control-Request-Method: POST": 405,
+			"POST " + path + origin + "\nContent-Type: text/plain\n\n" + body:    415,
+			"POST " + path + origin + "\n\n" + body:                              415,
+		} {
+			code, _, resp := request(t, d, text)
+			if code != want || resp.Header.Peek("Access-Control-Allow-Origin") != nil {
+				t.Errorf("%q: got %s, want %d without CORS headers", text, &resp.Header, want)
+			}
+		}
+	}
+	for _, host := range []string{"city.example.org", "127.0.0.1:8090"} { // directly, and through a proxy
+		if code, _, _ := request(t, d, "POST /api/v1/alerts/silence\nHost: "+host+origin+asJSON+body); code != 204 {
+			t.Errorf("host %s: got %d, want 204", host, code)
+		}
+	}
+}
+
+func TestSessionOfRemovedUser(t *testing.T) {
+	results := make(chan error, 3)
+	d := page(Options{Login: &Login{Recheck: func(string) error { return <-results }}})
+	cookie := d.logins.seal(&session{User: "ann", Until: time.Now().Add(time.Hour)})
+	for want, result := range map[int]error{200: nil, 401: ErrPassword, 503: errors.New("unreadable file")} {
+		results <- result
+		if code, _, _ := request(t, d, "GET /api/v1/devices\nCookie: "+cookieName+"="+cookie); code != want {
+			t.Fatalf("%v: got %d, want %d", result, code, want)
+		}
+	}
+	results <- nil // the request
+	results <- nil // the snapshot
+	results <- ErrPassword
+	var ctx fasthttp.RequestCtx
+	ctx.Init(&fasthttp.Request{}, nil, nil)
+	ctx.Request.SetRequestURI("/events")
+	ctx.Request.Header.SetCookie(cookieName, cookie)
+	d.handle(&ctx)
+	d.hub.send(event("frame", nil))
+	d.hub.close()
+	if got := string(ctx.Response.Body()); strings.Count(got, "event: ") != 1 {
+		t.Errorf("got %q, want only the snapshot", got)
+	}
+}

@@ -47,6 +47,10 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		ctx.SetBodyString("ok\n")
 	case p == "/metrics":
 		d.writeMetrics(ctx)
+	case p == "/events":
+		if user, ok := d.who(ctx); ok {
+			d.events(ctx, user)
+		}
 	case d.shown[p] != nil:
 		if _, ok := d.who(ctx); ok {
 			d.shown[p](ctx)
@@ -62,7 +66,8 @@ func (d *Dashboard) route() {
 		"/alerts/acknowledge": d.acknowledge, "/api/v1/alerts/acknowledge": d.acknowledge, "/api/v1/alerts/silence": d.silence, "/api/v1/alerts/unsilence": d.unsilence,
 	}
 	d.shown = map[string]func(*fasthttp.RequestCtx){
-		"/events": d.events, "/status": d.writeStatus, "/api/v1/session": d.writeSession, "/api/v1/devices": d.devices, "/api/v1/history": d.history, "/api/v1/map": d.writeMap,
+		"/status": d.writeStatus, "/api/v1/session": d.writeSession, "/api/v1/devices": d.devices,
+		"/api/v1/history": d.history, "/api/v1/map": d.writeMap,
 		"/api/v1/problems": d.writeProblems, "/api/v1/device": d.writeDevice, "/api/v1/zones": d.writeZones,
 		"/api/v1/gateways": d.writeGateways, "/api/v1/alerts": d.writeAlerts,
 	}
@@ -186,7 +191,7 @@ func (d *Dashboard) writeStatus(ctx *fasthttp.RequestCtx) {
 }
 
 // events streams frames to one browser until it goes or is cut off.
-func (d *Dashboard) events(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) events(ctx *fasthttp.RequestCtx, user *session) {
 	frames := d.hub.join()
 	if frames == nil {
 		ctx.Response.Header.Set("Retry-After", "5")
@@ -202,7 +207,7 @@ func (d *Dashboard) events(ctx *fasthttp.RequestCtx) {
 	ctx.Response.Header.Set("X-Accel-Buffering", "no") // nginx would keep events back until it has some kilobytes
 	ctx.SetBodyStreamWriter(func(w *bufio.Writer) {
 		defer d.hub.leave(frames)
-		for b, ok := first, true; ok; b, ok = <-frames {
+		for b, ok := first, true; ok && d.logins.recheck(user) == nil; b, ok = <-frames {
 			if _, err := w.Write(b); err != nil || w.Flush() != nil {
 				return
 			}

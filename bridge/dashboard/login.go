@@ -29,11 +29,14 @@ type Login struct {
 	// KeepPassword gives routes the user's password. It travels in the cookie, encrypted with a key that exists only in
 	// the memory of this process.
 	KeepPassword bool
+	// Recheck, if set, returns ErrPassword if the user of a session has been removed. Any error denies access. It is
+	// called for each request and each event, so it must be fast.
+	Recheck func(user string) error
 }
 
 const (
 	cookieName = "sluice_page"
-	// sessionLength lets a wall screen run over a week. Who loses the right to see the page keeps it for as long.
+	// sessionLength lets a wall screen run over a week. Only Login.Recheck ends a session earlier.
 	sessionLength = 7 * 24 * time.Hour
 	// checkTimeout is what a check of a password gets. The cluster delays refusals by up to ten seconds.
 	checkTimeout = 20 * time.Second
@@ -156,13 +159,27 @@ func (l *logins) unseal(cookie string) *session {
 	return &value.session
 }
 
+// recheck returns an error if a session has lost its access. Without a login, both l and s are nil.
+func (l *logins) recheck(s *session) error {
+	if l == nil || l.Recheck == nil {
+		return nil
+	}
+	return l.Recheck(s.User)
+}
+
 // who returns the user of a request, by the cookie or by name and password (RFC 7617), and answers it when there is none.
 func (d *Dashboard) who(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
 	if d.logins == nil {
 		return nil, true
 	}
 	if s := d.logins.unseal(string(ctx.Request.Header.Cookie(cookieName))); s != nil {
-		return s, true
+		switch err := d.logins.recheck(s); {
+		case err == nil:
+			return s, true
+		case !errors.Is(err, ErrPassword):
+			failLogin(ctx, err)
+			return nil, false
+		}
 	}
 	scheme, text, _ := strings.Cut(string(ctx.Request.Header.Peek("Authorization")), " ")
 	pair, err := base64.StdEncoding.DecodeString(text)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,7 +44,39 @@ func (b *Bridge) login() (*dashboard.Login, error) {
 	}
 	return &dashboard.Login{Key: key, Check: func(_ context.Context, user, password string) (bool, error) {
 		return true, checkFileUser(l.Users, user, password)
-	}}, nil
+	}, Recheck: (&userNames{file: l.Users}).check}, nil
+}
+
+// userNames caches the names in a users file until the file changes.
+type userNames struct {
+	file  string
+	mu    sync.Mutex
+	info  fs.FileInfo
+	names map[string]bool
+}
+
+// check returns dashboard.ErrPassword if the file does not list the user.
+func (u *userNames) check(name string) error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	info, err := os.Stat(u.file)
+	if err != nil {
+		return fmt.Errorf("read users: %w", err)
+	}
+	if !os.SameFile(info, u.info) || info.Size() != u.info.Size() || !info.ModTime().Equal(u.info.ModTime()) {
+		users, err := device.ReadUsers(u.file)
+		if err != nil {
+			return err
+		}
+		u.info, u.names = info, make(map[string]bool, len(users))
+		for _, user := range users {
+			u.names[user.Name] = true
+		}
+	}
+	if !u.names[name] {
+		return dashboard.ErrPassword
+	}
+	return nil
 }
 
 // sessionKey reads or creates the key in dir. It returns nil if there is no directory.
