@@ -49,6 +49,20 @@ func (g *generator) issue(base string, ca *authority.Authority, name, unit strin
 	pair, err := ca.Issue(request)
 	g.fail(err)
 	g.writePair(base, pair)
+	g.record(base)
+}
+
+// record keeps a copy of a certificate, so that it can be revoked after its file was replaced or deleted.
+func (g *generator) record(base string) {
+	cert, err := ReadCertificate(g.path(base + ".pem"))
+	if err != nil {
+		g.fail(err)
+		return
+	}
+	copies := writer{dir: g.path(issuedDir), err: g.err} // the command's output does not list the copies
+	copies.write(fmt.Sprintf("%s-%X.pem", base, cert.SerialNumber.Bytes()),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
+	g.fail(copies.err)
 }
 
 // writePair writes the certificate last, so that its existence implies that of its key.
@@ -68,12 +82,18 @@ func (g *generator) certificatesIn(dir string) (bases []string) {
 	return bases
 }
 
+// renewAll reissues the certificates that are not revoked, except those that revokeAll has just reissued.
 func (g *generator) renewAll() {
+	isRevoked := g.readCRLs()
 	for _, dir := range g.subdirs("") {
-		if dir == authorityDir {
+		if dir == authorityDir || slices.Contains(g.revoke, dir) {
 			continue
 		}
 		for _, base := range g.certificatesIn(dir) {
+			if cert, err := ReadCertificate(g.path(base + ".pem")); err == nil && isRevoked(cert) {
+				g.notRenewed = append(g.notRenewed, base+".pem")
+				continue
+			}
 			g.reissue(base)
 		}
 	}
@@ -86,6 +106,7 @@ func (g *generator) reissue(base string) {
 		g.fail(err)
 		return
 	}
+	g.record(base) // earlier releases kept no copy
 	ca := g.clientCA
 	if filepath.Base(base) == "node" {
 		ca = g.nodeCA
@@ -96,6 +117,7 @@ func (g *generator) reissue(base string) {
 	})
 	g.fail(err)
 	g.writePair(base, pair)
+	g.record(base)
 }
 
 // predatesRoles reports whether the directory has a component whose certificate carries no role.

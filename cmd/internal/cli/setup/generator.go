@@ -31,6 +31,8 @@ const (
 	profilesFile = "profiles.yaml"
 	fleetKeyFile = "fleet.key"             // signs remote configurations
 	localMarker  = authorityDir + "/local" // exists if the directory was created with --local
+
+	issuedDir = authorityDir + "/issued" // has a copy of every certificate, as SUBDIRECTORY/NAME-SERIAL.pem
 )
 
 // nodeUnit is the organizational unit of a node's client certificate. Other components have the name of their role.
@@ -56,6 +58,7 @@ type generator struct {
 	// to it has the earlier form.
 	legacy           bool
 	nodeCA, clientCA *authority.Authority
+	notRenewed       []string // revoked certificate files that --renew skipped
 }
 
 type gatewayHost struct{ name, host string }

@@ -62,10 +62,10 @@ func Command() *cobra.Command {
 		"configure all components for this machine, with separate ports and with their data in the output directory. "+
 			"Later runs of 'sluice init' on that directory keep this option")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
-	f.BoolVar(&g.renew, "renew", false, "reissue all certificates, signed by the existing CAs")
+	f.BoolVar(&g.renew, "renew", false, "reissue all certificates except revoked ones, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
-		"certificates to revoke: give a host's subdirectory to revoke and reissue all its certificates, "+
-			"or a certificate file to revoke it without a replacement")
+		"certificates to revoke: give a host's subdirectory to revoke its current and earlier certificates "+
+			"and issue new ones, or a certificate file to revoke it without a replacement")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		g.dir = args[0]
 		if (g.local || g.exists(localMarker)) && f.Changed("etc") {
@@ -184,6 +184,10 @@ func (g *generator) checkGatewayName(name string) error {
 
 // print lists the files that were written, and the next steps.
 func (g *generator) print(c *cobra.Command, written []string) error {
+	for _, name := range g.notRenewed {
+		fmt.Fprintf(c.ErrOrStderr(), "note: %s is revoked, so it was not renewed; to replace it, use --revoke %s\n",
+			g.path(name), filepath.Dir(name))
+	}
 	if cli.WantsJSON(c) {
 		return cli.PrintJSON(c, map[string]any{"dir": g.dir, "made": append([]string{}, written...)})
 	}

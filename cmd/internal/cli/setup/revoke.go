@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"sluice/cmd/internal/authority"
+	"sluice/core/revocation"
 )
 
 // RevokedFile is a node's file with the certificate revocation lists (CRLs) of both CAs.
@@ -33,15 +34,55 @@ func (g *generator) certificatesOf(name string) (files []string, err error) {
 	return files, nil
 }
 
-// revokeAll adds the certificates of --revoke to the CRLs, and reissues those of whole directories.
+// issuedFor returns the copies of the certificates that were issued for a directory.
+func (g *generator) issuedFor(dir string) (files []string) {
+	dir = filepath.Join(issuedDir, dir)
+	if !g.exists(dir) {
+		return nil
+	}
+	entries, err := os.ReadDir(g.path(dir))
+	g.fail(err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".pem") {
+			files = append(files, g.path(dir, e.Name()))
+		}
+	}
+	return files
+}
+
+// readCRLs returns a function that reports whether a certificate is on the CRL of either CA.
+func (g *generator) readCRLs() func(*x509.Certificate) bool {
+	var crls []revocation.Lists
+	for _, name := range []string{"nodes.crl", "clients.crl"} {
+		if g.exists(filepath.Join(authorityDir, name)) {
+			crl, err := revocation.Read(g.path(authorityDir, name), nil, revocation.Lists{})
+			g.fail(err)
+			crls = append(crls, crl)
+		}
+	}
+	return func(cert *x509.Certificate) bool {
+		return slices.ContainsFunc(crls, func(crl revocation.Lists) bool {
+			revoked, _ := crl.Find(revocation.Of(cert, nil))
+			return revoked
+		})
+	}
+}
+
+// revokeAll adds the certificates of --revoke to the CRLs. For a directory, it also revokes the earlier certificates,
+// and reissues the current ones.
 func (g *generator) revokeAll() error {
 	revoked := map[*authority.Authority][]*x509.Certificate{}
+	isRevoked := g.readCRLs()
 	for _, name := range g.revoke {
 		files, err := g.certificatesOf(name)
 		if err != nil {
 			return err
 		}
-		for _, file := range files {
+		var copies []string
+		if !strings.HasSuffix(name, ".pem") {
+			copies = g.issuedFor(name)
+		}
+		for _, file := range slices.Concat(files, copies) {
 			cert, err := ReadCertificate(file)
 			if err != nil {
 				return err
@@ -51,9 +92,14 @@ func (g *generator) revokeAll() error {
 				ca = g.nodeCA
 			}
 			if !ca.Signed(cert) {
+				if slices.Contains(copies, file) { // its CA has been replaced
+					continue
+				}
 				return fmt.Errorf("revoke %s: it was not issued by a CA in %s", file, g.dir)
 			}
-			revoked[ca] = append(revoked[ca], cert)
+			if !isRevoked(cert) && !slices.ContainsFunc(revoked[ca], cert.Equal) {
+				revoked[ca] = append(revoked[ca], cert)
+			}
 		}
 	}
 	g.updateCRL("nodes", g.nodeCA, revoked[g.nodeCA])
@@ -62,7 +108,7 @@ func (g *generator) revokeAll() error {
 		g.distributeCRLs(g.replace)
 	}
 	for _, name := range g.revoke {
-		if g.renew || strings.HasSuffix(name, ".pem") {
+		if strings.HasSuffix(name, ".pem") {
 			continue
 		}
 		for _, base := range g.certificatesIn(name) {
