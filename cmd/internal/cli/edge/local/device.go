@@ -198,6 +198,16 @@ func exists(d *device.Device) bool {
 	return d.ChangedMs != 0 || d.Password != "" || len(d.Certificates)+len(d.Publish)+len(d.Subscribe) > 0
 }
 
+// revokedByName reports for each stored device whether it is revoked, which a [device.Change] cannot see.
+func revokedByName(store deviceStore) (map[string]bool, error) {
+	known, err := store.List()
+	revoked := map[string]bool{}
+	for _, d := range known {
+		revoked[d.Name] = d.Revoked
+	}
+	return revoked, err
+}
+
 // addResult is the output for one added device. It is the only place where a generated password appears.
 type addResult struct {
 	Name        string `json:"name"`
@@ -214,7 +224,7 @@ func deviceAdd(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME...",
 		Short: "Add devices, or update existing ones",
-		Long: "Add or update devices. A device that has no credentials gets a generated password, " +
+		Long: "Add or update devices. A new or revoked device gets a generated password, " +
 			"which is printed only once.\n" +
 			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
 			"DIR/NAME.key), not a password.\n" +
@@ -247,6 +257,10 @@ func deviceAdd(usage Usage) *cobra.Command {
 			return err
 		}
 		permissions.warn(c)
+		revoked, err := revokedByName(store)
+		if err != nil {
+			return err
+		}
 		var out []addResult
 		if err := store.Add(args, config.Devices.CertificateLifetime,
 			func(one *device.Device, issue device.Issue) error {
@@ -265,7 +279,10 @@ func deviceAdd(usage Usage) *cobra.Command {
 				case *noPassword:
 					one.Password = ""
 				case hash == "" && one.Password == "" && len(one.Certificates) == 0:
-					a.Password, one.Password = device.NewPassword()
+					// An existing device stays without a password, unless --no-password=false asks for one.
+					if a.isNew || revoked[one.Name] || c.Flags().Changed("no-password") {
+						a.Password, one.Password = device.NewPassword()
+					}
 				}
 				if hash != "" {
 					one.Password = hash

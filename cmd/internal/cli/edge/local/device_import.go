@@ -79,13 +79,9 @@ func readImport(
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w; nothing was imported", file, err)
 	}
-	known, err := store.List()
+	revoked, err := revokedByName(store)
 	if err != nil {
 		return nil, nil, err
-	}
-	revoked := map[string]bool{}
-	for _, d := range known {
-		revoked[d.Name] = d.Revoked
 	}
 	names, hashes := []string{}, map[string]string{}
 	for _, u := range users {

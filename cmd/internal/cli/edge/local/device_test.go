@@ -190,3 +190,22 @@ func TestRestoreKeepsLaterRevocations(t *testing.T) {
 		t.Errorf("devices: %s", got)
 	}
 }
+
+func TestDeviceAddGeneratesAPasswordOnlyWhenNeeded(t *testing.T) {
+	for commands, want := range map[string]bool{
+		"add x --no-password; add x --messages-per-second 50": false,
+		"add x --no-password; revoke x; admit x; add x":       false,
+		"add x --no-password; add x --no-password=false":      true,
+		"add x --no-password; remove x; add x":                true,
+		"add x; revoke x; add x":                              true,
+		"add x --publish a":                                   true,
+	} {
+		inEmptyDirectory(t, map[string]string{"packaged.yaml": "dataDir: d"})
+		for command := range strings.SplitSeq(commands, ";") {
+			mustRun(t, "device "+command)
+		}
+		if list, err := device.StoreIn("d").List(); err != nil || len(list) != 1 || list[0].Password != want {
+			t.Errorf("%s: got %+v, %v; want a password: %t", commands, list, err, want)
+		}
+	}
+}
