@@ -17,8 +17,10 @@ func statusCommand(usage Usage) *cobra.Command {
 		Short: "Show the health of the local gateway: backlog, alarms, clock and disk",
 		Long: "Show the health of the gateway on this machine.\n" +
 			"The gateway's HTTP address is taken from its configuration file, or from --http.\n\n" +
-			"The exit code is 0 if the gateway is healthy, 1 if it is unreachable, 2 for invalid usage, " +
-			"3 if it has an alarm.",
+			"The exit code is 0 if the gateway has no alarm, 1 if it is unreachable, 2 for invalid usage, " +
+			"3 if it has an alarm.\n" +
+			"An unreachable cluster raises no alarm by itself, so exit code 0 does not mean that messages are " +
+			"being forwarded.",
 		Example: "  sluice-edge status -c edge.yaml\n  sluice-edge status --http 127.0.0.1:8080 -o json",
 	}
 	c.Args = noArguments(usage)
