@@ -10,7 +10,8 @@ umask 022
 dir=$work/$name
 install -D -m 755 -t "$dir/bin" "$programs"/{sluice,sluice-edge,firmware-sim,loadtest}
 install -D -m 644 -t "$dir/etc/sluice" deploy/package/{core,edge,bridge,connect}.yaml
-install -D -m 644 -t "$dir/lib/systemd/system" deploy/package/*.service
+install -D -m 644 -t "$dir/lib/systemd/system" deploy/package/*.{service,timer}
+install -m 600 -t "$dir/etc/sluice" deploy/package/*.env  # may hold a secret; systemd reads them as root
 install -m 644 LICENSE CHANGELOG.md "$dir"
 deploy/package/licences.sh "$programs"/* >"$dir/licences"
 mkdir "$dir/share"

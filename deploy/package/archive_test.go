@@ -1,0 +1,46 @@
+package packaging
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// archiveFixture runs archive.sh in a tree with empty programs and no Git history, and lists the archive.
+const archiveFixture = `
+mkdir -p bin/pages/{sluice,sluice-edge} tools
+touch LICENSE CHANGELOG.md bin/{sluice,sluice-edge,firmware-sim,loadtest}
+printf '#!/bin/sh\necho 0\n' | tee tools/git >deploy/package/licences.sh
+chmod +x tools/git
+PATH=$PWD/tools:$PATH deploy/package/archive.sh bin sluice.tar.gz
+tar -tvf sluice.tar.gz`
+
+func TestArchiveHasAllUnitsAndConfigurationFiles(t *testing.T) {
+	cmd := exec.Command("bash", "-ec", archiveFixture)
+	cmd.Dir = t.TempDir()
+	if err := os.CopyFS(filepath.Join(cmd.Dir, "deploy", "package"), os.DirFS(".")); err != nil {
+		t.Fatal(err)
+	}
+	listing, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, listing)
+	}
+	files, err := os.ReadDir(".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	prefixes := map[string]string{
+		".service": "-rw-r--r-- .* sluice/lib/systemd/system/",
+		".timer":   "-rw-r--r-- .* sluice/lib/systemd/system/",
+		".yaml":    "-rw-r--r-- .* sluice/etc/sluice/",
+		".env":     "-rw------- .* sluice/etc/sluice/",
+	}
+	for _, file := range files {
+		prefix, packed := prefixes[filepath.Ext(file.Name())]
+		if packed && file.Name() != "nfpm.yaml" && !regexp.MustCompile(prefix+file.Name()).Match(listing) {
+			t.Errorf("the archive has no entry that matches %q", prefix+file.Name())
+		}
+	}
+}
