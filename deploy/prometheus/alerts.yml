@@ -118,6 +118,24 @@ groups:
           summary: The oldest unsent reading on gateway {{ $labels.instance }} is {{ $value | humanizeDuration }} old.
           description: "`sluice-edge status` on the gateway shows the cause: the link, the cluster, or a topic that rejects writes."
 
+      # The next two rules use the gateways' reports to the cluster, so they also cover gateways behind NAT.
+      # Their thresholds must exceed the longest time between reports: 12 * report.interval, by default 1 hour.
+      - alert: SluiceGatewaySilent
+        expr: time() - max by (cluster, gateway, id) (sluice_reported_last_timestamp_seconds) > 7200
+        for: 5m
+        labels: {severity: warning, source: report}
+        annotations:
+          summary: Gateway {{ $labels.gateway }} has not reported to the cluster for {{ $value | humanizeDuration }}.
+          description: Check the gateway's power and network link. If it was decommissioned, run `sluice gateways forget {{ $labels.gateway }}/{{ $labels.id }}`.
+
+      - alert: SluiceGatewayBacklogOld
+        expr: max by (cluster, gateway, id) (sluice_reported_backlog_oldest_seconds unless time() - sluice_reported_last_timestamp_seconds > 7200) > 7200
+        for: 5m
+        labels: {severity: warning, source: report}
+        annotations:
+          summary: The oldest unsent reading on gateway {{ $labels.gateway }} is {{ $value | humanizeDuration }} old, according to its last report.
+          description: "`sluice gateways show {{ $labels.gateway }}/{{ $labels.id }}` shows the gateway's backlog and alarms."
+
       - alert: SluiceGatewayBufferFull
         expr: increase(sluice_buffer_dropped_messages_total[15m]) + increase(sluice_buffer_refused_messages_total[15m]) > 0
         labels: {severity: critical}
@@ -134,8 +152,13 @@ groups:
           description: "`sluice-edge dead-letters list` on the gateway shows the readings and the reason. Fix the cause, then run `sluice-edge dead-letters resend`."
 
       # Many alarms are raised at startup, before the first scrape, where increase() does not see them.
+      # Uplink alarms stay in sluice_gateway_alarms until a restart, so the second line selects only alarms beyond those.
+      # The counter also includes repetitions, which can hide another alarm. The third line detects that alarm's start.
       - alert: SluiceGatewayAlarm
-        expr: increase(sluice_uplink_alarms_total[1h]) > 0 or (sluice_uplink_alarms_total > 0 and sluice_gateway_uptime_seconds < 3600)
+        expr: >-
+          increase(sluice_uplink_alarms_total[1h]) > 0 or (sluice_uplink_alarms_total > 0 and sluice_gateway_uptime_seconds < 3600)
+          or min_over_time(sluice_gateway_alarms[5m]) > (sluice_uplink_alarms_total or 0 * sluice_gateway_alarms)
+          or min_over_time(sluice_gateway_alarms[5m]) > min_over_time(sluice_gateway_alarms[1h])
         labels: {severity: warning}
         annotations:
           summary: Gateway {{ $labels.instance }} has raised an alarm.

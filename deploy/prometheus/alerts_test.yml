@@ -302,3 +302,56 @@ tests:
       - {eval_time: 70m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
       - {eval_time: 80m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceBackupOld"}', value: 1}]}
       - {eval_time: 105m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
+  - name: a brief alarm and a lasting one on a gateway without an uplink
+    interval: 1m
+    input_series:
+      - {series: 'sluice_gateway_alarms{instance="g", cluster="c"}', values: '0x4 1x1 0x2 1x119 0x10'}
+    promql_expr_test:
+      - {eval_time: 6m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 16m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+      - {eval_time: 125m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+      - {eval_time: 131m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
+  - name: the uplink stops long after an uplink alarm
+    interval: 1m
+    input_series:
+      - {series: 'sluice_gateway_alarms{instance="g", cluster="c"}', values: '1x9 2x130'}
+      - {series: 'sluice_uplink_alarms_total{instance="g", cluster="c"}', values: '1x140'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 16m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+      - {eval_time: 135m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+
+  - name: a new alarm long after repeated uplink alarms
+    interval: 1m
+    input_series:
+      - {series: 'sluice_gateway_alarms{instance="g", cluster="c"}', values: '1x9 2x70'}
+      - {series: 'sluice_uplink_alarms_total{instance="g", cluster="c"}', values: '9x80'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 16m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+      - {eval_time: 65m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayAlarm"}', value: 1}]}
+      - {eval_time: 75m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
+  - name: a gateway behind NAT stops reporting, and another node takes over its metrics
+    interval: 1m
+    input_series:
+      - {series: 'sluice_reported_last_timestamp_seconds{gateway="g", id="a", instance="1", cluster="c"}', values: '0x139 stale'}
+      - {series: 'sluice_reported_last_timestamp_seconds{gateway="g", id="a", instance="2", cluster="c"}', values: '_x139 0x20 9600x10'}
+      - {series: 'sluice_reported_backlog_oldest_seconds{gateway="g", id="a", instance="1", cluster="c"}', values: '1+60x139 stale'}
+    promql_expr_test:
+      - {eval_time: 120m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 130m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewaySilent"}', value: 1}]}
+      - {eval_time: 141m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewaySilent"}', value: 1}]}
+      - {eval_time: 161m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
+  - name: a gateway behind NAT reports a growing backlog
+    interval: 1m
+    input_series:
+      - {series: 'sluice_reported_last_timestamp_seconds{gateway="g", id="a", instance="1", cluster="c"}', values: '0x59 3600x59 7200x19 8400x10'}
+      - {series: 'sluice_reported_backlog_oldest_seconds{gateway="g", id="a", instance="1", cluster="c"}', values: '1+60x139 0x10'}
+    promql_expr_test:
+      - {eval_time: 70m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 130m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceGatewayBacklogOld"}', value: 1}]}
+      - {eval_time: 141m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
