@@ -2,6 +2,7 @@ package exposition
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -73,5 +74,23 @@ func TestHistogramsHaveOurBuckets(t *testing.T) {
 	}
 	if n := strings.Count(text.String(), "_bucket"); n != len(buckets)+1 {
 		t.Errorf("there are %d buckets", n)
+	}
+}
+
+// The names of these metrics suggest a different meaning, so their help texts must be as exact as the manual.
+func TestHelpTextsMatchManual(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{
+		"sluice_controller_command_errors_total", "sluice_devices_client_id_takeovers_total",
+		"sluice_devices_refusals_total", "sluice_gateway_refused_devices_total",
+		"sluice_shard_forgotten_confirmations_total",
+	} {
+		f := Families()[name]
+		if row := "| `" + name + "` | " + f.Type + " | " + f.Help; !strings.Contains(string(manual), row) {
+			t.Errorf("docs/metrics.md has no row that starts with %q", row)
+		}
 	}
 }
