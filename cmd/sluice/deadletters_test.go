@@ -96,3 +96,26 @@ func TestDeadLettersOfOtherGateways(t *testing.T) {
 		t.Errorf("with --all-gateways, resend printed %q", got)
 	}
 }
+
+func TestDeadLettersThatAreSkippedAreCounted(t *testing.T) {
+	core, data := startCore(t, t.TempDir()), t.TempDir()
+	p := gatewayOn(t, data, core, "-c", write(t, "routing: [{filter: '#', topic: sluice.presence}]\n"))
+	publish(t, p, "21")
+	waitUplink(t, p, func(u uplinkState) bool { return u.Backlog == 0 })
+	ok(t, "alert\n", "produce", "sluice.dead-letter")
+	for _, c := range []struct {
+		topic, want string
+		code        int
+	}{
+		{"", "1 dead letters were skipped because they are addressed to internal or system topics", 0},
+		{"", "1 dead letters were skipped because they have no destination topic", 0},
+		{"other", "1 dead letters were skipped because they do not match --topic", 0},
+		{"sluice.presence", "cannot resend to sluice.presence", 1},
+	} {
+		r := sluice(t, "", "edge", "dead-letters", "resend", "--data", data, "--core", core.address("kafka"),
+			"--topic", c.topic)
+		if r.code != c.code || r.out != "0 resent, 0 rejected again\n" || !strings.Contains(r.err, c.want) {
+			t.Errorf("got %+v, want %+v", r, c)
+		}
+	}
+}

@@ -33,8 +33,9 @@ func TestDevicesCannotWriteToOwnTopics(t *testing.T) {
 		return ok(t, "", "edge", "dead-letters", command, "-c", config, "--data", data, "--core", core.address("kafka"))
 	}
 	r := sluice(t, "", "edge", "dead-letters", "resend", "-c", config, "--data", data, "--core", core.address("kafka"))
-	if want := fmt.Sprintf("0 resent, %d rejected again\n", 2*len(own)); r.code != 1 || r.out != want {
-		t.Errorf("resend: %+v, want exit code 1 and %q", r, want)
+	skipped := fmt.Sprintf("%d dead letters were skipped because they are addressed to internal", 2*len(own))
+	if r.code != 0 || r.out != "0 resent, 0 rejected again\n" || !strings.Contains(r.err, skipped) {
+		t.Errorf("resend: %+v, want exit code 0 and %q", r, skipped)
 	}
 	listed := letters("list")
 	if n := strings.Count(listed, "it is an internal topic"); n != 2*len(own) {

@@ -197,6 +197,9 @@ func (q *Queue) find(ctx context.Context) (t fleet.Topic, err error) {
 	return t, err
 }
 
+// ForInternalTopic reports whether a letter is addressed to an internal or system topic, so that it cannot be resent.
+func (q *Queue) ForInternalTopic(d Letter) bool { return uplink.CheckTopic(d.Topic, q.reserved) != nil }
+
 // Resend sends one letter to its topic, with the current time if now is set. If the topic rejects it again, cause is
 // the reason and it remains a dead letter.
 func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err error) {

@@ -92,10 +92,17 @@ func lettersResend(usage Usage) *cobra.Command {
 			return err
 		}
 		defer l.Close()
-		sent, rejected, others := 0, 0, 0
+		sent, rejected, others, internal, noTopic, otherTopic := 0, 0, 0, 0, 0, 0
 		err = l.Each(c.Context(), func(letter deadletter.Letter) error {
-			// no topic: not a reading, but for example an alert
-			if letter.Topic == "" || *topic != "" && letter.Topic != *topic {
+			switch {
+			case letter.Topic == "": // not a reading, but for example an alert
+				noTopic++
+				return l.Skip(c.Context(), letter)
+			case *topic != "" && letter.Topic != *topic:
+				otherTopic++
+				return l.Skip(c.Context(), letter)
+			case l.ForInternalTopic(letter):
+				internal++
 				return l.Skip(c.Context(), letter)
 			}
 			if from := letter.Gateway(); letter.Partition >= 0 && from != "" && from != name && !*all {
@@ -116,11 +123,15 @@ func lettersResend(usage Usage) *cobra.Command {
 			return nil
 		})
 		fmt.Fprintf(c.OutOrStdout(), "%d resent, %d rejected again\n", sent, rejected)
-		if others > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "%d dead letters were skipped because they are not from this gateway (%s); "+
-				"use --all-gateways to include them\n", others, name)
-		}
+		noteSkipped(c, noTopic, "they have no destination topic (for example, alert notifications)")
+		noteSkipped(c, otherTopic, "they do not match --topic")
+		noteSkipped(c, internal, "they are addressed to internal or system topics, which do not accept readings; "+
+			"read them with `sluice-edge dead-letters list -o json`, and correct the route to prevent new ones")
+		noteSkipped(c, others, "they are not from this gateway ("+name+"); use --all-gateways to include them")
 		noteConnectors(c, l)
+		if err == nil && internal > 0 && *topic != "" {
+			return fmt.Errorf("cannot resend to %s: it is an internal or system topic", *topic)
+		}
 		if err == nil && rejected > 0 {
 			return fmt.Errorf("%d records were rejected again and remain dead letters; fix the cause and resend them", rejected)
 		}
@@ -129,10 +140,16 @@ func lettersResend(usage Usage) *cobra.Command {
 	return c
 }
 
+func noteSkipped(c *cobra.Command, n int, reason string) {
+	if n > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "%d dead letters were skipped because %s\n", n, reason)
+	}
+}
+
 func noteConnectors(c *cobra.Command, q *deadletter.Queue) {
 	if q.OfConnectors() > 0 {
-		fmt.Fprintln(c.ErrOrStderr(), "the dead-letter topic also contains records that connectors rejected; "+
-			"to manage those, see sluice connect dead-letters")
+		fmt.Fprintf(c.ErrOrStderr(), "the dead-letter topic also contains records that connectors rejected "+
+			"(%d skipped); to manage those, see sluice connect dead-letters\n", q.OfConnectors())
 	}
 }
 
