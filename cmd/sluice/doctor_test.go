@@ -68,7 +68,7 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 	t.Setenv("SLUICE_HTTP", "")
 	found := findings(t, 0, "--data", filepath.Join(t.TempDir(), "none"), "--kafka", "127.0.0.1:0", "--node", "127.0.0.1:0", "--http", "127.0.0.1:1", "--timeout", "2s")
 	expect(t, found, "nodes", doctor.Warning, "no node was started here yet, and none responds at 127.0.0.1:1")
-	expect(t, found, "disk-speed", doctor.OK, "not measured")
+	expect(t, found, "disk-speed", doctor.Warning, "not checked")
 }
 
 func TestDoctorOfAGateway(t *testing.T) {
@@ -132,5 +132,16 @@ func TestDoctorIsRefused(t *testing.T) {
 		for _, check := range []string{"shards", "disks", "clocks", "addresses"} {
 			expect(t, found, check, doctor.Warning, "the node denies access")
 		}
+	}
+}
+
+func TestDoctorChecksTheCertificateOfAProfile(t *testing.T) {
+	dir, p := startMutualTLS(t)
+	t.Setenv("SLUICE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	ok(t, "", "profile", "add", "p", "-b", p.address("kafka"), "--http", p.address("http"),
+		"--tls-ca", dir+"/ca.pem", "--tls-cert", dir+"/node.pem", "--tls-key", dir+"/node.key")
+	r := sluice(t, "", "doctor", "--profile", "p", "--kafka", p.address("kafka"), "--node", p.address("node"))
+	if !has("node.pem (profile or --tls-cert) expires in", "not checked: the certificate files")(r.out) {
+		t.Errorf("printed %q", r.out)
 	}
 }

@@ -117,7 +117,11 @@ func newRoot(commands ...*cobra.Command) *cobra.Command {
 		if o := cli.OutputFormat(c); o != "text" && o != "json" {
 			return cli.Usagef(c, "invalid --output %q: use text or json", o)
 		}
-		return cli.ApplyProfile(c)
+		if err := cli.ApplyProfile(c); err != nil {
+			return err
+		}
+		cli.CheckCredentialFiles(c)
+		return nil
 	}
 	return root
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -52,6 +54,7 @@ func TestProfiles(t *testing.T) {
 	ok(t, "", "cluster", "status")
 	topics("open\n", "--profile", "plain")
 	topics("open\n", "-b", plain.address("kafka")) // an address disables the current profile, and with it TLS
+	topics("open\n", "--profile", "secure", "--tls=false", "-b", plain.address("kafka"))
 	t.Setenv("SLUICE_PROFILE", "plain")
 	topics("open\n")
 	topics("behind-tls\n", "--profile", "secure")
@@ -102,4 +105,48 @@ func TestHintsForTLSErrors(t *testing.T) {
 	plain := startCore(t, t.TempDir())
 	fails(t, 1, "topic list --timeout 5s"+ca, "does not use TLS", "omit the --tls flags")
 	fails(t, 1, "cluster status --http "+plain.address("http")+ca, "does not use TLS")
+}
+
+func TestRewrittenFilesKeepOwnerAndMode(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("SLUICE_PROFILES", dir+"/person/profiles.yaml")
+	ok(t, "", "init", dir, "--nodes", "127.0.0.1")
+	uid, gid := os.Getuid(), os.Getgid()
+	if uid == 0 {
+		uid, gid = 1234, 1235
+	}
+	modes := map[string]os.FileMode{
+		"node-1/kafka.key": 0o640, "node-1/revoked.pem": 0o644, "person/profiles.yaml": 0o660, "authority": 0o700,
+	}
+	for name, mode := range modes {
+		if err := errors.Join(os.Chown(dir+"/"+name, uid, gid), os.Chmod(dir+"/"+name, mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ok(t, "", "init", dir, "--renew", "--revoke", "person")
+	ok(t, "", "profile", "add", "other", "-b", "core-1:9092")
+	modes["authority/issued/node-1"] = 0o700
+	for name, mode := range modes {
+		info, err := os.Stat(dir + "/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, _ := info.Sys().(*syscall.Stat_t)
+		if got, want := fmt.Sprint(s.Uid, s.Gid, info.Mode().Perm()), fmt.Sprint(uid, gid, mode); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}
+
+// A byte order mark is reported, and a password that was set with one keeps working.
+func TestPasswordFileWithByteOrderMark(t *testing.T) {
+	p, marked := startCore(t, t.TempDir()), write(t, "\ufeffsecret\r\n")
+	const warning = "begins with a UTF-8 byte order mark"
+	ok(t, "", "user", "add", "plain", "--password-file", write(t, "secret"))
+	fails(t, 0, "user add marked --password-file "+marked, warning)
+	fails(t, 0, "edge device add pump --data "+t.TempDir()+" --password-file "+marked, warning)
+	ok(t, "", "acl", "add", "marked", "--allow", "all", "--cluster", "--close")
+	status := "cluster status --http " + p.address("http") + " --sasl-password-file " + marked
+	fails(t, 0, status+" --sasl-user marked", marked+" "+warning)
+	fails(t, 1, status+" --sasl-user plain", marked+" "+warning, "authentication failed")
 }

@@ -68,6 +68,7 @@ func Open(config Config, logger *slog.Logger) (_ *Bridge, err error) {
 	if b.mappings, err = decode.Open(config.Mappings); err != nil {
 		return nil, err
 	}
+	conf.LogBOM(b.loggerFor("sasl"), config.SASL.PasswordFile, config.SASL.TokenFile)
 	if b.kafka, err = client.Options(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}

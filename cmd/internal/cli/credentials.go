@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"sluice/bridge/client"
+	"sluice/cmd/internal/conf"
 	"sluice/core/secret"
 )
 
@@ -28,6 +29,15 @@ func (l *Credentials) addFlags(c *cobra.Command) {
 		"sasl-user": &l.user, "sasl-password-file": &l.passwordFile, "sasl-token-file": &l.tokenFile,
 	} {
 		c.Flags().StringVar(value, name, fromEnvironment(name), usageOf(name))
+	}
+}
+
+// CheckCredentialFiles warns if the command's password or token file begins with a byte order mark.
+func CheckCredentialFiles(c *cobra.Command) {
+	for _, name := range []string{"sasl-password-file", "sasl-token-file", "core-password-file", "core-token-file"} {
+		if f := c.Flag(name); f != nil {
+			conf.WarnOfBOM(c.ErrOrStderr(), f.Value.String(), conf.PeekSecret(f.Value.String()))
+		}
 	}
 }
 

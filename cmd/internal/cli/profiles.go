@@ -15,7 +15,6 @@ import (
 
 	"sluice/cmd/internal/conf"
 	"sluice/core/hint"
-	"sluice/core/vfs"
 )
 
 // Profiles is a file of named connection profiles.
@@ -149,7 +148,7 @@ func UpdateUserProfiles(change func(*Profiles) error) error {
 	}
 	text, err := yaml.Marshal(profiles)
 	if err == nil {
-		err = vfs.WriteFile(vfs.OS, file, text)
+		err = ReplaceFile(file, text, 0o640)
 	}
 	if err != nil {
 		return fmt.Errorf("save profiles: %w", err)

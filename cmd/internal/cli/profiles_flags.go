@@ -84,6 +84,9 @@ func ApplyProfile(c *cobra.Command) error {
 		p.TLS.Enabled = p.TLS != ProfileTLS{}
 		p.TLS.Cert, p.TLS.Key, p.SASL = "", "", ProfileSASL{}
 	}
+	if given("tls") && c.Flag("tls").Value.String() == "false" && !given("tls-ca", "tls-cert", "tls-key") {
+		p.TLS = ProfileTLS{} // its files would enable TLS
+	}
 	values := p.Flags()
 	address := "bootstrap"
 	if c.Flag(address) == nil {

@@ -11,6 +11,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/connect"
 	"sluice/cmd/internal/buildinfo"
+	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
 	"sluice/cmd/internal/proc"
 	"sluice/core/payload/decode"
@@ -26,6 +27,7 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 	}
 	defer remove()
 	o := connect.Options{Brokers: config.Core, Logger: logger.With("component", "connect")}
+	conf.LogBOM(logger, config.SASL.PasswordFile, config.SASL.TokenFile)
 	if o.KgoOptions, err = client.Options(config.TLS, config.SASL, logger.With("component", "tls")); err != nil {
 		return err
 	}

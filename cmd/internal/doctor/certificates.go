@@ -31,7 +31,7 @@ const endsSoon = 14 * 24 * time.Hour
 // Certificates checks the certificates of the configuration.
 func Certificates(m *Machine) Check {
 	return Check{"certificates", func(ctx context.Context) []Finding {
-		if len(m.Certificates) == 0 {
+		if len(m.Certificates) == 0 && !m.UnknownCertificates {
 			return fine("none is configured")
 		}
 		var out []Finding
@@ -47,6 +47,10 @@ func Certificates(m *Machine) Check {
 			if end := s.end(); first.IsZero() || end.Before(first) {
 				first = end
 			}
+		}
+		if m.UnknownCertificates {
+			out = append(out, unseen("Run `sluice doctor -c FILE` on each node and gateway.",
+				"the certificate files of the nodes and gateways")...)
 		}
 		if out == nil {
 			return fine("%d in use, the first expires in %s", len(m.Certificates),

@@ -23,6 +23,9 @@ type Machine struct {
 	Certificates []Certificate
 	// Answers says whether it answers here. What it holds may belong to another user, whose processes cannot be looked into.
 	Answers func(context.Context) bool
+
+	// UnknownCertificates is set if TLS is in use, but no configuration file names the server certificates.
+	UnknownCertificates bool
 }
 
 // Address is one that is listened on, with the setting that names it.

@@ -81,7 +81,7 @@ func TestSpaceOfADirectoryThatIsNotThereYet(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	judged(t, "speed", Speed(m).Look(t.Context()),
-		"ok: not measured: "+m.Data+" does not exist yet; use --write-to for another directory")
+		"warning: not checked: "+m.Data+" does not exist yet")
 	if m.Begun() {
 		t.Error("a directory that is not there has begun")
 	}

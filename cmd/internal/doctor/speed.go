@@ -33,7 +33,7 @@ func Speed(m *Machine) Check {
 			dir = m.Data
 		}
 		if _, err := m.FS.Stat(dir); errors.Is(err, fs.ErrNotExist) && m.WriteTo == "" {
-			return fine("not measured: %s does not exist yet; use --write-to for another directory", dir)
+			return unseen("Use --write-to to test another directory.", dir+" does not exist yet")
 		}
 		if free, err := m.FS.Free(dir); err == nil {
 			size, _ := vfs.Size(m.FS, dir)

@@ -142,6 +142,7 @@ type forwarding struct {
 
 // openUplink returns nil when there is no core to forward to. On a full disk it returns an error, and what stands for the uplink until there is room.
 func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *slog.Logger) (*forwarding, error) {
+	conf.LogBOM(logger, c.Uplink.SASL.PasswordFile, c.Uplink.SASL.TokenFile)
 	u := c.Uplink
 	g.Buffer().Prioritize(u.priorityLanes())
 	if len(u.Core) == 0 {

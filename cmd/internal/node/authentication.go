@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/coreconf"
 	"sluice/core/acl"
 	"sluice/core/auth/principal"
@@ -70,6 +71,7 @@ func certificatePrincipal(rules principal.Rules, state tls.ConnectionState) (str
 // a node that has never run requires it.
 func (n *instance) firstUser() (broker.FirstUser, error) {
 	user := n.config.FirstUser
+	conf.LogBOM(n.logger, user.PasswordFile)
 	password, err := user.Secret()
 	if err == nil {
 		return broker.FirstUser{Name: user.Name, Password: password}, nil

@@ -136,7 +136,7 @@ func (o *options) nodeChecks(c *cobra.Command, config coreconf.Core) []doctor.Ch
 		o.nodes.Addrs = []string{doctor.Dialled(config.HTTP)}
 	}
 	m := nodeMachine(c.Context(), config)
-	m.WriteTo = o.writeTo
+	o.applyFlags(c, m)
 	if !o.named && o.kafka.TLSFlags == (cli.TLSFlags{}) {
 		httpAsNode(&o.nodes, config.TLS)
 	}
@@ -163,7 +163,7 @@ func (o *options) gatewayChecks(c *cobra.Command, file string) ([]doctor.Check, 
 	cli.Override(c, "data", &config.DataDir, c.Flag("data").Value.String())
 	ask := func(ctx context.Context) (fleet.Report, error) { return gateway.Ask(ctx, config.HTTP.Listen) }
 	m := gatewayMachine(config)
-	m.WriteTo = o.writeTo
+	o.applyFlags(c, m)
 	m.Answers = func(ctx context.Context) bool { _, err := ask(ctx); return err == nil }
 	checks := append(machineChecks(m), doctor.Gateway(ask, m))
 	if o.named {
@@ -174,6 +174,16 @@ func (o *options) gatewayChecks(c *cobra.Command, file string) ([]doctor.Check, 
 		checks = append(checks, doctor.Addresses(advertised, m))
 	}
 	return checks, nil
+}
+
+// applyFlags adds the settings from the flags and the profile to m.
+func (o *options) applyFlags(c *cobra.Command, m *doctor.Machine) {
+	m.WriteTo = o.writeTo
+	m.UnknownCertificates = c.Flag("config").Value.String() == "" && o.kafka.TLSFlags != (cli.TLSFlags{})
+	if f := o.kafka.Files; f.Cert != "" {
+		m.Certificates = append(m.Certificates,
+			doctor.Certificate{Setting: "profile or --tls-cert", Cert: f.Cert, Key: f.Key})
+	}
 }
 
 func machineChecks(m *doctor.Machine) []doctor.Check {

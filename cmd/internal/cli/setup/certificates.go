@@ -63,6 +63,9 @@ func (g *generator) record(base string) {
 	copies.write(fmt.Sprintf("%s-%X.pem", base, cert.SerialNumber.Bytes()),
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
 	g.fail(copies.err)
+	for _, name := range copies.written { // after a run as root, the owner of the CAs still needs them for --revoke
+		g.inheritOwner(issuedDir, filepath.Join(issuedDir, filepath.Dir(name)), filepath.Join(issuedDir, name))
+	}
 }
 
 // writePair writes the certificate last, so that its existence implies that of its key.

@@ -59,6 +59,7 @@ type generator struct {
 	legacy           bool
 	nodeCA, clientCA *authority.Authority
 	notRenewed       []string // revoked certificate files that --renew skipped
+	revokedCount     int      // certificates that this run added to the CRLs
 }
 
 type gatewayHost struct{ name, host string }

@@ -78,7 +78,11 @@ func Command() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return g.print(c, written)
+		err = g.print(c, written)
+		if len(g.revoke) > 0 {
+			c.PrintErr(g.revocationSteps())
+		}
+		return err
 	}
 	return c
 }

@@ -102,6 +102,7 @@ func (g *generator) revokeAll() error {
 			}
 		}
 	}
+	g.revokedCount = len(revoked[g.nodeCA]) + len(revoked[g.clientCA])
 	g.updateCRL("nodes", g.nodeCA, revoked[g.nodeCA])
 	g.updateCRL("clients", g.clientCA, revoked[g.clientCA])
 	if len(g.revoke) > 0 {
@@ -149,4 +150,44 @@ func (g *generator) nodesWithoutCRL() []string {
 		text, err := os.ReadFile(g.path(dir, "core.yaml"))
 		return err != nil || bytes.Contains(text, []byte("revocationList"))
 	})
+}
+
+// revocationSteps reports the result of --revoke, and the steps that the operator must still take.
+func (g *generator) revocationSteps() string {
+	steps := []string{fmt.Sprintf("Copy %s to %s on every node. Until then, the nodes accept the revoked certificates.",
+		g.path(nodeDir(0), RevokedFile), g.installed(nodeDir(0), RevokedFile))}
+	if g.local {
+		steps[0] = "The nodes on this machine reload " + RevokedFile + " automatically; you do not need to copy it."
+	}
+	for _, name := range g.revoke {
+		if strings.HasSuffix(name, ".pem") {
+			name = filepath.Base(filepath.Dir(name))
+		}
+		for _, step := range g.secretSteps(name) {
+			if !slices.Contains(steps, step) {
+				steps = append(steps, step)
+			}
+		}
+	}
+	steps = append(steps, `For the full procedure, see "Recover from a stolen host" in docs/security.md.`)
+	return fmt.Sprintf("\nCertificates revoked: %d. Next steps:\n- %s\n", g.revokedCount, strings.Join(steps, "\n- "))
+}
+
+// secretSteps explains how to replace a directory's other secrets, which revocation does not affect.
+func (g *generator) secretSteps(dir string) []string {
+	switch {
+	case dir == personDir || strings.HasPrefix(dir, nodePrefix):
+		return []string{fmt.Sprintf("The password in %s still gives super user access. Change it:\n"+
+			"    sluice user passwd admin --profile %s", passwordFile, g.path(personDir, profilesFile))}
+	case strings.HasPrefix(dir, gatewayPrefix):
+		return []string{
+			fmt.Sprintf("The password in %[1]s is still valid. Write a new one to that file, and run:\n"+
+				"    sluice edge password < %[1]s\n"+
+				"  Put the printed hash in %[2]s, install that file on the gateway, and update the devices.",
+				g.path(dir, "device.password"), g.path(dir, "users.yaml")),
+			"If a stolen gateway issued device certificates, its data directory contains the key of its device CA. " +
+				"Do not restore that gateway from a backup: add or enrol its devices again.",
+		}
+	}
+	return nil
 }

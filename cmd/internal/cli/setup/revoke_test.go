@@ -104,3 +104,20 @@ func TestRenewSkipsRevokedCertificates(t *testing.T) {
 		wantRevoked(t, false, mustRead(t, senderFile))
 	}
 }
+
+func TestRevokePrintsNextSteps(t *testing.T) {
+	t.Chdir(t.TempDir())
+	initCity(t, "--nodes a --gateways g")
+	for name, parts := range map[string][]string{
+		"node-1":                {"revoked: 2.", "sluice user passwd admin --profile city/person/profiles.yaml"},
+		"city/person/admin.pem": {"revoked: 1.", "sluice user passwd admin"},
+		"gateway-g":             {"revoked: 1.", "sluice edge password < city/gateway-g/device.password", "device CA"},
+	} {
+		out := initCity(t, "--revoke "+name)
+		for _, want := range append(parts, "Copy city/node-1/revoked.pem to /etc/sluice/revoked.pem on every node") {
+			if !strings.Contains(out, want) {
+				t.Errorf("--revoke %s printed %q, want %q", name, out, want)
+			}
+		}
+	}
+}

@@ -5,9 +5,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
+
+	"sluice/cmd/internal/cli"
 )
 
-// writer writes files that only their owner can read. Names are relative to dir. After an error it writes nothing more.
+// writer creates files that only their owner can read. Names are relative to dir. It stops writing after an error.
 type writer struct {
 	dir     string
 	written []string
@@ -50,12 +53,20 @@ func (w *writer) replace(name string, text []byte) {
 		w.err = os.MkdirAll(filepath.Dir(file), 0o700)
 	}
 	if w.err == nil {
-		w.err = os.WriteFile(file+".new", text, 0o600)
-	}
-	if w.err == nil {
-		w.err = os.Rename(file+".new", file)
+		w.err = cli.ReplaceFile(file, text, 0o600)
 		w.written = append(w.written, name)
 	}
 }
 
 func (w *writer) copy(from, to string) { w.write(to, w.read(from)) }
+
+// inheritOwner gives each file the owner and group of its directory, if the user is permitted to do so.
+func (w *writer) inheritOwner(names ...string) {
+	for _, name := range names {
+		if dir, err := os.Stat(filepath.Dir(w.path(name))); err == nil {
+			if s, ok := dir.Sys().(*syscall.Stat_t); ok {
+				_ = os.Lchown(w.path(name), int(s.Uid), int(s.Gid)) // only root may change the owner
+			}
+		}
+	}
+}

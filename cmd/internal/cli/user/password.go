@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/conf"
 	"sluice/core/admin"
 )
 
@@ -57,6 +58,7 @@ func newPassword(c *cobra.Command, file, user string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("--password-file: %w", err)
 		}
+		conf.WarnOfBOM(c.ErrOrStderr(), "the password file", password)
 		return password, nil
 	}
 	password, err := cli.PromptPassword(c, "new password of "+user)

@@ -352,6 +352,7 @@ func readPassword(c *cobra.Command, file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	conf.WarnOfBOM(c.ErrOrStderr(), "the password file", password)
 	return device.HashChosen(password), nil
 }
 

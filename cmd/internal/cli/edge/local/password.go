@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/cmd/internal/conf"
 	"sluice/edge/device"
 )
 
@@ -25,6 +26,7 @@ func passwordCommand(usage Usage) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			conf.WarnOfBOM(c.ErrOrStderr(), "the password file", password)
 			hash, err := device.HashPassword(password)
 			if err != nil {
 				return err
