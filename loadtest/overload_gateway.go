@@ -94,7 +94,7 @@ func (l Overload) gatewayPhase(ctx context.Context, s scenario, addresses []stri
 	devices := MQTT{Broker: addresses[0], Topic: "overload/device", Clients: 2, Window: 1000, QoS: 1, Size: l.Size, Duration: l.Phase, Rate: l.Rate}
 	result, err := devices.Run(ctx)
 	if err != nil {
-		return PhaseResult{}, fmt.Errorf("well-behaved devices during %s: %w", s.name, err)
+		return PhaseResult{}, fmt.Errorf("simulate normal devices in the overload scenario %s: %w", s.name, err)
 	}
 	done := <-attacked
 	stop()

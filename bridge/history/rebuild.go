@@ -66,7 +66,7 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 	}
 	if p.from > now.UnixMilli() {
 		return Report{}, fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
-			"so the history can be rebuilt only from %s onward, which is in the future",
+			"and the first period with complete records has not begun yet (it begins at %s)",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

@@ -185,7 +185,7 @@ func cutFetched(begin []byte, version int16) ([]byte, error) {
 		r.Int32()
 	}
 	if !r.Ok() || tagged || topics != 1 || partitions != 1 {
-		return nil, fmt.Errorf("%w; the part within the limit is unusable, "+
+		return nil, fmt.Errorf("%w; the truncated response is unusable, "+
 			"because it cannot be parsed as a single-partition Fetch response", errAnswerTooLong)
 	}
 	out := append([]byte(nil), head...)

@@ -122,7 +122,7 @@ func (c *compacting) leave(k Key) {
 // ErrNotListed is returned when a partition is to be compacted or staged that no durable checkpoint of this replica names: replaying the entry that creates it would empty its
 // directory, on all replicas after a power cut.
 var ErrNotListed = errors.New("the partition cannot be compacted or reassigned yet: " +
-	"it was created after this replica's last Raft snapshot; retry after the next snapshot")
+	"no Raft snapshot has been taken since it was created")
 
 // Listed tells whether a durable checkpoint of this replica names a partition.
 func (s *Set) Listed(k Key) bool {

@@ -302,8 +302,7 @@ func (r *replica) dropLeftovers(ctx context.Context) error {
 		return !has
 	})
 	if err := r.commitRemovals(ctx, &proposals{group: r.group}, left); err != nil {
-		return fmt.Errorf("remove deleted or moved partitions from shard %d, "+
-			"so that the leader does not wait for their missing segment files: %w", r.id, err)
+		return fmt.Errorf("remove deleted or moved partitions from shard %d: %w", r.id, err)
 	}
 	return nil
 }

@@ -73,8 +73,8 @@ func (l lenient) Verify(ctx context.Context, text string, now time.Time) (name s
 func (w *watcher) openTokens(c Config, logger *slog.Logger) (device.Tokens, error) {
 	t, conflicts := c.tokens()
 	if len(conflicts) > 0 {
-		logger.Warn("tokens and devices.jwt have different values for the same settings; "+
-			"the values in the section that sets keys are used", "settings", conflicts)
+		logger.Warn("the sections `tokens` and `devices.jwt` have different values for the same settings; "+
+			"using the values from the section that has the `keys` setting", "settings", conflicts)
 	}
 	verifier, err := jwt.Open(t, filepath.Join(c.DataDir, tokenKeysFile), logger)
 	if verifier == nil {

@@ -189,7 +189,8 @@ func (g *generator) checkGatewayName(name string) error {
 // print lists the files that were written, and the next steps.
 func (g *generator) print(c *cobra.Command, written []string) error {
 	for _, name := range g.notRenewed {
-		fmt.Fprintf(c.ErrOrStderr(), "note: %s is revoked, so it was not renewed; to replace it, use --revoke %s\n",
+		fmt.Fprintf(c.ErrOrStderr(), "note: %s is revoked, so it was not renewed; "+
+			"to get a new certificate, use --revoke %s, which also issues replacements\n",
 			g.path(name), filepath.Dir(name))
 	}
 	if cli.WantsJSON(c) {
