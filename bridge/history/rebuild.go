@@ -66,7 +66,7 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 	}
 	if p.from > now.UnixMilli() {
 		return Report{}, fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
-			"and the first period with complete records has not begun yet (it begins at %s)",
+			"so the history before %s must be kept, and there is no later history yet",
 			time.UnixMilli(p.from).UTC().Format(time.RFC3339))
 	}
 	file := filepath.Join(h.o.Dir, draftName)

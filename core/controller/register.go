@@ -248,7 +248,7 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 	news := l.mu.wantsID.news(q.Node.Server().String())
 	l.mu.Unlock()
 	if news {
-		l.c.log.Warn("a node is trying to register with the id of an unresponsive node, but has a different data directory",
+		l.c.log.Warn("registration rejected: a new node uses the id of an unresponsive node, but lacks that node's data",
 			"node", owner.ID, "address", q.Node.Addr, "answer", refusal.Message)
 	}
 	return refusal

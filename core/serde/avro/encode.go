@@ -20,8 +20,8 @@ import (
 // defaults can multiply both.
 const encodeStepsMax = 16 << 20
 
-var errTooComplex = errors.New("the value is too complex to encode; name the branch of each union, as in " +
-	`{"type name": value}`)
+var errTooComplex = errors.New("too many Avro union branches to try for this value; " +
+	`name the branch of each union, as in {"type name": value}`)
 
 func (s *schema) Encode(message string, text []byte) ([]byte, error) {
 	if message != "" {

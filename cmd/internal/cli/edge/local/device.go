@@ -224,8 +224,8 @@ func deviceAdd(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME...",
 		Short: "Add devices, or update existing ones",
-		Long: "Add or update devices. A new or revoked device gets a generated password, " +
-			"which is printed only once.\n" +
+		Long: "Add or update devices. A new device gets a generated password, which is printed only once.\n" +
+			"Adding a revoked device restores its access, with a new password.\n" +
 			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
 			"DIR/NAME.key), not a password.\n" +
 			"When you update a device, any setting that you do not specify keeps its current value.\n" +
