@@ -26,6 +26,7 @@ type Package struct {
 	Tests      map[string][]string // the same of _test.go files
 	Commented  bool                // some file has a package comment
 	HasCode    bool                // some file is not a test
+	Program    bool                // the package is main
 	Goroutines []string            // positions of go statements outside tests
 	RawAtomics []string            // positions of atomic.AddInt64 and its like
 }
@@ -103,6 +104,7 @@ func (t *Tree) add(fsys fs.FS, name string) error {
 		return nil
 	}
 	p.HasCode = true
+	p.Program = p.Program || file.Name.Name == "main"
 	p.Commented = p.Commented || file.Doc != nil
 	p.inspect(set, file)
 	return nil

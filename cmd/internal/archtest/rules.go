@@ -19,16 +19,21 @@ var public = []string{
 	"core/wait", "core/hint", "core/leader", "core/secret", "core/tlsfile", "core/objstore", "core/scram",
 	"core/origin", "core/porttest", "core/smallsort",
 	"core/commitpause", "core/schemabackup", "core/devicemsg",
+	"core/filewatch", "core/topiclog", "core/inventory", "core/enrol", "core/artifact",
 }
 
-// layers lists core from its leaves upwards: a package imports only what stands before it.
+// layers lists core from its leaves upwards: a package imports only what stands before it. A package in
+// core/internal needs no entry: its imports count as those of each package that imports it.
 var layers = []string{
 	"core/origin", "core/porttest", "core/smallsort",
 	"core/internal/leaks", "core/internal/memnet",
 	"core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
+	"core/vfs", "core/filewatch",
 	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause", "core/schemabackup",
-	"core/vfs", "core/objstore", "core/devicemsg",
-	"core/record", "core/revocation", "core/serde", "core/payload", "core/systopic", "core/kafka", "core/meta",
+	"core/objstore", "core/devicemsg",
+	"core/record", "core/revocation", "core/serde", "core/payload", "core/systopic",
+	"core/topiclog", "core/inventory", "core/enrol", "core/artifact",
+	"core/kafka", "core/meta",
 	"core/auth", "core/commitlog", "core/quota", "core/telemetry", "core/acl", "core/audit", "core/raftlog",
 	"core/authorizer",
 	"core/coordinator",
@@ -71,6 +76,9 @@ func (t *Tree) ofPackage(p *Package) []string {
 	if p.HasCode && !p.Commented {
 		out = append(out, fmt.Sprintf("%s: no package comment", p.Dir))
 	}
+	if unplanned(p) {
+		out = append(out, p.Dir+": is a new public package: move it into an internal directory")
+	}
 	for _, imports := range []map[string][]string{p.Imports, p.Tests} {
 		for _, target := range slices.Sorted(maps.Keys(imports)) {
 			if why := t.refuse(p.Dir, target); why != "" {
@@ -100,7 +108,7 @@ func (t *Tree) refuse(dir, target string) string {
 	}
 	switch from := first(dir); from {
 	case "core":
-		return refuseInCore(dir, to)
+		return t.refuseInCore(dir, to)
 	case "edge", "bridge":
 		return refuseOutsideCore(from, to)
 	case "firmware-sim", "loadtest":
@@ -111,9 +119,20 @@ func (t *Tree) refuse(dir, target string) string {
 	return ""
 }
 
-func refuseInCore(dir, to string) string {
+func (t *Tree) refuseInCore(dir, to string) string {
 	if first(to) != "core" {
 		return "core imports nothing outside core"
+	}
+	if floats(dir) {
+		return ""
+	}
+	if floats(to) {
+		for _, next := range t.reachedThrough(to) {
+			if why := t.refuseInCore(dir, next); why != "" {
+				return why + ", which reaches it through " + to
+			}
+		}
+		return ""
 	}
 	below, above := layer(to), layer(dir)
 	switch {
@@ -125,6 +144,25 @@ func refuseInCore(dir, to string) string {
 		return to + " stands above " + dir
 	}
 	return ""
+}
+
+// floats reports whether dir is a package of core/internal without a layer of its own.
+func floats(dir string) bool { return strings.HasPrefix(dir, "core/internal/") && layer(dir) < 0 }
+
+// reachedThrough returns the other packages of core that a floating package imports, directly or through more of them.
+func (t *Tree) reachedThrough(dir string) []string {
+	found := []string{dir}
+	for i := 0; i < len(found); i++ {
+		if !floats(found[i]) || t.Packages[found[i]] == nil {
+			continue
+		}
+		for _, target := range slices.Sorted(maps.Keys(t.Packages[found[i]].Imports)) {
+			if to, ours := t.inModule(target); ours && first(to) == "core" && !slices.Contains(found, to) {
+				found = append(found, to)
+			}
+		}
+	}
+	return slices.DeleteFunc(found, floats)
 }
 
 func refuseOutsideCore(from, to string) string {
