@@ -37,7 +37,7 @@ KUBECONFORM ?= go run github.com/yannh/kubeconform/cmd/kubeconform@v0.8.0
 
 help:
 	@sed -n 's/^##@ /\n/p; s/^\([a-z0-9-]*\):.*## /  \1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 16
-	@echo; echo "docs/testing.md lists the options and requirements of the test targets."
+	@echo; echo "docs/develop/testing.md lists the options and requirements of the test targets."
 
 ##@ Run
 
@@ -249,9 +249,9 @@ spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avr
 dead-band: ## Measure the bytes that a dead band saves on the CSV files in RECORDINGS=../shared/data/nab
 	@go test -count=1 -v -run Savings ./edge/reduce/ -recordings '$(abspath $(or $(RECORDINGS),../shared/data/nab))'
 
-bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/performance.md
+bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/reference/performance.md
 	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" -o text --result .data/bench.json \
-	  --page docs/performance.md --readme README.md --sizing docs/sizing.md $(BENCH)
+	  --page docs/reference/performance.md --readme README.md --sizing docs/operate/sizing.md $(BENCH)
 
 scale: bin/sluice bin/loadtest ## Measure memory, CPU time and failover with 10 to 10,000 partitions
 	@exec bin/loadtest scale --sluice bin/sluice --data .data/scale -o text $(SCALE)

@@ -63,8 +63,9 @@ configs:
   gateway:
     content: |
       allowAnonymous: true
-      # To accept commands (docs/commands-send.md). Everyone who can reach port 9092 can then send them. The name
-      # selects the command topic; the default is the container's id, which changes when the container is recreated.
+      # To accept commands (docs/devices/commands-send.md). Everyone who can reach port 9092 can then send them. The
+      # name selects the command topic; the default is the container's id, which changes when the container is
+      # recreated.
       #name: gateway
       #commands: {enabled: true}
   connect:

@@ -42,7 +42,7 @@ func TestNotifyTest(t *testing.T) {
 }
 
 func TestTargetsOfTheManual(t *testing.T) {
-	const page = "docs/notifications.md"
+	const page = "docs/data/notifications.md"
 	for _, block := range strings.Split(documents(t)[page], "```yaml\n")[1:] {
 		text, _, _ := strings.Cut(block, "```")
 		if err := conf.Parse(page, []byte(text), &bridge.AlertRules{}); err != nil {

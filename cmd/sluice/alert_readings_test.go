@@ -33,9 +33,9 @@ func TestAlertTestKeepsTheMeasuresOfAFileApart(t *testing.T) {
 }
 
 func TestAlertExamplesOfTheManual(t *testing.T) {
-	for _, block := range strings.Split(documents(t)["docs/alerts.md"], "```yaml\n")[1:] {
+	for _, block := range strings.Split(documents(t)["docs/data/alerts.md"], "```yaml\n")[1:] {
 		text, _, _ := strings.Cut(block, "```")
-		if err := conf.Parse("docs/alerts.md", []byte(text), &bridge.AlertRules{}); err != nil {
+		if err := conf.Parse("docs/data/alerts.md", []byte(text), &bridge.AlertRules{}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -67,7 +67,7 @@ func TestDevicesAsInTheManual(t *testing.T) {
 			t.Skip("the commands of the manual need it, and .ci/run installs it: ", err)
 		}
 	}
-	_, section, _ := strings.Cut(documents(t)["docs/gateway-auth.md"], "\n## Add devices\n")
+	_, section, _ := strings.Cut(documents(t)["docs/devices/gateway-auth.md"], "\n## Add devices\n")
 	section, _, _ = strings.Cut(section, "\n## Permissions and rate limits\n")
 	_, config, _ := strings.Cut(section, "```yaml\n")
 	config, _, _ = strings.Cut(config, "```")

@@ -108,7 +108,7 @@ func rows(t *testing.T, page, section string) map[string]string {
 	t.Helper()
 	_, text, ok := strings.Cut(page, "\n## "+section+"\n")
 	if !ok {
-		t.Fatalf("docs/configuration.md has no section %s", section)
+		t.Fatalf("docs/reference/configuration.md has no section %s", section)
 	}
 	text, _, _ = strings.Cut(text, "\n## ")
 	out := map[string]string{}
@@ -121,13 +121,13 @@ func rows(t *testing.T, page, section string) map[string]string {
 	return out
 }
 
-// configSections maps the sections of docs/configuration.md to kinds of configuration file.
+// configSections maps the sections of docs/reference/configuration.md to kinds of configuration file.
 var configSections = map[string]string{
 	"Core node": "core", "Gateway": "edge", "Bridge": "bridge", "Connectors": "connect",
 }
 
 func TestEverySettingIsInTheManual(t *testing.T) {
-	page := documents(t)["docs/configuration.md"]
+	page := documents(t)["docs/reference/configuration.md"]
 	for section, kind := range configSections {
 		want := map[string]string{}
 		settingsOf(reflect.ValueOf(configcmd.FileKinds[kind]()).Elem(), "", want)
@@ -151,21 +151,22 @@ func compareSettings(t *testing.T, section string, got, want map[string]string) 
 	t.Helper()
 	for name, value := range want {
 		if found, ok := got[name]; !ok {
-			t.Errorf("docs/configuration.md, %s: %s is missing (default %q)", section, name, value)
+			t.Errorf("docs/reference/configuration.md, %s: %s is missing (default %q)", section, name, value)
 		} else if found != value {
-			t.Errorf("docs/configuration.md, %s: %s has the default %q, the page says %q", section, name, value, found)
+			t.Errorf("docs/reference/configuration.md, %s: %s has the default %q, the page says %q",
+				section, name, value, found)
 		}
 	}
 	for name := range got {
 		if _, ok := want[name]; !ok {
-			t.Errorf("docs/configuration.md, %s: there is no setting %s", section, name)
+			t.Errorf("docs/reference/configuration.md, %s: there is no setting %s", section, name)
 		}
 	}
 }
 
 // The YAML of the manual is what it is given for: a file of the section that it stands in.
 func TestConfigurationsOfTheManual(t *testing.T) {
-	page := documents(t)["docs/configuration.md"]
+	page := documents(t)["docs/reference/configuration.md"]
 	for section, kind := range configSections {
 		_, text, _ := strings.Cut(page, "\n## "+section+"\n")
 		_, text, _ = strings.Cut(text, "```yaml\n")

@@ -16,7 +16,7 @@ import (
 
 // What every process serves at /metrics is in order, and stands on the manual's page.
 func TestMetricsOfEveryProcess(t *testing.T) {
-	page := documents(t)["docs/metrics.md"]
+	page := documents(t)["docs/reference/metrics.md"]
 	core := startCore(t, t.TempDir())
 	ok(t, "a\nb\n", "produce", "kept") // shards and partitions have metrics, too
 	ok(t, "", "consume", "kept", "--group", "readers", "--from", "earliest", "-n", "1")
@@ -34,7 +34,7 @@ func TestMetricsOfEveryProcess(t *testing.T) {
 		}
 		for _, name := range ours {
 			if !strings.Contains(page, "`"+name+"`") {
-				t.Errorf("docs/metrics.md lacks %s", name)
+				t.Errorf("docs/reference/metrics.md lacks %s", name)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func serveFleet(t *testing.T) string {
 
 // What has a type and a help text exists, and stands on the manual's page.
 func TestDescribedMetricsExist(t *testing.T) {
-	code, page := sources(t), documents(t)["docs/metrics.md"]
+	code, page := sources(t), documents(t)["docs/reference/metrics.md"]
 	for name := range exposition.Families() {
 		if !strings.HasPrefix(name, "sluice_") {
 			continue
@@ -73,7 +73,7 @@ func TestDescribedMetricsExist(t *testing.T) {
 			t.Errorf("families.txt: there is no metric %s", name)
 		}
 		if !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("docs/metrics.md lacks %s", name)
+			t.Errorf("docs/reference/metrics.md lacks %s", name)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // pilotCommands returns the shell commands of the tutorial's path for one machine.
 func pilotCommands(t *testing.T) (commands []string) {
-	page, err := os.ReadFile("../../docs/tutorials/secure-pilot.md")
+	page, err := os.ReadFile("../../docs/start/secure-pilot.md")
 	if err != nil {
 		t.Fatal(err)
 	}

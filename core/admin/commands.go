@@ -195,7 +195,7 @@ func IsDenied(err error) bool {
 func withPermissionHint(err error) error {
 	if IsDenied(err) {
 		return hint.With(err, "device commands require the role `command` (acl.roles in the nodes' configuration) "+
-			"or equivalent ACLs: ask an administrator to grant either to your user; see docs/commands-send.md")
+			"or equivalent ACLs: ask an administrator to grant either to your user; see docs/devices/commands-send.md")
 	}
 	return err
 }

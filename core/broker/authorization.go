@@ -157,7 +157,7 @@ func (b *Broker) watchAdministrators(ctx context.Context) {
 		changed := b.ctl.Changed()
 		switch open := b.everyoneAdministers(); {
 		case open && !warned:
-			b.log.Warn(EveryoneAdministers, "see", "docs/security.md")
+			b.log.Warn(EveryoneAdministers, "see", "docs/operate/security.md")
 			warned = true
 		case !open && warned:
 			b.log.Info("administration of the cluster is now restricted to authorized users")

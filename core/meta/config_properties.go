@@ -168,7 +168,8 @@ func validateProperty(name, value string) error {
 	k := BrokerConfigs.Key(name)
 	switch {
 	case k == nil:
-		return errors.New("unknown setting: check the spelling against docs/kafka-differences.md, or remove it")
+		return errors.New(
+			"unknown setting: check the spelling against docs/reference/kafka-differences.md, or remove it")
 	case k.IsProperty():
 		reason := k.Type.reason(value)
 		if reason == "" && k.check != nil {

@@ -1,4 +1,4 @@
-# Alert rules for a cluster and its gateways. See docs/monitoring.md.
+# Alert rules for a cluster and its gateways. See docs/operate/monitoring.md.
 #
 # critical: records are rejected or lost, or one more failure could cause that. Act now.
 # warning: act within a day.
@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Core node {{ $labels.instance }} is down.
-          description: Restart the node; the end of its log shows why it stopped. If the machine or its disk is permanently lost, replace the node (docs/core.md, "Replace a lost node").
+          description: Restart the node; the end of its log shows why it stopped. If the machine or its disk is permanently lost, replace the node (docs/operate/core.md, "Replace a lost node").
 
       # SluiceNodeDown covers nodes that neither the cluster nor Prometheus can reach.
       - alert: SluiceNodeCutOff

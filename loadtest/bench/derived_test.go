@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "recompute the tables of README.md and docs/sizing.md")
+var update = flag.Bool("update", false, "recompute the tables of README.md and docs/operate/sizing.md")
 
 func TestDerivedPagesMatchTheManual(t *testing.T) {
-	const page = "../../docs/performance.md"
+	const page = "../../docs/reference/performance.md"
 	_, tables, _, err := generated(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for path, text := range map[string]func(published) string{
-		"../../README.md": published.headlines, "../../docs/sizing.md": published.sizing,
+		"../../README.md": published.headlines, "../../docs/operate/sizing.md": published.sizing,
 	} {
 		if *update {
 			if err := derive(page, path, text); err != nil {

@@ -118,7 +118,7 @@ func TestPageIsLeftAlone(t *testing.T) {
 
 // The manual's tables have the generator's wording, so that a partial run keeps the other rows.
 func TestPageOfTheManual(t *testing.T) {
-	text, err := os.ReadFile("../../docs/performance.md")
+	text, err := os.ReadFile("../../docs/reference/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ func TestExpectedFailuresAreInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/kafka-differences.md")
+	page, err := os.ReadFile("../../docs/reference/kafka-differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestExpectedFailuresAreInTheManual(t *testing.T) {
 	}
 	for _, reason := range reasons {
 		if !strings.Contains(string(page), "## "+reason[1]+"\n") {
-			t.Errorf("docs/kafka-differences.md has no heading %q", reason[1])
+			t.Errorf("docs/reference/kafka-differences.md has no heading %q", reason[1])
 		}
 	}
 }

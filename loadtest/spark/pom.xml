@@ -1,4 +1,4 @@
-<!-- The jars that the Spark example of docs/analytics.md needs besides those in PySpark. Transitive dependencies are
+<!-- The jars that the Spark example of docs/data/analytics.md needs besides those in PySpark. Transitive dependencies are
      excluded, because PySpark has them, and Spark's parent POM would add a further repository. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the Spark example of docs/analytics.md against a core node and a bridge. PySpark and its jars stay in
+# Runs the Spark example of docs/data/analytics.md against a core node and a bridge. PySpark and its jars stay in
 # .data/spark. OFFSET moves the ports; the default is 17000.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -209,7 +209,8 @@ func (c *commands) change(
 	d := json.NewDecoder(bytes.NewReader(r.Body))
 	d.DisallowUnknownFields()
 	if d.Decode(body) != nil {
-		return nil, withStatus(admin.InvalidError("the body must be a JSON object with the fields in docs/commands-send.md"))
+		return nil, withStatus(admin.InvalidError(
+			"the body must be a JSON object with the fields in docs/devices/commands-send.md"))
 	}
 	acting := c.client
 	if brokers := c.bridge.config.Dashboard.Login.Core; len(brokers) > 0 {

@@ -24,7 +24,7 @@ func Security(c *Cluster) Check {
 func evaluateWarnings(warnings []string) (out []Finding) {
 	for _, w := range warnings {
 		problem, fix, _ := strings.Cut(w, ": ")
-		advice := []rune("See docs/security.md.")
+		advice := []rune("See docs/operate/security.md.")
 		if fix != "" {
 			advice = []rune(fix + ".")
 		}

@@ -7,7 +7,8 @@ import (
 	"sluice/core/vfs"
 )
 
-// A core node's reserve where none is configured (docs/configuration.md). What a running node keeps is told by the check of all disks.
+// A core node's reserve where none is configured (docs/reference/configuration.md). What a running node keeps is told
+// by the check of all disks.
 const (
 	reserveUsual = 1 << 30
 	reservePart  = 20 // of a smaller disk

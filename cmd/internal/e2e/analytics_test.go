@@ -29,9 +29,9 @@ import (
 	"sluice/core/serde/language"
 )
 
-// analyticsBlocks returns the code blocks of docs/analytics.md in a section, by language.
+// analyticsBlocks returns the code blocks of docs/data/analytics.md in a section, by language.
 func analyticsBlocks(t *testing.T, heading string) map[string][]string {
-	page, err := os.ReadFile(filepath.Join(root(t), "docs", "analytics.md"))
+	page, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "analytics.md"))
 	noError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -40,7 +40,7 @@ func analyticsBlocks(t *testing.T, heading string) map[string][]string {
 		blocks[found[1]] = append(blocks[found[1]], found[2])
 	}
 	if len(blocks) == 0 {
-		t.Fatalf("docs/analytics.md has no example under %s", heading)
+		t.Fatalf("docs/data/analytics.md has no example under %s", heading)
 	}
 	return blocks
 }

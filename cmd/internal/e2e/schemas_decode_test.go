@@ -83,12 +83,12 @@ func (r *schemaRig) await(number int, path string, texts ...string) (page string
 	return page
 }
 
-// runExample runs the first example of docs/schemas.md, which writes one Avro record to the topic climate.
+// runExample runs the first example of docs/data/schemas.md, which writes one Avro record to the topic climate.
 func (r *schemaRig) runExample() {
-	manual, err := os.ReadFile(filepath.Join(root(r.T), "docs", "schemas.md"))
+	manual, err := os.ReadFile(filepath.Join(root(r.T), "docs", "data", "schemas.md"))
 	example := regexp.MustCompile("(?s)```sh\n(.*?)```\n\n```\n(.*?)```").FindSubmatch(manual)
 	if example == nil {
-		r.Fatal("docs/schemas.md has no example", err)
+		r.Fatal("docs/data/schemas.md has no example", err)
 	}
 	r.expect(string(example[1]), true, string(example[2]))
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// TestRunningClusterIsSecured goes the way of docs/security.md, "Secure a running cluster", while a client writes: it ends with TLS and logins everywhere, and neither
-// loses a record nor stands still.
+// TestRunningClusterIsSecured goes the way of docs/operate/security.md, "Secure a running cluster", while a client
+// writes: it ends with TLS and logins everywhere, and neither loses a record nor stands still.
 func TestRunningClusterIsSecured(t *testing.T) {
 	nodes, home := startThree(t), filepath.Join(t.TempDir(), "city")
 	if out, err := exec.Command(filepath.Join(root(t), "bin", "sluice"), "init", home, "--nodes", "127.0.0.1,127.0.0.1,127.0.0.1").CombinedOutput(); err != nil {

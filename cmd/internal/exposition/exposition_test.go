@@ -79,7 +79,7 @@ func TestHistogramsHaveOurBuckets(t *testing.T) {
 
 // The names of these metrics suggest a different meaning, so their help texts must be as exact as the manual.
 func TestHelpTextsMatchManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/metrics.md")
+	manual, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestHelpTextsMatchManual(t *testing.T) {
 	} {
 		f := Families()[name]
 		if row := "| `" + name + "` | " + f.Type + " | " + f.Help; !strings.Contains(string(manual), row) {
-			t.Errorf("docs/metrics.md has no row that starts with %q", row)
+			t.Errorf("docs/reference/metrics.md has no row that starts with %q", row)
 		}
 	}
 }

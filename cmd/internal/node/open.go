@@ -117,7 +117,7 @@ func (n *instance) openBroker(authenticator *auth.Authenticator, first broker.Fi
 		options.Listeners = append(options.Listeners, l.Listener)
 	}
 	for _, warning := range options.Warnings {
-		n.logger.Warn(warning, "see", "docs/security.md")
+		n.logger.Warn(warning, "see", "docs/operate/security.md")
 	}
 	if c.Audit.File != "" {
 		// O_APPEND lets logrotate truncate the file while the node runs (copytruncate).

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// prepare mounts what shows processes and control groups, and sets the addresses of docs/install.md up.
+// prepare mounts what shows processes and control groups, and sets the addresses of docs/start/install.md up.
 func prepare() error {
 	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("keep mounts to the namespace: %w", err)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Three nodes and a gateway are installed as docs/install.md says, and carry a reading.
+// Three nodes and a gateway are installed as docs/start/install.md says, and carry a reading.
 func TestManual(t *testing.T) {
 	page := readPage(t)
 	var nodes []*machine

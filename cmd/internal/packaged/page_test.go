@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// page is docs/install.md: the tests run what it says.
+// page is docs/start/install.md: the tests run what it says.
 type page struct {
 	t        *testing.T
 	commands []string
@@ -24,7 +24,7 @@ var (
 
 func readPage(t *testing.T) *page {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/install.md")
+	text, err := os.ReadFile("../../../docs/start/install.md")
 	must(t, err)
 	p := &page{t: t}
 	for _, m := range commandOfPage.FindAllStringSubmatch(string(text), -1) {
@@ -44,6 +44,6 @@ func (p *page) command(beginning string) string {
 			return c
 		}
 	}
-	p.t.Fatalf("docs/install.md has no command %q", beginning)
+	p.t.Fatalf("docs/start/install.md has no command %q", beginning)
 	return ""
 }

@@ -45,7 +45,8 @@ func (c coordinated) separatedBy(led [2][]string) bool {
 }
 
 // healCoordinatorLinks heals the cut links between the coordinators and the partition leaders of stuck activities, and
-// reports whether every activity had such a link. As in Kafka, they cannot continue without it; see docs/guarantees.md.
+// reports whether every activity had such a link. As in Kafka, they cannot continue without it; see
+// docs/concepts/guarantees.md.
 func (w *world) healCoordinatorLinks(stuck []string) bool {
 	if len(w.brokenLinks) == 0 {
 		return false

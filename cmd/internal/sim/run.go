@@ -1,5 +1,5 @@
 // Package sim runs core nodes, a gateway and real clients in one process, on simulated time, network and disks. One
-// seed determines the whole run. docs/simulation.md describes how to use and extend it.
+// seed determines the whole run. docs/develop/simulation.md describes how to use and extend it.
 //
 // It needs the patched runtime of package overlay. Package simulate builds it so, and runs one process for each seed.
 package sim

@@ -22,9 +22,10 @@ var (
 	postLines     = regexp.MustCompile(`^curl -d '([^']*)' 'http://localhost:8080/api/v2/write\?bucket=(\w+)'$`)
 )
 
-// TestRecipes checks that the commands and mappings in each section of docs/devices.md give the table in that section.
+// TestRecipes checks that the commands and mappings in each section of docs/devices/devices.md give the table in that
+// section.
 func TestRecipes(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/devices.md")
+	page, err := os.ReadFile("../../../docs/devices/devices.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,8 @@
 # The container image. Build it with `make images` and push it to your registry.
 image: sluice:0.1.0
 
-# The number of core nodes: 1, or 3 and more. Before you lower it, decommission the last nodes: see docs/containers.md.
+# The number of core nodes: 1, or 3 and more. Before you lower it, decommission the last nodes: see
+# docs/start/containers.md.
 replicas: 3
 
 # The volume of each core node. The chart cannot change it later. class is a StorageClass; "" selects the default one.
@@ -12,7 +13,7 @@ resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 4Gi}
 
-# Additional settings of core nodes, such as {topics: {partitions: 12}}. See docs/configuration.md.
+# Additional settings of core nodes, such as {topics: {partitions: 12}}. See docs/reference/configuration.md.
 config: {}
 
 # A Secret with tls.crt, tls.key and ca.crt, as cert-manager creates it. It enables TLS for clients and between nodes.
@@ -59,8 +60,8 @@ gateway:
   users: ""
   # A Secret with tls.crt and tls.key. It adds MQTT over TLS (port 8883), WebSocket over TLS (8084) and HTTPS (8443).
   tls: {secret: ""}
-  # Additional settings of gateways. See docs/configuration.md. With commands: {enabled: true}, each pod reads the
-  # topic sluice.commands.POD-NAME; docs/commands-send.md lists the ACLs that restrict who may send.
+  # Additional settings of gateways. See docs/reference/configuration.md. With commands: {enabled: true}, each pod reads
+  # the topic sluice.commands.POD-NAME; docs/devices/commands-send.md lists the ACLs that restrict who may send.
   config: {}
 
 # The bridge serves the dashboard on port 8090, keeps the history and evaluates alerts.
@@ -82,7 +83,7 @@ bridge:
   secret: ""
   # Other files that config refers to, such as mappings.yaml, as name: content. They are mounted at /etc/sluice/config.
   files: {}
-  # Additional settings of the bridge. See docs/configuration.md.
+  # Additional settings of the bridge. See docs/reference/configuration.md.
   config: {}
 
 # Connectors copy topics to databases, files and HTTP services, and tables to topics. Port 8091 serves their status.
@@ -101,7 +102,7 @@ connect:
   serviceAnnotations: {}
   secret: ""
   files: {}
-  # The settings, with at least one entry in connectors. See docs/connect.md.
+  # The settings, with at least one entry in connectors. See docs/data/connect.md.
   config: {}
 
 # A NetworkPolicy for the core nodes; the cluster's network plugin must enforce it. Use it to protect the admin API on

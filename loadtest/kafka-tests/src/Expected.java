@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
  *
  * @param tests matches the names of the tests
  * @param evidence is part of their failure, so that a failure for another reason is noticed
- * @param reason is a heading of docs/kafka-differences.md
+ * @param reason is a heading of docs/reference/kafka-differences.md
  */
 record Expected(Pattern tests, String evidence, String reason) {
     static List<Expected> read(Path file) throws IOException {

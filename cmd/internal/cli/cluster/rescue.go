@@ -33,7 +33,7 @@ func rescueCommand() *cobra.Command {
 			"First run the command without --begin on every surviving node, " +
 			"to find the node with the newest Raft log entries.\n" +
 			"Then run the command with --begin on the node that has the newest Raft log entries.\n" +
-			"If several nodes survived, follow the procedure in docs/backup.md to rescue their shards too.\n" +
+			"If several nodes survived, follow the procedure in docs/operate/backup.md to rescue their shards too.\n" +
 			"Finish all rescues before you replace the lost nodes, because a later rescue would also declare " +
 			"the replacements lost.\n" +
 			"After a rescue, never restart a node listed in --lost with its old data directory.",
@@ -98,6 +98,6 @@ func printSurvivors(c *cobra.Command, self meta.NodeID, found []shard.Survivor, 
 	}
 	return cli.Printf(c, nil, "node %d now has the only replica of each shard above. %s are lost.\n"+
 		"1. Start this node.\n"+
-		"2. If other nodes survived, rescue their shards too, as described in docs/backup.md.\n"+
+		"2. If other nodes survived, rescue their shards too, as described in docs/operate/backup.md.\n"+
 		"3. Start each lost node with an empty data directory and the flags --join and --replace.", self, loss)
 }

@@ -1,5 +1,5 @@
 # Example rules for the simulated city. Traffic and air quality alerts fire in the rush hours, and parking alerts
-# around noon. To use your own rules, run `sluice dev --alerts FILE`; docs/alerts.md describes the syntax.
+# around noon. To use your own rules, run `sluice dev --alerts FILE`; docs/data/alerts.md describes the syntax.
 rules:
   - name: traffic jam
     topic: mqtt
@@ -21,7 +21,7 @@ rules:
     until: 90
     for: 1m
     severity: info
-# To be notified, add a target; docs/notifications.md describes them.
+# To be notified, add a target; docs/data/notifications.md describes them.
 #notify:
 #  - name: operations
 #    builtin: true

@@ -216,7 +216,7 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	if g.legacy {
 		text.WriteString("An earlier release created this directory, so its certificates have no roles (predefined " +
 			"permissions). To limit each component's permissions, " +
-			"see \"Restrict an existing cluster\" in docs/security.md.\n")
+			"see \"Restrict an existing cluster\" in docs/operate/security.md.\n")
 	}
 	if len(g.senders) > 0 && g.lacksCommandRole() {
 		text.WriteString("The nodes' configuration lacks the role that allows the users in --senders " +

@@ -169,7 +169,7 @@ func (g *generator) revocationSteps() string {
 			}
 		}
 	}
-	steps = append(steps, `For the full procedure, see "Recover from a stolen host" in docs/security.md.`)
+	steps = append(steps, `For the full procedure, see "Recover from a stolen host" in docs/operate/security.md.`)
 	return fmt.Sprintf("\nCertificates revoked: %d. Next steps:\n- %s\n", g.revokedCount, strings.Join(steps, "\n- "))
 }
 

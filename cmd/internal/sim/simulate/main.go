@@ -1,5 +1,5 @@
 // Command simulate builds the simulator with the patched Go runtime and runs each seed in a process of its own. It must
-// run inside the module. `make simulate` calls it; docs/simulation.md describes its use.
+// run inside the module. `make simulate` calls it; docs/develop/simulation.md describes its use.
 package main
 
 import (
