@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"syscall"
 	"time"
 
@@ -42,7 +41,9 @@ type exception byte
 const (
 	illegalAddress exception = 2
 	illegalValue   exception = 3
+	deviceFailure  exception = 4
 	acknowledged   exception = 5
+	deviceBusy     exception = 6
 	noPath         exception = 10
 	noTarget       exception = 11
 )
@@ -50,20 +51,31 @@ const (
 func (e exception) Error() string {
 	name := map[exception]string{
 		1: "illegal function", illegalAddress: "illegal data address", illegalValue: "illegal data value",
-		4: "device failure", acknowledged: "still processing", 6: "device busy", 8: "memory parity error",
-		noPath: "gateway path unavailable", noTarget: "gateway target did not respond",
+		deviceFailure: "device failure", acknowledged: "still processing", deviceBusy: "device busy",
+		8: "memory parity error", noPath: "gateway path unavailable", noTarget: "gateway target did not respond",
 	}[e]
 	return fmt.Sprintf("exception %d: %s", byte(e), cmp.Or(name, "unknown"))
 }
 
 var (
-	errTimeout = errors.New("no response within the timeout")
-	errGarbled = errors.New("no valid response: check baud, parity and wiring, and that no two units have the same id")
-	errNotTCP  = errors.New("invalid response: if the device is a serial converter, try rtu+tcp://")
-	errClosed  = errors.New("the connection was closed")
-	errNoise   = errors.New("the serial line has continuous traffic or noise: check the wiring, " +
+	errTimeout   = errors.New("no response within the timeout")
+	errGarbled   = errors.New("no valid response: check baud, parity and wiring, and that no two units have the same id")
+	errNotTCP    = errors.New("invalid response: if the device is a serial converter, try rtu+tcp://")
+	errTruncated = errors.New("incomplete response within the timeout")
+	errClosed    = errors.New("the connection was closed")
+	errNoise     = errors.New("the serial line has continuous traffic or noise: check the wiring, " +
 		"and that there is no other master")
 )
+
+// unsentError is a failure of the line that kept a request from being sent.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
+
+func unsent(err error) bool {
+	_, ok := errors.AsType[unsentError](err)
+	return ok
+}
 
 // responded reports whether the result of a request came from the unit itself.
 func responded(err error) bool {
@@ -84,8 +96,14 @@ type client struct {
 	endpoint  endpoint
 	timeout   time.Duration
 	character time.Duration // the time that a byte takes; 0 on a network
+	dial      func(context.Context) (link, error)
+	// idle, if set, lets others use the line until the given time, while a poll waits for its unit.
+	idle func(until time.Time)
 
 	link        link // nil while closed
+	openedAt    time.Time
+	proven      bool // a response has arrived on the link
+	echo        echo
 	transaction uint16
 	quietUntil  time.Time      // RTU: a late response may still occupy the line
 	lateUntil   [256]time.Time // RTU: the unit may still respond to an earlier request
@@ -97,6 +115,7 @@ func newClient(l *Line) *client {
 	if c.endpoint, _ = parseURL(l.URL); c.endpoint.serial { // validated
 		c.character = characterBits * time.Second / time.Duration(cmp.Or(l.Baud, baudDefault))
 	}
+	c.dial = c.connect
 	return c
 }
 
@@ -152,38 +171,50 @@ func (c *client) exchange(
 	ctx context.Context, unit byte, request, prefix []byte, size int,
 ) (response []byte, sent bool, err error) {
 	if err := c.prepare(ctx, unit); err != nil {
-		return nil, false, err
+		return nil, false, unsentError{err}
 	}
 	l := c.link
-	transmission := time.Duration(len(request)+size+2*rtuOverhead) * c.character
-	_ = l.SetDeadline(time.Now().Add(c.timeout + transmission)) // if it fails, so does the write
+	c.setDeadline(len(request) + size)
 	c.requests++
 	want := expectation{unit, prefix, size}
 	if c.endpoint.rtu { // it outlasts ctx, or the next master on the line would receive the response
-		response, err = exchangeRTU(l, request, want)
+		response, err = exchangeRTU(l, request, want, &c.echo)
+		if errors.Is(err, errAmbiguous) {
+			if err = nil; !c.confirm(unit) {
+				err = errTimeout
+			}
+		}
 	} else {
 		defer context.AfterFunc(ctx, func() { _ = l.SetDeadline(time.Now()) })()
 		c.transaction++
-		response, err = exchangeTCP(l, c.transaction, request, want)
+		response, err = exchangeTCP(l, c.transaction, request, want, &c.echo)
 	}
+	c.proven = c.proven || err == nil
 	switch {
 	case err == nil && response[0]&exceptionFlag != 0:
 		return nil, true, exception(response[1])
 	case err == nil:
 		return response, true, nil
-	case errors.Is(err, os.ErrDeadlineExceeded):
+	case timedOut(err), errors.Is(err, errTimeout):
 		err = errTimeout
-	case !errors.Is(err, errGarbled) && !errors.Is(err, errNotTCP):
+	case !errors.Is(err, errGarbled) && !errors.Is(err, errNotTCP) && !errors.Is(err, errTruncated):
 		c.abort()
 		return nil, true, errClosed
 	}
 	if c.endpoint.rtu {
-		c.quietUntil, c.lateUntil[unit] = time.Now().Add(c.timeout), time.Now().Add(lateTimeouts*c.timeout)
+		c.expectLate(unit)
 	}
-	if !c.endpoint.serial {
+	warming := errors.Is(err, errTimeout) && request[0] < writeCoil && c.young()
+	if !c.endpoint.serial && !warming {
 		c.abort() // a device that has restarted may never reset the connection
 	}
 	return nil, true, err
+}
+
+// setDeadline allows for the timeout, and for the transmission of a request and its response.
+func (c *client) setDeadline(pduBytes int) {
+	transmission := time.Duration(pduBytes+2*rtuOverhead) * c.character
+	_ = c.link.SetDeadline(time.Now().Add(c.timeout + transmission)) // if it fails, so does the write
 }
 
 // prepare connects, and waits until a request may be sent.
@@ -204,18 +235,26 @@ func (c *client) prepare(ctx context.Context, unit byte) error {
 }
 
 func (c *client) open(ctx context.Context) error {
-	if c.endpoint.serial {
-		port, err := openSerial(c.endpoint.address, c.line)
-		if err == nil {
-			c.link = port
-		}
+	l, err := c.dial(ctx)
+	if err != nil {
 		return err
 	}
-	conn, err := (&net.Dialer{Timeout: c.timeout}).DialContext(ctx, "tcp", c.endpoint.address)
-	if err == nil {
-		c.link = conn.(*net.TCPConn)
+	c.link, c.openedAt, c.proven = l, time.Now(), false
+	if c.endpoint.rtu {
+		c.echo = echoUnknown // the adapter may have been replaced
 	}
-	return err
+	return nil
+}
+
+func (c *client) connect(ctx context.Context) (link, error) {
+	if c.endpoint.serial {
+		return openSerial(c.endpoint.address, c.line)
+	}
+	conn, err := (&net.Dialer{Timeout: c.timeout}).DialContext(ctx, "tcp", c.endpoint.address)
+	if err != nil {
+		return nil, err
+	}
+	return conn.(*net.TCPConn), nil
 }
 
 // drain discards input until the link is silent for the gap between two frames. It fails if input continues after

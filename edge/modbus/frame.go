@@ -1,6 +1,7 @@
 package modbus
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -25,8 +26,9 @@ func (e expectation) sizeOf(data []byte) int {
 	return 0
 }
 
-// exchangeTCP skips the responses to other transactions. It ignores the unit id, which some devices do not echo.
-func exchangeTCP(l io.ReadWriter, transaction uint16, request []byte, want expectation) ([]byte, error) {
+// exchangeTCP skips the responses to other transactions. It ignores the unit id, which some devices do not echo. A
+// peer that returns the request of a read is a serial converter with an echo, so it cannot confirm a write.
+func exchangeTCP(l io.ReadWriter, transaction uint16, request []byte, want expectation, e *echo) ([]byte, error) {
 	frame := binary.BigEndian.AppendUint16(nil, transaction)
 	frame = append(append(frame, 0, 0, 0, byte(1+len(request)), want.unit), request...)
 	if _, err := l.Write(frame); err != nil {
@@ -34,7 +36,9 @@ func exchangeTCP(l io.ReadWriter, transaction uint16, request []byte, want expec
 	}
 	for {
 		var header [7]byte
-		if _, err := io.ReadFull(l, header[:]); err != nil {
+		if n, err := io.ReadFull(l, header[:]); n > 0 && timedOut(err) {
+			return nil, errTruncated
+		} else if err != nil {
 			return nil, err
 		}
 		size := int(binary.BigEndian.Uint32(header[2:])) - 1 // the protocol id before the length is 0
@@ -42,13 +46,21 @@ func exchangeTCP(l io.ReadWriter, transaction uint16, request []byte, want expec
 			return nil, errNotTCP
 		}
 		response := make([]byte, size)
-		if _, err := io.ReadFull(l, response); err != nil {
+		if _, err := io.ReadFull(l, response); timedOut(err) {
+			return nil, errTruncated
+		} else if err != nil {
 			return nil, err
 		}
 		if binary.BigEndian.Uint16(header[:]) != transaction {
 			continue
 		}
-		if want.sizeOf(response) != size {
+		valid, copied := want.sizeOf(response) == size, bytes.Equal(response, request)
+		if copied && !valid {
+			*e = echoPresent
+		} else if valid && !copied {
+			*e = echoAbsent
+		}
+		if !valid || *e == echoPresent {
 			return nil, errNotTCP
 		}
 		return response, nil
@@ -62,30 +74,40 @@ const (
 )
 
 // exchangeRTU finds the response by its content and CRC, because USB adapters and networks do not preserve the silence
-// between frames. It skips noise and the late responses of other units.
-func exchangeRTU(l io.ReadWriter, request []byte, want expectation) ([]byte, error) {
+// between frames. It skips noise, the echo of the request, and the late responses of other units.
+func exchangeRTU(l io.ReadWriter, request []byte, want expectation, e *echo) ([]byte, error) {
 	frame := append([]byte{want.unit}, request...)
-	if _, err := l.Write(binary.LittleEndian.AppendUint16(frame, crc(frame))); err != nil {
+	frame = binary.LittleEndian.AppendUint16(frame, crc(frame))
+	if _, err := l.Write(frame); err != nil {
 		return nil, err
 	}
 	var received []byte
 	var chunk [rtuBytesMax]byte
 	for {
 		n, err := l.Read(chunk[:])
-		received = append(received[max(0, len(received)-rtuBytesMax):], chunk[:n]...)
-		for rest := received; len(rest) > 0; rest = rest[1:] {
-			size := want.sizeOf(rest[1:])
-			if rest[0] == want.unit && size > 0 && len(rest) >= size+rtuOverhead && crc(rest[:size+rtuOverhead]) == 0 {
-				return rest[1 : 1+size], nil
+		received = append(received[max(0, len(received)-2*rtuBytesMax):], chunk[:n]...)
+		r := scan(received, frame, want, *e)
+		if r.response == nil && err == nil {
+			continue
+		}
+		if r.response == nil && *e == echoUnknown {
+			if response := scan(received, frame, want, echoAbsent).response; response != nil && timedOut(err) {
+				return response, errAmbiguous
+			} else if response != nil {
+				return nil, err
 			}
 		}
-		if errors.Is(err, os.ErrDeadlineExceeded) && len(received) > 0 {
+		switch e.learn(r, frame); {
+		case r.response != nil:
+			return r.response, nil
+		case timedOut(err) && r.noise > 0:
 			return nil, errGarbled
-		} else if err != nil {
-			return nil, err
 		}
+		return nil, err
 	}
 }
+
+func timedOut(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
 // crc returns the CRC-16 of Modbus. That of a frame including its CRC is 0.
 func crc(data []byte) uint16 {

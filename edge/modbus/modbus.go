@@ -2,7 +2,7 @@
 //
 // One goroutine serves each line and sends one request at a time. A point that cannot be read gives a reading with bad
 // quality and no value. A unit that does not respond is polled less often, so that it does not starve the others. A
-// write is sent at most once.
+// read is repeated, and split until the register that fails is alone. A write is sent at most once.
 //
 // The protocol is implemented here because a late RTU response must never count for the next request, and because
 // serial ports must work with the high file descriptors of a gateway that has thousands of connections.

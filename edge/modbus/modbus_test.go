@@ -294,9 +294,9 @@ func TestFrames(t *testing.T) {
 		var response []byte
 		var err error
 		if c.rtu {
-			response, err = exchangeRTU(link, request, want)
+			response, err = exchangeRTU(link, request, want, new(echo))
 		} else {
-			response, err = exchangeTCP(link, 9, request, want)
+			response, err = exchangeTCP(link, 9, request, want, new(echo))
 			sent = "000900000006010300000001"
 		}
 		equal(t, fmt.Sprintf("%x %x %v", link.written.Bytes(), response, err), sent+" "+c.want)
@@ -307,8 +307,8 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte("\x01\x03\x02\x00\x07\xf9\x86"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		want := expectation{1, []byte{3, 2}, 4}
-		rtu, _ := exchangeRTU(&script{chunks: []string{hex.EncodeToString(data)}}, nil, want)
-		tcp, _ := exchangeTCP(&script{chunks: []string{hex.EncodeToString(data)}}, 9, nil, want)
+		rtu, _ := exchangeRTU(&script{chunks: []string{hex.EncodeToString(data)}}, nil, want, new(echo))
+		tcp, _ := exchangeTCP(&script{chunks: []string{hex.EncodeToString(data)}}, 9, nil, want, new(echo))
 		if len(rtu) != want.sizeOf(rtu) || len(tcp) != want.sizeOf(tcp) {
 			t.Fatalf("accepted %x and %x", rtu, tcp)
 		}

@@ -3,6 +3,7 @@ package modbus
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // block is a range of addresses that one request reads.
@@ -10,6 +11,24 @@ type block struct {
 	table          table
 	address, count int
 	points         []*point // by address
+
+	// Set while the unit ignores this request but responds to others.
+	failures int
+	err      error
+	retryAt  time.Time
+}
+
+func (b block) failing() bool { return b.failures > 0 }
+
+func (b block) same(o block) bool {
+	return b.table == o.table && b.address == o.address && b.count == o.count
+}
+
+// fail backs off from a request that got no response: the next poll repeats it, and then the wait doubles.
+func (b *block) fail(err error, interval time.Duration) {
+	const doublingsMax = 10 // from intervalMin to backoffMax
+	b.retryAt = time.Now().Add(min(interval<<min(b.failures, doublingsMax)-interval, backoffMax))
+	b.failures, b.err = b.failures+1, err
 }
 
 // plan merges points into few requests. A request never splits a point, and spans at most gap unmapped addresses in a
@@ -28,14 +47,14 @@ func plan(points []*point, gap, registers int) (blocks []block) {
 				continue
 			}
 		}
-		blocks = append(blocks, block{p.table, p.address, p.count, []*point{p}})
+		blocks = append(blocks, block{table: p.table, address: p.address, count: p.count, points: []*point{p}})
 	}
 	return blocks
 }
 
 // split divides a block that the unit has rejected, so that one wrong address does not spoil its neighbours. It returns
 // nil if all its points have the same addresses.
-func (b *block) split() []block {
+func (b block) split() []block {
 	if !slices.ContainsFunc(b.points, func(p *point) bool { return p.count != b.count }) {
 		return nil
 	}

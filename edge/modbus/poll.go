@@ -1,9 +1,9 @@
 package modbus
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +26,7 @@ type poller struct {
 	o      Options
 	client *client
 	units  []*polled
-	writes chan func() // run between two polls
+	writes chan func() // run between two polls, or while a poll waits
 
 	mu sync.Mutex // guards the status of the units
 }
@@ -35,6 +35,7 @@ type poller struct {
 type polled struct {
 	*unit
 	due     time.Time
+	polling bool
 	backoff time.Duration // 0 while the unit responds
 	gap     buffer.Gap    // the readings that were missed since the buffer became full
 	status  Status
@@ -45,19 +46,41 @@ func (p *poller) run(ctx context.Context) {
 	for _, u := range p.units {
 		u.due = time.Now()
 	}
-	for ctx.Err() == nil {
-		u := slices.MinFunc(p.units, func(a, b *polled) int { return a.due.Compare(b.due) })
-		select {
-		case write := <-p.writes:
-			write()
-		case <-time.After(time.Until(u.due)):
-			p.poll(ctx, u)
-			p.schedule(u)
-		case <-ctx.Done():
+	p.client.idle = func(until time.Time) {
+		for ctx.Err() == nil && time.Now().Before(until) {
+			p.serve(ctx, time.After(time.Until(until)))
 		}
+	}
+	for ctx.Err() == nil {
+		p.serve(ctx, nil)
 	}
 	for _, u := range p.units {
 		p.storeGap(u)
+	}
+}
+
+// serve runs the next write or poll, unless stop comes first. A poll that waits for its unit calls it too.
+func (p *poller) serve(ctx context.Context, stop <-chan time.Time) {
+	var next *polled
+	var due <-chan time.Time
+	for _, u := range p.units {
+		if !u.polling && (next == nil || u.due.Before(next.due)) {
+			next = u
+		}
+	}
+	if next != nil {
+		due = time.After(time.Until(next.due))
+	}
+	select {
+	case write := <-p.writes:
+		write()
+	case <-due:
+		next.polling = true
+		p.poll(ctx, next)
+		next.polling = false
+		p.schedule(next)
+	case <-stop:
+	case <-ctx.Done():
 	}
 }
 
@@ -93,7 +116,8 @@ func (p *poller) poll(ctx context.Context, u *polled) {
 	readings := make([]payload.Reading, len(samples))
 	for i, s := range samples {
 		readings[i] = payload.Reading{
-			Time: in.Time.UnixMilli(), Device: u.Name, Zone: u.Zone, Measure: s.Name, Unit: s.Unit, Value: s.Value,
+			Time: cmp.Or(s.at, in.Time).UnixMilli(), Device: u.Name, Zone: u.Zone,
+			Measure: s.Name, Unit: s.Unit, Value: s.Value,
 		}
 		if s.Err != nil {
 			reason := s.Err.Error()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"sluice/core/payload"
@@ -21,6 +20,11 @@ type unit struct {
 	planned []block
 	blocks  []block // planned, with the rejected ones split
 	splitAt time.Time
+
+	offline bool    // in the last poll
+	good    block   // the last request that got a response
+	probes  int     // of the offline unit
+	cursor  float64 // see nextPoint
 }
 
 func newUnit(c Unit) (*unit, error) {
@@ -46,39 +50,8 @@ type Sample struct {
 	Raw        []byte // the registers as they were received; nil for a coil or discrete input
 	Value      payload.Value
 	Err        error // why there is no value
-}
 
-// read returns a sample of each point, in the order of the map. If the unit does not respond, the error says why, and
-// the remaining requests are not sent: their timeouts would delay the other units.
-func (u *unit) read(ctx context.Context, c *client) (samples []Sample, silent error) {
-	if time.Since(u.splitAt) >= replanAfter {
-		u.blocks = slices.Clone(u.planned)
-	}
-	found := make(map[*point]Sample, len(u.points))
-	for i := 0; i < len(u.blocks); {
-		b, err := u.blocks[i], silent
-		var data []byte
-		if silent == nil {
-			data, err = c.read(ctx, byte(u.id()), b.table, b.address, b.count)
-		}
-		if !responded(err) {
-			silent = err
-		}
-		if errors.Is(err, illegalAddress) || errors.Is(err, illegalValue) {
-			if parts := b.split(); parts != nil {
-				u.blocks, u.splitAt = slices.Replace(u.blocks, i, i+1, parts...), time.Now()
-				continue
-			}
-		}
-		for _, p := range b.points {
-			found[p] = p.sample(data, b.address, err)
-		}
-		i++
-	}
-	for _, p := range u.points {
-		samples = append(samples, found[p])
-	}
-	return samples, silent
+	at time.Time // when it was read, if the rest of its poll was delayed
 }
 
 func (p *point) sample(data []byte, first int, err error) Sample {
