@@ -16,7 +16,7 @@ CPUS := $(shell getconf _NPROCESSORS_ONLN)
 TOGETHER ?= $(shell echo $$(($(CPUS) + 3)))
 RACE_TOGETHER ?= $(shell echo $$(($(CPUS) + 1)))
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION := $(shell deploy/package/version.sh || echo unknown)
 # Functions are aligned as on arm64, which makes the amd64 binaries 1% smaller.
 LDFLAGS := -s -w -funcalign=16 -X main.version=$(VERSION)
 BINARIES := sluice sluice-edge firmware-sim loadtest
@@ -76,15 +76,16 @@ bin/pages/%: $(SOURCES)
 	go run -tags manual ./cmd/$* $@.new
 	@mv $@.new $@
 
-install: $(addprefix bin/,$(INSTALLED)) pages ## Install programs, man pages and completion into PREFIX=/usr/local
+install: $(addprefix bin/,$(INSTALLED)) pages ## Install programs, the manual and completion into PREFIX=/usr/local
 	install -d "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/share"
 	install $(addprefix bin/,$(INSTALLED)) "$(DESTDIR)$(PREFIX)/bin"
 	cp -R $(addsuffix /.,$(PAGES)) "$(DESTDIR)$(PREFIX)/share"
+	deploy/package/manual.sh "$(DESTDIR)$(PREFIX)/share/doc/sluice"
 
 uninstall: ## Remove the files that install created
 	cd "$(DESTDIR)$(PREFIX)" && rm -f $(addprefix bin/,$(INSTALLED)) share/man/man1/sluice{.1,-*.1,-*.1sluice} \
 	  share/bash-completion/completions/sluice{,-edge} share/zsh/site-functions/_sluice{,-edge} \
-	  share/fish/vendor_completions.d/sluice{,-edge}.fish
+	  share/fish/vendor_completions.d/sluice{,-edge}.fish && rm -rf share/doc/sluice
 
 packages: cross pages ## Build .deb and .rpm packages and tar archives into dist/packages
 	@deploy/package/all.sh dist/packages

@@ -74,14 +74,15 @@ func writeLayout(dir string, r revision, index v1.ImageIndex) error {
 	if err != nil {
 		return fmt.Errorf("write the layout: %w", err)
 	}
-	if err := path.AppendIndex(index, layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": r.version})); err != nil {
+	annotations := map[string]string{"org.opencontainers.image.ref.name": r.tag()}
+	if err := path.AppendIndex(index, layout.WithAnnotations(annotations)); err != nil {
 		return fmt.Errorf("write the layout: %w", err)
 	}
 	digest, err := index.Digest()
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s: sluice:%s %s\n", dir, r.version, digest)
+	fmt.Printf("%s: sluice:%s %s\n", dir, r.tag(), digest)
 	return nil
 }
 
@@ -89,7 +90,7 @@ func writeLayout(dir string, r revision, index v1.ImageIndex) error {
 // hence one archive for each.
 func writeArchive(output string, p v1.Platform, r revision, image v1.Image) error {
 	tags := map[name.Tag]v1.Image{}
-	for _, version := range []string{r.version, "latest"} {
+	for _, version := range []string{r.tag(), "latest"} {
 		tag, err := name.NewTag("sluice:" + version)
 		if err != nil {
 			return err

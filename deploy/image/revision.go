@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -18,11 +20,13 @@ type revision struct {
 
 func readRevision(repository string) (revision, error) {
 	r := revision{repository: repository}
-	var err error
-	// Git's own choice of digits depends on how much of the history is there.
-	if r.version, err = git(repository, "describe", "--tags", "--always", "--dirty", "--abbrev=12"); err != nil {
-		return r, err
+	script := exec.Command("bash", filepath.Join(repository, "deploy", "package", "version.sh"))
+	script.Stderr = os.Stderr
+	out, err := script.Output()
+	if err != nil {
+		return r, fmt.Errorf("read the version: %w", err)
 	}
+	r.version = strings.TrimSpace(string(out))
 	if r.commit, err = git(repository, "rev-parse", "HEAD"); err != nil {
 		return r, err
 	}
@@ -37,6 +41,9 @@ func readRevision(repository string) (revision, error) {
 	r.time = time.Unix(seconds, 0).UTC()
 	return r, nil
 }
+
+// tag is the version without the characters that image tags cannot have.
+func (r revision) tag() string { return strings.NewReplacer("~", "-", "+", "_").Replace(r.version) }
 
 func git(repository string, args ...string) (string, error) {
 	out, err := exec.Command("git", append([]string{"-C", repository}, args...)...).Output()

@@ -10,8 +10,8 @@ import (
 
 // archiveFixture runs archive.sh in a tree with empty programs and no Git history, and lists the archive.
 const archiveFixture = `
-mkdir -p bin/pages/{sluice,sluice-edge} tools
-touch LICENSE CHANGELOG.md bin/{sluice,sluice-edge,firmware-sim,loadtest}
+mkdir -p bin/pages/{sluice,sluice-edge} tools docs/start
+touch LICENSE CHANGELOG.md README{,.fr}.md docs/start/install.md bin/{sluice,sluice-edge,firmware-sim,loadtest}
 printf '#!/bin/sh\necho 0\n' | tee tools/git >deploy/package/licences.sh
 chmod +x tools/git
 PATH=$PWD/tools:$PATH deploy/package/archive.sh bin sluice.tar.gz
@@ -26,6 +26,9 @@ func TestArchiveHasAllUnitsAndConfigurationFiles(t *testing.T) {
 	listing, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, listing)
+	}
+	if !regexp.MustCompile("-rw-r--r-- .* sluice/share/doc/sluice/docs/start/install.md").Match(listing) {
+		t.Errorf("the archive lacks the manual:\n%s", listing)
 	}
 	files, err := os.ReadDir(".")
 	if err != nil {

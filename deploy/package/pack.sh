@@ -25,11 +25,12 @@ pack() {  # NAME SERVICES CONFIGURATIONS ENVIRONMENT DESCRIPTION
   install -D -m 644 -t "$dir/usr/share/bash-completion/completions" "$pages"/bash-completion/completions/*
   install -D -m 644 -t "$dir/usr/share/fish/vendor_completions.d" "$pages"/fish/vendor_completions.d/*
   install -D -m 644 -t "$dir/zsh" "$pages"/zsh/site-functions/*
-  install -D -m 644 -t "$dir/usr/share/doc/$1" deploy/package/copyright CHANGELOG.md
+  install -D -m 644 -t "$dir/usr/share/doc/$1" deploy/package/copyright
+  deploy/package/manual.sh "$dir/usr/share/doc/$1"
   deploy/package/licences.sh "$programs/$1" >"$dir/usr/share/doc/$1/licences"
   printf '%s (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$1" "$VERSION" "$(sed -n 's/^maintainer: //p' "$config")" "$(LC_ALL=C date -uR -d "@$SOURCE_DATE_EPOCH")" >"$dir/changelog"  # as Debian wants it
-  gzip -9n "$dir"/usr/share/man/man1/* "$dir/usr/share/doc/$1"/{licences,CHANGELOG.md} "$dir/changelog"
+  gzip -9n "$dir"/usr/share/man/man1/* "$dir/usr/share/doc/$1/licences" "$dir/changelog"
   for script in postinstall preremove postremove; do
     sed "s/@name@/$1/g; s/@services@/$2/g" "deploy/package/$script.sh" >"$dir/$script"
   done

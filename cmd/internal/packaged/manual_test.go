@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,8 @@ func TestManual(t *testing.T) {
 
 	box := newMachine(t)
 	box.sh(strings.Replace(page.command("apt install ./sluice-edge_"), "arm64", "amd64", 1))
+	nodes[0].checkPackage("sluice", "sluice version")
+	box.checkPackage("sluice-edge", "sluice-edge --version")
 	box.write("/etc/sluice/edge.yaml", page.files[1])
 	box.sh(page.command(`echo "users:`))
 	if out := box.sh("systemd-analyze verify --man=no sluice-edge.service sluice-edge-backup.service sluice-edge-backup.timer"); out != "" {
@@ -55,6 +58,20 @@ func TestManual(t *testing.T) {
 	for _, m := range nodes {
 		m.stops("sluice")
 	}
+}
+
+// checkPackage checks that a package has the manual, and that its program and its changelog have its version.
+func (m *machine) checkPackage(name, printVersion string) {
+	m.t.Helper()
+	doc := "/usr/share/doc/" + name
+	if !m.has(doc+"/README.md", doc+"/docs/start/install.md") {
+		m.t.Errorf("%s lacks the manual", name)
+	}
+	version := m.sh("dpkg-query -W -f '${Version}' " + name)
+	if out := m.sh(printVersion); !slices.Contains(strings.Fields(out), version) {
+		m.t.Errorf("%s prints %q, but the package has the version %s", printVersion, out, version)
+	}
+	m.sh("grep '^## " + regexp.MustCompile(`^[\d.]+\d`).FindString(version) + "' " + doc + "/CHANGELOG.md")
 }
 
 // runClients starts the bridge and the connectors, which must both receive the gateway's reading.
