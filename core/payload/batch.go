@@ -34,6 +34,9 @@ type Batch struct {
 	Readings []Reading
 	// Faults are readings without a value, such as those of a failed poll.
 	Faults []Reading
+	// States are the text fields that gave no reading, other than identifiers, times and units, if Input.States is set.
+	// A gateway that replaces or omits the message needs them, because alert rules can use any of them.
+	States []Reading
 	// Skipped counts the values and times that could not be used. Warnings explains the first few.
 	Skipped  int
 	Warnings []string
@@ -57,7 +60,9 @@ type Batch struct {
 func (b *Batch) Reset() { *b = Batch{Readings: b.Readings[:0]} }
 
 // Full reports whether the batch has reached a limit and rejects further readings.
-func (b *Batch) Full() bool { return len(b.Readings) >= FieldsMax || b.bytes > BatchBytesMax }
+func (b *Batch) Full() bool {
+	return len(b.Readings)+len(b.States) >= FieldsMax || b.bytes > BatchBytesMax
+}
 
 // Add appends a reading, or skips it if it exceeds a limit. It copies the reading's text, so that a name that is kept
 // does not keep the whole payload in memory.
@@ -90,6 +95,17 @@ func (b *Batch) AddFault(r Reading) {
 		r, b.Readings = b.Readings[before], b.Readings[:before]
 		r.Value = Value{}
 		b.Faults, b.Ignored = append(b.Faults, r), true
+	}
+}
+
+// AddState appends a state. Text that is too long for a reading is no state either.
+func (b *Batch) AddState(r Reading) {
+	before := len(b.Readings)
+	if r.State = true; r.Check() != "" {
+		return
+	}
+	if b.Add(r); len(b.Readings) > before {
+		b.States, b.Readings = append(b.States, b.Readings[before]), b.Readings[:before]
 	}
 }
 

@@ -22,7 +22,8 @@ const (
 	HeaderGateway     = "gateway.name"
 	HeaderArrival     = "gateway.time"
 	HeaderContentType = "content-type"
-	// HeaderDecoded marks an original payload whose readings are also stored as records of their own.
+	// HeaderDecoded marks an original payload whose readings are also stored as records of their own. On a
+	// record in the canonical format it marks a state, which is no reading either unless a consumer asks for its text.
 	HeaderDecoded = "ingest.decoded"
 	// HeaderMeasure names the measure of a record that a gateway split from a SenML pack with several names.
 	HeaderMeasure = "ingest.measure"
@@ -49,6 +50,8 @@ type Reading struct {
 	Primary bool
 	// Historical marks a value that belongs in the history but must not replace the current value.
 	Historical bool
+	// State marks text that no mapping keeps. Only alert rules that ask for it use it; see Batch.States.
+	State bool
 
 	// Interval is how long a gateway may hold back the series' readings, in milliseconds: the heartbeat of a dead band,
 	// or a window and its grace period. Silence means nothing until it has passed.
@@ -128,6 +131,8 @@ type Input struct {
 	FixedTime bool
 	// Keep reports whether a field that would otherwise be omitted, such as text, is a reading. It may be nil.
 	Keep func(path string) bool
+	// States asks for Batch.States.
+	States bool
 	// Omit reports whether a field and everything below it is left out. It may be nil.
 	Omit func(path string) bool
 }

@@ -50,7 +50,7 @@ func NewDecoding(mappings *decode.Source, budgetBytes int64) *Decoding {
 	set := metrics.NewSet()
 	d := &Decoding{
 		mappings: mappings, entryBytes: entryReadingsBytesMax, set: set,
-		results:  sync.Pool{New: func() any { return new(decode.Result) }},
+		results:  sync.Pool{New: func() any { return &decode.Result{WantStates: true} }},
 		decoded:  set.NewCounter("sluice_ingest_decoded_messages_total"),
 		partial:  set.NewCounter("sluice_ingest_partly_decoded_messages_total"),
 		failed:   set.NewCounter("sluice_ingest_undecoded_messages_total"),
@@ -82,17 +82,18 @@ func (d *Door) decode(c *route, in *Input, s *Scratch, dryRun bool) {
 		reason := reasonOf(&m, result)
 		if s.Entry.Messages[0].Headers = c.filteredHeaders(original.Headers, reason); !dryRun {
 			d.decoding.count(&m, result, reason)
-			d.filter(&c.rule, result.Readings, reason == "", s)
+			d.filter(&c.rule, append(result.Readings, result.States...), reason == "", s)
 		}
 		return
 	}
 	room := min(messageReadingsBytesMax, d.decoding.entryBytes-s.readingsBytes)
-	records, size, err := c.readingRecords(in, original, result.Readings, room)
+	all := append(result.Readings, result.States...)
+	records, size, err := c.readingRecords(in, original, all, room)
 	if err == nil {
 		err = d.sizes.check(records)
 	}
 	if err != nil {
-		records, size, result.Readings, result.Err = nil, 0, nil, err
+		all, records, size, result.Readings, result.Err = nil, nil, 0, nil, err
 	}
 	s.readingsBytes += size
 	reason := reasonOf(&m, result)
@@ -102,14 +103,17 @@ func (d *Door) decode(c *route, in *Input, s *Scratch, dryRun bool) {
 	if reason != "" {
 		original.Headers = withError(without(original.Headers, HeaderError), reason)
 	}
-	if len(records) > 0 {
-		original.Headers = with(original.Headers, payload.HeaderDecoded, strconv.Itoa(len(records)))
+	if n := len(result.Readings); n > 0 {
+		original.Headers = with(original.Headers, payload.HeaderDecoded, strconv.Itoa(n))
 	}
 	if reason != "" || c.rule.KeepOriginal {
 		records = append(records, original)
 	}
 	if s.Entry.Messages = records; !dryRun {
-		d.reduce(&c.rule, result.Readings, in.Time, s)
+		d.reduce(&c.rule, all, in.Time, s)
+	}
+	if len(result.Readings) == 0 { // the states only update their dead bands: the bridge finds them in the original
+		s.Entry.Messages = append(s.Entry.Messages[:0], original)
 	}
 }
 
@@ -146,7 +150,7 @@ func (c *route) readingRecords(
 	for i := range readings {
 		r := &readings[i]
 		r.Interval = c.rule.interval()
-		if i == 0 || r.Primary != readings[i-1].Primary {
+		if i == 0 || r.Primary != readings[i-1].Primary || r.State != readings[i-1].State {
 			headers = canonical.AppendHeaders(slices.Clip(shared), r)
 		}
 		m := original

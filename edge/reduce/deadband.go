@@ -32,7 +32,13 @@ type band struct {
 // Filter implements ingest.Reducer. All readings of a stored message become the references of their series.
 func (r *Reducer) Filter(rule *ingest.Rule, readings []payload.Reading, m *buffer.Message, complete bool) (store bool) {
 	counts, now := r.countsOf(rule), time.Now()
-	counts.Readings += int64(len(readings))
+	var counted int64
+	for i := range readings {
+		if !readings[i].State {
+			counted++
+		}
+	}
+	counts.Readings += counted
 	origin := buffer.Message{Topic: m.Topic}
 	if rule.Key != "" { // the default key is the MQTT topic, and a series may arrive on several
 		origin.Key = m.Key
@@ -42,7 +48,7 @@ func (r *Reducer) Filter(rule *ingest.Rule, readings []payload.Reading, m *buffe
 		store = !r.absorb(seriesOf(&readings[i], &origin), rule.DeadBand, &readings[i], now)
 	}
 	if !store {
-		counts.Omitted += int64(len(readings))
+		counts.Omitted += counted
 		return false
 	}
 	for i := range readings {

@@ -7,6 +7,7 @@
 package reduce
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -97,16 +98,20 @@ func (r *Reducer) Reduce(
 	rule *ingest.Rule, reading *payload.Reading, m *buffer.Message, arrival time.Time, notes *[]byte,
 ) (store bool) {
 	counts := r.countsOf(rule)
+	if reading.State { // a window cannot summarise it, so it is stored when it changes and once per window
+		return !r.omit(cmp.Or(rule.DeadBand, &ingest.DeadBand{Heartbeat: rule.Window}), reading, m, new(Counts))
+	}
 	counts.Readings++
 	switch kind := reading.Value.Kind(); {
 	case rule.Window > 0 && (kind == payload.Number || kind == payload.Integer):
-		if rule.DeadBand != nil { // a failed poll after this number is a change, even if it equals an earlier one
+		if len(r.bands) > 0 { // a failed poll or a state after this number is a change, even if it equals an earlier one
 			r.removeBand(seriesOf(reading, m))
 		}
 		return !r.aggregate(rule, reading, m, arrival, counts, notes)
 	case rule.DeadBand != nil:
 		return !r.omit(rule.DeadBand, reading, m, counts)
 	}
+	r.removeBand(seriesOf(reading, m)) // that of a state, which this reading ends
 	return true
 }
 

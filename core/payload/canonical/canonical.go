@@ -37,6 +37,9 @@ var headers = []record.Header{
 
 // AppendHeaders appends the headers of a reading's record. Their values must not be modified.
 func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
+	if r.State { // releases that know no states ignore the record too
+		dst = append(dst, record.Header{Key: payload.HeaderDecoded, Value: []byte("0")})
+	}
 	if r.Primary {
 		return append(dst, headers...)
 	}

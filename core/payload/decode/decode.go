@@ -33,6 +33,9 @@ type Decoder struct {
 
 	digest    uint64
 	revisions map[string]uint64
+
+	text      []string // the patterns of WithText
+	topicText bool
 }
 
 // Result is the outcome of decoding one message. Reusing a Result saves allocations, but overwrites its Readings.
@@ -49,6 +52,8 @@ type Result struct {
 	// Explain makes Decode fill in Unused: the patterns under "fields" of a user's mapping that matched no measure.
 	Explain bool
 	Unused  []string
+	// WantStates makes Decode fill in States, also for a message that is not recognised.
+	WantStates bool
 
 	in       payload.Input
 	arena    payload.Arena
@@ -86,10 +91,11 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.Reset()
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil
-	out.in, out.unframed = payload.Input{Message: *m, Timezone: d.timezone}, nil
+	out.in, out.unframed = payload.Input{Message: *m, Timezone: d.timezone, States: out.WantStates}, nil
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
+		d.decodeState(out)
 		return
 	}
 	if d.schemas != nil && d.schemas.Framed(&out.in.Message) {
@@ -120,7 +126,8 @@ func (d *Decoder) decodePlain(out *Result) {
 		out.Unused = slices.Sorted(maps.Keys(mp.Fields))
 	}
 	if err := mp.decode(out); err != nil {
-		out.Readings, out.Err = out.Readings[:0], err
+		out.Readings, out.States, out.Err = out.Readings[:0], nil, err
+		mp.bareState(out)
 	}
 	d.finish(out)
 	if field := mp.topicField(out); field != "" {
@@ -148,7 +155,7 @@ var errDefect = errors.New("the decoder failed on this payload; please report it
 // start, and one device could stop the readings of all others.
 func (r *Result) recover() {
 	if cause := recover(); cause != nil {
-		r.Readings, r.Ignored, r.Err = r.Readings[:0], false, fmt.Errorf("%w: %v", errDefect, cause)
+		r.Readings, r.States, r.Ignored, r.Err = r.Readings[:0], nil, false, fmt.Errorf("%w: %v", errDefect, cause)
 	}
 }
 
@@ -265,7 +272,7 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 // read adds the readings of the payload, or those of one output of a jq program if format is nil.
 func (mp *mapping) read(format payload.Format, out *Result) error {
 	in := &out.in
-	first := len(out.Readings)
+	first, firstState := len(out.Readings), len(out.States)
 	names, err := mp.expand(out)
 	if err != nil {
 		return err
@@ -285,6 +292,7 @@ func (mp *mapping) read(format payload.Format, out *Result) error {
 	} else if err := format.Decode(in, &out.Batch); err != nil {
 		return err
 	}
+	mp.nameStates(out, out.Readings[first:], out.States[firstState:], &names)
 	mp.name(out, out.Readings[first:], &names)
 	return nil
 }
@@ -335,6 +343,7 @@ func (d *Decoder) finish(out *Result) {
 		kept++
 	}
 	out.Readings = out.Readings[:kept]
+	d.finishStates(out)
 	for i := range out.Faults {
 		d.devices.Apply(&out.Faults[i])
 	}

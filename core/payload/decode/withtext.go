@@ -22,6 +22,7 @@ func (d *Decoder) WithText(patterns []string) *Decoder {
 	}
 	out := *d
 	out.mappings, out.all = extend(d.mappings), extend(d.all)
+	out.text = slices.Concat(d.text, patterns)
 	return &out
 }
 
@@ -29,6 +30,7 @@ func (d *Decoder) WithText(patterns []string) *Decoder {
 // pumps/9/state. That field is the message's main value, unless there is a "value" field.
 func (d *Decoder) WithTopicText() *Decoder {
 	out := d.WithText(nil)
+	out.topicText = true
 	for _, mp := range slices.Concat(out.mappings, out.all) {
 		mp.topicText = true
 	}

@@ -103,14 +103,23 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 		s.Value = n.Value
 	case isFault(n.Key, n.Text()):
 		w.out.Skip(s.Measure, fmt.Sprintf("invalid value %q", n.Text()))
+		w.state(n, s)
 		return
 	default:
+		w.state(n, s)
 		return
 	}
 	if unit != "" {
 		s.Unit = unit
 	}
 	w.out.Add(s.Reading)
+}
+
+func (w *walker) state(n *payload.Node, s scope) {
+	if w.in.States && n.Value.Kind() == payload.Text && !endsWithWord(n.Key, "unit") {
+		s.Value, s.Unit = n.Value, ""
+		w.out.AddState(s.Reading)
+	}
 }
 
 func (w *walker) object(n *payload.Node, s scope) {
