@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/client"
-	"sluice/core/wait"
 )
 
 const (
@@ -86,6 +85,10 @@ type Agent struct {
 	cause         error           // of the last failure, preferring errors other than timeouts
 	warned        map[string]bool // problems that were logged and persist
 
+	wake        chan struct{} // ends the delay after a failure
+	timeSettled chan struct{} // see AwaitTime
+	settleTime  func()
+
 	mu struct {
 		sync.Mutex
 		status AgentStatus
@@ -106,6 +109,8 @@ type AgentStatus struct {
 // NewAgent returns the agent of the gateway with the given name and id. remote may be nil.
 func NewAgent(name, id string, host Host, remote *Remote, settings AgentSettings, logger *slog.Logger) *Agent {
 	a := &Agent{name: name, id: id, host: host, remote: remote, logger: logger, warned: map[string]bool{}}
+	a.wake, a.timeSettled = make(chan struct{}, 1), make(chan struct{})
+	a.settleTime = sync.OnceFunc(func() { close(a.timeSettled) })
 	a.use(settings)
 	return a
 }
@@ -141,14 +146,36 @@ func (a *Agent) use(settings AgentSettings) {
 	a.trialDeadline = time.Now().Add(settings.Remote.ConfirmWithin)
 	a.nextReport, a.nextPoll = time.Time{}, time.Time{}
 	a.updateStatus(func(s *AgentStatus) { s.Heartbeat = Heartbeat(settings.Report.Interval) })
+	if settings.Report.Interval == 0 {
+		a.settleTime()
+	}
 }
 
 // Run reports and polls until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
-	for delay := time.Duration(0); wait.Sleep(ctx, delay); {
-		delay = a.step(ctx)
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(a.step(ctx)):
+		case <-a.wake:
+		case <-ctx.Done():
+		}
 	}
 	return nil
+}
+
+// AwaitTime returns nil once the cluster has accepted or permanently rejected a report, or if reports are disabled. By
+// then Host.ObserveTime has been called, if the cluster offers its time. A report that has failed is retried at once.
+func (a *Agent) AwaitTime(ctx context.Context) error {
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+	select {
+	case <-a.timeSettled:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // step does what is due, and returns the time until the next step.
@@ -280,6 +307,7 @@ func (a *Agent) contact(ctx context.Context, report *Report) (newer bool, err er
 		if err != nil && !IsPermanent(err) {
 			return false, err
 		}
+		a.settleTime()
 		a.setLinkError(err)
 		a.warnOnce("the cluster rejects reports", err)
 		if err != nil {

@@ -31,6 +31,7 @@ func (u *Uplink) dispatch() (time.Duration, error) {
 	for _, l := range u.lanes {
 		wait = min(wait, l.identify(now))
 	}
+	wait = min(wait, u.awaitTime(now))
 	if w := u.limit.wait(now); w > 0 {
 		return min(wait, w), nil
 	}

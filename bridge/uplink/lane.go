@@ -64,7 +64,10 @@ type lane struct {
 // cut turns what is synced into open rounds, as many as the bound allows. Every new plan is journaled, in one sync, before dispatch sees it.
 func (l *lane) cut() error {
 	var plans []entry
-	l.more = false
+	if l.more = false; !l.u.timing.settled {
+		l.hold(false)
+		return nil
+	}
 	for l.producerID >= 0 && !l.u.offline && l.openRounds() < l.roundsMax() { // what is not planned yet may be dropped, and is planned with what is known then
 		at := l.progress
 		r, err := l.cutOne()

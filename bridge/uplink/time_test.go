@@ -2,16 +2,20 @@ package uplink
 
 import (
 	"context"
+	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/core/record"
 	"sluice/core/vfs"
+	"sluice/core/wait"
 )
 
 // addAt appends one batch whose records have these times, which are their values, too.
@@ -67,6 +71,67 @@ func TestTimesAheadOfTheTopic(t *testing.T) {
 					t.Errorf("record %d: time %v, headers %v, want time %d", i, r.Timestamp, r.Headers, want)
 				}
 			}
+		})
+	}
+}
+
+// lateClock is a day late, which it finds out when heard is set.
+type lateClock struct{ heard atomic.Bool }
+
+func (c *lateClock) Heard(time.Time, time.Duration) {}
+
+func (c *lateClock) Corrections(_, _ int64) []byte {
+	if c.heard.Load() {
+		return []byte{1}
+	}
+	return nil
+}
+
+func (c *lateClock) Correct(_ []byte, _, ms int64, r record.Record) (int64, record.Record) {
+	return ms + (24 * time.Hour).Milliseconds(), r
+}
+
+func TestBacklogWaitsForTheClustersTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage, timeAfter time.Duration // the outage begins when the uplink first waits
+		corrected         bool
+		within            time.Duration
+	}{
+		"the time comes after the link": {0, 20 * time.Second, true, 25 * time.Second},
+		"the link fails meanwhile":      {time.Hour, time.Hour + 40*time.Second, true, time.Hour + 2*time.Minute},
+		"the time never comes":          {0, 100 * time.Hour, false, 70 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &narrow{kbit: 1000}
+			narrowed(t, w, func(t *testing.T, b *buffer, cluster *kfake.Cluster, run func(...func(*Options)) running) {
+				began, clock := time.Now(), &lateClock{}
+				var waiting atomic.Bool
+				var sent atomic.Int64
+				cluster.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+					if cluster.KeepControl(); waiting.Load() && time.Since(began) < c.outage {
+						return nil, net.ErrClosed, true
+					}
+					if produce, ok := req.(*kmsg.ProduceRequest); ok {
+						sent.Store(record.Batch(produce.Topics[0].Partitions[0].Records).MaxTimestamp())
+					}
+					return nil, nil, false
+				})
+				b.addAt("mqtt", began.Add(-24*time.Hour))
+				u := run(func(o *Options) {
+					o.Clock, o.AwaitTime = clock, func(ctx context.Context) error {
+						waiting.Store(true)
+						clock.heard.Store(wait.Sleep(ctx, c.timeAfter-time.Since(began)))
+						return ctx.Err()
+					}
+				})
+				drained(t, b, c.within)
+				if corrected := sent.Load() == began.UnixMilli(); corrected != c.corrected {
+					t.Errorf("the record has the time %v", time.UnixMilli(sent.Load()))
+				}
+				if err := u.stop(); err != nil {
+					t.Error(err)
+				}
+			})
 		})
 	}
 }

@@ -103,6 +103,9 @@ type Options struct {
 
 	Logger *slog.Logger
 	Clock  Clock // nil: the gateway's clock is right
+	// AwaitTime returns nil once Clock has heard the cluster's time, or once it is clear that it will not. Otherwise it
+	// blocks until ctx ends. The uplink calls it when it has reached the cluster, before it plans a round. It may be nil.
+	AwaitTime func(ctx context.Context) error
 	// TopicSize is told max.message.bytes of each topic, where the cluster tells it, so that what a topic does not take is refused at the door. Nil: nobody is.
 	TopicSize func(topic string, maxMessageBytes int)
 	// Frugal makes rounds wait for more records as they do on a slow disk. Linger overrides it.
@@ -167,6 +170,7 @@ type Uplink struct {
 	buffer  Buffer
 	cluster *cluster
 	limit   bucket
+	timing  timing
 	main    *lane   // for records that no lane was named for
 	lanes   []*lane // all, the more urgent ones first
 	named   bool    // the lanes of the options are open
@@ -202,6 +206,7 @@ func Open(buffer Buffer, o Options) (*Uplink, error) {
 	}
 	u := &Uplink{o: o, buffer: buffer, busy: map[int32]bool{}, repeats: map[string]time.Time{}, missing: map[string]time.Time{}, settings: map[string]time.Duration{},
 		events: make(chan event, 64), limit: bucket{rate: o.BytesPerS}}
+	u.timing.settled = o.AwaitTime == nil
 	u.metrics()
 	if err := u.openLanes(); err != nil {
 		u.close()

@@ -138,6 +138,9 @@ func Open(o Options) (*Clock, error) {
 			"file", o.File, "error", err)
 		c.mu.state = state{}
 	}
+	if n := len(c.mu.Eras); n == 0 || c.mu.Eras[n-1].Boot != c.boot { // Truth is relative to the machine's uptime
+		c.mu.Known, c.mu.Core = false, false
+	}
 	return c, nil
 }
 
@@ -149,7 +152,6 @@ func (c *Clock) Look(start, next, end int64) {
 	last := c.lastLocked(next)
 	switch {
 	case last == nil || last.Boot != c.boot:
-		c.mu.Known, c.mu.Core = false, false
 		c.beginLocked(r, next, next)
 	case abs(r.shift()-c.mu.shift) >= stepMin.Milliseconds():
 		c.mu.steps++

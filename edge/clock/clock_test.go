@@ -120,6 +120,22 @@ func TestBeforeTheTimeServerAnswers(t *testing.T) {
 	same(t, b.send(0), want)
 }
 
+func TestCoreIsHeardBeforeTheFirstLook(t *testing.T) {
+	b := newBox(t, noon)
+	b.clock.Heard(time.UnixMilli(noon), 0)
+	b.take(1)
+	b.fs, b.now = b.fs.CrashClone(nil), Reading{noon + 5000, 5000} // two days later, with the last saved time
+	c, err := Open(Options{FS: b.fs, File: "clock", Read: func() Reading { return b.now }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.clock = c
+	same(t, c.Status().(Status).ToldByCore, false)
+	c.Heard(time.UnixMilli(noon+5000+48*hour), 0)
+	b.take(2)
+	same(t, b.send(2)[0].Time, int64(noon+7000+48*hour))
+}
+
 // The power goes before the time server has answered: the time of the first start is only known to lie before the second.
 func TestPowerCutBeforeTheTimeServerAnswers(t *testing.T) {
 	b := newBox(t, 0)

@@ -21,6 +21,7 @@ import (
 	"sluice/core/commitlog"
 	"sluice/core/vfs"
 	"sluice/edge"
+	"sluice/edge/clock"
 )
 
 // Config is the file of a gateway.
@@ -162,8 +163,15 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}
+	var o *overview // complete before the uplink runs
+	awaitTime := func(ctx context.Context) error {
+		if o.agent == nil || g.Clock().Status().(clock.Status).ToldByCore {
+			return nil
+		}
+		return o.agent.AwaitTime(ctx)
+	}
 	up, err := newLine(c, r.remote.OnTrial(),
-		func(c Config) (*forwarding, error) { return openUplink(fs, c, g, f, logger) })
+		func(c Config) (*forwarding, error) { return openUplink(fs, c, g, f, awaitTime, logger) })
 	if err != nil {
 		return nil, errors.Join(err, closeUnused(g))
 	}
@@ -181,7 +189,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	p.Add(proc.Part{Name: "format", Why: "finalizes an upgrade after a period without failures", Run: f.Run})
 	p.Add(proc.Part{Name: "files", Why: "reloads the gateway's files when they change", Run: w.Run})
 	g.Show(edge.Component{Name: "files", Part: w})
-	o := newOverview(c, g, up, r.remote)
+	o = newOverview(c, g, up, r.remote)
 	o.files = w
 	if o.downlink, err = addDownlink(p, c, g, up, logger); err != nil {
 		return nil, errors.Join(err, closeUnused(g))

@@ -141,7 +141,9 @@ type forwarding struct {
 }
 
 // openUplink returns nil when there is no core to forward to. On a full disk it returns an error, and what stands for the uplink until there is room.
-func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *slog.Logger) (*forwarding, error) {
+func openUplink(
+	fs vfs.FS, c Config, g *edge.Gateway, formats *format, awaitTime func(context.Context) error, logger *slog.Logger,
+) (*forwarding, error) {
 	conf.LogBOM(logger, c.Uplink.SASL.PasswordFile, c.Uplink.SASL.TokenFile)
 	u := c.Uplink
 	g.Buffer().Prioritize(u.priorityLanes())
@@ -175,7 +177,7 @@ func openUplink(fs vfs.FS, c Config, g *edge.Gateway, formats *format, logger *s
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.allowsVersion2, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(),
-		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(), Frugal: c.Buffer.Linger > 0,
+		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(), Frugal: c.Buffer.Linger > 0, AwaitTime: awaitTime,
 	})
 	if err != nil {
 		return f.without(err)
