@@ -78,6 +78,7 @@ func (c *Controller) handleRequests() {
 	peer.Handle(joining, "join", c.acceptJoin)
 	peer.Handle(joining, "who", c.answerWho)
 	peer.Handle(joining, "find", c.answerFind)
+	peer.Handle(joining, "survey", c.answerSurvey)
 	c.groups.Handle(kindJoin, joining.Serve)
 }
 

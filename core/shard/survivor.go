@@ -20,6 +20,7 @@ type Survivor struct {
 	Shard   meta.ShardID
 	Members []meta.Server // that vote, as the replica knows them
 	Index   uint64        // of its last entry
+	Term    uint64        // of that entry
 	Written time.Time     // when that was made; zero where the log ends with the checkpoint
 }
 
@@ -54,6 +55,15 @@ func Survivors(fsys vfs.FS, dir string, self meta.Server, lost []meta.NodeID, be
 	return out, nil
 }
 
+// Begin does for one replica that Survivors has found what its argument begin does for all.
+func (s Survivor) Begin(fsys vfs.FS, dir string, self meta.Server, lost []meta.NodeID) error {
+	dir = path.Join(dir, shardsDir, fmt.Sprint(uint32(s.Shard)))
+	if _, err := survivorIn(fsys, dir, self, lost, true); err != nil {
+		return fmt.Errorf("shard %d: %w", s.Shard, err)
+	}
+	return nil
+}
+
 func survivorIn(fsys vfs.FS, dir string, self meta.Server, lost []meta.NodeID, begin bool) (s *Survivor, err error) {
 	points, err := openCheckpoints(fsys, dir)
 	if err != nil {
@@ -71,7 +81,7 @@ func survivorIn(fsys vfs.FS, dir string, self meta.Server, lost []meta.NodeID, b
 	if err != nil || !slices.Contains(members, self) || !outvoted(members, lost) {
 		return nil, err
 	}
-	s = &Survivor{Members: members, Index: last.Index, Written: last.AppendedAt}
+	s = &Survivor{Members: members, Index: last.Index, Term: last.Term, Written: last.AppendedAt}
 	if !begin {
 		return s, nil
 	}
