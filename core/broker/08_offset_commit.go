@@ -88,5 +88,6 @@ func commitOffset(topic *meta.Topic, p *kmsg.OffsetCommitRequestTopicPartition) 
 	return group.CommitOffset{
 		Partition: group.Partition{Topic: topic.Name, Index: p.Partition}, TopicID: group.TopicID(topic.ID),
 		Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: text(p.Metadata),
+		Truncation: topic.Partitions[p.Partition].TruncationEpoch(),
 	}
 }

@@ -155,6 +155,9 @@ func (f *offsetFetch) wait(ctx context.Context) kmsg.OffsetFetchResponseGroup {
 	if g.ErrorCode = f.dropDeleted(ctx, fetched); g.ErrorCode != kcode.None {
 		return g
 	}
+	if g.ErrorCode = f.rewindTruncated(fetched); g.ErrorCode != kcode.None {
+		return g
+	}
 	if f.req.Topics == nil {
 		g.Topics = f.everything(fetched)
 	} else {
@@ -249,6 +252,31 @@ func (f *offsetFetch) dropDeleted(ctx context.Context, a group.FetchOffsetsRespo
 		}
 		if deleted() {
 			a.Offsets[i] = nothingCommitted
+		}
+	}
+	return kcode.None
+}
+
+// rewindTruncated moves offsets back that were committed before a recovery or a rescue truncated their partition below
+// them. The group would otherwise skip the new records that reuse those offsets.
+func (f *offsetFetch) rewindTruncated(a group.FetchOffsetsResponse) (code int16) {
+	image := f.b.ctl.Image()
+	checked := make(map[meta.ShardID]bool)
+	for i, at := range a.Partitions {
+		o, topic := &a.Offsets[i], image.Topic(at.Topic)
+		if topic == nil || o.Offset <= 0 {
+			continue
+		}
+		p := image.Partition(topic.ID, at.Index)
+		if p != nil && !checked[p.Shard] {
+			checked[p.Shard] = true
+			_, term, led := f.b.ctl.LeaderOf(p.Shard)
+			if _, unreported := image.RescuedIn(p.Shard, term); led && unreported {
+				return kcode.CoordinatorLoadInProgress
+			}
+		}
+		if offset := p.Resume(o.Offset, o.Truncation); offset != o.Offset {
+			o.Offset, o.LeaderEpoch = offset, -1
 		}
 	}
 	return kcode.None

@@ -70,6 +70,7 @@ func (b *Broker) txnOffsetCommit(req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOff
 				e.Offsets = append(e.Offsets, group.CommitOffset{
 					Partition: group.Partition{Topic: topic.Name, Index: p.Partition}, TopicID: group.TopicID(topic.ID),
 					Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: text(p.Metadata),
+					Truncation: topic.Partitions[p.Partition].TruncationEpoch(),
 				})
 			}
 			out.Partitions = append(out.Partitions, partition)

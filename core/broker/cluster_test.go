@@ -58,6 +58,7 @@ type testNode struct {
 	firstUser FirstUser
 	internal  string // address for nodes
 	join      []string
+	replace   bool
 	fs        vfs.FS
 	reserve   int64
 	retention time.Duration // between two looks for expired segments; 0: the usual
@@ -157,7 +158,7 @@ func (n *testNode) start() {
 	}
 	n.ctl, err = replica.Open(replica.Options{ReserveBytes: n.reserve, RetentionInterval: n.retention, Now: n.now, Options: controller.Options{
 		FS: n.fs, DataDir: n.dir, Listen: n.internal, Join: n.join, Heartbeat: heartbeat, Defaults: n.defaults, Logger: log, Level: n.level,
-		Self: self, OpenListener: testListen, Dial: testDial,
+		Self: self, OpenListener: testListen, Dial: testDial, Replace: n.replace,
 	}})
 	if err != nil {
 		n.t.Fatal(err)

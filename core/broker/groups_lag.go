@@ -119,7 +119,8 @@ func (b *Broker) consumerProgress(t group.TopicOffsets) topicProgress {
 	out := topicProgress{group: t.Group, topic: t.Topic}
 	for index, o := range t.Offsets {
 		if id, ok := b.topicOf(t.Topic, o.TopicID); ok && o.Offset >= 0 {
-			at := replica.Position{Topic: id, Index: index, Offset: o.Offset}
+			offset := b.ctl.Image().Partition(id, index).Resume(o.Offset, o.Truncation)
+			at := replica.Position{Topic: id, Index: index, Offset: offset}
 			out.partitions = append(out.partitions, partitionProgress{Position: at})
 		}
 	}
@@ -135,6 +136,7 @@ func (b *Broker) shareProgress(g share.Listed) (topics []topicProgress) {
 		if len(topics) == 0 || topics[len(topics)-1].topic != topic.Name {
 			topics = append(topics, topicProgress{group: g.Group, topic: topic.Name})
 		}
+		p = b.rewound(p)
 		t, at := &topics[len(topics)-1], replica.Position{Topic: topic.ID, Index: p.Partition.Index, Offset: p.Start}
 		t.partitions = append(t.partitions, partitionProgress{at, p.Done})
 	}

@@ -71,6 +71,15 @@ type sharePosition struct {
 	lag int64 // records that are not done; -1: not known
 }
 
+// rewound returns a position as it will be once the partition's leader has moved it back after a truncation.
+func (b *Broker) rewound(d share.Described) share.Described {
+	p := b.ctl.Image().Partition(meta.TopicID(d.Partition.Topic), d.Partition.Index)
+	if epoch := p.TruncationEpoch(); epoch > 0 && d.LeaderEpoch < epoch {
+		d.Start, d.Done = p.Resume(d.Start, d.LeaderEpoch), 0
+	}
+	return d
+}
+
 // sharePositions returns the positions of a group by topic.
 func (b *Broker) sharePositions(ctx context.Context, id string) (map[meta.TopicID][]sharePosition, int16) {
 	positions, err := b.shares().DescribePositions(ctx, id)
@@ -78,7 +87,9 @@ func (b *Broker) sharePositions(ctx context.Context, id string) (map[meta.TopicI
 		return nil, kcode.CoordinatorNotAvailable
 	}
 	asked := make([]replica.Position, len(positions))
-	for i, d := range positions {
+	for i := range positions {
+		positions[i] = b.rewound(positions[i])
+		d := positions[i]
 		asked[i] = replica.Position{Topic: meta.TopicID(d.Partition.Topic), Index: d.Partition.Index, Offset: max(d.Start, 0)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, lagTimeout)

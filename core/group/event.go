@@ -120,6 +120,8 @@ type Offset struct {
 	TopicID     TopicID
 	CommitMs    int64 // when it was committed, Unix time
 	ExpireMs    int64 // when it expires by the client's own wish (OffsetCommit before version 5), else -1
+	// Truncation is the epoch of the partition's last truncation before the commit (meta.Truncation), 0 for none.
+	Truncation int32
 }
 
 // Commit stores offsets (OffsetCommit, TxnOffsetCommit). Answered by CommitResponse.
@@ -143,6 +145,7 @@ type CommitOffset struct {
 	Offset      int64 // negative offsets are stored as they are: KafkaJS resets so
 	LeaderEpoch int32
 	Metadata    string
+	Truncation  int32 // see Offset
 }
 
 // CommitResponse answers Commit: a code for all, or one for each offset in the order of the request.

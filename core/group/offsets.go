@@ -30,6 +30,7 @@ func (e Commit) apply(c *Coordinator, now time.Time) {
 func (c *Coordinator) commit(e Commit, o CommitOffset, now time.Time) {
 	offset := Offset{
 		Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, TopicID: o.TopicID, CommitMs: now.UnixMilli(), ExpireMs: -1,
+		Truncation: o.Truncation,
 	}
 	if e.Retention >= 0 {
 		offset.ExpireMs = now.Add(e.Retention).UnixMilli()

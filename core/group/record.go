@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -29,6 +30,18 @@ func joining(headers []record.Header) bool {
 	return slices.ContainsFunc(headers, func(h record.Header) bool { return h.Key == joiningHeader })
 }
 
+// truncationHeader stores Offset.Truncation, as 4 big-endian bytes, unless it is 0.
+const truncationHeader = "sluice.truncation"
+
+func truncationOf(headers []record.Header) int32 {
+	for _, h := range headers {
+		if h.Key == truncationHeader && len(h.Value) == 4 {
+			return int32(binary.BigEndian.Uint32(h.Value))
+		}
+	}
+	return 0
+}
+
 func offsetKey(group string, p Partition) []byte {
 	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: p.Topic, Partition: p.Index}
 	return k.AppendTo(nil)
@@ -55,7 +68,12 @@ func (c *Coordinator) writeOffsetWithin(group string, p Partition, o Offset, wit
 	case o.TopicID != TopicID{}:
 		v.Version = offsetValueWithID
 	}
-	c.write(Record{Entity: group, Key: offsetKey(group, p), Value: v.AppendTo(nil), Transaction: within})
+	r := Record{Entity: group, Key: offsetKey(group, p), Value: v.AppendTo(nil), Transaction: within}
+	if o.Truncation != 0 {
+		epoch := binary.BigEndian.AppendUint32(nil, uint32(o.Truncation))
+		r.Headers = []record.Header{{Key: truncationHeader, Value: epoch}}
+	}
+	c.write(r)
 }
 
 func (c *Coordinator) buryOffset(group string, p Partition) {
@@ -113,7 +131,7 @@ func (c *Coordinator) Replay(r Record) error {
 	}
 	switch version := int16(r.Key[0])<<8 | int16(r.Key[1]); version {
 	case 0, 1:
-		return c.replayOffset(r.Key, r.Value, r.Transaction)
+		return c.replayOffset(r.Key, r.Value, r.Transaction, truncationOf(r.Headers))
 	case 2:
 		return c.replayGroup(r.Key, r.Value, joining(r.Headers))
 	case keyConsumerGroup, keyConsumerMember, keyAssigned, keyTarget, keyCurrent, keyPattern:
@@ -127,7 +145,7 @@ func (c *Coordinator) Replay(r Record) error {
 	}
 }
 
-func (c *Coordinator) replayOffset(key, value []byte, within *coordinator.Transaction) error {
+func (c *Coordinator) replayOffset(key, value []byte, within *coordinator.Transaction, truncation int32) error {
 	var k kmsg.OffsetCommitKey
 	if err := k.ReadFrom(key); err != nil {
 		return fmt.Errorf("%w: offset key: %w", coordinator.ErrRecord, err)
@@ -148,7 +166,7 @@ func (c *Coordinator) replayOffset(key, value []byte, within *coordinator.Transa
 	}
 	o := Offset{
 		Offset: v.Offset, LeaderEpoch: v.LeaderEpoch, Metadata: v.Metadata, TopicID: v.TopicID,
-		CommitMs: v.CommitTimestamp, ExpireMs: -1,
+		CommitMs: v.CommitTimestamp, ExpireMs: -1, Truncation: truncation,
 	}
 	if v.Version < 3 {
 		o.LeaderEpoch = -1

@@ -34,6 +34,7 @@ var commands = []commandSpec{
 	command[RestartMove](31, LevelFirst),
 	command[FinishMove](32, LevelFirst),
 	command[LoseShard](33, LevelLost),
+	command[ReportRescue](34, LevelRecovery),
 
 	command[AlterCredentials](40, LevelIdentities),
 	command[AlterRights](41, LevelIdentities),

@@ -116,6 +116,8 @@ type Partition struct {
 	Arrived uint64 `cbor:"5,keyasint,omitempty"`
 	// Unled says that the shard has had no leader yet. The partition is made after the first one's report. Until then EpochBase is its first leader epoch.
 	Unled bool `cbor:"6,keyasint,omitempty"`
+	// Truncated is the last time that the partition lost records, nil if it never has.
+	Truncated *Truncation `cbor:"7,keyasint,omitempty"`
 }
 
 // Shard is one Raft group as the metadata wants it, and what its leader reported last.

@@ -42,9 +42,12 @@ const (
 	// LevelSchemas is that of clusters with a schema registry, whose state is in __schema_registry, and with topics
 	// that can require a registered schema.
 	LevelSchemas Level = 17
+	// LevelRecovery is that of clusters that record where a recovery or a rescue truncated a partition:
+	// see [Truncation].
+	LevelRecovery Level = 18
 
 	// levelNamed is the last of them.
-	levelNamed = LevelSchemas
+	levelNamed = LevelRecovery
 )
 
 // LevelNewest is the newest level that this release can read: the highest that has a name or that a command needs.

@@ -100,6 +100,9 @@ func (t *transition) emptyPartitions(s *Shard) *kcode.Refusal {
 			}
 			p.EpochBase += int32(s.Term) + 1
 			p.Arrived = 0
+			if t.Level() >= LevelRecovery && s.Term > 0 { // partitions are created only after the first report
+				p.truncate(p.EpochBase, 0)
+			}
 		}
 		changed = append(changed, &next)
 	}

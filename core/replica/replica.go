@@ -188,7 +188,7 @@ func (r *replica) report(ctx context.Context, s *meta.Shard, term uint64) error 
 	if r.reported != nil && r.reported.Term == term && slices.Equal(r.reported.ISR, now.ISR) && time.Since(r.reportedAt) < reportAgain {
 		return nil // committed, and on its way to this node's image
 	}
-	if _, err := r.h.Submit(ctx, now); err != nil {
+	if _, err := r.h.Submit(ctx, r.withRescue(now)); err != nil {
 		return fmt.Errorf("report shard %d: %w", r.id, err)
 	}
 	r.reported, r.reportedAt = now, time.Now()

@@ -117,6 +117,9 @@ func (p *sharePartition) run(ctx context.Context) {
 // load fetches the group's position from its coordinator. It retries while this node leads the partition.
 func (p *sharePartition) load(ctx context.Context) bool {
 	for ; ctx.Err() == nil && p.log.Leading(); wait.Sleep(ctx, callRetry) {
+		if p.rewind(ctx) != nil {
+			continue
+		}
 		resp, err := p.callOpen(ctx)
 		switch {
 		case err != nil || resp.Code == kcode.CoordinatorNotAvailable:

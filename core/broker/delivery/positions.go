@@ -20,6 +20,9 @@ func (s *Service) DescribePositions(ctx context.Context, group string) ([]share.
 // ChangePositions applies a share.Reset or a share.Forget, and returns the coordinator's Kafka error code.
 func (s *Service) ChangePositions(ctx context.Context, q share.Question) (int16, error) {
 	resp, err := call[share.SaveResponse](ctx, s, q)
+	if reset, ok := q.(share.Reset); ok && err == nil {
+		err = s.keepReset(ctx, reset)
+	}
 	return resp.Code, err
 }
 

@@ -23,7 +23,7 @@ func recoverCommand() *cobra.Command {
 			"A replica ceases to exist when its node restarts with an empty data directory " +
 			"or is removed with --force.\n\n" +
 			"The recreated partitions are available again, but empty. " +
-			"Consumers continue according to auto.offset.reset.",
+			"Consumer groups and share groups continue at the first new record.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&loseData, "lose-data", false,
