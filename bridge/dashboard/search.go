@@ -149,7 +149,7 @@ func (s *series) found(nowMs int64) found {
 	return out
 }
 
-// devices serves /api/v1/devices. docs/data/dashboard.md lists its parameters.
+// devices serves /api/v1/devices. docs/reference/dashboard-api.md lists its parameters.
 func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
 	args := ctx.QueryArgs()
 	q := search{

@@ -81,8 +81,8 @@ func (s site) forward(t *testing.T, linger time.Duration) (cost paceCost) {
 	return cost
 }
 
-// TestPace compares the default with a linger of 50 ms, in simulated time. docs/reference/performance.md quotes its
-// log.
+// TestPace compares the default with a linger of 50 ms, in simulated time. docs/reference/gateway-performance.md quotes
+// its log.
 func TestPace(t *testing.T) {
 	const lan, ms = 1_000_000, time.Millisecond
 	for _, c := range []struct {

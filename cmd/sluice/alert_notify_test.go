@@ -42,11 +42,13 @@ func TestNotifyTest(t *testing.T) {
 }
 
 func TestTargetsOfTheManual(t *testing.T) {
-	const page = "docs/data/notifications.md"
-	for _, block := range strings.Split(documents(t)[page], "```yaml\n")[1:] {
-		text, _, _ := strings.Cut(block, "```")
-		if err := conf.Parse(page, []byte(text), &bridge.AlertRules{}); err != nil {
-			t.Error(err)
+	pages := documents(t)
+	for _, page := range []string{"docs/data/notifications.md", "docs/data/builtin-alerts.md"} {
+		for _, block := range strings.Split(pages[page], "```yaml\n")[1:] {
+			text, _, _ := strings.Cut(block, "```")
+			if err := conf.Parse(page, []byte(text), &bridge.AlertRules{}); err != nil {
+				t.Error(err)
+			}
 		}
 	}
 }

@@ -80,7 +80,7 @@ func useTopics(operations bits, names ...string) []grant {
 
 var idempotentWrite = grants(bit(kmsg.ACLOperationIdempotentWrite), onCluster, ClusterName)
 
-// builtIn has the permissions of each role apart from its data topics. docs/operate/security.md shows them as a table.
+// builtIn has the permissions of each role apart from its data topics. docs/reference/roles.md shows them as a table.
 var builtIn = map[string][]grant{
 	RoleGateway: slices.Concat(
 		useTopics(writing, systopic.Gateways, systopic.DeadLetter),

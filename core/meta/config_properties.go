@@ -169,7 +169,7 @@ func validateProperty(name, value string) error {
 	switch {
 	case k == nil:
 		return errors.New(
-			"unknown setting: check the spelling against docs/reference/kafka-differences.md, or remove it")
+			"unknown setting: check the spelling against docs/reference/broker-settings.md, or remove it")
 	case k.IsProperty():
 		reason := k.Type.reason(value)
 		if reason == "" && k.check != nil {

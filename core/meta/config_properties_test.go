@@ -16,7 +16,7 @@ func TestPropertiesValidate(t *testing.T) {
 		{"offsets.retention.minutes", "0", `offsets.retention.minutes: invalid value "0": Value must be at least 1`},
 		{"offset.retention.minutes", "1",
 			"offset.retention.minutes: unknown setting: check the spelling against " +
-				"docs/reference/kafka-differences.md, or remove it"},
+				"docs/reference/broker-settings.md, or remove it"},
 		{"num.partitions", "1", "num.partitions: remove this property, " +
 			"and set topics.partitions in the same configuration file instead"},
 		{"log.retention.ms", "1", "log.retention.ms: this is a dynamic setting: remove it here and set it on the " +
@@ -69,7 +69,7 @@ func TestPropertiesLimitGroups(t *testing.T) {
 }
 
 func TestEveryPropertyIsInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/kafka-differences.md")
+	page, err := os.ReadFile("../../docs/reference/broker-settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestEveryPropertyIsInTheManual(t *testing.T) {
 	}
 	for _, row := range rows {
 		if !strings.Contains(string(page), row) {
-			t.Errorf("docs/reference/kafka-differences.md has no row %s", row)
+			t.Errorf("docs/reference/broker-settings.md has no row %s", row)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (c *config) credentialSource() (credentialSource, error) {
 	}
 	if found.variable == "" {
 		return found, errors.New("s3://: no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " +
-			"configure a profile or role as object-storage.md describes")
+			"configure a profile or role as docs/operate/object-storage.md describes")
 	}
 	return found, nil
 }

@@ -30,7 +30,7 @@ import (
 const LocationHelp = "LOCATION is where the backups are stored: a directory, or s3://BUCKET/PREFIX for S3.\n" +
 	"For S3, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.\n" +
 	"For S3-compatible storage outside AWS, also set AWS_ENDPOINT_URL.\n" +
-	"For AWS profiles, IAM roles and custom CAs, see object-storage.md in the manual."
+	"For AWS profiles, IAM roles and custom CAs, see docs/operate/object-storage.md."
 
 // ErrCorrupt is returned for an object whose contents do not match the checksum in its name.
 var ErrCorrupt = errors.New("the file is corrupt: its checksum does not match")

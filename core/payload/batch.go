@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Limits of one message. docs/devices/readings.md lists them.
+// Limits of one message. docs/reference/decoding.md lists them.
 const (
 	// DepthMax limits the nesting of a document. Real devices use fewer than ten levels.
 	DepthMax = 32

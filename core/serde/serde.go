@@ -19,7 +19,7 @@ const (
 	JSON     = "JSON"
 )
 
-// Limits of schemas. docs/data/schemas.md lists them.
+// Limits of schemas. docs/reference/schema-rules.md lists them.
 const (
 	// TextBytesMax limits one schema. Confluent's registry stores a schema as one Kafka record, of at most this size.
 	TextBytesMax = 1 << 20

@@ -20,7 +20,7 @@ import (
 var recordings = flag.String("recordings", "", "directory of CSV files with the columns timestamp and value")
 
 // TestSavingsOnRecordings replays recordings through routes with and without a dead band, and prints
-// the table of docs/reference/performance.md. It fails if an omitted value lies outside its band.
+// the table of docs/reference/gateway-performance.md. It fails if an omitted value lies outside its band.
 func TestSavingsOnRecordings(t *testing.T) {
 	if *recordings == "" {
 		t.Skip("this is a measurement: run make dead-band")

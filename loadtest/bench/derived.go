@@ -122,11 +122,12 @@ func (p published) sizing() string {
 		"| Resource | Calculation | Small batches | Large batches |\n|---|---|---|---|\n" +
 		tableLine("Gateways", "1,000,000 devices ÷ devices per gateway", count(perGateway), count(perGateway)) +
 		tableLine("Bridges", "1,000,000 devices ÷ devices per bridge", count(perBridge), count(perBridge)) +
-		perMessage("CPU of each of three nodes", nodeCPU,
-			"100,000 messages/s × CPU time per message per node × 2 for headroom",
-			fleetRate/1e6/plannedShare, " cores") +
 		perMessage("Disk per day on each of three nodes", nodeDisk,
 			"8.64 billion messages × disk bytes per message per node", fleetDevices*messagesPerDay/1e9, " GB") +
 		perMessage("Uplinks of all gateways", uplinkBytes, "100,000 messages/s × uplink bytes per message × 8 bits",
-			fleetRate*8/1e6, " Mbit/s")
+			fleetRate*8/1e6, " Mbit/s") +
+		// Only the cost at full rate scales: a node with spare CPU spends it on smaller batches.
+		"\nTo keep up, each of three nodes needs " +
+		quantity(fleetRate/1e6/plannedShare*of("path-rate", nodeCPU), " cores") +
+		":\n100,000 messages/s × CPU time per message at full rate × 2 for headroom.\n"
 }

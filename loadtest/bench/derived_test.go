@@ -57,7 +57,7 @@ func TestDerivedFigures(t *testing.T) {
 		"three | 60,000 | 600,000 | 17.3 GB with small batches; 1.73 GB with large ones |\n",
 		"| Bridge | 8,000 | 80,000 | 300 MB |\n",
 		"per gateway | 50 | 50 |\n", "per bridge | 13 | 13 |\n",
-		"| 10.0 cores | 0.20 cores |\n", "| 1,730 GB | 173 GB |\n", "| 240 Mbit/s | 16.0 Mbit/s |\n",
+		"nodes needs 0.20 cores:\n", "| 1,730 GB | 173 GB |\n", "| 240 Mbit/s | 16.0 Mbit/s |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

@@ -151,7 +151,7 @@ func (b *Bridge) configureDashboard() (err error) {
 			warning += "; with dashboard.commands.anonymous, anyone can also send commands to devices"
 		}
 		b.options.Warnings = append(b.options.Warnings, warning)
-		b.logger.Warn(warning, "see", "docs/data/dashboard.md")
+		b.logger.Warn(warning, "see", "docs/operate/dashboard-access.md")
 	}
 	return nil
 }

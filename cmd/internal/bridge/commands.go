@@ -210,7 +210,7 @@ func (c *commands) change(
 	d.DisallowUnknownFields()
 	if d.Decode(body) != nil {
 		return nil, withStatus(admin.InvalidError(
-			"the body must be a JSON object with the fields in docs/devices/commands-send.md"))
+			"the body must be a JSON object with the fields in docs/concepts/command-delivery.md"))
 	}
 	acting := c.client
 	if brokers := c.bridge.config.Dashboard.Login.Core; len(brokers) > 0 {

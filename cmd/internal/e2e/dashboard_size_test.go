@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestDashboardSize measures the figures in docs/reference/performance.md: 10,000 devices in 80 zones send five
+// TestDashboardSize measures the figures in docs/reference/bridge-performance.md: 10,000 devices in 80 zones send five
 // measures every ten seconds. It runs only if DASHBOARD_SIZE gives the duration. Six minutes include a save of the
 // history.
 func TestDashboardSize(t *testing.T) {

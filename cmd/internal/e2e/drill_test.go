@@ -32,7 +32,8 @@ import (
 )
 
 // TestDisasterDrillWithPostgres backs up a secured cluster under load with the packaged unit's command, destroys it
-// later, and restores it with the commands of docs/operate/backup.md. The gateway, the bridge and the database survive.
+// later, and restores it with the commands of docs/operate/restore.md. The gateway, the bridge and the database
+// survive.
 func TestDisasterDrillWithPostgres(t *testing.T) {
 	d := newDrill(t)
 	nodes := d.startNodes()
@@ -158,11 +159,11 @@ func (d *drill) admin(command string) string {
 		"--tls-cert", d.path("person/admin.pem"), "--tls-key", d.path("person/admin.key"))...)
 }
 
-// manual runs a command that docs/operate/backup.md contains, with the drill's location and address.
+// manual runs a command that docs/operate/restore.md contains, with the drill's location and address.
 func (d *drill) manual(command string) {
 	d.Helper()
-	if !strings.Contains(d.read(filepath.Join(root(d.T), "docs", "operate", "backup.md")), command) {
-		d.Fatalf("docs/operate/backup.md lacks the command %q", command)
+	if !strings.Contains(d.read(filepath.Join(root(d.T), "docs", "operate", "restore.md")), command) {
+		d.Fatalf("docs/operate/restore.md lacks the command %q", command)
 	}
 	command = strings.NewReplacer("sluice ", "", "/mnt/backup/city", d.path("backup/data")).Replace(command)
 	if before, after, ok := strings.Cut(command, " --profile new"); ok {

@@ -15,13 +15,13 @@ import (
 // An example of the manual is a heading, a program, and what it prints.
 var example = regexp.MustCompile("(?s)\n### ([^\n]+)\n[^#]*?```python\n(.*?)```\n\n```text\n(.*?)```")
 
-// Each example of docs/data/clients.md prints what the page says.
+// Each example of docs/data/client-examples.md prints what the page says.
 func TestExamplesOfTheManual(t *testing.T) {
 	python := filepath.Join(root(t), ".data", "python", "bin", "python3")
 	if _, err := os.Stat(python); err != nil {
 		t.Fatalf("no Python with kafka-python here: make e2e makes one: %v", err)
 	}
-	text, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "clients.md"))
+	text, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "client-examples.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -106,9 +106,10 @@ func TestReadingsTopicSurvivesKill(t *testing.T) {
 	})
 }
 
-// The five lines of docs/data/connect.md end although the simulator keeps sending, and omit an aborted record.
+// The five lines of docs/data/readings-topic.md end although the simulator keeps sending, and omit an aborted
+// record.
 func TestDataFrameOfTheManual(t *testing.T) {
-	manual, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "connect.md"))
+	manual, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "readings-topic.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

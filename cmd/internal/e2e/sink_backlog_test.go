@@ -21,8 +21,8 @@ import (
 	"sluice/core/vfs"
 )
 
-// TestBacklogOnSeaweedFS gives the figures in docs/reference/performance.md. Each record has a random time within the
-// backlog, which is the worst case for date partitions.
+// TestBacklogOnSeaweedFS gives the figures in docs/reference/bridge-performance.md. Each record has a random time
+// within the backlog, which is the worst case for date partitions.
 func TestBacklogOnSeaweedFS(t *testing.T) {
 	days, err := strconv.Atoi(os.Getenv("BACKLOG_DAYS"))
 	if err != nil {

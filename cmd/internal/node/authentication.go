@@ -43,7 +43,7 @@ func (n *instance) configureTLS(l *clientListener) (err error) {
 		if who == unnamed {
 			warn.Do(func() {
 				n.logger.Warn("client certificates without a subject all map to one user and share its permissions",
-					"user", unnamed, "listener", l.Name, "see", "docs/operate/security.md")
+					"user", unnamed, "listener", l.Name, "see", "docs/operate/certificates.md")
 			})
 		}
 		return who, err

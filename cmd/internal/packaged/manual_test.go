@@ -34,6 +34,7 @@ func TestManual(t *testing.T) {
 		}
 		return nil
 	})
+	nodes[0].sh(page.command("export SLUICE_HTTP") + "\n" + page.command("sluice topic list"))
 
 	box := newMachine(t)
 	box.sh(strings.Replace(page.command("apt install ./sluice-edge_"), "arm64", "amd64", 1))

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// page is docs/start/install.md: the tests run what it says.
+// page is docs/start/install.md followed by docs/operate/upgrade.md: the tests run what they say.
 type page struct {
 	t        *testing.T
 	commands []string
@@ -26,6 +26,9 @@ func readPage(t *testing.T) *page {
 	t.Helper()
 	text, err := os.ReadFile("../../../docs/start/install.md")
 	must(t, err)
+	upgrade, err := os.ReadFile("../../../docs/operate/upgrade.md")
+	must(t, err)
+	text = append(text, upgrade...)
 	p := &page{t: t}
 	for _, m := range commandOfPage.FindAllStringSubmatch(string(text), -1) {
 		p.commands = append(p.commands, strings.ReplaceAll(m[1], "sudo ", ""))
@@ -44,6 +47,6 @@ func (p *page) command(beginning string) string {
 			return c
 		}
 	}
-	p.t.Fatalf("docs/start/install.md has no command %q", beginning)
+	p.t.Fatalf("install.md and upgrade.md have no command %q", beginning)
 	return ""
 }

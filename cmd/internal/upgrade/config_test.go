@@ -48,7 +48,7 @@ func TestConfigurationFiles(t *testing.T) {
 	})
 }
 
-// newDefaults maps a setting and its earlier default to the current one. CHANGELOG.md must explain each.
+// newDefaults maps a setting and its earlier default to the current one. docs/operate/upgrade.md must explain each.
 var newDefaults = map[string]string{".uplink.linger 50ms": "0s"}
 
 var kindFlag = regexp.MustCompile(`--kind string +(.*);`)

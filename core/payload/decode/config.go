@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Config is a mappings file. docs/devices/readings.md describes its settings.
+// Config is a mappings file. docs/reference/mappings.md describes its settings.
 type Config struct {
 	Timezone        string    `yaml:"timezone"`        // of times without an offset
 	Devices         string    `yaml:"devices"`         // path of the device list, relative to the mappings file

@@ -3,7 +3,7 @@
 // Each number, numeric string and boolean is a measure named by its path. Field names identify times, units,
 // positions and identifiers (see roles.go). Other text becomes labels. Where a document is ambiguous, a long name is
 // preferred to pooling two devices or measures. The work is linear in the size of the document.
-// docs/devices/readings.md describes the rules.
+// docs/reference/decoding.md describes the rules.
 package document
 
 import (

@@ -2,7 +2,7 @@
 image: sluice:0.1.0
 
 # The number of core nodes: 1, or 3 and more. Before you lower it, decommission the last nodes: see
-# docs/start/containers.md.
+# docs/start/kubernetes.md.
 replicas: 3
 
 # The volume of each core node. The chart cannot change it later. class is a StorageClass; "" selects the default one.

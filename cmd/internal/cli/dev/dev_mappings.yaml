@@ -1,5 +1,5 @@
 # Mappings define how messages are decoded into readings. Most devices need none. Changes apply within two seconds.
-# docs/devices/readings.md describes the syntax, and `sluice readings test` decodes a sample message.
+# docs/reference/mappings.md describes the syntax, and `sluice readings test` decodes a sample message.
 
 # timezone: Europe/Paris    # of device times without an offset
 # devices: devices.csv      # columns: device, name, zone, lat, lon
