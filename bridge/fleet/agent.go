@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/client"
+	"sluice/core/topiclog"
 )
 
 const (
@@ -377,25 +377,33 @@ func (a *Agent) poll(ctx context.Context, s *Session, topic Topic, missing error
 		return false, missing
 	}
 	before := a.remote.state()
-	from := before.Offsets
-	if before.TopicID != topic.ID {
-		from = nil
-	}
-	var read []Entry
-	next, err := s.Read(ctx, topic, from, func(e Entry) {
-		if IsFor(e.Key, a.name, a.id) { // most are for other gateways
-			read = append(read, e)
-		}
-	})
-	if err != nil || slices.Equal(next, from) {
+	at := topiclog.Position{TopicID: before.TopicID, Offsets: before.Offsets, Marks: before.Marks}
+	read := offers{name: a.name, id: a.id}
+	if err := s.CatchUp(ctx, topic, &at, &read); err != nil || !read.complete {
 		return false, err
 	}
-	newer, err = a.remote.receive(read, topic, next, a.name, a.id)
+	newer, err = a.remote.receive(read.entries, at, a.name, a.id)
 	a.warnOnce("cannot save a remote configuration, so it is not applied", err)
 	if after := a.remote.state(); after.Last != before.Last {
 		a.nextReport = time.Time{} // the sender is waiting for the outcome
 	}
 	return newer, nil
+}
+
+// offers collects the configurations for one gateway. Reading one again is harmless, because revisions only grow.
+type offers struct {
+	name, id string
+	entries  []Entry
+	complete bool
+}
+
+func (o *offers) Reset(topiclog.Reason) { o.entries = nil }
+func (o *offers) CaughtUp()             { o.complete = true }
+
+func (o *offers) Apply(r *kgo.Record) {
+	if IsFor(string(r.Key), o.name, o.id) { // most are for other gateways
+		o.entries = append(o.entries, entryOf(r))
+	}
 }
 
 // reconfigure switches to the current configuration. Unless it requires a restart, a configuration on trial changes

@@ -3,15 +3,15 @@ package fleet
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"maps"
+	"reflect"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/record"
+	"sluice/core/topiclog"
 )
 
 // Entry is the newest record of a key. It owns its bytes.
@@ -25,98 +25,89 @@ type Entry struct {
 	Offset    int64
 }
 
-// Read calls each with the records from the offsets in from (by partition; missing ones begin at the start) to the end that the topic has now, and returns
-// where the next reading begins.
+func entryOf(r *kgo.Record) Entry {
+	e := Entry{Key: string(r.Key), Value: bytes.Clone(r.Value), Time: r.Timestamp, Partition: r.Partition}
+	for _, h := range r.Headers {
+		e.Headers = append(e.Headers, record.Header{Key: h.Key, Value: bytes.Clone(h.Value)})
+	}
+	e.Offset = r.Offset
+	return e
+}
+
+// probes are the ListOffsets timestamps of the newest record and of the end. A rollback with regrowth can leave the
+// end unchanged, and a clock that went back leaves the newest record unchanged.
+var probes = [...]int64{-3, -1}
+
+// probed is what the probes returned just before a topic was read up to a position.
+type probed struct {
+	at      topiclog.Position
+	results [len(probes)]string
+	turn    int
+}
+
+// CatchUp is [topiclog.Read] for a gateway that polls over a metered link. While nothing changes, a poll costs one
+// ListOffsets request: the probes take turns, and a change is found by the first poll, or at worst by the second. The
+// handler is not called by a poll that finds no change.
+func (s *Session) CatchUp(ctx context.Context, topic Topic, at *topiclog.Position, h topiclog.Handler) (err error) {
+	logs := s.logs(topic)
+	if p, ok := s.known.probed[topic.Name]; ok && !s.wrote && reflect.DeepEqual(p.at, *at) {
+		result, err := probe(ctx, logs, probes[p.turn])
+		if err != nil || result == p.results[p.turn] {
+			p.turn = (p.turn + 1) % len(probes)
+			s.known.probed[topic.Name] = p
+			return err
+		}
+	}
+	var p probed
+	for i, timestamp := range probes {
+		if p.results[i], err = probe(ctx, logs, timestamp); err != nil {
+			return err
+		}
+	}
+	if err := topiclog.Read(ctx, logs, at, h); err != nil {
+		return err
+	}
+	p.at = *at
+	s.known.probed[topic.Name] = p
+	return nil
+}
+
+// probe includes error responses in its result, because older brokers do not support every probe.
+func probe(ctx context.Context, logs []topiclog.Log, timestamp int64) (result string, err error) {
+	for _, l := range logs {
+		offset, found, err := l.Offset(ctx, timestamp)
+		if err != nil && !IsPermanent(err) {
+			return "", fmt.Errorf("get the end offset of %s: %w", l.Topic, err)
+		}
+		result += fmt.Sprintln(l.TopicID, offset, found, err)
+	}
+	return result, nil
+}
+
+// Read calls each with the records, committed or not, from the offsets in from to the end that the topic has now, and
+// returns that end. A partition without an offset is read from its start. Offsets do not survive a change of the log,
+// so use [Session.CatchUp] to continue later.
 func (s *Session) Read(ctx context.Context, topic Topic, from []int64, each func(Entry)) ([]int64, error) {
 	ends, err := s.Ends(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	for partition, end := range ends {
+	for i, l := range s.logs(topic) {
 		at := int64(0)
-		if partition < len(from) && from[partition] <= end { // behind the end: the topic was made anew
-			at = from[partition]
+		if i < len(from) && from[i] <= ends[i] {
+			at = from[i]
 		}
-		for at < end {
-			if at, err = s.fetch(ctx, topic, int32(partition), at, end, each); err != nil {
-				return nil, fmt.Errorf("read %s: %w", topic.Name, err)
-			}
+		l.Uncommitted = true
+		if err := l.Scan(ctx, at, ends[i], func(r *kgo.Record) { each(entryOf(r)) }); err != nil {
+			return nil, fmt.Errorf("read %s: %w", topic.Name, err)
 		}
-		ends[partition] = at
 	}
 	return ends, nil
 }
 
-// fetch reads some records before end and returns the offset after them.
-func (s *Session) fetch(ctx context.Context, topic Topic, partition int32, at, end int64, each func(Entry)) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, fetchBytes, 500
-	t, p := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, at, fetchBytes
-	t.Topic, t.TopicID, t.Partitions = topic.Name, topic.ID, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	answer, err := s.to(ctx, topic.Leaders[partition], req)
-	if err != nil {
-		return 0, err
-	}
-	resp := answer.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return 0, errors.New("the Fetch response does not contain the requested partition")
-	}
-	fetched := resp.Topics[0].Partitions[0]
-	switch err := kerr.ErrorForCode(fetched.ErrorCode); {
-	case errors.Is(err, kerr.OffsetOutOfRange): // somebody has deleted what was there
-		return s.offset(ctx, topic.Name, partition, topic.Leaders[partition], -2)
-	case err != nil:
-		return 0, err
-	}
-	return entries(fetched.RecordBatches, at, end, func(e Entry) { e.Partition = partition; each(e) })
-}
-
-// entries reads fetched batches from the offset at up to end: each may itself have written what follows. The last batch may be cut off.
-func entries(batches []byte, at, end int64, each func(Entry)) (int64, error) {
-	for len(batches) > 0 && at < end {
-		batch, rest, err := record.Next(batches)
-		if errors.Is(err, record.ErrShort) {
-			break
-		}
-		if err == nil {
-			err = batch.Validate()
-		}
-		if err != nil {
-			return 0, err
-		}
-		if err := batch.Each(func(r record.Record) error {
-			if offset := batch.BaseOffset() + int64(r.OffsetDelta); !batch.IsControl() && offset >= at && offset < end {
-				headers := slices.Clone(r.Headers)
-				for i := range headers {
-					headers[i].Value = bytes.Clone(headers[i].Value)
-				}
-				each(Entry{Key: string(r.Key), Value: bytes.Clone(r.Value), Time: time.UnixMilli(batch.Timestamp(r)), Headers: headers, Offset: offset})
-			}
-			return nil
-		}); err != nil {
-			return 0, err
-		}
-		at, batches = min(batch.NextOffset(), end), rest
-	}
-	return at, nil
-}
-
-// Latest returns the newest record of each key, without the keys that were deleted.
+// Latest returns the newest committed record of each key, without the keys that were deleted.
 func (s *Session) Latest(ctx context.Context, topic Topic) (map[string]Entry, error) {
-	latest := map[string]Entry{}
-	_, err := s.Read(ctx, topic, nil, func(e Entry) {
-		if e.Value == nil {
-			delete(latest, e.Key)
-			return
-		}
-		latest[e.Key] = e
-	})
-	return latest, err
+	table := topiclog.Table[Entry]{Decode: func(r *kgo.Record) (Entry, error) { return entryOf(r), nil }}
+	err := topiclog.Read(ctx, s.logs(topic), new(topiclog.Position), &table)
+	return maps.Collect(table.All()), err
 }

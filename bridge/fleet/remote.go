@@ -7,8 +7,10 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"reflect"
 	"sync"
 
+	"sluice/core/topiclog"
 	"sluice/core/vfs"
 )
 
@@ -139,14 +141,16 @@ func (r *Remote) confirm() {
 
 // receive processes new records of the topic, and reports whether there is a configuration to try. If the state cannot
 // be saved, nothing changes and the records are read again.
-func (r *Remote) receive(read []Entry, topic Topic, next []int64, name, id string) (trial bool, err error) {
+func (r *Remote) receive(read []Entry, at topiclog.Position, name, id string) (trial bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.mu.state
 	for _, e := range read {
 		trial = r.offer(&s, e, name, id) || trial
 	}
-	s.TopicID, s.Offsets = topic.ID, next
+	if s.TopicID, s.Offsets, s.Marks = at.TopicID, at.Offsets, at.Marks; reflect.DeepEqual(s, r.mu.state) {
+		return false, nil
+	}
 	if err := s.Save(r.fs, r.file); err != nil {
 		return false, err
 	}

@@ -18,6 +18,7 @@ import (
 	"sluice/core/leader"
 	"sluice/core/record"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 	"sluice/core/wait"
 )
 
@@ -38,6 +39,7 @@ type Session struct {
 	seed   *kgo.Broker // the one that answered
 	known  Directory
 	last   string // address of the node that was asked last
+	wrote  bool   // CatchUp must then find the records at once
 }
 
 // Directory is what a session has learnt of a cluster. The next one need not ask again while it is true.
@@ -45,11 +47,13 @@ type Directory struct {
 	near   string // address of the broker that was asked last
 	nodes  map[int32]string
 	topics map[string]Topic
+	probed map[string]probed
 }
 
 // NewSession is a session over a client that somebody else closes.
 func NewSession(client *kgo.Client) *Session {
-	return &Session{client: client, known: Directory{nodes: map[int32]string{}, topics: map[string]Topic{}}}
+	return &Session{client: client,
+		known: Directory{nodes: map[int32]string{}, topics: map[string]Topic{}, probed: map[string]probed{}}}
 }
 
 // Stale is what is left of a directory when a request has failed: addresses to try.
@@ -57,7 +61,7 @@ func (d *Directory) Stale() *Directory {
 	if d == nil {
 		return nil
 	}
-	return &Directory{nodes: d.nodes, topics: map[string]Topic{}}
+	return &Directory{nodes: d.nodes, topics: map[string]Topic{}, probed: d.probed}
 }
 
 // seeds lists the addresses to try, the best first: those that were configured may all be away while the cluster is there.
@@ -126,13 +130,28 @@ func (s *Session) any(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	return nil, errors.Join(errs...)
 }
 
-// to sends a request to one node.
-func (s *Session) to(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	s.last = s.known.nodes[node]
-	if s.seed != nil && s.last == s.known.near {
-		return s.seed.Request(ctx, req)
+// node sends requests to one node of a session.
+type node struct {
+	*Session
+	id int32
+}
+
+func (n node) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	n.last = n.known.nodes[n.id]
+	if n.seed != nil && n.last == n.known.near {
+		return n.seed.Request(ctx, req)
 	}
-	return s.client.Broker(int(node)).Request(ctx, req)
+	return n.client.Broker(int(n.id)).Request(ctx, req)
+}
+
+func (s *Session) logs(t Topic) (logs []topiclog.Log) {
+	for i, leader := range t.Leaders {
+		logs = append(logs, topiclog.Log{
+			Topic: t.Name, TopicID: t.ID, Partition: int32(i), Leader: node{s, leader}, FetchBytes: fetchBytes})
+	}
+	return logs
 }
 
 // Topic is what a cluster says of one.
@@ -250,8 +269,7 @@ func (s *Session) create(ctx context.Context, name string) error {
 // Put writes one record; a nil value deletes its key. It returns the core's time of it, zero where the topic keeps the writer's.
 func (s *Session) Put(ctx context.Context, topic Topic, key string, value []byte) (time.Time, error) {
 	partition, leader := topic.of(key)
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
+	s.wrote = true
 	b := record.NewBuilder(record.BuilderOptions{Codec: record.Gzip})
 	b.Add(time.Now().UnixMilli(), []byte(key), value, nil)
 	req := kmsg.NewPtrProduceRequest()
@@ -260,7 +278,7 @@ func (s *Session) Put(ctx context.Context, topic Topic, key string, value []byte
 	p.Partition, p.Records = partition, b.Build(nil)
 	t.Topic, t.TopicID, t.Partitions = topic.Name, topic.ID, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	answer, err := s.to(ctx, leader, req)
+	answer, err := node{s, leader}.Request(ctx, req)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("write to %s: %w", topic.Name, err)
 	}
@@ -286,36 +304,13 @@ func (t Topic) of(key string) (partition, leader int32) {
 // Ends returns the offset after the last record of each partition.
 func (s *Session) Ends(ctx context.Context, topic Topic) ([]int64, error) {
 	ends := make([]int64, len(topic.Leaders))
-	for partition, leader := range topic.Leaders {
-		end, err := s.offset(ctx, topic.Name, int32(partition), leader, -1)
+	for i, l := range s.logs(topic) {
+		l.Uncommitted = true
+		end, _, err := l.Offset(ctx, -1)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("get the end offset of %s: %w", topic.Name, err)
 		}
-		ends[partition] = end
+		ends[i] = end
 	}
 	return ends, nil
-}
-
-// offset asks for an offset by time; -1 stands for the end, -2 for the start.
-func (s *Session) offset(ctx context.Context, topic string, partition, leader int32, at int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	req := kmsg.NewPtrListOffsetsRequest()
-	t, p := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = partition, at
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	answer, err := s.to(ctx, leader, req)
-	if err != nil {
-		return 0, fmt.Errorf("get the end offset of %s: %w", topic, err)
-	}
-	topics := answer.(*kmsg.ListOffsetsResponse).Topics
-	if len(topics) == 0 || len(topics[0].Partitions) == 0 {
-		return 0, fmt.Errorf("get the end offset of %s: the response does not contain the partition", topic)
-	}
-	end := topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(end.ErrorCode); err != nil {
-		return 0, fmt.Errorf("get the end offset of %s: %w", topic, err)
-	}
-	return end.Offset, nil
 }

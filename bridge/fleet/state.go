@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"sluice/core/topiclog"
 	"sluice/core/vfs"
 )
 
@@ -40,8 +41,9 @@ type State struct {
 	Reason  string `json:"reason,omitempty"`
 
 	// What was read of the topic.
-	TopicID [16]byte `json:"topic_id"`
-	Offsets []int64  `json:"offsets,omitempty"`
+	TopicID [16]byte        `json:"topic_id"`
+	Offsets []int64         `json:"offsets,omitempty"`
+	Marks   []topiclog.Mark `json:"marks,omitempty"`
 }
 
 const stateVersion = 1

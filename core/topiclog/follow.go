@@ -120,7 +120,7 @@ func (p *Position) readLog(ctx context.Context, l Log, i int, h Handler, hold ti
 			return "", err
 		}
 		if end = min(end, f.End); next == from && from < end {
-			return "", fmt.Errorf("the log ends at offset %d, but fetching offset %d returns no records", end, from)
+			return "", errStalled(from, end)
 		}
 		if next == from && hold > 0 {
 			return "", nil // a core that restarts ends a long poll with an error

@@ -85,7 +85,8 @@ func (l Log) Offset(ctx context.Context, timestamp int64) (offset, found int64, 
 	}
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	req.IsolationLevel, p.Partition, p.Timestamp = l.isolation(), l.Partition, timestamp
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: l.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: l.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, l.Leader)
 	if err != nil {
 		return 0, 0, err
@@ -143,6 +144,32 @@ func (l Log) fetch(ctx context.Context, offset int64, wait time.Duration) (Fetch
 		f.End = f.response.HighWatermark
 	}
 	return f, kerr.ErrorForCode(f.response.ErrorCode)
+}
+
+// Scan visits the records from one offset up to another, which is not beyond the end of the log. It omits transaction
+// markers and records that retention has deleted, and does not notice a change of the log.
+func (l Log) Scan(ctx context.Context, from, until int64, visit func(*kgo.Record)) error {
+	for from < until {
+		f, err := l.Fetch(ctx, from, 0)
+		if err != nil {
+			return err
+		}
+		records, next, err := f.Records()
+		if err != nil || next == from {
+			return cmp.Or(err, errStalled(from, until))
+		}
+		for _, r := range records {
+			if r.Offset < until && !r.Attrs.IsControl() {
+				visit(r)
+			}
+		}
+		from = next
+	}
+	return nil
+}
+
+func errStalled(offset, end int64) error {
+	return fmt.Errorf("the log ends at offset %d, but fetching offset %d returns no records", end, offset)
 }
 
 var decompressor = sync.OnceValue(func() kgo.Decompressor { return kgo.DefaultDecompressor() })

@@ -44,7 +44,13 @@ func (d *Device) ClaimUsed() string {
 }
 
 func (t *storeTx) copyClaims(n News) error {
-	if n.Anew && t.tx.Bucket(bucketFleetClaims) != nil {
+	known := t.tx.Bucket(bucketFleetClaims)
+	for digest := range n.Claims {
+		if n.RolledBack && n.Outdated[claimKeyPrefix+digest] && (known == nil || known.Get([]byte(digest)) == nil) {
+			n.Claims[digest] = nil // the topic has lost its revocation
+		}
+	}
+	if n.Anew && known != nil {
 		if err := t.tx.DeleteBucket(bucketFleetClaims); err != nil {
 			return err
 		}

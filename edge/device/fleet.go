@@ -50,6 +50,25 @@ type News struct {
 	Position    []byte
 	// Claims are the fleet's claim tokens, by digest; nil: it was revoked.
 	Claims map[string]*Claim
+	// Outdated is not nil if the topic may have lost records that this gateway has read. It has the keys whose record
+	// is older than the last of those. RolledBack is set if it is known to be the same topic, not that of a restore.
+	Outdated   map[string]bool
+	RolledBack bool
+}
+
+// lost reports whether the topic has lost the record from which the gateway knows a device. d is the topic's version.
+// A revocation or removal in the topic always applies, and so does another device with the same name.
+func (n News) lost(known *stored, d *Device) bool {
+	switch {
+	case n.Outdated == nil || known == nil || known.Waiting:
+		return false
+	case d == nil:
+		_, removed := n.Outdated[known.Name]
+		return n.RolledBack && known.Revoked && !removed
+	case d.Revoked || !n.RolledBack && (known.Gone || known.Instance != d.Instance):
+		return false
+	}
+	return n.Outdated[d.Name] || known.overrules(d)
 }
 
 // Copy takes over what was read of the fleet's topic. It returns the devices that enrolled here while another gateway gave the same name to another one: these are known to this gateway alone.
@@ -65,7 +84,7 @@ func (s Store) Copy(n News) (alone []string, err error) {
 			}
 		}
 		for name, d := range n.Devices {
-			apart, err := t.copy(name, d, n.Overwritten[name])
+			apart, err := t.copy(name, d, n)
 			if err != nil {
 				return err
 			}
@@ -82,7 +101,7 @@ func (s Store) Copy(n News) (alone []string, err error) {
 }
 
 // copy takes over what the topic says of one device.
-func (t *storeTx) copy(name string, d *Device, overwritten bool) (alone bool, err error) {
+func (t *storeTx) copy(name string, d *Device, n News) (alone bool, err error) {
 	before, err := t.get(fromFleet, name)
 	if err != nil {
 		return false, err
@@ -91,10 +110,14 @@ func (t *storeTx) copy(name string, d *Device, overwritten bool) (alone bool, er
 	if d != nil {
 		said = stored{Device: *d}
 	}
+	now := said
+	if n.lost(before, d) && before.digest() != said.digest() { // keep it, and write it to the topic again
+		now = *before
+		now.Waiting, now.Base = true, said.digest()
+	}
 	if before == nil {
 		before = &stored{Device: Device{Name: name}, Gone: true}
 	}
-	now := said
 	if before.Waiting {
 		if now, alone = before.reconcile(said); alone {
 			if err := t.put(fromStore, stored{Device: before.Device}); err != nil {
@@ -102,7 +125,7 @@ func (t *storeTx) copy(name string, d *Device, overwritten bool) (alone bool, er
 			}
 		}
 	}
-	if overwritten { // the topic has to hear it once more
+	if n.Overwritten[name] { // the topic has to hear it once more
 		now.Waiting, now.Base = true, before.digest()
 	}
 	now.Sequence = before.Sequence

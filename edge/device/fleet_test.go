@@ -333,3 +333,71 @@ func TestAnotherNameBesideTheCertificate(t *testing.T) {
 		}
 	}
 }
+
+// The topic has gone back to a time before a gateway read a change.
+func TestChangesThatTheTopicLost(t *testing.T) {
+	old := Device{Name: "pump", Password: "old", Instance: "1", ChangedMs: 1}
+	changed, another := old, old
+	changed.Password, another.Instance = "new", "2"
+	revoked := old.Revoke()
+	readded := Device{Name: "pump", Password: "new", Instance: "3", ChangedMs: revoked.ChangedMs + 1}
+	for name, c := range map[string]struct {
+		known, topic         *Device
+		outdated, rolledBack bool
+		writtenBack          bool
+	}{
+		"revoked":                      {&revoked, &old, true, true, true},
+		"revoked, restored":            {&revoked, &old, true, false, true},
+		"revoked, not in the topic":    {&revoked, nil, false, true, true},
+		"revoked, then written back":   {&revoked, &changed, false, true, true},
+		"removed":                      {nil, &old, true, true, true},
+		"new password":                 {&changed, &old, true, true, true},
+		"unchanged":                    {&old, &old, true, true, false},
+		"added":                        {&old, nil, false, true, false},
+		"added again since":            {&revoked, &readded, false, true, false},
+		"revoked in the topic":         {&changed, &revoked, true, true, false},
+		"another cluster's device":     {&revoked, &another, true, false, false},
+		"removed from another cluster": {nil, &another, true, false, false},
+	} {
+		store := StoreIn(t.TempDir())
+		last := News{Devices: map[string]*Device{}, Anew: true, Outdated: map[string]bool{}, RolledBack: c.rolledBack}
+		if c.topic != nil {
+			last.Devices["pump"], last.Outdated["pump"] = c.topic, c.outdated
+		}
+		for _, n := range []News{
+			{Devices: map[string]*Device{"pump": &old}}, {Devices: map[string]*Device{"pump": c.known}}, last,
+		} {
+			if _, err := store.Copy(n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var want []byte
+		if c.known != nil {
+			want = c.known.Encode()
+		}
+		got, err := store.Waiting(2)
+		if err != nil || (len(got) == 1) != c.writtenBack || c.writtenBack && string(got[0].Value) != string(want) {
+			t.Errorf("%s: the gateway writes %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestRevokedClaimTokenAfterRollback(t *testing.T) {
+	store, c := StoreIn(t.TempDir()), &Claim{Left: 1}
+	for _, n := range []News{
+		{Claims: map[string]*Claim{"kept": c}},
+		{Claims: map[string]*Claim{"kept": c, "revoked": c, "new": c}, Anew: true, RolledBack: true,
+			Outdated: map[string]bool{claimKeyPrefix + "kept": true, claimKeyPrefix + "revoked": true}},
+	} {
+		if _, err := store.Copy(n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got []string
+	err := store.view(func(t *storeTx) error {
+		return t.eachClaim(func(digest, _ []byte, _ bool) error { got = append(got, string(digest)); return nil })
+	})
+	if err != nil || !slices.Equal(got, []string{"kept", "new"}) {
+		t.Errorf("the tokens are %q, %v", got, err)
+	}
+}

@@ -10,14 +10,15 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/fleet"
+	"sluice/core/topiclog"
 	"sluice/edge/device"
 )
 
@@ -161,12 +162,6 @@ func (f *fleetCopy) judge(err error) {
 // waitingShown bounds the number in /status.
 const waitingShown = 1000
 
-// position is how far the topic was read.
-type position struct {
-	TopicID [16]byte `json:"topic_id"`
-	Offsets []int64  `json:"offsets"`
-}
-
 // copy has gateway and topic tell each other what is new. A topic that is not there yet has no devices, and is made for the first one.
 func (f *fleetCopy) copy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fleet.ContactTimeout)
@@ -239,45 +234,26 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 	if err != nil {
 		return err
 	}
-	var at position
+	var at topiclog.Position
 	if len(text) > 0 {
 		if err := json.Unmarshal(text, &at); err != nil {
 			return fmt.Errorf("read the saved offset of the devices topic: %w", err)
 		}
 	}
-	news := device.News{Devices: map[string]*device.Device{}, Overwritten: map[string]bool{}, Anew: len(text) == 0 || at.TopicID != topic.ID}
-	news.Claims = map[string]*device.Claim{}
-	if news.Anew {
-		at.Offsets = nil
+	news := &fleetNews{fleetCopy: f, told: told}
+	for _, m := range at.Marks {
+		news.readThroughMs = max(news.readThroughMs, m.TimeMs)
 	}
-	next, err := s.Read(ctx, topic, at.Offsets, func(e fleet.Entry) {
-		if digest, ok := device.ClaimDigest(e.Key); ok {
-			news.Claims[digest] = f.decodeClaim(e)
-			return
-		}
-		value, ours := told[e.Key]
-		if _, other := news.Devices[e.Key]; ours && other && bytes.Equal(value, e.Value) { // somebody has written after our last reading, and we did behind him
-			news.Overwritten[e.Key] = true
-			return
-		}
-		if e.Value == nil {
-			news.Devices[e.Key] = nil
-			return
-		}
-		d, err := device.Decode(e.Key, e.Value)
-		if err != nil {
-			f.logger.Error("skipped an invalid record in the devices topic", "key", fleet.Plain(e.Key), "error", err)
-			return
-		}
-		news.Devices[e.Key] = &d
-	})
-	if err != nil || !news.Anew && slices.Equal(next, at.Offsets) {
+	if news.begin(at.Marks == nil); news.Anew {
+		at = topiclog.Position{} // an earlier release stored it, and may have skipped a revocation after a rollback
+	}
+	if err := s.CatchUp(ctx, topic, &at, news); err != nil {
 		return err
 	}
-	if news.Position, err = json.Marshal(position{topic.ID, next}); err != nil {
+	if news.Position, err = json.Marshal(at); err != nil || !news.Anew && bytes.Equal(news.Position, text) {
 		return err
 	}
-	alone, err := f.store.Copy(news)
+	alone, err := f.store.Copy(news.News)
 	for _, name := range alone {
 		f.logger.Error("two devices enrolled with the same name while their gateways were offline; "+
 			"remove the device that enrolled at this gateway, and enrol it under another name",
@@ -286,17 +262,59 @@ func (f *fleetCopy) read(ctx context.Context, s *fleet.Session, topic fleet.Topi
 	return err
 }
 
-// decodeClaim returns nil for a claim token that was revoked or is invalid.
-func (f *fleetCopy) decodeClaim(e fleet.Entry) *device.Claim {
-	if e.Value == nil {
-		return nil
+// fleetNews collects the records of one reading. The store takes all of them or none.
+type fleetNews struct {
+	*fleetCopy
+	device.News
+	told          map[string][]byte
+	readThroughMs int64 // the timestamp of the last record of earlier readings
+}
+
+func (n *fleetNews) begin(fromStart bool) {
+	n.News = device.News{Anew: fromStart,
+		Devices: map[string]*device.Device{}, Overwritten: map[string]bool{}, Claims: map[string]*device.Claim{}}
+}
+
+func (n *fleetNews) CaughtUp() {}
+
+func (n *fleetNews) Reset(reason topiclog.Reason) {
+	if n.begin(true); reason != topiclog.Overtaken {
+		n.Outdated, n.RolledBack = map[string]bool{}, reason == topiclog.RolledBack
+		n.logger.Warn("reading the device list again, and writing back the revocations and changes that it has lost",
+			"topic", n.config.Devices.Topic, "reason", reason)
 	}
-	c, err := device.DecodeClaim(e.Value)
+}
+
+func (n *fleetNews) Apply(r *kgo.Record) {
+	key := string(r.Key)
+	digest, isClaim := device.ClaimDigest(key)
+	value, ours := n.told[key]
+	_, other := n.Devices[key]
+	if n.Outdated != nil {
+		n.Outdated[key] = r.Timestamp.UnixMilli() < n.readThroughMs
+	}
+	var err error
+	switch {
+	case isClaim:
+		var c device.Claim
+		if n.Claims[digest] = nil; r.Value != nil {
+			if c, err = device.DecodeClaim(r.Value); err == nil {
+				n.Claims[digest] = &c
+			}
+		}
+	case ours && other && bytes.Equal(value, r.Value): // another writer came between our last reading and our record
+		n.Overwritten[key] = true
+	case r.Value == nil:
+		n.Devices[key] = nil
+	default:
+		var d device.Device
+		if d, err = device.Decode(key, r.Value); err == nil {
+			n.Devices[key] = &d
+		}
+	}
 	if err != nil {
-		f.logger.Error("skipped an invalid record in the devices topic", "key", fleet.Plain(e.Key), "error", err)
-		return nil
+		n.logger.Error("skipped an invalid record in the devices topic", "key", fleet.Plain(key), "error", err)
 	}
-	return &c
 }
 
 // SyncDevices synchronises the device database of a stopped gateway with the fleet's topic, once.
