@@ -144,8 +144,8 @@ func (l *Link) updateClaim(ctx context.Context) error {
 // administrator has set has no claim, and is ignored.
 func (l *Link) foreignClaim(ctx context.Context, t topic) (c devicemsg.Claim, foreign bool, err error) {
 	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group = t.name
-	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: t.name, TopicID: t.id, Partitions: []int32{0}}}
+	g.Group = t.Topic
+	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: t.Topic, TopicID: t.TopicID, Partitions: []int32{0}}}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, g)
 	resp, err := req.RequestWith(ctx, l.cluster.client())
@@ -153,8 +153,8 @@ func (l *Link) foreignClaim(ctx context.Context, t topic) (c devicemsg.Claim, fo
 		err = decodeClaim(resp, &c)
 	}
 	if err != nil {
-		l.cluster.forget(t.name)
-		return c, false, fmt.Errorf("read the offset of group %s: %w", t.name, err)
+		l.cluster.forget(t.Topic)
+		return c, false, fmt.Errorf("read the offset of group %s: %w", t.Topic, err)
 	}
 	return c, c.Run != "" && !l.o.Queue.Owns(c), nil
 }
@@ -191,9 +191,9 @@ func (l *Link) commitClaim(ctx context.Context, t topic) error {
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset, p.Metadata = c.Next, kmsg.StringPtr(string(metadata))
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group = t.name
+	req.Group = t.Topic
 	req.Topics = []kmsg.OffsetCommitRequestTopic{
-		{Topic: t.name, TopicID: t.id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
+		{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
 	}
 	resp, err := req.RequestWith(ctx, l.cluster.client())
 	switch {
@@ -204,8 +204,8 @@ func (l *Link) commitClaim(ctx context.Context, t topic) error {
 		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
 	if err != nil {
-		l.cluster.forget(t.name)
-		return fmt.Errorf("commit the offset of group %s: %w", t.name, err)
+		l.cluster.forget(t.Topic)
+		return fmt.Errorf("commit the offset of group %s: %w", t.Topic, err)
 	}
 	l.claims.held, l.claims.last = true, c
 	l.superseded.Store(false)

@@ -15,6 +15,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/core/record"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 )
 
 const (
@@ -33,13 +34,9 @@ type cluster struct {
 }
 
 // topic is partition 0 of a topic.
-type topic struct {
-	name   string
-	id     [16]byte
-	leader int32
-}
+type topic struct{ topiclog.Log }
 
-func (t topic) idText() string { return hex.EncodeToString(t.id[:]) }
+func (t topic) idText() string { return hex.EncodeToString(t.TopicID[:]) }
 
 func (c *cluster) use(brokers []string, options []kgo.Opt) error {
 	kafka, err := client.New(brokers, "sluice-gateway", options, kgo.DisableClientMetrics(),
@@ -103,27 +100,19 @@ func (c *cluster) topic(ctx context.Context, name string) (topic, error) {
 var errIncomplete = errors.New("the core's response does not contain the requested topic")
 
 func (c *cluster) describe(ctx context.Context, name string) (topic, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	resp, err := req.RequestWith(ctx, c.client())
-	if err != nil {
-		return topic{}, err
-	}
-	if len(resp.Topics) != 1 {
-		return topic{}, errIncomplete
-	}
-	t := resp.Topics[0]
-	switch err := kerr.ErrorForCode(t.ErrorCode); {
+	switch logs, err := topiclog.Describe(ctx, c.client(), name); {
 	case err != nil:
 		return topic{}, err
-	case len(t.Partitions) > 1: // records would lose their order, and commands in the others would never be read
+	case len(logs) > 1: // records would lose their order, and commands in the others would never be read
 		return topic{}, fmt.Errorf("the topic has %d partitions and must have 1: "+
 			"delete the topic so that the gateway recreates it",
-			len(t.Partitions))
-	case len(t.Partitions) == 0 || t.Partitions[0].Leader < 0:
+			len(logs))
+	case logs[0].Leader == nil:
 		return topic{}, kerr.LeaderNotAvailable
+	default:
+		logs[0].FetchBytes = fetchBytes
+		return topic{logs[0]}, nil
 	}
-	return topic{name, t.TopicID, t.Partitions[0].Leader}, nil
 }
 
 func (c *cluster) create(ctx context.Context, name string) error {
@@ -167,16 +156,16 @@ func newBatch(records int) *record.Builder {
 func (c *cluster) produce(ctx context.Context, t topic, batch *record.Builder) (a appended, err error) {
 	defer func() {
 		if err != nil {
-			c.forget(t.name)
-			err = fmt.Errorf("write to %s: %w", t.name, err)
+			c.forget(t.Topic)
+			err = fmt.Errorf("write to %s: %w", t.Topic, err)
 		}
 	}()
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(requestTimeout.Milliseconds()/3)
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: t.name, TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build(nil)}},
+		Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build(nil)}},
 	}}
-	resp, err := req.RequestWith(ctx, c.client().Broker(int(t.leader)))
+	resp, err := req.RequestWith(ctx, t.Leader)
 	if err != nil {
 		return a, err
 	}

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/bridge/client"
 	"sluice/core/devicemsg"
+	"sluice/core/topiclog"
 )
 
 // fetchBytes is the size of one fetch. A larger batch still comes whole.
@@ -26,62 +25,27 @@ type fetched struct {
 
 // fetch reads committed records from an offset, or from the start of the topic if retention has passed that offset.
 // It returns kerr.OffsetOutOfRange if the offset is beyond the end.
-func (c *cluster) fetch(ctx context.Context, t topic, offset int64, wait time.Duration) (fetched, error) {
-	f, err := c.fetchAt(ctx, t, offset, wait)
-	if errors.Is(err, kerr.OffsetOutOfRange) {
-		if start, startErr := c.start(ctx, t); startErr != nil {
-			err = startErr
-		} else if start > offset {
-			f, err = c.fetchAt(ctx, t, start, 0)
-		}
+func (c *cluster) fetch(ctx context.Context, t topic, offset int64, wait time.Duration) (f fetched, err error) {
+	resp, err := t.Fetch(client.ForLongPolls(ctx), offset, wait)
+	var records []*kgo.Record
+	if err == nil {
+		records, f.next, err = resp.Records()
 	}
 	if err != nil {
-		c.forget(t.name)
-		return f, fmt.Errorf("read %s: %w", t.name, err)
+		c.forget(t.Topic)
+		return f, fmt.Errorf("read %s: %w", t.Topic, err)
 	}
+	for _, r := range records {
+		if !r.Attrs.IsControl() {
+			f.records = append(f.records, recordOf(r))
+		}
+	}
+	f.behind = f.next < resp.End
 	return f, nil
 }
 
-func (c *cluster) fetchAt(ctx context.Context, t topic, offset int64, wait time.Duration) (fetched, error) {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes = offset, fetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.IsolationLevel = 1, fetchBytes, int32(wait.Milliseconds()), 1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(client.ForLongPolls(ctx), c.client().Broker(int(t.leader)))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return fetched{}, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fetched{}, errIncomplete
-	}
-	part, next := kgo.ProcessFetchPartition(
-		kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: t.name},
-		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	f := fetched{next: next, behind: next < part.LastStableOffset}
-	for _, r := range part.Records {
-		f.records = append(f.records,
-			devicemsg.Record{Offset: r.Offset, Appended: r.Timestamp, Key: r.Key, Value: r.Value})
-	}
-	return f, part.Err
-}
-
-func (c *cluster) start(ctx context.Context, t topic) (int64, error) {
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Timestamp = -2 // the earliest offset
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(ctx, c.client().Broker(int(t.leader)))
-	if err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errIncomplete
-	}
-	return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+func recordOf(r *kgo.Record) devicemsg.Record {
+	return devicemsg.Record{Offset: r.Offset, Appended: r.Timestamp, Key: r.Key, Value: r.Value}
 }
 
 // read gives the queue the records of the command topic until something fails.
@@ -145,7 +109,7 @@ func (l *Link) verifyPosition(ctx context.Context, t topic) error {
 	}
 	if p.TopicID != "" {
 		l.o.Logger.Warn("the command topic was recreated or restored; reading it from the start, "+
-			"and skipping the commands that were already read", "topic", t.name)
+			"and skipping the commands that were already read", "topic", t.Topic)
 	}
 	stored, _, err := l.foreignClaim(ctx, t)
 	if err != nil {
@@ -160,18 +124,21 @@ func (l *Link) hasHistory(ctx context.Context, t topic, p devicemsg.Position) (b
 	if p.TopicID != t.idText() {
 		return false, nil
 	}
-	f, err := l.cluster.fetch(ctx, t, p.Last, 0)
-	switch {
-	case errors.Is(err, kerr.OffsetOutOfRange):
-		return false, nil
-	case err != nil:
-		return false, err
-	case !f.behind && f.next < p.Next:
-		return false, nil
-	case p.LastMs == 0 || len(f.records) == 0:
-		return true, nil
-	case f.records[0].Offset == p.Last:
-		return f.records[0].Appended.UnixMilli() == p.LastMs, nil
+	var last topiclog.Mark
+	if p.LastMs != 0 {
+		last = topiclog.Mark{Next: p.Last + 1, TimeMs: p.LastMs}
 	}
-	return f.records[0].Offset >= p.Next, nil
+	reason, err := t.Verify(client.ForLongPolls(ctx), last)
+	same := reason == ""
+	if err == nil && same && last.Next < p.Next { // only aborted records and transaction markers were read after it
+		var end int64
+		if end, _, err = t.Offset(ctx, -1); err == nil && end >= p.Next {
+			err = t.Scan(client.ForLongPolls(ctx), last.Next, p.Next, func(*kgo.Record) { same = false })
+		}
+		same = same && end >= p.Next
+	}
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", t.Topic, err)
+	}
+	return same, nil
 }

@@ -146,7 +146,7 @@ func (l *Link) producePresence(ctx context.Context, records []devicemsg.Presence
 	}
 	if a.time.IsZero() {
 		return fmt.Errorf("the produce response has no broker timestamp, which the gateway needs to check when "+
-			"commands expire: set message.timestamp.type=LogAppendTime on topic %s", t.name)
+			"commands expire: set message.timestamp.type=LogAppendTime on topic %s", t.Topic)
 	}
 	l.o.Clock.Observe(a.time, sent)
 	s := &l.presence

@@ -1,6 +1,7 @@
 package position
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/core/topiclog"
 )
 
 const (
@@ -110,7 +113,7 @@ func (c cluster) list(
 		t.Partitions, l.err = append(t.Partitions, p), errOmitted
 	}
 	for leader, req := range requests {
-		resp, err := c.request(ctx, leader, req, requestTimeout)
+		resp, err := node{c, leader, requestTimeout}.Request(ctx, req)
 		if err != nil {
 			for _, p := range req.Topics[0].Partitions {
 				logs[p.Partition].err = err
@@ -128,42 +131,38 @@ func (c cluster) list(
 	}
 }
 
-func (c cluster) request(ctx context.Context, node int32, r kmsg.Request, limit time.Duration) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// node sends requests to one node, each within a timeout.
+type node struct {
+	cluster
+	id      int32
+	timeout time.Duration
+}
+
+func (n node) Request(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.timeout)
 	defer cancel()
-	resp, err := c.client.Broker(int(node)).RetriableRequest(ctx, r)
+	resp, err := n.client.Broker(int(n.id)).RetriableRequest(ctx, r)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach node %d: %w", node, err)
+		return nil, fmt.Errorf("cannot reach node %d: %w", n.id, err)
 	}
 	return resp, nil
+}
+
+func (c cluster) open(l *partitionLog, bytes int32, isolation int8) topiclog.Log {
+	return topiclog.Log{Topic: l.Topic, TopicID: l.topicID, Partition: l.ID, Leader: node{c, l.leader, fetchTimeout},
+		FetchBytes: bytes, Uncommitted: isolation == readUncommitted}
 }
 
 // fetch returns at least one batch from an offset on, if there is one, and the offset after it. It does not wait.
 func (c cluster) fetch(
 	ctx context.Context, l *partitionLog, offset int64, bytes int32, isolation int8,
 ) ([]*kgo.Record, int64, error) {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = l.ID, offset, bytes
-	req.MaxBytes, req.IsolationLevel, req.SessionEpoch = bytes, isolation, -1
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: l.Topic, TopicID: l.topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	raw, err := c.request(ctx, l.leader, req, fetchTimeout)
-	if err != nil {
-		return nil, 0, err
+	f, err := c.open(l, bytes, isolation).Fetch(ctx, offset, 0)
+	if err != nil || f.From != offset { // retention has moved the start since the log was inspected
+		return nil, 0, cmp.Or[error](err, kerr.OffsetOutOfRange)
 	}
-	resp := raw.(*kmsg.FetchResponse)
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, 0, errors.Join(errOmitted, kerr.ErrorForCode(resp.ErrorCode))
-	}
-	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: offset, Topic: l.Topic, Partition: l.ID}
-	if isolation == readCommitted {
-		o.IsolationLevel = kgo.ReadCommitted()
-	}
-	fetched, next := kgo.ProcessFetchPartition(o, &resp.Topics[0].Partitions[0], decompressor, nil)
-	return fetched.Records, next, fetched.Err
+	return f.Records()
 }
-
-var decompressor = kgo.DefaultDecompressor()
 
 func (c cluster) recordAt(ctx context.Context, l *partitionLog, offset int64) (*kgo.Record, error) {
 	if offset < l.start || offset >= l.end {
@@ -181,11 +180,10 @@ func (c cluster) epochEnd(ctx context.Context, l *partitionLog, epoch int32) (in
 	p.Partition, p.LeaderEpoch, req.ReplicaID = l.ID, epoch, -1
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
 		{Topic: l.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	raw, err := c.request(ctx, l.leader, req, requestTimeout)
+	resp, err := req.RequestWith(ctx, node{c, l.leader, requestTimeout})
 	if err != nil {
 		return 0, err
 	}
-	resp := raw.(*kmsg.OffsetForLeaderEpochResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return 0, errOmitted
 	}

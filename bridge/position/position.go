@@ -10,14 +10,14 @@ package position
 
 import (
 	"encoding/base64"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/topiclog"
 )
 
 const (
@@ -65,15 +65,7 @@ type origin struct {
 // FormatID returns the text form of a topic id. It equals that of kadm.TopicID.
 func FormatID(id [16]byte) string { return base64.StdEncoding.EncodeToString(id[:]) }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// markOf covers only fields that a restore preserves, apart from the offset and the epoch.
-func markOf(r *kgo.Record) mark {
-	sum := crc32.Update(crc32.Checksum(r.Key, castagnoli), castagnoli, r.Value)
-	var timestamp [8]byte
-	binary.BigEndian.PutUint64(timestamp[:], uint64(r.Timestamp.UnixMilli()))
-	return mark{r.Offset + 1, r.LeaderEpoch, crc32.Update(sum, castagnoli, timestamp[:])}
-}
+func markOf(r *kgo.Record) mark { return mark{r.Offset + 1, r.LeaderEpoch, topiclog.MarkOf(r).Sum} }
 
 // Advance moves the position past a record, unless it is past it already. Pass control records too: otherwise a
 // transaction marker that retention deletes is reported as lost.

@@ -163,12 +163,12 @@ func (f *FollowedCommand) skipEarlierRecords(ctx context.Context) error {
 		return hint.With(NotFoundError(fmt.Sprintf("the gateway %q has no command topic %s", gateway, topic)),
 			"check the name; a gateway creates the topic when it connects with commands.enabled: true")
 	}
-	for p, end := range ends {
-		f.log.commands.seek(p, end, end.offset)
+	for name, end := range ends {
+		f.log.commands.seek(name, end)
 	}
 	ends, _ = f.client.stableEnds(ctx, systopic.CommandStates) // only a sender that waits needs to read the states
-	for p, end := range ends {
-		f.log.states.seek(p, end, end.offset)
+	for name, end := range ends {
+		f.log.states.seek(name, end)
 	}
 	return nil
 }

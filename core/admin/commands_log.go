@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/core/devicemsg"
 	"sluice/core/systopic"
 )
@@ -151,12 +153,12 @@ func (l *CommandLog) find(gateway, id string) *commandEntry {
 	return nil
 }
 
-func (l *CommandLog) addCommand(topic string, r fetchedRecord) {
+func (l *CommandLog) addCommand(r *kgo.Record) {
 	e := &commandEntry{
-		gateway: strings.TrimPrefix(topic, systopic.CommandsPrefix), sent: time.UnixMilli(r.timestamp).UTC(),
-		offset: r.offset, bytes: commandEntryBytes + len(r.Value),
+		gateway: strings.TrimPrefix(r.Topic, systopic.CommandsPrefix), sent: r.Timestamp.UTC(),
+		offset: r.Offset, bytes: commandEntryBytes + len(r.Value),
 	}
-	e.command, e.malformed = devicemsg.ParseCommand(r.Key, r.Value, r.offset, e.sent)
+	e.command, e.malformed = devicemsg.ParseCommand(r.Key, r.Value, r.Offset, e.sent)
 	switch c := &e.command; {
 	case c.Cancel != "":
 		if target := l.find(e.gateway, c.Cancel); target != nil {
@@ -169,7 +171,7 @@ func (l *CommandLog) addCommand(topic string, r fetchedRecord) {
 	}
 }
 
-func (l *CommandLog) addStatus(_ string, r fetchedRecord) {
+func (l *CommandLog) addStatus(r *kgo.Record) {
 	if l.entries[string(r.Key)] == nil {
 		return
 	}

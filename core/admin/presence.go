@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/core/devicemsg"
 	"sluice/core/systopic"
 )
@@ -44,8 +46,8 @@ func (l *PresenceLog) Refresh(ctx context.Context, c *Client) error {
 	if err != nil {
 		return err
 	}
-	err = l.tail.read(ctx, c, ends, func(_ string, r fetchedRecord) {
-		if l.table.Apply(r.Key, r.Value, time.UnixMilli(r.timestamp)) != nil {
+	err = l.tail.read(ctx, c, ends, func(r *kgo.Record) {
+		if l.table.Apply(r.Key, r.Value, r.Timestamp) != nil {
 			l.invalid++
 		}
 	})

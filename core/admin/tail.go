@@ -6,38 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/leader"
+	"sluice/core/topiclog"
 )
 
 // tail reads the committed records of some topics in steps, each from where the previous one ended. It remembers only
-// offsets, so each step may use another client.
+// positions, so each step may use another client.
 type tail struct {
-	since     time.Time // where a partition without a position begins; zero for its start
-	positions map[tailPartition]*tailPosition
+	since     time.Time // where a topic without a position begins; zero for its start
+	positions map[string]*tailPosition
 }
 
-type tailPartition struct {
-	topic string
-	id    int32
-}
-
+// tailPosition is the topiclog.Handler of one topic.
 type tailPosition struct {
-	topicID kadm.TopicID
-	next    int64
+	at      topiclog.Position
+	done    topiclog.Position // the end of the last complete step
+	end     topiclog.Position // of the current step
+	early   []*kgo.Record     // fetched, but after that end
+	visit   func(*kgo.Record)
+	changed context.CancelCauseFunc
 }
 
-// tailEnd is the last stable offset of a partition at some moment.
-type tailEnd struct {
-	detail kadm.TopicDetail
-	offset int64
-}
-
-type tailEnds map[tailPartition]tailEnd
+// tailEnds has the last stable offsets of topics at some moment, marked with their newest records. A topic need not be
+// fetched while neither changes, which matters with a command topic for each of thousands of gateways.
+type tailEnds map[string]topiclog.Position
 
 // errLogChanged reports that the offsets of a tail now belong to other records.
 var errLogChanged = errors.New("the topic was recreated or truncated")
@@ -58,16 +58,21 @@ func (c *Client) stableEnds(ctx context.Context, topics ...string) (ends tailEnd
 		if ends = (tailEnds{}); len(metadata.Topics) == 0 {
 			return nil
 		}
+		newest, _ := c.adm.ListMaxTimestampOffsets(ctx, metadata.Topics.Names()...) // Kafka before 3.0 cannot
 		listed, err := c.adm.ListCommittedOffsets(ctx, metadata.Topics.Names()...)
 		for name, t := range metadata.Topics {
-			for id := range t.Partitions {
+			end := topiclog.Position{TopicID: t.ID, Marks: make([]topiclog.Mark, len(t.Partitions))}
+			for id := range int32(len(t.Partitions)) {
 				o, ok := listed.Lookup(name, id)
 				if err = cmp.Or(err, o.Err); !ok {
 					err = cmp.Or[error](err, kerr.LeaderNotAvailable)
 				}
-				ends[tailPartition{name, id}] = tailEnd{t, o.Offset}
+				end.Offsets = append(end.Offsets, o.Offset)
+				if n, ok := newest.Lookup(name, id); ok && n.Err == nil && n.Timestamp > 0 && n.Offset < o.Offset {
+					end.Marks[id] = topiclog.Mark{Next: n.Offset + 1, TimeMs: n.Timestamp}
+				}
 			}
-			if err = cmp.Or(t.Err, err); err != nil {
+			if ends[name], err = end, cmp.Or(t.Err, err); err != nil {
 				return fmt.Errorf("read %s: %w", name, err)
 			}
 		}
@@ -77,36 +82,53 @@ func (c *Client) stableEnds(ctx context.Context, topics ...string) (ends tailEnd
 }
 
 // read visits the records between the previous step and ends. After an error it can be called again.
-func (t *tail) read(ctx context.Context, c *Client, ends tailEnds, visit func(topic string, r fetchedRecord)) error {
+func (t *tail) read(ctx context.Context, c *Client, ends tailEnds, visit func(*kgo.Record)) error {
 	if err := t.begin(ctx, c, ends); err != nil {
 		return err
 	}
-	for p, end := range ends {
-		at, reader := t.positions[p], topicReader{Client: c, topic: p.topic, detail: end.detail}
-		if at.topicID != end.detail.ID || at.next > end.offset {
-			return errLogChanged
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	for topic, end := range ends {
+		p := t.positions[topic]
+		if reflect.DeepEqual(p.done, end) {
+			continue
 		}
-		for at.next < end.offset {
-			_, next, err := reader.fetch(ctx, p.id, at.next, end.offset, func(r fetchedRecord) {
-				if r.offset >= at.next && r.transaction == "" {
-					visit(p.topic, r)
-				}
-			})
-			if err != nil {
-				return fmt.Errorf("read %s: %w", p.topic, err)
+		early := p.early
+		p.end, p.early, p.visit, p.changed = end, nil, visit, cancel
+		for _, r := range early {
+			p.Apply(r)
+		}
+		err := leader.Retry(ctx, func() error {
+			logs, err := topiclog.Describe(ctx, c.kafka, topic)
+			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return fmt.Errorf("describe %s: %w", topic, err)
 			}
-			at.next = next
+			return topiclog.Read(ctx, logs, &p.at, p)
+		})
+		if err = cmp.Or(context.Cause(ctx), err); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// begin gives a position to the partitions that have none.
+func (p *tailPosition) Reset(topiclog.Reason) { p.changed(errLogChanged) }
+func (p *tailPosition) CaughtUp()             { p.done = p.end }
+
+func (p *tailPosition) Apply(r *kgo.Record) {
+	if int(r.Partition) < len(p.end.Offsets) && r.Offset < p.end.Offsets[r.Partition] {
+		p.visit(r)
+	} else {
+		p.early = append(p.early, r)
+	}
+}
+
+// begin gives a position to the topics that have none.
 func (t *tail) begin(ctx context.Context, c *Client, ends tailEnds) (err error) {
 	var topics []string
-	for p, end := range ends {
-		if t.positions[p] == nil && p.id == 0 && end.offset > 0 && !t.since.IsZero() {
-			topics = append(topics, p.topic)
+	for topic := range ends {
+		if t.positions[topic] == nil && !t.since.IsZero() {
+			topics = append(topics, topic)
 		}
 	}
 	var starts kadm.ListedOffsets
@@ -115,18 +137,26 @@ func (t *tail) begin(ctx context.Context, c *Client, ends tailEnds) (err error) 
 			return fmt.Errorf("look up offsets by timestamp in topic %s: %w", topics[0], err)
 		}
 	}
-	for p, end := range ends {
-		if t.positions[p] == nil {
-			start, _ := starts.Lookup(p.topic, p.id) // without it, reading from the start loses nothing
-			t.seek(p, end, min(max(0, start.Offset), end.offset))
+	for topic, end := range ends {
+		if t.positions[topic] != nil {
+			continue
 		}
+		at := topiclog.Position{TopicID: end.TopicID}
+		for id, offset := range end.Offsets {
+			start, _ := starts.Lookup(topic, int32(id)) // without it, reading from the start loses nothing
+			at.Offsets = append(at.Offsets, min(max(0, start.Offset), offset))
+		}
+		if slices.Equal(at.Offsets, end.Offsets) {
+			at = end
+		}
+		t.seek(topic, at)
 	}
 	return nil
 }
 
-func (t *tail) seek(p tailPartition, end tailEnd, offset int64) {
+func (t *tail) seek(topic string, at topiclog.Position) {
 	if t.positions == nil {
-		t.positions = map[tailPartition]*tailPosition{}
+		t.positions = map[string]*tailPosition{}
 	}
-	t.positions[p] = &tailPosition{end.detail.ID, offset}
+	t.positions[topic] = &tailPosition{at: at, done: at}
 }

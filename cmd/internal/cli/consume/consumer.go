@@ -20,6 +20,7 @@ import (
 	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
 	"sluice/core/payload/display"
+	"sluice/core/topiclog"
 )
 
 // consumer is one run of the command. One goroutine prints records. Another monitors the topics (monitor.go): it starts
@@ -62,6 +63,7 @@ type topicState struct {
 	reported     bool     // that it is missing
 	recreated    bool     // it was deleted and recreated
 	stuck        bool     // the client has the previous topic id, from stale metadata
+	rolledBack   bool     // a record that was printed is no longer in its log
 	ahead        bool     // it was reported that --from is beyond the end
 	past         [][16]byte
 	parts        map[int32]*partitionState
@@ -78,6 +80,8 @@ type partitionState struct {
 	absent      time.Time // since when it has no leader
 	reported    bool      // that it has none
 	cause       *admin.PartitionError
+	last        *kgo.Record   // that was read
+	unverified  topiclog.Mark // of the last record before a new connection
 }
 
 const unknownOffset = -1
@@ -127,7 +131,7 @@ func (r *consumer) clientOptions(begin starts) []kgo.Opt {
 		for _, name := range r.names {
 			begin.of(name) // an entry, even an empty one, lets partitions be added later
 		}
-		return append(clientOptions, kgo.ConsumePartitions(begin))
+		return append(clientOptions, kgo.ConsumePartitions(begin), kgo.WithHooks(r))
 	}
 	return append(clientOptions, kgo.ConsumerGroup(r.group), kgo.ConsumeTopics(r.names...),
 		kgo.Balancers(r.balancers...), kgo.AutoCommitMarks(),
@@ -244,7 +248,7 @@ func (r *consumer) past(record *kgo.Record) bool {
 		p.next = p.until
 		return true
 	}
-	p.next = max(p.next, record.Offset+1)
+	p.next, p.last = max(p.next, record.Offset+1), record
 	return false
 }
 
@@ -273,10 +277,7 @@ func (r *consumer) problems(list []kgo.FetchError) error {
 			if errors.Is(e.Err, kerr.UnknownTopicID) {
 				r.stuck(e.Topic)
 			}
-			select {
-			case r.recheck <- struct{}{}:
-			default:
-			}
+			r.refreshSoon()
 		case e.Topic == "":
 			return fmt.Errorf("consume: %w", e.Err)
 		default:
@@ -284,6 +285,13 @@ func (r *consumer) problems(list []kgo.FetchError) error {
 		}
 	}
 	return nil
+}
+
+func (r *consumer) refreshSoon() {
+	select {
+	case r.recheck <- struct{}{}:
+	default:
+	}
 }
 
 func (r *consumer) stuck(topic string) {

@@ -163,6 +163,7 @@ func (r *consumer) present(ctx context.Context, found kadm.TopicDetail, begin st
 	if err := r.checkPartitions(found); err != nil {
 		return err
 	}
+	r.verify(ctx, found)
 	switch r.compare(found, begin) {
 	case topicPast:
 		return nil
@@ -226,6 +227,10 @@ func (r *consumer) compare(found kadm.TopicDetail, begin starts) topicChange {
 	defer r.mu.Unlock()
 	t, id := r.mu.topics[found.Topic], [16]byte(found.ID)
 	switch {
+	case t.rolledBack && t.id == id:
+		r.note("topic %s was rolled back or truncated; reading it from the beginning", found.Topic)
+		*t = topicState{known: true, recreated: true, past: t.past, parts: map[int32]*partitionState{}}
+		return topicNew
 	case !t.known || t.id == id && !t.stuck:
 		return topicSame
 	case slices.Contains(t.past, id):

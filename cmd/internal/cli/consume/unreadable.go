@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/core/topiclog"
 )
 
 // unreadable returns why responsive partitions deliver no records, for example because all replicas lost a segment.
@@ -40,29 +41,22 @@ func (r *consumer) stalled(topic string, ends map[int32]int64) map[int32]int64 {
 	return out
 }
 
+func (r *consumer) logOf(found kadm.TopicDetail, partition int32) topiclog.Log {
+	l := topiclog.Log{Topic: found.Topic, TopicID: found.ID, Partition: partition, FetchBytes: 1, Uncommitted: true}
+	if leader := found.Partitions[partition].Leader; leader >= 0 {
+		l.Leader = r.metadata.Broker(int(leader))
+	}
+	return l
+}
+
 // tryFetch fetches one record. It ignores leader changes, which the monitor detects itself.
 func (r *consumer) tryFetch(ctx context.Context, found kadm.TopicDetail, partition int32, offset int64) error {
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.MaxBytes = -1, 1
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = found.Topic, found.ID
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	resp, err := r.metadata.Broker(int(found.Partitions[partition].Leader)).Request(ctx, req)
-	if err != nil {
-		return nil
-	}
-	for _, t := range resp.(*kmsg.FetchResponse).Topics {
-		for _, p := range t.Partitions {
-			switch p.ErrorCode {
-			case kerr.OffsetNotAvailable.Code: // kerr's description would blame an election
-				return errors.New("OFFSET_NOT_AVAILABLE: the partition's leader is missing the log segment with this offset")
-			case kerr.KafkaStorageError.Code, kerr.CorruptMessage.Code, kerr.UnknownServerError.Code:
-				return kerr.ErrorForCode(p.ErrorCode)
-			}
-		}
+	switch _, err := r.logOf(found, partition).Fetch(ctx, offset, 0); {
+	case errors.Is(err, kerr.OffsetNotAvailable): // kerr's description would blame an election
+		return errors.New("OFFSET_NOT_AVAILABLE: the partition's leader is missing the log segment with this offset")
+	case errors.Is(err, kerr.KafkaStorageError), errors.Is(err, kerr.CorruptMessage),
+		errors.Is(err, kerr.UnknownServerError):
+		return err
 	}
 	return nil
 }
