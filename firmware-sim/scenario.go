@@ -139,10 +139,34 @@ func Load(path string) (Scenario, error) {
 	if err := d.Decode(&s); err != nil && !errors.Is(err, io.EOF) {
 		return Scenario{}, fmt.Errorf("read scenario %s: %w", path, err)
 	}
-	if err := s.Validate(); err != nil {
+	var typed, read yaml.Node
+	if err := errors.Join(yaml.Unmarshal(data, &typed), read.Encode(s), s.Validate()); err != nil {
 		return Scenario{}, fmt.Errorf("scenario %s: %w", path, err)
 	}
+	for _, root := range typed.Content {
+		if err := checkNumbers(root, &read); err != nil {
+			return Scenario{}, fmt.Errorf("scenario %s: %w", path, err)
+		}
+	}
 	return s, nil
+}
+
+// checkNumbers rejects the numbers that the YAML library has changed: it reads 010 as 8, and 1.5 as the integer 1. The
+// simulator does not share the product's loader, because it imports nothing of the product.
+func checkNumbers(typed, read *yaml.Node) (err error) {
+	want, errWant := strconv.ParseFloat(typed.Value, 64)
+	if got, errGot := strconv.ParseFloat(read.Value, 64); errWant == nil && errGot == nil && got != want {
+		return fmt.Errorf("line %d: %s would be read as %s: write a whole number without leading zeros",
+			typed.Line, typed.Value, read.Value)
+	}
+	for i := 0; typed.Kind == yaml.MappingNode && i+1 < len(typed.Content); i += 2 {
+		for j := 0; j+1 < len(read.Content); j += 2 {
+			if typed.Content[i].Value == read.Content[j].Value {
+				err = errors.Join(err, checkNumbers(typed.Content[i+1], read.Content[j+1]))
+			}
+		}
+	}
+	return err
 }
 
 var level = sync.OnceValue(func() *regexp.Regexp {

@@ -197,6 +197,8 @@ func TestScenarioErrors(t *testing.T) {
 		"devices_per_zone_and_kind: 0":     "devices_per_zone_and_kind",
 		"forms: {tasmotta: 1}":             `unknown device type "tasmotta" in the "forms" option: use json, senml, tasmota,`,
 		"forms: {shelly: -1}":              `invalid count -1 for device type "shelly"`,
+		"offline_queue: 010":               "line 1: 010 would be read as 8",
+		"forms: {shelly: 1.5}":             "line 1: 1.5 would be read as 1",
 		"offline_queue: 0":                 "offline_queue",
 		"reconnect: {every: -1s}":          "reconnect",
 	} {

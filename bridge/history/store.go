@@ -12,6 +12,7 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
 )
 
 // formatVersion is that of the file. It only goes up.
@@ -47,7 +48,10 @@ type store struct {
 
 func openStore(file string, place *time.Location) (*store, error) {
 	db, err := bolt.Open(file, 0o600, &bolt.Options{Timeout: openTimeout, FreelistType: bolt.FreelistMapType})
-	if err != nil {
+	if errors.Is(err, berrors.ErrTimeout) {
+		return nil, fmt.Errorf("another process is already running on this directory (lock %w): "+
+			"stop it, or use another directory", err)
+	} else if err != nil {
 		return nil, err
 	}
 	s := &store{db, calendar{place}}

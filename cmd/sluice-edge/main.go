@@ -31,6 +31,7 @@ func main() {
 // run executes one command line and returns the process's exit code.
 func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	c := command()
+	conf.FlagsAsTyped(c)
 	c.SetArgs(args)
 	c.SetOut(out)
 	c.SetErr(errs)

@@ -18,7 +18,7 @@ func TestConfigCheckOfRulesAsPeopleTypeThem(t *testing.T) {
 	for settings, want := range map[string]string{
 		`topic: "city/+/t/#", above: 30`:               "set `topic: mqtt` and `filter: \"city/+/t/#\"`",
 		`topic: mqtt, keys: ["city/+/t/#"], above: 30`: "set `filter: \"city/+/t/#\"` instead, or use *",
-		`topic: mqtt, above: "30"`:                     `rules[0].above: "30": must be a number`,
+		`topic: mqtt, above: "30 °C"`:                  `rules[0].above: "30 °C": must be a number`,
 		`topic: mqtt, above: 30, text: {de: heiß}`:     "text: must be a string, or a YAML mapping with the keys en and fr",
 		`topic: mqtt, filter: "city/+/t/#", above: 30`: "",
 		`topic: mqtt, function: silence, window: 1d`:   "",

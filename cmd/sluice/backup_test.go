@@ -105,6 +105,9 @@ func TestBackupOfAGateway(t *testing.T) {
 	for range 2 { // the second time it is all there
 		ok(t, "", "edge", "backup", "--data", data, place)
 	}
+	if list := asJSON[[]struct{ Gateway string }](t, "backup", "list", place); len(list) != 2 || list[1].Gateway == "" {
+		t.Errorf("the gateway's backups are listed as %v", list)
+	}
 	p.stop()
 	sent(gatewayOn(t, earlier, core)) // which sends the second one
 

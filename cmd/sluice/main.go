@@ -43,6 +43,7 @@ import (
 	"sluice/cmd/internal/cli/topic"
 	"sluice/cmd/internal/cli/transaction"
 	"sluice/cmd/internal/cli/user"
+	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/proc"
 	"sluice/core/controller"
@@ -70,6 +71,7 @@ func run(ctx context.Context, args []string, s streams) int {
 	} else {
 		root = rootCommand()
 	}
+	conf.FlagsAsTyped(root)
 	root.SetArgs(args)
 	root.SetIn(s.in)
 	root.SetOut(s.out)
@@ -121,7 +123,7 @@ func newRoot(commands ...*cobra.Command) *cobra.Command {
 			return err
 		}
 		cli.CheckCredentialFiles(c)
-		return nil
+		return cli.UseLocalNode(c)
 	}
 	return root
 }

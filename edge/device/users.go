@@ -1,11 +1,11 @@
 package device
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"os"
 
-	"go.yaml.in/yaml/v3"
+	"sluice/core/payload/decode"
 )
 
 // ReadUsers reads a file of users: a list under "users".
@@ -17,9 +17,11 @@ func ReadUsers(file string) ([]Device, error) {
 	var list struct {
 		Users []*Device `yaml:"users"`
 	}
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
-	if err := d.Decode(&list); err != nil {
+	report, err := decode.YAML(text, &list, nil)
+	if err == nil && report.Lines == nil { // an editor may have truncated it, and no users could mean anonymous access
+		err = errors.New("the file is empty: write `users: []` if there are no users")
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read users in %s: %w", file, err)
 	}
 	out := make([]Device, 0, len(list.Users))

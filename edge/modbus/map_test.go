@@ -92,7 +92,8 @@ func TestSpreadsheetsReadLikeYAML(t *testing.T) {
 	}
 	for name, file := range map[string]string{
 		"clean": clean, "UTF-16 with tabs": string(utf16File),
-		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(clean, "\n", "\r\n"),
+		"BOM and CRLF":     "\ufeff" + strings.ReplaceAll(clean, "\n", "\r\n"),
+		"units and totals": strings.Replace(clean, "\n", "\n,,[dec],,-\n", 1) + "Total,,26\n",
 		"French Excel": "Compteur 7;;\r\n\r\nName;Register type;Address (decimal);Data type;Factor;Unit;No value;" +
 			"Writable;Notes\r\ntemp\xe9rature;Input registers;0010;INT16;0,1;\xb0C;-32768;FAUX;\r\n;;;;;;;;\r\n" +
 			"# outputs\r\n pump ;Coils;16;;1;;;VRAI;\"on; or off\"\r\n",

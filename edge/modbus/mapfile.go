@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"sluice/core/payload/decode"
 	"sluice/core/payload/devicelist"
 )
 
@@ -114,20 +115,20 @@ func joinProblems(problems []error) error {
 	return errors.Join(problems...)
 }
 
+var errNoPoints = errors.New(`the file must have a single top-level key, "points", whose value is a list`)
+
 func yamlRows(text string) (rows []row, err error) {
 	var file struct {
 		Points []yaml.Node `yaml:"points"`
 	}
-	d := yaml.NewDecoder(strings.NewReader(text))
-	d.KnownFields(true)
-	err = d.Decode(&file)
-	if _, wrongShape := errors.AsType[*yaml.TypeError](err); wrongShape || errors.Is(err, io.EOF) {
-		return nil, errors.New(`the file must have a single top-level key, "points", whose value is a list`)
-	} else if err != nil {
-		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
-	}
-	if !errors.Is(d.Decode(new(yaml.Node)), io.EOF) {
-		return nil, errors.New("the file has more than one YAML document")
+	report, err := decode.YAML([]byte(text), &file, nil)
+	switch {
+	case err != nil && report.Lines == nil: // the syntax
+		return nil, err
+	case err != nil || file.Points == nil:
+		return nil, errors.Join(errNoPoints, err)
+	case len(report.Warnings) > 0:
+		return nil, errors.New(report.Warnings[0])
 	}
 	for _, node := range file.Points {
 		r := row{line: node.Line}
@@ -239,6 +240,9 @@ func csvBody(r *csv.Reader, header, columns []string) (rows []row, ignored []str
 					return nil, nil, fmt.Errorf("line %d: %w", one.line, err)
 				}
 			}
+		}
+		if _, err := one.point(""); err != nil && devicelist.IsMargin(cells, len(rows) == 0) {
+			continue
 		}
 		if len(one.cells) > 0 && !strings.HasPrefix(cells[0], "#") && !slices.Equal(cells, header) {
 			rows = append(rows, one)

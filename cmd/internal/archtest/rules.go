@@ -26,7 +26,7 @@ var public = []string{
 // core/internal needs no entry: its imports count as those of each package that imports it.
 var layers = []string{
 	"core/origin", "core/porttest", "core/smallsort",
-	"core/internal/leaks", "core/internal/memnet",
+	"core/internal/yamlfile", "core/internal/leaks", "core/internal/memnet",
 	"core/internal/testlog", "core/internal/transcripts", "core/wait", "core/hint",
 	"core/vfs", "core/filewatch",
 	"core/leader", "core/secret", "core/tlsfile", "core/scram", "core/commitpause", "core/schemabackup",

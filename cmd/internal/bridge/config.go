@@ -161,12 +161,15 @@ type alertsConfig struct {
 }
 
 // Load adds the rules and targets of File to Set. Call it once.
-func (a *alertsConfig) Load() error {
+func (a *alertsConfig) Load() error { return a.LoadAndWarn(func(string) {}) }
+
+// LoadAndWarn is Load that also reports the values that are valid but probably not meant.
+func (a *alertsConfig) LoadAndWarn(warn func(string)) error {
 	if a.File == "" {
 		return nil
 	}
 	var more AlertRules
-	if err := conf.Load(a.File, &more); err != nil {
+	if err := conf.LoadAndWarn(a.File, &more, warn); err != nil {
 		return err
 	}
 	a.Set.Rules, a.Set.Notify = append(a.Set.Rules, more.Rules...), append(a.Set.Notify, more.Notify...)

@@ -90,14 +90,15 @@ func (r *reloader) Run(ctx context.Context) error { return r.files.Run(ctx, r.ha
 // read returns the rules of the files, and their other settings.
 func (r *reloader) read() (others Config, rules []stream.Rule, err error) {
 	c := Default()
+	warn := func(warning string) { r.logger.Warn("a setting has a doubtful value", "warning", warning) }
 	if r.configFile != "" {
-		if err := conf.Load(r.configFile, &c); err != nil {
+		if err := conf.LoadAndWarn(r.configFile, &c, warn); err != nil {
 			return Config{}, nil, err
 		}
 	}
 	named := c.Alerts.File
 	c.Alerts.File = r.alertsFile // a flag overrides the configuration file
-	if err := c.Alerts.Load(); err != nil {
+	if err := c.Alerts.LoadAndWarn(warn); err != nil {
 		return Config{}, nil, err
 	}
 	rules, c.Alerts.Set.Rules, c.Alerts.File = c.Alerts.Set.Rules, nil, named

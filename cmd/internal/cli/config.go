@@ -21,7 +21,7 @@ func ConfigHint(err error) error {
 // LoadConfig reads the file, if one is named, overrides it with the flags and validates the result.
 func LoadConfig(c *cobra.Command, file string, into conf.Validator, flags func()) error {
 	if file != "" {
-		if err := conf.Load(file, into); err != nil {
+		if err := conf.LoadAndWarn(file, into, conf.WarnTo(c.ErrOrStderr())); err != nil {
 			return ConfigHint(err)
 		}
 	}

@@ -50,7 +50,7 @@ type ProfileSASL struct {
 
 // userFile returns the name of the user's profiles, or "" if there is no home directory.
 func userFile() string {
-	file := os.Getenv("SLUICE_PROFILES")
+	file := conf.Getenv("SLUICE_PROFILES", "file")
 	if dir, err := os.UserConfigDir(); file == "" && err == nil {
 		file = filepath.Join(dir, "sluice", "profiles.yaml")
 	}

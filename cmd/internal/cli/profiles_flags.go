@@ -3,10 +3,11 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/conf"
 )
 
 // connectionFlags has the help text and the environment variable of each flag that a profile can set.
@@ -31,7 +32,7 @@ var connectionFlags = map[string]struct{ usage, variable string }{
 }
 
 // fromEnvironment returns the value of a connection flag's environment variable, or "".
-func fromEnvironment(flag string) string { return os.Getenv(connectionFlags[flag].variable) }
+func fromEnvironment(flag string) string { return conf.Getenv(connectionFlags[flag].variable, flag) }
 
 func usageOf(flag string) string {
 	f := connectionFlags[flag]
@@ -72,7 +73,7 @@ func ApplyProfile(c *cobra.Command) error {
 			return c.Flag(name) != nil && (c.Flag(name).Changed || fromEnvironment(name) != "")
 		})
 	}
-	name := cmp.Or(c.Flag("profile").Value.String(), os.Getenv("SLUICE_PROFILE"))
+	name := cmp.Or(c.Flag("profile").Value.String(), conf.Getenv("SLUICE_PROFILE", "profile"))
 	if name == "" && given("bootstrap", "http", "registry") {
 		return nil // the current profile's credentials must not be sent to another cluster
 	}

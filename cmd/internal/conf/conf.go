@@ -1,23 +1,21 @@
-// Package conf reads YAML configuration files over their defaults and validates them. An unknown setting is an error.
-// Sizes and durations may have units (20GB, 7d), and a single value may stand for a list. It also prints
-// configurations, with their secrets redacted.
+// Package conf reads configuration files over their defaults with decode.YAML, and validates them. It applies the same
+// rules to flags, and prints configurations with their secrets redacted.
 //
 // A file describes one process: any type with YAML tags and a Validate method.
 package conf
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"sluice/core/payload/decode"
 )
 
 // bytesMax bounds a configuration file: routing rules of a large gateway take some hundred KB.
@@ -34,7 +32,15 @@ type Validator interface{ Validate() error }
 
 // Load reads the file over what into already holds (its defaults) and validates the result.
 // Every error begins with the file's name.
-func Load(name string, into Validator) error {
+func Load(name string, into Validator) error { return LoadAndWarn(name, into, func(string) {}) }
+
+// WarnTo returns a function that prints warnings.
+func WarnTo(w io.Writer) func(string) {
+	return func(warning string) { _, _ = fmt.Fprintln(w, "warning:", warning) }
+}
+
+// LoadAndWarn is Load that also reports the values that are valid but probably not meant.
+func LoadAndWarn(name string, into Validator, warn func(string)) error {
 	file, err := os.Open(name)
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
@@ -47,39 +53,45 @@ func Load(name string, into Validator) error {
 	if len(text) > bytesMax {
 		return invalid(name, fmt.Sprintf("longer than %d bytes", bytesMax))
 	}
-	return Parse(name, text, into)
+	return ParseAndWarn(name, text, into, warn)
 }
 
 // Parse is Load with the file's text already read.
 func Parse(name string, text []byte, into Validator) error {
-	var document yaml.Node
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	if err := d.Decode(&document); err != nil && !errors.Is(err, io.EOF) {
-		return invalid(name, explain(err))
+	return ParseAndWarn(name, text, into, func(string) {})
+}
+
+// ParseAndWarn is LoadAndWarn with the file's text already read.
+func ParseAndWarn(name string, text []byte, into Validator, warn func(string)) error {
+	report, err := decode.YAML(text, into, redactValue)
+	if err != nil {
+		return invalid(name, err.Error())
 	}
-	if err := d.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return invalid(name, "has more than one YAML document")
-	}
-	for _, root := range document.Content {
-		var z normalizer
-		root = z.normalize(root, reflect.TypeOf(into), "")
-		if z.visited > nodesMax {
-			return invalid(name, "has too many values after its YAML aliases (*name) are expanded")
-		}
-		if len(z.problems) > 0 {
-			return invalid(name, strings.Join(z.problems, "; "))
-		}
-		if err := root.Decode(into); err != nil {
-			return invalid(name, explain(err))
-		}
+	for _, warning := range append(report.Warnings, secretFileWarnings(text)...) {
+		warn(name + ": " + warning)
 	}
 	if err := into.Validate(); err != nil {
-		return invalid(name, err.Error())
+		return invalid(name, withLines(err.Error(), report.Lines))
 	}
 	if path := findSetting(text, func(_, value string) bool { return redactedPart.MatchString(value) }); path != "" {
 		return invalid(name, path+": was redacted by `sluice config print`: set the real value")
 	}
 	return nil
+}
+
+// settingFirst matches an error of Validate, which begins with the path of a setting.
+var settingFirst = regexp.MustCompile(`(?m)^([\w.\[\]]+):.*$`)
+
+// withLines adds its line to each error about a setting that the file has.
+func withLines(errs string, lines map[string]int) string {
+	return settingFirst.ReplaceAllStringFunc(errs, func(one string) string {
+		parts := strings.Split(one, ": ") // the key of a map may follow the path
+		line := cmp.Or(lines[strings.Join(parts[:min(2, len(parts))], ".")], lines[parts[0]])
+		if line > 0 && !strings.Contains(one, "line ") {
+			return fmt.Sprintf("%s (line %d)", one, line)
+		}
+		return one
+	})
 }
 
 // problem is an error whose text is for the person who wrote the file.
@@ -90,41 +102,11 @@ func (p problem) Unwrap() error { return ErrInvalid }
 
 func invalid(name, text string) error { return problem{name + ": " + text} }
 
-var (
-	unknownField = regexp.MustCompile(`field (\S+) not found in type \S+`)
-	wrongType    = regexp.MustCompile("cannot unmarshal !!\\w+( `.*`)? into .+")
-)
-
-// explain removes Go's types from the errors that the normalizer leaves to the decoder: those of types with their own
-// UnmarshalYAML.
-func explain(err error) string {
-	typed, ok := errors.AsType[*yaml.TypeError](err)
-	if !ok {
-		return strings.TrimPrefix(err.Error(), "yaml: ")
-	}
-	var lines []string
-	for _, e := range typed.Errors {
-		e = unknownField.ReplaceAllString(e, `unknown field "$1"`)
-		lines = append(lines, wrongType.ReplaceAllString(e, "the value$1 has the wrong type"))
-	}
-	return strings.Join(lines, "; ")
-}
-
-// Names returns the top-level settings of a configuration, sorted.
-func Names(v any) []string {
-	fields, _ := fieldsOf(reflect.Indirect(reflect.ValueOf(v)).Type())
-	return slices.Sorted(maps.Keys(fields))
-}
-
 // Fit returns how well a file fits a kind of configuration: its settings that exist there, at any depth, minus those
-// that do not or that have the wrong type.
-func Fit(text []byte, kind Validator) int {
-	var document yaml.Node
-	var z normalizer
-	if yaml.Unmarshal(text, &document) == nil && len(document.Content) > 0 {
-		z.normalize(document.Content[0], reflect.TypeOf(kind), "")
-	}
-	return z.known - len(z.problems)
+// that do not or that have the wrong type. It overwrites kind.
+func Fit(text []byte, kind any) int {
+	report, _ := decode.YAML(text, kind, nil) // the problems are counted
+	return report.Fit
 }
 
 // Print writes the configuration as YAML with its secrets redacted.

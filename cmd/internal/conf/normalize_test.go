@@ -18,6 +18,10 @@ type sample struct {
 	Name        string          `yaml:"name"`
 	Password    int             `yaml:"password"`
 	On          bool            `yaml:"on"`
+	Threshold   *float64        `yaml:"threshold"`
+	DataDir     string          `yaml:"dataDir"`
+	Secret      string          `yaml:"secret"`
+	TokenFile   string          `yaml:"tokenFile"`
 	Inner       *sample         `yaml:"inner"`
 	List        []sample        `yaml:"list"`
 }

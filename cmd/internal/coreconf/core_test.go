@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,8 +119,10 @@ func TestPrintedConfigurationCanBeRead(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	if names := conf.Names(&Core{}); !slices.Contains(names, "pidFile") || slices.Contains(names, "replace") {
-		t.Errorf("the names are %v", names)
+	for name, want := range map[string]int{"pidFile": 1, "replace": -1} {
+		if got := conf.Fit([]byte(name+":"), &Core{}); got != want {
+			t.Errorf("%s: the fit is %d, want %d", name, got, want)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ func TestProperties(t *testing.T) {
 
 	c = DefaultCore()
 	const rejection = "core.yaml: properties: broker.rack: " +
-		"remove this property, and set rack in the same configuration file instead"
+		"remove this property, and set rack in the same configuration file instead (line 1)"
 	if err := conf.Parse("core.yaml", []byte("properties: {broker.rack: a}"), &c); err == nil || err.Error() != rejection {
 		t.Errorf("got %v, want %s", err, rejection)
 	}

@@ -66,7 +66,7 @@ func TestAnyDeviceOnThePage(t *testing.T) {
 	snapshot(t, ctx, "any-device")
 
 	write("mappings.yaml", "mapping: []")
-	shows("#mappings-error", `unknown setting "mapping"`)
+	shows("#mappings-error", `unknown field "mapping"`)
 	write("devices.csv", "device,name\npump/7,Well pump\n")
 	write("mappings.yaml", `{devices: devices.csv, mappings: [{match: {filter: "pump/+/mode"}, format: text}]}`)
 	shows(".card", "Well pump mode "+hostile)

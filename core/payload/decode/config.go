@@ -1,12 +1,7 @@
 package decode
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"regexp"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -89,77 +84,14 @@ func (l *List) UnmarshalYAML(n *yaml.Node) error {
 
 // ParseConfig parses a mappings file. Unknown settings are errors.
 func ParseConfig(data []byte) (Config, error) {
-	var c Config
-	strict := yaml.NewDecoder(bytes.NewReader(data))
-	strict.KnownFields(true)
-	if err := strict.Decode(&c); errors.Is(err, io.EOF) {
-		return c, nil
-	} else if err != nil {
-		return c, explainYAML(err)
-	}
-	var second yaml.Node
-	if err := strict.Decode(&second); err != nil && !errors.Is(err, io.EOF) {
-		return c, explainYAML(err)
-	} else if len(second.Content) > 0 && second.Content[0].Tag != "!!null" {
-		return c, fmt.Errorf(`line %d: the file has a second YAML document: put all mappings in one list`, second.Line)
-	}
-	var positions struct {
-		Mappings []yaml.Node `yaml:"mappings"`
-	}
-	if yaml.Unmarshal(data, &positions) == nil && len(positions.Mappings) == len(c.Mappings) {
-		for i := range c.Mappings {
-			c.Mappings[i].line = positions.Mappings[i].Line
-		}
-	}
-	return c, nil
+	c, _, err := parseConfig(data)
+	return c, err
 }
 
-var (
-	unknownField = regexp.MustCompile(`field (.+) not found in type (\S+)`)
-	wrongType    = regexp.MustCompile("cannot unmarshal !!\\w+( `.*`)? into (.+)")
-	settingsOf   = map[string]string{
-		"decode.Config": "timezone, devices, disableProfiles and mappings",
-		"decode.Mapping": "name, match, ignore, hint, format, jq, root, device, displayName, measure, zone, unit, " +
-			"labels, position, time, timezone, select, exclude, text and fields",
-		"decode.Match":          "topic, filter, has and payload",
-		"decode.PositionFields": "lat and lon",
-		"decode.FieldRule":      "name, unit, scale, offset and values",
+func parseConfig(data []byte) (c Config, warnings []string, err error) {
+	report, err := YAML(data, &c, nil)
+	for i := range c.Mappings {
+		c.Mappings[i].line = report.Lines[fmt.Sprintf("mappings[%d]", i)]
 	}
-)
-
-// explainYAML replaces the YAML library's messages, which name Go types.
-func explainYAML(err error) error {
-	typeErr, ok := errors.AsType[*yaml.TypeError](err)
-	if !ok {
-		return fmt.Errorf("invalid YAML: %s (indent with spaces, and quote values that contain ${…}, #, *, %% or a colon)",
-			strings.TrimPrefix(err.Error(), "yaml: "))
-	}
-	var all []error
-	for _, text := range typeErr.Errors {
-		if m := unknownField.FindStringSubmatch(text); m != nil {
-			plain := fmt.Sprintf("unknown setting %q: the settings here are %s", m[1], settingsOf[m[2]])
-			text = strings.Replace(text, m[0], plain, 1)
-		} else if m := wrongType.FindStringSubmatch(text); m != nil {
-			plain := "invalid value" + strings.ReplaceAll(m[1], "`", `"`) + ": expected " + expected(m[2])
-			text = strings.Replace(text, m[0], plain, 1)
-		}
-		all = append(all, errors.New(text))
-	}
-	return errors.Join(all...)
-}
-
-func expected(goType string) string {
-	switch {
-	case settingsOf[goType] != "":
-		return "the settings " + settingsOf[goType]
-	case strings.HasPrefix(goType, "[]"):
-		return "a list"
-	case strings.HasPrefix(goType, "map"):
-		return "pairs of the form name: value"
-	case goType == "float64":
-		return "a number such as 0.1"
-	case goType == "bool":
-		return "true or false"
-	}
-	return "a string"
+	return c, report.Warnings, err
 }

@@ -160,20 +160,20 @@ func TestDeviceList(t *testing.T) {
 func TestInvalidMappings(t *testing.T) {
 	const one = "mappings:\n  - name: m\n    match: {filter: a}\n    "
 	for text, want := range map[string]string{
-		"mapings: []": `line 1: unknown setting "mapings": ` +
-			`the settings here are timezone, devices,`,
-		"mappings: {name: m}":                   "line 1: invalid value: expected a list",
+		"mapings: []": `line 1: unknown field "mapings" ` +
+			`(known: devices, disableProfiles, mappings, timezone)`,
+		"mappings: {name: m}":                   `line 1: mapping "m": match is missing`,
 		"timezone: CEST":                        `invalid timezone "CEST": use a name such as Europe/Paris`,
 		"disableProfiles: tasmotta":             `unknown profile "tasmotta"`,
-		"mappings: []\n---\nmappings: []":       "second YAML document",
+		"mappings: []\n---\nmappings: []":       "line 2: the file has more than one YAML document",
 		"mappings:\n  - name: m":                `line 2: mapping "m": match is missing`,
 		"mappings: [{match: {topic: a/b}}]":     "use filter for MQTT topics",
 		"mappings: [{match: {filter: a/#/b}}]":  `invalid filter "a/#/b": # must be alone in the last level`,
 		"mappings: [{match: {filter: a+}}]":     "+ must be a whole level",
 		"mappings: [{match: {filter: a/${1}}}]": "quote values that contain",
-		one + "fields: {t: {factor: 2}}": `line 4: unknown setting "factor": ` +
-			`the settings here are name, unit, scale,`,
-		one + "fields: {t: {scale: '0,1'}}":         `line 4: invalid value "0,1": expected a number such as 0.1`,
+		one + "fields: {t: {factor: 2}}": `line 4: unknown field "factor" ` +
+			`(known: name, offset, scale, unit, values)`,
+		one + "fields: {t: {scale: '0,1'}}":         `line 4: mappings[0].fields.t.scale: "0,1": must be a number with`,
 		one + "fields: {t: {scale: .nan}}":          "use a finite number",
 		one + `fields: {t: {name: "*"}}`:            "a name may contain one *",
 		one + `device: "${serial}"`:                 "unknown placeholder ${serial}",

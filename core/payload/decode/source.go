@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,8 @@ type Source struct {
 	schemas payload.Schemas
 	state   atomic.Pointer[sourceState]
 
-	// Only Reload uses these.
+	// Only Reload and Run use these.
+	warnings       string // not yet logged
 	devicesPath    string
 	loaded, polled string // fingerprints of the files at the last load, and at the last poll
 }
@@ -88,6 +90,10 @@ func (s *Source) Run(ctx context.Context, logger *slog.Logger) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
+		if s != nil && s.warnings != "" {
+			logger.Warn("the mappings file has doubtful values", "file", s.path, "warning", s.warnings)
+			s.warnings = ""
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -144,10 +150,11 @@ func (s *Source) load() error {
 	if err != nil {
 		return fmt.Errorf("read the mappings file: %w", err)
 	}
-	c, err := ParseConfig(data)
+	c, warnings, err := parseConfig(data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.path, err)
 	}
+	s.warnings = strings.Join(warnings, "; ")
 	if c.Devices != "" && !filepath.IsAbs(c.Devices) {
 		c.Devices = filepath.Join(filepath.Dir(s.path), c.Devices)
 	}

@@ -1,7 +1,7 @@
 // Package devicelist reads the CSV file that gives devices their display name, zone and position.
 //
 // It reads files as spreadsheets save them: in UTF-8, UTF-16 or Windows-1252, separated by commas, semicolons or tabs,
-// with decimal commas, and with title rows above the header.
+// with decimal commas, with title rows above the header, and with rows of units or totals.
 package devicelist
 
 import (
@@ -62,7 +62,9 @@ func Parse(data []byte) (*List, error) {
 	lines := map[string]int{}
 	for t.next() {
 		id, d, err := parseRow(t)
-		if err != nil {
+		if err != nil && IsMargin(t.row, len(l.devices) == 0) {
+			continue
+		} else if err != nil {
 			return nil, fmt.Errorf("line %d: %w", t.line, err)
 		}
 		if id == "" {

@@ -28,6 +28,7 @@ func TestFilesAsSpreadsheetsSaveThem(t *testing.T) {
 		"Windows-1252":     strings.Replace(clean, "É", "\xc9", 1),
 		"UTF-16 with tabs": utf16,
 		"title rows":       "Devices \"2026\",,\n\n" + clean + ",,,,\n",
+		"units and totals": strings.Replace(clean, "\n", "\n,,,°,(deg)\n", 1) + "Total,2,,148.39,-4.49\n",
 		"repeated":         clean + clean,
 		"French": "sep=;\nNom;Capteur;Secteur;Latitude (WGS 84);Longitude;Remarque\n" +
 			"École, nord;plant/7;north;48,39;\u22124,49;\n;'007;south;N/A;N/A;à poser\n",

@@ -48,7 +48,7 @@ func (r notifyResult) String() string {
 }
 
 func runNotifyTest(c *cobra.Command, args []string) error {
-	targets, err := loadTargets(args[0])
+	targets, err := loadTargets(c, args[0])
 	if err != nil {
 		return cli.ConfigHint(err)
 	}
@@ -84,8 +84,8 @@ func runNotifyTest(c *cobra.Command, args []string) error {
 	return nil
 }
 
-func loadTargets(name string) ([]notify.Target, error) {
-	alerts, _, err := loadFile(name)
+func loadTargets(c *cobra.Command, name string) ([]notify.Target, error) {
+	alerts, _, err := loadFile(c, name)
 	return alerts.Notify, err
 }
 

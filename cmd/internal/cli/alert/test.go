@@ -55,7 +55,7 @@ func testCommand() *cobra.Command {
 }
 
 func (o *testOptions) run(c *cobra.Command, files []string) error {
-	rules, err := o.load(files[0])
+	rules, err := o.load(c, files[0])
 	if err != nil {
 		return cli.ConfigHint(err)
 	}
@@ -96,8 +96,8 @@ func (o *testOptions) run(c *cobra.Command, files []string) error {
 
 // load reads the rules from an alerts file, or from a bridge's configuration, whose mappings apply unless --mappings
 // is given.
-func (o *testOptions) load(name string) ([]stream.Rule, error) {
-	alerts, mappings, err := loadFile(name)
+func (o *testOptions) load(c *cobra.Command, name string) ([]stream.Rule, error) {
+	alerts, mappings, err := loadFile(c, name)
 	o.mappings = cmp.Or(o.mappings, mappings)
 	return alerts.Rules, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +22,7 @@ const atHelp = "use the latest complete backup at or before this time (default t
 func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list LOCATION", Short: "List the backups and their status", Args: cli.Args(cobra.ExactArgs(1)),
-		Long:    "List the backups of a cluster, and show whether each backup is complete.\n\n" + locationHelp,
+		Long:    "List the backups of a cluster or gateway, and show whether each backup is complete.\n\n" + locationHelp,
 		Example: "  sluice backup list s3://backups/city",
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -32,6 +33,11 @@ func listCommand() *cobra.Command {
 		found, err := backup.States(c.Context(), store)
 		if err != nil {
 			return backupHint(c, err)
+		}
+		if len(found) == 0 {
+			if listed, err := listGateway(c, store); listed || err != nil {
+				return backupHint(c, err)
+			}
 		}
 		list := []summary{}
 		var corrupt error
@@ -57,6 +63,38 @@ func listCommand() *cobra.Command {
 		return cmp.Or(t.Flush(), backupHint(c, corrupt))
 	}
 	return c
+}
+
+// listGateway lists a gateway's backups, and reports whether the location has any.
+func listGateway(c *cobra.Command, store *objstore.Store) (listed bool, err error) {
+	type entry struct {
+		Time    time.Time `json:"time"`
+		Gateway string    `json:"gateway"`
+		Files   int       `json:"files"`
+		Bytes   int64     `json:"bytes"`
+	}
+	var list []entry
+	s, err := edgebackup.At(c.Context(), store, time.Time{})
+	for ; err == nil; s, err = edgebackup.At(c.Context(), store, s.Time.Add(-time.Millisecond)) {
+		if len(list) > 0 && !s.Time.Before(list[0].Time) {
+			break // a renamed snapshot would be found for ever
+		}
+		list = slices.Insert(list, 0, entry{s.Time, s.Gateway, len(s.Files), s.Bytes()})
+	}
+	if errors.Is(err, edgebackup.ErrNone) {
+		err = nil
+	}
+	if len(list) == 0 {
+		return false, err
+	}
+	if cli.WantsJSON(c) {
+		return true, cmp.Or(cli.PrintJSON(c, list), err)
+	}
+	t := cli.NewTable(c, "TIME", "GATEWAY", "FILES", "SIZE")
+	for _, e := range list {
+		t.Row(e.Time.Format(time.RFC3339), fleet.Plain(e.Gateway), fmt.Sprint(e.Files), fleet.Bytes(e.Bytes))
+	}
+	return true, cmp.Or(t.Flush(), err)
 }
 
 func showCommand() *cobra.Command {

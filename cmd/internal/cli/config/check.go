@@ -62,6 +62,7 @@ func checkCommand() *cobra.Command {
 // check validates one file and returns its kind.
 func (o checkOptions) check(c *cobra.Command, name string) (kind string, err error) {
 	if o.kind == "mappings" || o.kind == "" && isMappingsFile(name) {
+		warnOf(c, name, &mappingsFile{})
 		if _, err := decode.Open(name); err != nil {
 			return "", cli.Usage(c, err)
 		}
@@ -92,24 +93,27 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 			"run the check on the host that uses this configuration, as a user who can read the private keys. To check "+
 				"only the configuration itself, pass --no-files")
 	}
-	if err := checkOtherFiles(config); err != nil {
+	if err := checkOtherFiles(c, config); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	return kind, nil
 }
 
-func checkOtherFiles(config conf.Validator) error {
+func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 	switch config := config.(type) {
 	case *gateway.Config:
+		warnOf(c, config.Users, &usersFile{})
+		warnOf(c, config.Mappings, &mappingsFile{})
 		return config.CheckFiles()
 	case *bridge.Config:
-		if err := config.Alerts.Load(); err != nil {
+		if err := config.Alerts.LoadAndWarn(conf.WarnTo(c.ErrOrStderr())); err != nil {
 			return fmt.Errorf("alerts.file: %w", err)
 		}
 		if err := stream.LintRules(config.Alerts.Set.Rules); err != nil {
 			return fmt.Errorf("alerts.file: %s: %w", config.Alerts.File, err)
 		}
 	}
+	warnOf(c, mappingsOf(config), &mappingsFile{})
 	if _, err := decode.Open(mappingsOf(config)); err != nil {
 		return fmt.Errorf("mappings: %w", err)
 	}

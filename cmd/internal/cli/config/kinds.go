@@ -46,7 +46,7 @@ func load(c *cobra.Command, kind, name string) (_ string, config conf.Validator,
 	if config, err = defaultsOf(c, kind); err != nil {
 		return "", nil, err
 	}
-	return kind, config, cli.ConfigHint(conf.Load(name, config))
+	return kind, config, cli.ConfigHint(conf.LoadAndWarn(name, config, conf.WarnTo(c.ErrOrStderr())))
 }
 
 // GuessKind detects the kind of a file. A standard name such as edge.yaml decides, because a mistyped gateway file can

@@ -3,14 +3,16 @@ package config
 import (
 	"os"
 	"regexp"
-	"slices"
+	"strconv"
 
+	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
 	"sluice/cmd/internal/bridge"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/connectors"
 	"sluice/core/payload/decode"
+	"sluice/edge/device"
 )
 
 var mappingsList = regexp.MustCompile(`(?m)^mappings:\s+- `)
@@ -23,9 +25,8 @@ func isMappingsFile(name string) bool {
 	}
 	_, hasList := top["mappings"].([]any)
 	_, hasPath := top["mappings"].(string)
-	known := conf.Names(&decode.Config{})
 	for setting := range top {
-		if !slices.Contains(known, setting) {
+		if conf.Fit([]byte(strconv.Quote(setting)+":"), &decode.Config{}) < 1 {
 			return hasList && top["core"] == nil
 		}
 	}
@@ -41,4 +42,22 @@ func mappingsOf(config conf.Validator) string {
 		return config.Mappings
 	}
 	return ""
+}
+
+// mappingsFile and usersFile are loaded for their warnings only. decode.Open and device.ReadUsers validate them.
+type (
+	mappingsFile decode.Config
+	usersFile    struct {
+		Users []device.Device `yaml:"users"`
+	}
+)
+
+func (*mappingsFile) Validate() error { return nil }
+func (*usersFile) Validate() error    { return nil }
+
+// warnOf prints the warnings about a file that another loader validates.
+func warnOf(c *cobra.Command, name string, kind conf.Validator) {
+	if name != "" {
+		_ = conf.LoadAndWarn(name, kind, conf.WarnTo(c.ErrOrStderr()))
+	}
 }

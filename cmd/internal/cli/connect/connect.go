@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 
 func run(c *cobra.Command, files []string) error {
 	config := connectors.Default()
-	if err := conf.Load(files[0], &config); err != nil {
+	if err := conf.LoadAndWarn(files[0], &config, conf.WarnTo(c.ErrOrStderr())); err != nil {
 		return cli.ConfigHint(err)
 	}
 	if len(config.Connectors) == 0 {

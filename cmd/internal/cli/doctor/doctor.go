@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,7 +49,8 @@ func Command() *cobra.Command {
 	for _, name := range []string{"id", "profiles", "rack", "join", "replace", "pid-file", "log-level"} {
 		_ = c.Flags().MarkHidden(name)
 	}
-	c.Flag("config").Usage = "configuration file of the node or gateway; flags override it"
+	c.Flag("config").Usage = "configuration file of the node or gateway; flags override it " +
+		"(default: /etc/sluice/core.yaml or edge.yaml, if that program has run here)"
 	c.Flag("http").Usage = "HTTP addresses of the nodes to check, as host:port,...; " +
 		"list this machine's node first (SLUICE_HTTP)"
 	o.kafka.AddFlags(c)
@@ -89,6 +90,9 @@ func (o *options) checks(c *cobra.Command, load func() (coreconf.Core, error)) (
 	if err := o.parseHTTPFlag(c); err != nil {
 		return nil, err
 	}
+	if err := usePackagedConfig(c); err != nil {
+		return nil, err
+	}
 	if file := c.Flag("config").Value.String(); file != "" {
 		kind, err := configcmd.GuessKind(file)
 		switch {
@@ -108,9 +112,24 @@ func (o *options) checks(c *cobra.Command, load func() (coreconf.Core, error)) (
 	return o.nodeChecks(c, config), nil
 }
 
+// usePackagedConfig selects the installed node or gateway, unless the flags describe another.
+func usePackagedConfig(c *cobra.Command) error {
+	selectors := []string{"config", "data", "kafka", "node", "advertise", "advertise-node", "listeners",
+		"advertised-listeners"}
+	if slices.ContainsFunc(selectors, c.Flags().Changed) {
+		return nil
+	}
+	file := cli.PackagedConfig()
+	if file == "" {
+		return nil
+	}
+	c.PrintErrln("using", file)
+	return c.Flags().Set("config", file)
+}
+
 // parseHTTPFlag reads --http. Its first address is the local node's, and others may follow.
 func (o *options) parseHTTPFlag(c *cobra.Command) error {
-	text := os.Getenv("SLUICE_HTTP")
+	text := conf.Getenv("SLUICE_HTTP", "http")
 	if flag := c.Flag("http"); flag.Changed {
 		text = flag.Value.String()
 		first, _, _ := strings.Cut(text, ",")
@@ -121,7 +140,7 @@ func (o *options) parseHTTPFlag(c *cobra.Command) error {
 	if text == "" {
 		return nil
 	}
-	o.nodes.Addrs, o.named = strings.Split(text, ","), true
+	o.nodes.Addrs, o.named = conf.TrimAddresses(strings.Split(text, ",")), true
 	for i, addr := range o.nodes.Addrs {
 		if err := conf.CheckAddress("--http", addr); err != nil {
 			return cli.Usage(c, err)

@@ -16,6 +16,7 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
 	"sluice/core/hint"
 )
@@ -72,7 +73,7 @@ func (o *configure) run(c *cobra.Command, args []string) error {
 	if o.key == "" {
 		return cli.Usage(c, errors.New("--sign is required: gateways accept only signed configurations"))
 	}
-	config, err := readConfig(args[len(args)-1])
+	config, err := readConfig(c, args[len(args)-1])
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,7 @@ func warnReplaced(c *cobra.Command, replaced []fleet.Signed) {
 }
 
 // readConfig reads a file, and checks what does not depend on a gateway's local file.
-func readConfig(name string) (string, error) {
+func readConfig(c *cobra.Command, name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return "", fmt.Errorf("read configuration: %w", err)
@@ -146,6 +147,7 @@ func readConfig(name string) (string, error) {
 		return "", fmt.Errorf("%s: larger than the limit of %d bytes for a remote configuration", name,
 			fleet.ConfigBytesMax)
 	}
+	_ = conf.ParseAndWarn(name, text, new(gateway.Default()), conf.WarnTo(c.ErrOrStderr())) // CheckRemote validates
 	if err := gateway.CheckRemote(string(text)); err != nil {
 		return "", cli.ConfigHint(fmt.Errorf("%s: %w", name, err))
 	}

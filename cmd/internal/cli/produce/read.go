@@ -25,6 +25,7 @@ type inputPosition struct {
 	file  string // empty for standard input
 	line  int    // 0 for a whole file
 	bytes int
+	blank bool // the line has only white space
 }
 
 func (p inputPosition) String() string {
@@ -81,7 +82,7 @@ func (o *produce) readOne(in io.Reader, name string, each func(*kgo.Record, inpu
 		lines.Split(splitAt([]byte(o.delimiter)))
 	}
 	for at.line = 1; lines.Scan(); at.line++ {
-		at.bytes = len(lines.Bytes())
+		at.bytes, at.blank = len(lines.Bytes()), len(bytes.TrimSpace(lines.Bytes())) == 0
 		r := o.record(bytes.Clone(lines.Bytes()))
 		if o.json {
 			line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(ByteOrderMark)))

@@ -128,7 +128,9 @@ func (o *produce) encoding(next func(*kgo.Record, inputPosition) error) func(*kg
 		if r.Key, err = o.keys.encode(r.Key); err != nil {
 			return fmt.Errorf("%v: encode the key: %w", at, err)
 		}
-		if r.Value, err = o.values.encode(r.Value); err != nil {
+		if r.Value, err = o.values.encode(r.Value); err != nil && at.blank {
+			return nil // a blank line is a record only if the schema is that of a string
+		} else if err != nil {
 			return fmt.Errorf("%v: encode the value: %w", at, err)
 		}
 		// A line of `consume -o json` has the headers that named the schemas of the original.

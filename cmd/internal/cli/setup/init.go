@@ -186,6 +186,29 @@ func (g *generator) checkGatewayName(name string) error {
 	return nil
 }
 
+// listedMax is the number of files that are listed by name, so that the next steps stay on the screen.
+const listedMax = 12
+
+// summarize returns the names of a few files, or for many, each directory with the number of its files.
+func summarize(files []string) (lines []string) {
+	if len(files) <= listedMax {
+		return files
+	}
+	counts := map[string]int{}
+	for _, name := range files {
+		counts[filepath.Dir(name)]++
+	}
+	for _, name := range files {
+		switch dir := filepath.Dir(name); {
+		case dir == "." || counts[dir] == 1:
+			lines = append(lines, name)
+		case counts[dir] > 1:
+			lines, counts[dir] = append(lines, fmt.Sprintf("%s (%d files)", dir, counts[dir])), 0
+		}
+	}
+	return lines
+}
+
 // print lists the files that were written, and the next steps.
 func (g *generator) print(c *cobra.Command, written []string) error {
 	for _, name := range g.notRenewed {
@@ -201,8 +224,8 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 		return err
 	}
 	var text strings.Builder
-	for _, name := range written {
-		fmt.Fprintln(&text, g.path(name))
+	for _, line := range summarize(written) {
+		fmt.Fprintln(&text, g.path(line))
 	}
 	text.WriteString("\n")
 	if !g.local {

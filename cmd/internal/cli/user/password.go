@@ -1,6 +1,7 @@
 package user
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func passwordCommand(adding bool, c *cobra.Command) *cobra.Command {
 func newPassword(c *cobra.Command, file, user string) (string, error) {
 	if file != "" {
 		password, err := cli.ReadPassword(c, file)
-		if err != nil {
+		if err = cmp.Or(err, conf.CheckNewPassword(password)); err != nil {
 			return "", fmt.Errorf("--password-file: %w", err)
 		}
 		conf.WarnOfBOM(c.ErrOrStderr(), "the password file", password)

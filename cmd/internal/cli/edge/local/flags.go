@@ -151,7 +151,8 @@ func (s *settings) load() (gateway.Config, error) {
 	config := gateway.Default()
 	var err error
 	if file := s.configFile(); file != "" {
-		if err = conf.Load(file, &config); err != nil && !errors.Is(err, conf.ErrInvalid) {
+		err = conf.LoadAndWarn(file, &config, conf.WarnTo(s.command.ErrOrStderr()))
+		if err != nil && !errors.Is(err, conf.ErrInvalid) {
 			return config, err
 		}
 	}

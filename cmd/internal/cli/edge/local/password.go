@@ -47,5 +47,5 @@ func passwordLine(in io.Reader) (string, error) {
 	if password == "" {
 		return "", errors.New("no password on standard input: type one and press Enter")
 	}
-	return password, nil
+	return password, conf.CheckNewPassword(password)
 }

@@ -1,2 +1,2 @@
-# kafka: "9092": must be host:port
+# kafka: "9092": must be host:port (line 2)
 kafka: "9092"

@@ -1,2 +1,2 @@
-# firstUser: needs either password or passwordFile
+# firstUser: needs either password or passwordFile (line 2)
 firstUser: {name: admin}

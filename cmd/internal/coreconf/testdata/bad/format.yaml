@@ -1,2 +1,2 @@
-# log.format: "xml": must be text or json
+# log.format: "xml": must be text or json (line 2)
 log: {format: xml}

@@ -1,2 +1,2 @@
-# log.level: "loud": must be debug, info, warn or error
+# log.level: "loud": must be debug, info, warn or error (line 2)
 log: {level: loud}

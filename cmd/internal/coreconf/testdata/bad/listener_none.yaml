@@ -1,2 +1,2 @@
-# kafka: no Kafka listener is configured: set kafka to host:port, or add one under listeners
+# kafka: no Kafka listener is configured: set kafka to host:port, or add one under listeners (line 2)
 kafka: ""

@@ -1,2 +1,2 @@
-# login.protocol: "SASL": must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+# login.protocol: "SASL": must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (line 2)
 login: {protocol: SASL}

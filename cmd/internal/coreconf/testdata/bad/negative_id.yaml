@@ -1,2 +1,2 @@
-# id: -1: must be 0 or more
+# id: -1: must be 0 or more (line 2)
 id: -1

@@ -1,2 +1,2 @@
-# data: must name a directory
+# data: must name a directory (line 2)
 data: ""

@@ -1,2 +1,2 @@
-# tls.nodeOptional: needs tls.node
+# tls.nodeOptional: needs tls.node (line 2)
 tls: {nodeOptional: true}

@@ -1,4 +1,4 @@
-package conf
+package yamlfile
 
 import (
 	"errors"
@@ -42,9 +42,9 @@ const day = 24 * time.Hour
 
 var durationUnits = map[string]time.Duration{
 	"ms": time.Millisecond,
-	"s":  time.Second, "sec": time.Second, "second": time.Second, "seconds": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "minutes": time.Minute,
-	"h": time.Hour, "hour": time.Hour, "hours": time.Hour,
+	"s":  time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
+	"m": time.Minute, "min": time.Minute, "mins": time.Minute, "minute": time.Minute, "minutes": time.Minute,
+	"h": time.Hour, "hr": time.Hour, "hrs": time.Hour, "hour": time.Hour, "hours": time.Hour,
 	"d": day, "day": day, "days": day,
 	"w": 7 * day, "week": 7 * day, "weeks": 7 * day,
 	"y": 365 * day, "year": 365 * day, "years": 365 * day,
@@ -68,24 +68,3 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	return time.Duration(math.Round(total)), nil
 }
-
-// DurationFlag is a flag value that is parsed by ParseDuration.
-type DurationFlag time.Duration
-
-// Set implements pflag.Value.
-func (f *DurationFlag) Set(text string) error {
-	d, err := ParseDuration(text)
-	*f = DurationFlag(d)
-	return err
-}
-
-// String implements pflag.Value.
-func (f *DurationFlag) String() string {
-	if d := time.Duration(*f); d == 0 || d%day != 0 {
-		return d.String()
-	}
-	return strconv.FormatInt(int64(time.Duration(*f)/day), 10) + "d"
-}
-
-// Type implements pflag.Value.
-func (f *DurationFlag) Type() string { return "duration" }
