@@ -40,6 +40,7 @@ import (
 	"sluice/cmd/internal/cli/readings"
 	"sluice/cmd/internal/cli/schema"
 	"sluice/cmd/internal/cli/setup"
+	"sluice/cmd/internal/cli/token"
 	"sluice/cmd/internal/cli/topic"
 	"sluice/cmd/internal/cli/transaction"
 	"sluice/cmd/internal/cli/user"
@@ -100,7 +101,7 @@ func rootCommand() *cobra.Command {
 		dev.Command(), corecmd.Command(), edge.Command(), bridgecmd.Command(), connect.Command(),
 		setup.Command(), configcmd.Command(), profile.Command(),
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
-		readings.Command(), alert.Command(), user.Command(), acl.Command(), quota.Command(),
+		readings.Command(), alert.Command(), user.Command(), token.Command(), acl.Command(), quota.Command(),
 		schema.Command(),
 		command.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),

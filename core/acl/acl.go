@@ -30,7 +30,7 @@ type Access struct {
 	Scope     Scope
 }
 
-// A Scope is a harmless part of an operation, which a role can grant without the rest. ACLs ignore it.
+// A Scope is a part of an operation that a role can grant or withhold separately. ACLs ignore it.
 type Scope int8
 
 // The scopes.
@@ -39,6 +39,7 @@ const (
 	StandardSettings        // of Create: the topic gets the settings of systopic.Standard
 	ProducerState           // of Read: DescribeProducers, which returns no records
 	ExportCredentials       // of Alter on the cluster: read the SCRAM verifiers, for a backup
+	SchemaRegistry          // of an operation on a topic: it applies to the topic's subjects, not to the topic
 )
 
 // Rules apply in addition to the ACLs.
@@ -47,6 +48,8 @@ type Rules struct {
 	// Closed denies access to resources without an ACL (the opposite of Kafka's allow.everyone.if.no.acl.found).
 	Closed bool
 	Roles  map[string]Role // by the names in RoleNames
+	// VerifyGatewayNames lets a member of the role gateway write records only in its own name, that of [MemberName].
+	VerifyGatewayNames bool
 }
 
 // bits is a set of operations.

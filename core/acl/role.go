@@ -47,6 +47,7 @@ type grant struct {
 	operations bits
 	scope      Scope
 	dataOnly   bool // prefixes do not match Sluice's own topics
+	subjects   bool // it also covers the topics' subjects in the schema registry
 }
 
 const (
@@ -74,6 +75,14 @@ func useTopics(operations bits, names ...string) []grant {
 	}
 	if operations&writing == writing {
 		list = append(list, grant{kind: onTopic, names: names, operations: reading, scope: ProducerState})
+	}
+	return list
+}
+
+// withSubjects extends grants to the schema registry.
+func withSubjects(list []grant) []grant {
+	for i := range list {
+		list[i].subjects = true
 	}
 	return list
 }
@@ -109,7 +118,7 @@ var builtIn = map[string][]grant{
 		idempotentWrite,
 	),
 	RoleBackup: slices.Concat(
-		grants(reading|describingConfigs, onTopic, wildcard),
+		withSubjects(grants(reading|describingConfigs, onTopic, wildcard)),
 		grants(describing|describingConfigs, onGroup, wildcard),
 		grants(reading, onGroup, "sluice.backup"),
 		grants(describing|describingConfigs, onCluster, ClusterName),
@@ -122,7 +131,7 @@ var builtIn = map[string][]grant{
 		idempotentWrite,
 	),
 	RoleMonitor: slices.Concat(
-		grants(describing, onTopic, wildcard),
+		withSubjects(grants(describing, onTopic, wildcard)),
 		grants(reading, onTopic, systopic.Gateways, systopic.Presence),
 		grants(describing, onGroup, wildcard),
 		grants(describing, onCluster, ClusterName),
@@ -140,6 +149,7 @@ func newRole(name string, r Role) role {
 	data := append(useTopics(reading, r.Read...), useTopics(writing, r.Write...)...)
 	for i := range data {
 		data[i].dataOnly = true
+		data[i].subjects = name != RoleGateway // a gateway forwards payloads without their schemas
 	}
 	return role{RolePrefix + name, r.Users, append(data, builtIn[name]...)}
 }
@@ -164,6 +174,9 @@ func (r *role) allows(a Access, member string) bool {
 		if g.kind != a.Kind || g.operations&bit(a.Operation) == 0 || g.scope != Unrestricted && g.scope != a.Scope {
 			continue
 		}
+		if a.Scope == SchemaRegistry && !g.subjects {
+			continue
+		}
 		for _, name := range g.names {
 			name, prefixed := strings.CutSuffix(name, wildcard)
 			name = strings.ReplaceAll(name, MemberName, member)
@@ -173,4 +186,19 @@ func (r *role) allows(a Access, member string) bool {
 		}
 	}
 	return false
+}
+
+// HasRole reports whether principal is a member of any role.
+func (x *Index) HasRole(principal string) bool {
+	return slices.ContainsFunc(x.roles, func(r role) bool { _, ok := r.member(principal); return ok })
+}
+
+// VerifiedGateway returns the only gateway that principal may name in its records. It returns false if there is no
+// such restriction.
+func (x *Index) VerifiedGateway(principal string) (name string, ok bool) {
+	if !x.rules.VerifyGatewayNames || x.super[principal] {
+		return "", false
+	}
+	gateways := role{users: x.rules.Roles[RoleGateway].Users}
+	return gateways.member(principal)
 }

@@ -67,6 +67,12 @@ func TestRoles(t *testing.T) {
 		{"User:connect/a", toRead, "sluice.readings", Unrestricted, true},
 		{"User:connect/a", toRead, "sluice.audit", Unrestricted, false},
 		{"User:alice", kmsg.ACLOperationDescribe, "mqtt", Unrestricted, true},
+		{depot, toWrite, "mqtt.a", SchemaRegistry, false},
+		{depot, toWrite, "sluice.presence", SchemaRegistry, false},
+		{depot, toWrite, "plant", SchemaRegistry, true},
+		{"User:sender", toWrite, "sluice.commands.depot", SchemaRegistry, false},
+		{"User:bridge", toWrite, "mqtt", SchemaRegistry, true},
+		{"User:alice", kmsg.ACLOperationDescribe, "mqtt", SchemaRegistry, true},
 		{Anonymous, kmsg.ACLOperationDescribe, "mqtt", Unrestricted, false},
 	} {
 		a := Access{c.principal, "10.0.0.1", c.operation, onTopic, c.topic, c.scope}

@@ -40,6 +40,8 @@ type Identity struct {
 	Expires   time.Time // of the token that proved it; zero: never
 	// Delegated: a delegation token proved it. Whoever has one cannot get another one by it.
 	Delegated bool
+	TokenID   string // of that delegation token
+	StoredKey []byte // of the SCRAM credential that the password matched; nil without a password
 	// holds tells whether what proved it is still so. Nil: it is, until it expires.
 	holds func(*meta.Image) bool
 }
@@ -50,7 +52,7 @@ func (i *Identity) Holds(image *meta.Image) bool { return i.holds == nil || i.ho
 // byPassword is who has the password of a credential.
 func byPassword(c *meta.Credential) *Identity {
 	user, mechanism, stored := c.User, c.Mechanism, c.StoredKey
-	return &Identity{Principal: principalOf(user), holds: func(image *meta.Image) bool {
+	return &Identity{Principal: principalOf(user), StoredKey: stored, holds: func(image *meta.Image) bool {
 		now, ok := image.Credential(user, mechanism)
 		return ok && bytes.Equal(now.StoredKey, stored)
 	}}
@@ -59,10 +61,11 @@ func byPassword(c *meta.Credential) *Identity {
 // byToken is who has a delegation token. One that was renewed for a shorter time has to be shown again.
 func byToken(t *meta.Token) *Identity {
 	id, expires := t.ID, t.Expires
-	return &Identity{Principal: t.Owner, Expires: time.UnixMilli(expires), Delegated: true, holds: func(image *meta.Image) bool {
+	holds := func(image *meta.Image) bool {
 		now, ok := image.Token(id)
 		return ok && now.Expires >= expires
-	}}
+	}
+	return &Identity{Principal: t.Owner, Expires: time.UnixMilli(expires), Delegated: true, TokenID: id, holds: holds}
 }
 
 // Options of an Authenticator.

@@ -22,6 +22,8 @@ var (
 	errOtherPrincipal = errors.New("re-authentication must not change the user")
 	// errChanged is returned when the password or token was changed during the login.
 	errChanged = errors.New("the password or token was changed during authentication")
+	// errRevokedToken is returned for a token that is about to be deleted.
+	errRevokedToken = errors.New("the password or certificate that requested the delegation token is no longer valid")
 )
 
 func (b *Broker) handleSASLAuthenticate(ctx context.Context, r *kafka.Request) kafka.Reply {
@@ -47,6 +49,9 @@ func (b *Broker) handleSASLAuthenticate(ctx context.Context, r *kafka.Request) k
 	r.Conn.SetValue(identityKey{}, who) // before the look at the metadata: after it, a change finds the connection
 	if !who.Holds(b.ctl.Image()) {
 		return b.refuseLogin(r, s.mechanism, errChanged, began)
+	}
+	if b.tokenRevoked(b.ctl.Image(), who.TokenID) {
+		return b.refuseLogin(r, s.mechanism, errRevokedToken, began)
 	}
 	resp.SessionLifetimeMillis = b.logIn(r.Conn, s, who).Milliseconds()
 	return reply(resp)

@@ -12,7 +12,7 @@ import (
 )
 
 // CreateDelegationToken (38), versions 0 to 3 (KIP-48, KIP-373): see tokens.go. From version 3 on somebody else may be the owner, for whom the sender needs the operation
-// CREATE_TOKENS.
+// CREATE_TOKENS. A member of a role needs it for its own tokens too, because no role's program uses tokens.
 func init() { register(38, 0, 3, nil, (*Broker).handleCreateToken) }
 
 func (b *Broker) handleCreateToken(_ context.Context, r *kafka.Request) kafka.Reply {
@@ -42,7 +42,8 @@ func (b *Broker) newToken(r *kafka.Request, req *kmsg.CreateDelegationTokenReque
 	if refused := mayAskForTokens(r); refused != nil {
 		return t, refused
 	}
-	if t.Owner != t.Requester && !b.granted(r, kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, t.Owner) {
+	needsACL := t.Owner != t.Requester || b.authorizer.ACLs().HasRole(r.Principal)
+	if needsACL && !b.granted(r, kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, t.Owner) {
 		return t, kcode.Refuse(kcode.DelegationTokenAuthorizationFailed, "Delegation Token authorization failed.")
 	}
 	if kind, _ := principalParts(t.Owner); kind != "User" || len(req.Renewers) > renewersMax {
@@ -54,8 +55,7 @@ func (b *Broker) newToken(r *kafka.Request, req *kmsg.CreateDelegationTokenReque
 		}
 		t.Renewers = append(t.Renewers, principalText(renewer.PrincipalType, renewer.PrincipalName))
 	}
-	t.ID, t.Secret = rand.Text(), make([]byte, hmacBytes)
-	_, _ = rand.Read(t.Secret) // never fails
+	t.ID, t.Secret = rand.Text(), b.newTokenSecret(r.Conn)
 	t.Issued = b.opts.Now().UnixMilli()
 	t.ExpiresMax = t.Issued + lifetime(req.MaxLifetimeMillis, tokenLifeMax)
 	t.Expires = min(t.ExpiresMax, t.Issued+tokenLife.Milliseconds())

@@ -26,8 +26,9 @@ func (b *Broker) handleAlterUsers(_ context.Context, r *kafka.Request) kafka.Rep
 		change := newUserChange(req)
 		ctx, cancel := adminContext(ctx, 0)
 		defer cancel()
+		before := b.ctl.Image()
 		change.make(ctx, b)
-		b.dropTokensOf(ctx, change.Delete)
+		b.dropTokensOf(ctx, before, change)
 		b.recordUsers(r, change)
 		return change.answer()
 	}

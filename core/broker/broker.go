@@ -23,6 +23,7 @@ import (
 	"sluice/core/kafka"
 	"sluice/core/meta"
 	"sluice/core/replica"
+	"sluice/core/revocation"
 	"sluice/core/telemetry"
 	"sluice/core/txn"
 )
@@ -46,6 +47,8 @@ type Options struct {
 	Groups group.Config
 	// Auth checks the credentials of clients on listeners that have mechanisms of SASL. Nil: one that knows passwords and delegation tokens, and no other ones.
 	Auth *auth.Authenticator
+	// Revocations ends the delegation tokens that revoked certificates have requested. It may be nil.
+	Revocations *revocation.Guard
 	// LoginMax is how long a login holds (Kafka's connections.max.reauth.ms); 0: as long as the connection, or the token.
 	LoginMax  time.Duration
 	FirstUser FirstUser // no name: none is made

@@ -26,6 +26,7 @@ import (
 	"sluice/core/meta"
 	"sluice/core/porttest"
 	"sluice/core/replica"
+	"sluice/core/revocation"
 	"sluice/core/shard"
 	"sluice/core/vfs"
 )
@@ -68,7 +69,8 @@ type testNode struct {
 	stop   func() error
 	down   bool // a test has stopped it for good
 
-	properties meta.Properties
+	properties  meta.Properties
+	revocations *revocation.Guard
 }
 
 // startCluster starts n nodes in racks rack1 to rack3, ids from 1 on, and waits until all of them serve. They stop with the test.
@@ -166,7 +168,7 @@ func (n *testNode) start() {
 	n.internal = n.ctl.Addr()
 	if n.broker, err = New(Options{
 		Host: n.ctl, Listeners: listeners, Now: n.now, Logger: log, Rights: n.rights, Audit: n.audit,
-		LoginMax: n.loginMax, FirstUser: n.firstUser, Properties: n.properties,
+		LoginMax: n.loginMax, FirstUser: n.firstUser, Properties: n.properties, Revocations: n.revocations,
 	}); err != nil {
 		n.t.Fatal(err)
 	}

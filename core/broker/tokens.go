@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"crypto/subtle"
 	"slices"
@@ -98,24 +99,30 @@ func (b *Broker) alterTokens(ctx context.Context, c *meta.AlterTokens) *kcode.Re
 	return refusalOf(controller.OneError(b.ctl.Submit(ctx, c)))
 }
 
-// dropTokensOf deletes the delegation tokens of users who have no password left: nobody else may do it, and they would act for them for days.
-func (b *Broker) dropTokensOf(ctx context.Context, deleted []meta.CredentialName) {
-	image, drop := b.ctl.Image(), &meta.AlterTokens{}
-	for _, d := range deleted {
-		if hasPassword(image, d.User) {
-			continue
+// dropTokensOf deletes the delegation tokens of the users whose password a change has replaced, or whose last one it
+// has deleted. It ignores how a token was requested: whoever knew the password could describe it and so read its HMAC.
+func (b *Broker) dropTokensOf(ctx context.Context, before *meta.Image, change *userChange) {
+	image, drop, ended := b.ctl.Image(), &meta.AlterTokens{}, map[string]bool{}
+	for _, d := range change.Delete {
+		ended[principalText("User", d.User)] = !hasPassword(image, d.User)
+	}
+	for _, c := range change.Put {
+		old, existed := before.Credential(c.User, c.Mechanism)
+		if existed && change.refused[c.User] == nil && !bytes.Equal(old.StoredKey, c.StoredKey) {
+			ended[principalText("User", c.User)] = true
 		}
-		for t := range image.Tokens() {
-			if t.Owner == principalText("User", d.User) {
-				drop.Delete = append(drop.Delete, t.ID)
-			}
+	}
+	for t := range image.Tokens() {
+		if ended[t.Owner] || ended[t.Requester] {
+			drop.Delete = append(drop.Delete, t.ID)
 		}
 	}
 	if len(drop.Delete) == 0 {
 		return
 	}
 	if refused := b.alterTokens(ctx, drop); refused != nil {
-		b.log.Warn("cannot delete the delegation tokens of deleted users; they stay valid until expiry", "error", refused)
+		b.log.Warn("cannot delete the delegation tokens of changed or deleted users; run `sluice token list`",
+			"error", refused)
 	}
 }
 

@@ -35,6 +35,9 @@ func (u *users) Run(ctx context.Context) error {
 	var ending sync.WaitGroup
 	defer ending.Wait()
 	ending.Go(func() { u.endLogins(ctx) })
+	ending.Go(func() {
+		u.b.watchLogins(ctx, revokedPollMin, func(image *meta.Image) bool { return u.b.dropRevoked(ctx, image) })
+	})
 	ending.Go(func() { u.b.watchAdministrators(ctx) })
 	u.makeFirst(ctx)
 	t := time.NewTicker(expiredTokensPeriod)
@@ -54,29 +57,17 @@ type identityKey struct{}
 
 // endLogins ends the connections of clients whose password or delegation token was changed or deleted. Each node sees to its own.
 func (u *users) endLogins(ctx context.Context) {
-	for last := u.b.ctl.Image(); ; {
-		changed := u.b.ctl.Changed()
-		if u.b.ctl.Image().SameLogins(last) {
-			select {
-			case <-changed:
-				continue
-			case <-ctx.Done():
-				return
-			}
-		}
-		if !wait.Sleep(ctx, loginsEndAfter) {
-			return
-		}
-		last = u.b.ctl.Image()
+	u.b.watchLogins(ctx, loginsEndAfter, func(image *meta.Image) bool {
 		ended := u.b.server.EndLogins(func(c *kafka.Conn) bool {
 			who, _ := c.Value(identityKey{}).(*auth.Identity)
-			return who == nil || who.Holds(last)
+			return who == nil || who.Holds(image) && !u.b.tokenRevoked(image, who.TokenID)
 		})
 		if ended > 0 {
 			u.b.log.Info("disconnected clients because their credentials were changed or deleted",
 				"connections", ended)
 		}
-	}
+		return true
+	})
 }
 
 // makeFirst tries until the cluster has a user.

@@ -77,3 +77,11 @@ func (c *Conn) revoke() {
 	c.revoked.Store(true)
 	closeSocket(c.nc)
 }
+
+// TLSState returns the outcome of the TLS handshake, or the zero value for a connection without TLS.
+func (c *Conn) TLSState() tls.ConnectionState {
+	if tc, ok := c.nc.(*tls.Conn); ok {
+		return tc.ConnectionState()
+	}
+	return tls.ConnectionState{}
+}

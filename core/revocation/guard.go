@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+
+	"sluice/core/wait"
 )
 
 // ErrRevoked is returned for a certificate that was taken back, or that has such an authority above it.
@@ -51,6 +53,8 @@ type Guard struct {
 	o      GuardOptions
 	set    *metrics.Set
 	budget budget
+
+	reloaded wait.Notifier
 
 	mu struct {
 		sync.Mutex
@@ -93,6 +97,7 @@ func (g *Guard) Reload() error {
 		p.End()
 		g.refuse(&p.Peer, lists.reason(p.shown), "connection closed: certificate is revoked")
 	}
+	g.reloaded.Notify()
 	return nil
 }
 

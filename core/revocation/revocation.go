@@ -23,6 +23,8 @@ import (
 type Lists struct {
 	keys  map[string]struct{} // keyOf each certificate that was taken back
 	lists map[string]list     // by the name and the key of the issuer: an old and a new one can have one name
+
+	latest time.Time // of all revocation dates
 }
 
 // list is what is known of one list.
@@ -36,7 +38,7 @@ type list struct {
 
 func key(issuer, serial []byte) string { return string(issuer) + "\x00" + string(serial) }
 
-func keyOf(c *x509.Certificate) string { return key(c.RawIssuer, c.SerialNumber.Bytes()) }
+func keyOf(c *x509.Certificate) string { return entryOf(c.RawIssuer, c.SerialNumber.Bytes()) }
 
 // Shown is a certificate that somebody has shown, as lists name it.
 type Shown struct {
@@ -151,7 +153,10 @@ func (l *Lists) add(der []byte, authorities []*x509.Certificate, before Lists) e
 	}
 	l.lists[issuer] = one
 	for _, entry := range crl.RevokedCertificateEntries {
-		l.keys[key(crl.RawIssuer, entry.SerialNumber.Bytes())] = struct{}{}
+		l.keys[entryOf(crl.RawIssuer, entry.SerialNumber.Bytes())] = struct{}{}
+		if entry.RevocationTime.After(l.latest) {
+			l.latest = entry.RevocationTime
+		}
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func (n *instance) openBroker(authenticator *auth.Authenticator, first broker.Fi
 		Auth: authenticator, LoginMax: c.LoginMax, FirstUser: first, Rights: c.ACL.Rules(),
 		Authenticates: c.TLS.HTTP.CA != "" || slices.ContainsFunc(c.AllListeners(), authenticates),
 		Warnings:      SecurityWarnings(c), Audit: broker.AuditOptions{Topic: c.Audit.Topic},
-		SchemaRegistry: c.SchemaRegistry.Listen != "",
+		SchemaRegistry: c.SchemaRegistry.Listen != "", Revocations: n.revocations.guard,
 		ConnectionsMax: c.Limits.Connections, ConnectionsPerHostMax: c.Limits.ConnectionsPerHost,
 		MemoryBytes: c.Limits.RequestBytes, UnsentBytes: c.Limits.UnsentBytes, Properties: meta.Properties(c.Properties),
 	}
