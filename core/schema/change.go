@@ -115,7 +115,7 @@ type Configure struct {
 // ChangesMode reports whether the command sets or resets the mode.
 func (c *Configure) ChangesMode() bool { return c.ResetMode || c.Set.Mode != "" }
 
-func (m *Machine) configure(c *Configure) error {
+func (m *Machine) configure(c *Configure, owner string) error {
 	s := m.state
 	if err := s.checkWritable(c.Subject); err != nil && !c.ChangesMode() {
 		return err
@@ -125,7 +125,7 @@ func (m *Machine) configure(c *Configure) error {
 		return Errorf(NotPermitted, "Cannot import since found existing subjects: delete them, or add force=true.")
 	}
 	settings, exists := s.settings[c.Subject]
-	if err := s.checkRoom(0); err != nil && !exists {
+	if err := cmp.Or(s.checkRoom(0), s.checkShare(owner, len(c.Subject))); err != nil && !exists {
 		return err
 	}
 	if c.ResetConfig {
@@ -134,6 +134,6 @@ func (m *Machine) configure(c *Configure) error {
 	if c.ResetMode {
 		settings.Mode = ""
 	}
-	m.write(settingsChange(c.Subject, c.Set.over(settings)))
+	m.write(settingsChange(c.Subject, c.Set.over(settings)).ownedBy(owner))
 	return nil
 }

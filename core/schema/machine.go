@@ -14,6 +14,9 @@ type Command struct {
 	Delete    *Delete    `cbor:"2,keyasint,omitempty"`
 	Configure *Configure `cbor:"3,keyasint,omitempty"`
 	Restore   *Restore   `cbor:"4,keyasint,omitempty"`
+	// Owner accompanies a Register or a Configure. It is the user whose share of the registry the new records count
+	// against, and empty for an administrator.
+	Owner string `cbor:"5,keyasint,omitempty"`
 }
 
 // Result is the response to a Command.
@@ -62,11 +65,11 @@ func (m *Machine) Step(now time.Time, e Event) coordinator.Effects {
 	m.records = nil
 	switch {
 	case e.Register != nil:
-		result, err = m.register(now, e.Register)
+		result, err = m.register(now, e.Register, e.Owner)
 	case e.Delete != nil:
 		err = m.delete(e.Delete)
 	case e.Configure != nil:
-		err = m.configure(e.Configure)
+		err = m.configure(e.Configure, e.Owner)
 	case e.Restore != nil:
 		result.Added, err = m.restore(now, e.Restore)
 	default:
@@ -81,6 +84,7 @@ func (m *Machine) Step(now time.Time, e Event) coordinator.Effects {
 
 // write changes the state. The log may end after any record, so each one must leave a valid state.
 func (m *Machine) write(c change) {
+	c = m.state.keepOwner(c)
 	m.state.apply(c)
 	m.records = append(m.records, c.record())
 }

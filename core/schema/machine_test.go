@@ -102,14 +102,14 @@ func randomStep(rng *rand.Rand, l *logged) (result Result, meaning string) {
 		_ = l.remove(subject, rng.Int32N(4), rng.IntN(2) == 0)
 	case 3:
 		level := []Compatibility{None, Backward, FullTransitive}[rng.IntN(3)]
-		l.do(Command{Configure: &Configure{Subject: subject, Set: Settings{Compatibility: level}}})
+		l.doAs("User:a", Command{Configure: &Configure{Subject: subject, Set: Settings{Compatibility: level}}})
 	default:
 		text := fmt.Sprint(rng.IntN(6))
 		if target, err := l.state.Version(fmt.Sprint("s/", rng.IntN(8)), Latest, false); err == nil {
 			reference := Reference{"r", target.Subject, target.Number}
 			return l.do(l.plan(subject, text, reference)), fmt.Sprint(text, " importing ", target.ID)
 		}
-		return l.do(l.plan(subject, text)), text
+		return l.doAs([]string{"", "User:a", `User:"b"`}[rng.IntN(3)], l.plan(subject, text)), text
 	}
 	return result, ""
 }

@@ -25,6 +25,7 @@ type change struct {
 	kind    string
 	subject string // of a version or of settings
 	number  int32  // of a version, or a schema's id
+	owner   string // the user whose share the record counts against, if any
 
 	lastID   *int32
 	schema   *Schema
@@ -48,6 +49,12 @@ func settingsChange(subject string, s Settings) change {
 }
 
 func (c change) record() coordinator.Record {
+	r := c.recordWithoutOwner()
+	r.Value = withOwner(r.Value, c.owner)
+	return r
+}
+
+func (c change) recordWithoutOwner() coordinator.Record {
 	switch c.kind {
 	case kindSchema:
 		return encode(fmt.Sprintf("%s/%d", c.kind, c.number), c.schema)
@@ -105,7 +112,7 @@ func decode(key, value []byte) (change, error) {
 	if err != nil {
 		return c, fmt.Errorf("%w: key %.100q: %w", coordinator.ErrRecord, key, err)
 	}
-	return c, nil
+	return c.ownedBy(ownerIn(value)), nil
 }
 
 // positive returns 0 for anything but a positive decimal number.
@@ -118,6 +125,7 @@ func positive(text string) int32 {
 }
 
 func (s *State) apply(c change) {
+	s.account(c)
 	switch {
 	case c.lastID != nil:
 		s.lastID = max(s.lastID, *c.lastID)
@@ -158,7 +166,7 @@ func newSnapshot(s *State) *snapshot {
 
 func (p *snapshot) Next(bytesMax int) (records []coordinator.Record) {
 	for bytes := 0; bytes < bytesMax && !p.Done(); p.left = p.left[1:] {
-		r := p.state.current(p.left[0]).record()
+		r := p.state.keepOwner(p.state.current(p.left[0])).record()
 		records, bytes = append(records, r), bytes+len(r.Key)+len(r.Value)
 	}
 	return records

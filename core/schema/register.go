@@ -68,7 +68,7 @@ func (s *State) CheckMode(r *Register) error {
 	return s.checkWritable(r.Subject)
 }
 
-func (m *Machine) register(now time.Time, r *Register) (Result, error) {
+func (m *Machine) register(now time.Time, r *Register, owner string) (Result, error) {
 	s := m.state
 	if v, ok := s.Existing(r); ok {
 		return Result{ID: v.ID, Version: v.Number, GUID: v.GUID}, nil
@@ -91,13 +91,16 @@ func (m *Machine) register(now time.Time, r *Register) (Result, error) {
 	if err := s.checkRoom(schema.size() - stored.size()); err != nil {
 		return Result{}, err
 	}
+	if err := s.checkShare(owner, schema.size()-stored.size()+len(r.Subject)); err != nil {
+		return Result{}, err
+	}
 	if m.lostLog && s.lastID == 0 { // also for an import, which may lack the newest of the lost ids
 		m.write(lastIDChange(skipIDs(0, now)))
 	}
 	if stored.Text == "" {
-		m.write(schemaChange(schema))
+		m.write(schemaChange(schema).ownedBy(owner))
 	}
-	m.write(versionChange(Key{r.Subject, number}, &version{ID: schema.ID}))
+	m.write(versionChange(Key{r.Subject, number}, &version{ID: schema.ID}).ownedBy(owner))
 	return Result{ID: schema.ID, Version: number, GUID: schema.GUID}, nil
 }
 

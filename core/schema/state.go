@@ -21,6 +21,9 @@ type State struct {
 	referrers index[Key, int32] // the schemas that reference a version
 	versions  int
 	bytes     int
+
+	charges map[recordKey]charge // of the records that have an owner
+	used    map[string]usage     // by owner
 }
 
 type version struct {
@@ -51,6 +54,7 @@ func NewState() *State {
 		schemas: map[int32]Schema{}, subjects: map[string][]version{}, settings: map[string]Settings{},
 		byDigest: map[string]int32{}, byGUID: map[string]int32{},
 		versionOf: index[int32, Key]{}, referrers: index[Key, int32]{},
+		charges: map[recordKey]charge{}, used: map[string]usage{},
 	}
 }
 

@@ -35,6 +35,7 @@ func (who Caller) onSubject(operation kmsg.ACLOperation, subject string) acl.Acc
 	}
 	return acl.Access{
 		Principal: who.Principal, Host: who.Host, Operation: operation, Kind: kmsg.ACLResourceTypeTopic, Name: topic,
+		Scope: acl.SchemaRegistry,
 	}
 }
 
@@ -43,6 +44,15 @@ func (who Caller) onCluster(operation kmsg.ACLOperation) acl.Access {
 		Principal: who.Principal, Host: who.Host, Operation: operation, Kind: kmsg.ACLResourceTypeCluster,
 		Name: acl.ClusterName,
 	}
+}
+
+// ownerFor returns the user whose share of the registry a caller's records count against. An administrator has no
+// such limit, because it could add users to evade it.
+func (r *Registry) ownerFor(who Caller) string {
+	if r.cluster.Allows(who.onCluster(kmsg.ACLOperationAlter)) {
+		return ""
+	}
+	return who.Principal
 }
 
 func (r *Registry) mayDescribe(who Caller, subject string) bool {

@@ -38,7 +38,7 @@ func (r *Registry) Register(ctx context.Context, who Caller, q Registration) (sc
 		if command == nil {
 			return existing, err
 		}
-		result, err := r.submit(ctx, schema.Command{Register: command})
+		result, err := r.submit(ctx, schema.Command{Register: command, Owner: r.ownerFor(who)})
 		if err != nil {
 			return schema.Version{}, err
 		}
@@ -140,7 +140,7 @@ func (r *Registry) Configure(ctx context.Context, who Caller, c schema.Configure
 	if err := r.authorize(access, actionConfigure, c.Subject); err != nil {
 		return err
 	}
-	if _, err := r.submit(ctx, schema.Command{Configure: &c}); err != nil {
+	if _, err := r.submit(ctx, schema.Command{Configure: &c, Owner: r.ownerFor(who)}); err != nil {
 		return err
 	}
 	r.cluster.Audit(access, actionConfigure, describeChange(c), true)
