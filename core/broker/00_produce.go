@@ -178,6 +178,9 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 	rules := batchRules{settings: settings, version: p.version, now: p.now, transaction: p.transactionRule(part, group)}
 	batches, refused := rules.check(records)
 	if refused == nil {
+		refused = p.verifyGateway(topic.Name, batches)
+	}
+	if refused == nil {
 		refused = p.validateSchemas(topic.Name, settings, batches)
 	}
 	if refused != nil {
@@ -277,7 +280,9 @@ func (p *produce) fail(slot *kmsg.ProduceResponseTopicPartition, topic *meta.Top
 	why.Put(&slot.ErrorCode, &slot.ErrorMessage)
 	for _, r := range why.Records {
 		e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-		e.RelativeOffset, e.ErrorMessage = r.Index, &r.Message
+		if e.RelativeOffset = r.Index; r.Message != "" { // clients then use the partition's message
+			e.ErrorMessage = &r.Message
+		}
 		slot.ErrorRecords = append(slot.ErrorRecords, e)
 	}
 	if why.Code == kcode.NotLeaderOrFollower && p.version >= 10 && topic != nil && int(slot.Partition) < len(topic.Partitions) {

@@ -9,3 +9,5 @@ const heartbeat = 0
 
 // beside lets a test that mostly waits run beside others.
 func beside(t *testing.T) { t.Parallel() }
+
+const raceEnabled = false

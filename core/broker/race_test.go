@@ -13,3 +13,5 @@ const heartbeat = time.Second
 
 // beside would let a test run beside others, which is too much for a machine that looks for races.
 func beside(*testing.T) {}
+
+const raceEnabled = true

@@ -67,16 +67,23 @@ func decompressTo(dst []byte, c Codec, src []byte, limit int) (out []byte, err e
 	return out, nil
 }
 
+// gzipReader includes its source, so that decompressing a batch does not allocate.
+type gzipReader struct {
+	src  bytes.Reader
+	gzip gzip.Reader
+}
+
 func gunzip(dst, src []byte, limit int) ([]byte, error) {
-	r, ok := gzipReaders.Get().(*gzip.Reader)
+	r, ok := gzipReaders.Get().(*gzipReader)
 	if !ok {
-		r = new(gzip.Reader)
+		r = new(gzipReader)
 	}
 	defer gzipReaders.Put(r)
-	if err := r.Reset(bytes.NewReader(src)); err != nil {
+	r.src.Reset(src)
+	if err := r.gzip.Reset(&r.src); err != nil {
 		return nil, err
 	}
-	return readAll(dst, r, limit)
+	return readAll(dst, &r.gzip, limit)
 }
 
 func unlz4(dst, src []byte, limit int) ([]byte, error) {

@@ -1,6 +1,9 @@
 package record
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"fmt"
+)
 
 // Raw is a record whose headers stay encoded. Copying it to another batch is several times faster than copying a
 // Record with a few headers.
@@ -20,6 +23,38 @@ type RawHeaders struct {
 // EachRaw is like Each, but neither decodes nor validates headers. It is meant for batches that a Builder wrote.
 func (b Batch) EachRaw(fn func(Raw) error) error {
 	return each(b, (*decoder).raw, fn)
+}
+
+// EachHeader calls fn with the value of every header that has the given key, and the index of its record. The value is
+// valid during the call only. It validates the records like Each, but builds none, and does not allocate.
+func (b Batch) EachHeader(key string, fn func(index int32, value []byte)) (err error) {
+	records := []byte(b[HeaderBytes:])
+	if b.Codec() != None && len(records) > 0 {
+		buf := buffers.get()
+		defer buffers.put(buf)
+		if records, err = decompress((*buf)[:0], b.Codec(), records); err != nil {
+			return err
+		}
+		*buf = records
+	}
+	var d decoder
+	for i := range b.Count() {
+		if records, err = d.frame(records); err != nil {
+			return fmt.Errorf("record %d: %w", i, err)
+		}
+		for range d.raw().Headers.Count {
+			if name, value := d.headerKey(), d.bytes("header value"); string(name) == key {
+				fn(i, value)
+			}
+		}
+		if d.end(); d.err != nil {
+			return fmt.Errorf("record %d: %w", i, d.err)
+		}
+	}
+	if len(records) != 0 {
+		return fmt.Errorf("%w: %d unexpected bytes after the last record", ErrInvalid, len(records))
+	}
+	return nil
 }
 
 func (d *decoder) raw() Raw {

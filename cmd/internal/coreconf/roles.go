@@ -16,6 +16,9 @@ type ACL struct {
 	SuperUsers    []string        `yaml:"superUsers"`                // super.users
 	AllowEveryone bool            `yaml:"allowEveryoneIfNoAclFound"` // allow.everyone.if.no.acl.found
 	Roles         map[string]Role `yaml:"roles,omitempty"`
+	// VerifyGatewayNames rejects the readings, presence, command states and health reports in which a member of the
+	// role gateway names another gateway than itself.
+	VerifyGatewayNames bool `yaml:"verifyGatewayNames"`
 }
 
 // Role is the configuration of an [acl.Role].
@@ -31,7 +34,9 @@ func (a ACL) Rules() acl.Rules {
 	for name, r := range a.Roles {
 		roles[name] = acl.Role(r)
 	}
-	return acl.Rules{SuperUsers: a.SuperUsers, Closed: !a.AllowEveryone, Roles: roles}
+	return acl.Rules{
+		SuperUsers: a.SuperUsers, Closed: !a.AllowEveryone, Roles: roles, VerifyGatewayNames: a.VerifyGatewayNames,
+	}
 }
 
 func (a ACL) validate() error {
@@ -41,6 +46,9 @@ func (a ACL) validate() error {
 	if len(a.SuperUsers) == 0 && !a.AllowEveryone {
 		return errors.New("acl.superUsers: must not be empty when allowEveryoneIfNoAclFound is false: " +
 			"nobody could create the first ACL")
+	}
+	if _, ok := a.Roles[acl.RoleGateway]; a.VerifyGatewayNames && !ok {
+		return errors.New("acl.verifyGatewayNames: requires acl.roles.gateway, which gives each gateway its name")
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.Roles)) {
 		if !slices.Contains(acl.RoleNames(), name) {

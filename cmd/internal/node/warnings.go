@@ -6,6 +6,7 @@ import (
 
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/coreconf"
+	"sluice/core/acl"
 	"sluice/core/tlsfile"
 )
 
@@ -14,6 +15,11 @@ func SecurityWarnings(c *coreconf.Core) (out []string) {
 	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	for _, err := range c.ACL.Lint() {
 		warn("%v", err)
+	}
+	if _, ok := c.ACL.Roles[acl.RoleGateway]; ok && !c.ACL.VerifyGatewayNames {
+		warn("any gateway can write readings, presence, command states and health reports in another's name: " +
+			"check that each gateway's name matches its user (gateway/NAME), then set acl.verifyGatewayNames " +
+			"to true on every node and restart the nodes one at a time")
 	}
 	for _, l := range c.AllListeners() {
 		if l.Open() && !conf.IsLoopback(l.Listen) {
