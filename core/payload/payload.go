@@ -58,6 +58,17 @@ type Reading struct {
 	Interval int64
 	// Window is set on an aggregate. Value is then the mean, and Time the start of the window.
 	Window *Window
+
+	// Nanos is the part of the time below a millisecond, from 0 to 999,999 nanoseconds.
+	Nanos int32
+}
+
+// At returns the reading's time with its full precision.
+func (r *Reading) At() time.Time { return time.UnixMilli(r.Time).Add(time.Duration(r.Nanos)) }
+
+// SetTime sets Time and Nanos.
+func (r *Reading) SetTime(t time.Time) {
+	r.Time, r.Nanos = t.UnixMilli(), int32(t.Nanosecond()%int(time.Millisecond))
 }
 
 // Window summarises the readings of a series in a time range. Summaries can be merged in any order.
@@ -129,6 +140,8 @@ type Input struct {
 	TimeFields []string
 	// FixedTime is set if all readings have Message.Time, whatever times the payload contains.
 	FixedTime bool
+	// FixedNanos is then their Reading.Nanos.
+	FixedNanos int32
 	// Keep reports whether a field that would otherwise be omitted, such as text, is a reading. It may be nil.
 	Keep func(path string) bool
 	// States asks for Batch.States.

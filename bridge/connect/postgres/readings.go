@@ -5,7 +5,6 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -76,7 +75,7 @@ func (s *Sink) ConvertReadings(_ *kgo.Record, readings []payload.Reading) any {
 		if f, ok := r.Value.Float(); ok {
 			value = f
 		}
-		rows[i] = []any{time.UnixMilli(r.Time).UTC(), r.Zone, r.Measure, r.Device, value, r.Unit}
+		rows[i] = []any{r.At().UTC(), r.Zone, r.Measure, r.Device, value, r.Unit}
 		for _, c := range s.optional {
 			rows[i] = append(rows[i], cell(c, r))
 		}

@@ -57,6 +57,9 @@ func Append(dst []byte, r *payload.Reading) []byte {
 	} else {
 		dst = append(dst, cmp.Or(r.Value.Numeral(), "null")...)
 	}
+	if r.Nanos != 0 {
+		dst = strconv.AppendInt(append(dst, `,"time_nanos":`...), int64(r.Nanos), 10)
+	}
 	dst = appendReduction(dst, r)
 	for _, f := range [...][2]string{{"unit", r.Unit}, {"zone", r.Zone}, {"name", r.Name}, {"quality", r.Quality}} {
 		if f[1] != "" {
@@ -117,6 +120,9 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 	}
 	if err != nil || r.Device == "" || r.Measure == "" {
 		return errIncomplete
+	}
+	if nanos, ok := doc.Lookup("time_nanos").Float(); ok && nanos > 0 && nanos < float64(time.Millisecond) {
+		r.Nanos = int32(nanos)
 	}
 	if err := readReduction(doc, &r); err != nil {
 		return err

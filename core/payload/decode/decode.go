@@ -302,7 +302,9 @@ func (mp *mapping) setTime(out *Result) {
 	in := &out.in
 	for _, path := range in.TimeFields {
 		if n := in.Document.Lookup(path); n.Text() != "" {
-			in.Time, in.FixedTime = timestamp.Resolve(in, n, in.Time, &out.Batch), true
+			var at payload.Reading
+			at.SetTime(timestamp.ResolveExact(in, n, time.UnixMilli(in.Time), &out.Batch))
+			in.Time, in.FixedNanos, in.FixedTime = at.Time, at.Nanos, true
 			return
 		}
 	}

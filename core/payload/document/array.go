@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -69,7 +70,8 @@ func (w *walker) simultaneous(n *payload.Node, named bool) bool {
 }
 
 // timedNode adds one sample whose time is given outside it.
-func (w *walker) timedNode(n *payload.Node, s scope, at int64) {
-	s.Time, s.top, s.element = at, n.Shape == payload.Object, true
+func (w *walker) timedNode(n *payload.Node, s scope, at time.Time) {
+	s.SetTime(at)
+	s.top, s.element = n.Shape == payload.Object, true
 	w.node(n, s)
 }

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -24,7 +25,7 @@ const (
 // Extract adds the readings of in.Document to out.
 func Extract(in *payload.Input, out *payload.Batch) {
 	w := walker{in: in, out: out}
-	w.node(in.Document, scope{Reading: payload.Reading{Time: in.Time}, top: true})
+	w.node(in.Document, scope{Reading: payload.Reading{Time: in.Time, Nanos: in.FixedNanos}, top: true})
 	if len(out.Readings) > 0 && len(in.TimeFields) > 0 && !in.FixedTime && !w.timed {
 		out.Warn("time field %q is missing; the Kafka record's timestamp is used", in.TimeFields[0])
 	}
@@ -173,7 +174,7 @@ func (w *walker) value(n *payload.Node, f *fields, s scope, primary bool) {
 }
 
 // times returns the times in an array, which may be nil.
-func (w *walker) times(n *payload.Node, s *scope) (all []int64) {
+func (w *walker) times(n *payload.Node, s *scope) (all []time.Time) {
 	for i := 0; n != nil && i < len(n.Children); i++ {
 		all = append(all, w.timeOf(&n.Children[i], s))
 	}
@@ -182,7 +183,7 @@ func (w *walker) times(n *payload.Node, s *scope) (all []int64) {
 
 // field adds a field of an object, unless it describes the other fields. An array that is as long as columns has one
 // sample for each of these times.
-func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope, columns []int64) {
+func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope, columns []time.Time) {
 	if at := w.keyTime(n.Key); at != nil {
 		w.timedNode(n, *outer, w.timeOf(at, outer))
 		return
@@ -257,7 +258,7 @@ func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
 		}
 	}
 	if t := f.of[clock]; t != nil && !s.fixed {
-		s.Time = w.timeOf(withDate(n, t), s)
+		s.SetTime(w.timeOf(withDate(n, t), s))
 	}
 	if f.of[latitude] != nil {
 		w.setPosition(f, s)

@@ -86,22 +86,22 @@ func withDate(n, t *payload.Node) *payload.Node {
 }
 
 // timeOf returns the time in a field, or the scope's time if the field has none that can be used.
-func (w *walker) timeOf(n *payload.Node, s *scope) int64 {
+func (w *walker) timeOf(n *payload.Node, s *scope) time.Time {
 	if s.fixed || w.in.FixedTime {
-		return s.Time
+		return s.At()
 	}
 	w.timed = true
 	in, t := w.in, unwrap(n)
 	switch {
 	case t.Shape == payload.Array:
 		w.out.Warn("field %q: an array is not a time; %s", payload.Abbreviate(n.Key), timestamp.FallbackText(in, s.Time))
-		return s.Time
+		return s.At()
 	case t.Text() == "":
-		return s.Time
+		return s.At()
 	case isOneOf(n.Key[max(0, len(n.Key)-len("utc")):], "utc") || isOneOf(n.Key[:min(len(n.Key), len("utc"))], "utc"):
 		utc := *in
 		utc.Timezone = time.UTC
-		return timestamp.Resolve(&utc, t, s.Time, w.out)
+		return timestamp.ResolveExact(&utc, t, s.At(), w.out)
 	}
-	return timestamp.Resolve(in, t, s.Time, w.out)
+	return timestamp.ResolveExact(in, t, s.At(), w.out)
 }

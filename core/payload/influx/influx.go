@@ -89,8 +89,8 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		p := &points[i]
 		r := payload.Reading{Time: in.Time, Zone: s.zone, Device: s.device, Unit: s.unit, Labels: s.labels}
 		if !in.FixedTime {
-			var err error
-			if r.Time, err = p.timeOf(unit, in.Time); err != nil {
+			at, err := p.timeOf(unit, in.Time)
+			if r.SetTime(at); err != nil {
 				out.Warn("line %d: %v; the Kafka record's timestamp is used", p.line, err)
 			}
 		}

@@ -37,22 +37,22 @@ func ParsePrecision(s string) (string, error) {
 	return s, nil
 }
 
-// timeOf returns the point's time in milliseconds. If the timestamp is not plausible in the stated unit, its magnitude
-// decides: clients state nanoseconds by default, whatever their users pass.
-func (p *point) timeOf(unit time.Duration, recordTime int64) (int64, error) {
+// timeOf returns the point's time. If the timestamp is not plausible in the stated unit, its magnitude decides: clients
+// state nanoseconds by default, whatever their users pass.
+func (p *point) timeOf(unit time.Duration, recordTime int64) (time.Time, error) {
+	arrival := time.UnixMilli(recordTime)
 	n, err := p.parseTimestamp()
 	if err != nil || p.timestamp == "" {
-		return recordTime, err
+		return arrival, err
 	}
-	arrival := time.UnixMilli(recordTime)
 	if n > 0 && n <= math.MaxInt64/int64(unit) {
 		if t, err := timestamp.Check(time.Unix(0, n*int64(unit)), arrival); err == nil {
-			return t.UnixMilli(), nil
+			return t, nil
 		}
 	}
 	t, err := timestamp.FromNumber(float64(n), arrival)
 	if err != nil {
-		return recordTime, err
+		return arrival, err
 	}
-	return t.UnixMilli(), nil
+	return timestamp.Exact(t, payload.Int(n)), nil
 }

@@ -1,11 +1,12 @@
 // Package senml decodes Sensor Measurement Lists (RFC 8428) in JSON and CBOR.
 //
 // Each record is a reading with its own name, unit and time. Records with the units lat and lon give the position of
-// the others.
+// the others of their device and time.
 package senml
 
 import (
 	"cmp"
+	"math"
 	"strings"
 	"time"
 
@@ -52,6 +53,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		return err
 	}
 	n := survey(entries)
+	positions := trackOf(entries, &n, in)
 	for i := range entries {
 		e := &entries[i]
 		if e.err != nil {
@@ -59,11 +61,18 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 			out.Warn("SenML record %d: %v", e.index, e.err)
 			continue
 		}
-		if e.isCoordinate() {
+		if e.isCoordinate() && !n.onlyCoordinates {
 			continue
 		}
-		r := payload.Reading{Time: e.millis(in, out), Value: e.value, Unit: e.unit, Position: n.position}
-		if in.City {
+		r := payload.Reading{Value: e.value, Unit: e.unit}
+		if r.SetTime(e.timeOf(in, out)); len(positions) > 0 {
+			r.Position = positions.at(n.owner(e), r.At())
+		}
+		if n.onlyCoordinates { // a tracker's position needs a reading to carry it
+			if r.Measure, r.Unit = e.unit, ""; !in.City {
+				r.Device = n.owner(e)
+			}
+		} else if in.City {
 			r.Measure = cmp.Or(string(in.Header(payload.HeaderMeasure)), n.cityMeasure(e))
 		} else {
 			r.Device, r.Measure = n.split(e)
@@ -83,45 +92,45 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 
 func (e *entry) isCoordinate() bool { return e.unit == "lat" || e.unit == "lon" }
 
-// millis returns the time of a reading.
-func (e *entry) millis(in *payload.Input, out *payload.Batch) int64 {
+// timeOf returns the time of a reading.
+func (e *entry) timeOf(in *payload.Input, out *payload.Batch) time.Time {
+	recorded := time.UnixMilli(in.Time)
 	if in.FixedTime {
-		return in.Time
+		return recorded.Add(time.Duration(in.FixedNanos))
 	}
 	if e.date != nil {
-		return timestamp.Resolve(in, e.date, in.Time, out) + int64(max(-relativeMax, min(e.time, relativeMax))*1000)
+		offset := math.Round(max(-relativeMax, min(e.time, relativeMax)) * 1e6)
+		return timestamp.ResolveExact(in, e.date, recorded, out).Add(time.Duration(offset) * time.Microsecond)
 	}
-	arrival := time.UnixMilli(in.Time)
+	arrival := recorded
 	if e.time < relativeMax {
 		// A route may have set the record's timestamp from the pack, so relative times count from the arrival.
-		if arrival = in.Arrival(); e.time == 0 && arrival.UnixMilli() == in.Time {
-			return in.Time
+		if arrival = in.Arrival(); e.time == 0 && arrival.Equal(recorded) {
+			return recorded
 		}
 	}
-	t, err := Time(e.seconds(arrival), arrival)
+	seconds := e.seconds(arrival)
+	t, err := Time(seconds, arrival)
 	if err != nil {
 		out.Warn("SenML record %d: %v; the Kafka record's timestamp is used", e.index, err)
-		return in.Time
+		return recorded
 	}
-	return t.UnixMilli()
+	// The sum of a base time and a time is accurate to a microsecond.
+	return timestamp.Exact(t, payload.Float(seconds)).Round(time.Microsecond)
 }
 
 // pack describes the names in a pack, apart from those of coordinates.
 type pack struct {
 	oneName, oneBase, oneUnit bool
-	position                  *payload.Position
+	onlyCoordinates           bool
 }
 
 func survey(entries []entry) pack {
 	p := pack{oneName: true, oneBase: true, oneUnit: true}
 	var first *entry
-	var lat, lon payload.Value
 	for i := range entries {
 		switch e := &entries[i]; {
-		case e.unit == "lat":
-			lat = e.value
-		case e.unit == "lon":
-			lon = e.value
+		case e.isCoordinate():
 		case first == nil:
 			first = e
 		default:
@@ -131,11 +140,7 @@ func survey(entries []entry) pack {
 			p.oneUnit = p.oneUnit && e.unit == first.unit
 		}
 	}
-	y, hasLat := lat.Float()
-	x, hasLon := lon.Float()
-	if hasLat && hasLon {
-		p.position = payload.NewPosition(y, x)
-	}
+	p.onlyCoordinates = first == nil
 	return p
 }
 

@@ -30,6 +30,11 @@ var errNoZone = errors.New(`the time has no UTC offset; set "timezone" in the ma
 // Resolve returns the time in a field, in milliseconds. If that time is invalid or ambiguous, it adds a warning to out
 // and returns fallback.
 func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Batch) int64 {
+	return ResolveExact(in, n, time.UnixMilli(fallback), out).UnixMilli()
+}
+
+// ResolveExact is like Resolve, but keeps the precision of the field.
+func ResolveExact(in *payload.Input, n *payload.Node, fallback time.Time, out *payload.Batch) time.Time {
 	arrival, zone := time.UnixMilli(in.Time), in.Timezone
 	if zone == nil {
 		zone = time.UTC
@@ -44,10 +49,10 @@ func Resolve(in *payload.Input, n *payload.Node, fallback int64, out *payload.Ba
 		err = errNoZone
 	}
 	if err != nil {
-		out.Warn("field %q: %v; %s", payload.Abbreviate(n.Key), err, FallbackText(in, fallback))
+		out.Warn("field %q: %v; %s", payload.Abbreviate(n.Key), err, FallbackText(in, fallback.UnixMilli()))
 		return fallback
 	}
-	return t.UnixMilli()
+	return Exact(t, n.Value)
 }
 
 // FallbackText ends a warning about an invalid time. It names the time that replaces it.
