@@ -22,6 +22,12 @@ type ReadingSink interface {
 	ConvertReadings(r *kgo.Record, readings []payload.Reading) any
 }
 
+// Overwriter is a ReadingSink whose destination keeps one reading per series and time.
+type Overwriter interface {
+	// Overwrites is called for each reading in order. If the reading replaces a different one, it returns the fix.
+	Overwrites(r *payload.Reading) (fix string)
+}
+
 // Decode returns the readings of a record that a table with these columns stores. It uses the built-in profiles.
 func (cs Columns) Decode(r *kgo.Record) ([]payload.Reading, error) {
 	_, result := new(reading.Decoder).Decode(r)
@@ -74,6 +80,14 @@ func (f *feed) loadSchema(ctx context.Context, r *kgo.Record) error {
 // decode converts the readings of an item's record. An error is the reason why the record is not recognised.
 func (f *feed) decode(sink ReadingSink, columns Columns, it *item) error {
 	message, result := f.decoder.Decode(it.row.Record)
+	if o, ok := sink.(Overwriter); ok {
+		for i := range result.Readings {
+			if fix := o.Overwrites(&result.Readings[i]); fix != "" {
+				result.Warn("a reading of %q overwrites another with the same device and time in the destination: %s",
+					payload.Abbreviate(result.Readings[i].Measure), fix)
+			}
+		}
+	}
 	f.runner.undecodedOf(f.Name).Observe(message, result, time.Now())
 	if result.Err != nil {
 		return result.Err

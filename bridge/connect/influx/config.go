@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,13 +31,14 @@ type Options struct {
 
 	Measurement string        `yaml:"measurement"`
 	Columns     []string      `yaml:"columns"`   // optional fields
+	Tags        []string      `yaml:"tags"`      // labels that become tags; "*" for all
 	Retention   time.Duration `yaml:"retention"` // of the server; 0: the server reports it
 }
 
 // IsSet implements connect.SinkConfig.
 func (o Options) IsSet() bool {
 	return o.URL+o.Database+o.RetentionPolicy+o.Org+o.Bucket+o.User+o.PasswordFile+o.TokenFile+o.Measurement != "" ||
-		len(o.Columns) > 0 || o.Retention != 0
+		len(o.Columns)+len(o.Tags) > 0 || o.Retention != 0
 }
 
 // NewSink implements connect.SinkConfig.
@@ -60,6 +62,8 @@ func (o Options) validate() error {
 		return errors.New("user: set both user and passwordFile, or neither")
 	case o.User != "" && o.TokenFile != "":
 		return errors.New("tokenFile: cannot be combined with user")
+	case slices.Contains(o.Tags, ""):
+		return errors.New(`tags: a name is empty: list the names of labels, or "*" for all`)
 	case o.Retention < 0:
 		return fmt.Errorf("retention: %s: must not be negative", o.Retention)
 	case !measurementName().MatchString(o.Measurement):
@@ -83,8 +87,8 @@ func (o Options) server() (*url.URL, error) {
 }
 
 // writeURL returns the write endpoint of a server.
-func (o Options) writeURL(server *url.URL) string {
-	u, query := server.JoinPath("write"), url.Values{"precision": {"ms"}}
+func (o Options) writeURL(server *url.URL, precision string) string {
+	u, query := server.JoinPath("write"), url.Values{"precision": {precision}}
 	if o.Bucket != "" {
 		u = server.JoinPath("api/v2/write")
 	}

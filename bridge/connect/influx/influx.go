@@ -2,7 +2,7 @@
 //
 // Delivery is at least once. A point depends only on its reading and always has the reading's time, so InfluxDB
 // overwrites a repeated point with itself. A record of which the server does not store every reading is rejected; its
-// other readings are stored.
+// other readings are stored. A reading that overwrites a different one is stored too, and reported.
 package influx
 
 import (
@@ -36,11 +36,12 @@ const (
 
 // Sink is a measurement on a server.
 type Sink struct {
-	o        Options
-	columns  connect.Columns
-	server   *url.URL
-	writeURL string
-	client   http.Client
+	o       Options
+	columns connect.Columns
+	server  *url.URL
+	tags    tags
+	recent  recent
+	client  http.Client
 
 	limits     limits
 	discovered time.Time
@@ -54,7 +55,7 @@ func New(o Options) (*Sink, error) {
 	if err := cmp.Or(badURL, badColumns, o.validate()); err != nil {
 		return nil, err
 	}
-	s := &Sink{o: o, columns: columns, server: server, writeURL: o.writeURL(server)}
+	s := &Sink{o: o, columns: columns, server: server, tags: o.Tags}
 	// After a redirect the client would send a GET without the points.
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return s, nil
@@ -85,8 +86,8 @@ func (s *Sink) Convert(r *kgo.Record) (any, error) {
 func (s *Sink) ConvertReadings(_ *kgo.Record, readings []payload.Reading) any {
 	points := make([]point, 0, len(readings))
 	for i := range readings {
-		if line := appendLine(nil, s.o.Measurement, s.columns, &readings[i]); len(line) > 0 {
-			points = append(points, point{time: readings[i].Time, line: line})
+		if line := appendLine(nil, s.o.Measurement, s.tags, s.columns, &readings[i]); len(line) > 0 {
+			points = append(points, point{time: readings[i].Time, nanos: readings[i].Nanos, line: line})
 		}
 	}
 	return points
@@ -97,7 +98,7 @@ func (s *Sink) Share(rows []connect.Row) int {
 	size := 0
 	for i, r := range rows {
 		for _, p := range r.Value.([]point) {
-			size += len(p.line)
+			size += len(p.line) + nanosDigits
 		}
 		if size > bodyBytesMax && i > 0 {
 			return i
@@ -120,7 +121,8 @@ func (s *Sink) Write(ctx context.Context, rows []connect.Row) error {
 			if err := s.limits.check(p.time, now); err != nil {
 				rejected[i] = err
 			} else {
-				points = append(points, point{p.time, p.line, i})
+				p.row = i
+				points = append(points, p)
 			}
 		}
 	}
@@ -135,13 +137,19 @@ func (s *Sink) Write(ctx context.Context, rows []connect.Row) error {
 
 // send writes points. Only a single record with very many readings needs more than one request.
 func (s *Sink) send(ctx context.Context, points []point, rejected connect.Rejections) (refusal error) {
+	precision := "ms"
+	if slices.ContainsFunc(points, func(p point) bool { return p.nanos != 0 }) {
+		precision = "ns"
+	}
 	for len(points) > 0 {
 		var lines []byte
 		n := 0
-		for ; n < len(points) && (n == 0 || len(lines)+len(points[n].line) <= bodyBytesMax); n++ {
-			lines = append(lines, points[n].line...)
+		for ; n < len(points) && (n == 0 || len(lines)+len(points[n].line)+nanosDigits <= bodyBytesMax); n++ {
+			if lines = append(lines, points[n].line...); precision == "ns" {
+				lines = fmt.Appendf(lines[:len(lines)-1], "%0*d\n", nanosDigits, points[n].nanos)
+			}
 		}
-		resp, body, err := s.request(ctx, http.MethodPost, s.writeURL, lines, responseBytesMax)
+		resp, body, err := s.request(ctx, http.MethodPost, s.o.writeURL(s.server, precision), lines, responseBytesMax)
 		if err == nil {
 			err = evaluate(resp, body, points[:n], rejected)
 		}

@@ -33,7 +33,7 @@ func TestLines(t *testing.T) {
 		"r,measure=m text=\"say \\\"a\\\"\n\\\\\" 7":     {Value: payload.String("say \"a\"\n\\")},
 	} {
 		r.Measure, r.Time = "m", 7
-		if got := string(appendLine(nil, "r", columns, &r)); got != want+"\n" {
+		if got := string(appendLine(nil, "r", nil, columns, &r)); got != want+"\n" {
 			t.Errorf("got  %swant %s", got, want)
 		}
 	}
@@ -49,7 +49,7 @@ func FuzzLine(f *testing.F) {
 		}
 		r := payload.Reading{Time: 7, Device: payload.CleanText(device), Quality: payload.CleanText(quality),
 			Value: payload.Float(1)}
-		line := appendLine(nil, "r", columns, &r)
+		line := appendLine(nil, "r", nil, columns, &r)
 		d := lineprotocol.NewDecoderWithBytes(line)
 		d.Next()
 		name, value, err := d.NextField()

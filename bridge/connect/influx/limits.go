@@ -40,7 +40,7 @@ func (l limits) check(millis int64, now time.Time) error {
 	case l.retention > 0 && at.Before(now.Add(-l.retention+clockMargin)):
 		return fmt.Errorf("%w: the reading's time is %s, and the retention period is %g days", connect.ErrExpired,
 			at.Format(time.RFC3339), l.retention.Hours()/24)
-	case millis > timeMax || millis < -timeMax,
+	case millis >= timeMax || millis < -timeMax,
 		l.victoria && (millis <= 0 || at.After(now.Add(victoriaAheadMax-clockMargin))):
 		return fmt.Errorf("the server cannot store a reading with the time %s: correct the device's clock",
 			at.Format(time.RFC3339))

@@ -3,6 +3,7 @@ package influx
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,19 +13,44 @@ import (
 
 // point is one reading.
 type point struct {
-	time int64  // in milliseconds
-	line []byte // with its line break
-	row  int    // the index of its record in a write
+	time  int64  // in milliseconds
+	nanos int32  // beyond them
+	line  []byte // with its line break
+	row   int    // the index of its record in a write
 }
+
+// nanosDigits turn a timestamp in milliseconds into one in nanoseconds.
+const nanosDigits = 6
+
+// tags are the names of the labels that become tags.
+type tags []string
+
+func (t tags) has(label string) bool { return slices.Contains(t, label) || slices.Contains(t, "*") }
+
+// tagName adds a prefix to a label's name if a server reserves it, or if it could be that of another tag or a field.
+func tagName(label string) string {
+	const prefix = "label_"
+	if slices.Contains(reservedNames, label) || strings.HasPrefix(label, "_") || strings.HasPrefix(label, prefix) {
+		return prefix + label
+	}
+	return label
+}
+
+var reservedNames = append(connect.AllColumns().Header(), "field", "db")
 
 // appendLine appends a reading in line protocol. It appends nothing if the reading has no field. Each field always has
 // the same type, so devices cannot cause a type conflict.
-func appendLine(b []byte, measurement string, columns connect.Columns, r *payload.Reading) []byte {
+func appendLine(b []byte, measurement string, t tags, columns connect.Columns, r *payload.Reading) []byte {
 	start := len(b)
 	b = append(b, measurement...)
 	for _, tag := range [...][2]string{{"device", r.Device}, {"measure", r.Measure}, {"unit", r.Unit}, {"zone", r.Zone}} {
 		if tag[1] != "" { // the protocol has no empty tags
 			b = appendTagValue(append(append(append(b, ','), tag[0]...), '='), tag[1])
+		}
+	}
+	for _, l := range r.Labels {
+		if t.has(l.Name) {
+			b = appendTagValue(append(appendTagValue(append(b, ','), tagName(l.Name)), '='), l.Value)
 		}
 	}
 	separator := byte(' ')

@@ -1,0 +1,64 @@
+package influx
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"sluice/bridge/connect"
+	"sluice/core/payload"
+)
+
+func TestDifferentReadingsAreDifferentPointsOrReported(t *testing.T) {
+	reading := func(nanos int32, value int64, labels ...payload.Label) payload.Reading {
+		return payload.Reading{Time: 7, Nanos: nanos, Measure: "m", Value: payload.Int(value), Labels: labels}
+	}
+	phase := func(name string) payload.Label { return payload.Label{Name: "phase", Value: name} }
+	phases := []payload.Reading{reading(0, 1, phase("L1")), reading(0, 1, phase("L2")), reading(0, 1, phase("L1"))}
+	for name, c := range map[string]struct {
+		tags     []string
+		readings []payload.Reading
+		want     string
+		reported []int
+	}{
+		"labels without tags": {nil, phases,
+			"ms|,measure=m value=1 7|,measure=m value=1 7|,measure=m value=1 7", []int{1}},
+		"labels as tags": {[]string{"phase"}, phases[:2],
+			"ms|,measure=m,phase=L1 value=1 7|,measure=m,phase=L2 value=1 7", nil},
+		"all labels": {[]string{"*"}, []payload.Reading{reading(0, 1, payload.Label{Name: "device", Value: "a b"},
+			payload.Label{Name: "x=y", Value: "z"})}, `ms|,measure=m,label_device=a\ b,x\=y=z value=1 7`, nil},
+		"4 kHz": {nil, []payload.Reading{reading(0, 1), reading(250_000, 2)},
+			"ns|,measure=m value=1 7000000|,measure=m value=2 7250000", nil},
+		"one time": {nil, []payload.Reading{reading(0, 1), reading(0, 2)},
+			"ms|,measure=m value=1 7|,measure=m value=2 7", []int{1}},
+	} {
+		sent := make(chan string, 1)
+		s, err := openSink(t, Options{Database: "d", Tags: c.tags}, "", func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			sent <- r.URL.Query().Get("precision") + "\n" + string(body)
+			w.WriteHeader(http.StatusNoContent)
+		})
+		if err == nil {
+			err = s.Write(t.Context(), []connect.Row{{Value: s.ConvertReadings(nil, c.readings)}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.ReplaceAll(<-sent, "\nreadings", "|"); got != c.want+"\n" {
+			t.Errorf("%s: sent %s", name, got)
+		}
+		for range 2 { // a retry
+			var reported []int
+			for i := range c.readings {
+				if s.Overwrites(&c.readings[i]) != "" {
+					reported = append(reported, i)
+				}
+			}
+			if !slices.Equal(reported, c.reported) {
+				t.Errorf("%s: reported %v", name, reported)
+			}
+		}
+	}
+}
