@@ -34,7 +34,7 @@ func (s *store) clear(p *plan) (daysFrom uint32, err error) {
 	}
 	return daysFrom, s.update(func(tx *bolt.Tx) error {
 		for i := range morning {
-			if err := mergeInto(tx.Bucket(bucketPoints[Day]), morning[i:i+1]); err != nil {
+			if err := s.mergeInto(tx.Bucket(bucketPoints[Day]), morning[i:i+1]); err != nil {
 				return err
 			}
 		}
@@ -42,7 +42,8 @@ func (s *store) clear(p *plan) (daysFrom uint32, err error) {
 		for hour, e := range p.ledger {
 			reread.entry(hour).Records = -min(e.Records, p.held[hour])
 		}
-		return errors.Join(reread.addTo(tx), tx.Bucket(bucketMeta).Delete(keyLegacy), deleteEmptySeries(tx))
+		return errors.Join(
+			reread.addTo(tx, s.damage), tx.Bucket(bucketMeta).Delete(keyLegacy), deleteEmptySeries(tx))
 	})
 }
 
@@ -53,8 +54,8 @@ func (s *store) dayUntil(day, hour uint32) (puts []put, ok bool, err error) {
 	sums, missing := map[uint32]cell{}, int64(0)
 	err = s.view(func(tx *bolt.Tx) error {
 		return errors.Join(
-			eachCell(tx, Day, day, day, nil, func(_, _ uint32, c cell) { missing += c.count }),
-			eachCell(tx, Hour, uint32(begin/hourMs), uint32((end-1)/hourMs), nil, func(id, slot uint32, c cell) {
+			s.eachCell(tx, Day, day, day, nil, func(_, _ uint32, c cell) { missing += c.count }),
+			s.eachCell(tx, Hour, uint32(begin/hourMs), uint32((end-1)/hourMs), nil, func(id, slot uint32, c cell) {
 				if missing -= c.count; slot < hour {
 					sum := sums[id]
 					sum.merge(c)
@@ -86,7 +87,7 @@ func (s *store) truncate(r Resolution, from uint32) (err error) {
 				if binary.BigEndian.Uint32(key) == from/r.slots() {
 					keep = from % r.slots()
 				}
-				if err := truncateBlock(b, key, keep); err != nil {
+				if err := s.truncateBlock(b, r, key, keep); err != nil {
 					return err
 				}
 			}
@@ -97,12 +98,10 @@ func (s *store) truncate(r Resolution, from uint32) (err error) {
 }
 
 // truncateBlock keeps the first cells of a block.
-func truncateBlock(b *bolt.Bucket, key []byte, keep uint32) error {
+func (s *store) truncateBlock(b *bolt.Bucket, r Resolution, key []byte, keep uint32) error {
 	var whole block
 	if keep > 0 {
-		if err := whole.decode(b.Get(key)); err != nil {
-			return err
-		}
+		whole = s.readBlock(r, key, b.Get(key))
 		clear(whole[keep:])
 	}
 	if whole == (block{}) {
@@ -136,7 +135,7 @@ func deleteEmptySeries(tx *bolt.Tx) error {
 }
 
 // eachCell visits the cells in the slots first..last, of the series that wanted accepts, or of all if it is nil.
-func eachCell(tx *bolt.Tx, r Resolution, first, last uint32, wanted func(id uint32) bool,
+func (s *store) eachCell(tx *bolt.Tx, r Resolution, first, last uint32, wanted func(id uint32) bool,
 	visit func(id, slot uint32, c cell),
 ) error {
 	cursor := tx.Bucket(bucketPoints[r]).Cursor()
@@ -148,11 +147,7 @@ func eachCell(tx *bolt.Tx, r Resolution, first, last uint32, wanted func(id uint
 		if wanted != nil && !wanted(id) {
 			continue
 		}
-		var whole block
-		if err := whole.decode(value); err != nil {
-			return err
-		}
-		for i, c := range whole {
+		for i, c := range s.readBlock(r, key, value) {
 			if slot := begin + uint32(i); c.count > 0 && slot >= first && slot <= last {
 				visit(id, slot, c)
 			}

@@ -90,6 +90,7 @@ type Point struct {
 type History struct {
 	o       Options
 	store   *store
+	damage  *damage
 	set     *metrics.Set
 	taken   *metrics.Counter
 	leftOut *metrics.Counter
@@ -134,6 +135,7 @@ func Open(o Options) (*History, error) {
 		return nil, fmt.Errorf("create the history directory: %w", err)
 	}
 	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings}}
+	h.damage = &damage{logger: o.Logger}
 	h.events = position.NewLog("history", o.Logger, h.set)
 	h.source.Name, h.source.Logger, h.disk.Name, h.disk.Logger = "history", o.Logger, "history file", o.Logger
 	err := h.open()
@@ -148,12 +150,14 @@ func Open(o Options) (*History, error) {
 }
 
 // again puts a damaged file aside, in place of an earlier one, and begins a new one.
-func (h *History) again(damage error) error {
+func (h *History) again(cause error) error {
 	file := filepath.Join(h.o.Dir, FileName)
-	h.o.Logger.Warn("history file is corrupt; rebuilding it from the topics", "error", damage, "file", file+".damaged")
+	h.o.Logger.Warn("history file is corrupt; rebuilding it from the topics", "error", cause, "file", file+".damaged")
 	if err := os.Rename(file, file+".damaged"); err != nil {
 		return fmt.Errorf("rename the corrupt history file: %w", err)
 	}
+	h.damage.note(fmt.Sprintf("the whole file, which was renamed to %s.damaged at %s", FileName,
+		time.Now().UTC().Format(time.RFC3339)))
 	return h.open()
 }
 
@@ -174,7 +178,7 @@ func (l Limits) orDefault() Limits {
 }
 
 func (h *History) open() error {
-	s, err := openStore(filepath.Join(h.o.Dir, FileName), time.Local)
+	s, err := openStore(filepath.Join(h.o.Dir, FileName), time.Local, h.damage)
 	if err != nil {
 		return err
 	}
@@ -195,8 +199,10 @@ func (h *History) load() error {
 	h.mu.series, h.mu.retiring, h.mu.budget = map[Series]*series{}, map[Series]bool{}, payload.NewBudget(seriesMax)
 	h.mu.minutes, h.mu.cells = map[uint32]map[uint32]*cell{}, 0
 	for _, one := range all {
+		if h.mu.lastID = max(h.mu.lastID, one.ID); one.Series == (Series{}) { // its entry is corrupt
+			continue
+		}
 		h.mu.series[one.Series] = one
-		h.mu.lastID = max(h.mu.lastID, one.ID)
 		if one.Device != "" {
 			h.mu.budget.Restore(one.owner())
 		}

@@ -233,7 +233,8 @@ func TestDamagedFileIsMadeAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			h = open(t, dir, Limits{})
-			if _, err := os.Stat(filepath.Join(dir, FileName+".damaged")); err != nil || len(h.topics) != 0 {
+			if _, err := os.Stat(filepath.Join(dir, FileName+".damaged")); err != nil || len(h.topics) != 0 ||
+				h.Damage() == nil {
 				t.Errorf("%v; topics %v", err, h.topics)
 			}
 		})

@@ -57,12 +57,12 @@ func (e *ledgerEntry) cover(timeMs int64) {
 }
 
 // addTo adds the entries to those in the file.
-func (l ledger) addTo(tx *bolt.Tx) error {
+func (l ledger) addTo(tx *bolt.Tx, d *damage) error {
 	b := tx.Bucket(bucketLedger)
 	for hour, e := range l {
 		key, sum := binary.BigEndian.AppendUint32(nil, hour), ledgerEntry{Oldest: math.MaxInt64}
 		if old := b.Get(key); old != nil && cbor.Unmarshal(old, &sum) != nil {
-			return errBlock
+			sum = lostEntry(hour, d)
 		}
 		sum.Records, sum.Oldest, sum.Newest = sum.Records+e.Records, min(sum.Oldest, e.Oldest), max(sum.Newest, e.Newest)
 		value, err := cbor.Marshal(sum)
@@ -76,6 +76,14 @@ func (l ledger) addTo(tx *bolt.Tx) error {
 	return nil
 }
 
+// lostEntry replaces a corrupt entry with one that has more records than any topic, so that a rebuild keeps the points
+// up to the end of its hour.
+func lostEntry(hour uint32, d *damage) ledgerEntry {
+	begin := int64(hour) * hourMs
+	d.note("the count of the records from the hour of " + time.UnixMilli(begin).UTC().Format(time.RFC3339))
+	return ledgerEntry{Records: math.MaxInt64 / 2, Newest: begin + hourMs - 1}
+}
+
 // loadLedger reads the ledger, and the positions before which it counts readings instead of records.
 func (s *store) loadLedger() (l ledger, legacy map[string]*topicPosition, err error) {
 	l = ledger{}
@@ -84,8 +92,11 @@ func (s *store) loadLedger() (l ledger, legacy map[string]*topicPosition, err er
 			return errBlock
 		}
 		return tx.Bucket(bucketLedger).ForEach(func(key, value []byte) error {
-			if len(key) != 4 || cbor.Unmarshal(value, l.entry(binary.BigEndian.Uint32(key))) != nil {
+			if len(key) != 4 {
 				return errBlock
+			}
+			if hour := binary.BigEndian.Uint32(key); cbor.Unmarshal(value, l.entry(hour)) != nil {
+				*l[hour] = lostEntry(hour, s.damage)
 			}
 			return nil
 		})
@@ -95,17 +106,17 @@ func (s *store) loadLedger() (l ledger, legacy map[string]*topicPosition, err er
 
 // createLedger adds the ledger to a file. A release without one gave each reading its record's timestamp, so the
 // readings of an hour stand in for the records that it has read. legacyReadings counts them in the same way.
-func createLedger(tx *bolt.Tx, now time.Time) error {
+func (s *store) createLedger(tx *bolt.Tx, now time.Time) error {
 	if _, err := tx.CreateBucket(bucketLedger); err != nil {
 		return err
 	}
-	all, topics, err := loadState(tx)
+	all, topics, err := s.loadState(tx)
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	zones := map[uint32]bool{}
-	for _, s := range all {
-		zones[s.ID] = s.Device == ""
+	for _, one := range all {
+		zones[one.ID] = one.Device == ""
 	}
 	l, first, onlyInDays := ledger{}, uint32(now.UnixMilli()/hourMs), int64(0)
 	count := func(hour uint32, readings int64) {
@@ -114,13 +125,13 @@ func createLedger(tx *bolt.Tx, now time.Time) error {
 		e.cover(int64(hour) * hourMs)
 	}
 	isZone := func(id uint32) bool { return zones[id] }
-	if err := eachCell(tx, Hour, 0, math.MaxUint32, isZone, func(_, hour uint32, c cell) {
+	if err := s.eachCell(tx, Hour, 0, math.MaxUint32, isZone, func(_, hour uint32, c cell) {
 		count(hour, c.count)
 		first, onlyInDays = min(first, hour), onlyInDays-c.count
 	}); err != nil {
 		return err
 	}
-	err = eachCell(tx, Day, 0, math.MaxUint32, isZone, func(_, _ uint32, c cell) { onlyInDays += c.count })
+	err = s.eachCell(tx, Day, 0, math.MaxUint32, isZone, func(_, _ uint32, c cell) { onlyInDays += c.count })
 	if err != nil {
 		return err
 	}
@@ -134,7 +145,7 @@ func createLedger(tx *bolt.Tx, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return l.addTo(tx)
+	return l.addTo(tx, s.damage)
 }
 
 // legacyReadings returns how many readings a release without a ledger took from a record: under a city key, a number,

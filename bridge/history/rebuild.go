@@ -74,10 +74,10 @@ func (h *History) rebuild(ctx context.Context, records replay, now time.Time) (R
 	if err := h.store.view(func(tx *bolt.Tx) error { return tx.CopyFile(file, 0o600) }); err != nil {
 		return Report{}, fmt.Errorf("copy the history: %w", err)
 	}
-	draft := &History{o: h.o, set: metrics.NewSet()}
+	draft := &History{o: h.o, set: metrics.NewSet(), damage: h.damage}
 	draft.decoder.Mappings = decode.Fixed(h.o.Mappings.Decoder()) // a reload must not apply to half of the records
 	draft.register()
-	if draft.store, err = openStore(file, h.store.calendar.place); err != nil {
+	if draft.store, err = openStore(file, h.store.calendar.place, h.damage); err != nil {
 		return Report{}, fmt.Errorf("open the temporary copy of the history for the rebuild: %w", err)
 	}
 	report, err := draft.refill(ctx, records, p, now)

@@ -21,6 +21,10 @@ type Status struct {
 	Backlog   int64     `json:"backlog_records"`
 	LastError string    `json:"last_error,omitempty"`
 
+	// CorruptParts were found since the start, and their data is lost. LastCorrupt describes one.
+	CorruptParts int64  `json:"corrupt_parts,omitempty"`
+	LastCorrupt  string `json:"last_corrupt_part,omitempty"`
+
 	Rebuilding bool    `json:"rebuilding,omitempty"`
 	LeftOut    LeftOut `json:"left_out_readings"` // since the start
 	// Omissions are the messages with readings that were left out for another reason than being text.
@@ -36,6 +40,7 @@ func (h *History) Status() Status {
 	out := Status{Series: len(h.mu.series), Bytes: h.mu.bytes, BytesMax: h.o.Limits.Size, Backlog: h.mu.backlog}
 	out.LastError, out.PositionEvents = cmp.Or(h.disk.State().Cause, h.source.State().Cause), h.events.Events()
 	out.Rebuilding, out.LeftOut, out.Omissions = h.rebuilding.Load(), h.mu.leftOut, h.omissions.Entries(time.Now())
+	out.CorruptParts, out.LastCorrupt = h.damage.total()
 	if h.o.HideSamples {
 		out.Omissions = WithoutSamples(out.Omissions)
 	}

@@ -44,9 +44,10 @@ const (
 type store struct {
 	db       *bolt.DB
 	calendar calendar
+	damage   *damage
 }
 
-func openStore(file string, place *time.Location) (*store, error) {
+func openStore(file string, place *time.Location, d *damage) (*store, error) {
 	db, err := bolt.Open(file, 0o600, &bolt.Options{Timeout: openTimeout, FreelistType: bolt.FreelistMapType})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("another process is already running on this directory (lock %w): "+
@@ -54,14 +55,14 @@ func openStore(file string, place *time.Location) (*store, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	s := &store{db, calendar{place}}
-	if err := s.guard(func() error { return db.Update(prepare) }); err != nil {
+	s := &store{db, calendar{place}, d}
+	if err := s.guard(func() error { return db.Update(s.prepare) }); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return s, nil
 }
 
-func prepare(tx *bolt.Tx) error {
+func (s *store) prepare(tx *bolt.Tx) error {
 	for _, name := range append([][]byte{bucketMeta, bucketSeries, bucketTopics}, bucketPoints[:]...) {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
@@ -77,7 +78,7 @@ func prepare(tx *bolt.Tx) error {
 		return fmt.Errorf("format %q: %w", version, ErrNewer)
 	}
 	if tx.Bucket(bucketLedger) == nil {
-		return createLedger(tx, time.Now())
+		return s.createLedger(tx, time.Now())
 	}
 	return nil
 }
@@ -104,13 +105,13 @@ func (s *store) update(do func(*bolt.Tx) error) error {
 func (s *store) load() (all []*series, topics map[string]*topicPosition, saved uint64, err error) {
 	err = s.view(func(tx *bolt.Tx) (err error) {
 		saved = savedIn(tx)
-		all, topics, err = loadState(tx)
+		all, topics, err = s.loadState(tx)
 		return err
 	})
 	return all, topics, saved, err
 }
 
-func loadState(tx *bolt.Tx) (all []*series, topics map[string]*topicPosition, err error) {
+func (s *store) loadState(tx *bolt.Tx) (all []*series, topics map[string]*topicPosition, err error) {
 	topics = map[string]*topicPosition{}
 	if err := tx.Bucket(bucketTopics).ForEach(func(name, value []byte) error {
 		p := &topicPosition{}
@@ -127,8 +128,12 @@ func loadState(tx *bolt.Tx) (all []*series, topics map[string]*topicPosition, er
 			return errBlock
 		}
 		one, err := decodeSeries(binary.BigEndian.Uint32(key), value)
+		if err != nil { // the placeholder keeps a new series from getting the id, and with it the points
+			one = &series{ID: binary.BigEndian.Uint32(key)}
+			s.damage.note(fmt.Sprintf("the name of series %d", one.ID))
+		}
 		all = append(all, one)
-		return err
+		return nil
 	})
 	return all, topics, err
 }
@@ -188,24 +193,22 @@ func (s *store) save(c *change) error {
 				for n < len(puts) && puts[n].resolution == puts[0].resolution && puts[n].block == puts[0].block && puts[n].series == puts[0].series {
 					n++
 				}
-				if err := mergeInto(tx.Bucket(bucketPoints[puts[0].resolution]), puts[:n]); err != nil {
+				if err := s.mergeInto(tx.Bucket(bucketPoints[puts[0].resolution]), puts[:n]); err != nil {
 					return err
 				}
 				puts = puts[n:]
 			}
-			return saveState(tx, c)
+			return s.saveState(tx, c)
 		})
 	})
 }
 
 // mergeInto adds cells to their block.
-func mergeInto(b *bolt.Bucket, cells []put) error {
+func (s *store) mergeInto(b *bolt.Bucket, cells []put) error {
 	var whole block
 	key := blockKey(cells[0].block, cells[0].series)
 	if old := b.Get(key); old != nil {
-		if err := whole.decode(old); err != nil {
-			return err
-		}
+		whole = s.readBlock(cells[0].resolution, key, old)
 	}
 	for _, c := range cells {
 		whole[c.index].merge(c.cell)
@@ -214,7 +217,7 @@ func mergeInto(b *bolt.Bucket, cells []put) error {
 	return b.Put(key, whole.encode())
 }
 
-func saveState(tx *bolt.Tx, c *change) error {
+func (s *store) saveState(tx *bolt.Tx, c *change) error {
 	// bbolt splits nodes only at the commit, so inserting many keys out of order takes quadratic time.
 	slices.SortFunc(c.series, func(a, b *series) int { return cmp.Compare(a.ID, b.ID) })
 	for _, one := range c.series {
@@ -235,7 +238,7 @@ func saveState(tx *bolt.Tx, c *change) error {
 			return err
 		}
 	}
-	if err := c.ledger.addTo(tx); err != nil {
+	if err := c.ledger.addTo(tx, s.damage); err != nil {
 		return err
 	}
 	return tx.Bucket(bucketMeta).Put(keySaved, strconv.AppendUint(nil, c.number, 10))
@@ -252,11 +255,7 @@ func (s *store) cells(id uint32, r Resolution, from, to uint32) (out map[uint32]
 				if data == nil {
 					continue
 				}
-				var whole block
-				if err := whole.decode(data); err != nil {
-					return err
-				}
-				for i, c := range whole {
+				for i, c := range s.readBlock(r, blockKey(n, id), data) {
 					if slot := n*r.slots() + uint32(i); c.count > 0 && slot >= from && slot <= to {
 						out[slot] = c
 					}

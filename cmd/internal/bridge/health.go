@@ -36,9 +36,16 @@ func (b *Bridge) health() error {
 	return errors.Join(all...)
 }
 
-// watchedParts adds an invalid rules file. It raises an alert, but the previous rules keep the bridge healthy.
+// watchedParts adds an invalid rules file and a corrupt part of the history. They raise an alert, but the bridge stays
+// healthy: a restart would fix neither.
 func (b *Bridge) watchedParts() []watch.Part {
-	return append(b.workingParts(), watch.Part{Name: "rules file", Severity: "warning", Health: func() error {
+	parts := b.workingParts()
+	if b.config.Data != "" {
+		parts = append(parts, watch.Part{
+			Name: "history file", Severity: "warning", Health: func() error { return b.history.Damage() },
+		})
+	}
+	return append(parts, watch.Part{Name: "rules file", Severity: "warning", Health: func() error {
 		if alarms := b.reload.Alarms(); len(alarms) > 0 {
 			return errors.New(strings.Join(alarms, "; "))
 		}
