@@ -104,7 +104,8 @@ type Options struct {
 	Logger *slog.Logger
 	Clock  Clock // nil: the gateway's clock is right
 	// AwaitTime returns nil once Clock has heard the cluster's time, or once it is clear that it will not. Otherwise it
-	// blocks until ctx ends. The uplink calls it when it has reached the cluster, before it plans a round. It may be nil.
+	// blocks until ctx ends. The uplink calls it when it has reached the cluster, before it plans a round.
+	// It may be nil.
 	AwaitTime func(ctx context.Context) error
 	// TopicSize is told max.message.bytes of each topic, where the cluster tells it, so that what a topic does not take is refused at the door. Nil: nobody is.
 	TopicSize func(topic string, maxMessageBytes int)

@@ -58,8 +58,9 @@ func (e exception) Error() string {
 }
 
 var (
-	errTimeout   = errors.New("no response within the timeout")
-	errGarbled   = errors.New("no valid response: check baud, parity and wiring, and that no two units have the same id")
+	errTimeout = errors.New("no response within the timeout")
+	errGarbled = errors.New("no valid response: check baud, parity and wiring, " +
+		"and that no two units have the same id")
 	errNotTCP    = errors.New("invalid response: if the device is a serial converter, try rtu+tcp://")
 	errTruncated = errors.New("incomplete response within the timeout")
 	errClosed    = errors.New("the connection was closed")

@@ -104,7 +104,8 @@ func (r *Reducer) Reduce(
 	counts.Readings++
 	switch kind := reading.Value.Kind(); {
 	case rule.Window > 0 && (kind == payload.Number || kind == payload.Integer):
-		if len(r.bands) > 0 { // a failed poll or a state after this number is a change, even if it equals an earlier one
+		// A failed poll or a state after this number is a change, even if it equals an earlier one.
+		if len(r.bands) > 0 {
 			r.removeBand(seriesOf(reading, m))
 		}
 		return !r.aggregate(rule, reading, m, arrival, counts, notes)
