@@ -39,7 +39,8 @@ func compileProgram(text string) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	code, err := gojq.Compile(query, gojq.WithVariables([]string{"$topic", "$headers"}))
+	variables := gojq.WithVariables([]string{"$topic", "$headers", "$_budget"})
+	code, err := gojq.Compile(query, append(guardSizes(query), variables)...)
 	return &program{code}, err
 }
 
@@ -50,7 +51,7 @@ func (p *program) run(in *payload.Input) ([]payload.Node, error) {
 		headers[h.Key] = payload.CleanText(string(h.Value))
 	}
 	limit := &stepLimit{Context: context.Background(), deadline: time.Now().Add(jqTimeMax)}
-	outputs := p.code.RunWithContext(limit, toJQ(in.Document), in.Source, headers)
+	outputs := p.code.RunWithContext(limit, toJQ(in.Document), in.Source, headers, new(float64(jqGrowthMax)))
 	var c converter
 	var documents []payload.Node
 	for v, more := outputs.Next(); more; v, more = outputs.Next() {
