@@ -113,6 +113,21 @@ func TestSourceStoresOnceAcrossPowerCuts(t *testing.T) {
 	}
 }
 
+func TestSourceSendsRebirthRequestsToItsBroker(t *testing.T) {
+	t.Parallel()
+	l := listenLocally(t)
+	c := sourceConfig(t, l.Addr().String(), "spBv1.0/#")
+	c.Sparkplug.RequestRebirth = true
+	startGateway(t, vfs.NewMem(), c)
+	broker, _ := acceptSource(t, l, 0, 1)
+	broker.publish(publish{topic: nodeData, payload: aliasData(1)})
+	first, body := broker.next()
+	if first != 0x30 || !strings.HasPrefix(string(body), "\x00\x10spBv1.0/g/NCMD/n") ||
+		!strings.Contains(string(body), "Node Control/Rebirth") {
+		t.Fatalf("got %#x %q", first, body)
+	}
+}
+
 func TestSourceRecordsMessagesThatAreTooLarge(t *testing.T) {
 	t.Parallel()
 	l := listenLocally(t)

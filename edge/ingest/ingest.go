@@ -47,6 +47,9 @@ type Input struct {
 	Headers []record.Header
 	// Notes are optional journal notes that Put stores in the same batch as the message.
 	Notes []byte
+	// Reply is set if the message came from another broker. It queues a message for that broker without waiting, and
+	// reports whether there was room.
+	Reply func(topic string, payload []byte) bool
 
 	gateway string // the gateway's name, set by the door
 }

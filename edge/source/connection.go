@@ -2,6 +2,7 @@ package source
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -26,6 +27,8 @@ const (
 	responseTimeout = 20 * time.Second
 	// disconnectTimeout limits the last write, so that a dead link does not delay the gateway's stop.
 	disconnectTimeout = time.Second
+	// repliesMax holds a rebirth request for each node of a large site. One that does not fit is repeated later.
+	repliesMax = 1024
 )
 
 // connection is one connection of a source. One goroutine reads, and one writes.
@@ -40,6 +43,9 @@ type connection struct {
 	synced  chan buffer.Tag // responses that are due: the packet's first byte above its packet id
 	owner   *buffer.Owner
 	scratch ingest.Scratch
+
+	replies chan []byte                             // PUBLISH packets to write
+	reply   func(topic string, payload []byte) bool // publish, allocated once
 }
 
 // connect runs one connection until it fails or ctx ends, and returns how long it was established.
@@ -55,6 +61,7 @@ func (s *source) connect(ctx context.Context) (time.Duration, error) {
 		source: s, conn: conn, keepAlive: s.config.KeepAlive, silence: responseTimeout,
 		slots: make(chan struct{}, inflightMax), synced: make(chan buffer.Tag, inflightMax),
 	}
+	c.replies, c.reply = make(chan []byte, repliesMax), c.publish
 	c.reader = bufio.NewReader(c)
 	c.owner = buffer.NewOwner(func(tags []buffer.Tag, err error) {
 		if err != nil {
@@ -200,6 +207,24 @@ func (c *connection) resume(present bool) (removed []string, err error) {
 	return removed, c.changeLocked(opFilters, joinFilters(filters), c.putNotes)
 }
 
+// publish implements ingest.Input.Reply with QoS 0, which Sparkplug requires for commands.
+func (c *connection) publish(topic string, payload []byte) bool {
+	p := packets.Packet{
+		FixedHeader: packets.FixedHeader{Type: packets.Publish}, ProtocolVersion: c.config.protocol(),
+		TopicName: topic, Payload: payload,
+	}
+	var b bytes.Buffer
+	if p.PublishEncode(&b) != nil {
+		return false
+	}
+	select {
+	case c.replies <- b.Bytes():
+		return true
+	default:
+		return false
+	}
+}
+
 // writeLoop also runs while the reader waits for room in the buffer, so the broker keeps the connection.
 func (c *connection) writeLoop(ctx context.Context) error {
 	ping := time.NewTicker(c.keepAlive)
@@ -209,6 +234,8 @@ func (c *connection) writeLoop(ctx context.Context) error {
 		select {
 		case tag := <-c.synced:
 			out = c.appendResponses(c.appendResponse(out[:0], tag))
+		case packet := <-c.replies:
+			out = append(out[:0], packet...)
 		case <-ping.C:
 			out = append(out[:0], packets.Pingreq<<4, 0)
 		case <-ctx.Done():

@@ -59,6 +59,7 @@ func (c *connection) receive(ctx context.Context, p incoming) error {
 		Client: c.config.Name, Topic: m.TopicName, Payload: m.Payload, QoS: p.header.Qos, Retain: p.header.Retain,
 		Properties: userProperties(m.Properties.User), ContentType: m.Properties.ContentType, Time: time.Now(),
 		Delivered: true, // republishing it could form a loop with the broker
+		Reply:     c.reply,
 	}
 	tooLarge := c.door.Check(&in)
 	if p.header.Remaining > len(p.body) {

@@ -2,7 +2,8 @@
 //
 // A source has a persistent session and acknowledges a message only after the buffer's sync, so the broker keeps every
 // QoS 1 message that the gateway does not have. The journal remembers the latest messages, so that one which the broker
-// sends again is stored once. Nothing is published to the broker, or to the gateway's own subscribers.
+// sends again is stored once. Only Sparkplug rebirth requests are published to the broker, and nothing to the gateway's
+// own subscribers.
 package source
 
 import (

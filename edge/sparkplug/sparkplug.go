@@ -92,7 +92,7 @@ func (t *Tracker) Track(in *ingest.Input, notes []byte) []byte {
 	t.count(n, outcome, in.Time)
 	notes = t.makeRoom(notes)
 	if outcome.Rebirth && t.config.RequestRebirth && t.nodes[n.id] == n { // the rate limit needs the node's state
-		t.requestRebirth(topic, in.Time)
+		t.requestRebirth(topic, in)
 	}
 	return notes
 }
@@ -138,10 +138,15 @@ func (t *Tracker) remove(n *node) {
 	delete(t.nodes, n.id)
 }
 
-// requestRebirth publishes the command to the gateway's subscribers. It is not stored.
-func (t *Tracker) requestRebirth(topic sparkplug.Topic, now time.Time) {
-	command := ingest.Input{Topic: topic.CommandTopic(), Payload: sparkplug.RebirthRequest(now), Time: now}
-	if t.door.Deliver(&command) == nil { // it fails only while the gateway stops
+// requestRebirth publishes the command where the node's message came from: to its broker, or else to the gateway's
+// subscribers. It is not stored.
+func (t *Tracker) requestRebirth(topic sparkplug.Topic, from *ingest.Input) {
+	command := ingest.Input{Topic: topic.CommandTopic(), Payload: sparkplug.RebirthRequest(from.Time), Time: from.Time}
+	if from.Reply != nil {
+		if from.Reply(command.Topic, command.Payload) {
+			t.metrics.rebirths.Inc()
+		}
+	} else if t.door.Deliver(&command) == nil { // it fails only while the gateway stops
 		t.metrics.rebirths.Inc()
 	}
 }
