@@ -134,6 +134,8 @@ type entry struct {
 
 // journal appends entries and keeps the state they amount to. After a failed write or sync it refuses everything.
 type journal struct {
+	suspectFrom *int64 // see suspect; it is not stored
+
 	fs     vfs.FS
 	dir    string
 	f      vfs.File // nil while there is none

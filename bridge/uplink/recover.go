@@ -47,7 +47,7 @@ func (u *Uplink) beginJournal(dir string, log *commitlog.Log, damage error) (*jo
 	if err := j.rewrite(); err != nil { // without it the next start would not know that records may come twice
 		return nil, errors.Join(err, j.close(), u.o.FS.Rename(file+damagedSuffix, file))
 	}
-	u.m.possiblyTwice.Add(int(n))
+	j.suspect(log.Start())
 	u.alarm("journal damaged", fmt.Sprintf("%v: the uplink's journal of sent batches was moved aside, "+
 		"and everything in the disk buffer is sent again; %d records are possible duplicates", damage, n))
 	return j, nil
@@ -108,7 +108,7 @@ func (l *lane) matchBuffer() {
 		return
 	}
 	n := end - log.Start()
-	l.u.m.possiblyTwice.Add(int(n))
+	l.journal.suspect(log.Start())
 	l.u.alarm("buffer replaced", fmt.Sprintf("the disk buffer was reset or replaced by an older copy; "+
 		"all %d records in it are sent to the cluster, with possible duplicates", n))
 	s.Rounds, s.Offset, s.Started, s.First, s.Left, s.Seen = nil, log.Start(), true, firstOf(log), nil, 0
@@ -130,7 +130,7 @@ func (l *lane) noticeCopy() {
 func (l *lane) countCopied() {
 	from := max(l.log.Start(), l.journal.state.Offset)
 	if n := l.synced() - from; l.copied && n > 0 {
-		l.u.m.possiblyTwice.Add(int(n))
+		l.journal.suspect(from)
 		l.u.alarm("copied", fmt.Sprintf("this data directory was copied, restored or moved from another host or disk. "+
 			"If the other copy also runs, the cluster receives duplicate records (at most %d, including internal "+
 			"records)", n))

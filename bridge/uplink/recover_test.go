@@ -43,3 +43,23 @@ func TestDamagedJournal(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCopyCountsEachUnsentReadingOnce(t *testing.T) {
+	fs, c := vfs.NewMem(), cluster3(t)
+	b := newBuffer(t, fs)
+	on := func(disk string) func(*Options) {
+		return func(o *Options) { o.DiskID, o.Lanes = disk, []LaneOptions{{Name: "alarms"}} }
+	}
+	u := start(t, b, fs, c, on("1"))
+	b.add(message{"mqtt", "a", "0"}, message{"mqtt", "door@alarms", "0"})
+	b.until(u.Uplink)
+	if err := u.stop(); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		b.add(message{"mqtt", "a", "1"}, message{"mqtt", "door@alarms", "1"}, message{})
+	}
+	if n := start(t, b, fs, c, on("2")).Status().PossiblyTwice; n != 20 {
+		t.Errorf("%d possible duplicates of 20 readings", n)
+	}
+}

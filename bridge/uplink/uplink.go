@@ -213,6 +213,7 @@ func Open(buffer Buffer, o Options) (*Uplink, error) {
 		u.close()
 		return nil, err
 	}
+	u.countSuspects()
 	u.publish()
 	return u, nil
 }
