@@ -14,6 +14,7 @@ import (
 var (
 	errAhead  = errors.New("the reading's time is more than an hour in the future; check the device's clock")
 	errTooOld = errors.New("the reading is older than the history's retention period; check the device's clock")
+	errBad    = errors.New("the device reports a bad quality for the reading; check the sensor and its connection")
 	errUnit   = errors.New("the reading is left out of its zone's history " +
 		"because the zone's other readings use a different unit; convert the unit with a mapping")
 )
@@ -27,6 +28,7 @@ type LeftOut struct {
 	Ahead       int64 `json:"time_ahead"`
 	TooOld      int64 `json:"time_too_old"`
 	SeriesLimit int64 `json:"series_limit"`
+	BadQuality  int64 `json:"bad_quality,omitempty"`
 	// ZoneUnit readings are in the history of their device, but not in that of their zone, which has another unit.
 	ZoneUnit int64 `json:"zone_unit,omitempty"`
 }
@@ -79,6 +81,10 @@ func (h *History) addLocked(r *payload.Reading, o *origin) error {
 		h.mu.leftOut.Text++
 		h.text.Inc()
 		return nil
+	}
+	if r.IsBad() {
+		h.mu.leftOut.BadQuality++
+		return errBad
 	}
 	device, err := h.seriesLocked(Series{r.Zone, r.Measure, r.Device}, o.Sender)
 	if err != nil {

@@ -27,3 +27,13 @@ func TestAZoneDoesNotAverageDifferentUnits(t *testing.T) {
 	send(24, "2", "41 °F", 5)
 	send(24, "1", "3 °C", 4)
 }
+
+func TestBadQualityIsAMissingReading(t *testing.T) {
+	h := openIn(t, t.TempDir(), time.UTC)
+	h.take(record(0, "city/cold/t/1", `{"v":12,"q":true}`, noon), noon)
+	h.take(record(1, "city/cold/t/1", `{"v":0,"q":false}`, noon), noon)
+	points, err := h.Points(Series{"cold", "t", "1"}, Minute, noon, noon)
+	if err != nil || len(points) != 1 || points[0].Min != 12 || h.Status().LeftOut != (LeftOut{BadQuality: 1}) {
+		t.Errorf("%+v, %+v, %v", points, h.Status().LeftOut, err)
+	}
+}

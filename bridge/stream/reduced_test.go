@@ -100,3 +100,23 @@ func TestIntervalSurvivesRestart(t *testing.T) {
 		t.Errorf("alerts after 64 and 66 minutes: %v", fired)
 	}
 }
+
+func TestBadQualityIsAMissingReading(t *testing.T) {
+	records := []delivery{reducedAt(0, payload.Reading{Value: payload.Float(12), Quality: "good"})}
+	for minute := range int64(20) {
+		records = append(records, reducedAt(minute+1, payload.Reading{Value: payload.Float(0), Quality: "bad"}))
+	}
+	checkPeriods(t, Rule{Function: "last", Below: new(1.0)}, records, 20)
+	checkPeriods(t, Rule{Function: "last", Field: "level", Below: new(1.0)}, records, 20)
+	checkPeriods(t, Rule{Function: "silence", Window: 10 * time.Minute}, records, 20, "r  tank: 11m0s to now")
+}
+
+func TestStateOfAGatewayReachesOnlyRulesThatAskForIt(t *testing.T) {
+	records := []delivery{
+		reducedAt(1, payload.Reading{Value: payload.String("tripped"), State: true}),
+		reducedAt(3, payload.Reading{Value: payload.String("running"), State: true}),
+	}
+	rule := Rule{Measures: []string{"level"}, Equals: []string{"tripped"}}
+	checkPeriods(t, rule, records, 5, "r  tank: 1m0s to 3m0s")
+	checkPeriods(t, Rule{Function: "count", By: "device", Above: new(0.0)}, records, 5)
+}

@@ -36,6 +36,10 @@ func (e *Engine) collect(m *message) {
 		for _, mt := range e.matcher.matches(m.route, m.names(r)) {
 			switch {
 			case mt.Field != "" || !mt.hasLabels(r.Labels) || mt.ignoresPresence(r):
+			case r.IsBad():
+				if mt.measure {
+					e.skip(mt.rule, skipBadQuality, r.Device)
+				}
 			case mt.Function != "silence":
 				e.collectValue(m, mt, r)
 			case (mt.measure || mt.whole) && !isOffline(r):
@@ -113,6 +117,12 @@ func (e *Engine) collectFields(m *message) {
 		}
 		if mt.Function == "silence" && len(m.Readings) > 0 {
 			s.interval = m.Readings[0].Interval
+		}
+		if slices.ContainsFunc(m.Readings, func(r payload.Reading) bool {
+			return r.IsBad() && (len(m.Readings) == 1 && r.Primary || r.Measure == s.from.Measure)
+		}) {
+			e.skip(mt.rule, skipBadQuality, subject.Device)
+			continue
 		}
 		var ok bool
 		if m.Format == (canonical.Format{}).Name() {

@@ -22,6 +22,7 @@ const (
 	SkipUnit         = "other_unit"
 	SkipApproximate  = "approximate"
 	SkipNotification = "notification"
+	skipBadQuality   = "bad_quality"
 )
 
 // examplesMax limits the names that are kept for each rule and reason. They are examples for a person to read.
@@ -31,6 +32,8 @@ const examplesMax = 10
 var skipTexts = map[string][2]string{
 	SkipNotSelected: {"readings of measures that the rule does not select",
 		"to evaluate them, list them in the rule's measures"},
+	skipBadQuality: {"readings whose device reports a bad quality",
+		"check these devices; a `silence` rule raises an alert when good readings stop"},
 	SkipText: {"text readings",
 		"use `equals` in the rule, or convert the text to numbers with the `values` setting of a mapping"},
 	SkipHistorical: {"readings that the device marked as historical, but whose timestamp is missing or " +

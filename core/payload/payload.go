@@ -8,6 +8,7 @@ package payload
 import (
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"sluice/core/record"
@@ -80,6 +81,10 @@ type Window struct {
 
 // QualityBad is the quality of a reading whose value could not be obtained.
 const QualityBad = "bad"
+
+// IsBad reports whether the device has marked the value as unusable, in which case it is no measurement. OPC UA names
+// the reason after that word, as in BadSensorFailure.
+func (r *Reading) IsBad() bool { return strings.HasPrefix(r.Quality, QualityBad) }
 
 // Position is a location in degrees (WGS 84).
 type Position struct{ Lat, Lon float64 }

@@ -18,6 +18,7 @@ import (
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/devicelist"
 	"sluice/core/payload/document"
+	"sluice/core/payload/internal/form"
 	"sluice/core/payload/plain"
 	"sluice/core/payload/senml"
 	"sluice/core/payload/timestamp"
@@ -86,6 +87,9 @@ var (
 	errNull    = errors.New("all values in the payload are null")
 )
 
+// headerGap marks a gateway's record of messages that it could not store. Its numbers are not measurements.
+const headerGap = "sluice.gap"
+
 // Decode decodes m into out.
 func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.Reset()
@@ -96,6 +100,10 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
 		d.decodeState(out)
+		return
+	}
+	if m.Header(headerGap) != nil {
+		out.Ignored = true
 		return
 	}
 	if d.schemas != nil && d.schemas.Framed(&out.in.Message) {
@@ -247,7 +255,9 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 	format := mp.format
 	if format == nil {
 		format = out.format
-		if _, ok := format.(payload.Syntax); !ok && mp.program != nil || format == nil && mp.hasValues {
+		// A jq program gets a form as text unless the mapping names the format.
+		_, parsed := format.(payload.Syntax)
+		if (!parsed || format == form.Format{}) && mp.program != nil || format == nil && mp.hasValues {
 			format = plain.Text{}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/cbor"
 	"sluice/core/payload/influx"
+	"sluice/core/payload/internal/form"
 	"sluice/core/payload/json"
 	"sluice/core/payload/plain"
 	"sluice/core/payload/senml"
@@ -19,6 +20,7 @@ var formats = []payload.Format{
 	cbor.Format{},
 	senml.Format{}, // detected in the document of one of the two above
 	plain.Format{},
+	form.Format{},
 	influx.Format{},
 	plain.Text{},
 	plain.Bytes{},

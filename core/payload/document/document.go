@@ -145,6 +145,8 @@ func (w *walker) object(n *payload.Node, s scope) {
 	}
 	if v := f.of[value]; v != nil {
 		w.value(v, &f, s, root)
+	} else if f.status {
+		w.out.Absent(s.Measure)
 	}
 	columns := w.times(f.of[times], &s)
 	for i, r := range roles {
@@ -198,8 +200,12 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		s.top = outer.top && r == list
 	case f.of[value] != nil && outer.Measure == "" && !container && isStatistic(n.Key):
 		s.Measure = "." + n.Key // the decoder prepends the name of the main value
-	case f.of[value] == nil && (container && f.measures == 0 || !container && f.measures == 1):
+	case f.of[value] == nil && (container && f.measures == 0 || !container && (f.measures == 1 ||
+		f.of[unit] != nil && sharesUnit(n.Key))):
 		s.Unit, s.Quality = f.of[unit].Text(), qualityText(f.of[quality])
+	}
+	if s.Unit == "" {
+		s.Unit = unitInName(n.Key)
 	}
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
 		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)

@@ -16,6 +16,7 @@ type fields struct {
 
 	measures   int  // numeric fields other than the value
 	unitFields bool // some field is named like temperature_unit
+	status     bool // the object is an OPC UA data value with a StatusCode
 	point      bool // the object is a GeoJSON point
 }
 
@@ -34,6 +35,7 @@ func (w *walker) classify(n *payload.Node, s *scope, f *fields, roles []role) []
 			w.adopt(f, &n.Children[i], r, s)
 		}
 	}
+	f.settleStatus(n, roles)
 	f.settleValue(n != w.in.Document)
 	f.settleNames(s)
 	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
@@ -237,6 +239,9 @@ func (w *walker) adopt(f *fields, n *payload.Node, r role, s *scope) {
 		f.of[clock] = t
 	case (r == device || r == sensor) && s.top && f.of[r] == nil:
 		f.of[r] = cmp.Or(child.of[r], child.of[id], child.of[device])
+	}
+	if code := n.Lookup("unitCode"); r == metadata && code != nil && f.of[unit] == nil { // NGSI-v2
+		f.of[unit] = unwrap(code)
 	}
 	if r == metadata && s.top && f.of[device] == nil {
 		f.of[device] = child.of[device]

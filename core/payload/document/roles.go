@@ -62,7 +62,7 @@ var vocabulary = []struct {
 	{shortTime, "t dt at tm when origin seconds timeinseconds timestamps times"},
 	{clock, "createdat timecreated reportedat publishedat receivedat gatewaytime enqueuedtime date"},
 	{otherTime, `lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset
-		gwts wtst`},
+		gwts wtst lc lastchange lastchanged`},
 	{duration, "received"},
 	{latitude, "lat latitude gpslat bestlat"},
 	{longitude, "lon lng long longitude gpslon gpslng bestlon"},
@@ -124,7 +124,7 @@ func termOf(key string) term {
 		return t
 	}
 	switch {
-	case endsWithWord(key, "id", "uuid", "eui", "version", "mac", "addr", "address"):
+	case endsWithWord(key, "id", "identifier", "uuid", "eui", "version", "mac", "addr", "address"):
 		return term{role: identifier}
 	case endsWithWord(key, "timestamp", "hex", "token", "password", "secret"):
 		return term{role: omitted}

@@ -76,6 +76,7 @@ func printRebuild(w io.Writer, r *history.Report) {
 		{"Readings left out because they are older than the replaced period", r.Earlier},
 		{"Unrecognised records", r.Unrecognised},
 		{"Readings left out because they are text", r.LeftOut.Text},
+		{"Readings left out because their quality is bad", r.LeftOut.BadQuality},
 		{"Readings left out because their timestamp is more than an hour in the future", r.LeftOut.Ahead},
 		{"Readings left out because they are older than the history's retention period", r.LeftOut.TooOld},
 		{"Readings left out because a limit on the number of time series was reached", r.LeftOut.SeriesLimit},

@@ -39,7 +39,8 @@ mappings:
     name: chirpstack3
     match: {filter: "application/+/device/+/#", has: [applicationID, devEUI]}
     jq: |
-      {received_at: .publishedAt, rssi: ([.rxInfo[]?.rssi] | max), snr: ([.rxInfo[]?.loRaSNR] | max)} as $radio
+      {received_at: (.publishedAt // ([.rxInfo[]?.time | strings] | min)),
+       rssi: ([.rxInfo[]?.rssi] | max), snr: ([.rxInfo[]?.loRaSNR] | max)} as $radio
       | .object //= if .batteryLevel > 0 then {batteryLevel} else (try (.objectJSON | fromjson) catch null) end
       | select(.fPort > 0 or .object)
       | .object |= if length > 0 then $radio + . else empty end

@@ -16,6 +16,11 @@ mappings:
       BatteryPercentage: {unit: "%"}
       BatteryVoltage: {unit: V}
 
+  # Each beacon in range is a device.
+  - name: tasmota-beacon
+    match: {filter: "tele/**/SENSOR", has: IBEACON.MAC}
+    device: "tasmota/${2..-2}/${field:IBEACON.MAC}"
+
   - &sensor
     name: tasmota-sensor
     match: {filter: "tele/**/SENSOR", payload: "{*"}
