@@ -112,6 +112,13 @@ func (c *cluster) toLeader(ctx context.Context, of topicPartition, request func(
 	return resp, err
 }
 
+// withTimeout limits a call that the client would retry without end, such as a write.
+func (c *cluster) withTimeout(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return call(ctx)
+}
+
 // isPermanent reports whether err is an error response that a retry will not change.
 func isPermanent(err error) bool { return err != nil && !retriable(err) }
 

@@ -158,7 +158,7 @@ func (f *partitionRestore) resolve(at int64) {
 
 // save writes the offset mapping and the translated group offsets, and then the checkpoint.
 func (f *partitionRestore) save(ctx context.Context) error {
-	if err := f.mapping.Flush(ctx); err != nil {
+	if err := f.withTimeout(ctx, f.mapping.Flush); err != nil {
 		return fmt.Errorf("%s: save the mapping from original to restored offsets: %w", f.of, err)
 	}
 	for _, o := range f.found {
@@ -188,5 +188,6 @@ func (f *partitionRestore) complete(ctx context.Context) error {
 	if err := f.save(ctx); err != nil {
 		return err
 	}
-	return wrap(f.mapping.Finish(ctx), "%s: save the mapping from original to restored offsets", f.of)
+	return wrap(f.withTimeout(ctx, f.mapping.Finish),
+		"%s: save the mapping from original to restored offsets", f.of)
 }

@@ -246,6 +246,8 @@ func (r *restore) beginMapping(ctx context.Context, t *Topic, i int) (*position.
 	if r.unmapped || t == r.mappings {
 		return nil, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
 	return position.BeginCopy(ctx, r.Client, position.Copy{Backup: r.state, Partition: int32(i),
 		SourceID: position.FormatID([16]byte(id)), TargetID: position.FormatID(r.topic(t.Name).ID)})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/topics"
+	"sluice/core/leader"
 	"sluice/core/systopic"
 )
 
@@ -99,7 +100,7 @@ func (r *Recorder) Finish(ctx context.Context) error {
 
 func (r *Recorder) write(ctx context.Context, value []byte) error {
 	record := &kgo.Record{Topic: systopic.Restores, Key: r.key, Value: value}
-	if err := r.client.ProduceSync(ctx, record).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, r.client, record).FirstErr(); err != nil {
 		return fmt.Errorf("write the mapping from original to restored offsets to topic %s: %w", systopic.Restores, err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
+	"sluice/core/leader"
 )
 
 const (
@@ -101,7 +102,7 @@ func (l *ledger) write(ctx context.Context, client *kgo.Client, states []State, 
 		records[i] = &kgo.Record{Topic: StateTopic, Partition: l.partition, Key: st.Key, Value: st.Value, Headers: header}
 	}
 	if len(records) > 0 {
-		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		if err := leader.ProduceSync(ctx, client, records...).FirstErr(); err != nil {
 			return fmt.Errorf("write to %s: %w", StateTopic, err)
 		}
 		l.written.Store(records[len(records)-1].Offset + 1)

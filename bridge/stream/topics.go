@@ -11,6 +11,7 @@ import (
 
 	"sluice/bridge/position"
 	"sluice/bridge/topics"
+	"sluice/core/leader"
 	"sluice/core/systopic"
 )
 
@@ -43,7 +44,7 @@ func Publish(ctx context.Context, client *kgo.Client, changes ...Change) error {
 		}
 		records[i] = &kgo.Record{Topic: AlertTopic, Key: c.recordKey(), Value: value, Timestamp: time.Now()}
 	}
-	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, client, records...).FirstErr(); err != nil {
 		return fmt.Errorf("write to %s: %w", AlertTopic, err)
 	}
 	return nil
@@ -105,7 +106,7 @@ const termHeader = "term"
 func (l *ledger) load(ctx context.Context) (topics map[string]*kept, err error) {
 	s, partition := l.s, l.partition
 	marker := &kgo.Record{Topic: StateTopic, Partition: partition, Key: []byte(`[]`), Value: []byte(`{}`)}
-	if err := s.client.ProduceSync(ctx, marker).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, s.client, marker).FirstErr(); err != nil {
 		return nil, fmt.Errorf("take over the evaluation of alerts: "+
 			"fence the previous bridge by writing a record to topic %s: %w", StateTopic, err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/core/leader"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/display"
@@ -212,7 +213,7 @@ func (c *Client) Produce(ctx context.Context, topic string, m *NewMessage) (Writ
 	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(m.Headers[name])})
 	}
-	if err := c.kafka.ProduceSync(ctx, r).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, c.kafka, r).FirstErr(); err != nil {
 		return WrittenMessage{}, fmt.Errorf("produce to %s: %w", topic, err)
 	}
 	return WrittenMessage{r.Partition, r.Offset}, nil

@@ -1,4 +1,4 @@
-// Package leader retries Kafka requests while a partition's leader is being elected.
+// Package leader retries Kafka requests while a partition's leader is being elected, and limits the wait for one.
 package leader
 
 import (

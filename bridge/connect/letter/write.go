@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/topics"
+	"sluice/core/leader"
 	"sluice/core/record"
 	"sluice/core/systopic"
 )
@@ -47,7 +48,7 @@ func Write(ctx context.Context, client *kgo.Client, letters []Letter) error {
 			r := letters[0].whole(systopic.DeadLetter)
 			records, group[r] = append(records, r), letters[0]
 		}
-		for _, result := range client.ProduceSync(ctx, records...) {
+		for _, result := range leader.ProduceSync(ctx, client, records...) {
 			err := result.Err
 			if tooLarge(err) {
 				err = writeAlone(ctx, client, group[result.Record])
@@ -75,10 +76,10 @@ func tooLarge(err error) bool {
 
 // writeAlone writes a letter in a batch of its own, or else in ever smaller parts until the topic accepts them.
 func writeAlone(ctx context.Context, client *kgo.Client, l Letter) error {
-	err := client.ProduceSync(ctx, l.whole(systopic.DeadLetter)).FirstErr()
+	err := leader.ProduceSync(ctx, client, l.whole(systopic.DeadLetter)).FirstErr()
 	for size := groupBytes; tooLarge(err) && size >= partBytesMin; size /= 2 {
 		for _, part := range l.split(systopic.DeadLetter, size) {
-			if err = client.ProduceSync(ctx, part).FirstErr(); err != nil {
+			if err = leader.ProduceSync(ctx, client, part).FirstErr(); err != nil {
 				break
 			}
 		}
@@ -99,7 +100,7 @@ func Replay(ctx context.Context, client *kgo.Client, l Letter) error {
 	if err := topics.Ensure(ctx, kadm.NewClient(client), topic); err != nil {
 		return err
 	}
-	if err := client.ProduceSync(ctx, l.whole(topic)).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, client, l.whole(topic)).FirstErr(); err != nil {
 		return fmt.Errorf("write to %s: %w", topic, err)
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/stream"
+	"sluice/core/leader"
 	"sluice/core/systopic"
 )
 
@@ -346,7 +347,7 @@ func (s *session) finishMessage(ctx context.Context, entries []entry, rejection 
 					{Key: "sluice.error", Value: []byte(rejection.Error())},
 				},
 			}
-			if err := s.client.ProduceSync(ctx, letter).FirstErr(); err != nil {
+			if err := leader.ProduceSync(ctx, s.client, letter).FirstErr(); err != nil {
 				return fmt.Errorf("write to %s: %w", systopic.DeadLetter, err)
 			}
 		}

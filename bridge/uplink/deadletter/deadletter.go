@@ -213,7 +213,7 @@ func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err erro
 	if now {
 		r.Timestamp = time.Now()
 	}
-	cause = q.client.ProduceSync(ctx, r).FirstErr()
+	cause = leader.ProduceSync(ctx, q.client, r).FirstErr()
 	var response *kerr.Error
 	switch {
 	case cause == nil && d.Partition >= 0:
@@ -248,7 +248,7 @@ func (q *Queue) Skip(ctx context.Context, d Letter) error {
 	r := d.record()
 	r.Topic, r.Timestamp, r.Headers = q.topic, time.Now(),
 		append(r.Headers, uplink.DeadLetterHeaders(d.Topic, d.Reason, d.TimeMs)...)
-	if err := q.client.ProduceSync(ctx, r).FirstErr(); err != nil {
+	if err := leader.ProduceSync(ctx, q.client, r).FirstErr(); err != nil {
 		return fmt.Errorf("requeue %s: %w", d.Position(), err)
 	}
 	return q.commit(ctx, d)
