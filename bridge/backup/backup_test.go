@@ -33,9 +33,9 @@ type fake struct {
 	admin  *kadm.Client
 }
 
-func startFake(t *testing.T, id string) *fake {
+func startFake(t *testing.T, id string, options ...kfake.Opt) *fake {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
+	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(id)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 	if err := r.restoreSchemas(ctx, s); err != nil {
 		return err
 	}
-	nodes, err := r.admin.ListBrokers(ctx)
+	nodes, err := r.countNodes(ctx, s, topics)
 	if err != nil {
 		return err
 	}
@@ -54,11 +54,39 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 	}
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		if err := r.prepareTopic(ctx, t, topics[t.Name], len(nodes)); err != nil {
+		if err := r.prepareTopic(ctx, t, topics[t.Name], nodes); err != nil {
 			return err
 		}
 	}
 	return r.loadLeaders(ctx, s)
+}
+
+// countNodes includes stopped nodes, whose replicas catch up when they return. It reports topics that lose replicas.
+func (r *restore) countNodes(ctx context.Context, s *State, existing kadm.TopicDetails) (int, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	cluster, err := req.RequestWith(ctx, r.Client)
+	if err == nil {
+		err = kerr.ErrorForCode(cluster.ErrorCode)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("describe the cluster: %w", err)
+	}
+	var fewer []string
+	for _, t := range s.Topics {
+		possible := len(cluster.Brokers)
+		if current := existing[t.Name].Partitions; len(current) > 0 {
+			possible = current.NumReplicas()
+		}
+		if possible < t.Replicas {
+			fewer = append(fewer, fmt.Sprintf("%s (%d instead of %d)", t.Name, possible, t.Replicas))
+		}
+	}
+	if len(fewer) > 0 {
+		r.note("these topics have fewer replicas than in the backup, because the cluster has fewer nodes or the topic "+
+			"already exists: %s. Raise their replication factor with `sluice topic move`", abbreviate(fewer))
+	}
+	return len(cluster.Brokers), nil
 }
 
 // checkEmpty applies RestoreOptions.Existing to the topics that already have records.

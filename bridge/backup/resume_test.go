@@ -1,12 +1,16 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -90,5 +94,42 @@ func TestOffsetMappingOfAResumedRestore(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRestoreEndsWhileTheMappingIsWritten(t *testing.T) {
+	from, to, v := startFake(t, "old"), startFake(t, "new"), newVault(t)
+	from.create("t", 1)
+	from.write("t", 0, 1)
+	from.save(v, 0)
+	to.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		to.KeepControl()
+		return nil, errors.New("the node dies"), true
+	})
+	_, err := Restore(t.Context(), RestoreOptions{Client: to.client, Store: v, Timeout: time.Second})
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the restore ends with %v", err)
+	}
+}
+
+func TestRestoreCountsStoppedNodes(t *testing.T) {
+	from, to, v := startFake(t, "old", kfake.NumBrokers(3)), startFake(t, "new"), newVault(t)
+	if _, err := from.admin.CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	from.save(v, 0)
+	to.ControlKey(int16(kmsg.DescribeCluster), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
+		resp.Brokers = []kmsg.DescribeClusterResponseBroker{{}, {NodeID: 1, IsFenced: true}, {NodeID: 2, IsFenced: true}}
+		return resp, nil, req.(*kmsg.DescribeClusterRequest).IncludeFencedBrokers
+	})
+	if err := to.restore(v, RestoreOptions{}); !errors.Is(err, kerr.InvalidReplicationFactor) {
+		t.Errorf("with two of three nodes stopped: %v", err)
+	}
+	notes := ""
+	_, err := Restore(t.Context(), RestoreOptions{Client: to.client, Store: v, Timeout: patience,
+		Note: func(text string) { notes += text }})
+	if err != nil || !strings.Contains(notes, "t (1 instead of 3)") {
+		t.Errorf("into a single node: %v, with the notes %q", err, notes)
 	}
 }
