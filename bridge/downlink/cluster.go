@@ -163,7 +163,8 @@ func (c *cluster) produce(ctx context.Context, t topic, batch *record.Builder) (
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(requestTimeout.Milliseconds()/3)
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build(nil)}},
+		Topic: t.Topic, TopicID: t.TopicID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build(nil)}},
 	}}
 	resp, err := req.RequestWith(ctx, t.Leader)
 	if err != nil {

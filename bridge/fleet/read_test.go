@@ -125,7 +125,8 @@ func TestIdlePollSendsOneRequest(t *testing.T) {
 		})
 		for range 3 {
 			requests = nil
-			if got := c.poll(&at); got != "" || !slices.Equal(requests, []kmsg.Key{kmsg.ApiVersions, kmsg.ListOffsets}) {
+			got := c.poll(&at)
+			if got != "" || !slices.Equal(requests, []kmsg.Key{kmsg.ApiVersions, kmsg.ListOffsets}) {
 				c.Fatalf("read %q with the requests %v", got, requests)
 			}
 		}

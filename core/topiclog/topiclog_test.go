@@ -169,6 +169,22 @@ func TestRollback(t *testing.T) {
 	}
 }
 
+// After a recovery or a rescue, a partition keeps its topic id, is empty or cut short, and has higher leader epochs.
+func TestTruncationInALaterEpoch(t *testing.T) {
+	for _, survived := range []string{"", "a=1 "} {
+		withRig(t, func(r *rig) {
+			r.produce(survived)
+			rollBack := r.snapshot()
+			r.produce("b=1")
+			r.expect(survived + "b=1 .")
+			rollBack()
+			r.fake.ShufflePartitionLeaders()
+			r.produce("x=1 y=1")
+			r.expect("ROLLED-BACK " + survived + "x=1 y=1 .")
+		})
+	}
+}
+
 func TestRollbackOfUnreadRecordsIsNoReset(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.produce("a=1")

@@ -50,7 +50,8 @@ func TestFollowersOfChangingLogs(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	c := &changingCore{commandCore: &commandCore{t: t, ctx: ctx, broker: porttest.Address(t)}, peer: porttest.Address(t)}
+	c := &changingCore{commandCore: &commandCore{t: t, ctx: ctx}}
+	c.broker, c.peer = porttest.Address(t), porttest.Address(t)
 	c.run(t.TempDir(), c.broker)
 	defer func() { c.stop() }()
 	c.createTopics()
@@ -132,7 +133,8 @@ func (c *changingCore) run(dir, address string) {
 }
 
 func (c *changingCore) connect(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.address), kgo.MetadataMinAge(10*time.Millisecond))...)
+	options = append(options, kgo.SeedBrokers(c.address), kgo.MetadataMinAge(10*time.Millisecond))
+	client, err := kgo.NewClient(options...)
 	c.must(err)
 	return client
 }
