@@ -68,3 +68,6 @@ func (in *inputs) start(ctx context.Context) (await func()) {
 
 // Sources are the MQTT brokers to which the gateway subscribes.
 func (g *Gateway) Sources() *source.Sources { return g.inputs.sources }
+
+// ModbusAlarms reports the Modbus units that are offline.
+func (g *Gateway) ModbusAlarms() []string { return g.inputs.modbus.Alarms() }

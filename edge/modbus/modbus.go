@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 
@@ -83,6 +84,19 @@ type Status struct {
 	BadReadings  int64 `json:"bad_readings"`
 	Writes       int64 `json:"writes"`
 	FailedWrites int64 `json:"failed_writes"`
+}
+
+// Alarms reports the units that did not respond to their last poll, in one line however many they are.
+func (m *Master) Alarms() []string {
+	offline := slices.DeleteFunc(m.statuses(), func(s Status) bool { return s.Online || s.Polls == 0 })
+	if len(offline) == 0 {
+		return nil
+	}
+	alarm := fmt.Sprintf("Modbus unit %s is not responding", offline[0].Name)
+	if len(offline) > 1 {
+		alarm = fmt.Sprintf("%d Modbus units are not responding, among them %s", len(offline), offline[0].Name)
+	}
+	return []string{alarm + "; check the power, wiring and unit id"}
 }
 
 // Status returns a []Status.

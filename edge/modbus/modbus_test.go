@@ -333,8 +333,10 @@ func TestSilentUnitBacksOffAndRecovers(t *testing.T) {
 	r.awaitLast("dead", "b", "bad: exception 11: gateway target did not respond")
 	online, _ := r.online.Load("dead")
 	equal(t, online, any(false))
+	equal(t, r.Alarms(), []string{"Modbus unit dead is not responding; check the power, wiring and unit id"})
 	alive.Store(true)
 	r.awaitLast("dead", "b", "8")
+	await(t, "the alarm ends", func() bool { return r.Alarms() == nil })
 	if s := r.statuses()[1]; s.SkippedPolls < 1+3 { // the waits doubled twice
 		t.Fatalf("%+v", s)
 	}

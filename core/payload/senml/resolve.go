@@ -94,6 +94,10 @@ type entry struct {
 	date             *payload.Node // a time that is written as text
 }
 
+// versionSecondaryUnits is version 10 with the feature bit for the units of RFC 8798, such as kWh (RFC 9100). Units are
+// stored as they are sent, so it needs nothing else.
+const versionSecondaryUnits = 26
+
 // labels are the fields of one record (RFC 8428, table 4).
 type labels struct {
 	bn, bt, bu, bv, bs, bver, n, u, v, vs, vb, s, t, ut, vd *payload.Node
@@ -175,7 +179,7 @@ func resolve(pack *payload.Node, out []entry) ([]entry, error) {
 		}
 		var l labels
 		l.read(&pack.Children[i])
-		if version, _ := l.bver.Float(); version > versionMax {
+		if version, _ := l.bver.Float(); version > versionMax && version != versionSecondaryUnits {
 			return nil, fmt.Errorf("senml record %d: version %v is not supported; the highest supported version is %d",
 				i, version, versionMax)
 		}
