@@ -21,8 +21,9 @@ func collision(readings []payload.Reading) *payload.Reading {
 	type point struct {
 		zone, device, measure string
 		time                  int64
+		nanos                 int32
 	}
-	of := func(r *payload.Reading) point { return point{r.Zone, r.Device, r.Measure, r.Time} }
+	of := func(r *payload.Reading) point { return point{r.Zone, r.Device, r.Measure, r.Time, r.Nanos} }
 	var seen map[point]payload.Value
 	if len(readings) > pairwiseMax {
 		seen = make(map[point]payload.Value, len(readings))

@@ -45,6 +45,15 @@ func TestTimesKeepTheirPrecision(t *testing.T) {
 	}
 }
 
+func TestSamplesWithinAMillisecondDoNotCollide(t *testing.T) {
+	var result Result
+	lines := "m,host=a g=1 1790000000000000000\nm,host=a g=2 1790000000000250000"
+	Default().Decode(&payload.Message{Key: []byte("a"), Value: []byte(lines), Time: 1.79e12}, &result)
+	if len(result.Readings) != 2 || result.Skipped > 0 {
+		t.Errorf("%+v, %q", result.Readings, result.Warnings)
+	}
+}
+
 func TestSenMLReadingsHaveTheirOwnPositions(t *testing.T) {
 	at := func(seconds, lat int) string {
 		return fmt.Sprintf(`{"n":"lat","u":"lat","t":%d,"v":%d},{"n":"lon","u":"lon","t":%[1]d,"v":2}`, seconds, lat)
