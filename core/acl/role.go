@@ -101,7 +101,7 @@ var builtIn = map[string][]grant{
 		idempotentWrite,
 	),
 	RoleBridge: slices.Concat(
-		useTopics(reading|writing, systopic.Alerts, systopic.AlertState),
+		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory),
 		useTopics(writing, systopic.DeadLetter),
 		grants(reading, onTopic, systopic.Restores, systopic.Gateways),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),
@@ -127,7 +127,7 @@ var builtIn = map[string][]grant{
 	),
 	RoleCommand: slices.Concat(
 		useTopics(reading|writing, systopic.CommandsPrefix+wildcard),
-		grants(reading, onTopic, systopic.CommandStates, systopic.Presence),
+		grants(reading, onTopic, systopic.CommandStates, systopic.Presence, systopic.Inventory),
 		idempotentWrite,
 	),
 	RoleMonitor: slices.Concat(

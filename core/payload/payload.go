@@ -47,6 +47,9 @@ type Reading struct {
 	Quality  string    // as the device reports it; "" if it reports none
 	Labels   []Label   // shared between readings
 
+	// DeviceID identifies the device whatever its names. It is "" unless the decoder has a device registry.
+	DeviceID string
+
 	// Primary marks the message's main value: a bare value, its "value" field, or its only measure.
 	Primary bool
 	// Historical marks a value that belongs in the history but must not replace the current value.

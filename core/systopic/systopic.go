@@ -28,6 +28,7 @@ const (
 	AlertState    = "sluice.alert-state"
 	ConnectState  = "sluice.connect-state"
 	Readings      = "sluice.readings"
+	Inventory     = "sluice.inventory" // the device registry; Devices has the logins
 )
 
 // Restores has the offset mappings of restores. Only administrators may write to it, because a wrong mapping makes
@@ -51,7 +52,7 @@ const ConnectReplayPrefix = "sluice.connect-replay."
 var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
-	CommandStates, Presence,
+	CommandStates, Presence, Inventory,
 }
 
 // All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
@@ -110,6 +111,11 @@ var settings = map[string]Settings{
 	Presence: {1, map[string]string{
 		"cleanup.policy": "compact,delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "7776000000",
 		"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
+	}},
+	// The lag keeps the records that decide an edit until its author has read them.
+	Inventory: {1, map[string]string{
+		"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000", "segment.ms": "21600000",
+		"segment.bytes": "67108864", "min.cleanable.dirty.ratio": "0.2",
 	}},
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},

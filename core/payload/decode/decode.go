@@ -31,6 +31,7 @@ type Decoder struct {
 	timezone *time.Location
 	devices  *devicelist.List
 	schemas  payload.Schemas // nil without a registry
+	resolver Resolver        // nil without a device registry
 
 	digest    uint64
 	revisions map[string]uint64
@@ -53,6 +54,8 @@ type Result struct {
 	// Explain makes Decode fill in Unused: the patterns under "fields" of a user's mapping that matched no measure.
 	Explain bool
 	Unused  []string
+	// Discover makes Decode add the devices that it does not know to the decoder's device registry, if it has one.
+	Discover bool
 	// WantStates makes Decode fill in States, also for a message that is not recognised.
 	WantStates bool
 
@@ -92,6 +95,10 @@ const headerGap = "sluice.gap"
 
 // Decode decodes m into out.
 func (d *Decoder) Decode(m *payload.Message, out *Result) {
+	if d.resolver != nil {
+		d.decodeAndResolve(m, out)
+		return
+	}
 	out.Reset()
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil

@@ -170,7 +170,9 @@ func (s *Source) load() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.path, err)
 	}
-	d.schemas = s.schemas
+	if d.schemas = s.schemas; s.state.Load() != nil {
+		d.resolver = s.Decoder().resolver
+	}
 	status := Status{File: s.path, Mappings: len(c.Mappings), Devices: devices.Len(), Loaded: time.Now().UTC()}
 	s.state.Store(&sourceState{d, status})
 	return nil

@@ -48,7 +48,10 @@ type table struct {
 	err    error
 }
 
-func openTable(data []byte) (*table, error) {
+func openTable(data []byte) (*table, error) { return findHeader(data, 2, 2) }
+
+// findHeader needs a header with at least that many known columns, and that many columns in all.
+func findHeader(data []byte, known, width int) (*table, error) {
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
 		return nil, errors.New("the file is a spreadsheet: save it as CSV")
 	}
@@ -61,7 +64,7 @@ func openTable(data []byte) (*table, error) {
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			if err == nil && t.setHeader(row) {
+			if err == nil && len(row) >= width && t.setHeader(row, known) {
 				return t, nil
 			}
 		}
@@ -85,7 +88,7 @@ func DecodeText(data []byte) string {
 }
 
 // setHeader reports whether a row is the header.
-func (t *table) setHeader(row []string) bool {
+func (t *table) setHeader(row []string, known int) bool {
 	names := make([]string, len(row))
 	for i, title := range row {
 		title, _, _ = strings.Cut(title, "(") // Latitude (WGS 84)
@@ -107,7 +110,7 @@ func (t *table) setHeader(row []string) bool {
 		}
 	}
 	t.header = row
-	return t.index[columnDevice] >= 0 && found > 1
+	return t.index[columnDevice] >= 0 && found >= known
 }
 
 // next advances to the next row. At the end, or after an error, it returns false.
@@ -135,15 +138,19 @@ func (t *table) next() bool {
 
 // cell returns a value of the current row, without the marks that spreadsheets use to keep a number as text.
 func (t *table) cell(c column) string {
-	if t.index[c] < 0 || t.index[c] >= len(t.row) {
+	if c != columnName && c != columnZone {
+		return strings.TrimPrefix(t.text(t.index[c]), "'")
+	}
+	return t.text(t.index[c])
+}
+
+func (t *table) text(i int) string {
+	if i < 0 || i >= len(t.row) {
 		return ""
 	}
-	text := strings.Join(strings.Fields(t.row[t.index[c]]), " ")
+	text := strings.Join(strings.Fields(t.row[i]), " ")
 	if inner, ok := strings.CutPrefix(text, `="`); ok {
 		return strings.TrimSuffix(inner, `"`)
-	}
-	if c != columnName && c != columnZone {
-		return strings.TrimPrefix(text, "'")
 	}
 	return text
 }

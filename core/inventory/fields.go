@@ -1,0 +1,149 @@
+package inventory
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"sluice/core/payload"
+)
+
+const (
+	// entriesMax limits the tags, the units, the gateways and the users of a device, which all bridges keep in memory.
+	entriesMax = 200
+	// intervalMax is above that of a meter that is read once a year.
+	intervalMax = 400 * 24 * time.Hour
+)
+
+// fieldNames are the attributes that an edit can set, apart from tag.NAME and unit.MEASURE.
+var fieldNames = []string{"display_name", "place", "lat", "lon", "model", "interval", "gateways", "users"}
+
+// set changes an attribute of a copy of a record. An empty text removes it.
+func (d *Device) set(field, text string) (err error) {
+	text = strings.TrimSpace(text)
+	if max(len(field), len(text)) > payload.NameBytesMax || strings.ContainsFunc(field+text, unicode.IsControl) ||
+		payload.CleanText(field+text) != field+text {
+		return fail(ErrInvalid, "invalid %s: use at most %d bytes of UTF-8 without control characters",
+			payload.Abbreviate(field), payload.NameBytesMax)
+	}
+	switch kind, name, _ := strings.Cut(field, "."); {
+	case kind == "tag" && name != "":
+		d.Tags, err = withEntry(d.Tags, tagName(name), text)
+	case kind == "unit" && name != "":
+		d.Units, err = withEntry(d.Units, name, text)
+	case field == "display_name":
+		d.DisplayName = text
+	case field == "model":
+		d.Model = text
+	case field == "place":
+		d.Place = strings.Join(splitList(text, "/"), "/")
+	case field == "gateways":
+		d.Gateways = splitList(text, ",")
+	case field == "users":
+		d.Users = splitList(text, ",")
+	case field == "lat":
+		d.Lat, err = parseDegrees(text, 90)
+	case field == "lon":
+		d.Lon, err = parseDegrees(text, 180)
+	case field == "interval":
+		d.IntervalSeconds, err = parseInterval(text)
+	default:
+		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME or unit.MEASURE",
+			field, strings.Join(fieldNames, ", "))
+	}
+	if err != nil {
+		return fail(ErrInvalid, "invalid %s %q: %v", field, text, err)
+	}
+	return nil
+}
+
+// Attributes returns the attributes that are set, as Edit.Set accepts them.
+func (d *Device) Attributes() map[string]string {
+	out := map[string]string{
+		"display_name": d.DisplayName, "place": d.Place, "model": d.Model,
+		"gateways": strings.Join(d.Gateways, ","), "users": strings.Join(d.Users, ","),
+	}
+	if d.Lat != nil && d.Lon != nil {
+		out["lat"], out["lon"] = strconv.FormatFloat(*d.Lat, 'f', -1, 64), strconv.FormatFloat(*d.Lon, 'f', -1, 64)
+	}
+	for _, u := range intervalUnits {
+		if d.IntervalSeconds > 0 && d.IntervalSeconds%u.seconds == 0 {
+			out["interval"] = strconv.FormatInt(d.IntervalSeconds/u.seconds, 10) + u.names[0]
+		}
+	}
+	for name, value := range d.Tags {
+		out["tag."+name] = value
+	}
+	for measure, unit := range d.Units {
+		out["unit."+measure] = unit
+	}
+	maps.DeleteFunc(out, func(_, value string) bool { return value == "" })
+	return out
+}
+
+// tagName turns the title of a column into a name that a selector can contain.
+func tagName(title string) string {
+	return strings.Join(strings.FieldsFunc(strings.ToLower(title), func(c rune) bool {
+		return unicode.IsSpace(c) || strings.ContainsRune(`=!,"`, c)
+	}), "_")
+}
+
+func withEntry(old map[string]string, name, value string) (map[string]string, error) {
+	out := map[string]string{}
+	if maps.Copy(out, old); value == "" {
+		delete(out, name)
+	} else if out[name] = value; name == "" || len(out) > entriesMax {
+		return nil, fmt.Errorf("it needs a name, and a device can have at most %d of these", entriesMax)
+	}
+	return out, nil
+}
+
+func splitList(text, separator string) (out []string) {
+	for part := range strings.SplitSeq(text, separator) {
+		if part = strings.TrimSpace(part); part != "" {
+			out = append(out, part)
+		}
+	}
+	return out
+}
+
+func parseDegrees(text string, limit float64) (*float64, error) {
+	if text == "" {
+		return nil, nil
+	}
+	v, err := strconv.ParseFloat(strings.ReplaceAll(text, ",", "."), 64)
+	if err != nil || !(math.Abs(v) <= limit) {
+		return nil, fmt.Errorf("use decimal degrees from -%v to %v", limit, limit)
+	}
+	return &v, nil
+}
+
+var intervalUnits = []struct {
+	seconds int64
+	names   []string
+}{
+	{1, []string{"s", "sec", "second", "seconds"}}, {60, []string{"m", "min", "minute", "minutes"}},
+	{3600, []string{"h", "hour", "hours"}}, {86400, []string{"d", "day", "days"}},
+}
+
+func parseInterval(text string) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	number := strings.TrimRightFunc(text, unicode.IsLetter)
+	n, err := strconv.ParseFloat(strings.TrimSpace(strings.ReplaceAll(number, ",", ".")), 64)
+	for _, u := range intervalUnits {
+		seconds := n * float64(u.seconds)
+		if err == nil && slices.Contains(u.names, strings.ToLower(text[len(number):])) &&
+			seconds >= 1 && seconds <= intervalMax.Seconds() {
+			return int64(math.Round(seconds)), nil
+		}
+	}
+	return 0, errors.New("use a number with one unit, from 1s to 400d, such as 15m or 30d")
+}

@@ -1,0 +1,205 @@
+package inventory
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// continuationsMax limits a chain of merges. Edits point to the end of a chain, so only concurrent ones lengthen it.
+const continuationsMax = 64
+
+// index is the state that the records of the topic add up to, with the devices that wait to be written.
+type index struct {
+	byID   map[string]*entry
+	byName map[string][]*entry // by the name of their address
+	// split has the names of the addresses that include a gateway or a sender.
+	split map[string]bool
+	// continuing lists the entries that have ever continued as an id. Their records say whether they still do.
+	continuing map[string][]*entry
+	unnamed    map[string]bool // names whose devices have changed since they were last told apart
+
+	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
+	invalid   int
+	live      int
+	byGateway map[string]int // the number of live devices
+}
+
+// entry is a device in an index. Its record is replaced, never modified.
+type entry struct {
+	*Device
+	key string // of its record; "" until it is written
+	// suffixed is set if another device of its zone has the name.
+	suffixed bool
+	activity
+}
+
+func newIndex() *index {
+	return &index{
+		byID: map[string]*entry{}, byName: map[string][]*entry{}, split: map[string]bool{},
+		continuing: map[string][]*entry{}, unnamed: map[string]bool{}, obsolete: map[string]bool{},
+		byGateway: map[string]int{},
+	}
+}
+
+// accept applies a record unless the device has the same version or a later one.
+func (x *index) accept(key string, d *Device) (accepted, edited bool) {
+	e := x.byID[d.ID]
+	switch {
+	case e == nil:
+		edited = d.EditedVersion > 0 || d.ContinuesAs != ""
+	case e.key == key:
+		return false, false // a producer's retry
+	case e.Version >= d.Version:
+		x.obsolete[key] = true
+		return false, false
+	default:
+		if edited = d.EditedVersion != e.EditedVersion || d.ContinuesAs != e.ContinuesAs; e.key != "" {
+			x.obsolete[e.key] = true
+		}
+	}
+	x.put(d).key = key
+	if len(x.byName[d.Address.Name]) > 1 {
+		x.unnamed[d.Address.Name] = true
+	}
+	return true, edited
+}
+
+func (x *index) put(d *Device) *entry {
+	e := x.byID[d.ID]
+	if e == nil {
+		e = &entry{}
+		x.byID[d.ID], x.byName[d.Address.Name] = e, append(x.byName[d.Address.Name], e)
+		if d.Address.Gateway != "" || d.Address.Sender != "" {
+			x.split[d.Address.Name] = true
+		}
+	} else {
+		x.count(e.Device, -1)
+	}
+	if d.ContinuesAs != "" && !slices.Contains(x.continuing[d.ContinuesAs], e) {
+		x.continuing[d.ContinuesAs] = append(x.continuing[d.ContinuesAs], e)
+	}
+	e.Device, e.arrival = d, max(e.arrival, d.Seen.Changed.UnixMilli())
+	x.count(d, 1)
+	return e
+}
+
+func (x *index) count(d *Device, n int) {
+	if d.Deleted {
+		return
+	}
+	if x.live += n; len(d.Seen.Senders) > 0 {
+		x.byGateway[d.Seen.Senders[0].Gateway] += n
+	}
+}
+
+// get returns nil for an unknown or deleted device.
+func (x *index) get(id string) *entry {
+	if e := x.byID[id]; e != nil && !e.Deleted {
+		return e
+	}
+	return nil
+}
+
+// root returns the device that e continues as. Concurrent merges can form a cycle, whose root is its least id.
+func (x *index) root(e *entry) *entry {
+	var buffer [4]*entry
+	path := buffer[:0]
+	for e.ContinuesAs != "" && len(path) < continuationsMax {
+		if i := slices.Index(path, e); i >= 0 {
+			return slices.MinFunc(path[i:], func(a, b *entry) int { return strings.Compare(a.ID, b.ID) })
+		}
+		next := x.get(e.ContinuesAs)
+		if next == nil {
+			break
+		}
+		path, e = append(path, e), next
+	}
+	return e
+}
+
+func (x *index) isRoot(e *entry) bool { return !e.Deleted && x.root(e) == e }
+
+// family returns a root and all entries that continue as it.
+func (x *index) family(root *entry) []*entry {
+	all := []*entry{root}
+	for i := 0; i < len(all); i++ {
+		for _, e := range x.continuing[all[i].ID] {
+			if e.ContinuesAs == all[i].ID && !e.Deleted && e != root {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+// rename decides which of the changed devices keep their plain name, and reports whether a name has changed.
+func (x *index) rename() (changed bool) {
+	for name := range x.unnamed {
+		all := x.byName[name]
+		holders, zones := map[string]*Device{}, make([]string, len(all)) // by zone, and for each entry
+		for i, e := range all {
+			d := x.describe(e)
+			zones[i] = d.zone()
+			if h := holders[zones[i]]; x.isRoot(e) && (h == nil || precedes(&d, h)) {
+				holders[zones[i]] = &d
+			}
+		}
+		for i, e := range all {
+			suffixed := x.isRoot(e) && holders[zones[i]].ID != e.ID
+			changed, e.suffixed = changed || suffixed != e.suffixed, suffixed
+		}
+	}
+	clear(x.unnamed)
+	return changed
+}
+
+// precedes reports whether a has the better claim to a name. It depends on the records alone, not on their order.
+func precedes(a, b *Device) bool {
+	rank := func(d *Device) int {
+		switch {
+		case !d.Retired.IsZero():
+			return 3
+		case !d.hasReported():
+			return 2
+		case d.zone() != d.Seen.Zone: // it was moved here
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(rank(a)-rank(b), a.Seen.First.Compare(b.Seen.First), strings.Compare(a.ID, b.ID)) < 0
+}
+
+// name returns the name that is unique in the device's zone.
+func (e *entry) name() string {
+	if !e.suffixed {
+		return e.Address.Name
+	}
+	return e.Address.Name + "@" + cmp.Or(e.Address.Sender, e.Address.Gateway, e.Address.Zone, e.ID)
+}
+
+// describe returns a device with its derived fields. A root has the senders of the latest hardware in its family.
+func (x *index) describe(e *entry) Device {
+	d := *e.Device
+	if d.Name = e.name(); x.root(e) != e {
+		d.State = Merged
+		return d
+	}
+	if len(x.continuing[e.ID]) > 0 {
+		latest := slices.MaxFunc(x.family(e), func(a, b *entry) int { return a.Seen.First.Compare(b.Seen.First) })
+		if d.Seen.Senders = latest.Seen.Senders; !d.hasReported() {
+			d.Seen = latest.Seen
+		}
+	}
+	switch {
+	case !d.Retired.IsZero():
+		d.State = Retired
+	case len(d.Seen.Senders) > 1:
+		d.State = Conflicting
+	case d.hasReported():
+		d.State = Active
+	default:
+		d.State = Expected
+	}
+	return d
+}

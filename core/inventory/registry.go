@@ -1,0 +1,214 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload/decode"
+	"sluice/core/topiclog"
+)
+
+// formatVersion is that of the records that this release writes, and the latest that it reads.
+const formatVersion = 1
+
+// stored is the value of a record.
+type stored struct {
+	Format int `json:"format"`
+	*Device
+}
+
+// Limits apply to the devices that appear by themselves, so that a timestamp in a topic cannot fill the registry.
+type Limits struct{ Total, PerGateway int }
+
+// Registry is a copy of the registry's topic. It is safe for concurrent use. A nil Registry has no devices.
+type Registry struct {
+	limits  Limits
+	changes atomic.Int64
+	ready   chan struct{} // closed when readings may be resolved
+	release func()
+
+	io       sync.Mutex // held while the topic is read or written; it guards the fields of follower
+	follower follower
+
+	mu        sync.Mutex
+	index     *index
+	current   time.Time
+	proposals map[string]*Device // the next versions that Resolve wants written
+	refused   int64
+	rejected  int64
+}
+
+// New returns an empty registry. Refresh loads it.
+func New(limits Limits) *Registry {
+	g := &Registry{limits: limits, index: newIndex(), proposals: map[string]*Device{}, ready: make(chan struct{})}
+	g.release = sync.OnceFunc(func() { close(g.ready) })
+	g.follower = follower{registry: g, loading: newIndex()}
+	return g
+}
+
+// Of returns the registry that resolves the readings of a decoder, or nil.
+func Of(d *decode.Decoder) *Registry {
+	g, _ := d.Resolver().(*Registry)
+	return g
+}
+
+// follower applies the topic to its registry.
+type follower struct {
+	registry *Registry
+	position topiclog.Position
+	loading  *index          // replaces the registry's when the topic has been read to its end
+	edited   bool            // since the last CaughtUp
+	won      map[string]bool // by the keys of the records that are being written
+}
+
+func (f *follower) Apply(r *kgo.Record) {
+	value := stored{Device: &Device{}}
+	key := string(r.Key)
+	valid := json.Unmarshal(r.Value, &value) == nil && value.Format == formatVersion && value.Version > 0 &&
+		value.ID == value.Address.ID() && strings.HasPrefix(key, value.ID+"/")
+	x := f.loading
+	if x == nil {
+		f.registry.mu.Lock()
+		defer f.registry.mu.Unlock()
+		x = f.registry.index
+	}
+	switch {
+	case r.Value == nil:
+		delete(x.obsolete, key)
+	case !valid:
+		x.invalid++
+	default:
+		accepted, edited := x.accept(key, value.Device)
+		if _, own := f.won[key]; own && accepted {
+			f.won[key] = true
+		}
+		f.edited = f.edited || edited
+	}
+}
+
+func (f *follower) Reset(topiclog.Reason) { f.loading = newIndex() }
+
+func (f *follower) CaughtUp() {
+	g := f.registry
+	if f.loading != nil {
+		f.loading.rename()
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if f.loading != nil {
+		g.index, f.loading, f.edited = f.loading, nil, true
+		clear(g.proposals) // the next readings repeat them
+	}
+	if g.index.rename() || f.edited {
+		g.changes.Add(1)
+	}
+	g.current, f.edited = time.Now(), false
+	g.release()
+}
+
+// awaitMax is how long Await blocks, so that its caller can report the delay and keep its sessions alive.
+const awaitMax = 5 * time.Second
+
+var errNotLoaded = errors.New("the device registry is not loaded yet")
+
+// Await implements decode.Resolver. It fails until the registry is loaded, or has turned out to be denied.
+func (g *Registry) Await(ctx context.Context) error {
+	select {
+	case <-g.ready:
+		return nil
+	default:
+	}
+	select {
+	case <-g.ready:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(awaitMax):
+		return errNotLoaded
+	}
+}
+
+// Changes returns a number that grows when an edit or a reload may have changed what a known device resolves to.
+func (g *Registry) Changes() int64 {
+	if g == nil {
+		return 0
+	}
+	return g.changes.Load()
+}
+
+// Status describes a registry.
+type Status struct {
+	Devices   int       `json:"devices"`
+	Unwritten int       `json:"unwritten"`        // new devices and changes that wait for the core
+	Current   time.Time `json:"current,omitzero"` // when it last had all records
+	Invalid   int       `json:"invalid_records"`
+	// Refused counts the messages of devices that were not registered because of Limits. Their readings are kept.
+	Refused int64 `json:"messages_over_limit"`
+	// Rejected counts the readings that came from another gateway or user than their device is bound to.
+	Rejected int64 `json:"readings_rejected"`
+}
+
+// Status returns the counts.
+func (g *Registry) Status() Status {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return Status{g.index.live, len(g.proposals), g.current, g.index.invalid, g.refused, g.rejected}
+}
+
+// Device returns the device that an id belongs to, after any merges. A deleted one has only Deleted and Edited.
+func (g *Registry) Device(id string) (Device, bool) {
+	if g == nil {
+		return Device{}, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch e := g.index.byID[id]; {
+	case e == nil:
+		return Device{}, false
+	case e.Deleted:
+		return Device{Deleted: true, Edited: e.Edited}, true
+	default:
+		return g.index.describe(g.index.root(e)), true
+	}
+}
+
+// Family returns the device that an id belongs to, followed by all that were merged into it.
+func (g *Registry) Family(id string) (out []Device) {
+	if g == nil {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if e := g.index.get(id); e != nil {
+		for _, member := range g.index.family(g.index.root(e)) {
+			out = append(out, g.index.describe(member))
+		}
+	}
+	return out
+}
+
+// Select returns the devices that match, by place and name. Merged ones match only a selector that names a state.
+func (g *Registry) Select(s *Selector) []Device {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	out := []Device{}
+	for _, e := range g.index.byID {
+		if d := g.index.describe(e); !d.Deleted && (d.State != Merged || s.has("state")) && s.Matches(&d) {
+			out = append(out, d)
+		}
+	}
+	slices.SortFunc(out, func(a, b Device) int {
+		return cmp.Or(strings.Compare(a.Location(), b.Location()), strings.Compare(a.Name, b.Name),
+			strings.Compare(a.ID, b.ID))
+	})
+	return out
+}

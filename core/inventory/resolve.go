@@ -1,0 +1,225 @@
+package inventory
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/devicelist"
+	"sluice/core/systopic"
+)
+
+// polledPrefix and a unit's name are the topic of the readings that a gateway has polled.
+const polledPrefix = "modbus/"
+
+// message is what the readings of a message have in common.
+type message struct {
+	*payload.Message
+	source   string
+	sender   Sender
+	list     *devicelist.List
+	discover bool
+}
+
+// Resolve implements decode.Resolver. It gives each reading the id, the names and the attributes of its device, and
+// removes those from a sender that the device is not bound to. With out.Discover, it also registers new devices.
+func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decode.Result) {
+	if m.Topic == systopic.Presence { // alert rules turn it into readings that are named after connections
+		for i := range out.Readings {
+			list.Apply(&out.Readings[i])
+		}
+		return
+	}
+	header := func(name string) string {
+		value := m.Header(name)
+		return strings.ToValidUTF8(string(value[:min(len(value), payload.NameBytesMax)]), "?")
+	}
+	in := message{m, out.Source, Sender{
+		header(payload.HeaderGateway), header(payload.HeaderUser), header(payload.HeaderClient),
+	}, list, out.Discover}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var rejection, other error
+	before := len(out.Readings)
+	out.Readings, rejection = g.resolveAll(&in, out.Readings)
+	if out.Faults, other = g.resolveAll(&in, out.Faults); cmp.Or(rejection, other) == nil {
+		return
+	}
+	if out.Discover {
+		g.rejected += int64(before - len(out.Readings))
+	}
+	if len(out.Readings) > 0 {
+		out.Warn("%v", cmp.Or(rejection, other))
+	} else {
+		out.Err, out.Ignored = cmp.Or(rejection, other), false
+	}
+}
+
+func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []payload.Reading, rejection error) {
+	var own, root *entry
+	var last Address
+	var refusal error
+	kept = readings[:0]
+	for i := range readings {
+		r := &readings[i]
+		a, reportedZone := in.address(r), r.Zone
+		if in.list.Apply(r); own == nil || a != last {
+			last, own = a, g.index.locate(a, in, r)
+			root = g.index.root(own)
+			if refusal = root.admit(in.sender); refusal == nil && in.discover {
+				g.observe(own, root, in, r, reportedZone)
+			}
+		}
+		if refusal != nil {
+			rejection = refusal
+			continue
+		}
+		join(own, root, in.list, r)
+		kept = append(kept, *r)
+	}
+	return kept, rejection
+}
+
+// address returns the address of a reading's device, unless the operator has split it.
+func (in *message) address(r *payload.Reading) Address {
+	if unit, ok := strings.CutPrefix(in.source, polledPrefix); ok && unit == r.Device && unit == in.sender.Client &&
+		canonical.IsReading(in.Message) {
+		return Address{Name: unit, Gateway: in.sender.Gateway}
+	}
+	return Address{Name: r.Device, Zone: r.Zone}
+}
+
+// locate returns the entry of an address. For an unknown one, it returns an entry that is not in the index.
+func (x *index) locate(a Address, in *message, r *payload.Reading) *entry {
+	if e := x.splitOff(a, in.sender); e != nil {
+		return e
+	}
+	id := a.ID()
+	if e := x.get(id); e != nil {
+		return e
+	}
+	e := &entry{Device: &Device{ID: id, Address: a}}
+	if before := x.predecessor(a, in); before != nil {
+		e.ContinuesAs = before.ID
+		return e
+	}
+	e.suffixed = slices.ContainsFunc(x.byName[a.Name], func(o *entry) bool {
+		d := x.describe(o)
+		return !d.Deleted && (d.State == Active || d.State == Conflicting) && d.zone() == r.Zone
+	})
+	return e
+}
+
+// splitOff returns the entry that a split has given to one sender of an address, or nil.
+func (x *index) splitOff(a Address, s Sender) *entry {
+	if a.Gateway+a.Sender != "" || !x.split[a.Name] {
+		return nil
+	}
+	for _, narrower := range [...]Address{
+		{a.Name, a.Zone, "", s.User}, {a.Name, a.Zone, "", s.Client}, {a.Name, a.Zone, s.Gateway, ""},
+	} {
+		if e := x.get(narrower.ID()); e != nil && narrower != a {
+			return e
+		}
+	}
+	return nil
+}
+
+// predecessor returns the one device that a new address evidently belongs to, or nil. That is an expected device with
+// the name, or a placed device that has changed only the zone in its payload, which must not take it out of its place.
+func (x *index) predecessor(a Address, in *message) (found *entry) {
+	for _, e := range x.byName[a.Name] {
+		b := e.Address
+		expected := !e.hasReported() && b.Zone == "" && b.Gateway == "" && b.Sender == ""
+		claimed := e.hasReported() && b.Gateway == a.Gateway && (a.Zone == "" || !strings.Contains(in.source, a.Zone)) &&
+			slices.Equal(e.Seen.Senders, []Sender{in.sender}) && x.root(e).Place != ""
+		if e.Deleted || !claimed && (!expected || len(x.family(e)) > 1) {
+			continue
+		}
+		if found != nil && found != x.root(e) {
+			return nil
+		}
+		found = x.root(e)
+	}
+	return found
+}
+
+// ErrRejected is wrapped by the error of a message from a sender that its device is not bound to.
+var ErrRejected = errors.New("the readings are rejected")
+
+func (e *entry) admit(s Sender) error {
+	switch {
+	case len(e.Gateways) > 0 && !slices.Contains(e.Gateways, s.Gateway):
+		return fmt.Errorf("%w: device %q is bound to the gateways %q, but the sender is %v",
+			ErrRejected, e.name(), e.Gateways, s)
+	case len(e.Users) > 0 && !slices.Contains(e.Users, s.User):
+		return fmt.Errorf("%w: device %q is bound to the users %q, but the sender is %v", ErrRejected, e.name(), e.Users, s)
+	}
+	return nil
+}
+
+// join gives a reading from the address of own the names and attributes of root.
+func join(own, root *entry, list *devicelist.List, r *payload.Reading) {
+	r.DeviceID, r.Device = own.ID, root.name()
+	if own != root && root.hasReported() {
+		row, _ := list.Lookup(root.Address.Name)
+		r.Zone, r.Name = cmp.Or(row.Zone, root.reportedZone()), cmp.Or(row.Name, root.Seen.DisplayName)
+		r.Position = cmp.Or(r.Position, row.Position)
+	}
+	if root.Place != "" {
+		r.Zone = root.zone()
+	}
+	if root.Lat != nil && root.Lon != nil {
+		r.Position = &payload.Position{Lat: *root.Lat, Lon: *root.Lon}
+	}
+	r.Name, r.Unit = cmp.Or(root.DisplayName, r.Name), cmp.Or(r.Unit, root.Units[r.Measure])
+}
+
+// Rejoin gives a stored reading the current names and attributes of the device with its DeviceID. It reports false,
+// and changes nothing, if that is not registered.
+func (g *Registry) Rejoin(list *devicelist.List, r *payload.Reading) bool {
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	own := g.index.get(r.DeviceID)
+	if own != nil {
+		g.index.rejoin(own, list, r)
+	}
+	return own != nil
+}
+
+func (x *index) rejoin(own *entry, list *devicelist.List, r *payload.Reading) {
+	r.Device, r.Zone, r.Name = own.Address.Name, own.reportedZone(), own.Seen.DisplayName
+	if own.Seen.Listed { // the list may have changed since
+		r.Name = ""
+	}
+	list.Apply(r)
+	join(own, x.root(own), list, r)
+}
+
+// Holder returns the id of the device whose readings now get a zone and a name, or "".
+func (g *Registry) Holder(list *devicelist.List, zone, name string) string {
+	if g == nil {
+		return ""
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for plain := name; plain != ""; plain = plain[:max(0, strings.LastIndexByte(plain, '@'))] {
+		for _, e := range g.index.byName[plain] {
+			var r payload.Reading
+			if !e.Deleted && e.hasReported() && g.index.root(e).name() == name {
+				if g.index.rejoin(e, list, &r); r.Zone == zone {
+					return e.ID
+				}
+			}
+		}
+	}
+	return ""
+}
