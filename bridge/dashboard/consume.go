@@ -31,6 +31,7 @@ type consumer struct {
 	outdated   decode.Result
 	partitions map[pos.Partition]*progress
 	rebuilds   int
+	changes    int64     // of the device registry, that the model has followed
 	recheck    time.Time // when the history is due to be restored again; zero once it was
 	since      time.Time // where reading begins
 }
@@ -40,7 +41,7 @@ type progress struct{ first, next int64 }
 
 func newConsumer(d *Dashboard) *consumer {
 	c := &consumer{Dashboard: d, partitions: map[pos.Partition]*progress{}}
-	c.decoder.Mappings = decode.Fixed(d.o.Mappings.Decoder())
+	c.decoder.Mappings, c.decoder.Discover = decode.Fixed(d.o.Mappings.Decoder()), true
 	c.restore()
 	c.since, c.recheck = d.loadDetails(), time.Now().Add(recheckDelay)
 	return c
@@ -50,8 +51,21 @@ func newConsumer(d *Dashboard) *consumer {
 func (c *consumer) restore() {
 	if h := c.o.History; h != nil {
 		c.rebuilds = h.Rebuilds()
-		c.model.restore(h.Devices(time.Now().Add(-silentFor)), c.decoder.Mappings.Decoder().Devices())
+		c.model.restore(c.model.stillShown(h.Devices(time.Time{})), c.decoder.Mappings.Decoder().Devices())
+		c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
 	}
+}
+
+// followRegistry applies the edits of the device registry. Its first change is that it has been loaded.
+func (c *consumer) followRegistry() {
+	before := c.changes
+	if c.changes = c.model.registry.Changes(); c.changes == before {
+		return
+	}
+	if before == 0 {
+		c.restore()
+	}
+	c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
 }
 
 // historyCaughtUp reports once that the history has read what arrived while the bridge was stopped. That can include
@@ -90,6 +104,7 @@ func (c *consumer) consume(ctx context.Context) error {
 			c.restore()
 		}
 		records := reader.Poll(ctx, tick, 0)
+		c.followRegistry()
 		for _, r := range records {
 			c.take(r)
 		}
@@ -114,6 +129,7 @@ func (c *consumer) reload() bool {
 	}
 	c.earlier, c.decoder.Mappings = append(c.earlier, previous), decode.Fixed(current)
 	c.model.reload(current.Devices())
+	c.model.rejoin(current.Devices())
 	c.undecoded.Reset()
 	return true
 }

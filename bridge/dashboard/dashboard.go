@@ -27,6 +27,7 @@ import (
 	"sluice/bridge/health"
 	"sluice/bridge/history"
 	pos "sluice/bridge/position"
+	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
 )
@@ -150,6 +151,7 @@ func Open(o Options) (*Dashboard, error) {
 
 func newDashboard(o Options) *Dashboard {
 	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login), set: metrics.NewSet()}
+	d.model.registry, d.model.history = inventory.Of(o.Mappings.Decoder()), o.History
 	d.route()
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
 	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")

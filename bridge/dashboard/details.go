@@ -43,6 +43,7 @@ type storedDevice struct {
 	Message    lastMessage    `cbor:"3,keyasint"`
 	ClockError int64          `cbor:"4,keyasint,omitempty"`
 	Series     []storedSeries `cbor:"5,keyasint"`
+	RegistryID string         `cbor:"6,keyasint,omitempty"`
 }
 
 type storedSeries struct {
@@ -67,7 +68,7 @@ func (m *model) storedDevices() []storedDevice {
 	defer m.mu.Unlock()
 	out := make([]storedDevice, 0, len(m.devices))
 	for _, d := range m.devices {
-		stored := storedDevice{d.zone, d.id, d.message, d.clock.Offset, make([]storedSeries, len(d.series))}
+		stored := storedDevice{d.zone, d.id, d.message, d.clock.Offset, make([]storedSeries, len(d.series)), d.registryID}
 		for i, s := range d.series {
 			stored.Series[i] = storedSeries{s.measure, s.topic, s.labels, s.quality, s.position, nil}
 			if s.Value.Kind() == payload.Text {
@@ -106,6 +107,7 @@ func (m *model) restoreDetails(details *storedDetails, mappings *decode.Decoder)
 		}
 		if d := m.devices[deviceKey{r.Zone, r.Device}]; d != nil {
 			d.message, d.clock.Offset = stored.Message, stored.ClockError
+			m.identifyLocked(d, stored.RegistryID)
 			m.rawBytes += len(d.message.Payload)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/skew"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -129,6 +130,8 @@ type deviceDetails struct {
 	ClockError int64       `json:"clock_error_ms,omitempty"`
 	Measures   []found     `json:"measures"`
 	Message    *messageOut `json:"last_message,omitempty"`
+
+	Registry *inventory.Device `json:"registry,omitempty"`
 }
 
 func (m *model) details(key deviceKey, hidePayload bool) (deviceDetails, bool) {
@@ -141,6 +144,9 @@ func (m *model) details(key deviceKey, hidePayload bool) (deviceDetails, bool) {
 	out := deviceDetails{
 		Zone: d.zone, Device: d.id, Name: d.name, Gateway: d.message.Gateway, ClockError: d.clock.Offset,
 		Message: d.message.out(hidePayload),
+	}
+	if registered, ok := m.registry.Device(d.registryID); ok && !registered.Deleted {
+		out.Registry = &registered
 	}
 	now := m.now().UnixMilli()
 	for _, s := range d.series {

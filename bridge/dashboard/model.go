@@ -10,12 +10,13 @@ import (
 	"sluice/bridge/history"
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/devicelist"
 )
 
 const (
-	// silentFor is how long a series is shown after its last reading. Alerts forget devices after the same time.
+	// silentFor is how long a series is shown after its last reading, unless its device is registered.
 	silentFor = 7 * 24 * time.Hour
 	// forgetInterval separates two checks for such series.
 	forgetInterval = time.Minute
@@ -26,7 +27,9 @@ const (
 // model is the state behind the dashboard. Its mutex is held for one message or one frame, and never during a write to
 // a browser.
 type model struct {
-	now func() time.Time
+	now      func() time.Time
+	registry *inventory.Registry // may be nil
+	history  *history.History    // may be nil
 
 	mu         sync.Mutex
 	looked     time.Time // when silent series were last forgotten
@@ -62,6 +65,9 @@ type device struct {
 	// heartbeat is the most regular series, and among those the one with the most messages. Its pace is the device's.
 	heartbeat *series
 	last      int64 // the last arrival, in milliseconds
+
+	registryID string
+	every      int64 // the expected interval from the registry, in milliseconds; 0 if the pace is learnt
 
 	message lastMessage
 	clock   skew.Clock
@@ -113,7 +119,9 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	now := m.now()
 	if now.Sub(m.looked) >= forgetInterval {
 		m.looked = now
-		m.removeLocked(func(s *series) bool { return now.Sub(time.UnixMilli(s.Pace.Last)) >= silentFor })
+		m.removeLocked(func(s *series) bool {
+			return m.outdated(s.device.registryID, &s.Latest, s.device.last, now.UnixMilli())
+		})
 	}
 	var offClock []*series // whose new value has a time outside the chart
 	var previous *device
@@ -193,6 +201,7 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	if r.Name != d.name {
 		d.setName(r.Name)
 	}
+	m.identifyLocked(d, r.DeviceID)
 	d.heard(s)
 	m.joinZoneLocked(s)
 	if current { // otherwise the latest readings would repeat the old value
@@ -246,6 +255,9 @@ func (s *series) regularity() int {
 // silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
 // silent only together with its device, unless it is separate.
 func (s *series) silent(nowMs int64) bool {
+	if d := s.device; d.every > 0 {
+		return d.overdue(s, nowMs)
+	}
 	if s.Separate {
 		return s.Pace.Silent(nowMs)
 	}
@@ -281,13 +293,16 @@ func (m *model) restore(known []history.Device, list *devicelist.List) {
 	valid := map[*series]bool{}
 	for _, h := range known {
 		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
-		list.Apply(&r)
+		if r.DeviceID = m.history.DeviceID(h.Source); !m.registry.Rejoin(list, &r) {
+			list.Apply(&r)
+		}
 		s, err := m.seriesLocked(reading.SourceOf(&r), "")
 		if valid[s] = true; err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
 			continue // a series without room is counted with its next reading
 		}
 		s.Latest, s.position, s.fresh = h.Latest, cmp.Or(r.Position, s.position), false
 		s.device.setName(r.Name)
+		m.identifyLocked(s.device, r.DeviceID)
 		s.device.heard(s)
 		m.joinZoneLocked(s)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -66,6 +67,7 @@ type search struct {
 	distinct     bool // only one series of a device whose measures fall silent together
 	text         bool // also series whose value is text
 	max          int
+	selector     *inventory.Selector
 }
 
 type searchResult struct {
@@ -98,6 +100,9 @@ func (m *model) find(q search) searchResult {
 	now, out := m.now().UnixMilli(), searchResult{Devices: []found{}}
 	var all []*series
 	for _, d := range m.devices {
+		if !m.registry.Selects(q.selector, d.reading()) {
+			continue
+		}
 		before, leading := len(all), 0
 		for _, s := range d.series {
 			switch {
@@ -164,6 +169,13 @@ func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
 	for word := range strings.FieldsSeq(fold(string(args.Peek("q")))) {
 		if q.words = append(q.words, strings.Split(word, "|")); len(q.words) == wordsMax {
 			break
+		}
+	}
+	if text := string(args.Peek("select")); text != "" {
+		var err error
+		if q.selector, err = inventory.ParseSelector(text); err != nil {
+			fail(ctx, fasthttp.StatusBadRequest, err.Error())
+			return
 		}
 	}
 	writeJSON(ctx, d.model.find(q))

@@ -104,6 +104,7 @@ type History struct {
 	mu struct {
 		sync.RWMutex
 		series   map[Series]*series
+		byDevice map[string][]Series // by the id of a device; the series may have been removed since
 		budget   *payload.Budget
 		retiring map[Series]bool // the next save marks these as retired
 		leftOut  LeftOut
@@ -134,7 +135,7 @@ func Open(o Options) (*History, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the history directory: %w", err)
 	}
-	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings}}
+	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings, Discover: true}}
 	h.damage = &damage{logger: o.Logger}
 	h.events = position.NewLog("history", o.Logger, h.set)
 	h.source.Name, h.source.Logger, h.disk.Name, h.disk.Logger = "history", o.Logger, "history file", o.Logger
@@ -198,11 +199,13 @@ func (h *History) load() error {
 	h.topics, h.ledger, h.mu.saves, h.mu.bytes = topics, ledger{}, saves, h.store.bytes()
 	h.mu.series, h.mu.retiring, h.mu.budget = map[Series]*series{}, map[Series]bool{}, payload.NewBudget(seriesMax)
 	h.mu.minutes, h.mu.cells = map[uint32]map[uint32]*cell{}, 0
+	h.mu.byDevice = map[string][]Series{}
 	for _, one := range all {
 		if h.mu.lastID = max(h.mu.lastID, one.ID); one.Series == (Series{}) { // its entry is corrupt
 			continue
 		}
 		h.mu.series[one.Series] = one
+		h.assignLocked(one, one.deviceID)
 		if one.Device != "" {
 			h.mu.budget.Restore(one.owner())
 		}
@@ -249,29 +252,14 @@ func (h *History) ages() [resolutions]time.Duration {
 func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point, error) {
 	h.mu.RLock()
 	defer h.mu.RUnlock() // a rebuild closes the store
-	store, s := h.store, h.mu.series[name]
-	calendar := store.calendar
+	calendar, cells := h.store.calendar, map[uint32]cell{}
 	first, last := calendar.slot(r, minuteOf(from)), calendar.slot(r, minuteOf(to))
-	if s == nil || last < first {
+	if last < first {
 		return []Point{}, nil
 	}
-	waiting, saves := map[uint32]cell{}, h.mu.saves
-	for minute, c := range h.mu.minutes[s.ID] {
-		if slot := calendar.slot(r, minute); slot >= first && slot <= last {
-			sum := waiting[slot]
-			sum.merge(*c)
-			waiting[slot] = sum
-		}
-	}
-	cells, saved, err := store.cells(s.ID, r, first, last)
-	if err != nil {
-		return nil, fmt.Errorf("read the history: %w", err)
-	}
-	if saved == saves { // otherwise a save has written them meanwhile
-		for slot, c := range waiting {
-			sum := cells[slot]
-			sum.merge(c)
-			cells[slot] = sum
+	for _, s := range h.relatedLocked(name) {
+		if err := h.addCellsLocked(cells, s, r, first, last); err != nil {
+			return nil, fmt.Errorf("read the history: %w", err)
 		}
 	}
 	out := make([]Point, 0, len(cells))
@@ -280,6 +268,26 @@ func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point
 		out = append(out, Point{calendar.begin(r, slot), c.sum / float64(c.count), c.min, c.max, c.count})
 	}
 	return out, nil
+}
+
+// addCellsLocked merges the cells of a series in the slots first..last into sums.
+func (h *History) addCellsLocked(sums map[uint32]cell, s *series, r Resolution, first, last uint32) error {
+	add := func(slot uint32, c cell) {
+		if sum := sums[slot]; slot >= first && slot <= last {
+			sum.merge(c)
+			sums[slot] = sum
+		}
+	}
+	stored, saved, err := h.store.cells(s.ID, r, first, last)
+	for slot, c := range stored {
+		add(slot, c)
+	}
+	if saved == h.mu.saves { // otherwise a save has written them meanwhile
+		for minute, c := range h.mu.minutes[s.ID] {
+			add(h.store.calendar.slot(r, minute), *c)
+		}
+	}
+	return err
 }
 
 // Reaching returns the finest resolution, from r on, that is kept since a time. Where none is, it is the one that goes back furthest.

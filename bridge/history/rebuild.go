@@ -171,7 +171,7 @@ func (h *History) adopt(draft *History, report *Report) error {
 	report.SeriesRemoved = len(h.mu.series) + report.SeriesAdded - len(draft.mu.series)
 	old := h.store
 	h.store, h.mu.series, h.mu.budget, h.mu.lastID = draft.store, draft.mu.series, draft.mu.budget, draft.mu.lastID
-	h.mu.saves, h.mu.bytes = draft.mu.saves, draft.mu.bytes
+	h.mu.saves, h.mu.bytes, h.mu.byDevice = draft.mu.saves, draft.mu.bytes, draft.mu.byDevice
 	h.mu.rebuilds++
 	return old.close()
 }

@@ -21,6 +21,8 @@ type series struct {
 	retired bool   // the current mappings no longer produce it
 	sender  string // who it is charged to; "" after a restart
 	changed bool   // since the last save
+	// deviceID is that of the registry. It is "" for a zone, and for a series without a reading since there is one.
+	deviceID string
 
 	mappings *decode.Decoder // at its last reading; nil after a restart
 }
@@ -39,12 +41,14 @@ type storedSeries struct {
 	Time    int64        `cbor:"8,keyasint,omitempty"`
 	Retired bool         `cbor:"9,keyasint,omitempty"`
 	Shared  bool         `cbor:"10,keyasint,omitempty"` // not Latest.Separate
+
+	DeviceID string `cbor:"11,keyasint,omitempty"`
 }
 
 func (s *series) encode() ([]byte, error) {
 	l := &s.latest
 	out := storedSeries{Series: s.Series, Unit: l.Unit, Pace: l.Pace, Time: l.Time}
-	out.Retired, out.Shared = s.retired, !l.Separate
+	out.Retired, out.Shared, out.DeviceID = s.retired, !l.Separate, s.deviceID
 	out.Value, _ = l.Value.Float()
 	if kind := l.Value.Kind(); kind == payload.Boolean {
 		out.Exact = out.Value == 1
@@ -68,7 +72,7 @@ func decodeSeries(id uint32, data []byte) (*series, error) {
 			l.Value = v
 		}
 	}
-	return &series{Series: in.Series, ID: id, latest: l, retired: in.Retired}, nil
+	return &series{Series: in.Series, ID: id, latest: l, retired: in.Retired, deviceID: in.DeviceID}, nil
 }
 
 // Device is the current value of a device's measure. Unit, Value and Pace repeat fields of Latest.
@@ -110,8 +114,9 @@ func (h *History) Retire(name Series) {
 func (h *History) Unit(name Series) string {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if s := h.mu.series[name]; s != nil {
-		return s.latest.Unit
+	if all := h.relatedLocked(name); len(all) > 0 {
+		return slices.MaxFunc(all, func(a, b *series) int { return cmp.Compare(a.latest.Pace.Last, b.latest.Pace.Last) }).
+			latest.Unit
 	}
 	return ""
 }

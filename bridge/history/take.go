@@ -86,7 +86,7 @@ func (h *History) addLocked(r *payload.Reading, o *origin) error {
 		h.mu.leftOut.BadQuality++
 		return errBad
 	}
-	device, err := h.seriesLocked(Series{r.Zone, r.Measure, r.Device}, o.Sender)
+	device, err := h.deviceSeriesLocked(r, o.Sender)
 	if err != nil {
 		h.mu.leftOut.SeriesLimit++
 		return err

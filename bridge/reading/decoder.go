@@ -15,6 +15,7 @@ import (
 type Decoder struct {
 	Mappings *decode.Source
 	Explain  bool // see decode.Result.Explain
+	Discover bool // see decode.Result.Discover
 
 	message payload.Message
 	result  decode.Result
@@ -22,7 +23,7 @@ type Decoder struct {
 
 // Decode returns the record as a message, and its readings. Both are valid until the next call.
 func (d *Decoder) Decode(r *kgo.Record) (*payload.Message, *decode.Result) {
-	d.message, d.result.Explain = MessageOf(r), d.Explain
+	d.message, d.result.Explain, d.result.Discover = MessageOf(r), d.Explain, d.Discover
 	d.Mappings.Decoder().Decode(&d.message, &d.result)
 	return &d.message, &d.result
 }

@@ -23,8 +23,13 @@ func LoadSchema(ctx context.Context, mappings *decode.Source, r *kgo.Record) err
 	return nil
 }
 
-// LoadSchemas is LoadSchema for all records of a poll.
+// LoadSchemas is LoadSchema for all records of a poll. It also waits for the device registry.
 func LoadSchemas(ctx context.Context, mappings *decode.Source, fetches kgo.Fetches) error {
+	if devices := mappings.Decoder().Resolver(); devices != nil && !fetches.Empty() {
+		if err := devices.Await(ctx); err != nil {
+			return err
+		}
+	}
 	if mappings.Decoder().Schemas() == nil {
 		return nil
 	}

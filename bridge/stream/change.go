@@ -26,6 +26,9 @@ const (
 	ReasonForgotten = "nothing was heard for too long"
 	ReasonRemoved   = "its rule is gone"
 	ReasonRenamed   = "its readings now have other names"
+
+	reasonRetired    = "its device is retired"
+	reasonUnselected = "its rule no longer selects the device"
 )
 
 // Change is the value of a record in the topic of alerts, in JSON. A change that is written again has the same ID.

@@ -2,10 +2,12 @@ package stream
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
 	"sluice/bridge/skew"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 	"sluice/core/record"
@@ -68,6 +70,8 @@ type Engine struct {
 	renamed    []*group // their states are not stored under the new name yet
 	unverified map[sourceKey][]*group
 	latest     map[string]*group // by source
+
+	registryChanges int64 // that the groups have followed; see devices.go
 
 	// Memory that Add reuses.
 	message message
@@ -165,7 +169,7 @@ func (e *Engine) Add(r Record) {
 // addTo evaluates a record with the rules of one of its routes.
 func (e *Engine) addTo(to *route, r Record) {
 	m := e.decode(r, to)
-	if len(m.Source) > keyBytesMax {
+	if len(m.Source) > keyBytesMax || errors.Is(m.Err, inventory.ErrRejected) {
 		e.Counts.Unread++
 		return
 	}
@@ -326,7 +330,7 @@ func (e *Engine) Advance(now int64) {
 				e.forget(g, now, ReasonRenamed)
 				continue
 			}
-			if g.follow(now); now-g.received > g.forgetAfter() {
+			if g.follow(now); now-g.received > g.forgetAfter() && !g.awaitsDevice() {
 				e.forget(g, g.heard+g.forgetAfter(), ReasonForgotten)
 			}
 		}

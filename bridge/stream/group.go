@@ -108,7 +108,7 @@ func (g *group) add(s *sample) {
 	if late {
 		r.lastLate = e.present()
 	}
-	if g.heard != 0 && s.time-g.heard > g.forgetAfter() {
+	if g.heard != 0 && s.time-g.heard > g.forgetAfter() && !g.awaitsDevice() {
 		g.advance((g.heard + g.forgetAfter()) / r.step) // as if the readings had been live
 		g.end(g.heard+g.forgetAfter(), ReasonForgotten)
 		g.reset()

@@ -82,17 +82,17 @@ func (e *Engine) subject(m *message) (subject payload.Reading, known bool) {
 		r := m.Readings[0]
 		if !slices.ContainsFunc(m.Readings, func(o payload.Reading) bool { return o.Device != r.Device }) {
 			return payload.Reading{
-				Zone: r.Zone, Device: r.Device, Name: r.Name, Measure: m.city.Measure, Labels: r.Labels,
+				Zone: r.Zone, Device: r.Device, Name: r.Name, Measure: m.city.Measure, Labels: r.Labels, DeviceID: r.DeviceID,
 			}, true
 		}
 	} else if g := e.latest[m.Source]; g != nil && !g.gone && g.origin.Source == m.Source &&
 		!e.remapped(&g.origin, m) && g.origin.Device != "" {
-		subject = payload.Reading{Zone: g.origin.Zone, Device: g.origin.Device}
-		e.decoder.Devices().Apply(&subject)
+		subject = payload.Reading{Zone: g.origin.Zone, Device: g.origin.Device, DeviceID: g.origin.DeviceID}
+		e.identify(&subject)
 		return subject, true
 	}
 	subject = payload.Reading{Zone: m.city.Zone, Device: cmp.Or(m.city.Device, m.topic), Measure: m.city.Measure}
-	e.decoder.Devices().Apply(&subject)
+	e.identify(&subject)
 	return subject, len(m.Readings) > 0 || m.isCity && m.Mapping == ""
 }
 

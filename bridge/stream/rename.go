@@ -15,6 +15,7 @@ type origin struct {
 	Device   string `cbor:"2,keyasint,omitempty"` // "" if the message did not identify its device
 	Digest   uint64 `cbor:"3,keyasint,omitempty"` // of all mappings
 	Revision uint64 `cbor:"4,keyasint,omitempty"` // of the mapping that matched
+	DeviceID string `cbor:"5,keyasint,omitempty"` // in the device registry
 }
 
 // sourceKey is an MQTT topic, and optionally one of the devices that use it.
@@ -23,6 +24,7 @@ type sourceKey struct{ source, device string }
 // SetDecoder changes how records are decoded. The next message from each source shows whether its groups are still
 // in use.
 func (e *Engine) SetDecoder(d *decode.Decoder) {
+	defer e.followRegistry()
 	if d == e.decoder {
 		return
 	}
@@ -95,7 +97,7 @@ func (e *Engine) obsolete(g *group, m *message) {
 
 // attribute records that a sample belongs to a group.
 func (e *Engine) attribute(g *group, m *message, s *sample) {
-	o := origin{m.Source, s.from.Zone, s.from.Device, e.decoder.Digest(), m.revision}
+	o := origin{m.Source, s.from.Zone, s.from.Device, e.decoder.Digest(), m.revision, s.deviceID}
 	if s.guessed {
 		o.Device = ""
 	}
@@ -164,11 +166,16 @@ func (e *Engine) inherit(m *message, s *sample) *group {
 		old.reset()
 		old.timeline, old.alerts = timeline{}, nil
 	}
-	old.formerKeys, old.pages, old.unchanged = append(old.formerKeys, old.storedKeys()...), nil, 0
-	e.unregister(old)
-	old.groupKey, old.owner = s.group, payload.Owner{Zone: s.from.Zone, Device: s.from.Device}
-	e.budget.Restore(old.owner)
-	e.register(old)
-	e.renamed = append(e.renamed, old)
+	e.move(old, s.group, payload.Owner{Zone: s.from.Zone, Device: s.from.Device})
 	return nil
+}
+
+// move gives a group another name, with its window and its alerts.
+func (e *Engine) move(g *group, to groupKey, owner payload.Owner) {
+	g.formerKeys, g.pages, g.unchanged = append(g.formerKeys, g.storedKeys()...), nil, 0
+	e.unregister(g)
+	g.groupKey, g.owner, g.dirty = to, owner, true
+	e.budget.Restore(g.owner)
+	e.register(g)
+	e.renamed = append(e.renamed, g)
 }

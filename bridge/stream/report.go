@@ -267,6 +267,9 @@ func withReason(t Text, reason string) Text {
 		ReasonForgotten: "aucune mesure depuis trop longtemps",
 		ReasonRemoved:   "sa règle n’existe plus",
 		ReasonRenamed:   "ses mesures ont changé de nom",
+
+		reasonRetired:    "son appareil est retiré du service",
+		reasonUnselected: "sa règle ne sélectionne plus l’appareil",
 	}
 	return Text{
 		EN: t.EN + " (no longer evaluated: " + reason + ")",

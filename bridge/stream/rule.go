@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
 
@@ -54,6 +55,8 @@ type Rule struct {
 	Labels    map[string][]string `yaml:"labels"` // patterns by label; all labels must match
 	Equals    []string            `yaml:"equals"` // instead of a threshold: the values that fire the alert
 	NotEquals []string            `yaml:"notEquals"`
+
+	Select string `yaml:"select"` // a selector of devices; "": all
 
 	Horizon time.Duration `yaml:"horizon"` // how much older than its group's newest a reading may be; seven days
 
@@ -169,6 +172,9 @@ func (r *Rule) check() error {
 	oneOf("function", r.Function, functions)
 	oneOf("severity", r.Severity, Severities)
 	all = append(all, r.checkSelection()...)
+	if _, err := inventory.ParseSelector(r.Select); err != nil {
+		all = append(all, r.wrong("select", err.Error()))
+	}
 	if r.hasCondition() {
 		all = append(all, r.checkCondition()...)
 	}
@@ -234,6 +240,7 @@ type rule struct {
 	skipped map[string]*Skipped // by reason
 
 	filters    []decode.Filter
+	selector   *inventory.Selector // nil for all devices
 	condition  condition
 	definition definition
 
@@ -264,6 +271,9 @@ func compile(r Rule, place int, e *Engine) *rule {
 	}
 	c.skipped = map[string]*Skipped{}
 	c.filters, c.condition, c.definition = r.filters(), r.condition(), r.definition()
+	if r.Select != "" {
+		c.selector, _ = inventory.ParseSelector(r.Select) // CheckRules reports an error
+	}
 	c.horizon = max(cmp.Or(r.Horizon, defaultHorizon), r.Late).Milliseconds()
 	if c.falling {
 		c.limit = *r.Below

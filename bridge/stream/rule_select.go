@@ -60,11 +60,11 @@ type Threshold struct {
 
 // Thresholds returns the thresholds of the rules that select a series and compare its values, in the order of the
 // rules. Rates, counts and unscaled fields have other units than the series, and are omitted. So is a rule that needs a
-// key, an MQTT topic or a label that s does not give.
+// key, an MQTT topic, a label or a device's attributes that s does not give.
 func Thresholds(rules []Rule, s Series) []Threshold {
 	out := []Threshold{}
 	for _, r := range rules {
-		if !slices.Contains(s.Topics, r.Topic) || r.hasCondition() || r.Field != "" ||
+		if !slices.Contains(s.Topics, r.Topic) || r.hasCondition() || r.Field != "" || r.Select != "" ||
 			slices.Contains([]string{"rate", "count", "silence"}, r.Function) {
 			continue
 		}

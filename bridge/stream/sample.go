@@ -27,6 +27,7 @@ type sample struct {
 	window   *payload.Window // of an aggregate
 	interval int64           // see payload.Reading.Interval; only for a silence rule
 	gateway  uint32          // see rule.followsPresence
+	deviceID string
 }
 
 // collect adds the samples of a message to their groups, and counts what the rules skip.
@@ -35,7 +36,7 @@ func (e *Engine) collect(m *message) {
 		r := &m.Readings[i]
 		for _, mt := range e.matcher.matches(m.route, m.names(r)) {
 			switch {
-			case mt.Field != "" || !mt.hasLabels(r.Labels) || mt.ignoresPresence(r):
+			case mt.Field != "" || !mt.hasLabels(r.Labels) || mt.ignoresPresence(r) || !mt.selects(r):
 			case r.IsBad():
 				if mt.measure {
 					e.skip(mt.rule, skipBadQuality, r.Device)
@@ -65,7 +66,7 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 	v, numeric := mt.number(r.Value)
 	t, timed := m.timeOf(r, mt.rule)
 	s := sample{match: mt, from: m.names(r), name: r.Name, legacy: r.Primary, time: t, value: v, unit: r.Unit}
-	if s.window = r.Window; mt.isState() {
+	if s.window, s.deviceID = r.Window, r.DeviceID; mt.isState() {
 		s.text = strings.Clone(payload.Abbreviate(m.Spelling(r)))
 	}
 	if mt.followsPresence() {
@@ -98,7 +99,7 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 // collectSign adds a sign of life for a silence rule.
 func (e *Engine) collectSign(m *message, mt *match, r *payload.Reading, guessed bool) {
 	s := sample{match: mt, from: m.names(r), name: r.Name, guessed: guessed, legacy: true, time: m.Time}
-	s.group, s.interval = mt.messageGroup(m, s.from), r.Interval
+	s.group, s.interval, s.deviceID = mt.messageGroup(m, s.from), r.Interval, r.DeviceID
 	e.put(m, &s)
 }
 
@@ -107,10 +108,10 @@ func (e *Engine) collectFields(m *message) {
 	subject, known := e.subject(m)
 	from := m.names(&subject)
 	for _, mt := range e.matcher.matches(m.route, from) {
-		if mt.Field == "" || !mt.hasLabels(subject.Labels) {
+		if mt.Field == "" || !mt.hasLabels(subject.Labels) || !mt.selects(&subject) {
 			continue
 		}
-		s := sample{match: mt, from: from, name: subject.Name, legacy: true, time: m.Time}
+		s := sample{match: mt, from: from, name: subject.Name, legacy: true, time: m.Time, deviceID: subject.DeviceID}
 		s.guessed = !known && mt.Function == "silence"
 		if s.from.Measure = m.fieldMeasure(mt.Field); !mt.measure && !Fits(mt.Measures, s.from.Measure) {
 			continue
@@ -153,6 +154,7 @@ func (e *Engine) collectUnrecognised(m *message) {
 	for _, mt := range matches {
 		switch {
 		case mt.Field != "" || !mt.hasLabels(nil) || !mt.measure && (m.isCity || mt.Function == "silence"):
+		case !mt.selects(&subject):
 		case mt.Function == "silence":
 			unread = true
 			e.collectSign(m, mt, &subject, !known)
@@ -166,7 +168,7 @@ func (e *Engine) collectUnrecognised(m *message) {
 	if !known && !m.isCity {
 		// The last level may be a measure, as in plant/7/status. That matters to a rule that names the device plant/7.
 		subject = payload.Reading{Device: parent(m.topic)}
-		e.decoder.Devices().Apply(&subject)
+		e.identify(&subject)
 		for _, mt := range e.matcher.matches(m.route, m.names(&subject)) {
 			k := mt.messageGroup(m, m.names(&subject))
 			matched := slices.ContainsFunc(matches, func(o *match) bool { return o.rule == mt.rule })

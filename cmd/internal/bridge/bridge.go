@@ -29,6 +29,7 @@ type Bridge struct {
 	kafka    []kgo.Opt // TLS and SASL
 	mappings *decode.Source
 	registry *registry.Client // nil without a schema registry
+	devices  *devices
 	alerts   *alerts
 	commands *commands
 	reload   *reloader
@@ -76,8 +77,9 @@ func Open(config Config, logger *slog.Logger) (_ *Bridge, err error) {
 		return nil, err
 	}
 	b.mappings = b.registry.Attach(b.mappings, b.loggerFor("schemas"))
+	b.openDevices()
 	steps := []func() error{
-		b.configureDashboard, b.openAlerts, b.openCommands, b.openReload, b.openHistory, b.openReadings,
+		b.configureDashboard, b.openAlerts, b.openCommands, b.openReload, b.openHistory, b.openReadings, b.showDevices,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -106,6 +108,7 @@ func (b *Bridge) AddTo(p *proc.Process) {
 	p.Add(proc.Part{Name: "mappings", Why: "reloads the mappings file", Run: func(ctx context.Context) error {
 		return b.mappings.Run(ctx, b.loggerFor("mappings"))
 	}})
+	p.Add(proc.Part{Name: "device-registry", Why: "follows and extends the device registry", Run: b.runDevices})
 	if b.history != nil {
 		p.Add(proc.Part{Name: "history", Why: "stores past readings for the dashboard", Run: b.history.Run})
 	}

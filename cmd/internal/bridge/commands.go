@@ -111,8 +111,18 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 	if !hasReadings {
 		connection.Client = device // an actuator is known only from presence
 	}
+	registry := c.bridge.devices
+	registered, _ := registry.Device(registry.Holder(c.bridge.mappings.Decoder().Devices(), r.Query("zone"), device))
+	gateway := "" // of a device that does not roam
+	if registered.Address.Gateway != "" {
+		gateway = connection.Gateway
+	}
 	err := c.presence.use(ctx, c.client, func(log *admin.PresenceLog) {
-		if p, ok := presenceOf(log, connection, time.Now()); ok {
+		p, ok := presenceOf(log, connection, time.Now())
+		if ok && gateway != "" {
+			p, ok = log.DeviceAt(p.Device, gateway, time.Now())
+		}
+		if ok {
 			out.Presence = &p
 		}
 	})
@@ -127,13 +137,23 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 	if out.Access, err = c.access(ctx, r); err != nil || out.Access == accessLogin || out.Access == accessDenied {
 		return out, err
 	}
+	name := device // as the hardware knows it, which may have replaced the device's first
+	for _, member := range registry.Family(registered.ID) {
+		if slices.Equal(member.Seen.Senders, registered.Seen.Senders) {
+			name = member.Address.Name
+		}
+	}
 	for _, b := range c.config.Buttons {
-		if stream.Fits(b.Devices, device) {
-			out.Buttons = append(out.Buttons, offeredButton{b.Label, b.command(device, p.Device, clientID)})
+		if stream.Fits(b.Devices, device) || stream.Fits(b.Devices, name) {
+			command := b.command(name, p.Device, clientID)
+			command.Gateway = gateway
+			out.Buttons = append(out.Buttons, offeredButton{b.Label, command})
 		}
 	}
 	err = c.log.use(ctx, c.client, func(log *admin.CommandLog) {
-		all := log.Commands(p.Device, "", time.Now())
+		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c admin.Command) bool {
+			return gateway != "" && c.Gateway != gateway
+		})
 		out.Commands = all[:min(len(all), commandsShown)]
 	})
 	return out, err

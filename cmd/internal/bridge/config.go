@@ -26,6 +26,7 @@ type Config struct {
 	Mappings       string          `yaml:"mappings"` // file; "": only the built-in profiles apply
 	SchemaRegistry registry.Config `yaml:"schemaRegistry"`
 	Dashboard      dashboardConfig `yaml:"dashboard"`
+	Devices        devicesConfig   `yaml:"devices"`
 	History        historyConfig   `yaml:"history"`
 	Readings       readingsConfig  `yaml:"readings"`
 	Alerts         alertsConfig    `yaml:"alerts"`
@@ -43,6 +44,7 @@ func Default() Config {
 		SASL:      client.SASL{Setting: "sasl"},
 		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}},
 		History:   historyConfig{Bytes: limits.Size, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days},
+		Devices:   devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000},
 		Readings:  readingsConfig{Format: "json"},
 		Log:       conf.DefaultLog(),
 	}
@@ -55,7 +57,7 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
 		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
-		c.History.validate(), c.SASL.Validate(), c.Alerts.Set.Validate(), c.Log.Validate())
+		c.Devices.validate(), c.History.validate(), c.SASL.Validate(), c.Alerts.Set.Validate(), c.Log.Validate())
 }
 
 func checkAddresses(setting string, addresses []string) error {

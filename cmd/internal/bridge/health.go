@@ -39,7 +39,8 @@ func (b *Bridge) health() error {
 // watchedParts adds an invalid rules file and a corrupt part of the history. They raise an alert, but the bridge stays
 // healthy: a restart would fix neither.
 func (b *Bridge) watchedParts() []watch.Part {
-	parts := b.workingParts()
+	parts := append(b.workingParts(),
+		watch.Part{Name: "device registry", Severity: "warning", Health: b.devices.problem})
 	if b.config.Data != "" {
 		parts = append(parts, watch.Part{
 			Name: "history file", Severity: "warning", Health: func() error { return b.history.Damage() },

@@ -1,0 +1,113 @@
+package dashboard
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"sluice/bridge/history"
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/devicelist"
+)
+
+// overdueMin spares a device with an expected interval whose link fails for a moment.
+const overdueMin = 2 * time.Minute
+
+// reading returns the names of a device.
+func (d *device) reading() *payload.Reading {
+	return &payload.Reading{DeviceID: d.registryID, Zone: d.zone, Device: d.id, Name: d.name}
+}
+
+// overdue reports whether a device with an expected interval has missed a message by half an interval.
+func (d *device) overdue(s *series, nowMs int64) bool {
+	last := d.last
+	if s.Separate {
+		last = s.Pace.Last
+	}
+	return nowMs-last > d.every+max(d.every/2, overdueMin.Milliseconds())+s.Pace.Held
+}
+
+func (m *model) identifyLocked(d *device, id string) {
+	if id != "" && id != d.registryID {
+		registered, _ := m.registry.Device(id)
+		d.registryID, d.every = id, registered.IntervalSeconds*time.Second.Milliseconds()
+	}
+}
+
+// outdated reports whether a series has been silent for too long to be shown. A registered device stays until it is
+// retired, with the measures that it had at the end.
+func (m *model) outdated(id string, l *history.Latest, deviceLast, nowMs int64) bool {
+	if nowMs-l.Pace.Last < silentFor.Milliseconds() {
+		return false
+	}
+	d, registered := m.registry.Device(id)
+	return !registered || d.GoneSince(l.Pace.Last) ||
+		!l.Separate && deviceLast-l.Pace.Last >= max(silentFor.Milliseconds(), 2*l.Pace.Every)
+}
+
+// stillShown returns the series of the history that are not outdated.
+func (m *model) stillShown(known []history.Device) []history.Device {
+	last, now := map[string]int64{}, m.now().UnixMilli()
+	for i := range known {
+		id := m.history.DeviceID(known[i].Source)
+		last[id] = max(last[id], known[i].Pace.Last)
+	}
+	return slices.DeleteFunc(known, func(h history.Device) bool {
+		id := m.history.DeviceID(h.Source)
+		return m.outdated(id, &h.Latest, last[id], now)
+	})
+}
+
+// rejoin gives all registered devices their current names and attributes, and removes the retired ones.
+func (m *model) rejoin(list *devicelist.List) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// All devices that move leave first, because one may take over the name of another.
+	moved := map[*series]*payload.Reading{}
+	for _, d := range slices.Collect(maps.Values(m.devices)) {
+		registered, ok := m.registry.Device(d.registryID)
+		if !ok {
+			continue
+		}
+		r := d.reading()
+		m.registry.Rejoin(list, r)
+		d.setName(r.Name)
+		d.every, m.cardsChanged = registered.IntervalSeconds*time.Second.Milliseconds(), true
+		gone, stays := registered.GoneSince(d.last), d.deviceKey == deviceKey{r.Zone, r.Device}
+		for _, s := range slices.Clone(d.series) {
+			if s.position == nil || registered.Lat != nil {
+				s.position = r.Position
+			}
+			if gone || !stays {
+				m.deleteLocked(reading.Source{Zone: d.zone, Kind: s.measure, Device: d.id}, s)
+			}
+			if !gone && !stays {
+				moved[s] = r
+			}
+		}
+	}
+	for s, r := range moved {
+		m.arriveLocked(s, r)
+	}
+}
+
+// arriveLocked adds a removed series under the names of r, unless that device has a newer value of the measure.
+func (m *model) arriveLocked(old *series, r *payload.Reading) {
+	s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: old.measure, Device: r.Device}, old.sender)
+	if err != nil || s.Pace.Last > old.Pace.Last {
+		return // a series without room is counted with its next reading
+	}
+	d, was := s.device, old.device
+	old.device, old.zone, old.sender = d, s.zone, s.sender
+	*s = *old
+	if was.message.Received > d.message.Received {
+		m.rawBytes += len(was.message.Payload) - len(d.message.Payload)
+		d.message, d.clock = was.message, was.clock
+	}
+	d.setName(r.Name)
+	d.registryID, d.every = cmp.Or(d.registryID, was.registryID), was.every
+	d.heard(s)
+	m.joinZoneLocked(s)
+}

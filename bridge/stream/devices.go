@@ -1,0 +1,88 @@
+package stream
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"sluice/core/inventory"
+	"sluice/core/payload"
+	"sluice/core/systopic"
+)
+
+// selects reports whether the rule's selector matches the device of a reading.
+func (r *rule) selects(reading *payload.Reading) bool {
+	return r.selector == nil || inventory.Of(r.engine.decoder).Selects(r.selector, reading)
+}
+
+// identify completes the names of a device that was not decoded from a payload, as the decoder would.
+func (e *Engine) identify(subject *payload.Reading) {
+	registry, list := inventory.Of(e.decoder), e.decoder.Devices()
+	if subject.DeviceID == "" && registry != nil && e.topic != systopic.Presence {
+		subject.DeviceID = inventory.Address{Name: subject.Device, Zone: subject.Zone}.ID()
+	}
+	if !registry.Rejoin(list, subject) {
+		list.Apply(subject)
+	}
+}
+
+// awaitsDevice reports whether a group's silence lasts until its device reports or is retired. A device that is not
+// registered cannot be retired, so its group is forgotten like any other.
+func (g *group) awaitsDevice() bool {
+	e := g.rule.engine
+	if g.rule.Function != "silence" || g.Device == "" || g.origin.Device == "" || e.topic == systopic.Presence {
+		return false
+	}
+	d, registered := inventory.Of(e.decoder).Device(g.origin.DeviceID)
+	return e.replay || registered && !d.Deleted
+}
+
+// followRegistry applies the edits of the device registry to the groups. It cannot wait for their next messages,
+// because a dead device sends none.
+func (e *Engine) followRegistry() {
+	registry := inventory.Of(e.decoder)
+	changes := registry.Changes()
+	if changes == e.registryChanges {
+		return
+	}
+	e.registryChanges = changes
+	e.finishLoading()
+	for _, r := range e.rules {
+		for _, g := range slices.Collect(maps.Values(e.groups[r])) {
+			if d, ok := registry.Device(g.origin.DeviceID); ok && g.origin.Device != "" {
+				e.followDevice(registry, g, &d)
+			}
+		}
+	}
+}
+
+func (e *Engine) followDevice(registry *inventory.Registry, g *group, d *inventory.Device) {
+	now := payload.Reading{DeviceID: g.origin.DeviceID, Zone: g.origin.Zone, Device: g.origin.Device}
+	registry.Rejoin(e.decoder.Devices(), &now)
+	moved, reason := now.Zone != g.origin.Zone || now.Device != g.origin.Device, ""
+	switch {
+	case d.GoneSince(g.heard):
+		reason = reasonRetired
+	case !g.rule.selects(&now) || moved && !Fits(g.rule.Zones, now.Zone):
+		reason = reasonUnselected
+	case !moved:
+		return
+	}
+	if g.Device == "" { // other devices may still feed it
+		if g.obsolete == 0 && (reason != "" || g.Zone != "" && g.Zone != now.Zone) {
+			g.obsolete, g.dirty = max(e.now, 1), true
+		}
+		return
+	}
+	key := g.groupKey
+	key.Zone, key.Device = now.Zone, now.Device+strings.TrimPrefix(g.Device, g.origin.Device)
+	switch {
+	case reason != "":
+		e.forget(g, e.present(), reason)
+	case e.groups[g.rule][key] != nil:
+		e.forget(g, e.present(), ReasonRenamed)
+	default:
+		g.origin.Zone, g.origin.Device, g.name = now.Zone, now.Device, now.Name
+		e.move(g, key, payload.Owner{Zone: now.Zone, Device: now.Device})
+	}
+}

@@ -1,0 +1,116 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/client"
+	"sluice/bridge/dashboard"
+	"sluice/bridge/health"
+	"sluice/core/inventory"
+	"sluice/core/wait"
+)
+
+const (
+	// syncInterval is how soon an edit of a device applies, and how soon a new device is written.
+	syncInterval = time.Second
+	// syncTimeout has room for reading a million devices. A sync that reaches it continues where it was.
+	syncTimeout = time.Minute
+	// limitShown is how long the alert about a limit lasts after the last message that reached it.
+	limitShown = time.Hour
+)
+
+// devicesConfig limits the devices that the bridge adds to the registry when they first report.
+type devicesConfig struct {
+	// Limit is the number of devices in the registry from which the bridge adds no more. Their readings are still kept.
+	Limit int `yaml:"limit"`
+	// GatewayLimit is the same limit for the devices of one gateway.
+	GatewayLimit int `yaml:"gatewayLimit"`
+}
+
+func (c *devicesConfig) validate() error {
+	if c.Limit < 1 || c.GatewayLimit < 1 {
+		return fmt.Errorf("devices.limit and devices.gatewayLimit: %d and %d: must be at least 1", c.Limit, c.GatewayLimit)
+	}
+	return nil
+}
+
+// devices keeps the bridge's copy of the device registry current.
+type devices struct {
+	*inventory.Registry
+	source health.Monitor
+
+	mu        sync.Mutex
+	refused   int64
+	refusedAt time.Time
+}
+
+// devicesStatus is the field "device_registry" of /status.
+type devicesStatus struct {
+	inventory.Status
+	Error string `json:"error,omitempty"`
+}
+
+// openDevices must run before the components that decode records are opened.
+func (b *Bridge) openDevices() {
+	c := &b.config.Devices
+	d := &devices{Registry: inventory.New(inventory.Limits{Total: c.Limit, PerGateway: c.GatewayLimit})}
+	d.source.Name, d.source.Logger = "device registry", b.loggerFor("devices")
+	b.devices, b.mappings = d, b.mappings.WithResolver(d.Registry)
+}
+
+func (b *Bridge) showDevices() error {
+	d, set := b.devices, metrics.NewSet()
+	set.NewGauge("sluice_inventory_devices", func() float64 { return float64(d.Status().Devices) })
+	set.NewGauge("sluice_inventory_messages_over_limit_total", func() float64 { return float64(d.Status().Refused) })
+	set.NewGauge("sluice_inventory_rejected_readings_total", func() float64 { return float64(d.Status().Rejected) })
+	b.options.Parts = append(b.options.Parts, dashboard.Part{Name: "device_registry", Metrics: set, Status: func() any {
+		return devicesStatus{d.Status(), d.source.State().Cause}
+	}})
+	return nil
+}
+
+func (b *Bridge) runDevices(ctx context.Context) error {
+	kafka, err := client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(refreshInterval),
+		kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics())
+	if err != nil {
+		return err
+	}
+	defer kafka.Close()
+	d := b.devices
+	for {
+		within, cancel := context.WithTimeout(ctx, syncTimeout)
+		err := d.Sync(within, kafka)
+		if cancel(); ctx.Err() != nil {
+			return nil
+		}
+		d.source.Set(err)
+		pause := syncInterval
+		if health.Denied(err) {
+			pause = permissionInterval // each denial leaves an entry in the audit log
+		}
+		wait.Sleep(ctx, pause)
+	}
+}
+
+var errDeviceLimit = errors.New("new devices are not registered, because devices.limit or devices.gatewayLimit is " +
+	"reached: raise it, or fix the mapping that invents device names and remove those with `sluice device delete`")
+
+// problem returns why devices are missing from the registry or may be out of date. Readings are processed meanwhile.
+func (d *devices) problem() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if refused := d.Status().Refused; refused != d.refused {
+		d.refused, d.refusedAt = refused, time.Now()
+	}
+	if time.Since(d.refusedAt) < limitShown {
+		return errors.Join(errDeviceLimit, d.source.Err())
+	}
+	return d.source.Err()
+}
