@@ -33,7 +33,7 @@ import (
 const (
 	connectionsMax  = 256
 	headBytesMax    = 16 << 10
-	requestBytesMax = 128 << 10 // settings, or a message that a person writes; all connections together hold 32 MiB
+	requestBytesMax = 512 << 10 // the largest command in Base64; all connections together hold 128 MiB
 	readTimeout     = 10 * time.Second
 	writeTimeout    = 60 * time.Second // contains the time that a route takes
 	idleTimeout     = 2 * time.Minute
@@ -141,7 +141,7 @@ func newHTTPServer(handler fasthttp.RequestHandler) *fasthttp.Server {
 	return &fasthttp.Server{
 		Handler: handler, Name: "sluice", Concurrency: connectionsMax, MaxRequestBodySize: requestBytesMax,
 		ReadBufferSize: headBytesMax, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		CloseOnShutdown: true, Logger: quiet{},
+		CloseOnShutdown: true, Logger: quiet{}, ErrorHandler: rejectMalformed,
 	}
 }
 
