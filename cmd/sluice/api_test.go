@@ -167,6 +167,7 @@ func TestAPI(t *testing.T) {
 	node := startCore(t, t.TempDir(), "--schema-registry", "127.0.0.1:0")
 	c := newAPIClient(t, "http://"+node.address("http"))
 	callSchemaRoutes(t, c)
+	callDeviceRoutes(t, c)
 
 	c.call(200, "POST", "/topics", `{"topic": "readings", "partitions": 3, "configs": {"retention.ms": "86400000"}}`)
 	c.call(409, "POST", "/topics", `{"topic": "readings"}`)

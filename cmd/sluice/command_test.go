@@ -193,6 +193,9 @@ func (g *gatewayStub) api() {
 	is(c.call(200, "POST", "/commands?wait=30", `{"device":"lamp","ttl":"200ms"}`)["state"], "expired")
 	is(c.call(200, "GET", "/commands?state=succeeded&device=lamp", "")["total"], 2.0)
 	is(c.call(200, "GET", "/presence?state=unknown&device=crane", "")["total"], 1.0)
+	large := `{"device":"lamp","ttl":"1s","payload":"%s"}`
+	is(c.call(200, "POST", "/commands", fmt.Sprintf(large, strings.Repeat("x", 250_000)))["state"], "queued")
+	c.call(400, "POST", "/commands", fmt.Sprintf(large, strings.Repeat("x", 270_000)))
 	c.call(409, "POST", "/commands/web/cancel", "")
 	c.call(404, "POST", "/commands", `{"device":"lump"}`)
 	c.call(400, "POST", "/commands", `{"device":"lamp","sender":"somebody else"}`)

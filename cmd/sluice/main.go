@@ -27,6 +27,7 @@ import (
 	"sluice/cmd/internal/cli/consume"
 	corecmd "sluice/cmd/internal/cli/core"
 	"sluice/cmd/internal/cli/dev"
+	"sluice/cmd/internal/cli/device"
 	"sluice/cmd/internal/cli/doctor"
 	"sluice/cmd/internal/cli/edge"
 	"sluice/cmd/internal/cli/gateways"
@@ -103,7 +104,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), alert.Command(), user.Command(), token.Command(), acl.Command(), quota.Command(),
 		schema.Command(),
-		command.Command(), presence.Command(),
+		device.Command(), command.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,11 +92,17 @@ func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (
 	if repeatable { // at any gateway, because the device may have moved since the first attempt
 		earlier, err := c.FindCommand(ctx, n.ID, n.Gateway)
 		if !errors.As(err, new(NotFoundError)) {
+			if earlier.checkSame(parsed) != nil && n.Gateway == "" && c.address(ctx, &n) == nil {
+				parsed.Device = n.Device // the first attempt was sent under the name of its connection too
+			}
 			return earlier, cmp.Or(err, earlier.checkSame(parsed))
 		}
 	}
 	if n.Gateway == "" {
-		if n.Gateway, err = c.gatewayOf(ctx, n.Device); err != nil {
+		if err := c.address(ctx, &n); err != nil {
+			return nil, err
+		}
+		if value, parsed, err = n.encode(sender); err != nil {
 			return nil, err
 		}
 	}
@@ -127,27 +132,6 @@ func (f *FollowedCommand) checkSame(c devicemsg.Command) error {
 			c.ID, was.Device))
 	}
 	return nil
-}
-
-// gatewayOf returns the gateway at which a device is online, or else was seen last.
-func (c *Client) gatewayOf(ctx context.Context, device string) (string, error) {
-	presence, err := c.ReadPresence(ctx)
-	if err != nil {
-		return "", withPermissionHint(fmt.Errorf("find the gateway of %q: %w", device, err))
-	}
-	switch p, ok := presence.Device(device, time.Now()); {
-	case !ok:
-		return "", hint.With(NotFoundError(fmt.Sprintf("no gateway has reported the device %q", device)),
-			"list the devices with `sluice presence`; if the device has not connected yet, specify its gateway (--gateway)")
-	case len(p.AlsoAt) > 0:
-		return "", ConflictError(fmt.Sprintf("the device %q is online at the gateways %s and %s: name one of them",
-			device, p.Gateway, strings.Join(p.AlsoAt, ", ")))
-	case !p.Commands:
-		return "", ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
-			"set commands.enabled in its configuration", p.Gateway, device))
-	default:
-		return p.Gateway, nil
-	}
 }
 
 // skipEarlierRecords moves the log to the end of its topics. It fails if the gateway has no command topic, which a

@@ -67,6 +67,16 @@ func (l *PresenceLog) Device(name string, now time.Time) (DevicePresence, bool) 
 	return newDevicePresence(p), ok
 }
 
+// DeviceAt returns the presence of a device at one gateway.
+func (l *PresenceLog) DeviceAt(name, gateway string, now time.Time) (DevicePresence, bool) {
+	for _, p := range l.table.Everywhere(name, now) {
+		if p.Gateway == gateway {
+			return newDevicePresence(devicemsg.DevicePresence{Presence: p}), true
+		}
+	}
+	return DevicePresence{}, false
+}
+
 // Devices returns the devices sorted by name. gateway and state select some of them unless they are empty.
 func (l *PresenceLog) Devices(gateway, state string, now time.Time) []DevicePresence {
 	out := []DevicePresence{}

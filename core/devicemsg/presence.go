@@ -140,12 +140,17 @@ func (t *PresenceTable) current(p Presence, now time.Time) Presence {
 	return p
 }
 
-// Device returns a device's presence at the gateway where it is online, or else where its state changed last.
-func (t *PresenceTable) Device(name string, now time.Time) (DevicePresence, bool) {
-	var all []Presence
+// Everywhere returns the presence of a name at each gateway that has reported it, in no order.
+func (t *PresenceTable) Everywhere(name string, now time.Time) (all []Presence) {
 	for _, p := range t.devices[name] {
 		all = append(all, t.current(p, now))
 	}
+	return all
+}
+
+// Device returns a device's presence at the gateway where it is online, or else where its state changed last.
+func (t *PresenceTable) Device(name string, now time.Time) (DevicePresence, bool) {
+	all := t.Everywhere(name, now)
 	if len(all) == 0 {
 		return DevicePresence{}, false
 	}

@@ -16,7 +16,7 @@ func All[G admin.Gateway](node Node, fleet admin.Fleet[G]) []api.Route {
 	return slices.Concat(
 		clusterRoutes(node), topicRoutes, configRoutes, messageRoutes(node), groupRoutes, transactionRoutes, userRoutes,
 		aclRoutes, quotaRoutes, gatewayRoutes(fleet), schemaRoutes(node),
-		commandRoutes(),
+		commandRoutes(), deviceRoutes(),
 	)
 }
 

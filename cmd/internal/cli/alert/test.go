@@ -14,6 +14,7 @@ import (
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/cli/registry"
 	"sluice/core/admin"
+	"sluice/core/inventory"
 	"sluice/firmware-sim/recording"
 )
 
@@ -78,6 +79,13 @@ func (o *testOptions) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return err
 	}
+	if o.csv == "" {
+		devices, err := o.loadDevices(c)
+		if err != nil {
+			return err
+		}
+		mappings = mappings.WithResolver(devices)
+	}
 	schemas := registry.NewDecoding(c, &o.Connection, mappings)
 	r := newReplay(rules, schemas.Mappings.Decoder())
 	r.schemas = schemas
@@ -100,6 +108,17 @@ func (o *testOptions) load(c *cobra.Command, name string) ([]stream.Rule, error)
 	alerts, mappings, err := loadFile(c, name)
 	o.mappings = cmp.Or(o.mappings, mappings)
 	return alerts.Rules, err
+}
+
+// loadDevices returns the device registry, so that places and selectors apply as in a bridge.
+func (o *testOptions) loadDevices(c *cobra.Command) (*inventory.Registry, error) {
+	devices := inventory.New(inventory.Limits{})
+	err := o.WithClient(c, devices.Refresh)
+	if admin.IsDenied(err) {
+		c.PrintErrln("note: no permission to read the device registry, so its places, tags and merges do not apply")
+		return devices, nil
+	}
+	return devices, err
 }
 
 func (o *testOptions) readTopics(c *cobra.Command, r *replay) error {

@@ -25,7 +25,7 @@ func cancelCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return f, f.Cancel(ctx, localSender())
+			return f, f.Cancel(ctx, cli.LocalUser())
 		}, func(v *admin.Command) bool { return v.State == string(devicemsg.Cancelled) })
 	}
 	return c

@@ -21,7 +21,8 @@ func sendCommand() *cobra.Command {
 	var n admin.NewCommand
 	c := &cobra.Command{
 		Use: "send DEVICE [PAYLOAD]", Short: "Send a command to a device", Args: cli.Args(cobra.RangeArgs(1, 2)),
-		Long: "Send a command to a device through its gateway. DEVICE is a name that `sluice presence` lists.\n" +
+		Long: "Send a command to a device through its gateway. DEVICE is a name that `sluice presence` lists\n" +
+			"or, without --gateway, any name that `sluice device show` accepts.\n" +
 			"If the device is offline, the gateway keeps the command until it expires.",
 		Example: `  sluice command send street-light-1 '{"on":true}' --wait` + "\n" +
 			"  sluice command send plug-3 ON --topic cmnd/plug-3/POWER --response-topic stat/plug-3/RESULT --wait\n" +
@@ -63,7 +64,7 @@ func sendCommand() *cobra.Command {
 			return cli.Usage(c, err)
 		}
 		return o.follow(c, func(ctx context.Context, client *admin.Client) (*admin.FollowedCommand, error) {
-			return client.SendCommand(ctx, n, localSender())
+			return client.SendCommand(ctx, n, cli.LocalUser())
 		}, (*admin.Command).OK)
 	}
 	return c

@@ -1,0 +1,145 @@
+package device
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/cmd/internal/cli"
+	"sluice/core/inventory"
+)
+
+func listCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "list [SELECTOR...]", Short: "List the devices of the registry",
+		Example: "  sluice device list place=north/school 'model=Shelly*'\n  sluice device list state=expected,conflicting",
+	}
+	return selecting(c, func(c *cobra.Command, found []inventory.Device) error {
+		return cli.Print(c, found, func(t *cli.Table) {
+			t.Row("ID", "NAME", "DISPLAY NAME", "PLACE", "MODEL", "STATE", "SENDER")
+			for i := range found {
+				d := &found[i]
+				t.Row(d.ID, d.Name, d.Label(), d.Location(), d.Model, d.State, senders(d))
+			}
+		})
+	})
+}
+
+func exportCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "export [SELECTOR...]", Short: "Write devices as CSV, for a spreadsheet and a later import",
+		Example: "  sluice device export place=north > north.csv",
+	}
+	return selecting(c, func(c *cobra.Command, found []inventory.Device) error {
+		if cli.WantsJSON(c) {
+			return cli.PrintJSON(c, found)
+		}
+		return inventory.WriteCSV(c.OutOrStdout(), found)
+	})
+}
+
+// selecting completes a command whose arguments are a selector.
+func selecting(c *cobra.Command, show func(*cobra.Command, []inventory.Device) error) *cobra.Command {
+	var conn cli.Connection
+	conn.AddFlags(c)
+	c.Long, c.Args = c.Short+".\n"+selectorHelp, cobra.ArbitraryArgs
+	c.RunE = func(c *cobra.Command, args []string) error {
+		selector, err := inventory.ParseSelector(joinTerms(args))
+		if err != nil {
+			return cli.Usage(c, err)
+		}
+		return withRegistry(c, &conn, func(_ context.Context, _ *kgo.Client, registry *inventory.Registry) error {
+			return show(c, registry.Select(selector))
+		})
+	}
+	return c
+}
+
+// joinTerms restores the quotes that a shell has removed from an argument such as place="Town hall".
+func joinTerms(args []string) string {
+	terms := slices.Clone(args)
+	for i, arg := range args {
+		if key, value, ok := strings.Cut(arg, "="); ok && !strings.Contains(key, " ") && strings.Contains(value, " ") &&
+			!strings.ContainsAny(value, `="`) {
+			terms[i] = key + `="` + strings.ReplaceAll(value, ",", `","`) + `"`
+		}
+	}
+	return strings.Join(terms, " ")
+}
+
+func senders(d *inventory.Device) string {
+	var all []string
+	for _, s := range d.Seen.Senders {
+		all = append(all, s.String())
+	}
+	return strings.Join(all, ", ")
+}
+
+func showCommand() *cobra.Command {
+	var conn cli.Connection
+	c := &cobra.Command{
+		Use: "show DEVICE", Short: "Show a device with its attributes and addresses", Args: cli.Args(cobra.ExactArgs(1)),
+		Long: "Show a device with its attributes and addresses.\n" + namesHelp,
+	}
+	conn.AddFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return withRegistry(c, &conn, func(_ context.Context, _ *kgo.Client, registry *inventory.Registry) error {
+			d, err := registry.Find(args[0])
+			if err != nil {
+				return err
+			}
+			merged := registry.Family(d.ID)[1:]
+			return cli.Print(c, struct {
+				inventory.Device
+				Merged []inventory.Device `json:"merged,omitempty"`
+			}{d, merged}, func(t *cli.Table) { printDevice(t, &d, merged) })
+		})
+	}
+	return c
+}
+
+func printDevice(t *cli.Table, d *inventory.Device, merged []inventory.Device) {
+	row := func(name, value string) {
+		if value != "" {
+			t.Row(name+":", value)
+		}
+	}
+	moment := func(at time.Time, by string) string {
+		if at.IsZero() {
+			return ""
+		}
+		return at.Format(time.RFC3339) + by
+	}
+	row("id", d.ID)
+	row("name", d.Name)
+	row("state", d.State)
+	attributes := d.Attributes()
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		row(name, attributes[name])
+	}
+	source := "from its readings"
+	if d.Seen.Listed {
+		source = "managed by the device list file"
+	}
+	row("zone "+source, d.Seen.Zone)
+	row("name "+source, d.Seen.DisplayName)
+	row("polled or split at gateway", d.Address.Gateway)
+	row("sender", senders(d))
+	for _, m := range merged {
+		row("also reports as", fmt.Sprintf("%s (id %s)", m.Name, m.ID))
+	}
+	row("first seen", moment(d.Seen.First, ""))
+	row("retired", moment(d.Retired, ""))
+	row("edited", moment(d.Edited, " by "+d.Author))
+	row("version", fmt.Sprint(d.Version))
+	if d.State == inventory.Conflicting {
+		t.Linef("Several senders report under this name. If they are different devices, "+
+			"run `sluice device split %s` with --gateway or --sender.", d.ID)
+	}
+}

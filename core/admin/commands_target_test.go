@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/devicemsg"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/payload/decode"
+	"sluice/core/record"
+)
+
+func TestCommandsFindTheirDevice(t *testing.T) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1))
+	defer cluster.Close()
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	all := targets{&devicemsg.PresenceTable{}, inventory.New(inventory.Limits{Total: 99, PerGateway: 99}), time.Now()}
+	decoder := decode.Fixed(decode.Default()).WithResolver(all.registry).Decoder()
+	must(all.registry.Refresh(t.Context(), kafka))
+	connect := func(gateway, client, protocol string, state devicemsg.Availability) {
+		for _, p := range []devicemsg.Presence{
+			{Gateway: gateway, State: devicemsg.Online, Commands: true},
+			{Gateway: gateway, Device: client, Protocol: protocol, State: state},
+		} {
+			must(all.presence.Apply(p.Key(), p.Encode(), all.now))
+		}
+	}
+	report := func(gateway, client, topic, device string) {
+		r := payload.Reading{Time: 1, Device: device, Measure: "t", Value: payload.Float(1)}
+		decoder.Decode(&payload.Message{Value: canonical.Append(nil, &r), Headers: canonical.AppendHeaders([]record.Header{
+			{Key: payload.HeaderGateway, Value: []byte(gateway)}, {Key: payload.HeaderClient, Value: []byte(client)},
+			{Key: payload.HeaderTopic, Value: []byte(topic)},
+		}, &r)}, &decode.Result{Discover: true})
+	}
+	expect := func(device, topic, want string) {
+		t.Helper()
+		n := NewCommand{Device: device, Topic: topic}
+		err := all.address(&n)
+		if got := n.Device + " at " + n.Gateway; err == nil && got != want || err != nil &&
+			!strings.Contains(err.Error(), want) {
+			t.Errorf("a command for %s goes to %s (%v), want %s", device, got, err, want)
+		}
+	}
+
+	connect("north", "boiler", "modbus", devicemsg.Offline)
+	connect("south", "boiler", "modbus", devicemsg.Online)
+	expect("boiler", "", "north, south each have a device") // also without a registry
+	report("north", "boiler", "modbus/boiler", "boiler")
+	report("south", "boiler", "modbus/boiler", "boiler")
+	expect("boiler", "", "north, south each have a device")
+	expect("boiler@north", "", "boiler at north")
+	_, err = all.registry.Edit(t.Context(), kafka, "ana",
+		[]inventory.Edit{{Device: "boiler@south", Action: inventory.ActionRetire}}, false)
+	must(err)
+	expect("boiler", "", "boiler at north")
+
+	report("north", "DVES_1A2B3C", "tele/plug/SENSOR", "tasmota/plug")
+	connect("north", "DVES_1A2B3C", "mqtt", devicemsg.Offline)
+	connect("south", "DVES_1A2B3C", "mqtt", devicemsg.Online)
+	expect("plug", "", "DVES_1A2B3C at south") // it has roamed
+	expect("DVES_1A2B3C", "", "DVES_1A2B3C at south")
+
+	connect("north", "z2m", "mqtt", devicemsg.Offline)
+	connect("south", "z2m", "mqtt", devicemsg.Online)
+	report("north", "z2m", "z/hall", "z/hall")
+	report("north", "z2m", "z/porch", "z/porch")
+	report("south", "z2m", "z/attic", "z/attic")
+	expect("hall", "z/hall/set", "z2m at north")
+	expect("hall", "", "give the MQTT topic")
+	expect("cellar", "", "no gateway has reported")
+}

@@ -1,0 +1,106 @@
+package routes
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/admin"
+	"sluice/core/inventory"
+	"sluice/core/rest/api"
+)
+
+// registriesMax limits the calls that hold a copy of the device registry. Each reads it with its caller's permissions.
+const registriesMax = 2
+
+type devicePage struct {
+	Devices []inventory.Device `json:"devices"`
+	Total   int                `json:"total"`
+	Invalid int                `json:"invalid_records,omitempty"`
+}
+
+type deviceEdits struct {
+	Edits  []inventory.Edit `json:"edits,omitempty"`
+	CSV    string           `json:"csv,omitempty"` // an import, applied after Edits
+	DryRun bool             `json:"dry_run,omitempty"`
+}
+
+type deviceOutcomes struct {
+	Outcomes []inventory.Outcome `json:"outcomes"`
+}
+
+// registries has an element for each call that holds a registry.
+type registries chan struct{}
+
+func deviceRoutes() []api.Route {
+	r := make(registries, registriesMax)
+	selector := api.Parameter{Name: "select", Text: "only the devices that match this selector", Default: ""}
+	return []api.Route{
+		api.Get("devices", "List the devices of the registry", r.list, paged(selector)...),
+		api.Get("devices/{name}", "Show a device by its id or any of its names", r.show),
+		api.Change("POST", "devices", "Add, edit, merge, split, retire or import devices", r.edit),
+	}
+}
+
+func (r registries) use(ctx context.Context, c *api.Call, do func(*kgo.Client, *inventory.Registry) error) error {
+	select {
+	case r <- struct{}{}:
+		defer func() { <-r }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	registry := inventory.New(inventory.Limits{})
+	client, err := c.Client()
+	if err == nil {
+		err = registry.Refresh(ctx, client)
+	}
+	if err == nil {
+		err = do(client, registry)
+	}
+	switch {
+	case errors.Is(err, inventory.ErrInvalid):
+		return admin.InvalidError(err.Error())
+	case errors.Is(err, inventory.ErrNotFound):
+		return admin.NotFoundError(err.Error())
+	case errors.Is(err, inventory.ErrConflict):
+		return admin.ConflictError(err.Error())
+	}
+	return err
+}
+
+func (r registries) list(ctx context.Context, c *api.Call) (out devicePage, err error) {
+	err = r.use(ctx, c, func(_ *kgo.Client, registry *inventory.Registry) error {
+		selector, err := inventory.ParseSelector(c.Text("select"))
+		if err == nil {
+			out.Devices, out.Total = api.Page(c, registry.Select(selector),
+				func(d inventory.Device) string { return d.Name + " " + d.Label() })
+			out.Invalid = registry.Status().Invalid
+		}
+		return err
+	})
+	return out, err
+}
+
+func (r registries) show(ctx context.Context, c *api.Call) (out inventory.Device, err error) {
+	err = r.use(ctx, c, func(_ *kgo.Client, registry *inventory.Registry) (err error) {
+		out, err = registry.Find(c.Path("name"))
+		return err
+	})
+	return out, err
+}
+
+func (r registries) edit(ctx context.Context, c *api.Call, body *deviceEdits) (out deviceOutcomes, err error) {
+	err = r.use(ctx, c, func(client *kgo.Client, registry *inventory.Registry) (err error) {
+		var imported []inventory.Edit
+		if body.CSV != "" {
+			if imported, err = inventory.ParseCSV([]byte(body.CSV)); err != nil {
+				return err
+			}
+		}
+		out.Outcomes, err = registry.Edit(ctx, client, admin.UserName(c.Who.Principal),
+			append(body.Edits, imported...), body.DryRun)
+		return err
+	})
+	return out, err
+}
