@@ -176,7 +176,7 @@ type Conn struct {
 	once             sync.Once
 	gone             chan struct{}
 
-	beforeRead    func()       // see BeforeRead
+	beforeRead    *func()      // see BeforeRead; a pointer keeps Conn comparable
 	checkInterval atomic.Int64 // a time.Duration; 0 outside the function Write
 }
 
@@ -186,7 +186,7 @@ var errHandshakeBytes = errors.New("the client sent too much data during the TLS
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.secured.Load() {
 		if c.beforeRead != nil {
-			c.beforeRead()
+			(*c.beforeRead)()
 		}
 		return c.Conn.Read(p)
 	}

@@ -90,6 +90,9 @@ func (c *Conn) bytesAcked() (n uint64) {
 // after Secured.
 func BeforeRead(nc net.Conn, fn func()) {
 	if c := connOf(nc); c != nil {
-		c.beforeRead = fn
+		c.beforeRead = nil
+		if fn != nil {
+			c.beforeRead = &fn
+		}
 	}
 }
