@@ -173,7 +173,8 @@ func (s *schedule) take(ctx context.Context) (time.Time, int64, bool) {
 	if s.interval > 0 {
 		at = s.start.Add(time.Duration(n) * s.interval)
 	}
-	if !s.until.IsZero() && at.After(s.until) {
+	// The first operation always runs: on a busy machine, a short load can be over before it gets the CPU.
+	if n > 0 && !s.until.IsZero() && at.After(s.until) {
 		return time.Time{}, 0, false
 	}
 	if d := time.Until(at); d > 0 {
