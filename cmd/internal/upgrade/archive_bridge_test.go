@@ -70,18 +70,22 @@ func (a archive) checkHistory() {
 		"zone=north&resolution=day":           {{day.AddDate(0, 0, 1).UnixMilli(), 35, 35, 35, 5}},
 	} {
 		// The readings of the north are not in the file: the bridge consumes them from its stored offset.
-		wait(a.t, "history of "+query, func() error {
-			body, err := get(bridgePage, path+query)
-			if err != nil {
-				return err
-			}
-			var got struct{ Points []point }
-			if err := json.Unmarshal(body, &got); err != nil || !slices.Equal(got.Points, want) {
-				return fmt.Errorf("got %s, %v; want %+v", body, err, want) //nolint:errorlint // err may be nil
-			}
-			return nil
-		})
+		a.checkPoints(path+query, want)
 	}
+}
+
+func (a archive) checkPoints(path string, want []point) {
+	wait(a.t, "history of "+path, func() error {
+		body, err := get(bridgePage, path)
+		if err != nil {
+			return err
+		}
+		var got struct{ Points []point }
+		if err := json.Unmarshal(body, &got); err != nil || !slices.Equal(got.Points, want) {
+			return fmt.Errorf("got %s, %v; want %+v", body, err, want) //nolint:errorlint // err may be nil
+		}
+		return nil
+	})
 }
 
 // checkAlertResolves sends a normal reading. The bridge can resolve the alert under its old ID, without firing it

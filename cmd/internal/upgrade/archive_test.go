@@ -32,7 +32,9 @@ type archive struct {
 }
 
 // contents checks what the archives' README lists, by the archive's name.
-var contents = map[string]func(archive){"f0376a8": archive.checkF0376a8, "fded536": archive.checkFded536}
+var contents = map[string]func(archive){
+	"f0376a8": archive.checkF0376a8, "fded536": archive.checkFded536, "cda09143": archive.checkCda09143,
+}
 
 // Archives of what earlier releases have left behind, in the folder that the variable ARCHIVES names, open whole. Each holds a core and a gateway as
 // kill -9 left them, with readings that were planned, sent and not answered.
@@ -58,7 +60,11 @@ func TestArchives(t *testing.T) {
 			within := t.TempDir()
 			run(t, "tar", "-xzf", file, "-C", within)
 			a := archive{t: t, dir: filepath.Join(within, name)}
-			a.core = a.launchCore()
+			var config []string
+			if _, err := os.Stat(filepath.Join(a.dir, "core.yaml")); err == nil {
+				config = []string{"-c", "core.yaml"}
+			}
+			a.core = a.launchCore(config...)
 			g := &gateway{mqtt: archiveMQTT, http: archiveEdge}
 			g.process = a.launch("sluice-edge serves", "sluice-edge", "-c", "edge.yaml")
 			g.drained(t)

@@ -51,7 +51,7 @@ func TestConfigurationFiles(t *testing.T) {
 // newDefaults maps a setting and its earlier default to the current one. docs/operate/upgrade.md must explain each.
 var newDefaults = map[string]string{".uplink.linger 50ms": "0s"}
 
-var kindFlag = regexp.MustCompile(`--kind string +(.*);`)
+var kindFlag = regexp.MustCompile(`--kind string +(?:file type: )?([a-z, ]+?)(?:;| \()`)
 
 // configKinds returns the kinds of configuration file that a release lists in its help text.
 func configKinds(t *testing.T, r release) []string {

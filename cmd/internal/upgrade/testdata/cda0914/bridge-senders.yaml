@@ -1,0 +1,3 @@
+dashboard:
+  login: {users: users.yaml}
+  commands: {senders: [operator]}
