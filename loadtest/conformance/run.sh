@@ -58,8 +58,16 @@ until grep -q '^sluice cluster:' "$data/cluster.out"; do
   kill -0 "$cluster" 2>/dev/null || { cat "$data/cluster.out" >&2; exit 1; }
   sleep 0.1
 done
+# java-cli starts a JVM for each of its commands. With an archive of their classes, these need half the CPU time.
+share_java_classes() {
+  local archive=$data/classes.jsa options="-Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+  KIT_JAVA_OPTS="$options -XX:ArchiveClassesAtExit=$archive" \
+    "$kit/java/kafka" topics --bootstrap-server 127.0.0.1:9092 --describe >/dev/null 2>&1 || return 0
+  [ ! -e "$archive" ] || export KIT_JAVA_OPTS="$options -XX:SharedArchiveFile=$archive"
+}
 run() {  # GROUP DIRECTORY
   local options=$PYTEST_ADDOPTS
+  [ "$1" != java-cli ] || share_java_classes
   # Each plugin explains the race that it removes.
   [ "$1" != python ] ||
     options+=" -o 'pythonpath=\"$PWD/loadtest/conformance\"' -p kafka_python_join -p confluent_callbacks"
