@@ -13,8 +13,12 @@ FUZZTIME ?= 10s
 GROUP ?= franz-go seeds kcat java-cli python
 CPUS := $(shell getconf _NPROCESSORS_ONLN)
 # The number of packages tested in parallel. Cluster tests mostly wait, except with the race detector.
-TOGETHER ?= $(shell echo $$(($(CPUS) + 3)))
+TOGETHER ?= $(shell echo $$(($(CPUS) + 4)))
 RACE_TOGETHER ?= $(shell echo $$(($(CPUS) + 1)))
+# The number of tests with whole nodes that run at the same time. They wait most of the time.
+WORKERS_CLI ?= $(shell echo $$(($(CPUS) + 3)))
+# There are ports for five workers: see portsPerWorker in cmd/internal/e2e.
+WORKERS_E2E ?= 5
 
 VERSION := $(shell deploy/package/version.sh || echo unknown)
 # Functions are aligned as on arm64, which makes the amd64 binaries 1% smaller.
@@ -25,11 +29,12 @@ PAGES := $(addprefix bin/pages/,sluice sluice-edge)
 SOURCES := go.mod go.sum $(shell find bridge cmd core edge firmware-sim loadtest \
   -name testdata -prune -o -type f ! -name '*_test.go' ! -name '*.md' ! -name '*.pyc' -print)
 
-# Later releases of nfpm need a later Go.
-export NFPM := go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-export CYCLONEDX := go run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
-HELM ?= $(or $(shell command -v helm),go run helm.sh/helm/v4/cmd/helm@v4.3.3)
-KUBECONFORM ?= go run github.com/yannh/kubeconform/cmd/kubeconform@v0.8.0
+# package-tools and chart-tools build these. An installed helm is preferred.
+TOOLS := $(CURDIR)/.data/tools
+export NFPM := $(TOOLS)/nfpm
+export CYCLONEDX := $(TOOLS)/cyclonedx-gomod
+HELM ?= $(or $(shell command -v helm),$(TOOLS)/helm)
+KUBECONFORM ?= $(TOOLS)/kubeconform
 
 .DEFAULT_GOAL := help
 # Every target is phony except the files in bin.
@@ -53,18 +58,26 @@ build: $(addprefix bin/,$(BINARIES)) ## Build sluice, sluice-edge, firmware-sim 
 
 bin/%: $(SOURCES)
 	@mkdir -p bin
-	go build -ldflags '$(LDFLAGS)' -o $@ ./cmd/$*
+	@echo "building $@"
+	@.ci/compile.sh build -ldflags '$(LDFLAGS)' -o $@ ./cmd/$*
 
 # sluice with fault injection (cmd/internal/chaos), for tests only.
 bin/sluice-chaos: $(SOURCES)
 	@mkdir -p bin
 	@.ci/clock.sh .data/clock
-	go build -overlay .data/clock/overlay.json -tags chaos,chaosclock -ldflags '$(LDFLAGS)' -o $@ ./cmd/sluice
+	@echo "building $@"
+	@.ci/compile.sh build -overlay .data/clock/overlay.json -tags chaos,chaosclock -ldflags '$(LDFLAGS)' -o $@ ./cmd/sluice
+
+# The same without clock faults, for which every package that imports time must be compiled again.
+bin/sluice-faults: $(SOURCES)
+	@mkdir -p bin
+	@echo "building $@"
+	@.ci/compile.sh build -tags chaos -ldflags '$(LDFLAGS)' -o $@ ./cmd/sluice
 
 cross: ## Build for Linux on amd64, arm64 and armv7 into bin/linux-ARCH
 	@set -e; for platform in amd64/ arm64/ arm/7; do arch=$${platform%/*} arm=$${platform#*/}; \
 	  echo "linux-$$arch$$arm"; mkdir -p "bin/linux-$$arch$$arm"; \
-	  GOOS=linux GOARCH=$$arch GOARM=$$arm go build -ldflags '$(LDFLAGS)' -o "bin/linux-$$arch$$arm/" \
+	  GOOS=linux GOARCH=$$arch GOARM=$$arm .ci/compile.sh build -ldflags '$(LDFLAGS)' -o "bin/linux-$$arch$$arm/" \
 	    $(addprefix ./cmd/,$(BINARIES)); done
 
 # Man pages, with the date of the commit, and completion for bash, zsh and fish.
@@ -87,7 +100,7 @@ uninstall: ## Remove the files that install created
 	  share/bash-completion/completions/sluice{,-edge} share/zsh/site-functions/_sluice{,-edge} \
 	  share/fish/vendor_completions.d/sluice{,-edge}.fish && rm -rf share/doc/sluice
 
-packages: cross pages ## Build .deb and .rpm packages and tar archives into dist/packages
+packages: cross pages package-tools ## Build .deb and .rpm packages and tar archives into dist/packages
 	@deploy/package/all.sh dist/packages
 
 images: ## Build the container image into dist, as an OCI layout and as archives for docker load
@@ -99,17 +112,17 @@ clean: ## Remove bin, dist and all local data in .data
 ##@ Tests that need only Go
 
 # The tests that run whole nodes in real time come last, so that they do not compete with the compiler and the linker.
-test: build bin/sluice-chaos ## Run the unit, integration and end-to-end tests that need only Go
+test: build bin/sluice-faults compiled-tests ## Run the unit, integration and end-to-end tests that need only Go
 	@$(MAKE) --no-print-directory -j unit-packages unit-storage
 	@$(MAKE) --no-print-directory -j unit-commands e2e-go
 
 # $(call slow,SECONDS) matches the tests that take at least that long.
 slow = ^($(shell awk '/^(Test|Fuzz|Example)/ && $$2 >= $(1) { print $$1 }' .ci/slow-tests.txt | paste -sd'|' -))$$
 
-test-short: ## Run the fast tests, for the edit loop
+test-short: compiled-tests ## Run the fast tests, for the edit loop
 	@.ci/test.sh -short -skip '$(call slow,1)' -p $(TOGETHER) -timeout 5m ./...
 
-unit:
+unit: compiled-tests
 	@$(MAKE) --no-print-directory -j unit-packages unit-storage
 	@$(MAKE) --no-print-directory unit-commands
 
@@ -128,16 +141,15 @@ unit-packages:
 workers = -exec '"$(CURDIR)/.ci/workers.sh" $(1)'
 
 unit-commands:
-	@.ci/in-memory.sh .ci/test.sh $(call workers,$(CPUS)) -timeout 20m ./cmd/sluice
+	@.ci/in-memory.sh .ci/test.sh $(call workers,$(WORKERS_CLI)) -timeout 20m ./cmd/sluice
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx
 E2E := .ci/test.sh -tags e2e -count=1 -timeout 30m
 
-# There are ports for two workers: see portsPerWorker in cmd/internal/e2e.
-e2e-go: build bin/sluice-chaos
+e2e-go: build bin/sluice-faults
 ifeq ($(shell uname),Linux)
-	@.ci/in-memory.sh $(E2E) $(call workers,2) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
+	@.ci/in-memory.sh $(E2E) $(call workers,$(WORKERS_E2E)) -skip '$(E2E_TOOLS)' ./cmd/internal/e2e/
 else
 	@echo "skipped: the end-to-end tests need Linux"
 endif
@@ -153,9 +165,13 @@ upgrade: build releases ## Test upgrades from the releases in .ci/releases.txt (
 
 ##@ Checks and tests that need other tools
 
-check: ## Run the formatter, the linters, the import rules and the wording check
+check: ## Check formatting, lint, the exported API, the import rules and the wording
 	@.ci/lint.sh
-	go test -vet=off -count=1 ./cmd/internal/archtest/ ./cmd/internal/wording/
+	@.ci/api.sh
+	go test -vet=off -count=1 -timeout 0 ./cmd/internal/archtest/ ./cmd/internal/wording/
+
+# By default, each process with the race detector sleeps for a second before it exits.
+race race-short: export GORACE := atexit_sleep_ms=0 $(GORACE)
 
 race: ## Run all unit and integration tests with the race detector
 	@CGO_ENABLED=1 .ci/test.sh -race -p $(RACE_TOGETHER) -timeout 40m ./...
@@ -165,8 +181,8 @@ CONCURRENCY := ^\s+go [[:alnum:]._]+\(|"sync(/atomic)?"|/errgroup"
 CONCURRENT = ./cmd/sluice/ $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '$(CONCURRENCY)' \
   ./bridge ./cmd/internal ./core ./edge)))
 
-race-short: ## Run the concurrent packages with the race detector, without the slowest tests
-	@CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,8)' -p $(RACE_TOGETHER) -timeout 20m $(CONCURRENT)
+race-short: compiled-race ## Run the concurrent packages with the race detector, without the slowest tests
+	@CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,5)' -p $(RACE_TOGETHER) -timeout 20m $(CONCURRENT)
 
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
@@ -206,7 +222,7 @@ packaged: packages releases ## Install and upgrade the packages on Debian system
 	@.ci/packaged/debian.sh .data/debian
 	@.ci/test.sh -tags packaged -count=1 -timeout 10m ./cmd/internal/packaged/
 
-images-test: images .data/python ## Check the Helm chart, and run it and the Compose file with the image (as root)
+images-test: images .data/python chart-tools ## Check the Helm chart, and run it and the Compose file with the image (as root)
 	@HELM='$(HELM)' KUBECONFORM='$(KUBECONFORM)' PIP=.data/python/bin/pip .ci/chart/run.sh .data/chart
 	@HELM='$(HELM)' .ci/pods/run.sh
 
@@ -257,7 +273,7 @@ bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto,
 scale: bin/sluice bin/loadtest ## Measure memory, CPU time and failover with 10 to 10,000 partitions
 	@exec bin/loadtest scale --sluice bin/sluice --data .data/scale -o text $(SCALE)
 
-# The remaining targets download or compile in advance, for .ci/run.
+# The remaining targets download or compile in advance, for other targets and for .ci/run.
 
 modules:
 	@go mod download
@@ -266,28 +282,33 @@ modules:
 
 linters:
 	@.ci/lint.sh build
+	@.ci/api.sh build
 
 releases:
 	@.ci/releases.sh .data/releases
 
 tools: package-tools chart-tools
 
+# Later releases of nfpm need a later Go.
 package-tools:
-	@$(NFPM) --version >/dev/null
-	@$(CYCLONEDX) version >/dev/null
+	@.ci/tool.sh github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+	@.ci/tool.sh --quick github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
 chart-tools:
-	@$(HELM) version --short
-	@$(KUBECONFORM) -v
+	@[ '$(HELM)' != '$(TOOLS)/helm' ] || .ci/tool.sh --quick helm.sh/helm/v4/cmd/helm@v4.3.3
+	@.ci/tool.sh --quick github.com/yannh/kubeconform/cmd/kubeconform@v0.8.0
 
 compiled: compiled-race compiled-cross
 
+compiled-tests:
+	@.ci/compile.sh list -export -deps -test ./...
+
 compiled-race:
-	@CGO_ENABLED=1 go list -race -export -deps -test $(CONCURRENT) >/dev/null
+	@CGO_ENABLED=1 .ci/compile.sh list -race -export -deps -test $(CONCURRENT)
 
 compiled-simulator:
-	@go run ./cmd/internal/sim/simulate -seeds 1-1 -workloads none >/dev/null
+	@GOGC=600 go run ./cmd/internal/sim/simulate -seeds 1-1 -workloads none >/dev/null
 
 compiled-cross:
 	@set -e; for arch in arm64 arm; do \
-	  GOARCH=$$arch GOARM=7 go list -export -deps $(addprefix ./cmd/,$(BINARIES)) >/dev/null; done
+	  GOARCH=$$arch GOARM=7 .ci/compile.sh list -export -deps $(addprefix ./cmd/,$(BINARIES)); done

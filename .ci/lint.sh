@@ -45,7 +45,7 @@ check_format() {
 
 # lint_packages MODULE ARGUMENT...
 lint_packages() (
-  local status=0 run=(go run "$golangci" run --config "$root/.golangci.yml" --show-stats=false)
+  local status=0 run=("$root/.data/tools/golangci-lint" run --config "$root/.golangci.yml" --show-stats=false)
   cd "$1"
   # golangci-lint expects the paths in a patch to be relative to the working directory.
   diff_from_baseline -- ':/*.go' | sed -E "s#^(\+\+\+ b/)$1/#\1#" >"$work/patch"
@@ -56,6 +56,8 @@ lint_packages() (
 
 check_go() {
   local status=0 untagged
+  .ci/tool.sh "$golangci"
+  export GOGC=${GOGC:-300} GOMEMLIMIT=${GOMEMLIMIT:-6GiB}
   # These packages have files that the tags exclude.
   mapfile -t untagged < <(git grep -lE "^//go:build .*!(${tags//,/|})" -- '*.go' | sed 's#^#./#; s#/[^/]*$##' | sort -u)
   lint_packages . --build-tags "$tags" ./... || status=1
@@ -95,11 +97,14 @@ check_py() {
   "$venv/bin/mypy" --cache-dir "$venv/cache" --ignore-missing-imports --disallow-untyped-defs "${files[@]}"
 }
 
-check_workflows() { go run "$actionlint"; }
+check_workflows() {
+  .ci/tool.sh --quick "$actionlint"
+  .data/tools/actionlint
+}
 
 if [ "$*" = build ]; then
-  go run "$golangci" version --short
-  go run "$actionlint" -version
+  .ci/tool.sh "$golangci"
+  .ci/tool.sh --quick "$actionlint"
   exit
 fi
 [ $# -gt 0 ] || set -- format js sh py workflows go

@@ -17,7 +17,7 @@ while read -r commit _; do
   trap 'rm -rf "$source"' EXIT
   git archive "$commit" | tar x -C "$source"
   mkdir -p "$source/built"
-  (cd "$source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${commit:0:7}" -o built/ ./cmd/sluice ./cmd/sluice-edge ./cmd/firmware-sim ./cmd/loadtest)
+  (cd "$source" && CGO_ENABLED=0 GOGC=600 go build -trimpath -ldflags "-s -w -X main.version=${commit:0:7}" -o built/ ./cmd/sluice ./cmd/sluice-edge ./cmd/firmware-sim ./cmd/loadtest)
   rm -rf "$dir"
   mv "$source/built" "$dir"  # whole or not at all
   rm -rf "$source"

@@ -33,6 +33,9 @@ for flag in "$@"; do
 done
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-"$1" "-test.list=$pattern" | grep -E '^(Test|Fuzz|Example)' >"$dir/list"
+# The longest tests start first, so that the workers end at about the same time.
+"$1" "-test.list=$pattern" | grep -E '^(Test|Fuzz|Example)' |
+  awk 'NR == FNR { seconds[$1] = $2; next } { print seconds[$1] + 0, $1 }' "$(dirname "$0")/slow-tests.txt" - |
+  sort -s -k1,1nr | cut -d' ' -f2 >"$dir/list"
 # xargs starts the workers, because the background jobs of a shell ignore SIGINT.
 seq 0 $((workers - 1)) | xargs -P "$workers" -I '{}' "$0" --work "$dir" '{}' "$@"

@@ -14,7 +14,7 @@ for arch in amd64 arm64 arm7; do
 done
 for pid in "${packing[@]}"; do wait "$pid"; done
 for name in sluice sluice-edge; do  # the programs of all platforms are built from the same modules
-  $CYCLONEDX bin -json -std -noserial -notimestamp -version "$version" -output "$out/${name}_$version.cdx.json" "bin/linux-amd64/$name"
+  "$CYCLONEDX" bin -json -std -noserial -notimestamp -version "$version" -output "$out/${name}_$version.cdx.json" "bin/linux-amd64/$name"
 done
 sums=$(cd "$out" && sha256sum -- *)
 echo "$sums" >"$out/SHA256SUMS"

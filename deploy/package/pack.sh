@@ -35,7 +35,9 @@ pack() {  # NAME SERVICES CONFIGURATIONS ENVIRONMENT DESCRIPTION
     sed "s/@name@/$1/g; s/@services@/$2/g" "deploy/package/$script.sh" >"$dir/$script"
   done
   find "$dir" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-  for format in deb rpm; do (cd "$dir" && $NFPM package --config "$config" --packager "$format" --target "$out/" >/dev/null); done
+  for format in deb rpm; do
+    (cd "$dir" && "$NFPM" package --config "$config" --packager "$format" --target "$out/" >/dev/null)
+  done
 }
 
 pack sluice "sluice sluice-bridge sluice-connect" "core.yaml bridge.yaml connect.yaml" backup.env \

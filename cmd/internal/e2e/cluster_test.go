@@ -27,9 +27,9 @@ import (
 // patience bounds waits for things that take a second or two on a quiet machine: only a failure waits so long.
 const patience = 2 * time.Minute
 
-// portsPerWorker separates the workers of .ci/workers.sh. The tests' ports range from 1883 to below 11883, so only two
-// workers fit between the default offset and the ephemeral ports, which start at 32768.
-const portsPerWorker = 10000
+// portsPerWorker separates the workers of .ci/workers.sh. Their ranges overlap, but no two ports of the tests differ by
+// a multiple of it. Five workers fit between the default offset and the ephemeral ports, which start at 32768.
+const portsPerWorker = 2200
 
 // offset moves every port, so that the tests run beside a cluster on the usual ones. OFFSET in the environment sets
 // another.

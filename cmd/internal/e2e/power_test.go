@@ -19,9 +19,9 @@ import (
 // volatile is 1, or seed:N for a disk that some of it reaches all the same.
 func startPowered(t *testing.T, volatile string) *cluster {
 	t.Helper()
-	chaos := filepath.Join(root(t), "bin", "sluice-chaos")
+	chaos := filepath.Join(root(t), "bin", "sluice-faults")
 	if _, err := os.Stat(chaos); err != nil {
-		t.Fatalf("%v: run `make bin/sluice-chaos` first", err)
+		t.Fatalf("%v: run `make bin/sluice-faults` first", err)
 	}
 	bin := t.TempDir()
 	if err := os.Symlink(chaos, filepath.Join(bin, "sluice")); err != nil {

@@ -11,7 +11,8 @@ import (
 
 func TestRun(t *testing.T) {
 	stubs := t.TempDir()
-	for name, script := range map[string]string{"make": `[ "$1" != "$FAILING" ]`, "git": "", "go": ""} {
+	// Without the stub for chrt, the test would wait for the CPU time that other tests leave.
+	for name, script := range map[string]string{"make": `[ "$1" != "$FAILING" ]`, "git": "", "go": "", "chrt": ""} {
 		if err := os.WriteFile(filepath.Join(stubs, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -30,6 +31,10 @@ func TestRun(t *testing.T) {
 		{"KEEP_GOING=1", "conformance fuzz", "conformance failed, fuzz passed", 1},
 		{"SKIP_MISSING=1", "fuzz+conformance", "fuzz passed, conformance skipped", 0},
 		{"SKIP_MISSING=1", "conformance", "conformance skipped", 0},
+		{"", "fuzz idle:simulate cross", "fuzz passed, simulate passed, cross passed", 0},
+		{"", "idle:simulate", "simulate passed", 0},
+		{"FAILING=simulate", "fuzz idle:simulate", "fuzz passed, simulate failed", 1},
+		{"FAILING=simulate KEEP_GOING=1", "idle:simulate cross", "simulate failed, cross passed", 1},
 		{"", "fuzz misspelt", "", 2},
 	} {
 		run := exec.Command("../../../.ci/run", strings.Fields(c.stages)...)
