@@ -187,6 +187,10 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 		p.fail(slot, topic, refused)
 		return
 	}
+	if refused := p.checkCopies(group, part.Key(), batches); refused != nil {
+		p.fail(slot, topic, refused)
+		return
+	}
 	if refused := p.checkDisks(id, group, part.Key(), batches); refused != nil {
 		p.fail(slot, topic, refused)
 		return

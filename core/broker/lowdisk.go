@@ -35,7 +35,7 @@ func (p *produce) checkDisks(id meta.ShardID, g *shard.Group, key partition.Key,
 	var why *kcode.Refusal
 	if p.b.queues.count.Load() > 0 && p.b.queues.behind(key, p.b.localEpoch(g, key), first) {
 		why = kcode.Refuse(lowDiskCode,
-			"An earlier batch of this producer was rejected because disk space was low. Retry that batch first.")
+			"An earlier batch of this producer was rejected for lack of disk space or replicas. Retry that batch first.")
 	} else {
 		p.asked += int64(len(batches))
 		if low, refused := p.b.ctl.Admit(id, int64(len(batches))); refused {

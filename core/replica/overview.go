@@ -75,6 +75,9 @@ type ShardOverview struct {
 	Lost     bool          `json:"lost,omitempty"`
 	// Copies are replicas that are behind or fetch segments.
 	Copies []CopyOverview `json:"copies,omitempty"`
+	// WritesWaitFor are the nodes that must finish copying or repairing segments before the shard accepts records
+	// again, because the other replicas that respond are no majority.
+	WritesWaitFor []meta.NodeID `json:"writesWaitFor,omitempty"`
 	// Hopeless are the segments that no replica has whole, by the node that says so: what is left of them is served.
 	Hopeless []HopelessOverview `json:"hopeless,omitempty"`
 }
@@ -117,6 +120,7 @@ type shardReport struct {
 	Term   uint64        `cbor:"2,keyasint"`
 	Voters []meta.NodeID `cbor:"3,keyasint"`
 	Behind []copyReport  `cbor:"4,keyasint,omitempty"`
+	Waits  []meta.NodeID `cbor:"5,keyasint,omitempty"` // see ShardOverview.WritesWaitFor
 }
 
 type copyReport struct {
@@ -152,7 +156,7 @@ func (h *Host) report() *nodeReport {
 }
 
 func (r *replica) reportMembers(term uint64) shardReport {
-	out := shardReport{Shard: r.id, Term: term}
+	out := shardReport{Shard: r.id, Term: term, Waits: r.group.WritesWaitFor()}
 	members := r.group.Replicas()
 	last := uint64(0)
 	for _, m := range members {
@@ -272,6 +276,7 @@ func (h *Host) shardOverview(s *meta.Shard, reports map[meta.NodeID]*nodeReport)
 	if said == nil {
 		return o
 	}
+	o.WritesWaitFor = said.Waits
 	for _, v := range s.Voters {
 		if !slices.Contains(said.Voters, v.Node) {
 			o.Adding = append(o.Adding, v.Node)

@@ -100,6 +100,9 @@ func (r *replica) round(ctx context.Context) error {
 	if !ok {
 		r.term, r.servingSince = 0, time.Time{}
 		r.doneTerm.Store(0)
+		if !r.set.Servable() && r.yield(ctx, "local segments are still being copied") {
+			return nil
+		}
 		return errors.Join(r.reportNone(ctx), r.dropLeftovers(ctx), r.relieve(ctx))
 	}
 	if r.servingSince.IsZero() {

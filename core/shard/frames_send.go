@@ -20,6 +20,9 @@ const (
 // framePipeline sends AppendEntries in frames on a connection of its own, and takes the answers as they come. Like the library's it ends with the first
 // answer that is not a success.
 type framePipeline struct {
+	peers *peers
+	to    raft.ServerID
+
 	conn *streamConn
 	out  *frameWriter
 	sent chan *sentFrame // in their order; their number is bounded by maxRPCsInFlight
@@ -56,7 +59,7 @@ func (t *transport) dialEntries(to raft.ServerAddress) (raft.AppendPipeline, err
 	}
 	own := c.(*streamConn)
 	p := &framePipeline{
-		conn: own, out: newFrameWriter(own),
+		peers: t.g.peers, to: raft.ServerID(to), conn: own, out: newFrameWriter(own),
 		sent: make(chan *sentFrame, maxRPCsInFlight), done: make(chan raft.AppendFuture, maxRPCsInFlight), closing: make(chan struct{}),
 	}
 	go p.receive()
@@ -108,6 +111,7 @@ func (p *framePipeline) receive() {
 		case f := <-p.sent:
 			p.expect(-1)
 			*f.resp, f.err = resp, said
+			p.peers.confirms(p.to, f.req, f.at, f.resp)
 			ok = p.deliver(f) && resp.Success
 		default:
 			return // an answer to nothing

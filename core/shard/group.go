@@ -51,6 +51,7 @@ type Group struct {
 	idle       idle // belongs to the watcher
 	doubt      doubt
 	lineage    lineage
+	held       held
 	rest       rest
 	transfer   atomic.Pointer[transfer]      // the last one that was begun here
 	gaveWayIn  uint64                        // the term; belongs to the watcher

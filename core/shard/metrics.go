@@ -53,6 +53,7 @@ func newGroupMetrics(g *Group) *groupMetrics {
 	gauge("window_bytes", func() float64 { return float64(g.queue.windowBytes()) })
 	gauge("serving", func() float64 { return truth(g.isServing()) })
 	gauge("doubtful", func() float64 { return truth(g.doubtful()) })
+	gauge("writes_waiting", func() float64 { return truth(g.WritesWaitFor() != nil) })
 	gauge("failed", func() float64 { return truth(g.Err() != nil) })
 	return m
 }

@@ -25,6 +25,9 @@ type peers struct {
 	asked map[raft.ServerID]time.Time
 	// answer is notified at each such answer.
 	answer wait.Notifier
+
+	holdings holdings
+	holds    wait.Notifier // notified when holdings change
 }
 
 type peer struct {
@@ -38,7 +41,8 @@ type peer struct {
 
 func newPeers(last func() uint64) *peers {
 	return &peers{last: last, byID: map[raft.ServerID]*peer{}, lost: map[raft.ServerID]time.Time{}, reached: map[raft.ServerID]time.Time{},
-		confirmed: map[raft.ServerID]uint64{}, back: map[raft.ServerID]back{}, asked: map[raft.ServerID]time.Time{}}
+		confirmed: map[raft.ServerID]uint64{}, back: map[raft.ServerID]back{}, asked: map[raft.ServerID]time.Time{},
+		holdings: holdings{byID: map[raft.ServerID]holding{}}}
 }
 
 // sending is called before a request is sent.
@@ -113,6 +117,7 @@ func (p *peers) forget(id raft.ServerID) {
 	defer p.mu.Unlock()
 	delete(p.byID, id)
 	delete(p.confirmed, id)
+	p.holdings.forget(id)
 }
 
 // rests tells whether a follower is not to be given the lead.

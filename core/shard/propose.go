@@ -37,6 +37,22 @@ type proposal struct {
 	done   chan struct{}
 	result any
 	err    error
+	index  uint64 // of the entry, once it is applied
+}
+
+// heldProposal is the Future of a producer's entry.
+type heldProposal struct{ *proposal }
+
+// Wait implements Future. It also waits until the entry is held.
+func (p heldProposal) Wait(ctx context.Context) (any, error) {
+	result, err := p.proposal.Wait(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.g.awaitFollowers(ctx, func() bool { return p.g.isHeld(p.index) }); err != nil {
+		return nil, fmt.Errorf("%w: wait for a majority of complete replicas: %w", ErrUnknown, err)
+	}
+	return result, nil
 }
 
 // refused is the Future of an entry that was not given to Raft.
@@ -61,6 +77,8 @@ func (g *Group) Propose(entry []byte) Future {
 // its commit (see admission) and ctx has not ended; the end of ctx is answered with ErrNotLeader, as
 // nothing was appended. Entries that wait get their turns by the bytes of their flows. An entry
 // larger than MaxEntryBytes is refused. An entry also waits for the outcome of a transfer.
+//
+// The Future of a flow other than FlowNone succeeds only when a majority of complete voters has the entry.
 func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future {
 	if len(entry) > MaxEntryBytes {
 		return refused{fmt.Errorf("propose %d bytes to shard %d: %w", len(entry), g.id, ErrTooLarge)}
@@ -68,11 +86,20 @@ func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future 
 	if g.raft().State() != raft.Leader {
 		return refused{ErrNotLeader}
 	}
+	if flow != FlowNone {
+		if err := g.awaitHeldLog(ctx); err != nil {
+			return refused{err}
+		}
+	}
 	held, err := g.queue.acquire(ctx, flow, g.fsm.size(entry))
 	if err != nil {
 		return refused{err}
 	}
-	return g.submit(ctx, held, func(r *raft.Raft) raft.Future { return r.Apply(entry, 0) })
+	p := g.submit(ctx, held, func(r *raft.Raft) raft.Future { return r.Apply(entry, 0) })
+	if flow != FlowNone {
+		return heldProposal{p}
+	}
+	return p
 }
 
 // acquire waits for room. Its errors wrap ErrNotLeader: the group is closed, does not lead any more,
@@ -146,7 +173,8 @@ func (q *proposals) answer(p *proposal) {
 	p.err = p.f.Error()
 	q.oldest.Store(0)
 	if a, ok := p.f.(raft.ApplyFuture); ok && p.err == nil {
-		p.result = a.Response()
+		p.result, p.index = a.Response(), a.Index()
+		q.g.isHeld(p.index) // computed now, since the leadership may be gone when the caller asks
 	}
 	if f, ok := p.result.(failed); ok {
 		p.result, p.err = nil, f.err

@@ -64,21 +64,24 @@ func (g *Group) checkpointWhenDue() {
 
 // Checkpoint takes a checkpoint now, unless nothing was applied since the last, and lets the log
 // drop its head. One at a time is taken; a checkpoint from the leader is not installed meanwhile.
-func (g *Group) Checkpoint(ctx context.Context) error {
+// A replica that is copying segments keeps its checkpoint while it may need it to lead.
+func (g *Group) Checkpoint(ctx context.Context) error { return g.checkpointUpTo(ctx, 0) }
+
+// checkpointUpTo is Checkpoint. It also takes one if the last is below an index, which may be that of a barrier.
+func (g *Group) checkpointUpTo(ctx context.Context, least uint64) error {
 	g.checkpointing.Lock()
 	defer g.checkpointing.Unlock()
 	if err := errors.Join(ctx.Err(), g.Err()); err != nil {
 		return fmt.Errorf("checkpoint of shard %d: %w", g.id, err)
 	}
-	if index, _ := g.points.current(); g.fsm.applied.Load() <= index {
+	if index, _ := g.points.current(); max(g.fsm.applied.Load(), least) <= index || g.needsItsCheckpoint() {
 		return nil
 	}
-	r := g.cur.Load()
-	since, trailing := g.sinceBytes.Load(), g.trailing()
-	if err := r.set(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
-		return fmt.Errorf("checkpoint of shard %d: %w", g.id, err)
+	since := g.sinceBytes.Load()
+	err := g.raft().Snapshot().Error()
+	if err == nil {
+		err = g.dropLog(g.trailing())
 	}
-	err := r.raft.Snapshot().Error()
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("checkpoint of shard %d: %w", g.id, err)
 	}
@@ -86,11 +89,19 @@ func (g *Group) Checkpoint(ctx context.Context) error {
 	return nil
 }
 
-// trailing is how many entries the log keeps behind the end: one checkpoint interval of bytes, so
-// that a follower that was away for a moment is not sent the checkpoint, and as much as a member
-// that still answers needs, up to trailingFactor intervals. It is never 0.
+// dropLog deletes the entries up to an index, as far as the checkpoint covers them. The caller holds checkpointing.
+func (g *Group) dropLog(last uint64) error {
+	index, _ := g.points.current()
+	if err := g.log.DeleteRange(0, min(last, index)); err != nil {
+		return fmt.Errorf("delete the raft log entries that the checkpoint covers: %w", err)
+	}
+	return nil
+}
+
+// trailing returns the last entry that the log drops after a checkpoint. It keeps one checkpoint interval of bytes, so
+// that a follower that was away for a moment is not sent the checkpoint, and as much as a member that still answers
+// needs, up to trailingFactor intervals. It always keeps the entries that are not held.
 func (g *Group) trailing() uint64 {
-	last := g.raft().LastIndex()
 	keep := g.log.Back(g.node.o.CheckpointBytes)
 	least := g.log.Back(trailingFactor * g.node.o.CheckpointBytes)
 	for _, s := range g.raft().GetConfiguration().Configuration().Servers {
@@ -98,5 +109,5 @@ func (g *Group) trailing() uint64 {
 			keep = max(index, least)
 		}
 	}
-	return max(last-min(keep, last), 1)
+	return min(keep, g.droppable())
 }

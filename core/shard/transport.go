@@ -127,7 +127,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 func (t *transport) exchange(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	beat, send := isHeartbeat(a), t.NetworkTransport.AppendEntries
 	if beat {
-		a, send = t.g.asksToStand(id, a), t.quick.AppendEntries
+		a, send = t.g.asksToStand(id, t.g.advertiseHeld(a)), t.quick.AppendEntries
 	} else {
 		a = t.g.markIfAccepted(a)
 	}
@@ -141,6 +141,7 @@ func (t *transport) exchange(id raft.ServerID, to raft.ServerAddress, a *raft.Ap
 		return err
 	}
 	t.g.peers.heard(id, last, at, resp)
+	t.g.peers.confirms(id, a, at, resp)
 	if beat {
 		t.dropStale(id, to)
 		t.g.node.prepareNotices(id)
@@ -191,14 +192,14 @@ func (t *transport) load(to raft.ServerID, a *raft.AppendEntriesRequest) error {
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := t.dialEntries(to)
-	if err != nil { // as with an earlier release, which refuses the kind of connection
-		p, err = t.NetworkTransport.AppendEntriesPipeline(id, to)
+	if p, err := t.dialEntries(to); err == nil {
+		return t.newPipeline(p, id), nil
 	}
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to) // an earlier release refuses the kind of connection
 	if err != nil {
 		return nil, err
 	}
-	return t.newPipeline(p, id), nil
+	return t.newPipeline(t.newConfirmedPipeline(p, id), id), nil
 }
 
 // RequestVote implements raft.Transport.
@@ -250,6 +251,10 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, a *
 	if err := t.mayLead(); err != nil {
 		return err
 	}
+	if err := t.g.mayInstall(id, a); err != nil {
+		return err
+	}
+	defer t.g.peers.installs(id, a.Term)
 	return t.NetworkTransport.InstallSnapshot(id, to, a, resp, data)
 }
 
@@ -269,13 +274,17 @@ func (t *transport) SetHeartbeatHandler(fn func(raft.RPC)) {
 			rpc.RespChan <- failedHeartbeat(errStopping)
 			return
 		}
-		r := t.replica.handleHeartbeat(rpc.Command.(*raft.AppendEntriesRequest), fn)
+		beat := rpc.Command.(*raft.AppendEntriesRequest)
+		r := t.replica.handleHeartbeat(beat, fn)
 		if r.Error != nil {
 			rpc.RespChan <- r
 			return
 		}
 		if a, ok := r.Response.(*raft.AppendEntriesResponse); ok {
-			a.RPCHeader.Addr = []byte(t.mark())
+			if a.Success {
+				t.g.learnHeld(beat)
+			}
+			a.RPCHeader.Addr = []byte(t.g.mark())
 			if t.g.rest.lasts(time.Now()) {
 				a.RPCHeader.ID = []byte(markRests)
 			}
@@ -294,8 +303,8 @@ func (t *transport) postpone(answer raft.RPCResponse) {
 	}
 }
 
-func (t *transport) mark() string {
-	if t.g.sm.Complete() {
+func (g *Group) mark() string {
+	if g.sm.Complete() {
 		return markComplete
 	}
 	return markIncomplete

@@ -98,6 +98,7 @@ func (g *Group) refresh() (needsBarrier uint64) {
 	g.keepMark()
 	g.unbind()
 	g.keepBoot()
+	g.checkWrites()
 	v := view{barrier: g.barrier(), leader: meta.NoNode}
 	v.leader, v.term, _ = g.Leader()
 	v.serving, _ = g.Serving()

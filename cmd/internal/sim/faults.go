@@ -28,6 +28,7 @@ var faultKinds = []faultKind{
 	{"corrupt-disk", 2, replicated, (*fault).corruptDisk},
 	{"corrupt-snapshot", 1, replicated, (*fault).corruptAfterSnapshot},
 	{"replace-disk", 1, replicated, (*fault).replaceDisk},
+	{"lose-disk-in-copy", 1, replicated, (*fault).loseDiskInCopy},
 
 	{"isolate", 3, lasting, (*fault).isolate},
 	{"separate", 3, lasting, (*fault).separate},

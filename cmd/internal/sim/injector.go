@@ -36,6 +36,8 @@ type injector struct {
 	// These end when all faults but the scapegoat's must end, and when those must end too.
 	majorityHealed, allHealed context.Context
 	endMajority, healAll      context.CancelFunc
+
+	losingDiskInCopy bool // two of these faults together would leave no majority to write
 }
 
 // fault is one occurrence of a kind. Its inject function returns when it has ended.
