@@ -160,7 +160,8 @@ var _ shard.Servable = setMachine{}
 // unwellAfter is how long a replica may be away before the node counts as ill: most failures of a disk are over at once.
 const unwellAfter = 5 * time.Second
 
-// Health returns why this node cannot do its part: its disk has nothing left, or fails, so that replicas have stopped. A damaged replica begins anew and is no reason.
+// Health returns why this node cannot do its part: its disk has nothing left, or fails, so that replicas have stopped.
+// A corrupt replica is a reason only while its shard has no leader from which it can be rebuilt.
 func (h *Host) Health() error {
 	if own := h.disks.own(); own != nil && own.spent() {
 		if vfs.OutOfFiles(h.o.DataDir) {
@@ -173,7 +174,9 @@ func (h *Host) Health() error {
 				"Delete unneeded files, or delete topics (sluice topic delete)", h.o.DataDir, own.FreeBytes)
 	}
 	for _, r := range h.Recoveries().Status() {
-		if !r.Damaged && time.Since(r.Since) >= unwellAfter {
+		leader, _, led := h.LeaderOf(r.Shard)
+		rebuilt := r.Damaged && (r.Shard == meta.MetadataShard || led && leader != h.Self())
+		if !rebuilt && time.Since(r.Since) >= unwellAfter {
 			return fmt.Errorf("the replica of shard %d has been stopped since %s: %s",
 				r.Shard, r.Since.Format(time.RFC3339), r.Cause)
 		}

@@ -53,6 +53,8 @@ type checkpoints struct {
 	broken func(error)
 	// written is told the size of every new checkpoint.
 	written func(bytes int64)
+	// replaced is why the copy took the place of the checkpoint when it was opened, or nil.
+	replaced error
 
 	mu    sync.Mutex
 	meta  *raft.SnapshotMeta // nil: there is none
@@ -60,7 +62,7 @@ type checkpoints struct {
 }
 
 // openCheckpoints reads the checkpoint's meta data and checks all of it. It returns an error
-// wrapping ErrDamaged when there is one that cannot be read.
+// wrapping ErrDamaged, and a store without a checkpoint, when neither it nor its copy can be read.
 func openCheckpoints(fsys vfs.FS, dir string) (*checkpoints, error) {
 	c := &checkpoints{fs: fsys, dir: dir, broken: func(error) {}, written: func(int64) {}}
 	names, err := fsys.List(dir)
@@ -68,7 +70,8 @@ func openCheckpoints(fsys vfs.FS, dir string) (*checkpoints, error) {
 		return nil, fmt.Errorf("list checkpoints: %w", err)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, checkpointName) && strings.HasSuffix(name, ".tmp") && name != spareName {
+		unfinished := strings.HasPrefix(name, checkpointName) && strings.HasSuffix(name, ".tmp")
+		if unfinished && name != spareName && name != copyName {
 			if err := fsys.Remove(path.Join(dir, name)); err != nil {
 				return nil, fmt.Errorf("remove unfinished checkpoint: %w", err)
 			}
@@ -77,19 +80,7 @@ func openCheckpoints(fsys vfs.FS, dir string) (*checkpoints, error) {
 	if !slices.Contains(names, spareName) {
 		c.prepareSpare(0)
 	}
-	r, err := c.read()
-	if errors.Is(err, fs.ErrNotExist) {
-		return c, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	c.meta = r.meta
-	// Its rename may not have been synced, and the log entries that it covers are about to be deleted.
-	if err := fsys.SyncDir(dir); err != nil {
-		return nil, errors.Join(fmt.Errorf("sync checkpoint directory: %w", err), r.Close())
-	}
-	return c, r.Close()
+	return c, c.load()
 }
 
 func (c *checkpoints) file() string { return path.Join(c.dir, checkpointName) }
@@ -109,9 +100,12 @@ func (c *checkpoints) remove() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.meta = nil
+	if err := c.removeCopy(); err != nil {
+		return err
+	}
 	err := c.fs.Remove(c.file())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		err = nil
 	}
 	if err = errors.Join(err, c.fs.SyncDir(c.dir)); err != nil {
 		return fmt.Errorf("remove checkpoint: %w", err)
@@ -147,13 +141,19 @@ type checkpointReader struct {
 	meta *raft.SnapshotMeta
 }
 
-// read opens the file and checks all of it.
+// read opens the file and checks all of it. If it has become corrupt, the copy serves until the next checkpoint.
 func (c *checkpoints) read() (*checkpointReader, error) {
 	meta, r, err := OpenCheckpoint(c.fs, c.file())
-	if err != nil {
-		return nil, fmt.Errorf("open checkpoint: %w", err)
+	if err == nil {
+		return &checkpointReader{ReadCloser: r, meta: meta}, nil
 	}
-	return &checkpointReader{ReadCloser: r, meta: meta}, nil
+	if meta, r, copyErr := OpenCheckpoint(c.fs, c.copyFile()); copyErr == nil {
+		if index, _ := c.current(); meta.Index == index {
+			return &checkpointReader{ReadCloser: r, meta: meta}, nil
+		}
+		err = errors.Join(err, r.Close())
+	}
+	return nil, fmt.Errorf("open checkpoint: %w", err)
 }
 
 func checkFile(f vfs.File) (*raft.SnapshotMeta, error) {
@@ -172,8 +172,7 @@ func checkFile(f vfs.File) (*raft.SnapshotMeta, error) {
 		return nil, errors.New("footer is missing")
 	}
 	if v := binary.LittleEndian.Uint32(foot[20:]); v != checkpointVersion {
-		return nil, fmt.Errorf("unsupported checkpoint format version %d: this release reads version %d",
-			v, checkpointVersion)
+		return nil, fmt.Errorf("%w %d: this release reads version %d", errVersion, v, checkpointVersion)
 	}
 	length := int64(binary.LittleEndian.Uint64(foot[:]))
 	metaLength := int64(binary.LittleEndian.Uint32(foot[12:]))
@@ -358,6 +357,11 @@ func (s *sink) remove() error {
 // install renames a whole checkpoint. One that was captured before a newer one came from the leader
 // must not replace it: the log before that one is gone.
 func (c *checkpoints) install(s *sink) error {
+	if index, _ := c.current(); index <= s.meta.Index { // the copy comes first, so that it is never the older one
+		if err := c.replaceCopy(s.name); err != nil {
+			return err
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.meta != nil && c.meta.Index > s.meta.Index {

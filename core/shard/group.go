@@ -94,7 +94,7 @@ func openGroup(n *Node, id meta.ShardID, sm StateMachine) (*Group, error) {
 	g.peers = newPeers(func() uint64 { return g.raft().LastIndex() })
 	o := n.logOptions()
 	o.Observe, o.Logger = g.wrote, g.slog
-	d, err := n.openDisk(id, o)
+	d, err := n.openDisk(id, sm, o)
 	if err != nil {
 		return nil, err
 	}

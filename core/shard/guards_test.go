@@ -178,7 +178,8 @@ func TestGuard02UnreadableCheckpointIsDamage(t *testing.T) {
 	for i := range data {
 		bad := slices.Clone(data)
 		bad[i] ^= 0x40
-		if err := vfs.WriteFile(m.disk, name, bad); err != nil {
+		copied := "data/shards/7/" + copyName
+		if err := errors.Join(vfs.WriteFile(m.disk, name, bad), vfs.WriteFile(m.disk, copied, bad)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := openCheckpoints(m.disk, "data/shards/7"); !errors.Is(err, ErrDamaged) {

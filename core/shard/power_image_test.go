@@ -49,7 +49,7 @@ func recoverImage(disk vfs.FS, self meta.Server) (_ *image, err error) {
 	if used, err := n.hasState(n.dir(testShard)); err != nil || !used {
 		return nil, err
 	}
-	d, err := n.openDisk(testShard, logOptions)
+	d, err := n.openDisk(testShard, nil, logOptions)
 	if err != nil {
 		return nil, err
 	}

@@ -150,7 +150,7 @@ type disk struct {
 
 // openDisk opens a replica's files, or creates those of one that waits to be added, and undoes what
 // a crash may have left between them.
-func (n *Node) openDisk(id meta.ShardID, o raftlog.Options) (d disk, err error) {
+func (n *Node) openDisk(id meta.ShardID, sm StateMachine, o raftlog.Options) (d disk, err error) {
 	dir := n.dir(id)
 	mark, err := n.mark(id)
 	if err != nil {
@@ -159,8 +159,12 @@ func (n *Node) openDisk(id meta.ShardID, o raftlog.Options) (d disk, err error) 
 	if err := n.o.FS.MkdirAll(dir); err != nil {
 		return d, fmt.Errorf("create directory: %w", err)
 	}
-	if d.points, err = openCheckpoints(n.o.FS, dir); err != nil {
-		return d, err
+	var damage error
+	if d.points, damage = openCheckpoints(n.o.FS, dir); damage != nil && !errors.Is(damage, ErrDamaged) {
+		return d, damage
+	}
+	if d.points.replaced != nil {
+		n.log.Warn("replaced an unreadable checkpoint by its copy", "shard", uint64(id), "err", d.points.replaced)
 	}
 	o.Durable = n.syncedUpTo(id)
 	d.log, err = raftlog.Open(n.o.FS, path.Join(dir, logDir), o)
@@ -173,8 +177,15 @@ func (n *Node) openDisk(id meta.ShardID, o raftlog.Options) (d disk, err error) 
 	}
 	if strings.HasPrefix(mark, markContradicts) {
 		err = d.beginAnew(mark)
+	} else if damage != nil {
+		if err = d.rebuild(sm, damage); err == nil {
+			n.log.Warn("rebuilding a corrupt checkpoint from the raft log", "shard", uint64(id), "err", damage)
+		}
 	}
-	if err := errors.Join(err, n.checkMark(id, mark, d.log.Info().Term), reconcile(d.log, d.points)); err != nil {
+	if err == nil {
+		err = errors.Join(n.checkMark(id, mark, d.log.Info().Term), reconcile(d.log, d.points))
+	}
+	if err != nil {
 		n.noteSynced(id, d.log)
 		return d, errors.Join(err, d.log.Close())
 	}

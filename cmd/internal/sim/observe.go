@@ -16,6 +16,7 @@ var rarePaths = map[string]string{
 	"local metadata replica reopened": "metadata reopened after a disk error",
 	"node liveness changed":           "node fenced or unfenced",
 	"replica has caught up with the leader after a possible power loss":               "caught up after a power cut",
+	"replaced an unreadable checkpoint by its copy":                                   "checkpoint replaced by its copy",
 	"closed unresponsive connections":                                                 "unresponsive connections closed",
 	"removed unused shards":                                                           "unused shard removed",
 	"moved a partition":                                                               "partition moved",
