@@ -71,7 +71,8 @@ type Set struct {
 	mu         sync.RWMutex
 	partitions map[Key]*Partition
 
-	frozen atomic.Int64 // how many partitions are
+	frozen   atomic.Int64  // how many partitions are
+	erasures atomic.Uint64 // see Erasures
 
 	// deleted is changed by apply only, under mu.
 	deleted tombstones
@@ -151,6 +152,9 @@ func (s *Set) Len() int {
 	defer s.mu.RUnlock()
 	return len(s.partitions)
 }
+
+// Erasures counts the removals of records since the set was opened: by deletion, retention, compaction or a move.
+func (s *Set) Erasures() uint64 { return s.erasures.Load() }
 
 // Shard returns the shard whose replica this is.
 func (s *Set) Shard() meta.ShardID { return s.o.Shard }
@@ -323,6 +327,7 @@ func (s *Set) drop(p *Partition) error {
 		return err
 	}
 	s.doomed.add(doomed{dir: path})
+	s.erasures.Add(1)
 	return nil
 }
 
@@ -383,6 +388,7 @@ func (s *Set) moveStart(p *Partition, offset int64) StartResult {
 	p.state.arrivals.trim(offset)
 	p.state.Unlock()
 	s.catchUp.trim(p)
+	s.erasures.Add(1)
 	p.version++
 	s.touch(p)
 	return StartResult{Start: offset}

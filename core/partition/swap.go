@@ -97,6 +97,7 @@ func (s *Set) replaced(p *Partition, groups []commitlog.SwapGroup) {
 	s.catchUp.replaced(p, groups)
 	s.metrics.swaps.Inc()
 	if len(groups) > 0 {
+		s.erasures.Add(1)
 		p.unsettled.Add(1)
 		s.doomed.add(doomed{partition: p, swapped: groups})
 	}

@@ -64,6 +64,8 @@ func (s *Store) waitForSpace(ctx context.Context, err error) {
 
 // prepare makes the spare file, of the recycled one if there is one.
 func (s *Store) prepare() error {
+	s.preparing.Lock()
+	defer s.preparing.Unlock()
 	size, _ := s.nextSize()
 	s.mu.Lock()
 	if s.mu.spare != nil || s.mu.closed {

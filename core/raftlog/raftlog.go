@@ -106,6 +106,8 @@ type Store struct {
 	failed     chan struct{}
 	want       chan struct{} // a spare file is wanted
 
+	// preparing is held while the next file is made. It is locked before write.
+	preparing sync.Mutex
 	// write is owned by whoever holds its mutex, which is held during syncs. It is locked before mu.
 	write struct {
 		sync.Mutex
@@ -125,6 +127,7 @@ type Store struct {
 		recycle  []*segment // dropped, to become the next spares; recycleMax at most
 		nextLife uint64
 		newest   uint64 // life of the newest file, which may be on its way to its first sync
+		sealed   uint64 // files of a lower life are not used again: see Seal
 		closed   bool
 	}
 }

@@ -107,7 +107,7 @@ func (s *Store) dispose(g *segment) {
 	}
 	s.mu.Lock()
 	unused := []*segment{g}
-	if g.size >= size && !s.mu.closed && s.mu.err == nil {
+	if g.size >= size && g.life >= s.mu.sealed && !s.mu.closed && s.mu.err == nil {
 		s.mu.recycle, unused = append(s.mu.recycle, g), nil
 	}
 	if n := len(s.mu.recycle) - most; n > 0 {

@@ -22,6 +22,8 @@ type fsm struct {
 	load func(index uint64, l *raft.Log) error
 	// grew is told how much more than the log's bytes was written for entries that are compressed there.
 	grew func(bytes int64)
+	// afterApply and beforePersist may be nil.
+	afterApply, beforePersist func()
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -95,6 +97,9 @@ func (f *fsm) applySome(logs []*raft.Log) []any {
 	f.entries.Add(uint64(len(logs)))
 	f.bytes.Add(n)
 	f.applied.Store(logs[len(logs)-1].Index)
+	if f.afterApply != nil {
+		f.afterApply()
+	}
 	select {
 	case f.progress <- struct{}{}:
 	default:
@@ -160,6 +165,9 @@ type captured struct {
 
 // Persist implements raft.FSMSnapshot.
 func (c *captured) Persist(s raft.SnapshotSink) error {
+	if c.f.beforePersist != nil {
+		c.f.beforePersist()
+	}
 	if err := c.checkpoint.Persist(s); err != nil {
 		if smErr := c.f.sm.Err(); smErr != nil {
 			c.f.fail(smErr)

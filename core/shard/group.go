@@ -52,6 +52,7 @@ type Group struct {
 	doubt      doubt
 	lineage    lineage
 	held       held
+	erasure    erasure
 	rest       rest
 	transfer   atomic.Pointer[transfer]      // the last one that was begun here
 	gaveWayIn  uint64                        // the term; belongs to the watcher
@@ -105,6 +106,7 @@ func openGroup(n *Node, id meta.ShardID, sm StateMachine) (*Group, error) {
 	g.sinceBytes.Store(g.log.Span(index, d.log.Info().Last))
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.queue = newProposals(g)
+	g.openErasure()
 	err = g.beginInDoubt()
 	var r *replica
 	if err == nil {
@@ -128,6 +130,9 @@ func (g *Group) run(r *replica, fresh bool) {
 		g.watch()
 	}()
 	g.wg.Go(g.checkpointWhenDue)
+	if g.erasure.sm != nil {
+		g.wg.Go(g.eraseWhenDue)
+	}
 	if others := g.electNow(fresh); others != nil {
 		g.wg.Go(func() { g.electWhenReady(r, others) })
 	}

@@ -219,6 +219,7 @@ func (t *transport) install(in install, stop <-chan struct{}) {
 	// The library keeps the index of the last entry over the emptied log. If it lies at or above
 	// the checkpoint's, the replica could never be reached again: it must start anew.
 	anew := r.LastIndex() >= in.req.LastLogIndex
+	t.g.eraseAfterInstall()
 	t.g.installing.Store(in.req.LastLogIndex)
 	defer t.g.installing.Store(0)
 	answer := make(chan raft.RPCResponse, 1)
