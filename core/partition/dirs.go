@@ -121,9 +121,13 @@ func (d *Dirs) readOrigin() error {
 // Root returns the data directory.
 func (d *Dirs) Root() string { return d.root }
 
-// ShardOf returns the shard that the metadata file in a partition's directory names.
+// ShardOf returns the shard that the metadata file in a partition's directory names. The error wraps fs.ErrNotExist if
+// the file is absent or incomplete, as it may be after a power cut before the partition's first checkpoint.
 func (d *Dirs) ShardOf(path string) (meta.ShardID, error) {
 	c, err := d.readMetadata(path)
+	if errors.Is(err, errNoMetadata) {
+		err = fmt.Errorf("%w: %w", err, fs.ErrNotExist)
+	}
 	return c.shard, err
 }
 

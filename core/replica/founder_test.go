@@ -3,7 +3,10 @@ package replica
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
+	"sluice/core/controller"
+	"sluice/core/internal/memnet"
 	"sluice/core/meta"
 	"sluice/core/vfs"
 )
@@ -100,4 +103,62 @@ func TestLateFounderWithDirectoriesOfAnotherShard(t *testing.T) {
 	if !m.isLateFounder(s) {
 		t.Error("a founder that has only the old shard's directories may not bootstrap its replica")
 	}
+}
+
+// Node 3 loses its power before the partition's first checkpoint, so the directory no longer names its shard. A move
+// then founds a shard with node 3, and one of the other two fails before node 3 returns.
+func TestLateFounderVotesAfterAPowerCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		connect := func(o *Options) { o.OpenListener, o.Dial = network.Listen, network.Dial }
+		all := trio(t, connect)
+		fourth := options(4, all[0].Addr())
+		connect(&fourth)
+		all = append(all, start(t, fourth))
+		createOn(t, all, 1, 2, 3)
+		fill(t, all, "t", 3)
+		holds(t, all, "t", 3)
+		all[2].crash()
+		cutTo(t, all[2].o.FS, "/data/t-0/partition.metadata", 0)
+		running := others(all, all[2])
+		begin(t, all[0], controller.Reassignment{Topic: "t", Index: 0, Replicas: []meta.NodeID{4, 1, 3}})
+		all[0].eventually("the move", func() bool { return all[0].Image().Topic("t").Partitions[0].Arrived != 0 })
+		id := all[0].Image().Topic("t").Partitions[0].Shard
+		served(t, running, "t")
+
+		all[3].crash()
+		all[0].eventually("the loss of the leader", func() bool {
+			_, _, led := all[0].replica(id).group.Leader()
+			return !led
+		})
+		late := all[2].restart()
+		all[0].eventually("an election with the late founder's vote", func() bool { return all[0].servingTerm(id) > 0 })
+		holds(t, []*member{all[0], late}, "t", 3)
+	})
+}
+
+// Node 3 has acknowledged records with node 1, and loses its Raft directories in a power cut. It must not elect node 2.
+func TestFounderThatLostItsReplicaInAPowerCutDoesNotVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		all := trio(t, func(o *Options) { o.OpenListener, o.Dial = network.Listen, network.Dial })
+		id := createOn(t, all, 1, 2, 3)
+		all[0].create(meta.NewTopic{Name: "other", Partitions: 3, ReplicationFactor: 1})
+		served(t, all, "other")
+		all[1].stop()
+		fill(t, []*member{all[0], all[2]}, "t", 3)
+		all[2].crash()
+		all[0].crash()
+		cutTo(t, all[2].o.FS, "/data/t-0/partition.metadata", 0)
+		for _, suffix := range []string{"", ".mark", ".boot"} {
+			removeAll(t, all[2].o.FS, fmt.Sprint("/data/shards/", id, suffix))
+		}
+		behind, empty := launch(t, all[1].o), launch(t, all[2].o)
+		behind.awaitReady()
+		empty.awaitReady().eventually("the open replica", func() bool { return empty.replica(id) != nil })
+		if !empty.isEmpty(id) {
+			t.Fatal("the replica that lost its log is a voter")
+		}
+		holds(t, []*member{all[0].restart(), behind, empty}, "t", 3)
+	})
 }

@@ -106,7 +106,7 @@ func (h *Host) isLateFounder(s *meta.Shard) bool {
 				continue
 			}
 			dir := filepath.Join(h.o.DataDir, fmt.Sprintf("%s-%d", topic.Name, i))
-			if _, err := h.o.FS.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !h.belongsToReplica(dir) {
+			if _, err := h.o.FS.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !h.belongsToReplica(dir, s) {
 				return false
 			}
 		}
@@ -116,9 +116,30 @@ func (h *Host) isLateFounder(s *meta.Shard) bool {
 
 // belongsToReplica reports whether a partition's directory belongs to a replica that this node still has, as it does
 // if the partition was moved out of that shard while the node was down.
-func (h *Host) belongsToReplica(dir string) bool {
+func (h *Host) belongsToReplica(dir string, s *meta.Shard) bool {
 	owner, err := h.dirs.ShardOf(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return h.mayBeOfEarlierShard(s)
+	}
 	return err == nil && h.HasReplica(owner)
+}
+
+// mayBeOfEarlierShard reports whether a directory that a power cut has left without the name of its shard is to be
+// attributed to another shard than s. That requires a partition that was moved into s: a replica of s would have synced
+// its directory for the move. A node that started without any replica has lost them all.
+func (h *Host) mayBeOfEarlierShard(s *meta.Shard) bool {
+	hasPartitions := func(id meta.ShardID) bool { return id != meta.MetadataShard }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(h.onDisk)), hasPartitions) {
+		return false
+	}
+	for topic := range h.Image().ShardTopics(s.ID) {
+		for _, p := range topic.Partitions {
+			if p.Shard == s.ID && p.Arrived != 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // removeReplicas deletes the replicas that have a record saying so, and says that it has. A record in an old image may be of an

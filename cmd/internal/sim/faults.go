@@ -46,7 +46,7 @@ var faultKinds = []faultKind{
 
 	{"isolate-then-kill", 1, replicated, thenKill((*fault).isolate)},
 	{"half-open-then-kill", 1, replicated, thenKill((*fault).halfOpen)},
-	{"move-then-kill", 1, replicated | lasting, (*fault).moveThenKill},
+	{"move-then-kill", 2, replicated | lasting, (*fault).moveThenKill},
 }
 
 func (f *fault) kill() {
@@ -68,10 +68,11 @@ func thenKill(first func(*fault)) func(*fault) {
 
 // moveThenKill moves a partition of the probe to the target and to a node that is down, which can create a shard. That
 // node returns only after the target has been killed, so the shard needs the vote of a replica that has never run.
+// If it lost its power, the partition's old directory may no longer name its shard.
 func (f *fault) moveThenKill() {
 	late := f.otherNode(f.target)
 	release := late.holdDown()
-	late.kill()
+	pick(f.world, late.kill, late.cutPower, late.cutPower)()
 	if f.target.id != 0 {
 		f.moveProbe(f.target, late)
 	}
