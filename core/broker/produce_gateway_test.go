@@ -90,9 +90,8 @@ func TestGatewaysWriteOnlyInTheirOwnName(t *testing.T) {
 	for _, verify := range []bool{true, false} {
 		simulated(t, func(t *testing.T) {
 			c := startLogins(t, 1, func(n *testNode) {
-				n.rights = acl.Rules{
-					Roles: map[string]acl.Role{acl.RoleGateway: {Users: []string{"User:gateway/*"}}}, VerifyGatewayNames: verify,
-				}
+				n.rights.Roles = map[string]acl.Role{acl.RoleGateway: {Users: []string{"User:gateway/*"}}}
+				n.rights.VerifyGatewayNames = verify
 			})
 			conns := map[string]*rawConn{}
 			for _, user := range []string{"gateway/depot", "gateway/pump", "importer"} {
@@ -105,7 +104,8 @@ func TestGatewaysWriteOnlyInTheirOwnName(t *testing.T) {
 			for _, topic := range []string{"mqtt", systopic.DeadLetter, systopic.DeadLetterOf("depot")} {
 				c.create(topic, 1, nil)
 				for user, conn := range conns {
-					r := conn.produce(produceRequest(9, topic, [16]byte{}, 0, readingsOf(record.Gzip, nil, []string{"pump"})))
+					batch := readingsOf(record.Gzip, nil, []string{"pump"})
+					r := conn.produce(produceRequest(9, topic, [16]byte{}, 0, batch))
 					if !verify || user != "gateway/depot" || topic != "mqtt" {
 						if r.ErrorCode != kcode.None {
 							t.Errorf("%s writes to %s: %+v", user, topic, r)

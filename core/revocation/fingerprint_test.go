@@ -40,7 +40,8 @@ func TestFingerprintFollowsTheLists(t *testing.T) {
 
 // Delegation tokens store entries. The expected value is that of: printf 'issuer\0\1' | sha256sum.
 func TestEntryIsStable(t *testing.T) {
-	if got := hex.EncodeToString([]byte(entryOf([]byte("issuer"), []byte{1}))); got != "2e01347c6a753c5e1095541e627949e5" {
+	got := hex.EncodeToString([]byte(entryOf([]byte("issuer"), []byte{1})))
+	if got != "2e01347c6a753c5e1095541e627949e5" {
 		t.Errorf("the entry is %s", got)
 	}
 }
