@@ -23,6 +23,7 @@ import (
 	"sluice/bridge/answer"
 	"sluice/bridge/connect"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/redact"
 )
 
 const (
@@ -124,7 +125,7 @@ func (s *Sink) send(ctx context.Context, body []byte, rows int) error {
 	if resp.StatusCode == http.StatusRequestEntityTooLarge && rows > 1 { // a single record says nothing about the others
 		s.bodyLimit, s.bodyLimitUntil = len(body)/2, time.Now().Add(bodyLimitFor)
 	}
-	return classify(resp, said)
+	return classify(resp, redact.Response(said, s.o.URL, s.o.Headers, ""))
 }
 
 // classify returns the error of a response, or nil.

@@ -67,6 +67,22 @@ func TestWrite(t *testing.T) {
 	}
 }
 
+func TestErrorsOmitTheKeyInThePath(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, "Cannot POST "+r.RequestURI, http.StatusNotFound)
+	}))
+	defer s.Close()
+	sink, err := New(Options{URL: s.URL + "/ingest/hidden"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sink.Close()
+	err = sink.Write(t.Context(), []connect.Row{{Value: []byte("1")}})
+	if err == nil || !strings.Contains(err.Error(), "Cannot POST /<redacted>") {
+		t.Error(err)
+	}
+}
+
 func TestURL(t *testing.T) {
 	for _, url := range []string{"", "example.org/in", "ftp://example.org", "http://"} {
 		if _, err := New(Options{URL: url}); err == nil {

@@ -11,6 +11,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"sluice/bridge/internal/redact"
 	"sluice/bridge/stream"
 )
 
@@ -33,7 +34,7 @@ func (q *MQTT) configured() bool { return q.Broker != "" }
 func (q *MQTT) check(*Target) error {
 	u, err := url.Parse(q.Broker)
 	if err != nil || u.Host == "" || !slices.Contains([]string{"tcp", "ssl", "ws", "wss"}, u.Scheme) {
-		return fmt.Errorf("mqtt.broker %q: must be a tcp://, ssl://, ws:// or wss:// URL", q.Broker)
+		return fmt.Errorf("mqtt.broker %q: must be a tcp://, ssl://, ws:// or wss:// URL", redact.URL(q.Broker))
 	}
 	if q.Topic == "" || strings.ContainsAny(q.Topic, "+#") {
 		return fmt.Errorf("mqtt.topic %q: must be a topic without wildcards", q.Topic)

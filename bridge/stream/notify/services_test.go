@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -53,6 +54,26 @@ func TestErrorsOmitASecretThatTheServiceQuotes(t *testing.T) {
 		err := sendTo(t, &Target{Secret: secret, Webhook: Webhook{URL: url}}, hot("a"))
 		if !isRefused(err) || strings.Contains(err.Error(), "s3cret") || !strings.Contains(err.Error(), "Cannot POST") {
 			t.Errorf("%s: %v", url, err)
+		}
+	}
+}
+
+func TestErrorsOmitKeysOfTheConfiguration(t *testing.T) {
+	address := mock(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		http.Error(w, "Cannot POST "+r.RequestURI+" "+string(body), http.StatusNotFound)
+	})
+	err := sendTo(t, &Target{Webhook: Webhook{URL: address + "/hooks/s3cret", Body: `{"key": "s3cret-2"}`}}, hot("a"))
+	if err == nil || strings.Contains(err.Error(), "s3cret") || !strings.Contains(err.Error(), "Cannot POST") {
+		t.Errorf("a response that quotes the request: %v", err)
+	}
+	for _, target := range []Target{
+		{Name: "a", Slack: Slack{URL: "htps://hooks.example.org/services/s3cret"}},
+		{Name: "a", Webhook: Webhook{URL: "https://{zone}.example.org/s3cret"}},
+		{Name: "a", MQTT: MQTT{Broker: "mqtt://user:s3cret@broker"}},
+	} {
+		if err := target.check(); err == nil || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("an invalid URL: %v", err)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sluice/bridge/answer"
+	"sluice/bridge/internal/redact"
 	"sluice/bridge/stream"
 )
 
@@ -48,9 +49,9 @@ func checkURL(t *Target, field, template string) error {
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return fmt.Errorf("%s %q: must be an http:// or https:// URL, or the placeholder {secret} to take the URL from the "+
-			"target's secret", field, template)
+			"target's secret", field, redact.URL(template))
 	case strings.Contains(u.Host, marker):
-		return fmt.Errorf("%s %q: the host must not contain a placeholder", field, template)
+		return fmt.Errorf("%s %q: the host must not contain a placeholder", field, redact.URL(template))
 	}
 	return nil
 }
@@ -99,8 +100,12 @@ func (c *connection) do(ctx context.Context, r request) error {
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, answerMax)) // the status counts even if the body is cut off
-	final, err := answer.Judge(resp.StatusCode, body)
+	shown := c.target.withoutKeys(body)
+	final, err := answer.Judge(resp.StatusCode, shown)
 	if err == nil {
+		if json.Valid(shown) { // it is not if a key was a number
+			body = shown
+		}
 		return errorIn(body, c.target.Slack.configured())
 	}
 	if pause := answer.RetryAfter(resp.Header, time.Now()); pause > 0 {
@@ -111,6 +116,16 @@ func (c *connection) do(ctx context.Context, r request) error {
 		return refused{err}
 	}
 	return err
+}
+
+// withoutKeys removes from a response the keys that the target's templates contain. Only one transport is configured.
+func (t *Target) withoutKeys(response []byte) []byte {
+	headers := t.Webhook.Headers
+	if t.Alertmanager.configured() {
+		headers = t.Alertmanager.Headers
+	}
+	address := cmp.Or(t.Webhook.URL, t.Slack.URL, t.Teams.URL, t.Alertmanager.URL)
+	return redact.Response(response, address, headers, t.Webhook.Body)
 }
 
 // errorIn returns the error in a successful response. Slack's Web API reports failures with the status 200. Other

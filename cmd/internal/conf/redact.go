@@ -33,8 +33,13 @@ var (
 	// webhookURL matches the settings in which the path of a URL usually is the credential.
 	webhookURL = regexp.MustCompile(`(^|\.)(slack|teams|webhook)(\.url)?$`)
 	afterHost  = regexp.MustCompile(`(://[^/?]*)[/?].+`)
+	// sinkURL matches the URL of an HTTP sink. Collectors take a key in its path.
+	sinkURL = regexp.MustCompile(`(^|\.)http\.url$|connectors\.http$`)
+	urlPath = regexp.MustCompile(`^([^/]*://[^/?]*)/[^?]+`)
+	// secretMember matches a secret in a JSON body, unless its value has a placeholder.
+	secretMember = regexp.MustCompile(`(?i)("(?:` + secretFields + `|\w*key)"\s*:\s*")(?:\\.|[^"\\{])+"`)
 	// redactedPart matches a redacted path or parameter, which would otherwise pass for a part of a valid URL.
-	redactedPart = regexp.MustCompile(`(/|=\s*)` + Redacted)
+	redactedPart = regexp.MustCompile(`(/|=\s*|"\s*:\s*")` + Redacted)
 )
 
 // redactValue returns the value of the setting at path without its secrets.
@@ -43,10 +48,15 @@ func redactValue(path, value string) string {
 	switch {
 	case literal && (secretName.MatchString(path) || secretHeader.MatchString("."+path)):
 		return Redacted
+	case literal && (webhookURL.MatchString(path) || sinkURL.MatchString(path)) && !strings.Contains(value, "://"):
+		return Redacted // malformed, so any part may be the key
+	case sinkURL.MatchString(path):
+		value = secretParameter.ReplaceAllString(urlPath.ReplaceAllString(value, "${1}/"+Redacted), "${1}"+Redacted)
 	case literal && webhookURL.MatchString(path):
 		value = afterHost.ReplaceAllString(value, "${1}/"+Redacted)
 	case urlScheme.MatchString(value), strings.HasSuffix(path, ".body"):
 		value = secretParameter.ReplaceAllString(value, "${1}"+Redacted)
+		value = secretMember.ReplaceAllString(value, "${1}"+Redacted+`"`)
 	default:
 		value = passwordPair.ReplaceAllString(value, "${1}"+Redacted)
 	}

@@ -25,6 +25,11 @@ func TestPrintRedactsSecretsInsideValues(t *testing.T) {
 		{"webhook", "url", "https://u:S@h/S", "https://u:<redacted>@h/<redacted>"},
 		{"webhook", "url", "https://h/x?token={secret}&sig=S", "https://h/x?token={secret}&sig=<redacted>"},
 		{"webhook", "body", "token=S&key={key}", "token=<redacted>&key={key}"},
+		{"webhook", "body", `{"routing_key": "S", "a": {"apiKey":"S\"S"}, "dedup_key": "x-{alert}", "text": "t"}`,
+			`{"routing_key": "<redacted>", "a": {"apiKey":"<redacted>"}, "dedup_key": "x-{alert}", "text": "t"}`},
+		{"webhook", "body", `{"token": "{secret}", "key": "S"}`, `{"token": "{secret}", "key": "<redacted>"}`},
+		{"slack", "url", "h/services/S", "<redacted>"},
+		{"http", "url", "https://u:S@h/ingest/S?a=1&key=S", "https://u:<redacted>@h/<redacted>?a=1&key=<redacted>"},
 		{"headers", "X-Auth-Key", "S", "<redacted>"},
 		{"headers", "Authorization", "Bearer {secret}", "Bearer {secret}"},
 		{"tls", "key", "key=1.pem", "key=1.pem"},
@@ -40,7 +45,9 @@ func TestPrintRedactsSecretsInsideValues(t *testing.T) {
 }
 
 func TestRedactedURLIsRejected(t *testing.T) {
-	for _, url := range []string{"https://h/<redacted>", "https://h/?token=<redacted>", "password = <redacted>"} {
+	for _, url := range []string{
+		"https://h/<redacted>", "https://h/?token=<redacted>", "password = <redacted>", `{"key": "<redacted>"}`,
+	} {
 		err := Parse("f", []byte("a: {url: '"+url+"'}"), &anything{})
 		if err == nil || !strings.Contains(err.Error(), "a.url: was redacted") {
 			t.Errorf("%s: %v", url, err)
