@@ -138,7 +138,7 @@ func TestLogin(t *testing.T) {
 	if diff := cmp.Diff([]string{"ack a1ann"}, alerts.said); diff != "" {
 		t.Errorf("whoever logged in speaks in his own name: %s", diff)
 	}
-	other := newLogins(&Login{})
+	other := newLogins(&Login{}, nil)
 	if other.unseal(d.logins.seal(&session{User: "ann", Until: time.Now().Add(time.Hour)})) != nil {
 		t.Error("another page's session is good here")
 	}

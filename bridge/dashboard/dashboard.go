@@ -71,6 +71,8 @@ type Options struct {
 	Routes map[string]Route
 	// Hosts are the public DNS names under which a POST may reach a route if there is no login.
 	Hosts []string
+	// CheckHost applies Hosts to all requests, not only to those POSTs.
+	CheckHost bool
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 }
@@ -150,7 +152,7 @@ func Open(o Options) (*Dashboard, error) {
 }
 
 func newDashboard(o Options) *Dashboard {
-	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login), set: metrics.NewSet()}
+	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login, o.Logger), set: metrics.NewSet()}
 	d.model.registry, d.model.history = inventory.Of(o.Mappings.Decoder()), o.History
 	d.route()
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
@@ -174,6 +176,7 @@ func (d *Dashboard) Addr() net.Addr { return d.listener.Addr() }
 func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: bodyMax, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
+	defer d.logins.close()
 	c := newConsumer(d)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.consume(ctx) })

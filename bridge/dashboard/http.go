@@ -29,6 +29,7 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	switch p := string(ctx.Path()); {
+	case d.o.CheckHost && !d.checkHost(ctx):
 	case p == "/api/v1/login":
 		d.login(ctx)
 	case p == "/api/v1/logout":

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
@@ -10,8 +11,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -32,16 +33,20 @@ type Login struct {
 	// Recheck, if set, returns ErrPassword if the user of a session has been removed. Any error denies access. It is
 	// called for each request and each event, so it must be fast.
 	Recheck func(user string) error
+	// Credential, if set, returns a value that changes when a user is deleted or gets another password. The sessions
+	// of that user then end within a minute. An unknown user is not an error. An error ends no session.
+	Credential func(ctx context.Context, user string) (string, error)
+	// Permissions, if set with Credential and KeepPassword, is Check for a session. It is called every 20 seconds or
+	// so while the session is in use, and its result replaces that of the login.
+	Permissions func(ctx context.Context, user, password string) (change bool, err error)
 }
 
 const (
 	cookieName = "sluice_page"
-	// sessionLength lets a wall screen run over a week. Only Login.Recheck ends a session earlier.
+	// sessionLength lets a wall screen run over a week.
 	sessionLength = 7 * 24 * time.Hour
 	// checkTimeout is what a check of a password gets. The cluster delays refusals by up to ten seconds.
 	checkTimeout = 20 * time.Second
-	// checksMax bounds the passwords that are being checked.
-	checksMax = 32
 )
 
 // session is somebody who has logged in, as the browser keeps it.
@@ -50,27 +55,32 @@ type session struct {
 	Change   bool      `json:"change"`
 	Until    time.Time `json:"until"`
 	password string
+
+	credential string // of logins.credentialOf, at the login
 }
 
 // cookieValue is a session with its encrypted password.
 type cookieValue struct {
 	session
 	Secret []byte `json:"secret,omitempty"`
+
+	Credential string `json:"credential,omitempty"`
 }
 
 // logins checks passwords, one at a time for each address.
 type logins struct {
 	Login
 	passwords cipher.AEAD
-	mu        sync.Mutex
-	hosts     map[string]bool // that wait for an answer
+	queue     *checkQueue
+	verifier  *verifier
 }
 
-func newLogins(l *Login) *logins {
+func newLogins(l *Login, logger *slog.Logger) *logins {
 	if l == nil {
 		return nil
 	}
-	out := &logins{Login: *l, hosts: map[string]bool{}}
+	out := &logins{Login: *l, queue: newCheckQueue()}
+	out.verifier = newVerifier(out, cmp.Or(logger, slog.New(slog.DiscardHandler)))
 	if out.passwords = newPasswordCipher(); out.Key == nil {
 		out.Key = make([]byte, 32)
 		_, _ = rand.Read(out.Key) // never fails
@@ -92,39 +102,58 @@ func newPasswordCipher() cipher.AEAD {
 	return aead
 }
 
-var errBusy = errors.New("too many concurrent logins: try again in a moment")
+// close ends the work in the background. l is nil without a login.
+func (l *logins) close() {
+	if l != nil {
+		l.verifier.close()
+	}
+}
 
+// check returns a session for one request.
 func (l *logins) check(ctx context.Context, host, user, password string) (*session, error) {
-	l.mu.Lock()
-	busy := l.hosts[host] || len(l.hosts) >= checksMax
-	if !busy {
-		l.hosts[host] = true
-	}
-	l.mu.Unlock()
-	if busy {
-		return nil, errBusy
-	}
-	defer func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.hosts, host)
-	}()
+	return l.authenticate(ctx, host, user, password, false)
+}
+
+// begin returns a session that outlasts its request, in a cookie or an event stream, and can be verified later.
+func (l *logins) begin(ctx context.Context, host, user, password string) (*session, error) {
+	return l.authenticate(ctx, host, user, password, l.Credential != nil)
+}
+
+func (l *logins) authenticate(ctx context.Context, host, user, password string, verifiable bool) (*session, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	change, err := l.Check(ctx, user, password)
+	began := time.Now()
+	s := &session{User: user, Until: began.Add(sessionLength)}
+	if l.KeepPassword {
+		s.password = password
+	}
+	err := l.queue.do(ctx, host, func() (err error) {
+		if verifiable { // first, so that an old password cannot get the credential of its successor
+			if s.credential, err = l.credentialOf(ctx, user); err != nil {
+				return err
+			}
+		}
+		s.Change, err = l.Check(ctx, user, password)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	s := &session{User: user, Change: change, Until: time.Now().Add(sessionLength)}
-	if l.KeepPassword {
-		s.password = password
+	if verifiable {
+		l.verifier.accept(s, began)
 	}
 	return s, nil
 }
 
+// credentialOf returns a digest of Login.Credential, which may be a password hash and must not reach the browser.
+func (l *logins) credentialOf(ctx context.Context, user string) (string, error) {
+	credential, err := l.Credential(ctx, user)
+	return base64.RawURLEncoding.EncodeToString(l.code([]byte("credential " + credential))), err
+}
+
 // seal makes a cookie's value: the session, and a code that only this page can make.
 func (l *logins) seal(s *session) string {
-	value := cookieValue{session: *s}
+	value := cookieValue{session: *s, Credential: s.credential}
 	if s.password != "" {
 		value.Secret = l.passwords.Seal(nil, nil, []byte(s.password), []byte(s.User))
 	}
@@ -155,16 +184,30 @@ func (l *logins) unseal(cookie string) *session {
 		return nil
 	}
 	password, _ := l.passwords.Open(nil, nil, value.Secret, []byte(value.User)) // none after a restart
-	value.password = string(password)
+	value.password, value.credential = string(password), value.Credential
 	return &value.session
 }
 
 // recheck returns an error if a session has lost its access. Without a login, both l and s are nil.
 func (l *logins) recheck(s *session) error {
-	if l == nil || l.Recheck == nil {
+	if l == nil {
 		return nil
 	}
-	return l.Recheck(s.User)
+	if time.Now().After(s.Until) { // an event stream can stay open for longer
+		return ErrPassword
+	}
+	if l.Recheck != nil {
+		if err := l.Recheck(s.User); err != nil {
+			return err
+		}
+	}
+	switch {
+	case l.Credential == nil:
+		return nil
+	case s.credential == "": // from an earlier release, so its password may be a former one
+		return errSessionEnded
+	}
+	return l.verifier.verify(s)
 }
 
 // who returns the user of a request, by the cookie or by name and password (RFC 7617), and answers it when there is none.
@@ -188,7 +231,11 @@ func (d *Dashboard) who(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
 		return nil, false
 	}
 	user, password, _ := strings.Cut(string(pair), ":")
-	s, err = d.logins.check(ctx, ctx.RemoteIP().String(), user, password)
+	check := d.logins.check
+	if string(ctx.Path()) == "/events" {
+		check = d.logins.begin
+	}
+	s, err = check(ctx, ctx.RemoteIP().String(), user, password)
 	if err != nil {
 		failLogin(ctx, err)
 	}
@@ -216,7 +263,7 @@ func (d *Dashboard) login(ctx *fasthttp.RequestCtx) {
 		fail(ctx, fasthttp.StatusNotFound, "login is not enabled on this dashboard")
 		return
 	}
-	s, err := d.logins.check(ctx, ctx.RemoteIP().String(), body.User, body.Password)
+	s, err := d.logins.begin(ctx, ctx.RemoteIP().String(), body.User, body.Password)
 	if err != nil {
 		failLogin(ctx, err)
 		return

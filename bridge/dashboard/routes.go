@@ -62,8 +62,7 @@ func (d *Dashboard) serveRoute(ctx *fasthttp.RequestCtx, route Route) {
 	}
 }
 
-// checkSource rejects a POST that another site's page may have made a browser send. With a login, DNS rebinding gains
-// nothing, because a browser keeps credentials separate for each host name.
+// checkSource rejects a POST that another site's page may have made a browser send.
 func (d *Dashboard) checkSource(ctx *fasthttp.RequestCtx) bool {
 	h, host := &ctx.Request.Header, string(ctx.Host())
 	switch from := string(h.Peek("Origin")); {
@@ -71,12 +70,21 @@ func (d *Dashboard) checkSource(ctx *fasthttp.RequestCtx) bool {
 		fail(ctx, fasthttp.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 	case !weborigin.IsSame(from, string(h.Peek("Sec-Fetch-Site")), host):
 		fail(ctx, fasthttp.StatusForbidden, fmt.Sprintf("cross-origin request from %q rejected", from))
-	case d.logins == nil && !weborigin.IsOwnHost(host, func() []string { return d.o.Hosts }):
-		fail(ctx, fasthttp.StatusMisdirectedRequest, fmt.Sprintf("the Host header %q is not a name of this bridge: "+
-			"use its IP address, or add the name to dashboard.commands.hosts", host))
 	default:
+		return d.checkHost(ctx)
+	}
+	return false
+}
+
+// checkHost rejects a public name that is not ours, whose owner could make it resolve to this machine (DNS rebinding).
+// With a login that gains nothing, because a browser keeps credentials separate for each host name.
+func (d *Dashboard) checkHost(ctx *fasthttp.RequestCtx) bool {
+	host := string(ctx.Host())
+	if d.logins != nil || weborigin.IsOwnHost(host, func() []string { return d.o.Hosts }) {
 		return true
 	}
+	fail(ctx, fasthttp.StatusMisdirectedRequest, fmt.Sprintf("the Host header %q is not a name of this bridge: "+
+		"use its IP address, or add the name to dashboard.hosts in the bridge's configuration", host))
 	return false
 }
 

@@ -131,6 +131,8 @@ func (b *Bridge) configureDashboard() (err error) {
 		Logger: b.loggerFor("dashboard"), Exposition: exposition.Text, Data: b.config.Data, Health: b.health,
 		// A user of the cluster can log in with permission to read only one of the topics.
 		HideSamples: len(d.Login.Core) > 0 && len(d.Topics) > 1,
+		CheckHost:   conf.IsLoopback(d.Listen) || len(d.Hosts) > 0,
+		Hosts:       d.hostNames(),
 	}
 	if b.options.Map, err = d.loadMap(); err != nil {
 		return fmt.Errorf("dashboard.map: %w", err)

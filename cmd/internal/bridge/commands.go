@@ -61,7 +61,7 @@ func (b *Bridge) openCommands() error {
 	c := &commands{bridge: b, config: &b.config.Dashboard.Commands, permissions: map[string]permission{}}
 	c.presence.turn, c.presence.log = make(chan struct{}, 1), &admin.PresenceLog{}
 	c.log.turn, c.log.log = make(chan struct{}, 1), admin.NewCommandLog(admin.CommandQuery{})
-	b.commands, b.options.Hosts = c, c.config.Hosts
+	b.commands = c
 	b.options.Routes = map[string]dashboard.Route{
 		"GET /api/v1/presence": c.listPresence, "GET /api/v1/commands": c.showDevice,
 		"POST /api/v1/commands": c.send, "POST /api/v1/commands/cancel": c.cancel,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice/bridge/client"
@@ -75,6 +76,9 @@ type dashboardConfig struct {
 	Map    string      `yaml:"map"` // GeoJSON file
 	TLS    certificate `yaml:"tls"`
 	Login  loginConfig `yaml:"login"`
+	// Hosts are the public DNS names under which browsers open a dashboard that has no login, as through a reverse
+	// proxy. Other public names are rejected if Hosts is set, or if Listen is a loopback address.
+	Hosts []string `yaml:"hosts,omitempty"`
 
 	Commands commandsConfig `yaml:"commands"`
 
@@ -100,6 +104,12 @@ func (d *dashboardConfig) validate() error {
 		return errors.New("dashboard.tls: cert and key must be set together")
 	case len(d.Login.Core) > 0 && d.Login.Users != "":
 		return errors.New("dashboard.login: set either dashboard.login.core or dashboard.login.users, not both")
+	}
+	for i, name := range d.Hosts {
+		if name == "" || strings.ContainsAny(name, conf.NotInHosts+":") {
+			return fmt.Errorf("dashboard.hosts[%d]: %q: must be a host name, without a protocol, port or wildcard",
+				i, name)
+		}
 	}
 	return errors.Join(conf.CheckAddress("dashboard.listen", d.Listen),
 		checkAddresses("dashboard.login.core", d.Login.Core), d.Commands.validate(&d.Login))

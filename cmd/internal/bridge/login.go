@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +26,9 @@ const (
 	// sessionKeyFile holds the key that signs session cookies, so that sessions survive a restart.
 	sessionKeyFile  = "page.key"
 	sessionKeyBytes = 32
+
+	loginMechanism = "SCRAM-SHA-512"
+	loginClientID  = "sluice-page-login"
 )
 
 // login returns the dashboard's authentication, or nil if it requires none.
@@ -37,14 +42,36 @@ func (b *Bridge) login() (*dashboard.Login, error) {
 		return nil, err
 	}
 	if l.Users == "" {
-		return &dashboard.Login{Key: key, Check: b.checkClusterUser, KeepPassword: true}, nil
+		return &dashboard.Login{
+			Key: key, Check: b.checkClusterUser, KeepPassword: true,
+			Credential: b.clusterSalt, Permissions: b.recheckClusterUser,
+		}, nil
 	}
 	if _, err := device.ReadUsers(l.Users); err != nil {
 		return nil, fmt.Errorf("dashboard.login: %w", err)
 	}
+	hash := func(_ context.Context, user string) (string, error) { return passwordHash(l.Users, user) }
 	return &dashboard.Login{Key: key, Check: func(_ context.Context, user, password string) (bool, error) {
 		return true, checkFileUser(l.Users, user, password)
-	}, Recheck: (&userNames{file: l.Users}).check}, nil
+	}, Recheck: (&userNames{file: l.Users}).check, Credential: hash}, nil
+}
+
+// hostNames returns the public names that the Host header may have if there is no login.
+func (d *dashboardConfig) hostNames() []string {
+	own, _ := os.Hostname() // "" matches nothing
+	listen, _, _ := net.SplitHostPort(d.Listen)
+	return slices.Concat([]string{own, listen}, d.Hosts, d.Commands.Hosts)
+}
+
+// passwordHash returns "" for a user who is not in the file.
+func passwordHash(file, name string) (hash string, err error) {
+	users, err := device.ReadUsers(file)
+	for _, u := range users {
+		if u.Name == name {
+			hash = u.Password
+		}
+	}
+	return hash, err
 }
 
 // userNames caches the names in a users file until the file changes.
@@ -127,7 +154,18 @@ func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (m
 	if user == "" || password == "" {
 		return false, dashboard.ErrPassword
 	}
-	names := append([]string{stream.AlertTopic}, b.config.Dashboard.Topics...)
+	return b.clusterPermissions(ctx, user, password, append([]string{stream.AlertTopic}, b.config.Dashboard.Topics...))
+}
+
+// recheckClusterUser lists all topics instead of naming some. Otherwise the cluster's audit log would get a denial
+// several times a minute for each user who may only view the dashboard.
+func (b *Bridge) recheckClusterUser(ctx context.Context, user, password string) (mayWrite bool, err error) {
+	return b.clusterPermissions(ctx, user, password, nil)
+}
+
+func (b *Bridge) clusterPermissions(
+	ctx context.Context, user, password string, names []string,
+) (mayWrite bool, err error) {
 	topics, err := b.describeTopicsAs(ctx, user, password, names...)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return false, dashboard.ErrPassword
@@ -143,7 +181,7 @@ func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (m
 		allowed := func(o kmsg.ACLOperation) bool { return t.AuthorizedOperations&(1<<o) != 0 }
 		if *t.Topic == stream.AlertTopic {
 			mayWrite = allowed(kmsg.ACLOperationWrite)
-		} else {
+		} else if slices.Contains(b.config.Dashboard.Topics, *t.Topic) {
 			mayRead = mayRead || allowed(kmsg.ACLOperationRead)
 		}
 	}
@@ -155,10 +193,12 @@ func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (m
 
 // optionsAs returns the options of a client that authenticates as a user of the cluster.
 func (b *Bridge) optionsAs(user, password string) ([]kgo.Opt, error) {
-	return client.Options(b.config.TLS, client.SASL{Mechanism: "SCRAM-SHA-512", User: user, Password: password}, b.logger)
+	login := client.SASL{Mechanism: loginMechanism, User: user, Password: password}
+	return client.Options(b.config.TLS, login, b.logger)
 }
 
-// describeTopicsAs returns topics with the operations that a user may perform on them.
+// describeTopicsAs returns topics with the operations that a user may perform on them. Without names, it returns
+// all topics that the user may describe.
 func (b *Bridge) describeTopicsAs(
 	ctx context.Context, user, password string, topics ...string,
 ) ([]kmsg.MetadataResponseTopic, error) {
@@ -166,7 +206,7 @@ func (b *Bridge) describeTopicsAs(
 	if err != nil {
 		return nil, err
 	}
-	kafka, err := client.New(b.config.Dashboard.Login.Core, "sluice-page-login", options, kgo.RequestRetries(1))
+	kafka, err := client.New(b.config.Dashboard.Login.Core, loginClientID, options, kgo.RequestRetries(1))
 	if err != nil {
 		return nil, err
 	}

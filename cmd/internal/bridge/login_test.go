@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"sluice/bridge/dashboard"
+	"sluice/edge/device"
 )
 
 func TestSessionsFollowUsersFile(t *testing.T) {
@@ -40,4 +41,26 @@ func TestSessionsFollowUsersFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("bob", fs.ErrNotExist)
+}
+
+func TestCredentialFollowsUsersFile(t *testing.T) {
+	b := &Bridge{}
+	b.config.Dashboard.Login.Users = filepath.Join(t.TempDir(), "users.yaml")
+	seen := map[string]bool{}
+	for _, name := range []string{"alice", "alice", "bob"} {
+		_, hash := device.NewPassword()
+		users := "{name: " + name + ", password: '" + hash + "'}"
+		if err := os.WriteFile(b.config.Dashboard.Login.Users, []byte("users: ["+users+"]"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		login, err := b.login()
+		if err != nil {
+			t.Fatal(err)
+		}
+		credential, err := login.Credential(t.Context(), "alice")
+		if err != nil || seen[credential] {
+			t.Errorf("%s: the credential is still %q: %v", users, credential, err)
+		}
+		seen[credential] = true
+	}
 }
