@@ -157,6 +157,7 @@ func (c *consumer) advance(r *kgo.Record) (again bool) {
 // take adds one record to the model.
 func (c *consumer) take(r *kgo.Record) {
 	now, again := c.model.now(), c.advance(r)
+	c.decoder.Uncounted = again
 	m, result := c.decoder.Decode(r)
 	in := message{readings: result.Readings, Arrival: history.ArrivalOf(m, result, now), again: again}
 	in.record, in.topic, in.warnings = m, result.Source, result.Warnings

@@ -44,6 +44,11 @@ func (h *History) relatedLocked(name Series) (all []*series) {
 		if member.ID != id {
 			ids = append(ids, member.ID)
 		}
+		// A measure that the device has not sent since there is a registry has no id yet.
+		earlier := h.mu.series[Series{member.Seen.Zone, name.Measure, member.Address.Name}]
+		if earlier != nil && earlier.deviceID == "" && !slices.Contains(all, earlier) {
+			all = append(all, earlier)
+		}
 	}
 	for _, id := range ids {
 		for _, other := range h.mu.byDevice[id] {

@@ -135,7 +135,8 @@ func Open(o Options) (*History, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the history directory: %w", err)
 	}
-	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings, Discover: true}}
+	h := &History{o: o, set: metrics.NewSet(), decoder: reading.Decoder{Mappings: o.Mappings}}
+	h.decoder.Discover, h.decoder.Uncounted = true, true // it reads further back than the dashboard, which counts
 	h.damage = &damage{logger: o.Logger}
 	h.events = position.NewLog("history", o.Logger, h.set)
 	h.source.Name, h.source.Logger, h.disk.Name, h.disk.Logger = "history", o.Logger, "history file", o.Logger

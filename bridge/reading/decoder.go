@@ -15,7 +15,8 @@ import (
 type Decoder struct {
 	Mappings *decode.Source
 	Explain  bool // see decode.Result.Explain
-	Discover bool // see decode.Result.Discover
+	// See the same fields of decode.Result.
+	Discover, Uncounted bool
 
 	message payload.Message
 	result  decode.Result
@@ -23,7 +24,8 @@ type Decoder struct {
 
 // Decode returns the record as a message, and its readings. Both are valid until the next call.
 func (d *Decoder) Decode(r *kgo.Record) (*payload.Message, *decode.Result) {
-	d.message, d.result.Explain, d.result.Discover = MessageOf(r), d.Explain, d.Discover
+	d.message, d.result.Explain = MessageOf(r), d.Explain
+	d.result.Discover, d.result.Uncounted = d.Discover, d.Uncounted
 	d.Mappings.Decoder().Decode(&d.message, &d.result)
 	return &d.message, &d.result
 }

@@ -33,8 +33,9 @@ func (g *group) awaitsDevice() bool {
 	if g.rule.Function != "silence" || g.Device == "" || g.origin.Device == "" || e.topic == systopic.Presence {
 		return false
 	}
-	d, registered := inventory.Of(e.decoder).Device(g.origin.DeviceID)
-	return e.replay || registered && !d.Deleted
+	registry := inventory.Of(e.decoder)
+	d, registered := registry.Device(g.origin.DeviceID)
+	return e.replay || registry.Loading() || registered && !d.Deleted
 }
 
 // followRegistry applies the edits of the device registry to the groups. It cannot wait for their next messages,

@@ -61,6 +61,8 @@ func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
 	}
 	after(4*time.Hour, `["a firing " "b firing " "c firing " "over-limit firing "]`)
 	after(30*24*time.Hour, `["over-limit resolved nothing was heard for too long"]`)
+	e.SetDecoder(decode.Fixed(decode.Default()).WithResolver(inventory.New(inventory.Limits{})).Decoder())
+	after(time.Hour, `[]`) // as after a restart, until the registry is loaded
 	edit(inventory.Edit{Device: "a", Action: inventory.ActionRetire})
 	edit(inventory.Edit{Device: "b", Set: map[string]string{"place": "north"}})
 	after(time.Hour, `["a resolved its device is retired"]`)

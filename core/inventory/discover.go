@@ -50,7 +50,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	}
 	if g.index.byID[own.ID] != own {
 		seen.Senders = []Sender{in.sender}
-		g.register(own, seen)
+		in.refused = !g.register(own, seen) || in.refused
 		return
 	}
 	if !root.Retired.IsZero() && at.After(root.Retired) {
@@ -77,17 +77,17 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 }
 
 // register adds a new device to the index, so that the next readings take it into account before it is written.
-func (g *Registry) register(e *entry, seen Seen) {
+// It reports false at a limit.
+func (g *Registry) register(e *entry, seen Seen) bool {
 	x := g.index
 	if gateway := seen.Senders[0].Gateway; x.live >= g.limits.Total ||
 		gateway != "" && x.byGateway[gateway] >= g.limits.PerGateway {
-		g.refused++
-		return
+		return false
 	}
 	d := *e.Device
 	if deleted := x.byID[d.ID]; deleted != nil {
 		if !seen.Changed.After(deleted.Edited) {
-			return // an old record is being read again
+			return true // an old record is being read again
 		}
 		d.Version = deleted.Version
 	}
@@ -101,6 +101,7 @@ func (g *Registry) register(e *entry, seen Seen) {
 	added := x.put(&d)
 	added.suffixed = e.suffixed
 	g.propose(added)
+	return true
 }
 
 // propose returns the next version of a device, for the caller to modify. It is written by the next Sync.

@@ -155,7 +155,12 @@ func (p *plan) add(edit *Edit) error {
 		p.writes, p.outcomeOf = append(p.writes, &d), append(p.outcomeOf, len(p.outcomes))
 	}
 	p.outcomes = append(p.outcomes, o)
-	return nil
+	for _, member := range p.continuing[d.ID] {
+		if d.Deleted && member.ContinuesAs == d.ID && p.planned[member.ID] == nil {
+			err = errors.Join(err, p.add(&Edit{Device: member.ID, Action: ActionDelete}))
+		}
+	}
+	return err
 }
 
 // subject returns the entry that an edit changes. That of a new device is not in the index.

@@ -62,6 +62,15 @@ func (x *index) find(n names, name string) (*entry, error) {
 		if kind == otherNames {
 			found = entries[strings.ToLower(name)]
 		}
+		if len(found) > 1 { // an expected device and its first address count as one, even if that is merged
+			listed := map[string]bool{}
+			for _, e := range found {
+				listed[e.ID] = true
+			}
+			found = slices.DeleteFunc(slices.Clone(found), func(e *entry) bool {
+				return listed[e.ContinuesAs] && x.root(e) != e
+			})
+		}
 		if len(found) == 1 {
 			return found[0], nil
 		} else if len(found) > 1 {

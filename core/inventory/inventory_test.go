@@ -197,6 +197,14 @@ func TestLifeCycle(t *testing.T) {
 		s.want(s.list(), "north:m1:active")
 		s.publish(hub, "m2/water", "0")
 		s.want(s.list(), ":m2:active north:m1:active")
+
+		for range 2 { // m1 has two records: the expected one and that of its zone
+			s.edit(Edit{Device: "m1", Action: ActionMerge, Into: "m2"})
+			s.want(s.list(), ":m2:active")
+		}
+		s.edit(Edit{Device: "m1", Action: ActionSplit})
+		s.edit(Edit{Device: "m1", Action: ActionDelete})
+		s.want(s.list(), ":m2:active")
 	})
 }
 

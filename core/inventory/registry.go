@@ -120,12 +120,23 @@ const awaitMax = 5 * time.Second
 
 var errNotLoaded = errors.New("the device registry is not loaded yet")
 
-// Await implements decode.Resolver. It fails until the registry is loaded, or has turned out to be denied.
-func (g *Registry) Await(ctx context.Context) error {
+// Loading reports whether the registry is neither loaded nor known to be denied, so that its devices are unknown.
+func (g *Registry) Loading() bool {
+	if g == nil {
+		return false
+	}
 	select {
 	case <-g.ready:
-		return nil
+		return false
 	default:
+		return true
+	}
+}
+
+// Await implements decode.Resolver. It fails while the registry is Loading.
+func (g *Registry) Await(ctx context.Context) error {
+	if !g.Loading() {
+		return nil
 	}
 	select {
 	case <-g.ready:

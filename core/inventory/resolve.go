@@ -24,6 +24,7 @@ type message struct {
 	sender   Sender
 	list     *devicelist.List
 	discover bool
+	refused  bool // a device of the message is over a limit
 }
 
 // Resolve implements decode.Resolver. It gives each reading the id, the names and the attributes of its device, and
@@ -41,22 +42,22 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 	}
 	in := message{m, out.Source, Sender{
 		header(payload.HeaderGateway), header(payload.HeaderUser), header(payload.HeaderClient),
-	}, list, out.Discover}
+	}, list, out.Discover, false}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var rejection, other error
 	before := len(out.Readings)
 	out.Readings, rejection = g.resolveAll(&in, out.Readings)
-	if out.Faults, other = g.resolveAll(&in, out.Faults); cmp.Or(rejection, other) == nil {
-		return
+	out.Faults, other = g.resolveAll(&in, out.Faults)
+	if out.Discover && !out.Uncounted {
+		if g.rejected += int64(before - len(out.Readings)); in.refused {
+			g.refused++
+		}
 	}
-	if out.Discover {
-		g.rejected += int64(before - len(out.Readings))
-	}
-	if len(out.Readings) > 0 {
-		out.Warn("%v", cmp.Or(rejection, other))
-	} else {
-		out.Err, out.Ignored = cmp.Or(rejection, other), false
+	if rejection = cmp.Or(rejection, other); rejection != nil && len(out.Readings) > 0 {
+		out.Warn("%v", rejection)
+	} else if rejection != nil {
+		out.Err, out.Ignored = rejection, false
 	}
 }
 

@@ -136,27 +136,15 @@ func (g *Registry) tombstones() (records []*kgo.Record) {
 	return records
 }
 
-// produce ends with ctx, which ProduceSync does not once a request is in flight.
 func produce(ctx context.Context, client *kgo.Client, records []*kgo.Record) error {
-	done := make(chan error, len(records))
-	for _, r := range records {
-		client.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
+	if len(records) == 0 {
+		return nil
 	}
-	var first error
-	for range records {
-		select {
-		case err := <-done:
-			if first == nil {
-				first = err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	if errors.Is(first, kerr.UnknownTopicID) {
+	err := leader.ProduceSync(ctx, client, records...).FirstErr()
+	if errors.Is(err, kerr.UnknownTopicID) {
 		client.PurgeTopicsFromProducing(systopic.Inventory) // it was recreated
 	}
-	return first
+	return err
 }
 
 func createTopic(ctx context.Context, client *kgo.Client) error {

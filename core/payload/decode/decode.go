@@ -56,6 +56,8 @@ type Result struct {
 	Unused  []string
 	// Discover makes Decode add the devices that it does not know to the decoder's device registry, if it has one.
 	Discover bool
+	// Uncounted keeps the message out of the registry's counts, because another decoder also receives it.
+	Uncounted bool
 	// WantStates makes Decode fill in States, also for a message that is not recognised.
 	WantStates bool
 
