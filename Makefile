@@ -109,6 +109,9 @@ images: ## Build the container image into dist, as an OCI layout and as archives
 clean: ## Remove bin, dist and all local data in .data
 	rm -rf bin dist .data
 
+reference: ## Regenerate the settings, metrics, limits, commands and schemas in docs/reference
+	go test -vet=off -count=1 -run 'ReferenceIsCurrent' ./cmd/sluice -update
+
 ##@ Tests that need only Go
 
 # The tests that run whole nodes in real time come last, so that they do not compete with the compiler and the linker.

@@ -3,7 +3,6 @@ package dashboard
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -30,8 +29,15 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 	h.Set("Referrer-Policy", "no-referrer")
 	switch p := string(ctx.Path()); {
 	case d.o.CheckHost && !d.checkHost(ctx):
+	// POST: Log in, and get a session cookie.
+	// - Request: struct{ User, Password string }
+	// - Response: session
+	// - Login: none
 	case p == "/api/v1/login":
 		d.login(ctx)
+	// POST: Remove the session cookie.
+	// - Request: struct{}
+	// - Login: none
 	case p == "/api/v1/logout":
 		d.logout(ctx)
 	case d.o.Alerts != nil && d.sayings[p] != nil:
@@ -42,12 +48,19 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		d.serveRoute(ctx, d.o.Routes[string(ctx.Method())+" "+p])
 	case !ctx.IsGet() && !ctx.IsHead():
 		ctx.Error("method not allowed: use GET or HEAD", fasthttp.StatusMethodNotAllowed)
+	// Health check of the bridge's components.
+	// - Login: none
 	case p == "/healthz":
 		d.writeHealth(ctx)
+	// Liveness check.
+	// - Login: none
 	case p == "/livez":
 		ctx.SetBodyString("ok\n")
+	// Metrics in the Prometheus text format.
+	// - Login: none
 	case p == "/metrics":
 		d.writeMetrics(ctx)
+	// Live updates for the dashboard, as server-sent events.
 	case p == "/events":
 		if user, ok := d.who(ctx); ok {
 			d.events(ctx, user)
@@ -58,19 +71,6 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		}
 	default:
 		file(ctx, p)
-	}
-}
-
-// route says what is served where. Only users see what is in shown, where the page has a login.
-func (d *Dashboard) route() {
-	d.sayings = map[string]func(context.Context, said) error{
-		"/alerts/acknowledge": d.acknowledge, "/api/v1/alerts/acknowledge": d.acknowledge, "/api/v1/alerts/silence": d.silence, "/api/v1/alerts/unsilence": d.unsilence,
-	}
-	d.shown = map[string]func(*fasthttp.RequestCtx){
-		"/status": d.writeStatus, "/api/v1/session": d.writeSession, "/api/v1/devices": d.devices,
-		"/api/v1/history": d.history, "/api/v1/map": d.writeMap,
-		"/api/v1/problems": d.writeProblems, "/api/v1/device": d.writeDevice, "/api/v1/zones": d.writeZones,
-		"/api/v1/gateways": d.writeGateways, "/api/v1/alerts": d.writeAlerts,
 	}
 }
 

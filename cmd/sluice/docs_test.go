@@ -6,16 +6,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	configcmd "sluice/cmd/internal/cli/config"
 	"sluice/cmd/internal/conf"
-	"sluice/core/meta"
 )
 
 const repository = "../.."
@@ -69,114 +66,21 @@ func sources(t *testing.T) string {
 	return all.String()
 }
 
-// settingsOf lists the settings of a configuration as the manual does, mqtt.listen or routing[].filter, with their defaults.
-func settingsOf(v reflect.Value, prefix string, to map[string]string) {
-	for i := range v.NumField() {
-		name, options, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
-		field := v.Field(i)
-		switch ft := field.Type(); {
-		case name == "-" || !v.Type().Field(i).IsExported():
-		case options == "inline":
-			settingsOf(field, prefix, to)
-		case ft.Kind() == reflect.Struct:
-			settingsOf(field, prefix+name+".", to)
-		case ft.Kind() == reflect.Slice && ft.Elem().Kind() == reflect.Struct:
-			settingsOf(reflect.New(ft.Elem()).Elem(), prefix+name+"[].", to)
-		default:
-			to[prefix+name] = defaultText(field)
-		}
-	}
-}
-
-// defaultText is a default as the manual spells it: nothing for an empty one, 24h and not 24h0m0s.
-func defaultText(v reflect.Value) string {
-	switch {
-	case v.Kind() == reflect.Pointer && v.IsNil():
-		return ""
-	case v.Type() == reflect.TypeFor[time.Duration]():
-		return regexp.MustCompile(`([hm])0[ms].*$`).ReplaceAllString(v.Interface().(time.Duration).String(), "$1")
-	case v.Kind() == reflect.Slice || v.Kind() == reflect.Map:
-		return strings.Trim(strings.TrimPrefix(fmt.Sprint(v.Interface()), "map"), "[]")
-	}
-	return fmt.Sprint(v.Interface())
-}
-
-var settingRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| ([^|]*?) ?\\| .+ \\|$")
-
-// rows are the settings of one section of the manual, with their defaults.
-func rows(t *testing.T, page, section string) map[string]string {
-	t.Helper()
-	_, text, ok := strings.Cut(page, "\n## "+section+"\n")
-	if !ok {
-		t.Fatalf("docs/reference/configuration.md has no section %s", section)
-	}
-	text, _, _ = strings.Cut(text, "\n## ")
-	out := map[string]string{}
-	for _, m := range settingRow.FindAllStringSubmatch(text, -1) {
-		if _, twice := out[m[1]]; twice {
-			t.Errorf("%s: %s is there twice", section, m[1])
-		}
-		out[m[1]] = m[2]
-	}
-	return out
-}
-
-// configSections maps the sections of docs/reference/configuration.md to kinds of configuration file.
-var configSections = map[string]string{
-	"Core node": "core", "Gateway": "edge", "Bridge": "bridge", "Connectors": "connect",
-}
-
-func TestEverySettingIsInTheManual(t *testing.T) {
-	page := documents(t)["docs/reference/configuration.md"]
-	for section, kind := range configSections {
-		want := map[string]string{}
-		settingsOf(reflect.ValueOf(configcmd.FileKinds[kind]()).Elem(), "", want)
-		compareSettings(t, section, rows(t, page, section), want)
-	}
-	topics := map[string]string{}
-	for _, k := range meta.TopicConfigs.Keys() {
-		if !k.Hidden && k.Effect() == meta.Works {
-			topics[k.Name] = k.Default
-		}
-	}
-	compareSettings(t, "Topics", rows(t, page, "Topics"), topics)
-	for name, value := range rows(t, page, "Cluster") {
-		if k := meta.BrokerConfigs.Key(name); k == nil || k.Default != value {
-			t.Errorf("Cluster: %s with the default %q is not a broker's setting", name, value)
-		}
-	}
-}
-
-func compareSettings(t *testing.T, section string, got, want map[string]string) {
-	t.Helper()
-	for name, value := range want {
-		if found, ok := got[name]; !ok {
-			t.Errorf("docs/reference/configuration.md, %s: %s is missing (default %q)", section, name, value)
-		} else if found != value {
-			t.Errorf("docs/reference/configuration.md, %s: %s has the default %q, the page says %q",
-				section, name, value, found)
-		}
-	}
-	for name := range got {
-		if _, ok := want[name]; !ok {
-			t.Errorf("docs/reference/configuration.md, %s: there is no setting %s", section, name)
-		}
-	}
-}
-
-// The YAML of the manual is what it is given for: a file of the section that it stands in.
+// The example at the top of each page of settings is a valid file.
 func TestConfigurationsOfTheManual(t *testing.T) {
-	page := documents(t)["docs/reference/configuration.md"]
-	for section, kind := range configSections {
-		_, text, _ := strings.Cut(page, "\n## "+section+"\n")
-		_, text, _ = strings.Cut(text, "```yaml\n")
+	pages := documents(t)
+	for kind, page := range settingsPages {
+		_, text, _ := strings.Cut(pages["docs/reference/"+page], "```yaml\n")
 		text, _, ok := strings.Cut(text, "```")
 		if !ok {
-			t.Fatalf("%s has no example", section)
+			t.Fatalf("%s has no example", page)
 		}
-		if err := conf.Parse(section, []byte(text), configcmd.FileKinds[kind]()); err != nil &&
+		if err := conf.Parse(page, []byte(text), configcmd.FileKinds[kind]()); err != nil &&
 			!strings.Contains(err.Error(), "users.yaml") {
 			t.Error(err)
+		}
+		if err := validate(t, kind, text); err != nil {
+			t.Errorf("%s: %v", page, err)
 		}
 	}
 }

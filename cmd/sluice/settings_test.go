@@ -27,9 +27,10 @@ func TestLeadingZerosAreDecimalInEveryFile(t *testing.T) {
 
 func TestCheckWarnsOfDoubtfulValues(t *testing.T) {
 	const rule = "rules:\n  - name: hot\n    topic: mqtt\n    above: 30\n    measures: "
-	fails(t, 0, "config check "+write(t, rule+"temperature, humidity"), "line 5: rules[0].measures: is read as one value")
-	fails(t, 0, "config check "+write(t, rule+"[“temperature”]"), "line 5: rules[0].measures[0]: the typographic quotes")
-	fails(t, 0, "config check "+write(t, "mappings:\n  - match: {filter: a}\n    zone: “north”"), "line 3: mappings[0].zone")
+	fails(t, 0, "config check "+write(t, rule+"temperature, humidity"), "line 5: rules[0].measures: is read as one")
+	fails(t, 0, "config check "+write(t, rule+"[“temperature”]"), "line 5: rules[0].measures[0]: the typographic")
+	fails(t, 0, "config check "+write(t, "mappings:\n  - match: {filter: a}\n    zone: “north”"),
+		"line 3: mappings[0].zone")
 }
 
 func TestPasswordFileInUTF16IsRejected(t *testing.T) {

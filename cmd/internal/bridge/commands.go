@@ -63,8 +63,24 @@ func (b *Bridge) openCommands() error {
 	c.log.turn, c.log.log = make(chan struct{}, 1), admin.NewCommandLog(admin.CommandQuery{})
 	b.commands = c
 	b.options.Routes = map[string]dashboard.Route{
-		"GET /api/v1/presence": c.listPresence, "GET /api/v1/commands": c.showDevice,
-		"POST /api/v1/commands": c.send, "POST /api/v1/commands/cancel": c.cancel,
+		// The numbers of devices by connection state, and up to 500 devices.
+		// - state: Only devices in this state.
+		// - q: Only devices whose name contains this text.
+		// - limit: Maximum number of devices.
+		// - offset: Number of devices to skip.
+		// - Response: presenceList
+		"GET /api/v1/presence": c.listPresence,
+		// A device's presence, buttons and last ten commands.
+		// - device: Required. Name of the device.
+		// - zone: Zone of the device, if it has one.
+		// - Response: deviceCommands
+		"GET /api/v1/commands": c.showDevice,
+		// Send a command to a device, and return the command.
+		// - Request: admin.NewCommand
+		"POST /api/v1/commands": c.send,
+		// Ask the gateway to cancel a command, and return the command.
+		// - Request: struct{ ID, Gateway string }
+		"POST /api/v1/commands/cancel": c.cancel,
 	}
 	return nil
 }

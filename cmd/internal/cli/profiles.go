@@ -19,33 +19,46 @@ import (
 
 // Profiles is a file of named connection profiles.
 type Profiles struct {
-	Current  string             `yaml:"current,omitempty" json:"current"`
+	// Name of the profile that commands use by default.
+	Current string `yaml:"current,omitempty" json:"current"`
+	// Connection profiles by name.
 	Profiles map[string]Profile `yaml:"profiles" json:"profiles"`
 }
 
 // Profile holds values for the connection flags. In a file, paths are relative to that file.
 type Profile struct {
-	Bootstrap []string    `yaml:"bootstrap,omitempty" json:"bootstrap,omitempty"`
-	HTTP      []string    `yaml:"http,omitempty" json:"http,omitempty"`
-	Registry  []string    `yaml:"registry,omitempty" json:"registry,omitempty"`
-	TLS       ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
-	SASL      ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
+	// Kafka addresses of the cluster.
+	Bootstrap []string `yaml:"bootstrap,omitempty" json:"bootstrap,omitempty"`
+	// HTTP addresses of nodes.
+	HTTP []string `yaml:"http,omitempty" json:"http,omitempty"`
+	// URLs of the schema registry.
+	Registry []string    `yaml:"registry,omitempty" json:"registry,omitempty"`
+	TLS      ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
+	SASL     ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
 }
 
 // ProfileTLS corresponds to the flags --tls and --tls-*.
 type ProfileTLS struct {
-	Enabled bool   `yaml:"enabled,omitempty" json:"enabled,omitempty"`
-	CA      string `yaml:"ca,omitempty" json:"ca,omitempty"`
-	Cert    string `yaml:"cert,omitempty" json:"cert,omitempty"`
-	Key     string `yaml:"key,omitempty" json:"key,omitempty"`
+	// Use TLS even if no certificate or CA file is set.
+	Enabled bool `yaml:"enabled,omitempty" json:"enabled,omitempty"`
+	// CA certificate (PEM) for the cluster's certificates.
+	CA string `yaml:"ca,omitempty" json:"ca,omitempty"`
+	// Client certificate (PEM) for mTLS.
+	Cert string `yaml:"cert,omitempty" json:"cert,omitempty"`
+	// Private key of the client certificate (PEM).
+	Key string `yaml:"key,omitempty" json:"key,omitempty"`
 }
 
 // ProfileSASL corresponds to the flags --sasl and --sasl-*.
 type ProfileSASL struct {
-	Mechanism    string `yaml:"mechanism,omitempty" json:"mechanism,omitempty"`
-	User         string `yaml:"user,omitempty" json:"user,omitempty"`
+	// `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`.
+	Mechanism string `yaml:"mechanism,omitempty" json:"mechanism,omitempty"`
+	// User name for PLAIN and SCRAM.
+	User string `yaml:"user,omitempty" json:"user,omitempty"`
+	// File that contains the password.
 	PasswordFile string `yaml:"passwordFile,omitempty" json:"passwordFile,omitempty"`
-	TokenFile    string `yaml:"tokenFile,omitempty" json:"tokenFile,omitempty"`
+	// File that contains a token for OAUTHBEARER.
+	TokenFile string `yaml:"tokenFile,omitempty" json:"tokenFile,omitempty"`
 }
 
 // userFile returns the name of the user's profiles, or "" if there is no home directory.

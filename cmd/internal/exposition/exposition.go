@@ -48,9 +48,23 @@ func parse(text string) map[string]Family {
 		if len(words) < 3 || all[words[0]] != (Family{}) {
 			panic(fmt.Sprintf("BUG: families.txt: the metric %q has no type or help text, or is a duplicate", line))
 		}
-		all[words[0]] = Family{Type: words[1], Help: words[2]}
+		all[words[0]] = Family{Type: words[1], Help: plainText(words[2])}
 	}
 	return all
+}
+
+// plainText removes the links and code marks of a description, which is also the manual's.
+func plainText(markdown string) string {
+	text := strings.ReplaceAll(markdown, "`", "")
+	for {
+		before, rest, found := strings.Cut(text, "](")
+		open := strings.LastIndexByte(before, '[')
+		if !found || open < 0 {
+			return text
+		}
+		_, after, _ := strings.Cut(rest, ")")
+		text = before[:open] + before[open+1:] + after
+	}
 }
 
 // Text sorts what the components have written by metric, and gives each its type and help text. Samples of one metric stay in their order.

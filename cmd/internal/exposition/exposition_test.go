@@ -94,3 +94,10 @@ func TestHelpTextsMatchManual(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpIsPlainText(t *testing.T) {
+	got := parse("a gauge Lag of `x` (in [records](a.md#b)), see [c](d.md).")["a"].Help
+	if want := "Lag of x (in records), see c."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -28,7 +28,8 @@ var (
 	durationType    = reflect.TypeFor[time.Duration]()
 	unmarshalerType = reflect.TypeFor[yaml.Unmarshaler]()
 	// secretName matches the settings whose values no message shows.
-	secretName = regexp.MustCompile(`(?i)(password|passphrase|secret|token|credentials?|api-?key|authorization|cookie)$`)
+	secretName = regexp.MustCompile(
+		`(?i)(password|passphrase|secret|token|credentials?|api-?key|authorization|cookie)$`)
 )
 
 // normalizer prepares a YAML tree for decoding into a Go value. It converts scalars and single values for lists, and

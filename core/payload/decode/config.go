@@ -8,63 +8,101 @@ import (
 
 // Config is a mappings file. docs/reference/mappings.md describes its settings.
 type Config struct {
-	Timezone        string    `yaml:"timezone"`        // of times without an offset
-	Devices         string    `yaml:"devices"`         // path of the device list, relative to the mappings file
-	DisableProfiles List      `yaml:"disableProfiles"` // names of built-in profiles; * stands for any text
-	Mappings        []Mapping `yaml:"mappings"`
+	// IANA time zone of dates without an offset.
+	Timezone string `yaml:"timezone"` // of times without an offset
+	// Path of the device list, relative to the mappings file.
+	Devices string `yaml:"devices"` // path of the device list, relative to the mappings file
+	// Names of built-in profiles to turn off. `"*"` turns off all.
+	DisableProfiles List `yaml:"disableProfiles"`
+	// The mappings. The first one that matches a message applies.
+	Mappings []Mapping `yaml:"mappings"`
 }
 
 // Mapping says how the messages that it matches become readings. The first mapping that matches applies.
 type Mapping struct {
-	Name   string `yaml:"name"`
-	Match  Match  `yaml:"match"`
-	Ignore bool   `yaml:"ignore"` // the messages are not readings
-	Hint   string `yaml:"hint"`   // added to the reason when a message is not recognised
+	// Name that `sluice readings test` shows, and that appears beside unrecognised messages.
+	Name  string `yaml:"name"`
+	Match Match  `yaml:"match"`
+	// The messages contain no readings, and are not reported as unrecognised.
+	Ignore bool `yaml:"ignore"`
+	// Text that is added to the reason when a message is not recognised.
+	Hint string `yaml:"hint"` // added to the reason when a message is not recognised
 
-	Format string `yaml:"format"` // default: detected
-	JQ     string `yaml:"jq"`     // a program that transforms the payload first
-	Root   string `yaml:"root"`   // path of the part of the payload that has the measures
+	// Payload format. If empty, it is detected.
+	Format string `yaml:"format"`
+	// A jq program that is applied to the payload first.
+	JQ string `yaml:"jq"` // a program that transforms the payload first
+	// Path of the part of the payload that holds the measures.
+	Root string `yaml:"root"` // path of the part of the payload that has the measures
 
-	Device      string            `yaml:"device"`      // template
-	Measure     string            `yaml:"measure"`     // template: names a bare value, and precedes the names of fields
-	DisplayName string            `yaml:"displayName"` // template; the device list overrides it
-	Zone        string            `yaml:"zone"`        // template
-	Unit        string            `yaml:"unit"`        // template
-	Labels      map[string]string `yaml:"labels"`      // templates
-	Position    PositionFields    `yaml:"position"`
-	Time        List              `yaml:"time"` // paths of the time field, or "record"
-	Timezone    string            `yaml:"timezone"`
+	// Template for the device's name.
+	Device string `yaml:"device"` // template
+	// Template for a prefix that is added to each measure name. If the payload is a single value, or `select` lists
+	// only one field, the template gives the whole name.
+	Measure string `yaml:"measure"` // template: names a bare value, and precedes the names of fields
+	// Template for the device's display name. The device list overrides it.
+	DisplayName string `yaml:"displayName"`
+	// Template for the zone.
+	Zone string `yaml:"zone"` // template
+	// Template for the unit.
+	Unit string `yaml:"unit"` // template
+	// Labels to add to the readings: a map from each label's name to a template for its value.
+	Labels map[string]string `yaml:"labels"` // templates
+	// The fields that hold the geographic position. Used only for readings that get no position from the default rules.
+	Position PositionFields `yaml:"position"`
+	// Paths of the field that holds the reading's time, or `record` for the record's timestamp. If a message has
+	// several samples, give only the name of each sample's time field, such as `ts`.
+	Time List `yaml:"time"`
+	// Overrides the file's `timezone` for this mapping. If you set `time` but no time zone, times without an offset are
+	// read as UTC.
+	Timezone string `yaml:"timezone"`
 
-	Select  List                 `yaml:"select"`  // patterns of the fields to keep
-	Exclude List                 `yaml:"exclude"` // patterns of the fields to omit
-	Text    List                 `yaml:"text"`    // patterns of the text fields that are readings
-	Fields  map[string]FieldRule `yaml:"fields"`  // by pattern
+	// Patterns of the fields to keep, including their nested fields. A field that is listed by its exact name, without
+	// `*`, is kept even if it is text or an identifier.
+	Select List `yaml:"select"` // patterns of the fields to keep
+	// Patterns of the fields to omit, including their nested fields.
+	Exclude List `yaml:"exclude"`
+	// Patterns of text fields to keep as readings.
+	Text List `yaml:"text"` // patterns of the text fields that are readings
+	// Conversions, by field pattern.
+	Fields map[string]FieldRule `yaml:"fields"` // by pattern
 
 	line int
 }
 
 // Match selects messages. All of its settings must match.
 type Match struct {
-	Topic  List `yaml:"topic"`  // core topics; any one must match
-	Filter List `yaml:"filter"` // MQTT topic filters; any one must match
-	Has    List `yaml:"has"`    // paths of fields; all must be present
-	// Payload has patterns of the whole payload. Any one must match, and a leading ! negates one.
+	// Patterns for the name of the record's Kafka topic. Any one must match.
+	Topic List `yaml:"topic"` // core topics; any one must match
+	// MQTT topic filters. Any one must match. Besides `+` and `#`, `*` matches a part of a level, and one `**` matches
+	// one or more levels.
+	Filter List `yaml:"filter"`
+	// Paths of fields that must all be present in the payload.
+	Has List `yaml:"has"` // paths of fields; all must be present
+	// Patterns of the whole payload. Any one must match, and a leading `!` negates one.
 	Payload List `yaml:"payload"`
 }
 
 // PositionFields are the paths of the coordinates. The first pair that is present applies.
 type PositionFields struct {
+	// Paths of the latitude.
 	Lat List `yaml:"lat"`
+	// Paths of the longitude, one for each of `lat`.
 	Lon List `yaml:"lon"`
 }
 
 // FieldRule converts one measure.
 type FieldRule struct {
-	Name   string            `yaml:"name"`
-	Unit   string            `yaml:"unit"` // template
-	Scale  *float64          `yaml:"scale"`
-	Offset float64           `yaml:"offset"` // added after the scale is applied
-	Values map[string]string `yaml:"values"` // replacements, such as open: true; null drops the reading
+	// New name of the measure. A `*` in it stands for what the pattern's `*` matched.
+	Name string `yaml:"name"`
+	// Template for the measure's unit.
+	Unit string `yaml:"unit"`
+	// Factor by which the value is multiplied.
+	Scale *float64 `yaml:"scale"`
+	// Number that is added after `scale` is applied.
+	Offset float64 `yaml:"offset"`
+	// Replacements, such as `{open: true, closed: false}`. `null` drops the reading, as in `{-32768: null}`.
+	Values map[string]string `yaml:"values"`
 }
 
 // recordTime is the value of Mapping.Time that selects the record's timestamp.

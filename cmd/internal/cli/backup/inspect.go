@@ -22,7 +22,7 @@ const atHelp = "use the latest complete backup at or before this time (default t
 func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list LOCATION", Short: "List the backups and their status", Args: cli.Args(cobra.ExactArgs(1)),
-		Long:    "List the backups of a cluster or gateway, and show whether each backup is complete.\n\n" + locationHelp,
+		Long:    "List the backups of a cluster or gateway, and show whether each is complete.\n\n" + locationHelp,
 		Example: "  sluice backup list s3://backups/city",
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {

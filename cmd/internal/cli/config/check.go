@@ -102,7 +102,7 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 	switch config := config.(type) {
 	case *gateway.Config:
-		warnOf(c, config.Users, &usersFile{})
+		warnOf(c, config.Users, &UsersFile{})
 		warnOf(c, config.Mappings, &mappingsFile{})
 		return config.CheckFiles()
 	case *bridge.Config:

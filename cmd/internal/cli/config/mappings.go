@@ -44,16 +44,19 @@ func mappingsOf(config conf.Validator) string {
 	return ""
 }
 
-// mappingsFile and usersFile are loaded for their warnings only. decode.Open and device.ReadUsers validate them.
-type (
-	mappingsFile decode.Config
-	usersFile    struct {
-		Users []device.Device `yaml:"users"`
-	}
-)
+// mappingsFile is loaded for its warnings only. decode.Open validates it.
+type mappingsFile decode.Config
 
 func (*mappingsFile) Validate() error { return nil }
-func (*usersFile) Validate() error    { return nil }
+
+// UsersFile is the form of a users file.
+type UsersFile struct {
+	// Users who may connect to a gateway, or log in to the dashboard.
+	Users []device.Device `yaml:"users"`
+}
+
+// Validate accepts everything. device.ReadUsers validates the file.
+func (*UsersFile) Validate() error { return nil }
 
 // warnOf prints the warnings about a file that another loader validates.
 func warnOf(c *cobra.Command, name string, kind conf.Validator) {
