@@ -20,20 +20,26 @@ import (
 
 // Config of a gateway, as its YAML file has it. Default fills it in, Validate says what is wrong.
 type Config struct {
+	// Data directory.
 	DataDir string        `yaml:"dataDir"`
 	MQTT    mqtt.Config   `yaml:"mqtt"`
 	HTTP    http.Config   `yaml:"http"`
 	Buffer  BufferConfig  `yaml:"buffer"`
 	Routing []ingest.Rule `yaml:"routing"`
-	// of times in payloads that name none, where the rule says nothing; default UTC
-	Timezone  string           `yaml:"timezone"`
-	Mappings  string           `yaml:"mappings"` // file, for rules that decode; "": built-in profiles only
+	// Time zone, such as `Europe/Paris`, that is assumed for payload timestamps without a UTC offset. If empty, UTC.
+	Timezone string `yaml:"timezone"`
+	// [Mappings file](../devices/readings.md) for routes with `decode`, reloaded when it changes. If empty, only the
+	// [built-in mappings](../devices/readings.md#profiles) apply. Flag: `--mappings`.
+	Mappings  string           `yaml:"mappings"`
 	Sparkplug sparkplug.Config `yaml:"sparkplug"`
-	Users     string           `yaml:"users"` // file of users
-	Devices   device.Config    `yaml:"devices"`
-	Commands  command.Config   `yaml:"commands"`
-	Presence  presence.Config  `yaml:"presence"`
-	// default: only where all listeners are on localhost, and neither users nor devices are known
+	// [Users file](settings-gateway.md#users-file). If any listener is not on localhost, you must set either `users` or
+	// `allowAnonymous`.
+	Users    string          `yaml:"users"`
+	Devices  device.Config   `yaml:"devices"`
+	Commands command.Config  `yaml:"commands"`
+	Presence presence.Config `yaml:"presence"`
+	// Allow devices to connect without credentials. Such devices may use all topics, without rate limits. If not set,
+	// this is allowed only while all listeners are on localhost and no users or devices are registered.
 	AllowAnonymous *bool `yaml:"allowAnonymous"`
 
 	Modbus      []modbus.Line   `yaml:"modbus"`
@@ -42,13 +48,23 @@ type Config struct {
 
 // BufferConfig bounds what the gateway keeps for the core.
 type BufferConfig struct {
-	BudgetBytes  int64         `yaml:"budgetBytes"`  // 0: only the disk bounds it
-	BudgetAge    time.Duration `yaml:"budgetAge"`    // 0: messages do not age
-	ReserveBytes int64         `yaml:"reserveBytes"` // of the disk that stay free
-	SegmentBytes int64         `yaml:"segmentBytes"`
-	Linger       time.Duration `yaml:"linger"`    // waits for more before a sync: kinder to SD cards
-	WhenFull     buffer.Policy `yaml:"whenFull"`  // refuse, drop-oldest, or thin
-	ThinEvery    int           `yaml:"thinEvery"` // with thin: of the older half every n-th reading of each device stays
+	// Maximum size of the undelivered messages. 0 means that only the disk limits it.
+	BudgetBytes int64 `yaml:"budgetBytes"`
+	// Age after which undelivered messages can be dropped, even with `whenFull: refuse`. The gateway drops whole
+	// segment files, and never the one that it is still writing. 0 means no limit.
+	BudgetAge time.Duration `yaml:"budgetAge"`
+	// Disk space to keep free.
+	ReserveBytes int64 `yaml:"reserveBytes"`
+	// Size of a segment file. It is reduced on small disks.
+	SegmentBytes int64 `yaml:"segmentBytes"`
+	// Time to wait for more messages before an fsync. It reduces wear on SD cards, and delays acknowledgements by the
+	// same time.
+	Linger time.Duration `yaml:"linger"`
+	// Policy for a full buffer: `refuse` (backpressure), `drop-oldest` or `thin` (keep only a sample of the older
+	// messages; see `buffer.thinEvery`).
+	WhenFull buffer.Policy `yaml:"whenFull"`
+	// With `whenFull: thin`, keep one in every N readings of each device.
+	ThinEvery int `yaml:"thinEvery"`
 }
 
 // Limits of the buffer's settings.

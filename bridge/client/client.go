@@ -68,10 +68,14 @@ func OptionsOver(
 
 // TLS holds the TLS settings of a client. Naming a file enables TLS.
 type TLS struct {
-	Enabled bool   `yaml:"enabled"` // use TLS with the system's CAs, although no file is named
-	Cert    string `yaml:"cert"`    // client certificate (PEM), for mTLS
-	Key     string `yaml:"key"`     // its private key
-	CA      string `yaml:"ca"`      // CA certificate (PEM) of the cluster
+	// Use TLS even if no certificate or CA file is set.
+	Enabled bool `yaml:"enabled"`
+	// Client certificate (PEM) for mTLS.
+	Cert string `yaml:"cert"`
+	// Private key of the client certificate (PEM).
+	Key string `yaml:"key"`
+	// CA certificate (PEM) for the cluster's certificates. If empty, the system's CAs.
+	CA string `yaml:"ca"`
 }
 
 // Open reads the files and returns a function that yields the current configuration for a connection to a host.

@@ -19,20 +19,34 @@ import (
 
 // SASL holds the authentication settings of a client. Secret files are read for each connection.
 type SASL struct {
-	Mechanism    string `yaml:"mechanism"` // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; "" for none
-	User         string `yaml:"user"`
-	Password     string `yaml:"password"`
+	// SASL mechanism: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`. If empty, SASL is not used.
+	Mechanism string `yaml:"mechanism"`
+	// User name for PLAIN and SCRAM.
+	User string `yaml:"user"`
+	// Password for PLAIN and SCRAM.
+	Password string `yaml:"password"`
+	// File that contains the password, as an alternative to `password`.
 	PasswordFile string `yaml:"passwordFile"`
 
-	Token            string            `yaml:"token"`
-	TokenFile        string            `yaml:"tokenFile"`     // refreshed by another program
-	TokenEndpoint    string            `yaml:"tokenEndpoint"` // OAuth 2 URL for the client credentials grant
-	ClientID         string            `yaml:"clientId"`
-	ClientSecret     string            `yaml:"clientSecret"`
-	ClientSecretFile string            `yaml:"clientSecretFile"`
-	Scope            string            `yaml:"scope"`      // scopes to request, separated by spaces
-	TokenCA          string            `yaml:"tokenCA"`    // CA certificate (PEM) of the endpoint; "" for the system's
-	Extensions       map[string]string `yaml:"extensions"` // sent with the token; some cloud services require them
+	// Token for OAUTHBEARER.
+	Token string `yaml:"token"`
+	// File that contains the token, as an alternative to `token`. An external program must renew the token in the file.
+	TokenFile string `yaml:"tokenFile"`
+	// URL of an OAuth token endpoint, as an alternative to `token` and `tokenFile`. Tokens are requested with the
+	// client id and secret.
+	TokenEndpoint string `yaml:"tokenEndpoint"`
+	// OAuth client id.
+	ClientID string `yaml:"clientId"`
+	// OAuth client secret.
+	ClientSecret string `yaml:"clientSecret"`
+	// File that contains the client secret, as an alternative to `clientSecret`.
+	ClientSecretFile string `yaml:"clientSecretFile"`
+	// OAuth scopes to request, separated by spaces.
+	Scope string `yaml:"scope"`
+	// CA certificate (PEM) for the token endpoint. If empty, the system's CAs.
+	TokenCA string `yaml:"tokenCA"`
+	// SASL extensions (names and values) sent with the token. Some cloud services require them.
+	Extensions map[string]string `yaml:"extensions"`
 
 	Setting string `yaml:"-"` // the path of these settings in error messages; "" for uplink.sasl
 }

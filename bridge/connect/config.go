@@ -19,14 +19,17 @@ type SinkConfig interface {
 
 // SourceConfig is the section of a connector's YAML that configures a source. The scheme of the URL selects the kind.
 type SourceConfig struct {
-	Table Table         `yaml:",inline"`
-	Every time.Duration `yaml:"every"` // 0: pollIntervalDefault
+	Table Table `yaml:",inline"`
+	// Poll interval, at least 2 seconds. 0 means 5 seconds. A row is copied to the topic only after two consecutive
+	// polls have found it.
+	Every time.Duration `yaml:"every"`
 }
 
 const (
 	pollIntervalDefault = 5 * time.Second
 	// pollIntervalMin exceeds a second because many tables store whole seconds: more rows can get the newest time
 	// until that second is over.
+	// Limit: Shortest poll interval of a source.
 	pollIntervalMin = 2 * time.Second
 )
 

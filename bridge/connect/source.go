@@ -72,13 +72,22 @@ type SourceRow struct {
 
 // Table identifies the table that a Source reads.
 type Table struct {
-	URL          string `yaml:"url"`
-	PasswordFile string `yaml:"passwordFile"` // empty: the password is in the URL, or where the database's tools find it
-	Table        string `yaml:"table"`        // optionally qualified with a schema
-	Column       string `yaml:"column"`       // an incrementing number or time
-	Key          string `yaml:"key"`          // column with the record's key; empty: none
-	After        string `yaml:"after"`        // a new connector starts after this value of the column
-	ClockZone    string `yaml:"clockZone"`    // time zone of the values in a time column without a zone
+	// Database URL: `postgres://user@host/database` or `mysql://user@host/database`.
+	URL string `yaml:"url"`
+	// File that contains the database password.
+	PasswordFile string `yaml:"passwordFile"`
+	// Table, optionally as `schema.table`.
+	Table string `yaml:"table"`
+	// Increasing numeric or timestamp column that identifies new rows.
+	Column string `yaml:"column"`
+	// Column for the record key. If empty, records have no key.
+	Key string `yaml:"key"`
+	// A new connector starts after this value of `from.column`: a number, or a time such as `2026-01-31T12:00:00Z`. It
+	// overrides `newest`.
+	After string `yaml:"after"`
+	// If `from.column` stores times without a time zone, set their zone here, such as `Europe/Paris`. The source uses
+	// it to detect [future times](../data/connect-sources.md#future-times).
+	ClockZone string `yaml:"clockZone"`
 }
 
 // ZonelessClock returns the database's clock as a time column without a zone would store it. server is the same instant

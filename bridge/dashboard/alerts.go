@@ -16,8 +16,10 @@ const (
 	// saidMax bounds a name and a note.
 	saidMax = 500
 	// silenceMax is how long an alert can be silenced from the page: who is gone for longer changes the rule.
+	// Limit: Longest silence that can be set on the dashboard.
 	silenceMax = 7 * 24 * time.Hour
 	// bulkMax limits the alerts of one acknowledgement. It is more than the dashboard lists.
+	// Limit: Alerts in one acknowledgement.
 	bulkMax = 1000
 )
 

@@ -16,10 +16,12 @@ import (
 
 const (
 	// pointsMax bounds a chart: five days of minutes, ten months of hours.
+	// Limit: Points in a chart or an export.
 	pointsMax = 7500
 	// pointsDefault is the most points of a chart whose resolution is not given: about one per pixel.
 	pointsDefault = 1500
 	// comparedMax limits the further devices of a chart to the colours that can be told apart.
+	// Limit: Further devices that a chart compares.
 	comparedMax = 7
 	// compressMin is the size from which a JSON response is compressed, such as the map of a large fleet.
 	compressMin = 32 << 10

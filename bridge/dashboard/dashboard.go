@@ -88,12 +88,14 @@ const (
 	// tick is how often browsers are told what is new: well below the two seconds that people call live.
 	tick = 500 * time.Millisecond
 	// clientsMax bounds the browsers served at once; each costs a goroutine and frameQueue frames.
+	// Limit: Browsers connected at the same time.
 	clientsMax = 256
 	// frameQueue is how many frames a browser may be behind before it is cut off.
 	frameQueue = 16
 	// writeTimeout is what a browser gets to take one frame: one that stands still would keep its connection for ever.
 	writeTimeout = 20 * time.Second
 	// bodyMax limits a request. It has room for bulkMax alerts.
+	// Limit: Bytes in the body of a request.
 	bodyMax = 64 << 10
 	// stopTimeout is what open streams get to end at a stop.
 	stopTimeout = 3 * time.Second

@@ -21,6 +21,7 @@ const (
 	// forgetInterval separates two checks for such series.
 	forgetInterval = time.Minute
 	// seriesMax limits the measures of all devices. One sender may use three quarters: 15,000 devices of five measures.
+	// Limit: Series (measures of devices) on the dashboard.
 	seriesMax = 100_000
 )
 

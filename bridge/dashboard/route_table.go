@@ -34,6 +34,7 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx) {
 		// Search the latest values. The response has one entry for each measure of each device.
 		// - q: Only entries whose names contain all of these words.
 		// - zone, device, measure, gateway: Only entries with exactly this name.
+		// - select: Only devices that match this selector, such as `place=north tag.use=freezer`.
 		// - unzoned: `true`: only devices without a zone.
 		// - silent: `true`: only inactive devices.
 		// - clock_error: `true`: only devices with a wrong clock.

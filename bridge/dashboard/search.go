@@ -13,6 +13,7 @@ import (
 
 const (
 	// foundMax limits the series in one response.
+	// Limit: Series in one response of a search.
 	foundMax = 500
 	// wordsMax limits the words of a search.
 	wordsMax = 8

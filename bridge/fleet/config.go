@@ -14,9 +14,11 @@ const IntervalMin = time.Second
 
 // ReportConfig is the section `report` of a gateway's configuration.
 type ReportConfig struct {
-	// Interval is the minimum time between reports; 0 disables them. See [Heartbeat] for the maximum.
+	// Minimum time between two status reports. If nothing changes, the gateway reports every 12 intervals. 0 disables
+	// reports.
 	Interval time.Duration `yaml:"interval"`
-	Topic    string        `yaml:"topic"`
+	// Topic for status reports.
+	Topic string `yaml:"topic"`
 }
 
 // DefaultReportConfig returns the default settings.
@@ -34,10 +36,14 @@ func (r *ReportConfig) Validate() error {
 
 // RemoteConfig is the section `remote` of a gateway's configuration.
 type RemoteConfig struct {
-	PublicKey string        `yaml:"publicKey"` // verifies remote configurations; "" disables them
-	Topic     string        `yaml:"topic"`
-	Interval  time.Duration `yaml:"interval"` // between polls of the topic
-	// ConfirmWithin is the time in which a new configuration must reach the cluster, or it is rolled back.
+	// Public key that verifies remote configurations. If empty, remote configuration is disabled.
+	PublicKey string `yaml:"publicKey"`
+	// Topic for remote configurations.
+	Topic string `yaml:"topic"`
+	// Poll interval for `remote.topic`.
+	Interval time.Duration `yaml:"interval"`
+	// Time within which the uplink must connect with a new configuration. Otherwise the gateway rolls back to the
+	// previous one.
 	ConfirmWithin time.Duration `yaml:"confirmWithin"`
 }
 

@@ -121,6 +121,7 @@ func DecodeReport(text []byte) (Report, error) {
 }
 
 // nameMax bounds a gateway's name: it stands in keys, tables and host names.
+// Limit: Bytes in a gateway's name.
 const nameMax = 100
 
 // CheckName says whether a gateway may be called so.

@@ -15,6 +15,7 @@ import (
 )
 
 // ConfigBytesMax bounds a configuration that is sent: gateways fetch it over poor links.
+// Limit: Size of a remote configuration.
 const ConfigBytesMax = 256 << 10
 
 // signedBytesMax bounds what is read: the configuration as JSON, which writes a byte with six at most, and the rest.

@@ -35,12 +35,14 @@ const (
 	// sizeMax32 is what a 32-bit process can map into its memory beside everything else.
 	sizeMax32 = 512 << 20
 	// seriesMax limits the series of devices, which are all in memory. A device with five measures has five.
+	// Limit: Series in the history.
 	seriesMax = 200_000
 	// cellsMax bounds the minutes that wait for a save, some 20 MB. Only a history that is made again reaches it.
 	cellsMax = 200_000
 	// saveInterval is how much is read again after a kill. Each save writes the last hour of each series anew.
 	saveInterval = 5 * time.Minute
 	// aheadMax is how far the clock of a device may be ahead.
+	// Limit: Time by which a reading may be ahead of the clock and still enter the history.
 	aheadMax = time.Hour
 )
 

@@ -24,11 +24,17 @@ const requestTimeout = 5 * time.Second
 
 // Config is the section schemaRegistry of the bridge's and the connectors' configuration.
 type Config struct {
-	URLs []string `yaml:"urls"` // empty: records that name a schema are not decoded
-	// These replace the credentials and the CA of the Kafka connection, for a registry that is not the cluster's.
-	User         string `yaml:"user"`
+	// URLs of the schema registry, for [decoding Avro, Protobuf and JSON Schema records](../data/schemas.md). If empty,
+	// such records cannot be decoded and are reported as
+	// [unrecognised](../devices/readings.md#troubleshooting-unrecognised-messages).
+	URLs []string `yaml:"urls"`
+	// User for the registry's Basic authentication. If empty, the credentials of `sasl` apply.
+	User string `yaml:"user"`
+	// File with the password of `schemaRegistry.user`.
 	PasswordFile string `yaml:"passwordFile"`
-	CA           string `yaml:"ca"`
+	// CA certificate (PEM) of the registry. The default is the system's CAs if `schemaRegistry.user` is set, and
+	// otherwise `tls.ca`.
+	CA string `yaml:"ca"`
 }
 
 // Validate returns an error that names the invalid setting.

@@ -16,6 +16,7 @@ const (
 	// endedMax is how many alerts that are over a book keeps.
 	endedMax = 1000
 	// silencesMax bounds the silences; people write them by hand.
+	// Limit: Silences.
 	silencesMax = 1000
 	// endIsNews is how long after a silence people still hear that an alert has ended in it: the bridge may have been off.
 	endIsNews = 24 * time.Hour

@@ -17,6 +17,7 @@ import (
 const (
 	// groupsMax limits the groups of a topic. One sender can use three quarters of it (see payload.Budget), which is
 	// enough for ten thousand devices under ten rules.
+	// Limit: Groups of readings that the rules of one topic evaluate. One sender can use three quarters of them.
 	groupsMax = 140_000
 	// keyBytesMax bounds the names of groups: what is longer is nobody's sensor.
 	keyBytesMax = 1000

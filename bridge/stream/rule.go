@@ -18,54 +18,91 @@ import (
 
 const (
 	// rulesMax bounds a configuration: each rule looks at every reading of its topic.
+	// Limit: Alert rules.
 	rulesMax = 1000
 	// windowMin keeps a tenth of a window above the precision of record times.
+	// Limit: Shortest `window` of a rule.
 	windowMin = time.Second
 	// windowMax bounds what a bridge remembers of a sensor that never comes back.
+	// Limit: Longest `window` or `for` of a rule.
 	windowMax = 31 * 24 * time.Hour
 	// defaultHorizon is how long a gateway may be offline without its readings becoming too late.
 	defaultHorizon = 7 * 24 * time.Hour
 	// horizonMax limits how long a device that has gone is remembered.
+	// Limit: Longest `horizon` of a rule.
 	horizonMax = 366 * 24 * time.Hour
 	// textBytesMax bounds what a rule says to people: it stands in each of its alerts.
+	// Limit: Size of a rule's `text`.
 	textBytesMax = 1000
 )
 
 // Rule says when something is wrong. Zero values mean the defaults named beside them.
 type Rule struct {
-	Name     string        `yaml:"name"`
-	Topic    string        `yaml:"topic"`
-	Zones    []string      `yaml:"zones"`    // patterns: path.Match; empty: all
-	Measures []string      `yaml:"measures"` // likewise
-	Devices  []string      `yaml:"devices"`  // likewise
-	Keys     []string      `yaml:"keys"`     // likewise, of records
-	By       string        `yaml:"by"`       // zone; device for silence
-	Field    string        `yaml:"field"`    // of JSON or CBOR payloads; "": the reading's value
-	Function string        `yaml:"function"` // average
-	Window   time.Duration `yaml:"window"`   // five minutes
-	Above    *float64      `yaml:"above"`
-	Below    *float64      `yaml:"below"`
-	Until    *float64      `yaml:"until"` // the threshold
-	For      time.Duration `yaml:"for"`
-	Late     time.Duration `yaml:"late"`     // extends the horizon
-	Severity string        `yaml:"severity"` // warning
-	Text     Text          `yaml:"text"`     // a sentence about the value
+	// Unique name of the rule.
+	Name string `yaml:"name"`
+	// Topic whose readings the rule evaluates.
+	Topic string `yaml:"topic"`
+	// Patterns of zone names. If empty, all zones.
+	Zones []string `yaml:"zones"`
+	// Patterns of the measures to evaluate. If empty, the rule evaluates only each message's [main
+	// value](alert-rules.md#select-readings): a payload such as `21.5`, a `value` field, or the message's only reading.
+	Measures []string `yaml:"measures"`
+	// Patterns that select the readings to evaluate. A pattern must match either the device name or the whole record
+	// key.
+	Devices []string `yaml:"devices"`
+	// Patterns that select the records to evaluate by their key.
+	Keys []string `yaml:"keys"`
+	// How readings are grouped, with one alert per group: `zone`, `device`, `key` or `topic`. For the default, see
+	// [Group readings](alert-rules.md#group-readings).
+	By string `yaml:"by"`
+	// Path of a number, numeric string or boolean in a JSON or CBOR payload. If empty, the decoded readings are
+	// evaluated.
+	Field string `yaml:"field"`
+	// [Function](alert-rules.md#aggregation-functions) applied to the readings in `window`: `average` (the default),
+	// `minimum`, `maximum`, `last`, `rate` (change per minute), `count` or `silence` (fires if no message arrives).
+	Function string `yaml:"function"`
+	// Length of the evaluation window, in event time. 0 means 5 minutes.
+	Window time.Duration `yaml:"window"`
+	// The alert fires above this value.
+	Above *float64 `yaml:"above"`
+	// The alert fires below this value.
+	Below *float64 `yaml:"below"`
+	// The alert resolves when the value returns to this level (hysteresis). If empty, the threshold.
+	Until *float64 `yaml:"until"`
+	// Time for which the condition must hold before the alert fires.
+	For time.Duration `yaml:"for"`
+	// Older setting for how late a reading may arrive; use `horizon` instead. The longer of `late` and `horizon`
+	// applies.
+	Late time.Duration `yaml:"late"`
+	// `info`, `warning` (the default) or `critical`.
+	Severity string `yaml:"severity"`
+	Text     Text   `yaml:"text"`
 
-	Filter    []string            `yaml:"filter"` // MQTT topic filters; empty: all
-	Labels    map[string][]string `yaml:"labels"` // patterns by label; all labels must match
-	Equals    []string            `yaml:"equals"` // instead of a threshold: the values that fire the alert
-	NotEquals []string            `yaml:"notEquals"`
+	// MQTT topic filters, such as `city/+/temperature/#`. If empty, all messages.
+	Filter []string `yaml:"filter"`
+	// Selects readings by their labels: a map from label names to patterns, such as `{site: north}`. All listed labels
+	// must match.
+	Labels map[string][]string `yaml:"labels"`
+	// Instead of a threshold: the alert fires while the last reading is one of these texts, booleans or numbers.
+	Equals []string `yaml:"equals"`
+	// The alert fires while the last reading is none of these values.
+	NotEquals []string `yaml:"notEquals"`
 
-	Select string `yaml:"select"` // a selector of devices; "": all
+	// Selector of the devices that the rule applies to, such as `place=north tag.use=freezer`. If empty, all devices.
+	Select string `yaml:"select"`
 
-	Horizon time.Duration `yaml:"horizon"` // how much older than its group's newest a reading may be; seven days
+	// Maximum [lateness](../concepts/alerts-late-data.md#set-the-horizon) of a reading, up to `366d`. The rule skips
+	// readings that lag by more. 0 means `7d`.
+	Horizon time.Duration `yaml:"horizon"`
 
 	lines map[string]int
 }
 
 // Text is for people, in two languages.
 type Text struct {
+	// English text of the alert, with [placeholders](templates.md). If empty, a sentence about the value is generated.
 	EN string `yaml:"en" json:"en"`
+	// French text of the alert.
 	FR string `yaml:"fr" json:"fr"`
 }
 

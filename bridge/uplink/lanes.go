@@ -13,6 +13,7 @@ const (
 	// DefaultLane is the name of the lane for records that name none.
 	DefaultLane = "default"
 	// lanesMax bounds the lanes: each reads the whole buffer.
+	// Limit: Priority lanes.
 	lanesMax = 8
 )
 

@@ -20,10 +20,13 @@ import (
 
 const (
 	// IterationsMin and IterationsMax are Kafka's bounds of what a credential of SCRAM costs.
+	// Limit: Fewest iterations of a SCRAM credential.
 	IterationsMin = 4096
+	// Limit: Most iterations of a SCRAM credential.
 	IterationsMax = 16384
 	saltBytes     = 24
 	// userBytesMax is far above any name.
+	// Limit: Size of a user name.
 	userBytesMax = 1024
 	// decoySearchMax bounds how many credentials are looked at for one of the right mechanism.
 	decoySearchMax = 100

@@ -26,8 +26,10 @@ func init() { register(1, 0, 18, needs{{toRead, theTopics}}, (*Broker).handleFet
 
 const (
 	// fetchBytesMax is Kafka's fetch.max.bytes of a broker.
+	// Limit: Size of a Fetch response.
 	fetchBytesMax = 55 << 20
 	// fetchWaitMax bounds how long one fetch may hold a connection.
+	// Limit: Time for which a Fetch request waits for records.
 	fetchWaitMax = 5 * time.Minute
 	// fetchManyPartitions is the number from which a fetch waits for fetchManyWaitMax at most: what it holds meanwhile is not little.
 	fetchManyPartitions = 2000

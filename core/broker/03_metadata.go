@@ -28,6 +28,7 @@ const (
 	// autoCreateTimeout bounds how long an answer waits for a topic that it creates; the client is told to come back afterwards.
 	autoCreateTimeout = 10 * time.Second
 	// autoCreateMax bounds how many topics one request creates.
+	// Limit: Topics that one request creates automatically.
 	autoCreateMax = 1000
 
 	operationsUnknown = -1 << 31

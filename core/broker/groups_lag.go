@@ -30,6 +30,7 @@ const (
 	// lagTimeout bounds how long a scrape waits for the coordinators of this node, and again for the partitions' leaders.
 	lagTimeout = time.Second
 	// lagSeriesMax bounds the topics of groups that have series: clients make groups as they like.
+	// Limit: Pairs of group and topic for which a node reports lag metrics.
 	lagSeriesMax = 1000
 	// lagOffsetsMax bounds the partitions that are looked at. Each that a group is behind in costs a read of its log's index.
 	lagOffsetsMax = 10_000

@@ -17,6 +17,7 @@ import (
 // doubled or lost request from confusing both ends. The cache is bounded; a client that gets no session works as well, with larger requests.
 const (
 	// sessionsMax is Kafka's max.incremental.fetch.session.cache.slots.
+	// Limit: Fetch sessions on a node.
 	sessionsMax = 1000
 	// sessionPartitionsMax bounds what all sessions remember together, at about 200 bytes each.
 	sessionPartitionsMax = 250_000

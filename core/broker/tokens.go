@@ -20,6 +20,7 @@ import (
 // and its HMAC as password. The HMAC is random: there is no delegation.token.secret.key that could leak.
 const (
 	// tokenLifeMax is how long a token can be renewed: Kafka's delegation.token.max.lifetime.ms.
+	// Limit: Lifetime of a delegation token, with its renewals.
 	tokenLifeMax = 7 * 24 * time.Hour
 	// tokenLife is how long it holds unless it is renewed: Kafka's delegation.token.expiry.time.ms.
 	tokenLife = 24 * time.Hour

@@ -23,14 +23,18 @@ const (
 	DefaultTTL = time.Hour
 	// TTLMax is Kafka's default retention of committed offsets. When the cluster forgets a gateway's position, all
 	// commands before that position have expired, so none can be replayed.
+	// Limit: Time after which a command expires at the latest.
 	TTLMax = 7 * 24 * time.Hour
 	// DefaultTimeout is how long a gateway waits for a device's response, unless the command sets a timeout.
 	DefaultTimeout = time.Minute
 	// PayloadBytesMax limits a command's payload. Gateways keep waiting commands in memory.
+	// Limit: Size of a command's payload.
 	PayloadBytesMax = 256 << 10
 	// ResponseBytesMax limits the part of a device's response that a status carries.
+	// Limit: Part of a device's response that a command's status keeps.
 	ResponseBytesMax = 64 << 10
 	// NameBytesMax limits device names, MQTT topics and the other texts of a record.
+	// Limit: Size of a device name or MQTT topic in a command.
 	NameBytesMax = 1024
 	// idBytesMax has room for a UUID with a prefix. The id is a level of MQTT topics and a part of URLs.
 	idBytesMax = 128

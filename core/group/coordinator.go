@@ -44,9 +44,10 @@ const (
 	DefaultTotalBytes      = 64 << 20
 	DefaultMetadataBytes   = 4096
 	DefaultOffsetRetention = 7 * 24 * time.Hour
-	DefaultMaxGroups       = 200_000 // about 300 MiB with one offset each
-	DefaultMaxShareSize    = 200
-	DefaultCleanInterval   = 10 * time.Minute
+	// Limit: Groups of one group coordinator.
+	DefaultMaxGroups     = 200_000 // about 300 MiB with one offset each
+	DefaultMaxShareSize  = 200
+	DefaultCleanInterval = 10 * time.Minute
 )
 
 // newMemberJoinTimeout bounds how long a new member may wait for its first generation: it has no

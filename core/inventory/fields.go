@@ -16,6 +16,7 @@ import (
 
 const (
 	// entriesMax limits the tags, the units, the gateways and the users of a device, which all bridges keep in memory.
+	// Limit: Tags of a device in the registry, and likewise its units, gateways and users.
 	entriesMax = 200
 	// intervalMax is above that of a meter that is read once a year.
 	intervalMax = 400 * 24 * time.Hour

@@ -10,6 +10,7 @@ import (
 )
 
 // selectorBytesMax limits a selector. It has room for some hundred names.
+// Limit: Size of a device selector.
 const selectorBytesMax = 16 << 10
 
 // Selector selects devices by their attributes. A nil Selector selects all.

@@ -24,9 +24,11 @@ const (
 	fixedHeaderBytes = 8
 
 	// frameBytesMaxUnauthenticated bounds what a stranger can make us read: no handshake is larger.
+	// Limit: Size of a request before the client has authenticated.
 	frameBytesMaxUnauthenticated = 64 << 10
 	// frameBytesMax is Kafka's default of socket.request.max.bytes. Clients put the batches of all partitions of a node into one
 	// request. With a smaller limit such a client stalls without an error.
+	// Limit: Size of a request.
 	frameBytesMax = 100 << 20
 	// groupFrameBytesMax bounds requests that carry opaque bytes of clients, the metadata and assignments of groups: the largest honest ones are a few MiB.
 	groupFrameBytesMax = 16 << 20
@@ -34,7 +36,8 @@ const (
 	// topics or partitions fit, with long names.
 	controlFrameBytesMax = 8 << 20
 	// produceTopicsMax and producePartitionsMax bound a Produce request before arrays are made for it.
-	produceTopicsMax     = 100_000
+	produceTopicsMax = 100_000
+	// Limit: Partitions in one Produce request.
 	producePartitionsMax = 200_000
 )
 

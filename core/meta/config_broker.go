@@ -84,8 +84,8 @@ var brokerLogKeys = []*ConfigKey{
 	brokerKey("log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", ReadOnly,
 		docKept+"Log start offsets are replicated through Raft."),
 	brokerKey("log.cleaner.threads", TypeInt, "1", PerBroker,
-		"Number of partitions that a node compacts concurrently. "+
-			"Each needs about 50 MiB of memory. Compaction uses only spare disk bandwidth.").
+		"Number of partitions that a node compacts concurrently. Each needs about 50 MiB of memory. "+
+			"Compaction uses only spare disk bandwidth. At most 16.").
 		limit(between(1, 16)).upTo(16),
 	brokerKey("log.cleaner.enable", TypeBoolean, "true", ReadOnly, "Whether log compaction is enabled."),
 	brokerKey("log.cleaner.io.max.bytes.per.second", TypeDouble, "1.7976931348623157E308", PerBroker,

@@ -23,7 +23,8 @@ const propertiesField = "properties"
 // propertyKeys lists every name that Properties accept. They are part of BrokerConfigs.
 var propertyKeys = slices.Concat([]*ConfigKey{
 	property("transaction.max.timeout.ms", 900_000, 1,
-		"The maximum transaction.timeout.ms that a producer may request.").alsoDynamic(),
+		"The maximum transaction.timeout.ms that a producer may request. Flink requests 3600000 by default.",
+	).alsoDynamic(),
 	property("transactional.id.expiration.ms", 604_800_000, 1,
 		"How long the coordinator keeps an unused transactional id.").alsoDynamic(),
 	property("offsets.retention.minutes", 10_080, 1,

@@ -176,6 +176,7 @@ var defaultTopicSettings = func() TopicSettings {
 }()
 
 // MessageBytesMax is the largest record batch that a partition accepts.
+// Limit: Largest `max.message.bytes`: the size of a record batch after compression.
 const MessageBytesMax = record.StoredBatchBytesMax
 
 // Topics' settings change the core's behaviour through TopicSettings only. What a change of each
@@ -186,7 +187,7 @@ var TopicConfigs = newConfigTable(topicLogKeys, topicCleanKeys, topicRecordKeys,
 
 var topicLogKeys = []*ConfigKey{
 	intKey("segment.bytes", 1<<30, atLeast(1<<20), func(s *TopicSettings) *int64 { return &s.SegmentBytes },
-		"Maximum size of a segment file. Retention and compaction apply to closed segments.",
+		"Maximum size of a segment file. Compaction and retention.bytes apply only to closed segments.",
 		same("log.segment.bytes")...),
 	hidden(intKey("internal.segment.bytes", 1<<30, atLeast(1024), func(s *TopicSettings) *int64 { return &s.SegmentBytes },
 		"Like segment.bytes without its lower limit, for tests.")),
@@ -228,12 +229,13 @@ var topicCleanKeys = []*ConfigKey{
 			`"delete" applies retention.ms and retention.bytes. "compact" keeps the last record of each key.`,
 		same("log.cleanup.policy")...),
 	longKey("retention.ms", 7*dayMs, atLeast(-1), func(s *TopicSettings) *int64 { return &s.RetentionMs },
-		"Retention time if cleanup.policy includes delete. "+
-			"A segment is deleted when its newest record is older than this. -1 means no limit.",
+		"Retention time if cleanup.policy includes delete, measured from a record's arrival and not from its "+
+			"timestamp. A segment, even the active one, is deleted when all its records have expired. -1 means "+
+			"no limit.",
 		ConfigSynonym{"log.retention.ms", 1}, ConfigSynonym{"log.retention.minutes", 60_000}, ConfigSynonym{"log.retention.hours", hourMs}),
 	longKey("retention.bytes", -1, atLeast(-1), func(s *TopicSettings) *int64 { return &s.RetentionBytes },
-		"Maximum size of a partition before its oldest segments are deleted, if cleanup.policy includes delete. "+
-			"-1 means no limit.",
+		"Maximum size of a partition before its oldest segments are deleted, if cleanup.policy includes "+
+			"delete. -1 means no limit. A partition can exceed it by one segment.",
 		same("log.retention.bytes")...),
 	longKey("delete.retention.ms", dayMs, atLeast(0), func(s *TopicSettings) *int64 { return &s.DeleteRetentionMs },
 		"Time for which a compacted topic keeps a tombstone (a record with a null value), so that a consumer reading "+
@@ -242,8 +244,8 @@ var topicCleanKeys = []*ConfigKey{
 	longKey("min.compaction.lag.ms", 0, atLeast(0), func(s *TopicSettings) *int64 { return &s.MinCompactionLagMs },
 		"Minimum age of a record before compaction can remove it.", same("log.cleaner.min.compaction.lag.ms")...),
 	longKey("max.compaction.lag.ms", math.MaxInt64, atLeast(1), func(s *TopicSettings) *int64 { return &s.MaxCompactionLagMs },
-		"Maximum time for which a record stays uncompacted. "+
-			"Like segment.ms, it also limits the time span of a segment.",
+		"Maximum time for which a record stays uncompacted. When it has passed, the next write closes the "+
+			"active segment.",
 		same("log.cleaner.max.compaction.lag.ms")...),
 	textKey("min.cleanable.dirty.ratio", TypeDouble, "0.5", ratio, setDirtyRatio,
 		"Minimum ratio of uncompacted data that triggers compaction. "+
@@ -265,7 +267,7 @@ var topicRecordKeys = []*ConfigKey{
 	levelKey("compression.zstd.level", 3, between(-131072, 22), func(s *TopicSettings) *int { return &s.ZstdLevel },
 		"The level used when compression.type is zstd.", same("compression.zstd.level")...),
 	intKey("max.message.bytes", 1048588, messageBytes, func(s *TopicSettings) *int64 { return &s.MaxMessageBytes },
-		"Maximum size of a record batch, including its header and after compression.",
+		"Maximum size of a record batch, including its header and after compression. At most 16777185.",
 		same("message.max.bytes")...).upTo(MessageBytesMax),
 	textKey("message.timestamp.type", TypeString, "CreateTime", oneOf("CreateTime", "LogAppendTime"),
 		func(s *TopicSettings, v string) { s.LogAppendTime = strings.TrimSpace(v) == "LogAppendTime" },
@@ -280,8 +282,9 @@ var topicRecordKeys = []*ConfigKey{
 			"Ignored with LogAppendTime.",
 		same("log.message.timestamp.after.max.ms")...),
 	levelKey("min.insync.replicas", 1, atLeast(1), func(s *TopicSettings) *int { return &s.MinInsyncReplicas },
-		"Minimum number of in-sync replicas for a write with acks=all. "+
-			"A majority of the replicas is always required, even if this value is lower.",
+		"Minimum number of in-sync replicas for a write with acks=all. A majority of the replicas is always "+
+			"required, even if this value is lower. If the value exceeds the replication factor, such writes are "+
+			"rejected.",
 		same("min.insync.replicas")...),
 	boolKey("unclean.leader.election.enable", func(s *TopicSettings) *bool { return &s.UncleanLeaderElection },
 		docKept+"A replica that lacks acknowledged records is never elected.", same("unclean.leader.election.enable")...).stays(),

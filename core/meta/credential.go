@@ -10,6 +10,7 @@ import (
 )
 
 // credentialsMax is how many SCRAM credentials a cluster has at most: every node holds them in memory, with some 200 bytes each.
+// Limit: SCRAM credentials in a cluster.
 const credentialsMax = 100_000
 
 // Mechanisms of SCRAM, as Kafka numbers them.

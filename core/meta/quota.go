@@ -8,6 +8,7 @@ import (
 )
 
 // quotasMax is how many entities with quotas a cluster has at most: every node holds them in memory.
+// Limit: Users, client ids and addresses with quotas.
 const quotasMax = 100_000
 
 // QuotaEntity is whom a quota holds for: what is nil does not matter, and "" is the default for those that have no quota of their own.

@@ -7,6 +7,7 @@ import (
 )
 
 // rightsMax is how many rights a cluster has at most: every node holds them in memory and checks requests against them.
+// Limit: ACLs in a cluster.
 const rightsMax = 100_000
 
 // Right is one of Kafka's ACLs: a principal may, or may not, do something from a host with resources whose name fits. Its numbers are Kafka's.

@@ -7,6 +7,7 @@ import (
 )
 
 // tokensMax is how many delegation tokens a cluster has at most: every node holds them in memory.
+// Limit: Delegation tokens in a cluster.
 const tokensMax = 100_000
 
 // Token is a delegation token (KIP-48): whoever has its secret acts for its owner until it expires. Times are in ms since 1970.

@@ -32,6 +32,7 @@ func OwnTopicLike(name string) string {
 }
 
 // topicNameMax is Kafka's limit, so that `<name>-<partition>` fits a file name.
+// Limit: Characters in a topic name.
 const topicNameMax = 249
 
 // NormalizedName returns what two topic names must not share: metrics cannot tell `.` from `_`.

@@ -17,6 +17,8 @@ const (
 	// the one whose last batch is oldest is forgotten, unless it has an open
 	// transaction. A gateway uses one producer id per lane, so this is room for a
 	// city; at about 200 bytes each it bounds a partition's state to 4 MB.
+	// Limit: Idempotent producers whose state a partition keeps. Beyond it, the one that has been idle longest is
+	// dropped.
 	MaxProducers = 20_000
 
 	noProducer = -1

@@ -10,6 +10,7 @@ import (
 // each holds the last stable offset back and must be remembered until its
 // marker comes, so they cannot be forgotten like producers. It is MaxProducers,
 // since a producer has one transaction at a time.
+// Limit: Open transactions in one partition.
 const MaxOpenTransactions = MaxProducers
 
 // AbortedTxn is one aborted transaction: its records lie between the offsets

@@ -9,17 +9,24 @@ import (
 // Limits of one message. docs/reference/decoding.md lists them.
 const (
 	// DepthMax limits the nesting of a document. Real devices use fewer than ten levels.
+	// Limit: Nesting of a payload.
 	DepthMax = 32
 	// FieldsMax limits the values in a document and the readings of a message. A buffered upload has a few thousand.
+	// Limit: Values in a payload, and readings of a message.
 	FieldsMax = 100_000
 	// NameBytesMax limits the names of devices, measures and zones.
+	// Limit: Size of the name of a device, measure or zone.
 	NameBytesMax = 512
 	// UnitBytesMax limits units and qualities.
+	// Limit: Size of a unit or a quality.
 	UnitBytesMax = 64
 	// TextBytesMax limits a text value.
+	// Limit: Size of a text value.
 	TextBytesMax = 4096
 	// LabelsMax and LabelBytesMax limit the labels of a reading, and the name and the value of each.
-	LabelsMax     = 32
+	// Limit: Labels of a reading.
+	LabelsMax = 32
+	// Limit: Size of a label's name, and of its value.
 	LabelBytesMax = 256
 	// NumberMax exceeds any measurement. Sums of larger numbers could overflow.
 	NumberMax = 1e100

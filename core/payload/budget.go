@@ -8,6 +8,7 @@ import (
 )
 
 // MeasuresMax limits the measures of one device. A large PLC or a monitored host has about a thousand.
+// Limit: Measures of one device.
 const MeasuresMax = 2000
 
 // A sender or a branch may have at most this many times as many series as are still free. Alone, a sender can therefore

@@ -240,6 +240,7 @@ func (g *Group) successor(q *Quorum) (meta.Server, bool) {
 }
 
 // votersMax: more voters of the metadata make every command slower and nothing safer.
+// Limit: Nodes that vote on the cluster's metadata.
 const votersMax = 7
 
 // MetadataVoters is how many of n nodes vote on the metadata: an odd number, since an even one survives no more failures than the odd

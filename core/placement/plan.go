@@ -11,6 +11,7 @@ import (
 
 const (
 	// partitionsPerRequestMax is Kafka's bound for one CreateTopics or CreatePartitions.
+	// Limit: Partitions that one request creates.
 	partitionsPerRequestMax = 10_000
 	// offsetsSegmentBytes is Kafka's offsets.topic.segment.bytes: a coordinator reads the whole
 	// partition when it takes over, so its segments are small and compacted early.

@@ -9,6 +9,7 @@ import (
 
 // shardsMax bounds the Raft groups of a cluster: each manual assignment with a new list of
 // replicas needs one, and idle groups are cheap but not free.
+// Limit: Shards (Raft groups) in a cluster.
 const shardsMax = 1024
 
 // spreader decides where partitions go. It is pure: an image, who is alive, and the partitions

@@ -14,6 +14,7 @@ const (
 	// accountsMax is how many accounts are remembered of those seen lately, and as many of those before. Each takes half a KiB and its names.
 	accountsMax = 10_000
 	// seriesMax bounds the entities that have metrics of their own: clients choose their ids as they like. The others are counted together.
+	// Limit: Users, client ids and addresses that have quota metrics of their own.
 	seriesMax = 1000
 )
 

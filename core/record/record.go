@@ -43,6 +43,7 @@ var (
 // RecordsBytesMax bounds the decompressed records of one batch: above the
 // largest frame (100 MiB), so that whatever was sent uncompressed is read
 // compressed too, and low enough for a bomb to be survived.
+// Limit: Size of a batch's records after decompression.
 const RecordsBytesMax = 128 << 20
 
 // MaxDecompressedBytes is RecordsBytesMax under its older name.

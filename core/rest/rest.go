@@ -31,6 +31,7 @@ import (
 
 // Limits of the server: it serves a few scrapers and people.
 const (
+	// Limit: Connections to a node's HTTP port.
 	connectionsMax  = 256
 	headBytesMax    = 16 << 10
 	requestBytesMax = 512 << 10 // the largest command in Base64; all connections together hold 128 MiB

@@ -18,10 +18,13 @@ import (
 
 const (
 	// BytesMax limits the text of all schemas together, because every node that serves them holds them in memory.
+	// Limit: Size of all schemas together.
 	BytesMax = 256 << 20
 	// EntriesMax limits the number of ids, versions and subjects together, for the same reason.
+	// Limit: Schema ids, versions and subjects together.
 	EntriesMax = 1_000_000
 	// SubjectBytesMax leaves room for a topic name of 249 bytes and a fully qualified record name.
+	// Limit: Size of a subject's name.
 	SubjectBytesMax = 1024
 )
 

@@ -12,6 +12,7 @@ import (
 const Redacted = "<redacted>"
 
 // bytesMax is far above any password, and above a token with many claims, which has a few KB.
+// Limit: Size of a password or token file.
 const bytesMax = 64 << 10
 
 // ReadFile returns the contents of a file without trailing line breaks. An empty file is an error.

@@ -22,14 +22,17 @@ const (
 // Limits of schemas. docs/reference/schema-rules.md lists them.
 const (
 	// TextBytesMax limits one schema. Confluent's registry stores a schema as one Kafka record, of at most this size.
+	// Limit: Size of one schema.
 	TextBytesMax = 1 << 20
 	// TotalBytesMax limits a schema together with all that it references.
 	TotalBytesMax = 8 << 20
 	// DepthMax limits the nesting of a schema's text and of a value. An Avro record takes three or four levels of JSON.
+	// Limit: Nesting of a schema's text, and of a value.
 	DepthMax = 200
 	// ReferenceDepthMax limits a chain of references. Large sets of .proto files have chains of about ten.
 	ReferenceDepthMax = 32
 	// ReferencesMax limits the schemas that one schema references, directly or through others.
+	// Limit: Schemas that one schema references, directly or through others.
 	ReferencesMax = 1000
 )
 

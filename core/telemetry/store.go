@@ -21,6 +21,7 @@ const (
 	// decompressedBytesMax is the largest one as it is read. Metrics are names that repeat, and shrink to a tenth.
 	decompressedBytesMax = 8 << 20
 	// clientsMax is how many clients a node keeps the metrics of. Further ones are told to come back later.
+	// Limit: Clients whose pushed metrics a node keeps.
 	clientsMax = 5000
 	// seriesMax bounds the metrics of all clients: each is a line of /metrics. What is more is dropped, and counted.
 	seriesMax = 50_000

@@ -43,6 +43,7 @@ const (
 
 const (
 	// partitionsMax of one transaction. All of them are in each of its records, and each needs a marker.
+	// Limit: Partitions in one transaction.
 	partitionsMax = 20_000
 	// patience is how long a request waits for the end of the transaction before. It is shorter than the timeouts of clients, which try again.
 	patience = 5 * time.Second

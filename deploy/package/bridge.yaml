@@ -1,5 +1,5 @@
 # Configuration of the bridge (sluice-bridge.service), which runs the dashboard, the history and the alerts. Omitted
-# settings have their defaults; see configuration.md in the manual. After a change:
+# settings have their defaults; see settings-bridge.md in the manual. After a change:
 #   sluice config check --kind bridge /etc/sluice/bridge.yaml
 #   systemctl restart sluice-bridge
 

@@ -1,4 +1,4 @@
-# Configuration of the connectors (sluice-connect.service). Omitted settings have their defaults; see configuration.md
+# Configuration of the connectors (sluice-connect.service). Omitted settings have their defaults; see settings-connect.md
 # in the manual. After a change:
 #   sluice config check --kind connect /etc/sluice/connect.yaml
 #   systemctl restart sluice-connect

@@ -1,4 +1,4 @@
-# Configuration of the core node (sluice.service). Omitted settings have their defaults; see configuration.md in the
+# Configuration of the core node (sluice.service). Omitted settings have their defaults; see settings-core.md in the
 # manual. After a change:
 #   sluice config check /etc/sluice/core.yaml
 #   systemctl restart sluice

@@ -1,4 +1,4 @@
-# Configuration of the gateway (sluice-edge.service). Omitted settings have their defaults; see configuration.md in the
+# Configuration of the gateway (sluice-edge.service). Omitted settings have their defaults; see settings-gateway.md in the
 # manual. After a change:
 #   systemctl reload sluice-edge       applies routing, users and certificates; devices stay connected
 #   systemctl restart sluice-edge      applies all other settings

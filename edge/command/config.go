@@ -7,15 +7,22 @@ import (
 
 // Config is the section `commands` of a gateway's configuration.
 type Config struct {
-	Enabled    bool          `yaml:"enabled"`
-	QueueLimit int           `yaml:"queueLimit"` // unfinished commands of one device
-	Poll       time.Duration `yaml:"poll"`       // how long the core holds a fetch of the command topic
+	// Fetch commands from the topic `sluice.commands.NAME`, where NAME is the gateway's name, and deliver them to
+	// devices. This implies `presence.enabled`.
+	Enabled bool `yaml:"enabled"`
+	// Maximum number of unfinished commands for one device. Further ones are refused.
+	QueueLimit int `yaml:"queueLimit"`
+	// How long the gateway's Fetch request waits for a command (long polling), up to 5m. A new command ends the wait at
+	// once.
+	Poll time.Duration `yaml:"poll"`
 }
 
 const (
 	// openMax and openBytesMax limit the unfinished commands of all devices, which are held in memory. They leave room
 	// for two commands to each of mqtt.maxConnections devices.
-	openMax      = 50_000
+	// Limit: Unfinished commands on a gateway.
+	openMax = 50_000
+	// Limit: Size of the unfinished commands on a gateway.
 	openBytesMax = 32 << 20
 	// finishedMax limits the ids that are remembered to recognise a duplicate or a late response.
 	finishedMax = 50_000

@@ -82,8 +82,10 @@ func (a *authority) issue(name string, public crypto.PublicKey, now time.Time, l
 
 const (
 	// rsaBitsMin: shorter keys can be broken.
+	// Limit: Bits of the shortest RSA key for which a gateway issues a certificate.
 	rsaBitsMin = 2048
 	// rsaBitsMax: to check what a longer one has signed takes long, and anybody may ask for it.
+	// Limit: Bits of the longest RSA key for which a gateway issues a certificate.
 	rsaBitsMax = 8192
 )
 

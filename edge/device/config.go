@@ -8,22 +8,41 @@ import (
 
 // Config says how devices are recognised, and what holds for those that have nothing of their own.
 type Config struct {
-	Rights              `yaml:",inline"`
-	Limits              Limits        `yaml:"limits"`
-	CertificateNames    []string      `yaml:"certificateNames"` // where the name of a device stands in its certificate; the first that is there counts
-	RevocationList      string        `yaml:"revocationList"`   // file
+	// - publish: [Topic filters](../devices/gateway-auth.md#permissions-and-rate-limits) to which a registered device
+	//   may publish if it has no filters of its own. They do not apply to anonymous devices or to users in the [users
+	//   file](settings-gateway.md#users-file).
+	// - subscribe: Like `devices.publish`, for subscriptions. If only one of the two is set, the other operation is
+	//   denied.
+	Rights `yaml:",inline"`
+	// - messagesPerSecond: Default message rate limit of a device. 0 means no limit.
+	// - bytesPerSecond: Default byte rate limit of a device. 0 means no limit.
+	// - messageBytes: Default maximum message size of a device. 0 means no limit.
+	Limits Limits `yaml:"limits"`
+	// Certificate fields that contain the device name: `cn`, `subject`, `serial` (the subject's `serialNumber`), `dns`,
+	// `uri` or `email`. The first field that is present is used.
+	CertificateNames []string `yaml:"certificateNames"`
+	// File of certificate revocation lists (CRLs, PEM or DER) from CAs other than the gateway's own.
+	RevocationList string `yaml:"revocationList"`
+	// Validity period of the certificates that the gateway issues.
 	CertificateLifetime time.Duration `yaml:"certificateLifetime"`
 	JWT                 JWT           `yaml:"jwt"`
-	Topic               string        `yaml:"topic"`    // of the fleet, which the process copies into the store; "": none
-	Interval            time.Duration `yaml:"interval"` // between two looks at it
+	// Kafka topic through which the gateways of a [fleet](../devices/fleet.md) share their device registrations.
+	Topic string `yaml:"topic"`
+	// Poll interval for `devices.topic`. Changes to device registrations on this gateway are published to that topic at
+	// once.
+	Interval time.Duration `yaml:"interval"`
 }
 
 // JWT has older names for some settings of tokens. The process reads them, and gives the gateway what checks tokens.
 type JWT struct {
-	Keys     string `yaml:"keys"`
-	Issuer   string `yaml:"issuer"`
+	// Former name of `tokens.keys`.
+	Keys string `yaml:"keys"`
+	// Former name of `tokens.issuer`.
+	Issuer string `yaml:"issuer"`
+	// Former name of `tokens.audience`, with a single value.
 	Audience string `yaml:"audience"`
-	Claim    string `yaml:"claim"` // that holds the device's name
+	// Former name of `tokens.userClaim`.
+	Claim string `yaml:"claim"`
 }
 
 // Default takes the common name of a certificate, and the subject of a token.

@@ -28,8 +28,10 @@ var (
 
 // Device is what is kept of one. It is JSON in the store and in the fleet's topic, and YAML in the file of users.
 type Device struct {
-	Name     string `json:"name" yaml:"name"`
-	Password string `json:"password,omitempty" yaml:"password"` // its hash; empty: none is right
+	// User name.
+	Name string `json:"name" yaml:"name"`
+	// Hash of the password, as `sluice-edge password` prints it.
+	Password string `json:"password,omitempty" yaml:"password"`
 	Rights   `yaml:",inline"`
 	Limits   Limits `json:"limits,omitzero" yaml:"limits"`
 	// Certificates are those of the gateway's authority that count, as certificateID writes them. An older one is as good as revoked.
@@ -62,6 +64,7 @@ func (c *credentials) empty() bool {
 }
 
 // nameBytesMax bounds a name: it is a header of each message, and part of topics.
+// Limit: Size of the name of a registered device.
 const nameBytesMax = 256
 
 // CheckName says what is wrong with the name of a new device. It becomes a level of topics, a client id and a common name.

@@ -8,9 +8,12 @@ import (
 
 // Limits bound what a device sends; 0: no bound.
 type Limits struct {
-	MessagesPerSecond int   `json:"messages_per_second,omitempty" yaml:"messagesPerSecond"`
-	BytesPerSecond    int64 `json:"bytes_per_second,omitempty" yaml:"bytesPerSecond"`
-	MessageBytes      int   `json:"message_bytes,omitempty" yaml:"messageBytes"`
+	// Message rate limit of the user.
+	MessagesPerSecond int `json:"messages_per_second,omitempty" yaml:"messagesPerSecond"`
+	// Byte rate limit of the user.
+	BytesPerSecond int64 `json:"bytes_per_second,omitempty" yaml:"bytesPerSecond"`
+	// Maximum message size of the user.
+	MessageBytes int `json:"message_bytes,omitempty" yaml:"messageBytes"`
 }
 
 // messageBytesMin is what the packets of a device need that publishes at all.

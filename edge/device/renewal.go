@@ -14,6 +14,7 @@ import (
 // issued later and may never have arrived. A certificate stays valid until the device has used a newer one.
 
 // certificatesMax is the certificate in use and the latest three that were issued after it.
+// Limit: Valid certificates of one device: the one in use and those issued after it.
 const certificatesMax = 4
 
 // addCertificate records a newly issued certificate. expires is in seconds since 1970; 0 if it is unknown.

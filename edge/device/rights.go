@@ -9,7 +9,9 @@ import (
 
 // Rights are topic filters. Without any, all topics are allowed. ${client} and ${user} stand for the device's own client id and name.
 type Rights struct {
-	Publish   []string `json:"publish,omitempty" yaml:"publish"`
+	// Topic filters to which the user may publish.
+	Publish []string `json:"publish,omitempty" yaml:"publish"`
+	// Topic filters to which the user may subscribe.
 	Subscribe []string `json:"subscribe,omitempty" yaml:"subscribe"`
 }
 

@@ -20,6 +20,7 @@ import (
 const (
 	commandsPath = "/v1/commands"
 	// pollWaitMax limits how long a poll holds one of the connectionsMax connections.
+	// Limit: Time for which an HTTP device can wait for a command in one request.
 	pollWaitMax = 5 * time.Minute
 )
 

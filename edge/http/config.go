@@ -8,11 +8,16 @@ import (
 
 // Config of the HTTP listener, as the gateway's file has it.
 type Config struct {
-	Listen       string        `yaml:"listen"`
-	TLSListen    string        `yaml:"tlsListen"` // HTTPS, with the certificate of mqtt.tls; "": off
-	MaxBodyBytes int           `yaml:"maxBodyBytes"`
-	MaxBatch     int           `yaml:"maxBatch"` // messages of one batch
-	Timeout      time.Duration `yaml:"timeout"`  // to read a request, and to wait for the disk
+	// Listen address for HTTP ingest, `/healthz`, `/status` and `/metrics`.
+	Listen string `yaml:"listen"`
+	// Listen address for HTTPS: ingest, device enrolment and `/healthz`. It uses the certificate of `mqtt.tls`.
+	TLSListen string `yaml:"tlsListen"`
+	// Maximum size of a request body.
+	MaxBodyBytes int `yaml:"maxBodyBytes"`
+	// Maximum number of messages in one request.
+	MaxBatch int `yaml:"maxBatch"`
+	// Timeout for reading a request, and for writing its messages to disk.
+	Timeout time.Duration `yaml:"timeout"`
 }
 
 // Default is localhost.

@@ -19,6 +19,7 @@ import (
 // Bounds of what a connection reads ahead, and of its patience.
 const (
 	// headBytesMax is for the request line and all headers; tokens of a few KB fit.
+	// Limit: Size of an HTTP request's line and headers.
 	headBytesMax = 8 << 10
 	// readBytes is one read of a head. Small requests come whole with it.
 	readBytes = 2 << 10

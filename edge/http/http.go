@@ -62,6 +62,7 @@ type Options struct {
 
 // Bounds of the server.
 const (
+	// Limit: HTTP connections.
 	connectionsMax = 4096
 	// writeTimeout is how long a client may take to read an answer.
 	writeTimeout = 20 * time.Second

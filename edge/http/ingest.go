@@ -25,6 +25,7 @@ import (
 const (
 	ingestPath = "/v1/ingest/"
 	// topicBytesMax is MQTT's bound of a topic.
+	// Limit: Size of the topic of an HTTP message.
 	topicBytesMax = 65535
 	// anonymousClient is the header mqtt.client of who does not say who he is.
 	anonymousClient = payload.AnonymousHTTP

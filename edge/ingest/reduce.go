@@ -28,10 +28,14 @@ const (
 
 // DeadBand omits readings that are close to the last one that was stored.
 type DeadBand struct {
-	Absolute  float64            `yaml:"absolute"`  // in the reading's unit
-	Percent   float64            `yaml:"percent"`   // of the last stored value; the wider band applies
-	Measures  map[string]float64 `yaml:"measures"`  // absolute bands that replace both, by measure
-	Heartbeat time.Duration      `yaml:"heartbeat"` // after this time a reading is stored even if it is unchanged
+	// Width of the band, in the reading's unit.
+	Absolute float64 `yaml:"absolute"`
+	// Width of the band, in percent of the last stored value. If `absolute` is also set, the wider band applies.
+	Percent float64 `yaml:"percent"`
+	// Absolute bands by measure, which replace `absolute` and `percent`.
+	Measures map[string]float64 `yaml:"measures"`
+	// Time after which a reading is stored even if it is unchanged.
+	Heartbeat time.Duration `yaml:"heartbeat"`
 }
 
 // Width returns how far a measure may differ from its last stored value and still be omitted.

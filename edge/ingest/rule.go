@@ -14,28 +14,54 @@ import (
 // Rule maps messages to the core. The first rule whose filter matches decides. Templates may name ${topic}, ${client}, ${qos},
 // ${user}, ${gateway}, and ${1}, ${2}... for the levels of the MQTT topic, counted from 1.
 type Rule struct {
-	Filter    string            `yaml:"filter"`    // MQTT topic filter
-	Topic     string            `yaml:"topic"`     // core topic, a template
-	Key       string            `yaml:"key"`       // a template; default ${topic}; "-" for no key
-	Headers   map[string]string `yaml:"headers"`   // added to the standard ones; templates
-	NoHeaders bool              `yaml:"noHeaders"` // leaves the standard headers out
-	Timestamp string            `yaml:"timestamp"` // "gateway" (default), "senml", or "json:<field>": see times.go; json:a.0.b looks deeper
-	Timezone  string            `yaml:"timezone"`  // of times in payloads that name none, as Europe/Paris; default UTC
-	Format    string            `yaml:"format"`    // of the payload: "auto" (default), "json", "cbor", "senml-json", "senml-cbor", "raw"
-	Lane      string            `yaml:"lane"`      // of the uplink (uplink.lanes): the first ones overtake the others; default: DefaultLane
-	Normalise string            `yaml:"normalise"` // "" (as it came), "json", "senml" (resolved, one JSON record per measurement)
+	// MQTT topic filter. The first matching route applies.
+	Filter string `yaml:"filter"`
+	// Destination topic in the core. It may contain
+	// [placeholders](../devices/gateway-routes.md#route-messages-to-topics), such as `${client}`, or `${1}` for the
+	// first level of the MQTT topic.
+	Topic string `yaml:"topic"`
+	// Record key, with the same placeholders as `routing[].topic`. `-` means no key. The default is the MQTT topic;
+	// with `decode`, it is the device name.
+	Key string `yaml:"key"`
+	// Additional record headers by name, with the same placeholders as `routing[].topic`.
+	Headers map[string]string `yaml:"headers"`
+	// Omit the standard [record headers](../devices/gateway-routes.md#record-headers), except the `ingest.` headers.
+	// Decoded readings still have `gateway.time`.
+	NoHeaders bool `yaml:"noHeaders"`
+	// Source of the record timestamp: `gateway` (the arrival time; the default), `senml`, or `json:FIELD`.
+	Timestamp string `yaml:"timestamp"`
+	// Time zone that this route assumes for payload timestamps without a UTC offset. If empty, the top-level `timezone`
+	// setting applies.
+	Timezone string `yaml:"timezone"`
+	// Payload format: `auto` (the default), `json`, `cbor`, `senml-json`, `senml-cbor` or `raw`.
+	Format string `yaml:"format"`
+	// [Priority lane](../devices/gateway-buffer.md#prioritise-urgent-messages) of the route's messages: a name from
+	// `uplink.lanes`. If empty, the lane `default`.
+	Lane string `yaml:"lane"`
+	// `json` converts the payload to JSON. `senml` resolves a SenML pack into one JSON record per measurement. If
+	// empty, the payload is stored unchanged.
+	Normalise string `yaml:"normalise"`
 
-	Decode       bool `yaml:"decode"`       // stores one record per reading, in the canonical format
-	KeepOriginal bool `yaml:"keepOriginal"` // with Decode: also stores messages that were decoded completely
+	// Store one record per reading instead of the message.
+	Decode bool `yaml:"decode"`
+	// With `decode`, always store the original message as well as its readings. By default, the original is dropped if
+	// it was decoded completely.
+	KeepOriginal bool `yaml:"keepOriginal"`
 
-	// Window implies Decode. Without either of them, DeadBand stores or omits whole messages.
-	DeadBand    *DeadBand     `yaml:"deadBand"`
-	Window      time.Duration `yaml:"window"`      // stores one aggregate of a series' numbers per window
-	WindowGrace time.Duration `yaml:"windowGrace"` // how long a window stays open after its end
+	// Omit [readings or whole messages](../devices/narrow-links.md#whole-messages-or-single-readings) whose values are
+	// close to the last stored ones. See [Dead band](../devices/narrow-links.md#dead-band).
+	DeadBand *DeadBand `yaml:"deadBand"`
+	// Length of the aggregation window, in whole seconds up to 24h. For each window, the gateway stores one
+	// [aggregate](../devices/narrow-links.md#window-aggregates) per device and numeric measure. A window implies
+	// `decode`. 0 disables aggregation.
+	Window time.Duration `yaml:"window"`
+	// How long an aggregation window (`routing[].window`) stays open after its end, from 1s to 24h. 0 means 5s.
+	WindowGrace time.Duration `yaml:"windowGrace"`
 }
 
 // Limits of rules, so that a mistake in a file is found when it is read.
 const (
+	// Limit: Routes.
 	rulesMax = 10_000 // each message walks the list until one matches
 	// DefaultLane is the uplink's lane for rules that name none.
 	DefaultLane = "default"

@@ -26,38 +26,60 @@ const (
 	// baudDefault and even parity are the defaults of the Modbus serial line specification.
 	baudDefault = 19200
 	// registersMax and bitsMax are the protocol's limits of one read.
+	// Limit: Registers in one Modbus request.
 	registersMax = 125
 	bitsMax      = 2000
 	// linesMax and unitsMax catch a generated file that has gone wrong. Each line has a goroutine and a socket.
+	// Limit: Modbus lines.
 	linesMax = 1000
+	// Limit: Modbus units.
 	unitsMax = 1000
 )
 
 // Line is one entry of the list "modbus" in a gateway's file: a TCP connection or a serial line, and the units on it.
 type Line struct {
-	URL      string        `yaml:"url"` // tcp://host:502, rtu:///dev/ttyUSB0 or rtu+tcp://host:port
-	Baud     int           `yaml:"baud"`
-	Parity   string        `yaml:"parity"` // even, odd or none
-	StopBits int           `yaml:"stopBits"`
-	Timeout  time.Duration `yaml:"timeout"` // of one response
-	Pause    time.Duration `yaml:"pause"`   // before each request
-	Units    []Unit        `yaml:"units"`
+	// `tcp://HOST:PORT`, `rtu:///dev/DEVICE` for a serial line, or `rtu+tcp://HOST:PORT` for RTU through a serial
+	// converter. The default port is 502.
+	URL string `yaml:"url"`
+	// Baud rate of a serial line, from 300 to 921600. 0 means 19200.
+	Baud int `yaml:"baud"`
+	// Parity of a serial line: `even` (the default), `odd` or `none`.
+	Parity string `yaml:"parity"`
+	// Stop bits of a serial line: 1 or 2. 0 means 1.
+	StopBits int `yaml:"stopBits"`
+	// Timeout for connecting and for each response, at most 1m. On a serial line the transmission time is added. 0
+	// means 1s.
+	Timeout time.Duration `yaml:"timeout"`
+	// Wait before each request, for devices that need a rest between requests.
+	Pause time.Duration `yaml:"pause"`
+	Units []Unit        `yaml:"units"`
 }
 
 // Unit is a device on a line.
 type Unit struct {
-	Name     string        `yaml:"name"` // the device of its readings and commands
-	ID       *int          `yaml:"id"`   // default 1
-	Map      string        `yaml:"map"`  // file of the register map
-	Zone     string        `yaml:"zone"`
+	// Name of the Modbus unit. It is used as the device name in readings, commands and presence (online state).
+	Name string `yaml:"name"`
+	// Unit id (slave address): 1 to 247 with RTU, 0 to 255 with TCP. If empty, 1.
+	ID *int `yaml:"id"`
+	// File of the [register map](register-maps.md), in CSV or YAML. It is read at the start.
+	Map string `yaml:"map"`
+	// Zone of the unit's readings: an area by which the dashboard and alerts group devices.
+	Zone string `yaml:"zone"`
+	// Poll interval, from 100ms to 24h. 0 means 10s.
 	Interval time.Duration `yaml:"interval"`
-	Order    string        `yaml:"order"` // of the points that name none
+	// Byte order of the values for which the register map sets none: `ABCD` (the default), `CDAB`, `BADC` or `DCBA`.
+	Order string `yaml:"order"`
 
-	MaxGap       int `yaml:"maxGap"`       // unmapped addresses that a read may span
-	MaxRegisters int `yaml:"maxRegisters"` // of one read
+	// Two values can be read in one request if at most this many unmapped addresses lie between them.
+	MaxGap int `yaml:"maxGap"`
+	// Maximum number of registers in one request. 0 means 125. A request for coils or discrete inputs may read 16 times
+	// as many.
+	MaxRegisters int `yaml:"maxRegisters"`
 
-	Writes        bool `yaml:"writes"`        // commands may write the map's writable points
-	WriteMultiple bool `yaml:"writeMultiple"` // use functions 15 and 16 also for one coil or register
+	// Allow commands to write the values that the register map marks as `writable`. It requires `commands.enabled`.
+	Writes bool `yaml:"writes"`
+	// Write with functions 15 and 16 only, for devices that lack 5 and 6.
+	WriteMultiple bool `yaml:"writeMultiple"`
 }
 
 // endpoint is a parsed URL.

@@ -20,8 +20,10 @@ import (
 
 const (
 	// pointsMax limits the points of a map. The readings of one poll are stored together; a large meter has 500.
+	// Limit: Points in a register map.
 	pointsMax = 5000
 	// mapBytesMax limits the file, which may have long descriptions.
+	// Limit: Size of a register map's file.
 	mapBytesMax = 8 << 20
 	// headerRowsMax is how many rows of a CSV file are searched for the header.
 	headerRowsMax = 50

@@ -12,44 +12,68 @@ import (
 
 // Config of the MQTT listeners, as the gateway's file has it.
 type Config struct {
-	Listen    string          `yaml:"listen"` // plain TCP; "" is off
+	// Listen address for MQTT. An empty value disables the listener.
+	Listen    string          `yaml:"listen"`
 	TLS       TLSConfig       `yaml:"tls"`
 	WebSocket WebSocketConfig `yaml:"webSocket"`
 
-	MaxConnections    int           `yaml:"maxConnections"`
-	MaxSessions       int           `yaml:"maxSessions"`    // with and without a connection
-	MaxPacketBytes    int           `yaml:"maxPacketBytes"` // of one packet from a device
-	ReceiveMaximum    int           `yaml:"receiveMaximum"` // unacknowledged messages of one device; one of MQTT 3.1.1 is not read further
-	TopicAliasMaximum int           `yaml:"topicAliasMaximum"`
-	KeepAliveMax      time.Duration `yaml:"keepAliveMax"` // MQTT 5: told to devices that ask for longer or none; 0: whatever they ask
-	SessionExpiryMax  time.Duration `yaml:"sessionExpiryMax"`
-	Window            int           `yaml:"window"`         // unacknowledged messages to one subscriber
-	QueueMessages     int           `yaml:"queueMessages"`  // waiting for one subscriber
-	QueueBytes        int64         `yaml:"queueBytes"`     // waiting for one subscriber
-	RetainedMax       int           `yaml:"retainedMax"`    // messages
-	ConnectTimeout    time.Duration `yaml:"connectTimeout"` // from the connection to its CONNECT
-	WriteTimeout      time.Duration `yaml:"writeTimeout"`   // a device that does not read for so long is cut off
+	// Maximum number of connections.
+	MaxConnections int `yaml:"maxConnections"`
+	// Maximum number of sessions, connected or not.
+	MaxSessions int `yaml:"maxSessions"`
+	// Maximum size of a packet from a device.
+	MaxPacketBytes int `yaml:"maxPacketBytes"`
+	// Maximum number of unacknowledged messages from one device.
+	ReceiveMaximum int `yaml:"receiveMaximum"`
+	// Maximum number of topic aliases of one device.
+	TopicAliasMaximum int `yaml:"topicAliasMaximum"`
+	// Maximum keep-alive interval of an MQTT 5 device. 0 means no limit.
+	KeepAliveMax time.Duration `yaml:"keepAliveMax"`
+	// Maximum time for which a session is kept after its connection closes.
+	SessionExpiryMax time.Duration `yaml:"sessionExpiryMax"`
+	// Maximum number of unacknowledged messages to one subscriber.
+	Window int `yaml:"window"`
+	// Maximum number of messages queued for one subscriber.
+	QueueMessages int `yaml:"queueMessages"`
+	// Maximum size of the messages queued for one subscriber.
+	QueueBytes int64 `yaml:"queueBytes"`
+	// Maximum number of retained messages.
+	RetainedMax int `yaml:"retainedMax"`
+	// Time allowed between opening a connection and its CONNECT packet.
+	ConnectTimeout time.Duration `yaml:"connectTimeout"`
+	// A device that reads nothing for this long is disconnected.
+	WriteTimeout time.Duration `yaml:"writeTimeout"`
 }
 
 // TLSConfig is a second listener with TLS.
 type TLSConfig struct {
-	Listen   string `yaml:"listen"` // "" is off
-	Cert     string `yaml:"cert"`   // PEM files
-	Key      string `yaml:"key"`
-	ClientCA string `yaml:"clientCA"` // who signs devices' certificates, beside the gateway's own authority
-	// ClientAuth says with ClientCA whether devices must show a certificate (required), or may log in by password or token, too (optional).
+	// Listen address for MQTT over TLS.
+	Listen string `yaml:"listen"`
+	// Server certificate (PEM).
+	Cert string `yaml:"cert"`
+	// Private key of the server certificate (PEM).
+	Key string `yaml:"key"`
+	// CA certificate (PEM) for device certificates (mTLS), in addition to the gateway's own CA.
+	ClientCA string `yaml:"clientCA"`
+	// Applies only if `mqtt.tls.clientCA` is set. `required`: every TLS connection must present a certificate;
+	// plaintext listeners still accept passwords. `optional`: a password or token is enough.
 	ClientAuth string `yaml:"clientAuth"`
-	Legacy     bool   `yaml:"legacy"` // also TLS 1.0 and 1.1 and key exchange by RSA, for modems that know nothing newer
+	// Also accept TLS 1.0, TLS 1.1 and RSA key exchange, for old modems.
+	Legacy bool `yaml:"legacy"`
 
 	Config *tls.Config `yaml:"-"` // instead of the files: certificates that reload
 }
 
 // WebSocketConfig is a listener for browsers.
 type WebSocketConfig struct {
-	Listen    string   `yaml:"listen"`    // "" is off
-	TLSListen string   `yaml:"tlsListen"` // with the certificate of TLSConfig
-	Path      string   `yaml:"path"`
-	Origins   []string `yaml:"origins"` // allowed in a browser's Origin; none: the page's own host only; "*": any
+	// Listen address for MQTT over WebSocket. An empty value disables the listener.
+	Listen string `yaml:"listen"`
+	// Listen address for MQTT over WebSocket with TLS. It uses the certificate of `mqtt.tls`.
+	TLSListen string `yaml:"tlsListen"`
+	// URL path of the WebSocket endpoint. `/` is also served.
+	Path string `yaml:"path"`
+	// Browser origins that may connect, such as `https://city.example`, or `*` for all. If empty, only the same host.
+	Origins []string `yaml:"origins"`
 }
 
 // Values of TLSConfig.ClientAuth.
@@ -80,6 +104,7 @@ func Default() Config {
 }
 
 // packetBytesMax is MQTT's own bound of a packet's remaining length.
+// Limit: Largest `mqtt.maxPacketBytes`.
 const packetBytesMax = 268_435_455
 
 // Validate names the field and the value that are wrong.

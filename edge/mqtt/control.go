@@ -146,6 +146,7 @@ func checkConnect(first byte, body []byte) (version byte, code packets.Code) {
 }
 
 // clientIDBytesMax bounds what every message of the device carries as a header.
+// Limit: Size of an MQTT client id.
 const clientIDBytesMax = 1024
 
 func validConnectFlags(flags, version byte) bool {

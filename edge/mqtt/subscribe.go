@@ -10,6 +10,7 @@ import (
 )
 
 // filtersMax bounds the subscriptions of one session.
+// Limit: Subscriptions of one MQTT session.
 const filtersMax = 10_000
 
 // handleSubscribe grants filters, then sends what is retained for them. Of a session that lasts they are stored before the SUBACK.

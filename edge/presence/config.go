@@ -15,11 +15,18 @@ const (
 
 // Config is the section `presence` of a gateway's configuration.
 type Config struct {
-	Enabled     bool          `yaml:"enabled"`
-	Identity    string        `yaml:"identity"`    // what names a device, in presence and in commands
-	Heartbeat   time.Duration `yaml:"heartbeat"`   // between the records that show that the gateway is alive
-	Grace       time.Duration `yaml:"grace"`       // a device that reconnects within it stays online
-	HTTPTimeout time.Duration `yaml:"httpTimeout"` // an HTTP device stays online this long after a request
+	// Write the connection state of each device to the topic `sluice.presence`.
+	Enabled bool `yaml:"enabled"`
+	// How devices are identified: by authenticated name (`user`) or by client id (`client`). Anonymous devices are
+	// always identified by client id.
+	Identity string `yaml:"identity"`
+	// Interval at which the gateway reports that it is alive. If the reports stop, the
+	// [state](../devices/presence.md#states) of its devices becomes `unknown`.
+	Heartbeat time.Duration `yaml:"heartbeat"`
+	// An MQTT device that reconnects within this time stays online.
+	Grace time.Duration `yaml:"grace"`
+	// How long an HTTP device stays online after its last request.
+	HTTPTimeout time.Duration `yaml:"httpTimeout"`
 }
 
 // Default returns the default settings, with which presence is disabled.

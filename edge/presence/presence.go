@@ -24,6 +24,7 @@ import (
 const FileName = "presence.state"
 
 // devicesMax limits memory during an outage, when devices with random client ids leave a record each.
+// Limit: Devices whose presence a gateway tracks.
 const devicesMax = 200_000
 
 // Options configure Open.

@@ -16,7 +16,9 @@ import (
 
 const (
 	// sourcesMax and filtersMax catch a generated file that has gone wrong. A site has a few of each.
+	// Limit: MQTT sources.
 	sourcesMax = 100
+	// Limit: Topic filters of one MQTT source.
 	filtersMax = 1000
 
 	keepAliveDefault = time.Minute
@@ -26,25 +28,41 @@ const (
 
 // Config is one entry of the list "mqttSources" in a gateway's file.
 type Config struct {
-	Name         string        `yaml:"name"`   // the client id in its records
-	Broker       string        `yaml:"broker"` // tcp://host:1883 or ssl://host:8883
-	Filters      []string      `yaml:"filters"`
-	QoS          *int          `yaml:"qos"`     // 1, the default, or 0
-	Version      string        `yaml:"version"` // of MQTT: 3.1.1, the default, or 5
-	ClientID     string        `yaml:"clientId"`
-	User         string        `yaml:"user"`
-	Password     string        `yaml:"password"`
-	PasswordFile string        `yaml:"passwordFile"`
-	KeepAlive    time.Duration `yaml:"keepAlive"`
-	SkipRetained bool          `yaml:"skipRetained"`
-	TLS          TLS           `yaml:"tls"`
+	// Name of the source. It appears in metrics and in the `mqtt.client` header of the source's records.
+	Name string `yaml:"name"`
+	// `tcp://HOST:PORT`, or `ssl://HOST:PORT` for TLS; `mqtt://` and `mqtts://` mean the same. The default port is
+	// 1883, or 8883 with TLS.
+	Broker string `yaml:"broker"`
+	// MQTT topic filters to subscribe to.
+	Filters []string `yaml:"filters"`
+	// QoS of the subscriptions: 1 (the default) with a persistent session, or 0 with a clean session.
+	QoS *int `yaml:"qos"`
+	// MQTT version: `3.1.1` (the default) or `5`.
+	Version string `yaml:"version"`
+	// Client id, which identifies the session at the broker. If empty, `sluice-GATEWAY-SOURCE`, with the names of the
+	// gateway and the source.
+	ClientID string `yaml:"clientId"`
+	// User name at the broker.
+	User string `yaml:"user"`
+	// Password at the broker. Prefer `passwordFile`.
+	Password string `yaml:"password"`
+	// File with the password, read again for each connection.
+	PasswordFile string `yaml:"passwordFile"`
+	// MQTT keep-alive interval. 0 means 1m.
+	KeepAlive time.Duration `yaml:"keepAlive"`
+	// Do not store the retained messages that the broker sends for a subscription.
+	SkipRetained bool `yaml:"skipRetained"`
+	TLS          TLS  `yaml:"tls"`
 }
 
 // TLS names PEM files. Without a CA, the system's CAs verify the broker.
 type TLS struct {
-	CA   string `yaml:"ca"`
+	// CA certificate (PEM) of the broker. If empty, the system's CAs.
+	CA string `yaml:"ca"`
+	// Client certificate (PEM), for mTLS.
 	Cert string `yaml:"cert"`
-	Key  string `yaml:"key"`
+	// Private key of the client certificate.
+	Key string `yaml:"key"`
 }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)

@@ -15,6 +15,7 @@ import (
 
 // packetBytesMax limits the part of a packet that is read into memory. It is far above the 1 MiB that a topic accepts
 // by default, because a message may compress well.
+// Limit: Size of a message from an MQTT source.
 const packetBytesMax = 16 << 20
 
 var errNotMQTT = errors.New("the broker sent an invalid packet: check the port, and whether it requires TLS (ssl://)")

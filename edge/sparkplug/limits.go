@@ -8,6 +8,7 @@ import (
 
 const (
 	// nodesMax limits the edge nodes. It is half the default limit on connections; a large site has a few hundred.
+	// Limit: Sparkplug B edge nodes of a gateway.
 	nodesMax = 10_000
 	// bytesMax limits the memory of all nodes: about 200,000 metrics.
 	bytesMax = 32 << 20

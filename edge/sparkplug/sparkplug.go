@@ -18,7 +18,7 @@ import (
 
 // Config is the section "sparkplug" of a gateway's file.
 type Config struct {
-	// RequestRebirth is off by default, because another host application may be responsible for the nodes.
+	// Send a rebirth request to a Sparkplug B node after a sequence gap or an unknown alias.
 	RequestRebirth bool `yaml:"requestRebirth"`
 }
 

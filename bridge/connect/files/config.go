@@ -26,13 +26,23 @@ const (
 
 // Options configures a sink. It is the section files of a connector, and has either Dir or Location.
 type Options struct {
-	Name    string   `yaml:"-"`       // of the connector
-	Dir     string   `yaml:"dir"`     // used by only one process of the connector
-	Format  string   `yaml:"format"`  // CSV, JSONLines or Parquet
-	Columns []string `yaml:"columns"` // optional columns of CSV and Parquet files
+	Name string `yaml:"-"` // of the connector
+	// Output directory for hourly files. No other process may write to it.
+	Dir string `yaml:"dir"`
+	// `csv`, `jsonl` or `parquet`. The default is `csv` with `dir`, and `parquet` with `location`.
+	Format string `yaml:"format"`
+	// Optional columns for CSV and Parquet, from those listed for `postgres.columns`. Parquet files written to
+	// `files.location` have all of them by default.
+	Columns []string `yaml:"columns"`
 
-	Location      string        `yaml:"location"` // s3://BUCKET/PREFIX or a directory, shared by all processes
-	Rows          string        `yaml:"rows"`     // Readings or Records
+	// Destination for [files partitioned by date](../data/connect-s3.md), as an alternative to `dir`:
+	// `s3://BUCKET/PREFIX` or a directory. All processes that run the connector can share it.
+	Location string `yaml:"location"`
+	// Applies to Parquet files in `files.location`. `readings` (the default) writes one row per reading. `records`
+	// writes one row per Kafka record, with the fields of its registered schema.
+	Rows string `yaml:"rows"`
+	// Longest time that rows wait in memory before they are written to `files.location`. 0 means 10m; the minimum is
+	// 100ms.
 	FlushInterval time.Duration `yaml:"flushInterval"`
 }
 

@@ -17,22 +17,34 @@ const measurementDefault = "readings"
 
 // Options configures a sink. It is the section influx of a connector.
 type Options struct {
-	URL string `yaml:"url"` // of the server, without the path of its write endpoint
+	// Address of the [InfluxDB or VictoriaMetrics](../data/connect-influx.md) server, without `/write`.
+	URL string `yaml:"url"`
 
-	Database        string `yaml:"database"` // InfluxDB 1
+	// Database of InfluxDB 1.
+	Database string `yaml:"database"`
+	// Retention policy of InfluxDB 1. If empty, the database's default applies.
 	RetentionPolicy string `yaml:"retentionPolicy"`
-	Org             string `yaml:"org"` // InfluxDB 2
-	Bucket          string `yaml:"bucket"`
+	// Organization of InfluxDB 2.
+	Org string `yaml:"org"`
+	// Bucket of InfluxDB 2.
+	Bucket string `yaml:"bucket"`
 
-	// The files are read for each request.
-	User         string `yaml:"user"`
+	// User for basic authentication.
+	User string `yaml:"user"`
+	// File that contains the user's password.
 	PasswordFile string `yaml:"passwordFile"`
-	TokenFile    string `yaml:"tokenFile"`
+	// File that contains an API token of InfluxDB 2. If `bucket` is not set, the token is sent as a bearer token.
+	TokenFile string `yaml:"tokenFile"`
 
-	Measurement string        `yaml:"measurement"`
-	Columns     []string      `yaml:"columns"`   // optional fields
-	Tags        []string      `yaml:"tags"`      // labels that become tags; "*" for all
-	Retention   time.Duration `yaml:"retention"` // of the server; 0: the server reports it
+	// Measurement of the points. The default is `readings`.
+	Measurement string `yaml:"measurement"`
+	// Optional fields, from those listed for `postgres.columns`.
+	Columns []string `yaml:"columns"`
+	// Labels that become tags, or `*` for all. Readings that differ only in another label overwrite each other.
+	Tags []string `yaml:"tags"`
+	// [Retention period](../data/connect-influx.md#retention-partial-writes-and-errors) of the VictoriaMetrics server;
+	// the sink rejects older readings. Needed only if the server's `/metrics` does not report the period.
+	Retention time.Duration `yaml:"retention"`
 }
 
 // IsSet implements connect.SinkConfig.

@@ -8,11 +8,16 @@ import (
 
 // Options configures a sink. It is the section postgres of a connector.
 type Options struct {
-	Name    string   `yaml:"-"`       // of the connector; identifies its offsets
-	URL     string   `yaml:"url"`     // postgres://user@host/database or key=value pairs; PGPASSWORD and ~/.pgpass apply
-	Table   string   `yaml:"table"`   // optionally qualified with a schema
-	Rows    string   `yaml:"rows"`    // Readings or Records
-	Columns []string `yaml:"columns"` // optional columns of a table of readings
+	Name string `yaml:"-"` // of the connector; identifies its offsets
+	// Database URL: `postgres://user@host/database`.
+	URL string `yaml:"url"`
+	// Table, optionally as `schema.table`. It is created if it does not exist.
+	Table string `yaml:"table"`
+	// `readings` (the default) writes one row per decoded reading. `records` writes one row per Kafka record.
+	Rows string `yaml:"rows"`
+	// Optional columns: `type`, `text`, `integer`, `labels`, `quality`, `name`, `lat`, `lon`, `window_count`,
+	// `window_min`, `window_max`, `window_sum`.
+	Columns []string `yaml:"columns"`
 }
 
 // IsSet implements connect.SinkConfig.

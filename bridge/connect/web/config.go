@@ -4,9 +4,12 @@ import "sluice/bridge/connect"
 
 // Options configures a sink. It is the section http of a connector.
 type Options struct {
-	URL       string            `yaml:"url"`
-	Headers   map[string]string `yaml:"headers"`
-	TokenFile string            `yaml:"tokenFile"` // holds a bearer token; read for each request
+	// URL to which records are sent.
+	URL string `yaml:"url"`
+	// Headers of each request.
+	Headers map[string]string `yaml:"headers"`
+	// File that contains a token for `Authorization: Bearer`.
+	TokenFile string `yaml:"tokenFile"`
 }
 
 // IsSet implements connect.SinkConfig.

@@ -28,6 +28,7 @@ import (
 
 const (
 	// bodyBytesMax is when the next request begins. Common servers take a megabyte.
+	// Limit: Size of a body at which the HTTP sink begins the next request.
 	bodyBytesMax = 900 << 10
 	// bodyLimitFor is how long a lower limit that the service has shown applies. It may be raised in the meantime.
 	bodyLimitFor = time.Hour

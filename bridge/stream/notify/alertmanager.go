@@ -27,7 +27,9 @@ const (
 
 // Alertmanager sends alerts to the API of a Prometheus Alertmanager, which groups and repeats them itself.
 type Alertmanager struct {
-	URL     string            `yaml:"url"` // with or without the path of the API
+	// URL of a Prometheus Alertmanager.
+	URL string `yaml:"url"`
+	// HTTP headers, such as `Authorization`: a map from names to value templates.
 	Headers map[string]string `yaml:"headers"`
 }
 

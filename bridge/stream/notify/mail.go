@@ -19,28 +19,47 @@ import (
 
 // Mail is an email for each notification. Subject and body are templates.
 type Mail struct {
-	Server       string   `yaml:"server"` // host:port
-	From         string   `yaml:"from"`
-	To           []string `yaml:"to"`
-	User         string   `yaml:"user"`
-	Password     string   `yaml:"password"`
-	PasswordFile string   `yaml:"passwordFile"`
-	Subject      string   `yaml:"subject"`
-	Body         string   `yaml:"body"`
+	// Host and port of the SMTP server. Port 465 uses implicit TLS; other ports use STARTTLS if the server offers it.
+	Server string `yaml:"server"`
+	// Sender address.
+	From string `yaml:"from"`
+	// Recipient addresses.
+	To []string `yaml:"to"`
+	// User for SMTP authentication (PLAIN or LOGIN). If empty, the bridge does not authenticate.
+	User string `yaml:"user"`
+	// SMTP password.
+	Password string `yaml:"password"`
+	// File that contains the password, as an alternative to `password`.
+	PasswordFile string `yaml:"passwordFile"`
+	// Subject template. The default is `[{status}] {text}`. If the target groups alerts or has a rate limit, the
+	// default is `{title}`.
+	Subject string `yaml:"subject"`
+	// Body template. If empty, the alert's text, rule, severity and start time.
+	Body string `yaml:"body"`
 
-	TLS   string    `yaml:"tls"`  // implicit, starttls or none; "": implicit on port 465, else STARTTLS if offered
-	EHLO  string    `yaml:"ehlo"` // "": the host name if it is fully qualified, else the local address
+	// `implicit`, `starttls` (fails if the server does not offer it) or `none`. If empty, it depends on the port of
+	// `mail.server`.
+	TLS string `yaml:"tls"`
+	// Name in the EHLO command. The default is the bridge's host name. If that name is not fully qualified, the local
+	// IP address is used.
+	EHLO  string    `yaml:"ehlo"`
 	OAuth MailOAuth `yaml:"oauth"`
 }
 
 // MailOAuth supplies the access token for XOAUTH2, from a file or by the client credentials grant.
 type MailOAuth struct {
-	TokenFile        string `yaml:"tokenFile"`
-	TokenEndpoint    string `yaml:"tokenEndpoint"`
-	ClientID         string `yaml:"clientId"`
-	ClientSecret     string `yaml:"clientSecret"`
+	// File with an access token for XOAUTH2, which another program renews.
+	TokenFile string `yaml:"tokenFile"`
+	// OAuth 2 URL for the client credentials grant, as an alternative to `tokenFile`.
+	TokenEndpoint string `yaml:"tokenEndpoint"`
+	// Client id for the token endpoint.
+	ClientID string `yaml:"clientId"`
+	// Client secret for the token endpoint.
+	ClientSecret string `yaml:"clientSecret"`
+	// File that contains the client secret, as an alternative to `clientSecret`.
 	ClientSecretFile string `yaml:"clientSecretFile"`
-	Scope            string `yaml:"scope"`
+	// Scopes to request, separated by spaces.
+	Scope string `yaml:"scope"`
 }
 
 // settings converts to the settings of a Kafka client, which gets its tokens in the same ways.

@@ -20,12 +20,19 @@ const clientIDMax = 23
 
 // MQTT is a message with QoS 1 for each notification. Topic and body are templates. The default body is JSON.
 type MQTT struct {
-	Broker       string `yaml:"broker"`
-	Topic        string `yaml:"topic"`
-	Body         string `yaml:"body"`
-	Retain       bool   `yaml:"retain"`
-	User         string `yaml:"user"`
-	Password     string `yaml:"password"`
+	// URL of the MQTT broker: `tcp://`, `ssl://`, `ws://` or `wss://`, with host and port.
+	Broker string `yaml:"broker"`
+	// Topic template.
+	Topic string `yaml:"topic"`
+	// Payload template. If empty, the alert's state change is sent as JSON.
+	Body string `yaml:"body"`
+	// Publish with the retain flag.
+	Retain bool `yaml:"retain"`
+	// MQTT user name.
+	User string `yaml:"user"`
+	// MQTT password.
+	Password string `yaml:"password"`
+	// File that contains the password, as an alternative to `password`.
 	PasswordFile string `yaml:"passwordFile"`
 }
 

@@ -17,8 +17,10 @@ const (
 	// presetText is the default text of the presets.
 	presetText = "{message}"
 	// chatTextMax is the length that Slack recommends. It also keeps a card below the 28 KB that Teams accepts.
+	// Limit: Characters in a Slack or Teams message.
 	chatTextMax = 4000
 	// smsTextMax is half of Twilio's limit of 1,600 UTF-16 code units, because a character may take two.
+	// Limit: Characters in an SMS.
 	smsTextMax = 800
 
 	slackAPI  = "https://slack.com/api/chat.postMessage"
@@ -27,9 +29,13 @@ const (
 
 // Slack posts to an incoming webhook. With Channel, it posts through the Web API with the secret as the bot token.
 type Slack struct {
-	URL     string `yaml:"url"`
+	// URL of an incoming webhook. Normally you write `{secret}` here and put the URL in `secret` or `secretFile`.
+	URL string `yaml:"url"`
+	// Channel to post to through the Web API, as an alternative to `slack.url`. Put the bot token in `secret` or
+	// `secretFile`.
 	Channel string `yaml:"channel"`
-	Text    string `yaml:"text"`
+	// Text template. If empty, `{message}`.
+	Text string `yaml:"text"`
 }
 
 func (s *Slack) configured() bool { return s.URL != "" || s.Channel != "" }
@@ -65,7 +71,10 @@ func (s *Slack) send(ctx context.Context, c *connection, m *message) []Result {
 
 // Teams posts an Adaptive Card to the webhook of a Microsoft Teams workflow.
 type Teams struct {
-	URL  string `yaml:"url"`
+	// URL of a Microsoft Teams workflow. Normally you write `{secret}` here and put the URL in `secret` or
+	// `secretFile`.
+	URL string `yaml:"url"`
+	// Text template. If empty, `{message}`.
 	Text string `yaml:"text"`
 }
 
@@ -99,12 +108,18 @@ func (t *Teams) send(ctx context.Context, c *connection, m *message) []Result {
 
 // Twilio sends an SMS to each recipient. The target's secret is the auth token, or the secret of the API key.
 type Twilio struct {
-	Account string   `yaml:"account"`
-	KeySID  string   `yaml:"keySid"` // of an API key; "": authenticate as the account
-	From    string   `yaml:"from"`   // a number, a sender name, or the SID of a messaging service
-	To      []string `yaml:"to"`
-	Text    string   `yaml:"text"`
-	URL     string   `yaml:"url"` // of a regional API host
+	// Account SID. Put the auth token in `secret` or `secretFile`.
+	Account string `yaml:"account"`
+	// SID of an API key. If set, put the key's secret in `secret` or `secretFile`, instead of the auth token.
+	KeySID string `yaml:"keySid"`
+	// Sending number, sender name, or SID of a messaging service.
+	From string `yaml:"from"`
+	// Recipient numbers, such as `+33612345678`.
+	To []string `yaml:"to"`
+	// Text template. If empty, `{message}`.
+	Text string `yaml:"text"`
+	// API host of a region. If empty, `https://api.twilio.com`.
+	URL string `yaml:"url"`
 }
 
 var (

@@ -26,6 +26,7 @@ const (
 	// pollMax is how many records are taken at once.
 	pollMax = 1000
 	// queuedMax limits the memory of a queue. Further changes stay in the topic until a message has been sent.
+	// Limit: Alert changes queued in memory for a target. Further ones wait in their topic.
 	queuedMax = 20_000
 )
 

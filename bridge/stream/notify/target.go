@@ -16,34 +16,53 @@ import (
 )
 
 // targetsMax bounds a configuration: each target is a consumer group.
+// Limit: Notification targets.
 const targetsMax = 100
 
 // Target is a destination of notifications. It has exactly one transport.
 type Target struct {
-	Name       string   `yaml:"name"`
-	Rules      []string `yaml:"rules"`      // patterns of the rules' names; empty: all
-	Severity   string   `yaml:"severity"`   // the least urgent; empty: all
-	FiringOnly bool     `yaml:"firingOnly"` // nothing when an alert is over
-	Language   string   `yaml:"language"`   // en
-	Secret     string   `yaml:"secret"`     // for {secret} in templates
-	SecretFile string   `yaml:"secretFile"`
-	Webhook    Webhook  `yaml:"webhook"`
-	Mail       Mail     `yaml:"mail"`
-	MQTT       MQTT     `yaml:"mqtt"`
+	// Name of the notification target. It is also the suffix of the target's consumer group.
+	Name string `yaml:"name"`
+	// Patterns of rule names. If empty, all rules.
+	Rules []string `yaml:"rules"`
+	// Lowest severity to send. If empty, all.
+	Severity string `yaml:"severity"`
+	// Send no notification when an alert resolves.
+	FiringOnly bool `yaml:"firingOnly"`
+	// `en` (the default) or `fr`.
+	Language string `yaml:"language"`
+	// Value of the placeholder `{secret}` in templates.
+	Secret string `yaml:"secret"`
+	// File that contains the secret, as an alternative to `secret`.
+	SecretFile string  `yaml:"secretFile"`
+	Webhook    Webhook `yaml:"webhook"`
+	Mail       Mail    `yaml:"mail"`
+	MQTT       MQTT    `yaml:"mqtt"`
 
 	Alertmanager Alertmanager `yaml:"alertmanager"`
 	Slack        Slack        `yaml:"slack"`
 	Teams        Teams        `yaml:"teams"`
 	Twilio       Twilio       `yaml:"twilio"`
-	CA           string       `yaml:"ca"` // PEM file that verifies the service; "": the system's CAs
+	// CA certificate (PEM) that verifies the target's server. If empty, the system's CAs.
+	CA string `yaml:"ca"`
 
-	Builtin        bool          `yaml:"builtin"` // also send the alerts about Sluice itself
-	GroupBy        []string      `yaml:"groupBy"`
-	GroupWait      time.Duration `yaml:"groupWait"`
-	GroupInterval  time.Duration `yaml:"groupInterval"`
-	RepeatInterval time.Duration `yaml:"repeatInterval"` // 0: no reminders
-	MaxPerHour     int           `yaml:"maxPerHour"`     // 0: no limit
-	Heartbeat      time.Duration `yaml:"heartbeat"`      // if set, the target gets heartbeats and no alerts
+	// Also send the [built-in alerts](../data/builtin-alerts.md#built-in-alerts), regardless of `rules`.
+	Builtin bool `yaml:"builtin"`
+	// Alerts with the same values of these fields share a message: `rule`, `severity`, `topic`, `zone`, `measure`,
+	// `device`, `gateway`.
+	GroupBy []string `yaml:"groupBy"`
+	// How long the first alert of a group (see `groupBy`) waits for others before they are sent together. If `groupBy`
+	// or `groupInterval` is set, 0 means 30s.
+	GroupWait time.Duration `yaml:"groupWait"`
+	// Minimum time between two messages for the same group of alerts (see `groupBy`). If `groupBy` or `groupWait` is
+	// set, 0 means 5m.
+	GroupInterval time.Duration `yaml:"groupInterval"`
+	// Time between reminders of an alert that fires and is not acknowledged. 0 sends none.
+	RepeatInterval time.Duration `yaml:"repeatInterval"`
+	// Rate limit in messages per hour. Alerts beyond it wait and are combined. 0 is no limit.
+	MaxPerHour int `yaml:"maxPerHour"`
+	// If set, the target gets a heartbeat at this interval, and no alerts.
+	Heartbeat time.Duration `yaml:"heartbeat"`
 }
 
 // transports returns the transports that are configured.

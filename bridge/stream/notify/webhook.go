@@ -26,10 +26,14 @@ const (
 
 // Webhook is an HTTP request for each message. URL, headers and body are templates. The default body is JSON.
 type Webhook struct {
-	URL     string            `yaml:"url"`
-	Method  string            `yaml:"method"` // POST
+	// URL template of the webhook.
+	URL string `yaml:"url"`
+	// HTTP method. If empty, `POST`.
+	Method string `yaml:"method"`
+	// HTTP headers: a map from names to value templates. `Content-Type` determines how values are escaped in the body.
 	Headers map[string]string `yaml:"headers"`
-	Body    string            `yaml:"body"`
+	// Body template. If empty, the alert's state change is sent as JSON.
+	Body string `yaml:"body"`
 }
 
 func (w *Webhook) configured() bool { return w.URL != "" }

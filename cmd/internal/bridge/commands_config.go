@@ -14,20 +14,33 @@ import (
 
 // commandsConfig says who may send commands from the dashboard. With login.core, the cluster's ACLs decide.
 type commandsConfig struct {
-	Anonymous bool            `yaml:"anonymous"` // everyone, if the dashboard has no login
-	Senders   []string        `yaml:"senders"`   // names in login.users
-	Hosts     []string        `yaml:"hosts"`     // public DNS names of a dashboard without a login
-	Buttons   []CommandButton `yaml:"buttons"`
+	// If the dashboard requires no login, allow all visitors to [send commands](../devices/commands-send.md#dashboard).
+	Anonymous bool `yaml:"anonymous"`
+	// Users of `dashboard.login.users` who may send commands.
+	Senders []string `yaml:"senders"`
+	// Public host names of the dashboard. If the dashboard requires no login, it [rejects
+	// commands](../devices/commands-send.md#dashboard) from browsers that opened it under an unlisted public name.
+	Hosts   []string        `yaml:"hosts"`
+	Buttons []CommandButton `yaml:"buttons"`
 }
 
 // CommandButton is a command that the pages of some devices offer.
 type CommandButton struct {
-	Label         stream.Text `yaml:"label"`
-	Devices       []string    `yaml:"devices"` // patterns
-	Payload       string      `yaml:"payload"`
-	Topic         string      `yaml:"topic"`
-	ResponseTopic string      `yaml:"responseTopic"`
-	TTL           string      `yaml:"ttl"`
+	// - en: English text of a [button](../devices/commands-send.md#buttons) on a device's page. If `label` is a plain
+	//   string, it is used for both English and French.
+	// - fr: French text of the button.
+	Label stream.Text `yaml:"label"`
+	// Patterns for the names of the devices that have the button. Required.
+	Devices []string `yaml:"devices"`
+	// Payload of the command.
+	Payload string `yaml:"payload"`
+	// MQTT topic on which the device receives the payload. `{device}` and `{client}` expand to the device's name and
+	// its MQTT client id.
+	Topic string `yaml:"topic"`
+	// MQTT topic of the device's response, with the same placeholders as `dashboard.commands.buttons[].topic`.
+	ResponseTopic string `yaml:"responseTopic"`
+	// Time after which the command expires. If empty, one minute.
+	TTL string `yaml:"ttl"`
 }
 
 // buttonTTL is short, because a person who clicks expects the device to act now.

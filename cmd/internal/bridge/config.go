@@ -20,19 +20,27 @@ import (
 
 // Config is the configuration of a bridge.
 type Config struct {
-	Core           []string        `yaml:"core"` // Kafka addresses of the cluster
-	TLS            client.TLS      `yaml:"tls"`
-	SASL           client.SASL     `yaml:"sasl"`
-	Data           string          `yaml:"data"`     // directory of the history; "": no history
-	Mappings       string          `yaml:"mappings"` // file; "": only the built-in profiles apply
+	// Bootstrap addresses of the cluster.
+	Core []string    `yaml:"core"`
+	TLS  client.TLS  `yaml:"tls"`
+	SASL client.SASL `yaml:"sasl"`
+	// Directory of the history. If empty, no history is kept.
+	Data string `yaml:"data"`
+	// [Mappings file](../devices/readings.md), reloaded when it changes. If empty, only the [built-in
+	// mappings](../devices/readings.md#profiles) apply.
+	Mappings string `yaml:"mappings"`
+	// - urls: URLs of the schema registry, for [decoding Avro, Protobuf and JSON Schema records](../data/schemas.md).
+	//   If empty, such records cannot be decoded and are reported as
+	//   [unrecognised](../devices/readings.md#troubleshooting-unrecognised-messages). Flag: `--registry`.
 	SchemaRegistry registry.Config `yaml:"schemaRegistry"`
 	Dashboard      dashboardConfig `yaml:"dashboard"`
 	Devices        devicesConfig   `yaml:"devices"`
 	History        historyConfig   `yaml:"history"`
 	Readings       readingsConfig  `yaml:"readings"`
 	Alerts         alertsConfig    `yaml:"alerts"`
-	PIDFile        string          `yaml:"pidFile"`
-	Log            conf.Log        `yaml:"log"`
+	// File that contains the process id while the program runs.
+	PIDFile string   `yaml:"pidFile"`
+	Log     conf.Log `yaml:"log"`
 
 	File string `yaml:"-"` // from which the configuration was read; its rules are reloaded
 }
@@ -71,13 +79,16 @@ func checkAddresses(setting string, addresses []string) error {
 }
 
 type dashboardConfig struct {
-	Listen string      `yaml:"listen"`
-	Topics []string    `yaml:"topics"`
-	Map    string      `yaml:"map"` // GeoJSON file
-	TLS    certificate `yaml:"tls"`
-	Login  loginConfig `yaml:"login"`
-	// Hosts are the public DNS names under which browsers open a dashboard that has no login, as through a reverse
-	// proxy. Other public names are rejected if Hosts is set, or if Listen is a loopback address.
+	// Listen address of the dashboard.
+	Listen string `yaml:"listen"`
+	// Topics that the dashboard shows and the history stores.
+	Topics []string `yaml:"topics"`
+	// GeoJSON file with the outlines of the zones. If empty, zones are placed at the positions of their devices.
+	Map   string      `yaml:"map"`
+	TLS   certificate `yaml:"tls"`
+	Login loginConfig `yaml:"login"`
+	// Public host names under which browsers open a dashboard without a login, as through a reverse proxy. Other public
+	// names get status 421 if this is set, or if `dashboard.listen` is a loopback address.
 	Hosts []string `yaml:"hosts,omitempty"`
 
 	Commands commandsConfig `yaml:"commands"`
@@ -86,14 +97,19 @@ type dashboardConfig struct {
 }
 
 type certificate struct {
+	// Server certificate (PEM). If empty, the dashboard uses plain HTTP.
 	Cert string `yaml:"cert"`
-	Key  string `yaml:"key"`
+	// Private key of the server certificate (PEM).
+	Key string `yaml:"key"`
 }
 
 // loginConfig selects how users of the dashboard authenticate. If it is empty, no login is required.
 type loginConfig struct {
-	Core  []string `yaml:"core"`  // addresses of a SASL listener of the cluster
-	Users string   `yaml:"users"` // a users file in the gateway's format
+	// Addresses of a cluster listener that offers `SCRAM-SHA-512`. Cluster users who may read one of `dashboard.topics`
+	// can then log in.
+	Core []string `yaml:"core"`
+	// [Users file](settings-gateway.md#users-file) for dashboard logins, as an alternative to `dashboard.login.core`.
+	Users string `yaml:"users"`
 }
 
 func (d *dashboardConfig) validate() error {
@@ -117,10 +133,14 @@ func (d *dashboardConfig) validate() error {
 
 // historyConfig limits the size of the history, and the retention of each resolution.
 type historyConfig struct {
-	Bytes   int64         `yaml:"bytes"`
+	// Maximum size of the history on disk. A 32-bit process uses at most 512 MiB.
+	Bytes int64 `yaml:"bytes"`
+	// Retention of per-minute aggregates.
 	Minutes time.Duration `yaml:"minutes"`
-	Hours   time.Duration `yaml:"hours"`
-	Days    time.Duration `yaml:"days"`
+	// Retention of hourly aggregates.
+	Hours time.Duration `yaml:"hours"`
+	// Retention of daily aggregates.
+	Days time.Duration `yaml:"days"`
 }
 
 // historyBytesMin holds one day of a small installation.
@@ -144,8 +164,12 @@ func (h *historyConfig) validate() error {
 
 // readingsConfig configures the topic to which the bridge writes the readings of the dashboard's topics.
 type readingsConfig struct {
-	Topic  string `yaml:"topic"`  // "": disabled
-	Format string `yaml:"format"` // json or avro
+	// [Topic](../data/connect.md) to which all readings decoded from `dashboard.topics` are written. If empty, none is
+	// written.
+	Topic string `yaml:"topic"`
+	// Format of the records in `readings.topic`: `json`, or
+	// [`avro`](../data/schemas.md#write-the-readings-topic-as-avro), which requires `schemaRegistry.urls`.
+	Format string `yaml:"format"`
 
 	TopicConfigs map[string]*string `yaml:"-"` // apply if the bridge creates the topic
 }
@@ -168,6 +192,7 @@ func (r *readingsConfig) validate(inputs []string, hasRegistry bool) error {
 }
 
 type alertsConfig struct {
+	// File with further `rules` and `notify` entries.
 	File string     `yaml:"file"`
 	Set  AlertRules `yaml:",inline"`
 }

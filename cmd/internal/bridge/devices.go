@@ -28,9 +28,9 @@ const (
 
 // devicesConfig limits the devices that the bridge adds to the registry when they first report.
 type devicesConfig struct {
-	// Limit is the number of devices in the registry from which the bridge adds no more. Their readings are still kept.
+	// Number of devices in the registry from which the bridge adds no more. Their readings are still kept.
 	Limit int `yaml:"limit"`
-	// GatewayLimit is the same limit for the devices of one gateway.
+	// Like `devices.limit`, for the devices of one gateway.
 	GatewayLimit int `yaml:"gatewayLimit"`
 }
 

@@ -19,6 +19,7 @@ import (
 )
 
 // bytesMax bounds a configuration file: routing rules of a large gateway take some hundred KB.
+// Limit: Size of a configuration file.
 const bytesMax = 4 << 20
 
 // Redacted stands for a secret in printed configuration.

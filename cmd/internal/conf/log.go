@@ -19,8 +19,10 @@ func (l Log) Logger(w io.Writer) *slog.Logger {
 
 // Log says how a process writes its log.
 type Log struct {
-	Level  string `yaml:"level"`  // debug, info, warn, error
-	Format string `yaml:"format"` // text, json
+	// `debug`, `info`, `warn` or `error`.
+	Level string `yaml:"level"`
+	// `text` or `json`.
+	Format string `yaml:"format"`
 }
 
 // DefaultLog is what every process of the house does.

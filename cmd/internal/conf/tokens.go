@@ -10,15 +10,23 @@ import (
 
 // Tokens says which JWTs are accepted: from OAUTHBEARER clients, and from devices that send one as their password.
 type Tokens struct {
-	Keys      string        `yaml:"keys"`               // file or URL of the public keys of who issues them
-	CA        string        `yaml:"ca"`                 // CA certificate of the URL; "" for the system's CAs
-	Issuer    string        `yaml:"issuer"`             // "" for any
-	Audience  []string      `yaml:"audience,omitempty"` // one of which a token must be meant for; none for any
-	UserClaim string        `yaml:"userClaim"`
+	// File or URL of the token issuer's public keys, for `OAUTHBEARER`.
+	Keys string `yaml:"keys"`
+	// CA certificate (PEM) for the URL in `tokens.keys`. If empty, the system's CAs.
+	CA string `yaml:"ca"`
+	// Required issuer of a token. If empty, the issuer is not checked. The signature is always verified with
+	// `tokens.keys`.
+	Issuer string `yaml:"issuer"`
+	// Accepted audiences. If empty, any audience.
+	Audience []string `yaml:"audience,omitempty"`
+	// Claim that contains the user name.
+	UserClaim string `yaml:"userClaim"`
+	// Allowed difference between the clocks of the node and the issuer.
 	ClockSkew time.Duration `yaml:"clockSkew"`
 }
 
 // clockSkewMax: a token must not outlive its expiry by long.
+// Limit: Largest `tokens.clockSkew`.
 const clockSkewMax = 10 * time.Minute
 
 // DefaultTokens takes the user from the claim sub.

@@ -17,26 +17,36 @@ import (
 
 // Config is the configuration of a process that runs connectors.
 type Config struct {
-	Core           []string          `yaml:"core"` // Kafka addresses of the cluster
-	TLS            client.TLS        `yaml:"tls"`
-	SASL           client.SASL       `yaml:"sasl"`
-	HTTP           string            `yaml:"http"`     // address for /healthz, /livez, /status and /metrics; "": none
-	Mappings       string            `yaml:"mappings"` // file; "": only the built-in profiles apply
+	// Bootstrap addresses of the cluster.
+	Core []string    `yaml:"core"`
+	TLS  client.TLS  `yaml:"tls"`
+	SASL client.SASL `yaml:"sasl"`
+	// Listen address for `/healthz`, `/livez`, `/status` and `/metrics`. If empty, they are not served.
+	HTTP string `yaml:"http"`
+	// [Mappings file](../devices/readings.md) for sinks that store readings, reloaded when it changes.
+	Mappings       string            `yaml:"mappings"`
 	SchemaRegistry registry.Config   `yaml:"schemaRegistry"`
 	Connectors     []connectorConfig `yaml:"connectors"`
-	PIDFile        string            `yaml:"pidFile"`
-	Log            conf.Log          `yaml:"log"`
+	// File that contains the process id while the program runs.
+	PIDFile string   `yaml:"pidFile"`
+	Log     conf.Log `yaml:"log"`
 }
 
 // connectorConfig is one connector. A sink has Topics and one section of Sinks; a source has From and Topic.
 type connectorConfig struct {
-	Name   string               `yaml:"name"`
-	Topics []string             `yaml:"topics"`
-	Topic  string               `yaml:"topic"`
-	From   connect.SourceConfig `yaml:"from"`
-	Skip   bool                 `yaml:"skip"`
-	Newest bool                 `yaml:"newest"`
-	Sinks  sinkTable            `yaml:",inline"`
+	// Name of the connector. Its consumer group is `connect-` followed by this name.
+	Name string `yaml:"name"`
+	// Topics that the sink consumes.
+	Topics []string `yaml:"topics"`
+	// Topic to which the source writes its rows. It is created if it does not exist.
+	Topic string               `yaml:"topic"`
+	From  connect.SourceConfig `yaml:"from"`
+	// Skip unreadable records instead of writing them to the dead-letter topic, and skip source rows that are too large
+	// for their topic.
+	Skip bool `yaml:"skip"`
+	// Start with new records or rows, and ignore existing ones.
+	Newest bool      `yaml:"newest"`
+	Sinks  sinkTable `yaml:",inline"`
 }
 
 // Default returns a configuration without connectors, for a cluster on localhost.

@@ -16,88 +16,133 @@ import (
 
 // Core is the configuration of a core node. Flags of `sluice core` stand above it.
 type Core struct {
-	ID            int32      `yaml:"id"`                  // unique in the cluster; 0 or more
-	Data          string     `yaml:"data"`                // the data directory
-	Kafka         string     `yaml:"kafka"`               // where clients connect
-	Advertise     string     `yaml:"advertise"`           // what clients are told; "" for what kafka says
-	Login         Login      `yaml:"login"`               // how the clients of kafka log in
-	Listeners     []Listener `yaml:"listeners,omitempty"` // further ones for clients
-	Node          string     `yaml:"node"`                // where other nodes connect
-	AdvertiseNode string     `yaml:"advertiseNode"`       // what other nodes are told; "" for what node says
-	HTTP          string     `yaml:"http"`                // /metrics, /healthz, /status; "" for none
-	HTTPHosts     []string   `yaml:"httpHosts,omitempty"` // further names that the Host header may have
-	OpenMetrics   bool       `yaml:"openMetrics"`         // /metrics needs no login when the rest of http does
-	Profiles      bool       `yaml:"profiles"`            // serve /debug/pprof/ too
-	Rack          string     `yaml:"rack"`
-	Join          []string   `yaml:"join"` // node addresses of the cluster: an empty data directory joins it, other nodes find each other there when all have moved
-	PIDFile       string     `yaml:"pidFile"`
+	// Node id, unique in the cluster.
+	ID int32 `yaml:"id"`
+	// Data directory.
+	Data string `yaml:"data"`
+	// Listen address for Kafka clients. It may be empty if `listeners` is set.
+	Kafka string `yaml:"kafka"`
+	// Address advertised to Kafka clients. If empty, the IP address of the `kafka` listener.
+	Advertise string `yaml:"advertise"`
+	// - protocol: Security protocol of the `kafka` listener: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. If
+	//   empty, setting `tls.kafka.cert` enables TLS, and setting `login.mechanisms` enables SASL.
+	// - mechanisms: SASL mechanisms: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, `OAUTHBEARER`. If `login.protocol` is
+	//   `SASL_PLAINTEXT` or `SASL_SSL`, both SCRAM mechanisms are enabled by default. Otherwise, none is.
+	// - clientAuth: Whether clients present a certificate: `required`, `requested` or `none`. If `tls.kafka.ca` is set,
+	//   the default is `required`.
+	// - principalRules: Rules that map a certificate to a user, as in Kafka's `ssl.principal.mapping.rules`. If empty,
+	//   the distinguished name is used.
+	Login     Login      `yaml:"login"`
+	Listeners []Listener `yaml:"listeners,omitempty"`
+	// Listen address for other nodes.
+	Node string `yaml:"node"`
+	// Address advertised to other nodes, preferably a host name. If empty, the address of `node`.
+	AdvertiseNode string `yaml:"advertiseNode"`
+	// Listen address for the [console](../operate/console.md), the API, `/healthz`, `/readyz`, `/status`, `/metrics`
+	// and the `sluice cluster` commands. An empty value disables the HTTP port.
+	HTTP string `yaml:"http"`
+	// Additional host names that pass the [`Host` header check](../operate/authentication.md#host-header-check) of
+	// unauthenticated HTTP requests.
+	HTTPHosts []string `yaml:"httpHosts,omitempty"`
+	// Serve `/metrics` without authentication even if the rest of the HTTP port requires it.
+	OpenMetrics bool `yaml:"openMetrics"`
+	// Serve Go's profiler at `/debug/pprof/` on the HTTP port.
+	Profiles bool `yaml:"profiles"`
+	// Rack of the node. Replicas are spread across racks.
+	Rack string `yaml:"rack"`
+	// Addresses of other nodes (their `node` listeners). A node with an empty data directory joins their cluster.
+	Join []string `yaml:"join"`
+	// File that contains the process id while the program runs.
+	PIDFile string `yaml:"pidFile"`
 	// Replace takes the id of a node whose data directory is lost, for this start alone.
 	Replace bool `yaml:"-"`
 	// FoundAfter is how long the node listens for members of an older cluster before it begins one.
 	FoundAfter time.Duration `yaml:"-"`
-	// ReserveBytes of the data directory's disk stay free: with less, no records are taken for shards that have no majority on other disks. 0 for 1 GiB or a twentieth
-	// of the disk, whichever is less, but at least what the node may have in flight.
+	// Disk space to keep free. 0 means 1 GiB, or 5% of the disk if that is less. This default
+	// [grows](../operate/disks.md#full-disks) with the number of shards (Raft groups) on the node.
 	ReserveBytes int64   `yaml:"reserveBytes"`
 	Limits       Limits  `yaml:"limits"`
 	Scrub        Scrub   `yaml:"scrub"`
 	Topics       Topics  `yaml:"topics"`
 	TLS          CoreTLS `yaml:"tls"`
-	// LoginMax is how long a login holds (connections.max.reauth.ms); 0: as long as the connection.
-	LoginMax  time.Duration `yaml:"loginMax"`
-	FirstUser FirstUser     `yaml:"firstUser"`
-	Tokens    conf.Tokens   `yaml:"tokens"`
-	ACL       ACL           `yaml:"acl"`
-	Audit     Audit         `yaml:"audit"`
-	Log       conf.Log      `yaml:"log"`
-	// SchemaRegistry is the listener of the schema registry.
+	// Time after which clients must reauthenticate (`connections.max.reauth.ms`). 0 means never.
+	LoginMax       time.Duration  `yaml:"loginMax"`
+	FirstUser      FirstUser      `yaml:"firstUser"`
+	Tokens         conf.Tokens    `yaml:"tokens"`
+	ACL            ACL            `yaml:"acl"`
+	Audit          Audit          `yaml:"audit"`
+	Log            conf.Log       `yaml:"log"`
 	SchemaRegistry SchemaRegistry `yaml:"schemaRegistry"`
-	// Properties are Kafka broker settings, such as transaction.max.timeout.ms. Use the same on all nodes.
+	// Kafka broker settings, such as `transaction.max.timeout.ms`. [Differences from Kafka](kafka-differences.md) lists
+	// the accepted ones. Use the same values on all nodes.
 	Properties Properties `yaml:"properties,omitempty"`
 }
 
 // Scrub says how the segments on the disk are read again in the background and compared with their checksums.
 type Scrub struct {
-	BytesPerSecond int64         `yaml:"bytesPerSecond"` // while the node is at work; four times as much after its start and while it is idle; -1: never
-	Interval       time.Duration `yaml:"interval"`       // from the beginning of one pass over everything to the next
+	// Rate at which files are verified against their checksums. It is four times as high after startup and on an idle
+	// node. -1 disables scrubbing.
+	BytesPerSecond int64 `yaml:"bytesPerSecond"`
+	// Time from the start of one scrub (checksum verification of all stored files) to the start of the next.
+	Interval time.Duration `yaml:"interval"`
 }
 
 // Topics says what a topic gets when its creator does not say.
 type Topics struct {
-	Partitions        int32 `yaml:"partitions"`
-	ReplicationFactor int16 `yaml:"replicationFactor"` // 0 for three, or as many as there are nodes
-	OffsetsPartitions int32 `yaml:"offsetsPartitions"` // of __consumer_offsets
+	// Default number of partitions of a new topic.
+	Partitions int32 `yaml:"partitions"`
+	// Default replication factor of a new topic. 0 means 3, or the number of nodes if that is less.
+	ReplicationFactor int16 `yaml:"replicationFactor"`
+	// Number of partitions of `__consumer_offsets`, `__transaction_state` and `__share_group_state`. They are created
+	// on first use, and the number cannot be changed later.
+	OffsetsPartitions int32 `yaml:"offsetsPartitions"`
 }
 
 // CoreTLS has the certificates of a node; empty means plain text.
 type CoreTLS struct {
+	// - cert: Server certificate (PEM) of the `kafka` listener. If set, clients must use TLS.
 	Kafka Certificate `yaml:"kafka"`
-	Node  Certificate `yaml:"node"` // both ends show theirs
-	HTTP  Certificate `yaml:"http"` // of the port http; with a CA, a client's certificate is a login there
-	// RevocationList is a file with the lists (CRL) of the authorities of all listeners. It is read again when it changes.
+	// - cert: Certificate (PEM) for connections between nodes.
+	// - ca: CA certificate (PEM) for node certificates.
+	Node Certificate `yaml:"node"`
+	// - cert: Server certificate (PEM) of the HTTP port; it may be that of `tls.kafka`. If set, the port uses HTTPS.
+	// - ca: CA certificate (PEM) for client certificates on the HTTP port. If set, the port requires authentication, by
+	//   certificate or password.
+	HTTP Certificate `yaml:"http"`
+	// File of certificate revocation lists (CRLs, PEM or DER) from the CAs of all the node's listeners.
 	RevocationList string `yaml:"revocationList"`
-	// NodeOptional lets nodes speak without TLS, too, while a cluster is moved to it.
+	// Also allow plaintext between nodes, while a running cluster is migrated to TLS.
 	NodeOptional bool `yaml:"nodeOptional"`
 }
 
 // Certificate names PEM files. They are read again when they change.
 type Certificate struct {
+	// Certificate (PEM).
 	Cert string `yaml:"cert"`
-	Key  string `yaml:"key"`
-	CA   string `yaml:"ca"` // who signs the other end's certificate
+	// Private key of the certificate (PEM).
+	Key string `yaml:"key"`
+	// CA certificate (PEM) for client certificates. If set, clients must present one (mTLS).
+	CA string `yaml:"ca"`
 }
 
 // Limits bound what clients can make a node do.
 type Limits struct {
-	Connections        int   `yaml:"connections"`        // of clients (max.connections); 0 for three fifths of the files that the process may open
-	ConnectionsPerHost int   `yaml:"connectionsPerHost"` // from one address (max.connections.per.ip); 0 for no bound of its own
-	RequestBytes       int64 `yaml:"requestBytes"`       // memory of all requests that are being read or answered (queued.max.request.bytes); 0 for 512 MiB
-	UnsentBytes        int   `yaml:"unsentBytes"`        // that the system holds of a client's answers when the client stops reading (as socket.send.buffer.bytes); 0 for 256 KiB
+	// Maximum number of client connections. 0 means 60% of the process's limit on open files.
+	Connections int `yaml:"connections"`
+	// Maximum number of connections from one IP address. 0 means no limit.
+	ConnectionsPerHost int `yaml:"connectionsPerHost"`
+	// Memory for all requests and responses in progress. 0 means 512 MiB.
+	RequestBytes int64 `yaml:"requestBytes"`
+	// Response bytes that the kernel buffers for a client that is not reading. 0 means 256 KiB.
+	UnsentBytes int `yaml:"unsentBytes"`
 }
 
 // Audit says where the log goes of who did what.
 type Audit struct {
-	File  string `yaml:"file"`  // gets JSON lines; "" for the node's log
-	Topic bool   `yaml:"topic"` // also sluice.audit, once the cluster has users or ACLs
+	// File for the audit log, as JSON lines. If empty, audit events go to the node's log.
+	File string `yaml:"file"`
+	// Also write the audit log to the topic `sluice.audit`, once the cluster has users or ACLs.
+	Topic bool `yaml:"topic"`
 }
 
 // foundAfter is enough for the leader of a cluster that goes on without this node: it calls twice a second.
@@ -105,14 +150,16 @@ const foundAfter = 1500 * time.Millisecond
 
 // Limits of the fields.
 const (
-	reserveBytesMin = 1 << 20  // what a node writes to say goodbye has to fit
+	reserveBytesMin = 1 << 20 // what a node writes to say goodbye has to fit
+	// Limit: Largest `topics.partitions`.
 	partitionsMax   = 10_000   // of one topic by default; more is surely a mistake
 	requestBytesMin = 64 << 20 // a few batches of every size have to fit
 	unsentBytesMin  = 16 << 10 // less wakes the node for every few packets
 	unsentBytesMax  = 64 << 20
 	scrubBytesMin   = 64 << 10
 	scrubMin        = time.Second
-	replicationMax  = 9 // more voters make every write slower and nothing safer
+	// Limit: Largest `topics.replicationFactor`.
+	replicationMax = 9 // more voters make every write slower and nothing safer
 )
 
 // DefaultCore is a node on localhost that begins a cluster of its own.

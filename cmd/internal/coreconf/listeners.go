@@ -15,11 +15,17 @@ import (
 // Listener is a listener for Kafka clients with a name of its own, for clients that reach the node in another way than the rest. Clients are told the addresses
 // of the listener that they came through.
 type Listener struct {
-	Name      string      `yaml:"name"`
-	Listen    string      `yaml:"listen"`
-	Advertise string      `yaml:"advertise"` // what clients are told; "" for what listen says
-	TLS       Certificate `yaml:"tls"`       // without one it speaks plain text
-	Login     Login       `yaml:"login"`
+	// Name of an additional Kafka listener. It must be the same on all nodes.
+	Name string `yaml:"name"`
+	// Listen address of the listener.
+	Listen string `yaml:"listen"`
+	// Advertised address of the listener. If empty, it is derived from `listeners[].listen`, by the same rule as the
+	// top-level `advertise` setting.
+	Advertise string `yaml:"advertise"`
+	// - cert: Server certificate (PEM). Without one, the listener uses plaintext.
+	// - key: Private key of the server certificate (PEM).
+	TLS   Certificate `yaml:"tls"`
+	Login Login       `yaml:"login"`
 }
 
 // FirstListener is the listener of the fields kafka, advertise, login and tls.kafka. It has the name that Kafka gives to one that has none: that of its protocol.

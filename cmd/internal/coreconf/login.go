@@ -14,10 +14,14 @@ import (
 
 // Login says how the clients of a listener say who they are, in Kafka's words.
 type Login struct {
-	Protocol       string   `yaml:"protocol"`             // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; "" for what the certificate and the mechanisms say
-	Mechanisms     []string `yaml:"mechanisms,omitempty"` // of SASL; none with SASL_PLAINTEXT or SASL_SSL for both of SCRAM
-	ClientAuth     string   `yaml:"clientAuth"`           // whether clients show a certificate: required, requested or none; "" for required where their authority is named
-	PrincipalRules string   `yaml:"principalRules"`       // ssl.principal.mapping.rules: what user a certificate names; "" for its distinguished name
+	// Like `login.protocol`, for this listener.
+	Protocol string `yaml:"protocol"`
+	// Like `login.mechanisms`, for this listener.
+	Mechanisms []string `yaml:"mechanisms,omitempty"`
+	// Like `login.clientAuth`, for this listener. If `listeners[].tls.ca` is set, the default is `required`.
+	ClientAuth string `yaml:"clientAuth"`
+	// Like `login.principalRules`, for this listener.
+	PrincipalRules string `yaml:"principalRules"`
 }
 
 // The protocols of a listener.
@@ -115,8 +119,11 @@ func oneOf(list []string) string {
 
 // FirstUser is a user that the cluster gets when it has none.
 type FirstUser struct {
-	Name         string `yaml:"name"`
-	Password     string `yaml:"password"`
+	// If the cluster has no users, a user with this name is created.
+	Name string `yaml:"name"`
+	// Password of the user in `firstUser.name`.
+	Password string `yaml:"password"`
+	// File that contains the password, as an alternative to `password`.
 	PasswordFile string `yaml:"passwordFile"`
 }
 

@@ -13,18 +13,26 @@ import (
 
 // ACL has the permissions that apply in addition to the cluster's ACLs. Use the same on all nodes.
 type ACL struct {
-	SuperUsers    []string        `yaml:"superUsers"`                // super.users
-	AllowEveryone bool            `yaml:"allowEveryoneIfNoAclFound"` // allow.everyone.if.no.acl.found
-	Roles         map[string]Role `yaml:"roles,omitempty"`
-	// VerifyGatewayNames rejects the readings, presence, command states and health reports in which a member of the
-	// role gateway names another gateway than itself.
+	// Principals that have all permissions regardless of ACLs (`super.users`). `User:ANONYMOUS` is every
+	// unauthenticated client.
+	SuperUsers []string `yaml:"superUsers"`
+	// Resources without an ACL are open to all users (`allow.everyone.if.no.acl.found`).
+	AllowEveryone bool `yaml:"allowEveryoneIfNoAclFound"`
+	// Assigns users to predefined [roles](roles.md#permissions-of-gateways-the-bridge-connectors-and-backups):
+	// `gateway`, `bridge`, `connect`, `backup`, `monitor` and `command`.
+	Roles map[string]Role `yaml:"roles,omitempty"`
+	// Reject the readings, presence, command states and health reports in which a member of the role `gateway` names
+	// another gateway. `sluice init` sets it to true.
 	VerifyGatewayNames bool `yaml:"verifyGatewayNames"`
 }
 
 // Role is the configuration of an [acl.Role].
 type Role struct {
+	// Principals that have the role. A trailing `*` matches a prefix.
 	Users []string `yaml:"users"`
-	Read  []string `yaml:"read,omitempty"`
+	// Data topics that these principals may also read.
+	Read []string `yaml:"read,omitempty"`
+	// Data topics that these principals may also write.
 	Write []string `yaml:"write,omitempty"`
 }
 

@@ -9,8 +9,12 @@ import (
 
 // SchemaRegistry configures a node's listener for the schema registry.
 type SchemaRegistry struct {
-	Listen string      `yaml:"listen"` // "" turns the registry off
-	TLS    Certificate `yaml:"tls"`    // by default tls.http
+	// Listen address of the [schema registry](../data/schema-registry.md), usually with port 8081. An empty value turns
+	// it off.
+	Listen string `yaml:"listen"`
+	// - cert: Certificate (PEM) of the schema registry's listener. If empty, the listener uses the `tls.http` settings.
+	// - ca: CA whose client certificates authenticate users on the schema registry's listener.
+	TLS Certificate `yaml:"tls"`
 }
 
 // RegistryTLS returns the certificate of the schema registry's listener.

@@ -7,7 +7,7 @@ import (
 	"sluice/core/vfs"
 )
 
-// A core node's reserve where none is configured (docs/reference/configuration.md). What a running node keeps is told
+// A core node's reserve where none is configured (docs/reference/settings-core.md). What a running node keeps is told
 // by the check of all disks.
 const (
 	reserveUsual = 1 << 30

@@ -27,13 +27,19 @@ import (
 // Config is the file of a gateway.
 type Config struct {
 	edge.Config `yaml:",inline"`
-	Name        string             `yaml:"name"`   // what people call this gateway; "" for the system's name
-	Tokens      conf.Tokens        `yaml:"tokens"` // that devices may show in place of a password
-	Uplink      Uplink             `yaml:"uplink"`
-	Report      fleet.ReportConfig `yaml:"report"`
-	Remote      fleet.RemoteConfig `yaml:"remote"`
-	PIDFile     string             `yaml:"pidFile"`
-	Log         conf.Log           `yaml:"log"`
+	// Name of the gateway in status reports. If empty, the host name.
+	Name string `yaml:"name"`
+	// - keys: File or URL of the public keys (JWKS or PEM) that verify JWTs sent as device passwords. Downloaded keys
+	//   are cached for use during outages.
+	// - userClaim: Claim that contains the device name.
+	// - clockSkew: Allowed difference between the clocks of the gateway and the issuer.
+	Tokens conf.Tokens        `yaml:"tokens"`
+	Uplink Uplink             `yaml:"uplink"`
+	Report fleet.ReportConfig `yaml:"report"`
+	Remote fleet.RemoteConfig `yaml:"remote"`
+	// File that contains the process id while the program runs.
+	PIDFile string   `yaml:"pidFile"`
+	Log     conf.Log `yaml:"log"`
 
 	Version string `yaml:"-"` // of the program
 

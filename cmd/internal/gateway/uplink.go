@@ -29,23 +29,34 @@ import (
 
 // Uplink says where the gateway forwards to, and how.
 type Uplink struct {
-	Core           []string      `yaml:"core"`           // Kafka addresses of the cluster; none keeps everything in the buffer
-	Compression    string        `yaml:"compression"`    // none, gzip, snappy, lz4, zstd
-	DeadLetter     string        `yaml:"deadLetter"`     // topic of records that the cluster refuses; "" for the uplink's own
-	BytesPerSecond int64         `yaml:"bytesPerSecond"` // 0 for no bound
-	Windows        []string      `yaml:"windows"`        // times of day in which it sends, 22:00-06:00; none for always
-	Linger         time.Duration `yaml:"linger"`
-	Lanes          []Lane        `yaml:"lanes"` // ways of their own for routes that name them, the most urgent one first
-	TLS            client.TLS    `yaml:"tls"`
-	SASL           client.SASL   `yaml:"sasl"`
+	// Bootstrap addresses of the cluster. With an empty list, the gateway only buffers.
+	Core []string `yaml:"core"`
+	// `none`, `gzip`, `snappy`, `lz4` or `zstd`. Every Kafka client supports gzip; some need an extra library for the
+	// others.
+	Compression string `yaml:"compression"`
+	// Dead-letter topic for records that the destination topic rejects. If empty, `sluice.dead-letter`.
+	DeadLetter string `yaml:"deadLetter"`
+	// Bandwidth limit. 0 means no limit.
+	BytesPerSecond int64 `yaml:"bytesPerSecond"`
+	// Times of day during which the gateway sends, such as `22:00-06:00`, in the host's time zone. If empty, always.
+	Windows []string `yaml:"windows"`
+	// Fixed time that a small batch waits for more readings. With 0s, the wait [adapts to the link and the
+	// disk](../devices/gateway-buffer.md#forwarding-delay).
+	Linger time.Duration `yaml:"linger"`
+	Lanes  []Lane        `yaml:"lanes"`
+	TLS    client.TLS    `yaml:"tls"`
+	SASL   client.SASL   `yaml:"sasl"`
 
 	network Network // nil: the operating system's
 }
 
 // Lane is a way of its own through the uplink.
 type Lane struct {
-	Name        string `yaml:"name"`        // "default" for all routes that name none; where it is missing it comes last
-	NewestFirst bool   `yaml:"newestFirst"` // sends what is new before what is old
+	// Name of a [priority lane](../devices/gateway-buffer.md#prioritise-urgent-messages). List the highest priority
+	// first.
+	Name string `yaml:"name"`
+	// Send new readings before the backlog. Otherwise the readings of a key keep their order.
+	NewestFirst bool `yaml:"newestFirst"`
 }
 
 func (u *Uplink) lanes() (all []uplink.LaneOptions) {

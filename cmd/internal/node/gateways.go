@@ -23,6 +23,7 @@ const (
 	reportsCacheTime = 10 * time.Second
 	// gatewaySeriesMax limits the gateways that have metrics, and their memory: a client that may write to the
 	// topic can invent any number of names.
+	// Limit: Gateways whose status reports a node exposes as metrics.
 	gatewaySeriesMax = 1000
 	// gatewayReadBytes is the size of one read from the topic.
 	gatewayReadBytes = 1 << 20

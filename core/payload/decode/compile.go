@@ -17,6 +17,7 @@ import (
 )
 
 // mappingsMax limits a mappings file, because each message is compared with the mappings in turn.
+// Limit: Mappings in a file.
 const mappingsMax = 10_000
 
 // New returns a decoder for a configuration and a device list, which may be nil. Its error names every invalid setting.

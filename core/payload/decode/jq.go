@@ -19,8 +19,10 @@ import (
 const (
 	// jqStepsMax limits a program's work on one message. Unlike a time limit, it gives the same result on every machine
 	// and for every replay. A typical program takes a few hundred steps.
+	// Limit: Steps of a jq program for one message.
 	jqStepsMax = 2_000_000
 	// jqTimeMax stops a program whose steps are slow, such as one that copies a large array in each.
+	// Limit: Run time of a jq program for one message.
 	jqTimeMax = 5 * time.Second
 	// jqClockSteps is the number of steps between two checks of the time.
 	jqClockSteps = 256

@@ -19,6 +19,7 @@ const (
 	// pollInterval is how often the files are checked for changes.
 	pollInterval = time.Second
 	// fileBytesMax limits a mappings file or device list. A list of 100,000 devices has about 6 MB.
+	// Limit: Size of a mappings file or device list.
 	fileBytesMax = 64 << 20
 )
 

@@ -15,6 +15,7 @@ import (
 )
 
 // devicesMax limits a list. It exceeds the number of series that any component keeps.
+// Limit: Devices in a device list.
 const devicesMax = 1_000_000
 
 // Device is one row of the list. Its fields are empty where the row has no value.

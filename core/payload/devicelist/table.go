@@ -36,6 +36,7 @@ var titles = [columns][]string{
 }
 
 // headerLinesMax is how many rows are searched for the header.
+// Limit: Rows of a device list that are searched for its header.
 const headerLinesMax = 50
 
 // table iterates over the rows below the header.

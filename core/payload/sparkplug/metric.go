@@ -9,6 +9,7 @@ import (
 )
 
 // TemplateDepthMax limits the nesting of templates. Real data models have three or four levels.
+// Limit: Nesting of Sparkplug B templates.
 const TemplateDepthMax = 16
 
 // metric is a metric of a payload, or a member of a template instance.

@@ -10,6 +10,7 @@ import (
 
 const (
 	// DevicesMax limits the devices of an edge node. Large ones have a few hundred.
+	// Limit: Devices of a Sparkplug B edge node.
 	DevicesMax = 2000
 	// SessionBytesMax limits the memory of a session. It holds about 50,000 metrics.
 	SessionBytesMax = 8 << 20

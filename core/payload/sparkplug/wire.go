@@ -144,6 +144,7 @@ type envelope struct {
 }
 
 // InflatedBytesMax limits a compressed payload after decompression. A birth with 50,000 metrics is smaller.
+// Limit: Size of a compressed Sparkplug B payload after decompression.
 const InflatedBytesMax = 8 << 20
 
 var errInvalid = errors.New("invalid Sparkplug B payload: it is truncated or is not Protobuf")

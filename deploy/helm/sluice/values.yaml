@@ -13,7 +13,7 @@ resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 4Gi}
 
-# Additional settings of core nodes, such as {topics: {partitions: 12}}. See docs/reference/configuration.md.
+# Additional settings of core nodes, such as {topics: {partitions: 12}}. See docs/reference/settings.md.
 config: {}
 
 # A Secret with tls.crt, tls.key and ca.crt, as cert-manager creates it. It enables TLS for clients and between nodes.
@@ -60,7 +60,7 @@ gateway:
   users: ""
   # A Secret with tls.crt and tls.key. It adds MQTT over TLS (port 8883), WebSocket over TLS (8084) and HTTPS (8443).
   tls: {secret: ""}
-  # Additional settings of gateways. See docs/reference/configuration.md. With commands: {enabled: true}, each pod reads
+  # Additional settings of gateways. See docs/reference/settings.md. With commands: {enabled: true}, each pod reads
   # the topic sluice.commands.POD-NAME; docs/devices/commands-send.md lists the ACLs that restrict who may send.
   config: {}
 
@@ -83,7 +83,7 @@ bridge:
   secret: ""
   # Other files that config refers to, such as mappings.yaml, as name: content. They are mounted at /etc/sluice/config.
   files: {}
-  # Additional settings of the bridge. See docs/reference/configuration.md.
+  # Additional settings of the bridge. See docs/reference/settings.md.
   config: {}
 
 # Connectors copy topics to databases, files and HTTP services, and tables to topics. Port 8091 serves their status.
