@@ -6,7 +6,10 @@ here=$(dirname "${BASH_SOURCE[0]}")
 package=$here/../../deploy/package
 rm -rf "$2"
 # RELEASES may also hold an interrupted build, or a release that is no longer listed.
-grep -o '^[0-9a-f]\{7\}' "$here/../releases.txt" | while read -r name; do
+packing=()
+while read -r name; do
   mkdir -p "$2/$name"
-  "$package/pack.sh" "$1/$name" amd64 "$("$package/version.sh" "$name")" "$2/$name" </dev/null
-done
+  "$package/pack.sh" "$1/$name" amd64 "$("$package/version.sh" "$name")" "$2/$name" </dev/null &
+  packing+=($!)
+done < <(grep -o '^[0-9a-f]\{7\}' "$here/../releases.txt")
+for pid in "${packing[@]}"; do wait "$pid"; done
