@@ -6,6 +6,7 @@ here=$(dirname "${BASH_SOURCE[0]}")
 package=$here/../../deploy/package
 rm -rf "$2"
 # RELEASES may also hold an interrupted build, or a release that is no longer listed.
+export PACK_QUICKLY=1
 packing=()
 while read -r name; do
   mkdir -p "$2/$name"

@@ -12,6 +12,10 @@ export SOURCE_DATE_EPOCH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 umask 022
+if [ -n "${PACK_QUICKLY:-}" ]; then # for packages that only a test installs: compression takes most of the time
+  sed 's/^rpm: {/deb: {compression: none}\n&compression: "gzip:1", /' "$config" >"$work/nfpm.yaml"
+  config=$work/nfpm.yaml
+fi
 
 pack() {  # NAME SERVICES CONFIGURATIONS ENVIRONMENT DESCRIPTION
   export NAME=$1 DESCRIPTION=$5
