@@ -48,6 +48,7 @@ func root() *cobra.Command {
 	run := runFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return run(c.Context()) }
 	c.AddCommand(replayCommand(), scenarioCommand())
+	decimalFlags(c)
 	return c
 }
 

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/conf"
 )
 
 func TestLeadingZerosAreDecimalInEveryFile(t *testing.T) {
@@ -41,6 +43,10 @@ func TestPasswordFileInUTF16IsRejected(t *testing.T) {
 }
 
 func TestCommandsFindTheInstalledNode(t *testing.T) {
+	if conn, err := net.Dial("tcp", conf.DefaultBootstrap); err == nil {
+		_ = conn.Close()
+		t.Skip("a broker runs on the default address, which takes precedence")
+	}
 	t.Setenv("SLUICE_PROFILES", filepath.Join(t.TempDir(), "none"))
 	data := t.TempDir()
 	core := startCore(t, data)

@@ -38,6 +38,7 @@ func TestValuesMeanWhatWasTyped(t *testing.T) {
 		"join: User:CN=a, OU=b":             {Join: []string{"User:CN=a, OU=b"}},
 		"join: 'a, b'":                      {Join: []string{"a, b"}},
 		"name: '${HOME}'":                   {Name: "${HOME}"},
+		"join: $SYS/#":                      {Join: []string{"$SYS/#"}},
 		"name: ${user}/#":                   {Name: "${user}/#"},
 		"name: l’usine # comment":           {Name: "l’usine"},
 		"---\ncount: 1\n---\n":              {Count: 1},

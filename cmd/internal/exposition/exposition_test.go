@@ -89,7 +89,7 @@ func TestHelpTextsMatchManual(t *testing.T) {
 		"sluice_shard_forgotten_confirmations_total",
 	} {
 		f := Families()[name]
-		if row := "| `" + name + "` | " + f.Type + " | " + f.Help; !strings.Contains(string(manual), row) {
+		if row := "| " + name + " | " + f.Type + " | " + f.Help; !strings.Contains(plainText(string(manual)), row) {
 			t.Errorf("docs/reference/metrics.md has no row that starts with %q", row)
 		}
 	}

@@ -111,7 +111,7 @@ func exists(name string) bool {
 var (
 	typographicQuotes = regexp.MustCompile(`^[“”„‘’‚«].*[“”‘’»]$|^[“„‘«][^“”‘’»]*$`)
 	invisibleEnd      = regexp.MustCompile(`^[\x{a0}\x{200b}\x{feff}]|[\x{a0}\x{200b}\x{feff}]$`)
-	variable          = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]+(:-[^}]*)?\}|^\$[A-Z][A-Z0-9_]+(/|$)`)
+	variable          = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]+(:-[^}]*)?\}|^\$[A-Z][A-Z0-9_]+$|^\$HOME/`)
 	bitRate           = regexp.MustCompile(`^[\d. ]+[kKMG]b/s$`)
 	// hashValue matches a line that ends in a word that begins with #, such as an MQTT filter or a Slack channel.
 	hashValue = regexp.MustCompile(`\s#[^\s]*\s*$`)
