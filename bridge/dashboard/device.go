@@ -165,7 +165,7 @@ func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 	} else if details, ok := d.model.details(key, d.o.HideSamples); ok {
 		writeJSON(ctx, details)
 	} else {
-		fail(ctx, fasthttp.StatusNotFound, "no readings of this device in the last week: check its name and zone")
+		fail(ctx, fasthttp.StatusNotFound, "no current readings of this device: check its name and zone")
 	}
 }
 

@@ -264,7 +264,7 @@ func (s *series) silent(nowMs int64) bool {
 	}
 	pace := reading.Pace{Last: s.device.last, Held: s.device.heartbeat.Pace.Held}
 	if b := s.device.heartbeat; b.regularity() > 0 {
-		pace.Every = b.Pace.Every
+		pace.Every, pace.Sleep = b.Pace.Every, b.Pace.Sleep
 	}
 	return pace.Silent(nowMs)
 }

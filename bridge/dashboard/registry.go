@@ -44,7 +44,7 @@ func (m *model) outdated(id string, l *history.Latest, deviceLast, nowMs int64) 
 	}
 	d, registered := m.registry.Device(id)
 	return !registered || d.GoneSince(l.Pace.Last) ||
-		!l.Separate && deviceLast-l.Pace.Last >= max(silentFor.Milliseconds(), 2*l.Pace.Every)
+		!l.Separate && deviceLast-l.Pace.Last >= max(silentFor.Milliseconds(), 2*l.Pace.Every, 2*l.Pace.Sleep)
 }
 
 // stillShown returns the series of the history that are not outdated.

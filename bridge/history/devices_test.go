@@ -24,7 +24,7 @@ func TestHistoryFollowsItsDevice(t *testing.T) {
 	}
 	cluster := kfake.MustCluster(kfake.NumBrokers(1))
 	defer cluster.Close()
-	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics())
 	must(err)
 	defer kafka.Close()
 	dir, registry := t.TempDir(), inventory.New(inventory.Limits{Total: 9, PerGateway: 9})

@@ -16,7 +16,7 @@ import (
 func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(1))
 	defer cluster.Close()
-	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 func TestCommandsFindTheirDevice(t *testing.T) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(1))
 	defer cluster.Close()
-	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics())
 	if err != nil {
 		t.Fatal(err)
 	}

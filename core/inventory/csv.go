@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,8 @@ var synonyms = map[string]string{
 	"location": "place", "lieu": "place", "emplacement": "place", "modèle": "model", "modele": "model",
 	"expected_interval": "interval", "intervalle": "interval",
 }
+
+var ofMeasure = regexp.MustCompile(`^(label|unit|kind)\..`)
 
 // formulaStarts make a spreadsheet evaluate a cell.
 const formulaStarts = "=+-@"
@@ -56,7 +59,7 @@ func editOf(row *devicelist.Row) (e Edit, err error) {
 				return e, fail(ErrInvalid, "line %d: invalid %s %q: leave this column as it was exported", row.Line, field, cell)
 			}
 		case field == columnID || field == columnVersion:
-		case strings.HasPrefix(title, "unit."): // the name of a measure keeps its case
+		case ofMeasure.MatchString(title): // the name of a measure keeps its case
 			e.Set[title] = cell
 		case slices.Contains(fieldNames, field) || strings.HasPrefix(field, "tag."):
 			e.Set[field] = cell

@@ -101,7 +101,10 @@ type Device struct {
 	Lon         *float64          `json:"lon,omitempty"`
 	Model       string            `json:"model,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
-	Units       map[string]string `json:"units,omitempty"` // by measure, for readings without a unit
+	// These are by measure. A unit applies to readings without one. A kind is gauge, counter, angle or state.
+	Labels map[string]string `json:"labels,omitempty"`
+	Units  map[string]string `json:"units,omitempty"`
+	Kinds  map[string]string `json:"kinds,omitempty"`
 	// IntervalSeconds is how often the device is expected to report. If it is 0, the pace is learnt.
 	IntervalSeconds int64 `json:"interval_seconds,omitempty"`
 	// Gateways and Users bind the device: readings from others are rejected. An empty list admits all.

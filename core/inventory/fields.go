@@ -15,15 +15,17 @@ import (
 )
 
 const (
-	// entriesMax limits the tags, the units, the gateways and the users of a device, which all bridges keep in memory.
-	// Limit: Tags of a device in the registry, and likewise its units, gateways and users.
+	// entriesMax limits the tags of a device, and each attribute of its measures, which all bridges keep in memory.
+	// Limit: Tags of a device in the registry, and likewise the labels, units and kinds of its measures.
 	entriesMax = 200
 	// intervalMax is above that of a meter that is read once a year.
 	intervalMax = 400 * 24 * time.Hour
 )
 
-// fieldNames are the attributes that an edit can set, apart from tag.NAME and unit.MEASURE.
+// fieldNames are the attributes that an edit can set, apart from those with a dot.
 var fieldNames = []string{"display_name", "place", "lat", "lon", "model", "interval", "gateways", "users"}
+
+var kinds = []string{"", "gauge", "counter", "angle", "state"}
 
 // set changes an attribute of a copy of a record. An empty text removes it.
 func (d *Device) set(field, text string) (err error) {
@@ -38,6 +40,12 @@ func (d *Device) set(field, text string) (err error) {
 		d.Tags, err = withEntry(d.Tags, tagName(name), text)
 	case kind == "unit" && name != "":
 		d.Units, err = withEntry(d.Units, name, text)
+	case kind == "label" && name != "":
+		d.Labels, err = withEntry(d.Labels, name, text)
+	case kind == "kind" && name != "":
+		if d.Kinds, err = withEntry(d.Kinds, name, strings.ToLower(text)); !slices.Contains(kinds, d.Kinds[name]) {
+			err = errors.New("use gauge, counter, angle or state")
+		}
 	case field == "display_name":
 		d.DisplayName = text
 	case field == "model":
@@ -55,7 +63,7 @@ func (d *Device) set(field, text string) (err error) {
 	case field == "interval":
 		d.IntervalSeconds, err = parseInterval(text)
 	default:
-		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME or unit.MEASURE",
+		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME, label.MEASURE, unit.MEASURE or kind.MEASURE",
 			field, strings.Join(fieldNames, ", "))
 	}
 	if err != nil {
@@ -78,11 +86,12 @@ func (d *Device) Attributes() map[string]string {
 			out["interval"] = strconv.FormatInt(d.IntervalSeconds/u.seconds, 10) + u.names[0]
 		}
 	}
-	for name, value := range d.Tags {
-		out["tag."+name] = value
-	}
-	for measure, unit := range d.Units {
-		out["unit."+measure] = unit
+	for prefix, entries := range map[string]map[string]string{
+		"tag.": d.Tags, "label.": d.Labels, "unit.": d.Units, "kind.": d.Kinds,
+	} {
+		for name, value := range entries {
+			out[prefix+name] = value
+		}
 	}
 	maps.DeleteFunc(out, func(_, value string) bool { return value == "" })
 	return out

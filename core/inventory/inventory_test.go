@@ -283,6 +283,7 @@ func TestInvalidEditsChangeNothing(t *testing.T) {
 			"last by ana":       {Device: "a", Version: 1, Set: map[string]string{"model": "Y"}},
 			"no device has":     {Device: "b"},
 			"unknown attribute": {Device: "a", Set: map[string]string{"colour": "red"}},
+			"gauge, counter":    {Device: "a", Set: map[string]string{"kind.t": "meter"}},
 			"both lat and lon":  {Device: "a", Set: map[string]string{"lat": "48,4"}},
 			"from -90 to 90":    {Device: "a", Set: map[string]string{"lat": "NaN", "lon": "1"}},
 			"with one unit":     {Device: "a", Set: map[string]string{"interval": "15"}},
@@ -345,6 +346,11 @@ func TestImportAndExport(t *testing.T) {
 		}
 		s.want(strings.Join(importCSV(export.String()), "|"), "unchanged |unchanged ")
 		s.want(strings.Join(importCSV("device;model\nlamp;\n"), "|"), "unchanged ")
+		s.want(strings.Join(importCSV("device,unit.On,kind.On,label.On\n007,W,State,Lit\n"), "|"),
+			"changed kind.On: (none) -> state; label.On: (none) -> Lit; unit.On: (none) -> W")
+		var out decode.Result
+		s.decoder.Decode(sent(hub, "007/On", "1", time.Now()), &out)
+		s.want(out.Readings[0].Unit, "W")
 		s.want(strings.Join(importCSV(strings.Replace(export.String(), ",2019,", ",,", 1)), "|"),
 			"unchanged |changed tag.année_de_pose: 2019 -> (none)")
 		edits, _ := ParseCSV([]byte(export.String()))

@@ -63,7 +63,8 @@ func TestConcurrentEditsAndRecreatedTopic(t *testing.T) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(1))
 	defer cluster.Close()
 	connect := func() *kgo.Client {
-		client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.MetadataMinAge(10*time.Millisecond))
+		client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics(),
+			kgo.MetadataMinAge(10*time.Millisecond))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,8 +19,8 @@ const (
 		"If several devices have the name, write NAME@ZONE or NAME@GATEWAY."
 	selectorHelp = "A selector is terms that must all match: a pattern for the name, KEY=PATTERN or KEY!=PATTERN.\n" +
 		"The keys are name, id, place, model, state, gateway and tag.NAME. Commas separate alternatives."
-	attributesHelp = "The attributes are display_name, place, lat, lon, model, interval, gateways, users, tag.NAME and\n" +
-		"unit.MEASURE. An empty value removes an attribute."
+	attributesHelp = "The attributes are display_name, place, lat, lon, model, interval, gateways, users, tag.NAME,\n" +
+		"label.MEASURE, unit.MEASURE and kind.MEASURE. An empty value removes an attribute."
 )
 
 // Command returns `sluice device`.
