@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,7 +37,8 @@ func explainSyntax(err error, text []byte) error {
 	control := line(func(s string) bool {
 		return strings.ContainsFunc(s, func(r rune) bool { return unicode.IsControl(r) && r != '\t' })
 	})
-	switch tab, hardSpace := indentedWith('\t'), indentedWith('\u00a0'); {
+	hardSpace := cmp.Or(indentedWith('\u00a0'), line(func(s string) bool { return strings.Contains(s, ":\u00a0") }))
+	switch tab := indentedWith('\t'); {
 	case bytes.IndexByte(text[:min(len(text), 2)], 0) >= 0:
 		return errors.New("the file is UTF-16 without a byte order mark: save it as UTF-8")
 	case invalid > 0 && has("UTF-8", "Unicode", "control characters"):
@@ -47,6 +49,8 @@ func explainSyntax(err error, text []byte) error {
 		return fmt.Errorf("line %d: the line is indented with a tab: indent with spaces", tab)
 	case hardSpace > 0:
 		return fmt.Errorf("line %d: %w", hardSpace, errHardSpace)
+	case strings.HasPrefix(lines[0], "```"):
+		return errors.New("line 1: the file begins with a Markdown code fence: remove the lines with ```")
 	case has("unknown anchor"):
 		_, name, _ := strings.Cut(message, "'")
 		name, _, _ = strings.Cut(name, "'")
@@ -62,4 +66,4 @@ func explainSyntax(err error, text []byte) error {
 		": check the indentation, and quote values that contain ${…}, #, *, %, @ or a colon followed by a space")
 }
 
-var errHardSpace = errors.New("the line is indented with non-breaking spaces: indent with ordinary spaces")
+var errHardSpace = errors.New("the line has non-breaking spaces: replace them with ordinary spaces")
