@@ -38,6 +38,12 @@ type Queue interface {
 	Reported(token int64)
 }
 
+// confirmer is a Queue that holds commands back from a device that may have been at another gateway.
+type confirmer interface {
+	Arrivals() (token int64, changed <-chan struct{})
+	Confirm(token int64, topicID string, end int64)
+}
+
 // Tracker knows the devices' presence. edge/presence implements and documents it.
 type Tracker interface {
 	Heartbeat() devicemsg.Presence
@@ -99,6 +105,9 @@ func (l *Link) Run(ctx context.Context) error {
 	if l.o.Queue != nil {
 		loops.Go(func() { retry(ctx, &l.reading, l.read) })
 		loops.Go(func() { retry(ctx, &l.reporting, l.report) })
+	}
+	if q, ok := l.o.Queue.(confirmer); ok { // the other loops report an unreachable core
+		loops.Go(func() { retry(ctx, &health.Monitor{}, func(ctx context.Context) error { return l.confirm(ctx, q) }) })
 	}
 	loops.Wait()
 	if l.presence.topicID != "" && l.announcing.State().Cause == "" {

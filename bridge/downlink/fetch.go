@@ -88,6 +88,31 @@ func (l *Link) read(ctx context.Context) error {
 	}
 }
 
+// confirm looks up the end of the command topic whenever the queue needs it, until something fails. The long poll
+// cannot tell: on a dead link it looks the same as on an idle one.
+func (l *Link) confirm(ctx context.Context, q confirmer) error {
+	for {
+		token, changed := q.Arrivals()
+		if token != 0 {
+			t, err := l.cluster.topic(ctx, l.topic)
+			if err != nil {
+				return err
+			}
+			end, _, err := t.Offset(ctx, -1)
+			if err != nil {
+				l.cluster.forget(t.Topic)
+				return err
+			}
+			q.Confirm(token, t.idText(), end)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
 // awaitClock waits for the core's time, which the statuses carry.
 func (l *Link) awaitClock(ctx context.Context) error {
 	changed := l.o.Clock.Changed()

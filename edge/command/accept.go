@@ -36,6 +36,7 @@ func (q *Queue) Rewind(topicID string, reportedThroughMs int64) {
 		TopicID: topicID, SeenThroughMs: max(q.position.LastMs, q.position.SeenThroughMs),
 		ReportedThroughMs: reportedThroughMs,
 	})
+	q.askAgain()
 	for _, e := range q.openEntries() {
 		e.Offset = -1
 		q.save(e)

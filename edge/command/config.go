@@ -15,6 +15,9 @@ type Config struct {
 	// How long the gateway's Fetch request waits for a command (long polling), up to 5m. A new command ends the wait at
 	// once.
 	Poll time.Duration `yaml:"poll"`
+	// Set this if devices move between gateways. A device that connects then receives its waiting commands only after
+	// the gateway has checked in the cluster that they were not cancelled, and none while the cluster is unreachable.
+	Roaming bool `yaml:"roaming"`
 }
 
 const (

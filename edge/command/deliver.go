@@ -44,7 +44,8 @@ type Link struct {
 	device   *device
 	user     string
 	receiver Receiver
-	closed   bool // guarded by queue.mu
+	closed   bool  // guarded by queue.mu
+	arrival  int64 // the link gets no command until the core has confirmed this arrival
 }
 
 // Attach starts offering a device's commands to a receiver. user is the authenticated name, or "".
@@ -53,6 +54,7 @@ func (q *Queue) Attach(device, user string, r Receiver) *Link {
 	defer q.mu.Unlock()
 	l := &Link{queue: q, device: q.device(device), user: user, receiver: r}
 	l.device.links = append(l.device.links, l)
+	q.arrive(l)
 	q.touch(l.device)
 	return l
 }
@@ -121,33 +123,51 @@ func (q *Queue) explainWait(d *device, now time.Time) {
 	if len(d.links) == 0 {
 		return
 	}
-	var blocker *entry
-	for _, e := range d.open {
-		if e.State == devicemsg.AtGateway && e.Attempts == 0 {
-			if e.waited++; e.waited == explainAfter && blocker != nil {
-				q.publish(e, "waiting for the earlier command "+blocker.id, nil)
-			} else if e.waited == explainAfter {
-				q.publish(e, fmt.Sprintf("the device is connected, but it is not ready or not subscribed to %q",
-					cmp.Or(e.command.Topic, "$sluice/commands/+")), nil)
-			}
+	for i, e := range d.open {
+		if e.State != devicemsg.AtGateway || e.Attempts > 0 {
+			continue
 		}
-		if blocker == nil && (!e.passed(now) || e.command.ResponseTopic != "" || e.User == handlerUser) {
-			blocker = e
+		if e.waited++; e.waited != explainAfter {
+			continue
+		}
+		blocks := func(earlier *entry) bool {
+			return earlier.User == handlerUser || earlier.holdsBack(e) || !earlier.passed(now) && !heldBack(d, earlier, now)
+		}
+		switch blocker := slices.IndexFunc(d.open[:i], blocks); {
+		case q.unconfirmed(d.links[len(d.links)-1]):
+			q.publish(e, reasonUnconfirmed, nil)
+		case blocker >= 0:
+			q.publish(e, "waiting for the earlier command "+d.open[blocker].id, nil)
+		default:
+			q.publish(e, fmt.Sprintf("the device is connected, but it is not ready or not subscribed to %q",
+				cmp.Or(e.command.Topic, "$sluice/commands/+")), nil)
 		}
 	}
 }
 
+// heldBack reports whether a command waits for the response to an earlier one.
+func heldBack(d *device, e *entry, now time.Time) bool {
+	return slices.ContainsFunc(d.open[:slices.Index(d.open, e)], func(earlier *entry) bool {
+		return earlier.holdsBack(e) && earlier.passed(now)
+	})
+}
+
 // next returns the attempt for the first command of a device that still has to be sent.
 func (q *Queue) next(d *device, now time.Time) (attempt, bool) {
+	var waiting []*entry // for a response without an id
 	for _, e := range slices.Clone(d.open) {
 		switch {
 		case e.State == "":
 			return attempt{}, false
 		case q.endIfDue(e, now):
-		case !e.passed(now):
+		case e.passed(now):
+			if e.command.ResponseTopic != "" {
+				waiting = append(waiting, e)
+			}
+		case !slices.ContainsFunc(waiting, func(earlier *entry) bool { return earlier.holdsBack(e) }):
 			return q.offer(d, e, now)
-		case e.command.ResponseTopic != "": // its response has no id, so it must not be confused with the next one's
-			return attempt{}, false
+		case !slices.ContainsFunc(waiting, func(earlier *entry) bool { return earlier.sameChild(e) }):
+			return attempt{}, false // it may be for any device of the connection, so none may overtake it
 		}
 	}
 	return attempt{}, false
@@ -160,7 +180,7 @@ func (q *Queue) offer(d *device, e *entry, now time.Time) (attempt, bool) {
 		links = links[:1]
 	}
 	for _, l := range slices.Backward(links) {
-		if l == e.link {
+		if l == e.link || q.unconfirmed(l) {
 			break
 		}
 		switch as := l.receiver.Ready(e.command); as {
@@ -243,6 +263,8 @@ func (q *Queue) whyWaiting(e *entry) string {
 		return "the command expired before the gateway collected it"
 	case len(d.links) == 0:
 		return "the device was not connected"
+	case q.unconfirmed(d.links[len(d.links)-1]):
+		return reasonUnconfirmed
 	case d.open[0] != e:
 		return "an earlier command for the device had not finished"
 	}

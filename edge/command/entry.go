@@ -2,6 +2,7 @@ package command
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"sluice/core/devicemsg"
@@ -36,6 +37,21 @@ type entry struct {
 // passed reports whether the command was sent and will not be sent again.
 func (e *entry) passed(now time.Time) bool {
 	return e.State == devicemsg.Delivered || e.Attempts > 0 && (e.Once || e.Cancelled || !now.Before(e.command.Expires))
+}
+
+// sameChild reports whether two commands are for the same device behind a hub. Such a device is recognised by its
+// topics: it takes commands below the topic on which it responds, as Zigbee2MQTT's lamp/set and lamp.
+func (e *entry) sameChild(other *entry) bool {
+	child := e.command.ResponseTopic + "/"
+	return child != "/" && strings.HasPrefix(e.command.Topic, child) && strings.HasPrefix(other.command.Topic, child)
+}
+
+// holdsBack reports whether a later command must wait for the response. That has no id, so it could be confused with
+// the next one's, unless the commands are for different devices behind a hub.
+func (e *entry) holdsBack(later *entry) bool {
+	c := later.command
+	return e.command.ResponseTopic != "" &&
+		(!e.sameChild(e) || e.sameChild(later) || c.Topic == "" || c.ResponseTopic == e.command.ResponseTopic)
 }
 
 // device has the open commands and the connections of one device.

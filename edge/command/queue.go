@@ -73,6 +73,8 @@ type Queue struct {
 	sweptForRoom bool  // in the current call of Accept, so that many refusals cost one sweep
 	serial       int64 // of the last entry or report
 
+	arrivals arrivals
+
 	outbox   []report // not yet in the core, oldest first
 	durable  int64    // reports up to this serial are on disk
 	position devicemsg.Position
