@@ -120,7 +120,7 @@ func TestRestoreCountsStoppedNodes(t *testing.T) {
 	from.save(v, 0)
 	to.ControlKey(int16(kmsg.DescribeCluster), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
-		resp.Brokers = []kmsg.DescribeClusterResponseBroker{{}, {NodeID: 1, IsFenced: true}, {NodeID: 2, IsFenced: true}}
+		resp.Brokers = []kmsg.DescribeClusterResponseBroker{{}, {IsFenced: true}, {IsFenced: true}}
 		return resp, nil, req.(*kmsg.DescribeClusterRequest).IncludeFencedBrokers
 	})
 	if err := to.restore(v, RestoreOptions{}); !errors.Is(err, kerr.InvalidReplicationFactor) {

@@ -14,6 +14,7 @@ import (
 
 	"sluice/core/devicemsg"
 	"sluice/core/hint"
+	"sluice/core/leader"
 	"sluice/core/systopic"
 	"sluice/core/wait"
 )
@@ -92,14 +93,17 @@ func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (
 	if repeatable { // at any gateway, because the device may have moved since the first attempt
 		earlier, err := c.FindCommand(ctx, n.ID, n.Gateway)
 		if !errors.As(err, new(NotFoundError)) {
-			if earlier.checkSame(parsed) != nil && n.Gateway == "" && c.address(ctx, &n) == nil {
-				parsed.Device = n.Device // the first attempt was sent under the name of its connection too
+			if earlier.checkSame(parsed) != nil && n.Gateway == "" {
+				if _, err := c.address(ctx, &n); err == nil {
+					parsed.Device = n.Device // the first attempt was sent under the name of its connection too
+				}
 			}
 			return earlier, cmp.Or(err, earlier.checkSame(parsed))
 		}
 	}
+	var left []string
 	if n.Gateway == "" {
-		if err := c.address(ctx, &n); err != nil {
+		if left, err = c.address(ctx, &n); err != nil {
 			return nil, err
 		}
 		if value, parsed, err = n.encode(sender); err != nil {
@@ -110,12 +114,17 @@ func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (
 	if err := f.skipEarlierRecords(ctx); err != nil {
 		return nil, err
 	}
+	warnings, err := c.supersede(ctx, n, left)
+	if err != nil {
+		return nil, err
+	}
 	if err := c.writeCommand(ctx, n.Gateway, n.Device, value); err != nil {
 		return nil, fmt.Errorf("send the command %s: %w", n.ID, err)
 	}
 	// The command is stored, so no later failure may look like a failure to send it.
 	now := time.Now().UTC()
 	f.Command = f.log.describe(&commandEntry{command: parsed, gateway: n.Gateway, sent: now}, now)
+	f.Warnings = warnings
 	if f.log.Refresh(ctx, c) == nil && f.entry() != nil {
 		f.behind = f.entry().sent.Sub(now)
 		f.update(0)
@@ -159,15 +168,11 @@ func (f *FollowedCommand) skipEarlierRecords(ctx context.Context) error {
 
 func (c *Client) writeCommand(ctx context.Context, gateway, device string, value []byte) error {
 	r := &kgo.Record{Topic: systopic.CommandsOf(gateway), Key: []byte(device), Value: value}
-	// ProduceSync would ignore ctx once the request is in flight.
-	done := make(chan error, 1)
-	c.kafka.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
-	select {
-	case err := <-done:
-		return withPermissionHint(err)
-	case <-ctx.Done():
+	err := leader.ProduceSync(ctx, c.kafka, r).FirstErr()
+	if err != nil && ctx.Err() != nil {
 		return hint.With(ctx.Err(), "the record may have been stored: repeat the request with the same id")
 	}
+	return withPermissionHint(err)
 }
 
 // IsDenied reports whether a client lacks permission for a topic. One that may write to no topic at all is already
@@ -222,7 +227,9 @@ func (f *FollowedCommand) entry() *commandEntry {
 func (f *FollowedCommand) update(grace time.Duration) {
 	now := time.Now().Add(f.behind - grace)
 	if e := f.entry(); e != nil {
+		warnings := f.Warnings
 		f.Command = f.log.describe(e, now)
+		f.Warnings = warnings
 	} else if !f.Final && now.After(f.Expires) {
 		f.State, f.Final = string(devicemsg.Expired), true
 		f.Reason = "an open transaction in the command topic has held the command back"

@@ -55,6 +55,8 @@ type Command struct {
 	CancelRequested bool `json:"cancel_requested,omitempty"`
 	// AlsoSentBy names other gateways that sent a command with this id to the device.
 	AlsoSentBy []string `json:"also_sent_by,omitempty"`
+	// Warnings are set in the response to sending a command, and concern older commands at other gateways.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // OK reports whether the command has ended as its sender intended.
@@ -71,12 +73,19 @@ type CommandQuery struct {
 // CommandLog joins the command topics with the topic of states. It is not safe for concurrent use.
 type CommandLog struct {
 	query    CommandQuery
+	narrowed narrowing
 	commands tail
 	states   tail
 	entries  map[string][]*commandEntry // by id; each gateway has its own ids
 	bytes    int
 	omitted  int
 	invalid  int
+}
+
+// narrowing selects fewer commands than a query can.
+type narrowing struct {
+	topics        []string
+	expiringAfter time.Time
 }
 
 type commandEntry struct {
@@ -86,6 +95,7 @@ type commandEntry struct {
 	offset    int64
 	malformed error
 	cancelled bool
+	newer     string // the id of the command that has superseded it
 	progress  devicemsg.Progress
 	bytes     int
 }
@@ -99,7 +109,9 @@ func NewCommandLog(q CommandQuery) *CommandLog {
 func (l *CommandLog) Refresh(ctx context.Context, c *Client) error {
 	err := l.refresh(ctx, c)
 	if errors.Is(err, errLogChanged) {
-		*l = *NewCommandLog(l.query)
+		empty := NewCommandLog(l.query)
+		empty.narrowed = l.narrowed
+		*l = *empty
 		return l.refresh(ctx, c)
 	}
 	return err
@@ -111,9 +123,11 @@ func (l *CommandLog) refresh(ctx context.Context, c *Client) error {
 	if err != nil {
 		return err
 	}
-	topics, err := c.commandTopics(ctx, l.query.Gateway)
-	if err != nil {
-		return err
+	topics := l.narrowed.topics
+	if topics == nil {
+		if topics, err = c.commandTopics(ctx, l.query.Gateway); err != nil {
+			return err
+		}
 	}
 	ends, err := c.stableEnds(ctx, topics...)
 	if err != nil {
@@ -163,7 +177,11 @@ func (l *CommandLog) addCommand(r *kgo.Record) {
 	case c.Cancel != "":
 		if target := l.find(e.gateway, c.Cancel); target != nil {
 			target.cancelled = true
+			if id, ok := strings.CutPrefix(c.Sender, supersededBy); ok {
+				target.newer = id
+			}
 		}
+	case c.Expires.Before(l.narrowed.expiringAfter):
 	case !matches(l.query.ID, c.ID) || !matches(l.query.Device, c.Device) || e.sent.Before(l.query.Since):
 	case l.find(e.gateway, c.ID) == nil: // the gateway ignores a repeated id too
 		l.entries[c.ID] = append(l.entries[c.ID], e)
@@ -242,6 +260,9 @@ func (l *CommandLog) describe(e *commandEntry, now time.Time) Command {
 		ID: e.command.ID, Device: e.command.Device, Gateway: e.gateway, State: string(s.State), Final: s.Final,
 		Reason: s.Reason, Sent: e.sent, Expires: e.command.Expires, Updated: cmp.Or(s.Time.UTC(), e.sent),
 		Sender: e.command.Sender, Topic: e.command.Topic, Attempts: s.Attempts, CancelRequested: e.cancelled,
+	}
+	if e.newer != "" && (s.State == devicemsg.Cancelled || !s.Final) {
+		c.Reason = supersededBy + e.newer
 	}
 	c.Payload, c.PayloadBase64 = textOrBytes(e.command.Payload)
 	c.Response, c.ResponseBase64 = textOrBytes(s.Response)

@@ -18,20 +18,21 @@ import (
 const polledProtocol = "modbus"
 
 // address sets the gateway of a command, and replaces its device by the name that the gateway knows. A name in presence
-// takes precedence over those in the device registry.
-func (c *Client) address(ctx context.Context, n *NewCommand) error {
+// takes precedence over those in the device registry. left are the other gateways of a device that roams.
+func (c *Client) address(ctx context.Context, n *NewCommand) (left []string, err error) {
 	presence, err := c.ReadPresence(ctx)
 	if err != nil {
-		return withPermissionHint(fmt.Errorf("find the gateway of %q: %w", n.Device, err))
+		return nil, withPermissionHint(fmt.Errorf("find the gateway of %q: %w", n.Device, err))
 	}
-	t := targets{&presence.table, inventory.New(inventory.Limits{}), time.Now()}
+	t := targets{presence: &presence.table, registry: inventory.New(inventory.Limits{}), now: time.Now()}
 	if at := t.presence.Everywhere(n.Device, t.now); len(at) != 1 || at[0].Protocol == polledProtocol {
 		// A sender with the permissions of an earlier release still reaches devices by their names in presence.
 		if err := t.registry.Refresh(ctx, c.kafka); err != nil && !IsDenied(err) {
-			return fmt.Errorf("find the gateway of %q: %w", n.Device, err)
+			return nil, fmt.Errorf("find the gateway of %q: %w", n.Device, err)
 		}
 	}
-	return t.address(n)
+	err = t.address(n)
+	return t.left, err
 }
 
 // targets finds the connection that a name stands for.
@@ -39,6 +40,7 @@ type targets struct {
 	presence *devicemsg.PresenceTable
 	registry *inventory.Registry
 	now      time.Time
+	left     []string // set by address
 }
 
 func (t *targets) address(n *NewCommand) (err error) {
@@ -67,7 +69,9 @@ func (t *targets) address(n *NewCommand) (err error) {
 		return ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
 			"set commands.enabled in its configuration", p.Gateway, n.Device))
 	}
-	n.Gateway = p.Gateway
+	if n.Gateway, t.left = p.Gateway, nil; fixed == "" {
+		t.left = leftGateways(t.presence.Everywhere(n.Device, t.now), p.Gateway)
+	}
 	return nil
 }
 

@@ -30,7 +30,8 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all := targets{&devicemsg.PresenceTable{}, inventory.New(inventory.Limits{Total: 99, PerGateway: 99}), time.Now()}
+	all := targets{presence: &devicemsg.PresenceTable{}, now: time.Now(),
+		registry: inventory.New(inventory.Limits{Total: 99, PerGateway: 99})}
 	decoder := decode.Fixed(decode.Default()).WithResolver(all.registry).Decoder()
 	must(all.registry.Refresh(t.Context(), kafka))
 	connect := func(gateway, client, protocol string, state devicemsg.Availability) {
@@ -55,6 +56,9 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 		if got := n.Device + " at " + n.Gateway; err == nil && got != want || err != nil &&
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("a command for %s goes to %s (%v), want %s", device, got, err, want)
+		}
+		if roams := n.Device == "DVES_1A2B3C"; err == nil && roams != (all.left != nil) {
+			t.Errorf("a command for %s cancels older ones at %q", device, all.left)
 		}
 	}
 

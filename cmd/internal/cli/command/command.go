@@ -92,6 +92,9 @@ func printCommand(c *cobra.Command, v *admin.Command) error {
 			row("Attempts", strconv.Itoa(v.Attempts))
 		}
 		row("Also sent by gateways", strings.Join(v.AlsoSentBy, ", "))
+		for _, warning := range v.Warnings {
+			row("Warning", warning)
+		}
 	})
 }
 
