@@ -18,20 +18,30 @@ func ProduceSync(ctx context.Context, client *kgo.Client, records ...*kgo.Record
 	if limit > 0 {
 		timeout = time.After(limit)
 	}
-	done := make(chan kgo.ProduceResults, 1)
-	go func() { done <- client.ProduceSync(ctx, records...) }()
-	var err error
-	select {
-	case results := <-done:
-		return results
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-timeout:
-		err = fmt.Errorf("no acknowledgement within %v: %w", limit, context.DeadlineExceeded)
+	done := make(chan kgo.ProduceResult, len(records))
+	for _, r := range records {
+		client.Produce(ctx, r, func(r *kgo.Record, err error) { done <- kgo.ProduceResult{Record: r, Err: err} })
 	}
-	results := make(kgo.ProduceResults, len(records))
-	for i, r := range records {
-		results[i] = kgo.ProduceResult{Record: r, Err: err}
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	_ = client.Flush(ended) // ends the linger, without waiting for the records of other callers
+	var results kgo.ProduceResults
+	for len(results) < len(records) {
+		select {
+		case result := <-done:
+			results = append(results, result)
+		case <-ctx.Done():
+			return failAll(records, ctx.Err())
+		case <-timeout:
+			return failAll(records, fmt.Errorf("no acknowledgement within %v: %w", limit, context.DeadlineExceeded))
+		}
+	}
+	return results
+}
+
+func failAll(records []*kgo.Record, err error) (results kgo.ProduceResults) {
+	for _, r := range records {
+		results = append(results, kgo.ProduceResult{Record: r, Err: err})
 	}
 	return results
 }

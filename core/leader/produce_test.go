@@ -26,13 +26,17 @@ func TestProduceSyncEndsWhileARequestIsInFlight(t *testing.T) {
 			}
 			defer fake.Close()
 			client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(network.DialContext),
-				kgo.RecordDeliveryTimeout(c.delivery))
+				kgo.RecordDeliveryTimeout(c.delivery), kgo.ProducerLinger(time.Second/2))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			if err := ProduceSync(t.Context(), client, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
-				t.Fatal(err)
+			for i := range 2 { // the first record waits for metadata, and then lingers
+				start := time.Now()
+				err := ProduceSync(t.Context(), client, &kgo.Record{Topic: "t"}).FirstErr()
+				if took := time.Since(start); err != nil || i > 0 && took > 0 {
+					t.Fatalf("%v after %v", err, took)
+				}
 			}
 			fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 				fake.KeepControl()
