@@ -18,6 +18,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"sluice/core/filewatch"
 )
 
 // CheckEvery is how old a loaded certificate may be before its files are looked at again.
@@ -43,7 +45,7 @@ type Source struct {
 	mu struct {
 		sync.Mutex
 		checked time.Time
-		stamps  [3]stamp
+		watch   filewatch.Watch
 		loaded
 	}
 }
@@ -55,24 +57,18 @@ type loaded struct {
 	ends map[string]time.Time // by file
 }
 
-// stamp tells one version of a file from another.
-type stamp struct {
-	mod  time.Time
-	size int64
-}
-
 // Open reads the files. A nil logger discards.
 func Open(f Files, logger *slog.Logger) (*Source, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Source{files: f, logger: logger}
-	stamps := f.stamps()
+	s.mu.watch.Mark(f.paths()...)
 	l, err := f.load()
 	if err != nil {
 		return nil, err
 	}
-	s.mu.loaded, s.mu.stamps, s.mu.checked = l, stamps, time.Now()
+	s.mu.loaded, s.mu.checked = l, time.Now()
 	return s, nil
 }
 
@@ -99,14 +95,7 @@ func (f Files) load() (l loaded, err error) {
 	return l, nil
 }
 
-func (f Files) stamps() (out [3]stamp) {
-	for i, name := range []string{f.Cert, f.Key, f.CA} {
-		if info, err := os.Stat(name); err == nil {
-			out[i] = stamp{info.ModTime(), info.Size()}
-		}
-	}
-	return out
-}
+func (f Files) paths() []string { return []string{f.Cert, f.Key, f.CA} }
 
 // current returns what is in force, after a look at the files when the last one was too long ago.
 func (s *Source) current() loaded {
@@ -116,9 +105,7 @@ func (s *Source) current() loaded {
 		return s.mu.loaded
 	}
 	s.mu.checked = time.Now()
-	// The stamps are taken before the files are read: a change in between is seen next time.
-	if stamps := s.files.stamps(); stamps != s.mu.stamps {
-		s.mu.stamps = stamps
+	if changed, _ := s.mu.watch.Changed(s.files.paths()...); changed { // loading reports a missing file
 		s.reloadLocked()
 	}
 	return s.mu.loaded
@@ -155,7 +142,8 @@ func (s *Source) Look() {
 func (s *Source) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.checked, s.mu.stamps = time.Now(), s.files.stamps()
+	s.mu.checked = time.Now()
+	s.mu.watch.Mark(s.files.paths()...)
 	return s.reloadLocked()
 }
 

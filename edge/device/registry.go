@@ -17,6 +17,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"sluice/core/filewatch"
 	"sluice/core/revocation"
 )
 
@@ -54,7 +55,7 @@ type Registry struct {
 
 	changing   sync.Mutex // held while this process changes the store
 	refreshing sync.Mutex // held while the store is read; guards seen and again
-	seen       stamp
+	seen       filewatch.Watch
 	again      bool
 
 	mu struct {
@@ -68,12 +69,6 @@ type Registry struct {
 		used        map[string]string // by device, the certificate whose first use is not in the store yet
 		wrong       string            // why the store cannot be read
 	}
-}
-
-// stamp tells one version of a file from another.
-type stamp struct {
-	mod  time.Time
-	size int64
 }
 
 // Open reads all files. A store that cannot be read is an alarm: what the gateway has buffered goes on to the core.
@@ -128,15 +123,14 @@ func (r *Registry) Run(ctx context.Context) {
 func (r *Registry) look() {
 	r.refreshing.Lock()
 	defer r.refreshing.Unlock()
-	var now stamp
-	if info, err := os.Stat(r.Store.file); err == nil {
-		now = stamp{info.ModTime(), info.Size()}
-		r.written.Store(now.mod.UnixNano())
-	}
-	if now == r.seen && !r.again {
+	changed, _ := r.seen.Changed(r.Store.file) // refreshLocked reports the error
+	if !changed && !r.again {
 		return
 	}
-	r.again, r.seen = now != r.seen, now
+	if info, err := os.Stat(r.Store.file); err == nil {
+		r.written.Store(info.ModTime().UnixNano())
+	}
+	r.again = changed
 	r.refreshLocked()
 }
 

@@ -19,6 +19,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/stream"
+	"sluice/core/filewatch"
 	"sluice/edge/device"
 )
 
@@ -78,7 +79,7 @@ func passwordHash(file, name string) (hash string, err error) {
 type userNames struct {
 	file  string
 	mu    sync.Mutex
-	info  fs.FileInfo
+	watch filewatch.Watch
 	names map[string]bool
 }
 
@@ -86,16 +87,17 @@ type userNames struct {
 func (u *userNames) check(name string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	info, err := os.Stat(u.file)
+	changed, err := u.watch.Changed(u.file)
 	if err != nil {
 		return fmt.Errorf("read users: %w", err)
 	}
-	if !os.SameFile(info, u.info) || info.Size() != u.info.Size() || !info.ModTime().Equal(u.info.ModTime()) {
+	if changed {
 		users, err := device.ReadUsers(u.file)
 		if err != nil {
+			u.watch.Forget()
 			return err
 		}
-		u.info, u.names = info, make(map[string]bool, len(users))
+		u.names = make(map[string]bool, len(users))
 		for _, user := range users {
 			u.names[user.Name] = true
 		}

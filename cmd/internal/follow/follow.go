@@ -5,9 +5,10 @@ import (
 	"context"
 	"log/slog"
 	"os"
-	"slices"
 	"sync"
 	"time"
+
+	"sluice/core/filewatch"
 )
 
 // retryEvery is how often a file that cannot be used is read again without a change: its rights may have been what was wrong.
@@ -31,32 +32,14 @@ type followed struct {
 	name   string
 	paths  []string
 	load   func() error
-	used   []stamp // what was read last
-	seen   []stamp
+	watch  filewatch.Watch
 	failed time.Time
-}
-
-// stamp tells one version of a file from another.
-type stamp struct {
-	mod  time.Time
-	size int64
-}
-
-func (f *followed) stamps() []stamp {
-	out := make([]stamp, len(f.paths))
-	for i, path := range f.paths {
-		if info, err := os.Stat(path); err == nil {
-			out[i] = stamp{info.ModTime(), info.Size()}
-		}
-	}
-	return out
 }
 
 // Add follows what lies in the files at paths. The name is that of its setting. Changes count from now on, so load it for the first time afterwards.
 func (f *Files) Add(name string, load func() error, paths ...string) {
 	one := &followed{name: name, paths: paths, load: load}
-	one.used = one.stamps()
-	one.seen = one.used
+	one.watch.Mark(paths...)
 	f.list = append(f.list, one)
 }
 
@@ -76,7 +59,7 @@ func (f *Files) Run(ctx context.Context, signals <-chan os.Signal) error {
 		case <-signals:
 			f.Logger.Info("SIGHUP received; reloading all watched files")
 			for _, one := range f.list {
-				one.seen = one.stamps()
+				one.watch.Mark(one.paths...)
 				f.read(one, time.Now())
 			}
 		case <-ctx.Done():
@@ -86,15 +69,15 @@ func (f *Files) Run(ctx context.Context, signals <-chan os.Signal) error {
 }
 
 func (f *Files) look(one *followed, now time.Time) {
-	before := one.seen
-	one.seen = one.stamps()
-	if slices.Equal(one.seen, before) && (!slices.Equal(one.seen, one.used) || !one.failed.IsZero() && now.Sub(one.failed) >= retryEvery) {
+	if !one.failed.IsZero() && now.Sub(one.failed) >= retryEvery {
+		one.watch.Forget()
+	}
+	if one.watch.Settled(one.paths...) {
 		f.read(one, now)
 	}
 }
 
 func (f *Files) read(one *followed, now time.Time) {
-	one.used = one.seen
 	err := one.load()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/fleet"
+	"sluice/core/filewatch"
 	"sluice/core/topiclog"
 	"sluice/edge/device"
 )
@@ -42,7 +42,7 @@ type fleetCopy struct {
 	known  *fleet.Directory
 	set    *metrics.Set
 	wake   chan struct{}
-	seen   stamp // of the store, when it was last looked at for changes
+	seen   filewatch.Watch // of the store, when it was last looked at for changes
 
 	mu struct {
 		sync.Mutex
@@ -125,19 +125,11 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// stamp tells one version of a file from another.
-type stamp struct {
-	mod  time.Time
-	size int64
-}
-
 // changedHere says whether somebody has changed a device of the fleet on this gateway since the last time.
 func (f *fleetCopy) changedHere() bool {
-	info, err := os.Stat(filepath.Join(f.config.DataDir, device.StoreFile))
-	if err != nil || f.seen == (stamp{info.ModTime(), info.Size()}) {
+	if changed, err := f.seen.Changed(filepath.Join(f.config.DataDir, device.StoreFile)); err != nil || !changed {
 		return false
 	}
-	f.seen = stamp{info.ModTime(), info.Size()}
 	waiting, err := f.store.Waiting(1)
 	return err == nil && len(waiting) > 0
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"sluice/core/filewatch"
 	"sluice/core/vfs"
 )
 
@@ -50,8 +51,8 @@ type Keys struct {
 	source Source
 	client *http.Client // nil: the location is a file
 
-	reading sync.Mutex  // held while they are read, which may take keysTimeout
-	stamp   os.FileInfo // of the file that was read last; belongs to whoever reads
+	reading sync.Mutex      // held while they are read, which may take keysTimeout
+	watch   filewatch.Watch // of the file that was read last; belongs to whoever reads
 
 	mu struct {
 		sync.Mutex
@@ -86,7 +87,7 @@ func OpenKeys(ctx context.Context, s Source) (*Keys, error) {
 func (k *Keys) Reload(ctx context.Context) error {
 	k.reading.Lock()
 	defer k.reading.Unlock()
-	k.stamp = nil
+	k.watch.Forget()
 	return k.read(ctx)
 }
 
@@ -229,19 +230,15 @@ func (k *Keys) fetch(ctx context.Context) (text []byte, changed bool, err error)
 		text, err = k.get(ctx)
 		return text, true, err
 	}
-	info, err := os.Stat(k.source.Location)
-	if err != nil {
+	if changed, err := k.watch.Changed(k.source.Location); err != nil || !changed {
 		return nil, false, err
-	}
-	if last := k.stamp; last != nil && last.ModTime().Equal(info.ModTime()) && last.Size() == info.Size() {
-		return nil, false, nil
 	}
 	f, err := os.Open(k.source.Location)
 	if err != nil {
+		k.watch.Forget()
 		return nil, false, err
 	}
 	defer f.Close()
-	k.stamp = info
 	text, err = io.ReadAll(io.LimitReader(f, keysBytesMax))
 	return text, true, err
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice/core/filewatch"
 	"sluice/core/payload"
 	"sluice/core/payload/devicelist"
 )
@@ -31,9 +32,9 @@ type Source struct {
 	state   atomic.Pointer[sourceState]
 
 	// Only Reload and Run use these.
-	warnings       string // not yet logged
-	devicesPath    string
-	loaded, polled string // fingerprints of the files at the last load, and at the last poll
+	warnings    string // not yet logged
+	devicesPath string
+	watch       *filewatch.Watch // a pointer keeps Source comparable
 }
 
 type sourceState struct {
@@ -56,7 +57,7 @@ func Open(path string) (*Source, error) {
 	if path == "" {
 		return nil, nil
 	}
-	s := &Source{path: path}
+	s := &Source{path: path, watch: new(filewatch.Watch)}
 	if err := s.load(); err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func Open(path string) (*Source, error) {
 
 // Fixed returns a Source that always provides d.
 func Fixed(d *Decoder) *Source {
-	s := &Source{}
+	s := &Source{watch: new(filewatch.Watch)}
 	s.state.Store(&sourceState{decoder: d, status: Status{Mappings: len(d.mappings), Devices: d.devices.Len()}})
 	return s
 }
@@ -100,7 +101,7 @@ func (s *Source) Run(ctx context.Context, logger *slog.Logger) error {
 			return nil
 		case <-ticker.C:
 		}
-		if s == nil || s.path == "" || !s.settled() {
+		if s == nil || s.path == "" || !s.watch.Settled(s.path, s.devicesPath) {
 			continue
 		}
 		if err := s.Reload(); err != nil {
@@ -110,27 +111,6 @@ func (s *Source) Run(ctx context.Context, logger *slog.Logger) error {
 				"devices", s.Status().Devices)
 		}
 	}
-}
-
-// settled reports whether the files have changed, and have stayed the same since the last poll. An editor may truncate
-// a file before it writes it, and an empty mappings file is valid.
-func (s *Source) settled() bool {
-	previous := s.polled
-	s.polled = s.fingerprint()
-	return s.polled != s.loaded && s.polled == previous
-}
-
-// fingerprint covers the sizes, times and permissions of the files, and the errors of reading them.
-func (s *Source) fingerprint() string {
-	var text []byte
-	for _, path := range []string{s.path, s.devicesPath} {
-		if info, err := os.Stat(path); err != nil {
-			text = fmt.Append(text, err)
-		} else {
-			text = fmt.Append(text, info.Size(), info.ModTime().UnixNano(), info.Mode())
-		}
-	}
-	return string(text)
 }
 
 // Reload loads the files again. After an error the previous decoder remains in use. It must not be called while Run is
@@ -146,7 +126,7 @@ func (s *Source) Reload() error {
 }
 
 func (s *Source) load() error {
-	s.loaded = s.fingerprint()
+	s.watch.Mark(s.path, s.devicesPath)
 	data, err := readFile(s.path)
 	if err != nil {
 		return fmt.Errorf("read the mappings file: %w", err)
@@ -161,7 +141,7 @@ func (s *Source) load() error {
 	}
 	if c.Devices != s.devicesPath {
 		s.devicesPath = c.Devices
-		return s.load() // the fingerprint must cover the new device list
+		return s.load() // the watch must cover the new device list
 	}
 	devices, err := loadDevices(c.Devices)
 	if err != nil {
