@@ -68,7 +68,7 @@ var errDeleted = errors.New("the topic was deleted")
 // retry calls try with a topic's current metadata until it succeeds, fails permanently or the timeout expires.
 func (c *cluster) retry(ctx context.Context, of topicPartition, try func(kadm.TopicDetail) error) error {
 	deadline, missing := time.Now().Add(c.timeout), false
-	for backoff := firstBackoff; ; backoff = min(2*backoff, backoffMax) {
+	for backoff := wait.Backoff(0); ; {
 		t := c.topic(of.topic)
 		err := try(t)
 		if err == nil || !retriable(err) || ctx.Err() != nil {
@@ -80,7 +80,7 @@ func (c *cluster) retry(ctx context.Context, of topicPartition, try func(kadm.To
 			}
 			return wrap(err, "%s", of)
 		}
-		if !wait.Sleep(ctx, backoff) {
+		if !wait.Sleep(ctx, backoff.Next(firstBackoff, backoffMax)) {
 			return ctx.Err()
 		}
 		found, err := c.admin.ListTopicsWithInternal(uncached(ctx), of.topic)

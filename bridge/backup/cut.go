@@ -50,12 +50,12 @@ func reason(err error) string {
 
 // takeCut repeats its attempts until it has a consistent cut, or until the time is up. The cut then has problems.
 func (r *run) takeCut(ctx context.Context) (*cut, error) {
-	for began, backoff := time.Now(), firstBackoff; ; backoff = min(2*backoff, backoffMax) {
+	for began, backoff := time.Now(), wait.Backoff(0); ; {
 		attempt := time.Now()
 		c, err := r.pausedCut(ctx)
 		if errors.Is(err, errNoPause) {
 			c, err = r.quietCut(ctx)
-			backoff = firstBackoff // it delays nobody, and depends on luck
+			backoff = 0 // it delays nobody, and depends on luck
 		}
 		if err != nil {
 			return nil, err
@@ -71,7 +71,7 @@ func (r *run) takeCut(ctx context.Context) (*cut, error) {
 			return c, nil
 		}
 		// Commits get at least as much time as the attempt has taken from them.
-		if !wait.Sleep(ctx, max(backoff, min(time.Since(attempt), commitpause.Max))) {
+		if !wait.Sleep(ctx, max(backoff.Next(firstBackoff, backoffMax), min(time.Since(attempt), commitpause.Max))) {
 			return nil, ctx.Err()
 		}
 	}

@@ -97,7 +97,7 @@ func (f *feed) convert(ctx context.Context, it *item) (err error) {
 // writeAll writes items in batches, and commits the position after each. It halves a batch that the sink rejects until
 // it has found the record that is at fault.
 func (f *feed) writeAll(ctx context.Context, items []item) error {
-	limit, delay := f.rowLimit, waitMin
+	limit, delay := f.rowLimit, wait.Backoff(0)
 	for len(items) > 0 && ctx.Err() == nil {
 		n, rows, err := f.writeBatch(context.WithoutCancel(ctx), items, limit) // a shutdown awaits this one
 		throttled, isThrottled := errors.AsType[Throttled](err)
@@ -105,11 +105,10 @@ func (f *feed) writeAll(ctx context.Context, items []item) error {
 		rejections, _ := errors.AsType[Rejections](err)
 		switch {
 		case err == nil:
-			items, limit, delay = items[n:], min(max(1, 2*limit), f.rowLimit), waitMin
+			items, limit, delay = items[n:], min(max(1, 2*limit), f.rowLimit), 0
 		case isThrottled:
 			f.runner.trouble(f.Name, err)
-			wait.Sleep(ctx, max(throttled.After, delay))
-			delay = min(2*delay, waitMax)
+			wait.Sleep(ctx, max(throttled.After, delay.Next(waitMin, waitMax)))
 		case len(rejections) > 0:
 			for i, reason := range rejections {
 				rows[i].write, rows[i].skipped = false, f.Skip && errors.Is(reason, ErrExpired)

@@ -23,7 +23,7 @@ const leaveTimeout = 5 * time.Second
 
 // retry serves a connector until ctx ends, and again after each error. It leaves the group meanwhile, so that another process may do better.
 func (r *Runner) retry(ctx context.Context, name string, serve func(context.Context) error) {
-	delay := waitMin
+	var delay wait.Backoff
 	for ctx.Err() == nil {
 		begun := time.Now()
 		err := serve(ctx)
@@ -31,13 +31,12 @@ func (r *Runner) retry(ctx context.Context, name string, serve func(context.Cont
 			return
 		}
 		if since := r.of(name).Waiting; since.IsZero() || since.After(begun) { // it has worked in between
-			delay = waitMin
+			delay = 0
 		}
 		if err != nil {
 			r.trouble(name, err)
 		}
-		wait.Sleep(ctx, delay)
-		delay = min(2*delay, waitMax)
+		wait.Sleep(ctx, delay.Next(waitMin, waitMax))
 	}
 }
 

@@ -43,7 +43,7 @@ type Monitor struct {
 
 	mu      sync.Mutex
 	state   State
-	backoff time.Duration
+	backoff wait.Backoff
 	logged  State // with the time of logging
 }
 
@@ -72,8 +72,7 @@ func (m *Monitor) Set(err error) {
 // Wait sleeps before a retry, longer with each call until there is progress. It returns false if ctx has ended.
 func (m *Monitor) Wait(ctx context.Context) bool {
 	m.mu.Lock()
-	m.backoff = min(max(2*m.backoff, backoffMin), backoffMax)
-	backoff := m.backoff
+	backoff := m.backoff.Next(backoffMin, backoffMax)
 	m.mu.Unlock()
 	return wait.Sleep(ctx, backoff)
 }

@@ -46,12 +46,12 @@ func (c *Controller) reopenMetadata(ctx context.Context, cause error) error {
 	if errors.Is(cause, shard.ErrContradicts) {
 		c.machine.distrust()
 	}
-	delay := FirstWait(c.Metadata())
+	first, backoff := FirstWait(c.Metadata()), wait.Backoff(0)
 	for ctx.Err() == nil {
+		delay := backoff.Next(first, recoveryWaitMax)
 		c.recoveries.Failed(meta.MetadataShard, cause, true, delay)
 		c.groups.Stop(meta.MetadataShard)
 		wait.Sleep(ctx, delay)
-		delay = min(2*delay, recoveryWaitMax)
 		for !c.replicas.HasSpace(cause) && ctx.Err() == nil {
 			if !c.recoveries.Postpone(meta.MetadataShard) {
 				c.replicas.UseSpare()

@@ -33,7 +33,7 @@ func (s *Set) Run(ctx context.Context) error {
 }
 
 func (s *Set) catchUpRounds(ctx context.Context) error {
-	delay := backOffMin
+	var delay wait.Backoff
 	for round := 0; ; round++ {
 		if err := s.Err(); err != nil {
 			return err
@@ -44,17 +44,16 @@ func (s *Set) catchUpRounds(ctx context.Context) error {
 		if s.catchUp.complete() {
 			select {
 			case <-s.catchUp.wake:
-				delay = backOffMin
+				delay = 0
 			case <-ctx.Done():
 			}
 			continue
 		}
 		if s.round(ctx, round) {
-			delay = backOffMin
+			delay = 0
 			continue
 		}
-		wait.Sleep(ctx, time.Duration(rand.Int64N(int64(delay)))+backOffMin/2)
-		delay = min(2*delay, backOffMax)
+		wait.Sleep(ctx, time.Duration(rand.Int64N(int64(delay.Next(backOffMin, backOffMax))))+backOffMin/2)
 	}
 }
 

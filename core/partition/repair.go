@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/wait"
 )
 
 const (
@@ -32,7 +33,7 @@ type corruptSegment struct {
 	unrepairable bool // every peer was asked and none has it whole
 	reported     bool
 	due          time.Time
-	wait         time.Duration
+	wait         wait.Backoff
 }
 
 // corruptSegments is what is known of damage since the set was opened. Reads and the scrubber add, the set's Run takes away.
@@ -57,7 +58,7 @@ func (w *corruptSegments) add(p *Partition, base int64, sure bool, cause error) 
 	if len(w.mu.list) >= corruptMax || p.Removed() {
 		return false
 	}
-	w.mu.list = append(w.mu.list, &corruptSegment{p: p, base: base, sure: sure, cause: cause, wait: repairWait})
+	w.mu.list = append(w.mu.list, &corruptSegment{p: p, base: base, sure: sure, cause: cause})
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -206,8 +207,7 @@ func (s *Set) postpone(x *corruptSegment, unrepairable bool, err error) {
 	s.corrupt.change(x, func(x *corruptSegment) {
 		x.unrepairable, x.cause = unrepairable, err
 		x.sure = !unrepairable // what nobody can repair may have been a loose cable: it is read again
-		x.due = time.Now().Add(x.wait)
-		x.wait = min(2*x.wait, repairWaitMax)
+		x.due = time.Now().Add(x.wait.Next(repairWait, repairWaitMax))
 		if !unrepairable || x.reported {
 			return
 		}

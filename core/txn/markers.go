@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice/core/coordinator"
+	"sluice/core/wait"
 )
 
 const (
@@ -30,7 +31,7 @@ type Written struct {
 // markerRetry knows the markers that have to be sent again.
 type markerRetry struct {
 	failed []Partition
-	after  time.Duration
+	after  wait.Backoff
 	at     time.Time // zero: nothing has failed
 }
 
@@ -39,8 +40,7 @@ func (r *markerRetry) due(now time.Time) bool { return !r.at.IsZero() && !r.at.A
 func (r *markerRetry) add(p Partition, now time.Time) {
 	r.failed = append(r.failed, p)
 	if r.at.IsZero() {
-		r.after = min(max(2*r.after, resendFirst), resendMax)
-		r.at = now.Add(r.after)
+		r.at = now.Add(r.after.Next(resendFirst, resendMax))
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package wait provides a cancellable sleep and a change notifier. It starts no goroutines, and works inside a
-// testing/synctest bubble.
+// Package wait provides a cancellable sleep, a backoff and a change notifier. It starts no goroutines, and works inside
+// a testing/synctest bubble.
 package wait
 
 import (
@@ -18,6 +18,15 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		}
 	}
 	return ctx.Err() == nil
+}
+
+// Backoff is the latest delay of a series of retries. Zero starts a new series.
+type Backoff time.Duration
+
+// Next returns the delay before the next retry: first, then twice the previous one, up to limit. It adds no jitter.
+func (b *Backoff) Next(first, limit time.Duration) time.Duration {
+	*b = Backoff(min(max(2*time.Duration(*b), first), limit))
+	return time.Duration(*b)
 }
 
 // Notifier wakes any number of waiters when some state changes. A waiter calls Wait, then checks the state, then

@@ -31,6 +31,15 @@ func TestSleep(t *testing.T) {
 	}
 }
 
+func TestBackoffDoublesUpToItsLimit(t *testing.T) {
+	var b Backoff
+	for i, want := range []time.Duration{3, 6, 12, 20, 20} {
+		if got := b.Next(3, 20); got != want {
+			t.Errorf("delay %d is %v, want %v", i, got, want)
+		}
+	}
+}
+
 func TestNotifierIgnoresEarlierNotifications(t *testing.T) {
 	var n Notifier
 	n.Notify()

@@ -116,14 +116,14 @@ func (s *Sources) Run(ctx context.Context) {
 }
 
 func (s *source) run(ctx context.Context) {
-	for delay := retryMin; ; delay = min(2*delay, retryMax) {
+	for delay := wait.Backoff(0); ; {
 		lasted, err := s.connect(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		s.mu.Lock()
 		if lasted >= retryMax { // a shorter one may be a fight with another client of the same id
-			delay, s.down = retryMin, time.Now()
+			delay, s.down = 0, time.Now()
 		}
 		changed := s.status.Connected || s.status.Error != err.Error()
 		s.status.Connected, s.status.Error = false, err.Error()
@@ -131,7 +131,7 @@ func (s *source) run(ctx context.Context) {
 		if changed {
 			s.logger.Warn("not connected to the MQTT source; retrying", "broker", s.config.Broker, "error", err)
 		}
-		if !wait.Sleep(ctx, delay) {
+		if !wait.Sleep(ctx, delay.Next(retryMin, retryMax)) {
 			return
 		}
 	}

@@ -37,15 +37,10 @@ type courier struct {
 type delivery struct {
 	*message
 	entries []entry
-	backoff time.Duration
+	backoff wait.Backoff
 	next    time.Time // of a deferred message
 	until   time.Time
 	lost    bool // some recipient will never get it
-}
-
-func (d *delivery) nextBackoff() time.Duration {
-	d.backoff = min(max(2*d.backoff, waitMin), waitMax)
-	return d.backoff
 }
 
 // flush sends what is due. It blocks while the target is down.
@@ -109,7 +104,7 @@ func (c *courier) deliver(ctx context.Context, d *delivery) error {
 				return c.finish(ctx, d.entries, err)
 			}
 		}
-		if !wait.Sleep(ctx, d.nextBackoff()) {
+		if !wait.Sleep(ctx, d.backoff.Next(waitMin, waitMax)) {
 			return ctx.Err()
 		}
 	}
@@ -136,7 +131,7 @@ func (c *courier) settle(ctx context.Context, d *delivery, results []Result) err
 	if retry == nil {
 		return c.finish(ctx, d.entries, nil)
 	}
-	d.recipients, d.next = retry, time.Now().Add(d.nextBackoff())
+	d.recipients, d.next = retry, time.Now().Add(d.backoff.Next(waitMin, waitMax))
 	c.deferred = append(c.deferred, d)
 	return nil
 }
