@@ -68,17 +68,30 @@ func thenKill(first func(*fault)) func(*fault) {
 
 // moveThenKill moves a partition of the probe to the target and to a node that is down, which can create a shard. That
 // node returns only after the target has been killed, so the shard needs the vote of a replica that has never run.
-// If it lost its power, the partition's old directory may no longer name its shard.
+// If it lost its power, the directories of a new topic, which moves too, may no longer name their shard.
 func (f *fault) moveThenKill() {
+	if lasts := f.duration > minorityLimit; f.movingThenKill > 0 && !lasts {
+		return
+	}
+	f.movingThenKill++
+	defer func() { f.movingThenKill-- }()
+	f.preparing++
 	late := f.otherNode(f.target)
+	var recent string
+	stop := late.kill
+	if f.target.id != 0 && f.chance(0.6) {
+		recent, stop = f.createRecentTopic(), late.cutPower
+		defer f.deleteRecentTopic(recent)
+	}
 	release := late.holdDown()
-	pick(f.world, late.kill, late.cutPower, late.cutPower)()
+	stop()
 	if f.target.id != 0 {
-		f.moveProbe(f.target, late)
+		f.moveProbe(f.target, late, recent)
 	}
 	defer f.target.holdDown()()
 	f.target.kill()
 	release()
+	f.preparing--
 	f.hold()
 }
 

@@ -37,7 +37,11 @@ type injector struct {
 	majorityHealed, allHealed context.Context
 	endMajority, healAll      context.CancelFunc
 
-	losingDiskInCopy bool // two of these faults together would leave no majority to write
+	// These faults need a majority for their first steps, which two of the same kind would not leave.
+	losingDiskInCopy bool
+	movingThenKill   int
+	// preparing counts the faults that have not struck their target yet.
+	preparing int
 }
 
 // fault is one occurrence of a kind. Its inject function returns when it has ended.
@@ -153,7 +157,11 @@ func (in *injector) chooseTarget() *machine {
 // healMajority gives the scapegoat one more fault, and ends those of the others. If it fails first, the others must
 // recover without its help.
 func (in *injector) healMajority() {
-	defer in.endMajority()
+	defer func() {
+		for in.endMajority(); in.preparing > 0; { // progress before the fault has struck would prove nothing
+			time.Sleep(100 * time.Millisecond)
+		}
+	}()
 	kinds := slices.DeleteFunc(in.choose(faultKinds), func(k faultKind) bool { return k.traits&lasting == 0 })
 	if len(kinds) > 0 && in.settings.replicas >= 3 {
 		k := pick(in.world, kinds...)

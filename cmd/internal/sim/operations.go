@@ -14,6 +14,7 @@ import (
 
 	"sluice/core/admin"
 	"sluice/core/replica"
+	"sluice/core/wait"
 )
 
 // nodesMax limits the cluster, because each node costs CPU time.
@@ -118,9 +119,29 @@ func (f *fault) movePartitions() {
 	f.logf("operator: move %v: %v", req, err)
 }
 
-// moveProbe reassigns a partition of the probe to these nodes and random others, and gives the move time to start.
-func (f *fault) moveProbe(leader, follower *machine) {
-	ctx, cancel := context.WithTimeout(f.allHealed, 3*time.Second)
+// recentPartitions are enough that a power cut is likely to leave one of their directories without its metadata file.
+const recentPartitions = 4
+
+// createRecentTopic tries to create a topic that no checkpoint has synced yet, and returns its name.
+func (f *fault) createRecentTopic() string {
+	ctx, cancel := context.WithTimeout(f.allHealed, 500*time.Millisecond)
+	defer cancel()
+	name := fmt.Sprint("recent-", f.rand.Uint32())
+	f.logf("operator: create %s: %v", name, f.createTopic(ctx, name, recentPartitions, nil))
+	return name
+}
+
+func (f *fault) deleteRecentTopic(name string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_, err := f.operator.kafka.DeleteTopic(ctx, name)
+	f.logf("operator: delete %s: %v", name, err)
+}
+
+// moveProbe reassigns a partition of the probe, and a recent topic unless that is "", to these nodes and random others.
+// It gives the moves time to end.
+func (f *fault) moveProbe(leader, follower *machine, recent string) {
+	ctx, cancel := context.WithTimeout(f.allHealed, 7*time.Second) // a move waits until the follower is fenced
 	defer cancel()
 	to := []int32{int32(leader.id), int32(follower.id)}
 	for _, id := range f.placement(len(f.nodes)) {
@@ -130,9 +151,14 @@ func (f *fault) moveProbe(leader, follower *machine) {
 	}
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign(probeTopic, pick(f.world, f.probe.partitions...).index, to)
+	for i := int32(0); recent != "" && i < recentPartitions; i++ {
+		req.Assign(recent, i, to)
+	}
 	_, err := f.operator.kafka.AlterPartitionAssignments(ctx, req)
 	f.logf("operator: move %v: %v", req, err)
-	<-ctx.Done()
+	for ended := false; !ended && wait.Sleep(ctx, 100*time.Millisecond); {
+		ended = f.operator.movesEnded(ctx) == nil
+	}
 }
 
 func (f *fault) moveShard() {
