@@ -167,9 +167,10 @@ func (b *bench) compare(t *testing.T) {
 	line := Line{URL: b.url(), Timeout: pymodbusTimeout}
 	line.Units = []Unit{unit("good", 1), unit("slow", 2), unit("dead", 3)}
 	r := start(t, line)
-	await(t, "the good and the slow unit have been read completely, and the slow one has timed out", func() bool {
+	// Every other response of the slow unit is late, so three complete polls need at least two repeated reads.
+	await(t, "the good and the slow unit have been read completely, despite late responses", func() bool {
 		s := r.statuses()
-		return s[0].Polls > s[0].FailedPolls && s[1].Polls > s[1].FailedPolls && s[1].FailedPolls >= 2
+		return s[0].Polls > s[0].FailedPolls && s[1].Polls >= s[1].FailedPolls+3
 	})
 	if err := r.write("dead", `{"coil-3":true}`); !errors.Is(err, command.ErrNoAnswer) {
 		t.Errorf("a write to a dead unit: %v", err)
@@ -210,6 +211,8 @@ func (b *bench) compare(t *testing.T) {
 
 func (b *bench) compareWrites(t *testing.T, line Line) {
 	r := start(t, line)
+	// Until a read has shown that the line has no echo, a write takes the whole timeout.
+	await(t, "the first poll", func() bool { return r.statuses()[0].Polls > 0 })
 	for _, body := range []string{`{"coil-3":true}`, `{"coil-4":false}`, `{"holding-7":4711}`, `{"float":-21.5}`} {
 		must(t, r.write("good", body))
 	}
