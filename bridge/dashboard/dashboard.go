@@ -167,6 +167,12 @@ func newDashboard(o Options) *Dashboard {
 		return float64(min(1, len(o.Mappings.Status().Error)))
 	})
 	d.source = &health.Monitor{Name: "dashboard", Logger: o.Logger}
+	if d.logins != nil {
+		d.logins.verifier.clusterWorks = func() bool {
+			source := d.source.State()
+			return source.Denied || d.connected.Load() && source.Cause == ""
+		}
+	}
 	d.positions = pos.NewLog("dashboard", o.Logger, d.set)
 	return d
 }

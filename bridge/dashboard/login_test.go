@@ -133,6 +133,36 @@ func TestSessionOutlastsAnOutage(t *testing.T) {
 	})
 }
 
+func TestSessionIsSuspendedWhileOnlyItsVerificationFails(t *testing.T) {
+	for _, idle := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &accounts{password: "first"}
+			d := a.dashboard(t)
+			d.connected.Store(true)
+			get := "GET /api/v1/devices" + logIn(t, d)
+			after := func(seconds, want int) {
+				t.Helper()
+				for range seconds {
+					if time.Sleep(time.Second); !idle {
+						request(t, d, get)
+					}
+				}
+				wantStatus(t, d, get, want)
+			}
+			a.set(func() { a.hangs = true })
+			after(15, 200)
+			after(44, 503)
+			d.source.Set(errors.New("the cluster is down"))
+			after(60, 200)
+			d.source.Set(nil)
+			after(59, 503)
+			a.set(func() { a.hangs = false })
+			idle = false
+			after(10, 200)
+		})
+	}
+}
+
 func TestSessionOfAnEarlierReleaseEnds(t *testing.T) {
 	d := (&accounts{password: "first"}).dashboard(t)
 	cookie := d.logins.seal(&session{User: "ann", Until: time.Now().Add(time.Hour)})

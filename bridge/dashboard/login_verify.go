@@ -15,6 +15,10 @@ const (
 	verifyEvery = 20 * time.Second
 	// verifiedFor is how long requests rely on a verification. It keeps the end of a session within a minute.
 	verifiedFor = 45 * time.Second
+	// unverifiedFor is how long a session works while only its verification fails. It allows for one failure.
+	unverifiedFor = 2 * verifyEvery
+	// suspendedEvery is how often a suspended session is verified, so that it soon works again.
+	suspendedEvery = 2 * time.Second
 	// verifyTimeout is how long the first request of an idle session waits for a cluster that does not respond.
 	verifyTimeout = 5 * time.Second
 )
@@ -23,14 +27,16 @@ var errSessionEnded = fmt.Errorf("%w: the session has ended, because its user wa
 
 // verifier finds the sessions whose user has been deleted, or has another password or other permissions.
 //
-// If a verification fails, as it does while the cluster is down, the previous verdict stays. Operators need the
-// dashboard most during an outage, and no user can be changed during one.
+// While the cluster is down, the previous verdict stays. Operators need the dashboard most during an outage, and no
+// user can be changed during one. If verifications fail although the cluster works, the session is suspended.
 type verifier struct {
 	logins *logins
 	logger *slog.Logger
 	ctx    context.Context // of the verifications
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+
+	clusterWorks func() bool
 
 	mu       sync.Mutex
 	verdicts map[string]*verdict // by verdictKey; only a successful login can produce a new key
@@ -43,6 +49,9 @@ type verdict struct {
 	running chan struct{} // closed when the current verification finishes; nil if there is none
 	ended   bool
 	change  *bool // nil: as in the session
+
+	verified  time.Time // when the last successful verification began
+	suspended error
 }
 
 func newVerifier(l *logins, logger *slog.Logger) *verifier {
@@ -70,10 +79,10 @@ func (v *verifier) accept(s *session, began time.Time) {
 	maps.DeleteFunc(v.verdicts, func(_ string, old *verdict) bool {
 		return old.running == nil && began.Sub(old.began) > sessionLength
 	})
-	v.verdicts[v.verdictKey(s)] = &verdict{began: began, change: new(s.Change)}
+	v.verdicts[v.verdictKey(s)] = &verdict{began: began, verified: began, change: new(s.Change)}
 }
 
-// verify returns errSessionEnded, or updates the session's permission. It waits only if the verdict is out of date.
+// verify returns why a session has no access, or updates its permission. It waits only if the verdict is out of date.
 func (v *verifier) verify(s *session) error {
 	key := v.verdictKey(s)
 	v.mu.Lock()
@@ -84,7 +93,8 @@ func (v *verifier) verify(s *session) error {
 		v.verdicts[key] = known
 	}
 	age := time.Since(known.began)
-	if age >= verifyEvery && known.running == nil && v.ctx.Err() == nil {
+	due := age >= verifyEvery || known.suspended != nil && age >= suspendedEvery
+	if due && known.running == nil && v.ctx.Err() == nil {
 		known.running = make(chan struct{})
 		copied := *s
 		v.wg.Go(func() { v.refresh(known, &copied) })
@@ -100,26 +110,30 @@ func (v *verifier) verify(s *session) error {
 	if known.change != nil {
 		s.Change = *known.change
 	}
-	return nil
+	return known.suspended
 }
 
 func (v *verifier) refresh(known *verdict, s *session) {
-	began := time.Now()
+	began, works := time.Now(), v.clusterWorks()
 	change, err := v.ask(s)
+	works = works && v.clusterWorks()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	close(known.running)
-	known.began, known.running = began, nil
+	known.began, known.running, known.suspended = began, nil, nil
 	failed := err != nil && !errors.Is(err, ErrPassword)
 	switch {
 	case v.ctx.Err() != nil:
 	case failed && !v.failing:
-		v.logger.Warn("cannot verify the dashboard's sessions; they stay valid until it succeeds", "error", err)
+		v.logger.Warn("cannot verify the dashboard's sessions; unless the cluster is down, they are suspended",
+			"error", err)
 	case !failed && v.failing:
 		v.logger.Info("the dashboard's sessions are verified again")
 	}
 	if v.failing = failed; !failed {
-		known.ended, known.change = err != nil, change
+		known.ended, known.change, known.verified = err != nil, change, began
+	} else if works && time.Since(known.verified) >= unverifiedFor {
+		known.suspended = fmt.Errorf("cannot verify the session; check dashboard.login: %w", err)
 	}
 }
 
