@@ -81,6 +81,9 @@ func (f *feed) convert(ctx context.Context, it *item) (err error) {
 	if year := r.Timestamp.UTC().Year(); year < 1 || year > lastYear {
 		return fmt.Errorf("the record's timestamp is out of range (year %d)", year)
 	}
+	if it.ignored = isState(r); it.ignored {
+		return nil
+	}
 	if f.UsesSchemas() {
 		return f.decodeWithSchema(ctx, it)
 	}

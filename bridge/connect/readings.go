@@ -9,6 +9,7 @@ import (
 
 	"sluice/bridge/reading"
 	"sluice/core/payload"
+	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
 )
 
@@ -65,6 +66,14 @@ func Readings(r *kgo.Record) (out []reading.Reading, err error) {
 		out = append(out, one)
 	}
 	return out, err
+}
+
+// isState reports whether a gateway wrote a record only for alert rules: a text field that no mapping keeps.
+func isState(r *kgo.Record) bool {
+	if !slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == payload.HeaderDecoded }) {
+		return false
+	}
+	return canonical.IsReading(new(reading.MessageOf(r)))
 }
 
 // loadSchema fetches the schema of a record if the sink stores its readings.

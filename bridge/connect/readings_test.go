@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/payload"
+	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
 )
 
@@ -101,5 +102,35 @@ func TestConnectorForReadings(t *testing.T) {
 	if !strings.Contains(letter, "sluice.error="+entries[0].Reason) ||
 		!strings.HasSuffix(letter, "sluice.offset=0 mqtt.topic=plant/7/note ") {
 		t.Errorf("dead letter: %s", letter)
+	}
+}
+
+func TestStatesAddNoRowsToSinksOfWholeRecords(t *testing.T) {
+	recordOf := func(r payload.Reading) *kgo.Record {
+		out := &kgo.Record{Value: canonical.Append(nil, &r)}
+		for _, h := range canonical.AppendHeaders(nil, &r) {
+			out.Headers = append(out.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
+		}
+		return out
+	}
+	original := &kgo.Record{Value: []byte("{}")}
+	original.Headers = []kgo.RecordHeader{{Key: payload.HeaderDecoded, Value: []byte("1")}}
+	f := &feed{Connector: &Connector{Sink: &memory{}}}
+	for name, c := range map[string]struct {
+		record *kgo.Record
+		want   Status
+	}{
+		"state":    {recordOf(payload.Reading{Value: payload.String("tripped"), State: true}), Status{Ignored: 1}},
+		"reading":  {recordOf(payload.Reading{Value: payload.String("tripped")}), Status{Written: 1}},
+		"original": {original, Status{Written: 1}},
+	} {
+		it := item{record: c.record, row: Row{Record: c.record}}
+		if err := f.convert(t.Context(), &it); err != nil {
+			t.Fatal(err)
+		}
+		var got Status
+		if it.count(&got); !cmp.Equal(got, c.want) {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }
