@@ -376,3 +376,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestRegisteredUnitReplacesOnlyAnInferredOne(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		const message = `{"a_kwh":1,"b_kwh":"2 Wh"}`
+		s.publish(plug, "meter", message)
+		s.edit(Edit{Device: "meter", Set: map[string]string{"unit.a_kwh": "MWh", "unit.b_kwh": "MWh"}})
+		var out decode.Result
+		s.decoder.Decode(sent(plug, "meter", message, time.Now()), &out)
+		s.want(out.Readings[0].Unit+" "+out.Readings[1].Unit, "MWh Wh")
+	})
+}

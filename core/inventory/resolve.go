@@ -178,6 +178,9 @@ func join(own, root *entry, list *devicelist.List, r *payload.Reading) {
 	if root.Lat != nil && root.Lon != nil {
 		r.Position = &payload.Position{Lat: *root.Lat, Lon: *root.Lon}
 	}
+	if r.UnitInferred && root.Units[r.Measure] != "" {
+		r.Unit, r.UnitInferred = "", false
+	}
 	r.Name, r.Unit = cmp.Or(root.DisplayName, r.Name), cmp.Or(r.Unit, root.Units[r.Measure])
 }
 

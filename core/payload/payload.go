@@ -56,6 +56,8 @@ type Reading struct {
 	Historical bool
 	// State marks text that no mapping keeps. Only alert rules that ask for it use it; see Batch.States.
 	State bool
+	// UnitInferred marks a unit that is guessed from the field's name or its neighbours. It does not identify a series.
+	UnitInferred bool
 
 	// Interval is how long a gateway may hold back the series' readings, in milliseconds: the heartbeat of a dead band,
 	// or a window and its grace period. Silence means nothing until it has passed.

@@ -150,7 +150,8 @@ func (c *route) readingRecords(
 	for i := range readings {
 		r := &readings[i]
 		r.Interval = c.rule.interval()
-		if i == 0 || r.Primary != readings[i-1].Primary || r.State != readings[i-1].State {
+		if last := &readings[max(0, i-1)]; i == 0 ||
+			r.Primary != last.Primary || r.State != last.State || r.UnitInferred != last.UnitInferred {
 			headers = canonical.AppendHeaders(slices.Clip(shared), r)
 		}
 		m := original

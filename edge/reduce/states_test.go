@@ -104,3 +104,51 @@ func TestUnchangedStateIsStoredOncePerWindow(t *testing.T) {
 		r.expectCounts(Counts{Readings: 12, Aggregated: 12})
 	})
 }
+
+func TestOnlyAChangedStateDefeatsADeadBand(t *testing.T) {
+	for format, want := range map[string]int{
+		`"uptime":"%d seconds"`:                          1,
+		`"up":"0T01:02:0%d"`:                             1,
+		`"up":"3 days, 1:02:0%d"`:                        1,
+		`"up":"2d 3h %dm"`:                               1,
+		`"sync":"2026-07-01T10:00:0%d.5+02:00"`:          1,
+		`"trace":"0f8fad5b-d9cb-469f-a165-7086772895%d"`: 1,
+		`"crc":"A%dF0"`:                                  1,
+		`"fault":"E%d"`:                                  3,
+		`"fault":"%d-tripped"`:                           3,
+		`"fault":"10:00:0%d tripped"`:                    3,
+		`"mode":"%dh eco"`:                               3,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := start(t, vfs.NewMem(), stateRoutes["dead band"])
+			for i := range 3 {
+				r.send(fmt.Sprintf(`{"temp":40,"system":{`+format+`}}`, i))
+			}
+			if synctest.Wait(); len(r.messages()) != want {
+				t.Errorf("%s: stored %d of 3 messages, want %d", format, len(r.messages()), want)
+			}
+		})
+	}
+}
+
+func TestInferredUnitStaysInferred(t *testing.T) {
+	for name, rule := range stateRoutes {
+		synctest.Test(t, func(t *testing.T) {
+			r := start(t, vfs.NewMem(), rule)
+			r.send(`{"total_kwh":5,"temp":"20 °C"}`)
+			time.Sleep(2 * time.Minute)
+			synctest.Wait()
+			got := map[string]bool{}
+			for _, m := range r.messages() {
+				var result decode.Result
+				decode.Default().Decode(&m, &result)
+				for _, one := range result.Readings {
+					got[one.Unit] = one.UnitInferred
+				}
+			}
+			if diff := cmp.Diff(map[string]bool{"kWh": true, "°C": false}, got); diff != "" {
+				t.Errorf("route %s: %s", name, diff)
+			}
+		})
+	}
+}

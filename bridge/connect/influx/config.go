@@ -41,6 +41,7 @@ type Options struct {
 	// Optional fields, from those listed for `postgres.columns`.
 	Columns []string `yaml:"columns"`
 	// Labels that become tags, or `*` for all. Readings that differ only in another label overwrite each other.
+	// With `unit` or `*`, the tag `unit` also has inferred units.
 	Tags []string `yaml:"tags"`
 	// [Retention period](../data/connect-influx.md#retention-partial-writes-and-errors) of the VictoriaMetrics server;
 	// the sink rejects older readings. Needed only if the server's `/metrics` does not report the period.

@@ -27,6 +27,15 @@ type tags []string
 
 func (t tags) has(label string) bool { return slices.Contains(t, label) || slices.Contains(t, "*") }
 
+// unit returns the tag for a reading's unit. An inferred one is a tag only on request, so that a release which infers
+// more units starts no new series.
+func (t tags) unit(r *payload.Reading) string {
+	if r.UnitInferred && !t.has("unit") {
+		return ""
+	}
+	return r.Unit
+}
+
 // tagName adds a prefix to a label's name if a server reserves it, or if it could be that of another tag or a field.
 func tagName(label string) string {
 	const prefix = "label_"
@@ -43,7 +52,8 @@ var reservedNames = append(connect.AllColumns().Header(), "field", "db")
 func appendLine(b []byte, measurement string, t tags, columns connect.Columns, r *payload.Reading) []byte {
 	start := len(b)
 	b = append(b, measurement...)
-	for _, tag := range [...][2]string{{"device", r.Device}, {"measure", r.Measure}, {"unit", r.Unit}, {"zone", r.Zone}} {
+	standard := [...][2]string{{"device", r.Device}, {"measure", r.Measure}, {"unit", t.unit(r)}, {"zone", r.Zone}}
+	for _, tag := range standard {
 		if tag[1] != "" { // the protocol has no empty tags
 			b = appendTagValue(append(append(append(b, ','), tag[0]...), '='), tag[1])
 		}

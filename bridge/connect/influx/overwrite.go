@@ -40,7 +40,7 @@ func (s *Sink) Overwrites(r *payload.Reading) string {
 		time                        int64
 		nanos                       int32
 	}
-	key := series{r.Device, r.Measure, r.Unit, r.Zone, r.Time, r.Nanos}
+	key := series{r.Device, r.Measure, s.tags.unit(r), r.Zone, r.Time, r.Nanos}
 	if s.limits.victoria { // it stores milliseconds
 		key.nanos = 0
 	}

@@ -17,6 +17,7 @@ func TestDifferentReadingsAreDifferentPointsOrReported(t *testing.T) {
 	}
 	phase := func(name string) payload.Label { return payload.Label{Name: "phase", Value: name} }
 	phases := []payload.Reading{reading(0, 1, phase("L1")), reading(0, 1, phase("L2")), reading(0, 1, phase("L1"))}
+	inferred := []payload.Reading{{Time: 7, Measure: "m", Value: payload.Int(1), Unit: "kWh", UnitInferred: true}}
 	for name, c := range map[string]struct {
 		tags     []string
 		readings []payload.Reading
@@ -29,6 +30,8 @@ func TestDifferentReadingsAreDifferentPointsOrReported(t *testing.T) {
 			"ms|,measure=m,phase=L1 value=1 7|,measure=m,phase=L2 value=1 7", nil},
 		"all labels": {[]string{"*"}, []payload.Reading{reading(0, 1, payload.Label{Name: "device", Value: "a b"},
 			payload.Label{Name: "x=y", Value: "z"})}, `ms|,measure=m,label_device=a\ b,x\=y=z value=1 7`, nil},
+		"inferred unit":        {nil, inferred, "ms|,measure=m value=1 7", nil},
+		"inferred unit as tag": {[]string{"unit"}, inferred, "ms|,measure=m,unit=kWh value=1 7", nil},
 		"4 kHz": {nil, []payload.Reading{reading(0, 1), reading(250_000, 2)},
 			"ns|,measure=m value=1 7000000|,measure=m value=2 7250000", nil},
 		"one time": {nil, []payload.Reading{reading(0, 1), reading(0, 2)},

@@ -35,10 +35,16 @@ var headers = []record.Header{
 	{Key: HeaderPrimary, Value: []byte("true")},
 }
 
+// headerUnit stores Reading.UnitInferred. A field in the value would be a new column for sinks that copy records.
+const headerUnit = "ingest.unit"
+
 // AppendHeaders appends the headers of a reading's record. Their values must not be modified.
 func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
 	if r.State { // releases that know no states ignore the record too
 		dst = append(dst, record.Header{Key: payload.HeaderDecoded, Value: []byte("0")})
+	}
+	if r.UnitInferred {
+		dst = append(dst, record.Header{Key: headerUnit, Value: []byte("inferred")})
 	}
 	if r.Primary {
 		return append(dst, headers...)
@@ -117,6 +123,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		Time: at.UnixMilli(), Device: text("device"), Measure: text("measure"), Value: value(doc), Unit: text("unit"),
 		Zone: text("zone"), Name: payload.CleanText(text("name")), Quality: text("quality"),
 		Primary: string(in.Header(HeaderPrimary)) == "true", Historical: text("historical") == "true",
+		UnitInferred: in.Header(headerUnit) != nil,
 	}
 	if err != nil || r.Device == "" || r.Measure == "" {
 		return errIncomplete

@@ -175,7 +175,7 @@ func (mp *mapping) adjust(out *Result, r *payload.Reading, field string, e *expa
 		}
 	}
 	if unit != "" && len(unit) <= payload.UnitBytesMax {
-		r.Unit = unit
+		r.Unit, r.UnitInferred = unit, false
 	}
 }
 
@@ -214,6 +214,9 @@ func (rule *fieldRule) apply(r *payload.Reading, matched, statistic string) {
 			f = float64(f * *rule.Scale) // the conversion prevents a fused multiply-add, which differs between CPUs
 		}
 		r.Value = payload.Float(round(f + rule.Offset))
+		if r.UnitInferred { // it was that of the unconverted value
+			r.Unit, r.UnitInferred = "", false
+		}
 	}
 }
 

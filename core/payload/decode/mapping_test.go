@@ -41,6 +41,9 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"sensor":"a","t":1}`, "gw | t = 1 *"},
 			{"m", `[{"sensor":"a","t":1},{"sensor":"b","t":2}]`, "gw/a | t = 1 *\ngw/b | t = 2 *"},
 		},
+		`fields: {a_wh: {scale: 0.001}, b_wh: {scale: 0.001, unit: kWh}}`: {
+			{"m", `{"a_wh":2000,"b_wh":3000,"c_wh":4}`, "m | a_wh = 2\nm | b_wh = 3 kWh\nm | c_wh = 4 Wh"},
+		},
 		`measure: level, unit: m`: {
 			{"tanks/7", "3", "tanks/7 | level = 3 m *"},
 			{"tanks/7", `{"a":1,"b":2}`, "tanks/7 | level.a = 1 m\ntanks/7 | level.b = 2 m"},

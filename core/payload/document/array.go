@@ -46,7 +46,7 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 			return
 		}
 		indexed := s.child(key)
-		indexed.Unit, indexed.element = s.Unit, true
+		indexed.Unit, indexed.inferredUnit, indexed.element = s.Unit, s.inferredUnit, true
 		w.node(element, indexed)
 	}
 }

@@ -43,10 +43,12 @@ type scope struct {
 	top     bool // the document itself, a sample in an array, or an envelope in one of these
 	element bool // an element of an array
 	fixed   bool // time fields do not apply
+
+	inferredUnit string // applies to a number that has no other
 }
 
 func (s scope) child(name string) scope {
-	s.top, s.element, s.Unit, s.Quality = false, false, "", ""
+	s.top, s.element, s.Unit, s.inferredUnit, s.Quality = false, false, "", "", ""
 	s.Measure = join(s.Measure, name)
 	return s
 }
@@ -112,12 +114,14 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 	}
 	if unit != "" {
 		s.Unit = unit
+	} else if numeric && s.Unit == "" && s.inferredUnit != "" {
+		s.Unit, s.UnitInferred = s.inferredUnit, true
 	}
 	w.out.Add(s.Reading)
 }
 
 func (w *walker) state(n *payload.Node, s scope) {
-	if w.in.States && n.Value.Kind() == payload.Text && !endsWithWord(n.Key, "unit") {
+	if w.in.States && n.Value.Kind() == payload.Text && isState(n.Key, n.Text()) {
 		s.Value, s.Unit = n.Value, ""
 		w.out.AddState(s.Reading)
 	}
@@ -166,6 +170,7 @@ func (w *walker) object(n *payload.Node, s scope) {
 // value adds the value of an object such as {"value": 21, "unit": "C"}.
 func (w *walker) value(n *payload.Node, f *fields, s scope, primary bool) {
 	s.Unit, s.Quality = cmp.Or(f.of[unit].Text(), s.Unit), cmp.Or(qualityText(f.of[quality]), s.Quality)
+	s.inferredUnit = cmp.Or(f.unitCode.Text(), s.inferredUnit)
 	if n.Shape == payload.Object {
 		s.top, s.element = false, false
 		w.node(n, s)
@@ -200,13 +205,12 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		s.top = outer.top && r == list
 	case f.of[value] != nil && outer.Measure == "" && !container && isStatistic(n.Key):
 		s.Measure = "." + n.Key // the decoder prepends the name of the main value
-	case f.of[value] == nil && (container && f.measures == 0 || !container && (f.measures == 1 ||
-		f.of[unit] != nil && sharesUnit(n.Key))):
+	case f.of[value] == nil && (container && f.measures == 0 || !container && f.measures == 1):
 		s.Unit, s.Quality = f.of[unit].Text(), qualityText(f.of[quality])
+	case f.of[value] == nil && !container && f.of[unit] != nil && sharesUnit(n.Key):
+		s.inferredUnit = f.of[unit].Text()
 	}
-	if s.Unit == "" {
-		s.Unit = unitInName(n.Key)
-	}
+	s.inferredUnit = cmp.Or(s.inferredUnit, unitInName(n.Key))
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
 		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)
 	}

@@ -18,6 +18,8 @@ type fields struct {
 	unitFields bool // some field is named like temperature_unit
 	status     bool // the object is an OPC UA data value with a StatusCode
 	point      bool // the object is a GeoJSON point
+
+	unitCode *payload.Node // in NGSI-v2 metadata
 }
 
 // classify selects the fields that describe an object, and appends the role of each field to roles. A field whose
@@ -240,8 +242,8 @@ func (w *walker) adopt(f *fields, n *payload.Node, r role, s *scope) {
 	case (r == device || r == sensor) && s.top && f.of[r] == nil:
 		f.of[r] = cmp.Or(child.of[r], child.of[id], child.of[device])
 	}
-	if code := n.Lookup("unitCode"); r == metadata && code != nil && f.of[unit] == nil { // NGSI-v2
-		f.of[unit] = unwrap(code)
+	if code := n.Lookup("unitCode"); r == metadata && code != nil {
+		f.unitCode = unwrap(code)
 	}
 	if r == metadata && s.top && f.of[device] == nil {
 		f.of[device] = child.of[device]

@@ -13,6 +13,9 @@ var suffixUnits = [...]struct{ word, unit string }{
 
 // unitInName returns the unit of a field such as total_energy_kwh, or "".
 func unitInName(key string) string {
+	if key == "total_act" || key == "total_act_ret" { // Shelly's active energy
+		return "Wh"
+	}
 	at := strings.LastIndexByte(key, '_')
 	if at < 1 {
 		return ""

@@ -177,6 +177,22 @@ func isFault(key, text string) bool {
 		!endsWithWord(key, "status", "state", "result", "level", "type", "mode")
 }
 
+// isState reports whether a text field can be a state. Times, durations and hashes are not: they change in every
+// message, so they would defeat dead bands and windows.
+func isState(key, text string) bool {
+	switch {
+	case endsWithWord(key, "unit", "uptime"), isOneOf(key, "uptime", "crc", "checksum", "hash", "signature"):
+		return false
+	case len(text) >= hashBytesMin && !isName(text):
+		return false
+	}
+	return text == "" || text[0] < '0' || text[0] > '9' || !timeText.MatchString(text)
+}
+
+// timeText matches a time with seconds, or a duration of several parts: 2026-07-01T10:00:00Z, 0T01:02:03, 2d 3h 4m.
+var timeText = regexp.MustCompile(
+	`^(?:(?:[-\d/.]+(?:T| | days?, ))?\d+:\d\d:\d\d[-+:.\dZ]*|(?:\d+ ?(?:d|h|m|min|s),? ?){2,})$`)
+
 // groupedDigits matches a number whose commas may separate thousands or decimals.
 var groupedDigits = regexp.MustCompile(`^[-+]?\d{1,3}(,\d{3})+(\.\d+)?$`)
 

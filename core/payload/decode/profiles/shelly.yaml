@@ -27,8 +27,6 @@ mappings:
       "*aprt_power": {unit: VA}
       "*aenergy.total": {unit: Wh}
       "*_energy": {unit: Wh}
-      "*total_act": {unit: Wh}
-      "*total_act_ret": {unit: Wh}
       "*freq": {unit: Hz}
       "*.lux": {unit: lx}
       "*.rssi": {unit: dBm}
