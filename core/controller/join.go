@@ -80,8 +80,11 @@ func (c *Controller) join(ctx context.Context) error {
 	for try := 0; ; try++ {
 		err := c.tryJoin(ctx, try)
 		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrClaimed) {
+			c.alone.Store(nil)
 			return err
 		}
+		waiting := fmt.Errorf("it cannot join or create a cluster with the nodes in --join yet: %w", err)
+		c.alone.Store(&waiting)
 		if told.news(err.Error()) {
 			c.log.Info("cannot join the cluster yet", "err", err)
 			delay = joinWait // something happens

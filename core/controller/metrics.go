@@ -33,6 +33,7 @@ func newControllerMetrics(c *Controller) *controllerMetrics {
 	gauge("sluice_controller_nodes", func(i *meta.Image) int { return len(i.Nodes()) })
 	gauge("sluice_controller_live_nodes", liveNodes)
 	gauge("sluice_controller_under_replicated_partitions", underReplicated)
+	gauge("sluice_controller_offline_partitions", c.offlinePartitions)
 	gauge("sluice_controller_metadata_index", func(i *meta.Image) int { return int(i.Index()) })
 	gauge("sluice_controller_format_level", func(i *meta.Image) int { return int(i.Level()) })
 	s.NewGauge("sluice_controller_leader", func() float64 {
@@ -58,7 +59,23 @@ func liveNodes(i *meta.Image) int {
 func underReplicated(i *meta.Image) int {
 	n := 0
 	for _, s := range i.Shards() {
-		if len(s.ISR) < len(s.Voters) {
+		inSync := 0
+		for _, id := range s.ISR { // a shard without a leader cannot report that a node is gone
+			if node, ok := i.Node(id); ok && !node.Fenced {
+				inSync++
+			}
+		}
+		if inSync < len(s.Voters) {
+			n += s.Partitions
+		}
+	}
+	return n
+}
+
+func (c *Controller) offlinePartitions(i *meta.Image) int {
+	n := 0
+	for _, s := range i.Shards() {
+		if _, _, led := c.LeaderOf(s.ID); !led {
 			n += s.Partitions
 		}
 	}

@@ -37,6 +37,9 @@ func (c *Controller) Renew(ctx context.Context, id meta.ShardID, wanted func() b
 		if ctx.Err() == nil && c.recoveries.Note(id, err) {
 			c.log.Error("cannot rebuild a corrupt replica yet", "shard", id, "err", err, "hint", damageHint)
 		}
+		if errors.Is(err, errAlone) && delay == recoveryWaitMax {
+			break // the caller opens the replica again: a read error may have passed, or a file may have been restored
+		}
 		wait.Sleep(ctx, delay)
 		delay = min(2*delay, recoveryWaitMax)
 	}

@@ -189,6 +189,12 @@ func (t *transition) replaceServer(old, now Server) {
 			if t.Level() >= LevelFinalised {
 				s.keepWanted()
 			}
+			if t.Level() >= LevelRecovery { // the last report was about the old data directory
+				s.ISR = slices.DeleteFunc(slices.Clone(s.ISR), func(n NodeID) bool { return n == old.Node })
+				if s.Leader == old.Node {
+					s.Leader = NoNode
+				}
+			}
 			s.ModIndex = t.index
 		})
 	}

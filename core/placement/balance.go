@@ -63,7 +63,9 @@ func (b *Balancer) begin() {
 			b.count[v.Node]++
 		}
 		b.led[s.Preferred()]++
-		b.moving += boolToInt(b.busy(s))
+		// A shard that has lost its majority copies nothing, and must not hold up the moves of others.
+		stuck := s.Term > 0 && s.Leader == meta.NoNode && len(s.Leaving) == 0
+		b.moving += boolToInt(b.busy(s) && !stuck)
 	}
 	b.budget = movesAtOnce - b.moving
 }

@@ -161,10 +161,10 @@ func plain(name string) meta.NewTopic {
 	return meta.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
 }
 
-// underReplicated counts the partitions that lack a replica in sync.
+// underReplicated counts the partitions that lack a replica in sync, except in lost shards, which have none.
 func underReplicated(i *meta.Image) (n int) {
 	for _, s := range i.Shards() {
-		if len(s.ISR) < len(s.Voters) {
+		if !s.Lost && len(s.ISR) < len(s.Voters) {
 			n += s.Partitions
 		}
 	}

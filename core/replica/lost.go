@@ -22,6 +22,7 @@ type emptyRequest struct {
 // findLost marks shards as lost of which all replicas are empty. The metadata alone cannot tell that: a new replica may have caught up before the next disk was lost.
 func (h *Host) findLost(ctx context.Context) {
 	for ; ctx.Err() == nil; wait.Sleep(ctx, lostInterval) {
+		h.reportStopped(ctx)
 		image := h.Image()
 		if image.Level() < meta.LevelLost {
 			continue

@@ -28,7 +28,7 @@ func TestShardLosesAllOfItsDisks(t *testing.T) {
 		})
 		all[i] = start(t, replacing(o))
 		first.eventually("three voters of the metadata", func() bool {
-			votes := quorumOf(first.askAll(t.Context(), first.Image()))
+			votes := quorumOf(first.askAll(t.Context()))
 			return len(votes) == 3 && !slices.ContainsFunc(all, func(m *member) bool { return !votes[m.Server()] })
 		})
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -32,6 +33,10 @@ type Overview struct {
 	Shards []ShardOverview `json:"shards"`
 	// Blocked are replicas that should leave their node, and no other can take them.
 	Blocked []placement.BlockedReplica `json:"blocked,omitempty"`
+	// Starting is why the node that responds has not finished starting. The overview may be incomplete or outdated.
+	Starting string `json:"starting,omitempty"`
+	// MetadataOutage is set while the metadata has no leader.
+	MetadataOutage *Outage `json:"metadataOutage,omitempty"`
 }
 
 // NodeOverview is one node.
@@ -59,6 +64,9 @@ type NodeOverview struct {
 	// DiskReserveBytes are to stay free. DiskLow: less is, see DiskState.
 	DiskReserveBytes uint64 `json:"diskReserveBytes,omitempty"`
 	DiskLow          bool   `json:"diskLow,omitempty"`
+	// DataDir is the node's data directory, and TLS whether it connects to other nodes with TLS.
+	DataDir string `json:"dataDir,omitempty"`
+	TLS     bool   `json:"nodeTls,omitempty"`
 }
 
 // ShardOverview is one shard.
@@ -80,6 +88,11 @@ type ShardOverview struct {
 	WritesWaitFor []meta.NodeID `json:"writesWaitFor,omitempty"`
 	// Hopeless are the segments that no replica has whole, by the node that says so: what is left of them is served.
 	Hopeless []HopelessOverview `json:"hopeless,omitempty"`
+	// Stopped replicas are on running nodes. Empty ones have not received any data yet, as on a replacement.
+	Stopped []StoppedReplica `json:"stopped,omitempty"`
+	Empty   []meta.NodeID    `json:"empty,omitempty"`
+	// Outage is set while the shard has a running replica but no leader.
+	Outage *Outage `json:"outage,omitempty"`
 }
 
 // HopelessOverview is how many segments a node lacks, or has damaged, that no other replica has.
@@ -107,6 +120,11 @@ type nodeReport struct {
 	Level   meta.Level    `cbor:"6,keyasint,omitempty"` // the first release does not tell
 	// Hopeless counts by shard the segments that no replica has whole.
 	Hopeless map[meta.ShardID]int `cbor:"7,keyasint,omitempty"`
+
+	Server  meta.Server                  `cbor:"20,keyasint"` // earlier releases send none of the following
+	Faults  map[meta.ShardID]faultReport `cbor:"21,keyasint,omitempty"`
+	DataDir string                       `cbor:"22,keyasint,omitempty"`
+	TLS     bool                         `cbor:"23,keyasint,omitempty"`
 }
 
 type voterReport struct {
@@ -116,6 +134,8 @@ type voterReport struct {
 
 // shardReport is a leader's word on its shard: who votes, and who is behind by how much.
 type shardReport struct {
+	leader meta.NodeID // set by leaderReport
+
 	Shard  meta.ShardID  `cbor:"1,keyasint"`
 	Term   uint64        `cbor:"2,keyasint"`
 	Voters []meta.NodeID `cbor:"3,keyasint"`
@@ -134,6 +154,8 @@ type copyReport struct {
 // report answers another node's overview.
 func (h *Host) report() *nodeReport {
 	out := &nodeReport{Version: h.o.Version, Level: meta.LevelNewest, Disk: h.disks.own(), Hopeless: make(map[meta.ShardID]int)}
+	out.Server, out.Faults, out.TLS = h.Server(), h.faults(), h.o.TLSClient != nil
+	out.DataDir, _ = filepath.Abs(h.o.DataDir) // "" if the working directory is gone
 	for id, r := range h.replicaMap() {
 		if n := r.set.Hopeless(); n > 0 {
 			out.Hopeless[id] = n
@@ -176,7 +198,7 @@ func (r *replica) reportMembers(term uint64) shardReport {
 // Overview asks all nodes and puts together what they say.
 func (h *Host) Overview(ctx context.Context) *Overview {
 	image := h.Image()
-	reports := h.askAll(ctx, image)
+	reports := h.askAll(ctx)
 	o := &Overview{Cluster: image.ClusterID(), Balancing: image.BalanceRequest() != 0, AutoBalance: h.AutoBalance(), Level: image.Level(), Newest: meta.LevelNewest, Blocked: h.blocked(image)}
 	quorum := quorumOf(reports)
 	leads := make(map[meta.NodeID]int)
@@ -184,7 +206,10 @@ func (h *Host) Overview(ctx context.Context) *Overview {
 		o.Shards = append(o.Shards, h.shardOverview(s, reports))
 		leads[o.Shards[len(o.Shards)-1].Leader]++
 	}
-	leader, _ := h.Leader()
+	leader, led := h.Leader()
+	if o.Starting = h.starting(); !led {
+		o.MetadataOutage = h.outage(meta.MetadataShard, reports)
+	}
 	for _, n := range image.Nodes() {
 		v := nodeOverview(image, n, reports[n.ID])
 		v.Leaders, v.Metadata = leads[n.ID], "follower"
@@ -200,22 +225,19 @@ func (h *Host) Overview(ctx context.Context) *Overview {
 }
 
 // askAll returns what the nodes that answer in time say of themselves.
-func (h *Host) askAll(ctx context.Context, image *meta.Image) map[meta.NodeID]*nodeReport {
+func (h *Host) askAll(ctx context.Context) map[meta.NodeID]*nodeReport {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	reports := map[meta.NodeID]*nodeReport{h.Self(): h.report()}
-	for _, n := range image.Nodes() {
-		if n.ID == h.Self() {
-			continue
-		}
+	for _, node := range h.others() {
 		wg.Go(func() {
 			var r nodeReport
-			if h.Peers().Call(ctx, n.ID, "overview", nil, &r) == nil {
+			if h.Peers().Call(ctx, node, "overview", nil, &r) == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				reports[n.ID] = &r
+				reports[node] = &r
 			}
 		})
 	}
@@ -252,6 +274,7 @@ func nodeOverview(image *meta.Image, n meta.Node, r *nodeReport) NodeOverview {
 	}
 	if r != nil {
 		v.Version, v.Level = r.Version, max(r.Level, meta.LevelFirst)
+		v.DataDir, v.TLS = r.DataDir, r.TLS
 		if r.Disk != nil {
 			v.DiskFreeBytes, v.DiskReserveBytes, v.DiskLow = &r.Disk.FreeBytes, r.Disk.ReserveBytes, r.Disk.Low
 		}
@@ -272,6 +295,7 @@ func (h *Host) shardOverview(s *meta.Shard, reports map[meta.NodeID]*nodeReport)
 			o.Hopeless = append(o.Hopeless, HopelessOverview{Node: n.ID, Segments: r.Hopeless[s.ID]})
 		}
 	}
+	h.addFaults(&o, reports)
 	said := leaderReport(s.ID, reports)
 	if said == nil {
 		return o
@@ -291,10 +315,10 @@ func (h *Host) shardOverview(s *meta.Shard, reports map[meta.NodeID]*nodeReport)
 // leaderReport returns what the leader of the newest term says of a shard, nil when none has answered.
 func leaderReport(id meta.ShardID, reports map[meta.NodeID]*nodeReport) *shardReport {
 	var best *shardReport
-	for _, r := range reports {
+	for node, r := range reports {
 		for i := range r.Led {
 			if x := &r.Led[i]; x.Shard == id && (best == nil || x.Term > best.Term) {
-				best = x
+				best, x.leader = x, node
 			}
 		}
 	}

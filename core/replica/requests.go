@@ -17,6 +17,9 @@ const (
 func (h *Host) handleRequests() {
 	s := h.Requests()
 	peer.Handle(s, "overview", func(context.Context, meta.NodeID, *struct{}) (*nodeReport, error) { return h.report(), nil })
+	peer.Handle(s, "links", func(ctx context.Context, _ meta.NodeID, _ *struct{}) (map[meta.NodeID]string, error) {
+		return h.unreachable(ctx), nil
+	})
 	peer.Handle(s, "move copies", func(_ context.Context, _ meta.NodeID, q *copiesRequest) (*copiesAnswer, error) {
 		return h.stages.copies(q), nil
 	})

@@ -24,14 +24,17 @@ groups:
           summary: Cluster {{ $labels.cluster }} cannot reach a node that Prometheus reaches or does not scrape.
           description: "`sluice cluster status` shows the node. Check that it can connect to the inter-node addresses (--node) of the other nodes, and that its certificate is valid."
 
-      # A shard whose nodes are all down has no series. SluiceNodeDown covers that case.
+      # A shard without any open replica has no series, so the second part counts its partitions. A node that is
+      # starting may know no partitions yet.
       - alert: SluiceShardWithoutLeader
-        expr: max by (cluster, shard) (sluice_shard_serving) == 0
+        expr: >
+          max by (cluster, shard) (sluice_shard_serving) == 0
+          or on (cluster) min by (cluster) (sluice_controller_offline_partitions and sluice_controller_partitions > 0) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Shard {{ $labels.shard }} of cluster {{ $labels.cluster }} has no leader, so its partitions are unavailable.
-          description: Start the nodes that are down; a majority of the shard's replicas must be running. `sluice cluster status` shows their nodes.
+          summary: '{{ with $labels.shard }}Shard {{ . }}{{ else }}A shard{{ end }} of cluster {{ $labels.cluster }} has no leader, so its partitions are unavailable.'
+          description: Start the nodes that are down; a majority of the shard's replicas must be running. `sluice doctor` shows stopped replicas, and the rescue command if disks are lost.
 
       - alert: SluiceReplicasMissing
         expr: max by (cluster) (sluice_controller_under_replicated_partitions) > 0

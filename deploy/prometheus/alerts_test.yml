@@ -100,6 +100,19 @@ tests:
       - {eval_time: 19m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceShardWithoutLeader"}', value: 1}]}
       - {eval_time: 21m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
 
+  - name: an only replica that has stopped, so that its shard has no series
+    interval: 1m
+    input_series:
+      - {series: 'sluice_controller_offline_partitions{instance="1", cluster="c"}', values: '0x9 3x9 0x10'}
+      - {series: 'sluice_controller_partitions{instance="1", cluster="c"}', values: '6x30'}
+      - {series: 'sluice_controller_offline_partitions{instance="starting", cluster="c"}', values: '0x30'}
+      - {series: 'sluice_controller_partitions{instance="starting", cluster="c"}', values: '0x30'}
+      - {series: 'sluice_shard_serving{shard="2", instance="1", cluster="c"}', values: '1x30'}
+    promql_expr_test:
+      - {eval_time: 11m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 13m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceShardWithoutLeader"}', value: 1}]}
+      - {eval_time: 21m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
   - name: replicas that stay behind
     interval: 1m
     input_series:

@@ -15,6 +15,7 @@ type Cluster struct {
 	Overview func() (*replica.Overview, error)
 	Warnings func() ([]string, error)           // about the security of the node that responds
 	Disks    func() ([]replica.NodeDisk, error) // with their reserves, as far as the node that answers knows them
+	Links    func() ([]replica.NodeLinks, error)
 
 	visited sync.Once
 	seen    []visit // valid after visited
@@ -47,6 +48,9 @@ func (c *Cluster) check(name string, judge func(o *replica.Overview) []Finding) 
 		o, err := c.Overview()
 		if err != nil {
 			return unseen(seeNodes, Unavailable(err))
+		}
+		if o.Starting != "" {
+			return unseen(seeNodes, "the node is still starting")
 		}
 		return judge(o)
 	}}

@@ -297,3 +297,80 @@ func TestAddressOfTwoNodes(t *testing.T) {
 	judged(t, "shared", judgeAddresses(all, time.Now()),
 		"error: city.example:9092 (advertised by node 2) is also the address of node 1")
 }
+
+// commands lists the remedies of a finding, one a line.
+func commands(f Finding) string {
+	var lines []string
+	for _, r := range f.Remedies {
+		line := fmt.Sprintf("if lost %v:", r.IfLost)
+		for _, s := range r.Steps {
+			if s.Node != nil {
+				line += fmt.Sprintf(" %d$", *s.Node)
+			}
+			line += " " + s.Command + ";"
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestRemedies(t *testing.T) {
+	lost := []meta.NodeID{2, 3}
+	rescue := func(where string) string {
+		return "if lost [2 3]: 1$ systemctl stop sluice; 1$ sluice cluster rescue " + where +
+			" --lost 2,3 --begin; 1$ systemctl start sluice;"
+	}
+	nodes := func(o *replica.Overview) []Finding { return judgeNodes(o, nil) }
+	for name, c := range map[string]struct {
+		judge  func(*replica.Overview) []Finding
+		change func(*replica.Overview)
+		want   string
+	}{
+		"a dead node": {nodes, func(o *replica.Overview) { o.Nodes[1].State = "dead" },
+			"if lost []: 2$ systemctl start sluice;\nif lost [2]: 2$ sluice core -c /etc/sluice/core.yaml --id 2 " +
+				"--join 10.0.0.1:9093,10.0.0.3:9093 --replace;"},
+		"metadata without a majority": {nodes, func(o *replica.Overview) {
+			o.Nodes[0].DataDir = "/srv/my data"
+			o.MetadataOutage = &replica.Outage{Survivor: 1, Down: lost, NeedsNodes: true}
+		}, "if lost []: 2$ systemctl start sluice; 3$ systemctl start sluice;\n" + rescue("--data '/srv/my data'")},
+		"replaced nodes with TLS": {judgeShards, func(o *replica.Overview) {
+			o.Nodes[0].DataDir, o.Nodes[0].TLS = "/srv", true
+			for i := range o.Shards {
+				o.Shards[i].Leader = meta.NoNode
+				o.Shards[i].Outage = &replica.Outage{Survivor: 1, Replaced: lost, NeedsNodes: true, NeedsRescue: true}
+			}
+		}, rescue("-c /etc/sluice/core.yaml")},
+		"a lost shard": {judgeShards, func(o *replica.Overview) { o.Shards[1].Lost = true },
+			"if lost [1 2 3]: sluice cluster recover 2 --lose-data;"},
+	} {
+		found := c.judge(three(c.change))
+		if len(found) != 1 || commands(found[0]) != c.want {
+			t.Errorf("%s: %d findings, the first with\n%s\nwant\n%s", name, len(found), commands(found[0]), c.want)
+		}
+	}
+}
+
+func TestStoppedReplicaIsAnError(t *testing.T) {
+	o := three(func(o *replica.Overview) {
+		o.Shards[0].Leader, o.Shards[0].Stopped = meta.NoNode, []replica.StoppedReplica{{Node: 1, Cause: "I/O error"}}
+	})
+	judged(t, "stopped", judgeShards(o),
+		"error: the replica of shard 1 on node 1 has stopped, and 4 partitions are unavailable: I/O error")
+}
+
+func TestJudgeLinks(t *testing.T) {
+	link := func(node meta.NodeID, unreachable ...meta.NodeID) replica.NodeLinks {
+		l := replica.NodeLinks{Node: node, Tested: true, Unreachable: make(map[meta.NodeID]string)}
+		for _, n := range unreachable {
+			l.Unreachable[n] = "timeout"
+		}
+		return l
+	}
+	for want, links := range map[string][]replica.NodeLinks{
+		"ok: each of the 3 nodes reaches all others":        {link(1), link(2), link(3)},
+		"error: node 2 cannot reach node 3: timeout":        {link(1), link(2, 3), link(3)},
+		"warning: not checked: the connections from node 3": {link(1, 3), link(2, 3), {Node: 3}},
+	} {
+		judged(t, want, judgeLinks(links), want)
+	}
+}

@@ -28,6 +28,8 @@ type Finding struct {
 	State  State  `json:"state"`
 	Text   string `json:"finding"`
 	Advice string `json:"advice"` // a sentence; "" with OK
+	// Remedies are the alternatives that the advice names, as commands. Advice for work by hand has none.
+	Remedies []Remedy `json:"remedies,omitempty"`
 }
 
 // Check looks at one thing.

@@ -31,13 +31,18 @@ func Nodes(c *Cluster, m *Machine) Check {
 
 func judgeNodes(o *replica.Overview, visits []visit) []Finding {
 	var out []Finding
+	if o.Starting != "" {
+		out = append(out, failure("Start the missing nodes, or name a running node with --http.",
+			"the node that responds is still starting: %s", o.Starting))
+	}
 	led := false
 	for _, n := range o.Nodes {
 		led = led || n.Metadata == "leader"
 		switch n.State {
 		case "dead":
 			out = append(out, failure(fmt.Sprintf("Restart node %d; if its disk is lost, start it with an empty directory, "+
-				"--join and --replace.", n.ID), "node %d at %s is dead", n.ID, n.Addr))
+				"--join and --replace.", n.ID), "node %d at %s is dead", n.ID, n.Addr).
+				with(starting(n.ID), replacing(o, n.ID)))
 		case "silent":
 			out = append(out, warning(fmt.Sprintf("Check the log of node %d and the network between the nodes.", n.ID),
 				"node %d at %s does not respond", n.ID, n.Addr))
@@ -49,9 +54,13 @@ func judgeNodes(o *replica.Overview, visits []visit) []Finding {
 				failure(fmt.Sprintf("Check the log and /status of node %d.", v.node), "node %d is unhealthy: %s", v.node, v.sick))
 		}
 	}
-	if !led {
-		out = append(out, failure("Start the missing nodes: a majority must be running.",
-			"the metadata has no leader: topics, nodes and settings cannot be changed"))
+	f := failure("Start the missing nodes: a majority must be running.",
+		"the metadata has no leader: topics, nodes and settings cannot be changed")
+	switch x := o.MetadataOutage; {
+	case x != nil && x.NeedsNodes:
+		out = append(out, outageFinding(o, x, f))
+	case !led && (len(o.Nodes) > 0 || o.Starting == ""):
+		out = append(out, f)
 	}
 	if out == nil {
 		return fine("%d of %d are up in cluster %s", len(o.Nodes), len(o.Nodes), o.Cluster)

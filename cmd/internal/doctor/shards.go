@@ -14,37 +14,91 @@ func Shards(c *Cluster) Check { return c.check("shards", judgeShards) }
 func judgeShards(o *replica.Overview) []Finding {
 	var out []Finding
 	var leaderless, behind troubled
+	var outages []*outage
 	for _, s := range o.Shards {
+		out = append(out, replicaFaults(&s)...)
 		late := slices.DeleteFunc(slices.Clone(s.Replicas), func(n meta.NodeID) bool { return slices.Contains(s.InSync, n) || slices.Contains(s.Adding, n) })
 		switch {
 		case s.Lost:
-			out = append(out, failure(fmt.Sprintf("Restore the disk of a replica, or recreate the shard empty with `sluice "+
-				"cluster recover %d --lose-data`.", s.ID),
-				"shard %d with %d partitions has lost all of its replicas", s.ID, s.Partitions))
+			r := command("sluice cluster recover %d --lose-data", s.ID)
+			r.IfLost, r.LosesData = s.Replicas, true
+			out = append(out, failure(
+				fmt.Sprintf("Restore the disk of a replica, or recreate the shard empty with `%s`.", r.Steps[0].Command),
+				"shard %d with %d partitions has lost all of its replicas", s.ID, s.Partitions).with(r))
+		case s.Outage != nil && s.Outage.NeedsNodes:
+			outages = addOutage(outages, &s)
+		case s.Leader == meta.NoNode && len(s.Stopped) > 0: // reported above
 		case s.Leader == meta.NoNode:
 			leaderless.add(&s, missingOf(o, s.Replicas))
 		case len(late) > 0:
 			behind.add(&s, late)
 		}
 	}
+	for _, x := range outages {
+		out = append(out, outageFinding(o, &x.Outage, failure("", "unavailable, without a leader: %s", &x.troubled)))
+	}
 	if len(leaderless.shards) > 0 {
-		advice := "Wait for an election; if none succeeds within a minute, check the nodes' logs."
+		f := failure("Wait for an election; if none succeeds within a minute, check the nodes' logs.",
+			"unavailable, without a leader: %s", &leaderless)
 		if len(leaderless.nodes) > 0 {
-			advice = "Start " + nodesText(leaderless.nodes) + " again: a shard needs a majority of its replicas."
+			f.Advice = "Start " + nodesText(leaderless.nodes) + " again: a shard needs a majority of its replicas."
+			f = f.with(starting(leaderless.nodes...))
 		}
-		out = append(out, failure(advice, "unavailable, without a leader: %s", &leaderless))
+		out = append(out, f)
 	}
 	if len(behind.shards) > 0 {
-		advice := "Wait: `sluice cluster status` shows the replicas' progress."
+		f := warning("Wait: `sluice cluster status` shows the replicas' progress.",
+			"not in sync on %s: %s", nodesText(behind.nodes), &behind)
 		if dead := missingOf(o, behind.nodes); len(dead) > 0 {
-			advice = "Start " + nodesText(dead) + " again: the replicas catch up automatically."
+			f.Advice = "Start " + nodesText(dead) + " again: the replicas catch up automatically."
+			f = f.with(starting(dead...))
 		}
-		out = append(out, warning(advice, "not in sync on %s: %s", nodesText(behind.nodes), &behind))
+		out = append(out, f)
 	}
 	if out == nil {
 		return fine("%d of %d have a leader and are in sync", len(o.Shards), len(o.Shards))
 	}
 	return out
+}
+
+// replicaFaults reports the replicas of a shard that have stopped or have corrupt data.
+func replicaFaults(s *replica.ShardOverview) (out []Finding) {
+	for _, x := range s.Stopped {
+		state := "has stopped"
+		advice := fmt.Sprintf("Fix the cause on node %d; the replica is then reopened or rebuilt automatically.", x.Node)
+		if s.Leader == meta.NoNode {
+			state = fmt.Sprintf("has stopped, and %d partitions are unavailable", s.Partitions)
+			advice = fmt.Sprintf("Fix the cause on node %d, and keep its data directory. If that is impossible, "+
+				"stop the node and run `sluice doctor` again for the steps after a lost disk.", x.Node)
+		}
+		out = append(out, failure(advice, "the replica of shard %d on node %d %s: %s", s.ID, x.Node, state, x.Cause))
+	}
+	for _, x := range s.Hopeless {
+		out = append(out, failure(fmt.Sprintf("See the log and /status of node %d for the files. "+
+			"Restore them, or delete the affected records.", x.Node),
+			"shard %d on node %d has missing or corrupt segments that no other replica can supply: %d",
+			s.ID, x.Node, x.Segments))
+	}
+	return out
+}
+
+// outage is a set of shards that the same rescue would recover.
+type outage struct {
+	replica.Outage
+	troubled
+}
+
+func addOutage(list []*outage, s *replica.ShardOverview) []*outage {
+	i := slices.IndexFunc(list, func(x *outage) bool {
+		return x.Survivor == s.Outage.Survivor && x.NeedsRescue == s.Outage.NeedsRescue
+	})
+	if i < 0 {
+		i, list = len(list), append(list, &outage{Outage: *s.Outage})
+	}
+	x := list[i]
+	x.Replaced, x.Down = union(x.Replaced, s.Outage.Replaced), union(x.Down, s.Outage.Down)
+	x.add(s, nil)
+	return list
 }
 
 // missingOf returns those of the nodes that do not answer.

@@ -19,12 +19,16 @@ func some(list []string) string {
 }
 
 func nodesText(nodes []meta.NodeID) string {
+	if len(nodes) == 1 {
+		return "node " + idList(nodes)
+	}
+	return "nodes " + idList(nodes)
+}
+
+func idList(nodes []meta.NodeID) string {
 	list := make([]string, len(nodes))
 	for i, n := range nodes {
 		list[i] = fmt.Sprint(n)
 	}
-	if len(nodes) == 1 {
-		return "node " + list[0]
-	}
-	return "nodes " + strings.Join(list, ",")
+	return strings.Join(list, ",")
 }

@@ -30,7 +30,8 @@ func judgeVersions(o *replica.Overview) []Finding {
 			"time.", "the nodes run different releases: %s", strings.Join(parts, ", "))}
 	case o.Level < o.Newest:
 		return []Finding{warning("Run `sluice cluster finalize` once all nodes are healthy; after that you cannot roll back.",
-			"the upgrade is not finalized: the format level is %d, and %d is available", o.Level, o.Newest)}
+			"the upgrade is not finalized: the format level is %d, and %d is available", o.Level, o.Newest).
+			with(command("sluice cluster finalize"))}
 	}
 	return fine("%s, format level %d", cmp.Or(strings.Join(parts, ", "), "unknown"), o.Level)
 }

@@ -104,7 +104,8 @@ func withStatus(err error) error {
 // Cluster returns /cluster and the routes below it, which `sluice cluster` uses. The server's guard authorizes them.
 func Cluster(host *replica.Host) map[string]rest.Route {
 	out := map[string]rest.Route{
-		"/cluster": {Get: func(ctx context.Context) (any, error) { return host.Overview(ctx), nil }},
+		"/cluster":       {Get: func(ctx context.Context) (any, error) { return host.Overview(ctx), nil }},
+		"/cluster/links": {Get: func(ctx context.Context) (any, error) { return host.Links(ctx), nil }},
 	}
 	for _, c := range clusterChanges(Node{Host: host}) {
 		out["/"+c.api.Path] = c.rest

@@ -23,10 +23,15 @@ func Command() *cobra.Command {
 		recoverCommand(), rescueCommand(), finalizeCommand())
 }
 
+// overview fails if the node is still starting. It then also returns what that node knows.
 func overview(c *cobra.Command, client *cli.HTTPClient) (*replica.Overview, error) {
 	var o replica.Overview
 	if err := client.Call(c, http.MethodGet, "/cluster", nil, &o); err != nil {
 		return nil, fmt.Errorf("get the cluster status: %w", err)
+	}
+	if o.Starting != "" {
+		return &o, hint.With(fmt.Errorf("the node is still starting: %s", o.Starting),
+			"start the missing nodes, or select a running node with --http; `sluice doctor` shows further remedies")
 	}
 	return &o, nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,13 +26,13 @@ func statusCommand() *cobra.Command {
 	client.AddFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		o, err := overview(c, &client)
-		if err != nil {
+		switch {
+		case o == nil || err != nil && len(o.Nodes) == 0:
 			return err
+		case cli.WantsJSON(c):
+			return cmp.Or(cli.PrintJSON(c, o), err)
 		}
-		if cli.WantsJSON(c) {
-			return cli.PrintJSON(c, o)
-		}
-		return printOverview(c, o)
+		return cmp.Or(printOverview(c, o), err)
 	}
 	return c
 }
@@ -61,7 +62,7 @@ func printOverview(c *cobra.Command, o *replica.Overview) error {
 	if err := shards.Flush(); err != nil {
 		return err
 	}
-	for _, text := range []string{blockedText(o), unrepairableText(o)} {
+	for _, text := range []string{faultsText(o), blockedText(o), unrepairableText(o)} {
 		if text != "" {
 			fmt.Fprintf(out, "\n%s\n", text)
 		}
@@ -126,6 +127,9 @@ func movesText(s *replica.ShardOverview) string {
 	if len(s.Removing) > 0 {
 		parts = append(parts, "-"+joinNodes(s.Removing))
 	}
+	for _, n := range s.Empty {
+		parts = append(parts, fmt.Sprintf("%d: empty", n))
+	}
 	for _, x := range s.Copies {
 		switch {
 		case x.BytesLeft > 0:
@@ -136,6 +140,35 @@ func movesText(s *replica.ShardOverview) string {
 		}
 	}
 	return dash(strings.Join(parts, " "))
+}
+
+// faultsText lists the stopped replicas, and the Raft groups that lack a majority.
+func faultsText(o *replica.Overview) string {
+	var lines []string
+	if text := outageText(o.MetadataOutage); text != "" {
+		lines = append(lines, "the metadata "+text)
+	}
+	for _, s := range o.Shards {
+		for _, x := range s.Stopped {
+			lines = append(lines, fmt.Sprintf("shard %d: the replica on node %d has stopped: %s", s.ID, x.Node, x.Cause))
+		}
+		if text := outageText(s.Outage); text != "" {
+			lines = append(lines, fmt.Sprintf("shard %d %s", s.ID, text))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func outageText(x *replica.Outage) string {
+	switch {
+	case x == nil || !x.NeedsNodes:
+		return ""
+	case x.NeedsRescue:
+		return fmt.Sprintf("has lost its majority with the former disks of nodes %s; "+
+			"`sluice doctor` shows the rescue command for node %d", joinNodes(x.Replaced), x.Survivor)
+	}
+	return fmt.Sprintf("has no majority without nodes %s; start them, or run `sluice doctor` if their disks are lost",
+		joinNodes(x.Down))
 }
 
 // blockedText lists the nodes that cannot be drained.

@@ -65,6 +65,10 @@ func (o *options) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Cluster {
 			err := o.nodes.Call(c, http.MethodGet, "/status?component=broker", nil, &status)
 			return status.Broker.Warnings, err
 		},
+		Links: func() (links []replica.NodeLinks, err error) {
+			err = o.nodes.Call(c, http.MethodGet, "/cluster/links", nil, &links)
+			return links, err
+		},
 		Disks: func() ([]replica.NodeDisk, error) {
 			var status struct {
 				Controller struct{ Disks []replica.NodeDisk }
@@ -103,7 +107,7 @@ func (o *options) clusterChecks(c *cobra.Command, cluster *doctor.Cluster, m *do
 	}
 	return []doctor.Check{
 		doctor.Nodes(cluster, m), doctor.Versions(cluster), doctor.Shards(cluster), doctor.Disks(cluster),
-		doctor.Clocks(cluster), doctor.Security(cluster),
+		doctor.Links(cluster), doctor.Clocks(cluster), doctor.Security(cluster),
 		doctor.Groups(func(ctx context.Context) ([]doctor.Group, error) { return lags(c, brokers(ctx)) }, o.lag),
 		doctor.Gateways(func(ctx context.Context) ([]doctor.Reported, error) { return reported(c, brokers(ctx)) }),
 	}

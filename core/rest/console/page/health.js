@@ -9,7 +9,8 @@ import { call, el, link } from "./parts.js";
 
 /**
  * @typedef {{id: number, state: string, metadata: string, diskFreeBytes?: number, diskReserveBytes?: number, diskLow?: boolean}} ClusterNode
- * @typedef {{partitions: number, leader: number, replicas: number[], inSync: number[]|null, adding?: number[], lost?: boolean}} Shard
+ * @typedef {{partitions: number, leader: number, replicas: number[], inSync: number[]|null, adding?: number[],
+ *   lost?: boolean, stopped?: {node: number}[], outage?: {needsRescue?: boolean}}} Shard
  */
 
 const namesMax = 5;
@@ -17,6 +18,7 @@ const namesMax = 5;
 const some = (names) => names.slice(0, namesMax).join(", ") + (names.length > namesMax ? ", …" : "");
 
 const led = (/** @type {Shard} */ s) => !s.lost && s.leader >= 0;
+const needsRescue = (/** @type {Shard} */ s) => Boolean(s.outage?.needsRescue);
 const behind = (/** @type {Shard} */ s) => s.replicas.some((n) => !(s.inSync || []).includes(n) && !(s.adding || []).includes(n));
 // The command `sluice doctor` warns at the same point.
 const nearFull = (/** @type {ClusterNode} */ n) => !n.diskLow && (n.diskFreeBytes ?? Infinity) < 2 * (n.diskReserveBytes || 0);
@@ -29,9 +31,12 @@ const nearFull = (/** @type {ClusterNode} */ n) => !n.diskLow && (n.diskFreeByte
 export function troublesOf(cluster) {
   const partitions = (/** @type {(s: Shard) => boolean} */ which) => (cluster.shards || []).filter(which).reduce((sum, s) => sum + s.partitions, 0);
   const nodes = (/** @type {(n: ClusterNode) => boolean} */ which) => some(cluster.nodes.filter(which).map((n) => word("node", { n: n.id })));
+  const stoppedOn = (cluster.shards || []).flatMap((s) => (s.stopped || []).map((x) => x.node));
   const all = [
     { name: "lostAll", what: partitions((s) => Boolean(s.lost)), view: "nodes", bad: true },
-    { name: "leaderless", what: partitions((s) => !s.lost && !led(s)), view: "nodes", bad: true },
+    { name: "lostMajority", what: partitions(needsRescue), view: "nodes", bad: true },
+    { name: "leaderless", what: partitions((s) => !s.lost && !led(s) && !needsRescue(s)), view: "nodes", bad: true },
+    { name: "replicasStopped", what: nodes((n) => stoppedOn.includes(n.id)), view: "nodes", bad: true },
     { name: "diskFull", what: nodes((n) => Boolean(n.diskLow)), view: "nodes", bad: true },
     { name: "nodesGone", what: nodes((n) => n.state !== "live"), view: "nodes", bad: true },
     { name: "noMetadata", what: cluster.nodes.some((n) => n.metadata === "leader") ? "" : "all", view: "nodes", bad: true },
