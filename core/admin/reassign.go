@@ -163,20 +163,48 @@ type MoveProgress struct {
 	CopiedBytes, TotalBytes int64
 }
 
-// MoveProgress reports how much of a reassignment remains.
+// MoveProgress reports how much of a reassignment remains. It fails if the reassignment was cancelled.
 func (c *Client) MoveProgress(ctx context.Context, move MovedTopic) (MoveProgress, error) {
 	partitions := make([]int32, len(move.Partitions))
 	for i, p := range move.Partitions {
 		partitions[i] = p.Partition
 	}
 	remaining, err := c.movingPartitions(ctx, move.Topic, partitions)
-	if err != nil || len(remaining) == 0 {
+	if err != nil {
 		return MoveProgress{}, err
+	}
+	if len(remaining) == 0 {
+		return MoveProgress{}, c.checkMoved(ctx, move)
 	}
 	var set kadm.TopicsSet
 	set.Add(move.Topic, remaining...)
 	copied, total, _ := c.replicaSizes(ctx, set) // the sizes are only informative
 	return MoveProgress{len(remaining), copied, total}, nil
+}
+
+// checkMoved fails if a reassignment has ended without the requested replicas.
+func (c *Client) checkMoved(ctx context.Context, move MovedTopic) error {
+	req := kmsg.NewPtrMetadataRequest() // kadm would use cached metadata
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &move.Topic}}
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return fmt.Errorf("read the replicas after the reassignment: %w", err)
+	}
+	replicas := make(map[int32][]int32)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			replicas[p.Partition] = p.Replicas
+		}
+	}
+	for _, p := range move.Partitions {
+		have, known := replicas[p.Partition]
+		if known && slices.ContainsFunc(p.Replicas, func(n int32) bool { return !slices.Contains(have, n) }) {
+			return ConflictError(fmt.Sprintf("the reassignment of partition %d was cancelled or changed, and its "+
+				"replicas are on %s: check the disk space and the logs of the target nodes",
+				p.Partition, nodesText(have)))
+		}
+	}
+	return nil
 }
 
 // PartitionMove is a reassignment in progress.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,7 @@ import (
 // balancer returns a balancer over the present image and what this leader knows of the nodes.
 func (l *lead) balancer() *placement.Balancer {
 	image := l.c.Image()
-	return &placement.Balancer{
+	b := &placement.Balancer{
 		Image: image, Alive: l.live, DeadAfter: l.c.deadAfter(),
 		Takes: func(id meta.NodeID) bool {
 			n, ok := image.Node(id)
@@ -30,6 +31,17 @@ func (l *lead) balancer() *placement.Balancer {
 			return l.silent(n.Server())
 		},
 	}
+	return b.WithSpace(func(id meta.NodeID) *placement.Space { return l.room(id).Space })
+}
+
+// knowsDisks reports whether every live node has been asked about its disk in this term.
+func (l *lead) knowsDisks() bool {
+	return !slices.ContainsFunc(l.c.Image().Nodes(), func(n meta.Node) bool {
+		l.mu.Lock()
+		_, asked := l.mu.room[n.ID]
+		l.mu.Unlock()
+		return !asked && n.ID != l.c.Self() && l.live(n.ID)
+	})
 }
 
 // balanceNow wakes the balancer.
@@ -64,7 +76,7 @@ func (l *lead) balanceRound(ctx context.Context) error {
 		return err
 	}
 	defer l.planning.Release(1)
-	if l.c.Image().ClusterID() == "" {
+	if l.c.Image().ClusterID() == "" || !l.knowsDisks() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -95,7 +107,7 @@ func (l *lead) balanceRound(ctx context.Context) error {
 		l.c.log.Info("a node has no replicas; rebalancing replicas and leaders")
 		return err
 	}
-	return errors.Join(l.growInternal(ctx, b), l.removeUnused(ctx))
+	return errors.Join(l.growInternal(ctx, b), l.removeUnused(ctx, b.Blocked()))
 }
 
 // welcomeBack asks for balance when a node is back that was taken for dead. Where no other node could take its replicas it has kept them, and lost only its leads.
@@ -116,13 +128,16 @@ func (l *lead) welcomeBack(ctx context.Context) error {
 	return nil
 }
 
+// growAgain is the pause before the same partitions are grown again, after a node has cancelled that for lack of space.
+const growAgain = time.Minute
+
 // growInternal gives the internal topics the replicas that they could not have when they were made. Committed group offsets would otherwise go with one disk.
 func (l *lead) growInternal(ctx context.Context, b *placement.Balancer) error {
 	if !l.c.AutoBalance() {
 		return nil
 	}
 	q := placement.GrowInternal(b.Image, l.c.o.Defaults, b.Takes)
-	if q == nil {
+	if q == nil || reflect.DeepEqual(q, l.grown) && time.Since(l.grownAt) < growAgain {
 		return nil
 	}
 	cmd := l.planner(l.live).Reassign(q)
@@ -132,6 +147,7 @@ func (l *lead) growInternal(ctx context.Context, b *placement.Balancer) error {
 	if _, err := l.propose(ctx, meta.RequestID{}, cmd); err != nil {
 		return fmt.Errorf("increase the replication factor of internal topics: %w", err)
 	}
+	l.grown, l.grownAt = q, time.Now()
 	l.c.log.Info("increasing the replication factor of internal topics", "partitions", len(q.Items))
 	return nil
 }

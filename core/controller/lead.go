@@ -23,6 +23,8 @@ type lead struct {
 	planning *semaphore.Weighted
 	unused   map[meta.ShardID]time.Time // since when nothing uses a shard; under planning
 	wereDead []meta.NodeID              // silent for so long that they have lost replicas or leads, and not back yet; under planning
+	grown    *placement.ReassignRequest // the last request of growInternal; under planning
+	grownAt  time.Time
 
 	// allocating keeps concurrent allocations from each advancing the producer ids by the same gap.
 	allocating *semaphore.Weighted

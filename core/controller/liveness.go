@@ -119,6 +119,7 @@ func (l *lead) begin(image *meta.Image) {
 		clear(l.mu.seen)
 		clear(l.mu.down)
 		clear(l.mu.alive)
+		clear(l.mu.room)
 		l.assumeStableLocked(image)
 	}
 	for _, n := range image.Nodes() {

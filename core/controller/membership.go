@@ -114,6 +114,9 @@ func (x *execution) moveShard(ctx context.Context, q *moveRequest) (meta.Result,
 		}
 		a.Voters = append(a.Voters, n.Server())
 	}
+	if err := x.balancer().CheckSpace(s, a.Voters); err != nil {
+		return meta.Result{Err: err}, nil
+	}
 	res, err := x.commit(ctx, &meta.AssignShards{Items: []meta.ShardAssignment{a}})
 	return firstError(res), err
 }
@@ -204,7 +207,8 @@ func (l *lead) abandon(ctx context.Context, n meta.Node, loseData bool) (*kcode.
 		case !b.HasMajority(s):
 			return kcode.Refuse(kcode.InvalidRequest,
 				"Shard %d does not have a majority of its replicas online: "+
-					"first restart node %d or another node that has a replica of the shard.",
+					"first restart node %d or another node that has a replica of the shard. "+
+					"If their disks are lost, `sluice doctor` shows the rescue command.",
 				s.ID, n.ID), nil
 		}
 		cmd.Items = append(cmd.Items, b.Without(s, at))

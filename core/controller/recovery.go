@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -60,6 +61,7 @@ type recovered struct {
 type recovery struct {
 	since   time.Time
 	cause   error
+	first   error // the cause of the last stop, without later errors of the rebuild
 	damaged bool
 	busy    bool // being closed, or being renewed
 	tries   int
@@ -125,6 +127,7 @@ func (r *Recoveries) Failed(id meta.ShardID, err error, busy bool, first time.Du
 		r.list[id] = x
 	}
 	x.cause, x.busy, x.damaged, x.full = err, busy, errors.Is(err, shard.ErrDamaged), time.Time{}
+	x.first = err
 	x.tries++
 	x.next = time.Now().Add(x.wait)
 	x.wait = min(2*x.wait, recoveryWaitMax)
@@ -164,6 +167,9 @@ func (r *Recoveries) Note(id meta.ShardID, err error) (say bool) {
 	x := r.list[id]
 	if x == nil {
 		return false
+	}
+	if x.damaged && !errors.Is(err, shard.ErrDamaged) {
+		err = fmt.Errorf("%w; %w", x.first, err)
 	}
 	x.cause = err
 	x.tries++

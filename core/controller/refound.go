@@ -2,10 +2,12 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/shard"
 )
 
 // recoverRequest asks for a shard whose data is lost to begin anew, with empty partitions.
@@ -24,6 +26,14 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 	defer x.membersChanged()
 	image := x.c.Image()
 	s := image.Shard(q.Shard)
+	if s != nil && !image.HasLost(s) && x.onlyReplicaIsCorrupt(ctx, s) {
+		lose := &meta.LoseShard{Shard: s.ID, ModIndex: s.ModIndex, Term: s.Term}
+		if res, err := x.propose(ctx, meta.RequestID{}, lose); err != nil || res.Err != nil {
+			return res, err
+		}
+		image = x.c.Image()
+		s = image.Shard(q.Shard)
+	}
 	switch {
 	case s == nil:
 		return meta.Result{Err: kcode.Refuse(kcode.InvalidRequest, "Shard %d does not exist.", q.Shard)}, nil
@@ -45,6 +55,23 @@ func (x *execution) recoverShard(ctx context.Context, q *recoverRequest) (meta.R
 			"Shard %d cannot be recreated, because no node is available to host it.", s.ID)}, nil
 	}
 	return x.commit(ctx, cmd)
+}
+
+// onlyReplicaIsCorrupt reports whether a shard has a single replica, which its node cannot open because it is corrupt.
+func (l *lead) onlyReplicaIsCorrupt(ctx context.Context, s *meta.Shard) (corrupt bool) {
+	if len(s.Voters) != 1 || len(s.Leaving) > 0 {
+		return false
+	}
+	if s.Voters[0] == l.c.Server() {
+		return l.c.isCorrupt(s.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	return l.c.peers.Call(ctx, s.Voters[0].Node, "corrupt replica", s.ID, &corrupt) == nil && corrupt
+}
+
+func (c *Controller) isCorrupt(id meta.ShardID) bool {
+	return errors.Is(c.recoveries.Cause(id), shard.ErrDamaged)
 }
 
 // hasCopy tells whether the server that a lost shard was being moved to had caught up: what was committed from then on needed both.

@@ -2,16 +2,19 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"sluice/core/meta"
+	"sluice/core/placement"
 )
 
 // unusedAfter is how long a shard is without partitions before it is removed: a topic that is deleted and made again needs it.
 const unusedAfter = 10 * time.Minute
 
 // removeUnused removes the shards that nothing has used for long. Each costs its members a log and heartbeats. The caller holds the lock of planning.
-func (l *lead) removeUnused(ctx context.Context) error {
+// An unused shard that blocks a drain is removed at once.
+func (l *lead) removeUnused(ctx context.Context, blocked []placement.BlockedReplica) error {
 	image := l.c.Image()
 	if image.Level() < meta.LevelAddresses {
 		return nil
@@ -26,7 +29,11 @@ func (l *lead) removeUnused(ctx context.Context) error {
 		if before, ok := l.unused[s.ID]; ok {
 			since[s.ID] = before
 		}
-		if time.Since(since[s.ID]) >= l.c.o.UnusedAfter {
+		blocksDrain := slices.ContainsFunc(blocked, func(b placement.BlockedReplica) bool {
+			n, _ := image.Node(b.Node)
+			return b.Shard == s.ID && n.Draining
+		})
+		if blocksDrain || time.Since(since[s.ID]) >= l.c.o.UnusedAfter {
 			cmd.Shards = append(cmd.Shards, s.ID)
 		}
 	}

@@ -41,19 +41,25 @@ type Balancer struct {
 	budget  int
 	moving  int
 	blocked []BlockedReplica
+
+	space    map[meta.NodeID]*Space
+	size     map[meta.ShardID]int64 // of the largest replica
+	optional bool                   // the moves being planned only improve the balance
 }
 
 // BlockedReplica is a replica that should leave its node and has nowhere to go.
 type BlockedReplica struct {
 	Shard meta.ShardID `json:"shard"`
 	Node  meta.NodeID  `json:"node"`
+	// NoSpace is set if another node could take the replica, if its disk had the space.
+	NoSpace bool `json:"noSpace,omitempty"`
 }
 
 // begin counts what there is.
 func (b *Balancer) begin() {
 	b.voters, b.changed = make(map[meta.ShardID][]meta.Server), make(map[meta.ShardID]bool)
 	b.count, b.led = make(map[meta.NodeID]int), make(map[meta.NodeID]int)
-	b.moving, b.blocked = 0, nil
+	b.moving, b.blocked, b.optional = 0, nil, false
 	for _, s := range b.Image.Shards() {
 		if s.Lost {
 			continue
@@ -73,9 +79,11 @@ func (b *Balancer) begin() {
 // Plan returns the next changes; with balance also those that spread replicas and leaders.
 func (b *Balancer) Plan(balance bool) []meta.ShardAssignment {
 	b.begin()
+	b.cancelMoves()
 	b.evacuate()
 	b.complete()
 	if balance {
+		b.optional = true
 		b.spreadRacks()
 		b.spreadReplicas()
 	}
@@ -156,7 +164,8 @@ func (b *Balancer) evacuateReplica(s *meta.Shard, at int) (changed bool) {
 		b.replace(s, at, to)
 		return true
 	}
-	b.blocked = append(b.blocked, BlockedReplica{s.ID, s.Voters[at].Node})
+	noSpace := slices.ContainsFunc(b.Image.Nodes(), func(n meta.Node) bool { return b.eligible(s, n) })
+	b.blocked = append(b.blocked, BlockedReplica{Shard: s.ID, Node: s.Voters[at].Node, NoSpace: noSpace})
 	if at != 0 || b.busy(s) {
 		return false
 	}
@@ -215,6 +224,11 @@ func (b *Balancer) candidate(s *meta.Shard, at int) (meta.Server, bool) {
 }
 
 func (b *Balancer) canTake(s *meta.Shard, n meta.Node) bool {
+	hasData := slices.Contains(s.Leaving, n.Server()) && slices.Contains(s.ISR, n.ID)
+	return b.eligible(s, n) && (hasData || b.fits(s, n.ID))
+}
+
+func (b *Balancer) eligible(s *meta.Shard, n meta.Node) bool {
 	has := slices.ContainsFunc(b.voters[s.ID], func(v meta.Server) bool { return v.Node == n.ID })
 	return !has && b.Takes(n.ID) && !b.Image.RemovesReplica(s.ID, n.Server())
 }
@@ -468,6 +482,7 @@ func (b *Balancer) HasMajority(s *meta.Shard) bool { return b.hasMajority(s) }
 // Founders chooses the members of a shard that begins anew: the nodes with the fewest replicas. There may be none.
 func (b *Balancer) Founders(s *meta.Shard) []meta.Server {
 	b.begin()
+	b.space = nil // the shard is empty, and must be recoverable on low disks too
 	fresh := *s
 	fresh.Voters, fresh.Leaving = nil, nil
 	b.voters[s.ID] = nil

@@ -15,6 +15,8 @@ type Room struct {
 	Full bool `cbor:"1,keyasint,omitempty"`
 	// Partitions is for how many partitions the file system has inodes, those that the node holds included; 0 where it sets no bound.
 	Partitions int64 `cbor:"2,keyasint,omitempty"`
+	// Space is nil if the node has not reported it.
+	Space *Space `cbor:"3,keyasint,omitempty"`
 }
 
 // WithRoom has the planner refuse partitions that the disks of their replicas cannot take.

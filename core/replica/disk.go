@@ -107,6 +107,7 @@ type disks struct {
 	admitted, admitting atomic.Int64
 	spare               spare
 	partitionsMax       atomic.Int64 // see placement.Room
+	space               atomic.Pointer[measuredSpace]
 
 	// The rest belongs to run and the goroutine that it starts.
 	relieved   map[meta.ShardID]uint64 // applied index at the last checkpoint for space

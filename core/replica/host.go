@@ -132,6 +132,7 @@ func (h *Host) open() error {
 	h.replicas.Store(&map[meta.ShardID]*replica{})
 	h.disks, h.stages = newDisks(h), newStages(h)
 	h.disks.look()
+	h.measureSpace()
 	h.disks.findSpare()
 	h.compact = newCompactor(h)
 	h.scrub = partition.NewScrubber(partition.ScrubOptions{
@@ -184,6 +185,7 @@ func (d duties) Run(ctx context.Context) error {
 	h := d.h
 	run, ctx := errgroup.WithContext(ctx)
 	run.Go(func() error { h.disks.run(ctx); return nil })
+	run.Go(func() error { h.watchSpace(ctx); return nil })
 	run.Go(func() error { h.scrub.Run(ctx); return nil })
 	run.Go(func() error { h.stages.run(ctx); return nil })
 	run.Go(func() error { h.compact.run(ctx); return nil })

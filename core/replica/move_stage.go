@@ -66,6 +66,7 @@ func (s *stages) run(ctx context.Context) {
 		tick, changed := s.h.Tick().Wait(), s.h.Changed()
 		s.end()
 		s.begin(ctx)
+		s.cancelOversized(ctx)
 		s.sweep()
 		select {
 		case <-changed:

@@ -58,6 +58,8 @@ type NodeOverview struct {
 	// Replicas are those it shall have and those it has still to delete; Leaders the shards that it leads.
 	Replicas int `json:"replicas"`
 	Leaders  int `json:"leaders"`
+	// Deleting are those of Replicas that no shard needs any more. A dead node deletes them when it returns.
+	Deleting int `json:"deleting,omitempty"`
 	// Metadata is its part in the metadata group: leader, voter, or follower, which has no vote.
 	Metadata      string  `json:"metadata"`
 	DiskFreeBytes *uint64 `json:"diskFreeBytes,omitempty"`
@@ -125,6 +127,7 @@ type nodeReport struct {
 	Faults  map[meta.ShardID]faultReport `cbor:"21,keyasint,omitempty"`
 	DataDir string                       `cbor:"22,keyasint,omitempty"`
 	TLS     bool                         `cbor:"23,keyasint,omitempty"`
+	Space   *placement.Space             `cbor:"24,keyasint,omitempty"`
 }
 
 type voterReport struct {
@@ -154,7 +157,7 @@ type copyReport struct {
 // report answers another node's overview.
 func (h *Host) report() *nodeReport {
 	out := &nodeReport{Version: h.o.Version, Level: meta.LevelNewest, Disk: h.disks.own(), Hopeless: make(map[meta.ShardID]int)}
-	out.Server, out.Faults, out.TLS = h.Server(), h.faults(), h.o.TLSClient != nil
+	out.Server, out.Faults, out.TLS, out.Space = h.Server(), h.faults(), h.o.TLSClient != nil, h.space()
 	out.DataDir, _ = filepath.Abs(h.o.DataDir) // "" if the working directory is gone
 	for id, r := range h.replicaMap() {
 		if n := r.set.Hopeless(); n > 0 {
@@ -199,7 +202,11 @@ func (r *replica) reportMembers(term uint64) shardReport {
 func (h *Host) Overview(ctx context.Context) *Overview {
 	image := h.Image()
 	reports := h.askAll(ctx)
-	o := &Overview{Cluster: image.ClusterID(), Balancing: image.BalanceRequest() != 0, AutoBalance: h.AutoBalance(), Level: image.Level(), Newest: meta.LevelNewest, Blocked: h.blocked(image)}
+	o := &Overview{
+		Cluster: image.ClusterID(), Balancing: image.BalanceRequest() != 0, AutoBalance: h.AutoBalance(),
+		Level: image.Level(), Newest: meta.LevelNewest,
+	}
+	o.Blocked = h.blocked(image, reports)
 	quorum := quorumOf(reports)
 	leads := make(map[meta.NodeID]int)
 	for _, s := range image.Shards() {
@@ -259,6 +266,7 @@ func nodeOverview(image *meta.Image, n meta.Node, r *nodeReport) NodeOverview {
 	v := NodeOverview{
 		ID: n.ID, Addr: n.Addr, Name: n.Name, Kafka: net.JoinHostPort(n.KafkaHost, strconv.Itoa(int(n.KafkaPort))), HTTP: n.HTTPAddr, Rack: n.Rack,
 		State: "live", Draining: n.Draining, Replicas: placement.ReplicaCount(image, n.Server()),
+		Deleting: len(image.ReplicaRemovals(n.Server())),
 	}
 	for _, l := range n.Listeners {
 		if v.Listeners == nil {
@@ -340,13 +348,18 @@ func copyOf(behind copyReport, own *nodeReport) CopyOverview {
 }
 
 // blocked returns the replicas that should go elsewhere and cannot, as the metadata leader's planner would see it.
-func (h *Host) blocked(image *meta.Image) []placement.BlockedReplica {
+func (h *Host) blocked(image *meta.Image, reports map[meta.NodeID]*nodeReport) []placement.BlockedReplica {
 	up := func(id meta.NodeID) bool { n, ok := image.Node(id); return ok && !n.Fenced }
 	b := &placement.Balancer{
 		Image: image, Alive: up, Silent: func(meta.NodeID) time.Duration { return 0 },
 		Takes: func(id meta.NodeID) bool { n, _ := image.Node(id); return up(id) && !n.Draining },
 	}
-	return b.Blocked()
+	return b.WithSpace(func(id meta.NodeID) *placement.Space {
+		if r := reports[id]; r != nil {
+			return r.Space
+		}
+		return nil
+	}).Blocked()
 }
 
 func nodesOf(servers []meta.Server) []meta.NodeID {

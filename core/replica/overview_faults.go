@@ -16,6 +16,8 @@ import (
 type StoppedReplica struct {
 	Node  meta.NodeID `json:"node"`
 	Cause string      `json:"cause"`
+	// Corrupt is set if its Raft log or checkpoint cannot be read.
+	Corrupt bool `json:"corrupt,omitempty"`
 }
 
 // Outage explains why a shard has no leader, from the newest replica that is still running.
@@ -36,6 +38,7 @@ type faultReport struct {
 	Members []voterReport `cbor:"2,keyasint,omitempty"`
 	Term    uint64        `cbor:"3,keyasint,omitempty"` // of its last entry
 	Index   uint64        `cbor:"4,keyasint,omitempty"`
+	Corrupt bool          `cbor:"5,keyasint,omitempty"`
 }
 
 // faults returns this node's replicas that have stopped or know of no leader, including the metadata's.
@@ -47,7 +50,7 @@ func (h *Host) faults() map[meta.ShardID]faultReport {
 		}
 	}
 	for _, r := range h.Recoveries().Status() {
-		out[r.Shard] = faultReport{Stopped: r.Cause}
+		out[r.Shard] = faultReport{Stopped: r.Cause, Corrupt: r.Damaged}
 	}
 	return out
 }
@@ -68,7 +71,7 @@ func (h *Host) addFaults(o *ShardOverview, reports map[meta.NodeID]*nodeReport) 
 		case !faulty:
 			continue
 		case f.Stopped != "":
-			o.Stopped = append(o.Stopped, StoppedReplica{node, f.Stopped})
+			o.Stopped = append(o.Stopped, StoppedReplica{node, f.Stopped, f.Corrupt})
 		case len(f.Members) == 0:
 			o.Empty = append(o.Empty, node)
 		}

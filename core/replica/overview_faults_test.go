@@ -37,7 +37,8 @@ func TestEmptyReplacementsAreNotInSync(t *testing.T) {
 		observer := d.all[1] // has no replica of the shard
 		observer.awaitOutage(id, Outage{Survivor: 1, Down: []meta.NodeID{4, 5}, NeedsNodes: true})
 		d.replace(d.all[0], 4, 5)
-		observer.awaitOutage(id, Outage{Survivor: 1, Replaced: []meta.NodeID{4, 5}, NeedsNodes: true, NeedsRescue: true})
+		observer.awaitOutage(id,
+			Outage{Survivor: 1, Replaced: []meta.NodeID{4, 5}, NeedsNodes: true, NeedsRescue: true})
 		observer.eventually("empty replicas", func() bool {
 			return slices.Equal(observer.shardOverviewOf(id).Empty, []meta.NodeID{4, 5})
 		})
@@ -128,4 +129,42 @@ func TestLinksFindsACutBetweenTwoOtherNodes(t *testing.T) {
 			return ""
 		})
 	})
+}
+
+func TestCorruptOnlyReplicaCanBeRecovered(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		runDrill(t, nodes, func(d *drill) {
+			last := nodes - 1
+			id := d.topic("t", 3, meta.NodeID(nodes))
+			if err := d.all[0].RecoverShard(d.t.Context(), id, false); err == nil {
+				d.t.Fatal("a healthy shard was recreated")
+			}
+			d.all[last].stop()
+			fsys, dir := d.all[last].o.FS, fmt.Sprintf("/data/shards/%d/", id)
+			names, err := fsys.List(dir)
+			for _, name := range names {
+				if strings.HasPrefix(name, "checkpoint") {
+					err = errors.Join(err, vfs.WriteFile(fsys, dir+name, []byte("corrupt")))
+				} else {
+					err = errors.Join(err, fsys.RemoveAll(dir+name))
+				}
+			}
+			if err != nil {
+				d.t.Fatal(err)
+			}
+			d.all[last] = d.all[last].restart()
+			m := d.all[0]
+			m.eventually("a corrupt replica", func() bool {
+				s := m.shardOverviewOf(id)
+				return len(s.Stopped) == 1 && s.Stopped[0].Corrupt
+			})
+			if err := m.RecoverShard(d.t.Context(), id, false); err != nil {
+				d.t.Fatal(err)
+			}
+			m.eventually("a new leader", func() bool { return m.Image().Shard(id).Term > 0 })
+			served(d.t, d.all, "t")
+			load(d.t, d.all, "t", 2)
+			holds(d.t, d.all, "t", 2)
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 
 	"sluice/core/meta"
@@ -10,11 +11,18 @@ import (
 // removeOutdated removes a replica of a shard that begins anew, when it is of the shard as it was: it is founded instead.
 func (h *Host) removeOutdated(s *meta.Shard) error {
 	r := h.replica(s.ID)
-	if r == nil || !h.shallFound(s) || !isOutdated(h.Image(), s, r.group) {
+	if !h.shallFound(s) || r == nil && !h.forgetCorrupt(s) || r != nil && !isOutdated(h.Image(), s, r.group) {
 		return nil
 	}
 	h.log.Info("shard was recreated; discarding this replica's data", "shard", s.ID)
 	return h.removeReplica(s.ID)
+}
+
+// forgetCorrupt ends the attempts to open a corrupt only replica of a shard that was recreated, and reports whether
+// there was one.
+func (h *Host) forgetCorrupt(s *meta.Shard) bool {
+	return s.Generation > 0 && len(s.Founding) == 1 && errors.Is(h.Recoveries().Cause(s.ID), shard.ErrDamaged) &&
+		h.Recoveries().Forget(s.ID)
 }
 
 // isOutdated tells whether a replica belongs to what a shard was before it began anew. One that was opened while the shard was lost

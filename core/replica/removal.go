@@ -24,6 +24,9 @@ func (r *replica) keepMembers(ctx context.Context, s *meta.Shard) error {
 	if next.Action == placement.Nothing {
 		return r.tellRemoved(ctx, s)
 	}
+	if next.Action == placement.Promote && r.targetIsLow(ctx, s, next.Server.Node) {
+		return nil
+	}
 	if err := controller.ChangeMembers(ctx, r.group, next); err != nil {
 		return err
 	}

@@ -29,5 +29,8 @@ func (d *disks) countPartitionsMax() {
 // Room implements controller.Replicas.
 func (d duties) Room() placement.Room {
 	own := d.h.disks.own()
-	return placement.Room{Full: own != nil && own.Full && own.FreeBytes < partitionsBytes, Partitions: d.h.disks.partitionsMax.Load()}
+	return placement.Room{
+		Full: own != nil && own.Full && own.FreeBytes < partitionsBytes, Partitions: d.h.disks.partitionsMax.Load(),
+		Space: d.h.space(),
+	}
 }

@@ -44,8 +44,8 @@ func judgeLinks(links []replica.NodeLinks) []Finding {
 		}
 		for _, to := range slices.Sorted(maps.Keys(l.Unreachable)) {
 			if reached(to) {
-				advice := fmt.Sprintf("Check the firewall, routes and DNS from node %d to the --node address of node %d.",
-					l.Node, to)
+				advice := fmt.Sprintf("Check the firewall, routes and DNS from node %d to the --node address of "+
+					"node %d.", l.Node, to)
 				out = append(out, failure(advice, "node %d cannot reach node %d: %s", l.Node, to, l.Unreachable[to]))
 			}
 		}

@@ -55,8 +55,15 @@ func replacing(o *replica.Overview, node meta.NodeID) Remedy {
 			join = append(join, cmp.Or(n.Name, n.Addr))
 		}
 	}
-	run := fmt.Sprintf("sluice core -c /etc/sluice/core.yaml --id %d --join %s --replace", node, strings.Join(join, ","))
+	run := fmt.Sprintf("sluice core -c /etc/sluice/core.yaml --id %d --join %s --replace",
+		node, strings.Join(join, ","))
 	return Remedy{IfLost: []meta.NodeID{node}, Steps: []Step{{&node, run}}}
+}
+
+func recovering(s *replica.ShardOverview) Remedy {
+	r := command("sluice cluster recover %d --lose-data", s.ID)
+	r.IfLost, r.LosesData = s.Replicas, true
+	return r
 }
 
 // rescueCommand returns the command that rescues the shards of a stopped survivor.

@@ -20,11 +20,10 @@ func judgeShards(o *replica.Overview) []Finding {
 		late := slices.DeleteFunc(slices.Clone(s.Replicas), func(n meta.NodeID) bool { return slices.Contains(s.InSync, n) || slices.Contains(s.Adding, n) })
 		switch {
 		case s.Lost:
-			r := command("sluice cluster recover %d --lose-data", s.ID)
-			r.IfLost, r.LosesData = s.Replicas, true
-			out = append(out, failure(
-				fmt.Sprintf("Restore the disk of a replica, or recreate the shard empty with `%s`.", r.Steps[0].Command),
-				"shard %d with %d partitions has lost all of its replicas", s.ID, s.Partitions).with(r))
+			r := recovering(&s)
+			advice := "Restore the disk of a replica, or recreate the shard empty with `" + r.Steps[0].Command + "`."
+			out = append(out,
+				failure(advice, "shard %d with %d partitions has lost all of its replicas", s.ID, s.Partitions).with(r))
 		case s.Outage != nil && s.Outage.NeedsNodes:
 			outages = addOutage(outages, &s)
 		case s.Leader == meta.NoNode && len(s.Stopped) > 0: // reported above
@@ -65,13 +64,19 @@ func judgeShards(o *replica.Overview) []Finding {
 func replicaFaults(s *replica.ShardOverview) (out []Finding) {
 	for _, x := range s.Stopped {
 		state := "has stopped"
-		advice := fmt.Sprintf("Fix the cause on node %d; the replica is then reopened or rebuilt automatically.", x.Node)
+		advice := fmt.Sprintf("Fix the cause on node %d; it then reopens or rebuilds the replica.", x.Node)
 		if s.Leader == meta.NoNode {
 			state = fmt.Sprintf("has stopped, and %d partitions are unavailable", s.Partitions)
 			advice = fmt.Sprintf("Fix the cause on node %d, and keep its data directory. If that is impossible, "+
 				"stop the node and run `sluice doctor` again for the steps after a lost disk.", x.Node)
 		}
-		out = append(out, failure(advice, "the replica of shard %d on node %d %s: %s", s.ID, x.Node, state, x.Cause))
+		f := failure(advice, "the replica of shard %d on node %d %s: %s", s.ID, x.Node, state, x.Cause)
+		if x.Corrupt && len(s.Replicas) == 1 && len(s.Removing) == 0 {
+			f = f.with(recovering(s))
+			f.Advice = fmt.Sprintf("Back up the data directory of node %d. Then restore the corrupt file, or recreate "+
+				"the shard empty with `%s`.", x.Node, f.Remedies[0].Steps[0].Command)
+		}
+		out = append(out, f)
 	}
 	for _, x := range s.Hopeless {
 		out = append(out, failure(fmt.Sprintf("See the log and /status of node %d for the files. "+

@@ -45,5 +45,5 @@ func balanceText(o *replica.Overview) (text string, done bool) {
 	if !o.Balancing && shards == 0 {
 		return "", true
 	}
-	return movingText(o), false
+	return movingText(o) + waitsText(o, isMoving), false
 }

@@ -80,10 +80,33 @@ func poll(c *cobra.Command, client *cli.HTTPClient, line func(*replica.Overview)
 	}
 }
 
+func isMoving(s *replica.ShardOverview) bool { return len(s.Adding) > 0 || len(s.Removing) > 0 }
+
+// waitsText returns a line, with a leading newline, for each selected shard whose members cannot change now.
+func waitsText(o *replica.Overview, selected func(*replica.ShardOverview) bool) (text string) {
+	for _, s := range o.Shards {
+		if !selected(&s) || s.Lost {
+			continue
+		}
+		down := func(nodes []meta.NodeID) []meta.NodeID {
+			return slices.DeleteFunc(slices.Clone(nodes), func(id meta.NodeID) bool {
+				n := findNode(o, int32(id))
+				return n == nil || n.State == "live"
+			})
+		}
+		if s.Leader == meta.NoNode {
+			text += fmt.Sprintf("\nshard %d waits for a leader; if this lasts, run `sluice doctor`", s.ID)
+		} else if nodes := down(s.Adding); len(nodes) > 0 {
+			text += fmt.Sprintf("\nshard %d waits for node %s, which is down", s.ID, joinNodes(nodes))
+		}
+	}
+	return text
+}
+
 // moving counts the shards whose members change, and the bytes that remain to be copied.
 func moving(o *replica.Overview) (shards int, bytes, perSecond int64) {
 	for _, s := range o.Shards {
-		if len(s.Adding) > 0 || len(s.Removing) > 0 {
+		if isMoving(&s) {
 			shards++
 		}
 		for _, x := range s.Copies {

@@ -47,3 +47,17 @@ func TestClusterProgress(t *testing.T) {
 		t.Error("a node that was removed meanwhile is waited for")
 	}
 }
+
+func TestDrainOfADeadNode(t *testing.T) {
+	o := &replica.Overview{
+		Nodes:  []replica.NodeOverview{{ID: 1, State: "dead", Replicas: 3, Deleting: 2, Metadata: "voter"}},
+		Shards: []replica.ShardOverview{{ID: 7, Leader: meta.NoNode, Replicas: []meta.NodeID{1}}},
+	}
+	if text, done := drainText(o, 1); done || !strings.Contains(text, "\nshard 7 waits for a leader") {
+		t.Errorf("with the only replica of a shard: %q %t", text, done)
+	}
+	o.Shards, o.Nodes[0].Deleting = nil, 3
+	if text, done := drainText(o, 1); !done || !strings.Contains(text, "sluice cluster remove 1 --force") {
+		t.Errorf("with replicas that only wait for their deletion: %q %t", text, done)
+	}
+}

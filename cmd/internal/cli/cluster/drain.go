@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -50,12 +51,18 @@ func drainText(o *replica.Overview, node int32) (text string, done bool) {
 		return fmt.Sprintf("node %d is no longer in the cluster", node), true
 	case n.Replicas == 0 && n.Metadata == "follower":
 		return "", true
+	case n.State == "dead" && n.Replicas == n.Deleting:
+		return fmt.Sprintf("node %d is down, and other nodes have taken over its replicas; "+
+			"remove it with `sluice cluster remove %d --force`", node, node), true
 	case n.Replicas == 0:
 		return fmt.Sprintf("node %d: no replicas left, transferring its voter role in the metadata quorum",
 			node), false
 	}
 	text = fmt.Sprintf("node %d: %d replicas left, including %d leader(s); %s",
 		node, n.Replicas, n.Leaders, movingText(o))
+	text += waitsText(o, func(s *replica.ShardOverview) bool {
+		return isMoving(s) || slices.Contains(s.Replicas, n.ID)
+	})
 	for _, b := range o.Blocked {
 		if int32(b.Node) == node {
 			return text + "\n" + blockedText(o), false

@@ -11,6 +11,7 @@ import (
 
 	"sluice/cmd/internal/cli"
 	"sluice/core/admin"
+	"sluice/core/hint"
 	"sluice/core/meta"
 	"sluice/core/replica"
 )
@@ -43,8 +44,7 @@ func moveCommand() *cobra.Command {
 			return fmt.Errorf("move shard %d: %w", shard, err)
 		}
 		if wait {
-			progress := func(o *replica.Overview) (string, bool) { return moveText(o, meta.ShardID(shard), to) }
-			if err := poll(c, &client, progress); err != nil {
+			if err := awaitMove(c, &client, meta.ShardID(shard), to); err != nil {
 				return err
 			}
 		}
@@ -56,6 +56,23 @@ func moveCommand() *cobra.Command {
 		return cli.Printf(c, result, "shard %d: %s %s", shard, state, admin.JoinInts(to))
 	}
 	return c
+}
+
+// awaitMove fails if the move ends on other nodes than requested.
+func awaitMove(c *cobra.Command, client *cli.HTTPClient, id meta.ShardID, to []int32) error {
+	var diverted string
+	err := poll(c, client, func(o *replica.Overview) (string, bool) {
+		text, done := moveText(o, id, to)
+		if done {
+			diverted, text = text, ""
+		}
+		return text, done
+	})
+	if err != nil || diverted == "" {
+		return err
+	}
+	return hint.With(errors.New(diverted),
+		"the cluster changes a move whose target is down or reaches its disk reserve; check `sluice cluster status`")
 }
 
 // moveText describes the progress of a shard's move.
@@ -73,5 +90,6 @@ func moveText(o *replica.Overview, id meta.ShardID, to []int32) (text string, do
 		return "", true
 	}
 	return fmt.Sprintf("shard %d: leader %s, in-sync replicas %s, replica moves: %s",
-		id, leaderText(s), joinNodes(s.InSync), movesText(s)), false
+		id, leaderText(s), joinNodes(s.InSync), movesText(s)) +
+		waitsText(o, func(x *replica.ShardOverview) bool { return x.ID == id }), false
 }

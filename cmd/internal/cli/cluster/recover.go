@@ -21,7 +21,8 @@ func recoverCommand() *cobra.Command {
 		Long: "Recreate a shard (a Raft group of partitions) that `sluice cluster status` shows as lost.\n" +
 			"A shard is lost when none of its replicas exists any more.\n" +
 			"A replica ceases to exist when its node restarts with an empty data directory " +
-			"or is removed with --force.\n\n" +
+			"or is removed with --force.\n" +
+			"The command also recreates a shard whose only replica is corrupt, and deletes that replica.\n\n" +
 			"The recreated partitions are available again, but empty. " +
 			"Consumer groups and share groups continue at the first new record.",
 	}

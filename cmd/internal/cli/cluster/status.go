@@ -150,7 +150,8 @@ func faultsText(o *replica.Overview) string {
 	}
 	for _, s := range o.Shards {
 		for _, x := range s.Stopped {
-			lines = append(lines, fmt.Sprintf("shard %d: the replica on node %d has stopped: %s", s.ID, x.Node, x.Cause))
+			lines = append(lines,
+				fmt.Sprintf("shard %d: the replica on node %d has stopped: %s", s.ID, x.Node, x.Cause))
 		}
 		if text := outageText(s.Outage); text != "" {
 			lines = append(lines, fmt.Sprintf("shard %d %s", s.ID, text))
@@ -174,8 +175,10 @@ func outageText(x *replica.Outage) string {
 // blockedText lists the nodes that cannot be drained.
 func blockedText(o *replica.Overview) string {
 	shards := make(map[meta.NodeID][]int32)
+	noSpace := make(map[meta.NodeID]bool)
 	var nodes []meta.NodeID
 	for _, b := range o.Blocked {
+		noSpace[b.Node] = noSpace[b.Node] || b.NoSpace
 		if !slices.Contains(nodes, b.Node) {
 			nodes = append(nodes, b.Node)
 		}
@@ -183,9 +186,13 @@ func blockedText(o *replica.Overview) string {
 	}
 	var lines []string
 	for _, n := range nodes {
+		advice := "add a node"
+		if noSpace[n] {
+			advice = "the other nodes lack disk space: free some, or add a node"
+		}
 		lines = append(lines, fmt.Sprintf(
-			"node %d cannot be drained: no other node can take its replicas of shards %s; add a node",
-			n, admin.JoinInts(shards[n])))
+			"node %d cannot be drained: no other node can take its replicas of shards %s; %s",
+			n, admin.JoinInts(shards[n]), advice))
 	}
 	return strings.Join(lines, "\n")
 }
