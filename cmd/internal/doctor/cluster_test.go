@@ -340,6 +340,9 @@ func TestRemedies(t *testing.T) {
 				o.Shards[i].Outage = &replica.Outage{Survivor: 1, Replaced: lost, NeedsNodes: true, NeedsRescue: true}
 			}
 		}, rescue("-c /etc/sluice/core.yaml")},
+		"writes that wait for a copy": {judgeShards, func(o *replica.Overview) {
+			o.Nodes[2].State, o.Shards[0].WritesWaitFor = "dead", []meta.NodeID{2}
+		}, "if lost []: 3$ systemctl start sluice;"},
 		"a lost shard": {judgeShards, func(o *replica.Overview) { o.Shards[1].Lost = true },
 			"if lost [1 2 3]: sluice cluster recover 2 --lose-data;"},
 	} {

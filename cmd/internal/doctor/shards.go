@@ -29,6 +29,8 @@ func judgeShards(o *replica.Overview) []Finding {
 		case s.Leader == meta.NoNode && len(s.Stopped) > 0: // reported above
 		case s.Leader == meta.NoNode:
 			leaderless.add(&s, missingOf(o, s.Replicas))
+		case len(s.WritesWaitFor) > 0:
+			out = append(out, writesWait(o, &s))
 		case len(late) > 0:
 			behind.add(&s, late)
 		}
@@ -58,6 +60,19 @@ func judgeShards(o *replica.Overview) []Finding {
 		return fine("%d of %d have a leader and are in sync", len(o.Shards), len(o.Shards))
 	}
 	return out
+}
+
+// writesWait reports a shard that rejects records until enough replicas have all segments.
+func writesWait(o *replica.Overview, s *replica.ShardOverview) Finding {
+	f := failure("Wait for the copy. To speed it up, raise leader.replication.throttled.rate and "+
+		"follower.replication.throttled.rate.",
+		"shard %d with %d partitions rejects writes until the segments are copied to %s",
+		s.ID, s.Partitions, nodesText(s.WritesWaitFor))
+	if down := missingOf(o, s.Replicas); len(down) > 0 {
+		f.Advice = "Start " + nodesText(down) + " again, or wait for the copy."
+		f = f.with(starting(down...))
+	}
+	return f
 }
 
 // replicaFaults reports the replicas of a shard that have stopped or have corrupt data.

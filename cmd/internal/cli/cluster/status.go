@@ -153,6 +153,10 @@ func faultsText(o *replica.Overview) string {
 			lines = append(lines,
 				fmt.Sprintf("shard %d: the replica on node %d has stopped: %s", s.ID, x.Node, x.Cause))
 		}
+		if len(s.WritesWaitFor) > 0 {
+			lines = append(lines, fmt.Sprintf("shard %d rejects writes until its segments are copied to node %s, "+
+				"or the other replicas are back", s.ID, joinNodes(s.WritesWaitFor)))
+		}
 		if text := outageText(s.Outage); text != "" {
 			lines = append(lines, fmt.Sprintf("shard %d %s", s.ID, text))
 		}
