@@ -54,6 +54,9 @@ func (w *world) observe(e event) {
 	if e.message == "election won" {
 		w.elected(e.m, e.attr("shard"), e.attr("term"))
 	}
+	if w.scenario.Drill && strings.HasPrefix(e.message, "all replicas of a shard are empty") {
+		return
+	}
 	if hasPrefix(e.message, alarms) || hasPrefix(e.message, damageAlarms) && !e.m.damaged ||
 		strings.HasPrefix(e.message, lostEntries) && !w.scapegoat.damaged ||
 		strings.HasPrefix(e.message, uplinkStopped) && !e.m.disk.troubled {

@@ -45,7 +45,11 @@ func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.
 		clients := w.newProcess()
 		clients.Hook = clients.slowBusyLoop
 		enter(&clients.goroutines)
-		w.run()
+		if scenario.Drill {
+			w.runDrill()
+		} else {
+			w.run()
+		}
 		w.result.Simulated, w.result.Trace = time.Since(w.trace.began), fmt.Sprintf("%016x", w.trace.hash)
 		done(w.result)
 	})
@@ -90,7 +94,9 @@ func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
 	}
 	w.scapegoat = pick(w, w.nodes...)
 	w.operator = w.newOperator()
-	w.chooseWorkloads()
+	if !scenario.Drill {
+		w.chooseWorkloads()
+	}
 	w.logf("seed %d: %+v, workloads %v", seed, w.settings, w.result.Workloads)
 	return w
 }

@@ -37,6 +37,9 @@ func (w *world) chooseSettings() settings {
 		faultMax:           pick(w, 2*time.Second, 4*time.Second, 8*time.Second),
 		ambushShare:        pick(w, 0, 0.3, 0.8),
 	}
+	if w.scenario.Drill {
+		s.nodes = cmp.Or(w.scenario.Nodes, pick(w, 1, 3, 3, 5, 5))
+	}
 	s.replicas = min(s.nodes, 3)
 	if s.nodes >= 5 && w.chance(0.5) {
 		s.replicas = 5

@@ -18,6 +18,8 @@ type Scenario struct {
 	Nodes     int
 	// Serial injects one fault at a time into a healthy cluster with default settings, to measure failovers.
 	Serial bool
+	// Drill destroys disks instead of injecting faults, and has an operator follow the advice of `sluice doctor`.
+	Drill bool
 }
 
 // Flags registers the fields as command-line flags.
@@ -26,6 +28,7 @@ func (s *Scenario) Flags(f *flag.FlagSet) {
 	f.StringVar(&s.Faults, "faults", s.Faults, "inject only these faults and operations (comma-separated)")
 	f.IntVar(&s.Nodes, "nodes", s.Nodes, "number of nodes at the start; 0 lets the seed choose")
 	f.BoolVar(&s.Serial, "serial", s.Serial, "inject one fault at a time and report the outage that each kind causes")
+	f.BoolVar(&s.Drill, "drill", s.Drill, "run a disaster drill: lose disks, and follow the advice of sluice doctor")
 }
 
 // Args returns the flags that select s.
@@ -41,6 +44,9 @@ func (s Scenario) Args() (args []string) {
 	}
 	if s.Serial {
 		args = append(args, "-serial")
+	}
+	if s.Drill {
+		args = append(args, "-drill")
 	}
 	return args
 }
