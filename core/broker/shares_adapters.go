@@ -66,7 +66,7 @@ func (s shareBroker) Coordinator(ctx context.Context, group string) (meta.NodeID
 	}
 	shard := topic.Partitions[coordinator.PartitionOf(group, len(topic.Partitions))].Shard
 	s.b.awaitLeader(ctx, shard)
-	node, _, ok := s.b.ctl.LeaderOf(shard)
+	node, ok := s.b.ctl.RouteTo(shard)
 	if !ok {
 		return meta.NoNode, coordinator.ErrNotCoordinator
 	}

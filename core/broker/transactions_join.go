@@ -78,7 +78,7 @@ func (t *transactions) askJoin(ctx context.Context, q *joinRequest) *joinAnswer 
 	}
 	id := topic.Partitions[coordinator.PartitionOf(q.ID, len(topic.Partitions))].Shard
 	t.b.awaitLeader(ctx, id)
-	node, _, ok := t.b.ctl.LeaderOf(id)
+	node, ok := t.b.ctl.RouteTo(id)
 	switch {
 	case !ok:
 		return &joinAnswer{Code: kcode.CoordinatorNotAvailable}
@@ -86,7 +86,7 @@ func (t *transactions) askJoin(ctx context.Context, q *joinRequest) *joinAnswer 
 		return t.joinHere(ctx, q)
 	}
 	a := &joinAnswer{}
-	if err := t.b.ctl.Peers().Call(ctx, node, "transaction join", q, a); err != nil {
+	if err := t.b.ctl.Reach(ctx, node, "transaction join", q, a); err != nil {
 		return &joinAnswer{Code: kcode.CoordinatorNotAvailable}
 	}
 	return a

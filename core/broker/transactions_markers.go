@@ -59,7 +59,7 @@ func (p markerPeers) Route(message any) int32 {
 	if topic == nil || int(at.Index) >= len(topic.Partitions) {
 		return nobody
 	}
-	node, _, ok := p.t.b.ctl.LeaderOf(topic.Partitions[at.Index].Shard)
+	node, ok := p.t.b.ctl.RouteTo(topic.Partitions[at.Index].Shard)
 	if !ok {
 		return nobody
 	}
@@ -108,7 +108,8 @@ func (t *transactions) markersAt(ctx context.Context, node meta.NodeID, markers 
 		return t.writeCoordinatorMarkers(ctx, markers)
 	}
 	var codes []int16
-	if node != meta.NoNode && t.b.ctl.Peers().Call(ctx, node, "transaction markers", markers, &codes) == nil && len(codes) == len(markers) {
+	if node != meta.NoNode && t.b.ctl.Reach(ctx, node, "transaction markers", markers, &codes) == nil &&
+		len(codes) == len(markers) {
 		return codes
 	}
 	return slices.Repeat([]int16{kcode.NotLeaderOrFollower}, len(markers))

@@ -113,6 +113,7 @@ type Controller struct {
 	replicas   Replicas   // set by Run, before anything asks
 	level      meta.Level // the newest that this node can read
 	moved      movedNodes
+	detours    detours
 	opened     time.Time
 	claims     chan claim
 	givenUpBy  chan string                   // see noteGivenUp

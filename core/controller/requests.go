@@ -64,6 +64,7 @@ func (c *Controller) handleRequests() {
 	peer.Handle(c.requests, "command", c.answerCommand)
 	peer.Handle(c.requests, "quorum", func(context.Context, meta.NodeID, *struct{}) (*Quorum, error) { return c.localQuorum(), nil })
 	peer.Handle(c.requests, "register", c.acceptMove)
+	peer.Handle(c.requests, "relay", c.answerRelay)
 	peer.Handle(c.requests, "renew", c.serveRenew)
 	peer.Handle(c.requests, "corrupt replica", func(_ context.Context, _ meta.NodeID, id *meta.ShardID) (bool, error) {
 		return c.isCorrupt(*id), nil

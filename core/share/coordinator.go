@@ -52,9 +52,10 @@ type Coordinator struct {
 // kept is a position with who may change it.
 type kept struct {
 	Position
-	epoch     int32 // of the position
-	leader    int32 // the newest leader epoch that has opened it
-	snapshot  int32 // counts its records
+	epoch     int32  // of the position
+	leader    int32  // the newest leader epoch that has opened it
+	sequence  uint64 // of that leader's last save; not stored
+	snapshot  int32  // counts its records
 	createdMs int64
 	writtenMs int64
 }
@@ -129,7 +130,7 @@ func (e Open) apply(c *Coordinator, now time.Time) {
 		return
 	}
 	if e.LeaderEpoch > k.leader {
-		k.leader = e.LeaderEpoch
+		k.leader, k.sequence = e.LeaderEpoch, 0
 		c.write(e.Group, e.Partition, k, now)
 	}
 	c.answer(e.Ticket, e.Group, OpenResponse{Epoch: k.epoch, Position: k.copy()})
@@ -143,7 +144,9 @@ func (e Save) apply(c *Coordinator, now time.Time) {
 		code = FencedState
 	case e.LeaderEpoch < k.leader:
 		code = kcode.FencedLeaderEpoch
+	case e.Sequence != 0 && e.Sequence < k.sequence: // its sender has stopped waiting, and has saved again
 	default:
+		k.sequence = e.Sequence
 		c.set(k, e.Position)
 		c.write(e.Group, e.Partition, k, now)
 	}

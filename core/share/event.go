@@ -55,6 +55,8 @@ type Save struct {
 	LeaderEpoch int32
 	Epoch       int32 // from OpenResponse
 	Position    Position
+	// Sequence rises with the saves of one leader, so that a delayed save does not undo a later one. 0: unknown.
+	Sequence uint64 `cbor:"-"`
 }
 
 // SaveResponse answers Save, Reset and Forget. kcode.FencedLeaderEpoch: another node leads the partition. FencedState: the position was reset since it was opened.

@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,11 +65,8 @@ func (f *fault) cutLink() {
 		return
 	}
 	ends := shuffled(f.world, []*machine{f.target, f.otherNode(f.target)})
-	link := &brokenLink{[2]*machine(ends), sync.OnceFunc(f.cut(hostsOf(ends[0]), hostsOf(ends[1]), f.chance(0.6)))}
-	f.brokenLinks = append(f.brokenLinks, link)
+	defer f.cut(hostsOf(ends[0]), hostsOf(ends[1]), f.chance(0.6))()
 	f.hold()
-	link.heal()
-	f.brokenLinks = slices.DeleteFunc(slices.Clone(f.brokenLinks), func(l *brokenLink) bool { return l == link })
 }
 
 // cutController cuts the link between the controller and another node for long enough to fence that node, which still

@@ -193,13 +193,7 @@ func (w *world) await(ctx context.Context, what string, fn func()) {
 // requireProgress waits until every activity has succeeded under the remaining faults.
 func (w *world) requireProgress() {
 	time.Sleep(w.between(time.Second, 4*time.Second)) // for responses that were on their way
-	since := time.Now()
-	stuck := w.awaitProgress(since)
-	if len(stuck) > 0 && w.healCoordinatorLinks(stuck) {
-		w.count("coordinator links healed")
-		stuck = w.awaitProgress(since)
-	}
-	if len(stuck) > 0 {
+	if stuck := w.awaitProgress(time.Now()); len(stuck) > 0 {
 		w.failf("no progress", "%q for %v, while only %s was faulty", stuck, minorityLimit, w.scapegoat.name)
 	}
 }

@@ -32,8 +32,7 @@ type world struct {
 	operator *operator
 	// scapegoat is the only node whose data is ever destroyed, so a majority always keeps its promises. It is also the
 	// minority that stays faulty while the others must make progress.
-	scapegoat   *machine
-	brokenLinks []*brokenLink
+	scapegoat *machine
 	// mustProgress is set once only the scapegoat is faulty.
 	mustProgress bool
 

@@ -154,7 +154,7 @@ func (s *Service) deadLetterTopic(ctx context.Context, name string) (*meta.Topic
 
 // sendDeadLetters passes dead letters to the leader of their partition.
 func (s *Service) sendDeadLetters(ctx context.Context, topic *meta.Topic, q *deadLetters) error {
-	node, _, ok := s.opts.Host.LeaderOf(topic.Partitions[q.Index].Shard)
+	node, ok := s.opts.Host.RouteTo(topic.Partitions[q.Index].Shard)
 	switch {
 	case !ok:
 		return peer.ErrNotLeader
@@ -163,7 +163,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, topic *meta.Topic, q *dea
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return s.opts.Host.Peers().Call(ctx, node, deadLetterRequest, q, nil)
+	return s.opts.Host.Reach(ctx, node, deadLetterRequest, q, nil)
 }
 
 func (s *Service) handleDeadLetters() {

@@ -174,6 +174,7 @@ func (p *sharePartition) callSave(ctx context.Context, epoch int32, position sha
 	defer cancel()
 	resp, err := call[share.SaveResponse](ctx, p.s, share.Save{
 		Group: p.key.group, Partition: p.id(), LeaderEpoch: p.log.Epoch(), Epoch: epoch, Position: position,
+		Sequence: p.s.saves.Add(1),
 	})
 	return resp.Code, err
 }

@@ -48,6 +48,11 @@ func (s *Service) ListPositions(ctx context.Context, limit int) (groups []share.
 func (s *Service) handlePositionRequests() {
 	handle[share.Open, share.OpenResponse](s)
 	handle[share.Save, share.SaveResponse](s)
+	peer.Handle(s.opts.Host.Requests(), orderedSaveRequest,
+		func(ctx context.Context, _ meta.NodeID, q *orderedSave) (share.SaveResponse, error) {
+			q.Save.Sequence = q.Sequence
+			return callLocal[share.SaveResponse](ctx, s, q.Save)
+		})
 	handle[share.Describe, share.DescribeResponse](s)
 	handle[share.Reset, share.SaveResponse](s)
 	handle[share.Forget, share.SaveResponse](s)
@@ -76,10 +81,32 @@ func call[R any](ctx context.Context, s *Service, q share.Question) (resp R, err
 	case node == s.opts.Host.Self():
 		return callLocal[R](ctx, s, q)
 	}
-	if err := s.opts.Host.Peers().Call(ctx, node, requestName(q), q, &resp); err != nil {
+	if err := s.send(ctx, node, q, &resp); err != nil {
 		return resp, fmt.Errorf("call the share coordinator on node %d: %w", node, err)
 	}
 	return resp, nil
+}
+
+// orderedSave is a share.Save with its sequence number, which earlier releases cannot decode.
+type orderedSave struct {
+	Save     share.Save `cbor:"1,keyasint"`
+	Sequence uint64     `cbor:"2,keyasint"`
+}
+
+const orderedSaveRequest = "share ordered save"
+
+// send passes a request to another node. Those that may arrive late without harm can take a detour around a cut link.
+func (s *Service) send(ctx context.Context, node meta.NodeID, q share.Question, resp any) error {
+	host := s.opts.Host
+	switch q := q.(type) {
+	case share.Open, share.Describe:
+		return host.Reach(ctx, node, requestName(q), q, resp)
+	case share.Save:
+		if host.Image().Level() >= meta.LevelRecovery {
+			return host.Reach(ctx, node, orderedSaveRequest, orderedSave{q, q.Sequence}, resp)
+		}
+	}
+	return host.Peers().Call(ctx, node, requestName(q), q, resp)
 }
 
 // callLocal sends a request to a coordinator of this node. A save proves the leadership by its write; for all other

@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice/core/coordinator"
@@ -83,6 +84,7 @@ type Service struct {
 	metrics *serviceMetrics
 	starts  chan *sharePartition
 	stopped chan struct{} // closed when Run returns
+	saves   atomic.Uint64 // numbers the saves of positions
 	mu      struct {
 		sync.Mutex
 		partitions map[partitionKey]*sharePartition
