@@ -201,7 +201,8 @@ func (c *Core) Validate() error {
 			return err
 		}
 	}
-	if host, port, _ := net.SplitHostPort(c.Node); port == "0" && net.ParseIP(host) == nil && host != "localhost" || port == "0" && wildcard(c.Node) {
+	if host, port, _ := net.SplitHostPort(c.Node); port == "0" && net.ParseIP(host) == nil && host != "localhost" ||
+		port == "0" && wildcard(c.Node) {
 		return fmt.Errorf("node: %q: the port must not be 0, because it is advertised to other nodes", c.Node)
 	}
 	for i, addr := range c.Join {
@@ -212,8 +213,9 @@ func (c *Core) Validate() error {
 	if c.Replace && len(c.Join) == 0 {
 		return errors.New("replace: requires the `join` setting: set `join` to the addresses of other cluster nodes")
 	}
-	return errors.Join(checkAdvertised("advertise", c.Advertise), checkAdvertised("advertiseNode", c.AdvertiseNode), c.validateListeners(),
-		c.validateLogins(), c.Topics.validate(), c.TLS.validate(), c.validateHTTP(), c.validateRevocations(), c.ACL.validate(), c.Log.Validate())
+	return errors.Join(checkAdvertised("advertise", c.Advertise), checkAdvertised("advertiseNode", c.AdvertiseNode),
+		c.validateListeners(), c.validateLogins(), c.Topics.validate(), c.TLS.validate(), c.validateHTTP(),
+		c.validateRevocations(), c.ACL.validate(), c.Log.Validate())
 }
 
 // wildcard tells an address that means every interface.
@@ -282,7 +284,8 @@ func (t CoreTLS) validate() error {
 	return nil
 }
 
-// validateHTTP checks the certificate of the port http, whose clients' certificates name users by the rules of the first listener.
+// validateHTTP checks the certificate of the port http, whose clients' certificates name users by the rules of the
+// first listener.
 func (c *Core) validateHTTP() error {
 	for i, name := range c.HTTPHosts {
 		if name == "" || strings.ContainsAny(name, conf.NotInHosts+":") {
