@@ -56,16 +56,13 @@ func (c *consumer) restore() {
 	}
 }
 
-// followRegistry applies the edits of the device registry. Its first change is that it has been loaded.
+// followRegistry applies the edits of the device registry. The history has the devices that an edit brings back.
 func (c *consumer) followRegistry() {
-	before := c.changes
-	if c.changes = c.model.registry.Changes(); c.changes == before {
-		return
-	}
-	if before == 0 {
+	if changes := c.model.registry.Changes(); changes != c.changes {
+		c.changes = changes
+		c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
 		c.restore()
 	}
-	c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
 }
 
 // historyCaughtUp reports once that the history has read what arrived while the bridge was stopped. That can include

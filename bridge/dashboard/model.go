@@ -129,6 +129,9 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	refused := int64(0)
 	for i := range in.readings {
 		r := &in.readings[i]
+		if r.DeviceID != "" && m.series[reading.SourceOf(r)] == nil && m.gone(r.DeviceID, in.Time) {
+			continue
+		}
 		s, err := m.seriesLocked(reading.SourceOf(r), in.Sender)
 		if err != nil {
 			refused, refusal = refused+1, err

@@ -36,6 +36,12 @@ func (m *model) identifyLocked(d *device, id string) {
 	}
 }
 
+// gone reports whether a device was retired or deleted after a message that arrived at a time.
+func (m *model) gone(id string, arrival int64) bool {
+	d, _ := m.registry.Device(id)
+	return d.GoneSince(arrival)
+}
+
 // outdated reports whether a series has been silent for too long to be shown. A registered device stays until it is
 // retired, with the measures that it had at the end.
 func (m *model) outdated(id string, l *history.Latest, deviceLast, nowMs int64) bool {
@@ -56,7 +62,7 @@ func (m *model) stillShown(known []history.Device) []history.Device {
 	}
 	return slices.DeleteFunc(known, func(h history.Device) bool {
 		id := m.history.DeviceID(h.Source)
-		return m.outdated(id, &h.Latest, last[id], now)
+		return m.gone(id, last[id]) || m.outdated(id, &h.Latest, last[id], now)
 	})
 }
 

@@ -102,6 +102,8 @@ func TestDeviceRegistry(t *testing.T) {
 	s.shows("/api/v1/devices?silent=true", `"device":"wells/dead"`)
 	s.device("retire wells/dead")
 	s.shows("/api/v1/devices?q=wells", `"total":0,`)
+	s.device("restore wells/dead")
+	s.shows("/api/v1/devices?q=wells", `"total":1,`)
 	s.device("edit --select tag.use=freezer tag.use=store")
 	s.shows("/api/v1/alerts?zone=School", "no longer selects the device")
 

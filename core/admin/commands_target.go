@@ -25,11 +25,9 @@ func (c *Client) address(ctx context.Context, n *NewCommand) (left []string, err
 		return nil, withPermissionHint(fmt.Errorf("find the gateway of %q: %w", n.Device, err))
 	}
 	t := targets{presence: &presence.table, registry: inventory.New(inventory.Limits{}), now: time.Now()}
-	if at := t.presence.Everywhere(n.Device, t.now); len(at) != 1 || at[0].Protocol == polledProtocol {
-		// A sender with the permissions of an earlier release still reaches devices by their names in presence.
-		if err := t.registry.Refresh(ctx, c.kafka); err != nil && !IsDenied(err) {
-			return nil, fmt.Errorf("find the gateway of %q: %w", n.Device, err)
-		}
+	// A sender with the permissions of an earlier release still reaches devices by their names in presence.
+	if err := t.registry.Refresh(ctx, c.kafka); err != nil && !IsDenied(err) {
+		return nil, fmt.Errorf("find the gateway of %q: %w", n.Device, err)
 	}
 	err = t.address(n)
 	return t.left, err
@@ -40,12 +38,16 @@ type targets struct {
 	presence *devicemsg.PresenceTable
 	registry *inventory.Registry
 	now      time.Time
-	left     []string // set by address
+
+	// These are set by address.
+	devices []inventory.Device
+	left    []string
 }
 
 func (t *targets) address(n *NewCommand) (err error) {
 	var fixed string
-	if _, ok := t.presence.Device(n.Device, t.now); ok {
+	t.devices = t.registry.Select(nil)
+	if _, ok := t.presence.Device(n.Device, t.now); ok && !t.isReplaced(n.Device) {
 		fixed, err = t.fixedGateway(n.Device)
 	} else {
 		fixed, err = t.translate(n)
@@ -69,6 +71,12 @@ func (t *targets) address(n *NewCommand) (err error) {
 		return ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
 			"set commands.enabled in its configuration", p.Gateway, n.Device))
 	}
+	for _, d := range t.devices {
+		if fixed == "" && len(d.Gateways) > 0 && !slices.Contains(d.Gateways, p.Gateway) && carries(n.Device, &d) {
+			return ConflictError(fmt.Sprintf("the device %q is bound to the gateways %q, but %q is connected to %s",
+				d.Name, d.Gateways, n.Device, p.Gateway))
+		}
+	}
 	if n.Gateway, t.left = p.Gateway, nil; fixed == "" {
 		t.left = leftGateways(t.presence.Everywhere(n.Device, t.now), p.Gateway)
 	}
@@ -87,8 +95,8 @@ func (t *targets) fixedGateway(name string) (string, error) {
 	for _, p := range t.presence.Everywhere(name, t.now) {
 		gateways[p.Gateway], fixed = true, fixed || p.Protocol == polledProtocol
 	}
-	for _, d := range t.registry.Select(nil) {
-		if d.Address.Gateway != "" && len(d.Seen.Senders) > 0 && hasLogin(d.Seen.Senders[0], name) {
+	for _, d := range t.devices {
+		if d.Address.Gateway != "" && carries(name, &d) {
 			gateways[d.Seen.Senders[0].Gateway], fixed = true, true
 		}
 	}
@@ -106,6 +114,18 @@ func (t *targets) fixedGateway(name string) (string, error) {
 	default:
 		return all[0], nil
 	}
+}
+
+// isReplaced reports whether a login is also the name of a device whose new hardware has another login.
+func (t *targets) isReplaced(name string) bool {
+	return slices.ContainsFunc(t.devices, func(d inventory.Device) bool {
+		return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
+			func(member inventory.Device) bool { return !member.Replaces.IsZero() })
+	})
+}
+
+func carries(login string, d *inventory.Device) bool {
+	return slices.ContainsFunc(d.Seen.Senders, func(s inventory.Sender) bool { return hasLogin(s, login) })
 }
 
 func hasLogin(s inventory.Sender, name string) bool {
@@ -138,7 +158,7 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	if d.Address.Gateway != "" {
 		fixed = s.Gateway
 	}
-	for _, other := range t.registry.Select(nil) {
+	for _, other := range t.devices {
 		for _, o := range other.Seen.Senders {
 			switch {
 			case other.ID == d.ID || other.State == inventory.Retired || !hasLogin(o, login):

@@ -69,16 +69,36 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	report("south", "boiler", "modbus/boiler", "boiler")
 	expect("boiler", "", "north, south each have a device")
 	expect("boiler@north", "", "boiler at north")
-	_, err = all.registry.Edit(t.Context(), kafka, "ana",
-		[]inventory.Edit{{Device: "boiler@south", Action: inventory.ActionRetire}}, false)
-	must(err)
+	edit := func(e inventory.Edit) {
+		t.Helper()
+		_, err := all.registry.Edit(t.Context(), kafka, "ana", []inventory.Edit{e}, false)
+		must(err)
+	}
+	edit(inventory.Edit{Device: "boiler@north", Action: inventory.ActionReplace, Into: "boiler@south"}) // seen earlier
 	expect("boiler", "", "boiler at north")
+	expect("boiler@south", "", "boiler at north")
+	edit(inventory.Edit{Device: inventory.Address{Name: "boiler", Gateway: "north"}.ID(), Action: inventory.ActionSplit})
+	edit(inventory.Edit{Device: "boiler@south", Action: inventory.ActionRetire})
+	expect("boiler", "", "boiler at north")
+
+	for _, name := range []string{"lock-1", "lock-2"} {
+		connect("north", name, "mqtt", devicemsg.Online)
+	}
+	report("north", "lock-1", "lock-1", "lock-1")
+	edit(inventory.Edit{Device: "lock-2", Action: inventory.ActionAdd})
+	edit(inventory.Edit{Device: "lock-2", Action: inventory.ActionReplace, Into: "lock-1"})
+	expect("lock-1", "", "lock-1 at north") // until the new hardware reports
+	report("north", "lock-2", "lock-2", "lock-2")
+	must(all.registry.Sync(t.Context(), kafka))
+	expect("lock-1", "", "lock-2 at north")
 
 	report("north", "DVES_1A2B3C", "tele/plug/SENSOR", "tasmota/plug")
 	connect("north", "DVES_1A2B3C", "mqtt", devicemsg.Offline)
 	connect("south", "DVES_1A2B3C", "mqtt", devicemsg.Online)
 	expect("plug", "", "DVES_1A2B3C at south") // it has roamed
 	expect("DVES_1A2B3C", "", "DVES_1A2B3C at south")
+	edit(inventory.Edit{Device: "plug", Set: map[string]string{"gateways": "north"}})
+	expect("plug", "", "is bound to the gateways")
 
 	connect("north", "z2m", "mqtt", devicemsg.Offline)
 	connect("south", "z2m", "mqtt", devicemsg.Online)

@@ -53,7 +53,7 @@ func editOf(row *devicelist.Row) (e Edit, err error) {
 		field := tagName(title)
 		switch field = cmp.Or(synonyms[field], field); {
 		case field == columnID && cell != "":
-			e.Device, e.Action = strings.TrimPrefix(cell, "id:"), ActionSet
+			e.Device, e.Action, e.rowName = strings.TrimPrefix(cell, "id:"), ActionSet, row.ID
 		case field == columnVersion && cell != "":
 			if e.Version, err = strconv.ParseInt(cell, 10, 64); err != nil {
 				return e, fail(ErrInvalid, "line %d: invalid %s %q: leave this column as it was exported", row.Line, field, cell)
@@ -123,4 +123,10 @@ func asText(cell string) string {
 		return "'" + cell
 	}
 	return cell
+}
+
+// hasRowName allows for a suffix that has changed since the export, and for a spreadsheet that drops leading zeros.
+func (e *entry) hasRowName(name string) bool {
+	return strings.TrimLeft(name, "0") == strings.TrimLeft(e.Address.Name, "0") ||
+		strings.HasPrefix(name, e.Address.Name+"@")
 }

@@ -108,12 +108,14 @@ type Device struct {
 	// IntervalSeconds is how often the device is expected to report. If it is 0, the pace is learnt.
 	IntervalSeconds int64 `json:"interval_seconds,omitempty"`
 	// Gateways and Users bind the device: readings from others are rejected. An empty list admits all.
-	Gateways []string `json:"gateways,omitempty"`
-	Users    []string `json:"users,omitempty"`
+	Gateways []string  `json:"gateways,omitempty"`
+	Users    []string  `json:"users,omitempty"`
+	Bound    time.Time `json:"bound,omitzero"` // when these last changed; they do not apply to earlier readings
 
 	Seen Seen `json:"seen,omitzero"`
 	// ContinuesAs is the id of the device that the readings of Address belong to.
 	ContinuesAs string    `json:"continues_as,omitempty"`
+	Replaces    time.Time `json:"replaces,omitzero"` // when it was declared the new hardware of that device
 	Retired     time.Time `json:"retired,omitzero"`
 	Deleted     bool      `json:"deleted,omitempty"`
 

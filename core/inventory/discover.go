@@ -59,7 +59,8 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	if own.hasReported() && at.UnixMilli() <= own.arrival {
 		return
 	}
-	if own.arrival = at.UnixMilli(); len(own.Seen.Senders) > 1 && g.index.isSettled(own) {
+	if own.arrival = at.UnixMilli(); len(own.Seen.Senders) > 1 &&
+		len(g.index.unsplitSenders(own.Address, own.Seen.Senders)) <= 1 {
 		own.turns, seen.Senders = nil, []Sender{in.sender}
 		g.propose(own).Seen = seen
 		return
@@ -143,15 +144,4 @@ func (e *entry) senders(s Sender) []Sender {
 		return stored
 	}
 	return slices.Clone(t.senders)
-}
-
-// isSettled reports whether splits have left an address with at most one of its senders.
-func (x *index) isSettled(e *entry) bool {
-	left := 0
-	for _, s := range e.Seen.Senders {
-		if x.splitOff(e.Address, s) == nil {
-			left++
-		}
-	}
-	return left <= 1
 }

@@ -26,6 +26,7 @@ const (
 	ActionRestore = "restore" // ends a retirement
 	ActionDelete  = "delete"  // forgets the attributes; it appears again if it reports
 	ActionMerge   = "merge"   // the device continues as Edit.Into
+	ActionReplace = "replace" // like ActionMerge; the device is the new hardware of Edit.Into
 	ActionSplit   = "split"   // separates Edit.Gateway or Edit.Sender from the device, or else undoes its merge
 )
 
@@ -41,6 +42,8 @@ type Edit struct {
 	Gateway string            `json:"gateway,omitempty"`
 	Sender  string            `json:"sender,omitempty"`
 	Line    int               `json:"line,omitempty"` // in an imported file, for errors
+
+	rowName string // the name beside the id in an exported row
 }
 
 // Outcome is the result of an Edit.
@@ -165,7 +168,13 @@ func (p *plan) add(edit *Edit) error {
 
 // subject returns the entry that an edit changes. That of a new device is not in the index.
 func (p *plan) subject(edit *Edit) (*entry, error) {
-	e, err := p.find(p.names, edit.Device)
+	known := p.names
+	if edit.Action == ActionAdd { // a new name must not be taken for another device's login
+		if known[otherNames] = nil; edit.Line == 0 { // a file may have only the last levels, like the device list
+			known[lastLevels] = nil
+		}
+	}
+	e, err := p.find(known, edit.Device)
 	switch {
 	case errors.Is(err, ErrNotFound) && edit.Action == ActionAdd:
 		return p.at(Address{Name: edit.Device})
@@ -180,8 +189,12 @@ func (p *plan) subject(edit *Edit) (*entry, error) {
 			part.suffixed = true
 		}
 		return part, err
-	case edit.Action == ActionSplit, edit.Action == ActionDelete, edit.Action == ActionMerge:
+	case edit.Action == ActionSplit, edit.Action == ActionDelete, edit.Action == ActionMerge,
+		edit.Action == ActionReplace:
 		return e, nil
+	case edit.rowName != "" && !e.hasRowName(edit.rowName):
+		return nil, fail(ErrInvalid, "the row has the device %q, but its %s is that of %q: a device cannot be renamed; "+
+			"set its display_name, or clear %[2]s to add a device", edit.rowName, columnID, e.name())
 	}
 	return p.root(e), nil
 }
@@ -219,22 +232,38 @@ func (p *plan) apply(edit *Edit, old *entry, d *Device) error {
 			return fail(ErrInvalid, "device %q is not merged into another: name the gateway or the sender to separate",
 				edit.Device)
 		}
-		d.ContinuesAs = ""
-	case ActionMerge:
+		d.ContinuesAs, d.Replaces = "", time.Time{}
+	case ActionMerge, ActionReplace:
 		into, err := p.find(p.names, edit.Into)
 		if err != nil {
 			return err
 		}
 		if into = p.root(into); into == old {
-			return fail(ErrInvalid, "%q and %q are already one device", edit.Device, edit.Into)
+			return fail(ErrInvalid, "%q and %q are already one device: `sluice device split` undoes a merge",
+				edit.Device, edit.Into)
+		}
+		if edit.Action == ActionMerge {
+			d.Replaces = time.Time{}
+		} else if d.ContinuesAs != into.ID || d.Replaces.IsZero() { // the author's clock may be behind the bridge's
+			d.Replaces = later(p.now, p.since(p.hardware(into), into).Add(time.Millisecond))
 		}
 		d.ContinuesAs = into.ID
 	default:
-		return fail(ErrInvalid, "unknown action %q: use set, add, retire, restore, delete, merge or split", edit.Action)
+		return fail(ErrInvalid, "unknown action %q: use set, add, retire, restore, delete, merge, replace or split",
+			edit.Action)
 	}
 	for _, field := range slices.Sorted(maps.Keys(edit.Set)) {
 		if err := d.set(field, edit.Set[field]); err != nil {
 			return err
+		}
+	}
+	if !slices.Equal(d.Gateways, old.Gateways) || !slices.Equal(d.Users, old.Users) {
+		d.Bound = p.now
+		for _, s := range p.describe(old).Seen.Senders {
+			if slices.Contains(d.Users, s.Client) && !slices.Contains(d.Users, s.User) {
+				return fail(ErrInvalid, "%q is the client id of device %q, which anyone can claim: "+
+					"bind it to the user as which it authenticates", s.Client, edit.Device)
+			}
 		}
 	}
 	if (d.Lat == nil) != (d.Lon == nil) {
@@ -249,6 +278,9 @@ func changes(old, d *Device) (out []string) {
 		all := d.Attributes()
 		if all["continues_as"] = d.ContinuesAs; !d.Retired.IsZero() {
 			all["retired"] = "yes"
+		}
+		if !d.Replaces.IsZero() {
+			all["replacement"] = "yes"
 		}
 		return all
 	}

@@ -22,33 +22,34 @@ func (x *index) names() names {
 	n := names{{}, {}, {}}
 	for _, e := range x.byID {
 		if !e.Deleted {
-			n.add(e)
+			n.add(e, x.unsplitSenders(e.Address, e.Seen.Senders))
 		}
 	}
 	return n
 }
 
-func (n names) add(e *entry) {
+func (n names) add(e *entry, senders []Sender) {
 	add := func(kind int, name string) {
 		if list := n[kind][name]; name != "" && (len(list) == 0 || list[len(list)-1] != e) {
 			n[kind][name] = append(list, e)
 		}
 	}
-	name := e.Address.Name
-	add(readingNames, name)
 	add(readingNames, e.name())
 	add(otherNames, strings.ToLower(e.Label()))
-	for _, suffix := range [...]string{e.zone(), e.Address.Zone, e.Address.Gateway, e.Address.Sender} {
-		if suffix != "" {
-			add(readingNames, name+"@"+suffix)
-		}
-	}
-	for _, s := range e.Seen.Senders {
+	suffixes := []string{e.zone(), e.Address.Zone, e.Address.Gateway, e.Address.Sender}
+	for _, s := range senders {
 		add(otherNames, strings.ToLower(s.User))
 		add(otherNames, strings.ToLower(s.Client))
+		suffixes = append(suffixes, s.Gateway)
 	}
-	for _, rest, more := strings.Cut(name, "/"); more; _, rest, more = strings.Cut(rest, "/") {
-		add(lastLevels, rest)
+	for name, kind, more := e.Address.Name, readingNames, true; more; kind = lastLevels {
+		add(kind, name)
+		for _, suffix := range suffixes {
+			if suffix != "" {
+				add(kind, name+"@"+suffix)
+			}
+		}
+		_, name, more = strings.Cut(name, "/")
 	}
 }
 

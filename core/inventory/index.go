@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // continuationsMax limits a chain of merges. Edits point to the end of a chain, so only concurrent ones lengthen it.
@@ -133,6 +134,41 @@ func (x *index) family(root *entry) []*entry {
 	return all
 }
 
+// replaces returns when an entry, or one that it continues as, was declared the new hardware of its root.
+func (x *index) replaces(e, root *entry) (at time.Time) {
+	for n := 0; e != nil && e != root && n < continuationsMax; e, n = x.get(e.ContinuesAs), n+1 {
+		at = later(at, e.Replaces)
+	}
+	return at
+}
+
+// since returns when a member of a family began to stand for it, or zero if it has not reported.
+func (x *index) since(e, root *entry) time.Time {
+	if !e.hasReported() {
+		return time.Time{}
+	}
+	return later(e.Seen.First, x.replaces(e, root))
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// hardware returns the member of a family that stands for it now.
+func (x *index) hardware(root *entry) *entry {
+	return slices.MaxFunc(x.family(root), func(a, b *entry) int {
+		return cmp.Or(x.since(a, root).Compare(x.since(b, root)), strings.Compare(a.ID, b.ID))
+	})
+}
+
+// unsplitSenders returns the senders that no split has taken from an address.
+func (x *index) unsplitSenders(a Address, senders []Sender) []Sender {
+	return slices.DeleteFunc(slices.Clone(senders), func(s Sender) bool { return x.splitOff(a, s) != nil })
+}
+
 // rename decides which of the changed devices keep their plain name, and reports whether a name has changed.
 func (x *index) rename() (changed bool) {
 	for name := range x.unnamed {
@@ -186,10 +222,13 @@ func (x *index) describe(e *entry) Device {
 		return d
 	}
 	if len(x.continuing[e.ID]) > 0 {
-		latest := slices.MaxFunc(x.family(e), func(a, b *entry) int { return a.Seen.First.Compare(b.Seen.First) })
+		latest := x.hardware(e)
 		if d.Seen.Senders = latest.Seen.Senders; !d.hasReported() {
 			d.Seen = latest.Seen
 		}
+	}
+	if len(d.Seen.Senders) > 1 {
+		d.Seen.Senders = x.unsplitSenders(e.Address, d.Seen.Senders)
 	}
 	switch {
 	case !d.Retired.IsZero():

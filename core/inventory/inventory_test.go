@@ -177,9 +177,15 @@ func TestLifeCycle(t *testing.T) {
 		s.want(s.list(), "north:m1:active")
 
 		s.edit(Edit{Device: "m2", Action: ActionAdd})
-		s.edit(Edit{Device: "m2", Action: ActionMerge, Into: "meter"})
+		s.edit(Edit{Device: "m2", Action: ActionReplace, Into: "meter"})
+		s.want(s.publish(plug, "city/north/water/m1", "8"), "north:m1") // it is still in place
+		installed := time.Now()
 		s.want(s.publish(hub, "m2/water", "0"), ":m1")
 		s.append(s.proposed())
+		s.want(s.take(sent(plug, "city/north/water/m1", "8", installed)), "north:m1")
+		if got := s.publish(plug, "city/north/water/m1", "9"); !strings.Contains(got, "was replaced") {
+			t.Errorf("the old hardware gives %s", got)
+		}
 		d, _ := s.Find("m2")
 		s.want(fmt.Sprint(d.DisplayName, d.Seen.Senders), "Meter[z2m@north]")
 		s.edit(Edit{Device: "m2", Action: ActionSplit})
@@ -240,6 +246,8 @@ func TestTwoSendersAreReportedAndSplit(t *testing.T) {
 		}
 		s.want(s.list(), ":hall/lamp:conflicting")
 		s.edit(Edit{Device: "lamp", Action: ActionSplit, Gateway: "south"})
+		d, _ := s.Find("lamp@north")
+		s.want(d.State, Active)
 		s.want(s.publish(other, "hall/lamp", `{"t": 1}`), ":hall/lamp@south")
 		s.want(s.publish(hub, "hall/lamp", `{"t": 1}`), ":hall/lamp")
 		s.want(s.list(), ":hall/lamp:active :hall/lamp@south:active")
@@ -258,6 +266,11 @@ func TestBinding(t *testing.T) {
 		s.want(s.list(), ":valve:expected")
 		s.want(s.publish(owner, "valve/open", "1"), ":valve")
 		s.want(fmt.Sprint(s.Status().Rejected), "3")
+
+		accepted := sent(owner, "valve/open", "1", time.Now())
+		s.publish(owner, "valve/open", "1")
+		s.edit(Edit{Device: "valve", Set: map[string]string{"gateways": "south"}})
+		s.want(s.take(accepted), ":valve") // as in a rebuild
 	})
 }
 
@@ -284,6 +297,7 @@ func TestInvalidEditsChangeNothing(t *testing.T) {
 			"no device has":     {Device: "b"},
 			"unknown attribute": {Device: "a", Set: map[string]string{"colour": "red"}},
 			"gauge, counter":    {Device: "a", Set: map[string]string{"kind.t": "meter"}},
+			"anyone can claim":  {Device: "a", Set: map[string]string{"users": plug.Client}},
 			"both lat and lon":  {Device: "a", Set: map[string]string{"lat": "48,4"}},
 			"from -90 to 90":    {Device: "a", Set: map[string]string{"lat": "NaN", "lon": "1"}},
 			"with one unit":     {Device: "a", Set: map[string]string{"interval": "15"}},
@@ -353,7 +367,12 @@ func TestImportAndExport(t *testing.T) {
 		s.want(out.Readings[0].Unit, "W")
 		s.want(strings.Join(importCSV(strings.Replace(export.String(), ",2019,", ",,", 1)), "|"),
 			"unchanged |changed tag.année_de_pose: 2019 -> (none)")
-		edits, _ := ParseCSV([]byte(export.String()))
+		s.want(s.edit(Edit{Device: "lamp", Action: ActionAdd})[0].Result, "created")
+		edits, _ := ParseCSV([]byte(strings.Replace(export.String(), "\n007,", "\n008,", 1)))
+		if _, err := s.plan("bo", edits[:1]); err == nil || !strings.Contains(err.Error(), "cannot be renamed") {
+			t.Errorf("a renamed row gives %v", err)
+		}
+		edits, _ = ParseCSV([]byte(export.String()))
 		if _, err := s.plan("bo", edits); !errors.Is(err, ErrConflict) || !strings.Contains(err.Error(), "line 3") {
 			t.Errorf("an outdated export gives %v", err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
@@ -65,6 +66,7 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 	var own, root *entry
 	var last Address
 	var refusal error
+	var from time.Time // of the refusal
 	kept = readings[:0]
 	for i := range readings {
 		r := &readings[i]
@@ -72,11 +74,11 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 		if in.list.Apply(r); own == nil || a != last {
 			last, own = a, g.index.locate(a, in, r)
 			root = g.index.root(own)
-			if refusal = root.admit(in.sender); refusal == nil && in.discover {
+			if from, refusal = g.index.admit(own, root, in.sender); refusal == nil && in.discover {
 				g.observe(own, root, in, r, reportedZone)
 			}
 		}
-		if refusal != nil {
+		if refusal != nil && max(r.Time, in.Time, in.Arrival().UnixMilli()) >= from.UnixMilli() {
 			rejection = refusal
 			continue
 		}
@@ -150,18 +152,27 @@ func (x *index) predecessor(a Address, in *message) (found *entry) {
 	return found
 }
 
-// ErrRejected is wrapped by the error of a message from a sender that its device is not bound to.
+// ErrRejected is wrapped by the error of a message from a sender that its device is not bound to, or from hardware that
+// has been replaced.
 var ErrRejected = errors.New("the readings are rejected")
 
-func (e *entry) admit(s Sender) error {
+// admit returns why readings of own from a sender are rejected, and from when on.
+func (x *index) admit(own, root *entry, s Sender) (time.Time, error) {
 	switch {
-	case len(e.Gateways) > 0 && !slices.Contains(e.Gateways, s.Gateway):
-		return fmt.Errorf("%w: device %q is bound to the gateways %q, but the sender is %v",
-			ErrRejected, e.name(), e.Gateways, s)
-	case len(e.Users) > 0 && !slices.Contains(e.Users, s.User):
-		return fmt.Errorf("%w: device %q is bound to the users %q, but the sender is %v", ErrRejected, e.name(), e.Users, s)
+	case len(root.Gateways) > 0 && !slices.Contains(root.Gateways, s.Gateway):
+		return root.Bound, fmt.Errorf("%w: device %q is bound to the gateways %q, but the sender is %v",
+			ErrRejected, root.name(), root.Gateways, s)
+	case len(root.Users) > 0 && !slices.Contains(root.Users, s.User):
+		return root.Bound, fmt.Errorf("%w: device %q is bound to the users %q, but the sender %v authenticated as %q",
+			ErrRejected, root.name(), root.Users, s, s.User)
+	case len(x.continuing[root.ID]) == 0 || !own.hasReported():
+		return time.Time{}, nil
 	}
-	return nil
+	if current := x.hardware(root); x.since(own, root).Before(x.replaces(current, root)) {
+		return x.since(current, root), fmt.Errorf("%w: this hardware of device %q was replaced by that with the id %s; "+
+			"if it is now another device, separate it with `sluice device split`", ErrRejected, root.name(), current.ID)
+	}
+	return time.Time{}, nil
 }
 
 // join gives a reading from the address of own the names and attributes of root.

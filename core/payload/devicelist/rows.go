@@ -32,7 +32,7 @@ func Rows(data []byte) (rows []Row, err error) {
 		row.ID, row.Device, err = parseRow(t)
 		filled := slices.ContainsFunc(t.row, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 		switch {
-		case !filled || IsMargin(t.row, len(rows) == 0):
+		case !filled || strings.HasPrefix(row.ID, "```") || IsMargin(t.row, len(rows) == 0):
 			continue
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", t.line, err)

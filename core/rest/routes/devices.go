@@ -38,8 +38,8 @@ func deviceRoutes() []api.Route {
 	selector := api.Parameter{Name: "select", Text: "only the devices that match this selector", Default: ""}
 	return []api.Route{
 		api.Get("devices", "List the devices of the registry", r.list, paged(selector)...),
-		api.Get("devices/{name}", "Show a device by its id or any of its names", r.show),
-		api.Change("POST", "devices", "Add, edit, merge, split, retire or import devices", r.edit),
+		api.Get("devices/{name}", "Show a device by its id or any of its names, with / written as %2F", r.show),
+		api.Change("POST", "devices", "Add, edit, merge, replace, split, retire or import devices", r.edit),
 	}
 }
 

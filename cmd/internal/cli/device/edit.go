@@ -147,10 +147,11 @@ func replaceCommand() *cobra.Command {
 		Use: "replace OLD NEW", Short: "Let new hardware continue the name, attributes and history of a device",
 		Args: cli.Args(cobra.ExactArgs(2)),
 	}
-	return editing(c, "If NEW has not reported yet, add it first with `sluice device add`.",
+	return editing(c, "If NEW has not reported yet, add it first with `sluice device add`.\n"+
+		"Once NEW reports, it receives the commands, and later readings of OLD are rejected.",
 		func(_ *cobra.Command, args []string, _ *inventory.Registry) ([]inventory.Edit, error) {
 			return []inventory.Edit{
-				{Device: args[1], Action: inventory.ActionMerge, Into: args[0]},
+				{Device: args[1], Action: inventory.ActionReplace, Into: args[0]},
 				{Device: args[0], Action: inventory.ActionRestore},
 			}, nil
 		})

@@ -49,8 +49,9 @@ func selecting(c *cobra.Command, show func(*cobra.Command, []inventory.Device) e
 	var conn cli.Connection
 	conn.AddFlags(c)
 	c.Long, c.Args = c.Short+".\n"+selectorHelp, cobra.ArbitraryArgs
+	more := c.Flags().String("select", "", "a selector, as an alternative to the arguments")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		selector, err := inventory.ParseSelector(joinTerms(args))
+		selector, err := inventory.ParseSelector(joinTerms(args) + " " + *more)
 		if err != nil {
 			return cli.Usage(c, err)
 		}
