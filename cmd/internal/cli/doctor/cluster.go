@@ -66,7 +66,10 @@ func (o *options) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Cluster {
 			return status.Broker.Warnings, err
 		},
 		Links: func() (links []replica.NodeLinks, err error) {
-			err = o.nodes.Call(c, http.MethodGet, "/cluster/links", nil, &links)
+			// A node waits for each cut link, which takes longer than one address's share of the timeout.
+			nodes := cli.HTTPClient{Login: o.kafka.Login, TLSFlags: o.nodes.TLSFlags, AllowPlain: o.nodes.AllowPlain,
+				Addrs: o.nodes.Addrs, Timeout: o.kafka.Timeout / 2}
+			err = nodes.Call(c, http.MethodGet, "/cluster/links", nil, &links)
 			return links, err
 		},
 		Disks: func() ([]replica.NodeDisk, error) {
