@@ -82,7 +82,9 @@ func helpOf(t *testing.T, program string, command []string) help {
 				if duration, err := conf.ParseDuration(d[1]); err == nil && m[3] == "duration" {
 					d[1] = duration.String() // 825d is 19800h
 				}
-				value += " = " + strings.ReplaceAll(d[1], filepath.Dir(program), "")
+				if d[1] != "[]" && d[1] != "0s" { // a help text may omit a default that is the zero value
+					value += " = " + strings.ReplaceAll(d[1], filepath.Dir(program), "")
+				}
 			}
 			h.flags[m[2]] = value
 		}

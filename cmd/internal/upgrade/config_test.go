@@ -25,7 +25,7 @@ func TestConfigurationFiles(t *testing.T) {
 				for _, path := range slices.Sorted(maps.Keys(was)) {
 					if got, ok := is[path]; !ok {
 						t.Errorf("%s: %s is gone", file, path)
-					} else if got != was[path] && newDefaults[path+" "+was[path]] != got {
+					} else if !samePrinted(got, was[path]) && newDefaults[path+" "+was[path]] != got {
 						t.Errorf("%s: %s is %q, and was %q", file, path, got, was[path])
 					}
 				}
@@ -46,6 +46,12 @@ func TestConfigurationFiles(t *testing.T) {
 			}
 		}
 	})
+}
+
+// samePrinted allows for the path of a URL that this release hides, because it can hold a key.
+func samePrinted(is, was string) bool {
+	origin, hidden := strings.CutSuffix(is, "/<redacted>")
+	return is == was || hidden && strings.HasPrefix(was, origin+"/")
 }
 
 // newDefaults maps a setting and its earlier default to the current one. docs/operate/upgrade.md must explain each.
