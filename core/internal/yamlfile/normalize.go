@@ -173,7 +173,8 @@ func (z *normalizer) mapping(n *yaml.Node, v reflect.Value, path string, custom 
 		z.mismatch(n, top, errors.New("is nested too deeply"))
 		return n
 	case n.Kind != yaml.MappingNode:
-		z.mismatch(n, path, fmt.Errorf("must be a mapping (name: value)%s", known(" with any of these fields: ", fields)))
+		names := known(" with any of these fields: ", fields)
+		z.mismatch(n, path, fmt.Errorf("must be a mapping (name: value)%s", names))
 		return n
 	}
 	out := *n

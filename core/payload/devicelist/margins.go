@@ -7,7 +7,8 @@ import (
 
 var (
 	totalLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|gesamt|count)\s*(:.*)?$`)
-	unitLabel  = regexp.MustCompile(`(?i)^([\[(].*[\])]|-|°[NE]?|deg|degrees|dec|hex|text|string|number|units?|wgs ?84)$`)
+	unitLabel  = regexp.MustCompile(
+		`(?i)^([\[(].*[\])]|-|°[NE]?|deg(rees)?|dec|hex|text|string|number|units?|wgs ?84)$`)
 )
 
 // IsMargin reports whether a row of a spreadsheet is the units below its header (if first is set), or its totals.
