@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"sluice/cmd/internal/decimalflag"
 	"sluice/cmd/internal/exposition"
 	firmwaresim "sluice/firmware-sim"
 )
@@ -48,7 +49,7 @@ func root() *cobra.Command {
 	run := runFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return run(c.Context()) }
 	c.AddCommand(replayCommand(), scenarioCommand())
-	decimalFlags(c)
+	decimalflag.Apply(c)
 	return c
 }
 

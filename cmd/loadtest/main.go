@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/cmd/internal/decimalflag"
 	"sluice/loadtest"
 )
 
@@ -96,6 +97,7 @@ func root() *cobra.Command {
 			return nil
 		}
 	}
+	decimalflag.Apply(c)
 	return c
 }
 
