@@ -29,10 +29,10 @@ func TestPartitionBesideAStoppedReplica(t *testing.T) {
 	}
 	startCore(t, dir)
 	eventually(t, func(out string) bool {
-		return strings.Contains(out, "partition 0: ") && !strings.Contains(out, "partition 1: ")
+		return strings.Contains(out, "partition 0: it has no leader") && !strings.Contains(out, "partition 1: ")
 	}, "topic", "describe", "t")
 	if r := sluice(t, "", "consume", "t", "--from", "earliest", "-e", "--timeout", "5s"); r.code != 1 ||
-		r.out != "b\n" || !strings.Contains(r.err, "partition 0: the partition's leader, node 1, responds") {
+		r.out != "b\n" || !strings.Contains(r.err, "partition 0: it has no leader") {
 		t.Errorf("%+v", r)
 	}
 }
