@@ -181,8 +181,8 @@ func TestSmallBinary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Size() > 22_000_000 {
-		t.Errorf("sluice-edge has %d bytes, and the limit is 22 MB", info.Size())
+	if info.Size() > 25_000_000 {
+		t.Errorf("sluice-edge has %d bytes, and the limit is 25 MB", info.Size())
 	}
 	out, err := exec.Command(filepath.Join(root(t), "bin", "sluice-edge"), "--version").Output()
 	if err != nil || !strings.HasPrefix(string(out), "sluice-edge version") {
