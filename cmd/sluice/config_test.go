@@ -41,3 +41,15 @@ func TestConfigCheckLoadsCertificates(t *testing.T) {
 		ok(t, "", "config", "check", "--no-files", file)
 	}
 }
+
+func TestCheckKnowsUsersAndMissingFiles(t *testing.T) {
+	for name, c := range map[string][2]string{
+		"users.yaml": {"users: []", "ok (users)"},
+		"edge.yaml":  {"devices: {publish: [a]}", "ok (edge)"},
+		"site.yaml":  {"modbus: [{url: 'tcp://plc:502', units: [{name: u, map: nope.csv}]}]", "nope.csv does not exist"},
+	} {
+		if r := sluice(t, "", "config", "check", writeFile(t, name, c[0])); r.code != 0 || !has(c[1])(r.out+r.err) {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+}

@@ -74,6 +74,8 @@ func TestErrorsGiveTheLineAndTheFix(t *testing.T) {
 		`name: "C:\data"`:                 `line 1: found unknown escape character: put a value`,
 		"on: true\njoin: *a":              `line 2: unknown anchor 'a' referenced: quote values that begin with *`,
 		"name: a: b":                      `line 1: mapping values are not allowed in this context: check`,
+		"{count: 20,000}":                 `line 1: unknown field "000": within {}, a comma ends a value`,
+		"inner.count: 1":                  `line 1: unknown field "inner.count": a dot in the manual stands for nesting`,
 		"on: true\n---\ncount: 1":         `line 2: the file has more than one YAML document`,
 	} {
 		if err := Parse("f", []byte(text), new(sample)); err == nil || !strings.HasPrefix(err.Error(), "f: "+want) {
@@ -111,6 +113,8 @@ func TestDoubtfulValuesAreReported(t *testing.T) {
 		"name:":                `line 1: name: has no value, so "default" applies`,
 		"budgetBytes: 256kb/s": "line 1: budgetBytes: is read as bytes per second, not bits",
 		"dataDir: ~/old":       `line 1: dataDir: is read as a path below a directory named "~"`,
+		"join: Well #2":        "line 1: join[0]: the text from # on is a comment",
+		"secret: |\n  abc\n":   "line 1: secret: the value ends with a line break",
 		"tokenFile: utf16":     "tokenFile: utf16 is encoded in UTF-16",
 		"tokenFile: space":     "tokenFile: space begins or ends with white space",
 	} {
@@ -122,6 +126,35 @@ func TestDoubtfulValuesAreReported(t *testing.T) {
 		}
 		if got.DataDir != "" && got.DataDir != "~/old" {
 			t.Errorf("the data of an earlier release is abandoned for %s", got.DataDir)
+		}
+	}
+}
+
+type doubtful struct {
+	Core           []string
+	BytesPerSecond int `yaml:"bytesPerSecond"`
+	Bands          map[string]float64
+	Values         map[string]string
+	Users          []struct{ Publish, Subscribe []string }
+}
+
+func (*doubtful) Validate() error { return nil }
+
+func TestDoubtfulListsAndMapsAreReported(t *testing.T) {
+	for text, want := range map[string]string{
+		"core:":                                 "core: has no value, so the list is empty",
+		"core: []":                              "",
+		"bytesPerSecond: 2Mb":                   "bytesPerSecond: is read as bytes per second",
+		"bands: {level: 0,5}":                   "bands: an entry has no value",
+		"values: {1:open}":                      "values: an entry has no value",
+		"values: {65535: null}":                 "",
+		"users: [{publish: [], subscribe: []}]": "users[0]: has no publish or subscribe filter",
+		"users: [{publish: [], subscribe: a}]":  "",
+	} {
+		got := ""
+		err := ParseAndWarn("f", []byte(text), &doubtful{Core: []string{"a"}}, func(w string) { got += w })
+		if err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: %q, %v; want %q", text, got, err, want)
 		}
 	}
 }

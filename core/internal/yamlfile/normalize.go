@@ -182,6 +182,7 @@ func (z *normalizer) mapping(n *yaml.Node, v reflect.Value, path string, custom 
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], &out.Content[i+1]
 		within := strings.TrimPrefix(path+"."+key.Value, ".")
+		stray := n.Style&yaml.FlowStyle != 0 && (*value).ShortTag() == "!!null" && (*value).Value == ""
 		switch field := fields[key.Value]; {
 		case key.ShortTag() == "!!merge":
 			sources := []*yaml.Node{*value}
@@ -199,13 +200,39 @@ func (z *normalizer) mapping(n *yaml.Node, v reflect.Value, path string, custom 
 			z.Lines[within] = key.Line
 			*value = z.normalize(*value, field, within)
 		case others != nil:
-			z.Lines[within] = key.Line
+			if z.Lines[within] = key.Line; stray {
+				z.warn(key, path, "an entry has no value: "+flowAdvice)
+			}
 			*value = z.normalize(*value, reflect.Zero(others), within)
-		case !custom:
+		case custom:
+		case stray:
+			z.report(key, "unknown field %q: %s", key.Value, flowAdvice)
+		case fields[strings.Split(key.Value, ".")[0]].IsValid():
+			z.report(key, "unknown field %q: a dot in the manual stands for nesting, as in a: {b: 1}", key.Value)
+		default:
 			z.report(key, "unknown field %q (%s)", key.Value, known("known: ", fields))
 		}
 	}
+	if hasEmptyFilters(n, path) {
+		z.warn(n, path, "has no publish or subscribe filter, which does not deny access: "+
+			"list the topics that it may use, or remove the user")
+	}
 	return &out
+}
+
+const flowAdvice = "within {}, a comma ends a value and a colon needs a space after it; " +
+	"use a decimal point, and quote text with a comma"
+
+// hasEmptyFilters reports whether a user has lists of permitted topics that are all empty, and so count as absent.
+func hasEmptyFilters(n *yaml.Node, path string) (empty bool) {
+	for i := 0; i+1 < len(n.Content) && strings.HasPrefix(path, "users["); i += 2 {
+		if key, value := n.Content[i].Value, n.Content[i+1]; key == "publish" || key == "subscribe" {
+			if empty = len(value.Content) == 0 && (value.Value == "" || value.ShortTag() == "!!null"); !empty {
+				break
+			}
+		}
+	}
+	return empty
 }
 
 // known lists the names of fields after a prefix, or returns "" if there are none.

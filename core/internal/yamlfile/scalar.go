@@ -52,7 +52,8 @@ func scalar(n *yaml.Node, t reflect.Type, path string) (*yaml.Node, error) {
 			return n, errors.New("must be true or false")
 		}
 	case n.Kind != yaml.ScalarNode:
-		return n, errors.New("must be a single value; quote text that begins with { or [")
+		return n, errors.New("must be a single value; quote text that begins with { or [, " +
+			"or that has a space after a colon")
 	case t.Kind() == reflect.String && isHomePath(path, n.Value) && !exists(n.Value):
 		home, err := os.UserHomeDir()
 		if err != nil {
@@ -115,6 +116,8 @@ var (
 	bitRate           = regexp.MustCompile(`^[\d. ]+[kKMG]b/s$`)
 	// hashValue matches a line that ends in a word that begins with #, such as an MQTT filter or a Slack channel.
 	hashValue = regexp.MustCompile(`\s#[^\s]*\s*$`)
+	// numbered matches a line with a name such as Pump #3.
+	numbered = regexp.MustCompile(`^[^#]*\S #\d`)
 )
 
 // doubt returns why a valid value is probably not what was meant, or "". line is the text of its line.
@@ -122,7 +125,7 @@ func doubt(n *yaml.Node, t reflect.Type, path, line string) string {
 	plain := n.Style == 0
 	switch {
 	case t.Kind() != reflect.String:
-		if bitRate.MatchString(n.Value) {
+		if bitRate.MatchString(n.Value) || strings.HasSuffix(path, "PerSecond") && bitRate.MatchString(n.Value+"/s") {
 			return "is read as bytes per second, not bits: write it with B, and divide a rate in bits by 8"
 		}
 	case isHomePath(path, n.Value) && exists(n.Value):
@@ -133,8 +136,12 @@ func doubt(n *yaml.Node, t reflect.Type, path, line string) string {
 		return `the typographic quotes are part of the value: replace them with straight quotes (")`
 	case plain && invisibleEnd.MatchString(n.Value):
 		return "the value begins or ends with an invisible character: remove it"
-	case plain && secretName.MatchString(path) && hashValue.MatchString(line):
+	case plain && secretName.MatchString(path) && hashValue.MatchString(line),
+		plain && numbered.MatchString(line) && strings.Contains(line, n.Value+" #"):
 		return "the text from # on is a comment: quote the value if that text belongs to it"
+	case secretName.MatchString(path) && n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 &&
+		strings.HasSuffix(n.Value, "\n"):
+		return "the value ends with a line break: write |- instead of |, or put the value on one line"
 	}
 	return ""
 }
@@ -148,6 +155,8 @@ func emptyDoubt(n *yaml.Node, v reflect.Value, line string) string {
 		return "has no value, because # begins a comment: quote a value that begins with #"
 	case v.Kind() == reflect.String && !v.IsZero():
 		return fmt.Sprintf(`has no value, so %q applies: write "" for an empty value, or remove the line`, v.String())
+	case v.Kind() == reflect.Slice && v.Len() > 0:
+		return "has no value, so the list is empty: write [] if that is meant, or remove the line for the default"
 	}
 	return ""
 }

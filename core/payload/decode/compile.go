@@ -8,6 +8,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -181,6 +182,9 @@ func (c *compiler) compileFields() {
 			to, _, numeric := payload.ParseScalar(rule.Values[from])
 			if !numeric && rule.Values[from] != "" { // null drops the reading
 				to = payload.String(rule.Values[from])
+			}
+			if n, err := strconv.ParseUint(from, 0, 64); err == nil && strings.HasPrefix(strings.ToLower(from), "0x") {
+				rule.values[strconv.FormatUint(n, 10)] = to // the text below still matches too
 			}
 			if v, _, ok := payload.ParseScalar(from); ok {
 				from = v.String() // ON has become true by the time the rule applies

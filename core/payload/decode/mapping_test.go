@@ -70,6 +70,9 @@ func TestMappingSettings(t *testing.T) {
 			{"m", `{"t1":-32768,"b":1}`, "m | b = 1"},
 			{"m/door", "open", "m | door = true *"},
 		},
+		`fields: {a: {values: {0xFFFF: null}}}`: {
+			{"m", `{"a":65535,"b":1}`, "m | b = 1"},
+		},
 		`fields: {a: {scale: 1e99}}`: {{"m", `{"a":100,"b":1}`, "m | b = 1\nwarning: measure \"a\": number out of range"}},
 		`format: text, fields: {value: {values: {open: true, closed: false, "OFF": idle}}}`: {
 			{"m/door", "Open", "m | door = true *"}, {"m/door", "ajar", `m | door = "ajar" *`},

@@ -3,6 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +19,7 @@ import (
 	"sluice/cmd/internal/gateway"
 	"sluice/core/hint"
 	"sluice/core/payload/decode"
+	"sluice/edge/device"
 )
 
 type checkOptions struct {
@@ -30,7 +36,7 @@ func checkCommand() *cobra.Command {
 		Example: "  sluice config check /etc/sluice/core.yaml\n  sluice config check --no-files city/node-1/core.yaml",
 	}
 	c.Flags().StringVar(&o.kind, "kind", "",
-		"file type: mappings (decoding rules), "+kindNames+" (default: detected from the file)")
+		"file type: mappings (decoding rules), users, "+kindNames+" (default: detected from the file)")
 	c.Flags().BoolVar(&o.noFiles, "no-files", false,
 		"do not open the files that the configuration refers to; use it to check another host's configuration")
 	c.RunE = func(c *cobra.Command, files []string) error {
@@ -61,7 +67,15 @@ func checkCommand() *cobra.Command {
 
 // check validates one file and returns its kind.
 func (o checkOptions) check(c *cobra.Command, name string) (kind string, err error) {
-	if o.kind == "mappings" || o.kind == "" && isMappingsFile(name) {
+	base := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))
+	if o.kind == "users" || o.kind == "" && base == "users" {
+		warnOf(c, name, &UsersFile{})
+		if _, err := device.ReadUsers(name); err != nil {
+			return "", cli.Usage(c, err)
+		}
+		return "users", nil
+	}
+	if o.kind == "mappings" || o.kind == "" && FileKinds[base] == nil && isMappingsFile(name) {
 		warnOf(c, name, &mappingsFile{})
 		if _, err := decode.Open(name); err != nil {
 			return "", cli.Usage(c, err)
@@ -104,6 +118,7 @@ func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 	case *gateway.Config:
 		warnOf(c, config.Users, &UsersFile{})
 		warnOf(c, config.Mappings, &mappingsFile{})
+		warnOfMissing(c, config)
 		return config.CheckFiles()
 	case *bridge.Config:
 		if err := config.Alerts.LoadAndWarn(conf.WarnTo(c.ErrOrStderr())); err != nil {
@@ -118,4 +133,20 @@ func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 		return fmt.Errorf("mappings: %w", err)
 	}
 	return nil
+}
+
+// warnOfMissing names the files that a gateway needs at its start. They may exist only on its host.
+func warnOfMissing(c *cobra.Command, config *gateway.Config) {
+	names := []string{config.Users, config.Mappings}
+	for _, line := range config.Modbus {
+		for _, unit := range line.Units {
+			names = append(names, unit.Map)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if _, err := os.Stat(name); name != "" && errors.Is(err, fs.ErrNotExist) {
+			conf.WarnTo(c.ErrOrStderr())(name + " does not exist here, so it was not checked; the gateway needs it")
+		}
+	}
 }
