@@ -122,6 +122,9 @@ type compactionPass struct {
 		tried   map[partition.Key]bool // has failed, or somebody works on it
 		busy    int                    // workers that compact
 		settled uint64                 // bytes that had been replaced when the last checkpoint was taken
+		// over is set when a worker leaves. A partition that becomes due just then waits for the next pass, which has all
+		// workers again.
+		over bool
 	}
 }
 
@@ -154,11 +157,15 @@ func (p *compactionPass) work(ctx context.Context) {
 func (p *compactionPass) next() (next *candidate, others bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.mu.over {
+		return nil, false
+	}
 	others = p.mu.busy > 0
 	if next = p.k.choose(p.mu.tried); next != nil {
 		p.mu.tried[next.key] = true
 		p.mu.busy++
 	}
+	p.mu.over = next == nil && !others
 	return next, others
 }
 
