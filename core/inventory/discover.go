@@ -36,7 +36,7 @@ type turns struct {
 // observe proposes a record for a new device, or a new version if a message contradicts the current one.
 func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, reportedZone string) {
 	if g.current.IsZero() {
-		return // it cannot be told what is new
+		return // new devices cannot be distinguished from known ones
 	}
 	at := time.Now()
 	if arrival := in.Arrival(); arrival.Unix() >= timestamp.NumberMin && arrival.Before(at) {

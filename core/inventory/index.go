@@ -18,7 +18,7 @@ type index struct {
 	split map[string]bool
 	// continuing lists the entries that have ever continued as an id. Their records say whether they still do.
 	continuing map[string][]*entry
-	unnamed    map[string]bool // names whose devices have changed since they were last told apart
+	unnamed    map[string]bool // names whose devices have changed since the last call of rename
 
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
 	invalid   int
