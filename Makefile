@@ -185,7 +185,7 @@ CONCURRENT = ./cmd/sluice/ $(sort $(dir $(shell grep -rlE --include='*.go' --exc
   ./bridge ./cmd/internal ./core ./edge)))
 
 race-short: compiled-race ## Run the concurrent packages with the race detector, without the slowest tests
-	@CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,5)' -p $(RACE_TOGETHER) -timeout 20m $(CONCURRENT)
+	@CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,3)' -p $(RACE_TOGETHER) -timeout 20m $(CONCURRENT)
 
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
