@@ -80,8 +80,8 @@ type partitionState struct {
 	absent      time.Time // since when it has no leader
 	reported    bool      // that it has none
 	cause       *admin.PartitionError
-	last        *kgo.Record   // that was read
-	unverified  topiclog.Mark // of the last record before a new connection
+	last        *kgo.Record     // that was read
+	unverified  []topiclog.Mark // of the last record before each new connection
 }
 
 const unknownOffset = -1

@@ -3,6 +3,7 @@ package consume
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,10 +18,14 @@ func (r *consumer) OnBrokerConnect(kgo.BrokerMetadata, time.Duration, net.Conn, 
 	defer r.mu.Unlock()
 	for _, t := range r.mu.topics {
 		for _, p := range t.parts {
-			if p.last != nil && p.unverified.Next == 0 {
-				p.unverified = topiclog.MarkOf(p.last)
-				r.refreshSoon()
+			if p.last == nil {
+				continue
 			}
+			// An earlier mark that is still pending says nothing about the records that were read after it.
+			if mark := topiclog.MarkOf(p.last); !slices.Contains(p.unverified, mark) {
+				p.unverified = append(p.unverified, mark)
+			}
+			r.refreshSoon()
 		}
 	}
 }
@@ -32,16 +37,19 @@ func (r *consumer) verify(ctx context.Context, found kadm.TopicDetail) {
 	t := r.mu.topics[found.Topic]
 	for id := range found.Partitions {
 		p := t.parts[id]
-		if p == nil || p.unverified.Next == 0 || t.id != found.ID {
+		if p == nil || t.id != found.ID {
 			continue
 		}
-		mark := p.unverified // it does not change until it is cleared
-		r.mu.Unlock()
-		reason, err := r.logOf(found, id).Verify(ctx, mark)
-		r.mu.Lock()
-		if err != nil {
-			continue
+		marks := p.unverified
+		p.unverified = nil // a connection that is made meanwhile adds its mark again
+		for _, mark := range marks {
+			r.mu.Unlock()
+			reason, err := r.logOf(found, id).Verify(ctx, mark)
+			r.mu.Lock()
+			if err != nil && !slices.Contains(p.unverified, mark) {
+				p.unverified = append(p.unverified, mark)
+			}
+			t.rolledBack = t.rolledBack || reason == topiclog.RolledBack
 		}
-		p.unverified, t.rolledBack = topiclog.Mark{}, t.rolledBack || reason == topiclog.RolledBack
 	}
 }
