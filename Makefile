@@ -114,13 +114,24 @@ reference: ## Regenerate the settings, metrics, limits, commands and schemas in 
 
 ##@ Tests that need only Go
 
+test: build ## Run the unit and integration tests, except those of test-slow
+	@$(MAKE) --no-print-directory unit SELECT=quick
+
 # The tests that run whole nodes in real time come last, so that they do not compete with the compiler and the linker.
-test: build bin/sluice-faults compiled-tests ## Run the unit, integration and end-to-end tests that need only Go
-	@$(MAKE) --no-print-directory -j unit-packages unit-storage
-	@$(MAKE) --no-print-directory -j unit-commands e2e-go
+test-slow: build bin/sluice-faults compiled-tests ## Run tests of 5 s or more, and end-to-end tests that need only Go
+	@$(MAKE) --no-print-directory -j unit-packages unit-storage SELECT=slow
+	@$(MAKE) --no-print-directory -j unit-commands e2e-go SELECT=slow
 
 # $(call slow,SECONDS) matches the tests that take at least that long.
 slow = ^($(shell awk '/^(Test|Fuzz|Example)/ && $$2 >= $(1) { print $$1 }' .ci/slow-tests.txt | paste -sd'|' -))$$
+
+# SELECT divides the tests of the unit targets between test and test-slow. Without it, they run all.
+select-quick = -skip '$(call slow,5)'
+select-slow = -run '$(call slow,5)'
+# $(call selected,PACKAGES) omits the packages without a slow test from test-slow, which would only link them.
+with-slow = $(addprefix sluice/,$(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' \
+  '$(patsubst ^%$$,^func %\b,$(call slow,5))' bridge cmd core deploy edge firmware-sim loadtest))))
+selected = $(select-$(SELECT)) $(if $(filter slow,$(SELECT)),$(filter $(with-slow),$(1)),$(1))
 
 test-short: compiled-tests ## Run the fast tests, for the edit loop
 	@.ci/test.sh -short -skip '$(call slow,1)' -p $(TOGETHER) -timeout 5m ./...
@@ -133,18 +144,19 @@ unit: compiled-tests
 STORAGE := $(addprefix sluice/,core/vfs core/commitlog core/raftlog core/partition edge/buffer cmd/internal/doctor)
 
 unit-storage:
-	@.ci/test.sh -p 1 -timeout 20m $(STORAGE)
+	@.ci/test.sh -p 1 -timeout 20m $(call selected,$(STORAGE))
 
 # go test starts packages in the order of its arguments, so the longest come first.
 unit-packages:
-	@.ci/in-memory.sh .ci/test.sh -p $(TOGETHER) -timeout 20m ./core/replica ./core/broker ./core/shard ./edge \
-	  $$(go list -e ./... | grep -vx $(addprefix -e ,sluice/cmd/sluice $(STORAGE)))
+	@.ci/in-memory.sh .ci/test.sh -p $(TOGETHER) -timeout 20m $(call selected, \
+	  $(addprefix sluice/,core/replica core/broker core/shard edge) \
+	  $(filter-out sluice/cmd/sluice $(STORAGE),$(shell go list -e ./...)))
 
 # $(call workers,N) runs each test in its own process, N at a time.
 workers = -exec '"$(CURDIR)/.ci/workers.sh" $(1)'
 
 unit-commands:
-	@.ci/in-memory.sh .ci/test.sh $(call workers,$(WORKERS_CLI)) -timeout 20m ./cmd/sluice
+	@.ci/in-memory.sh .ci/test.sh $(call workers,$(WORKERS_CLI)) -timeout 20m $(select-$(SELECT)) ./cmd/sluice
 
 # An end-to-end test that needs a browser, Python or a database has one of these words in its name.
 E2E_TOOLS := Page|Dashboard|Console|Browser|Manual|Python|Postgres|MySQL|SeaweedFS|Influx

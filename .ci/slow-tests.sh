@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Measures the tests of `make test` and rewrites .ci/slow-tests.txt. Run it on an idle machine when
-# `make test-short` or `make race-short` has become slow.
-#   .ci/slow-tests.sh [LOG]      LOG is the output of `make test` or .ci/run with TEST_FLAGS='-v -count=1'
+# Measures the tests of `make test test-slow` and rewrites .ci/slow-tests.txt. Run it on an idle machine when
+# `make test`, `make test-short` or `make race-short` has become slow.
+#   .ci/slow-tests.sh [LOG]      LOG is the output of these targets or .ci/run with TEST_FLAGS='-v -count=1'
 set -euo pipefail
 dir=$(dirname "${BASH_SOURCE[0]}")
 if [ $# = 0 ]; then
   set -- "$(mktemp)"
-  (cd "$dir/.." && TEST_FLAGS='-v -count=1' make test) >"$1" || { echo "tests failed: see $1" >&2; exit 1; }
+  (cd "$dir/.." && TEST_FLAGS='-v -count=1' make test test-slow) >"$1" || { echo "tests failed: see $1" >&2; exit 1; }
 fi
 # A test's own time excludes its parallel subtests, so the longest of them counts too.
 measured=$(sed -nE '/^== test +(passed|failed)/q; s/^ *--- (PASS|FAIL): ([^ /]+)[^ ]* \(([0-9]+)\.[0-9]+s\)$/\2 \3/p' "$1" |
