@@ -143,6 +143,9 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 		return "", ConflictError(err.Error())
 	case d.State == inventory.Retired:
 		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
+	case d.Seen.Shared:
+		return "", ConflictError(fmt.Sprintf("the measures of %q come through different connections: "+
+			"use a name that `sluice presence` lists", n.Device))
 	case d.State == inventory.Conflicting:
 		return "", ConflictError(fmt.Sprintf("the senders %v all report as the device %q: "+
 			"separate them with `sluice device split`", d.Seen.Senders, n.Device))

@@ -84,6 +84,10 @@ type Seen struct {
 	Listed      bool   `json:"listed,omitempty"` // the bridge's device list has a row for it
 	// UnitZone is the zone that a polled unit reports, which is not part of its address.
 	UnitZone string `json:"unit_zone,omitempty"`
+	// Under city keys, each measure may be a sensor with a connection of its own. Senders then are those of Measure, and
+	// Shared is set if another measure has another sender.
+	Measure string `json:"measure,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
 }
 
 // Device is a record of the registry. The devices that a Registry returns share their maps and slices with it.

@@ -1,10 +1,12 @@
 package inventory
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"sluice/core/payload"
+	"sluice/core/payload/decode"
 	"sluice/core/payload/timestamp"
 )
 
@@ -48,13 +50,20 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	if own.Address.Zone == "" {
 		seen.UnitZone = reportedZone
 	}
-	if g.index.byID[own.ID] != own {
+	city, _ := decode.ParseCity(in.source)
+	if seen.Measure = cmp.Or(own.Seen.Measure, city.Measure); g.index.byID[own.ID] != own {
 		seen.Senders = []Sender{in.sender}
 		in.refused = !g.register(own, seen) || in.refused
 		return
 	}
 	if !root.Retired.IsZero() && at.After(root.Retired) {
 		g.propose(root).Retired = time.Time{}
+	}
+	if city.Measure != "" && city.Measure != seen.Measure {
+		if !own.Seen.Shared && !slices.Contains(own.Seen.Senders, in.sender) && at.After(own.Seen.Changed) {
+			g.propose(own).Seen.Shared = true
+		}
+		return
 	}
 	if own.hasReported() && at.UnixMilli() <= own.arrival {
 		return
@@ -66,6 +75,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 		return
 	}
 	was, senders := &own.Seen, own.senders(in.sender)
+	seen.Shared = was.Shared && slices.Equal(senders, was.Senders)
 	urgent := !own.hasReported() || len(senders) > len(was.Senders) || seen.UnitZone != was.UnitZone
 	differs := !slices.Equal(senders, was.Senders) ||
 		seen.Zone != was.Zone || seen.DisplayName != was.DisplayName || seen.Listed != was.Listed

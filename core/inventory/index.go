@@ -223,7 +223,7 @@ func (x *index) describe(e *entry) Device {
 	}
 	if len(x.continuing[e.ID]) > 0 {
 		latest := x.hardware(e)
-		if d.Seen.Senders = latest.Seen.Senders; !d.hasReported() {
+		if d.Seen.Senders, d.Seen.Shared = latest.Seen.Senders, latest.Seen.Shared; !d.hasReported() {
 			d.Seen = latest.Seen
 		}
 	}

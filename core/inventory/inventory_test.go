@@ -254,6 +254,21 @@ func TestTwoSendersAreReportedAndSplit(t *testing.T) {
 	})
 }
 
+func TestSensorsOfOneCityNameAreNoConflict(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		for range 5 {
+			for _, measure := range []string{"noise", "traffic", "parking"} {
+				s.publish(Sender{Gateway: "north", Client: measure + "-23"}, "city/port/"+measure+"/23", "1")
+				s.publish(plug, "city/port/"+measure+"/24", "1")
+			}
+			s.want(s.list(), "port:23:active port:24:active")
+		}
+		several, _ := s.Find("23")
+		one, _ := s.Find("24")
+		s.want(fmt.Sprint(several.Seen.Shared, one.Seen.Shared, len(s.log)), "true false 2")
+	})
+}
+
 func TestBinding(t *testing.T) {
 	simulate(t, "", func(s *site) {
 		owner := Sender{"north", "valve-1", "c"}
