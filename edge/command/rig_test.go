@@ -148,6 +148,7 @@ type connection struct {
 	*Link
 	t   *testing.T
 	as  Readiness
+	mu  sync.Mutex // a timer's Send is not ordered after an earlier expect
 	got []string
 }
 
@@ -164,6 +165,8 @@ func (c *connection) Send(_ context.Context, command *devicemsg.Command, _ Readi
 	if !time.Now().Before(command.Expires) {
 		c.t.Errorf("%s was sent after its expiry", command.ID)
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.got = append(c.got, command.ID)
 	return nil
 }
@@ -172,6 +175,8 @@ func (c *connection) Send(_ context.Context, command *devicemsg.Command, _ Readi
 func (c *connection) expect(ids ...string) {
 	c.t.Helper()
 	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if !slices.Equal(c.got, ids) {
 		c.t.Fatalf("the device received %q, want %q", c.got, ids)
 	}
