@@ -197,7 +197,18 @@ CONCURRENT = ./cmd/sluice/ $(sort $(dir $(shell grep -rlE --include='*.go' --exc
   ./bridge ./cmd/internal ./core ./edge)))
 
 race-short: compiled-race ## Run the concurrent packages with the race detector, without the slowest tests
-	@CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,3)' -p $(RACE_TOGETHER) -timeout 20m $(CONCURRENT)
+	@$(MAKE) --no-print-directory -k -j race-clusters race-others
+
+RACE_SHORT = CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,3)' -timeout 20m
+# These run whole clusters on simulated time. The race detector can crash when timers of one synctest bubble fire on two
+# CPUs at once (golang/go#78156).
+CLUSTERS := ./core/broker/ ./core/replica/ ./core/shard/
+
+race-clusters:
+	@$(RACE_SHORT) -cpu 1 -p 2 $(CLUSTERS)
+
+race-others:
+	@$(RACE_SHORT) -p $(CPUS) $(filter-out $(CLUSTERS),$(CONCURRENT))
 
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
