@@ -39,14 +39,14 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 	if len(differing) > 0 {
 		return fmt.Errorf("%w: %s", ErrPartitions, abbreviate(differing))
 	}
+	nodes, err := r.countNodes(ctx, s, topics)
+	if err != nil {
+		return err
+	}
 	if err := r.collectOffsets(ctx, s); err != nil {
 		return err
 	}
 	if err := r.restoreSchemas(ctx, s); err != nil {
-		return err
-	}
-	nodes, err := r.countNodes(ctx, s, topics)
-	if err != nil {
 		return err
 	}
 	if err := r.prepareMappings(ctx); err != nil {
@@ -61,7 +61,7 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 	return r.loadLeaders(ctx, s)
 }
 
-// countNodes includes stopped nodes, whose replicas catch up when they return. It reports topics that lose replicas.
+// countNodes includes stopped nodes, whose replicas catch up when they return. It fails if topics would lose replicas.
 func (r *restore) countNodes(ctx context.Context, s *State, existing kadm.TopicDetails) (int, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
@@ -81,6 +81,9 @@ func (r *restore) countNodes(ctx context.Context, s *State, existing kadm.TopicD
 		if possible < t.Replicas {
 			fewer = append(fewer, fmt.Sprintf("%s (%d instead of %d)", t.Name, possible, t.Replicas))
 		}
+	}
+	if len(fewer) > 0 && !r.FewerReplicas {
+		return 0, fmt.Errorf("%w: %s", ErrReplicas, abbreviate(fewer))
 	}
 	if len(fewer) > 0 {
 		r.note("these topics have fewer replicas than in the backup, because the cluster has fewer nodes or the topic "+

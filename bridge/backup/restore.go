@@ -41,6 +41,7 @@ type RestoreOptions struct {
 	Progress        *Progress    // may be nil
 	Note            func(string) // reports what was skipped or adapted to the target; may be nil
 	Replaced        func(string) // reports each password, quota and setting that was overwritten; may be nil
+	FewerReplicas   bool         // topics may get fewer replicas than they had
 }
 
 var (
@@ -48,6 +49,8 @@ var (
 	ErrExists = errors.New("these topics already have records")
 	// ErrPartitions is returned when a topic exists with another number of partitions than in the backup.
 	ErrPartitions = errors.New("the number of partitions differs from the backup, so keys would map to other partitions")
+	// ErrReplicas is returned when topics would get fewer replicas than they had.
+	ErrReplicas = errors.New("these topics would have fewer replicas than in the backup")
 	// ErrActiveGroups is returned when groups whose offsets are to be restored have members.
 	ErrActiveGroups = errors.New("these groups have active consumers")
 	// ErrPartial is returned, with the state, when the records were restored but some metadata was not.

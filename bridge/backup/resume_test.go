@@ -126,8 +126,11 @@ func TestRestoreCountsStoppedNodes(t *testing.T) {
 	if err := to.restore(v, RestoreOptions{}); !errors.Is(err, kerr.InvalidReplicationFactor) {
 		t.Errorf("with two of three nodes stopped: %v", err)
 	}
+	if err := to.restore(v, RestoreOptions{}); !errors.Is(err, ErrReplicas) {
+		t.Errorf("into a single node, unasked: %v", err)
+	}
 	notes := ""
-	_, err := Restore(t.Context(), RestoreOptions{Client: to.client, Store: v, Timeout: patience,
+	_, err := Restore(t.Context(), RestoreOptions{Client: to.client, Store: v, Timeout: patience, FewerReplicas: true,
 		Note: func(text string) { notes += text }})
 	if err != nil || !strings.Contains(notes, "t (1 instead of 3)") {
 		t.Errorf("into a single node: %v, with the notes %q", err, notes)

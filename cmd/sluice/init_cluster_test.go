@@ -259,7 +259,7 @@ func (s *site) backUp() {
 	node := start(t, "core", "-c", second.path("node-1/core.yaml"))
 	defer node.stop()
 	at := " -b " + node.address("kafka")
-	ok(t, "", second.as(adminCertificate, "restore "+s.path("backup/data")+at)...)
+	ok(t, "", second.as(adminCertificate, "restore --fewer-replicas "+s.path("backup/data")+at)...)
 	second.await("sluice.devices|sluice.alert-state|sluice.dead-letter.depot|mqtt.small", "topic list"+at)
 	second.await("connect-archive", "group list"+at)
 	got := ok(t, "secret\n", "consume", "mqtt", "--from", "earliest", "-e", "-b", second.remap("127.0.0.1:9094"),

@@ -260,6 +260,8 @@ func backupHint(c *cobra.Command, err error) error {
 		return hint.With(err, "stop the consumers until the restore has finished")
 	case errors.Is(err, backup.ErrPartitions):
 		return hint.With(err, "stop the clients that recreate these topics, and delete them with `sluice topic delete`")
+	case errors.Is(err, backup.ErrReplicas):
+		return hint.With(err, "add the missing nodes, delete those topics if they exist, or pass --fewer-replicas")
 	case errors.Is(err, backup.ErrPartial):
 		return hint.With(err, "fix the cause and repeat the restore with --skip-existing, "+
 			"or apply the missing metadata manually; `sluice backup show -o json` shows the values")

@@ -23,7 +23,7 @@ type restoreRun struct {
 	skip   bool
 	append bool
 
-	incomplete, skipSchemas bool
+	incomplete, skipSchemas, fewerReplicas bool
 }
 
 // RestoreCommand returns `sluice restore`.
@@ -51,6 +51,8 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().BoolVar(&o.skip, "skip-existing", false, "do not restore topics that already have records")
 	c.Flags().BoolVar(&o.append, "append", false, "if a topic already has records, append the restored records to it")
 	c.Flags().BoolVar(&o.skipSchemas, "skip-schemas", false, "do not restore the schema registry")
+	c.Flags().BoolVar(&o.fewerReplicas, "fewer-replicas", false,
+		"allow topics to get fewer replicas than they had, as in a smaller cluster")
 	return c
 }
 
@@ -86,7 +88,7 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	p, out := &backup.Progress{}, restoredOut{Notes: []string{}, Replaced: []string{}}
 	defer showProgress(c, p)()
 	options := backup.RestoreOptions{Client: client, Store: store, Timeout: o.Timeout, At: at, Topics: o.topics,
-		AllowIncomplete: o.incomplete, SkipSchemas: o.skipSchemas, Progress: p,
+		AllowIncomplete: o.incomplete, SkipSchemas: o.skipSchemas, FewerReplicas: o.fewerReplicas, Progress: p,
 		Note:     func(text string) { out.Notes = append(out.Notes, text) },
 		Replaced: func(text string) { out.Replaced = append(out.Replaced, text) }}
 	if !cli.WantsJSON(c) { // at once, because a run that resumes this one does not repeat them
