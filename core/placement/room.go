@@ -19,8 +19,13 @@ type Room struct {
 	Space *Space `cbor:"3,keyasint,omitempty"`
 }
 
-// WithRoom has the planner refuse partitions that the disks of their replicas cannot take.
+// WithRoom has the planner avoid disks that are short of space, and refuse partitions that the disks of their replicas
+// cannot take.
 func (p *Planner) WithRoom(room func(meta.NodeID) Room) *Planner {
+	for _, n := range p.image.Nodes() {
+		r := room(n.ID)
+		p.place.short[n.ID] = r.Full || r.Space != nil && (r.Space.Low || r.Space.Spare < logBytesMax)
+	}
 	p.room, p.held = room, make(map[meta.NodeID]int64)
 	for _, s := range p.image.Shards() {
 		for _, v := range s.Voters {

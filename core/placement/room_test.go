@@ -50,3 +50,25 @@ func TestTopicsOfOneRequestShareTheRoom(t *testing.T) {
 		t.Errorf("%d topics planned, refused %+v: want c refused", len(c.Topics), c.Refused)
 	}
 }
+
+func TestNewPartitionsAvoidADiskNearItsReserve(t *testing.T) {
+	w := newWorld(5)
+	w.create(meta.NewTopic{Name: "old", Partitions: 10, ReplicationFactor: 3})
+	planner := w.planner().WithRoom(func(id meta.NodeID) Room {
+		if id == 2 {
+			return Room{Space: &Space{Spare: 1 << 20}}
+		}
+		return Room{Space: &Space{Spare: 1 << 30}}
+	})
+	c := planner.CreateTopics([]meta.NewTopic{{Name: "new", Partitions: 10, ReplicationFactor: 3}})
+	if len(c.Topics) != 1 {
+		t.Fatalf("refused: %+v", c.Refused)
+	}
+	for _, id := range c.Topics[0].Shards {
+		for _, v := range planner.place.voters[id] {
+			if v.Node == 2 {
+				t.Errorf("shard %d, with a replica on node 2, got a partition", id)
+			}
+		}
+	}
+}

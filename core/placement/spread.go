@@ -21,6 +21,7 @@ type spreader struct {
 	image   *meta.Image
 	live    func(meta.NodeID) bool
 	perNode int
+	short   map[meta.NodeID]bool // whose disks are at or near their reserve
 
 	created []meta.ShardSpec
 	voters  map[meta.ShardID][]meta.Server
@@ -30,7 +31,7 @@ type spreader struct {
 
 func newSpreader(image *meta.Image, live func(meta.NodeID) bool, perNode int) *spreader {
 	p := &spreader{
-		image: image, live: live, perNode: perNode,
+		image: image, live: live, perNode: perNode, short: make(map[meta.NodeID]bool),
 		voters: make(map[meta.ShardID][]meta.Server), load: make(map[meta.ShardID]int),
 		factor: make(map[meta.ShardID]int),
 	}
@@ -120,16 +121,17 @@ func (p *spreader) replicas() map[meta.NodeID]int {
 }
 
 // chooseVoters returns rf voters that begin with the leader: nodes that are alive and do not drain first, then racks not yet
-// used, then the nodes with the fewest replicas, then the next higher id.
+// used, then disks with space, then the nodes with the fewest replicas, then the next higher id.
 func (p *spreader) chooseVoters(leader meta.Node, rf int) []meta.Server {
 	voters := []meta.Server{leader.Server()}
 	racks := map[string]bool{leader.Rack: true}
 	count := p.replicas()
 	rest := slices.DeleteFunc(slices.Clone(p.image.Nodes()), func(n meta.Node) bool { return n.ID == leader.ID })
 	for len(voters) < rf && len(rest) > 0 {
-		rank := func(n meta.Node) [4]int64 {
-			return [4]int64{
-				int64(boolToInt(!p.mayLead(n.ID))), int64(boolToInt(racks[n.Rack])), int64(count[n.ID]),
+		rank := func(n meta.Node) [5]int64 {
+			return [5]int64{
+				int64(boolToInt(!p.mayLead(n.ID))), int64(boolToInt(racks[n.Rack])), int64(boolToInt(p.short[n.ID])),
+				int64(count[n.ID]),
 				(int64(n.ID) - int64(leader.ID)) & (1<<32 - 1), // a ring: after the leader come the higher ids
 			}
 		}
@@ -148,6 +150,12 @@ func (p *spreader) spread(n int32, rf int, have []meta.ShardID) []meta.ShardID {
 	if len(pool) == 0 {
 		return nil
 	}
+	short := make(map[meta.ShardID]int)
+	for _, id := range pool {
+		for _, v := range p.voters[id] {
+			short[id] += boolToInt(p.short[v.Node])
+		}
+	}
 	ofLeader, ofShard := make(map[meta.NodeID]int), make(map[meta.ShardID]int)
 	count := func(id meta.ShardID) {
 		ofShard[id]++
@@ -162,6 +170,7 @@ func (p *spreader) spread(n int32, rf int, have []meta.ShardID) []meta.ShardID {
 	for range n {
 		id := slices.MinFunc(pool, func(a, b meta.ShardID) int {
 			return cmp.Or(
+				cmp.Compare(short[a], short[b]),
 				cmp.Compare(ofLeader[p.voters[a][0].Node], ofLeader[p.voters[b][0].Node]),
 				cmp.Compare(ofShard[a], ofShard[b]),
 				cmp.Compare(p.load[a], p.load[b]),
