@@ -15,6 +15,10 @@ import (
 // CREATE_TOKENS. A member of a role needs it for its own tokens too, because no role's program uses tokens.
 func init() { register(38, 0, 3, nil, (*Broker).handleCreateToken) }
 
+// requesterTokensMax keeps one user from taking all tokens of the cluster. A job needs one, and it lasts a day.
+// Limit: Delegation tokens that one user has requested.
+const requesterTokensMax = 10_000
+
 func (b *Broker) handleCreateToken(_ context.Context, r *kafka.Request) kafka.Reply {
 	t, refused := b.newToken(r, r.Body.(*kmsg.CreateDelegationTokenRequest))
 	return func(ctx context.Context) kafka.Response {
@@ -55,9 +59,22 @@ func (b *Broker) newToken(r *kafka.Request, req *kmsg.CreateDelegationTokenReque
 		}
 		t.Renewers = append(t.Renewers, principalText(renewer.PrincipalType, renewer.PrincipalName))
 	}
+	if tokensOf(b.ctl.Image(), t.Requester) >= requesterTokensMax {
+		return t, kcode.Refuse(kcode.PolicyViolation,
+			"%s has requested %d delegation tokens, which is the limit.", t.Requester, requesterTokensMax)
+	}
 	t.ID, t.Secret = rand.Text(), b.newTokenSecret(r.Conn)
 	t.Issued = b.opts.Now().UnixMilli()
 	t.ExpiresMax = t.Issued + lifetime(req.MaxLifetimeMillis, tokenLifeMax)
 	t.Expires = min(t.ExpiresMax, t.Issued+tokenLife.Milliseconds())
 	return t, nil
+}
+
+func tokensOf(image *meta.Image, requester string) (n int) {
+	for t := range image.Tokens() {
+		if t.Requester == requester {
+			n++
+		}
+	}
+	return n
 }

@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -168,5 +169,26 @@ func TestRoleMembersNeedAnACLForTokens(t *testing.T) {
 			Operation: int8(kmsg.ACLOperationCreateTokens), Permission: int8(kmsg.ACLPermissionTypeAllow),
 		}}})
 		c.tokenOf("gateway/depot", kadm.CreateDelegationToken{})
+	})
+}
+
+func TestOneUserCannotTakeAllTokens(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := startLogins(t, 1, func(*testNode) {})
+		setPassword(t, c.admin(), "greedy", "x")
+		setPassword(t, c.admin(), "modest", "x")
+		many, later := &meta.AlterTokens{}, time.Now().Add(time.Hour).UnixMilli()
+		for i := range requesterTokensMax {
+			many.Put = append(many.Put, meta.Token{
+				ID: strconv.Itoa(i), Owner: "User:greedy", Requester: "User:greedy", Expires: later, ExpiresMax: later,
+			})
+		}
+		c.submit(many)
+		greedy := kadm.NewClient(c.clientOf(0, passwords("greedy", "x")[0]))
+		_, err := greedy.CreateDelegationToken(testContext(t), kadm.CreateDelegationToken{})
+		if !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("one token more than the limit: %v", err)
+		}
+		c.tokenOf("modest", kadm.CreateDelegationToken{})
 	})
 }
