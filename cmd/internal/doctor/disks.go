@@ -37,13 +37,15 @@ func judgeDisks(o *replica.Overview, known []replica.NodeDisk) []Finding {
 		}
 		text := fmt.Sprintf("%s are free on the disk of node %d, and the required minimum (`reserveBytes`) is %s",
 			fleet.Bytes(int64(free)), n.ID, fleet.Bytes(int64(reserve)))
+		balance := command("sluice cluster balance")
 		switch {
 		case low && holdsUp(o, known, n.ID):
-			out = append(out, failure(advice, "%s: producers are blocked", text))
+			out = append(out, failure(advice, "%s: producers are blocked", text).with(balance))
 		case low:
-			out = append(out, failure(advice, "%s: the node's replicas will stop if the disk fills up", text))
+			out = append(out,
+				failure(advice, "%s: the node's replicas will stop if the disk fills up", text).with(balance))
 		case free/nearReserves < reserve:
-			out = append(out, warning(advice, "%s: free space is close to that minimum", text))
+			out = append(out, warning(advice, "%s: free space is close to that minimum", text).with(balance))
 		}
 	}
 	if out == nil {

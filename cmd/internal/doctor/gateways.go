@@ -15,11 +15,12 @@ func Gateway(ask func(context.Context) (fleet.Report, error), m *Machine) Check 
 		if err == nil {
 			return judgeGateway(r)
 		}
+		start := command("systemctl start sluice-edge")
 		if !m.Begun() {
 			return []Finding{warning("Start it with `sluice edge` and the same configuration file.",
-				"the gateway has never run here: %v", err)}
+				"the gateway has never run here: %v", err).with(start)}
 		}
-		return []Finding{failure("Start the gateway, and check its log if it exits.", "%v", err)}
+		return []Finding{failure("Start the gateway, and check its log if it exits.", "%v", err).with(start)}
 	}}
 }
 
