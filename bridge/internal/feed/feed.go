@@ -1,0 +1,51 @@
+// Package feed fetches and decodes each record once for all parts of a bridge that need readings.
+//
+// The history drives a [Reader], whose positions are exact. The dashboard and the built-in alerts are each a
+// [Follower]: they get the records of that reader while it keeps up, and otherwise read for themselves. Either way a
+// follower gets each record once, in the order of its partition. DESIGN.md describes the handover.
+package feed
+
+import (
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// Options of a Feed.
+type Options struct {
+	Brokers    []string
+	KgoOptions []kgo.Opt      // TLS, SASL and the dialer
+	Mappings   *decode.Source // nil: the built-in profiles
+}
+
+// Feed connects the readers and the followers of one bridge. It has no goroutine and no connection of its own.
+type Feed struct {
+	o Options
+
+	// mu is held during every call of a follower, and guards the state that readers and followers share.
+	mu        sync.Mutex
+	readers   []*Reader
+	followers []*follower
+}
+
+// New returns a feed without readers.
+func New(o Options) *Feed { return &Feed{o: o} }
+
+// Record is a decoded record. It is valid only during the call that receives it, and must not be modified. The strings
+// of its readings may be kept.
+type Record struct {
+	*kgo.Record
+	Message  *payload.Message
+	Result   *decode.Result
+	Mappings *decode.Decoder // that gave the result
+	Now      time.Time       // when the record was fetched
+}
+
+// fetchOptions bound the memory of a reader. The limit of a fetch applies to compressed bytes.
+func fetchOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.FetchMaxWait(tick), kgo.FetchMaxBytes(1 << 20), kgo.BrokerMaxReadBytes(64 << 20)}
+}
