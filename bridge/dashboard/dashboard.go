@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,8 @@ type Options struct {
 	Thresholds func(Subject) any
 	// Routes are further endpoints, by method and path: "GET /api/v1/presence".
 	Routes map[string]Route
+	// Handlers are further endpoints that only read, by path. A path that ends in a slash includes all below it.
+	Handlers map[string]http.Handler
 	// Hosts are the public DNS names under which a POST may reach a route if there is no login.
 	Hosts []string
 	// CheckHost applies Hosts to all requests, not only to those POSTs.

@@ -46,6 +46,8 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		}
 	case d.o.Routes[string(ctx.Method())+" "+p] != nil:
 		d.serveRoute(ctx, d.o.Routes[string(ctx.Method())+" "+p])
+	case d.handlerFor(p) != nil:
+		d.serveHandler(ctx, d.handlerFor(p))
 	case !ctx.IsGet() && !ctx.IsHead():
 		ctx.Error("method not allowed: use GET or HEAD", fasthttp.StatusMethodNotAllowed)
 	// Health check of the bridge's components.
