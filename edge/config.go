@@ -124,7 +124,7 @@ func (c *Config) Validate() error {
 	if _, err := ingest.NewRouter(c.Routing); err != nil {
 		return err
 	}
-	if err := c.validateInputs(); err != nil {
+	if err := c.inputs().Validate(); err != nil {
 		return err
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {

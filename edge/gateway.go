@@ -200,7 +200,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	for _, c := range parts {
 		g.http.Show(c)
 	}
-	if err := g.openInputs(); err != nil {
+	if err := g.openInputs(fs); err != nil {
 		return err
 	}
 	// What is only in the log comes back last: both registered their ledgers, and sessions must be there to get their messages.

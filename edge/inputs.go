@@ -2,63 +2,52 @@ package edge
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 
-	"sluice/edge/modbus"
+	"sluice/core/vfs"
+	"sluice/edge/internal/input"
 	"sluice/edge/reduce"
 	"sluice/edge/source"
 )
 
 // inputs are the parts that put records into the buffer without a device connecting to the gateway.
 type inputs struct {
-	modbus  *modbus.Master
-	sources *source.Sources
+	all     input.Set
 	reducer *reduce.Reducer
 }
 
-func (c *Config) validateInputs() error {
-	for i, line := range c.Modbus {
-		for j, unit := range line.Units {
-			if unit.Writes && !c.Commands.Enabled {
-				return fmt.Errorf("modbus[%d].units[%d].writes: requires commands.enabled: true", i, j)
-			}
-		}
-	}
-	return errors.Join(modbus.Validate(c.Modbus), source.Validate(c.MQTTSources))
+func (c *Config) inputs() input.Config {
+	return input.Config{MQTTSources: c.MQTTSources, Modbus: c.Modbus, Commands: c.Commands.Enabled}
 }
 
+// PointLists returns the files that Gateway.ReloadPointLists reads, such as Modbus register maps.
+func (c *Config) PointLists() []string { return c.inputs().PointLists() }
+
+// CheckPointLists reads the point lists. A missing one is not an error, because it may exist only on the gateway host.
+func (c *Config) CheckPointLists() error { return c.inputs().CheckFiles() }
+
 // openInputs must run before the journal is replayed.
-func (g *Gateway) openInputs() (err error) {
+func (g *Gateway) openInputs(fs vfs.FS) (err error) {
 	in, budget := &g.inputs, g.config.Buffer.BudgetBytes
 	in.reducer = reduce.New(reduce.Options{
 		Door: g.door, Journal: g.journal, Clock: g.clock, BudgetBytes: budget,
 		Logger: g.logger.With("component", "reduction"),
 	})
-	if in.sources, err = source.Open(g.config.MQTTSources, source.Options{
-		Door: g.door, Journal: g.journal, Gateway: g.name, BudgetBytes: budget,
-		Logger: g.logger.With("component", "mqtt-source"),
-	}); err != nil {
-		return err
-	}
-	if in.modbus, err = modbus.Open(g.config.Modbus, modbus.Options{
-		Door: g.door, Logger: g.logger.With("component", "modbus"), Handle: g.commands.Handle,
-		Presence: func(device string, online bool, reason string) { g.presence.Set(device, "modbus", online, reason) },
-	}); err != nil {
-		return err
-	}
 	g.http.Show(Component{Name: "reduction", Part: in.reducer})
-	g.http.Show(Component{Name: "mqtt_sources", Part: in.sources})
-	g.http.Show(Component{Name: "modbus", Part: in.modbus})
-	return nil
+	in.all, err = input.Open(g.config.inputs(), input.Options{
+		FS: fs, DataDir: g.config.DataDir, Gateway: g.name, BudgetBytes: budget, Door: g.door, Journal: g.journal,
+		Commands: g.commands, Presence: g.presence, Logger: g.logger,
+	})
+	for _, one := range in.all {
+		g.http.Show(Component{Name: one.Name, Part: one.Input})
+	}
+	return err
 }
 
 // start runs the inputs until ctx ends. The result waits for that, and must be called before the buffer stops.
 func (in *inputs) start(ctx context.Context) (await func()) {
 	var all sync.WaitGroup
-	all.Go(func() { in.modbus.Run(ctx) })
-	all.Go(func() { in.sources.Run(ctx) })
+	all.Go(func() { in.all.Run(ctx) })
 	all.Go(func() { in.reducer.Run(ctx) })
 	return func() {
 		all.Wait()
@@ -66,8 +55,16 @@ func (in *inputs) start(ctx context.Context) (await func()) {
 	}
 }
 
+// ReloadPointLists applies the point lists that have changed. An input with an invalid list keeps its previous one.
+func (g *Gateway) ReloadPointLists() error { return g.inputs.all.Reload() }
+
+// InputAlarms reports the problems of all inputs, such as Modbus units and MQTT sources that are offline.
+func (g *Gateway) InputAlarms() []string { return g.inputs.all.Alarms() }
+
 // Sources are the MQTT brokers to which the gateway subscribes.
-func (g *Gateway) Sources() *source.Sources { return g.inputs.sources }
+func (g *Gateway) Sources() *source.Sources {
+	return g.inputs.all.Find(input.SourceName).(input.Sources).Sources
+}
 
 // ModbusAlarms reports the Modbus units that are offline.
-func (g *Gateway) ModbusAlarms() []string { return g.inputs.modbus.Alarms() }
+func (g *Gateway) ModbusAlarms() []string { return g.inputs.all.Find(input.ModbusName).Alarms() }

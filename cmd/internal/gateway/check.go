@@ -7,16 +7,15 @@ import (
 
 	"sluice/core/payload/decode"
 	"sluice/edge/device"
-	"sluice/edge/modbus"
 )
 
-// CheckFiles reads the users file, the mappings and the register maps. A missing file is not an error, because it may
+// CheckFiles reads the users file, the mappings and the point lists. A missing file is not an error, because it may
 // exist only on the gateway host.
 func (c *Config) CheckFiles() error {
 	if _, err := decode.Open(c.Mappings); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("mappings: %w", err)
 	}
-	if err := modbus.CheckFiles(c.Modbus); err != nil {
+	if err := c.CheckPointLists(); err != nil {
 		return err
 	}
 	if c.Users == "" {

@@ -38,6 +38,9 @@ func newWatcher(c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config
 	if c.Users != "" {
 		w.files.Add("users", func() error { return w.gateway.ReloadUsers() }, c.Users)
 	}
+	if lists := c.PointLists(); len(lists) > 0 {
+		w.files.Add("point lists", func() error { return w.gateway.ReloadPointLists() }, lists...)
+	}
 	own := c.Config
 	if c.Devices.RevocationList != "" {
 		w.files.Add("devices.revocationList", func() error { return w.gateway.ReloadDevices() }, c.Devices.RevocationList, c.MQTT.TLS.ClientCA)

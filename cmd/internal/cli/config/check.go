@@ -137,12 +137,7 @@ func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 
 // warnOfMissing names the files that a gateway needs at its start. They may exist only on its host.
 func warnOfMissing(c *cobra.Command, config *gateway.Config) {
-	names := []string{config.Users, config.Mappings}
-	for _, line := range config.Modbus {
-		for _, unit := range line.Units {
-			names = append(names, unit.Map)
-		}
-	}
+	names := append(config.PointLists(), config.Users, config.Mappings)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if _, err := os.Stat(name); name != "" && errors.Is(err, fs.ErrNotExist) {
