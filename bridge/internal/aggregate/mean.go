@@ -1,0 +1,41 @@
+package aggregate
+
+import "math"
+
+// Mean is a weighted mean of values of one kind and unit: circular for angles, and arithmetic otherwise.
+type Mean struct {
+	Kind Kind
+	Unit string
+
+	weight, sum, sin, cos float64
+	signed                bool
+}
+
+// Add includes a value. The weight is the time for which it held, or 1 for each device of a place.
+func (m *Mean) Add(v, weight float64) {
+	m.weight, m.sum = m.weight+weight, m.sum+v*weight
+	if m.Kind == Angle {
+		sin, cos := math.Sincos(v * radiansPer(m.Unit))
+		m.sin, m.cos, m.signed = m.sin+sin*weight, m.cos+cos*weight, m.signed || v < 0
+	}
+}
+
+// Value returns the mean, or false if nothing has weight. An angle is from 0 up to 360°, or from -180° to 180° if a
+// value was negative.
+func (m *Mean) Value() (float64, bool) {
+	if m.weight <= 0 {
+		return 0, false
+	} else if m.Kind != Angle {
+		return m.sum / m.weight, true
+	}
+	// Rounding keeps the mean of 355° and 5° from becoming 359.99999°.
+	const precision = 1e9
+	v := math.Atan2(m.sin, m.cos) / radiansPer(m.Unit)
+	if math.Round(v*precision) < 0 && !m.signed {
+		v += 2 * math.Pi / radiansPer(m.Unit)
+	}
+	if v = math.Round(v*precision) / precision; v == 0 {
+		return 0, true // not -0
+	}
+	return v, true
+}

@@ -1,0 +1,132 @@
+package aggregate
+
+import (
+	"cmp"
+	"slices"
+
+	"sluice/core/payload"
+)
+
+// Reading is the part of a payload.Reading that aggregates use.
+type Reading struct {
+	Time   int64
+	Nanos  int32
+	Bad    bool // see payload.Reading.IsBad
+	Value  payload.Value
+	Unit   string
+	Window *payload.Window
+}
+
+// Series is what determines the kind of readings, apart from the readings themselves.
+type Series struct {
+	Measure string
+	Kind    Kind // from the registry, or Unknown
+}
+
+// Summariser turns readings into cells. It remembers the kind that it inferred last, so reuse it for many devices.
+type Summariser struct {
+	Calendar Calendar // with a step of at most a day
+
+	inferred struct {
+		series Series
+		unit   string
+		value  payload.Kind
+		kind   Kind
+	}
+}
+
+// Append appends the cells of a series' readings, in the order of time. It sorts the readings if necessary. An interval
+// has one cell, unless it has both text and numbers, or units that cannot be converted. Bad readings are left out.
+func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []Cell {
+	if !slices.IsSortedFunc(readings, compareReadings) {
+		slices.SortFunc(readings, compareReadings)
+	}
+	var out []Cell
+	if len(cells) < cap(cells) {
+		out = cells[len(cells):]
+	}
+	var start, end int64
+	for len(readings) > 0 {
+		r := &readings[0]
+		if r.Bad || r.Value.Kind() == payload.None {
+			readings = readings[1:]
+			continue
+		}
+		if len(out) == 0 || r.Time >= end {
+			start, end = s.Calendar.Interval(r.Time)
+		}
+		n := 1
+		for n < len(readings) && simultaneous(r, &readings[n]) {
+			n++
+		}
+		c := instant(s.kindOf(series, r), readings[:n])
+		c.Start = start
+		out, readings = Fold(out, c), readings[n:]
+	}
+	return append(cells, out...)
+}
+
+func (s *Summariser) kindOf(series Series, r *Reading) Kind {
+	if i := &s.inferred; i.kind == Unknown || i.series != series || i.unit != r.Unit || i.value != r.Value.Kind() {
+		i.series, i.unit, i.value = series, r.Unit, r.Value.Kind()
+		i.kind = KindOf(series.Kind, series.Measure, r.Unit, r.Value.Kind())
+	}
+	return s.inferred.kind
+}
+
+// compareReadings is a total order, so that readings with one time give one result whichever arrived first.
+func compareReadings(a, b Reading) int {
+	if a.Time != b.Time {
+		return cmp.Compare(a.Time, b.Time)
+	}
+	x, _ := a.Value.Float()
+	y, _ := b.Value.Float()
+	return cmp.Or(cmp.Compare(a.class(), b.class()), cmp.Compare(a.Unit, b.Unit), cmp.Compare(a.Nanos, b.Nanos),
+		cmp.Compare(x, y), cmp.Compare(a.Value.String(), b.Value.String()))
+}
+
+// class separates the readings of one time that cannot be averaged. Integers count as numbers.
+func (r *Reading) class() payload.Kind {
+	if r.Bad {
+		return payload.None
+	} else if r.Value.Kind() == payload.Integer {
+		return payload.Number
+	}
+	return r.Value.Kind()
+}
+
+func simultaneous(a, b *Reading) bool {
+	return a.Time == b.Time && a.Unit == b.Unit && a.class() == b.class()
+}
+
+// instant returns the cell of the readings of one millisecond. The value that holds after them is their mean, the last
+// state, or the lowest count. The lowest count of a gateway's window is the one at its start, or follows a reset.
+func instant(kind Kind, readings []Reading) Cell {
+	last := &readings[len(readings)-1]
+	c := Cell{Kind: kind, Unit: last.Unit, Text: last.Value.Kind() == payload.Text}
+	mean := Mean{Kind: kind, Unit: c.Unit}
+	for i := range readings {
+		c.Last, _ = readings[i].Value.Float()
+		w := payload.Window{Count: 1, Min: c.Last, Max: c.Last, Sum: c.Last}
+		if own := readings[i].Window; own != nil && own.Count > 0 {
+			w = *own
+		}
+		if i == 0 {
+			c.Min, c.Max = w.Min, w.Max
+		}
+		c.Count, c.Sum, c.Min, c.Max = c.Count+w.Count, c.Sum+w.Sum, min(c.Min, w.Min), max(c.Max, w.Max)
+		if len(readings) > 1 {
+			mean.Add(c.Last, float64(w.Count))
+		}
+	}
+	switch {
+	case kind == State:
+		c.LastState = stateOf(last.Value)
+	case kind == Counter:
+		c.Last = c.Min
+	case c.Min != c.Max && len(readings) > 1:
+		c.Last, _ = mean.Value()
+	}
+	c.FirstTime, c.LastTime, c.First = last.Time, last.Time, c.Last
+	return c
+}
