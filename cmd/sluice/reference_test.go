@@ -89,7 +89,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		}
 		checkGenerated(t, name, page)
 	}
-	checkGenerated(t, "schemas/dashboard-openapi.json", source.OpenAPI(dashboardAPI(), "bridge", "cmd/internal/bridge"))
+	checkGenerated(t, "schemas/dashboard-openapi.json", source.OpenAPI(dashboardAPI(), "bridge"))
 	if err := source.Err(); err != nil {
 		t.Error(err)
 	}

@@ -1,276 +1,80 @@
 package admin
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
-	"sluice/core/hint"
-	"sluice/core/leader"
-	"sluice/core/systopic"
-	"sluice/core/wait"
+	"sluice/core/inventory"
 )
 
-// A wait polls often at first, because an online device responds within milliseconds.
-const commandPollMin, commandPollMax = 20 * time.Millisecond, time.Second
+// Package inventory implements commands and presence, because the bridge needs them too.
+type (
+	// NewCommand is a command to send.
+	NewCommand = inventory.NewCommand
+	// Command is a command for a device, with its current state.
+	Command = inventory.Command
+	// FollowedCommand is one command whose state can be polled.
+	FollowedCommand = inventory.FollowedCommand
+	// CommandQuery selects commands.
+	CommandQuery = inventory.CommandQuery
+	// DevicePresence is the state of a device's connection.
+	DevicePresence = inventory.DevicePresence
+)
 
-// reportGrace is how long a wait outlasts the expiry, for the report of a gateway that collected the command just
-// before.
-const reportGrace = 2 * time.Second
-
-// NewCommand is a command to send. Apart from Gateway, it has the fields of a command's record.
-type NewCommand struct {
-	Device  string `json:"device"`
-	Gateway string `json:"gateway,omitempty"` // by default the one that presence names
-	ID      string `json:"id,omitempty"`      // by default a random one
-
-	Payload       json.RawMessage `json:"payload,omitempty"` // a string is sent as its text, other JSON as it is
-	PayloadBase64 string          `json:"payload_base64,omitempty"`
-	ContentType   string          `json:"content_type,omitempty"`
-	Topic         string          `json:"topic,omitempty"`
-	ResponseTopic string          `json:"response_topic,omitempty"`
-	Reply         *bool           `json:"reply,omitempty"`
-	TTL           json.RawMessage `json:"ttl,omitempty"` // a duration such as "10m", or seconds
-	Expires       string          `json:"expires,omitempty"`
-	Timeout       json.RawMessage `json:"timeout,omitempty"`
+// CommandStates are the values of Command.State.
+var CommandStates = []string{
+	string(devicemsg.Queued), string(devicemsg.AtGateway), string(devicemsg.Delivered), string(devicemsg.Succeeded),
+	string(devicemsg.Failed), string(devicemsg.Expired), string(devicemsg.Cancelled), string(devicemsg.Refused),
+	string(devicemsg.Unknown),
 }
 
-// encode returns the value of the command's record, and checks it as the gateway will.
-func (n NewCommand) encode(sender string) ([]byte, devicemsg.Command, error) {
-	n.Gateway = ""
-	var value bytes.Buffer
-	e := json.NewEncoder(&value)
-	e.SetEscapeHTML(false) // it would change a JSON payload
-	if e.Encode(struct {
-		NewCommand
-		Sender string `json:"sender,omitempty"`
-	}{n, sender}) != nil {
-		return nil, devicemsg.Command{}, invalid(
-			"invalid command: one of the fields payload, ttl and timeout is not a valid JSON value")
-	}
-	parsed, err := devicemsg.ParseCommand(nil, value.Bytes(), 0, time.Now())
-	if err != nil {
-		return nil, parsed, invalid("invalid command: %v", err)
-	}
-	if !parsed.Expires.After(time.Now()) {
-		return nil, parsed, invalid("invalid command: expires: %s is in the past", n.Expires)
-	}
-	return bytes.TrimSpace(value.Bytes()), parsed, nil
-}
+// PresenceStates are the values of DevicePresence.State.
+var PresenceStates = []string{string(devicemsg.Online), string(devicemsg.Offline), string(devicemsg.Unreachable)}
 
-// Check returns an InvalidError if a gateway would refuse the command as malformed.
-func (n NewCommand) Check() error {
-	_, _, err := n.encode("")
-	return err
-}
+// IsDenied reports whether a client lacks permission for a topic.
+func IsDenied(err error) bool { return inventory.IsDenied(err) }
 
-// FollowedCommand is one command whose state can be polled. It is not safe for concurrent use.
-type FollowedCommand struct {
-	Command
-	client *Client
-	log    *CommandLog
-	// behind is how far the local clock is behind the core's. It is known only for a command that was just sent.
-	behind time.Duration
-}
-
-// SendCommand writes a command to the topic of its device's gateway. If that gateway already has the same command under
-// the given id, it returns that one instead, so a caller can safely repeat a request whose outcome it does not know.
+// SendCommand writes a command to the topic of its device's gateway, as inventory.Dispatcher does.
 func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (*FollowedCommand, error) {
-	repeatable := n.ID != ""
-	n.ID = cmp.Or(n.ID, devicemsg.NewID())
-	value, parsed, err := n.encode(sender)
-	if err != nil {
-		return nil, err
-	}
-	if repeatable { // at any gateway, because the device may have moved since the first attempt
-		earlier, err := c.FindCommand(ctx, n.ID, n.Gateway)
-		if !errors.As(err, new(NotFoundError)) {
-			if earlier.checkSame(parsed) != nil && n.Gateway == "" {
-				if _, err := c.address(ctx, &n); err == nil {
-					parsed.Device = n.Device // the first attempt was sent under the name of its connection too
-				}
-			}
-			return earlier, cmp.Or(err, earlier.checkSame(parsed))
-		}
-	}
-	var left []string
-	if n.Gateway == "" {
-		if left, err = c.address(ctx, &n); err != nil {
-			return nil, err
-		}
-		if value, parsed, err = n.encode(sender); err != nil {
-			return nil, err
-		}
-	}
-	f := &FollowedCommand{client: c, log: NewCommandLog(CommandQuery{ID: n.ID, Gateway: n.Gateway})}
-	if err := f.skipEarlierRecords(ctx); err != nil {
-		return nil, err
-	}
-	warnings, err := c.supersede(ctx, n, left)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.writeCommand(ctx, n.Gateway, n.Device, value); err != nil {
-		return nil, fmt.Errorf("send the command %s: %w", n.ID, err)
-	}
-	// The command is stored, so no later failure may look like a failure to send it.
-	now := time.Now().UTC()
-	f.Command = f.log.describe(&commandEntry{command: parsed, gateway: n.Gateway, sent: now}, now)
-	f.Warnings = warnings
-	if f.log.Refresh(ctx, c) == nil && f.entry() != nil {
-		f.behind = f.entry().sent.Sub(now)
-		f.update(0)
-	}
-	return f, nil
+	return new(inventory.Dispatcher).Send(ctx, c.kafka, n, sender)
 }
 
-func (f *FollowedCommand) checkSame(c devicemsg.Command) error {
-	if f == nil {
-		return nil
-	}
-	if was := f.entry().command; was.Device != c.Device || was.Topic != c.Topic || !bytes.Equal(was.Payload, c.Payload) {
-		return ConflictError(fmt.Sprintf("the id %s belongs to a different command, for the device %q: use another id",
-			c.ID, was.Device))
-	}
-	return nil
+// FindCommand returns the command with an id. gateway may be empty unless several gateways have that id.
+func (c *Client) FindCommand(ctx context.Context, id, gateway string) (*FollowedCommand, error) {
+	return inventory.FindCommand(ctx, c.kafka, id, gateway)
 }
 
-// skipEarlierRecords moves the log to the end of its topics. It fails if the gateway has no command topic, which a
-// producer would otherwise wait for or create.
-func (f *FollowedCommand) skipEarlierRecords(ctx context.Context) error {
-	gateway := f.log.query.Gateway
-	topic := systopic.CommandsOf(gateway)
-	ends, err := f.client.stableEnds(ctx, topic)
-	if err != nil {
-		return withPermissionHint(err)
-	}
-	if len(ends) == 0 {
-		return hint.With(NotFoundError(fmt.Sprintf("the gateway %q has no command topic %s", gateway, topic)),
-			"check the name; a gateway creates the topic when it connects with commands.enabled: true")
-	}
-	for name, end := range ends {
-		f.log.commands.seek(name, end)
-	}
-	ends, _ = f.client.stableEnds(ctx, systopic.CommandStates) // only a sender that waits needs to read the states
-	for name, end := range ends {
-		f.log.states.seek(name, end)
-	}
-	return nil
-}
+// CommandLog joins the command topics with the topic of states. It is not safe for concurrent use.
+type CommandLog struct{ commandLog }
 
-func (c *Client) writeCommand(ctx context.Context, gateway, device string, value []byte) error {
-	r := &kgo.Record{Topic: systopic.CommandsOf(gateway), Key: []byte(device), Value: value}
-	err := leader.ProduceSync(ctx, c.kafka, r).FirstErr()
-	if err != nil && ctx.Err() != nil {
-		return hint.With(ctx.Err(), "the record may have been stored: repeat the request with the same id")
-	}
-	return withPermissionHint(err)
-}
+type commandLog = inventory.CommandLog
 
-// IsDenied reports whether a client lacks permission for a topic. One that may write to no topic at all is already
-// denied a producer id, with an error about the cluster.
-func IsDenied(err error) bool {
-	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
-}
+// NewCommandLog returns an empty log. Refresh fills it.
+func NewCommandLog(q CommandQuery) *CommandLog { return &CommandLog{*inventory.NewCommandLog(q)} }
 
-func withPermissionHint(err error) error {
-	if IsDenied(err) {
-		return hint.With(err, "device commands require the role `command` (acl.roles in the nodes' configuration) "+
-			"or equivalent ACLs: ask an administrator to grant either to your user; see docs/devices/commands-send.md")
-	}
-	return err
+// Refresh reads the records that were added since the last call.
+func (l *CommandLog) Refresh(ctx context.Context, c *Client) error {
+	return l.commandLog.Refresh(ctx, c.kafka)
 }
 
 // ReadCommands reads the commands that a query selects.
 func (c *Client) ReadCommands(ctx context.Context, q CommandQuery) (*CommandLog, error) {
 	l := NewCommandLog(q)
-	return l, withPermissionHint(l.Refresh(ctx, c))
+	return l, l.Refresh(ctx, c)
 }
 
-// FindCommand returns the command with an id. gateway may be empty unless several gateways have that id.
-func (c *Client) FindCommand(ctx context.Context, id, gateway string) (*FollowedCommand, error) {
-	if err := devicemsg.CheckID(id); err != nil {
-		return nil, invalid("invalid command id %v", err)
-	}
-	l, err := c.ReadCommands(ctx, CommandQuery{ID: id, Gateway: gateway})
-	if err != nil {
-		return nil, err
-	}
-	switch found := l.entries[id]; len(found) {
-	case 0:
-		return nil, hint.With(NotFoundError(fmt.Sprintf("no command has the id %s", id)),
-			"`sluice command list` lists the commands")
-	case 1:
-		l.query.Gateway = found[0].gateway
-		f := &FollowedCommand{client: c, log: l}
-		f.update(0)
-		return f, nil
-	default:
-		return nil, ConflictError(fmt.Sprintf("%d gateways have a command with the id %s: name one of them, such as %s",
-			len(found), id, min(found[0].gateway, found[1].gateway)))
-	}
+// PresenceLog is a copy of the presence topic. The zero value is empty. It is not safe for concurrent use.
+type PresenceLog struct{ presenceLog }
+
+type presenceLog = inventory.PresenceLog
+
+// Refresh reads the records that were added since the last call.
+func (l *PresenceLog) Refresh(ctx context.Context, c *Client) error {
+	return l.presenceLog.Refresh(ctx, c.kafka)
 }
 
-// entry returns nil while an open transaction hides a command that was just sent.
-func (f *FollowedCommand) entry() *commandEntry {
-	return f.log.find(f.log.query.Gateway, f.log.query.ID)
-}
-
-func (f *FollowedCommand) update(grace time.Duration) {
-	now := time.Now().Add(f.behind - grace)
-	if e := f.entry(); e != nil {
-		warnings := f.Warnings
-		f.Command = f.log.describe(e, now)
-		f.Warnings = warnings
-	} else if !f.Final && now.After(f.Expires) {
-		f.State, f.Final = string(devicemsg.Expired), true
-		f.Reason = "an open transaction in the command topic has held the command back"
-	}
-}
-
-// Wait polls until the command's state is final or ctx ends, and calls changed for each new state. It retries while the
-// cluster is unavailable, because a state that it cannot read is not known to be expired.
-func (f *FollowedCommand) Wait(ctx context.Context, changed func(Command)) (err error) {
-	for pause := commandPollMin; !f.Final; pause = min(pause*5/4, commandPollMax) {
-		if !wait.Sleep(ctx, pause) {
-			return cmp.Or(err, ctx.Err())
-		}
-		err = f.log.Refresh(ctx, f.client)
-		if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable {
-			return withPermissionHint(err)
-		}
-		if was := f.State; err == nil {
-			if f.update(reportGrace); f.State != was && changed != nil {
-				changed(f.Command)
-			}
-		}
-	}
-	return nil
-}
-
-// Cancel asks the gateway not to send the command. That takes effect only if the gateway has not sent it by then.
-func (f *FollowedCommand) Cancel(ctx context.Context, sender string) error {
-	switch state := devicemsg.State(f.State); {
-	case state == devicemsg.Cancelled:
-		return nil
-	case state != devicemsg.Queued && state != devicemsg.AtGateway:
-		return ConflictError(fmt.Sprintf("the command %s cannot be cancelled: its state is already %s", f.ID, f.State))
-	}
-	value, err := devicemsg.Command{Cancel: f.ID, Device: f.Device, Sender: sender}.Encode()
-	if err == nil {
-		err = f.client.writeCommand(ctx, f.Gateway, f.Device, value)
-	}
-	if err != nil {
-		return fmt.Errorf("cancel the command %s: %w", f.ID, err)
-	}
-	f.CancelRequested = true
-	return nil
+// ReadPresence reads the presence topic. The result is empty if no gateway reports presence.
+func (c *Client) ReadPresence(ctx context.Context) (*PresenceLog, error) {
+	l := &PresenceLog{}
+	return l, l.Refresh(ctx, c)
 }

@@ -9,21 +9,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sluice/core/inventory"
 )
 
 // Errors that an operation detects itself. All others wrap an error of the Kafka protocol or of the network.
 type (
 	// InvalidError reports an invalid argument.
-	InvalidError string
+	InvalidError = inventory.InvalidError
 	// NotFoundError reports that the object of an operation does not exist.
-	NotFoundError string
+	NotFoundError = inventory.NotFoundError
 	// ConflictError reports that the cluster's state does not allow the operation.
-	ConflictError string
+	ConflictError = inventory.ConflictError
 )
-
-func (e InvalidError) Error() string  { return string(e) }
-func (e NotFoundError) Error() string { return string(e) }
-func (e ConflictError) Error() string { return string(e) }
 
 func invalid(format string, args ...any) error { return InvalidError(fmt.Sprintf(format, args...)) }
 

@@ -1,5 +1,5 @@
 // Package origin detects HTTP requests that another site's page has made a browser send: cross-site requests and DNS
-// rebinding. It does not authenticate anyone.
+// rebinding. It also checks the addresses in settings. It does not authenticate anyone.
 package origin
 
 import (

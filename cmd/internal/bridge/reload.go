@@ -12,10 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
 	"go.yaml.in/yaml/v3"
 
-	"sluice/bridge/dashboard"
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/follow"
@@ -43,19 +41,6 @@ type reloadStatus struct {
 	// RestartRequired is set while the files differ from the running configuration in more than their rules.
 	RestartRequired bool     `json:"restart_required"`
 	Alarms          []string `json:"alarms"`
-}
-
-func (b *Bridge) openReload() error {
-	c := &b.config
-	b.reload = newReloader(c.File, c.Alerts.File, b.alerts.stream.SetRules, b.loggerFor("rules"))
-	if err := stream.LintRules(c.Alerts.Set.Rules); err != nil {
-		b.reload.logger.Warn("an alert rule can never match", "error", err)
-	}
-	set := metrics.NewSet()
-	set.NewGauge("sluice_alerts_reload_failed", func() float64 { return float64(len(b.reload.Alarms())) })
-	b.options.Parts = append(b.options.Parts,
-		dashboard.Part{Name: "rules", Metrics: set, Status: func() any { return b.reload.Status() }})
-	return nil
 }
 
 func newReloader(configFile, alertsFile string, apply func([]stream.Rule), logger *slog.Logger) *reloader {
@@ -142,7 +127,7 @@ func sameSettings(a, b Config) (bool, error) {
 func (r *reloader) Alarms() []string { return r.files.Alarms() }
 
 // Status may be called from any goroutine.
-func (r *reloader) Status() reloadStatus {
+func (r *reloader) Status() any {
 	status := *r.status.Load()
 	status.Alarms = r.Alarms()
 	return status

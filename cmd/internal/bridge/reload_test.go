@@ -59,7 +59,7 @@ func TestReloadRules(t *testing.T) {
 					names = append(names, rule.Name)
 				}
 			}
-			status := r.Status()
+			status := r.Status().(reloadStatus)
 			alarms := strings.Join(status.Alarms, "")
 			if strings.Join(names, " ") != step.rules || status.RestartRequired != step.restart ||
 				(alarms == "") != (step.alarm == "") || !strings.Contains(alarms, step.alarm) {

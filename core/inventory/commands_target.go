@@ -1,4 +1,4 @@
-package admin
+package inventory
 
 import (
 	"context"
@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/core/devicemsg"
 	"sluice/core/hint"
-	"sluice/core/inventory"
 )
 
 // polledProtocol is the protocol in the presence of units, which never roam.
@@ -19,14 +20,14 @@ const polledProtocol = "modbus"
 
 // address sets the gateway of a command, and replaces its device by the name that the gateway knows. A name in presence
 // takes precedence over those in the device registry. left are the other gateways of a device that roams.
-func (c *Client) address(ctx context.Context, n *NewCommand) (left []string, err error) {
-	presence, err := c.ReadPresence(ctx)
-	if err != nil {
+func (*Dispatcher) address(ctx context.Context, kafka *kgo.Client, n *NewCommand) (left []string, err error) {
+	presence := &PresenceLog{}
+	if err := presence.Refresh(ctx, kafka); err != nil {
 		return nil, withPermissionHint(fmt.Errorf("find the gateway of %q: %w", n.Device, err))
 	}
-	t := targets{presence: &presence.table, registry: inventory.New(inventory.Limits{}), now: time.Now()}
+	t := targets{presence: &presence.table, registry: New(Limits{}), now: time.Now()}
 	// A sender with the permissions of an earlier release still reaches devices by their names in presence.
-	if err := t.registry.Refresh(ctx, c.kafka); err != nil && !IsDenied(err) {
+	if err := t.registry.Refresh(ctx, kafka); err != nil && !IsDenied(err) {
 		return nil, fmt.Errorf("find the gateway of %q: %w", n.Device, err)
 	}
 	err = t.address(n)
@@ -36,11 +37,11 @@ func (c *Client) address(ctx context.Context, n *NewCommand) (left []string, err
 // targets finds the connection that a name stands for.
 type targets struct {
 	presence *devicemsg.PresenceTable
-	registry *inventory.Registry
+	registry *Registry
 	now      time.Time
 
 	// These are set by address.
-	devices []inventory.Device
+	devices []Device
 	left    []string
 }
 
@@ -101,8 +102,8 @@ func (t *targets) fixedGateway(name string) (string, error) {
 		}
 	}
 	maps.DeleteFunc(gateways, func(gateway string, _ bool) bool {
-		d, ok := t.registry.Device(inventory.Address{Name: name, Gateway: gateway}.ID())
-		return len(gateways) > 1 && ok && (d.Deleted || d.State == inventory.Retired ||
+		d, ok := t.registry.Device(Address{Name: name, Gateway: gateway}.ID())
+		return len(gateways) > 1 && ok && (d.Deleted || d.State == Retired ||
 			len(d.Seen.Senders) > 0 && d.Seen.Senders[0].Gateway != gateway) // replaced by a unit elsewhere
 	})
 	switch all := slices.Sorted(maps.Keys(gateways)); {
@@ -118,17 +119,17 @@ func (t *targets) fixedGateway(name string) (string, error) {
 
 // isReplaced reports whether a login is also the name of a device whose new hardware has another login.
 func (t *targets) isReplaced(name string) bool {
-	return slices.ContainsFunc(t.devices, func(d inventory.Device) bool {
+	return slices.ContainsFunc(t.devices, func(d Device) bool {
 		return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
-			func(member inventory.Device) bool { return !member.Replaces.IsZero() })
+			func(member Device) bool { return !member.Replaces.IsZero() })
 	})
 }
 
-func carries(login string, d *inventory.Device) bool {
-	return slices.ContainsFunc(d.Seen.Senders, func(s inventory.Sender) bool { return hasLogin(s, login) })
+func carries(login string, d *Device) bool {
+	return slices.ContainsFunc(d.Seen.Senders, func(s Sender) bool { return hasLogin(s, login) })
 }
 
-func hasLogin(s inventory.Sender, name string) bool {
+func hasLogin(s Sender, name string) bool {
 	return name != "" && (s.User == name || s.Client == name)
 }
 
@@ -137,16 +138,16 @@ func hasLogin(s inventory.Sender, name string) bool {
 func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	d, err := t.registry.Find(n.Device)
 	switch {
-	case errors.Is(err, inventory.ErrNotFound) || err == nil && len(d.Seen.Senders) == 0:
+	case errors.Is(err, ErrNotFound) || err == nil && len(d.Seen.Senders) == 0:
 		return "", errNotReported(n.Device)
 	case err != nil:
 		return "", ConflictError(err.Error())
-	case d.State == inventory.Retired:
+	case d.State == Retired:
 		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
 	case d.Seen.Shared:
 		return "", ConflictError(fmt.Sprintf("the measures of %q come through different connections: "+
 			"use a name that `sluice presence` lists", n.Device))
-	case d.State == inventory.Conflicting:
+	case d.State == Conflicting:
 		return "", ConflictError(fmt.Sprintf("the senders %v all report as the device %q: "+
 			"separate them with `sluice device split`", d.Seen.Senders, n.Device))
 	}
@@ -164,7 +165,7 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	for _, other := range t.devices {
 		for _, o := range other.Seen.Senders {
 			switch {
-			case other.ID == d.ID || other.State == inventory.Retired || !hasLogin(o, login):
+			case other.ID == d.ID || other.State == Retired || !hasLogin(o, login):
 			case o.Gateway != s.Gateway:
 				fixed = s.Gateway
 			case n.Topic == "":

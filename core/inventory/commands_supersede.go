@@ -1,9 +1,11 @@
-package admin
+package inventory
 
 import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
 	"sluice/core/hint"
@@ -26,8 +28,8 @@ func leftGateways(everywhere []devicemsg.Presence, current string) (left []strin
 
 // supersede cancels the commands that wait for a device at the gateways that it has left. The device would otherwise
 // execute them after the new command, when it returns there. It returns warnings for the sender.
-func (c *Client) supersede(ctx context.Context, n NewCommand, left []string) ([]string, error) {
-	warnings, err := c.cancelWaiting(ctx, n, left)
+func supersede(ctx context.Context, kafka *kgo.Client, n NewCommand, left []string) ([]string, error) {
+	warnings, err := cancelWaiting(ctx, kafka, n, left)
 	switch {
 	case IsDenied(err): // the sender may be restricted to one gateway
 		return append(warnings, "older commands at other gateways may still reach the device: "+err.Error()), nil
@@ -38,7 +40,7 @@ func (c *Client) supersede(ctx context.Context, n NewCommand, left []string) ([]
 	return warnings, nil
 }
 
-func (c *Client) cancelWaiting(ctx context.Context, n NewCommand, left []string) (warnings []string, err error) {
+func cancelWaiting(ctx context.Context, kafka *kgo.Client, n NewCommand, left []string) (warnings []string, err error) {
 	if len(left) == 0 {
 		return nil, nil
 	}
@@ -48,7 +50,7 @@ func (c *Client) cancelWaiting(ctx context.Context, n NewCommand, left []string)
 	for _, gateway := range left {
 		l.narrowed.topics = append(l.narrowed.topics, systopic.CommandsOf(gateway))
 	}
-	if err := l.Refresh(ctx, c); err != nil {
+	if err := l.Refresh(ctx, kafka); err != nil {
 		return nil, err
 	}
 	for _, e := range l.sorted() {
@@ -57,7 +59,7 @@ func (c *Client) cancelWaiting(ctx context.Context, n NewCommand, left []string)
 		}
 		value, err := devicemsg.Command{Cancel: e.command.ID, Device: n.Device, Sender: supersededBy + n.ID}.Encode()
 		if err == nil {
-			err = c.writeCommand(ctx, e.gateway, n.Device, value)
+			err = writeCommand(ctx, kafka, e.gateway, n.Device, value)
 		}
 		if err != nil {
 			return warnings, fmt.Errorf("cancel the command %s at the gateway %s: %w", e.command.ID, e.gateway, err)

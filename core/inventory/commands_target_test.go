@@ -1,4 +1,4 @@
-package admin
+package inventory
 
 import (
 	"strings"
@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
-	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
@@ -31,7 +30,7 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 		}
 	}
 	all := targets{presence: &devicemsg.PresenceTable{}, now: time.Now(),
-		registry: inventory.New(inventory.Limits{Total: 99, PerGateway: 99})}
+		registry: New(Limits{Total: 99, PerGateway: 99})}
 	decoder := decode.Fixed(decode.Default()).WithResolver(all.registry).Decoder()
 	must(all.registry.Refresh(t.Context(), kafka))
 	connect := func(gateway, client, protocol string, state devicemsg.Availability) {
@@ -69,24 +68,24 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	report("south", "boiler", "modbus/boiler", "boiler")
 	expect("boiler", "", "north, south each have a device")
 	expect("boiler@north", "", "boiler at north")
-	edit := func(e inventory.Edit) {
+	edit := func(e Edit) {
 		t.Helper()
-		_, err := all.registry.Edit(t.Context(), kafka, "ana", []inventory.Edit{e}, false)
+		_, err := all.registry.Edit(t.Context(), kafka, "ana", []Edit{e}, false)
 		must(err)
 	}
-	edit(inventory.Edit{Device: "boiler@north", Action: inventory.ActionReplace, Into: "boiler@south"}) // seen earlier
+	edit(Edit{Device: "boiler@north", Action: ActionReplace, Into: "boiler@south"}) // seen earlier
 	expect("boiler", "", "boiler at north")
 	expect("boiler@south", "", "boiler at north")
-	edit(inventory.Edit{Device: inventory.Address{Name: "boiler", Gateway: "north"}.ID(), Action: inventory.ActionSplit})
-	edit(inventory.Edit{Device: "boiler@south", Action: inventory.ActionRetire})
+	edit(Edit{Device: Address{Name: "boiler", Gateway: "north"}.ID(), Action: ActionSplit})
+	edit(Edit{Device: "boiler@south", Action: ActionRetire})
 	expect("boiler", "", "boiler at north")
 
 	for _, name := range []string{"lock-1", "lock-2"} {
 		connect("north", name, "mqtt", devicemsg.Online)
 	}
 	report("north", "lock-1", "lock-1", "lock-1")
-	edit(inventory.Edit{Device: "lock-2", Action: inventory.ActionAdd})
-	edit(inventory.Edit{Device: "lock-2", Action: inventory.ActionReplace, Into: "lock-1"})
+	edit(Edit{Device: "lock-2", Action: ActionAdd})
+	edit(Edit{Device: "lock-2", Action: ActionReplace, Into: "lock-1"})
 	expect("lock-1", "", "lock-1 at north") // until the new hardware reports
 	report("north", "lock-2", "lock-2", "lock-2")
 	must(all.registry.Sync(t.Context(), kafka))
@@ -97,7 +96,7 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	connect("south", "DVES_1A2B3C", "mqtt", devicemsg.Online)
 	expect("plug", "", "DVES_1A2B3C at south") // it has roamed
 	expect("DVES_1A2B3C", "", "DVES_1A2B3C at south")
-	edit(inventory.Edit{Device: "plug", Set: map[string]string{"gateways": "north"}})
+	edit(Edit{Device: "plug", Set: map[string]string{"gateways": "north"}})
 	expect("plug", "", "is bound to the gateways")
 
 	connect("north", "z2m", "mqtt", devicemsg.Offline)

@@ -1,4 +1,4 @@
-package admin
+package inventory
 
 import (
 	"cmp"
@@ -43,12 +43,13 @@ type tailEnds map[string]topiclog.Position
 var errLogChanged = errors.New("the topic was recreated or truncated")
 
 // stableEnds returns the ends of the topics' partitions. Topics that do not exist are left out.
-func (c *Client) stableEnds(ctx context.Context, topics ...string) (ends tailEnds, err error) {
+func stableEnds(ctx context.Context, kafka *kgo.Client, topics ...string) (ends tailEnds, err error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
+	adm := kadm.NewClient(kafka)
 	err = leader.Retry(ctx, func() error {
-		metadata, err := c.adm.Metadata(ctx, topics...)
+		metadata, err := adm.Metadata(ctx, topics...)
 		if err != nil {
 			return fmt.Errorf("describe %s: %w", topics[0], err)
 		}
@@ -58,8 +59,8 @@ func (c *Client) stableEnds(ctx context.Context, topics ...string) (ends tailEnd
 		if ends = (tailEnds{}); len(metadata.Topics) == 0 {
 			return nil
 		}
-		newest, _ := c.adm.ListMaxTimestampOffsets(ctx, metadata.Topics.Names()...) // Kafka before 3.0 cannot
-		listed, err := c.adm.ListCommittedOffsets(ctx, metadata.Topics.Names()...)
+		newest, _ := adm.ListMaxTimestampOffsets(ctx, metadata.Topics.Names()...) // Kafka before 3.0 cannot
+		listed, err := adm.ListCommittedOffsets(ctx, metadata.Topics.Names()...)
 		for name, t := range metadata.Topics {
 			end := topiclog.Position{TopicID: t.ID, Marks: make([]topiclog.Mark, len(t.Partitions))}
 			for id := range int32(len(t.Partitions)) {
@@ -82,8 +83,8 @@ func (c *Client) stableEnds(ctx context.Context, topics ...string) (ends tailEnd
 }
 
 // read visits the records between the previous step and ends. After an error it can be called again.
-func (t *tail) read(ctx context.Context, c *Client, ends tailEnds, visit func(*kgo.Record)) error {
-	if err := t.begin(ctx, c, ends); err != nil {
+func (t *tail) read(ctx context.Context, kafka *kgo.Client, ends tailEnds, visit func(*kgo.Record)) error {
+	if err := t.begin(ctx, kafka, ends); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -99,7 +100,7 @@ func (t *tail) read(ctx context.Context, c *Client, ends tailEnds, visit func(*k
 			p.Apply(r)
 		}
 		err := leader.Retry(ctx, func() error {
-			logs, err := topiclog.Describe(ctx, c.kafka, topic)
+			logs, err := topiclog.Describe(ctx, kafka, topic)
 			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 				return fmt.Errorf("describe %s: %w", topic, err)
 			}
@@ -124,7 +125,7 @@ func (p *tailPosition) Apply(r *kgo.Record) {
 }
 
 // begin gives a position to the topics that have none.
-func (t *tail) begin(ctx context.Context, c *Client, ends tailEnds) (err error) {
+func (t *tail) begin(ctx context.Context, kafka *kgo.Client, ends tailEnds) (err error) {
 	var topics []string
 	for topic := range ends {
 		if t.positions[topic] == nil && !t.since.IsZero() {
@@ -133,7 +134,8 @@ func (t *tail) begin(ctx context.Context, c *Client, ends tailEnds) (err error) 
 	}
 	var starts kadm.ListedOffsets
 	if len(topics) > 0 {
-		if starts, err = c.adm.ListOffsetsAfterMilli(ctx, max(0, t.since.UnixMilli()), topics...); err != nil {
+		adm := kadm.NewClient(kafka)
+		if starts, err = adm.ListOffsetsAfterMilli(ctx, max(0, t.since.UnixMilli()), topics...); err != nil {
 			return fmt.Errorf("look up offsets by timestamp in topic %s: %w", topics[0], err)
 		}
 	}

@@ -1,12 +1,11 @@
 package bridge
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
 	"sluice/bridge/stream"
-	"sluice/cmd/internal/conf"
+	"sluice/core/payload/decode"
 )
 
 func TestAlertsOnTheChartOfADeviceWithoutAZone(t *testing.T) {
@@ -40,14 +39,18 @@ func TestMatcherQuotesPatternCharacters(t *testing.T) {
 // The dashboard shows "No alerts" only if rules are evaluated.
 func TestAlertListIsNullWithoutRules(t *testing.T) {
 	for text, want := range map[string]string{
-		"": `"alerts":null`,
-		"alerts: {rules: [{name: hot, topic: t, above: 30}]}": `"alerts":[]`,
+		"{}": `"alerts":null`,
+		"rules: [{name: hot, topic: t, above: 30}]": `"alerts":[]`,
 	} {
-		config := Default()
-		if err := conf.Parse("bridge.yaml", []byte(text), &config); err != nil {
+		var file struct {
+			Rules []stream.Rule `yaml:"rules"`
+		}
+		if _, err := decode.YAML([]byte(text), &file, nil); err != nil {
 			t.Fatal(err)
 		}
-		b, err := Open(config, slog.New(slog.DiscardHandler))
+		config := DefaultConfig()
+		config.Core = []string{"127.0.0.1:1"}
+		b, err := Open(config, Options{Rules: file.Rules})
 		if err != nil {
 			t.Fatal(err)
 		}

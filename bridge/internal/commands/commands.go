@@ -1,4 +1,5 @@
-package bridge
+// Package commands serves presence and commands to the dashboard.
+package commands
 
 import (
 	"bytes"
@@ -18,8 +19,10 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access"
 	"sluice/bridge/stream"
-	"sluice/core/admin"
+	"sluice/core/inventory"
+	"sluice/core/payload/decode"
 	"sluice/core/systopic"
 )
 
@@ -40,13 +43,24 @@ const (
 	accessDenied = "denied" // the user may not read commands
 )
 
-// commands serves presence and commands to the dashboard.
-type commands struct {
-	bridge   *Bridge
-	config   *commandsConfig
-	client   *admin.Client // set by runDashboard
-	presence sharedLog[*admin.PresenceLog]
-	log      sharedLog[*admin.CommandLog]
+// Options of a Service.
+type Options struct {
+	Config     *Config
+	Brokers    []string
+	KgoOptions []kgo.Opt
+	Logins     *access.Logins
+	Registry   *inventory.Registry // its owner keeps it current
+	Mappings   *decode.Source
+	Dashboard  func() *dashboard.Dashboard // called only while a request is served
+}
+
+// Service has the dashboard's routes for presence and commands.
+type Service struct {
+	o          Options
+	client     *kgo.Client // set by Serve
+	dispatcher inventory.Dispatcher
+	presence   sharedLog[*inventory.PresenceLog]
+	log        sharedLog[*inventory.CommandLog]
 
 	mu          sync.Mutex
 	permissions map[string]permission // by user of the cluster
@@ -57,12 +71,17 @@ type permission struct {
 	until   time.Time
 }
 
-func (b *Bridge) openCommands() error {
-	c := &commands{bridge: b, config: &b.config.Dashboard.Commands, permissions: map[string]permission{}}
-	c.presence.turn, c.presence.log = make(chan struct{}, 1), &admin.PresenceLog{}
-	c.log.turn, c.log.log = make(chan struct{}, 1), admin.NewCommandLog(admin.CommandQuery{})
-	b.commands = c
-	b.options.Routes = map[string]dashboard.Route{
+// New returns a service. It does not need the cluster.
+func New(o Options) *Service {
+	c := &Service{o: o, permissions: map[string]permission{}}
+	c.presence.turn, c.presence.log = make(chan struct{}, 1), &inventory.PresenceLog{}
+	c.log.turn, c.log.log = make(chan struct{}, 1), inventory.NewCommandLog(inventory.CommandQuery{})
+	return c
+}
+
+// Routes returns the routes, which work only within Serve.
+func (c *Service) Routes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
 		// The numbers of devices by connection state, and up to 500 devices.
 		// - state: Only devices in this state.
 		// - q: Only devices whose name contains this text.
@@ -76,24 +95,23 @@ func (b *Bridge) openCommands() error {
 		// - Response: deviceCommands
 		"GET /api/v1/commands": c.showDevice,
 		// Send a command to a device, and return the command.
-		// - Request: admin.NewCommand
+		// - Request: inventory.NewCommand
 		"POST /api/v1/commands": c.send,
 		// Ask the gateway to cancel a command, and return the command.
 		// - Request: struct{ ID, Gateway string }
 		"POST /api/v1/commands/cancel": c.cancel,
 	}
-	return nil
 }
 
-// runDashboard runs the dashboard with the Kafka client that its routes share.
-func (b *Bridge) runDashboard(ctx context.Context) error {
-	kafka, err := newCommandClient(b.config.Core, b.kafka)
+// Serve runs the dashboard with the Kafka client that its routes share.
+func (c *Service) Serve(ctx context.Context) error {
+	kafka, err := newCommandClient(c.o.Brokers, c.o.KgoOptions)
 	if err != nil {
 		return err
 	}
 	defer kafka.Close()
-	b.commands.client = admin.New(kafka, requestTimeout)
-	return b.dashboard.Run(ctx)
+	c.client = kafka
+	return c.o.Dashboard().Run(ctx)
 }
 
 func newCommandClient(brokers []string, connection []kgo.Opt) (*kgo.Client, error) {
@@ -103,37 +121,37 @@ func newCommandClient(brokers []string, connection []kgo.Opt) (*kgo.Client, erro
 
 // deviceCommands is the response of the dashboard's GET /api/v1/commands.
 type deviceCommands struct {
-	Presence *admin.DevicePresence `json:"presence"` // null if no gateway reports the device
+	Presence *inventory.DevicePresence `json:"presence"` // null if no gateway reports the device
 	// OtherClient is set if the device shares its name in presence with another client, which would get the command.
-	OtherClient bool            `json:"other_client,omitempty"`
-	Access      string          `json:"access,omitempty"` // "" if its gateway does not accept commands
-	Buttons     []offeredButton `json:"buttons"`
-	Commands    []admin.Command `json:"commands"`
+	OtherClient bool                `json:"other_client,omitempty"`
+	Access      string              `json:"access,omitempty"` // "" if its gateway does not accept commands
+	Buttons     []offeredButton     `json:"buttons"`
+	Commands    []inventory.Command `json:"commands"`
 }
 
 type offeredButton struct {
-	Label   stream.Text      `json:"label"`
-	Command admin.NewCommand `json:"command"`
+	Label   stream.Text          `json:"label"`
+	Command inventory.NewCommand `json:"command"`
 }
 
-func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, error) {
-	out, device := deviceCommands{Buttons: []offeredButton{}, Commands: []admin.Command{}}, r.Query("device")
+func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, error) {
+	out, device := deviceCommands{Buttons: []offeredButton{}, Commands: []inventory.Command{}}, r.Query("device")
 	if device == "" {
 		return nil, dashboard.StatusError{
 			Status: http.StatusBadRequest, Message: `the query parameter "device" is required`,
 		}
 	}
-	connection, hasReadings := c.bridge.dashboard.Connection(r.Query("zone"), device)
+	connection, hasReadings := c.o.Dashboard().Connection(r.Query("zone"), device)
 	if !hasReadings {
 		connection.Client = device // an actuator is known only from presence
 	}
-	registry := c.bridge.devices
-	registered, _ := registry.Device(registry.Holder(c.bridge.mappings.Decoder().Devices(), r.Query("zone"), device))
+	registry := c.o.Registry
+	registered, _ := registry.Device(registry.Holder(c.o.Mappings.Decoder().Devices(), r.Query("zone"), device))
 	gateway := "" // of a device that does not roam
 	if registered.Address.Gateway != "" {
 		gateway = connection.Gateway
 	}
-	err := c.presence.use(ctx, c.client, func(log *admin.PresenceLog) {
+	err := c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
 		p, ok := presenceOf(log, connection, time.Now())
 		if ok && gateway != "" {
 			p, ok = log.DeviceAt(p.Device, gateway, time.Now())
@@ -143,7 +161,7 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 		}
 	})
 	p := out.Presence
-	if err != nil && !admin.IsDenied(err) {
+	if err != nil && !inventory.IsDenied(err) {
 		return nil, err
 	} else if p == nil || !p.Commands {
 		return out, nil
@@ -159,15 +177,15 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 			name = member.Address.Name
 		}
 	}
-	for _, b := range c.config.Buttons {
+	for _, b := range c.o.Config.Buttons {
 		if stream.Fits(b.Devices, device) || stream.Fits(b.Devices, name) {
 			command := b.command(name, p.Device, clientID)
 			command.Gateway = gateway
 			out.Buttons = append(out.Buttons, offeredButton{b.Label, command})
 		}
 	}
-	err = c.log.use(ctx, c.client, func(log *admin.CommandLog) {
-		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c admin.Command) bool {
+	err = c.log.use(ctx, c.client, func(log *inventory.CommandLog) {
+		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c inventory.Command) bool {
 			return gateway != "" && c.Gateway != gateway
 		})
 		out.Commands = all[:min(len(all), commandsShown)]
@@ -176,10 +194,10 @@ func (c *commands) showDevice(ctx context.Context, r *dashboard.Request) (any, e
 }
 
 // access returns what a user may do. For a user of the cluster, the core decides about each command.
-func (c *commands) access(ctx context.Context, r *dashboard.Request) (string, error) {
+func (c *Service) access(ctx context.Context, r *dashboard.Request) (string, error) {
 	switch {
-	case len(c.bridge.config.Dashboard.Login.Core) > 0:
-	case c.config.Anonymous || r.User != "" && slices.Contains(c.config.Senders, r.User):
+	case len(c.o.Logins.Core) > 0:
+	case c.o.Config.Anonymous || r.User != "" && slices.Contains(c.o.Config.Senders, r.User):
 		return accessSend, nil
 	default:
 		return accessView, nil
@@ -196,14 +214,14 @@ func (c *commands) access(ctx context.Context, r *dashboard.Request) (string, er
 	return accessSend, nil
 }
 
-func (c *commands) mayView(ctx context.Context, r *dashboard.Request) (bool, error) {
+func (c *Service) mayView(ctx context.Context, r *dashboard.Request) (bool, error) {
 	c.mu.Lock()
 	known := c.permissions[r.User]
 	c.mu.Unlock()
 	if time.Now().Before(known.until) {
 		return known.mayView, nil
 	}
-	topics, err := c.bridge.describeTopicsAs(ctx, r.User, r.Password, systopic.CommandStates)
+	topics, err := c.o.Logins.DescribeTopicsAs(ctx, r.User, r.Password, systopic.CommandStates)
 	if err != nil {
 		return false, fmt.Errorf("look up the permissions of user %s: %w", r.User, err)
 	}
@@ -215,17 +233,17 @@ func (c *commands) mayView(ctx context.Context, r *dashboard.Request) (bool, err
 	return mayView, nil
 }
 
-func (c *commands) send(ctx context.Context, r *dashboard.Request) (any, error) {
-	var n admin.NewCommand
-	return c.change(ctx, r, &n, func(client *admin.Client, sender string) (*admin.FollowedCommand, error) {
-		return client.SendCommand(ctx, n, sender)
+func (c *Service) send(ctx context.Context, r *dashboard.Request) (any, error) {
+	var n inventory.NewCommand
+	return c.change(ctx, r, &n, func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error) {
+		return c.dispatcher.Send(ctx, client, n, sender)
 	})
 }
 
-func (c *commands) cancel(ctx context.Context, r *dashboard.Request) (any, error) {
+func (c *Service) cancel(ctx context.Context, r *dashboard.Request) (any, error) {
 	var which struct{ ID, Gateway string }
-	return c.change(ctx, r, &which, func(client *admin.Client, sender string) (*admin.FollowedCommand, error) {
-		f, err := client.FindCommand(ctx, which.ID, which.Gateway)
+	return c.change(ctx, r, &which, func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error) {
+		f, err := inventory.FindCommand(ctx, client, which.ID, which.Gateway)
 		if err != nil {
 			return nil, err
 		}
@@ -235,9 +253,9 @@ func (c *commands) cancel(ctx context.Context, r *dashboard.Request) (any, error
 
 // change decodes a request into body, and calls do if the user may send commands. A user of the cluster acts with the
 // user's own credentials, so the bridge needs no permission to send, and the audit log names the person.
-func (c *commands) change(
+func (c *Service) change(
 	ctx context.Context, r *dashboard.Request, body any,
-	do func(client *admin.Client, sender string) (*admin.FollowedCommand, error),
+	do func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error),
 ) (any, error) {
 	if err := c.checkSender(ctx, r); err != nil {
 		return nil, err
@@ -245,12 +263,12 @@ func (c *commands) change(
 	d := json.NewDecoder(bytes.NewReader(r.Body))
 	d.DisallowUnknownFields()
 	if d.Decode(body) != nil {
-		return nil, withStatus(admin.InvalidError(
+		return nil, withStatus(inventory.InvalidError(
 			"the body must be a JSON object with the fields in docs/concepts/command-delivery.md"))
 	}
 	acting := c.client
-	if brokers := c.bridge.config.Dashboard.Login.Core; len(brokers) > 0 {
-		options, err := c.bridge.optionsAs(r.User, r.Password)
+	if brokers := c.o.Logins.Core; len(brokers) > 0 {
+		options, err := c.o.Logins.OptionsAs(r.User, r.Password)
 		if err != nil {
 			return nil, err
 		}
@@ -259,7 +277,7 @@ func (c *commands) change(
 			return nil, err
 		}
 		defer kafka.Close()
-		acting = admin.New(kafka, requestTimeout)
+		acting = kafka
 	}
 	f, err := do(acting, fmt.Sprintf("%s (dashboard, %s)", cmp.Or(r.User, "anonymous"), r.Address))
 	if err != nil {
@@ -268,15 +286,15 @@ func (c *commands) change(
 	return f.Command, nil
 }
 
-func (c *commands) checkSender(ctx context.Context, r *dashboard.Request) error {
-	access, err := c.access(ctx, r)
+func (c *Service) checkSender(ctx context.Context, r *dashboard.Request) error {
+	allowed, err := c.access(ctx, r)
 	refusal := dashboard.StatusError{Status: http.StatusForbidden}
 	switch {
-	case err != nil || access == accessSend:
+	case err != nil || allowed == accessSend:
 		return err
-	case access == accessLogin:
+	case allowed == accessLogin:
 		refusal.Status, refusal.Message = http.StatusUnauthorized, "log in again to send commands"
-	case access == accessDenied:
+	case allowed == accessDenied:
 		refusal.Message = r.User + ` may not send commands: an administrator can grant the role "command"`
 	case r.User != "":
 		refusal.Message = r.User + " may not send commands: add the name to dashboard.commands.senders"
@@ -289,13 +307,13 @@ func (c *commands) checkSender(ctx context.Context, r *dashboard.Request) error 
 func withStatus(err error) error {
 	out := dashboard.StatusError{Status: http.StatusServiceUnavailable, Message: err.Error()}
 	switch {
-	case errors.As(err, new(admin.InvalidError)):
+	case errors.As(err, new(inventory.InvalidError)):
 		out.Status = http.StatusBadRequest
-	case errors.As(err, new(admin.NotFoundError)):
+	case errors.As(err, new(inventory.NotFoundError)):
 		out.Status = http.StatusNotFound
-	case errors.As(err, new(admin.ConflictError)):
+	case errors.As(err, new(inventory.ConflictError)):
 		out.Status = http.StatusConflict
-	case admin.IsDenied(err):
+	case inventory.IsDenied(err):
 		out.Status = http.StatusForbidden
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		out.Status = http.StatusUnauthorized

@@ -1,4 +1,5 @@
-package bridge
+// Package access authenticates the users of the dashboard, against a users file or the cluster.
+package access
 
 import (
 	"context"
@@ -6,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +21,6 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/stream"
 	"sluice/core/filewatch"
-	"sluice/edge/device"
 )
 
 const (
@@ -32,44 +32,55 @@ const (
 	loginClientID  = "sluice-page-login"
 )
 
-// login returns the dashboard's authentication, or nil if it requires none.
-func (b *Bridge) login() (*dashboard.Login, error) {
-	l := &b.config.Dashboard.Login
+// Logins says where the users of the dashboard come from.
+type Logins struct {
+	Core      []string // addresses of the cluster whose users can log in
+	Users     string   // a users file, as an alternative
+	ReadUsers func(file string) ([]User, error)
+
+	TLS    client.TLS // of connections to the cluster
+	Topics []string   // of the dashboard
+	Dir    string     // keeps the session key, unless it is ""
+	Logger *slog.Logger
+}
+
+// User is an entry of a users file.
+type User struct {
+	Name        string
+	Hash        string // changes with the password
+	HasPassword func(password []byte) bool
+}
+
+// Login returns the dashboard's authentication, or nil if it requires none.
+func (l *Logins) Login() (*dashboard.Login, error) {
 	if len(l.Core) == 0 && l.Users == "" {
 		return nil, nil
 	}
-	key, err := sessionKey(b.config.Data)
+	key, err := sessionKey(l.Dir)
 	if err != nil {
 		return nil, err
 	}
 	if l.Users == "" {
 		return &dashboard.Login{
-			Key: key, Check: b.checkClusterUser, KeepPassword: true,
-			Credential: b.clusterSalt, Permissions: b.recheckClusterUser,
+			Key: key, Check: l.checkClusterUser, KeepPassword: true,
+			Credential: l.clusterSalt, Permissions: l.recheckClusterUser,
 		}, nil
 	}
-	if _, err := device.ReadUsers(l.Users); err != nil {
+	if _, err := l.ReadUsers(l.Users); err != nil {
 		return nil, fmt.Errorf("dashboard.login: %w", err)
 	}
-	hash := func(_ context.Context, user string) (string, error) { return passwordHash(l.Users, user) }
+	hash := func(_ context.Context, user string) (string, error) { return l.passwordHash(user) }
 	return &dashboard.Login{Key: key, Check: func(_ context.Context, user, password string) (bool, error) {
-		return true, checkFileUser(l.Users, user, password)
-	}, Recheck: (&userNames{file: l.Users}).check, Credential: hash}, nil
-}
-
-// hostNames returns the public names that the Host header may have if there is no login.
-func (d *dashboardConfig) hostNames() []string {
-	own, _ := os.Hostname() // "" matches nothing
-	listen, _, _ := net.SplitHostPort(d.Listen)
-	return slices.Concat([]string{own, listen}, d.Hosts, d.Commands.Hosts)
+		return true, l.checkFileUser(user, password)
+	}, Recheck: (&userNames{file: l.Users, read: l.ReadUsers}).check, Credential: hash}, nil
 }
 
 // passwordHash returns "" for a user who is not in the file.
-func passwordHash(file, name string) (hash string, err error) {
-	users, err := device.ReadUsers(file)
+func (l *Logins) passwordHash(name string) (hash string, err error) {
+	users, err := l.ReadUsers(l.Users)
 	for _, u := range users {
 		if u.Name == name {
-			hash = u.Password
+			hash = u.Hash
 		}
 	}
 	return hash, err
@@ -78,6 +89,7 @@ func passwordHash(file, name string) (hash string, err error) {
 // userNames caches the names in a users file until the file changes.
 type userNames struct {
 	file  string
+	read  func(file string) ([]User, error)
 	mu    sync.Mutex
 	watch filewatch.Watch
 	names map[string]bool
@@ -92,7 +104,7 @@ func (u *userNames) check(name string) error {
 		return fmt.Errorf("read users: %w", err)
 	}
 	if changed {
-		users, err := device.ReadUsers(u.file)
+		users, err := u.read(u.file)
 		if err != nil {
 			u.watch.Forget()
 			return err
@@ -130,8 +142,8 @@ func sessionKey(dir string) ([]byte, error) {
 }
 
 // checkFileUser reads the file for each login, so that changes need no restart.
-func checkFileUser(file, name, password string) error {
-	users, err := device.ReadUsers(file)
+func (l *Logins) checkFileUser(name, password string) error {
+	users, err := l.ReadUsers(l.Users)
 	if err != nil {
 		return err
 	}
@@ -152,23 +164,23 @@ func checkFileUser(file, name, password string) error {
 
 // checkClusterUser authenticates to the cluster as the user. Viewing the dashboard requires read permission on one of
 // its topics. Acknowledging and silencing require write permission on the alerts topic.
-func (b *Bridge) checkClusterUser(ctx context.Context, user, password string) (mayWrite bool, err error) {
+func (l *Logins) checkClusterUser(ctx context.Context, user, password string) (mayWrite bool, err error) {
 	if user == "" || password == "" {
 		return false, dashboard.ErrPassword
 	}
-	return b.clusterPermissions(ctx, user, password, append([]string{stream.AlertTopic}, b.config.Dashboard.Topics...))
+	return l.clusterPermissions(ctx, user, password, append([]string{stream.AlertTopic}, l.Topics...))
 }
 
 // recheckClusterUser lists all topics instead of naming some. Otherwise the cluster's audit log would get a denial
 // several times a minute for each user who may only view the dashboard.
-func (b *Bridge) recheckClusterUser(ctx context.Context, user, password string) (mayWrite bool, err error) {
-	return b.clusterPermissions(ctx, user, password, nil)
+func (l *Logins) recheckClusterUser(ctx context.Context, user, password string) (mayWrite bool, err error) {
+	return l.clusterPermissions(ctx, user, password, nil)
 }
 
-func (b *Bridge) clusterPermissions(
+func (l *Logins) clusterPermissions(
 	ctx context.Context, user, password string, names []string,
 ) (mayWrite bool, err error) {
-	topics, err := b.describeTopicsAs(ctx, user, password, names...)
+	topics, err := l.DescribeTopicsAs(ctx, user, password, names...)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return false, dashboard.ErrPassword
 	}
@@ -183,7 +195,7 @@ func (b *Bridge) clusterPermissions(
 		allowed := func(o kmsg.ACLOperation) bool { return t.AuthorizedOperations&(1<<o) != 0 }
 		if *t.Topic == stream.AlertTopic {
 			mayWrite = allowed(kmsg.ACLOperationWrite)
-		} else if slices.Contains(b.config.Dashboard.Topics, *t.Topic) {
+		} else if slices.Contains(l.Topics, *t.Topic) {
 			mayRead = mayRead || allowed(kmsg.ACLOperationRead)
 		}
 	}
@@ -193,22 +205,22 @@ func (b *Bridge) clusterPermissions(
 	return mayWrite, nil
 }
 
-// optionsAs returns the options of a client that authenticates as a user of the cluster.
-func (b *Bridge) optionsAs(user, password string) ([]kgo.Opt, error) {
+// OptionsAs returns the options of a client that authenticates as a user of the cluster.
+func (l *Logins) OptionsAs(user, password string) ([]kgo.Opt, error) {
 	login := client.SASL{Mechanism: loginMechanism, User: user, Password: password}
-	return client.Options(b.config.TLS, login, b.logger)
+	return client.Options(l.TLS, login, l.Logger)
 }
 
-// describeTopicsAs returns topics with the operations that a user may perform on them. Without names, it returns
+// DescribeTopicsAs returns topics with the operations that a user may perform on them. Without names, it returns
 // all topics that the user may describe.
-func (b *Bridge) describeTopicsAs(
+func (l *Logins) DescribeTopicsAs(
 	ctx context.Context, user, password string, topics ...string,
 ) ([]kmsg.MetadataResponseTopic, error) {
-	options, err := b.optionsAs(user, password)
+	options, err := l.OptionsAs(user, password)
 	if err != nil {
 		return nil, err
 	}
-	kafka, err := client.New(b.config.Dashboard.Login.Core, loginClientID, options, kgo.RequestRetries(1))
+	kafka, err := client.New(l.Core, loginClientID, options, kgo.RequestRetries(1))
 	if err != nil {
 		return nil, err
 	}

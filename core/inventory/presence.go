@@ -1,4 +1,4 @@
-package admin
+package inventory
 
 import (
 	"context"
@@ -31,29 +31,20 @@ type DevicePresence struct {
 	Commands bool      `json:"commands"`          // its gateway has commands enabled
 }
 
-// PresenceStates are the values of DevicePresence.State.
-var PresenceStates = []string{string(devicemsg.Online), string(devicemsg.Offline), string(devicemsg.Unreachable)}
-
-// ReadPresence reads the presence topic. The result is empty if no gateway reports presence.
-func (c *Client) ReadPresence(ctx context.Context) (*PresenceLog, error) {
-	l := &PresenceLog{}
-	return l, l.Refresh(ctx, c)
-}
-
 // Refresh reads the records that were added since the last call.
-func (l *PresenceLog) Refresh(ctx context.Context, c *Client) error {
-	ends, err := c.stableEnds(ctx, systopic.Presence)
+func (l *PresenceLog) Refresh(ctx context.Context, kafka *kgo.Client) error {
+	ends, err := stableEnds(ctx, kafka, systopic.Presence)
 	if err != nil {
 		return err
 	}
-	err = l.tail.read(ctx, c, ends, func(r *kgo.Record) {
+	err = l.tail.read(ctx, kafka, ends, func(r *kgo.Record) {
 		if l.table.Apply(r.Key, r.Value, r.Timestamp) != nil {
 			l.invalid++
 		}
 	})
 	if errors.Is(err, errLogChanged) || len(ends) == 0 && len(l.tail.positions) > 0 {
 		*l = PresenceLog{}
-		return l.Refresh(ctx, c)
+		return l.Refresh(ctx, kafka)
 	}
 	return err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/client"
-	"sluice/bridge/dashboard"
 	"sluice/bridge/health"
 	"sluice/core/inventory"
 	"sluice/core/wait"
@@ -22,6 +21,10 @@ const (
 	syncInterval = time.Second
 	// syncTimeout has room for reading a million devices. A sync that reaches it continues where it was.
 	syncTimeout = time.Minute
+	// syncRetryTimeout is how long a request is repeated before its failure is shown.
+	syncRetryTimeout = 10 * time.Second
+	// syncDeniedInterval is long, because each denial leaves an entry in the audit log.
+	syncDeniedInterval = time.Minute
 	// limitShown is how long the alert about a limit lasts after the last message that reached it.
 	limitShown = time.Hour
 )
@@ -58,27 +61,25 @@ type devicesStatus struct {
 }
 
 // openDevices must run before the components that decode records are opened.
-func (b *Bridge) openDevices() {
+func (b *Bridge) openDevices() error {
 	c := &b.config.Devices
 	d := &devices{Registry: inventory.New(inventory.Limits{Total: c.Limit, PerGateway: c.GatewayLimit})}
 	d.source.Name, d.source.Logger = "device registry", b.loggerFor("devices")
 	b.devices, b.mappings = d, b.mappings.WithResolver(d.Registry)
-}
-
-func (b *Bridge) showDevices() error {
-	d, set := b.devices, metrics.NewSet()
+	b.options.Mappings = b.mappings
+	set := metrics.NewSet()
 	set.NewGauge("sluice_inventory_devices", func() float64 { return float64(d.Status().Devices) })
 	set.NewGauge("sluice_inventory_messages_over_limit_total", func() float64 { return float64(d.Status().Refused) })
 	set.NewGauge("sluice_inventory_rejected_readings_total", func() float64 { return float64(d.Status().Rejected) })
-	b.options.Parts = append(b.options.Parts, dashboard.Part{Name: "device_registry", Metrics: set, Status: func() any {
-		return devicesStatus{d.Status(), d.source.State().Cause}
-	}})
+	b.addComponent("device-registry", "follows and extends the device registry", b.runDevices)
+	b.addStatus("device_registry", set, func() any { return devicesStatus{d.Status(), d.source.State().Cause} })
+	b.addAlert("device registry", "warning", d.problem)
 	return nil
 }
 
 func (b *Bridge) runDevices(ctx context.Context) error {
-	kafka, err := client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(refreshInterval),
-		kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics())
+	kafka, err := client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(syncInterval/4),
+		kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics())
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (b *Bridge) runDevices(ctx context.Context) error {
 		d.source.Set(err)
 		pause := syncInterval
 		if health.Denied(err) {
-			pause = permissionInterval // each denial leaves an entry in the audit log
+			pause = syncDeniedInterval
 		}
 		wait.Sleep(ctx, pause)
 	}

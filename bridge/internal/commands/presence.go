@@ -1,4 +1,4 @@
-package bridge
+package commands
 
 import (
 	"cmp"
@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/bridge/dashboard"
-	"sluice/core/admin"
+	"sluice/core/inventory"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 
 // sharedLog is a copy of some topics that requests bring up to date, so it costs nothing while no browser needs it.
 type sharedLog[L interface {
-	Refresh(context.Context, *admin.Client) error
+	Refresh(context.Context, *kgo.Client) error
 }] struct {
 	turn chan struct{} // a mutex that a request can give up on; it guards the fields below
 	log  L
@@ -31,7 +33,7 @@ type sharedLog[L interface {
 }
 
 // use calls read with the current log, unless the topics cannot be read.
-func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(L)) error {
+func (s *sharedLog[L]) use(ctx context.Context, client *kgo.Client, read func(L)) error {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -40,7 +42,7 @@ func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(
 	}
 	if !time.Now().Before(s.due) {
 		s.err = s.log.Refresh(ctx, client)
-		if s.due = time.Now().Add(refreshInterval); admin.IsDenied(s.err) {
+		if s.due = time.Now().Add(refreshInterval); inventory.IsDenied(s.err) {
 			s.due = time.Now().Add(deniedInterval)
 		}
 	}
@@ -52,7 +54,7 @@ func (s *sharedLog[L]) use(ctx context.Context, client *admin.Client, read func(
 
 // presenceOf returns the presence of the connection that carries a device. A gateway names connections either by user
 // or by client id.
-func presenceOf(log *admin.PresenceLog, c dashboard.Connection, now time.Time) (admin.DevicePresence, bool) {
+func presenceOf(log *inventory.PresenceLog, c dashboard.Connection, now time.Time) (inventory.DevicePresence, bool) {
 	byUser, hasUser := log.Device(c.User, now)
 	byClient, hasClient := log.Device(c.Client, now)
 	// Sources such as Modbus report each device under its own name.
@@ -75,19 +77,19 @@ type presenceList struct {
 }
 
 type presenceRow struct {
-	admin.DevicePresence
+	inventory.DevicePresence
 	// These name a device on the dashboard whose readings come through this connection.
 	Zone          string `json:"zone,omitempty"`
 	ReadingDevice string `json:"reading_device,omitempty"`
 }
 
-func (c *commands) listPresence(ctx context.Context, r *dashboard.Request) (any, error) {
+func (c *Service) listPresence(ctx context.Context, r *dashboard.Request) (any, error) {
 	out := presenceList{Counts: map[string]int{}, Gateways: map[string]string{}, Devices: []presenceRow{}}
 	offset, _ := strconv.Atoi(r.Query("offset")) // 0 if it is missing
 	limit, _ := strconv.Atoi(r.Query("limit"))
 	limit = min(cmp.Or(max(0, limit), presenceRowsMax), presenceRowsMax)
 	state, search, now := r.Query("state"), strings.ToLower(r.Query("q")), time.Now()
-	err := c.presence.use(ctx, c.client, func(log *admin.PresenceLog) {
+	err := c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
 		out.Gateways = log.Gateways(now)
 		for _, p := range log.Devices("", "", now) {
 			out.Counts[p.State]++
@@ -99,14 +101,14 @@ func (c *commands) listPresence(ctx context.Context, r *dashboard.Request) (any,
 			}
 		}
 	})
-	if out.Denied = admin.IsDenied(err); err != nil && !out.Denied {
+	if out.Denied = inventory.IsDenied(err); err != nil && !out.Denied {
 		return nil, err
 	}
 	c.linkReadings(out.Devices)
 	return out, nil
 }
 
-func (c *commands) linkReadings(rows []presenceRow) {
+func (c *Service) linkReadings(rows []presenceRow) {
 	if len(rows) == 0 {
 		return
 	}
@@ -114,7 +116,7 @@ func (c *commands) linkReadings(rows []presenceRow) {
 	for i := range rows {
 		byName[[2]string{rows[i].Gateway, rows[i].Device}] = &rows[i]
 	}
-	for _, d := range c.bridge.dashboard.Connections() {
+	for _, d := range c.o.Dashboard().Connections() {
 		row := cmp.Or(byName[[2]string{d.Gateway, d.User}], byName[[2]string{d.Gateway, d.Client}],
 			byName[[2]string{d.Gateway, d.Device}])
 		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) {

@@ -1,4 +1,4 @@
-package bridge
+package commands
 
 import (
 	"cmp"
@@ -9,23 +9,23 @@ import (
 	"strings"
 
 	"sluice/bridge/stream"
-	"sluice/core/admin"
+	"sluice/core/inventory"
 )
 
-// commandsConfig says who may send commands from the dashboard. With login.core, the cluster's ACLs decide.
-type commandsConfig struct {
+// Config says who may send commands from the dashboard. With login.core, the cluster's ACLs decide.
+type Config struct {
 	// If the dashboard requires no login, allow all visitors to [send commands](../devices/commands-send.md#dashboard).
 	Anonymous bool `yaml:"anonymous"`
 	// Users of `dashboard.login.users` who may send commands.
 	Senders []string `yaml:"senders"`
 	// Public host names of the dashboard. If the dashboard requires no login, it [rejects
 	// commands](../devices/commands-send.md#dashboard) from browsers that opened it under an unlisted public name.
-	Hosts   []string        `yaml:"hosts"`
-	Buttons []CommandButton `yaml:"buttons"`
+	Hosts   []string `yaml:"hosts"`
+	Buttons []Button `yaml:"buttons"`
 }
 
-// CommandButton is a command that the pages of some devices offer.
-type CommandButton struct {
+// Button is a command that the pages of some devices offer.
+type Button struct {
 	// - en: English text of a [button](../devices/commands-send.md#buttons) on a device's page. If `label` is a plain
 	//   string, it is used for both English and French.
 	// - fr: French text of the button.
@@ -47,20 +47,21 @@ type CommandButton struct {
 const buttonTTL = "1m"
 
 // command returns the button's command for a device on the dashboard, whose name in presence is target.
-func (b *CommandButton) command(device, target, client string) admin.NewCommand {
+func (b *Button) command(device, target, client string) inventory.NewCommand {
 	fill := strings.NewReplacer("{device}", device, "{client}", client).Replace
 	payload, _ := json.Marshal(b.Payload) // strings always encode
 	ttl, _ := json.Marshal(cmp.Or(b.TTL, buttonTTL))
-	return admin.NewCommand{
+	return inventory.NewCommand{
 		Device: target, Payload: payload, Topic: fill(b.Topic), ResponseTopic: fill(b.ResponseTopic), TTL: ttl,
 	}
 }
 
-func (c *commandsConfig) validate(login *loginConfig) error {
+// Validate checks the settings against dashboard.login.core and dashboard.login.users.
+func (c *Config) Validate(core []string, users string) error {
 	switch {
-	case c.Anonymous && (len(login.Core) > 0 || login.Users != ""):
+	case c.Anonymous && (len(core) > 0 || users != ""):
 		return errors.New("dashboard.commands.anonymous: cannot be combined with dashboard.login: remove one of them")
-	case len(c.Senders) > 0 && login.Users == "":
+	case len(c.Senders) > 0 && users == "":
 		return errors.New("dashboard.commands.senders: requires dashboard.login.users. " +
 			"If you use dashboard.login.core instead, remove the senders setting, " +
 			"because the cluster's ACLs then decide who may send commands")
@@ -73,7 +74,7 @@ func (c *commandsConfig) validate(login *loginConfig) error {
 	return nil
 }
 
-func (b *CommandButton) validate() error {
+func (b *Button) validate() error {
 	if b.Label == (stream.Text{}) || len(b.Devices) == 0 {
 		return errors.New(`the fields "label" and "devices" are required; devices: ["*"] selects all devices`)
 	}

@@ -1,27 +1,34 @@
-package bridge
+package access
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"sluice/bridge/dashboard"
-	"sluice/edge/device"
 )
+
+// readLines reads a file with the name and the hash of one user.
+func readLines(file string) ([]User, error) {
+	text, err := os.ReadFile(file)
+	name, hash, _ := strings.Cut(string(text), "\n")
+	return []User{{Name: name, Hash: hash}}, err
+}
 
 func TestSessionsFollowUsersFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "users.yaml")
 	write := func(name string) error {
-		return os.WriteFile(file, []byte("users: [{name: "+name+"}]"), 0o600)
+		return os.WriteFile(file, []byte(name), 0o600)
 	}
 	if err := write("alice"); err != nil {
 		t.Fatal(err)
 	}
-	b := &Bridge{}
-	b.config.Dashboard.Login.Users = file
-	login, err := b.login()
+	b := &Logins{Users: file, ReadUsers: readLines}
+	login, err := b.Login()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,16 +51,14 @@ func TestSessionsFollowUsersFile(t *testing.T) {
 }
 
 func TestCredentialFollowsUsersFile(t *testing.T) {
-	b := &Bridge{}
-	b.config.Dashboard.Login.Users = filepath.Join(t.TempDir(), "users.yaml")
+	b := &Logins{Users: filepath.Join(t.TempDir(), "users.yaml"), ReadUsers: readLines}
 	seen := map[string]bool{}
-	for _, name := range []string{"alice", "alice", "bob"} {
-		_, hash := device.NewPassword()
-		users := "{name: " + name + ", password: '" + hash + "'}"
-		if err := os.WriteFile(b.config.Dashboard.Login.Users, []byte("users: ["+users+"]"), 0o600); err != nil {
+	for i, name := range []string{"alice", "alice", "bob"} {
+		users := fmt.Sprint(name, "\nhash", i)
+		if err := os.WriteFile(b.Users, []byte(users), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		login, err := b.login()
+		login, err := b.Login()
 		if err != nil {
 			t.Fatal(err)
 		}

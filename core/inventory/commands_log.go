@@ -1,4 +1,4 @@
-package admin
+package inventory
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
@@ -24,13 +25,6 @@ const (
 	// commandEntryBytes is the approximate size of a command in memory, without its record and response.
 	commandEntryBytes = 512
 )
-
-// CommandStates are the values of Command.State.
-var CommandStates = []string{
-	string(devicemsg.Queued), string(devicemsg.AtGateway), string(devicemsg.Delivered), string(devicemsg.Succeeded),
-	string(devicemsg.Failed), string(devicemsg.Expired), string(devicemsg.Cancelled), string(devicemsg.Refused),
-	string(devicemsg.Unknown),
-}
 
 // Command is a command for a device, with its current state.
 type Command struct {
@@ -106,51 +100,51 @@ func NewCommandLog(q CommandQuery) *CommandLog {
 }
 
 // Refresh reads the records that were added since the last call.
-func (l *CommandLog) Refresh(ctx context.Context, c *Client) error {
-	err := l.refresh(ctx, c)
+func (l *CommandLog) Refresh(ctx context.Context, kafka *kgo.Client) error {
+	err := l.refresh(ctx, kafka)
 	if errors.Is(err, errLogChanged) {
 		empty := NewCommandLog(l.query)
 		empty.narrowed = l.narrowed
 		*l = *empty
-		return l.refresh(ctx, c)
+		err = l.refresh(ctx, kafka)
 	}
-	return err
+	return withPermissionHint(err)
 }
 
-func (l *CommandLog) refresh(ctx context.Context, c *Client) error {
+func (l *CommandLog) refresh(ctx context.Context, kafka *kgo.Client) error {
 	// The end of the states comes first, so that each state before it belongs to a command that is read below.
-	stateEnds, err := c.stableEnds(ctx, systopic.CommandStates)
+	stateEnds, err := stableEnds(ctx, kafka, systopic.CommandStates)
 	if err != nil {
 		return err
 	}
 	topics := l.narrowed.topics
 	if topics == nil {
-		if topics, err = c.commandTopics(ctx, l.query.Gateway); err != nil {
+		if topics, err = commandTopics(ctx, kafka, l.query.Gateway); err != nil {
 			return err
 		}
 	}
-	ends, err := c.stableEnds(ctx, topics...)
+	ends, err := stableEnds(ctx, kafka, topics...)
 	if err != nil {
 		return err
 	}
-	if err := l.commands.read(ctx, c, ends, l.addCommand); err != nil || len(l.entries) == 0 {
+	if err := l.commands.read(ctx, kafka, ends, l.addCommand); err != nil || len(l.entries) == 0 {
 		return err
 	}
 	if l.states.since.IsZero() {
 		l.states.since = l.sorted()[0].sent.Add(-clockDifferenceMax)
 	}
-	return l.states.read(ctx, c, stateEnds, l.addStatus)
+	return l.states.read(ctx, kafka, stateEnds, l.addStatus)
 }
 
 // clockDifferenceMax is how far the clocks of two nodes may differ without hiding the first states of a command.
 const clockDifferenceMax = time.Hour
 
 // commandTopics returns the command topic of a gateway, or all that the client may describe.
-func (c *Client) commandTopics(ctx context.Context, gateway string) ([]string, error) {
+func commandTopics(ctx context.Context, kafka *kgo.Client, gateway string) ([]string, error) {
 	if gateway != "" {
 		return []string{systopic.CommandsOf(gateway)}, nil
 	}
-	all, err := c.adm.ListTopics(ctx)
+	all, err := kadm.NewClient(kafka).ListTopics(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the topics that carry device commands: %w", err)
 	}

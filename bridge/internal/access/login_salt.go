@@ -1,4 +1,4 @@
-package bridge
+package access
 
 import (
 	"context"
@@ -17,18 +17,18 @@ import (
 // clusterSalt returns the salt of a user's password, which is new whenever a password is set. A server sends it in
 // the first response of SCRAM, so the bridge needs neither a permission nor the password, which it no longer has after
 // a restart. For an unknown user, Sluice sends a made-up salt, and Kafka an error.
-func (b *Bridge) clusterSalt(ctx context.Context, user string) (string, error) {
+func (l *Logins) clusterSalt(ctx context.Context, user string) (string, error) {
 	if user == "" {
 		return "", nil
 	}
-	options, err := client.Options(b.config.TLS, client.SASL{}, b.logger)
+	options, err := client.Options(l.TLS, client.SASL{}, l.Logger)
 	if err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	probe := &saltProbe{user: user, salt: make(chan string, 1), stop: cancel}
-	kafka, err := client.New(b.config.Dashboard.Login.Core, loginClientID, options, kgo.SASL(probe))
+	kafka, err := client.New(l.Core, loginClientID, options, kgo.SASL(probe))
 	if err != nil {
 		return "", err
 	}

@@ -1,0 +1,90 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/VictoriaMetrics/metrics"
+	"golang.org/x/sync/errgroup"
+
+	"sluice/bridge/stream"
+	"sluice/bridge/stream/notify"
+	"sluice/bridge/watch"
+)
+
+// alerts runs rule evaluation and notifications, and implements dashboard.Alerts.
+type alerts struct {
+	stream   *stream.Stream
+	notifier *notify.Notifier
+	watcher  *watch.Watcher
+}
+
+func (b *Bridge) openAlerts() error {
+	c := &b.config
+	s, err := stream.Open(stream.Options{
+		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings,
+		Logger: b.loggerFor("alerts"),
+	})
+	if err != nil {
+		return err
+	}
+	name, err := os.Hostname()
+	if err != nil {
+		return fmt.Errorf("get the host name: %w", err)
+	}
+	b.addCheck("alerts", "critical", s.Health)
+	b.addCheck("notifications", "critical", func() error { return b.alerts.notifier.Health() })
+	if b.program.Reloader != nil {
+		b.showReloader(b.program.Reloader)
+	}
+	w := watch.Open(watch.Options{
+		Brokers: c.Core, KgoOptions: b.kafka, Bridge: name, Dir: c.Data, Topics: c.Dashboard.Topics,
+		Mappings: b.mappings, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
+		Targets: func() []notify.Status { return b.alerts.notifier.Status() },
+	})
+	n := notify.Open(notify.Options{
+		Brokers: c.Core, KgoOptions: b.kafka, Targets: b.program.Notify, Book: s.Book(), Watcher: w, Bridge: name,
+		Logger: b.loggerFor("notify"),
+	})
+	b.alerts = &alerts{stream: s, notifier: n, watcher: w}
+	b.showAlerts()
+	b.addComponent("alerts", "evaluates rules and sends notifications", b.alerts.run)
+	b.addStatus("alerts", s.Metrics(), func() any { return s.Status() })
+	b.addStatus("builtin_alerts", w.Metrics(), func() any { return w.Status() })
+	b.addStatus("notify", n.Metrics(), func() any { return n.Status() })
+	return nil
+}
+
+// SetRules replaces the alert rules by valid ones.
+func (b *Bridge) SetRules(rules []stream.Rule) { b.alerts.stream.SetRules(rules) }
+
+// Reloader reloads the alert rules from files. Its methods are called from any goroutine.
+type Reloader interface {
+	// Status returns the field "rules" of /status.
+	Status() any
+	// Alarms returns why the files on disk are not in use, if they are not.
+	Alarms() []string
+}
+
+func (b *Bridge) showReloader(r Reloader) {
+	set := metrics.NewSet()
+	set.NewGauge("sluice_alerts_reload_failed", func() float64 { return float64(len(r.Alarms())) })
+	b.addStatus("rules", set, r.Status)
+	b.addAlert("rules file", "warning", func() error {
+		if alarms := r.Alarms(); len(alarms) > 0 {
+			return errors.New(strings.Join(alarms, "; "))
+		}
+		return nil
+	})
+}
+
+func (a *alerts) run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return a.stream.Run(ctx) })
+	g.Go(func() error { return a.notifier.Run(ctx) })
+	g.Go(func() error { return a.watcher.Run(ctx) })
+	return g.Wait()
+}

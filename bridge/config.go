@@ -1,0 +1,193 @@
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/client"
+	"sluice/bridge/history"
+	"sluice/bridge/internal/commands"
+	"sluice/bridge/readingtopic"
+	"sluice/bridge/registry"
+	"sluice/core/origin"
+)
+
+// Config is the configuration of a bridge.
+type Config struct {
+	// Bootstrap addresses of the cluster.
+	Core []string    `yaml:"core"`
+	TLS  client.TLS  `yaml:"tls"`
+	SASL client.SASL `yaml:"sasl"`
+	// Directory of the history. If empty, no history is kept.
+	Data string `yaml:"data"`
+	// [Mappings file](../devices/readings.md), reloaded when it changes. If empty, only the [built-in
+	// mappings](../devices/readings.md#profiles) apply.
+	Mappings string `yaml:"mappings"`
+	// - urls: URLs of the schema registry, for [decoding Avro, Protobuf and JSON Schema records](../data/schemas.md).
+	//   If empty, such records cannot be decoded and are reported as
+	//   [unrecognised](../devices/readings.md#troubleshooting-unrecognised-messages). Flag: `--registry`.
+	SchemaRegistry registry.Config `yaml:"schemaRegistry"`
+	Dashboard      dashboardConfig `yaml:"dashboard"`
+	Devices        devicesConfig   `yaml:"devices"`
+	History        historyConfig   `yaml:"history"`
+	Readings       readingsConfig  `yaml:"readings"`
+}
+
+// DefaultConfig returns the defaults. Core has none.
+func DefaultConfig() Config {
+	limits := history.DefaultLimits()
+	return Config{
+		SASL:      client.SASL{Setting: "sasl"},
+		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}},
+		History:   historyConfig{Bytes: limits.Size, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days},
+		Devices:   devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000},
+		Readings:  readingsConfig{Format: "json"},
+	}
+}
+
+// Validate returns an error that names each invalid setting and its value.
+func (c *Config) Validate() error {
+	if len(c.Core) == 0 {
+		return errors.New("core: at least one Kafka address is required")
+	}
+	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
+		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
+		c.Devices.validate(), c.History.validate(), c.SASL.Validate())
+}
+
+func checkAddresses(setting string, addresses []string) error {
+	for i, address := range addresses {
+		if err := origin.CheckAddress(fmt.Sprintf("%s[%d]", setting, i), address); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type dashboardConfig struct {
+	// Listen address of the dashboard.
+	Listen string `yaml:"listen"`
+	// Topics that the dashboard shows and the history stores.
+	Topics []string `yaml:"topics"`
+	// GeoJSON file with the outlines of the zones. If empty, zones are placed at the positions of their devices.
+	Map   string      `yaml:"map"`
+	TLS   certificate `yaml:"tls"`
+	Login loginConfig `yaml:"login"`
+	// Public host names under which browsers open a dashboard without a login, as through a reverse proxy. Other public
+	// names get status 421 if this is set, or if `dashboard.listen` is a loopback address.
+	Hosts []string `yaml:"hosts,omitempty"`
+
+	Commands commands.Config `yaml:"commands"`
+
+	DefaultMap []byte `yaml:"-"` // GeoJSON that applies if Map is empty
+}
+
+// CommandButton is an entry of dashboard.commands.buttons.
+type CommandButton = commands.Button
+
+type certificate struct {
+	// Server certificate (PEM). If empty, the dashboard uses plain HTTP.
+	Cert string `yaml:"cert"`
+	// Private key of the server certificate (PEM).
+	Key string `yaml:"key"`
+}
+
+// loginConfig selects how users of the dashboard authenticate. If it is empty, no login is required.
+type loginConfig struct {
+	// Addresses of a cluster listener that offers `SCRAM-SHA-512`. Cluster users who may read one of `dashboard.topics`
+	// can then log in.
+	Core []string `yaml:"core"`
+	// [Users file](settings-gateway.md#users-file) for dashboard logins, as an alternative to `dashboard.login.core`.
+	Users string `yaml:"users"`
+}
+
+func (d *dashboardConfig) validate() error {
+	switch {
+	case len(d.Topics) == 0:
+		return errors.New("dashboard.topics: at least one topic is required")
+	case (d.TLS.Cert == "") != (d.TLS.Key == ""):
+		return errors.New("dashboard.tls: cert and key must be set together")
+	case len(d.Login.Core) > 0 && d.Login.Users != "":
+		return errors.New("dashboard.login: set either dashboard.login.core or dashboard.login.users, not both")
+	}
+	for i, name := range d.Hosts {
+		if name == "" || strings.ContainsAny(name, origin.NotInHosts+":") {
+			return fmt.Errorf("dashboard.hosts[%d]: %q: must be a host name, without a protocol, port or wildcard",
+				i, name)
+		}
+	}
+	return errors.Join(origin.CheckAddress("dashboard.listen", d.Listen),
+		checkAddresses("dashboard.login.core", d.Login.Core), d.Commands.Validate(d.Login.Core, d.Login.Users))
+}
+
+// hostNames returns the public names that the Host header may have if there is no login.
+func (d *dashboardConfig) hostNames() []string {
+	own, _ := os.Hostname() // "" matches nothing
+	listen, _, _ := net.SplitHostPort(d.Listen)
+	return slices.Concat([]string{own, listen}, d.Hosts, d.Commands.Hosts)
+}
+
+// historyConfig limits the size of the history, and the retention of each resolution.
+type historyConfig struct {
+	// Maximum size of the history on disk. A 32-bit process uses at most 512 MiB.
+	Bytes int64 `yaml:"bytes"`
+	// Retention of per-minute aggregates.
+	Minutes time.Duration `yaml:"minutes"`
+	// Retention of hourly aggregates.
+	Hours time.Duration `yaml:"hours"`
+	// Retention of daily aggregates.
+	Days time.Duration `yaml:"days"`
+}
+
+// historyBytesMin holds one day of a small installation.
+const historyBytesMin = 16 << 20
+
+func (h *historyConfig) validate() error {
+	switch {
+	case h.Bytes < historyBytesMin:
+		return fmt.Errorf("history.bytes: %d: must be at least %d", h.Bytes, historyBytesMin)
+	case h.Minutes < 24*time.Hour:
+		return fmt.Errorf("history.minutes: %v: the retention of per-minute aggregates must be at least 24h", h.Minutes)
+	case h.Hours < h.Minutes:
+		return fmt.Errorf("history.hours: %v: the retention of hourly aggregates must be at least "+
+			"as long as history.minutes (%v)", h.Hours, h.Minutes)
+	case h.Days < h.Hours:
+		return fmt.Errorf("history.days: %v: the retention of daily aggregates must be at least "+
+			"as long as history.hours (%v)", h.Days, h.Hours)
+	}
+	return nil
+}
+
+// readingsConfig configures the topic to which the bridge writes the readings of the dashboard's topics.
+type readingsConfig struct {
+	// [Topic](../data/connect.md) to which all readings decoded from `dashboard.topics` are written. If empty, none is
+	// written.
+	Topic string `yaml:"topic"`
+	// Format of the records in `readings.topic`: `json`, or
+	// [`avro`](../data/schemas.md#write-the-readings-topic-as-avro), which requires `schemaRegistry.urls`.
+	Format string `yaml:"format"`
+
+	TopicConfigs map[string]*string `yaml:"-"` // apply if the bridge creates the topic
+}
+
+func (r *readingsConfig) validate(inputs []string, hasRegistry bool) error {
+	switch {
+	case r.Format != "" && r.Format != "json" && r.Format != "avro":
+		return fmt.Errorf("readings.format: %q: must be json or avro", r.Format)
+	case r.Format == "avro" && r.Topic == "":
+		return errors.New("readings.format: avro requires readings.topic")
+	case r.Format == "avro" && !hasRegistry:
+		return errors.New("readings.format: avro requires schemaRegistry.urls")
+	case r.Topic == "":
+		return nil
+	}
+	if err := readingtopic.CheckTopic(r.Topic, inputs); err != nil {
+		return fmt.Errorf("readings.topic: %w", err)
+	}
+	return nil
+}

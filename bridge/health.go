@@ -1,0 +1,28 @@
+package bridge
+
+import (
+	"errors"
+
+	"sluice/bridge/watch"
+)
+
+// addCheck adds a part that must make progress for the bridge to be healthy. Its failure also raises a built-in alert.
+func (b *Bridge) addCheck(name, severity string, health func() error) {
+	b.checks = append(b.checks, watch.Part{Name: name, Severity: severity, Health: health})
+	b.addAlert(name, severity, health)
+}
+
+// addAlert raises a built-in alert while problem returns an error. The bridge stays healthy, so this suits what a
+// restart would not fix.
+func (b *Bridge) addAlert(name, severity string, problem func() error) {
+	b.watched = append(b.watched, watch.Part{Name: name, Severity: severity, Health: problem})
+}
+
+// health returns why the bridge is unhealthy, or nil.
+func (b *Bridge) health() error {
+	var all []error
+	for _, p := range b.checks {
+		all = append(all, p.Health())
+	}
+	return errors.Join(all...)
+}
