@@ -373,5 +373,6 @@ func TestWindowOfAGatewaySurvivesAPowerCut(t *testing.T) {
 	g.mustStop() // closes the window
 	g = startGateway(t, fs, c)
 	same(t, storedValues(g.stored()), `{"time":"2026-09-21T14:00:00.000Z","device":"tank","measure":"level",`+
-		`"type":"number","value":2,"interval_ms":3605000,"window_ms":3600000,"count":3,"min":1,"max":3,"sum":6}`)
+		`"type":"number","value":2,"interval_ms":3605000,"window_ms":3600000,"count":3,"min":1,"max":3,"sum":6,`+
+		`"first":1,"last":3,"first_ms":800000,"last_ms":800000}`)
 }

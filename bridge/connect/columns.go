@@ -47,6 +47,18 @@ var optionalColumns = Columns{
 	{"window_min", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Min })},
 	{"window_max", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Max })},
 	{"window_sum", NumberColumn, ofWindow(func(w *payload.Window) float64 { return w.Sum })},
+	{"window_first", NumberColumn, ofEnds(func(w *payload.Window) float64 { return w.First })},
+	{"window_last", NumberColumn, ofEnds(func(w *payload.Window) float64 { return w.Last })},
+}
+
+func ofEnds(of func(*payload.Window) float64) func(*payload.Reading) (string, bool) {
+	cell := ofWindow(of)
+	return func(r *payload.Reading) (string, bool) {
+		if r.Window == nil || !r.Window.Ends {
+			return "", false
+		}
+		return cell(r)
+	}
 }
 
 func ofWindow(of func(*payload.Window) float64) func(*payload.Reading) (string, bool) {

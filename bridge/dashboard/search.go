@@ -52,6 +52,12 @@ type windowOut struct {
 	Min    float64 `json:"min"`
 	Max    float64 `json:"max"`
 	Sum    float64 `json:"sum"`
+
+	First   float64 `json:"-"`
+	Last    float64 `json:"-"`
+	FirstMs int64   `json:"-"`
+	LastMs  int64   `json:"-"`
+	Ends    bool    `json:"-"`
 }
 
 // search selects series. Each word must be in a series' names, in one of its spellings.

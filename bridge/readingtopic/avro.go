@@ -112,5 +112,9 @@ func appendAvro(dst []byte, r *payload.Reading) []byte {
 	for _, v := range [...]float64{window.Min, window.Max, window.Sum} {
 		w.optionalDouble(v, r.Window != nil)
 	}
+	w.optionalDouble(window.First, window.Ends)
+	w.optionalDouble(window.Last, window.Ends)
+	w.optionalLong(window.FirstMs, window.Ends)
+	w.optionalLong(window.LastMs, window.Ends)
 	return w
 }

@@ -82,6 +82,13 @@ type Window struct {
 	Millis        int64 // the length of the range
 	Count         int64
 	Min, Max, Sum float64
+
+	// First and Last are the values of the earliest and the latest reading, so that a counter's increase can be
+	// computed. FirstMs and LastMs are their times, in milliseconds after the start of the range.
+	First, Last     float64
+	FirstMs, LastMs int64
+	// Ends is set if those four are known. An aggregate of an earlier release lacks them.
+	Ends bool
 }
 
 // QualityBad is the quality of a reading whose value could not be obtained.

@@ -23,12 +23,16 @@ const journalKind = 'w'
 // Operations of a note. Notes hold a window's whole summary, so applying one twice does no harm.
 const (
 	opOpen   = 'o' // id, summary, template
-	opUpdate = 'u' // id, summary
+	opUpdate = 'u' // id, summary, ends
 	opClose  = 'x' // id
 )
 
 // summaryBytes is the size of a flag, the count, the minimum, the maximum and the sum.
 const summaryBytes = 1 + 4*8
+
+// endsBytes is the size of the first and the last value and their times. Only an update has them, because earlier
+// releases ignore what follows its summary.
+const endsBytes = 2*8 + 2*4
 
 // template is what an aggregate's record takes from the first reading of its window.
 type template struct {
@@ -97,7 +101,7 @@ func (t *template) reading() payload.Reading {
 }
 
 func (w *window) note(op byte) []byte {
-	note := binary.AppendUvarint(append(make([]byte, 0, 48), op), w.id)
+	note := binary.AppendUvarint(append(make([]byte, 0, 72), op), w.id)
 	if op == opClose {
 		return note
 	}
@@ -109,7 +113,12 @@ func (w *window) note(op byte) []byte {
 		note = binary.BigEndian.AppendUint64(note, math.Float64bits(f))
 	}
 	if op == opOpen {
-		note = append(note, w.template...)
+		return append(note, w.template...)
+	}
+	if s := &w.summary; s.Ends {
+		note = binary.BigEndian.AppendUint64(note, math.Float64bits(s.First))
+		note = binary.BigEndian.AppendUint64(note, math.Float64bits(s.Last))
+		note = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(note, uint32(s.FirstMs)), uint32(s.LastMs))
 	}
 	return note
 }
@@ -120,6 +129,10 @@ func (w *window) setSummary(data []byte) {
 	w.summary = payload.Window{
 		Millis: w.key.millis, Count: int64(binary.BigEndian.Uint64(data[1:])),
 		Min: float(9), Max: float(17), Sum: float(25),
+	}
+	if s := &w.summary; len(data) >= summaryBytes+endsBytes {
+		s.First, s.Last, s.Ends = float(33), float(41), true
+		s.FirstMs, s.LastMs = int64(binary.BigEndian.Uint32(data[49:])), int64(binary.BigEndian.Uint32(data[53:]))
 	}
 }
 
@@ -146,6 +159,8 @@ func (l ledger) Apply(note []byte) error {
 	defer l.Unlock()
 	if w := l.byID[id]; w != nil && op == opUpdate {
 		w.setSummary(data)
+	} else if w != nil && bytes.Equal(note, w.note(opOpen)) {
+		return nil // of a checkpoint; a power cut may have taken the update with the ends that follows it
 	} else if w != nil {
 		l.remove(w)
 	}
@@ -162,7 +177,7 @@ func (l ledger) restore(id uint64, data []byte) error {
 		return fmt.Errorf("restore window %d: %w", id, err)
 	}
 	w.key = windowKey{string(t.Series), t.Start, t.Millis}
-	w.setSummary(data)
+	w.setSummary(data[:summaryBytes])
 	if len(t.Headers) > 0 && string(t.Headers[0][0]) == buffer.HeaderLane {
 		w.lane = t.Headers[0][1]
 	}
@@ -191,7 +206,7 @@ func (l ledger) dump(id uint64, put func(note []byte) error) error {
 	l.Lock()
 	defer l.Unlock()
 	if w := l.byID[id]; w != nil {
-		return put(w.note(opOpen))
+		return errors.Join(put(w.note(opOpen)), put(w.note(opUpdate)))
 	}
 	return nil
 }

@@ -278,7 +278,8 @@ func TestWindowRecord(t *testing.T) {
 		m := r.messages()[0]
 		got := fmt.Sprintf("%s %s %d %s", m.Key, m.Value, m.Time, m.Headers)
 		const want = `plant/7 {"time":"2026-07-01T12:00:00.000Z","device":"plant/7","measure":"t","type":"number",` +
-			`"value":21.5,"interval_ms":65000,"window_ms":60000,"count":3,"min":20,"max":23,"sum":64.5,"unit":"bar"} ` +
+			`"value":21.5,"interval_ms":65000,"window_ms":60000,"count":3,"min":20,"max":23,"sum":64.5,` +
+			`"first":20,"last":21.5,"first_ms":10000,"last_ms":10000,"unit":"bar"} ` +
 			`1782907265000 [{sluice.lane slow} {mqtt.client c} {mqtt.topic plant/7/t} {mqtt.qos 0} ` +
 			`{gateway.time 1782907265000} {gateway.name site-1} {content-type application/json} ` +
 			`{ingest.format reading} {ingest.primary true}]`
@@ -376,6 +377,33 @@ func TestOpenWindowContinuesAfterAPowerCut(t *testing.T) {
 	})
 }
 
+func TestWindowKeepsItsFirstAndLastValueByTime(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := start(t, vfs.NewMem(), ingest.Rule{Window: time.Minute})
+		r.send(at(20*time.Second, 990), at(40*time.Second, 4))
+		must(t, r.journal.Checkpoint(t.Context()))
+		r = r.powerCut(nil)
+		r.send(at(10*time.Second, 980), at(30*time.Second, 999))
+		r = r.powerCut(nil)
+		time.Sleep(time.Hour)
+		want := payload.Window{
+			Millis: 60_000, Count: 4, Min: 4, Max: 999, Sum: 2973,
+			First: 980, Last: 4, FirstMs: 10_000, LastMs: 40_000, Ends: true,
+		}
+		if got := r.readings(); len(got) != 1 || *got[0].Window != want {
+			t.Fatalf("%+v, want one with %+v", got, want)
+		}
+	})
+}
+
+func TestWindowOfAnEarlierReleaseHasNoEnds(t *testing.T) {
+	w := window{summary: payload.Window{Count: 1, First: 1, Last: 1, Ends: true}}
+	w.setSummary(w.note(opUpdate)[2:][:summaryBytes])
+	if w.add(7, 500); w.summary != (payload.Window{Count: 2, Max: 7, Sum: 7}) {
+		t.Fatalf("%+v", w.summary)
+	}
+}
+
 // Whenever the power fails, also during a checkpoint, each acknowledged reading is in exactly one aggregate.
 func TestEveryAcknowledgedReadingIsCountedOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -386,6 +414,12 @@ func TestEveryAcknowledgedReadingIsCountedOnce(t *testing.T) {
 			key := fmt.Sprint(measure, " ", start)
 			if old, ok := all[key]; ok {
 				w.Count, w.Sum, w.Min, w.Max = old.Count+w.Count, old.Sum+w.Sum, min(old.Min, w.Min), max(old.Max, w.Max)
+				if old.FirstMs <= w.FirstMs {
+					w.First, w.FirstMs = old.First, old.FirstMs
+				}
+				if old.LastMs > w.LastMs {
+					w.Last, w.LastMs = old.Last, old.LastMs
+				}
 			}
 			all[key] = w
 		}
@@ -405,7 +439,10 @@ func TestEveryAcknowledgedReadingIsCountedOnce(t *testing.T) {
 				measure, v := string(rune('a'+random.IntN(3))), float64(random.IntN(100))
 				ms := time.Now().UnixMilli() - random.Int64N(25_000)
 				r.send(fmt.Sprintf(`{"ts":%d,%q:%v}`, ms, measure, v))
-				merge(want, measure, ms-ms%10_000, payload.Window{Millis: 10_000, Count: 1, Min: v, Max: v, Sum: v})
+				merge(want, measure, ms-ms%10_000, payload.Window{
+					Millis: 10_000, Count: 1, Min: v, Max: v, Sum: v,
+					First: v, Last: v, FirstMs: ms % 10_000, LastMs: ms % 10_000, Ends: true,
+				})
 			}
 		}
 		time.Sleep(time.Minute)

@@ -56,11 +56,12 @@ func (r *Reducer) aggregate(
 	deadline := now.Add(time.Duration(millis-elapsed)*time.Millisecond + grace)
 	v, _ := reading.Value.Float()
 
-	w, op, newest := r.windows[key], byte(opUpdate), r.newest[key.series]
+	w, newest := r.windows[key], r.newest[key.series]
 	if w == nil {
 		w = &window{
 			id: r.lastID + 1, key: key, template: encodeTemplate(key, reading, m, grace, r.buffer.Synced()),
-			summary: payload.Window{Millis: millis, Min: v, Max: v}, gatewayTime: true, deadline: deadline,
+			summary:     payload.Window{Millis: millis, Min: v, Max: v, First: v, FirstMs: elapsed, Ends: true},
+			gatewayTime: true, deadline: deadline,
 		}
 		if len(m.Headers) > 0 && m.Headers[0].Key == buffer.HeaderLane {
 			w.lane = bytes.Clone(m.Headers[0].Value)
@@ -70,20 +71,33 @@ func (r *Reducer) aggregate(
 			return false
 		}
 		r.insert(w)
-		op = opOpen
 	}
 	if newest != nil && newest.key.start > key.start {
 		counts.Late++
 	} else if newest != nil && newest != w {
 		newest.closeBy(now.Add(grace))
 	}
-	s := &w.summary
-	s.Count, s.Sum, s.Min, s.Max = s.Count+1, s.Sum+v, min(s.Min, v), max(s.Max, v)
+	w.add(v, elapsed)
 	w.gatewayTime = w.gatewayTime && reading.Time == arrival.UnixMilli()
 	w.closeBy(deadline)
 	counts.Aggregated++
-	*notes = ingest.AppendNote(*notes, journalKind, w.note(op))
+	if w.summary.Count == 1 {
+		*notes = ingest.AppendNote(*notes, journalKind, w.note(opOpen))
+	}
+	*notes = ingest.AppendNote(*notes, journalKind, w.note(opUpdate))
 	return true
+}
+
+// add includes a value that was measured ms after the window's start. Readings of one millisecond keep their order.
+func (w *window) add(v float64, ms int64) {
+	s := &w.summary
+	s.Count, s.Sum, s.Min, s.Max = s.Count+1, s.Sum+v, min(s.Min, v), max(s.Max, v)
+	if s.Ends && ms < s.FirstMs {
+		s.First, s.FirstMs = v, ms
+	}
+	if s.Ends && ms >= s.LastMs {
+		s.Last, s.LastMs = v, ms
+	}
 }
 
 func (w *window) closeBy(deadline time.Time) {

@@ -16,7 +16,7 @@ type Options struct {
 	// `readings` (the default) writes one row per decoded reading. `records` writes one row per Kafka record.
 	Rows string `yaml:"rows"`
 	// Optional columns: `type`, `text`, `integer`, `labels`, `quality`, `name`, `lat`, `lon`, `window_count`,
-	// `window_min`, `window_max`, `window_sum`.
+	// `window_min`, `window_max`, `window_sum`, `window_first`, `window_last`.
 	Columns []string `yaml:"columns"`
 }
 

@@ -33,6 +33,12 @@ func appendReduction(dst []byte, r *payload.Reading) []byte {
 		dst = strconv.AppendFloat(append(dst, `,"max":`...), w.Max, 'g', -1, 64)
 		dst = strconv.AppendFloat(append(dst, `,"sum":`...), w.Sum, 'g', -1, 64)
 	}
+	if w := r.Window; w != nil && w.Ends {
+		dst = strconv.AppendFloat(append(dst, `,"first":`...), w.First, 'g', -1, 64)
+		dst = strconv.AppendFloat(append(dst, `,"last":`...), w.Last, 'g', -1, 64)
+		dst = strconv.AppendInt(append(dst, `,"first_ms":`...), w.FirstMs, 10)
+		dst = strconv.AppendInt(append(dst, `,"last_ms":`...), w.LastMs, 10)
+	}
 	return dst
 }
 
@@ -59,6 +65,13 @@ func readReduction(doc *payload.Node, r *payload.Reading) error {
 		return errAggregate
 	}
 	r.Window = &payload.Window{Millis: int64(millis), Count: int64(count), Min: low, Max: high, Sum: sum}
+	first, hasFirst := number("first", low, high)
+	last, hasLast := number("last", low, high)
+	firstMs, hasFirstMs := number("first_ms", 0, millis)
+	lastMs, hasLastMs := number("last_ms", firstMs, millis)
+	if w := r.Window; hasFirst && hasLast && hasFirstMs && hasLastMs {
+		w.First, w.Last, w.FirstMs, w.LastMs, w.Ends = first, last, int64(firstMs), int64(lastMs), true
+	}
 	return nil
 }
 

@@ -34,6 +34,9 @@ func New(c Config, devices *devicelist.List) (*Decoder, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
+	if d.mappings, errs[1] = extendAll(d.mappings); errs[1] != nil {
+		return nil, errs[1]
+	}
 	d.all = slices.Concat(d.mappings, d.all)
 	d.computeDigests()
 	return d, nil
@@ -102,7 +105,7 @@ func (c *compiler) compile() {
 }
 
 func (c *compiler) compileMatch() {
-	if len(c.Match.Topic)+len(c.Match.Filter)+len(c.Match.Has)+len(c.Match.Payload) == 0 {
+	if len(c.Match.Topic)+len(c.Match.Filter)+len(c.Match.Has)+len(c.Match.Payload) == 0 && c.Extends == "" {
 		c.fail(`match is missing: add a "match" setting with "topic", "filter", "has" or "payload"; ` +
 			`filter: "#" matches all messages`)
 	}

@@ -23,6 +23,9 @@ type Mapping struct {
 	// Name that `sluice readings test` shows, and that appears beside unrecognised messages.
 	Name  string `yaml:"name"`
 	Match Match  `yaml:"match"`
+	// Name of a built-in profile to which this mapping adds its settings. It applies to the profile's messages, and
+	// `match` is then optional and narrows them.
+	Extends string `yaml:"extends" json:",omitempty"`
 	// The messages contain no readings, and are not reported as unrecognised.
 	Ignore bool `yaml:"ignore"`
 	// Text that is added to the reason when a message is not recognised.

@@ -6,6 +6,7 @@
 package decode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -140,7 +141,7 @@ func (d *Decoder) decodePlain(out *Result) {
 		return
 	}
 	if out.Explain && slices.Contains(d.mappings, mp) {
-		out.Unused = slices.Sorted(maps.Keys(mp.Fields))
+		out.Unused = slices.Sorted(maps.Keys(cmp.Or(mp.own, mp).Fields))
 	}
 	if err := mp.decode(out); err != nil {
 		out.Readings, out.States, out.Err = out.Readings[:0], nil, err

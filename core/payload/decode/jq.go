@@ -41,8 +41,8 @@ func compileProgram(text string) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	variables := gojq.WithVariables([]string{"$topic", "$headers", "$_budget"})
-	code, err := gojq.Compile(query, append(guardSizes(query), variables)...)
+	variables := []gojq.CompilerOption{gojq.WithVariables([]string{"$topic", "$headers", "$_budget"})}
+	code, err := gojq.Compile(query, slices.Concat(guardSizes(query), byteFunctions(), variables)...)
 	return &program{code}, err
 }
 

@@ -21,6 +21,8 @@ type mapping struct {
 	// hasValues is set if a field rule replaces values. A payload that is a word is then read as text.
 	hasValues bool
 	topicText bool // see Decoder.WithTopicText
+	// base is the profile's mapping that this one extends, and own the user's. Both are nil unless it extends one.
+	base, own *mapping
 
 	displayName                 template
 	device, measure, zone, unit template
@@ -60,7 +62,7 @@ func (mp *mapping) matches(out *Result, letters uint64) bool {
 			return false
 		}
 	}
-	return true
+	return mp.base == nil || mp.base.matches(out, letters)
 }
 
 func matchesPayload(patterns []string, text string) bool {

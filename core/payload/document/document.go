@@ -152,6 +152,9 @@ func (w *walker) object(n *payload.Node, s scope) {
 	} else if f.status {
 		w.out.Absent(s.Measure)
 	}
+	if f.of[frame] != nil {
+		w.reportFrame(n, roles, &s)
+	}
 	columns := w.times(f.of[times], &s)
 	for i, r := range roles {
 		child := &n.Children[i]

@@ -6,9 +6,14 @@ import (
 	"sluice/core/payload"
 )
 
-// suffixUnits are the units that the last word of a field's name can only mean. A single letter could be a phase.
-var suffixUnits = [...]struct{ word, unit string }{
-	{"kwh", "kWh"}, {"wh", "Wh"}, {"kw", "kW"}, {"kvarh", "kvarh"}, {"gj", "GJ"}, {"m3", "m³"}, {"m3h", "m³/h"},
+// suffixUnits are the units that the last word of a field's name can only mean. A single letter could be a phase, so
+// the name must also contain the quantity.
+var suffixUnits = [...]struct{ word, unit, quantity string }{
+	{"kwh", "kWh", ""}, {"wh", "Wh", ""}, {"kw", "kW", ""}, {"kvarh", "kvarh", ""}, {"kvar", "kvar", ""},
+	{"kva", "kVA", ""}, {"gj", "GJ", ""}, {"m3", "m³", ""}, {"m3h", "m³/h", ""}, {"lpm", "l/min", ""}, {"hz", "Hz", ""},
+	{"dbm", "dBm", ""}, {"pct", "%", ""}, {"bar", "bar", "pressure"}, {"l", "l", "volume"},
+	{"c", "°C", "flow_temperature"}, {"c", "°C", "return_temperature"}, {"c", "°C", "external_temperature"},
+	{"v", "V", "voltage_at_phase"}, {"a", "A", "current_at_phase"},
 }
 
 // unitInName returns the unit of a field such as total_energy_kwh, or "".
@@ -22,7 +27,7 @@ func unitInName(key string) string {
 	}
 	for _, s := range suffixUnits {
 		// In pm25_ug_m3 and price_per_kwh, it is the denominator.
-		if isOneOf(key[at+1:], s.word) && !isRatio(key[:at]) {
+		if isOneOf(key[at+1:], s.word) && strings.Contains(key, s.quantity) && !isRatio(key[:at]) {
 			return s.unit
 		}
 	}
@@ -48,13 +53,19 @@ func sharesUnit(key string) bool {
 func (f *fields) settleStatus(n *payload.Node, roles []role) {
 	for i := range n.Children {
 		status := &n.Children[i]
-		if status.Key != "StatusCode" {
+		if status.Key != "StatusCode" && status.Key != "Status" { // since version 1.05
 			continue
+		}
+		timed := n.Lookup("SourceTimestamp") != nil || n.Lookup("ServerTimestamp") != nil
+		if !timed && n.Lookup("DataSetWriterId") != nil { // that of a data set, whose values have their own
+			roles[i] = omitted
+			return
+		}
+		if !timed && (status.Key == "Status" || status.Shape != payload.Object) {
+			return
 		}
 		if status.Shape == payload.Object {
 			status = status.Lookup("Code")
-		} else if n.Lookup("SourceTimestamp") == nil && n.Lookup("ServerTimestamp") == nil {
-			return
 		}
 		if code, ok := status.Float(); ok && code >= 0 && code < 1<<32 {
 			severity := [...]string{"good", "uncertain", payload.QualityBad, payload.QualityBad}[uint32(code)>>30]
@@ -62,4 +73,35 @@ func (f *fields) settleStatus(n *payload.Node, roles []role) {
 		}
 		return
 	}
+}
+
+// reportFrame reports the encoded frame of an uplink that has only radio figures. Those would otherwise make the
+// message look understood.
+func (w *walker) reportFrame(n *payload.Node, roles []role, s *scope) {
+	encoded := ""
+	for i := range n.Children {
+		switch child := &n.Children[i]; {
+		case child.Value.Kind() == payload.Text && isOneOf(child.Key, "data", "payload", "payload_hex", "payload_raw"):
+			if child.Text() != "" {
+				encoded = join(s.Measure, child.Key)
+			}
+		case child.Shape >= payload.Object && len(child.Children) > 0 && !isRadio(child.Key),
+			(roles[i] == measure || roles[i] == value) && isNumeric(child) && !isRadio(child.Key):
+			return
+		}
+	}
+	if encoded != "" && !w.omits(encoded) && !w.keeps(encoded) {
+		w.out.Warn("field %q: the uplink is not decoded; set a decoder in the network server, "+
+			"or write a mapping with jq and fromhex or frombase64", payload.Abbreviate(encoded))
+	}
+}
+
+// isRadio reports whether a network server adds the field to every uplink.
+func isRadio(key string) bool {
+	key = strings.ToLower(strings.ReplaceAll(key, "_", ""))
+	return strings.Contains(key, "rssi") || strings.Contains(key, "snr") || strings.Contains(key, "lrr") ||
+		isOneOf(key, "freq", "frequency", "toa", "dr", "datarate", "sf", "spfact", "spreadingfactor", "bandwidth", "adr",
+			"adrbit", "ack", "confirmed", "offline", "replay", "late", "duplicate", "bat", "mtype", "payloadsize",
+			"txpower", "nbtrans", "instantper", "meanper", "margin", "dc", "labels", "metadata", "customerdata",
+			"hotspots", "gws", "gateways", "rxinfo", "txinfo")
 }

@@ -80,7 +80,7 @@ var vocabulary = []struct {
 	{list, `data values vals samples readings measurements metrics records items results points series history tags
 		sensors entries events messages batch payload observations datapoints telemetry sensordatavalues
 		propertyvalues`},
-	{omitted, "nanos offsetinnanos password passkey apikey token secret"},
+	{omitted, "nanos offsetinnanos sourcepicoseconds serverpicoseconds uatype password passkey apikey token secret"},
 }
 
 var terms = func() map[string]term {

@@ -31,6 +31,7 @@ type Session struct {
 	seq              sequence
 	rebirthNeeded    bool
 	rebirthRequested time.Time
+	unbroken         bool // every message since the node's birth was seen, so no later birth can have been missed
 }
 
 // state is the durable part of a session.
@@ -77,6 +78,7 @@ func (s *Session) Observe(t Topic, data []byte, now time.Time) (o Outcome) {
 	}
 	var h header
 	h.Gap = s.advance(t, &e)
+	s.unbroken = t.Type == nodeBirth || s.unbroken && h.Gap == nil
 	switch t.Device = payload.CleanText(t.Device); t.Type {
 	case nodeBirth:
 		s.restart(&e)

@@ -27,7 +27,11 @@ const (
 	typeFloat         dataType = 9
 	typeDouble        dataType = 10
 	typeBoolean       dataType = 11
+	typeString        dataType = 12
 	typeDateTime      dataType = 13
+	typeText          dataType = 14
+	typeUUID          dataType = 15
+	typeTemplate      dataType = 19
 	typeInt8Array     dataType = 22
 	typeBooleanArray  dataType = 32
 	typeStringArray   dataType = 33

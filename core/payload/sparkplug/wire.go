@@ -204,13 +204,6 @@ func inflate(compressed []byte) (data []byte, err error) {
 
 // RebirthRequest returns the NCMD payload that asks an edge node to publish its births again.
 func RebirthRequest(now time.Time) []byte {
-	number := func(b []byte, n protowire.Number, v uint64) []byte {
-		return protowire.AppendVarint(protowire.AppendTag(b, n, protowire.VarintType), v)
-	}
-	m := protowire.AppendString(protowire.AppendTag(nil, metricName, protowire.BytesType), "Node Control/Rebirth")
-	m = number(m, metricTimestamp, uint64(now.UnixMilli()))
-	m = number(m, metricType, uint64(typeBoolean))
-	m = number(m, metricScalar+protowire.Number(booleanSlot-intSlot), 1)
-	p := number(nil, payloadTimestamp, uint64(now.UnixMilli()))
-	return protowire.AppendBytes(protowire.AppendTag(p, payloadMetrics, protowire.BytesType), m)
+	d := definition{Name: "Node Control/Rebirth", Type: typeBoolean}
+	return d.appendMetric(commandStart(now), raw{field{bits: 1}, booleanSlot}, now)
 }
