@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -87,21 +88,37 @@ func (d *directory) mkdir(dir string) error {
 	return nil
 }
 
-// get bypasses vfs, which opens files for writing too, because a backup may be on a read-only medium.
+// get bypasses vfs.OS, which opens files for writing too, because a backup may be on a read-only medium.
 func (d *directory) get(_ context.Context, name string) ([]byte, error) {
+	if d.fs != vfs.OS {
+		return vfs.ReadFile(d.fs, d.path(name))
+	}
 	return os.ReadFile(d.path(name))
 }
 
 func (d *directory) size(_ context.Context, name string) (int64, error) {
-	info, err := os.Stat(d.path(name))
+	info, err := d.fs.Stat(d.path(name))
 	if err != nil {
 		return 0, err
 	}
 	return info.Size(), nil
 }
 
+type readableFile interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// open bypasses vfs.OS for the same reason as get.
+func (d *directory) open(name string) (readableFile, error) {
+	if d.fs != vfs.OS {
+		return d.fs.Open(d.path(name))
+	}
+	return os.Open(d.path(name))
+}
+
 func (d *directory) readAt(_ context.Context, name string, p []byte, off int64) (int, error) {
-	f, err := os.Open(d.path(name))
+	f, err := d.open(name)
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +131,10 @@ func (d *directory) readAt(_ context.Context, name string, p []byte, off int64) 
 }
 
 func (d *directory) list(ctx context.Context, prefix string, visit func(Object) bool) error {
+	if d.fs != vfs.OS {
+		_, err := d.walk(ctx, strings.TrimSuffix(prefix, "/"), visit)
+		return err
+	}
 	// With a trailing separator, WalkDir follows a symbolic link at the top. Links further down are not followed.
 	top := d.path(prefix) + string(filepath.Separator)
 	return filepath.WalkDir(top, func(file string, e fs.DirEntry, err error) error {
@@ -124,7 +145,7 @@ func (d *directory) list(ctx context.Context, prefix string, visit func(Object) 
 			return errors.Join(err, ctx.Err())
 		case e.IsDir() && filepath.Clean(file) == d.path("lost+found"): // only root may read it
 			return fs.SkipDir
-		case e.IsDir() || strings.HasSuffix(file, tempSuffix):
+		case e.IsDir():
 			return nil
 		}
 		info, err := os.Stat(file)
@@ -140,6 +161,27 @@ func (d *directory) list(ctx context.Context, prefix string, visit func(Object) 
 		}
 		return err
 	})
+}
+
+// walk is list for a file system without links. It reports whether the listing continues.
+func (d *directory) walk(ctx context.Context, name string, visit func(Object) bool) (more bool, err error) {
+	info, err := d.fs.Stat(d.path(name))
+	var children []string
+	if err == nil && !info.IsDir() {
+		return visit(Object{name, info.Size()}), nil
+	} else if err == nil {
+		children, err = d.fs.List(d.path(name))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	for _, child := range children {
+		if more, err := d.walk(ctx, path.Join(name, child), visit); !more {
+			return false, err
+		}
+	}
+	err = errors.Join(err, ctx.Err())
+	return err == nil, err
 }
 
 func (d *directory) remove(_ context.Context, name string) error {

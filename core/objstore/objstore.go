@@ -190,6 +190,19 @@ func hasSum(name string) bool {
 // Files lists all files below a directory, whatever their names, in the store's own order. It ends after the first
 // error.
 func (s *Store) Files(ctx context.Context, dir string) iter.Seq2[Object, error] {
+	_, local := s.backend.(*directory)
+	return func(yield func(Object, error) bool) {
+		for o, err := range s.AllFiles(ctx, dir) {
+			if temporary := local && strings.HasSuffix(o.Name, tempSuffix); !temporary && !yield(o, err) {
+				return
+			}
+		}
+	}
+}
+
+// AllFiles is Files with the temporary files of a directory, whose names end in ".tmp". A running or interrupted Upload
+// of NAME has the file NAME.RANDOM.tmp.
+func (s *Store) AllFiles(ctx context.Context, dir string) iter.Seq2[Object, error] {
 	prefix := dir
 	if prefix != "" {
 		prefix += "/"

@@ -3,6 +3,8 @@ package objstore
 import (
 	"context"
 	"errors"
+	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"strings"
@@ -103,5 +105,28 @@ func TestInvalidConfiguration(t *testing.T) {
 		env := map[string]string{"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", c.variable: c.value}
 		_, err := Open(vfs.OS, c.location, lookup(env))
 		wantError(t, err, c.want)
+	}
+}
+
+func TestDirectoryReadsThroughItsFileSystem(t *testing.T) {
+	mem, ctx := vfs.NewMem(), t.Context()
+	s, err := Open(mem, "/store", nil)
+	if err == nil {
+		err = errors.Join(s.Swap(ctx, "a/b", []byte("text"), ""), vfs.WriteFile(mem, "/store/a/c.X.tmp", nil))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := make([]byte, 2)
+	data, _, errLoad := s.Load(ctx, "a/b")
+	_, errRead := s.ReadAt(ctx, "a/b", part, 2)
+	got := fmt.Sprintf("%s %s %v", data, part, errors.Join(errLoad, errRead))
+	for _, files := range []iter.Seq2[Object, error]{s.Files(ctx, ""), s.Files(ctx, "none"), s.AllFiles(ctx, "a")} {
+		for o, err := range files {
+			got += fmt.Sprint(" ", o, err)
+		}
+	}
+	if want := "text xt <nil> {a/b 4} <nil> {a/b 4} <nil> {a/c.X.tmp 0} <nil>"; got != want {
+		t.Fatalf("got %s, want %s", got, want)
 	}
 }
