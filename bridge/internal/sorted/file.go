@@ -1,0 +1,344 @@
+package sorted
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// fileSource delivers the selected rows of a file, one page of one series at a time.
+type fileSource struct {
+	opened
+	scan *scan
+
+	started bool
+	groups  []group // those that are still to come
+	head    *head   // of the current row group, or nil
+	ahead   int64   // the offset up to which a request reads
+	series  int
+	row     int // the next row of the group to look at
+
+	columns []column // those that are read in this group; nil until a page is needed
+	page    int      // the page that rows holds, or -1
+	rows    Run
+	dense   []uint64
+	levels  []uint64
+	scratch []byte
+}
+
+// column is a chunk that is ready for decoding.
+type column struct {
+	index  int // in the schema
+	typ    Type
+	form   form
+	pages  []page   // without the dictionary
+	values []uint64 // the dictionary or the constant; for text, indexes into the words of rows
+}
+
+func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
+	for {
+		if s.head == nil || s.series == len(s.head.series) {
+			if ok, err := s.nextGroup(ctx); !ok {
+				return false, err
+			}
+			continue
+		}
+		h, f := s.head, &s.scan.filter
+		key, p := h.key(s.series), s.row/pageRows
+		from, to := s.row, min(int(h.series[s.series].end), (p+1)*pageRows)
+		if s.row = to; to == int(h.series[s.series].end) {
+			s.series = h.seek(s.series+1, f)
+			s.row = h.start(s.series)
+		}
+		if !f.overlaps(h.spans[p].min, h.spans[p].max) {
+			continue
+		}
+		if s.scan.keysOnly {
+			c.key = key
+			return true, nil
+		}
+		if err := s.load(ctx, p); err != nil {
+			return false, err
+		}
+		if s.rows.Len() == 0 { // damaged
+			continue
+		}
+		from, to = from-p*pageRows, to-p*pageRows
+		first, end := f.within(s.rows.Times[from:to])
+		if first < end {
+			c.key, c.rows, c.from, c.to = key, &s.rows, from+first, from+end
+			return true, nil
+		}
+	}
+}
+
+// skip returns nil if err is damage that the scan reports and skips. The damage lies within e.
+func (s *fileSource) skip(err error, e extent) error {
+	var d *Damage
+	if !errors.As(err, &d) {
+		return err
+	}
+	d.First, d.Last, d.MinTime, d.MaxTime, d.Rows = e.first, e.last, e.minTime, e.maxTime, e.rows
+	return s.scan.report(d)
+}
+
+func (s *fileSource) start(ctx context.Context) error {
+	groups, err := s.directory(ctx)
+	var d *Damage
+	if errors.As(err, &d) && s.scan.Damaged != nil {
+		if groups, err = s.search(ctx); err != nil {
+			return err
+		}
+		if lost := s.file.Rows - rowsOf(groups); lost < 0 { // another file has taken its place
+			groups, err = nil, d
+		} else if lost > 0 {
+			e := s.file.extent()
+			e.rows = lost
+			s.groups = groups
+			return s.skip(d, e)
+		}
+	}
+	s.groups = groups
+	return s.skip(err, s.file.extent())
+}
+
+// nextGroup moves to the next row group that may have selected rows.
+func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
+	if !s.started {
+		s.started = true
+		if err := s.start(ctx); err != nil {
+			return false, err
+		}
+	}
+	for len(s.groups) > 0 {
+		g := &s.groups[0]
+		if s.groups = s.groups[1:]; !s.scan.selects(&g.extent) {
+			continue
+		}
+		s.planRequest(g)
+		h, err := s.readHead(ctx, g)
+		if err == nil {
+			s.head, s.columns, s.page, s.series = h, nil, -1, h.seek(0, &s.scan.filter)
+			s.row = h.start(s.series)
+			return true, nil
+		}
+		if err = s.skip(err, g.extent); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// planRequest decides how far to read ahead. Only on a local disk is it cheaper to read single pages.
+func (s *fileSource) planRequest(g *group) {
+	s.ahead = 0
+	if s.scan.keysOnly || !s.remote && s.scan.devices != nil {
+		return
+	}
+	s.ahead = g.end()
+	for i := 0; s.remote && i < len(s.groups); i++ {
+		if next := &s.groups[i]; !s.scan.selects(&next.extent) || next.end()-g.offset > s.scan.requestBytes {
+			return
+		}
+		s.ahead = s.groups[i].end()
+	}
+}
+
+func (s *fileSource) readHead(ctx context.Context, g *group) (*head, error) {
+	key := cacheKey{s.file.Name, g.offset}
+	if c := s.cache.get(key); c != nil {
+		return c.head, nil
+	}
+	data, err := s.read(ctx, g.offset, g.indexBytes+g.keyBytes, s.ahead)
+	if err != nil {
+		return nil, err
+	}
+	h, err := parseHead(g, data, &s.scratch)
+	if err != nil {
+		return nil, s.damage(g.offset, err)
+	}
+	if s.scan.devices != nil { // a merge would only displace what queries need
+		s.cache.put(&cached{key: key, bytes: h.memory(), head: h})
+	}
+	return h, nil
+}
+
+// load decodes page p of all selected columns into rows, which is empty if the page is damaged.
+func (s *fileSource) load(ctx context.Context, p int) error {
+	if p == s.page {
+		return nil
+	}
+	s.page = p
+	if err := s.readAhead(ctx); err != nil {
+		return err
+	}
+	if s.columns == nil {
+		if err := s.prepare(ctx); err != nil {
+			s.series, s.rows.Times = len(s.head.series), nil
+			return s.skip(err, s.head.extent)
+		}
+	}
+	n := min(pageRows, int(s.head.rows)-p*pageRows)
+	err := s.decode(ctx, s.head.chunks[2].pages[p], func(in *input) { s.decodeTimes(in, n) })
+	for i := 0; err == nil && i < len(s.columns); i++ {
+		if c := &s.columns[i]; c.form == formConstant {
+			s.decodeValues(nil, c)
+		} else {
+			err = s.decode(ctx, c.pages[p], func(in *input) { s.decodeValues(in, c) })
+		}
+	}
+	if err != nil {
+		s.rows.Times = nil
+		return s.skip(err, s.head.pageExtent(p))
+	}
+	return nil
+}
+
+// readAhead gets all pages of the group with one request, if that is planned. Damage is left to the reads of the pages.
+func (s *fileSource) readAhead(ctx context.Context) error {
+	if s.ahead == 0 || s.columns != nil {
+		return nil
+	}
+	var d *Damage
+	_, err := s.read(ctx, s.head.end()-int64(s.head.dataBytes), s.head.dataBytes, s.ahead)
+	if errors.As(err, &d) {
+		return nil
+	}
+	return err
+}
+
+// decode reads a page and passes its body to parse.
+func (s *fileSource) decode(ctx context.Context, p page, parse func(*input)) error {
+	offset := s.head.offset + int64(s.head.indexBytes) + int64(p.offset)
+	stored, err := s.read(ctx, offset, int(p.size), 0)
+	if err != nil {
+		return err
+	}
+	in, err := p.unpack(stored, &s.scratch)
+	if err == nil {
+		parse(&in)
+		err = in.err
+	}
+	if err != nil {
+		return s.damage(offset, err)
+	}
+	return nil
+}
+
+// prepare finds the selected columns of the row group, and reads their dictionaries.
+func (s *fileSource) prepare(ctx context.Context) error {
+	s.rows.Reset("", "")
+	s.columns = []column{}
+	for _, ch := range s.head.chunks[len(keyColumns):] {
+		index := slices.IndexFunc(s.scan.Schema.Columns, func(c Column) bool { return c.ID == ch.id })
+		if index < 0 || s.scan.columns>>index&1 == 0 {
+			continue
+		}
+		c := column{index: index, typ: s.scan.Schema.Columns[index].Type, form: ch.form, pages: ch.pages}
+		switch {
+		case c.form == formConstant:
+			if s.decodeDictionary(&input{data: []byte(ch.constant)}, &c); len(c.values) != 1 {
+				return s.damage(s.head.offset, errMalformed)
+			}
+		case c.form == formDictionary && len(c.pages) == len(s.head.spans)+1:
+			if err := s.decode(ctx, c.pages[0], func(in *input) { s.decodeDictionary(in, &c) }); err != nil {
+				return err
+			}
+			c.pages = c.pages[1:]
+		case c.form != formDirect || c.typ == Text || len(c.pages) != len(s.head.spans):
+			return s.damage(s.head.offset, errMalformed)
+		}
+		s.columns = append(s.columns, c)
+		if s.rows.used |= 1 << index; c.typ == Text {
+			s.rows.texts |= 1 << index
+		}
+	}
+	return nil
+}
+
+func (s *fileSource) decodeDictionary(in *input, c *column) {
+	if c.typ != Text {
+		c.values = make([]uint64, len(in.data)/8)
+		in.packed(c.values, len(c.values), 64)
+		return
+	}
+	d, err := parseDictionary(string(in.data))
+	if err != nil {
+		in.fail()
+		return
+	}
+	for i := range d.len() {
+		c.values, s.rows.words = append(c.values, uint64(len(s.rows.words))), append(s.rows.words, d.at(i))
+	}
+}
+
+func (s *fileSource) decodeTimes(in *input, n int) {
+	s.dense, s.rows.Times, s.rows.has = resize(s.dense, n), resize(s.rows.Times, n), resize(s.rows.has, n)
+	in.deltas(s.dense)
+	for i, t := range s.dense {
+		s.rows.Times[i] = int64(t)
+	}
+	clear(s.rows.has)
+}
+
+func (s *fileSource) decodeValues(in *input, c *column) {
+	has, bit := s.rows.has, uint32(1)<<c.index
+	out := resize(s.rows.columns[c.index], len(has))
+	s.rows.columns[c.index] = out
+	present := len(out)
+	if c.form == formConstant {
+		fill(out, c.values[0])
+	} else {
+		present = s.decodeLevels(in, len(out))
+		c.decode(in, out[:present])
+	}
+	if present == len(out) {
+		for i := range has {
+			has[i] |= bit
+		}
+		return
+	}
+	for i := len(out) - 1; present > 0; i-- {
+		if s.levels[i] != 0 {
+			present--
+			out[i], has[i] = out[present], has[i]|bit
+		}
+	}
+}
+
+// decodeLevels returns how many of n rows are not null. Unless all are, it sets levels.
+func (s *fileSource) decodeLevels(in *input, n int) (present int) {
+	levels := input{data: in.bytes(int(int32(in.fixed(4))))}
+	if all := levels; all.uvarint() == uint64(n)<<1 && all.fixed(1) == 1 {
+		return n
+	}
+	s.levels = resize(s.levels, n)
+	if levels.hybrid(s.levels, 1); levels.err != nil {
+		in.fail()
+	}
+	for _, level := range s.levels {
+		present += int(min(level, 1))
+	}
+	return present
+}
+
+// decode reads the values of a page that are not null.
+func (c *column) decode(in *input, out []uint64) {
+	switch {
+	case c.form == formDictionary:
+		in.hybrid(out, in.count(24))
+		for i, index := range out {
+			if index >= uint64(len(c.values)) {
+				in.fail()
+				return
+			}
+			out[i] = c.values[index]
+		}
+	case c.typ == Float:
+		in.packed(out, len(out), 64)
+	case c.typ == Bool:
+		in.packed(out, len(out), 1)
+	default:
+		in.deltas(out)
+	}
+}

@@ -1,0 +1,79 @@
+package sorted
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A batch is the files of one Write. A query reads one place in each batch, so merging keeps their number low.
+const (
+	// A merge takes from batchesMin to batchesMax batches. The upper limit bounds its memory.
+	batchesMin = 8
+	batchesMax = 32
+	// growth is how many times larger than each input the output is at least. So a row is rewritten few times.
+	growth = 4
+	// A closed partition is rewritten as a whole if it has few rows, or if this fraction is outside its largest batch.
+	fewRows      = 1 << 20
+	lateFraction = 8
+)
+
+// Plan returns the files of a partition to merge next, or nil. They are adjacent by Sequence, so that the output can
+// take their place among the others. A partition is closed when only late rows are still expected.
+func Plan(files []File, closed bool) []File {
+	files = slices.SortedStableFunc(slices.Values(files), func(a, b File) int {
+		return cmp.Compare(a.Sequence, b.Sequence)
+	})
+	var starts []int // of each batch in files
+	var rows []int64
+	var total int64
+	for i, f := range files {
+		if i == 0 || f.Sequence != files[i-1].Sequence {
+			starts, rows = append(starts, i), append(rows, 0)
+		}
+		rows[len(rows)-1] += f.Rows
+		total += f.Rows
+	}
+	if len(rows) < 2 {
+		return nil
+	}
+	if closed && len(rows) <= batchesMax && (total <= fewRows || total-slices.Max(rows) >= total/lateFraction) {
+		return files
+	}
+	from, to := similar(rows)
+	if from == to && len(rows) > batchesMax {
+		from, to = smallest(rows)
+	}
+	if starts = append(starts, len(files)); from == to {
+		return nil
+	}
+	return files[starts[from]:starts[to]]
+}
+
+// similar returns the longest range of batches in which none is much larger than the others together, or an empty one.
+func similar(rows []int64) (from, to int) {
+	for i := range rows {
+		var sum, largest int64
+		for j := i; j < min(len(rows), i+batchesMax); j++ {
+			sum, largest = sum+rows[j], max(largest, rows[j])
+			if n := j + 1 - i; n >= batchesMin && n > to-from && largest*growth <= sum {
+				from, to = i, j+1
+			}
+		}
+	}
+	return from, to
+}
+
+// smallest returns the range of batchesMin batches with the fewest rows. It bounds the batches whatever their sizes.
+func smallest(rows []int64) (from, to int) {
+	var least int64
+	for i := 0; i+batchesMin <= len(rows); i++ {
+		var sum int64
+		for _, n := range rows[i : i+batchesMin] {
+			sum += n
+		}
+		if i == 0 || sum < least {
+			from, least = i, sum
+		}
+	}
+	return from, from + batchesMin
+}
