@@ -271,7 +271,7 @@ func TestBacklogEqualsLiveWithLeastMemory(t *testing.T) {
 		s.compare(t, s.withOutages(r, 1, "oldest first", "newest first"), b)
 		for _, groups := range b.e.groups {
 			for _, g := range groups {
-				if len(g.cells) > outageCells*5/4 || len(g.segments) > 4*segmentsMin {
+				if g.unpack(); len(g.cells) > outageCells*5/4 || len(g.segments) > 4*segmentsMin {
 					t.Errorf("a group has %d cells and %d segments", len(g.cells), len(g.segments))
 				}
 			}

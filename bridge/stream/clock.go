@@ -48,7 +48,7 @@ func (e *Engine) correctTime(m *message) {
 			t.clock.Observe(t.device, t.arrival)
 			t.time = t.clock.Correct(t.device, t.arrival)
 		}
-		if t.clock != was && (tracked || len(e.clocks) < groupsMax) {
+		if t.clock != was && (tracked || len(e.clocks) < e.groupsMax) {
 			e.setClock(k, t.clock)
 		}
 		if e.clock != 0 {

@@ -69,7 +69,7 @@ func (e *Engine) followDevice(registry *inventory.Registry, g *group, d *invento
 	case !moved:
 		return
 	}
-	if g.Device == "" { // other devices may still feed it
+	if g.unpack(); g.Device == "" { // other devices may still feed it
 		if g.obsolete == 0 && (reason != "" || g.Zone != "" && g.Zone != now.Zone) {
 			g.obsolete, g.dirty = max(e.now, 1), true
 		}

@@ -15,10 +15,9 @@ import (
 )
 
 const (
-	// groupsMax limits the groups of a topic. One sender can use three quarters of it (see payload.Budget), which is
-	// enough for ten thousand devices under ten rules.
-	// Limit: Groups of readings that the rules of one topic evaluate. One sender can use three quarters of them.
-	groupsMax = 140_000
+	// groupsDefault is the default limit on the groups of a topic. One sender can use three quarters of it (see
+	// payload.Budget), which is enough for a hundred thousand devices under seven rules.
+	groupsDefault = 1_000_000
 	// keyBytesMax bounds the names of groups: what is longer is nobody's sensor.
 	keyBytesMax = 1000
 	// unitMemory is how long a group keeps its unit without readings. It covers sensors that report hourly.
@@ -64,7 +63,14 @@ type Engine struct {
 
 	decoder *decode.Decoder
 	matcher matcher
-	budget  *payload.Budget
+
+	groupsMax int
+	budget    *payload.Budget
+
+	// See pack.go.
+	packFrom int
+	packing  []byte
+	spares   []*details
 
 	// See rename.go.
 	hasLegacy  bool     // a legacy group was loaded
@@ -96,7 +102,7 @@ type Counts struct {
 func NewEngine(topic string, rules []Rule) *Engine {
 	e := &Engine{
 		topic: topic, groups: map[*rule]map[groupKey]*group{}, decoder: decode.Default(),
-		budget: payload.NewBudget(groupsMax), unverified: map[sourceKey][]*group{}, latest: map[string]*group{},
+		packFrom: packFromDefault, unverified: map[sourceKey][]*group{}, latest: map[string]*group{},
 		deviceCells: deviceCellsTotal, pooledCells: pooledCellsTotal,
 		clocks: map[deviceKey]skew.Clock{}, changedClocks: map[deviceKey]bool{},
 	}
@@ -107,8 +113,13 @@ func NewEngine(topic string, rules []Rule) *Engine {
 			e.groups[c] = map[groupKey]*group{}
 		}
 	}
+	e.matcher = newMatcher(e.rules)
+	e.limitGroups(groupsDefault)
 	return e
 }
+
+// limitGroups must be called before the engine has groups.
+func (e *Engine) limitGroups(n int) { e.groupsMax, e.budget = n, payload.NewBudget(n) }
 
 // Groups is how many zones, devices, keys and topics the engine looks at, counted once for each rule.
 func (e *Engine) Groups() int { return e.count }
@@ -146,7 +157,8 @@ func (e *Engine) Add(r Record) {
 			return
 		}
 	}
-	routes := e.matcher.routesOf(&r, e.topic, e.rules)
+	e.message.key = keyNames(r.Key)
+	routes := e.matcher.routesOf(&r, e.topic, e.message.key)
 	if len(routes) == 0 {
 		return
 	}
@@ -155,7 +167,7 @@ func (e *Engine) Add(r Record) {
 	if IsNotification(&in) {
 		for _, to := range routes {
 			for _, rule := range to.rules {
-				e.note(rule, SkipNotification, to.names.Key)
+				e.note(rule, SkipNotification, e.message.key.Key)
 			}
 		}
 		return
@@ -187,6 +199,7 @@ func (e *Engine) addTo(to *route, r Record) {
 	for _, g := range e.fed {
 		g.fed = false
 		g.reached(r)
+		g.pack()
 	}
 }
 
@@ -225,10 +238,7 @@ func (e *Engine) separateByUnit(s *sample) {
 	if s.unit == "" || s.group.Device != "" || s.group.Key != "" || s.counts() {
 		return
 	}
-	g := s.last
-	if g == nil || g.gone || g.groupKey != s.group {
-		g = e.groups[s.rule][s.group]
-	}
+	g := e.groups[s.rule][s.group]
 	if g == nil || !payload.UnitsConflict(g.unit, s.unit) {
 		return
 	}
@@ -273,17 +283,14 @@ func (e *Engine) feed(g *group, m *message, s *sample) bool {
 
 // groupOf finds or creates the group of a sample. It returns nil if a limit is reached.
 func (e *Engine) groupOf(m *message, s *sample) *group {
-	if s.last == nil || s.last.gone || s.last.groupKey != s.group {
-		s.last = e.groups[s.rule][s.group]
-	}
-	if s.last != nil {
-		return s.last
+	if g := e.groups[s.rule][s.group]; g != nil {
+		return g.unpack()
 	}
 	owner := payload.Owner{Sender: m.Sender(), Zone: s.from.Zone, Device: s.from.Device}
 	if e.budget.Add(owner) != nil {
 		return nil
 	}
-	g := &group{groupKey: s.group, rule: s.rule, owner: owner}
+	g := &group{groupKey: s.group, rule: s.rule, details: &details{owner: owner}}
 	e.register(g)
 	return g
 }
@@ -297,7 +304,7 @@ func (e *Engine) register(g *group) {
 
 func (e *Engine) unregister(g *group) {
 	delete(e.groups[g.rule], g.groupKey)
-	e.budget.Remove(g.owner)
+	e.budget.Remove(g.unpack().owner)
 	if e.count--; g.pooled() {
 		e.pooled--
 	}
@@ -331,10 +338,16 @@ func (e *Engine) Advance(now int64) {
 				e.forget(g, now, ReasonRenamed)
 				continue
 			}
-			if g.follow(now); now-g.received > g.forgetAfter() && !g.awaitsDevice() {
+			expired := now-g.received > g.forgetAfter() && !g.awaitsDevice()
+			if g.details == nil && now < g.due && !expired {
+				continue
+			}
+			if g.unpack().follow(now); expired {
 				e.forget(g, g.heard+g.forgetAfter(), ReasonForgotten)
 			}
+			g.pack()
 		}
+		r.followed = now
 	}
 }
 
@@ -349,14 +362,16 @@ func (e *Engine) Resume(now int64) {
 		}
 		for _, g := range e.groups[r] {
 			if g.open == nil {
+				g.unpack()
 				g.grace, g.dirty = now/r.step, true
+				g.pack()
 			}
 		}
 	}
 }
 
 func (e *Engine) forget(g *group, at int64, reason string) {
-	g.end(at, reason)
+	g.unpack().end(at, reason)
 	e.unregister(g)
 	e.drop(g)
 }
@@ -384,8 +399,10 @@ func (e *Engine) Flush() {
 func (e *Engine) settle(final bool) {
 	e.finishLoading()
 	for _, g := range e.review {
+		g.unpack()
 		g.inReview = false
 		g.report(final)
+		g.pack()
 	}
 	clear(e.review)
 	e.review = e.review[:0]
@@ -458,8 +475,10 @@ func (e *Engine) Restart() { e.restart(func(offset) bool { return true }) }
 func (e *Engine) restart(affected func(offset) bool) {
 	for _, r := range e.rules {
 		for _, g := range e.groups[r] {
+			g.unpack()
 			g.skip, g.applied = slices.DeleteFunc(g.skip, affected), slices.DeleteFunc(g.applied, affected)
 			g.dirty = true
+			g.pack()
 		}
 	}
 }

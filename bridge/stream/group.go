@@ -39,49 +39,57 @@ func (r *rule) of(k groupKey) groupKey {
 // timeline, and report keeps its alerts equal to the breaches in the timeline.
 type group struct {
 	groupKey
-	rule *rule
+	rule     *rule
+	*details        // nil while the group is packed; see pack.go
+	packed   string // the details
+	due      int64  // ms: when a packed group must follow the engine's time
+
+	heard    int64 // ms: time of the newest reading, 0 before the first
+	received int64 // the engine's time when the last reading was added
+	interval int64 // ms by which a silence rule's window is extended; see reduced.go
+	obsolete int64 // ms: when its name seemed to go out of use; 0 while it is in use
+	origin   origin
+
+	open      *Change  // of the alert that is firing
+	outbox    []Change // not known to be in the topic of alerts
+	inReview  bool     // it is in Engine.review
+	unsettled bool     // report has postponed something
+	dirty     bool     // not in the topic of states
+	gone      bool     // forgotten: its state is to be deleted
+	fed       bool     // it has a sample of the current message
+}
+
+// details are the part of a group that is needed only to evaluate, report or store it. group.code lists them too.
+type details struct {
 	history
 	timeline
 	unit  string
 	texts []string // of a state rule's readings; cells refer to them by position, from 1
 
 	// The group's event time. now, first, grace and lag are in slices, the others in milliseconds.
-	now      int64 // the slice that is being filled
-	first    int64 // of the first reading
-	grace    int64 // if not 0, replaces first until the next reading; see Engine.Resume
-	heard    int64 // time of the newest reading, 0 before the first
-	received int64 // the engine's time when the last reading was added
-	lag      int64 // how far the group is behind the engine while its backlog arrives in order
-	filling  int64 // until when more readings are expected for a gap
-	skew     int64 // the clock error by which the newest reading was corrected
-
-	// The time by which a silence rule's window is extended, and when a reading last had it; see reduced.go.
-	interval, intervalSeen int64
+	now          int64 // the slice that is being filled
+	first        int64 // of the first reading
+	grace        int64 // if not 0, replaces first until the next reading; see Engine.Resume
+	lag          int64 // how far the group is behind the engine while its backlog arrives in order
+	filling      int64 // until when more readings are expected for a gap
+	skew         int64 // the clock error by which the newest reading was corrected
+	intervalSeen int64 // when a reading last had the interval
 
 	checkpoint *checkpoint // not stored; see clock.go
 
-	alerts    []alert  // that were reported and can still be corrected, by their start
-	open      *Change  // of the one that is firing
-	serial    int64    // of the last alert
-	burst     int64    // the last summary that names the group
-	outbox    []Change // not known to be in the topic of alerts
-	inReview  bool     // it is in Engine.review
-	unsettled bool     // report has postponed something
+	alerts []alert // that were reported and can still be corrected, by their start
+	serial int64   // of the last alert
+	burst  int64   // the last summary that names the group
 
 	applied []offset // per partition: the readings below it are in the state
 	skip    []offset // applied, as it was loaded
 	pages   []uint32 // checksums of the stored pages of cells
-	dirty   bool     // not in the topic of states
-	gone    bool     // forgotten: its state is to be deleted
-	fed     bool     // it has a sample of the current message
 
 	owner      payload.Owner // who the budget charges for it
-	origin     origin
-	name       string   // the device's display name
-	recordKey  string   // see Change.RecordKey
-	gateway    string   // see Change.Gateway
-	obsolete   int64    // ms: when its name seemed to go out of use; 0 while it is in use
-	formerKeys [][]byte // of the states that it had under another name
+	name       string        // the device's display name
+	recordKey  string        // see Change.RecordKey
+	gateway    string        // see Change.Gateway
+	formerKeys [][]byte      // of the states that it had under another name
 }
 
 type offset struct {

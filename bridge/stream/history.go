@@ -251,7 +251,10 @@ func (g *group) thin(room int) {
 			limit = max(room, outageCells)
 		}
 		if p.keep(before-slicesPerWindow, after+slicesPerWindow, keepMerged, limit) {
-			p.keep(before, after+slicesPerWindow, keepReadings, limit)
+			if r.Function != "silence" { // a silence ends with the first reading
+				after += slicesPerWindow
+			}
+			p.keep(before, after, keepReadings, limit)
 		}
 	}
 	p.keepNewest(keepMerged, room)

@@ -112,6 +112,9 @@ func (e *Engine) loadGroup(name string, k groupKey, value []byte) error {
 	e.distrust(g)
 	e.remember(g)
 	e.loading.groups = append(e.loading.groups, loadedGroup{g, kept.Events.Aggregate})
+	if g.packable() {
+		g.encode() // not pack, which would evaluate it without its pages
+	}
 	return nil
 }
 
@@ -131,12 +134,15 @@ func restore(r *rule, k groupKey, kept *groupState) (*group, error) {
 	ev := kept.Events
 	slice := func(stored int64) int64 { return stored * kept.Step / r.step }
 	g := &group{
-		groupKey: k, rule: r, unit: kept.Unit, texts: ev.Texts, now: max(slice(kept.Now), kept.Heard/r.step),
-		first: slice(ev.First), grace: slice(ev.Grace), heard: kept.Heard, received: ev.Received, lag: slice(ev.Lag),
-		filling: ev.Filling, skew: ev.Skew, alerts: ev.Alerts, open: kept.Open, serial: kept.Serial, burst: ev.Burst,
-		outbox: kept.Outbox, applied: kept.Applied, skip: slices.Clone(kept.Applied), pages: ev.Pages,
-		origin: kept.Origin, name: kept.Name, recordKey: kept.RecordKey, gateway: ev.Gateway, obsolete: kept.Obsolete,
-		interval: ev.Interval, intervalSeen: ev.IntervalSeen,
+		groupKey: k, rule: r, heard: kept.Heard, received: ev.Received, interval: ev.Interval, obsolete: kept.Obsolete,
+		origin: kept.Origin, open: kept.Open, outbox: kept.Outbox,
+		details: &details{
+			unit: kept.Unit, texts: ev.Texts, now: max(slice(kept.Now), kept.Heard/r.step), first: slice(ev.First),
+			grace: slice(ev.Grace), lag: slice(ev.Lag), filling: ev.Filling, skew: ev.Skew,
+			intervalSeen: ev.IntervalSeen, alerts: ev.Alerts, serial: kept.Serial, burst: ev.Burst,
+			applied: kept.Applied, skip: slices.Clone(kept.Applied), pages: ev.Pages,
+			name: kept.Name, recordKey: kept.RecordKey, gateway: ev.Gateway,
+		},
 	}
 	g.owner = payload.Owner{Zone: cmp.Or(g.origin.Zone, k.Zone), Device: cmp.Or(g.origin.Device, k.Device)}
 	if (g.open != nil) != slices.ContainsFunc(g.alerts, func(a alert) bool { return a.End == never }) {
@@ -188,13 +194,14 @@ func (e *Engine) finishLoading() {
 	}
 	e.loading = nil
 	for _, g := range l.groups {
-		g.loadPages(l.pages)
+		g.unpack().loadPages(l.pages)
 		if r := g.rule; g.stored != r.aggregate {
 			convertCells(g.cells, g.stored, r.aggregate)
 			g.unchanged = 0
 		}
 		g.follow(e.now)
 		g.review()
+		g.pack()
 	}
 	for key := range l.pages {
 		e.unwanted = append(e.unwanted, []byte(key))

@@ -3,59 +3,100 @@ package stream
 import (
 	"slices"
 	"strings"
+	"unique"
 
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
 
 const (
-	// cacheBytesMax limits the memory for the results of pattern matching. It holds the keys of about 130,000 devices.
+	// cacheBytesMax limits the memory for the results of pattern matching. It holds about 750,000 names.
 	cacheBytesMax = 64 << 20
 	// cacheEntryBytes is the approximate size of a cache entry without its names and rules.
-	cacheEntryBytes = 160
+	cacheEntryBytes = 64
 )
 
-// route lists the rules whose keys patterns and filters match a record, and that decode it in the same way.
+// route lists the rules whose keys patterns and filters match a record, and that decode it in the same way. The records
+// that match the same patterns share it.
 type route struct {
-	names groupKey // see keyNames
-	rules []*rule
-	whole []*rule // the rules whose patterns all match names
-	field bool    // some rule has a field
+	device string // of the first of these records; see keyNames
+	rules  []*rule
+	whole  []*rule // the rules whose patterns all match the names of the key
+	field  bool    // some rule has a field
 	// text is set for rules with a condition, which also use text that no mapping keeps. They decode the record by
 	// themselves, because further readings would change which one is the main value for the other rules.
 	text *textDecoder
-
-	// Most keys have one series. Keeping the first one here saves a lookup.
-	first   groupKey
-	matches []*match
 }
 
 // match is a rule whose zones, devices and keys patterns match a series.
 type match struct {
 	*rule
-	measure bool   // its measures patterns match too
-	whole   bool   // it is in route.whole
-	last    *group // the group of its previous sample, which saves a lookup
+	measure bool // its measures patterns match too
+	whole   bool // it is in route.whole
 }
 
 // matcher matches names with the patterns of rules. Its caches depend only on the rules, so they stay valid when the
-// mappings change.
+// mappings change. They have an entry for each device only if a rule names devices or keys.
 type matcher struct {
-	routes map[string]keyRoutes
-	series map[seriesKey][]*match
-	texts  map[string]*textDecoder // by the rules' measures
-	bytes  int
+	rules []*rule
+	used  [nameKinds]bool // some rule has patterns for the kind
+
+	classes [nameKinds]map[string]nameClass
+	routes  map[[nameKinds]nameClass][]*route
+	series  map[seriesKey][]*match
+	texts   map[string]*textDecoder // by the rules' measures
+	bytes   int
 }
 
-// keyRoutes is what a record's key determines.
-type keyRoutes struct {
-	routes   []*route
-	bySource map[string][]*route // replaces routes if a rule has a filter
-}
+// The kinds of names for which a rule has patterns.
+const (
+	zoneName = iota
+	measureName
+	deviceName
+	keyName
+	sourceName
+	nameKinds
+)
+
+// nameClass is the set of rules that a name fits, with one bit for each.
+type nameClass = unique.Handle[string]
 
 type seriesKey struct {
 	*route
-	groupKey
+	zone, measure, device nameClass
+}
+
+func (r *rule) patterns(kind int) []string {
+	return [nameKinds][]string{r.Zones, r.Measures, r.Devices, r.Keys, r.Filter}[kind]
+}
+
+func newMatcher(rules []*rule) matcher {
+	c := matcher{rules: rules}
+	for kind := range nameKinds {
+		c.used[kind] = slices.ContainsFunc(rules, func(r *rule) bool { return len(r.patterns(kind)) > 0 })
+	}
+	c.clear()
+	return c
+}
+
+func (c *matcher) classOf(kind int, name string) nameClass {
+	if !c.used[kind] {
+		return nameClass{}
+	}
+	class, ok := c.classes[kind][name]
+	if ok {
+		return class
+	}
+	fitting := make([]byte, (len(c.rules)+7)/8)
+	for i, r := range c.rules {
+		if kind == sourceName && r.selectsSource(name) || kind != sourceName && Fits(r.patterns(kind), name) {
+			fitting[i/8] |= 1 << (i % 8)
+		}
+	}
+	c.reserve(len(name))
+	class = unique.Make(string(fitting))
+	c.classes[kind][name] = class
+	return class
 }
 
 // textDecoder derives a decoder that keeps the text of some fields.
@@ -81,33 +122,26 @@ func (to *route) decoder(base *decode.Decoder) *decode.Decoder {
 
 // routesOf returns the routes of a record of a topic. The one without text comes last, so that it confirms the groups
 // of silence rules that a text reading seemed to rename.
-func (c *matcher) routesOf(r *Record, topic string, rules []*rule) []*route {
-	known, ok := c.routes[r.Key]
-	if !ok {
-		key := keyNames(r.Key).Key
-		if slices.ContainsFunc(rules, func(r *rule) bool { return len(r.Filter) > 0 && Fits(r.Keys, key) }) {
-			known.bySource = map[string][]*route{}
-			c.reserve(len(r.Key))
-		} else {
-			known.routes = c.newRoutes(r.Key, "", rules)
-		}
-		c.routes[r.Key] = known
+func (c *matcher) routesOf(r *Record, topic string, names groupKey) []*route {
+	source := ""
+	if c.used[sourceName] {
+		source = decode.SourceOf(&payload.Message{Topic: topic, Key: []byte(r.Key), Headers: r.Headers})
 	}
-	if known.bySource == nil {
-		return known.routes
+	var classes [nameKinds]nameClass
+	for kind, name := range [nameKinds]string{names.Zone, names.Measure, names.Device, names.Key, source} {
+		classes[kind] = c.classOf(kind, name)
 	}
-	source := decode.SourceOf(&payload.Message{Topic: topic, Key: []byte(r.Key), Headers: r.Headers})
-	routes, ok := known.bySource[source]
+	routes, ok := c.routes[classes]
 	if !ok {
-		routes = c.newRoutes(r.Key, source, rules)
-		known.bySource[source] = routes
+		routes = c.newRoutes(names, source)
+		c.routes[classes] = routes
 	}
 	return routes
 }
 
-func (c *matcher) newRoutes(key, source string, rules []*rule) (routes []*route) {
-	names, bytes := keyNames(key), len(key)+len(source)
-	for _, r := range rules {
+func (c *matcher) newRoutes(names groupKey, source string) (routes []*route) {
+	bytes := len(names.Key)
+	for _, r := range c.rules {
 		if !Fits(r.Keys, names.Key) || !r.selectsSource(source) {
 			continue
 		}
@@ -117,7 +151,7 @@ func (c *matcher) newRoutes(key, source string, rules []*rule) (routes []*route)
 			if i = 0; text == nil {
 				i = len(routes)
 			}
-			routes = slices.Insert(routes, i, &route{names: names, text: text})
+			routes = slices.Insert(routes, i, &route{device: names.Device, text: text})
 		}
 		to := routes[i]
 		to.rules, to.field, bytes = append(to.rules, r), to.field || r.Field != "", bytes+16
@@ -125,7 +159,7 @@ func (c *matcher) newRoutes(key, source string, rules []*rule) (routes []*route)
 			to.whole = append(to.whole, r)
 		}
 	}
-	c.reserve(bytes + max(0, len(routes)-1)*cacheEntryBytes)
+	c.reserve(bytes + 2*len(routes)*cacheEntryBytes)
 	return routes
 }
 
@@ -151,32 +185,35 @@ func (c *matcher) textDecoder(r *rule) *textDecoder {
 }
 
 func (c *matcher) matches(to *route, n groupKey) []*match {
-	if n == to.first {
-		return to.matches
+	key := seriesKey{
+		to, c.classOf(zoneName, n.Zone), c.classOf(measureName, n.Measure), c.classOf(deviceName, n.Device),
 	}
-	found, ok := c.series[seriesKey{to, n}]
+	found, ok := c.series[key]
 	if ok {
 		return found
 	}
 	for _, r := range to.rules {
-		if Fits(r.Zones, n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.names.Device)) {
+		if Fits(r.Zones, n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.device)) {
 			whole := slices.Contains(to.whole, r)
 			found = append(found, &match{rule: r, measure: Fits(r.Measures, n.Measure), whole: whole})
 		}
 	}
-	c.reserve(len(n.Zone) + len(n.Measure) + len(n.Device) + len(n.Key) + 32*len(found))
-	if to.first == (groupKey{}) {
-		to.first, to.matches = n, found
-	} else {
-		c.series[seriesKey{to, n}] = found
-	}
+	c.reserve(24 * len(found))
+	c.series[key] = found
 	return found
 }
 
 // reserve accounts for a new entry, and empties the caches when they are full.
 func (c *matcher) reserve(bytes int) {
-	if c.bytes += bytes + cacheEntryBytes; c.bytes > cacheBytesMax || c.routes == nil {
-		c.routes, c.series, c.bytes = map[string]keyRoutes{}, map[seriesKey][]*match{}, 0
+	if c.bytes += bytes + cacheEntryBytes; c.bytes > cacheBytesMax {
+		c.clear()
+	}
+}
+
+func (c *matcher) clear() {
+	c.routes, c.series, c.bytes = map[[nameKinds]nameClass][]*route{}, map[seriesKey][]*match{}, 0
+	for kind := range c.classes {
+		c.classes[kind] = map[string]nameClass{}
 	}
 }
 

@@ -97,9 +97,8 @@ func (p *part) look() {
 // behind tells whether a partition has more than what came in.
 func (p *part) behind(now time.Time) bool { return p.read < p.end && now.Sub(p.came) < waitMax }
 
-// Pop takes the next record, nil when there is none or another partition has to be waited for.
-func (m *Merger) Pop(now time.Time) *kgo.Record {
-	var first *part
+// next returns the partition whose record is next, or nil.
+func (m *Merger) next(now time.Time) (first *part) {
 	for _, p := range m.parts {
 		if len(p.queue) == 0 {
 			if p.behind(now) {
@@ -111,6 +110,19 @@ func (m *Merger) Pop(now time.Time) *kgo.Record {
 			first = p
 		}
 	}
+	return first
+}
+
+// excuse takes a period out of the time for which partitions have been waited for.
+func (m *Merger) excuse(d time.Duration) {
+	for _, p := range m.parts {
+		p.came = p.came.Add(d)
+	}
+}
+
+// Pop takes the next record, nil when there is none or another partition has to be waited for.
+func (m *Merger) Pop(now time.Time) *kgo.Record {
+	first := m.next(now)
 	if first == nil {
 		return nil
 	}

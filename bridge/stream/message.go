@@ -15,6 +15,7 @@ import (
 type message struct {
 	Record
 	decode.Result
+	key      groupKey // see keyNames
 	route    *route
 	revision uint64 // of the mapping that matched
 	topic    string // Source without leading and trailing slashes
@@ -56,7 +57,7 @@ func keyNames(key string) groupKey {
 }
 
 func (m *message) names(r *payload.Reading) groupKey {
-	return groupKey{Zone: r.Zone, Measure: r.Measure, Device: r.Device, Key: m.route.names.Key}
+	return groupKey{Zone: r.Zone, Measure: r.Measure, Device: r.Device, Key: m.key.Key}
 }
 
 // isMain reports whether r is the one value of a message whose topic names the measure.

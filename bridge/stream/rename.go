@@ -29,7 +29,7 @@ func (e *Engine) SetDecoder(d *decode.Decoder) {
 		return
 	}
 	e.decoder = d
-	clear(e.unverified)
+	e.unverified = map[sourceKey][]*group{}
 	for _, r := range e.rules {
 		for _, g := range e.groups[r] {
 			e.distrust(g)
@@ -80,6 +80,9 @@ func (e *Engine) verify(m *message) {
 		check(sourceKey{m.Source, r.Device}, func(o *origin) bool { return o.Device == r.Device && o.Zone != r.Zone })
 	}
 	check(sourceKey{source: m.Source}, func(o *origin) bool { return o.Device == "" && len(m.Readings) > 0 })
+	if len(e.unverified) == 0 {
+		e.unverified = map[sourceKey][]*group{} // a map never shrinks
+	}
 }
 
 // remapped reports whether a change of the mappings has given a source's messages another mapping. Without a change,
@@ -91,6 +94,7 @@ func (e *Engine) remapped(o *origin, m *message) bool {
 // obsolete suspends a group. It is removed unless it receives a sample within a window.
 func (e *Engine) obsolete(g *group, m *message) {
 	if g.obsolete == 0 {
+		g.unpack()
 		g.obsolete, g.dirty = max(e.now, m.Time), true
 	}
 }
@@ -101,10 +105,13 @@ func (e *Engine) attribute(g *group, m *message, s *sample) {
 	if s.guessed {
 		o.Device = ""
 	}
-	g.origin, g.obsolete, g.name, g.recordKey = o, 0, "", ""
+	if g.origin != o { // otherwise it keeps the strings that it shares with its key
+		g.origin = o
+	}
+	g.obsolete, g.name, g.recordKey = 0, "", ""
 	if g.Device != "" {
 		g.name = s.name
-		if key := m.route.names; key.Zone == "" && key.Key != g.Device {
+		if key := m.key; key.Zone == "" && key.Key != g.Device {
 			g.recordKey = key.Key
 		}
 	}
@@ -125,7 +132,7 @@ func (e *Engine) remember(g *group) {
 	if other := e.latest[source]; other != nil && other.origin.Source == source && other.heard > g.heard {
 		return
 	}
-	if len(e.latest) >= groupsMax {
+	if len(e.latest) >= e.groupsMax {
 		clear(e.latest)
 	}
 	e.latest[source] = g
@@ -136,8 +143,8 @@ func (e *Engine) legacyGroup(r *rule, m *message) *group {
 	if !e.hasLegacy {
 		return nil
 	}
-	if g := e.groups[r][r.of(m.route.names)]; g != nil && g.origin.Source == "" {
-		return g
+	if g := e.groups[r][r.of(m.key)]; g != nil && g.origin.Source == "" {
+		return g.unpack()
 	}
 	return nil
 }

@@ -18,8 +18,9 @@ func (e *Engine) Finish(newest, now int64) {
 	e.Advance(now)
 	for _, r := range e.rules {
 		for _, g := range e.groups[r] {
-			g.lag = 0 // its backlog is complete
+			g.unpack().lag = 0 // its backlog is complete
 			g.follow(e.now)
+			g.pack()
 		}
 	}
 	e.Flush()

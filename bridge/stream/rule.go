@@ -276,6 +276,8 @@ type rule struct {
 	falling bool
 	skipped map[string]*Skipped // by reason
 
+	followed int64 // ms: the engine's time at which the groups last followed it
+
 	filters    []decode.Filter
 	selector   *inventory.Selector // nil for all devices
 	condition  condition

@@ -38,8 +38,9 @@ type source struct {
 	client     *kgo.Client
 	merge      *Merger
 	discovered time.Time
-	omitted    error // why a partition is not being read
-	polled     time.Time
+	omitted    error     // why a partition is not being read
+	polled     time.Time // when the last poll began
+	asOf       time.Time // when it ended; the merger's time until the next one
 }
 
 func (s *source) close() {
@@ -47,7 +48,7 @@ func (s *source) close() {
 		s.client.Close()
 		s.tracker.Close()
 	}
-	s.client, s.tracker, s.merge, s.discovered = nil, nil, NewMerger(), time.Time{}
+	s.client, s.tracker, s.merge, s.discovered, s.asOf = nil, nil, NewMerger(), time.Time{}, time.Time{}
 }
 
 // connect begins to read the partitions that are not being read. It returns those whose position is new, or is no
@@ -57,7 +58,7 @@ func (s *source) connect(ctx context.Context) (moved []int32, err error) {
 		if s.tracker, err = position.NewTracker(s.s.o.Brokers, s.s.o.KgoOptions, s.s.events); err != nil {
 			return nil, err
 		}
-		options := []kgo.Opt{kgo.FetchMaxWait(pollTime), kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20)}
+		options := []kgo.Opt{kgo.FetchMaxWait(pollTime), kgo.FetchMaxBytes(1 << 20), kgo.BrokerMaxReadBytes(64 << 20)}
 		if s.client, err = s.s.newClient(append(options, s.tracker.Options()...)...); err != nil {
 			s.tracker.Close()
 			return nil, err
@@ -156,10 +157,19 @@ func (s *source) offsets(listed kadm.ListedOffsets, err error) (map[int32]int64,
 
 // poll waits briefly for records. After an error, the source must be closed.
 func (s *source) poll(ctx context.Context) error {
-	s.polled = time.Now()
+	if s.polled = time.Now(); s.merge.next(s.asOf) != nil {
+		return nil // the last turn has left records
+	}
 	polling, cancel := context.WithTimeout(ctx, pollTime)
 	defer cancel()
 	fetches := s.merge.poll(polling, s.client, s.topic)
+	// Only the time in which a partition could have responded counts against it. Otherwise a slow bridge would take
+	// the partitions for stalled, and their devices for silent.
+	now := time.Now()
+	if !s.asOf.IsZero() {
+		s.merge.excuse(now.Sub(s.asOf) - min(now.Sub(s.polled), pollTime))
+	}
+	s.asOf = now
 	if err := s.tracker.Check(ctx, fetches); err != nil {
 		return err
 	}
@@ -173,7 +183,7 @@ func (s *source) poll(ctx context.Context) error {
 // records that were evaluated before.
 func (s *source) next() *kgo.Record {
 	for {
-		r := s.merge.Pop(time.Now())
+		r := s.merge.Pop(s.asOf)
 		if r == nil {
 			return nil
 		}

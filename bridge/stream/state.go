@@ -2,7 +2,7 @@ package stream
 
 import (
 	"encoding/json"
-	"slices"
+	"iter"
 	"strconv"
 
 	"github.com/fxamacker/cbor/v2"
@@ -129,7 +129,8 @@ func (g *group) storedKeys() [][]byte {
 
 // appendStates appends the group's changed pages, and then its state with the given outbox.
 func (g *group) appendStates(out []State, outbox []Change) []State {
-	r, b := g.rule, g.current
+	defer g.pack()
+	r, b := g.rule, g.unpack().current
 	out = g.appendPages(out)
 	state := groupState{
 		Version: stateVersion, By: r.By, Step: r.step, Now: g.now, Heard: g.heard, Unit: g.unit,
@@ -174,6 +175,7 @@ func (e *Engine) appendMoves(out []State) []State {
 		if g.dirty && !g.gone {
 			out = g.appendStates(out, g.outbox)
 		}
+		g.unpack()
 		out, g.formerKeys = appendDeletions(out, g.formerKeys), nil
 	}
 	e.renamed = nil
@@ -213,42 +215,56 @@ func appendDeletions(out []State, keys [][]byte) []State {
 }
 
 // States returns the states that changed since they were last asked for.
-func (e *Engine) States() []State { return slices.Concat(e.stateBatches()...) }
+func (e *Engine) States() (all []State) {
+	for batch := range e.stateBatches() {
+		all = append(all, batch...)
+	}
+	return all
+}
 
 // batchBytes is the size from which states are divided into several transactions, each of which must end in time.
-const batchBytes = 4 << 20
+const batchBytes = 1 << 20
 
-// stateBatches is States in parts that may be written one by one. The last one must go with the position.
-func (e *Engine) stateBatches() (batches [][]State) {
-	e.settle(false)
-	out := e.appendMoves(e.takeUnwanted())
+// stateBatches is States in parts that may be written one by one, so that they are never all in memory. The last one is
+// marked, and must go with the position.
+func (e *Engine) stateBatches() iter.Seq2[[]State, bool] {
+	return func(yield func([]State, bool) bool) {
+		e.settle(false)
+		out, size := e.appendBursts(e.appendGone(e.appendMoves(e.takeUnwanted())), false), 0
+		for _, r := range e.rules {
+			for _, g := range e.groups[r] {
+				if !g.dirty {
+					continue
+				}
+				n := len(out)
+				out = g.appendStates(out, g.outbox)
+				for _, s := range out[n:] {
+					size += len(s.Key) + len(s.Value)
+				}
+				if size >= batchBytes {
+					if !yield(out, false) {
+						return
+					}
+					out, size = nil, 0
+				}
+			}
+		}
+		yield(e.appendClocks(out), true)
+	}
+}
+
+// appendGone deletes the states of the forgotten groups.
+func (e *Engine) appendGone(out []State) []State {
 	for _, g := range e.gone {
 		out = appendDeletions(out, g.storedKeys())
 		if successor := e.groups[e.ruleNamed(g.rule.Name)][g.groupKey]; successor != nil { // it has the same keys
-			out = appendDeletions(out, successor.storedKeys())
+			out = appendDeletions(out, successor.unpack().storedKeys())
 			successor.pages, successor.unchanged = nil, 0
 			out = successor.appendStates(out, successor.outbox)
 		}
 	}
 	e.gone = nil
-	out = e.appendBursts(out, false)
-	size := 0
-	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			if !g.dirty {
-				continue
-			}
-			n := len(out)
-			out = g.appendStates(out, g.outbox)
-			for _, s := range out[n:] {
-				size += len(s.Key) + len(s.Value)
-			}
-			if size >= batchBytes {
-				batches, out, size = append(batches, out), nil, 0
-			}
-		}
-	}
-	return append(batches, e.appendClocks(out))
+	return out
 }
 
 // appendClocks appends the clocks that changed. They are stored only with the position, so reading the records after it

@@ -136,6 +136,12 @@ func (s *Stream) register() {
 	s.set.NewGauge("sluice_alerts_groups", func() float64 {
 		return float64(sum(s.Status().Topics, func(t TopicStatus) int64 { return int64(t.Groups) }))
 	})
+	s.set.NewGauge("sluice_alerts_lag_seconds", func() (lag float64) {
+		for _, t := range s.Status().Topics {
+			lag = max(lag, t.LagSeconds)
+		}
+		return lag
+	})
 	s.set.NewGauge("sluice_alerts_backlog_records", func() float64 { return float64(sum(s.Status().Topics, func(t TopicStatus) int64 { return t.Backlog })) })
 }
 

@@ -43,6 +43,8 @@ type Options struct {
 	Rules      []Rule         // checked
 	Mappings   *decode.Source // nil: the built-in profiles
 	Logger     *slog.Logger
+	// GroupLimit limits the groups of each topic. 0 means 1,000,000.
+	GroupLimit int
 }
 
 // Stream judges readings. Open it, then Run it.
@@ -58,6 +60,7 @@ type Stream struct {
 	loading atomic.Int32 // partitions of StateTopic whose states are not loaded yet
 	read    atomic.Bool  // the book has reached the end of its topic
 	joined  atomic.Bool
+	pulse   pulse
 	mu      struct {
 		sync.Mutex
 		topics   map[string]*TopicStatus
@@ -109,6 +112,7 @@ func (s *Stream) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.follow(ctx) })
 	g.Go(func() error { return s.evaluate(ctx) })
+	g.Go(func() error { s.pulse.run(ctx); return nil })
 	return g.Wait()
 }
 

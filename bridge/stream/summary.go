@@ -41,7 +41,8 @@ func (r *rule) summarize(final bool) {
 		b.Began, b.dirty, r.lastLate = cmp.Or(b.Began, now), true, now
 		if b.Individual += len(r.delayed); b.Individual > individualMax {
 			for _, d := range r.delayed {
-				b.add(d.group, &d.alert)
+				b.add(d.group.unpack(), &d.alert)
+				d.group.pack()
 			}
 		}
 		r.delayed = nil
@@ -58,8 +59,11 @@ func (r *rule) summarize(final bool) {
 		}
 	}
 	for _, g := range r.engine.groups[r] {
-		if g.open != nil && g.open.Summarized && (next.Began == 0 || g.lag == 0) {
-			g.announce()
+		if g.open != nil && g.open.Summarized {
+			if g.unpack(); next.Began == 0 || g.lag == 0 {
+				g.announce()
+			}
+			g.pack()
 		}
 	}
 	*b = next

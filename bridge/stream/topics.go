@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -164,6 +165,6 @@ func keep(topics map[string]*kept, r *kgo.Record) {
 	case r.Value == nil:
 		delete(of.states, name)
 	default:
-		of.states[name] = State{r.Key, r.Value}
+		of.states[name] = State{slices.Clone(r.Key), slices.Clone(r.Value)} // they would keep a whole fetch
 	}
 }

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,8 +20,11 @@ import (
 )
 
 const (
-	// saveInterval is how much a successor has to read again at most.
-	saveInterval = 10 * time.Second
+	// saveInterval is how much a successor has to read again at most. Many groups lengthen it by savePerGroup each, up
+	// to saveIntervalMax, because their states would otherwise be more data than their readings.
+	saveInterval, savePerGroup, saveIntervalMax = 10 * time.Second, time.Millisecond, 10 * time.Minute
+	// turnMax is how long records are evaluated before the changes are written and the status is updated.
+	turnMax = time.Second
 	// pollTime is how long silence goes unnoticed when no record comes.
 	pollTime = 200 * time.Millisecond
 	// remindInterval separates two looks for silences that are over.
@@ -49,6 +53,7 @@ type worker struct {
 	behind  int64 // ms, that the readings' time is behind the clock; -1: not known yet
 	started time.Time
 	saved   time.Time
+	shown   time.Time // when the group's offsets were committed
 	remind  time.Time // when silences were looked at
 }
 
@@ -57,7 +62,7 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	now := time.Now()
 	w := &worker{
 		s: s, topic: topic, ledger: l, engine: NewEngine(topic, rules), behind: -1, started: now, saved: now,
-		health: s.monitor("alerts of topic " + topic),
+		shown: now, health: s.monitor("alerts of topic " + topic),
 	}
 	w.source = source{
 		s: s, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{}, merge: NewMerger(),
@@ -66,12 +71,15 @@ func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *w
 	if topic == systopic.Presence {
 		w.behind = 0 // its first records can be days old, but it is never a recording
 	}
+	w.engine.limitGroups(cmp.Or(s.o.GroupLimit, groupsDefault))
 	w.engine.SetClock(now.UnixMilli())
 	if from == nil {
 		return w
 	}
 	w.engine.now = from.position.Now
-	for _, st := range from.states {
+	from.terms = nil
+	for name, st := range from.states {
+		delete(from.states, name) // so that the states are not in memory twice
 		if err := w.engine.Load(st); err != nil {
 			s.o.Logger.Warn("cannot load a record of the saved alert state; continuing without that part of the state",
 				"error", err)
@@ -124,27 +132,32 @@ func (w *worker) turn(ctx context.Context) error {
 	w.engine.SetDecoder(w.s.o.Mappings.Decoder())
 	w.engine.SetClock(began.UnixMilli())
 	for r := w.source.next(); r != nil; r = w.source.next() {
-		w.take(r, began.UnixMilli())
+		if w.take(r, began.UnixMilli()); time.Since(began) > turnMax {
+			break
+		}
 	}
-	if now := time.Now(); w.behind >= 0 && w.source.merge.CaughtUp(now) {
+	if w.behind >= 0 && w.source.merge.CaughtUp(w.source.asOf) {
 		w.engine.Advance(began.UnixMilli() - w.behind)
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	if time.Since(w.source.polled) > sessionTimeout {
+	if w.s.pulse.stoppedSince(w.source.polled) {
 		return errPaused
 	}
 	if err := w.tell(ctx); err != nil {
 		return err
 	}
-	if err := w.tellUnheard(ctx); err != nil || time.Since(w.saved) < saveInterval {
+	if err := w.tellUnheard(ctx); err != nil || time.Since(w.shown) < saveInterval {
 		return err
 	}
-	if err := w.save(ctx); err != nil {
-		return err
+	if time.Since(w.saved) >= min(time.Duration(w.engine.count)*savePerGroup, saveIntervalMax) {
+		if err := w.save(ctx); err != nil {
+			return err
+		}
 	}
 	w.commit(ctx)
+	w.shown = time.Now()
 	return nil
 }
 
@@ -255,10 +268,12 @@ func (w *worker) save(ctx context.Context) error {
 	if len(w.engine.rules) == 0 || w.source.isNew {
 		value = nil
 	}
-	batches := w.engine.stateBatches()
-	last := &batches[len(batches)-1]
-	*last = append(*last, State{stateKey(w.topic), value})
-	for _, states := range batches {
+	for states, last := range w.engine.stateBatches() {
+		if last {
+			states = append(states, State{stateKey(w.topic), value})
+		} else {
+			w.s.note(w) // a long save is progress
+		}
 		if err := w.ledger.put(ctx, states, nil); err != nil {
 			return err
 		}
