@@ -134,7 +134,7 @@ func (a *attempt) checkAdded() error {
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
 	for _, f := range a.added() {
-		if u, ok := a.w.mu.pending[f.Name]; !ok || u.sequence < a.p.Floor {
+		if u, ok := a.w.mu.pending[f.Name]; !a.importing && (!ok || u.sequence < a.p.Floor) {
 			return fmt.Errorf("%s: %w", f.Name, ErrStale)
 		}
 	}
@@ -162,9 +162,8 @@ func (a *attempt) revise(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if missing := head.Rows - sum(list).Rows; missing > 0 {
-		a.lose(Loss{Table: name, Whole: true, Rows: missing,
-			Cause: a.w.damaged(head.List, "so are some of its manifests").Error()}, name+dataDir)
+	if l, lost := a.lossOf(name, list); lost {
+		a.lose(l, name+dataDir)
 	}
 	list = slices.Clone(list)
 	for _, p := range slices.Sorted(maps.Keys(e.partitions)) {

@@ -172,7 +172,7 @@ func (w *Warehouse) removeOrphans(ctx context.Context) (stray int64, err error) 
 		return 0, err
 	}
 	for name, size := range sizes {
-		if sequence, ok := sequenceOf(name); ok && sequence >= s.p.Floor {
+		if sequence, ok := sequenceOf(name); ok && s.p.mayAdd(name, sequence) {
 			continue // probably about to be committed
 		} else if !s.p.isOrphan(name) {
 			stray += size
@@ -220,5 +220,14 @@ func (p *pointer) isOrphan(name string) bool {
 	for prefix, highest := range p.Spared {
 		ok = ok && (!strings.HasPrefix(name, prefix) || sequence > highest)
 	}
-	return ok && sequence < p.Floor
+	return ok && !p.mayAdd(name, sequence)
+}
+
+// mayAdd reports whether a later commit can still add a file. Metadata is written for the next sequence number, and
+// loses the compare-and-swap once another commit has that number.
+func (p *pointer) mayAdd(name string, sequence int64) bool {
+	if strings.Contains(name, dataDir) {
+		return sequence >= p.Floor
+	}
+	return sequence > p.Sequence
 }

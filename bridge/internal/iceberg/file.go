@@ -13,30 +13,33 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"sluice/core/objstore"
 )
 
 // File is a data file. A File from a Snapshot shares its Bounds and Properties: do not modify them.
 type File struct {
-	Name      string // in the object store, from a Batch
-	Partition Partition
-	Bytes     int64
-	Rows      int64
-	Checksum  string // SHA-256, in hexadecimal
-	Bounds    []Bound
+	Name      string    `json:"name"` // in the object store, from a Batch
+	Partition Partition `json:"partition"`
+	Bytes     int64     `json:"bytes"`
+	Rows      int64     `json:"rows"`
+	Checksum  string    `json:"sha256"` // in hexadecimal
+	Bounds    []Bound   `json:"bounds,omitempty"`
 	// Properties and Flags are the caller's own; other programs ignore them. Properties must be valid UTF-8.
-	Properties map[string]string
-	Flags      uint32
+	Properties map[string]string `json:"properties,omitempty"`
+	Flags      uint32            `json:"flags,omitempty"`
 	// Sequence orders files by age. If it is 0 in a new file, it becomes that of the commit. The result of a merge may
 	// keep that of an input.
-	Sequence int64
+	Sequence int64 `json:"sequence"`
 
 	snapshot int64
 }
 
 // Bound is the lowest and the highest value of a column in a file, in Iceberg's binary form.
 type Bound struct {
-	Field        int
-	Lower, Upper []byte
+	Field int    `json:"field"`
+	Lower []byte `json:"lower"`
+	Upper []byte `json:"upper"`
 }
 
 // LongBound returns the bounds of a long column, or of a timestamp column in microseconds.
@@ -163,42 +166,46 @@ func (w *Warehouse) forget(files []File) {
 
 func errNoTable(name string) error { return fmt.Errorf("table %s does not exist", name) }
 
-// Reader reads parts of a data file, without verifying its checksum. If the file is missing or truncated, the error
-// matches ErrDamaged.
-func (w *Warehouse) Reader(ctx context.Context, f File) *io.SectionReader {
-	return io.NewSectionReader(readerAt(func(p []byte, off int64) (int, error) {
-		n, err := w.store.ReadAt(ctx, f.Name, p, off)
-		if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
-			err = w.damaged(f.Name, fmt.Sprintf("byte %d of %d does not exist", off+int64(n), f.Bytes))
-		}
-		return n, err
-	}), 0, f.Bytes)
-}
-
 type readerAt func(p []byte, off int64) (int, error)
 
 func (r readerAt) ReadAt(p []byte, off int64) (int, error) { return r(p, off) }
 
-func (w *Warehouse) damaged(name, cause string) error {
-	return fmt.Errorf("%s in %s: %w: %s", name, w.store, ErrDamaged, cause)
+func damaged(store *objstore.Store, name, cause string) error {
+	return fmt.Errorf("%s in %s: %w: %s", name, store, ErrDamaged, cause)
 }
+
+func (w *Warehouse) damaged(name, cause string) error { return damaged(w.store, name, cause) }
 
 // copyBytes is the size of one read of a whole file: large enough that an S3 request's latency does not dominate.
 const copyBytes = 4 << 20
 
-// Copy writes a whole file to out. If the file does not have its size and checksum, the error matches ErrDamaged.
+// Copy writes a whole data file to out. If it does not have its size and checksum, the error matches ErrDamaged.
 func (w *Warehouse) Copy(ctx context.Context, out io.Writer, f File) error {
+	return Copy(ctx, out, w.store, f)
+}
+
+// Copy is Warehouse.Copy for a file in any store. Its Checksum may be shortened, as in the names of package objstore.
+func Copy(ctx context.Context, out io.Writer, store *objstore.Store, f File) error {
+	size, err := store.Size(ctx, f.Name)
+	if err == nil && size != f.Bytes {
+		return damaged(store, f.Name, fmt.Sprintf("it has %d bytes instead of %d", size, f.Bytes))
+	}
 	hash := sha256.New()
-	buffer := make([]byte, max(1, min(copyBytes, f.Bytes)))
-	if _, err := io.CopyBuffer(io.MultiWriter(hash, out), w.Reader(ctx, f), buffer); err != nil {
-		return err
+	if err == nil {
+		in := readerAt(func(p []byte, off int64) (int, error) {
+			if ctx.Err() != nil { // a directory ignores the context
+				return 0, ctx.Err()
+			}
+			return store.ReadAt(ctx, f.Name, p, off)
+		})
+		buffer := make([]byte, max(1, min(copyBytes, size)))
+		_, err = io.CopyBuffer(io.MultiWriter(hash, out), io.NewSectionReader(in, 0, size), buffer)
 	}
-	if hex.EncodeToString(hash.Sum(nil)) != f.Checksum {
-		return w.damaged(f.Name, "its checksum does not match")
-	}
-	size, err := w.store.Size(ctx, f.Name)
-	if err == nil && size != f.Bytes { // other programs look for the footer at the end
-		return w.damaged(f.Name, fmt.Sprintf("it has %d bytes instead of %d", size, f.Bytes))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return damaged(store, f.Name, "it does not exist")
+	case err == nil && !strings.HasPrefix(hex.EncodeToString(hash.Sum(nil)), f.Checksum):
+		return damaged(store, f.Name, "its checksum does not match")
 	}
 	return err
 }

@@ -145,7 +145,7 @@ func (s *site) listing() (names []string, size int64) {
 func (s *site) checkUsage() {
 	s.t.Helper()
 	if names, size := s.listing(); s.Usage().Total() != size {
-		s.t.Fatalf("usage is %+v, %d in total, but the files have %d bytes: %q", s.Usage(), s.Usage().Total(), size, names)
+		s.t.Fatalf("usage is %+v, but the files have %d bytes: %q", s.Usage(), size, names)
 	}
 }
 

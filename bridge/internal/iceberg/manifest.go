@@ -72,7 +72,7 @@ const listSchema = `{"type":"record","name":"manifest_file","fields":[
 var (
 	listRecords          = recordsOf(listSchema)
 	unpartitionedRecords = recordsOf(fmt.Sprintf(entrySchema, ""))
-	// partitionedRecords has the same binary encoding as the schema in a file's header, whose names depend on the table.
+	// partitionedRecords has the same binary encoding as the schema in a file's header, which has other names.
 	partitionedRecords = recordsOf(fmt.Sprintf(entrySchema, `{"name":"value","type":["null","int"]}`))
 )
 

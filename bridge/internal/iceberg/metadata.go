@@ -46,9 +46,10 @@ func (t *table) metadataJSON(name string, extra map[string]string) object {
 		"last-sequence-number": t.head().Sequence, "last-updated-ms": t.Updated, "last-column-id": t.lastFieldID(),
 		"schemas": schemas, "current-schema-id": t.Schema,
 		"partition-specs": []object{{"spec-id": 0, "fields": t.partitionJSON()}}, "default-spec-id": 0,
-		"last-partition-id": partitionFieldID - 1 + len(t.partitionJSON()),
-		"sort-orders":       []object{{"order-id": t.sortOrder(), "fields": order}}, "default-sort-order-id": t.sortOrder(),
-		"properties": properties, "snapshots": snapshots, "snapshot-log": log, "metadata-log": []object{},
+		"last-partition-id":     partitionFieldID - 1 + len(t.partitionJSON()),
+		"sort-orders":           []object{{"order-id": t.sortOrder(), "fields": order}},
+		"default-sort-order-id": t.sortOrder(),
+		"properties":            properties, "snapshots": snapshots, "snapshot-log": log, "metadata-log": []object{},
 	}
 	if id := t.head().ID; id != 0 {
 		m["current-snapshot-id"], m["refs"] = id, object{"main": object{"snapshot-id": id, "type": "branch"}}

@@ -149,10 +149,18 @@ func (s *Snapshot) rebuildList(ctx context.Context, table string) ([]manifest, e
 	return list, nil
 }
 
+// lossOf reports whether a rebuilt list lacks rows.
+func (s *Snapshot) lossOf(table string, list []manifest) (Loss, bool) {
+	head := s.p.Tables[table].head()
+	missing := head.Rows - sum(list).Rows
+	return Loss{Table: table, Whole: true, Rows: missing,
+		Cause: s.w.damaged(head.List, "so are some of its manifests").Error()}, missing > 0
+}
+
 // rebuilt marks a rebuilt manifest list in the cache.
 const rebuilt = "#rebuilt"
 
-// describe returns the list entry for a manifest. Its location is unknown, so the next Expire rewrites the manifest.
+// describe returns the list entry for a manifest.
 func (s *Snapshot) describe(ctx context.Context, table, name string) (manifest, error) {
 	data, err := s.w.readEither(ctx, name, false)
 	if err != nil {

@@ -16,6 +16,8 @@ type Tx struct {
 	edits   map[string]*edit
 	changed bool
 	err     error
+	// importing is set if the added files are not from a Batch.
+	importing bool
 }
 
 // edit is the changes to one table. Even an empty one writes a new table metadata file.
@@ -106,7 +108,7 @@ func (tx *Tx) Replace(table string, old, merged []File) {
 	}
 }
 
-// Update stores new Properties and Flags of listed files. The commit fails with ErrGone if the table does not list one of them.
+// Update stores new Properties and Flags of files. The commit fails with ErrGone if the table does not list one.
 func (tx *Tx) Update(table string, files ...File) {
 	for _, f := range files {
 		c := tx.change(table, f.Partition)
