@@ -25,11 +25,12 @@ type CheckResult struct {
 
 // ownFiles has the names of the files that backups write, by directory. The last three are those of edge/backup.
 var ownFiles = map[string]*regexp.Regexp{
-	statesDir:   stateName,
-	topicsDir:   spanPattern,
-	"snapshots": regexp.MustCompile(`^snapshots/` + timePattern + sumPattern),
-	"devices":   regexp.MustCompile(`^devices/` + timePattern + sumPattern),
-	"chunks":    regexp.MustCompile(`^chunks/c` + sumPattern),
+	statesDir:       stateName,
+	topicsDir:       spanPattern,
+	historyIndexDir: historyIndexName,
+	"snapshots":     regexp.MustCompile(`^snapshots/` + timePattern + sumPattern),
+	"devices":       regexp.MustCompile(`^devices/` + timePattern + sumPattern),
+	"chunks":        regexp.MustCompile(`^chunks/c` + sumPattern),
 }
 
 // Check verifies the checksum of every file that a cluster or gateway backup wrote, and that the complete states have
@@ -41,6 +42,9 @@ func Check(ctx context.Context, store *objstore.Store, remove bool) (*CheckResul
 		if err := out.verify(ctx, store, dir, own); err != nil {
 			return nil, err
 		}
+	}
+	if err := out.verifyHistory(ctx, store); err != nil {
+		return nil, err
 	}
 	slices.Sort(out.Damaged)
 	for _, name := range out.Damaged {
@@ -90,6 +94,10 @@ func (c *CheckResult) findMissing(ctx context.Context, store *objstore.Store) er
 	if err != nil {
 		return err
 	}
+	history, err := sizesIn(ctx, store, historyFilesDir)
+	if err != nil {
+		return err
+	}
 	reported := map[string]bool{}
 	for _, o := range slices.Backward(found) {
 		s, err := Load(ctx, store, o)
@@ -100,7 +108,11 @@ func (c *CheckResult) findMissing(ctx context.Context, store *objstore.Store) er
 			return err
 		}
 		c.Backups++
-		for _, text := range s.missing(copies) {
+		files, err := s.missingHistory(ctx, store, history)
+		if err != nil {
+			return err
+		}
+		for _, text := range append(s.missing(copies), files...) {
 			if !reported[text] {
 				c.Missing = append(c.Missing, text+"; the latest affected backup is from "+s.Time.Format(time.RFC3339))
 			}

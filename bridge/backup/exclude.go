@@ -14,10 +14,12 @@ const (
 	partUsers     = "users"
 	partPasswords = "passwords"
 	partSchemas   = "schemas"
+	partHistory   = "history"
 	partHidden    = "hidden" // topics and groups that the backup's user may not describe
 )
 
-var parts = []string{partSettings, partACLs, partQuotas, partUsers, partPasswords, partSchemas, partHidden}
+var parts = []string{partSettings, partACLs, partQuotas, partUsers, partPasswords, partSchemas, partHidden,
+	partHistory}
 
 // Exclusions are what a backup omits deliberately. A name that ends in * is a prefix.
 type Exclusions struct {

@@ -41,7 +41,10 @@ func prune(ctx context.Context, store *objstore.Store, keep int) error {
 			break
 		}
 	}
-	return sweep(ctx, store, needed, oldest)
+	if err := sweep(ctx, store, needed, oldest); err != nil {
+		return err
+	}
+	return sweepHistory(ctx, store, oldest)
 }
 
 func (s *State) addStarts(starts map[string]int64) {

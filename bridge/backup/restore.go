@@ -42,6 +42,8 @@ type RestoreOptions struct {
 	Note            func(string) // reports what was skipped or adapted to the target; may be nil
 	Replaced        func(string) // reports each password, quota and setting that was overwritten; may be nil
 	FewerReplicas   bool         // topics may get fewer replicas than they had
+	// History is the location to which the history of the backup is restored. It may be nil.
+	History *objstore.Store
 }
 
 var (
@@ -67,8 +69,20 @@ func Restore(ctx context.Context, o RestoreOptions) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.History != nil {
+		if _, _, err := checkHistory(ctx, o.Store, s, o.History); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.prepare(ctx, s); err != nil {
 		return nil, err
+	}
+	var lacking error // before the records, because a finished restore of those cannot be repeated
+	if o.History != nil {
+		lacking = RestoreHistory(ctx, o.Store, s, o.History, o.Progress)
+		if lacking != nil && !errors.As(lacking, new(incompleteHistory)) {
+			return nil, r.stopped(s, lacking)
+		}
 	}
 	if err := r.records(ctx, s); err != nil {
 		return nil, r.stopped(s, err)
@@ -77,9 +91,9 @@ func Restore(ctx context.Context, o RestoreOptions) (*State, error) {
 		return nil, err
 	}
 	if len(r.failures) > 0 {
-		return s, fmt.Errorf("%w: %s", ErrPartial, strings.Join(r.failures, "; "))
+		return s, errors.Join(fmt.Errorf("%w: %s", ErrPartial, strings.Join(r.failures, "; ")), lacking)
 	}
-	return s, nil
+	return s, lacking
 }
 
 // restore holds the state of one call of Restore.

@@ -35,6 +35,8 @@ type SaveOptions struct {
 	Wait    time.Duration // how long to wait for open transactions; 0 for DefaultWait
 	Keep    int           // number of complete backups to keep; 0 for all
 	Exclude Exclusions
+	// History is the location of a bridge's history, which the backup then includes. It may be nil.
+	History *objstore.Store
 	// VerifyNewOnly skips reading back the files that the previous backup also needs.
 	VerifyNewOnly bool
 	Progress      *Progress    // may be nil
@@ -102,6 +104,9 @@ func (n *notes) note(format string, args ...any) {
 func (r *run) save(ctx context.Context) (*State, error) {
 	s, err := r.begin(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.saveHistory(ctx, s); err != nil {
 		return nil, err
 	}
 	if err := r.readMetadata(ctx, s); err != nil {

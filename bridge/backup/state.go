@@ -41,6 +41,8 @@ type State struct {
 	Users    []User    `json:"users,omitempty"`
 	// Schemas is the content of the schema registry.
 	Schemas []schemabackup.Record `json:"schemas,omitempty"`
+	// History is nil unless the backup includes the history of a bridge.
+	History *History `json:"history,omitempty"`
 	// Incomplete lists what could not be read, and why.
 	Incomplete []string `json:"lacking,omitempty"`
 	// Excluded is what was omitted deliberately.

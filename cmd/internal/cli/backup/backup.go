@@ -23,11 +23,14 @@ import (
 
 const locationHelp = objstore.LocationHelp
 
+const historyHelp = "the directory \"history\" in the bridge's data directory, or its history.location"
+
 type backupRun struct {
 	cli.Connection
 	keep    int
 	wait    time.Duration
 	verify  string
+	history string
 	exclude backup.Exclusions
 }
 
@@ -39,6 +42,7 @@ func Command() *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Back up a running cluster: records, topic settings, group offsets, cluster settings, ACLs, " +
 			"quotas and users.\n" +
+			"With --history, the backup also includes the history of a running or stopped bridge.\n" +
 			"Backups are incremental. Run the same command again to resume an interrupted backup.\n" +
 			"The exit code is 1 if the backup is inconsistent, " +
 			"or if data is missing from it (other than data that you excluded).\n\n" +
@@ -58,8 +62,9 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&o.exclude.Groups, "exclude-groups", nil,
 		"consumer groups to omit from the backup; a name that ends in * is a prefix")
 	f.StringSliceVar(&o.exclude.Parts, "exclude", nil,
-		"what to omit from the backup: settings, acls, quotas, users, passwords, schemas or hidden; "+
+		"what to omit from the backup: settings, acls, quotas, users, passwords, schemas, history or hidden; "+
 			"\"hidden\" means the topics and groups for which you lack the Describe permission")
+	f.StringVar(&o.history, "history", "", "also back up the bridge's history from this location: "+historyHelp)
 	c.AddCommand(listCommand(), showCommand(), checkCommand())
 	return c
 }
@@ -73,6 +78,16 @@ func openStore(c *cobra.Command, location string) (*objstore.Store, error) {
 	return store, nil
 }
 
+// openHistory opens the location of --history. It returns nil without that flag.
+func openHistory(c *cobra.Command, location string) (*objstore.Store, error) {
+	if location == "" {
+		return nil, nil
+	}
+	return openStore(c, location)
+}
+
+func (o *backupRun) excludesHistory() bool { return slices.Contains(o.exclude.Parts, "history") }
+
 func (o *backupRun) validate() error {
 	switch {
 	case o.keep < 0:
@@ -81,6 +96,8 @@ func (o *backupRun) validate() error {
 		return fmt.Errorf("--wait %s: must be positive", o.wait)
 	case o.verify != "all" && o.verify != "new":
 		return fmt.Errorf("invalid --verify %q: use all or new", o.verify)
+	case o.history != "" && o.excludesHistory():
+		return errors.New("--history and --exclude history cannot be combined")
 	}
 	return o.exclude.Validate()
 }
@@ -90,6 +107,10 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 		return cli.Usage(c, err)
 	}
 	store, err := openStore(c, args[0])
+	if err != nil {
+		return err
+	}
+	history, err := openHistory(c, o.history)
 	if err != nil {
 		return err
 	}
@@ -105,7 +126,7 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 	defer showProgress(c, p)()
 	s, err := backup.Save(c.Context(), backup.SaveOptions{
 		Client: client, Store: store, Timeout: o.Timeout, Wait: o.wait, Keep: o.keep, Exclude: o.exclude,
-		VerifyNewOnly: o.verify == "new", Progress: p,
+		VerifyNewOnly: o.verify == "new", History: history, Progress: p,
 		Note: func(text string) { fmt.Fprintln(c.ErrOrStderr(), "note:", text) },
 	})
 	if s == nil && errors.Is(err, objstore.ErrCorrupt) {
@@ -117,6 +138,10 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 	}
 	if err := printBackup(c, s, p.Bytes.Load(), o.verify); err != nil {
 		return err
+	}
+	if s.Complete() && s.History == nil && !o.excludesHistory() {
+		fmt.Fprintln(c.ErrOrStderr(), "note: the backup does not include the bridge's history, which is the only "+
+			"copy of readings that the topics have deleted: add --history LOCATION, or --exclude history")
 	}
 	switch {
 	case !s.Complete():
@@ -147,6 +172,10 @@ func incompleteFix(problems []string) string {
 		return slices.ContainsFunc(problems, regexp.MustCompile(pattern).MatchString)
 	}
 	switch {
+	case matches(`^history: .*missing or corrupt`):
+		return "repeat the backup after the bridge has repaired its history; its scrub finds damaged files"
+	case matches(`^history: `):
+		return "pass --history with " + historyHelp + ", as a user who may read it; or pass --exclude history"
 	case matches(`AUTHORIZATION_FAILED|^passwords: `):
 		return "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
 			"or omit these parts with --exclude-topics, --exclude-groups or --exclude"
@@ -169,6 +198,7 @@ type summary struct {
 	Topics           int               `json:"topics"`
 	Partitions       int               `json:"partitions"`
 	Groups           int               `json:"groups"`
+	History          *backup.History   `json:"history,omitempty"`
 	BytesWritten     *int64            `json:"bytes_written,omitempty"`
 	Verified         string            `json:"verified,omitempty"` // the files that this run read back: all or new
 	Incomplete       []string          `json:"lacking,omitempty"`
@@ -178,7 +208,7 @@ type summary struct {
 
 func summarize(s *backup.State) summary {
 	out := summary{Time: s.Time, Status: "complete", Cluster: s.Cluster, Topics: len(s.Topics), Groups: len(s.Groups),
-		Incomplete: s.Incomplete, Excluded: s.Excluded, MissingPasswords: s.MissingPasswords()}
+		Incomplete: s.Incomplete, Excluded: s.Excluded, MissingPasswords: s.MissingPasswords(), History: s.History}
 	if !s.Complete() {
 		out.Status = "incomplete"
 	}
@@ -188,12 +218,16 @@ func summarize(s *backup.State) summary {
 	return out
 }
 
-// status is the status with the exclusions.
+// status is the status with the exclusions and the history.
 func (s summary) status() string {
+	status := s.Status
 	if excluded := s.Excluded.String(); excluded != "" {
-		return s.Status + " (excludes " + excluded + ")"
+		status += " (excludes " + excluded + ")"
 	}
-	return s.Status
+	if s.History != nil {
+		status += ", with " + fleet.Bytes(s.History.Bytes) + " of history"
+	}
+	return status
 }
 
 func printBackup(c *cobra.Command, s *backup.State, written int64, verified string) error {
@@ -245,6 +279,8 @@ func backupHint(c *cobra.Command, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case hint.Of(err) != "":
+		return err
 	case c.Context().Err() != nil:
 		return hint.With(errors.New("interrupted"), "run the same command again to resume")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):

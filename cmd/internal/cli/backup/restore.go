@@ -23,6 +23,9 @@ type restoreRun struct {
 	skip   bool
 	append bool
 
+	history     string
+	historyOnly bool
+
 	incomplete, skipSchemas, fewerReplicas bool
 }
 
@@ -34,6 +37,7 @@ func RestoreCommand() *cobra.Command {
 		Long: "Restore a backup into a cluster: first the schemas, then the topics and their records.\n" +
 			"The committed offsets of consumer groups are translated to the offsets of the restored records.\n" +
 			"Cluster settings, ACLs, quotas and users are restored last.\n" +
+			"With --history, the bridge's history is restored too. Stop the bridge first.\n" +
 			"Run the same command again to resume an interrupted restore.\n" +
 			"If any target topic already has records, the command restores nothing unless you pass " +
 			"--skip-existing or --append.\n\n" +
@@ -53,6 +57,10 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().BoolVar(&o.skipSchemas, "skip-schemas", false, "do not restore the schema registry")
 	c.Flags().BoolVar(&o.fewerReplicas, "fewer-replicas", false,
 		"allow topics to get fewer replicas than they had, as in a smaller cluster")
+	c.Flags().StringVar(&o.history, "history", "",
+		"also restore the bridge's history, to this empty location: "+historyHelp)
+	c.Flags().BoolVar(&o.historyOnly, "history-only", false,
+		"restore only the history, to the location of --history; this needs no cluster")
 	return c
 }
 
@@ -60,6 +68,7 @@ func RestoreCommand() *cobra.Command {
 type restoredOut struct {
 	Time         time.Time `json:"time"` // of the backup
 	Topics       int       `json:"topics"`
+	History      string    `json:"history,omitempty"` // where it was restored
 	BytesWritten int64     `json:"bytes_written"`
 	Notes        []string  `json:"notes"`    // what was skipped or adapted
 	Replaced     []string  `json:"replaced"` // what the cluster had before
@@ -69,6 +78,9 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	if o.skip && o.append {
 		return cli.Usage(c, errors.New("--skip-existing and --append cannot be combined"))
 	}
+	if o.historyOnly && (o.history == "" || len(o.topics) > 0) {
+		return cli.Usage(c, errors.New("--history-only needs --history, and cannot be combined with --topics"))
+	}
 	at, err := parseAt(c, o.at)
 	if err != nil {
 		return err
@@ -76,6 +88,13 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	store, err := openStore(c, args[0])
 	if err != nil {
 		return err
+	}
+	history, err := openHistory(c, o.history)
+	if err != nil {
+		return err
+	}
+	if o.historyOnly {
+		return o.restoreHistory(c, store, history, at)
 	}
 	client, err := o.NewClient(c)
 	if err != nil {
@@ -88,6 +107,7 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	p, out := &backup.Progress{}, restoredOut{Notes: []string{}, Replaced: []string{}}
 	defer showProgress(c, p)()
 	options := backup.RestoreOptions{Client: client, Store: store, Timeout: o.Timeout, At: at, Topics: o.topics,
+		History:         history,
 		AllowIncomplete: o.incomplete, SkipSchemas: o.skipSchemas, FewerReplicas: o.fewerReplicas, Progress: p,
 		Note:     func(text string) { out.Notes = append(out.Notes, text) },
 		Replaced: func(text string) { out.Replaced = append(out.Replaced, text) }}
@@ -111,8 +131,25 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 		}
 		return restoreHint(c, err)
 	}
-	out.Time, out.Topics, out.BytesWritten = s.Time, len(s.Topics), p.Bytes.Load()
+	if s.History != nil && history == nil && len(o.topics) == 0 {
+		options.Note("the backup also has the bridge's history: restore it with --history-only --history LOCATION")
+	}
+	out.Time, out.Topics, out.History, out.BytesWritten = s.Time, len(s.Topics), o.history, p.Bytes.Load()
 	return cmp.Or(out.print(c), backupHint(c, err))
+}
+
+func (o *restoreRun) restoreHistory(c *cobra.Command, store, to *objstore.Store, at time.Time) error {
+	s, _, err := backup.Select(c.Context(), store, at, o.incomplete)
+	p := &backup.Progress{}
+	if err == nil {
+		defer showProgress(c, p)()
+		err = backup.RestoreHistory(c.Context(), store, s, to, p)
+	}
+	if err != nil {
+		return backupHint(c, err)
+	}
+	return restoredOut{Time: s.Time, History: o.history, BytesWritten: p.Bytes.Load(), Notes: []string{},
+		Replaced: []string{}}.print(c)
 }
 
 // restoreHint is backupHint, and also says how to get out of an unfinished restore that repeating does not finish.
@@ -144,7 +181,13 @@ func (out restoredOut) print(c *cobra.Command) error {
 	if cli.WantsJSON(c) {
 		return cli.PrintJSON(c, out)
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "restored %d topics from the backup of %s; %s written\n", out.Topics,
+	what := fmt.Sprintf("%d topics", out.Topics)
+	if out.History != "" && out.Topics == 0 {
+		what = "the history"
+	} else if out.History != "" {
+		what += " and the history"
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "restored %s from the backup of %s; %s written\n", what,
 		out.Time.Format(time.RFC3339), fleet.Bytes(out.BytesWritten))
 	return err
 }
