@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"sync"
@@ -23,6 +24,8 @@ import (
 const (
 	historyIndexDir = "history/index"
 	historyFilesDir = "history/files"
+	// checkpointDir is the directory of the history that has its list of series, outside the tables.
+	checkpointDir = "state"
 	// historyRoundsMax limits how often a backup takes a new snapshot because the bridge has deleted files that it
 	// merged. Each round copies only the files that are new.
 	historyRoundsMax = 10
@@ -47,16 +50,23 @@ func historyObject(f iceberg.File) string {
 	return historyFilesDir + "/f." + f.Checksum[:min(len(f.Checksum), len(objstore.Sum(nil)))]
 }
 
-func filesOf(e *iceberg.Export) []iceberg.File {
-	return slices.Concat(slices.Collect(maps.Values(e.Files))...)
+// historyIndex is the contents of History.Index.
+type historyIndex struct {
+	iceberg.Export
+	Checkpoints []iceberg.File `json:"checkpoints,omitempty"`
 }
 
-func loadHistory(ctx context.Context, store *objstore.Store, index string) (*iceberg.Export, error) {
+// files lists the checkpoints first, because the bridge replaces them soonest.
+func (e *historyIndex) files() []iceberg.File {
+	return slices.Concat(e.Checkpoints, slices.Concat(slices.Collect(maps.Values(e.Files))...))
+}
+
+func loadHistory(ctx context.Context, store *objstore.Store, index string) (*historyIndex, error) {
 	text, err := store.Get(ctx, index)
 	if err != nil {
 		return nil, err
 	}
-	e := &iceberg.Export{}
+	e := &historyIndex{}
 	return e, wrap(json.Unmarshal(text, e), "read "+index)
 }
 
@@ -143,7 +153,7 @@ func (r *run) saveHistory(ctx context.Context, s *State) error {
 		lack(err)
 	}
 	s.History = &History{Index: c.index}
-	for _, f := range filesOf(c.export) {
+	for _, f := range c.export.files() {
 		s.History.Files, s.History.Bytes = s.History.Files+1, s.History.Bytes+f.Bytes
 	}
 	return wrap(c.readBack(ctx, len(damage) == 0), "verify the new backup")
@@ -155,7 +165,7 @@ type sourceError struct{ error }
 // historyCopy is the state of saveHistory.
 type historyCopy struct {
 	*run
-	export  *iceberg.Export
+	export  *historyIndex
 	index   string
 	written map[string]bool // objects
 }
@@ -199,7 +209,7 @@ func (c *historyCopy) round(ctx context.Context) (damage []error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	missing := slices.DeleteFunc(filesOf(c.export), func(f iceberg.File) bool {
+	missing := slices.DeleteFunc(c.export.files(), func(f iceberg.File) bool {
 		name := historyObject(f)
 		copied := have[name] == f.Bytes
 		have[name], c.written[name] = f.Bytes, c.written[name] || !copied
@@ -225,8 +235,24 @@ func (c *historyCopy) snapshot(ctx context.Context) (damage []error, err error) 
 	if len(s.Tables()) == 0 {
 		return nil, fmt.Errorf("%s has no tables", c.History)
 	}
-	c.export, damage, err = s.Export(ctx)
-	return damage, err
+	checkpoints, err := c.History.List(ctx, checkpointDir)
+	if err != nil {
+		return nil, err
+	}
+	tables, damage, err := s.Export(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.export = &historyIndex{Export: *tables}
+	for _, o := range checkpoints {
+		f := iceberg.File{Name: o.Name, Bytes: o.Size, Checksum: path.Ext(o.Name)[1:]}
+		if err := iceberg.Copy(ctx, io.Discard, c.History, f); err == nil {
+			c.export.Checkpoints = append(c.export.Checkpoints, f)
+		} else if !errors.Is(err, iceberg.ErrDamaged) { // the bridge can do without a damaged one
+			return nil, err
+		}
+	}
+	return damage, nil
 }
 
 // readBack reads the copy as a restore would. Unless it is whole, files are missing from it anyway.
@@ -238,12 +264,12 @@ func (c *historyCopy) readBack(ctx context.Context, whole bool) error {
 	verified := map[string]bool{}
 	if c.VerifyNewOnly && c.last != nil && c.last.History != nil {
 		if last, err := loadHistory(ctx, c.Store, c.last.History.Index); err == nil {
-			for _, f := range filesOf(last) {
+			for _, f := range last.files() {
 				verified[historyObject(f)] = !c.written[historyObject(f)]
 			}
 		}
 	}
-	files := slices.DeleteFunc(filesOf(e), func(f iceberg.File) bool { return verified[historyObject(f)] })
+	files := slices.DeleteFunc(e.files(), func(f iceberg.File) bool { return verified[historyObject(f)] })
 	damage, err := eachFile(ctx, files, func(ctx context.Context, f iceberg.File) error {
 		return iceberg.Copy(ctx, io.Discard, c.Store, inBackup(f))
 	})
@@ -269,7 +295,7 @@ func RestoreHistory(ctx context.Context, store *objstore.Store, s *State, to *ob
 	if err != nil {
 		return err
 	}
-	damage, err := eachFile(ctx, filesOf(e), func(ctx context.Context, f iceberg.File) error {
+	damage, err := eachFile(ctx, e.files(), func(ctx context.Context, f iceberg.File) error {
 		if have[f.Name] == f.Bytes && iceberg.Copy(ctx, io.Discard, to, f) == nil {
 			return nil
 		}
@@ -301,7 +327,7 @@ func (e incompleteHistory) Error() string {
 
 // checkHistory returns the history of a backup if it can be restored to a location, or has been.
 func checkHistory(ctx context.Context, store *objstore.Store, s *State,
-	to *objstore.Store) (e *iceberg.Export, done bool, err error) {
+	to *objstore.Store) (e *historyIndex, done bool, err error) {
 	if s.History == nil {
 		return nil, false, hint.With(fmt.Errorf("the backup of %s has no history", s.Time.Format(time.RFC3339)),
 			"select another backup with --at; `sluice backup list` shows which ones have a history")
@@ -357,7 +383,7 @@ func (s *State) missingHistory(ctx context.Context, store *objstore.Store, have 
 		return nil, err
 	}
 	var missing []string
-	for _, f := range filesOf(e) {
+	for _, f := range e.files() {
 		if _, ok := have[historyObject(f)]; !ok {
 			missing = append(missing, "the history's file "+f.Name)
 		}
@@ -393,7 +419,7 @@ func sweepHistory(ctx context.Context, store *objstore.Store, oldest time.Time) 
 		} else if err != nil {
 			return err
 		}
-		for _, f := range filesOf(e) {
+		for _, f := range e.files() {
 			needed[historyObject(f)] = true
 		}
 	}
