@@ -74,9 +74,10 @@ func (k Key) clone() Key { return Key{strings.Clone(k.Measure), strings.Clone(k.
 
 // File describes a written file. Its bounds are inclusive.
 type File struct {
-	Name string // in the store; never used for other contents
-	Size int64
-	Rows int64
+	Name     string // in the store; never used for other contents
+	Size     int64
+	Rows     int64
+	Checksum string // SHA-256, in hexadecimal
 	// Sequence is larger for newer rows. The files of one Write share it.
 	Sequence int64
 

@@ -2,13 +2,10 @@ package sorted
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -96,30 +93,18 @@ func newTable(t testing.TB, schema *Schema) *table {
 func (t *table) write(sequence, fileBytes int64, q Query) []File {
 	t.Helper()
 	q.Schema = t.schema
-	return t.writeRuns(sequence, fileBytes, t.Scan(t.Context(), q))
-}
-
-func (t *table) writeRuns(sequence, fileBytes int64, runs iter.Seq2[*Run, error]) []File {
-	t.Helper()
-	var names []string
-	create := func(write func(io.Writer) error) error {
-		t.names++
-		names = append(names, fmt.Sprintf("%d.parquet", t.names))
-		f, err := os.Create(filepath.Join(t.dir, names[len(names)-1]))
-		if err != nil {
-			return err
-		}
-		return errors.Join(write(f), f.Close())
-	}
-	out := Output{Schema: t.schema, Create: create, Sequence: sequence, FileBytes: fileBytes}
-	files, err := Write(t.Context(), out, runs)
+	files, err := Write(t.Context(), t.output(sequence, fileBytes), t.Scan(t.Context(), q))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range files {
-		files[i].Name = names[i]
-	}
 	return files
+}
+
+func (t *table) output(sequence, fileBytes int64) Output {
+	return Output{Store: t.store, Schema: t.schema, Sequence: sequence, FileBytes: fileBytes, Name: func() string {
+		t.names++
+		return fmt.Sprintf("%d.parquet", t.names)
+	}}
 }
 
 func (t *table) buffer(records []record) *Buffer {

@@ -3,12 +3,16 @@ package sorted
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"iter"
 	"slices"
 
 	"github.com/parquet-go/parquet-go/format"
+
+	"sluice/core/objstore"
 )
 
 const (
@@ -21,37 +25,37 @@ const (
 
 // Output says where and how Write stores rows.
 type Output struct {
+	Store  *objstore.Store
 	Schema *Schema
-	// Create stores a new file, whose contents it gets by calling write once.
-	Create func(write func(io.Writer) error) error
+	// Name returns a name that was never used before.
+	Name func() string
 	// Sequence is copied to the files. The output of a merge gets the largest of its inputs.
 	Sequence int64
 	// FileBytes is the size from which the next row group starts a new file. 0 means 128 MiB.
 	FileBytes int64
 }
 
-// Write stores runs, which must be in the order of measure, device and time. It describes the files, without their
-// names, in the order of their creation. Without rows it creates none. After an error, the caller removes the files.
+// Write stores runs, which must be in the order of measure, device and time. Without rows it writes no file. After an
+// error it tries to remove the files that it wrote.
 func Write(ctx context.Context, out Output, runs iter.Seq2[*Run, error]) (files []File, err error) {
 	next, stop := iter.Pull2(divide(ctx, runs))
 	defer stop()
-	var e *encoder
-	for {
-		first, err, ok := next()
-		if err != nil {
-			return nil, err
-		} else if !ok {
-			return files, nil
+	e := newEncoder()
+	first, err, more := next()
+	for ; more && err == nil; first, err, more = next() {
+		w := fileWriter{Output: &out, encoder: e, file: File{Name: out.Name(), Sequence: out.Sequence}}
+		err = w.upload(ctx, first, next)
+		if files = append(files, w.file); err != nil {
+			break
 		}
-		if e == nil {
-			e = newEncoder()
-		}
-		w := fileWriter{Output: &out, encoder: e, file: File{Sequence: out.Sequence}}
-		if err := out.Create(func(to io.Writer) error { return w.writeFile(to, first, next) }); err != nil {
-			return nil, err
-		}
-		files = append(files, w.file)
 	}
+	if err == nil {
+		return files, nil
+	}
+	for _, f := range files {
+		_ = out.Store.Remove(ctx, f.Name) // otherwise it is an orphan, as after a crash
+	}
+	return nil, err
 }
 
 // groupRows is the contents of a row group.
@@ -138,9 +142,24 @@ type fileWriter struct {
 	rowGroups []format.RowGroup
 }
 
+// upload streams the file to the store.
+func (w *fileWriter) upload(ctx context.Context, rows *groupRows, next func() (*groupRows, error, bool)) error {
+	r, pipe := io.Pipe()
+	done, sum := make(chan error), sha256.New()
+	go func() {
+		_, err := w.Store.Upload(ctx, w.file.Name, r)
+		_ = r.CloseWithError(err)
+		done <- err
+	}()
+	w.to = io.MultiWriter(sum, pipe)
+	err := w.writeFile(rows, next)
+	_ = pipe.CloseWithError(err)
+	w.file.Checksum = hex.EncodeToString(sum.Sum(nil))
+	return cmp.Or(err, <-done)
+}
+
 // writeFile writes a row group, and more from next until the file is full.
-func (w *fileWriter) writeFile(to io.Writer, rows *groupRows, next func() (*groupRows, error, bool)) error {
-	w.to = to
+func (w *fileWriter) writeFile(rows *groupRows, next func() (*groupRows, error, bool)) error {
 	err := w.write([]byte(parquetMagic))
 	for more := true; more && err == nil; rows, err, more = next() {
 		if err = w.writeGroup(rows); err != nil {
