@@ -1,0 +1,198 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/fxamacker/cbor/v2"
+	"github.com/klauspost/compress/zstd"
+
+	"sluice/bridge/reading"
+	"sluice/core/objstore"
+	"sluice/core/payload"
+)
+
+const (
+	checkpointDir = "state"
+	// checkpointWindow limits the memory of the compression. Similar series are neighbours.
+	checkpointWindow = 1 << 18
+)
+
+// checkpointHead is the start of a checkpoint. The series that follow may reflect later records too, which is harmless
+// because reading a record again does not change them.
+type checkpointHead struct {
+	Counted map[partition]cursor `json:"counted"`
+	Ledger  ledger               `json:"ledger"`
+}
+
+type storedDevice struct {
+	_      struct{} `cbor:",toarray"`
+	ID     string
+	Names  [][2]string // zone and name, the current ones last
+	Series []storedSeries
+}
+
+type storedSeries struct {
+	_             struct{} `cbor:",toarray"`
+	Measure, Unit string
+	Kind          payload.Kind
+	Value         string
+	Pace          reading.Pace
+	Time          int64 // relative to Pace.Last
+	Received      int64 // relative to Pace.Last
+	From, To      uint32
+	Flags         uint8
+}
+
+func appendStored(all []storedDevice, d *device) []storedDevice {
+	out := storedDevice{ID: d.id, Series: make([]storedSeries, len(d.series))}
+	for _, n := range append(slices.Clip(d.former), d.name) {
+		out.Names = append(out.Names, [2]string{n.Zone, n.Device})
+	}
+	for i := range d.series {
+		s := &d.series[i]
+		l := s.latest()
+		out.Series[i] = storedSeries{
+			Measure: s.measure.Value(), Unit: l.Unit, Kind: l.Value.Kind(), Value: l.Value.String(), Pace: l.Pace,
+			Time: l.Time - l.Pace.Last, Received: l.Received - l.Pace.Last, From: s.from, To: s.to, Flags: s.flags,
+		}
+	}
+	return append(all, out)
+}
+
+func (d *storedDevice) restore(t *seriesTable) {
+	var names []name
+	for _, n := range d.Names {
+		names = append(names, name{n[0], n[1]})
+	}
+	former, current := names[:len(names)-1], names[len(names)-1]
+	for _, s := range d.Series {
+		l := Latest{s.value(), s.Unit, s.Time + s.Pace.Last, s.Received + s.Pace.Last, s.Pace, s.Flags&flagSeparate != 0}
+		t.restore(Series{
+			DeviceID: d.ID, Measure: s.Measure, Zone: current.Zone, Device: current.Device, Latest: l,
+			From: int64(s.From) * minuteMs, To: int64(s.To) * minuteMs, Retired: s.Flags&flagRetired != 0,
+		}, former...)
+	}
+}
+
+func (s *storedSeries) value() payload.Value {
+	switch s.Kind {
+	case payload.Text:
+		return payload.String(s.Value)
+	case payload.Boolean:
+		return payload.Bool(s.Value == "true")
+	}
+	v, _ := payload.ParseNumber(s.Value) // no number is no value
+	if f, ok := v.Float(); ok && s.Kind == payload.Number {
+		return payload.Float(f)
+	}
+	return v
+}
+
+func encodeCheckpoint(head checkpointHead, t *seriesTable) ([]byte, error) {
+	var out bytes.Buffer
+	compressed, err := zstd.NewWriter(&out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(checkpointWindow))
+	if err != nil {
+		return nil, err
+	}
+	items := cbor.NewEncoder(compressed)
+	err = items.Encode(mustJSON(head))
+	for d := range scan(t, appendStored) {
+		err = errors.Join(err, items.Encode(d))
+	}
+	err = errors.Join(err, compressed.Close())
+	return out.Bytes(), err
+}
+
+func (in *intake) decodeCheckpoint(data []byte) error {
+	plain, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	mode, err := cbor.DecOptions{UTF8: cbor.UTF8DecodeInvalid}.DecMode()
+	if err != nil {
+		return err
+	}
+	items, text, head := mode.NewDecoder(plain), []byte(nil), checkpointHead{in.counted, in.ledger}
+	if err := items.Decode(&text); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, &head); err != nil {
+		return err
+	}
+	for in.ledger = head.Ledger; ; {
+		var d storedDevice
+		if err := items.Decode(&d); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil || len(d.Names) == 0 {
+			return errors.Join(objstore.ErrCorrupt, err)
+		}
+		d.restore(in.series)
+	}
+}
+
+// checkpointPrefix is the start of the names of the checkpoints that are written while the pointer has a sequence.
+func checkpointPrefix(sequence int64) string {
+	return fmt.Sprintf("%s/%012d-", checkpointDir, sequence)
+}
+
+// putCheckpoint stores a checkpoint during a commit, and lists it in the state. The previous one becomes the fallback,
+// unless it lacks series: then the new one is stored twice.
+func (a *Archive) putCheckpoint(ctx context.Context, sequence int64, s *state, data []byte, twice bool) error {
+	names := s.Checkpoints[:min(len(s.Checkpoints), 1)]
+	if twice {
+		names = nil
+	}
+	for len(names) < 2 {
+		name, err := a.store.Put(ctx, checkpointPrefix(sequence)+strings.ToLower(rand.Text()[:8]), data)
+		if err != nil {
+			return err
+		}
+		names = append([]string{name}, names...)
+	}
+	s.Checkpoints = names
+	return nil
+}
+
+// removeCheckpoints deletes those that the state of a sequence does not list, and that no commit can list any more.
+func (a *Archive) removeCheckpoints(ctx context.Context, sequence int64, s *state) error {
+	for o, err := range a.store.AllFiles(ctx, checkpointDir) {
+		// Without other writers, the caller's lock on flushing rules out a commit in progress.
+		if err == nil && !slices.Contains(s.Checkpoints, o.Name) && (!a.shared() || o.Name < checkpointPrefix(sequence)) {
+			err = a.store.Remove(ctx, o.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readCheckpoint returns the first intact checkpoint of a state, or nil if there is none.
+func (a *Archive) readCheckpoint(ctx context.Context, s *state) (*intake, error) {
+	for i, name := range s.Checkpoints {
+		data, err := a.store.Get(ctx, name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, objstore.ErrCorrupt) {
+			return nil, err
+		}
+		if in := newIntake(a.o.Limits); err == nil && in.decodeCheckpoint(data) == nil {
+			if in.rebuilds = s.Rebuilds; i == 0 {
+				_, in.copied = in.series.size()
+			} else {
+				a.damage.noteRepaired(s.Checkpoints[0], objstore.ErrCorrupt)
+			}
+			return in, nil
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,139 @@
+package archive
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/sorted"
+)
+
+const (
+	// damageShown is how long a loss is reported after it was found, so that an alert outlasts a night.
+	damageShown = 24 * time.Hour
+	// missingMax limits the missing ranges in the pointer. Further ones widen the last of their table.
+	missingMax = 64
+)
+
+// Missing is a range of a table in which damage has destroyed rows. Other rows of the range may be intact.
+type Missing struct {
+	Table Table     `json:"table"`
+	From  int64     `json:"from"` // in milliseconds
+	To    int64     `json:"to"`   // exclusive
+	Rows  int64     `json:"rows"` // 0 if unknown
+	Cause string    `json:"cause"`
+	Found time.Time `json:"found"`
+	// Final is set once aggregates were computed again as far as finer data allows.
+	Final bool `json:"final,omitempty"`
+}
+
+func (m Missing) String() string {
+	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	rows := "some"
+	if m.Rows > 0 {
+		rows = fmt.Sprint(m.Rows)
+	}
+	return fmt.Sprintf("%s rows of %s from %s to %s (%s)", rows, m.Table, at(m.From), at(m.To), m.Cause)
+}
+
+func missingOf(t Table, d *sorted.Damage) Missing {
+	m := Missing{Table: t, From: d.MinTime / 1000, To: d.MaxTime/1000 + 1, Rows: d.Rows, Cause: d.Error()}
+	m.To += map[Table]int64{Minutes: minuteMs - 1, Hours: hourMs - 1, Days: dayMs - 1}[t] // a cell's time is its start
+	return m
+}
+
+func addMissing(all []Missing, m Missing) []Missing {
+	if slices.Contains(all, m) {
+		return all
+	}
+	for i := len(all) - 1; i >= 0 && len(all) >= missingMax; i-- {
+		if old := all[i]; old.Table == m.Table {
+			m.From, m.To, m.Rows = min(m.From, old.From), max(m.To, old.To), m.Rows+old.Rows
+			all = slices.Delete(all, i, i+1)
+			break
+		}
+	}
+	return append(all, m)
+}
+
+// suspect is a file that a read has found damaged.
+type suspect struct {
+	table     Table
+	partition iceberg.Partition
+	name      string
+}
+
+// damage has the files that wait for their repair.
+type damage struct {
+	logger *slog.Logger
+
+	mu       sync.Mutex
+	pending  map[suspect]error
+	repaired int64
+}
+
+// suspect has the upkeep verify a file, and repair it.
+func (a *Archive) suspect(t Table, p iceberg.Partition, name string, cause error) {
+	d, s := &a.damage, suspect{t, p, name}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.pending == nil {
+		d.pending = map[suspect]error{}
+	}
+	if d.pending[s] == nil {
+		d.pending[s] = cause
+		signal(a.upkeepDue)
+	}
+}
+
+func (d *damage) suspects() map[suspect]error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.pending)
+}
+
+func (d *damage) pendingIn(t Table, p iceberg.Partition) bool {
+	for s := range d.suspects() {
+		if s.table == t && s.partition == p {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *damage) dismiss(s suspect) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.pending, s)
+}
+
+// noteRepaired records damage that has cost nothing.
+func (d *damage) noteRepaired(name string, cause error) {
+	d.logger.Warn("a corrupt part of the history was restored; check the disk", "file", name, "error", cause)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.repaired++
+}
+
+func (a *Archive) missing() []Missing {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.state == nil {
+		return nil
+	}
+	return a.mu.state.Missing
+}
+
+// Damage returns an error for a day after damage has destroyed rows. The history works without them.
+func (a *Archive) Damage() error {
+	all := a.missing()
+	if len(all) == 0 || time.Since(all[len(all)-1].Found) >= damageShown {
+		return nil
+	}
+	return fmt.Errorf("corrupt parts of the history: %d; the last is %v. Check the disk; a backup has these rows, "+
+		"and `sluice readings rebuild` restores those that the topics still have", len(all), all[len(all)-1])
+}

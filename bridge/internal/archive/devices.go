@@ -1,0 +1,183 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/sorted"
+	"sluice/core/inventory"
+	"sluice/core/objstore"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+)
+
+// listInterval is the least time between two versions of the table of devices, which is written whole.
+const listInterval = 5 * time.Minute
+
+// deviceRow is a row of the table of devices.
+type deviceRow struct {
+	DeviceID    string   `parquet:"device_id,id(1)"`
+	FamilyID    string   `parquet:"family_id,id(2)"`
+	Name        string   `parquet:"name,id(3)"`
+	DisplayName string   `parquet:"display_name,optional,id(4)"`
+	Zone        string   `parquet:"zone,optional,dict,id(5)"`
+	Place       string   `parquet:"place,optional,dict,id(6)"`
+	Model       string   `parquet:"model,optional,dict,id(7)"`
+	State       string   `parquet:"state,optional,dict,id(8)"`
+	Latitude    *float64 `parquet:"latitude,optional,id(9)"`
+	Longitude   *float64 `parquet:"longitude,optional,id(10)"`
+	Tags        string   `parquet:"tags,optional,id(11)"`
+}
+
+var deviceFields = []iceberg.Field{
+	{ID: 1, Name: "device_id", Type: iceberg.String, Required: true, Doc: "The id in the other tables"},
+	{ID: 2, Name: "family_id", Type: iceberg.String, Required: true, Doc: "The id after merges and replacements"},
+	{ID: 3, Name: "name", Type: iceberg.String, Required: true},
+	{ID: 4, Name: "display_name", Type: iceberg.String},
+	{ID: 5, Name: "zone", Type: iceberg.String},
+	{ID: 6, Name: "place", Type: iceberg.String, Doc: "Levels separated by slashes; the first is the zone"},
+	{ID: 7, Name: "model", Type: iceberg.String},
+	{ID: 8, Name: "state", Type: iceberg.String, Doc: "In the device registry; null if it is not registered"},
+	{ID: 9, Name: "latitude", Type: iceberg.Double},
+	{ID: 10, Name: "longitude", Type: iceberg.Double},
+	{ID: 11, Name: "tags", Type: iceberg.String, Doc: "A JSON object"},
+}
+
+// deviceListing is what the table of devices was last derived from.
+type deviceListing struct {
+	series   *seriesTable
+	shape    int64
+	mappings *decode.Decoder
+	changes  int64  // of the registry
+	contents string // as in the state
+}
+
+// joinDevice adds the registry's attributes to a row, which has the names of the device's last reading.
+func joinDevice(mappings *decode.Decoder, row deviceRow) deviceRow {
+	registry := inventory.Of(mappings)
+	r := payload.Reading{DeviceID: row.DeviceID, Zone: row.Zone, Device: row.Name}
+	if !registry.Rejoin(mappings.Devices(), &r) {
+		mappings.Devices().Apply(&r)
+	}
+	d, _ := registry.Device(row.DeviceID)
+	row.FamilyID, row.Name, row.DisplayName, row.Zone = cmp.Or(d.ID, row.DeviceID), r.Device, r.Name, r.Zone
+	row.Place, row.Model, row.State = cmp.Or(d.Place, r.Zone), d.Model, d.State
+	if r.Position != nil {
+		row.Latitude, row.Longitude = &r.Position.Lat, &r.Position.Lon
+	}
+	if len(d.Tags) > 0 {
+		row.Tags = string(mustJSON(d.Tags))
+	}
+	return row
+}
+
+// listDevices replaces the table of devices if it has changed.
+func (a *Archive) listDevices(ctx context.Context, v *View) (bool, error) {
+	mappings := a.o.Mappings.Decoder()
+	registry := inventory.Of(mappings)
+	count, shape := v.table.size()
+	now := deviceListing{v.table, shape, mappings, registry.Changes(), v.state.Devices}
+	if count == 0 || registry.Loading() || now == a.listed || now.contents != "" && time.Since(a.listedAt) < listInterval {
+		return false, nil
+	}
+	data, rows, err := encodeDevices(v.table, mappings)
+	if err != nil {
+		return false, err
+	}
+	if now.contents = objstore.Sum(data); now.contents != v.state.Devices {
+		f, err := v.batch.Put(ctx, string(Devices), 0, data)
+		if err != nil {
+			return false, err
+		}
+		f.Rows = rows
+		if err := a.commit(ctx, v, change{edit: func(tx *iceberg.Tx, s *state) error {
+			old, err := tx.Files(ctx, string(Devices), 0)
+			tx.Remove(string(Devices), old...)
+			tx.Add(string(Devices), f)
+			s.Devices = now.contents
+			return err
+		}}); err != nil {
+			return false, err
+		}
+	}
+	a.listed, a.listedAt = now, time.Now()
+	return false, nil
+}
+
+func encodeDevices(t *seriesTable, mappings *decode.Decoder) (data []byte, rows int64, err error) {
+	type named struct {
+		id string
+		name
+	}
+	all := slices.SortedFunc(scan(t, func(all []named, d *device) []named { return append(all, named{d.id, d.name}) }),
+		func(a, b named) int { return strings.Compare(a.id, b.id) })
+	var out bytes.Buffer
+	w := parquet.NewGenericWriter[deviceRow](&out, parquet.Compression(&parquet.Zstd),
+		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain))
+	for _, d := range all {
+		row := joinDevice(mappings, deviceRow{DeviceID: d.id, Zone: d.Zone, Name: d.Device})
+		if _, err := w.Write([]deviceRow{row}); err != nil {
+			return nil, 0, err
+		}
+	}
+	err = w.Close()
+	return out.Bytes(), int64(len(all)), err
+}
+
+// recoverSeries finds the series in the tables after all checkpoints were lost. Their current values and units return
+// with their next readings.
+func (a *Archive) recoverSeries(ctx context.Context, v *View, into *seriesTable) error {
+	names, err := a.storedNames(ctx, v)
+	if err != nil {
+		return err
+	}
+	for _, t := range []Table{Days, Readings} { // Days has every series that was rolled up
+		files, err := v.files(ctx, t, 0, forever)
+		if err != nil {
+			return err
+		}
+		for _, f := range files {
+			if t == Readings && !f.fresh {
+				continue
+			}
+			from, to := f.MinTime/1000, min(f.MaxTime/1000+dayMs, time.Now().Add(aheadMax).UnixMilli())
+			err := a.reader.Keys(ctx, v.query(t, []file{f}, 0, forever), func(measure, id string) {
+				n := cmp.Or(names[id], name{Device: id})
+				into.restore(Series{DeviceID: id, Measure: measure, Zone: n.Zone, Device: n.Device, From: from, To: to})
+			})
+			if _, damaged := errors.AsType[*sorted.Damage](err); err != nil && !damaged {
+				return err
+			}
+		}
+	}
+	a.damage.noteRepaired(checkpointDir, errors.New("no checkpoint is intact; the series were read from the tables"))
+	return nil
+}
+
+// storedNames returns the names in the table of devices by id, unless that is damaged.
+func (a *Archive) storedNames(ctx context.Context, v *View) (map[string]name, error) {
+	files, err := v.filesOf(ctx, Devices, 0)
+	if len(files) == 0 {
+		return nil, err
+	}
+	var data bytes.Buffer
+	if err := a.tables.Load().Copy(ctx, &data, files[0].entry()); errors.Is(err, iceberg.ErrDamaged) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	rows, err := parquet.Read[deviceRow](bytes.NewReader(data.Bytes()), int64(data.Len()))
+	names := map[string]name{}
+	for _, row := range rows {
+		names[row.DeviceID] = name{row.Zone, row.Name}
+	}
+	return names, err
+}

@@ -1,0 +1,352 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/sorted"
+	"sluice/bridge/position"
+)
+
+const (
+	clientID = "sluice-history"
+	// pollTime is how long the backlog and the health may be out of date on quiet topics.
+	pollTime = time.Second
+)
+
+// source is the uncommitted readings of a partition.
+type source struct {
+	committed cursor
+	read      position.Position // after the last poll
+	// logs has one element for each generation since the committed one.
+	logs []*log
+}
+
+// log is the buffered readings of one generation of a partition.
+type log struct {
+	generation uint32
+	rows       *sorted.Buffer
+	from       int64 // the rows below this offset are committed
+	first      int64 // the offset of the first record that was taken, or -1
+	end        int64 // where reading stopped, once there is a later generation
+}
+
+func newLog(generation uint32, from int64) *log {
+	return &log{generation: generation, rows: sorted.NewBuffer(sorted.Readings), from: from, first: -1}
+}
+
+func (s *source) current() *log { return s.logs[len(s.logs)-1] }
+
+// adopt drops the readings that a committed position covers. It reports false if that position does not lie on the
+// path that this bridge has read, as when another has seen the topic being recreated.
+func (s *source) adopt(c cursor) bool {
+	i := slices.IndexFunc(s.logs, func(l *log) bool { return l.generation == c.Generation })
+	switch {
+	case c == s.committed:
+		return true
+	case i < 0 || c.Next < s.logs[i].from:
+		return false
+	case i < len(s.logs)-1 && c.Next > s.logs[i].end:
+		return false
+	case i == len(s.logs)-1 && s.read.TopicID != "" && s.read.TopicID != c.TopicID:
+		return false
+	}
+	s.committed, s.logs = c, slices.Delete(s.logs, 0, i)
+	s.logs[0].from = c.Next
+	s.logs[0].rows.Drop(c.Next)
+	return true
+}
+
+func (a *Archive) sourceLocked(p partition) *source {
+	if a.mu.sources[p] == nil {
+		a.mu.sources[p] = &source{logs: []*log{newLog(0, 0)}}
+	}
+	return a.mu.sources[p]
+}
+
+// snapshotLocked returns the latest commit that this process knows, and brings the buffers in line with it.
+func (a *Archive) snapshotLocked() (*iceberg.Snapshot, error) {
+	if a.mu.state == nil {
+		return nil, errNotLoaded
+	}
+	snapshot := a.tables.Load().Snapshot()
+	if bytes.Equal(snapshot.State(), a.mu.encoded) {
+		return snapshot, nil
+	}
+	s, err := decodeState(snapshot.State())
+	if err != nil {
+		snapshot.Close()
+		return nil, err
+	}
+	a.mu.state, a.mu.encoded = s, snapshot.State()
+	for p := range s.Positions {
+		a.sourceLocked(p)
+	}
+	consistent := s.Version > 0 && s.Rebuilds == a.mu.intake.rebuilds
+	for p, source := range a.mu.sources {
+		consistent = consistent && source.adopt(s.Positions[p])
+	}
+	if !consistent {
+		a.restartLocked()
+	}
+	a.changed.Notify()
+	return snapshot, nil
+}
+
+// restartLocked discards all uncommitted readings. The reader fetches them again.
+func (a *Archive) restartLocked() {
+	a.mu.restart = true
+	clear(a.mu.sources)
+}
+
+// sync adopts the latest commit that this process knows.
+func (a *Archive) sync() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	snapshot, err := a.snapshotLocked()
+	if err == nil {
+		snapshot.Close()
+	}
+	return err
+}
+
+func (a *Archive) runReader(ctx context.Context) {
+	for ctx.Err() == nil {
+		if a.restarting() {
+			err := a.load(ctx)
+			if a.disk.Set(err); err != nil {
+				a.disk.Wait(ctx)
+				continue
+			}
+		}
+		reader := a.o.Feed.Open(feed.ReaderOptions{
+			ClientID: clientID, Topics: a.o.Topics, Log: a.events, Health: &a.source, Stored: a.positions(),
+			Reset: a.reset,
+		})
+		for ctx.Err() == nil && !a.restarting() {
+			if changed := a.changed.Wait(); a.full() {
+				await(ctx, changed, pollTime)
+				continue
+			}
+			reader.Poll(ctx, pollTime, a.take)
+			a.polled(reader.Positions(), reader.Backlog())
+		}
+		reader.Close()
+	}
+}
+
+func (a *Archive) restarting() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.mu.restart
+}
+
+// positions returns where the reader starts.
+func (a *Archive) positions() map[position.Partition]position.Position {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := map[position.Partition]position.Position{}
+	for p, s := range a.mu.sources {
+		all[position.Partition(p)] = s.read
+	}
+	return all
+}
+
+// load prepares the reader to start from the committed positions. It creates the history in an empty location.
+func (a *Archive) load(ctx context.Context) error {
+	encoded, err := a.prepare(ctx)
+	if err != nil {
+		return fmt.Errorf("open the history in %s: %w", a.store, err)
+	}
+	s, err := decodeState(encoded)
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	in, fresh := a.mu.intake, a.mu.state == nil || a.mu.intake.rebuilds != s.Rebuilds
+	a.mu.Unlock()
+	if fresh {
+		if in, err = a.loadIntake(ctx, s); err != nil {
+			return fmt.Errorf("open the history in %s: %w", a.store, err)
+		}
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.sources = map[partition]*source{}
+	for p, c := range s.Positions {
+		source := &source{committed: c, read: c.Position, logs: []*log{newLog(c.Generation, c.Next)}}
+		switch counted := in.counted[p]; {
+		case counted.Generation == c.Generation && counted.Next >= c.Next:
+		case counted.Generation == c.Generation && fresh:
+			source.read = counted.Position // the checkpoint's writer was behind another bridge
+		default:
+			in.counted[p], in.ledger.Unknown = c, time.Now().UnixMilli()
+		}
+		a.mu.sources[p] = source
+	}
+	if fresh {
+		a.mu.loads++
+	}
+	a.mu.state, a.mu.encoded, a.mu.intake, a.mu.restart = s, encoded, in, false
+	a.changed.Notify()
+	signal(a.upkeepDue)
+	return nil
+}
+
+// prepare defines the tables and the first state unless they exist, and returns the state.
+func (a *Archive) prepare(ctx context.Context) ([]byte, error) {
+	w := a.tables.Load()
+	if w == nil {
+		var err error
+		if w, err = iceberg.Open(ctx, a.store, iceberg.Options{Repaired: a.damage.noteRepaired}); err != nil {
+			return nil, err
+		}
+		a.tables.Store(w)
+	}
+	err := a.update(ctx, func(tx *iceberg.Tx, s *state) error {
+		defineTables(tx)
+		if s.Version > 0 {
+			return nil
+		}
+		in := newIntake(a.o.Limits)
+		if err := a.beginMigration(s, in); err != nil {
+			return err
+		}
+		s.Version = stateVersion
+		data, err := encodeCheckpoint(checkpointHead{s.Positions, in.ledger}, in.series)
+		if err != nil {
+			return err
+		}
+		return a.putCheckpoint(ctx, tx.Sequence(), s, data, true)
+	})
+	snapshot := w.Snapshot()
+	defer snapshot.Close()
+	if len(snapshot.State()) > 0 && !errors.Is(err, iceberg.ErrNewer) {
+		err = nil // a history that cannot be written can still be queried
+	}
+	return snapshot.State(), err
+}
+
+// loadIntake reads a checkpoint, or else recovers the series from the tables.
+func (a *Archive) loadIntake(ctx context.Context, s *state) (*intake, error) {
+	in, err := a.readCheckpoint(ctx, s)
+	if in != nil || err != nil {
+		return in, err
+	}
+	w := a.tables.Load()
+	if err := w.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	snapshot := w.Snapshot()
+	defer snapshot.Close()
+	if now, err := decodeState(snapshot.State()); err != nil || !slices.Equal(now.Checkpoints, s.Checkpoints) {
+		return nil, errors.Join(errOutdated, err) // another bridge has replaced them
+	}
+	in = newIntake(a.o.Limits)
+	in.counted, in.rebuilds, in.ledger.Unknown = maps.Clone(s.Positions), s.Rebuilds, time.Now().UnixMilli()
+	return in, a.recoverSeries(ctx, &View{a: a, snapshot: snapshot, state: s}, in.series)
+}
+
+// update commits what change does to the transaction and to the state, which it may be called with several times.
+func (a *Archive) update(ctx context.Context, change func(*iceberg.Tx, *state) error) error {
+	return a.tables.Load().Commit(ctx, func(tx *iceberg.Tx) error {
+		s, err := decodeState(tx.State())
+		if err == nil {
+			err = change(tx, s)
+		}
+		if err == nil {
+			tx.SetState(mustJSON(s))
+		}
+		return err
+	})
+}
+
+// enterPoll keeps flushes out until polled, because until then the buffers are ahead of the positions.
+func (a *Archive) enterPoll() {
+	if !a.inPoll {
+		a.delivering <- struct{}{}
+		a.inPoll = true
+	}
+}
+
+// reset begins a new generation of a partition whose offsets now mean other records.
+func (a *Archive) reset(p position.Partition) {
+	a.enterPoll()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.restart {
+		return
+	}
+	s := a.sourceLocked(partition(p))
+	if s.read.Next < s.current().from { // only the committed position's trail can tell what is new
+		a.restartLocked()
+		return
+	}
+	s.current().end = s.read.Next
+	s.logs = append(s.logs, newLog(1+rand.Uint32N(math.MaxUint32), 0))
+}
+
+func (a *Archive) take(r *feed.Record) {
+	a.enterPoll()
+	if r.Mappings != a.mappings {
+		a.mappings = r.Mappings
+		a.omissions.Reset()
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.restart {
+		return
+	}
+	p := partition{r.Topic, r.Partition}
+	in, l := a.mu.intake, a.sourceLocked(p).current()
+	if l.first < 0 {
+		l.first = r.Offset
+	}
+	into := l.rows
+	if r.Offset < l.from {
+		into = nil
+	}
+	entry, omitted := in.take(r, math.MinInt64, into, &a.mu.counts)
+	if counted := in.counted[p]; counted.Generation != l.generation || r.Offset >= counted.Next {
+		in.ledger.add(in.ledger.hourOf(r.Record), entry)
+	}
+	if omitted != nil {
+		a.omissions.Add(r.Message, r.Result, omitted.Error(), r.Now)
+	}
+}
+
+// polled takes the positions after the records of a poll.
+func (a *Archive) polled(positions map[position.Partition]position.Position, backlog int64) {
+	a.enterPoll()
+	defer func() { a.inPoll = false; <-a.delivering }()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.backlog = backlog; a.mu.restart {
+		return
+	}
+	for name, at := range positions {
+		s := a.sourceLocked(partition(name))
+		s.read = at
+		now := cursor{at, s.current().generation}
+		if c := s.committed; c.Generation == now.Generation && c.TopicID != "" && at.TopicID != "" && c.TopicID != at.TopicID {
+			a.restartLocked() // another bridge has committed the partition's first position, in another topic
+			return
+		}
+		if counted := a.mu.intake.counted[partition(name)]; counted.Generation != now.Generation || counted.Next <= at.Next {
+			a.mu.intake.counted[partition(name)] = now
+		}
+	}
+	if own, all, limit := a.bufferedLocked(); own >= limit || all >= takeOverFactor*limit {
+		signal(a.flushDue)
+	}
+}

@@ -1,0 +1,262 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/sorted"
+)
+
+const (
+	// upkeepInterval is the time between rounds of the upkeep. A flush or damage starts one sooner.
+	upkeepInterval = time.Minute
+	// turnTime is how long one task may repeat before the others get their turn.
+	turnTime = 10 * time.Second
+	// closeDelay is how long after its end a partition still gets many rows.
+	closeDelay = 2 * time.Hour
+	// readerGrace is how long replaced files stay for other programs, other bridges and backups.
+	readerGrace = 30 * time.Minute
+	// collectInterval is the time between searches for files that no commit has listed.
+	collectInterval = dayLength
+)
+
+// task does a limited amount of work on a view, and reports whether there may be more.
+type task struct {
+	name string
+	run  func(context.Context, *View) (more bool, err error)
+	when func(*View) bool // nil is always
+}
+
+// tasks lists the upkeep. Deleting replaced files comes first because it needs no space.
+func (a *Archive) tasks() []task {
+	keeper := func(v *View) bool { return a.keeper(v.state) == a.o.Member }
+	settled := func(v *View) bool { return keeper(v) && v.state.Migration == nil }
+	notRebuilding := func(v *View) bool { return keeper(v) || a.keeper(v.state) != v.state.Rebuilder }
+	return []task{
+		{"delete replaced files", a.deleteReplaced, keeper},
+		{"repair damage", a.repair, notRebuilding},
+		{"migrate history.db", a.migrate, nil},
+		{"compute aggregates", func(ctx context.Context, v *View) (bool, error) { return a.rollUp(ctx, v, false) }, settled},
+		{"apply the retention", a.expire, settled},
+		{"measure the size", a.forecast, nil},
+		{"free space", a.freeSpace, settled},
+		{"merge files", a.merge, settled},
+		{"write the devices table", a.listDevices, keeper},
+		{"delete unused files", a.collect, keeper},
+		{"find the oldest rows", a.findOldest, nil},
+		{"forget series", a.forget, nil},
+	}
+}
+
+func (a *Archive) runUpkeep(ctx context.Context) {
+	for next := time.Now(); ctx.Err() == nil; {
+		if a.rebuildRequested() {
+			a.upkept.Set(a.serveRequest(ctx))
+		}
+		if !time.Now().Before(next) && !a.restarting() {
+			more, err := a.upkeep(ctx)
+			if ctx.Err() != nil {
+				return
+			}
+			switch a.upkept.Set(err); {
+			case more:
+				continue
+			case err != nil:
+				next = time.Now().Add(flushTick)
+			default:
+				next = time.Now().Add(upkeepInterval)
+			}
+		}
+		select {
+		case <-a.upkeepDue:
+			next = time.Now()
+		case <-time.After(requestInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// upkeep gives each task a turn. One that fails does not hold up the others.
+func (a *Archive) upkeep(ctx context.Context) (more bool, failed error) {
+	for _, t := range a.tasks() {
+		again := true
+		for start := time.Now(); again && time.Since(start) < turnTime && ctx.Err() == nil; {
+			again = false
+			err := a.writing(ctx, func(v *View) (err error) {
+				if t.when == nil || t.when(v) {
+					again, err = t.run(ctx, v)
+				}
+				return err
+			})
+			if again = again && err == nil; err != nil && !errors.Is(err, errOutdated) {
+				failed = errors.Join(failed, fmt.Errorf("%s in %s: %w", t.name, a.store, err))
+			}
+		}
+		more = more || again
+	}
+	return more, failed
+}
+
+func (a *Archive) deleteReplaced(ctx context.Context, _ *View) (bool, error) {
+	grace := readerGrace
+	if a.tight() || a.diskFree() < a.tables.Load().Usage().Expiring {
+		grace = 0
+	}
+	return false, a.tables.Load().Expire(ctx, grace)
+}
+
+func (a *Archive) collect(ctx context.Context, _ *View) (bool, error) {
+	if !a.collected.IsZero() && time.Since(a.collected) < collectInterval {
+		return false, nil
+	}
+	var grace time.Duration
+	if a.shared() {
+		grace = time.Hour
+	}
+	err := a.tables.Load().Collect(ctx, grace)
+	if err == nil {
+		a.collected = time.Now()
+	}
+	return false, err
+}
+
+// forget drops the series that have no rows any more.
+func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
+	oldest := time.Now().Add(-a.o.Limits.Days).UnixMilli()
+	outdated := func(_ *device, s *series) bool { return max(s.last, int64(s.to)*minuteMs) < oldest }
+	for range scan(v.table, func(found []bool, d *device) []bool { // without stopping ingestion
+		for i := range d.series {
+			if outdated(d, &d.series[i]) {
+				return append(found, true)
+			}
+		}
+		return found
+	}) {
+		v.table.prune(outdated)
+		break
+	}
+	return false, nil
+}
+
+// expire deletes the oldest partition that is past its retention.
+func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
+	for _, t := range sortedTables {
+		before := max(v.Expired(t), time.Now().Add(-a.o.Limits.retention(t)).UnixMilli())
+		p, ok, err := v.oldest(ctx, t, before)
+		if err != nil {
+			return false, err
+		}
+		if ok {
+			return a.drop(ctx, v, t, p, true)
+		}
+	}
+	return false, nil
+}
+
+// oldest returns a table's first partition, if that ends at or before a time.
+func (v *View) oldest(ctx context.Context, t Table, before int64) (iceberg.Summary, bool, error) {
+	partitions, err := v.partitions(ctx, t)
+	if len(partitions) == 0 {
+		return iceberg.Summary{}, false, err
+	}
+	_, end := t.bounds(partitions[0].Partition)
+	return partitions[0], end <= before, err
+}
+
+// drop takes a step towards deleting a partition. Readings are first rolled up, and replaced by their minutes if
+// withMinutes is set and those are still to be kept.
+func (a *Archive) drop(ctx context.Context, v *View, t Table, p iceberg.Summary, withMinutes bool) (bool, error) {
+	files, err := v.filesOf(ctx, t, p.Partition)
+	if err != nil || len(files) == 0 {
+		return false, err
+	}
+	_, end := t.bounds(p.Partition)
+	// Readings that keep arriving must not prevent the deletion: a rollup adds them to the cells afterwards.
+	if files[0].fresh || p.Flags&flagFresh != 0 && end < time.Now().UnixMilli() {
+		return a.rollUp(ctx, v, true)
+	}
+	files = slices.DeleteFunc(files, func(f file) bool { return f.fresh })
+	var c change
+	withMinutes = withMinutes && end > max(v.Expired(Minutes), time.Now().Add(-a.o.Limits.Minutes).UnixMilli())
+	if t == Readings && withMinutes {
+		if c, err = a.keepMinutes(ctx, v, files); err != nil {
+			return false, err
+		}
+	}
+	c.remove = append(c.remove, files...)
+	c.edit = func(_ *iceberg.Tx, s *state) error {
+		if s.Expired[t] = max(s.Expired[t], end); t == Readings && !withMinutes {
+			s.Expired[Minutes] = max(s.Expired[Minutes], end)
+		}
+		s.Missing = slices.DeleteFunc(s.Missing, func(m Missing) bool {
+			return m.Table == t && m.To <= end && time.Since(m.Found) >= damageShown
+		})
+		return nil
+	}
+	return true, a.commit(ctx, v, c)
+}
+
+// merge replaces some small files of a partition by a larger one.
+func (a *Archive) merge(ctx context.Context, v *View) (bool, error) {
+	room := min(a.o.Limits.Size-a.used(), a.diskFree()/2)
+	for _, t := range sortedTables {
+		partitions, err := v.partitions(ctx, t)
+		if err != nil {
+			return false, err
+		}
+		for _, p := range slices.Backward(partitions) {
+			if p.Files < 2 || a.damage.pendingIn(t, p.Partition) {
+				continue
+			}
+			inputs, err := v.planMerge(ctx, t, p.Partition)
+			if _, bytes := totals(inputs); err != nil {
+				return false, err
+			} else if len(inputs) > 0 && bytes < room {
+				return true, a.mergeFiles(ctx, v, inputs)
+			}
+		}
+	}
+	return false, nil
+}
+
+// planMerge returns consecutive files that are rolled up, or nil.
+func (v *View) planMerge(ctx context.Context, t Table, p iceberg.Partition) ([]file, error) {
+	files, err := v.filesOf(ctx, t, p)
+	if i := slices.IndexFunc(files, func(f file) bool { return f.fresh }); i >= 0 {
+		fresh := files[i].Sequence
+		files = slices.DeleteFunc(files, func(f file) bool { return f.Sequence >= fresh })
+	}
+	_, end := t.bounds(p)
+	planned := sorted.Plan(sortedFiles(files), time.Since(time.UnixMilli(end)) > closeDelay)
+	return slices.DeleteFunc(files, func(f file) bool {
+		return !slices.ContainsFunc(planned, func(other sorted.File) bool { return other.Sequence == f.Sequence })
+	}), err
+}
+
+func (a *Archive) mergeFiles(ctx context.Context, v *View, inputs []file) error {
+	like := inputs[len(inputs)-1]
+	like.spans = spansOf(inputs).encode()
+	merged, err := v.rewrite(ctx, like, inputs, 0, forever)
+	if err != nil {
+		return err
+	}
+	return a.commit(ctx, v, change{add: merged, remove: inputs, sameRows: true})
+}
+
+// rewrite writes the rows of some files in a range to new files, as write does. After damage it returns errOutdated, and
+// the repair comes first.
+func (v *View) rewrite(ctx context.Context, like file, files []file, from, to int64) ([]file, error) {
+	q := v.query(like.table, files, from, to)
+	report := q.Damaged
+	q.Damaged = nil
+	written, err := v.write(ctx, like, v.a.reader.Scan(ctx, q))
+	if d, ok := errors.AsType[*sorted.Damage](err); ok {
+		report(d)
+		return nil, errors.Join(errOutdated, err)
+	}
+	return written, err
+}
