@@ -1,0 +1,175 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/position"
+	"sluice/core/vfs"
+)
+
+// harms are the kinds of damage. A result of nil removes the file.
+var harms = []func([]byte) []byte{
+	func(b []byte) []byte { b[min(len(b)/2, 60)] ^= 4; return b },
+	func(b []byte) []byte { return b[:len(b)/2] },
+	func(b []byte) []byte { clear(b); return b },
+	func([]byte) []byte { return nil },
+}
+
+// harm damages a file of the location, and starts the archive again.
+func (r *rig) harm(name string, how func([]byte) []byte) {
+	r.t.Helper()
+	name = path.Join(r.o.Dir, DirName, name)
+	data, err := vfs.ReadFile(r.o.FS, name)
+	must(r.t, err)
+	if data = how(data); data == nil {
+		must(r.t, r.o.FS.Remove(name))
+	} else {
+		must(r.t, vfs.WriteFile(r.o.FS, name, data))
+	}
+	r.kill()
+}
+
+func TestAnyDamagedFileCostsNothingWhileTheTopicHasIt(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		l, mem := newTopic(), vfs.NewMem()
+		whole := newRig(t, l, Options{FS: mem})
+		want := scatter(l, rand.New(rand.NewPCG(1, 1)), 40)
+		whole.save()
+		whole.settle()
+		must(t, whole.tables.Load().Expire(t.Context(), 0))
+		i := 0
+		for o, err := range whole.store.Files(t.Context(), "") {
+			must(t, err)
+			r := newRig(t, l, Options{FS: mem.CrashClone(nil)})
+			r.harm(o.Name, harms[i%len(harms)])
+			r.readings() // finds the damage
+			r.settle()
+			r.save()
+			if r.expectReadings(want...); r.Damage() != nil || r.Health() != nil {
+				t.Errorf("after harm %d to %s: %v, %v", i%len(harms), o.Name, r.Damage(), r.Health())
+			}
+			i++
+		}
+	})
+}
+
+// The file is the result of merging, and other files have earlier and later records of its day.
+func TestMergedFileIsRestoredOnce(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		random, l := rand.New(rand.NewPCG(2, 1)), newTopic()
+		r := newRig(t, l, Options{})
+		var want []string
+		for i := range 4 {
+			if i == 3 {
+				r.settle()
+			}
+			want = append(want, scatter(l, random, 30)...)
+			r.save()
+		}
+		for _, how := range harms {
+			r.harm(r.filesIn(Readings)[0].Name, how)
+			v := r.view()
+			for range v.Readings(t.Context(), nil, nil, 0, forever, nil) {
+			}
+			equal(t, "ranges that the query names", len(v.Missing(Readings, 0, forever)), 1)
+			v.Close()
+			r.settle()
+			r.expectReadings(want...)
+			equal(t, "repaired parts", r.Status().Repaired, 1)
+		}
+	})
+}
+
+func TestLostRowsAreNamed(t *testing.T) {
+	for kept := range 2 { // records of the damaged file that the topic still has
+		atNoon(t, func(t *testing.T) {
+			l := newTopic()
+			r := newRig(t, l, Options{})
+			l.add("a/1/t", 1, ago(50))
+			l.add("b/1/t", 2, ago(25))
+			l.add("b/1/t", 3, ago(24))
+			l.add("a/1/t", 4, noon)
+			r.save()
+			r.settle()
+			l.records = l.records[3-kept:]
+			r.harm(r.filesIn(Readings)[1].Name, harms[0])
+			r.readings()
+			r.settle()
+			r.kill()
+			want := []string{"a/1 t 01T10:00 1", "a/1 t 03T12:00 4", "b/1 t 02T12:00 3"}
+			r.expectReadings(want[:2+kept]...)
+			named := fmt.Sprintf("%d rows of readings from 2026-07-02T11:00:00Z to 2026-07-02T12:00:00Z", 2-kept)
+			if err := r.Damage(); err == nil || !strings.Contains(err.Error(), named) || r.Health() != nil {
+				t.Errorf("the alert is %v, and the health %v", err, r.Health())
+			}
+			v := r.view()
+			defer v.Close()
+			equal(t, "ranges of that day", len(v.Missing(Readings, ago(30).UnixMilli(), forever)), 1)
+			equal(t, "ranges of the next day", len(v.Missing(Readings, ago(12).UnixMilli(), forever)), 0)
+			time.Sleep(damageShown)
+			must(t, r.Damage())
+		})
+	}
+}
+
+type unreachable struct{ *topic }
+
+var errUnreachable = errors.New("no broker")
+
+func (unreachable) Held(context.Context, ...string) (map[position.Partition]feed.Range, error) {
+	return nil, errUnreachable
+}
+
+func TestRepairWaitsForTheCluster(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		r.topic.add("a/1/t", 1, noon)
+		r.save()
+		r.harm(r.filesIn(Readings)[0].Name, harms[2])
+		r.topics = unreachable{}
+		r.readings()
+		if _, err := r.upkeep(t.Context()); !errors.Is(err, errUnreachable) {
+			t.Errorf("the upkeep returns %v", err)
+		}
+		r.topics = r.topic
+		r.settle()
+		r.expectReadings("a/1 t 03T12:00 1")
+	})
+}
+
+func TestSeriesAreRecoveredWithoutCheckpoints(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		r.topic.add("city/north/noise/7", 1, noon)
+		r.save()
+		r.settle()
+		r.topic.add("city/north/t/7", 2, noon)
+		r.save()
+		must(t, r.o.FS.RemoveAll("data/history/state"))
+		r.kill()
+		r.expectReadings("7 noise 03T12:00 1", "7 t 03T12:00 2")
+		if r.Catalog().DeviceID("north", "7") == "" {
+			t.Error("the device has lost its zone")
+		}
+	})
+}
+
+func TestHistoryOfALaterRelease(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		must(t, r.update(t.Context(), func(_ *iceberg.Tx, s *state) error { s.Version++; return nil }))
+		must(t, r.Close())
+		if _, err := Open(r.o); !errors.Is(err, ErrNewer) {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
