@@ -3,11 +3,8 @@ package archive
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io"
 	"iter"
 	"time"
 
@@ -91,12 +88,11 @@ type file struct {
 	partition iceberg.Partition
 	fresh     bool   // it has readings that are not rolled up yet
 	spans     string // encoded
-	checksum  string
 }
 
 func fileOf(t Table, e iceberg.File) file {
 	f := file{table: t, partition: e.Partition, fresh: e.Flags&flagFresh != 0, spans: e.Properties[propertySpans]}
-	f.Name, f.Size, f.Rows, f.checksum, f.Sequence = e.Name, e.Bytes, e.Rows, e.Checksum, e.Sequence
+	f.Name, f.Size, f.Rows, f.Checksum, f.Sequence = e.Name, e.Bytes, e.Rows, e.Checksum, e.Sequence
 	f.MinMeasure, f.MaxMeasure, _ = e.Strings(fieldMeasure)
 	f.MinDevice, f.MaxDevice, _ = e.Strings(fieldDevice)
 	f.MinTime, f.MaxTime, _ = e.Longs(fieldTime)
@@ -106,7 +102,7 @@ func fileOf(t Table, e iceberg.File) file {
 // entry returns the file as its table lists it.
 func (f file) entry() iceberg.File {
 	e := iceberg.File{
-		Name: f.Name, Partition: f.partition, Bytes: f.Size, Rows: f.Rows, Checksum: f.checksum, Sequence: f.Sequence,
+		Name: f.Name, Partition: f.partition, Bytes: f.Size, Rows: f.Rows, Checksum: f.Checksum, Sequence: f.Sequence,
 		Bounds: []iceberg.Bound{
 			iceberg.StringBound(fieldMeasure, f.MinMeasure, f.MaxMeasure),
 			iceberg.StringBound(fieldDevice, f.MinDevice, f.MaxDevice), iceberg.LongBound(fieldTime, f.MinTime, f.MaxTime),
@@ -144,35 +140,14 @@ func totals(files []file) (rows, bytes int64) {
 
 // write stores runs in new files with the table, partition, Sequence, fresh and spans of like.
 func (v *View) write(ctx context.Context, like file, runs iter.Seq2[*sorted.Run, error]) (files []file, err error) {
-	create := func(write func(io.Writer) error) (err error) {
-		like.Name = v.batch.Name(string(like.table), like.partition)
-		like.checksum, err = v.a.upload(ctx, like.Name, write)
+	written, err := sorted.Write(ctx, sorted.Output{
+		Store: v.a.store, Schema: like.table.schema(), Sequence: like.Sequence,
+		Name: func() string { return v.batch.Name(string(like.table), like.partition) },
+	}, runs)
+	for _, like.File = range written {
 		files = append(files, like)
-		return err
 	}
-	written, err := sorted.Write(ctx, sorted.Output{Schema: like.table.schema(), Sequence: like.Sequence, Create: create}, runs)
-	if err != nil {
-		return nil, err
-	}
-	for i, f := range written {
-		f.Name = files[i].Name
-		files[i].File = f
-	}
-	return files, nil
-}
-
-// upload stores what write produces, and returns its checksum.
-func (a *Archive) upload(ctx context.Context, name string, write func(io.Writer) error) (string, error) {
-	from, to := io.Pipe()
-	uploaded, sum := make(chan error, 1), sha256.New()
-	go func() {
-		_, err := a.store.Upload(ctx, name, from)
-		_ = from.CloseWithError(err)
-		uploaded <- err
-	}()
-	err := write(io.MultiWriter(to, sum))
-	_ = to.CloseWithError(err)
-	return hex.EncodeToString(sum.Sum(nil)), cmp.Or(err, <-uploaded)
+	return files, err
 }
 
 // writing calls step with a view that can write files, and then deletes those that were not committed.
