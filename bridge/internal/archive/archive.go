@@ -198,6 +198,7 @@ func Open(o Options) (_ *Archive, err error) {
 		return nil, errors.Join(fmt.Errorf("open the history in %s: %w", a.store, ErrNewer), a.Close())
 	}
 	a.disk.Set(err)
+	a.mu.loads = 0
 	return a, nil
 }
 

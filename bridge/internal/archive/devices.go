@@ -139,13 +139,14 @@ func (a *Archive) recoverSeries(ctx context.Context, v *View, into *seriesTable)
 	if err != nil {
 		return err
 	}
-	for _, t := range []Table{Days, Readings} { // Days has every series that was rolled up
+	recent := time.Now().Add(-dayLength).UnixMicro()
+	for _, t := range []Table{Days, Readings} {
 		files, err := v.files(ctx, t, 0, forever)
 		if err != nil {
 			return err
 		}
 		for _, f := range files {
-			if t == Readings && !f.fresh {
+			if t == Readings && !f.fresh && f.MaxTime < recent { // Days has its series
 				continue
 			}
 			from, to := f.MinTime/1000, min(f.MaxTime/1000+dayMs, time.Now().Add(aheadMax).UnixMilli())

@@ -18,8 +18,13 @@ import (
 
 // harms are the kinds of damage. A result of nil removes the file.
 var harms = []func([]byte) []byte{
-	func(b []byte) []byte { b[min(len(b)/2, 60)] ^= 4; return b },
-	func(b []byte) []byte { return b[:len(b)/2] },
+	func(b []byte) []byte {
+		for i := 0; i < len(b); i += 50 { // one flipped bit may be in a part that no query reads
+			b[i] ^= 4
+		}
+		return b
+	},
+	func(b []byte) []byte { return b[:min(len(b)/2, 40)] },
 	func(b []byte) []byte { clear(b); return b },
 	func([]byte) []byte { return nil },
 }

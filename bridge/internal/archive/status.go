@@ -120,7 +120,7 @@ func (a *Archive) SeriesLimit() error {
 	return nil
 }
 
-// Loads returns a number that grows whenever the series are replaced, as after a rebuild.
+// Loads returns how often the series were replaced since Open, as after a rebuild.
 func (a *Archive) Loads() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
