@@ -279,8 +279,8 @@ func TestBacklogEqualsLiveWithLeastMemory(t *testing.T) {
 	})
 }
 
-// plainBreaches evaluates the average of one device's readings at each reading and at the end of each slice, without
-// keeping any state but the alert.
+// plainBreaches evaluates the time-weighted average of one device at each reading and at the end of each slice,
+// without keeping any state but the alert.
 func plainBreaches(r *rule, readings []delivery, end int64) (out []string) {
 	var since int64
 	firing := false
@@ -291,9 +291,11 @@ func plainBreaches(r *rule, readings []delivery, end int64) (out []string) {
 	}
 	evaluate := func(at, slice int64, readings []delivery) {
 		var sum, n float64
-		for i := len(readings) - 1; i >= 0 && readings[i].Time/r.step > slice-10; i-- {
+		start, until := (slice-9)*r.step, min(at+1, (slice+1)*r.step)
+		for i := len(readings) - 1; i >= 0 && until > start && readings[len(readings)-1].Time >= start-r.step; i-- {
 			v, _ := strconv.ParseFloat(string(readings[i].Value), 64)
-			sum, n = sum+v, n+1
+			held := float64(until - max(readings[i].Time, start))
+			sum, n, until = sum+v*held, n+held, readings[i].Time
 		}
 		switch {
 		case n == 0 || firing && sum/n > r.until:

@@ -126,7 +126,7 @@ func TestClockStepsBack(t *testing.T) {
 		d.Offset = int64(220 + i)
 		b.e.Add(d.Record)
 	}
-	if diff := cmp.Diff([]string{"thaw harbour : 3h43m0s to now"}, periods(b.e.Changes())); diff != "" {
+	if diff := cmp.Diff([]string{"thaw harbour : 3h44m0s to now"}, periods(b.e.Changes())); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -94,9 +94,19 @@ func (g *group) checkStepBack(t *eventTime, s *sample) {
 				timeline: timeline{slices.Clone(g.segments), g.current}, cells: map[int64][]cell{},
 			}
 		}
-		slice := s.time / r.step
-		if _, saved := p.cells[slice]; !saved {
-			p.cells[slice] = slices.Clone(g.cells[g.search(slice*r.step):g.search((slice+1)*r.step)])
+		save := func(slice int64) {
+			if _, saved := p.cells[slice]; !saved {
+				p.cells[slice] = slices.Clone(g.cells[g.search(slice*r.step):g.search((slice+1)*r.step)])
+			}
+		}
+		save(s.time / r.step)
+		if own := g.cellOf(s); isWeighted(own) { // it changes the weights of its neighbours
+			before, after := g.neighbours(&own)
+			for _, i := range [...]int{before, after} {
+				if i >= 0 {
+					save(g.cells[i].time / r.step)
+				}
+			}
 		}
 		g.checkpoint = p
 	}

@@ -5,6 +5,9 @@ package stream
 func (g *group) evaluate(at tick, slice int64, n int) (result segment, exact bool) {
 	r := g.rule
 	result = segment{From: at, To: at}
+	if at%2 == 1 && g.isCrowded(slice, n) {
+		return result, true
+	}
 	if r.followsPresence() {
 		n = g.currentPresence(n)
 	}
@@ -22,7 +25,7 @@ func (g *group) evaluate(at tick, slice int64, n int) (result segment, exact boo
 	for start := from * r.step; first > oldest && g.cells[first-1].time >= start; {
 		first--
 	}
-	if v, known := r.value(g.cells[first:n]); known {
+	if v, known := g.value(from*r.step, at, first, n); known {
 		result.Value, result.Class = v, r.classify(v)
 	}
 	if r.detectsAbsence() && result.Class == classBeyond && max(g.first, g.grace) > from {
@@ -52,7 +55,10 @@ func (g *group) scan(out *timeline, slice int64, next int, done func(segment, bo
 				changed = g.holdUntil(out, c, next) || changed
 			}
 			at = readingTick(g.cells[next].time)
-			next++
+			// Readings of several devices with one time are evaluated together.
+			if next++; next < len(g.cells) && g.cells[next].time == at.ms() || g.isCrowded(slice, next) {
+				continue
+			}
 		} else if slice >= g.now {
 			return changed
 		}

@@ -110,7 +110,7 @@ func nextOf(list []offset, partition int32) int64 {
 // add evaluates a reading at its own time.
 func (g *group) add(s *sample) {
 	r, e := g.rule, g.rule.engine
-	c := s.cell()
+	c := g.cellOf(s)
 	c.text = g.textIndex(s.text)
 	late := e.present()-s.time > delayMin
 	if late {
@@ -176,7 +176,8 @@ func (g *group) fill(c cell) {
 		through = g.now // a connection decides which of the later records count
 	}
 	g.first = min(g.first, slice)
-	if merged := g.insert(c); merged && slice == g.now {
+	changed, merged := g.insert(c)
+	if through = max(through, changed); merged && slice == g.now {
 		g.evaluateNewest() // the order of the slice's readings is no longer known
 	} else {
 		g.reevaluate(slice, through)

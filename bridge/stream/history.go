@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// A cell takes 24 bytes. Each group gets an equal share of its kind's total, within the limits for one group.
+// A cell takes 32 bytes. Each group gets an equal share of its kind's total, within the limits for one group.
 const (
 	// deviceCellsTotal is shared by the groups of single devices or keys. They need little, because their late
 	// readings fall into their own gaps.
@@ -61,9 +61,12 @@ func (h *history) isDiscarded(from, to int64) bool {
 	return false
 }
 
-// insert adds a reading, and reports whether its slice is merged into one cell.
-func (g *group) insert(c cell) (merged bool) {
+// insert adds a reading. It returns the last slice whose cells that changes, and whether its own slice is merged.
+func (g *group) insert(c cell) (through int64, merged bool) {
 	r := g.rule
+	if isWeighted(c) {
+		return g.insertWeighted(c)
+	}
 	start, end := c.time-c.time%r.step, len(g.cells)
 	if end > 0 && g.cells[end-1].time >= start+r.step {
 		end = g.search(start + r.step)
@@ -76,19 +79,24 @@ func (g *group) insert(c cell) (merged bool) {
 	}
 	g.unchanged = min(g.unchanged, begin)
 	switch {
+	case slices.ContainsFunc(g.cells[begin:end], isWeighted): // a rate is that of the counters, if there are any
 	case merged || end-begin >= sliceCellsMax:
 		g.cells[begin] = r.aggregate.combine(r.aggregate.merge(g.cells[begin:end]), c)
 		g.cells = slices.Delete(g.cells, begin+1, end)
-		return true
+		return c.time / r.step, true
 	case at < end && g.cells[at].time == c.time:
 		g.cells[at] = r.aggregate.combine(g.cells[at], c)
 	default:
-		if n := len(g.cells); n == cap(g.cells) { // append would double the memory of small groups
-			g.cells = append(make([]cell, 0, n+n/4+8), g.cells...)
-		}
-		g.cells = slices.Insert(g.cells, at, c)
+		g.insertAt(at, c)
 	}
-	return false
+	return c.time / r.step, false
+}
+
+func (h *history) insertAt(at int, c cell) {
+	if n := len(h.cells); n == cap(h.cells) { // append would double the memory of small groups
+		h.cells = append(make([]cell, 0, n+n/4+8), h.cells...)
+	}
+	h.cells, h.unchanged = slices.Insert(h.cells, at, c), min(h.unchanged, at)
 }
 
 // share returns how many cells the group may keep.
@@ -175,12 +183,13 @@ const (
 
 // block is the cells of one slice.
 type block struct {
-	slice int64
-	cells []cell
-	keep  detail
+	slice  int64
+	cells  []cell
+	keep   detail
+	merged int // the number of cells with keepMerged
 }
 
-func (b *block) size(keep detail) int { return [...]int{0, 1, len(b.cells)}[keep] }
+func (b *block) size(keep detail) int { return [...]int{0, b.merged, len(b.cells)}[keep] }
 
 // retention plans which slices to keep.
 type retention struct {
@@ -229,13 +238,22 @@ func (p *retention) keepNewest(keep detail, room int) {
 // The window after it is evaluated again at each reading.
 func (g *group) thin(room int) {
 	r := g.rule
+	if g.Device == "" && slices.ContainsFunc(g.cells, isWeighted) {
+		g.compact(room)
+	}
 	var p retention
 	for i := 0; i < len(g.cells); {
 		slice, end := g.cells[i].time/r.step, i+1
 		for end < len(g.cells) && g.cells[end].time < (slice+1)*r.step {
 			end++
 		}
-		p.blocks, i = append(p.blocks, block{slice: slice, cells: g.cells[i:end]}), end
+		b := block{slice: slice, cells: g.cells[i:end], merged: 1}
+		if weighted := slices.ContainsFunc(b.cells, isWeighted); weighted && g.Device == "" {
+			b.merged = len(b.cells) // compact has merged what it can
+		} else if weighted {
+			b.merged = min(len(b.cells), 2)
+		}
+		p.blocks, i = append(p.blocks, b), end
 	}
 	newest := g.heard / r.step
 	p.keep(newest-slicesPerWindow-1, newest, keepMerged, len(g.cells))
@@ -292,10 +310,21 @@ func (g *group) gaps() (gaps []interval, usual int64) {
 func (g *group) retain(p *retention) {
 	r := g.rule
 	cells := make([]cell, 0, p.size+p.size/3+1)
+	next := 0 // the next block that is kept
 	for i, b := range p.blocks {
+		for next < len(p.blocks) && (next < i || p.blocks[next].keep == keepNothing) {
+			next++
+		}
+		for _, c := range b.cells {
+			if i < next && next < len(p.blocks) && c.holdsAt(p.blocks[next].slice*r.step) {
+				cells = append(cells, c)
+			}
+		}
 		switch {
-		case b.keep == keepReadings:
+		case b.keep == keepReadings, b.keep == keepMerged && b.merged == len(b.cells):
 			cells = append(cells, b.cells...)
+		case b.keep == keepMerged && b.merged > 1:
+			cells = append(cells, g.sealSlice(b.cells)...)
 		case b.keep == keepMerged:
 			cells = append(cells, r.aggregate.merge(b.cells))
 		case i > 0 && p.blocks[i-1].keep == keepNothing:

@@ -132,6 +132,7 @@ func restore(r *rule, k groupKey, kept *groupState) (*group, error) {
 		kept.Events = upgrade(r, kept)
 	}
 	ev := kept.Events
+	ev.Cells, ev.Pages = append(ev.Cells, ev.WeightedCells...), append(ev.Pages, ev.WeightedPages...)
 	slice := func(stored int64) int64 { return stored * kept.Step / r.step }
 	g := &group{
 		groupKey: k, rule: r, heard: kept.Heard, received: ev.Received, interval: ev.Interval, obsolete: kept.Obsolete,
@@ -195,9 +196,13 @@ func (e *Engine) finishLoading() {
 	e.loading = nil
 	for _, g := range l.groups {
 		g.unpack().loadPages(l.pages)
+		g.unweigh()
 		if r := g.rule; g.stored != r.aggregate {
 			convertCells(g.cells, g.stored, r.aggregate)
 			g.unchanged = 0
+		}
+		if g.rule.Function == "average" {
+			g.weigh()
 		}
 		g.follow(e.now)
 		g.review()

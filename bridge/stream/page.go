@@ -5,6 +5,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"math"
+
+	agg "sluice/bridge/internal/aggregate"
 )
 
 // pageCells is the number of cells in a page. Full pages are records of their own, so that a group's older cells are
@@ -13,11 +15,13 @@ const pageCells = 128
 
 // The flags of an encoded cell.
 const (
-	cellMerged  = 1 << iota
-	cellCounted // the count follows; otherwise it is 1
-	cellText    // the text follows
-	cellDecimal // the value follows in thousandths, which is short for most readings
-	cellFloat   // the value follows as a float64; without either flag it is 0
+	cellMerged   = 1 << iota
+	cellCounted  // the count follows; otherwise it is 1
+	cellText     // the text follows
+	cellDecimal  // the value follows in thousandths, which is short for most readings
+	cellFloat    // the value follows as a float64; without either flag it is 0
+	cellWeighted // the kind, the links and the weight follow
+	cellAux      // aux follows; otherwise it is 1 in a weighted cell
 )
 
 var (
@@ -63,6 +67,14 @@ func appendCells(out []byte, cells []cell) []byte {
 			out[at] |= cellText
 			out = append(out, c.text)
 		}
+		if isWeighted(c) {
+			out[at] |= cellWeighted
+			out = binary.BigEndian.AppendUint32(append(out, uint8(c.kind)<<2|c.links), math.Float32bits(c.weight))
+			if c.aux != 1 {
+				out[at] |= cellAux
+				out = binary.BigEndian.AppendUint32(out, math.Float32bits(c.aux))
+			}
+		}
 		switch thousandths := math.Round(c.value * 1000); {
 		case c.value == 0:
 		case math.Abs(thousandths) < 1<<48 && thousandths/1000 == c.value:
@@ -102,6 +114,14 @@ func parseCells(cells []cell, data []byte) ([]cell, error) {
 		}
 		if flags&cellText != 0 {
 			c.text = take(1)[0]
+		}
+		if flags&cellWeighted != 0 {
+			b := take(1)[0]
+			c.kind, c.links = agg.Kind(b>>2), b&(linkedBefore|linkedAfter)
+			if c.weight, c.aux = math.Float32frombits(binary.BigEndian.Uint32(take(4))), 1; flags&cellAux != 0 {
+				c.aux = math.Float32frombits(binary.BigEndian.Uint32(take(4)))
+			}
+			valid = valid && c.kind >= agg.Gauge && c.kind <= agg.Angle
 		}
 		if flags&cellDecimal != 0 {
 			v, n := binary.Varint(data)

@@ -3,6 +3,8 @@ package stream
 import (
 	"math"
 	"time"
+
+	agg "sluice/bridge/internal/aggregate"
 )
 
 // A gateway route with a dead band or a window sends fewer records than its devices do. Its readings say how long the
@@ -26,8 +28,11 @@ func (e *Engine) timeAggregate(m *message) bool {
 	return true
 }
 
-// cell returns the sample as a part of its group's history.
-func (s *sample) cell() cell {
+// cellOf returns a sample as a part of the group's history.
+func (g *group) cellOf(s *sample) cell {
+	if s.kind != agg.Unknown {
+		return g.weightedCell(s)
+	}
 	c := cell{time: s.time, value: s.value, count: max(1, s.gateway)}
 	if w := s.window; w != nil && !s.hasCondition() && s.aggregate != aggregateLast {
 		c.count = uint32(min(max(1, w.Count), math.MaxInt32))

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	agg "sluice/bridge/internal/aggregate"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
@@ -285,6 +286,7 @@ type rule struct {
 
 	engine    *Engine
 	aggregate aggregate
+	kinds     agg.Kinds
 	lastLate  int64 // when the last late reading came
 	delayed   []delayedAlert
 	burst     burst

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestRulesAreReplacedWithoutLosingState(t *testing.T) {
 	t.Parallel()
 	brokers := cluster(t)
 	s, _ := bridge(t, brokers) // without rules at first
-	hot := Rule{Name: "hot", Topic: "readings", Above: new(30.0)}
+	hot := Rule{Name: "hot", Topic: "readings", Above: new(30.0), Window: 20 * time.Second}
 	warm := Rule{Name: "warm", Topic: "readings", Above: new(20.0)}
 	s.SetRules([]Rule{hot, warm})
 	produce(t, brokers, read(1, 40))
@@ -27,9 +28,10 @@ func TestRulesAreReplacedWithoutLosingState(t *testing.T) {
 	if after[0].Alert != id || after[1].Reason != ReasonRemoved {
 		t.Fatalf("got %+v, want %s to keep firing", after, id)
 	}
-	produce(t, brokers, read(2, 26))
+	produce(t, brokers, read(2, 10))
 	after = await(t, s, "the new threshold", func(a []Alert) bool { return !slices.Contains(states(a), Firing) })
-	if !slices.ContainsFunc(after, func(a Alert) bool { return a.Alert == id && a.Value == 33 }) || len(after) != 2 {
+	both := func(a Alert) bool { return a.Alert == id && a.Value >= 25 && a.Value <= 35 }
+	if !slices.ContainsFunc(after, both) || len(after) != 2 {
 		t.Errorf("got %+v, want %s to resolve at the average of both readings", after, id)
 	}
 }

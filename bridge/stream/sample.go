@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	agg "sluice/bridge/internal/aggregate"
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
@@ -23,6 +24,7 @@ type sample struct {
 	value   float64
 	text    string // the reading, for a state rule
 	unit    string
+	kind    agg.Kind // see Engine.weighting
 
 	window   *payload.Window // of an aggregate
 	interval int64           // see payload.Reading.Interval; only for a silence rule
@@ -91,7 +93,7 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 		s.group, s.legacy = mt.messageGroup(m, s.from), true
 		e.put(m, &s)
 	default:
-		s.group = mt.seriesGroup(s.from, m.isMain(r))
+		s.group, s.kind = mt.seriesGroup(s.from, m.isMain(r)), e.weighting(mt.rule, r)
 		e.put(m, &s)
 	}
 }
@@ -139,6 +141,7 @@ func (e *Engine) collectFields(m *message) {
 			e.note(mt.rule, SkipNoField, subject.Device)
 			continue
 		}
+		s.kind = e.weighting(mt.rule, &payload.Reading{DeviceID: subject.DeviceID, Measure: s.from.Measure})
 		if s.group = mt.seriesGroup(s.from, true); mt.counts() {
 			s.group = mt.messageGroup(m, s.from)
 		}

@@ -3,6 +3,7 @@ package stream
 import (
 	"encoding/json"
 	"iter"
+	"slices"
 	"strconv"
 
 	"github.com/fxamacker/cbor/v2"
@@ -61,6 +62,10 @@ type events struct {
 
 	Interval     int64 `cbor:"16,keyasint,omitempty"`
 	IntervalSeen int64 `cbor:"17,keyasint,omitempty"`
+
+	// These replace Cells and Pages if a cell has a weight, which earlier releases cannot parse.
+	WeightedCells []byte   `cbor:"18,keyasint,omitempty"`
+	WeightedPages []uint32 `cbor:"19,keyasint,omitempty"`
 }
 
 // level is the current breach in the form of earlier releases, which can thus take over again. Times are in
@@ -143,6 +148,9 @@ func (g *group) appendStates(out []State, outbox []Change) []State {
 			Grace: g.grace, Received: g.received, Lag: g.lag, Filling: g.filling, Skew: g.skew, Burst: g.burst,
 			Gateway: g.gateway, Interval: g.interval, IntervalSeen: g.intervalSeen,
 		},
+	}
+	if ev := state.Events; slices.ContainsFunc(g.cells, isWeighted) {
+		ev.WeightedCells, ev.WeightedPages, ev.Cells, ev.Pages = ev.Cells, ev.Pages, nil, nil
 	}
 	if c := g.open; c != nil {
 		state.Live = level{Beyond: true, Since: c.Since.UnixMilli(), On: true, At: c.Time.UnixMilli(), Value: c.Value}

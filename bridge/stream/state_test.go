@@ -20,11 +20,11 @@ func minutes(n int64, v float64) (out []delivery) {
 
 func TestOnlyChangedPagesAreWritten(t *testing.T) {
 	b := &bridgeModel{t: t, rules: []Rule{{Name: "hot", Topic: "t", Above: new(30.0)}}}
-	records := minutes(3*pageCells+1, 20)
-	b.run(records[:3*pageCells], records[3*pageCells-1].at)
+	records := minutes(3*pageCells+2, 20) // a reading also sets the weight of the one before it
+	b.run(records[:3*pageCells+1], records[3*pageCells].at)
 	b.store(b.e.States())
-	b.e.SetClock(records[3*pageCells].at)
-	b.e.Add(records[3*pageCells].Record)
+	b.e.SetClock(records[3*pageCells+1].at)
+	b.e.Add(records[3*pageCells+1].Record)
 	if states := b.e.States(); len(b.stored) != 4 || len(states) != 1 {
 		t.Errorf("%d states at first, then %d", len(b.stored), len(states))
 	}

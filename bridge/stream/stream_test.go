@@ -105,7 +105,7 @@ func states(alerts []Alert) (out []string) {
 
 func TestAnotherBridgeGoesOn(t *testing.T) {
 	brokers := cluster(t)
-	rule := Rule{Name: "hot", Topic: "readings", Above: number64(30)}
+	rule := Rule{Name: "hot", Topic: "readings", Above: number64(30), Window: 20 * time.Second}
 	first, stop := bridge(t, brokers, rule)
 	for device := range 9 { // in all partitions
 		produce(t, brokers, read(device, 35))
@@ -115,10 +115,10 @@ func TestAnotherBridgeGoesOn(t *testing.T) {
 	await(t, second, "what the first one found", func(a []Alert) bool { return len(a) == 1 })
 	stop()
 	for device := range 9 {
-		produce(t, brokers, read(device, 10)) // with those of the first bridge the average is 22.5
+		produce(t, brokers, read(device, 21)) // only with those of the first bridge is the average above 21
 	}
 	over := await(t, second, "the end of the alert", func(a []Alert) bool { return slices.Equal(states(a), []string{Resolved}) })
-	if over[0].Alert != on[0].Alert || over[0].Value > 30 || over[0].Value < 20 {
+	if over[0].Alert != on[0].Alert || over[0].Value > 30 || over[0].Value <= 21 {
 		t.Errorf("it began as %+v and ended as %+v", on[0], over[0])
 	}
 }

@@ -1,5 +1,11 @@
 package stream
 
+import (
+	"slices"
+
+	agg "sluice/bridge/internal/aggregate"
+)
+
 // cell is a reading, or the aggregate of several readings of one slice.
 type cell struct {
 	time   int64   // ms: of the first reading; for the function last, of the last one
@@ -7,6 +13,11 @@ type cell struct {
 	count  uint32
 	text   uint8 // see group.texts
 	merged bool  // it stands for its whole slice
+
+	// See weighted.go.
+	kind        agg.Kind
+	links       uint8
+	weight, aux float32
 }
 
 // aggregate is how a rule combines readings.
@@ -65,11 +76,15 @@ func (a aggregate) merge(cells []cell) cell {
 	return c
 }
 
-// value applies the rule's function to the cells of a window. It is unknown if there are too few readings.
-func (r *rule) value(cells []cell) (v float64, known bool) {
-	var count, sum float64
+// value applies the rule's function to the window from start until a tick, which has the cells from first to n. It is
+// unknown if there are too few readings.
+func (g *group) value(start int64, at tick, first, n int) (v float64, known bool) {
+	r, cells := g.rule, g.cells[first:n]
 	switch {
+	case r.Function == "average":
+		return g.average(start, at, first, n)
 	case r.aggregate == aggregateCount:
+		var count float64
 		for i := range cells {
 			count += float64(cells[i].count)
 		}
@@ -78,13 +93,10 @@ func (r *rule) value(cells []cell) (v float64, known bool) {
 		return 0, false
 	case r.aggregate != aggregateSum:
 		return r.aggregate.merge(cells).value, true
-	case r.Function == "rate":
-		return r.rate(cells)
+	case slices.ContainsFunc(cells, isWeighted):
+		return r.consumption(cells)
 	}
-	for i := range cells {
-		count, sum = count+float64(cells[i].count), sum+cells[i].value
-	}
-	return sum / count, true
+	return r.rate(cells)
 }
 
 // rate returns the change per minute, by least squares over the slices. The cells must span half a window.

@@ -53,7 +53,10 @@ func TestUnitsAreConverted(t *testing.T) {
 		v        float64
 		from, to string
 		want     float64
-	}{{2000, "W", "kW", 2}, {212, "degF", "Cel", 100}, {0, "℃", "K", 273.15}, {1, "mbar", "Pa", 100}, {7, "x", "W", 7}} {
+	}{
+		{2000, "W", "kW", 2}, {212, "degF", "Cel", 100}, {0, "℃", "K", 273.15}, {1, "mbar", "Pa", 100},
+		{7, "x", "W", 7},
+	} {
 		got, ok := Convert(c.v, c.from, c.to)
 		if wantNear(t, c.from+" in "+c.to, got, c.want); !ok {
 			t.Errorf("%s is not converted to %s", c.from, c.to)
@@ -72,7 +75,8 @@ func TestUnitsAreConverted(t *testing.T) {
 func TestMeanIsWeightedByTime(t *testing.T) {
 	bad := number(10, 9999, "")
 	bad.Bad = true
-	points := pointsOf("power", 30, number(35, 0, ""), number(30, 2000, ""), number(31, 2000, ""), number(0, 0, ""), bad)
+	points := pointsOf("power", 30,
+		number(35, 0, ""), number(30, 2000, ""), number(31, 2000, ""), number(0, 0, ""), bad)
 	if len(points) != 2 || points[0].Count != 4 || points[0].Max != 2000 || points[1].Count != 0 {
 		t.Fatalf("the last value must hold for an hour: %+v", points)
 	}
@@ -141,7 +145,8 @@ func TestCalendarsDivideTime(t *testing.T) {
 		}
 		for step, want := range map[Step]int{Hour: 8760, Day: 365, Month: 12} {
 			c, n := Calendar{step, zone}, 0
-			for at := time.Date(2025, 1, 1, 0, 0, 0, 0, zone).UnixMilli(); time.UnixMilli(at).In(zone).Year() == 2025; n++ {
+			at := time.Date(2025, 1, 1, 0, 0, 0, 0, zone).UnixMilli()
+			for ; time.UnixMilli(at).In(zone).Year() == 2025; n++ {
 				start, end := c.Interval(at)
 				first, last := time.UnixMilli(start).In(zone), time.UnixMilli(end-1).In(zone)
 				if start != at || c.Start(end-1) != start || step == Day && first.Day() != last.Day() {

@@ -154,7 +154,8 @@ func (c *Cell) blend(other *Cell) {
 			part.LastTime++
 		}
 		share := float64(part.Count) / float64(c.Count+other.Count) * out.span() / part.span()
-		out.Integral, out.Sin, out.Cos = out.Integral+part.Integral*share, out.Sin+part.Sin*share, out.Cos+part.Cos*share
+		out.Integral += part.Integral * share
+		out.Sin, out.Cos = out.Sin+part.Sin*share, out.Cos+part.Cos*share
 		out.States = out.States.addAll(part.States, share)
 	}
 	if other.FirstTime < c.FirstTime {

@@ -13,7 +13,7 @@ import (
 	"sluice/core/payload"
 )
 
-// Kind says which aggregates suit a measure. Its names are stored, its numbers are not.
+// Kind says which aggregates suit a measure. Both its names and its numbers are stored.
 type Kind uint8
 
 // The kinds.
@@ -34,6 +34,19 @@ func ParseKind(name string) Kind { return Kind(max(0, slices.Index(kindNames[:],
 
 // KindOf returns the kind of a reading. set is the kind in the registry, or Unknown. Text is always a state.
 func KindOf(set Kind, measure, unit string, value payload.Kind) Kind {
+	return (*Kinds)(nil).Of(set, measure, unit, value)
+}
+
+// Kinds caches inferred kinds. The zero value is ready for use, by one goroutine.
+type Kinds struct {
+	inferred map[[2]string]Kind
+}
+
+// inferredMax limits the cache, because devices choose the names.
+const inferredMax = 1024
+
+// Of is like KindOf.
+func (k *Kinds) Of(set Kind, measure, unit string, value payload.Kind) Kind {
 	switch {
 	case value == payload.Text:
 		return State
@@ -41,8 +54,18 @@ func KindOf(set Kind, measure, unit string, value payload.Kind) Kind {
 		return set
 	case value == payload.Boolean:
 		return State
+	case k == nil:
+		return infer(measure, unit)
 	}
-	return infer(measure, unit)
+	kind, known := k.inferred[[2]string{measure, unit}]
+	if !known {
+		if k.inferred == nil || len(k.inferred) >= inferredMax {
+			k.inferred = map[[2]string]Kind{}
+		}
+		kind = infer(measure, unit)
+		k.inferred[[2]string{measure, unit}] = kind
+	}
+	return kind
 }
 
 // infer guesses the kind of a number. Profiles take part through the names and units that they give. In doubt it is a

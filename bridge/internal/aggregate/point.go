@@ -149,9 +149,6 @@ func (w *walk) finish() {
 	mean, ok := w.mean.Value()
 	if p.Mean = mean; !ok {
 		p.Mean = w.last
-	} else if p.Kind != Angle && p.Min == p.Max && mean-p.Min <= 1e-12*max(mean, -mean) &&
-		p.Min-mean <= 1e-12*max(mean, -mean) {
-		p.Mean = p.Min // a constant has no rounding error
 	}
 }
 
@@ -165,8 +162,8 @@ func (w *walk) addCell(c *Cell) {
 		p.Min, p.Max = c.Min, c.Max
 	}
 	p.Count, p.Min, p.Max = p.Count+c.Count, min(p.Min, c.Min), max(p.Max, c.Max)
+	m.cover(c.Min, c.Max)
 	m.weight, m.sum, m.sin, m.cos = m.weight+c.span(), m.sum+c.Integral, m.sin+c.Sin, m.cos+c.Cos
-	m.signed = m.signed || c.Min < 0
 	if p.States = p.States.addAll(c.States, 1); c.Kind == Counter {
 		p.Consumption += c.Last - c.First + c.Carry
 	}

@@ -23,16 +23,10 @@ type Series struct {
 	Kind    Kind // from the registry, or Unknown
 }
 
-// Summariser turns readings into cells. It remembers the kind that it inferred last, so reuse it for many devices.
+// Summariser turns readings into cells. It remembers the kinds that it inferred, so reuse it for many devices.
 type Summariser struct {
 	Calendar Calendar // with a step of at most a day
-
-	inferred struct {
-		series Series
-		unit   string
-		value  payload.Kind
-		kind   Kind
-	}
+	kinds    Kinds
 }
 
 // Append appends the cells of a series' readings, in the order of time. It sorts the readings if necessary. An interval
@@ -59,19 +53,11 @@ func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []C
 		for n < len(readings) && simultaneous(r, &readings[n]) {
 			n++
 		}
-		c := instant(s.kindOf(series, r), readings[:n])
+		c := instant(s.kinds.Of(series.Kind, series.Measure, r.Unit, r.Value.Kind()), readings[:n])
 		c.Start = start
 		out, readings = Fold(out, c), readings[n:]
 	}
 	return append(cells, out...)
-}
-
-func (s *Summariser) kindOf(series Series, r *Reading) Kind {
-	if i := &s.inferred; i.kind == Unknown || i.series != series || i.unit != r.Unit || i.value != r.Value.Kind() {
-		i.series, i.unit, i.value = series, r.Unit, r.Value.Kind()
-		i.kind = KindOf(series.Kind, series.Measure, r.Unit, r.Value.Kind())
-	}
-	return s.inferred.kind
 }
 
 // compareReadings is a total order, so that readings with one time give one result whichever arrived first.
