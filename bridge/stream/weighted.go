@@ -61,7 +61,9 @@ func (g *group) weightedCell(s *sample) cell {
 		c.weight, c.aux = float32(g.reach(c.kind)), 1
 	}
 	if w := s.window; w != nil && s.kind == agg.Counter {
-		c.value = w.Min // the mean of a window with a reset was never the counter's value
+		if c.value = w.Last; !w.Ends {
+			c.value = w.Min // the mean of a window with a reset was never the counter's value
+		}
 	} else if w != nil {
 		c.aux = float32(max(1, w.Count))
 	}

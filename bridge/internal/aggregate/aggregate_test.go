@@ -104,6 +104,21 @@ func TestConsumption(t *testing.T) {
 	}
 }
 
+func TestConsumptionOfGatewayWindows(t *testing.T) {
+	window := func(minute int64, first, low, high, last float64) Reading {
+		r := number(minute, (low+high)/2, "kWh")
+		r.Window = &payload.Window{
+			Millis: minuteMs, Count: 4, Min: low, Max: high, Sum: 2 * (low + high),
+			First: first, Last: last, LastMs: 45_000, Ends: true,
+		}
+		return r
+	}
+	p := pointsOf("e", 1, window(0, 500, 500, 503, 503), window(1, 504, 1, 505, 2), window(2, 3, 3, 6, 6))[0]
+	if p.Consumption != 11 || p.Count != 12 || p.Max != 505 {
+		t.Errorf("got %+v", p)
+	}
+}
+
 func TestWindFromTheNorth(t *testing.T) {
 	if p := pointsOf("wind_direction", 1, number(0, 355, ""), number(30, 5, ""))[0]; p.Mean != 0 {
 		t.Errorf("got %+v", p)

@@ -54,7 +54,9 @@ func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []C
 			n++
 		}
 		c := instant(s.kinds.Of(series.Kind, series.Measure, r.Unit, r.Value.Kind()), readings[:n])
-		c.Start = start
+		if c.Start = start; c.Kind == Counter && n == 1 && r.Window != nil && r.Window.Ends {
+			c.spanWindow(r.Window, end)
+		}
 		out, readings = Fold(out, c), readings[n:]
 	}
 	return append(cells, out...)
@@ -83,6 +85,19 @@ func (r *Reading) class() payload.Kind {
 
 func simultaneous(a, b *Reading) bool {
 	return a.Time == b.Time && a.Unit == b.Unit && a.class() == b.class()
+}
+
+// spanWindow gives the cell of a counter's window its first value, and its last if that lies before end. Otherwise the
+// consumption is counted up to the next window.
+func (c *Cell) spanWindow(w *payload.Window, end int64) {
+	c.First, c.Last = w.First, w.First
+	if w.FirstMs < 0 || w.LastMs <= w.FirstMs || c.FirstTime+w.LastMs >= end {
+		return
+	}
+	c.FirstTime, c.LastTime, c.Last = c.FirstTime+w.FirstMs, c.FirstTime+w.LastMs, w.Last
+	if c.Integral = w.Sum / float64(c.Count) * c.span(); Carry(w.First, w.Min) != 0 || Carry(w.Max, w.Last) != 0 {
+		c.Carry = Carry(w.Max, w.Min)
+	}
 }
 
 // instant returns the cell of the readings of one millisecond. The value that holds after them is their mean, the last
