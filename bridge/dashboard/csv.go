@@ -6,15 +6,17 @@ import (
 	"encoding/csv"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+
+	"sluice/bridge/internal/sheet"
 )
 
-// byteOrderMark has spreadsheets read the file as UTF-8.
-const byteOrderMark = "\ufeff"
+const byteOrderMark = sheet.ByteOrderMark
+
+var cell = sheet.Text
 
 // writeCSV makes a table that spreadsheets open: in French they want semicolons between cells, and decimal commas.
 func writeCSV(measure string, lines []line, french bool) []byte {
@@ -66,17 +68,4 @@ func (c *chart) fileName(displayName string) string {
 	resolution := []string{"minute", "hour", "day"}[c.resolution]
 	parts = append(parts, resolution, c.from.UTC().Format(layout), c.to.UTC().Format(layout), "UTC.csv")
 	return strings.Join(parts, "_")
-}
-
-// innerFormula matches a formula after a separator. A spreadsheet that expects the other separator ignores the quotes
-// around a cell, and starts a new cell there.
-var innerFormula = regexp.MustCompile(`([,;\t\r\n])("*[=+@-])`)
-
-// cell keeps text from being a formula: a spreadsheet would run one that a device has for a name.
-func cell(text string) string {
-	text = innerFormula.ReplaceAllString(text, "$1'$2")
-	if strings.TrimLeft(text, " \t\r\n") != text || strings.ContainsAny(text[:min(1, len(text))], "=+-@") {
-		return "'" + text
-	}
-	return text
 }
