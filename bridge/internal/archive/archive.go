@@ -159,6 +159,7 @@ type Archive struct {
 
 	// Only the goroutine of the upkeep uses these.
 	collected time.Time
+	scrubber  scrubber
 	listed    deviceListing
 	listedAt  time.Time
 }

@@ -32,6 +32,8 @@ type state struct {
 	Missing []Missing       `json:"missing,omitempty"`
 	// Devices identifies the contents of the table of devices.
 	Devices string `json:"devices,omitempty"`
+	// Scrub is the progress of the scrub.
+	Scrub scrubPosition `json:"scrub,omitzero"`
 	// Migration is nil unless a history.db is being migrated.
 	Migration *migration `json:"migration,omitempty"`
 }

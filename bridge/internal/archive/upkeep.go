@@ -47,6 +47,7 @@ func (a *Archive) tasks() []task {
 		{"merge files", a.merge, settled},
 		{"write the devices table", a.listDevices, keeper},
 		{"delete unused files", a.collect, keeper},
+		{"verify files", a.scrub, keeper},
 		{"find the oldest rows", a.findOldest, nil},
 		{"forget series", a.forget, nil},
 	}
