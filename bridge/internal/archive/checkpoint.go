@@ -75,7 +75,8 @@ func (d *storedDevice) restore(t *seriesTable) {
 	}
 	former, current := names[:len(names)-1], names[len(names)-1]
 	for _, s := range d.Series {
-		l := Latest{s.value(), s.Unit, s.Time + s.Pace.Last, s.Received + s.Pace.Last, s.Pace, s.Flags&flagSeparate != 0}
+		last := s.Pace.Last
+		l := Latest{s.value(), s.Unit, last + s.Time, last + s.Received, s.Pace, s.Flags&flagSeparate != 0}
 		t.restore(Series{
 			DeviceID: d.ID, Measure: s.Measure, Zone: current.Zone, Device: current.Device, Latest: l,
 			From: int64(s.From) * minuteMs, To: int64(s.To) * minuteMs, Retired: s.Flags&flagRetired != 0,
@@ -168,7 +169,8 @@ func (a *Archive) putCheckpoint(ctx context.Context, sequence int64, s *state, d
 func (a *Archive) removeCheckpoints(ctx context.Context, sequence int64, s *state) error {
 	for o, err := range a.store.AllFiles(ctx, checkpointDir) {
 		// Without other writers, the caller's lock on flushing rules out a commit in progress.
-		if err == nil && !slices.Contains(s.Checkpoints, o.Name) && (!a.shared() || o.Name < checkpointPrefix(sequence)) {
+		settled := !a.shared() || o.Name < checkpointPrefix(sequence)
+		if err == nil && settled && !slices.Contains(s.Checkpoints, o.Name) {
 			err = a.store.Remove(ctx, o.Name)
 		}
 		if err != nil {

@@ -85,7 +85,8 @@ func (a *Archive) listDevices(ctx context.Context, v *View) (bool, error) {
 	registry := inventory.Of(mappings)
 	count, shape := v.table.size()
 	now := deviceListing{v.table, shape, mappings, registry.Changes(), v.state.Devices}
-	if count == 0 || registry.Loading() || now == a.listed || now.contents != "" && time.Since(a.listedAt) < listInterval {
+	recent := now.contents != "" && time.Since(a.listedAt) < listInterval
+	if count == 0 || registry.Loading() || now == a.listed || recent {
 		return false, nil
 	}
 	data, rows, err := encodeDevices(v.table, mappings)

@@ -80,8 +80,8 @@ func defineTables(tx *iceberg.Tx) {
 
 // file is a data file of a table. Its times are in microseconds.
 //
-// Sequence orders the files of a partition by the age of their rows. It is 0 until the commit that adds the file, unless
-// the file replaces others. The files of a partition that have one Sequence are merged and repaired together.
+// Sequence orders the files of a partition by the age of their rows. It is 0 until the commit that adds the file,
+// unless it replaces others. The files of a partition that have one Sequence are merged and repaired together.
 type file struct {
 	sorted.File
 	table     Table
@@ -105,7 +105,8 @@ func (f file) entry() iceberg.File {
 		Name: f.Name, Partition: f.partition, Bytes: f.Size, Rows: f.Rows, Checksum: f.Checksum, Sequence: f.Sequence,
 		Bounds: []iceberg.Bound{
 			iceberg.StringBound(fieldMeasure, f.MinMeasure, f.MaxMeasure),
-			iceberg.StringBound(fieldDevice, f.MinDevice, f.MaxDevice), iceberg.LongBound(fieldTime, f.MinTime, f.MaxTime),
+			iceberg.StringBound(fieldDevice, f.MinDevice, f.MaxDevice),
+			iceberg.LongBound(fieldTime, f.MinTime, f.MaxTime),
 		},
 	}
 	if f.spans != "" {

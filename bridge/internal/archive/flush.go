@@ -18,7 +18,7 @@ const (
 	// writes a checkpoint, and a file is small only with several readings of each series.
 	bufferBytesMin       = 16 << 20
 	bufferBytesPerSeries = 96
-	// At takeOverFactor times that size, a bridge also commits the partitions of others. At fullFactor it stops reading.
+	// At takeOverFactor times that size, a bridge also commits others' partitions. At fullFactor it stops reading.
 	takeOverFactor = 2
 	fullFactor     = 3
 
@@ -72,7 +72,7 @@ func (a *Archive) runFlushes(ctx context.Context) {
 		a.mu.Unlock()
 		takeOver := all >= takeOverFactor*limit
 		if due := takeOver || own >= limit || time.Since(flushed) >= a.o.CommitInterval; due && err == nil {
-			if err = a.space.hold(); err == nil {
+			if err = a.checkRoom(); err == nil {
 				err = a.flush(attempt, takeOver)
 			}
 			if err == nil {

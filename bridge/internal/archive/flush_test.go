@@ -60,7 +60,8 @@ func TestBridgesStoreEachReadingOnce(t *testing.T) {
 					delete(paused, r)
 				case 5:
 					if b := paused[r]; b != nil && len(b.to) > 0 {
-						tolerate(r.writing(t.Context(), func(v *View) error { return r.commitBatch(t.Context(), v, b) }))
+						commit := func(v *View) error { return r.commitBatch(t.Context(), v, b) }
+						tolerate(r.writing(t.Context(), commit))
 					}
 					paused[r], _ = r.seal(t.Context(), true)
 				case 6: // all that it shows is complete, whoever has committed what

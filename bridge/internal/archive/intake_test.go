@@ -28,7 +28,8 @@ func TestAnyDevice(t *testing.T) {
 		r.readAll()
 		r.Catalog().Retire("", "depot/7", "t")
 		s := r.Status()
-		if len(s.Omissions) != 1 || s.Omissions[0].Reason != errAhead.Error() || s.LeftOut != (LeftOut{Ahead: 1}) || s.Gaps != 1 {
+		if len(s.Omissions) != 1 || s.Omissions[0].Reason != errAhead.Error() ||
+			s.LeftOut != (LeftOut{Ahead: 1}) || s.Gaps != 1 {
 			t.Errorf("status: %+v", s)
 		}
 		r.save()
@@ -52,7 +53,8 @@ func TestDevicesComeBack(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		r := newRig(t, newTopic(), Options{})
 		for i := range 5 {
-			r.topic.add("city/north/noise/1", fmt.Sprintf(`{"value":%d,"unit":"dB"}`, 50+i), noon.Add(time.Duration(i-5)*10*time.Second))
+			r.topic.add("city/north/noise/1", fmt.Sprintf(`{"value":%d,"unit":"dB"}`, 50+i),
+				noon.Add(time.Duration(i-5)*10*time.Second))
 		}
 		r.save()
 		r.kill()

@@ -45,7 +45,8 @@ func (a *Archive) owns(members []string, p partition) bool {
 	}
 	owner, highest := "", [sha256.Size]byte{}
 	for _, name := range members {
-		if weight := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%s", p.Topic, p.ID, name)); bytes.Compare(weight[:], highest[:]) > 0 {
+		weight := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%s", p.Topic, p.ID, name))
+		if bytes.Compare(weight[:], highest[:]) > 0 {
 			owner, highest = name, weight
 		}
 	}

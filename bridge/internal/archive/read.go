@@ -335,15 +335,16 @@ func (a *Archive) polled(positions map[position.Partition]position.Position, bac
 		return
 	}
 	for name, at := range positions {
-		s := a.sourceLocked(partition(name))
+		p := partition(name)
+		s := a.sourceLocked(p)
 		s.read = at
 		now := cursor{at, s.current().generation}
-		if c := s.committed; c.Generation == now.Generation && c.TopicID != "" && at.TopicID != "" && c.TopicID != at.TopicID {
+		if c := s.committed; c.Generation == now.Generation && c.TopicID != "" && c.TopicID != at.TopicID {
 			a.restartLocked() // another bridge has committed the partition's first position, in another topic
 			return
 		}
-		if counted := a.mu.intake.counted[partition(name)]; counted.Generation != now.Generation || counted.Next <= at.Next {
-			a.mu.intake.counted[partition(name)] = now
+		if counted := a.mu.intake.counted[p]; counted.Generation != now.Generation || counted.Next <= at.Next {
+			a.mu.intake.counted[p] = now
 		}
 	}
 	if own, all, limit := a.bufferedLocked(); own >= limit || all >= takeOverFactor*limit {

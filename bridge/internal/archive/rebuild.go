@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,10 +51,10 @@ func (a *Archive) rebuild(ctx context.Context) (report Report, err error) {
 	if err := a.flushAll(ctx); err != nil {
 		return report, err
 	}
-	if err := a.claim(ctx, a.o.Member); err != nil {
+	if err := a.claim(ctx); err != nil {
 		return report, err
 	}
-	defer func() { err = cmp.Or(err, a.claim(ctx, "")) }()
+	defer signal(a.upkeepDue) // which releases the claim
 	err = a.writing(ctx, func(v *View) error {
 		r := &rebuild{View: v, mappings: a.o.Mappings.Decoder(), held: map[uint32]int64{}}
 		if err := r.plan(ctx); err != nil {
@@ -71,24 +70,29 @@ func (a *Archive) rebuild(ctx context.Context) (report Report, err error) {
 	return report, err
 }
 
-// claim makes a member the one that rebuilds, which stops the upkeep of the others, or releases this one's claim.
-func (a *Archive) claim(ctx context.Context, member string) error {
-	if a.tables.Load() == nil {
+// claim stops the upkeep of other bridges.
+func (a *Archive) claim(ctx context.Context) error {
+	if a.restarting() {
 		return errNotLoaded
 	}
 	return a.update(ctx, func(_ *iceberg.Tx, s *state) error {
-		other := s.Rebuilder != a.o.Member && slices.Contains(a.members(s), s.Rebuilder)
 		switch {
-		case other && member == "":
-			return nil
-		case other:
+		case s.Rebuilder != a.o.Member && slices.Contains(a.members(s), s.Rebuilder):
 			return fmt.Errorf("the bridge %s is already rebuilding the history", s.Rebuilder)
 		case s.Migration != nil:
 			return errors.New("the history of the previous release is still being migrated; try again later")
 		}
-		s.Rebuilder, s.Upkeep = member, s.Upkeep+1
+		s.Rebuilder, s.Upkeep = a.o.Member, s.Upkeep+1
 		return nil
 	})
+}
+
+// release ends the claim of a rebuild that has finished, failed or been killed.
+func (a *Archive) release(ctx context.Context, v *View) (bool, error) {
+	if v.state.Rebuilder != a.o.Member {
+		return false, nil
+	}
+	return false, a.commit(ctx, v, change{edit: func(_ *iceberg.Tx, s *state) error { s.Rebuilder = ""; return nil }})
 }
 
 // flushAll commits all partitions. Another bridge that commits first has done a part of the job.
@@ -213,7 +217,8 @@ func (r *rebuild) refill(ctx context.Context, daysKept bool) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.report.Readings, r.report.Earlier, r.report.Unrecognised, r.report.LeftOut = n.stored, n.earlier, n.unrecognised, n.LeftOut
+	r.report.Readings, r.report.Earlier = n.stored, n.earlier
+	r.report.Unrecognised, r.report.LeftOut = n.unrecognised, n.LeftOut
 	covered := spans{}
 	for p, held := range r.ranges {
 		covered[partition(p)] = span{int64(r.state.Positions[partition(p)].Generation), held.From, held.To}

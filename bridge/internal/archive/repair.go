@@ -145,7 +145,8 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 		for i := range r.Result.Readings {
 			one := &r.Result.Readings[i]
 			// A reading without a series was over a limit, or other mappings have named it.
-			if id := v.table.idLocked(one); one.Time >= from && one.Time < to && v.table.byID[id].find(one.Measure) != nil {
+			id := v.table.idLocked(one)
+			if one.Time >= from && one.Time < to && v.table.byID[id].find(one.Measure) != nil {
 				row.SetReading(one)
 				out.buffer(r).Append(r.Offset, one.Measure, id, row)
 			}

@@ -90,7 +90,8 @@ func readOutcome(dir string) (Report, error) {
 
 // checkRunning tests the lock that a bridge holds on the directory.
 func checkRunning(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, lockName)); errors.Is(err, fs.ErrNotExist) && exists(filepath.Join(dir, oldName)) {
+	_, err := os.Stat(filepath.Join(dir, lockName))
+	if errors.Is(err, fs.ErrNotExist) && exists(filepath.Join(dir, oldName)) {
 		return ErrNotRunning
 	} else if err != nil {
 		return fmt.Errorf("open the history: %w", err)
@@ -141,7 +142,8 @@ func (a *Archive) serveRequest(ctx context.Context) error {
 		o.Error = "the history was not rebuilt: " + err.Error()
 		a.o.Logger.Warn("history not rebuilt", "error", err)
 	}
-	if err := errors.Join(vfs.WriteFile(fsys, path(outcomeName), mustJSON(o)), fsys.Remove(path(runningName))); err != nil {
+	err = errors.Join(vfs.WriteFile(fsys, path(outcomeName), mustJSON(o)), fsys.Remove(path(runningName)))
+	if err != nil {
 		return fmt.Errorf("write the result file of the history rebuild: %w", err)
 	}
 	return nil

@@ -82,7 +82,8 @@ func (l *topic) Held(context.Context, ...string) (map[position.Partition]feed.Ra
 }
 
 func (l *topic) Replay(
-	_ context.Context, ranges map[position.Partition]feed.Range, mappings *decode.Decoder, take func(*feed.Record) error,
+	_ context.Context, ranges map[position.Partition]feed.Range, mappings *decode.Decoder,
+	take func(*feed.Record) error,
 ) error {
 	if l.replaying != nil {
 		l.replaying()
@@ -92,7 +93,8 @@ func (l *topic) Replay(
 		decoder.Mappings = decode.Fixed(mappings)
 	}
 	for _, r := range l.records {
-		if want := ranges[position.Partition{Topic: r.Topic, ID: r.Partition}]; r.Offset >= want.From && r.Offset < want.To {
+		want := ranges[position.Partition{Topic: r.Topic, ID: r.Partition}]
+		if r.Offset >= want.From && r.Offset < want.To {
 			if err := take(decoded(decoder, r)); err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -13,7 +12,7 @@ import (
 const (
 	// forecastHorizon is how far ahead running out of space raises an alert.
 	forecastHorizon = 14 * dayLength
-	// noticeMin is how long that alert fires before anything is deleted early, even if a backlog fills the space at once.
+	// noticeMin is how long that alert fires before anything is deleted early, even if a backlog fills the space.
 	noticeMin = 5 * time.Minute
 	// headroom is the part of history.bytes that is kept free for commits and merges, as a divisor.
 	headroom = 10
@@ -27,18 +26,19 @@ type space struct {
 	full   time.Time // when the space runs out; zero unless that is within the horizon
 	disk   bool      // the disk is full before history.bytes is reached
 	warned time.Time // since when full is set
-	over   bool      // the size is above history.bytes
 }
 
-// hold returns an error while the history must not grow, because nothing may be deleted yet.
-func (s *space) hold() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.over && time.Since(s.warned) < noticeMin {
-		return errors.New("the history has reached history.bytes; new readings wait in the topics " +
-			"for a few minutes, until its oldest data is deleted")
+// checkRoom returns an error while the history must not grow. Nothing is deleted during a migration, so that is exempt.
+func (a *Archive) checkRoom() error {
+	a.mu.Lock()
+	migrating := a.mu.state.Migration != nil
+	a.mu.Unlock()
+	if migrating || a.used()-a.oldBytes.Load() <= a.o.Limits.Size {
+		return nil
 	}
-	return nil
+	signal(a.upkeepDue)
+	return fmt.Errorf("the history has reached history.bytes (%d); new readings wait in the topics until its oldest "+
+		"data is deleted. If this lasts more than a few minutes, raise the limit", a.o.Limits.Size)
 }
 
 func (s *space) noticed() bool {
@@ -127,7 +127,7 @@ func (a *Archive) forecast(ctx context.Context, v *View) (bool, error) {
 		}
 		tables = append(tables, g)
 	}
-	room, free, used := a.usable()-a.kept(), a.diskFree(), a.used()
+	room, free := a.usable()-a.kept(), a.diskFree()
 	now, full := time.Now(), time.Time{}
 	for ahead := time.Duration(0); ahead <= forecastHorizon && full.IsZero(); ahead += time.Hour {
 		var added float64
@@ -146,7 +146,7 @@ func (a *Archive) forecast(ctx context.Context, v *View) (bool, error) {
 	} else if s.warned.IsZero() {
 		s.warned = now
 	}
-	s.full, s.disk, s.over = full, free < room, used > a.o.Limits.Size && v.state.Migration == nil
+	s.full, s.disk = full, free < room
 	return false, nil
 }
 

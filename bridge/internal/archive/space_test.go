@@ -49,7 +49,7 @@ func TestAlertComesBeforeEarlyDeletion(t *testing.T) {
 			if r.settle(); time.Since(noon) == 2*dayLength {
 				predicted = r.Status().Full
 			}
-			if err := r.Space(); err == nil || !strings.Contains(err.Error(), "history.bytes (3145728) at about 2026-07-0") {
+			if err := r.Space(); !strings.Contains(fmt.Sprint(err), "history.bytes (3145728) at about 2026-07-0") {
 				t.Fatalf("the alert is %v", err)
 			}
 			if used := sizeOnDisk(r); used > limit {
@@ -72,13 +72,13 @@ func TestBacklogThatFillsTheSpaceIsAnnouncedToo(t *testing.T) {
 		r := newRig(t, newTopic(), Options{Limits: Limits{Size: 600 << 10}})
 		sendNoise(r, rand.New(rand.NewPCG(1, 1)), 30)
 		r.settle()
-		if r.Space() == nil || r.space.hold() == nil || r.view().expiredAndClose(Readings) != 0 {
-			t.Fatalf("at first the alert is %v, and commits get %v", r.Space(), r.space.hold())
+		if r.Space() == nil || r.checkRoom() == nil || r.view().expiredAndClose(Readings) != 0 {
+			t.Fatalf("at first the alert is %v, and commits get %v", r.Space(), r.checkRoom())
 		}
 		time.Sleep(noticeMin)
 		r.settle()
-		if used := sizeOnDisk(r); used > 600<<10 || r.space.hold() != nil {
-			t.Errorf("then the history has %d bytes, and commits get %v", used, r.space.hold())
+		if used := sizeOnDisk(r); used > 600<<10 || r.checkRoom() != nil {
+			t.Errorf("then the history has %d bytes, and commits get %v", used, r.checkRoom())
 		}
 	})
 }

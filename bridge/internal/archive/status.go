@@ -145,7 +145,9 @@ func (a *Archive) register() {
 	}
 	n := &a.mu.counts
 	locked("sluice_history_readings_total", func() int64 { return n.stored })
-	locked("sluice_history_left_out_readings_total", func() int64 { return n.Ahead + n.TooOld + n.SeriesLimit + n.BadQuality })
+	locked("sluice_history_left_out_readings_total", func() int64 {
+		return n.Ahead + n.TooOld + n.SeriesLimit + n.BadQuality
+	})
 	locked("sluice_history_omitted_text_readings_total", func() int64 { return 0 })
 	locked("sluice_history_backlog_records", func() int64 { return a.mu.backlog })
 	locked("sluice_history_series", func() int64 { series, _ := a.mu.intake.series.size(); return int64(series) })

@@ -36,11 +36,13 @@ func (a *Archive) tasks() []task {
 	keeper := func(v *View) bool { return a.keeper(v.state) == a.o.Member }
 	settled := func(v *View) bool { return keeper(v) && v.state.Migration == nil }
 	notRebuilding := func(v *View) bool { return keeper(v) || a.keeper(v.state) != v.state.Rebuilder }
+	rollUp := func(ctx context.Context, v *View) (bool, error) { return a.rollUp(ctx, v, false) }
 	return []task{
 		{"delete replaced files", a.deleteReplaced, keeper},
+		{"end the rebuild", a.release, nil},
 		{"repair damage", a.repair, notRebuilding},
 		{"migrate history.db", a.migrate, nil},
-		{"compute aggregates", func(ctx context.Context, v *View) (bool, error) { return a.rollUp(ctx, v, false) }, settled},
+		{"compute aggregates", rollUp, settled},
 		{"apply the retention", a.expire, settled},
 		{"measure the size", a.forecast, nil},
 		{"free space", a.freeSpace, settled},
@@ -248,8 +250,8 @@ func (a *Archive) mergeFiles(ctx context.Context, v *View, inputs []file) error 
 	return a.commit(ctx, v, change{add: merged, remove: inputs, sameRows: true})
 }
 
-// rewrite writes the rows of some files in a range to new files, as write does. After damage it returns errOutdated, and
-// the repair comes first.
+// rewrite writes the rows of some files in a range to new files, as write does. After damage it returns errOutdated,
+// and the repair comes first.
 func (v *View) rewrite(ctx context.Context, like file, files []file, from, to int64) ([]file, error) {
 	q := v.query(like.table, files, from, to)
 	report := q.Damaged

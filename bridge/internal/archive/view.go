@@ -51,9 +51,9 @@ func (a *Archive) View() (*View, error) {
 // Close ends the use of the view.
 func (v *View) Close() { v.snapshot.Close() }
 
-// Readings yields the readings of some measures and of some devices' own ids; nil selects all. They come in the order of
-// measure, device and time, as for sorted.Reader.Scan, so the times in a run are in microseconds. columns are those of
-// sorted.Readings to read; nil reads all.
+// Readings yields the readings of some measures and of some devices' own ids; nil selects all. They come in the order
+// of measure, device and time, as for sorted.Reader.Scan, so the times in a run are in microseconds. columns are those
+// of sorted.Readings to read; nil reads all.
 func (v *View) Readings(
 	ctx context.Context, measures, devices []string, from, to int64, columns []int,
 ) iter.Seq2[*sorted.Run, error] {
