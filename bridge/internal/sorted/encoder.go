@@ -1,6 +1,7 @@
 package sorted
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -26,8 +27,9 @@ type series struct {
 
 // encoder turns rows into the column chunks of a row group. It keeps its memory for the next group.
 type encoder struct {
-	zstd *zstd.Encoder
-	err  error
+	// Device ids are random, so a thorough search for repetitions in them only costs time.
+	quick, thorough *zstd.Encoder
+	err             error
 
 	data   []byte // the chunks so far
 	chunks []chunk
@@ -40,9 +42,16 @@ type encoder struct {
 }
 
 func newEncoder() *encoder {
-	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
-		zstd.WithWindowSize(128<<10), zstd.WithAllLitEntropyCompression(true), zstd.WithZeroFrames(true))
-	return &encoder{zstd: z, err: err, numbers: map[uint64]uint64{}, words: map[string]uint64{}}
+	e := &encoder{numbers: map[uint64]uint64{}, words: map[string]uint64{}}
+	e.quick, e.thorough = e.compressor(zstd.SpeedFastest), e.compressor(zstd.SpeedDefault)
+	return e
+}
+
+func (e *encoder) compressor(level zstd.EncoderLevel) *zstd.Encoder {
+	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10), zstd.WithAllLitEntropyCompression(true))
+	e.err = cmp.Or(e.err, err)
+	return z
 }
 
 // encode encodes the rows of a group, and returns the size of the chunks of the measures and the devices.
@@ -271,7 +280,11 @@ func (e *encoder) page(encoding format.Encoding, h *format.PageHeader) {
 	if e.err != nil {
 		return
 	}
-	e.compressed = e.zstd.EncodeAll(e.body, e.compressed[:0])
+	z := e.thorough
+	if len(e.chunks) < len(keyColumns) { // the measures or the devices
+		z = e.quick
+	}
+	e.compressed = z.EncodeAll(e.body, e.compressed[:0])
 	h.UncompressedPageSize, h.CompressedPageSize = int32(len(e.body)), int32(len(e.compressed))
 	h.CRC = int32(crc32.ChecksumIEEE(e.compressed))
 	var header []byte

@@ -82,24 +82,24 @@ func (s *fileSource) skip(err error, e extent) error {
 	return s.scan.report(d)
 }
 
+// start finds the row groups. A scan that skips damage does without the directory if it must.
 func (s *fileSource) start(ctx context.Context) error {
 	groups, err := s.directory(ctx)
+	lost := s.file.extent()
 	var d *Damage
-	if errors.As(err, &d) && s.scan.Damaged != nil {
+	if errors.As(err, &d) && s.scan.Damaged != nil && !errors.Is(err, errReplaced) {
 		if groups, err = s.search(ctx); err != nil {
 			return err
 		}
-		if lost := s.file.Rows - rowsOf(groups); lost < 0 { // another file has taken its place
-			groups, err = nil, d
-		} else if lost > 0 {
-			e := s.file.extent()
-			e.rows = lost
-			s.groups = groups
-			return s.skip(d, e)
+		if rowsOf(groups) > lost.rows {
+			groups, d.Cause = nil, errReplaced
+		}
+		if lost.rows -= rowsOf(groups); lost.rows > 0 {
+			err = d
 		}
 	}
 	s.groups = groups
-	return s.skip(err, s.file.extent())
+	return s.skip(err, lost)
 }
 
 // nextGroup moves to the next row group that may have selected rows.

@@ -39,7 +39,10 @@ func (d *Damage) Error() string {
 
 func (d *Damage) Unwrap() error { return d.Cause }
 
-var errTruncated = errors.New("it is shorter than when it was written")
+var (
+	errTruncated = errors.New("it is shorter than when it was written")
+	errReplaced  = errors.New("another file has taken its place")
+)
 
 // Reader scans the files of a store. It is safe for concurrent use.
 type Reader struct {
@@ -121,8 +124,10 @@ func (o *opened) directory(ctx context.Context) ([]group, error) {
 		return nil, o.damage(end, errChecksum)
 	}
 	groups, err := parseDirectory(body)
-	if err != nil || rowsOf(groups) != o.file.Rows {
-		return nil, o.damage(end, errMalformed)
+	if err != nil {
+		return nil, o.damage(end, err)
+	} else if rowsOf(groups) != o.file.Rows {
+		return nil, o.damage(end, errReplaced)
 	}
 	o.cache.put(&cached{key: key, bytes: 256 + length + 128*cap(groups), groups: groups})
 	return groups, nil

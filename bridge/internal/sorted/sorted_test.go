@@ -146,7 +146,7 @@ func expectRecords(t testing.TB, got, want []record) {
 func randomRecords(rng *rand.Rand, n, devices int) []record {
 	var nulls, distinct [5]int
 	for col := range nulls {
-		nulls[col] = []int{0, 0, 1, 50, 99, 100}[rng.IntN(6)]
+		nulls[col] = []int{0, 0, 1, 50, 99, 100, -1}[rng.IntN(7)] // percent; -1: in all measures but one
 		distinct[col] = []int{1, 3, 300, math.MaxInt32}[rng.IntN(4)]
 	}
 	step := []int64{1, 1000, dayMicros / 100, dayMicros / 10}[rng.IntN(4)]
@@ -155,7 +155,7 @@ func randomRecords(rng *rand.Rand, n, devices int) []record {
 		r := record{Key: Key{[]string{"a", "b", "é"}[rng.IntN(3)], fmt.Sprintf("device-%d", rng.IntN(devices))}}
 		r.time = (rng.Int64N(200) - 20) * step
 		for col := range r.values {
-			if v := rng.IntN(distinct[col]); rng.IntN(100) >= nulls[col] {
+			if v := rng.IntN(distinct[col]); rng.IntN(100) >= nulls[col] && (nulls[col] >= 0 || r.Measure == "é") {
 				r.values[col] = [...]any{float64(v) / 10, int64(v) * 0x61c8864680b583eb, v%2 == 0,
 					strings.Repeat(fmt.Sprint(v), v%3), int64(v)}[col]
 			}
