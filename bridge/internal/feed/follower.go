@@ -64,7 +64,8 @@ type follower struct {
 // Follow delivers records to a follower until ctx ends.
 func (f *Feed) Follow(ctx context.Context, o Follower) {
 	w := &follower{
-		Follower: o, feed: f, positions: map[position.Partition]position.Position{}, doubted: map[position.Partition]bool{},
+		Follower: o, feed: f,
+		positions: map[position.Partition]position.Position{}, doubted: map[position.Partition]bool{},
 	}
 	f.mu.Lock()
 	f.followers = append(f.followers, w)
@@ -107,7 +108,8 @@ func (w *follower) read(topics []string) {
 	maps.DeleteFunc(stored, func(name position.Partition, _ position.Position) bool {
 		return !slices.Contains(topics, name.Topic)
 	})
-	w.own = w.feed.open(ReaderOptions{ClientID: w.ClientID, Topics: topics, Log: w.Log, Health: w.Health, Stored: stored}, w)
+	o := ReaderOptions{ClientID: w.ClientID, Topics: topics, Log: w.Log, Health: w.Health, Stored: stored}
+	w.own = w.feed.open(o, w)
 }
 
 // plan reports the progress to the follower, and returns the topics that it must read itself.

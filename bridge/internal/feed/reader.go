@@ -49,7 +49,8 @@ type Reader struct {
 	paused    time.Duration // by how much the time between polls has lately exceeded the time in them
 }
 
-// Open returns an exact reader, and opens no connection yet. It reads partitions without a stored position entirely.
+// Open returns an exact reader, and opens no connection yet. It reads partitions without a stored position entirely,
+// and its records discover devices for the registry.
 func (f *Feed) Open(o ReaderOptions) *Reader { return f.open(o, nil) }
 
 func (f *Feed) open(o ReaderOptions, owner *follower) *Reader {
@@ -175,13 +176,15 @@ func (r *Reader) share(
 	return shares
 }
 
-func (r *Reader) deliver(records []*kgo.Record, shares map[position.Partition][]share, take func(*Record), now time.Time) {
+func (r *Reader) deliver(
+	records []*kgo.Record, shares map[position.Partition][]share, take func(*Record), now time.Time,
+) {
 	var takers []*follower
 	out := &Record{Mappings: r.decoder.Mappings.Decoder(), Now: now}
 	for _, record := range records {
 		name := position.Partition{Topic: record.Topic, ID: record.Partition}
 		needed := take != nil
-		takers, r.decoder.Discover, r.decoder.Uncounted = takers[:0], false, true
+		takers, r.decoder.Discover, r.decoder.Uncounted = takers[:0], r.owner == nil, true
 		for _, s := range shares[name] {
 			if record.Offset >= s.from {
 				takers, needed = append(takers, s.to), needed || !s.to.Raw

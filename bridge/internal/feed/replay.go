@@ -132,7 +132,8 @@ func beginReplay(ctx context.Context, c *kgo.Client, ranges map[position.Partiti
 	offsets := map[string]map[int32]kgo.Offset{}
 	for name, r := range ranges {
 		if h := have[name]; h.TopicID != r.TopicID || h.From > r.From || h.To < r.To {
-			return fmt.Errorf("read offsets %d to %d of topic %s, partition %d: %w", r.From, r.To-1, name.Topic, name.ID, ErrGone)
+			return fmt.Errorf("read offsets %d to %d of topic %s, partition %d: %w",
+				r.From, r.To-1, name.Topic, name.ID, ErrGone)
 		}
 		if offsets[name.Topic] == nil {
 			offsets[name.Topic] = map[int32]kgo.Offset{}
