@@ -26,7 +26,7 @@ func (b *Bridge) openAlerts() error {
 	c := &b.config
 	s, err := stream.Open(stream.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings,
-		Logger: b.loggerFor("alerts"),
+		GroupLimit: c.Devices.AlertGroups, Logger: b.loggerFor("alerts"),
 	})
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func (b *Bridge) openAlerts() error {
 	}
 	w := watch.Open(watch.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Bridge: name, Dir: c.Data, Topics: c.Dashboard.Topics,
-		Mappings: b.mappings, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
+		Mappings: b.mappings, Feed: b.feed, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
 		Targets: func() []notify.Status { return b.alerts.notifier.Status() },
 	})
 	n := notify.Open(notify.Options{

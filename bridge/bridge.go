@@ -21,6 +21,7 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/commands"
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/registry"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
@@ -60,6 +61,7 @@ type Bridge struct {
 	logger   *slog.Logger
 	kafka    []kgo.Opt // TLS and SASL
 	mappings *decode.Source
+	feed     *feed.Feed       // of the history, the dashboard and the built-in alerts
 	registry *registry.Client // nil without a schema registry
 	devices  *devices
 	alerts   *alerts
@@ -91,6 +93,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 	})
 	steps := []func() error{ // components start in this order
 		b.configureDashboard,
+		b.limitDashboard,
 		b.openDevices,
 		b.openHistory,
 		b.openCommands,

@@ -43,9 +43,9 @@ func DefaultConfig() Config {
 	limits := history.DefaultLimits()
 	return Config{
 		SASL:      client.SASL{Setting: "sasl"},
-		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}},
+		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}, Series: 2_000_000},
 		History:   historyConfig{Bytes: limits.Size, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days},
-		Devices:   devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000},
+		Devices:   devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000, AlertGroups: 1_000_000},
 		Readings:  readingsConfig{Format: "json"},
 	}
 }
@@ -74,6 +74,8 @@ type dashboardConfig struct {
 	Listen string `yaml:"listen"`
 	// Topics that the dashboard shows and the history stores.
 	Topics []string `yaml:"topics"`
+	// Maximum number of series (measures of devices) on the dashboard. One sender can use three quarters of them.
+	Series int `yaml:"series"`
 	// GeoJSON file with the outlines of the zones. If empty, zones are placed at the positions of their devices.
 	Map   string      `yaml:"map"`
 	TLS   certificate `yaml:"tls"`
@@ -110,6 +112,8 @@ func (d *dashboardConfig) validate() error {
 	switch {
 	case len(d.Topics) == 0:
 		return errors.New("dashboard.topics: at least one topic is required")
+	case d.Series < 1:
+		return fmt.Errorf("dashboard.series: %d: must be at least 1", d.Series)
 	case (d.TLS.Cert == "") != (d.TLS.Key == ""):
 		return errors.New("dashboard.tls: cert and key must be set together")
 	case len(d.Login.Core) > 0 && d.Login.Users != "":

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -12,6 +11,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/feed"
 	"sluice/core/inventory"
 	"sluice/core/wait"
 )
@@ -25,8 +25,6 @@ const (
 	syncRetryTimeout = 10 * time.Second
 	// syncDeniedInterval is long, because each denial leaves an entry in the audit log.
 	syncDeniedInterval = time.Minute
-	// limitShown is how long the alert about a limit lasts after the last message that reached it.
-	limitShown = time.Hour
 )
 
 // devicesConfig limits the devices that the bridge adds to the registry when they first report.
@@ -35,9 +33,15 @@ type devicesConfig struct {
 	Limit int `yaml:"limit"`
 	// Like `devices.limit`, for the devices of one gateway.
 	GatewayLimit int `yaml:"gatewayLimit"`
+	// Maximum number of groups that the alert rules of one topic evaluate. A per-device rule has one for each device and
+	// measure that it selects. One sender can use three quarters of them.
+	AlertGroups int `yaml:"alertGroups"`
 }
 
 func (c *devicesConfig) validate() error {
+	if c.AlertGroups < 1 {
+		return fmt.Errorf("devices.alertGroups: %d: must be at least 1", c.AlertGroups)
+	}
 	if c.Limit < 1 || c.GatewayLimit < 1 {
 		return fmt.Errorf("devices.limit and devices.gatewayLimit: %d and %d: must be at least 1", c.Limit, c.GatewayLimit)
 	}
@@ -47,11 +51,8 @@ func (c *devicesConfig) validate() error {
 // devices keeps the bridge's copy of the device registry current.
 type devices struct {
 	*inventory.Registry
-	source health.Monitor
-
-	mu        sync.Mutex
-	refused   int64
-	refusedAt time.Time
+	source  health.Monitor
+	refused refusals
 }
 
 // devicesStatus is the field "device_registry" of /status.
@@ -66,7 +67,8 @@ func (b *Bridge) openDevices() error {
 	d := &devices{Registry: inventory.New(inventory.Limits{Total: c.Limit, PerGateway: c.GatewayLimit})}
 	d.source.Name, d.source.Logger = "device registry", b.loggerFor("devices")
 	b.devices, b.mappings = d, b.mappings.WithResolver(d.Registry)
-	b.options.Mappings = b.mappings
+	b.feed = feed.New(feed.Options{Brokers: b.config.Core, KgoOptions: b.kafka, Mappings: b.mappings})
+	b.options.Mappings, b.options.Feed = b.mappings, b.feed
 	set := metrics.NewSet()
 	set.NewGauge("sluice_inventory_devices", func() float64 { return float64(d.Status().Devices) })
 	set.NewGauge("sluice_inventory_messages_over_limit_total", func() float64 { return float64(d.Status().Refused) })
@@ -105,12 +107,7 @@ var errDeviceLimit = errors.New("new devices are not registered, because devices
 
 // problem returns why devices are missing from the registry or may be out of date. Readings are processed meanwhile.
 func (d *devices) problem() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if refused := d.Status().Refused; refused != d.refused {
-		d.refused, d.refusedAt = refused, time.Now()
-	}
-	if time.Since(d.refusedAt) < limitShown {
+	if d.refused.recent(d.Status().Refused) {
 		return errors.Join(errDeviceLimit, d.source.Err())
 	}
 	return d.source.Err()

@@ -29,7 +29,8 @@ func TestAggregatesAndFaults(t *testing.T) {
 	current := func() found { return m.find(search{max: 1}).Devices[0] }
 	want := found{
 		Zone: "north", Device: "meter", Measure: "power", Type: "number", Value: 2, Time: r.Time, Received: now,
-		Measured: now - 5000, Interval: 60 * minute, Window: &windowOut{minute, 3, -1, 4, 6},
+		Measured: now - 5000, Interval: 60 * minute,
+		Window: &windowOut{Millis: minute, Count: 3, Min: -1, Max: 4, Sum: 6},
 	}
 	if diff := cmp.Diff(want, current()); diff != "" {
 		t.Error(diff)

@@ -195,7 +195,7 @@ func (m *model) current(name history.Series) (*found, Subject) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	subject := Subject{Zone: name.Zone, Device: name.Device, Measure: name.Measure}
-	s := m.series[reading.Source{Zone: name.Zone, Kind: name.Measure, Device: name.Device}]
+	s := m.findLocked(reading.Source{Zone: name.Zone, Kind: name.Measure, Device: name.Device})
 	if s == nil {
 		return nil, subject
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
-	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -23,10 +23,10 @@ const (
 	recheckDelay = 20 * time.Second
 )
 
-// consumer feeds the model. Only consume uses it.
+// consumer feeds the model. Only the feed calls it, one call at a time.
 type consumer struct {
 	*Dashboard
-	decoder    reading.Decoder // with fixed mappings, so that they change only between polls
+	mappings   *decode.Decoder // that the model has followed
 	earlier    []*decode.Decoder
 	outdated   decode.Result
 	partitions map[pos.Partition]*progress
@@ -41,7 +41,7 @@ type progress struct{ first, next int64 }
 
 func newConsumer(d *Dashboard) *consumer {
 	c := &consumer{Dashboard: d, partitions: map[pos.Partition]*progress{}}
-	c.decoder.Mappings, c.decoder.Discover = decode.Fixed(d.o.Mappings.Decoder()), true
+	c.mappings = d.o.Mappings.Decoder()
 	c.restore()
 	c.since, c.recheck = d.loadDetails(), time.Now().Add(recheckDelay)
 	return c
@@ -51,8 +51,8 @@ func newConsumer(d *Dashboard) *consumer {
 func (c *consumer) restore() {
 	if h := c.o.History; h != nil {
 		c.rebuilds = h.Rebuilds()
-		c.model.restore(c.model.stillShown(h.Devices(time.Time{})), c.decoder.Mappings.Decoder().Devices())
-		c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
+		c.model.restore(c.model.stillShown(h.Devices(time.Time{})), c.mappings.Devices())
+		c.model.rejoin(c.mappings.Devices())
 	}
 }
 
@@ -60,7 +60,7 @@ func (c *consumer) restore() {
 func (c *consumer) followRegistry() {
 	if changes := c.model.registry.Changes(); changes != c.changes {
 		c.changes = changes
-		c.model.rejoin(c.decoder.Mappings.Decoder().Devices())
+		c.model.rejoin(c.mappings.Devices())
 		c.restore()
 	}
 }
@@ -81,50 +81,44 @@ func (c *consumer) historyCaughtUp() bool {
 
 // consume reads the topics from the start of the live charts on, or from where the last run stopped. It waits for a
 // topic that does not exist yet.
-func (c *consumer) consume(ctx context.Context) error {
-	reader := pos.NewReader(pos.ReaderOptions{
-		Brokers: c.o.Brokers, ClientID: "sluice-dashboard", KgoOptions: c.o.KgoOptions, Topics: c.o.Topics,
-		Options: []kgo.Opt{
-			kgo.FetchMaxWait(250 * time.Millisecond), kgo.FetchMaxBytes(8 << 20), kgo.BrokerMaxReadBytes(64 << 20),
-		},
-		Log: c.positions, Health: c.source,
-		Since:   func() time.Time { return c.since },
-		Reset:   func(p pos.Partition) { delete(c.partitions, p) },
-		Prepare: func(ctx context.Context, f kgo.Fetches) error { return reading.LoadSchemas(ctx, c.decoder.Mappings, f) },
+func (c *consumer) consume(ctx context.Context) {
+	c.o.Feed.Follow(ctx, feed.Follower{
+		ClientID: "sluice-dashboard", Topics: c.o.Topics, Log: c.positions, Health: c.source,
+		Since:  func() time.Time { return c.since },
+		Reset:  func(p pos.Partition) { delete(c.partitions, p) },
+		Counts: func(r *kgo.Record) bool { return r.Offset >= c.progressOf(r).next },
+		Take:   c.take, Tick: c.tick,
 	})
-	defer reader.Close()
-	for ctx.Err() == nil {
-		if c.reload() {
-			reader.Rewind(c.rereadOffsets())
-		}
-		if c.o.History != nil && (c.o.History.Rebuilds() != c.rebuilds || c.historyCaughtUp()) {
-			c.restore()
-		}
-		records := reader.Poll(ctx, tick, 0)
-		c.followRegistry()
-		for _, r := range records {
-			c.take(r)
-		}
-		if c.backlog.Store(reader.Backlog()); len(records) > 0 || reader.CaughtUp() {
-			c.connected.Store(true)
-		}
-		if c.noteProgress(); reader.CaughtUp() {
-			c.since = time.Now().Add(-silentFor) // a partition that appears from now on may begin with a backlog
-		}
+}
+
+// tick follows the changes of the mappings, the history and the registry, and returns what must be read again.
+func (c *consumer) tick(p feed.Progress) (rewind map[pos.Partition]int64) {
+	if c.reload() {
+		rewind = c.rereadOffsets()
 	}
-	return nil
+	if c.o.History != nil && (c.o.History.Rebuilds() != c.rebuilds || c.historyCaughtUp()) {
+		c.restore()
+	}
+	c.followRegistry()
+	if c.backlog.Store(p.Backlog); len(c.partitions) > 0 || !p.Current.IsZero() {
+		c.connected.Store(true)
+	}
+	if c.noteProgress(); !p.Current.IsZero() {
+		c.since = time.Now().Add(-silentFor) // a partition that appears from now on may begin with a backlog
+	}
+	return rewind
 }
 
 // reload switches to changed mappings, and reports whether there are any.
 func (c *consumer) reload() bool {
-	previous, current := c.decoder.Mappings.Decoder(), c.o.Mappings.Decoder()
+	previous, current := c.mappings, c.o.Mappings.Decoder()
 	if current == previous {
 		return false
 	}
 	if len(c.earlier) == earlierMax {
 		c.earlier = append(c.earlier[:1], c.earlier[2:]...) // the first named the series that came from the history
 	}
-	c.earlier, c.decoder.Mappings = append(c.earlier, previous), decode.Fixed(current)
+	c.earlier, c.mappings = append(c.earlier, previous), current
 	c.model.reload(current.Devices())
 	c.model.rejoin(current.Devices())
 	c.undecoded.Reset()
@@ -139,23 +133,25 @@ func (c *consumer) rereadOffsets() map[pos.Partition]int64 {
 	return offsets
 }
 
-// advance notes a record's offset, and reports whether it has been counted before.
-func (c *consumer) advance(r *kgo.Record) (again bool) {
+func (c *consumer) progressOf(r *kgo.Record) *progress {
 	name := pos.Partition{Topic: r.Topic, ID: r.Partition}
 	p := c.partitions[name]
 	if p == nil {
-		p = &progress{first: r.Offset}
+		p = &progress{first: r.Offset, next: r.Offset}
 		c.partitions[name] = p
 	}
-	again, p.next = r.Offset < p.next, max(p.next, r.Offset+1)
-	return again
+	return p
 }
 
 // take adds one record to the model.
-func (c *consumer) take(r *kgo.Record) {
-	now, again := c.model.now(), c.advance(r)
-	c.decoder.Uncounted = again
-	m, result := c.decoder.Decode(r)
+func (c *consumer) take(r *feed.Record) {
+	p := c.progressOf(r.Record)
+	if r.Mappings != c.mappings {
+		return // the next tick reloads, and has the record read again
+	}
+	c.followRegistry() // the record may have a device's new name
+	now, again, m, result := c.model.now(), r.Offset < p.next, r.Message, r.Result
+	p.next = max(p.next, r.Offset+1)
 	in := message{readings: result.Readings, Arrival: history.ArrivalOf(m, result, now), again: again}
 	in.record, in.topic, in.warnings = m, result.Source, result.Warnings
 	first, refusal := c.model.add(&in)

@@ -16,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
+	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -55,6 +57,13 @@ func (b *bench) send(client, topic, value string) {
 	}
 	b.records = append(b.records, r)
 	b.take(r)
+}
+
+// take decodes a record as the feed does.
+func (b *bench) take(r *kgo.Record) {
+	decoder := reading.Decoder{Mappings: b.o.Mappings}
+	m, result := decoder.Decode(r)
+	b.consumer.take(&feed.Record{Record: r, Message: m, Result: result, Mappings: b.o.Mappings.Decoder()})
 }
 
 // remap reloads the mappings, and reads the records again as consume does.
@@ -227,7 +236,7 @@ func TestSamplesCanBeHidden(t *testing.T) {
 }
 
 func TestInventedNamesCrowdOutNobody(t *testing.T) {
-	b := newBench(t, Options{})
+	b := newBench(t, Options{SeriesLimit: seriesMax})
 	b.send("early", "home/early", `{"t":1}`)
 	b.send("early", "city/north/noise/1", "50")
 	for i := range payload.MeasuresMax + 1 {

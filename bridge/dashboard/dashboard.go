@@ -1,7 +1,7 @@
 // Package dashboard is the live web page: the readings of all devices as they arrive in the core.
 //
-// One Kafka consumer reads the committed records of the last few minutes and all later ones, and decodes them with
-// core/payload. A model keeps the current value of each measure of each device, and a short chart for the measures of
+// It takes the decoded records of the last few minutes and all later ones from the bridge's feed.
+// A model keeps the current value of each measure of each device, and a short chart for the measures of
 // each zone, within fixed limits. Every browser gets a snapshot and then one frame per tick as server-sent events. A
 // browser that does not keep up is disconnected and reconnects, so it cannot slow others down.
 //
@@ -27,8 +27,10 @@ import (
 
 	"sluice/bridge/health"
 	"sluice/bridge/history"
+	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
 	"sluice/core/inventory"
+	"sluice/core/payload"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
 )
@@ -42,6 +44,10 @@ type Options struct {
 	Logger     *slog.Logger // nil = silent
 	// Mappings decode the records. Nil: the built-in profiles.
 	Mappings *decode.Source
+	// Feed is shared with the other parts of a bridge, and must have the same mappings. Nil: the page reads by itself.
+	Feed *feed.Feed
+	// SeriesLimit limits the measures of all devices. 0: 2,000,000.
+	SeriesLimit int
 	// HideSamples omits the payloads of undecoded messages, because users may not be allowed to read every topic.
 	HideSamples bool
 	// Parts are what else runs in the process: /metrics and /status show it.
@@ -118,6 +124,8 @@ type Dashboard struct {
 	unknown   *metrics.Counter
 	partial   *metrics.Counter
 	undecoded undecoded.Log
+	responses responses
+	started   time.Time
 
 	// These describe the consumer.
 	source    *health.Monitor
@@ -141,6 +149,9 @@ func Open(o Options) (*Dashboard, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Feed == nil {
+		o.Feed = feed.New(feed.Options{Brokers: o.Brokers, KgoOptions: o.KgoOptions, Mappings: o.Mappings})
+	}
 	if o.Exposition == nil {
 		o.Exposition = func(written []byte) []byte { return written }
 	}
@@ -159,11 +170,17 @@ func Open(o Options) (*Dashboard, error) {
 func newDashboard(o Options) *Dashboard {
 	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login, o.Logger), set: metrics.NewSet()}
 	d.model.registry, d.model.history = inventory.Of(o.Mappings.Decoder()), o.History
+	d.responses.byQuery, d.started = map[sharedQuery]sharedResponse{}, time.Now()
+	if o.SeriesLimit > 0 {
+		d.model.budget = payload.NewBudget(o.SeriesLimit)
+	}
 	d.route()
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
 	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")
 	d.partial = d.set.NewCounter("sluice_dashboard_records_partly_decoded_total")
 	d.set.NewGauge("sluice_dashboard_clients", func() float64 { return float64(d.hub.len()) })
+	d.set.NewGauge("sluice_dashboard_backlog_records", func() float64 { return float64(d.backlog.Load()) })
+	d.set.NewGauge("sluice_dashboard_lag_seconds", func() float64 { return d.lag().Seconds() })
 	d.set.NewGauge("sluice_dashboard_series", func() float64 { return float64(d.Status().Devices) })
 	d.set.NewGauge("sluice_dashboard_refused_readings_total", func() float64 { return float64(d.Status().NotKept) })
 	d.set.NewGauge("sluice_dashboard_mappings_reload_failed", func() float64 {
@@ -190,7 +207,7 @@ func (d *Dashboard) Run(ctx context.Context) error {
 	defer d.logins.close()
 	c := newConsumer(d)
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.consume(ctx) })
+	g.Go(func() error { c.consume(ctx); return nil })
 	g.Go(func() error { return d.keepDetails(ctx) })
 	g.Go(func() error { return d.hub.run(ctx, func() frame { return d.withFaults(d.model.step()) }, d.o.Alerts) })
 	g.Go(func() error { return server.Serve(patient{d.listener}) })

@@ -1,21 +1,27 @@
 package dashboard
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
+	"sluice/bridge/history"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/payload/devicelist"
 	"sluice/core/vfs"
 )
 
@@ -27,14 +33,17 @@ const (
 	detailsInterval = 5 * time.Minute
 	// resumeMax limits how far back the dashboard reads after a restart, because live values wait meanwhile.
 	resumeMax = 24 * time.Hour
+	// detailsChunk is how many devices are encoded at a time, while the model is locked.
+	detailsChunk = 1000
+	headBytes    = len(detailsMagic) + 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type storedDetails struct {
-	Saved    int64          `cbor:"1,keyasint"` // the dashboard had read all records until then
-	Mappings uint64         `cbor:"2,keyasint"` // their digest
-	Devices  []storedDevice `cbor:"3,keyasint"`
+	Saved    int64             `cbor:"1,keyasint"` // the dashboard had read all records until then
+	Mappings uint64            `cbor:"2,keyasint"` // their digest
+	Devices  []cbor.RawMessage `cbor:"3,keyasint"` // each is a storedDevice
 }
 
 type storedDevice struct {
@@ -63,76 +72,111 @@ type storedText struct {
 	Separate bool         `cbor:"5,keyasint"`
 }
 
-func (m *model) storedDevices() []storedDevice {
+// detailsDecoder accepts any text, because record keys and headers can be binary.
+var detailsDecoder = func() cbor.DecMode {
+	mode, err := cbor.DecOptions{UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32}.DecMode()
+	if err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return mode
+}()
+
+// encodeDevices encodes a chunk of the devices from an index on. It returns nothing after the last.
+func (m *model) encodeDevices(from int, out *bytes.Buffer) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]storedDevice, 0, len(m.devices))
-	for _, d := range m.devices {
-		stored := storedDevice{d.zone, d.id, d.message, d.clock.Offset, make([]storedSeries, len(d.series)), d.registryID}
-		for i, s := range d.series {
-			stored.Series[i] = storedSeries{s.measure, s.topic, s.labels, s.quality, s.position, nil}
-			if s.Value.Kind() == payload.Text {
-				stored.Series[i].Text = &storedText{s.Value.String(), s.Time, s.Received, s.Pace, s.Separate}
+	var stored storedDevice
+	for _, d := range m.all[min(from, len(m.all)):min(from+detailsChunk, len(m.all))] {
+		stored = storedDevice{d.zone, d.id, d.message, d.clock.Offset, stored.Series[:0], d.registryID}
+		for _, s := range d.series {
+			one := storedSeries{s.measure(), s.topic, s.labels, s.names.Value().quality, s.position, nil}
+			if s.kind() == payload.Text {
+				one.Text = &storedText{s.value().String(), s.time, s.received(), s.pace(), s.is(separate)}
 			}
+			stored.Series = append(stored.Series, one)
 		}
-		out = append(out, stored)
+		if err := cbor.MarshalToBuffer(&stored, out); err != nil {
+			return err
+		}
 	}
-	return out
+	return nil
 }
 
 // restoreDetails completes the series of the history, and adds text series unless the mappings have changed.
 func (m *model) restoreDetails(details *storedDetails, mappings *decode.Decoder) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, stored := range details.Devices {
-		r := payload.Reading{Zone: stored.Zone, Device: stored.ID}
-		mappings.Devices().Apply(&r)
-		for _, one := range stored.Series {
-			r.Measure = one.Measure
-			s := m.series[reading.SourceOf(&r)]
-			if t := one.Text; s == nil && t != nil && details.Mappings == mappings.Digest() {
-				if s, _ = m.seriesLocked(reading.SourceOf(&r), ""); s != nil { // nil if there is no room
-					s.Value, s.Time, s.Received = payload.String(t.Value), t.Time, t.Received
-					s.Pace, s.Separate, s.position, s.fresh = t.Pace, t.Separate, r.Position, false
-					s.device.setName(r.Name)
-					s.device.heard(s)
-				}
-			}
-			if s == nil {
-				continue
-			}
-			if s.topic, s.labels, s.quality = one.Topic, one.Labels, one.Quality; s.position == nil {
-				s.position = one.Position
+	for _, data := range details.Devices {
+		var stored storedDevice
+		if detailsDecoder.Unmarshal(data, &stored) == nil {
+			m.restoreDeviceLocked(&stored, mappings.Devices(), details.Mappings == mappings.Digest())
+		}
+	}
+	m.sweepLocked(len(m.all))
+}
+
+func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List, withText bool) {
+	r := payload.Reading{Zone: stored.Zone, Device: stored.ID}
+	list.Apply(&r)
+	for _, one := range stored.Series {
+		r.Measure = one.Measure
+		s := m.findLocked(reading.SourceOf(&r))
+		if t := one.Text; s == nil && t != nil && withText {
+			if s, _ = m.seriesLocked(reading.SourceOf(&r), ""); s != nil { // nil if there is no room
+				m.adoptLocked(s, &history.Latest{
+					Value: payload.String(t.Value), Time: t.Time, Received: t.Received, Pace: t.Pace, Separate: t.Separate,
+				}, &r)
 			}
 		}
-		if d := m.devices[deviceKey{r.Zone, r.Device}]; d != nil {
-			d.message, d.clock.Offset = stored.Message, stored.ClockError
-			m.identifyLocked(d, stored.RegistryID)
-			m.rawBytes += len(d.message.Payload)
+		if s != nil {
+			s.setQuality(one.Quality)
+			s.setSource(source{s.sender, one.Topic, one.Labels, cmp.Or(s.position, one.Position)})
 		}
+	}
+	if d := m.devices[deviceKey{r.Zone, r.Device}]; d != nil {
+		m.rawBytes += len(stored.Message.Payload) - len(d.message.Payload)
+		d.message, d.clock.Offset = stored.Message, stored.ClockError
+		m.identifyLocked(d, stored.RegistryID)
 	}
 }
 
-func encodeDetails(details *storedDetails) ([]byte, error) {
-	body, err := cbor.Marshal(details)
-	head := binary.BigEndian.AppendUint32([]byte(detailsMagic), crc32.Checksum(body, castagnoli))
-	return append(head, body...), err
+// writeDetails writes the file in chunks, so that it is never in memory as a whole. The devices are therefore an array
+// of indefinite length.
+func (d *Dashboard) writeDetails(f vfs.File) error {
+	const beginArray, endArray = 0x9f, 0xff
+	start, err := cbor.Marshal(storedDetails{Saved: d.caughtUp.Load(), Mappings: d.o.Mappings.Decoder().Digest()})
+	if err != nil {
+		return err
+	}
+	start[len(start)-1] = beginArray // in place of null
+	sum, chunk := crc32.New(castagnoli), bytes.NewBuffer(start)
+	body := io.MultiWriter(sum, io.NewOffsetWriter(f, int64(headBytes)))
+	for from := 0; chunk.Len() > 0; from += detailsChunk {
+		if _, err := chunk.WriteTo(body); err != nil {
+			return err
+		}
+		if err := d.model.encodeDevices(from, chunk); err != nil {
+			return err
+		}
+	}
+	if _, err := body.Write([]byte{endArray}); err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(sum.Sum([]byte(detailsMagic)), 0); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 func decodeDetails(data []byte) (*storedDetails, error) {
-	const headBytes = len(detailsMagic) + 4
 	if len(data) < headBytes || !strings.HasPrefix(string(data[:headBytes]), detailsMagic) {
 		return nil, errors.New("the cache file has an unknown format or version")
 	}
 	if binary.BigEndian.Uint32(data[len(detailsMagic):]) != crc32.Checksum(data[headBytes:], castagnoli) {
 		return nil, errors.New("checksum mismatch")
 	}
-	mode, err := cbor.DecOptions{UTF8: cbor.UTF8DecodeInvalid}.DecMode() // record keys and headers can be binary
-	if err != nil {
-		return nil, err
-	}
 	details := &storedDetails{}
-	return details, mode.Unmarshal(data[headBytes:], details)
+	return details, detailsDecoder.Unmarshal(data[headBytes:], details)
 }
 
 // loadDetails applies the details file, and returns the time from which the topics must be read.
@@ -164,9 +208,13 @@ func (d *Dashboard) loadDetails() time.Time {
 }
 
 func (d *Dashboard) saveDetails() error {
-	data, err := encodeDetails(&storedDetails{d.caughtUp.Load(), d.o.Mappings.Decoder().Digest(), d.model.storedDevices()})
+	name := filepath.Join(d.o.Data, detailsName)
+	f, err := vfs.OS.Create(name + ".tmp")
 	if err == nil {
-		err = vfs.WriteFile(vfs.OS, filepath.Join(d.o.Data, detailsName), data)
+		err = errors.Join(d.writeDetails(f), f.Close())
+	}
+	if err == nil {
+		err = vfs.OS.Rename(name+".tmp", name) // after a crash, the older file would do as well
 	}
 	if err != nil {
 		return fmt.Errorf("save %s: %w", detailsName, err)

@@ -47,14 +47,26 @@ func (m *model) keepMessageLocked(d *device, in *message) {
 		limit = rawBytesMin
 	}
 	raw := in.record.Value
-	last.Payload = slices.Clone(raw[:min(len(raw), limit)])
+	if raw := raw[:min(len(raw), limit)]; len(raw) <= cap(last.Payload) && 2*len(raw) >= cap(last.Payload) {
+		last.Payload = append(last.Payload[:0], raw...)
+	} else {
+		last.Payload = slices.Clone(raw)
+	}
 	m.rawBytes += len(last.Payload)
 	last.Received, last.CoreTopic, last.Size = in.Time, in.record.Topic, len(raw)
-	if last.Topic != in.topic {
+	switch {
+	case last.Topic == in.topic:
+	case d.id == in.topic:
+		last.Topic = d.id
+	default:
 		last.Topic = strings.Clone(in.topic[:min(len(in.topic), payload.NameBytesMax)])
 	}
 	keep := func(field *string, header string) {
-		if value := in.record.Header(header); *field != string(value) {
+		switch value := in.record.Header(header); string(value) {
+		case *field:
+		case d.sender:
+			*field = d.sender
+		default:
 			*field = string(value[:min(len(value), payload.NameBytesMax)])
 		}
 	}
@@ -156,6 +168,13 @@ func (m *model) details(key deviceKey, hidePayload bool) (deviceDetails, bool) {
 	return out, true
 }
 
+// isIncomplete reports whether a device may be missing although it has readings.
+func (m *model) isIncomplete() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.leftOut
+}
+
 // writeDevice serves /api/v1/device.
 func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 	args := ctx.QueryArgs()
@@ -164,6 +183,9 @@ func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 		fail(ctx, fasthttp.StatusBadRequest, "the query parameter `device` is required, and `zone` if the device has one")
 	} else if details, ok := d.model.details(key, d.o.HideSamples); ok {
 		writeJSON(ctx, details)
+	} else if d.model.isIncomplete() {
+		fail(ctx, fasthttp.StatusNotFound, "the dashboard does not have this device, perhaps because it has reached "+
+			"its limit on series: raise dashboard.series, or check the device's name and zone")
 	} else {
 		fail(ctx, fasthttp.StatusNotFound, "no current readings of this device: check its name and zone")
 	}
@@ -172,12 +194,12 @@ func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
 // measured is the time from which the age of a value counts: its own, unless the device's clock is wrong.
 func (s *series) measured() int64 {
 	if s.device.clock.Offset != 0 {
-		return s.Received
+		return s.received()
 	}
 	if s.window != nil {
-		return min(s.Time+s.window.Millis, s.Received)
+		return min(s.time+s.window.Millis, s.received())
 	}
-	return min(s.Time, s.Received)
+	return min(s.time, s.received())
 }
 
 // writeAlerts serves /api/v1/alerts: the alerts of a device or a zone in a time range.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/history"
+	"sluice/bridge/reading"
 	"sluice/core/payload"
 )
 
@@ -83,9 +84,8 @@ func TestSlowSensorKeepsItsValue(t *testing.T) {
 	b.now = b.now.Add(7 * time.Minute)
 	restarted := newModel()
 	restarted.now = b.model.now
-	for key, s := range b.model.series {
-		restarted.restore([]history.Device{{Source: key, Latest: s.Latest}}, nil)
-	}
+	key := reading.Source{Zone: "isle", Kind: "level", Device: "tide"}
+	restarted.restore([]history.Device{{Source: key, Latest: b.model.findLocked(key).latest()}}, nil)
 	for _, m := range []*model{b.model, restarted} {
 		if got := m.step().Series[0].Now; got != want {
 			t.Errorf("got %+v, want %+v", got, want)
@@ -198,12 +198,24 @@ func TestDetailsSurviveARestart(t *testing.T) {
 }
 
 func FuzzDecodeDetails(f *testing.F) {
-	seed, err := encodeDetails(&storedDetails{Devices: []storedDevice{{ID: "\xff"}}})
-	if _, decodeErr := decodeDetails(seed); err != nil || decodeErr != nil {
-		f.Fatal(err, decodeErr)
+	d := newDashboard(Options{Data: f.TempDir()})
+	_, _ = d.model.add(at("north", "noise", "\xff", 1, 1))
+	saveErr := d.saveDetails()
+	seed, err := os.ReadFile(filepath.Join(d.o.Data, detailsName))
+	details, decodeErr := decodeDetails(seed)
+	if err := errors.Join(saveErr, err, decodeErr); err != nil {
+		f.Fatal(err)
+	}
+	var stored storedDevice
+	if err := detailsDecoder.Unmarshal(details.Devices[0], &stored); err != nil || stored.ID != "\xff" {
+		f.Fatal(err, stored)
 	}
 	f.Add(seed)
-	f.Fuzz(func(_ *testing.T, data []byte) { _, _ = decodeDetails(data) })
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		if details, err := decodeDetails(data); err == nil {
+			newModel().restoreDetails(details, d.o.Mappings.Decoder())
+		}
+	})
 }
 
 func TestFaults(t *testing.T) {

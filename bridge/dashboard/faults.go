@@ -56,7 +56,16 @@ func (d *Dashboard) faults() []Fault {
 	return out
 }
 
-// noteProgress is called after each poll.
+// lag returns how long the dashboard has had an unusual backlog, in whole seconds.
+func (d *Dashboard) lag() time.Duration {
+	if d.backlog.Load() <= backlogUsual {
+		return 0
+	}
+	since := max(d.caughtUp.Load(), d.started.UnixMilli())
+	return max(0, d.model.now().Sub(time.UnixMilli(since)).Round(time.Second))
+}
+
+// noteProgress is called a few times a second.
 func (d *Dashboard) noteProgress() {
 	if d.connected.Load() && d.source.State().Cause == "" && d.backlog.Load() <= backlogUsual {
 		d.caughtUp.Store(d.model.now().UnixMilli())

@@ -13,6 +13,9 @@ var plainLetters = strings.NewReplacer(
 
 // fold returns text in lower case and without accents, for the search.
 func fold(text string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return strings.ToLower(text) // which copies only text that it changes
+	}
 	dropAccent := func(r rune) rune {
 		if r >= 0x300 && r <= 0x36f { // other combining marks are vowels or change the letter
 			return -1

@@ -2,7 +2,7 @@ package dashboard
 
 import (
 	"cmp"
-	"maps"
+	"math"
 	"slices"
 
 	"sluice/core/payload"
@@ -26,6 +26,8 @@ type (
 		Silent   int   `json:"silent"`
 		Newest   int64 `json:"newest"`           // the last arrival
 		Clocks   int   `json:"clocks,omitempty"` // devices with a clock error
+		// LeftOut is set if a device may be missing because of the limit on series.
+		LeftOut bool `json:"left_out,omitempty"`
 		// Faults say why the data or the alerts may be outdated.
 		Faults []Fault `json:"faults,omitempty"`
 		// Series has the charts that changed. If Layout is set, it has all charts.
@@ -92,7 +94,7 @@ func (m *model) snapshot() frame {
 	defer m.mu.Unlock()
 	f := m.frameLocked(true)
 	f.Cards = m.cardsLocked(f.Now)
-	for _, s := range newest(slices.Collect(maps.Values(m.series))) {
+	for _, s := range m.latest.keep(latestMax) {
 		f.Latest = append(f.Latest, s.out(false))
 	}
 	return f
@@ -103,56 +105,49 @@ func (m *model) step() frame {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.frameLocked(false)
-	if m.cardsChanged || f.Silent != m.silent {
-		f.Cards, m.silent = m.cardsLocked(f.Now), f.Silent
+	if m.cardsChanged || m.selectCards.needed && m.selectCards.pause == 0 {
+		f.Cards = m.cardsLocked(f.Now)
 	}
-	for _, s := range newest(slices.Collect(maps.Keys(m.changed))) {
-		f.Latest = append(f.Latest, s.out(s.fresh))
+	for _, s := range m.changed.keep(latestMax) {
+		f.Latest = append(f.Latest, s.out(s.is(fresh)))
 	}
-	for s := range m.changed {
-		s.fresh = false
-	}
+	m.changed.keep(0)
 	for _, z := range m.charted {
 		z.changed, z.revised = false, false
 	}
-	clear(m.changed)
-	m.zonesChanged, m.cardsChanged = false, false
+	m.layoutChanged, m.cardsChanged = false, false
+	m.selectCharts.pause, m.selectCards.pause = max(0, m.selectCharts.pause-1), max(0, m.selectCards.pause-1)
 	return f
 }
 
-// newest returns the latestMax series with the last arrivals, oldest first.
-func newest(all []*series) []*series {
-	slices.SortFunc(all, func(a, b *series) int { return cmp.Compare(a.Pace.Last, b.Pace.Last) })
-	return all[max(0, len(all)-latestMax):]
-}
-
 func (s *series) out(fresh bool) deviceOut {
-	return deviceOut{s.device.zone, s.device.id, s.device.name, s.value(), s.Pace.Last, fresh}
+	return deviceOut{s.device.zone, s.device.id, s.device.name, s.valueOut(), s.last, fresh}
 }
 
-func (s *series) value() valueOut {
-	const exactMax = 1 << 53
-	v, _ := s.Value.Float()
-	out := valueOut{Kind: s.measure, Value: v, Unit: s.Unit, Measured: s.measured()}
-	kind := s.Value.Kind()
-	if kind == payload.Boolean || kind == payload.Text || kind == payload.Integer && max(v, -v) >= exactMax {
-		out.Type, out.Text = kind.String(), payload.Abbreviate(s.Value.String())
+func (s *series) valueOut() valueOut {
+	out := valueOut{Kind: s.measure(), Value: s.number, Unit: s.unit(), Measured: s.measured()}
+	kind := s.kind()
+	if kind == payload.Boolean || kind == payload.Text || kind == payload.Integer && math.Abs(s.number) >= exactMax {
+		out.Type, out.Text = kind.String(), payload.Abbreviate(s.value().String())
 	}
 	return out
 }
 
 func (m *model) frameLocked(snapshot bool) frame {
 	const newestPoints = 2 // the bucket that fills and the one before, which late readings may still change
-	layout := snapshot || m.zonesChanged
-	f := frame{Now: m.now().UnixMilli(), Total: m.total, Devices: len(m.series)}
-	f.Series, f.Latest = []seriesOut{}, []deviceOut{}
-	m.countLocked(&f)
-	if m.zonesChanged {
+	if m.selectCharts.begin(m.measures) {
 		m.selectChartsLocked()
 	}
-	shown := map[string]int{}
+	m.sweepLocked(devicesPerFrame)
+	f := frame{
+		Now: m.now().UnixMilli(), Total: m.total, Devices: m.size, Newest: m.newest, LeftOut: m.leftOut,
+		Distinct: int(m.tally.devices), Silent: int(m.tally.silent), Clocks: int(m.tally.clocks),
+		Series: []seriesOut{}, Latest: []deviceOut{},
+	}
+	m.summariseLocked(f.Now)
+	layout, shown := snapshot || m.layoutChanged, map[string]int{}
 	for _, z := range m.charted {
-		now := z.summarise(f.Now)
+		now := z.now
 		if shown[z.zone]++; layout || z.changed || z.revised || now != z.sent {
 			n := newestPoints
 			if snapshot || z.revised {
@@ -160,7 +155,7 @@ func (m *model) frameLocked(snapshot bool) frame {
 			}
 			f.Series = append(f.Series, seriesOut{z.zone, z.measure, z.unit, z.points(n), now, n == bucketCount})
 		}
-		if !snapshot { // which only one browser gets
+		if !snapshot { // which only new browsers get
 			z.sent = now
 		}
 	}
@@ -175,33 +170,22 @@ func (m *model) frameLocked(snapshot bool) frame {
 	return f
 }
 
-// countLocked fills in the counts of devices and the last arrival.
-func (m *model) countLocked(f *frame) {
-	for _, d := range m.devices {
-		devices, silent := d.count(f.Now)
-		f.Distinct, f.Silent, f.Newest = f.Distinct+devices, f.Silent+silent, max(f.Newest, d.last)
-		if d.clock.Offset != 0 {
-			f.Clocks += devices
-		}
-	}
-}
-
 // cardsLocked returns the devices without a zone that the overview shows, the newest first.
 func (m *model) cardsLocked(nowMs int64) *cardsOut {
-	var all []*device
-	for _, d := range m.devices {
-		if d.zone == "" {
-			all = append(all, d)
-		}
+	if m.selectCards.begin(len(m.all)) {
+		all := inTurns(slices.DeleteFunc(slices.Clone(m.all), func(d *device) bool { return d.zone != "" }))
+		m.cards, m.cardsChanged = slices.Clone(all[:min(len(all), cardsMax)]), true
+		slices.SortFunc(m.cards, func(a, b *device) int { return cmp.Compare(b.number, a.number) })
 	}
-	shown := inTurns(all)[:min(len(all), cardsMax)]
-	slices.SortFunc(shown, func(a, b *device) int { return cmp.Compare(b.number, a.number) })
-	out := &cardsOut{Total: len(all), Cards: []cardOut{}}
-	for _, d := range shown {
+	out := &cardsOut{Cards: []cardOut{}}
+	if a := m.areas[""]; a != nil {
+		out.Total = a.size
+	}
+	for _, d := range m.cards {
 		card := cardOut{Device: d.id, Name: d.name, Time: d.last, More: max(0, len(d.series)-cardMeasuresMax)}
 		card.Silent, card.Clock = d.heartbeat.silent(nowMs), d.clock.Offset
 		for _, s := range d.series[:len(d.series)-card.More] {
-			card.Measures = append(card.Measures, s.value())
+			card.Measures = append(card.Measures, s.valueOut())
 		}
 		out.Cards = append(out.Cards, card)
 	}

@@ -28,10 +28,9 @@ func (m *model) gateways() map[string]Gateway {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string]Gateway{}
-	for _, d := range m.devices {
+	for _, d := range m.all {
 		if name := d.message.Gateway; name != "" {
-			devices, _ := d.count(0)
-			g := out[name]
+			g, devices := out[name], int(d.tally.devices)
 			out[name] = Gateway{Name: name, State: "unknown", LastSeen: max(g.LastSeen, d.last), Devices: g.Devices + devices}
 		}
 	}
@@ -40,6 +39,10 @@ func (m *model) gateways() map[string]Gateway {
 
 // writeGateways serves /api/v1/gateways.
 func (d *Dashboard) writeGateways(ctx *fasthttp.RequestCtx) {
+	d.writeShared(ctx, sharedPerDevice, d.gatewayList)
+}
+
+func (d *Dashboard) gatewayList() any {
 	var out struct {
 		Gateways []Gateway `json:"gateways"`
 		Error    string    `json:"error,omitempty"`
@@ -57,5 +60,5 @@ func (d *Dashboard) writeGateways(ctx *fasthttp.RequestCtx) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out.Gateways = append(out.Gateways, all[name])
 	}
-	writeJSON(ctx, out)
+	return out
 }

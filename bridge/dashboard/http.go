@@ -143,22 +143,25 @@ type Status struct {
 
 	Faults         []Fault     `json:"faults,omitempty"`
 	PositionEvents []pos.Event `json:"position_events,omitempty"`
+
+	Backlog int64 `json:"backlog_records"`
+	// LagSeconds is how long the values have been outdated because of the backlog, or 0.
+	LagSeconds float64 `json:"lag_seconds"`
 }
 
 // Status may be called from anywhere.
 func (d *Dashboard) Status() Status {
 	s := Status{Brokers: d.o.Brokers, Topics: d.o.Topics, Browsers: d.hub.len(), Warnings: d.o.Warnings}
 	s.LastError, s.Faults, s.PositionEvents = d.source.State().Cause, d.faults(), d.positions.Events()
+	s.Backlog, s.LagSeconds = d.backlog.Load(), d.lag().Seconds()
 	s.Unrecognised, s.Partial, s.Mappings = d.unknown.Get(), d.partial.Get(), d.o.Mappings.Status()
 	if s.Undecoded = d.undecoded.Entries(d.model.now()); d.o.HideSamples {
 		s.Undecoded = history.WithoutSamples(s.Undecoded)
 	}
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
-	s.Readings, s.Devices, s.Zones, s.NotKept = d.model.total, len(d.model.series), len(d.model.zones), d.model.refused
-	var f frame
-	d.model.countLocked(&f)
-	s.Distinct = f.Distinct
+	s.Readings, s.Devices, s.Zones, s.NotKept = d.model.total, d.model.size, len(d.model.zones), d.model.refused
+	s.Distinct = int(d.model.tally.devices)
 	return s
 }
 
@@ -201,7 +204,7 @@ func (d *Dashboard) events(ctx *fasthttp.RequestCtx, user *session) {
 		ctx.Error("too many browsers are connected", fasthttp.StatusServiceUnavailable)
 		return
 	}
-	first := encode("snapshot", d.withFaults(d.model.snapshot()))
+	first := d.hub.snapshot(func() frame { return d.withFaults(d.model.snapshot()) })
 	if d.o.Alerts != nil {
 		first = append(first, event("alerts", d.o.Alerts.List())...)
 	}

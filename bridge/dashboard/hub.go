@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 )
@@ -20,6 +21,9 @@ type hub struct {
 	mu      sync.Mutex
 	clients map[chan []byte]struct{}
 	closed  bool
+
+	stepping sync.Mutex // held while a frame or a snapshot is made
+	shared   []byte     // a snapshot since the last frame, or nil
 }
 
 func newHub() *hub { return &hub{clients: map[chan []byte]struct{}{}} }
@@ -76,9 +80,23 @@ func (h *hub) run(ctx context.Context, step func() frame, alerts Alerts) error {
 		case <-changed:
 			time.Sleep(alertsPause + time.Duration(len(last))*alertsBytePause)
 		case <-ticker.C:
+			h.stepping.Lock()
+			h.shared = nil
 			h.send(encode("frame", step()))
+			h.stepping.Unlock()
 		}
 	}
+}
+
+// snapshot returns the first event for a browser that has joined. A frame has all changes since the previous one, so
+// the browsers that join between two frames can share a snapshot.
+func (h *hub) snapshot(take func() frame) []byte {
+	h.stepping.Lock()
+	defer h.stepping.Unlock()
+	if h.shared == nil {
+		h.shared = slices.Clip(encode("snapshot", take()))
+	}
+	return h.shared
 }
 
 func (h *hub) close() {

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"hash/crc32"
 	"maps"
 	"math"
 	"slices"
@@ -31,7 +32,7 @@ func (m *model) places(points map[string]*reading.Place) (dots []dot, zones map[
 	defer m.mu.Unlock()
 	now := m.now().UnixMilli()
 	dots, zones = []dot{}, map[string][][2]float64{}
-	for _, d := range m.devices {
+	for _, d := range m.all {
 		var last *reading.Place
 		for _, s := range d.series {
 			p := cmp.Or(s.position, points[d.id])
@@ -46,6 +47,26 @@ func (m *model) places(points map[string]*reading.Place) (dots []dot, zones map[
 		}
 	}
 	return dots, zones
+}
+
+// sample returns at most dotsMax dots: the silent ones, and then others from all over the map. The choice depends only
+// on the names, so the dots stay the same from one request to the next.
+func sample(dots []dot) []dot {
+	if len(dots) <= dotsMax {
+		return dots
+	}
+	ranks := make([]uint64, len(dots))
+	for i, d := range dots {
+		if ranks[i] = uint64(crc32.Checksum([]byte(d.Zone+d.Device), castagnoli)>>1)<<32 | uint64(i); !d.Silent {
+			ranks[i] |= 1 << 63
+		}
+	}
+	slices.Sort(ranks)
+	chosen := make([]dot, dotsMax)
+	for i := range chosen {
+		chosen[i] = dots[uint32(ranks[i])]
+	}
+	return chosen
 }
 
 // short leaves a metre of precision.
@@ -79,8 +100,13 @@ func turn(a, b, c [2]float64) float64 {
 	return (b[0]-a[0])*(c[1]-a[1]) - (b[1]-a[1])*(c[0]-a[0])
 }
 
-// writeMap serves /api/v1/map. A zone that the file does not have is drawn around its devices.
+// writeMap serves /api/v1/map.
 func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx) {
+	d.writeShared(ctx, mapSharedPerDevice, d.drawMap)
+}
+
+// drawMap draws a zone that the file does not have around its devices.
+func (d *Dashboard) drawMap() any {
 	features, list, points := []Feature{}, d.model.zoneList(""), map[string]*reading.Place{}
 	if d.o.Map != nil {
 		features = append(features, d.o.Map.Features...)
@@ -96,7 +122,9 @@ func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx) {
 	dots, zones := d.model.places(points)
 	placed := map[string]bool{}
 	for _, one := range dots {
-		placed[one.Device] = points[one.Device] != nil
+		if points[one.Device] != nil {
+			placed[one.Device] = true
+		}
 	}
 	features = slices.DeleteFunc(features, func(f Feature) bool { return f.Kind == "point" && placed[f.Name] })
 	for _, f := range features {
@@ -109,9 +137,9 @@ func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx) {
 		}
 		features = append(features, f)
 	}
-	slices.SortFunc(dots, func(a, b dot) int { return strings.Compare(a.Device, b.Device) })
-	shown := min(len(dots), dotsMax)
-	writeJSON(ctx, map[string]any{
-		"features": features, "devices": dots[:shown], "devices_omitted": len(dots) - shown, "zones": list,
-	})
+	shown := sample(dots)
+	slices.SortFunc(shown, func(a, b dot) int { return strings.Compare(a.Device, b.Device) })
+	return map[string]any{
+		"features": features, "devices": shown, "devices_omitted": len(dots) - len(shown), "zones": list,
+	}
 }

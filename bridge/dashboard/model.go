@@ -2,17 +2,18 @@ package dashboard
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
+	"unique"
 
 	"sluice/bridge/history"
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
 	"sluice/core/inventory"
 	"sluice/core/payload"
-	"sluice/core/payload/devicelist"
 )
 
 const (
@@ -20,9 +21,9 @@ const (
 	silentFor = 7 * 24 * time.Hour
 	// forgetInterval separates two checks for such series.
 	forgetInterval = time.Minute
-	// seriesMax limits the measures of all devices. One sender may use three quarters: 15,000 devices of five measures.
-	// Limit: Series (measures of devices) on the dashboard.
-	seriesMax = 100_000
+	// seriesDefault is the default limit on the measures of all devices. One sender may use three quarters: 300,000
+	// devices of five measures.
+	seriesDefault = 2_000_000
 )
 
 // model is the state behind the dashboard. Its mutex is held for one message or one frame, and never during a write to
@@ -32,26 +33,39 @@ type model struct {
 	registry *inventory.Registry // may be nil
 	history  *history.History    // may be nil
 
-	mu         sync.Mutex
-	looked     time.Time // when silent series were last forgotten
-	generation int       // of the mappings, from 1
-	created    int64     // numbers devices and zones in the order of their creation
-	budget     *payload.Budget
-	series     map[reading.Source]*series
-	devices    map[deviceKey]*device
-	zones      map[string]*zone
-	total      int64 // readings
-	refused    int64
-	rawBytes   int // of the devices' last messages
+	mu       sync.Mutex
+	looked   time.Time // when silent series were last forgotten
+	created  int64     // numbers devices and zones in the order of their creation
+	budget   *payload.Budget
+	size     int // the number of series
+	devices  map[deviceKey]*device
+	all      []*device // the same, in no order
+	areas    map[string]*area
+	zones    map[string]*zone // those with numbers
+	measures int              // of all zones
+	total    int64            // readings
+	refused  int64
+	leftOut  bool // a series has found no room since the start
+	rawBytes int  // of the devices' last messages
+
+	// See tally.go.
+	tally  tally
+	newest int64 // the last arrival
+	swept  int   // an index of all
+	latest recent
 
 	// These describe what has changed since the last frame.
-	changed      map[*series]struct{}
-	cardsChanged bool
-	zonesChanged bool
-	newCharts    int
-	silent       int // devices
+	changed       recent
+	cardsChanged  bool
+	layoutChanged bool
+	newCharts     int
 
-	charted []*zoneMeasure // in the order of frames
+	charted      []*zoneMeasure // in the order of frames
+	selectCharts chore
+	summarised   int // an index of charted
+	overdrawn    int // members that were summarised beyond the share of a frame
+	cards        []*device
+	selectCards  chore
 }
 
 type deviceKey struct{ zone, id string }
@@ -60,8 +74,9 @@ type deviceKey struct{ zone, id string }
 type device struct {
 	deviceKey
 	origin
+	area   *area
 	name   string // from the device list
-	words  string // the zone, id and name folded for the search
+	words  string // the id and the name, folded for the search
 	series []*series
 	// heartbeat is the most regular series, and among those the one with the most messages. Its pace is the device's.
 	heartbeat *series
@@ -72,26 +87,10 @@ type device struct {
 
 	message lastMessage
 	clock   skew.Clock
-}
 
-// series is one measure of one device.
-type series struct {
-	history.Latest
-	device   *device
-	measure  string
-	words    string // the measure, folded for the search
-	sender   string // who it is charged to
-	quality  string
-	window   *payload.Window // if the value is the mean of a window
-	failed   int64           // the time of the last reading without a value
-	topic    string          // with labels, decides which rules apply
-	labels   []payload.Label
-	position *payload.Position
-	zone     *zoneMeasure // nil without a zone or a number
-
-	generation int // of the mappings at its last reading; 0 if it is only known from the history
-	messages   int64
-	fresh      bool // created since the last frame
+	tally  tally // as it is counted
+	index  int32 // in model.all
+	cursor int32 // the index of the series that was found last
 }
 
 // message is a decoded record.
@@ -107,8 +106,9 @@ type message struct {
 
 func newModel() *model {
 	return &model{
-		now: time.Now, generation: 1, budget: payload.NewBudget(seriesMax), series: map[reading.Source]*series{},
-		devices: map[deviceKey]*device{}, zones: map[string]*zone{}, changed: map[*series]struct{}{},
+		now: time.Now, budget: payload.NewBudget(seriesDefault), devices: map[deviceKey]*device{},
+		areas: map[string]*area{}, zones: map[string]*zone{},
+		changed: recent{flag: inChanged}, latest: recent{flag: inLatest},
 	}
 }
 
@@ -118,51 +118,41 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
-	if now.Sub(m.looked) >= forgetInterval {
-		m.looked = now
-		m.removeLocked(func(s *series) bool {
-			return m.outdated(s.device.registryID, &s.Latest, s.device.last, now.UnixMilli())
-		})
-	}
+	m.forgetLocked(now)
 	var offClock []*series // whose new value has a time outside the chart
 	var previous *device
 	refused := int64(0)
 	for i := range in.readings {
 		r := &in.readings[i]
-		if r.DeviceID != "" && m.series[reading.SourceOf(r)] == nil && m.gone(r.DeviceID, in.Time) {
+		s, err := m.findLocked(reading.SourceOf(r)), error(nil)
+		if s == nil && r.DeviceID != "" && m.gone(r.DeviceID, in.Time) {
 			continue
+		} else if s == nil {
+			if s, err = m.seriesLocked(reading.SourceOf(r), in.Sender); err != nil {
+				refused, refusal = refused+1, err
+				continue
+			}
 		}
-		s, err := m.seriesLocked(reading.SourceOf(r), in.Sender)
-		if err != nil {
-			refused, refusal = refused+1, err
-			continue
-		}
-		first = first || s.generation != m.generation
+		first = first || !s.is(mapped)
 		if s.device != previous {
+			if previous != nil {
+				m.recountLocked(previous, now.UnixMilli())
+			}
 			previous = s.device
 			m.keepMessageLocked(s.device, in)
 			s.device.checkClock(in.readings[i:], in)
 		}
 		current := m.updateLocked(s, r, in)
-		v, numeric := r.Value.Float()
-		if s.zone == nil || !numeric {
-			continue
-		}
-		if s.zone.revised = s.zone.revised || in.again; payload.UnitsConflict(s.zone.unit, cmp.Or(r.Unit, s.Unit)) {
-			in.conflict = fmt.Sprintf("%q has the unit %s and is left out of the average of zone %q, whose unit is %s"+
-				"; convert the unit with a mapping",
-				payload.Abbreviate(r.Measure), cmp.Or(r.Unit, s.Unit), payload.Abbreviate(r.Zone), s.zone.unit)
-			continue
-		}
-		if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() < clockTolerance {
-			s.zone.add(min(r.Time, now.UnixMilli()), v, r.Window)
-		} else if current && !r.Historical && !slices.Contains(offClock, s) {
+		if m.chartLocked(s, r, in, now.UnixMilli()) && current && !r.Historical && !slices.Contains(offClock, s) {
 			offClock = append(offClock, s)
 		}
 	}
+	if previous != nil {
+		m.recountLocked(previous, now.UnixMilli())
+	}
 	for _, s := range offClock {
-		if v, numeric := s.Value.Float(); numeric {
-			s.zone.add(in.Time, v, s.window)
+		if s.isNumeric() {
+			m.zoneOf(s).add(in.Time, s.number, s.window)
 		}
 	}
 	if !in.again {
@@ -171,210 +161,186 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	return first, refusal
 }
 
+// forgetLocked removes the series that have been silent for too long.
+func (m *model) forgetLocked(now time.Time) {
+	if now.Sub(m.looked) < forgetInterval {
+		return
+	}
+	m.looked = now
+	old := now.Add(-silentFor).UnixMilli()
+	m.removeLocked(func(s *series) bool {
+		return s.last <= old && m.outdated(s.device.registryID, new(s.latest()), s.device.last, now.UnixMilli())
+	})
+}
+
+// chartLocked adds a reading to the live chart of its zone. It reports whether the reading's time prevented that.
+func (m *model) chartLocked(s *series, r *payload.Reading, in *message, nowMs int64) (offClock bool) {
+	z := m.joinZoneLocked(s)
+	v, numeric := r.Value.Float()
+	if z == nil || !numeric {
+		return false
+	}
+	z.revised = z.revised || in.again
+	if unit := cmp.Or(r.Unit, s.unit()); payload.UnitsConflict(z.unit, unit) {
+		in.conflict = fmt.Sprintf("%q has the unit %s and is left out of the average of zone %q, whose unit is %s"+
+			"; convert the unit with a mapping",
+			payload.Abbreviate(r.Measure), unit, payload.Abbreviate(r.Zone), z.unit)
+		return false
+	}
+	if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() >= clockTolerance {
+		return true
+	}
+	z.add(min(r.Time, nowMs), v, r.Window)
+	return false
+}
+
 // addFaults marks the current values of series whose device could not be read. Their age keeps growing.
 func (m *model) addFaults(faults []payload.Reading, arrival int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range faults {
-		if s := m.series[reading.SourceOf(&faults[i])]; s != nil && arrival >= s.Received {
-			s.quality, s.failed = faults[i].Quality, faults[i].Time
+		if s := m.findLocked(reading.SourceOf(&faults[i])); s != nil && arrival >= s.received() {
+			u := *s.unusual
+			u.failed = faults[i].Time
+			s.setUnusual(u)
+			s.setQuality(faults[i].Quality)
 		}
 	}
 }
 
 // updateLocked applies a reading to its series and device, and reports whether it became the current value.
 func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
-	d := s.device
-	if in.Time > s.Pace.Last {
-		s.messages++
+	d, l, window := s.device, s.latest(), s.window
+	if in.Time > s.last {
+		s.countMessage()
 	}
-	s.generation = m.generation
-	current := s.Update(r, in.Arrival)
+	s.set(live|mapped, true)
+	current := l.Update(r, in.Arrival)
 	if current {
-		s.quality, s.topic, s.window = r.Quality, d.message.Topic, r.Window
-		if r.Window != nil && r.Time <= s.failed && s.failed <= in.Time { // it closed after the device had failed
-			s.quality = payload.QualityBad
+		quality := r.Quality
+		if window = r.Window; window != nil && r.Time <= s.failed && s.failed <= in.Time {
+			quality = payload.QualityBad // the window closed after the device had failed
 		}
-		if !slices.Equal(s.labels, r.Labels) {
-			s.labels = slices.Clone(r.Labels)
-		}
-		if r.Position != nil {
-			s.position = r.Position
-		}
+		s.setQuality(quality)
+		s.setSource(source{s.sender, d.message.Topic, r.Labels, cmp.Or(r.Position, s.position)})
 	}
-	if r.Name != d.name {
-		d.setName(r.Name)
-	}
+	s.setLatest(&l, window)
+	d.setName(r.Name)
 	m.identifyLocked(d, r.DeviceID)
 	d.heard(s)
-	m.joinZoneLocked(s)
 	if current { // otherwise the latest readings would repeat the old value
-		m.changed[s] = struct{}{}
+		m.changed.add(s)
+		m.latest.add(s)
 	}
 	m.cardsChanged = m.cardsChanged || d.zone == ""
 	return current
 }
 
-func (m *model) seriesLocked(key reading.Source, sender string) (*series, error) {
-	if s := m.series[key]; s != nil {
-		return s, nil
-	}
-	if err := m.budget.Add(payload.Owner{Sender: sender, Zone: key.Zone, Device: key.Device}); err != nil {
-		return nil, err
-	}
+// findLocked returns a series, or nil. Messages repeat the order of their measures, so the search usually takes one step.
+func (m *model) findLocked(key reading.Source) *series {
 	d := m.devices[deviceKey{key.Zone, key.Device}]
 	if d == nil {
-		d = &device{deviceKey: deviceKey{key.Zone, key.Device}, origin: m.originLocked(sender)}
-		d.setName("")
-		m.devices[d.deviceKey] = d
+		return nil
 	}
-	s := &series{device: d, measure: key.Kind, words: fold(key.Kind), sender: sender, fresh: true}
-	m.series[key], d.series = s, append(d.series, s)
+	for range d.series {
+		if d.cursor = (d.cursor + 1) % int32(len(d.series)); d.series[d.cursor].measure() == key.Kind {
+			return d.series[d.cursor]
+		}
+	}
+	return nil
+}
+
+// seriesLocked finds or creates a series.
+func (m *model) seriesLocked(key reading.Source, sender string) (*series, error) {
+	if s := m.findLocked(key); s != nil {
+		return s, nil
+	}
+	name := deviceKey{key.Zone, key.Device}
+	d := m.devices[name]
+	if d != nil { // the budget keeps the strings that it is given
+		if name = d.deviceKey; sender == d.sender {
+			sender = d.sender
+		}
+	}
+	if err := m.budget.Add(payload.Owner{Sender: sender, Zone: name.zone, Device: name.id}); err != nil {
+		m.leftOut = m.leftOut || !errors.Is(err, payload.ErrTooManyMeasures)
+		return nil, err
+	}
+	if d == nil {
+		d = m.newDeviceLocked(name, sender)
+	}
+	names := unique.Make(seriesNames{measure: key.Kind, words: fold(key.Kind)})
+	s := &series{device: d, names: names, unusual: usual, flags: fresh}
+	s.setSource(source{sender: sender})
+	m.size, d.series = m.size+1, append(d.series, s)
 	return s, nil
 }
 
+func (m *model) newDeviceLocked(key deviceKey, sender string) *device {
+	a := m.areas[key.zone]
+	if a == nil {
+		a = &area{name: key.zone, words: fold(key.zone)}
+		m.areas[key.zone] = a
+	}
+	d := &device{deviceKey: deviceKey{a.name, key.id}, origin: m.originLocked(sender), area: a, index: int32(len(m.all))}
+	d.words, a.size = fold(d.id), a.size+1
+	m.devices[d.deviceKey], m.all = d, append(m.all, d)
+	m.selectCards.needed = m.selectCards.needed || d.zone == ""
+	return d
+}
+
 func (d *device) setName(name string) {
-	d.name, d.words = name, fold(d.zone+" "+d.id+" "+name)
+	if name != d.name {
+		d.name, d.words = name, fold(d.id+" "+name)
+	}
 }
 
 func (d *device) heard(s *series) {
-	d.last = max(d.last, s.Pace.Last)
+	d.last = max(d.last, s.last)
 	if b := d.heartbeat; b == nil || cmp.Or(cmp.Compare(s.regularity(), b.regularity()),
-		cmp.Compare(s.messages, b.messages), cmp.Compare(s.Pace.Last, b.Pace.Last)) > 0 {
+		cmp.Compare(s.messages, b.messages), cmp.Compare(s.last, b.last)) > 0 {
 		d.heartbeat = s
 	}
 }
 
-// regularity ranks how likely a measure is to be sent at intervals. It is 0 for a state, such as that of a door.
-func (s *series) regularity() int {
-	switch kind := s.Value.Kind(); {
-	case s.Separate:
-		return 2
-	case kind == payload.Boolean || kind == payload.Text:
-		return 0
-	}
-	return 1
-}
-
-// silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
-// silent only together with its device, unless it is separate.
-func (s *series) silent(nowMs int64) bool {
-	if d := s.device; d.every > 0 {
-		return d.overdue(s, nowMs)
-	}
-	if s.Separate {
-		return s.Pace.Silent(nowMs)
-	}
-	pace := reading.Pace{Last: s.device.last, Held: s.device.heartbeat.Pace.Held}
-	if b := s.device.heartbeat; b.regularity() > 0 {
-		pace.Every, pace.Sleep = b.Pace.Every, b.Pace.Sleep
-	}
-	return pace.Silent(nowMs)
-}
-
-// leads reports whether the series stands for a device where devices are counted. City keys with the same last level
-// and different measures count as different devices.
-func (s *series) leads() bool { return s.Separate || s == s.device.heartbeat }
-
-// count returns how many devices d counts as, and how many of them are silent.
-func (d *device) count(nowMs int64) (devices, silent int) {
-	for _, s := range d.series {
-		if !s.leads() {
-			continue
-		}
-		if devices++; s.silent(nowMs) {
-			silent++
-		}
-	}
-	return devices, silent
-}
-
-// restore adds the series of the history. It removes the numeric series that neither the history nor the current
-// mappings have, because a rebuild has found them outdated.
-func (m *model) restore(known []history.Device, list *devicelist.List) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	valid := map[*series]bool{}
-	for _, h := range known {
-		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
-		if r.DeviceID = m.history.DeviceID(h.Source); !m.registry.Rejoin(list, &r) {
-			list.Apply(&r)
-		}
-		s, err := m.seriesLocked(reading.SourceOf(&r), "")
-		if valid[s] = true; err != nil || s.generation > 0 || s.Pace.Last > h.Pace.Last {
-			continue // a series without room is counted with its next reading
-		}
-		s.Latest, s.position, s.fresh = h.Latest, cmp.Or(r.Position, s.position), false
-		s.device.setName(r.Name)
-		m.identifyLocked(s.device, r.DeviceID)
-		s.device.heard(s)
-		m.joinZoneLocked(s)
-	}
-	m.removeLocked(func(s *series) bool {
-		return !valid[s] && s.generation != m.generation && s.Value.Kind() != payload.Text
-	})
-	m.cardsChanged = true
-}
-
-// reload begins a new generation of mappings, and applies the names and positions of its device list.
-func (m *model) reload(list *devicelist.List) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.generation, m.cardsChanged = m.generation+1, true
-	for _, z := range m.zones {
-		for _, measure := range z.measures {
-			measure.clear() // the records are decoded again
-		}
-	}
-	for _, d := range m.devices {
-		row, _ := list.Lookup(d.id)
-		d.setName(row.Name)
-		for _, s := range d.series {
-			if s.position == nil {
-				s.position = row.Position
+// removeLocked goes backwards, because a removal changes only the later parts of the lists.
+func (m *model) removeLocked(remove func(*series) bool) {
+	for _, d := range slices.Backward(m.all) {
+		for _, s := range slices.Backward(d.series) {
+			if remove(s) {
+				m.deleteLocked(s)
 			}
 		}
 	}
 }
 
-// retire removes the series of readings from earlier mappings, unless the current mappings have produced them too. It
-// returns those that it removed.
-func (m *model) retire(readings []payload.Reading) (removed []reading.Source) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for i := range readings {
-		key := reading.SourceOf(&readings[i])
-		if s := m.series[key]; s != nil && s.generation != m.generation {
-			m.deleteLocked(key, s)
-			removed = append(removed, key)
-		}
-	}
-	return removed
-}
-
-func (m *model) removeLocked(remove func(*series) bool) {
-	for key, s := range m.series {
-		if remove(s) {
-			m.deleteLocked(key, s)
-		}
-	}
-}
-
-func (m *model) deleteLocked(key reading.Source, s *series) {
+func (m *model) deleteLocked(s *series) {
 	d := s.device
-	delete(m.series, key)
-	delete(m.changed, s)
+	s.set(removed, true)
 	m.budget.Remove(payload.Owner{Sender: s.sender, Zone: d.zone, Device: d.id})
 	m.leaveZoneLocked(s)
-	m.cardsChanged = true
-	if d.series = slices.DeleteFunc(d.series, func(o *series) bool { return o == s }); len(d.series) == 0 {
-		delete(m.devices, d.deviceKey)
-		m.rawBytes -= len(d.message.Payload)
-	}
-	if d.heartbeat == s {
+	m.size, m.cardsChanged = m.size-1, true
+	if d.series = slices.DeleteFunc(d.series, func(o *series) bool { return o == s }); d.heartbeat == s {
 		d.heartbeat = nil
 		for _, other := range d.series {
 			d.heard(other)
 		}
+	}
+	if m.recountLocked(d, m.now().UnixMilli()); len(d.series) == 0 {
+		m.deleteDeviceLocked(d)
+	}
+}
+
+func (m *model) deleteDeviceLocked(d *device) {
+	end := len(m.all) - 1
+	m.all[d.index], m.all[end].index = m.all[end], d.index
+	m.all = slices.Delete(m.all, end, end+1)
+	delete(m.devices, d.deviceKey)
+	if d.area.size--; d.area.size == 0 {
+		delete(m.areas, d.zone)
+	}
+	m.rawBytes -= len(d.message.Payload)
+	if slices.Contains(m.cards, d) {
+		m.selectCards = chore{needed: true}
 	}
 }

@@ -12,6 +12,9 @@ import (
 	"sluice/core/payload"
 )
 
+// seriesMax is the limit in the tests that reach it.
+const seriesMax = 100_000
+
 // at is a message under a city key that arrives at its own time.
 func at(zone, kind, device string, value float64, ms int64) *message {
 	r := payload.Reading{Zone: zone, Measure: kind, Device: device, Value: payload.Float(value), Time: ms}
@@ -99,7 +102,7 @@ func TestModelGoesOnAfterSilence(t *testing.T) {
 }
 
 func TestModelForgetsTheSilent(t *testing.T) {
-	m := newModel()
+	m := newDashboard(Options{SeriesLimit: seriesMax}).model
 	now := time.UnixMilli(1_700_000_000_000)
 	m.now = func() time.Time { return now }
 	for i := range seriesMax {

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -23,10 +22,10 @@ func (d *device) reading() *payload.Reading {
 // overdue reports whether a device with an expected interval has missed a message by half an interval.
 func (d *device) overdue(s *series, nowMs int64) bool {
 	last := d.last
-	if s.Separate {
-		last = s.Pace.Last
+	if s.is(separate) {
+		last = s.last
 	}
-	return nowMs-last > d.every+max(d.every/2, overdueMin.Milliseconds())+s.Pace.Held
+	return nowMs-last > d.every+max(d.every/2, overdueMin.Milliseconds())+s.pauses.Held
 }
 
 func (m *model) identifyLocked(d *device, id string) {
@@ -72,7 +71,7 @@ func (m *model) rejoin(list *devicelist.List) {
 	defer m.mu.Unlock()
 	// All devices that move leave first, because one may take over the name of another.
 	moved := map[*series]*payload.Reading{}
-	for _, d := range slices.Collect(maps.Values(m.devices)) {
+	for _, d := range slices.Clone(m.all) {
 		registered, ok := m.registry.Device(d.registryID)
 		if !ok {
 			continue
@@ -84,10 +83,10 @@ func (m *model) rejoin(list *devicelist.List) {
 		gone, stays := registered.GoneSince(d.last), d.deviceKey == deviceKey{r.Zone, r.Device}
 		for _, s := range slices.Clone(d.series) {
 			if s.position == nil || registered.Lat != nil {
-				s.position = r.Position
+				s.setPosition(r.Position)
 			}
 			if gone || !stays {
-				m.deleteLocked(reading.Source{Zone: d.zone, Kind: s.measure, Device: d.id}, s)
+				m.deleteLocked(s)
 			}
 			if !gone && !stays {
 				moved[s] = r
@@ -97,23 +96,29 @@ func (m *model) rejoin(list *devicelist.List) {
 	for s, r := range moved {
 		m.arriveLocked(s, r)
 	}
+	m.sweepLocked(len(m.all))
 }
 
 // arriveLocked adds a removed series under the names of r, unless that device has a newer value of the measure.
 func (m *model) arriveLocked(old *series, r *payload.Reading) {
-	s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: old.measure, Device: r.Device}, old.sender)
-	if err != nil || s.Pace.Last > old.Pace.Last {
+	s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: old.measure(), Device: r.Device}, old.sender)
+	if err != nil || s.last > old.last {
 		return // a series without room is counted with its next reading
 	}
 	d, was := s.device, old.device
-	old.device, old.zone, old.sender = d, s.zone, s.sender
+	const lists = pooled | removed | inChanged | inLatest
+	sender, listed := s.sender, s.flags&lists
 	*s = *old
+	s.device, s.flags = d, s.flags&^lists|listed
+	s.setSource(source{sender, old.topic, old.labels, old.position})
 	if was.message.Received > d.message.Received {
 		m.rawBytes += len(was.message.Payload) - len(d.message.Payload)
 		d.message, d.clock = was.message, was.clock
+		d.message.Payload = slices.Clone(was.message.Payload)
 	}
 	d.setName(r.Name)
 	d.registryID, d.every = cmp.Or(d.registryID, was.registryID), was.every
 	d.heard(s)
 	m.joinZoneLocked(s)
+	m.latest.add(s)
 }

@@ -84,14 +84,21 @@ type searchResult struct {
 	TextOmitted int     `json:"text_omitted,omitempty"`
 }
 
+func (q *search) matchesDevice(d *device) bool {
+	return (q.zone == "" && !q.unzoned || q.zone == d.zone) && (q.device == "" || q.device == d.id) &&
+		(q.gateway == "" || q.gateway == d.message.Gateway) && (!q.wrongClock || d.clock.Offset != 0) &&
+		(!q.silent || d.tally.silent > 0)
+}
+
 func (q *search) matches(s *series, nowMs int64) bool {
-	d := s.device
-	if (q.zone != "" || q.unzoned) && q.zone != d.zone || q.device != "" && q.device != d.id ||
-		q.measure != "" && q.measure != s.measure || q.gateway != "" && q.gateway != d.message.Gateway ||
-		q.wrongClock && d.clock.Offset == 0 || q.silent && !s.silent(nowMs) || q.distinct && !s.leads() {
+	if q.measure != "" && q.measure != s.measure() || q.silent && !s.silent(nowMs) || q.distinct && !s.leads() {
 		return false
 	}
-	has := func(word string) bool { return strings.Contains(d.words, word) || strings.Contains(s.words, word) }
+	d := s.device
+	has := func(word string) bool {
+		return strings.Contains(d.words, word) || strings.Contains(d.area.words, word) ||
+			strings.Contains(s.names.Value().words, word)
+	}
 	for _, spellings := range q.words {
 		if !slices.ContainsFunc(spellings, has) {
 			return false
@@ -100,44 +107,76 @@ func (q *search) matches(s *series, nowMs int64) bool {
 	return true
 }
 
-// find returns the matching series by name, or with the last to fall silent first.
+// compare orders series by name, or with the last to fall silent first.
+func (q *search) compare(a, b *series) int {
+	if q.silent && a.last != b.last {
+		return cmp.Compare(b.last, a.last)
+	}
+	if a.device.area != b.device.area {
+		return strings.Compare(a.device.zone, b.device.zone)
+	}
+	if a.device.zone == "" || q.byDevice { // without a zone, measures have nothing in common
+		return cmp.Or(strings.Compare(a.device.id, b.device.id), strings.Compare(a.measure(), b.measure()))
+	}
+	return cmp.Or(strings.Compare(a.measure(), b.measure()), strings.Compare(a.device.id, b.device.id))
+}
+
+// ranking keeps the first n series in the order of a search, without sorting the others.
+type ranking struct {
+	*search
+	n     int
+	list  []*series
+	worst *series // of n that are in the list, or nil
+}
+
+func (r *ranking) add(s *series) {
+	if r.worst != nil && r.compare(s, r.worst) > 0 {
+		return
+	}
+	if r.list = append(r.list, s); len(r.list)/2 >= r.n {
+		r.worst = r.sorted()[r.n-1]
+	}
+}
+
+func (r *ranking) sorted() []*series {
+	slices.SortFunc(r.list, r.compare)
+	r.list = r.list[:min(len(r.list), r.n)]
+	return r.list
+}
+
+// find returns the matching series.
 func (m *model) find(q search) searchResult {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, out := m.now().UnixMilli(), searchResult{Devices: []found{}}
-	var all []*series
-	for _, d := range m.devices {
-		if !m.registry.Selects(q.selector, d.reading()) {
+	now, out, devices := m.now().UnixMilli(), searchResult{Devices: []found{}}, m.all
+	if d := m.devices[deviceKey{q.zone, q.device}]; d != nil && (q.zone != "" || q.unzoned) {
+		devices = []*device{d}
+	}
+	if q.silent {
+		m.sweepLocked(devicesPerFrame)
+	}
+	first := ranking{search: &q, n: min(q.offset, m.size) + q.max}
+	for _, d := range devices {
+		if !q.matchesDevice(d) || q.selector != nil && !m.registry.Selects(q.selector, d.reading()) {
 			continue
 		}
-		before, leading := len(all), 0
+		before, leading := out.Total, 0
 		for _, s := range d.series {
 			switch {
 			case !q.matches(s, now):
-			case s.Value.Kind() == payload.Text && !q.text:
+			case s.kind() == payload.Text && !q.text:
 				out.TextOmitted++
 			default:
-				if all = append(all, s); s.leads() {
+				first.add(s)
+				if out.Total++; s.leads() {
 					leading++
 				}
 			}
 		}
-		out.Distinct += max(leading, min(1, len(all)-before))
+		out.Distinct += max(leading, min(1, out.Total-before))
 	}
-	slices.SortFunc(all, func(a, b *series) int {
-		if q.silent && a.Pace.Last != b.Pace.Last {
-			return cmp.Compare(b.Pace.Last, a.Pace.Last)
-		}
-		if a.device.zone != b.device.zone {
-			return strings.Compare(a.device.zone, b.device.zone)
-		}
-		if a.device.zone == "" || q.byDevice { // without a zone, measures have nothing in common
-			return cmp.Or(strings.Compare(a.device.id, b.device.id), strings.Compare(a.measure, b.measure))
-		}
-		return cmp.Or(strings.Compare(a.measure, b.measure), strings.Compare(a.device.id, b.device.id))
-	})
-	out.Total, all = len(all), all[min(len(all), q.offset):]
-	for _, s := range all[:min(len(all), q.max)] {
+	list := first.sorted()
+	for _, s := range list[min(len(list), q.offset):] {
 		out.Devices = append(out.Devices, s.found(now))
 	}
 	return out
@@ -145,15 +184,14 @@ func (m *model) find(q search) searchResult {
 
 func (s *series) found(nowMs int64) found {
 	out := found{
-		Zone: s.device.zone, Measure: s.measure, Device: s.device.id, Unit: s.Unit, Time: s.Time,
+		Zone: s.device.zone, Measure: s.measure(), Device: s.device.id, Value: s.number, Unit: s.unit(), Time: s.time,
 		Silent: s.silent(nowMs),
-		Type:   s.Value.Kind().String(), Name: s.device.name, Quality: s.quality, Received: s.Pace.Last,
+		Type:   s.kind().String(), Name: s.device.name, Quality: s.names.Value().quality, Received: s.last,
 		Measured: s.measured(), Gateway: s.device.message.Gateway, ClockError: s.device.clock.Offset,
 	}
-	out.Value, _ = s.Value.Float()
-	out.Interval, out.Window = s.Pace.Held, (*windowOut)(s.window)
-	if s.Value.Kind() != payload.Number {
-		out.Text = s.Value.String()
+	out.Interval, out.Window = s.pauses.Held, (*windowOut)(s.window)
+	if s.kind() != payload.Number {
+		out.Text = s.value().String()
 	}
 	if s.position != nil {
 		out.Lat, out.Lon = &s.position.Lat, &s.position.Lon
@@ -185,5 +223,5 @@ func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
 			return
 		}
 	}
-	writeJSON(ctx, d.model.find(q))
+	d.writeShared(ctx, sharedPerDevice, func() any { return d.model.find(q) })
 }

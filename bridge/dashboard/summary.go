@@ -30,18 +30,18 @@ func (t *summary) add(s *series, v float64) {
 		t.Min, t.Max, t.Boolean = v, v, true
 	}
 	t.Average, t.Min, t.Max, t.Time = t.Average+v, min(t.Min, v), max(t.Max, v), max(t.Time, s.measured())
-	t.Boolean = t.Boolean && s.Value.Kind() == payload.Boolean
+	t.Boolean = t.Boolean && s.kind() == payload.Boolean
 }
 
 func (z *zoneMeasure) summarise(nowMs int64) summary {
 	var active, inactive summary
 	others, otherUnit := 0, ""
 	for _, s := range z.members {
-		switch v, numeric := s.Value.Float(); {
-		case !numeric:
-		case payload.UnitsConflict(z.unit, s.Unit):
+		switch v := s.number; {
+		case s.is(removed) || !s.isNumeric():
+		case payload.UnitsConflict(z.unit, s.unit()):
 			if others++; !s.silent(nowMs) {
-				otherUnit = cmp.Or(otherUnit, s.Unit)
+				otherUnit = cmp.Or(otherUnit, s.unit())
 			}
 		case s.silent(nowMs):
 			inactive.add(s, v)
@@ -63,6 +63,17 @@ func (z *zoneMeasure) summarise(nowMs int64) summary {
 	return out
 }
 
+// summariseLocked brings the summaries of the next charts up to date, as many as one frame has time for.
+func (m *model) summariseLocked(nowMs int64) {
+	work := m.overdrawn
+	for n := 0; n < len(m.charted) && work < membersPerFrame; n++ {
+		m.summarised = (m.summarised + 1) % len(m.charted)
+		z := m.charted[m.summarised]
+		z.now, work = z.summarise(nowMs), work+z.size
+	}
+	m.overdrawn = max(0, work-membersPerFrame)
+}
+
 // zoneOut is a zone as /api/v1/zones returns it.
 type zoneOut struct {
 	Zone     string   `json:"zone"`
@@ -76,18 +87,12 @@ type zoneOut struct {
 func (m *model) zoneList(only string) []*zoneOut {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, byName, out := m.now().UnixMilli(), map[string]*zoneOut{}, []*zoneOut{}
-	for _, d := range m.devices {
-		if d.zone == "" || only != "" && d.zone != only {
-			continue
+	m.sweepLocked(devicesPerFrame)
+	out := []*zoneOut{}
+	for name, a := range m.areas {
+		if name != "" && (only == "" || name == only) {
+			out = append(out, &zoneOut{Zone: name, Devices: int(a.devices), Silent: int(a.silent), Received: a.last})
 		}
-		z := byName[d.zone]
-		if z == nil {
-			z = &zoneOut{Zone: d.zone}
-			byName[d.zone], out = z, append(out, z)
-		}
-		devices, silent := d.count(now)
-		z.Devices, z.Silent, z.Received = z.Devices+devices, z.Silent+silent, max(z.Received, d.last)
 	}
 	if z := m.zones[only]; z != nil {
 		for _, measure := range z.byDevices() {
@@ -100,5 +105,7 @@ func (m *model) zoneList(only string) []*zoneOut {
 
 // writeZones serves /api/v1/zones.
 func (d *Dashboard) writeZones(ctx *fasthttp.RequestCtx) {
-	writeJSON(ctx, map[string]any{"zones": d.model.zoneList(string(ctx.QueryArgs().Peek("zone")))})
+	d.writeShared(ctx, sharedPerDevice, func() any {
+		return map[string]any{"zones": d.model.zoneList(string(ctx.QueryArgs().Peek("zone")))}
+	})
 }

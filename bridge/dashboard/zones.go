@@ -61,8 +61,9 @@ type zone struct {
 type zoneMeasure struct {
 	origin
 	zone, measure, unit string
-	members             []*series
-	sent                summary // in the last frame
+	members             []*series // including some that are removed
+	size                int       // the number of the others
+	now, sent           summary   // the latest, and that of the last frame
 
 	buckets *[bucketCount]bucket // a ring by time; nil without a chart
 	newest  int64                // bucket number = time / bucketLength
@@ -78,58 +79,79 @@ type bucket struct {
 	min, max float64
 }
 
-// joinZoneLocked makes a series part of its zone's measure. Devices without a zone are never pooled.
-func (m *model) joinZoneLocked(s *series) {
-	name := s.device.zone
-	if s.zone == nil && name != "" && s.Value.Kind() != payload.Text {
-		z := m.zones[name]
-		if z == nil {
-			z = &zone{m.originLocked(s.sender), map[string]*zoneMeasure{}}
-			m.zones[name] = z
-		}
-		if s.zone = z.measures[s.measure]; s.zone == nil {
-			s.zone = &zoneMeasure{origin: m.originLocked(s.sender), zone: name, measure: s.measure}
-			z.measures[s.measure] = s.zone
-			if m.newCharts++; m.newCharts <= chartsMax { // keeps its first readings, in case the next frame selects it
-				s.zone.buckets = new([bucketCount]bucket)
-			}
-		}
-		s.zone.members = append(s.zone.members, s)
-		m.zonesChanged = true
+// zoneOf returns the zone's measure of which a series is a member, or nil.
+func (m *model) zoneOf(s *series) *zoneMeasure {
+	if !s.is(pooled) {
+		return nil
+	}
+	return m.zones[s.device.zone].measures[s.measure()]
+}
+
+// joinZoneLocked makes a series part of its zone's measure, and returns that. Devices without a zone are never pooled.
+func (m *model) joinZoneLocked(s *series) *zoneMeasure {
+	if !s.is(pooled) && s.device.zone != "" && s.kind() != payload.Text {
+		z := m.zoneMeasureLocked(s)
+		z.members, z.size, m.selectCharts.needed = append(z.members, s), z.size+1, true
+		s.set(pooled, true)
 	}
 	// Of conflicting units, the zone keeps the first.
-	z := s.zone
-	if z == nil || s.Unit == "" {
-		return
+	z := m.zoneOf(s)
+	if z == nil || s.unit() == "" {
+		return z
 	}
-	conflict := payload.UnitsConflict(z.unit, s.Unit)
-	if conflict && len(z.members) == 1 {
+	conflict := payload.UnitsConflict(z.unit, s.unit())
+	if conflict && z.size == 1 {
 		z.clear()
 		z.revised = true
 	}
 	if !conflict || z.cleared {
-		z.unit, z.cleared = s.Unit, false
+		z.unit, z.cleared = s.unit(), false
 	}
+	return z
 }
 
+// zoneMeasureLocked finds or creates the zone's measure for a series.
+func (m *model) zoneMeasureLocked(s *series) *zoneMeasure {
+	name := s.device.zone
+	z := m.zones[name]
+	if z == nil {
+		z = &zone{m.originLocked(s.sender), map[string]*zoneMeasure{}}
+		m.zones[name] = z
+	}
+	one := z.measures[s.measure()]
+	if one == nil {
+		one = &zoneMeasure{origin: m.originLocked(s.sender), zone: name, measure: s.measure()}
+		z.measures[one.measure], m.measures = one, m.measures+1
+		if m.newCharts++; m.newCharts <= chartsMax { // keeps its first readings, in case the next frame selects it
+			one.buckets = new([bucketCount]bucket)
+		}
+	}
+	return one
+}
+
+// leaveZoneLocked takes a removed series out of its zone's measure.
 func (m *model) leaveZoneLocked(s *series) {
-	if s.zone == nil {
+	one := m.zoneOf(s)
+	if one == nil {
 		return
 	}
-	m.zonesChanged = true
-	s.zone.members = slices.DeleteFunc(s.zone.members, func(o *series) bool { return o == s })
-	if len(s.zone.members) > 0 {
+	m.selectCharts.needed = true
+	if one.size--; 2*one.size < len(one.members) {
+		one.members = slices.DeleteFunc(one.members, func(o *series) bool { return o.is(removed) })
+	}
+	if one.size > 0 {
 		return
 	}
-	z := m.zones[s.zone.zone]
-	if delete(z.measures, s.measure); len(z.measures) == 0 {
-		delete(m.zones, s.zone.zone)
+	z := m.zones[one.zone]
+	if delete(z.measures, one.measure); len(z.measures) == 0 {
+		delete(m.zones, one.zone)
 	}
+	m.measures, m.selectCharts.pause = m.measures-1, 0 // it may have a chart
 }
 
 // selectChartsLocked shares the live charts among the zones. In a zone, the measures with the most devices come first.
 func (m *model) selectChartsLocked() {
-	m.charted, m.newCharts = m.charted[:0], 0
+	m.charted, m.newCharts, m.layoutChanged = m.charted[:0], 0, true
 	each := min(zoneChartsMax, max(1, chartsMax/max(1, len(m.zones))))
 	for _, z := range inTurns(slices.Collect(maps.Values(m.zones))) {
 		for i, one := range z.byDevices() {
@@ -150,7 +172,7 @@ func (m *model) selectChartsLocked() {
 // byDevices returns the zone's measures, those with the most devices first.
 func (z *zone) byDevices() []*zoneMeasure {
 	measures := inTurns(slices.Collect(maps.Values(z.measures)))
-	slices.SortStableFunc(measures, func(a, b *zoneMeasure) int { return cmp.Compare(len(b.members), len(a.members)) })
+	slices.SortStableFunc(measures, func(a, b *zoneMeasure) int { return cmp.Compare(b.size, a.size) })
 	return measures
 }
 

@@ -48,7 +48,7 @@ var skipTexts = map[string][2]string{
 		"no action is required; to exclude the notifications' MQTT topics, narrow the rule's `keys`"},
 	SkipRefused: {"readings that would start a new group of readings after a limit on the number of groups " +
 		"was reached",
-		"raise limits.alertGroups, narrow the rule's measures or devices, or ignore these devices with a mapping"},
+		"raise devices.alertGroups, narrow the rule's measures or devices, or ignore these devices with a mapping"},
 	SkipNoField: {"records without a number or boolean in the rule's field",
 		"check the field's path, or narrow the rule's devices or keys"},
 	SkipUnit: {"aggregation for readings whose unit differs from that of the other devices in their zone or topic; " +

@@ -15,6 +15,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/position"
 	"sluice/bridge/stream"
 	"sluice/core/systopic"
@@ -36,9 +37,9 @@ func (w *Watcher) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return client.New(w.o.Brokers, clientID, w.o.KgoOptions, options...)
 }
 
-func (w *Watcher) newReader(monitor *health.Monitor, since func() time.Time, topics ...string) *position.Reader {
+func (w *Watcher) newReader(monitor *health.Monitor, topic string) *position.Reader {
 	return position.NewReader(position.ReaderOptions{
-		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Topics: topics, Since: since,
+		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Topics: []string{topic},
 		Options: []kgo.Opt{kgo.FetchMaxWait(tick), kgo.FetchMaxBytes(4 << 20)},
 		Log:     position.NewLog("watch", nil, nil), Health: monitor,
 	})
@@ -68,7 +69,7 @@ func (w *Watcher) probeCore(ctx context.Context, client *kgo.Client) {
 
 // followReports is the bridge's one reader of the gateways' reports.
 func (w *Watcher) followReports(ctx context.Context) {
-	reader := w.newReader(&w.reports, nil, systopic.Gateways)
+	reader := w.newReader(&w.reports, systopic.Gateways)
 	defer reader.Close()
 	for warned := false; ctx.Err() == nil; {
 		records := reader.Poll(ctx, tick, 0)
@@ -102,7 +103,7 @@ func (w *Watcher) reportsProblem() string {
 
 // followAlerts keeps the last change of each built-in alert. The book would forget those that have resolved.
 func (w *Watcher) followAlerts(ctx context.Context) {
-	reader := w.newReader(&w.topic, nil, stream.AlertTopic)
+	reader := w.newReader(&w.topic, stream.AlertTopic)
 	defer reader.Close()
 	marker := []byte(`"function":"` + stream.FunctionBuiltin + `"`)
 	ready := sync.OnceFunc(func() { close(w.ready) })
@@ -142,24 +143,34 @@ func (w *Watcher) noteRaised(c stream.Change) {
 // hourly, so its records show much sooner whether it is online.
 func (w *Watcher) followRecords(ctx context.Context) {
 	for ctx.Err() == nil {
-		topics := w.topics()
-		reader := w.newReader(&w.records, func() time.Time { return time.Now().Add(-lookBack) }, topics...)
-		for live := false; ctx.Err() == nil && slices.Equal(topics, w.topics()); live = live || reader.CaughtUp() {
-			records, now := reader.Poll(ctx, tick, 0), time.Now()
-			w.mu.Lock()
-			for _, r := range records {
-				if live || r.Timestamp.After(now) {
-					w.fleet.addRecord(r, now) // also for a backlog, whose timestamps are old
-				} else {
-					w.fleet.addRecord(r, r.Timestamp)
+		topics, current := w.topics(), time.Time{}
+		following, restart := context.WithCancel(ctx)
+		w.o.Feed.Follow(following, feed.Follower{
+			ClientID: clientID, Topics: topics, Log: position.NewLog("watch", nil, nil), Health: &w.records, Raw: true,
+			Since: func() time.Time { return time.Now().Add(-lookBack) },
+			Take: func(r *feed.Record) {
+				at := r.Now // also for a backlog, whose timestamps are old
+				if current.IsZero() && r.Timestamp.Before(at) {
+					at = r.Timestamp
 				}
-			}
-			if reader.CaughtUp() {
-				w.fleet.observed(now)
-			}
-			w.mu.Unlock()
-		}
-		reader.Close()
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.fleet.addRecord(r, at)
+			},
+			Tick: func(p feed.Progress) map[position.Partition]int64 {
+				if !slices.Equal(topics, w.topics()) {
+					restart()
+				}
+				if p.Current.After(current) {
+					current = p.Current
+					w.mu.Lock()
+					defer w.mu.Unlock()
+					w.fleet.observed(current)
+				}
+				return nil
+			},
+		})
+		restart()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/fleet"
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/reading"
 	"sluice/bridge/stream"
 	"sluice/core/payload"
@@ -21,7 +22,7 @@ const (
 	// gatewaysMax and keysMax limit the memory: whoever may write to a topic can invent names. Further gateways get no
 	// alerts of their own, and further keys are missing from the lists of devices.
 	gatewaysMax = 10_000
-	keysMax     = 200_000
+	keysMax     = 2_000_000
 	// keyBytesMax excludes keys that are not names of devices.
 	keyBytesMax = 512
 	// forgetAfter is when a key without records is forgotten, as the groups of rules are.
@@ -130,8 +131,8 @@ func (f *gateways) addReport(r *kgo.Record, now time.Time) {
 	g.reports[id], g.heard = report{decoded, at}, later(g.heard, at)
 }
 
-func (f *gateways) addRecord(r *kgo.Record, at time.Time) {
-	m := reading.MessageOf(r)
+func (f *gateways) addRecord(r *feed.Record, at time.Time) {
+	m := reading.MessageOf(r.Record)
 	name := m.Header(payload.HeaderGateway)
 	g := f.byName[string(name)]
 	if g == nil && len(name) > 0 {
@@ -163,13 +164,16 @@ func (f *gateways) addRecord(r *kgo.Record, at time.Time) {
 	o.gateway, o.sender, o.heard = g, s, at
 }
 
-// newOrigin decodes the first record of a key, for the device's name.
-func (f *gateways) newOrigin(r *kgo.Record, m *payload.Message) *origin {
+// newOrigin takes the device's name from the first record of a key. It decodes that unless the feed has.
+func (f *gateways) newOrigin(r *feed.Record, m *payload.Message) *origin {
 	if len(f.keys) >= keysMax || len(r.Key) > keyBytesMax || stream.IsNotification(m) {
 		return nil
 	}
-	o := &origin{topic: r.Topic}
-	if _, result := f.decoder.Decode(r); errors.Is(result.Err, payload.ErrSchemaUnavailable) {
+	o, result := &origin{topic: r.Topic}, r.Result
+	if result == nil {
+		_, result = f.decoder.Decode(r.Record)
+	}
+	if errors.Is(result.Err, payload.ErrSchemaUnavailable) {
 		return nil // by the key's next record, the dashboard will have fetched the schema
 	} else if len(result.Readings) > 0 {
 		first := &result.Readings[0]

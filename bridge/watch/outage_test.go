@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/fleet"
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/stream"
 )
 
@@ -103,10 +104,10 @@ func (s *site) step(d *device) {
 	switch {
 	case !d.off && s.now.Minute()%10 == d.phase && s.now.Second() == 0:
 		d.last = s.now
-		s.addRecord(&kgo.Record{
+		s.addRecord(&feed.Record{Record: &kgo.Record{
 			Topic: "mqtt", Key: []byte("city/north/temperature/" + d.name), Value: []byte("20"), ProducerID: d.producer,
 			Timestamp: s.now, Headers: []kgo.RecordHeader{{Key: "gateway.name", Value: []byte(d.gateway)}},
-		}, s.now)
+		}}, s.now)
 		if _, held := s.held[d.name]; firing {
 			if _, cause := s.hold(&c, s.rules, s.now); !held || cause == nil {
 				s.notify(d.name, "is back")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/core/payload/decode"
@@ -47,6 +48,7 @@ type Options struct {
 	Dir        string // keeps the local alerts across a restart; "": they begin anew
 	Topics     []string
 	Mappings   *decode.Source
+	Feed       *feed.Feed // shared with the other parts of a bridge; nil: the watcher reads by itself
 	Stream     Evaluator
 	Targets    func() []notify.Status
 	Parts      []Part
@@ -78,6 +80,9 @@ type Watcher struct {
 func Open(o Options) *Watcher {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Feed == nil {
+		o.Feed = feed.New(feed.Options{Brokers: o.Brokers, KgoOptions: o.KgoOptions, Mappings: o.Mappings})
 	}
 	w := &Watcher{
 		o: o, set: metrics.NewSet(), ready: make(chan struct{}), unreachableAfter: unreachableAfter, started: time.Now(),

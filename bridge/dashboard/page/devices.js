@@ -110,7 +110,7 @@ async function showFound(values) {
   });
   if (location.hash !== hash) return;
   const title = [word(flag || "found", { n: whole(distinct) }), zoneName(zone), kindName(measure), gateway];
-  const content = devices.length ? deviceTable(devices) : element("p", "", word("nothing"));
+  const content = devices.length ? deviceTable(devices) : element("p", "", notFound("nothing"));
   showPage(title.filter(Boolean).join(" · "), content, total);
 }
 

@@ -57,7 +57,7 @@ async function showHistory(values) {
     if (asked !== view) return;
     const more = view.measure ? 0 : all.length - viewChartsMax;
     setText("history-note", !session.history ? word("noHistory") : more > 0 ? word("moreCharts", { n: whole(more) })
-      : !all.length && byId("history-values").hidden ? word("unknownSubject") : "");
+      : !all.length && byId("history-values").hidden ? notFound("unknownSubject") : "");
     drawCharts(view, loaded);
     drawAlertsThen(past.alerts);
   } catch (problem) {

@@ -8,7 +8,7 @@ const kindOrder = ["temperature", "air_quality", "traffic", "noise", "parking", 
  * @typedef {{zones: number, measures: Record<string, number>}} Layout how many have no chart
  * @typedef {{z: string, k: string, u: string, p: Point[], c: Summary, r?: boolean}} SeriesUpdate
  * @typedef {{now: number, total: number, distinct: number, silent: number, newest: number, clocks?: number,
- *   faults?: Fault[], latest: Reading[], layout?: Layout, series: SeriesUpdate[],
+ *   left_out?: boolean, faults?: Fault[], latest: Reading[], layout?: Layout, series: SeriesUpdate[],
  *   cards?: {total: number, list: Card[]}}} Frame
  */
 
@@ -18,7 +18,7 @@ const series = new Map();  // by "zone\nkind"
 let feed = [];             // newest first
 /** @type {[number, number][]} */
 let rates = [];
-let total = 0, silentCount = 0, deviceCount = 0, wrongClocks = 0;
+let total = 0, silentCount = 0, deviceCount = 0, wrongClocks = 0, leftOut = false;
 /** @type {Layout} */
 let layout = { zones: 0, measures: {} };
 
@@ -31,6 +31,7 @@ function take(f, snapshot) {
   while (rates.length > 2 && rates[0][0] < f.now - 5000) rates.shift();
   [total, silentCount, deviceCount, newestArrival] = [f.total, f.silent, f.distinct, f.newest];
   wrongClocks = f.clocks || 0;
+  leftOut = Boolean(f.left_out);
   faults = f.faults || [];
   for (const s of f.series) updateSeries(s);
   for (const s of series.values()) for (const t of s.points.keys()) if (t < f.now - historyMs) s.points.delete(t);
@@ -45,6 +46,11 @@ function take(f, snapshot) {
   feed = [...f.latest.reverse(), ...feed].slice(0, feedRows);
   drawState();
   drawSoon();
+}
+// notFound says that a device does not exist only if the bridge would know it.
+/** @param {string} certain the word for that */
+function notFound(certain) {
+  return word(leftOut ? "perhapsLeftOut" : faults.some((f) => f.kind === "behind") ? "perhapsLater" : certain);
 }
 /** @param {SeriesUpdate} update */
 function updateSeries({ z: zone, k: kind, u: unit, p: points, c: now, r: replace }) {

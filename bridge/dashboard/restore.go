@@ -1,0 +1,84 @@
+package dashboard
+
+import (
+	"cmp"
+
+	"sluice/bridge/history"
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+	"sluice/core/payload/devicelist"
+)
+
+// restore adds the series of the history. It removes the numeric series that neither the history nor the current
+// mappings have, because a rebuild has found them outdated.
+func (m *model) restore(known []history.Device, list *devicelist.List) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range known {
+		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
+		if r.DeviceID = m.history.DeviceID(h.Source); !m.registry.Rejoin(list, &r) {
+			list.Apply(&r)
+		}
+		s, err := m.seriesLocked(reading.SourceOf(&r), "")
+		if err != nil {
+			continue // a series without room is counted with its next reading
+		}
+		if s.set(confirmed, true); !s.is(live) && s.last <= h.Pace.Last {
+			m.adoptLocked(s, &h.Latest, &r)
+		}
+	}
+	m.removeLocked(func(s *series) bool {
+		outdated := !s.is(confirmed|mapped) && s.kind() != payload.Text
+		s.set(confirmed, false)
+		return outdated
+	})
+	m.sweepLocked(len(m.all))
+	m.cardsChanged = true
+}
+
+// adoptLocked gives a series a stored value, and the attributes of r.
+func (m *model) adoptLocked(s *series, l *history.Latest, r *payload.Reading) {
+	s.setLatest(l, nil)
+	s.setPosition(cmp.Or(r.Position, s.position))
+	s.set(fresh, false)
+	s.device.setName(r.Name)
+	m.identifyLocked(s.device, r.DeviceID)
+	s.device.heard(s)
+	m.joinZoneLocked(s)
+	m.latest.add(s)
+}
+
+// reload begins a new generation of mappings, and applies the names and positions of its device list.
+func (m *model) reload(list *devicelist.List) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cardsChanged = true
+	for _, z := range m.zones {
+		for _, measure := range z.measures {
+			measure.clear() // the records are decoded again
+		}
+	}
+	for _, d := range m.all {
+		row, _ := list.Lookup(d.id)
+		d.setName(row.Name)
+		for _, s := range d.series {
+			s.set(mapped, false)
+			s.setPosition(cmp.Or(s.position, row.Position))
+		}
+	}
+}
+
+// retire removes the series of readings from earlier mappings, unless the current mappings have produced them too. It
+// returns those that it removed.
+func (m *model) retire(readings []payload.Reading) (gone []reading.Source) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range readings {
+		key := reading.SourceOf(&readings[i])
+		if s := m.findLocked(key); s != nil && !s.is(mapped) {
+			m.deleteLocked(s)
+			gone = append(gone, key)
+		}
+	}
+	return gone
+}
