@@ -26,8 +26,8 @@ func (r *refusals) recent(count int64) bool {
 	return time.Since(r.rose) < limitShown
 }
 
-var errSeriesLimit = errors.New("some readings are not shown, because dashboard.series or the limit on the measures of " +
-	"one device is reached: raise dashboard.series, or fix the mapping that invents names; /status names the senders")
+var errSeriesLimit = errors.New("some readings are not shown, because dashboard.series or the limit on the " +
+	"measures of one device is reached: raise dashboard.series, or fix the mapping that invents names; see /status")
 
 // limitDashboard applies the limit on series, and raises an alert when it is reached.
 func (b *Bridge) limitDashboard() error {

@@ -19,7 +19,8 @@ func (b *bench) report(n int) {
 		in.record = &payload.Message{Topic: "mqtt", Value: make([]byte, 80), Time: in.Time}
 		for _, measure := range []string{"a", "b", "c", "d", "e"} {
 			in.readings = append(in.readings, payload.Reading{
-				Zone: fmt.Sprint("z", i%10), Device: id, Measure: measure, Value: payload.Float(float64(i)), Time: in.Time,
+				Zone: fmt.Sprint("z", i%10), Device: id, Measure: measure,
+				Value: payload.Float(float64(i)), Time: in.Time,
 			})
 		}
 		_, _ = b.model.add(in)

@@ -124,7 +124,8 @@ func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List,
 		if t := one.Text; s == nil && t != nil && withText {
 			if s, _ = m.seriesLocked(reading.SourceOf(&r), ""); s != nil { // nil if there is no room
 				m.adoptLocked(s, &history.Latest{
-					Value: payload.String(t.Value), Time: t.Time, Received: t.Received, Pace: t.Pace, Separate: t.Separate,
+					Value: payload.String(t.Value), Time: t.Time, Received: t.Received,
+					Pace: t.Pace, Separate: t.Separate,
 				}, &r)
 			}
 		}

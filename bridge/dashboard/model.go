@@ -236,7 +236,7 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	return current
 }
 
-// findLocked returns a series, or nil. Messages repeat the order of their measures, so the search usually takes one step.
+// findLocked returns a series, or nil. Messages repeat the order of their measures, so it usually takes one step.
 func (m *model) findLocked(key reading.Source) *series {
 	d := m.devices[deviceKey{key.Zone, key.Device}]
 	if d == nil {

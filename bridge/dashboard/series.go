@@ -121,7 +121,8 @@ func (s *series) setLatest(l *history.Latest, window *payload.Window) {
 	s.flags = s.flags&^kindBits | flags(kind)
 	s.set(separate, l.Separate)
 	u := unusual{before: l.Pace.Last - l.Received, pauses: l.Pace, window: window, failed: s.failed}
-	if u.pauses.Last, u.pauses.Every = 0, 0; kind == payload.Text || kind == payload.Integer && math.Abs(s.number) >= exactMax {
+	u.pauses.Last, u.pauses.Every = 0, 0
+	if kind == payload.Text || kind == payload.Integer && math.Abs(s.number) >= exactMax {
 		u.exact = l.Value
 	}
 	s.setUnusual(u)

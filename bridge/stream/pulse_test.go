@@ -2,12 +2,60 @@ package stream
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/bridge/position"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
+	"sluice/core/payload/devicelist"
 )
+
+// slowResolver makes each record take 50 ms, as on a bridge that is short of CPU.
+type slowResolver struct{}
+
+func (slowResolver) Await(context.Context) error { return nil }
+
+func (slowResolver) Resolve(*payload.Message, *devicelist.List, *decode.Result) {
+	time.Sleep(50 * time.Millisecond)
+}
+
+func TestASlowBridgeFallsBehindAndCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network kfake.VirtualNetwork
+		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(network.Listen),
+			kfake.SeedTopics(1, "readings"))
+		must(t, err)
+		t.Cleanup(c.Close)
+		options := []kgo.Opt{kgo.Dialer(network.DialContext), kgo.DisableClientMetrics()}
+		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.ListenAddrs()...))...)
+		must(t, err)
+		defer client.Close()
+		records := make([]*kgo.Record, 1200)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: "readings", Key: fmt.Append(nil, "city/z/t/", i), Value: fmt.Append(nil, i)}
+		}
+		must(t, client.ProduceSync(t.Context(), records...).FirstErr())
+		s, _ := run(t, Options{
+			Brokers: c.ListenAddrs(), KgoOptions: options, Mappings: (*decode.Source)(nil).WithResolver(slowResolver{}),
+			Rules: []Rule{{Name: "hot", Topic: "readings", By: "device", Function: "last", Above: new(1198.5)}},
+		})
+		time.Sleep(45 * time.Second)
+		if now := s.Status(); len(now.Topics) != 1 || now.Topics[0].LagSeconds < 30 || now.Topics[0].Readings < 600 ||
+			now.LastError != "" || s.Health() != nil {
+			t.Errorf("while it is behind: %+v, %v", now, s.Health())
+		}
+		time.Sleep(time.Minute)
+		if now := s.Status(); now.Firing != 1 || now.Topics[0].LagSeconds != 0 || now.Topics[0].Readings != 1200 {
+			t.Errorf("afterwards: %+v", now)
+		}
+	})
+}
 
 func TestASlowProcessIsNotSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
