@@ -58,6 +58,9 @@ func (d *directory) write(ctx context.Context, file, temp string, r io.Reader) (
 		return 0, err
 	}
 	f, err := d.fs.Create(temp)
+	if errors.Is(err, fs.ErrNotExist) && d.fs.MkdirAll(filepath.Dir(file)) == nil { // it was removed after mkdir
+		f, err = d.fs.Create(temp)
+	}
 	if err != nil {
 		return 0, err
 	}
