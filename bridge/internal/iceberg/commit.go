@@ -265,9 +265,11 @@ func (a *attempt) swap(ctx context.Context) error {
 		w.adopt(a.next)
 		return nil
 	}
-	// While the file is unchanged, a request that has timed out can still arrive.
-	if w.load(ctx) == nil && w.version != old && !w.recovered {
+	if w.load(ctx) == nil {
 		switch now := w.current(); {
+		case w.version == old && !isBucket(w.location):
+			return err
+		case w.version == old || w.recovered: // a request that has timed out can still arrive
 		case slices.Contains(now.Recent, a.next.id()):
 			// A directory shows the new file even if its sync has failed. Only a later commit proves it durable.
 			if now.id() != a.next.id() || errors.Is(err, objstore.ErrConflict) || isBucket(w.location) {

@@ -162,6 +162,45 @@ func TestLostManifestStopsNeitherReadsNorCommits(t *testing.T) {
 	equal(t, len(s.Snapshot().Losses()), 0)
 }
 
+func TestDirectoriesVanishWhileOpen(t *testing.T) {
+	mem := vfs.NewMem()
+	s := create(t, directory(mem))
+	check(t, errors.Join(s.add(1, "a"), s.add(2, "b")))
+	check(t, errors.Join(mem.RemoveAll("/tables/events/metadata"), s.add(1, "c")))
+	s.tidy()
+	equal(t, s.rows(), "a b c")
+	equal(t, len(s.published()), 3)
+}
+
+func TestExpiredSnapshotDoesNotLookSmaller(t *testing.T) {
+	store := directory(filled(t))
+	view, other := open(t, store).Snapshot(), open(t, store)
+	check(t, errors.Join(other.add(2, "e"), other.Expire(t.Context(), 0)))
+	if partitions, err := view.Partitions(t.Context(), "events"); !errors.Is(err, ErrDamaged) {
+		t.Fatalf("got %v, %v", partitions, err)
+	}
+}
+
+func TestFullDiskLeavesNoOrphans(t *testing.T) {
+	disk := vfs.NewFault(filled(t))
+	s := open(t, directory(disk))
+	disk.SetHook(func(op vfs.Op, name string) error {
+		if op == vfs.OpWrite && strings.Contains(name, pointerName) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if err := s.add(1, "e"); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("got %v", err)
+	}
+	s.checkUsage()
+	_, before := s.listing()
+	err := s.Expire(t.Context(), 0)
+	if _, after := s.listing(); !errors.Is(err, syscall.ENOSPC) || after >= before {
+		t.Fatalf("expiry returned %v, and left %d of %d bytes", err, after, before)
+	}
+}
+
 func TestDamagedDataFile(t *testing.T) {
 	for how := range damages {
 		mem := filled(t)

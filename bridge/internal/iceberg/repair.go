@@ -144,7 +144,9 @@ func (s *Snapshot) rebuildList(ctx context.Context, table string) ([]manifest, e
 			list[i] = m
 		}
 	}
-	s.w.repaired(head.List, s.w.damaged(head.List, "the list was rebuilt from the manifests"))
+	if _, lost := s.lossOf(table, list); !lost {
+		s.w.repaired(head.List, s.w.damaged(head.List, "the list was rebuilt from the manifests"))
+	}
 	s.w.cache.put(head.List+rebuilt, list, len(list)*(manifestOverhead+2*len(head.List)))
 	return list, nil
 }
@@ -153,8 +155,11 @@ func (s *Snapshot) rebuildList(ctx context.Context, table string) ([]manifest, e
 func (s *Snapshot) lossOf(table string, list []manifest) (Loss, bool) {
 	head := s.p.Tables[table].head()
 	missing := head.Rows - sum(list).Rows
+	if missing <= 0 {
+		return Loss{}, false
+	}
 	return Loss{Table: table, Whole: true, Rows: missing,
-		Cause: s.w.damaged(head.List, "so are some of its manifests").Error()}, missing > 0
+		Cause: s.w.damaged(head.List, "so are some of its manifests").Error()}, true
 }
 
 // rebuilt marks a rebuilt manifest list in the cache.

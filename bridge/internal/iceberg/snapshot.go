@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -78,14 +79,21 @@ type Summary struct {
 	Flags    uint32 // those that any file has
 }
 
-// Partitions returns a table's partitions in ascending order. It reads only the manifest list.
+// Partitions returns a table's partitions in ascending order. It reads only the manifest list. If the error matches
+// ErrDamaged, some partitions are lost or the snapshot has expired; the next Expire turns the former into a Loss.
 func (s *Snapshot) Partitions(ctx context.Context, table string) ([]Summary, error) {
 	list, err := s.list(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	if l, lost := s.lossOf(table, list); lost {
+		return nil, s.w.damaged(s.p.Tables[table].head().List, fmt.Sprintf("%d rows cannot be found", l.Rows))
+	}
 	summaries := make([]Summary, len(list))
 	for i, m := range list {
 		summaries[i] = m.Summary
 	}
-	return summaries, err
+	return summaries, nil
 }
 
 // Files returns the data files of a partition by ascending Sequence. If the error matches ErrDamaged,
