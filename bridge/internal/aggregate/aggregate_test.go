@@ -145,7 +145,7 @@ func TestLateReadingIsBlendedIntoItsCell(t *testing.T) {
 	s := Summariser{Calendar: Calendar{Step: Hour}}
 	cells := s.Append(nil, Series{}, []Reading{number(0, 10, ""), number(20, 10, ""), number(40, 10, "")})
 	cells = Fold(cells, s.Append(nil, Series{}, []Reading{number(5, 30, "")})[0])
-	if c := cells[0]; len(cells) != 1 || c.Count != 4 || c.Max != 30 || c.Last != 10 || c.mean() != 15 {
+	if c := cells[0]; len(cells) != 1 || c.Count != 4 || c.Max != 30 || c.Last != 10 || c.Mean() != 15 {
 		t.Errorf("got %+v", cells)
 	}
 }

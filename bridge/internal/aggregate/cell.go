@@ -17,7 +17,7 @@ type Cell struct {
 	Text  bool // the readings are text, and all numbers but Count are 0
 
 	Count               int64
-	Sum, Min, Max       float64
+	Min, Max            float64
 	FirstTime, LastTime int64
 	First, Last         float64
 	Integral            float64 // of the held value from FirstTime to LastTime, in value × milliseconds
@@ -37,18 +37,19 @@ type Cell struct {
 func Summary(start, last int64, unit string, count int64, sum, low, high float64) Cell {
 	mean := sum / float64(count)
 	return Cell{
-		Start: start, Migrated: true, Unit: unit, Count: count, Sum: sum, Min: low, Max: high,
+		Start: start, Migrated: true, Unit: unit, Count: count, Min: low, Max: high,
 		FirstTime: start, LastTime: last, First: mean, Last: mean, Integral: mean * float64(last-start),
 	}
 }
 
 func (c *Cell) span() float64 { return float64(c.LastTime - c.FirstTime) }
 
-func (c *Cell) mean() float64 {
+// Mean returns the time-weighted mean from the first reading to the last.
+func (c *Cell) Mean() float64 {
 	if c.LastTime == c.FirstTime {
 		return c.Last
 	}
-	return c.Integral / c.span()
+	return min(max(c.Integral/c.span(), c.Min), c.Max)
 }
 
 // As changes the kind of a cell whose readings no longer exist. That is exact for a gauge, and otherwise an estimate.
@@ -64,13 +65,13 @@ func (c *Cell) As(kind Kind) {
 		}
 		c.Carry = Carry(c.First, c.Last)
 	case Angle:
-		sin, cos := math.Sincos(c.mean() * radiansPer(c.Unit))
+		sin, cos := math.Sincos(c.Mean() * radiansPer(c.Unit))
 		c.Sin, c.Cos = sin*c.span(), cos*c.span()
 	case State:
 		// The mean divides the time between the extremes, which is exact if there are two states.
 		low, high, inHigh := stateOf(payload.Float(c.Min)), stateOf(payload.Float(c.Max)), span
 		if c.Max > c.Min {
-			inHigh = int64(math.Round((c.mean() - c.Min) / (c.Max - c.Min) * c.span()))
+			inHigh = int64(math.Round((c.Mean() - c.Min) / (c.Max - c.Min) * c.span()))
 		}
 		if c.LastState = high; c.Last-c.Min < c.Max-c.Last {
 			c.LastState = low
@@ -98,7 +99,6 @@ func (c *Cell) Convert(unit string) bool {
 		return false
 	}
 	if c.Unit = cmp.Or(unit, c.Unit); by != identity {
-		c.Sum = c.Sum*by.factor + by.offset*float64(c.Count)
 		c.Integral = c.Integral*by.factor + by.offset*c.span()
 		c.Min, c.Max, c.First, c.Last = by.apply(c.Min), by.apply(c.Max), by.apply(c.First), by.apply(c.Last)
 		c.Carry *= by.factor
@@ -126,7 +126,7 @@ func (c *Cell) Merge(other Cell) {
 	} else {
 		c.blend(&other)
 	}
-	c.Count, c.Sum, c.Min, c.Max = c.Count+other.Count, c.Sum+other.Sum, min(c.Min, other.Min), max(c.Max, other.Max)
+	c.Count, c.Min, c.Max = c.Count+other.Count, min(c.Min, other.Min), max(c.Max, other.Max)
 	c.LastTime, c.Last, c.LastState = other.LastTime, other.Last, other.LastState
 }
 

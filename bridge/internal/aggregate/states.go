@@ -20,8 +20,8 @@ const (
 
 // Stay is the time spent in a state.
 type Stay struct {
-	State  string
-	Millis int64
+	State  string `json:"state"`
+	Millis int64  `json:"ms"`
 }
 
 // States lists stays by name, with OtherStates last. Beyond the limit it keeps the first names in that order, because

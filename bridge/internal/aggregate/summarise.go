@@ -2,7 +2,9 @@ package aggregate
 
 import (
 	"cmp"
+	"math"
 	"slices"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -26,40 +28,72 @@ type Series struct {
 // Summariser turns readings into cells. It remembers the kinds that it inferred, so reuse it for many devices.
 type Summariser struct {
 	Calendar Calendar // with a step of at most a day
-	kinds    Kinds
+	// Days, if set, also ends intervals at midnight in this zone, so that they add up to its days.
+	Days *time.Location
+
+	kinds            Kinds
+	dayStart, dayEnd int64
 }
 
-// Append appends the cells of a series' readings, in the order of time. It sorts the readings if necessary. An interval
-// has one cell, unless it has both text and numbers, or units that cannot be converted. Bad readings are left out.
+// Append folds readings of a series into its cells, which must not end after the first of them. It sorts the readings
+// if necessary. An interval has one cell, unless it has both text and numbers, or units that cannot be converted. Bad
+// readings are left out.
 func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []Cell {
-	if !slices.IsSortedFunc(readings, compareReadings) {
-		slices.SortFunc(readings, compareReadings)
+	for i := 1; i < len(readings); i++ {
+		if readings[i].Time <= readings[i-1].Time {
+			slices.SortFunc(readings, compareReadings)
+			break
+		}
 	}
-	var out []Cell
-	if len(cells) < cap(cells) {
-		out = cells[len(cells):]
-	}
-	var start, end int64
-	for len(readings) > 0 {
+	var previous *Reading
+	start, end, kind := int64(0), int64(math.MinInt64), Unknown
+	for n := 0; len(readings) > 0; readings = readings[n:] {
 		r := &readings[0]
-		if r.Bad || r.Value.Kind() == payload.None {
-			readings = readings[1:]
-			continue
-		}
-		if len(out) == 0 || r.Time >= end {
-			start, end = s.Calendar.Interval(r.Time)
-		}
-		n := 1
-		for n < len(readings) && simultaneous(r, &readings[n]) {
+		for n = 1; n < len(readings) && simultaneous(r, &readings[n]); {
 			n++
 		}
-		c := instant(s.kinds.Of(series.Kind, series.Measure, r.Unit, r.Value.Kind()), readings[:n])
-		if c.Start = start; c.Kind == Counter && n == 1 && r.Window != nil && r.Window.Ends {
+		if r.class() == payload.None {
+			continue
+		}
+		if r.Time >= end {
+			start, end = s.interval(r.Time)
+		}
+		if previous == nil || previous.Unit != r.Unit || previous.class() != r.class() {
+			previous, kind = r, s.kinds.Of(series.Kind, series.Measure, r.Unit, r.Value.Kind())
+		}
+		if last := len(cells) - 1; last >= 0 && n == 1 && cells[last].Start == start && cells[last].append(kind, r) {
+			continue
+		}
+		c := instant(kind, readings[:n])
+		if c.Start = start; kind == Counter && n == 1 && r.Window != nil && r.Window.Ends {
 			c.spanWindow(r.Window, end)
 		}
-		out, readings = Fold(out, c), readings[n:]
+		cells = Fold(cells, c)
 	}
-	return append(cells, out...)
+	return cells
+}
+
+func (s *Summariser) interval(ms int64) (start, end int64) {
+	if start, end = s.Calendar.Interval(ms); s.Days == nil {
+		return start, end
+	}
+	if ms < s.dayStart || ms >= s.dayEnd {
+		s.dayStart, s.dayEnd = Calendar{Day, s.Days}.Interval(ms)
+	}
+	return max(start, s.dayStart), min(end, s.dayEnd)
+}
+
+// append is Merge for the most common readings, without its copying. It reports false for any other.
+func (c *Cell) append(kind Kind, r *Reading) bool {
+	if kind != c.Kind || kind > Counter || r.Unit != c.Unit || r.Window != nil || r.Time <= c.LastTime {
+		return false
+	}
+	v, _ := r.Value.Float()
+	if c.Integral += c.Last * float64(r.Time-c.LastTime); kind == Counter {
+		c.Carry += Carry(c.Last, v)
+	}
+	c.Count, c.Min, c.Max, c.LastTime, c.Last = c.Count+1, min(c.Min, v), max(c.Max, v), r.Time, v
+	return true
 }
 
 // compareReadings is a total order, so that readings with one time give one result whichever arrived first.
@@ -108,14 +142,14 @@ func instant(kind Kind, readings []Reading) Cell {
 	mean := Mean{Kind: kind, Unit: c.Unit}
 	for i := range readings {
 		c.Last, _ = readings[i].Value.Float()
-		w := payload.Window{Count: 1, Min: c.Last, Max: c.Last, Sum: c.Last}
+		w := payload.Window{Count: 1, Min: c.Last, Max: c.Last}
 		if own := readings[i].Window; own != nil && own.Count > 0 {
 			w = *own
 		}
 		if i == 0 {
 			c.Min, c.Max = w.Min, w.Max
 		}
-		c.Count, c.Sum, c.Min, c.Max = c.Count+w.Count, c.Sum+w.Sum, min(c.Min, w.Min), max(c.Max, w.Max)
+		c.Count, c.Min, c.Max = c.Count+w.Count, min(c.Min, w.Min), max(c.Max, w.Max)
 		if len(readings) > 1 {
 			mean.Add(c.Last, float64(w.Count))
 		}

@@ -130,6 +130,7 @@ type Archive struct {
 	rebuilding           atomic.Bool
 	since                atomic.Pointer[map[Table]time.Time]
 	oldBytes             atomic.Int64 // of history.db
+	zones                atomic.Pointer[zoneIndex]
 	damage               damage
 	space                space
 
@@ -160,6 +161,7 @@ type Archive struct {
 	// Only the goroutine of the upkeep uses these.
 	collected time.Time
 	scrubber  scrubber
+	rolledUp  time.Time
 	listed    deviceListing
 	listedAt  time.Time
 }

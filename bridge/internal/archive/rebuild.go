@@ -139,7 +139,7 @@ func (r *rebuild) plan(ctx context.Context) (err error) {
 			complete(e.Newest)
 		}
 	}
-	if err == nil && r.from > time.Now().UnixMilli() {
+	if r.from = r.cutTime(r.from); err == nil && r.from > time.Now().UnixMilli() {
 		return fmt.Errorf("nothing to rebuild: some records are no longer in the topics, "+
 			"so the history before %s must be kept, and there is no later history yet",
 			time.UnixMilli(r.from).UTC().Format(time.RFC3339))
@@ -156,7 +156,7 @@ func (r *rebuild) replace(ctx context.Context) error {
 		}
 		return s.to == 0 || int64(s.from)*minuteMs >= r.from
 	})
-	c, daysFrom, err := r.a.cutCells(ctx, r.View, r.from)
+	c, err := r.a.cutCells(ctx, r.View, r.from)
 	if err != nil {
 		return err
 	}
@@ -164,11 +164,11 @@ func (r *rebuild) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files, err := r.refill(ctx, daysFrom > 0)
+	files, err := r.refill(ctx)
 	if err != nil {
 		return err
 	}
-	r.describe(daysFrom)
+	r.describe()
 	checkpoint, err := encodeCheckpoint(checkpointHead{r.draft.counted, r.draft.ledger}, r.draft.series)
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (r *rebuild) replace(ctx context.Context) error {
 	return r.a.commit(ctx, r.View, c)
 }
 
-func (r *rebuild) refill(ctx context.Context, daysKept bool) ([]file, error) {
+func (r *rebuild) refill(ctx context.Context) ([]file, error) {
 	l := &r.draft.ledger
 	before := l.fold(time.Time{})
 	for hour, e := range l.Hours {
@@ -201,7 +201,7 @@ func (r *rebuild) refill(ctx context.Context, daysKept bool) ([]file, error) {
 	err := r.a.topics.Replay(ctx, r.ranges, r.mappings, func(record *feed.Record) error {
 		// If none of the hour's readings is in the rows that are kept, earlier readings can be added to those.
 		from, hour := r.from, l.hourOf(record.Record)
-		if e, ok := before.Hours[hour]; from == 0 || ok && e.Oldest >= from && int64(hour)*hourMs >= from && !daysKept {
+		if e, ok := before.Hours[hour]; from == 0 || ok && e.Oldest >= from && int64(hour)*hourMs >= from {
 			from = math.MinInt64
 		}
 		r.report.Records++
@@ -233,13 +233,10 @@ func (r *rebuild) refill(ctx context.Context, daysKept bool) ([]file, error) {
 	})
 }
 
-func (r *rebuild) describe(daysFrom int64) {
+func (r *rebuild) describe() {
 	r.report.To = time.Now().UTC().Truncate(time.Second)
 	if r.from > 0 {
 		r.report.From = time.UnixMilli(r.from).UTC()
-	}
-	if daysFrom > 0 {
-		r.report.DaysFrom = time.UnixMilli(daysFrom).UTC()
 	}
 	before, _ := r.table.size()
 	for s := range (Catalog{r.draft.series}).AllSeries() {

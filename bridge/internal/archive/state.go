@@ -36,6 +36,8 @@ type state struct {
 	Scrub scrubPosition `json:"scrub,omitzero"`
 	// Migration is nil unless a history.db is being migrated.
 	Migration *migration `json:"migration,omitempty"`
+	// Migrated is the time in milliseconds before which aggregates may be from a history.db, and so have no readings.
+	Migrated int64 `json:"migrated,omitempty"`
 }
 
 // cursor is the committed position in a partition.

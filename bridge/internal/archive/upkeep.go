@@ -185,8 +185,8 @@ func (a *Archive) drop(ctx context.Context, v *View, t Table, p iceberg.Summary,
 	files = slices.DeleteFunc(files, func(f file) bool { return f.fresh })
 	var c change
 	withMinutes = withMinutes && end > max(v.Expired(Minutes), time.Now().Add(-a.o.Limits.Minutes).UnixMilli())
-	if t == Readings && withMinutes {
-		if c, err = a.keepMinutes(ctx, v, files); err != nil {
+	if t == Readings {
+		if c, err = a.outlive(ctx, v, files, withMinutes); err != nil {
 			return false, err
 		}
 	}

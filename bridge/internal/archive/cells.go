@@ -1,0 +1,394 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/sorted"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+)
+
+// The indexes of the columns of cellSchema.
+const (
+	colKind = iota
+	colUnit
+	colCount
+	colMean
+	colMin
+	colMax
+	colFirst
+	colLast
+	colFirstMs
+	colSpanMs
+	colCarry
+	colSin
+	colCos
+	colLastState
+	colStates
+	colMigratedSum
+)
+
+// cellSchema is that of minutes, hours and days: a row is an aggregate.Cell. The time of a day is its local date at
+// 00:00 UTC, so that it keeps its key if the bridge's time zone changes. Ids, names and types never change.
+var cellSchema = &sorted.Schema{Replace: true, Columns: []sorted.Column{
+	colKind:        column(colKind, "kind", sorted.Text, "gauge, counter, angle or state. Null if migrated."),
+	colUnit:        column(colUnit, "unit", sorted.Text, "The unit of the values."),
+	colCount:       column(colCount, "count", sorted.Int, "The number of readings."),
+	colMean:        column(colMean, "mean", sorted.Float, "The time-weighted mean from the first reading to the last."),
+	colMin:         column(colMin, "min", sorted.Float, "The lowest reading. Null if it equals last."),
+	colMax:         column(colMax, "max", sorted.Float, "The highest reading. Null if it equals last."),
+	colFirst:       column(colFirst, "first", sorted.Float, "The first reading. Null if it equals last."),
+	colLast:        column(colLast, "last", sorted.Float, "The last reading. Null for text, and if migrated."),
+	colFirstMs:     column(colFirstMs, "first_ms", sorted.Int, "The time of the first reading, after time."),
+	colSpanMs:      column(colSpanMs, "span_ms", sorted.Int, "The time from the first reading to the last."),
+	colCarry:       column(colCarry, "carry", sorted.Float, "A counter's consumption is last - first + carry."),
+	colSin:         column(colSin, "sin", sorted.Float, "The sine of an angle, integrated over milliseconds."),
+	colCos:         column(colCos, "cos", sorted.Float, "The cosine of an angle, integrated over milliseconds."),
+	colLastState:   column(colLastState, "last_state", sorted.Text, "The last state."),
+	colStates:      column(colStates, "states", sorted.Text, "Milliseconds in each state, as a JSON array."),
+	colMigratedSum: column(colMigratedSum, "migrated_sum", sorted.Float, "The sum, if the row is from history.db."),
+}}
+
+func column(index int, name string, t sorted.Type, doc string) sorted.Column {
+	return sorted.Column{ID: fieldTime + 1 + index, Name: name, Type: t, Doc: doc}
+}
+
+// setCell leaves null whatever follows from other columns.
+func setCell(row *sorted.Row, c *aggregate.Cell) {
+	number := func(col int, v, implied float64) {
+		if v != implied {
+			row.SetFloat(col, v)
+		}
+	}
+	text := func(col int, v string) {
+		if v != "" {
+			row.SetText(col, v)
+		}
+	}
+	row.Reset(c.Start * 1000)
+	row.SetInt(colCount, c.Count)
+	row.SetInt(colFirstMs, c.FirstTime-c.Start)
+	row.SetInt(colSpanMs, c.LastTime-c.FirstTime)
+	text(colUnit, c.Unit)
+	if c.Migrated {
+		// The sum had few decimals, which take less space than those of the mean.
+		sum, _ := strconv.ParseFloat(strconv.FormatFloat(c.Mean()*float64(c.Count), 'g', 15, 64), 64)
+		row.SetFloat(colMigratedSum, sum)
+		number(colMin, c.Min, sum/float64(c.Count))
+		number(colMax, c.Max, sum/float64(c.Count))
+		return
+	}
+	if !c.Text {
+		row.SetFloat(colLast, c.Last)
+	}
+	number(colMean, c.Mean(), c.Last)
+	number(colMin, c.Min, c.Last)
+	number(colMax, c.Max, c.Last)
+	number(colFirst, c.First, c.Last)
+	number(colCarry, c.Carry, 0)
+	number(colSin, c.Sin, 0)
+	number(colCos, c.Cos, 0)
+	text(colKind, c.Kind.String())
+	if text(colLastState, c.LastState); len(c.States) > 0 {
+		row.SetText(colStates, string(mustJSON(c.States)))
+	}
+}
+
+// appendCells appends the rows of a run of cells.
+func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
+	cells = slices.Grow(cells, run.Len())
+	for i, micros := range run.Times {
+		last, count := run.Float(colLast, i), run.Int(colCount, i)
+		migrated := run.Has(colMigratedSum, i)
+		if migrated {
+			last = run.Float(colMigratedSum, i) / float64(count)
+		}
+		number := func(col int) float64 {
+			if run.Has(col, i) {
+				return run.Float(col, i)
+			}
+			return last
+		}
+		first, span := micros/1000+run.Int(colFirstMs, i), run.Int(colSpanMs, i)
+		cells = append(cells, aggregate.Cell{
+			Start: micros / 1000, Kind: aggregate.ParseKind(run.Text(colKind, i)), Unit: run.Text(colUnit, i),
+			Text: !migrated && !run.Has(colLast, i), Migrated: migrated, Count: count,
+			Min: number(colMin), Max: number(colMax), FirstTime: first, LastTime: first + span,
+			First: number(colFirst), Last: last, Integral: number(colMean) * float64(span),
+			Carry: run.Float(colCarry, i), Sin: run.Float(colSin, i), Cos: run.Float(colCos, i),
+			LastState: run.Text(colLastState, i),
+		})
+		if run.Has(colStates, i) {
+			_ = json.Unmarshal([]byte(run.Text(colStates, i)), &cells[len(cells)-1].States) // written by setCell
+		}
+	}
+	return cells
+}
+
+// cellsMax is about how many cells a query or a rollup holds at a time: 10 MB.
+const cellsMax = 50_000
+
+// cellSet has the cells of some series, each ordered by Start.
+type cellSet map[sorted.Key][]aggregate.Cell
+
+func (s cellSet) keys() []sorted.Key { return slices.SortedFunc(maps.Keys(s), compareKeys) }
+
+func compareKeys(a, b sorted.Key) int {
+	if a.Measure != b.Measure {
+		return strings.Compare(a.Measure, b.Measure)
+	}
+	return strings.Compare(a.Device, b.Device)
+}
+
+// starts returns the range of the cells' keys.
+func (s cellSet) starts() (from, to int64) {
+	from = forever
+	for _, cells := range s {
+		if len(cells) > 0 {
+			from, to = min(from, cells[0].Start), max(to, cells[len(cells)-1].Start+1)
+		}
+	}
+	return from, to
+}
+
+// runsOf yields the rows of consecutive sets.
+func runsOf(sets iter.Seq2[cellSet, error]) iter.Seq2[*sorted.Run, error] {
+	return func(yield func(*sorted.Run, error) bool) {
+		run, row := new(sorted.Run), new(sorted.Row)
+		for set, err := range sets {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, key := range set.keys() {
+				run.Reset(key.Measure, key.Device)
+				for i := range set[key] {
+					setCell(row, &set[key][i])
+					run.Append(row)
+				}
+				if run.Len() > 0 && !yield(run, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// cellReader reads stored cells, and computes cells from readings. It is for one goroutine.
+type cellReader struct {
+	*View
+	// strict makes damage an error, errOutdated, because the result will be stored. The repair then comes first.
+	strict   bool
+	registry *inventory.Registry
+	days     aggregate.Calendar
+	kinds    aggregate.Kinds
+}
+
+func (v *View) cellReader(strict bool) *cellReader {
+	return &cellReader{
+		View: v, strict: strict, registry: inventory.Of(v.a.o.Mappings.Decoder()),
+		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone},
+	}
+}
+
+// dateOf returns the key of the day that contains a time.
+func (r *cellReader) dateOf(ms int64) int64 {
+	year, month, day := time.UnixMilli(ms).In(r.days.Zone).Date()
+	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).UnixMilli()
+}
+
+// timeOf returns the start of the interval with a key.
+func (r *cellReader) timeOf(t Table, key int64) int64 {
+	if t != Days {
+		return key
+	}
+	year, month, day := time.UnixMilli(key).UTC().Date()
+	return r.days.Start(time.Date(year, month, day, 12, 0, 0, 0, r.days.Zone).UnixMilli())
+}
+
+// setKind returns the kind that the registry gives a series, or Unknown.
+func (r *cellReader) setKind(key sorted.Key) aggregate.Kind {
+	d, _ := r.registry.Device(key.Device)
+	return aggregate.ParseKind(d.Kinds[key.Measure])
+}
+
+// kindOf returns the kind that the readings of a cell would get now.
+func (r *cellReader) kindOf(set aggregate.Kind, measure string, c *aggregate.Cell) aggregate.Kind {
+	value := payload.Number
+	if c.Text {
+		value = payload.Text
+	} else if c.LastState == "true" || c.LastState == "false" {
+		value = payload.Boolean
+	}
+	return r.kinds.Of(set, measure, c.Unit, value)
+}
+
+// readingSet is some of the readings.
+type readingSet struct {
+	files   []file
+	buffers []sorted.Snapshot
+}
+
+// scan yields the rows of some series in a range; nil selects all series.
+func (r *cellReader) scan(
+	ctx context.Context, t Table, in readingSet, keys []sorted.Key, from, to int64,
+) iter.Seq2[*sorted.Run, error] {
+	return func(yield func(*sorted.Run, error) bool) {
+		q := r.query(t, in.files, from, to)
+		if q.Buffers = in.buffers; q.From >= q.To || len(in.files)+len(in.buffers) == 0 {
+			return
+		}
+		for _, key := range keys {
+			q.Measures, q.Devices = append(q.Measures, key.Measure), append(q.Devices, key.Device)
+		}
+		if q.Measures = slices.Compact(q.Measures); t == Readings {
+			q.Columns = summarisedColumns
+		}
+		report := q.Damaged
+		if r.strict {
+			q.Damaged = nil
+		}
+		for run, err := range r.a.reader.Scan(ctx, q) {
+			if d, ok := errors.AsType[*sorted.Damage](err); ok {
+				report(d)
+				err = errors.Join(errOutdated, err)
+			}
+			if err == nil && len(q.Measures) > 1 { // the query has every combination of measure and device
+				key := sorted.Key{Measure: run.Measure, Device: run.Device}
+				if _, found := slices.BinarySearchFunc(keys, key, compareKeys); !found {
+					continue
+				}
+			}
+			if !yield(run, err) {
+				return
+			}
+		}
+	}
+}
+
+// stored returns the rows of a table for some sorted series, in a range of keys.
+func (r *cellReader) stored(ctx context.Context, t Table, keys []sorted.Key, from, to int64) (cellSet, error) {
+	set := make(cellSet, len(keys))
+	files, err := r.files(ctx, t, from, to)
+	if err != nil {
+		return nil, err
+	}
+	for run, err := range r.scan(ctx, t, readingSet{files: files}, keys, from, to) {
+		if err != nil {
+			return nil, err
+		}
+		key := sorted.Key{Measure: run.Measure, Device: run.Device}
+		set[key] = appendCells(set[key], run)
+	}
+	return set, nil
+}
+
+var summarisedColumns = []int{
+	sorted.ColValue, sorted.ColBoolean, sorted.ColText, sorted.ColUnit, sorted.ColQuality, sorted.ColNanos,
+	sorted.ColWindow, sorted.ColWindowCount, sorted.ColWindowSum, sorted.ColWindowMin, sorted.ColWindowMax,
+	sorted.ColWindowFirst, sorted.ColWindowLast, sorted.ColWindowFirstMs, sorted.ColWindowLastMs,
+}
+
+// appendReadings appends the rows of a run of readings.
+func appendReadings(all []aggregate.Reading, run *sorted.Run) []aggregate.Reading {
+	for i, micros := range run.Times {
+		one := aggregate.Reading{
+			Time: micros / 1000, Nanos: int32(micros%1000*1000 + run.Int(sorted.ColNanos, i)),
+			Value: run.Value(i), Unit: run.Text(sorted.ColUnit, i),
+		}
+		if run.Has(sorted.ColQuality, i) || run.Has(sorted.ColWindow, i) {
+			full := run.Reading(i)
+			one.Bad, one.Window = full.IsBad(), full.Window
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// summaries yields the cells that readings have in a table, in sets of consecutive series.
+func (r *cellReader) summaries(t Table, readings iter.Seq2[*sorted.Run, error]) iter.Seq2[cellSet, error] {
+	s := &aggregate.Summariser{Calendar: aggregate.Calendar{Step: aggregate.Hour}, Days: r.days.Zone}
+	if t == Minutes {
+		s = &aggregate.Summariser{}
+	}
+	return func(yield func(cellSet, error) bool) {
+		var key sorted.Key
+		var series aggregate.Series
+		var cells []aggregate.Cell
+		var pending []aggregate.Reading
+		set, size := cellSet{}, 0
+		finish := func() {
+			if cells = r.keyed(t, s.Append(cells, series, pending)); len(cells) > 0 {
+				set[key], size = cells, size+len(cells)+storedPerSeries
+			}
+			cells, pending = nil, pending[:0]
+		}
+		for run, err := range readings {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if next := (sorted.Key{Measure: run.Measure, Device: run.Device}); next != key {
+				if finish(); size >= cellsMax {
+					if !yield(set, nil) {
+						return
+					}
+					set, size = cellSet{}, 0
+				}
+				key, series = next, aggregate.Series{Measure: next.Measure, Kind: r.setKind(next)}
+			} else if len(pending) > 0 && pending[len(pending)-1].Time < run.Times[0]/1000 {
+				cells, pending = s.Append(cells, series, pending), pending[:0]
+			}
+			pending = appendReadings(pending, run)
+		}
+		if finish(); len(set) > 0 {
+			yield(set, nil)
+		}
+	}
+}
+
+// storedPerSeries allows for the stored cells that are loaded for each series of a set: the hours of a day.
+const storedPerSeries = 24
+
+// summarise returns the cells of some readings in one set.
+func (r *cellReader) summarise(t Table, readings iter.Seq2[*sorted.Run, error]) (cellSet, error) {
+	all := cellSet{}
+	for set, err := range r.summaries(t, readings) {
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, set)
+	}
+	return all, nil
+}
+
+// keyed gives cells of hours, or of parts of hours, their keys in a table. It reuses cells.
+func (r *cellReader) keyed(t Table, cells []aggregate.Cell) []aggregate.Cell {
+	out, date, end := cells[:0], int64(0), int64(math.MinInt64)
+	for _, c := range cells {
+		switch middle := (c.FirstTime + c.LastTime) / 2; t {
+		case Hours:
+			c.Start -= c.Start % hourMs
+		case Days:
+			if middle >= end {
+				_, end = r.days.Interval(middle)
+				date = r.dateOf(middle)
+			}
+			c.Start = date
+			out = aggregate.Fold(out, c)
+			continue
+		}
+		out = append(out, c)
+	}
+	return out
+}

@@ -1,0 +1,375 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/sorted"
+	"sluice/core/payload"
+)
+
+// PointQuery selects the aggregates of a measure.
+type PointQuery struct {
+	Measure string
+	// Devices has for each device the ids of its stored rows, as Family returns them.
+	Devices  [][]string
+	Calendar aggregate.Calendar
+	// From and To select the intervals that overlap [From, To).
+	From, To int64
+	// Unit is the unit of the result. If it is "", it is each device's current one, or the most common one of a place.
+	Unit string
+}
+
+// PointNotes describe what the points of a query lack.
+type PointNotes struct {
+	// OtherUnits lists the units of the rows that were left out because they cannot be converted.
+	OtherUnits []string
+	// Missing has the damaged ranges, and that which is still being migrated.
+	Missing []Missing
+	// Expired is the time before which the data for this step was deleted, or 0 if the query begins later.
+	Expired int64
+}
+
+// Place returns the points of all devices together. Each device has the same weight.
+func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, PointNotes, error) {
+	var place aggregate.Place
+	q.Unit = cmp.Or(q.Unit, v.UnitOf(q.Measure, q.Devices))
+	notes, err := v.EachDevice(ctx, q, func(_ int, points []aggregate.Point) error {
+		place.Add(points)
+		return nil
+	})
+	return place.Points(), notes, err
+}
+
+// EachDevice calls visit with the index and the points of each device, in order. The points are valid until it returns.
+// They include those of intervals without a reading in which a value held. Memory does not grow with the devices.
+func (v *View) EachDevice(
+	ctx context.Context, q PointQuery, visit func(device int, points []aggregate.Point) error,
+) (PointNotes, error) {
+	p := &pointReader{cellReader: v.cellReader(false), q: q}
+	p.plan()
+	var points []aggregate.Point
+	for first, n := 0, 0; first < len(q.Devices); first += n {
+		n = min(len(q.Devices)-first, max(1, cellsMax/p.cellsPerDevice()))
+		batch := q.Devices[first : first+n]
+		layers, err := p.read(ctx, batch)
+		if err != nil {
+			return p.notes, err
+		}
+		for i, ids := range batch {
+			points = p.span.Append(points[:0], p.cellsOf(ids, layers))
+			if err := visit(first+i, points); err != nil {
+				return p.notes, err
+			}
+		}
+	}
+	p.noteMissing()
+	return p.notes, nil
+}
+
+// Begin returns the time before which the data for a step was deleted, or 0.
+func (v *View) Begin(step aggregate.Step) int64 {
+	switch step {
+	case aggregate.Minute:
+		return min(v.Expired(Minutes), max(v.Expired(Readings), v.state.Migrated))
+	case aggregate.Hour:
+		return v.Expired(Hours)
+	}
+	return v.Expired(Days)
+}
+
+// Reaching returns the finest step, from a given one up to a day, that is kept since a time. If none is, it is the one
+// that goes back furthest.
+func (v *View) Reaching(step aggregate.Step, since int64) aggregate.Step {
+	for step < aggregate.Day && v.Begin(step) > max(0, since) && v.Begin(aggregate.Day) < v.Begin(step) {
+		step++
+	}
+	return step
+}
+
+// window is a range of times, with an exclusive end.
+type window struct{ from, to int64 }
+
+func (w window) empty() bool { return w.from >= w.to }
+
+// widen returns the whole intervals of a calendar that w overlaps.
+func (w window) widen(c aggregate.Calendar) window {
+	if w.empty() {
+		return w
+	}
+	_, end := c.Interval(w.to - 1)
+	return window{c.Start(w.from), end}
+}
+
+// pointReader answers one query. It reads nested windows: minutes where the query needs them, hours around those, and
+// days around those. The outer ones also supply the readings before and after the query's range.
+type pointReader struct {
+	*cellReader
+	q              PointQuery
+	span           aggregate.Range
+	minutes, hours window
+	reach          int64 // of the last batch
+	notes          PointNotes
+	cells          []aggregate.Cell
+}
+
+var utcHours = aggregate.Calendar{Step: aggregate.Hour}
+
+func (p *pointReader) plan() {
+	now, step := time.Now().UnixMilli(), p.q.Calendar.Step
+	all := window{p.q.Calendar.Start(min(max(0, p.q.From), forever)), min(p.q.To, now+aheadMax.Milliseconds()+1)}
+	if begin := p.Begin(step); begin > all.from {
+		all.from, p.notes.Expired = begin, begin
+	}
+	all = all.widen(p.q.Calendar)
+	p.span = aggregate.Range{Calendar: p.q.Calendar, From: all.from, To: all.to, Now: now}
+	if step >= aggregate.Day && p.aligned(all, p.days) {
+		return
+	}
+	// In another time zone, a coarse cell may span two intervals. It is used only where finer ones have expired.
+	p.hours = all
+	if step > aggregate.Hour && p.Begin(aggregate.Hour) > all.from {
+		_, p.hours.from = p.days.Interval(p.Begin(aggregate.Hour) - 1)
+	}
+	if step == aggregate.Minute || !p.aligned(all, utcHours) {
+		p.minutes = window{max(p.hours.from, p.Begin(aggregate.Minute)), all.to}.widen(utcHours)
+	}
+	if p.hours = p.hours.widen(p.days); !p.minutes.empty() {
+		p.hours = window{min(p.hours.from, p.minutes.from), max(p.hours.to, p.minutes.to)}.widen(p.days)
+	}
+}
+
+// aligned reports whether the query's intervals in a window consist of whole intervals of a calendar.
+func (p *pointReader) aligned(w window, c aggregate.Calendar) bool {
+	coarse := p.q.Calendar
+	coarse.Step = max(coarse.Step, aggregate.Day) // a zone's offset does not change twice in a day
+	for at := w.from; c.Start(at) == at; _, at = coarse.Interval(at) {
+		if at >= w.to {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *pointReader) cellsPerDevice() int {
+	length := func(w window) int64 { return max(0, w.to-w.from) }
+	days := (p.span.To-p.span.From)/dayMs + 2*aggregate.Counter.Reach()/dayMs
+	return int(min(max(1, length(p.minutes)/minuteMs+length(p.hours)/hourMs+days), cellsMax))
+}
+
+// read returns the cells of some devices, from days to minutes.
+func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]cellSet, err error) {
+	var keys []sorted.Key
+	p.reach = 0
+	for _, id := range slices.Concat(devices...) {
+		key := sorted.Key{Measure: p.q.Measure, Device: id}
+		if s, ok := p.Series(id, key.Measure); ok {
+			keys = append(keys, key)
+			p.reach = max(p.reach, p.kinds.Of(p.setKind(key), key.Measure, s.Unit, s.Value.Kind()).Reach())
+		}
+	}
+	if slices.SortFunc(keys, compareKeys); len(keys) == 0 || p.span.From >= p.span.To {
+		return layers, nil
+	}
+	keys = slices.Compact(keys)
+	days := window{p.span.From - p.reach, p.span.To + p.reach}.widen(p.days)
+	fresh := readingSet{buffers: p.buffers}
+	if fresh.files, err = p.fresh(ctx, days.from, days.to, math.MaxInt); err != nil {
+		return layers, err
+	}
+	for i, part := range [...]struct {
+		table        Table
+		outer, inner window
+	}{{Days, days, p.hours}, {Hours, p.hours, p.minutes}} {
+		if layers[i], err = p.current(ctx, part.table, keys, fresh, part.outer, part.inner); err != nil {
+			return layers, err
+		}
+	}
+	layers[2], err = p.readMinutes(ctx, keys)
+	return layers, err
+}
+
+// current returns the cells of a table, with the fresh readings, that lie in one window but not in another.
+func (p *pointReader) current(
+	ctx context.Context, t Table, keys []sorted.Key, fresh readingSet, outer, inner window,
+) (cellSet, error) {
+	if outer.empty() {
+		return nil, nil
+	}
+	if inner.empty() {
+		inner = window{outer.to, outer.to}
+	}
+	key := func(ms int64) int64 { return ms }
+	if t == Days {
+		key = p.dateOf
+	}
+	cells, err := p.stored(ctx, t, keys, key(outer.from)/hourMs*hourMs, key(outer.to))
+	if err != nil {
+		return nil, err
+	}
+	added := cellSet{}
+	for _, w := range [...]window{{outer.from, inner.from}, {inner.to, outer.to}} {
+		if t == Hours { // the cell of an hour must get all of its readings
+			w = w.widen(utcHours)
+		}
+		set, err := p.summarise(t, p.scan(ctx, Readings, fresh, keys, w.from, w.to))
+		if err != nil {
+			return nil, err
+		}
+		for k, more := range set {
+			added[k] = append(added[k], more...)
+		}
+	}
+	keep := func(inside func(c *aggregate.Cell) bool) {
+		for k, all := range cells {
+			n := 0
+			for i := range all {
+				if inside(&all[i]) {
+					if n != i {
+						all[n] = all[i]
+					}
+					n++
+				}
+			}
+			cells[k] = all[:n]
+		}
+	}
+	from, to := key(inner.from), key(inner.to)
+	keep(func(c *aggregate.Cell) bool { return c.Start < from || c.Start >= to })
+	if err = p.update(ctx, t, cells, added, fresh); t == Hours && (outer.from%hourMs != 0 || outer.to%hourMs != 0) {
+		keep(func(c *aggregate.Cell) bool { // the part of an hour beyond midnight is in a day's cell
+			middle := (c.FirstTime + c.LastTime) / 2
+			return middle >= outer.from && middle < outer.to
+		})
+	}
+	return cells, err
+}
+
+// readMinutes returns the stored minutes, whose readings no longer exist, with those of the readings that do.
+func (p *pointReader) readMinutes(ctx context.Context, keys []sorted.Key) (cellSet, error) {
+	w := p.minutes
+	if w.empty() {
+		return nil, nil
+	}
+	files, err := p.files(ctx, Readings, w.from, w.to)
+	if err != nil {
+		return nil, err
+	}
+	computed, err := p.summarise(Minutes, p.scan(ctx, Readings, readingSet{files, p.buffers}, keys, w.from, w.to))
+	if err != nil {
+		return nil, err
+	}
+	cells, err := p.stored(ctx, Minutes, keys, w.from, w.to)
+	if len(cells) == 0 {
+		return computed, err
+	}
+	return cells, p.update(ctx, Minutes, cells, computed, readingSet{})
+}
+
+// cellsOf returns the cells of one device's series, ready for aggregate.Range.
+func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) []aggregate.Cell {
+	cells, replacements := p.cells[:0], p.replacements(ids)
+	for _, id := range ids {
+		key, first := sorted.Key{Measure: p.q.Measure, Device: id}, len(cells)
+		cells = appendLayers(cells, layers[0][key], layers[1][key], layers[2][key])
+		if len(cells) > first && slices.Contains(replacements, id) {
+			cells[first].Replaced = true
+		}
+	}
+	latest, _ := p.latestOf(p.q.Measure, ids)
+	if p.cells = cells; len(cells) == 0 {
+		return nil
+	}
+	value := latest.Value.Kind()
+	if value == payload.Text { // a sensor of numbers may have sent an error message
+		value = payload.Number
+	}
+	set := p.setKind(sorted.Key{Measure: p.q.Measure, Device: ids[0]})
+	unit := cmp.Or(p.q.Unit, latest.Unit)
+	kind := p.kinds.Of(set, p.q.Measure, unit, value)
+	for i := range cells {
+		if value == payload.Boolean && kind == aggregate.State && !cells[i].Text && cells[i].Kind != kind {
+			cells[i].AsBoolean()
+		}
+	}
+	cells, others := aggregate.Select(cells, kind, unit)
+	for _, other := range others {
+		if !slices.Contains(p.notes.OtherUnits, other) {
+			p.notes.OtherUnits = append(p.notes.OtherUnits, other)
+		}
+	}
+	return cells
+}
+
+// appendLayers appends the cells of nested windows in the order of time.
+func appendLayers(cells []aggregate.Cell, layers ...[]aggregate.Cell) []aggregate.Cell {
+	if len(layers) == 0 {
+		return cells
+	}
+	outer, n := layers[0], 0
+	inner := slices.IndexFunc(layers[1:], func(l []aggregate.Cell) bool { return len(l) > 0 })
+	for inner >= 0 && n < len(outer) && outer[n].FirstTime < layers[1+inner][0].FirstTime {
+		n++
+	}
+	return append(appendLayers(append(cells, outer[:n]...), layers[1:]...), outer[n:]...)
+}
+
+// replacements returns the ids in a family that are new hardware.
+func (p *pointReader) replacements(ids []string) (out []string) {
+	if len(ids) > 1 {
+		for _, member := range p.registry.Family(ids[0]) {
+			if !member.Replaces.IsZero() {
+				out = append(out, member.ID)
+			}
+		}
+	}
+	return out
+}
+
+// latestOf returns the series of a device's ids that had the last reading.
+func (c Catalog) latestOf(measure string, ids []string) (latest Series, found bool) {
+	for _, id := range ids {
+		if s, ok := c.Series(id, measure); ok && (!found || s.Pace.Last > latest.Pace.Last) {
+			latest, found = s, true
+		}
+	}
+	return latest, found
+}
+
+// UnitOf returns the most common current unit of some devices, or "".
+func (c Catalog) UnitOf(measure string, devices [][]string) string {
+	counts := map[string]int{"": 0}
+	for _, ids := range devices {
+		if s, _ := c.latestOf(measure, ids); s.Unit != "" {
+			counts[s.Unit]++
+		}
+	}
+	return slices.MaxFunc(slices.Sorted(maps.Keys(counts)), func(a, b string) int { return counts[a] - counts[b] })
+}
+
+func (p *pointReader) noteMissing() {
+	all := window{p.span.From, p.span.To}
+	add := func(t Table, w window) {
+		if w = (window{max(w.from, all.from), min(w.to, all.to)}); !w.empty() {
+			p.notes.Missing = append(p.notes.Missing, p.Missing(t, w.from, w.to)...)
+		}
+	}
+	// Readings that were lost before their rollup are missing from every table.
+	add(Readings, all)
+	if add(Minutes, p.minutes); p.minutes.empty() || p.minutes.from > all.from {
+		add(Hours, p.hours)
+	}
+	if p.hours.empty() || p.hours.from > all.from {
+		add(Days, all)
+	}
+	if m := p.state.Migration; m != nil && all.from < p.state.Migrated {
+		p.notes.Missing = append(p.notes.Missing, Missing{
+			Table: m.Table, To: p.state.Migrated, Cause: oldName + " is still being migrated", Found: m.Began,
+		})
+	}
+}

@@ -1,0 +1,217 @@
+package archive
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+)
+
+func zoneNamed(t *testing.T, name string) *time.Location {
+	t.Helper()
+	zone, err := time.LoadLocation(name)
+	must(t, err)
+	return zone
+}
+
+func (r *rig) sendTo(partition int32, one payload.Reading) {
+	record := r.topic.addTo(partition, one.Device, string(canonical.Append(nil, &one)), time.Now())
+	record.Headers = []kgo.RecordHeader{{Key: canonical.HeaderFormat, Value: []byte("reading")}}
+}
+
+// send adds a reading of the measure m in the zone z.
+func (r *rig) send(device string, at time.Time, value float64, unit string) {
+	r.sendTo(0, payload.Reading{
+		Zone: "z", Device: device, Measure: "m", Time: at.UnixMilli(), Value: payload.Float(value), Unit: unit,
+	})
+}
+
+func (r *rig) points(zone, device string, q PointQuery) []aggregate.Point {
+	r.t.Helper()
+	v := r.view()
+	defer v.Close()
+	q.Devices = v.Named(zone, device)
+	points, _, err := v.Place(r.t.Context(), q)
+	must(r.t, err)
+	return points
+}
+
+// expectPoints compares the points of the measure m that have readings, as "time count mean unit", followed by the
+// consumption of a counter.
+func (r *rig) expectPoints(device string, step aggregate.Step, want ...string) {
+	r.t.Helper()
+	var got []string
+	q := PointQuery{Measure: "m", Calendar: aggregate.Calendar{Step: step, Zone: r.o.Zone}, To: forever}
+	for _, p := range r.points("z", device, q) {
+		text := fmt.Sprintf("%s %d %.4g %s", time.UnixMilli(p.Start).In(r.o.Zone).Format("02T15:04"), p.Count, p.Mean, p.Unit)
+		if text = strings.TrimSpace(text); p.Kind == aggregate.Counter {
+			text += fmt.Sprintf(" +%.4g", p.Consumption)
+		}
+		if p.Count > 0 {
+			got = append(got, text)
+		}
+	}
+	equal(r.t, fmt.Sprintf("points of %q, step %d", device, step), got, want)
+}
+
+// inEachStage calls check while the readings are buffered, committed, and rolled up.
+func (r *rig) inEachStage(check func()) {
+	for _, stage := range []func(){r.readAll, r.save, r.settle} {
+		stage()
+		check()
+	}
+}
+
+func TestHourOfAHeaterThatReportsOnChange(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		r.send("heater", ago(3), 0, "W")
+		for s := range 30 {
+			r.send("heater", ago(1.5).Add(time.Duration(s)*10*time.Second), 2000, "W")
+		}
+		r.send("heater", ago(1.5).Add(5*time.Minute), 0, "W")
+		r.inEachStage(func() { r.expectPoints("heater", aggregate.Hour, "03T09:00 1 0 W", "03T10:00 31 166.7 W") })
+	})
+}
+
+func TestZoneWeighsDevicesEqually(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		for s := range 30 {
+			r.send("cool", ago(1).Add(time.Duration(s)*2*time.Second), 68, "°F")
+		}
+		for i := range 4 {
+			r.send(fmt.Sprint("hot", i), ago(1), 40, "°C")
+		}
+		r.send("other", ago(1), 99, "V")
+		r.inEachStage(func() { r.expectPoints("", aggregate.Minute, "03T11:00 34 36 °C") })
+	})
+}
+
+func TestChangeOfUnit(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		r.send("pump", ago(40), 50, "%")
+		r.send("pump", ago(30), 2000, "W")
+		r.send("pump", ago(2), 2, "kW")
+		r.inEachStage(func() {
+			r.expectPoints("pump", aggregate.Hour, "02T06:00 1 2 kW", "03T10:00 1 2 kW")
+			v := r.view()
+			defer v.Close()
+			q := PointQuery{Measure: "m", Devices: v.Named("z", "pump"), To: forever, Unit: "%"}
+			q.Calendar.Step = aggregate.Day
+			points, notes, err := v.Place(t.Context(), q)
+			if err != nil || len(points) != 1 || points[0].Mean != 50 || fmt.Sprint(notes.OtherUnits) != "[W kW]" {
+				t.Errorf("the series in %%: %+v, %+v, %v", points, notes, err)
+			}
+		})
+	})
+}
+
+func TestBadQualityIsAMissingReading(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		for i, good := range []bool{true, false, false} {
+			at := ago(1).Add(time.Duration(i) * time.Minute)
+			tag := `{"values":[{"id":"m","v":%d,"q":%t,"t":%d}]}`
+			r.topic.add("plc/export", fmt.Sprintf(tag, map[bool]int{true: 12}[good], good, at.UnixMilli()), at)
+		}
+		r.inEachStage(func() {
+			p := r.points("", "plc/export", PointQuery{Measure: "m", Calendar: utcHours, To: forever})
+			if len(p) != 1 || p[0].Count != 1 || p[0].Min != 12 || p[0].Mean != 12 {
+				t.Errorf("got %+v", p)
+			}
+		})
+	})
+}
+
+func TestLateReadingAfterItsDayHasExpired(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{Limits: Limits{Readings: dayLength}})
+		for _, hours := range []float64{100, 99.75, 99.5} {
+			r.send("a", ago(hours), 10, "")
+		}
+		r.save()
+		r.settle()
+		r.expectReadings()
+		r.send("a", ago(99.9), 30, "")
+		r.inEachStage(func() {
+			r.expectPoints("a", aggregate.Minute, "29T08:00 1 10", "29T08:06 1 30", "29T08:15 1 10", "29T08:30 1 10")
+			r.expectPoints("a", aggregate.Hour, "29T08:00 4 12.5")
+			r.expectPoints("a", aggregate.Day, "29T00:00 4 11.67")
+		})
+		r.expectReadings()
+	})
+}
+
+func TestLostAggregatesAreComputedAgain(t *testing.T) {
+	for _, table := range []Table{Hours, Days} {
+		atNoon(t, func(t *testing.T) {
+			r := newRig(t, newTopic(), Options{Zone: zoneNamed(t, "Asia/Kolkata")})
+			for _, hours := range []float64{41.75, 41.25, 3} {
+				r.send("a", ago(hours), 7, "")
+			}
+			r.save()
+			r.settle()
+			for _, f := range r.filesIn(table) {
+				must(t, r.store.Remove(t.Context(), f.Name))
+				r.suspect(table, f.partition, f.Name, errOldDamaged)
+			}
+			r.settle()
+			r.expectPoints("a", aggregate.Day, "01T00:00 1 7", "02T00:00 1 7", "03T00:00 1 7")
+			if hours, _ := totals(r.filesIn(Hours)); hours != 3 || r.Damage() != nil {
+				t.Errorf("after the loss of %s: %d hours; %v", table, hours, r.Damage())
+			}
+		})
+	}
+}
+
+// withRegistry gives a rig a device registry, and returns a function that edits it.
+func (r *rig) withRegistry() func(...inventory.Edit) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1))
+	r.t.Cleanup(cluster.Close)
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics())
+	must(r.t, err)
+	r.t.Cleanup(kafka.Close)
+	registry := inventory.New(inventory.Limits{Total: 9, PerGateway: 9})
+	must(r.t, registry.Refresh(r.t.Context(), kafka))
+	r.o.Mappings = r.o.Mappings.WithResolver(registry)
+	return func(edits ...inventory.Edit) {
+		r.t.Helper()
+		_, err := registry.Edit(r.t.Context(), kafka, "ana", edits, false)
+		must(r.t, err)
+	}
+}
+
+// consumption returns that of a device in the last days.
+func (r *rig) consumption(device string) (sum float64) {
+	for _, p := range r.points("z", device, PointQuery{Measure: "m", Calendar: utcHours, To: forever}) {
+		sum += p.Consumption
+	}
+	return sum
+}
+
+func TestChangedKindAppliesToThePast(t *testing.T) {
+	r, start := newRig(t, newTopic(), Options{}), time.Now().Add(-100*time.Hour).Truncate(time.Hour)
+	edit := r.withRegistry()
+	for i, v := range []float64{100, 500, 5, 200} { // the reset cannot be told from the first and the last value
+		r.send("meter", start.Add(time.Duration(i)*time.Minute), v, "")
+	}
+	r.save()
+	r.settle()
+	edit(inventory.Edit{Device: "meter", Set: map[string]string{"kind.m": "counter"}})
+	equal(t, "consumption", r.consumption("meter"), 600)
+	r.o.Limits.Readings = dayLength
+	r.settle()
+	r.expectReadings()
+	equal(t, "consumption after the readings have expired", r.consumption("meter"), 600)
+}
