@@ -40,38 +40,58 @@ type Handler interface {
 // partitions of the topic in order, or none if it does not exist. After an error, Read may be called again with the
 // same position and handler, also over another connection.
 func Read(ctx context.Context, logs []Log, at *Position, h Handler) error {
-	return read(ctx, logs, at, h, 0)
+	return read(ctx, logs, at, h, 0, nil)
 }
 
-// Follow is Read without an end: it returns only with an error, such as that of ctx. It retries during elections;
-// after other errors, report them, back off and call it again. A topic that does not exist is empty. While nothing is
-// written, CaughtUp is called about every five seconds.
+// Refresh is Read with a client. It retries during elections, and a topic that does not exist is empty. While a restore
+// is writing the topic, it applies the records so far, but fails instead of calling CaughtUp.
+func Refresh(ctx context.Context, client *kgo.Client, topic string, at *Position, h Handler) error {
+	_, err := refresh(ctx, client, topic, at, h, 0)
+	return err
+}
+
+// Follow is Refresh without an end: it returns only with an error, such as that of ctx. Report that, back off and call
+// it again. It waits for the end of a restore. While nothing is written, CaughtUp is called about every five seconds.
 //
 // Its long polls delay the client's other fetches, so do not share the client with another reader.
 func Follow(ctx context.Context, client *kgo.Client, topic string, at *Position, h Handler) error {
-	var hold time.Duration // zero after a failure, so that the position is verified
-	for {
-		err := leader.Retry(ctx, func() error {
-			logs, err := Describe(ctx, client, topic)
-			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-				hold = 0
-				return fmt.Errorf("describe topic %s: %w", topic, err)
-			}
-			err = read(ctx, logs, at, h, hold)
-			if hold = 0; err == nil && len(logs) > 0 {
-				hold = pollWait / time.Duration(len(logs))
-			}
-			return err
-		})
-		if err != nil || hold == 0 && !wait.Sleep(ctx, missingWait) {
+	for hold := time.Duration(0); ; {
+		switch partitions, err := refresh(ctx, client, topic, at, h, hold); {
+		case err == nil && partitions > 0:
+			hold = pollWait / time.Duration(partitions)
+		case err != nil && !errors.Is(err, errRestoring) || !wait.Sleep(ctx, missingWait):
 			return cmp.Or(ctx.Err(), err)
+		default:
+			hold = 0
 		}
 	}
 }
 
-func read(ctx context.Context, logs []Log, at *Position, h Handler, hold time.Duration) error {
+func refresh(
+	ctx context.Context, client *kgo.Client, topic string, at *Position, h Handler, hold time.Duration,
+) (partitions int, err error) {
+	err = leader.Retry(ctx, func() error {
+		defer func() { hold = 0 }() // so that the position is verified after a failure
+		logs, err := Describe(ctx, client, topic)
+		if partitions = len(logs); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return fmt.Errorf("describe topic %s: %w", topic, err)
+		}
+		return read(ctx, logs, at, h, hold, client)
+	})
+	return partitions, err
+}
+
+// read looks for a restore if it has a client. One look after the first records of a log is enough, because a restore
+// announces itself before it writes them.
+func read(ctx context.Context, logs []Log, at *Position, h Handler, hold time.Duration, client *kgo.Client) error {
 	for resets := 0; ; resets++ {
+		at.Loaded = at.Loaded && (client == nil || at.hasRead())
 		reason, err := at.readAll(ctx, logs, h, hold)
+		if err == nil && reason == "" && client != nil && !at.Loaded && at.hasRead() {
+			if err = checkNoRestore(ctx, client, logs[0]); err == nil {
+				reason, err = at.readAll(ctx, logs, h, 0) // a restore may have ended just now
+			}
+		}
 		switch {
 		case err != nil:
 			return err
@@ -85,6 +105,10 @@ func read(ctx context.Context, logs []Log, at *Position, h Handler, hold time.Du
 		*at, hold = Position{}, 0
 		h.Reset(reason)
 	}
+}
+
+func (p *Position) hasRead() bool {
+	return slices.ContainsFunc(p.Offsets, func(next int64) bool { return next > 0 })
 }
 
 func (p *Position) readAll(ctx context.Context, logs []Log, h Handler, hold time.Duration) (Reason, error) {

@@ -5,8 +5,7 @@
 // [Handler] once and in order, or reset the handler and start over. A [Table] is a handler that keeps a compacted topic
 // as a map. They are built on [Log], which sends single requests and causes no traffic of its own.
 //
-// The package does not store positions, and does not wait for a restore to finish. Readers that must continue in the
-// middle of a changed log use bridge/position.
+// The package does not store positions. Readers that must continue in the middle of a changed log use bridge/position.
 package topiclog
 
 import (

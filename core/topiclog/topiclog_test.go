@@ -2,6 +2,7 @@ package topiclog
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/systopic"
 )
 
 // rig is a broker with the compacted topic "t", on virtual time.
@@ -317,6 +320,44 @@ func TestFollow(t *testing.T) {
 		expect(missingWait, "map[d:1]")
 		cancel()
 		time.Sleep(time.Second)
+	})
+}
+
+func TestFollowWaitsForARestore(t *testing.T) {
+	withRig(t, func(r *rig) {
+		var calls transcript
+		table, c, restorer := &Table[string]{Decode: decodeText}, r.client(), r.client()
+		defer c.Close()
+		defer restorer.Close()
+		ctx, cancel := context.WithCancel(r.Context())
+		done := make(chan error)
+		go func() { done <- Follow(ctx, c, "t", new(Position), table) }()
+		time.Sleep(time.Second) // it has found the topic that the restore has created
+		r.must(r.fake.CreateTopic(systopic.Restores, 1, nil))
+		id := r.fake.TopicInfo("t").TopicID
+		key := fmt.Appendf(nil, `{"source_id":"old","target_id":%q}`, base64.StdEncoding.EncodeToString(id[:]))
+		announce := func(value string) {
+			record := &kgo.Record{Topic: systopic.Restores, Key: key, Value: []byte(value)}
+			r.must(restorer.ProduceSync(ctx, record).FirstErr())
+		}
+		expect := func(want string) {
+			r.Helper()
+			if time.Sleep(time.Minute); fmt.Sprint(maps.Collect(table.All())) != want {
+				r.Errorf("got %v, want %s", maps.Collect(table.All()), want)
+			}
+		}
+		announce("\x01b")
+		r.produce("revoked=1")
+		expect("map[]")
+		if err := Refresh(ctx, restorer, "t", new(Position), &calls); !errors.Is(err, errRestoring) || len(calls) != 1 {
+			r.Errorf("Refresh calls %q, and returns %v", calls, err)
+		}
+		r.produce("revoked other=1")
+		announce(restoreEnd)
+		expect("map[other:1]")
+		if cancel(); !errors.Is(<-done, context.Canceled) {
+			r.Error("Follow has ended by itself")
+		}
 	})
 }
 
