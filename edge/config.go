@@ -28,8 +28,8 @@ type Config struct {
 	Routing []ingest.Rule `yaml:"routing"`
 	// Time zone, such as `Europe/Paris`, that is assumed for payload timestamps without a UTC offset. If empty, UTC.
 	Timezone string `yaml:"timezone"`
-	// [Mappings file](../devices/readings.md) for routes with `decode`, reloaded when it changes. If empty, only the
-	// [built-in mappings](../devices/readings.md#profiles) apply. Flag: `--mappings`.
+	// [Mappings file](../devices/readings.md) for routes with `decode` and for `failures`, reloaded when it changes.
+	// If empty, only the [built-in mappings](../devices/readings.md#profiles) apply. Flag: `--mappings`.
 	Mappings  string           `yaml:"mappings"`
 	Sparkplug sparkplug.Config `yaml:"sparkplug"`
 	// [Users file](settings-gateway.md#users-file). If any listener is not on localhost, you must set either `users` or

@@ -30,6 +30,7 @@ func (g *Gateway) openTwoWay(fs vfs.FS) (parts []Component, err error) {
 	if g.commands, err = command.Open(c.Commands, command.Options{
 		FS: fs, File: filepath.Join(c.DataDir, command.FileName), Gateway: g.name, Machine: g.machine,
 		Clock: &g.coreClock, Logger: g.logger.With("component", "commands"), Registration: g.registration,
+		Mappings: g.mappings,
 	}); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"sluice/core/devicemsg"
+	"sluice/core/payload/decode"
 	"sluice/core/vfs"
 	"sluice/core/wait"
 	"sluice/edge/statefile"
@@ -41,6 +42,8 @@ type Options struct {
 	Logger  *slog.Logger
 	// Registration looks a device up. It is called with the queue's lock held, and may be nil.
 	Registration func(device string) Registration
+	// Mappings say which responses are failures. If it is nil, the built-in profiles do.
+	Mappings *decode.Source
 }
 
 // Registration is what the device registry says about a name.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sluice/core/devicemsg"
@@ -76,21 +77,41 @@ func (q *Queue) respond(e *entry, state devicemsg.State, reason string, response
 	q.finish(e, state, reason, bytes.Clone(response))
 }
 
-// Observe takes an ordinary message as the response, if the device has a command that awaits one on this topic.
+// Observe takes an ordinary message as the response, if the device has a command that awaits one on this topic, or if
+// the message reports the failure of such a command.
 func (q *Queue) Observe(device, topic string, payload []byte) {
-	if q == nil || q.watching.Load() == 0 {
+	if q == nil || q.watching.Load() == 0 || !q.awaitsResponse(device) {
 		return
+	}
+	state := devicemsg.Succeeded
+	reason, topic := q.o.Mappings.Decoder().Failure(topic, payload) // without the lock, because it may run a program
+	if reason != "" {
+		state, reason = devicemsg.Failed, fmt.Sprintf("%.*s", reasonLengthMax, reason)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if d := q.devices[device]; d != nil {
 		for _, e := range d.open {
-			if e.Attempts > 0 && !e.planned && e.command.ResponseTopic == topic {
-				q.respond(e, devicemsg.Succeeded, "", payload)
+			if e.awaitsResponse() && e.command.ResponseTopic == topic {
+				q.respond(e, state, reason, payload)
 				return
 			}
 		}
 	}
+}
+
+// reasonLengthMax limits the characters that a reason takes from a response.
+const reasonLengthMax = 300
+
+func (e *entry) awaitsResponse() bool {
+	return e.Attempts > 0 && !e.planned && e.command.ResponseTopic != ""
+}
+
+func (q *Queue) awaitsResponse(device string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	d := q.devices[device]
+	return d != nil && slices.ContainsFunc(d.open, (*entry).awaitsResponse)
 }
 
 // Errors that a [Handler] wraps to choose the command's state. Any other error means that the command failed.

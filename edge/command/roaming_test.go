@@ -1,6 +1,7 @@
 package command
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -74,5 +75,30 @@ func TestOtherResponseTopicsDelayAllCommands(t *testing.T) {
 		c.expect("a")
 		r.Observe("d", "stat/x/RESULT", []byte("ON"))
 		c.expect("a", "b")
+	})
+}
+
+func TestFailedResponses(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		c := r.connect(Unacknowledged)
+		r.produce(`{"id":"a","topic":"hub/a/set","response_topic":"hub/a"}`,
+			`{"id":"b","topic":"hub/b/set","response_topic":"hub/b"}`)
+		c.expect("a", "b")
+		r.Observe("d", "hub/bridge/logging", []byte(`{"level":"error","message":"Entity 'b' is unknown"}`))
+		r.Observe("d", "hub/a", []byte(`{"state":"ON"}`))
+		r.produce(`{"id":"c","topic":"cmnd/x/POWDER","response_topic":"stat/x/RESULT"}`)
+		c.expect("a", "b", "c")
+		r.Observe("d", "stat/x/RESULT", []byte(`{"Command":"Unknown"}`))
+		r.collect()
+		got := map[string]string{}
+		for _, s := range r.core.statuses {
+			got[s.ID] = string(s.State) + " " + s.Reason
+		}
+		want := map[string]string{
+			"a": "succeeded ", "b": "failed Entity 'b' is unknown", "c": "failed the device responded: Command Unknown",
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	})
 }

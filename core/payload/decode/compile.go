@@ -27,10 +27,11 @@ func New(c Config, devices *devicelist.List) (*Decoder, error) {
 		return nil, fmt.Errorf("too many mappings: %d, the limit is %d", len(c.Mappings), mappingsMax)
 	}
 	d := &Decoder{devices: devices}
-	var errs [3]error
+	var errs [4]error
 	d.timezone, errs[0] = loadTimezone(c.Timezone)
 	d.mappings, errs[1] = compileAll(c.Mappings)
 	d.all, errs[2] = enabledProfiles(c.DisableProfiles)
+	d.failures, errs[3] = enabledFailures(c)
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,8 @@ type Config struct {
 	DisableProfiles List `yaml:"disableProfiles"`
 	// The mappings. The first one that matches a message applies.
 	Mappings []Mapping `yaml:"mappings"`
+	// Responses that mean that a [command](../devices/commands-send.md#failed-responses) has failed. Gateways use them.
+	Failures []Failure `yaml:"failures"`
 }
 
 // Mapping says how the messages that it matches become readings. The first mapping that matches applies.

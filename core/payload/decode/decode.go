@@ -29,6 +29,7 @@ import (
 type Decoder struct {
 	mappings []*mapping // the user's
 	all      []*mapping // the user's, and then the profiles
+	failures []*mapping // in the same order
 	timezone *time.Location
 	devices  *devicelist.List
 	schemas  payload.Schemas // nil without a registry

@@ -16,7 +16,7 @@ type Profile struct {
 	Name string
 	Text string // in the syntax of a mappings file
 
-	mappings []*mapping
+	mappings, failures []*mapping
 }
 
 // Profiles returns the built-in profiles in the order in which they are tried, after the user's mappings.
@@ -42,6 +42,9 @@ func loadProfile(file string) (Profile, error) {
 	c, err := ParseConfig(text)
 	if err == nil {
 		p.mappings, err = compileAll(c.Mappings)
+	}
+	if err == nil {
+		p.failures, err = compileFailures(c.Failures)
 	}
 	if err != nil {
 		return p, fmt.Errorf("%s: %w", file, err)

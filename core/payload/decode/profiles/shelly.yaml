@@ -93,3 +93,7 @@ mappings:
       "*/current": {unit: A}
       "*energy": {unit: Wmin}
       "*/total*": {unit: Wh}
+
+failures:
+  - match: {filter: "**/rpc", has: [src, error.code]}
+    jq: '{reason: "the device responded with error \(.error.code): \(.error.message)"}'

@@ -84,3 +84,7 @@ mappings:
       filter: ["cmnd/+/**", tasmota/discovery/+/config, tasmota/discovery/+/sensors, "tele/**/INFO1", "tele/**/INFO2",
         "tele/**/INFO3"]
     ignore: true
+
+failures:
+  - match: {filter: ["**/RESULT", "**/COMMAND"], has: Command}
+    jq: 'select(.Command == "Unknown" or .Command == "Error") | {reason: "the device responded: Command \(.Command)"}'

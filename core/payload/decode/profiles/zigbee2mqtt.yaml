@@ -45,3 +45,16 @@ mappings:
     match: {filter: "zigbee2mqtt/+/**"}
     format: text
     fields: *units
+
+failures:
+  - match: {filter: "**/bridge/response/#", has: status}
+    jq: 'select(.status == "error") | {reason: .error}'
+
+  # A device that fails to execute a command publishes no state. Only the log names it.
+  - match: {filter: "**/bridge/logging", payload: '*"error"*'}
+    jq: |
+      select(.level == "error") | .message as $reason | $reason
+      | capture("Publish 'set' '[^']*' to '(?<name>.+?)' failed")
+        // capture("No converter available for '[^']*' on '(?<name>.+?)':")
+        // capture("Entity '(?<name>.+?)' is unknown")
+      | {reason: $reason, topic: (($topic | rtrimstr("bridge/logging")) + .name)}
