@@ -53,7 +53,11 @@ func TestFollowersOfChangingLogs(t *testing.T) {
 	c := &changingCore{commandCore: &commandCore{t: t, ctx: ctx}}
 	c.broker, c.peer = porttest.Address(t), porttest.Address(t)
 	c.run(t.TempDir(), c.broker)
-	defer func() { c.stop() }()
+	defer func() {
+		cancel()
+		c.consumers.Wait() // one that leaves its group needs the core
+		c.stop()
+	}()
 	c.createTopics()
 	c.followers = c.allFollowers()
 
@@ -111,6 +115,7 @@ type changingCore struct {
 	peer, dir, address string
 	stop               func()
 	followers          []follower
+	consumers          sync.WaitGroup
 }
 
 func (c *changingCore) run(dir, address string) {
@@ -227,6 +232,7 @@ func (c *changingCore) allFollowers() []follower {
 		{"position", false, c.positionFollower()},
 		{"backup", true, c.backupFollower()},
 		{"consume", false, c.consumeFollower()},
+		{"consume in a group", false, c.consumeFollower("--group", "g")},
 	}
 }
 
@@ -335,14 +341,14 @@ func (p *printed) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (c *changingCore) consumeFollower() func() ([]string, error) {
+func (c *changingCore) consumeFollower(flags ...string) func() ([]string, error) {
 	out, command := &printed{}, consume.Command()
-	command.SetArgs([]string{"plain", "--bootstrap", c.broker, "--from", "earliest", "--read-committed"})
+	command.SetArgs(append(flags, "plain", "--bootstrap", c.broker, "--from", "earliest", "--read-committed"))
 	command.Flags().String("output", "text", "") // the root command defines it
 	command.SetOut(out)
 	command.SetErr(io.Discard)
 	done := make(chan error, 1)
-	go func() { done <- command.ExecuteContext(c.ctx) }()
+	c.consumers.Go(func() { done <- command.ExecuteContext(c.ctx) })
 	c.t.Cleanup(func() { c.must(<-done) })
 	return func() ([]string, error) {
 		out.Lock()

@@ -66,6 +66,7 @@ type topicState struct {
 	rolledBack   bool     // a record that was printed is no longer in its log
 	ahead        bool     // it was reported that --from is beyond the end
 	past         [][16]byte
+	rewind       map[int32]bool // partitions whose committed offsets may belong to the log before a rollback
 	parts        map[int32]*partitionState
 }
 
@@ -126,12 +127,13 @@ func (r *consumer) clientOptions(begin starts) []kgo.Opt {
 	// Control records carry nothing to print, but the last one of a partition is where --exit ends.
 	clientOptions := []kgo.Opt{
 		kgo.FetchIsolationLevel(isolation), kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepControlRecords(),
+		kgo.WithHooks(r),
 	}
 	if r.group == "" {
 		for _, name := range r.names {
 			begin.of(name) // an entry, even an empty one, lets partitions be added later
 		}
-		return append(clientOptions, kgo.ConsumePartitions(begin), kgo.WithHooks(r))
+		return append(clientOptions, kgo.ConsumePartitions(begin))
 	}
 	return append(clientOptions, kgo.ConsumerGroup(r.group), kgo.ConsumeTopics(r.names...),
 		kgo.Balancers(r.balancers...), kgo.AutoCommitMarks(),

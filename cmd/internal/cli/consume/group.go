@@ -33,6 +33,9 @@ func (r *consumer) onAssigned(
 		for partition, offset := range partitions {
 			t, p := r.mu.topics[name], r.partLocked(name, partition)
 			p.assigned, p.next = true, offset.EpochOffset().Offset
+			if t.rewind[partition] {
+				p.next, t.rewind[partition] = unknownOffset, false
+			}
 			switch {
 			case p.next >= 0:
 			case p.listed:

@@ -229,7 +229,11 @@ func (r *consumer) compare(found kadm.TopicDetail, begin starts) topicChange {
 	switch {
 	case t.rolledBack && t.id == id:
 		r.note("topic %s was rolled back or truncated; reading it from the beginning", found.Topic)
-		*t = topicState{known: true, recreated: true, past: t.past, parts: map[int32]*partitionState{}}
+		rewind := map[int32]bool{}
+		for partition, p := range t.parts {
+			rewind[partition] = p.assigned
+		}
+		*t = topicState{known: true, recreated: true, past: t.past, rewind: rewind, parts: map[int32]*partitionState{}}
 		return topicNew
 	case !t.known || t.id == id && !t.stuck:
 		return topicSame
