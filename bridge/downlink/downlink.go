@@ -63,6 +63,7 @@ type Options struct {
 	Heartbeat time.Duration
 	Poll      time.Duration // how long the core holds a fetch
 	Logger    *slog.Logger
+	Roaming   bool // the queue has commands.roaming, which senders learn from the heartbeat
 }
 
 // Link is a gateway's connection to the topics of commands and presence.

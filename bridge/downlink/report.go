@@ -116,7 +116,7 @@ func (l *Link) writePresence(ctx context.Context, beat bool) error {
 		records := devices
 		if beat {
 			gateway := l.o.Tracker.Heartbeat()
-			gateway.Commands = l.o.Queue != nil
+			gateway.Commands, gateway.Roaming = l.o.Queue != nil, l.o.Roaming
 			records, beat = slices.Insert(slices.Clone(devices), 0, gateway), false
 		}
 		if len(records) == 0 {

@@ -128,6 +128,7 @@ var builtIn = map[string][]grant{
 	RoleCommand: slices.Concat(
 		useTopics(reading|writing, systopic.CommandsPrefix+wildcard),
 		grants(reading, onTopic, systopic.CommandStates, systopic.Presence, systopic.Inventory),
+		grants(describing, onGroup, systopic.CommandsPrefix+wildcard), // how far a gateway has read
 		idempotentWrite,
 	),
 	RoleMonitor: slices.Concat(

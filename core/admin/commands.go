@@ -36,7 +36,7 @@ func IsDenied(err error) bool { return inventory.IsDenied(err) }
 
 // SendCommand writes a command to the topic of its device's gateway, as inventory.Dispatcher does.
 func (c *Client) SendCommand(ctx context.Context, n NewCommand, sender string) (*FollowedCommand, error) {
-	return new(inventory.Dispatcher).Send(ctx, c.kafka, n, sender)
+	return c.devices.Send(ctx, c.kafka, n, sender)
 }
 
 // FindCommand returns the command with an id. gateway may be empty unless several gateways have that id.
@@ -57,10 +57,10 @@ func (l *CommandLog) Refresh(ctx context.Context, c *Client) error {
 	return l.commandLog.Refresh(ctx, c.kafka)
 }
 
-// ReadCommands reads the commands that a query selects.
+// ReadCommands reads the commands that a query selects. Its Device may be any name of a device.
 func (c *Client) ReadCommands(ctx context.Context, q CommandQuery) (*CommandLog, error) {
-	l := NewCommandLog(q)
-	return l, l.Refresh(ctx, c)
+	l, err := c.devices.Commands(ctx, c.kafka, q)
+	return &CommandLog{*l}, err
 }
 
 // PresenceLog is a copy of the presence topic. The zero value is empty. It is not safe for concurrent use.
@@ -77,4 +77,9 @@ func (l *PresenceLog) Refresh(ctx context.Context, c *Client) error {
 func (c *Client) ReadPresence(ctx context.Context) (*PresenceLog, error) {
 	l := &PresenceLog{}
 	return l, l.Refresh(ctx, c)
+}
+
+// FindPresence returns the presence of a device by any of its names.
+func (c *Client) FindPresence(ctx context.Context, name string) (DevicePresence, error) {
+	return c.devices.Presence(ctx, c.kafka, name)
 }

@@ -35,6 +35,8 @@ type Presence struct {
 	// Commands and HeartbeatSeconds are written in heartbeats. [PresenceTable] copies Commands to the devices.
 	Commands         bool `json:"commands,omitempty"`
 	HeartbeatSeconds int  `json:"heartbeat_seconds,omitempty"`
+	// Roaming is written in the heartbeats of a gateway with commands.roaming.
+	Roaming bool `json:"roaming,omitempty"`
 }
 
 // Key returns the record's key. It includes the gateway, so that compaction cannot replace a roaming device's
@@ -138,6 +140,13 @@ func (t *PresenceTable) current(p Presence, now time.Time) Presence {
 		p.State, p.Since, p.Reason = Unreachable, g.heard, "the gateway is silent"
 	}
 	return p
+}
+
+// Checks reports whether a gateway reads its command topic before it delivers a waiting command to a device that
+// connects. It does with commands.roaming, and after a start.
+func (t *PresenceTable) Checks(gateway string) bool {
+	g := t.gateways[gateway]
+	return g != nil && g.heartbeat.Run == g.run && (g.heartbeat.Roaming || g.heartbeat.State == Offline)
 }
 
 // Everywhere returns the presence of a name at each gateway that has reported it, in no order.

@@ -26,11 +26,13 @@ const commandPollMin, commandPollMax = 20 * time.Millisecond, time.Second
 // before.
 const reportGrace = 2 * time.Second
 
-// NewCommand is a command to send. Apart from Gateway, it has the fields of a command's record.
+// NewCommand is a command to send. Apart from Gateway and Unordered, it has the fields of a command's record.
 type NewCommand struct {
 	Device  string `json:"device"`
 	Gateway string `json:"gateway,omitempty"` // by default the one that presence names
 	ID      string `json:"id,omitempty"`      // by default a random one
+	// Unordered ignores the commands that wait for the device at other gateways, so they may run after this one.
+	Unordered bool `json:"unordered,omitempty"`
 
 	Payload       json.RawMessage `json:"payload,omitempty"` // a string is sent as its text, other JSON as it is
 	PayloadBase64 string          `json:"payload_base64,omitempty"`
@@ -45,7 +47,7 @@ type NewCommand struct {
 
 // encode returns the value of the command's record, and checks it as the gateway will.
 func (n NewCommand) encode(sender string) ([]byte, devicemsg.Command, error) {
-	n.Gateway = ""
+	n.Gateway, n.Unordered = "", false
 	var value bytes.Buffer
 	e := json.NewEncoder(&value)
 	e.SetEscapeHTML(false) // it would change a JSON payload
@@ -81,9 +83,6 @@ type FollowedCommand struct {
 	behind time.Duration
 }
 
-// Dispatcher sends commands.
-type Dispatcher struct{}
-
 // Send writes a command to the topic of its device's gateway. If that gateway already has the same command under
 // the given id, it returns that one instead, so a caller can safely repeat a request whose outcome it does not know.
 func (d *Dispatcher) Send(
@@ -91,7 +90,7 @@ func (d *Dispatcher) Send(
 ) (*FollowedCommand, error) {
 	repeatable := n.ID != ""
 	n.ID = cmp.Or(n.ID, devicemsg.NewID())
-	value, parsed, err := n.encode(sender)
+	_, parsed, err := n.encode(sender)
 	if err != nil {
 		return nil, err
 	}
@@ -99,27 +98,26 @@ func (d *Dispatcher) Send(
 		earlier, err := FindCommand(ctx, kafka, n.ID, n.Gateway)
 		if !errors.As(err, new(NotFoundError)) {
 			if earlier.checkSame(parsed) != nil && n.Gateway == "" {
-				if _, err := d.address(ctx, kafka, &n); err == nil {
+				if _, _, err := d.route(ctx, kafka, &n); err == nil {
 					parsed.Device = n.Device // the first attempt was sent under the name of its connection too
 				}
 			}
 			return earlier, cmp.Or(err, earlier.checkSame(parsed))
 		}
 	}
-	var left []string
-	if n.Gateway == "" {
-		if left, err = d.address(ctx, kafka, &n); err != nil {
-			return nil, err
-		}
-		if value, parsed, err = n.encode(sender); err != nil {
-			return nil, err
-		}
+	left, warnings, err := d.route(ctx, kafka, &n)
+	if err != nil {
+		return nil, err
+	}
+	value, parsed, err := n.encode(sender)
+	if err != nil {
+		return nil, err
 	}
 	f := &FollowedCommand{kafka: kafka, log: NewCommandLog(CommandQuery{ID: n.ID, Gateway: n.Gateway})}
 	if err := f.skipEarlierRecords(ctx); err != nil {
 		return nil, err
 	}
-	warnings, err := supersede(ctx, kafka, n, left)
+	cancelled, err := supersede(ctx, kafka, n, left)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +127,7 @@ func (d *Dispatcher) Send(
 	// The command is stored, so no later failure may look like a failure to send it.
 	now := time.Now().UTC()
 	f.Command = f.log.describe(&commandEntry{command: parsed, gateway: n.Gateway, sent: now}, now)
-	f.Warnings = warnings
+	f.Warnings = append(warnings, cancelled...)
 	if f.log.Refresh(ctx, kafka) == nil && f.entry() != nil {
 		f.behind = f.entry().sent.Sub(now)
 		f.update(0)
@@ -141,7 +139,8 @@ func (f *FollowedCommand) checkSame(c devicemsg.Command) error {
 	if f == nil {
 		return nil
 	}
-	if was := f.entry().command; was.Device != c.Device || was.Topic != c.Topic || !bytes.Equal(was.Payload, c.Payload) {
+	was := f.entry().command
+	if was.Device != c.Device || was.Topic != c.Topic || !bytes.Equal(was.Payload, c.Payload) {
 		return ConflictError(fmt.Sprintf("the id %s belongs to a different command, for the device %q: use another id",
 			c.ID, was.Device))
 	}

@@ -76,10 +76,12 @@ type CommandLog struct {
 	invalid  int
 }
 
-// narrowing selects fewer commands than a query can.
+// narrowing selects commands in ways that a query cannot.
 type narrowing struct {
 	topics        []string
 	expiringAfter time.Time
+	// connection is a second name of the query's device, at any gateway or at the given one.
+	connection, gateway string
 }
 
 type commandEntry struct {
@@ -88,8 +90,8 @@ type commandEntry struct {
 	sent      time.Time
 	offset    int64
 	malformed error
-	cancelled bool
-	newer     string // the id of the command that has superseded it
+	cancelled *devicemsg.Record // the first cancellation, without its content
+	newer     string            // the id of the command that has superseded it
 	progress  devicemsg.Progress
 	bytes     int
 }
@@ -170,17 +172,23 @@ func (l *CommandLog) addCommand(r *kgo.Record) {
 	switch c := &e.command; {
 	case c.Cancel != "":
 		if target := l.find(e.gateway, c.Cancel); target != nil {
-			target.cancelled = true
+			target.cancelled = cmp.Or(target.cancelled, &devicemsg.Record{Offset: r.Offset, Appended: e.sent})
 			if id, ok := strings.CutPrefix(c.Sender, supersededBy); ok {
 				target.newer = id
 			}
 		}
 	case c.Expires.Before(l.narrowed.expiringAfter):
-	case !matches(l.query.ID, c.ID) || !matches(l.query.Device, c.Device) || e.sent.Before(l.query.Since):
+	case !matches(l.query.ID, c.ID) || !l.isForDevice(e) || e.sent.Before(l.query.Since):
 	case l.find(e.gateway, c.ID) == nil: // the gateway ignores a repeated id too
 		l.entries[c.ID] = append(l.entries[c.ID], e)
 		l.grow(e.bytes)
 	}
+}
+
+func (l *CommandLog) isForDevice(e *commandEntry) bool {
+	n := &l.narrowed
+	return matches(l.query.Device, e.command.Device) ||
+		n.connection != "" && n.connection == e.command.Device && matches(n.gateway, e.gateway)
 }
 
 func (l *CommandLog) addStatus(r *kgo.Record) {
@@ -253,7 +261,7 @@ func (l *CommandLog) describe(e *commandEntry, now time.Time) Command {
 	c := Command{
 		ID: e.command.ID, Device: e.command.Device, Gateway: e.gateway, State: string(s.State), Final: s.Final,
 		Reason: s.Reason, Sent: e.sent, Expires: e.command.Expires, Updated: cmp.Or(s.Time.UTC(), e.sent),
-		Sender: e.command.Sender, Topic: e.command.Topic, Attempts: s.Attempts, CancelRequested: e.cancelled,
+		Sender: e.command.Sender, Topic: e.command.Topic, Attempts: s.Attempts, CancelRequested: e.cancelled != nil,
 	}
 	if e.newer != "" && (s.State == devicemsg.Cancelled || !s.Final) {
 		c.Reason = supersededBy + e.newer

@@ -1,15 +1,12 @@
 package inventory
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
 	"sluice/core/hint"
@@ -18,37 +15,19 @@ import (
 // polledProtocol is the protocol in the presence of units, which never roam.
 const polledProtocol = "modbus"
 
-// address sets the gateway of a command, and replaces its device by the name that the gateway knows. A name in presence
-// takes precedence over those in the device registry. left are the other gateways of a device that roams.
-func (*Dispatcher) address(ctx context.Context, kafka *kgo.Client, n *NewCommand) (left []string, err error) {
-	presence := &PresenceLog{}
-	if err := presence.Refresh(ctx, kafka); err != nil {
-		return nil, withPermissionHint(fmt.Errorf("find the gateway of %q: %w", n.Device, err))
-	}
-	t := targets{presence: &presence.table, registry: New(Limits{}), now: time.Now()}
-	// A sender with the permissions of an earlier release still reaches devices by their names in presence.
-	if err := t.registry.Refresh(ctx, kafka); err != nil && !IsDenied(err) {
-		return nil, fmt.Errorf("find the gateway of %q: %w", n.Device, err)
-	}
-	err = t.address(n)
-	return t.left, err
-}
-
 // targets finds the connection that a name stands for.
 type targets struct {
 	presence *devicemsg.PresenceTable
 	registry *Registry
 	now      time.Time
 
-	// These are set by address.
-	devices []Device
-	left    []string
+	left []leftGateway // set by address
 }
 
+// address sets the gateway of a command, and replaces its device by the name that the gateway knows.
 func (t *targets) address(n *NewCommand) (err error) {
 	var fixed string
-	t.devices = t.registry.Select(nil)
-	if _, ok := t.presence.Device(n.Device, t.now); ok && !t.isReplaced(n.Device) {
+	if t.isConnection(n.Device) {
 		fixed, err = t.fixedGateway(n.Device)
 	} else {
 		fixed, err = t.translate(n)
@@ -72,14 +51,14 @@ func (t *targets) address(n *NewCommand) (err error) {
 		return ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
 			"set commands.enabled in its configuration", p.Gateway, n.Device))
 	}
-	for _, d := range t.devices {
-		if fixed == "" && len(d.Gateways) > 0 && !slices.Contains(d.Gateways, p.Gateway) && carries(n.Device, &d) {
+	for _, d := range t.registry.carriedBy(n.Device) {
+		if fixed == "" && len(d.Gateways) > 0 && !slices.Contains(d.Gateways, p.Gateway) {
 			return ConflictError(fmt.Sprintf("the device %q is bound to the gateways %q, but %q is connected to %s",
 				d.Name, d.Gateways, n.Device, p.Gateway))
 		}
 	}
 	if n.Gateway, t.left = p.Gateway, nil; fixed == "" {
-		t.left = leftGateways(t.presence.Everywhere(n.Device, t.now), p.Gateway)
+		t.left = t.otherGateways(n)
 	}
 	return nil
 }
@@ -96,8 +75,8 @@ func (t *targets) fixedGateway(name string) (string, error) {
 	for _, p := range t.presence.Everywhere(name, t.now) {
 		gateways[p.Gateway], fixed = true, fixed || p.Protocol == polledProtocol
 	}
-	for _, d := range t.devices {
-		if d.Address.Gateway != "" && carries(name, &d) {
+	for _, d := range t.registry.carriedBy(name) {
+		if d.Address.Gateway != "" {
 			gateways[d.Seen.Senders[0].Gateway], fixed = true, true
 		}
 	}
@@ -117,12 +96,52 @@ func (t *targets) fixedGateway(name string) (string, error) {
 	}
 }
 
-// isReplaced reports whether a login is also the name of a device whose new hardware has another login.
-func (t *targets) isReplaced(name string) bool {
-	return slices.ContainsFunc(t.devices, func(d Device) bool {
-		return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
-			func(member Device) bool { return !member.Replaces.IsZero() })
-	})
+// isConnection reports whether a name is in presence, which takes precedence over the registry. The exception is a
+// login that is also the name of a device whose new hardware has another login.
+func (t *targets) isConnection(name string) bool {
+	_, ok := t.presence.Device(name, t.now)
+	return ok && !slices.ContainsFunc(t.registry.rootsOf(func(e *entry) bool { return e.Address.Name == name }),
+		func(d Device) bool {
+			return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
+				func(member Device) bool { return !member.Replaces.IsZero() })
+		})
+}
+
+// isOneDevice reports whether a name in presence means the same device at all gateways. A sender names the gateway
+// above all where it does not: for polled units, and for hubs or devices that have the same login at each site.
+func (t *targets) isOneDevice(name string) bool {
+	if fixed, err := t.fixedGateway(name); fixed != "" || err != nil {
+		return false
+	}
+	gateways := map[string]bool{}
+	for _, d := range t.registry.carriedBy(name) {
+		for _, s := range d.Seen.Senders {
+			if d.State != Retired && hasLogin(s, name) {
+				gateways[s.Gateway] = true
+			}
+		}
+	}
+	return len(gateways) <= 1
+}
+
+// rootsOf returns the devices with a member that passes a test, by id. It describes no others, so that it takes only
+// milliseconds for 100,000 devices.
+func (g *Registry) rootsOf(test func(*entry) bool) (out []Device) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, e := range g.index.byID {
+		if !e.Deleted && test(e) {
+			out = append(out, g.index.describe(g.index.root(e)))
+		}
+	}
+	slices.SortFunc(out, func(a, b Device) int { return strings.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(out, func(a, b Device) bool { return a.ID == b.ID })
+}
+
+// carriedBy returns the devices whose readings come through a login.
+func (g *Registry) carriedBy(login string) []Device {
+	return slices.DeleteFunc(g.rootsOf(func(e *entry) bool { return carries(login, e.Device) }),
+		func(d Device) bool { return !carries(login, &d) })
 }
 
 func carries(login string, d *Device) bool {
@@ -133,48 +152,68 @@ func hasLogin(s Sender, name string) bool {
 	return name != "" && (s.User == name || s.Client == name)
 }
 
-// translate replaces a name from the registry by that of the device's connection. It returns the device's gateway if
-// presence must not decide, because the same login also carries devices at other gateways.
-func (t *targets) translate(n *NewCommand) (fixed string, err error) {
-	d, err := t.registry.Find(n.Device)
-	switch {
+// find returns the device with a name from the registry, if it has reported.
+func (t *targets) find(name string) (Device, error) {
+	switch d, err := t.registry.Find(name); {
 	case errors.Is(err, ErrNotFound) || err == nil && len(d.Seen.Senders) == 0:
-		return "", errNotReported(n.Device)
+		return d, errNotReported(name)
 	case err != nil:
-		return "", ConflictError(err.Error())
-	case d.State == Retired:
-		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
+		return d, ConflictError(err.Error())
 	case d.Seen.Shared:
-		return "", ConflictError(fmt.Sprintf("the measures of %q come through different connections: "+
-			"use a name that `sluice presence` lists", n.Device))
+		return d, ConflictError(fmt.Sprintf("the measures of %q come through different connections: "+
+			"use a name that `sluice presence` lists", name))
 	case d.State == Conflicting:
-		return "", ConflictError(fmt.Sprintf("the senders %v all report as the device %q: "+
-			"separate them with `sluice device split`", d.Seen.Senders, n.Device))
+		return d, ConflictError(fmt.Sprintf("the senders %v all report as the device %q: "+
+			"separate them with `sluice device split`", d.Seen.Senders, name))
+	default:
+		return d, nil
 	}
+}
+
+// connection returns a device's name in presence. fixed is its gateway if presence must not decide, because the same
+// login also carries devices at other gateways. sibling names another device of the connection, if it is a hub.
+func (t *targets) connection(d *Device) (login, fixed, sibling string) {
 	s := d.Seen.Senders[0]
-	login := s.Client
-	if p, ok := t.presence.Device(s.User, t.now); ok {
-		if login = s.User; p.Client != "" && p.Client != s.Client {
-			return "", ConflictError(fmt.Sprintf("the device %q reported as the client %q, but commands for its user %q "+
-				"go to the client %q: give each device its own user", n.Device, s.Client, s.User, p.Client))
-		}
+	login = s.Client
+	if _, ok := t.presence.Device(s.User, t.now); ok {
+		login = s.User
 	}
 	if d.Address.Gateway != "" {
 		fixed = s.Gateway
 	}
-	for _, other := range t.devices {
+	for _, other := range t.registry.carriedBy(login) {
 		for _, o := range other.Seen.Senders {
 			switch {
 			case other.ID == d.ID || other.State == Retired || !hasLogin(o, login):
 			case o.Gateway != s.Gateway:
 				fixed = s.Gateway
-			case n.Topic == "":
-				return "", invalid("the connection %q carries both %q and %q: give the MQTT topic on which it receives "+
-					"commands for this device, or address the connection itself", login, n.Device, other.Name)
+			default:
+				sibling = other.Name
 			}
 		}
 	}
-	if login == "" {
+	return login, fixed, sibling
+}
+
+// translate replaces a name from the registry by that of the device's connection, and returns its fixed gateway.
+func (t *targets) translate(n *NewCommand) (fixed string, err error) {
+	d, err := t.find(n.Device)
+	if err != nil {
+		return "", err
+	}
+	s := d.Seen.Senders[0]
+	user, _ := t.presence.Device(s.User, t.now)
+	login, fixed, sibling := t.connection(&d)
+	switch {
+	case d.State == Retired:
+		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
+	case user.Client != "" && user.Client != s.Client:
+		return "", ConflictError(fmt.Sprintf("the device %q reported as the client %q, but commands for its user %q "+
+			"go to the client %q: give each device its own user", n.Device, s.Client, s.User, user.Client))
+	case sibling != "" && n.Topic == "":
+		return "", invalid("the connection %q carries both %q and %q: give the MQTT topic on which it receives "+
+			"commands for this device, or address the connection itself", login, n.Device, sibling)
+	case login == "":
 		return "", errNotReported(n.Device)
 	}
 	n.Device = login

@@ -82,6 +82,8 @@ type Seen struct {
 	Zone        string `json:"zone,omitempty"`
 	DisplayName string `json:"display_name,omitempty"`
 	Listed      bool   `json:"listed,omitempty"` // the bridge's device list has a row for it
+	// Topic is the first topic in which it reported. Records of earlier releases have none until it reports again.
+	Topic string `json:"topic,omitempty"`
 	// UnitZone is the zone that a polled unit reports, which is not part of its address.
 	UnitZone string `json:"unit_zone,omitempty"`
 	// Under city keys, each measure may be a sensor with a connection of its own. Senders then are those of Measure, and

@@ -47,7 +47,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	at = at.UTC().Truncate(time.Millisecond)
 	_, listed := in.list.Lookup(own.Address.Name)
 	seen := Seen{First: own.Seen.First, Changed: at, Zone: r.Zone, DisplayName: r.Name, Listed: listed}
-	if own.Address.Zone == "" {
+	if seen.Topic = cmp.Or(own.Seen.Topic, in.Topic); own.Address.Zone == "" {
 		seen.UnitZone = reportedZone
 	}
 	city, _ := decode.ParseCity(in.source)
@@ -76,7 +76,8 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	}
 	was, senders := &own.Seen, own.senders(in.sender)
 	seen.Shared = was.Shared && slices.Equal(senders, was.Senders)
-	urgent := !own.hasReported() || len(senders) > len(was.Senders) || seen.UnitZone != was.UnitZone
+	urgent := !own.hasReported() || len(senders) > len(was.Senders) || seen.UnitZone != was.UnitZone ||
+		seen.Topic != was.Topic
 	differs := !slices.Equal(senders, was.Senders) ||
 		seen.Zone != was.Zone || seen.DisplayName != was.DisplayName || seen.Listed != was.Listed
 	if urgent || differs && at.Sub(was.Changed) >= settleMin<<min(max(own.Version-1, 0), settleDoublings) {

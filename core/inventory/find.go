@@ -53,6 +53,13 @@ func (n names) add(e *entry, senders []Sender) {
 	}
 }
 
+// mayHaveName is a quick test that passes every entry to which add gives a name.
+func (e *entry) mayHaveName(name, lower string) bool {
+	is := func(other string) bool { return strings.ToLower(other) == lower }
+	return strings.Contains(name, e.Address.Name[strings.LastIndexByte(e.Address.Name, '/')+1:]) || is(e.Label()) ||
+		slices.ContainsFunc(e.Seen.Senders, func(s Sender) bool { return is(s.User) || is(s.Client) })
+}
+
 // find returns the entry with an id or a name. If the name belongs to several members of a family, that is their root.
 func (x *index) find(n names, name string) (*entry, error) {
 	if e := x.get(name); e != nil {
@@ -111,7 +118,13 @@ func (x *index) choose(name string, found []*entry) (*entry, error) {
 func (g *Registry) Find(name string) (Device, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	e, err := g.index.find(g.index.names(), name)
+	n, lower := names{{}, {}, {}}, strings.ToLower(name)
+	for _, e := range g.index.byID {
+		if !e.Deleted && e.mayHaveName(name, lower) {
+			n.add(e, g.index.unsplitSenders(e.Address, e.Seen.Senders))
+		}
+	}
+	e, err := g.index.find(n, name)
 	if err != nil {
 		return Device{}, err
 	}

@@ -24,6 +24,7 @@ type index struct {
 	invalid   int
 	live      int
 	byGateway map[string]int // the number of live devices
+	zones     zones
 }
 
 // entry is a device in an index. Its record is replaced, never modified.
@@ -39,7 +40,7 @@ func newIndex() *index {
 	return &index{
 		byID: map[string]*entry{}, byName: map[string][]*entry{}, split: map[string]bool{},
 		continuing: map[string][]*entry{}, unnamed: map[string]bool{}, obsolete: map[string]bool{},
-		byGateway: map[string]int{},
+		byGateway: map[string]int{}, zones: newZones(),
 	}
 }
 
@@ -89,6 +90,7 @@ func (x *index) count(d *Device, n int) {
 	if d.Deleted {
 		return
 	}
+	x.zones.count(d.zone(), n)
 	if x.live += n; len(d.Seen.Senders) > 0 {
 		x.byGateway[d.Seen.Senders[0].Gateway] += n
 	}
@@ -169,14 +171,15 @@ func (x *index) unsplitSenders(a Address, senders []Sender) []Sender {
 	return slices.DeleteFunc(slices.Clone(senders), func(s Sender) bool { return x.splitOff(a, s) != nil })
 }
 
-// rename decides which of the changed devices keep their plain name, and reports whether a name has changed.
+// rename decides which of the changed devices keep their plain name, and reports whether a name or the spelling of a
+// zone has changed.
 func (x *index) rename() (changed bool) {
 	for name := range x.unnamed {
 		all := x.byName[name]
 		holders, zones := map[string]*Device{}, make([]string, len(all)) // by zone, and for each entry
 		for i, e := range all {
 			d := x.describe(e)
-			zones[i] = d.zone()
+			zones[i] = strings.ToLower(d.zone())
 			if h := holders[zones[i]]; x.isRoot(e) && (h == nil || precedes(&d, h)) {
 				holders[zones[i]] = &d
 			}
@@ -187,7 +190,7 @@ func (x *index) rename() (changed bool) {
 		}
 	}
 	clear(x.unnamed)
-	return changed
+	return x.respell() || changed
 }
 
 // precedes reports whether a has the better claim to a name. It depends on the records alone, not on their order.

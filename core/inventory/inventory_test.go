@@ -3,6 +3,7 @@ package inventory
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -419,5 +420,35 @@ func TestRegisteredUnitReplacesOnlyAnInferredOne(t *testing.T) {
 		var out decode.Result
 		s.decoder.Decode(sent(plug, "meter", message, time.Now()), &out)
 		s.want(out.Readings[0].Unit+" "+out.Readings[1].Unit, "MWh Wh")
+	})
+}
+
+func TestZonesThatDifferInCaseAreOne(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		expect := func(topic, want string) {
+			t.Helper()
+			if got := s.publish(Sender{Client: topic}, topic, "1"); got != want {
+				t.Errorf("%s is %s, want %s", topic, got, want)
+			}
+		}
+		expect("city/North/noise/1", "North:1")
+		expect("city/north/noise/2", "North:2")
+		expect("city/north/noise/1", "North:1@north")
+		expect("city/south/noise/3", "south:3")
+		s.edit(Edit{Device: "3", Set: map[string]string{"place": "NORTH/school"}})
+		expect("city/south/noise/3", "North:3")
+
+		late := newSite(t, Limits{}, "")
+		for _, r := range slices.Backward(s.log) {
+			late.follower.Apply(r)
+		}
+		if late.follower.CaughtUp(); late.index.zones.spell("north") != "North" {
+			t.Errorf("a later reader has the spellings %v", late.index.zones.spelling)
+		}
+		before := s.Changes()
+		s.edit(Edit{Device: Address{Name: "1", Zone: "North"}.ID(), Action: ActionDelete})
+		if expect("city/south/noise/3", "north:3"); s.Changes() == before {
+			t.Error("the new spelling is not reported as a change")
+		}
 	})
 }

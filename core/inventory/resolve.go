@@ -82,7 +82,7 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 			rejection = refusal
 			continue
 		}
-		join(own, root, in.list, r)
+		g.index.join(own, root, in.list, r)
 		kept = append(kept, *r)
 	}
 	return kept, rejection
@@ -113,7 +113,7 @@ func (x *index) locate(a Address, in *message, r *payload.Reading) *entry {
 	}
 	e.suffixed = slices.ContainsFunc(x.byName[a.Name], func(o *entry) bool {
 		d := x.describe(o)
-		return !d.Deleted && (d.State == Active || d.State == Conflicting) && d.zone() == r.Zone
+		return !d.Deleted && (d.State == Active || d.State == Conflicting) && strings.EqualFold(d.zone(), r.Zone)
 	})
 	return e
 }
@@ -176,7 +176,7 @@ func (x *index) admit(own, root *entry, s Sender) (time.Time, error) {
 }
 
 // join gives a reading from the address of own the names and attributes of root.
-func join(own, root *entry, list *devicelist.List, r *payload.Reading) {
+func (x *index) join(own, root *entry, list *devicelist.List, r *payload.Reading) {
 	r.DeviceID, r.Device = own.ID, root.name()
 	if own != root && root.hasReported() {
 		row, _ := list.Lookup(root.Address.Name)
@@ -186,6 +186,7 @@ func join(own, root *entry, list *devicelist.List, r *payload.Reading) {
 	if root.Place != "" {
 		r.Zone = root.zone()
 	}
+	r.Zone = x.zones.spell(r.Zone)
 	if root.Lat != nil && root.Lon != nil {
 		r.Position = &payload.Position{Lat: *root.Lat, Lon: *root.Lon}
 	}
@@ -216,7 +217,7 @@ func (x *index) rejoin(own *entry, list *devicelist.List, r *payload.Reading) {
 		r.Name = ""
 	}
 	list.Apply(r)
-	join(own, x.root(own), list, r)
+	x.join(own, x.root(own), list, r)
 }
 
 // Holder returns the id of the device whose readings now get a zone and a name, or "".
@@ -230,7 +231,7 @@ func (g *Registry) Holder(list *devicelist.List, zone, name string) string {
 		for _, e := range g.index.byName[plain] {
 			var r payload.Reading
 			if !e.Deleted && e.hasReported() && g.index.root(e).name() == name {
-				if g.index.rejoin(e, list, &r); r.Zone == zone {
+				if g.index.rejoin(e, list, &r); strings.EqualFold(r.Zone, zone) {
 					return e.ID
 				}
 			}

@@ -99,13 +99,7 @@ func (t *tail) read(ctx context.Context, kafka *kgo.Client, ends tailEnds, visit
 		for _, r := range early {
 			p.Apply(r)
 		}
-		err := leader.Retry(ctx, func() error {
-			logs, err := topiclog.Describe(ctx, kafka, topic)
-			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-				return fmt.Errorf("describe %s: %w", topic, err)
-			}
-			return topiclog.Read(ctx, logs, &p.at, p)
-		})
+		err := topiclog.Refresh(ctx, kafka, topic, &p.at, p)
 		if err = cmp.Or(context.Cause(ctx), err); err != nil {
 			return err
 		}

@@ -24,20 +24,20 @@ const writesMax = 5000
 func (g *Registry) Refresh(ctx context.Context, client *kgo.Client) error {
 	g.io.Lock()
 	defer g.io.Unlock()
-	return g.read(ctx, client)
+	return g.load(ctx, client)
 }
 
-func (g *Registry) read(ctx context.Context, client *kgo.Client) error {
-	err := leader.Retry(ctx, func() error {
-		logs, err := topiclog.Describe(ctx, client, systopic.Inventory)
-		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return err
-		}
-		return topiclog.Read(ctx, logs, &g.follower.position, &g.follower)
-	})
+// load is read for the registry's owner.
+func (g *Registry) load(ctx context.Context, client *kgo.Client) error {
+	err := g.read(ctx, client)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		g.release() // a bridge must keep working with the permissions that it had before there was a registry
 	}
+	return err
+}
+
+func (g *Registry) read(ctx context.Context, client *kgo.Client) error {
+	err := topiclog.Refresh(ctx, client, systopic.Inventory, &g.follower.position, &g.follower)
 	if err != nil {
 		return fmt.Errorf("read the device registry: %w", err)
 	}
@@ -49,7 +49,7 @@ func (g *Registry) read(ctx context.Context, client *kgo.Client) error {
 func (g *Registry) Sync(ctx context.Context, client *kgo.Client) error {
 	g.io.Lock()
 	defer g.io.Unlock()
-	if err := g.read(ctx, client); err != nil {
+	if err := g.load(ctx, client); err != nil {
 		return err
 	}
 	for more := true; more; {

@@ -74,6 +74,7 @@ type permission struct {
 // New returns a service. It does not need the cluster.
 func New(o Options) *Service {
 	c := &Service{o: o, permissions: map[string]permission{}}
+	c.dispatcher.Registry = o.Registry
 	c.presence.turn, c.presence.log = make(chan struct{}, 1), &inventory.PresenceLog{}
 	c.log.turn, c.log.log = make(chan struct{}, 1), inventory.NewCommandLog(inventory.CommandQuery{})
 	return c

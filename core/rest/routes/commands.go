@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"sluice/core/admin"
+	"sluice/core/inventory"
 	"sluice/core/rest/api"
 )
 
@@ -29,7 +31,12 @@ type presencePage struct {
 	Invalid int                    `json:"invalid_records,omitempty"`
 }
 
-func commandRoutes() []api.Route {
+type commands struct {
+	waiting chan struct{} // has an element for each call that waits for a final state
+	devices *inventory.Dispatcher
+}
+
+func commandRoutes(registry *inventory.Registry) []api.Route {
 	device := api.Parameter{Name: "device", Text: "only this device", Default: ""}
 	gateway := api.Parameter{Name: "gateway", Text: "only this gateway", Default: ""}
 	state := func(words []string) api.Parameter {
@@ -39,22 +46,22 @@ func commandRoutes() []api.Route {
 	wait := api.Parameter{
 		Name: "wait", Text: "seconds to wait for a final state", Default: 0, Most: waitSecondsMax, Seconds: true,
 	}
-	waiting := make(waiters, waitingMax)
-	send := change("POST", "commands", "Send a command to a device", waiting.send)
-	cancel := change("POST", "commands/{id}/cancel", "Cancel a command that has not been delivered", waiting.cancel)
+	w := commands{make(chan struct{}, waitingMax), &inventory.Dispatcher{Registry: registry}}
+	send := change("POST", "commands", "Send a command to a device", w.send)
+	cancel := change("POST", "commands/{id}/cancel", "Cancel a command that has not been delivered", w.cancel)
 	send.Parameters, cancel.Parameters = []api.Parameter{wait}, []api.Parameter{gateway, wait}
 	return []api.Route{
-		get("commands", "List commands, the newest first", listCommands,
+		get("commands", "List commands, the newest first", w.list,
 			paged(device, gateway, state(admin.CommandStates), since)...),
 		send,
-		get("commands/{id}", "Show the state of a command and the device's response", waiting.show, gateway, wait),
+		get("commands/{id}", "Show the state of a command and the device's response", w.show, gateway, wait),
 		cancel,
-		get("presence", "List devices as online, offline or unknown", listPresence,
+		get("presence", "List devices as online, offline or unknown", w.presence,
 			paged(device, gateway, state(admin.PresenceStates))...),
 	}
 }
 
-func listCommands(ctx context.Context, c call) (out commandPage, err error) {
+func (w commands) list(ctx context.Context, c call) (out commandPage, err error) {
 	q := admin.CommandQuery{Device: c.Text("device"), Gateway: c.Text("gateway")}
 	if text := c.Text("since"); text != "" {
 		if q.Since, err = time.Parse(time.RFC3339, text); err != nil {
@@ -62,7 +69,7 @@ func listCommands(ctx context.Context, c call) (out commandPage, err error) {
 				"invalid value %q for the parameter since: use a time such as 2026-07-01T14:00:00Z", text)
 		}
 	}
-	log, err := c.admin.ReadCommands(ctx, q)
+	log, err := c.admin.WithDispatcher(w.devices).ReadCommands(ctx, q)
 	if err != nil {
 		return out, err
 	}
@@ -72,27 +79,32 @@ func listCommands(ctx context.Context, c call) (out commandPage, err error) {
 	return out, nil
 }
 
-func listPresence(ctx context.Context, c call) (out presencePage, err error) {
+func (w commands) presence(ctx context.Context, c call) (out presencePage, err error) {
 	log, err := c.admin.ReadPresence(ctx)
 	if err != nil {
 		return out, err
 	}
+	name, gateway, state := c.Text("device"), c.Text("gateway"), c.Text("state")
 	var found []admin.DevicePresence
-	for _, p := range log.Devices(c.Text("gateway"), c.Text("state"), time.Now()) {
-		if name := c.Text("device"); name == "" || name == p.Device {
-			found = append(found, p)
-		}
+	if p, ok := log.Device(name, time.Now()); ok {
+		found = append(found, p)
+	} else if name == "" {
+		found = log.Devices("", "", time.Now())
+	} else if p, err := c.admin.WithDispatcher(w.devices).FindPresence(ctx, name); err == nil {
+		found = append(found, p)
+	} else if !errors.As(err, new(admin.NotFoundError)) {
+		return out, err
 	}
+	found = slices.DeleteFunc(found, func(p admin.DevicePresence) bool {
+		return gateway != "" && p.Gateway != gateway || state != "" && p.State != state
+	})
 	out.Devices, out.Total = api.Page(c.Call, found, func(p admin.DevicePresence) string { return p.Device })
 	out.Invalid = log.Invalid()
 	return out, nil
 }
 
-// waiters has an element for each call that waits for a final state.
-type waiters chan struct{}
-
-func (w waiters) send(ctx context.Context, c call, n *admin.NewCommand) (admin.Command, error) {
-	f, err := c.admin.SendCommand(ctx, *n, admin.UserName(c.Who.Principal))
+func (w commands) send(ctx context.Context, c call, n *admin.NewCommand) (admin.Command, error) {
+	f, err := c.admin.WithDispatcher(w.devices).SendCommand(ctx, *n, admin.UserName(c.Who.Principal))
 	if err != nil {
 		return admin.Command{}, err
 	}
@@ -100,7 +112,7 @@ func (w waiters) send(ctx context.Context, c call, n *admin.NewCommand) (admin.C
 	return f.Command, nil
 }
 
-func (w waiters) show(ctx context.Context, c call) (admin.Command, error) {
+func (w commands) show(ctx context.Context, c call) (admin.Command, error) {
 	f, err := c.admin.FindCommand(ctx, c.Path("id"), c.Text("gateway"))
 	if err != nil {
 		return admin.Command{}, err
@@ -109,7 +121,7 @@ func (w waiters) show(ctx context.Context, c call) (admin.Command, error) {
 	return f.Command, err
 }
 
-func (w waiters) cancel(ctx context.Context, c call, _ *struct{}) (admin.Command, error) {
+func (w commands) cancel(ctx context.Context, c call, _ *struct{}) (admin.Command, error) {
 	f, err := c.admin.FindCommand(ctx, c.Path("id"), c.Text("gateway"))
 	if err == nil {
 		err = f.Cancel(ctx, admin.UserName(c.Who.Principal))
@@ -122,10 +134,10 @@ func (w waiters) cancel(ctx context.Context, c call, _ *struct{}) (admin.Command
 }
 
 // wait follows a command for as long as the call asks. A state that is not final by then is no error.
-func (w waiters) wait(ctx context.Context, c call, f *admin.FollowedCommand) error {
+func (w commands) wait(ctx context.Context, c call, f *admin.FollowedCommand) error {
 	select {
-	case w <- struct{}{}:
-		defer func() { <-w }()
+	case w.waiting <- struct{}{}:
+		defer func() { <-w.waiting }()
 	default:
 		return nil
 	}

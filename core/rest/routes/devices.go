@@ -11,7 +11,7 @@ import (
 	"sluice/core/rest/api"
 )
 
-// registriesMax limits the calls that hold a copy of the device registry. Each reads it with its caller's permissions.
+// registriesMax limits the calls that use the device registry, because each may copy all devices.
 const registriesMax = 2
 
 type devicePage struct {
@@ -30,11 +30,14 @@ type deviceOutcomes struct {
 	Outcomes []inventory.Outcome `json:"outcomes"`
 }
 
-// registries has an element for each call that holds a registry.
-type registries chan struct{}
+// registries shares the node's copy of the registry. Each call refreshes it with its caller's permissions.
+type registries struct {
+	registry *inventory.Registry
+	calls    chan struct{}
+}
 
-func deviceRoutes() []api.Route {
-	r := make(registries, registriesMax)
+func deviceRoutes(registry *inventory.Registry) []api.Route {
+	r := registries{registry, make(chan struct{}, registriesMax)}
 	selector := api.Parameter{Name: "select", Text: "only the devices that match this selector", Default: ""}
 	return []api.Route{
 		api.Get("devices", "List the devices of the registry", r.list, paged(selector)...),
@@ -45,18 +48,17 @@ func deviceRoutes() []api.Route {
 
 func (r registries) use(ctx context.Context, c *api.Call, do func(*kgo.Client, *inventory.Registry) error) error {
 	select {
-	case r <- struct{}{}:
-		defer func() { <-r }()
+	case r.calls <- struct{}{}:
+		defer func() { <-r.calls }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	registry := inventory.New(inventory.Limits{})
 	client, err := c.Client()
 	if err == nil {
-		err = registry.Refresh(ctx, client)
+		err = r.registry.Refresh(ctx, client)
 	}
 	if err == nil {
-		err = do(client, registry)
+		err = do(client, r.registry)
 	}
 	switch {
 	case errors.Is(err, inventory.ErrInvalid):

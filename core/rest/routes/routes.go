@@ -8,15 +8,17 @@ import (
 	"slices"
 
 	"sluice/core/admin"
+	"sluice/core/inventory"
 	"sluice/core/rest/api"
 )
 
 // All returns the routes below api.Prefix.
 func All[G admin.Gateway](node Node, fleet admin.Fleet[G]) []api.Route {
+	registry := inventory.New(inventory.Limits{}) // loaded by the first call that needs it
 	return slices.Concat(
 		clusterRoutes(node), topicRoutes, configRoutes, messageRoutes(node), groupRoutes, transactionRoutes, userRoutes,
 		aclRoutes, quotaRoutes, gatewayRoutes(fleet), schemaRoutes(node),
-		commandRoutes(), deviceRoutes(),
+		commandRoutes(registry), deviceRoutes(registry),
 	)
 }
 

@@ -46,6 +46,8 @@ func sendCommand() *cobra.Command {
 			"(default $sluice/commands/ID, where ID is the command's id)")
 	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
 	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")
+	f.BoolVar(&n.Unordered, "unordered", false,
+		"do not cancel the commands that wait for the device at other gateways, so they may run after this one")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		data, err := readPayload(c, args[1:], *file)
 		if err != nil {

@@ -2,7 +2,9 @@
 package presence
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,15 +41,22 @@ func Command() *cobra.Command {
 				return err
 			}
 			now := time.Now()
-			if err := checkReported(log, *gateway, names, now); err != nil {
+			if err := checkReported(log, *gateway, now); err != nil {
 				return err
 			}
 			if n := log.Invalid(); n > 0 {
 				_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: skipped %d records in topic %s that are not presence records\n",
 					n, systopic.Presence)
 			}
-			return printDevices(c, slices.DeleteFunc(log.Devices(*gateway, *state, now), func(p admin.DevicePresence) bool {
-				return len(names) > 0 && !slices.Contains(names, p.Device)
+			if len(names) == 0 {
+				return printDevices(c, log.Devices(*gateway, *state, now))
+			}
+			found, err := find(ctx, client, log, names)
+			if err != nil {
+				return err
+			}
+			return printDevices(c, slices.DeleteFunc(found, func(p admin.DevicePresence) bool {
+				return *gateway != "" && p.Gateway != *gateway || *state != "" && p.State != *state
 			}))
 		})
 	}
@@ -55,7 +64,7 @@ func Command() *cobra.Command {
 }
 
 // checkReported keeps an empty list from looking like "no device is offline".
-func checkReported(log *admin.PresenceLog, gateway string, devices []string, now time.Time) error {
+func checkReported(log *admin.PresenceLog, gateway string, now time.Time) error {
 	const enable = "set presence.enabled or commands.enabled in the gateway's configuration"
 	switch gateways := log.Gateways(now); {
 	case len(gateways) == 0:
@@ -64,13 +73,31 @@ func checkReported(log *admin.PresenceLog, gateway string, devices []string, now
 		return hint.With(fmt.Errorf("the gateway %q does not report which devices are online", gateway),
 			"check the name, or "+enable)
 	}
-	for _, name := range devices {
-		if _, ok := log.Device(name, now); !ok {
-			return hint.With(fmt.Errorf("no gateway has reported the device %q", name),
-				"specify the device's user name, or its MQTT client id if the device connects anonymously")
-		}
-	}
 	return nil
+}
+
+// find returns the connections of devices by name. It reads the registry only for a name that is not in presence.
+func find(
+	ctx context.Context, client *admin.Client, log *admin.PresenceLog, names []string,
+) (found []admin.DevicePresence, err error) {
+	for _, name := range names {
+		p, ok := log.Device(name, time.Now())
+		if !ok {
+			p, err = client.FindPresence(ctx, name)
+		}
+		if errors.As(err, new(admin.NotFoundError)) {
+			return nil, hint.With(fmt.Errorf("no gateway has reported the device %q", name),
+				"specify a name that `sluice device list` shows, or the device's user name or MQTT client id")
+		} else if err != nil {
+			return nil, err
+		}
+		found = append(found, p)
+	}
+	compare := func(a, b admin.DevicePresence) int {
+		return cmp.Or(strings.Compare(a.Device, b.Device), strings.Compare(a.Gateway, b.Gateway))
+	}
+	slices.SortFunc(found, compare)
+	return slices.CompactFunc(found, func(a, b admin.DevicePresence) bool { return compare(a, b) == 0 }), nil
 }
 
 func printDevices(c *cobra.Command, found []admin.DevicePresence) error {
