@@ -47,6 +47,7 @@ func (e *Engine) followRegistry() {
 		return
 	}
 	e.registryChanges = changes
+	e.matcher.clear() // a zone may have other spellings
 	e.finishLoading()
 	for _, r := range e.rules {
 		for _, g := range slices.Collect(maps.Values(e.groups[r])) {
@@ -64,7 +65,7 @@ func (e *Engine) followDevice(registry *inventory.Registry, g *group, d *invento
 	switch {
 	case d.GoneSince(g.heard):
 		reason = reasonRetired
-	case !g.rule.selects(&now) || moved && !Fits(g.rule.Zones, now.Zone):
+	case !g.rule.selects(&now) || moved && !g.rule.fitsZone(now.Zone):
 		reason = reasonUnselected
 	case !moved:
 		return

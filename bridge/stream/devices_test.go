@@ -2,6 +2,7 @@ package stream
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,33 +14,51 @@ import (
 	"sluice/core/payload/decode"
 )
 
-func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
+// registryRig is an engine whose decoder has a registry.
+type registryRig struct {
+	*Engine
+	send  func(key string)
+	after func(d time.Duration, wantChanges string)
+	edit  func(inventory.Edit)
+}
+
+func newRegistryRig(t *testing.T, limit int, rule Rule) registryRig {
 	cluster := kfake.MustCluster(kfake.NumBrokers(1))
-	defer cluster.Close()
+	t.Cleanup(cluster.Close)
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer kafka.Close()
-	registry := inventory.New(inventory.Limits{Total: 3, PerGateway: 3})
+	t.Cleanup(kafka.Close)
+	registry := inventory.New(inventory.Limits{Total: limit, PerGateway: limit})
 	if err := registry.Refresh(t.Context(), kafka); err != nil {
 		t.Fatal(err)
 	}
 	decoder := decode.Fixed(decode.Default()).WithResolver(registry).Decoder()
-	e := NewEngine("t", []Rule{{Name: "lost", Topic: "t", Function: "silence", Window: 2 * time.Hour}})
+	rule.Name, rule.Topic, rule.Function, rule.Window = "lost", "t", "silence", 2*time.Hour
+	e := NewEngine("t", []Rule{rule})
 	e.SetDecoder(decoder)
 	now, offset := time.Now().Add(-40*24*time.Hour), int64(0)
 	send := func(key string) {
 		value := []byte(`{"level": 3}`)
-		decoder.Decode(&payload.Message{Key: []byte(key), Value: value}, &decode.Result{Discover: true})
-		offset++
-		e.Add(Record{Key: key, Value: value, Time: now.UnixMilli(), Offset: offset})
+		m := &payload.Message{Topic: "t", Key: []byte(key), Value: value}
+		if strings.HasPrefix(key, "elsewhere") {
+			m.Topic = "other"
+		}
+		decoder.Decode(m, &decode.Result{Discover: true})
+		if err := registry.Sync(t.Context(), kafka); err != nil {
+			t.Fatal(err)
+		}
+		if offset++; m.Topic == "t" {
+			e.Add(Record{Key: key, Value: value, Time: now.UnixMilli(), Offset: offset})
+		}
 	}
 	after := func(d time.Duration, want string) {
 		t.Helper()
 		for end := now.Add(d); now.Before(end); {
 			now = now.Add(time.Hour)
 			e.Advance(now.UnixMilli())
+			e.expectDevices()
 		}
 		e.Flush()
 		var got []string
@@ -56,6 +75,12 @@ func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
 		}
 		e.SetDecoder(decoder)
 	}
+	return registryRig{e, send, after, edit}
+}
+
+func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
+	e := newRegistryRig(t, 3, Rule{})
+	send, after, edit := e.send, e.after, e.edit
 	for _, key := range []string{"a", "b", "c", "over-limit"} {
 		send(key)
 	}
@@ -71,4 +96,45 @@ func TestDeadDeviceStaysUntilItReportsOrIsRetired(t *testing.T) {
 	send("b")
 	send("c2")
 	after(time.Hour, `["b resolved " "c resolved "]`)
+}
+
+func TestExpectedDeviceThatNeverReports(t *testing.T) {
+	e := newRegistryRig(t, 9, Rule{})
+	for _, name := range []string{"7", "dead", "elsewhere", "late"} {
+		e.edit(inventory.Edit{Device: name, Action: inventory.ActionAdd})
+	}
+	e.after(2*time.Hour, `[]`)
+	e.send("elsewhere")
+	e.after(2*time.Hour, `["7 firing " "dead firing " "late firing "]`)
+	e.after(30*24*time.Hour, `[]`)
+	e.send("late")
+	e.send("city/north/level/7") // its group has a zone and a measure
+	e.edit(inventory.Edit{Device: "dead", Action: inventory.ActionRetire})
+	e.after(time.Hour, `["7 resolved " "dead resolved its device is retired" "late resolved "]`)
+}
+
+func TestSilentDeviceThatASelectorMatchesLater(t *testing.T) {
+	e := newRegistryRig(t, 9, Rule{Select: "tag.use=freezer", Zones: []string{"north"}})
+	names := []string{"alive", "dead", "elsewhere"}
+	for _, name := range append(names, "unselected") {
+		e.send(name)
+	}
+	e.after(24*time.Hour, `[]`)
+	for _, name := range names {
+		e.edit(inventory.Edit{Device: name, Set: map[string]string{"tag.use": "freezer", "place": "north"}})
+	}
+	e.after(2*time.Hour, `[]`)
+	e.send("alive")
+	e.after(time.Hour, `[]`)
+	e.send("alive")
+	e.after(time.Hour, `["dead firing "]`)
+}
+
+func TestRuleMatchesEachSpellingOfAZone(t *testing.T) {
+	e := newRegistryRig(t, 9, Rule{Zones: []string{"north"}})
+	e.send("city/North/level/1")
+	e.send("city/north/level/2")
+	e.edit(inventory.Edit{Device: "1", Set: map[string]string{"model": "any"}}) // the engine follows the registry
+	e.send("city/north/level/2")
+	e.after(4*time.Hour, `["2 firing "]`)
 }

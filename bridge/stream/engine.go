@@ -79,6 +79,7 @@ type Engine struct {
 	latest     map[string]*group // by source
 
 	registryChanges int64 // that the groups have followed; see devices.go
+	expectedFor     int64 // the same; see expected.go
 
 	// Memory that Add reuses.
 	message message
@@ -286,6 +287,7 @@ func (e *Engine) groupOf(m *message, s *sample) *group {
 	if g := e.groups[s.rule][s.group]; g != nil {
 		return g.unpack()
 	}
+	e.replaceExpected(s)
 	owner := payload.Owner{Sender: m.Sender(), Zone: s.from.Zone, Device: s.from.Device}
 	if e.budget.Add(owner) != nil {
 		return nil
@@ -336,6 +338,10 @@ func (e *Engine) Advance(now int64) {
 		for _, g := range e.groups[r] {
 			if g.obsolete != 0 && now-g.obsolete > r.Window.Milliseconds() {
 				e.forget(g, now, ReasonRenamed)
+				continue
+			}
+			if g.isUnexpected() {
+				e.forget(g, now, reasonUnselected)
 				continue
 			}
 			expired := now-g.received > g.forgetAfter() && !g.awaitsDevice()

@@ -35,8 +35,9 @@ type match struct {
 	whole   bool // it is in route.whole
 }
 
-// matcher matches names with the patterns of rules. Its caches depend only on the rules, so they stay valid when the
-// mappings change. They have an entry for each device only if a rule names devices or keys.
+// matcher matches names with the patterns of rules. Its caches depend only on the rules and the spellings of zones, so
+// they stay valid when the mappings change. They have an entry for each device only if a rule names devices or
+// keys.
 type matcher struct {
 	rules []*rule
 	used  [nameKinds]bool // some rule has patterns for the kind
@@ -70,6 +71,16 @@ func (r *rule) patterns(kind int) []string {
 	return [nameKinds][]string{r.Zones, r.Measures, r.Devices, r.Keys, r.Filter}[kind]
 }
 
+func (r *rule) fits(kind int, name string) bool {
+	switch kind {
+	case sourceName:
+		return r.selectsSource(name)
+	case zoneName:
+		return r.fitsZone(name)
+	}
+	return Fits(r.patterns(kind), name)
+}
+
 func newMatcher(rules []*rule) matcher {
 	c := matcher{rules: rules}
 	for kind := range nameKinds {
@@ -89,7 +100,7 @@ func (c *matcher) classOf(kind int, name string) nameClass {
 	}
 	fitting := make([]byte, (len(c.rules)+7)/8)
 	for i, r := range c.rules {
-		if kind == sourceName && r.selectsSource(name) || kind != sourceName && Fits(r.patterns(kind), name) {
+		if r.fits(kind, name) {
 			fitting[i/8] |= 1 << (i % 8)
 		}
 	}
@@ -193,7 +204,7 @@ func (c *matcher) matches(to *route, n groupKey) []*match {
 		return found
 	}
 	for _, r := range to.rules {
-		if Fits(r.Zones, n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.device)) {
+		if r.fitsZone(n.Zone) && (Fits(r.Devices, n.Device) || Fits(r.Devices, to.device)) {
 			whole := slices.Contains(to.whole, r)
 			found = append(found, &match{rule: r, measure: Fits(r.Measures, n.Measure), whole: whole})
 		}

@@ -349,7 +349,7 @@ func (r *rule) beyond(v, threshold float64) bool {
 
 // concerns tells whether the rule is about a sensor.
 func (r *rule) concerns(k groupKey) bool {
-	return Fits(r.Zones, k.Zone) && Fits(r.Measures, k.Measure) && Fits(r.Devices, k.Device) && Fits(r.Keys, k.Key)
+	return r.fitsZone(k.Zone) && Fits(r.Measures, k.Measure) && Fits(r.Devices, k.Device) && Fits(r.Keys, k.Key)
 }
 
 // Fits tells whether one of the patterns stands for a name, or whether there are none. A * stands for anything, also for several levels of an MQTT topic.

@@ -55,7 +55,7 @@ func (r *rule) carryOver(was definition, k groupKey, o origin, recordKey, firing
 		return carryRemove
 	}
 	if was.Patterns != now.Patterns {
-		if k.Zone != "" && !Fits(r.Zones, k.Zone) || k.Measure != "" && r.Field == "" && !Fits(r.Measures, k.Measure) {
+		if k.Zone != "" && !r.fitsZone(k.Zone) || k.Measure != "" && r.Field == "" && !Fits(r.Measures, k.Measure) {
 			return carryRemove
 		}
 		switch {
@@ -76,7 +76,7 @@ func (r *rule) carryOver(was definition, k groupKey, o origin, recordKey, firing
 // selectsOrigin reports whether the rule selects the latest message of a group.
 func (r *rule) selectsOrigin(k groupKey, o origin, recordKey string) bool {
 	key := cmp.Or(k.Key, recordKey, o.Source)
-	return Fits(r.Zones, o.Zone) && r.selectsSource(o.Source) &&
+	return r.fitsZone(o.Zone) && r.selectsSource(o.Source) &&
 		(Fits(r.Keys, key) || recordKey == "" && k.Device != "" && Fits(r.Keys, k.Device)) &&
 		(Fits(r.Devices, cmp.Or(o.Device, k.Device)) || Fits(r.Devices, keyNames(key).Device))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -21,6 +22,12 @@ func (r *Rule) filters() (out []decode.Filter) {
 // selectsSource reports whether the rule has no filter, or one that matches an MQTT topic.
 func (r *rule) selectsSource(source string) bool {
 	return len(r.Filter) == 0 || slices.ContainsFunc(r.filters, func(f decode.Filter) bool { return f.Matches(source) })
+}
+
+// fitsZone also accepts the other spellings under which devices report the zone.
+func (r *rule) fitsZone(zone string) bool {
+	fits := func(spelling string) bool { return Fits(r.Zones, spelling) }
+	return fits(zone) || r.engine != nil && slices.ContainsFunc(inventory.Of(r.engine.decoder).Spellings(zone), fits)
 }
 
 // hasLabels reports whether a reading's labels match all of the rule's. A missing label counts as empty.
@@ -86,7 +93,7 @@ func (r *rule) selectsSeries(s Series) bool {
 	key := keyNames(source)
 	// Without measures, a rule evaluates main values. Of those, a series shows only the ones that the topic names.
 	isMain := s.Measure == "value" || hasLevel(source, s.Measure)
-	return (len(r.Measures) > 0 || isMain) && Fits(r.Measures, s.Measure) && Fits(r.Zones, s.Zone) &&
+	return (len(r.Measures) > 0 || isMain) && Fits(r.Measures, s.Measure) && r.fitsZone(s.Zone) &&
 		(Fits(r.Devices, s.Device) || Fits(r.Devices, key.Device)) && Fits(r.Keys, source) &&
 		r.selectsSource(source) && r.hasLabels(s.Labels)
 }

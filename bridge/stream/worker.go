@@ -138,6 +138,7 @@ func (w *worker) turn(ctx context.Context) error {
 	}
 	if w.behind >= 0 && w.source.merge.CaughtUp(w.source.asOf) {
 		w.engine.Advance(began.UnixMilli() - w.behind)
+		w.engine.expectDevices()
 	}
 	if ctx.Err() != nil {
 		return nil
