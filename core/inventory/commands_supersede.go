@@ -100,7 +100,8 @@ func cancelWaiting(
 			err = writeCommand(ctx, kafka, e.gateway, n.Device, value)
 		}
 		if err != nil {
-			return warnings, nil, fmt.Errorf("cancel the command %s at the gateway %s: %w", e.command.ID, e.gateway, err)
+			return warnings, nil, fmt.Errorf("cancel the command %s at the gateway %s: %w",
+				e.command.ID, e.gateway, err)
 		}
 		warnings = append(warnings, fmt.Sprintf("requested the cancellation of the older command %s, "+
 			"which was waiting for this device at the gateway %s", e.command.ID, e.gateway))

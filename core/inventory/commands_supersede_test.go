@@ -29,7 +29,8 @@ func withDepots(t *testing.T, test func(*depots)) {
 	synctest.Test(t, func(t *testing.T) {
 		var network kfake.VirtualNetwork
 		var err error
-		d := &depots{T: t, fake: kfake.MustCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(network.Listen),
+		d := &depots{T: t, fake: kfake.MustCluster(kfake.NumBrokers(1), kfake.Ports(9092),
+			kfake.ListenFn(network.Listen),
 			kfake.SeedTopics(1, systopic.Presence, systopic.CommandStates, systopic.CommandsOf("depot"),
 				systopic.CommandsOf("yard")))}
 		defer d.fake.Close()
