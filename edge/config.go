@@ -11,6 +11,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	targets "sluice/edge/internal/publish"
 	"sluice/edge/modbus"
 	"sluice/edge/mqtt"
 	"sluice/edge/presence"
@@ -44,6 +45,8 @@ type Config struct {
 
 	Modbus      []modbus.Line   `yaml:"modbus"`
 	MQTTSources []source.Config `yaml:"mqttSources"`
+
+	MQTTTargets []targets.Config `yaml:"mqttTargets"`
 }
 
 // BufferConfig bounds what the gateway keeps for the core.
@@ -126,6 +129,15 @@ func (c *Config) Validate() error {
 	}
 	if err := c.inputs().Validate(); err != nil {
 		return err
+	}
+	if err := targets.Validate(c.MQTTTargets, c.Routing, c.MQTTSources); err != nil {
+		return err
+	}
+	if c.Sparkplug.Writable != "" && !c.Commands.Enabled {
+		return errors.New("sparkplug.writable: requires commands.enabled: true")
+	}
+	if err := c.Sparkplug.Validate(); err != nil {
+		return fmt.Errorf("sparkplug.%w", err)
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
 		return errors.New("users: a listener is not on localhost, but no authentication is configured. " +

@@ -26,6 +26,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	targets "sluice/edge/internal/publish"
 	"sluice/edge/listener"
 	"sluice/edge/mqtt"
 	"sluice/edge/presence"
@@ -70,6 +71,8 @@ type Gateway struct {
 	coreClock devicemsg.Clock
 	presence  *presence.Tracker // nil: disabled
 	commands  *command.Queue    // nil: disabled
+	sparkplug *sparkplug.Tracker
+	publisher *targets.Publisher // nil without MQTT targets
 }
 
 // Options are what the process gives the gateway beside its configuration. Zero values stand for the defaults.
@@ -203,6 +206,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if err := g.openInputs(fs); err != nil {
 		return err
 	}
+	if err := g.openTargets(fs); err != nil {
+		return err
+	}
 	// What is only in the log comes back last: both registered their ledgers, and sessions must be there to get their messages.
 	if err := g.journal.Replay(); err != nil {
 		return err
@@ -224,16 +230,19 @@ func (g *Gateway) openDoor() ([]Component, error) {
 	g.sizes = g.door.Sizes()
 	decoding := ingest.NewDecoding(g.mappings, g.config.Buffer.BudgetBytes)
 	g.door.DecodeWith(decoding)
-	tracker := sparkplug.New(g.config.Sparkplug, sparkplug.Options{
+	g.sparkplug = sparkplug.New(g.config.Sparkplug, sparkplug.Options{
 		Door: g.door, Journal: g.journal, BudgetBytes: g.config.Buffer.BudgetBytes,
 		Logger: g.logger.With("component", "sparkplug"),
 	})
-	return []Component{{Name: "readings", Part: decoding}, {Name: "sparkplug", Part: tracker}}, nil
+	return []Component{{Name: "readings", Part: decoding}, {Name: "sparkplug", Part: g.sparkplug}}, nil
 }
 
 func (g *Gateway) router(rules []ingest.Rule) (*ingest.Router, error) {
 	config := g.config
 	config.Routing = rules
+	if err := targets.Validate(config.MQTTTargets, rules, config.MQTTSources); err != nil {
+		return nil, err
+	}
 	for _, err := range config.Lint() {
 		g.logger.Warn("the configuration probably contains a mistake", "error", err)
 	}
@@ -299,6 +308,9 @@ func (g *Gateway) close() {
 	}
 	if g.mqtt != nil {
 		g.mqtt.Close()
+	}
+	if g.publisher != nil {
+		g.publisher.Close()
 	}
 	if g.buffer != nil {
 		g.buffer.Log().Close()
@@ -366,8 +378,10 @@ func (g *Gateway) Run(ctx context.Context) error {
 	if g.commands != nil { // it stops after the protocols, which wait for it to store responses
 		following.Go(func() { g.commands.Run(committing) })
 	}
+	following.Go(func() { g.sparkplug.ServeWrites(serving, g.commands, g.presence, g.Sources().Publisher) })
 	defer following.Wait()
 	awaitInputs := g.inputs.start(serving)
+	stopTargets := g.startTargets(committing)
 	httpDone, mqttDone := make(chan error, 1), make(chan error, 1)
 	go func() {
 		err := g.http.Run(serving)
@@ -386,6 +400,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 				err = errors.Join(err, g.lastCheckpoint(late))
 				cancel()
 			}
+			stopTargets()
 			stopCommitting()
 			return errors.Join(err, <-bufferDone)
 		})

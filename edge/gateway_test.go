@@ -282,6 +282,9 @@ func (d *rawDevice) read() (first byte, body []byte, err error) {
 func (d *rawDevice) next() (first byte, body []byte) {
 	d.t.Helper()
 	first, body, err := d.read()
+	for first == pingreq { // of a source, if the test plays its broker
+		first, body, err = d.read()
+	}
 	if err != nil {
 		d.t.Fatalf("read a packet: %v", err)
 	}

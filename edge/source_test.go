@@ -113,6 +113,33 @@ func TestSourceStoresOnceAcrossPowerCuts(t *testing.T) {
 	}
 }
 
+const pingreq, pingresp = 0xC0, 0xD0
+
+func TestSourceStoresAnIdenticalMessageWhoseIDWasFree(t *testing.T) {
+	t.Parallel()
+	l := listenLocally(t)
+	g := startGateway(t, vfs.NewMem(), sourceConfig(t, l.Addr().String(), "#"))
+	broker, _ := acceptSource(t, l, 0, 1)
+	message := publish{topic: "door", payload: "open", qos: 1, id: 1}
+	broker.publish(message)
+	broker.acked(puback, 1)
+	if first, _, err := broker.read(); first != pingreq {
+		t.Fatal(first, err)
+	}
+	broker.send(frame(pingresp, nil))
+	broker.publish(publish{topic: "other", payload: "after the ping"})
+	g.awaitValues("open", "after the ping")
+	failOn(t, broker.nc.Close())
+
+	broker, _ = acceptSource(t, l, 1, 1)
+	message.dup = true
+	for range 2 { // a new message whose first transmission was lost, and its retransmission
+		broker.publish(message)
+		broker.acked(puback, 1)
+	}
+	same(t, storedValues(g.stored()), "open", "after the ping", "open")
+}
+
 func TestSourceSendsRebirthRequestsToItsBroker(t *testing.T) {
 	t.Parallel()
 	l := listenLocally(t)

@@ -38,6 +38,8 @@ const (
 	KeyJournal = "sluice.journal"
 	// KeyOptionalJournal is the key of the record with a batch's optional notes. Earlier releases skip it.
 	KeyOptionalJournal = "sluice.journal.optional"
+	// KeyOutbound is the key of the record with an entry's messages for other MQTT brokers. Earlier releases skip it.
+	KeyOutbound = "sluice.publish"
 )
 
 // Bounds, each with its reason.

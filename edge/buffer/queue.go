@@ -26,7 +26,8 @@ type Entry struct {
 	Optional []byte // notes that an earlier release may skip; they become part of a journal record of their own
 	OwnKey   string // with Own: a record that stays on the gateway
 	Own      []byte
-	Local    any // goes to OnDeliver after the sync
+	Outbound []byte // messages for other MQTT brokers; they become a record with the key KeyOutbound
+	Local    any    // goes to OnDeliver after the sync
 	Owner    *Owner
 	Tag      Tag
 }
@@ -82,6 +83,9 @@ func (p *batch) add(e *Entry) {
 	if e.Own != nil {
 		p.builder.Add(time.Now().UnixMilli(), []byte(e.OwnKey), e.Own, nil)
 	}
+	if len(e.Outbound) > 0 {
+		p.builder.Add(time.Now().UnixMilli(), []byte(KeyOutbound), e.Outbound, nil)
+	}
 	p.notes, p.optional = append(p.notes, e.Note...), append(p.optional, e.Optional...)
 	if e.Local != nil {
 		p.locals = append(p.locals, e.Local)
@@ -93,7 +97,7 @@ func (p *batch) add(e *Entry) {
 }
 
 func (e *Entry) bytes() int64 {
-	n := int64(len(e.Note) + len(e.Optional) + len(e.Own))
+	n := int64(len(e.Note) + len(e.Optional) + len(e.Own) + len(e.Outbound))
 	for i := range e.Messages {
 		n += e.Messages[i].Bytes()
 	}

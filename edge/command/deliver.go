@@ -59,6 +59,14 @@ func (q *Queue) Attach(device, user string, r Receiver) *Link {
 	return l
 }
 
+// inputUser is not a valid user name.
+const inputUser = "\x00input"
+
+// AttachInput is Attach for a connection that the gateway has opened itself. The oldest such link gets all commands.
+func (q *Queue) AttachInput(device string, r Receiver) *Link { return q.Attach(device, inputUser, r) }
+
+func (l *Link) isOwn() bool { return l.user == handlerUser || l.user == inputUser }
+
 // Wake makes the queue ask the receiver again whether it is ready.
 func (l *Link) Wake() {
 	l.queue.mu.Lock()
@@ -176,8 +184,8 @@ func (q *Queue) next(d *device, now time.Time) (attempt, bool) {
 // offer prefers the newest connection, because an older one may be dead without the gateway knowing.
 func (q *Queue) offer(d *device, e *entry, now time.Time) (attempt, bool) {
 	denied, links := 0, d.links
-	if len(links) > 0 && links[0].user == handlerUser { // no client may take over a polled device by using its name
-		links = links[:1]
+	if i := slices.IndexFunc(links, (*Link).isOwn); i >= 0 { // no client may take over an input's device by its name
+		links = links[i : i+1]
 	}
 	for _, l := range slices.Backward(links) {
 		if l == e.link || q.unconfirmed(l) {

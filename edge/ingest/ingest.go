@@ -101,6 +101,7 @@ type Door struct {
 	decoding *Decoding
 	tracker  Tracker // may be nil
 	reducer  Reducer // may be nil
+	outbox   Outbox  // may be nil
 }
 
 // NewDoor joins router and buffer.
@@ -189,6 +190,9 @@ func (s *Scratch) release() {
 	if cap(s.Entry.Optional) > scratchBytesMax {
 		s.Entry.Optional = nil
 	}
+	if s.Entry.Outbound = s.Entry.Outbound[:0]; cap(s.Entry.Outbound) > scratchBytesMax {
+		s.Entry.Outbound = nil
+	}
 }
 
 // Drop is Deliver for a message that its device will not send again.
@@ -221,6 +225,9 @@ func (d *Door) Deliver(in *Input) error {
 func (d *Door) route(in *Input, s *Scratch, dryRun bool) {
 	in.gateway = d.name
 	c := d.router.Load().find(in.Topic)
+	if !dryRun {
+		d.publish(c, in, s)
+	}
 	if c.records(in, s); c.rule.Decode && !in.clears() {
 		d.decode(c, in, s, dryRun)
 	}
@@ -280,6 +287,7 @@ func (d *Door) entryOf(inputs []Input, s *Scratch) *buffer.Entry {
 		d.fill(&inputs[i], s)
 		e.Messages = append(e.Messages, s.Entry.Messages...)
 		e.Optional, e.Own = append(e.Optional, s.Entry.Optional...), append(e.Own, s.Entry.Own...)
+		e.Outbound = append(e.Outbound, s.Entry.Outbound...)
 		if s.Entry.Local != nil {
 			locals = append(locals, s.Entry.Local)
 		}

@@ -23,6 +23,7 @@ func (d *Door) PutReadings(in *Input, readings []payload.Reading) error {
 		return err
 	}
 	s.Entry.Messages = records
+	d.publishReadings(c, in, readings, &s)
 	d.reduce(&c.rule, readings, in.Time, &s)
 	return d.queue(&s.Entry, &s)
 }

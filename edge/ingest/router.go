@@ -27,6 +27,7 @@ type route struct {
 	noKey         bool
 	lane          []byte // nil: the default one
 	headers       []headerTemplate
+	publish       []template // the topics of rule.Publish
 	timestamp     timestampSource
 	zone          *time.Location // of times in payloads that name none
 }
@@ -78,6 +79,9 @@ func compile(rule Rule) route {
 	}
 	if rule.Key != "" && !c.noKey {
 		c.key = must(rule.Key)
+	}
+	for _, p := range rule.Publish {
+		c.publish = append(c.publish, must(p.topic()))
 	}
 	for name, text := range rule.Headers {
 		c.headers = append(c.headers, headerTemplate{name, must(text)})

@@ -57,6 +57,9 @@ type Rule struct {
 	Window time.Duration `yaml:"window"`
 	// How long an aggregation window (`routing[].window`) stays open after its end, from 1s to 24h. 0 means 5s.
 	WindowGrace time.Duration `yaml:"windowGrace"`
+
+	// Also [publish the messages to other MQTT brokers](../devices/mqtt-target.md), as they were received.
+	Publish []Publish `yaml:"publish"`
 }
 
 // Limits of rules, so that a mistake in a file is found when it is read.
@@ -146,6 +149,11 @@ func (r Rule) Validate() error {
 			return fmt.Errorf("headers: %s: %w", name, err)
 		}
 	}
+	for i, p := range r.Publish {
+		if err := p.validate(); err != nil {
+			return fmt.Errorf("publish[%d].%w", i, err)
+		}
+	}
 	return r.validateWords()
 }
 
@@ -194,7 +202,7 @@ type template []piece
 
 type piece struct {
 	text  string
-	what  byte // 0 text, 't' topic, 'c' client, 'q' qos, 'u' user, 'g' gateway, 'l' level
+	what  byte // 0 text, 't' topic, 'c' client, 'q' qos, 'u' user, 'g' gateway, 'l' level, 'r' the rest from a level on
 	level int
 }
 
@@ -238,10 +246,14 @@ func parsePlace(name string) (piece, error) {
 	case "gateway":
 		return piece{what: 'g'}, nil
 	}
-	n, err := strconv.Atoi(name)
+	level, rest := strings.CutSuffix(name, "..")
+	n, err := strconv.Atoi(level)
 	if err != nil || n < 1 || n > levelMax {
 		return piece{}, fmt.Errorf("${%s}: unknown placeholder: use topic, client, user, gateway, "+
 			"qos or the position of an MQTT topic level, starting at 1", name)
+	}
+	if rest {
+		return piece{what: 'r', level: n}, nil
 	}
 	return piece{what: 'l', level: n}, nil
 }
@@ -264,12 +276,19 @@ func (t template) append(dst []byte, in *Input) []byte {
 			dst = append(dst, in.gateway...)
 		case 'l':
 			dst = append(dst, topicLevel(in.Topic, p.level)...)
+		case 'r':
+			dst = append(dst, topicFrom(in.Topic, p.level)...)
 		}
 	}
 	return dst
 }
 
 func topicLevel(topic string, n int) string {
+	level, _, _ := strings.Cut(topicFrom(topic, n), "/")
+	return level
+}
+
+func topicFrom(topic string, n int) string {
 	for ; n > 1; n-- {
 		at := strings.IndexByte(topic, '/')
 		if at < 0 {
@@ -277,8 +296,7 @@ func topicLevel(topic string, n int) string {
 		}
 		topic = topic[at+1:]
 	}
-	level, _, _ := strings.Cut(topic, "/")
-	return level
+	return topic
 }
 
 func (t template) constant() bool { return len(t) == 0 || len(t) == 1 && t[0].what == 0 }

@@ -2,16 +2,12 @@ package source
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"math"
-	"net"
-	"net/url"
-	"regexp"
-	"slices"
 	"time"
 
+	"sluice/core/tlsfile"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/mqttclient"
 )
 
 const (
@@ -20,10 +16,6 @@ const (
 	sourcesMax = 100
 	// Limit: Topic filters of one MQTT source.
 	filtersMax = 1000
-
-	keepAliveDefault = time.Minute
-	// keepAliveMax is what a CONNECT packet can express.
-	keepAliveMax = math.MaxUint16 * time.Second
 )
 
 // Config is one entry of the list "mqttSources" in a gateway's file.
@@ -35,6 +27,9 @@ type Config struct {
 	Broker string `yaml:"broker"`
 	// MQTT topic filters to subscribe to.
 	Filters []string `yaml:"filters"`
+	// MQTT topic filters of the [commands](../devices/mqtt-source.md#send-commands) that may be published to the
+	// broker. It requires `commands.enabled`.
+	Commands []string `yaml:"commands"`
 	// QoS of the subscriptions: 1 (the default) with a persistent session, or 0 with a clean session.
 	QoS *int `yaml:"qos"`
 	// MQTT version: `3.1.1` (the default) or `5`.
@@ -65,8 +60,6 @@ type TLS struct {
 	Key string `yaml:"key"`
 }
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
-
 // Validate checks a list of sources.
 func Validate(sources []Config) error {
 	if len(sources) > sourcesMax {
@@ -90,53 +83,32 @@ func Validate(sources []Config) error {
 }
 
 func (c *Config) validate() error {
-	_, _, secure, err := c.address()
-	switch {
-	case !validName.MatchString(c.Name):
-		return fmt.Errorf("name: %q: must be 1 to 64 letters, digits, '.', '_' or '-'", c.Name)
+	switch err := c.settings().Validate(); {
 	case err != nil:
 		return err
 	case len(c.Filters) == 0 || len(c.Filters) > filtersMax:
 		return fmt.Errorf("filters: must list 1 to %d MQTT topic filters, such as \"#\"", filtersMax)
 	case c.QoS != nil && *c.QoS != 0 && *c.QoS != 1:
 		return fmt.Errorf("qos: %d: must be 0 or 1; messages that were published with QoS 2 arrive with QoS 1", *c.QoS)
-	case !slices.Contains([]string{"", "3.1.1", "5", "5.0"}, c.Version):
-		return fmt.Errorf("version: %q: must be 3.1.1 or 5", c.Version)
-	case max(len(c.ClientID), len(c.User), len(c.Password)) > math.MaxUint16:
-		return fmt.Errorf("clientId, user and password: must be at most %d bytes long", math.MaxUint16)
-	case c.Password != "" && c.PasswordFile != "":
-		return errors.New("password: cannot be combined with passwordFile")
-	case c.User == "" && c.Password+c.PasswordFile != "":
-		return errors.New("user: is required with a password")
-	case c.KeepAlive != 0 && (c.KeepAlive < time.Second || c.KeepAlive > keepAliveMax):
-		return fmt.Errorf("keepAlive: %v: must be from 1s to %v", c.KeepAlive, keepAliveMax)
-	case c.TLS != TLS{} && !secure:
-		return errors.New("tls: requires a broker URL that begins with ssl://")
-	case (c.TLS.Cert == "") != (c.TLS.Key == ""):
-		return errors.New("tls: cert and key must be set together")
 	}
-	for i, filter := range c.Filters {
+	return cmp.Or(validateFilters("filters", c.Filters), validateFilters("commands", c.Commands))
+}
+
+func validateFilters(setting string, filters []string) error {
+	for i, filter := range filters {
 		if err := cmp.Or(ingest.ValidFilter(filter), ingest.CheckAsterisk(filter)); err != nil {
-			return fmt.Errorf("filters[%d]: %w", i, err)
+			return fmt.Errorf("%s[%d]: %w", setting, i, err)
 		}
 	}
 	return nil
 }
 
-func (c *Config) address() (host, address string, secure bool, err error) {
-	u, err := url.Parse(c.Broker)
-	if err == nil && u.User != nil {
-		return "", "", false, errors.New("broker: the URL must not contain credentials: use user and passwordFile")
+func (c *Config) settings() mqttclient.Settings {
+	return mqttclient.Settings{
+		Name: c.Name, Broker: c.Broker, Version: c.Version, ClientID: c.ClientID, User: c.User, Password: c.Password,
+		PasswordFile: c.PasswordFile, KeepAlive: c.KeepAlive,
+		TLS: tlsfile.Files{Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA},
 	}
-	if err != nil || u.Hostname() == "" || len(u.Path) > 1 ||
-		!slices.Contains([]string{"tcp", "mqtt", "ssl", "mqtts"}, u.Scheme) {
-		return "", "", false, fmt.Errorf("broker: %q: must be tcp://HOST:PORT, or ssl://HOST:PORT for TLS", c.Broker)
-	}
-	port := "1883"
-	if secure = u.Scheme == "ssl" || u.Scheme == "mqtts"; secure {
-		port = "8883"
-	}
-	return u.Hostname(), net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), secure, nil
 }
 
 func (c *Config) qos() byte {
@@ -144,12 +116,4 @@ func (c *Config) qos() byte {
 		return 1
 	}
 	return byte(*c.QoS)
-}
-
-// protocol returns the protocol level of a CONNECT packet.
-func (c *Config) protocol() byte {
-	if c.Version == "5" || c.Version == "5.0" {
-		return 5
-	}
-	return 4
 }

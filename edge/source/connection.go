@@ -1,56 +1,44 @@
 package source
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
-	"net"
-	"os"
 	"slices"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"sluice/edge/buffer"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/mqttclient"
 )
 
-const (
-	// responseTimeout limits dialling, the wait for CONNACK or PINGRESP, and each write. Mobile links take seconds.
-	responseTimeout = 20 * time.Second
-	// disconnectTimeout limits the last write, so that a dead link does not delay the gateway's stop.
-	disconnectTimeout = time.Second
-	// repliesMax holds a rebirth request for each node of a large site. One that does not fit is repeated later.
-	repliesMax = 1024
-)
+// repliesMax holds a rebirth request for each node of a large site. One that does not fit is repeated later.
+const repliesMax = 1024
 
 // connection is one connection of a source. One goroutine reads, and one writes.
 type connection struct {
 	*source
-	conn      net.Conn
-	reader    *bufio.Reader
-	keepAlive time.Duration
-	silence   time.Duration // how long a read may take
+	conn     *mqttclient.Conn
+	endpoint string
 
 	slots   chan struct{}   // one for each response that is not written yet, so sending to synced never blocks
 	synced  chan buffer.Tag // responses that are due: the packet's first byte above its packet id
 	owner   *buffer.Owner
 	scratch ingest.Scratch
+	written []uint16 // the writer's PUBACKs since its last PINGREQ
+	acks    acks     // guarded by mu
 
-	replies chan []byte                             // PUBLISH packets to write
+	replies chan []byte                             // packets to write
 	reply   func(topic string, payload []byte) bool // publish, allocated once
+	sent    atomic.Pointer[sentCommand]             // the last one with QoS 1
 }
 
 // connect runs one connection until it fails or ctx ends, and returns how long it was established.
 func (s *source) connect(ctx context.Context) (time.Duration, error) {
-	conn, err := s.dial(ctx)
+	conn, err := s.client.Connect(ctx, s.config.qos() > 0, inflightMax) // with QoS 0, a session would hold nothing
 	if err != nil {
 		return 0, err
 	}
@@ -58,11 +46,10 @@ func (s *source) connect(ctx context.Context) (time.Duration, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c := &connection{
-		source: s, conn: conn, keepAlive: s.config.KeepAlive, silence: responseTimeout,
+		source: s, conn: conn, endpoint: conn.Endpoint(), replies: make(chan []byte, repliesMax), reply: s.publish,
 		slots: make(chan struct{}, inflightMax), synced: make(chan buffer.Tag, inflightMax),
+		acks: acks{open: map[uint16]int{}},
 	}
-	c.replies, c.reply = make(chan []byte, repliesMax), c.publish
-	c.reader = bufio.NewReader(c)
 	c.owner = buffer.NewOwner(func(tags []buffer.Tag, err error) {
 		if err != nil {
 			fail(err)
@@ -73,10 +60,13 @@ func (s *source) connect(ctx context.Context) (time.Duration, error) {
 		}
 	})
 	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if err := c.handshake(); err != nil {
-		return 0, explain(err)
+	if err := c.subscribe(); err != nil {
+		return 0, mqttclient.Explain(err)
 	}
 	keep()
+	s.current.Store(c)
+	s.attach(c)
+	s.presence.Set(s.config.Name, protocol, true, "")
 	began := time.Now()
 	var writer sync.WaitGroup
 	writer.Go(func() {
@@ -84,80 +74,14 @@ func (s *source) connect(ctx context.Context) (time.Duration, error) {
 		_ = conn.Close() // ends the read
 	})
 	fail(c.readLoop(ctx))
-	_ = conn.SetWriteDeadline(time.Now().Add(disconnectTimeout))
+	s.current.Store(nil)
+	_ = conn.SetWriteDeadline(time.Now().Add(mqttclient.DisconnectTimeout))
 	writer.Wait()
-	return time.Since(began), explain(context.Cause(ctx))
+	return time.Since(began), mqttclient.Explain(context.Cause(ctx))
 }
 
-// explain replaces network errors, whose text has a port that changes with each connection.
-func explain(err error) error {
-	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
-		errors.Is(err, syscall.EPIPE):
-		return errors.New("the broker closed the connection; if this repeats, check that no other client has the " +
-			"same client id, and whether the port requires TLS")
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return errors.New("the broker does not respond")
-	}
-	return err
-}
-
-func (s *source) dial(ctx context.Context) (net.Conn, error) {
-	host, address, _, _ := s.config.address() // validated
-	dialer := &net.Dialer{Timeout: responseTimeout}
-	if s.tls == nil {
-		return dialer.DialContext(ctx, "tcp", address)
-	}
-	return (&tls.Dialer{NetDialer: dialer, Config: s.tls.Client(host)}).DialContext(ctx, "tcp", address)
-}
-
-// Read renews the deadline for each read, so neither a large message nor a wait for the buffer looks like silence.
-func (c *connection) Read(p []byte) (int, error) {
-	if err := c.conn.SetReadDeadline(time.Now().Add(c.silence)); err != nil {
-		return 0, err
-	}
-	return c.conn.Read(p)
-}
-
-func (c *connection) write(data []byte, timeout time.Duration) error {
-	if err := c.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	_, err := c.conn.Write(data)
-	return err
-}
-
-func (c *connection) handshake() error {
-	password, err := c.password()
-	if err != nil {
-		return err
-	}
-	request, err := connectPacket(&c.config, password)
-	if err != nil {
-		return err
-	}
-	if err := c.write(request, responseTimeout); err != nil {
-		return err
-	}
-	if first, err := c.reader.Peek(1); err == nil && first[0] != packets.Connack<<4 {
-		return errNotMQTT
-	}
-	p, err := readPacket(c.reader)
-	if err != nil {
-		return err
-	}
-	if len(p.body) >= 2 && p.body[1] != 0 { // a broker without MQTT 5 refuses in the older format
-		return refusal(p.body[1])
-	}
-	ack := packets.Packet{FixedHeader: p.header, ProtocolVersion: c.config.protocol()}
-	if ack.ConnackDecode(p.body) != nil {
-		return errNotMQTT
-	}
-	if seconds := ack.Properties.ServerKeepAlive; seconds > 0 {
-		c.keepAlive = time.Duration(seconds) * time.Second
-	}
-	c.silence = c.keepAlive + responseTimeout
-	removed, err := c.resume(ack.SessionPresent)
+func (c *connection) subscribe() error {
+	removed, err := c.resume(c.conn.Ack.SessionPresent)
 	if err != nil {
 		return err
 	}
@@ -173,7 +97,7 @@ func (c *connection) request(kind byte, filters []string) error {
 	if err != nil {
 		return err
 	}
-	return c.write(request, responseTimeout)
+	return c.conn.Send(request, mqttclient.ResponseTimeout)
 }
 
 func (c *connection) putNotes(notes []byte) error {
@@ -207,48 +131,34 @@ func (c *connection) resume(present bool) (removed []string, err error) {
 	return removed, c.changeLocked(opFilters, joinFilters(filters), c.putNotes)
 }
 
-// publish implements ingest.Input.Reply with QoS 0, which Sparkplug requires for commands.
-func (c *connection) publish(topic string, payload []byte) bool {
-	p := packets.Packet{
-		FixedHeader: packets.FixedHeader{Type: packets.Publish}, ProtocolVersion: c.config.protocol(),
-		TopicName: topic, Payload: payload,
-	}
-	var b bytes.Buffer
-	if p.PublishEncode(&b) != nil {
-		return false
-	}
-	select {
-	case c.replies <- b.Bytes():
-		return true
-	default:
-		return false
-	}
-}
-
 // writeLoop also runs while the reader waits for room in the buffer, so the broker keeps the connection.
 func (c *connection) writeLoop(ctx context.Context) error {
-	ping := time.NewTicker(c.keepAlive)
+	ping := time.NewTicker(c.conn.KeepAlive)
 	defer ping.Stop()
 	var out []byte
 	for {
+		due := false
 		select {
 		case tag := <-c.synced:
 			out = c.appendResponses(c.appendResponse(out[:0], tag))
 		case packet := <-c.replies:
 			out = append(out[:0], packet...)
 		case <-ping.C:
-			out = append(out[:0], packets.Pingreq<<4, 0)
+			out, due = out[:0], true
 		case <-ctx.Done():
-			return c.write(append(c.appendResponses(out[:0]), packets.Disconnect<<4, 0), disconnectTimeout)
+			out = append(c.appendResponses(out[:0]), packets.Disconnect<<4, 0)
+			return c.conn.Send(out, mqttclient.DisconnectTimeout)
 		}
-		if err := c.write(out, responseTimeout); err != nil {
+		if err := c.conn.Send(c.appendPing(out, due), mqttclient.ResponseTimeout); err != nil {
 			return err
 		}
 	}
 }
 
 func (c *connection) appendResponse(out []byte, tag buffer.Tag) []byte {
-	<-c.slots
+	if <-c.slots; tag>>20 == buffer.Tag(packets.Puback) {
+		c.written = append(c.written, uint16(tag))
+	}
 	return binary.BigEndian.AppendUint16(append(out, byte(tag>>16), 2), uint16(tag))
 }
 
@@ -262,11 +172,11 @@ func (c *connection) appendResponses(out []byte) []byte {
 
 func (c *connection) readLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
-		p, err := readPacket(c.reader)
+		p, err := c.conn.Next()
 		if err != nil {
 			return err
 		}
-		switch p.header.Type {
+		switch p.Header.Type {
 		case packets.Publish:
 			err = c.receive(ctx, p)
 		case packets.Pubrel: // of a session that another program began with QoS 2
@@ -277,11 +187,12 @@ func (c *connection) readLoop(ctx context.Context) error {
 			c.mu.Lock()
 			err = c.changeLocked(opFilters, joinFilters(c.config.Filters), c.putNotes)
 			c.mu.Unlock()
-		case packets.Disconnect:
-			err = fmt.Errorf("the broker ended the connection with reason code %#02x", append(p.body, 0)[0])
+		case packets.Puback:
+			err = c.commandAcked(p)
 		case packets.Pingresp:
+			c.pinged()
 		default:
-			err = errNotMQTT
+			err = mqttclient.ErrNotMQTT
 		}
 		if err != nil {
 			return err
@@ -290,10 +201,10 @@ func (c *connection) readLoop(ctx context.Context) error {
 	return nil
 }
 
-func (c *connection) subscribed(p incoming) error {
-	ack := packets.Packet{FixedHeader: p.header, ProtocolVersion: c.config.protocol()}
-	if ack.SubackDecode(p.body) != nil || len(ack.ReasonCodes) != len(c.config.Filters) {
-		return errNotMQTT
+func (c *connection) subscribed(p mqttclient.Packet) error {
+	ack := packets.Packet{FixedHeader: p.Header, ProtocolVersion: c.conn.Level}
+	if ack.SubackDecode(p.Body) != nil || len(ack.ReasonCodes) != len(c.config.Filters) {
+		return mqttclient.ErrNotMQTT
 	}
 	var refused, qos0 []string
 	for i, code := range ack.ReasonCodes {

@@ -45,7 +45,7 @@ type receipt struct {
 	hash uint64
 }
 
-// memory is what a source remembers across restarts. It changes only by notes.
+// memory is what a source remembers across restarts. It changes only by notes, except as acks describes.
 type memory struct {
 	recent    []receipt         // oldest first
 	topics    map[uint64]uint64 // the hash of each topic's last message

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"sluice/core/payload"
 	"sluice/edge/buffer"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/mqttclient"
 )
 
 // causeTooLarge is the cause in the gap record of a message that cannot be stored.
@@ -33,61 +35,72 @@ func (c *connection) skip(notes []byte) error {
 	return c.door.Buffer().Put(&buffer.Entry{Optional: notes, Owner: c.scratch.Entry.Owner, Tag: c.scratch.Entry.Tag})
 }
 
-func (c *connection) release(ctx context.Context, p incoming) error {
-	if len(p.body) < 2 {
-		return errNotMQTT
+func (c *connection) release(ctx context.Context, p mqttclient.Packet) error {
+	if len(p.Body) < 2 {
+		return mqttclient.ErrNotMQTT
 	}
-	if err := c.respondAfterSync(ctx, packets.Pubcomp, binary.BigEndian.Uint16(p.body)); err != nil {
+	if err := c.respondAfterSync(ctx, packets.Pubcomp, binary.BigEndian.Uint16(p.Body)); err != nil {
 		return err
 	}
 	return c.skip(nil)
 }
 
 // receive stores a message. While the buffer is full it waits, and the broker keeps the messages that follow.
-func (c *connection) receive(ctx context.Context, p incoming) error {
-	m := packets.Packet{FixedHeader: p.header, ProtocolVersion: c.config.protocol()}
-	if m.PublishDecode(p.body) != nil {
-		return errNotMQTT
+func (c *connection) receive(ctx context.Context, p mqttclient.Packet) error {
+	m := packets.Packet{FixedHeader: p.Header, ProtocolVersion: c.conn.Level}
+	if m.PublishDecode(p.Body) != nil {
+		return mqttclient.ErrNotMQTT
 	}
-	if c.scratch.Entry.Owner = nil; p.header.Qos > 0 {
-		response := [...]byte{1: packets.Puback, 2: packets.Pubrec}[p.header.Qos]
+	if c.scratch.Entry.Owner = nil; p.Header.Qos > 0 {
+		response := [...]byte{1: packets.Puback, 2: packets.Pubrec}[p.Header.Qos]
 		if err := c.respondAfterSync(ctx, response, m.PacketID); err != nil {
 			return err
 		}
 	}
 	in := ingest.Input{
-		Client: c.config.Name, Topic: m.TopicName, Payload: m.Payload, QoS: p.header.Qos, Retain: p.header.Retain,
+		Client: c.config.Name, Topic: m.TopicName, Payload: m.Payload, QoS: p.Header.Qos, Retain: p.Header.Retain,
 		Properties: userProperties(m.Properties.User), ContentType: m.Properties.ContentType, Time: time.Now(),
 		Delivered: true, // republishing it could form a loop with the broker
 		Reply:     c.reply,
 	}
 	tooLarge := c.door.Check(&in)
-	if p.header.Remaining > len(p.body) {
-		tooLarge = fmt.Errorf("%w: the MQTT packet has %d bytes", ingest.ErrTooLarge, p.header.Remaining)
+	if p.Header.Remaining > len(p.Body) {
+		tooLarge = fmt.Errorf("%w: the MQTT packet has %d bytes", ingest.ErrTooLarge, p.Header.Remaining)
 	}
 	for full := false; ; full = true { // at first, the message's lane may have reserved space
 		if err := c.door.Buffer().Room(ctx, full); err != nil {
 			return err
 		}
-		if err := c.store(&in, &m, tooLarge); !errors.Is(err, buffer.ErrFull) {
+		stored, err := c.store(&in, &m, tooLarge)
+		if stored && !in.Retain {
+			c.commands.Observe(c.config.Name, in.Topic, in.Payload)
+		}
+		if !errors.Is(err, buffer.ErrFull) {
 			return err
 		}
 	}
 }
 
-func (c *connection) store(in *ingest.Input, m *packets.Packet, tooLarge error) error {
+func (c *connection) store(in *ingest.Input, m *packets.Packet, tooLarge error) (stored bool, err error) {
 	r, topic := receipt{m.PacketID, hashOf(in.Topic, in.Payload)}, hashOf(in.Topic, nil)
 	c.mu.Lock()
-	defer c.mu.Unlock()
+	defer func() {
+		if err == nil && in.QoS == 1 {
+			c.acks.open[r.id]++
+		}
+		c.mu.Unlock()
+	}()
 	if m.FixedHeader.Dup && c.memory.has(r) {
 		c.status.Duplicates++
-		return c.skip(nil)
+		return false, c.skip(nil)
 	}
 	count, queue := &c.status.Stored, func(notes []byte) error {
 		in.Notes = notes
 		return c.door.Put(in, &c.scratch)
 	}
 	switch {
+	case bytes.Contains(in.Properties, c.mark):
+		count, queue = &c.status.Own, c.skip
 	case in.Retain && (c.config.SkipRetained || c.memory.topics[topic] == r.hash): // each subscription repeats them
 		count, queue = &c.status.Retained, c.skip
 	case tooLarge != nil: // MQTT cannot refuse it, and without a response it would block the session
@@ -101,9 +114,9 @@ func (c *connection) store(in *ingest.Input, m *packets.Packet, tooLarge error) 
 			return c.skip(notes)
 		}
 	}
-	err := c.changeLocked(opMessage, binary.BigEndian.AppendUint64(appendReceipt(nil, r), topic), queue)
+	err = c.changeLocked(opMessage, binary.BigEndian.AppendUint64(appendReceipt(nil, r), topic), queue)
 	if err == nil {
 		*count++
 	}
-	return err
+	return err == nil && count == &c.status.Stored, err
 }

@@ -2,8 +2,7 @@
 //
 // A source has a persistent session and acknowledges a message only after the buffer's sync, so the broker keeps every
 // QoS 1 message that the gateway does not have. The journal remembers the latest messages, so that one which the broker
-// sends again is stored once. Only Sparkplug rebirth requests are published to the broker, and nothing to the gateway's
-// own subscribers.
+// sends again is stored once. A source publishes commands to its broker, and nothing to the gateway's own subscribers.
 package source
 
 import (
@@ -13,12 +12,14 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"sluice/core/secret"
-	"sluice/core/tlsfile"
 	"sluice/core/wait"
+	"sluice/edge/command"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/mqttclient"
+	"sluice/edge/presence"
 )
 
 const (
@@ -39,6 +40,9 @@ type Options struct {
 	Gateway     string // its name, for default client ids
 	BudgetBytes int64  // of the buffer; 0 if it has none
 	Logger      *slog.Logger
+	// Commands and Presence are required if a source delivers commands.
+	Commands *command.Queue
+	Presence *presence.Tracker
 }
 
 // Sources are all sources of a gateway.
@@ -49,7 +53,13 @@ type source struct {
 	config Config
 	door   *ingest.Door
 	logger *slog.Logger
-	tls    *tlsfile.Source // nil without TLS
+	client *mqttclient.Client
+	mark   []byte // of the gateway's own messages
+
+	current  atomic.Pointer[connection] // nil while disconnected
+	commands *command.Queue             // nil unless the source delivers commands
+	presence *presence.Tracker          // likewise
+	link     *command.Link              // of the last connection
 
 	mu     sync.Mutex // held from a change of the memory until its note is queued
 	memory memory
@@ -72,6 +82,7 @@ type Status struct {
 	Duplicates   int64 `json:"duplicates"`
 	Retained     int64 `json:"retained_skipped"`
 	TooLarge     int64 `json:"too_large"`
+	Own          int64 `json:"own_skipped"` // the gateway had published them itself
 }
 
 // Open reads the sources' files and registers with the journal. Call it before the journal is replayed.
@@ -79,31 +90,23 @@ func Open(configs []Config, o Options) (*Sources, error) {
 	sources := &Sources{}
 	for i, c := range configs {
 		c.ClientID = cmp.Or(c.ClientID, "sluice-"+o.Gateway+"-"+c.Name)
-		c.KeepAlive = cmp.Or(c.KeepAlive, keepAliveDefault).Truncate(time.Second)
 		s := &source{config: c, door: o.Door, logger: o.Logger.With("source", c.Name), down: time.Now()}
 		s.status.Name, s.memory = c.Name, memory{topics: map[uint64]uint64{}, topicsMax: topicsMax}
 		if o.BudgetBytes > 0 {
 			s.memory.topicsMax = int(min(topicsMax, o.BudgetBytes/budgetShare/topicBytes/int64(len(configs))))
 		}
-		_, err := s.password()
-		if _, _, secure, _ := c.address(); secure && err == nil {
-			s.tls, err = tlsfile.Open(tlsfile.Files{Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA}, s.logger)
-		}
-		if err != nil {
+		var err error
+		if s.client, err = mqttclient.Open(c.settings(), s.logger); err != nil {
 			return nil, fmt.Errorf("mqttSources[%d]: %w", i, err)
+		}
+		if s.mark = mqttclient.Mark(o.Gateway); len(c.Commands) > 0 {
+			s.commands, s.presence = o.Commands, o.Presence
+			s.attach(&connection{source: s}) // it is never ready, and keeps clients from taking the source's name
 		}
 		sources.all = append(sources.all, s)
 	}
 	o.Journal.RegisterOptional(journalKind, ledger{sources})
 	return sources, nil
-}
-
-// password is read for each connection, so that a changed file needs no restart.
-func (s *source) password() (string, error) {
-	if s.config.PasswordFile == "" {
-		return s.config.Password, nil
-	}
-	return secret.ReadFile(s.config.PasswordFile)
 }
 
 // Run keeps the sources connected until ctx ends.
@@ -128,6 +131,7 @@ func (s *source) run(ctx context.Context) {
 		changed := s.status.Connected || s.status.Error != err.Error()
 		s.status.Connected, s.status.Error = false, err.Error()
 		s.mu.Unlock()
+		s.presence.Set(s.config.Name, protocol, false, err.Error())
 		if changed {
 			s.logger.Warn("not connected to the MQTT source; retrying", "broker", s.config.Broker, "error", err)
 		}
@@ -135,6 +139,34 @@ func (s *source) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// Publisher returns the function that publishes to the broker of the named source with QoS 0, or nil if there is no
+// such source. That function does not wait, and reports false if it cannot send the message now.
+func (s *Sources) Publisher(name string) func(topic string, payload []byte) bool {
+	if one := s.find(name); one != nil {
+		return one.publish
+	}
+	return nil
+}
+
+// Endpoint returns the resolved address of the named source's broker, or "" while it is disconnected.
+func (s *Sources) Endpoint(name string) string {
+	if one := s.find(name); one != nil {
+		if c := one.current.Load(); c != nil {
+			return c.endpoint
+		}
+	}
+	return ""
+}
+
+func (s *Sources) find(name string) *source {
+	for _, one := range s.all {
+		if one.config.Name == name {
+			return one
+		}
+	}
+	return nil
 }
 
 // Alarms returns the problems that need an operator.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"sluice/edge/internal/mqttclient"
 )
 
 func TestInvalidSettings(t *testing.T) {
@@ -16,6 +18,7 @@ func TestInvalidSettings(t *testing.T) {
 		"broker: the URL must not":  func(c *Config) { c.Broker = "tcp://user:secret@host" },
 		"filters: must list":        func(c *Config) { c.Filters = nil },
 		`filters[0]: "a/*": * is`:   func(c *Config) { c.Filters = []string{"a/*"} },
+		`commands[0]: filter "#/"`:  func(c *Config) { c.Commands = []string{"#/"} },
 		"qos: 2":                    func(c *Config) { c.QoS = new(2) },
 		`version: "3.1"`:            func(c *Config) { c.Version = "3.1" },
 		"user: is required":         func(c *Config) { c.Password = "p" },
@@ -61,8 +64,9 @@ func FuzzPacketsAndNotes(f *testing.F) {
 	f.Add([]byte("m\x04site0123456789abcdefgh"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_ = newSources().Apply(data)
-		if p, err := readPacket(bufio.NewReader(bytes.NewReader(data))); err == nil && len(p.body) > len(data) {
-			t.Fatalf("a body of %d bytes from %d", len(p.body), len(data))
+		p, err := mqttclient.ReadPacket(bufio.NewReader(bytes.NewReader(data)))
+		if err == nil && len(p.Body) > len(data) {
+			t.Fatalf("a body of %d bytes from %d", len(p.Body), len(data))
 		}
 	})
 }

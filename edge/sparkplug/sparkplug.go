@@ -20,6 +20,9 @@ import (
 type Config struct {
 	// Send a rebirth request to a Sparkplug B node after a sequence gap or an unknown alias.
 	RequestRebirth bool `yaml:"requestRebirth"`
+	// MQTT topic filter for the devices, `group/node` or `group/node/device`, whose metrics
+	// [commands may write](../devices/sparkplug.md#write-metrics), such as `plant/#`. It requires `commands.enabled`.
+	Writable string `yaml:"writable"`
 }
 
 // Options of New.
@@ -44,6 +47,7 @@ type Tracker struct {
 	bytes      int
 	clock      uint64    // counts messages, to order nodes by their last one whatever the system's clock does
 	warned     time.Time // when an eviction was last logged
+	writes     writes
 }
 
 // node is an edge node with its devices.
@@ -54,13 +58,15 @@ type node struct {
 	bytes   int
 	seen    uint64
 	faults  Faults
+	heard   bool                                    // since the gateway's start
+	reply   func(topic string, payload []byte) bool // of its last message; see ingest.Input.Reply
 }
 
 // New registers a tracker with the door and the journal. Call it before the journal is replayed.
 func New(c Config, o Options) *Tracker {
 	t := &Tracker{
 		config: c, door: o.Door, logger: o.Logger, metrics: newMeters(), nodesMax: nodesMax, bytesMax: bytesMax,
-		nodes: map[string]*node{},
+		nodes: map[string]*node{}, writes: newWrites(),
 	}
 	if o.BudgetBytes > 0 {
 		t.bytesMax = int(min(bytesMax, o.BudgetBytes/budgetShare))
@@ -90,6 +96,7 @@ func (t *Tracker) Track(in *ingest.Input, notes []byte) []byte {
 		notes = appendNote(notes, opSequence, n.id, "", []byte{seq})
 	}
 	t.count(n, outcome, in.Time)
+	t.followWrites(n, topic, in, outcome.Changed)
 	notes = t.makeRoom(notes)
 	if outcome.Rebirth && t.config.RequestRebirth && t.nodes[n.id] == n { // the rate limit needs the node's state
 		t.requestRebirth(topic, in)
@@ -141,12 +148,15 @@ func (t *Tracker) remove(n *node) {
 // requestRebirth publishes the command where the node's message came from: to its broker, or else to the gateway's
 // subscribers. It is not stored.
 func (t *Tracker) requestRebirth(topic sparkplug.Topic, from *ingest.Input) {
-	command := ingest.Input{Topic: topic.CommandTopic(), Payload: sparkplug.RebirthRequest(from.Time), Time: from.Time}
-	if from.Reply != nil {
-		if from.Reply(command.Topic, command.Payload) {
-			t.metrics.rebirths.Inc()
-		}
-	} else if t.door.Deliver(&command) == nil { // it fails only while the gateway stops
+	if t.send(from.Reply, topic.CommandTopic(), sparkplug.RebirthRequest(from.Time)) {
 		t.metrics.rebirths.Inc()
 	}
+}
+
+func (t *Tracker) send(reply func(string, []byte) bool, topic string, payload []byte) bool {
+	if reply != nil {
+		return reply(topic, payload)
+	}
+	// It fails only while the gateway stops.
+	return t.door.Deliver(&ingest.Input{Topic: topic, Payload: payload, Time: time.Now()}) == nil
 }

@@ -74,8 +74,11 @@ func (p *partial) Validate() error {
 	const local = "local"
 	c := conf.Copy(Config(*p))
 	c.AllowAnonymous = new(true)
-	if len(c.Modbus) > 0 { // writes require commands
+	if len(c.Modbus)+len(c.MQTTSources) > 0 || c.Sparkplug.Writable != "" { // writes require commands
 		c.Commands.Enabled = true
+	}
+	for i := 0; c.MQTTTargets == nil && i < len(c.Routing); i++ {
+		c.Routing[i].Publish = nil // only the gateway has its targets
 	}
 	for _, file := range []*string{&c.MQTT.TLS.Cert, &c.MQTT.TLS.Key, &c.Uplink.TLS.Key} {
 		*file = cmp.Or(*file, local)
