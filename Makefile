@@ -284,6 +284,9 @@ flink: bin/sluice ## Copy a topic exactly once with Flink, while the job fails a
 modbus: .data/python ## Compare Modbus TCP and RTU with mbpoll, against pymodbus (needs mbpoll and socat)
 	@.ci/test.sh -count=1 -run Pymodbus ./edge/modbus/ -python '$(CURDIR)/.data/python/bin/python'
 
+promql: ## Run Prometheus's PromQL test files on the history's storage
+	@exec bridge/internal/query/testdata/promqltest.sh
+
 spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
 	@exec loadtest/spark/run.sh
 

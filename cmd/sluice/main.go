@@ -102,8 +102,8 @@ func rootCommand() *cobra.Command {
 		dev.Command(), corecmd.Command(), edge.Command(), bridgecmd.Command(), connect.Command(),
 		setup.Command(), configcmd.Command(), profile.Command(),
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
-		readings.Command(), alert.Command(), user.Command(), token.Command(), acl.Command(), quota.Command(),
-		schema.Command(),
+		readings.Command(), readings.HistoryCommand(), alert.Command(), user.Command(), token.Command(),
+		acl.Command(), quota.Command(), schema.Command(),
 		device.Command(), command.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())

@@ -1,0 +1,210 @@
+package query
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/promql"
+)
+
+// Handlers returns the export and Prometheus's HTTP query API, by path. A final slash includes the paths below it.
+func (s *Server) Handlers() map[string]http.Handler {
+	return map[string]http.Handler{
+		// Readings or their aggregates, as a CSV or Parquet file. The header `Sluice-Missing` names what is lost.
+		// - select: Only devices that match this selector.
+		// - measure: Only this measure. Repeat the parameter for several.
+		// - from, to: A local date or time, an RFC 3339 time, or milliseconds since 1970. The end is not included.
+		// - timezone: Such as `Europe/Paris`. The default is the bridge's.
+		// - resolution: `raw` (the default), `minute`, `hour`, `day` or `month`.
+		// - format: `csv` (the default) or `parquet`.
+		// - lang: `fr` returns CSV for French spreadsheets.
+		"/api/v1/export": http.HandlerFunc(s.export),
+		// Prometheus's instant query, also by POST.
+		// - query: Required. A PromQL expression.
+		// - time, timeout, limit, lookback_delta: As in Prometheus.
+		"/api/v1/query": s.handle(s.instantQuery),
+		// Prometheus's range query, also by POST.
+		// - query, start, end, step: Required. As in Prometheus.
+		// - timeout, limit, lookback_delta: As in Prometheus.
+		"/api/v1/query_range": s.handle(s.rangeQuery),
+		// Prometheus's list of series, also by POST.
+		// - match[]: Required. A PromQL selector.
+		// - start, end, limit: As in Prometheus.
+		"/api/v1/series": s.handle(s.listSeries),
+		// Prometheus's list of label names, also by POST.
+		// - match[], start, end, limit: As in Prometheus.
+		"/api/v1/labels": s.handle(s.listLabels),
+		// Followed by `NAME/values`: Prometheus's list of the values of a label.
+		// - match[], start, end, limit: As in Prometheus.
+		"/api/v1/label/": s.handle(s.listValues),
+		// Prometheus's list of the types and units of metrics.
+		// - metric, limit: As in Prometheus.
+		"/api/v1/metadata": s.handle(s.metadata),
+		// An empty list, because readings have no exemplars.
+		"/api/v1/query_exemplars": constant([]struct{}{}),
+		// The version of the PromQL engine.
+		"/api/v1/status/buildinfo": constant(map[string]string{"application": "Sluice", "version": engineVersion}),
+	}
+}
+
+// engineVersion is the release of Prometheus that go.mod pins. Grafana chooses its requests by it.
+const engineVersion = "3.16.0"
+
+// badRequest is an error in a request's parameters.
+type badRequest struct{ error }
+
+func badParameter(name string, err error) error {
+	return badRequest{fmt.Errorf("invalid parameter %q: %w", name, err)}
+}
+
+// handle runs an endpoint on a snapshot of the history, within the limits.
+func (s *Server) handle(endpoint func(context.Context, *http.Request, *snapshot) (any, error)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.requests.Inc()
+		err := s.serve(w, r, endpoint)
+		if err == nil {
+			return
+		}
+		s.failures.Inc()
+		status, kind := http.StatusUnprocessableEntity, "execution"
+		if _, ok := errors.AsType[badRequest](err); ok {
+			status, kind = http.StatusBadRequest, "bad_data"
+		} else if _, ok := errors.AsType[promql.ErrQueryTimeout](err); ok || errors.Is(err, context.DeadlineExceeded) {
+			status, kind = http.StatusServiceUnavailable, "timeout"
+			err = fmt.Errorf("%w: %s, or raise query.timeout", err, narrowHint)
+		} else if _, ok := errors.AsType[promql.ErrTooManySamples](err); ok {
+			err = fmt.Errorf("%w: %s, or raise query.samples", err, narrowHint)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(map[string]string{"status": "error", "errorType": kind, "error": err.Error()})
+	})
+}
+
+const narrowHint = "select fewer devices, a shorter range or an aggregate such as MEASURE:hour:mean"
+
+// serve returns an error only if it has written nothing.
+func (s *Server) serve(
+	w http.ResponseWriter, r *http.Request, endpoint func(context.Context, *http.Request, *snapshot) (any, error),
+) error {
+	if r.Method != http.MethodGet && r.Method != http.MethodPost {
+		return badRequest{errors.New("the method must be GET or POST")}
+	}
+	if err := r.ParseForm(); err != nil {
+		return badRequest{err}
+	}
+	timeout, err := durationOf(r, "timeout", s.limits.Timeout)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), min(timeout, s.limits.Timeout))
+	defer cancel()
+	select {
+	case s.running <- struct{}{}:
+		defer func() { <-s.running }() // after the response, which holds the result in memory
+	case <-ctx.Done():
+		return fmt.Errorf("wait for %d other queries (query.concurrency): %w", cap(s.running), ctx.Err())
+	}
+	view, err := s.snapshot()
+	if err != nil {
+		return err
+	}
+	defer view.close()
+	data, err := endpoint(ctx, r, view)
+	if err == nil {
+		respond(w, data, view.warnings)
+	}
+	return err
+}
+
+func constant(data any) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respond(w, data, nil) })
+}
+
+// respond ignores write errors, which mean that the client has gone.
+func respond(to http.ResponseWriter, data any, warnings []string) {
+	to.Header().Set("Content-Type", "application/json")
+	w := bufio.NewWriterSize(to, 32<<10)
+	_, _ = w.WriteString(`{"status":"success","data":`)
+	if r, ok := data.(result); ok {
+		r.write(w)
+	} else {
+		writeJSON(w, data)
+	}
+	if len(warnings) > 0 {
+		_, _ = w.WriteString(`,"warnings":`)
+		writeJSON(w, warnings)
+	}
+	_, _ = w.WriteString("}\n")
+	_ = w.Flush()
+}
+
+func writeJSON(w *bufio.Writer, v any) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic("BUG: encode a query's response: " + err.Error())
+	}
+	_, _ = w.Write(text)
+}
+
+// maxSeconds keeps times in milliseconds, and their differences, far from overflowing. It is in the year 5138.
+const maxSeconds = 1e11
+
+// timeOf reads seconds since 1970, or an RFC 3339 time. Without a fallback the parameter is required.
+func timeOf(r *http.Request, name string, fallback time.Time) (time.Time, error) {
+	text := r.Form.Get(name)
+	if text == "" && !fallback.IsZero() {
+		return fallback, nil
+	}
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(seconds) {
+		return time.UnixMilli(int64(math.Round(max(-maxSeconds, min(seconds, maxSeconds)) * 1000))), nil
+	}
+	if t, err := time.Parse(time.RFC3339Nano, strings.ReplaceAll(text, " ", "+")); err == nil { // an unescaped plus
+		return t, nil
+	}
+	return time.Time{}, badParameter(name, fmt.Errorf("%q is neither seconds since 1970 nor an RFC 3339 time", text))
+}
+
+// durationOf reads seconds, or a duration such as 5m. Without a fallback the parameter is required.
+func durationOf(r *http.Request, name string, fallback time.Duration) (time.Duration, error) {
+	text := r.Form.Get(name)
+	if text == "" && fallback != 0 {
+		return fallback, nil
+	}
+	parsed, _ := model.ParseDuration(text) // 0 after an error
+	d := time.Duration(parsed)
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds > 0 && seconds < math.MaxInt64/1e9 {
+		d = time.Duration(seconds * float64(time.Second))
+	}
+	if d < time.Millisecond {
+		return 0, badParameter(name, fmt.Errorf("%q is not a positive duration, such as 30 or 5m", text))
+	}
+	return d, nil
+}
+
+// limitOf reads the parameter limit. It returns math.MaxInt if there is none.
+func limitOf(r *http.Request) (int, error) {
+	n, err := strconv.Atoi(cmp.Or(r.Form.Get("limit"), "0"))
+	if err != nil || n < 0 {
+		return 0, badParameter("limit", fmt.Errorf("%q is not a count", r.Form.Get("limit")))
+	}
+	return cmp.Or(n, math.MaxInt), nil
+}
+
+// truncate applies the parameter limit.
+func truncate[S ~[]E, E any](view *snapshot, all S, limit int) S {
+	if len(all) > limit {
+		view.warn("results truncated due to limit") // clients look for these words
+	}
+	return all[:min(len(all), limit)]
+}

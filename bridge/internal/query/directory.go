@@ -1,0 +1,160 @@
+package query
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"golang.org/x/text/unicode/norm"
+
+	"sluice/bridge/internal/archive"
+	"sluice/core/inventory"
+	"sluice/core/payload/decode"
+)
+
+// The labels of a device, and those that a series adds. Tags are labels too.
+const (
+	labelID          = "device_id"
+	labelDevice      = "device"
+	labelDisplayName = "display_name"
+	labelZone        = "zone"
+	labelPlace       = "place"
+	labelModel       = "model"
+
+	labelName    = "__name__"
+	labelMeasure = "measure" // if the name is its ASCII form
+	labelUnit    = "unit"
+	labelValue   = "value" // of text
+)
+
+var (
+	deviceLabels = []string{labelID, labelDevice, labelDisplayName, labelZone, labelPlace, labelModel}
+	seriesLabels = []string{labelName, labelMeasure, labelUnit, labelValue}
+)
+
+// device is a device with all those that were merged into it.
+type device struct {
+	id       string
+	ids      []string // under which its readings are stored
+	labels   labels.Labels
+	interval int64 // expected, in milliseconds; 0 if it is not set
+}
+
+// directory lists the devices that have a history. It is immutable.
+type directory struct {
+	all    []*device // sorted by id
+	byName []*device
+}
+
+func newDirectory(all []*device) *directory {
+	slices.SortFunc(all, func(a, b *device) int { return strings.Compare(a.id, b.id) })
+	d := &directory{all, slices.Clone(all)}
+	slices.SortStableFunc(d.byName, func(a, b *device) int {
+		return strings.Compare(a.labels.Get(labelDevice), b.labels.Get(labelDevice))
+	})
+	return d
+}
+
+// match returns the devices whose labels match, sorted by id.
+func (d *directory) match(matchers []*labels.Matcher) (found []*device) {
+	candidates := d.all
+	for _, m := range matchers {
+		index := map[string][]*device{labelID: d.all, labelDevice: d.byName}[m.Name]
+		if index == nil || m.Type != labels.MatchEqual {
+			continue
+		}
+		from := sort.Search(len(index), func(i int) bool { return index[i].labels.Get(m.Name) >= m.Value })
+		to := sort.Search(len(index), func(i int) bool { return index[i].labels.Get(m.Name) > m.Value })
+		candidates = index[from:to]
+	}
+	for _, one := range candidates {
+		if matches(one.labels, matchers) {
+			found = append(found, one)
+		}
+	}
+	return found
+}
+
+func matches(l labels.Labels, matchers []*labels.Matcher) bool {
+	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(l.Get(m.Name)) })
+}
+
+// directoryCache builds the directory when a request needs it.
+type directoryCache struct {
+	mu      sync.Mutex
+	current *directory
+	version archive.DevicesVersion
+	until   time.Time // it is used even if devices have appeared, so that a large city does not build it all the time
+}
+
+func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) *directory {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	version, began := catalog.DevicesVersion(mappings), time.Now()
+	if c.current != nil && (version == c.version || began.Before(c.until)) {
+		return c.current
+	}
+	registry, families := inventory.Of(mappings), map[string]*device{}
+	for d := range catalog.Devices(mappings) {
+		family := families[d.FamilyID]
+		if family == nil {
+			registered, _ := registry.Device(d.FamilyID)
+			family = &device{id: d.FamilyID, labels: labelsOf(&d, registered.Tags)}
+			family.interval = registered.IntervalSeconds * time.Second.Milliseconds()
+			families[d.FamilyID] = family
+		}
+		family.ids = append(family.ids, d.DeviceID)
+	}
+	c.current, c.version, c.until = newDirectory(slices.Collect(maps.Values(families))), version, time.Time{}
+	if took := time.Since(began); len(families) > 1000 {
+		c.until = began.Add(20 * took)
+	}
+	return c.current
+}
+
+func labelsOf(d *archive.DeviceRow, tags map[string]string) labels.Labels {
+	b := labels.NewBuilder(labels.EmptyLabels()) // it leaves out empty values
+	for i, value := range []string{d.FamilyID, d.Name, d.DisplayName, d.Zone, d.Place, d.Model} {
+		b.Set(deviceLabels[i], value)
+	}
+	for _, tag := range slices.Sorted(maps.Keys(tags)) {
+		name := strings.ReplaceAll(asciiName(tag), ":", "_")
+		for slices.Contains(deviceLabels, name) || slices.Contains(seriesLabels, name) ||
+			strings.HasPrefix(name, "__") || b.Get(name) != "" {
+			name = "tag_" + name
+		}
+		b.Set(name, tags[tag])
+	}
+	return b.Labels()
+}
+
+// asciiName returns a name that all clients accept. Letters lose their accents, other letters become their code points,
+// and the rest becomes underscores.
+func asciiName(name string) string {
+	plain := func(r rune) bool { return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || r == ':') }
+	if strings.ContainsFunc(name, func(r rune) bool { return r != '_' && !plain(r) }) {
+		var b strings.Builder
+		for _, r := range norm.NFKD.String(name) {
+			switch {
+			case plain(r):
+				b.WriteRune(r)
+			case unicode.IsLetter(r):
+				fmt.Fprintf(&b, "u%04x", r)
+			case !unicode.Is(unicode.Mn, r):
+				b.WriteByte('_')
+			}
+		}
+		name = b.String()
+	}
+	if name != "" && name[0] >= '0' && name[0] <= '9' {
+		return "_" + name
+	}
+	return cmp.Or(name, "_")
+}

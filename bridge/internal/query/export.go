@@ -1,0 +1,301 @@
+package query
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	_ "time/tzdata" // a container may have no time zones
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+)
+
+// missingHeader names the parts of an export's range that the history has lost or no longer keeps.
+const missingHeader = "Sluice-Missing"
+
+// exportRequest holds the parameters of an export.
+type exportRequest struct {
+	selector *inventory.Selector
+	measures []string // nil for all
+	from, to int64
+	raw      bool
+	calendar aggregate.Calendar // also has the time zone of a raw export
+	parquet  bool
+	french   bool
+}
+
+var exportParameters = []string{"select", "measure", "from", "to", "timezone", "resolution", "format", "lang"}
+
+func parseExport(q url.Values, now time.Time) (e exportRequest, err error) {
+	for name := range q {
+		if !slices.Contains(exportParameters, name) {
+			return e, fmt.Errorf("unknown parameter %q: use %s", name, strings.Join(exportParameters, ", "))
+		}
+	}
+	if e.measures = q["measure"]; q.Get("select") != "" {
+		if e.selector, err = inventory.ParseSelector(q.Get("select")); err != nil {
+			return e, err
+		}
+	}
+	if e.calendar.Zone, err = time.LoadLocation(cmp.Or(q.Get("timezone"), "Local")); err != nil {
+		return e, fmt.Errorf("timezone: %q is not a time zone, such as Europe/Paris or UTC", q.Get("timezone"))
+	}
+	resolution, format, lang := cmp.Or(q.Get("resolution"), "raw"), cmp.Or(q.Get("format"), "csv"), q.Get("lang")
+	step, known := steps[resolution]
+	e.calendar.Step, e.raw, e.parquet, e.french = step, resolution == "raw", format == "parquet", lang == "fr"
+	switch {
+	case !known && !e.raw:
+		return e, fmt.Errorf("resolution: %q must be raw, minute, hour, day or month", resolution)
+	case !e.parquet && format != "csv":
+		return e, fmt.Errorf("format: %q must be csv or parquet", format)
+	case !e.french && lang != "" && lang != "en":
+		return e, fmt.Errorf("lang: %q must be en or fr", lang)
+	}
+	if e.to, err = parseTime(q, "to", e.calendar.Zone, now.UnixMilli()+1); err != nil {
+		return e, err
+	}
+	if e.from, err = parseTime(q, "from", e.calendar.Zone, e.to-24*time.Hour.Milliseconds()); err != nil {
+		return e, err
+	}
+	if e.from >= e.to {
+		return e, errors.New("to: the end is not included, so it must be after the start")
+	}
+	return e, nil
+}
+
+// parseTime reads milliseconds since 1970, an RFC 3339 time, or a local month, date or time.
+func parseTime(q url.Values, name string, zone *time.Location, fallback int64) (int64, error) {
+	text := strings.TrimSpace(q.Get(name))
+	if text == "" {
+		return fallback, nil
+	}
+	const millisMin = 1e11 // a smaller number is seconds or a date without hyphens
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && (ms == 0 || ms >= millisMin && ms <= maxSeconds*1000) {
+		return ms, nil
+	}
+	if len(text) > len(time.DateOnly) { // a later space is an unescaped plus
+		text = text[:len(time.DateOnly)] + "T" + strings.ReplaceAll(text[len(time.DateOnly)+1:], " ", "+")
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return max(0, t.UnixMilli()), nil
+		}
+	}
+	for _, layout := range []string{time.DateOnly, "2006-01"} { // from noon, because a day may lack 00:00
+		if t, err := time.ParseInLocation(layout+" 15", text+" 12", zone); err == nil {
+			return max(0, aggregate.Calendar{Step: aggregate.Day, Zone: zone}.Start(t.UnixMilli())), nil
+		}
+	}
+	return 0, fmt.Errorf("%s: %q must be a date such as 2026-11-01, a local time such as 2026-11-01 06:00, "+
+		"an RFC 3339 time, or milliseconds since 1970", name, q.Get(name))
+}
+
+// export streams readings or aggregates. If it fails after it has begun, the response is cut off.
+func (s *Server) export(w http.ResponseWriter, r *http.Request) {
+	s.requests.Inc()
+	out := &exportWriter{to: w}
+	status, err := s.runExport(r, out)
+	if err == nil {
+		return
+	}
+	if s.failures.Inc(); out.begun {
+		s.logger.Warn("export failed", "parameters", r.URL.RawQuery, "error", err)
+		panic(http.ErrAbortHandler)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error()}) // the client may have gone
+}
+
+func (s *Server) runExport(r *http.Request, out *exportWriter) (status int, err error) {
+	if r.Method != http.MethodGet {
+		return http.StatusMethodNotAllowed, errors.New("the method must be GET")
+	}
+	parameters, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return http.StatusBadRequest, err
+	}
+	e, err := parseExport(parameters, time.Now())
+	if err != nil {
+		return http.StatusBadRequest, err
+	}
+	select {
+	case s.exporting <- struct{}{}:
+		defer func() { <-s.exporting }()
+	case <-time.After(s.limits.Timeout):
+		return http.StatusTooManyRequests,
+			fmt.Errorf("%d other exports are running (query.concurrency): try again later", cap(s.exporting))
+	}
+	view, err := s.snapshot()
+	if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	defer view.close()
+	devices, err := e.selectDevices(view, inventory.Of(s.mappings.Decoder()))
+	if err != nil {
+		return http.StatusBadRequest, err
+	}
+	out.request, out.view = &e, view
+	if !e.raw { // without devices, this only finds the known losses
+		notes, err := view.EachDevice(r.Context(), archive.PointQuery{Calendar: e.calendar, From: e.from, To: e.to}, nil)
+		if view.warnOf("these aggregates", notes); err != nil {
+			return http.StatusServiceUnavailable, err
+		}
+	}
+	buffered, write := bufio.NewWriterSize(out, 64<<10), e.writeAggregates
+	if e.raw {
+		write = e.writeReadings
+	}
+	if err = write(r.Context(), view, devices, buffered); err == nil {
+		err = cmp.Or(buffered.Flush(), out.finish())
+	}
+	return http.StatusServiceUnavailable, err
+}
+
+// selectDevices also checks the measures, so that a typing error does not give an empty file.
+func (e *exportRequest) selectDevices(view *snapshot, registry *inventory.Registry) (found []*device, err error) {
+	known := view.Measures()
+	for _, m := range e.measures {
+		if !slices.Contains(known, m) {
+			return nil, fmt.Errorf("measure: the history has no %q; it has %q", m, known[:min(len(known), 20)])
+		}
+	}
+	for _, d := range view.directory.all {
+		named := namesOf(d)
+		r := payload.Reading{DeviceID: d.id, Device: named.Device, Zone: named.Zone, Name: named.DisplayName}
+		if registry.Selects(e.selector, &r) {
+			found = append(found, d)
+		}
+	}
+	if len(found) == 0 && e.selector != nil {
+		return nil, errors.New("select: no device with a history matches; try the selector with `sluice device list`")
+	}
+	return found, nil
+}
+
+// exportWriter sends the header with the first bytes, so that it names the damage that was found until then.
+type exportWriter struct {
+	to      http.ResponseWriter
+	request *exportRequest
+	view    *snapshot
+	begun   bool
+}
+
+// losses returns how many losses the export has met.
+func (w *exportWriter) losses() int {
+	if w.request.raw {
+		w.view.warnOfLosses(w.request.from, w.request.to)
+	}
+	return len(w.view.warnings)
+}
+
+func (w *exportWriter) Write(b []byte) (int, error) {
+	if h := w.to.Header(); !w.begun {
+		w.begun = true
+		media, extension := "text/csv; charset=utf-8", "csv"
+		if w.request.parquet {
+			media, extension = "application/vnd.apache.parquet", "parquet"
+		}
+		date := time.UnixMilli(w.request.from).In(w.request.calendar.Zone).Format(time.DateOnly)
+		h.Set("Content-Type", media)
+		h.Set("Content-Disposition", `attachment; filename="history_`+date+"."+extension+`"`)
+		if n := w.losses(); n > 0 {
+			text := strconv.QuoteToASCII(strings.Join(w.view.warnings[:min(n, 5)], "; "))
+			h.Set(missingHeader, text[1:len(text)-1])
+		}
+	}
+	return w.to.Write(b)
+}
+
+// finish fails if the header has not named all losses.
+func (w *exportWriter) finish() error {
+	if named := len(w.view.warnings); w.losses() > named {
+		return errors.New(strings.Join(w.view.warnings[named:], "; "))
+	}
+	return nil
+}
+
+func (e *exportRequest) writeReadings(ctx context.Context, view *snapshot, devices []*device, to io.Writer) error {
+	byID, ids := map[string]*device{}, []string{}
+	for _, d := range devices {
+		for _, id := range d.ids {
+			byID[id], ids = d, append(ids, id)
+		}
+	}
+	table := newTable[readingRow](e, to)
+	for run, err := range view.Readings(ctx, e.measures, ids, e.from, e.to, nil) {
+		if err != nil {
+			return err
+		}
+		names := namesOf(byID[run.Device])
+		for i := range run.Len() {
+			if err := table.add(readingRowOf(names, run, i)); err != nil {
+				return err
+			}
+		}
+	}
+	return table.close()
+}
+
+func (e *exportRequest) writeAggregates(ctx context.Context, view *snapshot, devices []*device, to io.Writer) error {
+	byMeasure := map[string][]*device{}
+	for _, d := range devices {
+		for _, measure := range view.measuresOf(d) {
+			if e.measures == nil || slices.Contains(e.measures, measure) {
+				byMeasure[measure] = append(byMeasure[measure], d)
+			}
+		}
+	}
+	table := newTable[pointRow](e, to)
+	for _, measure := range slices.Sorted(maps.Keys(byMeasure)) {
+		if err := e.writeMeasure(ctx, view, measure, byMeasure[measure], table); err != nil {
+			return err
+		}
+	}
+	return table.close()
+}
+
+// writeMeasure writes each device in its current unit, and then in the earlier ones that cannot be converted to it.
+func (e *exportRequest) writeMeasure(
+	ctx context.Context, view *snapshot, measure string, devices []*device, table table[pointRow],
+) error {
+	converts := func(from, to string) bool { _, ok := aggregate.Convert(0, from, to); return ok }
+	for units := []string{""}; len(units) > 0; units = units[1:] {
+		q := archive.PointQuery{Measure: measure, Calendar: e.calendar, From: e.from, To: e.to, Unit: units[0]}
+		wanted := slices.DeleteFunc(slices.Clone(devices), func(d *device) bool {
+			s, _ := view.describe(&metric{measure: measure}, d)
+			return q.Unit != "" && converts(s.unit, q.Unit)
+		})
+		for _, d := range wanted {
+			q.Devices = append(q.Devices, d.ids)
+		}
+		notes, err := view.EachDevice(ctx, q, func(i int, points []aggregate.Point) (err error) {
+			for j := 0; j < len(points) && err == nil; j++ {
+				err = table.add(pointRowOf(namesOf(wanted[i]), measure, &points[j]))
+			}
+			return err
+		})
+		if view.warnOf("these aggregates", notes); err != nil {
+			return err
+		}
+		for _, unit := range notes.OtherUnits {
+			if q.Unit == "" && !slices.ContainsFunc(units[1:], func(u string) bool { return converts(u, unit) }) {
+				units = append(units, unit)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,325 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/model/value"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/sorted"
+	"sluice/core/payload"
+)
+
+const (
+	// batchSamples and batchSeries size a read: large enough that scans are efficient, and a few megabytes in memory.
+	batchSamples = 500_000
+	batchSeries  = 20_000
+	// textsMax keeps free text from becoming one series for each reading.
+	// Limit: Different texts of one device's measure that a PromQL query returns.
+	textsMax = 100
+)
+
+// lookbacks are the steps in which a loader searches for the readings before a range. Most series need only the first.
+var lookbacks = []time.Duration{15 * time.Minute, 3 * time.Hour, 10 * 24 * time.Hour, pacedLookback}
+
+type point struct {
+	time  int64
+	value float64
+}
+
+// loader reads the samples of one selector in [from, to). The engine goes through the series in order, so the loader
+// holds only one batch of them.
+type loader struct {
+	*snapshot
+	ctx      context.Context
+	from, to int64
+	instant  bool // the selector has no range
+
+	loaded *batch
+	points [][]point // of loaded
+	size   int       // of points
+}
+
+// batch is some series of one metric.
+type batch struct {
+	loader *loader
+	series []*series
+	// texts is nil for a batch of numbers. Otherwise it numbers the texts of each series, as the points' values.
+	texts []map[string]float64
+}
+
+// divide assigns the series, which are ordered by metric, to batches.
+func (l *loader) divide(all []*series) (batches []*batch) {
+	var b *batch
+	var samples int64
+	for _, s := range all {
+		if b == nil || b.series[0].metric != s.metric || samples >= batchSamples || len(b.series) >= batchSeries {
+			b, samples = &batch{loader: l}, 0
+			batches = append(batches, b)
+		}
+		every := max(cmp.Or(s.every, time.Minute.Milliseconds()), 100)
+		if s.function != nil {
+			start, end := aggregate.Calendar{Step: s.step}.Interval(0)
+			every = end - start
+		}
+		s.batch, s.index, b.series = b, len(b.series), append(b.series, s)
+		samples += paceGaps + max(0, min(l.to, s.to)-max(l.from, s.from))/every
+	}
+	return batches
+}
+
+// Iterator implements storage.Series.
+func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
+	l := s.batch.loader
+	if err := l.load(s.batch); err != nil {
+		return &iterator{Iterator: chunkenc.NewNopIterator(), err: err}
+	}
+	return newIterator(l.points[s.index])
+}
+
+func (l *loader) load(b *batch) error {
+	if l.loaded == b {
+		return nil
+	}
+	l.held -= l.size
+	l.loaded, l.points, l.size = nil, make([][]point, len(b.series)), 0
+	read := l.loadReadings
+	if b.series[0].function != nil {
+		read = l.loadAggregates
+	}
+	if err := read(b); err != nil {
+		return err
+	}
+	l.loaded = b
+	return nil
+}
+
+// start is the loader's, unless the batch's series begin later.
+func (b *batch) start() int64 {
+	return max(b.loader.from, slices.MinFunc(b.series, func(a, b *series) int { return cmp.Compare(a.from, b.from) }).from)
+}
+
+// charge counts samples against the query's limit.
+func (l *loader) charge(n int) error {
+	if l.size, l.held = l.size+n, l.held+n; l.held > l.samplesMax {
+		return promql.ErrTooManySamples("loading the series")
+	}
+	return nil
+}
+
+func (l *loader) loadReadings(b *batch) error {
+	paced := l.instant && l.paced
+	from, to, wanted := l.from, l.to, b.series
+	for _, lookback := range lookbacks {
+		if paced {
+			from = l.from - lookback.Milliseconds()
+		}
+		if err := l.read(b, wanted, from, to); err != nil {
+			return err
+		}
+		to, wanted = from, slices.DeleteFunc(slices.Clone(wanted), func(s *series) bool {
+			before := l.pointsUntil(s, l.from)
+			return !paced || s.from >= from || before > paceGaps || before == 0 && lookback.Milliseconds() >= s.holdMax()
+		})
+		if len(wanted) == 0 {
+			break
+		}
+	}
+	l.warnOfLosses(b.start(), l.to)
+	for i, s := range b.series {
+		if l.points[i] = inOrder(l.points[i]); paced {
+			l.points[i] = s.withMarkers(l.points[i])
+		}
+	}
+	return nil
+}
+
+func (l *loader) pointsUntil(s *series, until int64) (n int) {
+	for _, p := range l.points[s.index] {
+		if p.time <= until {
+			n++
+		}
+	}
+	return n
+}
+
+// inOrder sorts points. Of several in one millisecond it keeps the last, because a series has one value at a time.
+func inOrder(points []point) []point {
+	if byTime := func(a, b point) int { return cmp.Compare(a.time, b.time) }; !slices.IsSortedFunc(points, byTime) {
+		slices.SortStableFunc(points, byTime)
+	}
+	out := points[:0]
+	for i, p := range points {
+		if i+1 == len(points) || points[i+1].time != p.time {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// read appends the readings in [from, to) to the points of some series of a batch.
+func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
+	byID := make(map[string]*series, len(wanted))
+	for _, s := range wanted {
+		for _, id := range s.device.ids {
+			byID[id] = s
+		}
+	}
+	columns := []int{sorted.ColValue, sorted.ColBoolean, sorted.ColText, sorted.ColUnit, sorted.ColQuality}
+	ids := slices.Collect(maps.Keys(byID))
+	for run, err := range l.Readings(l.ctx, []string{wanted[0].measure}, ids, from, to, columns) {
+		if err == nil {
+			err = l.charge(run.Len())
+		}
+		if err != nil {
+			return err
+		}
+		s := byID[run.Device]
+		points := slices.Grow(l.points[s.index], run.Len())
+		for i, micros := range run.Times {
+			if !run.Has(sorted.ColQuality, i) || !(&payload.Reading{Quality: run.Text(sorted.ColQuality, i)}).IsBad() {
+				points = append(points, point{micros / 1000, l.valueOf(b, s, run, i)})
+			}
+		}
+		l.points[s.index] = points
+	}
+	return nil
+}
+
+// valueOf returns a staleness marker for a reading that does not fit the series.
+func (l *loader) valueOf(b *batch, s *series, run *sorted.Run, i int) float64 {
+	v, numeric := run.Number(i)
+	switch {
+	case numeric != (b.texts == nil):
+		return stale
+	case numeric:
+		unit := run.Text(sorted.ColUnit, i)
+		if unit == s.unit {
+			return v
+		}
+		if v, ok := aggregate.Convert(v, unit, s.unit); ok {
+			return v
+		}
+		l.warnOfUnit(s.measure, unit)
+		return stale
+	}
+	text, known := run.Text(sorted.ColText, i), b.texts[s.index]
+	if _, ok := known[text]; !ok && len(known) == textsMax {
+		l.warn("%s has more than %d different texts, and the others are left out; the export has them", s.measure, textsMax)
+		return stale
+	} else if !ok {
+		known[text] = float64(len(known))
+	}
+	return known[text]
+}
+
+func (l *loader) warnOfUnit(measure, unit string) {
+	l.warn("readings of %s in %s are left out, because its unit has changed; the export has them", measure, unit)
+}
+
+// loadTexts returns a series for each selected text of each of some series. It is 1 while that text is the value.
+func (l *loader) loadTexts(all []*series, selected *selection) (out []storage.Series, err error) {
+	for _, b := range l.divide(all) {
+		for range b.series {
+			b.texts = append(b.texts, map[string]float64{})
+		}
+		if err := l.load(b); err != nil {
+			return nil, err
+		}
+		l.size = 0 // the samples stay in memory
+		for i, s := range b.series {
+			byText, previous := make([][]point, len(b.texts[i])), -1
+			for _, p := range l.points[i] {
+				current := -1
+				if !value.IsStaleNaN(p.value) {
+					current = int(p.value)
+					byText[current] = append(byText[current], point{p.time, 1})
+				}
+				if previous >= 0 && previous != current {
+					byText[previous] = append(byText[previous], point{p.time, stale})
+				}
+				previous = current
+			}
+			for _, text := range slices.Sorted(maps.Keys(b.texts[i])) {
+				if points := byText[int(b.texts[i][text])]; text != "" && selected.acceptsText(text) {
+					out = append(out, &storage.SeriesEntry{
+						Lset:             s.labelsWith(text),
+						SampleIteratorFn: func(chunkenc.Iterator) chunkenc.Iterator { return newIterator(points) },
+					})
+				}
+			}
+		}
+	}
+	return out, nil
+}
+
+// loadAggregates gives each interval a sample at its start, which holds until its end.
+func (l *loader) loadAggregates(b *batch) error {
+	m := b.series[0].metric
+	calendar := aggregate.Calendar{Step: m.step, Zone: time.Local}
+	q := archive.PointQuery{Measure: m.measure, Calendar: calendar, From: min(b.start(), l.to-1), To: l.to}
+	for _, s := range b.series {
+		q.Devices = append(q.Devices, s.device.ids)
+	}
+	notes, err := l.EachDevice(l.ctx, q, func(i int, all []aggregate.Point) error {
+		points := make([]point, 0, len(all)+1)
+		for j := range all {
+			p := &all[j]
+			v, ok := m.function(p)
+			if !ok {
+				v = stale
+			}
+			points = append(points, point{p.Start, v})
+			if _, end := calendar.Interval(p.Start); j+1 == len(all) || all[j+1].Start != end {
+				points = append(points, point{end, stale})
+			}
+		}
+		l.points[i] = points
+		return l.charge(len(points))
+	})
+	for _, unit := range notes.OtherUnits {
+		l.warnOfUnit(m.measure, unit)
+	}
+	l.warnOf("these aggregates", notes)
+	return err
+}
+
+// iterator implements chunkenc.Iterator. The embedded one has the methods for histograms.
+type iterator struct {
+	chunkenc.Iterator
+	points []point
+	next   int
+	err    error
+}
+
+func newIterator(points []point) *iterator {
+	return &iterator{Iterator: chunkenc.NewNopIterator(), points: points}
+}
+
+func (it *iterator) Next() chunkenc.ValueType {
+	if it.next = min(it.next, len(it.points)) + 1; it.next > len(it.points) {
+		return chunkenc.ValNone
+	}
+	return chunkenc.ValFloat
+}
+
+func (it *iterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // the signature is Prometheus's
+	from := min(max(it.next-1, 0), len(it.points))
+	skipped, _ := slices.BinarySearchFunc(it.points[from:], t, func(p point, t int64) int { return cmp.Compare(p.time, t) })
+	it.next = from + skipped
+	return it.Next()
+}
+
+func (it *iterator) At() (int64, float64) {
+	return it.points[it.next-1].time, it.points[it.next-1].value
+}
+func (it *iterator) AtT() int64 { return it.points[it.next-1].time }
+func (it *iterator) Err() error { return it.err }

@@ -1,0 +1,84 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/model/value"
+
+	"sluice/bridge/internal/aggregate"
+)
+
+// Prometheus forgets a value after five minutes, which suits no hourly sensor. So the engine gets a lookback that no
+// series needs, and each series gets a staleness marker where it has fallen silent.
+const (
+	// pacedLookback covers silentTimes readings of a monthly meter.
+	pacedLookback = 160 * 24 * time.Hour
+	holdMin       = 5 * 60_000
+	// silentTimes is how many readings must be missing, as on the dashboard.
+	silentTimes = 5
+	// paceGaps is how many of the gaps before a reading show whether the series is periodic.
+	paceGaps = 8
+)
+
+var stale = math.Float64frombits(value.StaleNaN)
+
+// holdMax is the longest time for which a value of the series holds.
+func (s *series) holdMax() int64 {
+	return min(max(aggregate.Gauge.Reach(), s.holdByPace(s.every)), pacedLookback.Milliseconds())
+}
+
+func (s *series) holdByPace(every int64) int64 {
+	return max(holdMin, silentTimes*max(every, s.every, s.device.interval)+s.held)
+}
+
+// holdOf returns how long the last of some points holds. A series that is not periodic reports on change.
+func (s *series) holdOf(points []point) int64 {
+	if every := periodOf(points); s.device.interval > 0 || every > 0 && !s.state {
+		return min(s.holdByPace(every), s.holdMax())
+	}
+	return s.holdMax()
+}
+
+// periodOf returns the time between the last points if it is regular, apart from jitter and a few lost readings, or 0.
+func periodOf(points []point) int64 {
+	points = points[max(0, len(points)-paceGaps-1):]
+	gaps := make([]int64, 0, paceGaps)
+	for i := 1; i < len(points); i++ {
+		gaps = append(gaps, points[i].time-points[i-1].time)
+	}
+	if len(gaps) < 3 {
+		return 0
+	}
+	slices.Sort(gaps)
+	median, usual := gaps[len(gaps)/2], 0
+	for _, gap := range gaps {
+		if max(gap-median, median-gap) <= max(median/10, 500) {
+			usual++
+		}
+	}
+	if usual*4 < len(gaps)*3 || gaps[len(gaps)-1] > silentTimes*median {
+		return 0
+	}
+	return median
+}
+
+// withMarkers returns the points with a staleness marker in each silence, also after the last one.
+func (s *series) withMarkers(points []point) []point {
+	out := make([]point, 0, len(points)+1)
+	for i, p := range points {
+		out = append(out, p)
+		gap := int64(math.MaxInt64)
+		if i+1 < len(points) {
+			gap = points[i+1].time - p.time
+		}
+		if gap <= holdMin {
+			continue
+		}
+		if hold := s.holdOf(points[:i+1]); gap > hold {
+			out = append(out, point{p.time + hold, stale})
+		}
+	}
+	return out
+}
