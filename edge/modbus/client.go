@@ -19,6 +19,7 @@ const (
 	writeRegister  = 6
 	writeCoils     = 15
 	writeRegisters = 16
+	maskRegister   = 22
 	exceptionFlag  = 0x80
 )
 
@@ -39,13 +40,14 @@ type exception byte
 
 // Exceptions that are handled differently from the others.
 const (
-	illegalAddress exception = 2
-	illegalValue   exception = 3
-	deviceFailure  exception = 4
-	acknowledged   exception = 5
-	deviceBusy     exception = 6
-	noPath         exception = 10
-	noTarget       exception = 11
+	illegalFunction exception = 1
+	illegalAddress  exception = 2
+	illegalValue    exception = 3
+	deviceFailure   exception = 4
+	acknowledged    exception = 5
+	deviceBusy      exception = 6
+	noPath          exception = 10
+	noTarget        exception = 11
 )
 
 func (e exception) Error() string {
@@ -159,7 +161,11 @@ func (c *client) write(ctx context.Context, unit byte, request []byte) (sent boo
 	if c.link != nil && !c.endpoint.serial && c.drain(time.Now()) != nil {
 		c.close() // the request must not go into a connection that the device has closed
 	}
-	_, sent, err = c.exchange(ctx, unit, request, request[:5], 5)
+	response := request[:5]
+	if request[0] == maskRegister {
+		response = request
+	}
+	_, sent, err = c.exchange(ctx, unit, request, response, len(response))
 	return sent, err
 }
 

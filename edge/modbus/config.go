@@ -61,12 +61,14 @@ type Unit struct {
 	Name string `yaml:"name"`
 	// Unit id (slave address): 1 to 247 with RTU, 0 to 255 with TCP. If empty, 1.
 	ID *int `yaml:"id"`
-	// File of the [register map](register-maps.md), in CSV or YAML. It is read at the start.
+	// File of the [register map](register-maps.md), in CSV or YAML. It is reloaded when it changes.
 	Map string `yaml:"map"`
 	// Zone of the unit's readings: an area by which the dashboard and alerts group devices.
 	Zone string `yaml:"zone"`
 	// Poll interval, from 100ms to 24h. 0 means 10s.
 	Interval time.Duration `yaml:"interval"`
+	// Poll at multiples of the interval in UTC, such as at each quarter of an hour.
+	Align bool `yaml:"align"`
 	// Byte order of the values for which the register map sets none: `ABCD` (the default), `CDAB`, `BADC` or `DCBA`.
 	Order string `yaml:"order"`
 

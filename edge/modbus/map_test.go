@@ -62,6 +62,15 @@ func TestValues(t *testing.T) {
 		{"type: int16, noValue: -32768", "8000", errNoValue.Error()},
 		{"type: float32, noValue: -9999", "c61c3c00", errNoValue.Error()},
 		{"type: float32", "7fc00000", errNotFinite.Error()},
+		{"type: bcd16", "0912", "912"},
+		{"type: bcd32, order: CDAB, scale: 0.01", "56781234", "123456.78"},
+		{"type: bcd16, bit: 8, bits: 8", "59ff", "59"},
+		{"type: bcd16", "00a0", errNotBCD.Error()},
+		{"type: sunssf", "8000", errNoValue.Error()},
+		{"type: int16, states: '-1 = tripped; 0x10=running;'", "ffff", "tripped"},
+		{"states: 16=running", "0010", "running"},
+		{"bit: 1, states: 0=shut;1=open", "0002", "open"},
+		{"bit: 0, bits: 4, states: 0=off", "0007", "7"},
 	} {
 		p := pointOf(t, c.fields)
 		data, _ := hex.DecodeString(c.registers)
@@ -133,6 +142,10 @@ func TestInvalidMaps(t *testing.T) {
 		"points:\n- {name: [a]}":             "line 2: a point of the register map must be a YAML mapping",
 		"points: []\norder: CDAB":            `the file must have a single top-level key, "points"`,
 		"name;table;address\na;input;30.001": `line 2: address: "30.001": ambiguous`,
+
+		header + "a,input,0,,b\nb,input,1":             `line 2: scale: "b": must be a number, or the name`,
+		"name,table,address,states\na,input,0,0=a 1=b": `line 2: states: "0=a 1=b": must name each number once`,
+		"name,table,address,interval\na,input,0,5":     `line 2: interval: "5": must be a duration`,
 	} {
 		if _, err := parseMap([]byte(file), strings.HasPrefix(file, "points"), ""); err == nil ||
 			!strings.HasPrefix(err.Error(), want) {

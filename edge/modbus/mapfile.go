@@ -34,7 +34,7 @@ const (
 // fields are those of a point.
 var fields = []string{
 	"name", "table", "address", "type", "order", "scale", "offset", "unit", "bit", "bits", "length", "noValue",
-	"writable", "min", "max", "description",
+	"writable", "min", "max", "states", "interval", "description",
 }
 
 // synonyms are further titles of CSV columns, with lower-case letters only.
@@ -50,6 +50,7 @@ type row struct {
 	cells map[string]string // by field; empty ones are left out
 	// semicolons is set if the file comes from a locale in which a point may group thousands.
 	semicolons bool
+	factors    map[string]bool // the names of the map's scale factors
 }
 
 // registerMap is a parsed file.
@@ -94,9 +95,15 @@ func parseMap(data []byte, isYAML bool, defaultOrder string) (m registerMap, err
 	if len(rows) == 0 || len(rows) > pointsMax {
 		return m, fmt.Errorf("the register map has %d points: it must have 1 to %d", len(rows), pointsMax)
 	}
-	lines := map[string]int{}
+	lines, factors := map[string]int{}, map[string]bool{}
+	for _, r := range rows {
+		if types[letters(r.cells["type"])].kind == exponent && r.cells["name"] != "" {
+			factors[r.cells["name"]] = true
+		}
+	}
 	var problems []error
 	for _, r := range rows {
+		r.factors = factors
 		p, err := r.point(defaultOrder)
 		if err != nil {
 			problems = append(problems, fmt.Errorf("line %d: %w", r.line, err))

@@ -11,6 +11,7 @@ type block struct {
 	table          table
 	address, count int
 	points         []*point // by address
+	pairEnd        int      // the largest of its points
 
 	// Set while the unit ignores this request but responds to others.
 	failures int
@@ -32,7 +33,7 @@ func (b *block) fail(err error, interval time.Duration) {
 }
 
 // plan merges points into few requests. A request never splits a point, and spans at most gap unmapped addresses in a
-// row.
+// row, except between a point and its scale factor, which the unit may change together.
 func plan(points []*point, gap, registers int) (blocks []block) {
 	byAddress := func(a, b *point) int { return cmp.Or(cmp.Compare(a.table, b.table), a.address-b.address) }
 	for _, p := range slices.SortedStableFunc(slices.Values(points), byAddress) {
@@ -40,17 +41,24 @@ func plan(points []*point, gap, registers int) (blocks []block) {
 		if p.table.bits() {
 			limit = min(bitsMax, registers*16)
 		}
-		if n := len(blocks); n > 0 {
-			b := &blocks[n-1]
-			if b.table == p.table && p.address <= b.address+b.count+gap && p.end()-b.address <= limit {
-				b.count, b.points = max(b.count, p.end()-b.address), append(b.points, p)
-				continue
-			}
+		if n := len(blocks); n == 0 || !blocks[n-1].takes(p, gap, limit) {
+			blocks = append(blocks, block{table: p.table, address: p.address})
 		}
-		blocks = append(blocks, block{table: p.table, address: p.address, count: p.count, points: []*point{p}})
+		b := &blocks[len(blocks)-1]
+		b.count, b.points, b.pairEnd = max(b.count, p.end()-b.address), append(b.points, p), max(b.pairEnd, p.pairEnd)
 	}
 	return blocks
 }
+
+func (b block) takes(p *point, gap, limit int) bool {
+	if p.address < b.pairEnd {
+		return b.table == p.table && p.end()-b.address <= limit
+	}
+	return b.table == p.table && p.address <= b.address+b.count+gap && max(p.end(), p.pairEnd)-b.address <= limit
+}
+
+// interval returns that of all its points.
+func (b block) interval() time.Duration { return b.points[0].interval }
 
 // split divides a block that the unit has rejected, so that one wrong address does not spoil its neighbours. It returns
 // nil if all its points have the same addresses.

@@ -1,12 +1,15 @@
 package modbus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -34,6 +37,8 @@ const (
 	signed
 	float
 	text
+	bcd      // one decimal digit in each four bits
+	exponent // SunSpec's scale factor: a signed power of ten by which other points are multiplied
 )
 
 // order is a byte order, relative to big-endian (ABCD).
@@ -73,6 +78,12 @@ type point struct {
 	noValue        *uint64 // the raw bits that mean that the unit has no value
 	writable       bool
 	min, max       float64 // of written values
+
+	states     map[string]string // names by numeral
+	interval   time.Duration     // 0 until newUnit has applied the unit's
+	factorName string
+	factor     *point // the exponent that factorName refers to
+	pairEnd    int    // the end of its exponent, or of that exponent's last point
 }
 
 func (p *point) end() int { return p.address + p.count }
@@ -84,13 +95,14 @@ var (
 		"it returned the placeholder for a missing value (noValue in the register map)")
 	errNotFinite = errors.New("the value is not a number or is out of range: " +
 		"check the point's data type (type) and byte order (order) in the register map")
+	errNotBCD = errors.New("the value is not binary-coded decimal: check the point's address and type")
 )
 
 // decode returns the point's value from the data of a read that began at the address first.
 func (p *point) decode(data []byte, first int) (payload.Value, error) {
 	at := p.address - first
 	if p.table.bits() {
-		return payload.Bool(data[at/8]>>(at%8)&1 == 1), nil
+		return p.named(payload.Bool(data[at/8]>>(at%8)&1 == 1)), nil
 	}
 	data = p.order.apply(data[2*at : 2*(at+p.count)])
 	if p.kind == text {
@@ -105,6 +117,12 @@ func (p *point) decode(data []byte, first int) (payload.Value, error) {
 		return payload.Value{}, errNoValue
 	}
 	v := p.interpret(raw)
+	if p.kind == bcd {
+		n, err := strconv.ParseUint(strconv.FormatUint(p.field(raw), 16), 10, 64)
+		if v = payload.Uint(n); err != nil {
+			return payload.Value{}, errNotBCD
+		}
+	}
 	f, _ := v.Float()
 	if p.scaled() {
 		// 15 digits remove the error of binary fractions: 3 × 0.1 is 0.3, not 0.30000000000000004.
@@ -115,7 +133,30 @@ func (p *point) decode(data []byte, first int) (payload.Value, error) {
 	if !(math.Abs(f) <= payload.NumberMax) {
 		return payload.Value{}, errNotFinite
 	}
-	return v, nil
+	return p.named(v), nil
+}
+
+// named returns the state that v stands for. A number without a name is text too, so that a series has one type.
+func (p *point) named(v payload.Value) payload.Value {
+	if p.states == nil {
+		return v
+	}
+	return payload.String(cmp.Or(p.states[v.Numeral()], v.Numeral()))
+}
+
+// exponentMax is SunSpec's limit of a scale factor.
+const exponentMax = 10
+
+// powerOf returns the multiplier that a sample of an exponent stands for.
+func powerOf(s Sample) (float64, error) {
+	f, _ := s.Value.Float()
+	switch {
+	case s.Err != nil:
+		return 0, fmt.Errorf("scale factor %s: %w", s.Name, s.Err)
+	case math.Abs(f) > exponentMax:
+		return 0, fmt.Errorf("scale factor %s: %v is not from -10 to 10: check its address", s.Name, f)
+	}
+	return math.Pow10(int(f)), nil
 }
 
 // round rounds f to 15 significant digits of itself or of a larger magnitude, such as that of a sum's terms.
@@ -128,15 +169,18 @@ func round(f, magnitude float64) float64 {
 	return rounded
 }
 
+// width returns the number of bits of the point's value.
+func (p *point) width() int { return cmp.Or(p.bits, 16*p.count) }
+
+// field returns the point's bits of its registers.
+func (p *point) field(raw uint64) uint64 { return raw >> p.bit & (1<<p.width() - 1) }
+
 func (p *point) interpret(raw uint64) payload.Value {
-	width := 16 * p.count
-	if p.bits > 0 {
-		raw, width = raw>>p.bit&(1<<p.bits-1), p.bits
-	}
+	raw, width := p.field(raw), p.width()
 	switch {
 	case p.kind == boolean:
 		return payload.Bool(raw != 0)
-	case p.kind == signed:
+	case p.kind == signed || p.kind == exponent:
 		return payload.Int(int64(raw<<(64-width)) >> (64 - width))
 	case p.kind == float && width == 32:
 		return payload.Float32(math.Float32frombits(uint32(raw)))
@@ -147,8 +191,7 @@ func (p *point) interpret(raw uint64) payload.Value {
 }
 
 // rawOf returns the bits that represent an unscaled number, or false if the point's type cannot hold it.
-func (p *point) rawOf(v payload.Value) (uint64, bool) {
-	width := 16 * p.count
+func (p *point) rawOf(v payload.Value, width int) (uint64, bool) {
 	f, _ := v.Float()
 	numeral := v.Numeral()
 	if v.Kind() == payload.Number {
@@ -159,7 +202,10 @@ func (p *point) rawOf(v payload.Value) (uint64, bool) {
 		return uint64(math.Float32bits(float32(f))), math.Abs(f) <= math.MaxFloat32
 	case p.kind == float:
 		return math.Float64bits(f), !math.IsInf(f, 0)
-	case p.kind == signed:
+	case p.kind == bcd:
+		n, err := strconv.ParseUint(numeral, 16, width)
+		return n, err == nil
+	case p.kind == signed || p.kind == exponent:
 		n, err := strconv.ParseInt(numeral, 10, width)
 		return uint64(n) & (1<<width - 1), err == nil
 	}
@@ -169,8 +215,11 @@ func (p *point) rawOf(v payload.Value) (uint64, bool) {
 
 // encode returns the register contents that make the point read as v. For a coil, that is one register of 0 or 1.
 func (p *point) encode(v payload.Value) ([]byte, error) {
+	v, err := p.unnamed(v)
 	f, _ := v.Float()
 	switch {
+	case err != nil:
+		return nil, err
 	case p.kind == boolean && f != 0 && f != 1:
 		return nil, fmt.Errorf("%v is not true or false", v)
 	case p.kind != boolean && v.Kind() == payload.Boolean:
@@ -188,15 +237,38 @@ func (p *point) encode(v payload.Value) ([]byte, error) {
 		}
 		unscaled = payload.Float(f)
 	}
-	raw, ok := p.rawOf(unscaled)
+	raw, ok := p.rawOf(unscaled, p.width())
 	if !ok {
 		return nil, fmt.Errorf("%v cannot be written to the register: it is out of range for the point's type, "+
 			"or not a multiple of the point's scale %v",
 			v, p.scale)
 	}
+	return p.registers(raw), nil
+}
+
+// unnamed returns the number of a state. A point with states accepts no other number.
+func (p *point) unnamed(v payload.Value) (payload.Value, error) {
+	for _, numeral := range slices.Sorted(maps.Keys(p.states)) {
+		if v == payload.String(p.states[numeral]) || v.Numeral() == numeral {
+			n, _ := payload.ParseNumber(numeral)
+			return n, nil
+		}
+	}
+	switch shown := payload.Abbreviate(v.String()); {
+	case p.states != nil:
+		return v, fmt.Errorf("%q is not one of the states %q", shown, slices.Sorted(maps.Values(p.states)))
+	case v.Kind() == payload.Text:
+		return v, fmt.Errorf("%q is not a number or boolean", shown)
+	}
+	return v, nil
+}
+
+// registers returns the contents of the point's registers, with raw in its bits and 0 in the others.
+func (p *point) registers(raw uint64) []byte {
+	raw = raw & (1<<p.width() - 1) << p.bit
 	data := make([]byte, 2*p.count)
 	for i := range data {
 		data[i] = byte(raw >> (8 * (len(data) - 1 - i)))
 	}
-	return p.order.apply(data), nil
+	return p.order.apply(data)
 }

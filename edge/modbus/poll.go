@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,17 +35,18 @@ type poller struct {
 // polled is a unit with its schedule.
 type polled struct {
 	*unit
-	due     time.Time
 	polling bool
-	backoff time.Duration // 0 while the unit responds
-	gap     buffer.Gap    // the readings that were missed since the buffer became full
+	backoff time.Duration     // 0 while the unit responds
+	gap     buffer.Gap        // the readings that were missed since the buffer became full
+	bad     map[string]string // the errors of the points' last polls, by name
 	status  Status
 }
 
 func (p *poller) run(ctx context.Context) {
 	defer p.client.close()
 	for _, u := range p.units {
-		u.due = time.Now()
+		u.bad = map[string]string{}
+		u.pollNow()
 	}
 	p.client.idle = func(until time.Time) {
 		for ctx.Err() == nil && time.Now().Before(until) {
@@ -64,51 +66,73 @@ func (p *poller) serve(ctx context.Context, stop <-chan time.Time) {
 	var next *polled
 	var due <-chan time.Time
 	for _, u := range p.units {
-		if !u.polling && (next == nil || u.due.Before(next.due)) {
+		if !u.polling && (next == nil || u.due().Before(next.due())) {
 			next = u
 		}
 	}
 	if next != nil {
-		due = time.After(time.Until(next.due))
+		due = time.After(time.Until(next.due()))
 	}
 	select {
 	case write := <-p.writes:
 		write()
 	case <-due:
+		groups := slices.DeleteFunc(slices.Clone(next.groups), func(g *group) bool { return g.due.After(time.Now()) })
 		next.polling = true
-		p.poll(ctx, next)
+		p.poll(ctx, next, groups)
 		next.polling = false
-		p.schedule(next)
+		p.schedule(next, groups, time.Now())
 	case <-stop:
 	case <-ctx.Done():
 	}
 }
 
-// schedule sets the next poll. Polls that are overdue are skipped, not caught up.
-func (p *poller) schedule(u *polled) {
-	next := u.due.Add(max(u.Interval, u.backoff))
-	for _, earliest := range [...]time.Time{time.Now(), p.client.lateUntil[u.id()]} {
-		if next.Before(earliest) {
-			next = earliest
+func (u *unit) due() time.Time {
+	return slices.MinFunc(u.groups, func(a, b *group) int { return a.due.Compare(b.due) }).due
+}
+
+func (u *unit) pollNow() {
+	now := time.Now()
+	for _, g := range u.groups {
+		g.due = now
+	}
+}
+
+// schedule sets the next poll of groups. Polls that are overdue are skipped, not caught up.
+func (p *poller) schedule(u *polled, groups []*group, now time.Time) {
+	var skipped int64
+	for _, g := range groups {
+		next := g.due.Add(max(g.interval, u.backoff))
+		if u.Align { // the next multiple follows
+			next = next.Add(-g.interval)
 		}
+		for _, earliest := range [...]time.Time{now, p.client.lateUntil[u.id()]} {
+			if next.Before(earliest) {
+				next = earliest
+			}
+		}
+		if u.Align { // the wait is monotonic, and begins from the wall clock as it is now
+			wall := time.Duration(now.UnixNano()) + next.Sub(now)
+			next = next.Add(g.interval - wall%g.interval)
+		}
+		skipped, g.due = max(skipped, int64(next.Sub(g.due)/g.interval)-1), next
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u.status.SkippedPolls += int64(next.Sub(u.due)/u.Interval) - 1
-	u.due = next
+	u.status.SkippedPolls += skipped
 }
 
-func (p *poller) poll(ctx context.Context, u *polled) {
+func (p *poller) poll(ctx context.Context, u *polled, groups []*group) {
 	in := u.input()
 	if !p.o.Door.HasReserve(&in) {
-		p.miss(u)
+		p.miss(u, groups)
 		return
 	}
 	if p.o.Door.Buffer().Room(ctx, false) != nil {
 		return // the gateway is stopping
 	}
 	p.storeGap(u)
-	samples, silent := u.read(ctx, p.client)
+	samples, silent := u.readGroups(ctx, p.client, groups)
 	if ctx.Err() != nil {
 		return
 	}
@@ -126,7 +150,7 @@ func (p *poller) poll(ctx context.Context, u *polled) {
 		}
 	}
 	if errors.Is(p.o.Door.PutReadings(&in, readings), buffer.ErrFull) { // after any other error the gateway stops
-		p.miss(u)
+		p.miss(u, groups)
 	}
 	p.observe(u, samples, silent)
 }
@@ -139,11 +163,12 @@ func (u *polled) input() ingest.Input {
 func (p *poller) observe(u *polled, samples []Sample, silent error) {
 	bad, reason := 0, ""
 	for _, s := range samples {
-		if s.Err != nil {
-			if bad++; bad == 1 {
-				reason = s.Name + ": " + s.Err.Error()
-			}
+		if delete(u.bad, s.Name); s.Err != nil {
+			bad, u.bad[s.Name] = bad+1, s.Name+": "+s.Err.Error()
 		}
+	}
+	for i := 0; reason == "" && len(u.bad) > 0; i++ {
+		reason = u.bad[u.points[i].name]
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,7 +181,7 @@ func (p *poller) observe(u *polled, samples []Sample, silent error) {
 	case silent == nil && bad > 0 && s.BadReadings == 0:
 		logger.Warn("Modbus unit has points that cannot be read", "device", u.Name, "points", bad, "first", reason)
 	}
-	s.Online, s.BadPoints, s.Error = silent == nil, bad, reason
+	s.Online, s.BadPoints, s.Error = silent == nil, len(u.bad), reason
 	s.Polls, s.BadReadings = s.Polls+1, s.BadReadings+int64(bad)
 	if silent == nil {
 		u.backoff = 0
@@ -164,17 +189,19 @@ func (p *poller) observe(u *polled, samples []Sample, silent error) {
 		return
 	}
 	s.FailedPolls++
-	u.backoff = min(max(2*u.backoff, u.Interval), backoffMax)
+	u.backoff = min(max(2*u.backoff, u.groups[0].interval), backoffMax)
 	p.o.Presence(u.Name, false, silent.Error())
 }
 
 // miss notes a poll whose readings the buffer has no room for.
-func (p *poller) miss(u *polled) {
+func (p *poller) miss(u *polled, groups []*group) {
 	now := time.Now().UnixMilli()
 	if u.gap.Count == 0 {
 		u.gap = buffer.Gap{Device: u.Name, Cause: causeFull, FirstTimeMs: now}
 	}
-	u.gap.Count, u.gap.LastTimeMs = u.gap.Count+int64(len(u.points)), now
+	for _, g := range groups {
+		u.gap.Count, u.gap.LastTimeMs = u.gap.Count+int64(len(g.points)), now
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u.status.SkippedPolls++

@@ -207,6 +207,7 @@ func (b *bench) compare(t *testing.T) {
 		}
 	}
 	b.compareWrites(t, Line{URL: b.url(), Timeout: time.Minute, Units: line.Units[:1]})
+	b.comparePartialWrites(t)
 }
 
 func (b *bench) compareWrites(t *testing.T, line Line) {
@@ -223,4 +224,23 @@ func (b *bench) compareWrites(t *testing.T, line Line) {
 		series{table: "holding", first: 7, count: 1, mbpoll: "-t 4"},
 		series{table: "holding", first: 250, count: 1, mbpoll: "-t 4:float"},
 	), map[string]float64{"coil-3": 1, "coil-4": 0, "holding-7": 4711, "holding-250": -21.5})
+}
+
+func (b *bench) comparePartialWrites(t *testing.T) {
+	file := mapFile(t, "name,table,address,type,bit,bits,scale,states,writable\nword,holding,10,,,,,,x\n"+
+		"run,holding,10,,0,,,,x\nmode,holding,10,,4,2,,0=off;2=auto,x\ncount,holding,11,bcd16,,,,,x\n"+
+		"watts,holding,12,int16,,,sf,,x\nsf,holding,15,sunssf\npower,holding,15,int16,,,,,x\n"+
+		"c0,coil,0,,,,,,x\nc1,coil,1,,,,,,x")
+	r := start(t, Line{URL: b.url(), Timeout: time.Minute, Units: []Unit{{Name: "u", Map: file, Writes: true}}})
+	await(t, "the first poll", func() bool { return r.statuses()[0].Polls > 0 })
+	must(t, r.write("u", `{"word":4112,"count":1234,"power":-2,"c0":true,"c1":false}`))
+	must(t, r.write("u", `{"run":true,"mode":"auto"}`))
+	must(t, r.write("u", `{"watts":12.5}`))
+	for measure, want := range map[string]string{"watts": "12.5", "mode": "auto", "count": "1234"} {
+		r.awaitLast("u", measure, want)
+	}
+	r.stop()
+	equal(t, b.mbpoll(
+		series{table: "coil", count: 2, mbpoll: "-t 0"}, series{table: "holding", first: 10, count: 3, mbpoll: "-t 4"},
+	), map[string]float64{"coil-0": 1, "coil-1": 0, "holding-10": 0x1021, "holding-11": 0x1234, "holding-12": 1250})
 }

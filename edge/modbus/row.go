@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -29,6 +30,7 @@ var types = map[string]struct {
 	"u16": {unsigned, 1}, "u32": {unsigned, 2}, "u64": {unsigned, 4}, "s16": {signed, 1}, "s32": {signed, 2},
 	"s64": {signed, 4}, "i16": {signed, 1}, "i32": {signed, 2}, "i64": {signed, 4}, "f32": {float, 2}, "f64": {float, 4},
 	"real": {float, 2}, "lreal": {float, 4},
+	"bcd16": {bcd, 1}, "bcd32": {bcd, 2}, "bcd64": {bcd, 4}, "sunssf": {exponent, 1},
 }
 
 // parser reads the cells of a row. It keeps the first error.
@@ -74,6 +76,9 @@ func (r *parser) value(field string) payload.Value {
 	} else if f, err := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64); err == nil &&
 		math.Abs(f) <= payload.NumberMax {
 		return payload.Float(f)
+	}
+	if field == "scale" {
+		r.fail(field, "must be a number, or the name of a point of type sunssf")
 	}
 	r.fail(field, "must be a number")
 	return payload.Int(0)
@@ -130,6 +135,8 @@ func (row row) point(defaultOrder string) (*point, error) {
 		p.order.swapWords, r.err = p.order.swapWords && p.kind != text, cmp.Or(r.err, err)
 	}
 	r.readConversion(p)
+	r.readStates(p)
+	r.readInterval(p)
 	r.readWriting(p)
 	return p, r.err
 }
@@ -143,7 +150,8 @@ func (r *parser) readType(p *point) {
 	p.kind, p.count = t.kind, max(1, t.count)
 	switch {
 	case !known:
-		r.fail("type", "must be bool, int16, uint16, int32, uint32, int64, uint64, float32, float64 or string")
+		r.fail("type", "must be bool, int16, uint16, int32, uint32, int64, uint64, float32, float64, "+
+			"bcd16, bcd32, bcd64, sunssf or string")
 	case p.table.bits() && p.kind != boolean:
 		r.fail("type", "must be bool for a coil or discrete input")
 	case p.table.bits():
@@ -156,6 +164,9 @@ func (r *parser) readType(p *point) {
 			p.count, cmp.Or(name, "uint16"))
 	case p.kind == float:
 		r.forbid("does not apply to a floating-point number", "bit", "bits")
+	case p.kind == exponent:
+		r.forbid("does not apply to a scale factor", "bit", "bits", "scale", "offset", "states")
+		p.noValue = new(uint64(0x8000))
 	case r.has("bits"):
 		p.bit = r.integer("bit", 0, 16*p.count-1)
 		p.bits = r.integer("bits", 1, 16*p.count-p.bit)
@@ -165,17 +176,23 @@ func (r *parser) readType(p *point) {
 }
 
 func (r *parser) readConversion(p *point) {
-	p.scale, p.offset = r.number("scale", 1), r.number("offset", 0)
+	p.scale, p.offset = 1, r.number("offset", 0)
+	if name := r.cells["scale"]; r.factors[name] {
+		p.factorName = payload.CleanText(name)
+		r.forbid("does not apply with a scale factor", "offset")
+	} else {
+		p.scale = r.number("scale", 1)
+	}
 	if p.scale == 0 {
 		r.fail("scale", "must not be 0")
 	}
-	if p.scaled() && (p.kind == boolean || p.kind == text) {
+	if (p.scaled() || p.factorName != "") && (p.kind == boolean || p.kind == text) {
 		r.forbid("applies only to numbers", "scale", "offset")
 	}
 	if !r.has("noValue") || r.err != nil {
 		return
 	}
-	raw, fits := p.rawOf(r.value("noValue"))
+	raw, fits := p.rawOf(r.value("noValue"), 16*p.count)
 	if digits, ok := strings.CutPrefix(strings.ToLower(r.cells["noValue"]), "0x"); ok { // the bits themselves
 		n, err := strconv.ParseUint(digits, 16, 16*p.count)
 		raw, fits = n, err == nil
@@ -186,6 +203,37 @@ func (r *parser) readConversion(p *point) {
 	}
 }
 
+// readStates reads a list such as 0=stopped;1=running.
+func (r *parser) readStates(p *point) {
+	if !r.has("states") {
+		return
+	}
+	if p.kind == float || p.kind == text || p.scaled() || p.factorName != "" {
+		r.fail("states", "applies only to integers and booleans without a scale or offset")
+	}
+	p.states = map[string]string{}
+	for pair := range strings.SplitSeq(strings.TrimSuffix(r.cells["states"], ";"), ";") {
+		number, name, _ := strings.Cut(pair, "=")
+		one := parser{row: row{cells: map[string]string{"": strings.TrimSpace(number)}}}
+		n, name := one.value(""), payload.CleanText(strings.TrimSpace(name))
+		if one.err != nil || n.Kind() != payload.Integer || p.states[n.Numeral()] != "" ||
+			name == "" || len(name) > payload.LabelBytesMax || strings.Contains(name, "=") {
+			r.fail("states", "must name each number once, as in 0=stopped;1=running")
+		}
+		p.states[n.Numeral()] = name
+	}
+}
+
+func (r *parser) readInterval(p *point) {
+	if !r.has("interval") {
+		return
+	}
+	p.interval, _ = time.ParseDuration(strings.ReplaceAll(r.cells["interval"], " ", ""))
+	if p.interval < intervalMin || p.interval > intervalMax {
+		r.fail("interval", "must be a duration from %v to 24h, such as 1s or 15m", intervalMin)
+	}
+}
+
 func (r *parser) readWriting(p *point) {
 	p.writable, p.min, p.max = r.flag("writable"), r.number("min", math.Inf(-1)), r.number("max", math.Inf(1))
 	switch {
@@ -193,8 +241,8 @@ func (r *parser) readWriting(p *point) {
 		r.forbid("applies only to writes: remove the limit, or set writable: true", "min", "max")
 	case p.table != coils && p.table != holdingRegisters:
 		r.fail("writable", "only coils and holding registers can be written")
-	case p.kind == text || p.bits > 0:
-		r.fail("writable", "a point that is a string or a bit field of a register cannot be written")
+	case p.kind == text || p.kind == exponent:
+		r.fail("writable", "a point that is a string or a scale factor cannot be written")
 	case p.min > p.max:
 		r.err = cmp.Or(r.err, errors.New("the point's min is greater than its max"))
 	}

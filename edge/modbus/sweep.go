@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"sluice/core/payload"
 )
 
 const (
@@ -29,9 +31,13 @@ type sweep struct {
 	silentBlocks int
 }
 
-// read returns a sample of each point, in the order of the map. If the unit does not respond, the error says why, and
-// the remaining requests are not sent: their timeouts would delay the other units.
 func (u *unit) read(ctx context.Context, c *client) (samples []Sample, silent error) {
+	return u.readGroups(ctx, c, u.groups)
+}
+
+// readGroups returns a sample of each of their points, in the order of the map. If the unit does not respond, the error
+// says why, and the remaining requests are not sent: their timeouts would delay the other units.
+func (u *unit) readGroups(ctx context.Context, c *client, groups []*group) (samples []Sample, silent error) {
 	if time.Since(u.splitAt) >= replanAfter && !slices.ContainsFunc(u.blocks, block.failing) {
 		u.blocks = slices.Clone(u.planned)
 	}
@@ -42,13 +48,31 @@ func (u *unit) read(ctx context.Context, c *client) (samples []Sample, silent er
 	}
 	var blocks []block
 	for _, b := range u.blocks {
-		blocks = append(blocks, s.readBlock(ctx, b, readAttempts)...)
+		if slices.ContainsFunc(groups, func(g *group) bool { return g.interval == b.interval() }) {
+			blocks = append(blocks, s.readBlock(ctx, b, readAttempts)...)
+		} else {
+			blocks = append(blocks, b)
+		}
 	}
 	u.blocks, u.offline = blocks, s.silent != nil
 	for _, p := range u.points {
-		samples = append(samples, s.found[p])
+		if sample, ok := s.found[p]; ok {
+			samples = append(samples, s.applyFactor(p, sample))
+		}
 	}
 	return samples, s.silent
+}
+
+func (s *sweep) applyFactor(p *point, sample Sample) Sample {
+	if p.factor == nil || sample.Err != nil {
+		return sample
+	}
+	power, err := powerOf(s.found[p.factor])
+	f, _ := sample.Value.Float()
+	if sample.Value, sample.Err = payload.Float(round(f*power, 0)), err; err != nil {
+		sample.Value = payload.Value{}
+	}
+	return sample
 }
 
 // readBlock samples the points of b, and returns the blocks that replace it in the next poll.
@@ -79,7 +103,7 @@ func (s *sweep) readBlock(ctx context.Context, b block, attempts int) []block {
 			return s.record(b, nil, err)
 		}
 		s.silentBlocks, attempts = s.silentBlocks+1, 1
-		b.fail(err, s.Interval)
+		b.fail(err, b.interval())
 	}
 	parts := b.split()
 	if parts == nil {

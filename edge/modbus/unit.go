@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"sluice/core/payload"
@@ -17,6 +19,7 @@ const replanAfter = 10 * time.Minute
 type unit struct {
 	Unit
 	registerMap
+	groups  []*group // the shortest interval first
 	planned []block
 	blocks  []block // planned, with the rejected ones split
 	splitAt time.Time
@@ -39,7 +42,52 @@ func newUnit(c Unit) (*unit, error) {
 				c.Map, p.name, p.count, c.MaxRegisters)
 		}
 	}
-	return &unit{Unit: c, registerMap: m, planned: plan(m.points, c.MaxGap, c.MaxRegisters)}, nil
+	u := &unit{Unit: c, registerMap: m}
+	u.arrange()
+	return u, nil
+}
+
+// group is the points of a unit that have one interval.
+type group struct {
+	interval time.Duration
+	points   []*point
+	due      time.Time
+}
+
+// arrange groups the points by interval, and plans each group's requests.
+func (u *unit) arrange() {
+	named, used, byInterval := map[string]*point{}, map[string]bool{}, map[time.Duration][]*point{}
+	for _, p := range u.points {
+		p.interval, named[p.name], used[p.factorName] = cmp.Or(p.interval, u.Interval), p, true
+	}
+	u.points = slices.DeleteFunc(u.points, func(p *point) bool { return used[p.name] })
+	for _, p := range u.points {
+		byInterval[p.interval] = append(byInterval[p.interval], p)
+	}
+	for _, interval := range slices.Sorted(maps.Keys(byInterval)) {
+		g := &group{interval: interval, points: byInterval[interval]}
+		u.groups = append(u.groups, g)
+		u.planned = append(u.planned, plan(u.withFactors(g.points, named), u.MaxGap, u.MaxRegisters)...)
+	}
+}
+
+// withFactors adds a copy of each scale factor that the points need, so that it is read whenever they are.
+func (u *unit) withFactors(points []*point, named map[string]*point) []*point {
+	copies := map[string]*point{}
+	for _, p := range points {
+		if p.factorName == "" {
+			continue
+		}
+		if copies[p.factorName] == nil {
+			f := *named[p.factorName]
+			f.interval, copies[p.factorName], points = p.interval, &f, append(slices.Clip(points), &f)
+		}
+		f := copies[p.factorName]
+		if p.factor = f; f.table == p.table && max(p.end(), f.end())-min(p.address, f.address) <= u.MaxRegisters {
+			p.pairEnd, f.pairEnd = f.end(), max(f.pairEnd, p.end())
+		}
+	}
+	return points
 }
 
 // Sample is the result of reading one point.
