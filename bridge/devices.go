@@ -33,8 +33,8 @@ type devicesConfig struct {
 	Limit int `yaml:"limit"`
 	// Like `devices.limit`, for the devices of one gateway.
 	GatewayLimit int `yaml:"gatewayLimit"`
-	// Maximum number of groups that the alert rules of one topic evaluate. A per-device rule has one for each device and
-	// measure that it selects. One sender can use three quarters of them.
+	// Maximum number of groups that the alert rules of one topic evaluate. A per-device rule has one for each device
+	// and measure that it selects. One sender can use three quarters of them.
 	AlertGroups int `yaml:"alertGroups"`
 }
 

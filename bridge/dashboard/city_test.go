@@ -109,17 +109,23 @@ func TestLagIsShown(t *testing.T) {
 	}
 }
 
-func TestALargeMapShowsEveryZoneAndTheSilentDevices(t *testing.T) {
+type twoAlerts struct{ Alerts }
+
+func (twoAlerts) List() []byte {
+	return []byte(`{"devices":{"0":{"000001":"warning","000002":"critical"}}}`)
+}
+
+func TestALargeMapShowsEveryZoneAndWhatNeedsAttention(t *testing.T) {
 	dots, shown := make([]dot, 5*dotsMax), map[string]int{}
 	for i := range dots {
 		dots[i] = dot{Zone: fmt.Sprint(i / dotsMax), Device: fmt.Sprintf("%06d", i), Silent: i%1000 == 0}
 	}
-	for _, d := range sample(dots) {
-		if shown[d.Zone]++; d.Silent {
-			shown["silent"]++
+	for _, d := range sample(dots, twoAlerts{}) {
+		if shown[d.Zone]++; d.Silent || d.Device <= "000002" {
+			shown["urgent"]++
 		}
 	}
-	if shown["silent"] != 100 || min(shown["0"], shown["1"], shown["2"], shown["3"], shown["4"]) < dotsMax/6 {
+	if shown["urgent"] != 102 || min(shown["0"], shown["1"], shown["2"], shown["3"], shown["4"]) < dotsMax/6 {
 		t.Errorf("shown: %v", shown)
 	}
 }

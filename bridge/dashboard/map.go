@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"encoding/json"
 	"hash/crc32"
 	"maps"
 	"math"
@@ -49,15 +50,22 @@ func (m *model) places(points map[string]*reading.Place) (dots []dot, zones map[
 	return dots, zones
 }
 
-// sample returns at most dotsMax dots: the silent ones, and then others from all over the map. The choice depends only
-// on the names, so the dots stay the same from one request to the next.
-func sample(dots []dot) []dot {
+// sample returns at most dotsMax dots: those with alerts, the silent ones, and then others from all over the map. That
+// choice depends only on the names, so the dots stay the same from one request to the next.
+func sample(dots []dot, alerts Alerts) []dot {
 	if len(dots) <= dotsMax {
 		return dots
 	}
+	var alerted struct{ Devices map[string]map[string]string } // severities by zone and device
+	if alerts != nil {
+		_ = json.Unmarshal(alerts.List(), &alerted) // a list without them only changes the choice
+	}
 	ranks := make([]uint64, len(dots))
 	for i, d := range dots {
-		if ranks[i] = uint64(crc32.Checksum([]byte(d.Zone+d.Device), castagnoli)>>1)<<32 | uint64(i); !d.Silent {
+		if ranks[i] = uint64(crc32.Checksum([]byte(d.Zone+d.Device), castagnoli)>>2)<<32 | uint64(i); !d.Silent {
+			ranks[i] |= 1 << 62
+		}
+		if alerted.Devices[d.Zone][d.Device] == "" {
 			ranks[i] |= 1 << 63
 		}
 	}
@@ -137,7 +145,7 @@ func (d *Dashboard) drawMap() any {
 		}
 		features = append(features, f)
 	}
-	shown := sample(dots)
+	shown := sample(dots, d.o.Alerts)
 	slices.SortFunc(shown, func(a, b dot) int { return strings.Compare(a.Device, b.Device) })
 	return map[string]any{
 		"features": features, "devices": shown, "devices_omitted": len(dots) - len(shown), "zones": list,

@@ -282,8 +282,8 @@ func (m *model) newDeviceLocked(key deviceKey, sender string) *device {
 		a = &area{name: key.zone, words: fold(key.zone)}
 		m.areas[key.zone] = a
 	}
-	d := &device{deviceKey: deviceKey{a.name, key.id}, origin: m.originLocked(sender), area: a, index: int32(len(m.all))}
-	d.words, a.size = fold(d.id), a.size+1
+	d := &device{deviceKey: deviceKey{a.name, key.id}, origin: m.originLocked(sender), area: a}
+	d.words, d.index, a.size = fold(d.id), int32(len(m.all)), a.size+1
 	m.devices[d.deviceKey], m.all = d, append(m.all, d)
 	m.selectCards.needed = m.selectCards.needed || d.zone == ""
 	return d

@@ -109,7 +109,8 @@ func (s *series) pace() reading.Pace {
 
 func (s *series) latest() history.Latest {
 	return history.Latest{
-		Value: s.value(), Unit: s.unit(), Time: s.time, Received: s.received(), Pace: s.pace(), Separate: s.is(separate),
+		Value: s.value(), Unit: s.unit(), Time: s.time, Received: s.received(), Pace: s.pace(),
+		Separate: s.is(separate),
 	}
 }
 

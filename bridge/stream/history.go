@@ -16,6 +16,8 @@ const (
 	pooledCellsTotal = 8 << 20
 	// groupCellsMin holds the current window and a little more.
 	groupCellsMin = 64
+	// Packed groups may have packedFactor times the total to keep that minimum, and then shrink to half of it.
+	packedFactor = 6
 	// deviceCellsMax and pooledCellsMax limit the cost of inserting a cell.
 	deviceCellsMax = 1 << 14
 	pooledCellsMax = 1 << 18
@@ -103,7 +105,8 @@ func (h *history) insertAt(at int, c cell) {
 func (g *group) share() int {
 	r, e := g.rule, g.rule.engine
 	if !g.pooled() {
-		return max(groupCellsMin, min(e.deviceCells/max(1, e.count-e.pooled), deviceCellsMax))
+		each := e.deviceCells / max(1, e.count-e.pooled)
+		return max(groupCellsMin/2, min(packedFactor*each, groupCellsMin), min(each, deviceCellsMax))
 	}
 	needed := int(min(r.horizon/r.step*3/2, pooledCellsMax))
 	return max(groupCellsMin, min(e.pooledCells/max(1, e.pooled), max(needed, deviceCellsMax)))

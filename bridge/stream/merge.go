@@ -15,7 +15,7 @@ const (
 	// waitMax is how long others wait for a partition that brings nothing although it has more: it may have no leader.
 	waitMax = 2 * time.Second
 	// queueMax is how many records of a partition wait for the other partitions before it is paused.
-	queueMax = 20_000
+	queueMax = 5000
 )
 
 // Merger puts the records of a topic's partitions in the order of their time while there is a backlog. Otherwise the partitions that are read

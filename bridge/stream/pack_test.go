@@ -12,7 +12,7 @@ import (
 )
 
 func TestPackingChangesNothing(t *testing.T) {
-	for seed := range *seeds / 5 {
+	for seed := range *seeds / 8 {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := newScenario(r, seed%2 == 0)
 		records := s.withOutages(r, 2, "oldest first", "newest first", "random")

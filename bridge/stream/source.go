@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/position"
 	"sluice/bridge/reading"
 )
@@ -58,7 +59,7 @@ func (s *source) connect(ctx context.Context) (moved []int32, err error) {
 		if s.tracker, err = position.NewTracker(s.s.o.Brokers, s.s.o.KgoOptions, s.s.events); err != nil {
 			return nil, err
 		}
-		options := []kgo.Opt{kgo.FetchMaxWait(pollTime), kgo.FetchMaxBytes(1 << 20), kgo.BrokerMaxReadBytes(64 << 20)}
+		options := feed.FetchOptions(pollTime)
 		if s.client, err = s.s.newClient(append(options, s.tracker.Options()...)...); err != nil {
 			s.tracker.Close()
 			return nil, err

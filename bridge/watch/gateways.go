@@ -177,9 +177,13 @@ func (f *gateways) newOrigin(r *feed.Record, m *payload.Message) *origin {
 		return nil // by the key's next record, the dashboard will have fetched the schema
 	} else if len(result.Readings) > 0 {
 		first := &result.Readings[0]
-		o.zone, o.device, o.name = strings.Clone(first.Zone), strings.Clone(first.Device), strings.Clone(first.Name)
+		o.zone, o.device, o.name = first.Zone, first.Device, first.Name
 	}
-	f.keys[string(r.Key)] = o
+	key := result.Source // usually the key, and kept for the device's name anyway
+	if key != string(r.Key) {
+		key = string(r.Key)
+	}
+	f.keys[key] = o
 	return o
 }
 

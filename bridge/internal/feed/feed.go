@@ -45,7 +45,11 @@ type Record struct {
 	Now      time.Time       // when the record was fetched
 }
 
-// fetchOptions bound the memory of a reader. The limit of a fetch applies to compressed bytes.
-func fetchOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.FetchMaxWait(tick), kgo.FetchMaxBytes(1 << 20), kgo.BrokerMaxReadBytes(64 << 20)}
+// FetchOptions bound the memory of a client that reads a backlog of readings, and make its partitions take turns. The
+// limits apply to compressed bytes, and small records take fifty times as much memory. A larger batch still arrives.
+func FetchOptions(maxWait time.Duration) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.FetchMaxWait(maxWait), kgo.FetchMaxBytes(512 << 10), kgo.FetchMaxPartitionBytes(64 << 10),
+		kgo.BrokerMaxReadBytes(64 << 20),
+	}
 }

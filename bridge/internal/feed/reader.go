@@ -56,7 +56,7 @@ func (f *Feed) Open(o ReaderOptions) *Reader { return f.open(o, nil) }
 func (f *Feed) open(o ReaderOptions, owner *follower) *Reader {
 	r := &Reader{feed: f, o: o, owner: owner, reset: map[position.Partition]bool{}, switched: time.Now()}
 	source := position.ReaderOptions{
-		Brokers: f.o.Brokers, KgoOptions: f.o.KgoOptions, Options: fetchOptions(), Prepare: r.prepare,
+		Brokers: f.o.Brokers, KgoOptions: f.o.KgoOptions, Options: FetchOptions(tick), Prepare: r.prepare,
 		ClientID: o.ClientID, Topics: o.Topics, Log: o.Log, Health: o.Health, Stored: o.Stored,
 		Reset: func(p position.Partition) {
 			if r.reset[p] = true; o.Reset != nil {

@@ -82,7 +82,7 @@ func (f *Feed) Replay(
 ) error {
 	open := maps.Clone(ranges)
 	maps.DeleteFunc(open, func(_ position.Partition, r Range) bool { return r.From >= r.To })
-	c, err := client.New(f.o.Brokers, replayID, f.o.KgoOptions, append(fetchOptions(),
+	c, err := client.New(f.o.Brokers, replayID, f.o.KgoOptions, append(FetchOptions(tick),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.MetadataMinAge(tick), kgo.KeepControlRecords())...) // a marker may be the last record of a range
 	if err != nil {
