@@ -40,7 +40,7 @@ const (
 
 // cellSchema is that of minutes, hours and days: a row is an aggregate.Cell. The time of a day is its local date at
 // 00:00 UTC, so that it keeps its key if the bridge's time zone changes. Ids, names and types never change.
-var cellSchema = &sorted.Schema{Replace: true, Columns: []sorted.Column{
+var cellSchema = &sorted.Schema{Replace: true, ShortSeries: true, Columns: []sorted.Column{
 	colKind:        column(colKind, "kind", sorted.Text, "gauge, counter, angle or state. Null if migrated."),
 	colUnit:        column(colUnit, "unit", sorted.Text, "The unit of the values."),
 	colCount:       column(colCount, "count", sorted.Int, "The number of readings."),

@@ -69,7 +69,7 @@ func (s *bufferSource) next(_ context.Context, c *cursor) (bool, error) {
 		s.follow(s.chains[0].position)
 		s.chains = s.chains[1:]
 	}
-	n := min(len(s.found), pageRows)
+	n := min(len(s.found), pageRowsMax)
 	s.rows.Reset("", "")
 	for _, f := range s.found[:n] {
 		s.decode(f)

@@ -121,7 +121,7 @@ func TestDamageCostsOnlyTheDamagedPart(t *testing.T) {
 		data []byte
 		lost int
 	}{
-		{"a page", zero(v.data, times, times+8), pageRows},
+		{"a page", zero(v.data, times, times+8), pageRowsMax},
 		{"an index", zero(v.data, second.offset, second.offset+32), groupRows},
 		{"the devices", zero(v.data, times-100, times), groupRows},
 		{"the footer and the directory", v.data[:groups[2].end()], 0},
@@ -177,7 +177,7 @@ func FuzzDecoders(f *testing.F) {
 	for i := range values {
 		values[i] = rand.New(rand.NewPCG(uint64(i), 0)).Uint64N(2)
 	}
-	f.Add(appendDeltas(nil, values))
+	f.Add(appendDeltas(nil, values, true))
 	f.Add(appendHybrid([]byte{16}, values, 16))
 	v := newVictim(f, plainRecords(3, 9))
 	f.Add(v.data[len(parquetMagic)+frameBytes:][:binary.LittleEndian.Uint32(v.data[12:])])

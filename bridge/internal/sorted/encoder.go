@@ -28,8 +28,11 @@ type series struct {
 // encoder turns rows into the column chunks of a row group. It keeps its memory for the next group.
 type encoder struct {
 	// Device ids are random, so a thorough search for repetitions in them only costs time.
-	quick, thorough *zstd.Encoder
-	err             error
+	forKeys, forDictionaries, forValues *zstd.Encoder
+	err                                 error
+
+	pageRows int
+	tight    bool
 
 	data   []byte // the chunks so far
 	chunks []chunk
@@ -41,15 +44,20 @@ type encoder struct {
 	words                 map[string]uint64
 }
 
-func newEncoder() *encoder {
+func newEncoder(schema *Schema) *encoder {
 	e := &encoder{numbers: map[uint64]uint64{}, words: map[string]uint64{}}
-	e.quick, e.thorough = e.compressor(zstd.SpeedFastest), e.compressor(zstd.SpeedDefault)
+	e.forKeys, e.forDictionaries = e.compressor(zstd.SpeedFastest, true), e.compressor(zstd.SpeedDefault, true)
+	e.pageRows, e.forValues = pageRowsMax, e.forDictionaries
+	if schema.ShortSeries { // building the tables of an entropy decoder takes longer than decoding a small page
+		e.pageRows, e.tight, e.forValues = pageRowsMin, true, e.compressor(zstd.SpeedFastest, false)
+	}
 	return e
 }
 
-func (e *encoder) compressor(level zstd.EncoderLevel) *zstd.Encoder {
+func (e *encoder) compressor(level zstd.EncoderLevel, entropy bool) *zstd.Encoder {
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
-		zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10), zstd.WithAllLitEntropyCompression(true))
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10), zstd.WithAllLitEntropyCompression(entropy),
+		zstd.WithNoEntropyCompression(!entropy))
 	e.err = cmp.Or(e.err, err)
 	return z
 }
@@ -94,7 +102,8 @@ func (e *encoder) keyChunk(c Column, all []series, part func(Key) string) {
 		low, high = min(low, text), max(high, text)
 	}
 	meta.Statistics = format.Statistics{MinValue: []byte(low), MaxValue: []byte(high)}
-	width := e.dictionaryPage(len(e.words))
+	e.dictionaryPage(len(e.words))
+	width := indexWidth(len(e.words), false)
 	e.body = append(e.body[:0], byte(width))
 	start := 0
 	for i, s := range all {
@@ -120,12 +129,12 @@ func (e *encoder) timeChunk(times []int64) {
 		MinValue: appendFixed(nil, uint64(slices.Min(times)), 8),
 		MaxValue: appendFixed(nil, uint64(slices.Max(times)), 8),
 	}
-	for part := range slices.Chunk(times, pageRows) {
+	for part := range slices.Chunk(times, e.pageRows) {
 		e.values = resize(e.values, len(part))
 		for i, t := range part {
 			e.values[i] = uint64(t)
 		}
-		e.body = appendDeltas(e.body[:0], e.values)
+		e.body = appendDeltas(e.body[:0], e.values, false)
 		e.dataPage(format.DeltaBinaryPacked, len(part), 0)
 	}
 }
@@ -141,7 +150,7 @@ func (e *encoder) valueChunk(c Column, rows *Run, col int) {
 		e.dataPage(format.Plain, n, n)
 		return
 	}
-	entries, step, width := e.dictionary(c.Type, rows.words), pageRows, 0
+	entries, step, width := e.dictionary(c.Type, rows.words), e.pageRows, 0
 	constant := len(e.dense) == n && !slices.ContainsFunc(e.dense, func(v uint64) bool { return v != e.dense[0] })
 	if constant {
 		step, ch.constant = n, string(e.body)
@@ -150,7 +159,8 @@ func (e *encoder) valueChunk(c Column, rows *Run, col int) {
 		}
 	}
 	if entries > 0 {
-		width = e.dictionaryPage(entries)
+		e.dictionaryPage(entries)
+		width = indexWidth(entries, e.tight)
 	}
 	dense := e.dense
 	for levels := range slices.Chunk(e.levels, step) {
@@ -244,20 +254,19 @@ func (e *encoder) valuePage(t Type, levels, values []uint64, width int) {
 	case t == Bool:
 		e.body = appendPacked(e.body, values, 1)
 	default:
-		encoding, e.body = format.DeltaBinaryPacked, appendDeltas(e.body, values)
+		encoding, e.body = format.DeltaBinaryPacked, appendDeltas(e.body, values, e.tight)
 	}
 	e.dataPage(encoding, len(levels), len(levels)-len(values))
 }
 
-// dictionaryPage writes body as a dictionary, and returns the width of an index into it.
-func (e *encoder) dictionaryPage(entries int) int {
+// dictionaryPage writes body as a dictionary.
+func (e *encoder) dictionaryPage(entries int) {
 	ch, meta := e.current()
 	ch.form, meta.DictionaryPageOffset = formDictionary, int64(len(e.data))
 	e.page(format.Plain, &format.PageHeader{
 		Type:                 format.DictionaryPage,
 		DictionaryPageHeader: thrift.New(format.DictionaryPageHeader{NumValues: int32(entries)}),
 	})
-	return indexWidth(entries)
 }
 
 func (e *encoder) dataPage(encoding format.Encoding, rows, nulls int) {
@@ -280,9 +289,11 @@ func (e *encoder) page(encoding format.Encoding, h *format.PageHeader) {
 	if e.err != nil {
 		return
 	}
-	z := e.thorough
+	z := e.forValues
 	if len(e.chunks) < len(keyColumns) { // the measures or the devices
-		z = e.quick
+		z = e.forKeys
+	} else if h.Type == format.DictionaryPage {
+		z = e.forDictionaries
 	}
 	e.compressed = z.EncodeAll(e.body, e.compressed[:0])
 	h.UncompressedPageSize, h.CompressedPageSize = int32(len(e.body)), int32(len(e.compressed))

@@ -3,11 +3,14 @@ package sorted
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"math/bits"
 )
 
-// This file has the Parquet encodings of values. Numbers are padded to whole bytes, which zstd then compresses far
-// better than it does tightly packed bits. The decoders accept only what the encoders write.
+// This file has the Parquet encodings of values. The decoders accept only what the encoders write.
+//
+// Numbers are either padded to whole bytes, which zstd compresses far better, or packed tightly, which is nearly as
+// small in a small page and needs no entropy decoding.
 
 var errMalformed = errors.New("its contents are malformed")
 
@@ -72,58 +75,49 @@ func appendFixed(dst []byte, v uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint64(dst, v)[:len(dst)+n]
 }
 
-// appendPacked appends values of a width, which is one bit or whole bytes.
+// appendPacked appends values of a width from 0 to 64 bits.
 func appendPacked(dst []byte, values []uint64, width int) []byte {
-	if width > 1 {
-		for _, v := range values {
-			dst = appendFixed(dst, v, width/8)
+	var pending uint64
+	used := 0
+	for _, v := range values {
+		pending |= v << used
+		if used += width; used >= 64 {
+			used -= 64
+			dst, pending = binary.LittleEndian.AppendUint64(dst, pending), v>>(width-used)
 		}
-		return dst
 	}
-	for i, v := range values {
-		if i%8 == 0 {
-			dst = append(dst, 0)
-		}
-		dst[len(dst)-1] |= byte(v) << (i % 8)
-	}
-	return dst
+	return appendFixed(dst, pending, (used+7)/8)
 }
+
+// packedWidthMax is the most bits that one unaligned load gives. Wider values are stored with 64.
+const packedWidthMax = 56
 
 // packed reads n values of a width, of which it stores the first in out.
 func (in *input) packed(out []uint64, n, width int) {
 	data := in.bytes((n*width + 7) / 8)
-	if in.err != nil {
+	if in.err != nil || width > packedWidthMax && width != 64 {
+		in.fail()
 		return
 	}
-	switch width {
-	case 1:
-		for i := range out {
-			out[i] = uint64(data[i/8] >> (i % 8) & 1)
+	mask, at := uint64(1)<<width-1, uint(0)
+	for i := range out {
+		if rest := data[at/8:]; len(rest) >= 8 {
+			out[i] = binary.LittleEndian.Uint64(rest) >> (at % 8) & mask
+		} else {
+			out[i] = (&input{data: rest}).fixed(len(rest)) >> (at % 8) & mask
 		}
-	case 16:
-		for i := range out {
-			out[i] = uint64(binary.LittleEndian.Uint16(data[2*i:]))
-		}
-	case 40:
-		for i := range out {
-			out[i] = uint64(binary.LittleEndian.Uint32(data[5*i:])) | uint64(data[5*i+4])<<32
-		}
-	case 64:
-		for i := range out {
-			out[i] = binary.LittleEndian.Uint64(data[8*i:])
-		}
-	case 8, 24:
-		values := input{data: data}
-		for i := range out {
-			out[i] = values.fixed(width / 8)
-		}
-	default:
-		in.fail()
+		at += uint(width)
 	}
 }
 
 // indexWidth returns the width of an index into a dictionary of n entries.
-func indexWidth(n int) int { return (bits.Len(uint(max(n, 2)-1)) + 7) / 8 * 8 }
+func indexWidth(n int, tight bool) int {
+	width := bits.Len(uint(max(n, 2) - 1))
+	if tight {
+		return width
+	}
+	return (width + 7) / 8 * 8
+}
 
 func appendRepeat(dst []byte, v uint64, n, width int) []byte {
 	return appendFixed(appendCount(dst, n<<1), v, (width+7)/8)
@@ -175,16 +169,16 @@ func fill[T any](s []T, v T) {
 	}
 }
 
-// In DELTA_BINARY_PACKED, each block states its smallest difference and stores the excess over it. With the same
-// bias in every block, equal differences are equal bytes. 40 bits hold six days in either direction.
+// In DELTA_BINARY_PACKED, each block states its smallest difference and stores the excess over it. Unless they are
+// tight, all blocks state the same one, so that equal differences are equal bytes. 40 bits hold six days either way.
 const (
 	deltaBlock     = 128
 	deltaMiniBlock = 32
 	deltaWidth     = 40
-	deltaBias      = 1 << (deltaWidth - 1)
+	deltaSmallest  = -1 << (deltaWidth - 1)
 )
 
-func appendDeltas(dst []byte, values []uint64) []byte {
+func appendDeltas(dst []byte, values []uint64, tight bool) []byte {
 	dst = appendCount(appendCount(appendCount(dst, deltaBlock), deltaBlock/deltaMiniBlock), len(values))
 	if len(values) == 0 {
 		return append(dst, 0)
@@ -192,20 +186,22 @@ func appendDeltas(dst []byte, values []uint64) []byte {
 	dst = binary.AppendVarint(dst, int64(values[0]))
 	for start := 1; start < len(values); start += deltaBlock {
 		var block [deltaBlock]uint64
-		var all uint64
 		n := min(deltaBlock, len(values)-start)
+		smallest, largest := int64(math.MaxInt64), int64(math.MinInt64)
 		for i := range n {
-			block[i] = values[start+i] - values[start+i-1] + deltaBias
-			all |= block[i]
+			block[i] = values[start+i] - values[start+i-1]
+			smallest, largest = min(smallest, int64(block[i])), max(largest, int64(block[i]))
 		}
-		bias, width := int64(deltaBias), deltaWidth
-		if all>>deltaWidth != 0 {
-			bias, width = 0, 64
-			for i := range n {
-				block[i] -= deltaBias
-			}
+		width := bits.Len64(uint64(largest - smallest))
+		if !tight && smallest >= deltaSmallest && largest < -deltaSmallest {
+			smallest, width = deltaSmallest, deltaWidth
+		} else if !tight || width > packedWidthMax {
+			smallest, width = 0, 64
 		}
-		dst = binary.AppendVarint(dst, -bias)
+		for i := range n {
+			block[i] -= uint64(smallest)
+		}
+		dst = binary.AppendVarint(dst, smallest)
 		for range deltaBlock / deltaMiniBlock {
 			dst = append(dst, byte(width))
 		}

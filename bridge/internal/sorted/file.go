@@ -44,8 +44,8 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 			continue
 		}
 		h, f := s.head, &s.scan.filter
-		key, p := h.key(s.series), s.row/pageRows
-		from, to := s.row, min(int(h.series[s.series].end), (p+1)*pageRows)
+		key, p := h.key(s.series), s.row/h.pageRows
+		from, to := s.row, min(int(h.series[s.series].end), (p+1)*h.pageRows)
 		if s.row = to; to == int(h.series[s.series].end) {
 			s.series = h.seek(s.series+1, f)
 			s.row = h.start(s.series)
@@ -63,7 +63,7 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 		if s.rows.Len() == 0 { // damaged
 			continue
 		}
-		from, to = from-p*pageRows, to-p*pageRows
+		from, to = from-p*h.pageRows, to-p*h.pageRows
 		first, end := f.within(s.rows.Times[from:to])
 		if first < end {
 			c.key, c.rows, c.from, c.to = key, &s.rows, from+first, from+end
@@ -129,10 +129,10 @@ func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// planRequest decides how far to read ahead. Only on a local disk is it cheaper to read single pages.
+// planRequest decides how far to read ahead. Only on a local disk is it cheaper to read a few single pages.
 func (s *fileSource) planRequest(g *group) {
 	s.ahead = 0
-	if s.scan.keysOnly || !s.remote && s.scan.devices != nil {
+	if s.scan.keysOnly || !s.remote && s.scan.few(&g.extent) {
 		return
 	}
 	s.ahead = g.end()
@@ -178,7 +178,7 @@ func (s *fileSource) load(ctx context.Context, p int) error {
 			return s.skip(err, s.head.extent)
 		}
 	}
-	n := min(pageRows, int(s.head.rows)-p*pageRows)
+	n := min(s.head.pageRows, int(s.head.rows)-p*s.head.pageRows)
 	err := s.decode(ctx, s.head.chunks[2].pages[p], func(in *input) { s.decodeTimes(in, n) })
 	for i := 0; err == nil && i < len(s.columns); i++ {
 		if c := &s.columns[i]; c.form == formConstant {

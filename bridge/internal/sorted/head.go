@@ -10,6 +10,7 @@ import (
 // head is the index and the series of a row group. It is immutable once it is parsed.
 type head struct {
 	group
+	pageRows          int
 	spans             []span
 	chunks            []chunk // except those that are null
 	measures, devices dictionary
@@ -153,7 +154,7 @@ func (h *head) pageExtent(p int) extent {
 	keyOf := func(row int) Key {
 		return h.key(sort.Search(len(h.series), func(i int) bool { return int(h.series[i].end) > row }))
 	}
-	from, to := p*pageRows, min((p+1)*pageRows, int(h.rows))
+	from, to := p*h.pageRows, min((p+1)*h.pageRows, int(h.rows))
 	return extent{keyOf(from), keyOf(to - 1), h.spans[p].min, h.spans[p].max, int64(to - from)}
 }
 

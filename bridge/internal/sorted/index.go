@@ -20,10 +20,11 @@ const (
 
 // These sizes are part of the format.
 const (
-	// pageRows is what a scan decodes to get one row. Smaller pages compress worse.
-	pageRows = 4096
+	// A scan decodes a whole page to get one row, but small pages compress worse. Schema.ShortSeries chooses.
+	pageRowsMin = 256
+	pageRowsMax = 4096
 	// groupRowsMax and groupSeriesMax end a row group. To find one series, a scan decodes the keys of its group.
-	groupRowsMax   = 32 * pageRows
+	groupRowsMax   = 32 * pageRowsMax
 	groupSeriesMax = 2048
 	// groupsMax ends a file, and so bounds its directory and footer.
 	groupsMax = 2048
@@ -132,8 +133,8 @@ type chunk struct {
 type span struct{ min, max int64 }
 
 // appendIndex appends the body of a row group's index.
-func appendIndex(dst []byte, g *group, spans []span, chunks []chunk) []byte {
-	dst = g.append(dst)
+func appendIndex(dst []byte, g *group, pageRows int, spans []span, chunks []chunk) []byte {
+	dst = appendCount(g.append(dst), pageRows)
 	for _, s := range spans {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.min-g.minTime), s.max-s.min)
 	}
@@ -164,9 +165,12 @@ func parseIndex(data []byte) (*head, error) {
 	if checksum(in.data) != sum {
 		return nil, errChecksum
 	}
-	h := &head{group: in.group()}
+	h := &head{group: in.group(), pageRows: in.count(pageRowsMax)}
+	if h.pageRows < pageRowsMin {
+		return nil, errMalformed
+	}
 	h.indexBytes = frameBytes + length
-	h.spans = make([]span, (h.rows+pageRows-1)/pageRows)
+	h.spans = make([]span, (int(h.rows)+h.pageRows-1)/h.pageRows)
 	for i := range h.spans {
 		h.spans[i].min = h.minTime + in.varint()
 		h.spans[i].max = h.spans[i].min + in.varint()
@@ -184,7 +188,7 @@ func (in *input) chunk(groupBytes int) chunk {
 		return c
 	}
 	offset := in.count(groupBytes)
-	c.pages = make([]page, in.count(groupRowsMax/pageRows+1))
+	c.pages = make([]page, in.count(groupRowsMax/pageRowsMin+1))
 	for i := range c.pages {
 		p := page{uint32(offset), uint32(in.count(groupBytes - offset)), uint32(in.fixed(4)), uint8(in.fixed(1))}
 		if uint32(p.headerBytes) > p.size {

@@ -88,6 +88,21 @@ func (f *filter) selects(e *extent) bool {
 	return ok && k.compare(e.last) <= 0
 }
 
+// fewSeries is the number of series from which reading a whole row group is cheaper than reading their pages.
+const fewSeries = 6
+
+// few reports whether fewer than fewSeries series of e are selected.
+func (f *filter) few(e *extent) bool {
+	if f.devices == nil {
+		return false
+	}
+	if e.first.Measure != e.last.Measure {
+		return len(f.devices) < fewSeries
+	}
+	from, _ := slices.BinarySearch(f.devices, e.first.Device)
+	return from+fewSeries > len(f.devices) || f.devices[from+fewSeries-1] > e.last.Device
+}
+
 // within returns the range of the selected times among sorted ones.
 func (f *filter) within(times []int64) (from, to int) {
 	to = len(times)

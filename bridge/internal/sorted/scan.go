@@ -11,7 +11,7 @@ import (
 
 const (
 	// runRows is the size from which a series continues in another run.
-	runRows = 2 * pageRows
+	runRows = 2 * pageRowsMax
 	// A scan of a remote store divides readAheadBytes among its files, and gives each at most requestBytesMax.
 	readAheadBytes  = 32 << 20
 	requestBytesMax = 8 << 20

@@ -214,7 +214,7 @@ func TestScansAndMergesMatchAModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			tb := newTable(t, testSchema(seed%2 == 1))
-			tb.remote = seed%4 >= 2
+			tb.remote, tb.schema.ShortSeries = seed%4 >= 2, rng.IntN(2) == 0
 			devices := []int{1, 10, 3000}[seed%3]
 			var batches [][]record
 			var files []File
@@ -239,6 +239,7 @@ func TestAnotherParquetReaderGetsTheSameRows(t *testing.T) {
 	tb := newTable(t, testSchema(false))
 	for seed := range uint64(12) {
 		records := randomRecords(rand.New(rand.NewPCG(seed, 1)), 5000, []int{2, 2000}[seed%2])
+		tb.schema.ShortSeries = seed%4 >= 2
 		file := tb.flush(0, 0, records)[0]
 		type row struct {
 			Measure string   `parquet:"measure"`

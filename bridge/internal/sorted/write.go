@@ -40,7 +40,7 @@ type Output struct {
 func Write(ctx context.Context, out Output, runs iter.Seq2[*Run, error]) (files []File, err error) {
 	next, stop := iter.Pull2(divide(ctx, runs))
 	defer stop()
-	e := newEncoder()
+	e := newEncoder(out.Schema)
 	first, err, more := next()
 	for ; more && err == nil; first, err, more = next() {
 		w := fileWriter{Output: &out, encoder: e, file: File{Name: out.Name(), Sequence: out.Sequence}}
@@ -122,7 +122,7 @@ func (g *groupRows) add(run *Run, from int) int {
 }
 
 // bounds returns the extent of the rows, and the times of each page.
-func (g *groupRows) bounds() (e extent, spans []span) {
+func (g *groupRows) bounds(pageRows int) (e extent, spans []span) {
 	times := g.rows.Times
 	e = extent{g.series[0].clone(), g.series[len(g.series)-1].clone(), times[0], times[0], int64(len(times))}
 	for part := range slices.Chunk(times, pageRows) {
@@ -191,7 +191,7 @@ func (w *fileWriter) write(parts ...[]byte) error {
 
 func (w *fileWriter) writeGroup(rows *groupRows) error {
 	e := w.encoder
-	extent, spans := rows.bounds()
+	extent, spans := rows.bounds(e.pageRows)
 	g := group{extent: extent, offset: w.file.Size, keyBytes: e.encode(w.Schema, &rows.rows, rows.series)}
 	if e.err != nil {
 		return e.err
@@ -199,7 +199,7 @@ func (w *fileWriter) writeGroup(rows *groupRows) error {
 		return fmt.Errorf("a row group of %d bytes exceeds the limit of %d", len(e.data), blockBytesMax)
 	}
 	g.dataBytes = len(e.data) - g.keyBytes
-	index := appendIndex(nil, &g, spans, e.chunks)
+	index := appendIndex(nil, &g, e.pageRows, spans, e.chunks)
 	g.indexBytes = frameBytes + len(index)
 	w.groups, w.rowGroups = append(w.groups, g), append(w.rowGroups, e.rowGroup(&g))
 
