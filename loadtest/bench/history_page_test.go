@@ -1,0 +1,81 @@
+package bench
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// The keys of the history benchmark's Values. A query also has its key with cpuSuffix.
+const (
+	bytesKey, rawBytesKey     = "bytes_per_reading", "raw_bytes_per_reading"
+	memoryKey, cpuKey         = "peak_memory_mb", "cpu_us_per_reading"
+	startKey, startLaterKey   = "start_ms", "start_with_days_ms"
+	dayKey, weekKey           = "device_day_ms", "district_days_ms"
+	dayChartKey, weekChartKey = "device_day_chart_ms", "district_days_chart_ms"
+	cpuSuffix                 = "_cpu"
+)
+
+// historyFigures are the lines of a city. The bridge's charts are compared with the peer's PromQL.
+var historyFigures = []struct{ title, key, peerKey string }{
+	{"Bytes per reading", bytesKey, bytesKey},
+	{"The same without aggregates or index", rawBytesKey, rawBytesKey},
+	{"Peak memory, MB", memoryKey, memoryKey},
+	{"CPU time per reading, µs", cpuKey, cpuKey},
+	{"Start, ms", startKey, startKey},
+	{"Start with the earlier days, ms", startLaterKey, startLaterKey},
+	{"A device's day, PromQL, ms", dayKey, dayKey},
+	{"A device's day, chart, ms", dayChartKey, dayKey},
+	{"A district's days, PromQL, ms", weekKey, weekKey},
+	{"A district's days, chart, ms", weekChartKey, weekKey},
+}
+
+// cityResult has the figures of both systems. A figure that was not measured is missing.
+type cityResult struct {
+	city
+	ours, peer Values
+}
+
+func historyTable(machine string, results []cityResult) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "One run on %s, on %s.\n\n", machine, time.Now().Format(time.DateOnly))
+	text.WriteString(tableLine("Devices, minutes, earlier days", "Metric", "Bridge", victoriaName+" "+victoriaVersion,
+		"Ratio") + "|---|---|---|---|---|\n")
+	for _, c := range results {
+		title := fmt.Sprintf("%s; %d; %d", number(float64(c.devices)), c.minutes, c.days)
+		for _, f := range historyFigures {
+			ours, ok := c.ours[f.key]
+			if !ok {
+				continue
+			}
+			quotient := ""
+			if theirs := c.peer[f.peerKey]; theirs > 0 {
+				quotient = ratio(ours / theirs)
+			}
+			text.WriteString(tableLine(title, f.title, c.ours.cell(f.key), c.peer.cell(f.peerKey), quotient))
+			title = ""
+		}
+	}
+	return text.String()
+}
+
+func (v Values) cell(key string) string {
+	value, ok := v[key]
+	if !ok {
+		return ""
+	}
+	if cpu, ok := v[key+cpuSuffix]; ok {
+		return number(value) + " (" + number(cpu) + ")"
+	}
+	return number(value)
+}
+
+// texts returns the figures for a line of progress.
+func (v Values) texts() (texts []string) {
+	for _, f := range historyFigures {
+		if cell := v.cell(f.key); cell != "" {
+			texts = append(texts, f.key+"="+cell)
+		}
+	}
+	return texts
+}

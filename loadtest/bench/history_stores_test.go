@@ -1,0 +1,270 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/loadtest"
+	"sluice/loadtest/internal/wait"
+)
+
+const (
+	victoriaName    = "VictoriaMetrics"
+	victoriaVersion = "1.151.0"
+	// sendReadings are sent at a time. The bridge is at most twice as many behind, as it is with live data.
+	sendReadings = 50_000
+	// stallMax is how long the bridge may store nothing before the run fails.
+	stallMax = 3 * time.Minute
+)
+
+// A store is a server that keeps readings.
+type store interface {
+	// command returns the command line of the server, which keeps its data in dir.
+	command(dir, address string, withRules bool) ([]string, error)
+	// send returns once the server has taken all messages.
+	send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error
+	// size adds the size of the data in dir to v, in bytes.
+	size(dir string, v Values) error
+}
+
+// bridgeStore is a bridge that reads a topic.
+type bridgeStore struct {
+	binary  string
+	brokers []string
+	devices int
+}
+
+const (
+	cityTopic    = "city"
+	bridgeConfig = `core: [%s]
+data: %q
+dashboard: {listen: %q, topics: [city], series: %d}
+history: {bytes: 100GB, series: %[4]d}
+devices: {limit: %[4]d, gatewayLimit: %[4]d, alertGroups: %[4]d}
+`
+	cityRules = `alerts:
+  rules:
+    - {name: hot, topic: city, measures: [temperature], by: device, function: average, window: 10m, above: 60}
+    - {name: overload, topic: city, measures: [power], by: device, function: last, above: 5000}
+`
+)
+
+func (b *bridgeStore) command(dir, address string, withRules bool) ([]string, error) {
+	config := fmt.Sprintf(bridgeConfig, strings.Join(b.brokers, ", "), dir, address, max(10*b.devices, 1_000_000))
+	if withRules {
+		config += cityRules
+	}
+	return []string{b.binary, "bridge", "-c", dir + ".yaml"}, os.WriteFile(dir+".yaml", []byte(config), 0o644)
+}
+
+func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(cityTopic))
+	if err != nil {
+		return fmt.Errorf("configure client: %w", err)
+	}
+	defer client.Close()
+	const stored, backlog = "sluice_history_readings_total", "sluice_alerts_backlog_records"
+	sent, err := server.Metric(ctx, stored)
+	if err != nil {
+		return err
+	}
+	var records []*kgo.Record
+	// flush sends the records, and waits until the bridge has stored so many readings.
+	flush := func(readings float64) error {
+		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			return fmt.Errorf("produce: %w", err)
+		}
+		records = records[:0]
+		return awaitMetric(ctx, server, stored, func(v float64) bool { return v >= readings })
+	}
+	flushed := sent
+	for m := range messages {
+		records, sent = append(records, m.record()), sent+float64(len(m.values))
+		if sent-flushed >= sendReadings {
+			if err := flush(flushed); err != nil {
+				return err
+			}
+			flushed = sent
+		}
+	}
+	if err := flush(sent); err != nil {
+		return err
+	}
+	return awaitMetric(ctx, server, backlog, func(v float64) bool { return v == 0 })
+}
+
+// record returns the message as the gateway of its district forwards it.
+func (m *message) record() *kgo.Record {
+	at := m.times[len(m.times)-1]
+	return &kgo.Record{
+		Key: []byte("city/" + m.zone + "/temperature/" + m.name), Value: m.json(), Timestamp: time.UnixMilli(at),
+		Headers: []kgo.RecordHeader{
+			{Key: "gateway.name", Value: []byte(m.zone)}, {Key: "gateway.time", Value: strconv.AppendInt(nil, at, 10)},
+		},
+	}
+}
+
+func awaitMetric(ctx context.Context, server *loadtest.Node, name string, reached func(float64) bool) error {
+	var last float64
+	for changed := time.Now(); time.Since(changed) < stallMax; {
+		v, err := server.Metric(ctx, name)
+		if err == nil && reached(v) {
+			return nil
+		} else if err == nil && v != last {
+			last, changed = v, time.Now()
+		}
+		if !wait.Sleep(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+	return fmt.Errorf("%s stays at %.0f", name, last)
+}
+
+// size counts the files of the tables' current snapshots. Replaced files stay for a while, for other programs.
+func (*bridgeStore) size(dir string, v Values) error {
+	hints, _ := filepath.Glob(filepath.Join(dir, "history", "*", "metadata", "version-hint.text"))
+	for _, hint := range hints {
+		version, err := os.ReadFile(hint)
+		if err != nil {
+			return err
+		}
+		metadata := filepath.Dir(hint)
+		text, err := os.ReadFile(filepath.Join(metadata, "v"+string(version)+".metadata.json"))
+		if err != nil {
+			return err
+		}
+		var table struct {
+			Current   int64 `json:"current-snapshot-id"`
+			Snapshots []struct {
+				ID      int64 `json:"snapshot-id"`
+				Summary struct {
+					Bytes float64 `json:"total-files-size,string"`
+				}
+			}
+		}
+		if err := json.Unmarshal(text, &table); err != nil {
+			return fmt.Errorf("read the table in %s: %w", metadata, err)
+		}
+		for _, s := range table.Snapshots {
+			if s.ID == table.Current {
+				v[bytesKey] += s.Summary.Bytes
+				if filepath.Base(filepath.Dir(metadata)) == "readings" {
+					v[rawBytesKey] = s.Summary.Bytes
+				}
+			}
+		}
+	}
+	if v[rawBytesKey] == 0 {
+		return fmt.Errorf("%s has no table of readings", dir)
+	}
+	return nil
+}
+
+// victoriaStore is one VictoriaMetrics server, with its default settings as far as the queries allow.
+type victoriaStore struct{ binary string }
+
+func (s victoriaStore) command(dir, address string, _ bool) ([]string, error) {
+	return []string{s.binary, "-storageDataPath", dir, "-httpListenAddr", address, "-retentionPeriod", "1y",
+		"-influxSkipMeasurement", "-search.disableCache"}, nil
+}
+
+func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error {
+	var body []byte
+	readings := 0
+	for m := range messages {
+		if body, readings = m.appendLines(body), readings+len(m.values); readings >= sendReadings {
+			if _, err := call(ctx, server, "/write?precision=ms", body); err != nil {
+				return err
+			}
+			body, readings = nil, 0
+		}
+	}
+	if _, err := call(ctx, server, "/write?precision=ms", append(body, '\n')); err != nil {
+		return err
+	}
+	_, err := call(ctx, server, "/internal/force_flush", nil)
+	return err
+}
+
+// size leaves out the caches that the server saves when it stops.
+func (victoriaStore) size(dir string, v Values) error {
+	data, index := filepath.Join(dir, "data"), filepath.Join(dir, "data", "indexdb")
+	v[bytesKey] = float64(treeSize(data) + treeSize(filepath.Join(dir, "indexdb")))
+	v[rawBytesKey] = float64(treeSize(data) - treeSize(index))
+	return nil
+}
+
+// treeSize returns the size of the files below dir. They may come and go meanwhile.
+func treeSize(dir string) (size int64) {
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			if info, err := e.Info(); err == nil {
+				size += info.Size()
+			}
+		}
+		return nil
+	})
+	return size
+}
+
+// call sends a GET request, or a POST if it has a body, and returns the body of the response.
+func call(ctx context.Context, server *loadtest.Node, path string, body []byte) ([]byte, error) {
+	method := http.MethodGet
+	if body != nil {
+		method = http.MethodPost
+	}
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+server.HTTP+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Stream-Mode", "1") // VictoriaMetrics otherwise limits the size of a write
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	out, err := io.ReadAll(response.Body)
+	if err = errors.Join(err, response.Body.Close()); err == nil && response.StatusCode/100 != 2 {
+		err = fmt.Errorf("%s %s: %s: %.300s", method, path, response.Status, out)
+	}
+	return out, err
+}
+
+// installVictoria builds VictoriaMetrics from its Go module, once, and returns the path of the program.
+func installVictoria(ctx context.Context) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("install %s: %w", victoriaName, err)
+	}
+	dir := filepath.Join(cache, "sluice-bench", "victoriametrics-"+victoriaVersion)
+	program := filepath.Join(dir, "victoria-metrics")
+	if _, err := os.Stat(program); err == nil {
+		return program, nil
+	}
+	const module = "github.com/VictoriaMetrics/VictoriaMetrics"
+	requirement := "module peer\n\nrequire " + module + " v" + victoriaVersion + "\n"
+	err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "go.mod"), []byte(requirement), 0o644))
+	if err != nil {
+		return "", fmt.Errorf("install %s: %w", victoriaName, err)
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-mod=mod", "-o", program, module+"/app/victoria-metrics")
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install %s: %w: %s", victoriaName, err, out[max(0, len(out)-lastWords):])
+	}
+	return program, nil
+}

@@ -1,0 +1,325 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice/loadtest"
+	"sluice/loadtest/internal/wait"
+)
+
+const (
+	// A server has finished merging when the size of its directory has not changed for settleTime.
+	settleTime = 4 * time.Second
+	// queryTime is how long each query is repeated, but it runs at least queryTurnsMin times.
+	queryTime     = time.Second
+	queryTurnsMin = 3
+)
+
+var (
+	historySluice = flag.String("sluice", "../../bin/sluice", "path of the sluice binary")
+	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
+	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
+	historyCities = flag.String("cities", "500,1440,0 10000,60,7 100000,15,7 1000000,4,0,alone",
+		"workloads, each DEVICES,MINUTES,DAYS; with ',alone' only the bridge is measured")
+)
+
+// BenchmarkHistory sends the same readings to a bridge and to a VictoriaMetrics server, in turns. make bench-history
+// runs it, and docs/develop/benchmarks.md has the method.
+func BenchmarkHistory(b *testing.B) {
+	data, err := filepath.Abs(*historyData)
+	if err != nil {
+		b.Fatal(err)
+	}
+	release, err := claim(data)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer release()
+	h := historyRun{sluice: *historySluice, data: data}
+	var results []cityResult
+	for text := range strings.FieldsSeq(*historyCities) {
+		c, err := parseCity(text)
+		if err != nil {
+			b.Fatal(err)
+		}
+		result, end := cityResult{c, Values{}, Values{}}, time.Now().Truncate(time.Minute)
+		if err := h.measureBridge(b.Context(), newTown(c, end), result.ours); err != nil {
+			b.Errorf("the bridge with %d devices: %v", c.devices, err)
+		}
+		if !c.alone {
+			if err := h.measurePeer(b.Context(), newTown(c, end), result.peer); err != nil {
+				b.Errorf("%s with %d devices: %v", victoriaName, c.devices, err)
+			}
+		}
+		results = append(results, result)
+	}
+	table := historyTable(machine(data), results)
+	if fmt.Print(table); *historyPage != "" && !b.Failed() {
+		if err := rewrite(*historyPage, func(string) string { return table }); err != nil {
+			b.Error(err)
+		}
+	}
+}
+
+// historyRun says which program is measured, and where. What the servers write is removed at the end.
+type historyRun struct{ sluice, data string }
+
+func (h historyRun) measureBridge(ctx context.Context, t *town, v Values) (err error) {
+	core := sluice{Nodes: loadtest.Nodes{Binary: h.sluice, Data: filepath.Join(h.data, oursDir), Count: 1}}
+	defer core.stop()
+	if core.Port, err = freePorts(0, 1, 2); err != nil {
+		return err
+	}
+	if err := core.Start(ctx); err != nil {
+		return err
+	}
+	forever := "-1"
+	k := loadtest.Kafka{Brokers: core.Brokers(), Topic: cityTopic, Partitions: partitionCount, ReplicationFactor: 1}
+	if err := k.Create(ctx, map[string]*string{"retention.ms": &forever}); err != nil {
+		return err
+	}
+	return h.measure(ctx, "bridge", &bridgeStore{h.sluice, core.Brokers(), t.devices}, t, v)
+}
+
+func (h historyRun) measurePeer(ctx context.Context, t *town, v Values) error {
+	program, err := installVictoria(ctx)
+	if err != nil {
+		return err
+	}
+	return h.measure(ctx, victoriaName, victoriaStore{program}, t, v)
+}
+
+// trial is the measurement of one store with one city.
+type trial struct {
+	store
+	*town
+	name    string
+	values  Values
+	servers loadtest.Nodes
+	server  *loadtest.Node
+}
+
+func (h historyRun) measure(ctx context.Context, name string, s store, t *town, v Values) error {
+	r := &trial{store: s, town: t, name: name, values: v}
+	r.servers.Data = filepath.Join(h.data, runDir)
+	defer func() {
+		r.servers.End()
+		_ = os.RemoveAll(r.servers.Data) // the next benchmark clears the directory first
+	}()
+	if err := os.MkdirAll(r.servers.Data, 0o755); err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	for _, step := range []func(context.Context) error{r.ingest, r.weigh, r.backfill, r.ask} {
+		if err := step(ctx); err != nil && r.server != nil {
+			return fmt.Errorf("%w\n%s", err, r.server.LogTail())
+		} else if err != nil {
+			return err
+		}
+		fmt.Printf("%s  %d devices, %s: %s\n", time.Now().Format(time.TimeOnly), t.devices, name, v.texts())
+	}
+	return nil
+}
+
+func (r *trial) dir() string { return filepath.Join(r.servers.Data, "data") }
+
+// restart stops the server cleanly, and returns the milliseconds from the next start until a query gives points.
+func (r *trial) restart(ctx context.Context, withRules bool, points int) (float64, error) {
+	r.servers.Stop()
+	port, err := freePorts(0)
+	if err != nil {
+		return 0, err
+	}
+	args, err := r.command(r.dir(), loopback(port), withRules)
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if r.server, err = r.servers.Add(ctx, r.name, "", args...); err != nil {
+		return 0, err
+	}
+	r.server.HTTP = loopback(port)
+	for {
+		if err = r.query(ctx, r.dayQuery(0, r.isBridge()), points); err == nil {
+			return milliseconds(time.Since(began)), nil
+		}
+		if time.Since(began) > stallMax || !wait.Sleep(ctx, pollInterval/5) {
+			return 0, fmt.Errorf("start: %w", err)
+		}
+	}
+}
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
+
+func (r *trial) settle(ctx context.Context) error {
+	for size, changed := int64(-1), time.Now(); time.Since(changed) < settleTime; {
+		if now := treeSize(r.dir()); now != size {
+			size, changed = now, time.Now()
+		}
+		if !wait.Sleep(ctx, settleTime/16) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// ingest measures CPU time and memory. The CPU time leaves out the first minute, in which every series is new.
+func (r *trial) ingest(ctx context.Context) error {
+	if _, err := r.restart(ctx, true, 0); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.send(ctx, r.server, r.live(0, 1)), r.settle(ctx)); err != nil {
+		return err
+	}
+	before, err := loadtest.BusyTime(r.server.PID())
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(r.send(ctx, r.server, r.live(1, r.minutes)), r.settle(ctx)); err != nil {
+		return err
+	}
+	after, err := loadtest.BusyTime(r.server.PID())
+	if err != nil {
+		return err
+	}
+	r.values[cpuKey] = float64((after - before).Microseconds()) / float64(len(cityMeasures)*r.devices*(r.minutes-1))
+	r.values[memoryKey], err = peakMegabytes(r.server.PID())
+	return err
+}
+
+// peakMegabytes returns the most resident memory that a process has had.
+func peakMegabytes(pid int) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	var kilobytes float64
+	if _, rest, _ := strings.Cut(string(status), "VmHWM:"); err == nil {
+		_, err = fmt.Sscan(rest, &kilobytes)
+	}
+	return kilobytes * 1024 / 1e6, err
+}
+
+// weigh measures the size, after a restart that makes the server write what it has buffered.
+func (r *trial) weigh(ctx context.Context) (err error) {
+	if r.values[startKey], err = r.restart(ctx, false, 1); err != nil {
+		return err
+	}
+	sizes := Values{}
+	if err := cmp.Or(r.settle(ctx), r.size(r.dir(), sizes)); err != nil {
+		return err
+	}
+	for key, size := range sizes {
+		r.values[key] = size / float64(len(cityMeasures)*r.devices*r.minutes)
+	}
+	return nil
+}
+
+func (r *trial) backfill(ctx context.Context) (err error) {
+	if r.days == 0 {
+		return nil
+	}
+	if err := cmp.Or(r.send(ctx, r.server, r.earlier()), r.settle(ctx)); err != nil {
+		return err
+	}
+	r.values[startLaterKey], err = r.restart(ctx, false, 1)
+	return cmp.Or(err, r.settle(ctx))
+}
+
+func (r *trial) isBridge() bool {
+	_, ok := r.store.(*bridgeStore)
+	return ok
+}
+
+const chartQuery = "/api/v1/history?zone=district-0&measure=temperature&from=%d&to=%d&resolution=%s"
+
+// dayQuery asks for a day's temperatures of a device of the first district, in PromQL or as the dashboard does.
+func (r *trial) dayQuery(turn int, chart bool) string {
+	device := r.sensors[turn%((r.devices+districts-1)/districts)*districts].name
+	if chart {
+		return fmt.Sprintf(chartQuery, r.end()-dayMs, r.end(), "minute&device="+device)
+	}
+	return "/api/v1/query?" + url.Values{
+		"query": {fmt.Sprintf("temperature{device=%q}[1d]", device)}, "time": {strconv.FormatInt(r.end()/1000, 10)},
+	}.Encode()
+}
+
+// weekQuery asks for the hourly means of the first district.
+func (r *trial) weekQuery(chart bool) string {
+	to := r.end() / hourMs * hourMs
+	from := to - int64(r.days)*dayMs
+	if chart {
+		return fmt.Sprintf(chartQuery, from, to, "hour")
+	}
+	return "/api/v1/query_range?" + url.Values{
+		"query": {`avg(avg_over_time(temperature{zone="district-0"}[1h]))`}, "step": {"3600"},
+		"start": {strconv.FormatInt((from+hourMs)/1000, 10)}, "end": {strconv.FormatInt(to/1000, 10)},
+	}.Encode()
+}
+
+func (r *trial) ask(ctx context.Context) error {
+	both := func(chart bool, dayKey, weekKey string) error {
+		return errors.Join(r.repeat(ctx, dayKey, 1440, func(turn int) string { return r.dayQuery(turn, chart) }),
+			r.repeat(ctx, weekKey, 24*r.days-1, func(int) string { return r.weekQuery(chart) }))
+	}
+	switch {
+	case r.days == 0:
+		return nil
+	case r.isBridge():
+		return errors.Join(both(false, dayKey, weekKey), both(true, dayChartKey, weekChartKey))
+	}
+	return both(false, dayKey, weekKey)
+}
+
+// repeat measures the median time of a query, and the server's mean CPU time for it.
+func (r *trial) repeat(ctx context.Context, key string, points int, path func(turn int) string) error {
+	before, err := loadtest.BusyTime(r.server.PID())
+	var times []float64
+	for began := time.Now(); err == nil && (len(times) < queryTurnsMin || time.Since(began) < queryTime); {
+		sent := time.Now()
+		var body []byte
+		body, err = call(ctx, r.server, path(len(times)), nil)
+		times = append(times, milliseconds(time.Since(sent)))
+		err = cmp.Or(err, checkPoints(body, points))
+	}
+	after, busyErr := loadtest.BusyTime(r.server.PID())
+	if err = cmp.Or(err, busyErr); err != nil {
+		return fmt.Errorf("%s: %w", path(0), err)
+	}
+	r.values[key], r.values[key+cpuSuffix] = medianOf(times), milliseconds(after-before)/float64(len(times))
+	return nil
+}
+
+func (r *trial) query(ctx context.Context, path string, points int) error {
+	body, err := call(ctx, r.server, path, nil)
+	return cmp.Or(err, checkPoints(body, points))
+}
+
+// checkPoints fails if a response of the Prometheus API or the dashboard's has too few points.
+func checkPoints(body []byte, want int) error {
+	var response struct {
+		Points []json.RawMessage
+		Data   struct {
+			Result []struct{ Values []json.RawMessage }
+		}
+	}
+	if err := json.Unmarshal(body, &response); err != nil {
+		return fmt.Errorf("read the response: %w", err)
+	}
+	got := len(response.Points)
+	for _, series := range response.Data.Result {
+		got += len(series.Values)
+	}
+	if got < want {
+		return fmt.Errorf("the response has %d points instead of %d: %.300s", got, want, body)
+	}
+	return nil
+}
