@@ -18,3 +18,19 @@ func TestEveryProfileCanBeExtended(t *testing.T) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
+
+func TestAlarmsSentAsTextReachARuleThatAsksForThem(t *testing.T) {
+	for _, c := range []struct{ topic, payload, field, want string }{
+		{"wmbusmeters/flat", `{"name":"flat","total_m3":8,"status":"SEAL_BROKEN"}`, "status", "SEAL_BROKEN"},
+		{"milesight/cellar", `{"leakage_status":"leak"}`, "leakage_status", "leak"},
+		{
+			"application/1/device/24e1/event/up", `{"deviceInfo":{},"fPort":85,"object":{"leakage_status":"leak"}}`,
+			"leakage_status", "leak",
+		},
+	} {
+		got := strings.Join(describe(Default().WithText([]string{c.field}), message(c.topic, c.payload)), "\n")
+		if !strings.Contains(got, c.field+` = "`+c.want+`"`) {
+			t.Errorf("%s: %s", c.payload, got)
+		}
+	}
+}

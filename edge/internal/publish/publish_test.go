@@ -154,6 +154,39 @@ func TestDeletedQueueIsCounted(t *testing.T) {
 	}
 }
 
+func TestCorruptSegmentIsSkippedAndCounted(t *testing.T) {
+	fs := vfs.NewMem()
+	r := open(t, fs)
+	for _, topic := range []string{"a", "b", "c", "d"} { // a segment each
+		r.store(topic, budgetMin/segmentsMin)
+		must(t, errors.Join(r.copyAll(), r.save()))
+	}
+	fs = fs.CrashClone(nil) // a log does not verify what it has just written
+	r = open(t, fs)
+	f, err := fs.Open(r.targets[0].log.SegmentPath(1))
+	must(t, err)
+	_, err = f.WriteAt([]byte("damage"), 1000)
+	must(t, errors.Join(err, f.Sync(), f.Close()))
+	s := session{target: r.targets[0]}
+	for must(t, s.load()); len(s.waiting) > 0; must(t, s.load()) {
+		s.inflight, s.waiting = s.waiting[:1], s.waiting[1:]
+		s.finish(&s.inflight[0], nil)
+	}
+	if got := s.status(); got.Published != 3 || got.Dropped != 1 || got.Queued != 0 {
+		t.Fatalf("%+v", got)
+	}
+}
+
+func TestSenderStopsAtALoopThroughAnotherNameOfItsBroker(t *testing.T) {
+	s := session{address: "192.0.2.1:1883", target: &target{
+		blind:    []source.Config{{Name: "site", Filters: []string{"a/#"}}},
+		endpoint: func(string) string { return "192.0.2.1:1883" },
+	}}
+	if s.checkLoop("a/1") == nil || s.checkLoop("b/1") != nil {
+		t.Fatal(s.checkLoop("a/1"), s.checkLoop("b/1"))
+	}
+}
+
 func TestEarlierReleasesSkipTheCopies(t *testing.T) {
 	r := open(t, vfs.NewMem())
 	r.store("a", 1)
