@@ -100,7 +100,7 @@ func (t *targets) fixedGateway(name string) (string, error) {
 // login that is also the name of a device whose new hardware has another login.
 func (t *targets) isConnection(name string) bool {
 	_, ok := t.presence.Device(name, t.now)
-	return ok && !slices.ContainsFunc(t.registry.rootsOf(func(e *entry) bool { return e.Address.Name == name }),
+	return ok && !slices.ContainsFunc(t.registry.rootsOf(name, func(e *entry) bool { return e.Address.Name == name }),
 		func(d Device) bool {
 			return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
 				func(member Device) bool { return !member.Replaces.IsZero() })
@@ -124,12 +124,12 @@ func (t *targets) isOneDevice(name string) bool {
 	return len(gateways) <= 1
 }
 
-// rootsOf returns the devices with a member that passes a test, by id. It describes no others, so that it takes only
-// milliseconds for 100,000 devices.
-func (g *Registry) rootsOf(test func(*entry) bool) (out []Device) {
+// rootsOf returns the devices with a member that has a name somewhere and passes a test, by id. It describes no others,
+// so that it takes only milliseconds for 100,000 devices.
+func (g *Registry) rootsOf(name string, test func(*entry) bool) (out []Device) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, e := range g.index.byID {
+	for e := range g.index.scan(func(_, text string) bool { return strings.Contains(text, name) }) {
 		if !e.Deleted && test(e) {
 			out = append(out, g.index.describe(g.index.root(e)))
 		}
@@ -140,7 +140,7 @@ func (g *Registry) rootsOf(test func(*entry) bool) (out []Device) {
 
 // carriedBy returns the devices whose readings come through a login.
 func (g *Registry) carriedBy(login string) []Device {
-	return slices.DeleteFunc(g.rootsOf(func(e *entry) bool { return carries(login, e.Device) }),
+	return slices.DeleteFunc(g.rootsOf(login, func(e *entry) bool { return carries(login, e.Device) }),
 		func(d Device) bool { return !carries(login, &d) })
 }
 

@@ -97,7 +97,7 @@ func (g *Registry) register(e *entry, seen Seen) bool {
 		return false
 	}
 	d := *e.Device
-	if deleted := x.byID[d.ID]; deleted != nil {
+	if deleted := x.entry(d.ID); deleted != nil {
 		if !seen.Changed.After(deleted.Edited) {
 			return true // an old record is being read again
 		}
@@ -105,7 +105,7 @@ func (g *Registry) register(e *entry, seen Seen) bool {
 	}
 	// The first device with a name keeps it, even if this bridge's clock is behind.
 	d.Seen, d.Seen.First = seen, time.Now().UTC().Truncate(time.Millisecond)
-	if others := x.byName[d.Address.Name]; len(others) > 0 {
+	if others := x.named(d.Address.Name); len(others) > 0 {
 		if first := others[len(others)-1].Seen.First; !d.Seen.First.After(first) {
 			d.Seen.First = first.Add(time.Millisecond)
 		}

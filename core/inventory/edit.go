@@ -211,7 +211,7 @@ func (p *plan) at(a Address) (*entry, error) {
 		return e, nil
 	}
 	d := &Device{ID: a.ID(), Address: a}
-	if deleted := p.byID[d.ID]; deleted != nil {
+	if deleted := p.entry(d.ID); deleted != nil {
 		d.Version = deleted.Version
 	}
 	return &entry{Device: d}, nil

@@ -20,7 +20,7 @@ const (
 
 func (x *index) names() names {
 	n := names{{}, {}, {}}
-	for _, e := range x.byID {
+	for e := range x.scan(nil) {
 		if !e.Deleted {
 			n.add(e, x.unsplitSenders(e.Address, e.Seen.Senders))
 		}
@@ -53,10 +53,14 @@ func (n names) add(e *entry, senders []Sender) {
 	}
 }
 
+func hasLastLevel(name, address string) bool {
+	return strings.Contains(name, address[strings.LastIndexByte(address, '/')+1:])
+}
+
 // mayHaveName is a quick test that passes every entry to which add gives a name.
 func (e *entry) mayHaveName(name, lower string) bool {
 	is := func(other string) bool { return strings.ToLower(other) == lower }
-	return strings.Contains(name, e.Address.Name[strings.LastIndexByte(e.Address.Name, '/')+1:]) || is(e.Label()) ||
+	return hasLastLevel(name, e.Address.Name) || is(e.Label()) ||
 		slices.ContainsFunc(e.Seen.Senders, func(s Sender) bool { return is(s.User) || is(s.Client) })
 }
 
@@ -119,7 +123,8 @@ func (g *Registry) Find(name string) (Device, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	n, lower := names{{}, {}, {}}, strings.ToLower(name)
-	for _, e := range g.index.byID {
+	may := func(address, text string) bool { return strings.Contains(text, lower) || hasLastLevel(name, address) }
+	for e := range g.index.scan(may) {
 		if !e.Deleted && e.mayHaveName(name, lower) {
 			n.add(e, g.index.unsplitSenders(e.Address, e.Seen.Senders))
 		}

@@ -25,14 +25,20 @@ type index struct {
 	live      int
 	byGateway map[string]int // the number of live devices
 	zones     zones
+
+	// See pack.go.
+	unpacked    []*entry
+	unpackedMax int
 }
 
 // entry is a device in an index. Its record is replaced, never modified.
 type entry struct {
-	*Device
-	key string // of its record; "" until it is written
+	*Device        // nil while it is packed
+	packed  string // its encoding, or "" if there is none yet
+	key     string // of its record; "" until it is written
 	// suffixed is set if another device of its zone has the name.
-	suffixed bool
+	suffixed  bool
+	continued bool // it is in index.continuing, and so is never packed
 	activity
 }
 
@@ -40,13 +46,13 @@ func newIndex() *index {
 	return &index{
 		byID: map[string]*entry{}, byName: map[string][]*entry{}, split: map[string]bool{},
 		continuing: map[string][]*entry{}, unnamed: map[string]bool{}, obsolete: map[string]bool{},
-		byGateway: map[string]int{}, zones: newZones(),
+		byGateway: map[string]int{}, zones: newZones(), unpackedMax: unpackedDefault,
 	}
 }
 
 // accept applies a record unless the device has the same version or a later one.
 func (x *index) accept(key string, d *Device) (accepted, edited bool) {
-	e := x.byID[d.ID]
+	e := x.entry(d.ID)
 	switch {
 	case e == nil:
 		edited = d.EditedVersion > 0 || d.ContinuesAs != ""
@@ -68,7 +74,7 @@ func (x *index) accept(key string, d *Device) (accepted, edited bool) {
 }
 
 func (x *index) put(d *Device) *entry {
-	e := x.byID[d.ID]
+	e := x.entry(d.ID)
 	if e == nil {
 		e = &entry{}
 		x.byID[d.ID], x.byName[d.Address.Name] = e, append(x.byName[d.Address.Name], e)
@@ -79,9 +85,10 @@ func (x *index) put(d *Device) *entry {
 		x.count(e.Device, -1)
 	}
 	if d.ContinuesAs != "" && !slices.Contains(x.continuing[d.ContinuesAs], e) {
-		x.continuing[d.ContinuesAs] = append(x.continuing[d.ContinuesAs], e)
+		x.continuing[d.ContinuesAs], e.continued = append(x.continuing[d.ContinuesAs], e), true
 	}
 	e.Device, e.arrival = d, max(e.arrival, d.Seen.Changed.UnixMilli())
+	e.packed, x.unpacked = "", append(x.unpacked, e)
 	x.count(d, 1)
 	return e
 }
@@ -98,7 +105,7 @@ func (x *index) count(d *Device, n int) {
 
 // get returns nil for an unknown or deleted device.
 func (x *index) get(id string) *entry {
-	if e := x.byID[id]; e != nil && !e.Deleted {
+	if e := x.entry(id); e != nil && !e.Deleted {
 		return e
 	}
 	return nil
@@ -175,7 +182,7 @@ func (x *index) unsplitSenders(a Address, senders []Sender) []Sender {
 // zone has changed.
 func (x *index) rename() (changed bool) {
 	for name := range x.unnamed {
-		all := x.byName[name]
+		all := x.named(name)
 		holders, zones := map[string]*Device{}, make([]string, len(all)) // by zone, and for each entry
 		for i, e := range all {
 			d := x.describe(e)

@@ -43,6 +43,7 @@ func newSite(t testing.TB, limits Limits, list string) *site {
 	s := &site{TB: t, Registry: New(limits)}
 	s.decoder = decode.Fixed(d).WithResolver(s.Registry).Decoder()
 	s.follower.CaughtUp()
+	s.index.unpackedMax = 0 // as in a large registry
 	return s
 }
 

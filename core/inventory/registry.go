@@ -81,7 +81,7 @@ func (f *follower) Apply(r *kgo.Record) {
 		defer f.registry.mu.Unlock()
 		x = f.registry.index
 	}
-	switch {
+	switch x.repack(); {
 	case r.Value == nil:
 		delete(x.obsolete, key)
 	case !valid:
@@ -111,6 +111,7 @@ func (f *follower) CaughtUp() {
 	if g.index.rename() || f.edited {
 		g.changes.Add(1)
 	}
+	g.index.repack()
 	g.current, f.edited = time.Now(), false
 	g.release()
 }
@@ -182,7 +183,8 @@ func (g *Registry) Device(id string) (Device, bool) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch e := g.index.byID[id]; {
+	g.index.repack()
+	switch e := g.index.entry(id); {
 	case e == nil:
 		return Device{}, false
 	case e.Deleted:
@@ -212,10 +214,11 @@ func (g *Registry) Select(s *Selector) []Device {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := []Device{}
-	for _, e := range g.index.byID {
+	for e := range g.index.scan(nil) {
 		if d := g.index.describe(e); !d.Deleted && (d.State != Merged || s.has("state")) && s.Matches(&d) {
 			out = append(out, d)
 		}
+		g.index.repack()
 	}
 	slices.SortFunc(out, func(a, b Device) int {
 		return cmp.Or(strings.Compare(a.Location(), b.Location()), strings.Compare(a.Name, b.Name),

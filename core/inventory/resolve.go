@@ -46,6 +46,7 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 	}, list, out.Discover, false}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.index.repack()
 	var rejection, other error
 	before := len(out.Readings)
 	out.Readings, rejection = g.resolveAll(&in, out.Readings)
@@ -111,7 +112,7 @@ func (x *index) locate(a Address, in *message, r *payload.Reading) *entry {
 		e.ContinuesAs = before.ID
 		return e
 	}
-	e.suffixed = slices.ContainsFunc(x.byName[a.Name], func(o *entry) bool {
+	e.suffixed = slices.ContainsFunc(x.named(a.Name), func(o *entry) bool {
 		d := x.describe(o)
 		return !d.Deleted && (d.State == Active || d.State == Conflicting) && strings.EqualFold(d.zone(), r.Zone)
 	})
@@ -136,7 +137,7 @@ func (x *index) splitOff(a Address, s Sender) *entry {
 // predecessor returns the one device that a new address evidently belongs to, or nil. That is an expected device with
 // the name, or a placed device that has changed only the zone in its payload, which must not take it out of its place.
 func (x *index) predecessor(a Address, in *message) (found *entry) {
-	for _, e := range x.byName[a.Name] {
+	for _, e := range x.named(a.Name) {
 		b := e.Address
 		expected := !e.hasReported() && b.Zone == "" && b.Gateway == "" && b.Sender == ""
 		claimed := e.hasReported() && b.Gateway == a.Gateway && (a.Zone == "" || !strings.Contains(in.source, a.Zone)) &&
@@ -204,6 +205,7 @@ func (g *Registry) Rejoin(list *devicelist.List, r *payload.Reading) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.index.repack()
 	own := g.index.get(r.DeviceID)
 	if own != nil {
 		g.index.rejoin(own, list, r)
@@ -228,7 +230,7 @@ func (g *Registry) Holder(list *devicelist.List, zone, name string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for plain := name; plain != ""; plain = plain[:max(0, strings.LastIndexByte(plain, '@'))] {
-		for _, e := range g.index.byName[plain] {
+		for _, e := range g.index.named(plain) {
 			var r payload.Reading
 			if !e.Deleted && e.hasReported() && g.index.root(e).name() == name {
 				if g.index.rejoin(e, list, &r); strings.EqualFold(r.Zone, zone) {

@@ -67,7 +67,7 @@ func (g *Registry) proposed() (batch []*Device) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, d := range g.proposals {
-		if e := g.index.byID[id]; e == nil || e.Version >= d.Version {
+		if e := g.index.entry(id); e == nil || e.Version >= d.Version {
 			delete(g.proposals, id)
 		} else if batch = append(batch, new(*d)); len(batch) == writesMax {
 			break

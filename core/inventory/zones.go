@@ -58,7 +58,17 @@ func (x *index) respell() (changed bool) {
 		return false
 	}
 	first := map[string]*Device{}
-	for _, e := range x.byID {
+	inChangedZone := func(_, text string) bool {
+		for lower := range z.changed {
+			for spelling := range z.devices[lower] {
+				if strings.Contains(text, spelling) {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	for e := range x.scan(inChangedZone) {
 		lower := strings.ToLower(e.zone())
 		if !e.Deleted && z.changed[lower] && (first[lower] == nil || precedes(e.Device, first[lower])) {
 			first[lower] = e.Device

@@ -1,0 +1,67 @@
+package inventory
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// fill sets every field of a value, each to something else.
+func fill(v reflect.Value, n *int) {
+	switch *n += 37; v.Kind() {
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.String:
+		v.SetString(fmt.Sprintf("É%0*d", *n%200, *n))
+	case reflect.Float64:
+		v.SetFloat(-float64(*n) / 7)
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), n)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		fill(v.Index(1), n)
+	case reflect.Map:
+		v.Set(reflect.ValueOf(map[string]string{"a": fmt.Sprint(*n), "b": ""}))
+	case reflect.Struct:
+		if t, ok := v.Addr().Interface().(*time.Time); ok {
+			*t = time.Unix(int64(*n)-1000, int64(*n)).UTC()
+			return
+		}
+		for _, field := range v.Fields() {
+			fill(field, n)
+		}
+	default:
+		v.SetInt(-int64(*n))
+	}
+}
+
+func TestPackingKeepsEveryField(t *testing.T) {
+	full := Device{}
+	fill(reflect.ValueOf(&full).Elem(), new(0))
+	for _, want := range []Device{full, {Lat: new(0.0), Users: []string{}}} {
+		var got Device
+		decodeValue(encode(&want), reflect.ValueOf(&got).Elem())
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
+func TestPackedDevicesAreFound(t *testing.T) {
+	s := newSite(t, Limits{}, "")
+	for i := range 3 {
+		a := Address{Name: fmt.Sprint("plant/meter-", i)}
+		seen := Seen{First: time.Unix(1, 0), Senders: []Sender{{Client: fmt.Sprint("ESP-", i)}}}
+		s.append([]*Device{{ID: a.ID(), Address: a, DisplayName: fmt.Sprint("École ", i), Seen: seen, Version: 1}})
+	}
+	for _, name := range []string{"meter-1", "ÉCOLE 1", "esp-1"} {
+		s.index.repack()
+		if d, err := s.Find(name); err != nil || d.Name != "plant/meter-1" || len(s.index.unpacked) != 1 {
+			t.Errorf("%s: found %q and unpacked %d: %v", name, d.Name, len(s.index.unpacked), err)
+		}
+	}
+}
