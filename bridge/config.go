@@ -14,6 +14,7 @@ import (
 	"sluice/bridge/internal/commands"
 	"sluice/bridge/readingtopic"
 	"sluice/bridge/registry"
+	"sluice/core/objstore"
 	"sluice/core/origin"
 )
 
@@ -44,9 +45,12 @@ func DefaultConfig() Config {
 	return Config{
 		SASL:      client.SASL{Setting: "sasl"},
 		Dashboard: dashboardConfig{Listen: "127.0.0.1:8090", Topics: []string{"mqtt"}, Series: 2_000_000},
-		History:   historyConfig{Bytes: limits.Size, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days},
-		Devices:   devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000, AlertGroups: 1_000_000},
-		Readings:  readingsConfig{Format: "json"},
+		History: historyConfig{
+			Bytes: limits.Size, Series: limits.Series,
+			Readings: limits.Readings, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days,
+		},
+		Devices:  devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000, AlertGroups: 1_000_000},
+		Readings: readingsConfig{Format: "json"},
 	}
 }
 
@@ -57,7 +61,7 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
 		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
-		c.Devices.validate(), c.History.validate(), c.SASL.Validate())
+		c.Devices.validate(), c.History.validate(c.Data), c.SASL.Validate())
 }
 
 func checkAddresses(setting string, addresses []string) error {
@@ -138,8 +142,15 @@ func (d *dashboardConfig) hostNames() []string {
 
 // historyConfig limits the size of the history, and the retention of each resolution.
 type historyConfig struct {
-	// Maximum size of the history on disk. A 32-bit process uses at most 512 MiB.
+	// [Bucket](../data/history-bucket.md) for the history, as `s3://BUCKET/PREFIX`, which several bridges may share. If
+	// empty, the history is in `data`.
+	Location string `yaml:"location"`
+	// Maximum size of the history, on disk or in the bucket. A 32-bit process uses at most 512 MiB.
 	Bytes int64 `yaml:"bytes"`
+	// Maximum number of series (measures of devices). One sender can use three quarters of them.
+	Series int `yaml:"series"`
+	// Retention of individual readings. It ends with `history.hours` at the latest.
+	Readings time.Duration `yaml:"readings"`
 	// Retention of per-minute aggregates.
 	Minutes time.Duration `yaml:"minutes"`
 	// Retention of hourly aggregates.
@@ -151,8 +162,21 @@ type historyConfig struct {
 // historyBytesMin holds one day of a small installation.
 const historyBytesMin = 16 << 20
 
-func (h *historyConfig) validate() error {
+func (h *historyConfig) validate(data string) error {
+	if h.Location != "" {
+		if err := objstore.CheckLocation(h.Location); err != nil {
+			return fmt.Errorf("history.location: %w", err)
+		}
+	}
 	switch {
+	case h.Location != "" && !strings.HasPrefix(h.Location, "s3://"):
+		return fmt.Errorf("history.location: %q: must be s3://BUCKET/PREFIX; for a directory, set data", h.Location)
+	case h.Location != "" && data == "":
+		return errors.New("history.location: the history also needs a directory of its own: set data")
+	case h.Series < 1:
+		return fmt.Errorf("history.series: %d: must be at least 1", h.Series)
+	case h.Readings < 24*time.Hour:
+		return fmt.Errorf("history.readings: %v: the retention of readings must be at least 24h", h.Readings)
 	case h.Bytes < historyBytesMin:
 		return fmt.Errorf("history.bytes: %d: must be at least %d", h.Bytes, historyBytesMin)
 	case h.Minutes < 24*time.Hour:

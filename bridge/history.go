@@ -1,26 +1,43 @@
 package bridge
 
-import "sluice/bridge/history"
+import (
+	"fmt"
+	"os"
 
-func (b *Bridge) openHistory() error {
-	c := &b.config
-	if c.Data == "" {
+	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
+	"sluice/core/objstore"
+	"sluice/core/vfs"
+)
+
+func (b *Bridge) openHistory() (err error) {
+	c := &b.config.History
+	if b.config.Data == "" {
 		return nil
 	}
-	h, err := history.Open(history.Options{
-		Dir: c.Data, Brokers: c.Core, KgoOptions: b.kafka, Topics: c.Dashboard.Topics, Mappings: b.mappings,
+	o := archive.Options{
+		Dir: b.config.Data, Feed: b.feed, Topics: b.config.Dashboard.Topics, Mappings: b.mappings,
 		HideSamples: b.options.HideSamples, Logger: b.loggerFor("history"),
-		Limits: history.Limits{
-			Size: c.History.Bytes, Minutes: c.History.Minutes, Hours: c.History.Hours, Days: c.History.Days,
+		Limits: archive.Limits{
+			Size: c.Bytes, Series: c.Series, Readings: c.Readings, Minutes: c.Minutes, Hours: c.Hours, Days: c.Days,
 		},
-	})
+	}
+	if c.Location != "" {
+		if o.Store, err = objstore.Open(vfs.OS, c.Location, os.Getenv); err != nil {
+			return fmt.Errorf("history.location: %w", err)
+		}
+	}
+	a, err := archive.Open(o)
 	if err != nil {
 		return err
 	}
+	h := (*history.History)(a)
 	b.options.History = h
-	b.addComponent("history", "stores past readings for the dashboard", h.Run)
-	b.addStatus("history", h.Metrics(), func() any { return h.Status() })
-	b.addCheck("history", "warning", h.Health)
-	b.addAlert("history file", "warning", h.Damage)
+	b.addComponent("history", "stores past readings for the dashboard", a.Run)
+	b.addStatus("history", a.Metrics(), func() any { return h.Status() })
+	b.addCheck("history", "warning", a.Health)
+	b.addAlert("history file", "warning", a.Damage)
+	b.addAlert("history space", "warning", a.Space)
+	b.addAlert("history series", "warning", a.SeriesLimit)
 	return nil
 }

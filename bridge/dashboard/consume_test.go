@@ -289,7 +289,7 @@ func TestRestoreAppliesTheDeviceList(t *testing.T) {
 func TestFrenchReasons(t *testing.T) {
 	source := fmt.Sprint(payload.ErrTooManyMeasures, payload.ErrShareUsed)
 	for _, pattern := range []string{
-		"core/payload/*.go", "core/payload/*/*.go", "bridge/history/*.go", "bridge/dashboard/consume.go",
+		"core/payload/*.go", "core/payload/*/*.go", "bridge/internal/archive/intake.go", "bridge/dashboard/consume.go",
 		"bridge/dashboard/model.go", "core/devicemsg/*.go", "edge/presence/*.go", "edge/command/*.go",
 		"edge/mqtt/commands.go",
 	} {

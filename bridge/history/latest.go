@@ -1,17 +1,14 @@
 package history
 
 import (
-	"cmp"
+	"strings"
 	"time"
 
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
-	"sluice/core/payload/timestamp"
 )
-
-// lateHold is the least time for which a current value is protected from readings with an earlier time.
-const lateHold = time.Minute
 
 // Latest is the current value of a series. The history stores it, so that the dashboard has it after a restart. Times
 // are in milliseconds since 1970.
@@ -34,33 +31,57 @@ type Arrival struct {
 
 // ArrivalOf describes a decoded message.
 func ArrivalOf(m *payload.Message, r *decode.Result, now time.Time) Arrival {
-	_, city := decode.ParseCity(r.Source)
-	a := Arrival{now.UnixMilli(), r.Sender(), city}
-	if at := m.Arrival(); at.Unix() >= timestamp.NumberMin && at.Before(now) { // a gateway's clock can be wrong too
-		a.Time = at.UnixMilli()
-	}
-	return a
+	return Arrival(archive.ArrivalOf(m, r, now))
 }
 
 // Update takes a reading and reports whether it became the current value.
 func (l *Latest) Update(r *payload.Reading, a Arrival) bool {
-	replaced := l.Value.Kind() == payload.None || !r.Historical && l.precedes(r.Time, a.Time)
-	if replaced {
-		l.Value, l.Unit, l.Time, l.Received = r.Value, cmp.Or(r.Unit, l.Unit), r.Time, a.Time
-	}
-	l.Separate = a.City && r.Primary
-	if l.Pace.Heard(a.Time); l.Pace.Last == a.Time {
-		l.Pace.Held = r.Interval
-	}
-	return replaced
+	return (*archive.Latest)(l).Update(r, archive.Arrival(a))
 }
 
-// precedes reports whether the current value is older than a reading. A time after the arrival counts as the arrival.
-// An earlier time is either a late reading or a clock that was set back, so it wins once the next value is overdue.
-func (l *Latest) precedes(timeMs, received int64) bool {
-	if received == l.Received {
-		return timeMs >= l.Time
+// Device is the current value of a device's measure. Unit, Value and Pace repeat fields of Latest.
+type Device struct {
+	reading.Source
+	Unit   string
+	Value  float64
+	Pace   reading.Pace
+	Latest Latest
+}
+
+// Devices returns the numeric and boolean measures of devices that have reported since a time, except for retired
+// ones, in the order of the devices' first readings. A device with the names of an earlier one has the suffix #ID.
+func (h *History) Devices(since time.Time) (out []Device) {
+	catalog := h.archive().Catalog()
+	for s := range catalog.AllSeries() {
+		if value, numeric := s.Value.Float(); numeric && s.Pace.Last >= since.UnixMilli() && !s.Retired {
+			if catalog.DeviceID(s.Zone, s.Device) != s.DeviceID {
+				s.Device += "#" + s.DeviceID
+			}
+			source := reading.Source{Zone: s.Zone, Kind: s.Measure, Device: s.Device}
+			out = append(out, Device{source, s.Unit, value, s.Pace, Latest(s.Latest)})
+		}
 	}
-	overdue := received-l.Received > max(lateHold.Milliseconds(), l.Pace.Every)
-	return overdue || min(timeMs, received) >= min(l.Time, l.Received)
+	return out
+}
+
+// DeviceID returns the id under which the readings of a series are stored, or "". It is that of the device registry, or
+// without one the id that a registry would compute. h may be nil.
+func (h *History) DeviceID(source reading.Source) string {
+	if h == nil {
+		return ""
+	}
+	catalog := h.archive().Catalog()
+	suffix := source.Device[strings.LastIndexByte(source.Device, '#')+1:]
+	for _, id := range []string{catalog.DeviceID(source.Zone, source.Device), suffix} {
+		if _, ok := catalog.Series(id, source.Kind); ok {
+			return id
+		}
+	}
+	return ""
+}
+
+// Retire marks a series that the current mappings no longer produce. It keeps its points, but Devices omits it until
+// its next reading.
+func (h *History) Retire(name Series) {
+	h.archive().Catalog().Retire(name.Zone, name.Device, name.Measure)
 }

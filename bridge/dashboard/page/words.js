@@ -166,8 +166,6 @@ const words = {
       "and jq can parse it": "et jq peut l’analyser",
       "can keep text fields as readings": "peut conserver les champs textuels comme mesures",
       "has several values with the same time": "a plusieurs valeurs au même instant",
-      "the reading is left out of its zone's history": "l’historique de la zone omet la mesure",
-      "because the zone's other readings use a different unit": "car les autres mesures ont une autre unité",
       "; convert the unit with a mapping": " ; convertissez l’unité avec un mapping",
       "and is left out of the average of zone": "et est exclue de la moyenne de la zone",
       ", whose unit is": ", dont l’unité est",

@@ -51,9 +51,8 @@ const (
 	// cacheBytes holds the footers and indexes of the files that queries use most.
 	cacheBytes = 32 << 20
 
-	// sizeMax32 and seriesMax32 suit the small hosts that run a 32-bit process.
-	sizeMax32   = 512 << 20
-	seriesMax32 = 200_000
+	// sizeMax32 suits the small hosts that run a 32-bit process.
+	sizeMax32 = 512 << 20
 
 	dayLength = 24 * time.Hour
 )
@@ -82,7 +81,7 @@ func DefaultLimits() Limits {
 func (l Limits) orDefault() Limits {
 	d := DefaultLimits()
 	if strconv.IntSize == 32 {
-		d.Series, l.Size = seriesMax32, min(cmp.Or(l.Size, d.Size), sizeMax32)
+		l.Size = min(cmp.Or(l.Size, d.Size), sizeMax32)
 	}
 	l.Size, l.Series = cmp.Or(l.Size, d.Size), cmp.Or(l.Series, d.Series)
 	l.Minutes, l.Hours, l.Days = cmp.Or(l.Minutes, d.Minutes), cmp.Or(l.Hours, d.Hours), cmp.Or(l.Days, d.Days)
@@ -202,7 +201,20 @@ func Open(o Options) (_ *Archive, err error) {
 	}
 	a.disk.Set(err)
 	a.mu.loads = 0
+	a.warnOfUnused()
 	return a, nil
+}
+
+// warnOfUnused reports a history in the directory that this one does not include.
+func (a *Archive) warnOfUnused() {
+	old, local := filepath.Join(a.o.Dir, oldName), filepath.Join(a.o.Dir, DirName)
+	if _, err := a.o.FS.Stat(old); err == nil && a.mu.state != nil && a.mu.state.Migration == nil {
+		a.o.Logger.Warn("history.db is not migrated, because the location already has a history; "+
+			"delete the file, or empty the location to migrate it instead", "file", old, "location", a.store.String())
+	}
+	if _, err := a.o.FS.Stat(local); err == nil && a.shared() {
+		a.o.Logger.Warn("the local history is not used, because history.location is set", "directory", local)
+	}
 }
 
 func (o Options) orDefault() Options {

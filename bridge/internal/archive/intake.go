@@ -81,7 +81,7 @@ func (in *intake) take(r *feed.Record, from int64, into *sorted.Buffer, n *count
 		if one.IsBad() {
 			n.BadQuality, omitted = n.BadQuality+1, errBad
 		} else {
-			s.update(one, arrival) // whatever its time, the reading shows that the device is alive
+			in.series.updateLocked(s, one, arrival) // whatever its time, the reading shows that the device is alive
 		}
 		switch {
 		case one.Time < from:
@@ -102,11 +102,11 @@ func (in *intake) take(r *feed.Record, from int64, into *sorted.Buffer, n *count
 	return entry, omitted
 }
 
-func (s *series) update(r *payload.Reading, a Arrival) {
+func (t *seriesTable) updateLocked(s *series, r *payload.Reading, a Arrival) {
 	var l Latest
 	if s.flags&flagRetired == 0 {
 		l = s.latest()
 	}
 	l.Update(r, a)
-	s.setLatest(l)
+	t.setLatestLocked(s, l)
 }

@@ -71,23 +71,25 @@ func TestCurrentValuesAreExactAndSmall(t *testing.T) {
 	if size := unsafe.Sizeof(series{}); size > 64 {
 		t.Errorf("a series takes %d bytes", size)
 	}
-	usual := reading.Pace{Last: 9000, Every: 60_000, Held: 65_000}
+	usual := reading.Pace{Last: 9000, Every: 60_000}
 	for l, rare := range map[Latest]bool{
 		{}: false,
-		{payload.Float(1e21), "W", 5, 9000, usual, true}:                                        false,
-		{payload.Float(21), "", 5, 9000, usual, false}:                                          false,
-		{payload.Bool(true), "", 5, 9000, usual, false}:                                         false,
-		{payload.Uint(1<<64 - 1), "", 5, 9000, usual, false}:                                    true,
-		{payload.String("1"), "", 5, 9000, usual, false}:                                        true,
-		{payload.Int(-3), "", 5, 8000, usual, false}:                                            true,
-		{payload.Int(3), "", 5, 9000, reading.Pace{Last: 9000, Every: 1 << 33, Sleep: 7}, true}: true,
+		{payload.Float(1e21), "W", 5, 9000, usual, true}:                                       false,
+		{payload.Float(21), "", 5, 9000, usual, false}:                                         false,
+		{payload.Bool(true), "", 5, 9000, usual, false}:                                        false,
+		{payload.Uint(1<<64 - 1), "", 5, 9000, usual, false}:                                   true,
+		{payload.String("1"), "", 5, 9000, usual, false}:                                       true,
+		{payload.Int(-3), "", 5, 8000, usual, false}:                                           true,
+		{payload.Int(3), "", 5, 9000, reading.Pace{Last: 9000, Every: 1 << 33, Held: 7}, true}: true,
 	} {
 		table, loaded := newSeriesTable(1), newIntake(DefaultLimits())
 		table.restore(Series{DeviceID: "d", Measure: "m", Latest: l})
+		table.restore(Series{DeviceID: "d", Measure: "n", Latest: l})
 		data, err := encodeCheckpoint(checkpointHead{}, table)
 		must(t, err)
 		must(t, loaded.decodeCheckpoint(data))
-		if s := loaded.series.byID["d"].find("m"); s.latest() != l || (s.rare != nil) != rare {
+		d := loaded.series.byID["d"]
+		if s := d.find("m"); s.latest() != l || (s.rare != nil) != rare || s.rare != d.find("n").rare {
 			t.Errorf("%+v became %+v; rare: %v", l, s.latest(), s.rare != nil)
 		}
 	}

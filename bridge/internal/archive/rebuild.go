@@ -21,7 +21,7 @@ import (
 
 // Report describes a finished rebuild. history.Report describes the fields.
 type Report struct {
-	From, To, DaysFrom                       time.Time
+	From, To                                 time.Time
 	Records, Readings, Earlier, Unrecognised int64
 	LeftOut                                  LeftOut
 	SeriesAdded, SeriesRemoved               int

@@ -39,17 +39,24 @@ type Series struct {
 	Retired bool
 }
 
-// series is the compact form of a Series: 64 bytes, unless it is rare.
+// series is the compact form of a Series, in 64 bytes.
 type series struct {
 	measure, unit unique.Handle[string]
-	rare          *Latest // replaces the fields of the current value if they cannot hold it
+	rare          *rarity // nil if it is zero
 	value         float64
 	time, last    int64
 	every         uint32
 	from, to      uint32 // minutes since 1970
-	held          uint16 // seconds
 	kind          payload.Kind
 	flags         uint8
+}
+
+// rarity is the part of a current value that is mostly zero, and mostly the same for the series of a device. It is
+// immutable, so that they can share it.
+type rarity struct {
+	value payload.Value // text, or an integer that a float64 cannot hold
+	lag   int64         // of the value's arrival, behind the last one
+	pace  reading.Pace  // without Last, and with the part of Every that the series cannot hold
 }
 
 const (
@@ -57,40 +64,50 @@ const (
 	flagRetired
 )
 
-func (s *series) latest() Latest {
-	if s.rare != nil {
-		return *s.rare
-	}
-	l := Latest{Unit: s.unit.Value(), Time: s.time, Received: s.last, Separate: s.flags&flagSeparate != 0}
-	l.Pace = reading.Pace{Last: s.last, Every: int64(s.every), Held: int64(s.held) * 1000}
+func (s *series) number() payload.Value {
 	switch s.kind {
 	case payload.Number:
-		l.Value = payload.Float(s.value)
+		return payload.Float(s.value)
 	case payload.Integer:
-		l.Value = payload.Int(int64(s.value))
+		return payload.Int(int64(s.value))
 	case payload.Boolean:
-		l.Value = payload.Bool(s.value == 1)
+		return payload.Bool(s.value == 1)
 	}
+	return payload.Value{}
+}
+
+func (s *series) latest() Latest {
+	l := Latest{Value: s.number(), Unit: s.unit.Value(), Time: s.time, Received: s.last}
+	if r := s.rare; r != nil {
+		l.Value, l.Received, l.Pace = cmp.Or(r.value, l.Value), s.last-r.lag, r.pace
+	}
+	l.Pace.Last, l.Pace.Every, l.Separate = s.last, l.Pace.Every+int64(s.every), s.flags&flagSeparate != 0
 	return l
 }
 
-// setLatest also ends a retirement.
-func (s *series) setLatest(l Latest) {
+// setLatestLocked also ends a retirement.
+func (t *seriesTable) setLatestLocked(s *series, l Latest) {
 	if s.unit.Value() != l.Unit {
 		s.unit = unique.Make(l.Unit)
 	}
 	s.value, _ = l.Value.Float()
-	s.kind, s.time, s.last = l.Value.Kind(), l.Time, l.Pace.Last
-	s.every, s.held, s.flags = uint32(l.Pace.Every), uint16(l.Pace.Held/1000), 0
+	s.kind, s.time, s.last, s.every, s.flags = l.Value.Kind(), l.Time, l.Pace.Last, uint32(l.Pace.Every), 0
 	if l.Separate {
 		s.flags = flagSeparate
 	}
-	rare := s.rare
-	if s.rare = nil; s.latest() != l {
-		if s.rare = rare; rare == nil {
-			s.rare = new(Latest)
-		}
-		*s.rare = l
+	r := rarity{lag: s.last - l.Received, pace: l.Pace}
+	if r.pace.Last, r.pace.Every = 0, l.Pace.Every-int64(s.every); s.number() != l.Value {
+		r.value = l.Value
+	}
+	switch {
+	case r == rarity{}:
+		s.rare = nil
+	case s.rare != nil && *s.rare == r:
+	case t.rare != nil && *t.rare == r:
+		s.rare = t.rare
+	default:
+		s.rare = new(r)
+		t.rare = s.rare
 	}
 }
 
@@ -151,7 +168,8 @@ type seriesTable struct {
 	measures map[string]int // the number of series of each
 	count    int
 	budget   *payload.Budget
-	shape    int64 // grows when a series or a name is added or removed
+	rare     *rarity // the last that was created
+	shape    int64   // grows when a series or a name is added or removed
 }
 
 func newSeriesTable(limit int) *seriesTable {
@@ -240,7 +258,7 @@ func (t *seriesTable) restore(in Series, former ...name) {
 		d, s = t.insertLocked(in.DeviceID, name{in.Zone, in.Device}, in.Measure)
 	}
 	if in.Pace.Last >= s.last {
-		if s.setLatest(in.Latest); in.Retired {
+		if t.setLatestLocked(s, in.Latest); in.Retired {
 			s.flags |= flagRetired
 		}
 	}

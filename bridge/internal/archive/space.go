@@ -33,7 +33,7 @@ func (a *Archive) checkRoom() error {
 	a.mu.Lock()
 	migrating := a.mu.state.Migration != nil
 	a.mu.Unlock()
-	if migrating || a.used()-a.oldBytes.Load() <= a.o.Limits.Size {
+	if migrating || a.used() <= a.o.Limits.Size {
 		return nil
 	}
 	signal(a.upkeepDue)
@@ -65,7 +65,7 @@ func (a *Archive) Space() error {
 		"and aggregates before their retention ends: raise history.bytes, %s", limit, at, fix)
 }
 
-// used returns the size of the history, with a history.db that is still there.
+// used returns the size of the history, with a history.db that is being migrated.
 func (a *Archive) used() (bytes int64) {
 	if w := a.tables.Load(); w != nil {
 		bytes = w.Usage().Total()
@@ -115,10 +115,11 @@ func (v *View) growthOf(ctx context.Context, t Table) (growth, error) {
 
 // forecast finds out when the space runs out.
 func (a *Archive) forecast(ctx context.Context, v *View) (bool, error) {
-	a.oldBytes.Store(0)
-	if info, err := a.o.FS.Stat(filepath.Join(a.o.Dir, oldName)); err == nil {
-		a.oldBytes.Store(info.Size())
+	var old int64
+	if info, err := a.o.FS.Stat(filepath.Join(a.o.Dir, oldName)); err == nil && v.state.Migration != nil {
+		old = info.Size()
 	}
+	a.oldBytes.Store(old)
 	var tables []growth
 	for _, t := range sortedTables {
 		g, err := v.growthOf(ctx, t)
@@ -155,7 +156,7 @@ func (a *Archive) kept() int64 { return a.used() - a.tables.Load().Usage().Expir
 
 // freeSpace deletes the partition that is least worth keeping, if the history is too large and has said so.
 func (a *Archive) freeSpace(ctx context.Context, v *View) (bool, error) {
-	if a.kept()-a.oldBytes.Load() <= a.usable() || !a.space.noticed() {
+	if a.kept() <= a.usable() || !a.space.noticed() {
 		return false, nil
 	}
 	now := time.Now().UnixMilli()

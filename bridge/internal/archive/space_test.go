@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/core/vfs"
 )
 
@@ -59,6 +60,10 @@ func TestAlertComesBeforeEarlyDeletion(t *testing.T) {
 		if time.Since(predicted).Abs() > dayLength {
 			t.Errorf("the space ran out at %v, and the forecast was %v", time.Now(), predicted)
 		}
+		equal(t, "hours that are left", len(r.cells(Hours)), 10*int(time.Since(noon).Hours()))
+		if minutes := r.cells(Minutes); len(minutes) < 10*24*60 {
+			t.Errorf("%d minutes are left", len(minutes))
+		}
 	})
 }
 
@@ -103,4 +108,44 @@ func TestForecast(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRetention(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		limits := Limits{Readings: dayLength, Minutes: 2 * dayLength, Hours: 4 * dayLength, Days: 10 * dayLength}
+		r := newRig(t, newTopic(), Options{Limits: limits})
+		for hour := range 400 {
+			r.topic.add("city/north/noise/1", hour, ago(float64(400-hour)))
+		}
+		r.topic.add("city/north/noise/1", 0, noon.Add(2*aheadMax))
+		r.save()
+		r.settle()
+		equal(t, "left out", r.Status().LeftOut, LeftOut{Ahead: 1, TooOld: 160})
+		equal(t, "readings, minutes, hours and days",
+			[]int{len(r.readings()), len(r.cells(Minutes)), len(r.cells(Hours)), len(r.cells(Days))},
+			[]int{12 + 24, 12 + 48, 12 + 96, 11})
+		v := r.view()
+		for age, want := range map[float64]aggregate.Step{
+			1: aggregate.Minute, 70: aggregate.Hour, 200: aggregate.Day, 1000: aggregate.Day,
+		} {
+			equal(t, fmt.Sprint("step that reaches back ", age, " hours"), v.Reaching(0, ago(age).UnixMilli()), want)
+		}
+		v.Close()
+
+		time.Sleep(40 * dayLength)
+		r.settle()
+		equal(t, "series of a device that is long gone", r.Status().Series, 0)
+		equal(t, "files of days", len(r.filesIn(Days)), 0)
+	})
+}
+
+func TestRetentionBeyond1970(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		const century = 876000 * time.Hour
+		r := newRig(t, newTopic(), Options{Limits: Limits{Readings: century, Hours: century, Days: century}})
+		r.topic.add("m/1/t", 1, noon)
+		r.save()
+		r.settle()
+		r.expect(Days, "m/1 t 03T00:00 1 1")
+	})
 }

@@ -67,7 +67,7 @@ gateway:
 # The bridge serves the dashboard on port 8090, keeps the history and evaluates alerts.
 bridge:
   enabled: false
-  # Each replica keeps its own history and login sessions. The replicas share the evaluation of alerts.
+  # The replicas share the evaluation of alerts, and with config.history.location the history, but not login sessions.
   replicas: 1
   # The volume for the history; null disables the history. It must be larger than config.history.bytes (4 GiB).
   storage: {size: 5Gi, class: ""}

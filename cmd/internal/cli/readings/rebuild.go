@@ -62,11 +62,6 @@ func printRebuild(w io.Writer, r *history.Report) {
 		fmt.Fprintf(w, "The history before %s is unchanged: some of its records are no longer in the topics.\n",
 			at(r.From))
 	}
-	if !r.DaysFrom.IsZero() {
-		fmt.Fprintf(w, "The daily aggregates before %s are unchanged. The first day of the rebuilt period cannot be "+
-			"recomputed from hourly aggregates: either they have expired, "+
-			"or the time zone's UTC offset is not a whole number of hours.\n", at(r.DaysFrom))
-	}
 	fmt.Fprintf(w, "Records read: %d. Readings aggregated: %d. Series added: %d, removed: %d.\n",
 		r.Records, r.Readings, r.SeriesAdded, r.SeriesRemoved)
 	for _, other := range []struct {
@@ -75,7 +70,6 @@ func printRebuild(w io.Writer, r *history.Report) {
 	}{
 		{"Readings left out because they are older than the replaced period", r.Earlier},
 		{"Unrecognised records", r.Unrecognised},
-		{"Readings left out because they are text", r.LeftOut.Text},
 		{"Readings left out because their quality is bad", r.LeftOut.BadQuality},
 		{"Readings left out because their timestamp is more than an hour in the future", r.LeftOut.Ahead},
 		{"Readings left out because they are older than the history's retention period", r.LeftOut.TooOld},
