@@ -287,10 +287,16 @@ modbus: .data/python ## Compare Modbus TCP and RTU with mbpoll, against pymodbus
 promql: ## Run Prometheus's PromQL test files on the history's storage
 	@exec bridge/internal/query/testdata/promqltest.sh
 
+opcua: bin/sluice bin/sluice-edge ## Test the OPC UA client against SERVERS="asyncua node-opcua milo"
+	@exec loadtest/opcua/run.sh $(or $(SERVERS),asyncua node-opcua milo)
+
 spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
 	@exec loadtest/spark/run.sh
 
 ##@ Measurements
+
+opcua-bench: bin/sluice-edge ## Measure 10,000 monitored OPC UA items, beside Telegraf
+	@exec loadtest/opcua/run.sh bench
 
 dead-band: ## Measure the bytes that a dead band saves on the CSV files in RECORDINGS=../shared/data/nab
 	@go test -count=1 -v -run Savings ./edge/reduce/ -recordings '$(abspath $(or $(RECORDINGS),../shared/data/nab))'

@@ -45,6 +45,7 @@ type Config struct {
 
 	Modbus      []modbus.Line   `yaml:"modbus"`
 	MQTTSources []source.Config `yaml:"mqttSources"`
+	OPCUA       []OPCUAServer   `yaml:"opcua"`
 
 	MQTTTargets []targets.Config `yaml:"mqttTargets"`
 }

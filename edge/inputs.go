@@ -6,9 +6,13 @@ import (
 
 	"sluice/core/vfs"
 	"sluice/edge/internal/input"
+	"sluice/edge/internal/opcua"
 	"sluice/edge/reduce"
 	"sluice/edge/source"
 )
+
+// OPCUAServer is the settings of one OPC UA server. Its methods Browse and Read work without a running gateway.
+type OPCUAServer = opcua.Server
 
 // inputs are the parts that put records into the buffer without a device connecting to the gateway.
 type inputs struct {
@@ -17,7 +21,7 @@ type inputs struct {
 }
 
 func (c *Config) inputs() input.Config {
-	return input.Config{MQTTSources: c.MQTTSources, Modbus: c.Modbus, Commands: c.Commands.Enabled}
+	return input.Config{MQTTSources: c.MQTTSources, Modbus: c.Modbus, OPCUA: c.OPCUA, Commands: c.Commands.Enabled}
 }
 
 // PointLists returns the files that Gateway.ReloadPointLists reads, such as Modbus register maps.

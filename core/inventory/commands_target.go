@@ -12,9 +12,6 @@ import (
 	"sluice/core/hint"
 )
 
-// polledProtocol is the protocol in the presence of units, which never roam.
-const polledProtocol = "modbus"
-
 // targets finds the connection that a name stands for.
 type targets struct {
 	presence *devicemsg.PresenceTable
@@ -73,7 +70,7 @@ func errNotReported(device string) error {
 func (t *targets) fixedGateway(name string) (string, error) {
 	gateways, fixed := map[string]bool{}, false
 	for _, p := range t.presence.Everywhere(name, t.now) {
-		gateways[p.Gateway], fixed = true, fixed || p.Protocol == polledProtocol
+		gateways[p.Gateway], fixed = true, fixed || isPolled(p.Protocol)
 	}
 	for _, d := range t.registry.carriedBy(name) {
 		if d.Address.Gateway != "" {

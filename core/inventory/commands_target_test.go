@@ -68,6 +68,12 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	report("south", "boiler", "modbus/boiler", "boiler")
 	expect("boiler", "", "north, south each have a device")
 	expect("boiler@north", "", "boiler at north")
+	connect("north", "press", "opcua", devicemsg.Offline)
+	connect("south", "press", "opcua", devicemsg.Online)
+	expect("press", "", "north, south each have a device")
+	report("north", "press", "opcua/press", "press")
+	report("south", "press", "opcua/press", "press")
+	expect("press@north", "", "press at north")
 	edit := func(e Edit) {
 		t.Helper()
 		_, err := all.registry.Edit(t.Context(), kafka, "ana", []Edit{e}, false)

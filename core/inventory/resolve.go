@@ -15,8 +15,9 @@ import (
 	"sluice/core/systopic"
 )
 
-// polledPrefix and a unit's name are the topic of the readings that a gateway has polled.
-const polledPrefix = "modbus/"
+// isPolled reports whether a gateway itself collects the readings of a protocol's devices. Such a device never roams.
+// The topic of its readings is PROTOCOL/NAME.
+func isPolled(protocol string) bool { return protocol == "modbus" || protocol == "opcua" }
 
 // message is what the readings of a message have in common.
 type message struct {
@@ -91,8 +92,8 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 
 // address returns the address of a reading's device, unless the operator has split it.
 func (in *message) address(r *payload.Reading) Address {
-	if unit, ok := strings.CutPrefix(in.source, polledPrefix); ok && unit == r.Device && unit == in.sender.Client &&
-		canonical.IsReading(in.Message) {
+	if protocol, unit, _ := strings.Cut(in.source, "/"); isPolled(protocol) && unit == r.Device &&
+		unit == in.sender.Client && canonical.IsReading(in.Message) {
 		return Address{Name: unit, Gateway: in.sender.Gateway}
 	}
 	return Address{Name: r.Device, Zone: r.Zone}

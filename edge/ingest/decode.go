@@ -149,7 +149,7 @@ func (c *route) readingRecords(
 	var headers []record.Header
 	for i := range readings {
 		r := &readings[i]
-		r.Interval = c.rule.interval()
+		r.Interval += c.rule.interval() // an input may have a heartbeat of its own
 		if last := &readings[max(0, i-1)]; i == 0 ||
 			r.Primary != last.Primary || r.State != last.State || r.UnitInferred != last.UnitInferred {
 			headers = canonical.AppendHeaders(slices.Clip(shared), r)

@@ -45,7 +45,7 @@ type Input struct {
 	// Headers are required to decode the payload, so even a rule with NoHeaders keeps them. They never come from the
 	// device.
 	Headers []record.Header
-	// Notes are optional journal notes that Put stores in the same batch as the message.
+	// Notes are optional journal notes that Put, PutReadings and PutGap store in the same batch as the message.
 	Notes []byte
 	// Reply is set if the message came from another broker. It queues a message for that broker without waiting, and
 	// reports whether there was room.

@@ -3,6 +3,7 @@ package ingest
 import (
 	"encoding/json"
 	"math"
+	"slices"
 
 	"sluice/core/payload"
 	"sluice/core/record"
@@ -22,7 +23,7 @@ func (d *Door) PutReadings(in *Input, readings []payload.Reading) error {
 	if err != nil {
 		return err
 	}
-	s.Entry.Messages = records
+	s.Entry.Messages, s.Entry.Optional = records, slices.Clip(in.Notes)
 	d.publishReadings(c, in, readings, &s)
 	d.reduce(&c.rule, readings, in.Time, &s)
 	return d.queue(&s.Entry, &s)
@@ -46,5 +47,5 @@ func (d *Door) PutGap(in *Input, gap buffer.Gap) error {
 	if d.name != "" {
 		m.Headers = with(m.Headers, payload.HeaderGateway, d.name)
 	}
-	return d.buffer.PutAdmitted(&buffer.Entry{Messages: []buffer.Message{m}})
+	return d.buffer.PutAdmitted(&buffer.Entry{Messages: []buffer.Message{m}, Optional: in.Notes})
 }

@@ -74,7 +74,7 @@ func (p *partial) Validate() error {
 	const local = "local"
 	c := conf.Copy(Config(*p))
 	c.AllowAnonymous = new(true)
-	if len(c.Modbus)+len(c.MQTTSources) > 0 || c.Sparkplug.Writable != "" { // writes require commands
+	if len(c.Modbus)+len(c.OPCUA)+len(c.MQTTSources) > 0 || c.Sparkplug.Writable != "" { // writes require commands
 		c.Commands.Enabled = true
 	}
 	for i := 0; c.MQTTTargets == nil && i < len(c.Routing); i++ {

@@ -73,6 +73,7 @@ func fullBuffer(r *rig) {
 }
 
 func deadPeer(r *rig) {
+	r.await("the peer is online", func() bool { return strings.HasSuffix(r.metric(r.online), " 1") })
 	r.link.cut(true)
 	r.await("the peer is offline", func() bool { return strings.HasSuffix(r.metric(r.online), " 0") })
 	r.peer.set(2)
@@ -144,7 +145,11 @@ func newRig(t *testing.T, m member) *rig {
 	}
 	m.configure(&r.config, r.link.Addr().String(), r.file)
 	r.open(vfs.NewMem())
-	r.await("the peer is online", func() bool { return strings.HasSuffix(r.metric(r.online), " 1") })
+	r.await("the input receives values", func() bool { // it may be online before it has subscribed
+		r.peer.set(0)
+		values, _ := r.stored("a")
+		return len(values) > 0
+	})
 	return r
 }
 

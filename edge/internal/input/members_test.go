@@ -13,6 +13,7 @@ import (
 
 	"sluice/core/vfs"
 	"sluice/edge"
+	"sluice/edge/internal/opcua/opcuatest"
 	"sluice/edge/modbus"
 	"sluice/edge/source"
 )
@@ -22,7 +23,8 @@ var members = map[string]member{
 		start: startUnit, online: "sluice_modbus_online", polls: true,
 		configure: func(c *edge.Config, address, list string) {
 			c.Modbus = []modbus.Line{{
-				URL: "tcp://" + address, Units: []modbus.Unit{{Name: "plc", Map: list, Interval: 100 * time.Millisecond}},
+				URL:   "tcp://" + address,
+				Units: []modbus.Unit{{Name: "plc", Map: list, Interval: 100 * time.Millisecond}},
 			}}
 		},
 		list: func(points ...string) string {
@@ -33,6 +35,7 @@ var members = map[string]member{
 			return list
 		},
 	},
+	"opcua": opcuaMember(false), "opcua polled": opcuaMember(true),
 	"mqtt source": {
 		start: startBroker, online: "sluice_mqtt_source_connected",
 		configure: func(c *edge.Config, address, _ string) {
@@ -86,4 +89,38 @@ func (b broker) set(n int) {
 	response, err := http.Post("http://"+b.HTTPAddr()+"/v1/ingest/plc", "application/json", body)
 	must(b.t, err)
 	must(b.t, response.Body.Close())
+}
+
+func opcuaMember(poll bool) member {
+	return member{
+		online: "sluice_opcua_online", polls: poll,
+		start: func(t *testing.T) peer {
+			p := controller{opcuatest.Start(t)}
+			p.set(0)
+			return p
+		},
+		configure: func(c *edge.Config, address, list string) {
+			c.OPCUA = []edge.OPCUAServer{{
+				Name: "plc", URL: "opc.tcp://" + address, Points: list, Security: "none", Poll: poll,
+				Interval: 100 * time.Millisecond,
+			}}
+		},
+		list: func(points ...string) string {
+			list := "name,node\n"
+			for _, name := range points {
+				list += name + ",ns=1;s=" + name + "\n"
+			}
+			return list
+		},
+	}
+}
+
+// controller is an OPC UA server.
+type controller struct{ *opcuatest.Server }
+
+func (c controller) address() string { return c.Address() }
+
+func (c controller) set(n int) {
+	c.Set("a", int32(n))
+	c.Set("b", int32(n))
 }

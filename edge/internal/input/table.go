@@ -3,6 +3,7 @@ package input
 import (
 	"errors"
 
+	"sluice/edge/internal/opcua"
 	"sluice/edge/modbus"
 	"sluice/edge/source"
 )
@@ -11,13 +12,14 @@ import (
 type Config struct {
 	MQTTSources []source.Config
 	Modbus      []modbus.Line
+	OPCUA       []opcua.Server
 	// Commands is whether the gateway accepts commands, which writes require.
 	Commands bool
 }
 
 // table lists the protocols.
 func (c Config) table() []protocol {
-	return []protocol{sourceSettings(c.MQTTSources), modbusSettings(c.Modbus)}
+	return []protocol{sourceSettings(c.MQTTSources), modbusSettings(c.Modbus), opcuaSettings(c.OPCUA)}
 }
 
 // protocol is the settings of one input.

@@ -3,7 +3,6 @@ package local
 import (
 	"cmp"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/cmd/internal/conf"
-	"sluice/core/payload"
 	"sluice/edge/modbus"
 )
 
@@ -95,19 +93,10 @@ func pointOf(s modbus.Sample) pointOut {
 	for i := 0; i < len(s.Raw); i += 2 {
 		p.Raw = strings.TrimSpace(p.Raw + " " + strings.ToUpper(hex.EncodeToString(s.Raw[i:i+2])))
 	}
-	switch {
-	case s.Err != nil:
+	if s.Err != nil {
 		p.Error = s.Err.Error()
-	case s.Value.Kind() == payload.Text:
-		p.Value = s.Value.String()
-	case s.Value.Kind() == payload.Boolean:
-		p.Value = s.Value == payload.Bool(true)
-	case s.Value.Kind() == payload.Integer:
-		p.Value = json.Number(s.Value.Numeral())
-	default:
-		f, _ := s.Value.Float()
-		numeral, _ := json.Marshal(f) // finite; unlike Numeral, it has no exponent for a million
-		p.Value = json.Number(numeral)
+	} else {
+		p.Value = jsonValue(s.Value)
 	}
 	return p
 }

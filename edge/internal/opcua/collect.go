@@ -1,0 +1,363 @@
+package opcua
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gopcua/opcua/ua"
+
+	"sluice/core/payload"
+	"sluice/core/wait"
+	"sluice/edge/buffer"
+	"sluice/edge/ingest"
+)
+
+const (
+	// entryReadingsMax limits the readings that are converted before they are queued, and so the memory for them.
+	entryReadingsMax = 512
+	// keepAlive is how often an idle server has to show that it is there.
+	keepAlive = 3 * time.Second
+	// pausePoll is how often a paused collector checks the buffer and the server.
+	pausePoll = 500 * time.Millisecond
+	// clockStep is the change of the clocks' difference that is taken over. Smaller ones are network delays, and would
+	// reorder readings.
+	clockStep = 2 * time.Second
+)
+
+// Causes in gap records.
+const (
+	causeDisconnected = "disconnected"
+	causeFull         = "buffer full"
+	causeSlow         = "server too slow"
+	causeSubscription = "subscription lost"
+	causeChanged      = "settings changed"
+	causeMessage      = "notification lost"
+	causeOverflow     = "server queue overflow"
+)
+
+// collector stores the values of one connection.
+type collector struct {
+	*device
+	conn   *session
+	points *pointList
+	tracks []track // one for each point
+	// interrupted is why the server was not asked for values for a while, until that is accounted for.
+	interrupted string
+
+	at       position // runs ahead of the memory's
+	readings []payload.Reading
+	marks    []byte // of these readings
+
+	offset  time.Duration // by which the server's clock is ahead
+	now     time.Time     // of the server's last response, by its clock
+	nextDue time.Time     // of the check for heartbeats
+}
+
+// track is the last sample of a point.
+type track struct {
+	key  uint64
+	mark mark
+	due  int64 // of its heartbeat, in ms since the process started
+	bad  bool
+}
+
+var processStart = time.Now()
+
+// uptime does not jump with the gateway's clock.
+func uptime() int64 { return time.Since(processStart).Milliseconds() }
+
+// begin saves the session, and forgets the subscription if the server has restarted since it was created.
+func (c *collector) begin(ctx context.Context) error {
+	next := c.memory.state
+	next.ticket, next.Detached = c.conn.ticket, next.Detached || !c.conn.resumed // each activation changes the nonce
+	if err := c.save(ctx, next.note()); err != nil {
+		return err
+	}
+	if err := c.conn.inspect(ctx); err != nil {
+		return err
+	}
+	server := hashNumber(hashText(hashSeed, c.config.URL), uint64(c.conn.started.UnixMicro()))
+	if next.Server == server && !(next.Detached && c.conn.started.IsZero()) {
+		return nil
+	}
+	if c.conn.resumed && next.Server != 0 {
+		c.conn.end()
+		return cmp.Or(c.save(ctx, state{}.note()), errors.New("the server has restarted"))
+	}
+	return c.save(ctx, state{ticket: next.ticket, Server: server}.note())
+}
+
+// load takes over the current point list.
+func (c *collector) load() {
+	c.points, c.at = c.list.Load(), c.memory.position
+	c.tracks = make([]track, len(c.points.points))
+	keys, problems := map[uint64]bool{}, map[string]string{}
+	for i, p := range c.points.points {
+		key := hashText(hashSeed, p.name)
+		keys[key] = true
+		c.tracks[i] = track{key: key, mark: c.memory.marks[key], bad: c.problems[p.name] != ""}
+		if c.tracks[i].bad {
+			problems[p.name] = c.problems[p.name]
+		}
+	}
+	c.keepMarks(keys)
+	c.update(func(*Status) { c.problems = problems })
+	c.refreshSoon()
+}
+
+// refreshSoon makes the heartbeats of all points due, except of those that change within the next moments. After a gap
+// it finds values that changed in the gap and never since.
+func (c *collector) refreshSoon() {
+	c.nextDue = time.Now().Add(min(c.config.Heartbeat, 10*keepAlive))
+	for i := range c.tracks {
+		c.tracks[i].due = 0
+	}
+}
+
+func (c *collector) reloaded() bool { return c.list.Load() != c.points }
+
+// observe takes the server's time from a response that has just arrived.
+func (c *collector) observe(now time.Time) {
+	if c.now = now; now.Unix() <= 0 {
+		c.now = time.Now()
+	}
+	if offset := time.Until(c.now); (offset - c.offset).Abs() > clockStep {
+		c.offset = offset
+		c.update(func(s *Status) { s.ClockOffsetMs = offset.Milliseconds() })
+	}
+}
+
+// stamp converts a time of the server to that of a reading.
+func (c *collector) stamp(t time.Time) time.Time {
+	if t = cmp.Or(t, c.now); c.config.CorrectClock {
+		return t.Add(-c.offset)
+	}
+	return t
+}
+
+// add converts a sample, unless it is the last one again, as after a new subscription. A heartbeat with an unchanged
+// value gets the server's current time.
+func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
+	p, t, first := &c.points.points[i], &c.tracks[i], len(c.readings)
+	c.readings = p.appendReadings(c.readings, v)
+	added, at := c.readings[first:], sourceTime(v)
+	reason := ""
+	for j := range added {
+		reason = cmp.Or(reason, problem(&added[j]))
+	}
+	if reason != "" || t.bad {
+		t.bad = reason != ""
+		c.noteProblem(p.name, reason)
+	}
+	switch m := markOf(at, added); {
+	case heartbeat && m.sameValue(t.mark):
+		at = c.now
+	case m == t.mark:
+		c.readings = c.readings[:first]
+		return
+	default:
+		t.mark, c.marks = m, appendMark(c.marks, t.key, m)
+	}
+	t.due, at = uptime()+c.config.Heartbeat.Milliseconds()*9/10, c.stamp(at)
+	for j := range added {
+		r := &added[j]
+		r.Device, r.Zone = c.config.Name, c.config.Zone
+		r.Interval = (c.config.Heartbeat + c.config.Interval).Milliseconds()
+		r.SetTime(at)
+	}
+}
+
+func (c *collector) noteProblem(name, reason string) {
+	c.update(func(*Status) {
+		if c.problems[name] = reason; reason == "" {
+			delete(c.problems, name)
+		}
+	})
+}
+
+// flushFull is flush once enough readings have gathered.
+func (c *collector) flushFull(ctx context.Context) error {
+	if len(c.readings) < entryReadingsMax {
+		return nil
+	}
+	return c.flush(ctx)
+}
+
+// flush queues the readings and the position as one entry. While the buffer is full, it waits.
+func (c *collector) flush(ctx context.Context) error {
+	note := append(c.at.note(), c.marks...)
+	for full := false; ; full = true { // at first, the route's lane may have reserved space
+		if err := c.o.Door.Buffer().Room(ctx, full); err != nil {
+			return err
+		}
+		err := c.change(func(in *ingest.Input) error {
+			err := c.o.Door.PutReadings(in, c.readings)
+			for i := 0; err == nil && i < len(c.readings); i++ {
+				if c.status.Readings++; c.readings[i].IsBad() {
+					c.status.BadReadings++
+				}
+			}
+			return err
+		}, note)
+		if !errors.Is(err, buffer.ErrFull) {
+			c.readings, c.marks = c.readings[:0], c.marks[:0]
+			return err
+		}
+		c.interrupted = causeFull
+	}
+}
+
+// sync returns when all that was queued is on disk.
+func (c *collector) sync(ctx context.Context) error {
+	ticket, err := c.o.Door.Buffer().PutTicket(ctx, &buffer.Entry{})
+	if err != nil {
+		return err
+	}
+	return ticket.Wait(ctx)
+}
+
+// save stores notes without readings.
+func (c *collector) save(ctx context.Context, notes ...[]byte) error {
+	if err := c.change(func(in *ingest.Input) error {
+		return c.o.Door.Buffer().Put(&buffer.Entry{Optional: in.Notes})
+	}, notes...); err != nil {
+		return err
+	}
+	return c.sync(ctx)
+}
+
+// gap queues a gap record from the time up to which all is stored until a time of the server, with the position and
+// further notes. How many values are missing is unknown.
+func (c *collector) gap(cause string, until time.Time, notes ...[]byte) error {
+	from, to := c.at.complete, c.stamp(until).UnixMilli()+1
+	gap := buffer.Gap{Device: c.config.Name, Cause: cause, FirstTimeMs: min(from, to), LastTimeMs: max(from, to)}
+	c.o.Logger.Warn("OPC UA values may be missing; stored a gap record", "cause", cause,
+		"from", time.UnixMilli(gap.FirstTimeMs), "to", time.UnixMilli(gap.LastTimeMs))
+	return c.change(func(in *ingest.Input) error {
+		c.status.Gaps++
+		return c.o.Door.PutGap(in, gap)
+	}, append(notes, c.at.note())...)
+}
+
+// pause waits while the buffer is full, and keeps the session alive meanwhile.
+func (c *collector) pause(ctx context.Context) error {
+	for in := c.input(); ; {
+		full := !c.o.Door.HasReserve(&in)
+		if c.update(func(s *Status) { s.Paused = full }); !full {
+			return nil
+		}
+		c.interrupted = causeFull
+		if _, err := c.conn.ping(ctx); err != nil {
+			return err
+		}
+		if c.online(c.conn); !wait.Sleep(ctx, pausePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// readPoints reads and queues the points for which want returns true.
+func (c *collector) readPoints(ctx context.Context, want func(t *track) bool) error {
+	var chosen []int
+	for i := range c.tracks {
+		if want(&c.tracks[i]) {
+			chosen = append(chosen, i)
+		}
+	}
+	var observed time.Time
+	err := c.conn.read(ctx, len(chosen),
+		func(i int) *ua.ReadValueID { return valueOf(c.conn.node(&c.points.points[chosen[i]])) },
+		func(i int, v *ua.DataValue, now time.Time) error {
+			if i == 0 || now != observed {
+				c.observe(now)
+				observed = now
+			}
+			due := c.tracks[chosen[i]].due <= uptime() && !time.Now().Before(c.nextDue)
+			c.add(chosen[i], v, due)
+			return c.flushFull(ctx)
+		})
+	if err != nil || len(c.readings) == 0 {
+		return err
+	}
+	return c.flush(ctx)
+}
+
+// heartbeats reads the points that have been silent for too long. Repeating a remembered value would need memory for
+// it, and would hide a monitored item that has stopped.
+func (c *collector) heartbeats(ctx context.Context) error {
+	if time.Now().Before(c.nextDue) {
+		return nil
+	}
+	now := uptime()
+	err := c.readPoints(ctx, func(t *track) bool { return t.due <= now })
+	c.nextDue = time.Now().Add(c.config.Heartbeat / 20)
+	return err
+}
+
+// poll reads all points at each interval. It returns nil when the point list has changed.
+func (c *collector) poll(ctx context.Context) error {
+	if err := c.unsubscribe(ctx); err != nil {
+		return err
+	}
+	for due := time.Now(); !c.reloaded(); {
+		if left := time.Until(due); left > 0 {
+			if err := c.idle(ctx, left); err != nil {
+				return err
+			}
+			continue
+		}
+		missed := int64(time.Since(due) / c.config.Interval)
+		due = due.Add(time.Duration(missed+1) * c.config.Interval)
+		if missed > 0 {
+			c.interrupted = cmp.Or(c.interrupted, causeSlow)
+		}
+		if in := c.input(); !c.o.Door.HasReserve(&in) {
+			c.interrupted, missed = causeFull, missed+1
+			c.update(func(s *Status) { s.Paused, s.SkippedPolls = true, s.SkippedPolls+missed })
+			if _, err := c.conn.ping(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		c.update(func(s *Status) { s.Paused, s.SkippedPolls = false, s.SkippedPolls+missed })
+		if err := c.pollOnce(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// idle waits for up to d, and keeps the session alive.
+func (c *collector) idle(ctx context.Context, d time.Duration) (err error) {
+	if !wait.Sleep(ctx, min(d, keepAlive)) {
+		return ctx.Err()
+	}
+	if d > keepAlive {
+		_, err = c.conn.ping(ctx)
+	}
+	return err
+}
+
+func (c *collector) pollOnce(ctx context.Context) error {
+	if c.interrupted != "" {
+		now, err := c.conn.ping(ctx)
+		if err != nil {
+			return err
+		}
+		c.observe(now)
+		if c.at.complete != 0 && c.stamp(c.now).UnixMilli()-c.at.complete > c.config.Interval.Milliseconds() {
+			if err := c.gap(c.interrupted, c.now); err != nil {
+				return err
+			}
+		}
+		c.interrupted, c.at.complete = "", c.stamp(c.now).UnixMilli()
+	}
+	if err := c.readPoints(ctx, func(*track) bool { return true }); err != nil {
+		return err
+	}
+	c.at.complete = c.stamp(c.now).UnixMilli()
+	c.online(c.conn)
+	return nil
+}
