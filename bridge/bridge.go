@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"os"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -96,6 +97,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.limitDashboard,
 		b.openDevices,
 		b.openHistory,
+		b.openQueries,
 		b.openCommands,
 		b.openReadings,
 		b.openAlerts, // comes last, because it watches the others
@@ -145,7 +147,7 @@ func (b *Bridge) configureDashboard() (err error) {
 	d := &b.config.Dashboard
 	b.options = dashboard.Options{
 		Brokers: b.config.Core, KgoOptions: b.kafka, Topics: d.Topics, Listen: d.Listen,
-		Routes: map[string]dashboard.Route{},
+		Routes: map[string]dashboard.Route{}, Handlers: map[string]http.Handler{},
 		Logger: b.loggerFor("dashboard"), Exposition: b.program.Exposition, Data: b.config.Data, Health: b.health,
 		// A user of the cluster can log in with permission to read only one of the topics.
 		HideSamples: len(d.Login.Core) > 0 && len(d.Topics) > 1,

@@ -12,6 +12,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/history"
 	"sluice/bridge/internal/commands"
+	"sluice/bridge/internal/query"
 	"sluice/bridge/readingtopic"
 	"sluice/bridge/registry"
 	"sluice/core/objstore"
@@ -36,6 +37,7 @@ type Config struct {
 	Dashboard      dashboardConfig `yaml:"dashboard"`
 	Devices        devicesConfig   `yaml:"devices"`
 	History        historyConfig   `yaml:"history"`
+	Query          queryConfig     `yaml:"query"`
 	Readings       readingsConfig  `yaml:"readings"`
 }
 
@@ -50,6 +52,7 @@ func DefaultConfig() Config {
 			Readings: limits.Readings, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days,
 		},
 		Devices:  devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000, AlertGroups: 1_000_000},
+		Query:    queryConfig(query.DefaultLimits()),
 		Readings: readingsConfig{Format: "json"},
 	}
 }
@@ -61,7 +64,7 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
 		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
-		c.Devices.validate(), c.History.validate(c.Data), c.SASL.Validate())
+		c.Devices.validate(), c.Query.validate(), c.History.validate(c.Data), c.SASL.Validate())
 }
 
 func checkAddresses(setting string, addresses []string) error {

@@ -95,7 +95,8 @@ func TestExportRejectsMistakes(t *testing.T) {
 		{"measure", "levl"}, {"select", "place=z"}, {"timezone", "Paris"}, {"from", "01/11/2026"}, {"from", "20261101"},
 		{"to", "2026-11-01", "from", "2026-11-01"}, {"resolution", "week"}, {"format", "xlsx"}, {"device", "b"},
 	} {
-		if w := r.get("export", mistake...); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), mistake[0]) {
+		w := r.get("export", mistake...)
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), mistake[0]) {
 			t.Errorf("%q: %d %s", mistake, w.Code, w.Body)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/prometheus/prometheus/model/value"
@@ -313,8 +314,7 @@ func (it *iterator) Next() chunkenc.ValueType {
 
 func (it *iterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // the signature is Prometheus's
 	from := min(max(it.next-1, 0), len(it.points))
-	skipped, _ := slices.BinarySearchFunc(it.points[from:], t, func(p point, t int64) int { return cmp.Compare(p.time, t) })
-	it.next = from + skipped
+	it.next = from + sort.Search(len(it.points)-from, func(i int) bool { return it.points[from+i].time >= t })
 	return it.Next()
 }
 

@@ -32,7 +32,8 @@ func TestEachSeriesEndsByItsOwnPace(t *testing.T) {
 	r.expect("level", 50*time.Hour, "device")
 	r.expect("open", 20*time.Hour, "device", "door 1")
 
-	data, _ := call[vector](r, "query_range", "query", "count(level)", "start", at(0), "end", at(18*time.Hour), "step", "6h")
+	data, _ := call[vector](r, "query_range", "query", "count(level)",
+		"start", at(0), "end", at(18*time.Hour), "step", "6h")
 	var counts []any
 	for _, p := range data.Result[0].Values {
 		counts = append(counts, p[1])

@@ -36,7 +36,8 @@ func TestPrometheusFiles(t *testing.T) {
 			store: store, reader: sorted.NewReader(store, 1<<20), devices: map[string]*device{}, series: map[sorted.Key]bool{},
 		}}
 	})
-	if t.Logf("%d samples in Parquet files, %d beside them", ourSamples.Load(), otherSamples.Load()); ourSamples.Load() == 0 {
+	t.Logf("%d samples in Parquet files, %d beside them", ourSamples.Load(), otherSamples.Load())
+	if ourSamples.Load() == 0 {
 		t.Error("the files were not used")
 	}
 }
