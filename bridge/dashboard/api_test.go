@@ -209,10 +209,10 @@ func TestHistoryOverHTTP(t *testing.T) {
 
 // A device may be called what a spreadsheet would run.
 func TestCSV(t *testing.T) {
-	points := []history.Point{{Time: 0, Average: -1.5, Min: -2, Max: 1234567.25, Count: 3}}
+	points := []point{{Point: history.Point{Time: 0, Average: -1.5, Min: -2, Max: 1234567.25, Count: 3}}}
 	export := func(unit string, french bool) string {
 		lines := []line{{Zone: `=HYPERLINK("http://x","y")`, Device: "@7", Unit: unit, Points: points}}
-		return string(writeCSV("a,b;c", lines, french))
+		return string((&chart{Series: history.Series{Measure: "a,b;c"}}).csv(lines, french))
 	}
 	want := byteOrderMark + "time (UTC),zone,measure,device,unit,average,minimum,maximum,readings\n" +
 		`1970-01-01 00:00:00,"'=HYPERLINK(""http://x"",""y"")","a,b;c",'@7,'-dB,-1.5,-2,1234567.25,3` + "\n"

@@ -318,9 +318,9 @@ func TestAZoneWithTwoUnits(t *testing.T) {
 	b := newBench(t, Options{})
 	b.send("a", "city/cold/t/1", "4 °C")
 	b.send("b", "city/cold/t/2", `{"value":4,"unit":"Cel"}`)
-	b.send("c", "city/cold/t/3", "39.2 °F")
+	b.send("c", "city/cold/t/3", "39.2 V")
 	var s Status
-	const want = `"t" has the unit °F and is left out of the average of zone "cold", whose unit is Cel; ` +
+	const want = `"t" has the unit V and is left out of the average of zone "cold", whose unit is Cel; ` +
 		"convert the unit with a mapping"
 	if b.get("/status", &s); len(s.Undecoded) != 1 || s.Undecoded[0].Count != 1 || s.Undecoded[0].Reason != want {
 		t.Errorf("undecoded: %+v", s.Undecoded)
@@ -339,7 +339,7 @@ func TestAZoneWithTwoUnits(t *testing.T) {
 	for _, p := range b.model.step().Series[0].Points {
 		averages = append(averages, p.Average)
 	}
-	if s = (Status{}); !cmp.Equal(averages, []float64{4, 5}) {
+	if s = (Status{}); !cmp.Equal(averages, []float64{4, 13.0 / 3}) {
 		t.Errorf("averages after the fix: %v", averages)
 	}
 	if b.get("/status", &s); len(s.Undecoded) != 0 {

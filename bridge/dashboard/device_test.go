@@ -121,7 +121,7 @@ func TestEveryZoneIsListed(t *testing.T) {
 
 func TestZoneFollowsTheUnitOfItsActiveDevices(t *testing.T) {
 	b := newBench(t, Options{})
-	b.send("a", "city/cold/t/old", "40 °F")
+	b.send("a", "city/cold/t/old", "40 V")
 	b.now = b.now.Add(25 * time.Hour)
 	b.send("b", "city/cold/t/new", "4 °C")
 	if z := b.model.step().Series[0]; z.Unit != "°C" || z.Now.Average != 4 || z.Now.OtherUnit != 1 || len(z.Points) != 0 {

@@ -10,6 +10,7 @@ import (
 	"unique"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
 	"sluice/core/inventory"
@@ -181,7 +182,12 @@ func (m *model) chartLocked(s *series, r *payload.Reading, in *message, nowMs in
 		return false
 	}
 	z.revised = z.revised || in.again
-	if unit := cmp.Or(r.Unit, s.unit()); payload.UnitsConflict(z.unit, unit) {
+	unit, window := cmp.Or(r.Unit, s.unit()), r.Window
+	converted, ok := aggregate.Convert(v, unit, z.unit)
+	if converted != v {
+		window = nil
+	}
+	if !ok {
 		in.conflict = fmt.Sprintf("%q has the unit %s and is left out of the average of zone %q, whose unit is %s"+
 			"; convert the unit with a mapping",
 			payload.Abbreviate(r.Measure), unit, payload.Abbreviate(r.Zone), z.unit)
@@ -190,7 +196,7 @@ func (m *model) chartLocked(s *series, r *payload.Reading, in *message, nowMs in
 	if (time.Duration(r.Time-in.Time) * time.Millisecond).Abs() >= clockTolerance {
 		return true
 	}
-	z.add(min(r.Time, nowMs), v, r.Window)
+	z.add(min(r.Time, nowMs), converted, window)
 	return false
 }
 

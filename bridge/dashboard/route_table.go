@@ -49,7 +49,10 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx) {
 		// - measure: Required. Name of the measure.
 		// - zone, device: For a zone, give `zone`. For a device, give both, or only `device` if it has no zone.
 		// - from, to: An RFC 3339 time, or milliseconds since 1970. The default is the last day.
-		// - resolution: `minute`, `hour` or `day`. The default depends on the time range.
+		// - resolution: `minute`, `hour`, `day` or `month`. The default depends on the time range.
+		// - timezone: Time zone of the intervals and the CSV times, such as `Europe/Paris`. `to` is then exclusive.
+		// - unit: Unit to convert the points to. The default is the current one.
+		// - fill: `true` adds the intervals without a reading in which an earlier value held.
 		// - with_zone, with_device: Another device to compare. Repeat both parameters for up to seven devices.
 		// - format: `csv` returns the points as CSV.
 		// - lang: `fr` returns CSV for French spreadsheets.

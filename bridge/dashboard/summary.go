@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/core/payload"
 )
 
@@ -24,43 +25,63 @@ type summary struct {
 	Boolean   bool `json:"b,omitempty"` // Average is the fraction that is true
 }
 
-// add accumulates a sum in Average.
-func (t *summary) add(s *series, v float64) {
+// summing is a summary that is being computed.
+type summing struct {
+	summary
+	mean aggregate.Mean
+}
+
+func (t *summing) add(s *series, v float64) {
 	if t.Count++; t.Count == 1 {
 		t.Min, t.Max, t.Boolean = v, v, true
 	}
-	t.Average, t.Min, t.Max, t.Time = t.Average+v, min(t.Min, v), max(t.Max, v), max(t.Time, s.measured())
+	t.mean.Add(v, 1)
+	t.Min, t.Max, t.Time = min(t.Min, v), max(t.Max, v), max(t.Time, s.measured())
 	t.Boolean = t.Boolean && s.kind() == payload.Boolean
 }
 
-func (z *zoneMeasure) summarise(nowMs int64) summary {
-	var active, inactive summary
-	others, otherUnit := 0, ""
+// kindLocked returns the kind of a zone's measure, which is that of its first device.
+func (m *model) kindLocked(z *zoneMeasure) aggregate.Kind {
+	d, _ := m.registry.Device(z.members[0].device.registryID)
+	return aggregate.KindOf(aggregate.ParseKind(d.Kinds[z.measure]), z.measure, z.unit, payload.Number)
+}
+
+func (z *zoneMeasure) summarise(nowMs int64, kind aggregate.Kind) summary {
+	active := summing{mean: aggregate.Mean{Kind: kind, Unit: z.unit}}
+	inactive, others, otherUnit, inUse := active, 0, "", false
 	for _, s := range z.members {
-		switch v := s.number; {
-		case s.is(removed) || !s.isNumeric():
-		case payload.UnitsConflict(z.unit, s.unit()):
-			if others++; !s.silent(nowMs) {
-				otherUnit = cmp.Or(otherUnit, s.unit())
-			}
-		case s.silent(nowMs):
+		if s.is(removed) || !s.isNumeric() {
+			continue
+		}
+		v, converted := aggregate.Convert(s.number, s.unit(), z.unit)
+		silent := s.silent(nowMs)
+		switch {
+		case !converted:
+			others++
+		case silent:
 			inactive.add(s, v)
 		default:
 			active.add(s, v)
 		}
+		if !silent && !inUse {
+			if inUse = !payload.UnitsConflict(z.unit, s.unit()); !inUse {
+				otherUnit = cmp.Or(otherUnit, s.unit())
+			}
+		}
 	}
-	if active.Count == 0 && otherUnit != "" { // no active device uses the zone's unit any more
+	if !inUse && otherUnit != "" { // no active device uses the zone's unit any more
 		z.clear()
 		z.unit, z.cleared, z.revised = otherUnit, false, true
-		return z.summarise(nowMs)
+		return z.summarise(nowMs, kind)
 	}
 	out := active
 	if out.Inactive = inactive.Count; active.Count == 0 {
 		out = inactive
 		out.Stale = true
 	}
-	out.Average, out.OtherUnit = out.Average/float64(max(1, out.Count)), others
-	return out
+	out.Average, _ = out.mean.Value()
+	out.OtherUnit = others
+	return out.summary
 }
 
 // summariseLocked brings the summaries of the next charts up to date, as many as one frame has time for.
@@ -69,7 +90,10 @@ func (m *model) summariseLocked(nowMs int64) {
 	for n := 0; n < len(m.charted) && work < membersPerFrame; n++ {
 		m.summarised = (m.summarised + 1) % len(m.charted)
 		z := m.charted[m.summarised]
-		z.now, work = z.summarise(nowMs), work+z.size
+		z.now, work = z.summarise(nowMs, m.kindLocked(z)), work+z.size
+	}
+	for _, z := range m.charted {
+		z.level(nowMs)
 	}
 	m.overdrawn = max(0, work-membersPerFrame)
 }

@@ -74,7 +74,8 @@ type zoneMeasure struct {
 
 type bucket struct {
 	number   int64
-	sum      float64
+	average  float64 // of the zone's devices if leveled is set, and otherwise of the bucket's readings
+	leveled  bool
 	count    int64
 	min, max float64
 }
@@ -195,9 +196,23 @@ func (z *zoneMeasure) add(timeMs int64, v float64, w *payload.Window) {
 	if w == nil {
 		w = &payload.Window{Count: 1, Min: v, Max: v, Sum: v}
 	}
-	b.sum, b.count = b.sum+w.Sum, b.count+w.Count
+	if b.count += w.Count; !b.leveled {
+		b.average += (w.Sum - b.average*float64(w.Count)) / float64(max(1, b.count))
+	}
 	b.min, b.max = min(b.min, w.Min), max(b.max, w.Max)
 	z.newest, z.changed = max(z.newest, n), true
+}
+
+// level gives the current bucket the zone's summary, in which a device that reports often has no more weight than the
+// others. Buckets that are filled afterwards, as at the start, keep the average of their readings.
+func (z *zoneMeasure) level(nowMs int64) {
+	if z.buckets == nil || z.now.Count == 0 || z.now.Stale || z.newest < nowMs/bucketLength.Milliseconds()-1 {
+		return
+	}
+	if b := &z.buckets[z.newest%int64(bucketCount)]; b.number == z.newest && b.count > 0 {
+		z.changed = z.changed || b.average != z.now.Average
+		b.average, b.leveled, b.min, b.max = z.now.Average, true, min(b.min, z.now.Min), max(b.max, z.now.Max)
+	}
 }
 
 // points are those of the newest n buckets that hold anything, oldest first.
@@ -205,7 +220,7 @@ func (z *zoneMeasure) points(n int) []pointOut {
 	out := []pointOut{}
 	for i := max(0, z.newest-int64(n)+1); i <= z.newest; i++ {
 		if b := z.buckets[i%int64(bucketCount)]; b.number == i && b.count > 0 {
-			out = append(out, pointOut{i * bucketLength.Milliseconds(), b.sum / float64(b.count), b.min, b.max, b.count})
+			out = append(out, pointOut{i * bucketLength.Milliseconds(), b.average, b.min, b.max, b.count})
 		}
 	}
 	return out

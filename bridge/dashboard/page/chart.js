@@ -3,9 +3,10 @@
 // thresholds and a cursor. axes.js computes its scales, and segments.js its gaps and states.
 
 /**
- * @typedef {{t: number, a: number, l: number, h: number, n: number}} Point
+ * @typedef {{t: number, a: number, l: number, h: number, n: number, consumption?: number,
+ *   states?: Record<string, number>}} Point
  * @typedef {{zone: string, device: string, name?: string, unit: string, points: Point[], current?: Device,
- *   before?: Point}} Line
+ *   before?: Point, missing?: {from: number, to: number, cause: string}[]}} Line
  * @typedef {{rule: string, severity: string, function: string, value: number, below?: boolean}} Threshold
  * @typedef {Line & {measure: string, from: number, to: number, step: number, with: Line[], alerts: any[],
  *   thresholds?: Threshold[]}} ChartData
@@ -23,13 +24,17 @@ const rangeOf = (low, high, unit, decimals) =>
 /** @param {Line} l */
 const lineName = (l) => l.device ? l.name || deviceName(l.device) : word("zoneAverage", { zone: zoneName(l.zone) });
 
+/** @param {Point[]} points @returns {number|null} null unless they are a counter's */
+const consumed = (points) =>
+  points.some((p) => p.consumption !== undefined) ? points.reduce((sum, p) => sum + (p.consumption || 0), 0) : null;
+
 class Chart {
   /** @param {(t: number|null) => void} onCursor @param {(from: number, to: number) => void} onZoom */
   constructor(onCursor, onZoom) {
     this.onCursor = onCursor;
     this.onZoom = onZoom;
     this.data = /** @type {ChartData} */ ({});
-    /** @type {(Line & {segments: Point[][], colour: string})[]} */
+    /** @type {(Line & {segments: Point[][], colour: string, consumed: number|null})[]} */
     this.lines = [];
     /** @type {number|null} */
     this.at = null;
@@ -131,6 +136,7 @@ class Chart {
   show(data) {
     this.data = data;
     this.lines = [data, ...data.with]
+      .map((l) => ({ ...l, points: l.points.filter((p) => p.n), consumed: consumed(l.points) }))
       .map((l, i) => ({ ...l, segments: segments(l.points, data.step, l.current?.interval_ms), colour: `--line${i}` }))
       .filter((l, i) => !i || l.points.length || l.current);
     this.states = this.lines.every((l) => l.current?.type === "boolean");
@@ -249,6 +255,13 @@ class Chart {
         const text = `${t.rule}${word("colon")}${named(wordsNow().functions, t.function)} ${limit}`;
         return keyItem(severityColour(t.severity), text, "dashed");
       }));
+    for (const l of this.lines) {
+      if (l.consumed !== null) this.key.append(keyItem(l.colour, word("consumed", { v: quantity(l.consumed, l.unit) })));
+    }
+    for (const m of this.data.missing || []) {
+      const period = { from: moment(Math.max(m.from, this.data.from)), to: moment(Math.min(m.to, this.data.to)) };
+      this.key.append(keyItem("--warn", word("missingRange", period)));
+    }
   }
   // drawReadout shows each line's values at the cursor, or else its last point.
   drawReadout() {
@@ -278,7 +291,8 @@ class Chart {
     }
     const time = this.data.step < dayMs ? moment(p.t) : timeFormat({ dateStyle: "medium" }).format(p.t);
     const value = `${word("average")} ${quantity(p.a, l.unit)}`;
-    return [time, value, rangeOf(p.l, p.h, l.unit), word("number", { n: whole(p.n) })];
+    const used = p.consumption === undefined ? "" : word("consumed", { v: quantity(p.consumption, l.unit) });
+    return [time, value, rangeOf(p.l, p.h, l.unit), used, word("number", { n: whole(p.n) })];
   }
   /** @param {Line} l @param {number|null} at @returns {string[]} */
   stateTexts(l, at) {

@@ -129,7 +129,9 @@ function drawCharts(view, loaded) {
     const d = loaded[i];
     c.at = view.at;
     updateText(c.csv, word("csv"));
-    c.csv.href = `${chartLink(view, d.measure, d.from, d.to)}&format=csv&lang=${language}`;
+    // In UTC, the start of a local day may have the date of the day before.
+    const zone = d.step < dayMs ? "" : `&timezone=${encodeURIComponent(timeFormat({}).resolvedOptions().timeZone)}`;
+    c.csv.href = `${chartLink(view, d.measure, d.from, d.to)}&format=csv&lang=${language}${zone}`;
     c.csv.download = ""; // the bridge names the file
     c.show(d);
   });

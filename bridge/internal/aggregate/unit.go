@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"math"
+	"sync"
 
 	"sluice/core/payload"
 )
@@ -43,13 +44,20 @@ var scales = func() map[string]scale {
 	return all
 }()
 
+// spellings caches the scales of those other spellings.
+var spellings sync.Map
+
 // scaleOf returns the zero scale for a missing or unknown unit.
 func scaleOf(unit string) scale {
 	if s, ok := scales[unit]; ok || !payload.UnitsConflict(unit, "W") {
 		return s
 	}
+	if s, ok := spellings.Load(unit); ok {
+		return s.(scale)
+	}
 	for known, s := range scales {
 		if payload.UnitsConflict(known, "W") && !payload.UnitsConflict(known, unit) {
+			spellings.Store(unit, s)
 			return s
 		}
 	}

@@ -215,7 +215,7 @@ func (a *Archive) migrate(ctx context.Context, v *View) (bool, error) {
 	m.Member, m.Changed = a.o.Member, time.Now().UTC()
 	c.edit = func(_ *iceberg.Tx, s *state) error {
 		if s.Migration = &m; len(c.remove) > 0 { // it begins again
-			s.Missing = slices.DeleteFunc(s.Missing, func(lost Missing) bool { return lost.Table != Readings && !lost.Final })
+			s.Missing = slices.DeleteFunc(s.Missing, func(m Missing) bool { return m.Table != Readings && !m.Final })
 		}
 		for _, lost := range step.lost {
 			s.Missing = addMissing(s.Missing, lost)

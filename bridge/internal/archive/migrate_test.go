@@ -89,7 +89,8 @@ func oldRig(t *testing.T, l *topic, dir string) *rig {
 // counted returns the number of readings in the points of the zone z, by day, hour and minute.
 func (r *rig) counted() (counts [3]int64) {
 	for i, step := range []aggregate.Step{aggregate.Day, aggregate.Hour, aggregate.Minute} {
-		for _, p := range r.points("z", "", PointQuery{Measure: "m", Calendar: aggregate.Calendar{Step: step}, To: forever}) {
+		q := PointQuery{Measure: "m", Calendar: aggregate.Calendar{Step: step}, To: forever}
+		for _, p := range r.points("z", "", q) {
 			counts[i] += p.Count
 		}
 	}
@@ -114,7 +115,7 @@ func TestMigrationResumesAndCountsEachReadingOnce(t *testing.T) {
 		dir := t.TempDir()
 		l := writeOld(t, dir, 2)
 		l.add("city/z/m/0", 20, ago(2.5))
-		r, steps := oldRig(t, l, dir), 0
+		r, steps, want := oldRig(t, l, dir), 0, [3]int64{2*oldDays + 1, 2*oldDays + 1, 2*oldDays + 1}
 		for r.save(); r.Status().Migrating; steps++ {
 			if !r.has(oldName) {
 				t.Fatal("history.db is deleted before the end of the migration")
@@ -123,8 +124,9 @@ func TestMigrationResumesAndCountsEachReadingOnce(t *testing.T) {
 			r.kill()
 		}
 		r.inEachStage(func() {
-			equal(t, "readings", r.counted(), [3]int64{2*oldDays + 1, 2*oldDays + 1, 2*oldDays + 1})
-			p := r.points("z", "0", PointQuery{Measure: "m", Calendar: utcHours, From: ago(27).UnixMilli(), To: forever})
+			equal(t, "readings", r.counted(), want)
+			q := PointQuery{Measure: "m", Calendar: utcHours, From: ago(27).UnixMilli(), To: forever}
+			p := r.points("z", "0", q)
 			first, last := p[0], p[24]
 			if first.Mean != 10 || first.Unit != "°C" || last.Count != 2 || last.Mean != 15 || last.Max != 20 {
 				t.Errorf("got %+v and %+v", first, last)
@@ -137,7 +139,7 @@ func TestMigrationResumesAndCountsEachReadingOnce(t *testing.T) {
 		if err != nil || !report.From.Equal(ago(50)) {
 			t.Errorf("a rebuild must keep what the topic has lost: %+v, %v", report, err)
 		}
-		r.inEachStage(func() { equal(t, "readings", r.counted(), [3]int64{2*oldDays + 1, 2*oldDays + 1, 2*oldDays + 1}) })
+		r.inEachStage(func() { equal(t, "readings", r.counted(), want) })
 	})
 }
 

@@ -240,8 +240,8 @@ func (m naiveMeasure) check(t *testing.T, q PointQuery, got []aggregate.Point, d
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || m.differs(got[i], want[i]) {
 			t.Fatalf("%s, step %d in %v from %v, at %v: point %d of %d (want %d)\n got %+v\nwant %+v", m.name,
-				q.Calendar.Step, q.Calendar.Zone, time.UnixMilli(q.From).UTC(), time.Now().UTC(), i, len(got), len(want),
-				got[min(i, len(got)):min(i+1, len(got))], want[min(i, len(want)):min(i+1, len(want))])
+				q.Calendar.Step, q.Calendar.Zone, time.UnixMilli(q.From).UTC(), time.Now().UTC(), i, len(got),
+				len(want), got[min(i, len(got)):min(i+1, len(got))], want[min(i, len(want)):min(i+1, len(want))])
 		}
 	}
 }

@@ -1,0 +1,267 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"mime"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/history"
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/core/payload"
+)
+
+const (
+	// pointsMax bounds a chart: five days of minutes, ten months of hours.
+	// Limit: Points in a chart or an export.
+	pointsMax = 7500
+	// pointsDefault is the most points of a chart whose resolution is not given: about one per pixel.
+	pointsDefault = 1500
+	// comparedMax limits the further devices of a chart to the colours that can be told apart.
+	// Limit: Further devices that a chart compares.
+	comparedMax = 7
+	// chartTimeout ends the query of a chart whose store does not respond.
+	chartTimeout = time.Minute
+)
+
+// resolutions has the names of the steps, and stepLengths their usual lengths.
+var (
+	resolutions = []string{"minute", "hour", "day", "month"}
+	stepLengths = [...]time.Duration{time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour}
+)
+
+// point is an interval of a chart. The numbers of text are 0.
+type point struct {
+	history.Point
+	Consumption *float64         `json:"consumption,omitempty"` // of a counter
+	States      map[string]int64 `json:"states,omitempty"`      // milliseconds in each state
+
+	text bool
+}
+
+// missingRange is a period in which a chart may lack readings.
+type missingRange struct {
+	From  int64  `json:"from"`
+	To    int64  `json:"to"`
+	Cause string `json:"cause"`
+}
+
+// line is one series of a chart.
+type line struct {
+	Zone   string  `json:"zone"`
+	Device string  `json:"device"`
+	Name   string  `json:"name,omitempty"`
+	Unit   string  `json:"unit"`
+	Kind   string  `json:"kind,omitempty"`
+	Points []point `json:"points"`
+	// Current is the device's current value. Before is the last point before the chart, for a boolean.
+	Current *found `json:"current,omitempty"`
+	Before  *point `json:"before,omitempty"`
+	// OtherUnits are those of points that cannot be converted to Unit, and are left out.
+	OtherUnits []string       `json:"other_units,omitempty"`
+	Missing    []missingRange `json:"missing,omitempty"`
+	// Expired is the time before which the points of this resolution were deleted.
+	Expired int64 `json:"expired,omitempty"`
+}
+
+// chart is the history of a device or a zone between two times.
+type chart struct {
+	history.Series
+	with     []history.Series // further devices
+	step     aggregate.Step
+	chosen   bool // by who asks, and not for the length of the time
+	from, to time.Time
+	zone     *time.Location // nil unless it is asked for
+	unit     string
+	fill     bool // include the intervals without a reading in which a value held
+}
+
+// parseChart reads the parameters of /api/v1/history.
+func parseChart(args *fasthttp.Args, now time.Time) (c chart, err error) {
+	text := func(name string) string { return string(args.Peek(name)) }
+	c.Series = history.Series{Zone: text("zone"), Measure: text("measure"), Device: text("device")}
+	if c.Zone+c.Device == "" || c.Measure == "" {
+		return c, badRequest("the query parameter `measure` is required, together with `zone`, `device` or both")
+	}
+	if name := text("timezone"); name != "" {
+		if c.zone, err = time.LoadLocation(name); err != nil {
+			return c, badRequest(fmt.Sprintf("unknown timezone %q: use a name such as Europe/Paris",
+				payload.Abbreviate(name)))
+		}
+		for _, name := range []string{"from", "to"} {
+			if date, err := time.Parse(time.DateOnly, text(name)); err == nil {
+				noon := time.Date(date.Year(), date.Month(), date.Day(), 12, 0, 0, 0, c.zone).UnixMilli()
+				args.Set(name, fmt.Sprint(aggregate.Calendar{Step: aggregate.Day, Zone: c.zone}.Start(noon)))
+			}
+		}
+	}
+	if c.from, c.to, err = parseRange(args, now); err != nil {
+		return c, err
+	}
+	zones, devices := args.PeekMulti("with_zone"), args.PeekMulti("with_device")
+	if len(zones) != len(devices) || len(devices) > comparedMax {
+		return c, badRequest(fmt.Sprintf(
+			"the query parameters `with_zone` and `with_device` must come in pairs, at most %d pairs", comparedMax))
+	}
+	for i := range devices {
+		other := history.Series{Zone: string(zones[i]), Measure: c.Measure, Device: string(devices[i])}
+		c.with = append(c.with, other)
+	}
+	c.unit, c.fill = text("unit"), args.GetBool("fill")
+	return c, c.parseResolution(text("resolution"))
+}
+
+func (c *chart) parseResolution(name string) error {
+	steps := func() float64 { return float64(c.to.Sub(c.from)) / float64(stepLengths[c.step]) }
+	i := slices.Index(resolutions, name)
+	if c.chosen = name != ""; c.chosen && i < 0 {
+		return badRequest("resolution must be minute, hour, day or month")
+	}
+	for c.step = aggregate.Step(max(0, i)); !c.chosen && c.step < aggregate.Day && steps() > pointsDefault; {
+		c.step++
+	}
+	if steps() > pointsMax {
+		return badRequest(fmt.Sprintf("the result exceeds %d points: use a shorter time range or a coarser resolution",
+			pointsMax))
+	}
+	return nil
+}
+
+// history serves /api/v1/history: points and alerts as JSON, or points as CSV.
+func (d *Dashboard) history(ctx *fasthttp.RequestCtx) {
+	if d.o.History == nil {
+		fail(ctx, fasthttp.StatusNotFound, "the history is disabled: start the bridge with --data DIRECTORY")
+		return
+	}
+	c, err := parseChart(ctx.QueryArgs(), time.Now())
+	if err != nil {
+		fail(ctx, fasthttp.StatusBadRequest, err.Error())
+		return
+	}
+	lines, err := d.lines(&c)
+	if err != nil {
+		fail(ctx, fasthttp.StatusInternalServerError, "read the history: "+err.Error())
+		return
+	}
+	if string(ctx.QueryArgs().Peek("format")) == "csv" {
+		ctx.SetContentType("text/csv; charset=utf-8")
+		ctx.Response.Header.Set("Content-Disposition",
+			mime.FormatMediaType("attachment", map[string]string{"filename": c.fileName(lines[0].Name)}))
+		for _, m := range lines[0].Missing {
+			ctx.Response.Header.Add("Sluice-Missing", time.UnixMilli(m.From).UTC().Format(time.RFC3339)+"/"+
+				time.UnixMilli(m.To).UTC().Format(time.RFC3339))
+		}
+		ctx.SetBody(c.csv(lines, string(ctx.QueryArgs().Peek("lang")) == "fr"))
+		return
+	}
+	out := struct {
+		line
+		Measure    string `json:"measure"`
+		From       int64  `json:"from"`
+		To         int64  `json:"to"`
+		Step       int64  `json:"step"`
+		With       []line `json:"with"`
+		Alerts     any    `json:"alerts"`
+		Thresholds any    `json:"thresholds,omitempty"`
+	}{
+		lines[0], c.Measure, c.from.UnixMilli(), c.to.UnixMilli(), stepLengths[c.step].Milliseconds(), lines[1:],
+		[]any{}, nil,
+	}
+	if d.o.Alerts != nil {
+		out.Alerts = d.o.Alerts.During(c.Zone, c.Measure, c.Device, c.from, c.to)
+	}
+	if d.o.Thresholds != nil {
+		_, subject := d.model.current(c.Series)
+		out.Thresholds = d.o.Thresholds(subject)
+	}
+	writeJSON(ctx, out)
+}
+
+// lines reads all series of a chart from one view. It may make a resolution that was not chosen coarser.
+func (d *Dashboard) lines(c *chart) (lines []line, err error) {
+	v, err := (*archive.Archive)(d.o.History).View()
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), chartTimeout)
+	defer cancel()
+	if !c.chosen {
+		c.step = v.Reaching(c.step, c.from.UnixMilli())
+	}
+	for _, s := range append([]history.Series{c.Series}, c.with...) {
+		l, err := d.line(ctx, v, c, s)
+		if err != nil {
+			return nil, err
+		}
+		lines = append(lines, l)
+	}
+	return lines, nil
+}
+
+func (c *chart) query(devices [][]string) archive.PointQuery {
+	q := archive.PointQuery{
+		Measure: c.Measure, Devices: devices, Calendar: aggregate.Calendar{Step: c.step, Zone: c.zone},
+		From: c.from.UnixMilli(), To: c.to.UnixMilli(),
+	}
+	if c.zone == nil { // the end has always been included, and the days have been the bridge's
+		if q.To++; c.step >= aggregate.Day {
+			q.Calendar.Zone = time.Local
+		}
+	}
+	return q
+}
+
+func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s history.Series) (line, error) {
+	q := c.query(v.Named(s.Zone, s.Device))
+	q.Unit = cmp.Or(c.unit, v.UnitOf(q.Measure, q.Devices))
+	points, notes, err := v.Place(ctx, q)
+	out := line{
+		Zone: s.Zone, Device: s.Device, Unit: q.Unit, Points: []point{}, OtherUnits: notes.OtherUnits,
+		Expired: notes.Expired,
+	}
+	for _, m := range notes.Missing {
+		out.Missing = append(out.Missing, missingRange{m.From, m.To, m.Cause})
+	}
+	for i := range points {
+		// Without the consumption between two readings, a counter's points would not add up.
+		if p := &points[i]; p.Count > 0 || p.Consumption != 0 || c.fill {
+			out.Points, out.Kind = append(out.Points, pointOf(p)), p.Kind.String()
+		}
+	}
+	if out.Current, _ = d.model.current(s); err != nil || out.Current == nil {
+		return out, err
+	}
+	if out.Name = out.Current.Name; out.Current.Type != payload.Boolean.String() {
+		return out, nil
+	}
+	// A state lasts until the next reading, so the chart begins with an earlier one.
+	q.From, q.To = c.from.Add(-silentFor).UnixMilli(), q.Calendar.Start(q.From)
+	points, _, err = v.Place(ctx, q)
+	for i := len(points) - 1; i >= 0 && out.Before == nil; i-- {
+		if points[i].Count > 0 {
+			out.Before = new(pointOf(&points[i]))
+		}
+	}
+	return out, err
+}
+
+func pointOf(p *aggregate.Point) point {
+	out := point{text: p.Text}
+	out.Point = history.Point{Time: p.Start, Average: p.Mean, Min: p.Min, Max: p.Max, Count: p.Count}
+	if p.Kind == aggregate.Counter {
+		out.Consumption = new(p.Consumption)
+	}
+	if len(p.States) > 0 {
+		out.States = map[string]int64{}
+	}
+	for _, stay := range p.States {
+		out.States[stay.State] = stay.Millis
+	}
+	return out
+}
