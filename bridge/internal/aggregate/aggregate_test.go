@@ -119,6 +119,16 @@ func TestConsumptionOfGatewayWindows(t *testing.T) {
 	}
 }
 
+func TestMigratedCellsKeepTheirMean(t *testing.T) {
+	cells, _ := Select([]Cell{
+		Summary(0, hourMs-1, "kWh", 7, 733, 100, 109), Summary(hourMs, 2*hourMs-1, "kWh", 3, 340, 110, 119),
+	}, Counter, "")
+	p := Range{Calendar{Step: Hour}, 0, 2 * hourMs, dayMs}.Append(nil, cells)
+	if p[0].Mean != 733.0/7 || p[1].Mean != 340.0/3 || p[0].Consumption != 10 {
+		t.Errorf("got %+v", p)
+	}
+}
+
 func TestWindFromTheNorth(t *testing.T) {
 	if p := pointsOf("wind_direction", 1, number(0, 355, ""), number(30, 5, ""))[0]; p.Mean != 0 {
 		t.Errorf("got %+v", p)

@@ -52,6 +52,15 @@ func (c *Cell) Mean() float64 {
 	return min(max(c.Integral/c.span(), c.Min), c.Max)
 }
 
+// counts returns a counter's first and last value. A migrated cell has only their mean, which a reset distorts, so its
+// lowest value stands for both.
+func (c *Cell) counts() (first, last float64) {
+	if c.Migrated {
+		return c.Min, c.Min
+	}
+	return c.First, c.Last
+}
+
 // As changes the kind of a cell whose readings no longer exist. That is exact for a gauge, and otherwise an estimate.
 func (c *Cell) As(kind Kind) {
 	if c.Kind == kind || c.Text {
@@ -60,9 +69,6 @@ func (c *Cell) As(kind Kind) {
 	c.Carry, c.Sin, c.Cos, c.LastState, c.States = 0, 0, 0, "", nil
 	switch span := c.LastTime - c.FirstTime; kind {
 	case Counter:
-		if c.Kind == Unknown { // as for a gateway's window
-			c.First, c.Last = c.Min, c.Min
-		}
 		c.Carry = Carry(c.First, c.Last)
 	case Angle:
 		sin, cos := math.Sincos(c.Mean() * radiansPer(c.Unit))
@@ -128,6 +134,7 @@ func (c *Cell) Merge(other Cell) {
 	}
 	c.Count, c.Min, c.Max = c.Count+other.Count, min(c.Min, other.Min), max(c.Max, other.Max)
 	c.LastTime, c.Last, c.LastState = other.LastTime, other.Last, other.LastState
+	c.Migrated = c.Migrated && other.Migrated
 }
 
 // extend holds the last value until a later cell, and adds that cell's integrals.

@@ -109,7 +109,9 @@ func (r Range) Append(points []Point, cells []Cell) []Point {
 		if i+1 < len(cells) && cells[i+1].FirstTime-c.LastTime <= c.Kind.Reach() {
 			next := &cells[i+1]
 			if until = next.FirstTime; c.Kind == Counter && !next.Replaced {
-				consumption = next.First - c.Last + Carry(c.Last, next.First)
+				_, from := c.counts()
+				to, _ := next.counts()
+				consumption = to - from + Carry(from, to)
 			}
 		}
 		w.hold(c, until, consumption)
@@ -162,9 +164,13 @@ func (w *walk) addCell(c *Cell) {
 		p.Min, p.Max = c.Min, c.Max
 	}
 	p.Count, p.Min, p.Max = p.Count+c.Count, min(p.Min, c.Min), max(p.Max, c.Max)
-	m.cover(c.Min, c.Max)
+	if c.Migrated && c.First == c.Last && c.Kind != Angle {
+		m.cover(c.Last, c.Last) // its mean stays the same to the last digit
+	} else {
+		m.cover(c.Min, c.Max)
+	}
 	m.weight, m.sum, m.sin, m.cos = m.weight+c.span(), m.sum+c.Integral, m.sin+c.Sin, m.cos+c.Cos
-	if p.States = p.States.addAll(c.States, 1); c.Kind == Counter {
+	if p.States = p.States.addAll(c.States, 1); c.Kind == Counter && !c.Migrated {
 		p.Consumption += c.Last - c.First + c.Carry
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -18,6 +19,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/position"
+	"sluice/core/inventory"
+	"sluice/core/payload/decode"
 	"sluice/core/vfs"
 )
 
@@ -199,6 +203,74 @@ func TestMigrationOfADamagedFile(t *testing.T) {
 			})
 		})
 	}
+}
+
+// editOld changes one entry of a history.db.
+func editOld(t *testing.T, dir, bucket, key string, value []byte) {
+	db, err := bolt.Open(filepath.Join(dir, oldName), 0o600, &bolt.Options{NoSync: true})
+	must(t, err)
+	must(t, db.Update(func(tx *bolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists([]byte(bucket))
+		must(t, err)
+		return b.Put([]byte(key), value)
+	}))
+	must(t, db.Close())
+}
+
+func TestOldPositionsAndFormats(t *testing.T) {
+	dir := t.TempDir()
+	writeOld(t, dir, 1)
+	editOld(t, dir, "topics", "mqtt",
+		[]byte(`{"topic_id":"new","next":{"0":5,"1":7},"partitions":{"1":{"topic_id":"old","next":9}}}`))
+	f, err := openOld(filepath.Join(dir, oldName))
+	must(t, err)
+	got, err := f.positions()
+	must(t, errors.Join(err, f.db.Close()))
+	want := map[partition]position.Position{
+		{"mqtt", 0}: {TopicID: "new", Next: 5}, {"mqtt", 1}: {TopicID: "old", Next: 9},
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v", got)
+	}
+	editOld(t, dir, "meta", "version", []byte("2"))
+	if _, err := Open(Options{Dir: dir}); !errors.Is(err, ErrNewer) {
+		t.Errorf("a newer file gives %v", err)
+	}
+}
+
+// The earlier release knew the device only by its name, and by the zone that the device list gave it.
+func TestMigratedPointsFollowTheirDevice(t *testing.T) {
+	dir := t.TempDir()
+	l := writeOld(t, dir, 0)
+	at := time.Now().Add(-3 * time.Hour)
+	entry, err := cbor.Marshal(map[int]any{1: "School", 2: "t", 3: "rooms/b", 6: map[int]int64{1: at.UnixMilli()}})
+	must(t, err)
+	editOld(t, dir, "series", string(oldKey(0, 1)[4:]), entry)
+	block := []byte{byte(at.UnixMilli() / hourMs % 24), 1, 4, 4, 4}
+	editOld(t, dir, "hours", string(oldKey(oldLayouts[Hours].block(at.UnixMilli()), 1)),
+		append(binary.LittleEndian.AppendUint32(nil, crc32.Checksum(block, castagnoli)), block...))
+	must(t, os.WriteFile(filepath.Join(dir, "devices.csv"), []byte("device,zone\nrooms/b,School\n"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "mappings.yaml"), []byte("devices: devices.csv"), 0o600))
+
+	r := oldRig(t, l, dir)
+	r.o.Mappings, err = decode.Open(filepath.Join(dir, "mappings.yaml"))
+	must(t, err)
+	edit := r.withRegistry()
+	l.add("rooms/b/t", 21, at.Add(time.Hour))
+	r.save()
+	r.settle()
+	expect := func(zone, device string) {
+		t.Helper()
+		p := r.points(zone, device, PointQuery{Measure: "t", Calendar: utcHours, To: forever})
+		if len(p) < 2 || p[0].Mean != 0.001 || p[1].Count != 1 || p[1].Devices != 1 {
+			t.Errorf("%q in %s has %+v", device, zone, p)
+		}
+	}
+	expect("School", "rooms/b")
+	expect("School", "")
+	edit(inventory.Edit{Device: "rooms/b", Set: map[string]string{"place": "Works/2"}})
+	expect("Works", "rooms/b")
+	expect("Works", "")
 }
 
 func TestOldNumbers(t *testing.T) {

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -214,4 +215,58 @@ func TestChangedKindAppliesToThePast(t *testing.T) {
 	r.settle()
 	r.expectReadings()
 	equal(t, "consumption after the readings have expired", r.consumption("meter"), 600)
+}
+
+func TestReplacedMeterHasNoConsumptionInBetween(t *testing.T) {
+	r, start := newRig(t, newTopic(), Options{}), time.Now().Add(-10*time.Hour)
+	edit := r.withRegistry()
+	for i, v := range []float64{500, 510, 12000, 12005} {
+		r.send([]string{"old", "new"}[i/2], start.Add(time.Duration(i)*time.Hour), v, "kWh")
+	}
+	r.save()
+	edit(inventory.Edit{Device: "new", Action: inventory.ActionReplace, Into: "old"})
+	r.inEachStage(func() {
+		for _, device := range []string{"old", ""} {
+			if got := r.consumption(device); math.Abs(got-15) > 1e-9 {
+				t.Errorf("%q has consumed %v", device, got)
+			}
+		}
+	})
+}
+
+func TestWindowsOfOneTimeAreMerged(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		for _, w := range []payload.Window{{Count: 3, Min: -1, Max: 4, Sum: 6}, {Count: 1, Min: 10, Max: 10, Sum: 10}} {
+			w.Millis = minuteMs
+			r.sendTo(0, payload.Reading{
+				Zone: "z", Device: "a", Measure: "m", Time: ago(1).UnixMilli(), Window: &w,
+				Value: payload.Float(w.Sum / float64(w.Count)),
+			})
+			r.save()
+			r.settle()
+		}
+		r.expectPoints("a", aggregate.Minute, "03T11:00 4 4")
+		r.expectPoints("", aggregate.Day, "03T00:00 4 4")
+	})
+}
+
+// BenchmarkWeekOfADistrict reads the hours of 500 of 2,000 devices that report four times an hour.
+func BenchmarkWeekOfADistrict(b *testing.B) {
+	r, now := newRig(b, newTopic(), Options{}), time.Now()
+	for day := range 7 {
+		for i := range 96 * 2000 {
+			at := now.AddDate(0, 0, day-7).Add(time.Duration(i) * dayLength / (96 * 2000))
+			r.topic.add(fmt.Sprintf("city/z%d/m/%d", i%4, i%2000), float64(i*7919%400)/10, at)
+		}
+		r.save()
+		r.topic.records = nil
+	}
+	r.settle()
+	q := PointQuery{Measure: "m", Calendar: utcHours, From: now.AddDate(0, 0, -7).UnixMilli(), To: now.UnixMilli()}
+	for b.Loop() {
+		r.points("z0", "", q)
+	}
+	rows, bytes := totals(r.filesIn(Hours))
+	b.ReportMetric(float64(bytes)/float64(rows), "B/hour")
 }
