@@ -80,12 +80,13 @@ func (a *Archive) beginMigration(s *state, in *intake) (err error) {
 		}
 	}
 	first := f.firstPoints()
+	s.Migrated = f.lastBlock()
 	// The current names of a device are those of the series that is restored first.
 	slices.SortStableFunc(series, func(a, b oldSeries) int { return cmp.Compare(b.Pace.Last, a.Pace.Last) })
 	former := map[string][]name{}
 	for _, one := range series {
 		l, named := one.latest(), name{one.Zone, one.Device}
-		to := min(max(l.Time, l.Received), now.Add(aheadMax).UnixMilli()) + 1
+		to := min(max(l.Time, l.Received), max(l.Received, now.UnixMilli())+aheadMax.Milliseconds()) + 1
 		if !slices.Contains(former[one.DeviceID], named) && len(former[one.DeviceID]) <= formerMax {
 			former[one.DeviceID] = append(former[one.DeviceID], named)
 		}
@@ -142,6 +143,18 @@ func (f oldFile) firstPoints() map[Table]int64 {
 		}
 	}
 	return all
+}
+
+// lastBlock returns the start of the latest block of any table. Unlike the series' times, it depends on no clock.
+func (f oldFile) lastBlock() (start int64) {
+	for t, l := range oldLayouts {
+		_ = f.view(string(t), func(b *bolt.Bucket) { // copying the table reports the damage
+			if key, _ := b.Cursor().Last(); key != nil && l.start(blockOf(key)) < ledgerHourMax*hourMs {
+				start = max(start, l.start(blockOf(key)))
+			}
+		})
+	}
+	return start
 }
 
 // countReadings fills the ledger of a file without one. Its release gave each reading the timestamp of its record, so

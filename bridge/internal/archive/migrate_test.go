@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -144,6 +145,16 @@ func TestMigrationResumesAndCountsEachReadingOnce(t *testing.T) {
 			t.Errorf("a rebuild must keep what the topic has lost: %+v, %v", report, err)
 		}
 		r.inEachStage(func() { equal(t, "readings", r.counted(), want) })
+	})
+}
+
+func TestMigrationWithAClockThatIsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it begins in the year 2000
+		dir := t.TempDir()
+		r := oldRig(t, writeOld(t, dir, 1), dir)
+		r.settle()
+		time.Sleep(time.Until(noon))
+		equal(t, "readings", r.counted(), [3]int64{oldDays, oldDays, oldDays})
 	})
 }
 
