@@ -31,7 +31,7 @@ func TestModelAverages(t *testing.T) {
 	f := m.step()
 	want := []seriesOut{{
 		Zone: "north", Kind: "temperature", Unit: "Cel",
-		Points: []pointOut{{100_000, 15, 10, 20, 2}, {102_000, 30, 30, 30, 1}},
+		Points: []pointOut{{100_000, 15, 10, 20, 2}, {102_000, 25, 20, 30, 1}}, // the current point equals Now
 		Now:    summary{Average: 25, Min: 20, Max: 30, Count: 2, Time: 102_000},
 	}}
 	if diff := cmp.Diff(want, f.Series); diff != "" {
@@ -84,7 +84,7 @@ func TestModelClockOfOneDeviceDoesNotClearTheChart(t *testing.T) {
 	ahead.Time = now
 	_, _ = m.add(ahead)
 	_, _ = m.add(at("north", "noise", "3", 70, now-10*chartLength.Milliseconds())) // from a gateway's backlog
-	if p := m.snapshot().Series[0].Points; len(p) != 1 || p[0].Count != 2 || p[0].Average != 55 {
+	if p := m.snapshot().Series[0].Points; len(p) != 1 || p[0].Count != 2 || p[0].Average != 60 {
 		t.Errorf("points = %+v", p)
 	}
 }
