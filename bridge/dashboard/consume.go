@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
 	"sluice/core/payload"
@@ -51,7 +52,7 @@ func newConsumer(d *Dashboard) *consumer {
 func (c *consumer) restore() {
 	if h := c.o.History; h != nil {
 		c.rebuilds = h.Rebuilds()
-		c.model.restore(c.model.stillShown(h.Devices(time.Time{})), c.mappings.Devices())
+		c.model.restore(c.model.stillShown((*archive.Archive)(h).Catalog()), c.mappings.Devices())
 		c.model.rejoin(c.mappings.Devices())
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
 	"sluice/bridge/reading"
@@ -274,10 +276,10 @@ func TestRestoreAppliesTheDeviceList(t *testing.T) {
 	b.send("a", "live/1", `{"t":1}`)
 	b.write("devices.csv", "device,name,zone\nm/1,Boiler,cellar\n")
 	b.remap("devices: devices.csv")
-	known := func(device string) []history.Device {
-		d := history.Device{Latest: history.Latest{Value: payload.Bool(true)}}
-		d.Device, d.Kind, d.Latest.Pace.Last = device, "on", b.now.UnixMilli()
-		return []history.Device{d}
+	known := func(device string) iter.Seq[[]archive.Series] {
+		s := archive.Series{Device: device, Measure: "on", Latest: archive.Latest{Value: payload.Bool(true)}}
+		s.Pace.Last = b.now.UnixMilli()
+		return slices.Values([][]archive.Series{{s}})
 	}
 	b.model.restore(known("wrong"), nil)
 	b.model.restore(known("m/1"), b.o.Mappings.Decoder().Devices()) // as after a rebuild

@@ -169,7 +169,7 @@ func Open(o Options) (*Dashboard, error) {
 
 func newDashboard(o Options) *Dashboard {
 	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login, o.Logger), set: metrics.NewSet()}
-	d.model.registry, d.model.history = inventory.Of(o.Mappings.Decoder()), o.History
+	d.model.registry = inventory.Of(o.Mappings.Decoder())
 	d.responses.byQuery, d.started = map[sharedQuery]sharedResponse{}, time.Now()
 	if o.SeriesLimit > 0 {
 		d.model.budget = payload.NewBudget(o.SeriesLimit)

@@ -7,6 +7,7 @@ import (
 	"mime"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 )
@@ -85,7 +87,9 @@ func TestSlowSensorKeepsItsValue(t *testing.T) {
 	restarted := newModel()
 	restarted.now = b.model.now
 	key := reading.Source{Zone: "isle", Kind: "level", Device: "tide"}
-	restarted.restore([]history.Device{{Source: key, Latest: b.model.findLocked(key).latest()}}, nil)
+	stored := archive.Series{Zone: key.Zone, Device: key.Device, Measure: key.Kind}
+	stored.Latest = archive.Latest(b.model.findLocked(key).latest())
+	restarted.restore(slices.Values([][]archive.Series{{stored}}), nil)
 	for _, m := range []*model{b.model, restarted} {
 		if got := m.step().Series[0].Now; got != want {
 			t.Errorf("got %+v, want %+v", got, want)

@@ -32,7 +32,6 @@ const (
 type model struct {
 	now      func() time.Time
 	registry *inventory.Registry // may be nil
-	history  *history.History    // may be nil
 
 	mu       sync.Mutex
 	looked   time.Time // when silent series were last forgotten

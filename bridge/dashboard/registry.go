@@ -2,10 +2,12 @@ package dashboard
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/devicelist"
@@ -52,17 +54,37 @@ func (m *model) outdated(id string, l *history.Latest, deviceLast, nowMs int64) 
 		!l.Separate && deviceLast-l.Pace.Last >= max(silentFor.Milliseconds(), 2*l.Pace.Every, 2*l.Pace.Sleep)
 }
 
-// stillShown returns the series of the history that are not outdated.
-func (m *model) stillShown(known []history.Device) []history.Device {
-	last, now := map[string]int64{}, m.now().UnixMilli()
-	for i := range known {
-		id := m.history.DeviceID(known[i].Source)
-		last[id] = max(last[id], known[i].Pace.Last)
+// stillShown yields the history's numeric series that are not outdated, device by device.
+func (m *model) stillShown(catalog archive.Catalog) iter.Seq[[]archive.Series] {
+	return func(yield func([]archive.Series) bool) {
+		var all []archive.Series // of one device
+		now, last := m.now().UnixMilli(), int64(0)
+		flush := func() bool {
+			all = slices.DeleteFunc(all, func(s archive.Series) bool {
+				return m.outdated(s.DeviceID, (*history.Latest)(&s.Latest), last, now)
+			})
+			if len(all) == 0 || m.gone(all[0].DeviceID, last) {
+				return true
+			}
+			if id := all[0].DeviceID; catalog.DeviceID(all[0].Zone, all[0].Device) != id {
+				all[0].Device += "#" + id // another device has taken the name
+			}
+			return yield(all)
+		}
+		for s := range catalog.AllSeries() {
+			if _, numeric := s.Value.Float(); !numeric || s.Retired {
+				continue
+			}
+			if len(all) > 0 && all[0].DeviceID != s.DeviceID {
+				if !flush() {
+					return
+				}
+				all, last = all[:0], 0
+			}
+			all, last = append(all, s), max(last, s.Pace.Last)
+		}
+		flush()
 	}
-	return slices.DeleteFunc(known, func(h history.Device) bool {
-		id := m.history.DeviceID(h.Source)
-		return m.gone(id, last[id]) || m.outdated(id, &h.Latest, last[id], now)
-	})
 }
 
 // rejoin gives all registered devices their current names and attributes, and removes the retired ones.

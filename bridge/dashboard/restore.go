@@ -2,29 +2,33 @@ package dashboard
 
 import (
 	"cmp"
+	"iter"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/payload/devicelist"
 )
 
-// restore adds the series of the history. It removes the numeric series that neither the history nor the current
-// mappings have, because a rebuild has found them outdated.
-func (m *model) restore(known []history.Device, list *devicelist.List) {
+// restore adds the devices of the history, each with the names of its first series. It removes the numeric series that
+// neither the history nor the current mappings have, because a rebuild has found them outdated.
+func (m *model) restore(devices iter.Seq[[]archive.Series], list *devicelist.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, h := range known {
-		r := payload.Reading{Zone: h.Zone, Device: h.Device, Measure: h.Kind}
-		if r.DeviceID = m.history.DeviceID(h.Source); !m.registry.Rejoin(list, &r) {
+	for known := range devices {
+		r := payload.Reading{DeviceID: known[0].DeviceID, Zone: known[0].Zone, Device: known[0].Device}
+		if !m.registry.Rejoin(list, &r) {
 			list.Apply(&r)
 		}
-		s, err := m.seriesLocked(reading.SourceOf(&r), "")
-		if err != nil {
-			continue // a series without room is counted with its next reading
-		}
-		if s.set(confirmed, true); !s.is(live) && s.last <= h.Pace.Last {
-			m.adoptLocked(s, &h.Latest, &r)
+		for i := range known {
+			s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device}, "")
+			if err != nil {
+				continue // a series without room is counted with its next reading
+			}
+			if s.set(confirmed, true); !s.is(live) && s.last <= known[i].Pace.Last {
+				m.adoptLocked(s, (*history.Latest)(&known[i].Latest), &r)
+			}
 		}
 	}
 	m.removeLocked(func(s *series) bool {
