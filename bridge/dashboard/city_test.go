@@ -1,10 +1,12 @@
 package dashboard
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice/bridge/history"
@@ -127,5 +129,19 @@ func TestALargeMapShowsEveryZoneAndWhatNeedsAttention(t *testing.T) {
 	}
 	if shown["urgent"] != 102 || min(shown["0"], shown["1"], shown["2"], shown["3"], shown["4"]) < dotsMax/6 {
 		t.Errorf("shown: %v", shown)
+	}
+}
+
+func TestSlowFramesAreSpacedOut(t *testing.T) {
+	for cost, want := range map[time.Duration]int{0: 120, 200 * time.Millisecond: 28, time.Second: 12} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Millisecond)
+			defer cancel()
+			frames := 0
+			err := newHub().run(ctx, func() frame { frames++; time.Sleep(cost); return frame{} }, nil)
+			if err != nil || frames != want {
+				t.Errorf("%d frames of %v in a minute, want %d: %v", frames, cost, want, err)
+			}
+		})
 	}
 }

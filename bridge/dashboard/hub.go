@@ -14,6 +14,9 @@ const (
 	alertsPause = 20 * time.Millisecond
 	// alertsBytePause lengthens the pause after a long list, so that a storm of alerts sends at most 1 MB per second.
 	alertsBytePause = time.Microsecond
+	// The time between frames is at least frameSpacing times what one takes, up to frameGapMax. A bridge that is short
+	// of CPU then spends it on the readings, and browsers still do not take it for lost.
+	frameSpacing, frameGapMax = 10, 4 * time.Second
 )
 
 // hub hands frames to browsers. A browser's queue is bounded; one that is full is closed.
@@ -66,6 +69,7 @@ func (h *hub) run(ctx context.Context, step func() frame, alerts Alerts) error {
 	var changed <-chan struct{}
 	var last []byte
 	for {
+		began := time.Now()
 		if alerts != nil {
 			changed = alerts.Changed() // before the list is made, so that no change is missed
 			if list := alerts.List(); !bytes.Equal(list, last) {
@@ -73,6 +77,7 @@ func (h *hub) run(ctx context.Context, step func() frame, alerts Alerts) error {
 				h.send(event("alerts", list))
 			}
 		}
+		listing := time.Since(began)
 		select {
 		case <-ctx.Done():
 			h.close()
@@ -80,10 +85,12 @@ func (h *hub) run(ctx context.Context, step func() frame, alerts Alerts) error {
 		case <-changed:
 			time.Sleep(alertsPause + time.Duration(len(last))*alertsBytePause)
 		case <-ticker.C:
+			began = time.Now()
 			h.stepping.Lock()
 			h.shared = nil
 			h.send(encode("frame", step()))
 			h.stepping.Unlock()
+			ticker.Reset(max(tick, min(frameSpacing*(listing+time.Since(began)), frameGapMax)))
 		}
 	}
 }
