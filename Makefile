@@ -293,6 +293,9 @@ opcua: bin/sluice bin/sluice-edge ## Test the OPC UA client against SERVERS="asy
 spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
 	@exec loadtest/spark/run.sh
 
+iceberg: .data/seaweedfs ## Read the history with DuckDB, pyiceberg and Spark, and compare it with the export
+	@exec loadtest/iceberg/run.sh
+
 ##@ Measurements
 
 opcua-bench: bin/sluice-edge ## Measure 10,000 monitored OPC UA items, beside Telegraf

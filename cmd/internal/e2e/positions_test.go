@@ -14,6 +14,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/bridge/position"
 )
 
@@ -196,4 +199,46 @@ func TestDeniedBridgeIsUnhealthyButAlive(t *testing.T) {
 	r.run("", "acl", "add", "*", "--allow", "read", "--topic", "mqtt")
 	r.expect("")
 	wait(t, "the bridge is healthy", func() error { return healthy(port(8090)) })
+}
+
+// The backup has the first 10 readings only in the history, and the next 5 only in the topic.
+func TestBridgeAfterARestoreOfItsHistory(t *testing.T) {
+	r := newPositionRig(t)
+	place, history := r.dir+"/backup", r.dir+"/bridge/history"
+	expectOutput := func(want string, args ...string) {
+		t.Helper()
+		if out, _ := r.command("", args...); !strings.Contains(out, want) {
+			t.Fatalf("sluice %v prints %q, want %q", args, out, want)
+		}
+	}
+	r.send(10)
+	r.expect("")
+	r.bridge.stop(syscall.SIGTERM)
+	_, err := kadm.NewClient(newClient(t, kgo.SeedBrokers(port(9092)))).DeleteRecords(t.Context(),
+		kadm.Offsets{"mqtt": {0: {Topic: "mqtt", At: 10}}})
+	noError(t, err)
+	r.startBridge()
+	r.send(5)
+	r.expect("")
+	expectOutput("note: the backup does not include the bridge's history", "backup", place)
+	expectOutput("of history", "backup", place, "--history", history)
+	expectOutput("pass --history with", "backup", place)
+	expectOutput("already has a history", "restore", place, "--history-only", "--history", history)
+
+	r.send(3)
+	r.bridge.stop(syscall.SIGTERM)
+	noError(t, os.RemoveAll(r.dir+"/bridge"))
+	expectOutput("restored the history", "restore", place, "--history-only", "--history", history)
+	r.startBridge()
+	r.expect("")
+
+	r.bridge.stop(syscall.SIGTERM)
+	r.core.stop(syscall.SIGTERM)
+	noError(t, os.RemoveAll(r.dir+"/bridge"), os.RemoveAll(r.dir+"/core"))
+	r.startCore()
+	expectOutput("topics and the history", "restore", place, "--history", history)
+	r.startBridge()
+	r.sent = 15
+	r.send(20)
+	r.expect("restored 10>0;")
 }
