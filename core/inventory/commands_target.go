@@ -12,6 +12,9 @@ import (
 	"sluice/core/hint"
 )
 
+// sparkplugProtocol is that of the nodes and devices that have a presence of their own, besides their connection's.
+const sparkplugProtocol = "sparkplug"
+
 // targets finds the connection that a name stands for.
 type targets struct {
 	presence *devicemsg.PresenceTable
@@ -48,7 +51,11 @@ func (t *targets) address(n *NewCommand) (err error) {
 		return ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
 			"set commands.enabled in its configuration", p.Gateway, n.Device))
 	}
-	for _, d := range t.registry.carriedBy(n.Device) {
+	devices := t.registry.carriedBy(n.Device)
+	if p.Protocol == sparkplugProtocol {
+		devices = t.registry.named(n.Device)
+	}
+	for _, d := range devices {
 		if fixed == "" && len(d.Gateways) > 0 && !slices.Contains(d.Gateways, p.Gateway) {
 			return ConflictError(fmt.Sprintf("the device %q is bound to the gateways %q, but %q is connected to %s",
 				d.Name, d.Gateways, n.Device, p.Gateway))
@@ -97,11 +104,10 @@ func (t *targets) fixedGateway(name string) (string, error) {
 // login that is also the name of a device whose new hardware has another login.
 func (t *targets) isConnection(name string) bool {
 	_, ok := t.presence.Device(name, t.now)
-	return ok && !slices.ContainsFunc(t.registry.rootsOf(name, func(e *entry) bool { return e.Address.Name == name }),
-		func(d Device) bool {
-			return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
-				func(member Device) bool { return !member.Replaces.IsZero() })
-		})
+	return ok && !slices.ContainsFunc(t.registry.named(name), func(d Device) bool {
+		return d.Name == name && !carries(name, &d) && slices.ContainsFunc(t.registry.Family(d.ID),
+			func(member Device) bool { return !member.Replaces.IsZero() })
+	})
 }
 
 // isOneDevice reports whether a name in presence means the same device at all gateways. A sender names the gateway
@@ -133,6 +139,11 @@ func (g *Registry) rootsOf(name string, test func(*entry) bool) (out []Device) {
 	}
 	slices.SortFunc(out, func(a, b Device) int { return strings.Compare(a.ID, b.ID) })
 	return slices.CompactFunc(out, func(a, b Device) bool { return a.ID == b.ID })
+}
+
+// named returns the devices with a name in readings.
+func (g *Registry) named(name string) []Device {
+	return g.rootsOf(name, func(e *entry) bool { return e.Address.Name == name })
 }
 
 // carriedBy returns the devices whose readings come through a login.
@@ -178,6 +189,12 @@ func (t *targets) connection(d *Device) (login, fixed, sibling string) {
 	if d.Address.Gateway != "" {
 		fixed = s.Gateway
 	}
+	for _, member := range t.registry.Family(d.ID) {
+		p, _ := t.presence.Device(member.Address.Name, t.now)
+		if p.Protocol == sparkplugProtocol && slices.Contains(member.Seen.Senders, s) {
+			return p.Device, fixed, ""
+		}
+	}
 	for _, other := range t.registry.carriedBy(login) {
 		for _, o := range other.Seen.Senders {
 			switch {
@@ -204,7 +221,7 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	switch {
 	case d.State == Retired:
 		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
-	case user.Client != "" && user.Client != s.Client:
+	case login == s.User && user.Client != "" && user.Client != s.Client:
 		return "", ConflictError(fmt.Sprintf("the device %q reported as the client %q, but commands for its user %q "+
 			"go to the client %q: give each device its own user", n.Device, s.Client, s.User, user.Client))
 	case sibling != "" && n.Topic == "":

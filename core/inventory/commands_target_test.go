@@ -112,5 +112,13 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	report("south", "z2m", "z/attic", "z/attic")
 	expect("hall", "z/hall/set", "z2m at north")
 	expect("hall", "", "give the MQTT topic")
+	connect("north", "line-client", "mqtt", devicemsg.Online)
+	for _, name := range []string{"plant/line", "plant/line/pump"} {
+		connect("north", name, "sparkplug", devicemsg.Online)
+		report("north", "line-client", "spBv1.0/plant", name)
+	}
+	expect("pump", "", "plant/line/pump at north")
+	edit(Edit{Device: "pump", Set: map[string]string{"gateways": "south"}})
+	expect("plant/line/pump", "", "is bound to the gateways")
 	expect("cellar", "", "no gateway has reported")
 }

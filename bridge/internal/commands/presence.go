@@ -57,8 +57,9 @@ func (s *sharedLog[L]) use(ctx context.Context, client *kgo.Client, read func(L)
 func presenceOf(log *inventory.PresenceLog, c dashboard.Connection, now time.Time) (inventory.DevicePresence, bool) {
 	byUser, hasUser := log.Device(c.User, now)
 	byClient, hasClient := log.Device(c.Client, now)
-	// Sources such as Modbus report each device under its own name.
-	if own, ok := log.Device(c.Device, now); ok && own.Gateway == c.Gateway && !hasUser && !hasClient {
+	// Sources such as Modbus report each device under its own name, and so does Sparkplug besides its connection.
+	own, ok := log.Device(c.Device, now)
+	if ok && own.Gateway == c.Gateway && (!hasUser && !hasClient || own.Protocol == "sparkplug") {
 		return own, true
 	}
 	if hasUser && (byUser.Gateway == c.Gateway || !hasClient || byClient.Gateway != c.Gateway) {
@@ -117,8 +118,11 @@ func (c *Service) linkReadings(rows []presenceRow) {
 		byName[[2]string{rows[i].Gateway, rows[i].Device}] = &rows[i]
 	}
 	for _, d := range c.o.Dashboard().Connections() {
-		row := cmp.Or(byName[[2]string{d.Gateway, d.User}], byName[[2]string{d.Gateway, d.Client}],
-			byName[[2]string{d.Gateway, d.Device}])
+		own := byName[[2]string{d.Gateway, d.Device}]
+		row := cmp.Or(byName[[2]string{d.Gateway, d.User}], byName[[2]string{d.Gateway, d.Client}], own)
+		if own != nil && own.Protocol == "sparkplug" {
+			row = own
+		}
 		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) {
 			row.Zone, row.ReadingDevice = d.Zone, d.Device
 		}
