@@ -76,7 +76,7 @@ func (c *Controller) join(ctx context.Context) error {
 			return fmt.Errorf("join: %w", err)
 		}
 	}
-	delay, told := joinWait, told{}
+	backoff, told := wait.Backoff(0), told{}
 	for try := 0; ; try++ {
 		err := c.tryJoin(ctx, try)
 		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrClaimed) {
@@ -87,12 +87,11 @@ func (c *Controller) join(ctx context.Context) error {
 		c.alone.Store(&waiting)
 		if told.news(err.Error()) {
 			c.log.Info("cannot join the cluster yet", "err", err)
-			delay = joinWait // something happens
+			backoff = 0 // something happens
 		}
-		if !wait.Sleep(ctx, delay) {
+		if !wait.Sleep(ctx, backoff.Next(joinWait, joinWaitMax)) {
 			return fmt.Errorf("join: %w", ctx.Err())
 		}
-		delay = min(2*delay, joinWaitMax)
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 // Renew asks for the replica to be taken out of its group until somebody has done it, then deletes its log and checkpoint.
 // The segment files stay: what of them matches the group's is not fetched again.
 func (c *Controller) Renew(ctx context.Context, id meta.ShardID, wanted func() bool) bool {
-	delay := RecoveryWait
+	var backoff wait.Backoff
 	for ctx.Err() == nil && wanted() {
 		err := c.askToRenew(ctx, id)
 		if err == nil {
@@ -37,11 +37,11 @@ func (c *Controller) Renew(ctx context.Context, id meta.ShardID, wanted func() b
 		if ctx.Err() == nil && c.recoveries.Note(id, err) {
 			c.log.Error("cannot rebuild a corrupt replica yet", "shard", id, "err", err, "hint", damageHint)
 		}
+		delay := backoff.Next(RecoveryWait, recoveryWaitMax)
 		if errors.Is(err, errAlone) && delay == recoveryWaitMax {
 			break // the caller opens the replica again: a read error may have passed, or a file may have been restored
 		}
 		wait.Sleep(ctx, delay)
-		delay = min(2*delay, recoveryWaitMax)
 	}
 	return false
 }

@@ -14,6 +14,7 @@ import (
 	"sluice/core/meta"
 	"sluice/core/partition"
 	"sluice/core/shard"
+	"sluice/core/wait"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 // reconcile compares the shards that this node shall have with those that are open, opens what
 // is missing, and deletes what an explicit record says is to go. One goroutine does it, on every change of the metadata.
 func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
-	wait, last := reconcileWait, ""
+	backoff, last := wait.Backoff(0), ""
 	current := h.Current()
 	h.findReplicas()
 	sweep := time.NewTicker(orphanInterval)
@@ -44,10 +45,10 @@ func (h *Host) reconcile(ctx context.Context, run *errgroup.Group) {
 				h.log.Error("cannot open or remove some shard replicas on this node", "err", err)
 			}
 			last = err.Error()
-			retry, wait = time.After(wait), min(2*wait, reconcileWaitMax)
+			retry = time.After(backoff.Next(reconcileWait, reconcileWaitMax))
 			changed, progress = nil, nil
 		} else {
-			wait, last = reconcileWait, ""
+			backoff, last = 0, ""
 		}
 		select {
 		case <-changed:

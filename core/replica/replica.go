@@ -64,7 +64,7 @@ type replica struct {
 }
 
 func (r *replica) run(ctx context.Context) {
-	wait := dutyWait
+	var backoff wait.Backoff
 	for {
 		r.rate.sample(r.set.Fetched())
 		tick, group, image := r.h.Tick().Wait(), r.group.Changed(), r.h.Changed()
@@ -73,10 +73,10 @@ func (r *replica) run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			r.h.log.Debug("shard leader tasks failed", "shard", r.id, "err", err)
 			r.h.metrics.dutyErrors.Inc()
-			retry, wait = time.After(wait), min(2*wait, dutyWaitMax)
+			retry = time.After(backoff.Next(dutyWait, dutyWaitMax))
 			tick, group, image = nil, nil, nil // back off, whatever happens meanwhile
 		} else {
-			wait = dutyWait
+			backoff = 0
 		}
 		select {
 		case <-group:

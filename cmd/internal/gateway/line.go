@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"sluice/core/wait"
 )
 
 // line is the uplink as a part of the process. It can be exchanged for one with other settings while the gateway serves.
@@ -16,7 +18,7 @@ type line struct {
 	up        atomic.Pointer[forwarding]
 	exchanges chan exchange
 	config    Config
-	pause     time.Duration // before an uplink begins again that the disk had no room for
+	pause     wait.Backoff  // before an uplink begins again that the disk had no room for
 	released  chan struct{} // closed: it may send
 	release   func()
 }
@@ -39,7 +41,7 @@ func newLine(c Config, held bool, open func(Config) (*forwarding, error)) (*line
 	if up == nil || err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return nil, err
 	}
-	l := &line{open: open, exchanges: make(chan exchange), config: c, pause: pauseMin, released: make(chan struct{})}
+	l := &line{open: open, exchanges: make(chan exchange), config: c, released: make(chan struct{})}
 	l.release = sync.OnceFunc(func() { close(l.released) })
 	if !held {
 		l.release()
@@ -68,7 +70,7 @@ func (l *line) Run(ctx context.Context) error {
 				return err
 			}
 			if time.Since(began) > pauseMax {
-				l.pause = pauseMin
+				l.pause = 0
 			}
 			if l.again(ctx, err); ctx.Err() != nil {
 				return nil
@@ -94,8 +96,7 @@ func (l *line) again(ctx context.Context, err error) {
 		l.up.Load().logger.Error("the disk is full; the uplink has stopped and will retry", "error", err)
 		c, answer := l.config, make(chan error, 1)
 		select {
-		case <-time.After(l.pause):
-			l.pause = min(2*l.pause, pauseMax)
+		case <-time.After(l.pause.Next(pauseMin, pauseMax)):
 		case x := <-l.exchanges:
 			c, answer = x.config, x.done
 		case <-ctx.Done():
