@@ -80,6 +80,7 @@ func command() *cobra.Command {
 		proc.LimitGarbage()
 		return gateway.Run(c.Context(), vfs.OS, config, config.Log.Logger(c.ErrOrStderr()), func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice-edge serves:", addresses)
+			proc.Trim()
 		})
 	}
 	return c
