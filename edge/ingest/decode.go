@@ -147,6 +147,7 @@ func (c *route) readingRecords(
 		shared = with(shared, HeaderTime, strconv.FormatInt(in.Time.UnixMilli(), 10))
 	}
 	var headers []record.Header
+	records = slices.Grow(records, len(readings))
 	for i := range readings {
 		r := &readings[i]
 		r.Interval += c.rule.interval() // an input may have a heartbeat of its own

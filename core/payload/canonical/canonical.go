@@ -25,7 +25,6 @@ const (
 	HeaderPrimary = "ingest.primary"
 
 	headerClock = "gateway.clock"
-	timeLayout  = "2006-01-02T15:04:05.000Z"
 	labelPrefix = "label_"
 )
 
@@ -54,7 +53,7 @@ func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
 
 // Append appends a reading as JSON.
 func Append(dst []byte, r *payload.Reading) []byte {
-	dst = time.UnixMilli(r.Time).UTC().AppendFormat(append(dst, `{"time":"`...), timeLayout)
+	dst = appendTime(append(dst, `{"time":"`...), time.UnixMilli(r.Time).UTC())
 	dst = appendText(append(dst, '"'), "device", r.Device)
 	dst = appendText(dst, "measure", r.Measure)
 	dst = appendText(dst, "type", r.Value.Kind().String())
@@ -83,6 +82,13 @@ func Append(dst []byte, r *payload.Reading) []byte {
 		dst = appendText(dst, labelPrefix+l.Name, l.Value)
 	}
 	return append(dst, '}')
+}
+
+// appendTime appends a UTC time with milliseconds. Package time is several times faster for RFC3339 than for a layout.
+func appendTime(dst []byte, t time.Time) []byte {
+	dst = t.AppendFormat(dst, time.RFC3339)
+	ms := t.Nanosecond() / int(time.Millisecond)
+	return append(dst[:len(dst)-len("Z")], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
 }
 
 func appendText(dst []byte, name, value string) []byte {
