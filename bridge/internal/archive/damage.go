@@ -33,12 +33,15 @@ type Missing struct {
 
 func (m Missing) String() string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-	rows := "some"
+	rows := ""
 	if m.Rows > 0 {
-		rows = fmt.Sprint(m.Rows)
+		rows = fmt.Sprintf("rows lost: %d; ", m.Rows)
 	}
-	return fmt.Sprintf("%s rows of %s from %s to %s (%s)", rows, m.Table, at(m.From), at(m.To), m.Cause)
+	return fmt.Sprintf("%s from %s to %s (%s%s)", m.Table, at(m.From), at(m.To+999), rows, m.Cause)
 }
+
+// lost reports whether no repair is left to try.
+func (m Missing) lost() bool { return m.Table == Readings || m.Final }
 
 func missingOf(t Table, d *sorted.Damage) Missing {
 	m := Missing{Table: t, From: d.MinTime / 1000, To: d.MaxTime/1000 + 1, Rows: d.Rows, Cause: d.Error()}
@@ -119,13 +122,18 @@ func (d *damage) noteRepaired(name string, cause error) {
 	d.repaired++
 }
 
+func (d *damage) noteLost(m Missing) {
+	d.logger.Error("a part of the history is corrupt; its data is lost", "part", m.String())
+}
+
+// missing returns the ranges that are lost.
 func (a *Archive) missing() []Missing {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.state == nil {
 		return nil
 	}
-	return a.mu.state.Missing
+	return slices.DeleteFunc(slices.Clone(a.mu.state.Missing), func(m Missing) bool { return !m.lost() })
 }
 
 // Damage returns an error for a day after damage has destroyed rows. The history works without them.

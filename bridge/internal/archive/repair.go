@@ -107,10 +107,10 @@ func (a *Archive) repairFile(ctx context.Context, v *View, s suspect, cause erro
 		}
 		return nil
 	}})
-	if err == nil && lost.Rows > 0 {
-		a.o.Logger.Error("a part of the history is corrupt", "part", lost.String())
-	} else if err == nil {
+	if err == nil && lost.Rows <= 0 {
 		a.damage.noteRepaired(s.name, cause)
+	} else if err == nil && lost.lost() {
+		a.damage.noteLost(lost)
 	}
 	return err
 }
@@ -168,7 +168,10 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 
 // deriveMissing computes one missing range of aggregates again from finer data.
 func (a *Archive) deriveMissing(ctx context.Context, v *View) (bool, error) {
-	i := slices.IndexFunc(v.state.Missing, func(m Missing) bool { return m.Table != Readings && !m.Final })
+	i := slices.IndexFunc(v.state.Missing, func(m Missing) bool { return !m.lost() && m.Table != Days })
+	if i < 0 { // days are computed from the hours
+		i = slices.IndexFunc(v.state.Missing, func(m Missing) bool { return !m.lost() })
+	}
 	if i < 0 || v.state.Migration != nil {
 		return false, nil
 	}
@@ -185,6 +188,8 @@ func (a *Archive) deriveMissing(ctx context.Context, v *View) (bool, error) {
 	}
 	if err = a.commit(ctx, v, c); err == nil && complete {
 		a.damage.noteRepaired(string(m.Table), errors.New(m.Cause))
+	} else if err == nil {
+		a.damage.noteLost(m)
 	}
 	return true, err
 }

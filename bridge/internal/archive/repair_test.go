@@ -112,7 +112,7 @@ func TestLostRowsAreNamed(t *testing.T) {
 			r.kill()
 			want := []string{"a/1 t 01T10:00 1", "a/1 t 03T12:00 4", "b/1 t 02T12:00 3"}
 			r.expectReadings(want[:2+kept]...)
-			named := fmt.Sprintf("%d rows of readings from 2026-07-02T11:00:00Z to 2026-07-02T12:00:00Z", 2-kept)
+			named := fmt.Sprintf("readings from 2026-07-02T11:00:00Z to 2026-07-02T12:00:01Z (rows lost: %d;", 2-kept)
 			if err := r.Damage(); err == nil || !strings.Contains(err.Error(), named) || r.Health() != nil {
 				t.Errorf("the alert is %v, and the health %v", err, r.Health())
 			}
@@ -124,6 +124,32 @@ func TestLostRowsAreNamed(t *testing.T) {
 			must(t, r.Damage())
 		})
 	}
+}
+
+// Only the topic is gone. Each table of aggregates but the last has a finer one.
+func TestDamageCostsOnlyItsPart(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{Limits: Limits{Minutes: dayLength, Hours: 10 * dayLength}})
+		for _, age := range []float64{24 * 40, 24 * 5, 24} {
+			r.topic.add("a/1/t", age, ago(age))
+		}
+		r.save()
+		r.settle()
+		r.topic.recreate()
+		hours, days := r.cells(Hours), r.cells(Days)
+		for _, f := range append(r.filesIn(Hours), r.filesIn(Days)...) {
+			r.harm(f.Name, harms[0])
+		}
+		r.cells(Hours)
+		r.cells(Days)
+		r.settle()
+		r.expect(Hours, hours...)
+		r.expect(Days, days[0], days[2])
+		s := r.Status()
+		if len(s.Missing) != 1 || !strings.Contains(fmt.Sprint(r.Damage()), "days from 2026-05-24T00:00:00Z to 2026-05-25") {
+			t.Errorf("the alert is %v, and these are missing: %v", r.Damage(), s.Missing)
+		}
+	})
 }
 
 type unreachable struct{ *topic }
