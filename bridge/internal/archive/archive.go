@@ -148,6 +148,7 @@ type Archive struct {
 		restart bool // the reader must start again from the committed positions
 		loads   int  // how often intake was replaced
 		counts  counts
+		newest  recordClock
 		backlog int64
 		// flushStart is when the running flush began, or zero.
 		flushStart time.Time

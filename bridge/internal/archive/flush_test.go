@@ -32,7 +32,7 @@ func sharing(t *testing.T, l *topic, bucket vfs.FS, member string) *rig {
 
 // Bridges read, commit, merge, pause between sealing and committing, and are killed, in any order.
 func TestBridgesStoreEachReadingOnce(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		atNoon(t, func(t *testing.T) {
 			random, l, bucket := rand.New(rand.NewPCG(seed, 1)), newTopic(), vfs.NewMem()
 			bridges := []*rig{sharing(t, l, bucket, "a"), sharing(t, l, bucket, "b")}

@@ -196,6 +196,9 @@ func (a *Archive) load(ctx context.Context) error {
 	}
 	if fresh {
 		a.mu.loads++
+		for _, e := range in.ledger.Hours {
+			a.mu.newest.observe(e.Newest, time.Now())
+		}
 	}
 	a.mu.state, a.mu.encoded, a.mu.intake, a.mu.restart = s, encoded, in, false
 	a.changed.Notify()
@@ -320,6 +323,7 @@ func (a *Archive) take(r *feed.Record) {
 	if counted := in.counted[p]; counted.Generation != l.generation || r.Offset >= counted.Next {
 		in.ledger.add(in.ledger.hourOf(r.Record), entry)
 	}
+	a.mu.newest.observe(entry.Newest, r.Now)
 	if omitted != nil {
 		a.omissions.Add(r.Message, r.Result, omitted.Error(), r.Now)
 	}
@@ -339,7 +343,8 @@ func (a *Archive) polled(positions map[position.Partition]position.Position, bac
 		s := a.sourceLocked(p)
 		s.read = at
 		now := cursor{at, s.current().generation}
-		if c := s.committed; c.Generation == now.Generation && c.TopicID != "" && c.TopicID != at.TopicID {
+		c := s.committed
+		if c.Generation == now.Generation && c.TopicID != "" && at.TopicID != "" && c.TopicID != at.TopicID {
 			a.restartLocked() // another bridge has committed the partition's first position, in another topic
 			return
 		}

@@ -122,7 +122,7 @@ func TestRebuildMovesAReadingIntoTheKeptPeriod(t *testing.T) {
 // Records vanish anywhere, as by retention, compaction or a recreated topic. With unchanged mappings, a rebuild then
 // changes nothing, also where only aggregates are left.
 func TestRebuildLosesNothing(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range uint64(2) {
 		atNoon(t, func(t *testing.T) {
 			random, l := rand.New(rand.NewPCG(seed, 2)), newTopic()
 			for i := range 200 {

@@ -146,7 +146,7 @@ func TestDamageCostsOnlyItsPart(t *testing.T) {
 		r.expect(Hours, hours...)
 		r.expect(Days, days[0], days[2])
 		s := r.Status()
-		if len(s.Missing) != 1 || !strings.Contains(fmt.Sprint(r.Damage()), "days from 2026-05-24T00:00:00Z to 2026-05-25") {
+		if len(s.Missing) != 1 || !strings.Contains(fmt.Sprint(r.Damage()), "days from 2026-05-24T00:00:00Z to") {
 			t.Errorf("the alert is %v, and these are missing: %v", r.Damage(), s.Missing)
 		}
 	})

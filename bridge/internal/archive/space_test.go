@@ -149,3 +149,18 @@ func TestRetentionBeyond1970(t *testing.T) {
 		r.expect(Days, "m/1 t 03T00:00 1 1")
 	})
 }
+
+func TestClockThatIsFarAheadDeletesNothing(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		r.topic.add("m/1/t", 1, noon)
+		r.save()
+		time.Sleep(500 * dayLength) // by the clock of the next start
+		r.kill()
+		r.settle()
+		r.topic.add("m/1/t", 2, noon.Add(time.Minute))
+		r.save()
+		r.settle()
+		r.expectReadings("m/1 t 03T12:00 1", "m/1 t 03T12:01 2")
+	})
+}

@@ -99,7 +99,7 @@ func (a *Archive) stalled() error {
 	defer a.mu.Unlock()
 	if start := a.mu.flushStart; !start.IsZero() && time.Since(start) > flushSlow {
 		return fmt.Errorf("history file: a write to %s has not finished since %s; new readings stay in the topics "+
-			"meanwhile. Check the disk or the object store", a.store, start.UTC().Format(time.RFC3339))
+			"meanwhile. Check the disk or the object store, and the CPU load", a.store, start.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -20,6 +20,10 @@ const (
 	closeDelay = 2 * time.Hour
 	// readerGrace is how long replaced files stay for other programs, other bridges and backups.
 	readerGrace = 30 * time.Minute
+	// sharedGraceMin replaces it when space is short. It covers the queries of other bridges.
+	sharedGraceMin = time.Minute
+	// recordDelay is how old the newest record may be without delaying the end of the retention.
+	recordDelay = 2 * dayLength
 	// collectInterval is the time between searches for files that no commit has listed.
 	collectInterval = dayLength
 )
@@ -107,7 +111,9 @@ func (a *Archive) upkeep(ctx context.Context) (more bool, failed error) {
 func (a *Archive) deleteReplaced(ctx context.Context, _ *View) (bool, error) {
 	grace := readerGrace
 	if a.tight() || a.diskFree() < a.tables.Load().Usage().Expiring {
-		grace = 0
+		if grace = 0; a.shared() {
+			grace = sharedGraceMin
+		}
 	}
 	return false, a.tables.Load().Expire(ctx, grace)
 }
@@ -127,9 +133,33 @@ func (a *Archive) collect(ctx context.Context, _ *View) (bool, error) {
 	return false, err
 }
 
+// recordClock is the time of the newest record or reading, and when it was read.
+type recordClock struct {
+	ms   int64
+	read time.Time
+}
+
+func (c *recordClock) observe(ms int64, now time.Time) {
+	if ms > c.ms {
+		*c = recordClock{ms, now}
+	}
+}
+
+// cutoff returns the time in milliseconds before which a table's retention has ended. A clock that is wrongly far ahead
+// must not delete the history, so the newest record and the time that has elapsed since limit the result.
+func (a *Archive) cutoff(t Table) int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.newest.ms == 0 {
+		return 0
+	}
+	latest := a.mu.newest.ms + (time.Since(a.mu.newest.read) + recordDelay).Milliseconds()
+	return min(time.Now().UnixMilli(), latest) - a.o.Limits.retention(t).Milliseconds()
+}
+
 // forget drops the series that have no rows any more.
 func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
-	oldest := time.Now().Add(-a.o.Limits.Days).UnixMilli()
+	oldest := a.cutoff(Days)
 	outdated := func(_ *device, s *series) bool { return max(s.last, int64(s.to)*minuteMs) < oldest }
 	for range scan(v.table, func(found []bool, d *device) []bool { // without stopping ingestion
 		for i := range d.series {
@@ -148,7 +178,7 @@ func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 // expire deletes the oldest partition that is past its retention.
 func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
 	for _, t := range sortedTables {
-		before := max(v.Expired(t), time.Now().Add(-a.o.Limits.retention(t)).UnixMilli())
+		before := max(v.Expired(t), a.cutoff(t))
 		p, ok, err := v.oldest(ctx, t, before)
 		if err != nil {
 			return false, err
@@ -184,7 +214,7 @@ func (a *Archive) drop(ctx context.Context, v *View, t Table, p iceberg.Summary,
 	}
 	files = slices.DeleteFunc(files, func(f file) bool { return f.fresh })
 	var c change
-	withMinutes = withMinutes && end > max(v.Expired(Minutes), time.Now().Add(-a.o.Limits.Minutes).UnixMilli())
+	withMinutes = withMinutes && end > max(v.Expired(Minutes), a.cutoff(Minutes))
 	if t == Readings {
 		if c, err = a.outlive(ctx, v, files, withMinutes); err != nil {
 			return false, err
