@@ -21,8 +21,8 @@ const byteOrderMark = sheet.ByteOrderMark
 
 var cell = sheet.Text
 
-// csv returns a table that spreadsheets open: in French they want semicolons between cells, and decimal commas. Counters
-// and states get further columns, and so do local times, which repeat when daylight saving time ends.
+// csv returns a table that spreadsheets open: in French they want semicolons between cells, and decimal commas.
+// Counters and states get further columns, and so do local times, which repeat when daylight saving time ends.
 func (c *chart) csv(lines []line, french bool) []byte {
 	out := bytes.NewBufferString(byteOrderMark)
 	w := csv.NewWriter(out)

@@ -129,6 +129,12 @@ func TestMigratedCellsKeepTheirMean(t *testing.T) {
 	}
 }
 
+func TestIntervalOfAMigration(t *testing.T) {
+	cells := []Cell{Summary(0, 50*minuteMs, "", 3, 77, 20, 35)}
+	cells, _ = Select(new(Summariser).Append(cells, Series{}, []Reading{number(51, 36, "")}), Gauge, "")
+	wantNear(t, "the mean", Range{Calendar{Step: Hour}, 0, hourMs, dayMs}.Append(nil, cells)[0].Mean, 28.25)
+}
+
 func TestWindFromTheNorth(t *testing.T) {
 	if p := pointsOf("wind_direction", 1, number(0, 355, ""), number(30, 5, ""))[0]; p.Mean != 0 {
 		t.Errorf("got %+v", p)

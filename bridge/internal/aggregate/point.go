@@ -129,6 +129,9 @@ type walk struct {
 	end  int64
 	mean Mean
 	last float64
+	// When migrated readings were taken is unknown, so they weigh by their number against the later ones of a point.
+	migrated Mean
+	later    int64
 }
 
 // at returns the point of a time, or the last point if that is later.
@@ -138,6 +141,7 @@ func (w *walk) at(ms int64, c *Cell) *Point {
 		p := Point{Kind: c.Kind, Unit: c.Unit, Text: c.Text, Min: c.Last, Max: c.Last, Devices: 1}
 		p.Start, w.end = w.Calendar.Interval(ms)
 		w.points, w.open, w.mean = append(w.points, p), true, Mean{Kind: c.Kind, Unit: c.Unit}
+		w.migrated, w.later = w.mean, 0
 	}
 	w.last = c.Last
 	return &w.points[len(w.points)-1]
@@ -152,6 +156,10 @@ func (w *walk) finish() {
 	if p.Mean = mean; !ok {
 		p.Mean = w.last
 	}
+	if w.later > 0 {
+		w.migrated.Add(p.Mean, float64(w.later))
+		p.Mean, _ = w.migrated.Value()
+	}
 }
 
 func (w *walk) addCell(c *Cell) {
@@ -160,6 +168,14 @@ func (w *walk) addCell(c *Cell) {
 		return
 	}
 	p, m := w.at(middle, c), &w.mean
+	if c.Migrated && w.later == 0 {
+		w.migrated.Add(c.Mean(), float64(c.Count))
+	} else if w.migrated.weight > 0 {
+		if w.later == 0 {
+			*m = Mean{Kind: m.Kind, Unit: m.Unit}
+		}
+		w.later += c.Count
+	}
 	if p.Count == 0 {
 		p.Min, p.Max = c.Min, c.Max
 	}
