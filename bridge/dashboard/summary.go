@@ -42,6 +42,9 @@ func (t *summing) add(s *series, v float64) {
 
 // kindLocked returns the kind of a zone's measure, which is that of its first device.
 func (m *model) kindLocked(z *zoneMeasure) aggregate.Kind {
+	if len(z.members) == 0 {
+		return aggregate.Gauge
+	}
 	d, _ := m.registry.Device(z.members[0].device.registryID)
 	return aggregate.KindOf(aggregate.ParseKind(d.Kinds[z.measure]), z.measure, z.unit, payload.Number)
 }
