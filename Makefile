@@ -304,6 +304,10 @@ opcua-bench: bin/sluice-edge ## Measure 10,000 monitored OPC UA items, beside Te
 dead-band: ## Measure the bytes that a dead band saves on the CSV files in RECORDINGS=../shared/data/nab
 	@go test -count=1 -v -run Savings ./edge/reduce/ -recordings '$(abspath $(or $(RECORDINGS),../shared/data/nab))'
 
+bench-history: bin/sluice ## Compare the history with VictoriaMetrics, and update docs/reference/bridge-performance.md
+	@go test -run XXX -bench History -benchtime 1x -timeout 1h ./loadtest/bench \
+	  $(if $(CITIES),-cities '$(CITIES)',-page ../../docs/reference/bridge-performance.md)
+
 bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/reference/performance.md
 	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" -o text --result .data/bench.json \
 	  --page docs/reference/performance.md --readme README.md --sizing docs/operate/sizing.md $(BENCH)

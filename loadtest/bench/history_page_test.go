@@ -13,10 +13,11 @@ const (
 	startKey, startLaterKey   = "start_ms", "start_with_days_ms"
 	dayKey, weekKey           = "device_day_ms", "district_days_ms"
 	dayChartKey, weekChartKey = "device_day_chart_ms", "district_days_chart_ms"
+	weekHoursKey              = "district_days_hours_ms"
 	cpuSuffix                 = "_cpu"
 )
 
-// historyFigures are the lines of a city. The bridge's charts are compared with the peer's PromQL.
+// historyFigures are the lines of a city. The peer has neither charts nor hours, and computes from its readings.
 var historyFigures = []struct{ title, key, peerKey string }{
 	{"Bytes per reading", bytesKey, bytesKey},
 	{"The same without aggregates or index", rawBytesKey, rawBytesKey},
@@ -26,7 +27,8 @@ var historyFigures = []struct{ title, key, peerKey string }{
 	{"Start with the earlier days, ms", startLaterKey, startLaterKey},
 	{"A device's day, PromQL, ms", dayKey, dayKey},
 	{"A device's day, chart, ms", dayChartKey, dayKey},
-	{"A district's days, PromQL, ms", weekKey, weekKey},
+	{"A district's days, PromQL on readings, ms", weekKey, weekKey},
+	{"A district's days, PromQL on hours, ms", weekHoursKey, weekKey},
 	{"A district's days, chart, ms", weekChartKey, weekKey},
 }
 

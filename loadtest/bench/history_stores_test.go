@@ -30,6 +30,8 @@ const (
 	sendReadings = 50_000
 	// stallMax is how long the bridge may store nothing before the run fails.
 	stallMax = 3 * time.Minute
+	// metricsInterval keeps the CPU time that the bridge spends on its metrics small.
+	metricsInterval = 100 * time.Millisecond
 )
 
 // A store is a server that keeps readings.
@@ -128,7 +130,7 @@ func awaitMetric(ctx context.Context, server *loadtest.Node, name string, reache
 		} else if err == nil && v != last {
 			last, changed = v, time.Now()
 		}
-		if !wait.Sleep(ctx, pollInterval) {
+		if !wait.Sleep(ctx, metricsInterval) {
 			return ctx.Err()
 		}
 	}

@@ -252,31 +252,35 @@ func (r *trial) dayQuery(turn int, chart bool) string {
 	}.Encode()
 }
 
-// weekQuery asks for the hourly means of the first district.
-func (r *trial) weekQuery(chart bool) string {
+// weekQuery asks for the hourly means of the first district in PromQL, or as the dashboard does if promQL is "".
+func (r *trial) weekQuery(promQL string) string {
 	to := r.end() / hourMs * hourMs
 	from := to - int64(r.days)*dayMs
-	if chart {
+	if promQL == "" {
 		return fmt.Sprintf(chartQuery, from, to, "hour")
 	}
 	return "/api/v1/query_range?" + url.Values{
-		"query": {`avg(avg_over_time(temperature{zone="district-0"}[1h]))`}, "step": {"3600"},
+		"query": {promQL}, "step": {"3600"},
 		"start": {strconv.FormatInt((from+hourMs)/1000, 10)}, "end": {strconv.FormatInt(to/1000, 10)},
 	}.Encode()
 }
 
 func (r *trial) ask(ctx context.Context) error {
-	both := func(chart bool, dayKey, weekKey string) error {
-		return errors.Join(r.repeat(ctx, dayKey, 1440, func(turn int) string { return r.dayQuery(turn, chart) }),
-			r.repeat(ctx, weekKey, 24*r.days-1, func(int) string { return r.weekQuery(chart) }))
-	}
-	switch {
-	case r.days == 0:
+	if r.days == 0 {
 		return nil
-	case r.isBridge():
-		return errors.Join(both(false, dayKey, weekKey), both(true, dayChartKey, weekChartKey))
 	}
-	return both(false, dayKey, weekKey)
+	day := func(key string, chart bool) error {
+		return r.repeat(ctx, key, 1440, func(turn int) string { return r.dayQuery(turn, chart) })
+	}
+	week := func(key, promQL string) error {
+		return r.repeat(ctx, key, 24*r.days-1, func(int) string { return r.weekQuery(promQL) })
+	}
+	err := errors.Join(day(dayKey, false), week(weekKey, `avg(avg_over_time(temperature{zone="district-0"}[1h]))`))
+	if r.isBridge() {
+		err = errors.Join(err, day(dayChartKey, true), week(weekChartKey, ""),
+			week(weekHoursKey, `avg(temperature:hour:mean{zone="district-0"})`))
+	}
+	return err
 }
 
 // repeat measures the median time of a query, and the server's mean CPU time for it.

@@ -65,7 +65,7 @@ func TestScansRunBesideAppend(t *testing.T) {
 func TestReadingsKeepAllTheirFields(t *testing.T) {
 	want := []payload.Reading{
 		{Time: -1, Nanos: 999_999, Value: payload.Float(21.37), Unit: "Cel", UnitInferred: true, Historical: true},
-		{Value: payload.Int(21), Quality: "uncertain", Labels: []payload.Label{{Name: "a", Value: `"é<`}, {Name: "b"}}},
+		{Value: payload.Int(21), Quality: "stale", Labels: []payload.Label{{Name: "a", Value: `"é<`}, {Name: "b"}}},
 		{Value: payload.Int(1<<53 + 1), Nanos: 1000, Interval: 60_000},
 		{Value: payload.Int(math.MinInt64)}, {Value: payload.Uint(math.MaxUint64)}, {Value: payload.Float(1e100)},
 		{Value: payload.Bool(false)}, {Value: payload.Bool(true)}, {Value: payload.String("")},
@@ -97,7 +97,8 @@ func TestReadingsKeepAllTheirFields(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	if want := []float64{21.37, 21, 1 << 53, math.MinInt64, 1 << 64, 1e100, 0, 1, 1.5, 1.5}; !slices.Equal(numbers, want) {
-		t.Errorf("the numbers are %v, want %v", numbers, want)
+	wantNumbers := []float64{21.37, 21, 1 << 53, math.MinInt64, 1 << 64, 1e100, 0, 1, 1.5, 1.5}
+	if !slices.Equal(numbers, wantNumbers) {
+		t.Errorf("the numbers are %v, want %v", numbers, wantNumbers)
 	}
 }

@@ -109,7 +109,7 @@ func (s *bufferSource) nextMeasure() bool {
 	return true
 }
 
-// copyChains gets the selected series of the measure. Append may run in between, which only adds rows that follow skips.
+// copyChains gets the selected series of the measure. Append may run meanwhile; follow skips what it adds.
 func (s *bufferSource) copyChains() {
 	mu, segment := &s.buffer.mu, s.part.segment
 	mu.Lock()

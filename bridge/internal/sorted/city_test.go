@@ -36,7 +36,7 @@ type cityDevice struct {
 func newCity(rng *rand.Rand, n int) []cityDevice {
 	devices := make([]cityDevice, n)
 	for i := range devices {
-		address := inventory.Address{Name: fmt.Sprintf("sensor-%d", i), Zone: fmt.Sprintf("district-%d", i%cityDistricts)}
+		address := inventory.Address{Name: fmt.Sprint("sensor-", i), Zone: fmt.Sprint("district-", i%cityDistricts)}
 		devices[i] = cityDevice{
 			id: address.ID(), phase: rng.Int64N(59_000), temperature: 10 + 15*rng.Float64(),
 			humidity: 30 + 50*rng.Float64(), load: 100 + 2000*rng.Float64(), energy: 50_000 * rng.Float64(),
@@ -170,7 +170,7 @@ func (c *city) queries(state string, minutes int) {
 
 // BenchmarkCity gives the figures of DESIGN.md. All times are CPU times. Run it with -benchtime 1x.
 func BenchmarkCity(b *testing.B) {
-	for _, size := range []struct{ devices, minutes int }{{20_000, 60}, {500, 1440}, {100_000, 120}, {2_000, 1440}, {1_000_000, 5}} {
+	for _, size := range []struct{ devices, minutes int }{{100_000, 60}, {1_000, 1440}} {
 		b.Run(fmt.Sprintf("%d-devices-%d-minutes", size.devices, size.minutes), func(b *testing.B) {
 			c := &city{table: newTable(b, Readings), b: b, rng: rand.New(rand.NewPCG(1, 2))}
 			c.devices = newCity(c.rng, size.devices)

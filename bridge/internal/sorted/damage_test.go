@@ -41,7 +41,7 @@ func (v *victim) replace(data []byte) {
 	}
 }
 
-// salvage checks that a scan gives only right rows and that reported damage covers the others. It returns their number.
+// salvage checks that a scan gives only right rows and reports the others as damage. It returns how many those are.
 func (v *victim) salvage() (lost int) {
 	v.Helper()
 	var damages []*Damage

@@ -54,8 +54,8 @@ type Schema struct {
 	Columns []Column
 	// Replace makes the rows of a newer file replace all older rows with the same measure, device and time.
 	Replace bool
-	// ShortSeries suits a table with few rows of each series in a file. Its pages are small and quick to decode, because
-	// a query for scattered devices would otherwise decode all of them.
+	// ShortSeries suits a table with few rows of each series in a file. Its pages are small and quick to decode,
+	// because a query for scattered devices would otherwise decode all of them.
 	ShortSeries bool
 }
 

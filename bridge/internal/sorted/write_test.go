@@ -18,7 +18,7 @@ func TestFilesAreSplitAndDescribed(t *testing.T) {
 	records = append(records, record{Key: Key{"n", "a"}, time: -7})
 	got := tb.flush(5, 1, records)
 	want := []File{
-		{Rows: 2 * groupSeriesMax, MinMeasure: "m", MaxMeasure: "m", MinDevice: "d00000", MaxDevice: "d02047", MaxTime: 1},
+		{Rows: 4096, MinMeasure: "m", MaxMeasure: "m", MinDevice: "d00000", MaxDevice: "d02047", MaxTime: 1},
 		{Rows: 3, MinMeasure: "m", MaxMeasure: "n", MinDevice: "a", MaxDevice: "d02048", MinTime: -7, MaxTime: 1},
 	}
 	for i := range want {
