@@ -227,7 +227,7 @@ func (a *analysed) queries(engine string) []engineQuery {
 	}
 	a.must(err, failure, json.Unmarshal(body, &table))
 	text := strings.Join(a.lines(all), "")
-	for _, sample := range []string{`"integer":1152921504606846977`, `"boolean":false`, `"text":"é1"`, `"value":0.1,`} {
+	for sample := range strings.FieldsSeq(`"integer":1152921504606846977 "boolean":false "text":"é1" "value":0.1,`) {
 		if !strings.Contains(text, sample) {
 			a.Fatalf("the export lacks %s", sample)
 		}

@@ -58,6 +58,7 @@ def pyiceberg(queries: list[Query]) -> Iterator[Rows]:
             continue
         if "catalog" in q:
             catalog = importlib.import_module("pyiceberg.catalog").load_catalog("c", uri=q["catalog"], auth=auth, **s3)
+            assert catalog.table_exists(q["table"]) and len(catalog.list_tables("history")) == 2
             table = catalog.load_table(q["table"])
         else:
             table = importlib.import_module("pyiceberg.table").StaticTable.from_metadata(q["table"], s3)

@@ -363,7 +363,7 @@ func FuzzMetadata(f *testing.F) {
 	mem := filled(f)
 	view := open(f, directory(mem)).Snapshot()
 	f.Add(mustJSON(view.p))
-	check(f, view.walk(f.Context(), func(_, name string, _ int64) error {
+	check(f, view.walk(f.Context(), func(name string) error {
 		f.Add(must(vfs.ReadFile(mem, "/tables/"+name)))
 		return nil
 	}, nil))

@@ -195,7 +195,7 @@ func (s *Snapshot) subtractKnown(ctx context.Context, sizes map[string]int64) er
 	for _, name := range known {
 		delete(sizes, name)
 	}
-	return s.walk(ctx, func(_, name string, _ int64) error {
+	return s.walk(ctx, func(name string) error {
 		delete(sizes, name)
 		delete(sizes, copyOf(name))
 		return nil

@@ -194,7 +194,7 @@ func (w *Warehouse) Repair(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := s.walk(ctx, func(_, name string, _ int64) error { return check(name) }, nil); err != nil {
+	if err := s.walk(ctx, check, nil); err != nil {
 		return err
 	}
 	return w.Commit(ctx, func(tx *Tx) error {
@@ -218,19 +218,18 @@ func (w *Warehouse) Repair(ctx context.Context) error {
 }
 
 // walk visits the manifest lists and manifests of the snapshot, and its data files unless file is nil.
-func (s *Snapshot) walk(ctx context.Context, metadata func(table, name string, bytes int64) error,
-	file func(File) error) error {
+func (s *Snapshot) walk(ctx context.Context, metadata func(name string) error, file func(File) error) error {
 	for _, table := range s.Tables() {
 		head := s.p.Tables[table].head()
 		if head.List == "" {
 			continue
 		}
 		list, err := s.list(ctx, table)
-		if err = cmp.Or(err, metadata(table, head.List, head.ListBytes)); err != nil {
+		if err = cmp.Or(err, metadata(head.List)); err != nil {
 			return err
 		}
 		for _, m := range list {
-			if err := metadata(table, m.name, m.length); err != nil {
+			if err := metadata(m.name); err != nil {
 				return err
 			}
 			if file == nil {
