@@ -192,12 +192,14 @@ type cellReader struct {
 	registry *inventory.Registry
 	days     aggregate.Calendar
 	kinds    aggregate.Kinds
+	// setKinds has the registry's kinds by device and measure. A lookup there decodes the device's whole record.
+	setKinds map[string]map[string]string
 }
 
 func (v *View) cellReader(strict bool) *cellReader {
 	return &cellReader{
 		View: v, strict: strict, registry: inventory.Of(v.a.o.Mappings.Decoder()),
-		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone},
+		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone}, setKinds: map[string]map[string]string{},
 	}
 }
 
@@ -218,8 +220,13 @@ func (r *cellReader) timeOf(t Table, key int64) int64 {
 
 // setKind returns the kind that the registry gives a series, or Unknown.
 func (r *cellReader) setKind(key sorted.Key) aggregate.Kind {
-	d, _ := r.registry.Device(key.Device)
-	return aggregate.ParseKind(d.Kinds[key.Measure])
+	kinds, known := r.setKinds[key.Device]
+	if !known {
+		d, _ := r.registry.Device(key.Device)
+		kinds = d.Kinds
+		r.setKinds[strings.Clone(key.Device)] = kinds
+	}
+	return aggregate.ParseKind(kinds[key.Measure])
 }
 
 // kindOf returns the kind that the readings of a cell would get now.
