@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/loadtest"
@@ -40,6 +41,8 @@ type store interface {
 	command(dir, address string, withRules bool) ([]string, error)
 	// send returns once the server has taken all messages.
 	send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error
+	// forget deletes the messages that the stopped server has taken, if they are kept elsewhere.
+	forget(ctx context.Context) error
 	// size adds the size of the data in dir to v, in bytes.
 	size(dir string, v Values) error
 }
@@ -108,6 +111,21 @@ func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages 
 		return err
 	}
 	return awaitMetric(ctx, server, backlog, func(v float64) bool { return v == 0 })
+}
+
+// forget keeps the next dashboard from reading the earlier days again, which follow the latest minutes in the topic.
+func (b *bridgeStore) forget(ctx context.Context) error {
+	client, err := kadm.NewOptClient(kgo.SeedBrokers(b.brokers...))
+	if err != nil {
+		return fmt.Errorf("configure client: %w", err)
+	}
+	defer client.Close()
+	ends, err := client.ListEndOffsets(ctx, cityTopic)
+	if err != nil {
+		return fmt.Errorf("list offsets: %w", err)
+	}
+	deleted, err := client.DeleteRecords(ctx, ends.Offsets())
+	return errors.Join(err, deleted.Error())
 }
 
 // record returns the message as the gateway of its district forwards it.
@@ -202,6 +220,8 @@ func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages i
 	_, err := call(ctx, server, "/internal/force_flush", nil)
 	return err
 }
+
+func (victoriaStore) forget(context.Context) error { return nil }
 
 // size leaves out the caches that the server saves when it stops.
 func (victoriaStore) size(dir string, v Values) error {

@@ -230,6 +230,16 @@ func (r *trial) backfill(ctx context.Context) (err error) {
 	if err := cmp.Or(r.send(ctx, r.server, r.earlier()), r.settle(ctx)); err != nil {
 		return err
 	}
+	if _, err := r.restart(ctx, false, 1); err != nil { // the server writes and merges what it has buffered
+		return err
+	}
+	err = r.settle(ctx)
+	if r.servers.Stop(); err != nil {
+		return err
+	}
+	if err := r.forget(ctx); err != nil {
+		return err
+	}
 	r.values[startLaterKey], err = r.restart(ctx, false, 1)
 	return cmp.Or(err, r.settle(ctx))
 }
