@@ -37,7 +37,9 @@ func TestAcknowledgementFollowsTheSync(t *testing.T) {
 		r.set(int32(n + 1))
 	}
 	r.awaitValues("a", "0", "1", "2", "3")
-	await(t, "the server keeps nothing", func() bool { _, _, kept := r.server.Counts(); return kept == 0 })
+	await(t, "the last acknowledgement", func() bool { return acknowledged.Load() == 4 })
+	_, _, kept := r.server.Counts()
+	equal(t, kept, 0)
 }
 
 func TestRecovery(t *testing.T) {
