@@ -24,8 +24,8 @@ func rebuildCommand() *cobra.Command {
 			"Run this command on the host of `sluice bridge`. The command waits until the rebuild ends.\n" +
 			"The rebuild covers only the period whose records are all still in the topics.\n" +
 			"Older history is kept.",
-		Example: "  sluice readings rebuild                                # if 'sluice dev' runs locally\n" +
-			"  sluice readings rebuild --data /var/lib/sluice-bridge",
+		Example: "  sluice history rebuild                                # if 'sluice dev' runs locally\n" +
+			"  sluice history rebuild --data /var/lib/sluice-bridge",
 	}
 	dir := c.Flags().String("data", filepath.Join(".data", "dev"),
 		"data directory of the running 'sluice bridge' or 'sluice dev' process")
