@@ -29,6 +29,7 @@ type index struct {
 	// See pack.go.
 	unpacked    []*entry
 	unpackedMax int
+	spares      []*Device
 }
 
 // entry is a device in an index. Its record is replaced, never modified.

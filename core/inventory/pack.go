@@ -43,7 +43,12 @@ func (x *index) scan(may func(name, text string) bool) iter.Seq[*entry] {
 
 func (x *index) unpack(e *entry) *entry {
 	if e != nil && e.Device == nil {
-		e.Device, x.unpacked = &Device{}, append(x.unpacked, e)
+		if n := len(x.spares); n > 0 {
+			e.Device, x.spares = x.spares[n-1], x.spares[:n-1]
+		} else {
+			e.Device = &Device{}
+		}
+		x.unpacked = append(x.unpacked, e)
 		decodeValue(e.packed, reflect.ValueOf(e.Device).Elem())
 	}
 	return e
@@ -60,6 +65,8 @@ func (x *index) repack() {
 		}
 		if e.packed == "" {
 			e.packed = encode(e.Device)
+		} else if len(x.spares) <= x.unpackedMax { // unpack has made it, so nobody else has it
+			*e.Device, x.spares = Device{}, append(x.spares, e.Device)
 		}
 		e.Device = nil
 	}
