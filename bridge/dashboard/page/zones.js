@@ -134,11 +134,13 @@ function drawRow(r, s, near) {
   r.svg.setAttribute("aria-label", word("chart", { kind: kindName(s.kind), zone: zoneName(s.zone), span, value }));
   drawSparkline(r, day ? segments(day, hourMs) : segments(pooled(live), stepMs), day ? dayMs : historyMs);
 }
+// Days are loaded one at a time. Those of large zones would otherwise take all the browser's connections from a search.
+let daysLoaded = Promise.resolve();
 /** @param {Series} s */
 function loadDay(s) {
   if (!session.history || s.day && Date.now() - s.day.loaded < dayRefreshMs) return;
   const day = s.day = { loaded: Date.now(), points: s.day?.points || [] };
-  ask(apiLink("history", { zone: s.zone, measure: s.kind, resolution: "hour" }))
+  daysLoaded = daysLoaded.then(() => ask(apiLink("history", { zone: s.zone, measure: s.kind, resolution: "hour" })))
     .then((data) => { day.points = data.points; }, () => { day.points = []; });
 }
 // pooled merges live points into steps of stepMs, because a single point may be of one device only.
