@@ -106,6 +106,8 @@ const (
 	// bodyMax limits a request. It has room for bulkMax alerts.
 	// Limit: Bytes in the body of a request.
 	bodyMax = 64 << 10
+	// restoreWait is how long requests wait for the stored devices. Those of a city take longer than a liveness check.
+	restoreWait = 2 * time.Second
 	// stopTimeout is what open streams get to end at a stop.
 	stopTimeout = 3 * time.Second
 )
@@ -205,10 +207,19 @@ func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: bodyMax, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
 	defer d.logins.close()
-	c := newConsumer(d)
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { c.consume(ctx); return nil })
-	g.Go(func() error { return d.keepDetails(ctx) })
+	restored := make(chan struct{})
+	g.Go(func() error {
+		c := newConsumer(d)
+		close(restored)
+		g.Go(func() error { return d.keepDetails(ctx) })
+		c.consume(ctx)
+		return nil
+	})
+	select {
+	case <-restored:
+	case <-time.After(restoreWait):
+	}
 	g.Go(func() error { return d.hub.run(ctx, func() frame { return d.withFaults(d.model.step()) }, d.o.Alerts) })
 	g.Go(func() error { return server.Serve(patient{d.listener}) })
 	g.Go(func() error {

@@ -255,7 +255,6 @@ func (s *Stream) judgeOnce(ctx context.Context, partition int32, rules []Rule, m
 	if err != nil {
 		return err
 	}
-	loaded()
 	for _, r := range rules {
 		if found[r.Topic] == nil {
 			found[r.Topic] = nil
@@ -269,6 +268,7 @@ func (s *Stream) judgeOnce(ctx context.Context, partition int32, rules []Rule, m
 			return w.run(working)
 		})
 	}
+	loaded() // only now, because the states of a city take many seconds to decode
 	if err := g.Wait(); err != nil {
 		return err
 	}
