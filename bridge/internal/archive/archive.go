@@ -148,7 +148,8 @@ type Archive struct {
 		restart bool // the reader must start again from the committed positions
 		loads   int  // how often intake was replaced
 		counts  counts
-		newest  recordClock
+		newest  landmark // of the records and their readings
+		clock   landmark // state.Clock
 		backlog int64
 		// flushStart is when the running flush began, or zero.
 		flushStart time.Time

@@ -131,7 +131,7 @@ func (a *Archive) seal(ctx context.Context, all bool) (*batch, error) {
 			b.rows = append(b.rows, l.rows.Snapshot(l.from))
 		}
 	}
-	b.head = checkpointHead{maps.Clone(b.intake.counted), b.intake.ledger.fold(time.Now())}
+	b.head = checkpointHead{maps.Clone(b.intake.counted), b.intake.ledger.fold(time.UnixMilli(a.mu.clock.ms))}
 	return b, nil
 }
 
@@ -188,6 +188,7 @@ func (a *Archive) commitBatch(ctx context.Context, v *View, b *batch) error {
 			s.Positions[p] = b.to[p]
 		}
 		tx.Add(string(Readings), entries(files)...)
+		a.noteClock(s)
 		committed, sequence = s, tx.Sequence()+1
 		return a.putCheckpoint(ctx, tx.Sequence(), s, checkpoint, shape != b.intake.copied)
 	})

@@ -60,7 +60,9 @@ func newIntake(l Limits) *intake {
 
 // take updates the series of a record's readings, and appends those from a time on to a buffer, unless that is nil. It
 // returns the record's entry for the ledger, and why a reading was left out.
-func (in *intake) take(r *feed.Record, from int64, into *sorted.Buffer, n *counts) (entry ledgerEntry, omitted error) {
+func (in *intake) take(
+	r *feed.Record, from int64, clock skew, into *sorted.Buffer, n *counts,
+) (entry ledgerEntry, omitted error) {
 	entry = entryOf(r.Record, r.Now)
 	if r.Result.Err != nil {
 		n.unrecognised++
@@ -68,7 +70,14 @@ func (in *intake) take(r *feed.Record, from int64, into *sorted.Buffer, n *count
 		n.gaps++
 	}
 	arrival := ArrivalOf(r.Message, r.Result, r.Now)
-	oldest, newest := max(0, r.Now.UnixMilli()-in.maxAge.Milliseconds()), r.Now.Add(aheadMax).UnixMilli()
+	oldest, newest := r.Now.UnixMilli(), r.Now.UnixMilli()
+	switch sent := min(r.Timestamp.UnixMilli(), ledgerHourMax*hourMs); clock { // a wrong clock must reject no reading
+	case clockAhead:
+		oldest = min(oldest, sent)
+	case clockBehind:
+		newest = max(newest, sent)
+	}
+	oldest, newest = max(0, oldest-in.maxAge.Milliseconds()), newest+aheadMax.Milliseconds()
 	in.series.mu.Lock()
 	defer in.series.mu.Unlock()
 	for i := range r.Result.Readings {

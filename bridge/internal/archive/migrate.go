@@ -256,6 +256,7 @@ func (a *Archive) endMigration(ctx context.Context, v *View, m *migration, gone 
 	if err = cmp.Or(err, a.o.FS.SyncDir(a.o.Dir)); err != nil {
 		return err
 	}
+	a.oldBytes.Store(0)
 	err = a.commit(ctx, v, change{edit: func(_ *iceberg.Tx, s *state) error {
 		for i := slices.Index(migrated, m.Table); i >= 0 && i < len(migrated); i++ {
 			cause := errors.New(oldName + " was deleted or destroyed before its migration had ended")

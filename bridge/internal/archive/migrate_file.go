@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"os"
 	"runtime/debug"
 	"time"
 
@@ -49,6 +50,9 @@ func guard(read func() error) (err error) {
 }
 
 func openOld(path string) (f oldFile, err error) {
+	if info, err := os.Stat(path); err == nil && info.Size() == 0 { // bbolt would try to write its first pages
+		return f, errOldDamaged
+	}
 	err = guard(func() (err error) {
 		f.db, err = bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true, Timeout: lockTimeout})
 		return err

@@ -293,3 +293,29 @@ func TestOldNumbers(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyOldFileDoesNotStopTheHistory(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		dir, l := t.TempDir(), newTopic()
+		must(t, os.WriteFile(filepath.Join(dir, oldName), nil, 0o600))
+		l.add("m/1/t", 1, noon)
+		r := oldRig(t, l, dir)
+		r.save()
+		r.settle()
+		r.expectReadings("m/1 t 03T12:00 1")
+	})
+}
+
+func TestOldFileAtTheLimitAnnouncesNoDeletion(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		dir := t.TempDir()
+		r := oldRig(t, writeOld(t, dir, 1), dir)
+		r.o.Limits.Size = 4 << 20
+		must(t, vfs.WriteFile(r.o.FS, r.oldPath(), make([]byte, r.o.Limits.Size)))
+		must(t, r.writing(t.Context(), func(v *View) error { _, err := r.forecast(t.Context(), v); return err }))
+		for r.Status().Migrating {
+			r.migrateOnce()
+		}
+		must(t, errors.Join(r.Space(), r.checkRoom()))
+	})
+}

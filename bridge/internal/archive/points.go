@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -178,8 +177,12 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 	}
 	keys = slices.Compact(keys)
 	days := window{p.span.From - p.reach, p.span.To + p.reach}.widen(p.days)
+	freshDays, err := p.freshDays(ctx, days.from, days.to)
+	if err != nil {
+		return layers, err
+	}
 	fresh := readingSet{buffers: p.buffers}
-	if fresh.files, err = p.fresh(ctx, days.from, days.to, math.MaxInt); err != nil {
+	if fresh.files, err = p.freshIn(ctx, freshDays); err != nil {
 		return layers, err
 	}
 	for i, part := range [...]struct {

@@ -88,6 +88,7 @@ func (a *Archive) snapshotLocked() (*iceberg.Snapshot, error) {
 		return nil, err
 	}
 	a.mu.state, a.mu.encoded = s, snapshot.State()
+	a.mu.clock.observe(s.Clock, time.Now())
 	for p := range s.Positions {
 		a.sourceLocked(p)
 	}
@@ -201,6 +202,7 @@ func (a *Archive) load(ctx context.Context) error {
 		}
 	}
 	a.mu.state, a.mu.encoded, a.mu.intake, a.mu.restart = s, encoded, in, false
+	a.mu.clock.observe(s.Clock, time.Now())
 	a.changed.Notify()
 	signal(a.upkeepDue)
 	return nil
@@ -319,7 +321,7 @@ func (a *Archive) take(r *feed.Record) {
 	if r.Offset < l.from {
 		into = nil
 	}
-	entry, omitted := in.take(r, math.MinInt64, into, &a.mu.counts)
+	entry, omitted := in.take(r, math.MinInt64, a.skewLocked(r.Now), into, &a.mu.counts)
 	if counted := in.counted[p]; counted.Generation != l.generation || r.Offset >= counted.Next {
 		in.ledger.add(in.ledger.hourOf(r.Record), entry)
 	}

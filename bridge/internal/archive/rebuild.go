@@ -197,7 +197,7 @@ func (r *rebuild) refill(ctx context.Context) ([]file, error) {
 		l.Hours[hour] = e
 	}
 	l.Legacy = nil
-	out, n := newSpool(r.View), counts{}
+	out, n, skew := newSpool(r.View), counts{}, r.a.skew()
 	err := r.a.topics.Replay(ctx, r.ranges, r.mappings, func(record *feed.Record) error {
 		// If none of the hour's readings is in the rows that are kept, earlier readings can be added to those.
 		from, hour := r.from, l.hourOf(record.Record)
@@ -205,7 +205,7 @@ func (r *rebuild) refill(ctx context.Context) ([]file, error) {
 			from = math.MinInt64
 		}
 		r.report.Records++
-		entry, _ := r.draft.take(record, from, out.buffer(record), &n)
+		entry, _ := r.draft.take(record, from, skew, out.buffer(record), &n)
 		if record.Offset < r.draft.counted[partition{record.Topic, record.Partition}].Next {
 			l.add(hour, entry)
 		}

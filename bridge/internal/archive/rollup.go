@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
 )
 
@@ -24,9 +25,17 @@ const (
 	rollUpFiles = 64
 )
 
-// rollUp adds the oldest day's fresh files to the hours and the days, if that is due or all is set.
+// rollUp adds the fresh files of the oldest days to the hours and the days, if that is due or all is set.
 func (a *Archive) rollUp(ctx context.Context, v *View, all bool) (bool, error) {
-	fresh, err := v.fresh(ctx, 0, forever, 1)
+	days, err := v.freshDays(ctx, 0, forever)
+	if len(days) == 0 {
+		return false, err
+	}
+	today := Readings.partitionOf(time.Now().UnixMilli())
+	if days[0].Partition < today { // today's files wait until they are due
+		days = slices.DeleteFunc(days, func(p iceberg.Summary) bool { return p.Partition >= today })
+	}
+	fresh, err := v.freshIn(ctx, smallStep(days))
 	r := v.cellReader(true)
 	if len(fresh) == 0 || !all && (r.registry.Loading() || !a.rollUpDue(v, fresh)) {
 		return false, err
@@ -49,7 +58,7 @@ func (a *Archive) rollUp(ctx context.Context, v *View, all bool) (bool, error) {
 		f.fresh = false
 		c.update = append(c.update, f)
 	}
-	if err = a.commit(ctx, v, c); err == nil && fresh[0].partition >= Readings.partitionOf(time.Now().UnixMilli()) {
+	if err = a.commit(ctx, v, c); err == nil && fresh[0].partition >= today {
 		a.rolledUp = time.Now()
 	}
 	return true, err
@@ -64,22 +73,25 @@ func (a *Archive) rollUpDue(v *View, fresh []file) bool {
 		rows >= max(rollUpFew, rollUpReadings*int64(series)) || rows < rollUpFew && from/hourMs < now.UnixMilli()/hourMs
 }
 
-// fresh returns the files in a range that are not rolled up, from at most some partitions.
-func (v *View) fresh(ctx context.Context, from, to int64, partitionsMax int) (all []file, err error) {
+// freshDays returns the partitions of readings in a range that have files that are not rolled up.
+func (v *View) freshDays(ctx context.Context, from, to int64) ([]iceberg.Summary, error) {
 	partitions, err := v.partitions(ctx, Readings)
-	for _, p := range partitions {
+	return slices.DeleteFunc(partitions, func(p iceberg.Summary) bool {
 		start, end := Readings.bounds(p.Partition)
-		if p.Flags&flagFresh == 0 || start >= to || end <= from || partitionsMax == 0 {
-			continue
-		}
+		return p.Flags&flagFresh == 0 || start >= to || end <= from
+	}), err
+}
+
+// freshIn returns those files.
+func (v *View) freshIn(ctx context.Context, days []iceberg.Summary) (all []file, err error) {
+	for _, p := range days {
 		files, err := v.filesOf(ctx, Readings, p.Partition)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, slices.DeleteFunc(files, func(f file) bool { return !f.fresh })...)
-		partitionsMax--
 	}
-	return all, err
+	return all, nil
 }
 
 // writeCells writes the cells of a range of times. It calls cells with the part that each partition has.

@@ -93,6 +93,7 @@ func (a *Archive) saveScrub(ctx context.Context) error {
 		if state.Scrub = s.at; state.Version == 0 {
 			return errOutdated
 		}
+		a.noteClock(state) // daily, even without records
 		return nil
 	})
 	if err == nil {

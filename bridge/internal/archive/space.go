@@ -2,9 +2,9 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"sync"
 	"time"
 )
@@ -18,6 +18,8 @@ const (
 	headroom = 10
 	// cellCost is about how many readings take the space of one cell.
 	cellCost = 3
+	// fileOverhead is about what a file takes apart from its rows, and what merging it saves.
+	fileOverhead = 2 << 10
 )
 
 // space is the latest forecast.
@@ -47,12 +49,14 @@ func (s *space) noticed() bool {
 	return !s.warned.IsZero() && time.Since(s.warned) >= noticeMin
 }
 
-// Space returns an error if the history will run out of space soon, or has.
-func (a *Archive) Space() error {
+// Space returns an error if the history will run out of space soon, or has, or if a wrong clock may soon delete data.
+func (a *Archive) Space() error { return errors.Join(a.jumped(), a.filling()) }
+
+func (a *Archive) filling() error {
 	s := &a.space
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, limit := s.full.UTC().Format("2006-01-02 15:04 UTC"), a.o.Limits.Size
+	at, limit := inUTC(s.full), a.o.Limits.Size
 	const fix = "or shorten history.readings"
 	switch {
 	case s.full.IsZero():
@@ -65,10 +69,13 @@ func (a *Archive) Space() error {
 		"and aggregates before their retention ends: raise history.bytes, %s", limit, at, fix)
 }
 
-// used returns the size of the history, with a history.db that is being migrated.
+// used returns the size of the history, with a history.db that is being migrated. Files that no table lists count only
+// up to the headroom: they may be another program's, and no deletion frees their space.
 func (a *Archive) used() (bytes int64) {
 	if w := a.tables.Load(); w != nil {
-		bytes = w.Usage().Total()
+		u := w.Usage()
+		u.Stray = min(u.Stray, a.o.Limits.Size/headroom)
+		bytes = u.Total()
 	}
 	return bytes + a.oldBytes.Load()
 }
@@ -100,14 +107,13 @@ func (v *View) growthOf(ctx context.Context, t Table) (growth, error) {
 	if len(files) == 0 {
 		return growth{}, err
 	}
-	first, shortest := now, int64(hourMs)
+	first, shortest, bytes := now, int64(hourMs), int64(fileOverhead)
 	for _, f := range files {
-		first = min(first, f.MinTime/1000)
+		first, bytes = min(first, f.MinTime/1000), bytes+max(0, f.Size-fileOverhead)
 	}
 	if t == Days {
 		shortest = dayMs
 	}
-	_, bytes := totals(files)
 	perHour := float64(bytes) * hourMs / float64(max(now-first, shortest))
 	most := perHour * (v.a.o.Limits.retention(t) + dayLength).Hours()
 	return growth{perHour, max(0, most-float64(v.snapshot.Totals(string(t)).Bytes))}, nil
@@ -116,7 +122,7 @@ func (v *View) growthOf(ctx context.Context, t Table) (growth, error) {
 // forecast finds out when the space runs out.
 func (a *Archive) forecast(ctx context.Context, v *View) (bool, error) {
 	var old int64
-	if info, err := a.o.FS.Stat(filepath.Join(a.o.Dir, oldName)); err == nil && v.state.Migration != nil {
+	if info, err := a.o.FS.Stat(a.oldPath()); err == nil && v.state.Migration != nil {
 		old = info.Size()
 	}
 	a.oldBytes.Store(old)
@@ -128,7 +134,7 @@ func (a *Archive) forecast(ctx context.Context, v *View) (bool, error) {
 		}
 		tables = append(tables, g)
 	}
-	room, free := a.usable()-a.kept(), a.diskFree()
+	room, free := a.usable()-a.kept()+old, a.diskFree() // history.db goes before anything else does
 	now, full := time.Now(), time.Time{}
 	for ahead := time.Duration(0); ahead <= forecastHorizon && full.IsZero(); ahead += time.Hour {
 		var added float64
@@ -161,16 +167,16 @@ func (a *Archive) freeSpace(ctx context.Context, v *View) (bool, error) {
 	}
 	now := time.Now().UnixMilli()
 	// Coarse data outlives fine data, but the last day keeps its detail unless that takes half of the space.
-	recent := now - dayMs
+	recent, all := now-dayMs, now+dayMs // deleting a later day would mark all before it as expired
 	if v.snapshot.Totals(string(Readings)).Bytes+v.snapshot.Totals(string(Minutes)).Bytes > a.usable()/2 {
-		recent = forever
+		recent = all
 	}
 	for _, step := range []struct {
 		table  Table
 		before int64
 	}{
 		{Readings, now - dayMs}, {Minutes, now - dayMs}, {Readings, recent}, {Minutes, recent},
-		{Hours, now - 31*dayMs}, {Readings, forever}, {Minutes, forever}, {Hours, now - dayMs}, {Days, now},
+		{Hours, now - 31*dayMs}, {Readings, all}, {Minutes, all}, {Hours, now - dayMs}, {Days, now},
 	} {
 		p, ok, err := v.oldest(ctx, step.table, step.before)
 		if err != nil {
@@ -181,7 +187,7 @@ func (a *Archive) freeSpace(ctx context.Context, v *View) (bool, error) {
 			a.o.Logger.Warn("history is full; deleting data before its retention ends", "table", step.table,
 				"from", time.UnixMilli(from).UTC(), "setting", "history.bytes")
 			signal(a.upkeepDue) // to delete the files
-			return a.drop(ctx, v, step.table, p, p.Rows > cellCost*v.minutesPerDay())
+			return a.drop(ctx, v, step.table, p, 0, p.Rows > cellCost*v.minutesPerDay())
 		}
 	}
 	return false, nil

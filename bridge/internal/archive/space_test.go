@@ -164,3 +164,70 @@ func TestClockThatIsFarAheadDeletesNothing(t *testing.T) {
 		r.expectReadings("m/1 t 03T12:00 1", "m/1 t 03T12:01 2")
 	})
 }
+
+// Each day has its own files and metadata, which are far larger than its two readings.
+func TestSparseBackfillTakesFewCommitsAndStaysWithinTheLimit(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		const days, limit = 100, 3 << 20
+		disk := vfs.NewFault(vfs.NewMem())
+		r := newRig(t, newTopic(), Options{FS: disk, Limits: Limits{Size: limit, Readings: 20 * dayLength}})
+		for i := 2 * days; i > 0; i-- {
+			r.topic.add("m/1/t", i, ago(float64(12*i)))
+		}
+		var peak, commits int64
+		disk.SetHook(func(op vfs.Op, name string) error {
+			if op == vfs.OpCreate && strings.Contains(name, "pointer-copy") {
+				peak, commits = max(peak, r.used()), commits+1
+			}
+			return nil
+		})
+		r.save()
+		r.settle()
+		if peak > limit || commits > 30 || r.Space() != nil {
+			t.Errorf("%d commits have used up to %d bytes, and the alert is %v", commits, peak, r.Space())
+		}
+		var counts []int64
+		for _, step := range []aggregate.Step{aggregate.Minute, aggregate.Hour, aggregate.Day} {
+			n, q := int64(0), PointQuery{Measure: "t", Calendar: aggregate.Calendar{Step: step}, To: forever}
+			for _, p := range r.points("", "m/1", q) {
+				n += p.Count
+			}
+			counts = append(counts, n)
+		}
+		equal(t, "readings in minutes, hours and days", counts, []int64{41, 2 * days, 2 * days})
+		equal(t, "readings", len(r.readings()), 41)
+	})
+}
+
+func TestFilesOfOthersDisplaceNoHistory(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{Limits: Limits{Size: 1 << 20}})
+		_, err := r.store.Put(t.Context(), "backups/one", make([]byte, 2<<20))
+		must(t, err)
+		r.topic.add("m/1/t", 1, ago(48))
+		r.save()
+		for range 3 {
+			r.settle()
+			time.Sleep(noticeMin)
+		}
+		r.expectReadings("m/1 t 01T12:00 1")
+		must(t, r.checkRoom())
+	})
+}
+
+func TestLongerRetentionAppliesToReadingsOfExpiredDays(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{Limits: Limits{Readings: dayLength}})
+		r.topic.add("m/1/t", 1, ago(48))
+		r.topic.add("m/1/t", 2, noon)
+		r.save()
+		r.settle()
+		r.o.Limits.Readings = 10 * dayLength
+		r.kill()
+		r.topic.add("m/1/t", 3, ago(47))
+		r.save()
+		r.settle()
+		r.expectReadings("m/1 t 01T13:00 3", "m/1 t 03T12:00 2")
+		equal(t, "hours", len(r.cells(Hours)), 3)
+	})
+}

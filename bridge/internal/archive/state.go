@@ -27,6 +27,10 @@ type state struct {
 	Rebuilder string `json:"rebuilder,omitempty"`
 	Rebuilds  int    `json:"rebuilds,omitempty"`
 
+	// Clock is the latest time of a commit that was not doubted, and Jumped the time since which a far later one is.
+	Clock  int64 `json:"clock,omitempty"`
+	Jumped int64 `json:"jumped,omitempty"`
+
 	// Expired has for each table the time in milliseconds before which rows were deleted. It never decreases.
 	Expired map[Table]int64 `json:"expired,omitempty"`
 	Missing []Missing       `json:"missing,omitempty"`

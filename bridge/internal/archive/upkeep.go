@@ -22,8 +22,6 @@ const (
 	readerGrace = 30 * time.Minute
 	// sharedGraceMin replaces it when space is short. It covers the queries of other bridges.
 	sharedGraceMin = time.Minute
-	// recordDelay is how old the newest record may be without delaying the end of the retention.
-	recordDelay = 2 * dayLength
 	// collectInterval is the time between searches for files that no commit has listed.
 	collectInterval = dayLength
 )
@@ -102,6 +100,9 @@ func (a *Archive) upkeep(ctx context.Context) (more bool, failed error) {
 			if again = again && err == nil; err != nil && !errors.Is(err, errOutdated) {
 				failed = errors.Join(failed, fmt.Errorf("%s in %s: %w", t.name, a.store, err))
 			}
+			if a.tight() { // the next round deletes the files that this step has replaced
+				break
+			}
 		}
 		more = more || again
 	}
@@ -133,30 +134,6 @@ func (a *Archive) collect(ctx context.Context, _ *View) (bool, error) {
 	return false, err
 }
 
-// recordClock is the time of the newest record or reading, and when it was read.
-type recordClock struct {
-	ms   int64
-	read time.Time
-}
-
-func (c *recordClock) observe(ms int64, now time.Time) {
-	if ms > c.ms {
-		*c = recordClock{ms, now}
-	}
-}
-
-// cutoff returns the time in milliseconds before which a table's retention has ended. A clock that is wrongly far ahead
-// must not delete the history, so the newest record and the time that has elapsed since limit the result.
-func (a *Archive) cutoff(t Table) int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.mu.newest.ms == 0 {
-		return 0
-	}
-	latest := a.mu.newest.ms + (time.Since(a.mu.newest.read) + recordDelay).Milliseconds()
-	return min(time.Now().UnixMilli(), latest) - a.o.Limits.retention(t).Milliseconds()
-}
-
 // forget drops the series that have no rows any more.
 func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	oldest := a.cutoff(Days)
@@ -175,16 +152,19 @@ func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	return false, nil
 }
 
-// expire deletes the oldest partition that is past its retention.
+// expire deletes the oldest partitions that are past their retention.
 func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
 	for _, t := range sortedTables {
-		before := max(v.Expired(t), a.cutoff(t))
+		before := a.cutoff(t)
+		if t != Readings { // no query reads earlier aggregates
+			before = max(before, v.Expired(t))
+		}
 		p, ok, err := v.oldest(ctx, t, before)
 		if err != nil {
 			return false, err
 		}
 		if ok {
-			return a.drop(ctx, v, t, p, true)
+			return a.drop(ctx, v, t, p, before, true)
 		}
 	}
 	return false, nil
@@ -200,9 +180,23 @@ func (v *View) oldest(ctx context.Context, t Table, before int64) (iceberg.Summa
 	return partitions[0], end <= before, err
 }
 
-// drop takes a step towards deleting a partition. Readings are first rolled up, and replaced by their minutes if
-// withMinutes is set and those are still to be kept.
-func (a *Archive) drop(ctx context.Context, v *View, t Table, p iceberg.Summary, withMinutes bool) (bool, error) {
+// smallStep returns the first partition, and as many further ones as have few files and rows together. Each commit
+// rewrites metadata, which for a sparse backfill is far more than the data of a day.
+func smallStep(partitions []iceberg.Summary) []iceberg.Summary {
+	var files, rows int64
+	for i, p := range partitions {
+		if files, rows = files+p.Files, rows+p.Rows; i > 0 && (files > rollUpFiles || rows > rollUpFew) {
+			return partitions[:i]
+		}
+	}
+	return partitions
+}
+
+// drop takes a step towards deleting a partition, and some small ones after it that end by a time. Readings are first
+// rolled up, and replaced by their minutes if withMinutes is set and those are still to be kept.
+func (a *Archive) drop(
+	ctx context.Context, v *View, t Table, p iceberg.Summary, before int64, withMinutes bool,
+) (bool, error) {
 	files, err := v.filesOf(ctx, t, p.Partition)
 	if err != nil || len(files) == 0 {
 		return false, err
@@ -213,8 +207,29 @@ func (a *Archive) drop(ctx context.Context, v *View, t Table, p iceberg.Summary,
 		return a.rollUp(ctx, v, true)
 	}
 	files = slices.DeleteFunc(files, func(f file) bool { return f.fresh })
+	minutesFrom := max(v.Expired(Minutes), a.cutoff(Minutes))
+	withMinutes = withMinutes && end > minutesFrom
+	for _, limit := range []int64{minutesFrom, v.Expired(Readings)} { // outlive treats all days of a step alike
+		if t == Readings && end <= limit {
+			before = min(before, limit)
+		}
+	}
+	partitions, err := v.partitions(ctx, t)
+	if err != nil {
+		return false, err
+	}
+	for _, next := range smallStep(partitions)[1:] {
+		_, nextEnd := t.bounds(next.Partition)
+		if nextEnd > before || next.Flags&flagFresh != 0 {
+			break
+		}
+		more, err := v.filesOf(ctx, t, next.Partition)
+		if err != nil {
+			return false, err
+		}
+		files, end = append(files, more...), nextEnd
+	}
 	var c change
-	withMinutes = withMinutes && end > max(v.Expired(Minutes), a.cutoff(Minutes))
 	if t == Readings {
 		if c, err = a.outlive(ctx, v, files, withMinutes); err != nil {
 			return false, err
