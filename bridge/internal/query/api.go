@@ -122,7 +122,7 @@ func (s *Server) serve(
 	defer view.close()
 	data, err := endpoint(ctx, r, view)
 	if err == nil {
-		respond(w, data, view.warnings)
+		respond(w, data, view.notes())
 	}
 	return err
 }

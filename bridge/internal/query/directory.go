@@ -135,13 +135,31 @@ func labelsOf(d *archive.DeviceRow, tags map[string]string) labels.Labels {
 	return b.Labels()
 }
 
+// reserved are the words that PromQL does not take for a metric's name, in any case.
+var reserved = []string{"atan2", "bool", "group_left", "group_right", "ignoring", "inf", "nan", "on"}
+
+// metricName returns the name of a measure in PromQL.
+func metricName(measure string) string {
+	name := asciiName(measure)
+	if slices.ContainsFunc(reserved, func(word string) bool { return strings.EqualFold(word, name) }) {
+		return name + "_"
+	}
+	return name
+}
+
+// spellings are for the Latin letters that Unicode does not divide into a letter and an accent.
+var spellings = strings.NewReplacer(
+	"ß", "ss", "æ", "ae", "Æ", "AE", "œ", "oe", "Œ", "OE", "ø", "o", "Ø", "O", "ł", "l", "Ł", "L", "đ", "d", "Đ", "D",
+	"ı", "i",
+)
+
 // asciiName returns a name that all clients accept. Letters lose their accents, other letters become their code points,
 // and the rest becomes underscores.
 func asciiName(name string) string {
 	plain := func(r rune) bool { return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || r == ':') }
 	if strings.ContainsFunc(name, func(r rune) bool { return r != '_' && !plain(r) }) {
 		var b strings.Builder
-		for _, r := range norm.NFKD.String(name) {
+		for _, r := range spellings.Replace(norm.NFKD.String(name)) {
 			switch {
 			case plain(r):
 				b.WriteRune(r)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/http"
 	"net/url"
@@ -19,6 +20,7 @@ import (
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
 	"sluice/core/payload"
 )
@@ -71,7 +73,7 @@ func parseExport(q url.Values, now time.Time) (e exportRequest, err error) {
 		return e, err
 	}
 	if e.from >= e.to {
-		return e, errors.New("to: the end is not included, so it must be after the start")
+		return e, fmt.Errorf("to: the end (%s) is not included, so it must be after the start", cmp.Or(q.Get("to"), "now"))
 	}
 	return e, nil
 }
@@ -192,6 +194,7 @@ type exportWriter struct {
 	request *exportRequest
 	view    *snapshot
 	begun   bool
+	named   int // losses in the header
 }
 
 // losses returns how many losses the export has met.
@@ -199,7 +202,7 @@ func (w *exportWriter) losses() int {
 	if w.request.raw {
 		w.view.warnOfLosses(w.request.from, w.request.to)
 	}
-	return len(w.view.warnings)
+	return len(w.view.warnings) + len(w.view.missing)
 }
 
 func (w *exportWriter) Write(b []byte) (int, error) {
@@ -212,8 +215,8 @@ func (w *exportWriter) Write(b []byte) (int, error) {
 		date := time.UnixMilli(w.request.from).In(w.request.calendar.Zone).Format(time.DateOnly)
 		h.Set("Content-Type", media)
 		h.Set("Content-Disposition", `attachment; filename="history_`+date+"."+extension+`"`)
-		if n := w.losses(); n > 0 {
-			text := strconv.QuoteToASCII(strings.Join(w.view.warnings[:min(n, 5)], "; "))
+		if w.named = w.losses(); w.named > 0 {
+			text := strconv.QuoteToASCII(strings.Join(w.view.notes(), "; "))
 			h.Set(missingHeader, text[1:len(text)-1])
 		}
 	}
@@ -222,8 +225,8 @@ func (w *exportWriter) Write(b []byte) (int, error) {
 
 // finish fails if the header has not named all losses.
 func (w *exportWriter) finish() error {
-	if named := len(w.view.warnings); w.losses() > named {
-		return errors.New(strings.Join(w.view.warnings[named:], "; "))
+	if w.losses() > w.named {
+		return errors.New(strings.Join(w.view.notes(), "; "))
 	}
 	return nil
 }
@@ -236,18 +239,80 @@ func (e *exportRequest) writeReadings(ctx context.Context, view *snapshot, devic
 		}
 	}
 	table := newTable[readingRow](e, to)
+	merged := map[sorted.Key]bool{} // by the id of the whole device
 	for run, err := range view.Readings(ctx, e.measures, ids, e.from, e.to, nil) {
 		if err != nil {
 			return err
 		}
-		names := namesOf(byID[run.Device])
-		for i := range run.Len() {
-			if err := table.add(readingRowOf(names, run, i)); err != nil {
-				return err
-			}
+		d := byID[run.Device]
+		names, key := namesOf(d), sorted.Key{Measure: run.Measure, Device: d.id}
+		add := func(run *sorted.Run, i int) error { return table.add(readingRowOf(names, run, i)) }
+		if others := e.otherIDs(view, d, run); !merged[key] && len(others) > 0 {
+			merged[key] = true
+			err = e.mergeReadings(ctx, view, run.Measure, append(others, run.Device), add)
+		}
+		for i := 0; i < run.Len() && err == nil && !merged[key]; i++ {
+			err = add(run, i)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return table.close()
+}
+
+// otherIDs returns the ids besides that of a run under which a replaced or merged device may have readings to export.
+func (e *exportRequest) otherIDs(view *snapshot, d *device, run *sorted.Run) (ids []string) {
+	for _, id := range d.ids {
+		if id == run.Device {
+			continue
+		}
+		if s, ok := view.Series(id, run.Measure); ok && s.From < e.to && s.To >= e.from {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// mergeReadings visits the readings of several ids in the order of time.
+func (e *exportRequest) mergeReadings(
+	ctx context.Context, view *snapshot, measure string, ids []string, visit func(*sorted.Run, int) error,
+) error {
+	type cursor struct {
+		next func() (*sorted.Run, error, bool)
+		run  *sorted.Run
+		row  int
+	}
+	var cursors []*cursor
+	for _, id := range ids {
+		next, stop := iter.Pull2(view.Readings(ctx, []string{measure}, []string{id}, e.from, e.to, nil))
+		defer stop()
+		cursors = append(cursors, &cursor{next: next})
+	}
+	for {
+		var first *cursor
+		for _, c := range cursors {
+			for c.next != nil && (c.run == nil || c.row == c.run.Len()) {
+				run, err, ok := c.next()
+				if err != nil {
+					return err
+				}
+				if c.run, c.row = run, 0; !ok {
+					c.next = nil
+				}
+			}
+			if c.next != nil && (first == nil || c.run.Times[c.row] < first.run.Times[first.row]) {
+				first = c
+			}
+		}
+		if first == nil {
+			return nil
+		}
+		if err := visit(first.run, first.row); err != nil {
+			return err
+		}
+		first.row++
+	}
 }
 
 func (e *exportRequest) writeAggregates(ctx context.Context, view *snapshot, devices []*device, to io.Writer) error {

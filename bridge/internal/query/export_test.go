@@ -13,6 +13,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/sheet"
 	"sluice/core/inventory"
 )
@@ -133,4 +134,33 @@ func TestLostReadingsAreNamed(t *testing.T) {
 	if got := r.get("export", "from", at(0)).Header().Get(missingHeader); !strings.Contains(got, "lacks") {
 		t.Errorf("the export names %q", got)
 	}
+}
+
+func TestExportOfAMergedDeviceIsInTheOrderOfTime(t *testing.T) {
+	r := newRig(t, DefaultLimits())
+	for i, name := range []string{"old", "new", "old", "new", "new"} {
+		r.add("a/"+name, "energy", time.Duration(i)*time.Minute, i)
+	}
+	r.add("a/new", "power", 0, 7)
+	r.send()
+	r.edit(inventory.Edit{Device: "new", Action: inventory.ActionMerge, Into: "old"})
+	equal(t, "rows", r.columns("from", at(0))[1:], []string{
+		"old,,a,a,energy,,0,,,,,", "old,,a,a,energy,,1,,,,,", "old,,a,a,energy,,2,,,,,", "old,,a,a,energy,,3,,,,,",
+		"old,,a,a,energy,,4,,,,,", "old,,a,a,power,,7,,,,,",
+	})
+}
+
+func TestManyLossesAreNamedByTheirExtent(t *testing.T) {
+	var notes archive.PointNotes
+	for day := range int64(30) {
+		from := (29 - day) * 24 * time.Hour.Milliseconds()
+		notes.Missing = append(notes.Missing, archive.Missing{
+			Table: archive.Hours, From: from, To: from + time.Hour.Milliseconds(), Cause: "a file is damaged",
+		})
+	}
+	var view snapshot
+	view.warnOf("hours", notes)
+	view.warnOf("hours", notes)
+	equal(t, "notes", view.notes(), []string{"the history lacks 30 parts of the hours from 1970-01-01T00:00:00Z to " +
+		"1970-01-30T01:00:00Z (the first because a file is damaged)"})
 }

@@ -129,7 +129,7 @@ func (s *Server) metadata(_ context.Context, r *http.Request, view *snapshot) (a
 				return
 			}
 			seen[s.Measure] = true
-			name, kind := asciiName(s.Measure), "gauge"
+			name, kind := metricName(s.Measure), "gauge"
 			if aggregate.KindOf(aggregate.Unknown, s.Measure, s.Unit, s.Value.Kind()) == aggregate.Counter {
 				kind = "counter"
 			}

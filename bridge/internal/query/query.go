@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"runtime"
 	"slices"
 	"time"
@@ -97,6 +98,7 @@ type snapshot struct {
 	paced    bool // the lookback is pacedLookback
 	held     int  // samples in the loaders
 	warnings []string
+	missing  []archive.Missing
 	query    promql.Query // owns the memory of the result
 }
 
@@ -140,6 +142,33 @@ func (v *snapshot) warnOf(what string, notes archive.PointNotes) {
 			what, time.UnixMilli(notes.Expired).UTC().Format(time.RFC3339))
 	}
 	for _, m := range notes.Missing {
-		v.warn("the history lacks %s", m)
+		if !slices.Contains(v.missing, m) {
+			v.missing = append(v.missing, m)
+		}
 	}
+}
+
+// listedMax is how many missing parts of a table are named one by one.
+const listedMax = 3
+
+// notes returns the warnings, and the missing parts in the order of time. Many parts become one note with their extent.
+func (v *snapshot) notes() []string {
+	notes, byTable := slices.Clone(v.warnings), map[archive.Table][]archive.Missing{}
+	for _, m := range v.missing {
+		byTable[m.Table] = append(byTable[m.Table], m)
+	}
+	for _, table := range slices.Sorted(maps.Keys(byTable)) {
+		parts := byTable[table]
+		slices.SortFunc(parts, func(a, b archive.Missing) int { return cmp.Compare(a.From, b.From) })
+		all := archive.Missing{Table: table, From: parts[0].From, Cause: "the first because " + parts[0].Cause}
+		for _, m := range parts {
+			if all.To = max(all.To, m.To); len(parts) <= listedMax {
+				notes = append(notes, "the history lacks "+m.String())
+			}
+		}
+		if len(parts) > listedMax {
+			notes = append(notes, fmt.Sprintf("the history lacks %d parts of the %s", len(parts), all))
+		}
+	}
+	return notes
 }

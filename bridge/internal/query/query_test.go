@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/promql/parser"
+
 	"sluice/core/inventory"
 )
 
@@ -108,6 +110,7 @@ func TestLimitsAndMistakes(t *testing.T) {
 	}
 	check(http.StatusOK, `"resultType":"scalar","result":[1.5,"2"]`, "query", "query", "1+1", "time", "1.5")
 	check(http.StatusUnprocessableEntity, "query.samples", "query", "query", "sum_over_time(level[1w])")
+	check(http.StatusOK, "level:hour:avg is not an aggregate", "query", "query", "level:hour:avg")
 	check(http.StatusBadRequest, "parse error", "query", "query", "level{")
 	check(http.StatusBadRequest, `\"time\"`, "query", "query", "level", "time", "yesterday")
 	check(http.StatusBadRequest, "11000 steps", "query_range", "query", "1", "start", "0", "end", "1e18", "step", "1")
@@ -142,7 +145,11 @@ func TestGrafanaDashboard(t *testing.T) {
 	text, err := os.ReadFile("../../../deploy/grafana/history.json")
 	must(t, err)
 	must(t, json.Unmarshal(text, &board))
-	fill := strings.NewReplacer("${measure}", "energy", "$measure", "energy", "$zone", "north", "$device", ".*").Replace
+	fillWith := func(measure, text string) string {
+		return strings.NewReplacer("${measure}", measure, "$measure", measure, "$zone", "north", "$device", ".*",
+			"$__range", "1h", "$__interval", "1h").Replace(text)
+	}
+	fill := func(text string) string { return fillWith("energy", text) }
 	for _, variable := range board.Templating.List[1:] {
 		m := regexp.MustCompile(`^label_values\((?:(.+), )?(\w+)\)$`).FindStringSubmatch(fill(variable.Definition))
 		var parameters []string
@@ -163,12 +170,33 @@ func TestGrafanaDashboard(t *testing.T) {
 		}
 	}
 	equal(t, "panels", len(board.Panels), 6)
+
+	r.add("north/pump", "state", 0, "running")
+	r.add("north/lamp", "on", 0, true)
+	r.send()
+	for _, measure := range []string{"energy", "state", "on_"} { // they end long before the range does
+		query := fillWith(measure, strings.ReplaceAll(board.Panels[2].Targets[0].Expr, "$__range", "10d"))
+		data, _ := call[vector](r, "query_range", "query", query, "start", at(0), "end", at(240*time.Hour), "step", "1d")
+		equal(t, "series in the readings of "+measure, len(data.Result), 1)
+	}
+	highest := strings.ReplaceAll(board.Panels[4].Targets[1].Expr, "$__interval", "12h")
+	r.expect(fill(highest), 8*time.Hour, "unit", "kWh 119") // a long step skips no hour
 }
 
 func TestASCIINames(t *testing.T) {
 	for name, want := range map[string]string{
 		"ENERGY.Power": "ENERGY_Power", "débit m³/h": "debit_m3_h", "2m": "_2m", "温度": "u6e29u5ea6", "a:b_c": "a:b_c",
+		"Größe": "Grosse",
 	} {
 		equal(t, name, asciiName(name), want)
+	}
+}
+
+func TestEveryKeywordCanBeAMeasure(t *testing.T) {
+	p := parser.NewParser(parser.Options{})
+	for _, word := range append(parser.Keywords(), "Inf", "NaN", "ON") {
+		if _, err := p.ParseExpr("count(" + metricName(word) + `{zone="a"})`); err != nil {
+			t.Errorf("%s: %v", word, err)
+		}
 	}
 }

@@ -58,8 +58,10 @@ func (v *snapshot) metrics(matchers []*labels.Matcher) (found []metric) {
 			wanted = metric{function: functions[parts[n-1]], step: step, unitless: parts[n-1] == "count"}
 		}
 	}
+	mistyped := false
 	for _, measure := range v.Measures() {
-		m, ascii := metric{name: measure}, asciiName(measure)
+		m, ascii := metric{name: measure}, metricName(measure)
+		mistyped = mistyped || len(parts) > 1 && base == "" && (parts[0] == measure || parts[0] == ascii)
 		switch {
 		case measure == exact:
 		case measure == base || ascii == base:
@@ -72,6 +74,10 @@ func (v *snapshot) metrics(matchers []*labels.Matcher) (found []metric) {
 		if m.measure = measure; matches(labels.FromStrings(labelName, m.name), matchers) {
 			found = append(found, m)
 		}
+	}
+	if mistyped && len(found) == 0 {
+		v.warn("%s is not an aggregate: write MEASURE:INTERVAL:FUNCTION with minute, hour, day or month, "+
+			"and mean, min, max, count or consumption", exact)
 	}
 	return found
 }
