@@ -111,8 +111,13 @@ func (e *export) request(c *cobra.Command) (*http.Request, error) {
 		return nil, cli.Usagef(c, "--bridge must be a URL, such as https://bridge.example.com:8090")
 	}
 	parameters := url.Values{"measure": e.measures}
-	if strings.EqualFold(filepath.Ext(e.file), ".parquet") {
+	switch extension := strings.ToLower(filepath.Ext(e.file)); extension {
+	case ".parquet":
 		parameters.Set("format", "parquet")
+	case ".xlsx", ".xls", ".ods", ".json", ".jsonl", ".gz", ".zip":
+		if !c.Flag("format").Changed {
+			return nil, cli.Usagef(c, "cannot write a %s file: give --file the extension .csv or .parquet", extension)
+		}
 	}
 	for _, p := range exportParameters {
 		if value := c.Flag(p.name).Value.String(); value != "" {
