@@ -6,6 +6,8 @@ package sim
 type goroutines struct {
 	Dead bool
 	Hook func()
+
+	ClockError int64
 }
 
 func runBubble(uint64, func()) {
