@@ -3,8 +3,6 @@ package bridge
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"strings"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -31,9 +29,9 @@ func (b *Bridge) openAlerts() error {
 	if err != nil {
 		return err
 	}
-	name, err := os.Hostname()
+	name, err := b.program.Machine.hostname()
 	if err != nil {
-		return fmt.Errorf("get the host name: %w", err)
+		return err
 	}
 	b.addCheck("alerts", "critical", s.Health)
 	b.addCheck("notifications", "critical", func() error { return b.alerts.notifier.Health() })

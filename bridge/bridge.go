@@ -44,6 +44,8 @@ type Options struct {
 	ReadUsers func(file string) ([]User, error)
 	// Exposition gives the text of /metrics its final form.
 	Exposition func(written []byte) []byte
+	// Machine is for the project's simulator. Its fields may change in any release.
+	Machine machine
 }
 
 // User is an entry of a users file.
@@ -82,7 +84,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 	if b.mappings, err = decode.Open(config.Mappings); err != nil {
 		return nil, err
 	}
-	if b.kafka, err = client.Options(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
+	if b.kafka, err = client.OptionsOver(o.Machine.Dial, config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
 	if b.registry, err = config.SchemaRegistry.Open(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
@@ -112,6 +114,11 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 
 // Listen binds the dashboard's address. It may be called again after an error.
 func (b *Bridge) Listen() (err error) {
+	if listen := b.program.Machine.Listen; listen != nil {
+		if b.options.Listener, err = listen(b.options.Listen); err != nil {
+			return err
+		}
+	}
 	b.dashboard, err = dashboard.Open(b.options)
 	return err
 }

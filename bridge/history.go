@@ -12,13 +12,14 @@ import (
 )
 
 func (b *Bridge) openHistory() (err error) {
-	c := &b.config.History
+	c, m := &b.config.History, &b.program.Machine
 	if b.config.Data == "" {
 		return nil
 	}
 	o := archive.Options{
 		Dir: b.config.Data, Feed: b.feed, Topics: b.config.Dashboard.Topics, Mappings: b.mappings,
 		HideSamples: b.options.HideSamples, Logger: b.loggerFor("history"),
+		FS: m.FS, Store: m.Store, Member: m.Name, CommitInterval: m.CommitInterval,
 		Limits: archive.Limits{
 			Size: c.Bytes, Series: c.Series, Readings: c.Readings, Minutes: c.Minutes, Hours: c.Hours, Days: c.Days,
 		},

@@ -3,7 +3,6 @@ package bridge
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"sluice/bridge/readingtopic"
 )
@@ -35,9 +34,9 @@ func (b *Bridge) openReadings() error {
 // writeReadings names this instance by the host name and the dashboard's address, which distinguish running bridges
 // and stay the same across a restart.
 func (b *Bridge) writeReadings(ctx context.Context, w *readingtopic.Writer) error {
-	host, err := os.Hostname()
+	host, err := b.program.Machine.hostname()
 	if err != nil {
-		return fmt.Errorf("get the host name: %w", err)
+		return err
 	}
 	return w.Run(ctx, fmt.Sprintf("%s-%s", host, b.dashboard.Addr()))
 }

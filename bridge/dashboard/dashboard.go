@@ -42,6 +42,8 @@ type Options struct {
 	Listen     string       // "127.0.0.1:8090"
 	KgoOptions []kgo.Opt    // TLS, SASL
 	Logger     *slog.Logger // nil = silent
+	// Listener, if not nil, is served in place of a new one at the address Listen.
+	Listener net.Listener
 	// Mappings decode the records. Nil: the built-in profiles.
 	Mappings *decode.Source
 	// Feed is shared with the other parts of a bridge, and must have the same mappings. Nil: the page reads by itself.
@@ -157,9 +159,12 @@ func Open(o Options) (*Dashboard, error) {
 	if o.Exposition == nil {
 		o.Exposition = func(written []byte) []byte { return written }
 	}
-	l, err := net.Listen("tcp", o.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("listen on the dashboard's address: %w", err)
+	l := o.Listener
+	if l == nil {
+		var err error
+		if l, err = net.Listen("tcp", o.Listen); err != nil {
+			return nil, fmt.Errorf("listen on the dashboard's address: %w", err)
+		}
 	}
 	if o.TLS != nil {
 		l = tls.NewListener(l, o.TLS)
