@@ -164,7 +164,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	g, err := edge.Open(own, edge.Options{
 		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.allowsVersion2, FormatAllows: f.Allows,
 		Exposition: exposition.Text, Tokens: verifier, Listen: c.listen(), ReadClock: c.readClock(),
-		Machine: fleet.Identity(c.DataDir),
+		Machine: c.identity(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)

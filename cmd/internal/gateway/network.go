@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"sluice/bridge/fleet"
 	"sluice/edge/clock"
 )
 
@@ -16,8 +17,11 @@ type Network interface {
 // UseNetwork makes the gateway's listeners and its connections to the core use n.
 func (c *Config) UseNetwork(n Network) { c.Uplink.network = n }
 
-// Clock replaces the operating system's wall clock and uptime.
-type Clock interface{ ReadClock() clock.Reading }
+// Clock replaces the operating system's wall clock and uptime, and what reports say of the machine.
+type Clock interface {
+	ReadClock() clock.Reading
+	Describe(*fleet.Report)
+}
 
 // UseClock makes the gateway detect steps of the wall clock with k.
 func (c *Config) UseClock(k Clock) { c.clock = k }
@@ -28,6 +32,14 @@ func (c *Config) readClock() func() clock.Reading {
 		return nil
 	}
 	return c.clock.ReadClock
+}
+
+// identity distinguishes the gateway from others of the same name, which a simulation does not have.
+func (c *Config) identity() string {
+	if c.clock != nil {
+		return "00000000"
+	}
+	return fleet.Identity(c.DataDir)
 }
 
 // listen returns nil for the operating system's network.

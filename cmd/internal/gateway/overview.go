@@ -30,6 +30,7 @@ type overview struct {
 	files    *watcher
 	downlink *downlink.Link // nil without commands and presence
 	drain    fleet.DrainEstimator
+	machine  Clock // nil for the real one
 }
 
 // started is when the process began.
@@ -37,8 +38,8 @@ var started = time.Now()
 
 func newOverview(c Config, g *edge.Gateway, l *line, r *fleet.Remote) *overview {
 	return &overview{
-		name: c.EffectiveName(), id: fleet.Identity(c.DataDir), version: c.Version, dataDir: c.DataDir, gateway: g,
-		line: l, remote: r,
+		name: c.EffectiveName(), id: c.identity(), version: c.Version, dataDir: c.DataDir, gateway: g,
+		line: l, remote: r, machine: c.clock,
 	}
 }
 
@@ -98,6 +99,9 @@ func (o *overview) Report() fleet.Report {
 			unsent(o.gateway.Buffer(), b.Confirmed))
 	}
 	r.Backlog.Drain = o.drain.Estimate(now, r.Backlog.Records)
+	if o.machine != nil {
+		o.machine.Describe(&r)
+	}
 	return r
 }
 

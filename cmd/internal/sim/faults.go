@@ -102,14 +102,8 @@ func (w *world) otherNode(m *machine) *machine {
 
 // restart stops the program as SIGTERM does.
 func (f *fault) restart() {
-	m := f.target
-	defer m.holdDown()()
-	if p := m.process; p != nil {
-		m.stop()
-		for m.process == p { // the run fails if it never exits
-			time.Sleep(50 * time.Millisecond)
-		}
-	}
+	defer f.target.holdDown()()
+	f.target.terminate()
 	f.hold()
 }
 
@@ -208,11 +202,7 @@ func (f *fault) catch(function string) (release func(), caught bool) {
 }
 
 func (f *fault) pauseGoroutine() {
-	places := pausePlaces
-	if f.target.id == 0 {
-		places = gatewayPausePlaces
-	}
-	release, caught := f.catch(pick(f.world, places...))
+	release, caught := f.catch(pick(f.world, f.target.pausePlaces...))
 	defer release()
 	if caught {
 		f.sleep(f.duration)

@@ -12,18 +12,16 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"sluice/bridge/fleet"
 	"sluice/cmd/internal/gateway"
 	"sluice/core/vfs"
 	"sluice/edge/clock"
 )
 
-const (
-	mqttPort, gatewayHTTPPort = 1883, 8080
-	// gatewayDir exists twice: on the simulated disk, and in the working directory for the bbolt files.
-	gatewayDir = "gateway"
-)
+const mqttPort, gatewayHTTPPort = 1883, 8080
 
-// gatewayMachine is the run's gateway, which all workloads share.
+// gatewayMachine runs a gateway. Its directory has its name, and exists twice: on the simulated disk, and in the
+// working directory for the bbolt files.
 type gatewayMachine struct{ *machine }
 
 func (g *gatewayMachine) mqttAddr() string { return address(g.host, mqttPort) }
@@ -31,20 +29,36 @@ func (g *gatewayMachine) httpAddr() string { return address(g.host, gatewayHTTPP
 
 // ReadClock implements gateway.Clock. The real uptime would look like a wall clock that keeps jumping.
 func (g *gatewayMachine) ReadClock() clock.Reading {
-	return clock.Reading{Wall: time.Now().UnixMilli(), Running: time.Since(g.w.trace.began).Milliseconds()}
+	return clock.Reading{Wall: time.Now().UnixMilli(), Running: time.Since(g.booted).Milliseconds()}
 }
 
-// useGateway adds a gateway to the run, unless it has one. Workloads call it in their constructors.
+// Describe implements gateway.Clock.
+func (g *gatewayMachine) Describe(r *fleet.Report) {
+	r.Uptime, r.Disk, r.Clock.Synchronised = int64(time.Since(g.started).Seconds()), fleet.Disk{}, g.clockError == 0
+}
+
+// useGateway adds the gateway that workloads share, unless the run has it. They call it in their constructors.
 func (w *world) useGateway() *gatewayMachine {
-	if w.gateway != nil {
-		return w.gateway
+	if w.gateway == nil {
+		w.gateway = w.newGateway("gateway", "10.2.0.1", func(c *gateway.Config) {
+			for _, l := range w.workloads {
+				if l, ok := l.(interface{ configureGateway(*gateway.Config, string) }); ok {
+					l.configureGateway(c, w.gateway.host.IP())
+				}
+			}
+		})
 	}
-	g := &gatewayMachine{w.newMachine("gateway", "10.2.0.1")}
-	check(os.MkdirAll(gatewayDir, 0o700))
+	return w.gateway
+}
+
+// newGateway returns a gateway that calls configure before each start.
+func (w *world) newGateway(name, ip string, configure func(*gateway.Config)) *gatewayMachine {
+	g := &gatewayMachine{w.newMachine(name, ip)}
+	check(os.MkdirAll(name, 0o700))
 	base := gateway.Default()
-	base.Name, base.DataDir, base.AllowAnonymous = g.name, gatewayDir, new(true)
+	base.Name, base.DataDir, base.AllowAnonymous = name, name, new(true)
 	base.MQTT.Listen, base.HTTP.Listen = g.mqttAddr(), g.httpAddr()
-	base.Report.Interval = 0 // reports describe the real machine
+	base.Report.Interval = 0 // so that a backlog need not wait for one
 	base.Buffer.SegmentBytes, base.Buffer.ReserveBytes = 64<<10, 256<<10
 	base.Buffer.Linger = pick(w, 0, 0, 20*time.Millisecond)
 	base.Uplink.Linger = pick(w, 0, 50*time.Millisecond, 500*time.Millisecond)
@@ -54,34 +68,29 @@ func (w *world) useGateway() *gatewayMachine {
 	g.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
 		c := base
 		c.Uplink.Core = w.addresses(kafkaPort)
-		for _, l := range w.workloads {
-			if l, ok := l.(interface{ configureGateway(*gateway.Config, string) }); ok {
-				l.configureGateway(&c, g.host.IP())
-			}
-		}
+		configure(&c)
 		check(c.Validate())
 		return gateway.Run(ctx, fs, c, logger, func(string) { g.ready = true })
 	}
-	g.ended = releaseFileLocks
-	w.gateway = g
+	g.ended, g.pausePlaces = g.releaseFileLocks, gatewayPausePlaces
 	return g
 }
 
 // releaseFileLocks replaces the gateway's real files by copies, because a killed gateway still has them locked.
-func releaseFileLocks() {
-	for _, name := range must(filepath.Glob(filepath.Join(gatewayDir, "*.db"))) {
+func (g *gatewayMachine) releaseFileLocks() {
+	for _, name := range must(filepath.Glob(filepath.Join(g.name, "*.db"))) {
 		data := must(os.ReadFile(name))
 		check(os.Remove(name))
 		check(os.WriteFile(name, data, 0o600))
 	}
 	// A kill while the sessions are read must not count as a crash that the file has caused.
-	check(os.RemoveAll(filepath.Join(gatewayDir, "sessions.db.opening")))
+	check(os.RemoveAll(filepath.Join(g.name, "sessions.db.opening")))
 }
 
 // mqtt returns a client of the gateway on a new machine. It is not connected yet, and reconnects by itself.
-func (w *world) mqtt(clientID string, configure func(*paho.ClientOptions)) paho.Client {
-	dial := dialer(w.host(clientID), time.Second)
-	o := paho.NewClientOptions().AddBroker(fmt.Sprint("tcp://", w.gateway.mqttAddr())).SetClientID(clientID).
+func (g *gatewayMachine) mqtt(clientID string, configure func(*paho.ClientOptions)) paho.Client {
+	dial := dialer(g.w.host(clientID), time.Second)
+	o := paho.NewClientOptions().AddBroker(fmt.Sprint("tcp://", g.mqttAddr())).SetClientID(clientID).
 		SetProtocolVersion(4).SetKeepAlive(4 * time.Second).SetPingTimeout(2 * time.Second).
 		SetConnectTimeout(2 * time.Second).SetMaxReconnectInterval(time.Second).
 		SetConnectRetry(true).SetConnectRetryInterval(500 * time.Millisecond).

@@ -12,16 +12,20 @@ import (
 // restartDelay is how long the service manager waits before it restarts a program that has exited.
 const restartDelay = time.Second
 
-// machine is a computer that runs one program: a node or the gateway.
+// machine is a computer that runs one program: a node, a gateway or a bridge.
 type machine struct {
 	w    *world
 	name string
-	id   int // of the node; 0 for the gateway
+	id   int // of the node; 0 for other programs
 	host *simnet.Host
 	disk *disk
 	// program returns when ctx ends or it fails. ended, which may be nil, is called after each of its runs.
 	program func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error
 	ended   func()
+	// pausePlaces are parts of the names of functions in which its goroutines may be paused.
+	pausePlaces []string
+	clockError  time.Duration // of its wall clock
+	booted      time.Time
 
 	process *process // nil while the program does not run
 	stop    context.CancelFunc
@@ -39,6 +43,7 @@ type machine struct {
 
 func (w *world) newMachine(name, ip string) *machine {
 	m := &machine{w: w, name: name, host: w.net.Host(ip), disk: w.newDisk()}
+	m.pausePlaces, m.booted = pausePlaces, time.Now()
 	w.machines[m.host] = m
 	return m
 }
@@ -53,6 +58,7 @@ func (m *machine) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	p := m.w.newProcess()
 	m.process, m.stop, m.started = p, stop, time.Now()
+	p.ClockError = int64(m.clockError)
 	m.disk.troubled = m.disk.full+m.disk.failing > 0
 	go func() {
 		enter(&p.goroutines)
@@ -86,6 +92,24 @@ func (m *machine) cutPower() {
 	m.host.SetPower(false)
 	m.kill()
 	m.disk.losePower()
+	m.booted = time.Now()
+}
+
+// terminate stops the program as SIGTERM does. The run fails if it never exits.
+func (m *machine) terminate() {
+	if p := m.process; p != nil {
+		for m.stop(); m.process == p; {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+}
+
+// setClock makes the wall clock wrong by some time.
+func (m *machine) setClock(by time.Duration) {
+	m.w.logf("the clock of %s is wrong by %v", m.name, by)
+	if m.clockError = by; m.process != nil {
+		m.process.ClockError = int64(by)
+	}
 }
 
 // holdDown keeps the program from starting until release is called, which starts it.

@@ -30,6 +30,12 @@ var rarePaths = map[string]string{
 	"starting an election: the controller cannot reach the shard's leader":            "unreachable leader replaced",
 }
 
+// sitePaths is rarePaths for a site.
+var sitePaths = map[string]string{
+	"a corrupt part of the history was restored; check the disk": "history file restored",
+	"a part of the history is corrupt":                           "history range lost",
+}
+
 // alarms begin messages that no simulated fault justifies.
 var alarms = []string{
 	"partition missed a transaction marker", "partition rejected a transaction marker",
@@ -50,6 +56,9 @@ func (w *world) observe(e event) {
 	if path, ok := rarePaths[e.message]; ok {
 		w.count(path)
 		w.spring(path, e.m)
+	}
+	if path, ok := sitePaths[e.message]; ok {
+		w.count(path)
 	}
 	if e.message == "election won" {
 		w.elected(e.m, e.attr("shard"), e.attr("term"))

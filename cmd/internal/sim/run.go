@@ -1,4 +1,4 @@
-// Package sim runs core nodes, a gateway and real clients in one process, on simulated time, network and disks. One
+// Package sim runs nodes, gateways, bridges and real clients in one process, on simulated time, network and disks. One
 // seed determines the whole run. docs/develop/simulation.md describes how to use and extend it.
 //
 // It needs the patched runtime of package overlay. Package simulate builds it so, and runs one process for each seed.
@@ -8,6 +8,7 @@ import (
 	"context"
 	cryptorand "crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -45,9 +46,12 @@ func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.
 		clients := w.newProcess()
 		clients.Hook = clients.slowBusyLoop
 		enter(&clients.goroutines)
-		if scenario.Drill {
+		switch {
+		case scenario.Drill:
 			w.runDrill()
-		} else {
+		case scenario.Site:
+			w.runSite()
+		default:
 			w.run()
 		}
 		w.result.Simulated, w.result.Trace = time.Since(w.trace.began), fmt.Sprintf("%016x", w.trace.hash)
@@ -57,8 +61,15 @@ func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.
 }
 
 func checkScenario(s report.Scenario) error {
+	faults, workloads := slices.Concat(faultKinds, operationKinds), slices.Sorted(maps.Keys(workloadKinds))
+	if s.Site {
+		faults, workloads = new(site).faultKinds(), slices.Sorted(maps.Keys(siteKinds))
+		if s.Drill || s.Serial || s.Nodes > 1 {
+			return errors.New("-site has one node, and cannot be combined with -drill, -serial or -nodes")
+		}
+	}
 	var faultNames []string
-	for _, k := range slices.Concat(faultKinds, operationKinds) {
+	for _, k := range faults {
 		faultNames = append(faultNames, k.name)
 	}
 	for _, name := range report.Names(s.Faults) {
@@ -67,8 +78,8 @@ func checkScenario(s report.Scenario) error {
 		}
 	}
 	for _, name := range report.Names(s.Workloads) {
-		if _, ok := workloadKinds[name]; !ok && name != "none" {
-			return fmt.Errorf("unknown workload %q: choose from %v", name, slices.Sorted(maps.Keys(workloadKinds)))
+		if !slices.Contains(workloads, name) && name != "none" {
+			return fmt.Errorf("unknown workload %q: choose from %v", name, workloads)
 		}
 	}
 	return nil
@@ -86,7 +97,9 @@ func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
 		Faults: map[string]int{}, Operations: map[string]int{}, Counts: map[string]int{},
 	}
 	for _, path := range rarePaths {
-		w.result.Counts[path] = 0
+		if !scenario.Site {
+			w.result.Counts[path] = 0
+		}
 	}
 	w.openNetwork()
 	for range w.settings.nodes {
@@ -94,7 +107,7 @@ func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
 	}
 	w.scapegoat = pick(w, w.nodes...)
 	w.operator = w.newOperator()
-	if !scenario.Drill {
+	if !scenario.Drill && !scenario.Site {
 		w.chooseWorkloads()
 	}
 	w.logf("seed %d: %+v, workloads %v", seed, w.settings, w.result.Workloads)

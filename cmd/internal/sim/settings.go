@@ -40,6 +40,9 @@ func (w *world) chooseSettings() settings {
 	if w.scenario.Drill {
 		s.nodes = cmp.Or(w.scenario.Nodes, pick(w, 1, 3, 3, 5, 5))
 	}
+	if w.scenario.Site { // a bridge is slower than Raft: it commits, retries and maintains every few seconds
+		s.nodes, s.faults, s.faultGap, s.faultMax = 1, 20, 3*s.faultGap+time.Second, 2*s.faultMax
+	}
 	s.replicas = min(s.nodes, 3)
 	if s.nodes >= 5 && w.chance(0.5) {
 		s.replicas = 5

@@ -95,7 +95,7 @@ func (c *commands) receive(id, payload string) {
 }
 
 func (c *commands) mqttDevice(name string, clean bool) paho.Client {
-	return c.w.mqtt(name, func(o *paho.ClientOptions) {
+	return c.gateway.mqtt(name, func(o *paho.ClientOptions) {
 		o.SetCleanSession(clean).SetOnConnectHandler(func(device paho.Client) {
 			device.Subscribe("$sluice/commands/+", 1, nil)
 		}).SetDefaultPublishHandler(func(device paho.Client, m paho.Message) {

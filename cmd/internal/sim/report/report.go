@@ -20,6 +20,8 @@ type Scenario struct {
 	Serial bool
 	// Drill destroys disks instead of injecting faults, and has an operator follow the advice of `sluice doctor`.
 	Drill bool
+	// Site runs bridges and gateways around one node, with workloads and faults of their own.
+	Site bool
 }
 
 // Flags registers the fields as command-line flags.
@@ -29,6 +31,7 @@ func (s *Scenario) Flags(f *flag.FlagSet) {
 	f.IntVar(&s.Nodes, "nodes", s.Nodes, "number of nodes at the start; 0 lets the seed choose")
 	f.BoolVar(&s.Serial, "serial", s.Serial, "inject one fault at a time and report the outage that each kind causes")
 	f.BoolVar(&s.Drill, "drill", s.Drill, "run a disaster drill: lose disks, and follow the advice of sluice doctor")
+	f.BoolVar(&s.Site, "site", s.Site, "run a site: bridges and gateways around one node")
 }
 
 // Args returns the flags that select s.
@@ -47,6 +50,9 @@ func (s Scenario) Args() (args []string) {
 	}
 	if s.Drill {
 		args = append(args, "-drill")
+	}
+	if s.Site {
+		args = append(args, "-site")
 	}
 	return args
 }

@@ -14,6 +14,9 @@ import (
 // bugsDir has one patch for each known bug. Its text may have a line "Directed: FLAGS" with a scenario for the bug.
 const bugsDir = "cmd/internal/sim/bugs"
 
+// sitePrefix begins the names of the bugs that only their directed scenario can find, because it is a site.
+const sitePrefix = "site-"
+
 // searchBugs reports after how many seeds the search finds each bug.
 func searchBugs(ctx context.Context, o options, dir string) error {
 	t, err := findToolchain(ctx)
@@ -33,7 +36,10 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 		if o.program, err = build(ctx, dir, "", append(o.patches, patch)); err != nil {
 			return err
 		}
-		found, err := o.searchBug(ctx, name, "random search")
+		found := false
+		if !strings.HasPrefix(name, sitePrefix) {
+			found, err = o.searchBug(ctx, name, "random search")
+		}
 		if err == nil && !found {
 			found, err = o.searchDirected(ctx, name, patch)
 		}
