@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/zstd"
@@ -184,7 +185,8 @@ func (a *Archive) removeCheckpoints(ctx context.Context, sequence int64, s *stat
 func (a *Archive) readCheckpoint(ctx context.Context, s *state) (*intake, error) {
 	for i, name := range s.Checkpoints {
 		data, err := a.store.Get(ctx, name)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, objstore.ErrCorrupt) {
+		damaged := errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrCorrupt) || errors.Is(err, syscall.EIO)
+		if err != nil && !damaged {
 			return nil, err
 		}
 		if in := newIntake(a.o.Limits); err == nil && in.decodeCheckpoint(data) == nil {

@@ -17,6 +17,8 @@ const (
 	damageShown = 24 * time.Hour
 	// missingMax limits the missing ranges in the pointer. Further ones widen the last of their table.
 	missingMax = 64
+	// unreadableMax is how long a file may give I/O errors before its rows are given up. A loose cable is no damage.
+	unreadableMax = time.Hour
 )
 
 // Missing is a range of a table in which damage has destroyed rows. Other rows of the range may be intact.
@@ -70,12 +72,18 @@ type suspect struct {
 	name      string
 }
 
+// suspicion is what that read has found, and when.
+type suspicion struct {
+	cause error
+	since time.Time
+}
+
 // damage has the files that wait for their repair.
 type damage struct {
 	logger *slog.Logger
 
 	mu       sync.Mutex
-	pending  map[suspect]error
+	pending  map[suspect]suspicion
 	repaired int64
 }
 
@@ -85,15 +93,15 @@ func (a *Archive) suspect(t Table, p iceberg.Partition, name string, cause error
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pending == nil {
-		d.pending = map[suspect]error{}
+		d.pending = map[suspect]suspicion{}
 	}
-	if d.pending[s] == nil {
-		d.pending[s] = cause
+	if d.pending[s].cause == nil {
+		d.pending[s] = suspicion{cause, time.Now()}
 		signal(a.upkeepDue)
 	}
 }
 
-func (d *damage) suspects() map[suspect]error {
+func (d *damage) suspects() map[suspect]suspicion {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.pending)

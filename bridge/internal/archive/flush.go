@@ -21,6 +21,8 @@ const (
 	// At takeOverFactor times that size, a bridge also commits others' partitions. At fullFactor it stops reading.
 	takeOverFactor = 2
 	fullFactor     = 3
+	// passedMax is how many flushes wait for a partition's owner. It may reach the bucket, but not the cluster.
+	passedMax = 3
 
 	// flushTick is the time between retries, and between reads of other bridges' commits.
 	flushTick = 10 * time.Second
@@ -119,7 +121,11 @@ func (a *Archive) seal(ctx context.Context, all bool) (*batch, error) {
 		s := a.mu.sources[p]
 		last := s.current()
 		to := cursor{s.read, last.generation}
-		if !all && !a.owns(members, p) || to.Next < last.from || to.TopicID == "" || to.equal(s.committed) {
+		if to.Next < last.from || to.TopicID == "" || to.equal(s.committed) {
+			continue
+		}
+		if !all && !a.owns(members, p) && s.passed < passedMax {
+			s.passed++
 			continue
 		}
 		b.from[p], b.to[p] = s.committed, to

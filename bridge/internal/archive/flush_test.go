@@ -219,3 +219,21 @@ func TestCheckpointsDoNotAccumulate(t *testing.T) {
 		}
 	})
 }
+
+// The owner still reaches the bucket, but not the cluster.
+func TestPartitionsOfAStuckBridgeAreCommitted(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		l, bucket := newTopic(), vfs.NewMem()
+		a, b := sharing(t, l, bucket, "a"), sharing(t, l, bucket, "b")
+		for p := range int32(32) {
+			l.addTo(p, "d/1/t", p, noon)
+		}
+		a.readAll()
+		for range 4 {
+			time.Sleep(commitInterval)
+			must(t, errors.Join(b.heartbeat(t.Context()), a.heartbeat(t.Context()), a.flush(t.Context(), false)))
+		}
+		rows, _ := totals(a.filesIn(Readings))
+		equal(t, "stored readings", rows, 32)
+	})
+}

@@ -27,6 +27,7 @@ const (
 type source struct {
 	committed cursor
 	read      position.Position // after the last poll
+	passed    int               // flushes that have left its records to another bridge, since its last commit
 	// logs has one element for each generation since the committed one.
 	logs []*log
 }
@@ -60,7 +61,7 @@ func (s *source) adopt(c cursor) bool {
 	case i == len(s.logs)-1 && s.read.TopicID != "" && s.read.TopicID != c.TopicID:
 		return false
 	}
-	s.committed, s.logs = c, slices.Delete(s.logs, 0, i)
+	s.committed, s.passed, s.logs = c, 0, slices.Delete(s.logs, 0, i)
 	s.logs[0].from = c.Next
 	s.logs[0].rows.Drop(c.Next)
 	return true

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"syscall"
 	"time"
 
 	"sluice/bridge/internal/feed"
@@ -26,8 +27,8 @@ func (a *Archive) repair(ctx context.Context, v *View) (_ bool, failed error) {
 	if len(v.snapshot.Losses()) > 0 {
 		return true, a.commit(ctx, v, change{edit: recordLosses})
 	}
-	for s, cause := range a.damage.suspects() {
-		err := a.repairFile(ctx, v, s, cause)
+	for s, found := range a.damage.suspects() {
+		err := a.repairFile(ctx, v, s, found.cause, found.since)
 		if err == nil {
 			a.damage.dismiss(s)
 			return true, nil
@@ -61,14 +62,15 @@ func recordLosses(tx *iceberg.Tx, s *state) error {
 }
 
 // repairFile replaces a file, and the others of its Sequence, by their intact rows or by the records in the topics.
-func (a *Archive) repairFile(ctx context.Context, v *View, s suspect, cause error) error {
+func (a *Archive) repairFile(ctx context.Context, v *View, s suspect, cause error, since time.Time) error {
 	files, err := v.filesOf(ctx, s.table, s.partition)
 	i := slices.IndexFunc(files, func(f file) bool { return f.Name == s.name })
 	if i < 0 {
 		return err // it has been replaced
 	}
 	like := files[i]
-	if err := a.tables.Load().Copy(ctx, io.Discard, like.entry()); !errors.Is(err, iceberg.ErrDamaged) {
+	err = a.tables.Load().Copy(ctx, io.Discard, like.entry())
+	if !errors.Is(err, iceberg.ErrDamaged) || errors.Is(err, syscall.EIO) && time.Since(since) < unreadableMax {
 		return err
 	}
 	if s.table == Devices {

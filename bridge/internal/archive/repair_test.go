@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -203,4 +204,34 @@ func TestHistoryOfALaterRelease(t *testing.T) {
 			t.Errorf("the error is %v", err)
 		}
 	})
+}
+
+// A bad sector gives this error, and so does a flipped bit on a file system with checksums.
+func TestUnreadableFileIsRepairedUnlessItRecovers(t *testing.T) {
+	for lasts, repaired := range map[time.Duration]int64{time.Minute: 0, dayLength: 1} {
+		atNoon(t, func(t *testing.T) {
+			disk := vfs.NewFault(vfs.NewMem())
+			r := newRig(t, newTopic(), Options{FS: disk})
+			r.topic.add("a/1/t", 1, ago(24))
+			r.save()
+			bad := []string{r.filesIn(Readings)[0].Name, r.mu.state.Checkpoints[0]}
+			disk.SetHook(func(op vfs.Op, name string) error {
+				unreadable := strings.HasSuffix(name, bad[0]) || strings.HasSuffix(name, bad[1])
+				if op == vfs.OpRead && unreadable && time.Since(noon) < lasts {
+					return syscall.EIO
+				}
+				return nil
+			})
+			r.kill()
+			r.readings()
+			if _, err := r.upkeep(t.Context()); !errors.Is(err, syscall.EIO) {
+				t.Errorf("at first the upkeep returns %v", err)
+			}
+			time.Sleep(unreadableMax)
+			r.settle()
+			r.expectReadings("a/1 t 02T12:00 1")
+			equal(t, "repaired files, apart from the checkpoint", r.Status().Repaired-1, repaired)
+			equal(t, "files of hours", len(r.filesIn(Hours)), 1)
+		})
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"sluice/core/objstore"
 )
@@ -196,7 +197,11 @@ func Copy(ctx context.Context, out io.Writer, store *objstore.Store, f File) err
 			if ctx.Err() != nil { // a directory ignores the context
 				return 0, ctx.Err()
 			}
-			return store.ReadAt(ctx, f.Name, p, off)
+			n, err := store.ReadAt(ctx, f.Name, p, off)
+			if errors.Is(err, syscall.EIO) { // a bad sector, or the checksum of the file system
+				err = fmt.Errorf("%w: %w", ErrDamaged, err)
+			}
+			return n, err
 		})
 		buffer := make([]byte, max(1, min(copyBytes, size)))
 		_, err = io.CopyBuffer(io.MultiWriter(hash, out), io.NewSectionReader(in, 0, size), buffer)

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"syscall"
 
 	"sluice/core/objstore"
 )
@@ -88,6 +89,8 @@ func (o *opened) read(ctx context.Context, offset int64, n int, ahead int64) ([]
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, o.damage(0, fs.ErrNotExist)
+		case errors.Is(err, syscall.EIO):
+			return nil, o.damage(offset, syscall.EIO)
 		case err != nil && err != io.EOF: //nolint:errorlint // a wrapped EOF is a broken connection
 			return nil, err
 		case got < n:
