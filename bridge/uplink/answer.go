@@ -92,6 +92,10 @@ func (u *Uplink) answered(p *partition, r *kmsg.ProduceResponseTopicPartition) e
 			p.lane.take(p, p.end)
 			return nil
 		}
+		if r.BaseOffset < p.length && !b.again { // see resolvePlaced
+			b.placed, p.ask = r.BaseOffset+int64(b.plan.Count), true
+			return nil
+		}
 		if r.BaseOffset < p.length {
 			return u.recognised(p, b)
 		}
@@ -136,6 +140,27 @@ func (u *Uplink) recognised(p *partition, b *batch) error {
 		"so another producer uses this gateway's producer id; switching to a new id", p.target))
 	p.lane.renew(p)
 	return nil
+}
+
+// resolvePlaced decides about a new batch that the cluster placed below the known length of the log. If the log has
+// become shorter, as after a rescue, the batch was appended. Otherwise it was taken for another producer's batch, or
+// the log has already regained its length, so the batch is sent again and counted.
+func (u *Uplink) resolvePlaced(p *partition, end int64, shorter bool) {
+	if len(p.queue) == 0 || p.queue[0].placed == 0 {
+		return
+	}
+	b := p.queue[0]
+	placed := b.placed
+	b.placed = 0
+	if shorter && placed <= end {
+		p.lane.take(p, placed)
+		return
+	}
+	u.m.possiblyTwice.Add(int(b.plan.Count))
+	u.alarm("number used twice", fmt.Sprintf("%s: the cluster reported a new batch as a duplicate, so another "+
+		"producer uses this gateway's producer id, or the partition has lost records; "+
+		"resending %d records under a new id, as possible duplicates", p.target, b.plan.Count))
+	p.lane.renew(p)
 }
 
 // possiblyTwice counts a batch that was sent although nobody could tell whether it had arrived before, unless the cluster has recognised it.

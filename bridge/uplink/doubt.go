@@ -89,6 +89,9 @@ func (a *asked) look(ctx context.Context, c logs) error {
 		return fmt.Errorf("get the end offset: %w", err)
 	}
 	a.end = end
+	if end < a.from { // the log has lost its end, so the batches can be anywhere
+		a.from = 0
+	}
 	if len(a.doubts) == 0 || end <= a.from {
 		a.certain = true
 		return nil
@@ -267,6 +270,14 @@ func (a asked) apply(u *Uplink) error {
 		return nil // of a topic that has been deleted meanwhile: ask again
 	}
 	p.ask, p.answered = false, time.Now()
+	known := max(p.end, p.length)
+	if a.end < known {
+		u.warn("log shorter", "uplink: a partition has lost records; those already forwarded are not sent again",
+			"topic", p.Topic, "partition", p.Partition, "end", a.end, "previousEnd", known)
+		p.end, p.length = 0, 0
+		p.lane.touch(p)
+	}
+	u.resolvePlaced(p, a.end, a.end < known)
 	for i := range a.arrived {
 		u.m.recovered.Inc()
 		end := p.end // where the last one ends is known at times, of the others only that it is before

@@ -67,6 +67,7 @@ type batch struct {
 	again  bool  // under these numbers it may be there already, for this gateway or a copy of its disk may have sent it
 	unsure bool  // nobody could tell whether it had arrived: when it is taken as new, it may be there twice
 	told   bool  // that was counted
+	placed int64 // where it ends, if the response to its first sending was below the log's known length
 }
 
 type round struct {
