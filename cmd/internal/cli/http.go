@@ -80,33 +80,39 @@ func (d *HTTPClient) open(c *cobra.Command) error {
 
 // Call sends a request to the first node that can be reached, and decodes its response into out.
 func (d *HTTPClient) Call(c *cobra.Command, method, path string, in, out any) error {
+	_, err := d.CallFrom(c, 0, method, path, in, out)
+	return err
+}
+
+// CallFrom is Call with the addresses from index first on. It also returns the index of the one that responded.
+func (d *HTTPClient) CallFrom(c *cobra.Command, first int, method, path string, in, out any) (int, error) {
 	for _, addr := range d.Addrs {
 		if err := conf.CheckAddress("--http", addr); err != nil {
-			return Usage(c, err)
+			return 0, Usage(c, err)
 		}
 	}
 	if err := d.open(c); err != nil {
-		return err
+		return 0, err
 	}
 	var unreachable []error
-	for _, addr := range d.Addrs {
+	for i, addr := range d.Addrs[first:] {
 		err := d.callNode(addr, method, path, in, out)
 		if errors.Is(err, errUnauthenticated) && (d.Login.user != "" || d.Login.tokenFile != "") && d.header == "" {
 			header, failed := d.Login.authorization(c)
 			if failed != nil {
-				return failed
+				return 0, failed
 			}
 			d.header = header
 			err = d.callNode(addr, method, path, in, out)
 		}
 		var rejected RejectedError
 		if err == nil || errors.As(err, &rejected) {
-			return err
+			return first + i, err
 		}
 		unreachable = append(unreachable, fmt.Errorf("connect to %s: %w", addr, ShortNetworkError(err)))
 	}
 	err := errors.Join(unreachable...)
-	return hint.With(err,
+	return 0, hint.With(err,
 		cmp.Or(connectionHint(err), "check that a node is running there, or select another with --http or --profile"))
 }
 

@@ -23,17 +23,38 @@ func Command() *cobra.Command {
 		recoverCommand(), rescueCommand(), finalizeCommand())
 }
 
-// overview fails if the node is still starting. It then also returns what that node knows.
+// Overview returns the view of the first node that has finished starting, or else of the one that knows the most nodes.
+// A replacement that cannot join responds too, but knows nothing. The client's later calls go to the chosen node first.
+func Overview(c *cobra.Command, client *cli.HTTPClient) (*replica.Overview, error) {
+	best := new(replica.Overview)
+	chosen, err := client.CallFrom(c, 0, http.MethodGet, "/cluster", nil, best)
+	if err != nil {
+		return nil, err
+	}
+	for i := chosen; best.Starting != "" && i+1 < len(client.Addrs); {
+		var o replica.Overview
+		if i, err = client.CallFrom(c, i+1, http.MethodGet, "/cluster", nil, &o); err != nil {
+			break
+		}
+		if o.Starting == "" || len(o.Nodes) > len(best.Nodes) {
+			best, chosen = &o, i
+		}
+	}
+	client.Addrs = slices.Concat(client.Addrs[chosen:], client.Addrs[:chosen])
+	return best, nil
+}
+
+// overview fails if all nodes that respond are still starting. It then also returns what one of them knows.
 func overview(c *cobra.Command, client *cli.HTTPClient) (*replica.Overview, error) {
-	var o replica.Overview
-	if err := client.Call(c, http.MethodGet, "/cluster", nil, &o); err != nil {
+	o, err := Overview(c, client)
+	if err != nil {
 		return nil, fmt.Errorf("get the cluster status: %w", err)
 	}
 	if o.Starting != "" {
-		return &o, hint.With(fmt.Errorf("the node is still starting: %s", o.Starting),
+		return o, hint.With(fmt.Errorf("the node is still starting: %s", o.Starting),
 			"start the missing nodes, or select a running node with --http; `sluice doctor` shows further remedies")
 	}
-	return &o, nil
+	return o, nil
 }
 
 // nodeArg reads a node's id.

@@ -22,6 +22,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
+	clustercmd "sluice/cmd/internal/cli/cluster"
 	"sluice/cmd/internal/cli/gateways"
 	"sluice/cmd/internal/cli/setup"
 	"sluice/cmd/internal/coreconf"
@@ -53,12 +54,11 @@ func (o *options) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Cluster {
 			if len(o.nodes.Addrs) == 0 {
 				return nil, errNoHTTP
 			}
-			var overview replica.Overview
-			err := o.nodes.Call(c, http.MethodGet, "/cluster", nil, &overview)
+			overview, err := clustercmd.Overview(c, &o.nodes)
 			if errors.As(err, new(cli.RejectedError)) {
 				err = doctor.Refused(err)
 			}
-			return &overview, err
+			return overview, err
 		}),
 		Warnings: func() ([]string, error) {
 			var status struct{ Broker struct{ Warnings []string } }
