@@ -29,6 +29,9 @@ func Nodes(c *Cluster, m *Machine) Check {
 	}}
 }
 
+// responds reports whether a node contributed to the overview. The metadata can still list such a node as dead.
+func responds(n replica.NodeOverview) bool { return n.State == "live" || n.Level != 0 }
+
 func judgeNodes(o *replica.Overview, visits []visit) []Finding {
 	var out []Finding
 	if o.Starting != "" {
@@ -38,12 +41,15 @@ func judgeNodes(o *replica.Overview, visits []visit) []Finding {
 	led := false
 	for _, n := range o.Nodes {
 		led = led || n.Metadata == "leader"
-		switch n.State {
-		case "dead":
+		switch {
+		case n.State == "dead" && responds(n):
+			out = append(out, failure("Keep its data directory. It rejoins when it has caught up with the metadata, "+
+				"which needs a leader.", "node %d at %s is running, but has not rejoined the cluster", n.ID, n.Addr))
+		case n.State == "dead":
 			out = append(out, failure(fmt.Sprintf("Restart node %d; if its disk is lost, start it with an empty directory, "+
 				"--join and --replace.", n.ID), "node %d at %s is dead", n.ID, n.Addr).
 				with(starting(n.ID), replacing(o, n.ID)))
-		case "silent":
+		case n.State == "silent":
 			out = append(out, warning(fmt.Sprintf("Check the log of node %d and the network between the nodes.", n.ID),
 				"node %d at %s does not respond", n.ID, n.Addr))
 		}

@@ -51,7 +51,7 @@ func starting(nodes ...meta.NodeID) (r Remedy) {
 func replacing(o *replica.Overview, node meta.NodeID) Remedy {
 	var join []string
 	for _, n := range o.Nodes {
-		if n.State == "live" && n.ID != node {
+		if responds(n) && n.ID != node {
 			join = append(join, cmp.Or(n.Name, n.Addr))
 		}
 	}
