@@ -94,6 +94,11 @@ func rescue(o *RescueOptions, contactNodes func(identityJSON) ([]*contact, error
 		return r, fmt.Errorf("contact the other nodes: %w", err)
 	}
 	p := rescuePlan{o: o, contacts: contacts, Rescued: r}
+	for _, node := range o.Lost {
+		if !slices.ContainsFunc(f.Peers, func(a address) bool { return a.ID == node }) {
+			p.note("node %d in --lost is unknown to this node: check the id", node)
+		}
+	}
 	for _, s := range found {
 		p.consider(s)
 	}

@@ -186,3 +186,16 @@ func TestRescueRejectsUnidentifiedListeners(t *testing.T) {
 		}
 	})
 }
+
+func TestRescueNamesAnUnknownNode(t *testing.T) {
+	runDrill(t, 3, func(d *drill) {
+		d.topic("t", 1, 1, 2, 3)
+		for _, m := range d.all {
+			m.crash()
+		}
+		shards, notes := d.mustRescue(d.all[0], 2, 4)
+		if len(shards) != 0 || notes != "node 4 in --lost is unknown to this node: check the id" {
+			d.t.Errorf("rescued shards %v; notes: %q", shards, notes)
+		}
+	})
+}
