@@ -60,6 +60,11 @@ func (v *View) EachDevice(
 		if err != nil {
 			return p.notes, err
 		}
+		if !p.rezoned && p.hasForeignDay(layers[0]) {
+			p.planRezoned()
+			n = 0 // read this batch again
+			continue
+		}
 		for i, ids := range batch {
 			points = p.span.Append(points[:0], p.cellsOf(ids, layers))
 			if err := visit(first+i, points); err != nil {
@@ -113,6 +118,7 @@ type pointReader struct {
 	span           aggregate.Range
 	minutes, hours window
 	reach          int64 // of the last batch
+	rezoned        bool  // stored days are those of an earlier time zone
 	notes          PointNotes
 	cells          []aggregate.Cell
 }
@@ -127,7 +133,7 @@ func (p *pointReader) plan() {
 	}
 	all = all.widen(p.q.Calendar)
 	p.span = aggregate.Range{Calendar: p.q.Calendar, From: all.from, To: all.to, Now: now}
-	if step >= aggregate.Day && p.aligned(all, p.days) {
+	if step >= aggregate.Day && !p.rezoned && p.aligned(all, p.days) {
 		return
 	}
 	// In another time zone, a coarse cell may span two intervals. It is used only where finer ones have expired.

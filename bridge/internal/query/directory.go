@@ -149,8 +149,8 @@ func metricName(measure string) string {
 
 // spellings are for the Latin letters that Unicode does not divide into a letter and an accent.
 var spellings = strings.NewReplacer(
-	"ß", "ss", "æ", "ae", "Æ", "AE", "œ", "oe", "Œ", "OE", "ø", "o", "Ø", "O", "ł", "l", "Ł", "L", "đ", "d", "Đ", "D",
-	"ı", "i",
+	"ß", "ss", "æ", "ae", "Æ", "AE", "œ", "oe", "Œ", "OE", "ø", "o", "Ø", "O", "ł", "l", "Ł", "L",
+	"đ", "d", "Đ", "D", "ı", "i",
 )
 
 // asciiName returns a name that all clients accept. Letters lose their accents, other letters become their code points,

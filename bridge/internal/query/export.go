@@ -73,7 +73,8 @@ func parseExport(q url.Values, now time.Time) (e exportRequest, err error) {
 		return e, err
 	}
 	if e.from >= e.to {
-		return e, fmt.Errorf("to: the end (%s) is not included, so it must be after the start", cmp.Or(q.Get("to"), "now"))
+		return e, fmt.Errorf("to: the end (%s) is not included, so it must be after the start",
+			cmp.Or(q.Get("to"), "now"))
 	}
 	return e, nil
 }
