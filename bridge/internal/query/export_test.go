@@ -161,6 +161,6 @@ func TestManyLossesAreNamedByTheirExtent(t *testing.T) {
 	var view snapshot
 	view.warnOf("hours", notes)
 	view.warnOf("hours", notes)
-	equal(t, "notes", view.notes(), []string{"the history lacks 30 parts of the hours from 1970-01-01T00:00:00Z to " +
-		"1970-01-30T01:00:00Z (the first because a file is damaged)"})
+	equal(t, "notes", view.notes(), []string{"the history lacks several parts of the hours from " +
+		"1970-01-01T00:00:00Z to 1970-01-30T01:00:00Z (the first because a file is damaged)"})
 }

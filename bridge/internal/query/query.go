@@ -167,7 +167,7 @@ func (v *snapshot) notes() []string {
 			}
 		}
 		if len(parts) > listedMax {
-			notes = append(notes, fmt.Sprintf("the history lacks %d parts of the %s", len(parts), all))
+			notes = append(notes, "the history lacks several parts of the "+all.String())
 		}
 	}
 	return notes
