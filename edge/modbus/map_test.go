@@ -2,6 +2,7 @@ package modbus
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -84,6 +85,25 @@ func TestValues(t *testing.T) {
 			written, err := p.encode(v)
 			must(t, err)
 			equal(t, c.fields+" "+hex.EncodeToString(written), c.fields+" "+c.registers)
+		}
+	}
+}
+
+func TestSunSpecPointsThatAreNotImplemented(t *testing.T) {
+	for _, c := range []struct {
+		columns, registers string
+		want               error
+	}{
+		{"uint16", "ffff", errNoValue}, {"int16", "8000", errNoValue}, {"uint32", "ffffffff", errNoValue},
+		{"int32", "80000000", errNoValue}, {"uint64", "ffffffffffffffff", errNoValue},
+		{"uint16", "8000", nil}, {"int16", "ffff", nil}, {"uint32,0", "ffffffff", nil},
+	} {
+		m, err := parseMap([]byte("name,table,address,scale,type,noValue\nsf,holding,9,,sunssf\n"+
+			"p,holding,0,sf,"+c.columns), false, "")
+		must(t, err)
+		data, _ := hex.DecodeString(c.registers)
+		if _, err := m.points[1].decode(data, 0); !errors.Is(err, c.want) {
+			t.Errorf("%s %s: got %v, want %v", c.columns, c.registers, err, c.want)
 		}
 	}
 }

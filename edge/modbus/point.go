@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"sluice/core/payload"
+	"sluice/edge/internal/cell"
 )
 
 // table is one of a unit's four address spaces. Its value is the function code that reads it.
@@ -79,8 +79,8 @@ type point struct {
 	writable       bool
 	min, max       float64 // of written values
 
-	states     map[string]string // names by numeral
-	interval   time.Duration     // 0 until newUnit has applied the unit's
+	states     cell.States
+	interval   time.Duration // 0 until newUnit has applied the unit's
 	factorName string
 	factor     *point // the exponent that factorName refers to
 	pairEnd    int    // the end of its exponent, or of that exponent's last point
@@ -102,7 +102,7 @@ var (
 func (p *point) decode(data []byte, first int) (payload.Value, error) {
 	at := p.address - first
 	if p.table.bits() {
-		return p.named(payload.Bool(data[at/8]>>(at%8)&1 == 1)), nil
+		return p.states.Name(payload.Bool(data[at/8]>>(at%8)&1 == 1)), nil
 	}
 	data = p.order.apply(data[2*at : 2*(at+p.count)])
 	if p.kind == text {
@@ -133,15 +133,7 @@ func (p *point) decode(data []byte, first int) (payload.Value, error) {
 	if !(math.Abs(f) <= payload.NumberMax) {
 		return payload.Value{}, errNotFinite
 	}
-	return p.named(v), nil
-}
-
-// named returns the state that v stands for. A number without a name is text too, so that a series has one type.
-func (p *point) named(v payload.Value) payload.Value {
-	if p.states == nil {
-		return v
-	}
-	return payload.String(cmp.Or(p.states[v.Numeral()], v.Numeral()))
+	return p.states.Name(v), nil
 }
 
 // exponentMax is SunSpec's limit of a scale factor.
@@ -215,11 +207,13 @@ func (p *point) rawOf(v payload.Value, width int) (uint64, bool) {
 
 // encode returns the register contents that make the point read as v. For a coil, that is one register of 0 or 1.
 func (p *point) encode(v payload.Value) ([]byte, error) {
-	v, err := p.unnamed(v)
+	v, err := p.states.Number(v)
 	f, _ := v.Float()
 	switch {
 	case err != nil:
 		return nil, err
+	case v.Kind() == payload.Text:
+		return nil, fmt.Errorf("%q is not a number or boolean", payload.Abbreviate(v.String()))
 	case p.kind == boolean && f != 0 && f != 1:
 		return nil, fmt.Errorf("%v is not true or false", v)
 	case p.kind != boolean && v.Kind() == payload.Boolean:
@@ -244,23 +238,6 @@ func (p *point) encode(v payload.Value) ([]byte, error) {
 			v, p.scale)
 	}
 	return p.registers(raw), nil
-}
-
-// unnamed returns the number of a state. A point with states accepts no other number.
-func (p *point) unnamed(v payload.Value) (payload.Value, error) {
-	for _, numeral := range slices.Sorted(maps.Keys(p.states)) {
-		if v == payload.String(p.states[numeral]) || v.Numeral() == numeral {
-			n, _ := payload.ParseNumber(numeral)
-			return n, nil
-		}
-	}
-	switch shown := payload.Abbreviate(v.String()); {
-	case p.states != nil:
-		return v, fmt.Errorf("%q is not one of the states %q", shown, slices.Sorted(maps.Values(p.states)))
-	case v.Kind() == payload.Text:
-		return v, fmt.Errorf("%q is not a number or boolean", shown)
-	}
-	return v, nil
 }
 
 // registers returns the contents of the point's registers, with raw in its bits and 0 in the others.

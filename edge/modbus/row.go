@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"sluice/core/payload"
+	"sluice/edge/internal/cell"
 )
 
 var tables = map[string]table{
@@ -56,32 +56,20 @@ func (r *parser) forbid(reason string, fields ...string) {
 	}
 }
 
-// grouped matches numbers such as 1,000, which may be a thousand or one.
-var grouped = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$`)
-
-// value returns a decimal or hexadecimal number. Leading zeros do not mean octal.
-func (r *parser) value(field string) payload.Value {
-	cell := strings.ReplaceAll(r.cells[field], "\u2212", "-")
-	if digits, ok := strings.CutPrefix(strings.ToLower(cell), "0x"); ok {
-		if n, err := strconv.ParseUint(digits, 16, 64); err == nil {
-			return payload.Uint(n)
-		}
-	} else if grouped.MatchString(cell) && (r.semicolons || strings.Contains(cell, ",")) {
-		r.fail(field, "ambiguous number: if the separator marks thousands, remove it (1234); "+
-			"if it marks decimals, append a 0 (1.2340)")
-	} else if n, err := strconv.ParseInt(cell, 10, 64); err == nil {
-		return payload.Int(n)
-	} else if n, err := strconv.ParseUint(cell, 10, 64); err == nil {
-		return payload.Uint(n)
-	} else if f, err := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64); err == nil &&
-		math.Abs(f) <= payload.NumberMax {
-		return payload.Float(f)
+// check keeps the error of a field, if there is one.
+func (r *parser) check(field string, err error) {
+	if err != nil {
+		r.fail(field, "%v", err)
 	}
-	if field == "scale" {
+}
+
+func (r *parser) value(field string) payload.Value {
+	v, err := cell.Number(r.cells[field], r.semicolons)
+	if field == "scale" && errors.Is(err, cell.ErrNotNumber) {
 		r.fail(field, "must be a number, or the name of a point of type sunssf")
 	}
-	r.fail(field, "must be a number")
-	return payload.Int(0)
+	r.check(field, err)
+	return v
 }
 
 func (r *parser) number(field string, otherwise float64) float64 {
@@ -103,14 +91,9 @@ func (r *parser) integer(field string, low, high int) int {
 }
 
 func (r *parser) flag(field string) bool {
-	switch strings.ToLower(r.cells[field]) {
-	case "true", "yes", "1", "x", "vrai", "oui":
-		return true
-	case "", "false", "no", "0", "faux", "non":
-	default:
-		r.fail(field, "must be true or false")
-	}
-	return false
+	set, err := cell.Flag(r.cells[field])
+	r.check(field, err)
+	return set
 }
 
 // point validates the row.
@@ -180,6 +163,7 @@ func (r *parser) readConversion(p *point) {
 	if name := r.cells["scale"]; r.factors[name] {
 		p.factorName = payload.CleanText(name)
 		r.forbid("does not apply with a scale factor", "offset")
+		p.noValue = notImplemented(p)
 	} else {
 		p.scale = r.number("scale", 1)
 	}
@@ -203,6 +187,17 @@ func (r *parser) readConversion(p *point) {
 	}
 }
 
+// notImplemented returns the value by which a SunSpec device marks a point that it lacks, or nil if there is none.
+func notImplemented(p *point) *uint64 {
+	switch {
+	case p.bits == 0 && p.kind == signed:
+		return new(uint64(1) << (p.width() - 1))
+	case p.bits == 0 && p.kind == unsigned:
+		return new(uint64(1)<<p.width() - 1)
+	}
+	return nil
+}
+
 // readStates reads a list such as 0=stopped;1=running.
 func (r *parser) readStates(p *point) {
 	if !r.has("states") {
@@ -211,17 +206,9 @@ func (r *parser) readStates(p *point) {
 	if p.kind == float || p.kind == text || p.scaled() || p.factorName != "" {
 		r.fail("states", "applies only to integers and booleans without a scale or offset")
 	}
-	p.states = map[string]string{}
-	for pair := range strings.SplitSeq(strings.TrimSuffix(r.cells["states"], ";"), ";") {
-		number, name, _ := strings.Cut(pair, "=")
-		one := parser{row: row{cells: map[string]string{"": strings.TrimSpace(number)}}}
-		n, name := one.value(""), payload.CleanText(strings.TrimSpace(name))
-		if one.err != nil || n.Kind() != payload.Integer || p.states[n.Numeral()] != "" ||
-			name == "" || len(name) > payload.LabelBytesMax || strings.Contains(name, "=") {
-			r.fail("states", "must name each number once, as in 0=stopped;1=running")
-		}
-		p.states[n.Numeral()] = name
-	}
+	var err error
+	p.states, err = cell.ParseStates(r.cells["states"])
+	r.check("states", err)
 }
 
 func (r *parser) readInterval(p *point) {

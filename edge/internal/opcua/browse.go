@@ -16,6 +16,7 @@ import (
 
 	"sluice/core/payload"
 	"sluice/core/wait"
+	"sluice/edge/internal/cell"
 )
 
 const (
@@ -216,7 +217,11 @@ func (b *browser) describe(ctx context.Context, variables []*found) error {
 			return nil
 		})
 	for i := 0; err == nil && i < len(rows); i++ {
-		if r := &rows[i]; r.states == "" && r.kind == "Int32" && r.dataType != nil && r.dataType.String() != "i=6" {
+		r := &rows[i]
+		switch builtIn := builtInType(r.dataType); { // kind is empty while the value is bad
+		case builtIn != ua.TypeIDNull:
+			r.kind = cmp.Or(r.kind, typeName(builtIn))
+		case r.states == "" && r.dataType != nil && (r.kind == "Int32" || r.kind == ""):
 			r.states, err = b.enumeration(ctx, r.dataType)
 		}
 	}
@@ -271,6 +276,10 @@ func (r *row) setProperty(value any) {
 		for i, name := range v {
 			state(int64(i), name)
 		}
+	case *ua.EnumDefinition:
+		for _, field := range v.Fields {
+			state(field.Value, &ua.LocalizedText{Text: cmp.Or(field.DisplayName.Text, field.Name)})
+		}
 	case []*ua.ExtensionObject:
 		for _, object := range v {
 			if e, ok := object.Value.(*ua.EnumValueType); ok {
@@ -278,7 +287,7 @@ func (r *row) setProperty(value any) {
 			}
 		}
 	}
-	if _, err := parseStates(strings.Join(states, ";")); err == nil {
+	if _, err := cell.ParseStates(strings.Join(states, ";")); err == nil {
 		r.states = strings.Join(states, ";")
 	}
 }
@@ -290,8 +299,12 @@ func (b *browser) enumeration(ctx context.Context, dataType *ua.NodeID) (string,
 	}
 	r := row{found: &found{id: dataType}}
 	err := b.children(ctx, []*found{r.found}, func(*found, *ua.ReferenceDescription) {})
-	if node := cmp.Or(r.properties["EnumValues"], r.properties["EnumStrings"]); err == nil && node != nil {
-		err = b.read(ctx, 1, func(int) *ua.ReadValueID { return valueOf(node) },
+	source := attributeOf(dataType, ua.AttributeIDDataTypeDefinition) // newer servers may have only this
+	if node := cmp.Or(r.properties["EnumValues"], r.properties["EnumStrings"]); node != nil {
+		source = valueOf(node)
+	}
+	if err == nil {
+		err = b.read(ctx, 1, func(int) *ua.ReadValueID { return source },
 			func(_ int, v *ua.DataValue, _ time.Time) error {
 				r.setProperty(v.Value.Value())
 				return nil

@@ -65,6 +65,9 @@ type device struct {
 	list     atomic.Pointer[pointList]
 	session  atomic.Pointer[session] // nil while offline
 
+	attempted  chan struct{} // closed when the first attempt to connect has ended
+	endAttempt func()
+
 	mu       sync.Mutex // held from queueing a note until it is applied
 	memory   memory     // the collecting goroutine changes it, and reads it without the lock
 	status   Status
@@ -112,6 +115,8 @@ func Open(servers []Server, o Options) (*Client, error) {
 	for i, s := range servers {
 		d := &device{config: s.withDefaults(), o: o, status: Status{Name: s.Name, URL: s.URL}}
 		d.o.Logger, d.memory.marks, d.problems = o.Logger.With("device", s.Name), map[uint64]mark{}, map[string]string{}
+		d.attempted = make(chan struct{})
+		d.endAttempt = sync.OnceFunc(func() { close(d.attempted) })
 		var err error
 		if d.identity, err = d.config.identity(o.FS, o.DataDir); err != nil {
 			return nil, fmt.Errorf("opcua[%d]: %w", i, err)
@@ -148,6 +153,7 @@ func (d *device) run(ctx context.Context) {
 	for delay := wait.Backoff(0); ; {
 		began := time.Now()
 		err := d.collect(ctx)
+		d.endAttempt()
 		if ctx.Err() != nil {
 			return
 		}
@@ -173,6 +179,7 @@ func (d *device) collect(ctx context.Context) error {
 	}
 	d.session.Store(s)
 	defer d.session.Store(nil)
+	d.endAttempt()
 	for err == nil { // once for each version of the point list
 		if c.load(); d.config.Poll {
 			err = c.poll(ctx)

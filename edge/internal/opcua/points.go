@@ -2,6 +2,7 @@ package opcua
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"github.com/gopcua/opcua/ua"
 
 	"sluice/core/payload"
+	"sluice/core/payload/devicelist"
+	"sluice/edge/internal/cell"
 )
 
 const (
@@ -33,7 +36,7 @@ var columns = []string{"name", "node", "type", "access", "unit", "states", "writ
 // point is a row of a point list.
 type point struct {
 	name, node, unit string
-	states           map[int64]string
+	states           cell.States
 	writable         bool
 	min, max         payload.Value // of kind None if not set
 }
@@ -66,14 +69,14 @@ func loadPoints(file string) (*pointList, error) {
 	return &pointList{points, hashText(hashSeed, string(data))}, nil
 }
 
-// parsePoints also accepts what spreadsheets export: a byte order mark, and semicolons between the fields.
+// parsePoints also accepts the encodings and separators that spreadsheets use.
 func parsePoints(data []byte) (points []point, err error) {
-	data = bytes.TrimPrefix(data, []byte("\uFEFF"))
-	r := csv.NewReader(bytes.NewReader(data))
-	r.Comment, r.FieldsPerRecord = '#', -1
-	if i := bytes.IndexAny(data, ",;"); i >= 0 && data[0] != '#' {
-		r.Comma = rune(data[i])
+	if bytes.HasPrefix(data, []byte("PK\x03\x04")) {
+		return nil, errors.New("the file is a spreadsheet: save it as CSV")
 	}
+	text := devicelist.DecodeText(data)
+	r := csv.NewReader(strings.NewReader(text))
+	r.Comment, r.FieldsPerRecord, r.Comma = '#', -1, separatorOf(text)
 	header, err := readHeader(r)
 	if err != nil {
 		return nil, err
@@ -92,7 +95,7 @@ func parsePoints(data []byte) (points []point, err error) {
 		case len(points) == pointsMax:
 			return nil, fmt.Errorf("the list has more than %d points: split it between several entries", pointsMax)
 		}
-		p, err := parsePoint(header, row)
+		p, err := parsePoint(header, row, r.Comma == ';')
 		if err == nil && names[p.name] {
 			err = fmt.Errorf("name: %q is used twice", p.name)
 		}
@@ -104,6 +107,16 @@ func parsePoints(data []byte) (points []point, err error) {
 	}
 }
 
+// separatorOf returns the first separator outside comments, which is that of the header.
+func separatorOf(text string) rune {
+	for line := range strings.Lines(text) {
+		if i := strings.IndexAny(line, ",;\t"); i >= 0 && line[0] != '#' {
+			return rune(line[i])
+		}
+	}
+	return ','
+}
+
 // readHeader rejects unknown columns, because a misspelt max would remove the bound of a write.
 func readHeader(r *csv.Reader) ([]string, error) {
 	header, err := r.Read()
@@ -112,8 +125,11 @@ func readHeader(r *csv.Reader) ([]string, error) {
 	}
 	for i, name := range header {
 		header[i] = strings.ToLower(strings.TrimSpace(name))
+		if header[i] == "" || header[i] == "description" {
+			continue
+		}
 		if !slices.Contains(columns, header[i]) || slices.Contains(header[:i], header[i]) {
-			return nil, fmt.Errorf("column %q is unknown or repeated: the columns are %s",
+			return nil, fmt.Errorf("column %q is unknown or repeated: the columns are %s and description",
 				payload.Abbreviate(name), strings.Join(columns, ", "))
 		}
 	}
@@ -123,15 +139,15 @@ func readHeader(r *csv.Reader) ([]string, error) {
 	return header, nil
 }
 
-func parsePoint(header, row []string) (p point, err error) {
+func parsePoint(header, row []string, semicolons bool) (p point, err error) {
 	if len(row) > len(header) {
 		return p, fmt.Errorf("%d fields for %d columns: quote a field that contains the separator",
 			len(row), len(header))
 	}
 	for i, text := range row {
 		if text = strings.TrimSpace(text); text != "" {
-			if err := p.set(header[i], text); err != nil {
-				return p, fmt.Errorf("%s: %q: %w", header[i], payload.Abbreviate(text), err)
+			if err := p.set(header[i], text, semicolons); err != nil {
+				return p, fmt.Errorf("%s: %q: %w", cmp.Or(header[i], "column"), payload.Abbreviate(text), err)
 			}
 		}
 	}
@@ -144,8 +160,10 @@ func parsePoint(header, row []string) (p point, err error) {
 	return p, nil
 }
 
-func (p *point) set(column, text string) (err error) {
+func (p *point) set(column, text string, semicolons bool) (err error) {
 	switch column {
+	case "":
+		err = errors.New("its column needs a title")
 	case "name":
 		p.name, err = text, checkText(text, pointNameBytesMax)
 	case "unit":
@@ -154,16 +172,13 @@ func (p *point) set(column, text string) (err error) {
 		p.node = text
 		_, err = resolve(text, nil)
 	case "states":
-		p.states, err = parseStates(text)
+		p.states, err = cell.ParseStates(text)
 	case "writable":
-		text = strings.ToLower(text)
-		if p.writable = text == "true" || text == "yes"; !p.writable && text != "false" && text != "no" {
-			err = errors.New("must be true or false")
-		}
+		p.writable, err = cell.Flag(text)
 	case "min":
-		p.min, err = parseBound(text)
+		p.min, err = cell.Number(text, semicolons)
 	case "max":
-		p.max, err = parseBound(text)
+		p.max, err = cell.Number(text, semicolons)
 	}
 	return err
 }
@@ -173,28 +188,6 @@ func checkText(text string, bytesMax int) error {
 		return fmt.Errorf("must be at most %d bytes of UTF-8 text", bytesMax)
 	}
 	return nil
-}
-
-func parseBound(text string) (payload.Value, error) {
-	v, ok := payload.ParseNumber(text)
-	if f, _ := v.Float(); !ok || math.IsNaN(f) || math.IsInf(f, 0) {
-		return v, errors.New("must be a number such as 21.5")
-	}
-	return v, nil
-}
-
-func parseStates(text string) (map[int64]string, error) {
-	states := map[int64]string{}
-	for pair := range strings.SplitSeq(text, ";") {
-		number, name, _ := strings.Cut(pair, "=")
-		n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-		if name = strings.TrimSpace(name); err != nil || name == "" || states[n] != "" ||
-			checkText(name, payload.TextBytesMax) != nil {
-			return nil, errors.New("must name each number once, as in 0=stopped;1=running")
-		}
-		states[n] = name
-	}
-	return states, nil
 }
 
 var errNodeID = errors.New("must be a node id such as ns=2;s=Speed, ns=2;i=1001 or nsu=urn:vendor;s=Speed")
@@ -219,7 +212,7 @@ func resolve(text string, namespaces []string) (*ua.NodeID, error) {
 	if len(identifier) < 3 || identifier[1] != '=' || !strings.Contains("isgb", identifier[:1]) {
 		return nil, errNodeID
 	}
-	node, err := ua.ParseNodeID(namespace + ";" + identifier)
+	node, err := ua.ParseNodeID(namespace + ";" + replaceEnd(identifier, "%20", " ", "%2520", "%20"))
 	if err != nil {
 		return nil, errNodeID
 	}
@@ -228,10 +221,21 @@ func resolve(text string, namespaces []string) (*ua.NodeID, error) {
 
 // nodeText names a node's namespace by its URI, because the index can change when the server restarts.
 func nodeText(node *ua.NodeID, namespaces []string) string {
-	text, i := node.String(), int(node.Namespace())
+	text, i := replaceEnd(node.String(), " ", "%20", "%20", "%2520"), int(node.Namespace())
 	if i == 0 || i >= len(namespaces) {
 		return text
 	}
 	_, identifier, _ := strings.Cut(text, ";")
 	return "nsu=" + strings.NewReplacer("%", "%25", ";", "%3B").Replace(namespaces[i]) + ";" + identifier
+}
+
+// replaceEnd applies the first pair of an old and a new suffix that matches. Cells are trimmed, so the space at the end
+// of a node id is written as %20.
+func replaceEnd(text string, pairs ...string) string {
+	for pair := range slices.Chunk(pairs, 2) {
+		if rest, ok := strings.CutSuffix(text, pair[0]); ok {
+			return rest + pair[1]
+		}
+	}
+	return text
 }

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf16"
 
 	"github.com/gopcua/opcua/ua"
+
+	"sluice/edge/internal/cell"
 )
 
 func TestPointListFromASpreadsheet(t *testing.T) {
@@ -15,6 +18,32 @@ func TestPointListFromASpreadsheet(t *testing.T) {
 		"\uFEFFName;Node;Unit\r\nspeed;\"ns=3;s=\"\"DB1\"\".speed\";rpm\r\n;;\r\n# off;i=1\r\nstate;i=2259\r\n"))
 	must(t, err)
 	equal(t, fmt.Sprint(points[0].node, " ", points[0].unit, " ", points[1].name), `ns=3;s="DB1".speed rpm state`)
+}
+
+func TestPointListInOtherLocalesAndEncodings(t *testing.T) {
+	utf16File := []byte{0xFF, 0xFE}
+	for _, c := range utf16.Encode([]rune("name\tnode\tunit\twritable\tmin\r\nSüd\tns=2;i=1\tm³/h\tTRUE\t0.5\r\n")) {
+		utf16File = append(utf16File, byte(c), byte(c>>8))
+	}
+	for _, list := range []string{
+		string(utf16File),
+		"name;node;unit;writable;min;;\r\nS\xfcd;\"ns=2;i=1\";m\xb3/h;WAHR;0,5;;\r\n",
+		"# pumps, valves\nname;node;unit;writable;min;Description\nSüd;\"ns=2;i=1\";m³/h;x;0,5;the inlet",
+	} {
+		points, err := parsePoints([]byte(list))
+		must(t, err)
+		p := points[0]
+		equal(t, fmt.Sprintln(p.name, p.node, p.unit, p.writable, p.min), "Süd ns=2;i=1 m³/h true 0.5\n")
+	}
+}
+
+func TestStatesFromTheDefinitionOfADataType(t *testing.T) {
+	var r row
+	r.setProperty(&ua.ExtensionObject{Value: &ua.EnumDefinition{Fields: []*ua.EnumField{
+		{Value: 0, Name: "Off", DisplayName: &ua.LocalizedText{}},
+		{Value: 4, Name: "Hand", DisplayName: ua.NewLocalizedText("Hand; local")},
+	}}})
+	equal(t, r.states, "0=Off;4=Hand, local")
 }
 
 func TestInvalidPointLists(t *testing.T) {
@@ -29,6 +58,9 @@ func TestInvalidPointLists(t *testing.T) {
 		"name,node\na,i=1,5":                 "3 fields for 2 columns",
 		"name,node,writable\na,i=1,rw":       `writable: "rw": must be true or false`,
 		"name,node,min,max\na,i=1,2,1":       "min: 2 is greater than max",
+		"name;node;max\na;i=1;1.500":         "ambiguous number",
+		"name,node,\na,i=1,5":                "its column needs a title",
+		"PK\x03\x04":                         "save it as CSV",
 		"name,node,max\na,i=1,NaN":           "must be a number",
 		"name,node,states\na,i=1,0=on;0=off": "must name each number once",
 	} {
@@ -40,9 +72,11 @@ func TestInvalidPointLists(t *testing.T) {
 
 func TestNodeIdsSurviveAnotherNamespaceOrder(t *testing.T) {
 	for _, uri := range []string{"http://vendor/UA/", "urn:a;b%20c"} {
-		for _, identifier := range []string{"i=70000", "s=a;b", "b=AQI=", "g=72962B91-FA75-4AE6-8D28-B404DC7DAF63"} {
+		for _, identifier := range []string{
+			"i=70000", "s=a;b", "s=a  ", "s=a%20", "b=AQI=", "g=72962B91-FA75-4AE6-8D28-B404DC7DAF63",
+		} {
 			text := nodeText(ua.MustParseNodeID("ns=1;"+identifier), []string{"", uri})
-			node, err := resolve(text, []string{"", "", uri})
+			node, err := resolve(strings.TrimSpace(text), []string{"", "", uri})
 			must(t, err)
 			equal(t, node.String(), "ns=2;"+identifier)
 		}
@@ -60,11 +94,11 @@ func TestBrowsedNamesAreValidAndUnique(t *testing.T) {
 }
 
 func TestValuesAndQualities(t *testing.T) {
-	states := map[int64]string{1: "tripped"}
+	states := cell.States{"1": "tripped"}
 	for _, c := range []struct {
 		value  any
 		status ua.StatusCode
-		states map[int64]string
+		states cell.States
 		want   string
 	}{
 		{value: float32(21.3), want: "p number 21.3"},

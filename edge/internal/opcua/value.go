@@ -58,16 +58,7 @@ func (p *point) reading(r payload.Reading, v any) payload.Reading {
 	if reason := r.Check(); reason != "" {
 		return fault(r, reason)
 	}
-	if p.states == nil {
-		return r
-	}
-	if f, numeric := r.Value.Float(); numeric { // a number without a name stays text, as the rest of its series
-		name := p.states[int64(f)]
-		if name == "" || f != math.Trunc(f) {
-			name = r.Value.Numeral()
-		}
-		r.Value = payload.String(name)
-	}
+	r.Value = p.states.Name(r.Value)
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/big"
 	"reflect"
 	"slices"
@@ -34,10 +35,18 @@ func (d *device) command(ctx context.Context, c devicemsg.Command) ([]byte, erro
 // withState wraps the error that selects a command's state, and keeps its text out of the reason.
 func withState(reason, state error) error { return fmt.Errorf("%w%.0w", reason, state) }
 
+var errNotSent = withState(errors.New("the command was not sent: it expired, or the gateway stopped"),
+	command.ErrRefused)
+
 func (d *device) write(ctx context.Context, body []byte) error {
 	p, v, err := d.checkWrite(body)
 	if err != nil {
 		return withState(err, command.ErrRefused)
+	}
+	select { // commands that waited while the gateway was down arrive before it has connected
+	case <-d.attempted:
+	case <-ctx.Done():
+		return errNotSent
 	}
 	s := d.session.Load()
 	if s == nil {
@@ -45,7 +54,7 @@ func (d *device) write(ctx context.Context, body []byte) error {
 	}
 	kind, err := s.typeOf(ctx, p)
 	if ctx.Err() != nil {
-		return withState(errors.New("the command was not sent: it expired, or the gateway stopped"), command.ErrRefused)
+		return errNotSent
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was written: read the type of point %q: %w", p.name, err)
@@ -104,17 +113,9 @@ func (d *device) checkWrite(body []byte) (p *point, v payload.Value, err error) 
 
 // allow checks the bounds, and replaces a state by its number.
 func (p *point) allow(v payload.Value) (payload.Value, error) {
-	if p.states != nil {
-		var numbers []int64
-		for n, name := range p.states {
-			if v == payload.String(name) || v == payload.Int(n) {
-				numbers = append(numbers, n)
-			}
-		}
-		if len(numbers) != 1 {
-			return v, fmt.Errorf("%q must be exactly one of its states", payload.Abbreviate(v.String()))
-		}
-		v = payload.Int(numbers[0])
+	v, err := p.states.Number(v)
+	if err != nil {
+		return v, err
 	}
 	hasMin, hasMax := p.min.Kind() != payload.None, p.max.Kind() != payload.None
 	switch {
@@ -147,8 +148,9 @@ func parseWrite(body []byte) (name string, v payload.Value, ok bool) {
 	case string:
 		return name, payload.String(value), true
 	case json.Number:
-		v, err = parseBound(string(value))
-		return name, v, err == nil
+		v, ok = payload.ParseNumber(string(value))
+		f, _ := v.Float()
+		return name, v, ok && !math.IsInf(f, 0)
 	}
 	return name, v, false
 }
@@ -164,15 +166,23 @@ func (c *session) typeOf(ctx context.Context, p *point) (ua.TypeID, error) {
 		return 0, err
 	}
 	declared, current := r.Results[0], r.Results[1].Value
-	switch node, ok := declared.Value.Value().(*ua.NodeID); {
+	switch node, _ := declared.Value.Value().(*ua.NodeID); {
 	case isBad(declared.Status):
 		return 0, status(declared.Status)
 	case current.Has(ua.VariantArrayValues):
 		return ua.TypeIDNull, nil
-	case ok && node.Namespace() == 0 && node.IntID() > 0 && node.IntID() <= uint32(ua.TypeIDString):
-		return ua.TypeID(node.IntID()), nil
+	case builtInType(node) != ua.TypeIDNull:
+		return builtInType(node), nil
 	}
 	return current.Type(), nil
+}
+
+// builtInType returns TypeIDNull unless a data type is exactly Boolean, String or one of the types of numbers.
+func builtInType(dataType *ua.NodeID) ua.TypeID {
+	if dataType == nil || dataType.Namespace() != 0 || dataType.IntID() > uint32(ua.TypeIDString) {
+		return ua.TypeIDNull
+	}
+	return ua.TypeID(dataType.IntID())
 }
 
 // convert returns v in exactly the given type, as servers require. It never rounds to an integer or wraps around.

@@ -75,6 +75,21 @@ gone,ns=1;s=gone,true`)
 	}
 }
 
+func TestWriteWaitsForTheFirstConnection(t *testing.T) {
+	r := newRig(t, "name,node,writable\na,ns=1;s=a,true")
+	r.config.Writes = true
+	r.start()
+	equal(t, []any{r.send(`{"a":1}`), r.server.Get("a")}, []any{"succeeded", int32(1)})
+}
+
+func TestWriteFailsIfTheFirstConnectionDoes(t *testing.T) {
+	r := newRig(t, "name,node,writable\na,ns=1;s=a,true")
+	r.config.Writes = true
+	r.server.SetFaults(opcuatest.Faults{Intercept: func(ua.Request, ua.Response) ua.Response { return nil }})
+	r.start()
+	equal(t, r.send(`{"a":1}`), "failed: nothing was written: the gateway is not connected to the OPC UA server")
+}
+
 func TestWritesAreOffByDefault(t *testing.T) {
 	r := newRig(t, "name,node,writable\na,ns=1;s=a,true")
 	r.running()
