@@ -184,7 +184,7 @@ func (t *opcuaTarget) browse(root, save string, o output) error {
 		return fmt.Errorf("found no readable variables: check --root and the user's permissions; omitted: %q",
 			slices.Concat(listing.Unreadable, listing.Unsupported[:min(listedMax, len(listing.Unsupported))]))
 	}
-	settings, err := t.settingsText()
+	settings, err := t.settingsText(save != "" || t.settings.configFile() == "")
 	if err == nil {
 		err = os.WriteFile(t.server.Points, listing.CSV, 0o644)
 	}
@@ -214,12 +214,16 @@ func (t *opcuaTarget) browse(root, save string, o output) error {
 	return err
 }
 
-// settingsText has absolute paths, and the data directory with the certificate that the server has accepted.
-func (t *opcuaTarget) settingsText() ([]byte, error) {
+// settingsText has absolute paths. For a new gateway, it also has the data directory with the certificate that the
+// server has accepted; an existing file would have that key twice.
+func (t *opcuaTarget) settingsText(newGateway bool) ([]byte, error) {
 	file := struct {
-		DataDir string             `yaml:"dataDir"`
+		DataDir string             `yaml:"dataDir,omitempty"`
 		OPCUA   []edge.OPCUAServer `yaml:"opcua"`
 	}{t.dataDir, []edge.OPCUAServer{t.server}}
+	if !newGateway {
+		file.DataDir = ""
+	}
 	s := &file.OPCUA[0]
 	for _, path := range []*string{&file.DataDir, &s.Points, &s.Trust, &s.PasswordFile, &s.Cert, &s.Key} {
 		if *path == "" || strings.HasPrefix(strings.ToLower(*path), "sha256:") {

@@ -44,6 +44,15 @@ func TestOPCUACommandsRejectMistakes(t *testing.T) {
 	}
 }
 
+func TestSettingsCanBeAppendedToAnExistingFile(t *testing.T) {
+	target := opcuaTarget{dataDir: "/var/lib/sluice-edge"}
+	for newGateway, first := range map[bool]string{true: "dataDir: /var/lib/sluice-edge\n", false: "opcua:\n"} {
+		if text, err := target.settingsText(newGateway); err != nil || !strings.HasPrefix(string(text), first) {
+			t.Errorf("got %q, %v; want it to begin with %q", text, err, first)
+		}
+	}
+}
+
 func TestTrustNeedsAnExplicitYes(t *testing.T) {
 	for answer, want := range map[string]bool{"y\n": true, "Yes\n": true, "\n": false, "no\n": false, "": false} {
 		var c cobra.Command
