@@ -3,6 +3,7 @@ package follow
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"sync"
@@ -34,6 +35,14 @@ type followed struct {
 	load   func() error
 	watch  filewatch.Watch
 	failed time.Time
+}
+
+// files names the paths for the log. Any of them may be the one that changed.
+func (one *followed) files() string {
+	if len(one.paths) == 1 {
+		return one.paths[0]
+	}
+	return fmt.Sprintf("one of %d, such as %s", len(one.paths), one.paths[0])
 }
 
 // Add follows what lies in the files at paths. The name is that of its setting. Changes count from now on, so load it for the first time afterwards.
@@ -82,7 +91,7 @@ func (f *Files) read(one *followed, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if one.failed = (time.Time{}); err == nil {
-		f.Logger.Info("reloaded", "what", one.name, "file", one.paths[0])
+		f.Logger.Info("reloaded", "what", one.name, "file", one.files())
 		delete(f.mu.wrong, one.name)
 		return
 	}
@@ -93,7 +102,7 @@ func (f *Files) read(one *followed, now time.Time) {
 		}
 		f.mu.wrong[one.name] = why
 		f.Logger.Error("cannot reload a changed file; keeping the previous version", "what", one.name, "file",
-			one.paths[0], "error", why)
+			one.files(), "error", why)
 	}
 }
 
