@@ -69,7 +69,8 @@ func (t *targets) address(n *NewCommand) (err error) {
 
 func errNotReported(device string) error {
 	return hint.With(NotFoundError(fmt.Sprintf("no gateway has reported the device %q", device)),
-		"list the devices with `sluice presence`; if the device has not connected yet, specify its gateway (--gateway)")
+		"list the devices with `sluice presence`; a gateway reports them only with commands.enabled: true; "+
+			"if the device has not connected yet, specify its gateway (--gateway)")
 }
 
 // fixedGateway returns the gateway of a name in presence, or "" if it roams. If the name belongs to a polled unit, or
@@ -94,7 +95,8 @@ func (t *targets) fixedGateway(name string) (string, error) {
 		return "", nil
 	case len(all) > 1:
 		return "", ConflictError(fmt.Sprintf("the gateways %s each have a device named %q: name one of them, "+
-			"or retire the devices that no longer exist", strings.Join(all, ", "), name))
+			"or retire the devices that no longer exist; if a gateway was renamed, join them with "+
+			"`sluice device merge NAME@NEW NAME@OLD`", strings.Join(all, ", "), name))
 	default:
 		return all[0], nil
 	}
