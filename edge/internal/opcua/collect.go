@@ -45,6 +45,8 @@ type collector struct {
 	tracks []track // one for each point
 	// interrupted is why the server was not asked for values for a while, until that is accounted for.
 	interrupted string
+	// backlog counts each monitored item's values from an interruption until the server has no more. Else it is nil.
+	backlog map[uint32]uint32
 
 	at       position // runs ahead of the memory's
 	readings []payload.Reading

@@ -138,7 +138,7 @@ func (c *collector) subscribe(ctx context.Context) error {
 		_ = c.delete(ctx, next.Subscription) // or else publish does, when it gets a message of it
 		return err
 	}
-	c.interrupted = ""
+	c.interrupted, c.backlog = "", nil
 	c.update(func(s *Status) { s.Subscriptions++ })
 	if c.at.sequence, c.at.partial = 0, 0; c.at.complete == 0 {
 		c.at.complete = began
@@ -297,6 +297,7 @@ func (c *collector) receive(ctx context.Context, r *ua.PublishResponse) error {
 			return err
 		}
 	}
+	c.watchBacklog()
 	c.interrupted = ""
 	if len(m.NotificationData) > 0 && m.SequenceNumber != successor(c.at.sequence) {
 		return nil // it has been republished
@@ -336,15 +337,14 @@ func (c *collector) republish(ctx context.Context, sequence uint32) (found bool,
 	}
 	c.observe(r.ResponseHeader.Timestamp)
 	c.update(func(s *Status) { s.Republished++ })
+	c.watchBacklog()
 	return true, c.store(ctx, m, false)
 }
 
 // store queues the values of the next message. drained is whether the server had no more to send.
 func (c *collector) store(ctx context.Context, m *ua.NotificationMessage, drained bool) error {
 	items := dataChanges(m)
-	if slices.ContainsFunc(items, func(item *ua.MonitoredItemNotification) bool {
-		return item.Value.Status&overflowFlags == overflowFlags
-	}) {
+	if c.overflowed(items) {
 		if err := c.gap(causeOverflow, m.PublishTime); err != nil {
 			return err
 		}
@@ -360,6 +360,7 @@ func (c *collector) store(ctx context.Context, m *ua.NotificationMessage, draine
 		c.at.partial++
 	}
 	if drained {
+		c.backlog = nil
 		c.at.complete = c.stamp(m.PublishTime).Add(-c.memory.lag()).UnixMilli()
 	}
 	if len(m.NotificationData) == 0 {
@@ -367,6 +368,25 @@ func (c *collector) store(ctx context.Context, m *ua.NotificationMessage, draine
 	}
 	c.at.sequence, c.at.partial = m.SequenceNumber, 0
 	return c.flush(ctx)
+}
+
+func (c *collector) watchBacklog() {
+	if c.interrupted != "" && c.backlog == nil && c.memory.QueueSize > 1 {
+		c.backlog = map[uint32]uint32{}
+	}
+}
+
+// overflowed reports whether the server may have dropped values before those of a message. Some servers set no flag,
+// so a queue that was full after an interruption counts too.
+func (c *collector) overflowed(items []*ua.MonitoredItemNotification) (full bool) {
+	for _, item := range items {
+		full = full || item.Value.Status&overflowFlags == overflowFlags
+		if c.backlog != nil && item.ClientHandle <= uint32(len(c.tracks)) {
+			c.backlog[item.ClientHandle]++
+			full = full || c.backlog[item.ClientHandle] == c.memory.QueueSize
+		}
+	}
+	return full
 }
 
 // acknowledgements lists the stored messages that the server still keeps.

@@ -140,6 +140,23 @@ func TestQueueOverflowIsAGap(t *testing.T) {
 	}
 }
 
+// asyncua drops the oldest values of a full queue without a flag.
+func TestFullQueueAfterAnOutageIsAGap(t *testing.T) {
+	for cause, size := range map[string]uint32{causeOverflow: 3, "": 5} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			r := newRig(t, onePoint)
+			r.server.SetFaults(opcuatest.Faults{QueueMax: size, NoOverflowFlag: true})
+			r.running()
+			r.crash()
+			lostAt := time.Now()
+			r.set(1, 2, 3, 4)
+			r.start()
+			await(t, "a is 4", func() bool { return slices.Contains(r.values("a"), "4") })
+			r.expectGap(cause, lostAt)
+		})
+	}
+}
+
 // A large message takes several entries, and the power can fail between them.
 func TestPartlyStoredMessageIsCompletedOnce(t *testing.T) {
 	r := newRig(t, onePoint)

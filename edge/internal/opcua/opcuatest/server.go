@@ -30,6 +30,8 @@ type Faults struct {
 	Clock     time.Duration // by which the server's clock is ahead
 	QueueMax  uint32        // of a monitored item; 0 for no limit
 	BatchMax  int           // of a Read request, which the server does not announce; 0 for no limit
+	// NoOverflowFlag makes a full queue drop values without marking the next one.
+	NoOverflowFlag bool
 }
 
 // Server serves until the test ends.
@@ -115,7 +117,7 @@ func (s *Server) set(name string, value any) {
 				continue
 			}
 			if it.queue = append(it.queue, *v); len(it.queue) > int(it.size) {
-				if it.queue = it.queue[1:]; it.size > 1 {
+				if it.queue = it.queue[1:]; it.size > 1 && !s.faults.NoOverflowFlag {
 					it.queue[0].Status |= 0x0480
 					it.queue[0].UpdateMask()
 				}
