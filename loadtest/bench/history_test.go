@@ -31,7 +31,7 @@ var (
 	historySluice = flag.String("sluice", "../../bin/sluice", "path of the sluice binary")
 	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
 	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
-	historyCities = flag.String("cities", "500,1440,0 10000,60,7 100000,15,7 1000000,4,0,alone",
+	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,1 1000000,2,0,alone",
 		"workloads, each DEVICES,MINUTES,DAYS; with ',alone' only the bridge is measured")
 )
 
