@@ -35,7 +35,7 @@ func (a *Archive) rollUp(ctx context.Context, v *View, all bool) (bool, error) {
 	if days[0].Partition < today { // today's files wait until they are due
 		days = slices.DeleteFunc(days, func(p iceberg.Summary) bool { return p.Partition >= today })
 	}
-	fresh, err := v.freshIn(ctx, smallStep(days))
+	fresh, err := v.freshIn(ctx, a.smallStep(days))
 	r := v.cellReader(true)
 	if len(fresh) == 0 || !all && (r.registry.Loading() || !a.rollUpDue(v, fresh)) {
 		return false, err

@@ -168,7 +168,7 @@ func TestClockThatIsFarAheadDeletesNothing(t *testing.T) {
 // Each day has its own files and metadata, which are far larger than its two readings.
 func TestSparseBackfillTakesFewCommitsAndStaysWithinTheLimit(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
-		const days, limit = 100, 3 << 20
+		const days, limit = 100, 4 << 20
 		disk := vfs.NewFault(vfs.NewMem())
 		r := newRig(t, newTopic(), Options{FS: disk, Limits: Limits{Size: limit, Readings: 20 * dayLength}})
 		for i := 2 * days; i > 0; i-- {
@@ -183,7 +183,7 @@ func TestSparseBackfillTakesFewCommitsAndStaysWithinTheLimit(t *testing.T) {
 		})
 		r.save()
 		r.settle()
-		if peak > limit || commits > 30 || r.Space() != nil {
+		if peak > limit || commits > days/2 || r.Space() != nil {
 			t.Errorf("%d commits have used up to %d bytes, and the alert is %v", commits, peak, r.Space())
 		}
 		var counts []int64

@@ -182,10 +182,12 @@ func (v *View) oldest(ctx context.Context, t Table, before int64) (iceberg.Summa
 
 // smallStep returns the first partition, and as many further ones as have few files and rows together. Each commit
 // rewrites metadata, which for a sparse backfill is far more than the data of a day.
-func smallStep(partitions []iceberg.Summary) []iceberg.Summary {
+func (a *Archive) smallStep(partitions []iceberg.Summary) []iceberg.Summary {
+	const fileCost = 32 << 10 // what a step writes for a small file, with metadata. A step must fit the headroom.
+	filesMax := min(rollUpFiles, a.o.Limits.Size/headroom/fileCost)
 	var files, rows int64
 	for i, p := range partitions {
-		if files, rows = files+p.Files, rows+p.Rows; i > 0 && (files > rollUpFiles || rows > rollUpFew) {
+		if files, rows = files+p.Files, rows+p.Rows; i > 0 && (files > filesMax || rows > rollUpFew) {
 			return partitions[:i]
 		}
 	}
@@ -218,7 +220,7 @@ func (a *Archive) drop(
 	if err != nil {
 		return false, err
 	}
-	for _, next := range smallStep(partitions)[1:] {
+	for _, next := range a.smallStep(partitions)[1:] {
 		_, nextEnd := t.bounds(next.Partition)
 		if nextEnd > before || next.Flags&flagFresh != 0 {
 			break
