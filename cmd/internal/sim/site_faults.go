@@ -124,6 +124,7 @@ func (s *site) rollBack(f *fault) {
 	f.logf("%s: roll back by %v", m.name, time.Since(taken))
 	s.count("rollbacks")
 	m.disk.use(snapshot)
+	clear(s.terms) // the node uses them again
 	s.rollbacks = append(s.rollbacks, period{taken, time.Now()})
 	for _, r := range s.readings {
 		if kept[r] == 0 {
