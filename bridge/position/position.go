@@ -79,6 +79,9 @@ func (p *Position) Advance(r *kgo.Record) {
 	}
 }
 
+// Last returns the offset after the last record, or 0 if there is none, and the record's Sum in a [topiclog.Mark].
+func (t Trail) Last() (next int64, sum uint32) { return t.last.next, t.last.sum }
+
 func (t *Trail) add(m mark) {
 	t.last = m
 	if t.anchors[0].next == 0 || t.anchors[0].epoch != m.epoch {

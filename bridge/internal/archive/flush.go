@@ -40,7 +40,7 @@ func (a *Archive) bufferedLocked() (own, all, limit int64) {
 	for p, s := range a.mu.sources {
 		var n int64
 		for _, l := range s.logs {
-			n += int64(l.rows.Bytes())
+			n += int64(l.rows.Bytes() + len(l.marks)*markBytes)
 		}
 		if all += n; a.owns(members, p) {
 			own += n

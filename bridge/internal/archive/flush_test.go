@@ -109,6 +109,33 @@ func TestBridgesDividePartitionsAndTakeOver(t *testing.T) {
 	})
 }
 
+// One bridge commits records that a rollback has removed. The other has read, or will read, those that replace them.
+func TestBridgeNoticesCommitOfRolledBackRecords(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		lost, readEarly int
+	}{{"read before", 1, 1}, {"read afterwards", 1, 0}, {"shorter log", 2, 1}} {
+		t.Run(c.name, func(t *testing.T) {
+			atNoon(t, func(t *testing.T) {
+				before, after, bucket := newTopic(), newTopic(), vfs.NewMem()
+				a, b := sharing(t, before, bucket, "a"), sharing(t, after, bucket, "b")
+				for range c.lost {
+					before.add("d/1/t", 1, noon)
+				}
+				after.add("d/1/t", 2, noon)
+				b.read(c.readEarly)
+				a.save()
+				must(t, b.heartbeat(t.Context()))
+				for i := 0; i < 2 && !b.restarting(); i++ {
+					b.readAll()
+					time.Sleep(beyondMax + time.Second)
+				}
+				equal(t, "reads again from the committed position", b.restarting(), true)
+			})
+		})
+	}
+}
+
 func TestRecreatedTopicKeepsUncommittedReadings(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		l, bucket := newTopic(), vfs.NewMem()

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,18 +10,27 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
 	"sluice/bridge/position"
+	"sluice/core/topiclog"
 )
 
 const (
 	clientID = "sluice-history"
 	// pollTime is how long the backlog and the health may be out of date on quiet topics.
 	pollTime = time.Second
+	// beyondMax is how long a committed position may lie beyond the end of its partition, before it is taken for one in
+	// a log that was rolled back. It covers a leader election.
+	beyondMax = 30 * time.Second
+	// markBytes is the size of a mark.
+	markBytes = 16
 )
 
 // source is the uncommitted readings of a partition.
@@ -30,6 +40,8 @@ type source struct {
 	passed    int               // flushes that have left its records to another bridge, since its last commit
 	// logs has one element for each generation since the committed one.
 	logs []*log
+	// beyond is since when committed lies beyond the end of the partition, or zero.
+	beyond time.Time
 }
 
 // log is the buffered readings of one generation of a partition.
@@ -39,6 +51,26 @@ type log struct {
 	from       int64 // the rows below this offset are committed
 	first      int64 // the offset of the first record that was taken, or -1
 	end        int64 // where reading stopped, once there is a later generation
+	// marks identify the uncommitted records, if other bridges commit too. After a rollback, one of them may have read
+	// other records at the same offsets.
+	marks []mark
+}
+
+type mark struct {
+	next int64 // the record's offset plus one
+	sum  uint32
+}
+
+// search returns the index of the first mark that does not end before an offset.
+func (l *log) search(next int64) int {
+	return sort.Search(len(l.marks), func(i int) bool { return l.marks[i].next >= next })
+}
+
+// contradicts reports whether this bridge has read another record than the last of a position, or none there.
+func (l *log) contradicts(c cursor) bool {
+	next, sum := c.Trail.Last()
+	i := l.search(next)
+	return next > max(l.from, l.first) && i < len(l.marks) && l.marks[i] != mark{next, sum}
 }
 
 func newLog(generation uint32, from int64) *log {
@@ -48,13 +80,13 @@ func newLog(generation uint32, from int64) *log {
 func (s *source) current() *log { return s.logs[len(s.logs)-1] }
 
 // adopt drops the readings that a committed position covers. It reports false if that position does not lie on the
-// path that this bridge has read, as when another has seen the topic being recreated.
+// path that this bridge has read, as when only one of them has seen the topic being recreated or rolled back.
 func (s *source) adopt(c cursor) bool {
 	i := slices.IndexFunc(s.logs, func(l *log) bool { return l.generation == c.Generation })
 	switch {
 	case c == s.committed:
 		return true
-	case i < 0 || c.Next < s.logs[i].from:
+	case i < 0 || c.Next < s.logs[i].from || s.logs[i].contradicts(c):
 		return false
 	case i < len(s.logs)-1 && c.Next > s.logs[i].end:
 		return false
@@ -62,9 +94,21 @@ func (s *source) adopt(c cursor) bool {
 		return false
 	}
 	s.committed, s.passed, s.logs = c, 0, slices.Delete(s.logs, 0, i)
-	s.logs[0].from = c.Next
-	s.logs[0].rows.Drop(c.Next)
+	l := s.logs[0]
+	l.from, l.marks = c.Next, slices.Clone(l.marks[l.search(c.Next+1):])
+	l.rows.Drop(c.Next)
 	return true
+}
+
+// note marks a record that was read. It reports false if the committed position ends with another at that offset.
+func (s *source) note(r *kgo.Record) bool {
+	l, own := s.current(), mark{r.Offset + 1, topiclog.MarkOf(r).Sum}
+	if r.Offset >= l.from {
+		l.marks = append(l.marks, own)
+		return true
+	}
+	next, sum := s.committed.Trail.Last()
+	return own.next != next || own.sum == sum
 }
 
 func (a *Archive) sourceLocked(p partition) *source {
@@ -314,7 +358,12 @@ func (a *Archive) take(r *feed.Record) {
 		return
 	}
 	p := partition{r.Topic, r.Partition}
-	in, l := a.mu.intake, a.sourceLocked(p).current()
+	in, s := a.mu.intake, a.sourceLocked(p)
+	l := s.current()
+	if a.shared() && !s.note(r.Record) {
+		a.restartLocked()
+		return
+	}
 	if l.first < 0 {
 		l.first = r.Offset
 	}
@@ -349,6 +398,12 @@ func (a *Archive) polled(positions map[position.Partition]position.Position, bac
 		c := s.committed
 		if c.Generation == now.Generation && c.TopicID != "" && at.TopicID != "" && c.TopicID != at.TopicID {
 			a.restartLocked() // another bridge has committed the partition's first position, in another topic
+			return
+		}
+		if at.Next >= s.current().from || backlog > 0 || a.source.Err() != nil {
+			s.beyond = time.Time{}
+		} else if s.beyond = cmp.Or(s.beyond, time.Now()); time.Since(s.beyond) > beyondMax {
+			a.restartLocked() // the reader then verifies that position
 			return
 		}
 		if counted := a.mu.intake.counted[p]; counted.Generation != now.Generation || counted.Next <= at.Next {
