@@ -194,6 +194,8 @@ func (s *site) expected(ctx context.Context) (map[*reading]int, error) {
 			want[r] = 1
 		} else if r.acked && want[r] == 0 && r.rollbacks == 0 {
 			return nil, fmt.Errorf("%v was acknowledged, but is in no topic", r)
+		} else if want[r] > 1+len(s.rollbacks) {
+			return nil, fmt.Errorf("the topics have %v %d times", r, want[r])
 		}
 	}
 	return want, nil
