@@ -57,7 +57,7 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 			t.Errorf("a command for %s goes to %s (%v), want %s", device, got, err, want)
 		}
 		if roams := n.Device == "DVES_1A2B3C"; err == nil && roams != (all.left != nil) {
-			t.Errorf("a command for %s cancels older ones at %q", device, all.left)
+			t.Errorf("a command for %s cancels older ones at %v", device, all.left)
 		}
 	}
 

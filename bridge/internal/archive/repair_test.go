@@ -84,7 +84,8 @@ func TestMergedFileIsRestoredOnce(t *testing.T) {
 		for _, how := range harms {
 			r.harm(r.filesIn(Readings)[0].Name, how)
 			v := r.view()
-			for range v.Readings(t.Context(), nil, nil, 0, forever, nil) {
+			for _, err := range v.Readings(t.Context(), nil, nil, 0, forever, nil) {
+				must(t, err)
 			}
 			equal(t, "ranges that the query names", len(v.Missing(Readings, 0, forever)), 1)
 			v.Close()
