@@ -136,6 +136,21 @@ func TestBridgeNoticesCommitOfRolledBackRecords(t *testing.T) {
 	}
 }
 
+func TestBridgeLearnsTheSeriesOfRecordsThatItSkips(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		l, bucket := newTopic(), vfs.NewMem()
+		a, b := sharing(t, l, bucket, "a"), sharing(t, l, bucket, "b")
+		l.add("d/1/t", 1, noon)
+		a.readAll()
+		l.recreate()
+		l.add("d/2/t", 2, noon)
+		a.save()
+		must(t, b.heartbeat(t.Context()))
+		b.readAll()
+		b.expectReadings("d/1 t 03T12:00 1", "d/2 t 03T12:00 2") // their names are from the series
+	})
+}
+
 func TestRecreatedTopicKeepsUncommittedReadings(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		l, bucket := newTopic(), vfs.NewMem()

@@ -221,9 +221,12 @@ func (a *Archive) load(ctx context.Context) error {
 	in, fresh := a.mu.intake, a.mu.state == nil || a.mu.intake.rebuilds != s.Rebuilds
 	a.mu.Unlock()
 	if fresh {
-		if in, err = a.loadIntake(ctx, s); err != nil {
-			return fmt.Errorf("open the history in %s: %w", a.store, err)
-		}
+		in, err = a.loadIntake(ctx, s)
+	} else if a.shared() {
+		err = a.learnSeries(ctx, s, in)
+	}
+	if err != nil {
+		return fmt.Errorf("open the history in %s: %w", a.store, err)
 	}
 
 	a.mu.Lock()
@@ -250,6 +253,18 @@ func (a *Archive) load(ctx context.Context) error {
 	a.mu.clock.observe(s.Clock, time.Now())
 	a.changed.Notify()
 	signal(a.upkeepDue)
+	return nil
+}
+
+// learnSeries adds the series of a state's checkpoint, because the reader skips what other bridges have committed.
+func (a *Archive) learnSeries(ctx context.Context, s *state, in *intake) error {
+	stored, err := a.loadIntake(ctx, s)
+	if err != nil {
+		return err
+	}
+	for d := range scan(stored.series, appendStored) {
+		d.restore(in.series)
+	}
 	return nil
 }
 
