@@ -77,7 +77,7 @@ def spark(queries: list[Query]) -> Iterator[Rows]:
     s3 = {"s3.endpoint": ENDPOINT, "s3.path-style-access": "true", "client.region": REGION}
     auth = {"rest.auth.type": "basic", "rest.auth.basic.username": USER, "rest.auth.basic.password": PASSWORD}
     for i, q in enumerate(queries):
-        settings.update(line.split("=", 1) for line in q.get("program", "").splitlines())
+        settings.update(line.partition("=")[::2] for line in q.get("program", "").splitlines())
         if "catalog" in q:
             settings[f"spark.sql.catalog.c{i}"] = "org.apache.iceberg.spark.SparkCatalog"
             for name, value in {"type": "rest", "uri": q["catalog"], **auth, **s3}.items():

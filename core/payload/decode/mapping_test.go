@@ -167,7 +167,7 @@ func TestInvalidMappings(t *testing.T) {
 	const one = "mappings:\n  - name: m\n    match: {filter: a}\n    "
 	for text, want := range map[string]string{
 		"mapings: []": `line 1: unknown field "mapings" ` +
-			`(known: devices, disableProfiles, mappings, timezone)`,
+			`(known: devices, disableProfiles, failures, mappings, timezone)`,
 		"mappings: {name: m}":                   `line 1: mapping "m": match is missing`,
 		"timezone: CEST":                        `invalid timezone "CEST": use a name such as Europe/Paris`,
 		"disableProfiles: tasmotta":             `unknown profile "tasmotta"`,
