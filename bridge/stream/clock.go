@@ -139,6 +139,7 @@ func (g *group) rebase(t *eventTime, s *sample) {
 	if wrong >= previous || g.heard < began || g.heard > t.device || g.origin.Device != s.from.Device {
 		return
 	}
+	g.evaluatePostponed()
 	g.report(true)
 	a := g.firingAlert()
 	g.reset()

@@ -405,7 +405,7 @@ func (e *Engine) Flush() {
 func (e *Engine) settle(final bool) {
 	e.finishLoading()
 	for _, g := range e.review {
-		g.unpack()
+		g.unpack().evaluatePostponed()
 		g.inReview = false
 		g.report(final)
 		g.pack()

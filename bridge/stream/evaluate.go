@@ -137,6 +137,31 @@ func (g *group) reevaluate(slice, through int64) {
 	g.review()
 }
 
+// postponedMax bounds the work of postpone. Each backlog that arrives needs one interval.
+const postponedMax = 64
+
+// postpone is reevaluate for a crowded group, where it takes milliseconds. The readings of a poll share one evaluation.
+func (g *group) postpone(slices interval) {
+	g.review()
+	for i := range g.postponed {
+		if p := &g.postponed[i]; slices.From <= p.To+slicesPerWindow && p.From <= slices.To+slicesPerWindow {
+			p.From, p.To = min(p.From, slices.From), max(p.To, slices.To)
+			return
+		}
+	}
+	if g.postponed = append(g.postponed, slices); len(g.postponed) == postponedMax {
+		g.evaluatePostponed()
+	}
+}
+
+// evaluatePostponed must be called before the timeline is reported or stored, and before cells are dropped.
+func (g *group) evaluatePostponed() {
+	for _, p := range g.postponed {
+		g.reevaluate(p.From, p.To)
+	}
+	g.postponed = nil
+}
+
 // resumePoint returns the slice at whose start the timeline can be cut: the given one, unless a segment spans a period
 // without readings there. The true end of that segment's first part decides whether a pending period was completed.
 func (g *group) resumePoint(slice int64) int64 {

@@ -179,6 +179,8 @@ func (g *group) fill(c cell) {
 	changed, merged := g.insert(c)
 	if through = max(through, changed); merged && slice == g.now {
 		g.evaluateNewest() // the order of the slice's readings is no longer known
+	} else if merged && isWeighted(c) && g.pooled() {
+		g.postpone(interval{From: slice, To: through})
 	} else {
 		g.reevaluate(slice, through)
 	}

@@ -43,6 +43,7 @@ type interval struct {
 type history struct {
 	cells        []cell     // by time
 	discarded    []interval // of slices whose readings were dropped to save memory; in order
+	postponed    []interval // of slices whose late readings are not evaluated yet; never in a packed group
 	unchanged    int        // the number of leading cells that are as they were stored
 	cellLimit    int        // the lengths at which the size is checked again
 	segmentLimit int
@@ -120,6 +121,7 @@ func (g *group) limitSize() {
 	if len(g.cells) <= g.cellLimit && len(g.segments) <= g.segmentLimit && !expired {
 		return
 	}
+	g.evaluatePostponed()
 	share := g.share()
 	segments := max(segmentsMin, min(share/cellsPerSegment, segmentsMax))
 	if expired {

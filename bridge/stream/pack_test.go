@@ -36,7 +36,7 @@ func TestPackingChangesNothing(t *testing.T) {
 
 func TestPackingKnowsAllFields(t *testing.T) {
 	for v, want := range map[any]int{
-		(*details)(nil): 23, (*history)(nil): 5, (*timeline)(nil): 2, (*segment)(nil): 6, (*alert)(nil): 9,
+		(*details)(nil): 23, (*history)(nil): 6, (*timeline)(nil): 2, (*segment)(nil): 6, (*alert)(nil): 9,
 	} {
 		if typ := reflect.TypeOf(v).Elem(); typ.NumField() != want {
 			t.Errorf("%v has %d fields: add the new ones to group.code, and count them here", typ, typ.NumField())

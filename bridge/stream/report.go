@@ -152,7 +152,7 @@ func (g *group) withdraw(a *alert, reason string) {
 
 // end resolves the firing alert although no reading does, and drops the timeline. A reason replaces the new value.
 func (g *group) end(ms int64, reason string) {
-	if len(g.segments) > 0 {
+	if g.evaluatePostponed(); len(g.segments) > 0 {
 		g.report(true)
 	}
 	if a := g.firingAlert(); a != nil {
