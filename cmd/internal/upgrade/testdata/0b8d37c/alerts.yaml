@@ -1,0 +1,2 @@
+rules:
+  - {name: warm, topic: city, select: tag.use=freezer, by: device, above: -15}

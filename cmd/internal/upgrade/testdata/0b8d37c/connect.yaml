@@ -1,0 +1,2 @@
+connectors:
+  - {name: influx, topics: [mqtt], influx: {url: "https://influx.example", database: city, tags: [channel]}}

@@ -1,0 +1,4 @@
+acl:
+  verifyGatewayNames: true
+  roles:
+    gateway: {users: ["User:gateway/*"], write: [mqtt]}

@@ -1,0 +1,1 @@
+commands: {enabled: true, roaming: true}
