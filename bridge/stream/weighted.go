@@ -40,8 +40,8 @@ func (e *Engine) weighting(r *rule, reading *payload.Reading) agg.Kind {
 	if r.aggregate != aggregateSum {
 		return agg.Unknown
 	}
-	device, _ := inventory.Of(e.decoder).Device(reading.DeviceID)
-	kind := r.kinds.Of(agg.ParseKind(device.Kinds[reading.Measure]), reading.Measure, reading.Unit, payload.Number)
+	set := agg.ParseKind(inventory.Of(e.decoder).Kinds(reading.DeviceID)[reading.Measure])
+	kind := r.kinds.Of(set, reading.Measure, reading.Unit, payload.Number)
 	switch isRate := r.Function == "rate"; {
 	case isRate && kind == agg.Counter, !isRate && kind == agg.Angle:
 		return kind

@@ -23,6 +23,7 @@ type index struct {
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
 	invalid   int
 	live      int
+	withKinds int            // live devices that have Kinds
 	byGateway map[string]int // the number of live devices
 	zones     zones
 
@@ -98,7 +99,9 @@ func (x *index) count(d *Device, n int) {
 	if d.Deleted {
 		return
 	}
-	x.zones.count(d.zone(), n)
+	if x.zones.count(d.zone(), n); len(d.Kinds) > 0 {
+		x.withKinds += n
+	}
 	if x.live += n; len(d.Seen.Senders) > 0 {
 		x.byGateway[d.Seen.Senders[0].Gateway] += n
 	}

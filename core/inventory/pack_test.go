@@ -65,3 +65,23 @@ func TestPackedDevicesAreFound(t *testing.T) {
 		}
 	}
 }
+
+func TestKindsFollowEditsAndMerges(t *testing.T) {
+	s := newSite(t, Limits{}, "")
+	meter, old := Address{Name: "meter"}, Address{Name: "old"}
+	s.append([]*Device{
+		{ID: meter.ID(), Address: meter, Version: 1},
+		{ID: old.ID(), Address: old, ContinuesAs: meter.ID(), Version: 1},
+	})
+	for i, want := range []map[string]string{{"n": "counter"}, {"n": "state"}, nil, {"n": "angle"}} {
+		s.append([]*Device{{ID: meter.ID(), Address: meter, Kinds: want, Version: int64(i + 2)}})
+		for _, id := range []string{meter.ID(), old.ID()} {
+			if diff := cmp.Diff(want, s.Kinds(id)); diff != "" {
+				t.Errorf("edit %d, %s: %s", i, id, diff)
+			}
+		}
+		if got := s.Kinds("unknown"); got != nil {
+			t.Errorf("an unknown device has %v", got)
+		}
+	}
+}

@@ -194,6 +194,23 @@ func (g *Registry) Device(id string) (Device, bool) {
 	}
 }
 
+// Kinds returns that field of Device(id). It needs no lookup while no device has any, so it suits every reading.
+func (g *Registry) Kinds(id string) map[string]string {
+	if g == nil {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.index.withKinds == 0 {
+		return nil
+	}
+	g.index.repack()
+	if e := g.index.get(id); e != nil {
+		return g.index.root(e).Kinds
+	}
+	return nil
+}
+
 // Family returns the device that an id belongs to, followed by all that were merged into it.
 func (g *Registry) Family(id string) (out []Device) {
 	if g == nil {
