@@ -20,6 +20,9 @@ type placeSum struct {
 
 // Add includes the points of one device.
 func (p *Place) Add(points []Point) {
+	if p.index == nil {
+		p.index, p.sums = make(map[int64]int, len(points)), make([]placeSum, 0, len(points))
+	}
 	at := -1
 	for i := range points {
 		one := &points[i]
@@ -47,9 +50,6 @@ func (p *Place) Add(points []Point) {
 func (p *Place) find(one *Point) int {
 	at, found := p.index[one.Start]
 	if !found {
-		if p.index == nil {
-			p.index = map[int64]int{}
-		}
 		at, p.index[one.Start] = len(p.sums), len(p.sums)
 		p.sums = append(p.sums, placeSum{Point: Point{Start: one.Start, Kind: State, Text: true}})
 	}

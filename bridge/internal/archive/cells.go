@@ -222,8 +222,7 @@ func (r *cellReader) timeOf(t Table, key int64) int64 {
 func (r *cellReader) setKind(key sorted.Key) aggregate.Kind {
 	kinds, known := r.setKinds[key.Device]
 	if !known {
-		d, _ := r.registry.Device(key.Device)
-		kinds = d.Kinds
+		kinds = r.registry.Kinds(key.Device)
 		r.setKinds[strings.Clone(key.Device)] = kinds
 	}
 	return aggregate.ParseKind(kinds[key.Measure])
@@ -336,9 +335,9 @@ func (r *cellReader) summaries(t Table, readings iter.Seq2[*sorted.Run, error]) 
 		set, size := cellSet{}, 0
 		finish := func() {
 			if cells = r.keyed(t, s.Append(cells, series, pending)); len(cells) > 0 {
-				set[key], size = cells, size+len(cells)+storedPerSeries
+				set[key], size = slices.Clone(cells), size+len(cells)+storedPerSeries
 			}
-			cells, pending = nil, pending[:0]
+			cells, pending = cells[:0], pending[:0]
 		}
 		for run, err := range readings {
 			if err != nil {

@@ -66,7 +66,8 @@ func (v *View) EachDevice(
 			continue
 		}
 		for i, ids := range batch {
-			points = p.span.Append(points[:0], p.cellsOf(ids, layers))
+			cells := p.cellsOf(ids, layers)
+			points = p.span.Append(slices.Grow(points[:0], len(cells)), cells)
 			if err := visit(first+i, points); err != nil {
 				return p.notes, err
 			}

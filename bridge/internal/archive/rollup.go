@@ -181,6 +181,9 @@ func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, 
 		inexact = r.outdated(inexact, key, stored)
 	}
 	for key, more := range added {
+		if len(more) > len(cells[key]) {
+			cells[key] = slices.Grow(cells[key], len(more))
+		}
 		for _, c := range more {
 			var exact bool
 			if cells[key], exact = r.add(t, cells[key], c); !exact {
