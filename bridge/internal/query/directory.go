@@ -50,29 +50,58 @@ type device struct {
 // directory lists the devices that have a history. It is immutable.
 type directory struct {
 	all    []*device // sorted by id
-	byName []*device
+	byName []named   // sorted by name, and then by id
+	byZone map[string][]*device
+}
+
+// named has a device's name at hand, because a lookup in its labels would dominate the sorting.
+type named struct {
+	name string
+	*device
 }
 
 func newDirectory(all []*device) *directory {
 	slices.SortFunc(all, func(a, b *device) int { return strings.Compare(a.id, b.id) })
-	d := &directory{all, slices.Clone(all)}
-	slices.SortStableFunc(d.byName, func(a, b *device) int {
-		return strings.Compare(a.labels.Get(labelDevice), b.labels.Get(labelDevice))
+	d := &directory{all, make([]named, len(all)), map[string][]*device{}}
+	for i, one := range all {
+		zone := one.labels.Get(labelZone)
+		d.byName[i], d.byZone[zone] = named{one.labels.Get(labelDevice), one}, append(d.byZone[zone], one)
+	}
+	slices.SortFunc(d.byName, func(a, b named) int {
+		if a.name != b.name {
+			return strings.Compare(a.name, b.name)
+		}
+		return strings.Compare(a.id, b.id)
 	})
 	return d
+}
+
+// candidates returns, sorted by id, some devices among which are all that match.
+func (d *directory) candidates(m *labels.Matcher) (found []*device) {
+	switch {
+	case m.Type != labels.MatchEqual:
+	case m.Name == labelZone:
+		return d.byZone[m.Value]
+	case m.Name == labelID:
+		from := sort.Search(len(d.all), func(i int) bool { return d.all[i].id >= m.Value })
+		return d.all[from:sort.Search(len(d.all), func(i int) bool { return d.all[i].id > m.Value })]
+	case m.Name == labelDevice:
+		i := sort.Search(len(d.byName), func(i int) bool { return d.byName[i].name >= m.Value })
+		for ; i < len(d.byName) && d.byName[i].name == m.Value; i++ {
+			found = append(found, d.byName[i].device)
+		}
+		return found
+	}
+	return d.all
 }
 
 // match returns the devices whose labels match, sorted by id.
 func (d *directory) match(matchers []*labels.Matcher) (found []*device) {
 	candidates := d.all
 	for _, m := range matchers {
-		index := map[string][]*device{labelID: d.all, labelDevice: d.byName}[m.Name]
-		if index == nil || m.Type != labels.MatchEqual {
-			continue
+		if fewer := d.candidates(m); len(fewer) < len(candidates) {
+			candidates = fewer
 		}
-		from := sort.Search(len(index), func(i int) bool { return index[i].labels.Get(m.Name) >= m.Value })
-		to := sort.Search(len(index), func(i int) bool { return index[i].labels.Get(m.Name) > m.Value })
-		candidates = index[from:to]
 	}
 	for _, one := range candidates {
 		if matches(one.labels, matchers) {
@@ -102,11 +131,12 @@ func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) 
 		return c.current
 	}
 	registry, families := inventory.Of(mappings), map[string]*device{}
+	b := labels.NewBuilder(labels.EmptyLabels())
 	for d := range catalog.Devices(mappings) {
 		family := families[d.FamilyID]
 		if family == nil {
 			registered, _ := registry.Device(d.FamilyID)
-			family = &device{id: d.FamilyID, labels: labelsOf(&d, registered.Tags)}
+			family = &device{id: d.FamilyID, labels: labelsOf(b, &d, registered.Tags)}
 			family.interval = registered.IntervalSeconds * time.Second.Milliseconds()
 			families[d.FamilyID] = family
 		}
@@ -119,8 +149,8 @@ func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) 
 	return c.current
 }
 
-func labelsOf(d *archive.DeviceRow, tags map[string]string) labels.Labels {
-	b := labels.NewBuilder(labels.EmptyLabels()) // it leaves out empty values
+func labelsOf(b *labels.Builder, d *archive.DeviceRow, tags map[string]string) labels.Labels {
+	b.Reset(labels.EmptyLabels()) // it leaves out empty values
 	for i, value := range []string{d.FamilyID, d.Name, d.DisplayName, d.Zone, d.Place, d.Model} {
 		b.Set(deviceLabels[i], value)
 	}

@@ -62,6 +62,12 @@ func TestLabelsComeFromTheRegistry(t *testing.T) {
 	})
 	r.expect(`sum_over_time({"température eau",etage="2"}[2h])`, time.Hour, "device", "old 5")
 	r.expect(`{__name__=~"temp.*",zone="north"}`, time.Hour, "device")
+	for _, matchers := range []string{
+		`zone="south"`, `zone="south",device="old"`, `device_id="` + data.Result[0].Metric["device_id"] + `"`,
+	} {
+		r.expect("temperature_eau{"+matchers+"}", time.Hour, "device", "old 3")
+	}
+	r.expect(`temperature_eau{zone="south",device="new"}`, time.Hour, "device")
 
 	values, _ := call[[]string](r, "label/__name__/values")
 	equal(t, "names", values, []string{"temperature_eau"})
