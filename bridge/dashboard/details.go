@@ -104,14 +104,16 @@ func (m *model) encodeDevices(from int, out *bytes.Buffer) error {
 
 // restoreDetails completes the series of the history, and adds text series unless the mappings have changed.
 func (m *model) restoreDetails(details *storedDetails, mappings *decode.Decoder) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	for _, data := range details.Devices {
 		var stored storedDevice
 		if detailsDecoder.Unmarshal(data, &stored) == nil {
+			m.mu.Lock()
 			m.restoreDeviceLocked(&stored, mappings.Devices(), details.Mappings == mappings.Digest())
+			m.mu.Unlock()
 		}
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.sweepLocked(len(m.all))
 }
 

@@ -13,24 +13,13 @@ import (
 
 // restore adds the devices of the history, each with the names of its first series. It removes the numeric series that
 // neither the history nor the current mappings have, because a rebuild has found them outdated.
+// Requests are served between two devices, because those of a city take seconds.
 func (m *model) restore(devices iter.Seq[[]archive.Series], list *devicelist.List) {
+	for known := range devices {
+		m.restoreKnown(known, list)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for known := range devices {
-		r := payload.Reading{DeviceID: known[0].DeviceID, Zone: known[0].Zone, Device: known[0].Device}
-		if !m.registry.Rejoin(list, &r) {
-			list.Apply(&r)
-		}
-		for i := range known {
-			s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device}, "")
-			if err != nil {
-				continue // a series without room is counted with its next reading
-			}
-			if s.set(confirmed, true); !s.is(live) && s.last <= known[i].Pace.Last {
-				m.adoptLocked(s, (*history.Latest)(&known[i].Latest), &r)
-			}
-		}
-	}
 	m.removeLocked(func(s *series) bool {
 		outdated := !s.is(confirmed|mapped) && s.kind() != payload.Text
 		s.set(confirmed, false)
@@ -38,6 +27,25 @@ func (m *model) restore(devices iter.Seq[[]archive.Series], list *devicelist.Lis
 	})
 	m.sweepLocked(len(m.all))
 	m.cardsChanged = true
+}
+
+// restoreKnown adds and confirms the series of one device.
+func (m *model) restoreKnown(known []archive.Series, list *devicelist.List) {
+	r := payload.Reading{DeviceID: known[0].DeviceID, Zone: known[0].Zone, Device: known[0].Device}
+	if !m.registry.Rejoin(list, &r) {
+		list.Apply(&r)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range known {
+		s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device}, "")
+		if err != nil {
+			continue // a series without room is counted with its next reading
+		}
+		if s.set(confirmed, true); !s.is(live) && s.last <= known[i].Pace.Last {
+			m.adoptLocked(s, (*history.Latest)(&known[i].Latest), &r)
+		}
+	}
 }
 
 // adoptLocked gives a series a stored value, and the attributes of r.
