@@ -36,14 +36,6 @@ groups:
           summary: '{{ with $labels.shard }}Shard {{ . }}{{ else }}A shard{{ end }} of cluster {{ $labels.cluster }} has no leader, so its partitions are unavailable.'
           description: Start the nodes that are down; a majority of the shard's replicas must be running. `sluice doctor` shows stopped replicas, and the rescue command if disks are lost.
 
-      - alert: SluiceWritesWait
-        expr: max by (cluster, shard) (sluice_shard_writes_waiting) == 1
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: Shard {{ $labels.shard }} of cluster {{ $labels.cluster }} rejects records until a replica has copied or repaired its segments.
-          description: Start the nodes that are down, or raise the replication throttle. `sluice cluster status` names the replica.
-
       - alert: SluiceReplicasMissing
         expr: max by (cluster) (sluice_controller_under_replicated_partitions) > 0
         for: 15m

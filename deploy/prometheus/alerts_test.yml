@@ -150,15 +150,6 @@ tests:
       - {eval_time: 6h, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceDiskForgets"}', value: 1}]}
       - {eval_time: 6h11m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
 
-  - name: writes wait for a replica that copies segments
-    interval: 1m
-    input_series:
-      - {series: 'sluice_shard_writes_waiting{shard="1", instance="1", cluster="c"}', values: '0x9 1x9 0x30'}
-    promql_expr_test:
-      - {eval_time: 11m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
-      - {eval_time: 13m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceWritesWait"}', value: 1}]}
-      - {eval_time: 21m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
-
   - name: a disk down to its reserve
     interval: 1m
     input_series:
