@@ -22,7 +22,7 @@ const (
 	pointsMax = 7500
 	// pointsDefault is the most points of a chart whose resolution is not given: about one per pixel.
 	pointsDefault = 1500
-	// comparedMax limits the further devices of a chart to the colours that can be told apart.
+	// comparedMax limits the further devices of a chart to the colours that are distinguishable.
 	// Limit: Further devices that a chart compares.
 	comparedMax = 7
 	// chartTimeout ends the query of a chart whose store does not respond.

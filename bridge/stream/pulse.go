@@ -11,7 +11,7 @@ import (
 // pulseInterval is that of the group's heartbeats.
 const pulseInterval = time.Second
 
-// pulse tells a process that stood still from one that is slow. A slow one runs all its goroutines now and then, so it
+// pulse distinguishes a suspended process from a slow one. A slow one runs all its goroutines now and then, so it
 // keeps its session in the group, however long a worker takes for its turn.
 type pulse struct {
 	mu      sync.Mutex

@@ -58,7 +58,7 @@ func TestShorterLogGetsEachRecordOnce(t *testing.T) {
 	}
 }
 
-// If the log regains its length before the gateway asks, the loss cannot be told from a reused producer id.
+// If the log regains its length before the gateway asks, the loss looks like a reused producer id.
 func TestRefilledLogCountsItsDuplicate(t *testing.T) {
 	w := newWorld(t)
 	b := newBox(t, w)

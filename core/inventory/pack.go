@@ -65,7 +65,7 @@ func (x *index) repack() {
 		}
 		if e.packed == "" {
 			e.packed = encode(e.Device)
-		} else if len(x.spares) <= x.unpackedMax { // unpack has made it, so nobody else has it
+		} else if len(x.spares) <= x.unpackedMax { // unpack has made it, so it is not shared
 			*e.Device, x.spares = Device{}, append(x.spares, e.Device)
 		}
 		e.Device = nil

@@ -32,7 +32,7 @@ type city struct {
 
 func parseCity(text string) (c city, err error) {
 	var rest string
-	n, _ := fmt.Sscanf(text, "%d,%d,%d%s", &c.devices, &c.minutes, &c.days, &rest) // n tells what is missing
+	n, _ := fmt.Sscanf(text, "%d,%d,%d%s", &c.devices, &c.minutes, &c.days, &rest) // n shows what is missing
 	if c.alone = rest == ",alone"; n < 3 || rest != "" && !c.alone || c.devices < 1 || c.minutes < 2 || c.days < 0 {
 		return c, fmt.Errorf("invalid city %q: give devices, at least 2 minutes, and days, such as 10000,60,7", text)
 	}

@@ -53,7 +53,7 @@ func testServer(r rig, name string) {
 	startGateway()
 	topic.check("a killed gateway", false)
 
-	link.set(true, false) // the server dies with values that nobody has received
+	link.set(true, false) // the server dies with values that no client has received
 	last := len(topic.counted())
 	r.await("the counter advances", func() bool { return len(topic.counted()) > last+2 })
 	server.kill()

@@ -64,7 +64,7 @@ func TestBridgesStoreEachReadingOnce(t *testing.T) {
 						tolerate(r.writing(t.Context(), commit))
 					}
 					paused[r], _ = r.seal(t.Context(), true)
-				case 6: // all that it shows is complete, whoever has committed what
+				case 6: // all that it shows is complete, whichever bridge has committed it
 					tolerate(r.heartbeat(t.Context()))
 					r.readAll()
 					r.expectReadings(want...)

@@ -204,7 +204,7 @@ func (r *rig) consumption(device string) (sum float64) {
 func TestChangedKindAppliesToThePast(t *testing.T) {
 	r, start := newRig(t, newTopic(), Options{}), time.Now().Add(-100*time.Hour).Truncate(time.Hour)
 	edit := r.withRegistry()
-	for i, v := range []float64{100, 500, 5, 200} { // the reset cannot be told from the first and the last value
+	for i, v := range []float64{100, 500, 5, 200} { // the first and the last value do not show the reset
 		r.send("meter", start.Add(time.Duration(i)*time.Minute), v, "")
 	}
 	r.save()

@@ -353,7 +353,7 @@ func (a *Archive) reset(p position.Partition) {
 		return
 	}
 	s := a.sourceLocked(partition(p))
-	if s.read.Next < s.current().from { // only the committed position's trail can tell what is new
+	if s.read.Next < s.current().from { // only the committed position's trail shows what is new
 		a.restartLocked()
 		return
 	}

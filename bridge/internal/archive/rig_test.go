@@ -45,7 +45,7 @@ func equal[T any](t testing.TB, what string, got, want T) {
 	}
 }
 
-// topic stands in for the topic mqtt of a cluster.
+// topic is a fake of the topic mqtt of a cluster.
 type topic struct {
 	id      string
 	records []*kgo.Record

@@ -19,7 +19,7 @@ type Query struct {
 	// Columns are the indexes of the value columns to read; the others are null. nil selects all.
 	Columns []int
 
-	// Damaged, if it is set, is told about damage, and the scan continues with the rows that are intact. Otherwise the
+	// Damaged, if it is set, is called for damage, and the scan continues with the rows that are intact. Otherwise the
 	// scan ends with the *Damage as its error.
 	Damaged func(*Damage)
 }

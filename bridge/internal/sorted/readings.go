@@ -58,7 +58,7 @@ var Readings = &Schema{Columns: []Column{
 	ColWindowLastMs:  {23, "window_last_ms", Int, "The time of the last reading, after the start of the window."},
 }}
 
-// exactMax is the magnitude from which a float64 cannot tell neighbouring integers apart.
+// exactMax is the magnitude from which a float64 cannot distinguish neighbouring integers.
 const exactMax = 1 << 53
 
 // SetReading makes r a row of Readings.
