@@ -22,6 +22,7 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/commands"
+	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/registry"
 	"sluice/bridge/stream"
@@ -67,6 +68,7 @@ type Bridge struct {
 	feed     *feed.Feed       // of the history, the dashboard and the built-in alerts
 	registry *registry.Client // nil without a schema registry
 	devices  *devices
+	edited   *documents.Store
 	alerts   *alerts
 	logins   *access.Logins
 
@@ -98,6 +100,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.configureDashboard,
 		b.limitDashboard,
 		b.openDevices,
+		b.openDocuments,
 		b.openHistory,
 		b.openQueries,
 		b.openCommands,

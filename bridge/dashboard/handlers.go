@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/internal/access/grant"
 )
 
 // handlerFor returns the entry of Options.Handlers for a path, or nil.
@@ -26,10 +28,11 @@ func (d *Dashboard) handlerFor(path string) http.Handler {
 // one that has gone cancels it at its next write. If the handler panics, the response ends without its last chunk, so
 // that the client does not take it for complete.
 func (d *Dashboard) serveHandler(ctx *fasthttp.RequestCtx, handler http.Handler) {
-	if _, ok := d.who(ctx); !ok {
+	user, ok := d.who(ctx)
+	if !ok {
 		return
 	}
-	within, cancel := context.WithCancel(context.Background())
+	within, cancel := context.WithCancel(grant.With(context.Background(), d.callerOf(user)))
 	body := bytes.NewReader(bytes.Clone(ctx.PostBody()))
 	r, err := http.NewRequestWithContext(within, string(ctx.Method()), string(ctx.URI().RequestURI()), body)
 	if err != nil {

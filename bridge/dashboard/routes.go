@@ -8,6 +8,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/core/inventory"
 	weborigin "sluice/core/origin"
 )
 
@@ -50,16 +53,38 @@ func (d *Dashboard) serveRoute(ctx *fasthttp.RequestCtx, route Route) {
 	if user != nil {
 		r.User, r.Password = user.User, user.password
 	}
-	within, cancel := context.WithTimeout(ctx, routeTimeout)
+	within, cancel := context.WithTimeout(grant.With(ctx, d.callerOf(user)), routeTimeout)
 	defer cancel()
 	result, err := route(within, r)
 	if known, ok := errors.AsType[StatusError](err); ok {
 		fail(ctx, known.Status, err.Error())
+	} else if errors.Is(err, grant.ErrDenied) {
+		fail(ctx, fasthttp.StatusForbidden, err.Error())
+	} else if errors.Is(err, documents.ErrConflict) || errors.Is(err, inventory.ErrConflict) {
+		fail(ctx, fasthttp.StatusConflict, err.Error())
+	} else if errors.Is(err, documents.ErrInvalid) || errors.Is(err, inventory.ErrInvalid) {
+		fail(ctx, fasthttp.StatusBadRequest, err.Error())
+	} else if errors.Is(err, inventory.ErrNotFound) {
+		fail(ctx, fasthttp.StatusNotFound, err.Error())
 	} else if err != nil {
 		fail(ctx, fasthttp.StatusServiceUnavailable, err.Error())
 	} else {
 		writeJSON(ctx, result)
 	}
+}
+
+// callerOf returns the rights of a session, which is nil without a login.
+func (d *Dashboard) callerOf(s *session) *grant.Caller {
+	c := &grant.Caller{Grants: []grant.Grant{{Rights: grant.View}}}
+	if s == nil || s.Change {
+		c.Grants[0].Rights |= grant.Acknowledge
+	}
+	if s != nil {
+		c.Name = s.User
+	} else if weborigin.IsLoopback(d.o.Listen) {
+		c.Grants[0].Rights |= grant.Edit | grant.Administer
+	}
+	return c
 }
 
 // checkSource rejects a POST that another site's page may have made a browser send.

@@ -101,7 +101,7 @@ var builtIn = map[string][]grant{
 		idempotentWrite,
 	),
 	RoleBridge: slices.Concat(
-		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory),
+		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory, systopic.Documents),
 		useTopics(writing, systopic.DeadLetter),
 		grants(reading, onTopic, systopic.Restores, systopic.Gateways),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),

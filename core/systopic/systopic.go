@@ -29,6 +29,7 @@ const (
 	ConnectState  = "sluice.connect-state"
 	Readings      = "sluice.readings"
 	Inventory     = "sluice.inventory" // the device registry; Devices has the logins
+	Documents     = "sluice.documents" // what people edit on the dashboard, except devices
 )
 
 // Restores has the offset mappings of restores. Only administrators may write to it, because a wrong mapping makes
@@ -52,7 +53,7 @@ const ConnectReplayPrefix = "sluice.connect-replay."
 var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
-	CommandStates, Presence, Inventory,
+	CommandStates, Presence, Inventory, Documents,
 }
 
 // All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
@@ -94,6 +95,12 @@ var commandSettings = Settings{1, map[string]string{
 	"retention.ms": "1209600000", "segment.ms": "86400000",
 }}
 
+// editedSettings have a lag that keeps the records that decide an edit until its author has read them.
+var editedSettings = Settings{1, map[string]string{
+	"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000", "segment.ms": "21600000",
+	"segment.bytes": "67108864", "min.cleanable.dirty.ratio": "0.2",
+}}
+
 // The core accepts exactly these settings from a client that is not an administrator, and released gateways and bridges
 // send them. A change here must keep the earlier values acceptable.
 var settings = map[string]Settings{
@@ -112,11 +119,7 @@ var settings = map[string]Settings{
 		"cleanup.policy": "compact,delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "7776000000",
 		"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
 	}},
-	// The lag keeps the records that decide an edit until its author has read them.
-	Inventory: {1, map[string]string{
-		"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000", "segment.ms": "21600000",
-		"segment.bytes": "67108864", "min.cleanable.dirty.ratio": "0.2",
-	}},
+	Inventory: editedSettings, Documents: editedSettings,
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},
 }

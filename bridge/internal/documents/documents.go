@@ -1,0 +1,119 @@
+// Package documents keeps what people edit on the dashboard in one compacted topic, so that all bridges share it and
+// backups include it. An edit names the version that it replaces, and the order of the log decides between two edits.
+// FORMAT.md describes the records.
+package documents
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	// idBytesMax has room for a name that a person types.
+	idBytesMax = 200
+	// valueBytesMax keeps a document within one record of a topic with default settings.
+	// Limit: Size of a saved view, rule, schedule or other document.
+	valueBytesMax = 900 << 10
+)
+
+// The causes of a failed edit. Any other error means that the topic is unavailable, and that the edit may still apply.
+var (
+	ErrConflict = errors.New("it was changed or deleted meanwhile: load it again, and repeat the edit")
+	ErrInvalid  = errors.New("invalid")
+)
+
+// Document is one version of a value. Readers share the value, and must not modify its slices and maps.
+type Document[V any] struct {
+	ID      string    `json:"id"`
+	Version int64     `json:"version"`
+	Author  string    `json:"author"`
+	Edited  time.Time `json:"edited"`
+	Value   V         `json:"value"`
+}
+
+// Kind gives access to the documents of one type.
+type Kind[V any] struct {
+	store *Store
+	name  string
+	limit int
+}
+
+// Of registers a kind with at most limit documents. Call it before the store runs.
+func Of[V any](s *Store, name string, limit int) *Kind[V] {
+	s.decoders[name] = func(text []byte) (any, error) {
+		var v V
+		err := json.Unmarshal(text, &v)
+		return v, err
+	}
+	return &Kind[V]{s, name, limit}
+}
+
+// Get returns a document. After a reset of the topic it returns the old copy, until Store.Ready is nil again.
+func (k *Kind[V]) Get(id string) (Document[V], bool) {
+	k.store.mu.RLock()
+	defer k.store.mu.RUnlock()
+	return k.document(id, k.store.shown[k.name][id])
+}
+
+// All returns the documents in the order of their ids.
+func (k *Kind[V]) All() []Document[V] {
+	k.store.mu.RLock()
+	defer k.store.mu.RUnlock()
+	all := []Document[V]{}
+	for id, e := range k.store.shown[k.name] {
+		if d, ok := k.document(id, e); ok {
+			all = append(all, d)
+		}
+	}
+	slices.SortFunc(all, func(a, b Document[V]) int { return strings.Compare(a.ID, b.ID) })
+	return all
+}
+
+func (k *Kind[V]) document(id string, e entry) (Document[V], bool) {
+	value, ok := e.value.(V)
+	if !ok {
+		return Document[V]{}, false
+	}
+	return Document[V]{id, e.version, e.author, e.edited, value}, true
+}
+
+// Put replaces a version of a document, or creates the document if version is 0. Of all writers that name one version,
+// on any bridge, at most one succeeds, so Put can also claim work.
+func (k *Kind[V]) Put(ctx context.Context, author, id string, version int64, value V) (Document[V], error) {
+	if id == "" || len(id) > idBytesMax || !utf8.ValidString(id) || strings.ContainsFunc(id, unicode.IsControl) {
+		return Document[V]{}, fmt.Errorf("%w %s: its name must have 1 to %d bytes, and no control characters",
+			ErrInvalid, k.name, idBytesMax)
+	}
+	text, err := json.Marshal(value)
+	if err != nil {
+		return Document[V]{}, fmt.Errorf("%w %s %q: %w", ErrInvalid, k.name, id, err)
+	}
+	if len(text) > valueBytesMax {
+		return Document[V]{}, fmt.Errorf("%w %s %q: it has %d bytes, and the limit is %d",
+			ErrInvalid, k.name, id, len(text), valueBytesMax)
+	}
+	r := stored{Kind: k.name, ID: id, Version: version, Author: author, Value: text}
+	if err := k.store.write(ctx, &r, k.limit); err != nil {
+		return Document[V]{}, fmt.Errorf("save %s %q: %w", k.name, id, err)
+	}
+	return Document[V]{id, r.Version, author, r.Edited, value}, nil
+}
+
+// Delete removes a version of a document.
+func (k *Kind[V]) Delete(ctx context.Context, author, id string, version int64) error {
+	err := ErrConflict
+	if version > 0 {
+		err = k.store.write(ctx, &stored{Kind: k.name, ID: id, Version: version, Author: author}, k.limit)
+	}
+	if err != nil {
+		return fmt.Errorf("delete %s %q: %w", k.name, id, err)
+	}
+	return nil
+}
