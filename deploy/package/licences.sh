@@ -11,7 +11,9 @@ show() {  # NAME DIR
   return 0
 }
 show Go "$(go env GOROOT)"
-show uPlot "$(dirname "${BASH_SOURCE[0]}")/../../bridge/dashboard/page/uplot" # embedded in the dashboard
+for library in uPlot Leaflet Preact; do # embedded in the dashboard
+  show "$library" "$(dirname "${BASH_SOURCE[0]}")/../../bridge/dashboard/page/${library,,}"
+done
 show "Built-in Protobuf imports" "$(dirname "${BASH_SOURCE[0]}")/../../core/serde/protobuf/builtin"
 go version -m "$@" | awk '$1 == "dep" { print $2 "@" $3 }' | sort -u | xargs go mod download -json |
   sed -n 's/^\t"\(Path\|Dir\)": "\(.*\)",\?$/\2/p' | while read -r module && read -r dir; do show "$module" "$dir"; done

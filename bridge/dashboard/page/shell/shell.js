@@ -1,0 +1,160 @@
+// What surrounds every page: the navigation, the search, the state of the connection, and the login.
+import {
+  Empty, Icon, IconButton, Page, Toasts, ageText, alertList, api, ask, can, condition, connect, forget, go, href, html,
+  language, moment, newestArrival, pageTitle, route, seconds, session, setQuery, theme, toast, useEffect,
+  useLayoutEffect, useRef, useState, whole,
+} from "../ui/index.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {object} PageEntry
+ * @property {string} path
+ * @property {(route: import("../ui/route.js").Route) => import("../ui/html.js").View} page
+ * @property {string} [menu] its word and icon in the navigation
+ * @property {string} [under] the path of the entry that is marked while this page is shown
+ * @property {import("../ui/api.js").Right} [right] that the entry in the navigation needs
+ */
+
+const darkScheme = matchMedia("(prefers-color-scheme: dark)");
+
+/** @param {{pages: PageEntry[], login: unknown}} props */
+export function Shell({ pages, login }) {
+  const user = session.use(), { path, query } = route.use(), main = useRef(), first = useRef(true);
+  const [menu, setMenu] = useState(false), [dark, setDark] = useState(darkScheme.matches);
+  // Charts and maps read their colours and words once, so they are created again when those change.
+  const appearance = [language.use(), theme.use(), dark].join();
+  Object.assign(document.documentElement, { lang: language.value }).dataset.theme = theme.value;
+  useEffect(() => {
+    darkScheme.addEventListener("change", () => setDark(darkScheme.matches));
+    connect();
+  }, []);
+  useEffect(() => { if (user === null) forget(); }, [user]);
+  useLayoutEffect(() => {
+    if (!first.current && !document.activeElement?.closest("[role=search], main")) main.current?.focus();
+    first.current = false;
+    scrollTo(0, 0);
+  }, [path, query.id, query.place]);
+  if (user === null) {
+    return html`
+      <${Title} /><main class="outside"><${login} onDone=${connect} /><div class="row"><${Preferences} /></div></main>`;
+  }
+  const entry = pages.find((p) => p.path === path.split("/")[0]), full = Boolean(query.full);
+  const skip = (/** @type {Event} */ e) => { e.preventDefault(); main.current.focus(); };
+  return html`
+    <${Title} />
+    <div class="shell ${full ? "full" : ""} ${menu ? "menu-open" : ""}">
+      <a class="skip" href="#/" onClick=${skip}>${t("skip")}</a>
+      <${Navigation} pages=${pages} current=${entry?.under ?? entry?.path} onUse=${() => setMenu(false)} />
+      <div class="content">
+        <${Banner} />
+        <header class="top">
+          <${IconButton} icon="menu" label=${t("menu")} aria-expanded=${menu} onClick=${() => setMenu(!menu)} />
+          <${Search} /><${State} />
+          ${full && html`<${IconButton} icon="close" label=${t("leaveFull")} onClick=${leaveFull} />`}
+        </header>
+        <main ref=${main} tabindex="-1" key=${appearance}>
+          ${user && html`<${entry?.page || NotFound} path=${path} query=${query} />`}
+        </main>
+      </div>
+    </div>
+    <${Toasts} />`;
+}
+
+function leaveFull() {
+  if (document.fullscreenElement) document.exitFullscreen();
+  setQuery({ full: null });
+}
+
+const NotFound = () => html`<${Page} title=${t("notFound")}><${Empty}><a href="#/">${t("toOverview")}</a><//><//>`;
+
+// Title keeps the browser's tab informative while it is in the background.
+function Title() {
+  const open = alertList.use()?.open, { faults, state } = condition.use(), title = pageTitle.use();
+  document.title = `${faults.length ? "⚠ " : ""}${open ? `(${open}) ` : ""}` +
+    (session.value && title ? `${title} – Sluice` : "Sluice");
+  document.body.dataset.state = state;
+  return null;
+}
+
+/** @param {{pages: PageEntry[], current?: string, onUse: () => void}} props */
+function Navigation({ pages, current, onUse }) {
+  const open = alertList.use()?.open, user = session.value;
+  const logout = () => ask(api("logout"), {}).then(() => session.set(null), toast);
+  return html`
+    <aside class="side" onKeyDown=${(/** @type {KeyboardEvent} */ e) => e.key === "Escape" && onUse()}>
+      <a class="brand" href="#/" onClick=${onUse}><img src="icon.svg" alt="" width="26" height="26" />Sluice</a>
+      <nav aria-label=${t("menu")} onClick=${onUse}>
+        ${pages.filter((p) => p.menu && (!p.right || can(p.right))).map((p) => html`
+          <a href=${href(p.path)} aria-current=${p.path === current ? "page" : undefined}>
+            <${Icon} name=${p.menu} />${t("pages." + p.menu)}
+            ${p.menu === "alerts" && open > 0 && html`
+              <span class="count" title=${t("unacknowledged", { n: open })}>${whole(open)}</span>`}
+          </a>`)}
+        ${user?.console && html`
+          <a href=${user.console} target="_blank" rel="noreferrer"><${Icon} name="external" />${t("console")}</a>`}
+      </nav>
+      <footer>
+        ${user?.user && html`<p class="soft" title=${user.user}>${user.user}</p>`}
+        <div class="row">
+          <${Preferences} />
+          ${user?.login && html`<${IconButton} icon="logout" label=${t("logout")} onClick=${logout} />`}
+        </div>
+      </footer>
+    </aside>
+    <div class="backdrop" onClick=${onUse} />`;
+}
+
+function Preferences() {
+  const other = language.value === "en" ? "fr" : "en", themes = ["auto", "light", "dark"];
+  const choose = (/** @type {string} */ name, /** @type {any} */ setting, /** @type {string} */ value) => () => {
+    localStorage.setItem(name, value);
+    setting.set(value);
+  };
+  return html`
+    <button type="button" class="quiet" lang=${other} onClick=${choose("lang", language, other)}>
+      ${t("otherLanguage")}
+    </button>
+    <${IconButton} icon=${theme.value} label=${t("themes." + theme.value)}
+      onClick=${choose("theme", theme, themes[(themes.indexOf(theme.value) + 1) % themes.length])} />`;
+}
+
+// Search filters the list of devices, and opens it from any other page.
+function Search() {
+  const { path, query } = route.use(), here = path === "devices" || path === "found", input = useRef();
+  useEffect(() => {
+    const pressed = (/** @type {KeyboardEvent} */ e) => {
+      const typing = /** @type {Element} */ (e.target).closest("input, textarea, select, dialog");
+      if (e.key !== "/" || e.ctrlKey || e.metaKey || typing) return;
+      e.preventDefault();
+      input.current.focus();
+    };
+    addEventListener("keydown", pressed);
+    return () => removeEventListener("keydown", pressed);
+  }, []);
+  const typed = (/** @type {any} */ { target: { value: q } }) =>
+    here ? setQuery({ q, offset: null }, true) : go("devices", { q });
+  return html`
+    <div role="search">
+      <${Icon} name="search" />
+      <input ref=${input} type="search" autocomplete="off" spellcheck=${false} maxlength="200" aria-label=${t("search")}
+        placeholder=${t("search")} value=${here && query.q || ""} onInput=${typed} />
+    </div>`;
+}
+
+function State() {
+  const { state } = condition.use();
+  seconds.use();
+  return html`<p id="state" data-state=${state}>${t("states." + state, { age: ageText(newestArrival()) })}</p>`;
+}
+
+function Banner() {
+  const { faults } = condition.use();
+  return html`
+    <div id="banner" role="alert" hidden=${!faults.length}>
+      ${faults.map((f) => html`
+        <div data-fault=${f.kind}>
+          <strong>⚠ ${t("faults." + f.kind)}${f.since ? ` (${t("since", { t: moment(f.since) })})` : ""}. </strong>
+          ${t("effects." + f.kind)}${f.detail && html`<small>${f.detail}</small>`}
+        </div>`)}
+    </div>`;
+}
