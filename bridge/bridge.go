@@ -14,6 +14,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"slices"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -163,6 +164,9 @@ func (b *Bridge) configureDashboard() (err error) {
 		HideSamples: len(d.Login.Core) > 0 && len(d.Topics) > 1,
 		CheckHost:   origin.IsLoopback(d.Listen) || len(d.Hosts) > 0,
 		Hosts:       d.hostNames(),
+		Sender: func(user string) bool {
+			return d.Commands.Anonymous || user != "" && slices.Contains(d.Commands.Senders, user)
+		},
 	}
 	if b.options.Map, err = d.loadMap(); err != nil {
 		return fmt.Errorf("dashboard.map: %w", err)

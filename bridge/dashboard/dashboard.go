@@ -64,6 +64,8 @@ type Options struct {
 	TLS *tls.Config
 	// Login lets users in. Nil: everybody.
 	Login *Login
+	// Sender reports whether the settings let a user send commands. It may be nil.
+	Sender func(user string) bool
 	// Warnings are shown at /status.
 	Warnings []string
 	// Data is the directory in which text values and last messages survive a restart. "": they do not.

@@ -14,6 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access/grant"
 	pos "sluice/bridge/position"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
@@ -94,9 +95,15 @@ func (d *Dashboard) writeSession(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	out := map[string]any{"login": s != nil, "change": s == nil || s.Change, "history": d.o.History != nil, "user": ""}
-	if s != nil {
-		out["user"] = s.User
+	caller, rights := grant.From(ctx), map[string]string{}
+	for right, name := range grant.Names {
+		if scope := caller.Scope(right); scope.All() {
+			rights[name] = "all"
+		} else if !scope.Empty() {
+			rights[name] = "some"
+		}
 	}
+	out["user"], out["rights"], out["scope"] = caller.Name, rights, append([]string{}, caller.Scope(grant.View).Texts()...)
 	if d.o.History != nil {
 		if since := d.o.History.Status().Minutes; !since.IsZero() {
 			out["since"] = since.UnixMilli()

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/internal/access/grant"
 )
 
 // ErrPassword is returned by Login.Check for a wrong password and for a user that does not exist, or may not see the page.
@@ -210,8 +212,16 @@ func (l *logins) recheck(s *session) error {
 	return l.verifier.verify(s)
 }
 
-// who returns the user of a request, by the cookie or by name and password (RFC 7617), and answers it when there is none.
+// who authenticates a request and puts its caller into ctx. If that fails, it responds.
 func (d *Dashboard) who(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
+	if s, ok = d.sessionOf(ctx); ok {
+		grant.Attach(ctx, d.callerOf(s))
+	}
+	return s, ok
+}
+
+// sessionOf returns the user of a request, by the cookie or by name and password (RFC 7617).
+func (d *Dashboard) sessionOf(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
 	if d.logins == nil {
 		return nil, true
 	}

@@ -29,7 +29,8 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx) {
 		// The status of each component of the bridge.
 		"/status": d.writeStatus,
 		// The user, whether the user may change alerts, and since when there is a history.
-		// - Response: struct{ User string; Login, Change, History bool; Since int }
+		// `rights` has `all` or `some` for each permission of the user, and `scope` the selectors of what is visible.
+		// - Response: struct{ User string; Login, Change, History bool; Since int; Rights any; Scope []string }
 		"/api/v1/session": d.writeSession,
 		// Search the latest values. The response has one entry for each measure of each device.
 		// - q: Only entries whose names contain all of these words.

@@ -53,7 +53,7 @@ func (d *Dashboard) serveRoute(ctx *fasthttp.RequestCtx, route Route) {
 	if user != nil {
 		r.User, r.Password = user.User, user.password
 	}
-	within, cancel := context.WithTimeout(grant.With(ctx, d.callerOf(user)), routeTimeout)
+	within, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
 	result, err := route(within, r)
 	if known, ok := errors.AsType[StatusError](err); ok {
@@ -83,6 +83,9 @@ func (d *Dashboard) callerOf(s *session) *grant.Caller {
 		c.Name = s.User
 	} else if weborigin.IsLoopback(d.o.Listen) {
 		c.Grants[0].Rights |= grant.Edit | grant.Administer
+	}
+	if d.o.Sender != nil && d.o.Sender(c.Name) {
+		c.Grants[0].Rights |= grant.Command
 	}
 	return c
 }

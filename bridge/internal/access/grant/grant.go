@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-
-	"sluice/core/inventory"
+	"sync/atomic"
 )
 
 // Rights is a set of things that a caller may do.
@@ -22,6 +20,11 @@ const (
 	Administer         // grants, tokens and rollouts
 )
 
+// Names are the rights as the API calls them.
+var Names = map[Rights]string{
+	View: "view", Acknowledge: "acknowledge", Command: "command", Edit: "edit", Administer: "administer",
+}
+
 var verbs = map[Rights]string{
 	View: "view", Acknowledge: "acknowledge or silence", Command: "command", Edit: "edit", Administer: "administer",
 }
@@ -29,78 +32,80 @@ var verbs = map[Rights]string{
 // ErrDenied is a missing right. A route that returns it responds with status 403.
 var ErrDenied = errors.New("permission denied")
 
-// Grant gives rights for the devices of a selector, or for everything if that is nil.
+// Grant gives rights for the devices of a selector, or for everything if that is "".
 type Grant struct {
 	Rights Rights
-	Select *inventory.Selector
+	Select string
 }
 
 // Caller is the user or the token of a request.
 type Caller struct {
 	Name   string // "" without a login
 	Grants []Grant
+	// Granted is set if the rights come from roles. Otherwise they are those of the login itself, and a user of the
+	// cluster has no Command right, but may still send single commands with the user's own password.
+	Granted bool
+}
+
+// Scope returns the devices for which the caller has a right. It is not the permission check: routes use Require.
+func (c *Caller) Scope(right Rights) Scope {
+	var s Scope
+	for _, g := range c.Grants {
+		if g.Rights&right == right {
+			s.add(g.Select)
+		}
+	}
+	return s
 }
 
 type contextKey struct{}
 
+// request is the value of contextKey.
+type request struct {
+	caller  *Caller
+	checked atomic.Bool
+}
+
 // With returns a context whose caller is c.
 func With(ctx context.Context, c *Caller) context.Context {
-	return context.WithValue(ctx, contextKey{}, c)
+	return context.WithValue(ctx, contextKey{}, &request{caller: c})
+}
+
+// Attach is With for the context of a fasthttp request.
+func Attach(ctx interface{ SetUserValue(key, value any) }, c *Caller) {
+	ctx.SetUserValue(contextKey{}, &request{caller: c})
+}
+
+func requestOf(ctx context.Context) *request {
+	if r, ok := ctx.Value(contextKey{}).(*request); ok {
+		return r
+	}
+	return &request{caller: &Caller{}}
 }
 
 // From returns the caller of a request. Outside a request, the caller has no rights.
-func From(ctx context.Context) *Caller {
-	if c, ok := ctx.Value(contextKey{}).(*Caller); ok {
-		return c
-	}
-	return &Caller{}
-}
+func From(ctx context.Context) *Caller { return requestOf(ctx).caller }
+
+// Checked reports whether Require or RequireAll has succeeded for a request.
+func Checked(ctx context.Context) bool { return requestOf(ctx).checked.Load() }
 
 // Require is the one permission check. It returns the devices for which the caller has a right, or ErrDenied if there
 // is no grant with that right.
 func Require(ctx context.Context, right Rights) (Scope, error) {
-	var s Scope
-	for _, g := range From(ctx).Grants {
-		if g.Rights&right == right {
-			s.selectors = append(s.selectors, g.Select)
-		}
-	}
-	if len(s.selectors) == 0 {
+	r := requestOf(ctx)
+	s := r.caller.Scope(right)
+	if s.Empty() {
 		return s, fmt.Errorf("%w: your role does not allow you to %s", ErrDenied, verbs[right])
 	}
+	r.checked.Store(true)
 	return s, nil
 }
 
 // RequireAll is Require for what cannot be limited to some devices.
 func RequireAll(ctx context.Context, right Rights) error {
-	s, err := Require(ctx, right)
-	if err == nil && !s.All() {
+	if s := From(ctx).Scope(right); !s.Empty() && !s.All() {
 		return fmt.Errorf("%w: this needs a role that allows you to %s all devices", ErrDenied, verbs[right])
 	}
+	_, err := Require(ctx, right)
 	return err
-}
-
-// Scope is a set of devices. The zero value is empty.
-type Scope struct{ selectors []*inventory.Selector }
-
-// All reports whether the scope has every device, and also what belongs to no device.
-func (s Scope) All() bool { return slices.Contains(s.selectors, nil) }
-
-// Has reports whether a device is in the scope.
-func (s Scope) Has(d *inventory.Device) bool {
-	return slices.ContainsFunc(s.selectors, func(one *inventory.Selector) bool { return one.Matches(d) })
-}
-
-// HasID is Has for the device with an id. An unregistered device is only in a scope that has all.
-func (s Scope) HasID(registry *inventory.Registry, id string) bool {
-	if s.All() {
-		return true
-	}
-	d, ok := registry.Device(id)
-	return ok && !d.Deleted && s.Has(&d)
-}
-
-// Select returns the devices of the scope that match a selector.
-func (s Scope) Select(registry *inventory.Registry, selector *inventory.Selector) []inventory.Device {
-	return slices.DeleteFunc(registry.Select(selector), func(d inventory.Device) bool { return !s.Has(&d) })
 }
