@@ -30,6 +30,11 @@ func startDev(t *testing.T, data string, more ...string) *process {
 // browser starts a Chromium that looks at nothing but this machine.
 func browser(t *testing.T, language string) context.Context {
 	t.Helper()
+	return lastingBrowser(t, language, 4*patience)
+}
+
+func lastingBrowser(t *testing.T, language string, timeout time.Duration) context.Context {
+	t.Helper()
 	path := ""
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if p, err := exec.LookPath(name); err == nil {
@@ -46,7 +51,7 @@ func browser(t *testing.T, language string) context.Context {
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	ctx, cancel = context.WithTimeout(ctx, 4*patience)
+	ctx, cancel = context.WithTimeout(ctx, timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -68,7 +73,7 @@ func until(t *testing.T, ctx context.Context, what, expression string) {
 	if err != nil {
 		look, cancel := context.WithTimeout(ctx, patience/4)
 		defer cancel()
-		text, lookErr := chromedp.Run(look, chromedp.Evaluate[string]("document.querySelector('#state').textContent + '\\n' + document.body.innerText"))
+		text, lookErr := chromedp.Run(look, chromedp.Evaluate[string]("document.body.innerText"))
 		t.Fatalf("%s: %v; the page shows (%v):\n%.2000s", what, err, lookErr, text)
 	}
 }
