@@ -1,0 +1,254 @@
+package query
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+)
+
+// exploreTimeout ends a request before the page gives up on it.
+// Limit: Time to compute the charts of one request, unless `query.timeout` is shorter.
+const exploreTimeout = 25 * time.Second
+
+// ExploreHandlers returns the routes of the dashboard's charts, by path. They do not wait for PromQL or exports.
+func (s *Server) ExploreHandlers() map[string]http.Handler {
+	slots := make(chan struct{}, 2*cap(s.running))
+	return map[string]http.Handler{
+		// Charts of measures for a selection of devices, on common intervals, or the same values as CSV.
+		// - measure: Required. Repeat the parameter for up to eight.
+		// - select, device: Only devices that match this selector, or the device with this id.
+		// - from, to: A local date or time, an RFC 3339 time, or milliseconds since 1970. The end is not included.
+		// - last: Instead of `from` and `to`, hours or days up to now, such as `7d`. The default is `24h`.
+		// - timezone: Such as `Europe/Paris`. The default is the bridge's.
+		// - step: `minute`, `hour`, `day` or `month`. The default depends on the range and the measures.
+		// - show: `average`, `total` (of the devices' averages), `consumption` or `states`. The default suits the kind.
+		// - by: `device` or `place` returns a series for each. The default is one for all devices.
+		// - limit: Maximum number of series, up to 100. The default is 12.
+		// - compare: `previous` period; a `day`, `week`, `month` or `year` earlier; or the other period's first date.
+		// - format: `csv` returns a column for each series.
+		// - label: The name of each measure in CSV, in the same order.
+		// - booleans: The names of each measure's false and true in CSV, such as `Off,On`.
+		// - lang: `fr` returns CSV for French spreadsheets.
+		// - Response: exploration
+		"/api/v1/explore": s.exploring(slots, (*explorer).charts),
+		// The measures that the history has for a selection of devices, the most common first.
+		// - select, device: Only devices that match this selector, or the device with this id.
+		// - Response: measureList
+		"/api/v1/explore/measures": s.exploring(slots, (*explorer).listMeasures),
+		// A hundred raw readings, the newest first.
+		// - measure: Required. Repeat the parameter for up to eight.
+		// - select, device, from, to, last, timezone: As for `/api/v1/explore`.
+		// - offset: Number of readings to skip, up to 10,000.
+		// - Response: readingList
+		"/api/v1/explore/readings": s.exploring(slots, (*explorer).listReadings),
+	}
+}
+
+// explorer serves one request from one view of the history.
+type explorer struct {
+	*exploreRequest
+	view     *archive.View
+	registry *inventory.Registry
+	selected []member // those that the caller may see, by id
+}
+
+// member is a selected device.
+type member struct {
+	*device
+	family []string // also has the ids from before the registry
+}
+
+type exploreFunc func(*explorer, context.Context) (any, error)
+
+func (s *Server) exploring(slots chan struct{}, endpoint exploreFunc) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		result, err := s.explore(r, slots, endpoint)
+		status := http.StatusOK
+		if err != nil {
+			if status = http.StatusServiceUnavailable; errors.Is(err, grant.ErrDenied) {
+				status = http.StatusForbidden
+			} else if _, bad := errors.AsType[badRequest](err); bad {
+				status = http.StatusBadRequest
+			} else if errors.Is(err, context.DeadlineExceeded) {
+				err = fmt.Errorf("no result within %v: select fewer devices, a shorter range or a longer interval",
+					min(s.limits.Timeout, exploreTimeout))
+			}
+			result = map[string]string{"error": err.Error()}
+		}
+		if file, ok := result.(*spreadsheet); ok {
+			file.serve(w)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		var body io.Writer = w
+		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+			w.Header().Set("Content-Encoding", "gzip")
+			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+			defer func() { _ = packed.Close() }()
+			body = packed
+		}
+		w.WriteHeader(status)
+		_ = json.NewEncoder(body).Encode(result) // the client may have gone
+	})
+}
+
+func (s *Server) explore(r *http.Request, slots chan struct{}, endpoint exploreFunc) (any, error) {
+	scope, err := grant.Require(r.Context(), grant.View)
+	if err != nil {
+		return nil, err
+	}
+	if r.Method != http.MethodGet {
+		return nil, badRequest{errors.New("the method must be GET")}
+	}
+	request, err := parseExplore(r.URL.RawQuery, time.Now())
+	if err != nil {
+		return nil, badRequest{err}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), min(s.limits.Timeout, exploreTimeout))
+	defer cancel()
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	view, err := s.archive.View()
+	if err != nil {
+		return nil, err
+	}
+	defer view.Close()
+	mappings := s.mappings.Decoder()
+	x := &explorer{exploreRequest: request, view: view, registry: inventory.Of(mappings)}
+	x.selectFrom(s.devices.get(view.Catalog, mappings), scope)
+	return endpoint(x, ctx)
+}
+
+func (x *explorer) selectFrom(known *directory, scope grant.Scope) {
+	candidates, byID := known.all, map[string]*device{}
+	if x.device != "" {
+		merged, _ := x.registry.Device(x.device)
+		candidates = known.candidates(labels.MustNewMatcher(labels.MatchEqual, labelID, cmp.Or(merged.ID, x.device)))
+	}
+	for _, d := range candidates {
+		n := namesOf(d)
+		r := payload.Reading{DeviceID: d.id, Device: n.Device, Zone: n.Zone, Name: n.DisplayName}
+		if x.registry.Selects(x.selector, &r) && scope.HasID(x.registry, d.id) {
+			byID[d.id] = d
+		}
+	}
+	for _, family := range x.view.Families(slices.Collect(maps.Keys(byID))) {
+		x.selected = append(x.selected, member{byID[family[0]], family})
+	}
+}
+
+// name returns the display name, or else the name in the readings.
+func (m member) name() string {
+	return cmp.Or(m.labels.Get(labelDisplayName), m.labels.Get(labelDevice))
+}
+
+// measured describes a measure of the selected devices.
+type measured struct {
+	Measure string `json:"measure"`
+	Devices int    `json:"devices"`
+}
+
+type measureList struct {
+	Devices  int        `json:"devices"` // that are selected and have a history
+	Measures []measured `json:"measures"`
+	Omitted  int        `json:"omitted,omitempty"`
+}
+
+// measuresMax limits the list of measures, whose names devices choose.
+// Limit: Measures that Explore offers for a selection. Narrow it to see others.
+const measuresMax = 1000
+
+func (x *explorer) listMeasures(context.Context) (any, error) {
+	counts, own := map[string]int{}, map[string]bool{}
+	for _, m := range x.selected {
+		clear(own)
+		for _, id := range m.family {
+			for _, s := range x.view.SeriesOfDevice(id) {
+				if !s.Retired && !own[s.Measure] {
+					own[s.Measure] = true
+					counts[s.Measure]++
+				}
+			}
+		}
+	}
+	out := measureList{Devices: len(x.selected), Measures: []measured{}, Omitted: max(0, len(counts)-measuresMax)}
+	for measure, n := range counts {
+		out.Measures = append(out.Measures, measured{measure, n})
+	}
+	slices.SortFunc(out.Measures, func(a, b measured) int {
+		return cmp.Or(b.Devices-a.Devices, strings.Compare(a.Measure, b.Measure))
+	})
+	out.Measures = out.Measures[:len(counts)-out.Omitted]
+	return out, nil
+}
+
+// source is a device that has a measure.
+type source struct {
+	member
+	kind aggregate.Kind
+	held int64 // how long its gateway may hold readings back
+}
+
+// sourcesOf returns the selected devices that have a measure.
+func (x *explorer) sourcesOf(measure string) (sources []source) {
+	var kinds aggregate.Kinds
+	for _, m := range x.selected {
+		var latest archive.Series
+		for _, id := range m.family {
+			if s, ok := x.view.Series(id, measure); ok && s.Pace.Last >= latest.Pace.Last {
+				latest = s
+			}
+		}
+		if latest.DeviceID != "" {
+			set := aggregate.ParseKind(x.registry.Kinds(m.id)[measure])
+			sources = append(sources, source{m, kinds.Of(set, measure, latest.Unit, latest.Value.Kind()), latest.Pace.Held})
+		}
+	}
+	return sources
+}
+
+// losses are the parts of a range that the history no longer has. Their causes name files, so they stay in /status.
+type losses struct {
+	Missing []span `json:"missing,omitempty"`
+	Expired int64  `json:"expired,omitempty"` // the time before which the data was deleted
+}
+
+func (l *losses) add(notes archive.PointNotes, within span) {
+	l.Expired = max(l.Expired, notes.Expired)
+	for _, m := range notes.Missing {
+		if part := (span{max(m.From, within.From), min(m.To, within.To)}); part.From < part.To {
+			l.Missing = append(l.Missing, part)
+		}
+	}
+	slices.SortFunc(l.Missing, func(a, b span) int { return cmp.Compare(a.From, b.From) })
+	var joined []span
+	for _, part := range l.Missing {
+		if n := len(joined); n > 0 && part.From <= joined[n-1].To {
+			joined[n-1].To = max(joined[n-1].To, part.To)
+		} else {
+			joined = append(joined, part)
+		}
+	}
+	l.Missing = joined
+}

@@ -1,0 +1,461 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/natural"
+)
+
+const (
+	// valuesMax limits the memory of a chart, its intervals times its series, to about 50 MB.
+	valuesMax = 150_000
+	// shownStatesMax is the number of colours that a chart has.
+	// Limit: States that a chart shows, the longest first. The others are added up.
+	shownStatesMax = 12
+	// unitsMax limits the charts of one measure whose devices measure different quantities.
+	unitsMax = 4
+)
+
+var errNoMeasure = badRequest{errors.New("measure: this parameter is required")}
+
+// exploration is the response of /api/v1/explore.
+type exploration struct {
+	*timeline
+	Now    int64    `json:"now"`
+	Charts []*chart `json:"charts"`
+}
+
+// chart has the values of one measure in one unit.
+type chart struct {
+	Measure string   `json:"measure"`
+	Unit    string   `json:"unit"`
+	Show    string   `json:"show"`             // differs from the parameter if that does not suit the measure
+	States  []string `json:"states,omitempty"` // in the order of each series' stays
+	Series  []*line  `json:"series"`
+	Devices int      `json:"devices"`           // that have the measure
+	Omitted int      `json:"omitted,omitempty"` // series beyond the limit
+	// Unsuited counts the devices that are left out because their kind has no such aggregate.
+	Unsuited   int      `json:"unsuited,omitempty"`
+	OtherUnits []string `json:"other_units,omitempty"` // that are left out, and have no chart of their own
+	losses
+
+	numeric bool // devices that send text are left out, because they would count in a sum
+	label   string
+	names   map[string]string // of states, in CSV
+}
+
+// line is a series of a chart: a device, a place or the whole selection.
+type line struct {
+	Name    string `json:"name"` // "" for the whole selection, and for the devices without a place
+	Devices int    `json:"devices"`
+	// These are set if it has one device.
+	ID     string `json:"id,omitempty"`
+	Zone   string `json:"zone,omitempty"`
+	Device string `json:"device,omitempty"`
+	Held   int64  `json:"held,omitempty"` // how long a gateway may hold readings back
+
+	track
+	Compared *track `json:"compared,omitempty"`
+	// Change is that of the consumption, as a fraction. While the period lasts, only its finished intervals count.
+	Change *number `json:"change,omitempty"`
+
+	sources []source
+	order   string
+}
+
+// track has a value for each row of the timeline, in one period.
+type track struct {
+	Values []number `json:"values,omitempty"`
+	// These are set for the average of a chart's only series.
+	Low    []number `json:"low,omitempty"`
+	High   []number `json:"high,omitempty"`
+	Counts []number `json:"counts,omitempty"`
+	// Stays has the milliseconds in each of the chart's states.
+	Stays [][]number `json:"stays,omitempty"`
+
+	// Summary is the whole consumption, or else the mean of the intervals, also of those in which a value only held.
+	Summary number `json:"summary"`
+	Min     number `json:"min"`
+	Max     number `json:"max"`
+}
+
+// number is NaN, and null in JSON, if there is no value.
+type number float64
+
+var none = number(math.NaN())
+
+func (n number) valid() bool { return !math.IsNaN(float64(n)) && !math.IsInf(float64(n), 0) }
+
+// MarshalJSON rounds like a CSV file.
+func (n number) MarshalJSON() ([]byte, error) {
+	if !n.valid() {
+		return []byte("null"), nil
+	} else if v := float64(n); v != math.Trunc(v) || math.Abs(v) > 1<<63 {
+		return strconv.AppendFloat(nil, v, 'g', 12, 64), nil
+	}
+	return strconv.AppendFloat(nil, float64(n), 'f', -1, 64), nil
+}
+
+func (x *explorer) charts(ctx context.Context) (any, error) {
+	if len(x.measures) == 0 {
+		return nil, errNoMeasure
+	}
+	sources, bars, devices := make([][]source, len(x.measures)), false, 0
+	for i, measure := range x.measures {
+		sources[i] = x.sourcesOf(measure)
+		bars, devices = bars || x.showFor(commonKind(sources[i])) == showConsumption, devices+len(sources[i])
+	}
+	step := x.chooseStep(bars, devices)
+	t, err := x.timeline(step)
+	if err == nil && x.step == "" { // the finer aggregates may have expired
+		t, err = x.timeline(x.view.Reaching(step, min(t.From, cmp.Or(t.Compared.From, t.From))))
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &exploration{timeline: t, Now: x.now}
+	for i, measure := range x.measures {
+		charts, err := x.chartsOf(ctx, t, measure, sources[i])
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range charts {
+			if c.label = measure; i < len(x.labels) {
+				c.label = x.labels[i]
+			}
+			if i < len(x.booleans) {
+				off, on, _ := strings.Cut(x.booleans[i], ",")
+				c.names = map[string]string{"false": off, "true": on}
+			}
+		}
+		out.Charts = append(out.Charts, charts...)
+	}
+	if x.csv {
+		return &spreadsheet{out, x.exploreRequest}, nil
+	}
+	return out, nil
+}
+
+// commonKind returns the kind of most sources.
+func commonKind(sources []source) aggregate.Kind {
+	var counts [aggregate.State + 1]int
+	for _, s := range sources {
+		counts[s.kind]++
+	}
+	return aggregate.Kind(slices.Index(counts[:], slices.Max(counts[:])))
+}
+
+// showFor returns the requested aggregate if a kind has it, and otherwise the one that suits the kind.
+func (e *exploreRequest) showFor(kind aggregate.Kind) string {
+	switch {
+	case e.show == showAverage || e.show == showTotal && kind != aggregate.Angle:
+		return e.show
+	case kind == aggregate.Counter:
+		return showConsumption
+	case kind == aggregate.State:
+		return showStates
+	}
+	return showAverage
+}
+
+// chartsOf returns a chart in the most common unit, and further ones for units that cannot be converted to that.
+func (x *explorer) chartsOf(ctx context.Context, t *timeline, measure string, sources []source) ([]*chart, error) {
+	families := make([][]string, len(sources))
+	for i, s := range sources {
+		families[i] = s.family
+	}
+	first, err := x.chart(ctx, t, measure, x.view.UnitOf(measure, families), sources)
+	charts := []*chart{first}
+	for err == nil && len(first.OtherUnits) > 0 && len(charts) < unitsMax {
+		unit := first.OtherUnits[0]
+		first.OtherUnits = slices.DeleteFunc(first.OtherUnits, func(other string) bool {
+			_, converts := aggregate.Convert(0, other, unit)
+			return converts
+		})
+		var c *chart
+		c, err = x.chart(ctx, t, measure, unit, sources)
+		c.OtherUnits, charts = nil, append(charts, c)
+	}
+	if len(charts) > 1 { // each device belongs to only some of them
+		for _, c := range charts {
+			c.Series = slices.DeleteFunc(c.Series, func(l *line) bool {
+				return !l.Summary.valid() && l.Stays == nil && (l.Compared == nil || !l.Compared.Summary.valid())
+			})
+		}
+	}
+	return charts, err
+}
+
+func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string, sources []source) (*chart, error) {
+	lines := group(sources, x.by)
+	shown := min(len(lines), x.limit, valuesMax/len(t.Rows))
+	c := &chart{Measure: measure, Unit: unit, Series: lines[:shown], Devices: len(sources), Omitted: len(lines) - shown}
+	c.numeric = x.show != showStates && commonKind(sources) != aggregate.State
+	points, tally, err := x.read(ctx, c, t.calendar, t.span)
+	var compared [][]aggregate.Point
+	if err == nil && t.Compared.From < t.Compared.To {
+		compared, _, err = x.read(ctx, c, t.calendar, t.Compared)
+	}
+	if err != nil {
+		return c, err
+	}
+	c.Show, c.Unsuited = x.showOf(tally, sources)
+	if c.Show == showStates {
+		c.States = longestStates(slices.Concat(points, compared))
+	}
+	for i, l := range c.Series {
+		if l.track = c.trackOf(points[i], t.spans(false), x.now); compared != nil {
+			l.Compared = new(c.trackOf(compared[i], t.spans(true), x.now))
+		}
+		if compared != nil && c.Show == showConsumption {
+			l.Change = changeOf(l, t, x.now)
+		}
+	}
+	return c, nil
+}
+
+// kindTally counts the devices by the kind of their points.
+type kindTally struct {
+	kinds [aggregate.State + 1]int
+	texts int
+}
+
+// showOf trusts the points more than the last values, which may be error messages of a sensor of numbers.
+func (x *explorer) showOf(tally kindTally, sources []source) (show string, unsuited int) {
+	all, most := 0, slices.Max(tally.kinds[:])
+	for _, n := range tally.kinds {
+		all += n
+	}
+	kind := aggregate.Kind(slices.Index(tally.kinds[:], most))
+	switch {
+	case all == 0:
+		return x.showFor(commonKind(sources)), 0
+	case tally.texts == all, x.show == showStates && tally.kinds[aggregate.State] > 0:
+		return showStates, all - tally.kinds[aggregate.State]
+	case x.show == showConsumption && tally.kinds[aggregate.Counter] > 0:
+		kind = aggregate.Counter
+	}
+	if show = x.showFor(kind); show == showAverage || show == showTotal {
+		return show, tally.texts
+	}
+	return show, all - tally.kinds[kind]
+}
+
+// read returns the points of each series in a period, and adds what they lack to the chart.
+func (x *explorer) read(
+	ctx context.Context, c *chart, calendar aggregate.Calendar, period span,
+) (points [][]aggregate.Point, tally kindTally, err error) {
+	q := archive.PointQuery{Measure: c.Measure, Calendar: calendar, From: period.From, To: period.To, Unit: c.Unit}
+	places, owners := make([]aggregate.Place, len(c.Series)), []int{}
+	for i, l := range c.Series {
+		for _, s := range l.sources {
+			q.Devices, owners = append(q.Devices, s.family), append(owners, i)
+		}
+	}
+	notes, err := x.view.EachDevice(ctx, q, func(device int, own []aggregate.Point) error {
+		if len(own) == 0 {
+			return ctx.Err()
+		}
+		if tally.kinds[own[0].Kind]++; own[0].Text {
+			tally.texts++
+		}
+		if !own[0].Text || !c.numeric {
+			places[owners[device]].Add(own)
+		}
+		return ctx.Err()
+	})
+	c.add(notes, period)
+	c.OtherUnits = slices.Compact(slices.Sorted(slices.Values(append(c.OtherUnits, notes.OtherUnits...))))
+	points = make([][]aggregate.Point, len(places))
+	for i := range places {
+		points[i] = places[i].Points()
+	}
+	return points, tally, err
+}
+
+// group divides the devices into series, in the natural order of their names. Places are those one level below the
+// place that has all devices.
+func group(sources []source, by string) []*line {
+	lines, byKey, depth := []*line{}, map[string]*line{}, 0
+	if by == "place" {
+		depth = commonLevels(sources) + 1
+	}
+	for _, s := range sources {
+		key, name := "", ""
+		switch by {
+		case "device":
+			key, name = s.id, s.name()
+		case "place":
+			levels := strings.Split(s.labels.Get(labelPlace), "/")
+			name = strings.Join(levels[:min(depth, len(levels))], "/")
+			key = strings.ToLower(name)
+		}
+		l := byKey[key]
+		if l == nil {
+			l = &line{Name: name, ID: s.id, Zone: s.labels.Get(labelZone), Device: s.labels.Get(labelDevice)}
+			lines, byKey[key] = append(lines, l), l
+		} else {
+			l.ID, l.Zone, l.Device = "", "", ""
+		}
+		l.Devices, l.Held, l.sources = l.Devices+1, max(l.Held, s.held), append(l.sources, s)
+	}
+	if by == "device" {
+		distinguish(lines)
+	}
+	for _, l := range lines {
+		l.order = natural.Key(l.Name) + "\x00" + l.Name
+	}
+	slices.SortFunc(lines, func(a, b *line) int { return strings.Compare(a.order, b.order) })
+	return lines
+}
+
+// commonLevels returns how many levels the places of all devices share.
+func commonLevels(sources []source) int {
+	var common []string
+	for i, s := range sources {
+		levels := strings.Split(strings.ToLower(s.labels.Get(labelPlace)), "/")
+		if i == 0 {
+			common = levels
+		}
+		for len(common) > len(levels) || !slices.Equal(common, levels[:len(common)]) {
+			common = common[:len(common)-1]
+		}
+	}
+	return len(common)
+}
+
+// distinguish adds the place to the names that several devices have, and then the id if that is not enough.
+func distinguish(lines []*line) {
+	for _, label := range []string{labelPlace, labelID} {
+		counts := map[string]int{}
+		for _, l := range lines {
+			counts[l.Name]++
+		}
+		for _, l := range lines {
+			if more := l.sources[0].labels.Get(label); counts[l.Name] > 1 && more != "" {
+				l.Name += " (" + more + ")"
+			}
+		}
+	}
+}
+
+// longestStates returns the states to show, by name, with aggregate.OtherStates last if there are more.
+func longestStates(series [][]aggregate.Point) []string {
+	times := map[string]int64{}
+	for _, points := range series {
+		for i := range points {
+			for _, stay := range points[i].States {
+				times[stay.State] += stay.Millis
+			}
+		}
+	}
+	_, others := times[aggregate.OtherStates]
+	delete(times, aggregate.OtherStates)
+	names := slices.SortedFunc(maps.Keys(times), func(a, b string) int {
+		return cmp.Or(cmp.Compare(times[b], times[a]), strings.Compare(a, b))
+	})
+	if others = others || len(names) > shownStatesMax; others {
+		names = names[:min(len(names), shownStatesMax-1)]
+	}
+	if slices.SortFunc(names, natural.Compare); others {
+		names = append(names, aggregate.OtherStates)
+	}
+	return names
+}
+
+// trackOf puts the points of a series into the rows, whose intervals are spans.
+func (c *chart) trackOf(points []aggregate.Point, spans []span, now int64) track {
+	column := func() []number { return slices.Repeat([]number{none}, len(spans)) }
+	t := track{Summary: none, Min: none, Max: none}
+	if c.Show != showStates {
+		t.Values = column()
+	}
+	if c.Show == showAverage && len(c.Series) == 1 {
+		t.Low, t.High, t.Counts = column(), column(), column()
+	}
+	for range c.States {
+		t.Stays = append(t.Stays, column())
+	}
+	mean, sum, row := aggregate.Mean{Unit: c.Unit}, 0.0, 0
+	for i := range points {
+		p := &points[i]
+		for row < len(spans) && spans[row].From < p.Start {
+			row++
+		}
+		value, low, high, ok := c.valuesOf(p)
+		switch {
+		case row == len(spans):
+		case c.Show == showStates:
+			c.addStays(&t, row, p.States)
+		case ok:
+			if !t.Min.valid() {
+				mean.Kind, t.Min, t.Max = p.Kind, number(low), number(high)
+			}
+			t.Min, t.Max, sum = min(t.Min, number(low)), max(t.Max, number(high)), sum+value
+			mean.Add(value, float64(max(1, min(spans[row].To, now)-p.Start)))
+			if p.Count > 0 || c.Show == showConsumption { // a line would present a held value as a reading
+				t.Values[row] = number(value)
+			}
+			if p.Count > 0 && t.Counts != nil {
+				t.Low[row], t.High[row], t.Counts[row] = number(low), number(high), number(p.Count)
+			}
+		}
+	}
+	if v, ok := mean.Value(); ok && c.Show == showConsumption {
+		t.Summary = number(sum)
+	} else if ok {
+		t.Summary = number(v)
+	}
+	return t
+}
+
+// valuesOf returns the chart's aggregate of a point and its extremes, unless the point has none.
+func (c *chart) valuesOf(p *aggregate.Point) (value, low, high float64, ok bool) {
+	switch c.Show {
+	case showConsumption:
+		return p.Consumption, p.Consumption, p.Consumption, p.Kind == aggregate.Counter
+	case showTotal:
+		value = p.Mean * float64(p.Devices)
+		return value, value, value, !p.Text
+	}
+	return p.Mean, p.Min, p.Max, !p.Text
+}
+
+func (c *chart) addStays(t *track, row int, stays aggregate.States) {
+	for i := 0; i < len(t.Stays) && len(stays) > 0; i++ {
+		t.Stays[i][row] = 0
+	}
+	for _, stay := range stays {
+		i := slices.Index(c.States, stay.State)
+		if i < 0 {
+			i = len(c.States) - 1
+		}
+		t.Stays[i][row] += number(stay.Millis)
+	}
+}
+
+// changeOf returns nil if there is nothing to compare with.
+func changeOf(l *line, t *timeline, now int64) *number {
+	current, before := l.Summary, l.Compared.Summary
+	if max(t.To, t.Compared.To) > now {
+		current, before = 0, 0
+		for i, row := range t.Rows {
+			if max(row.To, row.Compared.To) <= now && l.Values[i].valid() && l.Compared.Values[i].valid() {
+				current, before = current+l.Values[i], before+l.Compared.Values[i]
+			}
+		}
+	}
+	if change := current/before - 1; change.valid() && before > 0 {
+		return &change
+	}
+	return nil
+}
