@@ -104,6 +104,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.openDocuments,
 		b.openHistory,
 		b.openQueries,
+		b.openViews,
 		b.openCommands,
 		b.openReadings,
 		b.openAlerts, // comes last, because it watches the others
