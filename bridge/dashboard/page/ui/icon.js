@@ -26,6 +26,7 @@ const paths = {
   upload: "M12 16V5M7 9l5-5 5 5M5 20h14",
   link: "M9 15l6-6M11 7l1-1a4 4 0 0 1 6 6l-1 1M13 17l-1 1a4 4 0 0 1-6-6l1-1",
   full: "M4 9V4h5M20 9V4h-5M4 15v5h5M20 15v5h-5",
+  wider: "M3 12h18M7 8l-4 4 4 4M17 8l4 4-4 4", narrower: "M2 12h8M14 12h8M6 8l4 4-4 4M18 8l-4 4 4 4",
   left: "M15 5l-7 7 7 7", right: "M9 5l7 7-7 7", up: "M5 15l7-7 7 7", down: "M5 9l7 7 7-7",
   auto: "M12 4a8 8 0 1 0 0 16 8 8 0 0 0 0-16v16M12 8l5-2M12 12l8-2M12 16l7-2",
   light: "M12 8a4 4 0 1 0 0 8 4 4 0 0 0 0-8M12 2v2M12 20v2M2 12h2M20 12h2M5 5l1 1M18 18l1 1M5 19l1-1M18 6l1-1",

@@ -1,0 +1,120 @@
+// Explore: any measures of any selection. The URL holds all that is shown.
+import {
+  Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, html, lazy, session, setQuery,
+  timeFormat, timeZone, useEffect, useState,
+} from "../ui/index.js";
+import { spanOf, wall } from "./calendar.js";
+import { useAlerts } from "./chart.js";
+import { csvLink, exportLink, useExploration, zoneOf } from "./data.js";
+import { Figure } from "./figure.js";
+import { comparedIn } from "./history.js";
+import { MeasureChips, useMeasures } from "./measures.js";
+import { CopyLink, RangePicker, rangeOfLink, withoutOldRange } from "./range.js";
+import { Readings, ValueTable } from "./tables.js";
+import { bys, compares, optionsOf, shows, steps, t } from "./words.js";
+
+/** @typedef {import("./data.js").Question} Question */
+/** @typedef {(changes: import("../ui/route.js").Values) => void} Change */
+
+// The bridge returns no more series.
+const tableSeries = 100;
+
+const AddToView = lazy(() => import("../views/add.js"), "AddToView");
+
+/** @param {string} [name] @returns {string|undefined} the name, if the browser knows that time zone */
+function validZone(name) {
+  try {
+    return name && timeFormat({ timeZone: name }) && name;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param {import("../ui/route.js").Route} props */
+export function Explore({ query }) {
+  const measures = [...new Set(new URLSearchParams(location.hash.split("?")[1]).getAll("measure"))];
+  const compared = comparedIn(query), select = query.select ?? compared;
+  const raw = query.show === "readings", table = query.as === "table", by = query.by || (compared && "device");
+  /** @type {Question} */
+  const question = {
+    measures, select, range: rangeOfLink(query), show: query.show, by, step: query.step, compare: query.compare,
+    timezone: validZone(query.timezone), limit: table ? tableSeries : undefined,
+  };
+  /** @type {Change} */
+  const change = (changes) => setQuery({
+    ...withoutOldRange, with: null, offset: null, measure: measures, select, by, range: question.range, ...changes,
+  });
+  const onRange = (/** @type {string} */ range) => change({ range }), zone = zoneOf(question);
+  const { data, error, loading } = useExploration(raw ? { ...question, measures: [] } : question);
+  const offered = useMeasures(select), [adding, setAdding] = useState(false);
+  if (!session.value?.history) return html`<${Page} title=${t("explore")}><${Empty}>${t("noHistory")}<//><//>`;
+  const file = raw ? measures.length > 0 && exportLink(question, spanOf(question.range, zone), "raw")
+    : data && !loading && csvLink(question, data);
+  const actions = html`
+    <${CopyLink} range=${question.range} zone=${zone} values=${{ measure: measures, timezone: zone }} />
+    ${can("edit") && data && html`
+      <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}
+    ${file ? html`<a class="button primary" download href=${file}><${Icon} name="download" />${t("csv")}</a>`
+      : html`<button type="button" class="primary" disabled><${Icon} name="download" />${t("csv")}</button>`}`;
+  const body = !measures.length ? html`<${Card}><${Empty}>${t(offered.data?.devices === 0 ? "noDevices" : "chooseMeasure")}<//><//>`
+    : raw ? html`<${Readings} question=${question} offset=${Number(query.offset) || 0}
+        onOffset=${(/** @type {number} */ offset) => change({ offset: offset || null })} />`
+    : !data ? !error && html`<${Loading} />`
+    : table ? html`<${ValueTable} data=${data} question=${question} />`
+    : data.charts.map((chart) => html`
+        <${Result} key=${chart.measure + " " + chart.unit} data=${data} chart=${chart} question=${question} onRange=${onRange} />`);
+  return html`
+    <${Page} title=${t("explore")} actions=${actions}>
+      <${Card}>
+        <${Settings} question=${question} change=${change} />
+        <${MeasureChips} names=${offered.names} omitted=${offered.data?.omitted} chosen=${measures}
+          onChange=${(/** @type {string[]} */ measure) => change({ measure })} />
+      <//>
+      <${RangePicker} range=${question.range} zone=${zone} onRange=${onRange}>
+        <span class="grow" />
+        <${ZoneSelect} zone=${zone} change=${change} />
+        ${!raw && html`
+          <${Choice} label=${t("display")} value=${table ? "table" : "chart"} options=${optionsOf("displays", ["chart", "table"])}
+            onChange=${(/** @type {string} */ as) => change({ as: as === "table" && as })} />`}
+      <//>
+      <${Problem} error=${error || offered.error} />
+      <div class="stack results" aria-busy=${loading}>${body}</div>
+      ${adding && html`<${AddToView} question=${question} onClose=${() => setAdding(false)} />`}
+    <//>`;
+}
+
+/** @param {Parameters<typeof Figure>[0]} props */
+const Result = (props) =>
+  html`<${Card}><${Figure} ...${props} ...${useAlerts(props.question, props.data, props.chart)} /><//>`;
+
+/** @param {{question: Question, change: Change}} props */
+function Settings({ question: q, change }) {
+  const [text, setText] = useState(q.select || ""), dated = /^\d/.test(q.compare || ""), raw = q.show === "readings";
+  useEffect(() => setText(q.select || ""), [q.select]);
+  const field = (/** @type {"show"|"by"|"step"} */ name, /** @type {string[]} */ values) => html`
+    <${Field} label=${t(name)} value=${q[name] || ""} options=${optionsOf(name + "s", values)} disabled=${raw && name !== "show"}
+      onChange=${(/** @type {string} */ value) => change({ [name]: value })} />`;
+  const weekEarlier = () => wall(spanOf(q.range, zoneOf(q)).from - 7 * dayMs, zoneOf(q)).toISOString().slice(0, 10);
+  const [date, setDate] = useState(q.compare); // it is incomplete while it is typed
+  useEffect(() => setDate(q.compare), [q.compare]);
+  return html`
+    <div class="toolbar">
+      <${SelectorField} value=${text} onChange=${setText}
+        onCommit=${(/** @type {string} */ select) => select.trim() !== (q.select || "") && change({ select: select.trim() })} />
+      ${field("show", [...shows, "readings"])}${field("by", bys)}${field("step", steps)}
+      <${Field} label=${t("compare")} value=${dated ? "date" : q.compare || ""} disabled=${raw}
+        options=${optionsOf("compares", [...compares, "date"])}
+        onChange=${(/** @type {string} */ v) => change({ compare: v === "date" ? weekEarlier() : v })} />
+      ${dated && html`
+        <${Field} label=${t("compareFrom")} type="date" value=${date} disabled=${raw}
+          onChange=${(/** @type {string} */ v) => { setDate(v); if (/^2\d{3}-/.test(v)) change({ compare: v }); }} />`}
+    </div>`;
+}
+
+/** @param {{zone: string, change: Change}} props */
+const ZoneSelect = ({ zone, change }) => html`
+  <select class="zone" aria-label=${t("timeZone")} title=${t("timeZone")} value=${zone}
+    onChange=${(/** @type {any} */ e) => change({ timezone: e.target.value })}>
+    ${[...new Set([timeZone(), "UTC", zone, ...Intl.supportedValuesOf("timeZone")])].map((name) =>
+      html`<option key=${name} value=${name}>${name.replaceAll("_", " ")}</option>`)}
+  </select>`;

@@ -1,0 +1,140 @@
+// The five kinds of panel.
+import { isRange, spanText } from "../explore/calendar.js";
+import { Chart } from "../explore/chart.js";
+import { seriesName, useExploration, zoneOf } from "../explore/data.js";
+import { Change, Notes, trackText } from "../explore/figure.js";
+import { t as chartWord } from "../explore/words.js";
+import {
+  Loading, Problem, Table, api, common, deviceHref, html, lazy, measureName, number, quantity, stateName, unitName,
+  useApi, valueText,
+} from "../ui/index.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {{kind: string, width: number, title?: string, select?: string, measure?: string, range?: string,
+ *   show?: string, by?: string, step?: string, compare?: string}} PanelSettings
+ * @typedef {{name: string, select?: string, range?: string, panels: PanelSettings[]}} SavedView
+ * @typedef {{id: string, version: number, author?: string, edited: number, editable: boolean, view: SavedView}} Saved
+ */
+/** @typedef {import("../explore/data.js").Question} Question */
+/** @typedef {import("../explore/data.js").Series} Series */
+
+const DeviceTable = lazy(() => import("../devices/table.js"), "DeviceTable");
+const DeviceMap = lazy(() => import("../map/map.js"), "DeviceMap");
+const AlertTable = lazy(() => import("../alerts/table.js"), "AlertTable");
+
+// The bridge returns no more series.
+const tableRows = 100, currentRefreshMs = 5000;
+
+/** @param {PanelSettings} p @returns {boolean} whether it shows a period, and not the present */
+export const hasPeriod = ({ kind, show = "", measure }) => kind === "chart" ||
+  (kind === "value" || kind === "table") && Boolean(measure) && show !== "" && show !== "total";
+/** @param {PanelSettings} p */
+export const panelName = (p) => p.title || (p.measure && p.kind !== "alerts" ? measureName(p.measure)
+  : p.kind === "table" ? common("devices") : t("kinds." + p.kind));
+/** @param {(string|undefined)[]} selectors @returns {string} one for the devices that match all of them */
+export const both = (...selectors) => selectors.filter(Boolean).join(" ");
+
+/** @param {{panel: PanelSettings, within?: string, range: string, onRange?: (range: string) => void}} props */
+export function Panel({ panel, within, range, onRange }) {
+  const { kind, measure = "", show, by, step, compare } = panel, select = both(within, panel.select);
+  const question = { select, show, by, step, compare, range: isRange(panel.range) && panel.range || range };
+  if (kind === "chart") {
+    return html`<${Chart} ...${question} measure=${measure} title=${panel.title} onRange=${panel.range ? undefined : onRange} />`;
+  }
+  const asked = { ...question, measures: [measure] }, name = panelName(panel);
+  const body = kind === "value" ? hasPeriod(panel) ? html`<${PeriodValue} question=${{ ...asked, by: "" }} />`
+      : html`<${CurrentValue} select=${select} measure=${measure} total=${show === "total"} />`
+    : kind === "map" ? html`<${DeviceMap} select=${select} measure=${measure} />`
+    : html`
+      <div class="scrolls" role="region" tabindex="0" aria-label=${name}>
+        ${kind === "alerts" ? html`<${AlertTable} select=${select} compact />`
+          : !hasPeriod(panel) ? html`<${DeviceTable} select=${select} measure=${measure} />`
+          : html`<${Totals} name=${name} question=${{ ...asked, by: by || "device", limit: tableRows }} />`}
+      </div>`;
+  return html`<h2>${name}</h2>${body}`;
+}
+
+/** @param {{value: string, unit?: string, badge?: any, notes: unknown[], small?: boolean}} props */
+const Figure = ({ value, unit, badge, notes, small }) => html`
+  <p class="figure ${small ? "small" : ""}"><strong>${value}</strong> ${unit && html`<span>${unit}</span>`} ${badge}</p>
+  <small>${notes.filter(Boolean).join(" · ")}</small>`;
+
+/** @param {{select: string, measure: string, total: boolean}} props */
+function CurrentValue({ select, measure, total }) {
+  const { data, error } = useApi(api("inventory/places", { select, limit: 1 }), currentRefreshMs);
+  const m = data?.place.measures.find((/** @type {{measure: string}} */ one) => one.measure === measure);
+  // Text has no average.
+  const texts = useApi(data && !m && api("inventory/devices", { select, measure, limit: 1 }), currentRefreshMs);
+  if (error || texts.error) return html`<${Problem} error=${error || texts.error} />`;
+  if (!data || !m && !texts.data) return html`<${Loading} />`;
+  if (!m) {
+    const value = texts.data.total === 1 && texts.data.devices[0].values?.[0];
+    const why = value ? value.silent && t("allInactive") : t(texts.data.total > 1 ? "severalTexts" : "noValue");
+    return html`<${Figure} value=${value ? valueText(value) : "–"} notes=${[why]} />`;
+  }
+  const all = m.count + (m.inactive || 0);
+  const notes = [
+    !m.boolean && !total && m.min < m.max && chartWord("extremes", { low: number(m.min), high: quantity(m.max, m.unit) }),
+    m.stale ? t("allInactive") : t("reporting", { n: m.count, of: all }), m.other_unit && t("otherUnit", { n: m.other_unit }),
+  ];
+  const shown = !m.boolean ? { value: number(m.average * (total ? m.count : 1)), unit: unitName(m.unit) }
+    : all === 1 ? { value: stateName(measure, m.average) }
+    : { value: t("stateOf", { n: Math.round(m.average * m.count), of: m.count }), unit: stateName(measure, true) };
+  return html`<div class=${m.stale ? "soft" : ""}><${Figure} ...${shown} notes=${notes} /></div>`;
+}
+
+/** @param {Question} question @param {import("../explore/data.js").Exploration} data */
+const periodText = (question, data) =>
+  /^\d+-|^\d+[hd]$/.test(question.range) && chartWord("ranges." + question.range) === question.range
+    ? spanText(data, zoneOf(question)) : chartWord("ranges." + question.range);
+
+/** @param {{question: Question}} props */
+function PeriodValue({ question }) {
+  const { data, error } = useExploration(question);
+  return html`
+    <${Problem} error=${error} />
+    ${!data ? !error && html`<${Loading} />` : data.charts.map((chart) => {
+      const s = chart.series[0], states = s && chart.show === "states";
+      const value = states ? trackText(chart, s, -1) : s && s.summary !== null ? number(s.summary) : "–";
+      const notes = [periodText(question, data), value === "–" && chartWord(s ? "noValue" : "noMeasure"),
+        s?.compared && chartWord("against", { value: trackText(chart, s.compared, -1) })];
+      return html`
+        <div>
+          <${Figure} value=${value} unit=${states || value === "–" ? "" : unitName(chart.unit)} small=${states}
+            badge=${html`<${Change} change=${s?.change} />`} notes=${notes} />
+        </div>
+        <${Notes} data=${data} chart=${chart} question=${question} />`;
+    })}`;
+}
+
+/** @param {{name: string, question: Question}} props A row for each device or place, about the whole period. */
+function Totals({ name, question }) {
+  const { data, error } = useExploration(question);
+  if (!data) return error ? html`<${Problem} error=${error} />` : html`<${Loading} />`;
+  return html`
+    <${Problem} error=${error} />
+    <small>${periodText(question, data)}</small>
+    ${data.charts.map((chart) => {
+      /** @type {(title: string, of: (s: Series) => number|null|undefined, cell?: (s: Series) => any) => any} */
+      const column = (title, of, cell) => ({
+        title, class: "number", sort: title, value: (/** @type {Series} */ s) => of(s) ?? -Number.MAX_VALUE,
+        cell: cell || ((/** @type {Series} */ s) => of(s) === null ? "" : quantity(Number(of(s)), chart.unit)),
+      });
+      const named = (/** @type {Series} */ s) => seriesName(s, question), averages = chart.show === "average";
+      const columns = [
+        {
+          title: common(question.by || ""), sort: "name", value: named,
+          cell: (/** @type {Series} */ s) => question.by === "device" ? html`<a href=${deviceHref({ id: s.id })}>${named(s)}</a>` : named(s),
+        },
+        column(chartWord("shows." + chart.show), (s) => s.summary, (s) => trackText(chart, s, -1)),
+        averages && column(t("minimum"), (s) => s.min), averages && column(t("maximum"), (s) => s.max),
+        data.compared && column(t("comparedColumn"), (s) => s.compared?.summary, (s) => s.compared && trackText(chart, s.compared, -1)),
+        data.compared && chart.show === "consumption" &&
+          column(t("change"), (s) => s.change, (s) => html`<${Change} change=${s.change} />`),
+      ];
+      return html`
+        <${Notes} data=${data} chart=${chart} question=${question} />
+        <${Table} label=${name} columns=${columns} rows=${chart.series} size=${tableRows} empty=${chartWord("noMeasure")} />`;
+    })}`;
+}

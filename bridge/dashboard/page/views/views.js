@@ -1,0 +1,129 @@
+// The list of saved views, and one view.
+import { isRange } from "../explore/calendar.js";
+import { CopyLink, RangePicker } from "../explore/range.js";
+import {
+  Card, Dialog, Field, Icon, IconButton, Loading, Page, Problem, Table, api, can, common, download, go, href, html,
+  moment, post, setQuery, useApi, useEffect, useState,
+} from "../ui/index.js";
+import { ViewDialog, emptyView } from "./dialogs.js";
+import { Editor, keepDraft, useDraft } from "./editor.js";
+import { Grid } from "./grid.js";
+import { hasPeriod } from "./panel.js";
+import { t } from "./words.js";
+
+/** @typedef {import("./panel.js").Saved} Saved */
+/** @typedef {import("../ui/route.js").Route} Route */
+
+// A screen on a wall shows an edit after this time.
+const refreshMs = 30000;
+// The bridge accepts no larger request.
+const fileBytesMax = 64000;
+
+/** @param {Route} route */
+export const Views = ({ query }) =>
+  query.id ? html`<${OneView} key=${query.id} query=${query} />` : html`<${List} query=${query} />`;
+
+/** @param {{query: Route["query"]}} props */
+function List({ query }) {
+  const { data, error } = useApi(api("views"), refreshMs), [dialog, setDialog] = useState(""), close = () => setDialog("");
+  const create = async (/** @type {import("./panel.js").SavedView} */ view) => {
+    const saved = await post(api("views"), { view });
+    if (!saved.view.panels.length) keepDraft(saved);
+    go("views", { id: saved.id });
+  };
+  /** @type {import("../ui/table.js").Column[]} */
+  const columns = [
+    { title: common("name"), sort: "name", value: (v) => v.view.name, cell: (v) => html`<a href=${href("views", { id: v.id })}>${v.view.name}</a>` },
+    { title: common("devices"), cell: (v) => v.view.select ? html`<code>${v.view.select}</code>` : common("allDevices") },
+    { title: t("panels"), class: "number", cell: (v) => v.view.panels.length },
+    {
+      title: t("edited"), class: "extra", sort: "edited", value: (v) => v.edited,
+      cell: (v) => [moment(v.edited), v.author && t("by", { name: v.author })].filter(Boolean).join(" "),
+    },
+  ];
+  const search = (query.q || "").toLowerCase();
+  const rows = data?.views.filter((/** @type {Saved} */ v) => v.view.name.toLowerCase().includes(search));
+  const actions = can("edit") && html`
+    <button type="button" onClick=${() => setDialog("import")}><${Icon} name="upload" />${t("import")}</button>
+    <button type="button" class="primary" onClick=${() => setDialog("new")}><${Icon} name="add" />${t("newView")}</button>`;
+  return html`
+    <${Page} title=${t("views")} actions=${actions}>
+      <${Card}>
+        ${(search || data?.views.length > 10) && html`
+          <div class="toolbar">
+            <${Field} label=${common("search")} type="search" value=${query.q || ""}
+              onChange=${(/** @type {string} */ q) => setQuery({ q, offset: null }, true)} />
+          </div>`}
+        <${Table} label=${t("views")} columns=${columns} rows=${rows} error=${error} position=${query} onChange=${setQuery}
+          rowKey=${(/** @type {Saved} */ v) => v.id} empty=${search ? "" : t("none")} />
+      <//>
+      ${dialog === "new" && html`
+        <${ViewDialog} title=${t("newView")} submit=${t("create")} view=${emptyView()} onSubmit=${create} onClose=${close} />`}
+      ${dialog === "import" && html`<${Import} onView=${create} onClose=${close} />`}
+    <//>`;
+}
+
+/** @param {{onView: (view: any) => Promise<void>, onClose: () => void}} props */
+function Import({ onView, onClose }) {
+  const [file, setFile] = useState(/** @type {File|undefined} */ (undefined));
+  const read = async () => {
+    const view = file && file.size <= fileBytesMax && await file.text().then(JSON.parse).catch(() => null);
+    if (!Array.isArray(view?.panels)) throw new Error(t("notAView"));
+    await onView(view);
+  };
+  return html`
+    <${Dialog} title=${t("importTitle")} submit=${t("import")} onSubmit=${read} onClose=${onClose}>
+      <label class="field">
+        <span class="label">${t("file")}</span>
+        <input type="file" accept=".json,application/json" required
+          onChange=${(/** @type {any} */ e) => setFile(e.target.files[0])} />
+      </label>
+      <small>${t("fileHint")}</small>
+    <//>`;
+}
+
+/** @param {boolean} on The parameter hides the navigation. Only a click can also hide the browser. */
+function setFullScreen(on) {
+  setQuery({ full: on && 1 }, true);
+  if (on) document.documentElement.requestFullscreen?.().catch(() => {}); // phones and kiosks may refuse
+  else if (document.fullscreenElement) document.exitFullscreen();
+}
+
+/** @param {{query: Route["query"]}} props */
+function OneView({ query }) {
+  const { data, error } = useApi(api("views", { id: query.id }), refreshMs), draft = useDraft(query.id);
+  const [written, setWritten] = useState(/** @type {Saved|undefined} */ (undefined)), full = Boolean(query.full);
+  const crumbs = [{ href: href("views"), text: t("views") }];
+  useEffect(() => {
+    if (!full) return;
+    const left = (/** @type {any} */ e) => {
+      if (e.type === "keydown" ? e.key === "Escape" && !document.querySelector("dialog") : !document.fullscreenElement) {
+        setFullScreen(false);
+      }
+    };
+    const names = ["keydown", "fullscreenchange"];
+    for (const name of names) document.addEventListener(name, left);
+    return () => { for (const name of names) document.removeEventListener(name, left); };
+  }, [full]);
+  if (draft) return html`<${Editor} draft=${draft} crumbs=${crumbs} onSaved=${setWritten} />`;
+  if (!data) return html`<${Page} title=${t("view")} crumbs=${crumbs}><${Problem} error=${error} />${!error && html`<${Loading} />`}<//>`;
+  /** @type {Saved} */
+  const saved = written?.id === query.id && written.version > data.views[0].version ? written : data.views[0];
+  const { view } = saved, range = isRange(query.range) ? query.range : view.range || "24h";
+  const onRange = (/** @type {string} */ to) => setQuery({ range: to });
+  const save = () => download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, JSON.stringify(view, null, 2) + "\n",
+    "application/json");
+  const actions = full
+    ? html`<${IconButton} icon="close" label=${t("leaveFullScreen")} onClick=${() => setFullScreen(false)} />` : html`
+    <${CopyLink} />
+    <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
+    <button type="button" onClick=${() => setFullScreen(true)}><${Icon} name="full" />${t("fullScreen")}</button>
+    ${saved.editable && html`
+      <button type="button" class="primary" onClick=${() => keepDraft(saved)}><${Icon} name="edit" />${common("edit")}</button>`}`;
+  return html`
+    <${Page} title=${view.name} crumbs=${full ? [] : crumbs} actions=${actions}>
+      <${Problem} error=${error} />
+      ${!full && view.panels.some((p) => hasPeriod(p) && !p.range) && html`<${RangePicker} range=${range} onRange=${onRange} />`}
+      <${Grid} view=${view} range=${range} onRange=${onRange} />
+    <//>`;
+}
