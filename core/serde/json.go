@@ -138,6 +138,12 @@ func AppendJSON(dst []byte, value any) []byte {
 		return append(v.AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
 	case Days:
 		return append(v.Time().AppendFormat(append(dst, '"'), time.DateOnly), '"')
+	case LocalTime:
+		return appendString(dst, v.String())
+	case Clock:
+		return appendString(dst, v.String())
+	case time.Duration:
+		return appendString(dst, seconds(v))
 	case []any:
 		dst = append(dst, '[')
 		for i, element := range v {

@@ -31,6 +31,15 @@ const (
 	Record                // Object with one member per field, in their order, and then undeclared JSON properties
 	List                  // []any
 	Map                   // Object
+
+	// The form Plain has none of these.
+
+	LocalTimestamp // LocalTime
+	TimeOfDay      // Clock
+	Duration       // time.Duration
+	UUID           // string of 36 characters
+	Enum           // string
+	JSONText       // string, which is valid JSON
 )
 
 // Type describes the values of a schema independently of its language. It is a finite tree.
@@ -38,13 +47,20 @@ type Type struct {
 	Kind             Kind
 	Fields           []Field // of a Record
 	Elem             *Type   // of a List or Map
-	Precision, Scale int     // of a Decimal
+	Precision, Scale int     // of a Decimal; with a Precision of 0, each value has its own scale
+
+	// The form Plain has none of these.
+
+	Name    string   // the full name of an Avro record or a Protobuf message
+	Aliases []string // earlier names of the Avro field that has this type
 }
 
 // Field is a field of a record.
 type Field struct {
 	Name string
 	Type *Type
+	// Number is that of a Protobuf field, except in the form Plain.
+	Number int32
 }
 
 // Value is a decoded key or value. All values of one schema, or of one Protobuf message, have the same Type pointer.

@@ -14,6 +14,7 @@ import (
 	"unique"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 // node is a type. Named types are shared, so nodes form a graph with cycles.
@@ -41,6 +42,7 @@ type node struct {
 
 	logical          string // "" unless it is known and valid for the kind
 	precision, scale int
+	declared         *logical.Type // applies on top of logical, except in the form Plain
 }
 
 type field struct {
@@ -84,7 +86,7 @@ type schema struct {
 	root             *node
 	names            map[string]*node
 	text, normalized string
-	typ              func() *serde.Type
+	types            sync.Map // typeKey to *serde.Type
 }
 
 // Parse parses a schema that may use the named types of its dependencies.
@@ -107,7 +109,7 @@ func Parse(text string, dependencies []serde.Dependency) (serde.Schema, error) {
 	for _, n := range p.unions { // only now are the records that contain a union complete
 		n.countAlike()
 	}
-	s := &schema{root: root, names: p.names, typ: sync.OnceValue(func() *serde.Type { return describe(root) })}
+	s := &schema{root: root, names: p.names}
 	s.text, s.normalized = printer{names: p.names}.text(root), printer{names: p.names, normalize: true}.text(root)
 	return s, nil
 }
@@ -148,14 +150,25 @@ func CheckNamespaces(parsed serde.Schema) error {
 	return nil
 }
 
-func describe(root *node) *serde.Type {
-	d := describer{open: map[*node]bool{}}
-	return d.describe(root)
+type typeKey struct {
+	root  *node
+	plain bool
+}
+
+func (s *schema) typeOf(root *node, form serde.Form) *serde.Type {
+	key := typeKey{root, form == serde.Plain}
+	t, ok := s.types.Load(key)
+	if !ok {
+		d := describer{open: map[*node]bool{}, plain: key.plain}
+		t, _ = s.types.LoadOrStore(key, d.describe(root))
+	}
+	return t.(*serde.Type)
 }
 
 type describer struct {
 	open  map[*node]bool // the records that contain the current type
 	nodes int
+	plain bool
 }
 
 func (d *describer) describe(n *node) *serde.Type {
@@ -163,6 +176,17 @@ func (d *describer) describe(n *node) *serde.Type {
 		return &serde.Type{}
 	}
 	t := &serde.Type{Kind: kindOf(n), Precision: n.precision, Scale: n.scale}
+	switch {
+	case d.plain:
+	case n.declared != nil:
+		return n.declared.Describe()
+	case n.kind == "enum":
+		t.Kind = serde.Enum
+	case n.logical == "uuid":
+		t.Kind = serde.UUID
+	case n.kind == "record":
+		t.Name = n.full
+	}
 	switch n.kind {
 	case "union":
 		if only := n.nonNull(); only != nil {
@@ -174,7 +198,10 @@ func (d *describer) describe(n *node) *serde.Type {
 	case "record":
 		d.open[n], d.nodes = true, d.nodes+len(n.fields)
 		for _, f := range n.fields {
-			t.Fields = append(t.Fields, serde.Field{Name: f.name, Type: d.describe(f.typ)})
+			described := d.describe(f.typ)
+			if t.Fields = append(t.Fields, serde.Field{Name: f.name, Type: described}); !d.plain {
+				described.Aliases = f.aliases
+			}
 		}
 		delete(d.open, n)
 	}

@@ -15,21 +15,43 @@ import (
 
 var errTruncated = errors.New("the data ends unexpectedly")
 
-func (s *schema) Decode(data []byte) (serde.Value, error) {
-	d := decoder{rest: data, budget: serde.NewBudget(len(data))}
-	v, err := d.value(s.root, 0)
+func (s *schema) Decode(data []byte) (serde.Value, error) { return s.DecodeAs(serde.Plain, data) }
+
+func (s *schema) DecodeAs(form serde.Form, data []byte) (serde.Value, error) {
+	d := decoder{rest: data, budget: serde.NewBudget(len(data)), form: form, trial: encoder{stepsMax: encodeStepsMax}}
+	root, v, err := d.root(s.root)
 	if err == nil && len(d.rest) > 0 {
 		err = fmt.Errorf("%d unexpected bytes follow the value", len(d.rest))
 	}
 	if err != nil {
 		return serde.Value{}, err
 	}
-	return serde.Value{Type: s.typ(), Data: v}, nil
+	return serde.Value{Type: s.typeOf(root, form), Data: v}, nil
 }
 
 type decoder struct {
 	rest   []byte
 	budget serde.Budget
+	form   serde.Form
+	trial  encoder // see reversible
+}
+
+// root returns the whole value and its type. A union at the top lists the kinds of events in a topic, so the name of
+// the branch is part of the data.
+func (d *decoder) root(n *node) (_ *node, v any, err error) {
+	if i, size := binary.Varint(d.rest); d.form != serde.Plain && n.nonNull() == nil && size > 0 && i >= 0 &&
+		i < int64(len(n.branches)) {
+		switch b := n.branches[i]; {
+		case d.form == serde.Reversible && b.full != "":
+			d.rest = d.rest[size:]
+			v, err = d.value(b, 1)
+			return n, serde.Object{{Name: b.full, Value: v}}, err
+		case d.form == serde.Typed, d.form == serde.Lenient && n.alike[b.fieldNames] < 2:
+			d.rest, n = d.rest[size:], b
+		}
+	}
+	v, err = d.value(n, 0)
+	return n, v, err
 }
 
 func (d *decoder) long() (int64, error) {
@@ -76,6 +98,14 @@ func (d *decoder) choice(n *node, count int) (int64, error) {
 }
 
 func (d *decoder) value(n *node, depth int) (any, error) {
+	v, err := d.underlying(n, depth)
+	if err != nil {
+		return nil, err
+	}
+	return n.declared.Decode(v, d.form, &d.budget)
+}
+
+func (d *decoder) underlying(n *node, depth int) (any, error) {
 	if depth > serde.DepthMax {
 		return nil, serde.ErrTooDeep
 	}
@@ -114,7 +144,11 @@ func (d *decoder) union(n *node, depth int) (any, error) {
 	}
 	b := n.branches[i]
 	if n.alike[b.fieldNames] < 2 {
-		return d.value(b, depth)
+		v, err := d.value(b, depth)
+		if err == nil && d.form == serde.Reversible {
+			v = d.reversible(n, i, v)
+		}
+		return v, err
 	}
 	if err := d.budget.Spend(1, len(b.full)); err != nil {
 		return nil, err

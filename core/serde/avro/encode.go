@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 // encodeStepsMax limits the values that are tried and the bytes that are written for one record. Nested unions and
@@ -65,6 +66,9 @@ func (e *encoder) value(n *node, v any, at position) error {
 	if at.depth > serde.DepthMax {
 		return serde.ErrTooDeep
 	}
+	if !at.isDefault {
+		v, _ = n.declared.Underlying(v)
+	}
 	object, isObject := v.(serde.Object)
 	list, isList := v.([]any)
 	switch inner := (position{at.depth + 1, at.isDefault}); {
@@ -91,6 +95,8 @@ func expected(n *node, isDefault bool) string {
 	case n.kind == "enum":
 		return "a symbol of " + n.String()
 	case isDefault:
+	case n.declared != nil && n.declared.Example() != "":
+		return "a value such as " + n.declared.Example()
 	case n.logical == "decimal":
 		return fmt.Sprintf("a number with up to %d digits, %d of them after the decimal point", n.precision, n.scale)
 	case n.logical == "date":
@@ -169,7 +175,7 @@ func (e *encoder) union(n *node, v any, at position) error {
 	for _, complete := range [...]bool{true, false} { // first the records that need no defaults
 		for i, b := range n.branches {
 			if complete != (b.kind == "record" && len(b.fields) == len(object)) || (v == nil) != (b.kind == "null") ||
-				n.hasBetterBranch(b, v) {
+				n.hasBetterBranch(b, v) || !at.isDefault && n.prefersFloating(b, v) {
 				e.steps++
 				continue
 			}
@@ -329,9 +335,5 @@ func decimalOf(n *node, exact *big.Rat) ([]byte, bool) {
 	if unscaled.CmpAbs(power(n.precision)) >= 0 {
 		return nil, false
 	}
-	if unscaled.Sign() >= 0 {
-		return unscaled.FillBytes(make([]byte, max(n.size, unscaled.BitLen()/8+1))), true
-	}
-	size := max(n.size, new(big.Int).Not(unscaled).BitLen()/8+1)
-	return unscaled.Add(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*size))).FillBytes(make([]byte, size)), true
+	return logical.TwosComplement(unscaled, n.size), true
 }

@@ -12,6 +12,7 @@ import (
 	"unique"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 const (
@@ -162,6 +163,7 @@ func (p *parser) object(o serde.Object, namespace string) (n *node, err error) {
 		}
 	}
 	n.setLogical()
+	n.setDeclared()
 	return n, err
 }
 
@@ -351,6 +353,15 @@ func (p *parser) field(o serde.Object, namespace string) (f *field, err error) {
 	}
 	f.typ, err = p.parse(typ, namespace)
 	return f, err
+}
+
+// setDeclared recognises the other logical types, and the names that Kafka Connect's converter adds.
+func (n *node) setDeclared() {
+	name, _ := optionalText(n.props, "logicalType").(string)
+	connectName, _ := optionalText(n.props, "connect.name").(string)
+	if n.kind != "enum" && n.kind != "fixed" && (n.kind != "string" || name == "uuid" || name == "") {
+		n.declared = logical.Find(kindOf(n), name, connectName, n.full)
+	}
 }
 
 // setLogical recognises the logical types that change how a value is shown. An invalid one is ignored, as the

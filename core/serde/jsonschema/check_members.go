@@ -28,7 +28,10 @@ func (c checker) object(r, w *node) {
 	}
 	c.required(r, w)
 	for _, name := range r.properties.order {
-		c.At("properties/"+name, func() { c.readersProperty(name, r.properties.byName[name], w) })
+		c.At("properties/"+name, func() {
+			c.readersProperty(name, r.properties.byName[name], w)
+			c.sharedProperty(name, r, w)
+		})
 	}
 	for _, name := range w.properties.order {
 		if r.properties.byName[name] == nil {
@@ -126,6 +129,45 @@ func (c checker) readersProperty(name string, r, object *node) {
 	}
 }
 
+// sharedProperty compares a property that both objects declare with the reader's patterns, which apply to it too.
+func (c checker) sharedProperty(name string, r, w *node) {
+	declared := w.properties.byName[name]
+	if declared == nil || r.patterns == nil {
+		return
+	}
+	written := append(c.matching(w, name, false), declared)
+	for _, p := range r.patterns {
+		if !c.Spend(1) {
+			return
+		}
+		if ok, err := p.match(name, c.meter); !ok && err == nil || c.keeps(w, p) {
+			continue
+		}
+		if !slices.ContainsFunc(written, func(w *node) bool { return c.accepts(p.schema, w) }) {
+			c.Report("PATTERN_PROPERTY_NARROWED", `"patternProperties" %q of {reader} also applies to property %q, and `+
+				"rejects values that {writer} allows for it; "+
+				c.Choose("use a pattern that does not match that name", "keep the pattern"), p.source, name)
+		}
+	}
+}
+
+// keeps reports whether the writer has the reader's pattern too. Their schemas are then compared with each other.
+func (c checker) keeps(w *node, p patternSchema) bool {
+	return !c.Spend(len(w.patterns)) ||
+		slices.ContainsFunc(w.patterns, func(own patternSchema) bool { return own.source == p.source })
+}
+
+// addedPattern compares a pattern that only the reader has with those of the writer that can match the same name.
+func (c checker) addedPattern(p patternSchema, w *node) {
+	for _, own := range w.patterns {
+		if c.Spend(1) && !c.accepts(p.schema, own.schema) && c.overlaps(p.pattern, own.pattern) {
+			c.Report("PATTERN_PROPERTY_NARROWED", "a name can match both this pattern of {reader} and %q of {writer}, "+
+				"which allows other values; "+c.Choose("use a pattern that matches other names", "keep the pattern"),
+				own.source)
+		}
+	}
+}
+
 // writersProperty compares a property that only the writer declares with what the reader allows under that name.
 func (c checker) writersProperty(name string, object, w *node) {
 	allowed := c.matching(object, name, true)
@@ -145,7 +187,7 @@ func (c checker) writersProperty(name string, object, w *node) {
 	}
 }
 
-// patterns compares patternProperties. Different patterns are taken to match different names.
+// patterns compares patternProperties.
 func (c checker) patterns(r, w *node) {
 	if !c.Spend(len(r.patterns) + len(w.patterns)) {
 		return
@@ -156,6 +198,9 @@ func (c checker) patterns(r, w *node) {
 	}
 	for _, p := range r.patterns {
 		c.at("patternProperties/"+p.source, p.schema, cmp.Or(written[p.source], c.others(w)))
+		if written[p.source] == nil {
+			c.At("patternProperties/"+p.source, func() { c.addedPattern(p, w) })
+		}
 		delete(written, p.source)
 	}
 	for _, p := range w.patterns {

@@ -4,21 +4,37 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/big"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 // compiler turns subschemas into nodes. It keeps the first error and continues with harmless values.
 type compiler struct {
 	*index
-	nodes map[identity]*node
+	nodes map[instance]*node
+
+	compiled      map[identity]bool
+	dynamicScopes map[dynamicScope]*dynamicScope // the results of extend
+	dynamicWork   int
+
+	unvalidated map[*url.URL]bool // see withoutValidation
+	syntaxOnly  bool              // references are not resolved
+
 	// pending are the $ref keywords to follow. They wait, so that a long chain of them does not deepen the stack.
 	pending []pendingRef
 	path    []string
 	err     error
+}
+
+// instance is a subschema in a dynamic scope.
+type instance struct {
+	subschema identity
+	dynamic   *dynamicScope
 }
 
 type pendingRef struct {
@@ -27,12 +43,17 @@ type pendingRef struct {
 	to        located
 }
 
+func newCompiler(x *index) *compiler {
+	return &compiler{index: x, nodes: map[instance]*node{}, path: []string{"#"}, compiled: map[identity]bool{},
+		dynamicScopes: map[dynamicScope]*dynamicScope{}, unvalidated: x.withoutValidation()}
+}
+
 func compile(document any, dependencies []serde.Dependency) (*node, error) {
 	x, s, err := newIndex(document, dependencies)
 	if err != nil {
 		return nil, err
 	}
-	c := &compiler{index: x, nodes: map[identity]*node{}, path: []string{"#"}}
+	c := newCompiler(x)
 	root := c.schema(document, s)
 	for i := 0; i < len(c.pending) && c.err == nil; i++ {
 		ref := c.pending[i]
@@ -103,6 +124,9 @@ func (k keywords) texts(keyword string, values []any) (texts []string) {
 }
 
 func (c *compiler) schema(value any, s scope) *node {
+	if _, ok := value.(metaschema); ok {
+		return &node{kind: "true", isSchema: true}
+	}
 	o, isObject := value.(serde.Object)
 	if accepts, ok := value.(bool); ok {
 		return &node{kind: strconv.FormatBool(accepts)}
@@ -112,15 +136,27 @@ func (c *compiler) schema(value any, s scope) *node {
 	if len(o) == 0 || c.err != nil {
 		return &node{kind: "true"}
 	}
-	if n := c.nodes[&o[0]]; n != nil {
+	if own, ok := c.scopes[&o[0]]; ok {
+		s.base, s.draft = own.base, own.draft
+	}
+	s.dynamic = c.extend(s.dynamic, s.base)
+	key := instance{&o[0], s.dynamic}
+	if n := c.nodes[key]; n != nil {
 		return n
 	}
-	if own, ok := c.scopes[&o[0]]; ok {
-		s = own
+	if c.compiled[&o[0]] && s.dynamic != nil {
+		c.dynamicWork += len(serde.AppendJSON(nil, o))
 	}
+	c.compiled[&o[0]] = true
 	k := keywords{c, o, s}
+	if c.unvalidated[s.base] {
+		k.Object = slices.DeleteFunc(slices.Clone(o), isValidationKeyword)
+	}
+	if c.syntaxOnly {
+		k.checkDefinitions()
+	}
 	n := &node{kind: "allOf", parts: k.references(), hasDefault: k.has("default")}
-	if c.nodes[&o[0]] = n; len(n.parts) > 0 && s.draft <= 7 {
+	if c.nodes[key] = n; len(n.parts) > 0 && s.draft <= 7 {
 		return n // these drafts ignore the keywords next to $ref
 	}
 	if s.draft > 7 && k.has("unevaluatedProperties", "unevaluatedItems") {
@@ -134,11 +170,13 @@ func (c *compiler) schema(value any, s scope) *node {
 
 func (k keywords) references() (parts []*node) {
 	for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
-		if reference, ok := get[string](k, keyword, "a string"); ok {
+		if reference, ok := get[string](k, keyword, "a string"); ok && !k.syntaxOnly {
 			to, err := k.find(reference, k.scope)
 			if err != nil {
 				k.fail(keyword, "%v", err)
 			}
+			to = k.dynamicTarget(keyword, reference, to)
+			to.scope.dynamic = k.scope.dynamic
 			n := &node{kind: "allOf"}
 			parts, k.pending = append(parts, n), append(k.pending, pendingRef{n, reference, to})
 		}
@@ -255,12 +293,23 @@ func (k keywords) typed(kind string) *node {
 		k.object(n)
 	case "array":
 		k.array(n)
+	case "integer": // Kafka Connect's converter puts the name of a logical type into the title
+		n.declared = logical.Find(serde.Int64, dotted(textOf(k.Object, "title")))
 	case "string":
+		n.declared = logical.Find(serde.String, textOf(k.Object, "format"), dotted(textOf(k.Object, "title")))
 		if source, ok := get[string](k, "pattern", "a string"); ok {
 			n.pattern = k.pattern("pattern", source)
 		}
 	}
 	return n
+}
+
+// dotted returns a title if it is a qualified name. An ordinary title, such as "date", declares no type.
+func dotted(title string) string {
+	if !strings.Contains(title, ".") {
+		return ""
+	}
+	return title
 }
 
 func (k keywords) bound(n *node, keyword string) {

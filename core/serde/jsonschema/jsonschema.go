@@ -1,7 +1,7 @@
 // Package jsonschema implements JSON Schema, drafts 4 to 2020-12: parsing, compatibility, and validation.
 //
-// A $ref names a part of the schema or one of its references. No URL is ever fetched. "format" is an annotation, and
-// $dynamicRef and $recursiveRef are resolved like $ref.
+// A $ref names a part of the schema or one of its references. No URL is ever fetched. "format" selects a decoded
+// value's type, and is not validated.
 package jsonschema
 
 import (
@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 // node is one constraint. A schema with several keywords becomes an allOf of nodes. $ref makes cycles.
@@ -21,6 +22,8 @@ type node struct {
 	implicit   bool
 	parts      []*node // of allOf, anyOf, oneOf and not; for if, the condition and both branches
 	hasDefault bool
+	isSchema   bool          // a node of kind true that stands for a metaschema
+	declared   *logical.Type // of a string or an integer
 
 	values map[string]any // of an enum, by key
 	keys   []string       // in their order
@@ -79,7 +82,7 @@ func (n *node) isUnion() bool { return n.kind == "anyOf" || n.kind == "oneOf" }
 type schema struct {
 	root                    *node
 	text, normalized, title string
-	shape                   func() *shape
+	plain, typed            func() *shape
 }
 
 // Parse parses a schema whose $ref keywords may name its dependencies.
@@ -95,7 +98,8 @@ func Parse(text string, dependencies []serde.Dependency) (serde.Schema, error) {
 	s := &schema{
 		root: root, text: string(serde.AppendJSON(nil, document)),
 		normalized: string(serde.AppendJSON(nil, serde.Sorted(document))),
-		shape:      sync.OnceValue(func() *shape { return describe(root) }),
+		plain:      sync.OnceValue(func() *shape { return describe(root, true) }),
+		typed:      sync.OnceValue(func() *shape { return describe(root, false) }),
 	}
 	object, _ := document.(serde.Object)
 	s.title = textOf(object, "title")
@@ -121,16 +125,27 @@ func (s *schema) Names() []string {
 }
 
 // Decode checks only the types that the value's Type promises.
-func (s *schema) Decode(data []byte) (serde.Value, error) {
+func (s *schema) Decode(data []byte) (serde.Value, error) { return s.DecodeAs(serde.Plain, data) }
+
+func (s *schema) DecodeAs(form serde.Form, data []byte) (serde.Value, error) {
 	document, err := serde.ParseJSON(data)
 	if err != nil {
 		return serde.Value{}, err
 	}
-	budget := serde.NewBudget(len(data))
-	if document, err = s.shape().convert(document, &budget); err != nil {
+	budget, shape := serde.NewBudget(len(data)), s.typed
+	if form == serde.Plain {
+		shape = s.plain
+	}
+	switch form {
+	case serde.Plain, serde.Typed:
+		document, err = shape().convert(document, &budget)
+	case serde.Lenient:
+		document = shape().annotate(document, &budget)
+	}
+	if err != nil {
 		return serde.Value{}, err
 	}
-	return serde.Value{Type: s.shape().typ, Data: document}, nil
+	return serde.Value{Type: shape().typ, Data: document}, nil
 }
 
 // Encode validates the document and returns it without white space.

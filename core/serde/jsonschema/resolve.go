@@ -22,6 +22,8 @@ const (
 type scope struct {
 	base  *url.URL
 	draft int // 4, 6, 7, 2019 or 2020
+
+	dynamic *dynamicScope // only while compiling
 }
 
 // located is a part of a document.
@@ -39,12 +41,15 @@ type index struct {
 	byName  map[string]located // references
 	scopes  map[identity]scope
 	members map[identity]map[string]any
+
+	dynamicAnchors map[*url.URL]map[string]located // by resource
 }
 
 func newIndex(document any, dependencies []serde.Dependency) (*index, scope, error) {
-	x := &index{map[string]located{}, map[string]located{}, map[identity]scope{}, map[identity]map[string]any{}}
+	x := &index{map[string]located{}, map[string]located{}, map[identity]scope{}, map[identity]map[string]any{},
+		map[*url.URL]map[string]located{}}
 	base, _ := url.Parse(rootURL)
-	root, err := x.addDocument(document, scope{base, 7})
+	root, err := x.addDocument(document, scope{base: base, draft: 7})
 	if err != nil {
 		return nil, scope{}, err
 	}
@@ -169,6 +174,7 @@ func (x *index) enter(o serde.Object, s scope) (scope, error) {
 	for _, anchor := range slices.DeleteFunc(anchors, func(a string) bool { return a == "" }) {
 		x.add(withoutFragment(s.base)+"#"+anchor, located{o, s})
 	}
+	x.addDynamicAnchors(o, s)
 	x.scopes[&o[0]] = s
 	return s, nil
 }
@@ -185,8 +191,10 @@ func (x *index) find(reference string, s scope) (located, error) {
 		l, ok = x.byName[name]
 	}
 	switch {
+	case !ok && u.Host == "json-schema.org" && u.Fragment == "" && strings.HasSuffix(u.Path, "/schema"):
+		return located{metaschema{}, s}, nil
 	case !ok && u.Host == "json-schema.org":
-		return located{true, s}, nil // a value that is itself a schema is not checked
+		return located{true, s}, nil // a part of a metaschema is not checked
 	case !ok:
 		return l, fmt.Errorf("%s refers to an unknown schema; "+
 			"register the referenced schema, and add a reference with the name %s",

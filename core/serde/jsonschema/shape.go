@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sluice/core/serde"
+	"sluice/core/serde/internal/logical"
 )
 
 // shape converts a document to the values that a Type promises.
@@ -14,16 +15,18 @@ type shape struct {
 	fields    []*shape
 	positions map[string]int
 	elem      *shape
+	declared  *logical.Type
 }
 
 type describer struct {
 	open  map[*node]bool // the objects and arrays that contain the current one
 	nodes int
 	steps int
+	plain bool
 }
 
-func describe(root *node) *shape {
-	d := describer{open: map[*node]bool{}}
+func describe(root *node, plain bool) *shape {
+	d := describer{open: map[*node]bool{}, plain: plain}
 	return d.describe(root)
 }
 
@@ -81,6 +84,13 @@ func (d *describer) describe(n *node) *shape {
 			d.collection(s, serde.Map, n.rest)
 		}
 	}
+	switch {
+	case d.plain:
+	case n.declared != nil:
+		s.typ, s.declared = n.declared.Describe(), n.declared
+	case s.typ.Kind == serde.String && slices.ContainsFunc(constraints, func(c *node) bool { return c.kind == "enum" }):
+		s.typ.Kind = serde.Enum
+	}
 	return s
 }
 
@@ -115,6 +125,12 @@ func (s *shape) convert(value any, budget *serde.Budget) (_ any, err error) {
 	if value == nil || kind == serde.Any {
 		return value, nil
 	}
+	if s.declared != nil {
+		return s.declared.Decode(value, serde.Typed, budget)
+	}
+	if kind == serde.Enum {
+		kind = serde.String
+	}
 	switch v := value.(type) {
 	case bool, string:
 		if _, isText := v.(string); kind == serde.String && isText || kind == serde.Bool && !isText {
@@ -146,6 +162,30 @@ func (s *shape) convert(value any, budget *serde.Budget) (_ any, err error) {
 	want := map[serde.Kind]string{serde.Bool: "a boolean", serde.Int64: "an integer of 64 bits", serde.Float64: "a number",
 		serde.String: "a string", serde.List: "an array", serde.Record: "an object", serde.Map: "an object"}[kind]
 	return nil, fmt.Errorf("expected %s, got %s", want, serde.Describe(value))
+}
+
+// annotate converts the values that have a declared type and fit it, in place. The shape may be nil.
+func (s *shape) annotate(value any, budget *serde.Budget) any {
+	if s == nil {
+		return value
+	}
+	switch v := value.(type) {
+	case []any:
+		for i := range v {
+			v[i] = s.elem.annotate(v[i], budget)
+		}
+	case serde.Object:
+		for i, m := range v {
+			member := s.elem
+			if position, ok := s.positions[m.Name]; ok {
+				member = s.fields[position]
+			}
+			v[i].Value = member.annotate(m.Value, budget)
+		}
+	default:
+		value, _ = s.declared.Decode(value, serde.Lenient, budget) // only decimals spend the budget
+	}
+	return value
 }
 
 func (s *shape) record(o serde.Object, budget *serde.Budget) (any, error) {

@@ -57,6 +57,9 @@ func (v *validator) validate(n *node, value any, seen evaluated) error {
 	defer func() { v.depth-- }()
 	switch n.kind {
 	case "true":
+		if n.isSchema {
+			return v.isSchema(value)
+		}
 		return nil
 	case "false":
 		return errors.New("the schema does not allow this value")

@@ -188,6 +188,9 @@ func FuzzSchemas(f *testing.F) {
 		}
 		s.checkStable(t, schema)
 		_, _ = schema.Encode("", data)
+		for _, form := range []serde.Form{serde.Typed, serde.Lenient, serde.Reversible} {
+			_, _ = serde.DecodeAs(schema, form, data)
+		}
 		if v, err := schema.Decode(data); err == nil {
 			checkType(t, v.Type, v.Data)
 		}

@@ -17,18 +17,20 @@ import (
 
 var errMalformed = errors.New("the data is truncated or is not Protobuf")
 
-// Decode reads the wire format itself, because the library's dynamic messages have no limit on memory.
-func (s *schema) Decode(data []byte) (serde.Value, error) {
+func (s *schema) Decode(data []byte) (serde.Value, error) { return s.DecodeAs(serde.Plain, data) }
+
+// DecodeAs reads the wire format itself, because the library's dynamic messages have no limit on memory.
+func (s *schema) DecodeAs(form serde.Form, data []byte) (serde.Value, error) {
 	m, data, err := s.selectMessage(data)
 	if err != nil {
 		return serde.Value{}, err
 	}
-	d := decoder{serde.NewBudget(len(data))}
+	d := decoder{serde.NewBudget(len(data)), s, form}
 	v, err := d.message(m, data, 0)
 	if err != nil {
 		return serde.Value{}, err
 	}
-	return serde.Value{Type: s.typeOf(m), Data: v}, nil
+	return serde.Value{Type: s.typeOf(m, form), Data: v}, nil
 }
 
 // selectMessage reads the indexes that lead to the message's type: their number, and then each. None means [0].
@@ -56,7 +58,11 @@ func (s *schema) selectMessage(data []byte) (m message, rest []byte, err error) 
 	return m, data, nil
 }
 
-type decoder struct{ budget serde.Budget }
+type decoder struct {
+	budget serde.Budget
+	schema *schema
+	form   serde.Form
+}
 
 // encoded is a singular message field until all its occurrences, which are merged, have been read.
 type encoded []byte
@@ -101,6 +107,15 @@ func (d *decoder) message(m message, data []byte, depth int) (any, error) {
 	return simplify(m, out)
 }
 
+// nested reads the value of a message field.
+func (d *decoder) nested(f field, data []byte, depth int) (any, error) {
+	v, err := d.message(f.Message(), data, depth+1)
+	if err != nil {
+		return nil, err
+	}
+	return d.schema.declared(f).Decode(v, d.form, &d.budget)
+}
+
 func wireType(kind protoreflect.Kind) protowire.Type {
 	switch kind {
 	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
@@ -143,7 +158,7 @@ func (d *decoder) add(f field, slot *any, wire protowire.Type, raw []byte, depth
 	for more := !packed || len(raw) > 0; more && err == nil; more = packed && len(raw) > 0 {
 		var v any
 		if f.Message() != nil {
-			v, err = d.message(f.Message(), raw, depth+1)
+			v, err = d.nested(f, raw, depth)
 		} else {
 			v, raw, err = d.scalar(f, raw)
 		}
@@ -161,7 +176,7 @@ func (d *decoder) finish(f field, v any, depth int) (any, error) {
 	list, _ := v.([]any)
 	switch raw, isMessage := v.(encoded); {
 	case isMessage:
-		return d.message(f.Message(), raw, depth+1)
+		return d.nested(f, raw, depth)
 	case f.IsMap():
 		return entriesOf(list), nil
 	case f.IsList() && list == nil:

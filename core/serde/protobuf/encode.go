@@ -28,7 +28,7 @@ func (s *schema) Encode(name string, text []byte) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if unquoteEnumNumbers(m, document) {
+	if standardize(m, document) {
 		text = serde.AppendJSON(nil, document)
 	}
 	value := dynamicpb.NewMessage(m)
@@ -42,16 +42,18 @@ func (s *schema) Encode(name string, text []byte) (_ []byte, err error) {
 	return out, nil
 }
 
-// unquoteEnumNumbers replaces strings such as "7" in enum fields by numbers, and reports whether there were any. That
-// is how Decode shows a number without a symbol.
-func unquoteEnumNumbers(m message, document any) (found bool) {
+// standardize replaces what DecodeAs shows differently from Protobuf's JSON mapping, and reports whether there was any:
+// logical types, and strings such as "7" for an enum's number without a symbol.
+func standardize(m message, document any) (found bool) {
 	visit := func(f field, v *any) {
 		if text, _ := (*v).(string); f.Enum() != nil {
 			if number, err := strconv.ParseInt(text, 10, 32); err == nil {
 				*v, found = number, true
 			}
-		} else if f.Message() != nil && wellKnown(f.Message()) == "" && unquoteEnumNumbers(f.Message(), *v) {
-			found = true
+		} else if f.Message() != nil && wellKnown(f.Message()) == "" {
+			var changed bool
+			*v, changed = declaredType(f).Underlying(*v)
+			found = standardize(f.Message(), *v) || changed || found
 		}
 	}
 	object, _ := document.(serde.Object)

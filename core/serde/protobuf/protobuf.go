@@ -22,7 +22,8 @@ type schema struct {
 	files                        *protoregistry.Files // the file and all that it imports
 	text, normalized, serialized string
 
-	types sync.Map // protoreflect.MessageDescriptor to *serde.Type
+	types  sync.Map // typeKey to *serde.Type
+	fields sync.Map // field to *logical.Type
 }
 
 // Parse parses .proto text, or a FileDescriptorProto in base64, whose imports are built in or among the dependencies.

@@ -11,11 +11,17 @@ import (
 	"sluice/core/serde"
 )
 
-func (s *schema) typeOf(m message) *serde.Type {
-	t, ok := s.types.Load(m)
+type typeKey struct {
+	message message
+	plain   bool
+}
+
+func (s *schema) typeOf(m message, form serde.Form) *serde.Type {
+	key := typeKey{m, form == serde.Plain}
+	t, ok := s.types.Load(key)
 	if !ok {
-		d := describer{open: map[message]bool{}}
-		t, _ = s.types.LoadOrStore(m, d.message(m))
+		d := describer{open: map[message]bool{}, schema: s, plain: key.plain}
+		t, _ = s.types.LoadOrStore(key, d.message(m))
 	}
 	return t.(*serde.Type)
 }
@@ -23,6 +29,9 @@ func (s *schema) typeOf(m message) *serde.Type {
 type describer struct {
 	open  map[message]bool // the messages that contain the current one
 	nodes int
+
+	schema *schema
+	plain  bool
 }
 
 func (d *describer) message(m message) *serde.Type {
@@ -45,6 +54,9 @@ func (d *describer) message(m message) *serde.Type {
 	t := &serde.Type{Kind: serde.Record}
 	for i := range m.Fields().Len() {
 		t.Fields = append(t.Fields, serde.Field{Name: string(m.Fields().Get(i).Name()), Type: d.field(m.Fields().Get(i))})
+		if !d.plain {
+			t.Name, t.Fields[i].Number = string(m.FullName()), int32(m.Fields().Get(i).Number())
+		}
 	}
 	return t
 }
@@ -61,7 +73,13 @@ func (d *describer) field(f field) *serde.Type {
 
 func (d *describer) single(f field) *serde.Type {
 	if f.Message() != nil {
+		if declared := d.schema.declared(f); declared != nil && !d.plain {
+			return declared.Describe()
+		}
 		return d.message(f.Message())
+	}
+	if f.Enum() != nil && !d.plain {
+		return &serde.Type{Kind: serde.Enum}
 	}
 	kind := serde.Int64
 	switch f.Kind() {
