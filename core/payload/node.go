@@ -25,9 +25,25 @@ const (
 	Array
 )
 
-// Node is a part of a JSON or CBOR document. Objects keep the order of their fields.
+// Declared is the type that a schema gives a value. Without one, the type is guessed from the value and its name.
+type Declared uint8
+
+// The declared types that affect readings.
+const (
+	Undeclared Declared = iota
+	DeclaredNumber
+	DeclaredText
+	DeclaredEnum
+	DeclaredTime      // RFC 3339 text, or null
+	DeclaredLocalTime // the same without an offset
+	DeclaredClock     // a time of day, as text
+	DeclaredDuration  // a number of seconds
+)
+
+// Node is a part of a JSON or CBOR document, or of a record with a schema. Objects keep the order of their fields.
 type Node struct {
 	Shape    Shape
+	Declared Declared
 	Key      string // the field's name, within an object
 	Value    Value
 	Children []Node

@@ -58,6 +58,8 @@ type Reading struct {
 	State bool
 	// UnitInferred marks a unit that is guessed from the field's name or its neighbours. It does not identify a series.
 	UnitInferred bool
+	// Transient marks a value that is current, but that the history and the sinks must not store.
+	Transient bool
 
 	// Interval is how long a gateway may hold back the series' readings, in milliseconds: the heartbeat of a dead band,
 	// or a window and its grace period. Silence means nothing until it has passed.
@@ -161,6 +163,8 @@ type Input struct {
 	FixedNanos int32
 	// Keep reports whether a field that would otherwise be omitted, such as text, is a reading. It may be nil.
 	Keep func(path string) bool
+	// Numeral reports whether a field that a schema declares as text is read as a number if it is one. It may be nil.
+	Numeral func(path string) bool
 	// States asks for Batch.States.
 	States bool
 	// Omit reports whether a field and everything below it is left out. It may be nil.

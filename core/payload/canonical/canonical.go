@@ -37,6 +37,9 @@ var headers = []record.Header{
 // headerUnit stores Reading.UnitInferred. A field in the value would be a new column for sinks that copy records.
 const headerUnit = "ingest.unit"
 
+// headerTransient stores Reading.Transient.
+const headerTransient = "ingest.transient"
+
 // AppendHeaders appends the headers of a reading's record. Their values must not be modified.
 func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
 	if r.State { // releases that know no states ignore the record too
@@ -44,6 +47,9 @@ func AppendHeaders(dst []record.Header, r *payload.Reading) []record.Header {
 	}
 	if r.UnitInferred {
 		dst = append(dst, record.Header{Key: headerUnit, Value: []byte("inferred")})
+	}
+	if r.Transient {
+		dst = append(dst, record.Header{Key: headerTransient, Value: []byte("true")})
 	}
 	if r.Primary {
 		return append(dst, headers...)
@@ -129,7 +135,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 		Time: at.UnixMilli(), Device: text("device"), Measure: text("measure"), Value: value(doc), Unit: text("unit"),
 		Zone: text("zone"), Name: payload.CleanText(text("name")), Quality: text("quality"),
 		Primary: string(in.Header(HeaderPrimary)) == "true", Historical: text("historical") == "true",
-		UnitInferred: in.Header(headerUnit) != nil,
+		UnitInferred: in.Header(headerUnit) != nil, Transient: in.Header(headerTransient) != nil,
 	}
 	if err != nil || r.Device == "" || r.Measure == "" {
 		return errIncomplete

@@ -70,6 +70,7 @@ type Result struct {
 	detected bool
 	parseErr error
 	unframed []byte
+	typed    bool // the document has the types of a schema
 }
 
 // Sender identifies who published the message: the authenticated user, or else the MQTT client id, or else Source.
@@ -107,6 +108,7 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil
 	out.in, out.unframed = payload.Input{Message: *m, Timezone: d.timezone, States: out.WantStates}, nil
+	out.typed = false
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
@@ -282,7 +284,8 @@ func (mp *mapping) parse(out *Result) (_ payload.Format, err error) {
 		return nil, errText
 	case format == nil:
 		return nil, errBinary
-	case isSyntax && format != out.format:
+	case isSyntax && (format != out.format || out.typed && (mp.format != nil || mp.program != nil)):
+		out.typed = false // a jq program, like "format: json", asks for the record as JSON
 		in.Document, err = syntax.ParseIn(&out.arena, in.Value)
 	case isSyntax || format == (senml.Format{}):
 		err = out.parseErr
@@ -340,6 +343,8 @@ func (mp *mapping) explain(out *Result) error {
 		return errNull
 	case len(mp.Select) > 0:
 		return fmt.Errorf("no field of the payload matches the mapping's select setting %q", []string(mp.Select))
+	case out.typed:
+		return errOnlyStrings
 	}
 	return errNoValue
 }
@@ -362,7 +367,6 @@ func (d *Decoder) finish(out *Result) {
 		if kept < i {
 			out.Readings[kept] = *r
 		}
-		single = single && r.Measure == out.Readings[0].Measure
 		kept++
 	}
 	out.Readings = out.Readings[:kept]
@@ -370,8 +374,27 @@ func (d *Decoder) finish(out *Result) {
 	for i := range out.Faults {
 		d.devices.Apply(&out.Faults[i])
 	}
-	for i := 0; single && i < kept; i++ {
-		out.Readings[i].Primary = true
+	if single {
+		out.markOnlyMeasure()
+	}
+}
+
+// markOnlyMeasure makes the readings primary if they have one measure. A schema's enums only accompany a number.
+func (r *Result) markOnlyMeasure() {
+	first := 0
+	for r.typed && first < len(r.Readings)-1 && r.Readings[first].Value.Kind() == payload.Text {
+		first++
+	}
+	accompanies := func(i int) bool {
+		return r.typed && r.Readings[i].Value.Kind() == payload.Text && r.Readings[first].Value.Kind() != payload.Text
+	}
+	for i := range r.Readings {
+		if r.Readings[i].Measure != r.Readings[first].Measure && !accompanies(i) {
+			return
+		}
+	}
+	for i := range r.Readings {
+		r.Readings[i].Primary = r.Readings[i].Primary || !accompanies(i)
 	}
 }
 

@@ -82,7 +82,9 @@ func (mp *mapping) configure(out *Result) {
 	if in.FixedTime = slices.Contains(mp.Time, recordTime); !in.FixedTime && len(mp.Time) > 0 {
 		in.TimeFields, in.Timezone = mp.Time, cmp.Or(in.Timezone, time.UTC)
 	}
-	in.Keep = mp.keeps
+	if in.Keep = mp.keeps; out.typed {
+		in.Numeral = mp.wantsNumber
+	}
 	if field := mp.topicField(out); field != "" {
 		in.Keep = func(path string) bool { return path == field || mp.keeps(path) }
 	}
@@ -104,6 +106,12 @@ func (mp *mapping) configure(out *Result) {
 func (mp *mapping) keeps(path string) bool {
 	_, hasRule := mp.Fields[path]
 	return hasRule || slices.Contains(mp.Select, path) || covers(mp.Text, path)
+}
+
+// wantsNumber reports whether the mapping names a field, and not as text.
+func (mp *mapping) wantsNumber(path string) bool {
+	path = cmp.Or(path, "value")
+	return mp.keeps(path) && !covers(mp.Text, path)
 }
 
 func (mp *mapping) omits(path string) bool {

@@ -14,6 +14,9 @@ var errFramed = errors.New("the payload is binary and may begin with a schema id
 	"If it uses a schema registry, set schemaRegistry.urls on the bridge or connector. " +
 	`Otherwise, parse it in a mapping with "format: bytes" and jq`)
 
+var errOnlyStrings = errors.New(`the record has no field that its schema declares as a number, boolean or enum; ` +
+	`in a mapping, "text" keeps a string as a reading, and "fields" or "select" converts it to a number`)
+
 // WithSchemas returns a Source whose decoders also decode records that name a schema. It must be called before s is
 // used, and s must not be used afterwards.
 func (s *Source) WithSchemas(schemas payload.Schemas) *Source {
@@ -33,16 +36,23 @@ func (d *Decoder) Schemas() payload.Schemas { return d.schemas }
 // LoadSchemas fetches the schemas that Decode needs for a message. After an error, which wraps
 // payload.ErrSchemaUnavailable, the caller must try again later instead of decoding the message.
 func (d *Decoder) LoadSchemas(ctx context.Context, m *payload.Message) error {
-	if d.schemas == nil || !d.schemas.Framed(m) {
+	if !d.NeedsSchema(m) {
 		return nil
 	}
-	if len(d.mappings) > 0 {
-		out := Result{in: payload.Input{Message: *m}}
-		if out.locate(); d.takesRaw(&out) {
-			return nil
-		}
-	}
 	return d.schemas.Load(ctx, m)
+}
+
+// NeedsSchema reports whether a message names a schema, the decoder has a registry, and no mapping exempts the message.
+func (d *Decoder) NeedsSchema(m *payload.Message) bool {
+	if d.schemas == nil || !d.schemas.Framed(m) {
+		return false
+	}
+	if len(d.mappings) == 0 {
+		return true
+	}
+	out := Result{in: payload.Input{Message: *m}}
+	out.locate()
+	return !d.takesRaw(&out)
 }
 
 // takesRaw reports whether a user's mapping ignores the message, or says that its format is not a schema's. A binary
@@ -61,17 +71,29 @@ func (d *Decoder) takesRaw(out *Result) bool {
 	return false
 }
 
-// decodeFramed decodes a message that names a schema like one in JSON.
+// unframe is Schemas.Unframe. It also returns the document with its declared types, if the Schemas can build one.
+func (d *Decoder) unframe(m *payload.Message) (document *payload.Node, format string, err error) {
+	if typed, ok := d.schemas.(interface {
+		UnframeDocument(*payload.Message) (*payload.Node, string, error)
+	}); ok && !canonical.IsReading(m) {
+		return typed.UnframeDocument(m)
+	}
+	format, err = d.schemas.Unframe(m)
+	return nil, format, err
+}
+
+// decodeFramed decodes a message that names a schema.
 func (d *Decoder) decodeFramed(out *Result) {
 	if d.takesRaw(out) {
 		d.decodePlain(out)
 		return
 	}
 	defer out.recover()
-	format, err := d.schemas.Unframe(&out.in.Message)
+	document, format, err := d.unframe(&out.in.Message)
 	switch {
 	case err == nil:
-		out.detected, out.parseErr, out.in.Document, out.in.City = false, nil, nil, false
+		out.typed = document != nil
+		out.detected, out.format, out.parseErr, out.in.Document, out.in.City = out.typed, json.Format{}, nil, document, false
 		out.locate()
 		d.decodePlain(out)
 		if out.unframed = out.in.Value; !canonical.IsReading(&out.in.Message) {

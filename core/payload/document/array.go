@@ -72,6 +72,6 @@ func (w *walker) simultaneous(n *payload.Node, named bool) bool {
 // timedNode adds one sample whose time is given outside it.
 func (w *walker) timedNode(n *payload.Node, s scope, at time.Time) {
 	s.SetTime(at)
-	s.top, s.element = n.Shape == payload.Object, true
+	s.top, s.element, s.timed = n.Shape == payload.Object, true, true
 	w.node(n, s)
 }

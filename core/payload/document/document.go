@@ -35,6 +35,7 @@ type walker struct {
 	in    *payload.Input
 	out   *payload.Batch
 	timed bool // a time field was found
+	enums int  // the readings that are symbols of an enum
 }
 
 // scope is what a node inherits from its ancestors. Measure holds the node's path.
@@ -43,6 +44,7 @@ type scope struct {
 	top     bool // the document itself, a sample in an array, or an envelope in one of these
 	element bool // an element of an array
 	fixed   bool // time fields do not apply
+	timed   bool // the time is from a field
 
 	inferredUnit string // applies to a number that has no other
 }
@@ -87,9 +89,9 @@ func (w *walker) fits(s *scope) bool {
 	return false
 }
 
-// leaf adds a scalar. Text is a reading only if keepText is set.
+// leaf adds a scalar. Text other than an enum's is a reading only if keepText is set.
 func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
-	v, unit, numeric := n.Numeric()
+	v, unit, numeric := w.numeric(n, s.Measure)
 	switch {
 	case n.Shape == payload.Null || keepText && n.Shape == payload.Scalar && n.Value == payload.String(""):
 		w.out.Absent(s.Measure)
@@ -99,12 +101,15 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 		return
 	case numeric:
 		s.Value = v
-	case len(n.Text()) < 32 && groupedDigits.MatchString(n.Text()):
+	case n.Declared == payload.DeclaredEnum:
+		s.Value = n.Value
+		w.enums++
+	case n.Declared == payload.Undeclared && len(n.Text()) < 32 && groupedDigits.MatchString(n.Text()):
 		w.out.Skip(s.Measure, fmt.Sprintf("ambiguous number %q: send it without a comma", n.Text()))
 		return
 	case keepText && n.Text() != "":
 		s.Value = n.Value
-	case isFault(n.Key, n.Text()):
+	case n.Declared == payload.Undeclared && isFault(n.Key, n.Text()):
 		w.out.Skip(s.Measure, fmt.Sprintf("invalid value %q", n.Text()))
 		w.state(n, s)
 		return
@@ -131,7 +136,7 @@ func (w *walker) object(n *payload.Node, s scope) {
 	var buf [fieldsTypical]role
 	var f fields
 	roles := w.classify(n, &s, &f, buf[:0])
-	root, before := n == w.in.Document, len(w.out.Readings)
+	root, before := n == w.in.Document, len(w.out.Readings)-w.enums
 	// Under a city key, the topic names a "value" object and the record times it.
 	s.fixed = s.fixed || w.in.City && root && f.of[value] != nil
 	w.describe(n, &f, roles, &s)
@@ -163,7 +168,7 @@ func (w *walker) object(n *payload.Node, s scope) {
 		}
 	}
 	// A tracker may report nothing but its position, which needs a reading to carry it.
-	if len(w.out.Readings) == before && f.of[value] == nil && f.of[latitude] != nil && s.Position != nil &&
+	if len(w.out.Readings)-w.enums == before && f.of[value] == nil && f.of[latitude] != nil && s.Position != nil &&
 		(root || s.top && f.of[clock] != nil) {
 		w.leaf(f.of[latitude], s.child("lat"), false)
 		w.leaf(f.of[longitude], s.child("lon"), false)
@@ -272,7 +277,9 @@ func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
 	}
 	if t := f.of[clock]; t != nil && !s.fixed {
 		s.SetTime(w.timeOf(withDate(n, t), s))
+		s.timed = true
 	}
+	w.reportTimestamps(f, s)
 	if f.of[latitude] != nil {
 		w.setPosition(f, s)
 	}

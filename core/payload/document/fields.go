@@ -15,6 +15,7 @@ type fields struct {
 	ranks [roleCount]uint16
 
 	measures   int  // numeric fields other than the value
+	timestamps int  // fields that a schema declares as such
 	unitFields bool // some field is named like temperature_unit
 	status     bool // the object is an OPC UA data value with a StatusCode
 	point      bool // the object is a GeoJSON point
@@ -40,6 +41,7 @@ func (w *walker) classify(n *payload.Node, s *scope, f *fields, roles []role) []
 	f.settleStatus(n, roles)
 	f.settleValue(n != w.in.Document)
 	f.settleNames(s)
+	f.inheritTime(s)
 	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
 		f.of[name] = nil // the mapping uses the field for something else
 	}
@@ -60,7 +62,9 @@ func (w *walker) scan(n *payload.Node, f *fields, roles []role) []role {
 	for i := range n.Children {
 		child := &n.Children[i]
 		t := w.term(child)
-		roles = append(roles, t.role)
+		if roles = append(roles, t.role); isTimestamp(child) {
+			f.timestamps++
+		}
 		switch best := f.of[t.role]; {
 		case t.role == measure:
 			f.count(child)
@@ -76,6 +80,7 @@ func (w *walker) scan(n *payload.Node, f *fields, roles []role) []role {
 		}
 	}
 	f.settlePosition()
+	w.settleTimestamp(f)
 	return roles
 }
 
@@ -111,7 +116,9 @@ func (w *walker) term(n *payload.Node) term {
 		return term{role: w.timeRole(n, clock)}
 	}
 	t := termOf(n.Key)
-	switch kind := n.Value.Kind(); {
+	switch kind := identifyingKind(n); {
+	case n.Declared >= payload.DeclaredTime:
+		return w.declaredTerm(n, t)
 	case t.role >= clock && t.role <= duration:
 		if t.role = w.timeRole(n, t.role); len(w.in.TimeFields) > 0 && (t.role == clock || t.role == times) {
 			t.role = omitted
@@ -224,7 +231,7 @@ func (f *fields) isSpare(n *payload.Node, r role) bool {
 
 func isNumeric(n *payload.Node) bool {
 	_, _, ok := n.Numeric()
-	return ok
+	return ok && !isDeclaredText(n)
 }
 
 // adopt takes the position, time or device that an object lacks from a child such as "gps", "meta" or "device".

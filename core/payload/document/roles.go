@@ -100,6 +100,8 @@ var (
 	nestedSensorRank = terms["sensorid"].rank + 1
 	// Names from this rank on, such as "type", name only a value.
 	vagueNameRank = terms["displayname"].rank
+	// A declared timestamp such as collected_at ranks between the times without a qualifier and those of delivery.
+	measuringRank = terms["createdat"].rank - 1
 )
 
 // keyBytesMax exceeds the longest name in the vocabulary.

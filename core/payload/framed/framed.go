@@ -4,6 +4,7 @@
 package framed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,15 +57,25 @@ func valueOf(m *payload.Message) (p part) {
 // Value decodes a message's value, and fetches its schema if necessary. An error that wraps
 // payload.ErrSchemaUnavailable is temporary.
 func (d *Decoder) Value(ctx context.Context, m *payload.Message) (serde.Value, error) {
-	return d.value(ctx, valueOf(m))
+	return d.value(ctx, valueOf(m), serde.Plain)
 }
 
 // Key is Value for the key.
 func (d *Decoder) Key(ctx context.Context, m *payload.Message) (serde.Value, error) {
-	return d.value(ctx, keyOf(m))
+	return d.value(ctx, keyOf(m), serde.Plain)
 }
 
-func (d *Decoder) value(ctx context.Context, p part) (serde.Value, error) {
+// TypedValue is Value in the form serde.Typed.
+func (d *Decoder) TypedValue(ctx context.Context, m *payload.Message) (serde.Value, error) {
+	return d.value(ctx, valueOf(m), serde.Typed)
+}
+
+// TypedKey is TypedValue for the key.
+func (d *Decoder) TypedKey(ctx context.Context, m *payload.Message) (serde.Value, error) {
+	return d.value(ctx, keyOf(m), serde.Typed)
+}
+
+func (d *Decoder) value(ctx context.Context, p part, form serde.Form) (serde.Value, error) {
 	if !p.framed {
 		return serde.Value{}, ErrNotFramed
 	}
@@ -72,7 +83,7 @@ func (d *Decoder) value(ctx context.Context, p part) (serde.Value, error) {
 	if err != nil {
 		return serde.Value{}, err
 	}
-	v, err := s.Decode(p.data)
+	v, err := serde.DecodeAs(s, form, p.data)
 	return v, p.mismatch(err)
 }
 
@@ -86,40 +97,44 @@ func (p part) mismatch(err error) error {
 // ValueJSON returns a message's value as JSON, and its format: avro, protobuf or json-schema. Like Unframe, it uses
 // only the schemas that Load has fetched.
 func (d *Decoder) ValueJSON(m *payload.Message) (out []byte, format string, err error) {
-	return d.toJSON(valueOf(m))
+	v, format, err := d.decode(valueOf(m), serde.Reversible)
+	if err != nil {
+		return nil, format, err
+	}
+	return serde.AppendJSON(nil, v.Data), format, nil
 }
 
 // KeyText returns the key of a message whose key and value name a schema, as JSON or, for a string, as its text. It
 // returns any other key unchanged.
-func (d *Decoder) KeyText(m *payload.Message) []byte {
+func (d *Decoder) KeyText(m *payload.Message) []byte { return d.keyText(m, serde.Reversible) }
+
+func (d *Decoder) keyText(m *payload.Message, form serde.Form) []byte {
 	if p := keyOf(m); p.framed && d.Framed(m) {
-		if out, _, err := d.toJSON(p); err == nil {
-			return unquote(out)
+		if v, _, err := d.decode(p, form); err == nil {
+			return unquote(serde.AppendJSON(nil, v.Data))
 		}
 	}
 	return m.Key
 }
 
-func (d *Decoder) toJSON(p part) (out []byte, format string, err error) {
+const jsonFormat = "json-schema"
+
+// decode decodes a part whose schema is loaded, and returns the name of its format.
+func (d *Decoder) decode(p part, form serde.Form) (v serde.Value, format string, err error) {
 	if !p.framed {
-		return nil, "", ErrNotFramed
+		return v, "", ErrNotFramed
 	}
 	s, err := d.cached(p.id)
 	if err != nil {
-		return nil, "", err
+		return v, "", err
 	}
-	var v serde.Value
 	if format = strings.ToLower(s.Type()); s.Type() == serde.JSON {
-		// The document stays as it was sent. Decode would add the absent properties as nulls.
-		format = "json-schema"
-		v.Data, err = serde.ParseJSON(p.data)
-	} else {
-		v, err = s.Decode(p.data)
+		if format = jsonFormat; form == serde.Plain { // which would add the absent properties as nulls
+			form = serde.Reversible
+		}
 	}
-	if err != nil {
-		return nil, format, p.mismatch(err)
-	}
-	return serde.AppendJSON(nil, v.Data), format, nil
+	v, err = serde.DecodeAs(s, form, p.data)
+	return v, format, p.mismatch(err)
 }
 
 // unquote returns the text of a JSON string, and any other JSON unchanged.
@@ -153,9 +168,31 @@ func (d *Decoder) Load(ctx context.Context, m *payload.Message) error {
 
 // Unframe implements payload.Schemas.
 func (d *Decoder) Unframe(m *payload.Message) (format string, err error) {
-	value, format, err := d.ValueJSON(m)
-	if err == nil {
-		m.Key, m.Value = d.KeyText(m), unquote(value)
-	}
+	_, format, err = d.unframe(m)
 	return format, err
+}
+
+func (d *Decoder) unframe(m *payload.Message) (serde.Value, string, error) {
+	v, format, err := d.decode(valueOf(m), serde.Lenient)
+	shown := v
+	if err == nil && format == jsonFormat {
+		shown, _, err = d.decode(valueOf(m), serde.Reversible)
+	}
+	if err == nil { // the key names devices, so its form must never change
+		m.Key, m.Value = d.keyText(m, serde.Plain), unquote(serde.AppendJSON(nil, shown.Data))
+	}
+	return v, format, err
+}
+
+// UnframeDocument is Unframe, and also returns the value as a document with the schema's types. That is nil for a
+// single value, such as a string, which is a payload of its own.
+func (d *Decoder) UnframeDocument(m *payload.Message) (document *payload.Node, format string, err error) {
+	v, format, err := d.unframe(m)
+	switch v.Data.(type) {
+	case serde.Object, []any:
+		b := builder{open: format == jsonFormat}
+		n := b.node(v.Data, v.Type, 0)
+		return &n, format, cmp.Or(err, b.err)
+	}
+	return nil, format, err
 }

@@ -20,14 +20,16 @@ type metric struct {
 	timestamp  uint64
 	dataType   dataType
 	historical bool
+	transient  bool
 	unit       string
 	quality    string
 	value      raw // has no slot if the value is null
 }
 
-// parseMetric parses a metric. A member inherits the time, quality and historical flag of its parent.
+// parseMetric parses a metric. A member inherits the time, quality and flags of its parent.
 func parseMetric(data []byte, parent *metric) (_ metric, ok bool) {
-	m := metric{timestamp: parent.timestamp, historical: parent.historical, quality: parent.quality}
+	m := metric{timestamp: parent.timestamp, historical: parent.historical, transient: parent.transient,
+		quality: parent.quality}
 	r, null := reader{rest: data}, false
 	for r.next() {
 		switch r.number {
@@ -43,6 +45,8 @@ func parseMetric(data []byte, parent *metric) (_ metric, ok bool) {
 			m.dataType = dataType(r.bits)
 		case metricHistorical:
 			m.historical = m.historical || r.bits != 0
+		case metricTransient:
+			m.transient = m.transient || r.bits != 0
 		case metricNull:
 			null = r.bits != 0
 		case metricProperties:

@@ -108,7 +108,7 @@ func (d *decoder) addMetric(m *metric) {
 	}
 	r := payload.Reading{
 		Time: d.timeOf(m.timestamp, d.in.Time), Device: d.device, Measure: m.name, Unit: m.unit, Quality: m.quality,
-		Historical: m.historical,
+		Historical: m.historical, Transient: m.transient,
 	}
 	var err error
 	switch {

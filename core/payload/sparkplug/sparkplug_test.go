@@ -84,6 +84,9 @@ func check(t *testing.T, in *payload.Input, want string) {
 		if r.Historical {
 			line += " historical"
 		}
+		if r.Transient {
+			line += " transient"
+		}
 		if r.Primary || !out.Named {
 			line += " unnamed"
 		}
@@ -255,4 +258,9 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTransientMetrics(t *testing.T) {
+	data := message(1, int8Metric("a", 1, metricTransient, 1), int8Metric("b", 2, metricTransient, 0))
+	check(t, input("NDATA/n", data, nil), "g/n a=1 transient\ng/n b=2")
 }

@@ -26,6 +26,7 @@ const (
 	metricTimestamp  = 3
 	metricType       = 4
 	metricHistorical = 5
+	metricTransient  = 6
 	metricNull       = 7
 	metricProperties = 9
 	metricScalar     = 10

@@ -40,7 +40,10 @@ func ResolveExact(in *payload.Input, n *payload.Node, fallback time.Time, out *p
 		zone = time.UTC
 	}
 	t, err := FromValue(n.Value, zone, arrival)
-	if err == nil && in.Timezone == nil && !hasOffset(n.Value, t, arrival) {
+	if err == nil && in.Timezone == nil && n.Declared == payload.DeclaredLocalTime {
+		out.Warn(`field %q: the schema declares a local time, which is read as UTC; set "timezone" in the mappings file`,
+			payload.Abbreviate(n.Key))
+	} else if err == nil && in.Timezone == nil && !hasOffset(n.Value, t, arrival) {
 		// Only one time in a message can be the present.
 		if isLocalTime(t, arrival) && (out.LocalTime == 0 || out.LocalTime == t.UnixMilli()) {
 			out.LocalTime = t.UnixMilli()
