@@ -80,6 +80,7 @@ type CommandLog struct {
 type narrowing struct {
 	topics        []string
 	expiringAfter time.Time
+	routes        map[string][]*Route // by connection; if not nil, only commands for these
 	// connection is a second name of the query's device, at any gateway or at the given one.
 	connection, gateway string
 }
@@ -187,6 +188,9 @@ func (l *CommandLog) addCommand(r *kgo.Record) {
 
 func (l *CommandLog) isForDevice(e *commandEntry) bool {
 	n := &l.narrowed
+	if n.routes != nil {
+		return n.routes[e.command.Device] != nil
+	}
 	return matches(l.query.Device, e.command.Device) ||
 		n.connection != "" && n.connection == e.command.Device && matches(n.gateway, e.gateway)
 }

@@ -54,9 +54,7 @@ func supersede(ctx context.Context, kafka *kgo.Client, n NewCommand, left []left
 	if len(left) == 0 {
 		return nil, nil
 	}
-	recently := time.Now().Add(-clockDifferenceMax)
-	l := NewCommandLog(CommandQuery{Device: n.Device, Since: recently.Add(-devicemsg.TTLMax)})
-	l.narrowed.expiringAfter = recently // so that the states are read only if a command may be waiting
+	l := newWaitingLog(n.Device)
 	for _, g := range left {
 		l.narrowed.topics = append(l.narrowed.topics, systopic.CommandsOf(g.name))
 	}
@@ -73,6 +71,20 @@ func supersede(ctx context.Context, kafka *kgo.Client, n NewCommand, left []left
 	return warnings, nil
 }
 
+// newWaitingLog returns a log of the commands that have not expired.
+func newWaitingLog(device string) *CommandLog {
+	recently := time.Now().Add(-clockDifferenceMax)
+	l := NewCommandLog(CommandQuery{Device: device, Since: recently.Add(-devicemsg.TTLMax)})
+	l.narrowed.expiringAfter = recently // so that the states are read only if a command may be waiting
+	return l
+}
+
+// holds reports whether a command waits at the gateway for a device that has left it.
+func (g leftGateway) holds(e *commandEntry) bool {
+	return g.name == e.gateway && e.isWaiting() &&
+		(!g.connected || e.progress.State == "" && time.Since(e.sent) >= confirmMax)
+}
+
 func (e *commandEntry) isWaiting() bool {
 	return e.progress.State == "" || e.progress.State == devicemsg.AtGateway
 }
@@ -86,7 +98,7 @@ func cancelWaiting(
 	}
 	for _, e := range l.sorted() {
 		at := left[slices.IndexFunc(left, func(g leftGateway) bool { return g.name == e.gateway })]
-		if !e.isWaiting() || at.connected && (e.progress.State != "" || time.Since(e.sent) < confirmMax) {
+		if !at.holds(e) {
 			continue
 		}
 		if !at.checks {

@@ -3,6 +3,7 @@ package inventory
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ type targets struct {
 	presence *devicemsg.PresenceTable
 	registry *Registry
 	now      time.Time
+	logins   map[string][]*Device // if not nil, it replaces the registry's search by login
 
 	left []leftGateway // set by address
 }
@@ -35,6 +37,22 @@ func (t *targets) address(n *NewCommand) (err error) {
 	if err != nil {
 		return err
 	}
+	return t.locate(n, fixed)
+}
+
+// carriedBy returns the devices whose readings come through a login.
+func (t *targets) carriedBy(login string) (devices []Device) {
+	if t.logins == nil {
+		return t.registry.carriedBy(login)
+	}
+	for _, d := range t.logins[login] {
+		devices = append(devices, *d)
+	}
+	return devices
+}
+
+// locate sets the gateway of a command for a name in presence. fixed is "" if the device roams.
+func (t *targets) locate(n *NewCommand, fixed string) error {
 	p, _ := t.presence.Device(n.Device, t.now)
 	for _, at := range t.presence.Everywhere(n.Device, t.now) {
 		if at.Gateway == fixed {
@@ -51,7 +69,7 @@ func (t *targets) address(n *NewCommand) (err error) {
 		return ConflictError(fmt.Sprintf("the gateway %s of the device %q does not accept commands: "+
 			"set commands.enabled in its configuration", p.Gateway, n.Device))
 	}
-	devices := t.registry.carriedBy(n.Device)
+	devices := t.carriedBy(n.Device)
 	if p.Protocol == sparkplugProtocol {
 		devices = t.registry.named(n.Device)
 	}
@@ -80,7 +98,7 @@ func (t *targets) fixedGateway(name string) (string, error) {
 	for _, p := range t.presence.Everywhere(name, t.now) {
 		gateways[p.Gateway], fixed = true, fixed || isPolled(p.Protocol)
 	}
-	for _, d := range t.registry.carriedBy(name) {
+	for _, d := range t.carriedBy(name) {
 		if d.Address.Gateway != "" {
 			gateways[d.Seen.Senders[0].Gateway], fixed = true, true
 		}
@@ -119,7 +137,7 @@ func (t *targets) isOneDevice(name string) bool {
 		return false
 	}
 	gateways := map[string]bool{}
-	for _, d := range t.registry.carriedBy(name) {
+	for _, d := range t.carriedBy(name) {
 		for _, s := range d.Seen.Senders {
 			if d.State != Retired && hasLogin(s, name) {
 				gateways[s.Gateway] = true
@@ -134,9 +152,13 @@ func (t *targets) isOneDevice(name string) bool {
 func (g *Registry) rootsOf(name string, test func(*entry) bool) (out []Device) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for e := range g.index.scan(func(_, text string) bool { return strings.Contains(text, name) }) {
+	return g.index.roots(g.index.scan(func(_, text string) bool { return strings.Contains(text, name) }), test)
+}
+
+func (x *index) roots(entries iter.Seq[*entry], test func(*entry) bool) (out []Device) {
+	for e := range entries {
 		if !e.Deleted && test(e) {
-			out = append(out, g.index.describe(g.index.root(e)))
+			out = append(out, x.describe(x.root(e)))
 		}
 	}
 	slices.SortFunc(out, func(a, b Device) int { return strings.Compare(a.ID, b.ID) })
@@ -145,7 +167,9 @@ func (g *Registry) rootsOf(name string, test func(*entry) bool) (out []Device) {
 
 // named returns the devices with a name in readings.
 func (g *Registry) named(name string) []Device {
-	return g.rootsOf(name, func(e *entry) bool { return e.Address.Name == name })
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.index.roots(slices.Values(g.index.named(name)), func(*entry) bool { return true })
 }
 
 // carriedBy returns the devices whose readings come through a login.
@@ -197,7 +221,7 @@ func (t *targets) connection(d *Device) (login, fixed, sibling string) {
 			return p.Device, fixed, ""
 		}
 	}
-	for _, other := range t.registry.carriedBy(login) {
+	for _, other := range t.carriedBy(login) {
 		for _, o := range other.Seen.Senders {
 			switch {
 			case other.ID == d.ID || other.State == Retired || !hasLogin(o, login):
@@ -211,6 +235,15 @@ func (t *targets) connection(d *Device) (login, fixed, sibling string) {
 	return login, fixed, sibling
 }
 
+// otherClient returns the client that would get a device's commands instead of it, because they share a user, or "".
+func (t *targets) otherClient(d *Device, login string) string {
+	s := d.Seen.Senders[0]
+	if user, _ := t.presence.Device(s.User, t.now); login == s.User && user.Client != s.Client {
+		return user.Client
+	}
+	return ""
+}
+
 // translate replaces a name from the registry by that of the device's connection, and returns its fixed gateway.
 func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	d, err := t.find(n.Device)
@@ -218,14 +251,13 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 		return "", err
 	}
 	s := d.Seen.Senders[0]
-	user, _ := t.presence.Device(s.User, t.now)
 	login, fixed, sibling := t.connection(&d)
-	switch {
+	switch other := t.otherClient(&d, login); {
 	case d.State == Retired:
 		return "", ConflictError(fmt.Sprintf("the device %q is retired: run `sluice device restore` first", n.Device))
-	case login == s.User && user.Client != "" && user.Client != s.Client:
+	case other != "":
 		return "", ConflictError(fmt.Sprintf("the device %q reported as the client %q, but commands for its user %q "+
-			"go to the client %q: give each device its own user", n.Device, s.Client, s.User, user.Client))
+			"go to the client %q: give each device its own user", n.Device, s.Client, s.User, other))
 	case sibling != "" && n.Topic == "":
 		return "", invalid("the connection %q carries both %q and %q: give the MQTT topic on which it receives "+
 			"commands for this device, or address the connection itself", login, n.Device, sibling)

@@ -59,6 +59,15 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 		if roams := n.Device == "DVES_1A2B3C"; err == nil && roams != (all.left != nil) {
 			t.Errorf("a command for %s cancels older ones at %v", device, all.left)
 		}
+		if d, notFound := all.registry.Find(device); notFound == nil { // a group takes the same route
+			indexed := all
+			indexed.indexLogins(all.registry.Select(nil))
+			r := indexed.route(&d)
+			if sent := r.Problem == "" && (!r.Hub || topic != ""); sent != (err == nil) ||
+				sent && r.Presence.Device+" at "+r.Presence.Gateway != want {
+				t.Errorf("the route of %s is %+v, want %s", device, r, want)
+			}
+		}
 	}
 
 	connect("north", "boiler", "modbus", devicemsg.Offline)
