@@ -1,9 +1,7 @@
 package readings
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +16,6 @@ import (
 
 	"sluice/cmd/internal/cli"
 	"sluice/core/hint"
-	"sluice/core/tlsfile"
 )
 
 // HistoryCommand returns `sluice history`.
@@ -27,9 +24,10 @@ func HistoryCommand() *cobra.Command {
 }
 
 type export struct {
-	bridge, user, passwordFile, ca, file string
-	timeout                              time.Duration
-	measures                             []string
+	bridge   cli.Bridge
+	file     string
+	timeout  time.Duration
+	measures []string
 }
 
 // exportParameters are the flags that are passed to the bridge as they are.
@@ -61,38 +59,28 @@ func exportCommand() *cobra.Command {
 	}
 	f.StringArrayVar(&e.measures, "measure", nil, "only this measure; repeat the flag for several")
 	f.StringVar(&e.file, "file", "", "write to this file instead of standard output")
-	f.StringVar(&e.bridge, "bridge", "http://127.0.0.1:8090", "URL of the dashboard")
-	f.StringVar(&e.user, "user", "", "user of the dashboard, if it has a login")
-	f.StringVar(&e.passwordFile, "password-file", "", "file with the password of --user (default: ask for it)")
-	f.StringVar(&e.ca, "tls-ca", "", "CA certificate of the dashboard (default: the system's CAs)")
+	e.bridge.AddFlags(c)
 	f.DurationVar(&e.timeout, "timeout", 2*time.Minute, "longest wait for the next part of the export")
 	return c
 }
 
 func (e *export) run(c *cobra.Command, _ []string) error {
-	request, err := e.request(c)
+	parameters, err := e.parameters(c)
 	if err != nil {
 		return err
 	}
-	source, err := tlsfile.Open(tlsfile.Files{CA: e.ca}, nil)
-	if err != nil {
+	if err := e.bridge.Open(c); err != nil {
 		return err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: source.Client(request.URL.Hostname())}
-	defer transport.CloseIdleConnections()
 	ctx, cancel := context.WithCancelCause(c.Context())
 	defer cancel(nil)
 	idle := time.AfterFunc(e.timeout, func() { cancel(fmt.Errorf("no data for %s (--timeout)", e.timeout)) })
 	defer idle.Stop()
-	response, err := (&http.Client{Transport: transport}).Do(request.WithContext(ctx))
+	response, err := e.bridge.Do(ctx, c, "export", parameters, nil)
 	if err != nil {
-		return hint.With(fmt.Errorf("connect to the bridge at %s: %w", request.URL.Host, cli.ShortNetworkError(err)),
-			"give the dashboard's URL with --bridge, and for HTTPS its CA certificate with --tls-ca")
+		return exportError(err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return exportError(response)
-	}
 	if err := e.save(c, timedReader{response.Body, idle, e.timeout}); err != nil {
 		return err
 	}
@@ -102,14 +90,7 @@ func (e *export) run(c *cobra.Command, _ []string) error {
 	return nil
 }
 
-func (e *export) request(c *cobra.Command) (*http.Request, error) {
-	if !strings.Contains(e.bridge, "://") {
-		e.bridge = "http://" + e.bridge
-	}
-	base, err := url.Parse(e.bridge)
-	if err != nil || base.Host == "" {
-		return nil, cli.Usagef(c, "--bridge must be a URL, such as https://bridge.example.com:8090")
-	}
+func (e *export) parameters(c *cobra.Command) (url.Values, error) {
 	parameters := url.Values{"measure": e.measures}
 	switch extension := strings.ToLower(filepath.Ext(e.file)); extension {
 	case ".parquet":
@@ -124,32 +105,18 @@ func (e *export) request(c *cobra.Command) (*http.Request, error) {
 			parameters.Set(p.name, value)
 		}
 	}
-	base.RawQuery, base.Fragment = parameters.Encode(), ""
-	request, err := http.NewRequest(http.MethodGet, base.JoinPath("api/v1/export").String(), nil)
-	if err != nil || e.user == "" {
-		return request, err
-	}
-	var password string
-	if e.passwordFile != "" {
-		password, err = cli.ReadPassword(c, e.passwordFile)
-	} else {
-		password, err = cli.PromptPassword(c, "password of "+e.user)
-	}
-	request.SetBasicAuth(e.user, password)
-	return request, err
+	return parameters, nil
 }
 
-func exportError(response *http.Response) error {
-	var body struct{ Error string }
-	_ = json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&body) // the status has to do without it
-	switch response.StatusCode {
-	case http.StatusUnauthorized:
-		return hint.With(errors.New("the dashboard requires a valid login"), "use --user and --password-file")
+func exportError(err error) error {
+	switch refusal, _ := errors.AsType[cli.BridgeError](err); refusal.Status {
+	case 0, http.StatusUnauthorized:
+		return err
 	case http.StatusNotFound:
 		return hint.With(errors.New("this address has no history to export"),
 			"give the dashboard's URL with --bridge; the bridge needs a data directory and this release")
 	}
-	return fmt.Errorf("export the history: %s", cmp.Or(body.Error, response.Status))
+	return fmt.Errorf("export the history: %w", err)
 }
 
 // save replaces the file only with a whole export.
