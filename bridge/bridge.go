@@ -101,6 +101,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.configureDashboard,
 		b.limitDashboard,
 		b.openDevices,
+		b.openSite,
 		b.openDocuments,
 		b.openHistory,
 		b.openQueries,

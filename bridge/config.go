@@ -13,6 +13,7 @@ import (
 	"sluice/bridge/history"
 	"sluice/bridge/internal/commands"
 	"sluice/bridge/internal/query"
+	"sluice/bridge/internal/site"
 	"sluice/bridge/readingtopic"
 	"sluice/bridge/registry"
 	"sluice/core/objstore"
@@ -90,6 +91,9 @@ type dashboardConfig struct {
 	// Public host names under which browsers open a dashboard without a login, as through a reverse proxy. Other public
 	// names get status 421 if this is set, or if `dashboard.listen` is a loopback address.
 	Hosts []string `yaml:"hosts,omitempty"`
+	// URL of the cluster's console, to which the dashboard links, such as `https://core-1:9644/console/`.
+	Console string     `yaml:"console,omitempty"`
+	Tiles   site.Tiles `yaml:"tiles,omitempty"`
 
 	Commands commands.Config `yaml:"commands"`
 
@@ -123,6 +127,10 @@ func (d *dashboardConfig) validate() error {
 		return fmt.Errorf("dashboard.series: %d: must be at least 1", d.Series)
 	case (d.TLS.Cert == "") != (d.TLS.Key == ""):
 		return errors.New("dashboard.tls: cert and key must be set together")
+	case d.Console != "" && !consoleURL.MatchString(d.Console):
+		return fmt.Errorf("dashboard.console: %q: must be an HTTP or HTTPS URL, or a path that begins with /", d.Console)
+	case d.Tiles.Validate() != nil:
+		return d.Tiles.Validate()
 	case len(d.Login.Core) > 0 && d.Login.Users != "":
 		return errors.New("dashboard.login: set either dashboard.login.core or dashboard.login.users, not both")
 	}

@@ -304,7 +304,7 @@ func TestFrenchReasons(t *testing.T) {
 			source += string(text)
 		}
 	}
-	words, err := files.ReadFile("page/words.js")
+	words, err := files.ReadFile("page/devices/reasons.js")
 	phrases := regexp.MustCompile(`(?m)^ +"[:; ]*(.+?)(?:\\")?": "`).FindAllSubmatch(words, -1)
 	if err != nil || len(phrases) == 0 {
 		t.Fatalf("no phrases: %v", err)

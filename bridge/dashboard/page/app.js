@@ -1,4 +1,5 @@
 // The dashboard's pages, by the first level of their path.
+import "./overview/frames.js";
 import { Shell } from "./shell/shell.js";
 import { html, lazy, render } from "./ui/index.js";
 

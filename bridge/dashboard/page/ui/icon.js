@@ -19,7 +19,7 @@ const paths = {
   close: "M6 6l12 12M18 6L6 18",
   check: "M5 13l4 4L19 7",
   warning: "M12 4l9 16H3zM12 10v4M12 17v.1",
-  add: "M12 5v14M5 12h14",
+  add: "M12 5v14M5 12h14", minus: "M5 12h14",
   edit: "M4 20l1-5L16 4l4 4L9 19zM13 7l4 4",
   delete: "M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13",
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",

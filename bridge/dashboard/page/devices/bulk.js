@@ -1,0 +1,138 @@
+// Changes of many devices: edits and imports. Each shows what it would change before it does.
+import {
+  Badge, Dialog, Field, Loading, Problem, Table, api, ask, byteCount, common, html, post, toast, useAction, useState,
+} from "../ui/index.js";
+import { PlaceField } from "./edit.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {{name: string, result: string, changes?: string[]}} Outcome
+ * @typedef {{created: number, changed: number, unchanged: number, outcomes: Outcome[]}} Result
+ * @typedef {{list: object, count: number, onClose: () => void, onDone: () => void}} Selected
+ */
+
+// In base64, this is what the bridge accepts.
+const fileBytesMax = 3000000;
+
+/** @param {string} change such as "place: (none) -> north" */
+function changeOf(change) {
+  const [, field, before, after] = /^(.*?): (.*?) -> (.*)$/.exec(change) || [];
+  if (!field) return html`<span>${change}</span>`;
+  return html`
+    <span>
+      <span class="soft">${t("fields." + field)} </span>
+      ${before !== "(none)" && html`<del>${before}</del> `}${after !== "(none)" && ` ${after}`}
+    </span>`;
+}
+
+/** @param {{result: Result}} props */
+function Outcomes({ result }) {
+  const { created, changed, unchanged, outcomes } = result;
+  /** @type {import("../ui/table.js").Column[]} */
+  const columns = [
+    { title: common("device"), cell: (o) => o.name },
+    {
+      title: common("state"), class: "tight",
+      cell: (o) => html`
+        <${Badge} tone=${{ created: "info", changed: "warn" }[String(o.result)]}>${t("results." + o.result)}<//>`,
+    },
+    { title: t("changes"), cell: (o) => html`<span class="value-list changes">${o.changes?.map(changeOf)}</span>` },
+  ];
+  return html`
+    <p role="status"><strong>${t("summary", { created, changed, unchanged })}</strong></p>
+    <${Table} label=${t("preview")} columns=${columns} rows=${outcomes} size=${8} />
+    ${outcomes.length < created + changed + unchanged && html`<small>${t("firstOnly", { n: outcomes.length })}</small>`}`;
+}
+
+/** @param {Selected} props */
+export function BulkDialog({ list, count, onClose, onDone }) {
+  const [values, setValues] = useState({ place: "", model: "", interval: "", tag: "", value: "" });
+  const [preview, setPreview] = useState(/** @type {Result|null} */ (null));
+  const { tag, value, ...fields } = values;
+  const set = Object.fromEntries(Object.entries(fields).filter(([, text]) => text.trim()));
+  if (tag.trim()) set["tag." + tag.trim()] = value;
+  const bind = (/** @type {keyof typeof values} */ name) => ({
+    value: values[name],
+    onChange(/** @type {string} */ text) {
+      setValues({ ...values, [name]: text });
+      setPreview(null);
+    },
+  });
+  const submit = async () => {
+    const all = { list, count, set };
+    if (!preview) {
+      setPreview(await ask(api("inventory/edit"), { all, preview: true }));
+      return false;
+    }
+    toast(t("changed", { n: (await post(api("inventory/edit"), { all })).changed }));
+    onDone();
+  };
+  return html`
+    <${Dialog} wide title=${t("editMany", { n: count })} onClose=${onClose} onSubmit=${submit}
+      submit=${preview ? t("apply", { n: preview.changed }) : t("preview")}
+      disabled=${!Object.keys(set).length || preview?.changed === 0}>
+      <p class="soft">${t("bulkHint")}</p>
+      <${PlaceField} ...${bind("place")} />
+      <div class="fields">
+        <${Field} label=${t("tagName")} required=${Boolean(value)} ...${bind("tag")} />
+        <${Field} label=${t("tagValue")} hint=${t("tagHint")} ...${bind("value")} />
+        <${Field} label=${t("fields.model")} ...${bind("model")} />
+        <${Field} label=${t("fields.interval")} placeholder="15m" ...${bind("interval")} />
+      </div>
+      ${preview && html`<${Outcomes} result=${preview} />`}
+    <//>`;
+}
+
+/** @param {Selected & {action: string, title?: string}} props The action is retire or restore. */
+export function RetireDialog({ list, count, action, title, onClose, onDone }) {
+  const submit = async () => {
+    toast(t("changed", { n: (await post(api("inventory/edit"), { all: { list, count, action } })).changed }));
+    onDone?.();
+  };
+  return html`
+    <${Dialog} title=${title || t(action + "Many", { n: count })} submit=${t(action)} danger=${action === "retire"}
+      onClose=${onClose} onSubmit=${submit}>
+      <p>${t(action + "Text")}</p>
+    <//>`;
+}
+
+/** @param {File} file @returns {Promise<string>} its bytes, because the bridge detects their encoding */
+const base64Of = (file) => new Promise((resolve, reject) => {
+  const reader = new FileReader();
+  reader.onload = () => resolve(String(reader.result).split(";base64,")[1] || "");
+  reader.onerror = () => reject(reader.error);
+  reader.readAsDataURL(file);
+});
+
+/** @param {{onClose: () => void}} props */
+export function ImportDialog({ onClose }) {
+  const [loaded, setLoaded] = useState(/** @type {{file: string, result: Result}|null} */ (null));
+  const { run, busy, error } = useAction(), n = loaded ? loaded.result.created + loaded.result.changed : 0;
+  const chosen = (/** @type {any} */ e) => run(async () => {
+    const [picked] = e.target.files;
+    setLoaded(null);
+    if (!picked) return;
+    if (picked.size > fileBytesMax) throw new Error(t("tooLarge", { size: byteCount(fileBytesMax) }));
+    const file = await base64Of(picked);
+    setLoaded({ file, result: await ask(api("inventory/import"), { file, preview: true }) });
+  });
+  const submit = async () => {
+    const { created, changed } = await post(api("inventory/import"), { file: loaded?.file });
+    toast(t("imported", { n: created + changed }));
+  };
+  // The field is emptied before each choice, because choosing the corrected file again would not be a change.
+  const again = (/** @type {any} */ e) => { e.target.value = ""; setLoaded(null); };
+  return html`
+    <${Dialog} wide title=${t("importTitle")} submit=${n ? t("importMany", { n }) : t("import")} disabled=${!n}
+      onClose=${onClose} onSubmit=${submit}>
+      <div class="field">
+        <label for="import-file">${t("file")}</label>
+        <input id="import-file" type="file" accept=".xlsx,.csv,.tsv,.txt" onClick=${again} onChange=${chosen} />
+        <small>${t("importHint")}</small>
+      </div>
+      <${Problem} error=${error} />
+      ${busy && html`<${Loading} />`}
+      ${loaded && html`<${Outcomes} result=${loaded.result} />`}
+      ${loaded?.result.created ? html`<p class="notice info">${t("importExpected")}</p>` : ""}
+    <//>`;
+}

@@ -1,0 +1,170 @@
+// The page of one device: its values, alerts, charts, commands, attributes and last message.
+import { AlertTable } from "../pending.js";
+import { DeviceCommands } from "../pending.js";
+import { History } from "../pending.js";
+import { GatewayBadge, useGateways } from "../gateways/state.js";
+import { DeviceMap } from "../map/map.js";
+import { placeCrumbs, placeHref } from "../places/parts.js";
+import {
+  Age, Card, Empty, Icon, Loading, Page, Problem, alertList, api, byteCount, can, canAll, common, compareMeasures,
+  duration, href, html, measureName, moment, number, placeName, setQuery, term, toast, useApi, useState, valueText,
+} from "../ui/index.js";
+import { RetireDialog } from "./bulk.js";
+import { EditDialog, ReplaceDialog, saveEdits } from "./edit.js";
+import { StatusBadges, clockErrorText, nameOf, notFoundText } from "./status.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {import("./status.js").Current} Current
+ * @typedef {import("./edit.js").Details} Details
+ * @typedef {{received: number, core_topic: string, topic: string, bytes: number, payload: string, hex?: boolean,
+ *   truncated?: boolean, hidden?: boolean}} RawMessage
+ */
+
+const refreshMs = 2000;
+
+/** @param {import("../ui/route.js").Route} route */
+export const DevicePage = ({ query }) => html`<${Device} key=${[query.id, query.zone, query.device].join()} query=${query} />`;
+
+/** @param {{query: Record<string, string>}} props */
+function Device({ query }) {
+  const { data, error } = useApi(api("inventory/device", { id: query.id, zone: query.zone, device: query.device }), refreshMs);
+  /** @type {Details|undefined} */
+  const details = data, d = details?.device;
+  const live = useApi(d?.received ? api("device", { zone: d.zone, device: d.name }) : null, refreshMs).data;
+  const [dialog, setDialog] = useState(""), close = () => setDialog("");
+  const crumbs = [{ href: href("devices"), text: common("devices") }, ...placeCrumbs(d?.place || "")];
+  if (!details || !d) {
+    return html`
+      <${Page} title=${query.device || t("device")} crumbs=${crumbs}>
+        ${error?.status === 404 ? html`<${Card}><${Empty}>${notFoundText(t("notFound"))}<//><//>`
+          : error ? html`<${Problem} error=${error} />` : html`<${Loading} />`}
+      <//>`;
+  }
+  /** @type {Current[]} */
+  const values = (live?.measures || []).toSorted((/** @type {Current} */ a, /** @type {Current} */ b) =>
+    compareMeasures(a.measure, b.measure));
+  const retired = d.status.includes("retired"), action = retired ? "restore" : "retire";
+  const actions = d.id && can("edit") && html`
+    <button type="button" onClick=${() => setDialog("retire")}>${t(action)}</button>
+    <button type="button" onClick=${() => setDialog("replace")}>${t("replace")}</button>
+    <button type="button" class="primary" onClick=${() => setDialog("edit")}><${Icon} name="edit" />${common("edit")}</button>`;
+  const charted = query.measure ? [query.measure] : values.filter((v) => v.type !== "text").map((v) => v.measure);
+  return html`
+    <${Page} title=${nameOf(d)} crumbs=${crumbs} badges=${html`<${StatusBadges} device=${d} />`} actions=${actions}>
+      <${Notices} details=${details} />
+      <${Values} device=${d} values=${values} chosen=${query.measure} />
+      <div class="with-aside">
+        <div>
+          <${DeviceCommands} id=${d.id} zone=${d.zone} device=${d.name} />
+          <${History} id=${d.id} zone=${d.zone} device=${d.name} measures=${charted} labels=${d.labels} />
+          <${Card} title=${t("alerts")}><${AlertTable} device=${{ id: d.id, zone: d.zone || "", name: d.name }} /><//>
+        </div>
+        <div>
+          <${Facts} details=${details} />
+          ${d.id && d.lat !== undefined && !retired && html`
+            <${Card} class="device-map"><${DeviceMap} key=${[d.lat, d.lon].join()} select=${"id=" + d.id} plain /><//>`}
+          ${live?.last_message && html`<${LastMessage} message=${live.last_message} />`}
+        </div>
+      </div>
+      ${dialog === "edit" && html`<${EditDialog} details=${details} measures=${values.map((v) => v.measure)} onClose=${close} />`}
+      ${dialog === "replace" && html`<${ReplaceDialog} device=${d} onClose=${close} />`}
+      ${dialog === "retire" && html`
+        <${RetireDialog} list=${{ select: `id=${d.id} state=*` }} count=${1} action=${action} onClose=${close}
+          title=${!retired && t("retireOne", { name: nameOf(d) })} />`}
+    <//>`;
+}
+
+/** @param {string} name @param {object} edit a split */
+const separateButton = (name, edit) => canAll("edit") && html`
+  <button type="button" class="small" aria-label=${t("separateOne", { name })}
+    onClick=${() => saveEdits({ action: "split", ...edit }).then(() => toast(t("separated")), toast)}>${t("separate")}</button>`;
+
+/** @param {{details: Details}} props */
+function Notices({ details: { device: d, registry } }) {
+  /** @type {{gateway?: string, user?: string, client?: string}[]} */
+  const senders = registry?.seen?.senders || [];
+  // A split needs what distinguishes this sender from the others.
+  const distinct = (/** @type {typeof senders[0]} */ s) => {
+    const isOwn = (/** @type {keyof typeof s} */ part) => s[part] && senders.filter((o) => o[part] === s[part]).length === 1;
+    return isOwn("user") ? { sender: s.user } : isOwn("client") ? { sender: s.client } : { gateway: s.gateway };
+  };
+  return html`
+    ${!d.id && html`<p class="notice info">${t("unregistered")}</p>`}
+    ${d.status.includes("expected") && html`<p class="notice info">${t("expected")}</p>`}
+    ${d.status.includes("retired") && registry?.retired && html`
+      <p class="notice info">${t("retiredAt", { t: moment(registry.retired) })}</p>`}
+    ${d.clock_error_ms && html`<p class="notice">${clockErrorText(d.clock_error_ms)}. ${t("clockAdvice")}</p>`}
+    ${d.status.includes("conflicting") && html`
+      <div class="notice bad senders">
+        ${t("conflict")}
+        ${senders.map((s) => {
+          const name = [[s.user, s.client].filter(Boolean).join("/"), s.gateway].filter(Boolean).join("@");
+          return html`<p class="row"><code>${name}</code>${separateButton(name, { device: d.id, ...distinct(s) })}</p>`;
+        })}
+      </div>`}`;
+}
+
+/**
+ * A click selects the measure's chart, and a second click all charts.
+ * @param {{device: import("./status.js").Device, values: Current[], chosen?: string}} props
+ */
+function Values({ device: d, values, chosen }) {
+  /** @type {any[]} */
+  const firing = alertList.use()?.alerts?.filter((/** @type {any} */ a) =>
+    a.state === "firing" && (a.zone || "") === (d.zone || "") && a.device === d.name) || [];
+  const severityOf = (/** @type {string} */ measure) =>
+    ["critical", "warning", "info"].find((s) => firing.some((a) => a.measure === measure && a.severity === s));
+  return values.length > 0 && html`
+    <div class="values" role="group" aria-label=${t("values")}>
+      ${values.map((v) => html`
+        <button key=${v.measure} type="button" class=${v.silent ? "old" : ""} title=${v.measure}
+          data-severity=${severityOf(v.measure)} aria-pressed=${v.measure === chosen}
+          onClick=${() => setQuery({ measure: v.measure === chosen ? null : v.measure, at: null })}>
+          <span class="soft">${measureName(v.measure, d.labels)}</span><strong>${valueText(v)}</strong>
+          <small><${Age} at=${v.measured} />${v.quality && v.quality !== "good" && html` <span class="bad">${v.quality}</span>`}</small>
+          ${v.window && html`
+            <small>${t("windowMean", { n: v.window.count, d: duration(v.window.ms),
+              min: valueText({ ...v, value: v.window.min }), max: valueText({ ...v, value: v.window.max }) })}</small>`}
+        </button>`)}
+    </div>`;
+}
+
+/** @param {{details: Details}} props */
+function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
+  const gateway = useGateways().gateways?.find((g) => g.name === d.gateway);
+  const facts = [
+    [common("lastSeen"), d.received && html`<${Age} at=${d.received} />`],
+    [common("gateway"), d.gateway &&
+      html`<a href=${href("gateways", { name: d.gateway })}>${d.gateway}</a> <${GatewayBadge} gateway=${gateway} />`],
+    [common("place"), d.place && html`<a href=${placeHref(d.place)}>${placeName(d.place)}</a>`],
+    [t("position"), d.lat !== undefined && `${number(d.lat, 5)}\u00a0· ${number(d.lon || 0, 5)}`],
+    ...["model", "interval", "gateways", "users"].map((field) => [t("fields." + field), attributes[field]]),
+    [t("tags"), d.tags && html`
+      <span class="badges">
+        ${Object.entries(d.tags).map(([name, value]) => html`
+          <a class="badge" href=${href("devices", { select: term("tag." + name, value) })}>${name}${common("colon")}${value}</a>`)}
+      </span>`],
+    [t("address"), d.name],
+    [t("hardware"), merged?.map((m) => html`
+      <p>${m.name} <small>${m.replaces && t("since", { t: moment(m.replaces) })}</small> ${separateButton(m.name, { device: m.id })}</p>`)],
+    [t("firstSeen"), registry?.seen && moment(registry.seen.first)],
+    [t("edited"), registry?.edited && (registry.author === "anonymous" ? moment(registry.edited)
+      : t("editedBy", { t: moment(registry.edited), name: registry.author }))],
+    [t("id"), d.id && html`<code>${d.id}</code>`],
+  ];
+  return html`
+    <${Card} title=${t("details")}>
+      <dl id="facts">${facts.filter(([, value]) => value).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
+    <//>`;
+}
+
+/** @param {{message: RawMessage}} props */
+function LastMessage({ message: m }) {
+  const facts = [m.topic, m.core_topic, byteCount(m.bytes), m.hex && t("hexadecimal"), m.truncated && t("truncated")];
+  return html`
+    <${Card} title=${t("lastMessage")} actions=${html`<${Age} at=${m.received} />`}>
+      <small>${facts.filter(Boolean).join(" · ")}</small>
+      ${m.hidden ? html`<p class="soft">${t("hidden")}</p>` : html`<pre id="last-message" tabindex="0">${m.payload}</pre>`}
+    <//>`;
+}

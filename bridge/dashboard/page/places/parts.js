@@ -1,0 +1,67 @@
+// What the overview and the page of a place show about places.
+import {
+  Badge, alertList, href, html, number, own, quantity, stateName, words, zoneName,
+} from "../ui/index.js";
+
+/**
+ * @typedef {{measure: string, unit?: string, average: number, min: number, max: number, count: number,
+ *   boolean?: boolean, inactive?: number, other_unit?: number, stale?: boolean}} Average
+ * @typedef {{place: string, counts: Record<string, number>, severity?: string, received?: number,
+ *   measures: Average[]}} Place
+ */
+
+const t = words({
+  en: {
+    alerts: ["{n} alert", "{n} alerts"], alerting: "{n} alerting", some: "{n} of {of} {state}",
+    average: "Average of {n} devices, {low} to {high}", single: "One device", stale: "All devices are inactive",
+    inactive: "{n} inactive left out", otherUnit: "{n} in another unit left out",
+  },
+  fr: {
+    alerts: ["{n} alerte", "{n} alertes"], alerting: "{n} en alerte", some: "{state}\u00a0: {n} sur {of}",
+    average: "Moyenne de {n} appareils, de {low} à {high}", single: "Un appareil",
+    stale: "Tous les appareils sont inactifs", inactive: ["{n} inactif non compté", "{n} inactifs non comptés"],
+    otherUnit: ["{n} dans une autre unité, non compté", "{n} dans une autre unité, non comptés"],
+  },
+});
+
+/** @param {string} place @param {string} [measure] */
+export const placeHref = (place, measure) => href("places", { place, measure });
+
+/** @param {string} place @returns {{href: string, text: string}[]} links to it and to the places above it */
+export const placeCrumbs = (place) => place.split("/").filter(Boolean).map((level, i, levels) =>
+  ({ href: placeHref(levels.slice(0, i + 1).join("/")), text: i ? level : zoneName(level) }));
+
+const severities = ["", "info", "warning", "critical"];
+/** @param {string} zone @returns {{n: number, severity: string}|undefined} its firing alerts that are not silenced */
+export const zoneAlerts = (zone) => own(alertList.value?.zones, zone);
+/** @param {Place} p */
+export const placeSeverity = (p) => zoneAlerts(p.place)?.severity || p.severity || "";
+/** @param {Place} a @param {Place} b @returns {number} the order in which the worst comes first */
+export const bySeverity = (a, b) => severities.indexOf(placeSeverity(b)) - severities.indexOf(placeSeverity(a));
+
+/** @param {{place: Place}} props */
+export function AlertBadge({ place: p }) {
+  alertList.use();
+  const n = zoneAlerts(p.place)?.n;
+  return placeSeverity(p) ? html`
+    <${Badge} tone=${placeSeverity(p)}>${n ? t("alerts", { n }) : t("alerting", { n: p.counts.alerting })}<//>` : null;
+}
+
+const decimalsOf = (/** @type {Average} */ m) => Math.max(m.max, -m.min) < 10 ? undefined : m.average < 1000 ? 1 : 0;
+
+/** @param {Average} m @returns {string} such as "12.5 °C" or "3 of 4 on" */
+export function averageText(m) {
+  if (!m.count) return "–";
+  if (!m.boolean) return quantity(m.average, m.unit, decimalsOf(m));
+  if (m.min === m.max && m.count === 1) return stateName(m.measure, m.max);
+  const text = t("some", { n: Math.round(m.average * m.count), of: m.count, state: stateName(m.measure, true) });
+  return text[0] + text.slice(1).toLowerCase();
+}
+
+/** @param {Average} m @returns {string} what the average covers, and what it leaves out */
+export const averageNotes = (m) => [
+  m.stale && t("stale"),
+  m.count === 1 ? t("single")
+    : !m.boolean && t("average", { n: m.count, low: number(m.min, decimalsOf(m)), high: number(m.max, decimalsOf(m)) }),
+  m.inactive && t("inactive", { n: m.inactive }), m.other_unit && t("otherUnit", { n: m.other_unit }),
+].filter(Boolean).join(" · ");

@@ -1,0 +1,176 @@
+package site
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/core/inventory"
+)
+
+const (
+	// editsMax is what the registry writes well within the time of a request.
+	// Limit: Devices that one edit or import on the dashboard changes.
+	editsMax = 20_000
+	// outcomesMax limits the changes that a response lists. Its counts include the others.
+	outcomesMax = 1000
+)
+
+type editRequest struct {
+	Edits   []inventory.Edit `json:"edits"` // they name devices by their ids
+	All     *bulkEdit        `json:"all,omitempty"`
+	Preview bool             `json:"preview"`
+}
+
+// bulkEdit is one edit for all devices of a list.
+type bulkEdit struct {
+	List   filter            `json:"list"`
+	Count  int               `json:"count"`
+	Action string            `json:"action,omitempty"`
+	Set    map[string]string `json:"set,omitempty"`
+}
+
+type editResult struct {
+	Created   int                 `json:"created"`
+	Changed   int                 `json:"changed"`
+	Unchanged int                 `json:"unchanged"`
+	Outcomes  []inventory.Outcome `json:"outcomes"`
+}
+
+func (s *Service) edit(ctx context.Context, r request) (*editResult, error) {
+	scope, err := grant.Require(ctx, grant.Edit)
+	if err != nil {
+		return nil, err
+	}
+	var in editRequest
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	if all := in.All; all != nil {
+		rows, _, err := s.filtered(ctx, grant.View, all.List)
+		if err != nil {
+			return nil, err
+		} else if len(rows) != all.Count {
+			return nil, dashboard.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
+				"the list now has %d devices, not %d: check it and repeat the edit", len(rows), all.Count)}
+		}
+		for _, one := range rows {
+			if one.id == "" {
+				return nil, invalid("device %q is not registered yet: try again, or check devices.limit", one.name)
+			}
+			in.Edits = append(in.Edits, inventory.Edit{Device: one.id, Action: all.Action, Set: all.Set})
+		}
+	}
+	for i := range in.Edits {
+		if err := s.permit(ctx, scope, &in.Edits[i]); err != nil {
+			return nil, err
+		}
+	}
+	return s.apply(ctx, in.Edits, in.Preview)
+}
+
+// permit checks that the devices of an edit are in the scope, and stay in it.
+func (s *Service) permit(ctx context.Context, scope grant.Scope, e *inventory.Edit) error {
+	switch e.Action {
+	case inventory.ActionAdd, inventory.ActionDelete, inventory.ActionSplit: // their results have no place
+		return grant.RequireAll(ctx, grant.Edit)
+	}
+	if scope.All() {
+		return nil
+	}
+	for _, id := range []string{e.Device, cmp.Or(e.Into, e.Device)} {
+		if !grant.From(ctx).Scope(grant.View).HasID(s.o.Registry, id) {
+			return notFound(id)
+		} else if !scope.HasID(s.o.Registry, id) {
+			return fmt.Errorf("%w: your role does not allow you to edit device %s", grant.ErrDenied, id)
+		}
+	}
+	d, _ := s.o.Registry.Device(e.Device)
+	after, err := d.With(e.Set)
+	if err == nil && !scope.Has(&after) {
+		return fmt.Errorf("%w: the edit would move device %q out of the devices that you may edit",
+			grant.ErrDenied, d.Name)
+	}
+	// The registry rejects the edit if the device has changed since this check.
+	if e.Device = d.ID; e.Version == 0 || e.Version > d.Version {
+		e.Version = d.Version
+	}
+	return err
+}
+
+func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview bool) (*editResult, error) {
+	if len(edits) == 0 {
+		return nil, invalid("there are no devices to change")
+	} else if len(edits) > editsMax {
+		return nil, invalid("too many devices: %d, the limit is %d; use `sluice device edit` or `sluice device import`",
+			len(edits), editsMax)
+	}
+	client, err := s.o.Connect()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	if !preview {
+		defer s.cache.forget()
+	}
+	outcomes, err := s.o.Registry.Edit(ctx, client, grant.From(ctx).Name, edits, preview)
+	if err != nil {
+		return nil, err
+	}
+	out := &editResult{}
+	for _, o := range outcomes {
+		out.Created, out.Changed = out.Created+one(o.Result == "created"), out.Changed+one(o.Result == "changed")
+	}
+	out.Unchanged = len(outcomes) - out.Created - out.Changed
+	// Changes of existing devices need the most care, so they come first.
+	rank := func(o inventory.Outcome) int {
+		return slices.Index([]string{"changed", "created", "unchanged"}, o.Result)
+	}
+	slices.SortStableFunc(outcomes, func(a, b inventory.Outcome) int { return rank(a) - rank(b) })
+	out.Outcomes = outcomes[:min(len(outcomes), outcomesMax)]
+	return out, nil
+}
+
+// importFile needs all devices, because a row may name any device, and an expected one claims its name everywhere.
+func (s *Service) importFile(ctx context.Context, r request) (*editResult, error) {
+	if err := grant.RequireAll(ctx, grant.Edit); err != nil {
+		return nil, err
+	}
+	var in struct {
+		File    []byte
+		Preview bool
+	}
+	err := r.decode(&in)
+	if err == nil && bytes.HasPrefix(in.File, []byte("PK\x03\x04")) {
+		in.File, err = workbookAsCSV(in.File)
+	}
+	if err != nil {
+		return nil, err
+	}
+	edits, err := inventory.ParseCSV(in.File)
+	if err != nil {
+		return nil, err
+	}
+	return s.apply(ctx, edits, in.Preview)
+}
+
+func (s *Service) export(ctx context.Context, r request) (map[string]string, error) {
+	rows, _, err := s.filtered(ctx, grant.View, filterOf(r))
+	if err != nil {
+		return nil, err
+	}
+	devices, scope := make([]inventory.Device, 0, len(rows)), grant.From(ctx).Scope(grant.View)
+	for _, one := range rows {
+		if d, ok := s.o.Registry.Device(one.id); ok && !d.Deleted && scope.Has(&d) {
+			devices = append(devices, d)
+		}
+	}
+	var text bytes.Buffer
+	err = inventory.WriteCSV(&text, devices)
+	return map[string]string{"csv": text.String()}, err
+}

@@ -1,0 +1,203 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/aggregate"
+	"sluice/core/payload"
+)
+
+// measuresMax limits the measures of a place in a response. Those of the most devices come first.
+const measuresMax = 100
+
+// listedPlace describes the devices in a place and below it.
+type listedPlace struct {
+	Place    string         `json:"place"`
+	Counts   map[string]int `json:"counts"`             // by status
+	Severity string         `json:"severity,omitempty"` // of the worst alert of a device
+	Received int64          `json:"received,omitempty"` // the last arrival, in milliseconds since 1970
+	Measures []average      `json:"measures"`
+	More     int            `json:"more_measures,omitempty"`
+}
+
+type placeList struct {
+	Place  listedPlace   `json:"place"`
+	Places []listedPlace `json:"places"`
+	Total  int           `json:"total"`
+}
+
+// area collects the devices of a place.
+type area struct {
+	path, key string
+	rows      []*row
+	tally     tally
+	severity  severity
+	received  int64
+}
+
+func (a *area) add(r *row) {
+	a.tally.add(r.status())
+	a.rows, a.severity, a.received = append(a.rows, r), max(a.severity, r.severity), max(a.received, r.received)
+}
+
+func (a *area) listed(measures int) listedPlace {
+	all := averagesOf(a.rows)
+	shown := all[:min(len(all), measures)]
+	return listedPlace{a.path, a.tally.counts(), severities[a.severity], a.received, shown, len(all) - len(shown)}
+}
+
+func (s *Service) listPlaces(ctx context.Context, r request) (*placeList, error) {
+	rows, err := s.visible(ctx, grant.View, r.query("select"))
+	if err != nil {
+		return nil, err
+	}
+	most := func(s status) func(a, b *area) int {
+		return func(a, b *area) int { return cmp.Compare(b.tally.of(s), a.tally.of(s)) }
+	}
+	compare, err := orderOf(r, map[string]func(a, b *area) int{
+		"name":    func(a, b *area) int { return strings.Compare(a.key, b.key) },
+		"devices": func(a, b *area) int { return cmp.Compare(b.tally.devices, a.tally.devices) },
+		"seen":    func(a, b *area) int { return cmp.Compare(b.received, a.received) },
+		"silent":  most(silent), "alerting": most(alerting),
+		"urgency": func(a, b *area) int { return cmp.Or(cmp.Compare(b.severity, a.severity), most(silent)(a, b)) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	whole, below := divide(rows, strings.Trim(r.query("place"), "/"))
+	slices.SortFunc(below, func(a, b *area) int { return cmp.Or(compare(a, b), strings.Compare(a.key, b.key)) })
+	page, err := pageOf(r, below)
+	out := &placeList{Place: whole.listed(measuresMax), Places: []listedPlace{}, Total: len(below)}
+	for _, a := range page {
+		out.Places = append(out.Places, a.listed(2*listedValuesMax))
+	}
+	return out, err
+}
+
+// divide returns a place and the places directly below it. As in selectors, case does not matter.
+func divide(rows []*row, path string) (whole *area, below []*area) {
+	whole, prefix, depth := &area{path: path}, "", 0
+	if path != "" {
+		prefix, depth = strings.ToLower(path)+"/", strings.Count(path, "/")+1
+	}
+	byName, byPlace := map[string]*area{}, map[*place]*area{}
+	for _, r := range rows {
+		if r.status() == retired {
+			continue
+		}
+		a, known := byPlace[r.place]
+		if !known && strings.HasPrefix(strings.ToLower(r.place.path)+"/", prefix) {
+			if levels := strings.Split(r.place.path, "/"); len(levels) == depth || r.place.path == "" {
+				a = whole
+			} else if a = byName[strings.ToLower(levels[depth])]; a == nil {
+				a = &area{path: strings.Join(levels[:depth+1], "/"), key: placeKey(levels[depth])}
+				byName[strings.ToLower(levels[depth])] = a
+			}
+		}
+		if !known {
+			byPlace[r.place] = a
+		}
+		if a != nil && a != whole {
+			a.add(r)
+		}
+		if a != nil {
+			whole.add(r)
+		}
+	}
+	return whole, slices.Collect(maps.Values(byName))
+}
+
+// average describes the current values of one measure. Each device counts once, however often it reports.
+type average struct {
+	Measure string  `json:"measure"`
+	Unit    string  `json:"unit,omitempty"` // that of the most devices
+	Average float64 `json:"average"`        // for booleans, the fraction that is true
+	Min     float64 `json:"min"`
+	Max     float64 `json:"max"`
+	Count   int     `json:"count"`
+	Boolean bool    `json:"boolean,omitempty"`
+	// Inactive and OtherUnit count the devices that are left out. With Stale, all are inactive and their last values
+	// are used.
+	Inactive  int  `json:"inactive,omitempty"`
+	OtherUnit int  `json:"other_unit,omitempty"`
+	Stale     bool `json:"stale,omitempty"`
+
+	mean aggregate.Mean
+}
+
+// averagesOf returns the numeric measures, those of the most devices first.
+func averagesOf(rows []*row) []average {
+	counts := map[*measure]int{}
+	for _, r := range rows {
+		for _, v := range r.values {
+			counts[v.measure]++
+		}
+	}
+	// Active devices with a unit decide it.
+	weight := func(m *measure) int { return counts[m] + len(rows)*(2*one(!m.Silent)+one(m.Unit != "")) }
+	byName, byMeasure := map[string]*average{}, map[*measure]*average{}
+	for _, m := range slices.SortedFunc(maps.Keys(counts), func(a, b *measure) int {
+		return cmp.Or(cmp.Compare(weight(b), weight(a)), strings.Compare(a.Unit, b.Unit))
+	}) {
+		if !m.Text && byName[m.Name] == nil {
+			kind := aggregate.KindOf(aggregate.Unknown, m.Name, m.Unit, payload.Number)
+			byName[m.Name] = &average{
+				Measure: m.Name, Unit: m.Unit, Stale: m.Silent, mean: aggregate.Mean{Kind: kind, Unit: m.Unit},
+			}
+		}
+		if !m.Text {
+			byMeasure[m] = byName[m.Name]
+		}
+	}
+	for _, r := range rows {
+		for _, v := range r.values {
+			if a := byMeasure[v.measure]; a != nil {
+				a.add(v)
+			}
+		}
+	}
+	out := make([]average, 0, len(byName))
+	for _, a := range byName {
+		a.Average, _ = a.mean.Value()
+		out = append(out, *a)
+	}
+	slices.SortFunc(out, func(a, b average) int {
+		return cmp.Or(cmp.Compare(b.Count+b.Inactive, a.Count+a.Inactive), strings.Compare(a.Measure, b.Measure))
+	})
+	return out
+}
+
+func (a *average) add(v value) {
+	number, ok := a.convert(v)
+	switch {
+	case !ok:
+		a.OtherUnit++
+	case v.Silent && !a.Stale:
+		a.Inactive++
+	default:
+		if a.Count++; a.Count == 1 {
+			a.Min, a.Max, a.Boolean = number, number, true
+		}
+		a.mean.Add(number, 1)
+		a.Min, a.Max, a.Boolean = min(a.Min, number), max(a.Max, number), a.Boolean && v.Boolean
+	}
+}
+
+func (a *average) convert(v value) (float64, bool) {
+	if v.Unit == a.Unit {
+		return v.number, true
+	}
+	return aggregate.Convert(v.number, v.Unit, a.Unit)
+}
+
+func one(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
+}

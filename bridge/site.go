@@ -1,0 +1,31 @@
+package bridge
+
+import (
+	"regexp"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/client"
+	"sluice/bridge/internal/site"
+	"sluice/bridge/internal/site/current"
+)
+
+var consoleURL = regexp.MustCompile(`^(https?://[^/\s]|/)\S*$`)
+
+// openSite adds the routes of the dashboard's devices, places and map.
+func (b *Bridge) openSite() error {
+	b.addRoutes(site.New(site.Options{
+		Registry: b.devices.Registry, Mappings: b.mappings, Map: b.options.Map, Tiles: b.config.Dashboard.Tiles,
+		Current: func() current.Source { return b.dashboard.Current() },
+		Severities: func() map[string]map[string]string {
+			a, now := b.alerts, time.Now()
+			return listAlerts(a.watcher.Local(), a.stream.Book().Alerts(now), a.watcher.Suppressed, now).Devices
+		},
+		Connect: func() (*kgo.Client, error) {
+			return client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(syncInterval/4),
+				kgo.RetryTimeout(syncRetryTimeout), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
+		},
+	}).Routes())
+	return nil
+}
