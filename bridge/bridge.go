@@ -14,7 +14,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"slices"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -72,6 +71,7 @@ type Bridge struct {
 	edited   *documents.Store
 	alerts   *alerts
 	logins   *access.Logins
+	roles    *access.Roles
 
 	components []Component
 	checks     []watch.Part // decide whether the bridge is healthy
@@ -103,6 +103,8 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.openDevices,
 		b.openSite,
 		b.openDocuments,
+		b.openAccess,
+		b.openAudit,
 		b.openHistory,
 		b.openQueries,
 		b.openViews,
@@ -166,9 +168,6 @@ func (b *Bridge) configureDashboard() (err error) {
 		HideSamples: len(d.Login.Core) > 0 && len(d.Topics) > 1,
 		CheckHost:   origin.IsLoopback(d.Listen) || len(d.Hosts) > 0,
 		Hosts:       d.hostNames(),
-		Sender: func(user string) bool {
-			return d.Commands.Anonymous || user != "" && slices.Contains(d.Commands.Senders, user)
-		},
 	}
 	if b.options.Map, err = d.loadMap(); err != nil {
 		return fmt.Errorf("dashboard.map: %w", err)
@@ -185,7 +184,7 @@ func (b *Bridge) configureDashboard() (err error) {
 	}
 	b.logins = &access.Logins{
 		Core: d.Login.Core, Users: d.Login.Users, ReadUsers: b.program.ReadUsers, TLS: b.config.TLS, Topics: d.Topics,
-		Dir: b.config.Data, Logger: b.logger,
+		Dir: b.config.Data, Logger: b.logger, SignOn: d.Login.OIDC.Issuer != "",
 	}
 	if b.options.Login, err = b.logins.Login(); err != nil {
 		return err
@@ -229,7 +228,7 @@ func securityWarning(o *dashboard.Options) string {
 	case o.Login == nil:
 		return fmt.Sprintf("the dashboard at %s requires no login, so anyone who can connect can view it and "+
 			"acknowledge alerts: set dashboard.login", o.Listen)
-	case o.TLS == nil:
+	case o.TLS == nil && o.Login.Check != nil:
 		return fmt.Sprintf("the dashboard at %s receives passwords unencrypted: set dashboard.tls", o.Listen)
 	}
 	return ""

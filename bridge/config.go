@@ -11,6 +11,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/commands"
 	"sluice/bridge/internal/query"
 	"sluice/bridge/internal/site"
@@ -117,6 +118,12 @@ type loginConfig struct {
 	Core []string `yaml:"core"`
 	// [Users file](settings-gateway.md#users-file) for dashboard logins, as an alternative to `dashboard.login.core`.
 	Users string `yaml:"users"`
+	// Users and groups that always have the [role](../operate/dashboard-roles.md) `administrator`, and can grant roles:
+	// `NAME` for a user with a password, `sso:NAME` or `group:NAME`. If set, `/metrics` requires a login or a token.
+	Administrators []string `yaml:"administrators,omitempty"`
+	// Deny access to users who have a password but no role. By default, they have the permissions of their login.
+	RolesOnly bool        `yaml:"rolesOnly,omitempty"`
+	OIDC      access.OIDC `yaml:"oidc,omitempty"`
 }
 
 func (d *dashboardConfig) validate() error {
@@ -140,7 +147,7 @@ func (d *dashboardConfig) validate() error {
 				i, name)
 		}
 	}
-	return errors.Join(origin.CheckAddress("dashboard.listen", d.Listen),
+	return errors.Join(origin.CheckAddress("dashboard.listen", d.Listen), d.Login.validate(d.Commands.Anonymous),
 		checkAddresses("dashboard.login.core", d.Login.Core), d.Commands.Validate(d.Login.Core, d.Login.Users))
 }
 

@@ -35,7 +35,7 @@ func (b *Bridge) openHistory() (err error) {
 	}
 	h := (*history.History)(a)
 	b.options.History = h
-	b.options.Handlers["/iceberg/"] = http.StripPrefix("/iceberg", a.RESTCatalog())
+	b.options.Handlers["/iceberg/"] = forViewersOfAll(http.StripPrefix("/iceberg", a.RESTCatalog()))
 	b.addComponent("history", "stores past readings for the dashboard", a.Run)
 	b.addStatus("history", a.Metrics(), func() any { return h.Status() })
 	b.addCheck("history", "warning", a.Health)

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
 	"sluice/core/payload"
@@ -79,6 +80,7 @@ type chart struct {
 	zone     *time.Location // nil unless it is asked for
 	unit     string
 	fill     bool // include the intervals without a reading in which a value held
+	scope    grant.Scope
 }
 
 // parseChart reads the parameters of /api/v1/history.
@@ -133,7 +135,7 @@ func (c *chart) parseResolution(name string) error {
 }
 
 // history serves /api/v1/history: points and alerts as JSON, or points as CSV.
-func (d *Dashboard) history(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) history(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 	if d.o.History == nil {
 		fail(ctx, fasthttp.StatusNotFound, "the history is disabled: start the bridge with --data DIRECTORY")
 		return
@@ -143,6 +145,7 @@ func (d *Dashboard) history(ctx *fasthttp.RequestCtx) {
 		fail(ctx, fasthttp.StatusBadRequest, err.Error())
 		return
 	}
+	c.scope = scope
 	lines, err := d.lines(&c)
 	if err != nil {
 		fail(ctx, fasthttp.StatusInternalServerError, "read the history: "+err.Error())
@@ -172,10 +175,10 @@ func (d *Dashboard) history(ctx *fasthttp.RequestCtx) {
 		lines[0], c.Measure, c.from.UnixMilli(), c.to.UnixMilli(), stepLengths[c.step].Milliseconds(), lines[1:],
 		[]any{}, nil,
 	}
-	if d.o.Alerts != nil {
-		out.Alerts = d.o.Alerts.During(c.Zone, c.Measure, c.Device, c.from, c.to)
+	if alerts := d.alertsFor(scope); alerts != nil {
+		out.Alerts = alerts.During(c.Zone, c.Measure, c.Device, c.from, c.to)
 	}
-	if d.o.Thresholds != nil {
+	if d.o.Thresholds != nil && scope.All() { // the names of rules may reveal other places
 		_, subject := d.model.current(c.Series)
 		out.Thresholds = d.o.Thresholds(subject)
 	}
@@ -218,7 +221,8 @@ func (c *chart) query(devices [][]string) archive.PointQuery {
 }
 
 func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s history.Series) (line, error) {
-	q := c.query(v.Named(s.Zone, s.Device))
+	hidden := func(family []string) bool { return !c.scope.HasID(d.model.registry, family[0]) }
+	q := c.query(slices.DeleteFunc(v.Named(s.Zone, s.Device), hidden))
 	q.Unit = cmp.Or(c.unit, v.UnitOf(q.Measure, q.Devices))
 	points, notes, err := v.Place(ctx, q)
 	out := line{
@@ -234,7 +238,10 @@ func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s histo
 			out.Points, out.Kind = append(out.Points, pointOf(p)), p.Kind.String()
 		}
 	}
-	if out.Current, _ = d.model.current(s); err != nil || out.Current == nil {
+	if d.model.has(c.scope, deviceKey{s.Zone, s.Device}) {
+		out.Current, _ = d.model.current(s)
+	}
+	if err != nil || out.Current == nil {
 		return out, err
 	}
 	if out.Name = out.Current.Name; out.Current.Type != payload.Boolean.String() {

@@ -134,7 +134,7 @@ func TestDevicesWithoutAZone(t *testing.T) {
 	if diff := cmp.Diff(cards, f.Cards); diff != "" || len(f.Series) != 0 || f.Distinct != 2 {
 		t.Errorf("%d charts of zones, %d devices, cards:\n%s", len(f.Series), f.Distinct, diff)
 	}
-	if dots, zones := b.model.places(nil); len(dots) != 1 || len(zones) != 0 {
+	if dots, zones := b.model.places(nil, nil); len(dots) != 1 || len(zones) != 0 {
 		t.Errorf("the map has the dots %v and the zones %v", dots, zones)
 	}
 	if f = b.model.step(); f.Cards != nil || f.Layout != nil {

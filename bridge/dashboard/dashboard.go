@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ import (
 
 	"sluice/bridge/health"
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access/audit"
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/feed"
 	pos "sluice/bridge/position"
 	"sluice/core/inventory"
@@ -64,8 +67,16 @@ type Options struct {
 	TLS *tls.Config
 	// Login lets users in. Nil: everybody.
 	Login *Login
-	// Sender reports whether the settings let a user send commands. It may be nil.
-	Sender func(user string) bool
+	// Roles, if set, decide what users may do. Otherwise all may view, and acknowledge as Login says.
+	Roles grant.Roles
+	// Proxied says that a reverse proxy may pass on requests from the network to a loopback address.
+	Proxied bool
+	// Audit, if set, records the changes.
+	Audit *audit.Trail
+	// Console is the URL of the cluster's console, or "".
+	Console string
+	// TileOrigin is the origin from which the map may load images, or "".
+	TileOrigin string
 	// Warnings are shown at /status.
 	Warnings []string
 	// Data is the directory in which text values and last messages survive a restart. "": they do not.
@@ -110,6 +121,11 @@ const (
 	// bodyMax limits a request. It has room for bulkMax alerts.
 	// Limit: Bytes in the body of a request.
 	bodyMax = 64 << 10
+	// importBodyMax has room for some ten thousand devices.
+	// Limit: Bytes in a spreadsheet of devices that the dashboard imports.
+	importBodyMax = 4 << 20
+	// headBytesMax has room for the cookies of an identity provider on the same host, and for its authorization code.
+	headBytesMax = 16 << 10
 	// restoreWait is how long requests wait for the stored devices. Those of a city take longer than a liveness check.
 	restoreWait = 2 * time.Second
 	// stopTimeout is what open streams get to end at a stop.
@@ -124,7 +140,7 @@ type Dashboard struct {
 	hub       *hub
 	logins    *logins
 	sayings   map[string]func(context.Context, said) error
-	shown     map[string]func(*fasthttp.RequestCtx)
+	table     map[string]*endpoint
 	set       *metrics.Set
 	records   *metrics.Counter
 	unknown   *metrics.Counter
@@ -132,6 +148,9 @@ type Dashboard struct {
 	undecoded undecoded.Log
 	responses responses
 	started   time.Time
+
+	scopedFrames grant.Cache[frame]
+	scopedAlerts grant.Cache[[]byte]
 
 	// These describe the consumer.
 	source    *health.Monitor
@@ -213,6 +232,7 @@ func (d *Dashboard) Addr() net.Addr { return d.listener.Addr() }
 func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: bodyMax, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
+	server.ReadBufferSize, server.HeaderReceived = headBytesMax, limitBody
 	defer d.logins.close()
 	g, ctx := errgroup.WithContext(ctx)
 	restored := make(chan struct{})
@@ -241,6 +261,14 @@ func (d *Dashboard) Run(ctx context.Context) error {
 		return fmt.Errorf("serve the dashboard: %w", err)
 	}
 	return nil
+}
+
+// limitBody names the limit of every request, because the server keeps one that it was given for the connection.
+func limitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
+	if path, _, _ := strings.Cut(string(h.RequestURI()), "?"); strings.HasSuffix(path, "/inventory/import") {
+		return fasthttp.RequestConfig{MaxRequestBodySize: importBodyMax}
+	}
+	return fasthttp.RequestConfig{MaxRequestBodySize: bodyMax}
 }
 
 // patient gives each write of its connections a time of its own: the server's limit would be one for a whole stream.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/skew"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -175,13 +176,13 @@ func (m *model) isIncomplete() bool {
 	return m.leftOut
 }
 
-// writeDevice serves /api/v1/device.
-func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx) {
+// writeDevice serves /api/v1/device. One message can have the readings of several devices, so a scope hides it.
+func (d *Dashboard) writeDevice(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 	args := ctx.QueryArgs()
 	key := deviceKey{string(args.Peek("zone")), string(args.Peek("device"))}
 	if key.id == "" {
 		fail(ctx, fasthttp.StatusBadRequest, "the query parameter `device` is required, and `zone` if the device has one")
-	} else if details, ok := d.model.details(key, d.o.HideSamples); ok {
+	} else if details, ok := d.model.details(key, d.o.HideSamples || !scope.All()); ok && d.model.has(scope, key) {
 		writeJSON(ctx, details)
 	} else if d.model.isIncomplete() {
 		fail(ctx, fasthttp.StatusNotFound, "the dashboard does not have this device, perhaps because it has reached "+
@@ -203,7 +204,7 @@ func (s *series) measured() int64 {
 }
 
 // writeAlerts serves /api/v1/alerts: the alerts of a device or a zone in a time range.
-func (d *Dashboard) writeAlerts(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) writeAlerts(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 	text := func(name string) string { return string(ctx.QueryArgs().Peek(name)) }
 	from, to, err := parseRange(ctx.QueryArgs(), time.Now())
 	if err == nil && text("zone")+text("device") == "" {
@@ -214,8 +215,8 @@ func (d *Dashboard) writeAlerts(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	var alerts any = []any{}
-	if d.o.Alerts != nil {
-		alerts = d.o.Alerts.During(text("zone"), text("measure"), text("device"), from, to)
+	if visible := d.alertsFor(scope); visible != nil {
+		alerts = visible.During(text("zone"), text("measure"), text("device"), from, to)
 	}
 	writeJSON(ctx, map[string]any{"alerts": alerts})
 }

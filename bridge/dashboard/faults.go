@@ -91,6 +91,9 @@ func (d *Dashboard) writeHealth(ctx *fasthttp.RequestCtx) {
 			err = errors.Join(err, errors.New("alerts: evaluation is behind: catching up with topic "+f.Detail))
 		}
 	}
+	if err != nil && d.hidesOperation(ctx) {
+		err = errors.New("unhealthy: the cause needs an API token or a login that may view all devices")
+	}
 	if err != nil {
 		ctx.Error(err.Error()+"\n", fasthttp.StatusServiceUnavailable)
 	} else {

@@ -177,11 +177,16 @@ func (m *model) cardsLocked(nowMs int64) *cardsOut {
 		m.cards, m.cardsChanged = slices.Clone(all[:min(len(all), cardsMax)]), true
 		slices.SortFunc(m.cards, func(a, b *device) int { return cmp.Compare(b.number, a.number) })
 	}
-	out := &cardsOut{Cards: []cardOut{}}
+	total := 0
 	if a := m.areas[""]; a != nil {
-		out.Total = a.size
+		total = a.size
 	}
-	for _, d := range m.cards {
+	return cardsOf(m.cards, total, nowMs)
+}
+
+func cardsOf(devices []*device, total int, nowMs int64) *cardsOut {
+	out := &cardsOut{Total: total, Cards: []cardOut{}}
+	for _, d := range devices {
 		card := cardOut{Device: d.id, Name: d.name, Time: d.last, More: max(0, len(d.series)-cardMeasuresMax)}
 		card.Silent, card.Clock = d.heartbeat.silent(nowMs), d.clock.Offset
 		for _, s := range d.series[:len(d.series)-card.More] {

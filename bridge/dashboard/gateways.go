@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/fleet"
+	"sluice/bridge/internal/access/grant"
 )
 
 // Gateway is a gateway as /api/v1/gateways returns it. Times are in milliseconds since 1970. The fields from Reported
@@ -24,11 +25,11 @@ type Gateway struct {
 }
 
 // gateways returns what the devices' last messages say about each gateway.
-func (m *model) gateways() map[string]Gateway {
+func (m *model) gateways(v visible) map[string]Gateway {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string]Gateway{}
-	for _, d := range m.all {
+	for _, d := range m.devicesLocked(v) {
 		if name := d.message.Gateway; name != "" {
 			g, devices := out[name], int(d.tally.devices)
 			out[name] = Gateway{Name: name, State: "unknown", LastSeen: max(g.LastSeen, d.last), Devices: g.Devices + devices}
@@ -38,11 +39,12 @@ func (m *model) gateways() map[string]Gateway {
 }
 
 // writeGateways serves /api/v1/gateways.
-func (d *Dashboard) writeGateways(ctx *fasthttp.RequestCtx) {
-	d.writeShared(ctx, sharedPerDevice, d.gatewayList)
+func (d *Dashboard) writeGateways(ctx *fasthttp.RequestCtx, scope grant.Scope) {
+	d.writeShared(ctx, scope, sharedPerDevice, d.gatewayList)
 }
 
-func (d *Dashboard) gatewayList() any {
+// gatewayList has only the states of the gateways of some devices, because their reports cover other devices too.
+func (d *Dashboard) gatewayList(v visible) any {
 	var out struct {
 		Gateways []Gateway `json:"gateways"`
 		Error    string    `json:"error,omitempty"`
@@ -51,8 +53,16 @@ func (d *Dashboard) gatewayList() any {
 	if d.o.Gateways != nil {
 		watched, out.Error = d.o.Gateways()
 	}
-	all := d.model.gateways()
+	all := d.model.gateways(v)
+	if v != nil && out.Error != "" {
+		out.Error = "the gateways' reports cannot be read"
+	}
 	for _, g := range watched {
+		if own, ok := all[g.Name]; v != nil && !ok {
+			continue
+		} else if v != nil {
+			g = Gateway{Name: g.Name, State: g.State, LastSeen: own.LastSeen}
+		}
 		g.Devices = all[g.Name].Devices
 		all[g.Name] = g
 	}

@@ -14,25 +14,11 @@ import (
 	"sluice/bridge/internal/access/grant"
 )
 
-// handlerFor returns the entry of Options.Handlers for a path, or nil.
-func (d *Dashboard) handlerFor(path string) http.Handler {
-	for pattern, handler := range d.o.Handlers {
-		if path == pattern || strings.HasSuffix(pattern, "/") && strings.HasPrefix(path, pattern) {
-			return handler
-		}
-	}
-	return nil
-}
-
 // serveHandler runs a handler beside the server, and streams its response. A slow client slows the handler down, and
 // one that has gone cancels it at its next write. If the handler panics, the response ends without its last chunk, so
 // that the client does not take it for complete.
 func (d *Dashboard) serveHandler(ctx *fasthttp.RequestCtx, handler http.Handler) {
-	user, ok := d.who(ctx)
-	if !ok {
-		return
-	}
-	within, cancel := context.WithCancel(grant.With(context.Background(), d.callerOf(user)))
+	within, cancel := context.WithCancel(grant.Detach(ctx))
 	body := bytes.NewReader(bytes.Clone(ctx.PostBody()))
 	r, err := http.NewRequestWithContext(within, string(ctx.Method()), string(ctx.URI().RequestURI()), body)
 	if err != nil {

@@ -12,6 +12,7 @@ func TestHandlersNeedTheLogin(t *testing.T) {
 		w.WriteHeader(http.StatusTeapot)
 		_, _ = io.WriteString(w, r.URL.Path+" "+r.FormValue("a")+r.FormValue("b"))
 	})}
+	d.route()
 	wantStatus(t, d, "GET /echo/x", 401)
 	code, body, _ := request(t, d,
 		"POST /echo/x?a=1\nContent-Type: application/x-www-form-urlencoded"+logIn(t, d)+"\n\nb=2")
@@ -26,6 +27,7 @@ func TestAbortedHandlerDoesNotLookComplete(t *testing.T) {
 		_, _ = io.WriteString(w, "half")
 		panic(http.ErrAbortHandler)
 	})}
+	d.route()
 	if _, body, _ := request(t, d, "GET /x"); body != http.ErrAbortHandler.Error() {
 		t.Errorf("the body ends as %q, want an error", body)
 	}

@@ -1,11 +1,12 @@
 package dashboard
 
 import (
-	"bufio"
 	"bytes"
 	"embed"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"mime"
 	"path"
 	"strings"
@@ -24,60 +25,31 @@ import (
 var files embed.FS
 
 func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
-	h := &ctx.Response.Header
-	h.Set("Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
-	switch p := string(ctx.Path()); {
+	p := string(ctx.Path())
+	switch e := d.endpointFor(ctx, p); {
 	case d.o.CheckHost && !d.checkHost(ctx):
-	// POST: Log in, and get a session cookie.
-	// - Request: struct{ User, Password string }
-	// - Response: session
-	// - Login: none
-	case p == "/api/v1/login":
-		d.login(ctx)
-	// POST: Remove the session cookie.
-	// - Request: struct{}
-	// - Login: none
-	case p == "/api/v1/logout":
-		d.logout(ctx)
-	case d.o.Alerts != nil && d.sayings[p] != nil:
-		if user, ok := d.who(ctx); ok {
-			d.say(ctx, user, d.sayings[p])
-		}
-	case d.o.Routes[string(ctx.Method())+" "+p] != nil:
-		d.serveRoute(ctx, d.o.Routes[string(ctx.Method())+" "+p])
-	case d.handlerFor(p) != nil:
-		d.serveHandler(ctx, d.handlerFor(p))
+	case e != nil:
+		d.serve(ctx, e)
 	case !ctx.IsGet() && !ctx.IsHead():
 		ctx.Error("method not allowed: use GET or HEAD", fasthttp.StatusMethodNotAllowed)
-	// Health check of the bridge's components.
-	// - Login: none
-	case p == "/healthz":
-		d.writeHealth(ctx)
-	// Liveness check.
-	// - Login: none
-	case p == "/livez":
-		ctx.SetBodyString("ok\n")
-	// Metrics in the Prometheus text format.
-	// - Login: none
-	case p == "/metrics":
-		d.writeMetrics(ctx)
-	// Live updates for the dashboard, as server-sent events.
-	case p == "/events":
-		if user, ok := d.who(ctx); ok {
-			d.events(ctx, user)
-		}
-	case d.shown[p] != nil:
-		if _, ok := d.who(ctx); ok {
-			d.shown[p](ctx)
-		}
 	default:
 		file(ctx, p)
 	}
+	policy := "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	if d.o.TileOrigin != "" {
+		policy += "; img-src 'self' data: " + d.o.TileOrigin
+	}
+	h := &ctx.Response.Header
+	h.Set("Content-Security-Policy", policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "no-referrer")
 }
 
 func (d *Dashboard) writeMetrics(ctx *fasthttp.RequestCtx) {
+	if d.hidesOperation(ctx) {
+		fail(ctx, fasthttp.StatusUnauthorized, "the metrics need an API token or a login that may view all devices")
+		return
+	}
 	var b bytes.Buffer
 	d.set.WritePrometheus(&b)
 	for _, p := range d.o.Parts {
@@ -86,30 +58,6 @@ func (d *Dashboard) writeMetrics(ctx *fasthttp.RequestCtx) {
 	metrics.WriteProcessMetrics(&b)
 	ctx.SetContentType("text/plain; version=0.0.4")
 	ctx.SetBody(d.o.Exposition(b.Bytes()))
-}
-
-// writeSession tells the page who looks at it, and what it can show.
-func (d *Dashboard) writeSession(ctx *fasthttp.RequestCtx) {
-	s, ok := d.who(ctx)
-	if !ok {
-		return
-	}
-	out := map[string]any{"login": s != nil, "change": s == nil || s.Change, "history": d.o.History != nil, "user": ""}
-	caller, rights := grant.From(ctx), map[string]string{}
-	for right, name := range grant.Names {
-		if scope := caller.Scope(right); scope.All() {
-			rights[name] = "all"
-		} else if !scope.Empty() {
-			rights[name] = "some"
-		}
-	}
-	out["user"], out["rights"], out["scope"] = caller.Name, rights, append([]string{}, caller.Scope(grant.View).Texts()...)
-	if d.o.History != nil {
-		if since := d.o.History.Status().Minutes; !since.IsZero() {
-			out["since"] = since.UnixMilli()
-		}
-	}
-	writeJSON(ctx, out)
 }
 
 // file serves the page's own files; they change with the release only.
@@ -127,6 +75,12 @@ func file(ctx *fasthttp.RequestCtx, p string) {
 		ctx.SetContentType("text/javascript; charset=utf-8")
 	}
 	ctx.Response.Header.Set("Cache-Control", "no-cache")
+	tag := fmt.Sprintf(`"%x-%x"`, len(data), crc32.ChecksumIEEE(data))
+	ctx.Response.Header.Set("ETag", tag)
+	if strings.Contains(string(ctx.Request.Header.Peek("If-None-Match")), tag) {
+		ctx.SetStatusCode(fasthttp.StatusNotModified)
+		return
+	}
 	ctx.SetBody(data)
 }
 
@@ -189,7 +143,11 @@ func (d *Dashboard) withParts() map[string]json.RawMessage {
 	return all
 }
 
-func (d *Dashboard) writeStatus(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) writeStatus(ctx *fasthttp.RequestCtx, _ grant.Scope) {
+	if err := grant.RequireAll(ctx, grant.View); err != nil {
+		failWith(ctx, err)
+		return
+	}
 	var all any = d.Status()
 	if len(d.o.Parts) > 0 {
 		all = d.withParts()
@@ -201,29 +159,4 @@ func (d *Dashboard) writeStatus(ctx *fasthttp.RequestCtx) {
 	ctx.SetContentType("application/json")
 	ctx.Response.Header.Set("Cache-Control", "no-store") // it has samples of payloads
 	ctx.SetBody(append(data, '\n'))
-}
-
-// events streams frames to one browser until it goes or is cut off.
-func (d *Dashboard) events(ctx *fasthttp.RequestCtx, user *session) {
-	frames := d.hub.join()
-	if frames == nil {
-		ctx.Response.Header.Set("Retry-After", "5")
-		ctx.Error("too many browsers are connected", fasthttp.StatusServiceUnavailable)
-		return
-	}
-	first := d.hub.snapshot(func() frame { return d.withFaults(d.model.snapshot()) })
-	if d.o.Alerts != nil {
-		first = append(first, event("alerts", d.o.Alerts.List())...)
-	}
-	ctx.SetContentType("text/event-stream")
-	ctx.Response.Header.Set("Cache-Control", "no-store")
-	ctx.Response.Header.Set("X-Accel-Buffering", "no") // nginx would keep events back until it has some kilobytes
-	ctx.SetBodyStreamWriter(func(w *bufio.Writer) {
-		defer d.hub.leave(frames)
-		for b, ok := first, true; ok && d.logins.recheck(user) == nil; b, ok = <-frames {
-			if _, err := w.Write(b); err != nil || w.Flush() != nil {
-				return
-			}
-		}
-	})
 }

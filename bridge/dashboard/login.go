@@ -41,6 +41,8 @@ type Login struct {
 	// Permissions, if set with Credential and KeepPassword, is Check for a session. It is called every 20 seconds or
 	// so while the session is in use, and its result replaces that of the login.
 	Permissions func(ctx context.Context, user, password string) (change bool, err error)
+	// SignOn, if set, is a further way to log in. Check may then be nil.
+	SignOn grant.SignOn
 }
 
 const (
@@ -58,7 +60,13 @@ type session struct {
 	Until    time.Time `json:"until"`
 	password string
 
+	// Roles is set if the login succeeded through roles. The session then never has the rights of the login itself.
+	Roles bool `json:"roles,omitempty"`
+
 	credential string // of logins.credentialOf, at the login
+
+	token, signOn string       // if one is set, the request has that credential and the other fields are empty
+	owner         *grant.Owner // if the session only serves to verify the owner of a token
 }
 
 // cookieValue is a session with its encrypted password.
@@ -122,6 +130,9 @@ func (l *logins) begin(ctx context.Context, host, user, password string) (*sessi
 }
 
 func (l *logins) authenticate(ctx context.Context, host, user, password string, verifiable bool) (*session, error) {
+	if l.Check == nil {
+		return nil, ErrPassword
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	began := time.Now()
@@ -212,49 +223,9 @@ func (l *logins) recheck(s *session) error {
 	return l.verifier.verify(s)
 }
 
-// who authenticates a request and puts its caller into ctx. If that fails, it responds.
-func (d *Dashboard) who(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
-	if s, ok = d.sessionOf(ctx); ok {
-		grant.Attach(ctx, d.callerOf(s))
-	}
-	return s, ok
-}
-
-// sessionOf returns the user of a request, by the cookie or by name and password (RFC 7617).
-func (d *Dashboard) sessionOf(ctx *fasthttp.RequestCtx) (s *session, ok bool) {
-	if d.logins == nil {
-		return nil, true
-	}
-	if s := d.logins.unseal(string(ctx.Request.Header.Cookie(cookieName))); s != nil {
-		switch err := d.logins.recheck(s); {
-		case err == nil:
-			return s, true
-		case !errors.Is(err, ErrPassword):
-			failLogin(ctx, err)
-			return nil, false
-		}
-	}
-	scheme, text, _ := strings.Cut(string(ctx.Request.Header.Peek("Authorization")), " ")
-	pair, err := base64.StdEncoding.DecodeString(text)
-	if !strings.EqualFold(scheme, "Basic") || err != nil {
-		fail(ctx, fasthttp.StatusUnauthorized, "authentication required: log in on the dashboard, or use curl -u USER")
-		return nil, false
-	}
-	user, password, _ := strings.Cut(string(pair), ":")
-	check := d.logins.check
-	if string(ctx.Path()) == "/events" {
-		check = d.logins.begin
-	}
-	s, err = check(ctx, ctx.RemoteIP().String(), user, password)
-	if err != nil {
-		failLogin(ctx, err)
-	}
-	return s, err == nil
-}
-
 func failLogin(ctx *fasthttp.RequestCtx, err error) {
 	switch {
-	case errors.Is(err, ErrPassword):
+	case errors.Is(err, ErrPassword), errors.Is(err, errNoCredentials), errors.Is(err, grant.ErrDenied):
 		fail(ctx, fasthttp.StatusUnauthorized, err.Error())
 	case errors.Is(err, errBusy):
 		fail(ctx, fasthttp.StatusTooManyRequests, err.Error())
@@ -278,6 +249,13 @@ func (d *Dashboard) login(ctx *fasthttp.RequestCtx) {
 		failLogin(ctx, err)
 		return
 	}
+	caller, err := d.callerOf(s)
+	if err != nil {
+		failWith(ctx, err)
+		return
+	}
+	s.Roles, s.Change = caller.Granted, !caller.Scope(grant.Acknowledge).Empty()
+	d.endSignOn(ctx)
 	d.setCookie(ctx, d.logins.seal(s), s.Until)
 	writeJSON(ctx, s)
 }
@@ -285,7 +263,11 @@ func (d *Dashboard) login(ctx *fasthttp.RequestCtx) {
 func (d *Dashboard) logout(ctx *fasthttp.RequestCtx) {
 	if readJSON(ctx, &struct{}{}) {
 		d.setCookie(ctx, "", time.Unix(1, 0))
-		ctx.SetStatusCode(fasthttp.StatusNoContent)
+		if url := d.endSignOn(ctx); url != "" {
+			writeJSON(ctx, map[string]string{"url": url})
+		} else {
+			ctx.SetStatusCode(fasthttp.StatusNoContent)
+		}
 	}
 }
 

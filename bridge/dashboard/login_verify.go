@@ -141,6 +141,13 @@ func (v *verifier) refresh(known *verdict, s *session) {
 func (v *verifier) ask(s *session) (change *bool, err error) {
 	ctx, cancel := context.WithTimeout(v.ctx, verifyTimeout)
 	defer cancel()
+	if s.owner != nil {
+		now, err := v.logins.Credential(ctx, s.User)
+		if err == nil && !s.owner.HadCredential(now) {
+			err = errSessionEnded
+		}
+		return nil, err
+	}
 	switch now, err := v.logins.credentialOf(ctx, s.User); {
 	case err != nil:
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/reading"
 )
 
@@ -28,12 +29,12 @@ type dot struct {
 }
 
 // places returns the positions of devices, and those of each zone. A device without one takes it from points.
-func (m *model) places(points map[string]*reading.Place) (dots []dot, zones map[string][][2]float64) {
+func (m *model) places(v visible, points map[string]*reading.Place) (dots []dot, zones map[string][][2]float64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now().UnixMilli()
 	dots, zones = []dot{}, map[string][][2]float64{}
-	for _, d := range m.all {
+	for _, d := range m.devicesLocked(v) {
 		var last *reading.Place
 		for _, s := range d.series {
 			p := cmp.Or(s.position, points[d.id])
@@ -109,13 +110,13 @@ func turn(a, b, c [2]float64) float64 {
 }
 
 // writeMap serves /api/v1/map.
-func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx) {
-	d.writeShared(ctx, mapSharedPerDevice, d.drawMap)
+func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx, scope grant.Scope) {
+	d.writeShared(ctx, scope, mapSharedPerDevice, d.drawMap)
 }
 
 // drawMap draws a zone that the file does not have around its devices.
-func (d *Dashboard) drawMap() any {
-	features, list, points := []Feature{}, d.model.zoneList(""), map[string]*reading.Place{}
+func (d *Dashboard) drawMap(v visible) any {
+	features, list, points := []Feature{}, d.model.zoneList(v, ""), map[string]*reading.Place{}
 	if d.o.Map != nil {
 		features = append(features, d.o.Map.Features...)
 	}
@@ -127,7 +128,7 @@ func (d *Dashboard) drawMap() any {
 	for _, z := range list {
 		delete(points, z.Zone)
 	}
-	dots, zones := d.model.places(points)
+	dots, zones := d.model.places(v, points)
 	placed := map[string]bool{}
 	for _, one := range dots {
 		if points[one.Device] != nil {
@@ -135,6 +136,11 @@ func (d *Dashboard) drawMap() any {
 		}
 	}
 	features = slices.DeleteFunc(features, func(f Feature) bool { return f.Kind == "point" && placed[f.Name] })
+	if v != nil {
+		features = slices.DeleteFunc(features, func(f Feature) bool {
+			return f.Name != "" && !slices.ContainsFunc(list, func(z *zoneOut) bool { return z.Zone == f.Name })
+		})
+	}
 	for _, f := range features {
 		delete(zones, f.Name)
 	}

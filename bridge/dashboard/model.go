@@ -10,6 +10,7 @@ import (
 	"unique"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
@@ -32,6 +33,7 @@ const (
 type model struct {
 	now      func() time.Time
 	registry *inventory.Registry // may be nil
+	scopes   grant.Cache[visible]
 
 	mu       sync.Mutex
 	looked   time.Time // when silent series were last forgotten

@@ -4,6 +4,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/history"
+	"sluice/bridge/internal/access/grant"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
 )
@@ -16,12 +17,18 @@ type problems struct {
 	History     []undecoded.Entry `json:"history,omitempty"`
 	LeftOut     history.LeftOut   `json:"history_left_out"`
 	HideSamples bool              `json:"samples_hidden,omitempty"`
+	// Restricted is set, and the rest is empty, for a caller who may view only some devices. Such messages have none.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
-func (d *Dashboard) writeProblems(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) writeProblems(ctx *fasthttp.RequestCtx, scope grant.Scope) {
+	if !scope.All() {
+		writeJSON(ctx, problems{Undecoded: []undecoded.Entry{}, Restricted: true})
+		return
+	}
 	s, h := d.Status(), history.Status{}
 	if d.o.History != nil {
 		h = d.o.History.Status()
 	}
-	writeJSON(ctx, problems{s.Undecoded, s.Mappings, s.LastError, h.Omissions, h.LeftOut, d.o.HideSamples})
+	writeJSON(ctx, problems{s.Undecoded, s.Mappings, s.LastError, h.Omissions, h.LeftOut, d.o.HideSamples, false})
 }

@@ -1,13 +1,141 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/internal/access/audit"
+	"sluice/bridge/internal/access/grant"
 )
 
-// route fills the route tables. `make reference` generates the OpenAPI description from their comments.
+// endpoint is an entry of the route table. Its key is a path, after a method unless it takes all. A path that ends in a
+// slash includes all below it.
+type endpoint struct {
+	serve    func(*fasthttp.RequestCtx, *session)
+	open     bool // it needs no login
+	sameSite bool // a POST must pass checkSource
+	audited  bool // a POST is a change
+}
+
+// Endpoints returns the keys of the route table, such as "GET /status". One without a method takes several.
+func (d *Dashboard) Endpoints() []string { return slices.Sorted(maps.Keys(d.table)) }
+
+func (d *Dashboard) endpointFor(ctx *fasthttp.RequestCtx, path string) *endpoint {
+	method := string(ctx.Method())
+	if ctx.IsHead() {
+		method = fasthttp.MethodGet
+	}
+	e := cmp.Or(d.table[method+" "+path], d.table[path])
+	for i := len(path); e == nil && i > 0; {
+		i = strings.LastIndexByte(path[:i], '/')
+		e = d.table[path[:i+1]]
+	}
+	return e
+}
+
+// errUnchecked replaces the response of an endpoint that has not limited it to the caller's scope.
+const errUnchecked = "this route has made no permission check, so it needs a role for all devices"
+
+// serve is the only caller of endpoints.
+func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint) {
+	if e.open {
+		e.serve(ctx, nil)
+		return
+	} else if e.sameSite && ctx.IsPost() && !d.checkSource(ctx) {
+		return
+	}
+	user, err := d.identify(ctx)
+	if err != nil {
+		failLogin(ctx, err)
+		return
+	}
+	e.serve(ctx, user)
+	status, caller := ctx.Response.StatusCode(), grant.From(ctx)
+	if !grant.Checked(ctx) && !caller.Scope(grant.View).All() && status != fasthttp.StatusForbidden {
+		ctx.Response.Reset()
+		fail(ctx, fasthttp.StatusForbidden, errUnchecked)
+	}
+	malformed := status == fasthttp.StatusBadRequest || status == fasthttp.StatusUnsupportedMediaType
+	if e.audited && ctx.IsPost() && d.o.Audit != nil && grant.MayChange(ctx) && !malformed {
+		d.o.Audit.Record(audit.Entry{
+			Time: time.Now().UTC().Truncate(time.Millisecond), Author: caller.Name, Caller: caller.ID,
+			Address: ctx.RemoteIP().String(), Path: string(ctx.URI().RequestURI()), Status: status,
+		}, ctx.PostBody())
+	}
+}
+
+// route fills the route table. `make reference` generates the OpenAPI description from the comments of its parts.
 func (d *Dashboard) route() {
+	d.table = map[string]*endpoint{}
+	for key, serve := range d.openRoutes() {
+		d.table[key] = &endpoint{open: true, serve: func(ctx *fasthttp.RequestCtx, _ *session) { serve(ctx) }}
+	}
+	// Live updates for the dashboard, as server-sent events.
+	d.table["GET /events"] = &endpoint{serve: d.events}
+	for path, write := range d.readRoutes() {
+		d.table["GET "+path] = &endpoint{serve: func(ctx *fasthttp.RequestCtx, _ *session) {
+			if scope, err := grant.Require(ctx, grant.View); err != nil {
+				failWith(ctx, err)
+			} else {
+				write(ctx, scope)
+			}
+		}}
+	}
+	for path, handler := range d.o.Handlers {
+		d.table[path] = &endpoint{serve: func(ctx *fasthttp.RequestCtx, _ *session) { d.serveHandler(ctx, handler) }}
+	}
+	for key, route := range d.o.Routes {
+		d.table[key] = &endpoint{sameSite: true, audited: true, serve: func(ctx *fasthttp.RequestCtx, user *session) {
+			serveRoute(ctx, user, route)
+		}}
+	}
+	if d.o.Alerts != nil {
+		d.routeSayings()
+	}
+}
+
+// openRoutes need no login.
+func (d *Dashboard) openRoutes() map[string]func(*fasthttp.RequestCtx) {
+	return map[string]func(*fasthttp.RequestCtx){
+		// POST: Log in, and get a session cookie.
+		// - Request: struct{ User, Password string }
+		// - Response: session
+		// - Login: none
+		"/api/v1/login": d.login,
+		// The kinds of login that the dashboard offers.
+		// - Response: struct{ Password, SSO bool }
+		// - Login: none
+		"GET /api/v1/login": d.writeLogins,
+		// POST: Remove the session cookie. After single sign-on, the response has the `url` of the provider's logout.
+		// - Request: struct{}
+		// - Login: none
+		"/api/v1/logout": d.logout,
+		// Redirect to the identity provider.
+		// - to: The fragment of the dashboard's URL at which the login ends.
+		// - Login: none
+		"GET /api/v1/sso/login": d.beginSignOn,
+		// The redirect URI of OpenID Connect.
+		// - Login: none
+		"GET /api/v1/sso/callback": d.finishSignOn,
+		// Health check of the bridge's components. If roles are in use, the cause of a failure needs a login.
+		// - Login: none
+		"GET /healthz": d.writeHealth,
+		// Liveness check.
+		// - Login: none
+		"GET /livez": func(ctx *fasthttp.RequestCtx) { ctx.SetBodyString("ok\n") },
+		// Metrics in the Prometheus text format. If roles are in use, they need a role for all devices.
+		// - Login: none
+		"GET /metrics": d.writeMetrics,
+	}
+}
+
+func (d *Dashboard) routeSayings() {
 	d.sayings = map[string]func(context.Context, said) error{
 		"/alerts/acknowledge": d.acknowledge,
 		// POST: Acknowledge one alert, or up to 1,000 alerts.
@@ -20,12 +148,19 @@ func (d *Dashboard) route() {
 		// - Request: struct{ Alert, By string }
 		"/api/v1/alerts/unsilence": d.unsilence,
 	}
-	d.shown = d.readRoutes()
+	for path, do := range d.sayings {
+		d.table[path] = &endpoint{audited: true, serve: func(ctx *fasthttp.RequestCtx, user *session) {
+			if c := grant.From(ctx); user != nil {
+				user = &session{User: c.Name, Change: c.Scope(grant.Acknowledge).All()}
+			}
+			d.say(ctx, user, do)
+		}}
+	}
 }
 
-// readRoutes require a login if the dashboard has one.
-func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx) {
-	return map[string]func(*fasthttp.RequestCtx){
+// readRoutes get the scope that the caller may view.
+func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx, grant.Scope) {
+	return map[string]func(*fasthttp.RequestCtx, grant.Scope){
 		// The status of each component of the bridge.
 		"/status": d.writeStatus,
 		// The user, whether the user may change alerts, and since when there is a history.

@@ -41,53 +41,36 @@ type StatusError struct {
 
 func (e StatusError) Error() string { return e.Message }
 
-func (d *Dashboard) serveRoute(ctx *fasthttp.RequestCtx, route Route) {
-	if ctx.IsPost() && !d.checkSource(ctx) {
-		return
-	}
-	user, ok := d.who(ctx)
-	if !ok {
-		return
-	}
-	r := &Request{Address: ctx.RemoteIP().String(), Body: ctx.PostBody(), query: ctx.QueryArgs()}
-	if user != nil {
-		r.User, r.Password = user.User, user.password
+func serveRoute(ctx *fasthttp.RequestCtx, user *session, route Route) {
+	r := &Request{User: grant.From(ctx).Name, Address: ctx.RemoteIP().String(), Body: ctx.PostBody()}
+	if r.query = ctx.QueryArgs(); user != nil {
+		r.Password = user.password
 	}
 	within, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
-	result, err := route(within, r)
-	if known, ok := errors.AsType[StatusError](err); ok {
-		fail(ctx, known.Status, err.Error())
-	} else if errors.Is(err, grant.ErrDenied) {
-		fail(ctx, fasthttp.StatusForbidden, err.Error())
-	} else if errors.Is(err, documents.ErrConflict) || errors.Is(err, inventory.ErrConflict) {
-		fail(ctx, fasthttp.StatusConflict, err.Error())
-	} else if errors.Is(err, documents.ErrInvalid) || errors.Is(err, inventory.ErrInvalid) {
-		fail(ctx, fasthttp.StatusBadRequest, err.Error())
-	} else if errors.Is(err, inventory.ErrNotFound) {
-		fail(ctx, fasthttp.StatusNotFound, err.Error())
-	} else if err != nil {
-		fail(ctx, fasthttp.StatusServiceUnavailable, err.Error())
+	if result, err := route(within, r); err != nil {
+		failWith(ctx, err)
 	} else {
 		writeJSON(ctx, result)
 	}
 }
 
-// callerOf returns the rights of a session, which is nil without a login.
-func (d *Dashboard) callerOf(s *session) *grant.Caller {
-	c := &grant.Caller{Grants: []grant.Grant{{Rights: grant.View}}}
-	if s == nil || s.Change {
-		c.Grants[0].Rights |= grant.Acknowledge
+// failWith responds with an error, and the status of its kind.
+func failWith(ctx *fasthttp.RequestCtx, err error) {
+	status := fasthttp.StatusServiceUnavailable
+	switch known, ok := errors.AsType[StatusError](err); {
+	case ok:
+		status = known.Status
+	case errors.Is(err, grant.ErrDenied):
+		status = fasthttp.StatusForbidden
+	case errors.Is(err, documents.ErrConflict) || errors.Is(err, inventory.ErrConflict):
+		status = fasthttp.StatusConflict
+	case errors.Is(err, documents.ErrInvalid) || errors.Is(err, inventory.ErrInvalid):
+		status = fasthttp.StatusBadRequest
+	case errors.Is(err, inventory.ErrNotFound):
+		status = fasthttp.StatusNotFound
 	}
-	if s != nil {
-		c.Name = s.User
-	} else if weborigin.IsLoopback(d.o.Listen) {
-		c.Grants[0].Rights |= grant.Edit | grant.Administer
-	}
-	if d.o.Sender != nil && d.o.Sender(c.Name) {
-		c.Grants[0].Rights |= grant.Command
-	}
-	return c
+	fail(ctx, status, err.Error())
 }
 
 // checkSource rejects a POST that another site's page may have made a browser send.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/core/inventory"
 	"sluice/core/payload"
 )
@@ -75,6 +76,7 @@ type search struct {
 	text         bool // also series whose value is text
 	max          int
 	selector     *inventory.Selector
+	within       visible
 }
 
 type searchResult struct {
@@ -148,8 +150,8 @@ func (r *ranking) sorted() []*series {
 func (m *model) find(q search) searchResult {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, out, devices := m.now().UnixMilli(), searchResult{Devices: []found{}}, m.all
-	if d := m.devices[deviceKey{q.zone, q.device}]; d != nil && (q.zone != "" || q.unzoned) {
+	now, out, devices := m.now().UnixMilli(), searchResult{Devices: []found{}}, m.devicesLocked(q.within)
+	if d := m.devices[deviceKey{q.zone, q.device}]; d != nil && q.within == nil && (q.zone != "" || q.unzoned) {
 		devices = []*device{d}
 	}
 	if q.silent {
@@ -200,7 +202,7 @@ func (s *series) found(nowMs int64) found {
 }
 
 // devices serves /api/v1/devices. docs/reference/dashboard-api.md lists its parameters.
-func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
+func (d *Dashboard) devices(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 	args := ctx.QueryArgs()
 	q := search{
 		zone: string(args.Peek("zone")), device: string(args.Peek("device")), unzoned: args.GetBool("unzoned"),
@@ -223,5 +225,8 @@ func (d *Dashboard) devices(ctx *fasthttp.RequestCtx) {
 			return
 		}
 	}
-	d.writeShared(ctx, sharedPerDevice, func() any { return d.model.find(q) })
+	d.writeShared(ctx, scope, sharedPerDevice, func(v visible) any {
+		q.within = v
+		return d.model.find(q)
+	})
 }

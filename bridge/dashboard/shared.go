@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/internal/access/grant"
 )
 
 const (
@@ -25,8 +27,9 @@ type responses struct {
 }
 
 type sharedQuery struct {
-	uri  string
-	gzip bool
+	uri, scope string
+	changes    int64 // of the registry, if the scope depends on it
+	gzip       bool
 }
 
 type sharedResponse struct {
@@ -35,8 +38,11 @@ type sharedResponse struct {
 	until    time.Time
 }
 
-// writeShared is writeJSON for a response that depends only on the request's URI.
-func (d *Dashboard) writeShared(ctx *fasthttp.RequestCtx, perDevice time.Duration, response func() any) {
+// writeShared is writeJSON for a response that depends only on the request's URI and on the visible devices.
+func (d *Dashboard) writeShared(
+	ctx *fasthttp.RequestCtx, scope grant.Scope, perDevice time.Duration, responseFor func(visible) any,
+) {
+	response := func() any { return responseFor(d.model.visibleIn(scope)) }
 	d.model.mu.Lock()
 	devices := len(d.model.all)
 	d.model.mu.Unlock()
@@ -44,7 +50,10 @@ func (d *Dashboard) writeShared(ctx *fasthttp.RequestCtx, perDevice time.Duratio
 		writeJSON(ctx, response())
 		return
 	}
-	c, query := &d.responses, sharedQuery{string(ctx.RequestURI()), ctx.Request.Header.HasAcceptEncoding("gzip")}
+	c, query := &d.responses, sharedQuery{uri: string(ctx.RequestURI()), scope: scope.Key()}
+	if query.gzip = ctx.Request.Header.HasAcceptEncoding("gzip"); !scope.All() {
+		query.changes = d.model.registry.Changes()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := d.model.now()

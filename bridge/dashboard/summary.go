@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/core/payload"
 )
@@ -111,17 +112,18 @@ type zoneOut struct {
 }
 
 // zoneList returns all zones by name. If only is set, it returns that zone, with its measures.
-func (m *model) zoneList(only string) []*zoneOut {
+func (m *model) zoneList(v visible, only string) []*zoneOut {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweepLocked(devicesPerFrame)
 	out := []*zoneOut{}
-	for name, a := range m.areas {
+	areas, zones := m.zonesLocked(v)
+	for name, a := range areas {
 		if name != "" && (only == "" || name == only) {
 			out = append(out, &zoneOut{Zone: name, Devices: int(a.devices), Silent: int(a.silent), Received: a.last})
 		}
 	}
-	if z := m.zones[only]; z != nil {
+	if z := zones[only]; z != nil {
 		for _, measure := range z.byDevices() {
 			out[0].Measures = append(out[0].Measures, measure.measure)
 		}
@@ -131,8 +133,8 @@ func (m *model) zoneList(only string) []*zoneOut {
 }
 
 // writeZones serves /api/v1/zones.
-func (d *Dashboard) writeZones(ctx *fasthttp.RequestCtx) {
-	d.writeShared(ctx, sharedPerDevice, func() any {
-		return map[string]any{"zones": d.model.zoneList(string(ctx.QueryArgs().Peek("zone")))}
+func (d *Dashboard) writeZones(ctx *fasthttp.RequestCtx, scope grant.Scope) {
+	d.writeShared(ctx, scope, sharedPerDevice, func(v visible) any {
+		return map[string]any{"zones": d.model.zoneList(v, string(ctx.QueryArgs().Peek("zone")))}
 	})
 }

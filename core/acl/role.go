@@ -102,6 +102,7 @@ var builtIn = map[string][]grant{
 	),
 	RoleBridge: slices.Concat(
 		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory, systopic.Documents),
+		useTopics(reading|writing, systopic.Changes),
 		useTopics(writing, systopic.DeadLetter),
 		grants(reading, onTopic, systopic.Restores, systopic.Gateways),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),

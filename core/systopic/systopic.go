@@ -30,6 +30,7 @@ const (
 	Readings      = "sluice.readings"
 	Inventory     = "sluice.inventory" // the device registry; Devices has the logins
 	Documents     = "sluice.documents" // what people edit on the dashboard, except devices
+	Changes       = "sluice.changes"   // the audit trail of the dashboard
 )
 
 // Restores has the offset mappings of restores. Only administrators may write to it, because a wrong mapping makes
@@ -53,7 +54,7 @@ const ConnectReplayPrefix = "sluice.connect-replay."
 var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
-	CommandStates, Presence, Inventory, Documents,
+	CommandStates, Presence, Inventory, Documents, Changes,
 }
 
 // All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
@@ -120,6 +121,11 @@ var settings = map[string]Settings{
 		"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
 	}},
 	Inventory: editedSettings, Documents: editedSettings,
+	// The trail is kept for 400 days, which covers a yearly audit.
+	Changes: {1, map[string]string{
+		"cleanup.policy": "delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "34560000000",
+		"retention.bytes": "-1",
+	}},
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},
 }

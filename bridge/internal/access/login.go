@@ -1,4 +1,5 @@
-// Package access authenticates the users of the dashboard, against a users file or the cluster.
+// Package access authenticates the users of the dashboard against a users file, the cluster or an identity provider,
+// and keeps their roles and API tokens. DESIGN.md describes how the parts fit.
 package access
 
 import (
@@ -37,11 +38,16 @@ type Logins struct {
 	Core      []string // addresses of the cluster whose users can log in
 	Users     string   // a users file, as an alternative
 	ReadUsers func(file string) ([]User, error)
+	SignOn    bool // there is an identity provider, perhaps besides one of these
+	// Governs reports whether a user needs no permission of the cluster, because roles decide. It may be nil.
+	Governs func(user string) bool
 
 	TLS    client.TLS // of connections to the cluster
 	Topics []string   // of the dashboard
 	Dir    string     // keeps the session key, unless it is ""
 	Logger *slog.Logger
+
+	names *userNames // of the users file
 }
 
 // User is an entry of a users file.
@@ -54,6 +60,9 @@ type User struct {
 // Login returns the dashboard's authentication, or nil if it requires none.
 func (l *Logins) Login() (*dashboard.Login, error) {
 	if len(l.Core) == 0 && l.Users == "" {
+		if l.SignOn {
+			return &dashboard.Login{}, nil
+		}
 		return nil, nil
 	}
 	key, err := sessionKey(l.Dir)
@@ -69,10 +78,31 @@ func (l *Logins) Login() (*dashboard.Login, error) {
 	if _, err := l.ReadUsers(l.Users); err != nil {
 		return nil, fmt.Errorf("dashboard.login: %w", err)
 	}
-	hash := func(_ context.Context, user string) (string, error) { return l.passwordHash(user) }
+	l.names = &userNames{file: l.Users, read: l.ReadUsers}
 	return &dashboard.Login{Key: key, Check: func(_ context.Context, user, password string) (bool, error) {
 		return true, l.checkFileUser(user, password)
-	}, Recheck: (&userNames{file: l.Users, read: l.ReadUsers}).check, Credential: hash}, nil
+	}, Recheck: l.names.check, Credential: l.credential}, nil
+}
+
+// credential returns what changes with the password of a user.
+func (l *Logins) credential(ctx context.Context, user string) (string, error) {
+	if l.Users == "" {
+		return l.clusterSalt(ctx, user)
+	}
+	return l.passwordHash(user)
+}
+
+// exists returns grant.ErrDenied for a user who is known to have no password. The name "" stands for no login.
+func (l *Logins) exists(name string) (err error) {
+	if l.names != nil {
+		err = l.names.check(name)
+	} else if len(l.Core) == 0 && name != "" {
+		err = dashboard.ErrPassword
+	}
+	if errors.Is(err, dashboard.ErrPassword) {
+		return denied("%q is no longer a user of the dashboard", name)
+	}
+	return err
 }
 
 // passwordHash returns "" for a user who is not in the file.
@@ -199,7 +229,7 @@ func (l *Logins) clusterPermissions(
 			mayRead = mayRead || allowed(kmsg.ACLOperationRead)
 		}
 	}
-	if !mayRead {
+	if !mayRead && (l.Governs == nil || !l.Governs(user)) {
 		return false, fmt.Errorf("%w, or %s has no read permission on the dashboard's topics", dashboard.ErrPassword, user)
 	}
 	return mayWrite, nil

@@ -15,6 +15,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/promql"
+
+	"sluice/bridge/internal/access/grant"
 )
 
 // Handlers returns the export and Prometheus's HTTP query API, by path. A final slash includes the paths below it.
@@ -97,6 +99,9 @@ const narrowHint = "select fewer devices, a shorter range or an aggregate such a
 func (s *Server) serve(
 	w http.ResponseWriter, r *http.Request, endpoint func(context.Context, *http.Request, *snapshot) (any, error),
 ) error {
+	if _, err := grant.Require(r.Context(), grant.View); err != nil { // so that a scoped user gets the errors below
+		return err
+	}
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		return badRequest{errors.New("the method must be GET or POST")}
 	}
@@ -115,7 +120,7 @@ func (s *Server) serve(
 	case <-ctx.Done():
 		return fmt.Errorf("wait for %d other queries (query.concurrency): %w", cap(s.running), ctx.Err())
 	}
-	view, err := s.snapshot()
+	view, err := s.snapshotFor(ctx)
 	if err != nil {
 		return err
 	}
@@ -128,7 +133,13 @@ func (s *Server) serve(
 }
 
 func constant(data any) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respond(w, data, nil) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := grant.Require(r.Context(), grant.View); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		respond(w, data, nil)
+	})
 }
 
 // respond ignores write errors, which mean that the client has gone.

@@ -18,6 +18,7 @@ import (
 	"time"
 	_ "time/tzdata" // a container may have no time zones
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/sorted"
@@ -124,6 +125,9 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) runExport(r *http.Request, out *exportWriter) (status int, err error) {
+	if _, err := grant.Require(r.Context(), grant.View); err != nil {
+		return http.StatusForbidden, err
+	}
 	if r.Method != http.MethodGet {
 		return http.StatusMethodNotAllowed, errors.New("the method must be GET")
 	}
@@ -142,7 +146,7 @@ func (s *Server) runExport(r *http.Request, out *exportWriter) (status int, err 
 		return http.StatusTooManyRequests,
 			fmt.Errorf("%d other exports are running (query.concurrency): try again later", cap(s.exporting))
 	}
-	view, err := s.snapshot()
+	view, err := s.snapshotFor(r.Context())
 	if err != nil {
 		return http.StatusServiceUnavailable, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/sorted"
@@ -44,6 +45,7 @@ type Server struct {
 	parser   parser.Parser
 	engine   *promql.Engine
 	devices  directoryCache
+	scopes   grant.Cache[visible]
 
 	running, exporting chan struct{} // have an element for each query, and for each export
 

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/sorted"
@@ -137,7 +138,8 @@ func (r *rig) get(path string, parameters ...string) *httptest.ResponseRecorder 
 	for pattern, handler := range r.Handlers() {
 		mux.Handle(pattern, handler)
 	}
-	mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v1/"+path+"?"+values.Encode(), nil))
+	viewer := grant.With(r.t.Context(), &grant.Caller{Grants: []grant.Grant{{Rights: grant.View}}})
+	mux.ServeHTTP(w, httptest.NewRequestWithContext(viewer, http.MethodGet, "/api/v1/"+path+"?"+values.Encode(), nil))
 	return w
 }
 

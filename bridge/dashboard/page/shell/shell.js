@@ -1,6 +1,6 @@
 // What surrounds every page: the navigation, the search, the state of the connection, and the login.
 import {
-  Empty, Icon, IconButton, Page, Toasts, ageText, alertList, api, ask, can, condition, connect, forget, go, href, html,
+  Empty, Icon, IconButton, Page, Toasts, ageText, alertList, can, condition, connect, forget, go, href, html,
   language, moment, newestArrival, pageTitle, route, seconds, session, setQuery, theme, toast, useEffect,
   useLayoutEffect, useRef, useState, whole,
 } from "../ui/index.js";
@@ -79,7 +79,7 @@ function Title() {
 /** @param {{pages: PageEntry[], current?: string, onUse: () => void}} props */
 function Navigation({ pages, current, onUse }) {
   const open = alertList.use()?.open, user = session.value;
-  const logout = () => ask(api("logout"), {}).then(() => session.set(null), toast);
+  const logout = () => import("../access/login.js").then((m) => m.logOut()).catch(toast);
   return html`
     <aside class="side" onKeyDown=${(/** @type {KeyboardEvent} */ e) => e.key === "Escape" && onUse()}>
       <a class="brand" href="#/" onClick=${onUse}><img src="icon.svg" alt="" width="26" height="26" />Sluice</a>
@@ -94,7 +94,7 @@ function Navigation({ pages, current, onUse }) {
           <a href=${user.console} target="_blank" rel="noreferrer"><${Icon} name="external" />${t("console")}</a>`}
       </nav>
       <footer>
-        ${user?.user && html`<p class="soft" title=${user.user}>${user.user}</p>`}
+        ${user?.user && html`<p class="soft" title=${user.user}><a href=${href("access/tokens")}>${user.user}</a></p>`}
         <div class="row">
           <${Preferences} />
           ${user?.login && html`<${IconButton} icon="logout" label=${t("logout")} onClick=${logout} />`}

@@ -40,7 +40,8 @@ type Grant struct {
 
 // Caller is the user or the token of a request.
 type Caller struct {
-	Name   string // "" without a login
+	ID     string // user:NAME, sso:NAME or token:ID; "" without a login
+	Name   string // of the user, or of the token's owner
 	Grants []Grant
 	// Granted is set if the rights come from roles. Otherwise they are those of the login itself, and a user of the
 	// cluster has no Command right, but may still send single commands with the user's own password.
@@ -62,8 +63,8 @@ type contextKey struct{}
 
 // request is the value of contextKey.
 type request struct {
-	caller  *Caller
-	checked atomic.Bool
+	caller             *Caller
+	checked, unchanged atomic.Bool
 }
 
 // With returns a context whose caller is c.
@@ -74,6 +75,11 @@ func With(ctx context.Context, c *Caller) context.Context {
 // Attach is With for the context of a fasthttp request.
 func Attach(ctx interface{ SetUserValue(key, value any) }, c *Caller) {
 	ctx.SetUserValue(contextKey{}, &request{caller: c})
+}
+
+// Detach returns a context for the same request that has nothing else of ctx.
+func Detach(ctx context.Context) context.Context {
+	return context.WithValue(context.Background(), contextKey{}, requestOf(ctx))
 }
 
 func requestOf(ctx context.Context) *request {
@@ -88,6 +94,12 @@ func From(ctx context.Context) *Caller { return requestOf(ctx).caller }
 
 // Checked reports whether Require or RequireAll has succeeded for a request.
 func Checked(ctx context.Context) bool { return requestOf(ctx).checked.Load() }
+
+// NoChange keeps a POST that changes nothing, such as a preview, out of the audit trail.
+func NoChange(ctx context.Context) { requestOf(ctx).unchanged.Store(true) }
+
+// MayChange reports whether NoChange has not been called for a request.
+func MayChange(ctx context.Context) bool { return !requestOf(ctx).unchanged.Load() }
 
 // Require is the one permission check. It returns the devices for which the caller has a right, or ErrDenied if there
 // is no grant with that right.

@@ -1,0 +1,179 @@
+package bridge
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"sluice/bridge/stream"
+	"sluice/core/inventory"
+)
+
+// The contractor carl administers north/school. All that is elsewhere has "secret" in its name, or a value with 7777.
+const contractorScope = "place=north/school"
+
+var (
+	foreignText = regexp.MustCompile(`(?i)secret[\w-]*|south|7777`)
+	// clockText matches what changes by itself: times and dates.
+	clockText = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|\d{10,}(\.\d+)?`)
+)
+
+// walk has requests for each entry of the route table. In them, {NAME} stands for an entry of the map that
+// addOtherDistrict returns, and {range} for the time of the readings.
+var walk = map[string][]string{
+	"/api/v1/login":            {`POST /api/v1/login {"user":"carl","password":"carl"}`},
+	"/api/v1/logout":           {`POST /api/v1/logout {}`},
+	"GET /api/v1/login":        {""},
+	"GET /api/v1/sso/login":    {""},
+	"GET /api/v1/sso/callback": {""},
+	"GET /api/v1/session":      {""},
+	"GET /livez":               {""},
+	"GET /healthz":             {""},
+	"GET /metrics":             {""},
+	"GET /status":              {""},
+	"GET /events":              {""},
+	"GET /api/v1/problems":     {""},
+	"GET /api/v1/gateways":     {""},
+	"GET /api/v1/map":          {""},
+	"GET /api/v1/zones":        {"", "?zone=north", "?zone=south"},
+	"GET /api/v1/device":       {"?zone=north&device=lamp", "?zone=south&device=secret-pump"},
+	"GET /api/v1/devices": {
+		"", "?q=secret", "?zone=south&device=secret-pump", "?select=place=*", "?gateway=shared", "?distinct=true",
+	},
+	"GET /api/v1/history": {
+		"?zone=north&measure=power&{range}", "?zone=north&measure=power&format=csv&{range}",
+		"?zone=south&device=secret-pump&measure=secretflow&{range}", "?zone=south&measure=secretflow&{range}",
+		"?zone=north&device=lamp&measure=power&with_zone=north&with_device=secret-depot&{range}",
+	},
+
+	"/api/v1/export": {
+		"GET /api/v1/export?{range}", "GET /api/v1/export?resolution=hour&{range}",
+		"GET /api/v1/export?select=place=south&{range}", "GET /api/v1/export?measure=unknown&{range}",
+	},
+	"/api/v1/query": {
+		`GET /api/v1/query?query={__name__=~".%2B"}`, `POST /api/v1/query?query=count(power)`,
+		`GET /api/v1/query?query=secretflow:hour:sum`, `GET /api/v1/query?query=power{device_id="{depot}"}`,
+	},
+	"/api/v1/query_range":      {"GET /api/v1/query_range?query=sum(power:hour:max)&step=1h&{seconds}"},
+	"/api/v1/series":           {`GET /api/v1/series?match[]={zone=~".%2B"}`},
+	"/api/v1/labels":           {"GET /api/v1/labels"},
+	"/api/v1/label/":           {"GET /api/v1/label/__name__/values", "GET /api/v1/label/owner/values"},
+	"/api/v1/metadata":         {"GET /api/v1/metadata"},
+	"/api/v1/query_exemplars":  {"GET /api/v1/query_exemplars"},
+	"/api/v1/status/buildinfo": {"GET /api/v1/status/buildinfo"},
+	"/iceberg/":                {"GET /iceberg/v1/namespaces/history/tables/readings"},
+
+	"GET /api/v1/audit":          {""},
+	"GET /api/v1/grants":         {""},
+	"POST /api/v1/grants":        {grantBody("carl", "viewer", "place=south"), grantBody("carl", "viewer", "")},
+	"POST /api/v1/grants/revoke": {grantBody("group:secret-crew", "viewer", "place=south")},
+	"GET /api/v1/tokens":         {""},
+	"POST /api/v1/tokens":        {`{"name":""}`},
+	"POST /api/v1/tokens/revoke": {`{"id":"{token}"}`},
+
+	"GET /api/v1/alerts":         {"?zone=north", "?zone=south"},
+	"/alerts/acknowledge":        {`POST /alerts/acknowledge {"alert":"{alert}"}`},
+	"/api/v1/alerts/acknowledge": {`POST /api/v1/alerts/acknowledge {"alerts":["{alert}"]}`},
+	"/api/v1/alerts/silence":     {`POST /api/v1/alerts/silence {"alert":"{alert}","minutes":5}`},
+	"/api/v1/alerts/unsilence":   {`POST /api/v1/alerts/unsilence {"alert":"{silence}"}`},
+
+	"GET /api/v1/presence":         {""},
+	"GET /api/v1/commands":         {"?zone=south&device=secret-pump"},
+	"POST /api/v1/commands":        {`{"device":"secret-pump","payload":"on"}`},
+	"POST /api/v1/commands/cancel": {`{"id":"{command}"}`},
+}
+
+// addOtherDistrict adds what the contractor must not notice, and returns its ids.
+func (s *secured) addOtherDistrict(at time.Time) map[string]string {
+	ids := map[string]string{
+		"depot": s.report("north/secret-yard", "shared", "secret-depot", "power", 7777, at),
+		"pump":  s.report("south", "secret-gateway", "secret-pump", "secretflow", 17777, at),
+		"token": s.field("ana", `POST /api/v1/tokens {"name":"secret-script"}`, "id"),
+	}
+	s.grant("group:secret-crew", "viewer", "place=south")
+	return ids
+}
+
+// walkAs returns the response to each request of the walk that has a method, without what changes by itself.
+func (s *secured) walkAs(who, method string, at time.Time, ids map[string]string) map[string]string {
+	from, to := at.Add(-2*time.Hour), at.Add(2*time.Hour)
+	fill := []string{
+		"{range}", fmt.Sprintf("from=%d&to=%d", from.UnixMilli(), to.UnixMilli()),
+		"{seconds}", fmt.Sprintf("start=%d&end=%d", from.Unix(), at.Unix()),
+	}
+	var restore []string
+	for name, id := range ids {
+		fill, restore = append(fill, "{"+name+"}", id), append(restore, id, "{"+name+"}")
+	}
+	responses := map[string]string{}
+	for key, requests := range walk {
+		for _, request := range requests {
+			if strings.HasPrefix(key, "POST ") {
+				request = key + " " + request
+			} else if strings.HasPrefix(key, "GET ") {
+				request = key + request
+			}
+			if strings.HasPrefix(request, method) {
+				status, body := s.call(who, strings.NewReplacer(fill...).Replace(request))
+				body = clockText.ReplaceAllString(strings.NewReplacer(restore...).Replace(body), "TIME")
+				responses[request] = fmt.Sprint(status, " ", body)
+			}
+		}
+	}
+	return responses
+}
+
+// The contractor must get the same responses with and without the other districts. That also covers counts, aggregates
+// and the difference between "forbidden" and "not found".
+func TestContractorNoticesNoOtherDistrict(t *testing.T) {
+	s, at := newSecured(t), time.Now().Add(-2*time.Minute)
+	s.rules = []stream.Rule{}
+	s.run()
+	for _, key := range s.dashboard.Endpoints() {
+		if len(walk[key]) == 0 {
+			t.Errorf("the route %s is not in the walk: add requests that aim at the other district", key)
+		}
+	}
+	s.report("north/school", "shared", "lamp", "power", 40, at)
+	s.grant("carl", "administrator", contractorScope)
+	alone := s.walkAs("carl", "", at, map[string]string{"depot": inventory.Address{Name: "none"}.ID()})
+	ids := s.addOtherDistrict(at)
+	shared := s.walkAs("carl", "", at, ids)
+	for request, response := range shared {
+		if diff := cmp.Diff(alone[request], response); diff != "" {
+			t.Errorf("%s depends on the other district:\n%s", request, diff)
+		}
+		for _, text := range foreignText.FindAllString(response, -1) {
+			if !strings.Contains(request, text) {
+				t.Errorf("%s reveals %s: %s", request, text, response)
+			}
+		}
+		if strings.HasPrefix(response, "5") {
+			t.Errorf("%s: %s", request, response)
+		}
+	}
+	// The requests do find something, for those who may see it.
+	all := s.walkAs("ana", "GET", at, ids)
+	for _, request := range []string{
+		"GET /events", "GET /api/v1/devices", "GET /api/v1/map", "GET /api/v1/export?{range}",
+		"GET /api/v1/history?zone=north&measure=power&{range}", `GET /api/v1/query?query={__name__=~".%2B"}`,
+	} {
+		if !strings.Contains(shared[request], "power") && !strings.Contains(shared[request], "lamp") ||
+			!foreignText.MatchString(all[request]) {
+			t.Errorf("%s gives the contractor %s, and the administrator %s", request, shared[request], all[request])
+		}
+	}
+	open := []string{"/api/v1/login", "/api/v1/logout", "/api/v1/sso/", "/livez", "/healthz"}
+	for request, response := range s.walkAs("", "", at, ids) {
+		isOpen := slices.ContainsFunc(open, func(path string) bool { return strings.Contains(request, " "+path) })
+		if !isOpen && !strings.HasPrefix(response, fmt.Sprint(http.StatusUnauthorized)) {
+			t.Errorf("%s without a login: %s", request, response)
+		}
+	}
+}

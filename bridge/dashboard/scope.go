@@ -1,0 +1,151 @@
+package dashboard
+
+import (
+	"maps"
+	"slices"
+
+	"sluice/bridge/internal/access/grant"
+)
+
+// visible lists the devices of the model that are in a scope. A nil list has all.
+type visible []member
+
+// member is a device with the id that it had when it was found in the scope. Another device may take over its name.
+type member struct {
+	*device
+	registered string
+}
+
+// visibleIn examines the registry without the model's lock, so that readings do not wait for it.
+func (m *model) visibleIn(scope grant.Scope) visible {
+	if scope.All() {
+		return nil
+	}
+	return m.scopes.Get(scope, m.registry.Changes(), func() visible {
+		m.mu.Lock()
+		all := make(visible, len(m.all))
+		for i, d := range m.all {
+			all[i] = member{d, d.registryID}
+		}
+		m.mu.Unlock()
+		all = slices.DeleteFunc(all, func(d member) bool { return !scope.HasID(m.registry, d.registered) })
+		return append(visible{}, all...)
+	})
+}
+
+func (m *model) devicesLocked(v visible) []*device {
+	if v == nil {
+		return m.all
+	}
+	devices := make([]*device, 0, len(v))
+	for _, d := range v {
+		if d.registryID == d.registered && len(d.series) > 0 {
+			devices = append(devices, d.device)
+		}
+	}
+	return devices
+}
+
+// has reports whether the model's device with a name is in a scope.
+func (m *model) has(scope grant.Scope, key deviceKey) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d := m.devices[key]
+	return scope.All() || d != nil && scope.HasID(m.registry, d.registryID)
+}
+
+// zonesLocked returns the areas and the zones of a model that has only some devices. Their measures have no charts.
+func (m *model) zonesLocked(v visible) (map[string]*area, map[string]*zone) {
+	if v == nil {
+		return m.areas, m.zones
+	}
+	areas, zones := map[string]*area{}, map[string]*zone{}
+	for _, d := range m.devicesLocked(v) {
+		a := areas[d.zone]
+		if a == nil {
+			a = &area{name: d.zone}
+			areas[d.zone] = a
+		}
+		a.add(d.tally, 1)
+		a.size, a.last = a.size+1, max(a.last, d.last)
+		for _, s := range d.series {
+			if whole := m.zoneOf(s); whole != nil {
+				if zones[d.zone] == nil {
+					zones[d.zone] = &zone{measures: map[string]*zoneMeasure{}}
+				}
+				zones[d.zone].include(s, whole)
+			}
+		}
+	}
+	return areas, zones
+}
+
+func (z *zone) include(s *series, whole *zoneMeasure) {
+	part := z.measures[whole.measure]
+	if part == nil {
+		part = &zoneMeasure{origin: whole.origin, zone: whole.zone, measure: whole.measure, unit: s.unit()}
+		z.measures[whole.measure] = part
+	}
+	if part.members, part.size = append(part.members, s), part.size+1; s.unit() == whole.unit {
+		part.unit = whole.unit
+	}
+}
+
+// snapshotOf is snapshot for some devices. Its Total counts recent messages of each series.
+func (m *model) snapshotOf(v visible) frame {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f := frame{Now: m.now().UnixMilli(), Series: []seriesOut{}, Latest: []deviceOut{}}
+	var unzoned []*device
+	newest := ranking{search: &search{silent: true}, n: latestMax} // which orders by the last arrival
+	for _, d := range m.devicesLocked(v) {
+		f.Devices, f.Distinct, f.Newest = f.Devices+len(d.series), f.Distinct+int(d.tally.devices), max(f.Newest, d.last)
+		f.Silent, f.Clocks = f.Silent+int(d.tally.silent), f.Clocks+int(d.tally.clocks)
+		for _, s := range d.series {
+			f.Total += int64(s.messages)
+			newest.add(s)
+		}
+		if d.zone == "" {
+			unzoned = append(unzoned, d)
+		}
+	}
+	for _, s := range slices.Backward(newest.sorted()) {
+		f.Latest = append(f.Latest, s.out(false))
+	}
+	f.Cards = cardsOf(inTurns(unzoned)[:min(len(unzoned), cardsMax)], len(unzoned), f.Now)
+	m.chartsOfLocked(v, &f)
+	return f
+}
+
+// chartsOfLocked adds the charts of some devices to a frame. The stored points of a measure that other devices have too
+// include their values, so its chart begins with the current summary.
+func (m *model) chartsOfLocked(v visible, f *frame) {
+	_, zones := m.zonesLocked(v)
+	names := slices.Sorted(maps.Keys(zones))
+	each, shown := min(zoneChartsMax, max(1, chartsMax/max(1, len(names)))), min(len(names), chartsMax)
+	f.Layout = &layoutOut{len(names) - shown, map[string]int{}}
+	for _, name := range names[:shown] {
+		measures := zones[name].byDevices()
+		if len(measures) > each {
+			f.Layout.MoreMeasures[name], measures = len(measures)-each, measures[:each]
+		}
+		for _, z := range measures {
+			now := z.summarise(f.Now, m.kindLocked(z))
+			out := seriesOut{Zone: name, Kind: z.measure, Unit: z.unit, Points: []pointOut{}, Now: now}
+			if whole := m.zones[name].measures[z.measure]; whole.size == z.size && whole.buckets != nil {
+				out.Points = whole.points(bucketCount)
+			} else if step := bucketLength.Milliseconds(); now.Count > 0 && !now.Stale {
+				out.Points = []pointOut{{f.Now / step * step, now.Average, now.Min, now.Max, int64(now.Count)}}
+			}
+			f.Series = append(f.Series, out)
+		}
+	}
+}
+
+// alertsFor returns the alerts that a scope may view, or nil.
+func (d *Dashboard) alertsFor(scope grant.Scope) Alerts {
+	if !scope.All() {
+		return nil
+	}
+	return d.o.Alerts
+}

@@ -1,0 +1,231 @@
+// Package audit keeps the trail of the changes that are made through the dashboard's port, in a topic.
+//
+// An entry is written after its change, which a failure therefore does not prevent. It waits in memory until the topic
+// accepts it, and a repeated write can store it twice.
+package audit
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/health"
+	"sluice/bridge/topics"
+	"sluice/core/leader"
+	"sluice/core/systopic"
+	"sluice/core/topiclog"
+	"sluice/core/wait"
+)
+
+const (
+	// requestBytesMax has room for an edit of some hundred devices.
+	// Limit: Bytes of a request that the audit trail keeps.
+	requestBytesMax = 16 << 10
+	// waitingMax limits the memory of the entries that the topic has not accepted, to about 16 MB.
+	// Limit: Entries of the audit trail that wait for the cluster. Further ones are only logged.
+	waitingMax = 1000
+	// recordWait is how long a response waits for its entry to be written.
+	recordWait   = 2 * time.Second
+	writeTimeout = 15 * time.Second
+	// deniedInterval is long, because each denial leaves an entry in the cluster's audit log.
+	deniedInterval = time.Minute
+
+	pageSize = 50
+	// scannedMax limits the entries that one request searches.
+	scannedMax = 20_000
+)
+
+// Entry is one request that has changed something, or has tried to.
+type Entry struct {
+	Time    time.Time `json:"time"`
+	Author  string    `json:"author"`           // "" without a login
+	Caller  string    `json:"caller,omitempty"` // user:NAME, sso:NAME or token:ID
+	Address string    `json:"address"`
+	Path    string    `json:"path"` // with the query
+	Status  int       `json:"status"`
+	Request string    `json:"request"` // the body, without secrets
+	// Omitted is the number of bytes that were cut from the end of Request.
+	Omitted int `json:"omitted,omitempty"`
+}
+
+// Trail writes and reads the topic. It is safe for concurrent use.
+type Trail struct {
+	source  health.Monitor
+	waiting chan pending
+	client  atomic.Pointer[kgo.Client]
+	lost    atomic.Int64
+}
+
+type pending struct {
+	value   []byte
+	written chan struct{}
+}
+
+// New returns a trail, which works while Run is running.
+func New(logger *slog.Logger) *Trail {
+	return &Trail{source: health.Monitor{Name: "audit trail", Logger: logger}, waiting: make(chan pending, waitingMax)}
+}
+
+var secretMember = regexp.MustCompile(`(?i)("\w*(?:password|secret|token)"\s*:\s*")(?:\\.|[^"\\])*`)
+
+// Record adds an entry, and waits a moment for the write. It copies what it keeps of the body.
+func (t *Trail) Record(e Entry, body []byte) {
+	text := secretMember.ReplaceAll(body, []byte("${1}…"))
+	e.Request, e.Omitted = string(text[:min(len(text), requestBytesMax)]), max(0, len(text)-requestBytesMax)
+	var value bytes.Buffer
+	encoder := json.NewEncoder(&value)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(e) // strings and numbers always encode
+	p := pending{bytes.TrimSpace(value.Bytes()), make(chan struct{})}
+	select {
+	case t.waiting <- p:
+	default:
+		t.lose(p)
+		return
+	}
+	if t.source.State().Cause == "" {
+		select {
+		case <-p.written:
+		case <-time.After(recordWait):
+		}
+	}
+}
+
+func (t *Trail) lose(p pending) {
+	t.lost.Add(1)
+	t.source.Logger.Warn("a change is missing from the audit trail", "entry", string(p.value))
+}
+
+// Lost returns the number of entries that are only in the log.
+func (t *Trail) Lost() int64 { return t.lost.Load() }
+
+// Problem returns why entries are not written.
+func (t *Trail) Problem() error { return t.source.Err() }
+
+// Run writes the entries until ctx ends. It logs those that are left.
+func (t *Trail) Run(ctx context.Context, client *kgo.Client) {
+	t.client.Store(client)
+	for {
+		select {
+		case p := <-t.waiting:
+			t.deliver(ctx, client, p)
+		case <-ctx.Done():
+			for len(t.waiting) > 0 {
+				t.lose(<-t.waiting)
+			}
+			return
+		}
+	}
+}
+
+func (t *Trail) deliver(ctx context.Context, client *kgo.Client, p pending) {
+	defer close(p.written)
+	for ctx.Err() == nil {
+		err := write(ctx, client, p.value)
+		if t.source.Set(err); err == nil {
+			return
+		} else if health.Denied(err) {
+			wait.Sleep(ctx, deniedInterval)
+		} else {
+			t.source.Wait(ctx)
+		}
+	}
+	t.lose(p)
+}
+
+func write(ctx context.Context, client *kgo.Client, value []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	_, err := topiclog.Describe(ctx, client, systopic.Changes)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		err = topics.Create(ctx, kadm.NewClient(client), systopic.Changes)
+		client.PurgeTopicsFromProducing(systopic.Changes) // the client may know an earlier topic with this name
+	}
+	if err == nil {
+		err = leader.ProduceSync(ctx, client, &kgo.Record{Topic: systopic.Changes, Value: value}).FirstErr()
+	}
+	if errors.Is(err, kerr.UnknownTopicID) {
+		client.PurgeTopicsFromProducing(systopic.Changes)
+	}
+	if err != nil {
+		return fmt.Errorf("write to topic %s: %w", systopic.Changes, err)
+	}
+	return nil
+}
+
+// Page is a part of the trail, with the newest entry first.
+type Page struct {
+	Entries []Entry `json:"entries"`
+	// Before is the parameter that continues with older entries. It is absent at the start of the trail.
+	Before int64 `json:"before,omitempty"`
+	// Problem says why entries are missing.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Read returns the entries that contain a text, before an offset unless that is 0.
+func (t *Trail) Read(ctx context.Context, before int64, text string) (Page, error) {
+	out, client := Page{Entries: []Entry{}, Problem: t.source.State().Cause}, t.client.Load()
+	if client == nil {
+		return out, errors.New("the bridge is starting")
+	}
+	logs, err := topiclog.Describe(ctx, client, systopic.Changes)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return out, nil
+	} else if err == nil {
+		err = out.read(ctx, logs[0], before, strings.ToLower(text))
+	}
+	if err != nil {
+		return out, fmt.Errorf("read topic %s: %w", systopic.Changes, err)
+	}
+	return out, nil
+}
+
+func (p *Page) read(ctx context.Context, log topiclog.Log, before int64, text string) error {
+	const latest, earliest, chunk = -1, -2, 4 * pageSize
+	start, _, startErr := log.Offset(ctx, earliest)
+	end, _, err := log.Offset(ctx, latest)
+	if err = errors.Join(startErr, err); err != nil {
+		return err
+	} else if before > 0 {
+		end = min(end, before)
+	}
+	for stop := max(start, end-scannedMax); end > stop && len(p.Entries) < pageSize; {
+		var records []*kgo.Record
+		from := max(stop, end-chunk)
+		if err := log.Scan(ctx, from, end, func(r *kgo.Record) { records = append(records, r) }); err != nil {
+			return err
+		}
+		end = from
+		for _, r := range slices.Backward(records) {
+			if p.add(r.Value, text); len(p.Entries) == pageSize {
+				end = r.Offset
+				break
+			}
+		}
+	}
+	if end > start {
+		p.Before = end
+	}
+	return nil
+}
+
+func (p *Page) add(value []byte, text string) {
+	var e Entry
+	if json.Unmarshal(value, &e) != nil {
+		p.Problem = "topic " + systopic.Changes + " has records that are not entries"
+	} else if strings.Contains(strings.ToLower(e.Author+" "+e.Caller+" "+e.Path+" "+e.Request), text) {
+		p.Entries = append(p.Entries, e)
+	}
+}

@@ -1,0 +1,203 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/core/inventory"
+)
+
+const (
+	// rolesMax keeps the permission check fast. One selector can name many places.
+	// Limit: Roles of one user or group.
+	rolesMax = 50
+	// selectorBytesMax lets the selectors of a token and of its owner be joined.
+	// Limit: Size of the selector of a role or an API token.
+	selectorBytesMax = 4 << 10
+)
+
+// Routes returns the routes for roles and tokens.
+func (r *Roles) Routes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
+		// The roles that the caller administers.
+		// - Response: grantList
+		"GET /api/v1/grants": r.listGrants,
+		// Grant a role to `user:NAME`, `sso:NAME` or `group:NAME`. An empty `select` stands for all devices.
+		// - Request: grantRequest
+		"POST /api/v1/grants": r.addGrant,
+		// Revoke a role.
+		// - Request: grantRequest
+		"POST /api/v1/grants/revoke": r.revokeGrant,
+		// The caller's API tokens. An administrator of all devices gets those of all users.
+		// - Response: tokenList
+		"GET /api/v1/tokens": r.listTokens,
+		// Create an API token. Only this response has its secret.
+		// - Request: tokenRequest
+		// - Response: tokenRow
+		"POST /api/v1/tokens": r.createToken,
+		// Revoke an API token.
+		// - Request: struct{ ID string }
+		"POST /api/v1/tokens/revoke": r.revokeToken,
+	}
+}
+
+type grantList struct {
+	Grants []grantRow `json:"grants"`
+	// RolesOnly is set if a user without a role has no access, instead of the permissions of the login.
+	RolesOnly bool `json:"roles_only"`
+}
+
+type grantRow struct {
+	Subject string `json:"subject"`
+	role           // empty for a user who has lost all roles
+	Fixed   bool   `json:"fixed,omitempty"`    // it is from the settings
+	Lost    bool   `json:"restored,omitempty"` // the topic has lost the subject's last change, so it has no roles
+}
+
+type grantRequest struct {
+	Subject string  `json:"subject"`
+	Role    string  `json:"role"`
+	Select  *string `json:"select"`
+}
+
+func (r *Roles) listGrants(ctx context.Context, _ *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.Administer)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.ready(); err != nil {
+		return nil, err
+	}
+	rows := []grantRow{}
+	for _, id := range r.administrators {
+		rows = append(rows, grantRow{Subject: id, role: role{Role: administrator}, Fixed: true})
+	}
+	r.observe()
+	for _, id := range r.seen.ids() {
+		rows = append(rows, r.rowsOf(id)...)
+	}
+	rows = slices.DeleteFunc(rows, func(row grantRow) bool { return !scope.Covers([]string{row.Select}) })
+	slices.SortStableFunc(rows, func(a, b grantRow) int { return strings.Compare(a.Subject, b.Subject) })
+	return grantList{rows, r.o.RolesOnly}, nil
+}
+
+func (r *Roles) rowsOf(id string) (rows []grantRow) {
+	for _, one := range r.rolesOf(id) {
+		rows = append(rows, grantRow{Subject: id, role: one})
+	}
+	if len(rows) > 0 || strings.HasPrefix(id, tokenPrefix) || slices.Contains(r.administrators, id) {
+		return rows
+	}
+	d, ok := r.subjects.Get(id)
+	if lost := !ok || !r.seen.accepts(id, versionOf(d)); lost || strings.HasPrefix(id, userPrefix) {
+		return []grantRow{{Subject: id, Lost: lost}}
+	}
+	return nil
+}
+
+// decode rejects unknown fields, because a mistyped "select" must not grant everything.
+func decode(body []byte, into any, example string) error {
+	d := json.NewDecoder(bytes.NewReader(body))
+	if d.DisallowUnknownFields(); d.Decode(into) != nil {
+		return fmt.Errorf("%w request: the body must be like %s", documents.ErrInvalid, example)
+	}
+	return nil
+}
+
+func checkRole(name, selector string) error {
+	if roleRights[name] == 0 {
+		return fmt.Errorf("%w role %q: use viewer, operator or administrator", documents.ErrInvalid, name)
+	}
+	if len(selector) > selectorBytesMax {
+		return fmt.Errorf("%w selector: it is longer than %d bytes: give the devices a tag",
+			documents.ErrInvalid, selectorBytesMax)
+	}
+	_, err := inventory.ParseSelector(selector)
+	return err
+}
+
+// readGrant returns the subject and the role of a request, if the caller administers its devices.
+func (r *Roles) readGrant(ctx context.Context, request *dashboard.Request) (id string, _ role, _ error) {
+	scope, err := grant.Require(ctx, grant.Administer)
+	if err != nil {
+		return "", role{}, err
+	}
+	if !grant.From(ctx).Granted {
+		return "", role{}, denied("roles need a login: set dashboard.login and dashboard.login.administrators")
+	}
+	var in grantRequest
+	if err := decode(request.Body, &in, `{"subject": "user:ana", "role": "viewer", "select": "place=north"}`); err != nil {
+		return "", role{}, err
+	}
+	if in.Select == nil {
+		return "", role{}, fmt.Errorf(`%w request: "select" is required: use "" for all devices`, documents.ErrInvalid)
+	}
+	one := role{Role: in.Role, Select: strings.TrimSpace(*in.Select)}
+	if err := checkRole(one.Role, one.Select); err != nil {
+		return "", role{}, err
+	}
+	if !scope.Covers([]string{one.Select}) {
+		return "", role{}, denied("the selector must have the terms of one that you administer: %s",
+			strings.Join(scope.Texts(), "; "))
+	}
+	if id, err = ParseSubject(in.Subject); err != nil {
+		return "", role{}, err
+	}
+	return id, one, r.o.Documents.Refresh(ctx)
+}
+
+func (one *role) is(other role) bool { return one.Role == other.Role && one.Select == other.Select }
+
+func (r *Roles) addGrant(ctx context.Context, request *dashboard.Request) (any, error) {
+	id, one, err := r.readGrant(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	name, hasPassword := strings.CutPrefix(id, userPrefix)
+	if hasPassword && !r.Governs(name) && grant.RequireAll(ctx, grant.Administer) != nil {
+		return nil, denied("the first role of %s replaces the permissions of that login, "+
+			"so it needs an administrator of all devices", name)
+	}
+	one.Author, one.Since = grant.From(ctx).Name, time.Now().UTC().Truncate(time.Second)
+	return grantRow{Subject: id, role: one}, r.editRoles(ctx, id, func(roles []role) ([]role, error) {
+		if roles = slices.DeleteFunc(roles, one.is); len(roles) >= rolesMax {
+			return nil, fmt.Errorf("%w role: %s has %d already: name several places in one selector, as in place=a,b",
+				documents.ErrInvalid, id, rolesMax)
+		}
+		return append(roles, one), nil
+	})
+}
+
+func (r *Roles) revokeGrant(ctx context.Context, request *dashboard.Request) (any, error) {
+	id, one, err := r.readGrant(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, r.editRoles(ctx, id, func(roles []role) ([]role, error) {
+		if !slices.ContainsFunc(roles, one.is) {
+			return nil, dashboard.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
+				"%s has no role %s for the selector %q, unless it is in the settings", id, one.Role, one.Select)}
+		}
+		return slices.DeleteFunc(roles, one.is), nil
+	})
+}
+
+func (r *Roles) editRoles(ctx context.Context, id string, edit func([]role) ([]role, error)) error {
+	old, _ := r.subjects.Get(id) // before the roles, so that a change in between is a conflict
+	roles, err := edit(slices.Clone(r.rolesOf(id)))
+	if err != nil {
+		return err
+	}
+	defer r.observe()
+	_, err = r.subjects.Put(ctx, grant.From(ctx).Name, id, old.Version, subject{roles})
+	return err
+}

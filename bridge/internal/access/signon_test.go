@@ -1,0 +1,195 @@
+package access
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/coreos/go-oidc/v3/oidc/oidctest"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/oauth2"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/documents/documentstest"
+)
+
+// issuer is an identity provider with one user, and the bridge's side of it.
+type issuer struct {
+	*SignOn
+	t *testing.T
+
+	mu      sync.Mutex
+	claims  map[string]any // replace those of the ID token
+	asked   url.Values     // the authorization request
+	failure int            // the status of the token endpoint, or 0
+}
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newIssuer(t *testing.T) *issuer {
+	t.Parallel()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	succeed(t, err)
+	i, mux := &issuer{t: t}, http.NewServeMux()
+	keys := &oidctest.Server{
+		PublicKeys: []oidctest.PublicKey{{PublicKey: key.Public(), KeyID: "a", Algorithm: oidc.ES256}},
+		Algorithms: []string{oidc.ES256},
+	}
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	keys.SetIssuer(server.URL)
+	mux.Handle("/", keys)
+	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		w.Header().Set("Content-Type", "application/json")
+		wrongVerifier := r.FormValue("refresh_token") == "" &&
+			oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) != i.asked.Get("code_challenge")
+		if i.failure == http.StatusBadGateway {
+			w.WriteHeader(i.failure)
+			return
+		} else if i.failure != 0 || wrongVerifier {
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(map[string]string{"error": "invalid_grant"})
+			return
+		}
+		claims := map[string]any{
+			"iss": server.URL, "aud": "sluice", "sub": "1", "exp": time.Now().Add(time.Hour).Unix(),
+			"nonce": i.asked.Get("nonce"), "email": "Carl@example.org", "groups": []string{"north"},
+		}
+		maps.Copy(claims, i.claims)
+		text, _ := json.Marshal(claims)
+		_ = json.NewEncoder(w).Encode(map[string]string{
+			"access_token": "a", "refresh_token": "r", "id_token": oidctest.SignIDToken(key, "a", oidc.ES256, string(text)),
+		})
+	})
+	i.SignOn, err = NewSignOn(OIDC{Issuer: server.URL, URL: "https://city.example.org/a", ClientID: "sluice"}, newRoles(t))
+	succeed(t, err)
+	return i
+}
+
+// newRoles returns roles in which the group north views that place.
+func newRoles(t *testing.T) *Roles {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	succeed(t, err)
+	t.Cleanup(cluster.Close)
+	store := documents.New(nil)
+	r, err := NewRoles(Options{
+		Administrators: []string{"carl@example.org"}, Documents: store, Logger: slog.New(slog.DiscardHandler),
+	})
+	succeed(t, err)
+	documentstest.Run(t, store, kgo.SeedBrokers(cluster.ListenAddrs()...))
+	_, err = r.subjects.Put(t.Context(), "", "group:north", 0, subject{[]role{{Role: "viewer", Select: "place=north"}}})
+	succeed(t, err)
+	return r
+}
+
+func (i *issuer) set(failure int, claims map[string]any) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.failure, i.claims = failure, claims
+}
+
+func (i *issuer) logIn() (string, error) {
+	target, err := i.Begin(i.t.Context(), "state", "secret")
+	succeed(i.t, err)
+	u, err := url.Parse(target)
+	succeed(i.t, err)
+	i.mu.Lock()
+	i.asked = u.Query()
+	i.mu.Unlock()
+	return i.Finish(i.t.Context(), "code", "secret")
+}
+
+// after returns the user of a session, as if it had been idle for some time.
+func (i *issuer) after(idle time.Duration, key string) (*grant.Caller, error) {
+	s := i.session(key)
+	s.tried, s.confirmed = s.tried.Add(-idle), s.confirmed.Add(-idle)
+	return i.Caller(key)
+}
+
+func TestSignOnChecksTheIDToken(t *testing.T) {
+	i := newIssuer(t)
+	for want, claims := range map[string]map[string]any{
+		"another login":      {"nonce": "other"},
+		"expected audience":  {"aud": "other"},
+		"different provider": {"iss": "https://other.example.org"},
+		"expired":            {"exp": 1},
+		"not verified":       {"email_verified": false},
+		"no name":            {"email": nil},
+		"has no role":        {"groups": "south"}, // although a user with a password and this name is an administrator
+	} {
+		i.set(0, claims)
+		if _, err := i.logIn(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: got %v, want %s", claims, err, want)
+		}
+	}
+	if got := i.asked.Get("redirect_uri"); got != "https://city.example.org/a/api/v1/sso/callback" {
+		t.Errorf("the redirect URI is %s", got)
+	}
+}
+
+func TestSignOnFollowsTheProvider(t *testing.T) {
+	i := newIssuer(t)
+	key, err := i.logIn()
+	succeed(t, err)
+	const id = "sso:carl@example.org"
+	if c, err := i.after(confirmEvery, key); err != nil || c.ID != id || c.Scope(grant.View).Key() != "place=north" {
+		t.Fatalf("got %+v, %v", c, err)
+	}
+	_, err = i.roles.Lookup(id)
+	succeed(t, err)
+
+	i.set(http.StatusBadGateway, nil)
+	_, err = i.after(confirmEvery, key)
+	succeed(t, err)
+	if _, err := i.after(unconfirmedFor, key); err == nil || errors.Is(err, grant.ErrDenied) {
+		t.Errorf("after a long outage: %v", err)
+	}
+
+	i.set(0, map[string]any{"groups": nil})
+	_, err = i.after(confirmTimeout, key)
+	if _, outside := i.roles.Lookup(id); !errors.Is(err, grant.ErrDenied) || !errors.Is(outside, grant.ErrDenied) {
+		t.Errorf("without the group: %v, and for tokens: %v", err, outside)
+	}
+
+	i.set(http.StatusBadRequest, nil)
+	if _, err := i.after(confirmEvery, key); !errors.Is(err, errSignOnEnded) {
+		t.Errorf("after the user was disabled: %v", err)
+	}
+}
+
+func TestTokenExpires(t *testing.T) {
+	_, err := (&Roles{}).callerOf("a", &token{Expires: time.Now().Add(-time.Second)})
+	if !errors.Is(err, grant.ErrDenied) || !strings.Contains(err.Error(), "expired") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestNestedClaims(t *testing.T) {
+	claims := map[string]any{"a": map[string]any{"b": []any{"x", 1, "y"}}, "https://example.org/groups": "z"}
+	for name, want := range map[string]string{"a.b": "x,y", "https://example.org/groups": "z", "a.c": "", "d.e": ""} {
+		if got := strings.Join(texts(claims, name), ","); got != want {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
