@@ -79,7 +79,8 @@ func TestExploreShowsOnlyTheCallersDevices(t *testing.T) {
 	r := meters(t)
 	secret, err := r.registry.Find("secret")
 	must(t, err)
-	for _, query := range []string{"by=device", "by=place", "select=secret", "device=" + secret.ID, "format=csv&by=device"} {
+	queries := []string{"by=device", "by=place", "select=secret", "device=" + secret.ID, "format=csv&by=device"}
+	for _, query := range queries {
 		for _, path := range []string{"", "/measures", "/readings"} {
 			got := r.explored("place=north", path, query+"&measure=energy&step=hour", 0, 4)
 			for _, hidden := range []string{"secret", "south", "leak", `"devices":3`, secret.ID} {

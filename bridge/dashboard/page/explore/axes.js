@@ -4,7 +4,8 @@ import { instant, isMidnight, wall } from "./calendar.js";
 
 /** @param {number[]} values @param {number[]} thresholds @returns {[number, number]} */
 export function valueRange(values, thresholds) {
-  let low = values.reduce((a, v) => Math.min(a, v), Infinity), high = values.reduce((a, v) => Math.max(a, v), -Infinity);
+  let low = values.reduce((a, v) => Math.min(a, v), Infinity);
+  let high = values.reduce((a, v) => Math.max(a, v), -Infinity);
   // A distant threshold would flatten the line. It is then only named below the chart.
   const reach = low < high ? 10 * (high - low) : Infinity;
   const near = thresholds.filter((v) => !values.length || v >= low - reach && v <= high + reach);
@@ -46,10 +47,11 @@ function timeLabels(steps, zone) {
   const months = days && steps.length > 1 && steps.every((ms) => wall(ms, zone).getUTCDate() === 1);
   /** @type {Intl.DateTimeFormatOptions[]} */
   const formats = months ? [{ month: "short" }, { year: "numeric" }]
-    : days ? [{ weekday: "short", day: "numeric" }, { month: "short", year: "numeric" }]
+    : days ? [{ weekday: "short" }, { month: "short", year: "numeric" }]
     : [{ hour: "2-digit", minute: "2-digit" }, { day: "numeric", month: "short" }];
   const [fine, coarse] = formats.map((f) => steps.map((ms) => timeFormat({ ...f, timeZone: zone }).format(ms)));
-  return fine.map((text, i) => text + (coarse[i] === coarse[i - 1] ? "" : "\n" + coarse[i]));
+  const date = (/** @type {number} */ i) => days && !months ? " " + wall(steps[i], zone).getUTCDate() : "";
+  return fine.map((text, i) => text + date(i) + (coarse[i] === coarse[i - 1] ? "" : "\n" + coarse[i]));
 }
 /** @param {number} rem @returns {string} */
 export const canvasFont = (rem) => `${Math.round(0.75 * rem)}px ${getComputedStyle(document.body).fontFamily}`;
@@ -61,7 +63,7 @@ const axisStyle = (rem) => ({
 
 /**
  * @param {() => {data: import("./data.js").Exploration, zone: string}} current @param {number} rem
- * @param {boolean} bars whose days and months are labelled in their middle
+ * @param {boolean} bars which need no grid
  */
 export function timeAxis(current, rem, bars) {
   const style = axisStyle(rem);
@@ -69,7 +71,8 @@ export function timeAxis(current, rem, bars) {
   const splits = (/** @type {any} */ plot) => {
     const { data, zone } = current(), least = { day: dayMs, month: 31 * dayMs }[data.step] || 0;
     starts = timeSteps(data, Math.max(2, plot.bbox.width / devicePixelRatio / (4 * rem)), least, zone);
-    return starts.map((ms) => bars && least ? (ms + (data.rows.find((r) => r.from === ms)?.to || ms)) / 2 : ms);
+    // Days and months are drawn and labelled in their middle.
+    return starts.map((ms) => least ? (ms + (data.rows.find((r) => r.from === ms)?.to || ms)) / 2 : ms);
   };
   return {
     ...style, size: 2.6 * rem, lineGap: 1.25, grid: { ...style.grid, show: !bars }, splits,

@@ -16,7 +16,8 @@ export const exploreHref = (q) => href("explore", {
 
 /**
  * useAlerts loads the alerts and the thresholds of a chart of one device or of a whole zone.
- * @param {Question} q @param {import("./data.js").Exploration|undefined} data @param {import("./data.js").ChartData} [chart]
+ * @param {Question} q @param {import("./data.js").Exploration|undefined} data
+ * @param {import("./data.js").ChartData} [chart]
  * @returns {{marks: Mark[], thresholds: Threshold[]}}
  */
 export function useAlerts(q, data, chart) {
@@ -24,7 +25,8 @@ export function useAlerts(q, data, chart) {
   const zone = /^place=(?:"([^"/]+)"|([^\s",/]+))$/.exec(q.select || "")?.slice(1).join("");
   const subject = one ? { zone: one.zone, device: one.device } : zone && { zone };
   const { data: found, loading } = useApi(data && chart && subject &&
-    api("history", { ...subject, measure: chart.measure, from: data.from, to: data.to, resolution: "month" }), refreshOf(q));
+    api("history", { ...subject, measure: chart.measure, from: data.from, to: data.to, resolution: "month" }),
+      refreshOf(q));
   const current = found && (!loading || found.measure === chart?.measure && found.device === (one?.device || ""));
   /** @type {any[]} */
   const alerts = current && found.alerts || [];

@@ -30,7 +30,8 @@ export const selectionOf = (q) => ({
   ...isRolling(q.range) ? { last: q.range } : spanOf(q.range, zoneOf(q)),
 });
 /** @param {Question} q */
-const parametersOf = (q) => ({ ...selectionOf(q), show: q.show, by: q.by, step: q.step, compare: q.compare, limit: q.limit });
+const parametersOf = (q) =>
+  ({ ...selectionOf(q), show: q.show, by: q.by, step: q.step, compare: q.compare, limit: q.limit });
 
 /** @param {Question} q @returns {number} the pause between two requests. Late readings also change the past. */
 export function refreshOf(q) {
@@ -52,7 +53,10 @@ export const csvLink = (q, data) => api("explore", {
   label: q.measures.map((m) => measureName(m, q.labels)),
   booleans: q.measures.map((m) => [stateName(m, false), stateName(m, true)].join()),
 });
-/** @param {Question} q @param {Span} span @param {string} resolution @returns {string} a row for each device and time */
+/**
+ * @param {Question} q @param {Span} span @param {string} resolution
+ * @returns {string} a row for each device and time
+ */
 export const exportLink = (q, { from, to }, resolution) => api("export", {
   select: q.device ? "id=" + q.device : q.select, measure: q.measures, from, to, timezone: zoneOf(q), resolution,
   lang: language.value,

@@ -17,7 +17,8 @@ import { t } from "./words.js";
 const intervalsMin = 3;
 
 /** @param {string} severity @returns {string} a CSS variable */
-export const severityColour = (severity) => severity === "critical" ? "--bad" : severity === "info" ? "--water" : "--warn";
+export const severityColour = (severity) =>
+  severity === "critical" ? "--bad" : severity === "info" ? "--water" : "--warn";
 /** @param {Scene} scene */
 const hasLines = ({ chart }) => chart.show === "average" || chart.show === "total";
 /** @param {Scene} scene @returns {{track: Track, index: number, compared: boolean}[]} */
@@ -38,7 +39,7 @@ function withGaps(values, { data }, held) {
   const limit = (usual === 1 && data.step !== "minute" ? 1.5 : 1.5 * usual + 1) + held / step;
   /** @type {(number|null|undefined)[]} */
   const out = drawn.map((v) => v ?? undefined);
-  filled.forEach((row, i) => { if (i && row - filled[i - 1] > limit) out[row - 1] = null; });
+  filled.forEach((row, i) => { if (i && row - filled[i - 1] > limit) out.fill(null, filled[i - 1] + 1, row); });
   return out;
 }
 /** @param {Scene} scene @returns {boolean} whether the band between minimum and maximum is drawn */
@@ -48,14 +49,16 @@ const hasBand = (scene) => hasLines(scene) && Boolean(scene.chart.series[0]?.low
 export function columnsOf(scene) {
   const { data, chart } = scene, times = data.rows.filter((r) => r.from).map((r) => (r.from + r.to) / 2);
   if (!hasLines(scene)) return [times, times.map(() => null)];
-  const column = (/** @type {Column|undefined} */ values, i = 0) => withGaps(values || [], scene, chart.series[i].held || 0);
+  const column = (/** @type {Column|undefined} */ values, i = 0) =>
+    withGaps(values || [], scene, chart.series[i].held || 0);
   return [times, ...tracksOf(scene).map(({ track, index }) => column(track.values, index)),
     ...hasBand(scene) ? [column(chart.series[0].high), column(chart.series[0].low)] : []];
 }
 
 /** @param {Scene} scene @returns {[number, number]} */
 function rangeOf(scene) {
-  const { data, chart } = scene, drawn = (/** @type {Column} */ c) => c.filter((v, i) => v !== null && data.rows[i].from);
+  const { data, chart } = scene;
+  const drawn = (/** @type {Column} */ c) => c.filter((v, i) => v !== null && data.rows[i].from);
   if (hasLines(scene)) {
     const columns = [...tracksOf(scene).map(({ track }) => track.values), chart.series[0]?.low, chart.series[0]?.high];
     return valueRange(columns.flatMap((c) => drawn(c || []).map(Number)), scene.thresholds.map((l) => l.value));
@@ -127,7 +130,8 @@ class Painter {
   periods() {
     const { ctx, box, scene: { chart, marks } } = this;
     const lost = [...chart.missing || [], ...chart.expired ? [{ from: 0, to: chart.expired }] : []];
-    const fill = (/** @type {{from: number, to: number}} */ p, /** @type {number} */ height, /** @type {number} */ alpha) => {
+    const fill = (/** @type {{from: number, to: number}} */ p, /** @type {number} */ height,
+      /** @type {number} */ alpha) => {
       const left = Math.max(box.left - 9 * this.px, this.x(p.from));
       ctx.globalAlpha = alpha;
       if (this.x(p.to) >= box.left) ctx.fillRect(left, box.top, Math.max(2 * this.px, this.x(p.to) - left), height);
@@ -192,7 +196,8 @@ class Painter {
       /** @type {[number, number|null][]} */
       const points = plot.data[line + 1].flatMap((/** @type {number|null|undefined} */ v, /** @type {number} */ i) =>
         v === undefined ? [] : [[plot.data[0][i], v]]);
-      const sparse = points.length * 16 * px < box.width, absent = (/** @type {number} */ i) => (points[i]?.[1] ?? null) === null;
+      const sparse = points.length * 16 * px < box.width;
+      const absent = (/** @type {number} */ i) => (points[i]?.[1] ?? null) === null;
       ctx.fillStyle = plot.series[line + 1].stroke();
       points.forEach(([ms, value], i) => {
         if (value === null || !sparse && !(absent(i - 1) && absent(i + 1))) return;

@@ -56,13 +56,15 @@ export function Explore({ query }) {
       <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}
     ${file ? html`<a class="button primary" download href=${file}><${Icon} name="download" />${t("csv")}</a>`
       : html`<button type="button" class="primary" disabled><${Icon} name="download" />${t("csv")}</button>`}`;
-  const body = !measures.length ? html`<${Card}><${Empty}>${t(offered.data?.devices === 0 ? "noDevices" : "chooseMeasure")}<//><//>`
+  const body = !measures.length
+    ? html`<${Card}><${Empty}>${t(offered.data?.devices === 0 ? "noDevices" : "chooseMeasure")}<//><//>`
     : raw ? html`<${Readings} question=${question} offset=${Number(query.offset) || 0}
         onOffset=${(/** @type {number} */ offset) => change({ offset: offset || null })} />`
     : !data ? !error && html`<${Loading} />`
     : table ? html`<${ValueTable} data=${data} question=${question} />`
     : data.charts.map((chart) => html`
-        <${Result} key=${chart.measure + " " + chart.unit} data=${data} chart=${chart} question=${question} onRange=${onRange} />`);
+        <${Result} key=${chart.measure + " " + chart.unit} data=${data} chart=${chart} question=${question}
+          onRange=${onRange} />`);
   return html`
     <${Page} title=${t("explore")} actions=${actions}>
       <${Card}>
@@ -74,7 +76,8 @@ export function Explore({ query }) {
         <span class="grow" />
         <${ZoneSelect} zone=${zone} change=${change} />
         ${!raw && html`
-          <${Choice} label=${t("display")} value=${table ? "table" : "chart"} options=${optionsOf("displays", ["chart", "table"])}
+          <${Choice} label=${t("display")} value=${table ? "table" : "chart"}
+            options=${optionsOf("displays", ["chart", "table"])}
             onChange=${(/** @type {string} */ as) => change({ as: as === "table" && as })} />`}
       <//>
       <${Problem} error=${error || offered.error} />
@@ -92,7 +95,8 @@ function Settings({ question: q, change }) {
   const [text, setText] = useState(q.select || ""), dated = /^\d/.test(q.compare || ""), raw = q.show === "readings";
   useEffect(() => setText(q.select || ""), [q.select]);
   const field = (/** @type {"show"|"by"|"step"} */ name, /** @type {string[]} */ values) => html`
-    <${Field} label=${t(name)} value=${q[name] || ""} options=${optionsOf(name + "s", values)} disabled=${raw && name !== "show"}
+    <${Field} label=${t(name)} value=${q[name] || ""} options=${optionsOf(name + "s", values)}
+      disabled=${raw && name !== "show"}
       onChange=${(/** @type {string} */ value) => change({ [name]: value })} />`;
   const weekEarlier = () => wall(spanOf(q.range, zoneOf(q)).from - 7 * dayMs, zoneOf(q)).toISOString().slice(0, 10);
   const [date, setDate] = useState(q.compare); // it is incomplete while it is typed
@@ -100,7 +104,8 @@ function Settings({ question: q, change }) {
   return html`
     <div class="toolbar">
       <${SelectorField} value=${text} onChange=${setText}
-        onCommit=${(/** @type {string} */ select) => select.trim() !== (q.select || "") && change({ select: select.trim() })} />
+        onCommit=${(/** @type {string} */ select) =>
+          select.trim() !== (q.select || "") && change({ select: select.trim() })} />
       ${field("show", [...shows, "readings"])}${field("by", bys)}${field("step", steps)}
       <${Field} label=${t("compare")} value=${dated ? "date" : q.compare || ""} disabled=${raw}
         options=${optionsOf("compares", [...compares, "date"])}

@@ -1,6 +1,6 @@
 // One chart with its title, legend and notes. The legend has the whole period's values, or those at the cursor.
 import {
-  Empty, deviceHref, duration, html, measureName, number, numberFormat, quantity, unitName, useMemo,
+  Empty, deviceHref, duration, hourMs, html, measureName, number, numberFormat, quantity, unitName, useMemo,
 } from "../ui/index.js";
 import { intervalText, rangeOf, spanText } from "./calendar.js";
 import { exportLink, hasData, seriesColour, seriesName, stateColour, stateText, sum, zoneOf } from "./data.js";
@@ -26,8 +26,10 @@ export function trackText(chart, track, row) {
   }
   const stays = (track.stays || []).map((column) => row < 0 ? sum(column) : column[row] || 0), all = sum(stays);
   const share = (/** @type {number} */ ms) => numberFormat({ style: "percent" }).format(ms / all);
-  return stays.flatMap((ms, i) => ms ? [`${stateText(chart, chart.states?.[i] || "")} ${duration(ms)} (${share(ms)})`] : [])
-    .join(" · ") || t("noValue");
+  const time = (/** @type {number} */ ms) => ms < 10 * hourMs ? duration(ms) : quantity(ms / hourMs, "h", 1);
+  const texts = (chart.states || []).map((s, i) =>
+    stays[i] && `${stateText(chart, s)} ${time(stays[i])} (${share(stays[i])})`);
+  return texts.filter(Boolean).join(" · ") || t("noValue");
 }
 /** @param {{change?: number}} props */
 export const Change = ({ change }) => change === undefined ? null : html`
@@ -40,7 +42,8 @@ function entriesOf({ chart, question }, row) {
   /** @type {Entry[]} */
   const entries = chart.series.map((s, i) => {
     const [low, high, count] = row < 0 ? [s.min, s.max, 0] : [s.low?.[row], s.high?.[row], s.counts?.[row]];
-    const extremes = s.low && (low ?? 0) < (high ?? 0) && { low: number(low || 0), high: quantity(high || 0, chart.unit) };
+    const extremes = s.low && (low ?? 0) < (high ?? 0) &&
+      { low: number(low || 0), high: quantity(high || 0, chart.unit) };
     const more = [s.compared && t("against", { value: trackText(chart, s.compared, row) }),
       extremes && t("extremes", extremes), count && t("readingCount", { n: count })];
     const whole = chart.show === "states" ? "" : chart.show === "consumption" && row < 0 ? t("inTotal")
@@ -60,12 +63,12 @@ function entriesOf({ chart, question }, row) {
   return entries;
 }
 
-/** @param {Scene} scene @param {number} row @returns {string} the times that the legend is about */
-function timesText({ data, zone }, row) {
+/** @param {Scene} scene @param {number} row @returns {string[]} the times of the legend, in both periods */
+function timeTexts({ data, zone }, row) {
   const at = data.rows[row] || data, text = (/** @type {import("./calendar.js").Span} */ s) =>
     row < 0 ? spanText(s, zone) : intervalText(s.from, data.step, zone);
   const running = row >= 0 && at.from <= data.now && data.now < at.to ? ` (${t("inProgress")})` : "";
-  return text(at) + running + (at.compared ? " " + t("against", { value: text(at.compared) }) : "");
+  return [text(at) + running, at.compared ? t("against", { value: text(at.compared) }) : ""];
 }
 
 /** @param {{colour?: string, children?: any}} props */
@@ -82,9 +85,10 @@ export function Figure({ data, chart, question, title, actions, marks = [], thre
   const scene = { data, chart, question, zone, marks, thresholds: lines ? thresholds : [] };
   const filled = useMemo(() => filledRows(scene), [chart]), row = rowAt(scene, filled, cursor.use());
   const name = title || measureName(chart.measure, question.labels), entries = entriesOf(scene, row);
-  const unit = chart.show === "states" ? "" : unitName(chart.unit), times = timesText(scene, row);
-  const detail = chart.show === "consumption" ? `${unit} ${t("per." + data.step)}` : unit;
-  const spoken = [times, ...entries.map((e) => [e.name, e.value, ...e.more].join(" "))].join("; ");
+  const unit = unitName(chart.unit), per = t("per." + data.step), [times, compared] = timeTexts(scene, row);
+  const detail = chart.show === "states" ? "" : chart.show === "consumption" ? `${unit} ${per}`
+    : [unit, `${t(chart.show)} ${per}`].filter(Boolean).join(" · ");
+  const spoken = [`${times} ${compared}`, ...entries.map((e) => [e.name, e.value, ...e.more].join(" "))].join("; ");
   const zoom = onRange && ((/** @type {number} */ from, /** @type {number} */ to) => onRange(rangeOf(from, to)));
   const keys = [...(chart.states || []).map((state, i) => [stateColour(chart, i), stateText(chart, state)]),
     ...scene.thresholds.map((one) => [severityColour(one.severity), one.label])];
@@ -95,11 +99,12 @@ export function Figure({ data, chart, question, title, actions, marks = [], thre
         ? html`<${Empty}>${t(chart.devices ? "noPoints" : "noMeasure")}<//>` : html`
         <${Plot} scene=${scene} filled=${filled} row=${row} name=${name} valueText=${spoken} onZoom=${zoom} />
         <div class="legend">
-          <p class="soft">${times}</p>
+          <p class="soft">${times} ${compared && html`<span class="compared ${chart.show}">${compared}</span>`}</p>
           <ul class=${entries.length > 1 && chart.show !== "states" ? data.compared ? "several pairs" : "several" : ""}>
             ${entries.map((e) => html`
               <li title=${[e.name, e.value, ...e.more].join(" · ")}>
-                ${e.name && html`<${Swatch} colour=${e.colour}>${e.link ? html`<a href=${e.link}>${e.name}</a>` : e.name}<//>`}
+                ${e.name && html`
+                  <${Swatch} colour=${e.colour}>${e.link ? html`<a href=${e.link}>${e.name}</a>` : e.name}<//>`}
                 ${" "}<strong>${e.value}</strong> <${Change} change=${e.change} />${" "}
                 ${e.more.length > 0 && html`<span class="soft">${e.more.join(" · ")}</span>`}
               </li>`)}
@@ -127,9 +132,11 @@ export function Notes({ data, chart, question, drawn }) {
     ...lossTexts(chart, zoneOf(question)),
     chart.unsuited && t("unsuited", { n: chart.unsuited }),
     chart.other_units?.length && t("otherUnits", { units: chart.other_units.map(unitName).join(", ") }),
-    chart.devices && question.show && question.show !== chart.show && t("unsuitedShow", { asked: t("shows." + question.show) }),
+    chart.devices && question.show && question.show !== chart.show &&
+      t("unsuitedShow", { asked: t("shows." + question.show) }),
     chart.omitted && html`${t("omitted", { shown, n: shown + chart.omitted })}${" "}
-      <a download href=${exportLink({ ...question, measures: [chart.measure] }, data, data.step)}>${t("exportAll")}</a>`,
+      <a download href=${exportLink({ ...question, measures: [chart.measure] }, data, data.step)}>
+        ${t("exportAll")}</a>`,
   ];
   return html`
     ${notes.filter(Boolean).map((note) => html`<p class="notice">${note}</p>`)}

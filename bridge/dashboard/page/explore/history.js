@@ -37,7 +37,8 @@ export function History({ id, zone, device, select, measures, labels }) {
   return html`
     <${RangePicker} range=${range} onRange=${onRange}>
       <span class="grow" />
-      <a class="button" href=${exploreHref({ ...subject, measures: measures.slice(0, 1), range, by: id ? "device" : "" })}>
+      <a class="button"
+        href=${exploreHref({ ...subject, measures: measures.slice(0, 1), range, by: id ? "device" : "" })}>
         <${Icon} name="explore" />${t("explore")}
       </a>
       <${CopyLink} range=${range} />

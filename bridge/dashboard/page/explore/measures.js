@@ -15,7 +15,10 @@ export function useMeasures(select) {
   const { data, error } = useApi(session.value?.history && api("explore/measures", { select }), 30000);
   return { data, error, names: (data?.measures || []).map((/** @type {{measure: string}} */ m) => m.measure) };
 }
-/** @param {string[]} measures @returns {[string, string][]} with their labels, and their own names where those collide */
+/**
+ * @param {string[]} measures
+ * @returns {[string, string][]} with their labels, and their own names where those collide
+ */
 export function labelled(measures) {
   const all = [...new Set(measures)].sort(compareMeasures), labels = all.map((m) => measureName(m));
   const collides = (/** @type {number} */ i) => labels.indexOf(labels[i]) !== labels.lastIndexOf(labels[i]);
@@ -34,7 +37,8 @@ export function MeasureChips({ names, omitted, chosen, onChange }) {
       <span id=${id} class="label">${t("measures")}</span>
       <div class="row chips" role="group" aria-labelledby=${id}>
         ${labelled([...names.slice(0, chipsMax), ...chosen]).map(([m, label]) => html`
-          <button key=${m} type="button" aria-pressed=${chosen.includes(m)} onClick=${() => toggle(m)}>${label}</button>`)}
+          <button key=${m} type="button" aria-pressed=${chosen.includes(m)}
+            onClick=${() => toggle(m)}>${label}</button>`)}
         ${names.length > chipsMax && html`
           <button type="button" class="quiet" onClick=${() => setSearch("")}>${t("moreMeasures")}</button>`}
       </div>

@@ -28,7 +28,8 @@ export function rowAt({ data }, filled, at) {
  *   onZoom?: (from: number, to: number) => void}} props
  */
 export function Plot({ scene, filled, row, name, valueText, onZoom }) {
-  const area = useRef(), canvas = useRef(), plot = useRef(), current = useRef(scene), { data } = current.current = scene;
+  const area = useRef(), canvas = useRef(), plot = useRef(), current = useRef(scene);
+  const { data } = current.current = scene;
   const [drag, setDrag] = useState(/** @type {number[]|null} */ (null)); // two times
   useLayoutEffect(() => {
     const size = () => ({ width: area.current.clientWidth || 300, height: area.current.clientHeight || 200 });
@@ -71,7 +72,8 @@ export function Plot({ scene, filled, row, name, valueText, onZoom }) {
     onKeyDown(/** @type {KeyboardEvent} */ e) {
       const i = filled.includes(row) ? filled.indexOf(row) : filled.length;
       const to = {
-        ArrowLeft: i - 1, ArrowDown: i - 1, ArrowRight: i + 1, ArrowUp: i + 1, PageDown: i - 20, PageUp: i + 20, Home: 0,
+        ArrowLeft: i - 1, ArrowDown: i - 1, ArrowRight: i + 1, ArrowUp: i + 1,
+          PageDown: i - 20, PageUp: i + 20, Home: 0,
         End: filled.length,
       }[e.key];
       if (e.key === "Escape") cursor.set(null);

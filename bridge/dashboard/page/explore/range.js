@@ -13,7 +13,8 @@ export function rangeOfLink(values) {
   const query = values instanceof URLSearchParams ? Object.fromEntries(values) : values;
   if (isRange(query.range)) return query.range;
   const usual = (session.value?.since || Infinity) > serverNow() - 3 * hourMs ? "1h" : "24h";
-  const last = ["1h", "24h", "7d", "30d", "365d"][["hour", "day", "week", "month", "year"].indexOf(query.span)] || usual;
+  const last = ["1h", "24h", "7d", "30d", "365d"][["hour", "day", "week", "month", "year"].indexOf(query.span)] ||
+    usual;
   const [from, end] = [query.from, query.end].map((text) => new Date(Number(text)).getTime() || 0);
   if (!from && !end) return last;
   const to = end || Math.floor(serverNow() / dayMs + 1) * dayMs, { from: start, to: now } = spanOf(last, "UTC");
@@ -31,16 +32,16 @@ export function RangePicker({ range, onRange, zone = timeZone(), children }) {
         ${!presets.includes(range) && html`<option key=${range} value=${range}>${t("custom")}</option>`}
       </select>
       <span class="row joined">
+        ${[["zoomOut", 2, "−"], ["zoomIn", 0.5, "+"]].map(([name, factor, sign]) => html`
+          <button type="button" class="quiet square sign" aria-label=${t(`${name}`)} title=${t(`${name}`)}
+            onClick=${() => onRange(zoomed(range, zone, Number(factor)))}>${sign}</button>`)}
+      </span>
+      <span class="row joined dates">
         <${IconButton} icon="left" label=${t("earlier")} onClick=${() => onRange(shifted(range, zone, -1))} />
         <button type="button" class="quiet" aria-label=${t("chooseDates", { range: text })}
           onClick=${() => setChoosing(true)}>${text}</button>
         <${IconButton} icon="right" label=${t("later")} aria-disabled=${latest}
           onClick=${() => latest || onRange(shifted(range, zone, 1))} />
-      </span>
-      <span class="row joined">
-        ${[["zoomOut", 2, "−"], ["zoomIn", 0.5, "+"]].map(([name, factor, sign]) => html`
-          <button type="button" class="quiet square sign" aria-label=${t(`${name}`)} title=${t(`${name}`)}
-            onClick=${() => onRange(zoomed(range, zone, Number(factor)))}>${sign}</button>`)}
       </span>
       ${children}
       ${choosing && html`<${Dates} span=${span} zone=${zone} onRange=${onRange} onClose=${() => setChoosing(false)} />`}
@@ -75,7 +76,8 @@ function Dates({ span, zone, onRange, onClose }) {
 export function CopyLink({ range, zone = timeZone(), values }) {
   const [shown, setShown] = useState("");
   const copy = async () => {
-    const span = range && spanOf(range, zone), fixed = span ? { ...withoutOldRange, range: `${span.from}-${span.to}` } : {};
+    const span = range && spanOf(range, zone);
+    const fixed = span ? { ...withoutOldRange, range: `${span.from}-${span.to}` } : {};
     const url = new URL(href(route.value.path, { ...route.value.query, ...values, ...fixed }), location.href);
     url.search = "";
     try {

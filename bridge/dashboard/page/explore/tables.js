@@ -1,7 +1,7 @@
 // The values of charts as tables, and raw readings.
 import {
-  Card, Problem, Table, api, common, deviceHref, deviceName, hourMs, html, measureName, number, placeName, quantity,
-  stateName, timeFormat, unitName, useApi, whole,
+  Card, Problem, Table, api, common, deviceHref, deviceName, hourMs, html, measureName, numberFormat, placeName,
+  quantity, stateName, timeFormat, unitName, useApi, whole,
 } from "../ui/index.js";
 import { intervalText } from "./calendar.js";
 import { refreshOf, selectionOf, seriesName, stateText, zoneOf } from "./data.js";
@@ -14,16 +14,28 @@ import { t } from "./words.js";
 // The bridge's page of raw readings, and how many it can skip.
 const readingsPage = 100, offsetMax = 10000;
 
-/** @param {import("./data.js").Exploration} data @param {Question} q @param {boolean} compared @returns {TableColumn[]} */
+/** @param {import("./data.js").Column} values @returns {(row: number) => string} with equally many decimals */
+function cellOf(values) {
+  const size = values.reduce((/** @type {number} */ most, v) => Math.max(most, Math.abs(v || 0)), 0);
+  const digits = values.every((v) => Number.isInteger(v || 0)) ? 0
+    : Math.min(12, Math.max(1, 3 - Math.floor(Math.log10(size))));
+  const format = numberFormat({ minimumFractionDigits: digits, maximumFractionDigits: digits });
+  return (row) => values[row] === null ? "" : format.format(values[row]);
+}
+
+/**
+ * @param {import("./data.js").Exploration} data @param {Question} q @param {boolean} compared
+ * @returns {TableColumn[]}
+ */
 function periodColumns(data, q, compared) {
   const suffix = compared ? t("compared") : "";
   const numbers = data.charts.flatMap((chart) => chart.series.flatMap((s) => {
     const track = compared ? s.compared : s;
-    const column = (/** @type {string} */ what, /** @type {import("./data.js").Column|undefined} */ values, hours = false) => {
+    /** @type {(what: string, values?: import("./data.js").Column, hours?: boolean) => TableColumn[]} */
+    const column = (what, values, hours) => {
       const unit = hours ? "h" : unitName(chart.unit), last = [what, unit && `(${unit})`].filter(Boolean).join(" ");
-      const parts = [seriesName(s, q), measureName(chart.measure, q.labels), suffix, last].filter(Boolean);
-      const cell = (/** @type {number} */ i) => values?.[i] === null ? "" : number(Number(values?.[i]) / (hours ? hourMs : 1));
-      return values ? [{ title: parts.join(" – "), class: "number", cell }] : [];
+      const title = [seriesName(s, q), measureName(chart.measure, q.labels), suffix, last].filter(Boolean).join(" – ");
+      return values ? [{ title, class: "number", cell: cellOf(values.map((v) => v && hours ? v / hourMs : v)) }] : [];
     };
     return [column(t(chart.show), track?.values), column(t("minimum"), track?.low), column(t("maximum"), track?.high),
       ...(chart.states || []).map((state, i) => column(stateText(chart, state), track?.stays?.[i], true))].flat();
@@ -40,12 +52,14 @@ function periodColumns(data, q, compared) {
 export function ValueTable({ data, question }) {
   const begun = (/** @type {{from: number}|undefined} */ at) => at?.from && at.from <= data.now;
   const rows = data.rows.flatMap((row, i) => begun(row) || begun(row.compared) ? [i] : []);
-  const columns = [...periodColumns(data, question, false), ...data.compared ? periodColumns(data, question, true) : []];
+  const columns =
+    [...periodColumns(data, question, false), ...data.compared ? periodColumns(data, question, true) : []];
   return html`
     <${Card} class="values">
       ${data.charts.map((chart) => html`<${Notes} data=${data} chart=${chart} question=${question} />`)}
       <div class="sideways" role="region" tabindex="0" aria-label=${t("displays.table")}>
-        <${Table} key=${data.from + data.step} label=${t("explore")} columns=${columns} rows=${rows} empty=${t("noPoints")} />
+        <${Table} key=${data.from + data.step} label=${t("explore")} columns=${columns} rows=${rows}
+          empty=${t("noPoints")} />
       </div>
     <//>`;
 }
@@ -63,7 +77,8 @@ export function Readings({ question, offset, onOffset }) {
   const { data, error } = useApi(url, offset ? 0 : refreshOf(question));
   const format = timeFormat({
     timeZone: zone, year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit",
-    second: "2-digit", fractionalSecondDigits: data?.readings.some((/** @type {any} */ r) => r.time % 1000) ? 3 : undefined,
+    second: "2-digit",
+    fractionalSecondDigits: data?.readings.some((/** @type {any} */ r) => r.time % 1000) ? 3 : undefined,
   });
   /** @type {(TableColumn|false)[]} */
   const columns = [
@@ -79,7 +94,8 @@ export function Readings({ question, offset, onOffset }) {
   return html`
     <${Card}>
       ${data && lossTexts(data, zone).map((text) => html`<p class="notice">${text}</p>`)}
-      <${Table} label=${t("shows.readings")} columns=${columns} rows=${data?.readings} size=${readingsPage} error=${error}
+      <${Table} label=${t("shows.readings")} columns=${columns} rows=${data?.readings} size=${readingsPage}
+        error=${error}
         empty=${t("noPoints")} />
       <${Problem} error=${data?.more && offset >= offsetMax && t("readingsEnd")} />
       <div class="row">

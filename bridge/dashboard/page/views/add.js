@@ -12,8 +12,10 @@ export function AddToView({ question: { measures, select, range, show, by, step,
   const add = async () => {
     const old = views.find((v) => v.id === id), view = old?.view || { ...emptyView(), name, range };
     const own = range === (view.range || "24h") ? "" : range;
-    const panels = measures.map((measure) => ({ kind: "chart", width: 2, measure, select, range: own, show, by, step, compare }));
-    const saved = await post(api("views"), { id, version: old?.version, view: { ...view, panels: [...view.panels, ...panels] } });
+    const panels = measures.map((measure) =>
+      ({ kind: "chart", width: 2, measure, select, range: own, show, by, step, compare }));
+    const saved = await post(api("views"),
+      { id, version: old?.version, view: { ...view, panels: [...view.panels, ...panels] } });
     toast(t("added", { name: saved.view.name }));
     go("views", { id: saved.id });
   };

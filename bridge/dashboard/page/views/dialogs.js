@@ -2,7 +2,9 @@
 import { presets } from "../explore/calendar.js";
 import { labelled, useMeasures } from "../explore/measures.js";
 import { bys, compares, optionsOf, shows, steps, t as chartWord } from "../explore/words.js";
-import { Choice, Dialog, Field, SelectorField, canAll, common, html, session, useSettled, useState } from "../ui/index.js";
+import {
+  Choice, Dialog, Field, SelectorField, canAll, common, html, session, useSettled, useState,
+} from "../ui/index.js";
 import { Panel, both, hasPeriod, panelName } from "./panel.js";
 import { t } from "./words.js";
 
@@ -13,21 +15,29 @@ const titleMax = 100, typingMs = 400;
 
 /** @type {Record<string, string[]>} what each kind can show. "" is the present, except in a chart. */
 const showsOf = {
-  chart: shows, value: ["", "total", "average", "consumption", "states"], table: ["", "average", "consumption", "states"],
+  chart: shows, value: ["", "total", "average", "consumption", "states"],
+  table: ["", "average", "consumption", "states"],
 };
 
 /** @returns {SavedView} one that the user may save */
 export const emptyView = () =>
   ({ name: "", select: canAll("edit") ? "" : session.value?.scope?.[0] || "", range: "24h", panels: [] });
 
-/** @param {[string, string][]} options @param {string} value @returns {[string, string][]} also with an imported value */
+/**
+ * @param {[string, string][]} options @param {string} value
+ * @returns {[string, string][]} also with an imported value
+ */
 const including = (options, value) => options.some(([v]) => v === value) ? options
   : [...options, [value, /^\d+-\d+$/.test(value) ? chartWord("custom") : value]];
 
-/** @param {{title: string, submit: string, view: SavedView, onSubmit: (view: SavedView) => unknown, onClose: () => void}} props */
+/**
+ * @param {{title: string, submit: string, view: SavedView, onSubmit: (view: SavedView) => unknown,
+ *   onClose: () => void}} props
+ */
 export function ViewDialog({ view: initial, onSubmit, ...dialog }) {
   const [view, setView] = useState(initial), range = view.range || "24h";
-  const set = (/** @type {string} */ name) => (/** @type {string} */ value) => setView((old) => ({ ...old, [name]: value }));
+  const set = (/** @type {string} */ name) => (/** @type {string} */ value) =>
+    setView((old) => ({ ...old, [name]: value }));
   return html`
     <${Dialog} ...${dialog} onSubmit=${() => onSubmit(view)}>
       <${Field} label=${common("name")} required maxlength=${titleMax} value=${view.name} onChange=${set("name")} />
@@ -50,14 +60,16 @@ function cleaned(p) {
 }
 
 /**
- * @param {{panel?: PanelSettings, view: SavedView, onSubmit: (panel: PanelSettings) => void, onClose: () => void}} props
+ * @param {{panel?: PanelSettings, view: SavedView, onSubmit: (panel: PanelSettings) => void,
+ *   onClose: () => void}} props
  * Without a panel it adds one.
  */
 export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
   const [draft, setDraft] = useState(initial || { kind: "chart", width: 2 }), p = cleaned(draft);
   const select = useSettled(p.select, typingMs), { names } = useMeasures(both(view.select, select));
   const set = (/** @type {Partial<PanelSettings>} */ changes) => setDraft((old) => ({ ...old, ...changes }));
-  const field = (/** @type {keyof PanelSettings} */ name, /** @type {string} */ label, /** @type {[string, string][]} */ options) => html`
+  const field = (/** @type {keyof PanelSettings} */ name, /** @type {string} */ label,
+    /** @type {[string, string][]} */ options) => html`
     <${Field} key=${name} label=${label} value=${p[name] || ""} options=${including(options, `${p[name] || ""}`)}
       required=${name === "measure" && needsMeasure}
       onChange=${(/** @type {string} */ v) => set({ [name]: name === "width" ? Number(v) : v })} />`;
@@ -65,11 +77,14 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
   /** @type {(group: string, values: string[]) => [string, string][]} */
   const own = (group, values) => values.map((v) => [v, t(`${group}.${v}`)]);
   return html`
-    <${Dialog} wide title=${t(initial ? "editPanel" : "addPanel")} submit=${initial ? chartWord("apply") : common("add")}
+    <${Dialog} wide title=${t(initial ? "editPanel" : "addPanel")}
+      submit=${initial ? chartWord("apply") : common("add")}
       onSubmit=${() => onSubmit(p)} onClose=${onClose}>
       <div>
-        <${Choice} label=${t("kind")} value=${p.kind} options=${own("kinds", ["chart", "value", "table", "map", "alerts"])}
-          onChange=${(/** @type {string} */ kind) => set({ kind, ...!initial && { width: kind === "value" ? 1 : 2 } })} />
+        <${Choice} label=${t("kind")} value=${p.kind}
+          options=${own("kinds", ["chart", "value", "table", "map", "alerts"])}
+          onChange=${(/** @type {string} */ kind) =>
+            set({ kind, ...!initial && { width: kind === "value" ? 1 : 2 } })} />
       </div>
       <div class="panel-editor">
         <div class="stack">
@@ -77,22 +92,26 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
             ...${view.select && { placeholder: view.select }} />
           <div class="fields">
             ${p.kind !== "alerts" && field("measure", common("measure"),
-              [["", t(needsMeasure ? "chooseMeasure" : "noMeasure")], ...labelled([...names, ...p.measure ? [p.measure] : []])])}
+              [["", t(needsMeasure ? "chooseMeasure" : "noMeasure")],
+                ...labelled([...names, ...p.measure ? [p.measure] : []])])}
             ${p.measure && showsOf[p.kind] &&
-              field("show", chartWord("show"), p.kind === "chart" ? optionsOf("shows", shows) : own("summaries", showsOf[p.kind]))}
+              field("show", chartWord("show"),
+                p.kind === "chart" ? optionsOf("shows", shows) : own("summaries", showsOf[p.kind]))}
             ${period && field("range", chartWord("range"), [["", t("viewRange")], ...optionsOf("ranges", presets)])}
             ${period && p.kind !== "value" && field("by", chartWord("by"), p.kind === "chart" ? optionsOf("bys", bys)
               : [["", chartWord("bys.device")], ["place", chartWord("bys.place")]])}
             ${p.kind === "chart" && field("step", chartWord("step"), optionsOf("steps", steps))}
             ${period && field("compare", chartWord("compare"), optionsOf("compares", compares))}
-            <${Field} key="title" label=${t("title")} maxlength=${titleMax} placeholder=${panelName({ ...p, title: "" })}
+            <${Field} key="title" label=${t("title")} maxlength=${titleMax}
+              placeholder=${panelName({ ...p, title: "" })}
               value=${draft.title || ""} onChange=${(/** @type {string} */ title) => set({ title })} />
             ${field("width", t("width"), own("widths", ["1", "2", "3", "4"]))}
           </div>
         </div>
         <div class="card panel" data-kind=${p.kind} inert>
           ${needsMeasure && !p.measure ? html`<div class="empty">${t("preview")}</div>`
-            : html`<${Panel} key=${p.kind} panel=${{ ...p, select }} within=${view.select} range=${view.range || "24h"} />`}
+            : html`<${Panel} key=${p.kind} panel=${{ ...p, select }} within=${view.select}
+              range=${view.range || "24h"} />`}
         </div>
       </div>
     <//>`;

@@ -33,7 +33,8 @@ export function Editor({ draft, crumbs, onSaved }) {
   const { id, view } = draft, { run, busy, error } = useAction(), [said, say] = useState("");
   const [dialog, setDialog] = useState(/** @type {{name: string, index?: number, theirs?: Saved}} */ ({ name: "" }));
   const close = () => setDialog({ name: "" }), focused = useRef(), adder = useRef();
-  const update = (/** @type {object} */ changes) => keepDraft({ ...draft, changed: true, view: { ...view, ...changes } });
+  const update = (/** @type {object} */ changes) =>
+    keepDraft({ ...draft, changed: true, view: { ...view, ...changes } });
   useLayoutEffect(() => adder.current.focus({ preventScroll: true }), []);
   useLayoutEffect(() => { // an element that is moved loses the focus
     if (focused.current) (focused.current.isConnected ? focused.current : adder.current).focus();
@@ -89,7 +90,8 @@ export function Editor({ draft, crumbs, onSaved }) {
             }} />`)}
       </div>`;
   };
-  const add = () => view.panels.length < panelsMax ? setDialog({ name: "panel" }) : toast(t("panelsMax", { n: panelsMax }));
+  const add = () => view.panels.length < panelsMax ? setDialog({ name: "panel" })
+    : toast(t("panelsMax", { n: panelsMax }));
   const actions = html`
     <button type="button" ref=${adder} onClick=${add}><${Icon} name="add" />${t("addPanel")}</button>
     <button type="button" onClick=${() => setDialog({ name: "settings" })}>${t("settings")}</button>
@@ -112,17 +114,21 @@ export function Editor({ draft, crumbs, onSaved }) {
             update({ panels: view.panels.toSpliced(index, 1, panel) });
           }} />`}
       ${dialog.name === "settings" && html`
-        <${ViewDialog} title=${t("settings")} submit=${chartWord("apply")} view=${view} onSubmit=${update} onClose=${close} />`}
+        <${ViewDialog} title=${t("settings")} submit=${chartWord("apply")} view=${view} onSubmit=${update}
+          onClose=${close} />`}
       ${dialog.name === "delete" && html`
         <${Dialog} title=${t("deleteView")} submit=${common("delete")} danger onSubmit=${remove} onClose=${close}>
           <p>${t("deleteWarning", { name: view.name })}</p>
         <//>`}
       ${dialog.name === "conflict" && html`
         <${Dialog} title=${t("conflict")} submit=${t("saveCopy")} onClose=${close}
-          onSubmit=${() => write({ view: { ...view, name: theirs ? t("copyOf", { name: view.name.slice(0, 90) }) : view.name } })}
+          onSubmit=${() =>
+            write({ view: { ...view, name: theirs ? t("copyOf", { name: view.name.slice(0, 90) }) : view.name } })}
           actions=${theirs?.editable && html`
-            <button type="button" onClick=${() => { close(); run(() => save(theirs.version)); }}>${t("overwrite")}</button>`}>
-          <p>${theirs ? t("changedBy", { name: theirs.author || t("somebody"), t: moment(theirs.edited) }) : t("gone")}</p>
+            <button type="button"
+              onClick=${() => { close(); run(() => save(theirs.version)); }}>${t("overwrite")}</button>`}>
+          <p>${theirs ? t("changedBy", { name: theirs.author || t("somebody"), t: moment(theirs.edited) })
+            : t("gone")}</p>
           <p>${t("unsavedAdvice")}</p>
         <//>`}
     <//>`;

@@ -40,7 +40,8 @@ export function Panel({ panel, within, range, onRange }) {
   const { kind, measure = "", show, by, step, compare } = panel, select = both(within, panel.select);
   const question = { select, show, by, step, compare, range: isRange(panel.range) && panel.range || range };
   if (kind === "chart") {
-    return html`<${Chart} ...${question} measure=${measure} title=${panel.title} onRange=${panel.range ? undefined : onRange} />`;
+    return html`<${Chart} ...${question} measure=${measure} title=${panel.title}
+      onRange=${panel.range ? undefined : onRange} />`;
   }
   const asked = { ...question, measures: [measure] }, name = panelName(panel);
   const body = kind === "value" ? hasPeriod(panel) ? html`<${PeriodValue} question=${{ ...asked, by: "" }} />`
@@ -75,8 +76,10 @@ function CurrentValue({ select, measure, total }) {
   }
   const all = m.count + (m.inactive || 0);
   const notes = [
-    !m.boolean && !total && m.min < m.max && chartWord("extremes", { low: number(m.min), high: quantity(m.max, m.unit) }),
-    m.stale ? t("allInactive") : t("reporting", { n: m.count, of: all }), m.other_unit && t("otherUnit", { n: m.other_unit }),
+    !m.boolean && !total && m.min < m.max &&
+      chartWord("extremes", { low: number(m.min), high: quantity(m.max, m.unit) }),
+    m.stale ? t("allInactive") : t("reporting", { n: m.count, of: all }),
+    m.other_unit && t("otherUnit", { n: m.other_unit }),
   ];
   const shown = !m.boolean ? { value: number(m.average * (total ? m.count : 1)), unit: unitName(m.unit) }
     : all === 1 ? { value: stateName(measure, m.average) }
@@ -125,16 +128,19 @@ function Totals({ name, question }) {
       const columns = [
         {
           title: common(question.by || ""), sort: "name", value: named,
-          cell: (/** @type {Series} */ s) => question.by === "device" ? html`<a href=${deviceHref({ id: s.id })}>${named(s)}</a>` : named(s),
+          cell: (/** @type {Series} */ s) => question.by === "device"
+            ? html`<a href=${deviceHref({ id: s.id })}>${named(s)}</a>` : named(s),
         },
         column(chartWord("shows." + chart.show), (s) => s.summary, (s) => trackText(chart, s, -1)),
         averages && column(t("minimum"), (s) => s.min), averages && column(t("maximum"), (s) => s.max),
-        data.compared && column(t("comparedColumn"), (s) => s.compared?.summary, (s) => s.compared && trackText(chart, s.compared, -1)),
+        data.compared && column(t("comparedColumn"), (s) => s.compared?.summary,
+          (s) => s.compared && trackText(chart, s.compared, -1)),
         data.compared && chart.show === "consumption" &&
           column(t("change"), (s) => s.change, (s) => html`<${Change} change=${s.change} />`),
       ];
       return html`
         <${Notes} data=${data} chart=${chart} question=${question} />
-        <${Table} label=${name} columns=${columns} rows=${chart.series} size=${tableRows} empty=${chartWord("noMeasure")} />`;
+        <${Table} label=${name} columns=${columns} rows=${chart.series} size=${tableRows}
+          empty=${chartWord("noMeasure")} />`;
     })}`;
 }

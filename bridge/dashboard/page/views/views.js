@@ -25,7 +25,8 @@ export const Views = ({ query }) =>
 
 /** @param {{query: Route["query"]}} props */
 function List({ query }) {
-  const { data, error } = useApi(api("views"), refreshMs), [dialog, setDialog] = useState(""), close = () => setDialog("");
+  const { data, error } = useApi(api("views"), refreshMs), [dialog, setDialog] = useState("");
+  const close = () => setDialog("");
   const create = async (/** @type {import("./panel.js").SavedView} */ view) => {
     const saved = await post(api("views"), { view });
     if (!saved.view.panels.length) keepDraft(saved);
@@ -33,8 +34,10 @@ function List({ query }) {
   };
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
-    { title: common("name"), sort: "name", value: (v) => v.view.name, cell: (v) => html`<a href=${href("views", { id: v.id })}>${v.view.name}</a>` },
-    { title: common("devices"), cell: (v) => v.view.select ? html`<code>${v.view.select}</code>` : common("allDevices") },
+    { title: common("name"), sort: "name", value: (v) => v.view.name,
+      cell: (v) => html`<a href=${href("views", { id: v.id })}>${v.view.name}</a>` },
+    { title: common("devices"),
+      cell: (v) => v.view.select ? html`<code>${v.view.select}</code>` : common("allDevices") },
     { title: t("panels"), class: "number", cell: (v) => v.view.panels.length },
     {
       title: t("edited"), class: "extra", sort: "edited", value: (v) => v.edited,
@@ -45,7 +48,8 @@ function List({ query }) {
   const rows = data?.views.filter((/** @type {Saved} */ v) => v.view.name.toLowerCase().includes(search));
   const actions = can("edit") && html`
     <button type="button" onClick=${() => setDialog("import")}><${Icon} name="upload" />${t("import")}</button>
-    <button type="button" class="primary" onClick=${() => setDialog("new")}><${Icon} name="add" />${t("newView")}</button>`;
+    <button type="button" class="primary"
+      onClick=${() => setDialog("new")}><${Icon} name="add" />${t("newView")}</button>`;
   return html`
     <${Page} title=${t("views")} actions=${actions}>
       <${Card}>
@@ -54,11 +58,13 @@ function List({ query }) {
             <${Field} label=${common("search")} type="search" value=${query.q || ""}
               onChange=${(/** @type {string} */ q) => setQuery({ q, offset: null }, true)} />
           </div>`}
-        <${Table} label=${t("views")} columns=${columns} rows=${rows} error=${error} position=${query} onChange=${setQuery}
+        <${Table} label=${t("views")} columns=${columns} rows=${rows} error=${error} position=${query}
+          onChange=${setQuery}
           rowKey=${(/** @type {Saved} */ v) => v.id} empty=${search ? "" : t("none")} />
       <//>
       ${dialog === "new" && html`
-        <${ViewDialog} title=${t("newView")} submit=${t("create")} view=${emptyView()} onSubmit=${create} onClose=${close} />`}
+        <${ViewDialog} title=${t("newView")} submit=${t("create")} view=${emptyView()} onSubmit=${create}
+          onClose=${close} />`}
       ${dialog === "import" && html`<${Import} onView=${create} onClose=${close} />`}
     <//>`;
 }
@@ -97,7 +103,8 @@ function OneView({ query }) {
   useEffect(() => {
     if (!full) return;
     const left = (/** @type {any} */ e) => {
-      if (e.type === "keydown" ? e.key === "Escape" && !document.querySelector("dialog") : !document.fullscreenElement) {
+      if (e.type === "keydown" ? e.key === "Escape" && !document.querySelector("dialog")
+        : !document.fullscreenElement) {
         setFullScreen(false);
       }
     };
@@ -106,12 +113,14 @@ function OneView({ query }) {
     return () => { for (const name of names) document.removeEventListener(name, left); };
   }, [full]);
   if (draft) return html`<${Editor} draft=${draft} crumbs=${crumbs} onSaved=${setWritten} />`;
-  if (!data) return html`<${Page} title=${t("view")} crumbs=${crumbs}><${Problem} error=${error} />${!error && html`<${Loading} />`}<//>`;
+  if (!data) return html`<${Page} title=${t("view")} crumbs=${crumbs}>
+    <${Problem} error=${error} />${!error && html`<${Loading} />`}<//>`;
   /** @type {Saved} */
   const saved = written?.id === query.id && written.version > data.views[0].version ? written : data.views[0];
   const { view } = saved, range = isRange(query.range) ? query.range : view.range || "24h";
   const onRange = (/** @type {string} */ to) => setQuery({ range: to });
-  const save = () => download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, JSON.stringify(view, null, 2) + "\n",
+  const save = () => download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`,
+    JSON.stringify(view, null, 2) + "\n",
     "application/json");
   const actions = full
     ? html`<${IconButton} icon="close" label=${t("leaveFullScreen")} onClick=${() => setFullScreen(false)} />` : html`
@@ -119,11 +128,13 @@ function OneView({ query }) {
     <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
     <button type="button" onClick=${() => setFullScreen(true)}><${Icon} name="full" />${t("fullScreen")}</button>
     ${saved.editable && html`
-      <button type="button" class="primary" onClick=${() => keepDraft(saved)}><${Icon} name="edit" />${common("edit")}</button>`}`;
+      <button type="button" class="primary"
+        onClick=${() => keepDraft(saved)}><${Icon} name="edit" />${common("edit")}</button>`}`;
   return html`
     <${Page} title=${view.name} crumbs=${full ? [] : crumbs} actions=${actions}>
       <${Problem} error=${error} />
-      ${!full && view.panels.some((p) => hasPeriod(p) && !p.range) && html`<${RangePicker} range=${range} onRange=${onRange} />`}
+      ${!full && view.panels.some((p) => hasPeriod(p) && !p.range) &&
+        html`<${RangePicker} range=${range} onRange=${onRange} />`}
       <${Grid} view=${view} range=${range} onRange=${onRange} />
     <//>`;
 }

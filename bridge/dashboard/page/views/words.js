@@ -19,7 +19,8 @@ export const t = words({
       consumption: "Consumption in the period", states: "Time in each state",
     },
     moves: {
-      earlier: "Move earlier", later: "Move later", narrower: "Make narrower", wider: "Make wider", edit: "Edit the panel",
+      earlier: "Move earlier", later: "Move later", narrower: "Make narrower", wider: "Make wider",
+      edit: "Edit the panel",
       remove: "Remove the panel",
     },
     position: "{name}: position {i} of {n}. Width: {width}.", removed: "{name} is removed.",
@@ -39,7 +40,8 @@ export const t = words({
   fr: {
     views: "Vues", view: "Vue", newView: "Nouvelle vue", create: "Créer", panels: "Panneaux",
     edited: "Dernière modification", by: "par {name}",
-    none: "Aucune vue enregistrée. Une vue est un écran de graphiques, de valeurs, de tableaux, d’une carte et d’alertes.",
+    none:
+      "Aucune vue enregistrée. Une vue est un écran de graphiques, de valeurs, de tableaux, d’une carte et d’alertes.",
     import: "Importer", importTitle: "Importer une vue", file: "Fichier", export: "Exporter",
     fileHint: "Un fichier enregistré par Exporter. Il devient une nouvelle vue.",
     notAView: "Ce fichier n’est pas une vue exportée.",
@@ -66,10 +68,12 @@ export const t = words({
     deleted: "{name} est supprimée.", copyOf: "{name} (copie)", somebody: "Un autre utilisateur",
     conflict: "La vue a été modifiée entre-temps",
     changedBy: "{name} a enregistré cette vue ({t}) après le début de vos modifications.",
-    gone: "La vue a été supprimée après le début de vos modifications, ou elle a des appareils que vous ne pouvez pas voir.",
+    gone:
+      "La vue a été supprimée après le début de vos modifications, ou elle a des appareils que vous ne pouvez pas voir.",
     unsavedAdvice: "Vos modifications ne sont pas encore enregistrées.", saveCopy: "Enregistrer une copie",
     overwrite: "Remplacer sa version",
-    stateOf: "{n} sur {of}", reporting: "{n} sur {of} actifs", allInactive: "Dernières valeurs\u00a0: aucun appareil actif",
+    stateOf: "{n} sur {of}", reporting: "{n} sur {of} actifs",
+    allInactive: "Dernières valeurs\u00a0: aucun appareil actif",
     otherUnit: "{n} omis, d’une autre unité", noValue: "Aucune valeur actuelle",
     severalTexts: "Plusieurs appareils ont ce texte. Sélectionnez-en un, ou utilisez un tableau.",
     comparedColumn: "Comparaison", change: "Évolution", minimum: "Minimum", maximum: "Maximum",
