@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// A server has finished merging when the size of its directory has not changed for settleTime.
+	// A server has finished starting and merging when the size of its directory has not changed for settleTime, and
+	// it was busy for less than a quarter of that.
 	settleTime = 4 * time.Second
 	// queryTime is how long each query is repeated, but it runs at least queryTurnsMin times.
 	queryTime     = time.Second
@@ -31,7 +32,7 @@ var (
 	historySluice = flag.String("sluice", "../../bin/sluice", "path of the sluice binary")
 	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
 	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
-	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,1 1000000,2,0,alone",
+	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,7 1000000,2,0,alone",
 		"workloads, each DEVICES,MINUTES,DAYS; with ',alone' only the bridge is measured")
 )
 
@@ -163,9 +164,14 @@ func (r *trial) restart(ctx context.Context, withRules bool, points int) (float6
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 func (r *trial) settle(ctx context.Context) error {
+	var busy time.Duration
 	for size, changed := int64(-1), time.Now(); time.Since(changed) < settleTime; {
-		if now := treeSize(r.dir()); now != size {
-			size, changed = now, time.Now()
+		used, err := loadtest.BusyTime(r.server.PID())
+		if err != nil {
+			return err
+		}
+		if now := treeSize(r.dir()); now != size || used-busy > settleTime/4 {
+			size, busy, changed = now, used, time.Now()
 		}
 		if !wait.Sleep(ctx, settleTime/16) {
 			return ctx.Err()

@@ -14,6 +14,7 @@ import (
 	"sluice/bridge/internal/sorted"
 	"sluice/bridge/position"
 	"sluice/core/payload/decode"
+	"sluice/core/topiclog"
 )
 
 // topics is the part of a feed that reads records again.
@@ -135,7 +136,12 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 	ranges, restored := map[position.Partition]feed.Range{}, false
 	for p, s := range spansOf(files) {
 		at, r := v.state.Positions[p], held[position.Partition(p)]
-		if int64(at.Generation) == s[0] && at.TopicID == r.TopicID {
+		if int64(at.Generation) != s[0] || at.TopicID != r.TopicID {
+			continue
+		}
+		if same, err := a.stillLeadsTo(ctx, p, at, r); err != nil {
+			return nil, err
+		} else if same {
 			ranges[position.Partition(p)] = feed.Range{TopicID: r.TopicID, From: max(r.From, s[1]), To: min(r.To, s[2])}
 			restored = restored || at.Generation != 0
 		}
@@ -166,6 +172,22 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 		return nil, err
 	}
 	return replayed, err
+}
+
+// stillLeadsTo reports whether a partition has the last record of a committed position. After a rollback its offsets
+// mean other records, although the generation changes only with the next commit.
+func (a *Archive) stillLeadsTo(ctx context.Context, p partition, at cursor, held feed.Range) (bool, error) {
+	next, sum := at.Trail.Last()
+	if next <= held.From || next > held.To {
+		return next <= held.From, nil
+	}
+	same := true // compaction may have removed the record
+	last := map[position.Partition]feed.Range{position.Partition(p): {TopicID: held.TopicID, From: next - 1, To: next}}
+	err := a.topics.Replay(ctx, last, nil, func(r *feed.Record) error {
+		same = topiclog.MarkOf(r.Record).Sum == sum
+		return nil
+	})
+	return same, err
 }
 
 // deriveMissing computes one missing range of aggregates again from finer data.

@@ -236,3 +236,49 @@ func TestUnreadableFileIsRepairedUnlessItRecovers(t *testing.T) {
 		})
 	}
 }
+
+// The core is rolled back while the bridge is stopped, and a gateway then sends other readings of the same period.
+func TestRepairIgnoresARolledBackTopic(t *testing.T) {
+	for written := 1; written <= 3; written++ {
+		atNoon(t, func(t *testing.T) {
+			l := newTopic()
+			r := newRig(t, l, Options{})
+			l.add("a/1/t", 1, ago(26))
+			l.add("a/1/t", 2, ago(24))
+			r.save()
+			r.settle()
+			*l = *newTopic()
+			for i := range written {
+				l.add("a/1/t", 10+i, ago(25))
+			}
+			r.harm(r.filesIn(Readings)[0].Name, harms[0])
+			r.readings()
+			r.settle()
+			if r.expectReadings(); r.Damage() == nil {
+				t.Error("the lost readings raise no alert")
+			}
+		})
+	}
+}
+
+func TestUnreadablePointerIsReplaced(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		disk := vfs.NewFault(vfs.NewMem())
+		r := newRig(t, newTopic(), Options{FS: disk})
+		r.topic.add("a/1/t", 1, ago(24))
+		r.save()
+		bad := true
+		disk.SetHook(func(op vfs.Op, name string) error {
+			if bad = bad && (op != vfs.OpRemove || path.Base(name) != "pointer.json"); bad &&
+				op == vfs.OpRead && path.Base(name) == "pointer.json" {
+				return syscall.EIO
+			}
+			return nil
+		})
+		r.kill()
+		r.topic.add("a/1/t", 2, ago(23))
+		r.save()
+		r.kill()
+		r.expectReadings("a/1 t 02T12:00 1", "a/1 t 02T13:00 2")
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 const (
@@ -199,6 +200,9 @@ func (p *pointer) valid() bool {
 func (w *Warehouse) load(ctx context.Context) error {
 	for {
 		data, version, err := w.store.Load(ctx, pointerName)
+		if errors.Is(err, syscall.EIO) && !w.options.ReadOnly && w.discardPointer(ctx) {
+			continue
+		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -230,4 +234,12 @@ func (w *Warehouse) load(ctx context.Context) error {
 		w.adopt(p)
 		return nil
 	}
+}
+
+// discardPointer deletes an unreadable pointer file, which no swap can replace, if a copy can take its place.
+func (w *Warehouse) discardPointer(ctx context.Context) bool {
+	if _, err := w.readCopy(ctx, pointerCopy); err != nil {
+		return false
+	}
+	return w.store.Remove(ctx, pointerName) == nil
 }
