@@ -19,6 +19,8 @@ const (
 	NumberColumn             // 64-bit floating point
 	IntegerColumn            // from -2^63 to 2^64-1
 	JSONColumn
+	LongColumn // signed 64-bit
+	TimeColumn // as in RFC 3339, with at most microseconds
 )
 
 // Column is an optional column of a table of readings.
@@ -99,18 +101,20 @@ func coordinate(of func(*payload.Position) float64) func(*payload.Reading) (stri
 }
 
 // ParseColumns returns the named columns in a fixed order, so that the order in a setting does not affect the layout.
-func ParseColumns(names []string) (Columns, error) {
-	known := optionalColumns.Names()
+func ParseColumns(names []string) (Columns, error) { return optionalColumns.parse(names) }
+
+func (cs Columns) parse(names []string) (Columns, error) {
+	known := cs.Names()
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return nil, fmt.Errorf("columns: unknown column %q: use %s", name, strings.Join(known, ", "))
 		}
 	}
 	unwanted := func(c Column) bool { return !slices.Contains(names, c.Name) }
-	return slices.DeleteFunc(slices.Clone(optionalColumns), unwanted), nil
+	return slices.DeleteFunc(slices.Clone(cs), unwanted), nil
 }
 
-// AllColumns returns every optional column.
+// AllColumns returns every optional column that ParseColumns accepts.
 func AllColumns() Columns { return slices.Clone(optionalColumns) }
 
 // Names returns the names of the optional columns.

@@ -23,6 +23,9 @@ type SourceConfig struct {
 	// Poll interval, at least 2 seconds. 0 means 5 seconds. A row is copied to the topic only after two consecutive
 	// polls have found it.
 	Every time.Duration `yaml:"every"`
+	// `json` (the default) writes each row as a JSON object. `avro` registers the schema of the rows with
+	// `schemaRegistry`, and writes Avro.
+	Format string `yaml:"format"`
 }
 
 const (
@@ -43,6 +46,8 @@ func (c SourceConfig) Validate() error {
 		return errors.New("table: a table name is required")
 	case c.Table.Column == "":
 		return errors.New("column: an incrementing column is required, such as an id or a timestamp")
+	case c.Format != "" && c.Format != "json" && c.Format != "avro":
+		return fmt.Errorf("format: %q: must be json or avro", c.Format)
 	case c.Interval() < pollIntervalMin:
 		return fmt.Errorf("every: %s: the poll interval must be at least %s", c.Every, pollIntervalMin)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/position"
+	"sluice/bridge/registry"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
 )
@@ -35,6 +36,8 @@ type Connector struct {
 	Skip bool
 	// Newest begins a connector that never ran with what comes from now on, not with what the topics or the table have.
 	Newest bool
+	// Avro makes a Source register the schema of its rows with Options.Registry, and write Avro instead of JSON.
+	Avro bool
 }
 
 // Options of a Runner.
@@ -44,6 +47,8 @@ type Options struct {
 	Connectors []Connector
 	Mappings   *decode.Source // nil: only the built-in profiles apply
 	Logger     *slog.Logger   // nil discards
+
+	Registry *registry.Client // for sources that write Avro
 }
 
 // Runner runs connectors.
@@ -75,6 +80,9 @@ type Status struct {
 	Duplicates     int64            `json:"duplicates"`         // restored records that the destination already had
 	Buffered       int64            `json:"buffered,omitempty"` // records that wait in memory for the next flush
 	PositionEvents []position.Event `json:"position_events,omitempty"`
+
+	// MaintenanceError is the last result of a MaintainedSink.
+	MaintenanceError string `json:"maintenance_error,omitempty"`
 
 	// These apply to a connector that stores readings.
 	Ignored       int64             `json:"ignored"`        // records that are not meant to contain readings
@@ -117,7 +125,9 @@ func (r *Runner) Run(ctx context.Context) error {
 			if c.Source != nil {
 				r.retry(ctx, c.Name, (&intake{runner: r, Connector: c}).serve)
 			} else {
-				r.retry(ctx, c.Name, newFeed(r, c).serve)
+				f := newFeed(r, c)
+				g.Go(func() error { f.maintainInBackground(ctx); return nil })
+				r.retry(ctx, c.Name, f.serve)
 			}
 			return nil
 		})

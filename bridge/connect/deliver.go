@@ -84,6 +84,11 @@ func (f *feed) convert(ctx context.Context, it *item) (err error) {
 	if it.ignored = isState(r); it.ignored {
 		return nil
 	}
+	if sink, ok := f.Sink.(FieldSink); ok {
+		if values, keys := sink.UsesFields(); values {
+			return f.decodeFields(ctx, sink, keys, it)
+		}
+	}
 	if f.UsesSchemas() {
 		return f.decodeWithSchema(ctx, it)
 	}

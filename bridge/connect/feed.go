@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"sluice/bridge/groupoffset"
 	"sluice/bridge/position"
 	"sluice/bridge/reading"
+	"sluice/core/serde/language"
 )
 
 const (
@@ -46,6 +48,8 @@ type feed struct {
 	*Connector
 	sink    PositionSink
 	decoder reading.Decoder
+
+	envelopes language.Envelopes
 
 	// These last from one session to the next.
 	enrolled   bool
@@ -93,7 +97,7 @@ func (f *feed) serve(ctx context.Context) (err error) {
 	}
 	opening, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if sink, ok := f.Sink.(SchemaSink); ok {
+	if sink, ok := f.Sink.(interface{ SetLogger(*slog.Logger) }); ok {
 		sink.SetLogger(f.runner.o.Logger.With("connector", f.Name))
 	}
 	if err := f.Sink.Open(opening); err != nil {

@@ -157,22 +157,24 @@ func (t *intake) take(ctx context.Context, upTo string) error {
 	})
 	defer stalled.Stop()
 	var b *batch
+	encoder := rowEncoder{registry: t.runner.o.Registry, subject: t.Topics[0] + "-value"}
 	for row, err := range t.Source.Rows(ctx, t.After, upTo) {
 		if err != nil {
 			return err
 		}
 		stalled.Reset(t.runner.stallTime)
-		large := len(row.Key)+len(row.Value) > t.rowBytes
-		if b != nil && row.At != b.at && (b.full() || large) {
+		value, unfit, err := t.recordValue(ctx, &encoder, row)
+		if err != nil {
+			return err
+		}
+		if b != nil && row.At != b.at && (b.full() || unfit != nil) {
 			if err := t.commit(ctx, b); err != nil {
 				return err
 			}
 			b = nil
 		}
-		if large && !t.Skip {
-			return fmt.Errorf("the row with %s = %s has %d bytes, which exceeds the limit of topic %s: "+
-				"raise its max.message.bytes, or omit such rows with skip: true",
-				t.Source.Column(), row.At, len(row.Key)+len(row.Value), t.Topics[0])
+		if unfit != nil && !t.Skip {
+			return fmt.Errorf("the row with %s = %s %w, or omit such rows with skip: true", t.Source.Column(), row.At, unfit)
 		}
 		if b == nil {
 			b = &batch{}
@@ -181,16 +183,33 @@ func (t *intake) take(ctx context.Context, upTo string) error {
 			}
 		}
 		b.at, b.lastRow = row.At, crc32.ChecksumIEEE(row.Value)
-		if large {
+		if unfit != nil {
 			b.skipped++
 			continue
 		}
-		b.rows, b.bytes = b.rows+1, b.bytes+len(row.Key)+len(row.Value)
-		b.last = &kgo.Record{Topic: t.Topics[0], Key: row.Key, Value: row.Value}
+		b.rows, b.bytes = b.rows+1, b.bytes+len(row.Key)+len(value)
+		b.last = &kgo.Record{Topic: t.Topics[0], Key: row.Key, Value: value}
 		t.client.Produce(ctx, b.last, b.sent.Promise())
 	}
 	if b == nil {
 		return ctx.Err()
 	}
 	return t.commit(ctx, b)
+}
+
+// recordValue returns the value of a row's record, or else why the topic cannot have the row.
+func (t *intake) recordValue(ctx context.Context, e *rowEncoder, row SourceRow) (value []byte, unfit, err error) {
+	if value = row.Value; t.Avro {
+		if err := e.register(ctx, row.Type); err != nil {
+			return nil, nil, err
+		}
+		if value, err = e.encode(row.Value); err != nil {
+			return nil, fmt.Errorf("cannot be written as Avro: %w: change the value", err), nil
+		}
+	}
+	if size := len(row.Key) + len(value); size > t.rowBytes {
+		unfit = fmt.Errorf("has %d bytes, which exceeds the limit of topic %s: raise its max.message.bytes",
+			size, t.Topics[0])
+	}
+	return value, unfit, nil
 }

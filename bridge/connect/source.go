@@ -8,6 +8,8 @@ import (
 	"iter"
 	"os"
 	"time"
+
+	"sluice/core/serde"
 )
 
 // Source is a table with a column that grows. A connector brings its new rows into a topic. It is used by one goroutine at a time.
@@ -68,6 +70,8 @@ type SourceRow struct {
 	At    string // value of the column that grows, as text
 	Key   []byte // nil is NULL, or no key
 	Value []byte // a JSON object
+	// Type is a record with the types of the members of Value. The rows of one query share it.
+	Type *serde.Type
 }
 
 // Table identifies the table that a Source reads.

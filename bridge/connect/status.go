@@ -29,6 +29,7 @@ func (r *Runner) register(name string) {
 	counter("sluice_connect_skipped_fields_total", func(s *Status) int64 { return s.SkippedFields })
 	counter("sluice_connect_future_rows", func(s *Status) int64 { return s.FutureRows })
 	counter("sluice_connect_rewinds_total", func(s *Status) int64 { return s.Rewinds })
+	counter("sluice_connect_maintenance_failing", func(s *Status) int64 { return int64(min(1, len(s.MaintenanceError))) })
 	r.set.NewGauge(fmt.Sprintf("sluice_connect_waiting_seconds{connector=%q}", name), func() float64 {
 		if since := r.of(name).Waiting; !since.IsZero() {
 			return time.Since(since).Seconds()

@@ -46,7 +46,9 @@ type day int64
 
 func dayOf(t time.Time) day { return day(t.Truncate(24 * time.Hour).Unix()) }
 
-func (d day) String() string { return time.Unix(int64(d), 0).UTC().Format(time.DateOnly) }
+func (d day) time() time.Time { return time.Unix(int64(d), 0).UTC() }
+
+func (d day) String() string { return d.time().Format(time.DateOnly) }
 
 // row is a row of a file. The value of a connect.Row is a slice of them.
 type row struct {

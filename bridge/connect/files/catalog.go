@@ -42,7 +42,7 @@ var kindNames = map[serde.Kind]string{
 	serde.Any: "json", serde.Bool: "boolean", serde.Int32: "int32", serde.Int64: "int64", serde.Uint64: "uint64",
 	serde.Float32: "float", serde.Float64: "double", serde.String: "string", serde.Bytes: "bytes",
 	serde.Timestamp: "timestamp", serde.Date: "date", serde.Decimal: "decimal", serde.Record: "struct",
-	serde.List: "list", serde.Map: "map",
+	serde.List: "list", serde.Map: "map", serde.LocalTimestamp: "local_timestamp",
 }
 
 // typeName returns a name such as list_int32. It omits a struct's members and a decimal's precision, which may vary.

@@ -31,15 +31,15 @@ type Options struct {
 	Dir string `yaml:"dir"`
 	// `csv`, `jsonl` or `parquet`. The default is `csv` with `dir`, and `parquet` with `location`.
 	Format string `yaml:"format"`
-	// Optional columns for CSV and Parquet, from those listed for `postgres.columns`. Parquet files written to
-	// `files.location` have all of them by default.
+	// [Optional columns](../data/connect.md#optional-columns) for CSV and Parquet. By default, Parquet files written to
+	// `files.location` have those that describe the reading.
 	Columns []string `yaml:"columns"`
 
 	// Destination for [files partitioned by date](../data/connect-s3.md), as an alternative to `dir`:
 	// `s3://BUCKET/PREFIX` or a directory. All processes that run the connector can share it.
 	Location string `yaml:"location"`
 	// Applies to Parquet files in `files.location`. `readings` (the default) writes one row per reading. `records`
-	// writes one row per Kafka record, with the fields of its registered schema.
+	// writes one row per Kafka record, with the fields of its schema or JSON object.
 	Rows string `yaml:"rows"`
 	// Longest time that rows wait in memory before they are written to `files.location`. 0 means 10m; the minimum is
 	// 100ms.

@@ -4,7 +4,7 @@
 // an append, so that an incomplete write can be truncated after a crash.
 //
 // PartitionedSink writes immutable files in Hive-style date partitions to an object store or a directory. DESIGN.md
-// describes its commit protocol.
+// describes its commit protocol, and the sink of TableOptions, which writes Iceberg tables.
 package files
 
 import (

@@ -32,7 +32,7 @@ type format struct {
 }
 
 func newFormat(name string, optional []string) (format, error) {
-	columns, err := connect.ParseColumns(optional)
+	columns, err := connect.ParseTableColumns(optional)
 	switch {
 	case err != nil:
 		return format{}, err
@@ -72,20 +72,20 @@ func (f *format) lines(r *kgo.Record, readings []payload.Reading) []line {
 			at = r.Timestamp
 		}
 		text.Reset()
-		_ = w.Write(f.cells(&readings[i])) // a buffer takes everything
+		_ = w.Write(f.cells(r, &readings[i])) // a buffer takes everything
 		w.Flush()
 		out[i] = line{at, text.String()}
 	}
 	return out
 }
 
-func (f *format) cells(r *payload.Reading) []string {
+func (f *format) cells(record *kgo.Record, r *payload.Reading) []string {
 	cells := []string{r.Zone, r.Measure, r.Device, r.Value.Numeral(), r.Unit}
 	if !f.gathered {
 		cells = []string{cell(r.Zone), cell(r.Measure), cell(r.Device), r.Value.Numeral(), cell(r.Unit)}
 	}
 	for _, c := range f.columns {
-		text, ok := c.Cell(r)
+		text, ok := c.CellOf(record, r)
 		if ok && f.gathered {
 			text = strconv.Quote(text) // distinguishes "" from NULL, and keeps carriage returns
 		} else if c.Type == connect.TextColumn {

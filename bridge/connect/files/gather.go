@@ -33,7 +33,7 @@ func gatheredName(hour string, columns connect.Columns) string {
 func parseGatheredName(name string) (time.Time, connect.Columns, error) {
 	parts := strings.Split(strings.TrimSuffix(path.Base(name)[1:], gatheredSuffix), "+")
 	hour, err := time.Parse(hourLayout, parts[0])
-	columns, unknown := connect.ParseColumns(parts[1:])
+	columns, unknown := connect.ParseTableColumns(parts[1:])
 	return hour, columns, errors.Join(err, unknown)
 }
 

@@ -33,6 +33,8 @@ type layout struct {
 	kinds   []parquet.Kind        // of the leaf columns
 	columns unique.Handle[string] // equal for layouts that can share a file
 	fields  []serde.Field         // of a record's schema, with their own names and stored types
+	record  string                // the name of that schema's record or message, if it is known
+	options []parquet.WriterOption
 }
 
 func parquetLayout(schema *parquet.Schema) *layout {
@@ -94,8 +96,8 @@ func (l *layout) write(w io.Writer, rows iter.Seq[[]byte]) error {
 }
 
 func (l *layout) writeParquet(to io.Writer, rows iter.Seq[[]byte]) error {
-	w := parquet.NewWriter(to, l.schema, parquet.Compression(&parquet.Zstd),
-		parquet.PageBufferSize(min(pageBytes, pagesBytes/len(l.kinds))))
+	w := parquet.NewWriter(to, append([]parquet.WriterOption{l.schema, parquet.Compression(&parquet.Zstd),
+		parquet.PageBufferSize(min(pageBytes, pagesBytes/len(l.kinds)))}, l.options...)...)
 	group, n, size := make([]parquet.Row, rowsPerWrite), 0, 0
 	for data := range rows {
 		group[n] = l.decodeRow(group[n][:0], data)

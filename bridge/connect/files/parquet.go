@@ -41,6 +41,10 @@ func schemaOf(optional connect.Columns, nullableValue bool) *parquet.Schema {
 		switch c.Type {
 		case connect.NumberColumn:
 			add(c.Name+",optional", 0.0)
+		case connect.LongColumn:
+			add(c.Name+",optional", int64(0))
+		case connect.TimeColumn:
+			add(c.Name+",timestamp(microsecond),optional", int64(0))
 		case connect.IntegerColumn:
 			add(c.Name+",decimal(0:20),optional", [integerBytes]byte{})
 		default:
@@ -130,6 +134,12 @@ func parseValue(text string, t connect.ColumnType) (parquet.Value, error) {
 	case connect.NumberColumn:
 		f, err := strconv.ParseFloat(text, 64)
 		return parquet.DoubleValue(f), err
+	case connect.LongColumn:
+		i, err := strconv.ParseInt(text, 10, 64)
+		return parquet.Int64Value(i), err
+	case connect.TimeColumn:
+		at, err := time.Parse(time.RFC3339, text)
+		return parquet.Int64Value(at.UnixMicro()), err
 	case connect.IntegerColumn: // big-endian two's complement
 		if i, err := strconv.ParseInt(text, 10, 64); err == nil && i < 0 {
 			return parquet.FixedLenByteArrayValue(binary.BigEndian.AppendUint64([]byte{0xff}, uint64(i))), nil

@@ -137,7 +137,7 @@ func (s *PartitionedSink) ConvertReadings(r *kgo.Record, readings []payload.Read
 		return rows
 	}
 	for i := range readings {
-		values, err := parse(s.format.cells(&readings[i]), s.format.columns, s.layout.schema.Fields())
+		values, err := parse(s.format.cells(r, &readings[i]), s.format.columns, s.layout.schema.Fields())
 		if err != nil {
 			panic("BUG: convert a reading to a Parquet row: " + err.Error())
 		}

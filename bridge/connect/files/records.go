@@ -11,6 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/columntype"
 	"sluice/core/serde"
 )
 
@@ -44,15 +45,19 @@ type recordLayout struct {
 type recordLayouts struct {
 	byType map[*serde.Type]*recordLayout
 	latest map[string]*recordLayout // by topic; tombstones have no schema, and use this one
+
+	inferred map[string]*serde.Type // by topic, for JSON without a schema
+	portable bool                   // all types are replaced as for an Iceberg table
 }
 
 func newRecordLayout(t *serde.Type) *recordLayout {
 	l := &recordLayout{wrapped: t != nil && t.Kind != serde.Record}
 	var fields []serde.Field
+	var name string
 	if l.wrapped {
 		fields = []serde.Field{{Name: "value", Type: t}}
 	} else if t != nil {
-		fields = t.Fields
+		fields, name = t.Fields, t.Name
 	}
 	fields = storedFields(fields, 0)
 	// The names are provisional until table.nameColumns. Rows share a file only if they will get the same ones.
@@ -61,7 +66,7 @@ func newRecordLayout(t *serde.Type) *recordLayout {
 	if err != nil {
 		panic("BUG: encode the fields of a schema: " + err.Error())
 	}
-	l.layout.fields, l.layout.columns = fields, unique.Make(string(identity))
+	l.layout.fields, l.layout.record, l.layout.columns = fields, name, unique.Make(name+string(identity))
 	return l
 }
 
@@ -72,7 +77,7 @@ func layoutOfFields(fields []serde.Field) (*layout, []column) {
 }
 
 // layoutOf returns the layout for a type, which is nil for a tombstone.
-func (ls *recordLayouts) layoutOf(topic string, t *serde.Type) *recordLayout {
+func (ls *recordLayouts) layoutOf(topic string, t *serde.Type, portable bool) *recordLayout {
 	if l := ls.latest[topic]; t == nil && l != nil {
 		return l
 	}
@@ -80,14 +85,22 @@ func (ls *recordLayouts) layoutOf(topic string, t *serde.Type) *recordLayout {
 		if ls.byType == nil || len(ls.byType) >= layoutsMax {
 			ls.byType, ls.latest = map[*serde.Type]*recordLayout{}, map[string]*recordLayout{}
 		}
-		ls.byType[t] = newRecordLayout(t)
+		stored := t
+		if portable && t != nil {
+			stored = columntype.Portable(*t)
+		}
+		ls.byType[t] = newRecordLayout(stored)
 	}
 	ls.latest[topic] = ls.byType[t]
 	return ls.byType[t]
 }
 
 func (ls *recordLayouts) convert(r *kgo.Record, schema serde.ID, v serde.Value) (row, error) {
-	l := ls.layoutOf(r.Topic, v.Type)
+	registered := schema != serde.ID{}
+	if v.Type == nil && v.Data != nil {
+		v = ls.infer(r.Topic, v.Data)
+	}
+	l := ls.layoutOf(r.Topic, v.Type, ls.portable || !registered)
 	object, _ := v.Data.(serde.Object)
 	if l.wrapped {
 		object = serde.Object{{Name: "value", Value: v.Data}}
@@ -101,7 +114,7 @@ func (ls *recordLayouts) convert(r *kgo.Record, schema serde.ID, v serde.Value) 
 	if r.Key != nil {
 		key = r.Key
 	}
-	if v.Type != nil {
+	if registered {
 		id = schema.String()
 	}
 	if len(s.extra) > 0 {

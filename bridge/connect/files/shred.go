@@ -9,6 +9,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"sluice/bridge/internal/columntype"
 	"sluice/core/serde"
 )
 
@@ -16,8 +17,6 @@ const (
 	// nestingMax is the depth below which values are stored as JSON. Readers limit the nesting of a Parquet schema, and
 	// a list takes two of its levels.
 	nestingMax = 20
-	// decimalDigitsMax is the limit of DuckDB and Spark. Longer decimals are stored as text.
-	decimalDigitsMax = 38
 	// rowValuesMax limits the memory of one row. An absent element of a list has a null in each of its columns, so a
 	// small record can have many values.
 	rowValuesMax = 1 << 20
@@ -39,6 +38,8 @@ var leafNodes = map[serde.Kind]parquet.Node{
 	serde.Uint64: parquet.Uint(64), serde.Float32: parquet.Leaf(parquet.FloatType),
 	serde.Float64: parquet.Leaf(parquet.DoubleType), serde.Date: parquet.Date(),
 	serde.Timestamp: parquet.Timestamp(parquet.Microsecond), // Spark cannot read nanoseconds
+
+	serde.LocalTimestamp: parquet.TimestampAdjusted(parquet.Microsecond, false),
 }
 
 // storedType replaces the parts of a type that Parquet or its readers do not support.
@@ -47,7 +48,7 @@ func storedType(t serde.Type, depth int) *serde.Type {
 	switch {
 	case nested && depth >= nestingMax, t.Kind == serde.Record && len(t.Fields) == 0: // Parquet has no empty groups
 		return &serde.Type{Kind: serde.Any}
-	case t.Kind == serde.Decimal && t.Precision > decimalDigitsMax:
+	case t.Kind == serde.Decimal && t.Precision > columntype.DecimalDigitsMax:
 		return &serde.Type{Kind: serde.String}
 	case t.Kind == serde.Record:
 		t.Fields = storedFields(t.Fields, depth+1)
@@ -59,7 +60,7 @@ func storedType(t serde.Type, depth int) *serde.Type {
 
 func storedFields(fields []serde.Field, depth int) (stored []serde.Field) {
 	for _, f := range fields {
-		stored = append(stored, serde.Field{Name: f.Name, Type: storedType(*f.Type, depth)})
+		stored = append(stored, serde.Field{Name: f.Name, Type: storedType(*f.Type, depth), Number: f.Number})
 	}
 	return stored
 }
@@ -239,6 +240,16 @@ func leafValue(c *column, v any) (parquet.Value, error) {
 			return parquet.ByteArrayValue([]byte(v.String())), nil
 		}
 		return decimalValue(v, c.Precision)
+	case uint64:
+		if c.Kind == serde.Decimal {
+			return decimalValue(serde.Scaled{Unscaled: new(big.Int).SetUint64(v)}, c.Precision)
+		}
+	case serde.Clock:
+		return parquet.Int64Value(time.Duration(v).Microseconds()), nil
+	case time.Duration:
+		return parquet.Int64Value(v.Microseconds()), nil
+	case serde.LocalTime:
+		return leafValue(c, v.Time)
 	case time.Time:
 		if time.UnixMicro(v.UnixMicro()).Unix() != v.Unix() {
 			return parquet.Value{}, fmt.Errorf("the year %d is out of range for a timestamp", v.Year())

@@ -145,11 +145,15 @@ func (t *table) positions(ctx context.Context, topic string) (map[int32]connect.
 			return nil, err
 		}
 	}
+	return t.cached.positions(topic), nil
+}
+
+func (s *state) positions(topic string) map[int32]connect.Stored {
 	stored := map[int32]connect.Stored{}
-	for n, p := range t.cached.Partitions[topic] {
+	for n, p := range s.Partitions[topic] {
 		stored[n] = connect.Stored{Position: p.Position, Found: true}
 	}
-	return stored, nil
+	return stored
 }
 
 // isAt reports whether the moves begin at the state's positions.

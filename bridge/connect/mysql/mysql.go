@@ -17,6 +17,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"sluice/bridge/connect"
+	"sluice/core/serde"
 )
 
 // Source is a table whose rows are told apart by a column that grows.
@@ -30,6 +31,7 @@ type Source struct {
 	// These are from the latest call of columns.
 	growing column // the column that identifies new rows
 	counter string // its last AUTO_INCREMENT value, if it has one
+	record  *serde.Type
 }
 
 // errURL says nothing of what is there: a password with a sign that ends it could be anywhere in it.
@@ -143,7 +145,11 @@ func (s *Source) columns(ctx context.Context) ([]column, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.db.QueryContext(ctx, "SELECT * FROM "+s.table+" LIMIT 0")
+	names, declared, err := s.declarations(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("describe table %s: %w", s.o.Table, err)
+	}
+	rows, err := s.db.QueryContext(ctx, "SELECT "+strings.Join(names, ", ")+" FROM "+s.table+" LIMIT 0")
 	if err != nil {
 		return nil, fmt.Errorf("describe table %s: %w", s.o.Table, err)
 	}
@@ -153,7 +159,8 @@ func (s *Source) columns(ctx context.Context) ([]column, error) {
 		return nil, fmt.Errorf("describe table %s: %w", s.o.Table, err)
 	}
 	var out []column
-	for _, t := range types {
+	s.record = &serde.Type{Kind: serde.Record}
+	for i, t := range types {
 		c := column{t.Name(), t.DatabaseTypeName()}
 		if strings.Contains(strings.ToLower(definition), "json_valid("+strings.ToLower(quote(c.name))+")") {
 			c.kind = "JSON" // MariaDB has it as a text with this condition
@@ -162,8 +169,31 @@ func (s *Source) columns(ctx context.Context) ([]column, error) {
 			s.growing, s.counter = c, lastAssigned(definition, s.column)
 		}
 		out = append(out, c)
+		s.record.Fields = append(s.record.Fields, serde.Field{Name: c.name, Type: c.typeOf(declared[i])})
 	}
 	return out, s.check(out)
+}
+
+// declarations returns the quoted names of the columns and their types, such as "decimal(9,2) unsigned". Unlike
+// SELECT *, it includes INVISIBLE columns.
+func (s *Source) declarations(ctx context.Context) (names, types []string, err error) {
+	rows, err := s.db.QueryContext(ctx, "SHOW COLUMNS FROM "+s.table)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = rows.Close() }() // Err has its error
+	header, err := rows.Columns()
+	if err != nil {
+		return nil, nil, err
+	}
+	texts, into := scanned(max(2, len(header)))
+	for rows.Next() {
+		if err := rows.Scan(into...); err != nil {
+			return nil, nil, err
+		}
+		names, types = append(names, quote(string(texts[0]))), append(types, string(texts[1]))
+	}
+	return names, types, rows.Err()
 }
 
 // definition is the statement that would make the table. Who may read a view does not always see it, and there it says nothing of JSON.
@@ -238,7 +268,8 @@ func (s *Source) Rows(ctx context.Context, after, upTo string) iter.Seq2[connect
 					yield(connect.SourceRow{}, fmt.Errorf("read table %s: %w", s.o.Table, err))
 					return
 				}
-				if !yield(row(columns, texts, at, key), nil) {
+				next := row(columns, texts, at, key)
+				if next.Type = s.record; !yield(next, nil) {
 					cancel()
 					return
 				}

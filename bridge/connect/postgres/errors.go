@@ -14,6 +14,7 @@ import (
 
 // Error codes and their classes, from appendix A of PostgreSQL's manual.
 const (
+	cardinalityViolation  = "21000" // two texts in one upsert are the same key, such as 1.0 and 1.00
 	dataException         = "22"
 	invalidBinary         = "22P03"
 	badCopyFormat         = "22P04"
@@ -23,9 +24,12 @@ const (
 	checkViolation        = "23514"
 	invalidAuthorization  = "28"
 	insufficientPrivilege = "42501"
+	duplicateColumn       = "42701"
+	noUniqueIndex         = "42P10"
 	duplicateTable        = "42P07"
 	programLimitExceeded  = "54000" // such as a text that is too long for an index
 	statementTooComplex   = "54001" // such as deeply nested JSON
+	tooManyColumns        = "54011"
 )
 
 // classify returns a connect.Refusal for an error of writing rows only if a row is at fault. Errors that come from the
@@ -42,10 +46,13 @@ func (s *Sink) classify(err error) error {
 	case e.Code == uniqueViolation && isOffsetKey(e.Detail):
 		return fmt.Errorf("%w: a recreated or restored topic reuses offsets. Add the column `time` to the table's "+
 			"unique key", err)
+	case e.Code == noUniqueIndex:
+		return fmt.Errorf("%w: give the table a primary key or a unique index on the columns of the `key` setting", err)
 	case e.Code == invalidBinary || e.Code == badCopyFormat:
 		return fmt.Errorf("%w: check the types of the table's columns", err)
 	case strings.HasPrefix(e.Code, dataException), strings.HasPrefix(e.Code, constraintViolation),
-		e.Code == programLimitExceeded, e.Code == statementTooComplex:
+		e.Code == programLimitExceeded, e.Code == statementTooComplex, e.Code == cardinalityViolation,
+		e.Code == duplicateColumn:
 		return connect.Refusal{Err: err}
 	}
 	return markDenied(err)

@@ -36,6 +36,11 @@ func (s *Sink) encode(p position.Position) string {
 // Describe implements connect.PositionSink.
 func (s *Sink) Describe(ctx context.Context) (connect.Destination, error) {
 	d := connect.Destination{ID: s.name()}
+	if s.o.Rows == fieldRows { // the table may have been created since Open, or not yet
+		if err := s.inspect(ctx); err != nil || len(s.shape.notNull) == 0 {
+			return connect.Destination{ID: d.ID, Empty: true}, markDenied(err)
+		}
+	}
 	if !s.shape.readable || s.shape.rowSecurity { // the rows may be hidden
 		return d, nil
 	}

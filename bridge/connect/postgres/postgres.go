@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -25,6 +26,8 @@ import (
 const (
 	Readings = "readings" // a row for each reading of a sensor
 	Records  = "records"  // a row for each record, with its payload as jsonb
+
+	fieldRows = "fields" // a row for each record or key, with a column for each field
 )
 
 // Sink is a table.
@@ -56,17 +59,23 @@ func New(o Options) (*Sink, error) {
 	if _, err := parse(o.URL); err != nil {
 		return nil, err
 	}
-	optional, err := connect.ParseColumns(o.Columns)
+	optional, err := connect.ParseTableColumns(o.Columns)
 	k := recordsKind
 	switch {
+	case o.Rows == fieldRows:
+		if k, optional = (kind{}), nil; len(slices.Compact(slices.Sorted(slices.Values(o.Key)))) < len(o.Key) {
+			return nil, fmt.Errorf("key: %q: list each field once", o.Key)
+		}
+	case o.fieldSetting() != "":
+		return nil, fmt.Errorf("%s: applies only to connectors whose `rows` setting is %s", o.fieldSetting(), fieldRows)
 	case err != nil:
 		return nil, err
 	case o.Rows == Readings:
 		k = readingsKind(optional)
 	case o.Rows != Records:
-		return nil, fmt.Errorf("rows: %q: must be %s or %s", o.Rows, Readings, Records)
+		return nil, fmt.Errorf("rows: %q: must be %s, %s or %s", o.Rows, Readings, Records, fieldRows)
 	case len(optional) > 0:
-		return nil, fmt.Errorf("columns: applies only to connectors whose `rows` setting is %s", Readings)
+		return nil, fmt.Errorf("columns: applies only to connectors whose `rows` setting is %s or %s", Readings, fieldRows)
 	}
 	if o.Table == "" {
 		return nil, errors.New("table: a table name is required")
@@ -90,11 +99,16 @@ func (s *Sink) Open(ctx context.Context) error {
 }
 
 func (s *Sink) prepare(ctx context.Context) error {
-	if err := s.make(ctx, s.table, s.kind.create); err != nil {
-		return err
+	if s.o.Rows != fieldRows { // the first record decides the columns
+		if err := s.make(ctx, s.table, s.kind.create); err != nil {
+			return err
+		}
 	}
 	if err := s.inspect(ctx); err != nil {
 		return err
+	}
+	if s.o.Rows == fieldRows && len(s.shape.notNull) == 0 && !s.o.CreateTable {
+		return s.errNoTable()
 	}
 	if err := s.checkColumns(); err != nil {
 		return err
@@ -138,6 +152,9 @@ func closeConn(conn *pgx.Conn) {
 
 // Convert makes the rows of a record.
 func (s *Sink) Convert(r *kgo.Record) (any, error) {
+	if s.o.Rows == fieldRows {
+		return nil, errors.New("the record's fields were not decoded: call ConvertFields")
+	}
 	if s.o.Rows == Records {
 		return records(r)
 	}
@@ -176,8 +193,13 @@ func (s *Sink) Write(ctx context.Context, rows []connect.Row) error {
 // Commit implements connect.PositionSink.
 func (s *Sink) Commit(ctx context.Context, rows []connect.Row, moves []connect.Move) error {
 	var values [][]any
+	var changes []*change
 	for _, r := range rows {
-		values = append(values, r.Value.([][]any)...)
+		if c, ok := r.Value.(*change); ok {
+			changes = append(changes, c)
+		} else {
+			values = append(values, r.Value.([][]any)...)
+		}
 	}
 	if err := s.checkIntegers(values); err != nil {
 		return connect.Refusal{Err: err}
@@ -190,7 +212,14 @@ func (s *Sink) Commit(ctx context.Context, rows []connect.Row, moves []connect.M
 	if err := s.move(ctx, tx, moves); err != nil {
 		return markDenied(err)
 	}
-	if err = s.insert(ctx, tx, values); err == nil {
+	if len(changes) == 0 {
+		err = s.insert(ctx, tx, values)
+	} else if columns, failure := s.reconcile(ctx, tx, changes); failure != nil {
+		return markDenied(failure)
+	} else {
+		err = s.apply(ctx, tx, columns, changes)
+	}
+	if err == nil {
 		err = tx.Commit(ctx) // checks deferred constraints
 	}
 	if err != nil {

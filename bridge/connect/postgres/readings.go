@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,9 +19,14 @@ var columnTypes = map[connect.ColumnType]string{
 	connect.NumberColumn:  "double precision",
 	connect.IntegerColumn: "numeric(20)", // bigint does not hold unsigned 64-bit integers
 	connect.JSONColumn:    "jsonb",
+	connect.LongColumn:    "bigint",
+	connect.TimeColumn:    "timestamptz",
 }
 
-func definition(c connect.Column) string { return c.Name + " " + columnTypes[c.Type] }
+func definition(c connect.Column) string { return sqlName(c) + " " + columnTypes[c.Type] }
+
+// sqlName quotes the only name that is a reserved word.
+func sqlName(c connect.Column) string { return strings.Replace(c.Name, "offset", `"offset"`, 1) }
 
 // readingsKind describes a table of readings. The indexed names fit into a B-tree entry (2,704 bytes), because each has
 // at most payload.NameBytesMax bytes.
@@ -50,7 +56,7 @@ func (s *Sink) checkColumns() error {
 		if required, exists := notNull[c.Name]; !exists {
 			changes = append(changes, "ADD COLUMN "+definition(c))
 		} else if required {
-			changes = append(changes, "ALTER COLUMN "+c.Name+" DROP NOT NULL")
+			changes = append(changes, "ALTER COLUMN "+sqlName(c)+" DROP NOT NULL")
 		}
 	}
 	if s.optional.HasText() && notNull["value"] {
@@ -67,7 +73,7 @@ func (s *Sink) checkColumns() error {
 func (s *Sink) Columns() (connect.Columns, bool) { return s.optional, s.o.Rows == Readings }
 
 // ConvertReadings implements connect.ReadingSink.
-func (s *Sink) ConvertReadings(_ *kgo.Record, readings []payload.Reading) any {
+func (s *Sink) ConvertReadings(record *kgo.Record, readings []payload.Reading) any {
 	rows := make([][]any, len(readings))
 	for i := range readings {
 		r := &readings[i]
@@ -77,17 +83,23 @@ func (s *Sink) ConvertReadings(_ *kgo.Record, readings []payload.Reading) any {
 		}
 		rows[i] = []any{r.At().UTC(), r.Zone, r.Measure, r.Device, value, r.Unit}
 		for _, c := range s.optional {
-			rows[i] = append(rows[i], cell(c, r))
+			rows[i] = append(rows[i], cell(c, record, r))
 		}
 	}
 	return rows
 }
 
-func cell(c connect.Column, r *payload.Reading) any {
-	text, ok := c.Cell(r)
+func cell(c connect.Column, record *kgo.Record, r *payload.Reading) any {
+	text, ok := c.CellOf(record, r)
 	switch {
 	case !ok:
 		return nil
+	case c.Type == connect.LongColumn:
+		i, _ := strconv.ParseInt(text, 10, 64) // always parses
+		return i
+	case c.Type == connect.TimeColumn:
+		at, _ := time.Parse(time.RFC3339, text) // always parses
+		return at
 	case c.Type == connect.NumberColumn:
 		f, _ := strconv.ParseFloat(text, 64) // always parses
 		return f

@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"sluice/bridge/connect"
+	"sluice/core/serde"
 )
 
 // Source reads a table whose rows are told apart by a column that grows. The server turns them into JSON, so that each type has the form that PostgreSQL gives it.
@@ -87,7 +89,7 @@ func (s *Source) selection(ctx context.Context) (*selection, error) {
 	if err != nil {
 		return nil, fmt.Errorf("describe table %s: %w", s.o.Table, err)
 	}
-	out := &selection{}
+	out := &selection{record: &serde.Type{Kind: serde.Record}}
 	texts := []string{s.column + "::text", "NULL"}
 	for _, f := range described.Fields {
 		name := pgx.Identifier{f.Name}.Sanitize()
@@ -99,6 +101,7 @@ func (s *Source) selection(ctx context.Context) (*selection, error) {
 			texts[1] = name + "::text"
 		}
 		out.names, texts = append(out.names, f.Name), append(texts, asJSON(name, f.DataTypeOID))
+		out.record.Fields = append(out.record.Fields, serde.Field{Name: f.Name, Type: s.typeOf(f)})
 	}
 	for _, wanted := range []string{s.o.Column, s.o.Key} {
 		if wanted != "" && !slices.Contains(out.names, wanted) {
@@ -111,8 +114,30 @@ func (s *Source) selection(ctx context.Context) (*selection, error) {
 }
 
 type selection struct {
-	names []string
-	text  string
+	names  []string
+	text   string
+	record *serde.Type
+}
+
+var sourceKinds = map[uint32]serde.Kind{
+	pgtype.BoolOID: serde.Bool, pgtype.Int2OID: serde.Int32, pgtype.Int4OID: serde.Int32, pgtype.Int8OID: serde.Int64,
+	pgtype.Float4OID: serde.Float32, pgtype.Float8OID: serde.Float64, pgtype.NumericOID: serde.Decimal,
+	pgtype.ByteaOID: serde.Bytes, pgtype.UUIDOID: serde.UUID, pgtype.JSONOID: serde.JSONText,
+	pgtype.JSONBOID: serde.JSONText, pgtype.DateOID: serde.Date, pgtype.TimeOID: serde.TimeOfDay,
+	pgtype.TimestampOID: serde.LocalTimestamp, pgtype.TimestamptzOID: serde.Timestamp,
+}
+
+// typeOf returns the type of a column. An array is JSON, because each value can have another number of dimensions.
+func (s *Source) typeOf(f pgconn.FieldDescription) *serde.Type {
+	t := &serde.Type{Kind: cmp.Or(sourceKinds[f.DataTypeOID], serde.String)}
+	if known, ok := s.conn.TypeMap().TypeForOID(f.DataTypeOID); ok && strings.HasPrefix(known.Name, "_") {
+		t.Kind = serde.JSONText
+	}
+	// The modifier of numeric is the precision and the scale in 16 bits each, plus 4. A negative scale looks large.
+	if m := int(f.TypeModifier) - 4; t.Kind == serde.Decimal && m >= 0 && m&0xffff <= m>>16 {
+		t.Precision, t.Scale = m>>16, m&0xffff
+	}
+	return t
 }
 
 // asJSON is the expression for a column's JSON. A time without a zone counts as UTC.
@@ -163,5 +188,5 @@ func (c *selection) row(values [][]byte) connect.SourceRow {
 	for i, name := range c.names {
 		o.Add(name, values[i+2])
 	}
-	return connect.SourceRow{At: string(values[0]), Key: slices.Clone(values[1]), Value: o.Bytes()}
+	return connect.SourceRow{At: string(values[0]), Key: slices.Clone(values[1]), Value: o.Bytes(), Type: c.record}
 }

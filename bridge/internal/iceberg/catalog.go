@@ -1,13 +1,14 @@
 package iceberg
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 )
 
 // Catalog returns a read-only Iceberg REST catalog with the routes below /v1/. It offers those of the named tables
-// that exist, in one namespace. It does not authenticate, and it serves only metadata: clients read the files
-// themselves. latest returns a new snapshot, or an error while the tables are unavailable.
+// that exist, or all for nil, in one namespace. It does not authenticate, and it serves only metadata: clients read the
+// files themselves. latest returns a new snapshot, or an error while the tables are unavailable.
 func Catalog(namespace string, tables []string, latest func() (*Snapshot, error)) http.Handler {
 	c := catalog{namespace, tables, latest}
 	mux := http.NewServeMux()
@@ -95,9 +96,16 @@ func (c catalog) loadNamespace(*pointer, string) object {
 	return object{"namespace": []string{c.namespace}, "properties": object{}}
 }
 
+func (c catalog) names(p *pointer) []string {
+	if c.tables == nil {
+		return slices.Sorted(maps.Keys(p.Tables))
+	}
+	return c.tables
+}
+
 func (c catalog) listTables(p *pointer, _ string) object {
 	identifiers := []object{}
-	for _, name := range c.tables {
+	for _, name := range c.names(p) {
 		if p.Tables[name] != nil {
 			identifiers = append(identifiers, object{"namespace": []string{c.namespace}, "name": name})
 		}
@@ -107,7 +115,7 @@ func (c catalog) listTables(p *pointer, _ string) object {
 
 func (c catalog) loadTable(p *pointer, name string) object {
 	t := p.Tables[name]
-	if t == nil || !slices.Contains(c.tables, name) {
+	if t == nil || !slices.Contains(c.names(p), name) {
 		return nil
 	}
 	return object{"metadata-location": t.Location + "/" + t.metadataName(name), "metadata": t.metadataJSON(name, nil),

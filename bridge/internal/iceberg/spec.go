@@ -154,7 +154,7 @@ func (t *table) checkEvolution(fields map[int]Field) error {
 				names[id] = append(names[id], old.Name)
 			}
 			switch {
-			case existed && !promotes(old.Type, f.Type):
+			case existed && !Promotes(old.Type, f.Type):
 				return fmt.Errorf("field %s cannot change from %s to %s: add a new field", f.Name, old.Type, f.Type)
 			case f.Required && !old.Required && (existed || !inNewField(id, fields, earlier)):
 				return fmt.Errorf("field %s is required, but existing rows may lack it: make it optional", f.Name)
@@ -180,7 +180,8 @@ func inNewField(id int, fields, earlier map[int]Field) bool {
 	return false
 }
 
-func promotes(from, to Type) bool {
+// Promotes reports whether a column of one type can be read as another, which may be the same.
+func Promotes(from, to Type) bool {
 	var precision, scale [2]int
 	_, errFrom := fmt.Sscanf(string(from), "decimal(%d,%d)", &precision[0], &scale[0])
 	_, errTo := fmt.Sscanf(string(to), "decimal(%d,%d)", &precision[1], &scale[1])

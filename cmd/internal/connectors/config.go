@@ -21,7 +21,8 @@ type Config struct {
 	Core []string    `yaml:"core"`
 	TLS  client.TLS  `yaml:"tls"`
 	SASL client.SASL `yaml:"sasl"`
-	// Listen address for `/healthz`, `/livez`, `/status` and `/metrics`. If empty, they are not served.
+	// Listen address for `/healthz`, `/livez`, `/status`, `/metrics` and the catalogs of Iceberg sinks. If empty, they
+	// are not served.
 	HTTP string `yaml:"http"`
 	// [Mappings file](../devices/readings.md) for sinks that store readings, reloaded when it changes.
 	Mappings       string            `yaml:"mappings"`
@@ -42,7 +43,7 @@ type connectorConfig struct {
 	Topic string               `yaml:"topic"`
 	From  connect.SourceConfig `yaml:"from"`
 	// Skip unreadable records instead of writing them to the dead-letter topic, and skip source rows that are too large
-	// for their topic.
+	// for their topic or do not fit their schema.
 	Skip bool `yaml:"skip"`
 	// Start with new records or rows, and ignore existing ones.
 	Newest bool      `yaml:"newest"`
@@ -87,6 +88,9 @@ func (c *Config) build() ([]connect.Connector, error) {
 		if one.UsesSchemas() && len(c.SchemaRegistry.URLs) == 0 {
 			return nil, fmt.Errorf("connectors[%d].files.rows: \"records\" requires schemaRegistry.urls to be set", i)
 		}
+		if one.Avro && len(c.SchemaRegistry.URLs) == 0 {
+			return nil, fmt.Errorf("connectors[%d].from.format: \"avro\" requires schemaRegistry.urls to be set", i)
+		}
 		all = append(all, one)
 	}
 	return all, nil
@@ -107,7 +111,7 @@ func (c *connectorConfig) build() (out connect.Connector, err error) {
 	if c.From == (connect.SourceConfig{}) {
 		out.Sink, err = c.sink()
 	} else {
-		out.Topics, out.Every = []string{c.Topic}, c.From.Interval()
+		out.Topics, out.Every, out.Avro = []string{c.Topic}, c.From.Interval(), c.From.Format == "avro"
 		out.Source, err = c.source()
 	}
 	return out, err

@@ -39,6 +39,7 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 		return err
 	}
 	o.Mappings = schemas.Attach(o.Mappings, logger.With("component", "schemas"))
+	o.Registry = schemas
 	if o.Connectors, err = config.build(); err != nil {
 		return err
 	}
@@ -48,7 +49,7 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 	}})
 	var addr net.Addr
 	if config.HTTP != "" {
-		server, err := listen(ctx, config.HTTP, logger, runner.Health,
+		server, err := listen(ctx, config.HTTP, logger, runner.Health, catalogs(o.Connectors),
 			map[string]rest.Component{"connectors": runner, "mappings": mappingsStatus{o.Mappings}})
 		if err != nil {
 			if ctx.Err() != nil {
@@ -64,11 +65,12 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 }
 
 func listen(
-	ctx context.Context, address string, logger *slog.Logger, health func() error, components map[string]rest.Component,
+	ctx context.Context, address string, logger *slog.Logger, health func() error, handlers map[string]rest.Handler,
+	components map[string]rest.Component,
 ) (server *rest.Server, err error) {
 	err = proc.AfterNetwork(ctx, logger, func() (err error) {
 		server, err = rest.Open(rest.Options{
-			Listen: address, Health: health, Version: buildinfo.Version(),
+			Listen: address, Health: health, Version: buildinfo.Version(), Handlers: handlers,
 			Exposition: exposition.Text, Components: components, Logger: logger.With("component", "http"),
 		})
 		return err

@@ -18,6 +18,8 @@ type sinkTable struct {
 	Files    files.Options    `yaml:"files"`
 	HTTP     web.Options      `yaml:"http"`
 	Influx   influx.Options   `yaml:"influx"`
+
+	Iceberg files.TableOptions `yaml:"iceberg"`
 }
 
 // sourceTable has one line for each scheme of from.url.

@@ -99,6 +99,11 @@ func startCoreWithRegistry(t *testing.T) *kgo.Client {
 
 // produceWithSchema registers a schema for a topic, and produces a record in that schema.
 func produceWithSchema(t *testing.T, client *kgo.Client, topic string, d serde.Definition, record string) {
+	noError(t, client.ProduceSync(t.Context(),
+		&kgo.Record{Topic: topic, Key: []byte("k"), Value: encodeWithSchema(t, topic, d, record)}).FirstErr())
+}
+
+func encodeWithSchema(t *testing.T, topic string, d serde.Definition, record string) []byte {
 	request, err := json.Marshal(map[string]string{"schemaType": d.Type, "schema": d.Text})
 	noError(t, err)
 	resp, err := http.Post("http://"+port(8081)+"/subjects/"+topic+"-value/versions", "application/json",
@@ -108,8 +113,8 @@ func produceWithSchema(t *testing.T, client *kgo.Client, topic string, d serde.D
 	schema, err := language.Parse(d, nil)
 	noError(t, err, json.NewDecoder(resp.Body).Decode(&registered), resp.Body.Close())
 	value, err := schema.Encode("", []byte(record))
-	noError(t, err, client.ProduceSync(t.Context(),
-		&kgo.Record{Topic: topic, Key: []byte("k"), Value: serde.Frame(registered.ID, value)}).FirstErr())
+	noError(t, err)
+	return serde.Frame(registered.ID, value)
 }
 
 // runDuckDB runs each argument, and prints the results as CSV. It loads httpfs from its Python package, and downloads

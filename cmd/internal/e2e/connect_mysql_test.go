@@ -71,6 +71,8 @@ func TestRowsOfMySQL(t *testing.T) {
 		CREATE USER certified REQUIRE X509; GRANT SELECT ON shop.* TO certified;
 		CREATE TABLE shop.orders (id bigint unsigned PRIMARY KEY, price decimal(20,4), at datetime(6), doc json, bits bit(12), kind enum('klein','größe'), big bigint unsigned, name varchar(20), photo blob, never date);
 		CREATE TABLE shop.changes (id int, at datetime NOT NULL);
+		CREATE TABLE shop.hidden (id int AUTO_INCREMENT INVISIBLE PRIMARY KEY, price decimal(8,2) ZEROFILL);
+		INSERT INTO shop.hidden VALUES (12.5);
 		SET sql_mode = '';
 		INSERT INTO shop.orders VALUES (1, 1234567890123456.78, '2026-01-02 03:04:05.678901', '{"a": [1.0]}', b'101010101010', 'größe', 18446744073709551615, '😀 Zoé', x'00ff', '0000-00-00');
 		INSERT INTO shop.changes VALUES (1, '0000-00-00')`)
@@ -81,6 +83,7 @@ func TestRowsOfMySQL(t *testing.T) {
 	}
 	add("orders", "city:p%40ss%20word", "127.0.0.1", "", "orders, column: id, key: name")
 	add("changes", "city:p%40ss%20word", "127.0.0.1", "", "changes, column: at, key: id")
+	add("hidden", "city:p%40ss%20word", "127.0.0.1", "", "hidden, column: id")
 	add("right", "encrypted", "localhost", "ssl-ca=DIR/ca.pem", "orders, column: id")
 	add("certified", "certified", "127.0.0.1", "ssl-mode=VERIFY_CA&ssl-ca=DIR/ca.pem&ssl-cert=DIR/certified.pem&ssl-key=DIR/certified.key", "orders, column: id")
 	add("any", "encrypted", "127.0.0.1", "ssl-mode=REQUIRED", "orders, column: id")
@@ -89,12 +92,13 @@ func TestRowsOfMySQL(t *testing.T) {
 	add("name", "encrypted", "127.0.0.1", "ssl-ca=DIR/ca.pem", "orders, column: id")
 	add("plain", "encrypted", "127.0.0.1", "", "orders, column: id")
 	runConnectors(t, file.String(), map[string]string{"orders": written, "changes": written, "right": written, "certified": written, "any": written,
-		"wrong": "ssl-ca in the URL", "none": "ssl-ca in the URL", "name": "ssl-mode=VERIFY_CA in the URL", "plain": "the URL needs ssl-mode"})
+		"hidden": written,
+		"wrong":  "ssl-ca in the URL", "none": "ssl-ca in the URL", "name": "ssl-mode=VERIFY_CA in the URL", "plain": "the URL needs ssl-mode"})
 	do("INSERT INTO shop.changes VALUES (2, '2026-01-02')") // its position is after a day that the server takes for no date
-	got := records(t, 3, "orders", "changes")
+	got := records(t, 4, "orders", "changes", "hidden")
 	for _, want := range []string{
 		`😀 Zoé {"id":1,"price":1234567890123456.7800,"at":"2026-01-02T03:04:05.678901Z","doc":{"a":[1.0]},"bits":2730,"kind":"größe","big":18446744073709551615,"name":"😀 Zoé","photo":"AP8=","never":null}`,
-		`1 {"id":1,"at":null}`, `2 {"id":2,"at":"2026-01-02T00:00:00Z"}`,
+		`1 {"id":1,"at":null}`, `2 {"id":2,"at":"2026-01-02T00:00:00Z"}`, ` {"id":1,"price":12.50}`,
 	} {
 		if !got[want] {
 			t.Errorf("no record is %s\nthere are %v", want, got)

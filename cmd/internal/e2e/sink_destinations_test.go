@@ -37,7 +37,7 @@ import (
 var (
 	sinksWithoutTools = map[string]func(*testing.T) sinkUnderTest{
 		"files-csv": fileSink("csv"), "files-jsonl": fileSink("jsonl"), "files-parquet": fileSink("parquet"),
-		"files-partitions": partitionedDirectorySink, "http": httpSink,
+		"files-partitions": partitionedDirectorySink, "http": httpSink, "iceberg": icebergSink,
 	}
 	sinksWithServers = map[string]func(*testing.T) sinkUnderTest{
 		"postgres-readings": postgresSink("readings"), "postgres-records": postgresSink("records"),

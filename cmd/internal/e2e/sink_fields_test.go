@@ -1,0 +1,176 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/serde"
+)
+
+// sqlRig is a connection to the test's PostgreSQL server.
+type sqlRig struct {
+	*testing.T
+	url  string
+	conn *pgx.Conn
+}
+
+func openSQL(t *testing.T, database string) sqlRig {
+	url := "postgres://city@" + port(5432) + "/" + database
+	return sqlRig{t, url, connectTo(t, url+"?timezone=UTC")}
+}
+
+func (r sqlRig) run(statements string) {
+	r.Helper()
+	_, err := r.conn.Exec(r.Context(), statements)
+	noError(r.T, err)
+}
+
+// rows returns the rows of a query as text, sorted.
+func (r sqlRig) rows(query string) (text string, err error) {
+	err = r.conn.QueryRow(r.Context(),
+		"SELECT coalesce(string_agg(q::text, ' ' ORDER BY q::text), '') FROM ("+query+") q").Scan(&text)
+	return text, err
+}
+
+func (r sqlRig) expect(query, want string) {
+	r.Helper()
+	wait(r.T, query, func() error {
+		got, err := r.rows(query)
+		if err == nil && got != want {
+			err = fmt.Errorf("got %.3000s\nwant %.3000s", got, want)
+		}
+		return err
+	})
+}
+
+func columnsOf(table string) string {
+	return "SELECT string_agg(attname || ' ' || format_type(atttypid, atttypmod), ', ' ORDER BY attnum) " +
+		"FROM pg_attribute WHERE attnum > 0 AND attrelid = '" + table + "'::regclass"
+}
+
+func kill(t *testing.T, p *process) {
+	noError(t, p.cmd.Process.Kill())
+	<-p.done
+}
+
+// A table goes through an Avro topic into a table that the sink creates.
+func TestTypedCopyInPostgres(t *testing.T) {
+	startCoreWithRegistry(t)
+	startDatabase(t)
+	db := openSQL(t, "postgres")
+	db.run(`CREATE TABLE a (id bigint, n int, price numeric(30,4), exact numeric, r real, d float8, ok boolean, s text,
+			b bytea, u uuid, doc jsonb, day date, clock time, local timestamp, zoned timestamptz);
+		INSERT INTO a VALUES (1, -1, 12345678901234567890123456.7891, 1.50, 0.1, 'NaN', true, '007', '\x00ff',
+			gen_random_uuid(), '{"a": [1.0]}', '2026-01-02', '24:00', '2026-01-02 03:04:05.678901', '2026-01-02 03:04+02');
+		INSERT INTO a (id, s, doc, day, local, zoned) VALUES (2, '', '"1"', 'infinity', '-infinity', 'infinity')`)
+	startConnectors(t, []string{"TZ=Europe/Paris"}, fmt.Sprintf(`schemaRegistry: {urls: [%q]}
+connectors:
+- {name: in, topic: orders, from: {url: %q, table: a, column: id, every: 2s, format: avro}}
+- {name: out, topics: [orders], postgres: {url: %[2]q, table: b, rows: fields, key: [id], createTable: true,
+   addColumns: true}}`, "http://"+port(8081), db.url))
+	for _, change := range []string{"", "ALTER TABLE a ADD more int; INSERT INTO a (id, more) VALUES (3, 3)"} {
+		db.run(change)
+		rows, err := db.rows("TABLE a")
+		columns, failure := db.rows(columnsOf("a"))
+		noError(t, err, failure)
+		db.expect("TABLE b", rows)
+		db.expect(columnsOf("b"), columns)
+	}
+}
+
+// The sink changes no table unless it is asked to, and rejects only the records that are at fault.
+func TestFieldsInOwnTablesOfPostgres(t *testing.T) {
+	client := startCoreWithRegistry(t)
+	startDatabase(t)
+	db := openSQL(t, "postgres")
+	db.run(`CREATE TABLE own (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, deviceid text NOT NULL, tags text[],
+			twice int GENERATED ALWAYS AS (2 * id) STORED); CREATE TABLE loose (id int); CREATE TABLE log (id int)`)
+	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "one")
+	noError(t, err)
+	for _, r := range [][2]string{
+		{"1", `{"deviceId":"a","tags":["x\"",null],"twice":0}`}, {"2", `{"deviceId":"b","tags":["big"]}`},
+		{`{"id":3}`, `{"deviceId":"c"}`}, {`{"id":3}`, ""}, {"2", `{"deviceId":"d","tags":["__debezium_unavailable_value"]}`},
+		{"4", `{"tags":[]}`}, {"five", `{"deviceId":"e"}`}, {"6", "no JSON"}, {"\x00\x07", ""},
+		{"8", `{"deviceId":"__debezium_unavailable_value"}`}, {"9", `{"id":9,"deviceId":"f","new":1.5}`},
+	} {
+		record := &kgo.Record{Topic: "one", Key: []byte(r[0])}
+		if r[1] != "" {
+			record.Value = []byte(r[1])
+		}
+		noError(t, client.ProduceSync(t.Context(), record).FirstErr())
+	}
+	config := "connectors:\n"
+	for table, settings := range map[string]string{
+		"own": "key: [id]", "absent": "key: [id]", "loose": "key: [id], columns: [id]", "log": "columns: [id]",
+	} {
+		config += fmt.Sprintf("- {name: %s, topics: [one], postgres: {url: %q, table: %[1]s, rows: fields, %[3]s}}\n",
+			table, db.url, settings)
+	}
+	startConnectors(t, nil, config)
+	wait(t, "the connectors name the fix", func() error {
+		return connectorsAre(map[string]string{"own": `run: ALTER TABLE "own" ADD COLUMN "new" numeric`, "log": written,
+			"absent": "or set createTable: true", "loose": "a primary key or a unique index"})
+	})
+	db.run("ALTER TABLE own ADD new numeric")
+	db.expect("TABLE own", `(1,a,"{""x\\"""",NULL}",2,) (2,d,{big},4,) (9,f,,18,1.5)`)
+	db.expect("TABLE log", "(9)")
+	for name, want := range map[string]string{"own": "6 5 0", "log": "1 8 2"} {
+		wait(t, "the counters of "+name, func() error {
+			s, err := connectorStatus(name)
+			if got := fmt.Sprint(s.Written, s.Refused, s.Ignored); got != want {
+				return errors.Join(err, fmt.Errorf("written, refused and ignored are %s, want %s", got, want))
+			}
+			return nil
+		})
+	}
+}
+
+// A trigger counts the changes, which repeated upserts would otherwise hide.
+func TestUpsertsInPostgresAreExactlyOnce(t *testing.T) {
+	const rounds, keys = 6, 200
+	client := startCoreWithRegistry(t)
+	startDatabase(t)
+	db := openSQL(t, "postgres")
+	db.run(`CREATE TABLE t (id bigint PRIMARY KEY, round int); CREATE TABLE audit (op text);
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (TG_OP); RETURN NULL; END';
+		CREATE TRIGGER note AFTER INSERT OR UPDATE OR DELETE ON t FOR EACH ROW EXECUTE FUNCTION note()`)
+	config := fmt.Sprintf("schemaRegistry: {urls: [%q]}\nconnectors: [{name: c, topics: [orders], postgres: "+
+		"{url: %q, table: t, rows: fields, key: [id]}}]", "http://"+port(8081), db.url)
+	schema := func(field, typ string) serde.Definition {
+		return serde.Definition{Type: serde.Avro,
+			Text: fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":%q,"type":%q}]}`, field, typ)}
+	}
+	var ids [][]byte
+	for id := range keys {
+		ids = append(ids, encodeWithSchema(t, "keys", schema("id", "long"), fmt.Sprintf(`{"id":%d}`, id)))
+	}
+	connector := startConnectors(t, nil, config)
+	for round := range rounds {
+		var records []*kgo.Record
+		value := encodeWithSchema(t, "orders", schema("round", "int"), fmt.Sprintf(`{"round":%d}`, round))
+		for id, key := range ids {
+			if records = append(records, &kgo.Record{Topic: "orders", Key: key, Value: value}); id%2 == 0 {
+				records = append(records, &kgo.Record{Topic: "orders", Key: key})
+			}
+		}
+		noError(t, client.ProduceSync(t.Context(), records...).FirstErr())
+		if round%2 == 1 {
+			db.expect(fmt.Sprint("SELECT max(round) >= ", round-1, " FROM t"), "(t)")
+			kill(t, connector)
+			evictMembers(t, client, "connect-c")
+			connector = startConnectors(t, nil, config)
+		}
+	}
+	db.expect("SELECT count(*), min(round), min(id % 2) FROM t", fmt.Sprintf("(%d,%d,1)", keys/2, rounds-1))
+	db.expect("SELECT op, count(*) FROM audit GROUP BY op",
+		fmt.Sprintf("(DELETE,%d) (INSERT,%d) (UPDATE,%d)", rounds*keys/2, (rounds+1)*keys/2, (rounds-1)*keys/2))
+	connector.stop(syscall.SIGTERM)
+}
