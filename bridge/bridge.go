@@ -21,7 +21,6 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
-	"sluice/bridge/internal/commands"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/registry"
@@ -232,16 +231,4 @@ func securityWarning(o *dashboard.Options) string {
 		return fmt.Sprintf("the dashboard at %s receives passwords unencrypted: set dashboard.tls", o.Listen)
 	}
 	return ""
-}
-
-// openCommands also adds the dashboard itself, which runs with the Kafka client of these routes.
-func (b *Bridge) openCommands() error {
-	c := commands.New(commands.Options{
-		Config: &b.config.Dashboard.Commands, Brokers: b.config.Core, KgoOptions: b.kafka, Logins: b.logins,
-		Registry: b.devices.Registry, Mappings: b.mappings,
-		Dashboard: func() *dashboard.Dashboard { return b.dashboard },
-	})
-	b.addRoutes(c.Routes())
-	b.addComponent("dashboard", "serves the dashboard and /status", c.Serve)
-	return nil
 }

@@ -17,6 +17,7 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 		"--senders", "scheduler")
 	s.remapFiles()
 	s.edit("gateway-depot/edge.yaml", strings.NewReplacer("#commands", "commands", "#presence", "presence").Replace)
+	s.edit("bridge/bridge.yaml", strings.NewReplacer("login: {", "login: {administrators: [dana], ").Replace)
 	s.append("bridge/bridge.yaml", "alerts: {rules: {name: gone, topic: sluice.presence, equals: offline}}\n")
 	t.Setenv("SLUICE_BOOTSTRAP", start(t, "core", "-c", s.path("node-1/core.yaml")).address("kafka"))
 	start(t, "edge", "-c", s.path("gateway-depot/edge.yaml"))
@@ -35,6 +36,7 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 		}
 	}
 	s.sendFromDashboard()
+	s.sendToGroup()
 	s.await(`"principal":"User:command/scheduler"|"principal":"User:command/alice"|alice (dashboard, 127.0.0.1)|`+
 		`for device \"street-light-1\"`, "consume sluice.audit --from start --exit")
 	stopLight()
@@ -76,4 +78,55 @@ func (s *site) sendFromDashboard() {
 		}
 	}
 	s.awaitPage(page, "carol", password, `"payload":"OFF","response":"{\"on\":false}"`)
+	code, text := s.request("POST", api+"command-groups", "command/alice", password, `{"select":"*","devices":1}`)
+	if code != 403 || !strings.Contains(text, "need the role operator") {
+		s.Errorf("a group command without a role: %d %s", code, text)
+	}
+}
+
+// sendToGroup uses the command line as an administrator of the dashboard who has no ACL for commands.
+func (s *site) sendToGroup() {
+	const password = "a long password\n"
+	ok(s.T, password, s.as(adminCertificate, "user add dana --password-file -")...)
+	ok(s.T, "", s.as(adminCertificate, "acl add dana --allow read --topic mqtt")...)
+	flags := " --user dana --password-file " + writeFile(s.T, "password", password) + " --tls-ca " +
+		s.path("person/cluster.pem") + s.remap(" --bridge https://127.0.0.1:8090")
+	expect := func(command string, code int, want ...string) {
+		s.Helper()
+		if r := sluice(s.T, "", strings.Fields("command "+command+flags)...); r.code != code || !has(want...)(r.out+r.err) {
+			s.Errorf("%s: %+v, want %d and %q", command, r, code, want)
+		}
+	}
+	const send, add = "group send street-light-* ON", "schedule add Dawn * OFF --id dawn --devices 1 --timezone UTC"
+	expect(send+" --devices 1", 1, "the bridge may not write to the topics sluice.commands.*")
+	expect(add+" --at 06:00", 1, "the bridge may not write")
+	ok(s.T, "", s.as(adminCertificate, "acl add Role:bridge --allow write --topic sluice.commands.*")...)
+	expect(send, 2, "1 devices match: street-light-1", "confirm the number with --devices 1")
+	expect(send+" --devices 2", 1, "the selection now has 1 devices, but 2 were confirmed")
+	expect(send+" --devices 1 --id on --wait", 0, "1 succeeded")
+	expect("group show on", 0, "street-light-1", "succeeded", `{"on":true}`)
+	expect("group send * blink --devices 1 --wait", 1, "unknown command", "succeeded on 0 of 1 devices")
+	expect("group list", 0, "street-light-*", "dana")
+	expect("group cancel other", 1, `no group command has the id "other"`)
+	expect(add+" --at sunrise", 1, "sunrise needs a position")
+	expect(add+" --at sunrise --lat 0 --lon 0 --offset -1h", 0, "sunrise-60m UTC", "T0")
+	expect("schedule pause dawn", 0, "paused")
+	expect("schedule delete dawn", 0, "deleted the schedule dawn")
+}
+
+func TestInitLetsTheBridgeSendOnlyOnRequest(t *testing.T) {
+	const member = `command: {users: ["User:command/*", "User:bridge/*"]}`
+	setup := func(s *site, more ...string) result {
+		return sluice(t, "", append([]string{"init", s.dir, "--local", "--nodes", "127.0.0.1"}, more...)...)
+	}
+	plain, sending := newSite(t), newSite(t)
+	if r := setup(plain); r.code != 0 || strings.Contains(plain.read("node-1/core.yaml"), member) {
+		t.Errorf("by default: %+v", r)
+	}
+	if r := setup(plain, "--bridge-commands"); r.code != 2 || !has("only to a new cluster")(r.err) {
+		t.Errorf("an existing cluster: %+v", r)
+	}
+	if r := setup(sending, "--bridge-commands"); r.code != 0 || !has(member)(sending.read("node-1/core.yaml")) {
+		t.Errorf("a new cluster: %+v", r)
+	}
 }

@@ -1,4 +1,4 @@
-// Package commands serves presence and commands to the dashboard.
+// Package commands serves presence, commands to devices and groups, and schedules to the dashboard.
 package commands
 
 import (
@@ -20,6 +20,9 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands/group"
+	"sluice/bridge/internal/commands/schedule"
 	"sluice/bridge/stream"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
@@ -52,6 +55,8 @@ type Options struct {
 	Registry   *inventory.Registry // its owner keeps it current
 	Mappings   *decode.Source
 	Dashboard  func() *dashboard.Dashboard // called only while a request is served
+	Groups     *group.Sender
+	Schedules  *schedule.Scheduler
 }
 
 // Service has the dashboard's routes for presence and commands.
@@ -61,6 +66,7 @@ type Service struct {
 	dispatcher inventory.Dispatcher
 	presence   sharedLog[*inventory.PresenceLog]
 	log        sharedLog[*inventory.CommandLog]
+	reaches    reaches
 
 	mu          sync.Mutex
 	permissions map[string]permission // by user of the cluster
@@ -101,6 +107,52 @@ func (c *Service) Routes() map[string]dashboard.Route {
 		// Ask the gateway to cancel a command, and return the command.
 		// - Request: struct{ ID, Gateway string }
 		"POST /api/v1/commands/cancel": c.cancel,
+		// The number of devices that a group command would go to, and why some cannot get it.
+		// - select: Required. A selector; `*` selects all devices.
+		// - topic: MQTT topic of the command.
+		// - Response: groupPreview
+		"GET /api/v1/command-groups/preview": c.previewGroup,
+		// Send a command to a selection. `devices` must be the number from the preview, or the status is 409. A repeated
+		// request with the same `id` returns the first one's result.
+		// - Request: groupRequest
+		// - Response: shownGroup
+		"POST /api/v1/command-groups": c.startGroup,
+		// Group commands and missed runs of schedules, the newest first.
+		// - schedule: Only the runs of the schedule with this id.
+		// - limit: Maximum number of entries; 500 is the default and the maximum.
+		// - offset: Number of entries to skip.
+		// - Response: groupList
+		"GET /api/v1/command-groups": c.listGroups,
+		// A group command with the result for each device.
+		// - id: Required. Id of the group command.
+		// - state: Only devices in this state.
+		// - q: Only devices whose name or place contains this text.
+		// - limit: Maximum number of devices; 500 is the default and the maximum.
+		// - offset: Number of devices to skip.
+		// - Response: groupResults
+		"GET /api/v1/command-groups/results": c.showResults,
+		// Stop a group command, and cancel its commands that have not been delivered.
+		// - Request: struct{ ID string }
+		// - Response: shownGroup
+		"POST /api/v1/command-groups/cancel": c.cancelGroup,
+		// The schedules of commands, with their next and last runs.
+		// - Response: scheduleList
+		"GET /api/v1/command-schedules": c.listSchedules,
+		// The next five runs of a schedule that is not saved yet.
+		// - at: Required. A local time such as `18:30`, `sunrise` or `sunset`.
+		// - timezone: Required. Time zone, such as `Europe/Paris`.
+		// - days: Days such as `mon,tue`. The default is every day.
+		// - lat, lon, offset_minutes: Position and offset, for `sunrise` and `sunset`.
+		// - Response: struct{ Next []time.Time }
+		"GET /api/v1/command-schedules/times": c.previewTimes,
+		// Create a schedule, or replace the given `version` of one. If `devices` is set, it must be the number of
+		// selected devices.
+		// - Request: scheduleRequest
+		// - Response: shownSchedule
+		"POST /api/v1/command-schedules": c.saveSchedule,
+		// Delete a schedule.
+		// - Request: struct{ ID string; Version int64 }
+		"POST /api/v1/command-schedules/delete": c.deleteSchedule,
 	}
 }
 
@@ -136,6 +188,10 @@ type offeredButton struct {
 }
 
 func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
 	out, device := deviceCommands{Buttons: []offeredButton{}, Commands: []inventory.Command{}}, r.Query("device")
 	if device == "" {
 		return nil, dashboard.StatusError{
@@ -147,17 +203,21 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 		connection.Client = device // an actuator is known only from presence
 	}
 	registry := c.o.Registry
-	registered, _ := registry.Device(registry.Holder(c.o.Mappings.Decoder().Devices(), r.Query("zone"), device))
+	registered, _ := registry.Device(c.holder(r.Query("zone"), device))
+	if !scope.HasID(registry, registered.ID) {
+		return out, nil // as for an unknown device
+	}
+	reach := c.reach(scope)
 	gateway := "" // of a device that does not roam
 	if registered.Address.Gateway != "" {
 		gateway = connection.Gateway
 	}
-	err := c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
+	err = c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
 		p, ok := presenceOf(log, connection, time.Now())
 		if ok && gateway != "" {
 			p, ok = log.DeviceAt(p.Device, gateway, time.Now())
 		}
-		if ok {
+		if ok && reach.show(&p) {
 			out.Presence = &p
 		}
 	})
@@ -172,14 +232,12 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	if out.Access, err = c.access(ctx, r); err != nil || out.Access == accessLogin || out.Access == accessDenied {
 		return out, err
 	}
-	name := device // as the hardware knows it, which may have replaced the device's first
-	for _, member := range registry.Family(registered.ID) {
-		if slices.Equal(member.Seen.Senders, registered.Seen.Senders) {
-			name = member.Address.Name
-		}
+	if caller := grant.From(ctx); caller.Granted && !c.reach(caller.Scope(grant.Command)).owns(p.Device, p.Gateway) {
+		out.Access = accessView
 	}
+	name := cmp.Or(group.HardwareName(registry, &registered), device)
 	for _, b := range c.o.Config.Buttons {
-		if stream.Fits(b.Devices, device) || stream.Fits(b.Devices, name) {
+		if b.fits(device, name) {
 			command := b.command(name, p.Device, clientID)
 			command.Gateway = gateway
 			out.Buttons = append(out.Buttons, offeredButton{b.Label, command})
@@ -187,16 +245,26 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	}
 	err = c.log.use(ctx, c.client, func(log *inventory.CommandLog) {
 		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c inventory.Command) bool {
-			return gateway != "" && c.Gateway != gateway
+			return gateway != "" && c.Gateway != gateway || !reach.owns(c.Device, c.Gateway)
 		})
 		out.Commands = all[:min(len(all), commandsShown)]
 	})
 	return out, err
 }
 
-// access returns what a user may do. For a user of the cluster, the core decides about each command.
+// actsAsClusterUser reports whether the caller's commands are sent with the caller's own credentials.
+func (c *Service) actsAsClusterUser(ctx context.Context) bool {
+	return len(c.o.Logins.Core) > 0 && !grant.From(ctx).Granted
+}
+
+// access returns what a user may do with some devices. For a user of the cluster without a role, the core decides about
+// each command.
 func (c *Service) access(ctx context.Context, r *dashboard.Request) (string, error) {
-	switch {
+	switch caller := grant.From(ctx); {
+	case caller.Granted && caller.Scope(grant.Command).Empty():
+		return accessView, nil
+	case caller.Granted:
+		return accessSend, nil
 	case len(c.o.Logins.Core) > 0:
 	case c.o.Config.Anonymous || r.User != "" && slices.Contains(c.o.Config.Senders, r.User):
 		return accessSend, nil
@@ -236,15 +304,21 @@ func (c *Service) mayView(ctx context.Context, r *dashboard.Request) (bool, erro
 
 func (c *Service) send(ctx context.Context, r *dashboard.Request) (any, error) {
 	var n inventory.NewCommand
-	return c.change(ctx, r, &n, func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error) {
+	return c.change(ctx, r, &n, func(client *kgo.Client, within reach, sender string) (*followed, error) {
+		if within.Reach != nil {
+			return c.sendWithin(ctx, within, n, sender)
+		}
 		return c.dispatcher.Send(ctx, client, n, sender)
 	})
 }
 
 func (c *Service) cancel(ctx context.Context, r *dashboard.Request) (any, error) {
 	var which struct{ ID, Gateway string }
-	return c.change(ctx, r, &which, func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error) {
+	return c.change(ctx, r, &which, func(client *kgo.Client, within reach, sender string) (*followed, error) {
 		f, err := inventory.FindCommand(ctx, client, which.ID, which.Gateway)
+		if within.Reach != nil && (isLookupError(err) || err == nil && !within.owns(f.Device, f.Gateway)) {
+			return nil, inventory.NotFoundError(fmt.Sprintf("no command has the id %s", which.ID))
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -252,39 +326,63 @@ func (c *Service) cancel(ctx context.Context, r *dashboard.Request) (any, error)
 	})
 }
 
-// change decodes a request into body, and calls do if the user may send commands. A user of the cluster acts with the
-// user's own credentials, so the bridge needs no permission to send, and the audit log names the person.
+type followed = inventory.FollowedCommand
+
+// change decodes a request into body, and calls do if the user may send commands. A user of the cluster without a role
+// acts with the user's own credentials, so the bridge needs no permission to send, and the audit log names the person.
 func (c *Service) change(
 	ctx context.Context, r *dashboard.Request, body any,
-	do func(client *kgo.Client, sender string) (*inventory.FollowedCommand, error),
+	do func(client *kgo.Client, within reach, sender string) (*followed, error),
 ) (any, error) {
-	if err := c.checkSender(ctx, r); err != nil {
+	scope, err := c.senderScope(ctx, r)
+	if err != nil {
 		return nil, err
 	}
-	d := json.NewDecoder(bytes.NewReader(r.Body))
-	d.DisallowUnknownFields()
-	if d.Decode(body) != nil {
-		return nil, withStatus(inventory.InvalidError(
-			"the body must be a JSON object with the fields in docs/concepts/command-delivery.md"))
+	if err := decodeBody(r, body, "docs/concepts/command-delivery.md"); err != nil {
+		return nil, err
 	}
 	acting := c.client
-	if brokers := c.o.Logins.Core; len(brokers) > 0 {
+	if c.actsAsClusterUser(ctx) {
 		options, err := c.o.Logins.OptionsAs(r.User, r.Password)
 		if err != nil {
 			return nil, err
 		}
-		kafka, err := newCommandClient(brokers, options)
+		kafka, err := newCommandClient(c.o.Logins.Core, options)
 		if err != nil {
 			return nil, err
 		}
 		defer kafka.Close()
 		acting = kafka
 	}
-	f, err := do(acting, fmt.Sprintf("%s (dashboard, %s)", cmp.Or(r.User, "anonymous"), r.Address))
-	if err != nil {
+	f, err := do(acting, c.reach(scope), fmt.Sprintf("%s (dashboard, %s)", authorOf(ctx), r.Address))
+	if acting == c.client && inventory.IsDenied(err) {
+		return nil, fmt.Errorf("%w (%w)", group.ErrBridgeDenied, err)
+	} else if err != nil {
 		return nil, withStatus(err)
 	}
 	return f.Command, nil
+}
+
+func authorOf(ctx context.Context) string { return cmp.Or(grant.From(ctx).Name, "anonymous") }
+
+func decodeBody(r *dashboard.Request, body any, page string) error {
+	d := json.NewDecoder(bytes.NewReader(r.Body))
+	d.DisallowUnknownFields()
+	if d.Decode(body) != nil {
+		return withStatus(inventory.InvalidError("the body must be a JSON object with the fields in " + page))
+	}
+	return nil
+}
+
+// senderScope returns the devices to which the caller may send a command.
+func (c *Service) senderScope(ctx context.Context, r *dashboard.Request) (grant.Scope, error) {
+	if grant.From(ctx).Granted {
+		return grant.Require(ctx, grant.Command)
+	}
+	if err := c.checkSender(ctx, r); err != nil {
+		return grant.Scope{}, err
+	}
+	return grant.Require(ctx, grant.View)
 }
 
 func (c *Service) checkSender(ctx context.Context, r *dashboard.Request) error {
@@ -306,6 +404,9 @@ func (c *Service) checkSender(ctx context.Context, r *dashboard.Request) error {
 }
 
 func withStatus(err error) error {
+	if err == nil || errors.Is(err, grant.ErrDenied) || errors.Is(err, inventory.ErrInvalid) {
+		return err // the dashboard maps these
+	}
 	out := dashboard.StatusError{Status: http.StatusServiceUnavailable, Message: err.Error()}
 	switch {
 	case errors.As(err, new(inventory.InvalidError)):

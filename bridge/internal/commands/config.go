@@ -46,6 +46,11 @@ type Button struct {
 // buttonTTL is short, because a person who clicks expects the device to act now.
 const buttonTTL = "1m"
 
+// fits reports whether a device has the button, by its name on the dashboard or that of its hardware.
+func (b *Button) fits(name, hardware string) bool {
+	return stream.Fits(b.Devices, name) || stream.Fits(b.Devices, hardware)
+}
+
 // command returns the button's command for a device on the dashboard, whose name in presence is target.
 func (b *Button) command(device, target, client string) inventory.NewCommand {
 	fill := strings.NewReplacer("{device}", device, "{client}", client).Replace

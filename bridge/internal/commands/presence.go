@@ -3,6 +3,8 @@ package commands
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/natural"
 	"sluice/core/inventory"
 )
 
@@ -18,8 +22,8 @@ const (
 	refreshInterval = 250 * time.Millisecond
 	// deniedInterval replaces it after a denial, because each one leaves an entry in the audit log.
 	deniedInterval = 5 * time.Minute
-	// presenceRowsMax is the size of a page of the presence list.
-	presenceRowsMax = 500
+	// rowsMax is the size of a page of a list.
+	rowsMax = 500
 )
 
 // sharedLog is a copy of some topics that requests bring up to date, so it costs nothing while no browser needs it.
@@ -85,31 +89,60 @@ type presenceRow struct {
 }
 
 func (c *Service) listPresence(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
+	reach, rows := c.reach(scope), pageOf(r)
 	out := presenceList{Counts: map[string]int{}, Gateways: map[string]string{}, Devices: []presenceRow{}}
-	offset, _ := strconv.Atoi(r.Query("offset")) // 0 if it is missing
-	limit, _ := strconv.Atoi(r.Query("limit"))
-	limit = min(cmp.Or(max(0, limit), presenceRowsMax), presenceRowsMax)
 	state, search, now := r.Query("state"), strings.ToLower(r.Query("q")), time.Now()
-	err := c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
-		out.Gateways = log.Gateways(now)
+	found := map[string]*inventory.DevicePresence{} // by a key in natural order
+	err = c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
+		gateways := log.Gateways(now)
+		if scope.All() {
+			out.Gateways = gateways
+		}
 		for _, p := range log.Devices("", "", now) {
-			out.Counts[p.State]++
-			if state != "" && state != p.State || !strings.Contains(strings.ToLower(p.Device), search) {
+			if !reach.show(&p) {
 				continue
 			}
-			if out.Total++; out.Total > offset && len(out.Devices) < limit {
-				out.Devices = append(out.Devices, presenceRow{DevicePresence: p})
+			if out.Counts[p.State]++; !scope.All() {
+				out.Gateways[p.Gateway] = gateways[p.Gateway]
+			}
+			if (state == "" || state == p.State) && strings.Contains(strings.ToLower(p.Device), search) {
+				found[natural.Key(p.Device)+"\x00"+p.Device] = &p
 			}
 		}
 	})
 	if out.Denied = inventory.IsDenied(err); err != nil && !out.Denied {
 		return nil, err
 	}
-	c.linkReadings(out.Devices)
+	for _, key := range slices.Sorted(maps.Keys(found)) {
+		if rows.next() {
+			out.Devices = append(out.Devices, presenceRow{DevicePresence: *found[key]})
+		}
+	}
+	out.Total = rows.total
+	c.linkReadings(out.Devices, scope)
 	return out, nil
 }
 
-func (c *Service) linkReadings(rows []presenceRow) {
+// page selects the rows that the parameters offset and limit ask for.
+type page struct{ offset, limit, total int }
+
+func pageOf(r *dashboard.Request) *page {
+	offset, _ := strconv.Atoi(r.Query("offset")) // 0 if it is missing
+	limit, _ := strconv.Atoi(r.Query("limit"))
+	return &page{offset: max(0, offset), limit: min(cmp.Or(max(0, limit), rowsMax), rowsMax)}
+}
+
+// next counts a row, and reports whether it is on the page.
+func (p *page) next() bool {
+	p.total++
+	return p.total > p.offset && p.total-p.offset <= p.limit
+}
+
+func (c *Service) linkReadings(rows []presenceRow, scope grant.Scope) {
 	if len(rows) == 0 {
 		return
 	}
@@ -123,7 +156,8 @@ func (c *Service) linkReadings(rows []presenceRow) {
 		if own != nil && own.Protocol == "sparkplug" {
 			row = own
 		}
-		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) {
+		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) &&
+			(scope.All() || scope.HasID(c.o.Registry, c.holder(d.Zone, d.Device))) {
 			row.Zone, row.ReadingDevice = d.Zone, d.Device
 		}
 	}

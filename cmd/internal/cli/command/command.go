@@ -20,7 +20,7 @@ import (
 // Command returns `sluice command`.
 func Command() *cobra.Command {
 	return cli.Parent("command", "Send commands to devices, and list or cancel them",
-		sendCommand(), listCommand(), showCommand(), cancelCommand())
+		sendCommand(), listCommand(), showCommand(), cancelCommand(), groupCommand(), scheduleCommand())
 }
 
 // follower has the flags of the subcommands that act on one command.

@@ -32,36 +32,17 @@ func sendCommand() *cobra.Command {
 		"gateway that delivers the command (default: the gateway to which the device is or was last connected)",
 		"wait for the outcome, and exit with code 1 if the command to the device did not succeed")
 	f := c.Flags()
-	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
-	ttl := f.String("ttl", "", "time after which an undelivered command expires, such as 90s or 2d (default 1h)")
-	timeout := f.String("response-timeout", "",
-		"how long to wait for the device's response after the command is delivered (default 1m)")
-	reply := f.Bool("reply", false,
-		"expect a response from the device (default: true, unless --topic is set without --response-topic)")
+	fields := addContentFlags(c, &n, "1h")
 	f.StringVar(&n.Expires, "expires", "",
 		"time (RFC 3339) at which the command expires if it is still undelivered; an alternative to --ttl")
 	f.StringVar(&n.ID, "id", "", "id to give the command; if you retry with the same id, the command is sent only once")
-	f.StringVar(&n.Topic, "topic", "",
-		"MQTT topic on which the device receives the payload "+
-			"(default $sluice/commands/ID, where ID is the command's id)")
-	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
-	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")
 	f.BoolVar(&n.Unordered, "unordered", false,
 		"do not cancel the commands that wait for the device at other gateways, so they may run after this one")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		data, err := readPayload(c, args[1:], *file)
-		if err != nil {
+		if err := fields(args[1:]); err != nil {
 			return err
 		}
-		n.Device, n.Gateway, n.TTL, n.Timeout = args[0], o.gateway, jsonText(*ttl), jsonText(*timeout)
-		if utf8.Valid(data) {
-			n.Payload = jsonText(string(data))
-		} else {
-			n.PayloadBase64 = base64.StdEncoding.EncodeToString(data)
-		}
-		if f.Changed("reply") {
-			n.Reply = reply
-		}
+		n.Device, n.Gateway = args[0], o.gateway
 		if err := n.Check(); err != nil {
 			return cli.Usage(c, err)
 		}
@@ -70,6 +51,36 @@ func sendCommand() *cobra.Command {
 		}, (*admin.Command).OK)
 	}
 	return c
+}
+
+// addContentFlags defines the flags that single and group commands share. The function that it returns completes n
+// from them, and from the argument with the payload if there is one.
+func addContentFlags(c *cobra.Command, n *admin.NewCommand, defaultTTL string) func(payload []string) error {
+	f := c.Flags()
+	file := f.StringP("file", "f", "", "read the payload from a file, or from standard input with -")
+	ttl := f.String("ttl", "",
+		"time after which an undelivered command expires, such as 90s or 2d (default "+defaultTTL+")")
+	timeout := f.String("response-timeout", "",
+		"how long to wait for the device's response after the command is delivered (default 1m)")
+	reply := f.Bool("reply", false,
+		"expect a response from the device (default: true, unless --topic is set without --response-topic)")
+	f.StringVar(&n.Topic, "topic", "",
+		"MQTT topic on which the device receives the payload "+
+			"(default $sluice/commands/ID, where ID is the command's id)")
+	f.StringVar(&n.ResponseTopic, "response-topic", "", "MQTT topic on which the device publishes its response")
+	f.StringVar(&n.ContentType, "content-type", "", "content type of the payload, for MQTT 5 and HTTP devices")
+	return func(payload []string) error {
+		data, err := readPayload(c, payload, *file)
+		if n.TTL, n.Timeout = jsonText(*ttl), jsonText(*timeout); utf8.Valid(data) {
+			n.Payload = jsonText(string(data))
+		} else {
+			n.PayloadBase64 = base64.StdEncoding.EncodeToString(data)
+		}
+		if f.Changed("reply") {
+			n.Reply = reply
+		}
+		return err
+	}
 }
 
 func readPayload(c *cobra.Command, args []string, file string) ([]byte, error) {

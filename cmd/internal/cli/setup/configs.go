@@ -46,7 +46,7 @@ var templates = template.Must(template.New("").Option("missingkey=error").Funcs(
 // render fills the template of a file in dir. {{call .File NAME}} is the installed path of another file in dir.
 func (g *generator) render(dir, name string, values map[string]any) []byte {
 	values["Legacy"], values["Core"] = g.legacy, g.addresses(kafkaPort)
-	values["Registry"] = g.registryURLs()
+	values["Registry"], values["BridgeSends"] = g.registryURLs(), g.bridgeSends
 	values["File"] = func(name string) string { return strconv.Quote(g.installed(dir, name)) }
 	var text bytes.Buffer
 	if err := templates.ExecuteTemplate(&text, name+".tmpl", values); err != nil {

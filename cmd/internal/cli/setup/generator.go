@@ -43,16 +43,17 @@ var loopback = []string{"localhost", "127.0.0.1", "::1"}
 // generator writes the missing files of an output directory.
 type generator struct {
 	writer
-	absDir     string
-	newNodes   []string // hosts; empty if the existing nodes are to be used
-	gateways   []gatewayHost
-	senders    []string
-	bridgeHost string
-	etc        string
-	local      bool
-	validity   time.Duration
-	renew      bool
-	revoke     []string
+	absDir      string
+	newNodes    []string // hosts; empty if the existing nodes are to be used
+	gateways    []gatewayHost
+	senders     []string
+	bridgeHost  string
+	bridgeSends bool // commands to devices
+	etc         string
+	local       bool
+	validity    time.Duration
+	renew       bool
+	revoke      []string
 
 	// legacy is set for a directory from before roles existed. Its nodes do not know roles, so everything that is added
 	// to it has the earlier form.

@@ -57,6 +57,9 @@ func Command() *cobra.Command {
 		"names of applications or people that may send commands to devices; each gets a certificate and a profile")
 	f.StringVar(&g.bridgeHost, "bridge", "",
 		"host name or IP address of the machine that will run the dashboard ('sluice bridge')")
+	f.BoolVar(&g.bridgeSends, "bridge-commands", false,
+		"allow the bridge to send commands to devices, as group commands, schedules and the dashboard's roles require; "+
+			"only together with --nodes")
 	f.StringVar(&g.etc, "etc", defaultEtc, "directory into which you will copy the generated files on each host")
 	f.BoolVar(&g.local, "local", false,
 		"configure all components for this machine, with separate ports and with their data in the output directory. "+
@@ -94,6 +97,10 @@ func isHost(s string) bool { return hostName.MatchString(s) || net.ParseIP(s) !=
 
 // configure validates the flags and completes g.
 func (g *generator) configure(nodes, gateways []string) (err error) {
+	if g.bridgeSends && (len(nodes) == 0 || g.firstNodeLacks(`"User:command/*", "User:bridge/*"`)) {
+		return errors.New("--bridge-commands applies only to a new cluster: for an existing one, " +
+			"add the ACLs in docs/devices/commands-groups.md")
+	}
 	if len(nodes) == 0 && len(gateways)+len(g.senders) == 0 && g.bridgeHost == "" && !g.renew && len(g.revoke) == 0 {
 		return errors.New("nothing to do: use --nodes, --gateways, --bridge, --senders, --renew or --revoke")
 	}
@@ -146,9 +153,11 @@ func (g *generator) checkSenders() error {
 }
 
 // lacksCommandRole reports whether an earlier release wrote the configuration of the first node.
-func (g *generator) lacksCommandRole() bool {
+func (g *generator) lacksCommandRole() bool { return g.firstNodeLacks("User:command/") }
+
+func (g *generator) firstNodeLacks(setting string) bool {
 	text, err := os.ReadFile(g.path(nodeDir(0), "core.yaml"))
-	return err == nil && !strings.Contains(string(text), "User:command/")
+	return err == nil && !strings.Contains(string(text), setting)
 }
 
 var (

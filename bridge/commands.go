@@ -1,0 +1,71 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/VictoriaMetrics/metrics"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/client"
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands"
+	"sluice/bridge/internal/commands/group"
+	"sluice/bridge/internal/commands/schedule"
+)
+
+// commandsStatus is the field "commands" of /status.
+type commandsStatus struct {
+	Written    int64  `json:"group_written"`
+	MissedRuns int    `json:"missed_runs"`
+	Error      string `json:"error,omitempty"`
+}
+
+// openCommands also adds the dashboard itself, which runs with the Kafka client of these routes.
+func (b *Bridge) openCommands() error {
+	groups, schedules := b.openGroupCommands()
+	c := commands.New(commands.Options{
+		Config: &b.config.Dashboard.Commands, Brokers: b.config.Core, KgoOptions: b.kafka, Logins: b.logins,
+		Registry: b.devices.Registry, Mappings: b.mappings, Groups: groups, Schedules: schedules,
+		Dashboard: func() *dashboard.Dashboard { return b.dashboard },
+	})
+	b.addRoutes(c.Routes())
+	b.addComponent("dashboard", "serves the dashboard and /status", c.Serve)
+	return nil
+}
+
+func (b *Bridge) openGroupCommands() (*group.Sender, *schedule.Scheduler) {
+	logger := b.loggerFor("commands")
+	groups := group.New(group.Options{
+		Store: b.edited, Registry: b.devices.Registry, Logger: logger,
+		Connect: func(more ...kgo.Opt) (*kgo.Client, error) {
+			return client.New(b.config.Core, "sluice-commands", b.kafka, slices.Concat(more, []kgo.Opt{
+				kgo.MetadataMinAge(syncInterval / 4), kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics(),
+			})...)
+		},
+	})
+	schedules := schedule.New(schedule.Options{
+		Store: b.edited, Sender: groups, Logger: logger,
+		Lookup: func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
+	})
+	b.addComponent("group-commands", "sends commands to groups of devices", groups.Run)
+	b.addComponent("schedules", "starts scheduled commands", func(ctx context.Context) error {
+		schedules.Run(ctx)
+		return nil
+	})
+	set := metrics.NewSet()
+	set.NewGauge("sluice_commands_group_written_total", func() float64 { return float64(groups.Sent()) })
+	set.NewGauge("sluice_commands_schedule_missed_runs", func() float64 { return float64(len(schedules.Missed())) })
+	b.addStatus("commands", set, func() any {
+		s := commandsStatus{Written: groups.Sent(), MissedRuns: len(schedules.Missed())}
+		if err := errors.Join(groups.Problem(), schedules.Problem()); err != nil {
+			s.Error = err.Error()
+		}
+		return s
+	})
+	b.addAlert("group commands", "warning", groups.Problem)
+	b.addAlert("command schedules", "critical", schedules.Problem)
+	return groups, schedules
+}

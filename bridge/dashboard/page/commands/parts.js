@@ -1,0 +1,56 @@
+// What the pages of commands share.
+import { Badge, html, language, own } from "../ui/index.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {{payload?: string, payload_base64?: string, topic?: string, response_topic?: string, ttl?: string}} Command
+ * @typedef {{label: {en: string, fr: string}, command: Command}} Button
+ * @typedef {{id: string, select: string, command: Command, author: string, schedule?: string, schedule_name?: string,
+ *   state: string, start: string, expires: string, devices: number, ok: number, open: number,
+ *   counts?: Record<string, number>, cancelled_by?: string, problem?: string}} Group
+ */
+
+const textMax = 200;
+
+/** The states of a command, in the order of its progress bar. @type {Record<string, string>} */
+export const stateTones = {
+  succeeded: "good", delivered: "good", failed: "bad", refused: "bad", expired: "warn", unknown: "warn",
+  skipped: "warn", cancelled: "", "at-gateway": "info", queued: "info", pending: "",
+};
+
+/** @param {{state: string}} props */
+export const StateBadge = ({ state }) => html`<${Badge} tone=${own(stateTones, state)}>${t("states." + state)}<//>`;
+
+/** @param {{text?: string, base64?: string}} props A payload or a response. */
+export function Content({ text = "", base64 }) {
+  const all = base64 ? "base64:" + base64 : text;
+  return all && html`<code class="payload">${all.length > textMax ? all.slice(0, textMax) + "…" : all}</code>`;
+}
+
+/** @param {{command: Command}} props */
+export const CommandText = ({ command: c }) => html`
+  <${Content} text=${c.payload} base64=${c.payload_base64} />${c.topic && html`<small> ${c.topic}</small>`}`;
+
+/** @param {Button} button */
+export const buttonLabel = ({ label }) => label[language.value] || label.en || label.fr;
+
+/** @param {{group: Group}} props */
+export function GroupBadge({ group: g }) {
+  const state = g.state !== "done" ? g.state : g.cancelled_by ? "cancelled" : g.ok < g.devices ? "partly" : "done";
+  const tone = { done: "good", partly: "warn", missed: "bad", cancelled: "" }[state] ?? "info";
+  return html`<${Badge} tone=${tone}>${t("groupStates." + state)}<//>`;
+}
+
+/** @param {{group: Group}} props */
+export const Progress = ({ group: g }) => g.devices > 0 && html`
+  <div class="command-progress">
+    <span>${t("progress", { ok: g.ok, n: g.devices })}</span>
+    <div aria-hidden="true">
+      ${Object.entries(stateTones).map(([state, tone]) => Boolean(g.counts?.[state]) && html`
+        <i key=${state} class=${tone} style=${{ flexGrow: g.counts?.[state] }} />`)}
+    </div>
+  </div>`;
+
+/** @returns {string} an id with which a repeated request has no further effect */
+export const newID = () =>
+  Array.from(crypto.getRandomValues(new Uint8Array(8)), (b) => b.toString(16).padStart(2, "0")).join("");

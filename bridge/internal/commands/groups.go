@@ -1,0 +1,269 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands/group"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/natural"
+	"sluice/bridge/stream"
+	"sluice/core/devicemsg"
+	"sluice/core/inventory"
+)
+
+const (
+	// namesShown is how many of the selected devices a preview names.
+	namesShown = 8
+	// idBytesMax leaves room in a command's id for a date and a device's id.
+	idBytesMax = 64
+
+	groupsPage = "docs/devices/commands-groups.md"
+)
+
+// groupScope returns the devices to which the caller may send through the bridge. That is never more than the caller
+// may command singly.
+func (c *Service) groupScope(ctx context.Context, r *dashboard.Request) (grant.Scope, error) {
+	if c.actsAsClusterUser(ctx) {
+		return grant.Scope{}, fmt.Errorf("%w: the bridge sends group commands with its own credentials, "+
+			"so they need the role operator on the dashboard: ask one of its administrators", grant.ErrDenied)
+	}
+	return c.senderScope(ctx, r)
+}
+
+// viewerScope returns the devices whose group commands the caller may see.
+func (c *Service) viewerScope(ctx context.Context, r *dashboard.Request) (grant.Scope, error) {
+	if allowed, err := c.access(ctx, r); err != nil {
+		return grant.Scope{}, err
+	} else if allowed == accessLogin || allowed == accessDenied {
+		return grant.Scope{}, c.checkSender(ctx, r)
+	}
+	return grant.Require(ctx, grant.View)
+}
+
+// groupStatus is withStatus for an error that may come from a document.
+func groupStatus(err error) error {
+	if errors.Is(err, documents.ErrConflict) || errors.Is(err, documents.ErrInvalid) {
+		return err
+	}
+	return withStatus(err)
+}
+
+// newID returns the id that a request has chosen, or a random one. The runs of schedules have ids with a colon.
+func newID(chosen string) (string, error) {
+	id := cmp.Or(chosen, devicemsg.NewID())
+	if devicemsg.CheckID(id) != nil || len(id) > idBytesMax || strings.ContainsAny(id, ".:") {
+		return "", withStatus(inventory.InvalidError(fmt.Sprintf(
+			"invalid id %.80q: use at most %d ASCII letters, digits, '_' and '-'", id, idBytesMax)))
+	}
+	return id, nil
+}
+
+// groupPreview is the response of the dashboard's GET /api/v1/command-groups/preview.
+type groupPreview struct {
+	Devices int            `json:"devices"` // the number to confirm
+	Offline int            `json:"offline"` // their commands wait until they connect
+	Skipped map[string]int `json:"skipped"` // devices that get no command, by reason
+	Names   []string       `json:"names"`   // of the first few devices
+	Buttons []groupButton  `json:"buttons"` // those that all the devices have
+	Problem string         `json:"problem,omitempty"`
+}
+
+type groupButton struct {
+	Label   stream.Text   `json:"label"`
+	Command group.Command `json:"command"`
+}
+
+func (c *Service) previewGroup(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := c.groupScope(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	order := group.Order{Select: r.Query("select"), Scope: scope.Texts()}
+	order.Command.Topic = r.Query("topic")
+	if err := order.Check(); err != nil {
+		return nil, withStatus(err)
+	}
+	plan, err := c.o.Groups.Plan(ctx, order)
+	if err != nil {
+		return nil, withStatus(err)
+	}
+	out := groupPreview{
+		Devices: len(plan.Targets), Offline: plan.Offline, Skipped: map[string]int{}, Names: []string{},
+		Buttons: []groupButton{},
+	}
+	if plan.Denied != nil {
+		out.Problem = plan.Denied.Error()
+	}
+	for i, t := range plan.Targets {
+		if t.Skipped != "" {
+			out.Skipped[t.Skipped]++
+		}
+		if i < namesShown {
+			out.Names = append(out.Names, t.Name)
+		}
+	}
+	for _, b := range c.o.Config.Buttons {
+		if out.Devices > 0 && plan.All(b.fits) {
+			payload, _ := json.Marshal(b.Payload) // strings always encode
+			command := group.Command{Payload: payload, Topic: b.Topic, ResponseTopic: b.ResponseTopic}
+			if b.TTL != "" {
+				command.TTL, _ = json.Marshal(b.TTL)
+			}
+			out.Buttons = append(out.Buttons, groupButton{b.Label, command})
+		}
+	}
+	return out, nil
+}
+
+// groupRequest is the body of the dashboard's POST /api/v1/command-groups.
+type groupRequest struct {
+	ID      string        `json:"id,omitempty"` // by default a random one
+	Select  string        `json:"select"`
+	Devices *int          `json:"devices"` // the confirmed number
+	Command group.Command `json:"command"`
+	Rate    int           `json:"rate,omitempty"` // commands per second
+}
+
+// shownGroup is a group command in the dashboard's API.
+type shownGroup struct {
+	ID           string        `json:"id"`
+	Select       string        `json:"select"`
+	Command      group.Command `json:"command"`
+	Rate         int           `json:"rate"`
+	Author       string        `json:"author"`
+	Schedule     string        `json:"schedule,omitempty"` // its id
+	ScheduleName string        `json:"schedule_name,omitempty"`
+	State        string        `json:"state"` // sending, cancelling, waiting, done or missed
+	Start        time.Time     `json:"start"`
+	Expires      time.Time     `json:"expires"`
+	Devices      int           `json:"devices"`
+	CancelledBy  string        `json:"cancelled_by,omitempty"`
+	Problem      string        `json:"problem,omitempty"`
+	group.Summary
+}
+
+func (c *Service) shown(r group.Run) shownGroup {
+	g := shownGroup{
+		ID: r.ID, Select: r.Select, Command: r.Command, Rate: r.Rate, Author: r.Author, Schedule: r.Schedule,
+		State: r.State, Start: r.Start, Expires: r.Expires, Devices: r.Devices, CancelledBy: r.CancelledBy,
+		Problem: r.Problem, Summary: r.Summary,
+	}
+	if r.State == group.Waiting && r.Open == 0 { // it is stored a moment later
+		g.State = group.Done
+	}
+	if s, ok := c.o.Schedules.Get(r.Schedule); ok && slices.Equal(s.Value.Scope, r.Scope) {
+		g.ScheduleName = s.Value.Name
+	}
+	return g
+}
+
+func (c *Service) startGroup(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := c.groupScope(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	var in groupRequest
+	if err := decodeBody(r, &in, groupsPage); err != nil {
+		return nil, err
+	}
+	if in.Devices == nil {
+		return nil, withStatus(inventory.InvalidError(`the field "devices" is required: ` +
+			"confirm the number that GET /api/v1/command-groups/preview returns"))
+	}
+	id, err := newID(in.ID)
+	if err != nil {
+		return nil, err
+	}
+	run, err := c.o.Groups.Start(ctx, id, group.Order{
+		Select: in.Select, Command: in.Command, Rate: in.Rate, Scope: scope.Texts(), Author: authorOf(ctx),
+	}, in.Devices)
+	return c.shown(run), groupStatus(err)
+}
+
+// groupList is the response of the dashboard's GET /api/v1/command-groups.
+type groupList struct {
+	Groups  []shownGroup `json:"groups"`
+	Total   int          `json:"total"`
+	Problem string       `json:"problem,omitempty"` // why unfinished ones do not progress
+}
+
+func (c *Service) listGroups(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := c.viewerScope(ctx, r)
+	if err = cmp.Or(err, c.o.Groups.Ready()); err != nil {
+		return nil, err
+	}
+	out, rows, schedule := groupList{Groups: []shownGroup{}}, pageOf(r), r.Query("schedule")
+	for _, run := range c.o.Groups.All() {
+		if scope.Covers(run.Scope) && (schedule == "" || schedule == run.Schedule) && rows.next() {
+			out.Groups = append(out.Groups, c.shown(run))
+		}
+	}
+	if err := c.o.Groups.Problem(); err != nil && scope.All() {
+		out.Problem = err.Error()
+	}
+	out.Total = rows.total
+	return out, nil
+}
+
+// findGroup also finds a run that another bridge has started a moment ago.
+func (c *Service) findGroup(ctx context.Context, scope grant.Scope, id string) (group.Run, error) {
+	run, err := c.o.Groups.Find(ctx, id)
+	if err == nil && !scope.Covers(run.Scope) {
+		err = group.NotFound(id)
+	}
+	return run, withStatus(err)
+}
+
+// groupResults is the response of the dashboard's GET /api/v1/command-groups/results.
+type groupResults struct {
+	Group   shownGroup     `json:"group"`
+	Results []group.Result `json:"results"`
+	Total   int            `json:"total"` // of the results that match
+}
+
+func (c *Service) showResults(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := c.viewerScope(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	run, err := c.findGroup(ctx, scope, r.Query("id"))
+	if err != nil {
+		return nil, err
+	}
+	out, rows := groupResults{Results: []group.Result{}}, pageOf(r)
+	state, search := r.Query("state"), natural.Fold(r.Query("q"))
+	run.Summary, err = c.o.Groups.Results(ctx, &run, func(one *group.Result) {
+		if (state == "" || state == one.State) &&
+			(search == "" || strings.Contains(natural.Fold(one.Name+"\n"+one.Place), search)) &&
+			scope.HasID(c.o.Registry, one.Device) && rows.next() { // it may have moved since
+			out.Results = append(out.Results, *one)
+		}
+	})
+	out.Group, out.Total = c.shown(run), rows.total
+	return out, err
+}
+
+func (c *Service) cancelGroup(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := c.groupScope(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	var which struct{ ID string }
+	if err := decodeBody(r, &which, groupsPage); err != nil {
+		return nil, err
+	}
+	if _, err := c.findGroup(ctx, scope, which.ID); err != nil {
+		return nil, err
+	}
+	run, err := c.o.Groups.Cancel(ctx, which.ID, authorOf(ctx))
+	return c.shown(run), groupStatus(err)
+}

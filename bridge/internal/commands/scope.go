@@ -1,0 +1,100 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands/group"
+	"sluice/core/inventory"
+)
+
+// reachKept is how long the connections of a scope are cached, unless a device is edited.
+const reachKept = 3 * time.Second
+
+// reach is nil inside for a scope that has everything.
+type reach struct{ *group.Reach }
+
+// reaches is a cache, because finding the connections of a scope reads the whole registry.
+type reaches struct {
+	mu      sync.Mutex
+	byScope map[string]cachedReach
+}
+
+type cachedReach struct {
+	reach   reach
+	at      time.Time
+	changes int64
+}
+
+func (c *Service) reach(scope grant.Scope) reach {
+	if scope.All() {
+		return reach{}
+	}
+	cache, changes := &c.reaches, c.o.Registry.Changes()
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	maps.DeleteFunc(cache.byScope, func(_ string, r cachedReach) bool {
+		return r.changes != changes || time.Since(r.at) > reachKept
+	})
+	if r, ok := cache.byScope[scope.Key()]; ok {
+		return r.reach
+	}
+	r := reach{&group.Reach{}}
+	for _, d := range c.o.Registry.Select(nil) {
+		r.Add(&d, scope.Has(&d))
+	}
+	if cache.byScope == nil {
+		cache.byScope = map[string]cachedReach{}
+	}
+	cache.byScope[scope.Key()] = cachedReach{r, time.Now(), changes}
+	return r
+}
+
+func (r reach) owns(name, gateway string) bool { return r.Reach == nil || r.Owns(name, gateway) }
+
+// show reports whether a connection may be shown, and removes what may describe a device outside the scope.
+func (r reach) show(p *inventory.DevicePresence) bool {
+	if r.Reach != nil && r.Shares(p.Device) {
+		p.Client, p.AlsoAt = "", nil
+	}
+	return r.Reach == nil || r.Shows(p.Device, p.Gateway)
+}
+
+// holder returns the id of the device that has a name on the dashboard, or "".
+func (c *Service) holder(zone, device string) string {
+	return c.o.Registry.Holder(c.o.Mappings.Decoder().Devices(), zone, device)
+}
+
+func isLookupError(err error) bool {
+	return errors.As(err, new(inventory.NotFoundError)) || errors.As(err, new(inventory.ConflictError))
+}
+
+// sendWithin sends a command for a caller who may command only some devices. Its errors name no others.
+func (c *Service) sendWithin(ctx context.Context, r reach, n inventory.NewCommand, sender string) (*followed, error) {
+	var err error
+	to := inventory.DevicePresence{Device: n.Device, Gateway: n.Gateway}
+	if n.Gateway == "" {
+		to, err = c.dispatcher.Presence(ctx, c.client, n.Device)
+	}
+	switch {
+	case isLookupError(err) || err == nil && !r.Shows(to.Device, to.Gateway):
+		return nil, inventory.NotFoundError(fmt.Sprintf("no gateway has reported the device %q", n.Device))
+	case err != nil:
+		return nil, err
+	case !r.Owns(to.Device, to.Gateway):
+		return nil, fmt.Errorf("%w: the connection of %q also carries devices that your role does not cover",
+			grant.ErrDenied, n.Device)
+	case r.Shares(to.Device): // the name means another device elsewhere
+		n.Device, n.Gateway, n.Unordered = to.Device, to.Gateway, true
+	}
+	f, err := c.dispatcher.Send(ctx, c.client, n, sender)
+	if f != nil && !r.Owns(f.Device, f.Gateway) {
+		return nil, inventory.ConflictError(fmt.Sprintf("the id %s belongs to a different command: use another id", n.ID))
+	}
+	return f, err
+}
