@@ -3,18 +3,22 @@ package stream
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"sluice/core/inventory"
 	"sluice/core/wait"
 )
 
 const (
 	// endedMax is how many alerts that are over a book keeps.
 	endedMax = 1000
+	// pastMax includes those that are kept only to be listed. They take about 25 MB.
+	// Limit: Resolved alerts that the dashboard lists.
+	pastMax = 20_000
 	// silencesMax bounds the silences; people write them by hand.
 	// Limit: Silences.
 	silencesMax = 1000
@@ -38,17 +42,23 @@ type Book struct {
 		sync.Mutex
 		alerts   map[string]*Alert
 		ended    []string // ids, the oldest first
-		silences map[string]Change
+		silences map[string]*silence
 		acks     map[string]Change // that came before their alert: compaction may turn them round
 		read     int64
+
+		past      map[string]*Alert // the history: resolved alerts that have left alerts
+		archived  []string          // their ids, the oldest first
+		forgotten time.Time
 	}
-	changed wait.Notifier
+	registry *inventory.Registry
+	changed  wait.Notifier
 }
 
 // NewBook returns an empty book.
 func NewBook() *Book {
 	b := &Book{}
-	b.mu.alerts, b.mu.silences, b.mu.acks = map[string]*Alert{}, map[string]Change{}, map[string]Change{}
+	b.mu.alerts, b.mu.silences, b.mu.acks = map[string]*Alert{}, map[string]*silence{}, map[string]Change{}
+	b.mu.past = map[string]*Alert{}
 	return b
 }
 
@@ -87,22 +97,13 @@ func (b *Book) Take(offset int64, written time.Time, value []byte) {
 	case Firing, Resolved:
 		b.judgedLocked(c, offset, written)
 	case Acknowledged:
-		if a := b.mu.alerts[c.Alert]; a != nil {
+		if a := cmp.Or(b.mu.alerts[c.Alert], b.mu.past[c.Alert]); a != nil {
 			a.Acknowledged = &c
 		} else if len(b.mu.acks) < endedMax {
 			b.mu.acks[c.Alert] = c
 		}
-	case Silenced:
-		if len(b.mu.silences) >= silencesMax {
-			maps.DeleteFunc(b.mu.silences, func(_ string, s Change) bool { return !s.Until.After(time.Now()) })
-		}
-		if len(b.mu.silences) < silencesMax {
-			b.mu.silences[c.Alert] = c
-		}
-	case Unsilenced:
-		if delete(b.mu.silences, c.Alert); !c.Until.IsZero() && len(b.mu.silences) < silencesMax {
-			b.mu.silences[c.Alert] = c // it is over, and says what it was about
-		}
+	case Silenced, Unsilenced, scheduled, unscheduled:
+		b.takeSilenceLocked(c, written)
 	}
 }
 
@@ -111,6 +112,7 @@ func (b *Book) judgedLocked(c Change, offset int64, written time.Time) {
 	if a == nil {
 		a = &Alert{}
 		b.mu.alerts[c.Alert] = a
+		delete(b.mu.past, c.Alert)
 		if ack, ok := b.mu.acks[c.Alert]; ok {
 			a.Acknowledged = &ack
 			delete(b.mu.acks, c.Alert)
@@ -124,6 +126,7 @@ func (b *Book) judgedLocked(c Change, offset int64, written time.Time) {
 		return
 	case a.State == Resolved: // what a silence had kept back
 		a.told = written
+		b.noteLocked(a)
 		return
 	}
 	if c.State == Resolved {
@@ -131,13 +134,19 @@ func (b *Book) judgedLocked(c Change, offset int64, written time.Time) {
 	}
 	a.Change, a.Offset, a.told = c, offset, written
 	a.Corrected = false // compaction may have removed the change that it corrects
-	if c.State != Resolved {
+	if b.noteLocked(a); c.State != Resolved {
 		return
 	}
 	b.mu.ended = append(b.mu.ended, c.Alert)
 	if len(b.mu.ended) > endedMax {
-		delete(b.mu.alerts, b.mu.ended[0])
+		b.archiveLocked(b.mu.ended[0])
 		b.mu.ended = b.mu.ended[1:]
+	}
+}
+
+func (b *Book) noteLocked(a *Alert) {
+	for _, s := range b.mu.silences {
+		s.note(a)
 	}
 }
 
@@ -163,14 +172,14 @@ func (b *Book) Alerts(now time.Time) []Alert {
 	return out
 }
 
-// Silences are those in force.
+// Silences returns the silences that have not ended, including those that have not started.
 func (b *Book) Silences(now time.Time) []Change {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := []Change{}
 	for _, s := range b.mu.silences {
 		if s.Until.After(now) {
-			out = append(out, s)
+			out = append(out, s.Change)
 		}
 	}
 	slices.SortFunc(out, func(x, y Change) int { return cmp.Or(x.Until.Compare(y.Until), cmp.Compare(x.Alert, y.Alert)) })
@@ -188,8 +197,7 @@ func (b *Book) IsSilenced(c *Change, now time.Time) bool {
 func (b *Book) WasSilenced(c *Change, written time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, found := b.keptBackLocked(c, written)
-	return found
+	return b.keptBackLocked(c, written) != nil
 }
 
 // NeedsAttention reports whether an alert is firing and unacknowledged.
@@ -202,7 +210,7 @@ func (b *Book) NeedsAttention(alert string) bool {
 
 func (b *Book) silencedLocked(c *Change, now time.Time) bool {
 	for _, s := range b.mu.silences {
-		if s.Until.After(now) && s.about(c) {
+		if s.lasts(now) > 0 && s.matches(c) {
 			return true
 		}
 	}
@@ -222,11 +230,15 @@ func likeInAnyCase(pattern, name string) bool {
 }
 
 // Knows reports whether a silence matches a firing or recently resolved alert.
-func (b *Book) Knows(silence *Change) bool {
+func (b *Book) Knows(c *Change) bool {
+	s, err := newSilence(*c, b.registry)
+	if err != nil {
+		return false
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, a := range b.mu.alerts {
-		if silence.about(&a.Change) {
+		if s.matches(&a.Change) {
 			return true
 		}
 	}
@@ -235,7 +247,7 @@ func (b *Book) Knows(silence *Change) bool {
 
 // begun is when a silence has begun, also one that somebody has ended.
 func (c *Change) begun() time.Time {
-	if c.State == Unsilenced {
+	if c.isEnded() || c.Since.After(c.Time) {
 		return c.Since
 	}
 	return c.Time
@@ -252,10 +264,12 @@ func (b *Book) Unheard(topic string, now time.Time) (out []Change) {
 		if a.Topic != topic || a.Summarized || b.silencedLocked(&a.Change, now) {
 			continue
 		}
-		silence, unheard := b.keptBackLocked(&a.Change, a.told)
-		if unheard && b.newsLocked(a, now.Sub(silence.Until)) {
+		s := b.keptBackLocked(&a.Change, a.told)
+		if s != nil && b.newsLocked(a, now.Sub(a.told)-s.lasts(a.told)) {
 			c := a.Change
-			c.ID = c.Alert + "-" + silence.Alert
+			if c.ID = c.Alert + "-" + s.Alert; s.weekly != nil || s.selects != nil { // it can apply to an alert again
+				c.ID += fmt.Sprint("-", a.told.UnixMilli())
+			}
 			out = append(out, c)
 		}
 	}
@@ -270,16 +284,56 @@ func (b *Book) newsLocked(a *Alert, after time.Duration) bool {
 	if after > endIsNews {
 		return false
 	}
-	_, unheard := b.keptBackLocked(&a.Change, a.begun)
-	return !unheard && !a.begun.IsZero()
+	return b.keptBackLocked(&a.Change, a.begun) == nil && !a.begun.IsZero()
 }
 
-// keptBackLocked finds the silence because of which nobody was told of a change that was written then.
-func (b *Book) keptBackLocked(c *Change, written time.Time) (silence Change, found bool) {
+// keptBackLocked finds the silence that withheld a change that was written at a time, and lasted longest.
+func (b *Book) keptBackLocked(c *Change, written time.Time) (found *silence) {
 	for _, s := range b.mu.silences {
-		if !written.Before(s.begun()) && written.Before(s.Until) && s.about(c) {
-			return s, true
+		if s.keptBack(c, written) && (found == nil ||
+			cmp.Or(cmp.Compare(s.lasts(written), found.lasts(written)), cmp.Compare(s.Alert, found.Alert)) > 0) {
+			found = s
 		}
 	}
-	return Change{}, false
+	return found
+}
+
+// Find returns the alerts that keep accepts, in no order. Unlike Alerts, it includes the older ones of the history.
+// keep must not call the book, and cannot rely on Silenced.
+func (b *Book) Find(now time.Time, keep func(*Alert) bool) (out []Alert) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, alerts := range []map[string]*Alert{b.mu.alerts, b.mu.past} {
+		for _, a := range alerts {
+			if keep(a) {
+				out = append(out, *a)
+				out[len(out)-1].Silenced = b.silencedLocked(&a.Change, now)
+			}
+		}
+	}
+	return out
+}
+
+// Forgotten returns the end of the newest alert that the history has dropped, or zero.
+func (b *Book) Forgotten() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.forgotten
+}
+
+// archiveLocked moves a resolved alert into the history.
+func (b *Book) archiveLocked(id string) {
+	b.mu.past[id], b.mu.archived = b.mu.alerts[id], append(b.mu.archived, id)
+	delete(b.mu.alerts, id)
+	for _, s := range b.mu.silences {
+		delete(s.selected, id)
+	}
+	if len(b.mu.archived) <= pastMax-endedMax {
+		return
+	}
+	if oldest := b.mu.past[b.mu.archived[0]]; oldest != nil && oldest.Time.After(b.mu.forgotten) {
+		b.mu.forgotten = oldest.Time
+	}
+	delete(b.mu.past, b.mu.archived[0])
+	b.mu.archived = b.mu.archived[1:]
 }

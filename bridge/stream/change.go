@@ -82,6 +82,20 @@ type Change struct {
 
 	// Outage is set on the alert of an offline gateway.
 	Outage *Outage `json:"outage,omitempty"`
+
+	// DeviceID is the id of Device in the device registry.
+	DeviceID string `json:"device_id,omitempty"`
+	// Stored marks the alerts of a stored rule, and the built-in alerts about such rules.
+	Stored bool `json:"stored,omitempty"`
+	// Scope has the selectors to which the author of a rule or a silence was limited. It is a pointer, so that changes
+	// stay comparable.
+	Scope *[]string `json:"scope,omitempty"`
+
+	// Select limits a silence to the alerts of some devices; see Selects.
+	Select string `json:"select,omitempty"`
+	// Weekly limits a silence to windows in TimeZone, such as "mon-fri 22:00-06:00; sat,sun".
+	Weekly   string `json:"weekly,omitempty"`
+	TimeZone string `json:"timezone,omitempty"`
 }
 
 // placeholders stand in texts and templates for what a change says.
@@ -265,16 +279,30 @@ func Acknowledge(alert, by, note string, now time.Time) Change {
 	return Change{ID: alert + "-" + Acknowledged, Alert: alert, State: Acknowledged, By: by, Note: note, Time: now.UTC()}
 }
 
-// Silence says that nobody is to be told of alerts like those that c describes.
+// Silence returns the record that suppresses the notifications of the alerts that c describes. It starts at c.Since if
+// that is in the future. A weekly silence has no end if until is zero.
 func Silence(c Change, now, until time.Time) Change {
 	c.State, c.Time, c.Until, c.Alert = Silenced, now.UTC(), until.UTC(), newID()
-	c.ID = c.Alert + "-" + Silenced
+	if c.Since = c.Since.UTC(); !c.Since.After(now) {
+		c.Since = time.Time{}
+	}
+	if !c.Since.IsZero() || c.Select != "" || c.Scope != nil || c.Weekly != "" {
+		c.State = scheduled
+	}
+	if c.Weekly != "" && until.IsZero() {
+		c.Until = noEnd
+	}
+	c.ID = c.Alert + "-" + c.State
 	return c
 }
 
 // Unsilence ends a silence.
 func Unsilence(c Change, by string, now time.Time) Change {
-	c.ID, c.State, c.By, c.Since, c.Time, c.Until = c.Alert+"-"+Unsilenced, Unsilenced, by, c.Time, now.UTC(), now.UTC()
+	state := Unsilenced
+	if c.State == scheduled {
+		state = unscheduled
+	}
+	c.ID, c.State, c.By, c.Since, c.Time, c.Until = c.Alert+"-"+state, state, by, c.begun(), now.UTC(), now.UTC()
 	return c
 }
 

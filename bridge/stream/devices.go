@@ -10,9 +10,10 @@ import (
 	"sluice/core/systopic"
 )
 
-// selects reports whether the rule's selector matches the device of a reading.
+// selects reports whether the rule's selector and scope match the device of a reading.
 func (r *rule) selects(reading *payload.Reading) bool {
-	return r.selector == nil || inventory.Of(r.engine.decoder).Selects(r.selector, reading)
+	matches := func(s *inventory.Selector) bool { return inventory.Of(r.engine.decoder).Selects(s, reading) }
+	return (r.selector == nil || matches(r.selector)) && (r.scope() == nil || slices.ContainsFunc(r.within, matches))
 }
 
 // identify completes the names of a device that was not decoded from a payload, as the decoder would.

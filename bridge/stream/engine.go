@@ -61,6 +61,8 @@ type Engine struct {
 	loading  *loading
 	unwanted [][]byte // keys of states to delete
 
+	suspended []string // rules whose states are left alone
+
 	decoder *decode.Decoder
 	matcher matcher
 
@@ -108,7 +110,9 @@ func NewEngine(topic string, rules []Rule) *Engine {
 		clocks: map[deviceKey]skew.Clock{}, changedClocks: map[deviceKey]bool{},
 	}
 	for i, r := range rules {
-		if r.Topic == topic {
+		if r.suspended() {
+			e.suspended = append(e.suspended, r.Name)
+		} else if r.Topic == topic {
 			c := compile(r, i, e)
 			e.rules = append(e.rules, c)
 			e.groups[c] = map[groupKey]*group{}

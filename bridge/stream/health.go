@@ -49,7 +49,7 @@ func (s *Stream) Health() error {
 		if blocked := time.Since(s.mu.topics[topic].noted); blocked > stuckAfter {
 			all = append(all, fmt.Errorf("alert evaluation is blocked for topic %s: the cluster has not responded for %s. "+
 				"Check that all partitions of the topics %s and %s have leaders",
-				topic, blocked.Round(time.Second), AlertTopic, StateTopic))
+				s.mu.topics[topic].Topic, blocked.Round(time.Second), AlertTopic, StateTopic))
 		}
 	}
 	return errors.Join(all...)

@@ -23,7 +23,7 @@ const (
 // ledger writes what a bridge finds in the topics of one partition of StateTopic. States and changes of alerts come into their topics in one transaction,
 // which also keeps a bridge from writing after another one has taken over. Where the cluster has no transactions, the states come first.
 type ledger struct {
-	s         *Stream
+	s         *evaluator
 	partition int32
 	health    *health.Monitor
 	opened    time.Time
@@ -34,10 +34,10 @@ type ledger struct {
 }
 
 // openLedger ends what an earlier bridge has begun.
-func (s *Stream) openLedger(ctx context.Context, partition int32) *ledger {
+func (s *evaluator) openLedger(ctx context.Context, partition int32) *ledger {
 	l := &ledger{s: s, partition: partition, opened: time.Now()}
 	client, err := s.newProducer(
-		kgo.TransactionalID(fmt.Sprintf("%s.%d", Group, partition)), kgo.TransactionTimeout(transactionTimeout))
+		kgo.TransactionalID(fmt.Sprintf("%s.%d", s.groupID, partition)), kgo.TransactionTimeout(transactionTimeout))
 	if err != nil {
 		s.o.Logger.Info("Kafka transactions are unavailable; writing alerts without transactions", "error", err)
 		return l
@@ -99,7 +99,8 @@ func (l *ledger) write(ctx context.Context, client *kgo.Client, states []State, 
 	header := []kgo.RecordHeader{{Key: termHeader, Value: fmt.Append(nil, l.term)}}
 	records := make([]*kgo.Record, len(states))
 	for i, st := range states {
-		records[i] = &kgo.Record{Topic: StateTopic, Partition: l.partition, Key: st.Key, Value: st.Value, Headers: header}
+		key := append([]byte(l.s.prefix), st.Key...)
+		records[i] = &kgo.Record{Topic: StateTopic, Partition: l.partition, Key: key, Value: st.Value, Headers: header}
 	}
 	if len(records) > 0 {
 		if err := leader.ProduceSync(ctx, client, records...).FirstErr(); err != nil {

@@ -34,6 +34,7 @@ func (e *Engine) Load(s State) error {
 	var key []string
 	err := json.Unmarshal(s.Key, &key)
 	switch {
+	case len(key) > 1 && slices.Contains(e.suspended, key[1]):
 	case err == nil && len(key) == 2:
 		err = e.loadBurst(key[1], s)
 	case err == nil && len(key) == 4 && key[1] == clockState:

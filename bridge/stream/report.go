@@ -96,7 +96,11 @@ func (g *group) match(breaches []breach) (matches []*alert, reasons []string) {
 func (g *group) fire(b *breach) *alert {
 	r, e := g.rule, g.rule.engine
 	g.serial++
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d %d", r.Name, g.groupKey, b.since.ms(), g.serial))
+	seed := fmt.Appendf(nil, "%q %q %d %d", r.Name, g.groupKey, b.since.ms(), g.serial)
+	if r.Stored != nil {
+		seed = fmt.Append(seed, " ", r.Stored.Edited.UnixMilli())
+	}
+	sum := sha256.Sum256(seed)
 	a := &alert{ID: hex.EncodeToString(sum[:5]), Since: b.since, Fired: b.fired.From, End: b.resolved.From}
 	// Without a clock, time passes in steps from record to record, which alone delays nothing.
 	a.Delayed = !e.replay && e.present()-a.Fired.ms() > delayMin && (e.clock != 0 || r.lastLate != 0)
@@ -196,12 +200,16 @@ func (g *group) restate(pendingSince tick) {
 // describe returns the fields that all changes of an alert share.
 func (g *group) describe(a *alert) Change {
 	r := g.rule
-	return Change{
+	c := Change{
 		Alert: a.ID, Rule: r.Name, Topic: r.Topic, Severity: r.Severity, Function: r.Function, Limit: r.limit,
 		Zone: g.Zone, Measure: g.Measure, Device: g.Device, Key: g.Key, Unit: g.unit, Name: g.name,
 		RecordKey: g.recordKey, Gateway: g.gateway, OwnText: r.Text != Text{}, Falling: r.falling, Delayed: a.Delayed,
-		Interval: g.interval,
+		Interval: g.interval, Stored: r.Stored != nil, Scope: r.scope(),
 	}
+	if g.Device != "" {
+		c.DeviceID = g.origin.DeviceID
+	}
+	return c
 }
 
 // emit completes a change with the state of an alert at an evaluation, and queues it.

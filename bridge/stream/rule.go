@@ -96,6 +96,9 @@ type Rule struct {
 	// readings that lag by more. 0 means `7d`.
 	Horizon time.Duration `yaml:"horizon"`
 
+	// Stored is nil for a rule from a file.
+	Stored *Stored `yaml:"-"`
+
 	lines map[string]int
 }
 
@@ -280,7 +283,8 @@ type rule struct {
 	followed int64 // ms: the engine's time at which the groups last followed it
 
 	filters    []decode.Filter
-	selector   *inventory.Selector // nil for all devices
+	selector   *inventory.Selector   // nil for all devices
+	within     []*inventory.Selector // of Stored.Scope
 	condition  condition
 	definition definition
 
@@ -314,6 +318,13 @@ func compile(r Rule, place int, e *Engine) *rule {
 	c.filters, c.condition, c.definition = r.filters(), r.condition(), r.definition()
 	if r.Select != "" {
 		c.selector, _ = inventory.ParseSelector(r.Select) // CheckRules reports an error
+	}
+	if scope := r.scope(); scope != nil {
+		for _, text := range *scope {
+			if s, err := inventory.ParseSelector(text); err == nil {
+				c.within = append(c.within, s)
+			}
+		}
 	}
 	c.horizon = max(cmp.Or(r.Horizon, defaultHorizon), r.Late).Milliseconds()
 	if c.falling {

@@ -26,6 +26,9 @@ func (r *Rule) definition() definition {
 	case kind != "count" && kind != "silence" && kind != "last":
 		kind = "" // these functions all use the same sums
 	}
+	if scope := r.scope(); scope != nil {
+		kind += fmt.Sprintf("%q", *scope) // a window must not carry readings into another scope
+	}
 	return definition{
 		Samples: digest(kind, r.Field), Condition: digest(r.Equals, r.NotEquals),
 		Patterns: digest(r.Zones, r.Measures, r.Devices, r.Keys, r.Filter), Labels: digest(r.Labels),

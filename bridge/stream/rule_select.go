@@ -72,7 +72,7 @@ func Thresholds(rules []Rule, s Series) []Threshold {
 	out := []Threshold{}
 	for _, r := range rules {
 		if !slices.Contains(s.Topics, r.Topic) || r.hasCondition() || r.Field != "" || r.Select != "" ||
-			slices.Contains([]string{"rate", "count", "silence"}, r.Function) {
+			r.scope() != nil || slices.Contains([]string{"rate", "count", "silence"}, r.Function) {
 			continue
 		}
 		if c := (&rule{Rule: r, filters: r.filters()}); c.selectsSeries(s) {

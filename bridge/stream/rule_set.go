@@ -58,7 +58,7 @@ func (s *ruleSet) await(ctx context.Context) bool {
 func (s *ruleSet) watch(ctx context.Context, has func(topic string) bool) (_ context.Context, _ []Rule, stop func()) {
 	only := func(rules []Rule) (out []Rule) {
 		for _, r := range rules {
-			if has(r.Topic) {
+			if has(r.Topic) || r.suspended() {
 				r.lines = nil // moving a rule within its file does not change it
 				out = append(out, r)
 			}

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,8 @@ type Status struct {
 	// Starting is true until the existing alerts and this bridge's saved states have been read.
 	Starting       bool             `json:"starting,omitempty"`
 	PositionEvents []position.Event `json:"position_events,omitempty"`
+	// StoredLoaded is true once the bridge has read the rules that are stored in the cluster.
+	StoredLoaded bool `json:"stored_rules_loaded,omitempty"`
 }
 
 // TopicStatus is how far a topic is judged.
@@ -43,6 +46,8 @@ type TopicStatus struct {
 	// Unevaluated counts the readings that were beyond the horizon or the limits on groups.
 	Unevaluated     int64     `json:"readings_unevaluated"`
 	LastUnevaluated time.Time `json:"last_unevaluated,omitzero"`
+	// Stored marks the evaluation of the stored rules. A topic that also has rules from files is listed twice.
+	Stored bool `json:"stored,omitempty"`
 
 	noted, caughtUp time.Time
 }
@@ -53,18 +58,18 @@ func (s *Stream) note(w *worker) {
 	t := &TopicStatus{
 		Topic: w.topic, Groups: e.Groups(), Now: time.UnixMilli(e.now).UTC(), Backlog: w.source.backlog(),
 		Counts: e.Counts, Skipped: e.Skipped(), Started: w.started.UTC(), Unmatched: e.Unused(),
-		Unevaluated: e.Counts.Late + e.Counts.Refused, noted: now, caughtUp: now,
+		Unevaluated: e.Counts.Late + e.Counts.Refused, noted: now, caughtUp: now, Stored: w.s.stored,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	was := cmp.Or(s.mu.topics[w.topic], &TopicStatus{caughtUp: now})
+	was := cmp.Or(s.mu.topics[w.s.prefix+w.topic], &TopicStatus{caughtUp: now})
 	if t.LastUnevaluated = was.LastUnevaluated; t.Unevaluated > was.Unevaluated {
 		t.LastUnevaluated = now.UTC()
 	}
 	if t.Backlog > 0 || w.source.client == nil {
 		t.caughtUp = was.caughtUp
 	}
-	s.mu.topics[w.topic] = t
+	s.mu.topics[w.s.prefix+w.topic] = t
 	for _, skipped := range t.Skipped {
 		if k := [2]string{skipped.Rule, skipped.Reason}; !s.mu.logged[k] {
 			s.mu.logged[k] = true
@@ -77,7 +82,7 @@ func (s *Stream) note(w *worker) {
 // forget adds what a worker has counted to what others have.
 func (s *Stream) forget(w *worker) {
 	s.dropMonitor(w.health)
-	topic := w.topic
+	topic := w.s.prefix + w.topic
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t := s.mu.topics[topic]; t != nil {
@@ -100,17 +105,21 @@ func (s *Stream) Status() Status {
 		}
 	}
 	out.LastError, out.PositionEvents = s.Trouble().Cause, s.events.Events()
-	out.Starting = !s.read.Load() || out.Rules > 0 && (!s.joined.Load() || s.loading.Load() > 0)
+	// Built-in alerts wait for the start, and a failure of the stored rules must not hold up those about the files.
+	out.Starting = !s.read.Load() || s.fromFiles.starting() ||
+		len(s.fromFiles.rules.get()) == 0 && s.fromCluster.starting()
+	out.StoredLoaded = s.storedLoaded.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, t := range s.mu.topics {
+	for _, name := range slices.Sorted(maps.Keys(s.mu.topics)) {
+		t := s.mu.topics[name]
 		shown := *t
 		if lag := time.Since(t.caughtUp); lag >= lagMin {
 			shown.LagSeconds = lag.Round(time.Second).Seconds()
 		}
 		out.Topics = append(out.Topics, shown)
 	}
-	slices.SortFunc(out.Topics, func(a, b TopicStatus) int { return cmp.Compare(a.Topic, b.Topic) })
+	slices.SortStableFunc(out.Topics, func(a, b TopicStatus) int { return cmp.Compare(a.Topic, b.Topic) })
 	return out
 }
 

@@ -23,6 +23,8 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/position"
+	"sluice/bridge/topics"
+	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
 
@@ -45,21 +47,19 @@ type Options struct {
 	Logger     *slog.Logger
 	// GroupLimit limits the groups of each topic. 0 means 1,000,000.
 	GroupLimit int
+	// RefreshRules, if set, is called before rules are first evaluated. It brings SetRules and SetStoredRules up to date.
+	RefreshRules func(context.Context)
 }
 
 // Stream judges readings. Open it, then Run it.
 type Stream struct {
 	o       Options
-	rules   *ruleSet
 	client  *kgo.Client // writes, and asks about topics
-	group   atomic.Pointer[kgo.Client]
 	book    *Book
 	set     *metrics.Set
 	changes *metrics.Counter
 	events  *position.Log
-	loading atomic.Int32 // partitions of StateTopic whose states are not loaded yet
-	read    atomic.Bool  // the book has reached the end of its topic
-	joined  atomic.Bool
+	read    atomic.Bool // the book has reached the end of its topic
 	pulse   pulse
 	mu      struct {
 		sync.Mutex
@@ -67,7 +67,11 @@ type Stream struct {
 		monitors map[string]*health.Monitor
 		logged   map[[2]string]bool // rules and reasons of skips
 		finished Counts             // of workers that ended
+		rules    []Rule             // of both evaluators
 	}
+
+	fromFiles, fromCluster *evaluator
+	storedLoaded           atomic.Bool
 }
 
 // Open connects nowhere yet.
@@ -75,7 +79,11 @@ func Open(o Options) (*Stream, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Stream{o: o, rules: newRuleSet(o.Rules), book: NewBook(), set: metrics.NewSet()}
+	s := &Stream{o: o, book: NewBook(), set: metrics.NewSet()}
+	s.fromFiles = &evaluator{Stream: s, groupID: Group, rules: newRuleSet(o.Rules)}
+	s.fromCluster = &evaluator{Stream: s, stored: true, groupID: StoredGroup, prefix: storedPrefix, rules: newRuleSet(nil)}
+	s.mu.rules = o.Rules
+	s.book.SetRegistry(inventory.Of(o.Mappings.Decoder()))
 	s.mu.topics, s.mu.logged = map[string]*TopicStatus{}, map[[2]string]bool{}
 	s.mu.monitors, s.events = map[string]*health.Monitor{}, position.NewLog("alerts", o.Logger, s.set)
 	client, err := s.newProducer()
@@ -100,28 +108,34 @@ func (s *Stream) newProducer(options ...kgo.Opt) (*kgo.Client, error) {
 // Book has all alerts, those of other bridges included.
 func (s *Stream) Book() *Book { return s.book }
 
-// Rules returns the current rules. The caller must not modify them.
-func (s *Stream) Rules() []Rule { return s.rules.get() }
+// Rules returns the current rules, including the stored ones. The caller must not modify them.
+func (s *Stream) Rules() []Rule {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.rules
+}
 
 // SetRules replaces the rules, which must have passed CheckRules. Groups keep their state as they do across a restart.
-func (s *Stream) SetRules(rules []Rule) { s.rules.set(rules) }
+func (s *Stream) SetRules(rules []Rule) { s.setRules(s.fromFiles, rules) }
 
 // Run judges until ctx ends. Without rules it only follows what other bridges find.
 func (s *Stream) Run(ctx context.Context) error {
 	defer s.client.Close()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.follow(ctx) })
-	g.Go(func() error { return s.evaluate(ctx) })
+	g.Go(func() error { return s.fromFiles.evaluate(ctx) })
+	g.Go(func() error { return s.fromCluster.evaluate(ctx) })
+	g.Go(func() error { s.renewSilences(ctx); return nil })
 	g.Go(func() error { s.pulse.run(ctx); return nil })
 	return g.Wait()
 }
 
 // evaluate joins the group as soon as there is a rule.
-func (s *Stream) evaluate(ctx context.Context) error {
-	if !s.rules.await(ctx) {
+func (s *evaluator) evaluate(ctx context.Context) error {
+	if !s.awaitWork(ctx) {
 		return nil
 	}
-	for monitor := s.monitor("alerts group"); ; {
+	for monitor := s.monitorOf("alerts group"); ; {
 		err := EnsureTopics(ctx, kadm.NewClient(s.client))
 		if ctx.Err() != nil {
 			return nil
@@ -131,6 +145,7 @@ func (s *Stream) evaluate(ctx context.Context) error {
 		}
 		monitor.Wait(ctx)
 	}
+	s.refreshRules(ctx) // a stored rule may have the name of one from a file
 	return s.share(ctx)
 }
 
@@ -143,6 +158,9 @@ func (s *Stream) follow(ctx context.Context) error {
 	defer reader.Close()
 	for ctx.Err() == nil {
 		for _, r := range reader.Poll(ctx, time.Second, 0) {
+			if s.awaitRegistry(ctx, r.Value); ctx.Err() != nil {
+				return nil
+			}
 			s.book.Take(r.Offset, r.Timestamp, r.Value)
 		}
 		s.book.skipTo(reader.Positions()[position.Partition{Topic: AlertTopic}].Next)
@@ -154,10 +172,10 @@ func (s *Stream) follow(ctx context.Context) error {
 }
 
 // share takes part in the group, and judges the topics whose partition of StateTopic it is given. That topic is not read by the group: it only divides the work.
-func (s *Stream) share(ctx context.Context) error {
+func (s *evaluator) share(ctx context.Context) error {
 	work := &shifts{s: s, ctx: ctx, stop: map[int32]func(error){}}
-	monitor := s.monitor("alerts group")
-	client, err := s.newClient(kgo.ConsumerGroup(Group), kgo.ConsumeTopics(StateTopic),
+	monitor := s.monitorOf("alerts group")
+	client, err := s.newClient(kgo.ConsumerGroup(s.groupID), kgo.ConsumeTopics(StateTopic),
 		kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(time.Second), kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.DisableAutoCommit(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, p map[string][]int32) {
 			work.begin(p[StateTopic])
@@ -177,7 +195,7 @@ func (s *Stream) share(ctx context.Context) error {
 		client.PollFetches(ctx).EachError(func(_ string, _ int32, err error) {
 			// The next assignment clears such an error. Those of the state topic surface where it is read.
 			if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok && ctx.Err() == nil {
-				monitor.Set(fmt.Errorf("join the group %s: %w", Group, err))
+				monitor.Set(fmt.Errorf("join the group %s: %w", s.groupID, err))
 			}
 		})
 	}
@@ -188,7 +206,7 @@ func (s *Stream) share(ctx context.Context) error {
 
 // shifts are the partitions of StateTopic that this bridge has.
 type shifts struct {
-	s    *Stream
+	s    *evaluator
 	ctx  context.Context // that of Run: callbacks of the group start what lives until then
 	mu   sync.Mutex
 	stop map[int32]func(error)
@@ -230,11 +248,14 @@ func (w *shifts) end(partitions []int32, why error) {
 }
 
 // judge judges the topics of a partition, and begins again from the kept state after each error.
-func (s *Stream) judge(ctx context.Context, partition int32) {
-	monitor := s.monitor(fmt.Sprintf("alerts in partition %d of %s", partition, StateTopic))
+func (s *evaluator) judge(ctx context.Context, partition int32) {
+	monitor := s.monitorOf(fmt.Sprintf("alerts in partition %d of %s", partition, StateTopic))
 	defer s.dropMonitor(monitor)
 	loaded := sync.OnceFunc(func() { s.loading.Add(-1) })
 	defer loaded()
+	if s.stored {
+		s.refreshRules(ctx) // the previous bridge may have evaluated a rule that this one has not read yet
+	}
 	for ctx.Err() == nil {
 		current, rules, stop := s.rules.watch(ctx, func(topic string) bool { return partitionOf(topic) == partition })
 		err := s.judgeOnce(current, partition, rules, monitor, loaded)
@@ -247,7 +268,9 @@ func (s *Stream) judge(ctx context.Context, partition int32) {
 	}
 }
 
-func (s *Stream) judgeOnce(ctx context.Context, partition int32, rules []Rule, m *health.Monitor, loaded func()) error {
+func (s *evaluator) judgeOnce(
+	ctx context.Context, partition int32, rules []Rule, m *health.Monitor, loaded func(),
+) error {
 	l := s.openLedger(ctx, partition)
 	l.health = m
 	defer l.close()
@@ -256,7 +279,7 @@ func (s *Stream) judgeOnce(ctx context.Context, partition int32, rules []Rule, m
 		return err
 	}
 	for _, r := range rules {
-		if found[r.Topic] == nil {
+		if found[r.Topic] == nil && !r.suspended() {
 			found[r.Topic] = nil
 		}
 	}
@@ -274,12 +297,12 @@ func (s *Stream) judgeOnce(ctx context.Context, partition int32, rules []Rule, m
 	}
 	s.commit(ctx, l, map[string]map[int32]kgo.EpochOffset{})
 	m.Set(nil)
-	<-ctx.Done() // there was nothing to do
+	s.idle(ctx, l)
 	return nil
 }
 
 // commit commits offsets of the group, and what the ledger has written. They are for people and their tools: the positions that count are in StateTopic.
-func (s *Stream) commit(ctx context.Context, l *ledger, at map[string]map[int32]kgo.EpochOffset) {
+func (s *evaluator) commit(ctx context.Context, l *ledger, at map[string]map[int32]kgo.EpochOffset) {
 	group := s.group.Load()
 	if group == nil {
 		return
@@ -292,5 +315,10 @@ func (s *Stream) commit(ctx context.Context, l *ledger, at map[string]map[int32]
 
 // Publish writes what a person says of alerts.
 func (s *Stream) Publish(ctx context.Context, changes ...Change) error {
+	if len(changes) > 0 && s.book.Read() == 0 { // a silence may precede the first rule
+		if err := topics.Ensure(ctx, kadm.NewClient(s.client), AlertTopic); err != nil {
+			return err
+		}
+	}
 	return Publish(ctx, s.client, changes...)
 }

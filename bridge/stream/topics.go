@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -57,7 +58,7 @@ func (c *Change) recordKey() []byte {
 	switch {
 	case c.State == Acknowledged:
 		of = []string{c.State, c.Alert}
-	case c.State == Silenced, c.State == Unsilenced:
+	case c.State == Silenced, c.State == scheduled, c.isEnded():
 		of = []string{Silenced, c.Alert}
 	case c.Delayed: // it may come after a later alert of its group, which must not be compacted away
 		of = []string{"delayed", c.Alert}
@@ -127,8 +128,11 @@ func (l *ledger) load(ctx context.Context) (topics map[string]*kept, err error) 
 			return nil, fmt.Errorf("read the saved alert state from topic %s: %w", StateTopic, err)
 		}
 		for r := range fetches.RecordsAll() {
+			var own bool
+			if r.Key, own = bytes.CutPrefix(r.Key, []byte(s.prefix)); own {
+				keep(topics, r)
+			}
 			at = r.Offset
-			keep(topics, r)
 		}
 	}
 	l.term = marker.Offset

@@ -44,7 +44,7 @@ var errLost = errors.New("another bridge has taken over the evaluation of alerts
 
 // worker judges the readings of one topic.
 type worker struct {
-	s       *Stream
+	s       *evaluator
 	topic   string
 	engine  *Engine
 	ledger  *ledger
@@ -58,15 +58,15 @@ type worker struct {
 }
 
 // newWorker goes on from what was kept.
-func (s *Stream) newWorker(topic string, rules []Rule, l *ledger, from *kept) *worker {
+func (s *evaluator) newWorker(topic string, rules []Rule, l *ledger, from *kept) *worker {
 	now := time.Now()
 	w := &worker{
 		s: s, topic: topic, ledger: l, engine: NewEngine(topic, rules), behind: -1, started: now, saved: now,
-		shown: now, health: s.monitor("alerts of topic " + topic),
+		shown: now, health: s.monitorOf("alerts of topic " + topic),
 	}
 	w.source = source{
-		s: s, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{}, merge: NewMerger(),
-		isNew: from == nil || from.position.Next == nil,
+		s: s.Stream, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{},
+		merge: NewMerger(), isNew: from == nil || from.position.Next == nil,
 	}
 	if topic == systopic.Presence {
 		w.behind = 0 // its first records can be days old, but it is never a recording
@@ -240,7 +240,9 @@ func (w *worker) tellUnheard(ctx context.Context) error {
 		return nil
 	}
 	w.remind = time.Now()
-	unheard := slices.DeleteFunc(w.s.book.Unheard(w.topic, w.remind), func(c Change) bool { return c.State == Firing && !w.engine.IsOn(c.Alert) }) // the book may be behind
+	unheard := slices.DeleteFunc(w.s.book.Unheard(w.topic, w.remind), func(c Change) bool {
+		return c.Stored != w.s.stored || c.State == Firing && !w.engine.IsOn(c.Alert) // the book may be behind
+	})
 	return w.ledger.put(ctx, nil, unheard)
 }
 

@@ -24,7 +24,8 @@ const (
 func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.Time) (findings []finding) {
 	for _, t := range topics {
 		running := now.Sub(t.Started)
-		lag := finding{subject: subject{stream.EvaluationLag, t.Topic}, severity: "warning"}
+		lag := finding{subject: subject{stream.EvaluationLag, topicKey(t.Topic, t.Stored)}, stored: t.Stored}
+		lag.severity = "warning"
 		if behind := time.Duration(t.LagSeconds * float64(time.Second)); behind >= lagMax {
 			lag.firing, lag.since = true, now.Add(-behind)
 			lag.text = textf("Alerts for the topic %s are late: %d records wait to be evaluated",
@@ -40,8 +41,9 @@ func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.
 		}
 		for _, r := range rules {
 			f := finding{subject: subject{stream.RuleUnmatched, r.Name}, severity: "warning", since: t.Started}
+			f.stored = t.Stored
 			switch f.firing = slices.Contains(t.Unmatched, r.Name); {
-			case r.Topic != t.Topic, f.firing && running < max(unmatchedAfter, r.Window):
+			case r.Topic != t.Topic, (r.Stored != nil) != t.Stored, f.firing && running < max(unmatchedAfter, r.Window):
 				continue
 			case f.firing:
 				f.text = textf("The rule “%s” has matched no reading in the topic %s; check it with sluice alert test",
@@ -57,8 +59,19 @@ func checkEvaluation(topics []stream.TopicStatus, rules []stream.Rule, now time.
 	return findings
 }
 
+// topicKey names the evaluation of a topic. Its stored rules and those from files may be on different bridges.
+func topicKey(topic string, stored bool) string {
+	if stored {
+		return topic + " (stored rules)"
+	}
+	return topic
+}
+
 func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
-	f := finding{subject: subject{stream.NotEvaluated, t.Topic}, severity: "warning", value: float64(t.Unevaluated)}
+	f := finding{
+		subject: subject{stream.NotEvaluated, topicKey(t.Topic, t.Stored)}, severity: "warning",
+		value: float64(t.Unevaluated), stored: t.Stored,
+	}
 	if f.firing = t.Unevaluated > 0 && now.Sub(t.LastUnevaluated) < unevaluatedFor; !f.firing {
 		f.text = textf("Alert rules no longer skip readings of the topic %s",
 			"Les règles d’alerte n’ignorent plus de mesures du topic %s", t.Topic)
@@ -104,14 +117,19 @@ func checkTargets(targets []notify.Status, now time.Time) (findings []finding) {
 
 // checkRemoved resolves the alerts about rules, topics and targets that are no longer configured.
 func checkRemoved(raised map[subject]stream.Change, rules []stream.Rule, targets []notify.Status) (ended []finding) {
-	for s := range raised {
+	for s, c := range raised {
+		if c.State == stream.Resolved {
+			continue
+		}
 		// A bridge without any rules or targets of its own cannot tell: another bridge may have them.
-		var removed bool
+		removed, known := false, c.Stored || hasFileRules(rules)
 		switch s.rule {
 		case stream.RuleUnmatched:
-			removed = len(rules) > 0 && !slices.ContainsFunc(rules, func(r stream.Rule) bool { return r.Name == s.key })
+			removed = known && !slices.ContainsFunc(rules, func(r stream.Rule) bool { return r.Name == s.key })
 		case stream.EvaluationLag, stream.NotEvaluated:
-			removed = len(rules) > 0 && !slices.ContainsFunc(rules, func(r stream.Rule) bool { return r.Topic == s.key })
+			removed = known && !slices.ContainsFunc(rules, func(r stream.Rule) bool {
+				return topicKey(r.Topic, r.Stored != nil) == s.key
+			})
 		case stream.NotifyFailing:
 			removed = len(targets) > 0 &&
 				!slices.ContainsFunc(targets, func(t notify.Status) bool { return t.Name == s.key })
@@ -121,6 +139,10 @@ func checkRemoved(raised map[subject]stream.Change, rules []stream.Rule, targets
 		}
 	}
 	return ended
+}
+
+func hasFileRules(rules []stream.Rule) bool {
+	return slices.ContainsFunc(rules, func(r stream.Rule) bool { return r.Stored == nil })
 }
 
 // unconfigured returns the finding that resolves the alert of a subject that was removed.

@@ -57,7 +57,13 @@ func (f *gateways) silenceOf(c *stream.Change, rules []stream.Rule) (silence, bo
 func (s *silence) shared() bool { return len(s.gateway.reports) > 1 }
 
 // unexplained reports whether the gateway could be the cause: it was already quiet when the alert fired, and still is.
-func (s *silence) unexplained() bool { return s.heard.Before(s.Time.Add(-s.window / 10)) }
+// It is not if it sent a report when a working device would have been heard again.
+func (s *silence) unexplained() bool {
+	if r := s.gateway.newest(); r != nil && !s.shared() && r.at.After(s.Time.Add(-s.window/4)) {
+		return false
+	}
+	return s.heard.Before(s.Time.Add(-s.window / 10))
+}
 
 // longQuiet reports whether the gateway has been quiet for so long that a working device would have reported. A window
 // is normally at least twice the reporting interval.
@@ -132,7 +138,7 @@ func (f *gateways) check(alerts []stream.Alert, rules []stream.Rule) (findings [
 		switch overdue := g.overdue(f.asOf); {
 		case f.raised[offline.subject].State == stream.Firing:
 			offline.firing = overdue || len(quiet[g]) > 0
-			offline.text = textf("The gateway %s is no longer offline", "La passerelle %s n’est plus hors ligne", name)
+			offline.text = textf("The gateway %s is online", "La passerelle %s est en ligne", name)
 		case len(evidence[g]) > 1, overdue && f.reportsCurrent && f.asOf.Sub(f.observedSince) >= reportDelay:
 			f.describeOutage(&offline, g, quiet[g], rules)
 		}
@@ -176,8 +182,13 @@ func (f *gateways) describeOutage(offline *finding, g *gateway, quiet []silence,
 	names := slices.Sorted(maps.Values(devices))
 	outage.Devices = append(outage.Devices, names[:min(len(names), devicesMax)]...)
 	offline.firing, offline.since, offline.outage, offline.value = true, heard, outage, float64(len(names))
-	offline.text = textf("The gateway %s is offline: nothing received since %s",
-		"La passerelle %s est hors ligne : rien reçu depuis %s", g.name, heard.UTC().Format("2006-01-02 15:04 MST"))
+	var doubt stream.Text
+	if !g.overdue(f.asOf) { // an idle gateway sends nothing between its reports
+		doubt = stream.Text{EN: ", or all its devices are silent", FR: ", ou tous ses appareils sont muets"}
+	}
+	offline.text = textf("The gateway %s is offline"+doubt.EN+": nothing received since %s",
+		"La passerelle %s est hors ligne"+doubt.FR+" : rien reçu depuis %s",
+		g.name, heard.UTC().Format("2006-01-02 15:04 MST"))
 	if len(names) > 0 {
 		list := textf(". Devices (%d): %s", ". Appareils (%d) : %s", len(names), abbreviate(names))
 		offline.text.EN, offline.text.FR = offline.text.EN+list.EN, offline.text.FR+list.FR

@@ -131,8 +131,8 @@ func (s *site) expect(t *testing.T, want ...string) {
 	}
 }
 
-const harbourOffline = "01:21 The gateway harbour is offline: nothing received since 2026-03-01 00:52 UTC. " +
-	"Devices (3): h0, h1, h2"
+const harbourOffline = "01:21 The gateway harbour is offline, or all its devices are silent: " +
+	"nothing received since 2026-03-01 00:52 UTC. Devices (3): h0, h1, h2"
 
 func TestOfflineGatewayIsOneAlert(t *testing.T) {
 	for _, restart := range []bool{false, true} {
@@ -148,7 +148,7 @@ func TestOfflineGatewayIsOneAlert(t *testing.T) {
 		s.run(48 * time.Hour)
 		turnOff(false, harbour[:2]...)
 		s.run(time.Hour)
-		s.expect(t, harbourOffline, "02:00 The gateway harbour is no longer offline", "02:30 h2 is silent")
+		s.expect(t, harbourOffline, "02:00 The gateway harbour is online", "02:30 h2 is silent")
 		want := &stream.Outage{Devices: []string{"h0", "h1", "h2"}, Rules: map[string]string{"lost": "warning"}}
 		if diff := cmp.Diff(want, s.raised[subject{stream.GatewayOffline, "harbour"}].Outage); diff != "" {
 			t.Error(diff)
@@ -188,7 +188,7 @@ func TestGatewaysWithTheSameName(t *testing.T) {
 		d.off, d.producer = false, 3
 	}
 	s.run(time.Hour)
-	s.expect(t, harbourOffline, "02:20 t0 is silent", "03:00 The gateway harbour is no longer offline")
+	s.expect(t, harbourOffline, "02:20 t0 is silent", "03:00 The gateway harbour is online")
 }
 
 func TestOverdueReportAndAlarms(t *testing.T) {
@@ -209,7 +209,7 @@ func TestOverdueReportAndAlarms(t *testing.T) {
 		"00:03 The gateway harbour has an alarm: disk 95%; clock",
 		"00:04 The gateway harbour has no more alarms",
 		"01:14 The gateway harbour is offline: nothing received since 2026-03-01 00:04 UTC",
-		"02:05 The gateway harbour is no longer offline")
+		"02:05 The gateway harbour is online")
 }
 
 func TestOutageOfTheCoreIsNotBlamedOnGateways(t *testing.T) {
@@ -221,4 +221,29 @@ func TestOutageOfTheCoreIsNotBlamedOnGateways(t *testing.T) {
 	s.report("harbour", "1")
 	s.run(time.Hour)
 	s.expect(t)
+}
+
+func TestReportShowsThatOnlyTheDevicesAreSilent(t *testing.T) {
+	s := newSite()
+	devices := s.add("h", 2, "harbour", 1)
+	s.run(time.Hour)
+	turnOff(true, devices...)
+	s.run(15 * time.Minute)
+	s.report("harbour", "1")
+	s.run(time.Hour)
+	s.expect(t, "01:20 h0 is silent", "01:21 h1 is silent")
+}
+
+// A bridge without a rules file does not know which rules the files of other bridges have.
+func TestStoredRulesResolveOnlyTheirOwnWarnings(t *testing.T) {
+	raised := map[subject]stream.Change{
+		{stream.RuleUnmatched, "in a file"}: {State: stream.Firing},
+		{stream.RuleUnmatched, "deleted"}:   {State: stream.Firing, Stored: true},
+		{stream.EvaluationLag, "mqtt"}:      {State: stream.Firing},
+	}
+	for _, rules := range [][]stream.Rule{nil, {{Name: "other", Topic: "t", Stored: &stream.Stored{}}}} {
+		if got := checkRemoved(raised, rules, nil); len(got) != 1 || got[0].key != "deleted" {
+			t.Errorf("with %d rules: got %+v", len(rules), got)
+		}
+	}
 }

@@ -27,6 +27,7 @@ type finding struct {
 	text     stream.Text // of the problem, or of its end
 	value    float64
 	outage   *stream.Outage
+	stored   bool // it is about stored rules
 }
 
 func textf(en, fr string, args ...any) stream.Text {
@@ -43,7 +44,7 @@ func (f *finding) change(last stream.Change, salt string, now time.Time) (c stre
 		c = stream.Change{
 			Alert: hex.EncodeToString(sum[:5]), State: stream.Firing, Rule: f.rule, Key: f.key, Severity: f.severity,
 			Function: stream.FunctionBuiltin, Value: f.value, Since: now, Time: now, Text: f.text, OwnText: true,
-			Outage: f.outage,
+			Outage: f.outage, Stored: f.stored,
 		}
 		if c.ID = c.Alert + "-" + c.State; !f.since.IsZero() {
 			c.Since = f.since.UTC().Truncate(time.Millisecond)
@@ -100,8 +101,14 @@ func (w *Watcher) pending(now time.Time) (changes []stream.Change) {
 		return nil
 	}
 	findings := append(checkEvaluation(status.Topics, rules, now), checkTargets(targets, now)...)
+	for _, f := range checkRemoved(w.raised, rules, targets) {
+		// There may be no leader if all rules are stored. Bridges that resolve the same alert write the same id.
+		if stored := w.raised[f.subject].Stored; stored && status.StoredLoaded || !stored && w.leader {
+			findings = append(findings, f)
+		}
+	}
 	if w.leader {
-		findings = slices.Concat(findings, w.fleet.check(alerts, rules), checkRemoved(w.raised, rules, targets))
+		findings = append(findings, w.fleet.check(alerts, rules)...)
 		changes = slices.DeleteFunc(book.Unheard("", now), func(c stream.Change) bool {
 			last := w.raised[subject{c.Rule, c.Key}] // the book may be behind
 			return !c.IsBuiltin() || last.ID == c.ID || c.State == stream.Firing && last.State != stream.Firing

@@ -133,14 +133,24 @@ func (w *Watcher) Run(ctx context.Context) error {
 			w.checkLocal(time.Now())
 		}
 	})
-	// A bridge that only displays alerts may have no permission to write them.
-	for len(w.o.Stream.Rules()) == 0 && len(w.o.Targets()) == 0 {
-		if !wait.Sleep(ctx, tick) {
-			return nil
+	await := func(enough func([]stream.Rule) bool) bool {
+		for !enough(w.o.Stream.Rules()) && len(w.o.Targets()) == 0 {
+			if !wait.Sleep(ctx, tick) {
+				return false
+			}
 		}
+		return true
 	}
-	running.Go(func() { w.followRecords(ctx) })
-	running.Go(func() { w.elect(ctx) })
-	w.raise(ctx)
+	// A bridge that only displays alerts may have no permission to write them.
+	if !await(func(rules []stream.Rule) bool { return len(rules) > 0 }) {
+		return nil
+	}
+	running.Go(func() { w.raise(ctx) })
+	// One with only stored rules must not lead: it lacks the windows and the topics of the other bridges' rules.
+	if await(hasFileRules) {
+		running.Go(func() { w.followRecords(ctx) })
+		w.elect(ctx)
+	}
+	<-ctx.Done()
 	return nil
 }

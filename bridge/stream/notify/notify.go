@@ -1,4 +1,5 @@
-// Package notify sends notifications of alerts: by webhook, email or MQTT, and to Alertmanager, Slack, Teams or Twilio.
+// Package notify sends notifications of alerts: by webhook, email or MQTT, and to Alertmanager, Slack, Teams, Twilio or
+// PagerDuty.
 //
 // Each target is a consumer group of the alerts topic, which is its queue: a change is committed when the target has
 // taken it. So nothing is lost while a service is down, and a target that is down holds up no other one. A change may

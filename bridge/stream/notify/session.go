@@ -244,9 +244,9 @@ func (s *session) holdSilenced(e entry) bool {
 		delete(s.held, e.Alert)
 		s.progress.finish(earlier.record.Offset)
 	}
-	endsInAlertmanager := e.State == stream.Resolved && s.target.Alertmanager.configured()
+	endsIncident := e.State == stream.Resolved && s.target.hasIncidents()
 	switch {
-	case endsInAlertmanager, !ends && !s.book.IsSilenced(&e.Change, time.Now()):
+	case endsIncident, !ends && !s.book.IsSilenced(&e.Change, time.Now()):
 		return false
 	case e.reminder:
 	case held, s.book.WasSilenced(&e.Change, e.record.Timestamp):
@@ -293,7 +293,7 @@ func (s *session) endsSuppressed(c *stream.Change) bool {
 	delete(s.held, c.Alert)
 	if s.book.IsSilenced(c, time.Now()) {
 		s.progress.finish(e.record.Offset)
-		return !s.target.Alertmanager.configured()
+		return !s.target.hasIncidents()
 	}
 	if _, cause := s.hold(&e.Change); cause == nil {
 		s.queue.add(e, time.Now())

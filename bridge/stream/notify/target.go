@@ -43,6 +43,7 @@ type Target struct {
 	Slack        Slack        `yaml:"slack"`
 	Teams        Teams        `yaml:"teams"`
 	Twilio       Twilio       `yaml:"twilio"`
+	PagerDuty    PagerDuty    `yaml:"pagerduty"`
 	// CA certificate (PEM) that verifies the target's server. If empty, the system's CAs.
 	CA string `yaml:"ca"`
 
@@ -67,7 +68,9 @@ type Target struct {
 
 // transports returns the transports that are configured.
 func (t *Target) transports() (found []transport) {
-	for _, kind := range []transport{&t.Webhook, &t.Mail, &t.MQTT, &t.Alertmanager, &t.Slack, &t.Teams, &t.Twilio} {
+	for _, kind := range []transport{
+		&t.Webhook, &t.Mail, &t.MQTT, &t.Alertmanager, &t.Slack, &t.Teams, &t.Twilio, &t.PagerDuty,
+	} {
 		if kind.configured() {
 			found = append(found, kind)
 		}
@@ -100,11 +103,11 @@ func (t *Target) check() error {
 	switch {
 	case t.Name == "" || len(t.Name) > 100 || strings.ContainsFunc(t.Name, unprintable):
 		return errors.New("name: must have 1 to 100 printable characters")
-	case groupOf(t) == stream.BuiltinGroup:
+	case groupOf(t) == stream.BuiltinGroup || groupOf(t) == stream.StoredGroup:
 		return errors.New("name: this target name is reserved: choose another")
 	case len(t.transports()) != 1:
 		return errors.New("set exactly one of webhook.url, mail.server, mqtt.broker, alertmanager.url, slack, " +
-			"teams.url and twilio.account")
+			"pagerduty.url, teams.url and twilio.account")
 	case t.Severity != "" && !slices.Contains(stream.Severities, t.Severity):
 		return fmt.Errorf("severity %q: must be one of %s", t.Severity, strings.Join(stream.Severities, ", "))
 	case t.Language != "" && t.Language != "en" && t.Language != "fr":
@@ -124,6 +127,7 @@ func (t *Target) checkTemplates() error {
 		"mail.body": t.Mail.Body, "mqtt.topic": t.MQTT.Topic, "mqtt.body": t.MQTT.Body,
 		"alertmanager.url": t.Alertmanager.URL, "slack.url": t.Slack.URL, "slack.text": t.Slack.Text,
 		"teams.url": t.Teams.URL, "teams.text": t.Teams.Text, "twilio.text": t.Twilio.Text,
+		"pagerduty.url": t.PagerDuty.URL,
 	}
 	for prefix, headers := range map[string]map[string]string{
 		"webhook.headers.": t.Webhook.Headers, "alertmanager.headers.": t.Alertmanager.Headers,
@@ -183,6 +187,10 @@ func (t *Target) tracksState() bool {
 	return t.Webhook.configured() && hasState(t.Webhook.URL, t.Webhook.Body) ||
 		t.MQTT.configured() && hasState(t.MQTT.Topic, t.MQTT.Body)
 }
+
+// hasIncidents reports whether the receiver escalates an alert until it gets the resolution, which a silence therefore
+// must not withhold.
+func (t *Target) hasIncidents() bool { return t.Alertmanager.configured() || t.PagerDuty.configured() }
 
 // wants reports whether the target is to be notified of a change.
 func (t *Target) wants(c *stream.Change) bool {

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// answerMax is what is read of a service's response.
-	answerMax = 1000
+	// answerMax is what is read of a service's response. Slack repeats the whole message in it.
+	answerMax = 1 << 20
 	jsonType  = "application/json"
 )
 
@@ -128,7 +128,7 @@ func (t *Target) withoutKeys(response []byte) []byte {
 	if t.Alertmanager.configured() {
 		headers = t.Alertmanager.Headers
 	}
-	address := cmp.Or(t.Webhook.URL, t.Slack.URL, t.Teams.URL, t.Alertmanager.URL)
+	address := cmp.Or(t.Webhook.URL, t.Slack.URL, t.Teams.URL, t.Alertmanager.URL, t.PagerDuty.URL)
 	return redact.Response(response, address, headers, t.Webhook.Body)
 }
 

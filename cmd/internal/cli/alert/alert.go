@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +18,7 @@ import (
 
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/cli"
+	"sluice/core/inventory"
 )
 
 // Command returns `sluice alert`.
@@ -24,39 +27,64 @@ func Command() *cobra.Command {
 		listCommand(), ackCommand(), silenceCommand(), testCommand(), notifyTestCommand())
 }
 
-// readBook returns the current alerts and silences, by reading the alerts topic to its end.
-func readBook(ctx context.Context, c *cobra.Command, conn *cli.Connection, admin *kadm.Client) (*stream.Book, error) {
-	book := stream.NewBook()
+// readBook returns the current alerts and silences. It reads the device registry only if a silence needs it.
+func readBook(
+	ctx context.Context, c *cobra.Command, conn *cli.Connection, admin *kadm.Client, silences ...stream.Change,
+) (*stream.Book, error) {
+	book, devices := stream.NewBook(), inventory.New(inventory.Limits{})
+	book.SetRegistry(devices)
+	if err := readAlerts(ctx, c, conn, admin, book); err != nil {
+		return nil, err
+	}
+	selects := func(s stream.Change) bool { return s.Select != "" || s.Scope != nil }
+	if slices.ContainsFunc(append(book.Silences(time.Now()), silences...), selects) {
+		return book, loadDevices(c, conn, devices)
+	}
+	return book, nil
+}
+
+// loadDevices reads the device registry, so that places and selectors apply as in a bridge.
+func loadDevices(c *cobra.Command, conn *cli.Connection, devices *inventory.Registry) error {
+	err := conn.WithClient(c, devices.Refresh)
+	if inventory.IsDenied(err) {
+		c.PrintErrln("note: no permission to read the device registry, so its places, tags and merges do not apply")
+		return nil
+	}
+	return err
+}
+
+// readAlerts reads the alerts topic to its end.
+func readAlerts(ctx context.Context, c *cobra.Command, conn *cli.Connection, admin *kadm.Client, b *stream.Book) error {
 	ends, err := admin.ListCommittedOffsets(ctx, stream.AlertTopic)
 	if err != nil {
-		return nil, fmt.Errorf("read alerts: %w", err)
+		return fmt.Errorf("read alerts: %w", err)
 	}
 	end, ok := ends.Lookup(stream.AlertTopic, 0)
 	if errors.Is(end.Err, kerr.UnknownTopicOrPartition) || !ok {
-		return book, nil // no bridge has run with rules yet
+		return nil // no bridge has run with rules yet
 	}
 	starts, err := admin.ListStartOffsets(ctx, stream.AlertTopic)
 	if err = errors.Join(err, end.Err, starts.Error()); err != nil {
-		return nil, fmt.Errorf("read alerts: %w", err)
+		return fmt.Errorf("read alerts: %w", err)
 	}
 	if start, _ := starts.Lookup(stream.AlertTopic, 0); start.Offset >= end.Offset {
-		return book, nil
+		return nil
 	}
 	client, err := newReader(c, conn, stream.AlertTopic, map[int32]kgo.Offset{0: kgo.NewOffset().AtStart()})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer client.Close()
-	for book.Read() < end.Offset {
+	for b.Read() < end.Offset {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("read alerts: %w", ctx.Err())
+			return fmt.Errorf("read alerts: %w", ctx.Err())
 		}
 		for r := range fetches.RecordsAll() {
-			book.Take(r.Offset, r.Timestamp, r.Value)
+			b.Take(r.Offset, r.Timestamp, r.Value)
 		}
 	}
-	return book, nil
+	return nil
 }
 
 // newReader returns a consumer of committed records. It also returns control records, because the last offset of a

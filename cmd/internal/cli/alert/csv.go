@@ -59,10 +59,11 @@ func (r *replay) readCSV(name string, format recording.Options, rules []stream.R
 		fmt.Fprintf(notes, "%s: the values were read from the column %q; "+
 			"use --value-column to select another column\n", name, t.ValueColumn())
 	}
+	topics := r.Topics()
 	for i, record := range records {
 		record.Offset = int64(i)
-		for topic := range r.engines {
-			r.add(topic, record)
+		for _, topic := range topics {
+			r.Add(topic, record)
 		}
 	}
 	return nil

@@ -31,15 +31,13 @@ func TestReplayToTheEndOfTheTopic(t *testing.T) {
 		10 * time.Minute: append(recorded, "10:07:30 hall (door): open"),
 	} {
 		for _, rules := range [][]stream.Rule{{door}, {door, pressure}} {
-			r := newReplay(rules, decode.Default())
-			r.began = began.Add(elapsed)
+			r := stream.NewReplay(rules, decode.Default())
 			for i, record := range records {
 				record.Offset = int64(i)
-				r.add("t", record)
+				r.Add("t", record)
 			}
-			r.finish()
 			var got []string
-			for _, s := range spansOf(r.changes) {
+			for _, s := range spansOf(r.Finish(began.Add(elapsed))) {
 				got = append(got, fmt.Sprint(s.Firing.Format(time.TimeOnly), " ", s.Text.EN))
 			}
 			if !slices.Equal(got, want) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,7 @@ type silenceOptions struct {
 	matcher  stream.Change
 	duration time.Duration
 	end      string
+	from, to string
 	list     bool
 }
 
@@ -29,12 +31,20 @@ func silenceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "silence", Short: "Suppress notifications for a period, or list and end silences",
 		Long: "Suppress the notifications of matching alerts for a period, for example during maintenance.\n" +
-			"Silenced alerts are still listed. In the patterns that select alerts, * matches any text.",
+			"Silenced alerts are still listed. In the patterns that select alerts, * matches any text.\n" +
+			"Bridges of earlier releases ignore a silence with --select, --weekly or a future --from, and keep notifying.",
 		Example: "  sluice alert silence --zone north --for 2h --note 'New sensors'\n" +
+			"  sluice alert silence --select place=north/depot --from 2026-06-06 --until 2026-06-08\n" +
+			"  sluice alert silence --rule noise --weekly 'mon-fri 22:00-06:00; sat,sun' --timezone Europe/Paris\n" +
 			"  sluice alert silence --list\n  sluice alert silence --end 5d0c8e2f9a",
 		Args: cli.Args(cobra.NoArgs), RunE: o.run,
 	}
 	o.AddFlags(c)
+	o.addFlags(c)
+	return c
+}
+
+func (o *silenceOptions) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.matcher.Rule, "rule", "", "silence alerts whose rule name matches this pattern")
 	f.StringVar(&o.matcher.Zone, "zone", "",
@@ -43,18 +53,28 @@ func silenceCommand() *cobra.Command {
 		"silence alerts whose measured quantity, such as temperature, matches this pattern")
 	f.StringVar(&o.matcher.Device, "device", "", "silence alerts whose device matches this pattern")
 	f.StringVar(&o.matcher.Key, "key", "", "silence alerts whose record key matches this pattern")
-	f.DurationVar(&o.duration, "for", time.Hour, "how long to silence the alerts")
+	f.StringVar(&o.matcher.Select, "select", "",
+		"silence the alerts of devices that match this selector, such as 'place=north tag.use=freezer'")
+	f.DurationVar(&o.duration, "for", time.Hour,
+		"how long to silence the alerts; with --weekly, there is no end unless --for or --until is given")
+	f.StringVar(&o.from, "from", "", "start of the silence, such as '2026-06-06 08:00' (default now)")
+	f.StringVar(&o.to, "until", "", "end of the silence, instead of --for")
+	f.StringVar(&o.matcher.Weekly, "weekly", "",
+		"silence the alerts only in these windows of each week, such as 'mon-fri 22:00-06:00; sat,sun'")
+	f.StringVar(&o.matcher.TimeZone, "timezone", "",
+		"time zone of --weekly, which requires it, and of --from and --until, such as Europe/Paris")
+	c.MarkFlagsMutuallyExclusive("for", "until")
 	f.StringVar(&o.matcher.By, "by", currentUser(), "name of the person who silences the alerts")
 	f.StringVar(&o.matcher.Note, "note", "", "comment to record with the silence")
-	f.StringVar(&o.end, "end", "", "id of an active silence to end now")
-	f.BoolVar(&o.list, "list", false, "list the active silences")
-	return c
+	f.StringVar(&o.end, "end", "", "id of a silence to end now")
+	f.BoolVar(&o.list, "list", false, "list the current and future silences")
 }
 
 func (o *silenceOptions) validate() error {
 	m := &o.matcher
-	if !o.list && o.end == "" && m.Rule+m.Zone+m.Measure+m.Device+m.Key == "" {
-		return errors.New("select alerts with --rule, --zone, --measure, --device or --key; '*' matches all")
+	if !o.list && o.end == "" && m.Rule+m.Zone+m.Measure+m.Device+m.Key+m.Select == "" {
+		return errors.New("select alerts with --rule, --zone, --measure, --device or --key; '*' matches all. " +
+			"Or select devices with --select")
 	}
 	patterns := map[string]string{"rule": m.Rule, "zone": m.Zone, "measure": m.Measure, "device": m.Device, "key": m.Key}
 	for flag, pattern := range patterns {
@@ -69,12 +89,42 @@ func (o *silenceOptions) validate() error {
 	return nil
 }
 
+// silence returns the silence that the flags describe.
+func (o *silenceOptions) silence(c *cobra.Command, now time.Time) (stream.Change, error) {
+	matcher, until := o.matcher, time.Time{}
+	zone, err := time.LoadLocation(cmp.Or(matcher.TimeZone, "Local"))
+	if err != nil {
+		return matcher, fmt.Errorf("--timezone %q: use a name such as Europe/Paris or UTC", matcher.TimeZone)
+	}
+	if matcher.Since, err = parseTime("from", o.from, zone); err == nil {
+		until, err = parseTime("until", o.to, zone)
+	}
+	if o.to == "" && (matcher.Weekly == "" || c.Flags().Changed("for")) {
+		until = cmp.Or(matcher.Since, now).Add(o.duration)
+	}
+	return stream.Silence(matcher, now, until), err
+}
+
+// parseTime returns zero for an empty text.
+func parseTime(flag, text string, zone *time.Location) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil || text == "" {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("--%s %q: use a date with an optional time, such as '2026-06-06 08:00'", flag, text)
+}
+
 func (o *silenceOptions) run(c *cobra.Command, _ []string) error {
-	if err := o.validate(); err != nil {
+	change, err := o.silence(c, time.Now())
+	if err = cmp.Or(o.validate(), err); err == nil {
+		err = stream.NewBook().CheckSilence(&change)
+	}
+	if err != nil {
 		return cli.Usage(c, err)
 	}
 	return o.WithAdmin(c, func(ctx context.Context, admin *kadm.Client) error {
-		book, err := readBook(ctx, c, &o.Connection, admin)
+		book, err := readBook(ctx, c, &o.Connection, admin, change)
 		if err != nil {
 			return err
 		}
@@ -82,13 +132,16 @@ func (o *silenceOptions) run(c *cobra.Command, _ []string) error {
 		if o.list {
 			return printSilences(c, book.Silences(now))
 		}
-		change := stream.Silence(o.matcher, now, now.Add(o.duration))
 		if o.end != "" {
 			silence, ok := book.FindSilence(o.end, now)
 			if !ok {
 				return hint.With(fmt.Errorf("silence %q not found", o.end), "`sluice alert silence --list` shows the ids")
 			}
 			change = stream.Unsilence(silence, o.matcher.By, now)
+		} else if change, err = o.silence(c, now); err != nil { // the reading has taken some of its time
+			return err
+		} else if err := book.CheckSilence(&change); err != nil {
+			return err
 		}
 		if err := stream.EnsureTopics(ctx, admin); err != nil {
 			return err
@@ -112,10 +165,23 @@ func printSilences(c *cobra.Command, list []stream.Change) error {
 	if cli.WantsJSON(c) {
 		return cli.PrintJSON(c, list)
 	}
-	table := cli.NewTable(c, "SILENCE", "UNTIL", "RULE", "ZONE", "MEASURE", "DEVICE", "BY", "NOTE")
+	table := cli.NewTable(c, "SILENCE", "UNTIL", "RULE", "ZONE", "MEASURE", "DEVICE", "BY", "NOTE", "SELECT", "WHEN")
 	for _, s := range list {
-		until := s.Until.Local().Format(time.DateTime)
-		table.Row(s.Alert, until, s.Rule, s.Zone, s.Measure, cmp.Or(s.Device, s.Key), s.By, oneLine(s.Note))
+		until, selector, when := s.Until.Local().Format(time.DateTime), s.Select, ""
+		if s.Until.UTC().Year() == 9999 {
+			until = "never"
+		}
+		if s.Scope != nil {
+			selector += " (within " + strings.Join(*s.Scope, " or ") + ")"
+		}
+		if s.Weekly != "" {
+			when = s.Weekly + " " + s.TimeZone
+		}
+		if !s.Since.IsZero() {
+			when += " from " + s.Since.Local().Format(time.DateTime)
+		}
+		table.Row(s.Alert, until, s.Rule, s.Zone, s.Measure, cmp.Or(s.Device, s.Key), s.By, oneLine(s.Note),
+			oneLine(strings.TrimSpace(selector)), oneLine(strings.TrimSpace(when)))
 	}
 	return table.Flush()
 }

@@ -80,15 +80,14 @@ func (o *testOptions) run(c *cobra.Command, files []string) error {
 		return err
 	}
 	if o.csv == "" {
-		devices, err := o.loadDevices(c)
-		if err != nil {
+		devices := inventory.New(inventory.Limits{})
+		if err := loadDevices(c, &o.Connection, devices); err != nil {
 			return err
 		}
 		mappings = mappings.WithResolver(devices)
 	}
 	schemas := registry.NewDecoding(c, &o.Connection, mappings)
-	r := newReplay(rules, schemas.Mappings.Decoder())
-	r.schemas = schemas
+	r := &replay{Replay: stream.NewReplay(rules, schemas.Mappings.Decoder()), schemas: schemas}
 	if o.csv != "" {
 		err = r.readCSV(o.csv, format, rules, c.ErrOrStderr())
 	} else {
@@ -97,9 +96,9 @@ func (o *testOptions) run(c *cobra.Command, files []string) error {
 	if err != nil {
 		return err
 	}
-	r.finish()
+	changes := r.Finish(r.began)
 	r.reportSkipped(c.ErrOrStderr())
-	return o.print(c, spansOf(r.changes))
+	return o.print(c, spansOf(changes))
 }
 
 // load reads the rules from an alerts file, or from a bridge's configuration, whose mappings apply unless --mappings
@@ -110,17 +109,6 @@ func (o *testOptions) load(c *cobra.Command, name string) ([]stream.Rule, error)
 	return alerts.Rules, err
 }
 
-// loadDevices returns the device registry, so that places and selectors apply as in a bridge.
-func (o *testOptions) loadDevices(c *cobra.Command) (*inventory.Registry, error) {
-	devices := inventory.New(inventory.Limits{})
-	err := o.WithClient(c, devices.Refresh)
-	if admin.IsDenied(err) {
-		c.PrintErrln("note: no permission to read the device registry, so its places, tags and merges do not apply")
-		return devices, nil
-	}
-	return devices, err
-}
-
 func (o *testOptions) readTopics(c *cobra.Command, r *replay) error {
 	from, err := admin.ParsePosition(o.from)
 	if err != nil {
@@ -129,7 +117,7 @@ func (o *testOptions) readTopics(c *cobra.Command, r *replay) error {
 	r.began = time.Now()
 	// The replay uses the command's context, because --timeout must not limit the time for reading a large topic.
 	return o.WithAdmin(c, func(_ context.Context, adm *kadm.Client) error {
-		for _, topic := range r.topics() {
+		for _, topic := range r.Topics() {
 			if err := r.readTopic(c, &o.Connection, adm, topic, from); err != nil {
 				return fmt.Errorf("read %s: %w", topic, err)
 			}
