@@ -8,9 +8,11 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"golang.org/x/sync/errgroup"
 
+	"sluice/bridge/internal/alerting"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/bridge/watch"
+	"sluice/core/inventory"
 )
 
 // alerts runs rule evaluation and notifications, and implements dashboard.Alerts.
@@ -18,6 +20,8 @@ type alerts struct {
 	stream   *stream.Stream
 	notifier *notify.Notifier
 	watcher  *watch.Watcher
+	managed  *alerting.Service
+	registry *inventory.Registry
 }
 
 func (b *Bridge) openAlerts() error {
@@ -25,6 +29,7 @@ func (b *Bridge) openAlerts() error {
 	s, err := stream.Open(stream.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings,
 		GroupLimit: c.Devices.AlertGroups, Logger: b.loggerFor("alerts"),
+		RefreshRules: func(ctx context.Context) { b.alerts.managed.Refresh(ctx) },
 	})
 	if err != nil {
 		return err
@@ -38,6 +43,11 @@ func (b *Bridge) openAlerts() error {
 	if b.program.Reloader != nil {
 		b.showReloader(b.program.Reloader)
 	}
+	managed := alerting.New(alerting.Options{
+		Brokers: c.Core, KgoOptions: b.kafka, Topics: c.Dashboard.Topics, Mappings: b.mappings, Documents: b.edited,
+		Stream: s, Files: b.program.Rules, Logger: b.loggerFor("alerts"),
+	})
+	b.addAlert("stored rules", "warning", managed.Problem)
 	w := watch.Open(watch.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Bridge: name, Dir: c.Data, Topics: c.Dashboard.Topics,
 		Mappings: b.mappings, Feed: b.feed, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
@@ -47,7 +57,9 @@ func (b *Bridge) openAlerts() error {
 		Brokers: c.Core, KgoOptions: b.kafka, Targets: b.program.Notify, Book: s.Book(), Watcher: w, Bridge: name,
 		Logger: b.loggerFor("notify"),
 	})
-	b.alerts = &alerts{stream: s, notifier: n, watcher: w}
+	b.alerts = &alerts{stream: s, notifier: n, watcher: w, managed: managed, registry: b.devices.Registry}
+	b.addRoutes(managed.Routes())
+	b.addRoutes(b.alerts.routes())
 	b.showAlerts()
 	b.addComponent("alerts", "evaluates rules and sends notifications", b.alerts.run)
 	b.addStatus("alerts", s.Metrics(), func() any { return s.Status() })
@@ -56,8 +68,8 @@ func (b *Bridge) openAlerts() error {
 	return nil
 }
 
-// SetRules replaces the alert rules by valid ones.
-func (b *Bridge) SetRules(rules []stream.Rule) { b.alerts.stream.SetRules(rules) }
+// SetRules replaces the alert rules from files by valid ones.
+func (b *Bridge) SetRules(rules []stream.Rule) { b.alerts.managed.SetFiles(rules) }
 
 // Reloader reloads the alert rules from files. Its methods are called from any goroutine.
 type Reloader interface {
@@ -84,5 +96,6 @@ func (a *alerts) run(ctx context.Context) error {
 	g.Go(func() error { return a.stream.Run(ctx) })
 	g.Go(func() error { return a.notifier.Run(ctx) })
 	g.Go(func() error { return a.watcher.Run(ctx) })
+	g.Go(func() error { return a.managed.Run(ctx) })
 	return g.Wait()
 }

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/alerting"
 	"sluice/bridge/stream"
+	"sluice/core/inventory"
 )
 
 const (
@@ -19,8 +22,6 @@ const (
 	resolvedListedFor = 5 * time.Minute
 	// lagShown is the lag of the evaluation from which the dashboard warns of it.
 	lagShown = 30 * time.Second
-	// anonymous is recorded as the author of an acknowledgement or a silence if the dashboard has no name for the user.
-	anonymous = "page"
 )
 
 // showAlerts connects the dashboard to the alerts.
@@ -28,11 +29,23 @@ func (b *Bridge) showAlerts() {
 	a := b.alerts
 	b.options.Alerts, b.options.Faults, b.options.Gateways = a, a.faults, a.gateways
 	b.options.Thresholds = func(s dashboard.Subject) any {
-		return stream.Thresholds(a.stream.Rules(), stream.Series{
+		return stream.Thresholds(b.rulesFor(s), stream.Series{
 			Topics: b.config.Dashboard.Topics, Zone: s.Zone, Device: s.Device, Measure: s.Measure, Source: s.Topic,
 			Labels: s.Labels,
 		})
 	}
+}
+
+// rulesFor returns the rules, without the selectors that match the device of a chart. Thresholds omits the others.
+func (b *Bridge) rulesFor(s dashboard.Subject) []stream.Rule {
+	rules := slices.Clone(b.alerts.stream.Rules())
+	device, found := b.devices.Device(b.devices.Holder(b.mappings.Decoder().Devices(), s.Zone, s.Device))
+	for i := range rules {
+		if selector, err := inventory.ParseSelector(rules[i].Select); found && err == nil && selector.Matches(&device) {
+			rules[i].Select = ""
+		}
+	}
+	return rules
 }
 
 // faults returns why the list of alerts may be incomplete.
@@ -111,11 +124,25 @@ func (a *listedAlert) rank() int {
 	return 0
 }
 
+func listedOf(alert stream.Alert, local bool, now time.Time) listedAlert {
+	return listedAlert{Alert: alert, Local: local, Unseen: alert.IsUnseen(now), Withdrawn: alert.Void()}
+}
+
 // List returns the firing, unseen and recently resolved alerts, and the silences.
-func (a *alerts) List() []byte {
+func (a *alerts) List() []byte { return a.ListIn(grant.ScopeOf(nil)) }
+
+// ListIn is List for the devices of a scope.
+func (a *alerts) ListIn(scope grant.Scope) []byte {
 	book, now := a.stream.Book(), time.Now()
-	list := listAlerts(a.watcher.Local(), book.Alerts(now), a.watcher.Suppressed, now)
-	list.Silences, list.Rules = book.Silences(now), len(a.stream.Rules())
+	local, stored, folded, rules := a.watcher.Local(), book.Alerts(now), a.watcher.Suppressed, len(a.stream.Rules())
+	if !scope.All() { // it has no gateway's alert to fold others under, and the number of rules is not its own
+		visible := alerting.Visible(scope, a.registry)
+		stored = slices.DeleteFunc(stored, func(alert stream.Alert) bool { return !visible(&alert.Change) })
+		local, folded, rules = nil, func(*stream.Change) bool { return false }, min(rules, 1)
+	}
+	list := listAlerts(local, stored, folded, now)
+	list.Rules = rules
+	list.Silences = slices.DeleteFunc(book.Silences(now), func(c stream.Change) bool { return !alerting.Owns(scope, &c) })
 	if list.Rules == 0 && book.Read() == 0 && len(list.Alerts) == 0 {
 		list.Alerts = nil
 	}
@@ -129,7 +156,7 @@ func (a *alerts) List() []byte {
 func listAlerts(local, stored []stream.Alert, folded func(*stream.Change) bool, now time.Time) *alertList {
 	l := &alertList{Alerts: []listedAlert{}, Zones: map[string]zoneAlerts{}, Devices: map[string]map[string]string{}}
 	for i, alert := range slices.Concat(local, stored) {
-		a := listedAlert{Alert: alert, Local: i < len(local), Unseen: alert.IsUnseen(now), Withdrawn: alert.Void()}
+		a := listedOf(alert, i < len(local), now)
 		firing := a.State == stream.Firing
 		if firing {
 			l.Firing++
@@ -184,17 +211,23 @@ func (a *alerts) Changed() <-chan struct{} { return a.stream.Book().Changed() }
 
 // During returns the alerts of a chart's series and of its whole zone that overlap a period, newest first.
 func (a *alerts) During(zone, measure, device string, from, to time.Time) any {
-	out, now := []stream.Alert{}, time.Now()
-	for _, alert := range a.stream.Book().Alerts(now) {
+	return a.DuringIn(grant.ScopeOf(nil), zone, measure, device, from, to)
+}
+
+// DuringIn is During for the devices of a scope.
+func (a *alerts) DuringIn(scope grant.Scope, zone, measure, device string, from, to time.Time) any {
+	now, visible := time.Now(), alerting.Visible(scope, a.registry)
+	out := append([]stream.Alert{}, a.stream.Book().Find(now, func(alert *stream.Alert) bool {
 		end := now
 		if alert.State == stream.Resolved {
 			end = alert.Time
 		}
-		if onChart(&alert.Change, zone, measure, device) && !alert.Void() && alert.Since.Before(to) && end.After(from) {
-			out = append(out, alert)
-		}
-	}
-	slices.SortStableFunc(out, func(x, y stream.Alert) int { return y.Since.Compare(x.Since) })
+		return onChart(&alert.Change, zone, measure, device) && !alert.Void() && alert.Since.Before(to) &&
+			end.After(from) && visible(&alert.Change)
+	})...)
+	slices.SortFunc(out, func(x, y stream.Alert) int {
+		return cmp.Or(y.Since.Compare(x.Since), cmp.Compare(x.Alert, y.Alert))
+	})
 	return out[:min(len(out), listedMax)]
 }
 
@@ -205,7 +238,8 @@ func onChart(c *stream.Change, zone, measure, device string) bool {
 		return false
 	}
 	if c.Device == "" {
-		return zone != "" // devices without a zone have no alerts in common
+		// Devices without a zone have no alerts in common, and a device may not have the measure of its zone's alert.
+		return zone != "" && (device == "" || measure != "")
 	}
 	// The device of a silence alert may be the topic that carries one measure.
 	level, below := strings.CutPrefix(c.Device, device+"/")
@@ -213,32 +247,47 @@ func onChart(c *stream.Change, zone, measure, device string) bool {
 		below && (level == measure || measure == "" && c.Function == "silence" && !strings.Contains(level, "/"))
 }
 
+// find returns an alert that the caller may acknowledge and silence.
+func (a *alerts) find(scope grant.Scope, id string, now time.Time) (stream.Alert, error) {
+	alert, err := a.stream.Book().FindAlert(id, now)
+	if err != nil || !alerting.Visible(scope, a.registry)(&alert.Change) {
+		return alert, dashboard.ErrNoAlert
+	}
+	return alert, nil
+}
+
 // Acknowledge acknowledges an alert.
 func (a *alerts) Acknowledge(ctx context.Context, id, by, note string) error {
-	if a.watcher.Acknowledge(id, cmp.Or(by, anonymous), note) {
-		return nil
+	scope, err := grant.Require(ctx, grant.Acknowledge)
+	if by = alerting.Author(ctx, by); err != nil || scope.All() && a.watcher.Acknowledge(id, by, note) {
+		return err
 	}
-	alert, err := a.stream.Book().FindAlert(id, time.Now())
+	alert, err := a.find(scope, id, time.Now())
 	if err != nil {
-		return dashboard.ErrNoAlert
+		return a.AcknowledgeAll(ctx, []string{id}, by, note) // it may be in the history
 	}
-	return a.stream.Publish(ctx, stream.Acknowledge(alert.Alert, cmp.Or(by, anonymous), note, time.Now()))
+	return a.stream.Publish(ctx, stream.Acknowledge(alert.Alert, by, note, time.Now()))
 }
 
 // AcknowledgeAll acknowledges alerts in one write. It leaves earlier acknowledgements as they are.
 func (a *alerts) AcknowledgeAll(ctx context.Context, ids []string, by, note string) error {
-	now, missing := time.Now(), map[string]bool{}
+	scope, err := grant.Require(ctx, grant.Acknowledge)
+	if err != nil {
+		return err
+	}
+	now, missing, visible := time.Now(), map[string]bool{}, alerting.Visible(scope, a.registry)
+	by = alerting.Author(ctx, by)
 	for _, id := range ids {
-		if !a.watcher.Acknowledge(id, cmp.Or(by, anonymous), note) {
+		if !scope.All() || !a.watcher.Acknowledge(id, by, note) {
 			missing[id] = true
 		}
 	}
 	var changes []stream.Change
-	for _, alert := range a.stream.Book().Alerts(now) {
-		if missing[alert.Alert] && alert.Acknowledged == nil {
-			changes = append(changes, stream.Acknowledge(alert.Alert, cmp.Or(by, anonymous), note, now))
+	listed := func(alert *stream.Alert) bool { return missing[alert.Alert] && visible(&alert.Change) }
+	for _, alert := range a.stream.Book().Find(now, listed) {
+		if delete(missing, alert.Alert); alert.Acknowledged == nil {
+			changes = append(changes, stream.Acknowledge(alert.Alert, by, note, now))
 		}
-		delete(missing, alert.Alert)
 	}
 	if err := a.stream.Publish(ctx, changes...); err != nil || len(missing) == 0 {
 		return err
@@ -248,24 +297,33 @@ func (a *alerts) AcknowledgeAll(ctx context.Context, ids []string, by, note stri
 
 // Silence suppresses the notifications of an alert's rule and group.
 func (a *alerts) Silence(ctx context.Context, id, by, note string, duration time.Duration) error {
-	now := time.Now()
-	alert, err := a.stream.Book().FindAlert(id, now)
+	scope, err := grant.Require(ctx, grant.Acknowledge)
 	if err != nil {
-		return dashboard.ErrNoAlert
+		return err
+	}
+	now := time.Now()
+	alert, err := a.find(scope, id, now)
+	if err != nil {
+		return err
 	}
 	matcher := matcherFor(&alert.Change)
-	matcher.By, matcher.Note = cmp.Or(by, anonymous), note
+	matcher.By, matcher.Note = alerting.Author(ctx, by), note
+	alerting.Limit(&matcher, scope)
 	return a.stream.Publish(ctx, stream.Silence(matcher, now, now.Add(duration)))
 }
 
 // Unsilence ends a silence.
 func (a *alerts) Unsilence(ctx context.Context, id, by string) error {
+	scope, err := grant.Require(ctx, grant.Acknowledge)
+	if err != nil {
+		return err
+	}
 	now := time.Now()
 	silence, ok := a.stream.Book().FindSilence(id, now)
-	if !ok {
+	if !ok || !alerting.Owns(scope, &silence) {
 		return dashboard.ErrNoAlert
 	}
-	return a.stream.Publish(ctx, stream.Unsilence(silence, cmp.Or(by, anonymous), now))
+	return a.stream.Publish(ctx, stream.Unsilence(silence, alerting.Author(ctx, by), now))
 }
 
 // matcherFor returns patterns that match exactly the rule and the group of an alert.

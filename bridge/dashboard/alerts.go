@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"sluice/bridge/internal/access/grant"
 )
 
 const (
@@ -46,6 +49,36 @@ type Alerts interface {
 // which may have been dropped since they were listed, and then returns ErrNoAlert.
 type BulkAcknowledger interface {
 	AcknowledgeAll(ctx context.Context, alerts []string, by, note string) error
+}
+
+// scopedAlerts is implemented by Alerts that can serve a user who has only some devices. Their other methods take that
+// user from the context.
+type scopedAlerts interface {
+	Alerts
+	ListIn(grant.Scope) []byte
+	DuringIn(scope grant.Scope, zone, measure, device string, from, to time.Time) any
+}
+
+// alertsFor returns the alerts of a scope, or nil if there are none.
+func (d *Dashboard) alertsFor(scope grant.Scope) Alerts {
+	if scope.All() {
+		return d.o.Alerts
+	}
+	if all, ok := d.o.Alerts.(scopedAlerts); ok {
+		return alertsIn{all, scope}
+	}
+	return nil
+}
+
+type alertsIn struct {
+	scopedAlerts
+	scope grant.Scope
+}
+
+func (a alertsIn) List() []byte { return a.ListIn(a.scope) }
+
+func (a alertsIn) During(zone, measure, device string, from, to time.Time) any {
+	return a.DuringIn(a.scope, zone, measure, device, from, to)
 }
 
 // said is what a person says of an alert.
@@ -100,13 +133,14 @@ func (d *Dashboard) say(ctx *fasthttp.RequestCtx, user *session, do func(context
 		fail(ctx, fasthttp.StatusBadRequest, `the body must be {"alert": "…", "by": "…", "note": "…"}`)
 		return
 	}
-	if user != nil {
-		if !user.Change {
-			fail(ctx, fasthttp.StatusForbidden, user.User+" has no write permission on the topic sluice.alerts")
-			return
+	if _, err := grant.Require(ctx, grant.Acknowledge); err != nil {
+		if user != nil && !grant.From(ctx).Granted {
+			err = errors.New(user.User + " has no write permission on the topic sluice.alerts")
 		}
-		s.By = user.User
+		fail(ctx, fasthttp.StatusForbidden, err.Error())
+		return
 	}
+	s.By = cmp.Or(grant.From(ctx).Name, s.By)
 	within, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	var bad badRequest

@@ -1,0 +1,133 @@
+// Package alerting lets people manage alert rules and silences on the dashboard. It stores rules as documents, and gives
+// them to the stream beside the rules from files. What a user saves keeps acting only within that user's scope.
+package alerting
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/stream"
+	"sluice/core/inventory"
+	"sluice/core/payload/decode"
+)
+
+// Anonymous is the author of a change if the dashboard has no name for the user.
+const Anonymous = "page"
+
+// Options of a Service.
+type Options struct {
+	Brokers    []string
+	KgoOptions []kgo.Opt
+	Topics     []string // that stored rules may evaluate
+	Mappings   *decode.Source
+	Documents  *documents.Store
+	Stream     *stream.Stream
+	Files      []stream.Rule
+	Logger     *slog.Logger
+}
+
+// Service has the routes for rules and silences. It is safe for concurrent use.
+type Service struct {
+	o          Options
+	stored     *documents.Kind[storedRule]
+	previewing chan struct{} // holds one token while a preview runs
+
+	mu      sync.Mutex
+	files   []stream.Rule
+	running map[string]bool       // the rules from files that were evaluated when the documents were last applied
+	parsed  map[string]parsedRule // by name; nil until the documents are loaded
+}
+
+// New registers the kind of documents. Call it before their store runs.
+func New(o Options) *Service {
+	return &Service{
+		o: o, stored: documents.Of[storedRule](o.Documents, "rule", rulesMax), files: o.Files,
+		previewing: make(chan struct{}, 1),
+	}
+}
+
+// Routes returns the routes.
+func (s *Service) Routes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
+		// The alert rules: those that are edited on the dashboard, and those from this bridge's files.
+		// - Response: ruleList
+		"GET /api/v1/rules": s.listRules,
+		// Create a rule, or replace a version of it. `definition` has the settings of a rule in a file.
+		// - Request: ruleEdit
+		// - Response: listedRule
+		"POST /api/v1/rules": s.saveRule,
+		// Delete a version of a rule. Its alerts resolve.
+		// - Request: struct{ Name string; Version int }
+		"POST /api/v1/rules/delete": s.deleteRule,
+		// Replay past records through a rule, and return the alerts that it would have raised. Nothing is saved or sent.
+		// - Request: previewRequest
+		// - Response: preview
+		"POST /api/v1/rules/preview": s.previewRule,
+		// The silences that have not ended.
+		// - Response: struct{ Silences []listedSilence }
+		"GET /api/v1/silences": s.listSilences,
+		// Create a silence, and return it. `/api/v1/alerts/unsilence` ends it.
+		// - Request: newSilence
+		// - Response: stream.Change
+		"POST /api/v1/silences": s.createSilence,
+	}
+}
+
+func invalid(format string, args ...any) error {
+	return dashboard.StatusError{Status: 400, Message: fmt.Sprintf(format, args...)}
+}
+
+func decodeBody(r *dashboard.Request, into any) error {
+	if json.Unmarshal(r.Body, into) != nil {
+		return invalid("the body is not valid JSON for this endpoint")
+	}
+	return nil
+}
+
+// Author returns the name under which the caller's change is recorded. given applies only without a login.
+func Author(ctx context.Context, given string) string {
+	for _, name := range []string{grant.From(ctx).Name, given} {
+		if name != "" {
+			return name
+		}
+	}
+	return Anonymous
+}
+
+// Visible returns a function that reports whether an alert is only about devices of a scope: about one of them, about a
+// zone that the scope has whole, or raised by a rule that is limited to the scope.
+func Visible(scope grant.Scope, registry *inventory.Registry) func(*stream.Change) bool {
+	if scope.All() {
+		return func(*stream.Change) bool { return true }
+	}
+	selects, err := stream.Selects(registry, scope.Texts()...)
+	return func(c *stream.Change) bool {
+		switch {
+		case c.Scope != nil && scope.Covers(*c.Scope):
+			return true
+		case c.DeviceID != "":
+			return scope.HasID(registry, c.DeviceID)
+		}
+		return err == nil && selects(c)
+	}
+}
+
+// Owns reports whether a silence acts only within a scope.
+func Owns(scope grant.Scope, silence *stream.Change) bool {
+	return scope.All() || silence.Scope != nil && scope.Covers(*silence.Scope)
+}
+
+// Limit confines a new silence to a scope.
+func Limit(silence *stream.Change, scope grant.Scope) {
+	if !scope.All() {
+		silence.Scope = new(scope.Texts())
+	}
+}

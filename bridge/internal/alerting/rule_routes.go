@@ -1,0 +1,229 @@
+package alerting
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/stream"
+	"sluice/core/inventory"
+	"sluice/core/systopic"
+)
+
+type ruleList struct {
+	Rules  []listedRule `json:"rules"`
+	Topics []string     `json:"topics"`            // that a stored rule may evaluate
+	Error  string       `json:"problem,omitempty"` // why stored rules may be missing
+}
+
+type listedRule struct {
+	Name       string          `json:"name"`
+	Definition json.RawMessage `json:"definition"`
+	File       bool            `json:"file,omitempty"` // it comes from a file, and is read-only
+	Editable   bool            `json:"editable"`
+	Paused     bool            `json:"paused,omitempty"`
+	Scope      []string        `json:"scope,omitempty"` // the selectors to which its first author was limited
+	Version    int64           `json:"version,omitempty"`
+	Author     string          `json:"author,omitempty"`
+	Edited     time.Time       `json:"edited,omitzero"`
+	Firing     int             `json:"firing"`
+	Clash      bool            `json:"name_in_use,omitempty"` // it is not evaluated, because another rule has its name
+	Error      string          `json:"problem,omitempty"`     // why it is invalid
+}
+
+type ruleEdit struct {
+	Definition json.RawMessage `json:"definition"`
+	Version    int64           `json:"version"` // 0 for a new rule
+	Paused     bool            `json:"paused"`  // it is not evaluated, and its alerts resolve
+	By         string          `json:"by"`      // the author, if the dashboard has no login
+}
+
+func listed(d documents.Document[storedRule]) listedRule {
+	return listedRule{
+		Name: d.ID, Definition: d.Value.Definition, Paused: d.Value.Paused, Scope: d.Value.Scope, Version: d.Version,
+		Author: d.Author, Edited: d.Edited,
+	}
+}
+
+func (s *Service) listRules(ctx context.Context, _ *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
+	editable, _ := grant.Require(ctx, grant.Edit) // empty without the right
+	list := ruleList{Rules: []listedRule{}, Topics: s.o.Topics}
+	if err := s.o.Documents.Ready(); err != nil {
+		list.Error = err.Error()
+	}
+	firing := map[bool]map[string]int{true: {}, false: {}} // by whether the rule is stored
+	s.o.Stream.Book().Find(time.Now(), func(a *stream.Alert) bool {
+		if a.State == stream.Firing {
+			firing[a.Stored][a.Rule]++
+		}
+		return false
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(s.parsed)) {
+		p := s.parsed[name]
+		if !scope.Covers(p.Value.Scope) {
+			continue
+		}
+		r := listed(p.Document)
+		r.Editable, r.Firing, r.Clash = editable.Covers(r.Scope), firing[true][name], s.running[name]
+		if p.err != nil {
+			r.Error = p.err.Error()
+		}
+		list.Rules = append(list.Rules, r)
+	}
+	if !scope.All() { // the files have no scope, and may name any place
+		return list, nil
+	}
+	for _, r := range s.files {
+		definition, err := definitionOf(r)
+		if err != nil {
+			return nil, fmt.Errorf("describe the rule %q: %w", r.Name, err)
+		}
+		list.Rules = append(list.Rules, listedRule{
+			Name: r.Name, Definition: definition, File: true, Firing: firing[false][r.Name], Clash: s.heldLocked(r.Name),
+		})
+	}
+	return list, nil
+}
+
+// definitionOf returns the settings of a rule that are not empty.
+func definitionOf(r stream.Rule) (json.RawMessage, error) {
+	var settings map[string]any
+	text, err := yaml.Marshal(r)
+	if err == nil {
+		err = yaml.Unmarshal(text, &settings)
+	}
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(settings, func(name string, value any) bool {
+		switch v := reflect.ValueOf(value); v.Kind() {
+		case reflect.Slice, reflect.Map, reflect.String:
+			return v.Len() == 0 || value == "0s" && name != "name" || name == "text" && r.Text == stream.Text{}
+		default:
+			return value == nil
+		}
+	})
+	return json.Marshal(settings)
+}
+
+// checkEdit parses a definition from a user. The rule has the scope of the stored one that it replaces, so that an
+// administrator's edit does not take it away from its author, or else that of the user.
+func (s *Service) checkEdit(ctx context.Context, e ruleEdit) (storedRule, stream.Rule, error) {
+	value := storedRule{Definition: e.Definition, Paused: e.Paused}
+	scope, err := grant.Require(ctx, grant.Edit)
+	if err != nil {
+		return value, stream.Rule{}, err
+	}
+	if len(e.Definition) > definitionBytesMax {
+		return value, stream.Rule{}, invalid("the rule has %d bytes, and the limit is %d", len(e.Definition),
+			definitionBytesMax)
+	}
+	rule, err := parseRule(value)
+	if err != nil {
+		return value, rule, invalid("%v", err)
+	}
+	if value.Scope = scope.Texts(); e.Version != 0 {
+		old, err := s.editable(ctx, rule.Name, e.Version)
+		if err != nil {
+			return value, rule, err
+		}
+		value.Scope = old.Value.Scope
+	}
+	rule.Stored.Scope = value.Scope
+	// The bridge may read topics that its users must not. Presence has no devices that a scope could select.
+	if !slices.Contains(s.o.Topics, rule.Topic) && (rule.Topic != systopic.Presence || value.Scope != nil) {
+		return value, rule, invalid("topic %q: use one of the dashboard's topics: %s", rule.Topic,
+			strings.Join(s.o.Topics, ", "))
+	}
+	if err := stream.LintRules([]stream.Rule{rule}); err != nil {
+		return value, rule, invalid("%v", withoutLines(err))
+	}
+	return value, rule, nil
+}
+
+// editable returns the version of a rule that the caller wants to change.
+func (s *Service) editable(ctx context.Context, name string, version int64) (documents.Document[storedRule], error) {
+	scope, err := grant.Require(ctx, grant.Edit)
+	if err == nil {
+		err = s.o.Documents.Refresh(ctx)
+	}
+	d, found := s.stored.Get(name)
+	switch {
+	case err != nil:
+		return d, err
+	case !found || !scope.Covers(d.Value.Scope):
+		return d, fmt.Errorf("rule %q: %w", name, inventory.ErrNotFound)
+	case d.Version != version:
+		return d, fmt.Errorf("rule %q: %w", name, documents.ErrConflict)
+	}
+	return d, nil
+}
+
+func (s *Service) saveRule(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e ruleEdit
+	if err := decodeEdit(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	value, rule, err := s.checkEdit(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	_, exists := s.stored.Get(rule.Name)
+	switch {
+	case strings.HasPrefix(rule.Name, "sluice."):
+		return nil, invalid(`name %q: names that begin with "sluice." are for built-in alerts`, rule.Name)
+	case len(e.By) > noteBytesMax:
+		return nil, invalid("by: is longer than %d bytes", noteBytesMax)
+	case e.Version == 0 && exists, (e.Version == 0 || !e.Paused) && s.isFileRule(rule.Name):
+		return nil, dashboard.StatusError{
+			Status: 409, Message: fmt.Sprintf("the name %q is already in use: choose another", rule.Name),
+		}
+	}
+	d, err := s.stored.Put(ctx, Author(ctx, e.By), rule.Name, e.Version, value)
+	if err != nil {
+		return nil, err
+	}
+	s.apply()
+	saved := listed(d)
+	saved.Editable = true
+	return saved, nil
+}
+
+func (s *Service) deleteRule(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e struct {
+		Name    string
+		Version int64
+	}
+	if err := decodeEdit(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	if _, err := s.editable(ctx, e.Name, e.Version); err != nil {
+		return nil, err
+	}
+	defer s.apply()
+	return struct{}{}, s.stored.Delete(ctx, Author(ctx, ""), e.Name, e.Version)
+}
+
+// decodeEdit checks the permission first, so that a user without it gets no other error.
+func decodeEdit(ctx context.Context, r *dashboard.Request, into any) error {
+	if _, err := grant.Require(ctx, grant.Edit); err != nil {
+		return err
+	}
+	return decodeBody(r, into)
+}
