@@ -1,0 +1,76 @@
+// The alerts' page, with its tabs for current and past alerts, rules and silences.
+import {
+  alertList, Badge, can, Card, common, condition, Field, hourMs, href, html, Icon, Page, searchWords, SelectorField,
+  serverNow, setQuery, useEffect, useMemo, useSettled, useState,
+} from "../ui/index.js";
+import { RulePage } from "./editor.js";
+import { RuleTable } from "./rules.js";
+import { SilenceDialog } from "./silence-dialog.js";
+import { SilenceTable } from "./silences.js";
+import { AlertTable } from "./table.js";
+import { NameField, severities } from "./text.js";
+import { t } from "./words.js";
+
+/** @param {import("../ui/route.js").Route} route */
+export function AlertsPage({ path, query }) {
+  const tab = path.split("/")[1] || "current", [silencing, setSilencing] = useState(false);
+  if (tab === "rule") return html`<${RulePage} key=${JSON.stringify(query)} query=${query} />`;
+  const tabs = ["current", "past", "rules", "silences"].map((name) =>
+    ({ href: href(name === "current" ? "alerts" : "alerts/" + name), text: t(name), current: name === tab }));
+  const actions = html`
+    ${can("acknowledge") && html`
+      <button type="button" class=${tab === "silences" ? "primary" : ""} onClick=${() => setSilencing(true)}>
+        ${t("newSilence")}
+      </button>`}
+    ${can("edit") && html`
+      <a class="button ${tab === "silences" ? "" : "primary"}" href=${href("alerts/rule")}>
+        <${Icon} name="add" />${t("newRule")}
+      </a>`}`;
+  return html`
+    <${Page} title=${t("alerts")} badges=${html`<${Summary} />`} actions=${actions} tabs=${tabs}>
+      <${Card} key=${tab}>
+        ${tab === "rules" ? html`<${RuleTable} query=${query} />` : tab === "silences" ? html`<${SilenceTable} />`
+          : html`<${Alerts} past=${tab === "past"} query=${query} />`}
+      <//>
+      ${silencing && html`<${SilenceDialog} select=${query.select} onClose=${() => setSilencing(false)} />`}
+    <//>`;
+}
+
+function Summary() {
+  const list = alertList.use(), { trusted } = condition.use();
+  if (!list?.active) return null;
+  let title = t("count", { n: list.active });
+  if (list.open && list.open < list.active) title = t("countOpen", { title, n: list.open });
+  // A bridge without rules cannot know whether the bridge that raised these alerts still runs.
+  return html`
+    <${Badge} tone=${list.open ? "bad" : ""}>${trusted ? title : t("outdated", { title })}<//>
+    ${!list.rules && html`<${Badge} tone="warn">${t("noRules")}<//>`}`;
+}
+
+/** @param {{past: boolean, query: Record<string, string>}} props */
+function Alerts({ past, query }) {
+  const { q = "", severity = "", hours = "", rule, zone, device } = query;
+  const [select, setSelect] = useState(query.select || ""), typed = useSettled(q, 250);
+  useEffect(() => setSelect(query.select || ""), [query.select]);
+  const from = useMemo(() => past && Number(hours) > 0 && Math.round(serverNow() - Number(hours) * hourMs), [hours]);
+  const sets = (/** @type {string} */ name) => (/** @type {string} */ value) => {
+    if (value !== (query[name] || "")) setQuery({ [name]: value, offset: null }, name === "q");
+  };
+  const filter = { state: past && "past", q: searchWords(typed), severity, rule, zone, device, from };
+  return html`
+    <div class="toolbar">
+      <${Field} type="search" label=${common("search")} value=${q} onChange=${sets("q")} />
+      <${SelectorField} value=${select} onChange=${setSelect} onCommit=${sets("select")} />
+      <${Field} label=${t("severity")} value=${severity} onChange=${sets("severity")}
+        options=${[["", t("all")], ...severities()]} />
+      ${past ? html`
+        <${Field} label=${t("period")} value=${hours} onChange=${sets("hours")}
+          options=${[["", t("all")], ...["24", "168", "720"].map((h) => [h, t("periods." + h)])]} />`
+        : can("acknowledge") && html`<${NameField} />`}
+      ${["rule", "device"].map((name) => query[name] && html`
+        <button type="button" title=${common("remove")} onClick=${() => sets(name)("")}>
+          ${(name === "rule" ? t : common)(name) + common("colon") + query[name]}<${Icon} name="close" />
+        </button>`)}
+    </div>
+    <${AlertTable} select=${query.select} filter=${filter} position=${query} onChange=${setQuery} />`;
+}
