@@ -150,9 +150,6 @@ func (d *Dashboard) routeSayings() {
 	}
 	for path, do := range d.sayings {
 		d.table[path] = &endpoint{audited: true, serve: func(ctx *fasthttp.RequestCtx, user *session) {
-			if c := grant.From(ctx); user != nil {
-				user = &session{User: c.Name, Change: c.Scope(grant.Acknowledge).All()}
-			}
 			d.say(ctx, user, do)
 		}}
 	}

@@ -141,11 +141,3 @@ func (m *model) chartsOfLocked(v visible, f *frame) {
 		}
 	}
 }
-
-// alertsFor returns the alerts that a scope may view, or nil.
-func (d *Dashboard) alertsFor(scope grant.Scope) Alerts {
-	if !scope.All() {
-		return nil
-	}
-	return d.o.Alerts
-}

@@ -272,6 +272,10 @@ func TestPreview(t *testing.T) {
 		if p.Total != 1 || p.Readings != 2 || !p.Shortened {
 			t.Errorf("with room for two records: got %+v", p)
 		}
+		c.report("north", "backlog", 20, 100*time.Hour)
+		if p, err = b.replay(t.Context(), rule, 200*time.Hour, 100); err != nil || time.Since(p.From).Hours() < 100 {
+			t.Errorf("with a backlog: got %+v, %v", p, err)
+		}
 		if got := b.o.Stream.Book().Read(); got != 0 {
 			t.Errorf("the preview has written %d records", got)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/reading"
 	"sluice/bridge/stream"
@@ -58,6 +59,7 @@ type previewAlert struct {
 }
 
 func (s *Service) previewRule(ctx context.Context, r *dashboard.Request) (any, error) {
+	grant.NoChange(ctx)
 	request := previewRequest{Hours: 24}
 	if err := decodeEdit(ctx, r, &request); err != nil {
 		return nil, err
@@ -100,10 +102,13 @@ func (s *Service) replay(ctx context.Context, rule stream.Rule, period time.Dura
 		return nil, err
 	}
 	p := &preview{From: began.Add(-covered), To: began, Shortened: covered < period}
-	var first, last time.Time
+	first, last := began, time.Time{}
 	replay := stream.NewReplay([]stream.Rule{rule}, s.o.Mappings.Decoder())
 	err = replay.Read(ctx, kafka, rule.Topic, starts, ends, func(r *kgo.Record) error {
-		if first = cmp.Or(first, r.Timestamp); r.Timestamp.After(last) && r.Timestamp.Before(began) {
+		if r.Timestamp.Before(first) { // a gateway's backlog follows newer records
+			first = r.Timestamp
+		}
+		if r.Timestamp.After(last) && r.Timestamp.Before(began) {
 			last = r.Timestamp
 		}
 		return cmp.Or(ctx.Err(), reading.LoadSchema(ctx, s.o.Mappings, r))

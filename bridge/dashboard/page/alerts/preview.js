@@ -13,7 +13,8 @@ import { t } from "./words.js";
  */
 export function Preview({ definition, version, complete }) {
   const [hours, setHours] = useState("24"), [result, setResult] = useState(/** @type {any} */ (null));
-  const { run, busy, error } = useAction(), request = { definition, version, hours: Number(hours) };
+  const { run, busy, error } = useAction(), { severity = "warning", ...settings } = definition;
+  const request = { definition: settings, version, hours: Number(hours) };
   const replay = () => complete() && run(async () => setResult({ ...await ask(api("rules/preview"), request), request }));
   return html`
     <${Card} title=${t("preview")}>
@@ -29,7 +30,7 @@ export function Preview({ definition, version, complete }) {
           ${JSON.stringify(request) !== JSON.stringify(result.request) && html`<p class="notice info">${t("changed")}</p>`}
           <${Outcome} result=${result} />`}
       </div>
-      ${result?.total > 0 && html`<${Raised} key=${result.to} result=${result} />`}
+      ${result?.total > 0 && html`<${Raised} key=${result.to} result=${result} severity=${severity} />`}
     <//>`;
 }
 
@@ -64,8 +65,8 @@ function Outcome({ result }) {
       </p>`)}`;
 }
 
-/** @param {{result: any}} props */
-function Raised({ result }) {
+/** @param {{result: any, severity: string}} props */
+function Raised({ result, severity }) {
   /** @type {number[]} */
   const bars = result.bars, most = Math.max(...bars);
   /** @type {import("../ui/table.js").Column[]} */
@@ -74,7 +75,7 @@ function Raised({ result }) {
     { title: t("when"), class: "when", cell: (a) => html`<${Period} from=${a.since} to=${a.resolved} />` },
   ];
   return html`
-    <figure class="timeline ${result.request.definition.severity || "warning"}">
+    <figure class="timeline ${severity}">
       <svg viewBox="0 0 ${bars.length} 1" preserveAspectRatio="none" role="img" aria-label=${t("firingThen", { n: most })}>
         ${bars.map((n, i) => n > 0 && html`
           <rect x=${i + 0.1} width="0.8" y=${1 - n / most} height=${n / most}><title>${t("count", { n })}</title></rect>`)}
