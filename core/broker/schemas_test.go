@@ -173,3 +173,23 @@ func proveSubjectStrategy(part string) func(*proof) {
 		p.send(framedBatch(v.ID), kcode.None)
 	}
 }
+
+func TestSpellingOfNumbersIsNoNewSchema(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		r, ctx := registry.New(startCluster(t, 1).nodes[0].broker.Schemas()), testContext(t)
+		draft := func(number string) registry.Draft {
+			return registry.Draft{
+				Text: `{"type":"record","name":"R","fields":[{"name":"gain","type":"double","default":` + number + `}]}`}
+		}
+		for i, c := range []struct {
+			subject, number string
+			id, version     int32
+		}{{"a", "0.0001", 1, 1}, {"a", "1.0E-4", 1, 1}, {"b", "1e-04", 1, 1}, {"a", "1.0E-3", 2, 2}, {"a", "0.001", 2, 2}} {
+			v, err := r.Register(ctx, anybody, registry.Registration{Subject: c.subject, Draft: draft(c.number)})
+			found, failed := r.Lookup(ctx, anybody, c.subject, draft(c.number), false)
+			if err != nil || failed != nil || v.ID != c.id || v.Number != c.version || found.ID != c.id {
+				t.Errorf("step %d: registered %+v, %v; found %+v, %v", i, v, err, found, failed)
+			}
+		}
+	})
+}

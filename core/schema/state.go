@@ -171,6 +171,28 @@ func (s *State) Find(subject, digest, normalDigest string, deleted bool) (found 
 	return found, ok
 }
 
+// Closest returns the schema with the highest rank above 0, or the zero Schema. The subject's schemas come before all
+// others, and of equal ones the oldest applies.
+func (s *State) Closest(subject string, rank func(Schema) int) (found Schema) {
+	best := 0
+	consider := func(schema Schema) {
+		if r := rank(schema); r > best || r == best && schema.ID < found.ID {
+			found, best = schema, r
+		}
+	}
+	for _, v := range s.subjects[subject] {
+		if !v.Deleted {
+			consider(s.schemas[v.ID])
+		}
+	}
+	if best == 0 {
+		for _, schema := range s.schemas {
+			consider(schema)
+		}
+	}
+	return found
+}
+
 // Schema returns the schema with an id, if any version has it, even a soft-deleted one.
 func (s *State) Schema(id int32) (Schema, bool) {
 	schema := s.schemas[id]

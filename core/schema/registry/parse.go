@@ -23,6 +23,8 @@ type Draft struct {
 	Text       string
 	References []schema.Reference // a version may be schema.Latest
 	Normalize  bool               // the subject's setting can also turn it on
+
+	imported bool // it keeps its spelling
 }
 
 // prepared is a draft in the form in which it is stored.
@@ -57,6 +59,11 @@ func (r *Registry) prepare(ctx context.Context, who Caller, subject string, d Dr
 	}
 	if p.parsed, err = r.parse(ctx, p.schema); err != nil {
 		return p, err
+	}
+	if !d.imported {
+		if err := r.respell(ctx, subject, &p); err != nil {
+			return p, err
+		}
 	}
 	normal := p.parsed.Normalized()
 	if p.schema.Text = p.parsed.Text(); p.normalized {

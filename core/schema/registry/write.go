@@ -58,6 +58,7 @@ func (r *Registry) plan(ctx context.Context, who Caller, q Registration) (*schem
 	if err := r.read(ctx, func(*schema.State) error { return nil }); err != nil {
 		return nil, existing, err
 	}
+	q.imported = q.ID != 0
 	p, err := r.prepare(ctx, who, q.Subject, q.Draft)
 	if err != nil {
 		return nil, existing, err
