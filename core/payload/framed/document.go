@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"math"
 	"math/big"
 	"path"
 	"slices"
@@ -32,7 +33,16 @@ func (b *builder) node(v any, t *serde.Type, depth int) payload.Node {
 	if b.err != nil {
 		return payload.Node{}
 	}
+	if misfits(v, t) {
+		return payload.Node{Shape: payload.Invalid, Value: payload.String(string(serde.AppendJSON(nil, v)))}
+	}
 	switch v := v.(type) {
+	case json.Number:
+		n := scalar(v)
+		if f, _ := n.Value.Float(); t.Kind == serde.Float64 && math.Abs(f) < 1<<53 { // a larger integer stays exact
+			n.Value = payload.Float(f)
+		}
+		return n
 	case serde.Object:
 		if n, ok := wellKnown(v, t); ok {
 			return n
@@ -61,6 +71,16 @@ func (b *builder) node(v any, t *serde.Type, depth int) payload.Node {
 		return text(v, payload.DeclaredText)
 	}
 	return scalar(v)
+}
+
+// misfits reports whether a value still has its underlying type, whose numbers would become wrong readings.
+func misfits(v any, t *serde.Type) bool {
+	switch v.(type) {
+	case int32, int64, json.Number, serde.Object:
+		return isTimestamp(t) || slices.Contains([]serde.Kind{serde.Date, serde.TimeOfDay, serde.Duration, serde.Decimal},
+			t.Kind)
+	}
+	return false
 }
 
 func isTimestamp(t *serde.Type) bool {

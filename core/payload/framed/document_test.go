@@ -125,10 +125,12 @@ func TestTheSchemaDecides(t *testing.T) {
 			"tank time=number(1.5)s; " + level},
 		{proto("google/type/datetime", "google.type.DateTime x"),
 			`"x":{"year":2026,"month":3,"day":5,"hours":2,"time_zone":{"id":"Europe/Paris"}}`, "", level + " at 01:00:00 main"},
+		{proto("google/type/date", "google.type.Date due"), `"due":{"day":31}`, "",
+			level + `; field "due": invalid value "{\"year\":0,\"month\":0,\"day\":31}"`},
 		{json, `"code":"1","other":"2","seen":` + one, "",
-			"tank other=integer(2)" + atOne + " code:1; tank level=integer(1)" + atOne + " code:1"},
+			"tank other=integer(2)" + atOne + " code:1; " + level + atOne + " code:1"},
 		{json, `"seen":"soon"`, "",
-			`tank level=integer(1) main; field "seen": "soon" is not a time; the Kafka record's timestamp is used`},
+			level + ` main; field "seen": "soon" is not a time; the Kafka record's timestamp is used`},
 	} {
 		if got := readingsOf(t, c.schema, `{`+c.fields+`,"level":1}`, c.mapping); got != c.want {
 			t.Errorf("%s %s:\ngot  %s\nwant %s", c.fields, c.mapping, got, c.want)
