@@ -51,10 +51,12 @@ type LeftOut struct {
 	SeriesLimit int64 `json:"series_limit"`
 	BadQuality  int64 `json:"bad_quality,omitempty"` // stored, but in no aggregate
 	ZoneUnit    int64 `json:"zone_unit,omitempty"`   // 0: a zone's points are computed when they are read
+	Transient   int64 `json:"transient,omitempty"`   // as their devices asked
 }
 
 func leftOutOf(n archive.LeftOut) LeftOut {
-	return LeftOut{Ahead: n.Ahead, TooOld: n.TooOld, SeriesLimit: n.SeriesLimit, BadQuality: n.BadQuality}
+	return LeftOut{Ahead: n.Ahead, TooOld: n.TooOld, SeriesLimit: n.SeriesLimit, BadQuality: n.BadQuality,
+		Transient: n.Transient}
 }
 
 // Status may be called from anywhere.

@@ -50,12 +50,14 @@ type template struct {
 	Labels     [][2][]byte `cbor:"11,keyasint,omitempty"`
 	Historical bool        `cbor:"12,keyasint,omitempty"`
 	Interval   int64       `cbor:"13,keyasint"`
+	Transient  bool        `cbor:"14,keyasint,omitempty"`
 }
 
 func encodeTemplate(key windowKey, r *payload.Reading, m *buffer.Message, grace time.Duration, offset int64) []byte {
 	t := template{
 		Series: []byte(key.series), Start: key.start, Millis: key.millis, GraceMs: grace.Milliseconds(),
 		Offset: offset, Topic: m.Topic, Key: m.Key, Historical: r.Historical, Interval: r.Interval,
+		Transient: r.Transient,
 	}
 	for i, name := range [...]string{r.Device, r.Measure, r.Unit, r.Zone, r.Name, r.Quality} {
 		t.Names[i] = []byte(name)
@@ -87,7 +89,7 @@ func decodeTemplate(data []byte) (t template, err error) {
 }
 
 func (t *template) reading() payload.Reading {
-	r := payload.Reading{Historical: t.Historical, Interval: t.Interval}
+	r := payload.Reading{Historical: t.Historical, Interval: t.Interval, Transient: t.Transient}
 	for i, name := range [...]*string{&r.Device, &r.Measure, &r.Unit, &r.Zone, &r.Name, &r.Quality} {
 		*name = string(t.Names[i])
 	}

@@ -131,6 +131,9 @@ func seriesOf(reading *payload.Reading, m *buffer.Message, more ...string) strin
 	if reading.Historical {
 		key[0] = 1
 	}
+	if reading.Transient {
+		key[0] |= 2
+	}
 	names := []string{string(m.Topic), string(m.Key), reading.Zone, reading.Device, reading.Measure}
 	for _, name := range append(names, more...) {
 		key = append(binary.AppendUvarint(key, uint64(len(name))), name...)

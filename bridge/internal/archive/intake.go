@@ -26,7 +26,7 @@ var (
 
 // LeftOut counts the readings that are not in the history, by reason. Those of bad quality are stored, but are in no
 // aggregate.
-type LeftOut struct{ Ahead, TooOld, SeriesLimit, BadQuality int64 }
+type LeftOut struct{ Ahead, TooOld, SeriesLimit, BadQuality, Transient int64 }
 
 // counts describe the records that were taken.
 type counts struct {
@@ -93,6 +93,8 @@ func (in *intake) take(
 			in.series.updateLocked(s, one, arrival) // whatever its time, the reading shows that the device is alive
 		}
 		switch {
+		case one.Transient: // as the device asks, so it is no fault
+			n.Transient++
 		case one.Time < from:
 			n.earlier++
 		case one.Time > newest:

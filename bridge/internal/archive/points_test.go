@@ -270,3 +270,18 @@ func BenchmarkWeekOfADistrict(b *testing.B) {
 	rows, bytes := totals(r.filesIn(Hours))
 	b.ReportMetric(float64(bytes)/float64(rows), "B/hour")
 }
+
+func TestTransientMetricsAreNotStored(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		const transient, lasting = "\x12\x09\x0a\x01m\x20\x05\x50\x07\x30\x01", "\x12\x07\x0a\x01m\x20\x05\x50\x0c"
+		r.topic.add("spBv1.0/g/NDATA/n", transient, ago(1))
+		r.topic.add("spBv1.0/g/NDATA/n", lasting, ago(1).Add(time.Minute))
+		r.inEachStage(func() {
+			p := r.points("", "g/n", PointQuery{Measure: "m", Calendar: utcHours, To: forever})
+			if len(p) != 1 || p[0].Count != 1 || p[0].Min != 12 {
+				t.Errorf("got %+v", p)
+			}
+		})
+	})
+}

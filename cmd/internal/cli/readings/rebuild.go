@@ -74,6 +74,7 @@ func printRebuild(w io.Writer, r *history.Report) {
 		{"Readings left out because their timestamp is more than an hour in the future", r.LeftOut.Ahead},
 		{"Readings left out because they are older than the history's retention period", r.LeftOut.TooOld},
 		{"Readings left out because a limit on the number of time series was reached", r.LeftOut.SeriesLimit},
+		{"Readings left out because they are marked as transient", r.LeftOut.Transient},
 	} {
 		if other.n > 0 {
 			fmt.Fprintf(w, "%s: %d.\n", other.what, other.n)

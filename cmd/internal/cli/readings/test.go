@@ -270,6 +270,9 @@ func details(r *payload.Reading) string {
 	if r.Historical {
 		parts = append(parts, "historical")
 	}
+	if r.Transient {
+		parts = append(parts, "transient")
+	}
 	for _, l := range r.Labels {
 		parts = append(parts, fmt.Sprintf("%s=%q", l.Name, l.Value))
 	}
