@@ -116,5 +116,6 @@ func appendAvro(dst []byte, r *payload.Reading) []byte {
 	w.optionalDouble(window.Last, window.Ends)
 	w.optionalLong(window.FirstMs, window.Ends)
 	w.optionalLong(window.LastMs, window.Ends)
+	w.optionalLong(int64(r.Nanos), r.Nanos != 0)
 	return w
 }

@@ -22,7 +22,7 @@ func TestAvroKeepsReadings(t *testing.T) {
 		{Value: payload.Float(2), Unit: "bar", Zone: "north", Name: "Pump", Quality: "good", Historical: true,
 			Position: &payload.Position{Lat: 0, Lon: -1.5}, Labels: []payload.Label{{Name: "a", Value: "é"}}},
 		{Value: payload.Int(math.MinInt64 + 1)}, {Value: payload.Uint(math.MaxUint64)}, {Value: payload.Bool(false)},
-		{Value: payload.String("")}, {Value: payload.String("12")},
+		{Value: payload.String("")}, {Value: payload.String("12")}, {Value: payload.Int(1), Nanos: 250_000},
 		{Value: payload.Float(1.5), Interval: 9, Window: &payload.Window{Millis: 5, Count: 2, Min: 1, Max: 2, Sum: 3}},
 	} {
 		r.Time, r.Device, r.Measure = arrival.UnixMilli()+1, "plant/7", "pressure"
