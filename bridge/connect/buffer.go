@@ -145,5 +145,6 @@ func (s *Status) add(o *Status) {
 	s.Skipped += o.Skipped
 	s.Ignored += o.Ignored
 	s.OmittedText += o.OmittedText
+	s.OmittedTransient += o.OmittedTransient
 	s.SkippedFields += o.SkippedFields
 }

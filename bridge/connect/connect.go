@@ -90,6 +90,8 @@ type Status struct {
 	SkippedFields int64             `json:"skipped_fields"` // unusable values and times in recognised records
 	Undecoded     []undecoded.Entry `json:"undecoded,omitempty"`
 
+	OmittedTransient int64 `json:"omitted_transient,omitempty"` // readings that their device marked as not to be stored
+
 	// These apply to a source.
 	FutureRows int64  `json:"future_rows,omitempty"` // rows that wait for the database's clock
 	Rewinds    int64  `json:"rewinds,omitempty"`     // times that the position was moved back

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/connect/letter"
+	"sluice/bridge/reading"
 	"sluice/core/payload"
 	"sluice/core/wait"
 )
@@ -29,6 +30,7 @@ type item struct {
 	// These are counted when the position has passed the record, so that a retry does not count them again.
 	duplicate, skipped, ignored bool
 	omittedText, skippedFields  int64
+	omittedTransient            int64
 	readings                    int
 }
 
@@ -62,7 +64,7 @@ func (f *feed) prepare(ctx context.Context, it *item) error {
 		l, _ := letter.Parse(it.record)
 		it.row = Row{Record: l.Record, Topic: l.TopicID}
 	}
-	if err := f.loadSchema(ctx, it.row.Record); err != nil {
+	if err := reading.LoadSchema(ctx, f.decoder.Mappings, it.row.Record); err != nil {
 		return err
 	}
 	switch err := f.convert(ctx, it); {
@@ -97,9 +99,7 @@ func (f *feed) convert(ctx context.Context, it *item) (err error) {
 			return f.decode(sink, columns, it)
 		}
 	}
-	it.row.Value, err = f.Sink.Convert(r)
-	it.write = err == nil
-	return err
+	return f.convertWhole(it)
 }
 
 // writeAll writes items in batches, and commits the position after each. It halves a batch that the sink rejects until
@@ -280,5 +280,6 @@ func (it *item) count(s *Status) {
 		s.Ignored++
 	}
 	s.OmittedText += it.omittedText
+	s.OmittedTransient += it.omittedTransient
 	s.SkippedFields += it.skippedFields
 }

@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -29,11 +28,25 @@ type Overwriter interface {
 	Overwrites(r *payload.Reading) (fix string)
 }
 
+// Spacer is an Overwriter that can keep readings apart by changing their times.
+type Spacer interface {
+	// Space is called for each record before Overwrites. Its changes must depend only on the record.
+	Space(r *kgo.Record, readings []payload.Reading)
+}
+
 // Decode returns the readings of a record that a table with these columns stores. It uses the built-in profiles.
 func (cs Columns) Decode(r *kgo.Record) ([]payload.Reading, error) {
 	_, result := new(reading.Decoder).Decode(r)
+	omitTransient(result)
 	cs.omit(result)
 	return result.Readings, result.Err
+}
+
+// omitTransient removes the readings that must not be stored, and returns their number.
+func omitTransient(result *decode.Result) int64 {
+	before := len(result.Readings)
+	result.Readings = slices.DeleteFunc(result.Readings, func(r payload.Reading) bool { return r.Transient })
+	return int64(before - len(result.Readings))
 }
 
 // omit removes the readings that the table cannot store, and returns how many of them were text.
@@ -76,19 +89,13 @@ func isState(r *kgo.Record) bool {
 	return canonical.IsReading(new(reading.MessageOf(r)))
 }
 
-// loadSchema fetches the schema of a record if the sink stores its readings.
-func (f *feed) loadSchema(ctx context.Context, r *kgo.Record) error {
-	if sink, ok := f.Sink.(ReadingSink); ok && f.decoder.Mappings.Decoder().Schemas() != nil {
-		if _, decodes := sink.Columns(); decodes {
-			return reading.LoadSchema(ctx, f.decoder.Mappings, r)
-		}
-	}
-	return nil
-}
-
 // decode converts the readings of an item's record. An error is the reason why the record is not recognised.
 func (f *feed) decode(sink ReadingSink, columns Columns, it *item) error {
 	message, result := f.decoder.Decode(it.row.Record)
+	it.omittedTransient = omitTransient(result)
+	if s, ok := sink.(Spacer); ok {
+		s.Space(it.row.Record, result.Readings)
+	}
 	if o, ok := sink.(Overwriter); ok {
 		for i := range result.Readings {
 			if fix := o.Overwrites(&result.Readings[i]); fix != "" {

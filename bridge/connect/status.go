@@ -26,6 +26,7 @@ func (r *Runner) register(name string) {
 	counter("sluice_connect_buffered_records", func(s *Status) int64 { return s.Buffered })
 	counter("sluice_connect_ignored_total", func(s *Status) int64 { return s.Ignored })
 	counter("sluice_connect_omitted_text_readings_total", func(s *Status) int64 { return s.OmittedText })
+	counter("sluice_connect_omitted_transient_readings_total", func(s *Status) int64 { return s.OmittedTransient })
 	counter("sluice_connect_skipped_fields_total", func(s *Status) int64 { return s.SkippedFields })
 	counter("sluice_connect_future_rows", func(s *Status) int64 { return s.FutureRows })
 	counter("sluice_connect_rewinds_total", func(s *Status) int64 { return s.Rewinds })

@@ -43,6 +43,9 @@ type Options struct {
 	// Labels that become tags, or `*` for all. Readings that differ only in another label overwrite each other.
 	// With `unit` or `*`, the tag `unit` also has inferred units.
 	Tags []string `yaml:"tags"`
+	// Add the record's offset, in nanoseconds, to readings that have their arrival time. Otherwise those of a series
+	// that arrive within one millisecond overwrite each other.
+	UniqueTimes bool `yaml:"uniqueTimes"`
 	// [Retention period](../data/connect-influx.md#retention-partial-writes-and-errors) of the VictoriaMetrics server;
 	// the sink rejects older readings. Needed only if the server's `/metrics` does not report the period.
 	Retention time.Duration `yaml:"retention"`
@@ -51,7 +54,7 @@ type Options struct {
 // IsSet implements connect.SinkConfig.
 func (o Options) IsSet() bool {
 	return o.URL+o.Database+o.RetentionPolicy+o.Org+o.Bucket+o.User+o.PasswordFile+o.TokenFile+o.Measurement != "" ||
-		len(o.Columns)+len(o.Tags) > 0 || o.Retention != 0
+		len(o.Columns)+len(o.Tags) > 0 || o.Retention != 0 || o.UniqueTimes
 }
 
 // NewSink implements connect.SinkConfig.

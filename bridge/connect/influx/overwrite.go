@@ -2,7 +2,11 @@ package influx
 
 import (
 	"hash/maphash"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/reading"
 	"sluice/core/payload"
 )
 
@@ -29,6 +33,19 @@ func (r *recent) differs(identity, content uint64) bool {
 }
 
 var seed = maphash.MakeSeed()
+
+// Space implements connect.Spacer. Unlike a counter, the offset gives the same points in a retry.
+func (s *Sink) Space(r *kgo.Record, readings []payload.Reading) {
+	if !s.o.UniqueTimes {
+		return
+	}
+	arrival := new(reading.MessageOf(r)).Arrival().UnixMilli()
+	for i := range readings {
+		if one := &readings[i]; one.Time == arrival && one.Nanos == 0 && one.Window == nil {
+			one.Nanos = int32(r.Offset % int64(time.Millisecond))
+		}
+	}
+}
 
 // Overwrites implements connect.Overwriter.
 func (s *Sink) Overwrites(r *payload.Reading) string {
@@ -58,9 +75,16 @@ func (s *Sink) Overwrites(r *payload.Reading) string {
 		return ""
 	case untagged != "":
 		return "if a label distinguishes them, add it to the sink's tags setting; the reading has " +
-			payload.Abbreviate(untagged[len(", "):])
+			payload.Abbreviate(untagged[len(", "):]) + ". Otherwise, " + s.timeFix()
 	case s.limits.victoria && r.Nanos != 0:
 		return "VictoriaMetrics stores times in milliseconds"
 	}
-	return "send each reading with its own timestamp"
+	return s.timeFix()
+}
+
+func (s *Sink) timeFix() string {
+	if s.o.UniqueTimes || s.limits.victoria {
+		return "send each reading with its own timestamp"
+	}
+	return "send each reading with its own timestamp, or set the sink's uniqueTimes if they share an arrival time"
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/connect"
 	"sluice/core/payload"
@@ -62,6 +65,32 @@ func TestDifferentReadingsAreDifferentPointsOrReported(t *testing.T) {
 			if !slices.Equal(reported, c.reported) {
 				t.Errorf("%s: reported %v", name, reported)
 			}
+		}
+	}
+}
+
+func TestValuesThatShareAnArrivalTime(t *testing.T) {
+	const values, arrival = 500, 1782900000000
+	for unique, want := range map[bool]int{false: 1, true: values} {
+		s, err := New(Options{URL: "http://127.0.0.1", Database: "d", UniqueTimes: unique})
+		if err != nil {
+			t.Fatal(err)
+		}
+		times, reported := map[int32]bool{}, 0
+		for i := range 2 * values { // the second half is a retry
+			r := &kgo.Record{Offset: int64(999_900 + i%values), Timestamp: time.UnixMilli(arrival)}
+			readings := []payload.Reading{{Time: arrival, Value: payload.Int(r.Offset)}, {Time: 7, Value: payload.Int(1)}}
+			s.Space(r, readings)
+			if strings.Contains(s.Overwrites(&readings[0]), "uniqueTimes") && i < values {
+				reported++
+			}
+			points := s.ConvertReadings(r, readings).([]point)
+			if times[points[0].nanos] = true; points[0].time != arrival || points[1].nanos != 0 {
+				t.Fatalf("points %+v", points)
+			}
+		}
+		if len(times) != want || reported != values-want {
+			t.Errorf("uniqueTimes %t: %d points, and %d reported as overwritten", unique, len(times), reported)
 		}
 	}
 }
