@@ -201,6 +201,9 @@ func TestAPI(t *testing.T) {
 	if got := c.call(200, "GET", "/groups?sort=lag", ""); got["total"] != 1.0 {
 		t.Errorf("groups by lag are %v", got)
 	}
+	if got := c.call(200, "GET", "/groups?topic=unread", ""); got["total"] != 0.0 {
+		t.Errorf("the groups of a topic without consumers are %v", got)
+	}
 	if got := c.call(200, "GET", "/groups?search=page", ""); dig(got["groups"].([]any)[0], "lag") != 0.0 {
 		t.Errorf("groups are %v", got)
 	}

@@ -176,7 +176,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	if path == "/" && s.options.Home != "" {
-		ctx.Response.Header.Set("Location", s.options.Home)
+		ctx.Response.Header.Set("Location", "."+s.options.Home) // relative, because a proxy may add a sub-path
 		ctx.SetStatusCode(fasthttp.StatusFound)
 		return
 	}

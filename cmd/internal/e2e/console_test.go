@@ -40,6 +40,7 @@ func TestConsole(t *testing.T) {
 				until(t, ctx, "a page that fits", "document.documentElement.scrollWidth <= innerWidth")
 				snapshot(t, ctx, name+"-topics")
 				click(t, ctx, `#main a[href="#/topics/readings"]`)
+				until(t, ctx, "its consumers", `document.querySelector('#main a[href="#/groups/billing"]') !== null`)
 				click(t, ctx, `.tabs a[href="#/topics/readings/messages"]`)
 				until(t, ctx, "a field for the key that has the focus", "document.activeElement.name === 'key'")
 				if err := chromedp.Do(ctx, chromedp.KeyEvent("pump-7"+kb.Enter)); err != nil {

@@ -14,6 +14,7 @@ import (
 var groupRoutes = []api.Route{
 	get("groups", "List groups with their member count and lag", listGroups, paged(
 		api.Parameter{Name: "state", Text: "only groups in this state, such as Stable or Empty", Default: ""},
+		api.Parameter{Name: "topic", Text: "only groups that consume this topic, with their lag in it", Default: ""},
 		api.Parameter{Name: "sort", Text: "sort by name, or by lag (highest first)", Default: "name",
 			Words: []string{"name", "lag"}},
 	)...),
@@ -38,6 +39,8 @@ type groupRow struct {
 	admin.ListedGroup
 	Members int    `json:"members"`
 	Lag     *int64 `json:"lag"` // null if unknown at the moment
+
+	elsewhere bool // it is known not to consume the topic of the request
 }
 
 func listGroups(ctx context.Context, c call) (out groupPage, err error) {
@@ -50,19 +53,21 @@ func listGroups(ctx context.Context, c call) (out groupPage, err error) {
 		rows[i].ListedGroup = g
 	}
 	out.Missing = missing
-	if c.Text("sort") == "name" {
+	if c.Text("sort") == "name" && c.Text("topic") == "" {
 		out.Groups, out.Total = api.Page(c.Call, rows, name)
 		return out, addLag(ctx, c, out.Groups)
 	}
 	if rows = api.Find(c.Call, rows, name); len(rows) > sortedGroupsMax {
-		return out, api.Refuse(http.StatusBadRequest, "cannot sort %d groups by lag: the limit is %d",
+		return out, api.Refuse(http.StatusBadRequest, "cannot sort %d groups by lag or filter them: the limit is %d",
 			len(rows), sortedGroupsMax).Hinted(`filter the groups by name with the "search" parameter`)
 	}
 	err = addLag(ctx, c, rows)
-	unknown := new(int64(-1))
-	slices.SortStableFunc(rows, func(a, b groupRow) int {
-		return cmp.Compare(*cmp.Or(b.Lag, unknown), *cmp.Or(a.Lag, unknown))
-	})
+	rows = slices.DeleteFunc(rows, func(g groupRow) bool { return g.elsewhere })
+	if unknown := new(int64(-1)); c.Text("sort") == "lag" {
+		slices.SortStableFunc(rows, func(a, b groupRow) int {
+			return cmp.Compare(*cmp.Or(b.Lag, unknown), *cmp.Or(a.Lag, unknown))
+		})
+	}
 	out.Groups, out.Total = api.Page(c.Call, rows, name)
 	return out, err
 }
@@ -76,9 +81,21 @@ func addLag(ctx context.Context, c call, rows []groupRow) error {
 	for i := range rows {
 		if g, ok := described[rows[i].Group]; ok {
 			rows[i].Members, rows[i].Lag = len(g.Members), &g.Lag
+			if topic := c.Text("topic"); topic != "" {
+				rows[i].limitTo(topic, g.Offsets)
+			}
 		}
 	}
 	return err
+}
+
+func (g *groupRow) limitTo(topic string, offsets []admin.GroupOffset) {
+	g.Lag, g.elsewhere = new(int64), true
+	for _, o := range offsets {
+		if o.Topic == topic {
+			*g.Lag, g.elsewhere = *g.Lag+max(0, o.Lag), false
+		}
+	}
 }
 
 // shownGroup is a group with one page of its offsets and its first members.

@@ -21,6 +21,28 @@ export async function groupList(place) {
   return [card(word("groups"), [searchField(place), sort], missing ? el("p", { class: "warn" }, word("missing", { n: missing.join("; ") })) : null, table(columns, groups, empty), pager(place, total, groups.length))];
 }
 
+/** The last topic's consumers. They are kept for a while, because the cluster describes every group to find them. */
+let consumers = { topic: "", at: 0, box: el("div", {}) };
+const consumersMs = 10_000;
+
+/** @param {string} topic @returns {HTMLElement} a card that is filled in later, so that the topic does not wait for it */
+export function consumersOf(topic) {
+  if (consumers.topic !== topic) consumers = { topic, at: 0, box: el("div", {}, "…") };
+  const { box } = consumers;
+  if (Date.now() - consumers.at > consumersMs) {
+    consumers.at = Date.now();
+    call("groups" + query({ topic, sort: "lag", limit: pageRows })).then(({ groups, missing }) => box.replaceChildren(
+      missing ? el("p", { class: "warn" }, word("missing", { n: missing.join("; ") })) : "",
+      table([
+        { title: word("group"), class: "name", cell: (g) => link("groups/" + at(g.group), g.group) },
+        { title: word("lag"), class: "number", cell: (g) => lagText(g.lag) },
+        { title: word("state"), cell: (g) => state(g.state, g.state) },
+        { title: word("members"), class: "number mid", cell: (g) => number(g.members) },
+      ], groups, word("none"))), (error) => box.replaceChildren(el("p", { class: "warn" }, error.message)));
+  }
+  return card(word("groups"), [], box);
+}
+
 /** @type {import("./app.js").View} */
 export async function groupView(place) {
   const [name] = place.names, path = "groups/" + at(name);

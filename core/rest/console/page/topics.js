@@ -1,6 +1,7 @@
 // Topics, and one of them with its partitions.
 import { duration, number, bytes, word } from "./words.js";
 import { ask, at, button, call, card, el, facts, link, pager, pageRows, query, searchField, table } from "./parts.js";
+import { consumersOf } from "./groups.js";
 import { loadUsage, usageCell, usageNote } from "./usage.js";
 
 /** @param {Record<string, string>} configs */
@@ -86,7 +87,7 @@ export async function topicView(place) {
     { title: word("end"), class: "number", cell: (p) => number(p.end) },
   ];
   const buttons = t.internal ? [] : [button(word("addPartitions"), () => grow(path, t.total)), button(word("move"), () => move(path)), button(word("remove"), () => remove(path, name), "bad")];
-  return [topicHead(name, "overview"), card(name, buttons, figures), card(word("partitions"), [], table(columns, t.partitions), pager(place, t.total, t.partitions.length))];
+  return [topicHead(name, "overview"), card(name, buttons, figures), consumersOf(name), card(word("partitions"), [], table(columns, t.partitions), pager(place, t.total, t.partitions.length))];
 }
 
 function grow(path, have) {
