@@ -269,6 +269,9 @@ transactions: bin/sluice ## Run franz-go's and Kafka's transaction checkers whil
 logins: bin/sluice ## Test every authentication mechanism with valid, wrong and expired credentials
 	@exec loadtest/logins/run.sh $(CLIENTS)
 
+sso: bin/sluice ## Log in to the dashboard with the npm package oidc-provider, also behind nginx
+	@.ci/test.sh -tags e2e,sso -count=1 -run '^TestSingleSignOn$$' ./cmd/internal/e2e/
+
 schema-registry: bin/sluice ## Test the schema registry with four clients, in Avro, Protobuf and JSON Schema
 	@exec loadtest/schema-registry/run.sh $(CLIENTS)
 

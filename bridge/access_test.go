@@ -119,7 +119,9 @@ func TestUnloadedRolesAdmitOnlyTheAdministrators(t *testing.T) {
 			return nil, nil, false
 		}
 		response := r.ResponseKind().(*kmsg.MetadataResponse)
-		response.Topics = []kmsg.MetadataResponseTopic{{Topic: r.Topics[0].Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+		response.Topics = []kmsg.MetadataResponseTopic{
+			{Topic: r.Topics[0].Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code},
+		}
 		return response, nil, true
 	})
 	s.start()
@@ -147,11 +149,12 @@ func TestTokenEndsWithItsOwnersAccess(t *testing.T) {
 	s.expect(token, `POST /api/v1/tokens {"name":"successor"}`, 403)
 	basic := &http.Request{Header: http.Header{}}
 	basic.SetBasicAuth("token", token)
-	if status, body := s.call("", "GET /api/v1/query?query=1", "Authorization", basic.Header.Get("Authorization")); status != 200 {
+	status, body := s.call("", "GET /api/v1/query?query=1", "Authorization", basic.Header.Get("Authorization"))
+	if status != 200 {
 		t.Errorf("as a password: %d %s", status, body)
 	}
-	stored, _ := json.Marshal(s.records(systopic.Documents, systopic.Changes))
-	if secret := token[len(token)-20:]; strings.Contains(string(stored)+s.expect("ana", "GET /api/v1/tokens", 200, "Grafana"), secret) {
+	kept := fmt.Sprint(s.records(systopic.Documents, systopic.Changes))
+	if strings.Contains(kept+s.expect("ana", "GET /api/v1/tokens", 200, "Grafana"), token[len(token)-20:]) {
 		t.Error("the token is stored or shown again")
 	}
 

@@ -69,6 +69,35 @@ var walk = map[string][]string{
 	"/api/v1/status/buildinfo": {"GET /api/v1/status/buildinfo"},
 	"/iceberg/":                {"GET /iceberg/v1/namespaces/history/tables/readings"},
 
+	"/api/v1/explore": {
+		"GET /api/v1/explore?measure=power&by=place&step=hour&{range}", "GET /api/v1/explore?measure=secretflow&{range}",
+		"GET /api/v1/explore?measure=power&device={depot}&step=hour&format=csv&{range}",
+	},
+	"/api/v1/explore/measures": {"GET /api/v1/explore/measures", "GET /api/v1/explore/measures?device={depot}"},
+	"/api/v1/explore/readings": {"GET /api/v1/explore/readings?measure=power&measure=secretflow&{range}"},
+	"GET /api/v1/views":        {"", "?id=secret-view"},
+	"POST /api/v1/views": {
+		`{"view":{"name":"a","select":"place=north"}}`,
+		`{"id":"secret-view","version":1,"view":{"name":"a","select":"place=north/school"}}`,
+	},
+	"POST /api/v1/views/delete": {`{"id":"secret-view","version":1}`},
+
+	"GET /api/v1/inventory/devices": {"", "?q=secret", "?select=place=south", "?status=new"},
+	"GET /api/v1/inventory/device":  {"?id={depot}", "?zone=south&device=secret-pump", "?zone=north&device=lamp"},
+	"GET /api/v1/inventory/places":  {"", "?place=north", "?place=south"},
+	"GET /api/v1/inventory/suggest": {"", "?select=place=", "?select=gateway=", "?select=tag.owner=", "?select=s"},
+	"GET /api/v1/inventory/map":     {"", "?box=-180,-85,180,85&zoom=1&measure=power"},
+	"GET /api/v1/inventory/export":  {""},
+	"POST /api/v1/inventory/import": {`{"file":"bmFtZQpsYW1wCg==","preview":true}`},
+	"POST /api/v1/inventory/trial":  {`{"topic":"city/south/power/secret-pump","payload":"1"}`},
+	"POST /api/v1/inventory/edit": {
+		`{"edits":[{"device":"{depot}","set":{"place":"north/school"}}]}`,
+		`{"edits":[{"device":"secret-pump","action":"retire"}]}`,
+		`{"edits":[{"device":"{lamp}","action":"merge","into":"{depot}"}]}`,
+		`{"edits":[{"device":"{lamp}","set":{"place":"south"}}]}`,
+		`{"all":{"list":{},"count":3,"action":"retire"}}`,
+	},
+
 	"GET /api/v1/audit":          {""},
 	"GET /api/v1/grants":         {""},
 	"POST /api/v1/grants":        {grantBody("carl", "viewer", "place=south"), grantBody("carl", "viewer", "")},
@@ -97,6 +126,7 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		"token": s.field("ana", `POST /api/v1/tokens {"name":"secret-script"}`, "id"),
 	}
 	s.grant("group:secret-crew", "viewer", "place=south")
+	s.expect("ana", `POST /api/v1/views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`, 200)
 	return ids
 }
 
@@ -105,6 +135,7 @@ func (s *secured) walkAs(who, method string, at time.Time, ids map[string]string
 	from, to := at.Add(-2*time.Hour), at.Add(2*time.Hour)
 	fill := []string{
 		"{range}", fmt.Sprintf("from=%d&to=%d", from.UnixMilli(), to.UnixMilli()),
+		"{lamp}", inventory.Address{Name: "lamp", Zone: "north"}.ID(),
 		"{seconds}", fmt.Sprintf("start=%d&end=%d", from.Unix(), at.Unix()),
 	}
 	var restore []string

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -61,6 +62,39 @@ func TestDashboardSessionsEndWithTheirUser(t *testing.T) {
 			t.Errorf("the session of %s: %d %s", user, code, text)
 		}
 	}
+}
+
+func TestDashboardRoleAdmitsAUserWithoutACLs(t *testing.T) {
+	core, admin := startWithLogin(t, "admin-password")
+	listen, kafka := "127.0.0.1:"+freePort(t), core.address("kafka")
+	for _, command := range []string{
+		"topic create mqtt -p 1", "acl add admin --allow all --topic mqtt --close",
+		"user add carl --password-file " + write(t, "first"),
+	} {
+		succeeds(t, command+admin)
+	}
+	start(t, "bridge", "-c", write(t, "core: ["+kafka+"]"+
+		"\nsasl: {mechanism: SCRAM-SHA-512, user: admin, password: admin-password}"+
+		"\ndashboard: {listen: "+listen+", login: {core: ["+kafka+"], administrators: [admin]}}\n"))
+	const carl, role = "carl:first", `{"subject":"carl","role":"viewer","select":"place=north"}`
+	call := func(login, path, body string, want int) string {
+		t.Helper()
+		code, text := browse(t, &http.Client{}, "http://"+login+"@"+listen+"/api/v1/"+path, "", body)
+		if code != want {
+			t.Fatalf("%s, %s: %d %s", login, path, code, text)
+		}
+		return text
+	}
+	call(carl, "zones", "", 401)
+	call("admin:admin-password", "grants", role, 200)
+	var created struct{ Token string }
+	if err := json.Unmarshal([]byte(call(carl, "tokens", `{"name":"a"}`, 200)), &created); err != nil {
+		t.Fatal(err)
+	}
+	call("token:"+created.Token, "zones", "", 200)
+	call("admin:admin-password", "grants/revoke", role, 200)
+	call(carl, "zones", "", 401)
+	call("token:"+created.Token, "zones", "", 401)
 }
 
 func TestDashboardRejectsAForeignHost(t *testing.T) {

@@ -115,7 +115,9 @@ func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview boo
 		return nil, err
 	}
 	defer client.Close()
-	if !preview {
+	if preview {
+		grant.NoChange(ctx)
+	} else {
 		defer s.cache.forget()
 	}
 	outcomes, err := s.o.Registry.Edit(ctx, client, grant.From(ctx).Name, edits, preview)

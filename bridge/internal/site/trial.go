@@ -45,6 +45,7 @@ type trialReading struct {
 
 // try needs all devices, as the samples do. Its decoder has no registry, and reads no device list that the text names.
 func (s *Service) try(ctx context.Context, r request) (*trialResult, error) {
+	grant.NoChange(ctx)
 	if err := grant.RequireAll(ctx, grant.Edit); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,114 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// writeTemporary creates a temporary file, and returns its path.
+func writeTemporary(t *testing.T, name, content string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// startLoginBridge starts a bridge on port 9744, whose dashboard.login is some YAML.
+func startLoginBridge(t *testing.T, login string) *process {
+	t.Helper()
+	config := fmt.Sprintf("core: [%q]\ndashboard: {listen: %q, login: %s}\n", port(9092), port(9744), login)
+	return launch(t, port(9744)+"/", nil, filepath.Join(root(t), "bin", "sluice"),
+		"bridge", "-c", writeTemporary(t, "bridge.yaml", config))
+}
+
+func (r *room) logIn(user string) {
+	r.t.Helper()
+	r.fill("User", user)
+	r.fill("Password", "example-password")
+	r.press("Log in")
+}
+
+var _ = job("admit a contractor to one district", func(r *room) {
+	hasher := exec.Command(filepath.Join(root(r.t), "bin", "sluice-edge"), "password")
+	hasher.Stdin = strings.NewReader("example-password\n")
+	hash, err := hasher.Output()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	users := fmt.Sprintf("users: [{name: ana, password: %q}, {name: carl, password: %[1]q}]", bytes.TrimSpace(hash))
+	bridge := startLoginBridge(r.t, fmt.Sprintf("{users: %q, administrators: [ana]}", writeTemporary(r.t, "users", users)))
+	defer bridge.stop(syscall.SIGTERM)
+	r.produce(relayed("city/leased/noise/kerb-1", "51", time.Now()),
+		relayed("city/withheld/noise/vault-1", "52", time.Now()))
+
+	r.do(chromedp.Navigate("http://" + port(9744) + "/#/access"))
+	r.fill("User", "ana")
+	r.audit("access-login")
+	r.logIn("ana")
+	r.press("Grant a role")
+	r.fill("Name", "carl")
+	r.fill("Role", "Operator")
+	r.fill("Devices", "place=leased")
+	r.sees("1 device")
+	r.audit("access-grant")
+	r.submit("Save")
+	r.sees("carl", "Operator", "place=leased")
+	r.audit("access-people")
+	r.press("Log out")
+
+	r.logIn("carl")
+	r.press("Create a token")
+	r.fill("Name", "<b>Grafana</b>")
+	r.submit("Create")
+	r.sees("It is not shown again")
+	request, err := http.NewRequest(http.MethodGet, "http://"+port(9744)+"/api/v1/zones", nil)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+evaluate[string](r, "area().querySelector('input').value"))
+	tokenGets := func(want int) {
+		r.t.Helper()
+		response, err := http.DefaultClient.Do(request)
+		if err != nil || response.Body.Close() != nil || response.StatusCode != want {
+			r.t.Fatalf("the token gets %v (%v), want %d", response, err, want)
+		}
+	}
+	tokenGets(http.StatusOK)
+	r.audit("access-secret")
+	r.submit("Close")
+	r.sees("<b>Grafana</b>")
+	r.audit("access-tokens")
+	for _, page := range []string{"Devices", "Places", "Overview"} {
+		r.press(page)
+		r.until("/leased/i.test(area().innerText) && !/withheld|vault|API tokens/i.test(area().innerText)")
+	}
+	r.audit("access-contractor")
+	r.press("Log out")
+
+	r.logIn("ana")
+	r.press("Access")
+	r.press("Revoke carl (Operator)")
+	r.submit("Revoke")
+	r.sees("No access")
+	tokenGets(http.StatusUnauthorized)
+	r.press("Audit trail")
+	r.sees("grants/revoke", "<b>Grafana</b>")
+	r.audit("access-audit")
+	r.press("Log out")
+	r.logIn("carl")
+	r.sees("carl has no role")
+})
