@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"sluice/core/payload"
 )
@@ -52,6 +53,13 @@ var optionalColumns = Columns{
 	{"window_first", NumberColumn, ofEnds(func(w *payload.Window) float64 { return w.First })},
 	{"window_last", NumberColumn, ofEnds(func(w *payload.Window) float64 { return w.Last })},
 }
+
+// exactTime is not among optionalColumns, because a Parquet sink without a setting has all of those. It is NULL where
+// every destination's time column is exact, and so costs most tables no space.
+var exactTime = Column{"time_ns", LongColumn, func(r *payload.Reading) (string, bool) {
+	nanos := r.At().UnixNano()
+	return strconv.FormatInt(nanos, 10), r.Nanos != 0 && time.Unix(0, nanos).Equal(r.At())
+}}
 
 func ofEnds(of func(*payload.Window) float64) func(*payload.Reading) (string, bool) {
 	cell := ofWindow(of)

@@ -34,9 +34,9 @@ func timeCell(at time.Time) (string, bool) {
 	return at.Format(time.RFC3339Nano), at.Year() >= 1 && at.Year() <= lastYear
 }
 
-// TableColumns returns the columns of AllColumns, and then those that describe a reading's record.
+// TableColumns returns the columns of AllColumns, time_ns, and then those that describe a reading's record.
 func TableColumns() Columns {
-	columns := slices.Clone(optionalColumns)
+	columns := append(slices.Clone(optionalColumns), exactTime)
 	for _, c := range originColumns {
 		columns = append(columns, Column{Name: c.name, Type: c.kind,
 			Cell: func(*payload.Reading) (string, bool) { return "", false }})

@@ -134,3 +134,22 @@ func TestStatesAddNoRowsToSinksOfWholeRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestExactTimeColumn(t *testing.T) {
+	columns, err := ParseTableColumns([]string{"time_ns"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		r    payload.Reading
+		want string // "" is NULL
+	}{
+		{payload.Reading{Time: 1782900000000, Nanos: 250_001}, "1782900000000250001"},
+		{payload.Reading{Time: 1782900000000}, ""},
+		{payload.Reading{Time: 1 << 47, Nanos: 1}, ""}, // after 2262
+	} {
+		if got, ok := columns[0].CellOf(nil, &c.r); ok != (c.want != "") || ok && got != c.want {
+			t.Errorf("%d and %d: got %s, %t", c.r.Time, c.r.Nanos, got, ok)
+		}
+	}
+}
