@@ -43,6 +43,7 @@ type device struct {
 	appliance *appliance   // replaces topic and sensor if the device has a form
 	node      *edgeNode    // nil unless the form is Sparkplug
 	light     *streetLight // replaces sensor
+	meter     *meter       // replaces sensor
 }
 
 // newDevice draws a device's nature from the scenario's seed and its number.
@@ -181,6 +182,9 @@ func (d *device) messages(at, now time.Time) []Message {
 	}
 	if d.light != nil {
 		return []Message{d.light.reading(d.topic, at)}
+	}
+	if d.meter != nil {
+		return []Message{d.meter.reading(d.topic, at)}
 	}
 	v, unit := d.sensor.read(now), d.sensor.kind.Unit
 	if d.senml {

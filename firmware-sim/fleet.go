@@ -54,6 +54,9 @@ func NewFleet(s Scenario, log *slog.Logger) (*Fleet, error) {
 	for n := range s.StreetLights {
 		f.devices = append(f.devices, newStreetLight(&f.scenario, n+1, f.m))
 	}
+	for n := range s.Meters {
+		f.devices = append(f.devices, newMeter(&f.scenario, n+1, f.m))
+	}
 	for _, a := range s.appliances() {
 		f.devices = append(f.devices, newFormDevice(&f.scenario, a, f.m))
 	}

@@ -47,6 +47,8 @@ type Scenario struct {
 	Forms map[string]int `yaml:"forms"`
 	// StreetLights is the number of lamps that commands can switch.
 	StreetLights int `yaml:"street_lights"`
+	// Meters is the number of electricity meters, which begin with two weeks of stored readings.
+	Meters int `yaml:"meters,omitempty"`
 }
 
 // QoSShares are the shares of devices that publish with each QoS; they add up to 1.
@@ -193,6 +195,9 @@ func (s *Scenario) Validate() error {
 	if s.StreetLights < 0 {
 		return fmt.Errorf("street_lights: %d: must not be negative", s.StreetLights)
 	}
+	if s.Meters < 0 {
+		return fmt.Errorf("meters: %d: must not be negative", s.Meters)
+	}
 	if n := s.Devices(); s.DevicesPerSet < 0 || n < 1 || n > devicesMax {
 		return fmt.Errorf("devices_per_zone_and_kind: %d results in %d devices in total; "+
 			"one simulator process supports 1 to %d",
@@ -228,7 +233,7 @@ func (s *Scenario) validateTimes() error {
 
 // Devices is how many devices the scenario has.
 func (s *Scenario) Devices() int {
-	n := len(s.Zones)*len(Kinds)*s.DevicesPerSet + s.StreetLights
+	n := len(s.Zones)*len(Kinds)*s.DevicesPerSet + s.StreetLights + s.Meters
 	for _, devices := range s.Forms {
 		n += devices
 	}

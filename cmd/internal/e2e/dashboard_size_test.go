@@ -23,8 +23,8 @@ func TestDashboardSize(t *testing.T) {
 		t.Skip("set DASHBOARD_SIZE=6m to measure")
 	}
 	const devices, zones, interval = 10_000, 80, 10
-	s := startSite(t, siteRules)
-	s.until("trusted()")
+	s := enter(startSite(t, siteRules))
+	s.shows("#state", "Live")
 	s.until(`(window.tasks = [], new PerformanceObserver((l) => tasks.push(...l.getEntries().map((e) => e.duration)))
 		.observe({type: 'longtask'}), true)`)
 	ticker := time.NewTicker(time.Second)
@@ -44,20 +44,20 @@ func TestDashboardSize(t *testing.T) {
 		s.produce(records...)
 		<-ticker.C
 	}
-	s.shows("#devices", "10,000")
-	s.until("trusted() && mapDots.length === 10000")
+	s.sees("10,000 of 10,000 reporting")
+	s.until("document.querySelectorAll('.map .cluster').length > 10")
 	snapshot(t, s.ctx, "size")
 	tasks, err := chromedp.Run(s.ctx, chromedp.Evaluate[string](
 		"`${tasks.length}, ${tasks.reduce((a, b) => a + b, 0)} ms in total, at most ${Math.max(0, ...tasks)} ms`"))
 	t.Logf("tasks of over 50 ms in the browser: %s (%v)", tasks, err)
 
 	began := time.Now()
-	s.typeInto("query", "unit-4711")
-	s.shows("#found-title", "Devices: 1")
+	s.fill("Search devices", "unit-4711")
+	s.sees("All 1 ")
 	t.Logf("search: %v", time.Since(began))
 	began = time.Now()
-	s.click("#found-list .device a")
-	s.until("charts.size === 5")
+	s.press("unit-4711")
+	s.until("document.querySelectorAll('.plot').length === 5")
 	t.Logf("device page: %v", time.Since(began))
 
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.bridge.cmd.Process.Pid))

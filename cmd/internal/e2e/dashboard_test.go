@@ -92,98 +92,62 @@ func (s *site) click(selector string) {
 	s.until(fmt.Sprintf("[...document.querySelectorAll(%q)].slice(0, 1).map((e) => e.click()).length > 0", selector))
 }
 
-func (s *site) typeInto(id, text string) {
-	s.t.Helper()
-	s.until(fmt.Sprintf("Object.assign(byId(%q), {value: %q}).dispatchEvent(new Event('input'))", id, text))
-}
-
 const siteRules = `rules:
   - {name: thaw, topic: mqtt, measures: [temperature], by: device, function: maximum, above: -15}`
 
 func TestDashboardAtNight(t *testing.T) {
-	s := startSite(t, siteRules)
-	s.shows("#alerts-title", "No alerts")
-	s.shows("#state", "Live")
-	s.checkDevicePage()
-	s.checkAcknowledgement()
-	s.checkLastValue()
+	r := enter(startSite(t, siteRules))
+	r.shows(".figure", "No alerts")
+	r.shows("#state", "Live")
+	r.checkDevicePage()
 
-	s.bridge.stop(syscall.SIGTERM)
-	s.shows("#banner", "No connection to the bridge")
-	s.startBridge()
-	s.until("trusted()")
-	s.shows(`.zone[data-zone="Écoles"] [data-kind=energy]`, "1,234,300")
-	s.do(chromedp.Navigate("http://" + port(8090) + "/#/history?zone=Écoles&device=meter"))
-	s.shows("#last-message", "1234600")
+	r.bridge.stop(syscall.SIGTERM)
+	r.shows("#banner", "No connection to the bridge")
+	r.startBridge()
+	r.shows("#state", "Live")
+	r.shows(`[data-place="Écoles"]`, "1,234,300")
+	r.open("history?zone=Écoles&device=meter")
+	r.shows("#last-message", "1234600")
 
-	s.core.stop(syscall.SIGTERM)
-	s.shows("#banner", "The bridge cannot read from the core")
-	s.shows("#state", "Outdated")
-	s.shows("#alerts-title", "possibly outdated")
-	s.until("fetch('livez').then((r) => r.ok)")
-	s.startCore()
-	s.until("trusted() && byId('banner').hidden")
+	r.press("Overview")
+	r.core.stop(syscall.SIGTERM)
+	r.shows("#banner", "The bridge cannot read from the core")
+	r.shows("#state", "Outdated")
+	r.shows(".figure", "Possibly outdated")
+	r.until("!document.querySelector('[data-tone=good]') && fetch('livez').then((r) => r.ok)")
+	r.startCore()
+	r.until("['live', 'quiet'].includes(document.body.dataset.state) && document.querySelector('#banner').hidden")
+	r.checkLog()
 }
 
-// checkDevicePage follows a slow meter with a gap from the search to its charts.
-func (s *site) checkDevicePage() {
+// checkDevicePage follows a slow meter from the search to its charts.
+func (r *room) checkDevicePage() {
 	now := time.Now()
 	for i, minutes := range []int{172, 157, 142, 127, 37, 22, 7} {
 		at := now.Add(-time.Duration(minutes) * time.Minute)
-		s.produce(relayed("city/Écoles/energy/meter", strconv.Itoa(1_234_000+100*i), at),
+		r.produce(relayed("city/Écoles/energy/meter", strconv.Itoa(1_234_000+100*i), at),
 			relayed("city/Écoles/energy/annex", "1234000", at),
 			relayed("city/Écoles/temperature/meter", fmt.Sprintf(`{"temperature":-20,"door":%v}`, i == 2),
 				at.Add(-time.Second)))
 	}
-	s.shows(`.zone [data-kind=energy]`, "7 min ago 1,234,300")
-	s.typeInto("query", "ecoles meter")
-	s.click("#found-list .device a")
-	s.shows("#facts", "Gateway quay")
-	s.shows("#last-message", "1234600")
-	s.click("[data-span=day]")
-	s.shows(".key", "thaw: maximum above -15")
-	s.until("charts.get('energy').lines[0].segments.map((s) => s.length).join() === '4,3'")
-	s.until("stateBands(charts.get('door').data, 6e4, Infinity).map((b) => b.state).join().startsWith('false,true,false')")
-	s.until(`(({plot}) => plot.axes[1]._values.includes('1,234,400') && plot.bbox.left > 60)(charts.get('energy'))`)
+	r.shows(`[data-place="Écoles"]`, "1,234,300")
+	r.fill("Search devices", "ecoles meter")
+	r.sees("All 1")
+	r.press("meter")
+	r.sees("Energy 1,234,600 7 min ago", "Gateway quay", "thaw: maximum above -15")
+	r.shows("#last-message", "1234600")
+	r.until("document.querySelectorAll('.plot canvas').length === 3")
 
-	s.typeInto("compare", "annex")
-	s.click("#suggestions button")
-	s.until("charts.get('energy').lines.length === 2")
-	const corner = "(byId('charts').scrollIntoView(), charts.get('energy').plot.over.getBoundingClientRect().toJSON())"
-	box, err := chromedp.Run(s.ctx, chromedp.Evaluate[struct{ Right, Top, Width float64 }](corner))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	left := chromedp.ButtonType("left")
-	s.do(chromedp.MouseEvent("mousePressed", box.Right-box.Width/4, box.Top+20, left),
-		chromedp.MouseEvent("mouseReleased", box.Right-1, box.Top+20, left))
-	s.until("Math.round((charts.get('door').data.to - charts.get('door').data.from) / hourMs) === 6")
-	s.click("h1 a")
-}
+	const corner = `((plot) => (plot.scrollIntoView({block: 'center'}), plot.getBoundingClientRect().toJSON()))(
+		document.querySelector('.plot .u-over'))`
+	box, left := evaluate[struct{ Right, Top, Width float64 }](r, corner), chromedp.ButtonType("left")
+	r.do(chromedp.MouseEvent("mousePressed", box.Right-box.Width/4, box.Top+10, left),
+		chromedp.MouseEvent("mouseReleased", box.Right-1, box.Top+10, left))
+	r.until("[...document.querySelectorAll('.plot')].every((p) => Math.round((p.ariaValueMax - p.ariaValueMin) / 36e5) === 6)")
 
-// checkAcknowledgement acknowledges one of more alerts than fit, which must stay in view, and then all others.
-func (s *site) checkAcknowledgement() {
-	for i := range 24 {
-		s.produce(relayed(fmt.Sprint("city/harbour/temperature/freezer-", i), "5", time.Now()))
-	}
-	s.until("trusted() && book.alerts.filter((a) => a.rule === 'thaw').length === 24")
-	s.click("#alert-list button.main")
-	s.shows("#alert-list li:first-child", "Acknowledged by anonymous")
-	s.click("#select-all")
-	s.until("selected.size === book.open && selected.size >= 23")
-	s.click("#acknowledge-selected")
-	s.until("book.alerts.filter((a) => a.rule === 'thaw' && a.acknowledged).length === 24")
-}
-
-// checkLastValue pushes an alert out of the first ones, whose last values are the only ones that are refreshed.
-func (s *site) checkLastValue() {
-	s.click("#alerts-more")
-	s.produce(relayed("city/harbour/temperature/older", "8", time.Now()))
-	const line = `[...alertItems.values()].find((i) => i.item.querySelector('.place').textContent.includes('older'))
-		?.item.querySelector('.current').textContent`
-	s.until(line + "?.startsWith('last value 8')")
-	for i := range 6 {
-		s.produce(relayed(fmt.Sprint("city/harbour/temperature/newer-", i), "5", time.Now()))
-	}
-	s.until(line + " === ''")
+	r.press("quay")
+	r.shows("tbody", "quay")
+	r.audit("gateways")
+	r.press("Overview")
+	r.audit("overview")
 }

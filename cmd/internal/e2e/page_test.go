@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -98,26 +100,38 @@ func snapshot(t *testing.T, ctx context.Context, name string) {
 func TestPage(t *testing.T) {
 	data := t.TempDir()
 	dev := startDev(t, data)
-	for _, l := range []struct{ language, title, zone, kind, device string }{
-		{"en", "Dashboard", "Harbour", "Air quality", "Device"},
-		{"fr", "Tableau de bord", "Port", "Qualité de l’air", "Appareil"},
+	for _, l := range []struct{ language, title, zone, kind string }{
+		{"en", "Overview", "Harbour", "Air quality"},
+		{"fr", "Vue d’ensemble", "Port", "Qualité de l’air"},
 	} {
 		t.Run(l.language, func(t *testing.T) {
 			ctx := browser(t, l.language)
 			if err := chromedp.Do(ctx, chromedp.Navigate("http://"+port(8090)+"/")); err != nil {
 				t.Fatal(err)
 			}
-			until(t, ctx, "title", fmt.Sprintf("document.querySelector('h1').textContent.includes(%q)", l.title))
-			until(t, ctx, "six zones of seven charts", "document.querySelectorAll('.zone').length === 6 && "+
-				"document.querySelectorAll('.measure .line[d]').length === 42")
+			until(t, ctx, "title", fmt.Sprintf("document.querySelector('h1')?.textContent === %q", l.title))
+			until(t, ctx, "six zones of six charts", "document.querySelectorAll('.place-card').length === 6 && "+
+				"document.querySelectorAll('.place-card .sparkline').length === 36")
 			until(t, ctx, "names", fmt.Sprintf("document.body.innerText.includes(%q) && document.body.innerText.includes(%q)", l.zone, l.kind))
-			until(t, ctx, "devices whose names are numbers", fmt.Sprintf("/^%s \\d+$/.test(document.querySelector('#feed .device').textContent)", l.device))
+			until(t, ctx, "the city's names and positions", "/Station \\d+/.test(document.querySelector('#feed').textContent) && "+
+				"document.querySelectorAll('.map .mark').length > 20")
 			until(t, ctx, "language", fmt.Sprintf("document.documentElement.lang === %q", l.language))
-			until(t, ctx, "readings move", `(() => { const n = Number(document.querySelector('#readings').textContent.replace(/\D/g, ''));
-				window.first ??= n; return n > window.first + 50; })()`)
+			until(t, ctx, "readings move", `(() => { const text = document.querySelector('#feed a').href;
+				window.first ??= text; return text !== window.first; })()`)
 			byHand(t, ctx, l.language)
 			snapshot(t, ctx, "page-"+l.language)
 		})
+	}
+	for _, saved := range []string{"views: Energy and lighting", "command-schedules: Street lights off"} {
+		path, name, _ := strings.Cut(saved, ": ")
+		response, err := http.Get("http://" + port(8090) + "/api/v1/" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(response.Body)
+		if err = errors.Join(err, response.Body.Close()); err != nil || !strings.Contains(string(text), name) {
+			t.Errorf("the city lacks %s: %s (%v)", saved, text, err)
+		}
 	}
 	before := endOffset(t)
 	dev.stop(syscall.SIGINT)
@@ -132,7 +146,7 @@ func TestPage(t *testing.T) {
 // none of them after the connection was lost when it was new.
 func filter(t *testing.T, ctx context.Context, device string) {
 	t.Helper()
-	set := fmt.Sprintf("(() => { const f = document.querySelector('#filter'); f.value = %q; f.dispatchEvent(new Event('input')); return true; })()", device)
+	set := fmt.Sprintf("(() => { const f = document.querySelector('.feed-filter'); f.value = %q; f.dispatchEvent(new Event('input')); return true; })()", device)
 	if _, err := chromedp.Run(ctx, chromedp.Evaluate[bool](set)); err != nil {
 		t.Fatalf("filter %q: %v", device, err)
 	}
@@ -155,8 +169,8 @@ func byHand(t *testing.T, ctx context.Context, language string) {
 		if !token.WaitTimeout(patience) || token.Error() != nil {
 			t.Fatal(token.Error())
 		}
-		until(t, ctx, "the value published by hand", fmt.Sprintf(`[...document.querySelectorAll('#feed tr')].some(
-			(e) => e.textContent.includes('by-hand-%s') && e.textContent.replace(/[^0-9]/g, '').endsWith('%d'))`, language, value))
+		until(t, ctx, "the value published by hand", fmt.Sprintf(`[...document.querySelectorAll('#feed li')].some((e) =>
+			e.textContent.includes('by-hand-%s') && e.querySelector('strong').textContent.replace(/\D/g, '') === '%d')`, language, value))
 		t.Logf("a value published by hand shows after %v", time.Since(began))
 	}
 }

@@ -4,12 +4,10 @@ import { Icon } from "./icon.js";
 import { Problem } from "./parts.js";
 import { common } from "./words.js";
 
-/** @typedef {import("./html.js").View} View */
-
 /**
  * A labelled control: a select if it has options, else by its type a checkbox, a textarea or an input. onChange gets
  * the new value at each keystroke. `list` has suggestions. Other properties go to the control.
- * @param {{label: string, value?: any, onChange?: (value: any) => void, type?: string, hint?: View, error?: string,
+ * @param {{label: string, value?: any, onChange?: (value: any) => void, type?: string, hint?: unknown, error?: string,
  *   options?: [string, string][], list?: string[], class?: string} & Record<string, any>} props
  */
 export function Field({ label, value, onChange, type = "text", hint, error, options, list, class: more = "", ...rest }) {
@@ -68,7 +66,7 @@ export function useAction() {
  * A modal form, open while it is rendered. It closes after onSubmit, unless that returns false, or throws an error,
  * which it shows. Without onSubmit it has only a Close button.
  * @param {{title: string, onClose: () => void, onSubmit?: () => unknown, submit?: string, danger?: boolean,
- *   disabled?: boolean, wide?: boolean, actions?: View, children?: View}} props
+ *   disabled?: boolean, wide?: boolean, actions?: unknown, children?: unknown}} props
  */
 export function Dialog({ title, onClose, onSubmit, submit, danger, disabled, wide, actions, children }) {
   const id = useId(), box = useRef(), { run, busy, error } = useAction();

@@ -3,13 +3,12 @@ import { html, store, useId, useLayoutEffect } from "./html.js";
 import { Icon } from "./icon.js";
 import { common } from "./words.js";
 
-/** @typedef {import("./html.js").View} View */
 /** @typedef {{href: string, text: string, current?: boolean}} Link */
 
 export const pageTitle = store("");
 
 /**
- * @param {{title: string, crumbs?: Link[], badges?: View, actions?: View, tabs?: Link[], children?: View}} props
+ * @param {{title: string, crumbs?: Link[], badges?: unknown, actions?: unknown, tabs?: Link[], children?: unknown}} props
  * The crumbs lead to the pages above this one.
  */
 export function Page({ title, crumbs, badges, actions, tabs, children }) {
@@ -32,7 +31,7 @@ export const Tabs = ({ label, links }) => html`
     ${links.map((l) => html`<a href=${l.href} aria-current=${l.current ? "page" : undefined}>${l.text}</a>`)}
   </nav>`;
 
-/** @param {{title?: View, actions?: View, class?: string, children?: View}} props */
+/** @param {{title?: unknown, actions?: unknown, class?: string, children?: unknown}} props */
 export function Card({ title, actions, class: more = "", children }) {
   const id = useId();
   return html`
@@ -42,14 +41,14 @@ export function Card({ title, actions, class: more = "", children }) {
     </section>`;
 }
 
-/** @param {{tone?: string, title?: string, children?: View}} props The tone is good, warn, bad, info or a severity. */
+/** @param {{tone?: string, title?: string, children?: unknown}} props The tone is good, warn, bad, info or a severity. */
 export const Badge = ({ tone = "", title, children }) => html`<span class="badge ${tone}" title=${title}>${children}</span>`;
 
 /** @param {{error?: Error|string|null}} props It shows nothing without an error. */
 export const Problem = ({ error }) =>
   error ? html`<p class="notice bad" role="alert">${typeof error === "string" ? error : error.message}</p>` : null;
 
-/** @param {{children?: View}} props */
+/** @param {{children?: unknown}} props */
 export const Empty = ({ children }) => html`<div class="empty">${children || common("nothing")}</div>`;
 
 export const Loading = () => html`<div class="empty loading" aria-busy="true">${common("loading")}</div>`;

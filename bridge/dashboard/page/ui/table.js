@@ -5,15 +5,14 @@ import { Icon } from "./icon.js";
 import { Empty, Loading, Problem } from "./parts.js";
 import { common } from "./words.js";
 
-/** @typedef {import("./html.js").View} View */
 /**
  * @typedef {object} Column
  * @property {string} title
- * @property {(row: any) => View} cell
+ * @property {(row: any) => unknown} cell
  * @property {string} [sort] its name in the parameter sort; a leading "-" there reverses the order
  * @property {(row: any) => string|number} [value] by which a table without `total` sorts
  * @property {string} [class] "number" aligns right, "tight" takes the least width, and "extra" is hidden on a phone
- * @property {View} [head] in place of the title
+ * @property {unknown} [head] in place of the title
  */
 /** @typedef {{offset?: number|string|null, sort?: string}} Position */
 
@@ -24,7 +23,7 @@ export const pageRows = 50;
  * them. `position` and `onChange` are usually the route's query and setQuery; without them the table keeps its own.
  * @param {{label: string, columns: (Column|false|undefined)[], rows?: any[], total?: number, size?: number,
  *   position?: Position, onChange?: (position: Position) => void, rowKey?: (row: any) => string,
- *   rowClass?: (row: any) => string, error?: Error, empty?: View}} props
+ *   rowClass?: (row: any) => string, error?: Error, empty?: unknown}} props
  */
 export function Table({ label, columns: all, rows, total, size = pageRows, rowKey, rowClass, error, empty, ...props }) {
   const [kept, keep] = useState(/** @type {Position} */ ({}));

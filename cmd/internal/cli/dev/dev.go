@@ -4,6 +4,7 @@ package dev
 import (
 	_ "embed"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.sim, "sim", "127.0.0.1:8091", "listen address of the simulator's /metrics, /healthz and /status")
 	f.StringVar(&o.scenario, "scenario", "",
 		"file that describes the devices to simulate (default: a city with 1,008 sensors, "+
-			"6 street lights and 22 other devices)")
+			"36 street lights, 12 meters and 22 other devices)")
 	f.IntVar(&o.devices, "devices", -1,
 		"simulate at least this many devices; 0 disables the simulator, and -1 uses the number in the --scenario file")
 	f.StringVar(&o.bridge.Alerts.File, "alerts", "",
@@ -120,7 +121,10 @@ func (o *options) complete() error {
 	o.bridge.Dashboard.Commands.Anonymous = conf.IsLoopback(o.bridge.Dashboard.Listen)
 	o.bridge.Dashboard.Commands.Buttons = streetLightButtons
 	o.bridge.Readings.TopicConfigs = readingsTopicConfigs
-	if o.scenario == "" {
+	if host, port, _ := net.SplitHostPort(o.core.HTTP); conf.IsLoopback(o.core.HTTP) && port != "0" {
+		o.bridge.Dashboard.Console = "http://" + net.JoinHostPort(host, port) + "/console/"
+	}
+	if o.hasCity() {
 		o.bridge.Dashboard.DefaultMap = exampleMap
 	}
 	if o.bridge.Alerts.File == "" {

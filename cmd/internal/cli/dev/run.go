@@ -66,6 +66,11 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 			return o.simulate(ctx, devices)
 		}})
 	}
+	if o.hasCity() {
+		p.Add(proc.Part{Name: "city", Why: "describes the simulator's devices", Run: func(ctx context.Context) error {
+			return o.furnishCity(ctx, b.URL(), logger)
+		}})
+	}
 	return p.Run(ctx, func() {
 		fmt.Fprintf(out, banner, b.URL(), core.HTTP, core.Kafka, cmp.Or(core.SchemaRegistry, "off"), edge, simulator, o.data)
 	})
@@ -108,7 +113,7 @@ func (o *options) simulatedDevices(logger *slog.Logger) (_ *firmwaresim.Fleet, e
 	}
 	s := firmwaresim.Default()
 	if o.devices < 0 {
-		s = firmwaresim.Mixed() // --devices and --scenario give exactly what they ask for
+		s = cityScenario() // --devices and --scenario give exactly what they ask for
 	}
 	if o.scenario != "" {
 		if s, err = firmwaresim.Load(o.scenario); err != nil {

@@ -1,0 +1,115 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+var _ = job("name and place a device", func(r *room) {
+	const name = "<b>Boiler</b> room"
+	r.publish("probe", "cellar/probe-7", `{"temperature":12.5,"relay":true}`)
+	r.open("")
+	r.keys("/")
+	r.keys("probe-7")
+	r.press("cellar/probe-7")
+	r.sees("Temperature 12.5", "Relay On", "New")
+	r.press("Edit")
+	r.fill("Name", name)
+	r.fill("Place", "lakeside/town hall")
+	r.fill("Latitude", "148.39")
+	r.press("Save")
+	r.sees(`invalid lat "148.39"`)
+	r.fill("Latitude", "48.39, -4.49")
+	r.press("Add tag")
+	r.fill("Name of tag 1", "use")
+	r.fill("Value of tag 1", "heating")
+	r.audit("device-edit")
+	r.submit("Save")
+	r.shows("h1", name)
+	r.sees("lakeside › town hall", "48.39 · -4.49", "use: heating")
+	r.audit("device")
+
+	r.open("map?select=place%3Dlakeside")
+	r.audit("map")
+	r.press(name)
+	r.shows("h1", name)
+	r.until("!document.querySelector('main b')")
+})
+
+var _ = job("group by building", func(r *room) {
+	for i, celsius := range map[int]string{1: "18", 2: "20", 10: "30"} {
+		r.produce(relayed(fmt.Sprint("city/campus/temperature/room-", i), celsius, time.Now()))
+	}
+	r.open("devices")
+	r.fill("Selector", "place=campus")
+	r.keys(kb.Enter)
+	r.until("[...document.querySelectorAll('tbody td:nth-child(2)')].map((e) => e.innerText).join() === " +
+		"'room-1,room-2,room-10'")
+	r.press("Select room-1")
+	r.press("Select room-2")
+	r.audit("devices")
+	r.press("Edit")
+	r.fill("Place", "campus/library")
+	r.press("Preview")
+	r.sees("0 new, 2 changed", "Place campus/library")
+	r.audit("devices-edit")
+	r.submit("Change 2 devices")
+
+	r.press("Places")
+	r.press("campus")
+	r.sees("3 of 3 reporting")
+	r.press("library")
+	r.sees("2 of 2 reporting", "Temperature 19 Average of 2 devices")
+	r.audit("place")
+})
+
+var _ = job("onboard 500 devices", func(r *room) {
+	// As a French Excel saves it: with a title, semicolons, decimal commas, and in Windows-1252.
+	sheet := "Compteurs;;;;;\r\n\r\nAppareil;Nom;Lieu;Latitude;Longitude;Entreprise\r\n"
+	for i := range 500 {
+		sheet += fmt.Sprintf("water-%d;Compteur \xe9cole %d;uplands/street %d;48,4%03d;-4,5%d;Aqua\r\n", i, i, i%20, i, i%20)
+	}
+	r.open("devices?select=place%3Duplands")
+	r.press("Import")
+	r.upload("wrong.csv", []byte(strings.Replace(sheet, "48,4007", "north", 1)))
+	r.sees(`line 11: invalid position "north"`)
+	r.upload("meters.csv", []byte(sheet))
+	r.sees("500 new, 0 changed", "Name Compteur école 0")
+	r.audit("devices-import")
+	r.submit("Import 500 devices")
+	r.sees("Expected 500", "1–50 of 500")
+	r.press("Next")
+	r.sees("Compteur école 99")
+
+	r.publish("water-77", "water-77", `{"volume":12}`)
+	r.sees("Expected 499", "Compteur école 77 water-77 uplands › street 17 Reporting Volume 12")
+	if _, exported := r.download("Export"); !strings.Contains(exported, "water-499,Compteur école 499,uplands/street 19") {
+		r.t.Errorf("the export is %.300s", exported)
+	}
+})
+
+var _ = job("replace a sensor", func(r *room) {
+	r.publish("tank-a", "city/works/level/tank-a", "41")
+	r.publish("tank-b", "city/works/level/tank-b", "7")
+	r.open("history?zone=works&device=tank-a") // as a notification links to it
+	r.sees("Level 41")
+	r.press("Replace")
+	r.fill("New hardware", "tank-")
+	r.press("tank-b")
+	r.audit("device-replace")
+	r.submit("Replace")
+	r.publish("tank-b", "city/works/level/tank-b", "42")
+	r.sees("Level 42", "Merged hardware tank-b")
+	r.shows("h1", "tank-a")
+
+	r.press("Retire")
+	r.submit("Retire")
+	r.sees("This device was retired")
+	r.open("devices?select=place%3Dworks")
+	r.sees("No matching devices.", "Retired 1")
+})

@@ -1,0 +1,58 @@
+package firmwaresim
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"time"
+)
+
+// meterLogHours is how many hourly readings a meter has stored when it starts: two weeks, to compare one with the other.
+const meterLogHours = 14 * 24
+
+// meter is the electricity meter of a building. Its readings depend only on the time, so a restart does not reset it.
+type meter struct {
+	meanKW  float64
+	started bool
+}
+
+// newMeter returns the meter with the given number, from 1. The meters take turns among the zones.
+func newMeter(s *Scenario, number int, m *counters) *device {
+	id := fmt.Sprint("meter-", number)
+	r := rand.New(rand.NewPCG(s.Seed, uint64((len(forms)+2)*devicesMax+number)))
+	d := &device{
+		id: id, topic: "city/" + s.Zones[(number-1)%len(s.Zones)] + "/energy/" + id, random: r,
+		meter: &meter{meanKW: 6 + 30*r.Float64()},
+	}
+	d.configure(s, m)
+	d.qos = 1
+	return d
+}
+
+// at returns the power, which follows the day, the week and the weather, and the energy, which is its integral.
+func (m *meter) at(t time.Time) (kW, kWh float64) {
+	hours := t.Sub(time.Date(2024, time.January, 1, 0, 0, 0, 0, time.UTC)).Hours() // since a Monday
+	kW, kWh = 1, hours
+	for _, wave := range [...]struct{ share, period, peak float64 }{{0.5, 24, 12}, {0.2, 168, 60}, {0.1, 107, m.meanKW}} {
+		sin, cos := math.Sincos((hours - wave.peak) / wave.period * 2 * math.Pi)
+		kW, kWh = kW+wave.share*cos, kWh+wave.share*sin*wave.period/(2*math.Pi)
+	}
+	return m.meanKW * kW, m.meanKW * kWh
+}
+
+// reading returns a SenML pack. The first one begins with the stored readings.
+func (m *meter) reading(topic string, now time.Time) Message {
+	var records []string
+	add := func(t time.Time) {
+		kW, kWh := m.at(t)
+		records = append(records, fmt.Sprintf(`{"bt":%d,"n":"energy","u":"kWh","v":%.2f},{"n":"power","u":"kW","v":%.1f}`,
+			t.Unix(), kWh, kW))
+	}
+	for hours := meterLogHours; hours > 0 && !m.started; hours-- {
+		add(now.Truncate(time.Hour).Add(-time.Duration(hours-1) * time.Hour))
+	}
+	m.started = true
+	add(now)
+	return text(topic, "[%s]", strings.Join(records, ","))
+}
