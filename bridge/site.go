@@ -15,6 +15,7 @@ var consoleURL = regexp.MustCompile(`^(https?://[^/\s]|/)\S*$`)
 
 // openSite adds the routes of the dashboard's devices, places and map.
 func (b *Bridge) openSite() error {
+	b.options.Console, b.options.TileOrigin = b.config.Dashboard.Console, b.config.Dashboard.Tiles.Origin()
 	b.addRoutes(site.New(site.Options{
 		Registry: b.devices.Registry, Mappings: b.mappings, Map: b.options.Map, Tiles: b.config.Dashboard.Tiles,
 		Current: func() current.Source { return b.dashboard.Current() },

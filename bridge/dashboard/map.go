@@ -111,11 +111,12 @@ func turn(a, b, c [2]float64) float64 {
 
 // writeMap serves /api/v1/map.
 func (d *Dashboard) writeMap(ctx *fasthttp.RequestCtx, scope grant.Scope) {
-	d.writeShared(ctx, scope, mapSharedPerDevice, d.drawMap)
+	outlines := ctx.QueryArgs().GetBool("outlines")
+	d.writeShared(ctx, scope, mapSharedPerDevice, func(v visible) any { return d.drawMap(v, outlines) })
 }
 
 // drawMap draws a zone that the file does not have around its devices.
-func (d *Dashboard) drawMap(v visible) any {
+func (d *Dashboard) drawMap(v visible, onlyOutlines bool) any {
 	features, list, points := []Feature{}, d.model.zoneList(v, ""), map[string]*reading.Place{}
 	if d.o.Map != nil {
 		features = append(features, d.o.Map.Features...)
@@ -150,6 +151,9 @@ func (d *Dashboard) drawMap(v visible) any {
 			f.Kind, f.Parts[0] = "point", f.Parts[0][:1]
 		}
 		features = append(features, f)
+	}
+	if onlyOutlines {
+		return map[string]any{"features": features, "zones": list}
 	}
 	shown := sample(dots, d.o.Alerts)
 	slices.SortFunc(shown, func(a, b dot) int { return strings.Compare(a.Device, b.Device) })

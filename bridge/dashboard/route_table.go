@@ -192,6 +192,7 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx, grant.Sco
 		// - Response: struct{ line; Measure string; From, To, Step int; With []line; Alerts, Thresholds any }
 		"/api/v1/history": d.history,
 		// The outlines of the zones, and the positions of the devices.
+		// - outlines: `true` omits the devices.
 		"/api/v1/map": d.writeMap,
 		// Why messages, or parts of them, are not shown.
 		// - Response: problems

@@ -50,9 +50,9 @@ export function DevicesPage({ path, query: given }) {
         <div class="device-filters">
           <div class="chips" role="group" aria-label=${common("state")}>
             ${statuses.filter((s) => s === "all" || s === status || data?.counts[s]).map((s) => html`
-              <button key=${s} type="button" aria-pressed=${s === (status || "all")} aria-label=${statusWords("many." + s)}
+              <button key=${s} type="button" aria-pressed=${s === (status || "all")}
                 onClick=${() => change({ status: s !== "all" && s, offset: null })}>
-                ${statusWords("many." + s)}<span class="soft">${data && whole(data.counts[s] || 0)}</span>
+                ${statusWords("many." + s)} <span class="soft">${data && whole(data.counts[s] || 0)}</span>
               </button>`)}
             ${measure && removable("measure", t("withMeasure", { name: measureName(measure) }))}
             ${box && removable("box", t("inView"))}

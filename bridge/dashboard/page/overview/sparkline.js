@@ -45,13 +45,14 @@ export function Sparkline({ zone, measure, devices }) {
   activity.use();
   const live = livePoints(zone, measure), slow = live.reduce((n, p) => n + p.n, 0) <= livePointsMin * devices;
   const day = slow ? lastDay(zone, measure) : [];
-  const [points, span] = day.length >= livePointsMin ? [day, dayMs] : [pooled(live), liveMs];
+  const daily = day.length >= livePointsMin, points = daily ? day : pooled(live), end = serverNow();
   if (points.length < 2) return html`<span />`;
+  const span = daily ? dayMs : Math.min(liveMs, end - points[0].t);
   const values = points.map((p) => p.a), low = Math.min(...values), high = Math.max(...values);
   const pauses = points.slice(1).map((p, i) => p.t - points[i].t).sort((a, b) => a - b);
-  const gap = 1.5 * pauses[(pauses.length - 1) >> 1] + (span === dayMs ? hourMs : stepMs) / 2;
+  const gap = 1.5 * pauses[(pauses.length - 1) >> 1] + (daily ? hourMs : stepMs) / 2;
   // The scale includes a part of the devices' spread, so that noise does not look like a trend.
-  const range = Math.max(high - low, ...points.map((p) => (p.h - p.l) / 2)) || 1, end = serverNow();
+  const range = Math.max(high - low, ...points.map((p) => (p.h - p.l) / 2)) || 1;
   const path = points.map((p, i) => (i && p.t - points[i - 1].t <= gap ? "L" : "M") +
     `${Math.max(0, 100 * (1 - (end - p.t) / span)).toFixed(1)} ${(10 - 18 * (p.a - (low + high) / 2) / range).toFixed(1)}h0`);
   return html`

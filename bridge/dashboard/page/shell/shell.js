@@ -43,7 +43,7 @@ export function Shell({ pages, login }) {
   return html`
     <${Title} />
     <div class="shell ${full ? "full" : ""} ${menu ? "menu-open" : ""}">
-      <a class="skip" href="#/" onClick=${skip}>${t("skip")}</a>
+      <nav class="skip" aria-label=${t("skip")}><a href="#/" onClick=${skip}>${t("skip")}</a></nav>
       <${Navigation} pages=${pages} current=${entry?.under ?? entry?.path} onUse=${() => setMenu(false)} />
       <div class="content">
         <${Banner} />

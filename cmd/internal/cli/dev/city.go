@@ -109,7 +109,7 @@ func within(outline [][2]float64, around, out float64) (lon, lat float64) {
 }
 
 // furnishCity does what an operator would do after the first start. It never changes a device that has been edited,
-// and saves the documents only together with the first devices, so that the user's changes survive a restart.
+// and saves the documents only if no device has been, so that the user's changes survive a restart.
 func (o *options) furnishCity(ctx context.Context, dashboardURL string, logger *slog.Logger) error {
 	pending, err := cityEdits()
 	if err != nil {
@@ -122,30 +122,31 @@ func (o *options) furnishCity(ctx context.Context, dashboardURL string, logger *
 	defer kafka.Close()
 	within, cancel := context.WithTimeout(ctx, describeFor)
 	defer cancel()
-	registry, fresh := inventory.New(inventory.Limits{}), conf.IsLoopback(o.bridge.Dashboard.Listen)
-	for (len(pending) > 0 || fresh) && within.Err() == nil {
-		wait.Sleep(within, describeInterval)
+	// Without a login, the dashboard accepts documents only on a loopback address.
+	registry, unsaved, first := inventory.New(inventory.Limits{}), conf.IsLoopback(o.bridge.Dashboard.Listen), true
+	for len(pending) > 0 || unsaved {
+		if wait.Sleep(within, describeInterval); within.Err() != nil {
+			break
+		}
 		if err = registry.Refresh(within, kafka); err != nil {
 			continue
 		}
 		var edits []inventory.Edit
 		for id, set := range pending {
 			if d, ok := registry.Device(id); ok && (d.Author != "" || d.Deleted || d.ID != id) {
-				fresh = false
+				unsaved = unsaved && !first
 				delete(pending, id)
 			} else if ok {
 				edits = append(edits, inventory.Edit{Device: id, Set: set})
 			}
 		}
-		if fresh {
-			if err = saveDocuments(within, dashboardURL); err != nil {
-				continue
-			}
-		}
-		fresh = false
 		_, err = registry.Edit(within, kafka, "sluice dev", edits, false)
+		if first = false; unsaved && err == nil {
+			err = saveDocuments(within, dashboardURL)
+			unsaved = err != nil
+		}
 	}
-	if err != nil && ctx.Err() == nil && len(pending) > 0 && !errors.Is(err, context.DeadlineExceeded) {
+	if err != nil && ctx.Err() == nil {
 		logger.Warn("cannot give the simulated city its places and its saved view", "error", err)
 	}
 	<-ctx.Done()
