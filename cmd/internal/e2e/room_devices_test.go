@@ -64,7 +64,7 @@ var _ = job("group by building", func(r *room) {
 	r.press("campus")
 	r.sees("3 of 3 reporting")
 	r.press("library")
-	r.sees("2 of 2 reporting", "Temperature 19 Average of 2 devices")
+	r.sees("2 of 2 reporting", "Temperature 19 18 to 20")
 	r.audit("place")
 })
 

@@ -108,14 +108,14 @@ function useMarkers(map, clusters, scale, filter) {
   useEffect(() => {
     if (!map) return;
     // A marker that stays keeps its element, and with it the focus.
-    const old = markers.current;
+    const old = markers.current, singles = clusters.filter((c) => c.device).length;
     markers.current = new Map();
     for (const c of clusters) {
       const key = c.key + (c.device ? linkTo(c.device) : "");
       const marker = old.get(key) || markerOf([c.lat, c.lon], element(c.device ? "a" : "button", "")).addTo(map);
       marker.setLatLng([c.lat, c.lon]).setZIndexOffset(c.severity ? 2000 : c.silent ? 1000 : 0);
       const mark = marker.options.icon.options.html;
-      draw(mark, c, scale, clusters.length <= namedMax);
+      draw(mark, c, scale, clusters.length <= namedMax, singles > namedMax && singles > clusters.length / 2);
       if (!c.device) mark.onclick = () => open(map, c, filter);
       markers.current.set(key, marker);
       old.delete(key);
@@ -135,8 +135,11 @@ function open(map, c, filter) {
   }
 }
 
-/** @param {HTMLElement} mark @param {Cluster} c @param {Average|undefined} m @param {boolean} named */
-function draw(mark, c, m, named) {
+/**
+ * @param {HTMLElement} mark @param {Cluster} c @param {Average|undefined} m @param {boolean} named
+ * @param {boolean} dots Most markers are single devices, so a small cluster is only a larger dot.
+ */
+function draw(mark, c, m, named, dots) {
   const { devices, silent = 0, alerting = 0, value } = c, known = m && value !== undefined;
   const text = !known ? "" : !m.boolean ? quantity(value, m.unit)
     : devices === 1 ? stateName(m.measure, value) : `${stateName(m.measure, 1)} ${number(100 * value, 0)}\u00a0%`;
@@ -145,7 +148,8 @@ function draw(mark, c, m, named) {
     : [alerting && t("alerting", { n: alerting }), silent && statusWords("silentCount", { n: silent })];
   const look = !known ? silent === devices || m ? "inactive" : "active" : m.boolean ? value >= 0.5 ? "on" : "off"
     : "shade" + Math.min(shades - 1, Math.max(0, Math.floor(shades * (m.max > m.min ? (value - m.min) / (m.max - m.min) : 0.5))));
-  mark.className = `mark ${c.device ? "" : "cluster"} ${look} ${!m && c.severity || ""}`;
+  const small = dots && devices < 10;
+  mark.className = `mark ${c.device ? "" : small ? "few" : "cluster"} ${look} ${!m && c.severity || ""}`;
   mark.title = mark.ariaLabel = [name, text, ...notes].filter(Boolean).join(", ");
   mark.tabIndex = c.severity || named ? 0 : -1; // the list leads to all the others
   if (c.device) {
@@ -153,11 +157,11 @@ function draw(mark, c, m, named) {
     mark.dataset.name = named ? [name, text].filter(Boolean).join(" · ") : "";
     return;
   }
-  mark.textContent = known && !m.boolean ? number(value, Math.abs(value) < 10 ? 1 : 0)
+  mark.dataset.text = known && !m.boolean ? number(value, Math.abs(value) < 10 ? 1 : 0)
     : devices < 1000 ? String(devices) : number(devices / 1000, devices < 10000 ? 1 : 0) + "k";
   // A ring shows the shares of the devices that need attention, and never less than is visible.
   const share = (/** @type {number} */ n) => n && !m ? Math.max(12, 100 * n / devices) : 0;
   mark.style.setProperty("--alerting", share(alerting) + "%");
   mark.style.setProperty("--silent", share(alerting) + share(silent) + "%");
-  mark.style.setProperty("--size", Math.min(2.7, 1.4 + 0.36 * Math.log10(devices)) + "rem");
+  mark.style.setProperty("--size", small ? ".9rem" : Math.min(2.7, 1.4 + 0.36 * Math.log10(devices)) + "rem");
 }

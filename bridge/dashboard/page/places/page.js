@@ -15,14 +15,16 @@ import { AlertBadge, averageNotes, averageText, placeCrumbs, placeHref, placeSev
 
 const t = words({
   en: {
-    title: "Places", within: "Places in {name}", values: "Average values", alerts: "Alerts", map: "Map",
+    title: "Places", within: "Places in {name}", values: "Average values",
+    averageOf: ["{n} device", "Average of {n} devices"], alerts: "Alerts", map: "Map",
     inactive: "Inactive", command: "Send a command", manage: "Manage devices",
     unplaced: ["{n} device has no place.", "{n} devices have no place."], assign: "Assign places",
     none: "No places yet. Select devices and give them a place, such as north/town-hall.",
     unknown: "No devices are in this place.",
   },
   fr: {
-    title: "Lieux", within: "Lieux dans {name}", values: "Valeurs moyennes", alerts: "Alertes", map: "Carte",
+    title: "Lieux", within: "Lieux dans {name}", values: "Valeurs moyennes",
+    averageOf: ["{n} appareil", "Moyenne de {n} appareils"], alerts: "Alertes", map: "Carte",
     inactive: "Inactifs", command: "Envoyer une commande", manage: "Gérer les appareils",
     unplaced: ["{n} appareil n’a pas de lieu.", "{n} appareils n’ont pas de lieu."], assign: "Attribuer des lieux",
     none: "Aucun lieu. Sélectionnez des appareils et donnez-leur un lieu, par exemple nord/mairie.",
@@ -83,11 +85,12 @@ function PlacePage({ place, query }) {
 /** @param {{place: Place, select: string, measure?: string, children: unknown}} props */
 function Contents({ place, select, measure, children }) {
   const measures = place.measures.toSorted((a, b) => compareMeasures(a.measure, b.measure));
-  const charted = place.measures.slice(0, chartsFirst).map((m) => m.measure).sort(compareMeasures);
+  const charted = measures.toSorted((a, b) => b.count - a.count).slice(0, chartsFirst).map((m) => m.measure);
   return html`
     <div class="values" role="group" aria-label=${t("values")}>
       ${measures.map((m) => html`
-        <button key=${m.measure} type="button" class=${m.stale ? "old" : ""} aria-pressed=${m.measure === measure}
+        <button key=${m.measure} type="button" title=${t("averageOf", { n: m.count })}
+          class=${m.stale ? "old" : ""} aria-pressed=${m.measure === measure}
           onClick=${() => setQuery({ measure: m.measure === measure ? null : m.measure, at: null })}>
           <span class="soft">${measureName(m.measure)}</span><strong>${averageText(m)}</strong>
           <small>${averageNotes(m)}</small>
@@ -110,14 +113,15 @@ function PlaceTable({ label, data, error, size, query }) {
   const columns = [
     { title: common("place"), sort: "name", cell: (p) => html`<a href=${placeHref(p.place)}>${name(p)}</a>` },
     { title: common("devices"), sort: "devices", class: "number", cell: (p) => whole(p.counts.all) },
-    {
+    (top || data.place.counts.silent > 0) && {
       title: t("inactive"), sort: "silent", class: "number",
       cell: (p) => p.counts.silent > 0 && html`
         <a class="warn" href=${href("devices", { select: term("place", p.place), status: "silent" })}>
           ${whole(p.counts.silent)}
         </a>`,
     },
-    { title: t("alerts"), sort: "alerting", cell: (p) => html`<${AlertBadge} place=${p} />` },
+    (top || data.place.counts.alerting > 0) &&
+      { title: t("alerts"), sort: "alerting", cell: (p) => html`<${AlertBadge} place=${p} />` },
     {
       title: t("values"), class: "extra",
       cell: (/** @type {Place} */ p) => html`

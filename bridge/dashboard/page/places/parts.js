@@ -1,6 +1,6 @@
 // What the overview and the page of a place show about places.
 import {
-  Badge, alertList, href, html, number, own, quantity, stateName, words, zoneName,
+  Badge, alertList, href, html, isSwitch, number, own, quantity, stateName, words, zoneName,
 } from "../ui/index.js";
 
 /**
@@ -12,13 +12,14 @@ import {
 
 const t = words({
   en: {
-    alerts: ["{n} alert", "{n} alerts"], alerting: "{n} alerting", some: "{n} of {of} {state}",
-    average: "Average of {n} devices, {low} to {high}", single: "One device", stale: "All devices are inactive",
+    alerts: ["{n} alert", "{n} alerts"], alerting: "{n} alerting", on: "{n} of {of} on", yes: "Yes: {n} of {of}",
+    range: "{low} to {high}", stale: "All devices are inactive",
     inactive: "{n} inactive left out", otherUnit: "{n} in another unit left out",
   },
   fr: {
-    alerts: ["{n} alerte", "{n} alertes"], alerting: "{n} en alerte", some: "{state}\u00a0: {n} sur {of}",
-    average: "Moyenne de {n} appareils, de {low} à {high}", single: "Un appareil",
+    alerts: ["{n} alerte", "{n} alertes"], alerting: "{n} en alerte",
+    on: ["{n} allumé sur {of}", "{n} allumés sur {of}"], yes: "Oui\u00a0: {n} sur {of}",
+    range: "de {low} à {high}",
     stale: "Tous les appareils sont inactifs", inactive: ["{n} inactif non compté", "{n} inactifs non comptés"],
     otherUnit: ["{n} dans une autre unité, non compté", "{n} dans une autre unité, non comptés"],
   },
@@ -53,15 +54,13 @@ const decimalsOf = (/** @type {Average} */ m) => Math.max(m.max, -m.min) < 10 ? 
 export function averageText(m) {
   if (!m.count) return "–";
   if (!m.boolean) return quantity(m.average, m.unit, decimalsOf(m));
-  if (m.min === m.max && m.count === 1) return stateName(m.measure, m.max);
-  const text = t("some", { n: Math.round(m.average * m.count), of: m.count, state: stateName(m.measure, true) });
-  return text[0] + text.slice(1).toLowerCase();
+  if (m.count === 1) return stateName(m.measure, m.max);
+  return t(isSwitch(m.measure) ? "on" : "yes", { n: Math.round(m.average * m.count), of: m.count });
 }
 
-/** @param {Average} m @returns {string} what the average covers, and what it leaves out */
+/** @param {Average} m @returns {string} the range of the values, and what it leaves out */
 export const averageNotes = (m) => [
   m.stale && t("stale"),
-  m.count === 1 ? t("single")
-    : !m.boolean && t("average", { n: m.count, low: number(m.min, decimalsOf(m)), high: number(m.max, decimalsOf(m)) }),
+  !m.boolean && m.count > 1 && t("range", { low: number(m.min, decimalsOf(m)), high: number(m.max, decimalsOf(m)) }),
   m.inactive && t("inactive", { n: m.inactive }), m.other_unit && t("otherUnit", { n: m.other_unit }),
 ].filter(Boolean).join(" · ");

@@ -63,9 +63,10 @@ export const placeName = (place = "") => place.split("/").map((level, i) => i ? 
 /** @param {string} name in readings @param {string} [displayName] */
 export const deviceName = (name, displayName) => displayName || (/^\d+$/.test(name) ? t("numbered", { n: name }) : name);
 
-const switched = /(^|[._:/ -])(lamp|light|lighting|output|switch|relay|power|state|on|ison|pump|fan|heater)\d*$/i;
-/** @param {string} measure @param {boolean|number} value @returns {string} "On" or "Off" for a switch, else "Yes" or "No" */
-export const stateName = (measure, value) => t(switched.test(measure) ? value ? "on" : "off" : value ? "yes" : "no");
+export const isSwitch = (/** @type {string} */ measure) =>
+  /(^|[._:/ -])(lamp|light|lighting|output|switch|relay|power|state|on|ison|pump|fan|heater)\d*$/i.test(measure);
+/** @param {string} measure @param {boolean|number} value @returns {string} such as "On" or "No" */
+export const stateName = (measure, value) => t(isSwitch(measure) ? value ? "on" : "off" : value ? "yes" : "no");
 
 /** @typedef {{measure: string, value: number, type?: string, text?: string, unit?: string}} Value */
 /** @param {Value} v a current value, as api/v1/devices returns it @returns {string} */
