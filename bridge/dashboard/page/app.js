@@ -1,31 +1,39 @@
 // The dashboard's pages, by the first level of their path.
-import "./overview/frames.js";
+import { AccessPage } from "./access/page.js";
+import { AlertsPage } from "./alerts/page.js";
+import { CommandsPage } from "./commands/commands.js";
+import { PresencePage } from "./commands/presence.js";
+import { DevicePage } from "./devices/device.js";
+import { MessagesPage } from "./devices/messages.js";
+import { DevicesPage } from "./devices/page.js";
+import { Explore } from "./explore/explore.js";
+import { GatewaysPage } from "./gateways/page.js";
+import { MapPage } from "./map/page.js";
+import { OverviewPage } from "./overview/page.js";
+import { PlacesPage } from "./places/page.js";
 import { Shell } from "./shell/shell.js";
-import { html, lazy, render } from "./ui/index.js";
-
-const DevicePage = lazy(() => import("./devices/device.js"), "DevicePage");
-const PlacesPage = lazy(() => import("./places/page.js"), "PlacesPage");
-const DevicesPage = lazy(() => import("./devices/page.js"), "DevicesPage");
+import { html, render } from "./ui/index.js";
+import { Views } from "./views/views.js";
 
 /** @type {import("./shell/shell.js").PageEntry[]} */
 const pages = [
-  { path: "", menu: "overview", page: lazy(() => import("./overview/page.js"), "OverviewPage") },
+  { path: "", menu: "overview", page: OverviewPage },
   { path: "devices", menu: "devices", page: DevicesPage },
   { path: "device", under: "devices", page: DevicePage },
-  { path: "messages", under: "devices", page: lazy(() => import("./devices/messages.js"), "MessagesPage") },
-  { path: "presence", under: "devices", page: lazy(() => import("./commands/presence.js"), "PresencePage") },
+  { path: "messages", under: "devices", page: MessagesPage },
+  { path: "presence", under: "devices", page: PresencePage },
   { path: "places", menu: "places", page: PlacesPage },
-  { path: "map", menu: "map", page: lazy(() => import("./map/page.js"), "MapPage") },
-  { path: "alerts", menu: "alerts", page: lazy(() => import("./alerts/page.js"), "AlertsPage") },
-  { path: "explore", menu: "explore", page: lazy(() => import("./explore/explore.js"), "Explore") },
-  { path: "views", menu: "views", page: lazy(() => import("./views/views.js"), "Views") },
-  { path: "commands", menu: "commands", page: lazy(() => import("./commands/commands.js"), "CommandsPage") },
-  { path: "gateways", menu: "gateways", page: lazy(() => import("./gateways/page.js"), "GatewaysPage") },
-  { path: "access", menu: "access", right: "administer", page: lazy(() => import("./access/page.js"), "AccessPage") },
+  { path: "map", menu: "map", page: MapPage },
+  { path: "alerts", menu: "alerts", page: AlertsPage },
+  { path: "explore", menu: "explore", page: Explore },
+  { path: "views", menu: "views", page: Views },
+  { path: "commands", menu: "commands", page: CommandsPage },
+  { path: "gateways", menu: "gateways", page: GatewaysPage },
+  { path: "access", menu: "access", right: "administer", page: AccessPage },
   // Notifications and bookmarks link to these.
   { path: "history", page: (route) => html`<${route.query.device ? DevicePage : PlacesPage} ...${route} />` },
   { path: "found", under: "devices", page: DevicesPage },
   { path: "zones", under: "places", page: PlacesPage },
 ];
 
-render(html`<${Shell} pages=${pages} login=${lazy(() => import("./access/login.js"), "Login")} />`, document.body);
+render(html`<${Shell} pages=${pages} />`, document.body);

@@ -151,8 +151,3 @@ func (r *room) checkDevicePage() {
 	r.press("Overview")
 	r.audit("overview")
 }
-
-func (s *site) typeInto(id, text string) {
-	s.t.Helper()
-	s.until(fmt.Sprintf("Object.assign(byId(%q), {value: %q}).dispatchEvent(new Event('input'))", id, text))
-}

@@ -61,6 +61,7 @@ var _ = job("group by building", func(r *room) {
 	r.submit("Change 2 devices")
 
 	r.press("Places")
+	r.shows("h1", "Places")
 	r.press("campus")
 	r.sees("3 of 3 reporting")
 	r.press("library")

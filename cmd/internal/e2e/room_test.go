@@ -259,7 +259,8 @@ func (r *room) audit(picture string) {
 		evaluate[bool](r, axeSource(r.ctx, r.t)+"\n;true")
 	}
 	snapshot(r.t, r.ctx, picture)
-	problems := evaluate[string](r, `axe.run({resultTypes: ['violations']}).then(({violations}) => violations
+	problems := evaluate[string](r, `axe.run({resultTypes: ['violations'], preload: false})
+		.then(({violations}) => violations
 		.filter((v) => v.impact === 'serious' || v.impact === 'critical')
 		.map((v) => v.help + ': ' + v.nodes.slice(0, 3).map((n) => n.html + ' ' + n.failureSummary).join(', '))
 		.concat(document.documentElement.scrollWidth > innerWidth ? ['the page scrolls sideways'] : []).join('\n'))`)

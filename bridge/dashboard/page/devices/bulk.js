@@ -41,7 +41,8 @@ function Outcomes({ result }) {
   return html`
     <p role="status"><strong>${t("summary", { created, changed, unchanged })}</strong></p>
     <${Table} label=${t("preview")} columns=${columns} rows=${outcomes} size=${8} />
-    ${outcomes.length < created + changed + unchanged && html`<small>${t("firstOnly", { n: outcomes.length })}</small>`}`;
+    ${outcomes.length < created + changed + unchanged && html`
+      <small>${t("firstOnly", { n: outcomes.length })}</small>`}`;
 }
 
 /** @param {Selected} props */

@@ -1,7 +1,7 @@
 // The page of one device: its values, alerts, charts, commands, attributes and last message.
-import { AlertTable } from "../pending.js";
-import { DeviceCommands } from "../pending.js";
-import { History } from "../pending.js";
+import { AlertTable } from "../alerts/table.js";
+import { DeviceCommands } from "../commands/device.js";
+import { History } from "../explore/history.js";
 import { GatewayBadge, useGateways } from "../gateways/state.js";
 import { DeviceMap } from "../map/map.js";
 import { placeCrumbs, placeHref } from "../places/parts.js";
@@ -24,11 +24,13 @@ import { t } from "./words.js";
 const refreshMs = 2000;
 
 /** @param {import("../ui/route.js").Route} route */
-export const DevicePage = ({ query }) => html`<${Device} key=${[query.id, query.zone, query.device].join()} query=${query} />`;
+export const DevicePage = ({ query }) => html`
+  <${Device} key=${[query.id, query.zone, query.device].join()} query=${query} />`;
 
 /** @param {{query: Record<string, string>}} props */
 function Device({ query }) {
-  const { data, error } = useApi(api("inventory/device", { id: query.id, zone: query.zone, device: query.device }), refreshMs);
+  const { data, error } = useApi(api("inventory/device", { id: query.id, zone: query.zone, device: query.device }),
+    refreshMs);
   /** @type {Details|undefined} */
   const details = data, d = details?.device;
   const live = useApi(d?.received ? api("device", { zone: d.zone, device: d.name }) : null, refreshMs).data;
@@ -48,7 +50,8 @@ function Device({ query }) {
   const actions = d.id && can("edit") && html`
     <button type="button" onClick=${() => setDialog("retire")}>${t(action)}</button>
     <button type="button" onClick=${() => setDialog("replace")}>${t("replace")}</button>
-    <button type="button" class="primary" onClick=${() => setDialog("edit")}><${Icon} name="edit" />${common("edit")}</button>`;
+    <button type="button" class="primary" onClick=${() => setDialog("edit")}><${Icon} name="edit" />
+      ${common("edit")}</button>`;
   const charted = query.measure ? [query.measure] : values.filter((v) => v.type !== "text").map((v) => v.measure);
   return html`
     <${Page} title=${nameOf(d)} crumbs=${crumbs} badges=${html`<${StatusBadges} device=${d} />`} actions=${actions}>
@@ -67,7 +70,8 @@ function Device({ query }) {
           ${live?.last_message && html`<${LastMessage} message=${live.last_message} />`}
         </div>
       </div>
-      ${dialog === "edit" && html`<${EditDialog} details=${details} measures=${values.map((v) => v.measure)} onClose=${close} />`}
+      ${dialog === "edit" && html`
+        <${EditDialog} details=${details} measures=${values.map((v) => v.measure)} onClose=${close} />`}
       ${dialog === "replace" && html`<${ReplaceDialog} device=${d} onClose=${close} />`}
       ${dialog === "retire" && html`
         <${RetireDialog} list=${{ select: `id=${d.id} state=*` }} count=${1} action=${action} onClose=${close}
@@ -78,7 +82,8 @@ function Device({ query }) {
 /** @param {string} name @param {object} edit a split */
 const separateButton = (name, edit) => canAll("edit") && html`
   <button type="button" class="small" aria-label=${t("separateOne", { name })}
-    onClick=${() => saveEdits({ action: "split", ...edit }).then(() => toast(t("separated")), toast)}>${t("separate")}</button>`;
+    onClick=${() => saveEdits({ action: "split", ...edit }).then(() => toast(t("separated")), toast)}>
+      ${t("separate")}</button>`;
 
 /** @param {{details: Details}} props */
 function Notices({ details: { device: d, registry } }) {
@@ -86,7 +91,8 @@ function Notices({ details: { device: d, registry } }) {
   const senders = registry?.seen?.senders || [];
   // A split needs what distinguishes this sender from the others.
   const distinct = (/** @type {typeof senders[0]} */ s) => {
-    const isOwn = (/** @type {keyof typeof s} */ part) => s[part] && senders.filter((o) => o[part] === s[part]).length === 1;
+    const isOwn = (/** @type {keyof typeof s} */ part) => s[part] &&
+      senders.filter((o) => o[part] === s[part]).length === 1;
     return isOwn("user") ? { sender: s.user } : isOwn("client") ? { sender: s.client } : { gateway: s.gateway };
   };
   return html`
@@ -122,7 +128,8 @@ function Values({ device: d, values, chosen }) {
           data-severity=${severityOf(v.measure)} aria-pressed=${v.measure === chosen}
           onClick=${() => setQuery({ measure: v.measure === chosen ? null : v.measure, at: null })}>
           <span class="soft">${measureName(v.measure, d.labels)}</span><strong>${valueText(v)}</strong>
-          <small><${Age} at=${v.measured} />${v.quality && v.quality !== "good" && html` <span class="bad">${v.quality}</span>`}</small>
+          <small><${Age} at=${v.measured} />
+            ${v.quality && v.quality !== "good" && html` <span class="bad">${v.quality}</span>`}</small>
           ${v.window && html`
             <small>${t("windowMean", { n: v.window.count, d: duration(v.window.ms),
               min: valueText({ ...v, value: v.window.min }), max: valueText({ ...v, value: v.window.max }) })}</small>`}
@@ -143,11 +150,13 @@ function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
     [t("tags"), d.tags && html`
       <span class="badges">
         ${Object.entries(d.tags).map(([name, value]) => html`
-          <a class="badge" href=${href("devices", { select: term("tag." + name, value) })}>${name}${common("colon")}${value}</a>`)}
+          <a class="badge" href=${href("devices", { select: term("tag." + name, value) })}>
+            ${name}${common("colon")}${value}</a>`)}
       </span>`],
     [t("address"), d.name],
     [t("hardware"), merged?.map((m) => html`
-      <p>${m.name} <small>${m.replaces && t("since", { t: moment(m.replaces) })}</small> ${separateButton(m.name, { device: m.id })}</p>`)],
+      <p>${m.name} <small>${m.replaces &&
+        t("since", { t: moment(m.replaces) })}</small> ${separateButton(m.name, { device: m.id })}</p>`)],
     [t("firstSeen"), registry?.seen && moment(registry.seen.first)],
     [t("edited"), registry?.edited && (registry.author === "anonymous" ? moment(registry.edited)
       : t("editedBy", { t: moment(registry.edited), name: registry.author }))],
@@ -155,7 +164,8 @@ function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
   ];
   return html`
     <${Card} title=${t("details")}>
-      <dl id="facts">${facts.filter(([, value]) => value).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
+      <dl id="facts">
+        ${facts.filter(([, value]) => value).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
     <//>`;
 }
 
@@ -165,6 +175,7 @@ function LastMessage({ message: m }) {
   return html`
     <${Card} title=${t("lastMessage")} actions=${html`<${Age} at=${m.received} />`}>
       <small>${facts.filter(Boolean).join(" · ")}</small>
-      ${m.hidden ? html`<p class="soft">${t("hidden")}</p>` : html`<pre id="last-message" tabindex="0">${m.payload}</pre>`}
+      ${m.hidden ? html`<p class="soft">${t("hidden")}</p>` : html`
+        <pre id="last-message" tabindex="0">${m.payload}</pre>`}
     <//>`;
 }

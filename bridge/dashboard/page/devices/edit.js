@@ -51,7 +51,8 @@ export function EditDialog({ details, measures = [], onClose }) {
     <${Dialog} wide title=${d ? t("editOne", { name: nameOf(d) }) : t("add")} onClose=${onClose} onSubmit=${submit}>
       <div class="columns">
         <div class="stack">
-          ${!d && html`<${Field} label=${t("address")} hint=${t("addressHint")} required value=${address} onChange=${setAddress} />`}
+          ${!d && html`<${Field} label=${t("address")} hint=${t("addressHint")} required value=${address}
+            onChange=${setAddress} />`}
           <${Field} label=${common("name")} placeholder=${d && nameOf(d)} ...${bind("display_name")} />
           <${PlaceField} ...${bind("place")} />
           <div class="fields">
@@ -66,7 +67,8 @@ export function EditDialog({ details, measures = [], onClose }) {
             <${Field} label=${t("fields.lon")} placeholder=${d?.lon} ...${bind("lon")} />
           </div>
           <${PositionPicker} lat=${values.lat || d?.lat} lon=${values.lon || d?.lon} hint=${t("pickHint")}
-            onPick=${(/** @type {string} */ lat, /** @type {string} */ lon) => setValues((old) => ({ ...old, lat, lon }))} />
+            onPick=${(/** @type {string} */ lat, /** @type {string} */ lon) =>
+              setValues((old) => ({ ...old, lat, lon }))} />
         </div>
       </div>
       ${measures.length > 0 && html`<${Measures} measures=${measures} bind=${bind} />`}
@@ -83,7 +85,8 @@ async function addDevice(name, set) {
 /** @param {{tags: string[][], onChange: (tags: string[][]) => void}} props */
 function Tags({ tags, onChange }) {
   const input = (/** @type {number} */ i, /** @type {0|1} */ part) => html`
-    <input aria-label=${t(part ? "tagValueOf" : "tagNameOf", { n: i + 1 })} placeholder=${t(part ? "tagValue" : "tagName")}
+    <input aria-label=${t(part ? "tagValueOf" : "tagNameOf", { n: i + 1 })}
+      placeholder=${t(part ? "tagValue" : "tagName")}
       required=${Boolean(tags[i][1 - part])} value=${tags[i][part]}
       onInput=${(/** @type {any} */ e) => onChange(tags.with(i, tags[i].with(part, e.target.value)))} />`;
   return html`
@@ -92,7 +95,8 @@ function Tags({ tags, onChange }) {
       ${tags.map((_, i) => html`
         <div>
           ${input(i, 0)}${input(i, 1)}
-          <${IconButton} icon="close" label=${t("removeTag", { n: i + 1 })} onClick=${() => onChange(tags.toSpliced(i, 1))} />
+          <${IconButton} icon="close" label=${t("removeTag", { n: i + 1 })}
+            onClick=${() => onChange(tags.toSpliced(i, 1))} />
         </div>`)}
       <button type="button" class="small" onClick=${() => onChange([...tags, ["", ""]])}>
         <${Icon} name="add" />${t("addTag")}
@@ -122,10 +126,12 @@ export function ReplaceDialog({ device, onClose }) {
     name ? { q: searchWords(name), limit: 8 } : { status: "new", limit: 8 }));
   /** @type {Device[]} */
   const candidates = data?.devices.filter((/** @type {Device} */ d) => d.id && d.id !== device.id) || [];
-  const unseen = name && !loading && canAll("edit") && !data?.devices.some((/** @type {Device} */ d) => d.name === name);
+  const unseen = name && !loading && canAll("edit") &&
+    !data?.devices.some((/** @type {Device} */ d) => d.name === name);
   const valid = chosen === "unseen" ? unseen : candidates.some((d) => d.id === chosen);
   const submit = async () => {
-    await saveEdits({ device: chosen === "unseen" ? await addDevice(name) : chosen, action: "replace", into: device.id });
+    await saveEdits({ device: chosen === "unseen" ? await addDevice(name) : chosen, action: "replace",
+      into: device.id });
     toast(t("replaced", { name: nameOf(device) }));
   };
   const option = (/** @type {string} */ id, /** @type {string} */ label, /** @type {unknown} */ note) => html`
@@ -137,7 +143,8 @@ export function ReplaceDialog({ device, onClose }) {
     <${Dialog} title=${t("replaceTitle", { name: nameOf(device) })} submit=${t("replace")} disabled=${!valid}
       onClose=${onClose} onSubmit=${submit}>
       <p>${t("replaceText")}</p>
-      <${Field} type="search" label=${t("newHardware")} placeholder=${common("search")} value=${text} onChange=${setText} />
+      <${Field} type="search" label=${t("newHardware")} placeholder=${common("search")} value=${text}
+        onChange=${setText} />
       <div role="radiogroup" aria-label=${t("newHardware")}>
         ${candidates.map((d) => option(String(d.id), nameOf(d),
           html`${placeName(d.place)} ${d.received && html`<${Age} at=${d.received} />`}`))}

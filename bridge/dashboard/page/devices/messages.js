@@ -25,7 +25,8 @@ const t = words({
     text: "Mapping", topic: "Topic", payload: "Sample", payloadHex: "Sample, in hexadecimal", readings: "Readings",
     syntax: "The syntax is in docs/reference/mappings.md.", cut: "The sample was cut. Paste a whole message here.",
     ignored: "The message is ignored, and no longer reported.", noMatch: "The mapping does not match this message.",
-    addToFile: "To use the mapping, add it to the bridge's {file}. It applies without a restart, also to recent messages.",
+    addToFile: "To use the mapping, add it to the bridge's {file}. It applies without a restart, " +
+      "also to recent messages.",
     startWithFile: "To use the mapping, save it and start the bridge with --mappings FILE.",
     save: "Download", time: "Time",
   },
@@ -52,15 +53,17 @@ const t = words({
   },
 });
 
-const refreshMs = 2000, trialName = "trial";
+const refreshMs = 2000;
 
 export function MessagesPage() {
-  const { data, error } = useApi(api("problems"), refreshMs), [tried, setTried] = useState(/** @type {Entry|null} */ (null));
+  const { data, error } = useApi(api("problems"), refreshMs);
+  const [tried, setTried] = useState(/** @type {Entry|null} */ (null));
   const m = data?.mappings || {}, file = m.file?.split(/[\\/]/).pop(), text = data?.history_left_out?.text;
   /** @type {Entry[]} */
   const undecoded = data?.undecoded || [];
   /** @type {[string, Entry[]][]} */
-  const groups = [["unrecognised", undecoded.filter((e) => !e.partial)], ["partial", undecoded.filter((e) => e.partial)],
+  const groups = [["unrecognised", undecoded.filter((e) => !e.partial)],
+    ["partial", undecoded.filter((e) => e.partial)],
     ["omitted", data?.history || []]];
   const state = [t(file ? "loaded" : "noFile", { n: m.mappings, file, t: m.loaded && moment(m.loaded) }),
     m.devices && t("listed", { n: m.devices }), text && t("textOmitted", { n: text })];
@@ -85,7 +88,8 @@ export function MessagesPage() {
 
 /** @param {{entry: Entry, hidden?: boolean, onTry?: () => void}} props */
 function Item({ entry: e, hidden, onTry }) {
-  const facts = [t("count", { n: e.count }), t("coreTopic", { name: e.topic }), e.mapping && t("mapping", { name: e.mapping })];
+  const facts = [t("count", { n: e.count }), t("coreTopic", { name: e.topic }),
+    e.mapping && t("mapping", { name: e.mapping })];
   return html`
     <li>
       <div class="row">
@@ -94,7 +98,8 @@ function Item({ entry: e, hidden, onTry }) {
         ${onTry && html`<button type="button" class="small" onClick=${onTry}>${t("try")}</button>`}
       </div>
       <p>${reasonText(e.reason)}</p>
-      <small>${t("sample", { topic: e.sample_topic, size: byteCount(e.sample_bytes) })}${e.sample_hex && t("hexadecimal")}</small>
+      <small>${t("sample", { topic: e.sample_topic, size: byteCount(e.sample_bytes) })}
+        ${e.sample_hex && t("hexadecimal")}</small>
       ${hidden ? html`<p class="soft">${t("hidden")}</p>` : html`<pre tabindex="0">${e.sample}</pre>`}
     </li>`;
 }
@@ -103,8 +108,9 @@ function Item({ entry: e, hidden, onTry }) {
 function draftFor(e) {
   const settings = e.sample_hex ? ["format: bytes", "jq: '{value: (.[0] * 256 + .[1])}'"]
     : /^\s*[{[]/.test(e.sample) ? ['text: ["*"]'] : ["format: text"];
-  return ["mappings:", `  - name: ${JSON.stringify(e.pattern.split("/").find((level) => /\w/.test(level)) || trialName)}`,
-    `    match: {filter: ${JSON.stringify(e.pattern)}}`, ...settings.map((line) => "    " + line), ""].join("\n");
+  const name = e.pattern.split("/").find((level) => /\w/.test(level)) || "new";
+  return ["mappings:", `  - name: ${JSON.stringify(name)}`, `    match: {filter: ${JSON.stringify(e.pattern)}}`,
+    ...settings.map((line) => "    " + line), ""].join("\n");
 }
 
 /** @param {{entry: Entry, file?: string, onClose: () => void}} props */
@@ -141,9 +147,11 @@ function TrialDialog({ entry: e, file, onClose }) {
       <div class="stack" aria-live="polite">
         ${result?.invalid && html`<p class="notice bad">${result.invalid}</p>`}
         ${result && !result.invalid && !result.mapping && html`<p class="notice">${t("noMatch")}</p>`}
-        ${[result?.reason, ...result?.warnings || []].filter(Boolean).map((text) => html`<p class="notice">${reasonText(text)}</p>`)}
+        ${[result?.reason, ...result?.warnings || []].filter(Boolean).map((text) => html`
+          <p class="notice">${reasonText(text)}</p>`)}
         ${result?.ignored && html`<p class="notice info">${t("ignored")}</p>`}
-        ${result?.total > 0 && html`<${Table} label=${t("readings")} columns=${columns} rows=${result.readings} size=${8} />`}
+        ${result?.total > 0 && html`
+          <${Table} label=${t("readings")} columns=${columns} rows=${result.readings} size=${8} />`}
       </div>
       <p class="soft">${t(file ? "addToFile" : "startWithFile", { file })}</p>
     <//>`;

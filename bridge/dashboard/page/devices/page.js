@@ -1,5 +1,5 @@
 // The list of devices, with its filters and the actions on selected devices.
-import { CommandDialog } from "../pending.js";
+import { CommandDialog } from "../commands/dialog.js";
 import {
   Card, Icon, Page, SelectorField, Table, api, can, canAll, common, download, get, go, html, measureName, pageRows,
   searchWords, setQuery, term, toast, useApi, useEffect, useSettled, useState, whole,
@@ -24,7 +24,8 @@ function fromEarlierLink({ q, measure, zone, gateway, silent, unzoned, clock_err
 
 /** @param {import("../ui/route.js").Route} route */
 export function DevicesPage({ path, query: given }) {
-  const query = path === "found" ? fromEarlierLink(given) : given, { select, status, measure, box, sort, offset } = query;
+  const query = path === "found" ? fromEarlierLink(given) : given;
+  const { select, status, measure, box, sort, offset } = query;
   const change = (/** @type {import("../ui/route.js").Values} */ values) => go("devices", { ...query, ...values });
   /** @type {Filter} */
   const filter = { select, status, measure, box, q: searchWords(useSettled(query.q || "", 120)) };
@@ -34,12 +35,14 @@ export function DevicesPage({ path, query: given }) {
   useEffect(() => setTyped(select || ""), [select]);
   useEffect(() => choose([]), [JSON.stringify(filter)]);
   const close = () => setDialog("");
-  const save = () => get(api("inventory/export", filter)).then(({ csv }) => download("devices.csv", csv, "text/csv"), toast);
+  const save = () =>
+    get(api("inventory/export", filter)).then(({ csv }) => download("devices.csv", csv, "text/csv"), toast);
   const actions = html`
     <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
     ${canAll("edit") && html`
       <button type="button" onClick=${() => setDialog("import")}><${Icon} name="upload" />${t("import")}</button>
-      <button type="button" class="primary" onClick=${() => setDialog("add")}><${Icon} name="add" />${t("add")}</button>`}`;
+      <button type="button" class="primary" onClick=${() => setDialog("add")}><${Icon} name="add" />
+        ${t("add")}</button>`}`;
   const removable = (/** @type {string} */ name, /** @type {string} */ text) => html`
     <button type="button" aria-pressed="true" aria-label=${t("clearFilter", { name: text })}
       onClick=${() => change({ [name]: null, offset: null })}>${text}<${Icon} name="close" /></button>`;
@@ -58,7 +61,8 @@ export function DevicesPage({ path, query: given }) {
             ${box && removable("box", t("inView"))}
           </div>
           <${SelectorField} label=${t("filter")} value=${typed} onChange=${setTyped}
-            onCommit=${(/** @type {string} */ text) => text !== (select || "") && change({ select: text, offset: null })} />
+            onCommit=${(/** @type {string} */ text) => text !== (select || "") &&
+              change({ select: text, offset: null })} />
         </div>
         <${Table} label=${common("devices")} rows=${data?.devices} total=${data?.total} error=${error}
           columns=${[selecting && selectColumn(data?.devices || [], chosen, choose), ...deviceColumns(measure)]}
@@ -98,7 +102,8 @@ function Selection({ filter, total, chosen, choose }) {
   const list = chosen === "all" ? filter : { select: `id=${chosen.join()} state=*` };
   const onlySelector = Object.entries(list).every(([name, value]) => name === "select" || !value);
   const button = (/** @type {string} */ kind, /** @type {string} */ text, primary = false) => html`
-    <button type="button" class=${primary ? "primary" : ""} onClick=${() => setOpen({ kind, list, count })}>${text}</button>`;
+    <button type="button" class=${primary ? "primary" : ""} onClick=${() => setOpen({ kind, list, count })}>
+      ${text}</button>`;
   const props = { ...open, onClose: () => setOpen(null), onDone: () => choose([]) };
   return html`
     ${count > 0 && html`
@@ -115,5 +120,6 @@ function Selection({ filter, total, chosen, choose }) {
     ${open?.kind === "edit" && html`<${BulkDialog} ...${props} />`}
     ${open?.kind.startsWith("re") && html`<${RetireDialog} ...${props} action=${open.kind} />`}
     ${open?.kind === "command" && html`
-      <${CommandDialog} select=${chosen === "all" ? open.list.select || "*" : `id=${chosen.join()}`} onClose=${props.onClose} />`}`;
+      <${CommandDialog} select=${chosen === "all" ? open.list.select || "*" : `id=${chosen.join()}`}
+        onClose=${props.onClose} />`}`;
 }

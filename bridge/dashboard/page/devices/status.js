@@ -1,5 +1,7 @@
 // How lists show a device's name and state.
-import { Badge, common, condition, dayMs, deviceHref, deviceName, duration, html, serverNow, words } from "../ui/index.js";
+import {
+  Badge, common, condition, dayMs, deviceHref, deviceName, duration, html, serverNow, words,
+} from "../ui/index.js";
 
 /**
  * @typedef {import("../ui/labels.js").Value & {measured: number, silent?: boolean, quality?: string,
@@ -73,7 +75,8 @@ export function StatusBadges({ device: d, problems }) {
   return html`
     <span class="badges">
       ${d.severity && html`<${Badge} tone=${d.severity}>${common("severities." + d.severity)}<//>`}
-      ${shown.map((s) => html`<${Badge} tone=${s === "reporting" && !trusted ? "" : tones[s]}>${statusWords("one." + s)}<//>`)}
+      ${shown.map((s) => html`
+        <${Badge} tone=${s === "reporting" && !trusted ? "" : tones[s]}>${statusWords("one." + s)}<//>`)}
       ${d.clock_error_ms && html`<${Badge} tone="warn">${clockErrorText(d.clock_error_ms)}<//>`}
     </span>`;
 }

@@ -19,7 +19,8 @@ function valuesOf(d) {
   return values.length > 0 && html`
     <span class="value-list">
       ${values.map((v) => html`
-        <span class=${v.silent ? "old" : ""}><span class="soft">${measureName(v.measure, d.labels)}</span> ${valueText(v)}</span>`)}
+        <span class=${v.silent ? "old" : ""}><span class="soft">
+          ${measureName(v.measure, d.labels)}</span> ${valueText(v)}</span>`)}
       ${d.measures > values.length && html`<span class="soft">${t("more", { n: d.measures - values.length })}</span>`}
     </span>`;
 }
@@ -28,7 +29,8 @@ function valuesOf(d) {
 export const deviceColumns = (measure) => [
   {
     title: common("device"), sort: "name",
-    cell: (d) => html`<${DeviceLink} device=${d} />${d.display_name && nameOf(d) !== d.name && html`<small>${d.name}</small>`}`,
+    cell: (d) => html`
+      <${DeviceLink} device=${d} />${d.display_name && nameOf(d) !== d.name && html`<small>${d.name}</small>`}`,
   },
   {
     title: common("place"), sort: "place",
@@ -37,9 +39,11 @@ export const deviceColumns = (measure) => [
   { title: common("state"), sort: "status", cell: (d) => html`<${StatusBadges} device=${d} />` },
   !measure ? { title: t("values"), class: "extra", cell: valuesOf } : {
     title: measureName(measure), sort: "value", class: "number",
-    cell: (/** @type {Device} */ d) => d.values?.map((v) => html`<span class=${v.silent ? "old" : ""}>${valueText(v)}</span>`),
+    cell: (/** @type {Device} */ d) => d.values?.map((v) => html`
+      <span class=${v.silent ? "old" : ""}>${valueText(v)}</span>`),
   },
-  { title: common("lastSeen"), sort: "seen", class: "tight", cell: (d) => d.received && html`<${Age} at=${d.received} />` },
+  { title: common("lastSeen"), sort: "seen", class: "tight", cell: (d) => d.received && html`
+    <${Age} at=${d.received} />` },
 ];
 
 /** @param {{select?: string, measure?: string, size?: number}} props */

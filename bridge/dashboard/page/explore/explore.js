@@ -1,6 +1,7 @@
 // Explore: any measures of any selection. The URL holds all that is shown.
+import { AddToView } from "../views/add.js";
 import {
-  Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, html, lazy, session, setQuery,
+  Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, html, session, setQuery,
   timeFormat, timeZone, useEffect, useState,
 } from "../ui/index.js";
 import { spanOf, wall } from "./calendar.js";
@@ -18,8 +19,6 @@ import { bys, compares, optionsOf, shows, steps, t } from "./words.js";
 
 // The bridge returns no more series.
 const tableSeries = 100;
-
-const AddToView = lazy(() => import("../views/add.js"), "AddToView");
 
 /** @param {string} [name] @returns {string|undefined} the name, if the browser knows that time zone */
 function validZone(name) {

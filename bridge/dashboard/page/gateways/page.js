@@ -1,5 +1,5 @@
 // The list of gateways with their state and backlog.
-import { PresenceCounts } from "../pending.js";
+import { PresenceCounts } from "../commands/presence.js";
 import {
   Age, Card, Field, Page, Problem, Table, byteCount, common, duration, href, html, setQuery, term, whole, words,
 } from "../ui/index.js";

@@ -23,7 +23,8 @@ const labelsMax = 24;
 /** @param {Box} box */
 export const boundsOf = ([west, south, east, north]) => L.latLngBounds([south, west], [north, east]);
 /** @param {any} map @param {Box} box @param {number} [maxZoom] */
-export const fit = (map, box, maxZoom = 16) => map.fitBounds(boundsOf(box), { padding: [36, 36], maxZoom, animate: false });
+export const fit = (map, box, maxZoom = 16) =>
+  map.fitBounds(boundsOf(box), { padding: [36, 36], maxZoom, animate: false });
 
 /** @param {string} tag @param {string} className @param {string} [textContent] @returns {HTMLElement} */
 export const element = (tag, className, textContent = "") =>
@@ -44,7 +45,8 @@ export function BaseMap({ home, tiles, wheel, links, onReady }) {
       zoomControl: false, attributionControl: false, scrollWheelZoom: Boolean(wheel), minZoom: 1, maxZoom: zoomMax,
       zoomSnap: 0.25, zoomAnimation: false, fadeAnimation: false, dragging: wheel || !L.Browser.mobile,
     }).setView([20, 0], 1);
-    if (!wheel) created.on({ focus: () => created.scrollWheelZoom.enable(), blur: () => created.scrollWheelZoom.disable() });
+    if (!wheel) created.on({ focus: () => created.scrollWheelZoom.enable(),
+      blur: () => created.scrollWheelZoom.disable() });
     if (home) fit(created, home);
     const resized = new ResizeObserver(() => created.invalidateSize());
     resized.observe(box.current);
@@ -58,7 +60,8 @@ export function BaseMap({ home, tiles, wheel, links, onReady }) {
   useEffect(() => {
     if (!map || !tiles?.url) return;
     // Public tile servers require to know the site that uses them.
-    const layer = L.tileLayer(tiles.url, { maxZoom: zoomMax, maxNativeZoom: 18, referrerPolicy: "strict-origin" }).addTo(map);
+    const options = { maxZoom: zoomMax, maxNativeZoom: 18, referrerPolicy: "strict-origin" };
+    const layer = L.tileLayer(tiles.url, options).addTo(map);
     return () => { layer.remove(); };
   }, [map, tiles?.url]);
   useOutlines(map, Boolean(links));

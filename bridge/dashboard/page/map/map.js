@@ -84,6 +84,10 @@ function Clusters({ filter, site, current, plain, wheel, at, onMove }) {
       </p>`}`;
 }
 
+/** @param {number} value @param {Average} m */
+const shadeOf = (value, { min, max }) =>
+  Math.min(shades - 1, Math.max(0, Math.floor(shades * (max > min ? (value - min) / (max - min) : 0.5))));
+
 const viewOf = (/** @type {any} */ map) =>
   [map.getCenter().lat.toFixed(5), map.getCenter().lng.toFixed(5), map.getZoom()].join();
 
@@ -147,7 +151,7 @@ function draw(mark, c, m, named, dots) {
   const notes = c.device ? [c.severity && common("severities." + c.severity), silent && statusWords("one.silent")]
     : [alerting && t("alerting", { n: alerting }), silent && statusWords("silentCount", { n: silent })];
   const look = !known ? silent === devices || m ? "inactive" : "active" : m.boolean ? value >= 0.5 ? "on" : "off"
-    : "shade" + Math.min(shades - 1, Math.max(0, Math.floor(shades * (m.max > m.min ? (value - m.min) / (m.max - m.min) : 0.5))));
+    : "shade" + shadeOf(value, m);
   const small = dots && devices < 10;
   mark.className = `mark ${c.device ? "" : small ? "few" : "cluster"} ${look} ${!m && c.severity || ""}`;
   mark.title = mark.ariaLabel = [name, text, ...notes].filter(Boolean).join(", ");

@@ -21,10 +21,13 @@ export function MapPage({ query }) {
         <div class="toolbar">
           <${SelectorField} value=${typed} onChange=${setTyped}
             onCommit=${(/** @type {string} */ text) => text !== select && setQuery({ select: text })} />
-          <${Field} label=${common("state")} value=${status} onChange=${(/** @type {string} */ s) => setQuery({ status: s })}
+          <${Field} label=${common("state")} value=${status}
+            onChange=${(/** @type {string} */ s) => setQuery({ status: s })}
             options=${["", "alerting", "silent", "expected"].map((s) => [s, statusWords("many." + (s || "all"))])} />
-          <${Field} label=${t("colour")} value=${measure} onChange=${(/** @type {string} */ m) => setQuery({ measure: m })}
-            options=${[["", common("state")], ...measures.filter(Boolean).sort(compareMeasures).map((m) => [m, measureName(m)])]} />
+          <${Field} label=${t("colour")} value=${measure}
+            onChange=${(/** @type {string} */ m) => setQuery({ measure: m })}
+            options=${[["", common("state")],
+              ...measures.filter(Boolean).sort(compareMeasures).map((m) => [m, measureName(m)])]} />
         </div>
         <${DeviceMap} select=${select} measure=${measure} status=${status} wheel at=${query.at}
           onMove=${(/** @type {string} */ at) => setQuery({ at }, true)} />

@@ -2,7 +2,9 @@
 import { api, html, useApi, useEffect, useState } from "../ui/index.js";
 import { BaseMap, element, markerOf } from "./base.js";
 
-/** @param {{lat?: string|number, lon?: string|number, hint: string, onPick: (lat: string, lon: string) => void}} props */
+/**
+ * @param {{lat?: string|number, lon?: string|number, hint: string, onPick: (lat: string, lon: string) => void}} props
+ */
 export function PositionPicker({ lat, lon, hint, onPick }) {
   const { data } = useApi(api("inventory/map")), [map, setMap] = useState(/** @type {any} */ (null));
   const [y, x] = [lat, lon].map((text) => parseFloat(String(text).replace(",", ".")));
@@ -18,5 +20,6 @@ export function PositionPicker({ lat, lon, hint, onPick }) {
   }, [map, y, x]);
   if (!data?.home && !data?.tiles.url) return null; // there is nothing to aim at
   return html`
-    <div class="picker"><${BaseMap} home=${data.home} tiles=${data.tiles} onReady=${setMap} /><small>${hint}</small></div>`;
+    <div class="picker"><${BaseMap} home=${data.home} tiles=${data.tiles} onReady=${setMap} /><small>${hint}</small>
+      </div>`;
 }

@@ -38,10 +38,12 @@ frameListeners.add((frame, snapshot) => {
     for (const t of points.keys()) if (t < frame.now - liveMs) points.delete(t);
   }
   totals = [...totals.filter(([t]) => t > frame.now - 10000), [frame.now, frame.total]];
-  const names = new Set(), isFirst = (/** @type {Reading} */ r) => names.size < names.add([r.z, r.d, r.k].join("\n")).size;
+  const names = new Set();
+  const isFirst = (/** @type {Reading} */ r) => names.size < names.add([r.z, r.d, r.k].join("\n")).size;
   latest = [...frame.latest.toReversed(), ...latest].filter(isFirst).slice(0, feedRows);
   if (!snapshot && Date.now() - drawn < drawMs) return;
   const [since, before] = totals[0];
   drawn = Date.now();
-  activity.set({ rate: frame.now > since ? Math.max(0, frame.total - before) / (frame.now - since) * 1000 : 0, latest });
+  const rate = frame.now > since ? Math.max(0, frame.total - before) / (frame.now - since) * 1000 : 0;
+  activity.set({ rate, latest });
 });

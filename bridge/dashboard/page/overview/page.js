@@ -1,5 +1,5 @@
 // The overview shows on its first screen whether anything is wrong, and where.
-import { AlertTable } from "../pending.js";
+import { AlertTable } from "../alerts/table.js";
 import { DeviceLink, StatusBadges, statusWords } from "../devices/status.js";
 import { DeviceMap } from "../map/map.js";
 import { AlertBadge, averageNotes, averageText, bySeverity, placeHref, placeSeverity } from "../places/parts.js";
@@ -22,7 +22,8 @@ export function OverviewPage({ query }) {
   const problems = useApi(api("problems"), refreshMs).data, counts = site.data?.place.counts;
   const { trusted } = condition.use(), alerts = alertList.use();
   const todo = ["conflicting", "clock", "new", "expected"].filter((status) => counts?.[status]).map((status) => html`
-    <a class="badge ${status === "conflicting" || status === "clock" ? "warn" : "info"}" href=${href("devices", { status })}>
+    <a class="badge ${status === "conflicting" || status === "clock" ? "warn" : "info"}"
+      href=${href("devices", { status })}>
       ${t("todo." + status, { n: counts[status] })}
     </a>`);
   const full = !query.full &&
@@ -75,7 +76,8 @@ function PlaceCard({ place: p }) {
       <header>
         <h2><a href=${placeHref(p.place)}>${zoneName(p.place)}</a></h2>
         <${AlertBadge} place=${p} />
-        <small class=${silent ? "warn" : ""}>${statusWords("reportingOf", { n: reporting, of: reporting + silent })}</small>
+        <small class=${silent ? "warn" : ""}>
+          ${statusWords("reportingOf", { n: reporting, of: reporting + silent })}</small>
       </header>
       <ul>
         ${measures.map((m) => html`
@@ -91,7 +93,8 @@ function PlaceCard({ place: p }) {
 
 // Devices without a place are never averaged with each other.
 function Unplaced() {
-  const { data } = useApi(api("inventory/devices", { status: "unplaced", sort: "seen", limit: 8 * unplacedShown }), refreshMs);
+  const { data } = useApi(api("inventory/devices", { status: "unplaced", sort: "seen", limit: 8 * unplacedShown }),
+    refreshMs);
   if (!data?.total) return null;
   /** @type {import("../devices/status.js").Device[]} those that were heard last, in an order that stays the same */
   const devices = data.devices.toSorted((/** @type {any} */ a, /** @type {any} */ b) =>
@@ -109,7 +112,8 @@ function Unplaced() {
                   <dt>${measureName(v.measure, d.labels)}</dt><dd>${valueText(v)}</dd>
                 </div>`)}
             </dl>
-            <p class="row">${d.received && html`<${Age} at=${d.received} />`}<${StatusBadges} device=${d} problems /></p>
+            <p class="row">${d.received && html`<${Age} at=${d.received} />`}<${StatusBadges} device=${d} problems />
+              </p>
           </article>`)}
       </div>
     <//>`;
@@ -120,7 +124,8 @@ function Feed() {
   const [text, setText] = useState(""), q = searchWords(useSettled(text, 150)), { latest } = activity.use();
   const { data } = useApi(q && api("devices", { q, text: true, limit: 100 }), 500);
   /** @type {(import("../devices/status.js").Current & {zone: string, device: string, name?: string})[]} */
-  const rows = q && data ? data.devices.toSorted((/** @type {any} */ a, /** @type {any} */ b) => b.received - a.received)
+  const rows = q && data
+    ? data.devices.toSorted((/** @type {any} */ a, /** @type {any} */ b) => b.received - a.received)
     : latest.map((r) => (
       { zone: r.z, device: r.d, name: r.n, measure: r.k, value: r.v, type: r.y, text: r.x, unit: r.u, measured: r.w }));
   return html`

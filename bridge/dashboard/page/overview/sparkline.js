@@ -53,8 +53,10 @@ export function Sparkline({ zone, measure, devices }) {
   const gap = 1.5 * pauses[(pauses.length - 1) >> 1] + (daily ? hourMs : stepMs) / 2;
   // The scale includes a part of the devices' spread, so that noise does not look like a trend.
   const range = Math.max(high - low, ...points.map((p) => (p.h - p.l) / 2)) || 1;
-  const path = points.map((p, i) => (i && p.t - points[i - 1].t <= gap ? "L" : "M") +
-    `${Math.max(0, 100 * (1 - (end - p.t) / span)).toFixed(1)} ${(10 - 18 * (p.a - (low + high) / 2) / range).toFixed(1)}h0`);
+  const path = points.map((p, i) => {
+    const x = Math.max(0, 100 * (1 - (end - p.t) / span)), y = 10 - 18 * (p.a - (low + high) / 2) / range;
+    return `${i && p.t - points[i - 1].t <= gap ? "L" : "M"}${x.toFixed(1)} ${y.toFixed(1)}h0`;
+  });
   return html`
     <svg class="sparkline" viewBox="0 0 100 20" preserveAspectRatio="none" role="img">
       <title>${t("span", { d: duration(span) })}</title><path d=${path.join("")} />

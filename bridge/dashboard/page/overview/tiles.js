@@ -25,7 +25,8 @@ function AlertsTile() {
   const note = !trusted ? t("outdated") : !rules ? t("noRules") : open ? t("open", { n: open })
     : t(active ? "allAcknowledged" : "rules");
   const tone = critical ? "bad" : active ? "warn" : rules ? "good" : "";
-  return html`<${Tile} icon="alerts" name=${t("alerts")} to=${href("alerts")} value=${value} note=${note} tone=${tone} />`;
+  return html`
+    <${Tile} icon="alerts" name=${t("alerts")} to=${href("alerts")} value=${value} note=${note} tone=${tone} />`;
 }
 
 /** @param {{counts?: Record<string, number>}} props */
@@ -42,7 +43,8 @@ function GatewaysTile() {
   const { gateways, problem } = useGateways(), all = gateways || [];
   const count = (/** @type {string[]} */ ...states) => all.filter((g) => states.includes(g.state)).length;
   const down = count("offline", "alarm"), waiting = all.reduce((n, g) => n + (g.backlog?.records || 0), 0);
-  const value = !gateways ? "" : all.length ? t("online", { n: count("ok", "alarm"), of: all.length }) : t("noGateways");
+  const value = !gateways ? "" : all.length ? t("online", { n: count("ok", "alarm"), of: all.length })
+    : t("noGateways");
   const note = down ? t("down", { n: down }) : problem ? t("outdated") : waiting ? t("backlog", { n: waiting })
     : all.length && all.every((g) => g.backlog) ? t("noBacklog") : "";
   const tone = count("offline") ? "bad" : down || problem ? "warn" : all.length && !count("unknown") ? "good" : "";

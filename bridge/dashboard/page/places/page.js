@@ -1,9 +1,9 @@
 // The page of a place, or of the whole site: its values, the places below it, its charts and its devices.
-import { AlertTable } from "../pending.js";
-import { CommandDialog } from "../pending.js";
+import { AlertTable } from "../alerts/table.js";
+import { CommandDialog } from "../commands/dialog.js";
 import { statusWords } from "../devices/status.js";
 import { DeviceTable } from "../devices/table.js";
-import { History } from "../pending.js";
+import { History } from "../explore/history.js";
 import { DeviceMap } from "../map/map.js";
 import {
   Age, Badge, Card, Empty, Icon, Loading, Page, Problem, Table, api, can, common, compareMeasures, href, html,
@@ -127,13 +127,16 @@ function PlaceTable({ label, data, error, size, query }) {
       cell: (/** @type {Place} */ p) => html`
         <span class="value-list">
           ${p.measures.toSorted((a, b) => compareMeasures(a.measure, b.measure)).slice(0, top ? 4 : 1).map((m) => html`
-            <span class=${m.stale ? "old" : ""}><span class="soft">${measureName(m.measure)}</span> ${averageText(m)}</span>`)}
+            <span class=${m.stale ? "old" : ""}><span class="soft">
+              ${measureName(m.measure)}</span> ${averageText(m)}</span>`)}
         </span>`,
     },
-    top && { title: common("lastSeen"), sort: "seen", class: "tight", cell: (p) => p.received && html`<${Age} at=${p.received} />` },
+    top && { title: common("lastSeen"), sort: "seen", class: "tight", cell: (p) => p.received && html`
+      <${Age} at=${p.received} />` },
   ];
   return html`
-    <${Table} label=${label} columns=${columns} rows=${data?.places} total=${data?.total} size=${size} error=${top && error}
+    <${Table} label=${label} columns=${columns} rows=${data?.places} total=${data?.total} size=${size}
+      error=${top && error}
       position=${{ sort: "name", ...query }} onChange=${setQuery} rowKey=${(/** @type {Place} */ p) => p.place}
       empty=${t("none")} />`;
 }

@@ -1,4 +1,5 @@
 // What surrounds every page: the navigation, the search, the state of the connection, and the login.
+import { Login, logOut } from "../access/login.js";
 import {
   Empty, Icon, IconButton, Page, Toasts, ageText, alertList, can, condition, connect, forget, go, href, html,
   language, moment, newestArrival, pageTitle, route, seconds, session, setQuery, theme, toast, useEffect,
@@ -17,8 +18,8 @@ import { t } from "./words.js";
 
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
-/** @param {{pages: PageEntry[], login: unknown}} props */
-export function Shell({ pages, login }) {
+/** @param {{pages: PageEntry[]}} props */
+export function Shell({ pages }) {
   const user = session.use(), { path, query } = route.use(), main = useRef(), first = useRef(true);
   const [menu, setMenu] = useState(false), [dark, setDark] = useState(darkScheme.matches);
   // Charts and maps read their colours and words once, so they are created again when those change.
@@ -36,7 +37,7 @@ export function Shell({ pages, login }) {
   }, [path, query.id, query.place]);
   if (user === null) {
     return html`
-      <${Title} /><main class="outside"><${login} onDone=${connect} /><div class="row"><${Preferences} /></div></main>`;
+      <${Title} /><main class="outside"><${Login} onDone=${connect} /><div class="row"><${Preferences} /></div></main>`;
   }
   const entry = pages.find((p) => p.path === path.split("/")[0]), full = Boolean(query.full);
   const skip = (/** @type {Event} */ e) => { e.preventDefault(); main.current.focus(); };
@@ -79,7 +80,7 @@ function Title() {
 /** @param {{pages: PageEntry[], current?: string, onUse: () => void}} props */
 function Navigation({ pages, current, onUse }) {
   const open = alertList.use()?.open, user = session.value;
-  const logout = () => import("../access/login.js").then((m) => m.logOut()).catch(toast);
+  const logout = () => logOut().catch(toast);
   return html`
     <aside class="side" onKeyDown=${(/** @type {KeyboardEvent} */ e) => e.key === "Escape" && onUse()}>
       <a class="brand" href="#/" onClick=${onUse}><img src="icon.svg" alt="" width="26" height="26" />Sluice</a>

@@ -72,7 +72,9 @@ export function useApi(url, refreshMs = 0) {
     if (!url) return;
     const stop = new AbortController();
     let timer = 0;
-    const later = (/** @type {number} */ ms) => { timer = setTimeout(() => document.hidden ? later(500) : load(), ms); };
+    const later = (/** @type {number} */ ms) => {
+      timer = setTimeout(() => document.hidden ? later(500) : load(), ms);
+    };
     const load = () => get(url, stop.signal).then((data) => {
       if (stop.signal.aborted) return;
       setState({ url, data });

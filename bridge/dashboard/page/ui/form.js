@@ -10,9 +10,11 @@ import { common } from "./words.js";
  * @param {{label: string, value?: any, onChange?: (value: any) => void, type?: string, hint?: unknown, error?: string,
  *   options?: [string, string][], list?: string[], class?: string} & Record<string, any>} props
  */
-export function Field({ label, value, onChange, type = "text", hint, error, options, list, class: more = "", ...rest }) {
+export function Field(props) {
+  const { label, value, onChange, type = "text", hint, error, options, list, class: more = "", ...rest } = props;
   const id = useId(), note = error || hint;
-  const shared = { id, "aria-describedby": note ? id + "n" : undefined, "aria-invalid": error ? true : undefined, ...rest };
+  const shared = { id, "aria-describedby": note ? id + "n" : undefined, "aria-invalid": error ? true : undefined,
+    ...rest };
   const changed = (/** @type {any} */ e) => onChange?.(type === "checkbox" ? e.target.checked : e.target.value);
   const control = options ? html`
     <select ...${shared} value=${value} onChange=${changed}>
@@ -111,4 +113,5 @@ export function Dialog({ title, onClose, onSubmit, submit, danger, disabled, wid
 
 /** @param {{icon: string, label: string} & Record<string, any>} props A button that shows only an icon. */
 export const IconButton = ({ icon, label, ...rest }) => html`
-  <button type="button" class="quiet square" aria-label=${label} title=${label} ...${rest}><${Icon} name=${icon} /></button>`;
+  <button type="button" class="quiet square" aria-label=${label} title=${label} ...${rest}><${Icon} name=${icon} />
+    </button>`;

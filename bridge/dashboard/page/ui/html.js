@@ -57,19 +57,3 @@ export function useSettled(value, ms) {
   }, [value]);
   return settled;
 }
-
-/**
- * @param {() => Promise<any>} load imports a module @param {string} name of a component that it exports
- * @returns {(props: any) => View} that component, loaded at its first use
- */
-export function lazy(load, name) {
-  const loaded = store(/** @type {{component?: any, error?: Error}} */ ({}));
-  return (props) => {
-    const { component, error } = loaded.use();
-    useEffect(() => {
-      if (!component) load().then((m) => loaded.set({ component: m[name] }), (error) => loaded.set({ error }));
-    }, []);
-    if (component) return html`<${component} ...${props} />`;
-    return error && html`<p class="notice bad" role="alert">${error.message}</p>`;
-  };
-}

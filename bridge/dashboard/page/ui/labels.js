@@ -61,7 +61,8 @@ export const zoneName = (/** @type {string} */ zone = "") => own(tables[language
 /** @param {string} [place] @returns {string} such as "North › Town hall" */
 export const placeName = (place = "") => place.split("/").map((level, i) => i ? level : zoneName(level)).join(" › ");
 /** @param {string} name in readings @param {string} [displayName] */
-export const deviceName = (name, displayName) => displayName || (/^\d+$/.test(name) ? t("numbered", { n: name }) : name);
+export const deviceName = (name, displayName) =>
+  displayName || (/^\d+$/.test(name) ? t("numbered", { n: name }) : name);
 
 export const isSwitch = (/** @type {string} */ measure) =>
   /(^|[._:/ -])(lamp|light|lighting|output|switch|relay|power|state|on|ison|pump|fan|heater)\d*$/i.test(measure);

@@ -8,7 +8,8 @@ import { common } from "./words.js";
 export const pageTitle = store("");
 
 /**
- * @param {{title: string, crumbs?: Link[], badges?: unknown, actions?: unknown, tabs?: Link[], children?: unknown}} props
+ * @param {{title: string, crumbs?: Link[], badges?: unknown, actions?: unknown, tabs?: Link[],
+ *   children?: unknown}} props
  * The crumbs lead to the pages above this one.
  */
 export function Page({ title, crumbs, badges, actions, tabs, children }) {
@@ -41,8 +42,11 @@ export function Card({ title, actions, class: more = "", children }) {
     </section>`;
 }
 
-/** @param {{tone?: string, title?: string, children?: unknown}} props The tone is good, warn, bad, info or a severity. */
-export const Badge = ({ tone = "", title, children }) => html`<span class="badge ${tone}" title=${title}>${children}</span>`;
+/**
+ * @param {{tone?: string, title?: string, children?: unknown}} props The tone is good, warn, bad, info or a severity.
+ */
+export const Badge = ({ tone = "", title, children }) => html`
+  <span class="badge ${tone}" title=${title}>${children}</span>`;
 
 /** @param {{error?: Error|string|null}} props It shows nothing without an error. */
 export const Problem = ({ error }) =>

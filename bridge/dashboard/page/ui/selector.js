@@ -18,7 +18,8 @@ const typingMs = 200;
  */
 export function SelectorField({ label = common("devices"), value, onChange, onCommit, class: more = "", ...rest }) {
   const id = useId(), [open, setOpen] = useState(false), [active, setActive] = useState(-1);
-  const settled = useSettled(value, typingMs), { data, loading, error } = useApi(api("inventory/suggest", { select: settled }));
+  const settled = useSettled(value, typingMs);
+  const { data, loading, error } = useApi(api("inventory/suggest", { select: settled }));
   const current = settled === value && !loading;
   /** @type {{select: string, term: string, devices: number}[]} */
   const options = open && current && data?.suggestions || [];
@@ -30,7 +31,8 @@ export function SelectorField({ label = common("devices"), value, onChange, onCo
   };
   const pressed = (/** @type {KeyboardEvent} */ e) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[e.key];
-    if (step && options.length) setActive((Math.max(active, step < 0 ? 0 : -1) + step + options.length) % options.length);
+    const n = options.length;
+    if (step && n) setActive((Math.max(active, step < 0 ? 0 : -1) + step + n) % n);
     else if (step) show(true);
     else if (e.key === "Escape" && options.length) show(false);
     else if (e.key === "Enter" && (options[active] || onCommit)) choose(options[active]?.select ?? value);
@@ -42,7 +44,8 @@ export function SelectorField({ label = common("devices"), value, onChange, onCo
     <div class="field selector ${more}">
       <label for=${id}>${label}</label>
       <input id=${id} role="combobox" autocomplete="off" autocapitalize="none" spellcheck=${false}
-        placeholder=${t("example")} aria-autocomplete="list" aria-expanded=${options.length > 0} aria-controls=${id + "l"}
+        placeholder=${t("example")} aria-autocomplete="list" aria-expanded=${options.length > 0}
+          aria-controls=${id + "l"}
         aria-activedescendant=${options[active] && id + "o" + active} aria-describedby=${id + "n"}
         aria-invalid=${Boolean(problem)} ...${rest} value=${value} onKeyDown=${pressed} onClick=${() => show(true)}
         onInput=${(/** @type {any} */ e) => { onChange(e.target.value); show(true); }}

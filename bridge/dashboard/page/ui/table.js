@@ -33,12 +33,14 @@ export function Table({ label, columns: all, rows, total, size = pageRows, rowKe
   const count = total ?? rows.length, offset = Math.max(0, Math.floor(Number(position.offset)) || 0);
   const shown = total === undefined ? sorted(rows, columns, sort).slice(offset, offset + size) : rows;
   const head = (/** @type {Column} */ c) => {
-    const order = !c.sort ? undefined : sort === c.sort ? "ascending" : sort === "-" + c.sort ? "descending" : undefined;
+    const order = !c.sort ? undefined : sort === c.sort ? "ascending" : sort === "-" + c.sort ? "descending"
+      : undefined;
     const resort = () => onChange({ sort: (order === "ascending" ? "-" : "") + c.sort, offset: null });
     return html`
       <th scope="col" class=${c.class} aria-sort=${order}>
         ${!c.sort ? c.head || c.title : html`
-          <button type="button" onClick=${resort}>${c.title}<${Icon} name=${order === "descending" ? "down" : "up"} /></button>`}
+          <button type="button" onClick=${resort}>${c.title}<${Icon} name=${order === "descending" ? "down" : "up"} />
+            </button>`}
       </th>`;
   };
   return html`
@@ -74,10 +76,12 @@ export function Pager({ label, total, offset, size, onChange }) {
   const end = Math.min(total, offset + size), last = Math.max(0, Math.ceil(total / size) - 1) * size;
   // A disabled button would lose the focus.
   const turn = (/** @type {string} */ name, /** @type {boolean} */ possible, /** @type {number} */ to) => html`
-    <button type="button" aria-disabled=${!possible} onClick=${() => possible && onChange(to)}>${common(name)}</button>`;
+    <button type="button" aria-disabled=${!possible} onClick=${() => possible && onChange(to)}>
+      ${common(name)}</button>`;
   return html`
     <nav class="pager row" aria-label=${common("pages", { name: label })}>
-      <span class="soft grow" aria-live="polite">${common("rows", { from: Math.min(end, offset + 1), to: end, n: total })}</span>
+      <span class="soft grow" aria-live="polite">
+        ${common("rows", { from: Math.min(end, offset + 1), to: end, n: total })}</span>
       ${turn("previous", offset > 0, Math.min(last, Math.max(0, offset - size)))}${turn("next", end < total, end)}
     </nav>`;
 }

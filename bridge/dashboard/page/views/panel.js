@@ -1,11 +1,14 @@
 // The five kinds of panel.
+import { AlertTable } from "../alerts/table.js";
+import { DeviceTable } from "../devices/table.js";
+import { DeviceMap } from "../map/map.js";
 import { isRange, spanText } from "../explore/calendar.js";
 import { Chart } from "../explore/chart.js";
 import { seriesName, useExploration, zoneOf } from "../explore/data.js";
 import { Change, Notes, trackText } from "../explore/figure.js";
 import { t as chartWord } from "../explore/words.js";
 import {
-  Loading, Problem, Table, api, common, deviceHref, html, lazy, measureName, number, quantity, stateName, unitName,
+  Loading, Problem, Table, api, common, deviceHref, html, measureName, number, quantity, stateName, unitName,
   useApi, valueText,
 } from "../ui/index.js";
 import { t } from "./words.js";
@@ -18,10 +21,6 @@ import { t } from "./words.js";
  */
 /** @typedef {import("../explore/data.js").Question} Question */
 /** @typedef {import("../explore/data.js").Series} Series */
-
-const DeviceTable = lazy(() => import("../devices/table.js"), "DeviceTable");
-const DeviceMap = lazy(() => import("../map/map.js"), "DeviceMap");
-const AlertTable = lazy(() => import("../alerts/table.js"), "AlertTable");
 
 // The bridge returns no more series.
 const tableRows = 100, currentRefreshMs = 5000;
