@@ -162,7 +162,11 @@ func (s *secured) field(who, request, name string) string {
 	s.Helper()
 	var object map[string]any
 	s.must(json.Unmarshal([]byte(s.expect(who, request, http.StatusOK)), &object))
-	return fmt.Sprint(object[name])
+	text, ok := object[name].(string)
+	if !ok {
+		s.Fatalf("%s: %v has no %s", request, object, name)
+	}
+	return text
 }
 
 func grantBody(subject, role, selector string) string {

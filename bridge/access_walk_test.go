@@ -10,13 +10,20 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/stream"
+	"sluice/bridge/topics"
+	"sluice/core/devicemsg"
 	"sluice/core/inventory"
+	"sluice/core/systopic"
 )
 
 // The contractor carl administers north/school. All that is elsewhere has "secret" in its name, or a value with 7777.
 const contractorScope = "place=north/school"
+
+const secretRule = `{"name":"secret-rule","topic":"mqtt","measures":["power","secretflow"],"by":"device","above":5000}`
 
 var (
 	foreignText = regexp.MustCompile(`(?i)secret[\w-]*|south|7777`)
@@ -112,27 +119,86 @@ var walk = map[string][]string{
 	"/api/v1/alerts/silence":     {`POST /api/v1/alerts/silence {"alert":"{alert}","minutes":5}`},
 	"/api/v1/alerts/unsilence":   {`POST /api/v1/alerts/unsilence {"alert":"{silence}"}`},
 
+	"GET /api/v1/alerts/list":   {"", "?state=all&select=place=south", "?q=secret"},
+	"GET /api/v1/rules":         {""},
+	"POST /api/v1/rules":        {`{"version":1,"definition":` + secretRule + `}`},
+	"POST /api/v1/rules/delete": {`{"name":"secret-rule","version":1}`},
+	"GET /api/v1/silences":      {""},
+	"POST /api/v1/silences":     {`{"select":"place = south","minutes":5}`},
+	"POST /api/v1/rules/preview": {
+		`{"definition":` + secretRule + `}`,
+		`{"definition":{"name":"a","topic":"mqtt","measures":["power"],"by":"zone","above":99}}`,
+	},
+
 	"GET /api/v1/presence":         {""},
 	"GET /api/v1/commands":         {"?zone=south&device=secret-pump"},
 	"POST /api/v1/commands":        {`{"device":"secret-pump","payload":"on"}`},
 	"POST /api/v1/commands/cancel": {`{"id":"{command}"}`},
+
+	"GET /api/v1/command-groups":         {"", "?schedule=other"},
+	"GET /api/v1/command-groups/preview": {"?select=*", "?select=place=south"},
+	"GET /api/v1/command-groups/results": {"?id=other"},
+	"POST /api/v1/command-groups":        {`{"select":"*","devices":0}`, `{"select":"place=south","devices":0}`},
+	"POST /api/v1/command-groups/cancel": {`{"id":"other"}`},
+
+	"GET /api/v1/command-schedules":         {""},
+	"GET /api/v1/command-schedules/times":   {"?at=never"},
+	"POST /api/v1/command-schedules":        {`{"id":"other","version":1,"paused":true}`},
+	"POST /api/v1/command-schedules/delete": {`{"id":"other","version":1}`},
 }
 
 // addOtherDistrict adds what the contractor must not notice, and returns its ids.
 func (s *secured) addOtherDistrict(at time.Time) map[string]string {
+	s.must(s.client.ProduceSync(s.Context(), &kgo.Record{Topic: "mqtt", Value: []byte("secret, unrecognised")}).FirstErr())
+	s.announce("shared", "secret-depot")
+	s.announce("secret-gateway", "secret-pump")
 	ids := map[string]string{
 		"depot": s.report("north/secret-yard", "shared", "secret-depot", "power", 7777, at),
 		"pump":  s.report("south", "secret-gateway", "secret-pump", "secretflow", 17777, at),
+		"alert": s.awaitAlert("secret-depot"),
 		"token": s.field("ana", `POST /api/v1/tokens {"name":"secret-script"}`, "id"),
+
+		"silence": s.field("ana", `POST /api/v1/silences {"select":"place=south","minutes":60,"note":"secret"}`, "alert"),
+		"command": s.field("ana", `POST /api/v1/commands {"device":"secret-pump","payload":"secret"}`, "id"),
 	}
 	s.grant("group:secret-crew", "viewer", "place=south")
-	s.expect("ana", `POST /api/v1/views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`, 200)
+	for _, request := range []string{
+		`views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`,
+		`rules {"definition":` + secretRule + `}`,
+		`command-groups {"id":"other","select":"secret-*","devices":2}`,
+		`command-schedules {"id":"other","name":"secret","select":"secret-*","at":"03:00","timezone":"UTC","paused":true}`,
+	} {
+		s.expect("ana", "POST /api/v1/"+request, http.StatusOK)
+	}
 	return ids
+}
+
+// announce reports that a gateway and a device are online.
+func (s *secured) announce(gateway, device string) {
+	s.must(topics.Create(s.Context(), kadm.NewClient(s.client), systopic.Presence))
+	s.must(topics.Create(s.Context(), kadm.NewClient(s.client), systopic.CommandsOf(gateway)))
+	for _, name := range []string{"", device} {
+		p := devicemsg.Presence{Gateway: gateway, Device: name, State: devicemsg.Online, Since: time.Now(), Commands: true}
+		record := &kgo.Record{Topic: systopic.Presence, Key: p.Key(), Value: p.Encode()}
+		s.must(s.client.ProduceSync(s.Context(), record).FirstErr())
+	}
+}
+
+func (s *secured) awaitAlert(device string) (id string) {
+	s.await("the alert of "+device, func() bool {
+		for _, a := range s.alerts.stream.Book().Alerts(time.Now()) {
+			if a.Device == device {
+				id = a.Alert
+			}
+		}
+		return id != "" && len(s.dashboard.Status().Faults) == 0
+	})
+	return id
 }
 
 // walkAs returns the response to each request of the walk that has a method, without what changes by itself.
 func (s *secured) walkAs(who, method string, at time.Time, ids map[string]string) map[string]string {
-	from, to := at.Add(-2*time.Hour), at.Add(2*time.Hour)
+	from, to := at.Add(-2*time.Hour), at.Add(time.Minute)
 	fill := []string{
 		"{range}", fmt.Sprintf("from=%d&to=%d", from.UnixMilli(), to.UnixMilli()),
 		"{lamp}", inventory.Address{Name: "lamp", Zone: "north"}.ID(),
@@ -164,20 +230,26 @@ func (s *secured) walkAs(who, method string, at time.Time, ids map[string]string
 // and the difference between "forbidden" and "not found".
 func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 	s, at := newSecured(t), time.Now().Add(-2*time.Minute)
-	s.rules = []stream.Rule{}
+	s.rules = []stream.Rule{
+		{Name: "on", Topic: "mqtt", Measures: []string{"power", "secretflow"}, By: "device", Above: new(1.0)},
+	}
 	s.run()
 	for _, key := range s.dashboard.Endpoints() {
 		if len(walk[key]) == 0 {
 			t.Errorf("the route %s is not in the walk: add requests that aim at the other district", key)
 		}
 	}
+	s.announce("shared", "lamp")
 	s.report("north/school", "shared", "lamp", "power", 40, at)
+	s.awaitAlert("lamp")
 	s.grant("carl", "administrator", contractorScope)
-	alone := s.walkAs("carl", "", at, map[string]string{"depot": inventory.Address{Name: "none"}.ID()})
+	alone := s.walkAs("carl", "", at, map[string]string{"depot": "no-device", "command": "no-command"})
 	ids := s.addOtherDistrict(at)
 	shared := s.walkAs("carl", "", at, ids)
 	for request, response := range shared {
-		if diff := cmp.Diff(alone[request], response); diff != "" {
+		before, _, _ := strings.Cut(alone[request], "event: frame") // which charts it has depends on the time
+		after, _, _ := strings.Cut(response, "event: frame")
+		if diff := cmp.Diff(before, after); diff != "" {
 			t.Errorf("%s depends on the other district:\n%s", request, diff)
 		}
 		for _, text := range foreignText.FindAllString(response, -1) {
@@ -185,13 +257,14 @@ func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 				t.Errorf("%s reveals %s: %s", request, text, response)
 			}
 		}
-		if strings.HasPrefix(response, "5") {
+		if strings.Contains(response, "has made no permission check") || strings.HasPrefix(response, "5") {
 			t.Errorf("%s: %s", request, response)
 		}
 	}
 	// The requests do find something, for those who may see it.
 	all := s.walkAs("ana", "GET", at, ids)
 	for _, request := range []string{
+		"GET /api/v1/presence", "GET /api/v1/alerts/list", "GET /api/v1/inventory/devices",
 		"GET /events", "GET /api/v1/devices", "GET /api/v1/map", "GET /api/v1/export?{range}",
 		"GET /api/v1/history?zone=north&measure=power&{range}", `GET /api/v1/query?query={__name__=~".%2B"}`,
 	} {

@@ -202,6 +202,7 @@ func newDashboard(o Options) *Dashboard {
 	if o.SeriesLimit > 0 {
 		d.model.budget = payload.NewBudget(o.SeriesLimit)
 	}
+	d.scopedFrames.Longest, d.scopedAlerts.Longest = frameGapMax, frameGapMax
 	d.route()
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
 	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")

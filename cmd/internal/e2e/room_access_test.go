@@ -88,7 +88,6 @@ var _ = job("admit a contractor to one district", func(r *room) {
 		}
 	}
 	tokenGets(http.StatusOK)
-	r.audit("access-secret")
 	r.submit("Close")
 	r.sees("<b>Grafana</b>")
 	r.audit("access-tokens")
@@ -96,7 +95,6 @@ var _ = job("admit a contractor to one district", func(r *room) {
 		r.press(page)
 		r.until("/leased/i.test(area().innerText) && !/withheld|vault|API tokens/i.test(area().innerText)")
 	}
-	r.audit("access-contractor")
 	r.press("Log out")
 
 	r.logIn("ana")
@@ -106,8 +104,10 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.sees("No access")
 	tokenGets(http.StatusUnauthorized)
 	r.press("Audit trail")
-	r.sees("grants/revoke", "<b>Grafana</b>")
-	r.audit("access-audit")
+	r.sees("Revoke a role user:carl", "<b>Grafana</b>")
+	r.do(chromedp.EmulateViewport(390, 844))
+	r.audit("access-audit-phone")
+	r.do(chromedp.EmulateViewport(1366, 768))
 	r.press("Log out")
 	r.logIn("carl")
 	r.sees("carl has no role")

@@ -1,25 +1,36 @@
 // The audit trail.
-import { Badge, Card, Field, Problem, Table, api, common, href, html, setQuery, timeFormat, useApi, useSettled } from "../ui/index.js";
+import {
+  Badge, Card, Field, Problem, Table, api, common, href, html, setQuery, timeFormat, useApi, useSettled,
+} from "../ui/index.js";
 import { splitSubject } from "./parts.js";
 import { t } from "./words.js";
 
 const typingMs = 300, summaryLength = 120;
 
-/** @param {string} request @returns {string} */
-function indented(request) {
+/** @param {string} request @returns {unknown} the request itself if it was cut */
+function parsed(request) {
   try {
-    return JSON.stringify(JSON.parse(request), null, 2);
+    return JSON.parse(request);
   } catch {
-    return request; // it was cut
+    return request;
   }
 }
 
+/** @param {unknown} value @returns {string[]} its texts, which name what was changed */
+const textsOf = (value) => typeof value === "string" ? [value] : Object.values(value ?? {}).flatMap(textsOf);
+
 /** @param {{path: string, request: string, omitted?: number}} entry */
-const Change = ({ path, request, omitted }) => html`
-  <details class="change">
-    <summary><strong>${path.replace(/^\/(api\/v1\/)?/, "")}</strong> <code>${request.slice(0, summaryLength)}</code></summary>
-    <pre>${indented(request)}${omitted && t("omitted", { n: omitted })}</pre>
-  </details>`;
+function Change({ path, request, omitted }) {
+  const body = parsed(request), summary = textsOf(body).filter(Boolean).join(" · ");
+  return html`
+    <details class="change">
+      <summary>
+        <strong>${t("changes." + path.replace(/^\/(api\/v1\/)?/, ""))}</strong>${" "}
+        <span class="soft">${summary.length > summaryLength ? summary.slice(0, summaryLength) + "…" : summary}</span>
+      </summary>
+      <pre>${`POST ${path}\n`}${omitted ? request + t("omitted", { n: omitted }) : JSON.stringify(body, null, 2)}</pre>
+    </details>`;
+}
 
 /** @returns {import("../ui/table.js").Column[]} */
 const columns = () => [

@@ -1,7 +1,5 @@
 // The login form, and the logout.
-import {
-  ApiError, Field, Problem, api, ask, html, session, useAction, useApi, useEffect, useState,
-} from "../ui/index.js";
+import { ApiError, Field, Problem, api, ask, html, useAction, useApi, useEffect, useState } from "../ui/index.js";
 import { t } from "./words.js";
 
 // The time at which this browser last went to the identity provider. A wall screen then returns there by itself when
@@ -61,5 +59,5 @@ export async function logOut() {
   localStorage.removeItem(signOnKey);
   const ended = await ask(api("logout"), {});
   if (ended?.url) location.assign(ended.url);
-  else session.set(null);
+  else location.reload(); // so that the next user finds nothing of this one
 }

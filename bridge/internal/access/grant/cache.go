@@ -1,6 +1,7 @@
 package grant
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"time"
@@ -8,14 +9,17 @@ import (
 
 const (
 	// cheap is the time that a value may take to build without being cached.
-	cheap = 5 * time.Millisecond
-	// reuseFactor limits the share of a CPU that one scope's value takes to a twentieth.
-	reuseFactor = 20
+	cheap = time.Millisecond
+	// A value is reused for a multiple of its cost, so that one scope takes at most a twentieth of a CPU, and all
+	// together a quarter.
+	reuseFactor, reuseFactorPerScope = 20, 4
 )
 
 // Cache shares a value among the callers with the same scope, for a time that grows with its cost. A small fleet's
 // values are therefore always current. The zero value is ready to use.
 type Cache[V any] struct {
+	Longest time.Duration // that a value is reused; a minute if it is 0
+
 	mu      sync.Mutex // held while a value is built
 	byScope map[string]cached[V]
 }
@@ -41,7 +45,8 @@ func (c *Cache[V]) Get(s Scope, version int64, build func() V) V {
 		if c.byScope == nil {
 			c.byScope = map[string]cached[V]{}
 		}
-		c.byScope[key] = cached[V]{value, version, began.Add(reuseFactor * took)}
+		reuse := took * time.Duration(max(reuseFactor, reuseFactorPerScope*len(c.byScope)))
+		c.byScope[key] = cached[V]{value, version, began.Add(min(reuse, cmp.Or(c.Longest, time.Minute)))}
 	}
 	return value
 }
