@@ -84,7 +84,8 @@ func TestAlertsOfAnotherDistrictAreNotFound(t *testing.T) {
 	if got := a.DuringIn(scope, "south", "", "", time.Time{}, time.Now()).([]stream.Alert); len(got) > 0 {
 		t.Errorf("the alerts of a chart: %+v", got)
 	}
-	ctx := grant.With(t.Context(), &grant.Caller{Grants: []grant.Grant{{Rights: grant.Acknowledge, Select: "place=north"}}})
+	operator := grant.Grant{Rights: grant.Acknowledge, Select: "place=north"}
+	ctx := grant.With(t.Context(), &grant.Caller{Grants: []grant.Grant{operator}})
 	for i, err := range []error{
 		a.Acknowledge(ctx, "s1", "", ""), a.AcknowledgeAll(ctx, []string{"s1", "gw"}, "", ""),
 		a.Silence(ctx, "s1", "", "", time.Hour), a.Unsilence(ctx, a.stream.Book().Silences(time.Now())[0].Alert, ""),

@@ -261,11 +261,11 @@ func (b *Book) Unheard(topic string, now time.Time) (out []Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, a := range b.mu.alerts {
-		if a.Topic != topic || a.Summarized || b.silencedLocked(&a.Change, now) {
+		if a.Topic != topic || a.Summarized {
 			continue
 		}
 		s := b.keptBackLocked(&a.Change, a.told)
-		if s != nil && b.newsLocked(a, now.Sub(a.told)-s.lasts(a.told)) {
+		if s != nil && !b.silencedLocked(&a.Change, now) && b.newsLocked(a, now.Sub(a.told)-s.lasts(a.told)) {
 			c := a.Change
 			if c.ID = c.Alert + "-" + s.Alert; s.weekly != nil || s.selects != nil { // it can apply to an alert again
 				c.ID += fmt.Sprint("-", a.told.UnixMilli())

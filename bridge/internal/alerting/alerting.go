@@ -1,5 +1,5 @@
-// Package alerting lets people manage alert rules and silences on the dashboard. It stores rules as documents, and gives
-// them to the stream beside the rules from files. What a user saves keeps acting only within that user's scope.
+// Package alerting lets people manage alert rules and silences on the dashboard. It stores rules as documents, and
+// gives them to the stream beside the rules from files. What a user saves keeps acting only within that user's scope.
 package alerting
 
 import (

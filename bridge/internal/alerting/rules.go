@@ -175,7 +175,8 @@ func (s *Service) heldLocked(name string) bool { return s.parsed != nil && !s.ru
 
 // isFileRule reports whether a rule from a file, on this bridge or another, is known to use a name.
 func (s *Service) isFileRule(name string) bool {
-	return slices.ContainsFunc(s.o.Stream.Rules(), func(r stream.Rule) bool { return r.Name == name && r.Stored == nil }) ||
+	named := func(r stream.Rule) bool { return r.Name == name && r.Stored == nil }
+	return slices.ContainsFunc(s.o.Stream.Rules(), named) ||
 		len(s.o.Stream.Book().Find(time.Now(), func(a *stream.Alert) bool {
 			return a.State == stream.Firing && a.Rule == name && !a.Stored
 		})) > 0

@@ -14,7 +14,8 @@ import (
 func (r *room) addRule(zone, settings string) {
 	r.t.Helper()
 	r.open("alerts")
-	body := fmt.Sprintf(`{definition: {name: %q, topic: 'mqtt', zones: %[1]q, measures: 'temperature', %s}}`, zone, settings)
+	body := fmt.Sprintf(`{definition: {name: %q, topic: 'mqtt', zones: %[1]q, measures: 'temperature', %s}}`,
+		zone, settings)
 	if got := evaluate[string](r, `fetch('api/v1/rules', {method: 'POST', headers: {'Content-Type': 'application/json'},
 		body: JSON.stringify(`+body+`)}).then((response) => response.ok ? '' : response.text())`); got != "" {
 		r.t.Fatal(got)
@@ -71,7 +72,8 @@ var _ = job("silence for next weekend", func(r *room) {
 	r.sees("place=school Scheduled", "New <i>boiler</i>")
 	const period = `fetch('api/v1/silences').then((response) => response.json()).then(({silences}) => {
 		const s = silences.find((s) => s.select === 'place=school'), from = new Date(s.since), to = new Date(s.until);
-		return [from.getDay(), from.getHours(), to.getDay(), to.getHours(), from > Date.now(), to - Date.now() < 9.1 * 864e5].join();
+		return [from.getDay(), from.getHours(), to.getDay(), to.getHours(), from > Date.now(),
+			to - Date.now() < 9.1 * 864e5].join();
 	})`
 	if got := evaluate[string](r, period); got != "6,0,1,0,true,true" {
 		r.t.Errorf("days and hours of the silence: %s", got)

@@ -1,8 +1,8 @@
 // The page of one rule: a form, and a preview of what it would have raised.
 import { labelled, useMeasures } from "../explore/measures.js";
 import {
-  api, can, Card, common, Dialog, duration, Empty, Field, go, href, html, language, Loading, Page, post, Problem,
-  SelectorField, toast, useAction, useApi, useRef, useSettled, useState,
+  api, can, Card, common, Dialog, duration, Empty, Field, go, href, html, IconButton, language, Loading, Page, post,
+  Problem, SelectorField, toast, useAction, useApi, useRef, useSettled, useState,
 } from "../ui/index.js";
 import { cleaned, conditionOf, isState, kindOf, kinds, listOf, msOf, withKind } from "./definition.js";
 import { Preview } from "./preview.js";
@@ -15,7 +15,7 @@ import { t } from "./words.js";
 
 const crumbs = () => [{ href: href("alerts"), text: t("alerts") }, { href: href("alerts/rules"), text: t("rules") }];
 // The form has a field for these. It keeps the other settings of a rule, and lists them.
-const inForm = ["name", "topic", "select", "measures", "function", "window", "for", "until", "by", "severity", "text", ...kinds];
+const inForm = ["name", "topic", "select", "measures", "function", "window", "for", "until", "by", "severity", "text"];
 
 /** @param {{query: Record<string, string>}} props `name` opens a rule, and `copy` begins a new one from it. */
 export function RulePage({ query }) {
@@ -29,7 +29,8 @@ export function RulePage({ query }) {
       <//>`;
   }
   const first = rule ? { ...rule.definition, name: query.name || "" }
-    : { topic: data.topics[0], select: query.select, measures: listOf(query.measure), function: "last", by: "device", above: "" };
+    : { topic: data.topics[0], select: query.select, measures: listOf(query.measure), function: "last",
+      by: "device", above: "" };
   return html`<${Editor} first=${first} rule=${query.name && rule} topics=${data.topics} />`;
 }
 
@@ -39,7 +40,8 @@ function Editor({ first, rule, topics }) {
   const [d, setDefinition] = useState(first), [version] = useState(rule?.version || 0), form = useRef();
   const [confirming, setConfirming] = useState(""), { run, busy, error } = useAction();
   const change = (/** @type {Definition} */ changes) => setDefinition((old) => ({ ...old, ...changes }));
-  const editable = rule ? rule.editable : can("edit"), others = Object.entries(d).filter(([name]) => !inForm.includes(name));
+  const editable = rule ? rule.editable : can("edit");
+  const others = Object.entries(d).filter(([name]) => !inForm.includes(name) && name !== kindOf(d));
   const save = async (/** @type {Definition} */ definition, /** @type {boolean} */ paused) => {
     await post(api("rules"), { definition, version, paused, by: me.value.trim() });
     toast(t("ruleSaved", { name: definition.name }));
@@ -57,7 +59,8 @@ function Editor({ first, rule, topics }) {
     ${can("edit") && html`
       <a class="button" href=${href("alerts/rule", { copy: rule.name, file: rule.file && 1 })}>${t("copy")}</a>`}
     ${editable && html`
-      <button type="button" onClick=${() => rule.paused ? run(() => save(rule.definition, false)) : setConfirming("pause")}>
+      <button type="button"
+        onClick=${() => rule.paused ? run(() => save(rule.definition, false)) : setConfirming("pause")}>
         ${t(rule.paused ? "resume" : "pause")}
       </button>
       <button type="button" onClick=${() => setConfirming("delete")}>${common("delete")}</button>`}`;
@@ -70,15 +73,22 @@ function Editor({ first, rule, topics }) {
         <${Card} title=${t("condition")}>
           <form ref=${form} onSubmit=${submit}>
             <fieldset class="stack" disabled=${!editable}>
-              <${SelectorField} value=${d.select || ""} onChange=${(/** @type {string} */ select) => change({ select })} />
+              <${SelectorField} value=${d.select || ""}
+                onChange=${(/** @type {string} */ select) => change({ select })} />
               ${rule?.scope && html`<small>${t("within", { scope: rule.scope.join(t("or")) })}</small>`}
+              ${others.length > 0 && html`
+                <fieldset>
+                  <legend>${t("otherSettings")}</legend>
+                  ${others.map(([name, value]) => html`
+                    <div class="row">
+                      <code>${name}: ${JSON.stringify(value)}</code>
+                      ${editable && html`
+                        <${IconButton} icon="close" label=${common("remove") + common("colon") + name}
+                          onClick=${() => setDefinition(({ [name]: _, ...rest }) => rest)} />`}
+                    </div>`)}
+                </fieldset>`}
               <${Condition} d=${d} change=${change} topics=${topics} optional=${Boolean(first.name || first.field)}
                 setKind=${(/** @type {string} */ kind) => setDefinition(withKind(d, kind))} />
-              ${others.length > 0 && html`
-                <div class="field">
-                  <small>${t("otherSettings")}</small>
-                  <pre>${others.map(([name, value]) => `${name}: ${JSON.stringify(value)}`).join("\n")}</pre>
-                </div>`}
               <h2>${t("alert")}</h2>
               <${Naming} d=${d} change=${change} fixed=${Boolean(rule)} />
               ${editable && html`
@@ -91,7 +101,8 @@ function Editor({ first, rule, topics }) {
           </form>
         <//>
         ${can("edit") && html`
-          <${Preview} definition=${{ ...cleaned(d), name: rule?.name || t("preview") }} version=${version} complete=${complete} />`}
+          <${Preview} definition=${{ ...cleaned(d), name: rule?.name || t("preview") }}
+            version=${version} complete=${complete} />`}
       </div>
       ${confirming && html`
         <${Dialog} title=${t(confirming + "Rule", { name: rule.name })} danger=${confirming === "delete"}
@@ -126,9 +137,11 @@ function Condition({ d, change, topics, optional, setKind }) {
           options=${options("compare", ["last", "average", "minimum", "maximum", "rate", "count"])}
           onChange=${(/** @type {string} */ f) => change({ function: f, by: f === "last" ? "device" : by })} />`}
       ${numeric && !single && html`<${Span} label=${t("window")} ...${bind("window")} />`}
-      ${(kind !== "silence" || msOf(d.for) > 0) && html`<${Span} label=${t("hold")} zero=${t("atOnce")} ...${bind("for")} />`}
+      ${(kind !== "silence" || msOf(d.for) > 0) &&
+        html`<${Span} label=${t("hold")} zero=${t("atOnce")} ...${bind("for")} />`}
       ${!single && html`
-        <${Field} label=${t("by")} ...${bind("by")} value=${by} options=${options("groups", ["device", "zone", by])} />`}
+        <${Field} label=${t("by")} ...${bind("by")} value=${by}
+          options=${options("groups", ["device", "zone", by])} />`}
       ${numeric && html`
         <${Field} type="number" step="any" label=${t("until")} placeholder=${String(d[kind])} hint=${t("untilHint")}
           ...${bind("until")} ...${{ [kind === "above" ? "max" : "min"]: d[kind] }} />`}
@@ -169,7 +182,8 @@ function Span({ label, value, zero, onChange }) {
 /** @param {Part & {fixed: boolean}} props */
 function Naming({ d, change, fixed }) {
   const translated = typeof d.text === "object" && d.text; // the other language is kept
-  const setText = (/** @type {string} */ text) => change({ text: translated ? { ...d.text, [language.value]: text } : text });
+  const setText = (/** @type {string} */ text) =>
+    change({ text: translated ? { ...d.text, [language.value]: text } : text });
   return html`
     <div class="fields">
       <${Field} name="name" required maxlength="100" readonly=${fixed} label=${common("name")} value=${d.name || ""}

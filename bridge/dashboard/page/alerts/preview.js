@@ -15,7 +15,8 @@ export function Preview({ definition, version, complete }) {
   const [hours, setHours] = useState("24"), [result, setResult] = useState(/** @type {any} */ (null));
   const { run, busy, error } = useAction(), { severity = "warning", ...settings } = definition;
   const request = { definition: settings, version, hours: Number(hours) };
-  const replay = () => complete() && run(async () => setResult({ ...await ask(api("rules/preview"), request), request }));
+  const replay = () => complete() &&
+    run(async () => setResult({ ...await ask(api("rules/preview"), request), request }));
   return html`
     <${Card} title=${t("preview")}>
       <div class="toolbar">
@@ -27,7 +28,8 @@ export function Preview({ definition, version, complete }) {
       <${Problem} error=${error} />
       <div class="stack" aria-live="polite">
         ${!result ? html`<p class="soft">${t("previewHelp")}</p>` : html`
-          ${JSON.stringify(request) !== JSON.stringify(result.request) && html`<p class="notice info">${t("changed")}</p>`}
+          ${JSON.stringify(request) !== JSON.stringify(result.request) &&
+            html`<p class="notice info">${t("changed")}</p>`}
           <${Outcome} result=${result} />`}
       </div>
       ${result?.total > 0 && html`<${Raised} key=${result.to} result=${result} severity=${severity} />`}
@@ -55,7 +57,8 @@ function Outcome({ result }) {
     <div>
       <h3 class="outcome">${result.total ? t("wouldRaise", { n: result.total }) : t("wouldRaiseNone")}</h3>
       <p class="soft">
-        ${conditionOf(result.request.definition)} · ${t("replayed", { n: result.readings, span: spanOf(result.from, result.to) })}
+        ${conditionOf(result.request.definition)} ·${" "}
+        ${t("replayed", { n: result.readings, span: spanOf(result.from, result.to) })}
       </p>
     </div>
     ${result.shortened && html`<p class="notice">${t("shortened")}</p>`}
@@ -76,16 +79,19 @@ function Raised({ result, severity }) {
   ];
   return html`
     <figure class="timeline ${severity}">
-      <svg viewBox="0 0 ${bars.length} 1" preserveAspectRatio="none" role="img" aria-label=${t("firingThen", { n: most })}>
+      <svg viewBox="0 0 ${bars.length} 1" preserveAspectRatio="none" role="img"
+        aria-label=${t("firingThen", { n: most })}>
         ${bars.map((n, i) => n > 0 && html`
-          <rect x=${i + 0.1} width="0.8" y=${1 - n / most} height=${n / most}><title>${t("count", { n })}</title></rect>`)}
+          <rect x=${i + 0.1} width="0.8" y=${1 - n / most} height=${n / most}>
+            <title>${t("count", { n })}</title></rect>`)}
       </svg>
       <figcaption class="key">
         <span>${moment(result.from)}</span><span>${t("firingThen", { n: most })}</span><span>${moment(result.to)}</span>
       </figcaption>
     </figure>
     <div class="alert-table stack">
-      <${Table} label=${t("preview") + common("colon") + t("alerts")} columns=${columns} rows=${result.alerts} size=${8} />
+      <${Table} label=${t("preview") + common("colon") + t("alerts")} columns=${columns} rows=${result.alerts}
+        size=${8} />
       ${result.total > result.alerts.length && html`<small>${t("newest", { n: result.alerts.length })}</small>`}
     </div>`;
 }

@@ -20,7 +20,8 @@ export function RuleState({ rule }) {
   if (rule.problem) return html`<${Badge} tone="bad" title=${rule.problem}>${t("invalid")}<//>`;
   if (rule.name_in_use) return html`<${Badge} tone="warn" title=${t("clashHelp")}>${t("clash")}<//>`;
   if (!rule.firing) return html`<${Badge} tone="good">${t("active")}<//>`;
-  return html`<a class="badge bad" href=${href("alerts", { rule: rule.name })}>${t("firingCount", { n: rule.firing })}</a>`;
+  return html`
+    <a class="badge bad" href=${href("alerts", { rule: rule.name })}>${t("firingCount", { n: rule.firing })}</a>`;
 }
 
 /** @param {{query: Record<string, string>}} props */

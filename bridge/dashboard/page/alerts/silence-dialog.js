@@ -1,6 +1,7 @@
 // The form for a new silence: now, in a future period, or in weekly windows.
 import {
-  api, Choice, Dialog, duration, Field, html, post, SelectorField, serverNow, timeFormat, timeZone, toast, useApi, useState,
+  api, Choice, Dialog, duration, Field, html, post, SelectorField, serverNow, timeFormat, timeZone, toast, useApi,
+  useState,
 } from "../ui/index.js";
 import { me, NameField, subjectOf } from "./text.js";
 import { t } from "./words.js";
@@ -12,7 +13,8 @@ export const dayName = (index) => timeFormat({ weekday: "short" }).format(new Da
 /** @param {number} daysAhead @param {number} hour @returns {string} the value of a field for a local time */
 function localTime(daysAhead, hour) {
   const now = new Date(serverNow());
-  return new Date(Date.UTC(now.getFullYear(), now.getMonth(), now.getDate() + daysAhead, hour)).toISOString().slice(0, 16);
+  return new Date(Date.UTC(now.getFullYear(), now.getMonth(), now.getDate() + daysAhead, hour))
+    .toISOString().slice(0, 16);
 }
 const presets = {
   tonight: () => ({ since: localTime(0, 20), until: localTime(1, 6) }),
@@ -41,7 +43,7 @@ function timesOf(f) {
   };
 }
 
-/** @param {{alert?: any, select?: string, onClose: () => void}} props With an alert, it covers that rule and subject. */
+/** @param {{alert?: any, select?: string, onClose: () => void}} props An alert sets what it covers. */
 export function SilenceDialog({ alert, select = "", onClose }) {
   const [f, setForm] = useState({ ...blank, ...presets.tonight(), select, zone: timeZone() });
   const change = (/** @type {Partial<typeof blank>} */ changes) => setForm((old) => ({ ...old, ...changes }));
@@ -70,7 +72,8 @@ export function SilenceDialog({ alert, select = "", onClose }) {
       <div class="row weekdays">
         ${days.map((day, i) => html`
           <${Field} type="checkbox" label=${dayName(i)} value=${f.days.includes(day)}
-            onChange=${(/** @type {boolean} */ on) => change({ days: f.days.filter((d) => d !== day).concat(on ? day : []) })} />`)}
+            onChange=${(/** @type {boolean} */ on) =>
+              change({ days: f.days.filter((d) => d !== day).concat(on ? day : []) })} />`)}
       </div>
     </fieldset>
     <${Field} type="checkbox" label=${t("allDay")} ...${bind("allDay")} />

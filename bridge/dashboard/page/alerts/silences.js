@@ -1,7 +1,7 @@
 // The table of current and future silences.
 import {
-  alertList, api, Badge, common, deviceName, html, measureName, moment, post, serverNow, Table, toast, useApi, useEffect,
-  zoneName,
+  alertList, api, Badge, common, deviceName, html, measureName, moment, post, serverNow, Table, toast, useApi,
+  useEffect, zoneName,
 } from "../ui/index.js";
 import { dayName, days } from "./silence-dialog.js";
 import { me, whoOf } from "./text.js";
@@ -32,14 +32,16 @@ export function SilenceTable() {
   const { data, error, reload } = useApi(api("silences"), refreshMs);
   const live = alertList.use()?.silences.map((/** @type {any} */ s) => s.id).join();
   useEffect(() => { if (data) reload(); }, [live]);
-  const end = (/** @type {any} */ s) => post(api("alerts/unsilence"), { alert: s.alert, by: me.value.trim() }).then(() => {
-    toast(t("silenceEnded"));
-    document.querySelector("main")?.focus({ preventScroll: true });
-  }, toast);
+  const end = (/** @type {any} */ s) => post(api("alerts/unsilence"), { alert: s.alert, by: me.value.trim() })
+    .then(() => {
+      toast(t("silenceEnded"));
+      document.querySelector("main")?.focus({ preventScroll: true });
+    }, toast);
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
     { title: t("covers"), sort: "covers", value: coverOf, cell: (s) => html`
-      <strong>${coverOf(s)}</strong>${s.scope && html`<small>${t("within", { scope: s.scope.join(t("or")) })}</small>`}` },
+      <strong>${coverOf(s)}</strong>
+      ${s.scope && html`<small>${t("within", { scope: s.scope.join(t("or")) })}</small>`}` },
     { title: common("state"), class: "tight", cell: (s) => html`
       <${Badge} tone=${s.active ? "info" : ""}>${t(s.active ? "active" : "planned")}<//>` },
     { title: t("when"), sort: "until", value: (s) => Date.parse(s.until), cell: (s) => html`<${When} s=${s} />` },

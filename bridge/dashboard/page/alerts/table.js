@@ -8,8 +8,8 @@ import { linkOf, me, Period, Severity, subjectOf, whatOf, whoOf } from "./text.j
 import { t } from "./words.js";
 
 const refreshMs = 5000, compactRows = 6, deviceRows = 5, fullRows = 50;
-// An alert stays in its row for this long after the user has acknowledged it. Otherwise it would move behind all others,
-// and the next one would be under the pointer.
+// An alert stays in its row for this long after the user has acknowledged it. Otherwise it would move behind all
+// others, and the next one would be under the pointer.
 const pinMs = 60000;
 
 /** @param {any} a A delayed alert that was over before it was found needs attention too. */
@@ -44,7 +44,8 @@ export function AlertTable({ select, device, compact, filter = {}, ...props }) {
   const sorts = (/** @type {string} */ name) => compact ? undefined : name;
   const columns = [
     acts && !compact && !past && {
-      title: t("select"), class: "tight", head: box(t("selectAll"), open) || html`<span class="unseen">${t("select")}</span>`,
+      title: t("select"), class: "tight",
+      head: box(t("selectAll"), open) || html`<span class="unseen">${t("select")}</span>`,
       cell: (/** @type {any} */ a) => box(t("select") + common("colon") + subjectOf(a), isOpen(a) ? [a.alert] : []),
     },
     { title: t("alert"), sort: sorts("name"), cell: (/** @type {any} */ a) => html`
@@ -127,16 +128,20 @@ function Subject({ a, watched }) {
 
 /** @param {{a: any}} props An alert's own value is the one that fired it. */
 function LastValue({ a }) {
-  const { data } = useApi(a.topic !== "sluice.presence" && api("device", { zone: a.zone, device: a.device }), refreshMs);
+  const { data } =
+    useApi(a.topic !== "sluice.presence" && api("device", { zone: a.zone, device: a.device }), refreshMs);
   const m = data?.measures.find((/** @type {any} */ m) => m.measure === a.measure);
   return m && html`<span class="last-value"> · ${t("lastValue")} ${valueText(m)}, <${Age} at=${m.measured} /></span>`;
 }
 
-/** @param {{a: any, acknowledge: false|((ids: string[]) => Promise<boolean>), silence: false|((a: any) => void)}} props */
+/**
+ * @param {{a: any, acknowledge: false|((ids: string[]) => Promise<boolean>), silence: false|((a: any) => void)}} props
+ */
 function Handling({ a, acknowledge, silence }) {
   const ack = a.acknowledged, firing = a.state === "firing";
   const button = (/** @type {string} */ word, /** @type {string} */ style, /** @type {(e: any) => void} */ act) => html`
-    <button key=${word} type="button" class=${style} aria-label=${t(word) + common("colon") + subjectOf(a)} onClick=${act}>
+    <button key=${word} type="button" class=${style} aria-label=${t(word) + common("colon") + subjectOf(a)}
+      onClick=${act}>
       ${t(word)}
     </button>`;
   // The button disappears. The focus stays in its row, where a second press acknowledges no other alert.
