@@ -26,7 +26,9 @@ var originColumns = []struct {
 		return strings.ReplaceAll(strings.ToValidUTF8(name, "\uFFFD"), "\x00", "\uFFFD"), name != ""
 	}},
 	{"arrival", TimeColumn, func(r *kgo.Record) (string, bool) { return timeCell(new(reading.MessageOf(r)).Arrival()) }},
-	{"written", TimeColumn, func(*kgo.Record) (string, bool) { return timeCell(time.Now()) }},
+	{"written", TimeColumn, func(*kgo.Record) (string, bool) {
+		return timeCell(time.Now().Truncate(time.Millisecond)) // repeated values compress better
+	}},
 }
 
 func timeCell(at time.Time) (string, bool) {

@@ -88,8 +88,8 @@ func (t *tableSchema) spec() iceberg.Spec {
 			originsProperty: string(mustJSON(t.origins))}}
 }
 
-// evolve gives the table a column for each field of a layout. It returns the ids of these columns, in the layout's order
-// and nesting.
+// evolve gives the table a column for each field of a layout. It returns the ids of these columns, in the layout's
+// order and nesting.
 func (t *tableSchema) evolve(l *layout) []iceberg.Field {
 	taken := nameSet{}
 	for _, name := range reservedColumns {

@@ -379,23 +379,50 @@ func TestColumnsSettingExtendsTheTable(t *testing.T) {
 	}
 }
 
+// runTable starts a process of the connector with an Iceberg sink.
+func (p *pipeline) runTable(location string, newest bool) (*tableRig, process) {
+	table := openTable(p.T, TableOptions{Location: location, FlushInterval: flushIntervalMin})
+	runner := connect.Open(connect.Options{Brokers: p.brokers,
+		KgoOptions: []kgo.Opt{kgo.HeartbeatInterval(100 * time.Millisecond), kgo.FetchMinBytes(1)},
+		Connectors: []connect.Connector{{Name: "lake", Topics: []string{"mqtt"}, Sink: table.tableSink, Newest: newest}}})
+	ctx, cancel := context.WithCancel(p.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = runner.Run(ctx) }) // it returns nil
+	started := process{runner: runner, stop: func() { cancel(); running.Wait() }}
+	p.Cleanup(started.stop)
+	return table, started
+}
+
+// expectRows waits until the connector has consumed all records.
+func (p *pipeline) expectRows(table *tableRig, want int) {
+	p.Helper()
+	p.await("all records", func() bool { return p.committed() == int64(len(p.sent)) })
+	snapshot, err := table.opened.Load().recent(p.Context(), 0)
+	noError(p, err)
+	defer snapshot.Close()
+	if rows := snapshot.Totals("mqtt").Rows; rows != int64(want) {
+		p.Errorf("the table has %d rows, want %d", rows, want)
+	}
+}
+
 // The manual's way from Parquet files to a table: the same connector, with newest.
 func TestTableContinuesWhereFilesEnd(t *testing.T) {
 	p := newPipeline(t)
 	p.run(2).stop()
 	p.produce(3)
-	table := openTable(t, TableOptions{Location: t.TempDir(), FlushInterval: flushIntervalMin})
-	runner := connect.Open(connect.Options{Brokers: p.brokers, KgoOptions: []kgo.Opt{kgo.FetchMinBytes(1)},
-		Connectors: []connect.Connector{{Name: "lake", Topics: []string{"mqtt"}, Sink: table.tableSink, Newest: true}}})
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { _ = runner.Run(ctx) }) // it returns nil
-	p.await("all records", func() bool { return p.committed() == 5 })
-	cancel()
-	running.Wait()
-	snapshot := table.opened.Load().Snapshot()
-	defer snapshot.Close()
-	if rows := snapshot.Totals("mqtt").Rows; rows != 3 {
-		t.Errorf("the table has %d rows, want the 3 that the files lack", rows)
-	}
+	table, _ := p.runTable(t.TempDir(), true)
+	p.expectRows(table, 3)
+}
+
+func TestProcessesShareATable(t *testing.T) {
+	p, location := newPipeline(t), t.TempDir()
+	table, one := p.runTable(location, false)
+	_, two := p.runTable(location, false)
+	p.await("rows of both processes", func() bool {
+		p.produce(2)
+		return one.status().Written > 0 && two.status().Written > 0
+	})
+	one.stop()
+	p.produce(2)
+	p.expectRows(table, len(p.sent))
 }

@@ -55,8 +55,8 @@ func (ls *recordLayouts) infer(topic string, document any) serde.Value {
 	return serde.Value{Type: t, Data: append(values, extra...)}
 }
 
-// inferKind returns the kind of a JSON value, and the value in that kind. All numbers that fit are doubles, because JSON
-// writers print the double 21.0 as 21.
+// inferKind returns the kind of a JSON value, and the value in that kind. All numbers that fit are doubles, because
+// JSON writers print the double 21.0 as 21.
 func inferKind(v any) (serde.Kind, any) {
 	const exactMax = 1 << 53
 	switch v := v.(type) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,7 @@ func TestParameters(t *testing.T) {
 		{"interval", nil, -1500 * time.Millisecond, "-1.500000 seconds"},
 		{"timestamp with time zone", nil, serde.LocalTime{Time: time.Unix(86399, 999999999)}, "1970-01-01T23:59:59.999999Z"},
 		{"timestamp with time zone", nil, columntype.MinusInfiniteTime, "-infinity"},
+		{"timestamp without time zone", nil, serde.LocalTime{Time: time.UnixMicro(math.MaxInt64)}, "infinity"},
 		{"date", nil, json.Number("200101"), "the number 200101 has no unit of time for a column of type date: " +
 			"declare its type in the schema, or send text"},
 	} {
@@ -60,11 +62,12 @@ func TestStatementsKeepTheOrder(t *testing.T) {
 		changes = append(changes, c.(*change))
 	}
 	statements, err := group(tableColumns{"id": {name: "id"}, "name": {name: "name"}}, changes)
-	var got string
+	got := "\n"
 	for _, st := range statements {
 		got += fmt.Sprintf("%s %s\n", st.sql("t"), st.values)
 	}
-	want := strings.ReplaceAll(`INSERT INTO t ("id", "name") OVERRIDING SYSTEM VALUE VALUES ($1,$2),($3,$4) UPSERT [1 a 2 b]
+	want := strings.ReplaceAll(`
+INSERT INTO t ("id", "name") OVERRIDING SYSTEM VALUE VALUES ($1,$2),($3,$4) UPSERT [1 a 2 b]
 INSERT INTO t ("id", "name") OVERRIDING SYSTEM VALUE VALUES ($1,$2) UPSERT [1 c]
 DELETE FROM t WHERE "id" = $1 [1]
 INSERT INTO t ("name", "id") OVERRIDING SYSTEM VALUE VALUES ($1,$2) UPSERT [d 1]

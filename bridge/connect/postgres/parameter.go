@@ -66,7 +66,7 @@ func scalarText(v any) []byte {
 			return infinity(v < 0)
 		}
 	case time.Time:
-		if v.Equal(columntype.InfiniteTime) || v.Equal(columntype.MinusInfiniteTime) {
+		if !v.Before(columntype.InfiniteTime) || !v.After(columntype.MinusInfiniteTime) {
 			return infinity(v.Year() < 0)
 		}
 		return v.UTC().AppendFormat(nil, "2006-01-02T15:04:05.999999Z") // the server would round, maybe into the next day

@@ -30,6 +30,7 @@ type statement struct {
 
 var (
 	errNoColumns = errors.New("the record has no field that the table stores")
+	errKeyColumn = errors.New("its column is missing or generated: change the `key` setting")
 	errNoRow     = errors.New("the record has " + unavailable + " instead of a value, and the table lacks the row: " +
 		"set REPLICA IDENTITY FULL on the source table")
 )
@@ -84,7 +85,7 @@ func group(columns tableColumns, changes []*change) (statements []*statement, er
 		}
 		next, key, err := c.statement(columns)
 		switch {
-		case errors.Is(err, errNoColumn):
+		case errors.Is(err, errKeyColumn):
 			return nil, err
 		case err != nil:
 			rejected[i] = err
@@ -104,8 +105,6 @@ func group(columns tableColumns, changes []*change) (statements []*statement, er
 	return statements, nil
 }
 
-var errNoColumn = errors.New("the column is missing or generated")
-
 // statement returns the statement for one change, and the text of its key.
 func (c *change) statement(columns tableColumns) (st *statement, key string, err error) {
 	st = &statement{operation: c.operation}
@@ -113,7 +112,7 @@ func (c *change) statement(columns tableColumns) (st *statement, key string, err
 		column := columns.of(f.name)
 		switch {
 		case f.key && (column == nil || column.generated):
-			return nil, "", fmt.Errorf("key field %s: %w", f.name, errNoColumn)
+			return nil, "", fmt.Errorf("key field %s: %w", f.name, errKeyColumn)
 		case column == nil || column.generated: // reconcile has verified that a missing column's value is null
 			continue
 		}

@@ -18,7 +18,8 @@ const (
 	numericDigitsMax = 1000
 )
 
-// The values with which Debezium and the table source represent PostgreSQL's infinite timestamps and dates.
+// The values with which the table source represents PostgreSQL's infinite timestamps. Debezium uses these, or the
+// limits of a 64-bit integer, which lie beyond them.
 var (
 	InfiniteTime      = time.UnixMicro(9223372036825200000).UTC()
 	MinusInfiniteTime = time.UnixMicro(-9223372036832400000).UTC()
