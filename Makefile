@@ -296,8 +296,11 @@ opcua: bin/sluice bin/sluice-edge ## Test the OPC UA client against SERVERS="asy
 spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
 	@exec loadtest/spark/run.sh
 
-iceberg: .data/seaweedfs ## Read the history with DuckDB, pyiceberg and Spark, and compare it with the export
+iceberg: bin/sluice .data/seaweedfs ## Read the history and the Iceberg sink's tables with DuckDB, pyiceberg and Spark
 	@exec loadtest/iceberg/run.sh
+
+debezium: bin/sluice ## Copy a changing table with Debezium and the PostgreSQL sink, through kills
+	@exec loadtest/debezium/run.sh
 
 ##@ Measurements
 

@@ -12,7 +12,7 @@ golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 actionlint=github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 typescript=typescript@7.0.2
 python_linters=(ruff==0.17.5 mypy==2.4.1)
-tags=e2e,sso,boards,upgrade,packaged,chaos,manual,engines
+tags=e2e,sso,boards,upgrade,packaged,chaos,manual,engines,debezium
 
 root=$PWD
 work=$(mktemp -d)

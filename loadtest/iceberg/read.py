@@ -1,11 +1,11 @@
-"""Reads Iceberg tables with DuckDB, pyiceberg or Spark, for bridge/engines_test.go.
+"""Reads Iceberg tables with DuckDB, pyiceberg or Spark, for the tests with the build tag engines.
 
     read.py ENGINE <QUERIES
 
 QUERIES is a JSON list of objects. "table" is a directory, an s3:// URL, a metadata file, or a name in the REST catalog
 at "catalog". "where" is a condition that all engines accept. "program" is an example from the manual instead.
-Each result is a line of JSON: the rows, without their null columns, and with times in microseconds. Credentials are in
-the variables CATALOG_USER, CATALOG_PASSWORD and AWS_*.
+Each result is a line of JSON: the rows without their nulls, with times in microseconds and bytes in hexadecimal.
+Credentials are in the variables CATALOG_USER, CATALOG_PASSWORD and AWS_*.
 """
 
 import base64
@@ -58,7 +58,9 @@ def pyiceberg(queries: list[Query]) -> Iterator[Rows]:
             continue
         if "catalog" in q:
             catalog = importlib.import_module("pyiceberg.catalog").load_catalog("c", uri=q["catalog"], auth=auth, **s3)
-            assert catalog.table_exists(q["table"]) and len(catalog.list_tables("history")) == 2
+            namespace = q["table"].partition(".")[0]
+            assert catalog.table_exists(q["table"])
+            assert len(catalog.list_tables(namespace)) == {"history": 2, "topics": 1}[namespace]
             table = catalog.load_table(q["table"])
         else:
             table = importlib.import_module("pyiceberg.table").StaticTable.from_metadata(q["table"], s3)
@@ -89,14 +91,23 @@ def spark(queries: list[Query]) -> Iterator[Rows]:
             continue
         reader = session.read.format("iceberg").option("vectorization-enabled", q.get("vectorized", "false"))
         table = reader.table(f"c{i}.{q['table']}") if "catalog" in q else reader.load(q["table"])
-        yield [row.asDict() for row in table.where(q["where"]).collect()]
+        yield [row.asDict(recursive=True) for row in table.where(q["where"]).collect()]
 
 
-def microseconds(value: datetime.datetime) -> int:
-    return (value.astimezone(datetime.UTC) - EPOCH) // datetime.timedelta(microseconds=1)
+def plain(value: Any) -> Any:
+    """Returns a value in the same form for all engines."""
+    if isinstance(value, datetime.datetime):
+        return (value.astimezone(datetime.UTC) - EPOCH) // datetime.timedelta(microseconds=1)
+    if isinstance(value, bytes | bytearray):
+        return value.hex()
+    if isinstance(value, dict):
+        return {k: plain(v) for k, v in value.items() if v is not None}
+    if isinstance(value, list):  # Arrow has a map as pairs
+        return plain(dict(value)) if value and isinstance(value[0], tuple) else [plain(v) for v in value]
+    return value
 
 
 if __name__ == "__main__":
     engine = {"duckdb": duckdb, "pyiceberg": pyiceberg, "spark": spark}[sys.argv[1]]
     for rows in engine(json.load(sys.stdin)):
-        print(json.dumps([{k: v for k, v in row.items() if v is not None} for row in rows], default=microseconds))
+        print(json.dumps(plain(rows), default=str))

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Reads a bridge's history with DuckDB, pyiceberg and Spark, and compares the rows with its export. The programs stay in
-# .data/iceberg. ENGINES selects some of them, such as duckdb,pyiceberg.
+# Reads a bridge's history and the tables of the Iceberg sink with DuckDB, pyiceberg and Spark, and checks the rows. The
+# programs stay in .data/iceberg. ENGINES selects some of them, such as duckdb,pyiceberg. OFFSET moves the ports.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.data/iceberg
@@ -12,5 +12,5 @@ if ! cmp -s loadtest/iceberg/pom.xml "$tools/pom.xml"; then
     -DoutputDirectory="$tools/jars"
   cp loadtest/iceberg/pom.xml "$tools"
 fi
-PATH=$PATH:$PWD/.data/seaweedfs/bin exec .ci/test.sh -tags engines -count=1 -timeout 20m \
-  -run "^TestOtherProgramsReadTheHistory$" ./bridge/
+OFFSET=${OFFSET:-17000} PATH=$PATH:$PWD/.data/seaweedfs/bin exec .ci/test.sh -tags e2e,engines -count=1 -p 1 \
+  -timeout 20m -run '^TestOtherProgramsRead' ./bridge/ ./cmd/internal/e2e/

@@ -92,8 +92,8 @@ func TestRowsOfMySQL(t *testing.T) {
 	add("name", "encrypted", "127.0.0.1", "ssl-ca=DIR/ca.pem", "orders, column: id")
 	add("plain", "encrypted", "127.0.0.1", "", "orders, column: id")
 	runConnectors(t, file.String(), map[string]string{"orders": written, "changes": written, "right": written, "certified": written, "any": written,
-		"hidden": written,
-		"wrong":  "ssl-ca in the URL", "none": "ssl-ca in the URL", "name": "ssl-mode=VERIFY_CA in the URL", "plain": "the URL needs ssl-mode"})
+		"hidden": written, "wrong": "ssl-ca in the URL", "none": "ssl-ca in the URL",
+		"name": "ssl-mode=VERIFY_CA in the URL", "plain": "the URL needs ssl-mode"})
 	do("INSERT INTO shop.changes VALUES (2, '2026-01-02')") // its position is after a day that the server takes for no date
 	got := records(t, 4, "orders", "changes", "hidden")
 	for _, want := range []string{

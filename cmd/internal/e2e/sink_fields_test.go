@@ -5,9 +5,11 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,7 +47,7 @@ func (r sqlRig) expect(query, want string) {
 	wait(r.T, query, func() error {
 		got, err := r.rows(query)
 		if err == nil && got != want {
-			err = fmt.Errorf("got %.3000s\nwant %.3000s", got, want)
+			err = fmt.Errorf("%.3000s", cmp.Diff(strings.Split(want, ") ("), strings.Split(got, ") (")))
 		}
 		return err
 	})
