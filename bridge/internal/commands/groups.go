@@ -157,7 +157,7 @@ func (c *Service) shown(r group.Run) shownGroup {
 		State: r.State, Start: r.Start, Expires: r.Expires, Devices: r.Devices, CancelledBy: r.CancelledBy,
 		Problem: r.Problem, Summary: r.Summary,
 	}
-	if r.State == group.Waiting && r.Open == 0 { // it is stored a moment later
+	if r.State != group.Missed && r.Open == 0 { // it is stored a moment later
 		g.State = group.Done
 	}
 	if s, ok := c.o.Schedules.Get(r.Schedule); ok && slices.Equal(s.Value.Scope, r.Scope) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/core/devicemsg"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
 )
@@ -102,6 +103,21 @@ func TestScheduleFollowsTheCoresClock(t *testing.T) {
 			w.expect(b.o.Groups.Problem(), "the bridge's clock differs from the core's by "+skew.Abs().String())
 		})
 	}
+}
+
+func TestClockAlertEndsWhenTheCoresClockIsCorrected(t *testing.T) {
+	withTown(t, func(w *town) {
+		b := w.start(0)
+		p := devicemsg.Presence{Gateway: "depot", State: devicemsg.Online}
+		w.must(w.kafka.ProduceSync(w.Context(), &kgo.Record{
+			Topic: systopic.Presence, Key: p.Key(), Value: p.Encode(), Timestamp: time.Now().Add(time.Hour),
+		}).FirstErr())
+		_, err := b.o.Groups.Now(w.Context())
+		w.must(err)
+		w.expect(b.o.Groups.Problem(), "differs from the core's by 1h")
+		w.pass(2 * time.Minute)
+		w.expect(b.o.Groups.Problem(), "<nil>")
+	})
 }
 
 // The documents return to their state before a run. It is repeated only while a gateway ignores its commands.

@@ -70,7 +70,7 @@ function GroupPage({ query }) {
         ${error ? html`<${Problem} error=${error} />` : html`<${Loading} />`}
       <//>`;
   }
-  const stop = can("command") && g.open > 0 && g.state !== "done" && !g.cancelled_by && html`
+  const stop = can("command") && g.open > 0 && !g.cancelled_by && html`
     <button onClick=${() => setStopping(true)}>${t("stop")}</button>`;
   const facts = [
     [common("devices"), html`<a href=${href("devices", { select: g.select })}>${g.select}</a>`],

@@ -41,6 +41,9 @@ func (s *Sender) settleAll(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+	if s.clock.ahead() != 0 {
+		_, _ = s.Now(ctx) // to notice that the difference has ended, also without runs and schedules
+	}
 	var errs []error
 	for _, d := range all {
 		if d.Value.State == Done || d.Value.State == Missed {
