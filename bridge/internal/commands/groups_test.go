@@ -167,6 +167,13 @@ func TestCommandsStayWithinTheirScope(t *testing.T) {
 		w.install("north", "shared-hub", "gate")
 		w.install("south", "shared-hub", "vault")
 		b := w.start(0)
+		for name, want := range map[string]string{
+			"lamp-n": `true "id"`, "own-hub": `true "id"`, "shared-hub": `true ""`, "lamp-s": "false", "stranger": "false",
+		} {
+			p := inventory.DevicePresence{Device: name, Gateway: "depot", Client: "id"}
+			shown := b.reach(contractor.Scope(grant.View)).show(&p)
+			w.expect(fmt.Sprintf("%t %q", shown, p.Client), want)
+		}
 		for body, want := range map[string]string{
 			`{"device":"lamp-s"}`:                    `no gateway has reported the device "lamp-s"`,
 			`{"device":"lamp-s","gateway":"depot"}`:  `no gateway has reported the device "lamp-s"`,

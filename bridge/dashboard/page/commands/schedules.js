@@ -59,11 +59,11 @@ export function Schedules({ query }) {
     { title: t("when"), cell: (s) => html`
       ${whenText(s)}<small>${s.days?.map(dayName).join(", ") || t("everyDay")} · ${s.timezone}</small>` },
     { title: t("command"), class: "extra", cell: (s) => html`<${CommandText} command=${s.command} />` },
-    { title: t("next"), sort: "next", value: (s) => Date.parse(s.next) || Number.MAX_VALUE,
+    { title: t("next"), class: "schedule-run", sort: "next", value: (s) => Date.parse(s.next) || Number.MAX_VALUE,
       cell: (s) => s.paused ? html`<${Badge}>${t("paused")}<//>`
         : s.problem ? html`<${Badge} tone="bad">${t("stopped")}<//><small>${s.problem}</small>`
         : s.next ? localTime(s.next) : t("never") },
-    { title: t("last"), cell: (s) => s.last && html`
+    { title: t("last"), class: "schedule-run", cell: (s) => s.last && html`
       <a href=${href("commands/group", { id: s.last.id })}>${moment(s.last.start)}</a>${" "}
       <${GroupBadge} group=${s.last} />
       ${s.missed > 0 && html`
