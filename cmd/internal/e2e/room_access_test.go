@@ -35,6 +35,32 @@ func startLoginBridge(t *testing.T, login string) *process {
 		"bridge", "-c", writeTemporary(t, "bridge.yaml", config))
 }
 
+// eventually is until for a page that navigates meanwhile, and for longer than a session goes unverified.
+func (r *room) eventually(expression string) {
+	r.t.Helper()
+	for deadline, tick := time.After(90*time.Second), time.Tick(100*time.Millisecond); ; {
+		if is, err := chromedp.Run(r.ctx, chromedp.Evaluate[bool](expression)); is && err == nil {
+			return
+		}
+		select {
+		case <-tick:
+		case <-deadline:
+			r.t.Fatalf("%s: the page is %s", expression, evaluate[string](r, "location + document.body.innerText"))
+		}
+	}
+}
+
+func (r *room) arrives(text string) {
+	r.t.Helper()
+	r.eventually(fmt.Sprintf("document.body.innerText.includes(%q)", text))
+}
+
+func (r *room) logOut() {
+	r.t.Helper()
+	r.press("Log out")
+	r.arrives("Log in")
+}
+
 func (r *room) logIn(user string) {
 	r.t.Helper()
 	r.fill("User", user)
@@ -68,7 +94,7 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.submit("Save")
 	r.sees("carl", "Operator", "place=leased")
 	r.audit("access-people")
-	r.press("Log out")
+	r.logOut()
 
 	r.logIn("carl")
 	r.press("Create a token")
@@ -95,7 +121,7 @@ var _ = job("admit a contractor to one district", func(r *room) {
 		r.press(page)
 		r.until("/leased/i.test(area().innerText) && !/withheld|vault|API tokens/i.test(area().innerText)")
 	}
-	r.press("Log out")
+	r.logOut()
 
 	r.logIn("ana")
 	r.press("Access")
@@ -108,7 +134,7 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.do(chromedp.EmulateViewport(390, 844))
 	r.audit("access-audit-phone")
 	r.do(chromedp.EmulateViewport(1366, 768))
-	r.press("Log out")
+	r.logOut()
 	r.logIn("carl")
 	r.sees("carl has no role")
 })

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 )
@@ -97,26 +96,6 @@ func startNginx(t *testing.T) {
 			location /city/core/ { proxy_pass http://%s/; proxy_redirect off; } } }`,
 		dir, temporary, port(9292), port(9744), port(9644))
 	launch(t, "nginx/", nil, "/usr/sbin/nginx", "-e", "stderr", "-c", writeTemporary(t, "nginx.conf", config))
-}
-
-// eventually is until for a page that navigates meanwhile, and for longer than a session goes unverified.
-func (r *room) eventually(expression string) {
-	r.t.Helper()
-	for deadline, tick := time.After(90*time.Second), time.Tick(100*time.Millisecond); ; {
-		if is, err := chromedp.Run(r.ctx, chromedp.Evaluate[bool](expression)); is && err == nil {
-			return
-		}
-		select {
-		case <-tick:
-		case <-deadline:
-			r.t.Fatalf("%s: the page is %s", expression, evaluate[string](r, "location + document.body.innerText"))
-		}
-	}
-}
-
-func (r *room) arrives(text string) {
-	r.t.Helper()
-	r.eventually(fmt.Sprintf("document.body.innerText.includes(%q)", text))
 }
 
 func (r *room) signOn(account string) {
