@@ -9,7 +9,7 @@ import { t } from "./words.js";
 /** @typedef {import("./draw.js").Threshold} Threshold */
 
 /** @param {Question} q @returns {string} the link to the same charts in Explore */
-export const exploreHref = (q) => href("explore", {
+const exploreHref = (q) => href("explore", {
   select: q.device ? term("id", q.device) : q.select, measure: q.measures, range: q.range, show: q.show, by: q.by,
   step: q.step, compare: q.compare,
 });

@@ -1,6 +1,6 @@
 // Requests to api/v1/explore, and the names in its responses.
 import {
-  api, dayMs, deviceName, language, measureName, placeName, serverNow, session, stateName, timeZone, useApi,
+  api, dayMs, deviceName, language, measureName, placeName, serverNow, session, stateName, timeZone, useApi, useRef,
 } from "../ui/index.js";
 import { isRolling, spanOf } from "./calendar.js";
 import { t } from "./words.js";
@@ -42,8 +42,12 @@ export function refreshOf(q) {
 
 /** @param {Question} q @returns {{data?: Exploration, error?: Error, loading: boolean}} */
 export function useExploration(q) {
-  const enabled = session.value?.history;
-  const result = useApi(enabled && q.measures.length > 0 && api("explore", parametersOf(q)), refreshOf(q));
+  const enabled = session.value?.history, slowest = useRef(0);
+  const url = enabled && q.measures.length > 0 && api("explore", parametersOf(q));
+  const result = useApi(url, Math.max(refreshOf(q), slowest.current));
+  // A chart of a whole city takes the bridge seconds, so it waits ten more for each 10,000 series.
+  const series = sum(result.data?.charts.map((/** @type {ChartData} */ c) => c.devices) || []);
+  slowest.current = Math.floor(series / 10000) * 10000;
   return enabled ? result : { error: new Error(t("noHistory")), loading: false };
 }
 

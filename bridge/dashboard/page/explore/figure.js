@@ -31,21 +31,28 @@ export function trackText(chart, track, row) {
     stays[i] && `${stateText(chart, s)} ${time(stays[i])} (${share(stays[i])})`);
   return texts.filter(Boolean).join(" · ") || t("noValue");
 }
-/** @param {{change?: number}} props */
-export const Change = ({ change }) => change === undefined ? null : html`
-  <span class="badge" title=${t("change")}>
-    ${numberFormat({ style: "percent", signDisplay: "exceptZero", maximumFractionDigits: 1 }).format(change)}
-  </span>`;
+/** @param {Exploration} data @returns {boolean} whether one of the periods has not ended */
+const lasts = (data) => Math.max(data.to, data.compared?.to || 0) > data.now;
+/** @param {{change?: number, data: Exploration}} props */
+export function Change({ change, data }) {
+  if (change === undefined) return null;
+  const value = numberFormat({ style: "percent", signDisplay: "exceptZero", maximumFractionDigits: 1 }).format(change);
+  return html`<span class="badge" title=${t("change")}>${lasts(data) ? t("soFar", { value }) : value}</span>`;
+}
+/** @param {Exploration} data @param {ChartData} chart @param {Track} compared @param {number} row @returns {string} */
+export const againstText = (data, chart, compared, row) =>
+  t(row < 0 && chart.show === "consumption" && lasts(data) ? "againstWhole" : "against",
+    { value: trackText(chart, compared, row) });
 
 /** @param {Scene} scene @param {number} row @returns {Entry[]} */
-function entriesOf({ chart, question }, row) {
+function entriesOf({ data, chart, question }, row) {
   /** @type {Entry[]} */
   const entries = chart.series.map((s, i) => {
     const [low, high, count] = row < 0 ? [s.min, s.max, 0] : [s.low?.[row], s.high?.[row], s.counts?.[row]];
     const extremes = s.low && (low ?? 0) < (high ?? 0) &&
       { low: number(low || 0), high: quantity(high || 0, chart.unit) };
-    const more = [s.compared && t("against", { value: trackText(chart, s.compared, row) }),
-      extremes && t("extremes", extremes), count && t("readingCount", { n: count })];
+    const more = [extremes && t("extremes", extremes), count && t("readingCount", { n: count }),
+      s.compared && againstText(data, chart, s.compared, row)];
     const whole = chart.show === "states" ? "" : chart.show === "consumption" && row < 0 ? t("inTotal")
       : t(chart.show === "total" && row < 0 ? "shows.average" : "shows." + chart.show);
     return {
@@ -105,7 +112,7 @@ export function Figure({ data, chart, question, title, actions, marks = [], thre
               <li title=${[e.name, e.value, ...e.more].join(" · ")}>
                 ${e.name && html`
                   <${Swatch} colour=${e.colour}>${e.link ? html`<a href=${e.link}>${e.name}</a>` : e.name}<//>`}
-                ${" "}<strong>${e.value}</strong> <${Change} change=${e.change} />${" "}
+                ${" "}<strong>${e.value}</strong> <${Change} change=${e.change} data=${data} />${" "}
                 ${e.more.length > 0 && html`<span class="soft">${e.more.join(" · ")}</span>`}
               </li>`)}
           </ul>

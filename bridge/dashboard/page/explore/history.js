@@ -1,6 +1,6 @@
 // The time range and the charts on the page of a device or a place.
-import { Card, Icon, html, route, session, setQuery, term, useEffect } from "../ui/index.js";
-import { Chart, exploreHref } from "./chart.js";
+import { Card, html, route, session, setQuery, term, useEffect } from "../ui/index.js";
+import { Chart } from "./chart.js";
 import { cursor } from "./plot.js";
 import { CopyLink, RangePicker, rangeOfLink, withoutOldRange } from "./range.js";
 import { t } from "./words.js";
@@ -37,10 +37,6 @@ export function History({ id, zone, device, select, measures, labels }) {
   return html`
     <${RangePicker} range=${range} onRange=${onRange}>
       <span class="grow" />
-      <a class="button"
-        href=${exploreHref({ ...subject, measures: measures.slice(0, 1), range, by: id ? "device" : "" })}>
-        <${Icon} name="explore" />${t("explore")}
-      </a>
       <${CopyLink} range=${range} />
     <//>
     <div class="chart-grid">

@@ -89,7 +89,7 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
       <div class="panel-editor">
         <div class="stack">
           <${SelectorField} value=${draft.select || ""} onChange=${(/** @type {string} */ v) => set({ select: v })}
-            ...${view.select && { placeholder: view.select }} />
+            ...${view.select && { placeholder: view.select, within: view.select }} />
           <div class="fields">
             ${p.kind !== "alerts" && field("measure", common("measure"),
               [["", t(needsMeasure ? "chooseMeasure" : "noMeasure")],

@@ -2,10 +2,10 @@
 import { AlertTable } from "../alerts/table.js";
 import { DeviceTable } from "../devices/table.js";
 import { DeviceMap } from "../map/map.js";
-import { isRange, spanText } from "../explore/calendar.js";
+import { isRange, presets, spanText } from "../explore/calendar.js";
 import { Chart } from "../explore/chart.js";
 import { seriesName, useExploration, zoneOf } from "../explore/data.js";
-import { Change, Notes, trackText } from "../explore/figure.js";
+import { Change, Notes, againstText, trackText } from "../explore/figure.js";
 import { t as chartWord } from "../explore/words.js";
 import {
   Loading, Problem, Table, api, common, deviceHref, html, measureName, number, quantity, stateName, unitName,
@@ -88,8 +88,7 @@ function CurrentValue({ select, measure, total }) {
 
 /** @param {Question} question @param {import("../explore/data.js").Exploration} data */
 const periodText = (question, data) =>
-  /^\d+-|^\d+[hd]$/.test(question.range) && chartWord("ranges." + question.range) === question.range
-    ? spanText(data, zoneOf(question)) : chartWord("ranges." + question.range);
+  presets.includes(question.range) ? chartWord("ranges." + question.range) : spanText(data, zoneOf(question));
 
 /** @param {{question: Question}} props */
 function PeriodValue({ question }) {
@@ -100,11 +99,11 @@ function PeriodValue({ question }) {
       const s = chart.series[0], states = s && chart.show === "states";
       const value = states ? trackText(chart, s, -1) : s && s.summary !== null ? number(s.summary) : "–";
       const notes = [periodText(question, data), value === "–" && chartWord(s ? "noValue" : "noMeasure"),
-        s?.compared && chartWord("against", { value: trackText(chart, s.compared, -1) })];
+        s?.compared && againstText(data, chart, s.compared, -1)];
       return html`
         <div>
           <${Figure} value=${value} unit=${states || value === "–" ? "" : unitName(chart.unit)} small=${states}
-            badge=${html`<${Change} change=${s?.change} />`} notes=${notes} />
+            badge=${html`<${Change} change=${s?.change} data=${data} />`} notes=${notes} />
         </div>
         <${Notes} data=${data} chart=${chart} question=${question} />`;
     })}`;
@@ -135,7 +134,7 @@ function Totals({ name, question }) {
         data.compared && column(t("comparedColumn"), (s) => s.compared?.summary,
           (s) => s.compared && trackText(chart, s.compared, -1)),
         data.compared && chart.show === "consumption" &&
-          column(t("change"), (s) => s.change, (s) => html`<${Change} change=${s.change} />`),
+          column(t("change"), (s) => s.change, (s) => html`<${Change} change=${s.change} data=${data} />`),
       ];
       return html`
         <${Notes} data=${data} chart=${chart} question=${question} />

@@ -2,7 +2,7 @@
 import { isRange } from "../explore/calendar.js";
 import { CopyLink, RangePicker } from "../explore/range.js";
 import {
-  Card, Dialog, Field, Icon, IconButton, Loading, Page, Problem, Table, api, can, common, download, go, href, html,
+  Card, Dialog, Field, Icon, Loading, Page, Problem, Table, api, can, common, download, go, href, html,
   moment, post, setQuery, useApi, useEffect, useState,
 } from "../ui/index.js";
 import { ViewDialog, emptyView } from "./dialogs.js";
@@ -88,11 +88,20 @@ function Import({ onView, onClose }) {
     <//>`;
 }
 
-/** @param {boolean} on The parameter hides the navigation. Only a click can also hide the browser. */
-function setFullScreen(on) {
-  setQuery({ full: on && 1 }, true);
-  if (on) document.documentElement.requestFullscreen?.().catch(() => {}); // phones and kiosks may refuse
-  else if (document.fullscreenElement) document.exitFullscreen();
+// The parameter hides the navigation. Only a click can also hide the browser.
+function enterFullScreen() {
+  setQuery({ full: 1 }, true);
+  document.querySelector("main")?.focus();
+  document.documentElement.requestFullscreen?.().catch(() => {}); // phones and kiosks may refuse
+}
+/** @returns {() => void} ends the browser's full screen. Until then, leaving that also shows the navigation. */
+function followFullScreen() {
+  const changed = () => { if (!document.fullscreenElement) setQuery({ full: null }, true); };
+  document.addEventListener("fullscreenchange", changed);
+  return () => {
+    document.removeEventListener("fullscreenchange", changed);
+    if (document.fullscreenElement) document.exitFullscreen().catch(() => {}); // it may be ending already
+  };
 }
 
 /** @param {{query: Route["query"]}} props */
@@ -100,18 +109,7 @@ function OneView({ query }) {
   const { data, error } = useApi(api("views", { id: query.id }), refreshMs), draft = useDraft(query.id);
   const [written, setWritten] = useState(/** @type {Saved|undefined} */ (undefined)), full = Boolean(query.full);
   const crumbs = [{ href: href("views"), text: t("views") }];
-  useEffect(() => {
-    if (!full) return;
-    const left = (/** @type {any} */ e) => {
-      if (e.type === "keydown" ? e.key === "Escape" && !document.querySelector("dialog")
-        : !document.fullscreenElement) {
-        setFullScreen(false);
-      }
-    };
-    const names = ["keydown", "fullscreenchange"];
-    for (const name of names) document.addEventListener(name, left);
-    return () => { for (const name of names) document.removeEventListener(name, left); };
-  }, [full]);
+  useEffect(() => full ? followFullScreen() : undefined, [full]);
   if (draft) return html`<${Editor} draft=${draft} crumbs=${crumbs} onSaved=${setWritten} />`;
   if (!data) return html`<${Page} title=${t("view")} crumbs=${crumbs}>
     <${Problem} error=${error} />${!error && html`<${Loading} />`}<//>`;
@@ -122,11 +120,10 @@ function OneView({ query }) {
   const save = () => download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`,
     JSON.stringify(view, null, 2) + "\n",
     "application/json");
-  const actions = full
-    ? html`<${IconButton} icon="close" label=${t("leaveFullScreen")} onClick=${() => setFullScreen(false)} />` : html`
+  const actions = !full && html`
     <${CopyLink} />
     <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
-    <button type="button" onClick=${() => setFullScreen(true)}><${Icon} name="full" />${t("fullScreen")}</button>
+    <button type="button" onClick=${enterFullScreen}><${Icon} name="full" />${t("fullScreen")}</button>
     ${saved.editable && html`
       <button type="button" class="primary"
         onClick=${() => keepDraft(saved)}><${Icon} name="edit" />${common("edit")}</button>`}`;
