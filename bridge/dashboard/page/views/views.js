@@ -91,7 +91,7 @@ function Import({ onView, onClose }) {
 // The parameter hides the navigation. Only a click can also hide the browser.
 function enterFullScreen() {
   setQuery({ full: 1 }, true);
-  document.querySelector("main")?.focus();
+  document.querySelector("main")?.focus({ preventScroll: true });
   document.documentElement.requestFullscreen?.().catch(() => {}); // phones and kiosks may refuse
 }
 /** @returns {() => void} ends the browser's full screen. Until then, leaving that also shows the navigation. */
