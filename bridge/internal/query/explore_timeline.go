@@ -85,10 +85,13 @@ func (e *exploreRequest) timeline(step aggregate.Step) (*timeline, error) {
 			return nil, badRequest{errors.New("compare: months cannot be compared with a day or a week earlier: " +
 				"choose a shorter interval")}
 		}
-		t.Compared = span{t.back(t.From, by), t.back(t.To, by)}
-		t.pair(by)
+		// February has nothing to compare with 30 March.
+		if compared := (span{t.back(t.From, by), t.back(t.To, by)}); compared.From < compared.To {
+			t.Compared = compared
+			t.pair(by)
+		}
 	}
-	if t.From <= 0 || e.compare != "" && t.Compared.From <= 0 {
+	if t.From <= 0 || t.Compared != (span{}) && t.Compared.From <= 0 {
 		return nil, badRequest{errors.New("the range must begin after 1970")}
 	}
 	return t, nil

@@ -11,14 +11,15 @@ func TestTimelineFollowsTheLocalCalendar(t *testing.T) {
 	now := time.Date(2025, 10, 28, 9, 30, 0, 0, time.UTC) // daylight saving time ended in Paris on the 26th
 	// want has the step, the rows and the periods, and then the rows that only one period has.
 	for query, want := range map[string]string{
-		"from=2025-10-26&to=2025-10-27&step=hour": "hour 25: 10-26 00:00 to 10-27 00:00",
-		"from=2025-03-30&to=2025-03-31&step=hour": "hour 23: 03-30 00:00 to 03-31 00:00",
-		"from=2025-10&to=2025-11":                 "day 31: 10-01 00:00 to 11-01 00:00",
-		"last=7d":                                 "day 7: 10-22 00:00 to 10-29 00:00",
-		"last=24h":                                "hour 24: 10-27 11:00 to 10-28 11:00",
-		"last=365d":                               "month 12: 11-01 00:00 to 11-01 00:00",
-		"last=1h&step=month":                      "month 1: 10-01 00:00 to 11-01 00:00",
-		"last=1h&compare=previous":                "minute 60: 10-28 09:31 to 10-28 10:31, 10-28 08:31 to 10-28 09:31",
+		"from=2025-10-26&to=2025-10-27&step=hour":  "hour 25: 10-26 00:00 to 10-27 00:00",
+		"from=2025-03-30&to=2025-03-31&step=hour":  "hour 23: 03-30 00:00 to 03-31 00:00",
+		"from=2025-10&to=2025-11":                  "day 31: 10-01 00:00 to 11-01 00:00",
+		"from=2025-03-30&to=2025-04&compare=month": "hour 47: 03-30 00:00 to 04-01 00:00",
+		"last=7d":                  "day 7: 10-22 00:00 to 10-29 00:00",
+		"last=24h":                 "hour 24: 10-27 11:00 to 10-28 11:00",
+		"last=365d":                "month 12: 11-01 00:00 to 11-01 00:00",
+		"last=1h&step=month":       "month 1: 10-01 00:00 to 11-01 00:00",
+		"last=1h&compare=previous": "minute 60: 10-28 09:31 to 10-28 10:31, 10-28 08:31 to 10-28 09:31",
 
 		"from=2025-10-20&to=2025-10-27&step=hour&compare=previous": "hour 169: 10-20 00:00 to 10-27 00:00, " +
 			"10-13 00:00 to 10-20 00:00 +10-26 02:00",
@@ -63,7 +64,7 @@ func describeTimeline(query string, now time.Time) (string, error) {
 	}
 	local := func(ms int64) string { return time.UnixMilli(ms).In(e.zone).Format("01-02 15:04") }
 	text := fmt.Sprintf("%s %d: %s to %s", t.Step, len(t.Rows), local(t.From), local(t.To))
-	if e.compare == "" {
+	if t.Compared == (span{}) {
 		return text, nil
 	}
 	text += fmt.Sprintf(", %s to %s", local(t.Compared.From), local(t.Compared.To))
