@@ -65,8 +65,8 @@ func (c *OIDC) Validate() error {
 	return nil
 }
 
-// errRejected is the provider's verdict that a user has no access, unlike a failure to reach it.
-var errRejected = errors.New("the identity provider has ended the session")
+// errRejected is the provider's verdict that a user has no access, unlike a failure to reach the provider.
+var errRejected = errors.New("the identity provider does not confirm the user")
 
 // provider is the client of an identity provider.
 type provider struct {
@@ -258,7 +258,7 @@ func (p *provider) userInfo(ctx context.Context, who *identity) (map[string]any,
 	case strings.HasPrefix(err.Error(), "401"), strings.HasPrefix(err.Error(), "403"): // the library has no error type
 		return nil, fmt.Errorf("%w: it rejects the access token", errRejected)
 	}
-	return nil, fmt.Errorf("read the user info: %.300s", err.Error())
+	return nil, fmt.Errorf("read the user info: %.300w", err)
 }
 
 // describe sets the name and the groups. Some providers put them into the ID token, and others into the user info.
