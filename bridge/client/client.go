@@ -55,7 +55,7 @@ func Options(t TLS, s SASL, logger *slog.Logger) ([]kgo.Opt, error) {
 func OptionsOver(
 	open func(ctx context.Context, network, addr string) (net.Conn, error), t TLS, s SASL, logger *slog.Logger,
 ) ([]kgo.Opt, error) {
-	options, err := s.Options()
+	options, err := s.Over(open).Options()
 	if err != nil {
 		return nil, err
 	}
@@ -88,5 +88,8 @@ func (t TLS) Open(logger *slog.Logger) (func(host string) *tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return source.Client, nil
+	return func(host string) *tls.Config {
+		source.Look() // after a renewal, the cluster soon rejects the previous certificate
+		return source.Client(host)
+	}, nil
 }

@@ -35,7 +35,7 @@ const (
 type Dialer struct {
 	// TLS returns the configuration for a connection to a host; nil for plaintext.
 	TLS func(host string) *tls.Config
-	// Open replaces the network in tests.
+	// Open replaces the network, in tests and for a [Proxy].
 	Open func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	sent, received atomic.Int64
@@ -74,11 +74,15 @@ func firstProbe(ctx context.Context) time.Duration {
 	return probeEvery
 }
 
+func openTCP(ctx context.Context, network, addr string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1, Control: limitReceive}).DialContext(ctx, network, addr)
+}
+
 // Dial opens a connection. It is meant for kgo.Dialer.
 func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	open := d.Open
 	if open == nil {
-		open = (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1, Control: limitReceive}).DialContext
+		open = openTCP
 	}
 	began := time.Now()
 	raw, err := open(ctx, network, addr)

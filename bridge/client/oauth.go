@@ -84,6 +84,9 @@ func (t *tokenSource) token(ctx context.Context) (string, error) {
 		ClientID: t.ClientID, ClientSecret: secret, TokenURL: t.TokenEndpoint, Scopes: strings.Fields(t.Scope),
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if t.open != nil {
+		transport.Proxy, transport.DialContext = nil, t.open
+	}
 	if t.ca != nil {
 		transport.TLSClientConfig = t.ca.Client("")
 	}

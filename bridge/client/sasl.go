@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"reflect"
 	"strings"
@@ -49,6 +50,14 @@ type SASL struct {
 	Extensions map[string]string `yaml:"extensions"`
 
 	Setting string `yaml:"-"` // the path of these settings in error messages; "" for uplink.sasl
+
+	open func(ctx context.Context, network, addr string) (net.Conn, error) // nil: the environment's proxy, if any
+}
+
+// Over returns settings that reach the token endpoint with open; see [Dialer.Open].
+func (s SASL) Over(open func(ctx context.Context, network, addr string) (net.Conn, error)) SASL {
+	s.open = open
+	return s
 }
 
 const (

@@ -43,7 +43,7 @@ func Addresses(told func(context.Context) ([]Told, error), m *Machine) Check {
 		if err != nil {
 			return unseen("Make sure that a node of the cluster responds.", err)
 		}
-		found := reach(ctx, all)
+		found := m.reach(ctx, all)
 		for _, c := range m.Certificates {
 			if own := c.read(); len(own.chain) > 0 && len(c.Names) > 0 {
 				forget(found, own.chain[0])
@@ -62,7 +62,7 @@ func forget(found []reached, c *x509.Certificate) {
 	}
 }
 
-func reach(ctx context.Context, all []Told) []reached {
+func (m *Machine) reach(ctx context.Context, all []Told) []reached {
 	out := make([]reached, len(all))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, dialsMax)
@@ -70,17 +70,21 @@ func reach(ctx context.Context, all []Told) []reached {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			out[i] = connect(ctx, t)
+			out[i] = m.connect(ctx, t)
 		})
 	}
 	wg.Wait()
 	return out
 }
 
-func connect(ctx context.Context, t Told) reached {
+func (m *Machine) connect(ctx context.Context, t Told) reached {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.Addr)
+	dial := m.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	conn, err := dial(ctx, "tcp", t.Addr)
 	if err != nil || !t.Secure {
 		if err == nil {
 			_ = conn.Close()

@@ -23,6 +23,8 @@ type Machine struct {
 	Certificates []Certificate
 	// Answers says whether it answers here. What it holds may belong to another user, whose processes cannot be looked into.
 	Answers func(context.Context) bool
+	// Dial connects to the cluster through a proxy; nil for direct connections.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// UnknownCertificates is set if TLS is in use, but no configuration file names the server certificates.
 	UnknownCertificates bool

@@ -50,10 +50,10 @@ func (c *Config) listen() func(addr string) (net.Listener, error) {
 	return c.Uplink.network.Listen
 }
 
-// dial returns nil for the operating system's network.
+// dial returns nil for the operating system's network without a proxy.
 func (u *Uplink) dial() func(ctx context.Context, network, addr string) (net.Conn, error) {
 	if u.network == nil {
-		return nil
+		return u.Proxy.Over(nil)
 	}
-	return u.network.Dial
+	return u.Proxy.Over(u.network.Dial)
 }

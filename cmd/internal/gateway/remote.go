@@ -87,6 +87,9 @@ func (p *partial) Validate() error {
 		c.Tokens.Keys = cmp.Or(c.Tokens.Keys, local)
 	}
 	c.Uplink.SASL = client.SASL{} // which of its settings are required depends on the others
+	if c.Uplink.Proxy.URL == "" || c.Uplink.Proxy.User == "" || c.Uplink.Proxy.PasswordFile == "" {
+		c.Uplink.Proxy = client.Proxy{URL: c.Uplink.Proxy.URL}
+	}
 	if c.Uplink.Lanes == nil {
 		for _, r := range c.Routing {
 			if lane := (Lane{Name: r.Lane}); r.Lane != "" && !slices.Contains(c.Uplink.Lanes, lane) {

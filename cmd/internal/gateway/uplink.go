@@ -46,6 +46,7 @@ type Uplink struct {
 	Lanes  []Lane        `yaml:"lanes"`
 	TLS    client.TLS    `yaml:"tls"`
 	SASL   client.SASL   `yaml:"sasl"`
+	Proxy  client.Proxy  `yaml:"proxy"`
 
 	network Network // nil: the operating system's
 }
@@ -127,6 +128,9 @@ func (u *Uplink) validate() error {
 	if u.TLS.Cert != "" && u.TLS.Key == "" {
 		return errors.New("uplink.tls.key: must be set when cert is set")
 	}
+	if err := u.Proxy.Validate(); err != nil {
+		return fmt.Errorf("uplink.proxy.%w", err)
+	}
 	return u.SASL.Validate()
 }
 
@@ -155,7 +159,7 @@ type forwarding struct {
 func openUplink(
 	fs vfs.FS, c Config, g *edge.Gateway, formats *format, awaitTime func(context.Context) error, logger *slog.Logger,
 ) (*forwarding, error) {
-	conf.LogBOM(logger, c.Uplink.SASL.PasswordFile, c.Uplink.SASL.TokenFile)
+	conf.LogBOM(logger, c.Uplink.SASL.PasswordFile, c.Uplink.SASL.TokenFile, c.Uplink.Proxy.PasswordFile)
 	u := c.Uplink
 	g.Buffer().Prioritize(u.priorityLanes())
 	if len(u.Core) == 0 {
@@ -169,7 +173,7 @@ func openUplink(
 	if err != nil {
 		return nil, err
 	}
-	sasl, err := u.SASL.Options()
+	sasl, err := u.SASL.Over(u.dial()).Options()
 	if err != nil {
 		return nil, err
 	}
