@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"sluice/core/tlsfile"
 )
 
 // handshakeTimeout allows for several KB of certificates at 20 kbit/s, and a few round trips.
@@ -30,6 +32,9 @@ func (d *Dialer) secure(ctx context.Context, c *connection, addr string) (net.Co
 	if err := secured.HandshakeContext(ctx); err != nil {
 		d.checkClock(err)
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", addr, err), c.Close())
+	}
+	if chain := secured.ConnectionState().PeerCertificates; len(chain) > 0 && tlsfile.FromGatewayCA(chain[0]) {
+		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", addr, tlsfile.ErrGatewayOnly), c.Close())
 	}
 	return &tlsConnection{Conn: secured}, nil
 }

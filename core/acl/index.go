@@ -10,6 +10,10 @@ import (
 	"sluice/core/meta"
 )
 
+// Node is the principal of a node's own Kafka requests, and a super user. No client can have it, because the principal
+// of every client begins with "User:".
+const Node = "Node:sluice"
+
 // pattern names resources of a kind: one, all, or those whose names begin alike.
 type pattern struct {
 	kind     kmsg.ACLResourceType
@@ -41,6 +45,7 @@ func New(rules Rules, rights iter.Seq[meta.Right]) *Index {
 		rules: rules, super: make(map[string]bool), rights: make(map[pattern]map[subject]verdict), lengths: make(map[kmsg.ACLResourceType][]int),
 		granted: make(map[subject][]pattern),
 	}
+	x.super[Node] = true
 	for _, principal := range rules.SuperUsers {
 		x.super[principal] = true
 	}

@@ -91,7 +91,8 @@ func allows(acls *acl.Index, a acl.Access) bool {
 
 // needsAdministrator reports whether an access could damage one of Sluice's own topics.
 func needsAdministrator(a acl.Access) bool {
-	if isRestores(a) && a.Operation == kmsg.ACLOperationWrite {
+	enrolment := a.Kind == kmsg.ACLResourceTypeTopic && a.Name == systopic.Enrolment
+	if (isRestores(a) || enrolment) && a.Operation == kmsg.ACLOperationWrite {
 		return true
 	}
 	return a.Kind == kmsg.ACLResourceTypeTopic && IsChange(a.Operation) && a.Scope != acl.StandardSettings &&

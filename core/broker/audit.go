@@ -76,6 +76,9 @@ func (b *Broker) looksAtUsage(r *kafka.Request) bool {
 // RecordDenial puts into the audit log that somebody was refused before any request.
 func (b *Broker) RecordDenial(e audit.Event) { b.parts["audit"].(*audit.Log).Record(e, audit.Denial) }
 
+// RecordChange puts a change into the audit log that was not a Kafka request.
+func (b *Broker) RecordChange(e audit.Event) { b.parts["audit"].(*audit.Log).Record(e, audit.Change) }
+
 // recordChange tells what a request has changed, where the log has only the cluster as its resource.
 func (b *Broker) recordChange(r *kafka.Request, kind kmsg.ACLResourceType, name, detail string) {
 	b.parts["audit"].(*audit.Log).Record(audit.Event{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"runtime"
 
@@ -59,15 +60,19 @@ func (c *Conn) handshake(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	limited, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	g := tc.NetConn().(*greeting)
-	g.ctx = ctx
-	err := tc.HandshakeContext(ctx)
+	g.ctx = limited
+	err := tc.HandshakeContext(limited)
 	g.rest()
 	g.ctx = nil
 	if err != nil {
 		return fmt.Errorf("%w: %w", errHandshake, err)
+	}
+	if c.listener.Divert != nil && tc.ConnectionState().NegotiatedProtocol != "" {
+		c.listener.Divert(ctx, tc)
+		return io.EOF
 	}
 	return c.listener.Revocations.Watch(c, revocation.Peer{Listener: c.ListenerName, State: tc.ConnectionState(), Remote: c.RemoteAddr, End: c.revoke})
 }

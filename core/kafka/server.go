@@ -71,6 +71,9 @@ type Listener struct {
 	Revocations *revocation.Guard
 	// Known returns the principal of a connection whose client was found out before it came here. Nil: nobody is known so.
 	Known func(net.Conn) (principal string)
+	// Divert serves a connection that negotiated an application protocol (ALPN) in its handshake. Such a connection is
+	// never served Kafka's protocol, and is closed afterwards.
+	Divert func(context.Context, *tls.Conn)
 }
 
 // open tells whether a client is served as soon as it is connected.

@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -26,6 +27,9 @@ type GuardOptions struct {
 	// Refused is told of each certificate that is refused, and of each connection that ends as its certificate was taken back. Nil: nobody is.
 	Refused func(Refusal)
 	Logger  *slog.Logger // nil discards
+	// Denied returns why a certificate that is on no list is rejected, or "". It must not block or call the Guard. After
+	// its results have changed, call [Guard.Recheck]. Nil denies none.
+	Denied func(*x509.Certificate) (reason string)
 }
 
 // Peer is the other end of a connection.
@@ -74,6 +78,9 @@ func OpenGuard(o GuardOptions) (*Guard, error) {
 	if o.Refused == nil {
 		o.Refused = func(Refusal) {}
 	}
+	if o.Denied == nil {
+		o.Denied = func(*x509.Certificate) string { return "" }
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -99,6 +106,30 @@ func (g *Guard) Reload() error {
 	}
 	g.reloaded.Notify()
 	return nil
+}
+
+// Recheck closes the connections of certificates that GuardOptions.Denied now rejects. That is routine after a renewal,
+// so only a further attempt to connect counts as a refusal.
+func (g *Guard) Recheck() {
+	closed := map[*watched]string{}
+	g.mu.Lock()
+	for conn, p := range g.mu.peers {
+		if reason := g.o.Denied(p.certificate()); reason != "" {
+			closed[p] = reason
+			delete(g.mu.peers, conn)
+		}
+	}
+	g.mu.Unlock()
+	for p, reason := range closed {
+		p.End()
+		g.o.Logger.Debug("connection closed", "subject", p.certificate().Subject.String(), "reason", reason)
+	}
+}
+
+// OnList reports whether a list has the first certificate of a chain, and whether one has a CA of the chain.
+func (g *Guard) OnList(chain []*x509.Certificate) (certificate, authority bool) {
+	lists := g.now()
+	return lists.Find(Of(chain[0], [][]*x509.Certificate{chain}))
 }
 
 func (g *Guard) now() Lists {
@@ -136,7 +167,7 @@ func (g *Guard) Check(p Peer) error {
 		return nil
 	}
 	lists := g.now()
-	return g.judge(&p, lists.reason(p.shown()))
+	return g.judge(&p, cmp.Or(lists.reason(p.shown()), g.o.Denied(p.certificate())))
 }
 
 // Watch is Check for a connection whose handshake is done. From now on it ends when its certificate is taken back, until Forget is called with the same conn.
@@ -146,7 +177,7 @@ func (g *Guard) Watch(conn any, p Peer) error {
 	}
 	w := &watched{Peer: p, shown: p.shown()}
 	g.mu.Lock()
-	reason := g.mu.lists.reason(w.shown)
+	reason := cmp.Or(g.mu.lists.reason(w.shown), g.o.Denied(p.certificate()))
 	if reason == "" {
 		g.mu.peers[conn] = w
 	}

@@ -37,6 +37,10 @@ const (
 // readers skip records. It has no names or data, so whoever may read any topic may read it.
 const Restores = "sluice.restores"
 
+// Enrolment has the join tokens and the certificates of gateways. It decides which gateways are admitted, so only
+// administrators and the nodes may write to it.
+const Enrolment = "sluice.enrolment"
+
 // Topics of two-way devices. Package devicemsg defines their records.
 const (
 	// CommandsPrefix and a gateway's name form the topic from which that gateway reads its commands.
@@ -52,7 +56,7 @@ func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
 const ConnectReplayPrefix = "sluice.connect-replay."
 
 var all = []string{
-	Offsets, Transactions, Shares, Schemas, Metadata, Audit,
+	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
 	CommandStates, Presence, Inventory, Documents, Changes,
 }
@@ -105,7 +109,8 @@ var editedSettings = Settings{1, map[string]string{
 // The core accepts exactly these settings from a client that is not an administrator, and released gateways and bridges
 // send them. A change here must keep the earlier values acceptable.
 var settings = map[string]Settings{
-	Gateways: fleetSettings, GatewayConfig: fleetSettings, Devices: fleetSettings,
+	Enrolment: editedSettings,
+	Gateways:  fleetSettings, GatewayConfig: fleetSettings, Devices: fleetSettings,
 	// Every change is kept for 30 days, and the last one of each alert for a year.
 	Alerts: {1, map[string]string{
 		"cleanup.policy": "compact,delete", "min.compaction.lag.ms": "2592000000", "retention.ms": "31622400000",

@@ -41,6 +41,9 @@ type Source struct {
 	logger *slog.Logger
 	// Check may refuse a client, in the handshake, whose certificate is valid otherwise. Set it before the first connection; nil: none is refused.
 	Check func(state tls.ConnectionState, remote net.Addr) error
+	// Gateways accepts client certificates of a gateway CA. The owner must then treat those clients as gateways, whatever
+	// their subjects are. Set it before the first connection.
+	Gateways bool
 
 	mu struct {
 		sync.Mutex
@@ -75,7 +78,7 @@ func Open(f Files, logger *slog.Logger) (*Source, error) {
 func (f Files) load() (l loaded, err error) {
 	l.ends = map[string]time.Time{}
 	if f.Cert != "" {
-		cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+		cert, err := f.loadPair()
 		if err != nil {
 			return l, fmt.Errorf("load certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
@@ -93,6 +96,18 @@ func (f Files) load() (l loaded, err error) {
 		l.ends[f.CA] = authoritiesEnd(pem)
 	}
 	return l, nil
+}
+
+// loadPair reads a file that has both the certificate and the key only once, because it may be replaced at any time.
+func (f Files) loadPair() (tls.Certificate, error) {
+	if f.Cert != f.Key {
+		return tls.LoadX509KeyPair(f.Cert, f.Key)
+	}
+	text, err := os.ReadFile(f.Cert)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(text, text)
 }
 
 func (f Files) paths() []string { return []string{f.Cert, f.Key, f.CA} }
@@ -130,6 +145,9 @@ func (s *Source) Certificate() *x509.Certificate {
 	return nil
 }
 
+// KeyPair returns the end's own certificate chain and key, nil when it has none. The caller must not modify it.
+func (s *Source) KeyPair() *tls.Certificate { return s.current().cert }
+
 // Look reads the files now if they have changed, without waiting for the next regular look.
 func (s *Source) Look() {
 	s.mu.Lock()
@@ -163,8 +181,11 @@ func (s *Source) ServerAsking(auth tls.ClientAuthType) *tls.Config {
 			if l.pool != nil {
 				c.ClientAuth, c.ClientCAs = auth, l.pool
 			}
-			if s.Check != nil {
-				c.VerifyConnection = func(state tls.ConnectionState) error { return s.Check(state, hello.Conn.RemoteAddr()) }
+			c.VerifyConnection = func(state tls.ConnectionState) error {
+				if err := s.checkIssuer(state.PeerCertificates); err != nil || s.Check == nil {
+					return err
+				}
+				return s.Check(state, hello.Conn.RemoteAddr())
 			}
 			return c, nil
 		},
@@ -183,8 +204,10 @@ func (s *Source) VerifyClient(chain []*x509.Certificate) error {
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}
-	_, err := chain[0].Verify(o)
-	return err
+	if _, err := chain[0].Verify(o); err != nil {
+		return err
+	}
+	return s.checkIssuer(chain)
 }
 
 // Shared tells whether one of the certificates in two CA files is the same.
@@ -241,6 +264,9 @@ func (s *Source) ClientOf(names []string) *tls.Config {
 func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) error {
 	if len(chain) == 0 {
 		return errors.New("the server presented no certificate")
+	}
+	if FromGatewayCA(chain[0]) {
+		return fmt.Errorf("verify the server's certificate: %w", ErrGatewayOnly)
 	}
 	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, c := range chain[1:] {

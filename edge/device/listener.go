@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"sluice/core/tlsfile"
 )
 
 // Listener returns the configuration of a listener that accepts devices' certificates: those of base's CAs, of the
@@ -150,6 +152,9 @@ func (r *Registry) verify(presented []*x509.Certificate, roots *x509.CertPool) e
 }
 
 func (r *Registry) verifyChain(presented []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Certificate, error) {
+	if tlsfile.FromGatewayCA(presented[0]) {
+		return nil, fmt.Errorf("verify the device's certificate: %w", tlsfile.ErrGatewayOnly)
+	}
 	o := x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: r.validationTime(presented),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},

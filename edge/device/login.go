@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"sluice/core/tlsfile"
 )
 
 // Credentials are what a device shows.
@@ -25,7 +27,7 @@ type Credentials struct {
 
 // Prove takes over the certificate of a connection, if it has one.
 func (c *Credentials) Prove(state tls.ConnectionState) {
-	if len(state.VerifiedChains) == 0 {
+	if len(state.VerifiedChains) == 0 || tlsfile.FromGatewayCA(state.PeerCertificates[0]) {
 		c.unverified = state.PeerCertificates
 		return
 	}
