@@ -97,6 +97,7 @@ var builtIn = map[string][]grant{
 		useTopics(reading|writing, systopic.Devices, systopic.DeadLetterOf(MemberName)),
 		useTopics(reading, systopic.CommandsOf(MemberName)),
 		useTopics(writing, systopic.CommandStates, systopic.Presence),
+		grants(reading, onTopic, systopic.Artifacts, systopic.ArtifactChunks),
 		grants(reading, onGroup, "sluice.dead-letter", systopic.CommandsOf(MemberName)),
 		idempotentWrite,
 	),
@@ -104,7 +105,7 @@ var builtIn = map[string][]grant{
 		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory, systopic.Documents),
 		useTopics(reading|writing, systopic.Changes),
 		useTopics(writing, systopic.DeadLetter),
-		grants(reading, onTopic, systopic.Restores, systopic.Gateways),
+		grants(reading, onTopic, systopic.Restores, systopic.Gateways, systopic.Artifacts),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),
 		grants(reading, onGroup, "sluice.alerts", "sluice.alerts.*", "bridge-*"),
 		grants(writing, onTxnID, "sluice.alerts.*", "bridge-*"),
@@ -128,7 +129,7 @@ var builtIn = map[string][]grant{
 	),
 	RoleCommand: slices.Concat(
 		useTopics(reading|writing, systopic.CommandsPrefix+wildcard),
-		grants(reading, onTopic, systopic.CommandStates, systopic.Presence, systopic.Inventory),
+		grants(reading, onTopic, systopic.CommandStates, systopic.Presence, systopic.Inventory, systopic.Artifacts),
 		grants(describing, onGroup, systopic.CommandsPrefix+wildcard), // how far a gateway has read
 		idempotentWrite,
 	),

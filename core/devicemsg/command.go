@@ -61,6 +61,8 @@ type Command struct {
 	Sender string
 	// Cancel is the id of the command to cancel.
 	Cancel string
+	// Install replaces the payload. Gateways that do not know it refuse the command.
+	Install *Install `json:",omitempty"`
 }
 
 // commandJSON is a Command as it is written.
@@ -78,6 +80,7 @@ type commandJSON struct {
 	Expires       string          `json:"expires,omitempty"`
 	Timeout       json.RawMessage `json:"timeout,omitempty"`
 	Sender        string          `json:"sender,omitempty"`
+	Install       *Install        `json:"install,omitempty"`
 }
 
 // NewID returns a random command id.
@@ -105,7 +108,7 @@ func (c Command) Encode() ([]byte, error) {
 	j := commandJSON{
 		ID: c.ID, Cancel: c.Cancel, Device: c.Device, ContentType: c.ContentType, Topic: c.Topic,
 		ResponseTopic: c.ResponseTopic, Reply: c.Reply, TTL: formatDuration(c.TTL), Timeout: formatDuration(c.Timeout),
-		Sender: c.Sender,
+		Sender: c.Sender, Install: c.Install,
 	}
 	if !c.Expires.IsZero() {
 		j.Expires = c.Expires.UTC().Format(time.RFC3339Nano)
@@ -126,6 +129,7 @@ func ParseCommand(key, value []byte, offset int64, appended time.Time) (Command,
 	c := Command{
 		ID: cmp.Or(j.ID, PositionID(offset, appended)), Cancel: j.Cancel, Device: cmp.Or(j.Device, string(key)),
 		ContentType: j.ContentType, Topic: j.Topic, ResponseTopic: j.ResponseTopic, Reply: j.Reply, Sender: j.Sender,
+		Install: j.Install,
 	}
 	if err = cmp.Or(err, c.decode(&j), c.validate(), c.resolve(appended)); err == nil {
 		return c, nil
@@ -178,6 +182,9 @@ func decodePayload(j *commandJSON) ([]byte, error) {
 
 // resolve applies the defaults that depend on the record's timestamp.
 func (c *Command) resolve(appended time.Time) error {
+	if c.Install != nil {
+		c.TTL, c.Timeout = cmp.Or(c.TTL, installTTL), cmp.Or(c.Timeout, installTimeout)
+	}
 	if c.Expires.IsZero() {
 		c.Expires = appended.Add(cmp.Or(c.TTL, DefaultTTL))
 	} else if c.Expires.Sub(appended) > TTLMax {
@@ -197,7 +204,7 @@ func (c *Command) validate() error {
 		if err := CheckID(c.Cancel); err != nil {
 			return fmt.Errorf("cancel: %w", err)
 		}
-		if len(c.Payload) > 0 || c.Topic != "" {
+		if len(c.Payload) > 0 || c.Topic != "" || c.Install != nil {
 			return errors.New("cancel: must not be set together with a payload or topic; send a separate command")
 		}
 		return nil
@@ -215,7 +222,7 @@ func (c *Command) validate() error {
 		return errors.New("response_topic: must not be set when reply is false")
 	}
 	return cmp.Or(CheckDevice(c.Device), checkTopic("topic", c.Topic), checkTopic("response_topic", c.ResponseTopic),
-		checkText("content_type", c.ContentType), checkText("sender", c.Sender))
+		checkText("content_type", c.ContentType), checkText("sender", c.Sender), c.validateInstall())
 }
 
 // CheckID returns why id cannot be a command's id, or nil.

@@ -41,11 +41,13 @@ func unmarshalStrict(value []byte, j *commandJSON) error {
 		return nil
 	case errors.As(err, &mismatch) && mismatch.Field == "reply":
 		return errors.New("reply: must be true or false")
+	case errors.As(err, &mismatch) && mismatch.Field == "install":
+		return errors.New("install: must be a JSON object with artifact and profile")
 	case errors.As(err, &mismatch):
 		return fmt.Errorf("%s: must be a JSON string", mismatch.Field)
 	}
 	return fmt.Errorf("%.80s; the fields of a command are id, device, payload, payload_base64, content_type, topic, "+
-		"response_topic, reply, ttl, expires, timeout, sender and cancel", strings.TrimPrefix(err.Error(), "json: "))
+		"response_topic, reply, ttl, expires, timeout, sender, install and cancel", strings.TrimPrefix(err.Error(), "json: "))
 }
 
 // parseDuration reads a number of seconds, or a string such as "90s" or "2d". It returns 0 for an absent field.

@@ -43,6 +43,9 @@ type NewCommand struct {
 	TTL           json.RawMessage `json:"ttl,omitempty"` // a duration such as "10m", or seconds
 	Expires       string          `json:"expires,omitempty"`
 	Timeout       json.RawMessage `json:"timeout,omitempty"`
+
+	// Install is not read from JSON, because permission to send commands does not include installing firmware.
+	Install *devicemsg.Install `json:"-"`
 }
 
 // encode returns the value of the command's record, and checks it as the gateway will.
@@ -53,8 +56,9 @@ func (n NewCommand) encode(sender string) ([]byte, devicemsg.Command, error) {
 	e.SetEscapeHTML(false) // it would change a JSON payload
 	if e.Encode(struct {
 		NewCommand
-		Sender string `json:"sender,omitempty"`
-	}{n, sender}) != nil {
+		Sender  string             `json:"sender,omitempty"`
+		Install *devicemsg.Install `json:"install,omitempty"`
+	}{n, sender, n.Install}) != nil {
 		return nil, devicemsg.Command{}, invalid(
 			"invalid command: one of the fields payload, ttl and timeout is not a valid JSON value")
 	}
@@ -140,11 +144,16 @@ func (f *FollowedCommand) checkSame(c devicemsg.Command) error {
 		return nil
 	}
 	was := f.entry().command
-	if was.Device != c.Device || was.Topic != c.Topic || !bytes.Equal(was.Payload, c.Payload) {
+	if was.Device != c.Device || was.Topic != c.Topic || !bytes.Equal(was.Payload, c.Payload) ||
+		installOf(was) != installOf(c) {
 		return ConflictError(fmt.Sprintf("the id %s belongs to a different command, for the device %q: use another id",
 			c.ID, was.Device))
 	}
 	return nil
+}
+
+func installOf(c devicemsg.Command) devicemsg.Install {
+	return *cmp.Or(c.Install, &devicemsg.Install{})
 }
 
 // skipEarlierRecords moves the log to the end of its topics. It fails if the gateway has no command topic, which a

@@ -45,6 +45,8 @@ type Command struct {
 	Response       string `json:"response,omitempty"`
 	ResponseBase64 []byte `json:"response_base64,omitempty"`
 
+	Install devicemsg.Install `json:"install,omitzero"`
+
 	Attempts        int  `json:"attempts,omitempty"`
 	CancelRequested bool `json:"cancel_requested,omitempty"`
 	// AlsoSentBy names other gateways that sent a command with this id to the device.
@@ -266,6 +268,7 @@ func (l *CommandLog) describe(e *commandEntry, now time.Time) Command {
 		ID: e.command.ID, Device: e.command.Device, Gateway: e.gateway, State: string(s.State), Final: s.Final,
 		Reason: s.Reason, Sent: e.sent, Expires: e.command.Expires, Updated: cmp.Or(s.Time.UTC(), e.sent),
 		Sender: e.command.Sender, Topic: e.command.Topic, Attempts: s.Attempts, CancelRequested: e.cancelled != nil,
+		Install: installOf(e.command),
 	}
 	if e.newer != "" && (s.State == devicemsg.Cancelled || !s.Final) {
 		c.Reason = supersededBy + e.newer

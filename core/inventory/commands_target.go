@@ -258,7 +258,7 @@ func (t *targets) translate(n *NewCommand) (fixed string, err error) {
 	case other != "":
 		return "", ConflictError(fmt.Sprintf("the device %q reported as the client %q, but commands for its user %q "+
 			"go to the client %q: give each device its own user", n.Device, s.Client, s.User, other))
-	case sibling != "" && n.Topic == "":
+	case sibling != "" && n.Topic == "" && (n.Install == nil || n.Install.Target == ""):
 		return "", invalid("the connection %q carries both %q and %q: give the MQTT topic on which it receives "+
 			"commands for this device, or address the connection itself", login, n.Device, sibling)
 	case login == "":

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/core/devicemsg"
 	"sluice/core/hint"
 	"sluice/core/topiclog"
 )
@@ -55,7 +56,7 @@ func (d *Dispatcher) route(
 	ctx context.Context, kafka *kgo.Client, n *NewCommand,
 ) (left []leftGateway, warnings []string, err error) {
 	named := n.Gateway != ""
-	if named && n.Unordered {
+	if named && (n.Unordered || n.Device == devicemsg.GatewayDevice) {
 		return nil, nil, nil
 	}
 	d.mu.Lock()

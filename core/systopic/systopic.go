@@ -49,6 +49,12 @@ const (
 	Presence       = "sluice.presence"
 )
 
+// Topics of firmware images and programs. Package artifact defines their records.
+const (
+	Artifacts      = "sluice.artifacts"
+	ArtifactChunks = "sluice.artifact-chunks"
+)
+
 // CommandsOf returns the command topic of a gateway. The gateway's consumer group has the same name.
 func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
 
@@ -57,6 +63,7 @@ const ConnectReplayPrefix = "sluice.connect-replay."
 
 var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment,
+	Artifacts, ArtifactChunks,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
 	CommandStates, Presence, Inventory, Documents, Changes,
 }
@@ -130,6 +137,12 @@ var settings = map[string]Settings{
 	Changes: {1, map[string]string{
 		"cleanup.policy": "delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "34560000000",
 		"retention.bytes": "-1",
+	}},
+	Artifacts: editedSettings,
+	// Readers find a chunk by the timestamp that its writer gave it.
+	ArtifactChunks: {1, map[string]string{
+		"cleanup.policy": "compact", "message.timestamp.type": "CreateTime", "segment.ms": "21600000",
+		"segment.bytes": "67108864", "min.cleanable.dirty.ratio": "0.2",
 	}},
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -133,6 +134,9 @@ func (q *Queue) accept(r devicemsg.Record) {
 		if err == nil {
 			err = fmt.Errorf("id: %q: this id was already used for a different command; use a new id", c.ID)
 		}
+	case err == nil && c.Install != nil && q.installs.observe == nil:
+		err = errors.New("install: updates are disabled on this gateway: " +
+			"set updates.firmwareKeys or updates.programKeys in its configuration")
 	case err == nil && !expired:
 		err = q.makeRoom(&c)
 	}
@@ -143,6 +147,9 @@ func (q *Queue) accept(r devicemsg.Record) {
 		return
 	}
 	e.command, e.Instance = &c, q.o.Registration(c.Device).Instance
+	if c.Install != nil {
+		e.Install, e.Token = true, devicemsg.NewID()
+	}
 	q.enqueue(e)
 	if expired { // the expired part of a backlog must not fill the queue
 		q.endIfDue(e, now)
@@ -164,9 +171,10 @@ func (q *Queue) makeRoom(c *devicemsg.Command) error {
 }
 
 func (q *Queue) room(c *devicemsg.Command) error {
-	if d := q.devices[c.Device]; d != nil && len(d.open) >= q.config.QueueLimit {
+	if d := q.devices[c.Device]; d != nil && c.Install == nil && len(d.open) >= q.config.QueueLimit &&
+		d.waiting() >= q.config.QueueLimit {
 		return fmt.Errorf("the device already has %d unfinished commands: wait, cancel some, "+
-			"or raise commands.queueLimit on the gateway", len(d.open))
+			"or raise commands.queueLimit on the gateway", d.waiting())
 	}
 	if q.open >= openMax || q.bytes+len(c.Payload) > openBytesMax {
 		return fmt.Errorf("the gateway already has %d unfinished commands with %d bytes of payload "+
@@ -249,6 +257,7 @@ func (q *Queue) Claimed(c devicemsg.Claim) {
 		}
 	}
 	q.unclaimed = nil
+	q.installs.changed.Notify()
 }
 
 // Suspend holds all commands back, because another gateway with this name has taken over.

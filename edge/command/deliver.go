@@ -132,14 +132,15 @@ func (q *Queue) explainWait(d *device, now time.Time) {
 		return
 	}
 	for i, e := range d.open {
-		if e.State != devicemsg.AtGateway || e.Attempts > 0 {
+		if e.State != devicemsg.AtGateway || e.Attempts > 0 || e.message() == nil {
 			continue
 		}
 		if e.waited++; e.waited != explainAfter {
 			continue
 		}
 		blocks := func(earlier *entry) bool {
-			return earlier.User == handlerUser || earlier.holdsBack(e) || !earlier.passed(now) && !heldBack(d, earlier, now)
+			return !earlier.Install && (earlier.User == handlerUser || earlier.holdsBack(e) ||
+				!earlier.passed(now) && !heldBack(d, earlier, now))
 		}
 		switch blocker := slices.IndexFunc(d.open[:i], blocks); {
 		case q.unconfirmed(d.links[len(d.links)-1]):
@@ -148,7 +149,7 @@ func (q *Queue) explainWait(d *device, now time.Time) {
 			q.publish(e, "waiting for the earlier command "+d.open[blocker].id, nil)
 		default:
 			q.publish(e, fmt.Sprintf("the device is connected, but it is not ready or not subscribed to %q",
-				cmp.Or(e.command.Topic, "$sluice/commands/+")), nil)
+				cmp.Or(e.message().Topic, "$sluice/commands/+")), nil)
 		}
 	}
 }
@@ -172,6 +173,12 @@ func (q *Queue) next(d *device, now time.Time) (attempt, bool) {
 			if e.command.ResponseTopic != "" {
 				waiting = append(waiting, e)
 			}
+		case e.Install:
+			if e.trigger != nil && len(waiting) == 0 {
+				if a, ok := q.offer(d, e, now); ok {
+					return a, true
+				}
+			}
 		case !slices.ContainsFunc(waiting, func(earlier *entry) bool { return earlier.holdsBack(e) }):
 			return q.offer(d, e, now)
 		case !slices.ContainsFunc(waiting, func(earlier *entry) bool { return earlier.sameChild(e) }):
@@ -183,15 +190,12 @@ func (q *Queue) next(d *device, now time.Time) (attempt, bool) {
 
 // offer prefers the newest connection, because an older one may be dead without the gateway knowing.
 func (q *Queue) offer(d *device, e *entry, now time.Time) (attempt, bool) {
-	denied, links := 0, d.links
-	if i := slices.IndexFunc(links, (*Link).isOwn); i >= 0 { // no client may take over an input's device by its name
-		links = links[i : i+1]
-	}
-	for _, l := range slices.Backward(links) {
-		if l == e.link || q.unconfirmed(l) {
+	denied := 0
+	for _, l := range slices.Backward(d.candidates()) {
+		if l == e.link || q.unconfirmed(l) || e.Install && l.user == handlerUser {
 			break
 		}
-		switch as := l.receiver.Ready(e.command); as {
+		switch as := l.receiver.Ready(e.message()); as {
 		case NotPermitted:
 			denied++
 		case Acknowledged, Unacknowledged:
@@ -204,7 +208,7 @@ func (q *Queue) offer(d *device, e *entry, now time.Time) (attempt, bool) {
 	}
 	if denied > 0 && denied == len(d.links) && e.Attempts == 0 {
 		q.finish(e, devicemsg.Refused, fmt.Sprintf("the device has no permission to subscribe to %q: "+
-			"add the topic to its subscribe filters", e.command.Topic), nil)
+			"add the topic to its subscribe filters", e.message().Topic), nil)
 	}
 	return attempt{}, false
 }
@@ -219,8 +223,8 @@ func (q *Queue) send(ctx context.Context, a attempt) {
 	err := ErrNotSent
 	now, verified := q.o.Clock.Now()
 	if left := e.command.Expires.Sub(now); left > 0 && verified && q.owner && q.err == nil && !e.Cancelled &&
-		!a.link.closed && e.State != devicemsg.Delivered {
-		err = a.link.receiver.Send(ctx, e.command, a.as, left)
+		!a.link.closed && e.State != devicemsg.Delivered && e.message() != nil {
+		err = a.link.receiver.Send(ctx, e.message(), a.as, left)
 	}
 	q.touch(q.devices[e.Device])
 	switch {
@@ -258,7 +262,7 @@ func (q *Queue) endIfDue(e *entry, now time.Time) bool {
 	case !e.passed(now) || now.Before(e.Deadline):
 	case e.State == devicemsg.Delivered:
 		q.finish(e, devicemsg.Unknown, fmt.Sprintf("delivered, but the device did not respond within %v",
-			e.command.Timeout), nil)
+			e.command.Timeout)+e.lastNote(), nil)
 	default:
 		q.finish(e, devicemsg.Unknown, "sent, but the device neither acknowledged the command nor responded", nil)
 	}
@@ -269,6 +273,8 @@ func (q *Queue) whyWaiting(e *entry) string {
 	switch d := q.devices[e.Device]; {
 	case e.State == "":
 		return "the command expired before the gateway collected it"
+	case e.message() == nil:
+		return "the installation did not start" + e.lastNote()
 	case len(d.links) == 0:
 		return "the device was not connected"
 	case q.unconfirmed(d.links[len(d.links)-1]):

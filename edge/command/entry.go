@@ -26,6 +26,11 @@ type entry struct {
 	User      string `json:"user,omitempty"` // to whom it was sent
 	// Deadline is when the wait for the response ends. For a final entry, it is when the entry may be forgotten.
 	Deadline time.Time `json:"deadline,omitzero"`
+	Install  bool      `json:"install,omitempty"`
+	Token    string    `json:"token,omitempty"` // of an install
+
+	trigger *devicemsg.Command // what starts an install; nil until it is offered
+	notes   []string           // the progress that an install has reported
 
 	id      string
 	command *devicemsg.Command // nil once final
@@ -62,6 +67,24 @@ type device struct {
 	touched bool
 }
 
+// candidates returns the links that may get commands. No client may take over an input's device by its name.
+func (d *device) candidates() []*Link {
+	if i := slices.IndexFunc(d.links, (*Link).isOwn); i >= 0 {
+		return d.links[i : i+1]
+	}
+	return d.links
+}
+
+// waiting counts the open commands other than installs, of which a hub may have one for each of its devices.
+func (d *device) waiting() (n int) {
+	for _, e := range d.open {
+		if !e.Install {
+			n++
+		}
+	}
+	return n
+}
+
 // report is a status on its way to the core.
 type report struct {
 	Serial int64            `json:"serial"`
@@ -96,7 +119,7 @@ func (q *Queue) nextSerial() int64 {
 }
 
 func (q *Queue) save(e *entry) {
-	q.changes.Put(entryKey+e.id, e)
+	q.changes.Put(e.key(), e)
 	q.nudge()
 }
 
@@ -106,6 +129,7 @@ func (q *Queue) enqueue(e *entry) {
 	d := q.device(e.Device)
 	d.open = append(d.open, e)
 	q.count(e.command, 1)
+	q.installs.track(e, true)
 	if e.State == "" {
 		q.unclaimed = append(q.unclaimed, e)
 	}
@@ -116,7 +140,8 @@ func (q *Queue) dequeue(e *entry) {
 	d := q.devices[e.Device]
 	d.open = slices.DeleteFunc(d.open, func(other *entry) bool { return other == e })
 	q.count(e.command, -1)
-	e.command, e.link = nil, nil
+	q.installs.track(e, false)
+	e.command, e.link, e.trigger, e.notes = nil, nil, nil, nil
 	q.changes[commandKey+e.id] = nil
 	q.touch(d)
 }
@@ -175,5 +200,5 @@ func (q *Queue) remember(e *entry) {
 
 func (q *Queue) forget(e *entry) {
 	delete(q.entries, e.id)
-	q.changes[entryKey+e.id] = nil
+	q.changes[e.key()] = nil
 }

@@ -77,6 +77,7 @@ type Queue struct {
 	serial       int64 // of the last entry or report
 
 	arrivals arrivals
+	installs Installs
 
 	outbox   []report // not yet in the core, oldest first
 	durable  int64    // reports up to this serial are on disk
@@ -109,6 +110,7 @@ func Open(c Config, o Options) (*Queue, error) {
 		config: c, o: o, wake: make(chan struct{}, 1), entries: map[string]*entry{}, devices: map[string]*device{},
 		runs: map[string]run{}, changes: statefile.Changes{}, round: newRound(), behind: true,
 	}
+	q.installs.queue, q.installs.open = q, map[string]*entry{}
 	q.registerMetrics()
 	if err := q.load(); err != nil {
 		return nil, err

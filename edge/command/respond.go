@@ -80,6 +80,9 @@ func (q *Queue) respond(e *entry, state devicemsg.State, reason string, response
 // Observe takes an ordinary message as the response, if the device has a command that awaits one on this topic, or if
 // the message reports the failure of such a command.
 func (q *Queue) Observe(device, topic string, payload []byte) {
+	if q != nil && q.installs.count.Load() > 0 && q.installs.observe != nil {
+		q.installs.observe(device, topic, payload)
+	}
 	if q == nil || q.watching.Load() == 0 || !q.awaitsResponse(device) {
 		return
 	}

@@ -20,6 +20,7 @@ const (
 	positionKey = "position"
 	runKey      = "run/"
 	entryKey    = "entry/"
+	installKey  = "install/"
 	commandKey  = "command/"
 	reportKey   = "report/"
 )
@@ -55,7 +56,7 @@ func (q *Queue) load() (err error) {
 			var r report
 			err = json.Unmarshal(value, &r)
 			q.outbox, q.serial = append(q.outbox, r), max(q.serial, r.Serial)
-		case prefix+"/" == entryKey:
+		case prefix+"/" == entryKey, prefix+"/" == installKey && values[entryKey+name] == nil:
 			e := &entry{id: name}
 			err = e.load(value, values[commandKey+name])
 			entries, q.serial = append(entries, e), max(q.serial, e.Serial)
