@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 
@@ -49,10 +50,18 @@ func (s *Service) Close() error { return s.listener.Close() }
 func (s *Service) Run(ctx context.Context) error {
 	server := newHTTPServer(s.serve)
 	server.Concurrency, server.StreamRequestBody, server.DisablePreParseMultipartForm = serviceConnectionsMax, true, true
-	server.ErrorHandler = func(ctx *fasthttp.RequestCtx, _ error) {
-		s.handler.Fail(ctx, fasthttp.StatusBadRequest, "The HTTP request is invalid or incomplete.")
-	}
+	server.ErrorHandler = s.rejectMalformed
 	return serveUntil(ctx, server, s.listener, s.options.Logger)
+}
+
+// rejectMalformed responds to a request that cannot be read. A client's pool can open a connection and not use it, and
+// accepts only the status 408 there as the end of the connection.
+func (s *Service) rejectMalformed(ctx *fasthttp.RequestCtx, err error) {
+	status := fasthttp.StatusBadRequest
+	if network, ok := errors.AsType[net.Error](err); ok && network.Timeout() {
+		status = fasthttp.StatusRequestTimeout
+	}
+	s.handler.Fail(ctx, status, "The HTTP request is invalid or incomplete.")
 }
 
 func (s *Service) serve(ctx *fasthttp.RequestCtx) {
