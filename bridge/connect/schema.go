@@ -119,7 +119,7 @@ func (f *feed) decodeValue(
 	return schema, v, err
 }
 
-// decodeKey is like decodeValue, but only an object is JSON: the key 007 stays text.
+// decodeKey is like decodeValue, but only an object or a quoted string is JSON: the key 007 stays text.
 func (f *feed) decodeKey(ctx context.Context, m *payload.Message) (serde.Value, error) {
 	if decoder := framed.Of(f.decoder.Mappings); decoder != nil {
 		// A binary number often begins like a schema id, and the sink may find its key in the value.
@@ -130,7 +130,7 @@ func (f *feed) decodeKey(ctx context.Context, m *payload.Message) (serde.Value, 
 	switch {
 	case !utf8.Valid(m.Key) || bytes.IndexByte(m.Key, 0) >= 0:
 		return serde.Value{Data: m.Key}, nil
-	case bytes.HasPrefix(m.Key, []byte("{")) && json.Valid(m.Key):
+	case bytes.IndexAny(m.Key, `{"`) == 0 && json.Valid(m.Key):
 		return f.envelopes.Decode(m.Key)
 	}
 	return serde.Value{Data: string(m.Key)}, nil

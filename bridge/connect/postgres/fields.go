@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -72,7 +74,7 @@ func (s *Sink) ConvertFields(r *kgo.Record, f connect.Fields) (value any, size i
 		}
 		return false
 	})
-	if err := s.addKey(c, f.Key); err != nil {
+	if err := cmp.Or(s.checkKey(r.Topic, c, f.Key), s.addKey(c, f.Key)); err != nil {
 		return nil, 0, err
 	}
 	if len(c.fields) > columnsMax {
@@ -113,6 +115,38 @@ func isUnavailable(v any) bool {
 		return bytes.Equal(v, []byte(unavailable))
 	case []any:
 		return len(v) == 1 && isUnavailable(v[0])
+	}
+	return false
+}
+
+// checkKey rejects a tombstone that would delete the wrong row. A key without fields does not say what it identifies,
+// so the evidence is the topic's previous record.
+func (s *Sink) checkKey(topic string, c *change, key serde.Value) error {
+	if _, isObject := key.Data.(serde.Object); isObject || key.Data == nil || len(s.o.Key) != 1 {
+		return nil
+	}
+	if c.operation == deleteRow && s.otherKeys[topic] {
+		return fmt.Errorf("the tombstone identifies no row, because the key of the previous record differs from its "+
+			"field %q: produce records with this field as their key", s.o.Key[0])
+	}
+	if i := slices.IndexFunc(c.fields, func(f field) bool { return f.name == s.o.Key[0] }); i >= 0 {
+		if s.otherKeys == nil {
+			s.otherKeys = map[string]bool{}
+		}
+		s.otherKeys[topic] = differs(string(scalarText(key.Data)), c.fields[i].value)
+	}
+	return nil
+}
+
+// differs reports whether a key is certainly not a spelling of a value. Only texts and integers are compared.
+func differs(key string, value any) bool {
+	switch value := value.(type) {
+	case string:
+		return !strings.EqualFold(key, value) // a UUID has either case
+	case json.Number, int32, int64, uint64:
+		want, isInteger := serde.Integer(json.Number(scalarText(value)))
+		got, ok := serde.Integer(json.Number(key))
+		return isInteger && (!ok || got != want)
 	}
 	return false
 }

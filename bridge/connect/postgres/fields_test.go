@@ -37,6 +37,10 @@ func TestParameters(t *testing.T) {
 		{"timestamp with time zone", nil, serde.LocalTime{Time: time.Unix(86399, 999999999)}, "1970-01-01T23:59:59.999999Z"},
 		{"timestamp with time zone", nil, columntype.MinusInfiniteTime, "-infinity"},
 		{"timestamp without time zone", nil, serde.LocalTime{Time: time.UnixMicro(math.MaxInt64)}, "infinity"},
+		{"timestamp without time zone", nil, "2026-01-01T10:00:00.5+02:00", "2026-01-01T08:00:00.5Z"},
+		{"timestamp without time zone", text, "2026-01-01 10:00:00-05", "2026-01-01T15:00:00Z"},
+		{"timestamp without time zone", nil, "2026-01-01t10:00:00+0530", "2026-01-01T04:30:00Z"},
+		{"timestamp without time zone", nil, "2026-01-01T10:00:00", "2026-01-01T10:00:00"},
 		{"date", nil, json.Number("200101"), "the number 200101 has no unit of time for a column of type date: " +
 			"declare its type in the schema, or send text"},
 	} {
@@ -75,5 +79,32 @@ UPDATE t SET "name" = $2 WHERE "id" = $1 [2 e]
 `, "UPSERT", `ON CONFLICT ("id") DO UPDATE SET "name" = EXCLUDED."name"`)
 	if err != nil || got != want {
 		t.Errorf("got %v\n%s\nwant\n%s", err, got, want)
+	}
+}
+
+// A topic can be keyed by something else than the table, such as orders by their customer.
+func TestTombstoneNeedsTheKeyOfTheRow(t *testing.T) {
+	for _, c := range []struct {
+		key     any
+		value   string
+		deletes bool
+	}{
+		{"7", `{"id":7}`, true}, {"007", `{"id":7.0}`, true}, {"AB-1", `{"id":"ab-1"}`, true}, {"7", `{"v":1}`, true},
+		{nil, `{"id":1}`, true}, {serde.Object{{Name: "id", Value: "7"}}, `{"id":1}`, true},
+		{"7", `{"id":1}`, false}, {int64(7), `{"id":1}`, false}, {"order-a", `{"id":"a"}`, false},
+	} {
+		s := &Sink{o: Options{Rows: fieldRows, Key: []string{"id"}}}
+		convert := func(topic string, key, value any) error {
+			_, _, err := s.ConvertFields(&kgo.Record{Topic: topic},
+				connect.Fields{Key: serde.Value{Data: key}, Value: serde.Value{Data: value}})
+			return err
+		}
+		value, err := serde.ParseJSON([]byte(c.value))
+		if err = cmp.Or(err, convert("orders", c.key, value), convert("other", "7", nil)); err != nil {
+			t.Fatal(err)
+		}
+		if err := convert("orders", "7", nil); (err == nil) != c.deletes {
+			t.Errorf("a tombstone after %s with the key %v: %v", c.value, c.key, err)
+		}
 	}
 }

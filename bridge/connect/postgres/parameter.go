@@ -48,9 +48,47 @@ func parameter(column string, t *serde.Type, v any) ([]byte, error) {
 				"declare its type in the schema, or send text", v, column)
 		case serde.LocalTime: // the result must not depend on the session's zone
 			return scalarText(v.Time), nil
+		case string:
+			if column == "timestamp without time zone" { // the server would ignore an offset
+				return inUTC(v), nil
+			}
 		}
 	}
 	return scalarText(v), nil
+}
+
+// inUTC converts the text of a time with an offset, and returns any other text unchanged.
+func inUTC(text string) []byte {
+	normal := strings.Replace(strings.ToUpper(text), " ", "T", 1)
+	for _, offset := range []string{"Z07:00", "Z0700", "Z07"} {
+		if at, err := time.Parse("2006-01-02T15:04:05"+offset, normal); err == nil {
+			return scalarText(at)
+		}
+	}
+	return scalarText(text)
+}
+
+// checkScale rejects a declared decimal that the server would round. Other numbers may be approximations already.
+func (c *column) checkScale(v any) error {
+	if c.modifier < 0 || !strings.HasPrefix(c.typ, "numeric") {
+		return nil
+	}
+	switch v := v.(type) {
+	case []any:
+		for _, item := range v {
+			if err := c.checkScale(item); err != nil {
+				return err
+			}
+		}
+	case serde.Scaled:
+		scale := int((c.modifier - 4) << 21 >> 21) // the modifier is 4 plus a number that ends with 11 signed bits
+		digits := v.Unscaled.String()
+		if zeros := len(digits) - len(strings.TrimRight(digits, "0")); v.Unscaled.Sign() != 0 && v.Scale-zeros > scale {
+			return fmt.Errorf("column %s has the scale %d, and would round %s: change its type",
+				c.name, scale, serde.Abbreviate(v.String()))
+		}
+	}
+	return nil
 }
 
 func scalarText(v any) []byte {

@@ -39,6 +39,8 @@ type Sink struct {
 	shape shape
 
 	optional connect.Columns
+	// otherKeys has the topics whose latest record had a key without fields that differs from its row's key.
+	otherKeys map[string]bool
 }
 
 // kind is what the two forms differ in.

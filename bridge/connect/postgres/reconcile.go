@@ -19,6 +19,7 @@ import (
 type column struct {
 	name      string
 	typ       string // as format_type writes it, without modifiers
+	modifier  int32  // of the type, or -1
 	generated bool   // it cannot be written
 	identity  bool   // it cannot be updated
 }
@@ -39,9 +40,9 @@ func (s *Sink) readColumns(ctx context.Context, tx pgx.Tx) (tableColumns, error)
 	var c column
 	rows, _ := tx.Query(ctx, // ForEachRow returns the error
 		`SELECT attname::text, format_type(coalesce(nullif(typbasetype, 0), atttypid), NULL), attgenerated <> '',
-		 attidentity = 'a' FROM pg_attribute JOIN pg_type ON pg_type.oid = atttypid
+		 attidentity = 'a', greatest(atttypmod, typtypmod) FROM pg_attribute JOIN pg_type ON pg_type.oid = atttypid
 		 WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, s.table.Sanitize())
-	if _, err := pgx.ForEachRow(rows, []any{&c.name, &c.typ, &c.generated, &c.identity}, func() error {
+	if _, err := pgx.ForEachRow(rows, []any{&c.name, &c.typ, &c.generated, &c.identity, &c.modifier}, func() error {
 		columns[c.name] = new(c)
 		return nil
 	}); err != nil {

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,7 +118,7 @@ func (c *change) statement(columns tableColumns) (st *statement, key string, err
 			continue
 		}
 		text, err := parameter(column.typ, f.typ, f.value)
-		if err != nil {
+		if err = cmp.Or(err, column.checkScale(f.value)); err != nil {
 			return nil, "", fmt.Errorf("field %q: %w", f.name, err)
 		}
 		st.columns, st.isKey, st.values = append(st.columns, column), append(st.isKey, f.key), append(st.values, text)

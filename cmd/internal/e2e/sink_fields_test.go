@@ -135,6 +135,36 @@ func TestFieldsInOwnTablesOfPostgres(t *testing.T) {
 	}
 }
 
+// The server would round a decimal, and drop the offset of a time.
+func TestFieldsKeepTheirValuesInPostgres(t *testing.T) {
+	client := startCoreWithRegistry(t)
+	startDatabase(t)
+	db := openSQL(t, "postgres")
+	db.run(`CREATE DOMAIN cents AS numeric(9, 2);
+		CREATE TABLE t (id text PRIMARY KEY, a numeric(9, 2), b cents, c numeric(9, 2)[], d numeric, at timestamp)`)
+	const decimal = `{"type":"bytes","logicalType":"decimal","precision":12,"scale":4}`
+	schema := serde.Definition{Type: serde.Avro, Text: fmt.Sprintf(`{"type":"record","name":"R","fields":[
+		{"name":"a","type":%s},{"name":"b","type":%[1]s},{"name":"c","type":{"type":"array","items":%[1]s}},
+		{"name":"d","type":%[1]s},{"name":"at","type":"string"}]}`, decimal)}
+	for i, numbers := range []string{
+		`"a":1.2345,"b":1,"c":[]`, `"a":1,"b":-0.001,"c":[]`, `"a":1,"b":1,"c":[1,1.231]`, `"a":1.23,"b":-1.2,"c":[100]`,
+	} {
+		value := encodeWithSchema(t, "orders", schema, `{`+numbers+`,"d":1.2345,"at":"2026-01-01T10:00:00+02:00"}`)
+		record := &kgo.Record{Topic: "orders", Key: fmt.Appendf(nil, `"k%d"`, i), Value: value}
+		noError(t, client.ProduceSync(t.Context(), record).FirstErr())
+	}
+	startConnectors(t, nil, fmt.Sprintf("schemaRegistry: {urls: [%q]}\nconnectors: [{name: c, topics: [orders], "+
+		"postgres: {url: %q, table: t, rows: fields, key: [id]}}]", "http://"+port(8081), db.url))
+	wait(t, "the counters", func() error {
+		s, err := connectorStatus("c")
+		if s.Written != 1 || s.Refused != 3 {
+			return errors.Join(err, fmt.Errorf("%d written and %d refused, want 1 and 3", s.Written, s.Refused))
+		}
+		return nil
+	})
+	db.expect("TABLE t", `(k3,1.23,-1.20,{100.00},1.2345,"2026-01-01 08:00:00")`)
+}
+
 // A trigger counts the changes, which repeated upserts would otherwise hide.
 func TestUpsertsInPostgresAreExactlyOnce(t *testing.T) {
 	const rounds, keys = 6, 200
