@@ -165,11 +165,25 @@ func clustersOf(rows []*row, view box, zoom float64, shown *average) []*cluster 
 	}
 	for _, c := range out {
 		c.Lat, c.Lon, c.Severity = c.Lat/float64(c.Devices), c.Lon/float64(c.Devices), severities[c.severity]
+		if inView > fewDevices && c.Devices > 1 {
+			c.centre(cells)
+		}
 		if mean, ok := c.mean.Value(); ok {
 			c.Value = &mean
 		}
 	}
 	return out
+}
+
+// centre keeps a cluster away from the edges of its square, where its marker would cover that of a neighbour.
+func (c *cluster) centre(cells float64) {
+	const margin = 0.3
+	inward := func(v float64) float64 {
+		square, within := math.Modf(v * cells)
+		return (square + min(max(within, margin), 1-margin)) / cells
+	}
+	x, y := project(c.Lon, c.Lat)
+	c.Lon, c.Lat = (inward(x)-0.5)*360, math.Asin(math.Tanh((0.5-inward(y))*2*math.Pi))*180/math.Pi
 }
 
 func (c *cluster) add(r *row, shown *average) {

@@ -80,6 +80,7 @@ func (s *Service) listDevices(ctx context.Context, r request) (*deviceList, erro
 		"place":  func(a, b *row) int { return strings.Compare(a.place.key, b.place.key) },
 		"status": func(a, b *row) int { return cmp.Compare(b.urgency(), a.urgency()) },
 		"seen":   func(a, b *row) int { return cmp.Compare(b.received, a.received) },
+		"newest": func(a, b *row) int { return cmp.Compare(b.first, a.first) },
 		"value":  func(a, b *row) int { return cmp.Compare(number(a), number(b)) },
 	})
 	if err != nil {

@@ -65,7 +65,7 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - status: `reporting`, `alerting`, `silent`, `new`, `expected`, `conflicting`, `clock`, `unplaced` or `retired`.
 		// - measure: Only devices with this measure, and only its value.
 		// - box: Only devices within west,south,east,north, in degrees.
-		// - sort: `name`, `place`, `status`, `seen` or `value`. A leading `-` reverses the order.
+		// - sort: `name`, `place`, `status`, `seen`, `newest` or `value`. A leading `-` reverses the order.
 		// - offset: Number of devices to skip.
 		// - limit: Maximum number of devices; the default is 50, and the maximum 500.
 		// - Response: deviceList
@@ -82,7 +82,7 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - offset: Number of places to skip.
 		// - limit: Maximum number of places; the default is 50, and the maximum 500.
 		// - Response: placeList
-		"GET /api/v1/inventory/places": route(s.listPlaces),
+		"GET /api/v1/inventory/places": route(shared(s, "places", s.listPlaces)),
 		// The number of devices that match a selector, and completions of its last term.
 		// - select: The selector, which may be incomplete.
 		// - Response: suggestions
@@ -93,7 +93,7 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - box: The part of the map that is shown, as west,south,east,north. Without it there are no clusters.
 		// - zoom: Zoom level of the map, from 0 to 22.
 		// - Response: clusterList
-		"GET /api/v1/inventory/map": route(s.listClusters),
+		"GET /api/v1/inventory/map": route(shared(s, "map", s.listClusters)),
 		// Change devices in the registry: each of `edits`, and with `all` every device of a list. If the list does not
 		// have `count` devices, nothing is changed.
 		// - Request: editRequest
@@ -120,9 +120,32 @@ type request struct {
 	body  []byte
 }
 
-func route[T any](serve func(context.Context, request) (T, error)) dashboard.Route {
+type handler[T any] = func(context.Context, request) (T, error)
+
+func route[T any](serve handler[T]) dashboard.Route {
 	return func(ctx context.Context, r *dashboard.Request) (any, error) {
 		return serve(ctx, request{r.Query, r.Body})
+	}
+}
+
+// shared lets the callers with one scope share a response while its snapshot lasts, so that the cost of an overview
+// does not grow with the number of browsers.
+func shared[T any](s *Service, name string, serve handler[T]) handler[T] {
+	return func(ctx context.Context, r request) (out T, err error) {
+		scope, err := grant.Require(ctx, grant.View)
+		if err != nil || s.o.Registry.Loading() {
+			return serve(ctx, r)
+		}
+		key := fmt.Sprintf("%s %q %q %q", name, scope.Key(), filterOf(r),
+			[...]string{r.query("place"), r.query("sort"), r.query("offset"), r.query("limit"), r.query("zoom")})
+		snapshot := s.snapshot()
+		if known, ok := snapshot.responses.Load(key); ok {
+			return known.(T), nil
+		}
+		if out, err = serve(ctx, r); err == nil && snapshot.shared.Add(1) <= responsesMax {
+			snapshot.responses.Store(key, out)
+		}
+		return out, err
 	}
 }
 

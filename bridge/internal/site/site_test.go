@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -193,6 +195,11 @@ func TestMapClustersAndLeavesOutDistantDevices(t *testing.T) {
 		for _, c := range clusters {
 			devices, alerting = devices+c.Devices, alerting+c.Alerting
 		}
+		for _, c := range clusters {
+			if zoom == "11" && (math.Abs(c.Lat-c.Box[1]) > 0.05 || math.Abs(c.Lon-c.Box[0]) > 0.05) {
+				t.Errorf("cluster %+v is far from its devices", c)
+			}
+		}
 		if devices != 5003 || alerting != 1 || len(clusters) > clustersMax {
 			t.Errorf("zoom %s: %d clusters with %d devices, %d alerting", zoom, len(clusters), devices, alerting)
 		}
@@ -238,6 +245,19 @@ func TestContractorSeesAndEditsOneDistrict(t *testing.T) {
 	if got := w.names(everything, "select=place%3Dnorth/mill"); result.Changed != 3 || got != "lamp-1 lamp-2 lamp-10" {
 		t.Errorf("the edit gives %+v, and moves %q", result, got)
 	}
+}
+
+func TestResponsesAreSharedWithinAScope(t *testing.T) {
+	w := newTown(t)
+	synctest.Test(t, func(t *testing.T) { // in which the snapshot does not age
+		w.cache.forget()
+		places := shared(w.Service, "places", w.listPlaces)
+		first, again := must(places(everything, get(""))), must(places(everything, get("")))
+		north, limited := must(places(contractor, get(""))), must(places(everything, get("limit=1")))
+		if first != again || first.Total != 2 || north.Total != 1 || len(limited.Places) != 1 {
+			t.Errorf("got %+v and %+v; for the contractor %+v; with a limit %+v", first, again, north, limited)
+		}
+	})
 }
 
 func TestReplacedAndRetiredDevices(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice/bridge/internal/access/grant"
@@ -21,8 +22,8 @@ const (
 	snapshotPerDevice = 50 * time.Microsecond  // current values [5 s]
 	editedPerDevice   = 20 * time.Microsecond  // the registry, after an edit elsewhere [2 s]
 	censusPerDevice   = 600 * time.Microsecond // the registry otherwise, in which senders and states change [1 min]
-	// selectionsMax limits the results of selectors that a snapshot keeps.
-	selectionsMax = 32
+	// selectionsMax and responsesMax limit the results of selectors, and the responses, that a snapshot keeps.
+	selectionsMax, responsesMax = 32, 64
 	// newFor is how long a device counts as new, unless it is edited.
 	newFor = 7 * 24 * time.Hour
 )
@@ -37,6 +38,7 @@ type record struct {
 	labels   map[string]string
 	position *payload.Position
 	fresh    bool
+	first    int64  // when it first reported
 	key      string // orders by the name that is shown
 	words    string // for the search
 }
@@ -89,6 +91,9 @@ type snapshot struct {
 	rows   []row
 	sorted []*row
 	taken  time.Time
+
+	responses sync.Map // see shared
+	shared    atomic.Int32
 
 	mu         sync.Mutex
 	selections map[[2]string][]*row // by scope and selector
@@ -172,6 +177,7 @@ func (known places) record(d *inventory.Device) *record {
 		fresh: d.State == inventory.Active && d.Author == "" && !d.Seen.Listed && time.Since(d.Seen.First) < newFor,
 		key:   natural.Key(cmp.Or(d.Label(), d.Name)), words: natural.Fold(strings.Join(words, " ")),
 	}
+	r.first = d.Seen.First.UnixMilli()
 	if d.Lat != nil && d.Lon != nil {
 		r.position = &payload.Position{Lat: *d.Lat, Lon: *d.Lon}
 	}

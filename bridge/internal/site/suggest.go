@@ -35,8 +35,9 @@ type suggestion struct {
 
 type term struct{ key, value string }
 
+// escapePattern also replaces quotes, which no pattern can contain.
 var escapePattern = strings.NewReplacer(
-	`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, `"`, "?", "“", "?", "”", "?", "„", "?") // no selector contains a quote
+	`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, `"`, "?", "“", "?", "”", "?", "„", "?")
 
 func (t term) String() string {
 	pattern := escapePattern.Replace(t.value)

@@ -104,7 +104,7 @@ func TestDashboardAtNight(t *testing.T) {
 	r.bridge.stop(syscall.SIGTERM)
 	r.shows("#banner", "No connection to the bridge")
 	r.startBridge()
-	r.shows("#state", "Live")
+	r.shows("#state", "Last reading")
 	r.shows(`[data-place="Écoles"]`, "1,234,300")
 	r.open("history?zone=Écoles&device=meter")
 	r.shows("#last-message", "1234600")
@@ -136,14 +136,16 @@ func (r *room) checkDevicePage() {
 	r.press("meter")
 	r.sees("Energy 1,234,600 7 min ago", "Gateway quay", "thaw: maximum above -15")
 	r.shows("#last-message", "1234600")
-	r.until("document.querySelectorAll('.plot canvas').length === 3")
+	const hours = "[...document.querySelectorAll('.plot')].map((p) => Math.round((p.ariaValueMax-p.ariaValueMin)/36e5))"
+	r.fill("Time range", "Last 24 hours")
+	r.until(hours + ".join() === '24,24,24'")
 
 	const corner = `((plot) => (plot.scrollIntoView({block: 'center'}), plot.getBoundingClientRect().toJSON()))(
 		document.querySelector('.plot .u-over'))`
 	box, left := evaluate[struct{ Right, Top, Width float64 }](r, corner), chromedp.ButtonType("left")
 	r.do(chromedp.MouseEvent("mousePressed", box.Right-box.Width/4, box.Top+10, left),
 		chromedp.MouseEvent("mouseReleased", box.Right-1, box.Top+10, left))
-	r.until("[...document.querySelectorAll('.plot')].every((p) => Math.round((p.ariaValueMax - p.ariaValueMin) / 36e5) === 6)")
+	r.until(hours + ".join() === '6,6,6'")
 
 	r.press("quay")
 	r.shows("tbody", "quay")

@@ -113,8 +113,9 @@ func TestPage(t *testing.T) {
 			until(t, ctx, "six zones of six charts", "document.querySelectorAll('.place-card').length === 6 && "+
 				"document.querySelectorAll('.place-card .sparkline').length === 36")
 			until(t, ctx, "names", fmt.Sprintf("document.body.innerText.includes(%q) && document.body.innerText.includes(%q)", l.zone, l.kind))
-			until(t, ctx, "the city's names and positions", "/Station \\d+/.test(document.querySelector('#feed').textContent) && "+
-				"document.querySelectorAll('.map .mark').length > 20")
+			until(t, ctx, "the city's names and positions",
+				"/Station \\d+/.test(document.querySelector('#feed').textContent) && "+
+					"document.querySelectorAll('.map .mark').length > 20")
 			until(t, ctx, "language", fmt.Sprintf("document.documentElement.lang === %q", l.language))
 			until(t, ctx, "readings move", `(() => { const text = document.querySelector('#feed a').href;
 				window.first ??= text; return text !== window.first; })()`)
@@ -146,7 +147,8 @@ func TestPage(t *testing.T) {
 // none of them after the connection was lost when it was new.
 func filter(t *testing.T, ctx context.Context, device string) {
 	t.Helper()
-	set := fmt.Sprintf("(() => { const f = document.querySelector('.feed-filter'); f.value = %q; f.dispatchEvent(new Event('input')); return true; })()", device)
+	set := fmt.Sprintf(`Object.assign(document.querySelector('.feed-filter'), {value: %q})
+		.dispatchEvent(new Event('input'))`, device)
 	if _, err := chromedp.Run(ctx, chromedp.Evaluate[bool](set)); err != nil {
 		t.Fatalf("filter %q: %v", device, err)
 	}
@@ -170,7 +172,8 @@ func byHand(t *testing.T, ctx context.Context, language string) {
 			t.Fatal(token.Error())
 		}
 		until(t, ctx, "the value published by hand", fmt.Sprintf(`[...document.querySelectorAll('#feed li')].some((e) =>
-			e.textContent.includes('by-hand-%s') && e.querySelector('strong').textContent.replace(/\D/g, '') === '%d')`, language, value))
+			e.textContent.includes('by-hand-%s') &&
+			e.querySelector('strong').textContent.replace(/\D/g, '') === '%d')`, language, value))
 		t.Logf("a value published by hand shows after %v", time.Since(began))
 	}
 }

@@ -89,7 +89,8 @@ var _ = job("onboard 500 devices", func(r *room) {
 
 	r.publish("water-77", "water-77", `{"volume":12}`)
 	r.sees("Expected 499", "Compteur école 77 water-77 uplands › street 17 Reporting Volume 12")
-	if _, exported := r.download("Export"); !strings.Contains(exported, "water-499,Compteur école 499,uplands/street 19") {
+	_, exported := r.download("Export")
+	if !strings.Contains(exported, "water-499,Compteur école 499,uplands/street 19") {
 		r.t.Errorf("the export is %.300s", exported)
 	}
 })

@@ -56,9 +56,9 @@ function Device({ query }) {
   return html`
     <${Page} title=${nameOf(d)} crumbs=${crumbs} badges=${html`<${StatusBadges} device=${d} />`} actions=${actions}>
       <${Notices} details=${details} />
-      <${Values} device=${d} values=${values} chosen=${query.measure} />
       <div class="with-aside">
         <div>
+          <${Values} device=${d} values=${values} chosen=${query.measure} />
           <${DeviceCommands} id=${d.id} zone=${d.zone} device=${d.name} />
           <${History} id=${d.id} zone=${d.zone} device=${d.name} measures=${charted} labels=${d.labels} />
           <${Card} title=${t("alerts")}><${AlertTable} device=${{ id: d.id, zone: d.zone || "", name: d.name }} /><//>

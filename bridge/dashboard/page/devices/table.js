@@ -30,13 +30,17 @@ export const deviceColumns = (measure) => [
   {
     title: common("device"), sort: "name",
     cell: (d) => html`
-      <${DeviceLink} device=${d} />${d.display_name && nameOf(d) !== d.name && html`<small>${d.name}</small>`}`,
+      <${DeviceLink} device=${d} />${d.display_name && nameOf(d) !== d.name && html`
+        <small class="address" title=${d.name}>${d.name}</small>`}`,
   },
   {
-    title: common("place"), sort: "place",
+    title: common("place"), sort: "place", class: measure && "extra",
     cell: (d) => d.place && html`<a class="soft" href=${placeHref(d.place)}>${placeName(d.place)}</a>`,
   },
-  { title: common("state"), sort: "status", cell: (d) => html`<${StatusBadges} device=${d} />` },
+  {
+    title: common("state"), sort: "status", class: measure && "extra",
+    cell: (d) => html`<${StatusBadges} device=${d} />`,
+  },
   !measure ? { title: t("values"), class: "extra", cell: valuesOf } : {
     title: measureName(measure), sort: "value", class: "number",
     cell: (/** @type {Device} */ d) => d.values?.map((v) => html`

@@ -55,7 +55,7 @@ export const t = words({
   fr: {
     list: "Liste", presence: "Connexions", messages: "Messages non reconnus", values: "Valeurs", filter: "Sélecteur",
     none: "Aucun appareil correspondant.", more: "+{n}", withMeasure: "Avec {name}", inView: "Dans la zone de la carte",
-    clearFilter: "Retirer le filtre {name}", add: "Ajouter un appareil", import: "Importer", export: "Exporter",
+    clearFilter: "Retirer le filtre {name}", add: "Ajouter", import: "Importer", export: "Exporter",
     select: "Sélectionner {name}", selectPage: "Sélectionner cette page",
     selected: ["{n} sélectionné", "{n} sélectionnés"], selectAll: "Sélectionner les {n}", clear: "Désélectionner",
     command: "Envoyer une commande", retire: "Retirer", restore: "Rétablir", replace: "Remplacer",

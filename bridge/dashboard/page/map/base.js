@@ -36,7 +36,8 @@ export const markerOf = (at, content, options) =>
 /**
  * @param {{home?: Box, tiles?: {url?: string, attribution?: string}, wheel?: boolean, links?: boolean,
  *   onReady: (map: any) => void}} props
- * Without wheel, the wheel scrolls the page unless the map has the focus. With links, a zone leads to its page.
+ * Without wheel, the wheel scrolls the page unless the map has the focus. With links, a zone leads to its page,
+ * and has the colour of its worst alert.
  */
 export function BaseMap({ home, tiles, wheel, links, onReady }) {
   const box = useRef(), [map, setMap] = useState(/** @type {any} */ (null));
@@ -77,7 +78,7 @@ export function BaseMap({ home, tiles, wheel, links, onReady }) {
     </div>`;
 }
 
-/** @param {any} map @param {boolean} links Zones have the colour of their worst alert, or none without current data. */
+/** @param {any} map @param {boolean} links A zone without current data is grey. */
 function useOutlines(map, links) {
   const { data } = useApi(api("map", { outlines: true }), outlinesRefreshMs), { trusted } = condition.use();
   const shapes = useRef(/** @type {[string, any][]} */ ([])), features = JSON.stringify(data?.features);
@@ -100,7 +101,7 @@ function useOutlines(map, links) {
   useEffect(() => {
     const active = new Set(data?.zones.flatMap((/** @type {any} */ z) => z.silent < z.devices ? z.zone : []));
     for (const [zone, shape] of shapes.current) {
-      const state = zoneAlerts(zone)?.severity || (trusted && active.has(zone) ? "well" : "unknown");
+      const state = links && zoneAlerts(zone)?.severity || (trusted && active.has(zone) ? "well" : "unknown");
       shape.eachLayer((/** @type {any} */ part) => part.getElement()?.setAttribute("data-state", state));
     }
   }, [map, data, trusted, alertList.use()]);

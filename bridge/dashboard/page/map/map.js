@@ -26,12 +26,14 @@ const t = words({
 const refreshMs = 5000, homeRefreshMs = 15000, shades = 5;
 // With at most so many markers, devices show their names.
 const namedMax = 12;
+// With more, the dots are smaller.
+const crowdedFrom = 60;
 
 /**
  * @param {{select?: string, measure?: string, status?: string, plain?: boolean, wheel?: boolean, at?: string,
  *   onMove?: (at: string) => void, frame?: (map: unknown) => unknown}} props
- * `frame` surrounds the map, and both are omitted if no device has a position. `plain` omits the key. `at` is the view
- * to begin with, as onMove gives it.
+ * `frame` surrounds the map, and both are omitted if no device has a position. `plain` omits the key and the zones'
+ * alerts. `at` is the view to begin with, as onMove gives it.
  */
 export function DeviceMap({ select, measure, status, frame, ...props }) {
   const filter = { select, measure, status };
@@ -72,7 +74,7 @@ function Clusters({ filter, site, current, plain, wheel, at, onMove }) {
   const scale = data?.measures.find((/** @type {Average} */ m) => m.measure === filter.measure);
   useMarkers(map, data?.clusters || [], scale, filter);
   return html`
-    <${BaseMap} home=${site.home} tiles=${site.tiles} wheel=${wheel} links onReady=${setMap} />
+    <${BaseMap} home=${site.home} tiles=${site.tiles} wheel=${wheel} links=${!plain} onReady=${setMap} />
     <${Problem} error=${error?.status ? error : null} />
     ${!plain && html`
       <p class="key map-key">
@@ -114,12 +116,13 @@ function useMarkers(map, clusters, scale, filter) {
     // A marker that stays keeps its element, and with it the focus.
     const old = markers.current, singles = clusters.filter((c) => c.device).length;
     markers.current = new Map();
+    map.getContainer().toggleAttribute("data-crowded", clusters.length > crowdedFrom);
     for (const c of clusters) {
       const key = c.key + (c.device ? linkTo(c.device) : "");
       const marker = old.get(key) || markerOf([c.lat, c.lon], element(c.device ? "a" : "button", "")).addTo(map);
       marker.setLatLng([c.lat, c.lon]).setZIndexOffset(c.severity ? 2000 : c.silent ? 1000 : 0);
       const mark = marker.options.icon.options.html;
-      draw(mark, c, scale, clusters.length <= namedMax, singles > namedMax && singles > clusters.length / 2);
+      draw(mark, c, scale, clusters.length <= namedMax, singles > namedMax && singles > clusters.length / 3);
       if (!c.device) mark.onclick = () => open(map, c, filter);
       markers.current.set(key, marker);
       old.delete(key);
@@ -167,5 +170,5 @@ function draw(mark, c, m, named, dots) {
   const share = (/** @type {number} */ n) => n && !m ? Math.max(12, 100 * n / devices) : 0;
   mark.style.setProperty("--alerting", share(alerting) + "%");
   mark.style.setProperty("--silent", share(alerting) + share(silent) + "%");
-  mark.style.setProperty("--size", small ? ".9rem" : Math.min(2.7, 1.4 + 0.36 * Math.log10(devices)) + "rem");
+  mark.style.setProperty("--size", small ? "" : Math.min(2.7, 1.4 + 0.36 * Math.log10(devices)) + "rem");
 }

@@ -47,7 +47,7 @@ export function OverviewPage({ query }) {
           ${site.data?.total > 0 && html`<${Places} ...${site.data} />`}
           ${counts?.unplaced > 0 && html`<${Unplaced} />`}
         </div>
-        ${counts?.all > 0 && html`
+        ${counts?.all !== 0 && html`
           <div>
             <${DeviceMap} frame=${(/** @type {unknown} */ map) => html`
               <${Card} class="overview-map" title=${html`<a href=${href("map")}>${t("map")}</a>`}>${map}<//>`} />
@@ -93,17 +93,16 @@ function PlaceCard({ place: p }) {
 
 // Devices without a place are never averaged with each other.
 function Unplaced() {
-  const { data } = useApi(api("inventory/devices", { status: "unplaced", sort: "seen", limit: 8 * unplacedShown }),
-    refreshMs);
+  const list = { status: "unplaced", sort: "newest", limit: unplacedShown };
+  const { data } = useApi(api("inventory/devices", list), refreshMs);
   if (!data?.total) return null;
-  /** @type {import("../devices/status.js").Device[]} those that were heard last, in an order that stays the same */
-  const devices = data.devices.toSorted((/** @type {any} */ a, /** @type {any} */ b) =>
-    Number(b.status.includes("new")) - Number(a.status.includes("new")) || a.name.localeCompare(b.name));
+  /** @type {import("../devices/status.js").Device[]} */
+  const devices = data.devices;
   return html`
     <${Card} title=${t("unplaced")}
       actions=${html`<a href=${href("devices", { status: "unplaced" })}>${t("all", { n: data.total })}</a>`}>
       <div class="device-cards">
-        ${devices.slice(0, unplacedShown).map((d) => html`
+        ${devices.map((d) => html`
           <article key=${d.id || d.name}>
             <h3><${DeviceLink} device=${d} /></h3>
             <dl>

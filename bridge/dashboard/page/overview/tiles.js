@@ -45,7 +45,8 @@ function GatewaysTile() {
   const down = count("offline", "alarm"), waiting = all.reduce((n, g) => n + (g.backlog?.records || 0), 0);
   const value = !gateways ? "" : all.length ? t("online", { n: count("ok", "alarm"), of: all.length })
     : t("noGateways");
-  const note = down ? t("down", { n: down }) : problem ? t("outdated") : waiting ? t("backlog", { n: waiting })
+  const note = down ? t("down", { n: down }) : problem ? t("outdated")
+    : count("unknown") ? t("unknown", { n: count("unknown") }) : waiting ? t("backlog", { n: waiting })
     : all.length && all.every((g) => g.backlog) ? t("noBacklog") : "";
   const tone = count("offline") ? "bad" : down || problem ? "warn" : all.length && !count("unknown") ? "good" : "";
   return html`

@@ -13,13 +13,16 @@ const typingMs = 200;
 
 /**
  * onChange gets the text at each keystroke. onCommit gets it after Enter, a chosen suggestion, or leaving the field.
+ * The count and the suggestions cover only the devices of the selector `within`.
  * @param {{label?: string, value: string, onChange: (text: string) => void, onCommit?: (text: string) => void,
- *   class?: string} & Record<string, any>} props
+ *   within?: string, class?: string} & Record<string, any>} props
  */
-export function SelectorField({ label = common("devices"), value, onChange, onCommit, class: more = "", ...rest }) {
+export function SelectorField(props) {
+  const { label = common("devices"), value, onChange, onCommit, within, class: more = "", ...rest } = props;
+  const prefix = within ? within + " " : "";
   const id = useId(), [open, setOpen] = useState(false), [active, setActive] = useState(-1);
   const settled = useSettled(value, typingMs);
-  const { data, loading, error } = useApi(api("inventory/suggest", { select: settled }));
+  const { data, loading, error } = useApi(api("inventory/suggest", { select: prefix + settled }));
   const current = settled === value && !loading;
   /** @type {{select: string, term: string, devices: number}[]} */
   const options = open && current && data?.suggestions || [];
@@ -35,7 +38,7 @@ export function SelectorField({ label = common("devices"), value, onChange, onCo
     if (step && n) setActive((Math.max(active, step < 0 ? 0 : -1) + step + n) % n);
     else if (step) show(true);
     else if (e.key === "Escape" && options.length) show(false);
-    else if (e.key === "Enter" && (options[active] || onCommit)) choose(options[active]?.select ?? value);
+    else if (e.key === "Enter" && (options[active] || onCommit)) choose(options[active]?.select.slice(prefix.length) ?? value);
     else return;
     e.preventDefault();
   };
@@ -53,7 +56,8 @@ export function SelectorField({ label = common("devices"), value, onChange, onCo
       <ul id=${id + "l"} role="listbox" aria-label=${t("suggestions")} hidden=${!options.length}
         onMouseDown=${(/** @type {Event} */ e) => e.preventDefault()}>
         ${options.map((o, i) => html`
-          <li id=${id + "o" + i} role="option" aria-selected=${i === active} onClick=${() => choose(o.select)}>
+          <li id=${id + "o" + i} role="option" aria-selected=${i === active}
+            onClick=${() => choose(o.select.slice(prefix.length))}>
             <span>${o.term}</span><span class="soft">${whole(o.devices)}</span>
           </li>`)}
       </ul>
