@@ -44,7 +44,8 @@ export function BaseMap({ home, tiles, wheel, links, onReady }) {
   useLayoutEffect(() => {
     const created = L.map(box.current, {
       zoomControl: false, attributionControl: false, scrollWheelZoom: Boolean(wheel), minZoom: 1, maxZoom: zoomMax,
-      zoomSnap: 0.25, zoomAnimation: false, fadeAnimation: false, dragging: wheel || !L.Browser.mobile,
+      zoomAnimation: false, fadeAnimation: false, dragging: wheel || !L.Browser.mobile,
+      zoomSnap: tiles?.url ? 1 : 0.25, // scaled tiles have seams
     }).setView([20, 0], 1);
     if (!wheel) created.on({ focus: () => created.scrollWheelZoom.enable(),
       blur: () => created.scrollWheelZoom.disable() });

@@ -114,7 +114,7 @@ function useMarkers(map, clusters, scale, filter) {
   useEffect(() => {
     if (!map) return;
     // A marker that stays keeps its element, and with it the focus.
-    const old = markers.current, singles = clusters.filter((c) => c.device).length;
+    const old = markers.current;
     markers.current = new Map();
     map.getContainer().toggleAttribute("data-crowded", clusters.length > crowdedFrom);
     for (const c of clusters) {
@@ -122,7 +122,7 @@ function useMarkers(map, clusters, scale, filter) {
       const marker = old.get(key) || markerOf([c.lat, c.lon], element(c.device ? "a" : "button", "")).addTo(map);
       marker.setLatLng([c.lat, c.lon]).setZIndexOffset(c.severity ? 2000 : c.silent ? 1000 : 0);
       const mark = marker.options.icon.options.html;
-      draw(mark, c, scale, clusters.length <= namedMax, singles > namedMax && singles > clusters.length / 3);
+      draw(mark, c, scale, clusters.length <= namedMax);
       if (!c.device) mark.onclick = () => open(map, c, filter);
       markers.current.set(key, marker);
       old.delete(key);
@@ -143,10 +143,10 @@ function open(map, c, filter) {
 }
 
 /**
- * @param {HTMLElement} mark @param {Cluster} c @param {Average|undefined} m @param {boolean} named
- * @param {boolean} dots Most markers are single devices, so a small cluster is only a larger dot.
+ * @param {HTMLElement} mark @param {Cluster} c @param {Average|undefined} m
+ * @param {boolean} named There is room for text. Otherwise a small cluster is only a larger dot.
  */
-function draw(mark, c, m, named, dots) {
+function draw(mark, c, m, named) {
   const { devices, silent = 0, alerting = 0, value } = c, known = m && value !== undefined;
   const text = !known ? "" : !m.boolean ? quantity(value, m.unit)
     : devices === 1 ? stateName(m.measure, value) : `${stateName(m.measure, 1)} ${number(100 * value, 0)}\u00a0%`;
@@ -155,7 +155,7 @@ function draw(mark, c, m, named, dots) {
     : [alerting && t("alerting", { n: alerting }), silent && statusWords("silentCount", { n: silent })];
   const look = !known ? silent === devices || m ? "inactive" : "active" : m.boolean ? value >= 0.5 ? "on" : "off"
     : "shade" + shadeOf(value, m);
-  const small = dots && devices < 10;
+  const small = !named && devices < 10;
   mark.className = `mark ${c.device ? "" : small ? "few" : "cluster"} ${look} ${!m && c.severity || ""}`;
   mark.title = mark.ariaLabel = [name, text, ...notes].filter(Boolean).join(", ");
   mark.tabIndex = c.severity || named ? 0 : -1; // the list leads to all the others
