@@ -90,3 +90,9 @@ func TestProxyValidate(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyWithoutSASL(t *testing.T) {
+	if _, err := OptionsOver(Proxy{URL: "http://proxy"}.Over(nil), TLS{}, SASL{}, nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -56,7 +56,9 @@ type SASL struct {
 
 // Over returns settings that reach the token endpoint with open; see [Dialer.Open].
 func (s SASL) Over(open func(ctx context.Context, network, addr string) (net.Conn, error)) SASL {
-	s.open = open
+	if s.TokenEndpoint != "" { // empty settings must stay empty
+		s.open = open
+	}
 	return s
 }
 
