@@ -287,6 +287,9 @@ flink: bin/sluice ## Copy a topic exactly once with Flink, while the job fails a
 modbus: .data/python ## Compare Modbus TCP and RTU with mbpoll, against pymodbus (needs mbpoll and socat)
 	@.ci/test.sh -count=1 -run Pymodbus ./edge/modbus/ -python '$(CURDIR)/.data/python/bin/python'
 
+swupdate: ## Install an image from a gateway with SWUpdate, through hawkBit's API (needs swupdate and openssl)
+	@.ci/test.sh -count=1 -run SWUpdate ./cmd/internal/gateway/ -swupdate
+
 promql: ## Run Prometheus's PromQL test files on the history's storage
 	@exec bridge/internal/query/testdata/promqltest.sh
 

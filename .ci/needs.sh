@@ -51,7 +51,7 @@ lacking() {
 # install_packages NEED...
 install_packages() {
   # These packages start a server and enable it at boot. The tests start their own.
-  local package options servers=" prometheus pgbouncer influxdb victoria-metrics "
+  local package options servers=" prometheus pgbouncer influxdb victoria-metrics swupdate "
   for package in $(absent "$@"); do
     echo "== installing $package"
     [ -n "${apt_updated:-}" ] || retry apt-get update -qq || return

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"time"
 
 	"sluice/edge/buffer"
@@ -12,6 +13,7 @@ import (
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	targets "sluice/edge/internal/publish"
+	"sluice/edge/internal/update"
 	"sluice/edge/modbus"
 	"sluice/edge/mqtt"
 	"sluice/edge/presence"
@@ -39,6 +41,7 @@ type Config struct {
 	Devices  device.Config   `yaml:"devices"`
 	Commands command.Config  `yaml:"commands"`
 	Presence presence.Config `yaml:"presence"`
+	Updates  update.Config   `yaml:"updates"`
 	// Allow devices to connect without credentials. Such devices may use all topics, without rate limits. If not set,
 	// this is allowed only while all listeners are on localhost and no users or devices are registered.
 	AllowAnonymous *bool `yaml:"allowAnonymous"`
@@ -92,6 +95,7 @@ func Default() Config {
 		Devices:  device.Default(),
 		Commands: command.Default(),
 		Presence: presence.Default(),
+		Updates:  update.Default(),
 		Buffer:   BufferConfig{ReserveBytes: reserveBytes, SegmentBytes: segmentBytes, WhenFull: buffer.Refuse, ThinEvery: 2},
 	}
 }
@@ -118,6 +122,12 @@ func (c *Config) Validate() error {
 	}
 	if err := c.Presence.Validate(); err != nil && (c.Presence.Enabled || c.Commands.Enabled) {
 		return fmt.Errorf("presence.%w", err)
+	}
+	if err := c.Updates.Validate(); err != nil && !reflect.DeepEqual(c.Updates, update.Config{}) {
+		return fmt.Errorf("updates.%w", err)
+	}
+	if c.Updates.Enabled() && !c.Commands.Enabled {
+		return errors.New("updates: requires commands.enabled: true")
 	}
 	if err := c.Buffer.validate(); err != nil {
 		return fmt.Errorf("buffer.%w", err)

@@ -27,6 +27,7 @@ import (
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	targets "sluice/edge/internal/publish"
+	"sluice/edge/internal/update"
 	"sluice/edge/listener"
 	"sluice/edge/mqtt"
 	"sluice/edge/presence"
@@ -73,6 +74,7 @@ type Gateway struct {
 	commands  *command.Queue    // nil: disabled
 	sparkplug *sparkplug.Tracker
 	publisher *targets.Publisher // nil without MQTT targets
+	updater   *update.Updater    // nil: disabled
 }
 
 // Options are what the process gives the gateway beside its configuration. Zero values stand for the defaults.
@@ -206,6 +208,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if err := g.openInputs(fs); err != nil {
 		return err
 	}
+	if err := g.openUpdates(fs); err != nil {
+		return err
+	}
 	if err := g.openTargets(fs); err != nil {
 		return err
 	}
@@ -303,6 +308,7 @@ func (g *Gateway) Close() { g.close() }
 
 func (g *Gateway) close() {
 	g.presence.Close()
+	g.updater.Close()
 	if g.http != nil {
 		g.http.Close()
 	}
@@ -379,6 +385,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		following.Go(func() { g.commands.Run(committing) })
 	}
 	following.Go(func() { g.sparkplug.ServeWrites(serving, g.commands, g.presence, g.Sources().Publisher) })
+	following.Go(func() { g.updater.Run(serving) })
 	defer following.Wait()
 	awaitInputs := g.inputs.start(serving)
 	stopTargets := g.startTargets(committing)

@@ -28,9 +28,10 @@ const (
 
 // cluster sends single requests, so that an idle gateway causes no traffic but its fetches and heartbeats.
 type cluster struct {
-	mu     sync.Mutex
-	kafka  *kgo.Client
-	topics map[string]topic
+	mu      sync.Mutex
+	kafka   *kgo.Client
+	topics  map[string]topic
+	connect func() (*kgo.Client, error) // creates a client like kafka
 }
 
 // topic is partition 0 of a topic.
@@ -39,15 +40,18 @@ type topic struct{ topiclog.Log }
 func (t topic) idText() string { return hex.EncodeToString(t.TopicID[:]) }
 
 func (c *cluster) use(brokers []string, options []kgo.Opt) error {
-	kafka, err := client.New(brokers, "sluice-gateway", options, kgo.DisableClientMetrics(),
-		kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
-		kgo.RequestRetries(3), kgo.ConnIdleTimeout(idleTimeout), kgo.MetadataMaxAge(time.Hour))
+	connect := func() (*kgo.Client, error) {
+		return client.New(brokers, "sluice-gateway", options, kgo.DisableClientMetrics(),
+			kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
+			kgo.RequestRetries(3), kgo.ConnIdleTimeout(idleTimeout), kgo.MetadataMaxAge(time.Hour))
+	}
+	kafka, err := connect()
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	old := c.kafka
-	c.kafka, c.topics = kafka, map[string]topic{}
+	c.kafka, c.topics, c.connect = kafka, map[string]topic{}, connect
 	c.mu.Unlock()
 	if old != nil {
 		old.Close() // fails the requests in flight, which are then retried with the new client

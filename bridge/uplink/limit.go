@@ -64,3 +64,8 @@ func open(windows []Window, t time.Time) bool {
 	}
 	return len(windows) == 0
 }
+
+// Allowance reports whether a time is inside the uplink's windows, and returns its bandwidth limit, or 0.
+func (u *Uplink) Allowance(at time.Time) (inWindow bool, bytesPerSecond int64) {
+	return open(u.o.Windows, at), u.o.BytesPerS
+}

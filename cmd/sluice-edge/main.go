@@ -17,7 +17,7 @@ import (
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway"
 	"sluice/cmd/internal/proc"
-	"sluice/core/vfs"
+	"sluice/edge"
 )
 
 var version = "unknown" // set by the linker
@@ -38,6 +38,9 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	err := c.ExecuteContext(ctx)
 	if err == nil {
 		return proc.ExitOK
+	}
+	if errors.Is(err, edge.ErrRestart) {
+		return gateway.ExitRestart
 	}
 	fmt.Fprintln(errs, "sluice-edge:", err)
 	switch {
@@ -78,7 +81,7 @@ func command() *cobra.Command {
 		}
 		config.Version = version
 		proc.LimitGarbage()
-		return gateway.Run(c.Context(), vfs.OS, config, config.Log.Logger(c.ErrOrStderr()), func(addresses string) {
+		return gateway.Launch(c.Context(), config, config.Log.Logger(c.ErrOrStderr()), func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice-edge serves:", addresses)
 			proc.Trim()
 		})

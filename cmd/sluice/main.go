@@ -18,6 +18,7 @@ import (
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/cli/acl"
 	"sluice/cmd/internal/cli/alert"
+	"sluice/cmd/internal/cli/artifact"
 	"sluice/cmd/internal/cli/backup"
 	bridgecmd "sluice/cmd/internal/cli/bridge"
 	"sluice/cmd/internal/cli/cluster"
@@ -105,7 +106,7 @@ func rootCommand() *cobra.Command {
 		readings.Command(), readings.HistoryCommand(), alert.Command(), user.Command(), token.Command(),
 		acl.Command(), quota.Command(), schema.Command(),
 		device.Command(), command.Command(), presence.Command(),
-		cluster.Command(), gateways.Command(), doctor.Command(), healthz.Command(),
+		cluster.Command(), gateways.Command(), artifact.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
 }
 

@@ -18,9 +18,9 @@ import (
 const (
 	// ChunkBytes is the size of one record. It is what a download repeats after a cut, and takes 16 s at 64 kbit/s.
 	ChunkBytes = 128 << 10
-	// bytesMax has room for a compressed image of an operating system.
+	// bytesMax has room for a compressed image of an operating system, and fits the int of a 32-bit gateway.
 	// Limit: Size of an artifact.
-	bytesMax = 4 << 30
+	bytesMax = 2<<30 - 1
 	// textBytesMax keeps a URL with the file's name short enough for small devices.
 	// Limit: Size of an artifact's name, version, hardware or file name.
 	textBytesMax = 64
@@ -69,7 +69,7 @@ func (m Manifest) Validate() error {
 	case m.Kind != Firmware && m.Kind != Program:
 		return fmt.Errorf("kind: %.80q: must be %s or %s", m.Kind, Firmware, Program)
 	case m.Size < 1 || m.Size > bytesMax:
-		return fmt.Errorf("size: %d: must be from 1 to %d bytes", m.Size, int64(bytesMax))
+		return fmt.Errorf("size: %d: must be from 1 to %d bytes", m.Size, bytesMax)
 	case err != nil || len(sum) != sha256.Size || m.SHA256 != strings.ToLower(m.SHA256):
 		return fmt.Errorf("sha256: %.80q: must be 64 lower-case hexadecimal digits", m.SHA256)
 	}

@@ -21,6 +21,7 @@ import (
 	"sluice/core/objstore"
 	"sluice/core/vfs"
 	"sluice/edge/command"
+	"sluice/edge/internal/update"
 )
 
 const (
@@ -202,6 +203,7 @@ func excluded(name string) bool {
 		return true
 	}
 	names := []string{
+		update.DirName, "launcher.lock", // a running program cannot be opened for writing, as vfs does
 		"edge.lock", "admin.token", "backup.location", "spare", "format.finalize", "lost+found", stagingDir,
 	}
 	if slices.Contains(names, name) {

@@ -86,6 +86,9 @@ func (w *watcher) reroute(now *Config, r *layers) error {
 func sameButRoutes(a, b Config) bool {
 	a.Routing, b.Routing = nil, nil
 	a.source, b.source, a.Version, b.Version = nil, nil, "", ""
+	if a.launched { // Launch has set these
+		b.launched, b.program, b.PIDFile = true, a.program, a.PIDFile
+	}
 	return reflect.DeepEqual(a, b)
 }
 

@@ -45,6 +45,9 @@ type Config struct {
 
 	source *source // nil for flags alone
 	clock  Clock   // nil: the operating system's
+
+	launched bool   // by Launch
+	program  string // the hash of this program, if it is an update
 }
 
 // source is where a configuration was read from.
@@ -147,6 +150,9 @@ func serve(ctx context.Context, fs vfs.FS, r *layers, logger *slog.Logger, servi
 	if err == nil && errors.Is(context.Cause(ctx), errReconfigure) {
 		return errReconfigure
 	}
+	if errors.Is(context.Cause(ctx), edge.ErrRestart) {
+		return errors.Join(edge.ErrRestart, err)
+	}
 	return err
 }
 
@@ -198,6 +204,9 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	o = newOverview(c, g, up, r.remote)
 	o.files = w
 	if o.downlink, err = addDownlink(p, c, g, up, logger); err != nil {
+		return nil, errors.Join(err, closeUnused(g))
+	}
+	if err := addUpdates(c, o, f, restart); err != nil {
 		return nil, errors.Join(err, closeUnused(g))
 	}
 	g.Show(edge.Component{Name: "gateway", Part: o})

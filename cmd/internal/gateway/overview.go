@@ -82,6 +82,7 @@ func (o *overview) Report() fleet.Report {
 	r.Alarms = append(r.Alarms, o.gateway.SubscriberAlarms()...)
 	r.Alarms = append(r.Alarms, o.gateway.InputAlarms()...)
 	r.Alarms = append(r.Alarms, o.gateway.TargetAlarms()...)
+	r.Alarms = append(r.Alarms, o.gateway.UpdateAlarms()...)
 	if reason := o.gateway.Mappings().Status().Error; reason != "" {
 		r.Alarms = append(r.Alarms, "mappings not reloaded: "+reason)
 	}

@@ -26,6 +26,7 @@ var localOnly = []struct {
 	{"name", func(c *Config) any { return c.Name }},
 	{"remote", func(c *Config) any { return c.Remote }},
 	{"http.listen", func(c *Config) any { return c.HTTP.Listen }}, // `sluice-edge status` connects to it
+	{"updates (except cacheBytes and bytesPerSecond)", localUpdates},
 	{"pidFile", func(c *Config) any { return c.PIDFile }},
 	{"log", func(c *Config) any { return c.Log }},
 }

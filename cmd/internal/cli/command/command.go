@@ -85,6 +85,8 @@ func printCommand(c *cobra.Command, v *admin.Command) error {
 		row("Sender", v.Sender)
 		row("Updated", moment(v.Updated))
 		row("Expires", moment(v.Expires))
+		row("Artifact", v.Install.Artifact)
+		row("Profile", v.Install.Profile)
 		row("Topic", v.Topic)
 		row("Payload", content(v.Payload, v.PayloadBase64))
 		row("Response", content(v.Response, v.ResponseBase64))

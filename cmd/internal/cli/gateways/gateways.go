@@ -11,6 +11,7 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/command"
 	"sluice/core/hint"
 	"sluice/core/leader"
 )
@@ -19,7 +20,7 @@ import (
 func Command() *cobra.Command {
 	list := listCommand()
 	c := cli.Parent("gateways", "Manage gateways remotely", list, showCommand(), configureCommand(), keyCommand(),
-		forgetCommand())
+		forgetCommand(), command.UpdateGateway())
 	c.Long = "Show the status reports that gateways send to their cluster, and send configurations to gateways.\n" +
 		"Without a subcommand, `sluice gateways` lists all gateways."
 	c.Example = "  sluice gateways -b core-1:9092\n  sluice gateways show pump-7\n  sluice gateways -o json"

@@ -21,7 +21,7 @@ func keyCommand() *cobra.Command {
 			"The command prints the public key as a line to add to each gateway's configuration file.\n" +
 			"Keep the private key secret: anyone who has it can reconfigure every gateway that trusts the key.",
 		RunE: func(c *cobra.Command, args []string) error {
-			public, err := publicKey(args[0])
+			public, err := PublicKey(args[0])
 			if err != nil {
 				return err
 			}
@@ -34,7 +34,8 @@ func keyCommand() *cobra.Command {
 	}
 }
 
-func publicKey(name string) (string, error) {
+// PublicKey returns the public half of the key in a file, which it creates if necessary.
+func PublicKey(name string) (string, error) {
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		if text, err = fleet.NewKey(); err == nil {
