@@ -440,3 +440,7 @@ func (g *Gateway) WritePrometheus(w io.Writer) {
 func (g *Gateway) Status() any {
 	return map[string]any{"buffer": g.buffer.Status(), "mqtt": g.mqtt.Status(), "http": g.http.Status()}
 }
+
+// IdentityDir is the directory below the data directory with the key and certificate of a gateway that has joined with
+// a token. Backups omit it.
+const IdentityDir = "identity"

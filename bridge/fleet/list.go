@@ -23,6 +23,7 @@ type Gateway struct {
 const late = 10 * time.Minute
 
 func newGateway(r Report, seen, now time.Time) Gateway {
+	r.CheckCertificate(now)
 	next := time.Duration(r.Next) * time.Second
 	return Gateway{LastSeen: seen.UTC(), Silent: next > 0 && now.Sub(seen) > next+late, Report: r}
 }

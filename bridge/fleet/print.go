@@ -35,6 +35,9 @@ func (r *Report) Print(w io.Writer) error {
 	line("dead letters", "%d since the gateway started", r.DeadLetters)
 	line("clock", "%s", r.Clock)
 	line("disk", "%s", r.Disk)
+	if r.Certificate != nil {
+		line("certificate", "expires at %s", r.Certificate.Expires.UTC().Format(time.RFC3339))
+	}
 	if r.Configuration != nil {
 		line("configuration", "%s", r.Configuration)
 	}

@@ -32,6 +32,7 @@ type Report struct {
 	Clock         Clock          `json:"clock"`
 	Disk          Disk           `json:"disk"`
 	Configuration *Configuration `json:"configuration,omitempty"` // from afar
+	Certificate   *Certificate   `json:"certificate,omitempty"`   // if the gateway renews it
 }
 
 // Backlog is what is on the gateway's disk and not in the core.
@@ -158,6 +159,8 @@ func (r *Report) Changed(last *Report) bool {
 		r.LinkError != last.LinkError, r.DeadLetters != last.DeadLetters, r.Clock.Synchronised != last.Clock.Synchronised:
 		return true
 	case (r.Configuration == nil) != (last.Configuration == nil), r.Configuration != nil && *r.Configuration != *last.Configuration:
+		return true
+	case r.Certificate != nil && (last.Certificate == nil || !r.Certificate.Expires.Equal(last.Certificate.Expires)):
 		return true
 	case last.Backlog.Age >= transitSeconds && r.Backlog.Age < transitSeconds: // even a small backlog's end is news
 		return true

@@ -143,7 +143,7 @@ func (f *gateways) check(alerts []stream.Alert, rules []stream.Rule) (findings [
 			f.describeOutage(&offline, g, quiet[g], rules)
 		}
 		if findings = append(findings, offline); f.reportsCurrent {
-			findings = append(findings, checkAlarms(g))
+			findings = append(findings, checkAlarms(g, f.asOf))
 		}
 	}
 	return findings
@@ -204,10 +204,11 @@ func (o *origin) selectedBy(r *stream.Rule, key string) bool {
 }
 
 // checkAlarms uses the reports of all gateways with the name, except those that stopped long before the others.
-func checkAlarms(g *gateway) finding {
+func checkAlarms(g *gateway, now time.Time) finding {
 	var alarms []string
 	for _, id := range slices.Sorted(maps.Keys(g.reports)) {
 		if r := g.reports[id]; g.newest().at.Sub(r.at) <= time.Duration(r.Next)*time.Second+reportDelay {
+			r.CheckCertificate(now)
 			alarms = append(alarms, r.Alarms...)
 		}
 	}

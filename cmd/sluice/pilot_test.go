@@ -55,8 +55,8 @@ func TestSecurePilotTutorial(t *testing.T) {
 		t.Skip("the tutorial needs curl")
 	}
 	commands, password := pilotCommands(t), write(t, "secret")
-	if len(commands) != 14 {
-		t.Fatalf("the page has %d commands, and says 14", len(commands))
+	if len(commands) != 16 {
+		t.Fatalf("the page has %d commands, and says 16", len(commands))
 	}
 	t.Chdir(t.TempDir())
 	s := &site{t, "pilot", map[string]string{}}
@@ -64,6 +64,7 @@ func TestSecurePilotTutorial(t *testing.T) {
 	var starting []func()
 	for _, command := range commands {
 		command, _, isServer := strings.Cut(s.remap(command), " 2>")
+		command, output, _ := strings.Cut(command, " >")
 		args := strings.Fields(strings.ReplaceAll(command, "'", ""))[1:]
 		if isServer {
 			starting = append(starting, background(t, args))
@@ -76,12 +77,16 @@ func TestSecurePilotTutorial(t *testing.T) {
 			args = append(args, "--sasl-password-file", password)
 		}
 		switch is := func(prefix string) bool { return strings.HasPrefix(command, prefix) }; {
+		case output != "":
+			if err := os.WriteFile(output, []byte(ok(t, "", args...)), 0o600); err != nil {
+				t.Fatal(err)
+			}
 		case is("curl"):
 			curl := exec.CommandContext(t.Context(), "sh", "-c", command+" --fail --noproxy '*'")
 			if out, err := curl.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v: %s", command, err, out)
 			}
-		case is("sluice init"):
+		case is("sluice init"), is("sluice edge join"):
 			ok(t, "", args...)
 			s.remapFiles()
 		case is("sluice user add"):

@@ -33,7 +33,7 @@ func (s *Snapshot) Restore(
 		return err
 	}
 	if i := slices.IndexFunc(existing, func(name string) bool {
-		return !slices.Contains([]string{edge.LockFile, stagingDir, "lost+found"}, name)
+		return !slices.Contains([]string{edge.LockFile, edge.IdentityDir, stagingDir, "lost+found"}, name)
 	}); i >= 0 {
 		return fmt.Errorf("%s is not empty: it contains %s", dir, existing[i])
 	}

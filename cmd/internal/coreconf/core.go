@@ -73,6 +73,7 @@ type Core struct {
 	Audit          Audit          `yaml:"audit"`
 	Log            conf.Log       `yaml:"log"`
 	SchemaRegistry SchemaRegistry `yaml:"schemaRegistry"`
+	Enrolment      Enrolment      `yaml:"enrolment"`
 	// Kafka broker settings, such as `transaction.max.timeout.ms`. [Differences from Kafka](kafka-differences.md) lists
 	// the accepted ones. Use the same values on all nodes.
 	Properties Properties `yaml:"properties,omitempty"`
@@ -172,7 +173,7 @@ func DefaultCore() Core {
 		Tokens:     conf.DefaultTokens(),
 		// Clusters without authentication know everybody by this name: their first ACL must not stop them.
 		ACL: ACL{SuperUsers: []string{"User:ANONYMOUS"}, AllowEveryone: true}, Audit: Audit{Topic: true}, OpenMetrics: true,
-		Log: conf.DefaultLog(),
+		Log: conf.DefaultLog(), Enrolment: Enrolment{Validity: defaultGatewayValidity},
 	}
 }
 
@@ -215,7 +216,7 @@ func (c *Core) Validate() error {
 	}
 	return errors.Join(checkAdvertised("advertise", c.Advertise), checkAdvertised("advertiseNode", c.AdvertiseNode),
 		c.validateListeners(), c.validateLogins(), c.Topics.validate(), c.TLS.validate(), c.validateHTTP(),
-		c.validateRevocations(), c.ACL.validate(), c.Log.Validate())
+		c.validateRevocations(), c.validateEnrolment(), c.ACL.validate(), c.Log.Validate())
 }
 
 // wildcard tells an address that means every interface.

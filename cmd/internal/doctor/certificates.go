@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"sluice/bridge/fleet"
+	"sluice/core/tlsfile"
 )
 
 // Certificate is one of the configuration.
@@ -110,7 +111,7 @@ func (s *shown) end() time.Time {
 
 // judge returns what is wrong with it, nothing when nothing is.
 func (s *shown) judge(now time.Time) []Finding {
-	const renew = "Renew it and replace the file; no restart is needed."
+	renew := "Renew it and replace the file; no restart is needed."
 	switch {
 	case errors.Is(s.err, fs.ErrPermission):
 		return unseen("Run `sluice doctor` as the user that the node or gateway runs as.", fmt.Sprintf("%s: %v", s.where, s.err))
@@ -120,7 +121,11 @@ func (s *shown) judge(now time.Time) []Finding {
 	case len(s.chain) == 0:
 		return []Finding{failure(renew, "%s is missing", s.where)}
 	}
-	leaf, end := s.chain[0], s.end()
+	leaf, end, soon := s.chain[0], s.end(), endsSoon
+	if tlsfile.FromGatewayCA(leaf) {
+		renew = "The running gateway renews it; `sluice-edge status` shows why it has not."
+		soon = tlsfile.RenewWithin(leaf.NotAfter.Sub(leaf.NotBefore))
+	}
 	switch {
 	case now.After(end):
 		return []Finding{failure(renew, "%s expired %s ago", s.where, fleet.Duration(int64(now.Sub(end).Seconds())))}
@@ -130,7 +135,7 @@ func (s *shown) judge(now time.Time) []Finding {
 	case len(s.names) > 0 && !slices.ContainsFunc(s.names, func(name string) bool { return leaf.VerifyHostname(name) == nil }):
 		return []Finding{failure("Reissue it for that name, or advertise a name that it has (`advertise`, `advertiseNode`).",
 			"%s is not valid for %s, only for %s", s.where, strings.Join(s.names, " or "), namesOf(leaf))}
-	case end.Sub(now) < endsSoon:
+	case end.Sub(now) < soon:
 		return []Finding{warning(renew, "%s expires in %s", s.where, fleet.Duration(int64(end.Sub(now).Seconds())))}
 	}
 	return nil

@@ -83,12 +83,15 @@ func Gateways(read func(context.Context) ([]Reported, error)) Check {
 }
 
 func judgeGateways(all []Reported) []Finding {
-	var silent, alarmed, waiting, wrong []string
+	var silent, overdue, alarmed, waiting, wrong []string
 	for _, g := range all {
 		name := g.Key()
 		switch {
 		case g.Silent:
 			silent = append(silent, fmt.Sprintf("%s (since %s)", name, g.Seen.UTC().Format(time.DateTime)))
+			if alarm := g.Certificate.Alarm(time.Now()); alarm != "" {
+				overdue = append(overdue, name+": "+alarm)
+			}
 			continue // the rest is as old
 		case len(g.Alarms) > 0:
 			alarmed = append(alarmed, name+": "+g.Alarms[0])
@@ -105,6 +108,7 @@ func judgeGateways(all []Reported) []Finding {
 		text, advice string
 	}{
 		{silent, "silent: ", "Check their power and network; `sluice gateways forget` removes a decommissioned gateway."},
+		{overdue, "silent, with an overdue certificate: ", "`sluice gateways certificates` lists requests for approval."},
 		{alarmed, "with an alarm: ", "Fix the causes; `sluice gateways show` has the details."},
 		{waiting, "with a backlog: ", "Check their network and their `uplink` settings."},
 		{wrong, "with a wrong clock: ", "Run an NTP client on these gateways. Until then, they use the core's clock " +

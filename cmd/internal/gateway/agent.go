@@ -68,6 +68,7 @@ func (h *agentHost) Apply(ctx context.Context) error {
 	}
 	h.line.release()
 	h.devices.use(h.staged.Uplink)
+	h.renewal.use(h.staged.Uplink)
 	h.running = h.staged
 	return nil
 }

@@ -203,6 +203,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	g.Show(edge.Component{Name: "files", Part: w})
 	o = newOverview(c, g, up, r.remote)
 	o.files = w
+	o.addRenewal(p, fs, c, logger)
 	if o.downlink, err = addDownlink(p, c, g, up, logger); err != nil {
 		return nil, errors.Join(err, closeUnused(g))
 	}

@@ -28,6 +28,7 @@ type overview struct {
 	remote   *fleet.Remote // nil if remote configuration is disabled
 	agent    *fleet.Agent  // nil without reports and remote configuration; set before Run
 	files    *watcher
+	renewal  *renewal       // nil unless uplink.renew is set
 	downlink *downlink.Link // nil without commands and presence
 	drain    fleet.DrainEstimator
 	machine  Clock // nil for the real one
@@ -99,6 +100,8 @@ func (o *overview) Report() fleet.Report {
 		r.Backlog = backlog(o.gateway.Buffer(), o.gateway.Clock(), b.Confirmed,
 			unsent(o.gateway.Buffer(), b.Confirmed))
 	}
+	o.renewal.describe(&r)
+	r.CheckCertificate(o.gateway.Clock().Now())
 	r.Backlog.Drain = o.drain.Estimate(now, r.Backlog.Records)
 	if o.machine != nil {
 		o.machine.Describe(&r)

@@ -27,6 +27,7 @@ var localOnly = []struct {
 	{"remote", func(c *Config) any { return c.Remote }},
 	{"http.listen", func(c *Config) any { return c.HTTP.Listen }}, // `sluice-edge status` connects to it
 	{"updates (except cacheBytes and bytesPerSecond)", localUpdates},
+	{"uplink.renew", func(c *Config) any { return c.Uplink.Renew }},
 	{"pidFile", func(c *Config) any { return c.PIDFile }},
 	{"log", func(c *Config) any { return c.Log }},
 }

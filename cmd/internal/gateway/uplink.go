@@ -47,6 +47,8 @@ type Uplink struct {
 	TLS    client.TLS    `yaml:"tls"`
 	SASL   client.SASL   `yaml:"sasl"`
 	Proxy  client.Proxy  `yaml:"proxy"`
+	// Renew the certificate in `uplink.tls.cert` with the cluster. [`sluice-edge join`](../devices/join.md) sets this.
+	Renew bool `yaml:"renew"`
 
 	network Network // nil: the operating system's
 }
@@ -131,7 +133,7 @@ func (u *Uplink) validate() error {
 	if err := u.Proxy.Validate(); err != nil {
 		return fmt.Errorf("uplink.proxy.%w", err)
 	}
-	return u.SASL.Validate()
+	return errors.Join(u.checkRenew(), u.SASL.Validate())
 }
 
 func (u *Uplink) windows() ([]uplink.Window, error) {

@@ -32,6 +32,7 @@ func (n *instance) openListeners() (err error) {
 		if err := n.configureTLS(&l); err != nil {
 			return err
 		}
+		n.offerEnrolment(&l)
 		if l.Listener.Listener, err = n.machine.listen(config.Listen); err != nil {
 			return fmt.Errorf("listen for Kafka clients (%s): %w", l.Name, err)
 		}

@@ -56,6 +56,7 @@ type instance struct {
 	auditFile   *os.File        // nil if audit events go to the log
 	expiries    tlsfile.Ends
 	revocations *revocations
+	enrolment   *enrolment // nil if it is off
 }
 
 // Run is like the function [Run], on this machine.
@@ -106,6 +107,9 @@ func (n *instance) process() *proc.Process {
 	p.Add(proc.Part{
 		Name: "broker", Why: "starts after the controller, stops before it", Ready: n.broker.Ready(), Run: n.broker.Run,
 	})
+	if n.enrolment != nil {
+		p.Add(proc.Part{Name: "enrolment", Why: "reads its topic through the broker", Run: n.runEnrolment})
+	}
 	if n.schemas != nil {
 		p.Add(proc.Part{Name: "schema registry", Why: "needs the broker to be running", Run: n.schemas.service.Run})
 	}

@@ -27,6 +27,9 @@ import (
 
 // open constructs the parts of the node and starts none of them. After an error the caller must call abandon.
 func (n *instance) open() (err error) {
+	if err := n.openEnrolment(); err != nil {
+		return err
+	}
 	if n.revocations, err = n.openRevocations(); err != nil {
 		return err
 	}
@@ -147,6 +150,9 @@ func (n *instance) openHTTP(authenticator *auth.Authenticator) error {
 	options.Routes["/readyz"] = rest.Route{Get: n.ready}
 	if n.schemas != nil {
 		options.Components["schemaRegistry"] = n.schemas.api
+	}
+	if n.enrolment != nil {
+		options.Components["enrolment"] = n.enrolment
 	}
 	if conf.IsLoopback(c.HTTP) || len(c.HTTPHosts) > 0 {
 		options.Hosts = n.hostNames

@@ -25,7 +25,7 @@ const crlPollInterval = 400 * time.Millisecond
 
 // revocations watches the certificate revocation lists (CRLs) of the clients' and nodes' CAs.
 type revocations struct {
-	guard *revocation.Guard // nil without lists
+	guard *revocation.Guard // nil without lists and enrolment
 	files follow.Files
 	own   map[string]*tlsfile.Source // certificates of the node, by listener
 	set   *metrics.Set
@@ -39,13 +39,17 @@ func (n *instance) openRevocations() (*revocations, error) {
 		own: map[string]*tlsfile.Source{}, files: follow.Files{Logger: logger, Every: crlPollInterval}, set: metrics.NewSet(),
 	}
 	r.set.NewGauge("sluice_certificate_revocation_alarms", func() float64 { return float64(len(r.Alarms())) })
-	if file == "" {
+	if n.enrolment != nil {
+		r.own["enrolment"] = n.enrolment.ca
+	} else if file == "" {
 		return r, nil
 	}
-	r.files.Add("tls.revocationList", r.reload, append([]string{file}, authorities...)...)
+	if file != "" {
+		r.files.Add("tls.revocationList", r.reload, append([]string{file}, authorities...)...)
+	}
 	var err error
 	r.guard, err = revocation.OpenGuard(revocation.GuardOptions{
-		File: file, Authorities: authorities, Refused: n.auditRevoked, Logger: logger,
+		File: file, Authorities: authorities, Refused: n.auditRevoked, Denied: n.enrolment.denied, Logger: logger,
 	})
 	if err != nil {
 		return nil, hint.With(err, "tls.revocationList must be a PEM or DER file of complete CRLs, signed by their CAs")

@@ -21,6 +21,7 @@ func Command() *cobra.Command {
 	list := listCommand()
 	c := cli.Parent("gateways", "Manage gateways remotely", list, showCommand(), configureCommand(), keyCommand(),
 		forgetCommand(), command.UpdateGateway())
+	c.AddCommand(enrolmentCommands()...)
 	c.Long = "Show the status reports that gateways send to their cluster, and send configurations to gateways.\n" +
 		"Without a subcommand, `sluice gateways` lists all gateways."
 	c.Example = "  sluice gateways -b core-1:9092\n  sluice gateways show pump-7\n  sluice gateways -o json"

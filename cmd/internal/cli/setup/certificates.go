@@ -74,11 +74,12 @@ func (g *generator) writePair(base string, pair authority.Pair) {
 	g.replace(base+".pem", pair.Cert)
 }
 
-// certificatesIn returns the bases of the certificates in a directory.
+// certificatesIn returns the bases of the certificates in a directory, except that of the gateway CA.
 func (g *generator) certificatesIn(dir string) (bases []string) {
 	entries, _ := os.ReadDir(g.path(dir)) // the caller reports a directory without certificates
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), ".key"); ok && g.exists(filepath.Join(dir, name+".pem")) {
+		name, ok := strings.CutSuffix(e.Name(), ".key")
+		if ok && name != gatewayCA && g.exists(filepath.Join(dir, name+".pem")) {
 			bases = append(bases, filepath.Join(dir, name))
 		}
 	}

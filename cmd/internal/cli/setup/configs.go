@@ -111,7 +111,7 @@ func (g *generator) coreConfig(i int) []byte {
 	return g.render(nodeDir(i), "core.yaml", map[string]any{
 		"ID": i + 1, "Data": g.dataDir(nodeDir(i), "sluice"), "HTTP": http, "Join": g.addresses(nodePort),
 		"Node": g.addresses(nodePort)[i], "Kafka": g.addresses(kafkaPort)[i], "Password": g.addresses(passwordPort)[i],
-		"RegistryListen": registry,
+		"RegistryListen": registry, "Enrolment": g.enrolmentSetting(nodeDir(i)),
 	})
 }
 

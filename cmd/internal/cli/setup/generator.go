@@ -53,6 +53,7 @@ type generator struct {
 	local       bool
 	validity    time.Duration
 	renew       bool
+	enrolment   bool // add a gateway CA to an existing cluster
 	revoke      []string
 
 	// legacy is set for a directory from before roles existed. Its nodes do not know roles, so everything that is added
@@ -78,6 +79,10 @@ func (g *generator) run() (written []string, err error) {
 	}
 	if g.renew {
 		g.renewAll()
+	}
+	isNew := len(g.newNodes) > 0 && len(g.subdirs(nodePrefix)) == 0 && !g.legacy
+	if (isNew || g.enrolment) && !g.hasGatewayCA() {
+		g.createGatewayCA()
 	}
 	if g.local && len(g.newNodes) > 0 {
 		g.write(localMarker, []byte("This directory was created with --local.\n"))
@@ -106,6 +111,7 @@ func (g *generator) run() (written []string, err error) {
 		g.write(filepath.Join(bridgeDir, "bridge.yaml"), g.bridgeConfig())
 	}
 	g.distributeCRLs(g.write)
+	g.distributeGatewayCA()
 	return g.written, g.err
 }
 

@@ -65,6 +65,8 @@ func Command() *cobra.Command {
 		"configure all components for this machine, with separate ports and with their data in the output directory. "+
 			"Later runs of 'sluice init' on that directory keep this option")
 	f.Var((*conf.DurationFlag)(&g.validity), "valid", "how long new certificates are valid")
+	f.BoolVar(&g.enrolment, "enrolment", false,
+		"let gateways join an existing cluster with a token ('sluice gateways token'); a new cluster has this")
 	f.BoolVar(&g.renew, "renew", false, "reissue all certificates except revoked ones, signed by the existing CAs")
 	f.StringSliceVar(&g.revoke, "revoke", nil,
 		"certificates to revoke: give a host's subdirectory to revoke its current and earlier certificates "+
@@ -82,6 +84,9 @@ func Command() *cobra.Command {
 			return err
 		}
 		err = g.print(c, written)
+		if g.enrolment {
+			c.PrintErr(g.enrolmentSteps())
+		}
 		if len(g.revoke) > 0 {
 			c.PrintErr(g.revocationSteps())
 		}
@@ -101,8 +106,11 @@ func (g *generator) configure(nodes, gateways []string) (err error) {
 		return errors.New("--bridge-commands applies only to a new cluster: for an existing one, " +
 			"add the ACLs in docs/devices/commands-groups.md")
 	}
-	if len(nodes) == 0 && len(gateways)+len(g.senders) == 0 && g.bridgeHost == "" && !g.renew && len(g.revoke) == 0 {
-		return errors.New("nothing to do: use --nodes, --gateways, --bridge, --senders, --renew or --revoke")
+	if len(nodes)+len(gateways)+len(g.senders)+len(g.revoke) == 0 && g.bridgeHost == "" && !g.renew && !g.enrolment {
+		return errors.New("nothing to do: use --nodes, --gateways, --bridge, --senders, --enrolment, --renew or --revoke")
+	}
+	if g.enrolment && len(nodes)+len(g.subdirs(nodePrefix)) == 0 {
+		return fmt.Errorf("--enrolment: %s has no nodes: give the directory that `sluice init --nodes` wrote", g.dir)
 	}
 	if g.absDir, err = filepath.Abs(g.dir); err != nil {
 		return err

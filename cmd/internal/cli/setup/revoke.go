@@ -103,6 +103,16 @@ func (g *generator) revokeAll() error {
 		}
 	}
 	g.revokedCount = len(revoked[g.nodeCA]) + len(revoked[g.clientCA])
+	if g.revokesGatewayCA() {
+		ca, err := ReadCertificate(g.path(gatewayCABase + ".pem"))
+		if err != nil {
+			return err
+		}
+		if g.clientCA.Signed(ca) && !isRevoked(ca) && !slices.ContainsFunc(revoked[g.clientCA], ca.Equal) {
+			revoked[g.clientCA] = append(revoked[g.clientCA], ca)
+		}
+		defer g.createGatewayCA() // after the CRL, so that an interrupted run cannot lose the revocation
+	}
 	g.updateCRL("nodes", g.nodeCA, revoked[g.nodeCA])
 	g.updateCRL("clients", g.clientCA, revoked[g.clientCA])
 	if len(g.revoke) > 0 {
@@ -158,6 +168,10 @@ func (g *generator) revocationSteps() string {
 		g.path(nodeDir(0), RevokedFile), g.installed(nodeDir(0), RevokedFile))}
 	if g.local {
 		steps[0] = "The nodes on this machine reload " + RevokedFile + " automatically; you do not need to copy it."
+	}
+	if g.revokesGatewayCA() {
+		steps = append(steps, fmt.Sprintf("The gateway CA was revoked and replaced too, because nodes have its key. "+
+			"Copy %[1]s.pem and %[1]s.key to every node. Gateways then get new certificates by themselves.", gatewayCA))
 	}
 	for _, name := range g.revoke {
 		if strings.HasSuffix(name, ".pem") {

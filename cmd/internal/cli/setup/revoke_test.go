@@ -121,3 +121,14 @@ func TestRevokePrintsNextSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestRevokingANodeReplacesTheGatewayCA(t *testing.T) {
+	t.Chdir(t.TempDir())
+	initCity(t, "--nodes a,b")
+	stolen := mustRead(t, "city/node-1/gateway-ca.pem")
+	if out := initCity(t, "--revoke node-1"); !strings.Contains(out, "The gateway CA was revoked and replaced") {
+		t.Errorf("it printed %q", out)
+	}
+	wantRevoked(t, true, stolen)
+	wantRevoked(t, false, mustRead(t, "city/node-1/gateway-ca.pem"), mustRead(t, "city/node-2/gateway-ca.pem"))
+}

@@ -1,0 +1,40 @@
+package identity
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sluice/cmd/internal/authority"
+)
+
+func TestVerifyWithAnUnsetClock(t *testing.T) {
+	ca, err := authority.New("root")
+	if err != nil {
+		t.Fatal(err)
+	}
+	parse := func(pair authority.Pair, failed error) *x509.Certificate {
+		c, err := tls.X509KeyPair(pair.Cert, pair.Key)
+		if err := errors.Join(failed, err); err != nil {
+			t.Fatal(err)
+		}
+		return c.Leaf
+	}
+	node, root := parse(ca.Sign("node", time.Hour, "core")), parse(ca.Pair())
+	chain := []*x509.Certificate{node, root}
+	synctest.Test(t, func(t *testing.T) { // its clock begins in the year 2000
+		if got, err := verify(chain, "core", root.Equal); err != nil || !got.Equal(root) {
+			t.Errorf("before the certificate's validity: %v", err)
+		}
+		if _, err := verify(chain, "other", root.Equal); !errors.As(err, new(x509.HostnameError)) {
+			t.Errorf("another host: %v", err)
+		}
+		time.Sleep(time.Until(node.NotAfter) + time.Second)
+		if _, err := verify(chain, "core", root.Equal); !errors.As(err, new(x509.CertificateInvalidError)) {
+			t.Errorf("after its expiry: %v", err)
+		}
+	})
+}

@@ -1,0 +1,69 @@
+// Package enrol defines the messages with which a gateway joins a cluster and renews its certificate, and the join
+// token. It decides nothing and stores nothing: DESIGN.md describes both ends, and FORMAT.md the formats.
+package enrol
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Protocol is the ALPN protocol that selects this exchange on a Kafka listener.
+const Protocol = "sluice-enrol/1"
+
+// messageBytesMax is several times a chain of RSA-4096 certificates with the addresses of a large cluster.
+const messageBytesMax = 32 << 10
+
+// Request is what a gateway sends. It presents its certificate, if it has one, in the TLS handshake.
+type Request struct {
+	// Secret is that of a join token. Without it, the request is for a renewal.
+	Secret string `json:"secret,omitempty"`
+	// Name is the name to join with. If it is empty, the token's only name applies, or else HostName.
+	Name     string `json:"name,omitempty"`
+	HostName string `json:"host_name,omitempty"`
+	// Machine distinguishes a running gateway from copies of its disk. A renewal requires it.
+	Machine string `json:"machine,omitempty"`
+	// CSR is the signing request (PKCS #10) of the next key. Only its key is used.
+	CSR []byte `json:"csr,omitempty"`
+}
+
+// Outcome is a node's decision.
+type Outcome string
+
+// The outcomes.
+const (
+	Current     Outcome = "current"     // the presented certificate needs no renewal yet
+	NeedKey     Outcome = "need-key"    // repeat the request with a CSR
+	Issued      Outcome = "issued"      // repeat the request with the new certificate
+	Pending     Outcome = "pending"     // an administrator must approve the request
+	Rejected    Outcome = "rejected"    // other nodes would decide the same
+	Unavailable Outcome = "unavailable" // try another node, or again later
+)
+
+// Response is what a node returns.
+type Response struct {
+	Outcome Outcome `json:"outcome"`
+	Reason  string  `json:"reason,omitempty"` // for Pending, Rejected and Unavailable
+	Name    string  `json:"name,omitempty"`
+	// Chain has the issued certificate and its CA.
+	Chain [][]byte `json:"chain,omitempty"`
+	// RenewIn is the time until a current certificate is due, by the node's clock.
+	RenewIn time.Duration `json:"renew_in_ns,omitempty"`
+	// Brokers and RemoteKey are settings for a gateway that joins.
+	Brokers   []string `json:"brokers,omitempty"`
+	RemoteKey string   `json:"remote_key,omitempty"`
+}
+
+// Write sends a message.
+func Write[M Request | Response](w io.Writer, message M) error {
+	return json.NewEncoder(w).Encode(message)
+}
+
+// Read receives a message.
+func Read[M Request | Response](r io.Reader) (message M, err error) {
+	if err := json.NewDecoder(io.LimitReader(r, messageBytesMax)).Decode(&message); err != nil {
+		return message, fmt.Errorf("read an enrolment message: %w", err)
+	}
+	return message, nil
+}
