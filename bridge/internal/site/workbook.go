@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -29,6 +30,14 @@ type richText struct {
 
 func (t richText) String() string { return t.Text + strings.Join(t.Runs, "") }
 
+// workbook is the first visible sheet of a file, with what its cells refer to.
+type workbook struct {
+	sheet   worksheet
+	shared  []richText
+	formats []numberFormat // by style
+	epoch   time.Time      // day 0 of its dates
+}
+
 type worksheet struct {
 	Rows []struct {
 		Number int    `xml:"r,attr"`
@@ -39,25 +48,28 @@ type worksheet struct {
 type cell struct {
 	Name   string   `xml:"r,attr"`
 	Type   string   `xml:"t,attr"`
+	Style  int      `xml:"s,attr"`
 	Value  string   `xml:"v"`
 	Inline richText `xml:"is"`
 }
 
 // workbookAsCSV converts the first visible sheet of an XLSX file (ECMA-376). Its rows keep their numbers as lines.
 func workbookAsCSV(file []byte) ([]byte, error) {
-	sheet, shared, err := readWorkbook(file)
+	book, err := readWorkbook(file)
 	if err != nil {
 		return nil, invalid("the file is not an XLSX workbook, or is too large: save the sheet as XLSX or CSV")
 	}
 	var rows [][]string
-	for _, r := range sheet.Rows {
+	for _, r := range book.sheet.Rows {
 		var row []string
 		column := -1
 		for _, c := range r.Cells {
 			column = max(column+1, columnOf(c.Name))
-			text := c.text(shared)
+			text := book.text(&c)
 			if text == "" {
 				continue
+			} else if c.Type == "e" {
+				return nil, invalid("cell %s has the error %.20s: correct or clear it", c.Name, text)
 			} else if column >= columnsMax || max(r.Number, len(rows)) > rowsMax {
 				return nil, invalid("cell %s is beyond the limit of %d rows and %d columns: remove it",
 					c.Name, editsMax, columnsMax)
@@ -90,33 +102,33 @@ func columnOf(name string) int {
 	return n - 1
 }
 
-func (c *cell) text(shared []richText) string {
+func (w *workbook) text(c *cell) string {
 	text := c.Value
 	switch c.Type {
 	case "s":
-		if i, err := strconv.Atoi(text); err == nil && i >= 0 && i < len(shared) {
-			text = shared[i].String()
+		if i, err := strconv.Atoi(text); err == nil && i >= 0 && i < len(w.shared) {
+			text = w.shared[i].String()
 		}
 	case "inlineStr":
 		text = c.Inline.String()
 	case "b":
 		text = strconv.FormatBool(text == "1")
 	case "", "n":
-		// Spreadsheets show 15 digits. A longer id has lost its end, and ParseCSV rejects it in this notation.
-		if v, err := strconv.ParseFloat(text, 64); err == nil && v >= 1e15 {
-			text = strconv.FormatFloat(v, 'E', 14, 64)
-		} else if err == nil {
-			v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 15, 64), 64)
-			text = strconv.FormatFloat(v, 'f', -1, 64)
+		var format numberFormat
+		if c.Style >= 0 && c.Style < len(w.formats) {
+			format = w.formats[c.Style]
+		}
+		if v, err := strconv.ParseFloat(text, 64); err == nil {
+			text = format.text(v, w.epoch)
 		}
 	}
 	return strings.Join(strings.Fields(text), " ")
 }
 
-func readWorkbook(file []byte) (sheet worksheet, shared []richText, err error) {
+func readWorkbook(file []byte) (*workbook, error) {
 	archive, err := zip.NewReader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
-		return sheet, nil, err
+		return nil, err
 	}
 	read := func(name string, into any) error {
 		f, err := archive.Open(name)
@@ -130,7 +142,10 @@ func readWorkbook(file []byte) (sheet worksheet, shared []richText, err error) {
 		Relation string `xml:"id,attr"`
 	}
 	var book struct {
-		Sheets []sheetEntry `xml:"sheets>sheet"`
+		Sheets     []sheetEntry `xml:"sheets>sheet"`
+		Properties struct {
+			From1904 bool `xml:"date1904,attr"`
+		} `xml:"workbookPr"`
 	}
 	var relations struct {
 		All []struct {
@@ -141,16 +156,22 @@ func readWorkbook(file []byte) (sheet worksheet, shared []richText, err error) {
 	var table struct {
 		Strings []richText `xml:"si"`
 	}
-	if err := read("xl/sharedStrings.xml", &table); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return sheet, nil, err
+	var formats styles
+	for name, into := range map[string]any{"xl/sharedStrings.xml": &table, "xl/styles.xml": &formats} {
+		if err := read(name, into); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
 	}
 	err = errors.Join(read("xl/workbook.xml", &book), read("xl/_rels/workbook.xml.rels", &relations))
+	w := &workbook{shared: table.Strings, formats: formats.numberFormats()}
+	if w.epoch = time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC); book.Properties.From1904 {
+		w.epoch = time.Date(1904, 1, 1, 0, 0, 0, 0, time.UTC)
+	}
 	first := slices.IndexFunc(book.Sheets, func(s sheetEntry) bool { return s.State == "" || s.State == "visible" })
 	for _, r := range relations.All {
 		if err == nil && first >= 0 && r.ID == book.Sheets[first].Relation {
-			err = read(path.Join("xl", strings.TrimPrefix(r.Target, "/xl/")), &sheet)
-			return sheet, table.Strings, err
+			return w, read(path.Join("xl", strings.TrimPrefix(r.Target, "/xl/")), &w.sheet)
 		}
 	}
-	return sheet, nil, errors.Join(err, fs.ErrNotExist)
+	return nil, errors.Join(err, fs.ErrNotExist)
 }
