@@ -88,6 +88,13 @@ func (c *Service) previewGroup(ctx context.Context, r *dashboard.Request) (any, 
 		return nil, err
 	}
 	order := group.Order{Select: r.Query("select"), Scope: scope.Texts()}
+	if id := r.Query("schedule"); id != "" {
+		d, err := c.findSchedule(ctx, scope, id)
+		if err != nil {
+			return nil, err
+		}
+		order.Scope = d.Value.Scope
+	}
 	order.Command.Topic = r.Query("topic")
 	if err := order.Check(); err != nil {
 		return nil, withStatus(err)

@@ -32,6 +32,7 @@ type shownSchedule struct {
 	ID      string `json:"id"`
 	Version int64  `json:"version"`
 	schedule.Settings
+	Scope   []string    `json:"scope,omitempty"` // the selectors of its creator's roles, which limit it
 	Author  string      `json:"author"`
 	Edited  time.Time   `json:"edited"`
 	Next    time.Time   `json:"next,omitzero"`
@@ -47,7 +48,7 @@ type scheduleList struct {
 
 func (c *Service) shownSchedule(d *schedule.Document) shownSchedule {
 	s := shownSchedule{ID: d.ID, Version: d.Version, Settings: d.Value.Settings, Author: d.Author, Edited: d.Edited}
-	if s.Paused || s.Check() != nil {
+	if s.Scope = d.Value.Scope; s.Paused || s.Check() != nil {
 		return s
 	}
 	if next := s.Times.Next(c.o.Groups.Time(), 1); len(next) > 0 {

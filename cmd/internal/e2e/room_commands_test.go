@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"path"
+	"strings"
 	"sync"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
@@ -85,4 +86,23 @@ var _ = job("switch a street's lights", func(r *room) {
 	r.pressIn("Elm Street off", "Delete")
 	r.submit("Delete")
 	r.seesNo("Elm Street off")
+})
+
+var _ = job("read in French why a run was missed", func(r *room) {
+	r.open("commands")
+	for reason, want := range map[string]string{
+		`no device matches the selector "place=a.b"`:                              `correspond au sélecteur "place=a.b"`,
+		"permission denied: its author carl may no longer command these devices:": "carl n’a plus le droit",
+		"no bridge was running and connected to the core":                         "aucun bridge",
+		"a reason of a later release":                                             "a reason of a later release",
+	} {
+		got := evaluate[string](r, fmt.Sprintf(`(async () => {
+			const {language} = await import('./ui/index.js'), {reasonText} = await import('./commands/words.js');
+			language.set('fr');
+			try { return reasonText(%q); } finally { language.set('en'); }
+		})()`, reason))
+		if !strings.Contains(got, want) {
+			r.t.Errorf("%s: got %q, want %q", reason, got, want)
+		}
+	}
 })

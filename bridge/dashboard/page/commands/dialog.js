@@ -7,15 +7,20 @@ import { skipText, t } from "./words.js";
 
 /**
  * @typedef {import("./parts.js").Command} Command
- * @typedef {{select: string, command: Command, rate?: number|string}} Order
+ * @typedef {{select: string, command: Command, rate?: number|string, id?: string, scope?: string[]}} Order
+ *   A stored schedule has an id, and may have a scope that limits its devices.
  * @typedef {{devices: number, offline: number, skipped: Record<string, number>, names: string[],
  *   buttons: import("./parts.js").Button[], problem?: string}} Preview
  */
 
 const typingMs = 400;
 
-/** @param {string} select @param {string} [topic] */
-const previewURL = (select, topic) => api("command-groups/preview", { select, topic: topic?.trim() });
+/** @param {Order} order @param {string} select @param {string} [topic] */
+const previewURL = (order, select, topic) =>
+  api("command-groups/preview", { select, topic: topic?.trim(), schedule: order.scope && order.id });
+
+/** @param {Order} order @returns {string|undefined} */
+export const scopeText = ({ scope }) => scope && t("within", { scope: scope.join(t("or")) });
 
 /** @param {Order} order @returns {object} its fields in a request */
 function orderBody({ select, command: c, rate }) {
@@ -27,13 +32,14 @@ function orderBody({ select, command: c, rate }) {
 export function OrderFields({ order, onChange }) {
   const select = useSettled(order.select.trim(), typingMs), c = order.command;
   /** @type {Preview|undefined} */
-  const preview = useApi(select && previewURL(select)).data;
+  const preview = useApi(select && previewURL(order, select)).data;
   const change = (/** @type {Command} */ fields) => onChange({ ...order, command: { ...c, ...fields } });
   const field = (/** @type {keyof Command} */ name) =>
     ({ value: c[name] ?? "", onChange: (/** @type {string} */ value) => change({ [name]: value }) });
   return html`
     <${SelectorField} value=${order.select} required placeholder="place=north model=lamp" title=${t("chooseDevices")}
       onChange=${(/** @type {string} */ text) => onChange({ ...order, select: text })} />
+    ${order.scope && html`<p class="soft">${scopeText(order)}</p>`}
     <${Problem} error=${preview?.problem} />
     ${Boolean(preview?.buttons.length) && html`
       <div class="choice command-choice" role="group" aria-label=${t("command")}>
@@ -80,7 +86,7 @@ export function ConfirmedDialog({ title, order, confirm, note, onClose, onConfir
   const [shownAt, setShownAt] = useState(0);
   const review = async () => {
     /** @type {Preview} */
-    const fresh = await get(previewURL(order.select, order.command.topic));
+    const fresh = await get(previewURL(order, order.select, order.command.topic));
     if (fresh.problem) throw new Error(fresh.problem);
     setPreview(fresh);
     if (fresh.devices !== preview?.devices) setShownAt(performance.now());

@@ -3,9 +3,9 @@ import {
   Badge, Card, Dialog, Field, IconButton, Table, api, can, common, duration, href, html, moment, post, setQuery,
   timeFormat, timeZone, toast, useApi, useSettled, useState,
 } from "../ui/index.js";
-import { ConfirmedDialog, OrderFields } from "./dialog.js";
+import { ConfirmedDialog, OrderFields, scopeText } from "./dialog.js";
 import { CommandText, GroupBadge, newID } from "./parts.js";
-import { t } from "./words.js";
+import { reasonText, t } from "./words.js";
 
 /**
  * @typedef {import("./dialog.js").Order & {id: string, version: number, name: string, at: string, timezone: string,
@@ -55,13 +55,14 @@ export function Schedules({ query }) {
   const [deleted, setDeleted] = useState(/** @type {Schedule|undefined} */ (undefined));
   /** @type {(import("../ui/table.js").Column|false)[]} */
   const columns = [
-    { title: common("name"), sort: "name", value: (s) => s.name, cell: (s) => html`${s.name}<small>${s.select}</small>` },
+    { title: common("name"), sort: "name", value: (s) => s.name, cell: (s) => html`
+      ${s.name}<small>${s.select}</small>${s.scope && html`<small>${scopeText(s)}</small>`}` },
     { title: t("when"), cell: (s) => html`
       ${whenText(s)}<small>${s.days?.map(dayName).join(", ") || t("everyDay")} · ${s.timezone}</small>` },
     { title: t("command"), class: "extra", cell: (s) => html`<${CommandText} command=${s.command} />` },
     { title: t("next"), class: "schedule-run", sort: "next", value: (s) => Date.parse(s.next) || Number.MAX_VALUE,
       cell: (s) => s.paused ? html`<${Badge}>${t("paused")}<//>`
-        : s.problem ? html`<${Badge} tone="bad">${t("stopped")}<//><small>${s.problem}</small>`
+        : s.problem ? html`<${Badge} tone="bad">${t("stopped")}<//><small>${reasonText(s.problem)}</small>`
         : s.next ? localTime(s.next) : t("never") },
     { title: t("last"), class: "schedule-run", cell: (s) => s.last && html`
       <a href=${href("commands/group", { id: s.last.id })}>${moment(s.last.start)}</a>${" "}

@@ -1,5 +1,5 @@
 // The texts of commands, schedules and presence.
-import { words } from "../ui/index.js";
+import { language, words } from "../ui/index.js";
 
 export const t = words({
   en: {
@@ -33,6 +33,7 @@ export const t = words({
       denied: "the bridge may not send to the gateway", name: "the name is not valid in an MQTT topic",
     },
     reasons: {},
+    within: "Only within {scope}", or: " or ",
 
     newSchedule: "New schedule", editSchedule: "Edit the schedule", when: "When", next: "Next run", last: "Last run",
     noSchedules: "No schedules yet. A schedule sends a command at a local time, at sunrise or at sunset.",
@@ -112,6 +113,19 @@ export const t = words({
       "it expired before the bridge had sent it to all devices": "elle a expiré avant l’envoi à tous les appareils",
       "no bridge was running and connected to the core": "aucun bridge n’était en service et connecté au cluster",
     },
+    within: "Seulement dans {scope}", or: " ou ",
+    causes: {
+      author: "{a} n’a plus le droit de commander ces appareils\u00a0: " +
+        "un autre opérateur doit enregistrer la programmation",
+      empty: "aucun appareil ne correspond au sélecteur {a}",
+      denied: "le bridge n’est pas autorisé à écrire dans les topics {a}",
+      slow: "l’envoi à {a} appareils serait trop long à {b} commandes par seconde\u00a0: augmentez la cadence",
+      full: "les envois en cours compteraient {a} appareils, et la limite est de {b}",
+      lost: "la liste des appareils est absente du topic {a}",
+      clock: "l’horloge du bridge ne peut pas être vérifiée\u00a0: contrôlez les passerelles et l’heure de son hôte",
+      earlier: "en attente de la commande précédente {a}",
+      unsubscribed: "l’appareil est connecté, mais il n’est pas prêt ou n’est pas abonné à {a}",
+    },
 
     newSchedule: "Nouvelle programmation", editSchedule: "Modifier la programmation", when: "Quand",
     next: "Prochaine exécution", last: "Dernière exécution",
@@ -151,7 +165,26 @@ export const t = words({
   },
 });
 
+// The reasons that have a variable part. They are stored in English.
+const causes = Object.entries({
+  author: /^permission denied: its author (.*) may no longer command these devices/,
+  empty: /^no device matches the selector (.*)/,
+  denied: /^permission denied: the bridge may not write to the topics (\S+):/,
+  slow: /^(\d+) devices take \S+ at (\d+) commands per second/,
+  full: /^unfinished group commands would have (\d+) devices, and the limit is (\d+)/,
+  lost: /^the list of devices of a group command is missing from topic (\S+)$/,
+  clock: /^the bridge's clock cannot be verified/,
+  earlier: /^waiting for the earlier command (\S+)$/,
+  unsubscribed: /^the device is connected, but it is not ready or not subscribed to (.*)/,
+});
+
 /** @param {string} [reason] from the bridge or a gateway @returns {string} its translation, if it is a known one */
-export const reasonText = (reason = "") => t("reasons." + reason);
+export function reasonText(reason = "") {
+  for (const [key, pattern] of language.value === "en" ? [] : causes) {
+    const found = pattern.exec(reason);
+    if (found) return t("causes." + key, { a: found[1], b: found[2] });
+  }
+  return t("reasons." + reason);
+}
 /** @param {string} code @returns {string} why a device of a group gets no command */
 export const skipText = (code) => t("skips." + code, { name: "{device}" });

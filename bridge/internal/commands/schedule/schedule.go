@@ -135,7 +135,7 @@ func (s *Scheduler) Authorize(d *Document) error {
 	owner, err := s.o.Lookup(d.Value.Owner)
 	if errors.Is(err, grant.ErrDenied) || err == nil && !owner.Scope(grant.Command).Covers(d.Value.Scope) {
 		return fmt.Errorf("%w: its author %s may no longer command these devices: "+
-			"a user who may must save the schedule again", grant.ErrDenied, d.Author)
+			"another operator must save the schedule again", grant.ErrDenied, d.Author)
 	}
 	return err
 }
