@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 		"--senders", "scheduler")
 	s.remapFiles()
 	s.edit("gateway-depot/edge.yaml", strings.NewReplacer("#commands", "commands", "#presence", "presence").Replace)
-	s.edit("bridge/bridge.yaml", strings.NewReplacer("login: {", "login: {administrators: [dana], ").Replace)
+	s.edit("bridge/bridge.yaml", strings.NewReplacer("administrators: [", "administrators: [dana, ").Replace)
 	s.append("bridge/bridge.yaml", "alerts: {rules: {name: gone, topic: sluice.presence, equals: offline}}\n")
 	t.Setenv("SLUICE_BOOTSTRAP", start(t, "core", "-c", s.path("node-1/core.yaml")).address("kafka"))
 	start(t, "edge", "-c", s.path("gateway-depot/edge.yaml"))
@@ -36,7 +37,9 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 		}
 	}
 	s.sendFromDashboard()
+	s.sendAsAdministrator()
 	s.sendToGroup()
+	s.editScheduleOfDistrict()
 	s.await(`"principal":"User:command/scheduler"|"principal":"User:command/alice"|alice (dashboard, 127.0.0.1)|`+
 		`for device \"street-light-1\"`, "consume sluice.audit --from start --exit")
 	stopLight()
@@ -84,6 +87,26 @@ func (s *site) sendFromDashboard() {
 	}
 }
 
+// sendAsAdministrator uses the cluster's first user, who has a role on the dashboard of a bridge that may not send.
+func (s *site) sendAsAdministrator() {
+	const api = "https://127.0.0.1:8090/api/v1/"
+	password := strings.TrimSpace(s.read("person/admin.password"))
+	s.awaitPage(api+"session", "admin", password, `"edit":"all"`)
+	const command = `{"device":"street-light-1","payload":"ON"}`
+	if code, text := s.request("POST", api+"commands", "admin", password, command); code != 200 {
+		s.Errorf("a command with the user's own credentials: %d %s", code, text)
+	}
+	_, text := s.request("POST", api+"tokens", "admin", password, `{"name":"script","role":"operator"}`)
+	var created struct{ Token string }
+	if err := json.Unmarshal([]byte(text), &created); err != nil {
+		s.Fatal(err)
+	}
+	code, text := s.request("POST", api+"commands", "token", created.Token, command)
+	if code != 403 || !strings.Contains(text, "the bridge may not write") {
+		s.Errorf("a command with a token: %d %s", code, text)
+	}
+}
+
 // sendToGroup uses the command line as an administrator of the dashboard who has no ACL for commands.
 func (s *site) sendToGroup() {
 	const password = "a long password\n"
@@ -112,6 +135,24 @@ func (s *site) sendToGroup() {
 	expect(add+" --at sunrise --lat 0 --lon 0 --offset -1h", 0, "sunrise-60m UTC", "T0")
 	expect("schedule pause dawn", 0, "paused")
 	expect("schedule delete dawn", 0, "deleted the schedule dawn")
+}
+
+// editScheduleOfDistrict confirms the number of devices that an administrator's preview gives for a schedule which is
+// limited to its creator's district.
+func (s *site) editScheduleOfDistrict() {
+	const api, password = "https://127.0.0.1:8090/api/v1/", "a long password"
+	const schedule = `{"id":"n","name":"North","select":"*","at":"06:00","timezone":"UTC","devices":0`
+	for _, c := range []struct{ user, method, path, body, want string }{
+		{"dana", "POST", "grants", `{"subject":"bob","role":"operator","select":"place=north"}`, "user:bob"},
+		{"bob", "POST", "command-schedules", schedule + "}", `"scope":["place=north"]`},
+		{"dana", "GET", "command-groups/preview?select=*", "", `"devices":1`},
+		{"dana", "GET", "command-groups/preview?select=*&schedule=n", "", `"devices":0`},
+		{"dana", "POST", "command-schedules", schedule + `,"version":1}`, `"scope":["place=north"],"author":"dana"`},
+	} {
+		if code, text := s.request(c.method, api+c.path, c.user, password, c.body); !strings.Contains(text, c.want) {
+			s.Errorf("%s, %s: %d %s, want %s", c.user, c.path, code, text, c.want)
+		}
+	}
 }
 
 func TestInitLetsTheBridgeSendOnlyOnRequest(t *testing.T) {

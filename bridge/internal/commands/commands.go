@@ -110,6 +110,7 @@ func (c *Service) Routes() map[string]dashboard.Route {
 		// The number of devices that a group command would go to, and why some cannot get it.
 		// - select: Required. A selector; `*` selects all devices.
 		// - topic: MQTT topic of the command.
+		// - schedule: Id of the schedule that is being edited. Only the devices in its `scope` are counted.
 		// - Response: groupPreview
 		"GET /api/v1/command-groups/preview": c.previewGroup,
 		// Send a command to a selection. `devices` must be the number from the preview, or the status is 409. A repeated
@@ -330,6 +331,7 @@ type followed = inventory.FollowedCommand
 
 // change decodes a request into body, and calls do if the user may send commands. A user of the cluster without a role
 // acts with the user's own credentials, so the bridge needs no permission to send, and the audit log names the person.
+// So does one with a role if the bridge is denied, so that a role does not take away what the user's ACLs allow.
 func (c *Service) change(
 	ctx context.Context, r *dashboard.Request, body any,
 	do func(client *kgo.Client, within reach, sender string) (*followed, error),
@@ -341,8 +343,8 @@ func (c *Service) change(
 	if err := decodeBody(r, body, "docs/concepts/command-delivery.md"); err != nil {
 		return nil, err
 	}
-	acting := c.client
-	if c.actsAsClusterUser(ctx) {
+	within, sender := c.reach(scope), fmt.Sprintf("%s (dashboard, %s)", authorOf(ctx), r.Address)
+	asUser := func() (*followed, error) {
 		options, err := c.o.Logins.OptionsAs(r.User, r.Password)
 		if err != nil {
 			return nil, err
@@ -352,12 +354,20 @@ func (c *Service) change(
 			return nil, err
 		}
 		defer kafka.Close()
-		acting = kafka
+		return do(kafka, within, sender)
 	}
-	f, err := do(acting, c.reach(scope), fmt.Sprintf("%s (dashboard, %s)", authorOf(ctx), r.Address))
-	if acting == c.client && inventory.IsDenied(err) {
-		return nil, fmt.Errorf("%w (%w)", group.ErrBridgeDenied, err)
-	} else if err != nil {
+	var f *followed
+	if c.actsAsClusterUser(ctx) {
+		f, err = asUser()
+	} else if f, err = do(c.client, within, sender); inventory.IsDenied(err) {
+		if len(c.o.Logins.Core) > 0 && r.Password != "" {
+			f, err = asUser()
+		}
+		if inventory.IsDenied(err) {
+			return nil, fmt.Errorf("%w (%w)", group.ErrBridgeDenied, err)
+		}
+	}
+	if err != nil {
 		return nil, withStatus(err)
 	}
 	return f.Command, nil
