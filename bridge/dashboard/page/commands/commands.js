@@ -41,11 +41,12 @@ function Groups({ query }) {
     api("command-groups", { schedule: query.schedule, offset: query.offset, limit: pageRows }), refreshMs);
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
-    { title: common("devices"), cell: (g) => html`
+    { title: common("devices"), class: "command-origin", cell: (g) => html`
       <a href=${href("commands/group", { id: g.id })}>${g.schedule_name || g.select}</a>
       ${g.schedule_name && html`<small>${g.select}</small>`}` },
     { title: t("command"), cell: (g) => html`<${CommandText} command=${g.command} />` },
-    { title: t("sent"), cell: (g) => html`${moment(g.start)}<small>${g.schedule ? t("schedule") : g.author}</small>` },
+    { title: t("sent"), class: "command-origin", cell: (g) => html`
+      ${moment(g.start)}<small>${g.schedule ? t("schedule") : g.author}</small>` },
     { title: common("state"), cell: (g) => html`<${GroupBadge} group=${g} />` },
     { title: t("result"), cell: (g) => g.devices ? html`<${Progress} group=${g} />` : reasonText(g.problem) },
   ];
