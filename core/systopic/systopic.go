@@ -47,6 +47,7 @@ const (
 	CommandsPrefix = "sluice.commands."
 	CommandStates  = "sluice.command-states"
 	Presence       = "sluice.presence"
+	Shadows        = "sluice.shadows"
 )
 
 // Topics of firmware images and programs. Package artifact defines their records.
@@ -65,7 +66,7 @@ var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment,
 	Artifacts, ArtifactChunks,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
-	CommandStates, Presence, Inventory, Documents, Changes,
+	CommandStates, Presence, Shadows, Inventory, Documents, Changes,
 }
 
 // All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
@@ -107,6 +108,12 @@ var commandSettings = Settings{1, map[string]string{
 	"retention.ms": "1209600000", "segment.ms": "86400000",
 }}
 
+// presenceSettings forget a device that has been offline for 90 days. Gateways rewrite the records that still apply.
+var presenceSettings = Settings{1, map[string]string{
+	"cleanup.policy": "compact,delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "7776000000",
+	"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
+}}
+
 // editedSettings have a lag that keeps the records that decide an edit until its author has read them.
 var editedSettings = Settings{1, map[string]string{
 	"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000", "segment.ms": "21600000",
@@ -127,11 +134,7 @@ var settings = map[string]Settings{
 	}},
 	ConnectState:  {1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"}},
 	CommandStates: commandSettings,
-	// A device that has been offline for 90 days is forgotten. Gateways rewrite the records of online devices.
-	Presence: {1, map[string]string{
-		"cleanup.policy": "compact,delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "7776000000",
-		"segment.ms": "21600000", "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.2",
-	}},
+	Presence:      presenceSettings, Shadows: presenceSettings,
 	Inventory: editedSettings, Documents: editedSettings,
 	// The trail is kept for 400 days, which covers a yearly audit.
 	Changes: {1, map[string]string{
