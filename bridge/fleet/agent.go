@@ -77,6 +77,7 @@ type Agent struct {
 	metadataAt    time.Time
 	last          *Report
 	lastAt        time.Time
+	traffic       traffic
 	nextReport    time.Time
 	nextPoll      time.Time
 	trial         bool
@@ -216,10 +217,14 @@ func (a *Agent) step(ctx context.Context) time.Duration {
 // cluster.
 func (a *Agent) dueReport(now time.Time) *Report {
 	interval := a.settings.Report.Interval
+	if host, ok := a.host.(trafficHost); ok && a.traffic.observe(host.Accepted(), now, interval) {
+		a.last, a.nextReport = nil, time.Time{} // the bridge would otherwise take the gateway to be offline
+	}
 	if a.trial || interval == 0 || now.Before(a.nextReport) {
 		return nil
 	}
 	r := a.host.Report()
+	r.Idle = int64(a.traffic.idle(now).Seconds())
 	if !r.Changed(a.last) && now.Sub(a.lastAt) < Heartbeat(interval)-interval {
 		a.nextReport = now.Add(interval)
 		return nil
@@ -231,7 +236,7 @@ func (a *Agent) dueReport(now time.Time) *Report {
 func (a *Agent) untilDue(now time.Time) time.Duration {
 	delay := time.Hour
 	if a.settings.Report.Interval > 0 {
-		delay = min(delay, a.nextReport.Sub(now))
+		delay = min(trafficInterval, a.nextReport.Sub(now))
 	}
 	if a.remote != nil {
 		delay = min(delay, a.nextPoll.Sub(now))

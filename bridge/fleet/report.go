@@ -23,6 +23,7 @@ type Report struct {
 	Time          time.Time      `json:"time"` // by the gateway's own clock
 	Uptime        int64          `json:"uptime_seconds"`
 	Next          int64          `json:"next_report_seconds,omitempty"` // at the latest; 0: reports are off
+	Idle          int64          `json:"idle_seconds,omitempty"`        // since the last message, if messages have stopped
 	Backlog       Backlog        `json:"backlog"`
 	Alarms        []string       `json:"alarms,omitempty"` // each needs a person
 	LinkError     string         `json:"link_error,omitempty"`

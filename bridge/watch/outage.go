@@ -57,10 +57,14 @@ func (f *gateways) silenceOf(c *stream.Change, rules []stream.Rule) (silence, bo
 func (s *silence) shared() bool { return len(s.gateway.reports) > 1 }
 
 // unexplained reports whether the gateway could be the cause: it was already quiet when the alert fired, and still is.
-// It is not if it sent a report when a working device would have been heard again.
+// It is not if it sent a report when a working device would have been heard again, or if its last sign of life is a
+// report that its messages have stopped, and the next report was not overdue.
 func (s *silence) unexplained() bool {
-	if r := s.gateway.newest(); r != nil && !s.shared() && r.at.After(s.Time.Add(-s.window/4)) {
-		return false
+	if r := s.gateway.newest(); r != nil && !s.shared() {
+		stopped := r.Idle > 0 && !s.heard.After(r.at) && !s.gateway.overdue(s.Time)
+		if stopped || r.at.After(s.Time.Add(-s.window/4)) {
+			return false
+		}
 	}
 	return s.heard.Before(s.Time.Add(-s.window / 10))
 }

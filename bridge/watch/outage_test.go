@@ -247,3 +247,26 @@ func TestStoredRulesResolveOnlyTheirOwnWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestReportOfAStopShowsThatOnlyTheDevicesAreSilent(t *testing.T) {
+	for _, resumed := range []bool{false, true} {
+		s := newSite()
+		harbour := s.add("h", 3, "harbour", 2)
+		s.run(time.Hour + 5*time.Minute)
+		r := fleet.Report{Name: "harbour", ID: "1", Next: 3600, Idle: 180}
+		s.addReport(&kgo.Record{Key: []byte(r.Key()), Value: r.Encode(), Timestamp: s.now}, s.now)
+		if resumed { // the report says nothing about a later silence
+			s.run(10 * time.Minute)
+		}
+		turnOff(true, harbour...)
+		s.run(45 * time.Minute)
+		if resumed {
+			s.expect(t, "01:41 The gateway harbour is offline, or all its devices are silent: "+
+				"nothing received since 2026-03-01 01:12 UTC. Devices (3): h0, h1, h2")
+			continue
+		}
+		s.run(time.Hour) // the gateway has failed since
+		s.expect(t, "01:30 h0 is silent", "01:31 h1 is silent", "01:32 h2 is silent",
+			"02:15 The gateway harbour is offline: nothing received since 2026-03-01 01:05 UTC. Devices (3): h0, h1, h2")
+	}
+}

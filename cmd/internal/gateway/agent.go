@@ -73,6 +73,9 @@ func (h *agentHost) Apply(ctx context.Context) error {
 	return nil
 }
 
+// Accepted lets the agent detect that the devices have stopped sending.
+func (h *agentHost) Accepted() int64 { return h.gateway.Buffer().Synced() }
+
 // Restart implements fleet.Host.
 func (h *agentHost) Restart() { h.restart(errReconfigure) }
 
