@@ -13,6 +13,7 @@ import (
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	targets "sluice/edge/internal/publish"
+	"sluice/edge/internal/shadow"
 	"sluice/edge/internal/update"
 	"sluice/edge/modbus"
 	"sluice/edge/mqtt"
@@ -40,6 +41,7 @@ type Config struct {
 	Users    string          `yaml:"users"`
 	Devices  device.Config   `yaml:"devices"`
 	Commands command.Config  `yaml:"commands"`
+	Shadows  shadow.Config   `yaml:"shadows"`
 	Presence presence.Config `yaml:"presence"`
 	Updates  update.Config   `yaml:"updates"`
 	// Allow devices to connect without credentials. Such devices may use all topics, without rate limits. If not set,
@@ -119,6 +121,9 @@ func (c *Config) Validate() error {
 	}
 	if err := c.Commands.Validate(); err != nil {
 		return fmt.Errorf("commands.%w", err)
+	}
+	if c.Shadows.Enabled && !c.Commands.Enabled {
+		return errors.New("shadows.enabled: requires commands.enabled: true")
 	}
 	if err := c.Presence.Validate(); err != nil && (c.Presence.Enabled || c.Commands.Enabled) {
 		return fmt.Errorf("presence.%w", err)

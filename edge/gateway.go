@@ -27,6 +27,7 @@ import (
 	"sluice/edge/http"
 	"sluice/edge/ingest"
 	targets "sluice/edge/internal/publish"
+	"sluice/edge/internal/shadow"
 	"sluice/edge/internal/update"
 	"sluice/edge/listener"
 	"sluice/edge/mqtt"
@@ -70,6 +71,7 @@ type Gateway struct {
 
 	machine   string
 	coreClock devicemsg.Clock
+	shadows   *shadow.Store     // nil: disabled
 	presence  *presence.Tracker // nil: disabled
 	commands  *command.Queue    // nil: disabled
 	sparkplug *sparkplug.Tracker
@@ -182,11 +184,14 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := g.openShadows(fs); err != nil {
+		return err
+	}
 	parts = append(parts, twoWay...)
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
 		FormatFinal: g.formatFinal, FormatAllows: g.formatAllows, Refusals: g.refusals, Listen: g.listen,
-		Presence: g.presence, Commands: g.commands,
+		Presence: g.presence, Commands: g.commands, Shadows: g.shadows,
 	}); err != nil {
 		return err
 	}
@@ -197,6 +202,9 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 		return err
 	}
 	g.serveSessions()
+	if g.shadows != nil {
+		g.http.Show(Component{Name: "shadows", Part: g.shadows})
+	}
 	g.http.Show(Component{Name: "buffer", Part: g.buffer})
 	g.http.Show(Component{Name: "clock", Part: g.clock})
 	g.http.Show(Component{Name: "mqtt", Part: g.mqtt})
@@ -309,6 +317,7 @@ func (g *Gateway) Close() { g.close() }
 func (g *Gateway) close() {
 	g.presence.Close()
 	g.updater.Close()
+	g.shadows.Close()
 	if g.http != nil {
 		g.http.Close()
 	}
@@ -366,6 +375,7 @@ func (g *Gateway) HTTPAddr() string { return g.http.Addr() }
 // owners are told, connections and files are closed.
 func (g *Gateway) Run(ctx context.Context) error {
 	defer g.lock.Close()
+	defer g.shadows.Close()
 	serving, stopServing := context.WithCancelCause(ctx)
 	committing, stopCommitting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCommitting()

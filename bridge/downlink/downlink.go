@@ -59,6 +59,7 @@ type Options struct {
 	Gateway   string // its name
 	Queue     Queue  // nil if commands are disabled
 	Tracker   Tracker
+	Shadows   Shadows // nil if shadows are disabled
 	Clock     *devicemsg.Clock
 	Heartbeat time.Duration
 	Poll      time.Duration // how long the core holds a fetch
@@ -74,6 +75,9 @@ type Link struct {
 
 	reading, reporting, announcing health.Monitor
 	superseded                     atomic.Bool
+
+	shadowing  health.Monitor
+	shadowsEnd appended // the last write; owned by the goroutine that writes shadows
 
 	presence presenceState // owned by the goroutine that writes presence
 
@@ -91,6 +95,7 @@ func New(o Options) *Link {
 		o: o, topic: systopic.CommandsOf(o.Gateway),
 		reading:    health.Monitor{Name: "commands", Logger: o.Logger},
 		reporting:  health.Monitor{Name: "command states", Logger: o.Logger},
+		shadowing:  health.Monitor{Name: "shadows", Logger: o.Logger},
 		announcing: health.Monitor{Name: "presence", Logger: o.Logger},
 	}
 }
@@ -109,6 +114,9 @@ func (l *Link) Run(ctx context.Context) error {
 	}
 	if q, ok := l.o.Queue.(confirmer); ok { // the other loops report an unreachable core
 		loops.Go(func() { retry(ctx, &health.Monitor{}, func(ctx context.Context) error { return l.confirm(ctx, q) }) })
+	}
+	if l.o.Shadows != nil {
+		loops.Go(func() { retry(ctx, &l.shadowing, l.reportShadows) })
 	}
 	loops.Wait()
 	if l.presence.topicID != "" && l.announcing.State().Cause == "" {
@@ -165,8 +173,11 @@ func (l *Link) Alarms() (alarms []string) {
 	if l.superseded.Load() {
 		alarms = append(alarms, errSuperseded.Error())
 	}
+	if l.o.Shadows != nil {
+		alarms = append(alarms, l.o.Shadows.Alarms()...)
+	}
 	reachable := l.announcing.State().Cause == ""
-	for _, m := range []*health.Monitor{&l.reading, &l.reporting, &l.announcing} {
+	for _, m := range []*health.Monitor{&l.reading, &l.reporting, &l.announcing, &l.shadowing} {
 		if err := m.Err(); err != nil && (reachable || m.State().Denied) {
 			alarms = append(alarms, err.Error())
 		}

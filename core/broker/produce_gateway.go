@@ -63,7 +63,8 @@ func (c *gatewayCheck) batches(topic string, batches []byte) error {
 		if err != nil {
 			return err
 		}
-		if topic == systopic.Presence || topic == systopic.CommandStates || topic == systopic.Gateways {
+		if topic == systopic.Presence || topic == systopic.CommandStates || topic == systopic.Gateways ||
+			topic == systopic.Shadows {
 			err = c.reports(topic, b, first)
 		} else {
 			err = c.readings(b, first)

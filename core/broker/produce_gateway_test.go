@@ -67,6 +67,8 @@ func TestGatewayCheckOfReports(t *testing.T) {
 		{systopic.Presence, "depot/a/b", `{"gateway":"depot","device":"a/b"}`, true},
 		{systopic.Presence, "depot/lamp", "", true},
 		{systopic.Presence, "pump/lamp", "", false},
+		{systopic.Shadows, "depot/lamp", `{"gateway":"depot"}`, true},
+		{systopic.Shadows, "pump/lamp", `{"gateway":"pump"}`, false},
 		{systopic.Presence, "pump/lamp", `{"gateway":"depot"}`, false},
 		{systopic.Presence, "depot2/lamp", `{"gateway":"depot"}`, false},
 		{systopic.Presence, "depot/lamp", `{"gateway":"pump"}`, false},

@@ -14,6 +14,7 @@ import (
 	"sluice/core/devicemsg"
 	"sluice/edge/command"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/shadow"
 	"sluice/edge/rejected"
 )
 
@@ -38,6 +39,7 @@ type twoWay struct {
 	device  string
 	offline func(reason string)
 	link    *command.Link // nil without commands
+	shadow  *shadow.Link  // nil without shadows
 	blocked atomic.Bool   // a command waits for a place in the client's Receive Maximum
 
 	// The command that awaits its PUBACK; guarded by session.out.
@@ -67,6 +69,7 @@ func (c *conn) beginTwoWay(p *connectPacket) {
 	if s.commands != nil {
 		t.link = s.commands.Attach(t.device, c.login.Name, t)
 	}
+	t.attachShadow()
 }
 
 // end is called once, with the error that ended the connection.
@@ -76,6 +79,9 @@ func (t *twoWay) end(err error) {
 	}
 	if t.link != nil {
 		t.link.Close()
+	}
+	if t.shadow != nil {
+		t.shadow.Close()
 	}
 	var why *stop
 	switch {
@@ -259,6 +265,11 @@ func (c *conn) respond(p *publishPacket, topic string) error {
 			return c.refuse(p, packets.ErrUnspecifiedError)
 		}
 	}
+	return c.acknowledge(p, topic, code)
+}
+
+// acknowledge confirms a message that does not go into the buffer.
+func (c *conn) acknowledge(p *publishPacket, topic string, code packets.Code) error {
 	switch p.qos {
 	case 1:
 		c.unacked.Add(1)

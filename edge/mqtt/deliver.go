@@ -15,7 +15,7 @@ import (
 
 // Prepare implements ingest.Local: most messages have no subscriber here, and cost a look at the index at most.
 func (s *Server) Prepare(in *ingest.Input) (local any, own []byte) {
-	if s.isCommandTopic(in.Topic) { // no device may forge a command
+	if s.isCommandTopic(in.Topic) || s.isShadowTopic(in.Topic) { // no device may forge these, or read another's
 		return nil, nil
 	}
 	keep := in.Retain

@@ -53,6 +53,11 @@ func (c *conn) handlePublish(first byte, body []byte) error {
 		// Also before MQTT 5 the connection ends: nothing else says no.
 		return violation(packets.ErrPacketTooLarge)
 	}
+	if c.server.isShadowTopic(topic.name) {
+		if done, err := c.shadowRequest(&p, topic.name); done {
+			return err
+		}
+	}
 	c.twoWay.observe(topic.name, p.payload)
 	for {
 		err := c.store(&p)

@@ -31,6 +31,7 @@ import (
 	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/shadow"
 	"sluice/edge/listener"
 	"sluice/edge/presence"
 	"sluice/edge/rejected"
@@ -47,6 +48,7 @@ type Options struct {
 	Logger    *slog.Logger
 	Presence  *presence.Tracker // nil: disabled
 	Commands  *command.Queue    // nil: disabled; requires Presence
+	Shadows   *shadow.Store     // nil: disabled; requires Presence
 	Listen    listener.Func     // nil: the operating system's listeners
 	// FormatFinal says whether the journal may get notes that release 0.1 cannot read; nil: it may.
 	FormatFinal func() bool
@@ -65,6 +67,7 @@ type Server struct {
 	wall     func() time.Time // the system clock, which can be set
 	presence *presence.Tracker
 	commands *command.Queue
+	shadows  *shadow.Store
 
 	askFinal func() bool // Options.FormatFinal
 	final    atomic.Bool // it has said yes, which is for ever
@@ -118,7 +121,7 @@ type Addrs struct{ TCP, TLS, WebSocket, SecureWebSocket net.Addr }
 func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
-	s.network, s.presence, s.commands = o.Listen, o.Presence, o.Commands
+	s.network, s.presence, s.commands, s.shadows = o.Listen, o.Presence, o.Commands, o.Shadows
 	s.formatAllows, s.wall = o.FormatAllows, time.Now
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -57,6 +57,7 @@ func (c *conn) handleSubscribe(first byte, body []byte) error {
 	c.write(func(b []byte) []byte { return append(b, encode(ack)...) })
 	c.session.catchUp(begun)
 	c.twoWay.wake()
+	c.twoWay.subscribed(subs, codes)
 	return nil
 }
 

@@ -104,7 +104,7 @@ func (t *Tracker) Name(user, client string) string {
 	if t.config.Identity == ByClient {
 		name = cmp.Or(client, user)
 	}
-	if devicemsg.CheckDevice(name) != nil {
+	if devicemsg.CheckDevice(name) != nil || name == devicemsg.ShadowReceiver {
 		return ""
 	}
 	return name

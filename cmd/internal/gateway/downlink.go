@@ -36,6 +36,9 @@ func addDownlink(p *proc.Process, c Config, g *edge.Gateway, up *line, logger *s
 	if g.Commands() != nil {
 		o.Queue = g.Commands()
 	}
+	if g.Shadows() != nil {
+		o.Shadows = g.Shadows()
+	}
 	link := downlink.New(o)
 	if err := connectDownlink(link, c.Uplink, logger); err != nil {
 		return nil, err

@@ -142,6 +142,14 @@ type commandGateway struct {
 // start returns when the gateway has created its command topic.
 func (c *commandCore) start(config gateway.Config) *commandGateway {
 	c.t.Helper()
+	g := c.run(config)
+	g.awaitMetric("sluice_command_held 0")
+	return g
+}
+
+// run returns when the gateway serves.
+func (c *commandCore) run(config gateway.Config) *commandGateway {
+	c.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	serving, done := make(chan string, 1), make(chan error, 1)
 	go func() {
@@ -155,7 +163,6 @@ func (c *commandCore) start(config gateway.Config) *commandGateway {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(g.stop)
-	g.awaitMetric("sluice_command_held 0")
 	return g
 }
 
