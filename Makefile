@@ -278,6 +278,9 @@ schema-registry: bin/sluice ## Test the schema registry with four clients, in Av
 commands: bin/sluice ## Send commands with kcat to Paho, MQTT.js, mosquitto_sub and curl as devices
 	@exec loadtest/commands/run.sh
 
+shadows: bin/sluice ## Set desired values for the shadow client of AWS's Python SDK
+	@exec loadtest/commands/shadows.sh
+
 elections: bin/sluice ## Produce, consume and commit with five Kafka clients while leaders are killed
 	@exec loadtest/elections/run.sh
 

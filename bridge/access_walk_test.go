@@ -130,6 +130,15 @@ var walk = map[string][]string{
 		`{"definition":{"name":"a","topic":"mqtt","measures":["power"],"by":"zone","above":99}}`,
 	},
 
+	"GET /api/v1/desired":         {""},
+	"GET /api/v1/desired/preview": {"?select=*", "?select=place=south"},
+	"GET /api/v1/desired/device":  {"?device={depot}", "?device=secret-pump"},
+	"GET /api/v1/desired/devices": {"", "?select=place=south"},
+	"POST /api/v1/desired": {
+		`{"device":"{depot}","values":{"on":true}}`, `{"select":"secret-*","values":{},"replace":true}`,
+		`{"select":"*","values":{"on":true},"devices":3}`,
+	},
+
 	"GET /api/v1/presence":         {""},
 	"GET /api/v1/commands":         {"?zone=south&device=secret-pump"},
 	"POST /api/v1/commands":        {`{"device":"secret-pump","payload":"on"}`},
@@ -167,9 +176,11 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		`rules {"definition":` + secretRule + `}`,
 		`command-groups {"id":"other","select":"secret-*","devices":2}`,
 		`command-schedules {"id":"other","name":"secret","select":"secret-*","at":"03:00","timezone":"UTC","paused":true}`,
+		`desired {"select":"secret-*","values":{"secret":7777},"devices":2}`,
 	} {
 		s.expect("ana", "POST /api/v1/"+request, http.StatusOK)
 	}
+	s.expect("ana", "GET /api/v1/desired/devices", http.StatusOK, `"total":2`)
 	return ids
 }
 

@@ -32,6 +32,7 @@ func (b *Bridge) openCommands() error {
 		Dashboard: func() *dashboard.Dashboard { return b.dashboard },
 	})
 	b.addRoutes(c.Routes())
+	b.openDesired(groups, c)
 	b.addComponent("dashboard", "serves the dashboard and /status", c.Serve)
 	return nil
 }

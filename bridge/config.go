@@ -13,6 +13,7 @@ import (
 	"sluice/bridge/history"
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/commands"
+	"sluice/bridge/internal/desired"
 	"sluice/bridge/internal/query"
 	"sluice/bridge/internal/site"
 	"sluice/bridge/readingtopic"
@@ -38,6 +39,7 @@ type Config struct {
 	SchemaRegistry registry.Config `yaml:"schemaRegistry"`
 	Dashboard      dashboardConfig `yaml:"dashboard"`
 	Devices        devicesConfig   `yaml:"devices"`
+	Desired        desired.Config  `yaml:"desired"`
 	History        historyConfig   `yaml:"history"`
 	Query          queryConfig     `yaml:"query"`
 	Readings       readingsConfig  `yaml:"readings"`
@@ -54,6 +56,7 @@ func DefaultConfig() Config {
 			Readings: limits.Readings, Minutes: limits.Minutes, Hours: limits.Hours, Days: limits.Days,
 		},
 		Devices:  devicesConfig{Limit: 1_000_000, GatewayLimit: 100_000, AlertGroups: 1_000_000},
+		Desired:  desired.DefaultConfig(),
 		Query:    queryConfig(query.DefaultLimits()),
 		Readings: readingsConfig{Format: "json"},
 	}
@@ -66,7 +69,7 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(checkAddresses("core", c.Core), c.Dashboard.validate(), c.SchemaRegistry.Validate(),
 		c.Readings.validate(c.Dashboard.Topics, len(c.SchemaRegistry.URLs) > 0),
-		c.Devices.validate(), c.Query.validate(), c.History.validate(c.Data), c.SASL.Validate())
+		c.Desired.Validate(), c.Devices.validate(), c.Query.validate(), c.History.validate(c.Data), c.SASL.Validate())
 }
 
 func checkAddresses(setting string, addresses []string) error {

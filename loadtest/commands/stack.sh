@@ -57,6 +57,7 @@ acl:
   allowEveryoneIfNoAclFound: false
   roles:
     gateway: {users: ["User:gateway/*"], write: [mqtt]}
+    bridge: {users: ["User:gateway/sender"], read: [mqtt]}
     command: {users: ["User:gateway/sender"]}
 END
     tls=", tls: {cert: $city/gateway-gw1/gateway.pem, key: $city/gateway-gw1/gateway.key,"

@@ -3,6 +3,7 @@ import { AccessPage } from "./access/page.js";
 import { AlertsPage } from "./alerts/page.js";
 import { CommandsPage } from "./commands/commands.js";
 import { PresencePage } from "./commands/presence.js";
+import { DesiredPage } from "./desired/page.js";
 import { DevicePage } from "./devices/device.js";
 import { MessagesPage } from "./devices/messages.js";
 import { DevicesPage } from "./devices/page.js";
@@ -22,6 +23,7 @@ const pages = [
   { path: "device", under: "devices", page: DevicePage },
   { path: "messages", under: "devices", page: MessagesPage },
   { path: "presence", under: "devices", page: PresencePage },
+  { path: "desired", under: "devices", page: DesiredPage },
   { path: "places", menu: "places", page: PlacesPage },
   { path: "map", menu: "map", page: MapPage },
   { path: "alerts", menu: "alerts", page: AlertsPage },

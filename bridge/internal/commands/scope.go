@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/core/inventory"
@@ -63,6 +64,11 @@ func (r reach) show(p *inventory.DevicePresence) bool {
 		p.Client, p.AlsoAt = "", nil
 	}
 	return r.Reach == nil || r.Shows(p.Device, p.Gateway)
+}
+
+// GroupScope returns the devices that the caller may have the bridge command with its own credentials.
+func (c *Service) GroupScope(ctx context.Context, r *dashboard.Request) (grant.Scope, error) {
+	return c.groupScope(ctx, r)
 }
 
 // holder returns the id of the device that has a name on the dashboard, or "".

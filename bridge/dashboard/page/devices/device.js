@@ -1,6 +1,7 @@
 // The page of one device: its values, alerts, charts, commands, attributes and last message.
 import { AlertTable } from "../alerts/table.js";
 import { DeviceCommands } from "../commands/device.js";
+import { DeviceDesired } from "../desired/device.js";
 import { History } from "../explore/history.js";
 import { GatewayBadge, useGateways } from "../gateways/state.js";
 import { DeviceMap } from "../map/map.js";
@@ -60,6 +61,7 @@ function Device({ query }) {
         <div>
           <${Values} device=${d} values=${values} chosen=${query.measure} />
           <${DeviceCommands} id=${d.id} zone=${d.zone} device=${d.name} />
+          <${DeviceDesired} id=${d.id} />
           <${History} id=${d.id} zone=${d.zone} device=${d.name} measures=${charted} labels=${d.labels} />
           <${Card} title=${t("alerts")}><${AlertTable} device=${{ id: d.id, zone: d.zone || "", name: d.name }} /><//>
         </div>

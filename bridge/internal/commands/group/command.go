@@ -17,7 +17,7 @@ const (
 )
 
 // Command has the fields of a command's record that are the same for all devices. In its topics, {device} stands for a
-// device's name and {client} for its MQTT client id.
+// device's name, {rest} for that name without its first level, and {client} for its MQTT client id.
 type Command struct {
 	Payload       json.RawMessage `json:"payload,omitempty"` // a string is sent as its text, other JSON as it is
 	PayloadBase64 string          `json:"payload_base64,omitempty"`
@@ -73,7 +73,8 @@ func commandID(run, device string) string { return run + "." + device }
 func addressed(c devicemsg.Command, t *Target) devicemsg.Command {
 	c.Device = t.Connection
 	if c.Topic != "" || c.ResponseTopic != "" {
-		fill := strings.NewReplacer("{device}", t.Hardware, "{client}", t.Client).Replace
+		rest := t.Hardware[strings.IndexByte(t.Hardware, '/')+1:]
+		fill := strings.NewReplacer("{device}", t.Hardware, "{rest}", rest, "{client}", t.Client).Replace
 		c.Topic, c.ResponseTopic = fill(c.Topic), fill(c.ResponseTopic)
 	}
 	return c
