@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -25,9 +27,11 @@ import (
 	"sluice/bridge/fleet"
 	artifactcmd "sluice/cmd/internal/cli/artifact"
 	"sluice/cmd/internal/cli/gateways"
+	"sluice/cmd/internal/gateway"
 	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 	"sluice/core/porttest"
+	"sluice/edge/device"
 )
 
 var swupdate = flag.Bool("swupdate", false, "install an image with the program swupdate")
@@ -98,18 +102,84 @@ func get(url string) string {
 	return string(text)
 }
 
-func (p *publisher) startWithFirmware(listen string) *commandGateway {
-	config := p.config()
+func (p *publisher) startWithFirmware(config gateway.Config, listen string) *commandGateway {
 	config.Updates.FirmwareKeys, config.Updates.Listen = []string{p.public}, listen
 	return p.start(config)
 }
 
+// fragileLink cuts each connection in the middle of its third chunk.
+type fragileLink struct {
+	cuts      atomic.Int64
+	downloads atomic.Int64 // open connections that have carried a chunk
+}
+
+func (*fragileLink) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+func (l *fragileLink) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return &fragileConn{Conn: conn, link: l}, nil
+}
+
+type fragileConn struct {
+	net.Conn
+	link     *fragileLink
+	read     int
+	download atomic.Bool
+}
+
+func (c *fragileConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.read += n; c.read > artifact.ChunkBytes*5/2 {
+		c.link.cuts.Add(1)
+		return 0, syscall.ECONNRESET
+	}
+	if n > 0 && c.read > artifact.ChunkBytes && !c.download.Swap(true) {
+		c.link.downloads.Add(1)
+	}
+	return n, err
+}
+
+func (c *fragileConn) Close() error {
+	if c.download.Swap(false) {
+		c.link.downloads.Add(-1)
+	}
+	return c.Conn.Close()
+}
+
+func TestHawkbitClientsAuthenticate(t *testing.T) {
+	p := newPublisher(t)
+	config, address := p.config(), porttest.Address(t)
+	users := fmt.Appendf(nil, "users: [{name: box, password: %q}]", device.HashChosen("secret"))
+	config.Users = p.file("users.yaml", users)
+	p.startWithFirmware(config, address)
+	for _, c := range []struct {
+		id, header string
+		want       int
+	}{{"box", "TargetToken secret", 200}, {"box", "TargetToken wrong", 401}, {"box", "", 401},
+		{"other", "TargetToken secret", 401}} {
+		req, err := http.NewRequestWithContext(p.ctx, "GET", "http://"+address+"/DEFAULT/controller/v1/"+c.id, nil)
+		p.must(err)
+		req.Header.Set("Authorization", c.header)
+		resp, err := http.DefaultClient.Do(req)
+		p.must(err)
+		if p.must(resp.Body.Close()); resp.StatusCode != c.want {
+			t.Errorf("%s with %q gets %d, want %d", c.id, c.header, resp.StatusCode, c.want)
+		}
+	}
+}
+
 func TestFirmwareReachesATasmotaDevice(t *testing.T) {
 	p := newPublisher(t)
-	image := bytes.Repeat([]byte("firmware"), 50_000)
+	image := make([]byte, 400_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(image)
 	p.cli("upload", "other@1", p.file("other.bin", image[1:]), "--sign", p.key)
 	p.cli("upload", "tasmota@14.1.0", p.file("tasmota.bin", image), "--sign", p.key)
-	g := p.startWithFirmware("127.0.0.1:0")
+	config, link := p.config(), &fragileLink{}
+	config.UseNetwork(link)
+	g := p.startWithFirmware(config, "127.0.0.1:0")
 	d := g.connect("plug", nil)
 	d.wait(d.Subscribe("cmnd/plug/#", 0, nil))
 	g.awaitDevice("plug", devicemsg.Online)
@@ -125,6 +195,9 @@ func TestFirmwareReachesATasmotaDevice(t *testing.T) {
 	d.wait(d.Publish("tele/plug/INFO1", 0, false, `{"Info1":{"Version":"14.1.0(release-tasmota)"}}`))
 	g.await("i", devicemsg.Succeeded, "14.1.0")
 	g.awaitMetric(fmt.Sprint("sluice_update_downloaded_bytes_total ", len(image)))
+	if link.cuts.Load() == 0 || link.downloads.Load() != 0 {
+		t.Errorf("%d downloads were cut, and %d are still connected", link.cuts.Load(), link.downloads.Load())
+	}
 	p.cli("delete", "other@1")
 	p.cli("install", "plug", "other@1", "--id", "deleted")
 	g.await("deleted", devicemsg.Refused, "")
@@ -272,7 +345,7 @@ func TestSWUpdateInstallsAnImage(t *testing.T) {
 	image, certificate := p.swu(installed, content)
 	p.cli("upload", "os@2", p.file("os.swu", image), "--sign", p.key)
 	address := porttest.Address(t)
-	g := p.startWithFirmware(address)
+	g := p.startWithFirmware(p.config(), address)
 	start := func(options string) (stop func()) {
 		c := exec.Command("swupdate", "-v", "-H", "board:1", "-k", certificate,
 			"-u", "-t DEFAULT -i box -u http://"+address+options)

@@ -116,7 +116,8 @@ func (w *world) ReadArtifact(_ context.Context, m artifact.Manifest, first int64
 
 // send writes an install whose id is also the name of its device.
 func (w *world) send(id, ref, profile, target string) {
-	c := devicemsg.Command{ID: id, Device: id, Install: &devicemsg.Install{Artifact: ref, Profile: profile, Target: target}}
+	install := devicemsg.Install{Artifact: ref, Profile: profile, Target: target}
+	c := devicemsg.Command{ID: id, Device: id, Install: &install}
 	if profile == devicemsg.ProfileGateway {
 		c.Device = devicemsg.GatewayDevice
 	}
@@ -206,7 +207,8 @@ func (g *gateway) run(ctx context.Context, version, hash string) error {
 		version = "0.1"
 	}
 	clock := &devicemsg.Clock{}
-	q, err := command.Open(command.Default(), command.Options{FS: g.fs, File: "data/commands", Clock: clock, Logger: discard})
+	q, err := command.Open(command.Default(),
+		command.Options{FS: g.fs, File: "data/commands", Clock: clock, Logger: discard})
 	if err != nil {
 		return err
 	}
