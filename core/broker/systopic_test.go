@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/core/kafka/kcode"
@@ -98,5 +99,16 @@ func TestAutoCreatedOwnTopicsHaveStandardSettings(t *testing.T) {
 	policy := image.Config(int8(kmsg.ConfigResourceTypeTopic), topic.Name)["cleanup.policy"]
 	if len(topic.Partitions) != 8 || policy != "compact" {
 		t.Errorf("%d partitions, cleanup.policy %q", len(topic.Partitions), policy)
+	}
+}
+
+// Its writers decide which gateways are admitted.
+func TestOnlyAdministratorsWriteTheEnrolmentTopic(t *testing.T) {
+	c := guarded(t)
+	c.create(systopic.Enrolment, 1, nil)
+	c.grant(append(everything(anyone, "*"), denied(toAlter, onCluster, clusterName))...)
+	err := c.client().ProduceSync(testContext(t), &kgo.Record{Topic: systopic.Enrolment, Key: []byte("k")}).FirstErr()
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("got %v", err)
 	}
 }

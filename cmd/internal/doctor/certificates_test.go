@@ -136,7 +136,7 @@ func TestAPortThatSpeaksNoTLS(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	r := connect(t.Context(), Told{Addr: l.Addr().String(), Secure: true})
+	r := new(Machine).connect(t.Context(), Told{Addr: l.Addr().String(), Secure: true})
 	if r.err == nil || errors.Is(r.err, context.DeadlineExceeded) {
 		t.Errorf("the error is %v", r.err)
 	}
