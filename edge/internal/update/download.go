@@ -37,6 +37,7 @@ type download struct {
 	progress atomic.Pointer[progress]
 	manifest atomic.Pointer[artifact.Manifest] // set once it is verified
 	synced   atomic.Int64                      // bytes of the file that this download knows to be on disk
+	missing  bool                              // the cache is known not to have the complete file
 	whole    bool                              // this download has written the file from its start
 }
 
@@ -101,9 +102,9 @@ func (u *Updater) publish(d *download, p progress) {
 // obtain retries until the artifact is verified or rejected.
 func (u *Updater) obtain(ctx context.Context, w wanted, d *download) {
 	var backoff wait.Backoff
-	for checked := false; ; {
+	for {
 		before := d.synced.Load()
-		f, err := u.attempt(ctx, w, d, &checked)
+		f, err := u.attempt(ctx, w, d)
 		delay := tickEvery
 		switch {
 		case ctx.Err() != nil:
@@ -133,8 +134,8 @@ func (u *Updater) obtain(ctx context.Context, w wanted, d *download) {
 	}
 }
 
-// attempt continues from the last one. checked is set once the cache is known not to have the file.
-func (u *Updater) attempt(ctx context.Context, w wanted, d *download, checked *bool) (*file, error) {
+// attempt continues from the last one.
+func (u *Updater) attempt(ctx context.Context, w wanted, d *download) (*file, error) {
 	if d.manifest.Load() == nil {
 		m, err := u.find(ctx, w)
 		if err != nil {
@@ -143,11 +144,11 @@ func (u *Updater) attempt(ctx context.Context, w wanted, d *download, checked *b
 		d.manifest.Store(&m)
 	}
 	m := *d.manifest.Load()
-	if !*checked {
+	if !d.missing {
 		if f, err := verify(u.o.FS, u.dir, m); err == nil {
 			return f, nil
 		}
-		*checked = true
+		d.missing = true
 	}
 	select {
 	case u.turn <- struct{}{}:

@@ -286,7 +286,7 @@ func TestRollbackOnAFullDiskAndAfterResets(t *testing.T) {
 			w.send("u", "edge@2", devicemsg.ProfileGateway, "")
 			g := w.boot(t, disk, "1.0")
 			after(10 * time.Second)
-			if g.version = ""; full {
+			if g.with(func() { g.version = "" }); full {
 				disk.SetHook(func(op vfs.Op, _ string) error { return map[vfs.Op]error{vfs.OpCreate: syscall.ENOSPC}[op] })
 				after(time.Minute)
 			}
