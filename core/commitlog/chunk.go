@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 
 	"sluice/core/vfs"
@@ -20,6 +21,18 @@ type Chunk struct {
 	length   int64
 	next     int64
 	released bool
+	memory   *memory // in place of the file
+}
+
+type memory struct {
+	batches []byte
+	release func()
+}
+
+// ChunkOf returns a chunk of batches in memory, which must not change until the chunk calls release. next is the offset
+// after them.
+func ChunkOf(batches []byte, next int64, release func()) *Chunk {
+	return &Chunk{length: int64(len(batches)), next: next, memory: &memory{batches, release}}
 }
 
 // copyBytes is the unit in which WriteTo copies what it cannot send directly.
@@ -48,6 +61,9 @@ func (c *Chunk) Bytes() ([]byte, error) {
 		return nil, nil
 	}
 	c.mustHold()
+	if c.memory != nil {
+		return slices.Clone(c.memory.batches), nil
+	}
 	p := make([]byte, c.length)
 	if err := readFull(c.file, p, c.position); err != nil {
 		return nil, err
@@ -63,6 +79,10 @@ func (c *Chunk) WriteTo(w io.Writer) (n int64, err error) {
 		return 0, nil
 	}
 	c.mustHold()
+	if c.memory != nil {
+		written, err := w.Write(c.memory.batches)
+		return int64(written), err
+	}
 	if conn, ok := w.(*net.TCPConn); ok {
 		if f, ok := c.file.(osFile); ok {
 			return sendFile(conn, f.OSFile(), c.position, c.length)
@@ -103,6 +123,10 @@ func (c *Chunk) Release() {
 		return
 	}
 	c.released = true
+	if c.memory != nil {
+		c.memory.release()
+		return
+	}
 	c.h.release()
 }
 
