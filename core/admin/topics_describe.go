@@ -20,6 +20,7 @@ type DescribedTopic struct {
 	Configs    map[string]string    `json:"configs"`
 	// Stored has the values that an earlier release stored and that are not in effect.
 	Stored map[string]string `json:"stored,omitempty"`
+	Tiers  *TierBytes        `json:"tiers,omitempty"` // see AddTiers
 }
 
 // DescribedPartition is a partition of a DescribedTopic. Start and End are -1 while they are unknown.
@@ -33,6 +34,8 @@ type DescribedPartition struct {
 	Start       int64    `json:"start"`
 	End         int64    `json:"end"`
 	Problems    []string `json:"trouble,omitempty"` // offline nodes and full disks
+
+	Tiers *PartitionTiers `json:"tiers,omitempty"`
 }
 
 // DescribeTopic returns a topic without offsets; see AddOffsets. With defaults, Configs also has the settings that the

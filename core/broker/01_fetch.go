@@ -169,6 +169,9 @@ func (f *fetch) collect(ctx context.Context) {
 		wait = min(wait, fetchManyWaitMax)
 	}
 	f.readAll(ctx)
+	if wait <= 0 {
+		f.awaitTiered(ctx)
+	}
 	if f.enough() || wait <= 0 || len(f.reads) == 0 {
 		return
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -19,7 +20,7 @@ import (
 //
 // Answered only by a leader that has verified within this request that it leads: an offset told here never goes back, whoever is asked next. The end is the
 // high watermark, or the last stable offset for read_committed (v2). KIP-320 (v4): leader epochs. KIP-734 (v7): MAX_TIMESTAMP. KIP-405 (v8), KIP-1005 (v9) and KIP-1023
-// (v11): offsets of tiered storage, which there is none of: the local log is the whole log, and nothing is tiered or waits for it. Version 0 lists the beginnings of segments.
+// (v11): offsets of tiered storage. Version 0 lists the beginnings of segments.
 func init() { register(2, 0, 11, needs{{toDescribe, theTopics}}, (*Broker).handleListOffsets) }
 
 // Special timestamps and the versions that brought them.
@@ -47,7 +48,7 @@ func (b *Broker) handleListOffsets(_ context.Context, r *kafka.Request) kafka.Re
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		l := &listOffsets{b: b, req: req, version: r.Version, verified: newVerified()}
+		l := &listOffsets{b: b, req: req, version: r.Version, verified: newVerified(), stopping: r.Conn.Stopping()}
 		return l.answer(ctx)
 	}
 }
@@ -74,6 +75,7 @@ type listOffsets struct {
 	req      *kmsg.ListOffsetsRequest
 	version  int16
 	verified verified
+	stopping <-chan struct{}
 }
 
 func (l *listOffsets) answer(ctx context.Context) kafka.Response {
@@ -84,34 +86,44 @@ func (l *listOffsets) answer(ctx context.Context) kafka.Response {
 			named[fetchKey{name: l.req.Topics[i].Topic, index: l.req.Topics[i].Partitions[j].Partition}]++
 		}
 	}
+	var searches []tieredSearch
 	for i := range l.req.Topics {
 		in, out := &l.req.Topics[i], kmsg.NewListOffsetsResponseTopic()
-		out.Topic = in.Topic
+		out.Topic, out.Partitions = in.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(in.Partitions))
 		for j := range in.Partitions {
-			p := kmsg.NewListOffsetsResponseTopicPartition()
+			p := &out.Partitions[j]
+			p.Default()
 			p.Partition, p.Offset, p.Timestamp, p.LeaderEpoch = in.Partitions[j].Partition, -1, -1, -1
 			if named[fetchKey{name: in.Topic, index: p.Partition}] > 1 {
 				p.ErrorCode = kcode.InvalidRequest
-			} else {
-				p.ErrorCode = l.partition(ctx, in.Topic, &in.Partitions[j], &p)
+			} else if pending := l.partition(ctx, in.Topic, &in.Partitions[j], p); pending != nil {
+				retry := func() bool { return l.partition(ctx, in.Topic, &in.Partitions[j], p) != nil }
+				searches = append(searches, tieredSearch{pending, retry})
 			}
-			l.b.metrics.failed("ListOffsets", p.ErrorCode)
-			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	l.awaitTiered(ctx, searches)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			l.b.metrics.failed("ListOffsets", p.ErrorCode)
+		}
 	}
 	l.b.addReadableOffsets(ctx, l.req, resp)
 	return resp
 }
 
-// partition answers for one partition; what it leaves untouched says "unknown".
-func (l *listOffsets) partition(ctx context.Context, name string, in *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) int16 {
+// partition answers for one partition; what it leaves untouched says "unknown". It returns the partition if the
+// search waits for tiered storage.
+func (l *listOffsets) partition(ctx context.Context, name string, in *kmsg.ListOffsetsRequestTopicPartition,
+	out *kmsg.ListOffsetsResponseTopicPartition) (pending *partition.Partition) {
 	if since, ok := timestampVersions[in.Timestamp]; in.Timestamp < 0 && (!ok || l.version < since) {
-		return kcode.UnsupportedVersion
+		out.ErrorCode = kcode.UnsupportedVersion
+		return nil
 	}
 	p, epoch, code := l.b.verifiedLeader(ctx, l.verified, name, in.Partition, in.CurrentLeaderEpoch)
-	if code != kcode.None {
-		return code
+	if out.ErrorCode = code; code != kcode.None {
+		return nil
 	}
 	end := p.End()
 	if l.req.IsolationLevel == readCommitted {
@@ -119,11 +131,16 @@ func (l *listOffsets) partition(ctx context.Context, name string, in *kmsg.ListO
 	}
 	if l.version == 0 {
 		out.OldStyleOffsets = segmentOffsets(p, in, end)
-		return kcode.None
+		return nil
 	}
 	found, err := lookup(p, in.Timestamp, end)
-	if err != nil {
-		return errorCode(err)
+	if out.ErrorCode = errorCode(err); errors.Is(err, partition.ErrPending) {
+		return p
+	} else if err != nil {
+		return nil
+	}
+	if in.Timestamp == timestampEarliestLocal {
+		l.b.addTierBytes(p, out)
 	}
 	out.Offset, out.Timestamp = found.offset, found.timestamp
 	switch {
@@ -132,7 +149,7 @@ func (l *listOffsets) partition(ctx context.Context, name string, in *kmsg.ListO
 	case found.offset >= 0:
 		out.LeaderEpoch = p.EpochAt(found.offset)
 	}
-	return kcode.None
+	return nil
 }
 
 // segmentOffsets answers clients older than Kafka 0.10.1, which know no offset of a single record by its time: the end, or where segments begin, from the newest on that is as
@@ -159,15 +176,18 @@ func lookup(p *partition.Partition, timestamp, end int64) (foundOffset, error) {
 	switch timestamp {
 	case timestampLatest:
 		return foundOffset{offset: end, timestamp: -1}, nil
-	case timestampEarliest, timestampEarliestLocal:
+	case timestampEarliest:
 		return foundOffset{offset: p.Start(), timestamp: -1}, nil
+	case timestampEarliestLocal:
+		return foundOffset{offset: p.LocalStart(), timestamp: -1}, nil
 	case timestampLatestTiered, timestampEarliestPendingUpload:
-		return none, nil
+		return foundOffset{offset: tieredOffset(p, timestamp), timestamp: -1}, nil
 	case timestampMax:
-		if offset, ts, ok := p.MaxTimestamp(); ok && offset < end {
+		offset, ts, ok, err := p.LookupMaxTimestamp()
+		if ok && offset < end {
 			return foundOffset{offset: offset, timestamp: ts}, nil
 		}
-		return none, nil
+		return none, err
 	}
 	offset, ts, ok, err := p.LookupTime(timestamp)
 	if err != nil || !ok || offset >= end {

@@ -41,6 +41,9 @@ func (b *Broker) createTopics(ctx context.Context, r *kafka.Request, req *kmsg.C
 		}
 		at[t.Topic] = len(out)
 		topic, refused := newTopic(t)
+		if refused == nil {
+			refused = b.checkTiering(meta.ConfigChange{Type: meta.ResourceTopic, Set: topic.Configs})
+		}
 		if twice[t.Topic] {
 			refused = kcode.Refuse(kcode.InvalidRequest, "Duplicate topic name.")
 		}

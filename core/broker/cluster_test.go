@@ -24,6 +24,7 @@ import (
 	"sluice/core/internal/testlog"
 	"sluice/core/kafka"
 	"sluice/core/meta"
+	"sluice/core/objstore"
 	"sluice/core/porttest"
 	"sluice/core/replica"
 	"sluice/core/revocation"
@@ -71,6 +72,7 @@ type testNode struct {
 
 	properties  meta.Properties
 	revocations *revocation.Guard
+	store       *objstore.Store // of tiered storage
 }
 
 // startCluster starts n nodes in racks rack1 to rack3, ids from 1 on, and waits until all of them serve. They stop with the test.
@@ -161,7 +163,7 @@ func (n *testNode) start() {
 	n.ctl, err = replica.Open(replica.Options{ReserveBytes: n.reserve, RetentionInterval: n.retention, Now: n.now, Options: controller.Options{
 		FS: n.fs, DataDir: n.dir, Listen: n.internal, Join: n.join, Heartbeat: heartbeat, Defaults: n.defaults, Logger: log, Level: n.level,
 		Self: self, OpenListener: testListen, Dial: testDial, Replace: n.replace,
-	}})
+	}, TierStore: n.store})
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -75,6 +75,9 @@ func (b *Broker) staticConfigs(image *meta.Image) map[string]string {
 	if b.opts.MemoryBytes > 0 {
 		out["queued.max.request.bytes"] = strconv.FormatInt(b.opts.MemoryBytes, 10)
 	}
+	if b.ctl.HasTierStore() {
+		out["remote.log.storage.system.enable"] = "true"
+	}
 	self, _ := image.Node(b.self())
 	if self.Rack != "" {
 		out["broker.rack"] = self.Rack

@@ -63,6 +63,9 @@ func (b *Broker) checkChange(c meta.ConfigChange) *kcode.Refusal {
 			return kcode.Refuse(configCode(c.Type, name), "%s", err)
 		}
 	}
+	if refused := b.checkTiering(c); refused != nil {
+		return refused
+	}
 	if c.Type == meta.ResourceGroup {
 		if err := b.opts.Properties.CheckGroup(b.ctl.Image().Config(c.Type, c.Name), c.Set); err != nil {
 			return kcode.Refuse(kcode.InvalidConfig, "%s", err)

@@ -30,6 +30,7 @@ type fetchRead struct {
 	// limit is the end of what was readable when it was read last, room what the answer had left.
 	limit, room int64
 	converted   kafka.Bytes // what an old client gets in place of the chunk
+	pending     bool        // the records are being downloaded from tiered storage
 	// abortions are the aborted transactions in the chunk; nil for clients that do not ask for committed records only.
 	abortions []kmsg.FetchResponseTopicPartitionAbortedTransaction
 }
@@ -79,6 +80,7 @@ func (r *fetchRead) reset() {
 
 // read brings the answer up to date; room is how many bytes the whole answer has left.
 func (r *fetchRead) read(ctx context.Context, f *fetch, room int64) {
+	r.pending = false
 	if code := r.resolve(f); code != kcode.None {
 		r.fail(code)
 		return
@@ -222,6 +224,9 @@ func (r *fetchRead) bounds(ctx context.Context, version int16) int16 {
 // records reads the chunk to send. A batch that is larger than the room is sent only when the answer would hold nothing otherwise.
 func (r *fetchRead) records(f *fetch, committed bool, room int64) {
 	chunk, err := r.chunkOf(max(min(room, int64(r.want.maxBytes)), 1), committed)
+	if r.pending = errors.Is(err, partition.ErrPending); r.pending {
+		return
+	}
 	if err != nil {
 		r.fail(r.readCode(err))
 		return

@@ -18,6 +18,7 @@ import (
 	"sluice/core/replica"
 	"sluice/core/shard"
 	"sluice/core/telemetry"
+	"sluice/core/vfs"
 )
 
 // proof is what the proof of a setting works with: a node of its own table's test, and a fresh topic.
@@ -32,7 +33,7 @@ type proof struct {
 // holds anyway, so that another value is refused with the reason, or is fixed, so that every request is.
 func TestEverySettingHolds(t *testing.T) {
 	beside(t)
-	c := startClusterWith(t, 1, func(n *testNode) { n.retention = 50 * time.Millisecond })
+	c := startClusterWith(t, 1, func(n *testNode) { n.retention = 50 * time.Millisecond; n.useBucket(vfs.NewMem()) })
 	conn := dialRaw(t, c.nodes[0].kafka)
 	p := &proof{T: t, c: c, conn: conn}
 	p.must(kmsg.ConfigResourceTypeBroker, "", "log.cleaner.backoff.ms", "100")
@@ -41,6 +42,10 @@ func TestEverySettingHolds(t *testing.T) {
 		"transaction.max.timeout.ms", "transactional.id.expiration.ms", "offsets.retention.minutes",
 	} {
 		ofBroker[name] = provenBy("properties_test.go", "TestProperties", name)
+	}
+	for _, direction := range []string{"copy", "fetch"} {
+		name := "remote.log.manager." + direction + ".max.bytes.per.second"
+		ofBroker[name] = provenBy("tiered_test.go", "TestTieringRatesAreLimited", name)
 	}
 	proven := make(map[string]bool)
 	for _, table := range []struct {

@@ -35,6 +35,7 @@ var commands = []commandSpec{
 	command[FinishMove](32, LevelFirst),
 	command[LoseShard](33, LevelLost),
 	command[ReportRescue](34, LevelRecovery),
+	command[ConfirmPurge](35, LevelTiering),
 
 	command[AlterCredentials](40, LevelIdentities),
 	command[AlterRights](41, LevelIdentities),

@@ -6,7 +6,7 @@ package meta
 // clients look for and that mean nothing here are listed with the value that is true here,
 // and another one is refused.
 var BrokerConfigs = newConfigTable(brokerTopicDefaults(), brokerLogKeys, brokerNodeKeys, brokerNetworkKeys,
-	brokerGroupKeys, brokerSecurityKeys, propertyKeys)
+	brokerGroupKeys, brokerSecurityKeys, brokerRemoteKeys, propertyKeys)
 
 // brokerTopicDefaults are the dynamic names behind the topics' settings: one for every
 // first synonym, in the unit of the topic's key.
@@ -61,8 +61,7 @@ const (
 	docKept   = "Accepted for compatibility with Kafka tools; has no effect. "
 	docThread = docKept + "Sluice does not use thread pools."
 	docRaft   = docKept + "Partitions are replicated with Raft."
-	docRemote = docKept + noRemote
-	noRemote  = "Remote storage is not supported."
+	docRemote = docKept + "Tiered storage is configured in the node's tiering settings."
 )
 
 var brokerLogKeys = []*ConfigKey{
@@ -112,13 +111,10 @@ var brokerLogKeys = []*ConfigKey{
 			"batches after weeks offline."),
 	brokerKey("producer.id.expiration.check.interval.ms", TypeInt, "600000", ReadOnly,
 		docKept+"Producer state does not expire by time."),
-	brokerKey("remote.log.storage.system.enable", TypeBoolean, "false", ReadOnly, docRemote),
 	brokerKey("remote.log.manager.copier.thread.pool.size", TypeInt, "10", ClusterWide, docRemote).stays(),
 	brokerKey("remote.log.manager.expiration.thread.pool.size", TypeInt, "10", ClusterWide, docRemote).stays(),
 	brokerKey("remote.log.reader.threads", TypeInt, "10", ClusterWide, docRemote).stays(),
 	brokerKey("remote.log.index.file.cache.total.size.bytes", TypeLong, "1073741824", ClusterWide, docRemote).stays(),
-	brokerKey("remote.log.manager.copy.max.bytes.per.second", TypeLong, "9223372036854775807", ClusterWide, docRemote).stays(),
-	brokerKey("remote.log.manager.fetch.max.bytes.per.second", TypeLong, "9223372036854775807", ClusterWide, docRemote).stays(),
 	brokerKey("remote.fetch.max.wait.ms", TypeInt, "500", ClusterWide, docRemote).stays(),
 	brokerKey("remote.list.offsets.request.timeout.ms", TypeLong, "30000", ClusterWide, docRemote).stays(),
 }

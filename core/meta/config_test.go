@@ -74,9 +74,7 @@ func TestValidateTopicConfig(t *testing.T) {
 				"Must be * or a list of partition:broker pairs such as 0:1,1:2"},
 		{"segment.bytes", "1000", "Invalid value 1000 for configuration segment.bytes: Value must be at least 1048576"},
 		{"internal.segment.bytes", "2000", ""},
-		{"remote.storage.enable", "true",
-			"Invalid value true for configuration remote.storage.enable: " +
-				"The value is fixed at false and cannot be changed. Remote storage is not supported."},
+		{"remote.storage.enable", "true", ""},
 	} {
 		if got := message(ValidateTopicConfig(c.name, c.value)); got != c.want {
 			t.Errorf("%s=%s: got %q, want %q", c.name, c.value, got, c.want)

@@ -35,6 +35,8 @@ type TopicSettings struct {
 	FlushMessages, FlushMs                   int64
 	Preallocate, UncleanLeaderElection       bool
 	KeySchema, ValueSchema                   SchemaValidation
+
+	RemoteStorage, RemoteCopyDisabled, RemoteDeleteOnDisable bool
 }
 
 // CleanupPolicy returns the policy as it is written in a topic's configuration.
@@ -193,7 +195,7 @@ var topicLogKeys = []*ConfigKey{
 		"Like segment.bytes without its lower limit, for tests.")),
 	longKey("segment.ms", 7*dayMs, atLeast(1), func(s *TopicSettings) *int64 { return &s.SegmentMs },
 		"Maximum time span of a segment, measured from its first record. "+
-			"A record beyond that span starts a new segment.",
+			"A record beyond that span starts a new segment. For a tiered topic, the default value means one hour.",
 		ConfigSynonym{"log.roll.ms", 1}, ConfigSynonym{"log.roll.hours", hourMs}),
 	longKey("segment.jitter.ms", 0, atLeast(0), func(s *TopicSettings) *int64 { return &s.SegmentJitterMs },
 		"Maximum jitter subtracted from segment.ms per partition, so that partitions do not all roll at once.",
@@ -292,19 +294,6 @@ var topicRecordKeys = []*ConfigKey{
 		docKept+"All out-of-sync or moving replicas are throttled by leader.replication.throttled.rate.").always(),
 	textKey("follower.replication.throttled.replicas", TypeList, "", throttledReplicas, nil,
 		docKept+"All out-of-sync or moving replicas are throttled by follower.replication.throttled.rate.").always(),
-}
-
-var topicRemoteKeys = []*ConfigKey{
-	longKey("local.retention.ms", -2, atLeast(-2), func(s *TopicSettings) *int64 { return &s.LocalRetentionMs },
-		"Local retention time of a topic with remote storage; -2 means retention.ms. "+noRemote,
-		same("log.local.retention.ms")...).staysFor(noRemote),
-	longKey("local.retention.bytes", -2, atLeast(-2), func(s *TopicSettings) *int64 { return &s.LocalRetentionBytes },
-		"Local retention size per partition of a topic with remote storage; -2 means retention.bytes. "+noRemote,
-		same("log.local.retention.bytes")...).staysFor(noRemote),
-	boolKey("remote.storage.enable", nil, "Whether old segments move to remote storage. "+noRemote).staysFor(noRemote),
-	boolKey("remote.log.copy.disable", nil, "Whether copying to remote storage is stopped. "+noRemote).staysFor(noRemote),
-	boolKey("remote.log.delete.on.disable", nil,
-		"Whether remote data is deleted when remote storage is disabled. "+noRemote).staysFor(noRemote),
 }
 
 func hidden(k *ConfigKey) *ConfigKey {

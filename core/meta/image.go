@@ -37,6 +37,8 @@ type Image struct {
 	deletedEpoch    int32                        // no partition of a topic that was deleted below LevelEpochs had a higher leader epoch
 	deletedEpochs   tree[uint16, int32]          // likewise of the others, by deletedName
 
+	purges tree[string, TopicID] // see Purges
+
 	credentials tree[string, Credential]
 	rights      tree[string, Right]
 	rightsIndex uint64 // of the last change of rights
@@ -102,6 +104,8 @@ type Topic struct {
 	ReplicationFactor int16       `cbor:"5,keyasint"`
 	// ModIndex is the log index of the last change of the topic or of its configuration.
 	ModIndex uint64 `cbor:"6,keyasint"`
+	// WasTiered is set by a change of the configuration of a tiered topic, which may turn tiered storage off.
+	WasTiered bool `cbor:"7,keyasint,omitempty"`
 }
 
 // Partition says in which shard a partition lives. Its leader epoch is EpochBase plus the shard's
@@ -388,5 +392,6 @@ func (i *Image) TopicSettings(t *Topic) TopicSettings {
 	if ofCoordinators(t.Name) {
 		s.Delete, s.Compact = false, true
 	}
+	s.tierForTests(i.Config(ResourceBroker, ""))
 	return s
 }

@@ -41,6 +41,9 @@ func (i *Image) CheckTopicChange(c ConfigChange) *kcode.Refusal {
 	if refused := i.CheckSchemaLevel(c.Name, c.Set); refused != nil {
 		return refused
 	}
+	if refused := i.CheckTiering(c); refused != nil {
+		return refused
+	}
 	now := i.Config(c.Type, c.Name)
 	if t := i.Topic(c.Name); t != nil && ofCoordinators(c.Name) && c.Set[minInsync] != now[minInsync] {
 		if majority := int(t.ReplicationFactor)/2 + 1; NewTopicSettings(c.Set, nil).MinInsyncReplicas > majority {

@@ -45,9 +45,11 @@ const (
 	// LevelRecovery is that of clusters that record where a recovery or a rescue truncated a partition:
 	// see [Truncation].
 	LevelRecovery Level = 18
+	// LevelTiering is that of clusters with tiered storage: see EncodeTier in package partition, and [ConfirmPurge].
+	LevelTiering Level = 19
 
 	// levelNamed is the last of them.
-	levelNamed = LevelRecovery
+	levelNamed = LevelTiering
 )
 
 // LevelNewest is the newest level that this release can read: the highest that has a name or that a command needs.

@@ -52,6 +52,7 @@ const (
 	itemRight
 	itemQuota
 	itemToken
+	itemPurge
 )
 
 type item struct {
@@ -143,6 +144,9 @@ func (i *Image) WriteSnapshot(w io.Writer) error {
 	for _, server := range i.unregistered {
 		s.item(itemUnregistered, server)
 	}
+	for id := range i.Purges() {
+		s.item(itemPurge, id)
+	}
 	i.writeIdentities(s)
 	i.writeAnswers(s)
 	s.item(itemEnd, nil)
@@ -232,6 +236,8 @@ func (t *transition) restore(it item) error {
 		return unpack(it.Body, func(l Level) { t.level = l })
 	case itemUnregistered:
 		return unpack(it.Body, func(s Server) { t.unregistered = append(t.unregistered, s) })
+	case itemPurge:
+		return unpack(it.Body, t.addPurge)
 	case itemAnswer:
 		return unpack(it.Body, t.restoreAnswer)
 	case itemCredential, itemRight, itemQuota, itemToken:

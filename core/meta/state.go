@@ -310,6 +310,9 @@ func (c *DeleteTopics) apply(t *transition) Result {
 }
 
 func (t *transition) deleteTopic(topic *Topic) {
+	if t.mayHaveObjects(topic) {
+		t.addPurge(topic.ID)
+	}
 	t.topics = t.topics.drop(topic.Name)
 	t.topicsByID = t.topicsByID.drop(string(topic.ID[:]))
 	t.normalized = t.normalized.drop(NormalizedName(topic.Name))
@@ -366,6 +369,10 @@ func (t *transition) alterConfig(c *ConfigChange) *kcode.Refusal {
 	topic := t.Topic(c.Name)
 	if c.Type == ResourceTopic && topic == nil {
 		return kcode.Refuse(kcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.Name)
+	}
+	if c.Type == ResourceTopic && t.mayHaveObjects(topic) {
+		topic = new(*topic)
+		topic.WasTiered = true
 	}
 	t.setConfig(c.Type, c.Name, c.over(t.Config(c.Type, c.Name)))
 	switch c.Type {

@@ -89,6 +89,8 @@ func (s *Set) applyEntry(l *raft.Log) any {
 		return s.applySwap(body)
 	case kindArrived:
 		return s.applyArrived(body)
+	case kindTier:
+		return s.applyTier(body)
 	default:
 		return s.applyMove(kind, body)
 	}
@@ -123,14 +125,14 @@ func (s *Set) appendItem(item Append, term uint64) AppendResult {
 	}
 	if p.frozen.Load() != 0 {
 		s.metrics.refused(ErrFrozen)
-		return AppendResult{Base: -1, LogStart: p.log.Start(), Err: ErrFrozen}
+		return AppendResult{Base: -1, LogStart: p.logStart(), Err: ErrFrozen}
 	}
 	base, err := s.admit(p, item, term)
 	if err != nil {
 		s.metrics.refused(err)
 		base = -1
 	}
-	return AppendResult{Base: base, LogStart: p.log.Start(), Err: err}
+	return AppendResult{Base: base, LogStart: p.logStart(), Err: err}
 }
 
 // admit decides on the batches of one item and gathers those that are to be

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"sluice/core/commitlog"
+	"sluice/core/internal/tier"
 )
 
 // kindArrived says when records have arrived. It is only proposed once every replica knows it.
@@ -202,6 +203,10 @@ func (p *Partition) ArrivedAt(offset int64) (ms int64, ok bool, err error) {
 		return 0, false, ErrRemoved
 	}
 	ms, ok, err = p.log.TimeOf(offset)
+	if r, tiered := p.remoteAt(offset); tiered {
+		ms, ok = r.Arrived(offset)
+		return ms, ok, nil
+	}
 	if err != nil || !ok {
 		return 0, false, err
 	}
@@ -238,9 +243,23 @@ func (p *Partition) RetentionStart(nowMs, retentionMs, retentionBytes int64) int
 	p.state.Lock()
 	known := p.state.arrivals
 	p.state.Unlock()
-	expired := func(seg commitlog.SegmentInfo) bool {
-		arrived, ok := known.last(seg, nowMs)
+	local := p.log.RetentionStart(known.expired(nowMs, retentionMs), retentionBytes)
+	// That is at least the local start, so it applies only if all that was trimmed has expired too. The tiered log is
+	// loaded afterwards, because a partition may be tiered and trimmed at any time.
+	if l := p.tiered.Load(); l != nil {
+		pending := bytesOf(p.pendingSegments(l))
+		r := tier.Retention{NowMs: nowMs, Ms: retentionMs, Bytes: retentionBytes, Pending: pending}
+		if start := l.RetentionStart(r); start < p.log.Start() {
+			return start
+		}
+	}
+	return max(p.Start(), local)
+}
+
+// expired returns a test for segments whose last record arrived more than retentionMs ago, unless that is negative.
+func (t *arrivals) expired(nowMs, retentionMs int64) func(commitlog.SegmentInfo) bool {
+	return func(seg commitlog.SegmentInfo) bool {
+		arrived, ok := t.last(seg, nowMs)
 		return retentionMs >= 0 && ok && arrived < nowMs-retentionMs
 	}
-	return max(p.Start(), p.log.RetentionStart(expired, retentionBytes))
 }

@@ -41,6 +41,7 @@ type checkpoint struct {
 	arrivals  bool // some are known
 	// coordinators have ended transactions
 	coordinators bool
+	tiered       bool // some partition is
 }
 
 type capturedPartition struct {
@@ -79,6 +80,7 @@ func (s *Set) Capture() (Checkpoint, error) {
 		c.compacted = c.compacted || p.dirty.Load() > 0
 		c.arrivals = c.arrivals || len(p.state.arrivals.rows) > 0
 		c.coordinators = c.coordinators || p.state.txns.coordinated
+		c.tiered = c.tiered || p.tiered.Load() != nil
 	}
 	return c, nil
 }
@@ -95,7 +97,7 @@ func (c *checkpoint) Persist(w io.Writer) error {
 	h := manifestHeader{
 		Shard: c.set.o.Shard, Origin: c.origin,
 		Partitions: int64(len(c.parts)), Deleted: saveKeys(c.deleted), moves: sortedMoves(c.moves), compacted: c.compacted, arrivals: c.arrivals,
-		coordinators: c.coordinators,
+		coordinators: c.coordinators, tiered: c.tiered,
 	}
 	if err := m.header(h); err != nil {
 		return err

@@ -32,7 +32,7 @@ type Cleanable struct {
 // MinLagMs or belongs to a transaction that is open.
 func (p *Partition) Cleanable(o CompactOptions) Cleanable {
 	segments := p.log.Segments()
-	if len(segments) < 2 || p.Frozen() || p.Removed() || p.Lost() {
+	if len(segments) < 2 || p.Frozen() || p.Removed() || p.Lost() || p.Tiered() != nil {
 		return Cleanable{}
 	}
 	var (

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"sluice/core/internal/tier"
 	"sluice/core/meta"
 	"sluice/core/record"
 )
@@ -24,7 +25,8 @@ type DumpItem struct {
 }
 
 var kindNames = map[byte]string{kindAppend: "append", kindCompressed: "compressed append", kindCreate: "create", kindDelete: "delete", kindConfigure: "configure", kindStart: "start",
-	kindSwap: "swap", kindArrived: "arrived", kindFreeze: "freeze", kindUnfreeze: "unfreeze", kindAdopt: "adopt", kindDrop: "drop"}
+	kindSwap: "swap", kindArrived: "arrived", kindFreeze: "freeze", kindUnfreeze: "unfreeze",
+	kindAdopt: "adopt", kindDrop: "drop", kindTier: "tier"}
 
 // Describe reads an entry of a shard's log, for people.
 func Describe(entry []byte) (DumpEntry, error) {
@@ -76,6 +78,8 @@ type DumpPartition struct {
 	Producers int    `json:"producers"`
 	// Arrivals tells when the records below some offsets had arrived; what lies below the first is older than the cluster's level.
 	Arrivals []arrival `json:"arrivals,omitempty"`
+	// Tiered has the log start offset of a tiered partition, whose Start is that of the local segments.
+	Tiered *tier.Log `json:"tiered,omitempty"`
 }
 
 // DumpCheckpoint reads what Persist wrote, and calls show for each partition.
@@ -86,7 +90,7 @@ func DumpCheckpoint(r io.Reader, shard meta.ShardID, show func(DumpPartition) er
 	}
 	for _, s := range sections {
 		d := DumpPartition{Topic: s.Name, Partition: s.Index, TopicID: s.Topic.String(), Start: s.Log.Start, End: s.Log.End,
-			Segments: len(s.Log.Segments), Producers: len(s.Producers), Arrivals: s.arrivals.rows}
+			Segments: len(s.Log.Segments), Producers: len(s.Producers), Arrivals: s.arrivals.rows, Tiered: s.tiered}
 		if err := show(d); err != nil {
 			return err
 		}

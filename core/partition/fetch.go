@@ -79,6 +79,7 @@ func (s *Set) round(ctx context.Context, round int) (progress bool) {
 	}
 	if len(peers) > 0 || round >= lonelyRounds {
 		s.noteLost(answers, len(peers))
+		progress = s.downloadLost(ctx, answers, len(peers)) || progress
 	}
 	return progress
 }
@@ -227,6 +228,12 @@ func (s *Set) fetchSegment(ctx context.Context, from *source, p *Partition, seg 
 		}
 		return s.fetchFailed(p, seg, err)
 	}
+	s.fetched(p, seg)
+	return nil
+}
+
+// fetched takes a segment off the list of missing ones.
+func (s *Set) fetched(p *Partition, seg commitlog.SegmentInfo) {
 	s.metrics.fetchedSegments.Inc()
 	s.catchUp.update(p, func(w *incomplete) { w.missing, w.lost = without(w.missing, seg.Base), false })
 	p.wake()
@@ -236,7 +243,6 @@ func (s *Set) fetchSegment(ctx context.Context, from *source, p *Partition, seg 
 			s.log.Warn("cannot remove obsolete segment files", "partition", p.dir, "err", err)
 		}
 	}
-	return nil
 }
 
 // fetchFailed stops the set for an error of its own storage, unless the segment

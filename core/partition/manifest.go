@@ -26,7 +26,7 @@ import (
 // FORMAT.md lists the bodies.
 const (
 	manifestMagic   = "SLUICEPM"
-	manifestVersion = 5 // 1 without moves, 2 without compacted partitions, 3 without arrivals, 4 without coordinators
+	manifestVersion = 6 // an earlier one is written unless a partition needs this one: see FORMAT.md
 
 	frameHeaderBytes = 8
 	// frameBytesMax refuses lengths that no partition's section has. What grows
@@ -51,6 +51,7 @@ type manifestHeader struct {
 	arrivals  bool        // some section has 12 elements: version 4
 	// some section has 13 elements: version 5
 	coordinators bool
+	tiered       bool // some section has 14 elements: version 6
 }
 
 type manifestWriter struct{ w *bufio.Writer }

@@ -21,7 +21,7 @@ const (
 )
 
 func known(kind byte) bool {
-	return kind >= kindAppend && kind <= kindCompressed || kind >= kindFreeze && kind <= kindDrop
+	return kind >= kindAppend && kind <= kindCompressed || kind >= kindFreeze && kind <= kindTier
 }
 
 // moveBody is the body of freeze, unfreeze and drop.
@@ -259,9 +259,11 @@ type moveInHeader struct {
 func (h manifestHeader) encode() []byte {
 	h.Version = 1
 	var body any = h
-	if len(h.moves) > 0 || h.compacted || h.arrivals || h.coordinators {
+	if len(h.moves) > 0 || h.compacted || h.arrivals || h.coordinators || h.tiered {
 		v2 := headerV2{Version: 2, Moves: []moveInHeader{}, Shard: h.Shard, Origin: h.Origin, Partitions: h.Partitions, Deleted: h.Deleted}
 		switch {
+		case h.tiered:
+			v2.Version = 6
 		case h.coordinators:
 			v2.Version = 5
 		case h.arrivals:

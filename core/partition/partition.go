@@ -8,6 +8,7 @@ import (
 
 	"sluice/core/commitlog"
 	"sluice/core/coordinator"
+	"sluice/core/internal/tier"
 )
 
 // Partition is one partition of a set. Its methods may be called by any
@@ -20,6 +21,9 @@ type Partition struct {
 	log  *commitlog.Log
 	// arrived is the move that brought the partition into the shard, 0 when it was created there.
 	arrived uint64
+	// tiered is nil unless segments are or were uploaded. Apply stores it. store is nil if the node has none.
+	tiered atomic.Pointer[tier.Log]
+	store  *tier.Store
 
 	// What readers see.
 	start, end, stable atomic.Int64
@@ -100,17 +104,22 @@ func leaderEpoch(base int32, term uint64) int32 { return base + int32(term) }
 // Removed tells whether the partition was deleted or this replica closed.
 func (p *Partition) Removed() bool { return p.removed.Load() }
 
-// Bytes returns the size of all segments.
+// Bytes returns the size of all local segments.
 func (p *Partition) Bytes() int64 { return p.log.Bytes() }
-
-// BytesFrom returns the size of the batches from the one that contains offset on, up to the high watermark.
-func (p *Partition) BytesFrom(offset int64) (int64, error) { return p.log.BytesFrom(offset) }
 
 // Read returns whole batches from the one that contains offset, up to the high
 // watermark, or with readCommitted up to the last stable offset. At the end it
 // returns nil. The caller releases the chunk. Errors wrap ErrOutOfRange,
-// ErrMissing or ErrRemoved.
+// ErrMissing, ErrPending or ErrRemoved.
 func (p *Partition) Read(offset, maxBytes int64, readCommitted bool) (*commitlog.Chunk, error) {
+	chunk, err := p.readLocal(offset, maxBytes, readCommitted)
+	if err != nil {
+		chunk, _, err = p.readRemote(offset, maxBytes, err)
+	}
+	return chunk, err
+}
+
+func (p *Partition) readLocal(offset, maxBytes int64, readCommitted bool) (*commitlog.Chunk, error) {
 	if p.Removed() {
 		return nil, ErrRemoved
 	}
@@ -140,15 +149,18 @@ func (p *Partition) Read(offset, maxBytes int64, readCommitted bool) (*commitlog
 func (p *Partition) ReadCommitted(offset, maxBytes int64) (*commitlog.Chunk, []AbortedTxn, error) {
 	for {
 		swaps := p.swaps.Load()
-		chunk, err := p.Read(offset, maxBytes, true)
-		if err != nil || chunk == nil {
-			return nil, nil, err
+		chunk, err := p.readLocal(offset, maxBytes, true)
+		if err != nil {
+			return p.readRemote(offset, maxBytes, err)
+		} else if chunk == nil {
+			return nil, nil, nil
 		}
 		aborted, whole := p.Aborted(offset, chunk.Next())
 		switch {
 		case !whole:
 			chunk.Release()
-			return nil, nil, fmt.Errorf("read offset %d: the log now starts at %d: %w", offset, p.Start(), ErrOutOfRange)
+			return p.readRemote(offset, maxBytes,
+				fmt.Errorf("read offset %d: the log now starts at %d: %w", offset, p.Start(), ErrOutOfRange))
 		case swaps == p.swaps.Load():
 			return chunk, aborted, nil
 		}
@@ -177,19 +189,9 @@ func (p *Partition) EndIsLost() bool {
 	return p.Lost() && contains(p.log.Missing(), p.log.SegmentBase(p.End()))
 }
 
-// LookupTime returns the first record whose timestamp (ms) is ts or later.
-func (p *Partition) LookupTime(ts int64) (offset, timestamp int64, ok bool, err error) {
-	if p.Removed() {
-		return 0, 0, false, ErrRemoved
-	}
-	return p.log.LookupTime(ts)
-}
-
-// MaxTimestamp returns the record with the largest timestamp (ms).
-func (p *Partition) MaxTimestamp() (offset, timestamp int64, ok bool) { return p.log.MaxTimestamp() }
-
 // SegmentsUntil returns the first offsets of the segments without a record later than ts (ms), the newest first.
 func (p *Partition) SegmentsUntil(ts int64) (offsets []int64) {
+	offsets = p.remoteSegmentsUntil(ts)
 	for _, seg := range p.log.Segments() {
 		if seg.MaxTimestamp <= ts {
 			offsets = append(offsets, max(seg.Base, p.Start()))
@@ -210,7 +212,7 @@ func (p *Partition) EpochEnd(epoch int32) (foundEpoch int32, endOffset int64) {
 }
 
 // Aborted returns the aborted transactions with records in [from, to), sorted
-// by first offset. Those below the start of the log are forgotten: whole is false
+// by first offset. Those below the local start are forgotten: whole is false
 // if it lies above from.
 func (p *Partition) Aborted(from, to int64) (list []AbortedTxn, whole bool) {
 	p.state.Lock()
@@ -334,7 +336,7 @@ func (p *Partition) wake() {
 // stored last going up, so that start <= stable <= end holds for who reads the
 // end first.
 func (p *Partition) publish() {
-	start, end := p.log.Start(), p.log.End()
+	start, end := p.logStart(), p.log.End()
 	p.end.Store(end)
 	p.stable.Store(max(start, p.state.txns.lastStable(end)))
 	p.start.Store(start)

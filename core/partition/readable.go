@@ -20,13 +20,13 @@ func (p *Partition) NextReadable(offset int64) (int64, error) {
 		if p.Removed() {
 			return offset, ErrRemoved
 		}
-		head, err := p.log.Head(offset)
+		head, aborted, err := p.head(offset)
 		switch {
 		case err != nil:
 			return offset, err
 		case head == nil:
 			return end, nil
-		case p.readable(head):
+		case readable(head, aborted):
 			return max(offset, head.BaseOffset()), nil
 		}
 		offset = head.NextOffset()
@@ -35,13 +35,12 @@ func (p *Partition) NextReadable(offset int64) (int64, error) {
 }
 
 // readable tells whether a consumer of committed records gets something of a batch.
-func (p *Partition) readable(head record.Batch) bool {
+func readable(head record.Batch, aborted []AbortedTxn) bool {
 	switch {
 	case head.IsControl(), head.Count() == 0: // compaction leaves empty batches
 		return false
 	case !head.IsTransactional():
 		return true
 	}
-	aborted, _ := p.Aborted(head.BaseOffset(), head.NextOffset())
 	return !slices.ContainsFunc(aborted, func(a AbortedTxn) bool { return a.Producer == head.ProducerID() })
 }

@@ -171,6 +171,9 @@ func (s *Set) repairSegment(ctx context.Context, x *corruptSegment) {
 		return
 	}
 	unrepairable, err := s.repairFromPeers(ctx, x, info)
+	if unrepairable && s.isUploaded(x.p, info) {
+		err = s.repairFromStore(ctx, x.p, info)
+	}
 	if ctx.Err() != nil {
 		return
 	}

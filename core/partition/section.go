@@ -9,6 +9,7 @@ import (
 
 	"sluice/core/commitlog"
 	"sluice/core/coordinator"
+	"sluice/core/internal/tier"
 	"sluice/core/meta"
 )
 
@@ -29,6 +30,7 @@ type section struct {
 	dirty           int64              // the 11th element, where it is above 0 or there is a 12th
 	arrivals        arrivals           // the 12th element, where any are known or there is a 13th
 	coordinators    []savedCoordinator // the 13th element, where transactions have ended
+	tiered          *tier.Log          // the 14th element
 	arrived, frozen uint64             // moves; they lie in the manifest's header
 
 	captured []producer // becomes Producers when it is encoded
@@ -84,6 +86,7 @@ func capture(p *Partition) *section {
 		Open:    append([]openTxn(nil), p.state.txns.open...),
 		Aborted: slices.Clip(p.state.txns.aborted), // the array itself: there may be millions
 		dirty:   p.dirty.Load(), arrivals: p.state.arrivals, arrived: p.arrived, frozen: p.frozen.Load(),
+		tiered:   p.tiered.Load(),
 		captured: make([]producer, 0, p.state.producers.len()),
 	}
 	for pr := p.state.producers.oldest; pr != nil; pr = pr.newer {
@@ -97,6 +100,7 @@ func capture(p *Partition) *section {
 
 // into makes the section the state of p; the caller holds the state lock.
 func (sec *section) into(p *Partition) {
+	p.tiered.Store(sec.tiered)
 	p.state.config = sec.Config
 	p.state.epochs = epochs{rows: sec.Epochs}
 	p.state.txns = restoreTxns(sec.Open, sec.Aborted)
@@ -155,12 +159,14 @@ func (sec *section) encode() []byte {
 }
 
 // A section is a CBOR array of 10 elements. The 11th is the first dirty offset of a partition that was compacted, the 12th tells when records arrived, the 13th which
-// coordinators have ended transactions. Those that say nothing are left out from the end, so that older releases read the rest.
+// coordinators have ended transactions, and the 14th is the tiered log. Those that say nothing are left out from the
+// end, so that older releases read the rest.
 const (
 	sectionArray      = 0x80 | 10
 	compactedArray    = 0x80 | 11
 	arrivalsArray     = 0x80 | 12
 	coordinatorsArray = 0x80 | 13
+	tieredArray       = 0x80 | 14
 )
 
 func (sec *section) appendTail(b []byte) []byte {
@@ -170,6 +176,8 @@ func (sec *section) appendTail(b []byte) []byte {
 	var tail []any
 	known := savedArrivals{Closed: sec.arrivals.closed, Rows: sec.arrivals.rows}
 	switch {
+	case sec.tiered != nil:
+		b[0], tail = tieredArray, []any{sec.dirty, known, sec.coordinators, sec.tiered}
 	case len(sec.coordinators) > 0:
 		b[0], tail = coordinatorsArray, []any{sec.dirty, known, sec.coordinators}
 	case len(sec.arrivals.rows) > 0:
@@ -188,11 +196,11 @@ func (sec *section) appendTail(b []byte) []byte {
 }
 
 func (sec *section) decode(b []byte) error {
-	if len(b) == 0 || b[0] < compactedArray || b[0] > coordinatorsArray {
+	if len(b) == 0 || b[0] < compactedArray || b[0] > tieredArray {
 		return sectionDecoding.Unmarshal(b, sec)
 	}
 	var saved savedArrivals
-	tail := []any{&sec.dirty, &saved, &sec.coordinators}[:b[0]-sectionArray]
+	tail := []any{&sec.dirty, &saved, &sec.coordinators, &sec.tiered}[:b[0]-sectionArray]
 	b = slices.Clone(b)
 	b[0] = sectionArray
 	rest, err := sectionDecoding.UnmarshalFirst(b, sec)

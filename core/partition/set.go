@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"sluice/core/commitlog"
+	"sluice/core/internal/tier"
 	"sluice/core/meta"
 	"sluice/core/vfs"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	// In and Out bound the catch-up traffic of all sets that share them, at rates
 	// that may change. They stand above the two fields before them.
 	In, Out *Throttle
+	// Tier is the node's store for tiered partitions, or nil.
+	Tier *tier.Store
 }
 
 // Peer is another replica of the shard.
@@ -238,7 +241,7 @@ func (s *Set) open(sec *section, fresh bool) (*Partition, []commitlog.SegmentInf
 	if err != nil {
 		return nil, nil, fmt.Errorf("open or create the directory of partition %s-%d: %w", sec.Name, k.Index, err)
 	}
-	p := &Partition{key: k, name: sec.Name, dir: dir, arrived: sec.arrived}
+	p := &Partition{key: k, name: sec.Name, dir: dir, arrived: sec.arrived, store: s.o.Tier}
 	c := s.logConfig(sec.Config, sec.dirty)
 	c.Epoch = p.EpochAt
 	c.Follows = s.o.Follows
@@ -370,28 +373,43 @@ func (s *Set) moveStart(p *Partition, offset int64) StartResult {
 		offset = p.next
 	}
 	if offset < 0 || offset > p.next {
-		return StartResult{Start: p.log.Start(), Err: fmt.Errorf("set the start offset to %d in a log that ends at %d: %w",
-			offset, p.next, ErrOutOfRange)}
+		err := fmt.Errorf("set the start offset to %d in a log that ends at %d: %w", offset, p.next, ErrOutOfRange)
+		return StartResult{Start: p.logStart(), Err: err}
 	}
-	if offset <= p.log.Start() || s.Err() != nil {
-		return StartResult{Start: p.log.Start()}
+	if offset <= p.logStart() || s.Err() != nil {
+		return StartResult{Start: p.logStart()}
 	}
 	if p.frozen.Load() != 0 {
-		return StartResult{Start: p.log.Start(), Err: ErrFrozen}
+		return StartResult{Start: p.logStart(), Err: ErrFrozen}
 	}
+	if l := p.tiered.Load(); l != nil { // first, so that no reader looks for the dropped segments in the store
+		p.tiered.Store(l.StartingAt(offset))
+	}
+	s.dropLocal(p, offset)
+	p.trimEpochs()
+	p.version++
+	s.touch(p)
+	return StartResult{Start: offset}
+}
+
+// dropLocal removes the records below offset from the disk, with all that is known only for them.
+func (s *Set) dropLocal(p *Partition, offset int64) {
 	if dropped := p.log.SetStart(offset); len(dropped) > 0 {
 		s.doomed.add(doomed{partition: p, segments: dropped})
 	}
 	p.state.Lock()
-	p.state.epochs.trim(offset)
 	p.state.txns.trim(offset)
 	p.state.arrivals.trim(offset)
 	p.state.Unlock()
 	s.catchUp.trim(p)
 	s.erasures.Add(1)
-	p.version++
-	s.touch(p)
-	return StartResult{Start: offset}
+}
+
+// trimEpochs forgets the leader epochs below the log start offset. Those of tiered records stay.
+func (p *Partition) trimEpochs() {
+	p.state.Lock()
+	defer p.state.Unlock()
+	p.state.epochs.trim(p.logStart())
 }
 
 // touch has flush show the partition's state to readers.

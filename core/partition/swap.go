@@ -48,7 +48,7 @@ func (s *Set) applySwap(body []byte) any {
 	if s.Err() != nil {
 		return nil
 	}
-	if p.dirty.Load() != b.From || b.To < b.From || b.To > p.next || !p.log.Fits(b.Groups) {
+	if p.dirty.Load() != b.From || b.To < b.From || b.To > p.next || !p.log.Fits(b.Groups) || p.tiered.Load() != nil {
 		return ErrChanged
 	}
 	if err := p.swap(&b); err != nil {

@@ -128,7 +128,11 @@ func (p *Planner) checkTopic(t *meta.NewTopic, normalized map[string]string) *kc
 	if refused := p.image.CheckSchemaLevel(t.Name, t.Configs); refused != nil {
 		return refused
 	}
-	return meta.CheckTopicChange(nil, meta.ConfigChange{Type: meta.ResourceTopic, Name: t.Name, Set: t.Configs})
+	change := meta.ConfigChange{Type: meta.ResourceTopic, Name: t.Name, Set: t.Configs}
+	if refused := p.image.CheckTiering(change); refused != nil {
+		return refused
+	}
+	return meta.CheckTopicChange(nil, change)
 }
 
 // checkCollision refuses a name that differs from another only in '.' and '_'. Sluice's own topics count before they exist, or they could never be made.
@@ -353,5 +357,5 @@ func (p *Planner) checkChange(c *meta.ConfigChange) *kcode.Refusal {
 	if c.Type == meta.ResourceTopic {
 		return p.image.CheckTopicChange(*c)
 	}
-	return nil
+	return p.image.CheckTiering(*c)
 }

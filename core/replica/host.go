@@ -24,6 +24,7 @@ import (
 	"sluice/core/commitlog"
 	"sluice/core/controller"
 	"sluice/core/meta"
+	"sluice/core/objstore"
 	"sluice/core/partition"
 	"sluice/core/shard"
 	"sluice/core/vfs"
@@ -55,6 +56,10 @@ type Options struct {
 	Files *commitlog.Files
 	// Now is the wall clock, by which retention judges the age of records; nil means time.Now.
 	Now func() time.Time
+	// TierStore is the store of tiered topics, or nil. TierCacheBytes limits the memory for reading from it; zero
+	// means 128 MiB.
+	TierStore      *objstore.Store
+	TierCacheBytes int64
 	// Version is the release that this node runs, for those who look at the cluster.
 	Version string
 }
@@ -89,6 +94,7 @@ type Host struct {
 	scrub   *partition.Scrubber
 	stages  *stages
 	compact *compactor
+	tiering *tiering
 	metrics *hostMetrics
 
 	whole    vfs.Whole                                 // nil where the file system has none
@@ -134,7 +140,7 @@ func (h *Host) open() error {
 	h.disks.look()
 	h.measureSpace()
 	h.disks.findSpare()
-	h.compact = newCompactor(h)
+	h.compact, h.tiering = newCompactor(h), newTiering(h)
 	h.scrub = partition.NewScrubber(partition.ScrubOptions{
 		Sets: h.Sets, BytesPerSecond: h.o.ScrubBytesPerSecond, Interval: h.o.ScrubInterval, Logger: h.log,
 	})
@@ -189,6 +195,7 @@ func (d duties) Run(ctx context.Context) error {
 	run.Go(func() error { h.scrub.Run(ctx); return nil })
 	run.Go(func() error { h.stages.run(ctx); return nil })
 	run.Go(func() error { h.compact.run(ctx); return nil })
+	run.Go(func() error { h.tiering.run(ctx); return nil })
 	run.Go(func() error { h.findLost(ctx); return nil })
 	run.Go(func() error { h.reclaim(ctx); return nil })
 	run.Go(func() error { h.reconcile(ctx, run); return nil })

@@ -69,6 +69,8 @@ type NodeOverview struct {
 	// DataDir is the node's data directory, and TLS whether it connects to other nodes with TLS.
 	DataDir string `json:"dataDir,omitempty"`
 	TLS     bool   `json:"nodeTls,omitempty"`
+	// Tiering is nil if the node did not respond, or has neither a store nor tiered partitions.
+	Tiering *TieringOverview `json:"tiering,omitempty"`
 }
 
 // ShardOverview is one shard.
@@ -128,6 +130,7 @@ type nodeReport struct {
 	DataDir string                       `cbor:"22,keyasint,omitempty"`
 	TLS     bool                         `cbor:"23,keyasint,omitempty"`
 	Space   *placement.Space             `cbor:"24,keyasint,omitempty"`
+	Tiering *TieringOverview             `cbor:"25,keyasint,omitempty"`
 }
 
 type voterReport struct {
@@ -158,6 +161,7 @@ type copyReport struct {
 func (h *Host) report() *nodeReport {
 	out := &nodeReport{Version: h.o.Version, Level: meta.LevelNewest, Disk: h.disks.own(), Hopeless: make(map[meta.ShardID]int)}
 	out.Server, out.Faults, out.TLS, out.Space = h.Server(), h.faults(), h.o.TLSClient != nil, h.space()
+	out.Tiering, _ = h.tiering.overview()
 	out.DataDir, _ = filepath.Abs(h.o.DataDir) // "" if the working directory is gone
 	for id, r := range h.replicaMap() {
 		if n := r.set.Hopeless(); n > 0 {
@@ -282,7 +286,7 @@ func nodeOverview(image *meta.Image, n meta.Node, r *nodeReport) NodeOverview {
 	}
 	if r != nil {
 		v.Version, v.Level = r.Version, max(r.Level, meta.LevelFirst)
-		v.DataDir, v.TLS = r.DataDir, r.TLS
+		v.DataDir, v.TLS, v.Tiering = r.DataDir, r.TLS, r.Tiering
 		if r.Disk != nil {
 			v.DiskFreeBytes, v.DiskReserveBytes, v.DiskLow = &r.Disk.FreeBytes, r.Disk.ReserveBytes, r.Disk.Low
 		}

@@ -114,7 +114,7 @@ func (h *Host) openShard(ctx context.Context, run *errgroup.Group, s *meta.Shard
 	set, err := partition.Open(partition.Options{
 		FS: h.o.FS, Dirs: h.dirs, Shard: s.ID, Files: h.o.Files, Logger: h.log,
 		Peers: func() []partition.Peer { return h.shardPeers(s.ID) }, In: h.stages.in, Out: h.stages.out,
-		Follows: func() bool { return h.follows(s.ID) },
+		Follows: func() bool { return h.follows(s.ID) }, Tier: h.tiering.store,
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions of shard %d: %w", s.ID, err)

@@ -27,9 +27,15 @@ func (h *Host) throttledRate(name string) int64 {
 // indexEntryBytes is the size of an entry of a segment's index (core/commitlog/FORMAT.md).
 const indexEntryBytes = 20
 
+// tieredSegmentMs replaces the default of segment.ms in tiered topics.
+const defaultSegmentMs, tieredSegmentMs = 7 * 24 * 3_600_000, 3_600_000
+
 // logConfig is what a partition's log needs of its topic's settings. The shard's leader proposes it, so that all replicas close their segments alike.
 func logConfig(s meta.TopicSettings, k partition.Key) partition.LogConfig {
 	age := s.SegmentMs
+	if s.RemoteStorage && age == defaultSegmentMs { // only closed segments are uploaded
+		age = tieredSegmentMs
+	}
 	if s.Compact { // only closed segments are compacted
 		age = min(age, s.MaxCompactionLagMs)
 	}

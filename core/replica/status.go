@@ -49,6 +49,7 @@ func (h *Host) WritePrometheus(w io.Writer) {
 	h.metrics.set.WritePrometheus(w)
 	h.scrub.Metrics().WritePrometheus(w)
 	h.compact.set.WritePrometheus(w)
+	h.tiering.writePrometheus(w)
 	for _, s := range h.Sets() {
 		s.WritePrometheus(w)
 	}
@@ -70,6 +71,7 @@ type Status struct {
 	Disks       []NodeDisk
 	Scrub       partition.ScrubStatus
 	Compaction  CompactionStatus
+	Tiering     *TieringOverview `json:",omitempty"`
 	// Healing are the replicas of this node that have stopped and are brought back.
 	Healing  []controller.RecoveryStatus `json:",omitempty"`
 	Shards   []ShardStatus
@@ -104,6 +106,7 @@ func (h *Host) Status() any {
 	s.Moves = h.Moves()
 	s.Disks, s.Scrub = h.disks.all(), h.scrub.Status()
 	s.Compaction = h.compact.status()
+	s.Tiering, _ = h.tiering.overview()
 	s.Healing = h.Recoveries().Status()
 	select {
 	case <-h.Ready():

@@ -63,6 +63,7 @@ type Core struct {
 	ReserveBytes int64   `yaml:"reserveBytes"`
 	Limits       Limits  `yaml:"limits"`
 	Scrub        Scrub   `yaml:"scrub"`
+	Tiering      Tiering `yaml:"tiering"`
 	Topics       Topics  `yaml:"topics"`
 	TLS          CoreTLS `yaml:"tls"`
 	// Time after which clients must reauthenticate (`connections.max.reauth.ms`). 0 means never.
@@ -169,6 +170,7 @@ func DefaultCore() Core {
 		ID: 1, Data: "data", Kafka: "127.0.0.1:9092", Node: "127.0.0.1:9093", HTTP: "127.0.0.1:9644",
 		FoundAfter: foundAfter,
 		Scrub:      Scrub{BytesPerSecond: 8 << 20, Interval: 24 * time.Hour},
+		Tiering:    Tiering{CacheBytes: 128 << 20},
 		Topics:     Topics{Partitions: 3, OffsetsPartitions: 10},
 		Tokens:     conf.DefaultTokens(),
 		// Clusters without authentication know everybody by this name: their first ACL must not stop them.
@@ -188,7 +190,8 @@ func (c *Core) Validate() error {
 	if c.ReserveBytes != 0 && c.ReserveBytes < reserveBytesMin {
 		return fmt.Errorf("reserveBytes: %d: must be 0 (automatic) or at least %d", c.ReserveBytes, reserveBytesMin)
 	}
-	if err := errors.Join(c.Scrub.validate(), c.Limits.validate(), c.Properties.validate()); err != nil {
+	if err := errors.Join(c.Scrub.validate(), c.Limits.validate(), c.Properties.validate(),
+		c.Tiering.validate()); err != nil {
 		return err
 	}
 	if err := c.SchemaRegistry.validate(); err != nil {

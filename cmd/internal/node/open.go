@@ -17,12 +17,14 @@ import (
 	"sluice/core/controller"
 	"sluice/core/hint"
 	"sluice/core/meta"
+	"sluice/core/objstore"
 	"sluice/core/replica"
 	"sluice/core/rest"
 	"sluice/core/rest/api"
 	"sluice/core/rest/console"
 	"sluice/core/rest/routes"
 	"sluice/core/tlsfile"
+	"sluice/core/vfs"
 )
 
 // open constructs the parts of the node and starts none of them. After an error the caller must call abandon.
@@ -97,6 +99,12 @@ func (n *instance) openHost() error {
 	replicas := replica.Options{
 		Options: options, Files: commitlog.NewFiles(n.openSegments), Now: n.machine.now, Version: buildinfo.Version(),
 		ReserveBytes: c.ReserveBytes, ScrubBytesPerSecond: c.Scrub.BytesPerSecond, ScrubInterval: c.Scrub.Interval,
+	}
+	if location := c.Tiering.Location; location != "" {
+		replicas.TierCacheBytes = c.Tiering.CacheBytes
+		if replicas.TierStore, err = objstore.Open(vfs.OS, location, os.Getenv); err != nil {
+			return fmt.Errorf("tiering.location: %w", err)
+		}
 	}
 	if n.machine.Tune != nil {
 		n.machine.Tune(&replicas)

@@ -25,7 +25,12 @@ func (w *world) addNode() *machine {
 	m := w.newMachine(fmt.Sprint("node", id), fmt.Sprint("10.0.0.", id))
 	m.id = id
 	m.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
-		on := node.Machine{FS: fs, Listen: m.host.Listen, Dial: m.host.Dial, Tune: w.tune}
+		on := node.Machine{FS: fs, Listen: m.host.Listen, Dial: m.host.Dial, Tune: func(o *replica.Options) {
+			if w.tune(o); w.tierBucket != nil {
+				// As in production, the smallest cache holds about eight blocks.
+				o.TierStore, o.TierCacheBytes = w.tierBucket.open(m), pick(w, 8*w.settings.segmentBytes, 1<<20)
+			}
+		}}
 		return on.Run(ctx, w.nodeConfig(m), logger, func(node.Addresses) { m.ready, m.replacing = true, false })
 	}
 	w.nodes = append(w.nodes, m)

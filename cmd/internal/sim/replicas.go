@@ -26,7 +26,7 @@ func (w *world) compareReplicas(ctx context.Context) {
 		if err != nil {
 			w.logf("replicas differ: %v", err)
 			wait.Sleep(ctx, 2*time.Second)
-			if listed, err := w.operator.kafka.ListStartOffsets(ctx); err == nil {
+			if listed, err := w.operator.kafka.ListLocalLogStartOffsets(ctx); err == nil {
 				starts = listed
 			}
 		}
@@ -64,7 +64,7 @@ func (w *world) replicasDiffer(starts kadm.ListedOffsets) error {
 }
 
 // liveSegments selects the segments from sorted file names. It omits those of partitions that are being deleted or
-// moved, and those below the log start offset: they stay until the next checkpoint, but are no longer replicated.
+// moved, and those below the local start offset: they stay until the next checkpoint, but are no longer replicated.
 func liveSegments(files []string, starts kadm.ListedOffsets) (live []string) {
 	startOf := map[string]int64{}
 	starts.Each(func(o kadm.ListedOffset) { startOf[fmt.Sprint(o.Topic, "-", o.Partition)] = o.Offset })

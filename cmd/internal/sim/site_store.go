@@ -27,13 +27,14 @@ type bucket struct {
 	objects *s3mem.Backend
 	s3      http.Handler
 
-	hung, failing, silent, late int
+	hung, failing, silent, late, lying int
+	delayed                            map[string]bool // the objects whose writes were applied late
 	// watch sees each request before it is served.
 	watch func(*http.Request)
 }
 
 func (w *world) newBucket() *bucket {
-	b := &bucket{w: w, host: w.host("bucket"), objects: s3mem.New()}
+	b := &bucket{w: w, host: w.host("bucket"), objects: s3mem.New(), delayed: map[string]bool{}}
 	check(b.objects.CreateBucket(bucketName))
 	b.s3 = gofakes3.New(b.objects).Server()
 	listener := must(b.host.Listen(address(b.host, bucketPort)))
@@ -45,9 +46,18 @@ func (w *world) newBucket() *bucket {
 func (b *bucket) open(m *machine) *objstore.Store {
 	enter(nil) // so that no other process runs before objstore has copied the transport
 	defer enter(&m.process.goroutines)
-	http.DefaultTransport = &http.Transport{DialContext: dialer(m.host, 30*time.Second)}
+	return b.client(m.host, m.name)
+}
+
+// reader returns a client for a check.
+func (b *bucket) reader() *objstore.Store {
+	return b.client(b.w.host("reader of the bucket"), "reader")
+}
+
+func (b *bucket) client(from *simnet.Host, user string) *objstore.Store {
+	http.DefaultTransport = &http.Transport{DialContext: dialer(from, 30*time.Second)}
 	env := map[string]string{
-		"AWS_ENDPOINT_URL": "http://" + address(b.host, bucketPort), "AWS_ACCESS_KEY_ID": m.name,
+		"AWS_ENDPOINT_URL": "http://" + address(b.host, bucketPort), "AWS_ACCESS_KEY_ID": user,
 		"AWS_SECRET_ACCESS_KEY": "secret",
 	}
 	return must(objstore.Open(nil, "s3://"+bucketName, func(name string) string { return env[name] }))
@@ -71,6 +81,7 @@ func (b *bucket) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 			b.w.logf("bucket: %s swaps the pointer", r.RemoteAddr)
 		}
 	}
+	name := strings.TrimPrefix(r.URL.Path, "/"+bucketName+"/")
 	switch write := r.Method == http.MethodPut || r.Method == http.MethodDelete; {
 	case b.failing > 0 && b.w.chance(0.5):
 		http.Error(out, "", http.StatusServiceUnavailable)
@@ -80,8 +91,16 @@ func (b *bucket) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	case b.late > 0 && write && b.w.chance(0.5):
 		b.w.count("store writes applied late")
+		b.delayed[name] = true
 		time.AfterFunc(b.w.scaled(100*time.Millisecond, 20*time.Second), func() { serve(httptest.NewRecorder()) })
 		panic(http.ErrAbortHandler)
+	case b.lying > 0 && r.Method == http.MethodPut && strings.HasPrefix(name, "segments/") && b.w.chance(0.5):
+		b.w.count("store confirmed a corrupt or lost upload")
+		serve(out) // the response is sent after this function has returned
+		if stored, err := b.read(name); err == nil {
+			stored[b.w.rand.IntN(len(stored))] ^= 1
+			b.replace(name, pick(b.w, stored, stored, nil))
+		}
 	default:
 		serve(out)
 	}

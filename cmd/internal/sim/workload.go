@@ -67,6 +67,11 @@ func (w *world) createTopic(ctx context.Context, name string, partitions int32, 
 
 func (w *world) topicConfigs(configs map[string]string) map[string]*string {
 	all := map[string]*string{"internal.segment.bytes": new(strconv.FormatInt(w.settings.segmentBytes, 10))}
+	for name, value := range w.tierConfigs {
+		if configs["cleanup.policy"] != "compact" {
+			all[name] = &value
+		}
+	}
 	for name, value := range configs {
 		all[name] = &value
 	}

@@ -30,6 +30,10 @@ type world struct {
 	clients  []*simnet.Host
 	delays   []*delay
 	operator *operator
+
+	// With the workload "tiering", the nodes have a bucket, and topics get these settings unless they are compacted.
+	tierBucket  *bucket
+	tierConfigs map[string]string
 	// scapegoat is the only node whose data is ever destroyed, so a majority always keeps its promises. It is also the
 	// minority that stays faulty while the others must make progress.
 	scapegoat *machine

@@ -45,7 +45,7 @@ func (p *sharePartition) acquire(c share.Claim, bytes int64, empty bool, s Setti
 		if errors.Is(err, commitlog.ErrOutOfRange) {
 			continue // the log start offset has advanced
 		}
-		if err != nil && len(all.acquired) == 0 {
+		if err != nil && len(all.acquired) == 0 && !errors.Is(err, partition.ErrPending) {
 			return acquisition{}, p.s.opts.Broker.ErrorCode(err)
 		}
 		if err != nil || read.To == from {
@@ -138,21 +138,19 @@ func (c logChunk) containing(acquired []share.Batch) []byte {
 // read reads the log from an offset, and lists the batches that have records to deliver.
 func (p *sharePartition) read(from, bytes int64, committed bool) (r share.Read, c logChunk, err error) {
 	r = share.Read{From: from, To: from}
-	chunk, err := p.log.Partition().Read(from, max(bytes, 1), committed)
+	var chunk *commitlog.Chunk
+	var aborted []partition.AbortedTxn
+	if committed {
+		chunk, aborted, err = p.log.Partition().ReadCommitted(from, max(bytes, 1))
+	} else {
+		chunk, err = p.log.Partition().Read(from, max(bytes, 1), false)
+	}
 	if err != nil || chunk == nil {
 		return r, c, err
 	}
 	defer chunk.Release()
 	if c.bytes, err = chunk.Bytes(); err != nil {
 		return r, c, err
-	}
-	var aborted []partition.AbortedTxn
-	if committed {
-		list, whole := p.log.Partition().Aborted(from, chunk.Next())
-		if !whole {
-			return r, c, commitlog.ErrOutOfRange
-		}
-		aborted = list
 	}
 	for buf := c.bytes; len(buf) > 0; {
 		var b record.Batch

@@ -11,6 +11,7 @@ import (
 	"sluice/core/commitlog"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/partition"
 	"sluice/core/peer"
 	"sluice/core/record"
 	"sluice/core/share"
@@ -46,6 +47,9 @@ func (p *sharePartition) writeDeadLetters(ctx context.Context) time.Duration {
 		return never
 	}
 	last, err := p.copyRecords(ctx, pending[0], p.settings())
+	if errors.Is(err, partition.ErrPending) {
+		return deadLetterRetry
+	}
 	if err != nil {
 		p.drops.deadLetterFailed(time.Now(), err)
 		if !errors.Is(err, ErrNoTopic) {
