@@ -60,6 +60,17 @@ groups:
           summary: Core node {{ $labels.instance }} detected that another node lost data that it had synced.
           description: The warning "replica lost acknowledged entries" in its log names the other node. Replace that node's disk; until then, start it with an empty data directory after each power loss.
 
+      - alert: SluiceTieringStuck
+        expr: >-
+          max by (cluster, instance) (sluice_tier_store_failing) > 0
+          or max by (cluster, instance) (sluice_tier_failing_partitions) > 0
+          or max by (cluster, instance) (sluice_tier_oldest_pending_seconds) > 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Core node {{ $labels.instance }} cannot use tiered storage, or its uploads are over an hour behind.
+          description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause.
+
       - alert: SluiceDiskLow
         expr: sluice_controller_low_disk == 1
         for: 2m

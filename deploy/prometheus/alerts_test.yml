@@ -140,6 +140,19 @@ tests:
       - {eval_time: 109m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceReplicaNeedsPerson"}', value: 1}]}
       - {eval_time: 111m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
 
+  - name: a store that fails for a while, and uploads that fall behind
+    interval: 1m
+    input_series:
+      - {series: 'sluice_tier_store_failing{instance="1", cluster="c"}', values: '0x9 1x19 0x110'}
+      - {series: 'sluice_tier_failing_partitions{instance="1", cluster="c"}', values: '0x140'}
+      - {series: 'sluice_tier_oldest_pending_seconds{instance="1", cluster="c"}', values: '0x39 0+60x80 0x19'}
+    promql_expr_test:
+      - {eval_time: 24m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 26m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieringStuck"}', value: 1}]}
+      - {eval_time: 114m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 118m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieringStuck"}', value: 1}]}
+      - {eval_time: 123m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
   - name: a disk that has forgotten what it had confirmed
     interval: 1m
     input_series:

@@ -39,11 +39,12 @@ func newDisk(t *testing.T) *disk {
 	return d
 }
 
-// settings is a file for the node.
+// settings is a file for the node. Its tiered storage is unusable, because it is below that file.
 func (d *disk) settings() string {
 	d.t.Helper()
 	name := filepath.Join(d.t.TempDir(), "core.yaml")
-	if err := os.WriteFile(name, fmt.Appendf(nil, "reserveBytes: %d\n", d.reserve), 0o600); err != nil {
+	text := fmt.Appendf(nil, "reserveBytes: %d\ntiering: {location: %q}\n", d.reserve, filepath.Join(name, "store"))
+	if err := os.WriteFile(name, text, 0o600); err != nil {
 		d.t.Fatal(err)
 	}
 	return name

@@ -79,7 +79,7 @@ func (f *faults) whileAllRun() {
 		f.sluice("topic", "create", "narrow", "-p", "1", "-c", "max.message.bytes=1000")
 		b.post("narrow/1", 5000)
 	}, "SluiceConsumerBehind", "SluiceBackupOld", "SluiceReplicaNeedsPerson", "SluiceDiskForgets", "SluiceDiskFillsUp", "SluiceCommitsSlow",
-		"SluiceCertificateEnds", "SluiceGatewayFileUnusable", "SluiceGatewayDeadLetters")
+		"SluiceCertificateEnds", "SluiceGatewayFileUnusable", "SluiceGatewayDeadLetters", "SluiceTieringStuck")
 	f.seeAllSeries()
 	f.raise(d.full, "SluiceDiskLow")
 

@@ -115,6 +115,7 @@ func describeTopic(ctx context.Context, c call) (out shownTopic, err error) {
 	if out.DescribedTopic, err = c.admin.DescribeTopic(ctx, name, false); err != nil {
 		return out, err
 	}
+	c.admin.AddTiers(ctx, &out.DescribedTopic)
 	all := out.Partitions
 	if len(all) <= countedPartitionsMax {
 		out.Records = new(c.admin.AddOffsets(ctx, name, all))

@@ -110,7 +110,7 @@ func (o *options) clusterChecks(c *cobra.Command, cluster *doctor.Cluster, m *do
 	}
 	return []doctor.Check{
 		doctor.Nodes(cluster, m), doctor.Versions(cluster), doctor.Shards(cluster), doctor.Disks(cluster),
-		doctor.Links(cluster), doctor.Clocks(cluster), doctor.Security(cluster),
+		doctor.Links(cluster), doctor.Clocks(cluster), doctor.Security(cluster), doctor.Tiering(cluster),
 		doctor.Groups(func(ctx context.Context) ([]doctor.Group, error) { return lags(c, brokers(ctx)) }, o.lag),
 		doctor.Gateways(func(ctx context.Context) ([]doctor.Reported, error) { return reported(c, brokers(ctx)) }),
 	}

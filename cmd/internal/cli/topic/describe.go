@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
 	"sluice/core/admin"
 )
@@ -30,6 +31,7 @@ func describeCommand() *cobra.Command {
 					return err
 				}
 				client.AddOffsets(ctx, name, topics[i].Partitions)
+				client.AddTiers(ctx, &topics[i])
 			}
 			client.AddProblems(ctx, topics)
 			return cli.Print(c, topics, func(out *cli.Table) {
@@ -51,10 +53,21 @@ func printTopic(out *cli.Table, t admin.DescribedTopic) {
 		}
 		out.Linef("  %s=%s%s", name, t.Configs[name], note)
 	}
-	out.Row("  PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END")
+	titles := []string{"  PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
+	if slices.ContainsFunc(t.Partitions, func(p admin.DescribedPartition) bool { return p.Tiers != nil }) {
+		titles = append(titles, "LOCAL START", "LOCAL", "REMOTE")
+	}
+	if t.Tiers != nil {
+		out.Linef("  local %s  remote %s", fleet.Bytes(t.Tiers.Local), fleet.Bytes(t.Tiers.Remote))
+	}
+	out.Row(titles...)
 	for _, p := range t.Partitions {
-		out.Values(fmt.Sprint("  ", p.Partition), p.Leader, p.LeaderEpoch,
-			admin.JoinInts(p.Replicas), admin.JoinInts(p.ISR), p.Start, p.End)
+		row := []any{fmt.Sprint("  ", p.Partition), p.Leader, p.LeaderEpoch,
+			admin.JoinInts(p.Replicas), admin.JoinInts(p.ISR), p.Start, p.End}
+		if p.Tiers != nil {
+			row = append(row, p.Tiers.LocalStart, fleet.Bytes(p.Tiers.Local), fleet.Bytes(p.Tiers.Remote))
+		}
+		out.Values(row...)
 	}
 	for _, p := range t.Partitions {
 		if len(p.Problems) > 0 {

@@ -77,6 +77,7 @@ export async function topicView(place) {
   const figures = facts([
     [word("retention"), link(path + "/settings?search=retention", retention(configs))], [word("cleanup"), configs["cleanup.policy"]], [word("partitions"), number(t.total)],
     [word("records"), t.records === undefined ? "–" : number(t.records)], [word("size"), sizeOf(name, path)],
+    ...(t.tiers ? [[word("remoteSize"), bytes(t.tiers.remoteBytes)]] : []),
   ]);
   const columns = [
     { title: word("partition"), cell: (p) => link(`${path}/messages?partition=${p.partition}`, p.partition) },

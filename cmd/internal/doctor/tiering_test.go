@@ -1,0 +1,36 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"sluice/core/replica"
+)
+
+func TestTiering(t *testing.T) {
+	type tiering = replica.TieringOverview
+	good := &tiering{Location: "/t", StoreID: "a", Partitions: 2}
+	for _, c := range []struct {
+		first, second *tiering
+		state         State
+		text          string
+	}{
+		{nil, nil, OK, "is off"},
+		{good, good, OK, "2 nodes can write, read, list and delete in /t; 4 partitions"},
+		{good, nil, Error, "node 2 has no store"},
+		{good, &tiering{Location: "/t", StoreID: "b"}, Error, "nodes 1 (/t) and 2 (/t) do not share a store"},
+		{good, &tiering{Location: "/t"}, Warning, "node 2 has not reached /t"},
+		{good, &tiering{Location: "/t", StoreProblem: "denied", Problem: "denied"}, Error,
+			"node 2 cannot use /t: denied"},
+		{good, &tiering{Location: "/t", StoreID: "a", Failing: 1, Problem: "t-0: x"}, Error,
+			"for 1 partitions: t-0: x"},
+		{good, &tiering{Location: "/t", StoreID: "a", PendingSeconds: 7200}, Warning, "that is 2h0m0s old"},
+	} {
+		got := checkTiering(&replica.Overview{Nodes: []replica.NodeOverview{
+			{ID: 1, State: "live", Tiering: c.first}, {ID: 2, State: "live", Tiering: c.second}, {ID: 3, State: "dead"},
+		}})
+		if len(got) != 1 || got[0].State != c.state || !strings.Contains(got[0].Text, c.text) {
+			t.Errorf("got %+v, want %s %q", got, c.state, c.text)
+		}
+	}
+}
