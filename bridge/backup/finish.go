@@ -23,7 +23,7 @@ func (r *restore) finish(ctx context.Context, s *State) error {
 			r.restoreSettings(ctx, t)
 		}
 	}
-	before, whole := &State{}, len(r.Topics) == 0
+	before, whole := &State{}, len(r.Topics) == 0 && r.Source == nil
 	if whole {
 		if err := r.readMetadata(ctx, before); err != nil {
 			return err
@@ -43,7 +43,7 @@ func (r *restore) finish(ctx context.Context, s *State) error {
 // restoreSettings applies a topic's settings. If the target rejects one, the others are still applied.
 func (r *restore) restoreSettings(ctx context.Context, t Topic) {
 	var unset []string
-	for name := range lenient {
+	for name := range t.temporarySettings() {
 		if _, ok := t.Settings[name]; !ok {
 			unset = append(unset, name)
 		}

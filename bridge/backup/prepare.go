@@ -58,7 +58,13 @@ func (r *restore) prepare(ctx context.Context, s *State) error {
 			return err
 		}
 	}
-	return r.loadLeaders(ctx, s)
+	if err := r.loadLeaders(ctx, s); err != nil {
+		return err
+	}
+	for i := range s.Topics {
+		r.beginTiering(ctx, &s.Topics[i])
+	}
+	return nil
 }
 
 // countNodes includes stopped nodes, whose replicas catch up when they return. It fails if topics would lose replicas.

@@ -16,7 +16,8 @@ const (
 	// fetchBytes is the size that one Fetch requests. A larger batch is still returned whole.
 	fetchBytes = 4 << 20
 	fetchWait  = 500 * time.Millisecond
-	// emptyMax limits consecutive empty responses before the end of the log.
+	// emptyMax limits consecutive empty responses before the end of the log. More are accepted until the timeout,
+	// because the records may have to be downloaded from tiered storage.
 	emptyMax = 20
 )
 
@@ -35,7 +36,7 @@ type fetched struct {
 
 // fetch reads about size bytes of batches, starting at the offset at, which is below end.
 func (c *cluster) fetch(ctx context.Context, of topicPartition, at, end int64, size int32) (fetched, error) {
-	for range emptyMax {
+	for n, began := 0, time.Now(); n < emptyMax || time.Since(began) < c.timeout; n++ {
 		var resp topiclog.Fetched
 		err := c.retry(ctx, of, func(t kadm.TopicDetail) (err error) {
 			l := topiclog.Log{Topic: of.topic, TopicID: t.ID, Partition: int32(of.partition), FetchBytes: size}

@@ -44,6 +44,8 @@ type RestoreOptions struct {
 	FewerReplicas   bool         // topics may get fewer replicas than they had
 	// History is the location to which the history of the backup is restored. It may be nil.
 	History *objstore.Store
+	// Source replaces the backup in Store, unless it is nil. Only its topics are restored.
+	Source *Source
 }
 
 var (
@@ -155,6 +157,9 @@ func (r *restore) begin(ctx context.Context) (*State, error) {
 	s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
 		return len(r.Topics) > 0 && !slices.Contains(r.Topics, t.Name) && t.Name != systopic.Restores
 	})
+	if r.Source != nil {
+		return s, nil
+	}
 	if r.copies, err = s.listComplete(ctx, r.Store); err != nil {
 		return nil, err
 	}
@@ -167,6 +172,12 @@ func (r *restore) begin(ctx context.Context) (*State, error) {
 
 // selectState returns the state that the options select, or that of the interrupted restore.
 func (r *restore) selectState(ctx context.Context) (*State, error) {
+	if r.Source != nil {
+		if r.state != "" && r.Source.State.Time.Format(timeInNames) != r.state {
+			return nil, unfinishedOf(r.checkpoints)
+		}
+		return r.Source.State, nil
+	}
 	if begun, err := time.Parse(timeInNames, r.state); err == nil && r.At.IsZero() {
 		r.At, r.AllowIncomplete = begun, true
 	}
@@ -239,9 +250,11 @@ func (r *restore) partition(ctx context.Context, t *Topic, i int) error {
 		w.advance(offset, placed[0])
 		placed = placed[1:]
 	}
-	spans, _ := chain(r.copies[dirOf(t, i)+"/"+p.Copy], pack.start, p.End)
-	for _, s := range spans {
-		if err := r.span(ctx, s, pack); err != nil {
+	for next, err := range r.pieces(ctx, t, i, pack.start) {
+		if err == nil {
+			err = next.send(pack)
+		}
+		if err != nil {
 			return err
 		}
 		if pack.skip > 0 {
@@ -269,19 +282,15 @@ func (r *restore) beginMapping(ctx context.Context, t *Topic, i int) (*position.
 		SourceID: position.FormatID([16]byte(id)), TargetID: position.FormatID(r.topic(t.Name).ID)})
 }
 
-// span sends the batches of one object. The next one continues after it, because objects may overlap.
-func (r *restore) span(ctx context.Context, s span, pack *packer) error {
-	data, err := r.Store.Get(ctx, s.object.Name)
-	if err != nil {
-		return err
-	}
-	for len(data) > 0 {
+// send sends the batches of a piece. The next one continues after it, because objects may overlap.
+func (s piece) send(pack *packer) error {
+	for data := s.batches; len(data) > 0; {
 		b, rest, err := record.Next(data)
 		if err == nil {
 			err = pack.add(b)
 		}
 		if err != nil {
-			return wrap(err, "restore %s", s.object.Name)
+			return wrap(err, "restore %s", s.name)
 		}
 		data = rest
 	}

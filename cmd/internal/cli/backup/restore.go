@@ -12,6 +12,7 @@ import (
 	"sluice/bridge/backup"
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
+	"sluice/core/admin"
 	"sluice/core/hint"
 	"sluice/core/objstore"
 )
@@ -26,6 +27,9 @@ type restoreRun struct {
 	history     string
 	historyOnly bool
 
+	tiered  bool
+	cluster string
+
 	incomplete, skipSchemas, fewerReplicas bool
 }
 
@@ -38,6 +42,7 @@ func RestoreCommand() *cobra.Command {
 			"The committed offsets of consumer groups are translated to the offsets of the restored records.\n" +
 			"Cluster settings, ACLs, quotas and users are restored last.\n" +
 			"With --history, the bridge's history is restored too. Stop the bridge first.\n" +
+			"With --tiered, LOCATION is the tiering.location of a lost cluster, whose records are restored.\n" +
 			"Run the same command again to resume an interrupted restore.\n" +
 			"If any target topic already has records, the command restores nothing unless you pass " +
 			"--skip-existing or --append.\n\n" +
@@ -61,6 +66,9 @@ func RestoreCommand() *cobra.Command {
 		"also restore the bridge's history, to this empty location: "+historyHelp)
 	c.Flags().BoolVar(&o.historyOnly, "history-only", false,
 		"restore only the history, to the location of --history; this needs no cluster")
+	c.Flags().BoolVar(&o.tiered, "tiered", false, "restore from the store of tiered storage, without a backup")
+	c.Flags().StringVar(&o.cluster, "source-cluster", "",
+		"with --tiered, the id of the cluster to restore, if several have used the location")
 	return c
 }
 
@@ -72,6 +80,8 @@ type restoredOut struct {
 	BytesWritten int64     `json:"bytes_written"`
 	Notes        []string  `json:"notes"`    // what was skipped or adapted
 	Replaced     []string  `json:"replaced"` // what the cluster had before
+
+	Tiered []tieredOut `json:"tiered,omitempty"`
 }
 
 func (o *restoreRun) run(c *cobra.Command, args []string) error {
@@ -80,6 +90,9 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	}
 	if o.historyOnly && (o.history == "" || len(o.topics) > 0) {
 		return cli.Usage(c, errors.New("--history-only needs --history, and cannot be combined with --topics"))
+	}
+	if o.tiered && o.history != "" || !o.tiered && o.cluster != "" {
+		return cli.Usage(c, errors.New("--source-cluster needs --tiered, which cannot be combined with --history"))
 	}
 	at, err := parseAt(c, o.at)
 	if err != nil {
@@ -121,6 +134,13 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	if o.append {
 		options.Existing = backup.Append
 	}
+	var tiered []admin.TieredTopic
+	if o.tiered {
+		if tiered, err = o.findTiered(c.Context(), store, at); err != nil {
+			return backupHint(c, err)
+		}
+		options.Source = sourceOf(tiered, options.Note)
+	}
 	s, err := backup.Restore(c.Context(), options)
 	if s == nil {
 		for _, text := range out.Notes { // there is no JSON result to hold them
@@ -129,12 +149,13 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 		for _, text := range out.Replaced {
 			fmt.Fprintln(c.ErrOrStderr(), "replaced", text)
 		}
-		return restoreHint(c, err)
+		return restoreHint(c, suggestTiered(c, store, err))
 	}
 	if s.History != nil && history == nil && len(o.topics) == 0 {
 		options.Note("the backup also has the bridge's history: restore it with --history-only --history LOCATION")
 	}
 	out.Time, out.Topics, out.History, out.BytesWritten = s.Time, len(s.Topics), o.history, p.Bytes.Load()
+	out.Tiered = restoredRanges(tiered, s)
 	return cmp.Or(out.print(c), backupHint(c, err))
 }
 
@@ -180,6 +201,12 @@ func restoreHint(c *cobra.Command, err error) error {
 func (out restoredOut) print(c *cobra.Command) error {
 	if cli.WantsJSON(c) {
 		return cli.PrintJSON(c, out)
+	}
+	if out.Tiered != nil {
+		return cli.Print(c, out, func(table *cli.Table) {
+			table.Linef("restored %d topics from tiered storage; %s written", out.Topics, fleet.Bytes(out.BytesWritten))
+			printRanges(table, out.Tiered)
+		})
 	}
 	what := fmt.Sprintf("%d topics", out.Topics)
 	if out.History != "" && out.Topics == 0 {
