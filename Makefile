@@ -266,6 +266,9 @@ kafka-tests: bin/sluice ## Run Apache Kafka's client integration tests (TESTS=qu
 transactions: bin/sluice ## Run franz-go's and Kafka's transaction checkers while partitions move
 	@exec loadtest/transactions/run.sh "$(KIT)" $(CHECKERS)
 
+tiering: bin/sluice .data/seaweedfs ## Run SUITE=transactions or SUITE=conformance with all topics tiered to SeaweedFS
+	@exec loadtest/tiering/run.sh $(MAKE) --no-print-directory $(or $(SUITE),transactions)
+
 logins: bin/sluice ## Test every authentication mechanism with valid, wrong and expired credentials
 	@exec loadtest/logins/run.sh $(CLIENTS)
 
@@ -323,6 +326,10 @@ bench-history: bin/sluice ## Compare the history with VictoriaMetrics, and updat
 bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/reference/performance.md
 	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" -o text --result .data/bench.json \
 	  --page docs/reference/performance.md --readme README.md --sizing docs/operate/sizing.md $(BENCH)
+
+bench-tiering: .data/seaweedfs ## Measure producing, replaying, adding a node and memory with tiered storage
+	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" go test -p 1 -run XXX -bench Tiering -benchtime 1x \
+	  ./core/broker ./core/internal/tier
 
 scale: bin/sluice bin/loadtest ## Measure memory, CPU time and failover with 10 to 10,000 partitions
 	@exec bin/loadtest scale --sluice bin/sluice --data .data/scale -o text $(SCALE)
