@@ -4,6 +4,8 @@ It connects to the gateway on this machine, and exits with an error if a respons
 """
 import queue
 import sys
+from collections.abc import Callable
+from typing import Any
 
 from awscrt import io, mqtt
 from awsiot import iotshadow
@@ -16,14 +18,14 @@ connection.connect().result(TIMEOUT)
 shadow = iotshadow.IotShadowClient(connection)
 
 
-def subscribe(method, request):
+def subscribe(method: Any, request: Any) -> Callable[[], Any]:
     """Returns a function that waits for the next message."""
-    messages = queue.Queue()
+    messages: queue.Queue[Any] = queue.Queue()
     method(request(thing_name=NAME), QOS, messages.put)[0].result(TIMEOUT)
     return lambda: messages.get(timeout=TIMEOUT)
 
 
-def report(values, **fields):
+def report(values: dict[str, Any], **fields: Any) -> None:
     state = iotshadow.ShadowState(reported=values)
     shadow.publish_update_shadow(iotshadow.UpdateShadowRequest(thing_name=NAME, state=state, **fields), QOS)
 

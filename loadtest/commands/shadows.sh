@@ -38,7 +38,8 @@ check "the device reports, and a wrong version is rejected" device report
 check "the bridge shows the reported values" await 90 shows '.reported.brightness == 10'
 desired set --select 'lamp*' --devices 1 brightness=50 mode=eco
 desired set --device lamp brightness=80
-check "the gateway has the values of the sleeping device" await 90 shows '.state == "differs" and .desired.brightness == 80'
+check "the gateway has the values of the sleeping device" \
+  await 90 shows '.state == "differs" and .desired.brightness == 80'
 check "the device is listed as differing" differing 1
 check "the device gets the delta after it reconnects" device converge
 check "the device is in sync" await 90 differing 0
