@@ -48,7 +48,7 @@ var districts = map[string]struct {
 	"harbour": {[...]string{"Quay Street", "Dock Road", "Rope Walk"}, [...]string{"Fish market", "Ferry terminal"}},
 }
 
-// hasCity reports whether the example city is simulated. Only it gets the example map, places and documents.
+// hasCity reports whether the example city is simulated. Only it gets the example places and documents.
 func (o *options) hasCity() bool { return o.scenario == "" && o.devices < 0 }
 
 func cityScenario() firmwaresim.Scenario {

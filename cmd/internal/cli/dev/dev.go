@@ -124,7 +124,7 @@ func (o *options) complete() error {
 	if host, port, _ := net.SplitHostPort(o.core.HTTP); conf.IsLoopback(o.core.HTTP) && port != "0" {
 		o.bridge.Dashboard.Console = "http://" + net.JoinHostPort(host, port) + "/console/"
 	}
-	if o.hasCity() {
+	if o.scenario == "" && o.devices != 0 { // any number of simulated devices is in the example's zones
 		o.bridge.Dashboard.DefaultMap = exampleMap
 	}
 	if o.bridge.Alerts.File == "" {
