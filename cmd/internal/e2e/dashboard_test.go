@@ -134,7 +134,8 @@ func (r *room) checkDevicePage() {
 	r.fill("Search devices", "ecoles meter")
 	r.sees("All 1")
 	r.press("meter")
-	r.sees("Energy 1,234,600 7 min ago", "Gateway quay", "thaw: maximum above -15")
+	r.until(`/Energy 1,234,600 ([7-9]|1\d) min ago/.test(flat(area().innerText))`) // it ages while the test runs
+	r.sees("Gateway quay", "thaw: maximum above -15")
 	r.shows("#last-message", "1234600")
 	const hours = "[...document.querySelectorAll('.plot')].map((p) => Math.round((p.ariaValueMax-p.ariaValueMin)/36e5))"
 	r.fill("Time range", "Last 24 hours")

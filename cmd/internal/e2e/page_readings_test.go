@@ -50,6 +50,7 @@ func TestAnyDeviceOnThePage(t *testing.T) {
 	write("devices.csv", "device,name\npump/7,Well pump\n")
 	write("mappings.yaml", `{devices: devices.csv, mappings: [{match: {filter: "pump/+/mode"}, format: text}]}`)
 	r.sees("All messages of the last day were recognised")
+	r.seesNo("were not loaded")
 
 	r.publish("any", "barn/"+hostile, `{"fill":{"value":71.5,"unit":"%"},"open":true,"pulses":18446744073709551615}`)
 	r.open("")

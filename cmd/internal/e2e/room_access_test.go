@@ -38,7 +38,7 @@ func startLoginBridge(t *testing.T, login string) *process {
 // eventually is until for a page that navigates meanwhile, and for longer than a session goes unverified.
 func (r *room) eventually(expression string) {
 	r.t.Helper()
-	for deadline, tick := time.After(90*time.Second), time.Tick(100*time.Millisecond); ; {
+	for deadline, tick := time.After(patience), time.Tick(100*time.Millisecond); ; {
 		if is, err := chromedp.Run(r.ctx, chromedp.Evaluate[bool](expression)); is && err == nil {
 			return
 		}

@@ -141,8 +141,8 @@ var _ = job("acknowledge many alerts", func(r *room) {
 	const first = "document.querySelector('tbody tr')"
 	subject := evaluate[string](r, first+".querySelector('strong').innerText")
 	r.press("Acknowledge: " + subject)
-	r.until("document.querySelectorAll('tbody [type=checkbox]').length === 50")
-	r.until(first + ".innerText.includes('Acknowledged by anonymous')")
+	r.until(first + ".innerText.includes('Acknowledged by anonymous') && " +
+		"document.querySelectorAll('tbody [type=checkbox]').length === 50") // the next alert has moved up
 	r.press("Select all")
 	r.fill("Note", "Power cut")
 	r.press("Acknowledge selected (50)")
