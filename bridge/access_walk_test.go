@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 
 	"sluice/bridge/stream"
 	"sluice/bridge/topics"
+	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 	"sluice/core/systopic"
@@ -150,6 +152,16 @@ var walk = map[string][]string{
 	"POST /api/v1/command-groups":        {`{"select":"*","devices":0}`, `{"select":"place=south","devices":0}`},
 	"POST /api/v1/command-groups/cancel": {`{"id":"other"}`},
 
+	"GET /api/v1/artifacts":         {""},
+	"GET /api/v1/rollouts":          {""},
+	"GET /api/v1/rollouts/results":  {"?id=other"},
+	"POST /api/v1/rollouts":         {`{"artifact":"pump@2","select":"*","devices":0}`},
+	"POST /api/v1/rollouts/control": {`{"id":"other","action":"abort"}`},
+	"POST /api/v1/rollouts/preview": {
+		`{"artifact":"pump@2","select":"*"}`, `{"artifact":"pump@2","select":"place=south"}`,
+		`{"artifact":"sluice-edge@2","select":"*"}`,
+	},
+
 	"GET /api/v1/command-schedules":         {""},
 	"GET /api/v1/command-schedules/times":   {"?at=never"},
 	"POST /api/v1/command-schedules":        {`{"id":"other","version":1,"paused":true}`},
@@ -175,6 +187,7 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		`views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`,
 		`rules {"definition":` + secretRule + `}`,
 		`command-groups {"id":"other","select":"secret-*","devices":2}`,
+		`rollouts {"id":"other","artifact":"pump@2","select":"secret-*","devices":2}`,
 		`command-schedules {"id":"other","name":"secret","select":"secret-*","at":"03:00","timezone":"UTC","paused":true}`,
 		`desired {"select":"secret-*","values":{"secret":7777},"devices":2}`,
 	} {
@@ -193,6 +206,15 @@ func (s *secured) announce(gateway, device string) {
 		record := &kgo.Record{Topic: systopic.Presence, Key: p.Key(), Value: p.Encode()}
 		s.must(s.client.ProduceSync(s.Context(), record).FirstErr())
 	}
+}
+
+func (s *secured) publishArtifact(name, kind string) {
+	s.must(topics.Create(s.Context(), kadm.NewClient(s.client), systopic.Artifacts))
+	m := artifact.Manifest{Name: name, Version: "2", Kind: kind, File: name, Size: 1, SHA256: strings.Repeat("a", 64)}
+	value, err := json.Marshal(m)
+	s.must(err)
+	record := &kgo.Record{Topic: systopic.Artifacts, Key: []byte(m.Ref()), Value: value}
+	s.must(s.client.ProduceSync(s.Context(), record).FirstErr())
 }
 
 func (s *secured) awaitAlert(device string) (id string) {
@@ -251,6 +273,8 @@ func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 		}
 	}
 	s.announce("shared", "lamp")
+	s.publishArtifact("pump", artifact.Firmware)
+	s.publishArtifact("sluice-edge", artifact.Program)
 	s.report("north/school", "shared", "lamp", "power", 40, at)
 	s.awaitAlert("lamp")
 	s.grant("carl", "administrator", contractorScope)

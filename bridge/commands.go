@@ -26,6 +26,7 @@ type commandsStatus struct {
 // openCommands also adds the dashboard itself, which runs with the Kafka client of these routes.
 func (b *Bridge) openCommands() error {
 	groups, schedules := b.openGroupCommands()
+	b.openRollouts(groups)
 	c := commands.New(commands.Options{
 		Config: &b.config.Dashboard.Commands, Brokers: b.config.Core, KgoOptions: b.kafka, Logins: b.logins,
 		Registry: b.devices.Registry, Mappings: b.mappings, Groups: groups, Schedules: schedules,

@@ -106,7 +106,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), readings.HistoryCommand(), alert.Command(), user.Command(), token.Command(),
 		acl.Command(), quota.Command(), schema.Command(),
-		device.Command(), command.Command(), desired.Command(), presence.Command(),
+		device.Command(), command.Command(), command.RolloutCommand(), desired.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), artifact.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
 }

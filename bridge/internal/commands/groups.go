@@ -210,7 +210,7 @@ func (c *Service) listGroups(ctx context.Context, r *dashboard.Request) (any, er
 	}
 	out, rows, schedule := groupList{Groups: []shownGroup{}}, pageOf(r), r.Query("schedule")
 	for _, run := range c.o.Groups.All() {
-		if scope.Covers(run.Scope) && (schedule == "" || schedule == run.Schedule) && rows.next() {
+		if isVisible(&run, scope) && (schedule == "" || schedule == run.Schedule) && rows.next() {
 			out.Groups = append(out.Groups, c.shown(run))
 		}
 	}
@@ -221,10 +221,15 @@ func (c *Service) listGroups(ctx context.Context, r *dashboard.Request) (any, er
 	return out, nil
 }
 
+// isVisible leaves out the runs of rollouts, which have routes and permissions of their own.
+func isVisible(run *group.Run, scope grant.Scope) bool {
+	return run.Rollout == "" && scope.Covers(run.Scope)
+}
+
 // findGroup also finds a run that another bridge has started a moment ago.
 func (c *Service) findGroup(ctx context.Context, scope grant.Scope, id string) (group.Run, error) {
 	run, err := c.o.Groups.Find(ctx, id)
-	if err == nil && !scope.Covers(run.Scope) {
+	if err == nil && !isVisible(&run, scope) {
 		err = group.NotFound(id)
 	}
 	return run, withStatus(err)

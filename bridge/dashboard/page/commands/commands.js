@@ -1,4 +1,7 @@
 // Group commands: their list, and the results of one.
+import { RolloutDialog } from "../rollouts/dialog.js";
+import { RolloutPage, Rollouts } from "../rollouts/page.js";
+import { t as rolloutWords } from "../rollouts/words.js";
 import {
   Card, Dialog, Field, Icon, Loading, Page, Problem, Table, api, can, common, deviceHref, href, html, moment, pageRows,
   placeName, post, setQuery, useApi, useSettled, useState, whole,
@@ -20,10 +23,23 @@ const refreshMs = 2000, typingMs = 250;
 export function CommandsPage({ path, query }) {
   const [adding, setAdding] = useState(false), scheduled = path === "commands/schedules";
   if (path === "commands/group") return html`<${GroupPage} key=${query.id} query=${query} />`;
+  if (path === "commands/rollout") return html`<${RolloutPage} key=${query.id} query=${query} />`;
+  const staged = path === "commands/rollouts";
   const tabs = [
-    { href: href("commands"), text: t("groups"), current: !scheduled },
+    { href: href("commands"), text: t("groups"), current: !scheduled && !staged },
     { href: href("commands/schedules"), text: t("schedules"), current: scheduled },
+    { href: href("commands/rollouts"), text: rolloutWords("rollouts"), current: staged },
   ];
+  if (staged) {
+    const start = can("administer") && html`
+      <button class="primary" onClick=${() => setAdding(true)}>
+        <${Icon} name="upload" />${rolloutWords("start")}
+      </button>`;
+    return html`
+      <${Page} title=${t("commands")} tabs=${tabs} actions=${start}>
+        <${Rollouts} />${adding && html`<${RolloutDialog} onClose=${() => setAdding(false)} />`}
+      <//>`;
+  }
   const add = can("command") && html`
     <button class="primary" onClick=${() => setAdding(true)}>
       <${Icon} name=${scheduled ? "add" : "commands"} />${t(scheduled ? "newSchedule" : "sendToGroup")}

@@ -78,15 +78,21 @@ function Confirmation({ order, preview: p }) {
 /**
  * A dialog with two steps: its children, and the confirmation. If the number of devices has changed by then, it shows
  * the new one and asks again. `confirm` is the key of the last button's text, and `note` is shown above that.
+ * `custom` replaces the order for another kind of request.
  * @param {{title: string, order: Order, confirm: string, note?: string, onClose: () => void,
- *   onConfirm: (body: object) => Promise<void>, children?: import("../ui/html.js").View}} props
+ *   onConfirm: (body: object) => Promise<void>, children?: import("../ui/html.js").View,
+ *   custom?: {body: object, load: () => Promise<any>, Summary: Function, words: typeof t}}} props
  */
-export function ConfirmedDialog({ title, order, confirm, note, onClose, onConfirm, children }) {
+export function ConfirmedDialog({ title, order, custom, confirm, note, onClose, onConfirm, children }) {
+  const { body, load, Summary, words } = custom ?? {
+    body: orderBody(order), load: () => get(previewURL(order, order.select, order.command.topic)),
+    Summary: Confirmation, words: t,
+  };
   const [preview, setPreview] = useState(/** @type {Preview|undefined} */ (undefined));
   const [shownAt, setShownAt] = useState(0);
   const review = async () => {
     /** @type {Preview} */
-    const fresh = await get(previewURL(order, order.select, order.command.topic));
+    const fresh = await load();
     if (fresh.problem) throw new Error(fresh.problem);
     setPreview(fresh);
     if (fresh.devices !== preview?.devices) setShownAt(performance.now());
@@ -95,7 +101,7 @@ export function ConfirmedDialog({ title, order, confirm, note, onClose, onConfir
   const submit = async () => {
     if (!preview) return review().then(() => false);
     try {
-      return await onConfirm({ ...orderBody(order), devices: preview.devices });
+      return await onConfirm({ ...body, devices: preview.devices });
     } catch (error) {
       const changed = error instanceof ApiError && error.status === 409 && (await review()).devices !== preview.devices;
       throw changed ? new Error(t("changed")) : error;
@@ -105,10 +111,10 @@ export function ConfirmedDialog({ title, order, confirm, note, onClose, onConfir
   const unread = useSettled(shownAt, typingMs) !== shownAt;
   return html`
     <${Dialog} title=${title} onClose=${onClose} onSubmit=${submit} disabled=${unread}
-      submit=${preview ? t(confirm, { n: preview.devices }) : t("review")}
+      submit=${preview ? words(confirm, { n: preview.devices }) : t("review")}
       actions=${preview && html`<button type="button" onClick=${() => setPreview(undefined)}>${t("back")}</button>`}>
       ${!preview ? children : html`
-        <${Confirmation} order=${order} preview=${preview} />${note && html`<p class="soft">${note}</p>`}`}
+        <${Summary} order=${order} body=${body} preview=${preview} />${note && html`<p class="soft">${note}</p>`}`}
     <//>`;
 }
 

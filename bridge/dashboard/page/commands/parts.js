@@ -41,15 +41,19 @@ export function GroupBadge({ group: g }) {
   return html`<${Badge} tone=${tone}>${t("groupStates." + state)}<//>`;
 }
 
-/** @param {{group: Group}} props */
-export const Progress = ({ group: g }) => g.devices > 0 && html`
+/** @param {{text: string, counts?: Record<string, number>, tones: Record<string, string>}} props */
+export const ProgressBar = ({ text, counts, tones }) => html`
   <div class="command-progress">
-    <span>${t("progress", { ok: g.ok, n: g.devices })}</span>
+    <span>${text}</span>
     <div aria-hidden="true">
-      ${Object.entries(stateTones).map(([state, tone]) => Boolean(g.counts?.[state]) && html`
-        <i key=${state} class=${tone} style=${{ flexGrow: g.counts?.[state] }} />`)}
+      ${Object.entries(tones).map(([state, tone]) => Boolean(counts?.[state]) && html`
+        <i key=${state} class=${tone} style=${{ flexGrow: counts?.[state] }} />`)}
     </div>
   </div>`;
+
+/** @param {{group: Group}} props */
+export const Progress = ({ group: g }) => g.devices > 0 && html`
+  <${ProgressBar} text=${t("progress", { ok: g.ok, n: g.devices })} counts=${g.counts} tones=${stateTones} />`;
 
 /** @returns {string} an id with which a repeated request has no further effect */
 export const newID = () =>

@@ -72,10 +72,24 @@ func commandID(run, device string) string { return run + "." + device }
 // addressed returns a command as it is sent to a target.
 func addressed(c devicemsg.Command, t *Target) devicemsg.Command {
 	c.Device = t.Connection
-	if c.Topic != "" || c.ResponseTopic != "" {
+	if hasTopics(c) {
 		rest := t.Hardware[strings.IndexByte(t.Hardware, '/')+1:]
 		fill := strings.NewReplacer("{device}", t.Hardware, "{rest}", rest, "{client}", t.Client).Replace
 		c.Topic, c.ResponseTopic = fill(c.Topic), fill(c.ResponseTopic)
+		if c.Install != nil {
+			c.Install = new(*c.Install)
+			c.Install.Target = fill(c.Install.Target)
+		}
 	}
 	return c
 }
+
+// topicOf returns what distinguishes the devices of a hub.
+func topicOf(c devicemsg.Command) string {
+	if c.Install != nil {
+		return c.Install.Target
+	}
+	return c.Topic
+}
+
+func hasTopics(c devicemsg.Command) bool { return topicOf(c) != "" || c.ResponseTopic != "" }

@@ -61,6 +61,10 @@ type Order struct {
 	IDs      map[string]bool `json:"-"`
 	Author   string          `json:"author"`
 	Schedule string          `json:"schedule,omitempty"` // its id
+	// Rollout is the id of the rollout that has sent the order. Its Install replaces the payload, and with the profile
+	// for gateways, IDs has their names. In Install.Target, {device} and {client} are filled in as in a topic.
+	Rollout string            `json:"rollout,omitempty"`
+	Install devicemsg.Install `json:"install,omitzero"`
 	// Start is when the order was due, from which its commands expire. It is now if it is zero.
 	Start time.Time `json:"start"`
 }
@@ -188,7 +192,28 @@ func (o *Order) Check() error {
 	if _, err := o.selector(); err != nil {
 		return err
 	}
-	return o.Command.normalize()
+	if err := o.Command.normalize(); err != nil || o.Install == (devicemsg.Install{}) {
+		return err
+	}
+	c := o.parsed()
+	if c.Device = "device"; o.forGateways() {
+		c.Device = devicemsg.GatewayDevice
+	}
+	if _, err := c.Encode(); err != nil {
+		return invalid("%v", err)
+	}
+	return nil
+}
+
+func (o *Order) forGateways() bool { return o.Install.Profile == devicemsg.ProfileGateway }
+
+// parsed returns the command of an order that has been checked.
+func (o *Order) parsed() devicemsg.Command {
+	c := o.Command.parsed()
+	if o.Install != (devicemsg.Install{}) {
+		c.Install = new(o.Install)
+	}
+	return c
 }
 
 func (o *Order) selector() (*inventory.Selector, error) {
@@ -284,7 +309,7 @@ func (s *Sender) newRun(ctx context.Context, id string, o Order, plan *Plan) (Ru
 
 func (r Run) repeated(o *Order) (Run, error) {
 	if r.Author != o.Author || r.Select != o.Select || !slices.Equal(r.Scope, o.Scope) ||
-		!reflect.DeepEqual(r.Command.parsed(), o.Command.parsed()) {
+		!reflect.DeepEqual(r.parsed(), o.parsed()) {
 		return Run{}, inventory.ConflictError(fmt.Sprintf(
 			"the id %s belongs to a different group command: use another id", r.ID))
 	}

@@ -68,14 +68,16 @@ func (s *Sender) Plan(ctx context.Context, o Order) (*Plan, error) {
 		return nil, err
 	}
 	scope, reach, p := grant.ScopeOf(o.Scope), &Reach{}, &Plan{}
-	p.routes, err = s.dispatcher.Routes(ctx, kafka, func(d *inventory.Device) bool {
+	selects := func(d *inventory.Device) bool {
 		inScope := scope.Has(d)
 		if !scope.All() {
 			reach.Add(d, inScope)
 		}
 		return inScope && d.State != inventory.Retired && (o.IDs == nil || o.IDs[d.ID]) && selector.Matches(d)
-	})
-	if err != nil {
+	}
+	if o.forGateways() {
+		p.routes = gatewayRoutes(o.IDs)
+	} else if p.routes, err = s.dispatcher.Routes(ctx, kafka, selects); err != nil {
 		return nil, err
 	}
 	keys := make(map[*inventory.Device]string, len(p.routes))
@@ -83,17 +85,17 @@ func (s *Sender) Plan(ctx context.Context, o Order) (*Plan, error) {
 		keys[r.Device] = natural.Key(r.Device.Location() + "\x00" + cmp.Or(r.Device.Label(), r.Device.Name))
 	}
 	slices.SortStableFunc(p.routes, func(a, b inventory.Route) int { return cmp.Compare(keys[a.Device], keys[b.Device]) })
-	command, messages := o.Command.parsed(), map[[3]string]bool{}
+	command, messages := o.parsed(), map[[3]string]bool{}
 	for _, r := range p.routes {
 		t := s.target(&r)
 		c := addressed(command, &t)
-		switch message := [3]string{t.Gateway, t.Connection, c.Topic}; {
+		switch message := [3]string{t.Gateway, t.Connection, topicOf(c)}; {
 		case t.Skipped != "":
 		case !scope.All() && !reach.Owns(t.Connection, t.Gateway):
 			t.Skipped = skippedScope
-		case r.Hub && !strings.Contains(o.Command.Topic, "{device}"), messages[message]:
+		case r.Hub && !strings.Contains(topicOf(command), "{device}"), messages[message]:
 			t.Skipped = skippedHub
-		case c.Topic+c.ResponseTopic != "" && !encodes(c):
+		case hasTopics(c) && !encodes(c):
 			t.Skipped = skippedName
 		default:
 			messages[message] = true
@@ -102,6 +104,21 @@ func (s *Sender) Plan(ctx context.Context, o Order) (*Plan, error) {
 	}
 	return p, p.checkGateways(ctx, kafka)
 }
+
+// gatewayRoutes addresses gateways themselves. A gateway's name may be too long for a command's id, so it gets an id.
+func gatewayRoutes(names map[string]bool) (routes []inventory.Route) {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		id := inventory.Address{Name: devicemsg.GatewayDevice, Gateway: name}.ID()
+		routes = append(routes, inventory.Route{
+			Device:   &inventory.Device{ID: id, Name: name},
+			Presence: inventory.DevicePresence{Device: devicemsg.GatewayDevice, Gateway: name},
+		})
+	}
+	return routes
+}
+
+// Online reports whether the connection of the target with an index is online.
+func (p *Plan) Online(i int) bool { return p.routes[i].Presence.State == string(devicemsg.Online) }
 
 // All reports whether a test passes for the name of each target and that of its hardware.
 func (p *Plan) All(test func(name, hardware string) bool) bool {
@@ -179,7 +196,7 @@ func (p *Plan) checkGateways(ctx context.Context, kafka *kgo.Client) error {
 	for i := range p.Targets {
 		t := &p.Targets[i]
 		t.Skipped = cmp.Or(t.Skipped, skipped[systopic.CommandsOf(t.Gateway)])
-		if t.Skipped == "" && p.routes[i].Presence.State != string(devicemsg.Online) {
+		if t.Skipped == "" && !p.Online(i) {
 			p.Offline++
 		}
 	}
@@ -196,9 +213,10 @@ func (s *Sender) storeTargets(ctx context.Context, r *Run, p *Plan) error {
 	if err := inventory.Supersede(ctx, s.client.Load(), p.routes, r.ID); err != nil {
 		return err
 	}
+	named := hasTopics(r.parsed())
 	for i := range p.routes {
 		t := &p.Targets[i]
-		if t.Skipped = p.routes[i].Problem; r.Command.Topic+r.Command.ResponseTopic == "" {
+		if t.Skipped = p.routes[i].Problem; !named {
 			t.Hardware, t.Client = "", ""
 		}
 	}

@@ -45,6 +45,8 @@ type Result struct {
 	Reason   string    `json:"reason,omitempty"`
 	Response string    `json:"response,omitempty"`
 	Updated  time.Time `json:"updated,omitzero"`
+	// Inferred is set if State follows from the expiry, and the gateway has not reported it.
+	Inferred bool `json:"-"`
 }
 
 // Summary counts the results of a run.
@@ -204,6 +206,7 @@ func (l *loaded) result(r *Run, c devicemsg.Command, i int, now time.Time) Resul
 	case i < r.Claimed || l.progress[i].State != "":
 		s := l.progress[i].At(c, now)
 		out.State, out.Final, out.Reason, out.Updated = string(s.State), s.Final, s.Reason, s.Time
+		out.Inferred = s.Final && !l.progress[i].Final
 		out.OK = s.State == devicemsg.Succeeded || s.State == devicemsg.Delivered && s.Final
 		out.Response = strings.ToValidUTF8(string(s.Response), "\uFFFD")
 	case r.State == Sending:
@@ -218,7 +221,7 @@ func (l *loaded) result(r *Run, c devicemsg.Command, i int, now time.Time) Resul
 
 // command returns what the commands of a run have in common. It depends on nothing that changes.
 func (r *Run) command() devicemsg.Command {
-	c := r.Command.parsed()
+	c := r.parsed()
 	c.Expires, c.Sender = r.Expires, fmt.Sprintf("%.200s (group %s)", strings.Join(strings.Fields(r.Author), " "), r.ID)
 	return c
 }

@@ -94,6 +94,7 @@ var skipReasons = map[string]string{
 	"scope":      "its connection also carries devices that your role does not cover",
 	"denied":     "the bridge may not write to its gateway's topic",
 	"name":       "its name is not valid in an MQTT topic",
+	"gone":       "it was retired or merged, or has left the scope",
 }
 
 func countsText(counts map[string]int) string {
@@ -165,12 +166,16 @@ func (s *selection) confirm(c *cobra.Command, selector string) error {
 	for _, reason := range slices.Sorted(maps.Keys(preview.Skipped)) {
 		c.PrintErrf("%d will be skipped: %s\n", preview.Skipped[reason], cmp.Or(skipReasons[reason], reason))
 	}
+	return confirmNumber(c, s.devices)
+}
+
+func confirmNumber(c *cobra.Command, devices int) error {
 	if in, ok := c.InOrStdin().(*os.File); !ok || !term.IsTerminal(int(in.Fd())) {
-		return cli.Usagef(c, "nothing was sent: confirm the number with --devices %d", s.devices)
+		return cli.Usagef(c, "nothing was sent: confirm the number with --devices %d", devices)
 	}
 	c.PrintErr("To confirm, type the number of devices: ")
 	line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // the end of the input confirms nothing
-	if strings.TrimSpace(line) != strconv.Itoa(s.devices) {
+	if strings.TrimSpace(line) != strconv.Itoa(devices) {
 		return errors.New("the number was not confirmed, so nothing was sent")
 	}
 	return nil
