@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -117,6 +118,32 @@ func TestRevokedGatewayGetsNothing(t *testing.T) {
 		if n := r.roster.Pending(); n != 0 {
 			r.Errorf("%d requests are pending", n)
 		}
+	})
+}
+
+// The disk of a gateway that joined later still has its certificate from `sluice init`.
+func TestRevocationCoversCertificatesOfOtherCAs(t *testing.T) {
+	simulate(t, func(r *rig) {
+		denied := func(name, unit string) string {
+			subject := pkix.Name{CommonName: name, OrganizationalUnit: []string{unit}}
+			return r.roster.Denied(&x509.Certificate{Subject: subject})
+		}
+		r.running("pump")
+		if got := denied("pump", "gateway"); got != "" {
+			r.Errorf("before the revocation: %q", got)
+		}
+		check := func(when string) {
+			got := []string{denied("pump", "gateway"), denied("Pump", "gateway"), denied("pump", "bridge")}
+			if !slices.Equal(got, []string{"the gateway is revoked", "", ""}) {
+				r.Errorf("%s: %q", when, got)
+			}
+		}
+		r.admin(func(l *Ledger) error { return l.Revoke("pump", false) })
+		check("after the revocation")
+		replacement, token := r.host("new", vfs.NewMem()), r.token("pump", 1)
+		r.approve(replacement.join(token, ""), "name in use")
+		r.wantError(errors.Join(replacement.join(token, ""), replacement.forwards()), "")
+		check("after the replacement")
 	})
 }
 

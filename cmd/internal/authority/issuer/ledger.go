@@ -91,11 +91,13 @@ func (g *Gateway) Pending(now time.Time) []Request {
 	return slices.DeleteFunc(slices.Clone(g.Requests), func(r Request) bool { return now.Sub(r.Time) > requestLasts })
 }
 
+const deniedRevoked = "the gateway is revoked"
+
 // denies returns why nodes reject a certificate of this name, or "".
 func (g *Gateway) denies(c *x509.Certificate, now time.Time) string {
 	switch stamp := stampOf(c); {
 	case g.Revoked || stamp < g.RevokedBelow:
-		return "the gateway is revoked"
+		return deniedRevoked
 	case stamp < g.Floor && (stamp < g.GraceFloor || now.After(g.GraceUntil)):
 		return "the gateway has a newer certificate"
 	}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
+	"sluice/core/acl"
 	"sluice/core/systopic"
 	"sluice/core/tlsfile"
 	"sluice/core/topiclog"
@@ -74,13 +76,18 @@ func (r *Roster) Run(ctx context.Context, connect Connect, recheck func(), logge
 	}
 }
 
-// Denied returns why a certificate is revoked or superseded, or "".
+// Denied returns why a certificate is revoked or superseded, or "". Revoking a name also revokes its certificates of
+// other CAs, because the disk of a gateway that joined later still has the one from `sluice init`.
 func (r *Roster) Denied(c *x509.Certificate) string {
-	if !tlsfile.FromGatewayCA(c) {
-		return ""
-	}
 	e, _ := r.table.Get(gatewayKey(c.Subject.CommonName))
-	return e.Gateway.denies(c, r.now())
+	switch g := e.Gateway; {
+	case tlsfile.FromGatewayCA(c):
+		return g.denies(c, r.now())
+	case (g.Revoked || g.RevokedBelow > 0) && g.Name == c.Subject.CommonName &&
+		slices.Contains(c.Subject.OrganizationalUnit, acl.RoleGateway):
+		return deniedRevoked
+	}
+	return ""
 }
 
 // Principal returns the principal of a verified certificate of the gateway CA. It waits for the ledger to be loaded.
