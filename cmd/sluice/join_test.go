@@ -91,7 +91,7 @@ func TestJoinAndRenewUnderLoad(t *testing.T) {
 	if len(joined) != 2 || joined[0].code+joined[1].code != 0 {
 		t.Fatalf("two gateways should have joined: %+v", results)
 	}
-	s.await("2 of 2", "gateways tokens")
+	s.await("used up|2 of 2", "gateways tokens")
 
 	ok(t, "", s.joinArgs("depot", "127.0.0.1:9192", s.admin("gateways token depot"))...)
 	s.forwardThroughRenewals("depot")
@@ -223,4 +223,11 @@ func TestJoinAnExistingCluster(t *testing.T) {
 		t.Errorf("a repeated join has changed the files:\n%s", s.read("edge.yaml"))
 	}
 	ok(t, "", "config", "check", s.path("edge.yaml"), s.path("node-1/core.yaml"))
+
+	// A revocation includes the certificate that the gateway had from `sluice init`.
+	ok(t, "", "init", s.dir, "--gateways", "depot")
+	list := s.as("gateway-depot/gateway", "topic list --timeout 1s")
+	eventually(t, func(string) bool { return sluice(t, "", list...).code == 0 }, "version")
+	s.admin("gateways revoke depot")
+	eventually(t, func(string) bool { return strings.Contains(sluice(t, "", list...).err, "certificate") }, "version")
 }

@@ -144,7 +144,11 @@ func tokensCommand() *cobra.Command {
 		}
 		table := cli.NewTable(c, "ID", "NAMES", "STATE", "USED", "EXPIRES", "HOSTS")
 		for _, t := range tokens {
-			table.Row(t.ID, t.Names, stateOf(t.Revoked, t.Expires), fmt.Sprintf("%d of %d", t.Used, t.Uses),
+			state := stateOf(t.Revoked, t.Expires)
+			if !t.Revoked && t.Used >= t.Uses {
+				state = "used up"
+			}
+			table.Row(t.ID, t.Names, state, fmt.Sprintf("%d of %d", t.Used, t.Uses),
 				t.Expires.Format(time.RFC3339), strings.Join(t.Hosts, ","))
 		}
 		return table.Flush()
@@ -266,7 +270,7 @@ func revokeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "revoke NAME", Short: "Revoke the certificates of a gateway that has joined with a token",
 		Long: "Close the gateway's connections on all nodes, and reject its certificates and renewals.\n" +
-			"Another host can join with the name, after an approval.",
+			"That includes its certificates from `sluice init`. A host can join with the name again, after an approval.",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	n.AddFlags(c)
