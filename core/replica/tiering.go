@@ -41,7 +41,7 @@ type tiering struct {
 
 	mu struct {
 		sync.Mutex
-		kept       map[partition.Key]*kept
+		kept       map[partition.Key]*scheduled
 		purgeError error
 		compared   time.Time
 		mismatch   error // of the nodes' stores
@@ -86,7 +86,7 @@ func (t *tiering) run(ctx context.Context) {
 	}
 	wg.Go(func() { t.probe(ctx) })
 	wg.Go(func() { t.purge(ctx) })
-	due := make(chan *kept)
+	due := make(chan *scheduled)
 	defer close(due)
 	for range tierWorkers {
 		wg.Go(func() {
@@ -139,8 +139,8 @@ func (t *tiering) led() iter.Seq[ledPartition] {
 	}
 }
 
-// kept is a keeper with its schedule, which tiering.mu guards.
-type kept struct {
+// scheduled is a keeper with its schedule, which tiering.mu guards.
+type scheduled struct {
 	ledPartition
 	keeper  *tier.Keeper
 	busy    bool
@@ -150,15 +150,15 @@ type kept struct {
 }
 
 // due returns the keepers that need a round, and marks them as busy.
-func (t *tiering) due() (list []*kept) {
+func (t *tiering) due() (list []*scheduled) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := make(map[partition.Key]*kept, len(t.mu.kept))
+	all := make(map[partition.Key]*scheduled, len(t.mu.kept))
 	for led := range t.led() {
 		key := led.p.Key()
 		k := t.mu.kept[key]
 		if k == nil || k.ledPartition != led {
-			k = &kept{ledPartition: led, keeper: t.store.NewKeeper(key.Topic, key.Index, led)}
+			k = &scheduled{ledPartition: led, keeper: t.store.NewKeeper(key.Topic, key.Index, led)}
 		}
 		if all[key] = k; !k.busy && !time.Now().Before(k.retry) {
 			k.busy, list = true, append(list, k)
@@ -168,7 +168,7 @@ func (t *tiering) due() (list []*kept) {
 	return list
 }
 
-func (t *tiering) round(ctx context.Context, k *kept) {
+func (t *tiering) round(ctx context.Context, k *scheduled) {
 	if ctx.Err() != nil {
 		return
 	}
