@@ -27,8 +27,7 @@ func (w *world) addNode() *machine {
 	m.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
 		on := node.Machine{FS: fs, Listen: m.host.Listen, Dial: m.host.Dial, Tune: func(o *replica.Options) {
 			if w.tune(o); w.tierBucket != nil {
-				// As in production, the smallest cache holds about eight blocks.
-				o.TierStore, o.TierCacheBytes = w.tierBucket.open(m), pick(w, 8*w.settings.segmentBytes, 1<<20)
+				o.TierStore, o.TierCacheBytes = w.tierBucket.open(m), pick[int64](w, 16<<10, 1<<20)
 			}
 		}}
 		return on.Run(ctx, w.nodeConfig(m), logger, func(node.Addresses) { m.ready, m.replacing = true, false })

@@ -3,83 +3,79 @@ package tier
 import (
 	"container/list"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"sync"
 	"time"
-
-	"sluice/core/commitlog"
-	"sluice/core/wait"
 )
 
 const (
 	// loadsMax downloads of a cache run at the same time. objstore keeps as many connections open.
 	loadsMax = 16
-	// queuedMax downloads wait for room. A reader beyond that tries again with its next request.
-	queuedMax = 10_000
-	// An entry that was not read to its end stays for at least unspentKeep after its last use. Otherwise many readers
-	// would evict each other's blocks before any is used.
+	// A block that was not read to its end stays for unspentKeep after its last use. Otherwise many readers would evict
+	// each other's blocks after the first batch.
 	unspentKeep = 2 * time.Second
-	// An entry below cheapBytes that was only read ahead gives way at once. Otherwise the indexes of the next segments
-	// could keep out the one that a reader waits for.
+	// turnMax after its download, an entry gives way to the queue even if it is in constant use.
+	turnMax = 10 * time.Second
+	// An entry below cheapBytes that was only read ahead gives way to a lookup at once.
 	cheapBytes = 256 << 10
-	// queuedKeep is how long a download stays queued without being requested again.
-	queuedKeep = 10 * time.Second
 	// idleKeep is when an unused entry releases its memory.
 	idleKeep = 5 * time.Minute
 	// failedKeep is the time between two attempts to download an entry.
 	failedKeep = time.Second
-	// cachePoll is the resolution of these times while something is queued or has failed.
-	cachePoll = 100 * time.Millisecond
 )
 
-// ErrPending is returned for data that is being downloaded. The reader's Waker is called when a retry is worthwhile.
-var ErrPending = fmt.Errorf("%w: it is being downloaded from tiered storage", commitlog.ErrMissing)
+// need is how likely an entry is to be used again. It decides what may evict the entry within unspentKeep of a use.
+type need uint8
 
-// Waker is notified when a download has ended. It must be comparable, and must not block.
-type Waker interface{ Wake() }
+const (
+	needNone  need = iota // any download
+	needMaybe             // a lookup, but not a read-ahead
+	needSoon              // nothing
+)
 
 type cacheKey struct {
 	name     string
 	position int64
 }
 
-// entry is queued, then loading, then loaded or failed. The cache's lock guards it; value never changes once it is set.
-type entry struct {
-	key    cacheKey
-	bytes  int64
-	load   func(context.Context) (any, error)
-	value  any
-	err    error
-	wakers []Waker
-	used   time.Time
-	pins   int
-	spent  bool
-	lru    *list.Element // nil until it is loaded
+// item describes what an entry holds.
+type item struct {
+	key   cacheKey
+	bytes int64
+	load  func(context.Context) (any, error)
 }
 
-// cache holds downloaded data in memory, and never blocks its callers. Entries that are loading or pinned count against
-// its limit.
+// entry is queued, then loading, then loaded or failed. The cache's lock guards it; value and err never change once
+// done is closed.
+type entry struct {
+	item
+	done         chan struct{}
+	value        any
+	err          error
+	loaded, used time.Time
+	pins         int
+	need         need
+	lru          *list.Element // nil until it is done
+	evicted      bool
+}
+
+// cache holds downloaded data in memory. Entries that are loading or pinned count against its limit.
 type cache struct {
 	limit  int64
 	failed func(error)
-	start  chan *entry
-	busy   wait.Notifier // something was queued or has failed
+	tasks  *tasks
 
 	mu struct {
 		sync.Mutex
 		entries map[cacheKey]*entry
 		queued  []*entry
-		failed  []*entry
 		lru     list.List // the most recent first
 		bytes   int64
 		loading int
 	}
 }
 
-func newCache(limit int64, failed func(error)) *cache {
-	c := &cache{limit: limit, failed: failed, start: make(chan *entry, loadsMax)}
+func newCache(limit int64, t *tasks, failed func(error)) *cache {
+	c := &cache{limit: limit, failed: failed, tasks: t}
 	c.mu.entries = make(map[cacheKey]*entry)
 	return c
 }
@@ -90,55 +86,95 @@ func (c *cache) size() int64 {
 	return c.mu.bytes
 }
 
-// get returns a loaded entry, which the caller must release. The error is ErrPending or ErrUnreadable. Without a waker,
-// the call is a read-ahead, and downloads only if that delays no other reader.
-func (c *cache) get(key cacheKey, bytes int64, w Waker, load func(context.Context) (any, error)) (*entry, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *cache) findLocked(key cacheKey) *entry {
 	e := c.mu.entries[key]
-	if e == nil {
-		e = &entry{key: key, bytes: bytes, load: load, spent: w == nil && bytes < cheapBytes}
-		if len(c.mu.queued) > 0 || !c.admitLocked(e) {
-			if w == nil || len(c.mu.queued) >= queuedMax {
-				return nil, ErrPending
-			}
-			c.mu.queued = append(c.mu.queued, e)
-			c.busy.Notify()
-		}
-		c.mu.entries[key] = e
+	if e != nil && e.err != nil && time.Since(e.loaded) >= failedKeep {
+		c.evictLocked(e)
+		return nil
 	}
-	switch {
-	case errors.Is(e.err, ErrUnreadable):
-		return nil, e.err
-	case e.lru != nil:
-		e.pins, e.used = e.pins+1, time.Now()
-		c.mu.lru.MoveToFront(e.lru)
-		return e, nil
-	case e.err == nil:
-		e.used, e.spent = time.Now(), e.spent && w == nil
-	}
-	if w != nil && !slices.Contains(e.wakers, w) {
-		e.wakers = append(e.wakers, w)
-	}
-	return nil, ErrPending
+	return e
 }
 
-// release unpins an entry. spent means that the caller does not need it again.
-func (c *cache) release(e *entry, spent bool) {
+// peek returns a loaded entry, which the caller must release, or ErrPending. It downloads nothing.
+func (c *cache) peek(key cacheKey) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e.pins, e.spent = e.pins-1, spent
+	e := c.findLocked(key)
+	if e == nil || e.lru == nil || e.err != nil {
+		return nil, ErrPending
+	}
+	e.pins++
+	return e, nil
+}
+
+// prefetch starts a download if no lookup is queued, and if there is room that no reader needs.
+func (c *cache) prefetch(it item) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.findLocked(it.key); e != nil {
+		c.touchLocked(e)
+		return
+	}
+	e := &entry{item: it, done: make(chan struct{}), need: needSoon}
+	if it.bytes < cheapBytes {
+		e.need = needMaybe
+	}
+	if len(c.mu.queued) == 0 && c.admitLocked(e, needNone) {
+		c.mu.entries[it.key] = e
+	}
+}
+
+// await returns a loaded entry, which the caller must release. The entry is pinned before its download begins, so the
+// caller always gets it. The caller must not hold another entry, because this one may need its room.
+func (c *cache) await(ctx context.Context, it item) (*entry, error) {
+	c.mu.Lock()
+	e := c.findLocked(it.key)
+	if e == nil {
+		e = &entry{item: it, done: make(chan struct{})}
+		c.mu.entries[it.key], c.mu.queued = e, append(c.mu.queued, e)
+	}
+	e.pins++
+	c.admitQueuedLocked()
+	c.mu.Unlock()
+	var err error
+	select {
+	case <-e.done:
+		err = e.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.release(e, needNone)
+		return nil, err
+	}
+	return e, nil
+}
+
+// release unpins an entry.
+func (c *cache) release(e *entry, n need) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.pins, e.need = e.pins-1, n; e.evicted && e.pins == 0 {
+		c.mu.bytes -= e.bytes
+	}
+	c.touchLocked(e)
 	c.admitQueuedLocked()
 }
 
-// admitLocked starts a download if there is room for it.
-func (c *cache) admitLocked(e *entry) bool {
+func (c *cache) touchLocked(e *entry) {
+	if e.used = time.Now(); e.lru != nil && !e.evicted {
+		c.mu.lru.MoveToFront(e.lru)
+	}
+}
+
+// admitLocked starts a download if there is room for it after evicting entries up to the need upTo.
+func (c *cache) admitLocked(e *entry, upTo need) bool {
 	if c.mu.loading == loadsMax {
 		return false
 	}
 	for at := c.mu.lru.Back(); at != nil && c.mu.bytes+e.bytes > c.limit; {
 		old := at.Value.(*entry)
-		if at = at.Prev(); old.pins == 0 && (old.spent || time.Since(old.used) >= unspentKeep) {
+		if at = at.Prev(); old.pins == 0 && (old.need <= upTo || time.Since(old.used) >= unspentKeep) {
 			c.evictLocked(old)
 		}
 	}
@@ -146,43 +182,27 @@ func (c *cache) admitLocked(e *entry) bool {
 		return false
 	}
 	c.mu.loading, c.mu.bytes = c.mu.loading+1, c.mu.bytes+e.bytes
-	c.start <- e
+	c.tasks.start <- func(ctx context.Context) { c.download(ctx, e) }
 	return true
 }
 
 func (c *cache) admitQueuedLocked() {
-	for len(c.mu.queued) > 0 && c.admitLocked(c.mu.queued[0]) {
+	for len(c.mu.queued) > 0 {
+		if e := c.mu.queued[0]; e.pins == 0 { // its lookups were cancelled
+			delete(c.mu.entries, e.key)
+		} else if !c.admitLocked(e, needMaybe) {
+			return
+		}
 		c.mu.queued[0], c.mu.queued = nil, c.mu.queued[1:]
 	}
 }
 
+// evictLocked hides an entry from further readers. Its room is free when those that have pinned it have released it.
 func (c *cache) evictLocked(e *entry) {
 	c.mu.lru.Remove(e.lru)
-	c.mu.bytes -= e.bytes
 	delete(c.mu.entries, e.key)
-}
-
-// run downloads and expires entries until ctx ends.
-func (c *cache) run(ctx context.Context) {
-	var loads sync.WaitGroup
-	defer loads.Wait()
-	timer, busy := time.NewTimer(cachePoll), (<-chan struct{})(nil)
-	defer timer.Stop()
-	for {
-		select {
-		case e := <-c.start:
-			loads.Go(func() { c.download(ctx, e) })
-			continue
-		case <-busy:
-		case <-timer.C:
-		case <-ctx.Done():
-			return
-		}
-		next := idleKeep
-		if busy = c.busy.Wait(); c.expire() {
-			next, busy = cachePoll, nil
-		}
-		timer.Reset(next)
+	if e.evicted = true; e.pins == 0 {
+		c.mu.bytes -= e.bytes
 	}
 }
 
@@ -194,46 +214,35 @@ func (c *cache) download(ctx context.Context, e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.loading--
-	e.load, e.value, e.err, e.used = nil, value, err, time.Now()
-	if err == nil {
-		e.lru = c.mu.lru.PushFront(e)
-	} else {
-		c.mu.bytes, c.mu.failed = c.mu.bytes-e.bytes, append(c.mu.failed, e)
-		c.busy.Notify()
+	e.load, e.value, e.err, e.loaded, e.used = nil, value, err, time.Now(), time.Now()
+	if e.lru = c.mu.lru.PushFront(e); err != nil {
+		c.mu.bytes, e.bytes = c.mu.bytes-e.bytes, 0
 	}
-	e.wake()
+	close(e.done)
 	c.admitQueuedLocked()
 }
 
-func (e *entry) wake() {
-	for _, w := range e.wakers {
-		w.Wake()
-	}
-	e.wakers = nil
-}
-
-// expire drops old entries, and reports whether any is still queued or failed. Their readers request them again.
-func (c *cache) expire() bool {
+// expire evicts idle entries, and those that have had their turn while the queue waits for room.
+func (c *cache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	olderThan := func(keep time.Duration) func(*entry) bool {
-		return func(e *entry) bool {
-			if time.Since(e.used) < keep {
-				return false
-			}
-			delete(c.mu.entries, e.key)
-			e.wake()
-			return true
-		}
-	}
-	c.mu.failed = slices.DeleteFunc(c.mu.failed, olderThan(failedKeep))
-	c.mu.queued = slices.DeleteFunc(c.mu.queued, olderThan(queuedKeep))
-	for at := c.mu.lru.Back(); at != nil && time.Since(at.Value.(*entry).used) >= idleKeep; {
-		old := at.Value.(*entry)
-		if at = at.Prev(); old.pins == 0 {
-			c.evictLocked(old)
-		}
+	for at := c.mu.lru.Back(); at != nil && time.Since(at.Value.(*entry).used) >= idleKeep; at = c.mu.lru.Back() {
+		c.evictLocked(at.Value.(*entry))
 	}
 	c.admitQueuedLocked()
-	return len(c.mu.queued)+len(c.mu.failed) > 0
+	// Admitting evicts too, so the list is copied first.
+	var overdue []*entry
+	for at := c.mu.lru.Back(); at != nil && c.lacksRoomLocked(); at = at.Prev() {
+		if e := at.Value.(*entry); time.Since(e.loaded) >= turnMax {
+			overdue = append(overdue, e)
+		}
+	}
+	for _, e := range overdue {
+		if !e.evicted && c.lacksRoomLocked() {
+			c.evictLocked(e)
+			c.admitQueuedLocked()
+		}
+	}
 }
+
+func (c *cache) lacksRoomLocked() bool { return len(c.mu.queued) > 0 && c.mu.loading < loadsMax }

@@ -56,6 +56,8 @@ type Store struct {
 	log              *slog.Logger
 	requests         chan struct{}
 	blocks, trailers *cache
+	lookups          lookups
+	tasks            tasks
 
 	metrics                                                  *metrics.Set
 	uploaded, uploadedBytes, downloadedBytes, deleted, forks *metrics.Counter
@@ -89,8 +91,10 @@ func New(o Options) *Store {
 		forks:           m.NewCounter("sluice_tier_conflicts_total"),
 		readErrors:      m.NewCounter("sluice_tier_read_errors_total"),
 	}
-	s.trailers = newCache(o.CacheBytes/trailerShare, s.readFailed)
-	s.blocks = newCache(o.CacheBytes-o.CacheBytes/trailerShare, s.readFailed)
+	s.tasks.start = make(chan func(context.Context), lookupsMax+2*loadsMax)
+	s.trailers = newCache(o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
+	s.blocks = newCache(o.CacheBytes-o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
+	s.lookups.tasks, s.lookups.blocks, s.lookups.mu.all = &s.tasks, s.blocks, make(map[question]*lookup)
 	m.NewGauge("sluice_tier_cache_bytes", func() float64 { return float64(s.blocks.size() + s.trailers.size()) })
 	m.NewGauge("sluice_tier_store_failing", func() float64 { return float64(min(1, len(s.Health().Problem))) })
 	return s
@@ -98,10 +102,12 @@ func New(o Options) *Store {
 
 // Run downloads for readers until ctx ends.
 func (s *Store) Run(ctx context.Context) {
-	var wg sync.WaitGroup
-	wg.Go(func() { s.trailers.run(ctx) })
-	s.blocks.run(ctx)
-	wg.Wait()
+	s.tasks.run(ctx, func() bool {
+		busy := s.lookups.expire()
+		s.trailers.expire()
+		s.blocks.expire()
+		return busy
+	})
 }
 
 // WritePrometheus writes the store's metrics.
