@@ -117,10 +117,14 @@ func (p *sharePartition) deadLetterHeaders(offset int64, deliveries int16, s Set
 func (p *sharePartition) eachRecord(
 	in share.Batch, visit func(b record.Batch, r record.Record, offset int64) bool,
 ) (last int64, err error) {
-	for from := max(in.First, p.log.Partition().Start()); from <= in.Last; {
+	first := max(in.First, p.log.Partition().Start())
+	for from := first; from <= in.Last; {
 		read, chunk, err := p.read(from, deadLetterBytes, false)
 		if errors.Is(err, commitlog.ErrOutOfRange) || err == nil && read.To == from {
 			break
+		}
+		if errors.Is(err, partition.ErrPending) && from > first {
+			return from - 1, nil // otherwise the next attempt would need both blocks in the cache
 		}
 		if err != nil {
 			return 0, err
