@@ -89,6 +89,7 @@ type fake struct {
 	keep            int // local segments
 	ms, bytes       int64
 	deleting, moved bool
+	lagging         bool // deleting is from outdated metadata
 	commitErr       error
 	store           *Store
 	keeper          *Keeper
@@ -181,7 +182,11 @@ func (f *fake) Expire(_ context.Context, offset int64) error {
 	return nil
 }
 
-func (f *fake) CatchUp(context.Context) error    { return nil }
+func (f *fake) CatchUp(context.Context) error {
+	f.deleting = f.deleting && !f.lagging
+	return nil
+}
+
 func (f *fake) CheckNodes(context.Context) error { return nil }
 func (f *fake) Corrupt(base int64, _ error)      { f.corrupt = append(f.corrupt, base) }
 

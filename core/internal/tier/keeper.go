@@ -311,6 +311,13 @@ func (k *Keeper) clear(ctx context.Context) error {
 	if k.cleared && len(k.v.Log.Extents) == 0 {
 		return nil
 	}
+	// A leader whose metadata lags may not know that tiering was turned on again, and that segments were trimmed since.
+	if err := k.p.CatchUp(ctx); err != nil {
+		return err
+	}
+	if err := k.refresh(ctx); err != nil || !k.v.Delete || !k.isPublished() {
+		return err
+	}
 	err := k.commit(ctx, k.next(OpClear))
 	k.cleared = err == nil
 	return err

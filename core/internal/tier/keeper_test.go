@@ -231,6 +231,18 @@ func TestTurningOffDeletesEverything(t *testing.T) {
 	})
 }
 
+func TestLeaderWithOutdatedMetadataDeletesNothing(t *testing.T) {
+	simulated(t, func(t *testing.T, _ *bucket, f *fake) {
+		f.write(3, 1, 10)
+		pass(t, 0, f)
+		f.deleting, f.lagging = true, true
+		if pass(t, 2*delay, f.elect()); f.log == nil || f.log.Start != 0 {
+			t.Fatalf("the log is %+v", f.log)
+		}
+		f.requireAll(t)
+	})
+}
+
 // purge runs the purge of the topic to its end, while the partitions of other clusters keep working.
 func purge(t *testing.T, s *Store, others ...*fake) (took time.Duration) {
 	began := time.Now()
