@@ -122,8 +122,13 @@ var _ = job("handle alerts", func(r *room) {
 			r.submit(l.save)
 			r.sees(l.silenced)
 			r.press(subject)
-			r.until(fmt.Sprintf("document.querySelector('main h1')?.innerText.includes(%q)", device))
+			r.checkAlertChart(device, l.measure, "60 °C")
 		}
+		device := "hot-" + l.language + "1920"
+		r.do(chromedp.Navigate("about:blank"), chromedp.Navigate(evaluate[string](r, "location.href")))
+		r.checkAlertChart(device, l.measure, "60 °C")
+		r.until("(location.hash = '#/alerts/silences', true)")
+		r.shows("tbody", device)
 	}
 	r.until("(localStorage.removeItem('me'), true)")
 })
@@ -148,4 +153,10 @@ var _ = job("acknowledge many alerts", func(r *room) {
 	r.press("Acknowledge selected (50)")
 	r.sees("Acknowledged by anonymous: Power cut")
 	r.until("document.querySelectorAll('tbody [type=checkbox]').length === 1")
+	// An alert that has left the first rows must not keep a last value that is no longer refreshed.
+	r.until("[...document.querySelectorAll('tbody tr')].every((row, i) => !row.querySelector('.last-value') === i >= 6)")
+	r.press("Select all")
+	r.press("Acknowledge selected (1)")
+	r.until(`fetch('api/v1/alerts/list?rule=cellar&limit=52').then((response) => response.json())
+		.then(({alerts}) => alerts.filter((a) => a.acknowledged).length === 52)`)
 })

@@ -82,7 +82,7 @@ func enter(s *site) *room {
 	if err := chromedp.Listen(s.ctx, r.log.observe); err != nil {
 		s.t.Fatal(err)
 	}
-	script := page.AddScriptToEvaluateOnNewDocumentParams{Source: roomScript, RunImmediately: new(true)}
+	script := page.AddScriptToEvaluateOnNewDocumentParams{Source: roomScript + chartScript, RunImmediately: new(true)}
 	if _, err := chromedp.Call(s.ctx, page.AddScriptToEvaluateOnNewDocument, script); err != nil {
 		s.t.Fatal(err)
 	}

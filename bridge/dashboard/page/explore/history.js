@@ -1,6 +1,7 @@
 // The time range and the charts on the page of a device or a place.
 import { Card, html, route, session, setQuery, term, useEffect } from "../ui/index.js";
 import { Chart } from "./chart.js";
+import { OtherDevices, anyOf } from "./others.js";
 import { cursor } from "./plot.js";
 import { CopyLink, RangePicker, rangeOfLink, withoutOldRange } from "./range.js";
 import { t } from "./words.js";
@@ -12,7 +13,7 @@ const chartsMax = 12;
 export function comparedIn(query) {
   try {
     const names = [query.device, ...JSON.parse(query.with).map((/** @type {string[]} */ pair) => pair[1])];
-    return "name=" + names.filter(Boolean).map((name) => term("", name).slice(1)).join();
+    return anyOf("name", names.filter(Boolean));
   } catch {
     return ""; // it has none, or was cut
   }
@@ -24,7 +25,8 @@ export function comparedIn(query) {
  *   labels?: Record<string, string>}} props
  */
 export function History({ id, zone, device, select, measures, labels }) {
-  const { query } = route.use(), range = rangeOfLink(query), compared = comparedIn(query);
+  const { query } = route.use(), range = rangeOfLink(query), others = query.others?.split(",") || [];
+  const compared = id && others.length ? anyOf("id", [id, ...others]) : comparedIn(query);
   const onRange = (/** @type {string} */ to) => setQuery({ ...withoutOldRange, range: to });
   const named = [zone && term("place", zone), device && term("name", device)].filter(Boolean).join(" ");
   const subject = compared ? { select: compared, by: "device" } : id ? { device: id } : { select: select || named };
@@ -37,6 +39,8 @@ export function History({ id, zone, device, select, measures, labels }) {
   return html`
     <${RangePicker} range=${range} onRange=${onRange}>
       <span class="grow" />
+      ${id && html`<${OtherDevices} id=${id} others=${others}
+        onChange=${(/** @type {string[]} */ ids) => setQuery({ others: ids.join(), with: null })} />`}
       <${CopyLink} range=${range} />
     <//>
     <div class="chart-grid">

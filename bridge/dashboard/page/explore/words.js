@@ -8,6 +8,8 @@ export const t = words({
     measuresOmitted: "{n} rarer measures are not listed. Select fewer devices to see them.",
     noHistory: "The history is disabled. Start the bridge with --data DIRECTORY.",
     show: "Show", by: "Series", step: "Interval", compare: "Compare with", compareFrom: "Starting on",
+    compareDevices: "Compare devices", comparedWith: ["Compared with {n} device", "Compared with {n} devices"],
+    othersMax: "Choose up to {n} devices.",
     timeZone: "Time zone", display: "Display", displays: { chart: "Chart", table: "Table" },
     shows: {
       "": "Automatic", average: "Average", total: "Sum of devices", consumption: "Consumption",
@@ -61,6 +63,8 @@ export const t = words({
     measuresOmitted: "{n} grandeurs plus rares ne sont pas listées. Sélectionnez moins d’appareils pour les voir.",
     noHistory: "L’historique est désactivé. Lancez le bridge avec --data RÉPERTOIRE.",
     show: "Afficher", by: "Séries", step: "Intervalle", compare: "Comparer à", compareFrom: "À partir du",
+    compareDevices: "Comparer des appareils", comparedWith: ["Comparé à {n} appareil", "Comparé à {n} appareils"],
+    othersMax: "Choisissez jusqu’à {n} appareils.",
     timeZone: "Fuseau horaire", display: "Présentation", displays: { chart: "Graphique", table: "Tableau" },
     shows: {
       "": "Automatique", average: "Moyenne", total: "Somme des appareils", consumption: "Consommation",
