@@ -121,6 +121,14 @@ func TestPage(t *testing.T) {
 				window.first ??= text; return text !== window.first; })()`)
 			byHand(t, ctx, l.language)
 			snapshot(t, ctx, "page-"+l.language)
+			until(t, ctx, "the zones on the map", "document.querySelectorAll('.map .zone.area').length === 6")
+			for _, size := range [][2]int64{{390, 844}, {1280, 800}, {1920, 1080}} {
+				if err := chromedp.Do(ctx, chromedp.EmulateViewport(size[0], size[1])); err != nil {
+					t.Fatal(err)
+				}
+				until(t, ctx, "nothing is wider than the screen",
+					fmt.Sprint("document.documentElement.scrollWidth <= ", size[0]))
+			}
 		})
 	}
 	for _, saved := range []string{"views: Energy and lighting", "command-schedules: Street lights off"} {
