@@ -202,10 +202,9 @@ func TestConsoleTellsOfADeadNode(t *testing.T) {
 // click clicks as a person does, once the element is there.
 func click(t *testing.T, ctx context.Context, selector string) {
 	t.Helper()
-	until(t, ctx, selector, fmt.Sprintf("document.querySelector(%q) !== null", selector))
-	if err := chromedp.Do(ctx, chromedp.Click(selector)); err != nil {
-		t.Fatalf("click %s: %v", selector, err)
-	}
+	// One step, because the console may draw the element again at any time.
+	until(t, ctx, selector, fmt.Sprintf(
+		"((e) => Boolean(e?.checkVisibility()) && (e.focus(), e.click(), true))(document.querySelector(%q))", selector))
 }
 
 // fillForConsole makes a topic with a message for each of 100 pumps, and a group that has read 60 of them.
