@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// meterLogHours is how many hourly readings a meter has stored when it starts: two weeks, to compare one with the other.
+// meterLogHours is how many hourly readings a meter has stored at its start: two weeks, so that they can be compared.
 const meterLogHours = 14 * 24
 
 // meter is the electricity meter of a building. Its readings depend only on the time, so a restart does not reset it.

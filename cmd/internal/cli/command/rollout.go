@@ -100,9 +100,9 @@ func rolloutStartCommand() *cobra.Command {
 		"for firmware: standard (the default), tasmota, shelly, zigbee2mqtt or hawkbit")
 	f.StringVar(&s.Target, "target", "",
 		"each device's MQTT topic, such as zigbee2mqtt/{device} (default: its connection)")
-	f.Float64SliceVar(&s.Stages, "stages", nil, "`percentages` that the stages reach (default 1,10,100)")
+	f.Float64SliceVar(&s.Stages, "stages", nil, "percentages that the stages reach (default 1,10,100)")
 	soak := f.Duration("soak", time.Hour, "time after its installation at which a device must still send readings")
-	f.Float64Var(&s.Threshold, "threshold", 5, "stop if more than this `percentage` of a stage fails")
+	f.Float64Var(&s.Threshold, "threshold", 5, "stop if more than this percentage of a stage fails")
 	f.IntVar(&request.Devices, "devices", 0,
 		"confirm that exactly this many devices or gateways match (default: ask on the terminal)")
 	f.StringVar(&request.ID, "id", "", "id to give the rollout; if you retry with the same id, it starts only once")
