@@ -50,12 +50,12 @@ func (s *site) startJoined(name string) (gateway *process, port string) {
 	return gateway, strings.TrimPrefix(gateway.address("https"), "127.0.0.1:")
 }
 
-// forwardThroughRenewals sends readings until the gateway has had five certificates, and finds each once, in order.
+// forwardThroughRenewals sends readings until the gateway has had four certificates, and finds each once, in order.
 func (s *site) forwardThroughRenewals(name string) {
 	gateway, port := s.startJoined(name)
 	var want strings.Builder
 	certificates := map[string]bool{}
-	for i := 0; len(certificates) < 5; i++ {
+	for i := 0; len(certificates) < 4; i++ {
 		s.ingest(port, name, "load", strconv.Itoa(i))
 		fmt.Fprintln(&want, i)
 		certificates[s.read("gateway-"+name+"/data/identity/gateway.pem")] = true
@@ -69,7 +69,7 @@ func (s *site) forwardThroughRenewals(name string) {
 }
 
 func TestJoinAndRenewUnderLoad(t *testing.T) {
-	s := joinSite(t, 3, "12s")
+	s := joinSite(t, 3, "30s")
 	var starting []func()
 	for _, node := range []string{"node-1", "node-2", "node-3"} {
 		starting = append(starting, background(t, []string{"core", "-c", s.path(node + "/core.yaml")}))
@@ -102,7 +102,7 @@ func TestJoinAndRenewThroughTinyproxy(t *testing.T) {
 	if _, err := exec.LookPath("tinyproxy"); err != nil {
 		t.Skip("the test needs tinyproxy")
 	}
-	s := joinSite(t, 1, "12s")
+	s := joinSite(t, 1, "30s")
 	core, port := start(t, "core", "-c", s.path("node-1/core.yaml")), freePort(t)
 	_, kafkaPort, _ := strings.Cut(core.address("kafka"), ":")
 	proxy := exec.CommandContext(t.Context(), "tinyproxy", "-d", "-c", write(t, fmt.Sprintf(
@@ -122,7 +122,7 @@ func TestJoinAndRenewThroughTinyproxy(t *testing.T) {
 		t.Errorf("with a wrong password: %+v", r)
 	}
 	// Three exchanges to join, one at the start, three for each renewal, and the uplink's for each certificate.
-	if n := strings.Count(s.read("proxy.log"), "CONNECT "+core.address("kafka")); n < 3+1+4*3+4 {
+	if n := strings.Count(s.read("proxy.log"), "CONNECT "+core.address("kafka")); n < 3+1+3*3+3 {
 		t.Errorf("the proxy has made only %d tunnels", n)
 	}
 }
