@@ -19,6 +19,7 @@ window.stripes = (name, y, colours) => {
 	const canvas = chartOf(name)?.querySelector('canvas'), over = chartOf(name)?.querySelector('.u-over');
 	if (!over?.offsetWidth) return '';
 	const pixels = (pen, ...box) => new Uint32Array(pen.getImageData(...box).data.buffer);
+	const near = (a, b) => [0, 8, 16, 24].every((n) => Math.abs((a >>> n & 255) - (b >>> n & 255)) < 4); // blends round
 	const sample = new OffscreenCanvas(1, 1).getContext('2d', {willReadFrequently: true});
 	const wanted = colours.map((colour) => {
 		over.style.color = 'var(' + colour + ')';
@@ -27,7 +28,8 @@ window.stripes = (name, y, colours) => {
 		return pixels(sample, 0, 0, 1, 1)[0];
 	});
 	return [...pixels(canvas.getContext('2d'), 0, over.offsetTop + y, canvas.width, 1)]
-		.flatMap((pixel) => colours[wanted.indexOf(pixel)] || []).filter((c, i, all) => c !== all[i - 1]).join(' ');
+		.flatMap((pixel) => colours[wanted.findIndex((w) => near(w, pixel))] || [])
+		.filter((c, i, all) => c !== all[i - 1]).join(' ');
 };`
 
 // exposePlots gives the elements of the charts that the page draws from now on their uPlot, as the property plot.

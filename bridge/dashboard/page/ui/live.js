@@ -107,6 +107,14 @@ export function forget() {
   update();
 }
 
+// A browser may keep a page that was left, with its stream. Six of those use up the connections that it allows a host.
+addEventListener("pagehide", () => {
+  disconnect();
+  connection = "connecting";
+  update();
+});
+addEventListener("pageshow", (e) => { if (e.persisted) connect(); });
+
 setInterval(() => {
   if (source && connection === "live" && Date.now() - lastFrame > frozenMs) {
     connection = "lost";
