@@ -31,13 +31,13 @@ var _ = job("watch a rollout stop", func(r *room) {
 	}
 	l := &lamps{commands: map[string][]string{}}
 	r.open("commands/rollouts")
-	l.install(r, "ash-street", "street-light-91")
-	l.install(r, "ash-street", "street-light-92")
+	l.install(r, "yew-street", "street-light-91")
+	l.install(r, "yew-street", "street-light-92")
 
 	r.press("Start a rollout")
 	r.sees("lamp@2.1")
 	r.fill("Artifact", "lamp@2.1")
-	r.fill("Devices", "place=ash-street")
+	r.fill("Devices", "place=yew-street")
 	r.audit("rollout-dialog")
 	r.press("Continue")
 	r.sees("lamp@2.1 will be installed on 2 devices.", "Stages of 1 + 1, beginning with street-light-91.")
