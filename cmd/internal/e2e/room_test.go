@@ -73,7 +73,12 @@ window.control = (kinds, name, row) => [...area().querySelectorAll(kinds)].find(
 	e.checkVisibility() && !e.disabled && e.ariaDisabled !== 'true' && e.tabIndex >= 0 &&
 	[e.ariaLabel, e.labels?.[0]?.innerText, e.innerText].map(flat).includes(name) &&
 	(!row || flat(e.closest('tr, li, article, section, fieldset')?.innerText).includes(row)));
-window.focusOn = (e) => (e?.focus(), Boolean(e) && document.activeElement === e);`
+window.focusOn = (e) => (e?.focus(), Boolean(e) && document.activeElement === e);
+addEventListener('click', (e) => {
+	const link = e.target.closest?.('a[href^="#"]:not([target])');
+	window.leaving ||= Boolean(link) && !e.defaultPrevented && link.hash !== location.hash;
+});
+addEventListener('hashchange', () => setTimeout(() => setTimeout(() => { window.leaving = false; })));`
 
 // enter prepares the browser of a site, for the pages that it loads from now on.
 func enter(s *site) *room {
@@ -191,10 +196,12 @@ func (r *room) fill(label, text string) {
 	}
 }
 
-// keys types into the control that has the focus, for example kb.Enter.
+// keys types into the control that has the focus, for example kb.Enter. If that follows a link, it waits until the
+// old view is gone, because the new one may have controls with the same labels.
 func (r *room) keys(keys string) {
 	r.t.Helper()
 	r.do(chromedp.KeyEvent(keys))
+	r.until("!window.leaving")
 }
 
 // upload chooses a file in the page's file field.
