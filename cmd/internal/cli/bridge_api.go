@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice/cmd/internal/conf"
 	"sluice/core/hint"
 	"sluice/core/tlsfile"
 )
@@ -34,11 +35,25 @@ type Bridge struct {
 // AddFlags defines the connection flags.
 func (b *Bridge) AddFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard")
+	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard (SLUICE_BRIDGE)")
 	f.StringVar(&b.user, "user", "", "user of the dashboard, if it has a login")
 	f.StringVar(&b.passwordFile, "password-file", "", "file with the password of --user (default: ask for it)")
-	f.StringVar(&b.tokenFile, "token-file", "", "file with an API token of the dashboard; an alternative to --user")
-	f.StringVar(&b.ca, "tls-ca", "", "CA certificate of the dashboard (default: the system's CAs)")
+	f.StringVar(&b.tokenFile, "token-file", "",
+		"file with an API token of the dashboard; an alternative to --user (SLUICE_BRIDGE_TOKEN_FILE)")
+	f.StringVar(&b.ca, "tls-ca", "", "CA certificate of the dashboard; by default the system's CAs (SLUICE_BRIDGE_CA)")
+}
+
+// useEnvironment fills the flags that were not given. With --bridge it fills none, because the token must not be sent
+// to another bridge.
+func (b *Bridge) useEnvironment(c *cobra.Command) {
+	if c.Flags().Changed("bridge") {
+		return
+	}
+	b.url = cmp.Or(conf.Getenv("SLUICE_BRIDGE", "bridge"), b.url)
+	b.ca = cmp.Or(b.ca, conf.Getenv("SLUICE_BRIDGE_CA", "tls-ca"))
+	if b.user == "" {
+		b.tokenFile = cmp.Or(b.tokenFile, conf.Getenv("SLUICE_BRIDGE_TOKEN_FILE", "token-file"))
+	}
 }
 
 // Open checks the flags and reads the credentials, once. Call it before a timeout starts, because it may prompt.
@@ -46,6 +61,7 @@ func (b *Bridge) Open(c *cobra.Command) (err error) {
 	if b.client != nil {
 		return nil
 	}
+	b.useEnvironment(c)
 	if !strings.Contains(b.url, "://") {
 		b.url = "http://" + b.url
 	}
