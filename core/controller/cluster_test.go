@@ -167,6 +167,25 @@ func TestRegistrationOutlivesAnEarlierSilence(t *testing.T) {
 	}
 }
 
+// A node that cannot finish its start, as with a stalled disk, announces itself every second. Clients that have it as
+// their coordinator wait for it until it is fenced.
+func TestAnnouncementRegistersOnlyANewAddress(t *testing.T) {
+	a := start(t, options(1))
+	b := start(t, options(2, a.Addr()))
+	b.stop()
+	fenced := func() bool { n, _ := a.Image().Node(2); return n.Fenced }
+	a.eventually("the fence", fenced)
+	q := b.registration()
+	if _, err := a.acceptMove(t.Context(), 2, q); err != nil || !fenced() {
+		t.Fatalf("after an announcement from the known address: fenced %t, error %v", fenced(), err)
+	}
+	q.Node.Addr = porttest.Address(t)
+	_, err := a.acceptMove(t.Context(), 2, q)
+	if n, _ := a.Image().Node(2); err != nil || n.Addr != q.Node.Addr {
+		t.Fatalf("after an announcement from %s: address %s, error %v", q.Node.Addr, n.Addr, err)
+	}
+}
+
 // TestFencedNodeLeads: a node that the leader before has missed is there when it leads itself.
 func TestFencedNodeLeads(t *testing.T) {
 	m := start(t, options(1))

@@ -119,11 +119,26 @@ func (c *Controller) acceptMove(ctx context.Context, _ meta.NodeID, q *registerR
 	if !ok || known.Incarnation != n.Incarnation && !q.Returns {
 		return nil, fmt.Errorf("register node %d: not a node of this cluster", n.ID)
 	}
+	// A registration counts as a sign of life. A node that cannot finish its start repeats this request, and would never
+	// be fenced. At an unchanged address it needs no help: the leader reaches it, and the pings decide.
+	if c.knowsAddress(n) {
+		if err := c.CatchUp(ctx); err != nil || c.knowsAddress(n) {
+			return &moveAnswer{}, err
+		}
+	}
 	res, err := c.Submit(ctx, q)
 	if err == nil && res.Err != nil && (known.Incarnation != n.Incarnation || res.Err.Code == kcode.DuplicateBrokerRegistration) {
 		return &moveAnswer{Refusal: res.Err}, nil
 	}
 	return &moveAnswer{}, OneError(res, err)
+}
+
+// knowsAddress reports whether the metadata has this data directory at this address for other nodes.
+func (c *Controller) knowsAddress(n meta.Node) bool {
+	image := c.Image()
+	known, _ := image.Node(n.ID)
+	return known.Server() == n.Server() && known.Addr == n.Addr &&
+		(known.Name == n.Name || image.Level() < meta.LevelAddresses)
 }
 
 // registration says what this node is now.
