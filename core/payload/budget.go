@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"strings"
 )
 
@@ -31,10 +32,29 @@ var (
 // level of a device's name. The last protects other branches from a device that keeps changing its client id. The
 // caller stores the series; a Budget only counts them. It is not safe for concurrent use.
 type Budget struct {
-	max, used int
-	devices   map[[2]string]int
-	senders   map[string]int
-	branches  map[string]int
+	max, used                  int
+	devices, senders, branches counts
+}
+
+// counts has the series of each name. It keeps 64-bit hashes, which take less memory than the names would. Two names
+// with the same hash would only share a limit, and the random seed keeps senders from choosing such names.
+type counts map[nameHash]int32
+
+// nameHash is an array because an integer's alignment would enlarge the entries.
+type nameHash [2]uint32
+
+var nameSeed = maphash.MakeSeed()
+
+func hashName(first, second string) nameHash {
+	const odd = 0x9e3779b97f4a7c15 // so that the order of the parts matters
+	h := maphash.String(nameSeed, first)*odd + maphash.String(nameSeed, second)
+	return nameHash{uint32(h), uint32(h >> 32)}
+}
+
+func (c counts) add(name nameHash, n int32) {
+	if c[name] += n; c[name] <= 0 {
+		delete(c, name)
+	}
 }
 
 // Owner is who a series is charged to.
@@ -43,16 +63,17 @@ type Owner struct {
 	Zone, Device string
 }
 
-func (o Owner) device() [2]string { return [2]string{o.Zone, o.Device} }
+func (o Owner) device() nameHash { return hashName(o.Zone, o.Device) }
+func (o Owner) sender() nameHash { return hashName(o.Sender, "") }
 
-func (o Owner) branch() string {
+func (o Owner) branch() nameHash {
 	level, _, _ := strings.Cut(o.Device, "/")
-	return cmp.Or(o.Zone, level)
+	return hashName(cmp.Or(o.Zone, level), "")
 }
 
 // NewBudget returns a budget of max series.
 func NewBudget(max int) *Budget {
-	return &Budget{max: max, devices: map[[2]string]int{}, senders: map[string]int{}, branches: map[string]int{}}
+	return &Budget{max: max, devices: counts{}, senders: counts{}, branches: counts{}}
 }
 
 // Add counts a new series, or returns why there is no room for it.
@@ -62,7 +83,8 @@ func (b *Budget) Add(o Owner) error {
 		return ErrTooManyMeasures
 	case free <= 0:
 		return ErrTooManySeries
-	case o.Sender != "" && (b.senders[o.Sender] >= senderFactor*free || b.branches[o.branch()] >= branchFactor*free):
+	case o.Sender != "" &&
+		(int(b.senders[o.sender()]) >= senderFactor*free || int(b.branches[o.branch()]) >= branchFactor*free):
 		return ErrShareUsed
 	}
 	b.Restore(o)
@@ -70,23 +92,14 @@ func (b *Budget) Add(o Owner) error {
 }
 
 // Restore counts a series that exists already, whatever the limits.
-func (b *Budget) Restore(o Owner) {
-	b.used++
-	b.devices[o.device()]++
-	b.senders[o.Sender]++
-	b.branches[o.branch()]++
-}
+func (b *Budget) Restore(o Owner) { b.count(o, 1) }
 
 // Remove releases a series that was counted for the same owner.
-func (b *Budget) Remove(o Owner) {
-	b.used--
-	decrement(b.devices, o.device())
-	decrement(b.senders, o.Sender)
-	decrement(b.branches, o.branch())
-}
+func (b *Budget) Remove(o Owner) { b.count(o, -1) }
 
-func decrement[K comparable](counts map[K]int, key K) {
-	if counts[key]--; counts[key] <= 0 {
-		delete(counts, key)
-	}
+func (b *Budget) count(o Owner, n int32) {
+	b.used += int(n)
+	b.devices.add(o.device(), n)
+	b.senders.add(o.sender(), n)
+	b.branches.add(o.branch(), n)
 }
