@@ -56,10 +56,13 @@ func (p *Pace) learnSleep(timeMs, gap int64) {
 }
 
 // Silent tells whether a device should have spoken again by now.
-func (p *Pace) Silent(nowMs int64) bool {
+func (p *Pace) Silent(nowMs int64) bool { return nowMs > p.Deadline() }
+
+// Deadline returns the time after which the device is silent.
+func (p *Pace) Deadline() int64 {
 	limit := silentUnknown.Milliseconds()
 	if p.Every > 0 {
 		limit = max(silentMin.Milliseconds(), silentTimes*max(p.Every, p.Sleep))
 	}
-	return nowMs-p.Last > limit+p.Held
+	return p.Last + limit + p.Held
 }
