@@ -14,18 +14,18 @@ const allChunk = 500
 func (g *Registry) All() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
 		g.mu.Lock()
-		ids := slices.AppendSeq(make([]string, 0, len(g.index.byID)), maps.Keys(g.index.byID))
+		x, last := g.index, slot(len(g.index.list))
 		g.mu.Unlock()
 		var devices []Device
-		for chunk := range slices.Chunk(ids, allChunk) {
+		for from := slot(1); from <= last; from += allChunk {
 			devices = devices[:0]
 			g.mu.Lock()
-			for _, id := range chunk {
-				if e := g.index.get(id); e != nil {
-					devices = append(devices, g.index.describe(e))
+			for s := from; s < from+allChunk && s <= last; s++ {
+				if e := x.at(s); !e.Deleted {
+					devices = append(devices, x.describe(e))
 				}
+				x.repack()
 			}
-			g.index.repack()
 			g.mu.Unlock()
 			for i := range devices {
 				if !yield(devices[i]) {

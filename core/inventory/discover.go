@@ -51,7 +51,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 		seen.UnitZone = reportedZone
 	}
 	city, _ := decode.ParseCity(in.source)
-	if seen.Measure = cmp.Or(own.Seen.Measure, city.Measure); g.index.byID[own.ID] != own {
+	if seen.Measure = cmp.Or(own.Seen.Measure, city.Measure); own.slot == 0 {
 		seen.Senders = []Sender{in.sender}
 		in.refused = !g.register(own, seen) || in.refused
 		return
@@ -96,12 +96,12 @@ func (g *Registry) register(e *entry, seen Seen) bool {
 		gateway != "" && x.byGateway[gateway] >= g.limits.PerGateway {
 		return false
 	}
-	d := *e.Device
+	d, key := *e.Device, ""
 	if deleted := x.entry(d.ID); deleted != nil {
 		if !seen.Changed.After(deleted.Edited) {
 			return true // an old record is being read again
 		}
-		d.Version = deleted.Version
+		d.Version, key = deleted.Version, deleted.key
 	}
 	// The first device with a name keeps it, even if this bridge's clock is behind.
 	d.Seen, d.Seen.First = seen, time.Now().UTC().Truncate(time.Millisecond)
@@ -110,20 +110,26 @@ func (g *Registry) register(e *entry, seen Seen) bool {
 			d.Seen.First = first.Add(time.Millisecond)
 		}
 	}
-	added := x.put(&d)
+	added := x.put(&d, key)
 	added.suffixed = e.suffixed
-	g.propose(added)
+	g.proposals[added.slot] = proposal{version: d.Version + 1}
 	return true
+}
+
+// proposal is the next version of a device.
+type proposal struct {
+	version int64
+	changed *Device // nil if the index has all else, so that a city's first minute takes little memory
 }
 
 // propose returns the next version of a device, for the caller to modify. It is written by the next Sync.
 func (g *Registry) propose(e *entry) *Device {
-	if d := g.proposals[e.ID]; d != nil && d.Version == e.Version+1 {
-		return d
+	if p := g.proposals[e.slot]; p.changed != nil && p.version == e.Version+1 {
+		return p.changed
 	}
 	d := *e.Device
 	d.Version++
-	g.proposals[d.ID] = &d
+	g.proposals[e.slot] = proposal{d.Version, &d}
 	return &d
 }
 

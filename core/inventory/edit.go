@@ -105,9 +105,15 @@ type plan struct {
 func (g *Registry) plan(author string, edits []Edit) (*plan, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	var wanted []string
+	for _, edit := range edits {
+		if wanted = append(wanted, edit.Device); edit.Into != "" {
+			wanted = append(wanted, edit.Into)
+		}
+	}
 	p := &plan{
-		index: g.index, names: g.index.names(), author: cmp.Or(author, "anonymous"), planned: map[string]*Edit{},
-		now: time.Now().UTC().Truncate(time.Millisecond), outcomes: []Outcome{},
+		index: g.index, names: g.index.names(wanted...), author: cmp.Or(author, "anonymous"),
+		planned: map[string]*Edit{}, now: time.Now().UTC().Truncate(time.Millisecond), outcomes: []Outcome{},
 	}
 	var problems []error
 	for i := range edits {
@@ -137,7 +143,7 @@ func (p *plan) add(edit *Edit) error {
 	if err := p.apply(edit, old, &d); err != nil {
 		return err
 	}
-	created := p.byID[d.ID] != old || old.Deleted
+	created := old.slot == 0 || old.Deleted
 	o := Outcome{ID: d.ID, Name: old.name(), Result: "unchanged", Version: d.Version, Changes: changes(old.Device, &d)}
 	if earlier := p.planned[d.ID]; earlier != nil {
 		if earlier.Action != edit.Action || earlier.Into != edit.Into || !maps.Equal(earlier.Set, edit.Set) {
@@ -158,8 +164,8 @@ func (p *plan) add(edit *Edit) error {
 		p.writes, p.outcomeOf = append(p.writes, &d), append(p.outcomeOf, len(p.outcomes))
 	}
 	p.outcomes = append(p.outcomes, o)
-	for _, member := range p.continuing[d.ID] {
-		if d.Deleted && member.ContinuesAs == d.ID && p.planned[member.ID] == nil {
+	for _, s := range p.continuing[d.ID] {
+		if member := p.rows.at(s); d.Deleted && member.ContinuesAs == d.ID && p.planned[member.ID] == nil {
 			err = errors.Join(err, p.add(&Edit{Device: member.ID, Action: ActionDelete}))
 		}
 	}

@@ -18,10 +18,29 @@ const (
 	lastLevels          // of the name in readings
 )
 
-func (x *index) names() names {
-	n := names{{}, {}, {}}
-	for e := range x.scan(nil) {
-		if !e.Deleted {
+// searchesMax is the number of names from which it is faster to list those of all devices than to search for each.
+const searchesMax = 64
+
+// names returns at least the entries that have one of the wanted names.
+func (x *index) names(wanted ...string) names {
+	n, lower := names{{}, {}, {}}, make([]string, len(wanted))
+	for i, name := range wanted {
+		lower[i] = strings.ToLower(name)
+	}
+	may := func(address, text string) bool {
+		for i, name := range wanted {
+			if len(wanted) > searchesMax || strings.Contains(text, lower[i]) || hasLastLevel(name, address) {
+				return true
+			}
+		}
+		return false
+	}
+	for e := range x.scan(may) {
+		has := len(wanted) > searchesMax
+		for i := 0; i < len(wanted) && !has; i++ {
+			has = e.mayHaveName(wanted[i], lower[i])
+		}
+		if has && !e.Deleted {
 			n.add(e, x.unsplitSenders(e.Address, e.Seen.Senders))
 		}
 	}
@@ -122,14 +141,7 @@ func (x *index) choose(name string, found []*entry) (*entry, error) {
 func (g *Registry) Find(name string) (Device, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n, lower := names{{}, {}, {}}, strings.ToLower(name)
-	may := func(address, text string) bool { return strings.Contains(text, lower) || hasLastLevel(name, address) }
-	for e := range g.index.scan(may) {
-		if !e.Deleted && e.mayHaveName(name, lower) {
-			n.add(e, g.index.unsplitSenders(e.Address, e.Seen.Senders))
-		}
-	}
-	e, err := g.index.find(n, name)
+	e, err := g.index.find(g.index.names(name), name)
 	if err != nil {
 		return Device{}, err
 	}

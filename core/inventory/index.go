@@ -12,12 +12,11 @@ const continuationsMax = 64
 
 // index is the state that the records of the topic add up to, with the devices that wait to be written.
 type index struct {
-	byID   map[string]*entry
-	byName map[string][]*entry // by the name of their address
+	rows
 	// split has the names of the addresses that include a gateway or a sender.
 	split map[string]bool
-	// continuing lists the entries that have ever continued as an id. Their records say whether they still do.
-	continuing map[string][]*entry
+	// continuing lists the rows that have ever continued as an id. Their records say whether they still do.
+	continuing map[string][]slot
 	unnamed    map[string]bool // names whose devices have changed since the last call of rename
 
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
@@ -26,29 +25,23 @@ type index struct {
 	withKinds int            // live devices that have Kinds
 	byGateway map[string]int // the number of live devices
 	zones     zones
-
-	// See pack.go.
-	unpacked    []*entry
-	unpackedMax int
-	spares      []*Device
 }
 
 // entry is a device in an index. Its record is replaced, never modified.
 type entry struct {
-	*Device        // nil while it is packed
-	packed  string // its encoding, or "" if there is none yet
-	key     string // of its record; "" until it is written
+	*Device
+	slot slot   // 0 if it is not in the index
+	key  string // of its record, without the id at its start; "" until it is written
 	// suffixed is set if another device of its zone has the name.
-	suffixed  bool
-	continued bool // it is in index.continuing, and so is never packed
+	suffixed bool
+	private  bool // Device was decoded for it, and can be reused
 	activity
 }
 
 func newIndex() *index {
 	return &index{
-		byID: map[string]*entry{}, byName: map[string][]*entry{}, split: map[string]bool{},
-		continuing: map[string][]*entry{}, unnamed: map[string]bool{}, obsolete: map[string]bool{},
-		byGateway: map[string]int{}, zones: newZones(), unpackedMax: unpackedDefault,
+		rows: newRows(), split: map[string]bool{}, continuing: map[string][]slot{}, unnamed: map[string]bool{},
+		obsolete: map[string]bool{}, byGateway: map[string]int{}, zones: newZones(),
 	}
 }
 
@@ -58,39 +51,36 @@ func (x *index) accept(key string, d *Device) (accepted, edited bool) {
 	switch {
 	case e == nil:
 		edited = d.EditedVersion > 0 || d.ContinuesAs != ""
-	case e.key == key:
+	case e.key == key[len(d.ID):]:
 		return false, false // a producer's retry
 	case e.Version >= d.Version:
 		x.obsolete[key] = true
 		return false, false
 	default:
 		if edited = d.EditedVersion != e.EditedVersion || d.ContinuesAs != e.ContinuesAs; e.key != "" {
-			x.obsolete[e.key] = true
+			x.obsolete[e.ID+e.key] = true
 		}
 	}
-	x.put(d).key = key
-	if len(x.byName[d.Address.Name]) > 1 {
+	if x.sharesName(x.put(d, key[len(d.ID):])) {
 		x.unnamed[d.Address.Name] = true
 	}
 	return true, edited
 }
 
-func (x *index) put(d *Device) *entry {
-	e := x.entry(d.ID)
+func (x *index) put(d *Device, key string) *entry {
+	e, packed := x.entry(d.ID), encode(d, key)
 	if e == nil {
-		e = &entry{}
-		x.byID[d.ID], x.byName[d.Address.Name] = e, append(x.byName[d.Address.Name], e)
-		if d.Address.Gateway != "" || d.Address.Sender != "" {
+		if e = x.add(packed); d.Address.Gateway != "" || d.Address.Sender != "" {
 			x.split[d.Address.Name] = true
 		}
 	} else {
 		x.count(e.Device, -1)
+		x.row(e.slot).packed = packed
 	}
-	if d.ContinuesAs != "" && !slices.Contains(x.continuing[d.ContinuesAs], e) {
-		x.continuing[d.ContinuesAs], e.continued = append(x.continuing[d.ContinuesAs], e), true
+	if d.ContinuesAs != "" && !slices.Contains(x.continuing[d.ContinuesAs], e.slot) {
+		x.continuing[d.ContinuesAs] = append(x.continuing[d.ContinuesAs], e.slot)
 	}
-	e.Device, e.arrival = d, max(e.arrival, d.Seen.Changed.UnixMilli())
-	e.packed, x.unpacked = "", append(x.unpacked, e)
+	e.Device, e.key, e.private, e.arrival = d, key, false, max(e.arrival, d.Seen.Changed.UnixMilli())
 	x.count(d, 1)
 	return e
 }
@@ -138,8 +128,8 @@ func (x *index) isRoot(e *entry) bool { return !e.Deleted && x.root(e) == e }
 func (x *index) family(root *entry) []*entry {
 	all := []*entry{root}
 	for i := 0; i < len(all); i++ {
-		for _, e := range x.continuing[all[i].ID] {
-			if e.ContinuesAs == all[i].ID && !e.Deleted && e != root {
+		for _, s := range x.continuing[all[i].ID] {
+			if e := x.at(s); e.ContinuesAs == all[i].ID && !e.Deleted && e != root {
 				all = append(all, e)
 			}
 		}
@@ -186,6 +176,7 @@ func (x *index) unsplitSenders(a Address, senders []Sender) []Sender {
 // zone has changed.
 func (x *index) rename() (changed bool) {
 	for name := range x.unnamed {
+		x.repack()
 		all := x.named(name)
 		holders, zones := map[string]*Device{}, make([]string, len(all)) // by zone, and for each entry
 		for i, e := range all {
@@ -200,7 +191,9 @@ func (x *index) rename() (changed bool) {
 			changed, e.suffixed = changed || suffixed != e.suffixed, suffixed
 		}
 	}
-	clear(x.unnamed)
+	if len(x.unnamed) > 0 {
+		x.unnamed = map[string]bool{} // a map never shrinks
+	}
 	return x.respell() || changed
 }
 

@@ -1,181 +1,190 @@
 package inventory
 
 import (
+	"bytes"
 	"encoding/binary"
-	"iter"
 	"math"
-	"reflect"
 	"strings"
 	"time"
 )
 
-// unpackedDefault is how many records an index leaves unpacked. A registry of that size never unpacks one.
-const unpackedDefault = 4096
-
-// A Device takes 700 bytes, most of them for empty fields, and its encoding a quarter of that. So an entry has its
-// record only while it is in use. Entries must be reached through entry, named or scan, which unpack them, and are
-// valid until the next call of repack.
-
-// entry returns the entry with an id, or nil.
-func (x *index) entry(id string) *entry { return x.unpack(x.byID[id]) }
-
-// named returns the entries whose address has a name.
-func (x *index) named(name string) []*entry {
-	for _, e := range x.byName[name] {
-		x.unpack(e)
-	}
-	return x.byName[name]
+// coder encodes or decodes a record, so that one list of its fields serves for both. The encoding never leaves the
+// memory. It has a bit for each field that is set, the id, the name, and the values of those fields.
+type coder struct {
+	out    []byte
+	source string // all that is being decoded; "" while encoding
+	at     int    // in source
+	set    uint64
+	next   uint64 // the bit of the next field
 }
 
-// scan yields the entries. If may is not nil, it can exclude one by the name of its address and by text that contains
-// all its strings, and its display name and logins also in lower case.
-func (x *index) scan(may func(name, text string) bool) iter.Seq[*entry] {
-	return func(yield func(*entry) bool) {
-		for name, entries := range x.byName {
-			for _, e := range entries {
-				if (may == nil || e.Device != nil || may(name, e.packed)) && !yield(x.unpack(e)) {
-					return
-				}
-			}
+// setBytes has room for the bits of all fields.
+const setBytes = 5
+
+// encode returns the text that decodeInto reads. It contains all strings of the device, and its display name and logins
+// also in lower case.
+func encode(d *Device, key string) string {
+	c := coder{out: make([]byte, setBytes, 256)}
+	c.fields(d, &key)
+	for i := range setBytes {
+		c.out[i] = byte(c.set >> (8 * i))
+	}
+	addLower := func(name string) {
+		if lower := strings.ToLower(name); lower != name {
+			c.out = append(c.out, lower...)
 		}
 	}
-}
-
-func (x *index) unpack(e *entry) *entry {
-	if e != nil && e.Device == nil {
-		if n := len(x.spares); n > 0 {
-			e.Device, x.spares = x.spares[n-1], x.spares[:n-1]
-		} else {
-			e.Device = &Device{}
-		}
-		x.unpacked = append(x.unpacked, e)
-		decodeValue(e.packed, reflect.ValueOf(e.Device).Elem())
+	addLower(d.Label())
+	for _, s := range d.Seen.Senders {
+		addLower(s.User)
+		addLower(s.Client)
 	}
-	return e
+	return string(c.out)
 }
 
-// repack drops the records that were used, once there are many. The caller must not be using an entry.
-func (x *index) repack() {
-	if len(x.unpacked) <= x.unpackedMax {
+// identity returns the id and the name of the address in an encoded record.
+func identity(packed string) (id, name string) {
+	c := coder{source: packed, at: setBytes}
+	return c.text(""), c.text("")
+}
+
+// decodeInto sets a zero Device, with times in UTC, and returns the key.
+func decodeInto(d *Device, packed string) (key string) {
+	c := coder{source: packed, at: setBytes}
+	for i := range setBytes {
+		c.set |= uint64(packed[i]) << (8 * i)
+	}
+	c.fields(d, &key)
+	return key
+}
+
+func (c *coder) fields(d *Device, key *string) {
+	a, seen := &d.Address, &d.Seen
+	assign(c, &d.ID, c.text(d.ID))
+	assign(c, &a.Name, c.text(a.Name))
+	c.next = 1
+	for _, s := range [...]*string{
+		key, &a.Zone, &a.Gateway, &a.Sender, &d.Name, &d.State, &d.DisplayName, &d.Place, &d.Model, &d.ContinuesAs,
+		&d.Author, &seen.Zone, &seen.DisplayName, &seen.Topic, &seen.UnitZone, &seen.Measure,
+	} {
+		if c.has(*s != "") {
+			assign(c, s, c.text(*s))
+		}
+	}
+	for _, t := range [...]*time.Time{&seen.First, &seen.Changed, &d.Bound, &d.Replaces, &d.Retired, &d.Edited} {
+		if c.has(!t.IsZero()) {
+			assign(c, t, time.Unix(int64(c.number(uint64(t.Unix()))), int64(c.number(uint64(t.Nanosecond())))).UTC())
+		}
+	}
+	for _, n := range [...]*int64{&d.IntervalSeconds, &d.Version, &d.EditedVersion} {
+		if c.has(*n != 0) {
+			assign(c, n, int64(c.number(uint64(*n))))
+		}
+	}
+	for _, b := range [...]*bool{&d.Deleted, &seen.Listed, &seen.Shared} {
+		assign(c, b, c.has(*b))
+	}
+	for _, f := range [...]**float64{&d.Lat, &d.Lon} {
+		if c.has(*f != nil) {
+			c.float(f)
+		}
+	}
+	for _, m := range [...]*map[string]string{&d.Tags, &d.Labels, &d.Units, &d.Kinds} {
+		if c.has(*m != nil) {
+			c.pairs(m)
+		}
+	}
+	for _, list := range [...]*[]string{&d.Gateways, &d.Users} {
+		for i := range length(c, list) {
+			assign(c, &(*list)[i], c.text((*list)[i]))
+		}
+	}
+	for i := range length(c, &seen.Senders) {
+		s := &seen.Senders[i]
+		assign(c, s, Sender{c.text(s.Gateway), c.text(s.User), c.text(s.Client)})
+	}
+}
+
+// assign writes only while decoding, because a record that is being encoded is shared with its readers.
+func assign[T any](c *coder, field *T, v T) {
+	if c.source != "" {
+		*field = v
+	}
+}
+
+// has encodes or decodes whether the next field is set.
+func (c *coder) has(set bool) bool {
+	bit := c.next
+	if c.next <<= 1; set {
+		c.set |= bit
+	}
+	return c.set&bit != 0
+}
+
+// number encodes and returns v, or returns the next number.
+func (c *coder) number(v uint64) uint64 {
+	if c.source == "" {
+		c.out = binary.AppendUvarint(c.out, v)
+		return v
+	}
+	v = 0
+	for shift, more := 0, true; more; shift, c.at = shift+7, c.at+1 {
+		v, more = v|uint64(c.source[c.at]&0x7f)<<shift, c.source[c.at] >= 0x80
+	}
+	return v
+}
+
+// text is like number. A text that has occurred before, as zones and names do, is encoded as its position.
+func (c *coder) text(s string) string {
+	if c.source != "" {
+		n := int(c.number(0))
+		if n&1 == 1 {
+			return c.source[c.number(0):][:n/2]
+		}
+		c.at += n / 2
+		return c.source[c.at-n/2 : c.at]
+	}
+	if at := bytes.Index(c.out[setBytes:], []byte(s)); at >= 0 && s != "" {
+		c.number(uint64(2*len(s) + 1))
+		c.number(uint64(setBytes + at))
+	} else {
+		c.number(uint64(2 * len(s)))
+		c.out = append(c.out, s...)
+	}
+	return s
+}
+
+func (c *coder) float(f **float64) {
+	if c.source == "" {
+		c.number(math.Float64bits(**f))
+	} else {
+		*f = new(math.Float64frombits(c.number(0)))
+	}
+}
+
+func (c *coder) pairs(m *map[string]string) {
+	n := c.number(uint64(len(*m)))
+	if c.source == "" {
+		for key, value := range *m {
+			c.text(key)
+			c.text(value)
+		}
 		return
 	}
-	for _, e := range x.unpacked {
-		if e.Device == nil || e.key == "" || e.continued { // it is listed again when it is written
-			continue
-		}
-		if e.packed == "" {
-			e.packed = encode(e.Device)
-		} else if len(x.spares) <= x.unpackedMax { // unpack has made it, so it is not shared
-			*e.Device, x.spares = Device{}, append(x.spares, e.Device)
-		}
-		e.Device = nil
+	*m = make(map[string]string, n)
+	for range n {
+		key := c.text("")
+		(*m)[key] = c.text("")
 	}
-	x.unpacked = nil
 }
 
-func encode(d *Device) string {
-	data := appendValue(make([]byte, 0, 512), reflect.ValueOf(d).Elem())
-	names := []string{d.Label()}
-	for _, s := range d.Seen.Senders {
-		names = append(names, s.User, s.Client)
+// length encodes the length of a list, or makes a list of the next length.
+func length[T any](c *coder, list *[]T) int {
+	if !c.has(*list != nil) {
+		return 0
 	}
-	for _, name := range names {
-		if lower := strings.ToLower(name); lower != name {
-			data = append(data, lower...)
-		}
+	if n := c.number(uint64(len(*list))); c.source != "" {
+		*list = make([]T, n)
 	}
-	return string(data)
-}
-
-// appendValue encodes a value for decodeValue. Each begins with a number, which is 0 for the zero value. The encoding
-// never leaves the memory.
-func appendValue(out []byte, v reflect.Value) []byte {
-	if v.IsZero() {
-		return append(out, 0)
-	}
-	switch v.Kind() {
-	case reflect.Bool:
-		return append(out, 1)
-	case reflect.Int, reflect.Int64:
-		return binary.AppendUvarint(out, uint64(v.Int()))
-	case reflect.Float64:
-		return binary.AppendUvarint(out, math.Float64bits(v.Float()))
-	case reflect.String:
-		return append(binary.AppendUvarint(out, uint64(v.Len())), v.String()...)
-	case reflect.Pointer:
-		return appendValue(append(out, 1), v.Elem())
-	case reflect.Slice:
-		out = binary.AppendUvarint(out, uint64(v.Len())+1)
-		for i := range v.Len() {
-			out = appendValue(out, v.Index(i))
-		}
-	case reflect.Map:
-		out = binary.AppendUvarint(out, uint64(v.Len())+1)
-		for key, value := range v.Seq2() {
-			out = appendValue(appendValue(out, key), value)
-		}
-	case reflect.Struct:
-		if t, ok := v.Addr().Interface().(*time.Time); ok {
-			return binary.AppendUvarint(binary.AppendUvarint(out, uint64(t.Nanosecond())+1), uint64(t.Unix()))
-		}
-		out = append(out, 1)
-		for i := range v.NumField() {
-			out = appendValue(out, v.Field(i))
-		}
-	default:
-		panic("BUG: pack a field of the type " + v.Type().String())
-	}
-	return out
-}
-
-// decodeValue sets v, which is zero, and returns the rest of the data. Times are in UTC.
-func decodeValue(data string, v reflect.Value) string {
-	n, data := cutNumber(data)
-	if n == 0 {
-		return data
-	}
-	switch v.Kind() {
-	case reflect.Bool:
-		v.SetBool(true)
-	case reflect.Int, reflect.Int64:
-		v.SetInt(int64(n))
-	case reflect.Float64:
-		v.SetFloat(math.Float64frombits(n))
-	case reflect.String:
-		v.SetString(data[:n])
-		return data[n:]
-	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		return decodeValue(data, v.Elem())
-	case reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), int(n-1), int(n-1)))
-		for i := range v.Len() {
-			data = decodeValue(data, v.Index(i))
-		}
-	case reflect.Map:
-		v.Set(reflect.MakeMap(v.Type()))
-		for range n - 1 {
-			key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-			data = decodeValue(decodeValue(data, key), value)
-			v.SetMapIndex(key, value)
-		}
-	case reflect.Struct:
-		if t, ok := v.Addr().Interface().(*time.Time); ok {
-			seconds, rest := cutNumber(data)
-			*t = time.Unix(int64(seconds), int64(n-1)).UTC()
-			return rest
-		}
-		for i := range v.NumField() {
-			data = decodeValue(data, v.Field(i))
-		}
-	}
-	return data
-}
-
-func cutNumber(data string) (uint64, string) {
-	if data[0] < 0x80 {
-		return uint64(data[0]), data[1:]
-	}
-	n, size := binary.Uvarint([]byte(data[:min(len(data), binary.MaxVarintLen64)]))
-	return n, data[size:]
+	return len(*list)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"sluice/core/payload/decode"
 )
 
 // fill sets every field of a value, each to something else.
@@ -42,9 +44,11 @@ func fill(v reflect.Value, n *int) {
 func TestPackingKeepsEveryField(t *testing.T) {
 	full := Device{}
 	fill(reflect.ValueOf(&full).Elem(), new(0))
-	for _, want := range []Device{full, {Lat: new(0.0), Users: []string{}}} {
+	for _, want := range []Device{full, {Lat: new(0.0), Users: []string{}}, {ID: "abc", Place: "bc", Model: "abc"}} {
 		var got Device
-		decodeValue(encode(&want), reflect.ValueOf(&got).Elem())
+		if key := decodeInto(&got, encode(&want, "/1/key")); key != "/1/key" {
+			t.Errorf("the key is %q", key)
+		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}
@@ -84,4 +88,28 @@ func TestKindsFollowEditsAndMerges(t *testing.T) {
 			t.Errorf("an unknown device has %v", got)
 		}
 	}
+}
+
+// The devices have the names of the history benchmark. They need little memory both before and after they are written.
+func TestMemoryOfACity(t *testing.T) {
+	const devices, bytesMax = 3000, 240
+	s := newSite(t, Limits{devices, devices}, "")
+	before := heapBytes()
+	check := func(unwritten int) {
+		each, status := (heapBytes()-before)/devices, s.Status()
+		t.Logf("%.0f bytes for each device", each)
+		if each > bytesMax || status.Devices != devices || status.Unwritten != unwritten {
+			t.Errorf("want at most %d bytes and %d unwritten devices: %+v", bytesMax, unwritten, status)
+		}
+	}
+	for i := range devices {
+		zone := fmt.Sprint("district-", i%10)
+		topic := fmt.Sprintf("city/%s/temperature/sensor-%05d", zone, i)
+		s.decoder.Decode(sent(Sender{Gateway: zone}, topic, "21.5", time.Now()), &decode.Result{Discover: true})
+	}
+	check(devices)
+	s.append(s.proposed())
+	s.append(s.proposed())
+	s.log = nil
+	check(0)
 }

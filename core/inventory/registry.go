@@ -42,14 +42,14 @@ type Registry struct {
 	mu        sync.Mutex
 	index     *index
 	current   time.Time
-	proposals map[string]*Device // the next versions that Resolve wants written
+	proposals map[slot]proposal // the next versions that Resolve wants written
 	refused   int64
 	rejected  int64
 }
 
 // New returns an empty registry. Refresh loads it.
 func New(limits Limits) *Registry {
-	g := &Registry{limits: limits, index: newIndex(), proposals: map[string]*Device{}, ready: make(chan struct{})}
+	g := &Registry{limits: limits, index: newIndex(), proposals: map[slot]proposal{}, ready: make(chan struct{})}
 	g.release = sync.OnceFunc(func() { close(g.ready) })
 	g.follower = follower{registry: g, loading: newIndex()}
 	return g

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -66,10 +67,18 @@ func (g *Registry) Sync(ctx context.Context, client *kgo.Client) error {
 func (g *Registry) proposed() (batch []*Device) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for id, d := range g.proposals {
-		if e := g.index.entry(id); e == nil || e.Version >= d.Version {
-			delete(g.proposals, id)
-		} else if batch = append(batch, new(*d)); len(batch) == writesMax {
+	for s, p := range g.proposals {
+		g.index.repack()
+		e := g.index.at(s)
+		if e.Version >= p.version {
+			if delete(g.proposals, s); len(g.proposals) == 0 {
+				g.proposals = map[slot]proposal{} // a map never shrinks
+			}
+			continue
+		}
+		d := *cmp.Or(p.changed, e.Device)
+		d.Version = p.version
+		if batch = append(batch, &d); len(batch) == writesMax {
 			break
 		}
 	}

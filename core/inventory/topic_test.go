@@ -143,6 +143,7 @@ func BenchmarkLoad(b *testing.B) {
 func heapBytes() float64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // empties the pools
 	runtime.ReadMemStats(&stats)
 	return float64(stats.HeapAlloc)
 }
