@@ -9,7 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sluice/bridge/history"
+	"sluice/bridge/internal/feed"
+	"sluice/bridge/reading"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -29,21 +34,73 @@ func (b *bench) report(n int) {
 	}
 }
 
-func TestALargeFleet(t *testing.T) {
-	const devices, bytesMax = 12_000, 1300
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
+// city sends one minute of the messages of the history benchmark, with the ids that a registry gives them.
+func (b *bench) city(devices int) {
+	decoder := reading.Decoder{Mappings: b.o.Mappings}
+	for i := range devices {
+		b.now = b.now.Add(time.Minute / time.Duration(devices))
+		zone, name := fmt.Sprint("district-", i%80), fmt.Sprint("sensor-", i)
+		r := &kgo.Record{
+			Topic: "city", Key: []byte("city/" + zone + "/temperature/" + name), Timestamp: b.now,
+			Value:   []byte(`{"temperature":21.53,"humidity":54.2,"power":1234.5,"energy":23456.78,"door":false}`),
+			Headers: []kgo.RecordHeader{{Key: payload.HeaderGateway, Value: []byte(zone)}},
+		}
+		m, result := decoder.Decode(r)
+		id := inventory.Address{Name: name, Zone: zone}.ID()
+		for i := range result.Readings {
+			result.Readings[i].DeviceID = id
+		}
+		r.Offset = b.progressOf(r).next
+		b.consumer.take(&feed.Record{Record: r, Message: m, Result: result, Mappings: b.o.Mappings.Decoder()})
 	}
+}
+
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+func TestTheMemoryAndTheWorkOfACity(t *testing.T) {
+	const devices, bytesMax = 12_000, 320
+	b := newBench(t, Options{})
+	b.city(80) // the charts take the same memory in a city of any size
+	before := liveHeap()
+	b.city(devices)
+	b.city(devices)
+	for range devices/devicesPerFrame + 1 {
+		b.model.step()
+	}
+	if each := (liveHeap() - before) / devices; each > bytesMax {
+		t.Errorf("%d bytes for each device", each)
+	}
+	surveyed := func() (areas int) {
+		b.now = b.now.Add(time.Second)
+		b.model.step()
+		for _, a := range b.model.areaList {
+			if a.surveyed == b.now.UnixMilli() {
+				areas++
+			}
+		}
+		return areas
+	}
+	quiet := surveyed()
+	b.send("a", "city/district-7/temperature/sensor-7", "20")
+	if changed := surveyed(); quiet != 0 || changed != 1 {
+		t.Errorf("a frame surveys %d zones without a message, and %d after one", quiet, changed)
+	}
+}
+
+func TestALargeFleet(t *testing.T) {
+	const devices, bytesMax = 12_000, 400
 	b := newBench(t, Options{Data: t.TempDir()})
-	before := heap()
+	before := liveHeap()
 	for _, pause := range []time.Duration{0, time.Minute, time.Hour} { // an outage leaves a mark in each series
 		b.now = b.now.Add(pause)
 		b.report(devices)
 	}
-	if each := (heap() - before) / devices; each > bytesMax {
+	if each := (liveHeap() - before) / devices; each > bytesMax {
 		t.Errorf("%d bytes for each device", each)
 	}
 
@@ -76,10 +133,11 @@ func TestALargeFleet(t *testing.T) {
 	if err := b.saveDetails(); err != nil {
 		t.Fatal(err)
 	}
-	last := b.model.devices[deviceKey{"z9", "sensor-011999"}]
-	last.message = lastMessage{}
-	if b.loadDetails(); last.message.Size != 80 {
-		t.Errorf("the details file has the message %+v", last.message)
+	last := func() *device { return b.model.deviceLocked(deviceKey{"z9", "sensor-011999"}) }
+	last().message = lastMessage{}
+	b.model.storeLocked(last())
+	if b.loadDetails(); last().message.Size != 80 {
+		t.Errorf("the details file has the message %+v", last().message)
 	}
 }
 

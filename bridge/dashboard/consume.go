@@ -43,18 +43,23 @@ type progress struct{ first, next int64 }
 func newConsumer(d *Dashboard) *consumer {
 	c := &consumer{Dashboard: d, partitions: map[pos.Partition]*progress{}}
 	c.mappings = d.o.Mappings.Decoder()
-	c.restore()
+	c.restore(false)
 	c.since, c.recheck = d.loadDetails(), time.Now().Add(recheckDelay)
 	return c
 }
 
-// restore adds the devices that only the history knows.
-func (c *consumer) restore() {
-	if h := c.o.History; h != nil {
-		c.rebuilds = h.Rebuilds()
-		c.model.restore(c.model.stillShown((*archive.Archive)(h).Catalog()), c.mappings.Devices())
-		c.model.rejoin(c.mappings.Devices())
+// restore adds the devices that only the history knows. With prune, it also removes those that it no longer has.
+func (c *consumer) restore(prune bool) {
+	h := c.o.History
+	if h == nil {
+		return
 	}
+	restore, rebuilds := c.model.complete, h.Rebuilds()
+	if prune || rebuilds != c.rebuilds {
+		restore = c.model.restore
+	}
+	c.rebuilds = rebuilds
+	restore(c.model.stillShown((*archive.Archive)(h).Catalog()), c.mappings.Devices())
 }
 
 // followRegistry applies the edits of the device registry. The history has the devices that an edit brings back.
@@ -62,7 +67,7 @@ func (c *consumer) followRegistry() {
 	if changes := c.model.registry.Changes(); changes != c.changes {
 		c.changes = changes
 		c.model.rejoin(c.mappings.Devices())
-		c.restore()
+		c.restore(changes > 1) // the first change is the loading
 	}
 }
 
@@ -98,7 +103,7 @@ func (c *consumer) tick(p feed.Progress) (rewind map[pos.Partition]int64) {
 		rewind = c.rereadOffsets()
 	}
 	if c.o.History != nil && (c.o.History.Rebuilds() != c.rebuilds || c.historyCaughtUp()) {
-		c.restore()
+		c.restore(false)
 	}
 	c.followRegistry()
 	if c.backlog.Store(p.Backlog); len(c.partitions) > 0 || !p.Current.IsZero() {

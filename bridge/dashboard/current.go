@@ -3,13 +3,11 @@ package dashboard
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"sluice/bridge/internal/site/current"
 	"sluice/core/payload"
 )
-
-// currentChunk is how many devices are copied at a time, while the model is locked.
-const currentChunk = 1000
 
 // Current returns the current values, for the bridge's other parts.
 func (d *Dashboard) Current() current.Source { return currentSource{d.model} }
@@ -18,26 +16,19 @@ type currentSource struct{ *model }
 
 // Each implements current.Source.
 func (m currentSource) Each(visit func(*current.Device)) {
-	m.mu.Lock()
-	all := slices.Clone(m.all)
-	m.mu.Unlock()
 	var out current.Device
-	for chunk := range slices.Chunk(all, currentChunk) {
-		m.mu.Lock()
-		now := m.now().UnixMilli()
-		for _, d := range chunk {
-			if d.describe(&out, now); len(out.Values) > 0 { // otherwise it was removed meanwhile
-				visit(&out)
-			}
-		}
-		m.mu.Unlock()
+	now := m.now().UnixMilli()
+	for d := range m.devicesInChunks(nil) {
+		d.describe(&out, now)
+		visit(&out)
 	}
 }
 
+// describe copies the names, because the caller would keep the whole record with them.
 func (d *device) describe(out *current.Device, nowMs int64) {
 	*out = current.Device{
-		ID: d.registryID, Zone: d.zone, Name: d.id, Label: d.name, Gateway: d.message.Gateway, Received: d.last,
-		ClockError: d.clock.Offset, Values: out.Values[:0],
+		ID: strings.Clone(d.registryID), Zone: d.zone, Name: strings.Clone(d.id), Label: strings.Clone(d.name),
+		Gateway: strings.Clone(d.message.Gateway), Received: d.last, ClockError: d.clock.Offset, Values: out.Values[:0],
 	}
 	for _, s := range d.series {
 		silent := s.silent(nowMs)
@@ -52,7 +43,7 @@ func (d *device) describe(out *current.Device, nowMs int64) {
 func (m currentSource) Values(zone, name string, measures []string) (out []any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.devices[deviceKey{zone, name}]
+	d := m.deviceLocked(deviceKey{zone, name})
 	for _, measure := range measures {
 		if d == nil {
 			break

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -12,7 +13,6 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -33,17 +33,16 @@ const (
 	detailsInterval = 5 * time.Minute
 	// resumeMax limits how far back the dashboard reads after a restart, because live values wait meanwhile.
 	resumeMax = 24 * time.Hour
-	// detailsChunk is how many devices are encoded at a time, while the model is locked.
-	detailsChunk = 1000
-	headBytes    = len(detailsMagic) + 4
+	headBytes = len(detailsMagic) + 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// storedDetails begins the body. Its devices are written and read one by one, so that they are never all in memory.
 type storedDetails struct {
-	Saved    int64             `cbor:"1,keyasint"` // the dashboard had read all records until then
-	Mappings uint64            `cbor:"2,keyasint"` // their digest
-	Devices  []cbor.RawMessage `cbor:"3,keyasint"` // each is a storedDevice
+	Saved    int64          `cbor:"1,keyasint"` // the dashboard had read all records until then
+	Mappings uint64         `cbor:"2,keyasint"` // their digest
+	Devices  []storedDevice `cbor:"3,keyasint"` // nil
 }
 
 type storedDevice struct {
@@ -81,40 +80,34 @@ var detailsDecoder = func() cbor.DecMode {
 	return mode
 }()
 
-// encodeDevices encodes a chunk of the devices from an index on. It returns nothing after the last.
-func (m *model) encodeDevices(from int, out *bytes.Buffer) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var stored storedDevice
-	for _, d := range m.all[min(from, len(m.all)):min(from+detailsChunk, len(m.all))] {
-		stored = storedDevice{d.zone, d.id, d.message, d.clock.Offset, stored.Series[:0], d.registryID}
-		for _, s := range d.series {
-			one := storedSeries{s.measure(), s.topic, s.labels, s.names.Value().quality, s.position, nil}
-			if s.kind() == payload.Text {
-				one.Text = &storedText{s.value().String(), s.time, s.received(), s.pace(), s.is(separate)}
-			}
-			stored.Series = append(stored.Series, one)
+// store overwrites out.
+func (d *device) store(out *storedDevice) {
+	*out = storedDevice{d.zone, d.id, d.message, d.clock.Offset, out.Series[:0], d.registryID}
+	for _, s := range d.series {
+		one := storedSeries{s.measure(), s.topic, s.labels, s.names.quality, s.position, nil}
+		if s.kind() == payload.Text {
+			one.Text = &storedText{s.value().String(), s.time, s.received(), s.pace(), s.is(separate)}
 		}
-		if err := cbor.MarshalToBuffer(&stored, out); err != nil {
-			return err
-		}
+		out.Series = append(out.Series, one)
 	}
-	return nil
 }
 
 // restoreDetails completes the series of the history, and adds text series unless the mappings have changed.
-func (m *model) restoreDetails(details *storedDetails, mappings *decode.Decoder) {
-	for _, data := range details.Devices {
-		var stored storedDevice
-		if detailsDecoder.Unmarshal(data, &stored) == nil {
-			m.mu.Lock()
-			m.restoreDeviceLocked(&stored, mappings.Devices(), details.Mappings == mappings.Digest())
-			m.mu.Unlock()
+func (m *model) restoreDetails(details *storedDetails, devices *cbor.Decoder, mappings *decode.Decoder) {
+	var stored storedDevice
+	var wrongType *cbor.UnmarshalTypeError
+	for {
+		clear(stored.Series)
+		stored = storedDevice{Series: stored.Series[:0]}
+		if err := devices.Decode(&stored); errors.As(err, &wrongType) {
+			continue
+		} else if err != nil {
+			return // at the end of the array
 		}
+		m.mu.Lock()
+		m.restoreDeviceLocked(&stored, mappings.Devices(), details.Mappings == mappings.Digest())
+		m.mu.Unlock()
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.sweepLocked(len(m.all))
 }
 
 func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List, withText bool) {
@@ -124,7 +117,7 @@ func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List,
 		r.Measure = one.Measure
 		s := m.findLocked(reading.SourceOf(&r))
 		if t := one.Text; s == nil && t != nil && withText {
-			if s, _ = m.seriesLocked(reading.SourceOf(&r), ""); s != nil { // nil if there is no room
+			if s, _ = m.seriesLocked(reading.SourceOf(&r), "", ""); s != nil { // nil if there is no room
 				m.adoptLocked(s, &history.Latest{
 					Value: payload.String(t.Value), Time: t.Time, Received: t.Received,
 					Pace: t.Pace, Separate: t.Separate,
@@ -136,10 +129,11 @@ func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List,
 			s.setSource(source{s.sender, one.Topic, one.Labels, cmp.Or(s.position, one.Position)})
 		}
 	}
-	if d := m.devices[deviceKey{r.Zone, r.Device}]; d != nil {
+	if d := m.deviceLocked(deviceKey{r.Zone, r.Device}); d != nil {
 		m.rawBytes += len(stored.Message.Payload) - len(d.message.Payload)
 		d.message, d.clock.Offset = stored.Message, stored.ClockError
 		m.identifyLocked(d, stored.RegistryID)
+		m.storeLocked(d)
 	}
 }
 
@@ -154,15 +148,18 @@ func (d *Dashboard) writeDetails(f vfs.File) error {
 	start[len(start)-1] = beginArray // in place of null
 	sum, chunk := crc32.New(castagnoli), bytes.NewBuffer(start)
 	body := io.MultiWriter(sum, io.NewOffsetWriter(f, int64(headBytes)))
-	for from := 0; chunk.Len() > 0; from += detailsChunk {
-		if _, err := chunk.WriteTo(body); err != nil {
-			return err
+	flush := func() bool {
+		if err == nil {
+			_, err = chunk.WriteTo(body)
 		}
-		if err := d.model.encodeDevices(from, chunk); err != nil {
-			return err
-		}
+		return err == nil
 	}
-	if _, err := body.Write([]byte{endArray}); err != nil {
+	var stored storedDevice
+	for one := range d.model.devicesInChunks(flush) {
+		one.store(&stored)
+		err = cmp.Or(err, cbor.MarshalToBuffer(&stored, chunk))
+	}
+	if chunk.Write([]byte{endArray}); !flush() {
 		return err
 	}
 	if _, err := f.WriteAt(sum.Sum([]byte(detailsMagic)), 0); err != nil {
@@ -171,15 +168,36 @@ func (d *Dashboard) writeDetails(f vfs.File) error {
 	return f.Sync()
 }
 
-func decodeDetails(data []byte) (*storedDetails, error) {
-	if len(data) < headBytes || !strings.HasPrefix(string(data[:headBytes]), detailsMagic) {
-		return nil, errors.New("the cache file has an unknown format or version")
+// decodeDetails verifies a file, and returns its beginning and a decoder of its devices.
+func decodeDetails(f io.ReaderAt) (*storedDetails, *cbor.Decoder, error) {
+	from := func(offset int) io.Reader {
+		return bufio.NewReaderSize(io.NewSectionReader(f, int64(offset), math.MaxInt64), 64<<10)
 	}
-	if binary.BigEndian.Uint32(data[len(detailsMagic):]) != crc32.Checksum(data[headBytes:], castagnoli) {
-		return nil, errors.New("checksum mismatch")
+	head, sum := make([]byte, headBytes), crc32.New(castagnoli)
+	if _, err := f.ReadAt(head, 0); err != nil || !bytes.HasPrefix(head, []byte(detailsMagic)) {
+		return nil, nil, errors.New("the cache file has an unknown format or version")
 	}
-	details := &storedDetails{}
-	return details, detailsDecoder.Unmarshal(data[headBytes:], details)
+	if _, err := io.Copy(sum, from(headBytes)); err != nil {
+		return nil, nil, err
+	}
+	if binary.BigEndian.Uint32(head[len(detailsMagic):]) != sum.Sum32() {
+		return nil, nil, errors.New("checksum mismatch")
+	}
+	// The map's first byte is followed by its keys and values in order, and the last value is the array.
+	details, fields, key := &storedDetails{}, detailsDecoder.NewDecoder(from(headBytes+1)), 0
+	for _, field := range []any{&key, &details.Saved, &key, &details.Mappings, &key} {
+		if err := fields.Decode(field); err != nil {
+			return nil, nil, err
+		}
+	}
+	array := headBytes + 1 + fields.NumBytesRead()
+	if _, err := f.ReadAt(head[:1], int64(array)); err != nil {
+		return nil, nil, err
+	}
+	if size := head[0] & 0x1f; size >= 24 && size <= 27 { // earlier releases wrote a length, of 1 to 8 bytes
+		array += 1 << (size - 24)
+	}
+	return details, detailsDecoder.NewDecoder(from(array + 1)), nil
 }
 
 // loadDetails applies the details file, and returns the time from which the topics must be read.
@@ -190,10 +208,12 @@ func (d *Dashboard) loadDetails() time.Time {
 		return since
 	}
 	name := filepath.Join(d.o.Data, detailsName)
-	data, err := vfs.ReadFile(vfs.OS, name)
+	f, err := vfs.OS.Open(name)
 	var details *storedDetails
+	var devices *cbor.Decoder
 	if err == nil {
-		details, err = decodeDetails(data)
+		defer func() { _ = f.Close() }() // it is only read
+		details, devices, err = decodeDetails(f)
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -204,7 +224,7 @@ func (d *Dashboard) loadDetails() time.Time {
 		}
 		return since
 	}
-	d.model.restoreDetails(details, d.o.Mappings.Decoder())
+	d.model.restoreDetails(details, devices, d.o.Mappings.Decoder())
 	d.caughtUp.Store(details.Saved)
 	resume := max(details.Saved-chartLength.Milliseconds(), now.Add(-resumeMax).UnixMilli())
 	return time.UnixMilli(min(resume, since.UnixMilli()))

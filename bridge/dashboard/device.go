@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/fxamacker/cbor/v2"
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/internal/access/grant"
@@ -27,14 +28,14 @@ const (
 
 // lastMessage is the newest message of a device. The details file stores it.
 type lastMessage struct {
-	Received  int64  `cbor:"1,keyasint"`
-	Gateway   string `cbor:"2,keyasint"`
-	CoreTopic string `cbor:"3,keyasint"`
-	Topic     string `cbor:"4,keyasint"`
-	Payload   []byte `cbor:"5,keyasint"` // its start
-	Size      int    `cbor:"6,keyasint"`
-	User      string `cbor:"7,keyasint,omitempty"`
-	Client    string `cbor:"8,keyasint,omitempty"`
+	Received  int64           `cbor:"1,keyasint"`
+	Gateway   string          `cbor:"2,keyasint"`
+	CoreTopic string          `cbor:"3,keyasint"`
+	Topic     string          `cbor:"4,keyasint"`
+	Payload   cbor.ByteString `cbor:"5,keyasint"` // its start
+	Size      int             `cbor:"6,keyasint"`
+	User      string          `cbor:"7,keyasint,omitempty"`
+	Client    string          `cbor:"8,keyasint,omitempty"`
 }
 
 // keepMessageLocked remembers a message, unless the device has a newer one. It is called once per message and device.
@@ -48,11 +49,7 @@ func (m *model) keepMessageLocked(d *device, in *message) {
 		limit = rawBytesMin
 	}
 	raw := in.record.Value
-	if raw := raw[:min(len(raw), limit)]; len(raw) <= cap(last.Payload) && 2*len(raw) >= cap(last.Payload) {
-		last.Payload = append(last.Payload[:0], raw...)
-	} else {
-		last.Payload = slices.Clone(raw)
-	}
+	last.Payload = cbor.ByteString(raw[:min(len(raw), limit)])
 	m.rawBytes += len(last.Payload)
 	last.Received, last.CoreTopic, last.Size = in.Time, in.record.Topic, len(raw)
 	switch {
@@ -129,7 +126,7 @@ func (l *lastMessage) out(hidden bool) *messageOut {
 	}
 	control := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
 	if !utf8.ValidString(out.Payload) || strings.ContainsFunc(out.Payload, control) {
-		out.Payload, out.Hex = hex.EncodeToString(l.Payload), true
+		out.Payload, out.Hex = hex.EncodeToString(l.Payload.Bytes()), true
 	}
 	return out
 }
@@ -150,7 +147,7 @@ type deviceDetails struct {
 func (m *model) details(key deviceKey, hidePayload bool) (deviceDetails, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.devices[key]
+	d := m.deviceLocked(key)
 	if d == nil {
 		return deviceDetails{}, false
 	}

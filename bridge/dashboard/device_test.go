@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -196,8 +197,8 @@ func TestDetailsSurviveARestart(t *testing.T) {
 	if err := os.Truncate(filepath.Join(b.o.Data, detailsName), 20); err != nil {
 		t.Fatal(err)
 	}
-	if since := restart(); !since.Equal(b.now.Add(-chartLength)) || len(b.model.devices) != 0 {
-		t.Errorf("with a corrupt file: since %v, %d devices", since, len(b.model.devices))
+	if since := restart(); !since.Equal(b.now.Add(-chartLength)) || b.model.devices != 0 {
+		t.Errorf("with a corrupt file: since %v, %d devices", since, b.model.devices)
 	}
 }
 
@@ -206,18 +207,18 @@ func FuzzDecodeDetails(f *testing.F) {
 	_, _ = d.model.add(at("north", "noise", "\xff", 1, 1))
 	saveErr := d.saveDetails()
 	seed, err := os.ReadFile(filepath.Join(d.o.Data, detailsName))
-	details, decodeErr := decodeDetails(seed)
+	_, devices, decodeErr := decodeDetails(bytes.NewReader(seed))
 	if err := errors.Join(saveErr, err, decodeErr); err != nil {
 		f.Fatal(err)
 	}
 	var stored storedDevice
-	if err := detailsDecoder.Unmarshal(details.Devices[0], &stored); err != nil || stored.ID != "\xff" {
+	if err := devices.Decode(&stored); err != nil || stored.ID != "\xff" {
 		f.Fatal(err, stored)
 	}
 	f.Add(seed)
 	f.Fuzz(func(_ *testing.T, data []byte) {
-		if details, err := decodeDetails(data); err == nil {
-			newModel().restoreDetails(details, d.o.Mappings.Decoder())
+		if details, devices, err := decodeDetails(bytes.NewReader(data)); err == nil {
+			newModel().restoreDetails(details, devices, d.o.Mappings.Decoder())
 		}
 	})
 }

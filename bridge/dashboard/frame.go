@@ -94,9 +94,8 @@ func (m *model) snapshot() frame {
 	defer m.mu.Unlock()
 	f := m.frameLocked(true)
 	f.Cards = m.cardsLocked(f.Now)
-	for _, s := range m.latest.keep(latestMax) {
-		f.Latest = append(f.Latest, s.out(false))
-	}
+	all := recent{list: slices.Concat(m.latest.list, m.changed.list)}
+	f.Latest = m.latestLocked(all.newest(), false)
 	return f
 }
 
@@ -108,16 +107,27 @@ func (m *model) step() frame {
 	if m.cardsChanged || m.selectCards.needed && m.selectCards.pause == 0 {
 		f.Cards = m.cardsLocked(f.Now)
 	}
-	for _, s := range m.changed.keep(latestMax) {
-		f.Latest = append(f.Latest, s.out(s.is(fresh)))
-	}
-	m.changed.keep(0)
+	f.Latest = m.latestLocked(m.changed.newest(), true)
+	m.latest.add(m.changed.list...)
+	m.changed.list = slices.Delete(m.changed.list, 0, len(m.changed.list))
 	for _, z := range m.charted {
 		z.changed, z.revised = false, false
 	}
 	m.layoutChanged, m.cardsChanged = false, false
 	m.selectCharts.pause, m.selectCards.pause = max(0, m.selectCharts.pause-1), max(0, m.selectCards.pause-1)
 	return f
+}
+
+// latestLocked returns the current values of those series that still exist, in the order of their last arrivals.
+func (m *model) latestLocked(list []news, markFresh bool) []deviceOut {
+	out := make([]deviceOut, 0, len(list))
+	for _, n := range list {
+		if s := m.findLocked(n.Source); s != nil {
+			out = append(out, s.out(markFresh && n.fresh))
+		}
+	}
+	slices.SortStableFunc(out, func(a, b deviceOut) int { return cmp.Compare(a.Time, b.Time) })
+	return out
 }
 
 func (s *series) out(fresh bool) deviceOut {
@@ -138,15 +148,15 @@ func (m *model) frameLocked(snapshot bool) frame {
 	if m.selectCharts.begin(m.measures) {
 		m.selectChartsLocked()
 	}
-	m.sweepLocked(devicesPerFrame)
+	m.sweepLocked()
 	f := frame{
 		Now: m.now().UnixMilli(), Total: m.total, Devices: m.size, Newest: m.newest, LeftOut: m.leftOut,
 		Distinct: int(m.tally.devices), Silent: int(m.tally.silent), Clocks: int(m.tally.clocks),
-		Series: []seriesOut{}, Latest: []deviceOut{},
+		Series: []seriesOut{},
 	}
-	m.summariseLocked(f.Now)
 	layout, shown := snapshot || m.layoutChanged, map[string]int{}
 	for _, z := range m.charted {
+		z.level(f.Now)
 		now := z.now
 		if shown[z.zone]++; layout || z.changed || z.revised || now != z.sent {
 			n := newestPoints
@@ -172,21 +182,32 @@ func (m *model) frameLocked(snapshot bool) frame {
 
 // cardsLocked returns the devices without a zone that the overview shows, the newest first.
 func (m *model) cardsLocked(nowMs int64) *cardsOut {
-	if m.selectCards.begin(len(m.all)) {
-		all := inTurns(slices.DeleteFunc(slices.Clone(m.all), func(d *device) bool { return d.zone != "" }))
-		m.cards, m.cardsChanged = slices.Clone(all[:min(len(all), cardsMax)]), true
-		slices.SortFunc(m.cards, func(a, b *device) int { return cmp.Compare(b.number, a.number) })
-	}
-	total := 0
-	if a := m.areas[""]; a != nil {
+	a, total := m.areas[""], 0
+	if a != nil {
 		total = a.size
 	}
-	return cardsOf(m.cards, total, nowMs)
+	if m.selectCards.begin(total) {
+		var all []candidate
+		for d := range m.devicesInLocked(a) {
+			all = append(all, candidate{d.origin, d.place})
+		}
+		all = inTurns(all)[:min(len(all), cardsMax)]
+		slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(b.number, a.number) })
+		m.cards, m.cardsChanged = slices.Clone(all), true
+	}
+	return m.cardsOfLocked(m.cards, total, nowMs)
 }
 
-func cardsOf(devices []*device, total int, nowMs int64) *cardsOut {
+// candidate is a device that may get a card.
+type candidate struct {
+	origin
+	place
+}
+
+func (m *model) cardsOfLocked(chosen []candidate, total int, nowMs int64) *cardsOut {
 	out := &cardsOut{Total: total, Cards: []cardOut{}}
-	for _, d := range devices {
+	for _, c := range chosen {
+		d := m.deviceAtLocked(c.place)
 		card := cardOut{Device: d.id, Name: d.name, Time: d.last, More: max(0, len(d.series)-cardMeasuresMax)}
 		card.Silent, card.Clock = d.heartbeat.silent(nowMs), d.clock.Offset
 		for _, s := range d.series[:len(d.series)-card.More] {

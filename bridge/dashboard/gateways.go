@@ -29,7 +29,7 @@ func (m *model) gateways(v visible) map[string]Gateway {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string]Gateway{}
-	for _, d := range m.devicesLocked(v) {
+	for d := range m.devicesLocked(v) {
 		if name := d.message.Gateway; name != "" {
 			g, devices := out[name], int(d.tally.devices)
 			out[name] = Gateway{Name: name, State: "unknown", LastSeen: max(g.LastSeen, d.last), Devices: g.Devices + devices}

@@ -34,7 +34,7 @@ func (m *model) places(v visible, points map[string]*reading.Place) (dots []dot,
 	defer m.mu.Unlock()
 	now := m.now().UnixMilli()
 	dots, zones = []dot{}, map[string][][2]float64{}
-	for _, d := range m.devicesLocked(v) {
+	for d := range m.devicesLocked(v) {
 		var last *reading.Place
 		for _, s := range d.series {
 			p := cmp.Or(s.position, points[d.id])

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
-	"unique"
 
 	"sluice/bridge/history"
 	"sluice/bridge/internal/access/grant"
@@ -40,9 +40,9 @@ type model struct {
 	created  int64     // numbers devices and zones in the order of their creation
 	budget   *payload.Budget
 	size     int // the number of series
-	devices  map[deviceKey]*device
-	all      []*device // the same, in no order
+	devices  int
 	areas    map[string]*area
+	areaList []*area          // the same, in no order
 	zones    map[string]*zone // those with numbers
 	measures int              // of all zones
 	total    int64            // readings
@@ -50,11 +50,17 @@ type model struct {
 	leftOut  bool // a series has found no room since the start
 	rawBytes int  // of the devices' last messages
 
+	// See area.go.
+	codec   codec
+	scratch *device // the memory that records are unpacked into
+	open    *device // the one that was found last, or nil
+
 	// See tally.go.
 	tally  tally
 	newest int64 // the last arrival
-	swept  int   // an index of all
-	latest recent
+	swept  int   // an index of areaList
+	survey survey
+	latest recent // without those in changed
 
 	// These describe what has changed since the last frame.
 	changed       recent
@@ -64,22 +70,20 @@ type model struct {
 
 	charted      []*zoneMeasure // in the order of frames
 	selectCharts chore
-	summarised   int // an index of charted
-	overdrawn    int // members that were summarised beyond the share of a frame
-	cards        []*device
+	cards        []candidate
 	selectCards  chore
 }
 
 type deviceKey struct{ zone, id string }
 
-// device groups the series of one device.
+// device groups the series of one device. Most are packed; see pack.go, and deviceAtLocked for how long one is valid.
 type device struct {
 	deviceKey
 	origin
-	area   *area
-	name   string // from the device list
-	words  string // the id and the name, folded for the search
-	series []*series
+	place
+	name               string // from the device list
+	idWords, nameWords string // folded for the search
+	series             []*series
 	// heartbeat is the most regular series, and among those the one with the most messages. Its pace is the device's.
 	heartbeat *series
 	last      int64 // the last arrival, in milliseconds
@@ -91,8 +95,12 @@ type device struct {
 	clock   skew.Clock
 
 	tally  tally // as it is counted
-	index  int32 // in model.all
 	cursor int32 // the index of the series that was found last
+
+	// The memory of unpacked series.
+	cells    []series
+	sources  []source
+	unusuals []unusual
 }
 
 // message is a decoded record.
@@ -108,9 +116,8 @@ type message struct {
 
 func newModel() *model {
 	return &model{
-		now: time.Now, budget: payload.NewBudget(seriesDefault), devices: map[deviceKey]*device{},
-		areas: map[string]*area{}, zones: map[string]*zone{},
-		changed: recent{flag: inChanged}, latest: recent{flag: inLatest},
+		now: time.Now, budget: payload.NewBudget(seriesDefault), areas: map[string]*area{}, zones: map[string]*zone{},
+		codec: codec{names: nameTable{byKey: map[nameKey]*seriesNames{}}}, scratch: &device{},
 	}
 }
 
@@ -121,46 +128,52 @@ func (m *model) add(in *message) (first bool, refusal error) {
 	defer m.mu.Unlock()
 	now := m.now()
 	m.forgetLocked(now)
-	var offClock []*series // whose new value has a time outside the chart
-	var previous *device
+	var offClock []reading.Source // whose new value has a time outside the chart
+	var d *device                 // that has changed
 	refused := int64(0)
 	for i := range in.readings {
 		r := &in.readings[i]
+		if d != nil && d.deviceKey != (deviceKey{r.Zone, r.Device}) {
+			m.storeLocked(d)
+			d = nil
+		}
 		s, err := m.findLocked(reading.SourceOf(r)), error(nil)
 		if s == nil && r.DeviceID != "" && m.gone(r.DeviceID, in.Time) {
 			continue
 		} else if s == nil {
-			if s, err = m.seriesLocked(reading.SourceOf(r), in.Sender); err != nil {
+			if s, err = m.seriesLocked(reading.SourceOf(r), r.Unit, in.Sender); err != nil {
 				refused, refusal = refused+1, err
 				continue
 			}
 		}
-		first = first || !s.is(mapped)
-		if s.device != previous {
-			if previous != nil {
-				m.recountLocked(previous, now.UnixMilli())
-			}
-			previous = s.device
-			m.keepMessageLocked(s.device, in)
-			s.device.checkClock(in.readings[i:], in)
+		if first = first || !s.is(mapped); d == nil {
+			d = s.device
+			m.keepMessageLocked(d, in)
+			d.checkClock(in.readings[i:], in)
 		}
 		current := m.updateLocked(s, r, in)
-		if m.chartLocked(s, r, in, now.UnixMilli()) && current && !r.Historical && !slices.Contains(offClock, s) {
-			offClock = append(offClock, s)
+		if m.chartLocked(s, r, in, now.UnixMilli()) && current && !r.Historical {
+			offClock = append(offClock, s.key())
 		}
 	}
-	if previous != nil {
-		m.recountLocked(previous, now.UnixMilli())
-	}
-	for _, s := range offClock {
-		if s.isNumeric() {
-			m.zoneOf(s).add(in.Time, s.number, s.window)
-		}
-	}
+	m.storeLocked(d)
+	m.chartArrivalsLocked(offClock, in.Time)
 	if !in.again {
 		m.total, m.refused = m.total+int64(len(in.readings)), m.refused+refused
 	}
 	return first, refusal
+}
+
+// chartArrivalsLocked draws the current values of series at the time of their arrival, each once.
+func (m *model) chartArrivalsLocked(keys []reading.Source, arrival int64) {
+	slices.SortFunc(keys, func(a, b reading.Source) int {
+		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Device, b.Device), cmp.Compare(a.Kind, b.Kind))
+	})
+	for _, key := range slices.Compact(keys) {
+		if s := m.findLocked(key); s.isNumeric() {
+			s.pool().add(arrival, s.number, s.window)
+		}
+	}
 }
 
 // forgetLocked removes the series that have been silent for too long.
@@ -170,9 +183,20 @@ func (m *model) forgetLocked(now time.Time) {
 	}
 	m.looked = now
 	old := now.Add(-silentFor).UnixMilli()
-	m.removeLocked(func(s *series) bool {
-		return s.last <= old && m.outdated(s.device.registryID, new(s.latest()), s.device.last, now.UnixMilli())
-	})
+	for _, a := range slices.Clone(m.areaList) {
+		if a.oldest > old {
+			continue
+		}
+		a.oldest = math.MaxInt64
+		for d := range m.devicesInLocked(a) {
+			if m.removeLocked(d, func(s *series) bool {
+				a.oldest = min(a.oldest, s.last)
+				return s.last <= old && m.outdated(d.registryID, new(s.latest()), d.last, now.UnixMilli())
+			}) {
+				m.storeLocked(d)
+			}
+		}
+	}
 }
 
 // chartLocked adds a reading to the live chart of its zone. It reports whether the reading's time prevented that.
@@ -211,6 +235,7 @@ func (m *model) addFaults(faults []payload.Reading, arrival int64) {
 			u.failed = faults[i].Time
 			s.setUnusual(u)
 			s.setQuality(faults[i].Quality)
+			m.storeLocked(s.device)
 		}
 	}
 }
@@ -236,16 +261,16 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 	m.identifyLocked(d, r.DeviceID)
 	d.heard(s)
 	if current { // otherwise the latest readings would repeat the old value
-		m.changed.add(s)
-		m.latest.add(s)
+		m.changed.add(s.news())
 	}
+	s.set(fresh, false)
 	m.cardsChanged = m.cardsChanged || d.zone == ""
 	return current
 }
 
 // findLocked returns a series, or nil. Messages repeat the order of their measures, so it usually takes one step.
 func (m *model) findLocked(key reading.Source) *series {
-	d := m.devices[deviceKey{key.Zone, key.Device}]
+	d := m.deviceLocked(deviceKey{key.Zone, key.Device})
 	if d == nil {
 		return nil
 	}
@@ -257,48 +282,28 @@ func (m *model) findLocked(key reading.Source) *series {
 	return nil
 }
 
-// seriesLocked finds or creates a series.
-func (m *model) seriesLocked(key reading.Source, sender string) (*series, error) {
+// seriesLocked finds or creates a series. The unit is that of a new one.
+func (m *model) seriesLocked(key reading.Source, unit, sender string) (*series, error) {
 	if s := m.findLocked(key); s != nil {
 		return s, nil
 	}
-	name := deviceKey{key.Zone, key.Device}
-	d := m.devices[name]
-	if d != nil { // the budget keeps the strings that it is given
-		if name = d.deviceKey; sender == d.sender {
-			sender = d.sender
-		}
-	}
-	if err := m.budget.Add(payload.Owner{Sender: sender, Zone: name.zone, Device: name.id}); err != nil {
+	if err := m.budget.Add(payload.Owner{Sender: sender, Zone: key.Zone, Device: key.Device}); err != nil {
 		m.leftOut = m.leftOut || !errors.Is(err, payload.ErrTooManyMeasures)
 		return nil, err
 	}
+	d := m.deviceLocked(deviceKey{key.Zone, key.Device})
 	if d == nil {
-		d = m.newDeviceLocked(name, sender)
+		d = m.newDeviceLocked(deviceKey{key.Zone, key.Device}, sender)
 	}
-	names := unique.Make(seriesNames{measure: key.Kind, words: fold(key.Kind)})
-	s := &series{device: d, names: names, unusual: usual, flags: fresh}
+	s := &series{device: d, names: m.codec.names.use(nameKey{key.Kind, unit, ""}), unusual: usual, flags: fresh}
 	s.setSource(source{sender: sender})
 	m.size, d.series = m.size+1, append(d.series, s)
 	return s, nil
 }
 
-func (m *model) newDeviceLocked(key deviceKey, sender string) *device {
-	a := m.areas[key.zone]
-	if a == nil {
-		a = &area{name: key.zone, words: fold(key.zone)}
-		m.areas[key.zone] = a
-	}
-	d := &device{deviceKey: deviceKey{a.name, key.id}, origin: m.originLocked(sender), area: a}
-	d.words, d.index, a.size = fold(d.id), int32(len(m.all)), a.size+1
-	m.devices[d.deviceKey], m.all = d, append(m.all, d)
-	m.selectCards.needed = m.selectCards.needed || d.zone == ""
-	return d
-}
-
 func (d *device) setName(name string) {
 	if name != d.name {
-		d.name, d.words = name, fold(d.id+" "+name)
+		d.name, d.nameWords = name, fold(name)
 	}
 }
 
@@ -310,44 +315,23 @@ func (d *device) heard(s *series) {
 	}
 }
 
-// removeLocked goes backwards, because a removal changes only the later parts of the lists.
-func (m *model) removeLocked(remove func(*series) bool) {
-	for _, d := range slices.Backward(m.all) {
-		for _, s := range slices.Backward(d.series) {
-			if remove(s) {
-				m.deleteLocked(s)
-			}
+// removeLocked removes some series of a device, and reports whether there were any. The caller stores the device.
+func (m *model) removeLocked(d *device, remove func(*series) bool) (removed bool) {
+	d.series = slices.DeleteFunc(d.series, func(s *series) bool {
+		if !remove(s) {
+			return false
 		}
-	}
-}
-
-func (m *model) deleteLocked(s *series) {
-	d := s.device
-	s.set(removed, true)
-	m.budget.Remove(payload.Owner{Sender: s.sender, Zone: d.zone, Device: d.id})
-	m.leaveZoneLocked(s)
-	m.size, m.cardsChanged = m.size-1, true
-	if d.series = slices.DeleteFunc(d.series, func(o *series) bool { return o == s }); d.heartbeat == s {
+		m.budget.Remove(payload.Owner{Sender: s.sender, Zone: d.zone, Device: d.id})
+		m.leaveZoneLocked(s)
+		s.names.release()
+		m.size, m.cardsChanged, removed = m.size-1, true, true
+		return true
+	})
+	if removed && !slices.Contains(d.series, d.heartbeat) {
 		d.heartbeat = nil
-		for _, other := range d.series {
-			d.heard(other)
+		for _, s := range d.series {
+			d.heard(s)
 		}
 	}
-	if m.recountLocked(d, m.now().UnixMilli()); len(d.series) == 0 {
-		m.deleteDeviceLocked(d)
-	}
-}
-
-func (m *model) deleteDeviceLocked(d *device) {
-	end := len(m.all) - 1
-	m.all[d.index], m.all[end].index = m.all[end], d.index
-	m.all = slices.Delete(m.all, end, end+1)
-	delete(m.devices, d.deviceKey)
-	if d.area.size--; d.area.size == 0 {
-		delete(m.areas, d.zone)
-	}
-	m.rawBytes -= len(d.message.Payload)
-	if slices.Contains(m.cards, d) {
-		m.selectCards = chore{needed: true}
-	}
+	return removed
 }

@@ -21,13 +21,13 @@ func (d *device) reading() *payload.Reading {
 	return &payload.Reading{DeviceID: d.registryID, Zone: d.zone, Device: d.id, Name: d.name}
 }
 
-// overdue reports whether a device with an expected interval has missed a message by half an interval.
-func (d *device) overdue(s *series, nowMs int64) bool {
+// expectedBy returns when a device with an expected interval has missed a message by half an interval.
+func (d *device) expectedBy(s *series) int64 {
 	last := d.last
 	if s.is(separate) {
 		last = s.last
 	}
-	return nowMs-last > d.every+max(d.every/2, overdueMin.Milliseconds())+s.pauses.Held
+	return last + d.every + max(d.every/2, overdueMin.Milliseconds()) + s.pauses.Held
 }
 
 func (m *model) identifyLocked(d *device, id string) {
@@ -63,7 +63,7 @@ func (m *model) stillShown(catalog archive.Catalog) iter.Seq[[]archive.Series] {
 			all = slices.DeleteFunc(all, func(s archive.Series) bool {
 				return m.outdated(s.DeviceID, (*history.Latest)(&s.Latest), last, now)
 			})
-			if len(all) == 0 || m.gone(all[0].DeviceID, last) {
+			if len(all) == 0 {
 				return true
 			}
 			if id := all[0].DeviceID; catalog.DeviceID(all[0].Zone, all[0].Device) != id {
@@ -92,8 +92,8 @@ func (m *model) rejoin(list *devicelist.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// All devices that move leave first, because one may take over the name of another.
-	moved := map[*series]*payload.Reading{}
-	for _, d := range slices.Clone(m.all) {
+	var moved []departure
+	for d := range m.devicesLocked(nil) {
 		registered, ok := m.registry.Device(d.registryID)
 		if !ok {
 			continue
@@ -102,45 +102,56 @@ func (m *model) rejoin(list *devicelist.List) {
 		m.registry.Rejoin(list, r)
 		d.setName(r.Name)
 		d.every, m.cardsChanged = registered.IntervalSeconds*time.Second.Milliseconds(), true
-		gone, stays := registered.GoneSince(d.last), d.deviceKey == deviceKey{r.Zone, r.Device}
-		for _, s := range slices.Clone(d.series) {
+		for _, s := range d.series {
 			if s.position == nil || registered.Lat != nil {
 				s.setPosition(r.Position)
 			}
-			if gone || !stays {
-				m.deleteLocked(s)
-			}
-			if !gone && !stays {
-				moved[s] = r
+		}
+		gone, to := registered.GoneSince(d.last), deviceKey{r.Zone, r.Device}
+		if !gone && to != d.deviceKey {
+			moved = append(moved, departure{m.codec.pack(d, ""), d.place, to})
+			for _, s := range d.series {
+				s.names.uses++ // by that record
 			}
 		}
+		m.removeLocked(d, func(*series) bool { return gone || to != d.deviceKey })
+		m.storeLocked(d)
 	}
-	for s, r := range moved {
-		m.arriveLocked(s, r)
+	for _, one := range moved {
+		for _, s := range m.codec.unpack(one.record, &device{}, one.from).series {
+			m.arriveLocked(s, one.to)
+			s.names.release()
+		}
+		m.storeLocked(m.deviceLocked(one.to))
 	}
-	m.sweepLocked(len(m.all))
 }
 
-// arriveLocked adds a removed series under the names of r, unless that device has a newer value of the measure.
-func (m *model) arriveLocked(old *series, r *payload.Reading) {
-	s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: old.measure(), Device: r.Device}, old.sender)
+// departure is a device that is on its way to other names.
+type departure struct {
+	record string
+	from   place
+	to     deviceKey
+}
+
+// arriveLocked adds a removed series to another device, unless that has a newer value of the measure.
+func (m *model) arriveLocked(old *series, to deviceKey) {
+	s, err := m.seriesLocked(reading.Source{Zone: to.zone, Kind: old.measure(), Device: to.id}, old.unit(), old.sender)
 	if err != nil || s.last > old.last {
 		return // a series without room is counted with its next reading
 	}
-	d, was := s.device, old.device
-	const lists = pooled | removed | inChanged | inLatest
-	sender, listed := s.sender, s.flags&lists
+	d, was, before := s.device, old.device, *s
 	*s = *old
-	s.device, s.flags = d, s.flags&^lists|listed
-	s.setSource(source{sender, old.topic, old.labels, old.position})
+	s.device, s.names = d, before.names
+	s.rename(old.names.nameKey)
+	s.set(pooled, before.is(pooled))
+	s.setSource(source{before.sender, old.topic, old.labels, old.position})
 	if was.message.Received > d.message.Received {
 		m.rawBytes += len(was.message.Payload) - len(d.message.Payload)
 		d.message, d.clock = was.message, was.clock
-		d.message.Payload = slices.Clone(was.message.Payload)
 	}
-	d.setName(r.Name)
+	d.setName(was.name)
 	d.registryID, d.every = cmp.Or(d.registryID, was.registryID), was.every
 	d.heard(s)
 	m.joinZoneLocked(s)
-	m.latest.add(s)
+	m.latest.add(s.news())
 }

@@ -3,6 +3,7 @@ package dashboard
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"sluice/bridge/history"
 	"sluice/bridge/internal/archive"
@@ -11,41 +12,71 @@ import (
 	"sluice/core/payload/devicelist"
 )
 
-// restore adds the devices of the history, each with the names of its first series. It removes the numeric series that
-// neither the history nor the current mappings have, because a rebuild has found them outdated.
-// Requests are served between two devices, because those of a city take seconds.
+// restore is complete, and then removes the numeric series that neither the history nor the current mappings have,
+// because a rebuild or an edit has made them outdated.
 func (m *model) restore(devices iter.Seq[[]archive.Series], list *devicelist.List) {
 	for known := range devices {
-		m.restoreKnown(known, list)
+		m.restoreKnown(known, list, true)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.removeLocked(func(s *series) bool {
-		outdated := !s.is(confirmed|mapped) && s.kind() != payload.Text
-		s.set(confirmed, false)
-		return outdated
-	})
-	m.sweepLocked(len(m.all))
-	m.cardsChanged = true
+	for d := range m.devicesInChunks(nil) {
+		changed := false
+		if m.removeLocked(d, func(s *series) bool {
+			outdated := !s.is(confirmed|mapped) && s.kind() != payload.Text
+			changed = changed || s.is(confirmed)
+			s.set(confirmed, false)
+			return outdated
+		}) || changed {
+			m.storeLocked(d)
+		}
+	}
 }
 
-// restoreKnown adds and confirms the series of one device.
-func (m *model) restoreKnown(known []archive.Series, list *devicelist.List) {
+// complete adds the devices of the history, each with the names of its first series, and their newer values. Requests
+// are served between two devices, because those of a city take a while.
+func (m *model) complete(devices iter.Seq[[]archive.Series], list *devicelist.List) {
+	for known := range devices {
+		m.restoreKnown(known, list, false)
+	}
+}
+
+// restoreKnown adds the series of one device. It may also confirm those that need it.
+func (m *model) restoreKnown(known []archive.Series, list *devicelist.List, confirm bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	r := payload.Reading{DeviceID: known[0].DeviceID, Zone: known[0].Zone, Device: known[0].Device}
+	if m.hasLocked(&r, known, confirm) {
+		return
+	}
+	last := slices.MaxFunc(known, func(a, b archive.Series) int { return cmp.Compare(a.Pace.Last, b.Pace.Last) })
+	if m.gone(r.DeviceID, last.Pace.Last) {
+		return
+	}
 	if !m.registry.Rejoin(list, &r) {
 		list.Apply(&r)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	for i := range known {
-		s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device}, "")
+		s, err := m.seriesLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device}, known[i].Unit, "")
 		if err != nil {
 			continue // a series without room is counted with its next reading
 		}
-		if s.set(confirmed, true); !s.is(live) && s.last <= known[i].Pace.Last {
+		if s.set(confirmed, confirm && !s.is(mapped)); !s.is(live) && s.last <= known[i].Pace.Last {
 			m.adoptLocked(s, (*history.Latest)(&known[i].Latest), &r)
 		}
 	}
+	m.storeLocked(m.deviceLocked(deviceKey{r.Zone, r.Device}))
+	m.cardsChanged = true
+}
+
+// hasLocked reports whether restoring a device would change nothing. That is usual, and spares the registry's lookups.
+func (m *model) hasLocked(r *payload.Reading, known []archive.Series, confirm bool) bool {
+	for i := range known {
+		s := m.findLocked(reading.Source{Zone: r.Zone, Kind: known[i].Measure, Device: r.Device})
+		if s == nil || s.device.registryID != r.DeviceID || !s.is(mapped) && confirm ||
+			!s.is(live) && s.latest() != history.Latest(known[i].Latest) {
+			return false
+		}
+	}
+	return true
 }
 
 // adoptLocked gives a series a stored value, and the attributes of r.
@@ -57,7 +88,7 @@ func (m *model) adoptLocked(s *series, l *history.Latest, r *payload.Reading) {
 	m.identifyLocked(s.device, r.DeviceID)
 	s.device.heard(s)
 	m.joinZoneLocked(s)
-	m.latest.add(s)
+	m.latest.add(s.news())
 }
 
 // reload begins a new generation of mappings, and applies the names and positions of its device list.
@@ -70,13 +101,14 @@ func (m *model) reload(list *devicelist.List) {
 			measure.clear() // the records are decoded again
 		}
 	}
-	for _, d := range m.all {
+	for d := range m.devicesLocked(nil) {
 		row, _ := list.Lookup(d.id)
 		d.setName(row.Name)
 		for _, s := range d.series {
 			s.set(mapped, false)
 			s.setPosition(cmp.Or(s.position, row.Position))
 		}
+		m.storeLocked(d)
 	}
 }
 
@@ -88,7 +120,8 @@ func (m *model) retire(readings []payload.Reading) (gone []reading.Source) {
 	for i := range readings {
 		key := reading.SourceOf(&readings[i])
 		if s := m.findLocked(key); s != nil && !s.is(mapped) {
-			m.deleteLocked(s)
+			m.removeLocked(s.device, func(other *series) bool { return other == s })
+			m.storeLocked(s.device)
 			gone = append(gone, key)
 		}
 	}

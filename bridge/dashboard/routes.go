@@ -113,7 +113,7 @@ func (d *device) connection() Connection {
 func (d *Dashboard) Connection(zone, device string) (Connection, bool) {
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
-	if found := d.model.devices[deviceKey{zone, device}]; found != nil {
+	if found := d.model.deviceLocked(deviceKey{zone, device}); found != nil {
 		return found.connection(), true
 	}
 	return Connection{}, false
@@ -123,8 +123,8 @@ func (d *Dashboard) Connection(zone, device string) (Connection, bool) {
 func (d *Dashboard) Connections() []Connection {
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
-	all := make([]Connection, 0, len(d.model.devices))
-	for _, device := range d.model.devices {
+	all := make([]Connection, 0, d.model.devices)
+	for device := range d.model.devicesLocked(nil) {
 		all = append(all, device.connection())
 	}
 	return all

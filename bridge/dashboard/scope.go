@@ -1,8 +1,10 @@
 package dashboard
 
 import (
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"sluice/bridge/internal/access/grant"
 )
@@ -10,9 +12,9 @@ import (
 // visible lists the devices of the model that are in a scope. A nil list has all.
 type visible []member
 
-// member is a device with the id that it had when it was found in the scope. Another device may take over its name.
+// member is a device with the id that it had when it was found in the scope. Another device may take over its place.
 type member struct {
-	*device
+	place
 	registered string
 }
 
@@ -22,35 +24,42 @@ func (m *model) visibleIn(scope grant.Scope) visible {
 		return nil
 	}
 	return m.scopes.Get(scope, m.registry.Changes(), func() visible {
-		m.mu.Lock()
-		all := make(visible, len(m.all))
-		for i, d := range m.all {
-			all[i] = member{d, d.registryID}
+		all, kept := visible{}, 0
+		filter := func() bool {
+			added := slices.DeleteFunc(all[kept:], func(d member) bool { return !scope.HasID(m.registry, d.registered) })
+			for i := range added {
+				added[i].registered = strings.Clone(added[i].registered) // it would keep an outdated record
+			}
+			kept += len(added)
+			all = all[:kept]
+			return true
 		}
-		m.mu.Unlock()
-		all = slices.DeleteFunc(all, func(d member) bool { return !scope.HasID(m.registry, d.registered) })
-		return append(visible{}, all...)
+		for d := range m.devicesInChunks(filter) {
+			all = append(all, member{d.place, d.registryID})
+		}
+		filter()
+		return all
 	})
 }
 
-func (m *model) devicesLocked(v visible) []*device {
+func (m *model) devicesLocked(v visible) iter.Seq[*device] {
 	if v == nil {
-		return m.all
+		return m.devicesInLocked(m.areaList...)
 	}
-	devices := make([]*device, 0, len(v))
-	for _, d := range v {
-		if d.registryID == d.registered && len(d.series) > 0 {
-			devices = append(devices, d.device)
+	return func(yield func(*device) bool) {
+		for _, one := range v {
+			if d := m.deviceAtLocked(one.place); d != nil && d.registryID == one.registered && !yield(d) {
+				return
+			}
 		}
 	}
-	return devices
 }
 
 // has reports whether the model's device with a name is in a scope.
 func (m *model) has(scope grant.Scope, key deviceKey) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.devices[key]
+	d := m.deviceLocked(key)
 	return scope.All() || d != nil && scope.HasID(m.registry, d.registryID)
 }
 
@@ -60,7 +69,7 @@ func (m *model) zonesLocked(v visible) (map[string]*area, map[string]*zone) {
 		return m.areas, m.zones
 	}
 	areas, zones := map[string]*area{}, map[string]*zone{}
-	for _, d := range m.devicesLocked(v) {
+	for d := range m.devicesLocked(v) {
 		a := areas[d.zone]
 		if a == nil {
 			a = &area{name: d.zone}
@@ -69,7 +78,7 @@ func (m *model) zonesLocked(v visible) (map[string]*area, map[string]*zone) {
 		a.add(d.tally, 1)
 		a.size, a.last = a.size+1, max(a.last, d.last)
 		for _, s := range d.series {
-			if whole := m.zoneOf(s); whole != nil {
+			if whole := s.pool(); whole != nil {
 				if zones[d.zone] == nil {
 					zones[d.zone] = &zone{measures: map[string]*zoneMeasure{}}
 				}
@@ -86,7 +95,7 @@ func (z *zone) include(s *series, whole *zoneMeasure) {
 		part = &zoneMeasure{origin: whole.origin, zone: whole.zone, measure: whole.measure, unit: s.unit()}
 		z.measures[whole.measure] = part
 	}
-	if part.members, part.size = append(part.members, s), part.size+1; s.unit() == whole.unit {
+	if part.size++; s.unit() == whole.unit {
 		part.unit = whole.unit
 	}
 }
@@ -96,9 +105,9 @@ func (m *model) snapshotOf(v visible) frame {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := frame{Now: m.now().UnixMilli(), Series: []seriesOut{}, Latest: []deviceOut{}}
-	var unzoned []*device
+	var unzoned []candidate
 	newest := ranking{search: &search{silent: true}, n: latestMax} // which orders by the last arrival
-	for _, d := range m.devicesLocked(v) {
+	for d := range m.devicesLocked(v) {
 		f.Devices, f.Distinct, f.Newest = f.Devices+len(d.series), f.Distinct+int(d.tally.devices), max(f.Newest, d.last)
 		f.Silent, f.Clocks = f.Silent+int(d.tally.silent), f.Clocks+int(d.tally.clocks)
 		for _, s := range d.series {
@@ -106,13 +115,13 @@ func (m *model) snapshotOf(v visible) frame {
 			newest.add(s)
 		}
 		if d.zone == "" {
-			unzoned = append(unzoned, d)
+			unzoned = append(unzoned, candidate{d.origin, d.place})
 		}
 	}
-	for _, s := range slices.Backward(newest.sorted()) {
-		f.Latest = append(f.Latest, s.out(false))
+	for _, h := range slices.Backward(newest.sorted()) {
+		f.Latest = append(f.Latest, m.findLocked(h.key()).out(false))
 	}
-	f.Cards = cardsOf(inTurns(unzoned)[:min(len(unzoned), cardsMax)], len(unzoned), f.Now)
+	f.Cards = m.cardsOfLocked(inTurns(unzoned)[:min(len(unzoned), cardsMax)], len(unzoned), f.Now)
 	m.chartsOfLocked(v, &f)
 	return f
 }
@@ -124,20 +133,34 @@ func (m *model) chartsOfLocked(v visible, f *frame) {
 	names := slices.Sorted(maps.Keys(zones))
 	each, shown := min(zoneChartsMax, max(1, chartsMax/max(1, len(names)))), min(len(names), chartsMax)
 	f.Layout = &layoutOut{len(names) - shown, map[string]int{}}
+	var charted []*zoneMeasure
 	for _, name := range names[:shown] {
 		measures := zones[name].byDevices()
 		if len(measures) > each {
 			f.Layout.MoreMeasures[name], measures = len(measures)-each, measures[:each]
 		}
-		for _, z := range measures {
-			now := z.summarise(f.Now, m.kindLocked(z))
-			out := seriesOut{Zone: name, Kind: z.measure, Unit: z.unit, Points: []pointOut{}, Now: now}
-			if whole := m.zones[name].measures[z.measure]; whole.size == z.size && whole.buckets != nil {
-				out.Points = whole.points(bucketCount)
-			} else if step := bucketLength.Milliseconds(); now.Count > 0 && !now.Stale {
-				out.Points = []pointOut{{f.Now / step * step, now.Average, now.Min, now.Max, int64(now.Count)}}
-			}
-			f.Series = append(f.Series, out)
+		charted = append(charted, measures...)
+	}
+	for done := len(charted) == 0; !done; done = finishSummaries(charted) {
+		for _, z := range charted {
+			z.sum = &summing{}
 		}
+		for d := range m.devicesLocked(v) {
+			for _, s := range d.series {
+				if s.is(pooled) && zones[d.zone].measures[s.measure()].sum != nil {
+					m.summariseLocked(zones[d.zone].measures[s.measure()], s, s.silent(f.Now))
+				}
+			}
+		}
+	}
+	for _, z := range charted {
+		now := z.now
+		out := seriesOut{Zone: z.zone, Kind: z.measure, Unit: z.unit, Points: []pointOut{}, Now: now}
+		if whole := m.zones[z.zone].measures[z.measure]; whole.size == z.size && whole.buckets != nil {
+			out.Points = whole.points(bucketCount)
+		} else if step := bucketLength.Milliseconds(); now.Count > 0 && !now.Stale {
+			out.Points = []pointOut{{f.Now / step * step, now.Average, now.Min, now.Max, int64(now.Count)}}
+		}
+		f.Series = append(f.Series, out)
 	}
 }

@@ -2,12 +2,14 @@ package dashboard
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/reading"
 	"sluice/core/inventory"
 	"sluice/core/payload"
 )
@@ -98,8 +100,8 @@ func (q *search) matches(s *series, nowMs int64) bool {
 	}
 	d := s.device
 	has := func(word string) bool {
-		return strings.Contains(d.words, word) || strings.Contains(d.area.words, word) ||
-			strings.Contains(s.names.Value().words, word)
+		return strings.Contains(d.idWords, word) || strings.Contains(d.nameWords, word) ||
+			strings.Contains(d.area.words, word) || strings.Contains(s.names.words, word)
 	}
 	for _, spellings := range q.words {
 		if !slices.ContainsFunc(spellings, has) {
@@ -109,56 +111,77 @@ func (q *search) matches(s *series, nowMs int64) bool {
 	return true
 }
 
+// hit is a series that a search has found.
+type hit struct {
+	area  *area
+	id    string
+	names *seriesNames
+	last  int64
+}
+
+func (h hit) key() reading.Source {
+	return reading.Source{Zone: h.area.name, Kind: h.names.measure, Device: h.id}
+}
+
 // compare orders series by name, or with the last to fall silent first.
-func (q *search) compare(a, b *series) int {
+func (q *search) compare(a, b hit) int {
 	if q.silent && a.last != b.last {
 		return cmp.Compare(b.last, a.last)
 	}
-	if a.device.area != b.device.area {
-		return strings.Compare(a.device.zone, b.device.zone)
+	if a.area != b.area {
+		return strings.Compare(a.area.name, b.area.name)
 	}
-	if a.device.zone == "" || q.byDevice { // without a zone, measures have nothing in common
-		return cmp.Or(strings.Compare(a.device.id, b.device.id), strings.Compare(a.measure(), b.measure()))
+	if a.area.name == "" || q.byDevice { // without a zone, measures have nothing in common
+		return cmp.Or(strings.Compare(a.id, b.id), strings.Compare(a.names.measure, b.names.measure))
 	}
-	return cmp.Or(strings.Compare(a.measure(), b.measure()), strings.Compare(a.device.id, b.device.id))
+	return cmp.Or(strings.Compare(a.names.measure, b.names.measure), strings.Compare(a.id, b.id))
 }
 
 // ranking keeps the first n series in the order of a search, without sorting the others.
 type ranking struct {
 	*search
 	n     int
-	list  []*series
-	worst *series // of n that are in the list, or nil
+	list  []hit
+	worst hit // of n that are in the list, or zero
 }
 
 func (r *ranking) add(s *series) {
-	if r.worst != nil && r.compare(s, r.worst) > 0 {
+	h := hit{s.device.area, s.device.id, s.names, s.last}
+	if r.worst.area != nil && r.compare(h, r.worst) > 0 {
 		return
 	}
-	if r.list = append(r.list, s); len(r.list)/2 >= r.n {
+	if r.list = append(r.list, h); len(r.list)/2 >= r.n {
 		r.worst = r.sorted()[r.n-1]
 	}
 }
 
-func (r *ranking) sorted() []*series {
+func (r *ranking) sorted() []hit {
 	slices.SortFunc(r.list, r.compare)
 	r.list = r.list[:min(len(r.list), r.n)]
 	return r.list
+}
+
+// candidatesLocked returns the devices that a search must examine.
+func (m *model) candidatesLocked(q *search) iter.Seq[*device] {
+	if q.within != nil || q.zone == "" && !q.unzoned {
+		return m.devicesLocked(q.within)
+	}
+	if d := m.deviceLocked(deviceKey{q.zone, q.device}); d != nil {
+		return slices.Values([]*device{d})
+	}
+	return m.devicesInLocked(m.areas[q.zone])
 }
 
 // find returns the matching series.
 func (m *model) find(q search) searchResult {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, out, devices := m.now().UnixMilli(), searchResult{Devices: []found{}}, m.devicesLocked(q.within)
-	if d := m.devices[deviceKey{q.zone, q.device}]; d != nil && q.within == nil && (q.zone != "" || q.unzoned) {
-		devices = []*device{d}
-	}
+	now, out := m.now().UnixMilli(), searchResult{Devices: []found{}}
 	if q.silent {
-		m.sweepLocked(devicesPerFrame)
+		m.sweepLocked()
 	}
 	first := ranking{search: &q, n: min(q.offset, m.size) + q.max}
-	for _, d := range devices {
+	for d := range m.candidatesLocked(&q) {
 		if !q.matchesDevice(d) || q.selector != nil && !m.registry.Selects(q.selector, d.reading()) {
 			continue
 		}
@@ -178,8 +201,8 @@ func (m *model) find(q search) searchResult {
 		out.Distinct += max(leading, min(1, out.Total-before))
 	}
 	list := first.sorted()
-	for _, s := range list[min(len(list), q.offset):] {
-		out.Devices = append(out.Devices, s.found(now))
+	for _, h := range list[min(len(list), q.offset):] {
+		out.Devices = append(out.Devices, m.findLocked(h.key()).found(now))
 	}
 	return out
 }
@@ -188,7 +211,7 @@ func (s *series) found(nowMs int64) found {
 	out := found{
 		Zone: s.device.zone, Measure: s.measure(), Device: s.device.id, Value: s.number, Unit: s.unit(), Time: s.time,
 		Silent: s.silent(nowMs),
-		Type:   s.kind().String(), Name: s.device.name, Quality: s.names.Value().quality, Received: s.last,
+		Type:   s.kind().String(), Name: s.device.name, Quality: s.names.quality, Received: s.last,
 		Measured: s.measured(), Gateway: s.device.message.Gateway, ClockError: s.device.clock.Offset,
 	}
 	out.Interval, out.Window = s.pauses.Held, (*windowOut)(s.window)

@@ -3,7 +3,6 @@ package dashboard
 import (
 	"math"
 	"slices"
-	"unique"
 
 	"sluice/bridge/history"
 	"sluice/bridge/reading"
@@ -17,11 +16,11 @@ const (
 	siblingsMax = 8
 )
 
-// series is one measure of one device. It takes 64 bytes, because there are millions. What its pointers refer to is
-// shared with other series, and is replaced instead of modified.
+// series is one measure of one device. It takes 64 bytes, because wide devices may have millions. What its pointers
+// refer to is shared with other series, and is replaced instead of modified.
 type series struct {
 	device *device
-	names  unique.Handle[seriesNames]
+	names  *seriesNames
 	*source
 	*unusual
 
@@ -31,11 +30,6 @@ type series struct {
 	every    uint32  // reading.Pace.Every, up to 49 days
 	messages uint16  // relative to those of the device's other series
 	flags    flags
-}
-
-type seriesNames struct {
-	measure, unit, quality string
-	words                  string // the measure, folded for the search
 }
 
 // source says where the readings of a series come from.
@@ -64,13 +58,10 @@ const (
 	kindBits flags = 7
 
 	separate  flags = 4 << iota // see history.Latest.Separate
-	fresh                       // created since the last frame
+	fresh                       // created by the reading that is being added
 	live                        // it has had a reading, and is not only known from the history
 	mapped                      // it has had one with the current mappings
 	pooled                      // it is a member of its zone's measure
-	removed                     // lists that still have it skip it
-	inChanged                   // in model.changed
-	inLatest                    // in model.latest
 	confirmed                   // by the restore that is running
 )
 
@@ -82,10 +73,14 @@ func (s *series) set(f flags, on bool) {
 	}
 }
 
-func (s *series) measure() string    { return s.names.Value().measure }
-func (s *series) unit() string       { return s.names.Value().unit }
+func (s *series) measure() string    { return s.names.measure }
+func (s *series) unit() string       { return s.names.unit }
 func (s *series) kind() payload.Kind { return payload.Kind(s.flags & kindBits) }
 func (s *series) received() int64    { return s.last - s.before }
+
+func (s *series) key() reading.Source {
+	return reading.Source{Zone: s.device.zone, Kind: s.measure(), Device: s.device.id}
+}
 
 func (s *series) isNumeric() bool { return s.kind() != payload.None && s.kind() != payload.Text }
 
@@ -127,16 +122,15 @@ func (s *series) setLatest(l *history.Latest, window *payload.Window) {
 		u.exact = l.Value
 	}
 	s.setUnusual(u)
-	if names := s.names.Value(); names.unit != l.Unit {
-		names.unit = l.Unit
-		s.names = unique.Make(names)
-	}
+	s.rename(nameKey{s.measure(), l.Unit, s.names.quality})
 }
 
-func (s *series) setQuality(quality string) {
-	if names := s.names.Value(); names.quality != quality {
-		names.quality = quality
-		s.names = unique.Make(names)
+func (s *series) setQuality(quality string) { s.rename(nameKey{s.measure(), s.unit(), quality}) }
+
+func (s *series) rename(key nameKey) {
+	if old := s.names; old.nameKey != key {
+		s.names = old.table.use(key)
+		old.release()
 	}
 }
 
@@ -204,12 +198,14 @@ func (s *series) regularity() int {
 	return 1
 }
 
-// silent reports whether a message is overdue. Many devices send some measures only when they change, so a measure is
-// silent only together with its device, unless it is separate.
-func (s *series) silent(nowMs int64) bool {
+func (s *series) silent(nowMs int64) bool { return nowMs > s.deadline() }
+
+// deadline returns the time after which a message is overdue. Many devices send some measures only when they change, so
+// a measure is silent only together with its device, unless it is separate.
+func (s *series) deadline() int64 {
 	d := s.device
 	if d.every > 0 {
-		return d.overdue(s, nowMs)
+		return d.expectedBy(s)
 	}
 	pace := s.pace()
 	if b := d.heartbeat; !s.is(separate) {
@@ -217,7 +213,7 @@ func (s *series) silent(nowMs int64) bool {
 			pace.Every, pace.Sleep = int64(b.every), b.pauses.Sleep
 		}
 	}
-	return pace.Silent(nowMs)
+	return pace.Deadline()
 }
 
 // leads reports whether the series stands for a device where devices are counted. City keys with the same last level

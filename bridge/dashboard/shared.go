@@ -44,7 +44,7 @@ func (d *Dashboard) writeShared(
 ) {
 	response := func() any { return responseFor(d.model.visibleIn(scope)) }
 	d.model.mu.Lock()
-	devices := len(d.model.all)
+	devices := d.model.devices
 	d.model.mu.Unlock()
 	if devices < sharedFrom {
 		writeJSON(ctx, response())

@@ -26,13 +26,13 @@ type summary struct {
 	Boolean   bool `json:"b,omitempty"` // Average is the fraction that is true
 }
 
-// summing is a summary that is being computed.
-type summing struct {
+// partSum is the summary of a zone's active devices, or of its inactive ones.
+type partSum struct {
 	summary
 	mean aggregate.Mean
 }
 
-func (t *summing) add(s *series, v float64) {
+func (t *partSum) add(s *series, v float64) {
 	if t.Count++; t.Count == 1 {
 		t.Min, t.Max, t.Boolean = v, v, true
 	}
@@ -41,65 +41,66 @@ func (t *summing) add(s *series, v float64) {
 	t.Boolean = t.Boolean && s.kind() == payload.Boolean
 }
 
-// kindLocked returns the kind of a zone's measure, which is that of its first device.
-func (m *model) kindLocked(z *zoneMeasure) aggregate.Kind {
-	if len(z.members) == 0 {
-		return aggregate.Gauge
-	}
-	d, _ := m.registry.Device(z.members[0].device.registryID)
-	return aggregate.KindOf(aggregate.ParseKind(d.Kinds[z.measure]), z.measure, z.unit, payload.Number)
+// summing is a summary that is being computed.
+type summing struct {
+	active, inactive partSum
+	begun            bool
+	unit             string // the zone's at the beginning
+	others           int    // devices whose unit cannot be converted
+	inUse            bool   // an active device has the zone's unit
+	otherUnit        string // that of the first active device with another one
 }
 
-func (z *zoneMeasure) summarise(nowMs int64, kind aggregate.Kind) summary {
-	active := summing{mean: aggregate.Mean{Kind: kind, Unit: z.unit}}
-	inactive, others, otherUnit, inUse := active, 0, "", false
-	for _, s := range z.members {
-		if s.is(removed) || !s.isNumeric() {
+// summariseLocked adds a series to z.sum. The kind of a zone's measure is that of its first device.
+func (m *model) summariseLocked(z *zoneMeasure, s *series, silent bool) {
+	t := z.sum
+	if !t.begun {
+		declared := aggregate.ParseKind(m.registry.Kinds(s.device.registryID)[z.measure])
+		mean := aggregate.Mean{Kind: aggregate.KindOf(declared, z.measure, z.unit, payload.Number), Unit: z.unit}
+		t.begun, t.unit, t.active.mean, t.inactive.mean = true, z.unit, mean, mean
+	}
+	if !s.isNumeric() {
+		return
+	}
+	switch v, converted := aggregate.Convert(s.number, s.unit(), t.unit); {
+	case !converted:
+		t.others++
+	case silent:
+		t.inactive.add(s, v)
+	default:
+		t.active.add(s, v)
+	}
+	if !silent && !t.inUse {
+		if t.inUse = !payload.UnitsConflict(t.unit, s.unit()); !t.inUse {
+			t.otherUnit = cmp.Or(t.otherUnit, s.unit())
+		}
+	}
+}
+
+// finishSummaries turns sums into summaries. It reports false if a unit has changed, so that they must be made again.
+func finishSummaries(measures []*zoneMeasure) (done bool) {
+	done = true
+	for _, z := range measures {
+		t := z.sum
+		if z.sum = nil; payload.UnitsConflict(t.unit, z.unit) {
+			done = false
 			continue
 		}
-		v, converted := aggregate.Convert(s.number, s.unit(), z.unit)
-		silent := s.silent(nowMs)
-		switch {
-		case !converted:
-			others++
-		case silent:
-			inactive.add(s, v)
-		default:
-			active.add(s, v)
+		if !t.inUse && t.otherUnit != "" { // no active device uses the zone's unit any more
+			z.clear()
+			z.unit, z.cleared, z.revised, done = t.otherUnit, false, true, false
+			continue
 		}
-		if !silent && !inUse {
-			if inUse = !payload.UnitsConflict(z.unit, s.unit()); !inUse {
-				otherUnit = cmp.Or(otherUnit, s.unit())
-			}
+		out := t.active
+		if out.Inactive = t.inactive.Count; out.Count == 0 {
+			out = t.inactive
+			out.Stale = true
 		}
+		out.Average, _ = out.mean.Value()
+		out.OtherUnit = t.others
+		z.now = out.summary
 	}
-	if !inUse && otherUnit != "" { // no active device uses the zone's unit any more
-		z.clear()
-		z.unit, z.cleared, z.revised = otherUnit, false, true
-		return z.summarise(nowMs, kind)
-	}
-	out := active
-	if out.Inactive = inactive.Count; active.Count == 0 {
-		out = inactive
-		out.Stale = true
-	}
-	out.Average, _ = out.mean.Value()
-	out.OtherUnit = others
-	return out.summary
-}
-
-// summariseLocked brings the summaries of the next charts up to date, as many as one frame has time for.
-func (m *model) summariseLocked(nowMs int64) {
-	work := m.overdrawn
-	for n := 0; n < len(m.charted) && work < membersPerFrame; n++ {
-		m.summarised = (m.summarised + 1) % len(m.charted)
-		z := m.charted[m.summarised]
-		z.now, work = z.summarise(nowMs, m.kindLocked(z)), work+z.size
-	}
-	for _, z := range m.charted {
-		z.level(nowMs)
-	}
-	m.overdrawn = max(0, work-membersPerFrame)
+	return done
 }
 
 // zoneOut is a zone as /api/v1/zones returns it.
@@ -115,7 +116,7 @@ type zoneOut struct {
 func (m *model) zoneList(v visible, only string) []*zoneOut {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.sweepLocked(devicesPerFrame)
+	m.sweepLocked()
 	out := []*zoneOut{}
 	areas, zones := m.zonesLocked(v)
 	for name, a := range areas {

@@ -2,15 +2,15 @@ package dashboard
 
 import (
 	"cmp"
+	"math"
 	"slices"
+
+	"sluice/bridge/reading"
 )
 
-// The work of one frame is limited, so that it does not grow with the number of devices. Beyond these numbers it is
-// spread over several frames: with 100,000 devices, the counts and the averages are at most ten seconds old.
-const (
-	devicesPerFrame = 5000   // that are checked for silence, or ordered for the overview
-	membersPerFrame = 25_000 // of the zones' averages
-)
+// devicesPerFrame limits the work of one frame, so that it does not grow with the number of devices. Beyond it, the
+// work is spread over several frames: with 100,000 devices, the counts and the averages are at most ten seconds old.
+const devicesPerFrame = 5000
 
 // tally counts devices as the page does; see series.leads.
 type tally struct{ devices, silent, clocks int32 }
@@ -19,23 +19,14 @@ func (t *tally) add(other tally, sign int32) {
 	t.devices, t.silent, t.clocks = t.devices+sign*other.devices, t.silent+sign*other.silent, t.clocks+sign*other.clocks
 }
 
-// area is the devices of one zone, or those without a zone.
-type area struct {
-	name  string
-	words string // the name, folded for the search
-	size  int    // the number of device structs
-	last  int64  // the last arrival
-	tally
-}
-
 // recountLocked brings the tallies up to date with a device.
 func (m *model) recountLocked(d *device, nowMs int64) {
 	var now tally
 	for _, s := range d.series {
-		if !s.leads() {
+		if d.area.oldest = min(d.area.oldest, s.last); !s.leads() {
 			continue
 		}
-		if now.devices++; s.silent(nowMs) {
+		if now.devices++; s.watch(nowMs) {
 			now.silent++
 		}
 	}
@@ -50,12 +41,72 @@ func (m *model) recountLocked(d *device, nowMs int64) {
 	d.tally, d.area.last, m.newest = now, max(d.area.last, d.last), max(m.newest, d.last)
 }
 
-// sweepLocked recounts the next n devices, because a device falls silent without an event.
-func (m *model) sweepLocked(n int) {
-	now := m.now().UnixMilli()
-	for range min(n, len(m.all)) {
-		m.swept = (m.swept + 1) % len(m.all)
-		m.recountLocked(m.all[m.swept], now)
+// watch reports whether a series is silent, and otherwise has its area surveyed when it would be.
+func (s *series) watch(nowMs int64) (silent bool) {
+	deadline := s.deadline()
+	if a := s.device.area; nowMs <= deadline {
+		a.due = min(a.due, deadline)
+	}
+	return nowMs > deadline
+}
+
+// survey is a pass through the devices of an area, which may take several frames. It recounts them, because a device
+// falls silent without an event, and it summarises the measures that have a chart.
+type survey struct {
+	place    // of the next device; without an area between two surveys
+	measures []*zoneMeasure
+}
+
+// sweepLocked surveys the next areas in which something has changed, as far as one frame has time for.
+func (m *model) sweepLocked() {
+	const seriesPerDevice = 50 // that take as long as unpacking a device
+	now, v := m.now().UnixMilli(), &m.survey
+	for work, left := devicesPerFrame, len(m.areaList); ; {
+		switch {
+		case v.area != nil && int(v.slot) == len(v.area.records):
+			a := v.area
+			if v.area = nil; !finishSummaries(v.measures) {
+				m.beginSurveyLocked(a, now)
+			}
+		case work <= 0 || v.area == nil && left == 0:
+			return
+		case v.area == nil:
+			m.swept, left = (m.swept+1)%len(m.areaList), left-1
+			if a := m.areaList[m.swept]; a.changed && a.zone != nil || now > a.due || now < a.surveyed {
+				m.beginSurveyLocked(a, now)
+			}
+		default:
+			if d := m.deviceAtLocked(v.place); d != nil {
+				m.surveyLocked(d, now)
+				work -= 1 + len(d.series)/seriesPerDevice
+			}
+			v.slot++
+		}
+	}
+}
+
+func (m *model) beginSurveyLocked(a *area, nowMs int64) {
+	a.changed, a.due, a.surveyed = false, math.MaxInt64, nowMs
+	m.survey = survey{place{area: a}, m.survey.measures[:0]}
+	if a.zone == nil {
+		return
+	}
+	for _, z := range a.zone.measures {
+		if z.buckets != nil {
+			z.sum, m.survey.measures = &summing{}, append(m.survey.measures, z)
+		}
+	}
+}
+
+func (m *model) surveyLocked(d *device, nowMs int64) {
+	before := d.tally
+	if m.recountLocked(d, nowMs); d.tally != before {
+		m.packLocked(d)
+	}
+	for _, s := range d.series {
+		if z := s.pool(); z != nil && z.sum != nil {
+			m.summariseLocked(z, s, s.watch(nowMs))
+		}
 	}
 }
 
@@ -74,31 +125,45 @@ func (c *chore) begin(size int) bool {
 	return true
 }
 
+// news says that a series has a new value.
+type news struct {
+	reading.Source
+	last  int64
+	fresh bool // the series is new
+}
+
+func (s *series) news() news { return news{s.key(), s.last, s.is(fresh)} }
+
 // recent holds the latestMax series with the last arrivals among those that were added.
 type recent struct {
-	flag flags // that its series have
-	list []*series
+	list  []news
+	index map[reading.Source]int // only to reuse its memory
 }
 
-func (r *recent) add(s *series) {
-	if s.is(r.flag) {
-		return
-	}
-	s.set(r.flag, true)
-	if r.list = append(r.list, s); len(r.list) >= 4*latestMax {
-		r.keep(latestMax)
+func (r *recent) add(n ...news) {
+	if r.list = append(r.list, n...); len(r.list) >= 4*latestMax {
+		r.newest()
 	}
 }
 
-// keep drops all but the newest n series, and returns those, oldest first.
-func (r *recent) keep(n int) []*series {
-	r.list = slices.DeleteFunc(r.list, func(s *series) bool { return s.is(removed) })
-	slices.SortStableFunc(r.list, func(a, b *series) int { return cmp.Compare(a.last, b.last) })
-	dropped := max(0, len(r.list)-n)
-	for _, s := range r.list[:dropped] {
-		s.set(r.flag, false)
-		s.set(fresh, s.is(fresh) && s.is(inChanged))
+// newest drops repetitions and all but the newest series, and returns those, oldest first.
+func (r *recent) newest() []news {
+	slices.SortStableFunc(r.list, func(a, b news) int { return cmp.Compare(a.last, b.last) })
+	if clear(r.index); r.index == nil {
+		r.index = map[reading.Source]int{}
 	}
-	r.list = slices.Delete(r.list, 0, dropped)
+	first := len(r.list) // of those that are kept
+	for _, n := range slices.Backward(r.list) {
+		if len(r.index) == latestMax && !n.fresh {
+			continue
+		}
+		if i, repeated := r.index[n.Source]; repeated {
+			r.list[i].fresh = r.list[i].fresh || n.fresh
+		} else if len(r.index) < latestMax {
+			first--
+			r.list[first], r.index[n.Source] = n, first
+		}
+	}
+	r.list = slices.Delete(r.list, 0, first)
 	return r.list
 }

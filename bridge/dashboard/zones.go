@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice/core/payload"
@@ -61,9 +62,9 @@ type zone struct {
 type zoneMeasure struct {
 	origin
 	zone, measure, unit string
-	members             []*series // including some that are removed
-	size                int       // the number of the others
-	now, sent           summary   // the latest, and that of the last frame
+	size                int      // the number of series
+	sum                 *summing // during a survey
+	now, sent           summary  // the latest, and that of the last frame
 
 	buckets *[bucketCount]bucket // a ring by time; nil without a chart
 	newest  int64                // bucket number = time / bucketLength
@@ -73,30 +74,30 @@ type zoneMeasure struct {
 }
 
 type bucket struct {
-	number   int64
 	average  float64 // of the zone's devices if leveled is set, and otherwise of the bucket's readings
-	leveled  bool
-	count    int64
 	min, max float64
+	count    int64
+	number   uint32 // enough until the year 2242
+	leveled  bool
 }
 
-// zoneOf returns the zone's measure of which a series is a member, or nil.
-func (m *model) zoneOf(s *series) *zoneMeasure {
+// pool returns the zone's measure of which a series is a member, or nil.
+func (s *series) pool() *zoneMeasure {
 	if !s.is(pooled) {
 		return nil
 	}
-	return m.zones[s.device.zone].measures[s.measure()]
+	return s.device.area.zone.measures[s.measure()]
 }
 
 // joinZoneLocked makes a series part of its zone's measure, and returns that. Devices without a zone are never pooled.
 func (m *model) joinZoneLocked(s *series) *zoneMeasure {
 	if !s.is(pooled) && s.device.zone != "" && s.kind() != payload.Text {
 		z := m.zoneMeasureLocked(s)
-		z.members, z.size, m.selectCharts.needed = append(z.members, s), z.size+1, true
+		z.size, m.selectCharts.needed = z.size+1, true
 		s.set(pooled, true)
 	}
 	// Of conflicting units, the zone keeps the first.
-	z := m.zoneOf(s)
+	z := s.pool()
 	if z == nil || s.unit() == "" {
 		return z
 	}
@@ -116,12 +117,12 @@ func (m *model) zoneMeasureLocked(s *series) *zoneMeasure {
 	name := s.device.zone
 	z := m.zones[name]
 	if z == nil {
-		z = &zone{m.originLocked(s.sender), map[string]*zoneMeasure{}}
-		m.zones[name] = z
+		z = &zone{m.originLocked(strings.Clone(s.sender)), map[string]*zoneMeasure{}}
+		m.zones[name], s.device.area.zone = z, z
 	}
 	one := z.measures[s.measure()]
 	if one == nil {
-		one = &zoneMeasure{origin: m.originLocked(s.sender), zone: name, measure: s.measure()}
+		one = &zoneMeasure{origin: m.originLocked(strings.Clone(s.sender)), zone: name, measure: s.measure()}
 		z.measures[one.measure], m.measures = one, m.measures+1
 		if m.newCharts++; m.newCharts <= chartsMax { // keeps its first readings, in case the next frame selects it
 			one.buckets = new([bucketCount]bucket)
@@ -132,20 +133,18 @@ func (m *model) zoneMeasureLocked(s *series) *zoneMeasure {
 
 // leaveZoneLocked takes a removed series out of its zone's measure.
 func (m *model) leaveZoneLocked(s *series) {
-	one := m.zoneOf(s)
+	one := s.pool()
 	if one == nil {
 		return
 	}
 	m.selectCharts.needed = true
-	if one.size--; 2*one.size < len(one.members) {
-		one.members = slices.DeleteFunc(one.members, func(o *series) bool { return o.is(removed) })
-	}
-	if one.size > 0 {
+	if one.size--; one.size > 0 {
 		return
 	}
 	z := m.zones[one.zone]
 	if delete(z.measures, one.measure); len(z.measures) == 0 {
 		delete(m.zones, one.zone)
+		s.device.area.zone = nil
 	}
 	m.measures, m.selectCharts.pause = m.measures-1, 0 // it may have a chart
 }
@@ -161,7 +160,7 @@ func (m *model) selectChartsLocked() {
 				continue
 			}
 			if m.charted = append(m.charted, one); one.buckets == nil {
-				one.buckets = new([bucketCount]bucket)
+				one.buckets, m.areas[one.zone].changed = new([bucketCount]bucket), true
 			}
 		}
 	}
@@ -190,8 +189,8 @@ func (z *zoneMeasure) add(timeMs int64, v float64, w *payload.Window) {
 		return
 	}
 	b := &z.buckets[n%int64(bucketCount)]
-	if b.number != n {
-		*b = bucket{number: n, min: v, max: v}
+	if b.number != uint32(n) {
+		*b = bucket{number: uint32(n), min: v, max: v}
 	}
 	if w == nil {
 		w = &payload.Window{Count: 1, Min: v, Max: v, Sum: v}
@@ -209,7 +208,7 @@ func (z *zoneMeasure) level(nowMs int64) {
 	if z.buckets == nil || z.now.Count == 0 || z.now.Stale || z.newest < nowMs/bucketLength.Milliseconds()-1 {
 		return
 	}
-	if b := &z.buckets[z.newest%int64(bucketCount)]; b.number == z.newest && b.count > 0 {
+	if b := &z.buckets[z.newest%int64(bucketCount)]; b.number == uint32(z.newest) && b.count > 0 {
 		z.changed = z.changed || b.average != z.now.Average
 		b.average, b.leveled, b.min, b.max = z.now.Average, true, min(b.min, z.now.Min), max(b.max, z.now.Max)
 	}
@@ -219,7 +218,7 @@ func (z *zoneMeasure) level(nowMs int64) {
 func (z *zoneMeasure) points(n int) []pointOut {
 	out := []pointOut{}
 	for i := max(0, z.newest-int64(n)+1); i <= z.newest; i++ {
-		if b := z.buckets[i%int64(bucketCount)]; b.number == i && b.count > 0 {
+		if b := z.buckets[i%int64(bucketCount)]; b.number == uint32(i) && b.count > 0 {
 			out = append(out, pointOut{i * bucketLength.Milliseconds(), b.average, b.min, b.max, b.count})
 		}
 	}
