@@ -65,7 +65,14 @@ func (r *restore) beginTiering(ctx context.Context, t *Topic) {
 	if !t.isTiered() || r.used[t.Name] {
 		return
 	}
-	if err := r.alter(ctx, kmsg.ConfigResourceTypeTopic, t.Name, settingsOf(whileTiered), nil); err != nil {
+	settings := maps.Clone(whileTiered)
+	// Only closed segments leave the disk, so the default size would need room for 1 GiB in each partition.
+	for _, name := range [...]string{"segment.bytes", "internal.segment.bytes", "segment.ms"} {
+		if value, ok := t.Settings[name]; ok {
+			settings[name] = value
+		}
+	}
+	if err := r.alter(ctx, kmsg.ConfigResourceTypeTopic, t.Name, settingsOf(settings), nil); err != nil {
 		r.note("all records of the tiered topic %s must fit on the cluster's disks: %v", t.Name, err)
 	}
 }

@@ -66,8 +66,7 @@ func TestTieredTopicIsRestored(t *testing.T) {
 		"NEWEST TIMESTAMP readings 0 0 21 20") || keys() != "0 2 4 6 8 10" {
 		t.Errorf("restored the keys %s, and printed\n%s", keys(), text)
 	}
-	ok(t, numberLines(2000), "produce", "readings")
-	eventually(t, has(`"localStart": 6`), "topic", "describe", "readings", "-o", "json")
+	eventually(t, has(`"localStart": 5`), "topic", "describe", "readings", "-o", "json") // with the topic's segment size
 	failsWith(t, "restore --tiered "+bucket, "several clusters", "--source-cluster")
 
 	succeeds(t, "topic delete readings")
