@@ -226,6 +226,31 @@ func TestHungStoreDelaysOnlyOldReads(t *testing.T) {
 	})
 }
 
+func TestLostObjectIsShownWhileItBlocksAConsumer(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		p, bucket := tieredCluster(t, 1, "local.retention.bytes=0")
+		p.fill("k")
+		p.trimmed()
+		bucket.SetHook(func(_ vfs.Op, path string) error {
+			if strings.Contains(path, "-00000000000000000000-") { // the object that begins at offset 0
+				return os.ErrNotExist
+			}
+			return nil
+		})
+		if got := p.conn.fetch(fetchOne(12, "t", [16]byte{}, 0, 0)); got.ErrorCode != kcode.StorageError {
+			t.Fatalf("a fetch from the lost object: %+v", got)
+		}
+		shown := func() *replica.TieringOverview { return p.c.nodes[0].ctl.Overview(testContext(t)).Nodes[0].Tiering }
+		if got := shown(); got.Failing != 1 || !strings.HasPrefix(got.Problem, "t-0: ") ||
+			!strings.Contains(got.Problem, "is missing") {
+			t.Errorf("the overview has %+v", got)
+		}
+		bucket.SetHook(nil)
+		p.c.readCommitted("t", 10)
+		p.await("the problem to end", func() bool { return shown().Failing == 0 })
+	})
+}
+
 func TestRetentionCoversBothTiers(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		p, bucket := tieredCluster(t, 1, "local.retention.bytes=0")

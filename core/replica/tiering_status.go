@@ -18,7 +18,8 @@ type TieringOverview struct {
 	// StoreProblem is why the node's last write, read, list or delete of a test object failed.
 	StoreProblem string `json:"storeProblem,omitempty" cbor:"3,keyasint,omitempty"`
 	Partitions   int    `json:"partitions" cbor:"4,keyasint,omitempty"`
-	// Failing counts the partitions whose last upload, trim or deletion failed. Problem is one of the errors.
+	// Failing counts the partitions whose last upload, trim or deletion failed, or in which a consumer has recently met
+	// a missing or corrupt object. Problem is one of the errors.
 	Failing int    `json:"failing,omitempty" cbor:"5,keyasint,omitempty"`
 	Problem string `json:"problem,omitempty" cbor:"6,keyasint,omitempty"`
 	// PendingSeconds is the age of the oldest closed segment that is not uploaded.
@@ -57,8 +58,8 @@ func (t *tiering) addProblems(o *TieringOverview) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, k := range t.mu.kept {
-		if k.err != nil {
-			problem := fmt.Sprintf("%s-%d: %s", k.p.Name(), key.Index, tier.Explain(k.err))
+		if err := cmp.Or(k.err, t.store.Damage(key.Topic, key.Index)); err != nil {
+			problem := fmt.Sprintf("%s-%d: %s", k.p.Name(), key.Index, tier.Explain(err))
 			o.Failing, o.Problem = o.Failing+1, max(o.Problem, problem)
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"path"
+	"time"
 
 	"sluice/core/objstore"
 )
@@ -27,6 +29,32 @@ func (s *Store) Health() Health {
 	return s.mu.health
 }
 
+// damage is a missing or corrupt object that a reader has met.
+type damage struct {
+	err  error
+	when time.Time
+}
+
+func (s *Store) noteDamage(at Place, err error) {
+	if errors.Is(err, ErrUnreadable) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mu.damage[at] = damage{err, time.Now()}
+	}
+}
+
+// Damage returns the error of a read that has met a missing or corrupt object of a partition within the last interval.
+// Nothing else reads a trimmed object, so only readers find such damage. A blocked consumer keeps renewing it.
+func (s *Store) Damage(topic [16]byte, index int32) error {
+	at := s.place(topic, index)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d := s.mu.damage[at]; time.Since(d.when) < s.o.Interval {
+		return d.err
+	}
+	return nil
+}
+
 // Probe reads the store's id, and checks that this node may write, read, list and delete.
 func (s *Store) Probe(ctx context.Context, node int32) error {
 	dir := path.Join(clustersDir, s.o.Cluster())
@@ -36,6 +64,7 @@ func (s *Store) Probe(ctx context.Context, node int32) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	maps.DeleteFunc(s.mu.damage, func(_ Place, d damage) bool { return time.Since(d.when) >= s.o.Interval })
 	if s.mu.health.Problem = Explain(err); id != "" {
 		s.mu.health.ID = id
 	}

@@ -46,10 +46,11 @@ func (s *Store) Reader(topic [16]byte, index int32, l *Log, w Waker) Reader {
 }
 
 // ask runs call on the cache. If that lacks something, a lookup runs it again, and a later ask returns its result.
-func (r Reader) ask(method string, about, from int64, call func(Reader) (result, error)) (result, error) {
+func (r Reader) ask(method string, about, from int64, call func(Reader) (result, error)) (got result, err error) {
 	if r.s == nil {
 		return call(r)
 	}
+	defer func() { r.s.noteDamage(r.at, err) }()
 	q := question{r.at, r.log.Life, method, about, from}
 	got, known, err := r.s.lookups.collect(q, r.waker)
 	if known {

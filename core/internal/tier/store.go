@@ -67,6 +67,7 @@ type Store struct {
 		sync.Mutex
 		health Health
 		warned time.Time // of a failed read
+		damage map[Place]damage
 	}
 }
 
@@ -91,6 +92,7 @@ func New(o Options) *Store {
 		forks:           m.NewCounter("sluice_tier_conflicts_total"),
 		readErrors:      m.NewCounter("sluice_tier_read_errors_total"),
 	}
+	s.mu.damage = make(map[Place]damage)
 	s.tasks.start = make(chan func(context.Context), lookupsMax+2*loadsMax)
 	s.trailers = newCache(o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
 	s.blocks = newCache(o.CacheBytes-o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
