@@ -58,7 +58,8 @@ func (c *cluster) fetch(ctx context.Context, of topicPartition, at, end int64, s
 			return committedOf(batches), wrap(err, "%s, from offset %d", of, at)
 		}
 	}
-	return fetched{}, fmt.Errorf("%s: the log ends at offset %d, but fetching offset %d returns no records", of, end, at)
+	return fetched{}, fmt.Errorf("%s: the log ends at offset %d, but fetching offset %d returns no records; "+
+		"if the topic is tiered, check the store with `sluice doctor`", of, end, at)
 }
 
 func wrap(err error, format string, args ...any) error {

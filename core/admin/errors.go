@@ -93,6 +93,9 @@ var hints = []struct {
 	{kerr.TransactionalIDAuthorizationFailed,
 		"an administrator can grant the permission: `sluice acl add USER --allow write --transactional-id ID`"},
 	{kerr.MessageTooLarge, "raise the topic's max.message.bytes, or send smaller records"},
+	{kerr.OffsetNotAvailable, "tiered storage may be down, or a segment is being repaired: run `sluice doctor`"},
+	{kerr.KafkaStorageError, "a disk is full or has failed, or an object in tiered storage is missing or corrupt: " +
+		"run `sluice doctor`"},
 	{context.DeadlineExceeded, "check the cluster with `sluice cluster status`, or increase --timeout"},
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -197,6 +198,22 @@ func TestConsoleTellsOfADeadNode(t *testing.T) {
 	until(t, ctx, "a whole cluster again",
 		"document.querySelector('#health').textContent === 'Healthy' && document.querySelector('#troubles').hidden")
 	c.stop(syscall.SIGTERM)
+}
+
+func TestConsoleShowsAFailingTierStore(t *testing.T) {
+	dir := t.TempDir()
+	store, config := filepath.Join(dir, "store"), filepath.Join(dir, "core.yaml")
+	// The node cannot create its directory "clusters" where a file has that name.
+	if err := errors.Join(os.Mkdir(store, 0o700), os.WriteFile(filepath.Join(store, "clusters"), nil, 0o600),
+		os.WriteFile(config, []byte("tiering:\n  location: "+store+"\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	launch(t, "sluice core", nil, filepath.Join(root(t), "bin", "sluice"), "core", "-c", config, "--data", t.TempDir(),
+		"--kafka", port(9092), "--node", port(9093), "--http", port(9644))
+	ctx := browser(t, "en")
+	openConsole(t, ctx)
+	until(t, ctx, "the failing store",
+		"document.querySelector('#troubles').innerText.includes('Tiered storage fails or is behind on: Node 1.')")
 }
 
 // click clicks as a person does, once the element is there.

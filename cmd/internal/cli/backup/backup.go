@@ -186,6 +186,8 @@ func incompleteFix(problems []string) string {
 		return "raise --wait, or find the transaction with `sluice transaction list` and `sluice transaction hanging`"
 	case matches(`other backups are already pausing|may pause transaction commits for at most`):
 		return "raise --wait, or run the backup when no other backup is running and the cluster is less busy"
+	case matches(`: (KAFKA_STORAGE_ERROR|OFFSET_NOT_AVAILABLE)`):
+		return "check the disks and tiered storage with `sluice doctor`"
 	}
 	return "`sluice cluster status` shows which nodes are down"
 }

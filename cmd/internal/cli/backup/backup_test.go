@@ -9,6 +9,8 @@ func TestAdviceForAnIncompleteBackupDependsOnTheCause(t *testing.T) {
 	const down, wait, role = "which nodes are down", "raise --wait", "`backup` role"
 	const inconsistent = "cannot take a consistent snapshot within 1m0s: "
 	for problem, want := range map[string]string{
+		"cannot read readings, partition 0: KAFKA_STORAGE_ERROR": "`sluice doctor`",
+
 		"transactions/0: LEADER_NOT_AVAILABLE":                                      down,
 		"cannot read the settings of passwords: REQUEST_TIMED_OUT":                  down,
 		"cannot read the state of transactions: COORDINATOR_NOT_AVAILABLE":          down,

@@ -53,7 +53,8 @@ func (r *consumer) logOf(found kadm.TopicDetail, partition int32) topiclog.Log {
 func (r *consumer) tryFetch(ctx context.Context, found kadm.TopicDetail, partition int32, offset int64) error {
 	switch _, err := r.logOf(found, partition).Fetch(ctx, offset, 0); {
 	case errors.Is(err, kerr.OffsetNotAvailable): // kerr's description would blame an election
-		return errors.New("OFFSET_NOT_AVAILABLE: the partition's leader is missing the log segment with this offset")
+		return errors.New("OFFSET_NOT_AVAILABLE: the partition's leader is missing the log segment with this offset, " +
+			"or cannot download it from tiered storage")
 	case errors.Is(err, kerr.KafkaStorageError), errors.Is(err, kerr.CorruptMessage),
 		errors.Is(err, kerr.UnknownServerError):
 		return err

@@ -49,7 +49,15 @@ const byCode = {
       "schéma enregistré.",
   ],
   NOT_ENOUGH_REPLICAS: ["There are too few in-sync replicas to accept writes.", "Trop peu de répliques sont à jour : l’écriture est impossible."],
-  KAFKA_STORAGE_ERROR: ["A disk in the cluster is full or has failed.", "Un disque du cluster est plein ou en panne."],
+  KAFKA_STORAGE_ERROR: [
+    "A disk in the cluster is full or has failed, or an object in tiered storage is missing or corrupt.",
+    "Un disque du cluster est plein ou en panne, ou un objet du stockage hiérarchisé est absent ou corrompu.",
+  ],
+  OFFSET_NOT_AVAILABLE: [
+    "These records are unavailable for now. Tiered storage may be down, or a segment is being repaired.",
+    "Ces messages sont indisponibles pour l’instant. Le stockage hiérarchisé est peut-être en panne, ou un " +
+      "segment est en cours de réparation.",
+  ],
   THROTTLING_QUOTA_EXCEEDED: ["Quota exceeded. Try again later.", "Votre quota est atteint. Réessayez plus tard."],
   LEADER_NOT_AVAILABLE: noAnswer, NOT_LEADER_FOR_PARTITION: noAnswer, COORDINATOR_NOT_AVAILABLE: noAnswer, NOT_COORDINATOR: noAnswer, REQUEST_TIMED_OUT: noAnswer,
   TOPIC_AUTHORIZATION_FAILED: noRight, GROUP_AUTHORIZATION_FAILED: noRight, CLUSTER_AUTHORIZATION_FAILED: noRight, TRANSACTIONAL_ID_AUTHORIZATION_FAILED: noRight,

@@ -8,7 +8,8 @@ import { call, el, link } from "./parts.js";
  */
 
 /**
- * @typedef {{id: number, state: string, metadata: string, diskFreeBytes?: number, diskReserveBytes?: number, diskLow?: boolean}} ClusterNode
+ * @typedef {{id: number, state: string, metadata: string, diskFreeBytes?: number, diskReserveBytes?: number,
+ *   diskLow?: boolean, tiering?: {storeProblem?: string, problem?: string, pendingSeconds: number}}} ClusterNode
  * @typedef {{partitions: number, leader: number, replicas: number[], inSync: number[]|null, adding?: number[],
  *   lost?: boolean, stopped?: {node: number}[], outage?: {needsRescue?: boolean}}} Shard
  */
@@ -22,6 +23,9 @@ const needsRescue = (/** @type {Shard} */ s) => Boolean(s.outage?.needsRescue);
 const behind = (/** @type {Shard} */ s) => s.replicas.some((n) => !(s.inSync || []).includes(n) && !(s.adding || []).includes(n));
 // The command `sluice doctor` warns at the same point.
 const nearFull = (/** @type {ClusterNode} */ n) => !n.diskLow && (n.diskFreeBytes ?? Infinity) < 2 * (n.diskReserveBytes || 0);
+const pendingSecondsMax = 3600; // as in `sluice doctor`
+const tieringFails = (/** @type {ClusterNode} */ { tiering }) =>
+  Boolean(tiering && (tiering.storeProblem || tiering.problem || tiering.pendingSeconds > pendingSecondsMax));
 
 /**
  * troublesOf judges the nodes and shards of a cluster, the worst first.
@@ -40,6 +44,7 @@ export function troublesOf(cluster) {
     { name: "diskFull", what: nodes((n) => Boolean(n.diskLow)), view: "nodes", bad: true },
     { name: "nodesGone", what: nodes((n) => n.state !== "live"), view: "nodes", bad: true },
     { name: "noMetadata", what: cluster.nodes.some((n) => n.metadata === "leader") ? "" : "all", view: "nodes", bad: true },
+    { name: "tieringFails", what: nodes(tieringFails), view: "nodes", bad: true },
     { name: "behind", what: partitions((s) => led(s) && behind(s)), view: "nodes" },
     { name: "diskNear", what: nodes(nearFull), view: "nodes" },
   ];

@@ -49,6 +49,8 @@ const words = {
     nodesGoneDo: "Start any stopped node and check the network. Replicas catch up automatically.",
     noMetadata: "No metadata leader: topics, users and configuration cannot be changed.",
     noMetadataDo: "A majority of the nodes must be running.",
+    tieringFails: "Tiered storage fails or is behind on: {n}.",
+    tieringFailsDo: "Old records may be unreadable, and disks may fill up. The command sluice doctor shows the cause.",
     behind: "Under-replicated partitions: {n}.",
     behindDo: "They are available, but another node failure may take them offline.",
     diskFull: "Disk full (reserve reached): {n}.",
@@ -157,6 +159,9 @@ const words = {
     nodesGoneDo: "Démarrez les nœuds arrêtés et vérifiez le réseau. Les répliques se resynchronisent seules.",
     noMetadata: "Aucun leader des métadonnées : topics, utilisateurs et configuration sont figés.",
     noMetadataDo: "La majorité des nœuds doit fonctionner.",
+    tieringFails: "Stockage hiérarchisé en échec ou en retard sur : {n}.",
+    tieringFailsDo: "Les anciens messages peuvent être illisibles et les disques se remplir. La commande sluice " +
+      "doctor en indique la cause.",
     behind: "Partitions sous-répliquées : {n}.",
     behindDo: "Elles sont disponibles, mais une autre panne de nœud peut les mettre hors ligne.",
     diskFull: "Disque plein (réserve atteinte) : {n}.",
