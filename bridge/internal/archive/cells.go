@@ -192,14 +192,12 @@ type cellReader struct {
 	registry *inventory.Registry
 	days     aggregate.Calendar
 	kinds    aggregate.Kinds
-	// setKinds has the registry's kinds by device and measure. A lookup there decodes the device's whole record.
-	setKinds map[string]map[string]string
 }
 
 func (v *View) cellReader(strict bool) *cellReader {
 	return &cellReader{
 		View: v, strict: strict, registry: inventory.Of(v.a.o.Mappings.Decoder()),
-		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone}, setKinds: map[string]map[string]string{},
+		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone},
 	}
 }
 
@@ -220,12 +218,7 @@ func (r *cellReader) timeOf(t Table, key int64) int64 {
 
 // setKind returns the kind that the registry gives a series, or Unknown.
 func (r *cellReader) setKind(key sorted.Key) aggregate.Kind {
-	kinds, known := r.setKinds[key.Device]
-	if !known {
-		kinds = r.registry.Kinds(key.Device)
-		r.setKinds[strings.Clone(key.Device)] = kinds
-	}
-	return aggregate.ParseKind(kinds[key.Measure])
+	return aggregate.ParseKind(r.registry.Kinds(key.Device)[key.Measure])
 }
 
 // kindOf returns the kind that the readings of a cell would get now.
@@ -262,7 +255,7 @@ func (r *cellReader) scan(
 		}
 		report := q.Damaged
 		if r.strict {
-			q.Damaged = nil
+			q.Damaged, q.Once = nil, true
 		}
 		for run, err := range r.a.reader.Scan(ctx, q) {
 			if d, ok := errors.AsType[*sorted.Damage](err); ok {

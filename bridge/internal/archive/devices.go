@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
@@ -19,8 +17,12 @@ import (
 	"sluice/core/payload/decode"
 )
 
-// listInterval is the least time between two versions of the table of devices, which is written whole.
-const listInterval = 5 * time.Minute
+const (
+	// listInterval is the least time between two versions of the table of devices, which is written whole.
+	listInterval = 5 * time.Minute
+	// deviceGroupRows limits the memory for writing it.
+	deviceGroupRows = 32 << 10
+)
 
 // deviceRow is a row of the table of devices.
 type deviceRow struct {
@@ -114,23 +116,18 @@ func (a *Archive) listDevices(ctx context.Context, v *View) (bool, error) {
 }
 
 func encodeDevices(t *seriesTable, mappings *decode.Decoder) (data []byte, rows int64, err error) {
-	type named struct {
-		id string
-		name
-	}
-	all := slices.SortedFunc(scan(t, func(all []named, d *device) []named { return append(all, named{d.id, d.name}) }),
-		func(a, b named) int { return strings.Compare(a.id, b.id) })
 	var out bytes.Buffer
 	w := parquet.NewGenericWriter[deviceRow](&out, parquet.Compression(&parquet.Zstd),
-		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain))
-	for _, d := range all {
-		row := joinDevice(mappings, deviceRow{DeviceID: d.id, Zone: d.Zone, Name: d.Device})
-		if _, err := w.Write([]deviceRow{row}); err != nil {
+		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.MaxRowsPerRowGroup(deviceGroupRows))
+	row := make([]deviceRow, 1)
+	for row[0] = range (Catalog{t}).Devices(mappings) {
+		if _, err := w.Write(row); err != nil {
 			return nil, 0, err
 		}
+		rows++
 	}
 	err = w.Close()
-	return out.Bytes(), int64(len(all)), err
+	return out.Bytes(), rows, err
 }
 
 // recoverSeries finds the series in the tables after all checkpoints were lost. Their current values and units return

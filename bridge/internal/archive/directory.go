@@ -28,8 +28,8 @@ func (c Catalog) DevicesVersion(mappings *decode.Decoder) DevicesVersion {
 // Devices yields the devices that have series, joined with the registry and the device list of the mappings.
 func (c Catalog) Devices(mappings *decode.Decoder) iter.Seq[DeviceRow] {
 	return func(yield func(DeviceRow) bool) {
-		for row := range scan(c.table, func(all []DeviceRow, d *device) []DeviceRow {
-			return append(all, DeviceRow{DeviceID: d.id, Zone: d.Zone, Name: d.Device})
+		for row := range scan(c.table, func(all []DeviceRow, d device) []DeviceRow {
+			return append(all, DeviceRow{DeviceID: d.id(), Zone: d.name().Zone, Name: d.name().Device})
 		}) {
 			if !yield(joinDevice(mappings, row)) {
 				return

@@ -30,15 +30,15 @@ func (c Catalog) namesakes(ids []string) (others []string) {
 	c.table.mu.RLock()
 	defer c.table.mu.RUnlock()
 	for _, id := range ids {
-		d := c.table.byID[id]
-		if d == nil {
+		d := c.table.data.byID(id)
+		if !d.exists() {
 			continue
 		}
-		for _, n := range append(slices.Clip(d.former), d.name) {
-			other := c.table.byName[n]
-			if other != nil && !slices.Contains(ids, other.id) && !slices.Contains(others, other.id) &&
-				other.id == (inventory.Address{Name: n.Device, Zone: n.Zone}).ID() {
-				others = append(others, other.id)
+		for _, n := range append(d.former(), d.name()) {
+			other := c.table.data.byName(n).id()
+			if other != "" && !slices.Contains(ids, other) && !slices.Contains(others, other) &&
+				other == (inventory.Address{Name: n.Device, Zone: n.Zone}).ID() {
+				others = append(others, other)
 			}
 		}
 	}
@@ -105,8 +105,8 @@ func (v *View) zoneIndex(mappings *decode.Decoder) *zoneIndex {
 		return index
 	}
 	index := &zoneIndex{source, map[string][]string{}}
-	for r := range scan(v.table, func(all []payload.Reading, d *device) []payload.Reading {
-		return append(all, payload.Reading{DeviceID: d.id, Zone: d.Zone, Device: d.Device})
+	for r := range scan(v.table, func(all []payload.Reading, d device) []payload.Reading {
+		return append(all, payload.Reading{DeviceID: d.id(), Zone: d.name().Zone, Device: d.name().Device})
 	}) {
 		id := r.DeviceID
 		if !registry.Rejoin(mappings.Devices(), &r) {

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// A flush is due when the buffer has bufferBytesPerSeries for each series, and at least bufferBytesMin. Each flush
-	// writes a checkpoint, and a file is small only with several readings of each series.
-	bufferBytesMin       = 16 << 20
-	bufferBytesPerSeries = 96
+	// A flush is due when the buffer has room for about five messages of each device, and at least bufferBytesMin. Each
+	// flush writes a checkpoint, and a file is small only with several readings of each series.
+	bufferBytesMin       = 8 << 20
+	bufferBytesPerDevice = 80
+	bufferBytesPerSeries = 16
 	// At takeOverFactor times that size, a bridge also commits others' partitions. At fullFactor it stops reading.
 	takeOverFactor = 2
 	fullFactor     = 3
@@ -51,7 +52,7 @@ func (a *Archive) bufferedLocked() (own, all, limit int64) {
 
 func flushBytes(t *seriesTable) int64 {
 	series, _ := t.size()
-	return max(bufferBytesMin, int64(series)*bufferBytesPerSeries)
+	return max(bufferBytesMin, int64(t.devices())*bufferBytesPerDevice+int64(series)*bufferBytesPerSeries)
 }
 
 func (a *Archive) full() bool {

@@ -106,7 +106,7 @@ func (in *intake) take(
 			entry.Oldest, entry.Newest = min(entry.Oldest, one.Time), max(entry.Newest, one.Time)
 			if n.stored++; into != nil {
 				in.row.SetReading(one)
-				into.Append(r.Offset, one.Measure, d.id, &in.row)
+				into.Append(r.Offset, one.Measure, d.id(), &in.row)
 			}
 		}
 	}
@@ -116,8 +116,8 @@ func (in *intake) take(
 func (t *seriesTable) updateLocked(s *series, r *payload.Reading, a Arrival) {
 	var l Latest
 	if s.flags&flagRetired == 0 {
-		l = s.latest()
+		l = t.data.latest(s)
 	}
 	l.Update(r, a)
-	t.setLatestLocked(s, l)
+	t.data.setLatest(s, &l)
 }

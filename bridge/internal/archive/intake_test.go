@@ -68,7 +68,7 @@ func TestDevicesComeBack(t *testing.T) {
 }
 
 func TestCurrentValuesAreExactAndSmall(t *testing.T) {
-	if size := unsafe.Sizeof(series{}); size > 64 {
+	if size := unsafe.Sizeof(series{}); size > 40 {
 		t.Errorf("a series takes %d bytes", size)
 	}
 	usual := reading.Pace{Last: 9000, Every: 60_000}
@@ -79,6 +79,7 @@ func TestCurrentValuesAreExactAndSmall(t *testing.T) {
 		{payload.Bool(true), "", 5, 9000, usual, false}:                                        false,
 		{payload.Uint(1<<64 - 1), "", 5, 9000, usual, false}:                                   true,
 		{payload.String("1"), "", 5, 9000, usual, false}:                                       true,
+		{payload.Float(0.1 + 1e-12), "", -1 << 40, 9000, usual, false}:                         true,
 		{payload.Int(-3), "", 5, 8000, usual, false}:                                           true,
 		{payload.Int(3), "", 5, 9000, reading.Pace{Last: 9000, Every: 1 << 33, Held: 7}, true}: true,
 	} {
@@ -88,9 +89,9 @@ func TestCurrentValuesAreExactAndSmall(t *testing.T) {
 		data, err := encodeCheckpoint(checkpointHead{}, table)
 		must(t, err)
 		must(t, loaded.decodeCheckpoint(data))
-		d := loaded.series.byID["d"]
-		if s := d.find("m"); s.latest() != l || (s.rare != nil) != rare || s.rare != d.find("n").rare {
-			t.Errorf("%+v became %+v; rare: %v", l, s.latest(), s.rare != nil)
+		d := loaded.series.data.byID("d")
+		if s := d.find("m"); d.data.latest(s) != l || (s.rare != 0) != rare || s.rare != d.find("n").rare {
+			t.Errorf("%+v became %+v; rare: %v", l, d.data.latest(s), s.rare != 0)
 		}
 	}
 }

@@ -262,9 +262,7 @@ func (a *Archive) learnSeries(ctx context.Context, s *state, in *intake) error {
 	if err != nil {
 		return err
 	}
-	for d := range scan(stored.series, appendStored) {
-		d.restore(in.series)
-	}
+	stored.series.data.each(func(s Series, former []name) { in.series.restore(s, former...) })
 	return nil
 }
 

@@ -150,8 +150,8 @@ func (r *rebuild) plan(ctx context.Context) (err error) {
 // replace decodes the records again, and commits them in place of the period's rows.
 func (r *rebuild) replace(ctx context.Context) error {
 	// A series whose last record is read again is revived if the mappings still produce it.
-	r.draft.series.prune(func(_ *device, s *series) bool {
-		if s.last >= r.from {
+	r.draft.series.prune(func(s *series) bool {
+		if s.last() >= r.from {
 			s.flags |= flagRetired
 		}
 		return s.to == 0 || int64(s.from)*minuteMs >= r.from

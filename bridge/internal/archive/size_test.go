@@ -3,7 +3,6 @@ package archive
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"testing"
 	"time"
 
@@ -35,33 +34,26 @@ func BenchmarkSize(b *testing.B) {
 // BenchmarkCity reports the memory of 100,000 devices with five measures, and the time to commit and to start.
 func BenchmarkCity(b *testing.B) {
 	const devices, measures = 100_000, 5
-	heap := func() float64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
 	for b.Loop() {
 		r := newRig(b, newTopic(), Options{Dir: b.TempDir(), FS: vfs.OS})
-		random, empty := rand.New(rand.NewPCG(1, 1)), heap()
-		for minute := range 3 {
-			for d := range devices {
-				v := func() float64 { return float64(random.IntN(1000)) / 10 }
-				r.topic.addTo(int32(d%8), fmt.Sprint("street/", d),
-					fmt.Sprintf(`{"a":%v,"b":%v,"c":%v,"d":%v,"e":%v}`, v(), v(), v(), v(), v()),
-					time.Now().Add(time.Duration(minute-3)*time.Minute))
-			}
+		empty := liveHeap()
+		for minute := range 5 {
+			cityMinute(r.topic, devices, time.Now().Add(time.Duration(minute-6)*time.Minute))
 			r.readAll()
 			r.topic.records = nil
 		}
-		b.ReportMetric((heap()-empty)/1e6, "MB-buffered")
+		b.ReportMetric((liveHeap()-empty)/1e6, "MB-buffered")
 		start := time.Now()
 		r.save()
 		b.ReportMetric(time.Since(start).Seconds(), "s/commit")
 		start = time.Now()
 		r.kill()
 		b.ReportMetric(time.Since(start).Seconds(), "s/start")
-		b.ReportMetric((heap()-empty)/devices/measures, "bytes/series")
+		b.ReportMetric((liveHeap()-empty)/devices/measures, "bytes/series")
+		start = time.Now()
+		_, err := r.upkeep(b.Context())
+		must(b, err)
+		b.ReportMetric(time.Since(start).Seconds(), "s/upkeep")
 		size, err := r.store.Size(b.Context(), r.mu.state.Checkpoints[0])
 		must(b, err)
 		b.ReportMetric(float64(size)/1e6, "MB/checkpoint")

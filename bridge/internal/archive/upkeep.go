@@ -137,10 +137,10 @@ func (a *Archive) collect(ctx context.Context, _ *View) (bool, error) {
 // forget drops the series that have no rows any more.
 func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	oldest := a.cutoff(Days)
-	outdated := func(_ *device, s *series) bool { return max(s.last, int64(s.to)*minuteMs) < oldest }
-	for range scan(v.table, func(found []bool, d *device) []bool { // without stopping ingestion
-		for i := range d.series {
-			if outdated(d, &d.series[i]) {
+	outdated := func(s *series) bool { return max(s.last(), int64(s.to)*minuteMs) < oldest }
+	for range scan(v.table, func(found []bool, d device) []bool { // without stopping ingestion
+		for i, all := 0, d.series(); i < len(all); i++ {
+			if outdated(&all[i]) {
 				return append(found, true)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -13,15 +14,14 @@ const (
 	dayMicros = 24 * 3600 * 1_000_000
 	// blockBytes is the unit in which a buffer allocates. A topic partition with one row costs this much.
 	blockBytes = 16 << 10
-	// rowBytesMax is the largest encoded row: a link, a mask, an offset, a time and the columns.
-	rowBytesMax = 4 + (3+columnsMax)*binary.MaxVarintLen64
+	// rowBytesMax is the largest row with the header of its entry, and the zero that follows it.
+	rowBytesMax = 2 + (4+columnsMax)*binary.MaxVarintLen64
 	// segmentBlocksMax keeps the positions of rows within 32 bits.
 	segmentBlocksMax = 1 << 30 / blockBytes
 
-	// Estimates of the memory of a map entry, for Bytes.
-	seriesBytes = 16
-	wordBytes   = 56
-	chainsBytes = 256
+	// Estimates of memory, for Bytes.
+	shapeBytes = 96
+	dayBytes   = 512
 )
 
 // Buffer holds rows of one topic partition in memory, with the offsets of their records. It is safe for concurrent
@@ -38,27 +38,52 @@ type Buffer struct {
 	}
 }
 
-// segment is the unit in which a buffer frees memory. Its rows lie in blocks in the order of arrival, and never
-// change. Each links to the row before it of the same series and day.
+// segment is the unit in which a buffer frees memory. Its rows lie in blocks in the order of arrival, and never change.
+// Consecutive rows with one device, offset and time form an entry, which links to the device's previous one of that day:
+//
+//	entry: 0, distance to the previous entry or 0, offset, time, row, row, ...
+//	row:   shape + 1, a varint or a decimal for each column that is not null
+//
+// The offset and the time are relative to the block's. The time is in milliseconds if its lowest bit is 0.
 type segment struct {
 	firstOffset int64
 
 	// These are guarded by the buffer's mutex.
 	lastOffset  int64
 	rows, bytes int
-	blocks      [][]byte
-	end         uint32   // the position after the last row; no row has the position 0
-	words       []string // devices and texts
-	indexes     map[string]uint32
+	blocks      []block
+	end         uint32         // the position after the last row; no entry has the position 0
+	texts       Words          // of the columns
 	days        map[int64]*day // by start
-	// recent saves a lookup for the device (at columnsMax) and the texts that the previous row had.
-	recent [columnsMax + 1]uint32
+	// The last entry has these, unless day is nil.
+	day    *day
+	device string
+	time   int64
 }
 
-// day holds, by measure and by the index of the device, the position of the last row of each series.
+type block struct {
+	data         []byte
+	offset, time int64
+}
+
+// day indexes the rows of a UTC day.
 type day struct {
 	lastOffset int64
-	chains     map[string]map[uint32]uint32
+	devices    Words
+	heads      []uint32 // the position of each device's last entry
+	shapes     []shapeUse
+	shapeIndex map[shape]int
+}
+
+// shape is what the rows of most devices have in common.
+type shape struct {
+	measure string
+	has     uint32
+}
+
+type shapeUse struct {
+	shape
+	rows int
 }
 
 // NewBuffer returns an empty buffer.
@@ -80,78 +105,84 @@ func NewBuffer(schema *Schema) *Buffer {
 func (b *Buffer) Append(offset int64, measure, device string, row *Row) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := b.writable(offset)
-	start := floorDiv(row.Time, dayMicros) * dayMicros
-	chains, index := s.chains(start, measure, offset), s.index(columnsMax, device)
-	previous := chains[index]
-	if previous == 0 {
-		s.bytes += seriesBytes
-	}
-	block := s.blocks[len(s.blocks)-1]
+	s := b.writable(offset, row.Time)
 	at := s.end % blockBytes
-	out := binary.LittleEndian.AppendUint32(block[at:at], previous)
-	out = binary.AppendVarint(out, offset-s.firstOffset)
-	out = binary.AppendUvarint(binary.AppendUvarint(out, uint64(row.Time-start)), uint64(row.has))
+	out := s.blocks[len(s.blocks)-1].data[at:at]
+	if s.day == nil || s.lastOffset != offset || s.time != row.Time || s.device != device {
+		out = s.beginEntry(out, offset, row.Time, device)
+	}
+	out = appendCount(out, s.use(shape{measure, row.has})+1)
 	for m := row.has; m != 0; m &= m - 1 {
 		switch col := bits.TrailingZeros32(m); {
 		case b.floats>>col&1 != 0:
-			out = binary.LittleEndian.AppendUint64(out, row.values[col])
+			out = AppendDecimal(out, math.Float64frombits(row.values[col]))
 		case b.texts>>col&1 != 0:
-			out = binary.AppendUvarint(out, uint64(s.index(col, row.words[col])))
+			out = binary.AppendVarint(out, int64(s.add(&s.texts, row.words[col])))
 		default:
 			out = binary.AppendVarint(out, int64(row.values[col]))
 		}
 	}
-	chains[index] = s.end
 	s.end += uint32(len(out))
 	s.rows, s.lastOffset = s.rows+1, offset
 }
 
 // writable returns the last segment, with room for a row.
-func (b *Buffer) writable(offset int64) *segment {
+func (b *Buffer) writable(offset, time int64) *segment {
 	n := len(b.mu.segments)
 	if n == 0 || b.mu.sealed || len(b.mu.segments[n-1].blocks) == segmentBlocksMax {
-		b.mu.sealed, b.mu.segments = false, append(b.mu.segments, &segment{
-			firstOffset: offset, words: []string{""}, indexes: map[string]uint32{"": 0}, days: map[int64]*day{},
-		})
+		b.mu.sealed, b.mu.segments = false, append(b.mu.segments, &segment{firstOffset: offset, days: map[int64]*day{}})
 	}
 	s := b.mu.segments[len(b.mu.segments)-1]
 	if size := uint32(len(s.blocks)) * blockBytes; s.end+rowBytesMax >= size {
-		s.blocks, s.end = append(s.blocks, make([]byte, blockBytes)), max(size, 1)
-		s.bytes += blockBytes
+		s.blocks = append(s.blocks, block{make([]byte, blockBytes), offset, floorDiv(time, 1000) * 1000})
+		s.end, s.bytes, s.day = max(size, 1), s.bytes+blockBytes, nil
 	}
 	return s
 }
 
-func (s *segment) chains(start int64, measure string, offset int64) map[uint32]uint32 {
+// beginEntry appends the header of an entry at the end of the segment.
+func (s *segment) beginEntry(out []byte, offset, time int64, device string) []byte {
+	start := floorDiv(time, dayMicros) * dayMicros
 	d := s.days[start]
 	if d == nil {
-		d = &day{chains: map[string]map[uint32]uint32{}}
-		s.days[start] = d
-		s.bytes += chainsBytes
+		d = &day{shapeIndex: map[shape]int{}}
+		s.days[start], s.bytes = d, s.bytes+dayBytes
 	}
-	d.lastOffset = offset
-	chains := d.chains[measure]
-	if chains == nil {
-		chains = map[uint32]uint32{}
-		d.chains[measure] = chains
-		s.bytes += chainsBytes + len(measure)
+	i, distance := s.add(&d.devices, device), uint32(0)
+	if int(i) == len(d.heads) {
+		d.heads, s.bytes = append(d.heads, 0), s.bytes+4
+	} else {
+		distance = s.end - d.heads[i]
 	}
-	return chains
+	d.heads[i], d.lastOffset = s.end, offset
+	s.day, s.device, s.time = d, d.devices.At(i), time
+
+	b := &s.blocks[len(s.blocks)-1]
+	out = binary.AppendUvarint(binary.AppendUvarint(append(out, 0), uint64(distance)), uint64(offset-b.offset))
+	if since := time - b.time; since%1000 != 0 {
+		return binary.AppendVarint(out, since<<1|1)
+	}
+	return binary.AppendVarint(out, (time-b.time)/1000<<1)
 }
 
-// index returns the index of a word, and adds the word if it is new.
-func (s *segment) index(slot int, word string) uint32 {
-	if s.words[s.recent[slot]] != word {
-		i, ok := s.indexes[word]
-		if !ok {
-			i = uint32(len(s.words))
-			s.words, s.indexes[word] = append(s.words, word), i
-			s.bytes += wordBytes + len(word)
-		}
-		s.recent[slot] = i
+// use returns the index of a row's shape in the day of the last entry.
+func (s *segment) use(of shape) int {
+	d := s.day
+	i, ok := d.shapeIndex[of]
+	if !ok {
+		i, of.measure = len(d.shapes), strings.Clone(of.measure)
+		d.shapes, d.shapeIndex[of] = append(d.shapes, shapeUse{shape: of}), i
+		s.bytes += shapeBytes + len(of.measure)
 	}
-	return s.recent[slot]
+	d.shapes[i].rows++
+	return i
+}
+
+func (s *segment) add(to *Words, word string) uint32 {
+	before := to.memory()
+	i := to.Add(word)
+	s.bytes += to.memory() - before
+	return i
 }
 
 // Len returns the number of rows in memory. It includes dropped rows that share their segment with others.

@@ -47,7 +47,7 @@ func TestDaysAreThoseOfTheSelectedRows(t *testing.T) {
 
 func TestScansRunBesideAppend(t *testing.T) {
 	tb := newTable(t, testSchema(false))
-	records := plainRecords(3*lockedSteps, 2)
+	records := plainRecords(3000, 2)
 	b := tb.buffer(records)
 	snapshot := b.Snapshot(0)
 	var appending sync.WaitGroup
@@ -100,5 +100,38 @@ func TestReadingsKeepAllTheirFields(t *testing.T) {
 	wantNumbers := []float64{21.37, 21, 1 << 53, math.MinInt64, 1 << 64, 1e100, 0, 1, 1.5, 1.5}
 	if !slices.Equal(numbers, wantNumbers) {
 		t.Errorf("the numbers are %v, want %v", numbers, wantNumbers)
+	}
+}
+
+func TestDecimalsAreExact(t *testing.T) {
+	for v, size := range map[float64]int{
+		0: 1, 21.37: 3, -0.5: 1, 25000.25: 4, 1e-6: 1, 1e-7: 9, 1 << 45: 9, math.Pi: 9, math.Inf(-1): 9, math.NaN(): 9,
+	} {
+		data := AppendDecimal(nil, v)
+		if got, n := Decimal(data); math.Float64bits(got) != math.Float64bits(v) || n != size || len(data) != size {
+			t.Errorf("%v became %v in %d of %d bytes, want %d", v, got, n, len(data), size)
+		}
+	}
+	if got, _ := Decimal(AppendDecimal(nil, math.Copysign(0, -1))); !math.Signbit(got) {
+		t.Error("-0 has lost its sign")
+	}
+}
+
+func TestRareAndFrequentMeasuresComeInOrder(t *testing.T) {
+	var records []record
+	for i := range 4 * sharedRowsMin {
+		device, at := fmt.Sprint("d", i%300), int64(i*7919%1000)*500
+		for _, measure := range []string{fmt.Sprint("m", i%97), "m5 frequent", fmt.Sprint("m", i%97)} {
+			records = append(records, record{Key{measure, device}, at, [5]any{float64(len(records)) / 7, int64(i)}})
+		}
+	}
+	tb := newTable(t, testSchema(false))
+	b := NewBuffer(tb.schema)
+	for i, r := range records {
+		b.Append(int64(i/3), r.Measure, r.Device, r.row())
+	}
+	for _, q := range []Query{{}, {Measures: []string{"m5 frequent", "m7", "m8"}, Devices: []string{"d7", "d299", "x"}}} {
+		q.Buffers = []Snapshot{b.Snapshot(0)}
+		tb.expect(q, model([][]record{records}, false, q))
 	}
 }

@@ -4,15 +4,19 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"maps"
 	"math"
 	"math/bits"
 	"slices"
 	"strings"
 )
 
-// lockedSteps is the number of series after which a scan lets Append run.
-const lockedSteps = 1024
+// A buffer links its rows by device, and a scan needs them by measure. So it makes a pass through the selected devices
+// for each frequent measure. Rare measures share a pass, whose rows are then sorted: up to sharedRowsMin, or up to
+// 1/sharedFraction of the rows.
+const (
+	sharedRowsMin  = 1024
+	sharedFraction = 16
+)
 
 // bufferSource delivers the selected rows of one day of a segment, one series at a time.
 type bufferSource struct {
@@ -22,29 +26,31 @@ type bufferSource struct {
 	offset int64 // the lowest that is selected
 	filter *filter
 
-	started  bool
-	measures []string // those that are still to come
-	measure  string
-	chains   []chain // of measure, those that are still to come
-	blocks   [][]byte
-	words    []string
+	// These are copied from the segment at the first call.
+	blocks         []block
+	texts, devices wordList
+	shapes         []shapeUse
+	chains         []chain // of the selected devices, in order
 
-	found []found // the rows of the current series that are still to come
-	all   []found
-	row   Row
-	rows  Run
+	measures  []shapeUse // those that are selected, in order, with all their rows
+	ranks     []int32    // for each shape, the index in measures, or -1
+	sharedMax int
+	from, to  int32   // the measures of this pass
+	rest      []chain // of this pass
+	found     []found // the rows that are still to come, in order
+	all       []found
+	row       Row
+	rows      Run
 }
 
-// chain is the last row of a series.
-type chain struct {
-	prefix           uint64 // the first bytes of the device, which decide most comparisons
-	device, position uint32
-}
+// chain is the last entry of a device.
+type chain struct{ device, position uint32 }
 
-// found is a selected row, with the position of its mask.
+// found is a selected row.
 type found struct {
-	time     int64
-	position uint32
+	time             int64
+	rank             int32
+	device, position uint32
 }
 
 func (s Snapshot) sources(f *filter) (out []source) {
@@ -59,125 +65,170 @@ func (s Snapshot) sources(f *filter) (out []source) {
 }
 
 func (s *bufferSource) next(_ context.Context, c *cursor) (bool, error) {
-	for len(s.found) == 0 {
-		for len(s.chains) == 0 {
-			if !s.nextMeasure() {
-				return false, nil
-			}
-		}
-		c.key = Key{s.measure, s.words[s.chains[0].device]}
-		s.follow(s.chains[0].position)
-		s.chains = s.chains[1:]
+	if s.blocks == nil {
+		s.open()
 	}
-	n := min(len(s.found), pageRowsMax)
+	for len(s.found) == 0 {
+		if len(s.rest) == 0 && !s.nextPass() {
+			return false, nil
+		}
+		s.collect()
+	}
+	first, n := s.found[0], 0
 	s.rows.Reset("", "")
-	for _, f := range s.found[:n] {
-		s.decode(f)
+	for ; n < min(len(s.found), pageRowsMax) && s.found[n].rank == first.rank && s.found[n].device == first.device; n++ {
+		s.decode(s.found[n])
 		s.rows.Append(&s.row)
 	}
 	s.found = s.found[n:]
-	c.rows, c.from, c.to = &s.rows, 0, n
+	c.key, c.rows, c.from, c.to = Key{s.measures[first.rank].measure, s.devices.At(first.device)}, &s.rows, 0, n
 	return true, nil
 }
 
-func (s *bufferSource) nextMeasure() bool {
-	if !s.started {
-		s.started, s.measures = true, s.filter.measures
-		if s.measures == nil {
-			s.buffer.mu.Lock()
-			s.measures = slices.Collect(maps.Keys(s.part.segment.days[s.start].chains))
-			s.buffer.mu.Unlock()
-			slices.Sort(s.measures)
+// open copies the index of the day. Append may have run since the snapshot; follow skips what it has added.
+func (s *bufferSource) open() {
+	s.buffer.mu.Lock()
+	segment, wanted := s.part.segment, s.filter.devices
+	d := segment.days[s.start]
+	s.blocks, s.texts, s.devices = segment.blocks, segment.texts.wordList, d.devices.wordList
+	s.shapes = slices.Clone(d.shapes)
+	for _, name := range wanted {
+		if i, ok := d.devices.Find(name); ok {
+			s.chains = append(s.chains, chain{i, d.heads[i]})
 		}
 	}
-	if len(s.measures) == 0 {
-		return false
+	var heads []uint32
+	if wanted == nil {
+		heads = slices.Clone(d.heads)
 	}
-	s.measure, s.measures = s.measures[0], s.measures[1:]
-	s.copyChains()
-	for i := range s.chains {
-		var prefix [8]byte
-		copy(prefix[:], s.words[s.chains[i].device])
-		s.chains[i].prefix = binary.BigEndian.Uint64(prefix[:])
+	s.buffer.mu.Unlock()
+	if wanted == nil {
+		s.chains = s.inOrder(heads)
 	}
-	slices.SortFunc(s.chains, func(a, b chain) int {
-		if a.prefix != b.prefix {
-			return cmp.Compare(a.prefix, b.prefix)
+	s.rankMeasures()
+}
+
+// inOrder returns the chains of all devices.
+func (s *bufferSource) inOrder(heads []uint32) []chain {
+	chains := make([]chain, len(heads))
+	for i := range chains { // until they are sorted, position has the first bytes, which decide most comparisons
+		var prefix [4]byte
+		copy(prefix[:], s.devices.At(uint32(i)))
+		chains[i] = chain{uint32(i), binary.BigEndian.Uint32(prefix[:])}
+	}
+	slices.SortFunc(chains, func(a, b chain) int {
+		if a.position != b.position {
+			return cmp.Compare(a.position, b.position)
 		}
-		return strings.Compare(s.words[a.device], s.words[b.device])
+		return strings.Compare(s.devices.At(a.device), s.devices.At(b.device))
 	})
-	return true
+	for i, c := range chains {
+		chains[i].position = heads[c.device]
+	}
+	return chains
 }
 
-// copyChains gets the selected series of the measure. Append may run meanwhile; follow skips what it adds.
-func (s *bufferSource) copyChains() {
-	mu, segment := &s.buffer.mu, s.part.segment
-	mu.Lock()
-	defer mu.Unlock()
-	chains, steps := segment.days[s.start].chains[s.measure], 0
-	add := func(device, position uint32) {
-		if position != 0 {
-			s.chains = append(s.chains, chain{device: device, position: position})
-		}
-		if steps++; steps%lockedSteps == 0 {
-			mu.Unlock()
-			mu.Lock() //nolint:staticcheck // lets Append run
+func (s *bufferSource) rankMeasures() {
+	var selected []int
+	s.ranks = make([]int32, len(s.shapes))
+	for i, use := range s.shapes {
+		s.ranks[i], s.sharedMax = -1, s.sharedMax+use.rows
+		if _, ok := slices.BinarySearch(s.filter.measures, use.measure); ok || s.filter.measures == nil {
+			selected = append(selected, i)
 		}
 	}
-	if devices := s.filter.devices; devices != nil && len(devices) < len(chains) {
-		for _, name := range devices {
-			if device, ok := segment.indexes[name]; ok {
-				add(device, chains[device])
-			}
+	s.sharedMax = max(sharedRowsMin, s.sharedMax/sharedFraction)
+	slices.SortFunc(selected, func(a, b int) int { return strings.Compare(s.shapes[a].measure, s.shapes[b].measure) })
+	for _, i := range selected {
+		if n := len(s.measures); n > 0 && s.measures[n-1].measure == s.shapes[i].measure {
+			s.measures[n-1].rows += s.shapes[i].rows
+		} else {
+			s.measures = append(s.measures, s.shapes[i])
 		}
-	} else {
-		s.chains = make([]chain, 0, len(chains))
-		for device, position := range chains {
-			if _, ok := slices.BinarySearch(devices, segment.words[device]); ok || devices == nil {
-				add(device, position)
-			}
-		}
+		s.ranks[i] = int32(len(s.measures) - 1)
 	}
-	s.blocks, s.words = segment.blocks, segment.words
 }
 
-func (s *bufferSource) at(position uint32) input {
-	return input{data: s.blocks[position/blockBytes][position%blockBytes:]}
-}
-
-// follow sets found to the selected rows of the chain that ends at a position.
-func (s *bufferSource) follow(position uint32) {
-	s.all = s.all[:0]
-	for position != 0 {
-		in := s.at(position)
-		size := len(in.data)
-		previous := binary.LittleEndian.Uint32(in.bytes(4))
-		if s.part.segment.firstOffset+in.varint() < s.offset {
+func (s *bufferSource) nextPass() bool {
+	s.from, s.rest = s.to, s.chains
+	for rows := 0; int(s.to) < len(s.measures); s.to++ {
+		if rows += s.measures[s.to].rows; s.to > s.from && rows > s.sharedMax {
 			break
 		}
-		if t := s.start + int64(in.uvarint()); position < s.part.end && s.filter.overlaps(t, t) {
-			s.all = append(s.all, found{t, position + uint32(size-len(in.data))})
-		}
-		position = previous
 	}
-	slices.Reverse(s.all)
-	slices.SortFunc(s.all, func(a, b found) int {
-		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.position, b.position))
-	})
-	s.found = s.all
+	return s.to > s.from && len(s.rest) > 0
+}
+
+// collect finds the rows of the next device, or of all devices if the pass has several measures.
+func (s *bufferSource) collect() {
+	n := len(s.rest)
+	if s.all = s.all[:0]; s.to-s.from == 1 {
+		n = 1
+	}
+	for _, c := range s.rest[:n] {
+		first := len(s.all)
+		s.follow(c)
+		slices.Reverse(s.all[first:])
+		slices.SortFunc(s.all[first:], func(a, b found) int {
+			return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.position, b.position))
+		})
+	}
+	if s.to-s.from > 1 {
+		slices.SortStableFunc(s.all, func(a, b found) int { return cmp.Compare(a.rank, b.rank) })
+	}
+	s.found, s.rest = s.all, s.rest[n:]
+}
+
+// follow appends the rows of a chain that belong to this pass.
+func (s *bufferSource) follow(c chain) {
+	for position := c.position; ; {
+		b, base := &s.blocks[position/blockBytes], position-position%blockBytes
+		in := input{data: b.data[position-base+1:]}
+		distance, offset, time := uint32(in.uvarint()), b.offset+int64(in.uvarint()), in.varint()
+		if offset < s.offset {
+			return
+		}
+		if time&1 == 0 {
+			time *= 1000
+		}
+		if time = b.time + time>>1; s.filter.overlaps(time, time) {
+			// Bytes after the snapshot's end may be being written.
+			for at := base + blockBytes - uint32(len(in.data)); at < s.part.end && in.data[0] != 0; {
+				shape := in.uvarint() - 1
+				if rank := s.ranks[shape]; rank >= s.from && rank < s.to {
+					s.all = append(s.all, found{time, rank, c.device, at})
+				}
+				s.skipValues(&in, s.shapes[shape].has)
+				at = base + blockBytes - uint32(len(in.data))
+			}
+		}
+		if distance == 0 {
+			return
+		}
+		position -= distance
+	}
+}
+
+func (s *bufferSource) skipValues(in *input, has uint32) {
+	for m := has; m != 0; m &= m - 1 {
+		if in.varint()&7 == rawPlaces && s.buffer.floats&m&-m != 0 {
+			in.bytes(8)
+		}
+	}
 }
 
 func (s *bufferSource) decode(f found) {
-	in, row := s.at(f.position), &s.row
-	has := uint32(in.uvarint())
+	in, row := input{data: s.blocks[f.position/blockBytes].data[f.position%blockBytes:]}, &s.row
+	has := s.shapes[in.uvarint()-1].has
 	row.Time, row.has = f.time, has&s.filter.columns
 	row.texts = row.has & s.buffer.texts
 	for m := has; m != 0; m &= m - 1 {
 		switch col := bits.TrailingZeros32(m); {
 		case s.buffer.floats>>col&1 != 0:
-			row.values[col] = binary.LittleEndian.Uint64(in.bytes(8))
+			v, n := Decimal(in.data)
+			row.values[col], in.data = math.Float64bits(v), in.data[n:]
 		case s.buffer.texts>>col&1 != 0:
-			row.words[col] = s.words[in.uvarint()]
+			row.words[col] = s.texts.At(uint32(in.varint()))
 		default:
 			row.values[col] = uint64(in.varint())
 		}

@@ -157,7 +157,7 @@ func (s *fileSource) readHead(ctx context.Context, g *group) (*head, error) {
 	if err != nil {
 		return nil, s.damage(g.offset, err)
 	}
-	if s.scan.devices != nil { // a merge would only displace what queries need
+	if s.scan.devices != nil && !s.scan.Once { // a merge would only displace what queries need
 		s.cache.put(&cached{key: key, bytes: h.memory(), head: h})
 	}
 	return h, nil

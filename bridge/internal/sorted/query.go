@@ -18,6 +18,8 @@ type Query struct {
 	From, To int64
 	// Columns are the indexes of the value columns to read; the others are null. nil selects all.
 	Columns []int
+	// Once keeps the indexes that the scan reads out of the cache.
+	Once bool
 
 	// Damaged, if it is set, is called for damage, and the scan continues with the rows that are intact. Otherwise the
 	// scan ends with the *Damage as its error.
