@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"sluice/bridge/internal/aggregate"
@@ -53,24 +55,25 @@ func (v *View) EachDevice(
 	p := &pointReader{cellReader: v.cellReader(false), q: q}
 	p.plan()
 	var points []aggregate.Point
-	for first, n := 0, 0; first < len(q.Devices); first += n {
-		n = min(len(q.Devices)-first, max(1, cellsMax/p.cellsPerDevice()))
-		batch := q.Devices[first : first+n]
-		layers, err := p.read(ctx, batch)
-		if err != nil {
-			return p.notes, err
-		}
-		if !p.rezoned && p.hasForeignDay(layers[0]) {
-			p.planRezoned()
-			n = 0 // read this batch again
-			continue
-		}
-		for i, ids := range batch {
-			cells := p.cellsOf(ids, layers)
-			points = p.span.Append(slices.Grow(points[:0], len(cells)), cells)
-			if err := visit(first+i, points); err != nil {
-				return p.notes, err
+	for next := 0; next < len(q.Devices); {
+		batches := p.readAhead(ctx, q.Devices[next:])
+		for i, b := range batches {
+			if b.err != nil {
+				return p.notes, b.err
 			}
+			if !p.rezoned && p.hasForeignDay(b.layers[0]) {
+				p.planRezoned()
+				break // read this batch again
+			}
+			for _, ids := range b.devices {
+				cells := p.cellsOf(ids, b.layers)
+				points = p.span.Append(slices.Grow(points[:0], len(cells)), cells)
+				if err := visit(next, points); err != nil {
+					return p.notes, err
+				}
+				next++
+			}
+			batches[i] = cellBatch{}
 		}
 	}
 	p.noteMissing()
@@ -166,6 +169,35 @@ func (p *pointReader) cellsPerDevice() int {
 	length := func(w window) int64 { return max(0, w.to-w.from) }
 	days := (p.span.To-p.span.From)/dayMs + 2*aggregate.Counter.Reach()/dayMs
 	return int(min(max(1, length(p.minutes)/minuteMs+length(p.hours)/hourMs+days), cellsMax))
+}
+
+// ReadersMax is the most goroutines that read for one query. More would take the CPUs from ingestion.
+const ReadersMax = 4
+
+// cellBatch is the result of read.
+type cellBatch struct {
+	devices [][]string
+	layers  [3]cellSet
+	err     error
+}
+
+// readAhead reads the first batches of some devices concurrently.
+func (p *pointReader) readAhead(ctx context.Context, devices [][]string) (batches []cellBatch) {
+	readers := min(runtime.GOMAXPROCS(0), ReadersMax)
+	for part := range slices.Chunk(devices, max(1, cellsMax/readers/p.cellsPerDevice())) {
+		if batches = append(batches, cellBatch{devices: part}); len(batches) == readers {
+			break
+		}
+	}
+	var reading sync.WaitGroup
+	for i := range batches[1:] {
+		b, own := &batches[1+i], *p
+		own.cellReader = p.View.cellReader(false)
+		reading.Go(func() { b.layers, b.err = own.read(ctx, b.devices) })
+	}
+	batches[0].layers, batches[0].err = p.read(ctx, batches[0].devices)
+	reading.Wait()
+	return batches
 }
 
 // read returns the cells of some devices, from days to minutes.

@@ -285,3 +285,28 @@ func TestTransientMetricsAreNotStored(t *testing.T) {
 		})
 	})
 }
+
+func TestManyDevicesComeInOrder(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		const devices = 40 // a day of minutes is read for fewer at a time
+		r := newRig(t, newTopic(), Options{})
+		for d := range devices {
+			r.topic.add(fmt.Sprint("city/north/noise/", d), d, ago(1))
+		}
+		r.save()
+		v := r.view()
+		defer v.Close()
+		q := PointQuery{Measure: "noise", From: ago(24).UnixMilli(), To: noon.UnixMilli()}
+		var got, want []float64
+		for d := range devices {
+			q.Devices, want = append(q.Devices, v.Named("north", fmt.Sprint(d))...), append(want, float64(d))
+		}
+		_, err := v.EachDevice(t.Context(), q, func(device int, points []aggregate.Point) error {
+			equal(t, "device", device, len(got))
+			got = append(got, points[0].Mean)
+			return nil
+		})
+		must(t, err)
+		equal(t, "means", got, want)
+	})
+}

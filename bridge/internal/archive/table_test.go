@@ -52,7 +52,7 @@ func TestASeriesAndItsBufferedReadingsTakeFewBytes(t *testing.T) {
 	table, buffer := measure(many)
 	perSeries := (table - smallTable) / ((many - few) * measures)
 	perReading := (buffer - smallBuffer) / ((many - few) * measures * minutes)
-	if t.Logf("%.1f bytes per series, %.1f per buffered reading", perSeries, perReading); perSeries > 85 || perReading > 9 {
+	if t.Logf("%.1f bytes per series, %.1f per buffered reading", perSeries, perReading); perSeries > 66 || perReading > 9 {
 		t.Error("the history needs more memory than it used to")
 	}
 }

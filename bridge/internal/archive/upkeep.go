@@ -9,6 +9,7 @@ import (
 
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
+	"sluice/core/inventory"
 )
 
 const (
@@ -58,7 +59,12 @@ func (a *Archive) tasks() []task {
 }
 
 func (a *Archive) runUpkeep(ctx context.Context) {
+	loading := false // the registry, which the last round therefore did without
 	for next := time.Now(); ctx.Err() == nil; {
+		was := loading
+		if loading = inventory.Of(a.o.Mappings.Decoder()).Loading(); was && !loading {
+			next = time.Now()
+		}
 		if a.rebuildRequested() {
 			a.upkept.Set(a.serveRequest(ctx))
 		}

@@ -83,10 +83,13 @@ func evaluate(ctx context.Context, r *http.Request, view *snapshot, q promql.Que
 // options chooses how far a selector looks back. By default each series ends by its own pace.
 func (s *Server) options(r *http.Request, view *snapshot) (promql.QueryOpts, error) {
 	fallback := pacedLookback
+	view.regular = true
 	if expr, err := s.parser.ParseExpr(r.Form.Get("query")); err == nil { // the engine reports the error
 		parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 			if n, ok := node.(*parser.VectorSelector); ok && (n.Anchored || n.Smoothed) {
-				fallback = time.Hour // these read the whole lookback period, and ignore staleness
+				fallback, view.regular = time.Hour, false // these read the whole lookback period, and ignore staleness
+			} else if _, ok := node.(*parser.SubqueryExpr); ok {
+				view.regular = false
 			}
 			return nil
 		})

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"runtime"
 	"slices"
 	"sort"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/model/value"
@@ -26,6 +29,8 @@ const (
 	// textsMax keeps free text from becoming one series for each reading.
 	// Limit: Different texts of one device's measure that a PromQL query returns.
 	textsMax = 100
+	// readerSeriesMin is the least number of series for which another goroutine reads. Fewer share their row groups.
+	readerSeriesMin = 16
 )
 
 // lookbacks are the steps in which a loader searches for the readings before a range. Most series need only the first.
@@ -42,11 +47,12 @@ type loader struct {
 	*snapshot
 	ctx      context.Context
 	from, to int64
-	instant  bool // the selector has no range
+	instant  bool     // the selector has no range
+	windows  *windows // nil unless the engine needs only one result for each
 
 	loaded *batch
-	points [][]point // of loaded
-	size   int       // of points
+	points [][]point    // of loaded
+	size   atomic.Int64 // of points
 }
 
 // batch is some series of one metric.
@@ -70,6 +76,8 @@ func (l *loader) divide(all []*series) (batches []*batch) {
 		if s.function != nil {
 			start, end := aggregate.Calendar{Step: s.step}.Interval(0)
 			every = end - start
+		} else if l.windows != nil && len(s.device.ids) == 1 {
+			every = max(every, l.windows.step)
 		}
 		s.batch, s.index, b.series = b, len(b.series), append(b.series, s)
 		samples += paceGaps + max(0, min(l.to, s.to)-max(l.from, s.from))/every
@@ -90,9 +98,9 @@ func (l *loader) load(b *batch) error {
 	if l.loaded == b {
 		return nil
 	}
-	l.held -= l.size
-	l.loaded, l.points, l.size = nil, make([][]point, len(b.series)), 0
-	read := l.loadReadings
+	l.held.Add(-l.size.Swap(0))
+	l.loaded, l.points = nil, make([][]point, len(b.series))
+	read := l.loadShared
 	if b.series[0].function != nil {
 		read = l.loadAggregates
 	}
@@ -110,15 +118,30 @@ func (b *batch) start() int64 {
 
 // charge counts samples against the query's limit.
 func (l *loader) charge(n int) error {
-	if l.size, l.held = l.size+n, l.held+n; l.held > l.samplesMax {
+	if l.size.Add(int64(n)); l.held.Add(int64(n)) > int64(l.samplesMax) {
 		return promql.ErrTooManySamples("loading the series")
 	}
 	return nil
 }
 
-func (l *loader) loadReadings(b *batch) error {
+// loadShared divides the series of a batch among concurrent readers.
+func (l *loader) loadShared(b *batch) error {
+	readers := min(runtime.GOMAXPROCS(0), archive.ReadersMax)
+	var reading sync.WaitGroup
+	errs := make([]error, 0, readers)
+	for some := range slices.Chunk(b.series, max(readerSeriesMin, (len(b.series)+readers-1)/readers)) {
+		errs = append(errs, nil)
+		err := &errs[len(errs)-1]
+		reading.Go(func() { *err = l.loadReadings(b, some) })
+	}
+	reading.Wait()
+	l.warnOfLosses(b.start(), l.to)
+	return cmp.Or(errs...)
+}
+
+func (l *loader) loadReadings(b *batch, all []*series) error {
 	paced := l.instant && l.paced
-	from, to, wanted := l.from, l.to, b.series
+	from, to, wanted := l.from, l.to, all
 	for _, lookback := range lookbacks {
 		if paced {
 			from = l.from - lookback.Milliseconds()
@@ -134,10 +157,9 @@ func (l *loader) loadReadings(b *batch) error {
 			break
 		}
 	}
-	l.warnOfLosses(b.start(), l.to)
-	for i, s := range b.series {
-		if l.points[i] = inOrder(l.points[i]); paced {
-			l.points[i] = s.withMarkers(l.points[i])
+	for _, s := range all {
+		if l.points[s.index] = inOrder(l.points[s.index]); paced {
+			l.points[s.index] = s.withMarkers(l.points[s.index])
 		}
 	}
 	return nil
@@ -154,9 +176,14 @@ func (l *loader) pointsUntil(s *series, until int64) (n int) {
 
 // inOrder sorts points. Of several in one millisecond it keeps the last, because a series has one value at a time.
 func inOrder(points []point) []point {
-	if byTime := func(a, b point) int { return cmp.Compare(a.time, b.time) }; !slices.IsSortedFunc(points, byTime) {
-		slices.SortStableFunc(points, byTime)
+	ordered := 1
+	for ordered < len(points) && points[ordered-1].time < points[ordered].time {
+		ordered++
 	}
+	if ordered >= len(points) {
+		return points
+	}
+	slices.SortStableFunc(points, func(a, b point) int { return cmp.Compare(a.time, b.time) })
 	out := points[:0]
 	for i, p := range points {
 		if i+1 == len(points) || points[i+1].time != p.time {
@@ -176,23 +203,41 @@ func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
 	}
 	columns := []int{sorted.ColValue, sorted.ColBoolean, sorted.ColText, sorted.ColUnit, sorted.ColQuality}
 	ids := slices.Collect(maps.Keys(byID))
+	folder := folder{loader: l}
 	for run, err := range l.Readings(l.ctx, []string{wanted[0].measure}, ids, from, to, columns) {
-		if err == nil {
-			err = l.charge(run.Len())
-		}
 		if err != nil {
 			return err
 		}
 		s := byID[run.Device]
-		points := slices.Grow(l.points[s.index], run.Len())
-		for i, micros := range run.Times {
-			if !run.Has(sorted.ColQuality, i) || !(&payload.Reading{Quality: run.Text(sorted.ColQuality, i)}).IsBad() {
-				points = append(points, point{micros / 1000, l.valueOf(b, s, run, i)})
-			}
+		points := &l.points[s.index]
+		if l.windows != nil && b.texts == nil && len(s.device.ids) == 1 { // a family's readings come id by id
+			points = folder.pointsOf(s)
 		}
-		l.points[s.index] = points
+		if err := l.charge(run.Len()); err != nil {
+			return err
+		}
+		*points = l.appendRun(slices.Grow(*points, run.Len()), b, s, run)
 	}
+	folder.finish()
 	return nil
+}
+
+func (l *loader) appendRun(points []point, b *batch, s *series, run *sorted.Run) []point {
+	good := func(i int) bool {
+		return !run.Has(sorted.ColQuality, i) || !(&payload.Reading{Quality: run.Text(sorted.ColQuality, i)}).IsBad()
+	}
+	if b.texts == nil && run.Alike() && good(0) && run.Has(sorted.ColValue, 0) && run.Text(sorted.ColUnit, 0) == s.unit {
+		for i, micros := range run.Times {
+			points = append(points, point{micros / 1000, run.Float(sorted.ColValue, i)})
+		}
+		return points
+	}
+	for i, micros := range run.Times {
+		if good(i) {
+			points = append(points, point{micros / 1000, l.valueOf(b, s, run, i)})
+		}
+	}
+	return points
 }
 
 // valueOf returns a staleness marker for a reading that does not fit the series.
@@ -235,7 +280,7 @@ func (l *loader) loadTexts(all []*series, selected *selection) (out []storage.Se
 		if err := l.load(b); err != nil {
 			return nil, err
 		}
-		l.size = 0 // the samples stay in memory
+		l.size.Store(0) // the samples stay in memory
 		for i, s := range b.series {
 			byText, previous := make([][]point, len(b.texts[i])), -1
 			for _, p := range l.points[i] {

@@ -13,6 +13,8 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -91,14 +93,16 @@ type history interface {
 	Close()
 }
 
-// snapshot is what one request sees. It is not safe for concurrent use.
+// snapshot is what one request sees. Only its history, held and warn are safe for concurrent use.
 type snapshot struct {
 	history
 	directory  *directory
 	samplesMax int
 
-	paced    bool // the lookback is pacedLookback
-	held     int  // samples in the loaders
+	paced    bool         // the lookback is pacedLookback
+	regular  bool         // each range is evaluated at the query's own steps, with only the samples inside it
+	held     atomic.Int64 // samples in the loaders
+	warning  sync.Mutex
 	warnings []string
 	missing  []archive.Missing
 	query    promql.Query // owns the memory of the result
@@ -124,6 +128,8 @@ func (v *snapshot) close() {
 const warningsMax = 20
 
 func (v *snapshot) warn(format string, args ...any) {
+	v.warning.Lock()
+	defer v.warning.Unlock()
 	if text := fmt.Sprintf(format, args...); len(v.warnings) < warningsMax && !slices.Contains(v.warnings, text) {
 		v.warnings = append(v.warnings, text)
 	}

@@ -206,3 +206,35 @@ func TestEveryKeywordCanBeAMeasure(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldedRangesEqualTheEngines(t *testing.T) {
+	r := newRig(t, DefaultLimits())
+	for d := range 2*readerSeriesMin + 1 {
+		for i := range 12 {
+			more := map[int][]string{3: {`"quality":"bad"`}, 5: {`"unit":"kg"`}, 7: {`"unit":"cm"`}}[i+d%4*12]
+			if more == nil || i == 3 {
+				more = append(more, `"unit":"m"`)
+			}
+			// Readings lie on the ends of ranges and next to them, and some share their time.
+			after := time.Duration(i/2*(1+d%3))*5*time.Minute + time.Duration(i%2*(d%3-1))*time.Millisecond
+			r.add(fmt.Sprint("north/", d), "level", after, float64(d*i%17)/10, more...)
+		}
+	}
+	r.send()
+	for i, selector := range []string{
+		"[10m]", "[4m]", "[15m]", "[10m] offset 5m", "[10m] offset -1ms", "[10m] @ end()", "[5m]", "[10m]",
+	} {
+		query := fmt.Sprintf("%s(level%s)", foldable[i%len(foldable)], selector)
+		for _, path := range []string{"query", "query_range"} {
+			ask := func(query string) vector {
+				data, _ := call[vector](r, path, "query", query, "time", at(20*time.Minute), "start", at(0),
+					"end", at(time.Hour), "step", "600")
+				return data
+			}
+			want := ask(query + " unless absent_over_time(vector(1)[1m:1s])") // a subquery prevents folding
+			if equal(t, path+" "+query, ask(query), want); len(want.Result) == 0 {
+				t.Errorf("%s %s has no result", path, query)
+			}
+		}
+	}
+}

@@ -251,6 +251,9 @@ func (q querier) Select(
 	if l.instant && q.paced {
 		l.from += pacedLookback.Milliseconds() - 1 // the time of the first evaluation
 	}
+	if q.regular {
+		l.windows = windowsOf(hints)
+	}
 	selected := selectionOf(matchers)
 	found, err := q.find(ctx, &selected, l.from, hints.End)
 	if err != nil {

@@ -85,6 +85,8 @@ func (s *bufferSource) next(_ context.Context, c *cursor) (bool, error) {
 	return true, nil
 }
 
+func (*bufferSource) release() {}
+
 // open copies the index of the day. Append may have run since the snapshot; follow skips what it has added.
 func (s *bufferSource) open() {
 	s.buffer.mu.Lock()

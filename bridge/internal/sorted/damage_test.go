@@ -183,10 +183,12 @@ func FuzzDecoders(f *testing.F) {
 	f.Add(v.data[len(parquetMagic)+frameBytes:][:binary.LittleEndian.Uint32(v.data[12:])])
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, c := range []column{{typ: Float}, {typ: Int}, {typ: Bool}, {form: formDictionary, values: values[:2]}} {
-			var s fileSource
-			s.rows.has = make([]uint32, len(values))
-			s.decodeValues(&input{data: data}, &c)
-			c.decode(&input{data: data}, make([]uint64, len(values)))
+			for _, skip := range []int{0, 1, 150} {
+				s := fileSource{workspace: new(workspace)}
+				s.rows.has = make([]uint32, len(values)-skip)
+				s.decodeValues(&input{data: data}, &c, skip)
+				c.decode(&input{data: data}, make([]uint64, len(values)-skip), skip)
+			}
 		}
 		_, _ = parseDirectory(data)
 		_, _ = parseDictionary(string(data))

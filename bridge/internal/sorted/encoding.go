@@ -92,20 +92,33 @@ func appendPacked(dst []byte, values []uint64, width int) []byte {
 // packedWidthMax is the most bits that one unaligned load gives. Wider values are stored with 64.
 const packedWidthMax = 56
 
-// packed reads n values of a width, of which it stores the first in out.
-func (in *input) packed(out []uint64, n, width int) {
-	data := in.bytes((n*width + 7) / 8)
-	if in.err != nil || width > packedWidthMax && width != 64 {
+// The decoders fill out with the values after the first skip, and read no further.
+
+// holds reports whether the input has n values of a width.
+func (in *input) holds(n, width int) bool {
+	if n*width > 8*len(in.data) || width > packedWidthMax && width != 64 {
 		in.fail()
+	}
+	return in.err == nil
+}
+
+// bitsAt returns at least packedWidthMax bits from a position on.
+func bitsAt(data []byte, at uint) uint64 {
+	if at/8+8 <= uint(len(data)) {
+		return binary.LittleEndian.Uint64(data[at/8:]) >> (at % 8)
+	}
+	var last [8]byte
+	copy(last[:], data[at/8:])
+	return binary.LittleEndian.Uint64(last[:]) >> (at % 8)
+}
+
+func (in *input) packed(out []uint64, skip, width int) {
+	if !in.holds(skip+len(out), width) {
 		return
 	}
-	mask, at := uint64(1)<<width-1, uint(0)
+	data, mask, at := in.data, uint64(1)<<width-1, uint(skip*width)
 	for i := range out {
-		if rest := data[at/8:]; len(rest) >= 8 {
-			out[i] = binary.LittleEndian.Uint64(rest) >> (at % 8) & mask
-		} else {
-			out[i] = (&input{data: rest}).fixed(len(rest)) >> (at % 8) & mask
-		}
+		out[i] = bitsAt(data, at) & mask
 		at += uint(width)
 	}
 }
@@ -148,18 +161,16 @@ func appendHybrid(dst []byte, values []uint64, width int) []byte {
 	return dst
 }
 
-func (in *input) hybrid(out []uint64, width int) {
+func (in *input) hybrid(out []uint64, skip, width int) {
 	for len(out) > 0 && in.err == nil {
-		header := in.count(len(out)<<1 | 1)
+		header := in.count(groupRowsMax<<1 | 1)
 		if header&1 != 0 {
-			if header>>1 != (len(out)+7)/8 {
-				in.fail()
-			}
-			in.packed(out, header>>1*8, width)
+			in.packed(out, skip, width)
 			return
 		}
-		fill(out[:header>>1], in.fixed((width+7)/8))
-		out = out[header>>1:]
+		n := min(len(out), max(0, header>>1-skip))
+		fill(out[:n], in.fixed((width+7)/8))
+		out, skip = out[n:], max(0, skip-header>>1)
 	}
 }
 
@@ -212,23 +223,34 @@ func appendDeltas(dst []byte, values []uint64, tight bool) []byte {
 
 func wholeMiniBlocks(n int) int { return (n + deltaMiniBlock - 1) / deltaMiniBlock * deltaMiniBlock }
 
-func (in *input) deltas(out []uint64) {
-	if in.uvarint() != deltaBlock || in.uvarint() != deltaBlock/deltaMiniBlock || in.uvarint() != uint64(len(out)) {
+func deltas[T int64 | uint64](in *input, out []T, skip int) {
+	if in.uvarint() != deltaBlock || in.uvarint() != deltaBlock/deltaMiniBlock {
 		in.fail()
 	}
-	last := uint64(in.varint())
-	if len(out) > 0 {
-		out[0], out = last, out[1:]
+	left, last := in.count(groupRowsMax)-1, uint64(in.varint())
+	if left+1 < skip+len(out) {
+		in.fail()
 	}
-	for len(out) > 0 && in.err == nil {
-		block := out[:min(deltaBlock, len(out))]
-		smallest := uint64(in.varint())
-		width := int(byte(in.fixed(deltaBlock / deltaMiniBlock)))
-		in.packed(block, wholeMiniBlocks(len(block)), width)
-		for i, excess := range block {
-			last += smallest + excess
-			block[i] = last
+	if skip == 0 && len(out) > 0 {
+		out[0], out = T(last), out[1:]
+	}
+	for skip = max(0, skip-1); len(out) > 0; left -= deltaBlock {
+		smallest, width := uint64(in.varint()), int(byte(in.fixed(deltaBlock/deltaMiniBlock)))
+		stored := wholeMiniBlocks(min(left, deltaBlock))
+		if !in.holds(stored, width) {
+			return
 		}
-		out = out[len(block):]
+		data, mask, at := in.data, uint64(1)<<width-1, uint(0)
+		skipped := min(skip, deltaBlock)
+		for range skipped {
+			last += smallest + bitsAt(data, at)&mask
+			at += uint(width)
+		}
+		block := out[:min(deltaBlock-skipped, len(out))]
+		for i := range block {
+			last += smallest + bitsAt(data, at)&mask
+			block[i], at = T(last), at+uint(width)
+		}
+		in.data, out, skip = data[stored*width/8:], out[len(block):], skip-skipped
 	}
 }

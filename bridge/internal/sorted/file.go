@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 )
 
 // fileSource delivers the selected rows of a file, one page of one series at a time.
@@ -18,12 +19,29 @@ type fileSource struct {
 	series  int
 	row     int // the next row of the group to look at
 
-	columns []column // those that are read in this group; nil until a page is needed
-	page    int      // the page that rows holds, or -1
-	rows    Run
-	dense   []uint64
-	levels  []uint64
-	scratch []byte
+	*workspace          // from the first call until release
+	columns    []column // those that are read in this group; nil until a page is needed
+	page       int      // the page of which rows has a part, or -1
+	first      int      // the row of the group with which rows begins
+}
+
+// workspace is the memory that a fileSource decodes into.
+type workspace struct {
+	rows         Run
+	levels       []uint64
+	dictionaries [columnsMax][]uint64
+	scratch      []byte
+	spare        []byte // the window, while the workspace is in the pool
+}
+
+var workspaces = sync.Pool{New: func() any { return new(workspace) }}
+
+func (s *fileSource) release() {
+	if s.workspace != nil {
+		s.spare, s.window = s.window[:0], nil
+		workspaces.Put(s.workspace)
+		s.workspace = nil
+	}
 }
 
 // column is a chunk that is ready for decoding.
@@ -57,13 +75,17 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 			c.key = key
 			return true, nil
 		}
-		if err := s.load(ctx, p); err != nil {
+		last := min((p+1)*h.pageRows, int(h.rows))
+		if s.row >= last { // no other series of the page is selected
+			last = to
+		}
+		if err := s.load(ctx, p, from, last); err != nil {
 			return false, err
 		}
 		if s.rows.Len() == 0 { // damaged
 			continue
 		}
-		from, to = from-p*h.pageRows, to-p*h.pageRows
+		from, to = from-s.first, to-s.first
 		first, end := f.within(s.rows.Times[from:to])
 		if first < end {
 			c.key, c.rows, c.from, c.to = key, &s.rows, from+first, from+end
@@ -105,7 +127,8 @@ func (s *fileSource) start(ctx context.Context) error {
 // nextGroup moves to the next row group that may have selected rows.
 func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
 	if !s.started {
-		s.started = true
+		s.started, s.workspace = true, workspaces.Get().(*workspace)
+		s.window = s.spare
 		if err := s.start(ctx); err != nil {
 			return false, err
 		}
@@ -163,12 +186,12 @@ func (s *fileSource) readHead(ctx context.Context, g *group) (*head, error) {
 	return h, nil
 }
 
-// load decodes page p of all selected columns into rows, which is empty if the page is damaged.
-func (s *fileSource) load(ctx context.Context, p int) error {
+// load decodes the group's rows [from, to), which lie in page p, into rows. That is empty if the page is damaged.
+func (s *fileSource) load(ctx context.Context, p, from, to int) error {
 	if p == s.page {
 		return nil
 	}
-	s.page = p
+	s.page, s.first = p, from
 	if err := s.readAhead(ctx); err != nil {
 		return err
 	}
@@ -178,13 +201,15 @@ func (s *fileSource) load(ctx context.Context, p int) error {
 			return s.skip(err, s.head.extent)
 		}
 	}
-	n := min(s.head.pageRows, int(s.head.rows)-p*s.head.pageRows)
-	err := s.decode(ctx, s.head.chunks[2].pages[p], func(in *input) { s.decodeTimes(in, n) })
+	skip := from - p*s.head.pageRows
+	s.rows.Times, s.rows.has = resize(s.rows.Times, to-from), resize(s.rows.has, to-from)
+	clear(s.rows.has)
+	err := s.decode(ctx, s.head.chunks[2].pages[p], func(in *input) { deltas(in, s.rows.Times, skip) })
 	for i := 0; err == nil && i < len(s.columns); i++ {
 		if c := &s.columns[i]; c.form == formConstant {
-			s.decodeValues(nil, c)
+			s.decodeValues(nil, c, skip)
 		} else {
-			err = s.decode(ctx, c.pages[p], func(in *input) { s.decodeValues(in, c) })
+			err = s.decode(ctx, c.pages[p], func(in *input) { s.decodeValues(in, c, skip) })
 		}
 	}
 	if err != nil {
@@ -258,8 +283,9 @@ func (s *fileSource) prepare(ctx context.Context) error {
 
 func (s *fileSource) decodeDictionary(in *input, c *column) {
 	if c.typ != Text {
-		c.values = make([]uint64, len(in.data)/8)
-		in.packed(c.values, len(c.values), 64)
+		s.dictionaries[c.index] = resize(s.dictionaries[c.index], len(in.data)/8)
+		c.values = s.dictionaries[c.index]
+		in.packed(c.values, 0, 64)
 		return
 	}
 	d, err := parseDictionary(string(in.data))
@@ -272,16 +298,7 @@ func (s *fileSource) decodeDictionary(in *input, c *column) {
 	}
 }
 
-func (s *fileSource) decodeTimes(in *input, n int) {
-	s.dense, s.rows.Times, s.rows.has = resize(s.dense, n), resize(s.rows.Times, n), resize(s.rows.has, n)
-	in.deltas(s.dense)
-	for i, t := range s.dense {
-		s.rows.Times[i] = int64(t)
-	}
-	clear(s.rows.has)
-}
-
-func (s *fileSource) decodeValues(in *input, c *column) {
+func (s *fileSource) decodeValues(in *input, c *column, skip int) {
 	has, bit := s.rows.has, uint32(1)<<c.index
 	out := resize(s.rows.columns[c.index], len(has))
 	s.rows.columns[c.index] = out
@@ -289,8 +306,8 @@ func (s *fileSource) decodeValues(in *input, c *column) {
 	if c.form == formConstant {
 		fill(out, c.values[0])
 	} else {
-		present = s.decodeLevels(in, len(out))
-		c.decode(in, out[:present])
+		skip, present = s.decodeLevels(in, skip, len(out))
+		c.decode(in, out[:present], skip)
 	}
 	if present == len(out) {
 		for i := range has {
@@ -298,35 +315,41 @@ func (s *fileSource) decodeValues(in *input, c *column) {
 		}
 		return
 	}
+	levels := s.levels[len(s.levels)-len(out):]
 	for i := len(out) - 1; present > 0; i-- {
-		if s.levels[i] != 0 {
+		if levels[i] != 0 {
 			present--
 			out[i], has[i] = out[present], has[i]|bit
 		}
 	}
 }
 
-// decodeLevels returns how many of n rows are not null. Unless all are, it sets levels.
-func (s *fileSource) decodeLevels(in *input, n int) (present int) {
+// decodeLevels returns how many of the first skip rows are not null, and how many of the next n. Unless all are, it sets
+// levels for both.
+func (s *fileSource) decodeLevels(in *input, skip, n int) (before, present int) {
 	levels := input{data: in.bytes(int(int32(in.fixed(4))))}
-	if all := levels; all.uvarint() == uint64(n)<<1 && all.fixed(1) == 1 {
-		return n
+	all := levels
+	if header := all.uvarint(); header&1 == 0 && header>>1 >= uint64(skip+n) && all.fixed(1) == 1 {
+		return skip, n
 	}
-	s.levels = resize(s.levels, n)
-	if levels.hybrid(s.levels, 1); levels.err != nil {
+	s.levels = resize(s.levels, skip+n)
+	if levels.hybrid(s.levels, 0, 1); levels.err != nil {
 		in.fail()
 	}
-	for _, level := range s.levels {
+	for _, level := range s.levels[:skip] {
+		before += int(min(level, 1))
+	}
+	for _, level := range s.levels[skip:] {
 		present += int(min(level, 1))
 	}
-	return present
+	return before, present
 }
 
 // decode reads the values of a page that are not null.
-func (c *column) decode(in *input, out []uint64) {
+func (c *column) decode(in *input, out []uint64, skip int) {
 	switch {
 	case c.form == formDictionary:
-		in.hybrid(out, in.count(24))
+		in.hybrid(out, skip, in.count(24))
 		for i, index := range out {
 			if index >= uint64(len(c.values)) {
 				in.fail()
@@ -335,10 +358,10 @@ func (c *column) decode(in *input, out []uint64) {
 			out[i] = c.values[index]
 		}
 	case c.typ == Float:
-		in.packed(out, len(out), 64)
+		in.packed(out, skip, 64)
 	case c.typ == Bool:
-		in.packed(out, len(out), 1)
+		in.packed(out, skip, 1)
 	default:
-		in.deltas(out)
+		deltas(in, out, skip)
 	}
 }

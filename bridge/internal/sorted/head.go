@@ -52,10 +52,15 @@ var decompressor = sync.OnceValues(func() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(blockBytesMax))
 })
 
-// unpack verifies the stored bytes of a page, and returns its body in the memory of scratch.
+// unpack verifies the stored bytes of a page, and returns its body in the memory of stored or of scratch.
 func (p page) unpack(stored []byte, scratch *[]byte) (input, error) {
 	if checksum(stored) != p.sum {
 		return input{}, errChecksum
+	}
+	var h zstd.Header
+	if b := &h.FirstBlock; h.Decode(stored[p.headerBytes:]) == nil && b.OK && b.Last && !b.Compressed && !h.HasCheckSum &&
+		b.CompressedSize == b.DecompressedSize && b.CompressedSize < len(stored) {
+		return input{data: stored[len(stored)-b.CompressedSize:]}, nil // most small pages are not compressible
 	}
 	z, err := decompressor()
 	if err == nil {

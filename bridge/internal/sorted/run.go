@@ -98,6 +98,20 @@ func (r *Run) Text(col, i int) string {
 	return r.words[r.columns[col][i]]
 }
 
+// Alike reports whether all rows have nulls in the same columns, and the same texts. It may miss equal texts.
+func (r *Run) Alike() bool {
+	if len(r.has) == 0 || slices.ContainsFunc(r.has, func(has uint32) bool { return has != r.has[0] }) {
+		return false
+	}
+	for m := r.has[0] & r.texts; m != 0; m &= m - 1 {
+		column := r.columns[bits.TrailingZeros32(m)]
+		if slices.ContainsFunc(column, func(word uint64) bool { return word != column[0] }) {
+			return false
+		}
+	}
+	return true
+}
+
 // Row copies row i to row.
 func (r *Run) Row(i int, row *Row) {
 	row.Time, row.has, row.texts = r.Times[i], r.has[i], r.has[i]&r.texts

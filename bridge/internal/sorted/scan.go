@@ -23,6 +23,8 @@ const (
 type source interface {
 	// next sets the key and the rows of c to the next piece, which is not empty, or returns false.
 	next(ctx context.Context, c *cursor) (bool, error)
+	// release ends the use of the source and of its rows. It may be repeated.
+	release()
 }
 
 // cursor is the position of a merge in one source.
@@ -86,6 +88,7 @@ func (s *scan) report(d *Damage) error {
 func (r *Reader) Scan(ctx context.Context, q Query) iter.Seq2[*Run, error] {
 	return func(yield func(*Run, error) bool) {
 		s := r.newScan(&q)
+		defer s.release()
 		var err error
 		if r.remote && s.devices != nil {
 			err = s.openAll(ctx)
@@ -105,13 +108,15 @@ func (r *Reader) Keys(ctx context.Context, q Query, visit func(measure, device s
 	q.Columns = []int{}
 	s := r.newScan(&q)
 	s.keysOnly = true
+	defer s.release()
 	for i, c := range s.heap {
-		s.heap[i] = nil
 		for {
 			ok, err := c.source.next(ctx, c)
 			if err != nil {
 				return err
 			} else if !ok {
+				c.source.release()
+				s.heap[i] = nil
 				break
 			}
 			visit(c.key.Measure, c.key.Device)
@@ -147,6 +152,14 @@ func (r *Reader) newScan(q *Query) *scan {
 	return s
 }
 
+func (s *scan) release() {
+	for _, c := range s.heap {
+		if c != nil {
+			c.source.release()
+		}
+	}
+}
+
 // openAll gets the first rows of all sources concurrently, so that the latencies of their requests do not add up.
 func (s *scan) openAll(ctx context.Context) error {
 	var wg sync.WaitGroup
@@ -157,6 +170,7 @@ func (s *scan) openAll(ctx context.Context) error {
 		wg.Go(func() {
 			var ok bool
 			if ok, errs[i] = c.source.next(ctx, c); !ok {
+				c.source.release()
 				s.heap[i] = nil
 			}
 			<-slots
@@ -191,6 +205,7 @@ func (s *scan) merge(ctx context.Context, yield func(*Run) bool) error {
 			if ok, err := c.source.next(ctx, c); err != nil {
 				return err
 			} else if !ok {
+				c.source.release()
 				last := len(s.heap) - 1
 				s.heap[0], s.heap[last] = s.heap[last], nil
 				s.heap = s.heap[:last]
