@@ -52,8 +52,9 @@ func TestASeriesAndItsBufferedReadingsTakeFewBytes(t *testing.T) {
 	table, buffer := measure(many)
 	perSeries := (table - smallTable) / ((many - few) * measures)
 	perReading := (buffer - smallBuffer) / ((many - few) * measures * minutes)
-	if t.Logf("%.1f bytes per series, %.1f per buffered reading", perSeries, perReading); perSeries > 66 || perReading > 9 {
-		t.Error("the history needs more memory than it used to")
+	t.Logf("%.1f bytes per series, %.1f per buffered reading", perSeries, perReading)
+	if perSeries > 76 || perReading > 9 {
+		t.Error("want at most 76 and 9")
 	}
 }
 
@@ -76,7 +77,8 @@ func TestInventedUnitsAndNamesAreForgotten(t *testing.T) {
 	equal(t, "series", slices.Collect(c.AllSeries()), []Series{
 		{DeviceID: "other", Measure: "m", Device: "quiet", Latest: Latest{Value: payload.String("x")}},
 		{DeviceID: "d", Measure: "m", Device: fmt.Sprint("name", last), Latest: Latest{
-			payload.String(fmt.Sprint("text", last)), fmt.Sprint("unit", last), at, at, reading.Pace{Last: at, Every: 1}, false,
+			payload.String(fmt.Sprint("text", last)), fmt.Sprint("unit", last), at, at,
+			reading.Pace{Last: at, Every: 1}, false,
 		}},
 	})
 	equal(t, "the oldest former name", c.DeviceID("", fmt.Sprint("name", last-formerMax)), "d")

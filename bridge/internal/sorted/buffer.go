@@ -39,7 +39,7 @@ type Buffer struct {
 }
 
 // segment is the unit in which a buffer frees memory. Its rows lie in blocks in the order of arrival, and never change.
-// Consecutive rows with one device, offset and time form an entry, which links to the device's previous one of that day:
+// Consecutive rows with one device, offset and time form an entry, linked to the device's previous one that day:
 //
 //	entry: 0, distance to the previous entry or 0, offset, time, row, row, ...
 //	row:   shape + 1, a varint or a decimal for each column that is not null

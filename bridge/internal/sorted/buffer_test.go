@@ -130,7 +130,8 @@ func TestRareAndFrequentMeasuresComeInOrder(t *testing.T) {
 	for i, r := range records {
 		b.Append(int64(i/3), r.Measure, r.Device, r.row())
 	}
-	for _, q := range []Query{{}, {Measures: []string{"m5 frequent", "m7", "m8"}, Devices: []string{"d7", "d299", "x"}}} {
+	some := Query{Measures: []string{"m5 frequent", "m7", "m8"}, Devices: []string{"d7", "d299", "x"}}
+	for _, q := range []Query{{}, some} {
 		q.Buffers = []Snapshot{b.Snapshot(0)}
 		tb.expect(q, model([][]record{records}, false, q))
 	}

@@ -152,10 +152,11 @@ func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// planRequest decides how far to read ahead. Only on a local disk is it cheaper to read a few single pages.
+// planRequest decides how far to read ahead. Only on a local disk is it cheaper to read a few single pages, and
+// affordable to save memory that way.
 func (s *fileSource) planRequest(g *group) {
 	s.ahead = 0
-	if s.scan.keysOnly || !s.remote && s.scan.few(&g.extent) {
+	if s.scan.keysOnly || !s.remote && (s.scan.few(&g.extent) || int64(g.dataBytes) > s.scan.requestBytes) {
 		return
 	}
 	s.ahead = g.end()
@@ -324,8 +325,8 @@ func (s *fileSource) decodeValues(in *input, c *column, skip int) {
 	}
 }
 
-// decodeLevels returns how many of the first skip rows are not null, and how many of the next n. Unless all are, it sets
-// levels for both.
+// decodeLevels returns how many of the first skip rows are not null, and how many of the next n. Unless all are, it
+// sets levels for both.
 func (s *fileSource) decodeLevels(in *input, skip, n int) (before, present int) {
 	levels := input{data: in.bytes(int(int32(in.fixed(4))))}
 	all := levels

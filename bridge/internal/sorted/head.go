@@ -58,8 +58,8 @@ func (p page) unpack(stored []byte, scratch *[]byte) (input, error) {
 		return input{}, errChecksum
 	}
 	var h zstd.Header
-	if b := &h.FirstBlock; h.Decode(stored[p.headerBytes:]) == nil && b.OK && b.Last && !b.Compressed && !h.HasCheckSum &&
-		b.CompressedSize == b.DecompressedSize && b.CompressedSize < len(stored) {
+	if b := &h.FirstBlock; h.Decode(stored[p.headerBytes:]) == nil && b.OK && b.Last && !b.Compressed &&
+		!h.HasCheckSum && b.CompressedSize == b.DecompressedSize && b.CompressedSize < len(stored) {
 		return input{data: stored[len(stored)-b.CompressedSize:]}, nil // most small pages are not compressible
 	}
 	z, err := decompressor()

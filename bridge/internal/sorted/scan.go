@@ -12,7 +12,7 @@ import (
 const (
 	// runRows is the size from which a series continues in another run.
 	runRows = 2 * pageRowsMax
-	// A scan of a remote store divides readAheadBytes among its files, and gives each at most requestBytesMax.
+	// A scan divides readAheadBytes among its files, and gives each at most requestBytesMax.
 	readAheadBytes  = 32 << 20
 	requestBytesMax = 8 << 20
 	// requestsMax is the number of remote files that a scan opens at a time.
