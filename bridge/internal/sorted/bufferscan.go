@@ -194,15 +194,7 @@ func (s *bufferSource) follow(c chain) {
 			time *= 1000
 		}
 		if time = b.time + time>>1; s.filter.overlaps(time, time) {
-			// Bytes after the snapshot's end may be being written.
-			for at := base + blockBytes - uint32(len(in.data)); at < s.part.end && in.data[0] != 0; {
-				shape := in.uvarint() - 1
-				if rank := s.ranks[shape]; rank >= s.from && rank < s.to {
-					s.all = append(s.all, found{time, rank, c.device, at})
-				}
-				s.skipValues(&in, s.shapes[shape].has)
-				at = base + blockBytes - uint32(len(in.data))
-			}
+			s.findRows(b.data, base, blockBytes-uint32(len(in.data)), found{time: time, device: c.device})
 		}
 		if distance == 0 {
 			return
@@ -211,10 +203,24 @@ func (s *bufferSource) follow(c chain) {
 	}
 }
 
-func (s *bufferSource) skipValues(in *input, has uint32) {
-	for m := has; m != 0; m &= m - 1 {
-		if in.varint()&7 == rawPlaces && s.buffer.floats&m&-m != 0 {
-			in.bytes(8)
+// findRows appends the rows of this pass among those of an entry, which begin at an index of the block at base. Bytes
+// after the snapshot's end may be being written.
+func (s *bufferSource) findRows(data []byte, base, at uint32, f found) {
+	for base+at < s.part.end && data[at] != 0 {
+		shape, n := binary.Uvarint(data[at:])
+		if f.rank, f.position = s.ranks[shape-1], base+at; f.rank >= s.from && f.rank < s.to {
+			s.all = append(s.all, f)
+		}
+		at += uint32(n)
+		for m := s.shapes[shape-1].has; m != 0; m &= m - 1 {
+			if data[at] == rawPlaces<<1 && s.buffer.floats&m&-m != 0 { // as a varint
+				at += 8
+			} else {
+				for data[at] >= 0x80 {
+					at++
+				}
+			}
+			at++
 		}
 	}
 }
