@@ -29,6 +29,8 @@ const (
 	victoriaVersion = "1.151.0"
 	// sendReadings are sent at a time. The bridge is at most twice as many behind, as it is with live data.
 	sendReadings = 50_000
+	// backfillReadings replaces that for the earlier days, whose memory and CPU time are not measured.
+	backfillReadings = 250_000
 	// stallMax is how long the bridge may store nothing before the run fails.
 	stallMax = 3 * time.Minute
 	// metricsInterval keeps the CPU time that the bridge spends on its metrics small.
@@ -39,12 +41,14 @@ const (
 type store interface {
 	// command returns the command line of the server, which keeps its data in dir.
 	command(dir, address string, withRules bool) ([]string, error)
-	// send returns once the server has taken all messages.
-	send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error
+	// send returns once the server has taken all messages. It sends some readings at a time.
+	send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message], readings int) error
+	// check fails if a limit has kept the server from doing all of its work on the minutes.
+	check(ctx context.Context, server *loadtest.Node) error
 	// forget deletes the messages that the stopped server has taken, if they are kept elsewhere.
 	forget(ctx context.Context) error
-	// size adds the size of the data in dir to v, in bytes.
-	size(dir string, v Values) error
+	// size sets the size of the data in dir, in bytes for each of the readings that were sent.
+	size(dir string, readings float64, v Values) error
 }
 
 // bridgeStore is a bridge that reads a topic.
@@ -77,7 +81,7 @@ func (b *bridgeStore) command(dir, address string, withRules bool) ([]string, er
 	return []string{b.binary, "bridge", "-c", dir + ".yaml"}, os.WriteFile(dir+".yaml", []byte(config), 0o644)
 }
 
-func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error {
+func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message], batch int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(cityTopic))
 	if err != nil {
 		return fmt.Errorf("configure client: %w", err)
@@ -100,7 +104,7 @@ func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages 
 	flushed := sent
 	for m := range messages {
 		records, sent = append(records, m.record()), sent+float64(len(m.values))
-		if sent-flushed >= sendReadings {
+		if sent-flushed >= float64(batch) {
 			if err := flush(flushed); err != nil {
 				return err
 			}
@@ -111,6 +115,19 @@ func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages 
 		return err
 	}
 	return awaitMetric(ctx, server, backlog, func(v float64) bool { return v == 0 })
+}
+
+func (b *bridgeStore) check(ctx context.Context, server *loadtest.Node) (failed error) {
+	err := awaitMetric(ctx, server, "sluice_dashboard_backlog_records", func(v float64) bool { return v == 0 })
+	for name, perDevice := range map[string]int{
+		"sluice_history_series": len(cityMeasures), "sluice_dashboard_series": len(cityMeasures),
+		"sluice_alerts_groups": strings.Count(cityRules, "by: device"),
+	} {
+		if got, err := server.Metric(ctx, name); err != nil || got < float64(perDevice*b.devices) {
+			failed = errors.Join(failed, err, fmt.Errorf("%s is %.0f instead of %d", name, got, perDevice*b.devices))
+		}
+	}
+	return errors.Join(err, failed)
 }
 
 // forget keeps the next dashboard from reading the earlier days again, which follow the latest minutes in the topic.
@@ -147,6 +164,8 @@ func awaitMetric(ctx context.Context, server *loadtest.Node, name string, reache
 			return nil
 		} else if err == nil && v != last {
 			last, changed = v, time.Now()
+		} else if n, _ := server.Metric(ctx, "sluice_history_left_out_readings_total"); n > 0 {
+			return fmt.Errorf("the history has left out %.0f readings; see /status", n)
 		}
 		if !wait.Sleep(ctx, metricsInterval) {
 			return ctx.Err()
@@ -155,8 +174,10 @@ func awaitMetric(ctx context.Context, server *loadtest.Node, name string, reache
 	return fmt.Errorf("%s stays at %.0f", name, last)
 }
 
-// size counts the files of the tables' current snapshots. Replaced files stay for a while, for other programs.
-func (*bridgeStore) size(dir string, v Values) error {
+// size counts the files of the tables' current snapshots. Replaced files stay for a while, for other programs. The
+// last commit of a very large city may have run out of time, so it also counts the readings.
+func (*bridgeStore) size(dir string, _ float64, v Values) error {
+	var all, raw, readings float64
 	hints, _ := filepath.Glob(filepath.Join(dir, "history", "*", "metadata", "version-hint.text"))
 	for _, hint := range hints {
 		version, err := os.ReadFile(hint)
@@ -174,6 +195,7 @@ func (*bridgeStore) size(dir string, v Values) error {
 				ID      int64 `json:"snapshot-id"`
 				Summary struct {
 					Bytes float64 `json:"total-files-size,string"`
+					Rows  float64 `json:"total-records,string"`
 				}
 			}
 		}
@@ -182,16 +204,19 @@ func (*bridgeStore) size(dir string, v Values) error {
 		}
 		for _, s := range table.Snapshots {
 			if s.ID == table.Current {
-				v[bytesKey] += s.Summary.Bytes
+				all += s.Summary.Bytes
 				if filepath.Base(filepath.Dir(metadata)) == "readings" {
-					v[rawBytesKey] = s.Summary.Bytes
+					raw, readings = s.Summary.Bytes, s.Summary.Rows
 				}
 			}
 		}
 	}
-	if v[rawBytesKey] == 0 {
+	if readings == 0 {
 		return fmt.Errorf("%s has no table of readings", dir)
+	} else if hours, _ := filepath.Glob(filepath.Join(dir, "history", "hours", "data", "*")); len(hours) == 0 {
+		return fmt.Errorf("%s has no aggregates yet", dir)
 	}
+	v[bytesKey], v[rawBytesKey] = all/readings, raw/readings
 	return nil
 }
 
@@ -203,11 +228,11 @@ func (s victoriaStore) command(dir, address string, _ bool) ([]string, error) {
 		"-influxSkipMeasurement", "-search.disableCache"}, nil
 }
 
-func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message]) error {
+func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message], batch int) error {
 	var body []byte
 	readings := 0
 	for m := range messages {
-		if body, readings = m.appendLines(body), readings+len(m.values); readings >= sendReadings {
+		if body, readings = m.appendLines(body), readings+len(m.values); readings >= batch {
 			if _, err := call(ctx, server, "/write?precision=ms", body); err != nil {
 				return err
 			}
@@ -221,13 +246,15 @@ func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages i
 	return err
 }
 
+func (victoriaStore) check(context.Context, *loadtest.Node) error { return nil }
+
 func (victoriaStore) forget(context.Context) error { return nil }
 
 // size leaves out the caches that the server saves when it stops.
-func (victoriaStore) size(dir string, v Values) error {
+func (victoriaStore) size(dir string, readings float64, v Values) error {
 	data, index := filepath.Join(dir, "data"), filepath.Join(dir, "data", "indexdb")
-	v[bytesKey] = float64(treeSize(data) + treeSize(filepath.Join(dir, "indexdb")))
-	v[rawBytesKey] = float64(treeSize(data) - treeSize(index))
+	v[bytesKey] = float64(treeSize(data)+treeSize(filepath.Join(dir, "indexdb"))) / readings
+	v[rawBytesKey] = float64(treeSize(data)-treeSize(index)) / readings
 	return nil
 }
 

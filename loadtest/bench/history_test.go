@@ -21,8 +21,9 @@ import (
 
 const (
 	// A server has finished starting and merging when the size of its directory has not changed for settleTime, and
-	// it was busy for less than a quarter of that.
+	// it was busy for less than a quarter of that. One that stays busy is left to it after settleMax without a change.
 	settleTime = 4 * time.Second
+	settleMax  = time.Minute
 	// queryTime is how long each query is repeated, but it runs at least queryTurnsMin times.
 	queryTime     = time.Second
 	queryTurnsMin = 3
@@ -32,7 +33,7 @@ var (
 	historySluice = flag.String("sluice", "../../bin/sluice", "path of the sluice binary")
 	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
 	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
-	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,7 1000000,2,0,alone",
+	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,7 1000000,6,0,alone",
 		"workloads, each DEVICES,MINUTES,DAYS; with ',alone' only the bridge is measured")
 )
 
@@ -165,13 +166,18 @@ func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 func (r *trial) settle(ctx context.Context) error {
 	var busy time.Duration
-	for size, changed := int64(-1), time.Now(); time.Since(changed) < settleTime; {
+	for size, changed, idle := int64(-1), time.Now(), time.Now(); time.Since(idle) < settleTime; {
 		used, err := loadtest.BusyTime(r.server.PID())
 		if err != nil {
 			return err
 		}
-		if now := treeSize(r.dir()); now != size || used-busy > settleTime/4 {
-			size, busy, changed = now, used, time.Now()
+		if now := treeSize(r.dir()); now != size {
+			size, changed, busy, idle = now, time.Now(), used, time.Now()
+		} else if time.Since(changed) > settleMax {
+			fmt.Printf("%s stays busy without input, which inflates its figures\n", r.name)
+			return nil
+		} else if used-busy > settleTime/4 {
+			busy, idle = used, time.Now()
 		}
 		if !wait.Sleep(ctx, settleTime/16) {
 			return ctx.Err()
@@ -180,19 +186,27 @@ func (r *trial) settle(ctx context.Context) error {
 	return nil
 }
 
+// feed sends some of the minutes, and waits until the server is idle.
+func (r *trial) feed(ctx context.Context, from, to int) error {
+	if err := r.send(ctx, r.server, r.live(from, to), sendReadings); err != nil {
+		return err
+	}
+	return cmp.Or(r.check(ctx, r.server), r.settle(ctx))
+}
+
 // ingest measures CPU time and memory. The CPU time leaves out the first minute, in which every series is new.
 func (r *trial) ingest(ctx context.Context) error {
 	if _, err := r.restart(ctx, true, 0); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.send(ctx, r.server, r.live(0, 1)), r.settle(ctx)); err != nil {
+	if err := r.feed(ctx, 0, 1); err != nil {
 		return err
 	}
 	before, err := loadtest.BusyTime(r.server.PID())
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.send(ctx, r.server, r.live(1, r.minutes)), r.settle(ctx)); err != nil {
+	if err := r.feed(ctx, 1, r.minutes); err != nil {
 		return err
 	}
 	after, err := loadtest.BusyTime(r.server.PID())
@@ -219,31 +233,24 @@ func (r *trial) weigh(ctx context.Context) (err error) {
 	if r.values[startKey], err = r.restart(ctx, false, 1); err != nil {
 		return err
 	}
-	sizes := Values{}
-	if err := cmp.Or(r.settle(ctx), r.size(r.dir(), sizes)); err != nil {
-		return err
-	}
-	for key, size := range sizes {
-		r.values[key] = size / float64(len(cityMeasures)*r.devices*r.minutes)
-	}
-	return nil
+	return cmp.Or(r.settle(ctx), r.size(r.dir(), float64(len(cityMeasures)*r.devices*r.minutes), r.values))
 }
 
 func (r *trial) backfill(ctx context.Context) (err error) {
 	if r.days == 0 {
 		return nil
 	}
-	if err := cmp.Or(r.send(ctx, r.server, r.earlier()), r.settle(ctx)); err != nil {
+	if err := r.send(ctx, r.server, r.earlier(), backfillReadings); err != nil {
 		return err
 	}
-	if _, err := r.restart(ctx, false, 1); err != nil { // the server writes and merges what it has buffered
-		return err
-	}
-	err = r.settle(ctx)
-	if r.servers.Stop(); err != nil {
-		return err
-	}
+	r.servers.Stop()
 	if err := r.forget(ctx); err != nil {
+		return err
+	}
+	if _, err := r.restart(ctx, false, 1); err != nil { // the server merges what it wrote when it stopped
+		return err
+	}
+	if err := r.settle(ctx); err != nil {
 		return err
 	}
 	r.values[startLaterKey], err = r.restart(ctx, false, 1)
