@@ -167,7 +167,7 @@ func (l *lane) cutOne() (*round, error) {
 		l.pass(p.To)
 		return nil, nil
 	}
-	l.pace.cut(time.Now(), p.To-p.From, p.To < end)
+	l.pace.cut(time.Now(), p.To < end)
 	return l.openRound(s, p)
 }
 
@@ -210,6 +210,7 @@ func (l *lane) openRound(s span, p roundPlan) (*round, error) {
 	}
 	for i := range p.Batches {
 		l.number(&p.Batches[i])
+		l.pace.count(p.Batches[i].Count)
 	}
 	r := &round{plan: p}
 	return r, l.fill(r, s)

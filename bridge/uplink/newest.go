@@ -98,7 +98,7 @@ func (l *lane) takeIn() {
 	if l.lingers(end) {
 		return
 	}
-	l.pace.cut(time.Now(), end-l.cutAt, false)
+	l.pace.cut(time.Now(), false)
 	l.left = append(slices.Clone(l.left), interval{l.cutAt, end})
 	if n := len(l.left); n > 1 && l.left[n-2].To == l.left[n-1].From {
 		l.left = append(l.left[:n-2], interval{l.left[n-2].From, end})

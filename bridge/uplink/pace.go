@@ -16,9 +16,13 @@ const (
 	slowSync   = 2 * time.Millisecond
 	// slowSamples consecutive slow requests or syncs mark the link or the disk as slow. Fewer may be a stall.
 	slowSamples = 16
-	// gapPerRate separates rounds by this much for each record per second, up to costlyWait. Under load, larger
-	// rounds leave the processor to the devices.
-	gapPerRate = time.Microsecond
+	// Up to quietRate records per second, a round for each record costs little. Each further record per second
+	// separates rounds by gapPerRate, because a round costs every replica of its shards a sync.
+	quietRate  = 50
+	gapPerRate = 500 * time.Microsecond
+	// gapMax bounds the delay under load. It gathers a dozen records for each of 12 partitions at 2,000 records per
+	// second, enough for compression to work.
+	gapMax = 75 * time.Millisecond
 )
 
 // quickness tells whether an operation has been quick recently. The zero value is slow.
@@ -40,22 +44,27 @@ type pace struct {
 	behind     bool      // the last round could not take all waiting records
 }
 
-// cut notes a round of n records.
-func (p *pace) cut(now time.Time, n int64, behind bool) {
-	p.rate = p.rate*math.Exp(-now.Sub(p.lastCut).Seconds()) + float64(n)
+// cut notes the start of a round.
+func (p *pace) cut(now time.Time, behind bool) {
+	p.rate *= math.Exp(-now.Sub(p.lastCut).Seconds())
 	p.lastCut, p.behind = now, behind
 }
+
+// count notes n records of the lane itself. Those of other lanes must not slow it down.
+func (p *pace) count(n int32) { p.rate += float64(n) }
 
 // due returns when records that have waited since first become a round. open is the number of earlier rounds that
 // await their response, and frugal reports whether the operator has limited the link or the disk.
 func (p *pace) due(first time.Time, open int, frugal bool) time.Time {
+	gap := min(max(p.rate-quietRate, 0)*float64(gapPerRate), float64(gapMax))
+	paced := p.lastCut.Add(time.Duration(gap))
 	switch {
 	case open > 1 || open > 0 && p.link == 0: // a partition takes one batch at a time, so they would wait anyway
 		return first.Add(requestTarget)
 	case open > 0 || frugal || p.link == 0 || p.disk == 0:
-		return first.Add(costlyWait)
+		return first.Add(max(costlyWait, paced.Sub(first)))
 	}
-	return p.lastCut.Add(time.Duration(min(p.rate*float64(gapPerRate), float64(costlyWait))))
+	return paced
 }
 
 // due returns when the lane's waiting records become a round.

@@ -92,7 +92,7 @@ func TestPace(t *testing.T) {
 		costly  bool          // the default must not need more bytes or syncs
 	}{
 		{"LAN, 20/s", site{lan, ms, ms / 2, 20, nil}, 2 * ms, false},
-		{"LAN, 2,000/s", site{lan, ms, ms / 2, 2000, nil}, 3 * ms, false},
+		{"LAN, 2,000/s", site{lan, ms, ms / 2, 2000, nil}, 20 * ms, false},
 		{"SD card, 20/s", site{lan, ms, 8 * ms, 20, nil}, 60 * ms, true},
 		{"4G, 1/s", site{5000, 40 * ms, ms / 2, 1, nil}, 75 * ms, true},
 		{"4G, 20/s", site{5000, 40 * ms, ms / 2, 20, nil}, 75 * ms, true},
@@ -141,14 +141,54 @@ func TestAtMostTwoSmallRoundsAreOpen(t *testing.T) {
 }
 
 func TestRoundsGrowWithLoad(t *testing.T) {
-	for rate, want := range map[int64]time.Duration{2000: 2 * time.Millisecond, 200_000: costlyWait} {
+	const ms = time.Millisecond
+	for rate, want := range map[int32]time.Duration{20: 0, 40: 0, 100: 26 * ms, 200: gapMax, 200_000: gapMax} {
 		p, now := pace{link: 1, disk: 1}, time.Now()
 		for range 1000 {
-			now = now.Add(10 * time.Millisecond)
-			p.cut(now, rate/100, false)
+			now = now.Add(50 * ms)
+			p.cut(now, false)
+			p.count(rate / 20)
 		}
-		if gap := p.due(now, 0, false).Sub(now).Round(time.Millisecond); gap != want {
+		if gap := p.due(now, 0, false).Sub(now).Round(ms); gap != want {
 			t.Errorf("%d records per second: a round every %v, want %v", rate, gap, want)
 		}
+		if gap := p.due(now, 0, true).Sub(now); gap != max(want, costlyWait) {
+			t.Errorf("%d records per second on a metered link: a round every %v", rate, gap)
+		}
+		if lone := now.Add(gapMax); p.due(lone, 0, false).After(lone) {
+			t.Errorf("a lone record waits after %d records per second", rate)
+		}
+	}
+}
+
+// At 1,000 readings per second, the default lane's rounds are 75 ms apart. A quiet lane beside it sends at once.
+func TestLoadDelaysOnlyItsOwnLane(t *testing.T) {
+	for _, newest := range []bool{false, true} {
+		w := &narrow{kbit: 1_000_000, roundTrip: time.Millisecond}
+		narrowed(t, w, func(t *testing.T, b *buffer, c *kfake.Cluster, run func(...func(*Options)) running) {
+			u := run(func(o *Options) { o.Lanes = []LaneOptions{{Name: "alarms", NewestFirst: newest}} })
+			b.add(message{"mqtt", "meter", "connects"}, message{"alarm", "door@alarms", "connects"})
+			drained(t, b, time.Minute)
+			readings := slices.Repeat([]message{{"mqtt", "meter", "1"}}, 10)
+			const alarms = 30
+			rounds := u.m.rounds.Get()
+			for i := range int64(alarms) {
+				b.add(message{"alarm", "door@alarms", "open"})
+				time.Sleep(5 * time.Millisecond)
+				if got := c.PartitionInfo("alarm", 0).HighWatermark; got != i+2 {
+					t.Fatalf("newest first: %v; alarm %d has not arrived after 5 ms", newest, i)
+				}
+				for range 5 {
+					b.add(readings...)
+					time.Sleep(9 * time.Millisecond)
+				}
+			}
+			if got := u.m.rounds.Get() - rounds - alarms; got < 20 || got > 40 {
+				t.Errorf("the readings of 1.5 s took %d rounds, want 20 to 40", got)
+			}
+			if err := u.stop(); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
