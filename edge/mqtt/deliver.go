@@ -145,12 +145,17 @@ func (s *Server) publishWillLocked(sess *session) {
 	}
 }
 
-// keepTimeEvery is how late a session's end or will may be.
-const keepTimeEvery = 100 * time.Millisecond
+const (
+	// keepTimeEvery is the longest pause between two checks. MQTT's delays are whole seconds, so each deadline is seen
+	// before it is due.
+	keepTimeEvery = time.Second
+	// keepTimeMin is the shortest pause, and so how late a session's end or will may be.
+	keepTimeMin = 100 * time.Millisecond
+)
 
 // keepTime ends sessions and sends wills whose time has come.
 func (s *Server) keepTime(ctx context.Context) {
-	tick := time.NewTicker(keepTimeEvery)
+	tick := time.NewTimer(keepTimeMin)
 	defer tick.Stop()
 	for last, lastWall := time.Now(), s.wall().Round(0); ; {
 		select {
@@ -160,7 +165,7 @@ func (s *Server) keepTime(ctx context.Context) {
 				s.storeExpiries()
 			}
 			last, lastWall = now, wall
-			s.due(now)
+			tick.Reset(max(s.due(now), keepTimeMin))
 		case <-ctx.Done():
 			return
 		}
@@ -182,11 +187,13 @@ func (s *Server) storeExpiries() {
 	}
 }
 
-func (s *Server) due(now time.Time) {
+// due ends sessions and sends wills, and returns the time until the next check.
+func (s *Server) due(now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	next := keepTimeEvery
 	if s.mu.stopping {
-		return
+		return next
 	}
 	for sess := range s.mu.waiting {
 		if !sess.until.IsZero() && !now.Before(sess.until) {
@@ -200,5 +207,11 @@ func (s *Server) due(now time.Time) {
 		if sess.until.IsZero() && sess.willAt.IsZero() {
 			delete(s.mu.waiting, sess)
 		}
+		for _, at := range [...]time.Time{sess.until, sess.willAt} {
+			if !at.IsZero() {
+				next = min(next, at.Sub(now))
+			}
+		}
 	}
+	return next
 }
