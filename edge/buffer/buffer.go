@@ -106,6 +106,7 @@ type Buffer struct {
 	log     *commitlog.Log
 	deliver func(locals []any, next int64)
 	metrics *meters
+	opened  time.Time
 
 	mu struct {
 		sync.Mutex
@@ -174,7 +175,7 @@ func Open(o Options) (*Buffer, error) {
 		return nil, fmt.Errorf("open buffer: %w", err)
 	}
 	b := &Buffer{
-		o: o, log: log, metrics: newMeters(),
+		o: o, log: log, metrics: newMeters(), opened: time.Now(),
 		wake: make(chan struct{}, 1), trim: make(chan struct{}, 1), finish: make(chan commit, finishing),
 		failed: make(chan struct{}), holding: make(chan struct{}, 1), passed: lanes{}, bare: map[int64]remainder{}, troubles: map[string]time.Time{},
 	}

@@ -18,7 +18,9 @@ import (
 // commitLoop writes what is queued until ctx ends and the queue is empty, or a write fails.
 func (b *Buffer) commitLoop(ctx context.Context) error {
 	var out []byte
+	var load load
 	for {
+		b.gather(ctx, load)
 		batches, more := b.takeQueued(ctx)
 		if len(batches) == 0 {
 			if !more {
@@ -32,6 +34,7 @@ func (b *Buffer) commitLoop(ctx context.Context) error {
 			}
 			continue
 		}
+		load.commits(time.Now(), batches)
 		var err error
 		if out, err = b.write(ctx, batches, out[:0]); err != nil {
 			b.fail(err)
@@ -175,7 +178,7 @@ type commit struct {
 func (b *Buffer) finishLoop() {
 	var touched []*Owner
 	for c := range b.finish {
-		err := b.Err()
+		err, now := b.Err(), int64(time.Since(b.opened))
 		for i, p := range c.batches {
 			if last := i == len(c.batches)-1; err == nil && (last || len(p.locals) > 0) {
 				b.deliver(p.locals, c.upTo(last))
@@ -183,6 +186,7 @@ func (b *Buffer) finishLoop() {
 			for _, a := range p.acks {
 				if len(a.owner.tags) == 0 {
 					touched = append(touched, a.owner)
+					a.owner.toldAt.Store(now)
 				}
 				a.owner.tags = append(a.owner.tags, a.tag)
 			}

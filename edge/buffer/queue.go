@@ -2,6 +2,7 @@ package buffer
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"sluice/core/record"
@@ -37,6 +38,8 @@ type Entry struct {
 type Owner struct {
 	told func(tags []Tag, err error)
 	tags []Tag // owned by the finisher
+	// toldAt is when it was last told, as the time since the buffer was opened; 0 if never.
+	toldAt atomic.Int64
 }
 
 // NewOwner returns an owner that is told by fn.
@@ -59,6 +62,7 @@ type batch struct {
 	entries  int64
 	bytes    int64
 	first    time.Time
+	patience time.Duration // the least patienceOf its entries
 }
 
 func newBatch() *batch {
@@ -149,7 +153,12 @@ func (b *Buffer) PutAdmitted(e *Entry) error {
 	}
 	if p.entries == 0 {
 		nudge(b.wake)
-		p.first = time.Now()
+		p.first, p.patience = time.Now(), b.patienceOf(e)
+	} else if p.patience > 0 {
+		if patience := b.patienceOf(e); patience < p.patience {
+			nudge(b.wake)
+			p.patience = patience
+		}
 	}
 	p.add(e)
 	p.bytes += size
