@@ -115,7 +115,11 @@ func behindDamage(data []byte, pos int, next, end int64) int {
 // endOfLog decides what becomes of the last batch of all, which is damaged or torn. Its offsets are taken up when it says which they are.
 func endOfLog(data []byte, pos int, next int64) (at int, to int64) {
 	b, rest, err := record.Next(data[pos:])
-	if err != nil || b.BaseOffset() != next || b.LastOffsetDelta() < 0 || int(b.LastOffsetDelta()) >= len(b) { // a record has some bytes
+	if err != nil || b.BaseOffset() != next || b.LastOffsetDelta() < 0 {
+		return len(data), next
+	}
+	// A record has some bytes, unless it is packed: then the count must confirm the offsets.
+	if int(b.LastOffsetDelta()) >= len(b) && b.LastOffsetDelta() != b.Count()-1 {
 		return len(data), next
 	}
 	return len(data) - len(rest), b.NextOffset()

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -129,5 +130,18 @@ func TestSalvage(t *testing.T) {
 			}
 		}
 		l.Close()
+	}
+}
+
+// The offsets of a damaged last batch are not given out again, even if it has more records than bytes.
+func TestSalvagePackedLastBatch(t *testing.T) {
+	b := record.NewBuilder(record.BuilderOptions{})
+	for range 1000 {
+		b.Add(1, nil, []byte("on"), nil)
+	}
+	data := b.BuildPacked(nil)
+	data[len(data)-1] ^= 1
+	if _, lost := salvaged(data, 0, math.MaxInt64); len(data) > 100 || !slices.Equal(lost, []Lost{{0, 1000}}) {
+		t.Errorf("lost %v in %d bytes", lost, len(data))
 	}
 }

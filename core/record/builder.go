@@ -99,7 +99,7 @@ func (b *Builder) Build(dst []byte) Batch {
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderBytes)...)
-	dst, err := compress(dst, b.o.Codec, b.o.Level, b.records)
+	dst, err := encode(dst, b.o.Codec, b.o.Level, b.records, b.firstMs)
 	if err != nil {
 		panic("BUG: compress to memory: " + err.Error())
 	}

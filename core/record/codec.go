@@ -26,6 +26,8 @@ func (c Codec) String() string {
 		return "lz4"
 	case Zstd:
 		return "zstd"
+	case Packed:
+		return "packed"
 	}
 	return "unknown"
 }

@@ -100,7 +100,7 @@ func (b Batch) encodeKept(dst []byte, s filterSurvey, first int64) ([]byte, erro
 
 // rebuild puts the batch's header before other records.
 func (b Batch) rebuild(dst, records []byte, s filterSurvey, first int64, horizon bool) ([]byte, error) {
-	dst, err := compress(append(dst, b[:HeaderBytes]...), b.Codec(), DefaultLevel, records)
+	dst, err := encode(append(dst, b[:HeaderBytes]...), b.Codec(), DefaultLevel, records, first)
 	if err != nil {
 		return nil, fmt.Errorf("compress filtered batch: %w", err)
 	}

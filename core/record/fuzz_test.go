@@ -9,6 +9,7 @@ func fuzzSeeds(f *testing.F) {
 	for _, c := range codecs {
 		f.Add([]byte(sample(c, "a", "bcd", "")))
 	}
+	f.Add([]byte(gatewayRecords().BuildPacked(nil)))
 	f.Add(oldSet(0, 5, 2))
 	f.Add(oldSet(1, 5, 2))
 	for _, c := range codecs[1:4] {

@@ -28,6 +28,9 @@ func (b Batch) EachRaw(fn func(Raw) error) error {
 // EachHeader calls fn with the value of every header that has the given key, and the index of its record. The value is
 // valid during the call only. It validates the records like Each, but builds none, and does not allocate.
 func (b Batch) EachHeader(key string, fn func(index int32, value []byte)) (err error) {
+	if b, err = b.Unpacked(); err != nil {
+		return err
+	}
 	records := []byte(b[HeaderBytes:])
 	if b.Codec() != None && len(records) > 0 {
 		buf := buffers.get()

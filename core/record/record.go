@@ -104,6 +104,9 @@ func each[R any](b Batch, read func(*decoder) R, fn func(R) error) error {
 
 // records returns the batch's records uncompressed, valid until release.
 func (b Batch) records() (records []byte, release func(), err error) {
+	if b, err = b.Unpacked(); err != nil {
+		return nil, nil, err
+	}
 	if b.Codec() == None || len(b) == HeaderBytes { // compaction may leave a batch without records
 		return b[HeaderBytes:], func() {}, nil
 	}
@@ -169,8 +172,10 @@ func (d *decoder) varint32(what string) int32 {
 }
 
 // bytes reads a nullable, length-prefixed field.
-func (d *decoder) bytes(what string) []byte {
-	n := d.varint(what)
+func (d *decoder) bytes(what string) []byte { return d.take(d.varint(what), what) }
+
+// take reads a field whose length has been read.
+func (d *decoder) take(n int64, what string) []byte {
 	if n == -1 || d.err != nil {
 		return nil
 	}
