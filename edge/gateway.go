@@ -153,7 +153,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	g.buffer, err = buffer.Open(buffer.Options{
 		FS: fs, Dir: filepath.Join(dir, "buffer"), SegmentBytes: b.SegmentBytes, BudgetBytes: b.BudgetBytes, BudgetAge: b.BudgetAge,
 		ReserveBytes: b.ReserveBytes, Linger: b.Linger, WhenFull: b.WhenFull, ThinEvery: b.ThinEvery, FormatFinal: g.formatFinal, Clock: g.clock,
-		Gateway: g.name, Logger: g.logger.With("component", "buffer"),
+		Gateway: g.name, Logger: g.logger.With("component", "buffer"), FormatAllows: g.formatAllows,
 	})
 	if err != nil {
 		return err

@@ -137,7 +137,7 @@ func lastBatch(log *commitlog.Log) (record.Batch, error) {
 	if log.End() == log.Start() {
 		return nil, nil
 	}
-	data, _, err := readChunk(log, log.End()-1, 1, log.End())
+	data, err := readChunk(log, log.End()-1, 1, log.End())
 	if err != nil {
 		return nil, err
 	}

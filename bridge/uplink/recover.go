@@ -151,7 +151,7 @@ func firstOf(log *commitlog.Log) *firstBatch {
 }
 
 func batchAt(log *commitlog.Log, offset int64) record.Batch {
-	data, _, err := readChunk(log, offset, 1, log.Synced())
+	data, err := readChunk(log, offset, 1, log.Synced())
 	if err != nil {
 		return nil
 	}

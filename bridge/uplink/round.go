@@ -89,43 +89,46 @@ type span struct {
 	corrections []byte
 }
 
-// readSpan reads the batches that hold [from, end), until bytesMax is reached. Its `to` is where it ended.
+// readSteps divides the size of a read, because a packed batch counts several times its stored size.
+const readSteps = 4
+
+// readSpan reads and unpacks the batches that hold [from, end), until they have bytesMax. Its `to` is where it ended.
 func readSpan(log *commitlog.Log, from, end, bytesMax int64) (span, error) {
 	s := span{from: from, to: from}
-	for s.to < end && bytesMax > 0 {
-		data, next, err := readChunk(log, s.to, bytesMax, end)
+	for step := max(bytesMax/readSteps, 1); s.to < end && bytesMax > 0; {
+		data, err := readChunk(log, s.to, step, end)
 		if err != nil {
 			return span{}, fmt.Errorf("read the disk buffer at offset %d: %w", s.to, err)
 		}
-		bytesMax -= int64(len(data))
-		for len(data) > 0 {
+		for len(data) > 0 && bytesMax > 0 {
 			b, rest, err := record.Next(data)
+			if err == nil {
+				b, err = b.Unpacked()
+			}
 			if err != nil {
 				return span{}, fmt.Errorf("read the disk buffer at offset %d: %w", s.to, err)
 			}
-			s.batches = append(s.batches, b)
-			data = rest
+			s.batches, s.to = append(s.batches, b), min(b.NextOffset(), end)
+			data, bytesMax = rest, bytesMax-int64(len(b))
 		}
-		s.to = min(next, end)
 	}
 	return s, nil
 }
 
 // readChunk reads the batches that end at end or before, and at least the one at from, which may reach beyond.
-func readChunk(log *commitlog.Log, from, bytesMax, end int64) ([]byte, int64, error) {
+func readChunk(log *commitlog.Log, from, bytesMax, end int64) ([]byte, error) {
 	chunk, err := log.Read(from, bytesMax, end)
 	if err == nil && (chunk == nil || chunk.Len() == 0) {
 		chunk, err = log.Read(from, 1, log.End())
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if chunk == nil || chunk.Len() == 0 {
-		return nil, 0, errors.New("the disk buffer returned no records at an offset below its end offset")
+		return nil, errors.New("the disk buffer returned no records at an offset below its end offset")
 	}
 	defer chunk.Release()
-	data, err := chunk.Bytes()
-	return data, chunk.Next(), err
+	return chunk.Bytes()
 }
 
 // averageBytes is the average size of the span's records.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"sluice/core/record"
+	"sluice/core/vfs"
 )
 
 // twelve gives every topic twelve partitions.
@@ -62,5 +63,21 @@ func TestChecksumIsStable(t *testing.T) {
 	want := crc32.Checksum([]byte("\xd0\x0f"+"\x01"+"\x0821.5"+"\x02a\x02b"+"\x08null\x01"), castagnoli)
 	if got, _ := checksum(0, nil, 1000, r.Raw()); got != want {
 		t.Errorf("got %x, want %x", got, want)
+	}
+}
+
+// A round's memory is bounded by the size of its records, not by the space that they take in the buffer.
+func TestReadSpanCountsUnpackedBytes(t *testing.T) {
+	b := newBuffer(t, vfs.NewMem())
+	builder := record.NewBuilder(record.BuilderOptions{})
+	builder.Add(0, make([]byte, 10_000), nil, []record.Header{{Key: HeaderTo, Value: []byte("t")}})
+	for range 10 {
+		if _, err := b.log.Append(builder.BuildPacked(nil), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := readSpan(b.log, 2, 10, 25_000)
+	if err != nil || s.to != 5 || s.averageBytes() != builder.Bytes() {
+		t.Errorf("read up to offset %d, %d bytes each, error %v", s.to, s.averageBytes(), err)
 	}
 }

@@ -102,7 +102,11 @@ func (b *buffer) add(messages ...message) {
 		}
 		builder.Add(time.Now().UnixMilli(), []byte(m.key), []byte(m.value), headers)
 	}
-	if _, err := b.log.Append(builder.Build(nil), 0); err != nil {
+	build := builder.Build
+	if b.log.End()%2 == 0 { // a buffer has both kinds after an upgrade
+		build = builder.BuildPacked
+	}
+	if _, err := b.log.Append(build(nil), 0); err != nil {
 		b.t.Fatal(err)
 	}
 	if _, err := b.log.Sync(); err != nil {

@@ -42,6 +42,9 @@ const (
 	KeyOutbound = "sluice.publish"
 )
 
+// packedFormat is the gateway format that introduced packed batches.
+const packedFormat = 4
+
 // Bounds, each with its reason.
 const (
 	// batchBytesDefault is where a batch is closed: large enough for a few long writes instead of many, small enough for the
@@ -98,6 +101,8 @@ type Options struct {
 	Clock        *clock.Clock // is told of each write; nil: it is right
 	FormatFinal  func() bool  // whether records may be written that the release before this one cannot read; nil: they may
 	Logger       *slog.Logger // nil discards
+	// FormatAllows reports whether a version of the gateway's formats may be written. Nil allows all.
+	FormatAllows func(version int) bool
 }
 
 // Buffer is open between Open and the end of Run.
@@ -133,6 +138,7 @@ type Buffer struct {
 	holding   chan struct{} // nudged when held has changed
 	refusal   atomic.Pointer[refusal]
 	written   atomic.Int64 // bytes since the disk was looked at
+	unpacked  atomic.Int64 // bytes since Open, before packing
 	slack     atomic.Int64 // so many may be written before it is looked at again
 	freeBytes atomic.Int64 // on the disk, with the spare file; for the status
 	spare     atomic.Int64 // size of the spare file; 0 while there is none
@@ -211,6 +217,9 @@ func (o Options) withDefaults() Options {
 	if o.FormatFinal == nil {
 		o.FormatFinal = func() bool { return true }
 	}
+	if o.FormatAllows == nil {
+		o.FormatAllows = func(int) bool { return true }
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -232,6 +241,9 @@ func (b *Buffer) Log() *commitlog.Log { return b.log }
 
 // Synced is the offset after the last record that is on disk.
 func (b *Buffer) Synced() int64 { return b.synced.Load() }
+
+// UnpackedBytes is the size of all records written since Open, before packing. The time to read them grows with it.
+func (b *Buffer) UnpackedBytes() int64 { return b.unpacked.Load() }
 
 // Appended returns a channel that is closed after the next sync of new records; fetch it before looking at Synced.
 func (b *Buffer) Appended() <-chan struct{} { return b.appended.Wait() }

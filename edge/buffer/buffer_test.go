@@ -218,8 +218,10 @@ func crashes(t *testing.T, random *rand.Rand) {
 		}
 		return nil
 	})
-	b := start(t, Options{FS: fault, Dir: "buffer", SegmentBytes: 4096, BatchBytes: 1024})
 	const entries, each = 40, 3
+	finalized := random.Int64N(entries) // batches are packed from this entry on
+	b := start(t, Options{FS: fault, Dir: "buffer", SegmentBytes: 4096, BatchBytes: 1024,
+		FormatAllows: func(int) bool { return acked.Load() >= finalized }})
 	for i := range entries {
 		var messages []Message
 		for j := range each {
@@ -228,7 +230,8 @@ func crashes(t *testing.T, random *rand.Rand) {
 		put(t, b, &Entry{Messages: messages})
 		acked.Add(1)
 	}
-	if err := b.stop(); err != nil {
+	whole, err := contents(b.Buffer)
+	if err := errors.Join(err, b.stop()); err != nil {
 		t.Fatal(err)
 	}
 	mu.Lock()
@@ -248,6 +251,12 @@ func crashes(t *testing.T, random *rand.Rand) {
 		for i, v := range got {
 			if v != fmt.Sprintf("value %d", i) {
 				t.Fatalf("crash %d: message %d is %q", n, i, v)
+			}
+		}
+		left, err := contents(again)
+		for offset, r := range left {
+			if err != nil || r != whole[offset] {
+				t.Fatalf("crash %d: offset %d has %s, want %s; error %v", n, offset, r, whole[offset], err)
 			}
 		}
 		again.log.Close()

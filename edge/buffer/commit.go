@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -74,7 +73,7 @@ func (b *Buffer) takeQueued(ctx context.Context) (batches []*batch, more bool) {
 
 // write appends the batches with one write and one sync. Only acknowledgements need neither.
 func (b *Buffer) write(ctx context.Context, batches []*batch, out []byte) ([]byte, error) {
-	records := 0
+	records, unpacked := 0, 0
 	for _, p := range batches {
 		if len(p.optional) > 0 {
 			p.builder.Add(time.Now().UnixMilli(), []byte(KeyOptionalJournal), p.optional, nil)
@@ -83,9 +82,8 @@ func (b *Buffer) write(ctx context.Context, batches []*batch, out []byte) ([]byt
 			p.builder.Add(time.Now().UnixMilli(), []byte(KeyJournal), p.notes, nil)
 		}
 		if n := p.builder.Len(); n > 0 {
-			records += int(n)
-			out = slices.Grow(out, p.builder.Bytes()) // so that it is built in place
-			out = out[:len(out)+len(p.builder.Build(out))]
+			records, unpacked = records+int(n), unpacked+p.builder.Bytes()
+			out = p.appendTo(out, b.o.FormatAllows(packedFormat))
 		}
 	}
 	if records == 0 {
@@ -102,7 +100,8 @@ func (b *Buffer) write(ctx context.Context, batches []*batch, out []byte) ([]byt
 		return out, fmt.Errorf("sync the buffer: %w", err)
 	}
 	b.written.Add(int64(len(out)))
-	b.tally.add(span{b.Synced(), end}, len(out), batches)
+	b.unpacked.Add(int64(unpacked))
+	b.tally.add(span{b.Synced(), end}, unpacked, batches)
 	b.publish(end)
 	b.metrics.committed(records, len(out), begin)
 	return out, nil

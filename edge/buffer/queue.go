@@ -2,6 +2,7 @@ package buffer
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -98,6 +99,17 @@ func (p *batch) add(e *Entry) {
 		p.acks = append(p.acks, ack{e.Owner, e.Tag})
 	}
 	p.entries++
+}
+
+// appendTo appends the record batch. One without messages has no headers to save, and stays unpacked: the first
+// release does not read the format file, and recognises a newer one by the notes of a checkpoint.
+func (p *batch) appendTo(out []byte, mayPack bool) []byte {
+	build := p.builder.Build
+	if mayPack && len(p.usage) > 0 {
+		build = p.builder.BuildPacked
+	}
+	out = slices.Grow(out, p.builder.Bytes()) // so that it is usually built in place
+	return append(out, build(out)...)
 }
 
 func (e *Entry) bytes() int64 {

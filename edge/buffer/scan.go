@@ -6,7 +6,7 @@ import (
 	"sluice/core/record"
 )
 
-// scanBytes is how much of the log is in memory while it is scanned.
+// scanBytes is how much of the log one step of a scan reads, and how much it unpacks.
 const scanBytes = 1 << 20
 
 // Replay calls fn for the gateway's own records from offset on, in order; key and value are fn's only while it runs. Call it
@@ -45,8 +45,12 @@ func (b *Buffer) scanChunk(from, to int64, fn func(offset, timestampMs int64, r 
 	if err != nil {
 		return 0, err
 	}
-	for len(buf) > 0 {
+	next := from
+	for left := scanBytes; len(buf) > 0 && left > 0 && next < to; {
 		batch, rest, err := record.Next(buf)
+		if err == nil {
+			batch, err = batch.Unpacked()
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -61,7 +65,7 @@ func (b *Buffer) scanChunk(from, to int64, fn func(offset, timestampMs int64, r 
 		if err != nil {
 			return 0, err
 		}
-		buf = rest
+		buf, left, next = rest, left-len(batch), batch.NextOffset()
 	}
-	return chunk.Next(), nil
+	return next, nil
 }

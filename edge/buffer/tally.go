@@ -11,7 +11,7 @@ import (
 // The log also holds the gateway's own records, and dropping leaves holes in it, so a difference of offsets is not a
 // number of messages. The tally counts the records for the core in memory, by lane and by range of offsets.
 const (
-	// rangeBytes is the size at which a range is closed. A count from an offset inside a range reads the rest of it.
+	// rangeBytes is the unpacked size that closes a range. A count from an offset inside a range reads the rest of it.
 	rangeBytes = 1 << 20
 	// recordOverheadBytes approximates a record's topic, standard headers and framing.
 	recordOverheadBytes = 128

@@ -127,25 +127,21 @@ func (j *Journal) apply(notes []byte, failed func(error) error) error {
 func (j *Journal) Run(ctx context.Context) {
 	tick := time.NewTicker(checkpointEvery)
 	defer tick.Stop()
-	told, until := j.buffer.Log().Bytes(), j.start
+	told, until := j.buffer.UnpackedBytes(), j.start
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
-		now := j.buffer.Log().Bytes()
-		if now < told { // segments went
-			told = now
-		}
-		if now-told < checkpointBytes && !j.hasSegmentAfter(until) {
+		if j.buffer.UnpackedBytes()-told < checkpointBytes && !j.hasSegmentAfter(until) {
 			continue
 		}
 		if err := j.Checkpoint(ctx); err != nil {
 			j.logger.Warn("cannot write a checkpoint to the gateway's journal", "error", err)
 			continue
 		}
-		told, until = j.buffer.Log().Bytes(), j.buffer.Synced()
+		told, until = j.buffer.UnpackedBytes(), j.buffer.Synced()
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	// formatVersion counts the formats of a gateway's files. It grows when a release writes what the one before it cannot read.
-	formatVersion = 3
+	formatVersion = 4
 	// formatFile is in the data directory. Releases of version 1 do not know it, and leave it alone.
 	formatFile = "format"
 	// finalizeFile asks the gateway that runs on the directory to end the trial.
@@ -141,9 +141,25 @@ func (f *format) Run(ctx context.Context) error {
 	if !f.Final() {
 		f.begin()
 		f.count(ctx)
+	} else {
+		f.forgetNewerTrial()
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// forgetNewerTrial removes the time that a newer release ran before it was rolled back. Otherwise its next attempt
+// could finalize while the launcher may still roll it back.
+func (f *format) forgetNewerTrial() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.state.Trial == nil {
+		return
+	}
+	f.mu.state.Trial = nil
+	if err := f.write(f.mu.state); err != nil {
+		f.logger.Warn("cannot write the file that records the data directory's format version", "error", err)
+	}
 }
 
 // begin notes that the gateway runs, and looks how the last one ended.

@@ -172,3 +172,19 @@ func TestFinalizeOfAStoppedGateway(t *testing.T) {
 		t.Errorf("it is not final, error %v", err)
 	}
 }
+
+// A newer release ran for most of a day and was rolled back. Its next attempt gets a whole day.
+func TestRollbackRestartsTheTrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := oldDirectory(t)
+		f := &format{fs: fs, dir: dataDir}
+		newer := &trial{Version: formatVersion + 1, CalmSeconds: 86_000}
+		if err := f.write(formatState{Version: formatVersion, Trial: newer}); err != nil {
+			t.Fatal(err)
+		}
+		running(t, fs, time.Second, "", errKilled)
+		if f, err := openFormat(fs, dataDir, nil); err != nil || f.mu.state != (formatState{Version: formatVersion}) {
+			t.Errorf("got %+v, error %v", f, err)
+		}
+	})
+}

@@ -91,11 +91,20 @@ func read(log *commitlog.Log, from, to int64, visit func(offset int64, r record.
 	}
 	defer chunk.Release()
 	data, err := chunk.Bytes()
-	for err == nil && len(data) > 0 {
+	next = chunk.Next()
+	for left := readBytes; err == nil && len(data) > 0; {
 		var batch record.Batch
 		if batch, data, err = record.Next(data); err != nil {
 			break
 		}
+		if left <= 0 {
+			next = batch.BaseOffset()
+			break
+		}
+		if batch, err = batch.Unpacked(); err != nil {
+			break
+		}
+		left -= len(batch)
 		err = batch.Each(func(r record.Record) error {
 			if offset := batch.BaseOffset() + int64(r.OffsetDelta); offset >= from && offset < to {
 				visit(offset, r)
@@ -103,5 +112,5 @@ func read(log *commitlog.Log, from, to int64, visit func(offset int64, r record.
 			return nil
 		})
 	}
-	return min(chunk.Next(), to), err
+	return min(next, to), err
 }
