@@ -1,6 +1,18 @@
 package raftlog
 
-import "github.com/hashicorp/raft"
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// cacheAge is how long an entry stays cached if there is room. Replicas in sync need it for milliseconds, and
+	// otherwise each log would fill its cache at any rate.
+	cacheAge = time.Second
+	// cacheBytesMin stays cached at any age, so that a replica of a quiet shard catches up without disk reads.
+	cacheBytesMin = 256 << 10
+)
 
 // cache holds the newest entries, without gaps, within a bound of bytes. Their data is shared with
 // whoever stored them: Raft does not change an entry it has handed over.
@@ -8,6 +20,8 @@ type cache struct {
 	limit, bytes int64
 	entries      []raft.Log // entries[head:] are live
 	head         int
+	mark         uint64 // the last index at markedAt
+	markedAt     time.Time
 }
 
 func entryBytes(l *raft.Log) int64 { return entryPayloadBytes(l) + recordHeaderBytes }
@@ -35,6 +49,18 @@ func (c *cache) add(l *raft.Log) {
 		clear(c.entries[n:])
 		c.entries, c.head = c.entries[:n], 0
 	}
+}
+
+// expire drops entries that have been cached for cacheAge, except the last, whose term the next append needs.
+func (c *cache) expire(now time.Time) {
+	last := len(c.entries) - 1
+	if now.Sub(c.markedAt) < cacheAge || c.head > last {
+		return
+	}
+	for c.bytes > cacheBytesMin && c.head < last && c.entries[c.head].Index <= c.mark {
+		c.drop()
+	}
+	c.mark, c.markedAt = c.entries[last].Index, now
 }
 
 // drop forgets the oldest entry.

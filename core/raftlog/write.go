@@ -229,6 +229,7 @@ func (s *Store) publish(g *group, logs []*raft.Log) {
 	if g.opened {
 		s.mu.segments = append(s.mu.segments, seg)
 	}
+	s.mu.cache.expire(time.Now())
 	for i, l := range logs {
 		seg.add(l.Index, g.offsets[i])
 		s.mu.cache.add(l)
