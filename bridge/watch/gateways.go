@@ -46,7 +46,7 @@ type Gateway struct {
 // gateways is what records and reports say about the gateways. It has no clock and does no I/O.
 type gateways struct {
 	byName  map[string]*gateway
-	keys    map[string]*origin
+	keys    origins
 	decoder reading.Decoder
 	raised  map[subject]stream.Change
 	covered map[string]time.Time // the silence alerts that fired in an outage, and when Hold was last asked about them
@@ -75,6 +75,8 @@ type report struct {
 // sender tells apart gateways with the same name, such as copies of one image. Records do not have a gateway's id, but
 // each start of a gateway has its own producer id. Producers that have carried the same key are the same gateway.
 type sender struct {
+	number   uint32 // in origins
+	gateway  *gateway
 	heard    time.Time
 	replaced *sender
 }
@@ -86,19 +88,13 @@ func (s *sender) current() *sender {
 	return s
 }
 
-// origin is where the last record of a key came from.
-type origin struct {
-	gateway             *gateway
-	sender              *sender
-	heard               time.Time
-	topic, zone, device string
-	name                string // the device's display name
-}
+func (s *sender) isGone(now time.Time) bool { return now.Sub(s.current().heard) > forgetAfter }
 
 func newGateways(raised map[subject]stream.Change, mappings *decode.Source, now time.Time) *gateways {
 	return &gateways{
-		byName: map[string]*gateway{}, keys: map[string]*origin{}, covered: map[string]time.Time{}, raised: raised,
-		decoder: reading.Decoder{Mappings: mappings}, observedSince: now, asOf: now, pruned: now,
+		byName: map[string]*gateway{}, keys: origins{senders: map[uint32]*sender{}, started: now},
+		covered: map[string]time.Time{}, raised: raised, decoder: reading.Decoder{Mappings: mappings},
+		observedSince: now, asOf: now, pruned: now,
 	}
 }
 
@@ -143,48 +139,45 @@ func (f *gateways) addRecord(r *feed.Record, at time.Time) {
 	}
 	s := g.senders[r.ProducerID]
 	if s == nil {
-		s = &sender{}
+		s = f.keys.newSender(g)
 		g.senders[r.ProducerID] = s
 	}
 	s = s.current()
 	g.heard, s.heard = later(g.heard, at), later(s.heard, at)
-	o := f.keys[string(r.Key)]
-	if o == nil {
-		if o = f.newOrigin(r, &m); o == nil {
+	slot, previous := f.keys.find(r.Key)
+	switch {
+	case previous == nil:
+		o, ok := f.originOf(r, &m)
+		if !ok {
 			return
 		}
-	}
-	if o.gateway != g {
-		if g.keys++; o.gateway != nil {
-			o.gateway.keys--
-		}
-	} else if previous := o.sender.current(); previous != s {
+		slot = f.keys.add(r.Key, o)
+		g.keys++
+	case previous.gateway != g:
+		previous.gateway.keys--
+		g.keys++
+	case previous.current() != s:
+		previous = previous.current()
 		previous.replaced, s.heard = s, later(s.heard, previous.heard)
 	}
-	o.gateway, o.sender, o.heard = g, s, at
+	f.keys.hear(slot, s, at)
 }
 
-// newOrigin takes the device's name from the first record of a key. It decodes that unless the feed has.
-func (f *gateways) newOrigin(r *feed.Record, m *payload.Message) *origin {
-	if len(f.keys) >= keysMax || len(r.Key) > keyBytesMax || stream.IsNotification(m) {
-		return nil
+// originOf takes the device's name from the first record of a key. It decodes that unless the feed has.
+func (f *gateways) originOf(r *feed.Record, m *payload.Message) (o origin, ok bool) {
+	if f.keys.table.Len() >= keysMax || len(r.Key) > keyBytesMax || stream.IsNotification(m) {
+		return o, false
 	}
-	o, result := &origin{topic: r.Topic}, r.Result
+	result := r.Result
 	if result == nil {
 		_, result = f.decoder.Decode(r.Record)
 	}
-	if errors.Is(result.Err, payload.ErrSchemaUnavailable) {
-		return nil // by the key's next record, the dashboard will have fetched the schema
-	} else if len(result.Readings) > 0 {
+	if o.topic = r.Topic; len(result.Readings) > 0 {
 		first := &result.Readings[0]
 		o.zone, o.device, o.name = first.Zone, first.Device, first.Name
 	}
-	key := result.Source // usually the key, and kept for the device's name anyway
-	if key != string(r.Key) {
-		key = string(r.Key)
-	}
-	f.keys[key] = o
-	return o
+	// By the key's next record, the dashboard will have fetched the schema.
+	return o, !errors.Is(result.Err, payload.ErrSchemaUnavailable)
 }
 
 // observed notes that all records up to now have been read.
@@ -196,14 +189,9 @@ func (f *gateways) observed(now time.Time) {
 		return
 	}
 	f.pruned = now
-	for key, o := range f.keys {
-		if now.Sub(o.heard) > forgetAfter {
-			o.gateway.keys--
-			delete(f.keys, key)
-		}
-	}
+	f.keys.forget(now)
 	for name, g := range f.byName {
-		maps.DeleteFunc(g.senders, func(_ int64, s *sender) bool { return now.Sub(s.current().heard) > forgetAfter })
+		maps.DeleteFunc(g.senders, func(_ int64, s *sender) bool { return s.isGone(now) })
 		if g.keys == 0 && len(g.reports) == 0 && now.Sub(g.heard) > forgetAfter {
 			delete(f.byName, name)
 		}

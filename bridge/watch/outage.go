@@ -37,10 +37,8 @@ func (f *gateways) silenceOf(c *stream.Change, rules []stream.Rule) (silence, bo
 		s.window = cmp.Or(rules[i].Window, defaultWindow) + rules[i].For
 	}
 	s.window = c.Timeout(s.window)
-	o := f.keys[cmp.Or(c.Key, c.RecordKey, c.Device)]
-	if city := f.keys["city/"+c.Zone+"/"+c.Measure+"/"+c.Device]; city != nil {
-		o = city
-	}
+	o := cmp.Or(f.keys.senderOf("city/"+c.Zone+"/"+c.Measure+"/"+c.Device),
+		f.keys.senderOf(cmp.Or(c.Key, c.RecordKey, c.Device)))
 	if s.gateway = f.gateway(c.Gateway); s.gateway == nil && o != nil {
 		s.gateway = o.gateway
 	}
@@ -48,7 +46,7 @@ func (f *gateways) silenceOf(c *stream.Change, rules []stream.Rule) (silence, bo
 		return silence{}, false
 	}
 	if s.heard = s.gateway.heard; s.shared() && o != nil && o.gateway == s.gateway {
-		s.heard = o.sender.current().heard
+		s.heard = o.current().heard
 	}
 	return s, true
 }
@@ -165,10 +163,10 @@ func (f *gateways) describeOutage(offline *finding, g *gateway, quiet []silence,
 	if len(quiet) == 0 {
 		heard = g.heard
 	}
-	for key, o := range f.keys {
-		if o.gateway != g || len(g.reports) > 1 && o.sender.current().heard.After(heard) {
-			continue
-		}
+	affected := func(s *sender) bool {
+		return s.gateway == g && (len(g.reports) <= 1 || !s.current().heard.After(heard))
+	}
+	for key, o := range f.keys.from(affected) {
 		if o.device != "" {
 			devices[[2]string{o.zone, o.device}] = cmp.Or(o.name, o.device)
 		}
@@ -179,7 +177,7 @@ func (f *gateways) describeOutage(offline *finding, g *gateway, quiet []silence,
 		}
 	}
 	for _, s := range quiet {
-		if f.keys[cmp.Or(s.Key, s.RecordKey, s.Device)] == nil {
+		if f.keys.senderOf(cmp.Or(s.Key, s.RecordKey, s.Device)) == nil {
 			devices[[2]string{s.Zone, cmp.Or(s.Device, s.Key)}] = cmp.Or(s.Name, s.Device, s.Key)
 		}
 	}
