@@ -269,12 +269,12 @@ func TestBacklogEqualsLiveWithLeastMemory(t *testing.T) {
 		s := newScenario(r, true)
 		b := &bridgeModel{random: r, prepare: func(e *Engine) { e.deviceCells = 0 }}
 		s.compare(t, s.withOutages(r, 1, "oldest first", "newest first"), b)
-		for _, groups := range b.e.groups {
-			for _, g := range groups {
-				if g.unpack(); len(g.cells) > outageCells*5/4 || len(g.segments) > 4*segmentsMin {
+		for _, r := range b.e.rules {
+			r.each(nil, func(g *group) {
+				if len(g.cells) > outageCells*5/4 || len(g.segments) > 4*segmentsMin {
 					t.Errorf("a group has %d cells and %d segments", len(g.cells), len(g.segments))
 				}
-			}
+			})
 		}
 	})
 }

@@ -54,15 +54,18 @@ func TestOldSilencesMakeRoom(t *testing.T) {
 
 // A topic of states that a backup has brought back has terms of the offsets that it had before. What is written then counts all the same.
 func TestStatesOfARestoredTopic(t *testing.T) {
-	topics := map[string]*kept{}
+	found := &kept{positions: map[string]progress{}}
 	write := func(offset int64, term, value string) {
-		keep(topics, &kgo.Record{Offset: offset, Key: []byte(`["t","r","","","",""]`), Value: []byte(value), Headers: []kgo.RecordHeader{{Key: termHeader, Value: []byte(term)}}})
+		found.keep(&kgo.Record{
+			Offset: offset, Key: []byte(`["t","r","","","",""]`), Value: []byte(value),
+			Headers: []kgo.RecordHeader{{Key: termHeader, Value: []byte(term)}},
+		})
 	}
 	write(10, "90000", "restored")
 	write(12, "11", "new")
 	write(14, "9", "of a bridge that has lost the partition")
-	if got := string(topics["t"].states[`["t","r","","","",""]`].Value); got != "new" {
-		t.Errorf("the state that counts is the %s one", got)
+	if got := found.takeOffsets(); len(got) != 1 || got[0] != 12 {
+		t.Errorf("the states that count have the offsets %v", got)
 	}
 }
 

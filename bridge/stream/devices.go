@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -51,27 +50,28 @@ func (e *Engine) followRegistry() {
 	e.matcher.clear() // a zone may have other spellings
 	e.finishLoading()
 	for _, r := range e.rules {
-		for _, g := range slices.Collect(maps.Values(e.groups[r])) {
-			if d, ok := registry.Device(g.origin.DeviceID); ok && g.origin.Device != "" {
-				e.followDevice(registry, g, &d)
+		for h := range r.headers() {
+			if d, ok := registry.Device(h.origin.DeviceID); ok && h.origin.Device != "" {
+				e.followDevice(registry, h, &d)
 			}
 		}
 	}
 }
 
-func (e *Engine) followDevice(registry *inventory.Registry, g *group, d *inventory.Device) {
-	now := payload.Reading{DeviceID: g.origin.DeviceID, Zone: g.origin.Zone, Device: g.origin.Device}
+func (e *Engine) followDevice(registry *inventory.Registry, h *header, d *inventory.Device) {
+	now := payload.Reading{DeviceID: h.origin.DeviceID, Zone: h.origin.Zone, Device: h.origin.Device}
 	registry.Rejoin(e.decoder.Devices(), &now)
-	moved, reason := now.Zone != g.origin.Zone || now.Device != g.origin.Device, ""
+	moved, reason := now.Zone != h.origin.Zone || now.Device != h.origin.Device, ""
 	switch {
-	case d.GoneSince(g.heard):
+	case d.GoneSince(h.heard):
 		reason = reasonRetired
-	case !g.rule.selects(&now) || moved && !g.rule.fitsZone(now.Zone):
+	case !h.rule.selects(&now) || moved && !h.rule.fitsZone(now.Zone):
 		reason = reasonUnselected
 	case !moved:
 		return
 	}
-	if g.unpack(); g.Device == "" { // other devices may still feed it
+	g := h.unpack()
+	if g.Device == "" { // other devices may still feed it
 		if g.obsolete == 0 && (reason != "" || g.Zone != "" && g.Zone != now.Zone) {
 			g.obsolete, g.dirty = max(e.now, 1), true
 		}
@@ -82,7 +82,7 @@ func (e *Engine) followDevice(registry *inventory.Registry, g *group, d *invento
 	switch {
 	case reason != "":
 		e.forget(g, e.present(), reason)
-	case e.groups[g.rule][key] != nil:
+	case g.rule.has(key):
 		e.forget(g, e.present(), ReasonRenamed)
 	default:
 		g.origin.Zone, g.origin.Device, g.name = now.Zone, now.Device, now.Name

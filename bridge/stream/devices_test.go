@@ -37,6 +37,7 @@ func newRegistryRig(t *testing.T, limit int, rule Rule) registryRig {
 	decoder := decode.Fixed(decode.Default()).WithResolver(registry).Decoder()
 	rule.Name, rule.Topic, rule.Function, rule.Window = "lost", "t", "silence", 2*time.Hour
 	e := NewEngine("t", []Rule{rule})
+	e.packFrom = 0 // as with many devices
 	e.SetDecoder(decoder)
 	now, offset := time.Now().Add(-40*24*time.Hour), int64(0)
 	send := func(key string) {

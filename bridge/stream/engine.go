@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"sluice/bridge/internal/packed"
 	"sluice/bridge/skew"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -39,17 +40,16 @@ type Record struct {
 type Engine struct {
 	topic  string
 	rules  []*rule
-	now    int64 // ms, by the readings' time
-	groups map[*rule]map[groupKey]*group
-	count  int      // of groups
-	news   []*group // with changes that are not confirmed
-	gone   []*group // forgotten: their states are to be deleted
+	now    int64       // ms, by the readings' time
+	count  int         // of groups
+	news   []*group    // with changes that are not confirmed
+	gone   []goneGroup // forgotten: their states are to be deleted
 	Counts Counts
 
-	clock  int64    // ms: the wall clock, or 0; see SetClock
-	replay bool     // see NewReplayEngine
-	pooled int      // groups of zones and topics
-	review []*group // whose timelines have changed since their last report
+	clock  int64     // ms: the wall clock, or 0; see SetClock
+	replay bool      // see NewReplayEngine
+	pooled int       // groups of zones and topics
+	review []groupID // whose timelines have changed since their last report
 	// The cells that the groups share; see history.go.
 	deviceCells, pooledCells int
 
@@ -69,16 +69,13 @@ type Engine struct {
 	groupsMax int
 	budget    *payload.Budget
 
-	// See pack.go.
-	packFrom int
-	packing  []byte
-	spares   []*details
+	packing
 
 	// See rename.go.
 	hasLegacy  bool     // a legacy group was loaded
 	renamed    []*group // their states are not stored under the new name yet
-	unverified map[sourceKey][]*group
-	latest     map[string]*group // by source
+	unverified sourceIndex
+	latest     sourceIndex // one group for each source
 
 	registryChanges int64 // that the groups have followed; see devices.go
 	expectedFor     int64 // the same; see expected.go
@@ -104,8 +101,7 @@ type Counts struct {
 // SetDecoder is called.
 func NewEngine(topic string, rules []Rule) *Engine {
 	e := &Engine{
-		topic: topic, groups: map[*rule]map[groupKey]*group{}, decoder: decode.Default(),
-		packFrom: packFromDefault, unverified: map[sourceKey][]*group{}, latest: map[string]*group{},
+		topic: topic, decoder: decode.Default(), packing: packing{packFrom: packFromDefault},
 		deviceCells: deviceCellsTotal, pooledCells: pooledCellsTotal,
 		clocks: map[deviceKey]skew.Clock{}, changedClocks: map[deviceKey]bool{},
 	}
@@ -114,8 +110,8 @@ func NewEngine(topic string, rules []Rule) *Engine {
 			e.suspended = append(e.suspended, r.Name)
 		} else if r.Topic == topic {
 			c := compile(r, i, e)
-			e.rules = append(e.rules, c)
-			e.groups[c] = map[groupKey]*group{}
+			c.groups = groups{unpacked: map[packed.Slot]*group{}, open: map[packed.Slot]*Change{}}
+			c.index, e.rules = uint32(len(e.rules)), append(e.rules, c)
 		}
 	}
 	e.matcher = newMatcher(e.rules)
@@ -204,8 +200,8 @@ func (e *Engine) addTo(to *route, r Record) {
 	for _, g := range e.fed {
 		g.fed = false
 		g.reached(r)
-		g.pack()
 	}
+	e.repack()
 }
 
 // accept runs once for a message that concerns a rule, before its first sample. Other messages do not advance the time.
@@ -243,7 +239,7 @@ func (e *Engine) separateByUnit(s *sample) {
 	if s.unit == "" || s.group.Device != "" || s.group.Key != "" || s.counts() {
 		return
 	}
-	g := e.groups[s.rule][s.group]
+	g := s.rule.group(s.group)
 	if g == nil || !payload.UnitsConflict(g.unit, s.unit) {
 		return
 	}
@@ -288,32 +284,18 @@ func (e *Engine) feed(g *group, m *message, s *sample) bool {
 
 // groupOf finds or creates the group of a sample. It returns nil if a limit is reached.
 func (e *Engine) groupOf(m *message, s *sample) *group {
-	if g := e.groups[s.rule][s.group]; g != nil {
-		return g.unpack()
+	if g := s.rule.group(s.group); g != nil {
+		return g
 	}
 	e.replaceExpected(s)
 	owner := payload.Owner{Sender: m.Sender(), Zone: s.from.Zone, Device: s.from.Device}
 	if e.budget.Add(owner) != nil {
 		return nil
 	}
-	g := &group{groupKey: s.group, rule: s.rule, details: &details{owner: owner}}
+	g := s.rule.spare(s.group)
+	g.owner = owner
 	e.register(g)
 	return g
-}
-
-func (e *Engine) register(g *group) {
-	e.groups[g.rule][g.groupKey] = g
-	if e.count++; g.pooled() {
-		e.pooled++
-	}
-}
-
-func (e *Engine) unregister(g *group) {
-	delete(e.groups[g.rule], g.groupKey)
-	e.budget.Remove(g.unpack().owner)
-	if e.count--; g.pooled() {
-		e.pooled--
-	}
 }
 
 // reached notes that the record is in the group's state.
@@ -339,25 +321,22 @@ func (e *Engine) Advance(now int64) {
 		if now/r.step == before/r.step {
 			continue
 		}
-		for _, g := range e.groups[r] {
-			if g.obsolete != 0 && now-g.obsolete > r.Window.Milliseconds() {
-				e.forget(g, now, ReasonRenamed)
-				continue
-			}
-			if g.isUnexpected() {
-				e.forget(g, now, reasonUnselected)
-				continue
-			}
-			expired := now-g.received > g.forgetAfter() && !g.awaitsDevice()
-			if g.details == nil && now < g.due && !expired {
-				continue
-			}
-			if g.unpack().follow(now); expired {
-				e.forget(g, g.heard+g.forgetAfter(), ReasonForgotten)
-			}
-			g.pack()
-		}
+		second := dueSecond(now)
+		r.each(func(slot packed.Slot) bool { return r.groups.due[slot] <= second }, e.advanceGroup)
 		r.followed = now
+	}
+}
+
+func (e *Engine) advanceGroup(g *group) {
+	switch now := e.now; {
+	case g.obsolete != 0 && now-g.obsolete > g.rule.Window.Milliseconds():
+		e.forget(g, now, ReasonRenamed)
+	case g.isUnexpected():
+		e.forget(g, now, reasonUnselected)
+	default:
+		if g.follow(now); now-g.received > g.forgetAfter() && !g.awaitsDevice() {
+			e.forget(g, g.heard+g.forgetAfter(), ReasonForgotten)
+		}
 	}
 }
 
@@ -370,34 +349,39 @@ func (e *Engine) Resume(now int64) {
 		if !r.detectsAbsence() || now-e.now < r.Window.Milliseconds() {
 			continue
 		}
-		for _, g := range e.groups[r] {
+		r.each(nil, func(g *group) {
 			if g.open == nil {
-				g.unpack()
 				g.grace, g.dirty = now/r.step, true
-				g.pack()
 			}
-		}
+		})
 	}
 }
 
 func (e *Engine) forget(g *group, at int64, reason string) {
-	g.unpack().end(at, reason)
+	g.end(at, reason)
 	e.unregister(g)
 	e.drop(g)
+}
+
+// goneGroup is what is needed to delete the state of a group.
+type goneGroup struct {
+	groupKey
+	rule  string
+	pages int
 }
 
 // drop has the state of a group deleted.
 func (e *Engine) drop(g *group) {
 	g.gone = true
-	e.gone = append(e.gone, g)
+	e.gone = append(e.gone, goneGroup{g.groupKey, g.rule.Name, len(g.pages)})
 }
 
 // Flush reports what is being held back for more late readings. Call it at the end of the input.
 func (e *Engine) Flush() {
 	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			if g.unsettled {
-				g.review()
+		for h := range r.headers() {
+			if h.unsettled {
+				h.unpack().review()
 			}
 		}
 	}
@@ -408,14 +392,17 @@ func (e *Engine) Flush() {
 // correcting an alert with each of its readings.
 func (e *Engine) settle(final bool) {
 	e.finishLoading()
-	for _, g := range e.review {
-		g.unpack().evaluatePostponed()
-		g.inReview = false
-		g.report(final)
-		g.pack()
+	for _, id := range e.review {
+		if r := e.rules[id.rule]; r.groups.table.Has(id.slot) {
+			if g := r.unpack(id.slot); g.inReview {
+				g.evaluatePostponed()
+				g.inReview = false
+				g.report(final)
+			}
+			e.repack()
+		}
 	}
-	clear(e.review)
-	e.review = e.review[:0]
+	e.review = nil
 	for _, r := range e.rules {
 		r.summarize(final)
 	}
@@ -456,8 +443,10 @@ func (e *Engine) Changes() []Change {
 func (e *Engine) Confirm() {
 	for _, g := range e.news {
 		g.outbox, g.dirty = nil, true
+		g.use()
 	}
 	e.news = nil
+	e.repack()
 	for _, r := range e.rules {
 		if b := &r.burst; b.Outbox != nil {
 			b.Outbox, b.dirty = nil, true
@@ -468,14 +457,9 @@ func (e *Engine) Confirm() {
 // IsOn tells whether an alert is on.
 func (e *Engine) IsOn(alert string) bool {
 	e.settle(false)
-	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			if g.open != nil && g.open.Alert == alert {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.rules, func(r *rule) bool {
+		return r.firing(func(c *Change) bool { return c.Alert == alert }) != nil
+	})
 }
 
 // Restart is called when the topic was deleted and made anew: its offsets begin again.
@@ -484,11 +468,9 @@ func (e *Engine) Restart() { e.restart(func(offset) bool { return true }) }
 // restart forgets which records of some partitions the groups have, because their offsets now mean other records.
 func (e *Engine) restart(affected func(offset) bool) {
 	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			g.unpack()
+		r.each(nil, func(g *group) {
 			g.skip, g.applied = slices.DeleteFunc(g.skip, affected), slices.DeleteFunc(g.applied, affected)
 			g.dirty = true
-			g.pack()
-		}
+		})
 	}
 }

@@ -46,8 +46,8 @@ func (e *Engine) expectFor(r *rule, registry *inventory.Registry) {
 	if selector == nil {
 		selector = onlyExpected
 	}
-	for _, g := range e.groups[r] {
-		d, _ := registry.Device(g.origin.DeviceID)
+	for h := range r.headers() {
+		d, _ := registry.Device(h.origin.DeviceID)
 		heard[d.ID] = true
 	}
 	for _, d := range registry.Select(selector) {
@@ -57,10 +57,10 @@ func (e *Engine) expectFor(r *rule, registry *inventory.Registry) {
 		subject := payload.Reading{DeviceID: d.ID}
 		e.identify(&subject)
 		key := groupKey{Zone: subject.Zone, Device: subject.Device}
-		if e.groups[r][key] != nil || !r.fitsZone(key.Zone) || !Fits(r.Devices, key.Device) || !r.selects(&subject) {
+		if r.has(key) || !r.fitsZone(key.Zone) || !Fits(r.Devices, key.Device) || !r.selects(&subject) {
 			continue
 		}
-		g := &group{groupKey: key, rule: r, details: &details{name: subject.Name}}
+		g := &group{header: header{groupKey: key, rule: r}, details: details{name: subject.Name}}
 		if g.owner = (payload.Owner{Zone: key.Zone, Device: key.Device}); e.budget.Add(g.owner) != nil {
 			e.skip(r, SkipRefused, key.Device)
 			continue
@@ -68,7 +68,7 @@ func (e *Engine) expectFor(r *rule, registry *inventory.Registry) {
 		g.origin = origin{Source: registrySource, Zone: key.Zone, Device: key.Device, DeviceID: d.ID}
 		e.register(g)
 		g.add(&sample{match: &match{rule: r}, time: e.now})
-		g.pack()
+		e.repack()
 	}
 }
 
@@ -85,7 +85,7 @@ func (g *group) isUnexpected() bool {
 // replaceExpected ends the group from the registry when its device's first message needs a group with another name.
 func (e *Engine) replaceExpected(s *sample) {
 	for _, zone := range [...]string{s.from.Zone, ""} {
-		g := e.groups[s.rule][groupKey{Zone: zone, Device: s.from.Device}]
+		g := s.rule.group(groupKey{Zone: zone, Device: s.from.Device})
 		if g == nil || g.origin.Source != registrySource {
 			continue
 		}

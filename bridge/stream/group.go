@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"sluice/bridge/internal/packed"
 	"sluice/core/payload"
 )
 
@@ -38,11 +39,21 @@ func (r *rule) of(k groupKey) groupKey {
 // group is a rule's view of a zone, a device, a key or a topic. Readings go into its history, evaluating them gives its
 // timeline, and report keeps its alerts equal to the breaches in the timeline.
 type group struct {
+	header
+	details
+
+	outbox []Change     // not known to be in the topic of alerts
+	gone   bool         // it is no longer registered
+	fed    bool         // it has a sample of the current message
+	inUse  bool         // it is in Engine.used
+	stored *storedNames // valid if its record has a value
+}
+
+// header is the part of a group that can be read without unpacking it; see groups.go.
+type header struct {
 	groupKey
-	rule     *rule
-	*details        // nil while the group is packed; see pack.go
-	packed   string // the details
-	due      int64  // ms: when a packed group must follow the engine's time
+	rule *rule
+	slot packed.Slot
 
 	heard    int64 // ms: time of the newest reading, 0 before the first
 	received int64 // the engine's time when the last reading was added
@@ -50,16 +61,13 @@ type group struct {
 	obsolete int64 // ms: when its name seemed to go out of use; 0 while it is in use
 	origin   origin
 
-	open      *Change  // of the alert that is firing
-	outbox    []Change // not known to be in the topic of alerts
-	inReview  bool     // it is in Engine.review
-	unsettled bool     // report has postponed something
-	dirty     bool     // not in the topic of states
-	gone      bool     // forgotten: its state is to be deleted
-	fed       bool     // it has a sample of the current message
+	open      *Change // of the alert that is firing
+	inReview  bool    // it is in Engine.review
+	unsettled bool    // report has postponed something
+	dirty     bool    // not in the topic of states
 }
 
-// details are the part of a group that is needed only to evaluate, report or store it. group.code lists them too.
+// details are the part of a group that is needed only to evaluate, report or store it. pack.go lists them too.
 type details struct {
 	history
 	timeline

@@ -21,7 +21,7 @@ type loading struct {
 }
 
 type loadedGroup struct {
-	*group
+	groupID
 	stored aggregate // of its cells
 }
 
@@ -45,7 +45,7 @@ func (e *Engine) Load(s State) error {
 	case err == nil && len(key) == 6:
 		err = e.loadGroup(key[1], groupKey{key[2], key[3], key[4], key[5]}, s.Value)
 	case err == nil && len(key) == 7:
-		e.loading.pages[string(s.Key)] = s.Value
+		e.loading.pages[string(s.Key)] = slices.Clone(s.Value) // it would keep a whole fetch
 	default:
 		return fmt.Errorf("invalid record key %.200q in the topic that stores the alert state: "+
 			"expected a JSON array of 2, 4, 6 or 7 strings",
@@ -67,7 +67,7 @@ func (e *Engine) ruleNamed(name string) *rule {
 func (e *Engine) loadBurst(name string, s State) error {
 	r := e.ruleNamed(name)
 	if r == nil {
-		e.unwanted = append(e.unwanted, s.Key)
+		e.unwanted = append(e.unwanted, slices.Clone(s.Key))
 		return nil
 	}
 	r.lastLate = e.present()
@@ -104,18 +104,18 @@ func (e *Engine) loadGroup(name string, k groupKey, value []byte) error {
 		g.obsolete = max(e.now, g.heard)
 	}
 	g.dirty = kept.Definition != r.definition
-	if twin := e.groups[r][k]; twin != nil {
+	if twin := r.group(k); twin != nil {
 		e.unregister(twin)
+		isTwin := func(l loadedGroup) bool { return l.groupID == twin.id() }
+		e.loading.groups = slices.DeleteFunc(e.loading.groups, isTwin)
 	}
 	e.budget.Restore(g.owner)
 	e.register(g)
 	e.hasLegacy = e.hasLegacy || g.origin.Source == ""
-	e.distrust(g)
+	e.distrust(&g.header)
 	e.remember(g)
-	e.loading.groups = append(e.loading.groups, loadedGroup{g, kept.Events.Aggregate})
-	if g.packable() {
-		g.encode() // not pack, which would evaluate it without its pages
-	}
+	e.loading.groups = append(e.loading.groups, loadedGroup{g.id(), kept.Events.Aggregate})
+	e.repack()
 	return nil
 }
 
@@ -136,9 +136,12 @@ func restore(r *rule, k groupKey, kept *groupState) (*group, error) {
 	ev.Cells, ev.Pages = append(ev.Cells, ev.WeightedCells...), append(ev.Pages, ev.WeightedPages...)
 	slice := func(stored int64) int64 { return stored * kept.Step / r.step }
 	g := &group{
-		groupKey: k, rule: r, heard: kept.Heard, received: ev.Received, interval: ev.Interval, obsolete: kept.Obsolete,
-		origin: kept.Origin, open: kept.Open, outbox: kept.Outbox,
-		details: &details{
+		header: header{
+			groupKey: k, rule: r, heard: kept.Heard, received: ev.Received, interval: ev.Interval,
+			obsolete: kept.Obsolete, origin: kept.Origin, open: kept.Open,
+		},
+		outbox: kept.Outbox,
+		details: details{
 			unit: kept.Unit, texts: ev.Texts, now: max(slice(kept.Now), kept.Heard/r.step), first: slice(ev.First),
 			grace: slice(ev.Grace), lag: slice(ev.Lag), filling: ev.Filling, skew: ev.Skew,
 			intervalSeen: ev.IntervalSeen, alerts: ev.Alerts, serial: kept.Serial, burst: ev.Burst,
@@ -195,11 +198,12 @@ func (e *Engine) finishLoading() {
 		return
 	}
 	e.loading = nil
-	for _, g := range l.groups {
-		g.unpack().loadPages(l.pages)
+	for _, loaded := range l.groups {
+		g := e.rules[loaded.rule].unpack(loaded.slot)
+		g.loadPages(l.pages)
 		g.unweigh()
-		if r := g.rule; g.stored != r.aggregate {
-			convertCells(g.cells, g.stored, r.aggregate)
+		if r := g.rule; loaded.stored != r.aggregate {
+			convertCells(g.cells, loaded.stored, r.aggregate)
 			g.unchanged = 0
 		}
 		if g.rule.Function == "average" {
@@ -207,7 +211,7 @@ func (e *Engine) finishLoading() {
 		}
 		g.follow(e.now)
 		g.review()
-		g.pack()
+		e.repack()
 	}
 	for key := range l.pages {
 		e.unwanted = append(e.unwanted, []byte(key))

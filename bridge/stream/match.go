@@ -106,7 +106,7 @@ func (c *matcher) classOf(kind int, name string) nameClass {
 	}
 	c.reserve(len(name))
 	class = unique.Make(string(fitting))
-	c.classes[kind][name] = class
+	c.classes[kind][strings.Clone(name)] = class
 	return class
 }
 

@@ -86,8 +86,7 @@ func (e *Engine) subject(m *message) (subject payload.Reading, known bool) {
 				Zone: r.Zone, Device: r.Device, Name: r.Name, Measure: m.city.Measure, Labels: r.Labels, DeviceID: r.DeviceID,
 			}, true
 		}
-	} else if g := e.latest[m.Source]; g != nil && !g.gone && g.origin.Source == m.Source &&
-		!e.remapped(&g.origin, m) && g.origin.Device != "" {
+	} else if g := e.latestOf(m.Source); g != nil && !e.remapped(&g.origin, m) && g.origin.Device != "" {
 		subject = payload.Reading{Zone: g.origin.Zone, Device: g.origin.Device, DeviceID: g.origin.DeviceID}
 		e.identify(&subject)
 		return subject, true

@@ -3,67 +3,134 @@ package stream
 import (
 	"encoding/binary"
 	"math"
-	"math/bits"
 	"slices"
+
+	agg "sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/packed"
+	"sluice/core/inventory"
+	"sluice/core/payload"
 )
 
+// A packed group is a byte of flags, its names, and the bits of its numbers. It falls behind the engine's time until it
+// is unpacked, but only while that can change none of its alerts.
 const (
-	// packFromDefault is the number of groups from which an engine packs them. With fewer, their shares of cells are
-	// large, and packing them after each reading would cost too much time.
-	packFromDefault = 8192
-	// sparesMax limits the unused details that are kept for the next groups to be unpacked.
-	sparesMax = 16
+	packedDirty = 1 << iota
+	packedInReview
+	packedUnsettled
 )
 
-// pack replaces the details of a device's group by their encoding, which takes a tenth of the memory. The group then
-// falls behind the engine's time until it is unpacked, but only while that can change none of its alerts.
-func (g *group) pack() {
-	if g.packable() {
-		g.due = g.nextChange()
-		g.encode()
+// names are the texts of a group. They rarely change, and are encoded only then.
+type names struct {
+	groupKey
+	origin                         origin
+	owner                          payload.Owner
+	unit, name, recordKey, gateway string
+}
+
+// storedNames are the names in a group's record, and the length of their encoding.
+type storedNames struct {
+	names
+	bytes int
+}
+
+func (g *group) names() names {
+	return names{g.groupKey, g.origin, g.owner, g.unit, g.name, g.recordKey, g.gateway}
+}
+
+// usualID stands for the id that follows from a device's names. No id has this character.
+const usualID = "="
+
+func (o *origin) usualID() string { return inventory.Address{Name: o.Device, Zone: o.Zone}.ID() }
+
+// appendNames has a phrase for each kind of text that may be unique, so that it does not fill the others' dictionary.
+func (g *group) appendNames(out []byte) []byte {
+	e, o, subject, id := g.rule.engine, &g.origin, g.subject(), g.origin.DeviceID
+	if id != "" && id == o.usualID() {
+		id = usualID
 	}
+	digests := binary.AppendUvarint(binary.AppendUvarint(nil, o.Digest), o.Revision)
+	out = e.sources.AppendTexts(out, subject,
+		o.Source, o.Zone, o.Device, string(digests), g.owner.Zone, g.owner.Device, g.unit, g.recordKey, g.gateway)
+	return e.titles.AppendTexts(e.senders.AppendTexts(out, subject, g.owner.Sender), subject, g.name, id)
 }
 
-func (g *group) packable() bool {
-	e := g.rule.engine
-	return e.count >= e.packFrom && g.details != nil && !g.pooled() && !g.gone && g.checkpoint == nil &&
-		g.formerKeys == nil
+func (g *group) cutNames(data []byte) []byte {
+	e, o, subject, digests := g.rule.engine, &g.origin, g.subject(), ""
+	data = e.sources.CutTexts(data, subject,
+		&o.Source, &o.Zone, &o.Device, &digests, &g.owner.Zone, &g.owner.Device, &g.unit, &g.recordKey, &g.gateway)
+	data = e.titles.CutTexts(e.senders.CutTexts(data, subject, &g.owner.Sender), subject, &g.name, &o.DeviceID)
+	if o.DeviceID == usualID {
+		o.DeviceID = o.usualID()
+	}
+	var n int
+	o.Digest, n = binary.Uvarint([]byte(digests))
+	o.Revision, _ = binary.Uvarint([]byte(digests[n:]))
+	return data
 }
 
-// encode packs a group and leaves its due time as it is.
+// encode writes the group's record.
 func (g *group) encode() {
-	e := g.rule.engine
-	c := coder{data: e.packing[:0]}
-	g.code(&c)
-	e.packing = appendCells(c.data, g.cells)
-	if g.packed = string(e.packing); len(e.spares) < sparesMax {
-		e.spares = append(e.spares, g.details)
+	e, table := g.rule.engine, &g.rule.groups.table
+	data := append(e.record[:0], 0)
+	for i, set := range [...]bool{g.dirty, g.inReview, g.unsettled} { // in the order of the flags
+		if set {
+			data[0] |= 1 << i
+		}
 	}
-	g.details = nil
+	if _, old := table.At(g.slot); len(old) > 0 && g.stored.names == g.names() {
+		data = append(data, old[1:][:g.stored.bytes]...)
+	} else {
+		data = g.appendNames(data)
+	}
+	if e.epoch == 0 {
+		e.epoch = g.heard | 1 // not 0, so that it stays
+	}
+	c := e.coder.begin(data, false)
+	g.codeHeader(c)
+	g.code(c)
+	e.record = data
+	table.Set(g.slot, c.end())
 }
 
-// unpack restores the group's details, and brings it up to the engine's time. It returns the group.
-func (g *group) unpack() *group {
-	if g.details != nil {
-		return g
+// decodeHeader needs a header that has only its key and its rule. It returns the length of the names.
+func (g *group) decodeHeader(slot packed.Slot) int {
+	_, data := g.rule.groups.table.At(slot)
+	g.slot, g.open, g.dirty = slot, g.rule.groups.open[slot], data[0]&packedDirty != 0
+	g.inReview, g.unsettled = data[0]&packedInReview != 0, data[0]&packedUnsettled != 0
+	rest := g.cutNames(data[1:])
+	g.codeHeader(g.rule.engine.coder.begin(rest, true))
+	return len(data) - 1 - len(rest)
+}
+
+// decode needs a spare group.
+func (g *group) decode(slot packed.Slot) {
+	if g.stored == nil {
+		g.stored = &storedNames{}
 	}
-	e, d := g.rule.engine, (*details)(nil)
-	if n := len(e.spares); n > 0 {
-		d, e.spares = e.spares[n-1], e.spares[:n-1]
-	} else {
-		d = &details{}
+	g.stored.bytes = g.decodeHeader(slot)
+	g.stored.names = g.names()
+	g.code(&g.rule.engine.coder)
+}
+
+// isDirty reports whether a slot has a group that is not in the topic of states.
+func (t *groups) isDirty(slot packed.Slot) bool {
+	if g := t.unpacked[slot]; g != nil {
+		return g.dirty
 	}
-	*d = details{history: history{cells: d.cells[:0]}, timeline: timeline{segments: d.segments[:0]}}
-	e.packing = append(e.packing[:0], g.packed...)
-	c := coder{data: e.packing, source: g.packed}
-	g.details, g.packed = d, ""
-	g.code(&c)
-	var err error
-	if g.cells, err = parseCells(g.cells, c.data); err != nil { // as for a stored state with such cells
-		g.history = history{discarded: []interval{{To: g.heard / g.rule.step}}}
+	_, data := t.table.At(slot)
+	return data[0]&packedDirty != 0
+}
+
+// due returns a time before which the engine's time does nothing to the group that cannot be done later.
+func (g *group) due() int64 {
+	if g.rule.engine.loading != nil || g.origin.Source == registrySource {
+		return 0 // it lacks its pages, or the registry may stop expecting it
 	}
-	g.follow(g.rule.followed)
-	return g
+	due := min(g.nextChange(), g.received+g.forgetAfter())
+	if g.obsolete != 0 {
+		return min(due, g.obsolete+g.rule.Window.Milliseconds())
+	}
+	return due
 }
 
 // nextChange returns a time before which the timeline gets no new segment unless a reading arrives.
@@ -71,6 +138,8 @@ func (g *group) nextChange() int64 {
 	r, from := g.rule, g.now
 	if g.unsettled || g.heard == 0 {
 		return 0
+	} else if g.staysClear() {
+		return math.MaxInt64
 	}
 	g.now += g.windowSlices() + 2
 	due, n := g.now*r.step, len(g.segments)
@@ -86,47 +155,138 @@ func (g *group) nextChange() int64 {
 	return due
 }
 
-// coder encodes or decodes fields, so that one list of them serves for both. The encoding never leaves the memory.
-type coder struct {
-	data   []byte
-	source string // all that is being decoded; "" while encoding
+// staysClear recognises the usual case without an evaluation: all readings are clear, and the rule's function gives a
+// value between them.
+func (g *group) staysClear() bool {
+	r, n := g.rule, len(g.segments)
+	if r.counts() || r.Function == "rate" || n == 0 || g.segments[n-1].Class != classClear {
+		return false
+	}
+	for i := range g.cells {
+		if c := &g.cells[i]; c.kind == agg.Angle || r.classify(c.value) != classClear {
+			return false
+		}
+	}
+	return true
 }
 
-// code covers all details except the cells, and those that keep a group from being packed.
+func (h *header) codeHeader(c *coder) {
+	codeNear(c, &h.heard, h.rule.engine.epoch)
+	codeNear(c, &h.received, h.heard)
+	codeNear(c, &h.obsolete, h.heard)
+	codeNear(c, &h.interval, 0)
+}
+
+// code covers all details except the names, and those that keep a group from being packed.
 func (g *group) code(c *coder) {
 	slice, now := g.heard/g.rule.step, readingTick(g.heard)
-	for _, v := range [...]*int64{&g.now, &g.first, &g.grace} {
-		codeNear(c, v, slice)
-	}
-	for _, v := range [...]*int64{&g.lag, &g.filling, &g.skew, &g.intervalSeen, &g.serial, &g.burst} {
-		codeNear(c, v, 0)
-	}
-	for _, v := range [...]*int{&g.unchanged, &g.cellLimit, &g.segmentLimit} {
-		codeNear(c, v, 0)
-	}
-	for _, s := range [...]*string{
-		&g.unit, &g.name, &g.recordKey, &g.gateway, &g.owner.Sender, &g.owner.Zone, &g.owner.Device,
-	} {
-		c.text(s)
-	}
-	codeList(c, &g.texts, c.text)
-	codeList(c, &g.pages, func(sum *uint32) { codeNear(c, sum, 0) })
+	codeNear(c, &g.now, slice)
+	codeNear(c, &g.first, slice)
+	codeNear(c, &g.lag, 0)
+	g.codeCells(c)
+	codeNear(c, &g.unchanged, len(g.cells))
+	codeNear(c, &g.cellLimit, groupCellsMin/2)
+	codeNear(c, &g.segmentLimit, segmentsMin)
+	var previous offset
 	for _, offsets := range [...]*[]offset{&g.applied, &g.skip} {
-		codeList(c, offsets, func(o *offset) { codeNear(c, &o.Partition, 0); codeNear(c, &o.Next, 0) })
+		for i := range codeLength(c, offsets) {
+			o := &(*offsets)[i]
+			codeNear(c, &o.Partition, previous.Partition)
+			codeNear(c, &o.Next, previous.Next)
+			previous = *o
+		}
 	}
-	codeList(c, &g.discarded, func(d *interval) { codeNear(c, &d.From, slice); codeNear(c, &d.To, slice) })
-	codeList(c, &g.segments, func(s *segment) { c.segment(s, now) })
+	for i := range codeLength(c, &g.discarded) {
+		codeNear(c, &g.discarded[i].From, slice)
+		codeNear(c, &g.discarded[i].To, slice)
+	}
+	for i := range codeLength(c, &g.segments) {
+		c.segment(&g.segments[i], now)
+	}
+	rare := [...]*int64{&g.grace, &g.filling, &g.intervalSeen, &g.burst, &g.skew, &g.serial}
+	isSet := slices.ContainsFunc(rare[:], func(v *int64) bool { return *v != 0 })
+	if !c.flag(isSet || g.current.since != 0 || len(g.texts)+len(g.pages)+len(g.alerts) > 0) {
+		return
+	}
+	for _, v := range rare {
+		codeNear(c, v, 0)
+	}
+	for i := range codeLength(c, &g.texts) {
+		c.text(&g.texts[i])
+	}
+	for i := range codeLength(c, &g.pages) {
+		codeNear(c, &g.pages[i], 0)
+	}
 	if codeNear(c, &g.current.since, now); g.current.since != 0 {
 		c.segment(&g.current.fired, now)
 		c.segment(&g.current.resolved, now)
 	}
-	codeList(c, &g.alerts, func(a *alert) { c.alert(a, now) })
+	for i := range codeLength(c, &g.alerts) {
+		c.alert(&g.alerts[i], now)
+	}
+}
+
+// codeCells covers the times and the values as columns. The rest of a cell usually follows from its neighbours.
+func (g *group) codeCells(c *coder) {
+	n := codeLength(c, &g.cells)
+	if n == 0 {
+		return
+	}
+	c.numbers = slices.Grow(c.numbers[:0], n)[:n]
+	for i := range g.cells {
+		c.numbers[n-1-i] = g.cells[i].time
+	}
+	c.column(c.numbers, g.heard)
+	for i := range g.cells {
+		g.cells[i].time = c.numbers[n-1-i]
+	}
+	c.floats(n, func(i int) *float64 { return &g.cells[i].value })
+	for i := range g.cells {
+		own, usual := &g.cells[i], g.usualCell(i)
+		if !c.flag(!c.decoding && *own != usual) {
+			*own = usual
+			continue
+		}
+		codeNear(c, &own.count, usual.count)
+		codeNear(c, &own.text, 0)
+		own.merged, own.links = c.flag(own.merged), uint8(c.bits(uint64(own.links), 2))
+		own.kind = agg.Kind(c.bits(uint64(own.kind), 3))
+		c.float32(&own.weight, usual.weight)
+		c.float32(&own.aux, usual.aux)
+	}
+}
+
+// usualCell predicts a cell from its time and value, the previous cell, and the time of the next.
+func (g *group) usualCell(i int) cell {
+	before := cell{count: 1}
+	if i > 0 {
+		before = g.cells[i-1]
+	} else if g.rule.Function == "average" {
+		before.kind = agg.Gauge
+	}
+	c := cell{
+		time: g.cells[i].time, value: g.cells[i].value, count: before.count, text: before.text, merged: before.merged,
+		kind: before.kind,
+	}
+	if !isWeighted(c) {
+		return c
+	}
+	if c.kind != agg.Counter {
+		c.weight, c.aux = float32(g.reach(c.kind)), 1
+	}
+	if i > 0 {
+		g.link(&before, &c)
+	}
+	if i+1 < len(g.cells) {
+		g.link(&c, &cell{time: g.cells[i+1].time})
+	}
+	return c
 }
 
 func (c *coder) segment(s *segment, now tick) {
 	codeNear(c, &s.From, now)
 	codeNear(c, &s.To, now)
-	codeNear(c, &s.Class, 0)
+	s.Class = class(c.bits(uint64(s.Class), 3))
 	codeNear(c, &s.Text, 0)
 	c.float(&s.Value)
 }
@@ -139,57 +299,5 @@ func (c *coder) alert(a *alert, now tick) {
 	c.float(&a.Value)
 	codeNear(c, &a.Revision, 0)
 	codeNear(c, &a.Burst, 0)
-	delayed := uint64(0)
-	if a.Delayed {
-		delayed = 1
-	}
-	a.Delayed = c.number(delayed) == 1
-}
-
-// number encodes and returns v, or returns the next number.
-func (c *coder) number(v uint64) uint64 {
-	if c.source == "" {
-		c.data = binary.AppendUvarint(c.data, v)
-		return v
-	}
-	v, n := binary.Uvarint(c.data)
-	c.data = c.data[n:]
-	return v
-}
-
-// float reverses the bytes, because round numbers end in zeros.
-func (c *coder) float(v *float64) {
-	*v = math.Float64frombits(bits.ReverseBytes64(c.number(bits.ReverseBytes64(math.Float64bits(*v)))))
-}
-
-func (c *coder) text(s *string) {
-	n := int(c.number(uint64(len(*s))))
-	if c.source == "" {
-		c.data = append(c.data, *s...)
-		return
-	}
-	*s, c.data = c.source[len(c.source)-len(c.data):][:n], c.data[n:]
-}
-
-// codeNear is short for 0, and for values that share their high bits with base.
-func codeNear[T ~int | ~int32 | ~int64 | ~uint8 | ~uint32](c *coder, v *T, base T) {
-	swap := func(v T) T { // so that 0 is encoded as 0
-		switch v {
-		case 0:
-			return base
-		case base:
-			return 0
-		}
-		return v
-	}
-	*v = swap(T(c.number(uint64(swap(*v)^base))) ^ base)
-}
-
-func codeList[T any](c *coder, list *[]T, code func(*T)) {
-	if n := int(c.number(uint64(len(*list)))); c.source != "" {
-		*list = slices.Grow((*list)[:0], n)[:n]
-	}
-	for i := range *list {
-		code(&(*list)[i])
-	}
+	a.Delayed = c.flag(a.Delayed)
 }

@@ -98,7 +98,7 @@ func TestRenameIsStoredWithTheChange(t *testing.T) {
 	s.run(t, "rules", "[{name: hot, topic: t, by: device, above: 30}]")
 	s.run(t, "read", "0s boiler 40")
 	s.e.Confirm()
-	g := s.e.groups[s.e.rules[0]][groupKey{Measure: "value", Device: "boiler"}]
+	g := s.e.rules[0].group(groupKey{Measure: "value", Device: "boiler"})
 	g.groupKey, g.origin = groupKey{Device: "boiler"}, origin{}
 	s.restart(t)
 	s.run(t, "read", "1m boiler 31\n2m boiler 0")

@@ -29,18 +29,18 @@ func (e *Engine) SetDecoder(d *decode.Decoder) {
 		return
 	}
 	e.decoder = d
-	e.unverified = map[sourceKey][]*group{}
+	e.unverified = sourceIndex{}
 	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			e.distrust(g)
+		for h := range r.headers() {
+			e.distrust(h)
 		}
 	}
 }
 
 // distrust has a group verified against the next message from its source.
-func (e *Engine) distrust(g *group) {
-	o := g.origin
-	add := func(k sourceKey) { e.unverified[k] = append(e.unverified[k], g) }
+func (e *Engine) distrust(h *header) {
+	o := h.origin
+	add := func(k sourceKey) { e.unverified.add(k, h.id()) }
 	if o.Device != "" {
 		add(sourceKey{o.Source, o.Device}) // the device list may give it another zone
 	}
@@ -60,29 +60,28 @@ func (e *Engine) verify(m *message) {
 			}
 		}
 	}
-	if len(e.unverified) == 0 {
+	if e.unverified.Len() == 0 {
 		return
 	}
 	check := func(k sourceKey, changed func(*origin) bool) {
-		for _, g := range e.unverified[k] {
-			switch o := &g.origin; {
-			case o.Source != m.Source:
-			case changed(o) || e.remapped(o, m):
-				e.obsolete(g, m)
-			case o.Digest != e.decoder.Digest():
-				o.Digest, g.dirty = e.decoder.Digest(), true
+		for _, id := range e.unverified.get(k) {
+			switch h := e.peek(id); {
+			case h == nil || h.origin.Source != m.Source:
+			case changed(&h.origin) || e.remapped(&h.origin, m):
+				e.obsolete(h.unpack(), m)
+			case h.origin.Digest != e.decoder.Digest():
+				g := h.unpack()
+				g.origin.Digest, g.dirty = e.decoder.Digest(), true
 			}
+			e.repack()
 		}
-		delete(e.unverified, k)
+		e.unverified.remove(k)
 	}
 	for i := range m.Readings {
 		r := &m.Readings[i]
 		check(sourceKey{m.Source, r.Device}, func(o *origin) bool { return o.Device == r.Device && o.Zone != r.Zone })
 	}
 	check(sourceKey{source: m.Source}, func(o *origin) bool { return o.Device == "" && len(m.Readings) > 0 })
-	if len(e.unverified) == 0 {
-		e.unverified = map[sourceKey][]*group{} // a map never shrinks
-	}
 }
 
 // remapped reports whether a change of the mappings has given a source's messages another mapping. Without a change,
@@ -94,7 +93,6 @@ func (e *Engine) remapped(o *origin, m *message) bool {
 // obsolete suspends a group. It is removed unless it receives a sample within a window.
 func (e *Engine) obsolete(g *group, m *message) {
 	if g.obsolete == 0 {
-		g.unpack()
 		g.obsolete, g.dirty = max(e.now, m.Time), true
 	}
 }
@@ -115,8 +113,8 @@ func (e *Engine) attribute(g *group, m *message, s *sample) {
 			g.recordKey = key.Key
 		}
 	}
-	if k := (sourceKey{source: m.Source}); s.guessed && !slices.Contains(e.unverified[k], g) {
-		e.distrust(g)
+	if k := (sourceKey{source: m.Source}); s.guessed && !slices.Contains(e.unverified.get(k), g.id()) {
+		e.distrust(&g.header)
 	}
 	if !m.isCity {
 		e.remember(g)
@@ -128,14 +126,24 @@ func (e *Engine) remember(g *group) {
 	if g.origin.Device == "" || g.rule.Function != "silence" && g.rule.Field == "" {
 		return
 	}
-	source := g.origin.Source
-	if other := e.latest[source]; other != nil && other.origin.Source == source && other.heard > g.heard {
+	k := sourceKey{source: g.origin.Source}
+	if other := e.latestOf(k.source); other != nil && (other.id() == g.id() || other.heard > g.heard) {
 		return
 	}
-	if len(e.latest) >= e.groupsMax {
-		clear(e.latest)
+	if e.latest.remove(k); e.latest.Len() >= e.groupsMax {
+		e.latest = sourceIndex{}
 	}
-	e.latest[source] = g
+	e.latest.add(k, g.id())
+}
+
+// latestOf returns the group that remember has noted for a source, or nil.
+func (e *Engine) latestOf(source string) *header {
+	for _, id := range e.latest.get(sourceKey{source: source}) {
+		if h := e.peek(id); h != nil && h.origin.Source == source {
+			return h
+		}
+	}
+	return nil
 }
 
 // legacyGroup returns the legacy group of a message's key, or nil.
@@ -143,8 +151,8 @@ func (e *Engine) legacyGroup(r *rule, m *message) *group {
 	if !e.hasLegacy {
 		return nil
 	}
-	if g := e.groups[r][r.of(m.key)]; g != nil && g.origin.Source == "" {
-		return g.unpack()
+	if g := r.group(r.of(m.key)); g != nil && g.origin.Source == "" {
+		return g
 	}
 	return nil
 }
@@ -159,7 +167,7 @@ func (e *Engine) inherit(m *message, s *sample) *group {
 	// A legacy group may pool several devices. Its alert goes to the first one that is itself beyond the threshold.
 	breaching := s.counts() || s.Function == "rate" || s.beyond(s.value, s.until)
 	switch {
-	case e.groups[s.rule][s.group] != nil || old.Zone != "" && old.Device == "":
+	case s.rule.has(s.group) || old.Zone != "" && old.Device == "":
 		e.obsolete(old, m)
 		if s.Function == "silence" && old.open != nil && nextOf(old.skip, m.Partition) <= m.Offset {
 			old.end(max(e.now, m.Time), "")
@@ -180,9 +188,11 @@ func (e *Engine) inherit(m *message, s *sample) *group {
 // move gives a group another name, with its window and its alerts.
 func (e *Engine) move(g *group, to groupKey, owner payload.Owner) {
 	g.formerKeys, g.pages, g.unchanged = append(g.formerKeys, g.storedKeys()...), nil, 0
-	e.unregister(g)
+	e.budget.Remove(g.owner)
+	e.tally(g, -1)
 	g.groupKey, g.owner, g.dirty = to, owner, true
+	g.rule.groups.table.Rename(g.slot, g.rule.encodeKey(to))
 	e.budget.Restore(g.owner)
-	e.register(g)
+	e.tally(g, 1)
 	e.renamed = append(e.renamed, g)
 }

@@ -17,11 +17,10 @@ func (e *Engine) Finish(newest, now int64) {
 	}
 	e.Advance(now)
 	for _, r := range e.rules {
-		for _, g := range e.groups[r] {
-			g.unpack().lag = 0 // its backlog is complete
+		r.each(nil, func(g *group) {
+			g.lag = 0 // its backlog is complete
 			g.follow(e.now)
-			g.pack()
-		}
+		})
 	}
 	e.Flush()
 }

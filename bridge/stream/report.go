@@ -27,7 +27,7 @@ func (a *alert) overlaps(b *breach) bool {
 // review has the group's alerts compared with its timeline before changes or states are next requested.
 func (g *group) review() {
 	if e := g.rule.engine; !g.inReview {
-		g.inReview, e.review = true, append(e.review, g)
+		g.inReview, e.review = true, append(e.review, g.id())
 	}
 }
 

@@ -280,6 +280,8 @@ type rule struct {
 	falling bool
 	skipped map[string]*Skipped // by reason
 
+	index    uint32 // in Engine.rules
+	groups   groups
 	followed int64 // ms: the engine's time at which the groups last followed it
 
 	filters    []decode.Filter

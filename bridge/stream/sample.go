@@ -175,7 +175,7 @@ func (e *Engine) collectUnrecognised(m *message) {
 		for _, mt := range e.matcher.matches(m.route, m.names(&subject)) {
 			k := mt.messageGroup(m, m.names(&subject))
 			matched := slices.ContainsFunc(matches, func(o *match) bool { return o.rule == mt.rule })
-			if !matched && mt.Function == "silence" && mt.Field == "" && mt.measure && e.groups[mt.rule][k] != nil {
+			if !matched && mt.Function == "silence" && mt.Field == "" && mt.measure && mt.has(k) {
 				unread = true
 				e.collectSign(m, mt, &subject, false)
 			}
@@ -197,6 +197,6 @@ func (e *Engine) mayConcern(m *message, mt *match, subject *payload.Reading) boo
 		field := strings.Trim(measure[strings.LastIndexByte(measure, '.')+1:], "*")
 		known := groupKey{Zone: subject.Zone, Measure: measure, Device: subject.Device}
 		return strings.ContainsAny(field, `*?[\`) || strings.Contains(m.topic, field) ||
-			bytes.Contains(m.Value, []byte(field)) || e.groups[mt.rule][known] != nil
+			bytes.Contains(m.Value, []byte(field)) || mt.has(known)
 	})
 }

@@ -106,7 +106,7 @@ func (e *Engine) note(r *rule, reason, name string) {
 // Unused returns the rules that have no group, because no reading has matched them.
 func (e *Engine) Unused() (names []string) {
 	for _, r := range e.rules {
-		if len(e.groups[r]) == 0 {
+		if r.groups.table.Len() == 0 {
 			names = append(names, r.Name)
 		}
 	}

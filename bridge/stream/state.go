@@ -115,27 +115,24 @@ func stateValue(v any) []byte {
 	return value
 }
 
-func (g *group) stateKey() []byte {
-	return stateKey(g.rule.Topic, g.rule.Name, g.Zone, g.Measure, g.Device, g.Key)
-}
-
 func (g *group) pageKey(n int) []byte {
 	return stateKey(g.rule.Topic, g.rule.Name, g.Zone, g.Measure, g.Device, g.Key, strconv.Itoa(n))
 }
 
-// storedKeys returns the keys of the group's state and its pages.
-func (g *group) storedKeys() [][]byte {
-	keys := [][]byte{g.stateKey()}
-	for n := range g.pages {
-		keys = append(keys, g.pageKey(n))
+func (g *group) storedKeys() [][]byte { return g.keys(g.rule.Topic, g.rule.Name, len(g.pages)) }
+
+// keys returns the keys of a group's state and its pages.
+func (k groupKey) keys(topic, rule string, pages int) [][]byte {
+	keys := [][]byte{stateKey(topic, rule, k.Zone, k.Measure, k.Device, k.Key)}
+	for n := range pages {
+		keys = append(keys, stateKey(topic, rule, k.Zone, k.Measure, k.Device, k.Key, strconv.Itoa(n)))
 	}
 	return keys
 }
 
 // appendStates appends the group's changed pages, and then its state with the given outbox.
 func (g *group) appendStates(out []State, outbox []Change) []State {
-	defer g.pack()
-	r, b := g.rule, g.unpack().current
+	r, b := g.rule, g.current
 	out = g.appendPages(out)
 	state := groupState{
 		Version: stateVersion, By: r.By, Step: r.step, Now: g.now, Heard: g.heard, Unit: g.unit,
@@ -158,7 +155,7 @@ func (g *group) appendStates(out []State, outbox []Change) []State {
 		state.Live = level{Beyond: true, Since: b.since.ms()}
 	}
 	g.dirty = false
-	return append(out, State{g.stateKey(), stateValue(&state)})
+	return append(out, State{stateKey(r.Topic, r.Name, g.Zone, g.Measure, g.Device, g.Key), stateValue(&state)})
 }
 
 // Urgent returns the states that follow from the unconfirmed changes. They must be written together with the changes,
@@ -183,10 +180,11 @@ func (e *Engine) appendMoves(out []State) []State {
 		if g.dirty && !g.gone {
 			out = g.appendStates(out, g.outbox)
 		}
-		g.unpack()
 		out, g.formerKeys = appendDeletions(out, g.formerKeys), nil
+		g.use()
 	}
 	e.renamed = nil
+	e.repack()
 	return out
 }
 
@@ -240,12 +238,13 @@ func (e *Engine) stateBatches() iter.Seq2[[]State, bool] {
 		e.settle(false)
 		out, size := e.appendBursts(e.appendGone(e.appendMoves(e.takeUnwanted())), false), 0
 		for _, r := range e.rules {
-			for _, g := range e.groups[r] {
-				if !g.dirty {
+			for slot := range r.groups.table.All() {
+				if !r.groups.isDirty(slot) {
 					continue
 				}
-				n := len(out)
+				g, n := r.unpack(slot), len(out)
 				out = g.appendStates(out, g.outbox)
+				e.repack()
 				for _, s := range out[n:] {
 					size += len(s.Key) + len(s.Value)
 				}
@@ -264,11 +263,13 @@ func (e *Engine) stateBatches() iter.Seq2[[]State, bool] {
 // appendGone deletes the states of the forgotten groups.
 func (e *Engine) appendGone(out []State) []State {
 	for _, g := range e.gone {
-		out = appendDeletions(out, g.storedKeys())
-		if successor := e.groups[e.ruleNamed(g.rule.Name)][g.groupKey]; successor != nil { // it has the same keys
-			out = appendDeletions(out, successor.unpack().storedKeys())
+		out = appendDeletions(out, g.keys(e.topic, g.rule, g.pages))
+		if r := e.ruleNamed(g.rule); r != nil && r.has(g.groupKey) {
+			successor := r.group(g.groupKey) // it has the same keys
+			out = appendDeletions(out, successor.storedKeys())
 			successor.pages, successor.unchanged = nil, 0
 			out = successor.appendStates(out, successor.outbox)
+			e.repack()
 		}
 	}
 	e.gone = nil

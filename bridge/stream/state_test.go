@@ -78,7 +78,7 @@ func TestStateIsLimitedByTheHorizon(t *testing.T) {
 	}
 	b := &bridgeModel{t: t, rules: []Rule{rule}}
 	changes := b.run(records, records[len(records)-1].at)
-	g := b.e.groups[b.e.rules[0]][groupKey{Zone: "z", Measure: "t", Device: "7"}]
+	g := b.e.rules[0].group(groupKey{Zone: "z", Measure: "t", Device: "7"})
 	if len(changes) != 1000 || len(g.cells) > 90 || len(g.segments) > 50 || len(g.alerts) > 25 {
 		t.Errorf("%d changes, %d cells, %d segments, %d alerts",
 			len(changes), len(g.cells), len(g.segments), len(g.alerts))

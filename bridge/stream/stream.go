@@ -278,14 +278,12 @@ func (s *evaluator) judgeOnce(
 	if err != nil {
 		return err
 	}
-	for _, r := range rules {
-		if found[r.Topic] == nil && !r.suspended() {
-			found[r.Topic] = nil
-		}
+	workers, err := s.loadWorkers(ctx, rules, l, found)
+	if err != nil {
+		return err
 	}
 	g, working := errgroup.WithContext(ctx)
-	for topic, from := range found {
-		w := s.newWorker(topic, rules, l, from)
+	for _, w := range workers {
 		g.Go(func() error {
 			defer s.forget(w)
 			return w.run(working)

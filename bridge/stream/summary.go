@@ -21,7 +21,7 @@ const (
 
 // delayedAlert is a delayed alert whose changes are not assigned to a burst yet.
 type delayedAlert struct {
-	group *group
+	group *group // not packable, because its outbox has the changes
 	alert
 }
 
@@ -41,8 +41,7 @@ func (r *rule) summarize(final bool) {
 		b.Began, b.dirty, r.lastLate = cmp.Or(b.Began, now), true, now
 		if b.Individual += len(r.delayed); b.Individual > individualMax {
 			for _, d := range r.delayed {
-				b.add(d.group.unpack(), &d.alert)
-				d.group.pack()
+				b.add(d.group, &d.alert)
 			}
 		}
 		r.delayed = nil
@@ -58,13 +57,11 @@ func (r *rule) summarize(final bool) {
 			next.Began, next.Individual = now, individualMax
 		}
 	}
-	for _, g := range r.engine.groups[r] {
-		if g.open != nil && g.open.Summarized {
-			if g.unpack(); next.Began == 0 || g.lag == 0 {
-				g.announce()
-			}
-			g.pack()
+	for _, slot := range r.firing(func(c *Change) bool { return c.Summarized }) {
+		if g := r.unpack(slot); next.Began == 0 || g.lag == 0 {
+			g.announce()
 		}
+		r.engine.repack()
 	}
 	*b = next
 }

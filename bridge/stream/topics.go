@@ -3,7 +3,9 @@ package stream
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/packed"
 	"sluice/bridge/position"
 	"sluice/bridge/topics"
 	"sluice/core/leader"
@@ -81,11 +84,11 @@ func partitionOf(topic string) int32 {
 	return int32(h % statePartitions)
 }
 
-// kept is what a bridge finds of a source topic when it takes it over.
+// kept is what a bridge finds in a partition of StateTopic when it takes it over. It has only the places of the states,
+// because their records are several times as large as the groups that are made of them.
 type kept struct {
-	position progress
-	states   map[string]State
-	terms    map[string]int64
+	positions map[string]progress // by source topic; zero if it has none
+	latest    packed.Table        // by key: the term, and the offset of the state that counts, or -1
 }
 
 // progress says up to where the states have the readings of a topic. It is the value of the record with the key
@@ -105,50 +108,61 @@ type progress struct {
 const termHeader = "term"
 
 // load reads a partition of StateTopic. It begins a term with a record of its own: what a bridge with an earlier term still writes later does not count.
-func (l *ledger) load(ctx context.Context) (topics map[string]*kept, err error) {
+func (l *ledger) load(ctx context.Context) (*kept, error) {
 	s, partition := l.s, l.partition
 	marker := &kgo.Record{Topic: StateTopic, Partition: partition, Key: []byte(`[]`), Value: []byte(`{}`)}
 	if err := leader.ProduceSync(ctx, s.client, marker).FirstErr(); err != nil {
 		return nil, fmt.Errorf("take over the evaluation of alerts: "+
 			"fence the previous bridge by writing a record to topic %s: %w", StateTopic, err)
 	}
-	client, err := s.newClient(kgo.FetchMaxWait(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{StateTopic: {partition: kgo.NewOffset().AtStart()}}))
-	if err != nil {
+	found := &kept{positions: map[string]progress{}}
+	if err := l.read(ctx, 0, marker.Offset, found.keep); err != nil {
 		return nil, err
 	}
+	l.term = marker.Offset
+	l.written.Store(marker.Offset + 1)
+	return found, nil
+}
+
+// stateFetchBytes limits a fetch of states, which expand about tenfold.
+const stateFetchBytes = 256 << 10
+
+// read visits the evaluator's records in the ledger's partition, at least those between two offsets.
+func (l *ledger) read(ctx context.Context, first, last int64, visit func(*kgo.Record)) error {
+	start := kgo.NewOffset().AtStart()
+	if first > 0 {
+		start = kgo.NewOffset().At(first)
+	}
+	client, err := l.s.newClient(kgo.FetchMaxWait(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxPartitionBytes(stateFetchBytes),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{StateTopic: {l.partition: start}}))
+	if err != nil {
+		return err
+	}
 	defer client.Close()
-	topics = map[string]*kept{}
-	for at := int64(-1); at < marker.Offset; {
+	for at := int64(-1); at < last; {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 		if err := fetches.Err(); err != nil {
-			return nil, fmt.Errorf("read the saved alert state from topic %s: %w", StateTopic, err)
+			return fmt.Errorf("read the saved alert state from topic %s: %w", StateTopic, err)
 		}
 		for r := range fetches.RecordsAll() {
 			var own bool
-			if r.Key, own = bytes.CutPrefix(r.Key, []byte(s.prefix)); own {
-				keep(topics, r)
+			if r.Key, own = bytes.CutPrefix(r.Key, []byte(l.s.prefix)); own {
+				visit(r)
 			}
 			at = r.Offset
 		}
 	}
-	l.term = marker.Offset
-	l.written.Store(marker.Offset + 1)
-	return topics, nil
+	return nil
 }
 
-func keep(topics map[string]*kept, r *kgo.Record) {
+func (k *kept) keep(r *kgo.Record) {
 	var key []string
 	if json.Unmarshal(r.Key, &key) != nil || len(key) == 0 {
 		return
-	}
-	of := topics[key[0]]
-	if of == nil {
-		of = &kept{states: map[string]State{}, terms: map[string]int64{}}
-		topics[key[0]] = of
 	}
 	var term int64
 	for _, h := range r.Headers {
@@ -157,18 +171,59 @@ func keep(topics map[string]*kept, r *kgo.Record) {
 		}
 	}
 	term = min(term, r.Offset) // higher ones are of a log that a backup has brought back: its offsets began at 0 again
-	name := string(r.Key)
-	if term < of.terms[name] {
+	slot, known := k.latest.Find(r.Key)
+	if !known {
+		slot = k.latest.Add(r.Key)
+	} else if latest, _ := k.at(slot); term < latest {
 		return
 	}
-	of.terms[name] = term
-	switch {
-	case len(key) == 1:
-		of.position = progress{}
-		_ = json.Unmarshal(r.Value, &of.position) // one that is not understood is none
-	case r.Value == nil:
-		delete(of.states, name)
-	default:
-		of.states[name] = State{slices.Clone(r.Key), slices.Clone(r.Value)} // they would keep a whole fetch
+	position, offset := k.positions[key[0]], r.Offset
+	if len(key) == 1 {
+		position = progress{}
+		_ = json.Unmarshal(r.Value, &position) // one that is not understood is none
 	}
+	if k.positions[key[0]] = position; len(key) == 1 || r.Value == nil {
+		offset = -1
+	}
+	k.latest.Set(slot, binary.AppendVarint(binary.AppendVarint(nil, term), offset))
+}
+
+func (k *kept) at(slot packed.Slot) (term, offset int64) {
+	_, value := k.latest.At(slot)
+	term, n := binary.Varint(value)
+	offset, _ = binary.Varint(value[n:])
+	return term, offset
+}
+
+// takeOffsets returns the offsets of the states that count, in order, and frees their keys.
+func (k *kept) takeOffsets() []int64 {
+	offsets := make([]int64, 0, k.latest.Len())
+	for slot := range k.latest.All() {
+		if _, offset := k.at(slot); offset >= 0 {
+			offsets = append(offsets, offset)
+		}
+	}
+	k.latest = packed.Table{}
+	slices.Sort(offsets)
+	return offsets
+}
+
+var errStatesChanged = errors.New("the saved alert state was replaced while it was being read; reading it again")
+
+// loadStates reads the states at some offsets again, and passes each on with its source topic.
+func (l *ledger) loadStates(ctx context.Context, offsets []int64, load func(topic string, s State)) error {
+	if len(offsets) == 0 {
+		return nil
+	}
+	err := l.read(ctx, offsets[0], offsets[len(offsets)-1], func(r *kgo.Record) {
+		var key []string
+		if len(offsets) > 0 && r.Offset == offsets[0] && json.Unmarshal(r.Key, &key) == nil && len(key) > 1 {
+			load(key[0], State{r.Key, r.Value})
+			offsets = offsets[1:]
+		}
+	})
+	if err == nil && len(offsets) > 0 {
+		return errStatesChanged
+	}
+	return err
 }

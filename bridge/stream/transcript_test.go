@@ -28,10 +28,15 @@ import (
 //	load      restarts from stored states: a time, then lines with a key and a value in hexadecimal
 //	stored    prints the keys of the stored states
 //	skipped   prints what the rules skipped
-func TestTranscripts(t *testing.T) {
+func TestTranscripts(t *testing.T) { runTranscripts(t, packFromDefault) }
+
+func TestTranscriptsWithPackedGroups(t *testing.T) { runTranscripts(t, 0) }
+
+func runTranscripts(t *testing.T, packFrom int) {
 	datadriven.Walk(t, "testdata/engine", func(t *testing.T, path string) {
 		s := newScript()
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			s.packFrom = packFrom
 			out := s.run(t, d.Cmd, strings.TrimSpace(d.Input))
 			if changes := s.e.Changes(); len(changes) > 0 {
 				s.store(s.e.Urgent(true))
@@ -50,10 +55,14 @@ type script struct {
 	decoder *decode.Decoder
 	stored  map[string][]byte
 	next    int64
+
+	packFrom int
 }
 
 func newScript() *script {
-	return &script{e: NewEngine("t", nil), decoder: decode.Default(), stored: map[string][]byte{}}
+	return &script{
+		e: NewEngine("t", nil), decoder: decode.Default(), stored: map[string][]byte{}, packFrom: packFromDefault,
+	}
 }
 
 func (s *script) run(t *testing.T, command, input string) (out string) {
@@ -122,6 +131,7 @@ func (s *script) restart(t *testing.T) {
 	s.store(s.e.States())
 	now := s.e.now
 	s.e = NewEngine("t", s.rules)
+	s.e.packFrom = s.packFrom
 	s.e.now = now
 	s.e.SetDecoder(s.decoder)
 	for key, value := range s.stored {

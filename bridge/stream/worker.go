@@ -57,8 +57,38 @@ type worker struct {
 	remind  time.Time // when silences were looked at
 }
 
-// newWorker goes on from what was kept.
-func (s *evaluator) newWorker(topic string, rules []Rule, l *ledger, from *kept) *worker {
+// loadWorkers returns a worker for each topic that has rules or states, which goes on from what was kept.
+func (s *evaluator) loadWorkers(ctx context.Context, rules []Rule, l *ledger, found *kept) (map[string]*worker, error) {
+	for _, r := range rules {
+		if _, known := found.positions[r.Topic]; !known && !r.suspended() {
+			found.positions[r.Topic] = progress{}
+		}
+	}
+	workers := map[string]*worker{}
+	for topic, from := range found.positions {
+		workers[topic] = s.newWorker(topic, rules, l, from)
+	}
+	err := l.loadStates(ctx, found.takeOffsets(), func(topic string, st State) {
+		w := workers[topic]
+		if w == nil {
+			return // the topic of states was recreated meanwhile
+		}
+		if err := w.engine.Load(st); err != nil {
+			s.o.Logger.Warn("cannot load a record of the saved alert state; continuing without that part of the state",
+				"error", err)
+		}
+	})
+	for topic, w := range workers {
+		if err != nil {
+			s.forget(w)
+		} else if !w.source.isNew {
+			w.resume(found.positions[topic])
+		}
+	}
+	return workers, err
+}
+
+func (s *evaluator) newWorker(topic string, rules []Rule, l *ledger, from progress) *worker {
 	now := time.Now()
 	w := &worker{
 		s: s, topic: topic, ledger: l, engine: NewEngine(topic, rules), behind: -1, started: now, saved: now,
@@ -66,38 +96,28 @@ func (s *evaluator) newWorker(topic string, rules []Rule, l *ledger, from *kept)
 	}
 	w.source = source{
 		s: s.Stream, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{},
-		merge: NewMerger(), isNew: from == nil || from.position.Next == nil,
+		merge: NewMerger(), isNew: from.Next == nil,
 	}
 	if topic == systopic.Presence {
 		w.behind = 0 // its first records can be days old, but it is never a recording
 	}
 	w.engine.limitGroups(cmp.Or(s.o.GroupLimit, groupsDefault))
 	w.engine.SetClock(now.UnixMilli())
-	if from == nil {
-		return w
-	}
-	w.engine.now = from.position.Now
-	from.terms = nil
-	for name, st := range from.states {
-		delete(from.states, name) // so that the states are not in memory twice
-		if err := w.engine.Load(st); err != nil {
-			s.o.Logger.Warn("cannot load a record of the saved alert state; continuing without that part of the state",
-				"error", err)
-		}
-	}
-	if w.source.isNew {
-		return w
-	}
-	w.behind = from.position.Behind
-	w.engine.Resume(now.UnixMilli() - w.behind)
-	for n, next := range from.position.Next {
-		p, ok := from.position.Positions[n]
+	w.engine.now = from.Now
+	return w
+}
+
+// resume goes on from a position, once the states are loaded.
+func (w *worker) resume(from progress) {
+	w.behind = from.Behind
+	w.engine.Resume(w.started.UnixMilli() - w.behind)
+	for n, next := range from.Next {
+		p, ok := from.Positions[n]
 		if !ok {
-			p = position.Position{TopicID: from.position.TopicID, Next: next}
+			p = position.Position{TopicID: from.TopicID, Next: next}
 		}
 		w.source.positions[n] = &p
 	}
-	return w
 }
 
 // run judges until ctx ends, and then saves the state unless another bridge has taken over.

@@ -31,8 +31,8 @@ func (d *Dictionary) Append(out, phrase []byte) []byte {
 		if d.numbers == nil {
 			d.numbers = map[string]uint32{}
 		}
-		n, d.phrases, d.bytes = uint32(len(d.phrases)), append(d.phrases, string(phrase)), d.bytes+len(phrase)+phraseBytes
-		d.numbers[d.phrases[n]] = n
+		n, d.phrases = uint32(len(d.phrases)), append(d.phrases, string(phrase))
+		d.numbers[d.phrases[n]], d.bytes = n, d.bytes+len(phrase)+phraseBytes
 	}
 	return binary.AppendUvarint(out, 2*uint64(n))
 }
