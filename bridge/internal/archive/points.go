@@ -171,8 +171,12 @@ func (p *pointReader) cellsPerDevice() int {
 	return int(min(max(1, length(p.minutes)/minuteMs+length(p.hours)/hourMs+days), cellsMax))
 }
 
-// ReadersMax is the most goroutines that read for one query. More would take the CPUs from ingestion.
-const ReadersMax = 4
+const (
+	// ReadersMax is the most goroutines that read for one query. More would take the CPUs from ingestion.
+	ReadersMax = 4
+	// readerCellsMin is about the least work that is worth a goroutine.
+	readerCellsMin = 5000
+)
 
 // cellBatch is the result of read.
 type cellBatch struct {
@@ -184,7 +188,9 @@ type cellBatch struct {
 // readAhead reads the first batches of some devices concurrently.
 func (p *pointReader) readAhead(ctx context.Context, devices [][]string) (batches []cellBatch) {
 	readers := min(runtime.GOMAXPROCS(0), ReadersMax)
-	for part := range slices.Chunk(devices, max(1, cellsMax/readers/p.cellsPerDevice())) {
+	cells := p.cellsPerDevice()
+	size := min(cellsMax/readers/cells, max(readerCellsMin/cells, (len(devices)+readers-1)/readers))
+	for part := range slices.Chunk(devices, max(1, size)) {
 		if batches = append(batches, cellBatch{devices: part}); len(batches) == readers {
 			break
 		}

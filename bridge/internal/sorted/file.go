@@ -27,6 +27,7 @@ type fileSource struct {
 
 // workspace is the memory that a fileSource decodes into.
 type workspace struct {
+	in           input // of the current page
 	rows         Run
 	levels       []uint64
 	dictionaries [columnsMax][]uint64
@@ -240,10 +241,9 @@ func (s *fileSource) decode(ctx context.Context, p page, parse func(*input)) err
 	if err != nil {
 		return err
 	}
-	in, err := p.unpack(stored, &s.scratch)
-	if err == nil {
-		parse(&in)
-		err = in.err
+	if s.in, err = p.unpack(stored, &s.scratch); err == nil {
+		parse(&s.in)
+		err = s.in.err
 	}
 	if err != nil {
 		return s.damage(offset, err)
