@@ -39,6 +39,16 @@ func parseCity(text string) (c city, err error) {
 	return c, nil
 }
 
+// endAt returns when the minutes end. Less than an hour of them lie within one hour, because a second row of aggregates
+// for each series would make the size depend on the time of the run.
+func (c city) endAt(now time.Time) time.Time {
+	end, hour := now.Truncate(time.Minute), now.Truncate(time.Hour)
+	if c.minutes <= 60 && end.Sub(hour) < time.Duration(c.minutes)*time.Minute {
+		return hour
+	}
+	return end
+}
+
 // sensor is a device of a city. Its values wander and have noise, and are rounded as a real device's are.
 type sensor struct {
 	name, zone                          string

@@ -41,9 +41,11 @@ const (
 type store interface {
 	// command returns the command line of the server, which keeps its data in dir.
 	command(dir, address string, withRules bool) ([]string, error)
+	// ready returns once a new server with rules would process whatever is sent.
+	ready(ctx context.Context, server *loadtest.Node) error
 	// send returns once the server has taken all messages. It sends some readings at a time.
 	send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message], readings int) error
-	// check fails if a limit has kept the server from doing all of its work on the minutes.
+	// check returns once the server has done all of its work on the minutes. It fails if a limit prevents that.
 	check(ctx context.Context, server *loadtest.Node) error
 	// forget deletes the messages that the stopped server has taken, if they are kept elsewhere.
 	forget(ctx context.Context) error
@@ -81,13 +83,27 @@ func (b *bridgeStore) command(dir, address string, withRules bool) ([]string, er
 	return []string{b.binary, "bridge", "-c", dir + ".yaml"}, os.WriteFile(dir+".yaml", []byte(config), 0o644)
 }
 
+// ready waits for the rules, which skip the old records that a topic has when they start.
+func (*bridgeStore) ready(ctx context.Context, server *loadtest.Node) error {
+	for began := time.Now(); time.Since(began) < stallMax && wait.Sleep(ctx, metricsInterval); {
+		var status struct {
+			Alerts struct{ Topics []struct{ Topic string } }
+		}
+		body, err := call(ctx, server, "/status", nil)
+		if err == nil && json.Unmarshal(body, &status) == nil && len(status.Alerts.Topics) > 0 {
+			return nil
+		}
+	}
+	return errors.New("the rules have not started")
+}
+
 func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages iter.Seq[*message], batch int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(cityTopic))
 	if err != nil {
 		return fmt.Errorf("configure client: %w", err)
 	}
 	defer client.Close()
-	const stored, backlog = "sluice_history_readings_total", "sluice_alerts_backlog_records"
+	const stored = "sluice_history_readings_total"
 	sent, err := server.Metric(ctx, stored)
 	if err != nil {
 		return err
@@ -111,23 +127,23 @@ func (b *bridgeStore) send(ctx context.Context, server *loadtest.Node, messages 
 			flushed = sent
 		}
 	}
-	if err := flush(sent); err != nil {
-		return err
-	}
-	return awaitMetric(ctx, server, backlog, func(v float64) bool { return v == 0 })
+	return flush(sent)
 }
 
-func (b *bridgeStore) check(ctx context.Context, server *loadtest.Node) (failed error) {
-	err := awaitMetric(ctx, server, "sluice_dashboard_backlog_records", func(v float64) bool { return v == 0 })
+// check also waits for the dashboard and the rules.
+func (b *bridgeStore) check(ctx context.Context, server *loadtest.Node) error {
 	for name, perDevice := range map[string]int{
 		"sluice_history_series": len(cityMeasures), "sluice_dashboard_series": len(cityMeasures),
 		"sluice_alerts_groups": strings.Count(cityRules, "by: device"),
 	} {
-		if got, err := server.Metric(ctx, name); err != nil || got < float64(perDevice*b.devices) {
-			failed = errors.Join(failed, err, fmt.Errorf("%s is %.0f instead of %d", name, got, perDevice*b.devices))
+		want := float64(perDevice * b.devices)
+		if err := awaitMetric(ctx, server, name, func(v float64) bool { return v >= want }); err != nil {
+			return fmt.Errorf("wait for %.0f: %w", want, err)
 		}
 	}
-	return errors.Join(err, failed)
+	none := func(v float64) bool { return v == 0 }
+	return errors.Join(awaitMetric(ctx, server, "sluice_alerts_backlog_records", none),
+		awaitMetric(ctx, server, "sluice_dashboard_backlog_records", none))
 }
 
 // forget keeps the next dashboard from reading the earlier days again, which follow the latest minutes in the topic.
@@ -245,6 +261,8 @@ func (victoriaStore) send(ctx context.Context, server *loadtest.Node, messages i
 	_, err := call(ctx, server, "/internal/force_flush", nil)
 	return err
 }
+
+func (victoriaStore) ready(context.Context, *loadtest.Node) error { return nil }
 
 func (victoriaStore) check(context.Context, *loadtest.Node) error { return nil }
 

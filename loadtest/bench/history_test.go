@@ -56,7 +56,7 @@ func BenchmarkHistory(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		result, end := cityResult{c, Values{}, Values{}}, time.Now().Truncate(time.Minute)
+		result, end := cityResult{c, Values{}, Values{}}, c.endAt(time.Now())
 		if err := h.measureBridge(b.Context(), newTown(c, end), result.ours); err != nil {
 			b.Errorf("the bridge with %d devices: %v", c.devices, err)
 		}
@@ -197,6 +197,9 @@ func (r *trial) feed(ctx context.Context, from, to int) error {
 // ingest measures CPU time and memory. The CPU time leaves out the first minute, in which every series is new.
 func (r *trial) ingest(ctx context.Context) error {
 	if _, err := r.restart(ctx, true, 0); err != nil {
+		return err
+	}
+	if err := r.ready(ctx, r.server); err != nil {
 		return err
 	}
 	if err := r.feed(ctx, 0, 1); err != nil {
