@@ -135,6 +135,25 @@ func (m *model) devicesInLocked(areas ...*area) iter.Seq[*device] {
 	}
 }
 
+// registeredLocked yields the devices that have one of some sorted ids in the registry. It unpacks no others.
+func (m *model) registeredLocked(ids []string) iter.Seq[*device] {
+	return func(yield func(*device) bool) {
+		for _, a := range slices.Clone(m.areaList) {
+			for slot, record := range a.records {
+				id := ""
+				if d := a.wide[int32(slot)]; d != nil {
+					id = d.registryID
+				} else if record != "" {
+					id = registryIDOf(record)
+				}
+				if _, found := slices.BinarySearch(ids, id); found && !yield(m.deviceAtLocked(place{a, int32(slot)})) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // devicesInChunks yields all devices, and holds the lock for a thousand at a time. It calls between without the lock,
 // and ends if that returns false.
 func (m *model) devicesInChunks(between func() bool) iter.Seq[*device] {

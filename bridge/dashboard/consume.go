@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -59,15 +60,25 @@ func (c *consumer) restore(prune bool) {
 		restore = c.model.restore
 	}
 	c.rebuilds = rebuilds
-	restore(c.model.stillShown((*archive.Archive)(h).Catalog()), c.mappings.Devices())
+	restore(c.stillShown(nil), c.mappings.Devices())
+}
+
+func (c *consumer) stillShown(ids []string) iter.Seq[[]archive.Series] {
+	return c.model.stillShown((*archive.Archive)(c.o.History).Catalog(), ids)
 }
 
 // followRegistry applies the edits of the device registry. The history has the devices that an edit brings back.
 func (c *consumer) followRegistry() {
-	if changes := c.model.registry.Changes(); changes != c.changes {
-		c.changes = changes
-		c.model.rejoin(c.mappings.Devices())
+	changes := c.model.registry.Changes()
+	if changes == c.changes {
+		return
+	}
+	ids, listed := c.model.registry.EditedSince(c.changes)
+	if c.changes = changes; !listed {
+		c.model.rejoin(c.mappings.Devices(), nil)
 		c.restore(changes > 1) // the first change is the loading
+	} else if c.model.rejoin(c.mappings.Devices(), ids); c.o.History != nil {
+		c.model.complete(c.stillShown(ids), c.mappings.Devices())
 	}
 }
 
@@ -126,7 +137,7 @@ func (c *consumer) reload() bool {
 	}
 	c.earlier, c.mappings = append(c.earlier, previous), current
 	c.model.reload(current.Devices())
-	c.model.rejoin(current.Devices())
+	c.model.rejoin(current.Devices(), nil)
 	c.undecoded.Reset()
 	return true
 }

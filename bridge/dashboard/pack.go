@@ -88,6 +88,15 @@ func idOf(record string) (id string) {
 	return id
 }
 
+// registryIDOf needs a whole record.
+func registryIDOf(record string) (registryID string) {
+	var c codec
+	c.open(record)
+	c.string(new(string))
+	c.string(&registryID)
+	return registryID
+}
+
 // reset empties a device, and keeps its memory.
 func (d *device) reset(p place) {
 	*d = device{
@@ -191,7 +200,7 @@ func next[T any](list *[]T) *T {
 func (c *codec) device(d *device) {
 	m := &d.message
 	for _, s := range [...]*string{
-		&d.id, &d.idWords, &d.name, &d.nameWords, &d.registryID, &d.sender,
+		&d.id, &d.registryID, &d.idWords, &d.name, &d.nameWords, &d.sender,
 		&m.Topic, &m.CoreTopic, &m.Gateway, &m.User, &m.Client, (*string)(&m.Payload),
 	} {
 		c.string(s)

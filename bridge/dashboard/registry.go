@@ -54,8 +54,20 @@ func (m *model) outdated(id string, l *history.Latest, deviceLast, nowMs int64) 
 		!l.Separate && deviceLast-l.Pace.Last >= max(silentFor.Milliseconds(), 2*l.Pace.Every, 2*l.Pace.Sleep)
 }
 
-// stillShown yields the history's numeric series that are not outdated, device by device.
-func (m *model) stillShown(catalog archive.Catalog) iter.Seq[[]archive.Series] {
+// seriesOf yields the history's series of the devices with some ids, or of all if ids is nil.
+func seriesOf(catalog archive.Catalog, ids []string) iter.Seq[archive.Series] {
+	if ids == nil {
+		return catalog.AllSeries()
+	}
+	var all []archive.Series
+	for _, id := range ids {
+		all = append(all, catalog.SeriesOfDevice(id)...)
+	}
+	return slices.Values(all)
+}
+
+// stillShown yields those of seriesOf that are numeric and not outdated, device by device.
+func (m *model) stillShown(catalog archive.Catalog, ids []string) iter.Seq[[]archive.Series] {
 	return func(yield func([]archive.Series) bool) {
 		var all []archive.Series // of one device
 		now, last := m.now().UnixMilli(), int64(0)
@@ -71,7 +83,7 @@ func (m *model) stillShown(catalog archive.Catalog) iter.Seq[[]archive.Series] {
 			}
 			return yield(all)
 		}
-		for s := range catalog.AllSeries() {
+		for s := range seriesOf(catalog, ids) {
 			if _, numeric := s.Value.Float(); !numeric || s.Retired {
 				continue
 			}
@@ -87,13 +99,18 @@ func (m *model) stillShown(catalog archive.Catalog) iter.Seq[[]archive.Series] {
 	}
 }
 
-// rejoin gives all registered devices their current names and attributes, and removes the retired ones.
-func (m *model) rejoin(list *devicelist.List) {
+// rejoin gives the devices with some sorted ids their current names and attributes, and removes the retired ones. If
+// ids is nil, it does so for all.
+func (m *model) rejoin(list *devicelist.List, ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	devices := m.devicesLocked(nil)
+	if ids != nil {
+		devices = m.registeredLocked(ids)
+	}
 	// All devices that move leave first, because one may take over the name of another.
 	var moved []departure
-	for d := range m.devicesLocked(nil) {
+	for d := range devices {
 		registered, ok := m.registry.Device(d.registryID)
 		if !ok {
 			continue

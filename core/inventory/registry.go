@@ -41,6 +41,7 @@ type Registry struct {
 
 	mu        sync.Mutex
 	index     *index
+	edits     editLog
 	current   time.Time
 	proposals map[slot]proposal // the next versions that Resolve wants written
 	refused   int64
@@ -87,7 +88,11 @@ func (f *follower) Apply(r *kgo.Record) {
 	case !valid:
 		x.invalid++
 	default:
+		alone := f.loading == nil && value.ContinuesAs == "" && x.isAlone(value.ID)
 		accepted, edited := x.accept(key, value.Device)
+		if edited && f.loading == nil {
+			f.registry.edits.add(f.registry.Changes()+1, value.ID, alone)
+		}
 		if _, own := f.won[key]; own && accepted {
 			f.won[key] = true
 		}
@@ -104,11 +109,14 @@ func (f *follower) CaughtUp() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if f.loading != nil {
-		g.index, f.loading, f.edited = f.loading, nil, true
+	loaded := f.loading != nil
+	if loaded {
+		g.index, f.loading = f.loading, nil
 		clear(g.proposals) // the next readings repeat them
 	}
-	if g.index.rename() || f.edited {
+	if g.index.rename() || loaded {
+		g.edits = editLog{since: g.changes.Add(1)}
+	} else if f.edited {
 		g.changes.Add(1)
 	}
 	g.index.repack()
