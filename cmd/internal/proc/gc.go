@@ -15,6 +15,8 @@ const (
 	gcPercentDefault = 100
 	// gcPercentMin keeps the collector's CPU time below three times that of the default.
 	gcPercentMin = 34
+	// gcPercentFlat is the minimum for a heap with few pointers, in which the collector only marks the objects.
+	gcPercentFlat = 12
 )
 
 var limitGarbage sync.Once
@@ -29,15 +31,17 @@ func LimitGarbage() {
 
 // adjustGC sets the percentage for the current live heap, and runs again after the next collection.
 func adjustGC(current int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	percent := gcPercent(live[0].Value.Uint64())
+	sizes := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	metrics.Read(sizes)
+	percent := gcPercent(sizes[0].Value.Uint64(), sizes[1].Value.Uint64())
 	if percent != current { // setting it stops the world
 		debug.SetGCPercent(percent)
 	}
 	runtime.AddCleanup(new(*byte), adjustGC, percent) // small objects without pointers may never be freed
 }
 
-func gcPercent(liveBytes uint64) int {
-	return max(gcPercentMin, int(gcPercentDefault*garbageBytes/max(liveBytes, garbageBytes)))
+// gcPercent goes below gcPercentMin only while the heap may still grow by as much as the collector has to scan.
+func gcPercent(liveBytes, scannedBytes uint64) int {
+	percentOf := func(bytes uint64) int { return int(gcPercentDefault * bytes / max(liveBytes, garbageBytes)) }
+	return max(gcPercentFlat, percentOf(garbageBytes), min(gcPercentMin, percentOf(scannedBytes)))
 }

@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"math/bits"
 	"runtime"
 	"runtime/metrics"
 	"testing"
@@ -9,8 +10,13 @@ import (
 
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: 100, 32 << 20: 100, 64 << 20: 50, 8 << 30: 34} {
-		if got := gcPercent(live); got != want {
+		if got := gcPercent(live, live); got != want {
 			t.Errorf("%d live bytes: got %d, want %d", live, got, want)
+		}
+	}
+	for scanned, want := range map[uint64]int{0: 12, 200 << 20: 20, 500 << 20: 34} {
+		if got := gcPercent(1000<<20, scanned); got != want {
+			t.Errorf("%d bytes with pointers: got %d, want %d", scanned, got, want)
 		}
 	}
 }
@@ -29,7 +35,7 @@ func TestLimitGarbageFollowsTheHeap(t *testing.T) {
 		}
 		t.Fatalf("GOGC is %d, want %d", percent[0].Value.Uint64(), want)
 	}
-	large := make([]byte, 4*garbageBytes)
+	large := make([]*byte, 4*garbageBytes/(bits.UintSize/8))
 	collectUntil(gcPercentMin)
 	runtime.KeepAlive(large)
 	collectUntil(gcPercentDefault)
