@@ -18,7 +18,8 @@ const cityNameBytesMax = 64
 
 // ParseCity parses a city key. Levels after the device are ignored.
 func ParseCity(key string) (City, bool) {
-	if c, ok := splitCity(key); ok && utf8.ValidString(c.Zone+"/"+c.Measure+"/"+c.Device) {
+	c, ok := splitCity(key)
+	if ok && utf8.ValidString(c.Zone) && utf8.ValidString(c.Measure) && utf8.ValidString(c.Device) {
 		return c, true
 	}
 	return City{}, false
