@@ -144,6 +144,7 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration, limit int) (re
 			return nil, err
 		}
 	}
+	records = slices.Grow(records, fetches.NumRecords())
 	for record := range fetches.RecordsAll() {
 		p := r.positions[Partition{record.Topic, record.Partition}]
 		if record.Offset >= p.Next && !record.Attrs.IsControl() && !s.Duplicate(record) {

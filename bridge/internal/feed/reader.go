@@ -16,6 +16,9 @@ import (
 const (
 	// pollMax is the most records of one poll. Other readers wait while they are delivered.
 	pollMax = 2000
+	// fetchWait is how long the cluster holds a fetch on quiet topics. A record ends it at once, but a partition whose
+	// leader has changed waits for it.
+	fetchWait = time.Second
 	// pauseMax is how long followers wait for a reader that is not polled, before they read for themselves.
 	pauseMax = time.Second
 )
@@ -56,7 +59,7 @@ func (f *Feed) Open(o ReaderOptions) *Reader { return f.open(o, nil) }
 func (f *Feed) open(o ReaderOptions, owner *follower) *Reader {
 	r := &Reader{feed: f, o: o, owner: owner, reset: map[position.Partition]bool{}, switched: time.Now()}
 	source := position.ReaderOptions{
-		Brokers: f.o.Brokers, KgoOptions: f.o.KgoOptions, Options: FetchOptions(tick), Prepare: r.prepare,
+		Brokers: f.o.Brokers, KgoOptions: f.o.KgoOptions, Options: FetchOptions(fetchWait), Prepare: r.prepare,
 		ClientID: o.ClientID, Topics: o.Topics, Log: o.Log, Health: o.Health, Stored: o.Stored,
 		Reset: func(p position.Partition) {
 			if r.reset[p] = true; o.Reset != nil {
