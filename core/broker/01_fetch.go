@@ -50,7 +50,7 @@ type fetch struct {
 	reads   []*fetchRead
 	bytes   int64 // of all chunks
 	most    int64 // that the client's quota allows at once
-	cut     bool  // the connection takes no more at once than is in it
+	cut     bool  // limited by the connection's window, or by a block of tiered storage
 	first   int   // where to begin, when it does
 	urgent  bool  // something is to be told at once
 	resp    *kafka.FetchResponse
@@ -224,6 +224,7 @@ func (f *fetch) readAll(ctx context.Context) {
 		f.cut = f.cut || window < limit && r.short(f.bytes)
 		if r.chunk != nil {
 			f.bytes += r.chunk.Len()
+			f.cut = f.cut || r.tiered() // the chunk cannot grow, and pins a block of the cache
 		}
 		f.urgent = f.urgent || r.urgent()
 	}

@@ -134,7 +134,10 @@ func (l *listOffsets) partition(ctx context.Context, name string, in *kmsg.ListO
 		return nil
 	}
 	found, err := lookup(p, in.Timestamp, end)
-	if out.ErrorCode = errorCode(err); errors.Is(err, partition.ErrPending) {
+	if out.ErrorCode = errorCode(err); l.version < 5 && out.ErrorCode == kcode.OffsetNotAvailable {
+		out.ErrorCode = kcode.NotLeaderOrFollower // older clients do not retry that code
+	}
+	if errors.Is(err, partition.ErrPending) {
 		return p
 	} else if err != nil {
 		return nil

@@ -73,6 +73,7 @@ type testNode struct {
 	properties  meta.Properties
 	revocations *revocation.Guard
 	store       *objstore.Store // of tiered storage
+	cacheBytes  int64           // of tiered storage; 0: the default
 }
 
 // startCluster starts n nodes in racks rack1 to rack3, ids from 1 on, and waits until all of them serve. They stop with the test.
@@ -163,7 +164,7 @@ func (n *testNode) start() {
 	n.ctl, err = replica.Open(replica.Options{ReserveBytes: n.reserve, RetentionInterval: n.retention, Now: n.now, Options: controller.Options{
 		FS: n.fs, DataDir: n.dir, Listen: n.internal, Join: n.join, Heartbeat: heartbeat, Defaults: n.defaults, Logger: log, Level: n.level,
 		Self: self, OpenListener: testListen, Dial: testDial, Replace: n.replace,
-	}, TierStore: n.store})
+	}, TierStore: n.store, TierCacheBytes: n.cacheBytes})
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"sluice/core/record"
@@ -32,6 +33,9 @@ func (f *fetch) collectConverted(ctx context.Context, format int8) {
 			return
 		}
 		f.req.MaxWaitMillis = int32(max(0, time.Until(late)+time.Millisecond-1) / time.Millisecond)
+		if slices.ContainsFunc(f.reads, (*fetchRead).tiered) {
+			f.req.MaxWaitMillis = 0 // selects awaitTiered: an empty response would undo what was skipped
+		}
 	}
 }
 

@@ -228,7 +228,7 @@ func (r *fetchRead) records(f *fetch, committed bool, room int64) {
 		return
 	}
 	if err != nil {
-		r.fail(r.readCode(err))
+		r.fail(r.readCode(err, f.req.Version))
 		return
 	}
 	switch {
@@ -257,11 +257,11 @@ func (r *fetchRead) chunkOf(bytes int64, committed bool) (*commitlog.Chunk, erro
 }
 
 // readCode is the code for a failed read. A follower that lacks something sends its clients back to the leader.
-func (r *fetchRead) readCode(err error) int16 {
+func (r *fetchRead) readCode(err error, version int16) int16 {
 	switch {
 	case errors.Is(err, commitlog.ErrOutOfRange) && r.want.offset < r.part.Start():
 		return kcode.OffsetOutOfRange
-	case !r.leads:
+	case !r.leads, version < 11 && errorCode(err) == kcode.OffsetNotAvailable: // older clients do not retry that code
 		return kcode.NotLeaderOrFollower
 	}
 	return errorCode(err)

@@ -26,6 +26,11 @@ func (b *Broker) checkTiering(c meta.ConfigChange) *kcode.Refusal {
 	return nil
 }
 
+// tiered reports whether the requested offset is only in tiered storage.
+func (r *fetchRead) tiered() bool {
+	return r.out.ErrorCode == kcode.None && r.part != nil && r.want.offset < r.part.LocalStart()
+}
+
 // awaitTiered serves a fetch that does not want to wait. Such clients look up a record, and conclude from an empty
 // response that the log does not have it. So they get the record or a retriable error.
 func (f *fetch) awaitTiered(ctx context.Context) {
@@ -48,7 +53,7 @@ func (f *fetch) awaitTiered(ctx context.Context) {
 	}
 	for _, r := range f.reads {
 		if r.pending {
-			r.fail(r.readCode(partition.ErrPending))
+			r.fail(r.readCode(partition.ErrPending, f.req.Version))
 		}
 	}
 }

@@ -317,7 +317,7 @@ func (r *replica) createTopic(ctx context.Context, p *proposals, image *meta.Ima
 			continue
 		}
 		key := partition.Key{Topic: t.ID, Index: part.Index}
-		config := logConfig(settings, key)
+		config := logConfig(settings, key, r.h.HasTierStore() && image.Level() >= meta.LevelTiering)
 		have, ok := r.set.Get(key)
 		if image.Level() >= meta.LevelArrivals {
 			p.first = append(p.first, firstArrival(key, have)...)

@@ -31,9 +31,9 @@ const indexEntryBytes = 20
 const defaultSegmentMs, tieredSegmentMs = 7 * 24 * 3_600_000, 3_600_000
 
 // logConfig is what a partition's log needs of its topic's settings. The shard's leader proposes it, so that all replicas close their segments alike.
-func logConfig(s meta.TopicSettings, k partition.Key) partition.LogConfig {
+func logConfig(s meta.TopicSettings, k partition.Key, canTier bool) partition.LogConfig {
 	age := s.SegmentMs
-	if s.RemoteStorage && age == defaultSegmentMs { // only closed segments are uploaded
+	if canTier && s.RemoteStorage && !s.Compact && age == defaultSegmentMs { // only closed segments are uploaded
 		age = tieredSegmentMs
 	}
 	if s.Compact { // only closed segments are compacted
