@@ -120,6 +120,14 @@ func (s *Store) LimitAttempts(n int) {
 	}
 }
 
+// OmitMD5 saves the CPU time for Content-MD5, for callers that read back what they write. It is sent again once an S3
+// store has rejected a write, as a bucket with Object Lock does.
+func (s *Store) OmitMD5() {
+	if b, ok := s.backend.(*s3); ok {
+		b.noMD5.Store(true)
+	}
+}
+
 // cause strips the path from a file system error, because the caller's message names it already.
 func cause(err error) error {
 	if inner, ok := errors.AsType[*fs.PathError](err); ok {

@@ -46,6 +46,7 @@ type s3 struct {
 	autoStyle bool        // switch to virtual-host style when the store demands it
 	virtual   atomic.Bool // requests use virtual-host style
 	listV1    atomic.Bool // the store lacks ListObjectsV2
+	noMD5     atomic.Bool // see OmitMD5
 }
 
 // call runs one operation, and repeats it after network errors and retriable responses. The client's own retries are
@@ -65,11 +66,21 @@ func (s *s3) call(ctx context.Context, operation func() error) error {
 	}
 }
 
-// checksums returns the values of Content-MD5, which Object Lock requires, and X-Amz-Content-Sha256. Unlike trailing
-// checksums and chunked signatures, these work with every store.
-func checksums(data []byte) (md5Base64, sha256Hex string) {
-	weak, strong := md5.Sum(data), sha256.Sum256(data)
-	return base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:])
+// write is call for a request with a body. It supplies the values of Content-MD5, which Object Lock requires, and
+// X-Amz-Content-Sha256. Unlike trailing checksums and chunked signatures, these work with every store.
+func (s *s3) write(ctx context.Context, data []byte, request func(md5Base64, sha256Hex string) error) error {
+	md5Base64, strong := "", sha256.Sum256(data)
+	send := func() error { return request(md5Base64, hex.EncodeToString(strong[:])) }
+	if s.noMD5.Load() {
+		err := s.call(ctx, send)
+		if failure, ok := errors.AsType[*S3Error](err); !ok || failure.Status != http.StatusBadRequest {
+			return err
+		}
+		s.noMD5.Store(false)
+	}
+	weak := md5.Sum(data)
+	md5Base64 = base64.StdEncoding.EncodeToString(weak[:])
+	return s.call(ctx, send)
 }
 
 // confirmed rejects a successful response to a write that has no ETag. Every S3 store returns one.
@@ -85,9 +96,8 @@ func (s *s3) put(ctx context.Context, name string, data []byte) error {
 }
 
 func (s *s3) putWith(ctx context.Context, name string, data []byte, o minio.PutObjectOptions) error {
-	md5Sum, sha256Sum := checksums(data)
 	o.DisableContentSha256 = true // disables only the chunked signature
-	return s.call(ctx, func() error {
+	return s.write(ctx, data, func(md5Sum, sha256Sum string) error {
 		info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), md5Sum,
 			sha256Sum, o)
 		return confirmed(info.ETag, err)
@@ -149,9 +159,8 @@ func (u *multipart) sendPart(ctx context.Context, data []byte) error {
 		return fmt.Errorf("the file exceeds the multipart upload limit of %d parts of %d bytes each",
 			partsMax, partBytes)
 	}
-	o := minio.PutObjectPartOptions{DisableContentSha256: true}
-	o.Md5Base64, o.Sha256Hex = checksums(data)
-	return u.call(ctx, func() error {
+	return u.write(ctx, data, func(md5Sum, sha256Sum string) error {
+		o := minio.PutObjectPartOptions{DisableContentSha256: true, Md5Base64: md5Sum, Sha256Hex: sha256Sum}
 		part, err := u.client.PutObjectPart(ctx, u.bucket, u.key, u.id, number, bytes.NewReader(data),
 			int64(len(data)), o)
 		if err = confirmed(part.ETag, err); err == nil {

@@ -121,6 +121,24 @@ func TestStoresThatWork(t *testing.T) {
 	}
 }
 
+func TestMD5IsOmittedUntilTheStoreRequiresIt(t *testing.T) {
+	t.Parallel()
+	for locked, want := range map[bool]int64{false: 5, true: 1} {
+		var omitted atomic.Int64
+		s := quirk(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != http.MethodPut || r.Header.Get("Content-MD5") != "" {
+				return false
+			}
+			omitted.Add(1)
+			return locked && reject(w, http.StatusBadRequest, "InvalidRequest")
+		}).open(t)
+		s.OmitMD5()
+		if roundTrip(t, s); omitted.Load() != want {
+			t.Errorf("Object Lock %t: %d writes without MD5, want %d", locked, omitted.Load(), want)
+		}
+	}
+}
+
 func TestStoresThatFail(t *testing.T) {
 	t.Parallel()
 	respond := func(status int, header, value, body string) quirk {

@@ -58,6 +58,7 @@ func newTiering(h *Host) *tiering {
 		return partition.NewThrottle(rate).Wait
 	}
 	h.o.TierStore.LimitAttempts(tierAttempts)
+	h.o.TierStore.OmitMD5()
 	t.store = tier.New(tier.Options{
 		Objects: h.o.TierStore, Cluster: func() string { return h.Image().ClusterID() },
 		Interval: h.o.RetentionInterval, CacheBytes: h.o.TierCacheBytes, Logger: h.log,
