@@ -45,7 +45,7 @@ type item struct {
 }
 
 // entry is queued, then loading, then loaded or failed. The cache's lock guards it; value and err never change once
-// done is closed.
+// done is closed. The memory of a block is reused, so value is valid only while the entry is pinned.
 type entry struct {
 	item
 	done         chan struct{}
@@ -155,7 +155,7 @@ func (c *cache) release(e *entry, n need) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e.pins, e.need = e.pins-1, n; e.evicted && e.pins == 0 {
-		c.mu.bytes -= e.bytes
+		c.freeLocked(e)
 	}
 	c.touchLocked(e)
 	c.admitQueuedLocked()
@@ -202,7 +202,14 @@ func (c *cache) evictLocked(e *entry) {
 	c.mu.lru.Remove(e.lru)
 	delete(c.mu.entries, e.key)
 	if e.evicted = true; e.pins == 0 {
-		c.mu.bytes -= e.bytes
+		c.freeLocked(e)
+	}
+}
+
+func (c *cache) freeLocked(e *entry) {
+	c.mu.bytes -= e.bytes
+	if data, ok := e.value.([]byte); ok {
+		recycle(data)
 	}
 }
 

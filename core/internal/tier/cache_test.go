@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice/core/commitlog"
+	"sluice/core/record"
 	"sluice/core/vfs"
 )
 
@@ -129,6 +130,30 @@ func TestBlockThatIsAlwaysBeingSentGivesWay(t *testing.T) {
 			}
 		}
 		t.Error("the second segment was never read")
+	})
+}
+
+// The first block is evicted while it is being sent. The others share what room is left.
+func TestBlockThatIsBeingSentKeepsItsBuffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(newBucket(t).store(5 * blockBytes / 2))
+		f.write(4, 1, blockBytes-1000)
+		pass(t, 0, f)
+		var sending *commitlog.Chunk
+		must(0, f.await(func(r Reader) (err error) {
+			sending, _, err = r.Read(0, 1, f.end)
+			return err
+		}))
+		defer sending.Release()
+		time.Sleep(2 * idleKeep)
+		for offset := int64(1); offset < 4; offset++ {
+			if got, _, err := f.read(offset, 1); err != nil || got[0] != offset {
+				t.Fatalf("read from %d: %v, %v", offset, got, err)
+			}
+		}
+		if got := record.Batch(must(sending.Bytes())).BaseOffset(); got != 0 {
+			t.Errorf("the chunk of offset 0 now has offset %d", got)
+		}
 	})
 }
 

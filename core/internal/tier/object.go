@@ -134,9 +134,11 @@ func (s *Store) upload(ctx context.Context, at Place, e Extent, from Segments) (
 		return e, err
 	}
 	for _, b := range u.index.Blocks {
-		if _, err := s.readBlock(ctx, name, b); err != nil {
+		data, err := s.readBlock(ctx, name, b)
+		if err != nil {
 			return e, fmt.Errorf("verify an upload: %w", err)
 		}
+		recycle(data)
 	}
 	if _, err := s.readTrailer(ctx, at, u.extent); err != nil {
 		return e, fmt.Errorf("verify an upload: %w", err)

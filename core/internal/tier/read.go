@@ -14,7 +14,7 @@ import (
 
 const (
 	// aheadBlocks are downloaded ahead of a consumer. A read of less than aheadFromBytes only looks up a record.
-	aheadBlocks    = 3
+	aheadBlocks    = 6
 	aheadFromBytes = 16 << 10
 	// A decoded trailer takes about trailerGrowth times its encoded size, and an entry of the cache entryBytes.
 	trailerGrowth = 3
@@ -102,8 +102,8 @@ func (r Reader) page(e Extent) ([]Extent, error) {
 
 // block describes an entry whose value is a byte slice.
 func (r Reader) block(e Extent, b block) item {
-	s, name := r.s, r.at.object(e)
-	return item{cacheKey{name, b.Position}, entryBytes + b.Bytes, func(ctx context.Context) (any, error) {
+	s, name, size := r.s, r.at.object(e), entryBytes+bufferBytes(b.Bytes)
+	return item{cacheKey{name, b.Position}, size, func(ctx context.Context) (any, error) {
 		if err := s.o.PaceDownload(ctx, b.Bytes); err != nil {
 			return nil, err
 		}

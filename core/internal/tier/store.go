@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// DefaultCacheBytes lets about seven consumers read ahead at the same time.
+	// DefaultCacheBytes lets about four consumers read ahead at the same time.
 	DefaultCacheBytes = 128 << 20
 	// trailerShare of the cache is for indexes and pages, so that blocks cannot evict them.
 	trailerShare = 8
@@ -176,7 +176,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // read returns a range of an object, which must have the checksum crc.
 func (s *Store) read(ctx context.Context, name string, position, length int64, crc uint32) ([]byte, error) {
 	data, err := request(ctx, s, "get", timeoutFor(length), func(ctx context.Context, _ *time.Timer) ([]byte, error) {
-		data := make([]byte, length)
+		data := newBuffer(length)
 		n, err := s.o.Objects.ReadAt(ctx, name, data, position)
 		s.downloadedBytes.Add(n)
 		return data, err
