@@ -42,7 +42,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type storedDetails struct {
 	Saved    int64          `cbor:"1,keyasint"` // the dashboard had read all records until then
 	Mappings uint64         `cbor:"2,keyasint"` // their digest
-	Devices  []storedDevice `cbor:"3,keyasint"` // nil
+	Devices  []storedDevice `cbor:"3,keyasint"` // nil here, and streamed in its place
 }
 
 type storedDevice struct {
