@@ -123,10 +123,15 @@ func (w *checkpointWriter) appendSeries(dst []byte, s *Series) []byte {
 	return dst
 }
 
+func newCompressor(to io.Writer) (*zstd.Encoder, error) {
+	return zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(checkpointWindow), zstd.WithAllLitEntropyCompression(true), zstd.WithZeroFrames(true),
+		zstd.WithLowerEncoderMem(true))
+}
+
 func encodeCheckpoint(head checkpointHead, t *seriesTable) ([]byte, error) {
 	out := bytes.NewBuffer(make([]byte, 0, t.checkpointBytes.Load()/8*9))
-	compressed, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(checkpointWindow), zstd.WithAllLitEntropyCompression(true))
+	compressed, err := newCompressor(out)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
@@ -115,9 +117,23 @@ func (a *Archive) listDevices(ctx context.Context, v *View) (bool, error) {
 	return false, nil
 }
 
+// smallZstd replaces the library's encoder, which takes 20 MB.
+type smallZstd struct {
+	compress.Codec
+	encoder *zstd.Encoder
+}
+
+func (z smallZstd) Encode(dst, src []byte) ([]byte, error) {
+	return z.encoder.EncodeAll(src, dst[:0]), nil
+}
+
 func encodeDevices(t *seriesTable, mappings *decode.Decoder) (data []byte, rows int64, err error) {
+	encoder, err := newCompressor(nil)
+	if err != nil {
+		return nil, 0, err
+	}
 	var out bytes.Buffer
-	w := parquet.NewGenericWriter[deviceRow](&out, parquet.Compression(&parquet.Zstd),
+	w := parquet.NewGenericWriter[deviceRow](&out, parquet.Compression(smallZstd{&parquet.Zstd, encoder}),
 		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.MaxRowsPerRowGroup(deviceGroupRows))
 	row := make([]deviceRow, 1)
 	for row[0] = range (Catalog{t}).Devices(mappings) {

@@ -57,7 +57,7 @@ func newEncoder(schema *Schema) *encoder {
 func (e *encoder) compressor(level zstd.EncoderLevel, entropy bool) *zstd.Encoder {
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
 		zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10), zstd.WithAllLitEntropyCompression(entropy),
-		zstd.WithNoEntropyCompression(!entropy))
+		zstd.WithNoEntropyCompression(!entropy), zstd.WithLowerEncoderMem(true))
 	e.err = cmp.Or(e.err, err)
 	return z
 }
