@@ -14,22 +14,17 @@ import (
 	"sluice/core/payload"
 )
 
-// loading holds the states that Load has taken, because a group and its pages may come in any order.
+// loading holds what Load cannot apply yet, because a group and its pages may come in any order.
 type loading struct {
-	groups []loadedGroup
-	pages  map[string][]byte // by key
-}
-
-type loadedGroup struct {
-	groupID
-	stored aggregate // of its cells
+	pages  map[string][]byte     // by key
+	stored map[groupID]aggregate // of a group's cells, if its rule now has another
 }
 
 // Load takes a stored state. All states must be loaded before the engine is used. Those of rules that no longer exist
 // resolve their alerts.
 func (e *Engine) Load(s State) error {
 	if e.loading == nil {
-		e.loading = &loading{pages: map[string][]byte{}}
+		e.loading = &loading{pages: map[string][]byte{}, stored: map[groupID]aggregate{}}
 	}
 	var key []string
 	err := json.Unmarshal(s.Key, &key)
@@ -106,15 +101,16 @@ func (e *Engine) loadGroup(name string, k groupKey, value []byte) error {
 	g.dirty = kept.Definition != r.definition
 	if twin := r.group(k); twin != nil {
 		e.unregister(twin)
-		isTwin := func(l loadedGroup) bool { return l.groupID == twin.id() }
-		e.loading.groups = slices.DeleteFunc(e.loading.groups, isTwin)
+		delete(e.loading.stored, twin.id())
 	}
 	e.budget.Restore(g.owner)
 	e.register(g)
 	e.hasLegacy = e.hasLegacy || g.origin.Source == ""
 	e.distrust(&g.header)
 	e.remember(g)
-	e.loading.groups = append(e.loading.groups, loadedGroup{g.id(), kept.Events.Aggregate})
+	if kept.Events.Aggregate != r.aggregate {
+		e.loading.stored[g.id()] = kept.Events.Aggregate
+	}
 	e.repack()
 	return nil
 }
@@ -198,20 +194,20 @@ func (e *Engine) finishLoading() {
 		return
 	}
 	e.loading = nil
-	for _, loaded := range l.groups {
-		g := e.rules[loaded.rule].unpack(loaded.slot)
-		g.loadPages(l.pages)
-		g.unweigh()
-		if r := g.rule; loaded.stored != r.aggregate {
-			convertCells(g.cells, loaded.stored, r.aggregate)
-			g.unchanged = 0
-		}
-		if g.rule.Function == "average" {
-			g.weigh()
-		}
-		g.follow(e.now)
-		g.review()
-		e.repack()
+	for _, r := range e.rules {
+		r.each(nil, func(g *group) {
+			g.loadPages(l.pages)
+			g.unweigh()
+			if stored, differs := l.stored[g.id()]; differs {
+				convertCells(g.cells, stored, r.aggregate)
+				g.unchanged = 0
+			}
+			if r.Function == "average" {
+				g.weigh()
+			}
+			g.follow(e.now)
+			g.review()
+		})
 	}
 	for key := range l.pages {
 		e.unwanted = append(e.unwanted, []byte(key))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/packed"
 	"sluice/bridge/position"
 	"sluice/bridge/topics"
@@ -124,18 +125,15 @@ func (l *ledger) load(ctx context.Context) (*kept, error) {
 	return found, nil
 }
 
-// stateFetchBytes limits a fetch of states, which expand about tenfold.
-const stateFetchBytes = 256 << 10
-
 // read visits the evaluator's records in the ledger's partition, at least those between two offsets.
 func (l *ledger) read(ctx context.Context, first, last int64, visit func(*kgo.Record)) error {
 	start := kgo.NewOffset().AtStart()
 	if first > 0 {
 		start = kgo.NewOffset().At(first)
 	}
-	client, err := l.s.newClient(kgo.FetchMaxWait(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.FetchMaxPartitionBytes(stateFetchBytes),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{StateTopic: {l.partition: start}}))
+	client, err := l.s.newClient(append(feed.FetchOptions(250*time.Millisecond),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{StateTopic: {l.partition: start}}))...)
 	if err != nil {
 		return err
 	}
