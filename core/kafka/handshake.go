@@ -11,14 +11,15 @@ import (
 	"sluice/core/revocation"
 )
 
-// handshakes has a place for each processor that may work on handshakes of TLS: half of them, so that clients are served while thousands come back, or somebody only
-// asks for handshakes.
-var handshakes = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// newHandshakes returns a semaphore that limits TLS handshakes to half of the processors, so that clients are served
+// while thousands reconnect.
+func newHandshakes() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
 
 // greeting is a connection below TLS. While the handshake goes on, all between a read and the next read or write is work for it, and waits for a place. A client that is
 // slow to answer keeps none.
 type greeting struct {
 	net.Conn
+	places  chan struct{}
 	ctx     context.Context // of the handshake; nil before and after it
 	working bool
 }
@@ -31,7 +32,7 @@ func (g *greeting) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if n > 0 {
 		select {
-		case handshakes <- struct{}{}:
+		case g.places <- struct{}{}:
 			g.working = true
 		case <-g.ctx.Done():
 			return 0, context.Cause(g.ctx)
@@ -49,7 +50,7 @@ func (g *greeting) Write(p []byte) (int, error) {
 
 func (g *greeting) rest() {
 	if g.working {
-		<-handshakes
+		<-g.places
 		g.working = false
 	}
 }

@@ -22,7 +22,7 @@ func TestHandshakesThatStandStill(t *testing.T) {
 	go func() {
 		done <- s.Run(ctx, Listener{Name: "CLIENTS", Listener: l, TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
 	}()
-	for range 3 * cap(handshakes) {
+	for range 3 * cap(s.handshakes) {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestHandshakesThatStandStill(t *testing.T) {
 	c.Close()
 	cancel()
 	<-done
-	if n := len(handshakes); n != 0 {
+	if n := len(s.handshakes); n != 0 {
 		t.Errorf("%d places are taken after all have gone", n)
 	}
 }

@@ -88,6 +88,7 @@ type Server struct {
 	// responses are the large ones that are being written.
 	responses  responses
 	turnedAway chan struct{} // one for each connection that is held before it is closed
+	handshakes chan struct{} // one for each TLS handshake that is computing
 	control    sync.Mutex    // held while a large request without records is decoded: its objects may be many times its size
 	nextID     atomic.Uint64
 
@@ -144,6 +145,7 @@ func NewServer(o Options) *Server {
 		o.Grace = graceDefault
 	}
 	s := &Server{opts: o, log: &limitedLog{log: o.Logger}, lanes: newLanes(o.MemoryBytes), turnedAway: make(chan struct{}, turnedAwayMax)}
+	s.handshakes = newHandshakes()
 	s.mu.conns = make(map[*Conn]struct{})
 	s.mu.hosts = make(map[string]int)
 	s.metrics = newServerMetrics(s)
@@ -205,7 +207,7 @@ func (s *Server) start(ctx context.Context, l *Listener, nc net.Conn, wg *sync.W
 		limitUnsent(tc, s.opts.UnsentBytes)
 	}
 	if l.TLS != nil {
-		nc = tls.Server(&greeting{Conn: nc}, l.TLS)
+		nc = tls.Server(&greeting{Conn: nc, places: s.handshakes}, l.TLS)
 	}
 	c := newConn(s, l, nc)
 	if s.opts.Arrival != nil {
