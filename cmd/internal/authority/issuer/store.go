@@ -43,7 +43,8 @@ func NewStore(connect Connect) *Store {
 }
 
 // Update calls decide with the current ledger, and commits its changes unless it returns an error. No other change
-// comes between. decide may be called several times, also after an attempt whose outcome is unknown.
+// comes between. decide may be called several times, also after an attempt whose outcome is unknown. Its last call sees
+// all changes that were committed before Update was called.
 func (s *Store) Update(ctx context.Context, decide func(*Ledger) error) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -51,22 +52,36 @@ func (s *Store) Update(ctx context.Context, decide func(*Ledger) error) error {
 	case <-ctx.Done():
 		return fmt.Errorf("wait for other changes of %s: %w", systopic.Enrolment, ctx.Err())
 	}
+	written := int64(-1)
 	for pause := wait.Backoff(0); ; {
-		retry, err := s.attempt(ctx, decide)
+		retry, err := s.attempt(ctx, &written, decide)
 		if !retry || !wait.Sleep(ctx, rand.N(pause.Next(conflictPauseMin, conflictPauseMax))) {
 			return err
 		}
 	}
 }
 
-func (s *Store) attempt(ctx context.Context, decide func(*Ledger) error) (retry bool, err error) {
+// attempt sets written, if it is negative, to the offset up to which a decision must have read the topic.
+func (s *Store) attempt(ctx context.Context, written *int64, decide func(*Ledger) error) (retry bool, err error) {
 	client, err := s.connect(kgo.TransactionalID(systopic.Enrolment), kgo.TransactionTimeout(transactionTimeout))
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
-	changes, err := s.decide(ctx, client, decide)
+	if *written < 0 {
+		if *written, err = endOfLog(ctx, client); err != nil {
+			return false, err
+		}
+	}
+	if err := s.refresh(ctx, client); err != nil {
+		return false, err
+	}
+	changes, err := s.decide(decide)
 	if err != nil || len(changes) == 0 { // a request that changes nothing must not fence the writers
+		// A commit is confirmed before its marker is written, and only the marker makes its records readable.
+		if at := s.position.Offsets; *written > 0 && (len(at) == 0 || at[0] < *written) {
+			return true, fmt.Errorf("read %s: a transaction has not ended yet", systopic.Enrolment)
+		}
 		return false, err
 	}
 	if len(s.position.Offsets) == 0 {
@@ -78,7 +93,10 @@ func (s *Store) attempt(ctx context.Context, decide func(*Ledger) error) (retry 
 	// commit, or else the commit fails.
 	id, epoch, err := client.ProducerID(ctx)
 	if err == nil {
-		if changes, err = s.decide(ctx, client, decide); err != nil || len(changes) == 0 {
+		if err := s.refresh(ctx, client); err != nil {
+			return false, err
+		}
+		if changes, err = s.decide(decide); err != nil || len(changes) == 0 {
 			return false, err
 		}
 		err = commit(ctx, client, changes, id, epoch)
@@ -90,10 +108,27 @@ func (s *Store) attempt(ctx context.Context, decide func(*Ledger) error) (retry 
 	return !denied, fmt.Errorf("write to %s: %w", systopic.Enrolment, err)
 }
 
-func (s *Store) decide(ctx context.Context, client *kgo.Client, decide func(*Ledger) error) ([]*kgo.Record, error) {
-	if err := topiclog.Refresh(ctx, client, systopic.Enrolment, &s.position, &s.table); err != nil {
-		return nil, err
+// endOfLog returns the end of the topic including open transactions, or 0 if there is no topic.
+func endOfLog(ctx context.Context, client *kgo.Client) (end int64, err error) {
+	err = leader.Retry(ctx, func() error {
+		logs, err := topiclog.Describe(ctx, client, systopic.Enrolment)
+		if err == nil {
+			logs[0].Uncommitted = true
+			end, _, err = logs[0].Offset(ctx, -1)
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return 0, fmt.Errorf("find the end of %s: %w", systopic.Enrolment, err)
 	}
+	return end, nil
+}
+
+func (s *Store) refresh(ctx context.Context, client *kgo.Client) error {
+	return topiclog.Refresh(ctx, client, systopic.Enrolment, &s.position, &s.table)
+}
+
+func (s *Store) decide(decide func(*Ledger) error) ([]*kgo.Record, error) {
 	ledger := newLedger(&s.table)
 	if err := decide(ledger); err != nil {
 		return nil, err
