@@ -28,11 +28,12 @@ type watcher struct {
 	files   follow.Files
 	set     *metrics.Set
 	ends    tlsfile.Ends
+	signals bool // a simulated machine has none
 }
 
 // newWatcher finds what c names. It also returns the gateway's part of c, with a certificate for the MQTT listener that follows its files.
 func newWatcher(c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config, error) {
-	w := &watcher{logger: logger.With("component", "files"), set: metrics.NewSet()}
+	w := &watcher{logger: logger.With("component", "files"), set: metrics.NewSet(), signals: c.clock == nil}
 	w.files.Logger, w.files.Every = w.logger, lookEvery
 	w.set.NewGauge("sluice_gateway_unusable_files", func() float64 { return float64(len(w.files.Alarms())) })
 	if c.Users != "" {
@@ -104,6 +105,9 @@ func (w *watcher) Run(ctx context.Context) error {
 	if w.files.Empty() { // SIGHUP keeps its meaning: the terminal is gone
 		<-ctx.Done()
 		return nil
+	}
+	if !w.signals {
+		return w.files.Run(ctx, nil)
 	}
 	return w.files.Run(ctx, hangups())
 }

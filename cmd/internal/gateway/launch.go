@@ -32,18 +32,31 @@ const stopTimeout = time.Minute
 // Launch is Run for a program that can update itself. With updates.programKeys, it runs an installed update as a child
 // process with the same arguments.
 func Launch(ctx context.Context, c Config, logger *slog.Logger, serving func(addresses string)) error {
-	c.launched, c.program = true, os.Getenv(programVariable)
+	return Process{FS: vfs.OS, Program: os.Getenv(programVariable), Exec: runChild}.Launch(ctx, c, logger, serving)
+}
+
+// Process is what [Launch] uses of the operating system.
+type Process struct {
+	FS      vfs.FS
+	Program string // the hash of this program, if a launcher has started it
+	// Exec runs the program in a file until it ends, and stops it when ctx ends.
+	Exec func(ctx context.Context, file string) error
+}
+
+// Launch is [Launch] in this process.
+func (p Process) Launch(ctx context.Context, c Config, logger *slog.Logger, serving func(addresses string)) error {
+	c.launched, c.program = true, p.Program
 	pidFile := c.PIDFile
 	if c.program != "" || len(c.Updates.ProgramKeys) > 0 {
 		c.PIDFile = "" // signals go to the launcher
 	}
 	if c.program != "" || len(c.Updates.ProgramKeys) == 0 {
-		return Run(ctx, vfs.OS, c, logger, serving)
+		return Run(ctx, p.FS, c, logger, serving)
 	}
 	var lock io.Closer
 	if err := proc.AfterPredecessor(ctx, logger, func() (err error) {
-		if err = vfs.OS.MkdirAll(c.DataDir); err == nil {
-			lock, err = vfs.OS.Lock(filepath.Join(c.DataDir, "launcher.lock"))
+		if err = p.FS.MkdirAll(c.DataDir); err == nil {
+			lock, err = p.FS.Lock(filepath.Join(c.DataDir, "launcher.lock"))
 		}
 		return err
 	}); errors.Is(err, vfs.ErrLocked) {
@@ -57,12 +70,12 @@ func Launch(ctx context.Context, c Config, logger *slog.Logger, serving func(add
 	}
 	defer remove()
 	l := edge.Launcher{
-		FS: vfs.OS, DataDir: c.DataDir, Config: c.Updates, Version: c.Version, Logger: logger.With("component", "launcher"),
+		FS: p.FS, DataDir: c.DataDir, Config: c.Updates, Version: c.Version, Logger: logger.With("component", "launcher"),
 		Start: func(ctx context.Context, file string) error {
 			if file == "" {
-				return Run(ctx, vfs.OS, c, logger, serving)
+				return Run(ctx, p.FS, c, logger, serving)
 			}
-			return runChild(ctx, file)
+			return p.Exec(ctx, file)
 		},
 	}
 	return l.Run(ctx)

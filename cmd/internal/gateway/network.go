@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto"
 	"net"
 
 	"sluice/bridge/fleet"
@@ -16,6 +17,12 @@ type Network interface {
 
 // UseNetwork makes the gateway's listeners and its connections to the core use n.
 func (c *Config) UseNetwork(n Network) { c.Uplink.network = n }
+
+// Keys replaces the generator of RSA keys, which would take most of a simulation's time.
+type Keys interface{ NewKey() (crypto.Signer, error) }
+
+// UseKeys makes the gateway join and renew its certificate with keys from k.
+func (c *Config) UseKeys(k Keys) { c.Uplink.keys = k }
 
 // Clock replaces the operating system's wall clock and uptime, and what reports say of the machine.
 type Clock interface {

@@ -25,7 +25,11 @@ func (u *Uplink) checkRenew() error {
 
 // Identity returns the uplink's certificate files, with its way to the cluster.
 func (u *Uplink) Identity(fs vfs.FS) *identity.Identity {
-	return &identity.Identity{FS: fs, File: u.TLS.Cert, CAFile: u.TLS.CA, Brokers: u.Core, Dial: u.dial()}
+	id := &identity.Identity{FS: fs, File: u.TLS.Cert, CAFile: u.TLS.CA, Brokers: u.Core, Dial: u.dial()}
+	if u.keys != nil {
+		id.NewKey = u.keys.NewKey
+	}
+	return id
 }
 
 // renewal renews the uplink's certificate as a part of the process. A nil renewal does nothing.

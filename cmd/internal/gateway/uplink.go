@@ -51,6 +51,7 @@ type Uplink struct {
 	Renew bool `yaml:"renew"`
 
 	network Network // nil: the operating system's
+	keys    Keys    // nil: RSA
 }
 
 // Lane is a way of its own through the uplink.
