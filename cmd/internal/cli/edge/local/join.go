@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -43,10 +44,25 @@ type joinOptions struct {
 	token, tokenFile, name, file, data string
 	proxy                              client.Proxy
 	timeout                            time.Duration
+
+	fs       vfs.FS
+	uplink   gateway.Uplink // for its network and keys
+	hostName string
+}
+
+// Join does the work of `sluice-edge join` for a simulation, with the network and the keys of uplink. It writes to fs,
+// but reads the configuration file from the operating system. The file's path must be absolute.
+func Join(ctx context.Context, fs vfs.FS, uplink gateway.Uplink, file, address string, token enrol.Token) error {
+	o := joinOptions{file: file, timeout: joinTimeout, fs: fs, uplink: uplink}
+	f, err := openJoinFile(&o, file)
+	if err == nil {
+		_, err = o.join(ctx, f, address, token)
+	}
+	return err
 }
 
 func joinCommand(usage Usage) *cobra.Command {
-	var o joinOptions
+	o := joinOptions{fs: vfs.OS}
 	c := &cobra.Command{
 		Use: "join ADDRESS", Short: "Join a cluster with a token: obtain a certificate and write the configuration",
 		Long: joinLong,
@@ -73,10 +89,18 @@ func joinCommand(usage Usage) *cobra.Command {
 		if err := cmp.Or(err, conf.CheckAddress("ADDRESS", address), output.check()); err != nil {
 			return usage(c, err)
 		}
-		file, err := openJoinFile(&o)
+		path, err := filepath.Abs(o.file)
+		if err != nil {
+			return err
+		}
+		if target, err := filepath.EvalSymlinks(path); err == nil {
+			path = target
+		}
+		file, err := openJoinFile(&o, path)
 		if err != nil {
 			return usage(c, err)
 		}
+		o.hostName, _ = os.Hostname() // the cluster reports an empty name
 		result, err := o.join(c.Context(), file, address, token)
 		if err != nil {
 			return err
@@ -124,7 +148,7 @@ func (r joinResult) print(w io.Writer) {
 }
 
 func (o *joinOptions) join(ctx context.Context, f *joinFile, address string, token enrol.Token) (joinResult, error) {
-	if err := vfs.OS.MkdirAll(f.dataDir); err != nil {
+	if err := o.fs.MkdirAll(f.dataDir); err != nil {
 		return joinResult{}, fmt.Errorf("create the data directory: %w", err)
 	}
 	info, err := os.Stat(f.dataDir)
@@ -132,10 +156,10 @@ func (o *joinOptions) join(ctx context.Context, f *joinFile, address string, tok
 		return joinResult{}, err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	uplink := gateway.Uplink{Core: []string{address}, TLS: f.tls(), Proxy: f.proxy}
+	o.uplink.Core, o.uplink.TLS, o.uplink.Proxy = []string{address}, f.tls(), f.proxy
 	var response enrol.Response
 	if err := actAs(int(owner.Uid), int(owner.Gid), func() (err error) {
-		response, err = o.obtain(ctx, uplink.Identity(vfs.OS), token, cmp.Or(o.name, f.config.Name))
+		response, err = o.obtain(ctx, o.uplink.Identity(o.fs), token, cmp.Or(o.name, f.config.Name))
 		return err
 	}); err != nil {
 		return joinResult{}, err
@@ -152,10 +176,9 @@ func (o *joinOptions) join(ctx context.Context, f *joinFile, address string, tok
 func (o *joinOptions) obtain(
 	ctx context.Context, id *identity.Identity, token enrol.Token, name string,
 ) (enrol.Response, error) {
-	host, _ := os.Hostname() // the cluster reports an empty name
 	deadline := time.Now().Add(o.timeout)
 	for pause := wait.Backoff(0); ; {
-		response, err := id.Join(ctx, token, name, host)
+		response, err := id.Join(ctx, token, name, o.hostName)
 		refused, decided := errors.AsType[identity.RefusedError](err)
 		switch {
 		case err == nil:

@@ -3,7 +3,6 @@ package local
 import (
 	"bytes"
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,6 +24,7 @@ import (
 
 // joinFile is the configuration file that `join` creates or edits. Comments and other settings are kept.
 type joinFile struct {
+	fs            vfs.FS
 	path, dataDir string // absolute
 	text          []byte
 	config        gateway.Config
@@ -33,14 +33,8 @@ type joinFile struct {
 	err           error // of an edit
 }
 
-func openJoinFile(o *joinOptions) (f *joinFile, err error) {
-	f = &joinFile{config: gateway.Default(), root: &yaml.Node{Kind: yaml.MappingNode}}
-	if f.path, err = filepath.Abs(o.file); err != nil {
-		return nil, err
-	}
-	if target, err := filepath.EvalSymlinks(f.path); err == nil {
-		f.path = target
-	}
+func openJoinFile(o *joinOptions, path string) (f *joinFile, err error) {
+	f = &joinFile{fs: o.fs, path: path, config: gateway.Default(), root: &yaml.Node{Kind: yaml.MappingNode}}
 	if f.text, err = os.ReadFile(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -128,7 +122,7 @@ func (f *joinFile) suggest(setting string, value any) {
 // write stores the settings of a gateway that has joined.
 func (f *joinFile) write(r enrol.Response) (joinResult, error) {
 	result, tls := joinResult{Name: r.Name, Config: f.path}, f.tls()
-	if err := vfs.OS.MkdirAll(filepath.Dir(f.path)); err != nil {
+	if err := f.fs.MkdirAll(filepath.Dir(f.path)); err != nil {
 		return result, err
 	}
 	f.set("name", r.Name)
@@ -150,14 +144,17 @@ func (f *joinFile) write(r enrol.Response) (joinResult, error) {
 	if err := cmp.Or(f.err, encoder.Encode(f.root), encoder.Close()); err != nil {
 		return result, err
 	}
-	if err := conf.Parse(f.path, text.Bytes(), &check); err != nil || bytes.Equal(text.Bytes(), f.text) {
+	if err := conf.Parse(f.path, text.Bytes(), &check); err != nil {
 		return result, err
+	}
+	if bytes.Equal(text.Bytes(), f.text) { // the previous command may have ended before its sync
+		return result, f.fs.SyncDir(filepath.Dir(f.path))
 	}
 	old, err := os.Stat(f.path)
 	if err != nil {
-		return result, vfs.WriteFile(vfs.OS, f.path, text.Bytes())
+		return result, vfs.WriteFile(f.fs, f.path, text.Bytes())
 	}
-	return result, writeWithMode(f.path, text.Bytes(), old.Mode().Perm()|0o040)
+	return result, f.writeWithMode(f.path, text.Bytes(), old.Mode().Perm()|0o040)
 }
 
 // serveDevices gives a new gateway the settings that `sluice init --gateways` does. It returns the file with the
@@ -179,20 +176,18 @@ func (f *joinFile) serveDevices(remoteKey string) (passwordFile string) {
 	if _, err := os.Stat(users); err == nil {
 		return ""
 	}
-	password, passwordFile := rand.Text(), filepath.Join(filepath.Dir(f.path), "device.password")
-	hash, err := device.HashPassword(password)
-	if err == nil {
-		err = writeWithMode(passwordFile, []byte(password+"\n"), 0o600)
-	}
+	password, hash := device.NewPassword()
+	passwordFile = filepath.Join(filepath.Dir(f.path), "device.password")
+	err := f.writeWithMode(passwordFile, []byte(password+"\n"), 0o600)
 	if err == nil { // last, so that its existence implies that of the password
-		err = vfs.WriteFile(vfs.OS, users, fmt.Appendf(nil, "users:\n  - {name: device, password: %s}\n", hash))
+		err = vfs.WriteFile(f.fs, users, fmt.Appendf(nil, "users:\n  - {name: device, password: %q}\n", hash))
 	}
 	f.err = errors.Join(f.err, err)
 	return passwordFile
 }
 
-func writeWithMode(name string, text []byte, mode os.FileMode) error {
-	if err := vfs.WriteFile(vfs.OS, name, text); err != nil {
+func (f *joinFile) writeWithMode(name string, text []byte, mode os.FileMode) error {
+	if err := vfs.WriteFile(f.fs, name, text); err != nil {
 		return err
 	}
 	_ = os.Chmod(name, mode) // some file systems, such as FAT, have no modes
