@@ -22,7 +22,10 @@ const mqttPort, gatewayHTTPPort = 1883, 8080
 
 // gatewayMachine runs a gateway. Its directory has its name, and exists twice: on the simulated disk, and in the
 // working directory for the bbolt files.
-type gatewayMachine struct{ *machine }
+type gatewayMachine struct {
+	*machine
+	base gateway.Config
+}
 
 func (g *gatewayMachine) mqttAddr() string { return address(g.host, mqttPort) }
 func (g *gatewayMachine) httpAddr() string { return address(g.host, gatewayHTTPPort) }
@@ -53,9 +56,9 @@ func (w *world) useGateway() *gatewayMachine {
 
 // newGateway returns a gateway that calls configure before each start.
 func (w *world) newGateway(name, ip string, configure func(*gateway.Config)) *gatewayMachine {
-	g := &gatewayMachine{w.newMachine(name, ip)}
+	g := &gatewayMachine{w.newMachine(name, ip), gateway.Default()}
 	check(os.MkdirAll(name, 0o700))
-	base := gateway.Default()
+	base := &g.base
 	base.Name, base.DataDir, base.AllowAnonymous = name, name, new(true)
 	base.MQTT.Listen, base.HTTP.Listen = g.mqttAddr(), g.httpAddr()
 	base.Report.Interval = 0 // so that a backlog need not wait for one
@@ -66,7 +69,7 @@ func (w *world) newGateway(name, ip string, configure func(*gateway.Config)) *ga
 	base.UseNetwork(g.host)
 	base.UseClock(g)
 	g.program = func(ctx context.Context, fs vfs.FS, logger *slog.Logger) error {
-		c := base
+		c := g.base
 		c.Uplink.Core = w.addresses(kafkaPort)
 		configure(&c)
 		check(c.Validate())
@@ -78,13 +81,13 @@ func (w *world) newGateway(name, ip string, configure func(*gateway.Config)) *ga
 
 // releaseFileLocks replaces the gateway's real files by copies, because a killed gateway still has them locked.
 func (g *gatewayMachine) releaseFileLocks() {
-	for _, name := range must(filepath.Glob(filepath.Join(g.name, "*.db"))) {
+	for _, name := range must(filepath.Glob(filepath.Join(g.base.DataDir, "*.db"))) {
 		data := must(os.ReadFile(name))
 		check(os.Remove(name))
 		check(os.WriteFile(name, data, 0o600))
 	}
 	// A kill while the sessions are read must not count as a crash that the file has caused.
-	check(os.RemoveAll(filepath.Join(g.name, "sessions.db.opening")))
+	check(os.RemoveAll(filepath.Join(g.base.DataDir, "sessions.db.opening")))
 }
 
 // mqtt returns a client of the gateway on a new machine. It is not connected yet, and reconnects by itself.

@@ -51,6 +51,8 @@ func Run(seed uint64, scenario report.Scenario, out io.Writer, done func(report.
 			w.runDrill()
 		case scenario.Site:
 			w.runSite()
+		case scenario.Fleet:
+			w.runFleet(clients)
 		default:
 			w.run()
 		}
@@ -71,6 +73,12 @@ func checkScenario(s report.Scenario) error {
 	var faultNames []string
 	for _, k := range faults {
 		faultNames = append(faultNames, k.name)
+	}
+	if s.Fleet {
+		faultNames, workloads = namesOf(cutKinds), namesOf(procedureKinds)
+		if s.Drill || s.Serial || s.Site || s.Workloads == "none" {
+			return errors.New("-fleet cannot be combined with -drill, -serial, -site or -workloads none")
+		}
 	}
 	for _, name := range report.Names(s.Faults) {
 		if !slices.Contains(faultNames, name) {
@@ -97,7 +105,7 @@ func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
 		Faults: map[string]int{}, Operations: map[string]int{}, Counts: map[string]int{},
 	}
 	for _, path := range rarePaths {
-		if !scenario.Site {
+		if !scenario.Site && !scenario.Fleet {
 			w.result.Counts[path] = 0
 		}
 	}
@@ -107,7 +115,7 @@ func newWorld(seed uint64, scenario report.Scenario, out io.Writer) *world {
 	}
 	w.scapegoat = pick(w, w.nodes...)
 	w.operator = w.newOperator()
-	if !scenario.Drill && !scenario.Site {
+	if !scenario.Drill && !scenario.Site && !scenario.Fleet {
 		w.chooseWorkloads()
 	}
 	w.logf("seed %d: %+v, workloads %v", seed, w.settings, w.result.Workloads)

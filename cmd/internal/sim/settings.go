@@ -43,6 +43,9 @@ func (w *world) chooseSettings() settings {
 	if w.scenario.Site { // a bridge is slower than Raft: it commits, retries and maintains every few seconds
 		s.nodes, s.faults, s.faultGap, s.faultMax = 1, 20, 3*s.faultGap+time.Second, 2*s.faultMax
 	}
+	if w.scenario.Fleet { // a run has dozens of trials, which must be cheap
+		s.nodes, s.checkpointBytes, s.segmentBytes = max(w.scenario.Nodes, 1), 0, 1<<20
+	}
 	s.replicas = min(s.nodes, 3)
 	if s.nodes >= 5 && w.chance(0.5) {
 		s.replicas = 5

@@ -258,16 +258,17 @@ func (u *Updater) pace(ctx context.Context, bytes int) error {
 	return ctx.Err()
 }
 
+// openOrCreate also syncs the name of an existing file, whose creator may have ended before it did.
 func (u *Updater) openOrCreate(m artifact.Manifest) (vfs.File, error) {
 	f, err := u.o.FS.Open(path(u.dir, m))
-	if !errors.Is(err, fs.ErrNotExist) {
-		return f, err
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = u.o.FS.Create(path(u.dir, m))
 	}
-	if f, err = u.o.FS.Create(path(u.dir, m)); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if err := u.o.FS.SyncDir(u.dir); err != nil {
-		return nil, errors.Join(err, f.Close(), u.o.FS.Remove(path(u.dir, m)))
+		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }

@@ -3,10 +3,8 @@ package update
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -319,44 +317,19 @@ func TestCorruptUpdateFallsBackToThePackage(t *testing.T) {
 	})
 }
 
-// After a cut at any system call that changes the disk, a working program runs, and the command ends truthfully.
-func TestPowerCutAtEveryStep(t *testing.T) {
-	for fault, want := range map[string]string{"": "2", "crashes": "1.0", "is offline": "1.0"} {
-		synctest.Test(t, func(t *testing.T) {
-			w, mem, random := newWorld(), vfs.NewMem(), rand.New(rand.NewPCG(1, 2))
-			w.upload("edge", "2", nil)
-			w.faults["2"] = fault
-			w.send("u", "edge@2", devicemsg.ProfileGateway, "")
-			var mu sync.Mutex
-			var disks []*vfs.Mem
-			var worlds []*world
-			disk := vfs.NewFault(mem)
-			disk.SetHook(func(op vfs.Op, _ string) error {
-				mu.Lock()
-				defer mu.Unlock()
-				if op == vfs.OpSync || op == vfs.OpSyncDir || op == vfs.OpRename || op == vfs.OpCreate {
-					disks = append(disks, mem.CrashClone(nil), mem.CrashClone(func() bool { return random.IntN(2) == 0 }))
-					worlds = append(worlds, w.clone(), w.clone())
-				}
-				return nil
-			})
-			g := w.boot(t, disk, "1.0")
-			after(time.Minute)
-			if g.stop(); len(disks) < 50 {
-				t.Fatalf("only %d cuts", len(disks))
-			}
-			for i, disk := range disks {
-				g := worlds[i].boot(t, disk, "1.0")
-				after(time.Minute)
-				g.stop()
-				if s := g.status("u"); g.version != want || !s.Final || (s.State == devicemsg.Succeeded) != (fault == "") ||
-					g.chunks > 5 {
-					t.Errorf("%q, cut %d: version %s runs after %d chunks, and the command is %+v", fault, i, g.version,
-						g.chunks, s)
-				}
-			}
-		})
-	}
+func TestDownloadSyncsAFileThatAKilledProcessCreated(t *testing.T) {
+	inBubble(t, func(g *gateway, disk *vfs.Mem) {
+		image := g.upload("plug", "2", nil)
+		name := path("data/update", g.manifests["plug@2"])
+		g.must(disk.MkdirAll("data/update"))
+		_, err := disk.Create(name)
+		g.must(err)
+		g.send("d", "plug@2", devicemsg.ProfileStandard, "")
+		after(5 * time.Second)
+		if got, err := vfs.ReadFile(disk.CrashClone(nil), name); !bytes.Equal(got, image) {
+			t.Errorf("a power cut leaves %d of %d bytes: %v", len(got), len(image), err)
+		}
+	})
 }
 
 func TestVersionOrder(t *testing.T) {

@@ -224,91 +224,21 @@ func TestOtherCertificatesAreNotRenewed(t *testing.T) {
 	})
 }
 
-// procedures prepare a gateway, and return what is interrupted. If renews is set, it can forward throughout.
-var procedures = map[string]func(*rig) (h *host, run func(*host) error, renews bool){
-	"join": func(r *rig) (*host, func(*host) error, bool) {
-		token := r.token("pump", 1)
-		return r.host("original", vfs.NewMem()), func(h *host) error { return h.join(token, "") }, false
-	},
-	"replacement": func(r *rig) (*host, func(*host) error, bool) {
-		r.running("pump")
-		h, token := r.host("spare", vfs.NewMem()), r.token("pump", 1)
-		r.approve(h.join(token, ""), "name in use")
-		return h, func(h *host) error { return h.join(token, "") }, false
-	},
-	"renewal": func(r *rig) (*host, func(*host) error, bool) {
-		h := r.running("pump")
-		time.Sleep(lifetime / 2)
-		return h, (*host).renew, true
-	},
-	"approval": func(r *rig) (*host, func(*host) error, bool) {
-		h := r.running("pump")
-		time.Sleep(2 * lifetime)
-		r.approve(h.renew(), "expired")
-		return h, (*host).renew, false
-	},
-}
-
 var errCut = errors.New("cut")
 
-// interrupt cuts the power or the link at a step of a procedure, and reports whether it has that many steps.
-func interrupt(r *rig, procedure, fault string, step int) (reached bool) {
-	h, run, renews := procedures[procedure](r)
-	disk := h.disk
-	hit := func(string) error {
-		if step--; step == -1 && fault != "link" {
-			disk = h.disk.CrashClone(func() bool { return fault == "power, unsynced data kept" })
-		}
-		if step < 0 {
-			return errCut
-		}
-		return nil
-	}
-	if r.fault = hit; fault != "link" {
+// The first join ends before it has synced its key, and the power fails after the second has used the token.
+func TestJoinSyncsAnEarlierKeyBeforeItUsesTheToken(t *testing.T) {
+	simulate(t, func(r *rig) {
+		h, token := r.host("original", vfs.NewMem()), r.token("pump", 1)
 		faulty := vfs.NewFault(h.disk)
-		faulty.SetHook(func(op vfs.Op, path string) error {
-			if op.Changes() {
-				return hit(path)
-			}
-			return nil
-		})
+		faulty.SetHook(func(op vfs.Op, _ string) error { return map[vfs.Op]error{vfs.OpSyncDir: errCut}[op] })
 		h.FS = faulty
-	}
-	if err := run(h); step >= 0 {
-		r.wantError(err, "")
-		return false
-	}
-	r.fault, h = func(string) error { return nil }, r.host(h.machine, disk)
-	if renews {
-		r.wantError(h.forwards(), "")
-	}
-	time.Sleep(time.Hour)
-	r.wantError(errors.Join(run(h), h.renew(), h.forwards()), "")
-	if left := time.Until(h.certificate().NotAfter); left < lifetime-day || r.roster.Pending() > 0 {
-		r.Errorf("the certificate expires in %v; %d requests are pending", left, r.roster.Pending())
-	}
-	for _, token := range r.ledger().Tokens() {
-		if token.Used != 1 {
-			r.Errorf("a token was used %d times", token.Used)
-		}
-	}
-	return true
-}
-
-func TestPowerAndLinkCutAtEveryStep(t *testing.T) {
-	for procedure := range procedures {
-		for _, fault := range []string{"link", "power", "power, unsynced data kept"} {
-			t.Run(procedure+"/"+fault, func(t *testing.T) {
-				steps := 0
-				for reached := true; reached && !t.Failed(); steps++ {
-					simulate(t, func(r *rig) { reached = interrupt(r, procedure, fault, steps) })
-				}
-				if t.Logf("%d steps", steps-1); steps < 10 {
-					t.Error("the faults do not reach the procedure")
-				}
-			})
-		}
-	}
+		r.wantError(h.join(token, ""), "cut")
+		h.FS, r.fault = h.disk, func(step string) error { return map[string]error{"commit": errCut}[step] }
+		r.wantError(h.join(token, ""), "cut")
+		r.fault = func(string) error { return nil }
+		r.wantError(h.clone("original").join(token, ""), "")
+	})
 }
 
 func TestRenewerThroughAnOutage(t *testing.T) {

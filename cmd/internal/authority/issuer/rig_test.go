@@ -64,7 +64,7 @@ type rig struct {
 	roster   *Roster
 	log      []*kgo.Record
 	reported []string
-	// fault is called before each step of an exchange. An error cuts the link there.
+	// fault is called before each "dial" and after each "commit". An error cuts the link there.
 	fault func(step string) error
 }
 
@@ -107,7 +107,7 @@ func (r *rig) revokeByCRL(c *x509.Certificate) {
 
 func (r *rig) update(_ context.Context, decide func(*Ledger) error) error {
 	l := newLedger(&r.roster.table)
-	if err := errors.Join(r.fault("decide"), decide(l)); err != nil {
+	if err := decide(l); err != nil {
 		return err
 	}
 	for _, record := range must(l.records()) {
@@ -161,19 +161,6 @@ func (r *rig) wantError(err error, text string) {
 	}
 }
 
-// faultyConn is the node's end of a link.
-type faultyConn struct {
-	net.Conn
-	r *rig
-}
-
-func (c faultyConn) Write(p []byte) (int, error) {
-	if err := c.r.fault("write"); err != nil {
-		return 0, errors.Join(err, c.Close())
-	}
-	return c.Conn.Write(p)
-}
-
 func (r *rig) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err := r.fault("dial"); err != nil {
 		return nil, err
@@ -181,7 +168,7 @@ func (r *rig) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
 	go func() {
 		defer func() { _ = theirs.Close() }()
-		if conn := tls.Server(faultyConn{theirs, r}, r.server.Offer(r.server.Listener.Server())); conn.Handshake() == nil {
+		if conn := tls.Server(theirs, r.server.Offer(r.server.Listener.Server())); conn.Handshake() == nil {
 			r.server.Serve(ctx, conn)
 		}
 	}()

@@ -111,6 +111,11 @@ func (id *Identity) step(
 	if err != nil {
 		return r, err
 	}
+	if next.PrivateKey != nil { // the cluster will rely on it, and its writer may have ended before this sync
+		if err := id.FS.SyncDir(filepath.Dir(id.File)); err != nil {
+			return r, err
+		}
+	}
 	if next.Leaf != nil {
 		shown = next
 	} else if next.PrivateKey != nil {

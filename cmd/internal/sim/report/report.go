@@ -22,6 +22,9 @@ type Scenario struct {
 	Drill bool
 	// Site runs bridges and gateways around one node, with workloads and faults of their own.
 	Site bool
+	// Fleet cuts power or links at every step of one procedure of a gateway, such as joining or an update.
+	Fleet bool
+	Every int // Fleet cuts only every n-th step; 0 for as many as fit into memory
 }
 
 // Flags registers the fields as command-line flags.
@@ -32,6 +35,8 @@ func (s *Scenario) Flags(f *flag.FlagSet) {
 	f.BoolVar(&s.Serial, "serial", s.Serial, "inject one fault at a time and report the outage that each kind causes")
 	f.BoolVar(&s.Drill, "drill", s.Drill, "run a disaster drill: lose disks, and follow the advice of sluice doctor")
 	f.BoolVar(&s.Site, "site", s.Site, "run a site: bridges and gateways around one node")
+	f.BoolVar(&s.Fleet, "fleet", s.Fleet, "cut power or links at every step of joining, renewal, a download or an update")
+	f.IntVar(&s.Every, "every", s.Every, "with -fleet, cut only at every n-th step")
 }
 
 // Args returns the flags that select s.
@@ -53,6 +58,12 @@ func (s Scenario) Args() (args []string) {
 	}
 	if s.Site {
 		args = append(args, "-site")
+	}
+	if s.Fleet {
+		args = append(args, "-fleet")
+	}
+	if s.Every != 0 {
+		args = append(args, "-every="+strconv.Itoa(s.Every))
 	}
 	return args
 }

@@ -1,5 +1,10 @@
 // Command seed runs one seed of the simulation and prints its result as JSON. Command simulate builds it
 // with the patched runtime and starts it with the environment that it needs.
+//
+// The two settings below make keys and TLS handshakes take all their randomness from the seeded rand.Reader.
+//
+//go:debug cryptocustomrand=1
+//go:debug tlsmlkem=0
 package main
 
 import (

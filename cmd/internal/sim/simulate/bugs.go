@@ -14,8 +14,8 @@ import (
 // bugsDir has one patch for each known bug. Its text may have a line "Directed: FLAGS" with a scenario for the bug.
 const bugsDir = "cmd/internal/sim/bugs"
 
-// sitePrefix begins the names of the bugs that only their directed scenario can find, because it is a site.
-const sitePrefix = "site-"
+// These begin the names of the bugs that only their directed scenario can find, because it is a site or a fleet.
+const sitePrefix, fleetPrefix = "site-", "fleet-"
 
 // searchBugs reports after how many seeds the search finds each bug.
 func searchBugs(ctx context.Context, o options, dir string) error {
@@ -37,7 +37,7 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 			return err
 		}
 		found := false
-		if !strings.HasPrefix(name, sitePrefix) {
+		if !strings.HasPrefix(name, sitePrefix) && !strings.HasPrefix(name, fleetPrefix) {
 			found, err = o.searchBug(ctx, name, "random search")
 		}
 		if err == nil && !found {
