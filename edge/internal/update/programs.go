@@ -58,6 +58,8 @@ func (p programs) ended(failure string) programs {
 
 // loadPrograms selects the packaged program if the file is unusable, because a gateway must start regardless.
 func loadPrograms(fsys vfs.FS, dir string, logger *slog.Logger) (p programs) {
+	// The writer may have been killed before its sync, and a power cut must not undo a result that is reported.
+	_ = fsys.SyncDir(dir)
 	f, err := statefile.Open(fsys, filepath.Join(dir, programsFile))
 	if err == nil && f.Damaged() {
 		err = errors.New("the file is corrupt")

@@ -332,6 +332,18 @@ func TestDownloadSyncsAFileThatAKilledProcessCreated(t *testing.T) {
 	})
 }
 
+func TestResultOfAKilledProcessIsSyncedBeforeItIsUsed(t *testing.T) {
+	disk := vfs.NewMem()
+	killed := vfs.NewFault(disk)
+	killed.SetHook(func(op vfs.Op, _ string) error { return map[vfs.Op]error{vfs.OpSyncDir: syscall.EINTR}[op] })
+	if err := (programs{Last: &result{Command: "u"}}).save(killed, "."); err == nil {
+		t.Fatal("the directory was not synced")
+	}
+	if loadPrograms(disk, ".", discard).Last == nil || loadPrograms(disk.CrashClone(nil), ".", discard).Last == nil {
+		t.Error("a power cut undoes a result that was read")
+	}
+}
+
 func TestVersionOrder(t *testing.T) {
 	order := []string{
 		"unknown", "0.2.0~dev.20270105120000.gabc1234", "0.2.0~rc.1", "0.2.0~rc.1+3.gabc1234", "0.2.0", "0.2.0+2.gf",
