@@ -49,7 +49,9 @@ const (
 	// commitInterval is how much is read again after a kill, and how far other programs' view of the tables lags.
 	commitInterval = 5 * time.Minute
 	// cacheBytes holds the footers and indexes of the files that queries use most.
-	cacheBytes = 32 << 20
+	// A district's week reads the ids of all devices in up to twenty files, so a city gets cacheBytesPerDevice.
+	cacheBytes          = 32 << 20
+	cacheBytesPerDevice = 640
 
 	// sizeMax32 suits the small hosts that run a 32-bit process.
 	sizeMax32 = 512 << 20

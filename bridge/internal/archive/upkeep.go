@@ -288,6 +288,9 @@ func (v *View) planMerge(ctx context.Context, t Table, p iceberg.Partition) ([]f
 	}
 	_, end := t.bounds(p)
 	planned := sorted.Plan(sortedFiles(files), time.Since(time.UnixMilli(end)) > closeDelay)
+	if planned == nil && t != Readings {
+		planned = sorted.PlanNewest(sortedFiles(files))
+	}
 	return slices.DeleteFunc(files, func(f file) bool {
 		return !slices.ContainsFunc(planned, func(other sorted.File) bool { return other.Sequence == f.Sequence })
 	}), err

@@ -38,6 +38,7 @@ func (a *Archive) View() (*View, error) {
 		return nil, err
 	}
 	v := &View{Catalog: Catalog{a.mu.intake.series}, a: a, snapshot: snapshot, state: a.mu.state}
+	a.reader.SetCacheBytes(max(cacheBytes, v.table.devices()*cacheBytesPerDevice))
 	for _, p := range slices.SortedFunc(maps.Keys(a.mu.sources), partition.compare) {
 		for _, l := range a.mu.sources[p].logs {
 			if l.rows.Len() > 0 {

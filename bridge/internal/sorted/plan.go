@@ -15,24 +15,14 @@ const (
 	// A closed partition is rewritten as a whole if it has few rows, or if this fraction is outside its largest batch.
 	fewRows      = 1 << 20
 	lateFraction = 8
+	// newestRowsMin spares a small site the commits of PlanNewest, which would write more metadata than they save.
+	newestRowsMin = 10_000
 )
 
 // Plan returns the files of a partition to merge next, or nil. They are adjacent by Sequence, so that the output can
 // take their place among the others. A partition is closed when only late rows are still expected.
 func Plan(files []File, closed bool) []File {
-	files = slices.SortedStableFunc(slices.Values(files), func(a, b File) int {
-		return cmp.Compare(a.Sequence, b.Sequence)
-	})
-	var starts []int // of each batch in files
-	var rows []int64
-	var total int64
-	for i, f := range files {
-		if i == 0 || f.Sequence != files[i-1].Sequence {
-			starts, rows = append(starts, i), append(rows, 0)
-		}
-		rows[len(rows)-1] += f.Rows
-		total += f.Rows
-	}
+	files, starts, rows, total := batchesOf(files)
 	if len(rows) < 2 {
 		return nil
 	}
@@ -47,6 +37,39 @@ func Plan(files []File, closed bool) []File {
 		return nil
 	}
 	return files[starts[from]:starts[to]]
+}
+
+// batchesOf returns files by Sequence, and the first file and the rows of each batch.
+func batchesOf(files []File) (ordered []File, starts []int, rows []int64, total int64) {
+	ordered = slices.SortedStableFunc(slices.Values(files), func(a, b File) int {
+		return cmp.Compare(a.Sequence, b.Sequence)
+	})
+	for i, f := range ordered {
+		if i == 0 || f.Sequence != ordered[i-1].Sequence {
+			starts, rows = append(starts, i), append(rows, 0)
+		}
+		rows[len(rows)-1] += f.Rows
+		total += f.Rows
+	}
+	return ordered, starts, rows, total
+}
+
+// PlanNewest merges sooner than Plan, for tables whose batches have a row or two of each series. Those mostly replace
+// each other, and a query for scattered devices decodes all of their pages. It returns the newest batches, as long as
+// the next is at most twice as large as those together, or nil.
+func PlanNewest(files []File) []File {
+	files, starts, rows, _ := batchesOf(files)
+	if len(rows) < 2 || rows[len(rows)-1] < newestRowsMin {
+		return nil
+	}
+	from := len(rows) - 1
+	for sum := rows[from]; from > 0 && len(rows)-from < batchesMax && rows[from-1] <= 2*sum; sum += rows[from] {
+		from--
+	}
+	if from == len(rows)-1 {
+		return nil
+	}
+	return files[starts[from]:]
 }
 
 // similar returns the longest range of batches in which none is much larger than the others together, or an empty one.

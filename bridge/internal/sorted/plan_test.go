@@ -78,3 +78,22 @@ func TestABacklogOfAnySizesIsMerged(t *testing.T) {
 		t.Errorf("%d batches remain", left)
 	}
 }
+
+func TestTheNewestBatchesAreMergedWhileTheyAreSimilar(t *testing.T) {
+	const n = newestRowsMin
+	for _, c := range []struct {
+		rows   []int64
+		merged int
+	}{
+		{nil, 0}, {[]int64{n}, 0}, {[]int64{n - 1, n - 1}, 0}, {[]int64{n, n}, 2}, {[]int64{3 * n, n}, 0},
+		{[]int64{20 * n, 6 * n, 2 * n, n}, 3}, {slices.Repeat([]int64{n}, 2*batchesMax), batchesMax},
+	} {
+		var files []File
+		for i, rows := range c.rows {
+			files = append(files, File{Sequence: int64(i), Rows: rows})
+		}
+		if got := PlanNewest(files); !slices.Equal(got, files[len(files)-c.merged:]) {
+			t.Errorf("%v: merged %d batches, want the last %d", c.rows, len(got), c.merged)
+		}
+	}
+}

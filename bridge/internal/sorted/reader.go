@@ -60,6 +60,13 @@ func NewReader(store *objstore.Store, cacheBytes int) *Reader {
 	return r
 }
 
+// SetCacheBytes changes the limit of NewReader. A lower one applies when the next index is read.
+func (r *Reader) SetCacheBytes(n int) {
+	r.cache.mu.Lock()
+	defer r.cache.mu.Unlock()
+	r.cache.limit = n
+}
+
 // opened reads one file through a window, which holds the bytes that were read last.
 type opened struct {
 	*Reader
