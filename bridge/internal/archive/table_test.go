@@ -108,3 +108,17 @@ func TestSeriesKeepTheirDevicesWhenOthersComeAndGo(t *testing.T) {
 	equal(t, "measures", Catalog{table}.Measures(), []string{"b", "c"})
 	equal(t, "a device without series", Catalog{table}.DeviceID("", "000"), "")
 }
+
+func TestACitysReplacedAggregatesAreMergedAway(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		const devices = 2000
+		r := newRig(t, newTopic(), Options{})
+		for _, hours := range []float64{13.9, 13.8} { // yesterday's readings are rolled up at once
+			cityMinute(r.topic, devices, ago(hours))
+			r.save()
+			r.settle()
+		}
+		rows, _ := totals(r.filesIn(Days))
+		equal(t, "rows of days", rows, 5*devices)
+	})
+}
