@@ -26,8 +26,8 @@ const (
 	// groupRowsMax and groupSeriesMax end a row group. To find one series, a scan decodes the keys of its group.
 	groupRowsMax   = 32 * pageRowsMax
 	groupSeriesMax = 2048
-	// groupsMax ends a file, and so limits its directory and footer, which take 12 KB of memory for each group.
-	groupsMax = 512
+	// groupsMax limits a file's directory. Earlier releases wrote that many.
+	groupsMax = 2048
 	// blockBytesMax bounds every allocation that depends on the contents of a file.
 	blockBytesMax = 64 << 20
 )

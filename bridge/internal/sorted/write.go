@@ -18,6 +18,8 @@ import (
 const (
 	// fileBytesDefault is large enough for query engines, and small enough to be replaced quickly after damage.
 	fileBytesDefault = 128 << 20
+	// fileGroupsMax ends a file, whose directory and footer take 12 KB of the writer's memory for each row group.
+	fileGroupsMax = 512
 	// groupTextBytes ends a row group, so that long texts do not make it large. It is checked every stepRows rows.
 	groupTextBytes = 4 << 20
 	stepRows       = 256
@@ -165,7 +167,7 @@ func (w *fileWriter) writeFile(rows *groupRows, next func() (*groupRows, error, 
 		if err = w.writeGroup(rows); err != nil {
 			return err
 		}
-		if w.file.Size >= cmp.Or(w.FileBytes, fileBytesDefault) || len(w.groups) == groupsMax {
+		if w.file.Size >= cmp.Or(w.FileBytes, fileBytesDefault) || len(w.groups) == fileGroupsMax {
 			break
 		}
 	}
