@@ -1,0 +1,47 @@
+package archive
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/fxamacker/cbor/v2"
+	"github.com/klauspost/compress/zstd"
+
+	"sluice/bridge/reading"
+	"sluice/core/payload"
+)
+
+// Earlier releases read and write the same checkpoints, after a rollback or in a shared location.
+func TestCheckpointsKeepTheirFormat(t *testing.T) {
+	pace := reading.Pace{Last: 9 * minuteMs, Every: minuteMs, Held: 7}
+	head, err := cbor.Marshal(mustJSON(checkpointHead{}))
+	must(t, err)
+	device, err := cbor.Marshal([]any{"id", [][]string{{"north", "old"}, {"south", "new"}}, []any{
+		[]any{"mode", "", payload.Text, "auto", pace, -5, -3, 2, 10, 2},
+		[]any{"t", "°C", payload.Number, "21.5", pace, 0, 0, 0, 0, 1},
+	}})
+	must(t, err)
+	plain, in := slices.Concat(head, device), newIntake(DefaultLimits())
+	compressor, err := newCompressor(nil)
+	must(t, err)
+	must(t, in.decodeCheckpoint(compressor.EncodeAll(plain, nil)))
+
+	catalog, last := Catalog{in.series}, pace.Last
+	equal(t, "the device with the former name", catalog.DeviceID("north", "old"), "id")
+	equal(t, "series", catalog.SeriesOfDevice("id"), []Series{{
+		DeviceID: "id", Measure: "mode", Zone: "south", Device: "new", From: 2 * minuteMs, To: 10 * minuteMs,
+		Latest: Latest{payload.String("auto"), "", last - 5, last - 3, pace, false}, Retired: true,
+	}, {
+		DeviceID: "id", Measure: "t", Zone: "south", Device: "new",
+		Latest: Latest{payload.Float(21.5), "°C", last, last, pace, true},
+	}})
+
+	data, err := encodeCheckpoint(checkpointHead{}, in.series)
+	must(t, err)
+	decompressor, err := zstd.NewReader(nil)
+	must(t, err)
+	defer decompressor.Close()
+	data, err = decompressor.DecodeAll(data, nil)
+	must(t, err)
+	equal(t, "the checkpoint", data, plain)
+}
