@@ -72,6 +72,36 @@ func TestChangesWhileItIsCopied(t *testing.T) {
 	}
 }
 
+// The gateway finalizes while its buffer is copied. The backup must not claim that the previous release can read it.
+func TestFinalizingWhileItIsCopied(t *testing.T) {
+	dir, ctx := t.TempDir(), context.Background()
+	format, segment := filepath.Join(dir, formatFile), filepath.Join(dir, "buffer", "00000000000000000000.log")
+	writeFile(t, format, []byte("3"))
+	writeFile(t, segment, []byte("readings"))
+	disk := vfs.NewFault(vfs.OS)
+	disk.SetHook(func(op vfs.Op, name string) error {
+		if op == vfs.OpRead && name == segment {
+			writeFile(t, format, []byte("4"))
+		}
+		return nil
+	})
+	v, err := objstore.Open(vfs.OS, t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, _, err := Save(ctx, SaveOptions{FS: disk, Dir: dir, Store: v})
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored := t.TempDir()
+	if err := s.Extract(ctx, v, vfs.OS, restored); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(filepath.Join(restored, formatFile)); err != nil || string(got) != "4" {
+		t.Errorf("the restored format is %q, error %v, want 4", got, err)
+	}
+}
+
 // With a limit, old snapshots go, and the chunks that only they had.
 // On simulated time, all backups would begin in the same millisecond.
 func TestKeep(t *testing.T) { synctest.Test(t, testKeep) }

@@ -54,7 +54,7 @@ type saver struct {
 //
 // The order makes the copy crash-consistent. Save first opens all segments, so that none disappears that another file
 // refers to. It then copies the files that record positions in the logs, and finally the logs, which by then reach at
-// least those positions.
+// least those positions. The format file comes last, because a gateway that finalizes meanwhile writes newer formats.
 func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 	s := &saver{SaveOptions: o, held: map[string]vfs.File{}}
 	defer s.release()
@@ -72,10 +72,15 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 		err = s.hold(all)
 	}
 	if err == nil {
-		err = s.files(ctx, out, slices.DeleteFunc(slices.Clone(all), isLog))
+		err = s.files(ctx, out, slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+			return isLog(name) || name == formatFile
+		}))
 	}
 	if err == nil {
 		err = s.logs(ctx, out)
+	}
+	if err == nil {
+		err = s.files(ctx, out, []string{formatFile})
 	}
 	if err != nil {
 		return nil, s.written, err

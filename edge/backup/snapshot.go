@@ -28,6 +28,7 @@ const (
 	formatNewest = 1
 	snapshotsDir = "snapshots"
 	chunksDir    = "chunks"
+	formatFile   = "format" // of the data directory
 	timeInNames  = "20060102T150405.000Z"
 	// chunkBytes is how much is in memory at a time. Gateway hosts have little.
 	chunkBytes = 4 << 20
