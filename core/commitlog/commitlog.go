@@ -83,6 +83,9 @@ type Config struct {
 	Follows func() bool
 	// OutlivesFull says that a full disk does not end the log: Append returns the error, and the owner goes on from End when there is space.
 	OutlivesFull bool
+	// ChecksTail makes Read verify even the batches that were appended last. It is for a log whose readers may come
+	// days later, and do not pass the checksums on.
+	ChecksTail bool
 }
 
 func (c Config) withDefaults() Config {

@@ -72,11 +72,12 @@ type Log struct {
 	// scans is set by Open: the next Open takes the names in the directory for
 	// true, so they must not become durable out of order.
 	scans bool
-	// epoch, damaged, follows and outlivesFull are Config's.
+	// epoch, damaged, follows, outlivesFull and checksTail are Config's.
 	epoch        func(offset int64) int32
 	damaged      func(base int64, err error)
 	follows      func() bool
 	outlivesFull bool
+	checksTail   bool
 	// fillSync is copySyncBytes, but in tests.
 	fillSync int64
 
@@ -106,6 +107,7 @@ type Log struct {
 
 func newLog(fsys vfs.FS, dir string, c Config) *Log {
 	l := &Log{fs: fsys, dir: dir, files: c.Files, epoch: c.Epoch, damaged: c.Damaged, follows: c.Follows, outlivesFull: c.OutlivesFull, fillSync: copySyncBytes}
+	l.checksTail = c.ChecksTail
 	if l.files == nil {
 		l.files = NewFiles(ownFiles)
 	}

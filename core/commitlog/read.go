@@ -89,7 +89,7 @@ func (l *Log) view(offset, end int64) (view, error) {
 }
 
 func (l *Log) trustedLocked(s *segment) int64 {
-	if s != l.mu.segments[len(l.mu.segments)-1] || s.own > s.bytes {
+	if l.checksTail || s != l.mu.segments[len(l.mu.segments)-1] || s.own > s.bytes {
 		return -1
 	}
 	return max(s.own, s.bytes-trustedTail)

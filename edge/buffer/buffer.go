@@ -176,7 +176,9 @@ func Open(o Options) (*Buffer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("repair buffer: %w", err)
 	}
-	log, err := commitlog.Open(o.FS, o.Dir, commitlog.Config{SegmentBytes: o.SegmentBytes, Damaged: o.noteDamage(), OutlivesFull: true})
+	log, err := commitlog.Open(o.FS, o.Dir, commitlog.Config{
+		SegmentBytes: o.SegmentBytes, Damaged: o.noteDamage(), OutlivesFull: true, ChecksTail: true,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open buffer: %w", err)
 	}

@@ -1,6 +1,7 @@
 package buffer
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -137,6 +138,40 @@ func TestDamageCostsOneBatch(t *testing.T) {
 		}
 		if got, lost, err := reopen(); err != nil || lost != next || !maps.Equal(got, want) {
 			t.Fatalf("byte %d: %d lost, error %v, left %v, want %v", at, lost, err, got, want)
+		}
+	}
+}
+
+// A bit of a payload flips during an outage, and the gateway reads it without a restart in between.
+func TestDamageWhileRunningIsFound(t *testing.T) {
+	for _, format := range []int{packedFormat - 1, packedFormat} {
+		o := Options{FS: vfs.NewMem(), Dir: "buffer", FormatAllows: func(v int) bool { return v <= format }}
+		b := start(t, o)
+		damaged := readings(0, 1)
+		damaged.Messages[0].Value = bytes.Repeat([]byte("long value "), 20)
+		put(t, b, damaged)
+		next := b.Synced()
+		put(t, b, readings(1, 3))
+		want, err := contents(b.Buffer)
+		data, readErr := vfs.ReadFile(o.FS, firstSegment)
+		f, openErr := o.FS.Open(firstSegment)
+		if err = errors.Join(err, readErr, openErr); err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte("m"), int64(bytes.Index(data, []byte("long"))))
+		if err = errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := contents(b.Buffer); !errors.Is(err, commitlog.ErrCorrupt) {
+			t.Fatalf("format %d: the error is %v, want a corrupt segment", format, err)
+		}
+		if err := b.stop(); err != nil {
+			t.Fatal(err)
+		}
+		again := start(t, o)
+		maps.DeleteFunc(want, func(offset int64, _ string) bool { return offset < next })
+		if got, err := contents(again.Buffer); err != nil || again.damaged != next || !maps.Equal(got, want) {
+			t.Errorf("format %d: %d lost, error %v, left %v, want %v", format, again.damaged, err, got, want)
 		}
 	}
 }

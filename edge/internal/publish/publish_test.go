@@ -161,7 +161,7 @@ func TestCorruptSegmentIsSkippedAndCounted(t *testing.T) {
 		r.store(topic, budgetMin/segmentsMin)
 		must(t, errors.Join(r.copyAll(), r.save()))
 	}
-	fs = fs.CrashClone(nil) // a log does not verify what it has just written
+	fs = fs.CrashClone(nil)
 	r = open(t, fs)
 	f, err := fs.Open(r.targets[0].log.SegmentPath(1))
 	must(t, err)
@@ -174,6 +174,21 @@ func TestCorruptSegmentIsSkippedAndCounted(t *testing.T) {
 	}
 	if got := s.status(); got.Published != 3 || got.Dropped != 1 || got.Queued != 0 {
 		t.Fatalf("%+v", got)
+	}
+}
+
+func TestMessageCorruptedWhileRunningIsNotPublished(t *testing.T) {
+	fs := vfs.NewMem()
+	r := open(t, fs)
+	r.store("a", 2000)
+	must(t, errors.Join(r.copyAll(), r.save()))
+	f, err := fs.Open(r.targets[0].log.SegmentPath(0))
+	must(t, err)
+	_, err = f.WriteAt([]byte("damage"), 1000)
+	must(t, errors.Join(err, f.Close()))
+	s := session{target: r.targets[0]}
+	if must(t, s.load()); len(s.waiting) != 0 || s.status().Dropped != 1 {
+		t.Fatalf("%d messages wait, status %+v", len(s.waiting), s.status())
 	}
 }
 

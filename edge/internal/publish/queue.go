@@ -97,6 +97,7 @@ func openLog(o *Options, c Config) (*commitlog.Log, error) {
 	dir := filepath.Join(o.Dir, c.Name+".queue")
 	config := commitlog.Config{
 		SegmentBytes: min(c.BudgetBytes/segmentsMin, max(segmentBytes, c.BudgetBytes/segmentsMax)), OutlivesFull: true,
+		ChecksTail: true,
 	}
 	if err := errors.Join(o.FS.MkdirAll(dir), o.FS.SyncDir(o.Dir)); err != nil {
 		return nil, err
