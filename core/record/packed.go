@@ -110,6 +110,7 @@ func pack(dst, records []byte, firstMs int64) ([]byte, error) {
 	}
 	*fields, *long = p.fields, p.long
 	dst = slices.Grow(append(binary.AppendVarint(dst, int64(len(p.long))), p.long...), s2.MaxEncodedLen(len(p.fields)))
+	//nolint:staticcheck // the successor of S2 has no dictionaries
 	return append(dst, packedWords.Encode(dst[len(dst):cap(dst)], p.fields)...), nil
 }
 

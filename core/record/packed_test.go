@@ -112,6 +112,7 @@ func FuzzUnpack(f *testing.F) {
 	}
 	f.Add(long, fields)
 	f.Fuzz(func(t *testing.T, long, fields []byte) {
+		//nolint:staticcheck // the format uses S2
 		records, err := unpack(nil, append(appendBytes(nil, long), s2.Encode(nil, fields)...), 0)
 		if err != nil {
 			if !errors.Is(err, ErrInvalid) {
