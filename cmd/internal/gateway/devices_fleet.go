@@ -44,6 +44,9 @@ type fleetCopy struct {
 	wake   chan struct{}
 	seen   filewatch.Watch // of the store, when it was last looked at for changes
 
+	// options are kept from one copy to the next, because their dialer resumes TLS sessions.
+	options []kgo.Opt
+
 	mu struct {
 		sync.Mutex
 		uplink  Uplink
@@ -117,7 +120,7 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 		case <-due.C:
 			return
 		case <-f.wake:
-			f.known = nil
+			f.known, f.options = nil, nil
 			return
 		case <-ctx.Done():
 			return
@@ -143,7 +146,7 @@ func (f *fleetCopy) judge(err error) {
 		f.mu.at, f.mu.wrong = time.Now(), ""
 		return
 	}
-	f.known = f.known.Stale()
+	f.known, f.options = f.known.Stale(), nil
 	if f.mu.wrong == "" {
 		f.logger.Warn("cannot synchronise the device list that gateways share; using the local copy", "topic",
 			f.config.Devices.Topic, "waiting", len(waiting), "error", err)
@@ -161,11 +164,14 @@ func (f *fleetCopy) copy(ctx context.Context) error {
 	f.mu.Lock()
 	u := f.mu.uplink
 	f.mu.Unlock()
-	options, err := u.Options(f.logger)
-	if err != nil {
-		return err
+	if f.options == nil {
+		options, err := u.Options(f.logger)
+		if err != nil {
+			return err
+		}
+		f.options = options
 	}
-	s, err := fleet.Dial(u.Core, f.known, options...)
+	s, err := fleet.Dial(u.Core, f.known, f.options...)
 	if err != nil {
 		return err
 	}
