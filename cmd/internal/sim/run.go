@@ -30,6 +30,9 @@ const (
 	minorityLimit = time.Minute
 	// recoveryLimit is for finishing all work and reading it back after the last fault has ended.
 	recoveryLimit = 90 * time.Second
+	// tieredRecoveryLimit replaces it with tiered topics. A fetch from the bucket ends with its segment, which has a few
+	// records here, so a copier with a backlog needs hundreds of transactions.
+	tieredRecoveryLimit = 4 * time.Minute
 )
 
 // Run simulates one seed and writes its log to out. It passes the result to done, which must not return: the
@@ -151,7 +154,11 @@ func (w *world) run() {
 	w.logf("PHASE all faults end")
 	faults.healAll()
 	stopWorking()
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryLimit)
+	limit := recoveryLimit
+	if w.tierBucket != nil {
+		limit = tieredRecoveryLimit
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	w.await(ctx, "the workloads and operations", func() {
 		workers.Wait()
