@@ -277,11 +277,17 @@ func (r *cellReader) scan(
 
 // stored returns the rows of a table for some sorted series, in a range of keys.
 func (r *cellReader) stored(ctx context.Context, t Table, keys []sorted.Key, from, to int64) (cellSet, error) {
-	set := make(cellSet, len(keys))
 	files, err := r.files(ctx, t, from, to)
 	if err != nil {
 		return nil, err
 	}
+	return r.appendStored(ctx, make(cellSet, len(keys)), t, files, keys, from, to)
+}
+
+// appendStored adds those rows of some files to a set.
+func (r *cellReader) appendStored(
+	ctx context.Context, set cellSet, t Table, files []file, keys []sorted.Key, from, to int64,
+) (cellSet, error) {
 	for run, err := range r.scan(ctx, t, readingSet{files: files}, keys, from, to) {
 		if err != nil {
 			return nil, err

@@ -73,6 +73,7 @@ func (v *View) EachDevice(
 				}
 				next++
 			}
+			p.spare = slices.AppendSeq(p.spare, maps.Values(b.layers[1]))
 			batches[i] = cellBatch{}
 		}
 	}
@@ -125,6 +126,7 @@ type pointReader struct {
 	rezoned        bool  // stored days are those of an earlier time zone
 	notes          PointNotes
 	cells          []aggregate.Cell
+	spare          [][]aggregate.Cell // the hours of the previous batches, whose memory the next ones reuse
 }
 
 var utcHours = aggregate.Calendar{Step: aggregate.Hour}
@@ -198,11 +200,13 @@ func (p *pointReader) readAhead(ctx context.Context, devices [][]string) (batche
 	var reading sync.WaitGroup
 	for i := range batches[1:] {
 		b, own := &batches[1+i], *p
-		own.cellReader = p.View.cellReader(false)
+		n := min(len(b.devices), len(p.spare))
+		own.cellReader, own.spare, p.spare = p.View.cellReader(false), p.spare[:n], p.spare[n:]
 		reading.Go(func() { b.layers, b.err = own.read(ctx, b.devices) })
 	}
 	batches[0].layers, batches[0].err = p.read(ctx, batches[0].devices)
 	reading.Wait()
+	p.spare = nil
 	return batches
 }
 
@@ -256,8 +260,17 @@ func (p *pointReader) current(
 	if t == Days {
 		key = p.dateOf
 	}
-	cells, err := p.stored(ctx, t, keys, key(outer.from)/hourMs*hourMs, key(outer.to))
+	begin, from, to, end := key(outer.from)/hourMs*hourMs, key(inner.from), key(inner.to), key(outer.to)
+	files, err := p.files(ctx, t, begin, end)
 	if err != nil {
+		return nil, err
+	}
+	files = slices.DeleteFunc(files, func(f file) bool { return f.MinTime/1000 >= from && f.MaxTime/1000 < to })
+	cells := make(cellSet, len(keys))
+	for i := 0; t == Hours && i < min(len(keys), len(p.spare)); i++ {
+		cells[keys[i]] = p.spare[i][:0]
+	}
+	if cells, err = p.appendStored(ctx, cells, t, files, keys, begin, end); err != nil {
 		return nil, err
 	}
 	added := cellSet{}
@@ -287,7 +300,6 @@ func (p *pointReader) current(
 			cells[k] = all[:n]
 		}
 	}
-	from, to := key(inner.from), key(inner.to)
 	keep(func(c *aggregate.Cell) bool { return c.Start < from || c.Start >= to })
 	if err = p.update(ctx, t, cells, added, fresh); t == Hours && (outer.from%hourMs != 0 || outer.to%hourMs != 0) {
 		keep(func(c *aggregate.Cell) bool { // the part of an hour beyond midnight is in a day's cell

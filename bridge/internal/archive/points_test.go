@@ -310,3 +310,35 @@ func TestManyDevicesComeInOrder(t *testing.T) {
 		equal(t, "means", got, want)
 	})
 }
+
+func TestEachOfManyDevicesHasOnlyItsOwnHours(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		const devices = 40 // 200 days of hours are read for at most ten at a time
+		r := newRig(t, newTopic(), Options{})
+		want := make([][]float64, devices)
+		for d := range devices {
+			r.topic.add(fmt.Sprint("city/north/noise/", d), -1, ago(1)) // after the range
+			for hour := range d % 3 {
+				r.topic.add(fmt.Sprint("city/north/noise/", d), d, ago(float64(100+hour)))
+				want[d] = append(want[d], float64(d))
+			}
+		}
+		r.save()
+		r.settle()
+		v := r.view()
+		defer v.Close()
+		q := PointQuery{Measure: "noise", Calendar: utcHours, From: ago(200 * 24).UnixMilli(), To: ago(48).UnixMilli()}
+		for d := range devices {
+			q.Devices = append(q.Devices, v.Named("north", fmt.Sprint(d))...)
+		}
+		got := make([][]float64, devices)
+		_, err := v.EachDevice(t.Context(), q, func(device int, points []aggregate.Point) error {
+			for _, p := range points {
+				got[device] = append(got[device], p.Mean)
+			}
+			return nil
+		})
+		must(t, err)
+		equal(t, "means", got, want)
+	})
+}
