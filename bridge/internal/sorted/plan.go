@@ -56,15 +56,16 @@ func batchesOf(files []File) (ordered []File, starts []int, rows []int64, total 
 
 // PlanNewest merges sooner than Plan, for tables whose batches have a row or two of each series. Those mostly replace
 // each other, and a query for scattered devices decodes all of their pages. It returns the newest batches, as long as
-// the next is at most twice as large as those together, or nil.
+// the next is at most growth times as large as those together, or nil.
 func PlanNewest(files []File) []File {
 	files, starts, rows, _ := batchesOf(files)
 	if len(rows) < 2 || rows[len(rows)-1] < newestRowsMin {
 		return nil
 	}
 	from := len(rows) - 1
-	for sum := rows[from]; from > 0 && len(rows)-from < batchesMax && rows[from-1] <= 2*sum; sum += rows[from] {
+	for sum := rows[from]; from > 0 && len(rows)-from < batchesMax && rows[from-1] <= growth*sum; {
 		from--
+		sum += rows[from]
 	}
 	if from == len(rows)-1 {
 		return nil

@@ -85,8 +85,9 @@ func TestTheNewestBatchesAreMergedWhileTheyAreSimilar(t *testing.T) {
 		rows   []int64
 		merged int
 	}{
-		{nil, 0}, {[]int64{n}, 0}, {[]int64{n - 1, n - 1}, 0}, {[]int64{n, n}, 2}, {[]int64{3 * n, n}, 0},
-		{[]int64{20 * n, 6 * n, 2 * n, n}, 3}, {slices.Repeat([]int64{n}, 2*batchesMax), batchesMax},
+		{nil, 0}, {[]int64{n}, 0}, {[]int64{n - 1, n - 1}, 0}, {[]int64{n, n}, 2}, {[]int64{4 * n, n}, 2},
+		{[]int64{4*n + 1, n}, 0}, {[]int64{80 * n, 12 * n, 2 * n, n}, 3},
+		{slices.Repeat([]int64{n}, 2*batchesMax), batchesMax},
 	} {
 		var files []File
 		for i, rows := range c.rows {
