@@ -44,7 +44,10 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(u
 	}
 	p := proc.New(logger)
 	b.AddTo(p)
-	return p.Run(ctx, func() { serving(b.URL()) })
+	return p.Run(ctx, func() {
+		serving(b.URL())
+		proc.Trim()
+	})
 }
 
 // Open reads the files that a valid configuration names and creates the components. It does not need the cluster.
