@@ -323,7 +323,7 @@ bench-history: bin/sluice ## Compare the history with VictoriaMetrics, and updat
 	@go test -run XXX -bench History -benchtime 1x -timeout 1h ./loadtest/bench \
 	  $(if $(CITIES),-cities '$(CITIES)',-page ../../docs/reference/bridge-performance.md)
 
-bench: bin/sluice bin/loadtest ## Compare speed with Apache Kafka and Mosquitto, and update docs/reference/performance.md
+bench: bin/sluice bin/loadtest ## Compare speed with NATS, Kafka and Mosquitto, and update docs/reference/performance.md
 	@exec bin/loadtest bench --sluice bin/sluice --kit "$(KIT)" -o text --result .data/bench.json \
 	  --page docs/reference/performance.md --readme README.md --sizing docs/operate/sizing.md $(BENCH)
 

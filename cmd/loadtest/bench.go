@@ -18,15 +18,15 @@ import (
 	"sluice/loadtest/bench"
 )
 
-// benchDuration keeps a whole benchmark near 20 minutes.
+// benchDuration keeps a whole benchmark near 25 minutes.
 const benchDuration = 5 * time.Second
 
 func benchCommand(o *common) *cobra.Command {
 	var b bench.Config
 	var result, page, readme, sizing string
 	c := &cobra.Command{
-		Use: "bench", Short: "Benchmark Sluice against Apache Kafka and Mosquitto, or against another build",
-		Long: "Starts Sluice and the other systems: Apache Kafka, Mosquitto, and Telegraf between the two. Runs each\n" +
+		Use: "bench", Short: "Benchmark Sluice against NATS, Apache Kafka and Mosquitto, or another build",
+		Long: "Starts Sluice and the other systems: NATS, Apache Kafka, Mosquitto, and Telegraf. Runs each\n" +
 			"workload on the systems alternately, and reports the medians and their ratio. With --against, another\n" +
 			"build of Sluice replaces the other systems. A run lasts 5s by default, and twice --duration in\n" +
 			"path-rate, path-history, path-20 and direct-20. If a workload fails, the others still run.\n" +

@@ -118,6 +118,7 @@ func (r *run) contest(ctx context.Context, table section, rows []row) (left []ro
 	for i, x := range rows {
 		result := &Row{Name: x.name, Load: x.title, Protocol: x.protocol}
 		copy(result.Systems[:], names)
+		result.fsyncName = names[len(names)-1].Name
 		r.report.Rows = append(r.report.Rows, result)
 		if err := r.turns(ctx, x, x.columns(all), result); err != nil {
 			return rows[i+1:], fmt.Errorf("%s: %w", x.name, err)
@@ -203,7 +204,7 @@ func (r *run) once(ctx context.Context, x row, s system, topic string, duration 
 	if err := os.MkdirAll(l.to.others.Data, 0o755); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	if err := s.open(ctx, l.to, x.needs, topic); err != nil {
+	if err := s.open(ctx, l.to, x, topic); err != nil {
 		return nil, err
 	}
 	if err := r.calm(ctx); err != nil {

@@ -42,12 +42,15 @@ func (l *load) costs(ctx context.Context, run func() (float64, error)) (Values, 
 	return v, nil
 }
 
-// totals reads the counters behind the figures that are given per message.
-func (l *load) totals(ctx context.Context) (Values, error) {
+// cpuTimes returns the microseconds that the servers have used, by the figures that they count towards.
+func (l *load) cpuTimes() (Values, error) {
 	v := Values{}
 	groups := map[figure][]int{cpuPerMessage: slices.Concat(l.to.nodes, l.to.others.PIDs()), nodeCPU: l.to.nodes}
 	if l.to.bridge != nil {
 		groups[bridgeCPU] = []int{l.to.bridge.PID()}
+	}
+	if l.to.broker != nil {
+		groups[cpuPerAck] = []int{l.to.broker.PID()}
 	}
 	for f, pids := range groups {
 		used, err := busy(pids)
@@ -56,11 +59,21 @@ func (l *load) totals(ctx context.Context) (Values, error) {
 		}
 		v[f.key] = float64(used.Microseconds())
 	}
+	v[nodeCPU.key] /= nodeCount
+	return v, nil
+}
+
+// totals reads the counters behind the figures that are given per message.
+func (l *load) totals(ctx context.Context) (Values, error) {
+	v, err := l.cpuTimes()
+	if err != nil {
+		return nil, err
+	}
 	stored, err := l.storedBytes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v[nodeCPU.key], v[nodeDisk.key] = v[nodeCPU.key]/nodeCount, float64(stored)/nodeCount
+	v[nodeDisk.key] = float64(stored) / nodeCount
 	if l.to.gateway != nil {
 		for f, name := range map[figure]string{
 			bufferBytes: "sluice_buffer_written_bytes_total", uplinkBytes: "sluice_uplink_sent_bytes_total",

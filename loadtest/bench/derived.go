@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -53,6 +52,8 @@ func (p published) headlines() string {
 		figure     figure
 		unit, peer string
 	}{
+		{"MQTT QoS 1, stored on 3 nodes, at full rate", "log-rate", acks, " acks/s", natsName},
+		{"CPU time per message of all those servers, at 2,000 messages/s", "log-2000", cpuPerMessage, " µs", natsName},
 		{"MQTT QoS 1 through 3 nodes to a Kafka consumer, sustained", "path-rate", messages, " messages/s", stackName},
 		{"Memory of all servers at that rate", "path-rate", memory, " MB", stackName},
 		{"Median latency of that path at 2,000 messages/s", "path-2000", median, " ms", stackName},
@@ -74,60 +75,46 @@ func (p published) headlines() string {
 	return text
 }
 
-// The assumptions and limits behind the sizing tables. The page explains them.
+// The assumptions behind the sizing table. The page explains them.
 const (
-	reportSeconds   = 10  // between two messages of a device
-	plannedShare    = 0.5 // of a measured maximum
-	gatewayDevices  = 20_000
-	bridgeDevices   = 100_000
-	historyBytesDay = 30_000 // of one device, from "History size"
-	fleetDevices    = 1_000_000
-	messagesPerDay  = 24 * 60 * 60 / reportSeconds
+	reportSeconds  = 60 // between two messages of a device
+	gatewayDevices = 10_000
+	headroom       = 2 // for bursts and backlogs
+	secondsPerDay  = 24 * 60 * 60
 )
 
-// WriteSizing computes the sizing tables from the tables of page, and writes them between the markers of sizing.
+// sites are the columns of the sizing table, each with the workload whose rate is the next above its own.
+var sites = []struct {
+	devices float64
+	row     string
+}{{gatewayDevices, "path-200"}, {100_000, "path-2000"}, {1_000_000, "path-20000"}}
+
+// WriteSizing computes the sizing table from the tables of page, and writes it between the markers of sizing.
 func WriteSizing(page, sizing string) error { return derive(page, sizing, published.sizing) }
 
 func (p published) sizing() string {
-	of := func(name string, f figure) float64 { return p.value(name, f, 0) }
-	rate := of("path-rate", messages)
-	gatewayRate := plannedShare * min(rate, of("forward-1000", acks))
-	nodeRate, bridgeRate := plannedShare*rate, plannedShare*of("path-history", messages)
-	perGateway, perBridge := min(gatewayRate*reportSeconds, gatewayDevices), min(bridgeRate*reportSeconds, bridgeDevices)
-	// perDay is the gigabytes of a day. Batches are small at 2,000 messages/s per gateway, and large at full rate.
-	perDay := func(f figure, devices float64) (small, large string) {
-		gb := devices * messagesPerDay / 1e9
-		return quantity(gb*of("path-2000", f), " GB"), quantity(gb*of("path-rate", f), " GB")
-	}
-	buffer, _ := perDay(bufferBytes, deviceCount)
-	small, large := perDay(nodeDisk, deviceCount)
-	text := "| Component | Messages per second | Devices | Disk per day for 10,000 devices |\n|---|---|---|---|\n" +
-		tableLine("Gateway", quantity(gatewayRate, ""), quantity(perGateway, ""), buffer+", during an outage only") +
-		tableLine("Core node, in a cluster of three", quantity(nodeRate, ""), quantity(nodeRate*reportSeconds, ""),
-			small+" with small batches; "+large+" with large ones") +
-		tableLine("Bridge", quantity(bridgeRate, ""), quantity(perBridge, ""),
-			quantity(deviceCount*historyBytesDay/1e6, " MB"))
-
-	const fleetRate = fleetDevices / reportSeconds
-	count := func(each float64) string {
-		if math.IsNaN(each) {
-			return quantity(each, "")
+	text := "| Resource | Calculation | 10,000 devices | 100,000 | 1,000,000 |\n|---|---|---|---|---|\n"
+	line := func(title, formula, unit string, of func(rate float64, row string) float64) {
+		cells := []string{title, formula}
+		for _, s := range sites {
+			cells = append(cells, quantity(of(s.devices/reportSeconds, s.row), unit))
 		}
-		return fmt.Sprintf("%.0f", math.Ceil(fleetDevices/each))
+		text += tableLine(cells...)
 	}
-	perMessage := func(title string, f figure, formula string, factor float64, unit string) string {
-		return tableLine(title, formula, quantity(factor*of("path-2000", f), unit), quantity(factor*of("path-rate", f), unit))
+	// Each gateway makes its own batches, so the bytes per message are those of one gateway's rate.
+	const gatewayRate = float64(gatewayDevices) / reportSeconds
+	gateway := func(f figure) float64 { return p.value(sites[0].row, f, 0) }
+	perGateway := func(title, formula, unit string, f figure, factor float64) {
+		line(title, formula, unit, func(float64, string) float64 { return gatewayRate * gateway(f) * factor })
 	}
-	return text + "\nA million devices send 100,000 messages per second, or 8.64 billion per day:\n\n" +
-		"| Resource | Calculation | Small batches | Large batches |\n|---|---|---|---|\n" +
-		tableLine("Gateways", "1,000,000 devices ÷ devices per gateway", count(perGateway), count(perGateway)) +
-		tableLine("Bridges", "1,000,000 devices ÷ devices per bridge", count(perBridge), count(perBridge)) +
-		perMessage("Disk per day on each of three nodes", nodeDisk,
-			"8.64 billion messages × disk bytes per message per node", fleetDevices*messagesPerDay/1e9, " GB") +
-		perMessage("Uplinks of all gateways", uplinkBytes, "100,000 messages/s × uplink bytes per message × 8 bits",
-			fleetRate*8/1e6, " Mbit/s") +
-		// Only the cost at full rate scales: a node with spare CPU spends it on smaller batches.
-		"\nTo keep up, each of three nodes needs " +
-		quantity(fleetRate/1e6/plannedShare*of("path-rate", nodeCPU), " cores") +
-		":\n100,000 messages/s × CPU time per message at full rate × 2 for headroom.\n"
+	line("Messages per second", "devices ÷ 60 s", "", func(rate float64, _ string) float64 { return rate })
+	text += tableLine("Gateways", "devices ÷ 10,000", "1", "10", "100")
+	perGateway("Cores of a gateway", "167/s × its CPU time per message × 2", "", gatewayCPU, headroom/1e6)
+	perGateway("Its buffer, per day offline", "167/s × buffer bytes × 1 day", " GB", bufferBytes, secondsPerDay/1e9)
+	perGateway("Its uplink, per day", "167/s × bytes sent × 1 day", " GB", uplinkBytes, secondsPerDay/1e9)
+	line("Cores of each of three nodes", "rate × CPU time per message and node × 2", "",
+		func(rate float64, row string) float64 { return rate * p.value(row, nodeCPU, 0) * headroom / 1e6 })
+	line("Its disk, per day", "rate × disk bytes × 1 day", " GB",
+		func(rate float64, _ string) float64 { return rate * gateway(nodeDisk) * secondsPerDay / 1e9 })
+	return text
 }

@@ -31,12 +31,13 @@ func TestDerivedPagesMatchTheManual(t *testing.T) {
 func TestDerivedFigures(t *testing.T) {
 	r := &Report{Turns: 3}
 	runs := map[string][3]Values{
-		"path-rate": {{messages.key: 120_000, nodeCPU.key: 1, nodeDisk.key: 20, uplinkBytes.key: 20},
-			{messages.key: 30_000}},
-		"path-2000":    {{nodeCPU.key: 50, nodeDisk.key: 200, bufferBytes.key: 250, uplinkBytes.key: 300}},
-		"path-history": {{messages.key: 16_000}},
-		"forward-1000": {{acks.key: 50_000}},
-		"produce-1k":   {{megabytes.key: 90}, {megabytes.key: 80}, {megabytes.key: 45}},
+		"log-rate":   {{acks.key: 90_000}, {acks.key: 30_000}, {acks.key: 20_000}},
+		"path-rate":  {{messages.key: 120_000}, {messages.key: 30_000}},
+		"path-20000": {{nodeCPU.key: 6}},
+		"path-2000":  {{nodeCPU.key: 30, nodeDisk.key: 7}},
+		"path-200": {{nodeCPU.key: 150, gatewayCPU.key: 600, nodeDisk.key: 200, bufferBytes.key: 125,
+			uplinkBytes.key: 250}},
+		"produce-1k": {{megabytes.key: 90}, {megabytes.key: 80}, {megabytes.key: 45}},
 	}
 	for _, x := range rows {
 		if values, ok := runs[x.name]; ok {
@@ -53,11 +54,12 @@ func TestDerivedFigures(t *testing.T) {
 	for _, want := range []string{
 		"sustained | 120,000 messages/s | Mosquitto, Telegraf and Kafka: 30,000 messages/s |\n",
 		"`acks=all` | 90.0 MB/s | Kafka: 80.0 MB/s; with fsync: 45.0 MB/s |\n",
-		"| Gateway | 25,000 | 20,000 | 21.6 GB, during an outage only |\n",
-		"three | 60,000 | 600,000 | 17.3 GB with small batches; 1.73 GB with large ones |\n",
-		"| Bridge | 8,000 | 80,000 | 300 MB |\n",
-		"per gateway | 50 | 50 |\n", "per bridge | 13 | 13 |\n",
-		"nodes needs 0.20 cores:\n", "| 1,730 GB | 173 GB |\n", "| 240 Mbit/s | 16.0 Mbit/s |\n",
+		"full rate | 90,000 acks/s | NATS: 30,000 acks/s; with fsync: 20,000 acks/s |\n",
+		"60 s | 167 | 1,670 | 16,700 |\n",
+		"per message × 2 | 0.20 | 0.20 | 0.20 |\n",
+		"buffer bytes × 1 day | 1.80 GB |", "sent × 1 day | 3.60 GB |",
+		"node × 2 | 0.05 | 0.10 | 0.20 |\n",
+		"disk bytes × 1 day | 2.88 GB | 28.8 GB | 288 GB |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

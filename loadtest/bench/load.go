@@ -68,27 +68,29 @@ func deliver(rate string) func(context.Context, *load) (Values, error) {
 	}
 }
 
-// publish runs the kit's load for MQTT. The CPU time is that of the gateway or Mosquitto, without the cluster.
-func publish(connections, window int) func(context.Context, *load) (Values, error) {
+// publish runs the kit's load for MQTT. The CPU time per acknowledgement is that of the gateway or Mosquitto alone.
+func publish(connections, window int, args ...string) func(context.Context, *load) (Values, error) {
 	return func(ctx context.Context, l *load) (Values, error) {
 		first, err := l.startForwarding(ctx)
 		if err != nil {
 			return nil, err
 		}
-		before, err := loadtest.BusyTime(l.to.broker.PID())
+		before, err := l.cpuTimes()
 		if err != nil {
 			return nil, err
 		}
-		v, err := l.kit.load(ctx, "load/mqtt-load", "-addr", l.to.mqtt, "-conns", strconv.Itoa(connections),
-			"-window", strconv.Itoa(window), "-seconds", l.seconds())
+		v, err := l.kit.load(ctx, "load/mqtt-load", append([]string{"-addr", l.to.mqtt, "-seconds", l.seconds(),
+			"-conns", strconv.Itoa(connections), "-window", strconv.Itoa(window)}, args...)...)
 		if err != nil {
 			return nil, err
 		}
-		after, err := loadtest.BusyTime(l.to.broker.PID())
+		after, err := l.cpuTimes()
 		if err != nil {
 			return nil, err
 		}
-		v[cpuPerAck.key] = float64((after - before).Microseconds()) / max(v["acks"], 1)
+		for key, total := range after {
+			v[key] = (total - before[key]) / max(v["acks"], 1)
+		}
 		if first > 0 {
 			// A gateway could raise its rate of acknowledgements by forwarding less.
 			delivered, err := l.to.gateway.Metric(ctx, deliveredCounter)

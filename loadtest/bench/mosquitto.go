@@ -56,7 +56,7 @@ func (m mosquitto) version(ctx context.Context) (string, error) {
 	return version, nil
 }
 
-func (m mosquitto) open(ctx context.Context, t *target, _ part, _ string) error {
+func (m mosquitto) open(ctx context.Context, t *target, _ row, _ string) error {
 	program, programErr := m.program()
 	port, portErr := freePorts(0)
 	self, userErr := user.Current() // a process that changes its user no longer ends with its parent

@@ -23,7 +23,7 @@ const (
 // ErrNotForPage is returned when a run says too little for a page.
 var ErrNotForPage = fmt.Errorf(
 	"the benchmark results page was not updated: an update requires at least %d runs of %v each, "+
-		"against Kafka and Mosquitto, with default settings", pageTurns, pageDuration)
+		"against the other systems, with default settings", pageTurns, pageDuration)
 
 // A section is the table of one protocol.
 type section struct {
@@ -35,6 +35,12 @@ type section struct {
 }
 
 var sections = []section{
+	{protocol: replicated, peer: natsName,
+		columns: []string{natsName, "Ratio to NATS", natsName + withFsync, "Ratio to NATS" + withFsync},
+		about: "50 connections publish 72 bytes with QoS 1 and no subscribers, to a gateway with three nodes " +
+			"or to three NATS servers.\n" +
+			"The gateway acknowledges after its own sync, and then forwards; NATS acknowledges after replication.\n" +
+			"CPU time is that of all servers."},
 	{protocol: wholePath, peer: stackName, columns: []string{stackName, "Ratio"},
 		warmUp: []string{"path-rate", "direct-2000"},
 		about: "10,000 devices on 50 connections publish 72-byte JSON readings with QoS 1. " +
@@ -42,7 +48,7 @@ var sections = []section{
 			"Sluice syncs each message on the gateway and on a majority of nodes; " +
 			"the other system acknowledges without syncing to disk."},
 	{protocol: kafka, peer: "Apache Kafka", warmUp: []string{"produce-1k"},
-		columns: []string{"Apache Kafka", "Ratio to Kafka", fsyncName, "Ratio to " + fsyncName},
+		columns: []string{"Apache Kafka", "Ratio to Kafka", kafkaWithFsync, "Ratio to " + kafkaWithFsync},
 		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 			"Sluice acknowledges a record after syncing it on a majority of replicas; " +
 			"by default, Kafka does not sync first.\n" +

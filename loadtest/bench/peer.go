@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -80,7 +81,7 @@ func (k *apacheKafka) cluster() target {
 	return target{brokers: strings.Split(k.at, ","), nodes: k.pids()}
 }
 
-func (k *apacheKafka) open(context.Context, *target, part, string) error { return nil }
+func (k *apacheKafka) open(context.Context, *target, row, string) error { return nil }
 
 func (k *apacheKafka) settings() string { return k.dir + ".properties" }
 
@@ -110,7 +111,7 @@ func (k *apacheKafka) version(ctx context.Context) (string, error) {
 // setting log.flush.interval.messages, so no second cluster has to be started and warmed up.
 type fsyncKafka struct{ *apacheKafka }
 
-func (fsyncKafka) name() string                { return fsyncName }
+func (fsyncKafka) name() string                { return kafkaWithFsync }
 func (fsyncKafka) start(context.Context) error { return nil }
 func (fsyncKafka) stop()                       {}
 
@@ -118,4 +119,23 @@ func (k fsyncKafka) cluster() target {
 	t := k.apacheKafka.cluster()
 	t.topicConfig = map[string]*string{"flush.messages": new("1")}
 	return t
+}
+
+// install builds another system's program from its Go package, once, and returns its path.
+func install(ctx context.Context, name, pkg, version, tags string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("install %s: %w", name, err)
+	}
+	dir := filepath.Join(cache, "sluice-bench", name+"-"+version)
+	program := filepath.Join(dir, name)
+	if _, err := os.Stat(program); err == nil {
+		return program, nil
+	}
+	cmd := exec.CommandContext(ctx, "go", "install", "-tags", tags, pkg+"@v"+version)
+	cmd.Env = append(os.Environ(), "GOBIN="+dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install %s: %w: %s", name, err, out[max(0, len(out)-lastWords):])
+	}
+	return program, nil
 }

@@ -36,8 +36,10 @@ type Row struct {
 	Systems  [2]System   `json:"systems"`
 	Figures  []Figure    `json:"figures"`
 	Runs     [2][]Values `json:"runs"`                 // all that the loads have told, in the order of the turns
-	Fsync    []Values    `json:"fsync_runs,omitempty"` // the runs of Kafka with fsync
+	Fsync    []Values    `json:"fsync_runs,omitempty"` // the runs of the peer with fsync
 	finished bool
+
+	fsyncName string
 }
 
 // Figure is one number of a row.
@@ -45,7 +47,7 @@ type Figure struct {
 	Unit    string     `json:"unit"`
 	Medians [2]float64 `json:"medians"`
 	Ratio   float64    `json:"ratio"` // of the first to the second; 0 where there is none
-	// FsyncMedian and FsyncRatio compare the first system with Kafka with fsync, if the row has that column.
+	// FsyncMedian and FsyncRatio compare the first system with the peer with fsync, if the row has that column.
 	FsyncMedian float64 `json:"fsync_median,omitempty"`
 	FsyncRatio  float64 `json:"fsync_ratio,omitempty"`
 	key         string
@@ -53,7 +55,9 @@ type Figure struct {
 
 const (
 	// fsyncColumn follows the two systems of a row.
-	fsyncColumn, fsyncName = 2, "Kafka with fsync"
+	fsyncColumn    = 2
+	withFsync      = " with fsync"
+	kafkaWithFsync = "Kafka" + withFsync
 	// none stands for a figure that a system does not have.
 	none = "–"
 )
@@ -140,7 +144,7 @@ func (r *Report) Text(w io.Writer) error {
 			names = append(names, x.Systems[1].Name+" "+x.Systems[1].Version+"\tratio")
 		}
 		if len(x.Fsync) > 0 {
-			names = append(names, fsyncName+"\tratio")
+			names = append(names, x.fsyncName+"\tratio")
 		}
 		if head := strings.Join(names, "\t"); head != before {
 			_, _ = fmt.Fprintf(t, "\n\t\t%s\truns\n", head)

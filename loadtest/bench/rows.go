@@ -6,15 +6,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // protocol is what a load speaks, and so which systems it is for.
 type protocol string
 
 const (
-	kafka     protocol = "kafka"
-	mqtt      protocol = "mqtt"
-	wholePath protocol = "path" // MQTT in, Kafka out
+	kafka      protocol = "kafka"
+	mqtt       protocol = "mqtt"
+	wholePath  protocol = "path" // MQTT in, Kafka out
+	replicated protocol = "log"  // MQTT into a replicated log
 )
 
 // A figure is one number of a row. Its key is the name under which the load tells it.
@@ -39,6 +41,7 @@ var (
 	cpuPerMessage = figure{"server_cpu_us_per_message", "CPU µs/message", "CPU µs per message"}
 	nodeCPU       = figure{"node_cpu_us_per_message", "CPU µs/message per node", "CPU µs per message, per node"}
 	nodeDisk      = figure{"node_disk_bytes_per_message", "disk B/message per node", "Disk bytes per message, per node"}
+	gatewayCPU    = figure{cpuPerAck.key, "gateway CPU µs/message", "CPU µs per message, on the gateway"}
 	bridgeCPU     = figure{"bridge_cpu_us_per_message", "bridge CPU µs/message", "CPU µs per message, on the bridge"}
 	bufferBytes   = figure{"buffer_bytes_per_message", "buffer B/message", "Gateway buffer bytes per message"}
 	uplinkBytes   = figure{"uplink_bytes_per_message", "uplink B/message", "Bytes sent to the core per message"}
@@ -59,30 +62,48 @@ func (f figure) format(v float64) string {
 type row struct {
 	name, title string
 	protocol    protocol
-	figures     []figure                           // a page has a line for each
-	needs       part                               // 0 is the cluster alone
-	long        bool                               // runs last twice the configured duration
+	figures     []figure // a page has a line for each
+	needs       part     // 0 is the cluster alone
+	long        bool     // runs last twice the configured duration
+	alone       bool     // only Sluice runs it
+	telegraf    telegrafBatches
 	prepare     func(context.Context, *load) error // once for each system, before its turns; they share a topic then
 	measure     func(context.Context, *load) (Values, error)
 }
 
 // rows is the table. A connection of acks-N is one device.
 var rows = []row{
+	{name: "log-rate", title: "MQTT to three replicas, full rate", protocol: replicated,
+		needs: brokerPart | clusterPart, figures: []figure{acks, cpuPerMessage, forwarded},
+		measure: publish(50, 20, "-size", "72")},
+	{name: "log-2000", title: "MQTT to three replicas, 2,000 messages/s", protocol: replicated,
+		needs: brokerPart | clusterPart, figures: []figure{cpuPerMessage, acks},
+		measure: publish(50, 20, "-size", "72", "-rate", "2000")},
+	{name: "log-200", title: "MQTT to three replicas, 200 messages/s", protocol: replicated,
+		needs: brokerPart | clusterPart, figures: []figure{cpuPerMessage},
+		measure: publish(50, 20, "-size", "72", "-rate", "200")},
 	{name: "path-rate", title: "MQTT to consumer, full rate", protocol: wholePath, needs: brokerPart | clusterPart,
 		figures: []figure{messages, lost, median, slowest, cpuPerMessage, memory, nodeCPU, nodeDisk,
 			bufferBytes, uplinkBytes},
-		long: true, measure: along(publishAtFullRate, consumer)},
+		long: true, measure: along(publishAtFullRate, consumer), telegraf: telegrafBatches{5000, time.Second}},
+	{name: "path-20000", title: "MQTT to consumer, 20,000 messages/s", protocol: wholePath, alone: true,
+		needs: brokerPart | clusterPart, measure: along(publishAt(20_000), consumer),
+		figures: []figure{median, cpuPerMessage, lost, nodeCPU}},
 	{name: "path-2000", title: "MQTT to consumer, 2,000 messages/s", protocol: wholePath,
 		needs: brokerPart | clusterPart, measure: along(publishAt(2000), consumer),
-		figures: []figure{median, slowest, cpuPerMessage, lost, nodeCPU, nodeDisk, bufferBytes, uplinkBytes}},
+		telegraf: telegrafBatches{5000, 10 * time.Millisecond},
+		figures:  []figure{median, slowest, cpuPerMessage, lost, nodeCPU, nodeDisk, bufferBytes, uplinkBytes}},
 	{name: "direct-2000", title: "produce to consumer, 2,000 messages/s", protocol: wholePath, figures: endToEnd,
 		measure: along(produceAt(2000), consumer)},
+	{name: "path-200", title: "MQTT to consumer, 200 messages/s", protocol: wholePath, alone: true,
+		needs: brokerPart | clusterPart, measure: along(publishAt(200), consumer),
+		figures: []figure{median, cpuPerMessage, lost, nodeCPU, gatewayCPU, nodeDisk, bufferBytes, uplinkBytes}},
 	{name: "path-20", title: "MQTT to consumer, 20 messages/s", protocol: wholePath, needs: brokerPart | clusterPart,
 		figures: []figure{median, slowest, nodeDisk, lost, bufferBytes, uplinkBytes},
-		long:    true, measure: along(publishAt(20), consumer)},
+		long:    true, measure: along(publishAt(20), consumer), telegraf: telegrafBatches{5000, 10 * time.Millisecond}},
 	{name: "direct-20", title: "produce to consumer, 20 messages/s", protocol: wholePath, figures: endToEnd,
 		long: true, measure: along(produceAt(20), consumer)},
-	{name: "path-history", title: "MQTT to dashboard history, full rate", protocol: wholePath,
+	{name: "path-history", title: "MQTT to dashboard history, full rate", protocol: wholePath, alone: true,
 		needs: brokerPart | clusterPart | bridgePart, long: true, measure: along(publishAtFullRate, history),
 		figures: []figure{messages, lost, median, slowest, cpuPerMessage, memory, bridgeCPU}},
 	{name: "produce-1k", title: "produce 1 KB, random letters", protocol: kafka, figures: []figure{megabytes, cpuPerGB}, measure: produce("-size", "1024")},
@@ -134,12 +155,12 @@ func (x row) shown(v Values) string {
 	return strings.Join(list, ", ")
 }
 
-// columns returns the systems that run the row. Only Sluice has a history, and a sync makes no difference to reading.
+// columns returns the systems that run the row. A sync makes no difference to reading.
 func (x row) columns(all []system) []system {
 	return slices.DeleteFunc(slices.Clone(all), func(s system) bool {
 		_, isSluice := s.(*sluice)
 		_, syncs := s.(fsyncKafka)
-		return x.needs&bridgePart != 0 && !isSluice || x.prepare != nil && syncs
+		return x.alone && !isSluice || x.prepare != nil && syncs
 	})
 }
 

@@ -27,7 +27,7 @@ type system interface {
 	// cluster returns the addresses and processes of that cluster.
 	cluster() target
 	// open starts the other processes that one run needs, and adds them to t.
-	open(ctx context.Context, t *target, needs part, topic string) error
+	open(ctx context.Context, t *target, x row, topic string) error
 	// stop ends the cluster and removes its data, also after a start that has failed.
 	stop()
 }
@@ -83,6 +83,8 @@ func (r *run) systems(p protocol) []system {
 		return []system{ours}
 	case p == kafka:
 		return []system{ours, theirs, fsyncKafka{theirs}}
+	case p == replicated:
+		return []system{ours, &nats{}, &nats{syncs: true}}
 	case p == mqtt:
 		return []system{ours, mosquitto{}}
 	default:
@@ -124,8 +126,8 @@ func (s *sluice) stop() {
 	_ = os.RemoveAll(s.Data) // the next run clears the directory first
 }
 
-func (s *sluice) open(ctx context.Context, t *target, needs part, topic string) error {
-	if needs&brokerPart == 0 {
+func (s *sluice) open(ctx context.Context, t *target, x row, topic string) error {
+	if x.needs&brokerPart == 0 {
 		return nil
 	}
 	port, err := freePorts(0, 1, 2)
@@ -141,7 +143,7 @@ func (s *sluice) open(ctx context.Context, t *target, needs part, topic string) 
 	t.mqtt = loopback(port)
 	t.gateway, err = t.others.Add(ctx, "edge", loopback(port+1), s.Binary, "edge", "-c", config, "--core", core,
 		"--data", filepath.Join(dir, "edge"), "--mqtt", t.mqtt, "--http", loopback(port+1), "--websocket", "")
-	if t.broker = t.gateway; err != nil || needs&bridgePart == 0 {
+	if t.broker = t.gateway; err != nil || x.needs&bridgePart == 0 {
 		return err
 	}
 	t.bridge, err = t.others.Add(ctx, "bridge", loopback(port+2), s.Binary, "bridge", "--core", core,
