@@ -44,9 +44,6 @@ type fleetCopy struct {
 	wake   chan struct{}
 	seen   filewatch.Watch // of the store, when it was last looked at for changes
 
-	// options are kept from one copy to the next, because their dialer resumes TLS sessions.
-	options []kgo.Opt
-
 	mu struct {
 		sync.Mutex
 		uplink  Uplink
@@ -120,7 +117,7 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 		case <-due.C:
 			return
 		case <-f.wake:
-			f.known, f.options = nil, nil
+			f.known = nil
 			return
 		case <-ctx.Done():
 			return
@@ -146,7 +143,7 @@ func (f *fleetCopy) judge(err error) {
 		f.mu.at, f.mu.wrong = time.Now(), ""
 		return
 	}
-	f.known, f.options = f.known.Stale(), nil
+	f.known = f.known.Stale()
 	if f.mu.wrong == "" {
 		f.logger.Warn("cannot synchronise the device list that gateways share; using the local copy", "topic",
 			f.config.Devices.Topic, "waiting", len(waiting), "error", err)
@@ -164,14 +161,11 @@ func (f *fleetCopy) copy(ctx context.Context) error {
 	f.mu.Lock()
 	u := f.mu.uplink
 	f.mu.Unlock()
-	if f.options == nil {
-		options, err := u.Options(f.logger)
-		if err != nil {
-			return err
-		}
-		f.options = options
+	options, err := u.Options(f.logger)
+	if err != nil {
+		return err
 	}
-	s, err := fleet.Dial(u.Core, f.known, f.options...)
+	s, err := fleet.Dial(u.Core, f.known, options...)
 	if err != nil {
 		return err
 	}
