@@ -185,7 +185,7 @@ func (b *Buffer) finishLoop() {
 			for _, a := range p.acks {
 				if len(a.owner.tags) == 0 {
 					touched = append(touched, a.owner)
-					a.owner.toldAt.Store(now)
+					a.owner.ackedAt.Store(now)
 				}
 				a.owner.tags = append(a.owner.tags, a.tag)
 			}

@@ -70,9 +70,9 @@ func (b *Buffer) patienceOf(e *Entry) time.Duration {
 	if e.Owner == nil {
 		return gatherMax
 	}
-	told := time.Duration(e.Owner.toldAt.Load())
-	if told == 0 {
+	acked := time.Duration(e.Owner.ackedAt.Load())
+	if acked == 0 {
 		return 0
 	}
-	return min((time.Since(b.opened)-told)/pauseShare, gatherMax).Truncate(time.Millisecond) // timers are no finer
+	return min((time.Since(b.opened)-acked)/pauseShare, gatherMax).Truncate(time.Millisecond) // timers are no finer
 }

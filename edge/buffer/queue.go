@@ -39,8 +39,8 @@ type Entry struct {
 type Owner struct {
 	told func(tags []Tag, err error)
 	tags []Tag // owned by the finisher
-	// toldAt is when it was last told, as the time since the buffer was opened; 0 if never.
-	toldAt atomic.Int64
+	// ackedAt is when it was last acknowledged, as the time since the buffer was opened; 0 if never.
+	ackedAt atomic.Int64
 }
 
 // NewOwner returns an owner that is told by fn.

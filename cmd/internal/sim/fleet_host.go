@@ -241,7 +241,7 @@ func (h *remote) forwards(ctx context.Context) error {
 	return until(ctx, "a new reading in the core", func() bool { return h.s.arrived[h.name] > last })
 }
 
-// retire switches the host off for good, once it has forwarded a new reading. Later ones stay in its buffer.
+// retire switches the host off permanently, once it has forwarded a new reading. Later ones stay in its buffer.
 func (h *remote) retire(ctx context.Context) error {
 	err := h.forwards(ctx)
 	h.retired = true
