@@ -13,10 +13,18 @@ import (
 )
 
 // A column of numbers gets a dictionary if it has at most this many distinct values, and uses each a few times. A scan
-// decodes the whole dictionary to read one page.
+// decodes the whole dictionary to read one page. Small pages compress so badly that they gain from any dictionary.
 const (
-	dictionaryMax    = 4096
-	dictionaryUseMin = 8
+	dictionaryMax         = 4096
+	dictionaryUseMin      = 8
+	dictionaryUseMinTight = 2
+)
+
+// With small pages, decompression is most of a query's time. So a page is compressed only if that saves a byte for
+// every savingRows rows that it serves, and at least savingMin.
+const (
+	savingRows = 2
+	savingMin  = 32
 )
 
 // series is a series within a row group.
@@ -72,7 +80,30 @@ func (e *encoder) encode(schema *Schema, rows *Run, all []series) (keyBytes int)
 	for col, c := range schema.Columns {
 		e.valueChunk(c, rows, col)
 	}
+	if !e.tight {
+		return keyBytes
+	}
+	if step := stepOf(rows.Times, all); step > 0 {
+		e.chunks = append(e.chunks, chunk{id: stepID, form: formConstant, constant: string(appendFixed(nil, step, 8))})
+	}
 	return keyBytes
+}
+
+// stepOf returns a step of which the differences of all times are multiples, or 0 if a series has a time twice.
+func stepOf(times []int64, all []series) uint64 {
+	step, previous := uint64(0), times[0]
+	for i, t := range times {
+		if i == all[0].end {
+			all = all[1:]
+		} else if i > 0 && t == previous {
+			return 0
+		}
+		for rest := uint64(max(t, previous) - min(t, previous)); rest != 0 && rest != step; {
+			step, rest = rest, step%rest
+		}
+		previous = t
+	}
+	return max(step, 1)
 }
 
 // begin starts a chunk. Its results are valid until the next call.
@@ -217,6 +248,9 @@ func (e *encoder) dictionary(t Type, words []string) int {
 func (e *encoder) numberDictionary() int {
 	clear(e.numbers)
 	limit := min(dictionaryMax, len(e.dense)/dictionaryUseMin)
+	if e.tight {
+		limit = min(dictionaryMax, len(e.dense)/dictionaryUseMinTight)
+	}
 	e.values = resize(e.values, len(e.dense))
 	var entries []uint64
 	for i, v := range e.dense {
@@ -289,13 +323,18 @@ func (e *encoder) page(encoding format.Encoding, h *format.PageHeader) {
 	if e.err != nil {
 		return
 	}
-	z := e.forValues
+	ch, meta := e.current()
+	z, rows := e.forValues, min(e.pageRows, int(meta.NumValues))
 	if len(e.chunks) < len(keyColumns) { // the measures or the devices
 		z = e.forKeys
 	} else if h.Type == format.DictionaryPage {
-		z = e.forDictionaries
+		z, rows = e.forDictionaries, int(meta.NumValues)
 	}
 	e.compressed = z.EncodeAll(e.body, e.compressed[:0])
+	if e.tight && z != e.forKeys && len(e.body) <= rawBytesMax &&
+		len(e.body)+rawHeaderBytes-len(e.compressed) < max(rows/savingRows, savingMin) {
+		e.compressed = appendRawFrame(e.compressed[:0], e.body)
+	}
 	h.UncompressedPageSize, h.CompressedPageSize = int32(len(e.body)), int32(len(e.compressed))
 	h.CRC = int32(crc32.ChecksumIEEE(e.compressed))
 	var header []byte
@@ -303,7 +342,6 @@ func (e *encoder) page(encoding format.Encoding, h *format.PageHeader) {
 	start := len(e.data)
 	e.data = append(append(e.data, header...), e.compressed...)
 
-	ch, meta := e.current()
 	stored := e.data[start:]
 	ch.pages = append(ch.pages, page{uint32(start), uint32(len(stored)), checksum(stored), uint8(len(header))})
 	meta.TotalCompressedSize += int64(len(stored))

@@ -117,6 +117,12 @@ func (in *input) packed(out []uint64, skip, width int) {
 		return
 	}
 	data, mask, at := in.data, uint64(1)<<width-1, uint(skip*width)
+	if width == 64 {
+		for i := range out {
+			out[i] = binary.LittleEndian.Uint64(data[8*(skip+i):])
+		}
+		return
+	}
 	for i := range out {
 		out[i] = bitsAt(data, at) & mask
 		at += uint(width)
@@ -172,6 +178,22 @@ func (in *input) hybrid(out []uint64, skip, width int) {
 		fill(out[:n], in.fixed((width+7)/8))
 		out, skip = out[n:], max(0, skip-header>>1)
 	}
+}
+
+// ones returns how many of the first n values of a hybrid of width 1 are set. It consumes nothing.
+func (in input) ones(n int) (set int) {
+	for n > 0 && in.err == nil {
+		header := in.count(groupRowsMax<<1 | 1)
+		if header&1 == 0 {
+			set, n = set+min(n, header>>1)*int(min(in.fixed(1), 1)), n-header>>1
+			continue
+		}
+		for i, b := range in.bytes((n + 7) / 8) {
+			set += bits.OnesCount8(b & (1<<min(n-8*i, 8) - 1))
+		}
+		break
+	}
+	return set
 }
 
 func fill[T any](s []T, v T) {
@@ -242,9 +264,9 @@ func deltas[T int64 | uint64](in *input, out []T, skip int) {
 		}
 		data, mask, at := in.data, uint64(1)<<width-1, uint(0)
 		skipped := min(skip, deltaBlock)
-		for range skipped {
-			last += smallest + bitsAt(data, at)&mask
-			at += uint(width)
+		last += uint64(skipped) * smallest
+		for end := uint(skipped * width); at < end; at += uint(width) {
+			last += bitsAt(data, at) & mask
 		}
 		block := out[:min(deltaBlock-skipped, len(out))]
 		for i := range block {
@@ -253,4 +275,15 @@ func deltas[T int64 | uint64](in *input, out []T, skip int) {
 		}
 		in.data, out, skip = data[stored*width/8:], out[len(block):], skip-skipped
 	}
+}
+
+// A raw frame is a Zstandard frame with one block that is not compressed.
+const (
+	rawPrefix      = "\x28\xb5\x2f\xfd\x00\x38" // the magic number, no content size, and a window of 128 KiB
+	rawHeaderBytes = len(rawPrefix) + 3
+	rawBytesMax    = 128 << 10
+)
+
+func appendRawFrame(dst, body []byte) []byte {
+	return append(appendFixed(append(dst, rawPrefix...), uint64(len(body))<<3|1, 3), body...)
 }

@@ -63,7 +63,7 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 			continue
 		}
 		h, f := s.head, &s.scan.filter
-		key, p := h.key(s.series), s.row/h.pageRows
+		series, key, p := s.series, h.key(s.series), s.row/h.pageRows
 		from, to := s.row, min(int(h.series[s.series].end), (p+1)*h.pageRows)
 		if s.row = to; to == int(h.series[s.series].end) {
 			s.series = h.seek(s.series+1, f)
@@ -80,7 +80,7 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 		if s.row >= last { // no other series of the page is selected
 			last = to
 		}
-		if err := s.load(ctx, p, from, last); err != nil {
+		if err := s.load(ctx, series, p, from, last); err != nil {
 			return false, err
 		}
 		if s.rows.Len() == 0 { // damaged
@@ -157,7 +157,7 @@ func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
 // affordable to save memory that way.
 func (s *fileSource) planRequest(g *group) {
 	s.ahead = 0
-	if s.scan.keysOnly || !s.remote && (s.scan.few(&g.extent) || int64(g.dataBytes) > s.scan.requestBytes) {
+	if s.scan.keysOnly || !s.remote && (s.scan.few(&g.extent, s.scan.Schema) || int64(g.dataBytes) > s.scan.requestBytes) {
 		return
 	}
 	s.ahead = g.end()
@@ -188,8 +188,9 @@ func (s *fileSource) readHead(ctx context.Context, g *group) (*head, error) {
 	return h, nil
 }
 
-// load decodes the group's rows [from, to), which lie in page p, into rows. That is empty if the page is damaged.
-func (s *fileSource) load(ctx context.Context, p, from, to int) error {
+// load decodes the group's rows [from, to), which begin in a series and lie in page p, into rows. That is empty if the
+// page is damaged.
+func (s *fileSource) load(ctx context.Context, series, p, from, to int) (err error) {
 	if p == s.page {
 		return nil
 	}
@@ -206,7 +207,13 @@ func (s *fileSource) load(ctx context.Context, p, from, to int) error {
 	skip := from - p*s.head.pageRows
 	s.rows.Times, s.rows.has = resize(s.rows.Times, to-from), resize(s.rows.has, to-from)
 	clear(s.rows.has)
-	err := s.decode(ctx, s.head.chunks[2].pages[p], func(in *input) { deltas(in, s.rows.Times, skip) })
+	if h := s.head; s.scan.devices != nil && to <= int(h.series[series].end) && h.gapless(series) {
+		for i := range s.rows.Times {
+			s.rows.Times[i] = h.minTime + int64(from-h.start(series)+i)*h.step
+		}
+	} else {
+		err = s.decode(ctx, h.chunks[2].pages[p], func(in *input) { deltas(in, s.rows.Times, skip) })
+	}
 	for i := 0; err == nil && i < len(s.columns); i++ {
 		if c := &s.columns[i]; c.form == formConstant {
 			s.decodeValues(nil, c, skip)
@@ -316,9 +323,8 @@ func (s *fileSource) decodeValues(in *input, c *column, skip int) {
 		}
 		return
 	}
-	levels := s.levels[len(s.levels)-len(out):]
 	for i := len(out) - 1; present > 0; i-- {
-		if levels[i] != 0 {
+		if s.levels[i] != 0 {
 			present--
 			out[i], has[i] = out[present], has[i]|bit
 		}
@@ -326,21 +332,19 @@ func (s *fileSource) decodeValues(in *input, c *column, skip int) {
 }
 
 // decodeLevels returns how many of the first skip rows are not null, and how many of the next n. Unless all are, it
-// sets levels for both.
+// sets levels for the latter.
 func (s *fileSource) decodeLevels(in *input, skip, n int) (before, present int) {
 	levels := input{data: in.bytes(int(int32(in.fixed(4))))}
 	all := levels
 	if header := all.uvarint(); header&1 == 0 && header>>1 >= uint64(skip+n) && all.fixed(1) == 1 {
 		return skip, n
 	}
-	s.levels = resize(s.levels, skip+n)
-	if levels.hybrid(s.levels, 0, 1); levels.err != nil {
+	s.levels = resize(s.levels, n)
+	before = levels.ones(skip)
+	if levels.hybrid(s.levels, skip, 1); levels.err != nil {
 		in.fail()
 	}
-	for _, level := range s.levels[:skip] {
-		before += int(min(level, 1))
-	}
-	for _, level := range s.levels[skip:] {
+	for _, level := range s.levels {
 		present += int(min(level, 1))
 	}
 	return before, present

@@ -11,6 +11,7 @@ import (
 type head struct {
 	group
 	pageRows          int
+	step              int64 // see stepOf
 	spans             []span
 	chunks            []chunk // except those that are null
 	measures, devices dictionary
@@ -48,9 +49,11 @@ func (d *dictionary) len() int { return len(d.starts) - 1 }
 
 func (d *dictionary) at(i int) string { return d.page[d.starts[i]+4 : d.starts[i+1]] }
 
-var decompressor = sync.OnceValues(func() (*zstd.Decoder, error) {
-	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(blockBytesMax))
-})
+// decompressors avoids the lock of a shared decoder, which takes as long as a small page.
+var decompressors = sync.Pool{New: func() any {
+	z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(blockBytesMax)) // all valid
+	return z
+}}
 
 // unpack verifies the stored bytes of a page, and returns its body in the memory of stored or of scratch.
 func (p page) unpack(stored []byte, scratch *[]byte) (input, error) {
@@ -62,11 +65,11 @@ func (p page) unpack(stored []byte, scratch *[]byte) (input, error) {
 		!h.HasCheckSum && b.CompressedSize == b.DecompressedSize && b.CompressedSize < len(stored) {
 		return input{data: stored[len(stored)-b.CompressedSize:]}, nil // most small pages are not compressible
 	}
-	z, err := decompressor()
-	if err == nil {
-		*scratch, err = z.DecodeAll(stored[p.headerBytes:], (*scratch)[:0])
-	}
-	return input{data: *scratch}, err
+	z := decompressors.Get().(*zstd.Decoder)
+	defer decompressors.Put(z)
+	body, err := z.DecodeAll(stored[p.headerBytes:], (*scratch)[:0])
+	*scratch = body
+	return input{data: body}, err
 }
 
 // parseHead parses the bytes of g up to the end of its devices.
@@ -77,6 +80,9 @@ func parseHead(g *group, data []byte, scratch *[]byte) (*head, error) {
 	}
 	if h.group != *g || len(h.chunks) < len(keyColumns) || len(h.chunks[2].pages) != len(h.spans) {
 		return nil, errMalformed
+	}
+	if last := h.chunks[len(h.chunks)-1]; last.id == stepID {
+		h.step = int64((&input{data: []byte(last.constant)}).fixed(8))
 	}
 	if h.measures, err = h.parseKeys(0, data[h.indexBytes:], scratch); err != nil {
 		return nil, err
@@ -138,6 +144,11 @@ func (h *head) start(i int) int {
 	return int(h.series[i-1].end)
 }
 
+// gapless reports whether series i has a row at each step from the group's earliest time to its latest.
+func (h *head) gapless(i int) bool {
+	return h.step > 0 && int64(int(h.series[i].end)-h.start(i)-1) == (h.maxTime-h.minTime)/h.step
+}
+
 // seek returns the first series from i on that f selects, or the number of series.
 func (h *head) seek(i int, f *filter) int {
 	for i < len(h.series) {
@@ -149,7 +160,11 @@ func (h *head) seek(i int, f *filter) int {
 		if wanted == key {
 			return i
 		}
-		i += 1 + sort.Search(len(h.series)-i-1, func(j int) bool { return h.key(i+1+j).compare(wanted) >= 0 })
+		reach := 1 // the next one is usually near, and far ones are not in the processor's cache
+		for ; i+reach < len(h.series) && h.key(i+reach).compare(wanted) < 0; reach *= 4 {
+			i += reach
+		}
+		i += 1 + sort.Search(min(reach, len(h.series)-i)-1, func(j int) bool { return h.key(i+1+j).compare(wanted) >= 0 })
 	}
 	return len(h.series)
 }

@@ -129,6 +129,9 @@ type chunk struct {
 	pages    []page
 }
 
+// stepID is the id of a constant that is no column: the result of stepOf.
+const stepID = 0
+
 // span is the inclusive range of the times of a page.
 type span struct{ min, max int64 }
 

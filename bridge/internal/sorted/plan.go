@@ -16,7 +16,7 @@ const (
 	fewRows      = 1 << 20
 	lateFraction = 8
 	// newestRowsMin spares a small site the commits of PlanNewest, which would write more metadata than they save.
-	newestRowsMin = 10_000
+	newestRowsMin = 2000
 )
 
 // Plan returns the files of a partition to merge next, or nil. They are adjacent by Sequence, so that the output can

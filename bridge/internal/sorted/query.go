@@ -90,11 +90,16 @@ func (f *filter) selects(e *extent) bool {
 	return ok && k.compare(e.last) <= 0
 }
 
-// fewSeries is the number of series from which reading a whole row group is cheaper than reading their pages.
-const fewSeries = 6
+// From this number of series on, reading a whole row group is cheaper than reading their pages. Short series have more
+// columns and smaller pages.
+const fewLongSeries, fewShortSeries = 6, 3
 
-// few reports whether fewer than fewSeries series of e are selected.
-func (f *filter) few(e *extent) bool {
+// few reports whether fewer series of e are selected.
+func (f *filter) few(e *extent, schema *Schema) bool {
+	fewSeries := fewLongSeries
+	if schema.ShortSeries {
+		fewSeries = fewShortSeries
+	}
 	if f.devices == nil {
 		return false
 	}

@@ -1,6 +1,7 @@
 package sorted
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -73,5 +74,33 @@ func TestTheCacheDropsWhatWasUsedLeastRecently(t *testing.T) {
 	}
 	if c.get(cacheKey{name: "a"}) == nil || c.get(cacheKey{name: "b"}) != nil || c.mu.bytes != 20 {
 		t.Errorf("the cache has %v", c.mu.entries)
+	}
+}
+
+func TestSeriesWithAndWithoutGapsKeepTheirTimes(t *testing.T) {
+	for _, twice := range []bool{false, true} {
+		tb := newTable(t, testSchema(false))
+		tb.schema.ShortSeries = true
+		var all []record
+		for d := range 40 {
+			for step := range 24 {
+				r := record{Key: Key{"m", fmt.Sprint(100 + d)}, time: int64(7 + 60*step)}
+				if step%5 > 0 {
+					r.values[0] = float64(d * step)
+				}
+				if d%3 == 1 && step == d%24 {
+					if !twice {
+						continue
+					}
+					r.time = int64(7 + 60*max(step-1, 0)) // as many rows as without the gap
+				}
+				all = append(all, r)
+			}
+		}
+		files := tb.flush(0, 0, all)
+		for d := range 40 {
+			q := Query{Files: files, Devices: []string{fmt.Sprint(100 + d), fmt.Sprint(100 + d*7%40)}}
+			tb.expect(q, model([][]record{all}, false, q))
+		}
 	}
 }
