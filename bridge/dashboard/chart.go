@@ -232,6 +232,7 @@ func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s histo
 	for _, m := range notes.Missing {
 		out.Missing = append(out.Missing, missingRange{m.From, m.To, m.Cause})
 	}
+	out.Points = slices.Grow(out.Points, len(points))
 	for i := range points {
 		// Without the consumption between two readings, a counter's points would not add up.
 		if p := &points[i]; p.Count > 0 || p.Consumption != 0 || c.fill {

@@ -15,6 +15,9 @@ type Cell struct {
 	Kind  Kind
 	Unit  string
 	Text  bool // the readings are text, and all numbers but Count are 0
+	// Plain is set if Sum is that of Count Summable numbers in the cell's unit, each in a millisecond of its own.
+	Plain bool
+	Sum   float64
 
 	Count               int64
 	Min, Max            float64
@@ -32,6 +35,9 @@ type Cell struct {
 	// Replaced is set by the reader on the first cell of new hardware. Its counter does not continue the previous one.
 	Replaced bool
 }
+
+// Summable reports whether a number is small enough not to absorb ordinary ones in a sum.
+func Summable(v float64) bool { return math.Abs(v) < 1e12 }
 
 // Summary returns a cell for readings of which only the totals are known, from start to last inclusive.
 func Summary(start, last int64, unit string, count int64, sum, low, high float64) Cell {
@@ -107,7 +113,7 @@ func (c *Cell) Convert(unit string) bool {
 	if c.Unit = cmp.Or(unit, c.Unit); by != identity {
 		c.Integral = c.Integral*by.factor + by.offset*c.span()
 		c.Min, c.Max, c.First, c.Last = by.apply(c.Min), by.apply(c.Max), by.apply(c.First), by.apply(c.Last)
-		c.Carry *= by.factor
+		c.Carry, c.Plain = c.Carry*by.factor, false
 	}
 	return true
 }
@@ -125,6 +131,7 @@ func (c *Cell) Merge(other Cell) {
 		other.Start, other.States = c.Start, slices.Clone(other.States)
 		*c, other = other, *c
 	}
+	c.Plain, c.Sum = c.Plain && other.Plain && c.Unit == other.Unit && c.LastTime < other.FirstTime, c.Sum+other.Sum
 	c.Convert(other.Unit)
 	c.As(other.Kind)
 	if c.LastTime < other.FirstTime {

@@ -93,6 +93,7 @@ func (c *Cell) append(kind Kind, r *Reading) bool {
 		c.Carry += Carry(c.Last, v)
 	}
 	c.Count, c.Min, c.Max, c.LastTime, c.Last = c.Count+1, min(c.Min, v), max(c.Max, v), r.Time, v
+	c.Plain, c.Sum = c.Plain && Summable(v), c.Sum+v
 	return true
 }
 
@@ -163,5 +164,6 @@ func instant(kind Kind, readings []Reading) Cell {
 		c.Last, _ = mean.Value()
 	}
 	c.FirstTime, c.LastTime, c.First = last.Time, last.Time, c.Last
+	c.Plain, c.Sum = c.Count == 1 && !c.Text && Summable(c.Last), c.Last
 	return c
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"sluice/bridge/internal/aggregate"
@@ -36,6 +37,7 @@ const (
 	colLastState
 	colStates
 	colMigratedSum
+	colSum
 )
 
 // cellSchema is that of minutes, hours and days: a row is an aggregate.Cell. The time of a day is its local date at
@@ -57,6 +59,7 @@ var cellSchema = &sorted.Schema{Replace: true, ShortSeries: true, Columns: []sor
 	colLastState:   column(colLastState, "last_state", sorted.Text, "The last state."),
 	colStates:      column(colStates, "states", sorted.Text, "Milliseconds in each state, as a JSON array."),
 	colMigratedSum: column(colMigratedSum, "migrated_sum", sorted.Float, "The sum, if the row is from history.db."),
+	colSum:         column(colSum, "sum", sorted.Float, "The sum of an hour's readings, if known. Null for one reading."),
 }}
 
 func column(index int, name string, t sorted.Type, doc string) sorted.Column {
@@ -82,7 +85,7 @@ func setCell(row *sorted.Row, c *aggregate.Cell) {
 	text(colUnit, c.Unit)
 	if c.Migrated {
 		// The sum had few decimals, which take less space than those of the mean.
-		sum, _ := strconv.ParseFloat(strconv.FormatFloat(c.Mean()*float64(c.Count), 'g', 15, 64), 64)
+		sum := tidy(c.Mean() * float64(c.Count))
 		row.SetFloat(colMigratedSum, sum)
 		number(colMin, c.Min, sum/float64(c.Count))
 		number(colMax, c.Max, sum/float64(c.Count))
@@ -90,6 +93,9 @@ func setCell(row *sorted.Row, c *aggregate.Cell) {
 	}
 	if !c.Text {
 		row.SetFloat(colLast, c.Last)
+	}
+	if c.Plain && c.Count > 1 {
+		row.SetFloat(colSum, tidy(c.Sum))
 	}
 	number(colMean, c.Mean(), c.Last)
 	number(colMin, c.Min, c.Last)
@@ -104,32 +110,44 @@ func setCell(row *sorted.Row, c *aggregate.Cell) {
 	}
 }
 
+// tidy removes the rounding errors from a sum of decimal fractions.
+func tidy(sum float64) float64 {
+	if sum != math.Trunc(sum) {
+		var text [32]byte
+		sum, _ = strconv.ParseFloat(string(strconv.AppendFloat(text[:0], sum, 'e', 13, 64)), 64)
+	}
+	return sum
+}
+
 // appendCells appends the rows of a run of cells.
 func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
-	cells = slices.Grow(cells, run.Len())
+	from, kind, name := len(cells), aggregate.Unknown, ""
+	cells = slices.Grow(cells, run.Len())[:from+run.Len()]
 	for i, micros := range run.Times {
-		last, count := run.Float(colLast, i), run.Int(colCount, i)
-		migrated := run.Has(colMigratedSum, i)
-		if migrated {
-			last = run.Float(colMigratedSum, i) / float64(count)
+		c := &cells[from+i]
+		c.Start, c.Count, c.Last = micros/1000, run.Int(colCount, i), run.Float(colLast, i)
+		if c.Migrated = run.Has(colMigratedSum, i); c.Migrated {
+			c.Last = run.Float(colMigratedSum, i) / float64(c.Count)
 		}
 		number := func(col int) float64 {
 			if run.Has(col, i) {
 				return run.Float(col, i)
 			}
-			return last
+			return c.Last
 		}
-		first, span := micros/1000+run.Int(colFirstMs, i), run.Int(colSpanMs, i)
-		cells = append(cells, aggregate.Cell{
-			Start: micros / 1000, Kind: aggregate.ParseKind(run.Text(colKind, i)), Unit: run.Text(colUnit, i),
-			Text: !migrated && !run.Has(colLast, i), Migrated: migrated, Count: count,
-			Min: number(colMin), Max: number(colMax), FirstTime: first, LastTime: first + span,
-			First: number(colFirst), Last: last, Integral: number(colMean) * float64(span),
-			Carry: run.Float(colCarry, i), Sin: run.Float(colSin, i), Cos: run.Float(colCos, i),
-			LastState: run.Text(colLastState, i),
-		})
-		if run.Has(colStates, i) {
-			_ = json.Unmarshal([]byte(run.Text(colStates, i)), &cells[len(cells)-1].States) // written by setCell
+		if text := run.Text(colKind, i); text != name {
+			kind, name = aggregate.ParseKind(text), text
+		}
+		c.Kind, c.Unit, c.Text, c.Replaced = kind, run.Text(colUnit, i), !c.Migrated && !run.Has(colLast, i), false
+		c.Plain = run.Has(colSum, i) || c.Count == 1 && run.Has(colLast, i) && aggregate.Summable(c.Last)
+		c.Sum = number(colSum)
+		c.FirstTime = c.Start + run.Int(colFirstMs, i)
+		c.LastTime = c.FirstTime + run.Int(colSpanMs, i)
+		c.Min, c.Max, c.First = number(colMin), number(colMax), number(colFirst)
+		c.Integral = number(colMean) * float64(c.LastTime-c.FirstTime)
+		c.Carry, c.Sin, c.Cos = run.Float(colCarry, i), run.Float(colSin, i), run.Float(colCos, i)
+		if c.LastState, c.States = run.Text(colLastState, i), nil; run.Has(colStates, i) {
+			_ = json.Unmarshal([]byte(run.Text(colStates, i)), &c.States) // written by setCell
 		}
 	}
 	return cells
@@ -148,6 +166,24 @@ func compareKeys(a, b sorted.Key) int {
 		return strings.Compare(a.Measure, b.Measure)
 	}
 	return strings.Compare(a.Device, b.Device)
+}
+
+// spareCells has the memory of the cells that queries no longer need. It saves them most of their garbage collection.
+var spareCells = sync.Pool{New: func() any { return new([]aggregate.Cell) }}
+
+func newCells() []aggregate.Cell { return (*spareCells.Get().(*[]aggregate.Cell))[:0] }
+
+func recycle(cells []aggregate.Cell) {
+	if cap(cells) > 0 {
+		spareCells.Put(&cells)
+	}
+}
+
+// recycle ends the use of a set's cells.
+func (s cellSet) recycle() {
+	for _, cells := range s {
+		recycle(cells)
+	}
 }
 
 // starts returns the range of the cells' keys.
@@ -189,6 +225,7 @@ type cellReader struct {
 	*View
 	// strict makes damage an error, errOutdated, because the result will be stored. The repair then comes first.
 	strict   bool
+	columns  []int // those of the stored cells that are read; nil is all
 	registry *inventory.Registry
 	days     aggregate.Calendar
 	kinds    aggregate.Kinds
@@ -250,7 +287,7 @@ func (r *cellReader) scan(
 		for _, key := range keys {
 			q.Measures, q.Devices = append(q.Measures, key.Measure), append(q.Devices, key.Device)
 		}
-		if q.Measures = slices.Compact(q.Measures); t == Readings {
+		if q.Measures, q.Columns = slices.Compact(q.Measures), r.columns; t == Readings {
 			q.Columns = summarisedColumns
 		}
 		report := q.Damaged
@@ -306,6 +343,7 @@ var summarisedColumns = []int{
 
 // appendReadings appends the rows of a run of readings.
 func appendReadings(all []aggregate.Reading, run *sorted.Run) []aggregate.Reading {
+	all = slices.Grow(all, run.Len())
 	for i, micros := range run.Times {
 		one := aggregate.Reading{
 			Time: micros / 1000, Nanos: int32(micros%1000*1000 + run.Int(sorted.ColNanos, i)),
@@ -329,12 +367,17 @@ func (r *cellReader) summaries(t Table, readings iter.Seq2[*sorted.Run, error]) 
 	return func(yield func(cellSet, error) bool) {
 		var key sorted.Key
 		var series aggregate.Series
-		var cells []aggregate.Cell
 		var pending []aggregate.Reading
-		set, size := cellSet{}, 0
+		cells, set, size := newCells(), cellSet{}, 0
+		defer func() { recycle(cells) }()
 		finish := func() {
 			if cells = r.keyed(t, s.Append(cells, series, pending)); len(cells) > 0 {
-				set[key], size = slices.Clone(cells), size+len(cells)+storedPerSeries
+				size += len(cells) + storedPerSeries
+				if t == Minutes && 2*len(cells) > cap(cells) {
+					set[key], cells = cells, newCells()
+				} else {
+					set[key] = slices.Clone(cells)
+				}
 			}
 			cells, pending = cells[:0], pending[:0]
 		}
@@ -379,8 +422,10 @@ func (r *cellReader) summarise(t Table, readings iter.Seq2[*sorted.Run, error]) 
 
 // keyed gives cells of hours, or of parts of hours, their keys in a table. It reuses cells.
 func (r *cellReader) keyed(t Table, cells []aggregate.Cell) []aggregate.Cell {
-	out, date, end := cells[:0], int64(0), int64(math.MinInt64)
-	for _, c := range cells {
+	days, date, end := cells[:0], int64(0), int64(math.MinInt64)
+	for i := range cells {
+		c := &cells[i]
+		c.Plain = c.Plain && t == Hours // the other tables do without sums
 		switch middle := (c.FirstTime + c.LastTime) / 2; t {
 		case Hours:
 			c.Start -= c.Start % hourMs
@@ -390,10 +435,11 @@ func (r *cellReader) keyed(t Table, cells []aggregate.Cell) []aggregate.Cell {
 				date = r.dateOf(middle)
 			}
 			c.Start = date
-			out = aggregate.Fold(out, c)
-			continue
+			days = aggregate.Fold(days, *c)
 		}
-		out = append(out, c)
 	}
-	return out
+	if t == Days {
+		return days
+	}
+	return cells
 }

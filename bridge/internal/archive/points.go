@@ -39,20 +39,29 @@ type PointNotes struct {
 // Place returns the points of all devices together. Each device has the same weight.
 func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, PointNotes, error) {
 	var place aggregate.Place
+	var only []aggregate.Point
 	q.Unit = cmp.Or(q.Unit, v.UnitOf(q.Measure, q.Devices))
 	notes, err := v.EachDevice(ctx, q, func(_ int, points []aggregate.Point) error {
-		place.Add(points)
+		if len(q.Devices) == 1 {
+			only = points
+		} else {
+			place.Add(points)
+		}
 		return nil
 	})
+	if only != nil {
+		return only, notes, err
+	}
 	return place.Points(), notes, err
 }
 
-// EachDevice calls visit with the index and the points of each device, in order. The points are valid until it returns.
+// EachDevice calls visit with the index and the points of each device, in order. The points are valid until the next call.
 // They include those of intervals without a reading in which a value held. Memory does not grow with the devices.
 func (v *View) EachDevice(
 	ctx context.Context, q PointQuery, visit func(device int, points []aggregate.Point) error,
 ) (PointNotes, error) {
-	p := &pointReader{cellReader: v.cellReader(false), q: q}
+	p := &pointReader{cellReader: v.cellReader(false), q: q, cells: newCells()}
+	defer func() { recycle(p.cells) }()
 	p.plan()
 	var points []aggregate.Point
 	for next := 0; next < len(q.Devices); {
@@ -73,7 +82,8 @@ func (v *View) EachDevice(
 				}
 				next++
 			}
-			p.spare = slices.AppendSeq(p.spare, maps.Values(b.layers[1]))
+			b.layers[1].recycle()
+			b.layers[2].recycle()
 			batches[i] = cellBatch{}
 		}
 	}
@@ -126,7 +136,6 @@ type pointReader struct {
 	rezoned        bool  // stored days are those of an earlier time zone
 	notes          PointNotes
 	cells          []aggregate.Cell
-	spare          [][]aggregate.Cell // the hours of the previous batches, whose memory the next ones reuse
 }
 
 var utcHours = aggregate.Calendar{Step: aggregate.Hour}
@@ -200,13 +209,11 @@ func (p *pointReader) readAhead(ctx context.Context, devices [][]string) (batche
 	var reading sync.WaitGroup
 	for i := range batches[1:] {
 		b, own := &batches[1+i], *p
-		n := min(len(b.devices), len(p.spare))
-		own.cellReader, own.spare, p.spare = p.View.cellReader(false), p.spare[:n], p.spare[n:]
+		own.cellReader = p.View.cellReader(false)
 		reading.Go(func() { b.layers, b.err = own.read(ctx, b.devices) })
 	}
 	batches[0].layers, batches[0].err = p.read(ctx, batches[0].devices)
 	reading.Wait()
-	p.spare = nil
 	return batches
 }
 
@@ -226,12 +233,8 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 	}
 	keys = slices.Compact(keys)
 	days := window{p.span.From - p.reach, p.span.To + p.reach}.widen(p.days)
-	freshDays, err := p.freshDays(ctx, days.from, days.to)
+	fresh, err := p.fresh(ctx, days)
 	if err != nil {
-		return layers, err
-	}
-	fresh := readingSet{buffers: p.buffers}
-	if fresh.files, err = p.freshIn(ctx, freshDays); err != nil {
 		return layers, err
 	}
 	for i, part := range [...]struct {
@@ -244,6 +247,16 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 	}
 	layers[2], err = p.readMinutes(ctx, keys)
 	return layers, err
+}
+
+// fresh returns the readings in a window that are not rolled up.
+func (v *View) fresh(ctx context.Context, w window) (readingSet, error) {
+	days, err := v.freshDays(ctx, w.from, w.to)
+	if err != nil {
+		return readingSet{}, err
+	}
+	files, err := v.freshIn(ctx, days)
+	return readingSet{files, v.buffers}, err
 }
 
 // current returns the cells of a table, with the fresh readings, that lie in one window but not in another.
@@ -267,8 +280,8 @@ func (p *pointReader) current(
 	}
 	files = slices.DeleteFunc(files, func(f file) bool { return f.MinTime/1000 >= from && f.MaxTime/1000 < to })
 	cells := make(cellSet, len(keys))
-	for i := 0; t == Hours && i < min(len(keys), len(p.spare)); i++ {
-		cells[keys[i]] = p.spare[i][:0]
+	for i := 0; t == Hours && i < len(keys); i++ {
+		cells[keys[i]] = newCells()
 	}
 	if cells, err = p.appendStored(ctx, cells, t, files, keys, begin, end); err != nil {
 		return nil, err

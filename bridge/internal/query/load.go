@@ -140,6 +140,10 @@ func (l *loader) loadShared(b *batch) error {
 }
 
 func (l *loader) loadReadings(b *batch, all []*series) error {
+	all, err := l.loadHours(b, all)
+	if err != nil || len(all) == 0 {
+		return err
+	}
 	paced := l.instant && l.paced
 	from, to, wanted := l.from, l.to, all
 	for _, lookback := range lookbacks {

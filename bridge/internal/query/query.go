@@ -88,6 +88,7 @@ type history interface {
 	SeriesOfDevice(id string) []archive.Series
 	Readings(ctx context.Context, measures, ids []string, from, to int64, columns []int) iter.Seq2[*sorted.Run, error]
 	EachDevice(context.Context, archive.PointQuery, func(int, []aggregate.Point) error) (archive.PointNotes, error)
+	EachHours(context.Context, archive.HourQuery, func(int, []aggregate.Cell)) (complete bool, err error)
 	Expired(archive.Table) int64
 	Missing(t archive.Table, from, to int64) []archive.Missing
 	Close()

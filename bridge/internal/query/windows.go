@@ -18,6 +18,7 @@ var foldable = []string{"avg_over_time", "sum_over_time", "min_over_time", "max_
 // windows are the ranges of a selector, which do not overlap. The first is [start, start+length).
 type windows struct {
 	start, length, step int64
+	name                string
 	function            promql.FunctionCall
 }
 
@@ -27,7 +28,7 @@ func windowsOf(hints *storage.SelectHints) *windows {
 	if hints.Range == 0 || step < hints.Range || !slices.Contains(foldable, hints.Func) {
 		return nil
 	}
-	return &windows{hints.Start, hints.Range, step, promql.FunctionCalls[hints.Func]}
+	return &windows{hints.Start, hints.Range, step, hints.Func, promql.FunctionCalls[hints.Func]}
 }
 
 // folder collects the readings of one series after the other, and gives each series the results of its windows.

@@ -1,0 +1,96 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"sluice/bridge/internal/sorted"
+)
+
+// watched notes whose readings are read.
+type watched struct {
+	history
+	ids sync.Map
+}
+
+func (w *watched) Readings(
+	ctx context.Context, measures, ids []string, from, to int64, columns []int,
+) iter.Seq2[*sorted.Run, error] {
+	for _, id := range ids {
+		w.ids.Store(id, true)
+	}
+	return w.history.Readings(ctx, measures, ids, from, to, columns)
+}
+
+// hourly returns the times and values of a range query by device, and the devices whose readings it read.
+func (r *rig) hourly(query string, step time.Duration, folded bool) (values map[string][]float64, read []string) {
+	view, err := r.snapshot()
+	must(r.t, err)
+	defer view.close()
+	w := &watched{history: view.history}
+	view.history, view.regular = w, folded
+	view.query, err = r.engine.NewRangeQuery(r.t.Context(), view, nil, query, start, start.Add(9*time.Hour), step)
+	must(r.t, err)
+	matrix, err := view.query.Exec(r.t.Context()).Matrix()
+	must(r.t, err)
+	values = map[string][]float64{}
+	for _, s := range matrix {
+		name := s.Metric.Get("device")
+		for _, p := range s.Floats {
+			values[name] = append(values[name], float64(p.T-start.UnixMilli()), p.F)
+		}
+		if _, ok := w.ids.Load(s.Metric.Get(labelID)); ok {
+			read = append(read, name)
+		}
+	}
+	slices.Sort(read)
+	return values, read
+}
+
+func TestRangesOfWholeHoursEqualTheEngines(t *testing.T) {
+	r, rng := newRig(t, DefaultLimits()), rand.New(rand.NewPCG(1, 2))
+	for _, late := range []int{0, 1} {
+		for i := late; i < 48; i += 2 {
+			at, v := time.Duration(i)*10*time.Minute, float64(rng.IntN(500)-100)/10
+			r.add("n/jitter", "level", at+time.Duration(1+rng.IntN(200))*time.Millisecond, v)
+			r.add("n/punctual", "level", at, float64(i))
+			r.add("n/door", "level", at+time.Second, v > 10)
+			r.add("n/faulty", "level", at+time.Second, v, []string{`"quality":"good"`, `"quality":"bad"`}[i%5/4])
+			r.add("n/twice", "level", at.Truncate(20*time.Minute), v)
+			r.add("n/converted", "level", at+time.Second, v, []string{`"unit":"cm"`, `"unit":"m"`}[i/40])
+			r.add("n/huge", "level", at+time.Second, []float64{1, 1e100, 2, -1e100, 3, 4}[i%6])
+			if i%12 == 0 {
+				r.add("n/hourly", "level", at, v)
+			}
+		}
+		r.send()
+	}
+	for _, function := range foldable {
+		for selector, step := range map[string]time.Duration{
+			"[1h]": time.Hour, "[2h]": 2 * time.Hour, "[1h] offset 2h": 3 * time.Hour, "[3h] @ end()": 3 * time.Hour,
+		} {
+			query := fmt.Sprintf("%s(level%s)", function, selector)
+			want, _ := r.hourly(query, step, false)
+			got, read := r.hourly(query, step, true)
+			if diff := cmp.Diff(want, got, cmpopts.EquateApprox(1e-13, 1e-13)); diff != "" || len(want) < 7 {
+				t.Errorf("%s has %d series (-want +got):\n%s", query, len(want), diff)
+			}
+			needed := []string{"converted", "huge", "twice"}
+			if function == "min_over_time" { // each of its ranges excludes the lowest reading of an hour
+				needed = slices.Insert(needed, 2, "punctual")
+			}
+			equal(t, query+" reads the readings of", read, needed)
+		}
+	}
+	_, read := r.hourly("avg_over_time(level[1h] offset 1s)", time.Hour, true)
+	equal(t, "devices that are read for other ranges", len(read), 8)
+}
