@@ -40,8 +40,12 @@ func parseCity(text string) (c city, err error) {
 }
 
 // endAt returns when the minutes end. Less than an hour of them lie within one hour, because a second row of aggregates
-// for each series would make the size depend on the time of the run.
+// for each series would make the size depend on the time of the run. Whole days are those of closed partitions,
+// which have their lasting size.
 func (c city) endAt(now time.Time) time.Time {
+	if c.minutes%1440 == 0 {
+		return now.Add(-3 * time.Hour).Truncate(24 * time.Hour)
+	}
 	end, hour := now.Truncate(time.Minute), now.Truncate(time.Hour)
 	if c.minutes <= 60 && end.Sub(hour) < time.Duration(c.minutes)*time.Minute {
 		return hour

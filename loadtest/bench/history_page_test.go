@@ -14,6 +14,7 @@ const (
 	dayKey, weekKey           = "device_day_ms", "district_days_ms"
 	dayChartKey, weekChartKey = "device_day_chart_ms", "district_days_chart_ms"
 	weekHoursKey              = "district_days_hours_ms"
+	weekShiftedKey            = "district_days_shifted_ms"
 	cpuSuffix                 = "_cpu"
 )
 
@@ -26,10 +27,11 @@ var historyFigures = []struct{ title, key, peerKey string }{
 	{"Start, ms", startKey, startKey},
 	{"Start with the earlier days, ms", startLaterKey, startLaterKey},
 	{"A device's day, PromQL, ms", dayKey, dayKey},
-	{"A device's day, chart, ms", dayChartKey, dayKey},
-	{"A district's days, PromQL on readings, ms", weekKey, weekKey},
-	{"A district's days, PromQL on hours, ms", weekHoursKey, weekKey},
+	{"A device's day, chart, ms", dayChartKey, dayChartKey},
+	{"A district's days, PromQL, ms", weekKey, weekKey},
+	{"A district's days, `:hour:mean`, ms", weekHoursKey, weekKey},
 	{"A district's days, chart, ms", weekChartKey, weekKey},
+	{"A district's days, PromQL off the hour, ms", weekShiftedKey, weekShiftedKey},
 }
 
 // cityResult has the figures of both systems. A figure that was not measured is missing.

@@ -267,11 +267,14 @@ func (r *trial) isBridge() bool {
 
 const chartQuery = "/api/v1/history?zone=district-0&measure=temperature&from=%d&to=%d&resolution=%s"
 
-// dayQuery asks for a day's temperatures of a device of the first district, in PromQL or as the dashboard does.
+// dayQuery asks for a day's temperatures of a device of the first district, in PromQL or as the dashboard does: the
+// lowest, the highest and the mean of each minute.
 func (r *trial) dayQuery(turn int, chart bool) string {
 	device := r.sensors[turn%((r.devices+districts-1)/districts)*districts].name
-	if chart {
+	if chart && r.isBridge() {
 		return fmt.Sprintf(chartQuery, r.end()-dayMs, r.end(), "minute&device="+device)
+	} else if chart {
+		return rangeQuery(fmt.Sprintf("rollup(temperature{device=%q}[1m])", device), r.end()-dayMs, r.end(), minuteMs)
 	}
 	return "/api/v1/query?" + url.Values{
 		"query": {fmt.Sprintf("temperature{device=%q}[1d]", device)}, "time": {strconv.FormatInt(r.end()/1000, 10)},
@@ -285,9 +288,13 @@ func (r *trial) weekQuery(promQL string) string {
 	if promQL == "" {
 		return fmt.Sprintf(chartQuery, from, to, "hour")
 	}
+	return rangeQuery(promQL, from, to, hourMs)
+}
+
+func rangeQuery(promQL string, from, to, step int64) string {
+	seconds := func(ms int64) []string { return []string{strconv.FormatInt(ms/1000, 10)} }
 	return "/api/v1/query_range?" + url.Values{
-		"query": {promQL}, "step": {"3600"},
-		"start": {strconv.FormatInt((from+hourMs)/1000, 10)}, "end": {strconv.FormatInt(to/1000, 10)},
+		"query": {promQL}, "step": seconds(step), "start": seconds(from + step), "end": seconds(to),
 	}.Encode()
 }
 
@@ -301,10 +308,11 @@ func (r *trial) ask(ctx context.Context) error {
 	week := func(key, promQL string) error {
 		return r.repeat(ctx, key, 24*r.days-1, func(int) string { return r.weekQuery(promQL) })
 	}
-	err := errors.Join(day(dayKey, false), week(weekKey, `avg(avg_over_time(temperature{zone="district-0"}[1h]))`))
+	const means = `avg(avg_over_time(temperature{zone="district-0"}[1h]%s))`
+	err := errors.Join(day(dayKey, false), day(dayChartKey, true), week(weekKey, fmt.Sprintf(means, "")),
+		week(weekShiftedKey, fmt.Sprintf(means, " offset 1m")))
 	if r.isBridge() {
-		err = errors.Join(err, day(dayChartKey, true), week(weekChartKey, ""),
-			week(weekHoursKey, `avg(temperature:hour:mean{zone="district-0"})`))
+		err = errors.Join(err, week(weekChartKey, ""), week(weekHoursKey, `avg(temperature:hour:mean{zone="district-0"})`))
 	}
 	return err
 }
