@@ -67,16 +67,22 @@ func mediaType(ctx *fasthttp.RequestCtx) string {
 	return kind
 }
 
-func writeJSON(ctx *fasthttp.RequestCtx, v any) {
+func writeJSON(ctx *fasthttp.RequestCtx, v any) { writeEncoded(ctx, encodeJSON(v)) }
+
+func encodeJSON(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic("BUG: encode an answer: " + err.Error())
+		panic("BUG: encode a response: " + err.Error())
 	}
+	return text
+}
+
+func writeEncoded(ctx *fasthttp.RequestCtx, text []byte) {
 	ctx.SetContentType("application/json")
 	ctx.Response.Header.Set("Cache-Control", "no-store")
 	if text = append(text, '\n'); len(text) >= compressMin && ctx.Request.Header.HasAcceptEncoding("gzip") {
 		ctx.Response.Header.SetContentEncoding("gzip")
-		text = fasthttp.AppendGzipBytesLevel(nil, text, fasthttp.CompressBestSpeed)
+		text = fasthttp.AppendGzipBytesLevel(make([]byte, 0, len(text)/4), text, fasthttp.CompressBestSpeed)
 	}
 	ctx.SetBody(text)
 }

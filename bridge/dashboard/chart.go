@@ -171,9 +171,10 @@ func (d *Dashboard) history(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 		With       []line `json:"with"`
 		Alerts     any    `json:"alerts"`
 		Thresholds any    `json:"thresholds,omitempty"`
+		Points     any    `json:"points,omitempty"` // hides the line's, which are added below
 	}{
 		lines[0], c.Measure, c.from.UnixMilli(), c.to.UnixMilli(), stepLengths[c.step].Milliseconds(), lines[1:],
-		[]any{}, nil,
+		[]any{}, nil, nil,
 	}
 	if alerts := d.alertsFor(scope); alerts != nil {
 		out.Alerts = alerts.During(c.Zone, c.Measure, c.Device, c.from, c.to)
@@ -182,7 +183,8 @@ func (d *Dashboard) history(ctx *fasthttp.RequestCtx, scope grant.Scope) {
 		_, subject := d.model.current(c.Series)
 		out.Thresholds = d.o.Thresholds(subject)
 	}
-	writeJSON(ctx, out)
+	text := encodeJSON(out)
+	writeEncoded(ctx, append(appendPoints(append(text[:len(text)-1], `,"points":`...), lines[0].Points), '}'))
 }
 
 // lines reads all series of a chart from one view. It may make a resolution that was not chosen coarser.

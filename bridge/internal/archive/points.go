@@ -55,8 +55,8 @@ func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, Poin
 	return place.Points(), notes, err
 }
 
-// EachDevice calls visit with the index and the points of each device, in order. The points are valid until the next call.
-// They include those of intervals without a reading in which a value held. Memory does not grow with the devices.
+// EachDevice calls visit with the index and the points of each device, in order. The points are valid until the next
+// call. They include those of intervals without a reading in which a value held. Memory does not grow with the devices.
 func (v *View) EachDevice(
 	ctx context.Context, q PointQuery, visit func(device int, points []aggregate.Point) error,
 ) (PointNotes, error) {
