@@ -35,6 +35,9 @@ func (t *transport) serveEntries(raw net.Conn) {
 		select {
 		case answer := <-answers:
 			out = appendAnswer(out[:0], answer)
+			if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+				t.replica.postponeAfterEntries()
+			}
 		case <-t.stream.done:
 			return
 		}

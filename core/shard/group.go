@@ -49,6 +49,7 @@ type Group struct {
 	news       wait.Notifier // wakes replication goroutines that have had nothing to send
 	changed    wait.Notifier
 	idle       idle // belongs to the watcher
+	steady     idle // belongs to the watcher
 	doubt      doubt
 	lineage    lineage
 	held       held

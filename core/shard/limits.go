@@ -67,8 +67,8 @@ const (
 	// behind; after that it gets the checkpoint.
 	trailingFactor = 4
 
-	// quietAfter without a new entry a group counts as idle, and its leader sends heartbeats at the same moments as the other idle groups of
-	// its node.
+	// quietAfter without a new entry a group counts as idle. After as long without a slow commit or an election, its
+	// leader sends heartbeats at the same moments as the other groups of its node.
 	quietAfter = 5 * time.Second
 	// Moment lies between two of those, where the heartbeat timeout is DefaultHeartbeat; with another one it is the same part of that. A follower
 	// misses three heartbeats at least before it stands for election. What else is done regularly in a node is done at whole multiples of it.

@@ -29,11 +29,13 @@ func (p *pipeline) repeatsLocked(a *raft.AppendEntriesRequest, now time.Time) bo
 	return len(a.Entries) == 0 && sayings(a) == sayings(&p.mu.last) && now.Sub(p.mu.at) < repeatAfter && !p.t.g.peers.lostSince(p.to, p.mu.at)
 }
 
-// pace lets the heartbeats of a group wait for each other that has been led without a new entry for
-// quietAfter, until there is one. It belongs to the watcher.
+// pace decides whether the group is idle, and whether its heartbeats wait for those of the other groups. A leader
+// that is new, or whose commits or machine are slow, sends them more often. It belongs to the watcher.
 func (g *Group) pace(now time.Time) {
-	_, leads := g.leads()
+	term, leads := g.leads()
 	quiet := g.idle.look(leads, g.raft().LastIndex(), now) >= g.node.o.quietAfter
+	steady := g.steady.look(leads && g.waiting() < linkInterval, term, now) >= g.node.o.quietAfter
+	g.beats.aligned.Store(quiet || steady && !g.strained())
 	if g.beats.quiet.Swap(quiet) && !quiet {
 		g.news.Notify()
 	}
@@ -92,7 +94,7 @@ func (p *pipeline) sleeps() bool {
 	return false
 }
 
-// moments are those at which the idle groups of a node send their heartbeats: whole multiples of an interval, with one timer for all groups.
+// moments are those at which the groups of a node send their heartbeats: whole multiples of an interval, with one timer for all groups.
 type moments struct {
 	every time.Duration
 	mu    struct {
@@ -121,13 +123,14 @@ func (m *moments) come() {
 	m.mu.Unlock()
 }
 
-// beats has the heartbeats of idle groups sent at the same moments: to all followers, by all groups
+// beats has the heartbeats of steady groups sent at the same moments: to all followers, by all groups
 // of a process. The library sends each 50 to 100 ms after the answer to the one before, so that a
 // process is woken for every one of them and for every answer.
 type beats struct {
-	quiet atomic.Bool
-	turn  atomic.Uint64 // the last moment at which heartbeats were sent
-	mu    struct {
+	quiet   atomic.Bool   // the group is idle
+	aligned atomic.Bool   // heartbeats wait for the next moment
+	turn    atomic.Uint64 // the last moment at which heartbeats were sent
+	mu      struct {
 		sync.Mutex
 		asked int           // checks of leadership that wait for heartbeats
 		now   chan struct{} // closed when there is one; nil while nobody waits
@@ -180,7 +183,7 @@ func (b *beats) hurry() (done func()) {
 	}
 }
 
-// idle is since when a leader's log has ended where it ends.
+// idle is since when a leader's last index, or its term, has been the same.
 type idle struct {
 	last  uint64
 	since time.Time

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -257,4 +258,47 @@ func verifyDoesNotWait(t *testing.T) error {
 	}
 	<-waits
 	return nil
+}
+
+// A group with a steady flow of entries sends its heartbeats at the shared moments too. Its followers count their
+// election timeout from the last entry, so that the longer interval does not delay a failover.
+func TestBusyGroupSharesMoments(t *testing.T) {
+	simulated(t, func(t *testing.T) error {
+		c := newCluster(t, 3, nil)
+		defer c.close()
+		leader := c.leader()
+		f, beats := follower(c, leader).group, &leader.group.beats
+		if beats.aligned.Load() {
+			return errors.New("the heartbeats of a new leader wait")
+		}
+		write := func(d time.Duration) error {
+			for end := time.Now().Add(d); time.Now().Before(end); {
+				time.Sleep(75 * time.Millisecond)
+				leader.mustPut("a=1")
+				synctest.Wait()
+				age := time.Since(f.node.started) - time.Duration(f.cur.Load().postponed.Load())
+				if beats.aligned.Load() && age > f.heartbeat/10 {
+					return fmt.Errorf("after an entry, the follower's election timer has run for %v", age)
+				}
+			}
+			return nil
+		}
+		if err := write(quietAfter + time.Second); err != nil {
+			return err
+		}
+		turn := beats.turn.Load()
+		if err := write(20 * Moment); err != nil {
+			return err
+		}
+		if n := beats.turn.Load() - turn; n < 19 || beats.quiet.Load() {
+			return fmt.Errorf("heartbeats were sent at %d of 20 moments; idle is %v", n, beats.quiet.Load())
+		}
+		leader.node.syncs.felt(strainMax)
+		leader.mustPut("b=2")
+		time.Sleep(2 * watchInterval)
+		if beats.aligned.Load() {
+			return errors.New("the heartbeats of a leader with a slow disk wait")
+		}
+		return nil
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,7 +24,8 @@ type replica struct {
 	quit   chan struct{}
 	once   sync.Once
 
-	setting sync.Mutex // held while the library's settings are changed
+	setting   sync.Mutex   // held while the library's settings are changed
+	postponed atomic.Int64 // when the election timer was last restarted, since the node's start
 }
 
 func (g *Group) config() *raft.Config {
@@ -162,7 +164,17 @@ func (r *replica) wantBeats() {
 // second time. What has heard nothing for too long meanwhile stands for election, as it would have.
 func (r *replica) postpone() {
 	if r.raft.State() == raft.Follower {
+		r.postponed.Store(int64(time.Since(r.g.node.started)))
 		r.nudge()
+	}
+}
+
+// postponeAfterEntries is postpone for a request that is not a heartbeat, limited to the library's own rate of
+// heartbeats. If a leader dies after such a request, a timer from its last heartbeat may run out too early to count,
+// and the follower would then wait for a second timeout.
+func (r *replica) postponeAfterEntries() {
+	if time.Since(r.g.node.started)-time.Duration(r.postponed.Load()) > r.g.heartbeat/10 {
+		r.postpone()
 	}
 }
 

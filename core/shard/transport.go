@@ -105,7 +105,7 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	beat := isHeartbeat(a)
-	if beat && t.g.beats.quiet.Load() && t.g.beats.wait(t.g.ctx, &t.g.node.moments) {
+	if beat && t.g.beats.aligned.Load() && t.g.beats.wait(t.g.ctx, &t.g.node.moments) {
 		t.g.cur.Load().wantBeats()
 	}
 	if err := t.mayLead(); err != nil {
