@@ -81,6 +81,7 @@ func command() *cobra.Command {
 		}
 		config.Version = version
 		proc.LimitGarbage()
+		proc.RelaxTimers()
 		return gateway.Launch(c.Context(), config, config.Log.Logger(c.ErrOrStderr()), func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice-edge serves:", addresses)
 			proc.Trim()

@@ -11,6 +11,7 @@ import (
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/coreconf"
 	"sluice/cmd/internal/node"
+	"sluice/cmd/internal/proc"
 )
 
 // Command returns `sluice core`.
@@ -27,6 +28,7 @@ func Command() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		proc.RelaxTimers()
 		return node.Run(c.Context(), config, config.Log.Logger(c.ErrOrStderr()), func(a node.Addresses) {
 			_, _ = fmt.Fprintln(c.OutOrStdout(), a) // a node keeps serving without its standard output
 			// The runtime would keep the pages that initialization and log recovery have used.

@@ -42,6 +42,7 @@ func Command() *cobra.Command {
 			return err
 		}
 		proc.LimitGarbage()
+		proc.RelaxTimers()
 		return gateway.Run(c.Context(), fs, config, logger, func(addresses string) {
 			fmt.Fprintln(c.OutOrStdout(), "sluice edge serves:", addresses)
 		})
