@@ -103,11 +103,7 @@ func (l *lane) openAside(t target, why string) (*aside, error) {
 		return nil, fmt.Errorf("partition %s is not accepting writes, and queuing its records on disk failed: %w",
 			t, err)
 	}
-	logDir := filepath.Join(a.dir, "log")
-	if err := u.o.FS.MkdirAll(logDir); err != nil {
-		return fail(err)
-	}
-	log, err := commitlog.Open(u.o.FS, logDir, commitlog.Config{SegmentBytes: u.asideBytes() / asideSegments})
+	log, err := u.openAsideLog(a.dir, t)
 	if err != nil {
 		return fail(err)
 	}
@@ -132,17 +128,20 @@ func (l *lane) openAside(t target, why string) (*aside, error) {
 	return a, nil
 }
 
-// lastBatch returns the last batch of a log; nil when it is empty.
+// lastBatch returns the last batch of a log that has records, or nil. An empty one replaces a corrupt one.
 func lastBatch(log *commitlog.Log) (record.Batch, error) {
-	if log.End() == log.Start() {
-		return nil, nil
+	for end := log.End(); end > log.Start(); {
+		data, err := readChunk(log, end-1, 1, end)
+		if err != nil {
+			return nil, err
+		}
+		b, _, err := record.Next(data)
+		if err != nil || b.Count() > 0 {
+			return b, err
+		}
+		end = b.BaseOffset()
 	}
-	data, err := readChunk(log, log.End()-1, 1, log.End())
-	if err != nil {
-		return nil, err
-	}
-	b, _, err := record.Next(data)
-	return b, err
+	return nil, nil
 }
 
 // matchLog drops plans of what never came into the log: a batch is planned here before it is put here.

@@ -1,7 +1,10 @@
 package uplink
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -10,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sluice/core/commitlog"
 	"sluice/core/record"
 	"sluice/core/vfs"
 )
@@ -150,4 +154,62 @@ func highWatermarks(c *kfake.Cluster, topic string) (n int64) {
 		n += p.HighWatermark
 	}
 	return n
+}
+
+// The newest batches of a queue may be days old, and are sent with new checksums. So they are verified too.
+func TestCorruptBatchInTheQueueOfABlockedPartition(t *testing.T) {
+	for corrupt, want := range map[string][]string{"second": {"first", "third"}, "third": {"first", "second"}} {
+		t.Run(corrupt, func(t *testing.T) {
+			fs, c := vfs.NewMem(), cluster3(t)
+			b := newBuffer(t, fs)
+			u, err := Open(b, Options{FS: fs, Dir: "/uplink", Brokers: c.ListenAddrs()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			a, err := u.main.openAside(target{"mqtt", partitionOf([]byte("k"), 0, 3)}, "denied")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, value := range []string{"first", "second", "third"} {
+				builder := record.NewBuilder(record.BuilderOptions{})
+				builder.SetProducer(int64(i+1), 0, 0)
+				builder.Add(1, []byte("k"), []byte(value), []record.Header{{Key: HeaderTo, Value: []byte("mqtt")}})
+				if err := a.append(builder.Build(nil), uint64(i+1)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			overwrite(t, fs, a.dir+"/log/00000000000000000000.log", corrupt)
+			if _, err := a.read(0, 3, roundBytesMax); !errors.Is(err, commitlog.ErrCorrupt) {
+				t.Fatalf("reading the queue: got %v, want %v", err, commitlog.ErrCorrupt)
+			}
+			u.close()
+
+			again := start(t, b, fs, c, nil)
+			b.add(message{"mqtt", "k", "later"})
+			if got := read(t, c, "mqtt", 3)["k"]; !slices.Equal(got, append(want, "later")) {
+				t.Errorf("delivered %q, want %q and the later record", got, want)
+			}
+			alarmed := slices.ContainsFunc(again.Status().Alarms, func(a Alarm) bool { return a.Kind == "queue corrupt" })
+			if n := again.m.dropped.Get(); n != 1 || !alarmed {
+				t.Errorf("%d records counted as lost, want 1 and an alarm: %+v", n, again.Status().Alarms)
+			}
+		})
+	}
+}
+
+// overwrite changes the first byte of a text in a file.
+func overwrite(t *testing.T, fs vfs.FS, name, text string) {
+	t.Helper()
+	data, err := vfs.ReadFile(fs, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fs.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte("?"), int64(bytes.Index(data, []byte(text))))
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
 }
