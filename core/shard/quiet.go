@@ -94,7 +94,8 @@ func (p *pipeline) sleeps() bool {
 	return false
 }
 
-// moments are those at which the groups of a node send their heartbeats: whole multiples of an interval, with one timer for all groups.
+// moments are those at which the groups of a node send their heartbeats: whole multiples of an interval, with one
+// timer for all groups.
 type moments struct {
 	every time.Duration
 	mu    struct {

@@ -10,7 +10,8 @@ import (
 )
 
 func TestRelaxTimers(t *testing.T) {
-	for before, want := range map[time.Duration]time.Duration{kernelSlack: timerSlack, time.Microsecond: time.Microsecond} {
+	const chosen = time.Microsecond // by an operator
+	for before, want := range map[time.Duration]time.Duration{kernelSlack: timerSlack, chosen: chosen} {
 		_, _, errno := syscall.AllThreadsSyscall(syscall.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(before), 0)
 		if errno != 0 { // with cgo, as under the race detector
 			t.Skipf("cannot set the slack of all threads: %v", errno)
