@@ -156,8 +156,9 @@ func (g *group) append(c cell, s *sample) {
 	case g.grace != 0 || slice < g.now:
 		// Time went on without this reading, so the evaluations since the previous one were provisional.
 		g.truncate(readingTick(g.heard), r.hold)
-		g.now, g.grace = g.heard/r.step, 0
-		g.review()
+		if g.now, g.grace = g.heard/r.step, 0; len(g.alerts) > 0 || g.unsettled { // they may have lost their breach
+			g.review()
+		}
 	}
 	g.advance(slice)
 	if g.holdUntil(&g.timeline, c, len(g.cells)) {

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"sluice/bridge/internal/packed"
+	"sluice/core/inventory"
 )
 
 const (
@@ -39,6 +40,10 @@ type packing struct {
 	places, sources, senders, titles packed.Dictionary
 	key, record                      []byte
 	coder                            coder
+
+	// See usualIDOf.
+	address   inventory.Address
+	addressID string
 }
 
 // groupID refers to a group. Once that is removed, it refers to nothing or to a later group of the rule.

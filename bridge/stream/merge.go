@@ -22,6 +22,7 @@ const (
 // first would make the readings of the others late.
 type Merger struct {
 	parts  map[int32]*part
+	list   []*part // the same, for the search before each record
 	queued int
 }
 
@@ -42,7 +43,7 @@ func (m *Merger) Begin(partition int32, from, end int64) {
 	p := m.parts[partition]
 	if p == nil {
 		p = &part{}
-		m.parts[partition] = p
+		m.parts[partition], m.list = p, append(m.list, p)
 	}
 	p.next, p.read, p.end, p.came = from, from, end, time.Now()
 }
@@ -99,7 +100,7 @@ func (p *part) behind(now time.Time) bool { return p.read < p.end && now.Sub(p.c
 
 // next returns the partition whose record is next, or nil.
 func (m *Merger) next(now time.Time) (first *part) {
-	for _, p := range m.parts {
+	for _, p := range m.list {
 		if len(p.queue) == 0 {
 			if p.behind(now) {
 				return nil

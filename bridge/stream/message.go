@@ -15,6 +15,8 @@ import (
 type message struct {
 	Record
 	decode.Result
+	input payload.Message // of the decoder
+
 	key      groupKey // see keyNames
 	route    *route
 	revision uint64 // of the mapping that matched
@@ -31,8 +33,9 @@ type message struct {
 func (e *Engine) decode(r Record, to *route) *message {
 	m := &e.message
 	m.Record, m.route, m.accepted = r, to, false
-	in := payload.Message{Topic: e.topic, Key: []byte(r.Key), Value: r.Value, Headers: r.Headers, Time: r.Time}
-	to.decoder(e.decoder).Decode(&in, &m.Result)
+	key := append(m.input.Key[:0], r.Key...)
+	m.input = payload.Message{Topic: e.topic, Key: key, Value: r.Value, Headers: r.Headers, Time: r.Time}
+	to.decoder(e.decoder).Decode(&m.input, &m.Result)
 	if unframed := m.Unframed(); unframed != nil {
 		m.Value = unframed // for the rules that name a field
 	}

@@ -40,12 +40,18 @@ func (g *group) names() names {
 // usualID stands for the id that follows from a device's names. No id has this character.
 const usualID = "="
 
-func (o *origin) usualID() string { return inventory.Address{Name: o.Device, Zone: o.Zone}.ID() }
+// usualIDOf remembers its last result, because the rules of a device need it in turn.
+func (p *packing) usualIDOf(o *origin) string {
+	if a := (inventory.Address{Name: o.Device, Zone: o.Zone}); a != p.address || p.addressID == "" {
+		p.address, p.addressID = a, a.ID()
+	}
+	return p.addressID
+}
 
 // appendNames has a phrase for each kind of text that may be unique, so that it does not fill the others' dictionary.
 func (g *group) appendNames(out []byte) []byte {
 	e, o, subject, id := g.rule.engine, &g.origin, g.subject(), g.origin.DeviceID
-	if id != "" && id == o.usualID() {
+	if id != "" && id == e.usualIDOf(o) {
 		id = usualID
 	}
 	digests := binary.AppendUvarint(binary.AppendUvarint(nil, o.Digest), o.Revision)
@@ -56,11 +62,12 @@ func (g *group) appendNames(out []byte) []byte {
 
 func (g *group) cutNames(data []byte) []byte {
 	e, o, subject, digests := g.rule.engine, &g.origin, g.subject(), ""
+	o.Source, g.owner.Sender = e.message.Source, e.message.Source // a guess, which usually saves two allocations
 	data = e.sources.CutTexts(data, subject,
 		&o.Source, &o.Zone, &o.Device, &digests, &g.owner.Zone, &g.owner.Device, &g.unit, &g.recordKey, &g.gateway)
 	data = e.titles.CutTexts(e.senders.CutTexts(data, subject, &g.owner.Sender), subject, &g.name, &o.DeviceID)
 	if o.DeviceID == usualID {
-		o.DeviceID = o.usualID()
+		o.DeviceID = e.usualIDOf(o)
 	}
 	var n int
 	o.Digest, n = binary.Uvarint([]byte(digests))

@@ -61,7 +61,8 @@ func (d *Dictionary) AppendTexts(out []byte, name string, texts ...string) []byt
 	return d.Append(out, phrase)
 }
 
-// CutTexts decodes the texts at the start of data, and returns the rest.
+// CutTexts decodes the texts at the start of data, and returns the rest. A text that is already right costs no
+// allocation.
 func (d *Dictionary) CutTexts(data []byte, name string, texts ...*string) []byte {
 	phrase, rest := d.Cut(data)
 	next := func() (part string, nameFollows bool) {
@@ -71,10 +72,16 @@ func (d *Dictionary) CutTexts(data []byte, name string, texts ...*string) []byte
 	}
 	for _, text := range texts {
 		before, nameFollows := next()
-		if *text = before; nameFollows {
-			after, _ := next()
+		if !nameFollows {
+			*text = before
+		} else if after, _ := next(); !isJoined(*text, before, name, after) {
 			*text = before + name + after
 		}
 	}
 	return rest
+}
+
+func isJoined(text, a, b, c string) bool {
+	return len(text) == len(a)+len(b)+len(c) && text[:len(a)] == a && text[len(a):][:len(b)] == b &&
+		text[len(a)+len(b):] == c
 }
