@@ -1,18 +1,21 @@
 package dashboard
 
 import (
-	"hash/maphash"
 	"iter"
 	"math"
 	"slices"
 	"strings"
+
+	"sluice/bridge/internal/packed"
 )
 
-// wideFrom is the number of series from which a device is not packed. A controller may send each of a thousand measures
-// in a message of its own, and each message would unpack them all.
-const wideFrom = 32
-
-var idSeed = maphash.MakeSeed()
+const (
+	// wideFrom is the number of series from which a device is not packed. A controller may send each of a thousand
+	// measures in a message of its own, and each message would unpack them all.
+	wideFrom = 32
+	// longFrom is the length from which a record is a string of its own, which unpacking need not copy.
+	longFrom = 512
+)
 
 // area is the devices of one zone, or those without a zone.
 type area struct {
@@ -23,11 +26,9 @@ type area struct {
 	last  int64  // the last arrival
 	tally
 
-	records []string          // by slot, which a device keeps; "" in a free one
-	free    []int32           // slots
-	index   []int32           // slots plus 1, by the hash of the id, with linear probing
-	tags    []uint8           // other bits of those hashes, which spare a probe the records of other devices
-	wide    map[int32]*device // by slot; their records have only the id
+	records packed.Table // by id; empty for the following devices
+	long    map[packed.Slot]string
+	wide    map[packed.Slot]*device
 
 	surveyed int64 // when its last survey began; a clock that is set back makes silent devices active
 	listed   int   // its index in model.areaList
@@ -39,55 +40,30 @@ type area struct {
 // place is where a device is stored.
 type place struct {
 	area *area
-	slot int32
+	slot packed.Slot
 }
 
-// probe returns the element of the index that has an id, or else the empty one that would have it, and the id's tag.
-func (a *area) probe(id string) (i int, tag uint8) {
-	hash, mask := maphash.String(idSeed, id), len(a.index)-1
-	i, tag = int(hash)&mask, uint8(hash>>56)
-	for a.index[i] != 0 && (a.tags[i] != tag || idOf(a.records[a.index[i]-1]) != id) {
-		i = (i + 1) & mask
+// record returns the record of a device that is not wide.
+func (a *area) record(slot packed.Slot) string {
+	if record, ok := a.long[slot]; ok {
+		return record
 	}
-	return i, tag
+	_, record := a.records.At(slot)
+	return string(record)
 }
 
-func (a *area) enter(slot int32) {
-	i, tag := a.probe(idOf(a.records[slot]))
-	a.index[i], a.tags[i] = slot+1, tag
-}
-
-// insert adds a record with a new id, and returns its slot.
-func (a *area) insert(record string) int32 {
-	if a.size++; 4*a.size > 3*len(a.index) {
-		n := max(2, 2*len(a.index))
-		a.index, a.tags = make([]int32, n), make([]uint8, n)
-		for slot, other := range a.records {
-			if other != "" {
-				a.enter(int32(slot))
-			}
+// setRecord leaves some unused bytes after a record, because a change of its length moves its neighbours.
+func (a *area) setRecord(slot packed.Slot, record []byte) {
+	if delete(a.long, slot); len(record) >= longFrom {
+		if a.long == nil {
+			a.long = map[packed.Slot]string{}
 		}
+		a.long[slot], record = string(record), nil
 	}
-	slot := int32(len(a.records))
-	if n := len(a.free); n > 0 {
-		slot, a.free = a.free[n-1], a.free[:n-1]
-		a.records[slot] = record
+	if _, old := a.records.At(slot); len(record) <= len(old) && len(record) >= len(old)-len(old)/16 {
+		copy(old, record)
 	} else {
-		a.records = append(a.records, record)
-	}
-	a.enter(slot)
-	return slot
-}
-
-func (a *area) remove(slot int32) {
-	mask := len(a.index) - 1
-	i, _ := a.probe(idOf(a.records[slot]))
-	a.index[i], a.records[slot], a.free, a.size = 0, "", append(a.free, slot), a.size-1
-	delete(a.wide, slot)
-	for i = (i + 1) & mask; a.index[i] != 0; i = (i + 1) & mask { // a probe for these would stop at the gap
-		moved := a.index[i]
-		a.index[i] = 0
-		a.enter(moved - 1)
+		a.records.Set(slot, record)
 	}
 }
 
@@ -96,14 +72,14 @@ func (a *area) remove(slot int32) {
 // Most devices are unpacked into the same memory, so a device and its series are valid only until another one is looked
 // up or created. Their strings, labels, positions and windows stay valid. After a change, call storeLocked before that.
 func (m *model) deviceAtLocked(p place) *device {
-	switch record := p.area.records[p.slot]; {
-	case record == "":
+	switch {
+	case !p.area.records.Has(p.slot):
 		return nil
 	case m.open != nil && m.open.place == p:
 	case p.area.wide[p.slot] != nil:
 		m.open = p.area.wide[p.slot]
 	default:
-		m.open = m.codec.unpack(record, m.scratch, p)
+		m.open = m.codec.unpack(p.area.record(p.slot), m.scratch, p)
 	}
 	return m.open
 }
@@ -114,8 +90,8 @@ func (m *model) deviceLocked(key deviceKey) *device {
 		return m.open
 	}
 	if a := m.areas[key.zone]; a != nil {
-		if i, _ := a.probe(key.id); a.index[i] != 0 {
-			return m.deviceAtLocked(place{a, a.index[i] - 1})
+		if slot, found := a.records.Find([]byte(key.id)); found {
+			return m.deviceAtLocked(place{a, slot})
 		}
 	}
 	return nil
@@ -126,8 +102,8 @@ func (m *model) deviceLocked(key deviceKey) *device {
 func (m *model) devicesInLocked(areas ...*area) iter.Seq[*device] {
 	return func(yield func(*device) bool) {
 		for _, a := range slices.Clone(areas) {
-			for slot := 0; a != nil && slot < len(a.records); slot++ {
-				if d := m.deviceAtLocked(place{a, int32(slot)}); d != nil && !yield(d) {
+			for slot := packed.Slot(0); a != nil && slot < a.records.End(); slot++ {
+				if d := m.deviceAtLocked(place{a, slot}); d != nil && !yield(d) {
 					return
 				}
 			}
@@ -139,14 +115,14 @@ func (m *model) devicesInLocked(areas ...*area) iter.Seq[*device] {
 func (m *model) registeredLocked(ids []string) iter.Seq[*device] {
 	return func(yield func(*device) bool) {
 		for _, a := range slices.Clone(m.areaList) {
-			for slot, record := range a.records {
-				id := ""
-				if d := a.wide[int32(slot)]; d != nil {
+			for slot := range a.records.All() {
+				var id string
+				if d := a.wide[slot]; d != nil {
 					id = d.registryID
-				} else if record != "" {
-					id = registryIDOf(record)
+				} else {
+					id = registryIDOf(a.record(slot))
 				}
-				if _, found := slices.BinarySearch(ids, id); found && !yield(m.deviceAtLocked(place{a, int32(slot)})) {
+				if _, found := slices.BinarySearch(ids, id); found && !yield(m.deviceAtLocked(place{a, slot})) {
 					return
 				}
 			}
@@ -184,9 +160,9 @@ func (m *model) newDeviceLocked(key deviceKey, sender string) *device {
 		m.areas[name], m.areaList = a, append(m.areaList, a)
 	}
 	d := m.scratch
-	d.reset(place{a, a.insert(m.codec.packID(key.id))})
+	d.reset(place{a, a.records.Add([]byte(key.id))})
 	d.id, d.idWords, d.origin = key.id, fold(key.id), m.originLocked(sender)
-	m.open, m.devices = d, m.devices+1
+	m.open, m.devices, a.size = d, m.devices+1, a.size+1
 	m.selectCards.needed = m.selectCards.needed || d.zone == ""
 	return d
 }
@@ -208,12 +184,13 @@ func (m *model) packLocked(d *device) {
 	a := d.area
 	if len(d.series) < wideFrom {
 		delete(a.wide, d.slot)
-		a.records[d.slot] = m.codec.pack(d, a.records[d.slot])
+		a.setRecord(d.slot, m.codec.pack(d))
 	} else if a.wide[d.slot] == nil {
 		if a.wide == nil {
-			a.wide = map[int32]*device{}
+			a.wide = map[packed.Slot]*device{}
 		}
-		if a.wide[d.slot], a.records[d.slot] = d, m.codec.packID(d.id); d == m.scratch {
+		a.setRecord(d.slot, nil)
+		if a.wide[d.slot] = d; d == m.scratch {
 			m.scratch = &device{}
 		}
 	}
@@ -221,7 +198,10 @@ func (m *model) packLocked(d *device) {
 
 func (m *model) deleteDeviceLocked(d *device) {
 	a := d.area
-	if a.remove(d.slot); a.size == 0 {
+	a.records.Delete(d.slot)
+	delete(a.long, d.slot)
+	delete(a.wide, d.slot)
+	if a.size--; a.size == 0 {
 		end := len(m.areaList) - 1
 		m.areaList[a.listed], m.areaList[end].listed = m.areaList[end], a.listed
 		m.areaList = slices.Delete(m.areaList, end, end+1)

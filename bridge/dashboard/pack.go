@@ -11,8 +11,8 @@ import (
 	"sluice/core/payload"
 )
 
-// A device is stored as a record: one string, which never leaves the memory and is replaced instead of modified. It has
-// no pointers for the garbage collector to follow, and the strings of an unpacked device are parts of it.
+// A device is stored as a record, which never leaves the memory, and has no pointers for the garbage collector to
+// follow. The strings of an unpacked device are parts of one copy of it.
 //
 //	+--------------------+------+---------------------+---------------------------+
 //	| length of the text | text | the device's fields | the fields of each series |
@@ -44,27 +44,13 @@ type codec struct {
 	start, at    int    // of its text, and of its next field
 }
 
-// pack returns the record of a device. That is the old one if nothing has changed.
-func (c *codec) pack(d *device, old string) string {
+// pack returns the record of a device. It is valid until the next call.
+func (c *codec) pack(d *device) []byte {
 	c.packing, c.text, c.fields = true, append(c.text[:0], d.message.Topic...), c.fields[:0]
 	c.device(d)
-	return c.record(old)
-}
-
-// packID returns a record for idOf alone.
-func (c *codec) packID(id string) string {
-	c.packing, c.text, c.fields = true, c.text[:0], c.fields[:0]
-	c.string(&id)
-	return c.record("")
-}
-
-func (c *codec) record(old string) string {
 	start := len(c.fields)
 	c.fields = append(append(binary.AppendUvarint(c.fields, uint64(len(c.text))), c.text...), c.fields[:start]...)
-	if string(c.fields[start:]) == old {
-		return old
-	}
-	return string(c.fields[start:])
+	return c.fields[start:]
 }
 
 func (c *codec) open(record string) {
@@ -81,14 +67,6 @@ func (c *codec) unpack(record string, d *device, p place) *device {
 	return d
 }
 
-func idOf(record string) (id string) {
-	var c codec
-	c.open(record)
-	c.string(&id)
-	return id
-}
-
-// registryIDOf needs a whole record.
 func registryIDOf(record string) (registryID string) {
 	var c codec
 	c.open(record)

@@ -62,10 +62,10 @@ func TestARecordKeepsEveryField(t *testing.T) {
 			want.series = append(want.series, new(s))
 		}
 		want.heartbeat = want.series[rng.IntN(len(want.series))]
-		record := m.codec.pack(want, "")
+		record := string(m.codec.pack(want))
 		m.codec.unpack(record, got, p)
 		want.cells, want.sources, want.unusuals = got.cells, got.sources, got.unusuals
-		if !reflect.DeepEqual(want, got) || idOf(record) != want.id {
+		if !reflect.DeepEqual(want, got) || registryIDOf(record) != want.registryID {
 			t.Fatalf("got %+v, want %+v", got, want)
 		}
 	}
@@ -106,6 +106,20 @@ func TestDevicesComeAndGo(t *testing.T) {
 	}
 	if left := []int{m.devices, len(m.areaList), len(m.zones), len(m.codec.names.byKey)}; slices.Max(left) > 0 {
 		t.Errorf("devices, areas, zones and names that are left: %v", left)
+	}
+}
+
+func TestRecordsGrowAndShrinkBesideEachOther(t *testing.T) {
+	rng, b, want := rand.New(rand.NewPCG(1, 2)), newBench(t, Options{}), map[string]string{}
+	for range 300 {
+		topic := fmt.Sprint("plant/", rng.IntN(5))
+		want[topic] = `{"t":1` + strings.Repeat(" ", rng.IntN(longFrom)) + "}"
+		b.send("a", topic, want[topic])
+		for topic, value := range want {
+			if got := b.model.deviceLocked(deviceKey{id: topic}).message.Payload; string(got) != value {
+				t.Fatalf("%s has %q, want %q", topic, got, value)
+			}
+		}
 	}
 }
 

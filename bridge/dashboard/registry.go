@@ -126,7 +126,7 @@ func (m *model) rejoin(list *devicelist.List, ids []string) {
 		}
 		gone, to := registered.GoneSince(d.last), deviceKey{r.Zone, r.Device}
 		if !gone && to != d.deviceKey {
-			moved = append(moved, departure{m.codec.pack(d, ""), d.place, to})
+			moved = append(moved, departure{string(m.codec.pack(d)), d.place, to})
 			for _, s := range d.series {
 				s.names.uses++ // by that record
 			}

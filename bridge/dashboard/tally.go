@@ -63,7 +63,7 @@ func (m *model) sweepLocked() {
 	now, v := m.now().UnixMilli(), &m.survey
 	for work, left := devicesPerFrame, len(m.areaList); ; {
 		switch {
-		case v.area != nil && int(v.slot) == len(v.area.records):
+		case v.area != nil && v.slot >= v.area.records.End():
 			a := v.area
 			if v.area = nil; !finishSummaries(v.measures) {
 				m.beginSurveyLocked(a, now)
@@ -136,8 +136,12 @@ func (s *series) news() news { return news{s.key(), s.last, s.is(fresh)} }
 
 // recent holds the latestMax series with the last arrivals among those that were added.
 type recent struct {
-	list  []news
-	index map[reading.Source]int // only to reuse its memory
+	list []news
+
+	// These are fields only to reuse their memory.
+	order []int // of list, which is slow to sort itself
+	kept  []news
+	index map[reading.Source]int // of kept
 }
 
 func (r *recent) add(n ...news) {
@@ -148,22 +152,26 @@ func (r *recent) add(n ...news) {
 
 // newest drops repetitions and all but the newest series, and returns those, oldest first.
 func (r *recent) newest() []news {
-	slices.SortStableFunc(r.list, func(a, b news) int { return cmp.Compare(a.last, b.last) })
+	r.order, r.kept = r.order[:0], r.kept[:0]
+	for i := range slices.Backward(r.list) {
+		r.order = append(r.order, i)
+	}
+	slices.SortFunc(r.order, func(a, b int) int { return cmp.Or(cmp.Compare(r.list[b].last, r.list[a].last), b-a) })
 	if clear(r.index); r.index == nil {
 		r.index = map[reading.Source]int{}
 	}
-	first := len(r.list) // of those that are kept
-	for _, n := range slices.Backward(r.list) {
-		if len(r.index) == latestMax && !n.fresh {
+	for _, at := range r.order {
+		n := &r.list[at]
+		if len(r.kept) == latestMax && !n.fresh {
 			continue
 		}
 		if i, repeated := r.index[n.Source]; repeated {
-			r.list[i].fresh = r.list[i].fresh || n.fresh
-		} else if len(r.index) < latestMax {
-			first--
-			r.list[first], r.index[n.Source] = n, first
+			r.kept[i].fresh = r.kept[i].fresh || n.fresh
+		} else if len(r.kept) < latestMax {
+			r.index[n.Source], r.kept = len(r.kept), append(r.kept, *n)
 		}
 	}
-	r.list = slices.Delete(r.list, 0, first)
+	slices.Reverse(r.kept)
+	r.list = append(r.list[:0], r.kept...)
 	return r.list
 }

@@ -38,6 +38,9 @@ var seed = maphash.MakeSeed()
 // Len returns the number of records.
 func (t *Table) Len() int { return t.count }
 
+// End returns a slot that follows all those in use.
+func (t *Table) End() Slot { return Slot(t.count + len(t.free)) }
+
 func (t *Table) record(s Slot) []byte {
 	p, i, begin := &t.pages[s/pageSlots], s%pageSlots, uint32(0)
 	if i > 0 {
@@ -47,7 +50,7 @@ func (t *Table) record(s Slot) []byte {
 }
 
 // Has reports whether a slot is in use.
-func (t *Table) Has(s Slot) bool { return int(s) < t.count+len(t.free) && len(t.record(s)) > 0 }
+func (t *Table) Has(s Slot) bool { return s < t.End() && len(t.record(s)) > 0 }
 
 // At returns the record in a slot that is in use.
 func (t *Table) At(s Slot) (key, value []byte) {
@@ -59,7 +62,7 @@ func (t *Table) At(s Slot) (key, value []byte) {
 // All yields the slots in use, in their order. The table may be changed meanwhile.
 func (t *Table) All() iter.Seq[Slot] {
 	return func(yield func(Slot) bool) {
-		for s := range Slot(t.count + len(t.free)) {
+		for s := range t.End() {
 			if t.Has(s) && !yield(s) {
 				return
 			}
