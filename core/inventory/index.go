@@ -77,6 +77,7 @@ func (x *index) put(d *Device, key string) *entry {
 		x.count(e.Device, -1)
 		x.row(e.slot).packed = packed
 	}
+	x.gather(e.slot)
 	if d.ContinuesAs != "" && !slices.Contains(x.continuing[d.ContinuesAs], e.slot) {
 		x.continuing[d.ContinuesAs] = append(x.continuing[d.ContinuesAs], e.slot)
 	}

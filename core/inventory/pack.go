@@ -48,6 +48,9 @@ func identity(packed string) (id, name string) {
 	return c.text(""), c.text("")
 }
 
+// hasKey reports whether an encoded record has a key, which is the first field with a bit.
+func hasKey(packed string) bool { return packed[0]&1 != 0 }
+
 // decodeInto sets a zero Device, with times in UTC, and returns the key.
 func decodeInto(d *Device, packed string) (key string) {
 	c := coder{source: packed, at: setBytes}

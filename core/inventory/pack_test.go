@@ -112,4 +112,10 @@ func TestMemoryOfACity(t *testing.T) {
 	s.append(s.proposed())
 	s.log = nil
 	check(0)
+	for i := range devices {
+		a := Address{Name: fmt.Sprintf("sensor-%05d", i), Zone: fmt.Sprint("district-", i%10)}
+		if d, _ := s.Device(a.ID()); d.Address != a || d.Version != 1 {
+			t.Fatalf("%v is %+v", a, d)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"slices"
+	"strings"
 )
 
 const (
@@ -11,6 +12,8 @@ const (
 	unpackedDefault = 4096
 	// A larger index keeps that number divided by unpackedShare, which fits into a processor's cache.
 	unpackedShare = 32
+	// gatheredRows share an allocation, which spares the garbage collector a cache miss for each.
+	gatheredRows = 32
 )
 
 // An entry takes 800 bytes, most of them for empty fields, and its row a sixth of that. So a device has an entry only
@@ -22,10 +25,9 @@ type slot uint32
 
 // row is a device at rest.
 type row struct {
-	packed  string // see encode
-	arrival int64  // of its activity
-	// The previous rows in the same buckets of rows.byID and rows.byName.
-	previousByID, previousByName slot
+	packed         string // see encode
+	arrival        int64  // of its activity
+	previousByName slot   // in the same bucket of rows.byName
 }
 
 // rare is the state of an entry that few have.
@@ -36,9 +38,12 @@ type rare struct {
 
 // rows holds the devices of an index.
 type rows struct {
-	list         []row
-	byID, byName []slot // the last row of each bucket; the name is that of the address
-	rare         map[slot]rare
+	list []row
+	// byID is a hash table with linear probing. An element has a slot in the bits of a position in the table, and a
+	// part of the hash in the others, so that a search reads no other row.
+	byID   []slot
+	byName []slot // the last row of each bucket; the name is that of the address
+	rare   map[slot]rare
 
 	unpacked    map[slot]*entry
 	unpackedMax int
@@ -65,25 +70,57 @@ func (x *rows) add(packed string) *entry {
 	x.list = append(x.list, row{packed: packed})
 	last := slot(len(x.list))
 	first := last
-	if n := len(x.byID); len(x.list) > n {
+	if n := len(x.byID); 5*len(x.list) > 4*n {
 		x.byID, x.byName, first = make([]slot, 2*n), make([]slot, 2*n), 1
 	}
 	for s := first; s <= last; s++ {
 		r := x.row(s)
 		id, name := identity(r.packed)
-		byID, byName := bucket(x.byID, id), bucket(x.byName, name)
-		r.previousByID, r.previousByName, *byID, *byName = *byID, *byName, s, s
+		byID, tag := x.probe(id)
+		byName := bucket(x.byName, name)
+		r.previousByName, *byID, *byName = *byName, tag|s, s
 	}
 	x.unpacked[last] = &entry{slot: last}
 	return x.unpacked[last]
 }
 
+// gather moves a row and its neighbours into one allocation, once all are written and therefore unlikely to change.
+func (x *rows) gather(s slot) {
+	first := int(s-1) / gatheredRows * gatheredRows
+	if len(x.list) <= x.unpackedMax || first+gatheredRows > len(x.list) {
+		return
+	}
+	var parts [gatheredRows]string
+	for i := range parts {
+		if parts[i] = x.list[first+i].packed; !hasKey(parts[i]) {
+			return
+		}
+	}
+	all := strings.Join(parts[:], "")
+	for i, part := range parts {
+		x.list[first+i].packed, all = all[:len(part)], all[len(part):]
+	}
+}
+
+// probe returns the element of byID that has an id, or else the empty one for it, and the id's part of the hash.
+func (x *rows) probe(id string) (element *slot, tag slot) {
+	hash, mask := slot(maphash.String(bucketSeed, id)), slot(len(x.byID)-1)
+	for i, tag := hash, hash&^mask; ; i++ {
+		if element = &x.byID[i&mask]; *element == 0 {
+			return element, tag
+		} else if *element&^mask != tag {
+			continue
+		}
+		if other, _ := identity(x.row(*element & mask).packed); other == id {
+			return element, tag
+		}
+	}
+}
+
 // entry returns the entry with an id, or nil.
 func (x *rows) entry(id string) *entry {
-	for s := *bucket(x.byID, id); s != 0; s = x.row(s).previousByID {
-		if other, _ := identity(x.row(s).packed); other == id {
-			return x.at(s)
-		}
+	if element, tag := x.probe(id); *element != 0 {
+		return x.at(*element ^ tag)
 	}
 	return nil
 }

@@ -136,3 +136,17 @@ func TestRareAndFrequentMeasuresComeInOrder(t *testing.T) {
 		tb.expect(q, model([][]record{records}, false, q))
 	}
 }
+
+func TestTheRowsOfManyDevicesComeInOrder(t *testing.T) {
+	const devices = warmFrom + warmChains/2
+	var records []record
+	for round := range warmDepth + 2 {
+		for i := round; i < devices; i += round + 1 {
+			key := Key{fmt.Sprint("m", i%2), fmt.Sprint("d", i*7919%devices)}
+			records = append(records, record{key, int64(round), [5]any{float64(i), int64(round)}})
+		}
+	}
+	tb := newTable(t, testSchema(false))
+	q := Query{Buffers: []Snapshot{tb.buffer(records).Snapshot(0)}}
+	tb.expect(q, model([][]record{records}, false, q))
+}

@@ -18,6 +18,14 @@ const (
 	sharedFraction = 16
 )
 
+// The entries of a city's devices lie at random places. A scan loads those of warmChains devices at a time into the
+// processor's cache, up to warmDepth of each, if it reads at least warmFrom devices.
+const (
+	warmChains = 32
+	warmDepth  = 8
+	warmFrom   = 1024
+)
+
 // bufferSource delivers the selected rows of one day of a segment, one series at a time.
 type bufferSource struct {
 	buffer *Buffer
@@ -41,6 +49,7 @@ type bufferSource struct {
 	all       []found
 	row       Row
 	rows      Run
+	warmed    byte // keeps the compiler from omitting the loads of warm
 }
 
 // chain is the last entry of a device.
@@ -167,7 +176,10 @@ func (s *bufferSource) collect() {
 	if s.all = s.all[:0]; s.to-s.from == 1 {
 		n = 1
 	}
-	for _, c := range s.rest[:n] {
+	for i, c := range s.rest[:n] {
+		if rest := s.rest[i:]; len(rest)%warmChains == 0 && len(s.chains) >= warmFrom {
+			s.warm([warmChains]chain(rest))
+		}
 		first := len(s.all)
 		s.follow(c)
 		slices.Reverse(s.all[first:])
@@ -179,6 +191,28 @@ func (s *bufferSource) collect() {
 		slices.SortStableFunc(s.all, func(a, b found) int { return cmp.Compare(a.rank, b.rank) })
 	}
 	s.found, s.rest = s.all, s.rest[n:]
+}
+
+// warm follows chains in step, so that their cache misses overlap.
+func (s *bufferSource) warm(chains [warmChains]chain) {
+	for _, c := range chains {
+		if name := s.devices.At(c.device); name != "" {
+			s.warmed += name[0]
+		}
+	}
+	for rest, depth := chains[:], 0; len(rest) > 0 && depth < warmDepth; depth++ {
+		for _, c := range rest {
+			s.warmed += s.blocks[c.position/blockBytes].data[c.position%blockBytes]
+		}
+		earlier := rest[:0]
+		for _, c := range rest {
+			distance, _ := binary.Uvarint(s.blocks[c.position/blockBytes].data[c.position%blockBytes+1:])
+			if c.position -= uint32(distance); distance != 0 {
+				earlier = append(earlier, c)
+			}
+		}
+		rest = earlier
+	}
 }
 
 // follow appends the rows of a chain that belong to this pass.

@@ -15,8 +15,10 @@ var wordSeed = maphash.MakeSeed()
 type Words struct {
 	wordList
 	builder strings.Builder // of the open page
-	slots   []uint32        // a hash table with linear probing, of the numbers plus one
-	bytes   int
+	// slots is a hash table with linear probing. An element has a number plus one in the bits of a position in the
+	// table, and a part of the hash in the others, so that a search reads no other word.
+	slots []uint32
+	bytes int
 }
 
 // wordList has the texts. A copy stays valid, and may be read while words are added to the original.
@@ -41,12 +43,14 @@ func (l *wordList) At(i uint32) string {
 	return page[start:l.ends[i]]
 }
 
-// slot returns the slot that has a word, or else the empty one for it.
-func (w *Words) slot(word string) *uint32 {
-	mask := uint64(len(w.slots) - 1)
-	for i := maphash.String(wordSeed, word); ; i++ {
-		if s := &w.slots[i&mask]; *s == 0 || w.At(*s-1) == word {
-			return s
+func (w *Words) mask() uint32 { return uint32(len(w.slots) - 1) }
+
+// slot returns the slot that has a word, or else the empty one for it, and the word's part of the hash.
+func (w *Words) slot(word string) (s *uint32, tag uint32) {
+	hash, mask := uint32(maphash.String(wordSeed, word)), w.mask()
+	for i, tag := hash, hash&^mask; ; i++ {
+		if s := &w.slots[i&mask]; *s == 0 || *s&^mask == tag && w.At(*s&mask-1) == word {
+			return s, tag
 		}
 	}
 }
@@ -56,8 +60,8 @@ func (w *Words) Find(word string) (uint32, bool) {
 	if len(w.slots) == 0 {
 		return 0, false
 	}
-	s := *w.slot(word)
-	return s - 1, s != 0
+	s, _ := w.slot(word)
+	return *s&w.mask() - 1, *s != 0
 }
 
 // Add returns the number of a word, and adds a copy of the word if it is new.
@@ -65,12 +69,13 @@ func (w *Words) Add(word string) uint32 {
 	if w.Len() >= len(w.slots)/5*4 {
 		w.slots = make([]uint32, max(8, 2*len(w.slots)))
 		for i := range uint32(w.Len()) {
-			*w.slot(w.At(i)) = i + 1
+			s, tag := w.slot(w.At(i))
+			*s = tag | (i + 1)
 		}
 	}
-	s := w.slot(word)
+	s, tag := w.slot(word)
 	if *s != 0 {
-		return *s - 1
+		return *s&w.mask() - 1
 	}
 	if w.Len() == (len(w.pages)+1)*pageWords {
 		w.pages, w.builder = append(w.pages, w.open), strings.Builder{}
@@ -78,8 +83,8 @@ func (w *Words) Add(word string) uint32 {
 	}
 	w.builder.WriteString(word)
 	w.open, w.ends = w.builder.String(), append(w.ends, uint32(w.builder.Len()))
-	*s, w.bytes = uint32(w.Len()), w.bytes+len(word)
-	return *s - 1
+	*s, w.bytes = tag|uint32(w.Len()), w.bytes+len(word)
+	return uint32(w.Len()) - 1
 }
 
 func (w *Words) memory() int { return w.bytes + 4*(cap(w.ends)+len(w.slots)) }
