@@ -25,7 +25,7 @@ type Bridge struct {
 
 // Run runs a bridge until ctx is done. It calls serving with the dashboard's URL when all components have started.
 func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(url string)) error {
-	proc.LimitGarbage() // the heap is mostly the state of devices
+	proc.LimitFlatGarbage() // the heap is mostly the state of devices
 	remove, err := proc.WritePIDFile(config.PIDFile, logger)
 	if err != nil {
 		return err

@@ -11,37 +11,48 @@ import (
 const (
 	// garbageBytes is how far a large heap grows between collections. Smaller heaps keep the runtime's default.
 	garbageBytes = 32 << 20
+	// flatGarbageBytes replaces it in a process whose state has few pointers, and whose collections are therefore short.
+	flatGarbageBytes = 12 << 20
 	// gcPercentDefault is the runtime's default, with which the heap doubles between collections.
 	gcPercentDefault = 100
 	// gcPercentMin keeps the collector's CPU time below three times that of the default.
 	gcPercentMin = 34
-	// gcPercentFlat is the minimum for a heap with few pointers, in which the collector only marks the objects.
-	gcPercentFlat = 12
+	// gcPercentFlat is the minimum for a heap with few pointers, in which the collector only marks the objects. It
+	// applies from about 100,000 devices on, so that more do not raise the collector's CPU time for each reading.
+	gcPercentFlat = 20
 )
 
 var limitGarbage sync.Once
 
 // LimitGarbage collects a large heap more often than the runtime would, unless GOGC is set. It suits a process whose
 // heap is mostly the state of idle connections, which would otherwise cost twice its size.
-func LimitGarbage() {
+func LimitGarbage() { allowance(garbageBytes).start() }
+
+// LimitFlatGarbage is LimitGarbage for a heap that is mostly packed state, with few pointers.
+func LimitFlatGarbage() { allowance(flatGarbageBytes).start() }
+
+// allowance is the garbage that a heap may always have, in bytes, unless that is more than the runtime's default.
+type allowance uint64
+
+func (a allowance) start() {
 	if os.Getenv("GOGC") == "" {
-		limitGarbage.Do(func() { adjustGC(gcPercentDefault) })
+		limitGarbage.Do(func() { a.adjustGC(gcPercentDefault) })
 	}
 }
 
 // adjustGC sets the percentage for the current live heap, and runs again after the next collection.
-func adjustGC(current int) {
+func (a allowance) adjustGC(current int) {
 	sizes := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(sizes)
-	percent := gcPercent(sizes[0].Value.Uint64(), sizes[1].Value.Uint64())
+	percent := a.gcPercent(sizes[0].Value.Uint64(), sizes[1].Value.Uint64())
 	if percent != current { // setting it stops the world
 		debug.SetGCPercent(percent)
 	}
-	runtime.AddCleanup(new(*byte), adjustGC, percent) // small objects without pointers may never be freed
+	runtime.AddCleanup(new(*byte), a.adjustGC, percent) // small objects without pointers may never be freed
 }
 
 // gcPercent goes below gcPercentMin only while the heap may still grow by as much as the collector has to scan.
-func gcPercent(liveBytes, scannedBytes uint64) int {
-	percentOf := func(bytes uint64) int { return int(gcPercentDefault * bytes / max(liveBytes, garbageBytes)) }
-	return max(gcPercentFlat, percentOf(garbageBytes), min(gcPercentMin, percentOf(scannedBytes)))
+func (a allowance) gcPercent(liveBytes, scannedBytes uint64) int {
+	percentOf := func(bytes uint64) int { return int(gcPercentDefault * bytes / max(liveBytes, uint64(a))) }
+	return max(gcPercentFlat, percentOf(uint64(a)), min(gcPercentMin, percentOf(scannedBytes)))
 }

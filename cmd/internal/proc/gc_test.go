@@ -10,13 +10,18 @@ import (
 
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: 100, 32 << 20: 100, 64 << 20: 50, 8 << 30: 34} {
-		if got := gcPercent(live, live); got != want {
+		if got := allowance(garbageBytes).gcPercent(live, live); got != want {
 			t.Errorf("%d live bytes: got %d, want %d", live, got, want)
 		}
 	}
-	for scanned, want := range map[uint64]int{0: 12, 200 << 20: 20, 500 << 20: 34} {
-		if got := gcPercent(1000<<20, scanned); got != want {
+	for scanned, want := range map[uint64]int{0: 20, 250 << 20: 25, 500 << 20: 34} {
+		if got := allowance(garbageBytes).gcPercent(1000<<20, scanned); got != want {
 			t.Errorf("%d bytes with pointers: got %d, want %d", scanned, got, want)
+		}
+	}
+	for live, want := range map[uint64]int{12 << 20: 100, 24 << 20: 50, 128 << 20: 20, 8 << 30: 20} {
+		if got := allowance(flatGarbageBytes).gcPercent(live, live/8); got != want {
+			t.Errorf("%d live bytes with few pointers: got %d, want %d", live, got, want)
 		}
 	}
 }
