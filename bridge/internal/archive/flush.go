@@ -16,7 +16,7 @@ import (
 const (
 	// A flush is due when the buffer has room for about five messages of each device, and at least bufferBytesMin. Each
 	// flush writes a checkpoint, and a file is small only with several readings of each series.
-	bufferBytesMin       = 8 << 20
+	bufferBytesMin       = 6 << 20
 	bufferBytesPerDevice = 80
 	bufferBytesPerSeries = 16
 	// At takeOverFactor times that size, a bridge also commits others' partitions. At fullFactor it stops reading.

@@ -47,9 +47,10 @@ type Record struct {
 
 // FetchOptions bound the memory of a client that reads a backlog of readings, and make its partitions take turns. The
 // limits apply to compressed bytes, and small records take fifty times as much memory. A larger batch still arrives.
+// A fetch holds a few thousand small records, and the client makes the next while they are processed.
 func FetchOptions(maxWait time.Duration) []kgo.Opt {
 	return []kgo.Opt{
-		kgo.FetchMaxWait(maxWait), kgo.FetchMaxBytes(512 << 10), kgo.FetchMaxPartitionBytes(64 << 10),
+		kgo.FetchMaxWait(maxWait), kgo.FetchMaxBytes(128 << 10), kgo.FetchMaxPartitionBytes(64 << 10),
 		kgo.BrokerMaxReadBytes(64 << 20),
 	}
 }
