@@ -11,7 +11,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/access/audit"
@@ -84,8 +83,7 @@ func (b *Bridge) openAudit() error {
 	trail := audit.New(b.loggerFor("audit"))
 	b.options.Audit = trail
 	b.addComponent("audit", "writes the audit trail", func(ctx context.Context) error {
-		kafka, err := client.New(b.config.Core, "sluice-audit", b.kafka, kgo.MetadataMinAge(syncInterval/4),
-			kgo.RetryTimeout(syncRetryTimeout), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
+		kafka, err := b.newClient("sluice-audit", kgo.ProducerLinger(0))
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"slices"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,6 +24,7 @@ import (
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/inspector"
 	"sluice/bridge/registry"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
@@ -89,13 +91,16 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 	if b.kafka, err = client.OptionsOver(o.Machine.Dial, config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
+	b.kafka = slices.Clip(append(b.kafka, inspector.Share()))
 	if b.registry, err = config.SchemaRegistry.Open(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
 	b.mappings = b.registry.Attach(b.mappings, b.loggerFor("schemas"))
-	b.addComponent("mappings", "reloads the mappings file", func(ctx context.Context) error {
-		return b.mappings.Run(ctx, b.loggerFor("mappings"))
-	})
+	if config.Mappings != "" {
+		b.addComponent("mappings", "reloads the mappings file", func(ctx context.Context) error {
+			return b.mappings.Run(ctx, b.loggerFor("mappings"))
+		})
+	}
 	steps := []func() error{ // components start in this order
 		b.configureDashboard,
 		b.limitDashboard,
@@ -145,6 +150,18 @@ func (b *Bridge) addComponent(name, purpose string, run func(context.Context) er
 	b.components = append(b.components, Component{name, purpose, run})
 }
 
+// addPoller adds a component that polls a topic with the client that the bridge shares; see package inspector.
+func (b *Bridge) addPoller(name, purpose string, run func(ctx context.Context, shared *kgo.Client) error) {
+	b.addComponent(name, purpose, func(ctx context.Context) error {
+		shared, release, err := inspector.Open(b.config.Core, b.kafka)
+		if err != nil {
+			return err
+		}
+		defer release()
+		return run(ctx, shared)
+	})
+}
+
 // addStatus adds a field to /status, and metrics to /metrics.
 func (b *Bridge) addStatus(field string, set *metrics.Set, status func() any) {
 	b.options.Parts = append(b.options.Parts, dashboard.Part{Name: field, Metrics: set, Status: status})
@@ -152,6 +169,12 @@ func (b *Bridge) addStatus(field string, set *metrics.Set, status func() any) {
 
 // addRoutes adds routes to the dashboard's port, behind its login.
 func (b *Bridge) addRoutes(routes map[string]dashboard.Route) { maps.Copy(b.options.Routes, routes) }
+
+// newClient returns a client for a component that writes to a system topic. It connects only when it is used.
+func (b *Bridge) newClient(id string, options ...kgo.Opt) (*kgo.Client, error) {
+	return client.New(b.config.Core, id, b.kafka, append(slices.Clip(options),
+		kgo.MetadataMinAge(syncInterval/4), kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics())...)
+}
 
 func (b *Bridge) loggerFor(component string) *slog.Logger {
 	return b.logger.With("component", component)

@@ -3,12 +3,10 @@ package bridge
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands"
@@ -42,11 +40,7 @@ func (b *Bridge) openGroupCommands() (*group.Sender, *schedule.Scheduler) {
 	logger := b.loggerFor("commands")
 	groups := group.New(group.Options{
 		Store: b.edited, Registry: b.devices.Registry, Logger: logger,
-		Connect: func(more ...kgo.Opt) (*kgo.Client, error) {
-			return client.New(b.config.Core, "sluice-commands", b.kafka, slices.Concat(more, []kgo.Opt{
-				kgo.MetadataMinAge(syncInterval / 4), kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics(),
-			})...)
-		},
+		Connect: func(more ...kgo.Opt) (*kgo.Client, error) { return b.newClient("sluice-commands", more...) },
 	})
 	schedules := schedule.New(schedule.Options{
 		Store: b.edited, Sender: groups, Logger: logger,

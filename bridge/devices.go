@@ -9,9 +9,10 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/inspector"
 	"sluice/core/inventory"
 	"sluice/core/wait"
 )
@@ -73,15 +74,14 @@ func (b *Bridge) openDevices() error {
 	set.NewGauge("sluice_inventory_devices", func() float64 { return float64(d.Status().Devices) })
 	set.NewGauge("sluice_inventory_messages_over_limit_total", func() float64 { return float64(d.Status().Refused) })
 	set.NewGauge("sluice_inventory_rejected_readings_total", func() float64 { return float64(d.Status().Rejected) })
-	b.addComponent("device-registry", "follows and extends the device registry", b.runDevices)
+	b.addPoller("device-registry", "follows and extends the device registry", b.runDevices)
 	b.addStatus("device_registry", set, func() any { return devicesStatus{d.Status(), d.source.State().Cause} })
 	b.addAlert("device registry", "warning", d.problem)
 	return nil
 }
 
-func (b *Bridge) runDevices(ctx context.Context) error {
-	kafka, err := client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(syncInterval/4),
-		kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics())
+func (b *Bridge) runDevices(ctx context.Context, shared *kgo.Client) error {
+	kafka, err := b.newClient("sluice-devices")
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,10 @@ func (b *Bridge) runDevices(ctx context.Context) error {
 	d := b.devices
 	for {
 		within, cancel := context.WithTimeout(ctx, syncTimeout)
-		err := d.Sync(within, kafka)
+		err := inspector.Read(within, shared, kafka, d.Refresh)
+		if err == nil && d.Status().Unwritten > 0 {
+			err = d.Sync(within, kafka)
+		}
 		if cancel(); ctx.Err() != nil {
 			return nil
 		}
@@ -98,7 +101,7 @@ func (b *Bridge) runDevices(ctx context.Context) error {
 		if health.Denied(err) {
 			pause = syncDeniedInterval
 		}
-		wait.Sleep(ctx, pause)
+		wait.Sleep(ctx, idle.Align(pause))
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/internal/documents"
 )
 
@@ -20,16 +19,17 @@ type documentsStatus struct {
 func (b *Bridge) openDocuments() error {
 	store := documents.New(b.loggerFor("documents"))
 	b.edited = store
-	b.addComponent("documents", "follows what people edit on the dashboard", func(ctx context.Context) error {
-		kafka, err := client.New(b.config.Core, "sluice-documents", b.kafka, kgo.MetadataMinAge(syncInterval/4),
-			kgo.RetryTimeout(syncRetryTimeout), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
+	run := func(ctx context.Context, shared *kgo.Client) error {
+		kafka, err := b.newClient("sluice-documents", kgo.ProducerLinger(0))
 		if err != nil {
 			return err
 		}
 		defer kafka.Close()
+		store.Inspector = shared
 		store.Run(ctx, kafka)
 		return nil
-	})
+	}
+	b.addPoller("documents", "follows what people edit on the dashboard", run)
 	set := metrics.NewSet()
 	set.NewGauge("sluice_documents_skipped_records", func() float64 { return float64(store.Skipped()) })
 	b.addStatus("documents", set, func() any {

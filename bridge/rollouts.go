@@ -7,7 +7,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
@@ -31,12 +30,9 @@ type rolloutsStatus struct {
 func (b *Bridge) openRollouts(groups *group.Sender) {
 	rollouts := rollout.New(rollout.Options{
 		Store: b.edited, Registry: b.devices.Registry, Sender: groups, Observe: b.observeFleet,
-		Logger: b.loggerFor("rollouts"),
-		Lookup: func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
-		Connect: func() (*kgo.Client, error) {
-			return client.New(b.config.Core, "sluice-rollouts", b.kafka, kgo.MetadataMinAge(syncInterval/4),
-				kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics())
-		},
+		Logger:  b.loggerFor("rollouts"),
+		Lookup:  func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
+		Connect: func() (*kgo.Client, error) { return b.newClient("sluice-rollouts") },
 	})
 	b.addComponent("rollouts", "installs artifacts in stages", rollouts.Run)
 	b.addRoutes(rollouts.Routes())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/internal/site"
 	"sluice/bridge/internal/site/current"
 )
@@ -23,10 +22,7 @@ func (b *Bridge) openSite() error {
 			a, now := b.alerts, time.Now()
 			return listAlerts(a.watcher.Local(), a.stream.Book().Alerts(now), a.watcher.Suppressed, now).Devices
 		},
-		Connect: func() (*kgo.Client, error) {
-			return client.New(b.config.Core, "sluice-devices", b.kafka, kgo.MetadataMinAge(syncInterval/4),
-				kgo.RetryTimeout(syncRetryTimeout), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
-		},
+		Connect: func() (*kgo.Client, error) { return b.newClient("sluice-devices", kgo.ProducerLinger(0)) },
 	}).Routes())
 	return nil
 }

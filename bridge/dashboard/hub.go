@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"sluice/bridge/internal/idle"
 )
 
 const (
@@ -90,7 +92,7 @@ func (h *hub) run(ctx context.Context, step func() frame, alerts Alerts) error {
 			h.shared = nil
 			h.send(encode("frame", step()))
 			h.stepping.Unlock()
-			ticker.Reset(max(tick, min(frameSpacing*(listing+time.Since(began)), frameGapMax)))
+			ticker.Reset(max(idle.Align(tick), min(frameSpacing*(listing+time.Since(began)), frameGapMax)))
 		}
 	}
 }

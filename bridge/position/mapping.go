@@ -96,7 +96,7 @@ type indexedCopy struct {
 // refresh indexes new records. It asks the leader of a data partition whether the topic exists, because a node that is
 // cut off from the cluster would deny it.
 func (m *mappings) refresh(ctx context.Context, leader int32) error {
-	m.describer = m.client.Broker(int(leader))
+	m.describer = node{cluster{client: m.client}, leader, requestTimeout}
 	logs, err := m.inspect(ctx, systopic.Restores)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/idle"
 	"sluice/core/wait"
 )
 
@@ -189,7 +190,7 @@ func (r *Reader) discover(ctx context.Context) {
 			err = r.begin(ctx, topic, logs)
 		}
 		if logs == nil && err == nil || errors.Is(err, ErrRestoring) || kerr.IsRetriable(err) {
-			interval = missingInterval
+			interval = idle.Align(missingInterval)
 		}
 		s.omitted = cmp.Or(s.omitted, err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/inspector"
 	"sluice/core/wait"
 )
 
@@ -28,8 +28,6 @@ const (
 	// Polled records are held for approveTries pauses, about one leader election, while they cannot be verified.
 	approveTries = 8
 	approvePause = 500 * time.Millisecond
-	// responseBytesMax is above the largest batch that a topic accepts.
-	responseBytesMax = 128 << 20
 )
 
 // ErrChanged is returned when the positions must be resumed again, with a new client. It is not a failure.
@@ -40,6 +38,7 @@ var errStalled = errors.New("the partition has unread records, but fetches are r
 // Tracker verifies the positions of one consuming client. Its methods may be called from any goroutine.
 type Tracker struct {
 	cluster
+	release  func()
 	events   *Log
 	consumer consumerHook
 
@@ -79,20 +78,18 @@ func (h *consumerHook) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ 
 	}
 }
 
-// NewTracker opens no connection yet. It has its own client, whose requests do not queue behind long polls.
+// NewTracker opens no connection yet. Its client is not the consuming one, where it would queue behind long polls.
 func NewTracker(brokers []string, connection []kgo.Opt, log *Log) (*Tracker, error) {
-	c, err := client.New(brokers, "sluice-position", connection, kgo.RequestRetries(len(brokers)+1),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
-		kgo.BrokerMaxReadBytes(responseBytesMax))
+	c, release, err := inspector.Open(brokers, connection)
 	if err != nil {
 		return nil, err
 	}
-	return &Tracker{cluster: cluster{c, c}, events: log, mappings: mappings{cluster: cluster{c, c}},
+	return &Tracker{cluster: cluster{c, c}, release: release, events: log, mappings: mappings{cluster: cluster{c, c}},
 		partitions: map[Partition]*tracked{}, probed: time.Now()}, nil
 }
 
 // Close does not close the consuming client.
-func (t *Tracker) Close() { t.client.Close() }
+func (t *Tracker) Close() { t.release() }
 
 // Options returns the options that the consuming client must have.
 func (t *Tracker) Options() []kgo.Opt {

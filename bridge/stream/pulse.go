@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice/bridge/internal/idle"
 	"sluice/core/wait"
 )
 
@@ -20,7 +21,7 @@ type pulse struct {
 }
 
 func (p *pulse) run(ctx context.Context) {
-	for p.note(time.Now()); wait.Sleep(ctx, pulseInterval); {
+	for p.note(time.Now()); wait.Sleep(ctx, idle.Align(pulseInterval)); {
 		p.note(time.Now())
 	}
 }

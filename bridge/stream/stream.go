@@ -22,6 +22,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/health"
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/position"
 	"sluice/bridge/topics"
 	"sluice/core/inventory"
@@ -153,11 +154,11 @@ func (s *evaluator) evaluate(ctx context.Context) error {
 func (s *Stream) follow(ctx context.Context) error {
 	reader := position.NewReader(position.ReaderOptions{
 		Brokers: s.o.Brokers, ClientID: "sluice-alerts", KgoOptions: s.o.KgoOptions, Topics: []string{AlertTopic},
-		Options: []kgo.Opt{kgo.FetchMaxWait(time.Second)}, Log: s.events, Health: s.monitor(bookMonitor),
+		Options: idle.FetchOptions(), Log: s.events, Health: s.monitor(bookMonitor),
 	})
 	defer reader.Close()
 	for ctx.Err() == nil {
-		for _, r := range reader.Poll(ctx, time.Second, 0) {
+		for _, r := range reader.Poll(ctx, idle.Align(time.Second), 0) {
 			if s.awaitRegistry(ctx, r.Value); ctx.Err() != nil {
 				return nil
 			}

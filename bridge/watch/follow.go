@@ -16,6 +16,8 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/inspector"
 	"sluice/bridge/position"
 	"sluice/bridge/stream"
 	"sluice/core/systopic"
@@ -40,24 +42,16 @@ func (w *Watcher) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 func (w *Watcher) newReader(monitor *health.Monitor, topic string) *position.Reader {
 	return position.NewReader(position.ReaderOptions{
 		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Topics: []string{topic},
-		Options: []kgo.Opt{kgo.FetchMaxWait(tick), kgo.FetchMaxBytes(4 << 20)},
+		Options: append(idle.FetchOptions(), kgo.FetchMaxBytes(4<<20)),
 		Log:     position.NewLog("watch", nil, nil), Health: monitor,
 	})
 }
 
-// probeCore asks the leader of the alerts topic for its end offset. Without that leader nothing can be notified.
-func (w *Watcher) probeCore(ctx context.Context, client *kgo.Client) {
-	for pause := time.Duration(0); wait.Sleep(ctx, pause); pause = min(probeInterval, w.unreachableAfter) {
+func (w *Watcher) probeCore(ctx context.Context, shared, own *kgo.Client) {
+	for pause := time.Duration(0); wait.Sleep(ctx, idle.Align(pause)); pause = min(probeInterval, w.unreachableAfter) {
 		probing, cancel := context.WithTimeout(ctx, min(probeTimeout, w.unreachableAfter))
-		ends, err := kadm.NewClient(client).ListEndOffsets(probing, stream.AlertTopic)
-		cancel()
-		if err == nil {
-			err = ends.Error()
-		}
-		switch {
-		case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
-			err = nil // the cluster has responded
-		case errors.Is(err, context.DeadlineExceeded):
+		err := inspector.Read(probing, shared, own, probeLeader)
+		if cancel(); errors.Is(err, context.DeadlineExceeded) {
 			err = errors.New("no response")
 		}
 		w.core.Set(err)
@@ -67,12 +61,24 @@ func (w *Watcher) probeCore(ctx context.Context, client *kgo.Client) {
 	}
 }
 
+// probeLeader asks the leader of the alerts topic for its end offset. Without that leader nothing can be notified.
+func probeLeader(ctx context.Context, client *kgo.Client) error {
+	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, stream.AlertTopic)
+	if err == nil {
+		err = ends.Error()
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil // the cluster has responded
+	}
+	return err
+}
+
 // followReports is the bridge's one reader of the gateways' reports.
 func (w *Watcher) followReports(ctx context.Context) {
 	reader := w.newReader(&w.reports, systopic.Gateways)
 	defer reader.Close()
 	for warned := false; ctx.Err() == nil; {
-		records := reader.Poll(ctx, tick, 0)
+		records := reader.Poll(ctx, idle.Align(tick), 0)
 		denied := w.reports.State().Denied && w.core.State().Cause == ""
 		w.mu.Lock()
 		for _, r := range records {
@@ -108,7 +114,7 @@ func (w *Watcher) followAlerts(ctx context.Context) {
 	marker := []byte(`"function":"` + stream.FunctionBuiltin + `"`)
 	ready := sync.OnceFunc(func() { close(w.ready) })
 	for next := int64(0); ctx.Err() == nil; {
-		records := reader.Poll(ctx, tick, 0)
+		records := reader.Poll(ctx, idle.Align(tick), 0)
 		w.mu.Lock()
 		for _, r := range records {
 			if r.Offset < next { // the topic was recreated

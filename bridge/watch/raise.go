@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/stream"
 	"sluice/core/wait"
 )
@@ -68,7 +69,7 @@ func (f *finding) change(last stream.Change, salt string, now time.Time) (c stre
 // raise writes the changes of the built-in alerts that this bridge is responsible for. After a failure it writes the
 // same changes again, because they may have been stored.
 func (w *Watcher) raise(ctx context.Context) {
-	for wait.Sleep(ctx, tick) {
+	for wait.Sleep(ctx, idle.Align(tick)) {
 		changes := w.pending(time.Now())
 		for len(changes) > 0 {
 			publishing, cancel := context.WithTimeout(ctx, publishTimeout)

@@ -16,6 +16,8 @@ import (
 
 	"sluice/bridge/health"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/inspector"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/core/payload/decode"
@@ -123,19 +125,24 @@ func (w *Watcher) Run(ctx context.Context) error {
 		return err
 	}
 	defer probe.Close()
+	shared, release, err := inspector.Open(w.o.Brokers, w.o.KgoOptions)
+	if err != nil {
+		return err
+	}
+	defer release()
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { w.probeCore(ctx, probe) })
+	running.Go(func() { w.probeCore(ctx, shared, probe) })
 	running.Go(func() { w.followReports(ctx) })
 	running.Go(func() { w.followAlerts(ctx) })
 	running.Go(func() { // apart from raise, which blocks while the cluster is down
-		for wait.Sleep(ctx, tick) {
+		for wait.Sleep(ctx, idle.Align(tick)) {
 			w.checkLocal(time.Now())
 		}
 	})
 	await := func(enough func([]stream.Rule) bool) bool {
 		for !enough(w.o.Stream.Rules()) && len(w.o.Targets()) == 0 {
-			if !wait.Sleep(ctx, tick) {
+			if !wait.Sleep(ctx, idle.Align(tick)) {
 				return false
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/internal/sorted"
 	"sluice/bridge/position"
 	"sluice/core/topiclog"
@@ -183,7 +184,7 @@ func (a *Archive) runReader(ctx context.Context) {
 				await(ctx, changed, pollTime)
 				continue
 			}
-			reader.Poll(ctx, pollTime, a.take)
+			reader.Poll(ctx, idle.Align(pollTime), a.take)
 			a.polled(reader.Positions(), reader.Backlog())
 		}
 		reader.Close()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice/bridge/internal/iceberg"
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
 )
@@ -85,7 +86,7 @@ func (a *Archive) runUpkeep(ctx context.Context) {
 		select {
 		case <-a.upkeepDue:
 			next = time.Now()
-		case <-time.After(requestInterval):
+		case <-time.After(idle.Align(requestInterval)):
 		case <-ctx.Done():
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/inspector"
 	"sluice/bridge/internal/site/current"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
@@ -65,6 +67,9 @@ type Options struct {
 
 // Service has the routes of desired values, and compares them with what the devices report.
 type Service struct {
+	// Inspector, if set before Run, is the shared client with which Run polls the shadows.
+	Inspector *kgo.Client
+
 	o          Options
 	selections *documents.Kind[setting]
 	own        *documents.Kind[setting] // by the device's id
@@ -151,7 +156,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer kafka.Close()
 	for pause := roundInterval; ; {
 		select {
-		case <-time.After(pause):
+		case <-time.After(idle.Align(pause)):
 		case <-s.wake:
 		case <-ctx.Done():
 			return nil
@@ -203,7 +208,7 @@ func (s *Service) round(ctx context.Context, kafka *kgo.Client) error {
 		s.publish(&comparison{edits: edits})
 		return nil
 	}
-	err := s.shadows.refresh(ctx, kafka)
+	err := inspector.Read(ctx, s.Inspector, kafka, s.shadows.refresh)
 	if unused && len(s.shadows.held) == 0 { // a site that does not use the feature gets no alert about it
 		if s.idleUntil = time.Now().Add(unusedInterval); health.Denied(err) {
 			s.idleUntil = time.Now().Add(deniedInterval)

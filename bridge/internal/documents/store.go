@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
+	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/inspector"
 	"sluice/bridge/topics"
 	"sluice/core/leader"
 	"sluice/core/systopic"
@@ -35,6 +37,9 @@ var errLoading = errors.New("topic " + systopic.Documents + " is not loaded yet"
 
 // Store is a bridge's copy of the topic. It is safe for concurrent use.
 type Store struct {
+	// Inspector, if set before Run, is the shared client with which Run polls the topic.
+	Inspector *kgo.Client
+
 	decoders map[string]func([]byte) (any, error)
 	source   health.Monitor
 	changes  wait.Notifier
@@ -62,7 +67,9 @@ func (s *Store) Run(ctx context.Context, client *kgo.Client) {
 	s.turn <- client
 	defer func() { <-s.turn }()
 	for {
-		err := s.Refresh(ctx)
+		err := s.inTurn(ctx, func(ctx context.Context, own *kgo.Client) error {
+			return inspector.Read(ctx, s.Inspector, own, s.read)
+		})
 		if ctx.Err() != nil {
 			return
 		}
@@ -70,7 +77,7 @@ func (s *Store) Run(ctx context.Context, client *kgo.Client) {
 		if health.Denied(err) {
 			wait.Sleep(ctx, deniedInterval)
 		} else {
-			wait.Sleep(ctx, readInterval)
+			wait.Sleep(ctx, idle.Align(readInterval))
 		}
 	}
 }

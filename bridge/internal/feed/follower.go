@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/position"
 	"sluice/core/wait"
 )
@@ -75,9 +76,9 @@ func (f *Feed) Follow(ctx context.Context, o Follower) {
 			w.read(topics)
 		}
 		if w.own != nil {
-			w.own.Poll(ctx, tick, nil)
+			w.own.Poll(ctx, idle.Align(tick), nil)
 		} else {
-			wait.Sleep(ctx, tick)
+			wait.Sleep(ctx, idle.Align(tick))
 		}
 	}
 	f.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/idle"
 	"sluice/core/wait"
 )
 
@@ -38,7 +39,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer kafka.Close()
 	s.client.Store(kafka)
 	defer s.client.Store(nil)
-	for pause := stepInterval; wait.Sleep(ctx, pause); {
+	for pause := stepInterval; wait.Sleep(ctx, idle.Align(pause)); {
 		began := time.Now()
 		if err := s.stepAll(ctx); ctx.Err() == nil {
 			s.stepping.Set(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/idle"
 	"sluice/bridge/stream"
 	"sluice/core/wait"
 )
@@ -131,7 +132,7 @@ func (n *Notifier) sendLocal(ctx context.Context, s *sender) {
 	c := courier{sender: s, queue: newQueue(s.target), finish: func(context.Context, []entry, error) error { return nil }}
 	c.queue.wait, c.queue.interval = 0, 0
 	var seen recentIDs
-	for wait.Sleep(ctx, tick) {
+	for wait.Sleep(ctx, idle.Align(tick)) {
 		for _, change := range n.o.Watcher.LocalChanges() {
 			if s.target.wants(&change) && seen.add(change.ID) {
 				c.queue.add(entry{Change: change}, time.Now())

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/idle"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 	"sluice/core/leader"
@@ -41,7 +42,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	var settling sync.WaitGroup
 	defer settling.Wait()
 	settling.Go(func() {
-		for wait.Sleep(ctx, settleInterval) {
+		for wait.Sleep(ctx, idle.Align(settleInterval)) {
 			if err := s.settleAll(ctx); ctx.Err() == nil {
 				s.settling.Set(err)
 			}

@@ -17,6 +17,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/idle"
 	"sluice/core/inventory"
 	"sluice/core/wait"
 )
@@ -142,7 +143,7 @@ func (s *Scheduler) Authorize(d *Document) error {
 
 // Run starts the runs that are due, until ctx ends.
 func (s *Scheduler) Run(ctx context.Context) {
-	for wait.Sleep(ctx, checkInterval) {
+	for wait.Sleep(ctx, idle.Align(checkInterval)) {
 		s.check(ctx)
 	}
 }
