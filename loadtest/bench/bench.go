@@ -131,6 +131,9 @@ func (r *run) contest(ctx context.Context, table section, rows []row) (left []ro
 	return nil, nil
 }
 
+// kafkaWarmUps is how often Kafka runs each workload of a warm-up. On two cores, its rate doubles in the first 100 s.
+const kafkaWarmUps = 5
+
 // warm runs workloads that do not count before a comparison with Kafka, because Java compiles its code while it runs.
 func (r *run) warm(ctx context.Context, table section, all []system) error {
 	if r.Against != "" || r.Alone || len(table.warmUp) == 0 {
@@ -141,8 +144,8 @@ func (r *run) warm(ctx context.Context, table section, all []system) error {
 		return err
 	}
 	for i, duration := range []time.Duration{r.Duration / 2, 2 * r.Duration} { // Sluice, Kafka
-		for _, x := range loads {
-			if _, err := r.once(ctx, x, all[i], "warm-up-"+x.name, duration); err != nil {
+		for n, x := range slices.Repeat(loads, []int{1, kafkaWarmUps}[i]) {
+			if _, err := r.once(ctx, x, all[i], fmt.Sprint("warm-up-", n), duration); err != nil {
 				return fmt.Errorf("warm up %s: %w", all[i].name(), err)
 			}
 		}

@@ -47,7 +47,7 @@ var sections = []section{
 			"Three nodes, 12 partitions.\n" +
 			"Sluice syncs each message on the gateway and on a majority of nodes; " +
 			"the other system acknowledges without syncing to disk."},
-	{protocol: kafka, peer: "Apache Kafka", warmUp: []string{"produce-1k"},
+	{protocol: kafka, peer: "Apache Kafka", warmUp: []string{"produce-1k", "produce-100b"},
 		columns: []string{"Apache Kafka", "Ratio to Kafka", kafkaWithFsync, "Ratio to " + kafkaWithFsync},
 		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
 			"Sluice acknowledges a record after syncing it on a majority of replicas; " +

@@ -35,7 +35,7 @@ const telegrafConfig = `[agent]
   qos = 1
   persistent_session = true
   client_id = "telegraf"
-  max_undelivered_messages = 20000
+  max_undelivered_messages = 50000
   data_format = "value"
   data_type = "string"
 
@@ -48,7 +48,7 @@ const telegrafConfig = `[agent]
   template = '{{.Field "value"}}'
 `
 
-// telegrafBatches are Telegraf's settings for one workload: long intervals for throughput, and short ones for latency.
+// telegrafBatches are Telegraf's settings for one workload: large batches for throughput, and small ones for latency.
 type telegrafBatches struct {
 	size  int
 	flush time.Duration
