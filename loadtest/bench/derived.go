@@ -83,38 +83,32 @@ const (
 	secondsPerDay  = 24 * 60 * 60
 )
 
-// sites are the columns of the sizing table, each with the workload whose rate is the next above its own.
-var sites = []struct {
-	devices float64
-	row     string
-}{{gatewayDevices, "path-200"}, {100_000, "path-2000"}, {1_000_000, "path-20000"}}
-
 // WriteSizing computes the sizing table from the tables of page, and writes it between the markers of sizing.
 func WriteSizing(page, sizing string) error { return derive(page, sizing, published.sizing) }
 
 func (p published) sizing() string {
 	text := "| Resource | Calculation | 10,000 devices | 100,000 | 1,000,000 |\n|---|---|---|---|---|\n"
-	line := func(title, formula, unit string, of func(rate float64, row string) float64) {
+	line := func(title, formula, unit string, of func(rate float64) float64) {
 		cells := []string{title, formula}
-		for _, s := range sites {
-			cells = append(cells, quantity(of(s.devices/reportSeconds, s.row), unit))
+		for _, devices := range []float64{gatewayDevices, 100_000, 1_000_000} {
+			cells = append(cells, quantity(of(devices/reportSeconds), unit))
 		}
 		text += tableLine(cells...)
 	}
-	// Each gateway makes its own batches, so the bytes per message are those of one gateway's rate.
+	// Each gateway makes its own rounds, so the costs per message are those of one gateway's rate.
 	const gatewayRate = float64(gatewayDevices) / reportSeconds
-	gateway := func(f figure) float64 { return p.value(sites[0].row, f, 0) }
-	perGateway := func(title, formula, unit string, f figure, factor float64) {
-		line(title, formula, unit, func(float64, string) float64 { return gatewayRate * gateway(f) * factor })
+	perSite := func(title, formula, unit string, f figure, factor float64) {
+		line(title, formula, unit, func(rate float64) float64 { return rate * p.value("path-200", f, 0) * factor })
 	}
-	line("Messages per second", "devices ÷ 60 s", "", func(rate float64, _ string) float64 { return rate })
+	perGateway := func(title, formula, unit string, f figure, factor float64) {
+		line(title, formula, unit, func(float64) float64 { return gatewayRate * p.value("path-200", f, 0) * factor })
+	}
+	line("Messages per second", "devices ÷ 60 s", "", func(rate float64) float64 { return rate })
 	text += tableLine("Gateways", "devices ÷ 10,000", "1", "10", "100")
 	perGateway("Cores of a gateway", "167/s × its CPU time per message × 2", "", gatewayCPU, headroom/1e6)
 	perGateway("Its buffer, per day offline", "167/s × buffer bytes × 1 day", " GB", bufferBytes, secondsPerDay/1e9)
 	perGateway("Its uplink, per day", "167/s × bytes sent × 1 day", " GB", uplinkBytes, secondsPerDay/1e9)
-	line("Cores of each of three nodes", "rate × CPU time per message and node × 2", "",
-		func(rate float64, row string) float64 { return rate * p.value(row, nodeCPU, 0) * headroom / 1e6 })
-	line("Its disk, per day", "rate × disk bytes × 1 day", " GB",
-		func(rate float64, _ string) float64 { return rate * gateway(nodeDisk) * secondsPerDay / 1e9 })
+	perSite("Cores of each of three nodes", "rate × CPU time per message and node × 2", "", nodeCPU, headroom/1e6)
+	perSite("Its disk, per day", "rate × disk bytes × 1 day", " GB", nodeDisk, secondsPerDay/1e9)
 	return text
 }
