@@ -28,12 +28,15 @@ type city struct {
 	// district, which is queried, and once an hour for the others.
 	days  int
 	alone bool // without VictoriaMetrics
+	// paced sends the minutes in real time, and implies alone. Cities of any size then get as much periodic work.
+	paced bool
 }
 
 func parseCity(text string) (c city, err error) {
 	var rest string
 	n, _ := fmt.Sscanf(text, "%d,%d,%d%s", &c.devices, &c.minutes, &c.days, &rest) // n shows what is missing
-	if c.alone = rest == ",alone"; n < 3 || rest != "" && !c.alone || c.devices < 1 || c.minutes < 2 || c.days < 0 {
+	c.paced, c.alone = rest == ",paced", rest == ",paced" || rest == ",alone"
+	if n < 3 || rest != "" && !c.alone || c.devices < 1 || c.minutes < 2 || c.days < 0 {
 		return c, fmt.Errorf("invalid city %q: give devices, at least 2 minutes, and days, such as 10000,60,7", text)
 	}
 	return c, nil
@@ -103,7 +106,11 @@ func (t *town) temperature(s *sensor) float64 {
 func (t *town) live(from, to int) iter.Seq[*message] {
 	return func(yield func(*message) bool) {
 		var m message
+		began := time.Now()
 		for i := from * t.devices; i < to*t.devices; i++ {
+			if t.paced && from > 0 && i%1000 == 0 { // the first minute is not measured
+				time.Sleep(time.Minute*time.Duration(i-from*t.devices)/time.Duration(t.devices) - time.Since(began))
+			}
 			s := &t.sensors[i%t.devices]
 			power, door := s.load*(1+t.rng.NormFloat64()/20), 0.0
 			s.humidity += t.rng.NormFloat64() * 0.1

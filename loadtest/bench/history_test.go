@@ -34,7 +34,7 @@ var (
 	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
 	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
 	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,7 1000000,6,0,alone",
-		"workloads, each DEVICES,MINUTES,DAYS; with ',alone' only the bridge is measured")
+		"workloads, each DEVICES,MINUTES,DAYS; ',alone' measures only the bridge, and ',paced' does so in real time")
 )
 
 // BenchmarkHistory sends the same readings to a bridge and to a VictoriaMetrics server, in turns. make bench-history
