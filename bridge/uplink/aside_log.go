@@ -30,7 +30,7 @@ func (u *Uplink) openAsideLog(dir string, t target) (*commitlog.Log, error) {
 		}
 		u.m.dropped.Add(records)
 		u.alarm("queue corrupt", fmt.Sprintf("the on-disk queue of blocked partition %s was corrupt; "+
-			"%d records are lost", t, records))
+			"up to %d records are lost", t, records))
 		if err := errors.Join(files.Remove(mark), files.SyncDir(dir)); err != nil {
 			return nil, err
 		}

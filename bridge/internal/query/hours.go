@@ -47,7 +47,7 @@ func (l *loader) loadHours(b *batch, all []*series) (rest []*series, err error) 
 	return rest, l.charge(samples)
 }
 
-// tally summarises consecutive readings, the last of which has the time. NaN is an extreme that is unknown.
+// tally summarises consecutive readings, the last of which has the time. NaN is unknown.
 type tally struct {
 	time, count         int64
 	sum, min, max, last float64
@@ -83,6 +83,9 @@ func (l *loader) foldHours(cells []aggregate.Cell, unit string) (results []point
 		if at := (c.Start + 1 - w.start) % w.step; c.FirstTime == c.Start && c.Count > 1 && (at == 0 || at == w.length) {
 			add(tally{c.Start, 1, c.First, c.First, c.First, c.First})
 			t.count, t.sum, t.min, t.max = c.Count-1, c.Sum-c.First, without(c, c.Min), without(c, c.Max)
+			if math.Abs(t.sum) < math.Abs(c.First)/1000 { // the rounding of the stored sum may be all that is left
+				t.sum = math.NaN()
+			}
 		}
 		add(t)
 	}

@@ -68,6 +68,7 @@ func TestRangesOfWholeHoursEqualTheEngines(t *testing.T) {
 			r.add("n/twice", "level", at.Truncate(20*time.Minute), v)
 			r.add("n/converted", "level", at+time.Second, v, []string{`"unit":"cm"`, `"unit":"m"`}[i/40])
 			r.add("n/huge", "level", at+time.Second, []float64{1, 1e100, 2, -1e100, 3, 4}[i%6])
+			r.add("n/off", "level", at, []float64{1.0 / 3, 0}[min(i%6, 1)])
 			if i%12 == 0 {
 				r.add("n/hourly", "level", at, v)
 			}
@@ -81,16 +82,18 @@ func TestRangesOfWholeHoursEqualTheEngines(t *testing.T) {
 			query := fmt.Sprintf("%s(level%s)", function, selector)
 			want, _ := r.hourly(query, step, false)
 			got, read := r.hourly(query, step, true)
-			if diff := cmp.Diff(want, got, cmpopts.EquateApprox(1e-13, 1e-13)); diff != "" || len(want) < 7 {
+			if diff := cmp.Diff(want, got, cmpopts.EquateApprox(1e-13, 1e-13)); diff != "" || len(want) < 8 {
 				t.Errorf("%s has %d series (-want +got):\n%s", query, len(want), diff)
 			}
-			needed := []string{"converted", "huge", "twice"}
-			if function == "min_over_time" { // each of its ranges excludes the lowest reading of an hour
-				needed = slices.Insert(needed, 2, "punctual")
+			// A range excludes the reading at its start, which may be an hour's extreme or all of its sum.
+			needed := map[string][]string{"min_over_time": {"punctual"}, "last_over_time": {}}[function]
+			if needed == nil {
+				needed = []string{"off"}
 			}
+			needed = slices.Concat([]string{"converted", "huge"}, needed, []string{"twice"})
 			equal(t, query+" reads the readings of", read, needed)
 		}
 	}
 	_, read := r.hourly("avg_over_time(level[1h] offset 1s)", time.Hour, true)
-	equal(t, "devices that are read for other ranges", len(read), 8)
+	equal(t, "devices that are read for other ranges", len(read), 9)
 }
