@@ -17,19 +17,19 @@ func TestTurnsMediansRatio(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := r.Rows[0]
-	// Runs 1 and 2 are the warm-up.
+	// Runs 1 to 12 are the warm-up.
 	ours, theirs := numbers(x.values(0, "mb_s")), numbers(x.values(1, "mb_s"))
-	if ours != "3.00 6.00 9.00" || theirs != "4.00 7.00 10.0" {
+	if ours != "13.0 16.0 19.0" || theirs != "14.0 17.0 20.0" {
 		t.Errorf("runs %s and %s", ours, theirs)
 	}
-	if f := x.Figures[0]; f.Unit != "MB/s" || f.Medians != [2]float64{6, 7} || f.FsyncRatio != 0.75 {
+	if f := x.Figures[0]; f.Unit != "MB/s" || f.Medians != [2]float64{16, 17} || f.FsyncRatio != 16.0/18 {
 		t.Errorf("%+v", f)
 	}
 	if x.Systems != [2]System{{"Sluice", "1.2.3"}, {"Apache Kafka", "4.3.1"}} {
 		t.Errorf("%+v", x.Systems)
 	}
 	var text bytes.Buffer
-	const want = "produce-1k MB/s 6.00 7.00 0.86 8.00 0.75 3.00 6.00 9.00 | 4.00 7.00 10.0 | 5.00 8.00 11.0"
+	const want = "produce-1k MB/s 16.0 17.0 0.94 18.0 0.89 13.0 16.0 19.0 | 14.0 17.0 20.0 | 15.0 18.0 21.0"
 	if err := r.Text(&text); err != nil || !strings.Contains(strings.Join(strings.Fields(text.String()), " "), want) {
 		t.Errorf("%v\n%s", err, &text)
 	}

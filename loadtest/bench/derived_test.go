@@ -31,10 +31,9 @@ func TestDerivedPagesMatchTheManual(t *testing.T) {
 func TestDerivedFigures(t *testing.T) {
 	r := &Report{Turns: 3}
 	runs := map[string][3]Values{
-		"log-rate":   {{acks.key: 90_000}, {acks.key: 30_000}, {acks.key: 20_000}},
-		"path-rate":  {{messages.key: 120_000}, {messages.key: 30_000}},
-		"path-20000": {{nodeCPU.key: 6}},
-		"path-2000":  {{nodeCPU.key: 30, nodeDisk.key: 7}},
+		"log-rate":  {{acks.key: 90_000}, {acks.key: 30_000}, {acks.key: 20_000}},
+		"path-rate": {{messages.key: 120_000}, {messages.key: 30_000}},
+		"path-2000": {{nodeCPU.key: 30, nodeDisk.key: 7}},
 		"path-200": {{nodeCPU.key: 150, gatewayCPU.key: 600, nodeDisk.key: 200, bufferBytes.key: 125,
 			uplinkBytes.key: 250}},
 		"produce-1k": {{megabytes.key: 90}, {megabytes.key: 80}, {megabytes.key: 45}},
@@ -58,7 +57,7 @@ func TestDerivedFigures(t *testing.T) {
 		"60 s | 167 | 1,670 | 16,700 |\n",
 		"per message × 2 | 0.20 | 0.20 | 0.20 |\n",
 		"buffer bytes × 1 day | 1.80 GB |", "sent × 1 day | 3.60 GB |",
-		"node × 2 | 0.05 | 0.10 | 0.20 |\n",
+		"node × 2 | 0.05 | 0.50 | 5.00 |\n",
 		"disk bytes × 1 day | 2.88 GB | 28.8 GB | 288 GB |\n",
 	} {
 		if !strings.Contains(text, want) {
