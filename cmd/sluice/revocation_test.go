@@ -185,9 +185,16 @@ audit: {file: %[2]s}
 	if text, err := get(bob, "/status?component=revocation"); err != nil || !strings.Contains(text, `"issuer": "CN=city"`) || !strings.Contains(text, `"revoked": 1`) {
 		t.Errorf("/status has %s, %v", text, err)
 	}
-	if text, err := get(bob, "/metrics"); err != nil || !strings.Contains(text, `sluice_certificate_revoked_connections_total{use="SSL"} 2`) ||
-		!strings.Contains(text, "sluice_certificate_revocation_alarms 0") || !strings.Contains(text, `sluice_kafka_connections_closed_total{reason="revoked"} 2`) {
-		t.Errorf("/metrics has %s, %v", text, err)
+	// A connection is counted as closed after its client has seen the end.
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
+		text, err := get(bob, "/metrics")
+		if strings.Contains(text, `sluice_certificate_revoked_connections_total{use="SSL"} 2`) &&
+			strings.Contains(text, "sluice_certificate_revocation_alarms 0") &&
+			strings.Contains(text, `sluice_kafka_connections_closed_total{reason="revoked"} 2`) {
+			break
+		} else if err != nil || time.Now().After(deadline) {
+			t.Fatalf("/metrics has %s, %v", text, err)
+		}
 	}
 	core.stop()
 	if audit, err := os.ReadFile(log); err != nil || !strings.Contains(string(audit), `"principal":"User:CN=ann","host":"127.0.0.1","action":"Connect","operation":"CONNECT","resourceType":"CERTIFICATE","resource":"`+serial+`"`) {
