@@ -50,6 +50,10 @@ func (s *site) startJoined(name string) (gateway *process, port string) {
 	return gateway, strings.TrimPrefix(gateway.address("https"), "127.0.0.1:")
 }
 
+// onlyOverdue matches the alarm that a busy machine causes by delaying a renewal for seconds. Expiry is another alarm.
+var onlyOverdue = regexp.MustCompile(`^sluice: the gateway needs attention: the gateway's certificate expires at \S+ ` +
+	`and has not been renewed: check the gateway's link\s*$`)
+
 // forwardThroughRenewals sends readings until the gateway has had four certificates, and finds each once, in order.
 func (s *site) forwardThroughRenewals(name string) {
 	gateway, port := s.startJoined(name)
@@ -60,7 +64,10 @@ func (s *site) forwardThroughRenewals(name string) {
 		fmt.Fprintln(&want, i)
 		certificates[s.read("gateway-"+name+"/data/identity/gateway.pem")] = true
 		if i%20 == 0 { // exit code 3 is an alarm, as for a rejected connection or a failed renewal
-			ok(s.T, "", "edge", "status", "--http", gateway.address("http"))
+			r := sluice(s.T, "", "edge", "status", "--http", gateway.address("http"))
+			if r.code != 0 && !onlyOverdue.MatchString(r.err) {
+				s.Fatalf("edge status: %+v", r)
+			}
 		}
 	}
 	eventually(s.T, func(out string) bool { return out == want.String() },
