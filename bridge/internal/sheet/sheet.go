@@ -1,4 +1,4 @@
-// Package sheet prepares CSV files for spreadsheets.
+// Package sheet reads XLSX workbooks within fixed limits of memory, and prepares CSV files for spreadsheets.
 package sheet
 
 import (

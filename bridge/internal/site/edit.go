@@ -110,6 +110,13 @@ func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview boo
 		return nil, invalid("too many devices: %d, the limit is %d; use `sluice device edit` or `sluice device import`",
 			len(edits), editsMax)
 	}
+	values := 0
+	for i := range edits {
+		values += len(edits[i].Set)
+	}
+	if values > valuesMax {
+		return nil, invalid("too many values: %d, the limit is %d; change fewer devices at a time", values, valuesMax)
+	}
 	client, err := s.o.Connect()
 	if err != nil {
 		return nil, err
@@ -147,14 +154,10 @@ func (s *Service) importFile(ctx context.Context, r request) (*editResult, error
 		File    []byte
 		Preview bool
 	}
-	err := r.decode(&in)
-	if err == nil && bytes.HasPrefix(in.File, []byte("PK\x03\x04")) {
-		in.File, err = workbookAsCSV(in.File)
-	}
-	if err != nil {
+	if err := r.decode(&in); err != nil {
 		return nil, err
 	}
-	edits, err := inventory.ParseCSV(in.File)
+	edits, err := editsOfSpreadsheet(in.File)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package site
+package sheet
 
 import (
 	"math"
@@ -7,17 +7,6 @@ import (
 	"strings"
 	"time"
 )
-
-// styles has the number formats of a workbook. A cell stores a date as a number of days, and 007 as 7.
-type styles struct {
-	Formats []struct {
-		ID   int    `xml:"numFmtId,attr"`
-		Code string `xml:"formatCode,attr"`
-	} `xml:"numFmts>numFmt"`
-	Cells []struct {
-		Format int `xml:"numFmtId,attr"`
-	} `xml:"cellXfs>xf"`
-}
 
 // literals matches the parts of a number format that are no placeholders: text, colours, locales and padding.
 var literals = regexp.MustCompile(`"[^"]*"|\[[^]]*]|[\\_*].|general`)
@@ -28,26 +17,40 @@ type numberFormat struct {
 	digits     int // to which zeros pad it
 }
 
-// numberFormats returns the format of each cell style.
-func (s *styles) numberFormats() []numberFormat {
+// readFormats reads the format of each cell style. A cell stores a date as a number of days, and 007 as 7.
+func (w *Workbook) readFormats() error {
 	// The built-in ones are in ECMA-376, part 1, section 18.8.30.
 	date, clock := numberFormat{date: true}, numberFormat{time: true}
 	byID := map[int]numberFormat{
-		14: date, 15: date, 16: date, 17: date, 18: clock, 19: clock, 20: clock, 21: clock, 22: {date: true, time: true},
+		14: date, 15: date, 16: date, 17: date, 18: clock, 19: clock, 20: clock, 21: clock,
+		22: {date: true, time: true},
 	}
-	for _, f := range s.Formats {
-		code := literals.ReplaceAllString(strings.ToLower(f.Code), "")
-		one := numberFormat{date: strings.ContainsAny(code, "dy"), time: strings.Contains(code, "h")}
-		if strings.Trim(f.Code, "0") == "" {
-			one.digits = min(len(f.Code), paddingMax)
+	var ids []int
+	err := w.walk("xl/styles.xml", sharedBytesMax, func(e *element) error {
+		switch {
+		case e.starts("numFmts", "numFmt"):
+			byID[e.number("numFmtId")] = formatOf(e.attribute("formatCode"))
+		case e.starts("cellXfs", "xf"):
+			ids = append(ids, e.number("numFmtId"))
 		}
-		byID[f.ID] = one
+		if max(len(byID), len(ids)) > entriesMax {
+			return limitError("the workbook has more than %d cell styles", entriesMax)
+		}
+		return nil
+	})
+	for _, id := range ids {
+		w.formats = append(w.formats, byID[id])
 	}
-	all := make([]numberFormat, len(s.Cells))
-	for i, c := range s.Cells {
-		all[i] = byID[c.Format]
+	return err
+}
+
+func formatOf(code string) numberFormat {
+	placeholders := literals.ReplaceAllString(strings.ToLower(code), "")
+	f := numberFormat{date: strings.ContainsAny(placeholders, "dy"), time: strings.Contains(placeholders, "h")}
+	if strings.Trim(code, "0") == "" {
+		f.digits = min(len(code), paddingMax)
 	}
-	return all
+	return f
 }
 
 const (
@@ -69,7 +72,7 @@ func (f numberFormat) text(v float64, epoch time.Time) string {
 		}
 		return t.Format(time.DateTime)
 	}
-	// Spreadsheets show 15 digits. A longer id has lost its end, and ParseCSV rejects it in this notation.
+	// Spreadsheets show 15 digits. A longer id has lost its end, and an import rejects it in this notation.
 	if v >= 1e15 {
 		return strconv.FormatFloat(v, 'E', 14, 64)
 	}
