@@ -75,6 +75,9 @@ func (x *index) put(d *Device, key string) *entry {
 		}
 	} else {
 		x.count(e.Device, -1)
+		if e.Address != d.Address {
+			x.readdress(e, d.Address)
+		}
 		x.row(e.slot).packed = packed
 	}
 	x.gather(e.slot)

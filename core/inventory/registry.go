@@ -75,7 +75,7 @@ func (f *follower) Apply(r *kgo.Record) {
 	value := stored{Device: &Device{}}
 	key := string(r.Key)
 	valid := json.Unmarshal(r.Value, &value) == nil && value.Format == formatVersion && value.Version > 0 &&
-		value.ID == value.Address.ID() && strings.HasPrefix(key, value.ID+"/")
+		(value.ID == value.Address.ID() || value.isErased()) && strings.HasPrefix(key, value.ID+"/")
 	x := f.loading
 	if x == nil {
 		f.registry.mu.Lock()
