@@ -262,23 +262,30 @@ func TestRepairIgnoresARolledBackTopic(t *testing.T) {
 }
 
 func TestUnreadablePointerIsReplaced(t *testing.T) {
-	atNoon(t, func(t *testing.T) {
-		disk := vfs.NewFault(vfs.NewMem())
-		r := newRig(t, newTopic(), Options{FS: disk})
-		r.topic.add("a/1/t", 1, ago(24))
-		r.save()
-		bad := true
-		disk.SetHook(func(op vfs.Op, name string) error {
-			if bad = bad && (op != vfs.OpRemove || path.Base(name) != "pointer.json"); bad &&
-				op == vfs.OpRead && path.Base(name) == "pointer.json" {
-				return syscall.EIO
+	for _, copied := range []string{"intact", "corrupt", "unreadable"} {
+		atNoon(t, func(t *testing.T) {
+			disk := vfs.NewFault(vfs.NewMem())
+			r := newRig(t, newTopic(), Options{FS: disk})
+			r.topic.add("a/1/t", 1, ago(24))
+			r.save()
+			if copied == "corrupt" {
+				must(t, vfs.WriteFile(disk, "data/history/pointer-copy.json", []byte("{")))
 			}
-			return nil
+			bad := true
+			disk.SetHook(func(op vfs.Op, name string) error {
+				name = path.Base(name)
+				bad = bad && (op != vfs.OpRemove || name != "pointer.json")
+				unreadable := name == "pointer.json" || name == "pointer-copy.json" && copied == "unreadable"
+				if bad && unreadable && op == vfs.OpRead {
+					return syscall.EIO
+				}
+				return nil
+			})
+			r.kill()
+			r.topic.add("a/1/t", 2, ago(23))
+			r.save()
+			r.kill()
+			r.expectReadings("a/1 t 02T12:00 1", "a/1 t 02T13:00 2")
 		})
-		r.kill()
-		r.topic.add("a/1/t", 2, ago(23))
-		r.save()
-		r.kill()
-		r.expectReadings("a/1 t 02T12:00 1", "a/1 t 02T13:00 2")
-	})
+	}
 }

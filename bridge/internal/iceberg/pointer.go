@@ -238,7 +238,7 @@ func (w *Warehouse) load(ctx context.Context) error {
 
 // discardPointer deletes an unreadable pointer file, which no swap can replace, if a copy can take its place.
 func (w *Warehouse) discardPointer(ctx context.Context) bool {
-	if _, err := w.readCopy(ctx, pointerCopy); err != nil {
+	if p, err := w.salvage(ctx); err != nil || p.id() == "" {
 		return false
 	}
 	return w.store.Remove(ctx, pointerName) == nil

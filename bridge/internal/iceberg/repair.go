@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 
 	"sluice/core/objstore"
 )
@@ -67,14 +68,24 @@ func (w *Warehouse) salvage(ctx context.Context) (*pointer, error) {
 		return nil, err
 	}
 	best := cmp.Or(w.current(), &pointer{})
+	var unreadable error
+	intact := false
 	for _, name := range append([]string{pointerCopy}, names...) {
 		p, err := w.readCopy(ctx, name)
-		if err != nil && !isDamage(err) {
+		switch {
+		case errors.Is(err, syscall.EIO):
+			unreadable = err
+		case err != nil && !isDamage(err):
 			return nil, err
+		case err == nil:
+			intact = true
+			if p.Sequence > best.Sequence {
+				best = p
+			}
 		}
-		if err == nil && p.Sequence > best.Sequence {
-			best = p
-		}
+	}
+	if unreadable != nil && !intact { // the whole disk may be unavailable
+		return nil, unreadable
 	}
 	if best.Sequence == 0 && highest > 0 {
 		best = &pointer{Sequence: highest, Spared: map[string]int64{"": highest},
