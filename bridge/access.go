@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/VictoriaMetrics/metrics"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
@@ -80,15 +79,10 @@ type auditStatus struct {
 }
 
 func (b *Bridge) openAudit() error {
-	trail := audit.New(b.loggerFor("audit"))
+	trail := audit.New(b.state, b.loggerFor("audit"))
 	b.options.Audit = trail
 	b.addComponent("audit", "writes the audit trail", func(ctx context.Context) error {
-		kafka, err := b.newClient("sluice-audit", kgo.ProducerLinger(0))
-		if err != nil {
-			return err
-		}
-		defer kafka.Close()
-		trail.Run(ctx, kafka)
+		trail.Run(ctx)
 		return nil
 	})
 	b.addRoutes(map[string]dashboard.Route{

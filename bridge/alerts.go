@@ -28,7 +28,7 @@ func (b *Bridge) openAlerts() error {
 	c := &b.config
 	s, err := stream.Open(stream.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings,
-		GroupLimit: c.Devices.AlertGroups, Logger: b.loggerFor("alerts"),
+		Inspector: b.state.Inspector, GroupLimit: c.Devices.AlertGroups, Logger: b.loggerFor("alerts"),
 		RefreshRules: func(ctx context.Context) { b.alerts.managed.Refresh(ctx) },
 	})
 	if err != nil {
@@ -50,14 +50,14 @@ func (b *Bridge) openAlerts() error {
 	b.addAlert("stored rules", "warning", managed.Problem)
 	w := watch.Open(watch.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Bridge: name, Dir: c.Data, Topics: c.Dashboard.Topics,
-		Mappings: b.mappings, Feed: b.feed, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
+		Mappings: b.mappings, Feed: b.feed, State: b.state, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
 		Targets: func() []notify.Status { return b.alerts.notifier.Status() },
 	})
 	n := notify.Open(notify.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Targets: b.program.Notify, Book: s.Book(), Watcher: w, Bridge: name,
 		Logger: b.loggerFor("notify"),
 	})
-	b.alerts = &alerts{stream: s, notifier: n, watcher: w, managed: managed, registry: b.devices.Registry}
+	b.alerts = &alerts{stream: s, notifier: n, watcher: w, managed: managed, registry: b.devices}
 	b.addRoutes(managed.Routes())
 	b.addRoutes(b.alerts.routes())
 	b.showAlerts()

@@ -24,11 +24,12 @@ import (
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
-	"sluice/bridge/internal/inspector"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/registry"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/bridge/watch"
+	"sluice/core/inventory"
 	"sluice/core/origin"
 	"sluice/core/payload/decode"
 	"sluice/core/tlsfile"
@@ -68,8 +69,9 @@ type Bridge struct {
 	mappings *decode.Source
 	feed     *feed.Feed       // of the history, the dashboard and the built-in alerts
 	registry *registry.Client // nil without a schema registry
-	devices  *devices
-	edited   *documents.Store
+	state    *state.State
+	devices  *inventory.Registry // state.Devices
+	edited   *documents.Store    // state.Documents
 	alerts   *alerts
 	logins   *access.Logins
 	roles    *access.Roles
@@ -91,7 +93,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 	if b.kafka, err = client.OptionsOver(o.Machine.Dial, config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
-	b.kafka = slices.Clip(append(b.kafka, inspector.Share()))
+	b.kafka = slices.Clip(b.kafka)
 	if b.registry, err = config.SchemaRegistry.Open(config.TLS, config.SASL, b.loggerFor("tls")); err != nil {
 		return nil, err
 	}
@@ -104,20 +106,23 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 	steps := []func() error{ // components start in this order
 		b.configureDashboard,
 		b.limitDashboard,
-		b.openDevices,
+		b.openState,
 		b.openSite,
-		b.openDocuments,
 		b.openAccess,
 		b.openAudit,
 		b.openHistory,
 		b.openQueries,
 		b.openViews,
 		b.openCommands,
+		b.openDashboard,
 		b.openReadings,
 		b.openAlerts, // comes last, because it watches the others
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
+			if b.state != nil {
+				b.state.Close()
+			}
 			return nil, err
 		}
 	}
@@ -150,18 +155,6 @@ func (b *Bridge) addComponent(name, purpose string, run func(context.Context) er
 	b.components = append(b.components, Component{name, purpose, run})
 }
 
-// addPoller adds a component that polls a topic with the client that the bridge shares; see package inspector.
-func (b *Bridge) addPoller(name, purpose string, run func(ctx context.Context, shared *kgo.Client) error) {
-	b.addComponent(name, purpose, func(ctx context.Context) error {
-		shared, release, err := inspector.Open(b.config.Core, b.kafka)
-		if err != nil {
-			return err
-		}
-		defer release()
-		return run(ctx, shared)
-	})
-}
-
 // addStatus adds a field to /status, and metrics to /metrics.
 func (b *Bridge) addStatus(field string, set *metrics.Set, status func() any) {
 	b.options.Parts = append(b.options.Parts, dashboard.Part{Name: field, Metrics: set, Status: status})
@@ -169,12 +162,6 @@ func (b *Bridge) addStatus(field string, set *metrics.Set, status func() any) {
 
 // addRoutes adds routes to the dashboard's port, behind its login.
 func (b *Bridge) addRoutes(routes map[string]dashboard.Route) { maps.Copy(b.options.Routes, routes) }
-
-// newClient returns a client for a component that writes to a system topic. It connects only when it is used.
-func (b *Bridge) newClient(id string, options ...kgo.Opt) (*kgo.Client, error) {
-	return client.New(b.config.Core, id, b.kafka, append(slices.Clip(options),
-		kgo.MetadataMinAge(syncInterval/4), kgo.RetryTimeout(syncRetryTimeout), kgo.DisableClientMetrics())...)
-}
 
 func (b *Bridge) loggerFor(component string) *slog.Logger {
 	return b.logger.With("component", component)
@@ -186,6 +173,7 @@ func (b *Bridge) configureDashboard() (err error) {
 		Brokers: b.config.Core, KgoOptions: b.kafka, Topics: d.Topics, Listen: d.Listen,
 		Routes: map[string]dashboard.Route{}, Handlers: map[string]http.Handler{},
 		Logger: b.loggerFor("dashboard"), Exposition: b.program.Exposition, Data: b.config.Data, Health: b.health,
+		Degraded: b.degraded,
 		// A user of the cluster can log in with permission to read only one of the topics.
 		HideSamples: len(d.Login.Core) > 0 && len(d.Topics) > 1,
 		CheckHost:   origin.IsLoopback(d.Listen) || len(d.Hosts) > 0,
@@ -222,6 +210,13 @@ func (b *Bridge) configureDashboard() (err error) {
 		b.options.Warnings = append(b.options.Warnings, warning)
 		b.logger.Warn(warning, "see", "docs/operate/dashboard-access.md")
 	}
+	return nil
+}
+
+func (b *Bridge) openDashboard() error {
+	b.addComponent("dashboard", "serves the dashboard and /status", func(ctx context.Context) error {
+		return b.dashboard.Run(ctx)
+	})
 	return nil
 }
 

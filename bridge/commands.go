@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/VictoriaMetrics/metrics"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
@@ -21,27 +20,22 @@ type commandsStatus struct {
 	Error      string `json:"error,omitempty"`
 }
 
-// openCommands also adds the dashboard itself, which runs with the Kafka client of these routes.
 func (b *Bridge) openCommands() error {
 	groups, schedules := b.openGroupCommands()
 	b.openRollouts(groups)
 	c := commands.New(commands.Options{
-		Config: &b.config.Dashboard.Commands, Brokers: b.config.Core, KgoOptions: b.kafka, Logins: b.logins,
-		Registry: b.devices.Registry, Mappings: b.mappings, Groups: groups, Schedules: schedules,
+		Config: &b.config.Dashboard.Commands, State: b.state, Logins: b.logins,
+		Mappings: b.mappings, Groups: groups, Schedules: schedules,
 		Dashboard: func() *dashboard.Dashboard { return b.dashboard },
 	})
 	b.addRoutes(c.Routes())
 	b.openDesired(groups, c)
-	b.addComponent("dashboard", "serves the dashboard and /status", c.Serve)
 	return nil
 }
 
 func (b *Bridge) openGroupCommands() (*group.Sender, *schedule.Scheduler) {
 	logger := b.loggerFor("commands")
-	groups := group.New(group.Options{
-		Store: b.edited, Registry: b.devices.Registry, Logger: logger,
-		Connect: func(more ...kgo.Opt) (*kgo.Client, error) { return b.newClient("sluice-commands", more...) },
-	})
+	groups := group.New(group.Options{State: b.state, Logger: logger})
 	schedules := schedule.New(schedule.Options{
 		Store: b.edited, Sender: groups, Logger: logger,
 		Lookup: func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },

@@ -20,9 +20,16 @@ func (b *Bridge) addAlert(name, severity string, problem func() error) {
 
 // health returns why the bridge is unhealthy, or nil.
 func (b *Bridge) health() error {
+	failing, _ := b.state.Health()
 	var all []error
 	for _, p := range b.checks {
 		all = append(all, p.Health())
 	}
-	return errors.Join(all...)
+	return errors.Join(append(all, failing)...)
+}
+
+// degraded returns what a healthy bridge does without, or nil.
+func (b *Bridge) degraded() error {
+	_, withheld := b.state.Health()
+	return withheld
 }

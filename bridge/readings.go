@@ -15,6 +15,7 @@ func (b *Bridge) openReadings() error {
 	o := readingtopic.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Inputs: c.Dashboard.Topics, Mappings: b.mappings,
 		Topic: c.Readings.Topic, TopicConfigs: c.Readings.TopicConfigs, Logger: b.loggerFor("readings-topic"),
+		Inspector: b.state.Inspector,
 	}
 	if c.Readings.Format == "avro" {
 		o.Avro = b.registry

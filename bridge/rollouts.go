@@ -29,10 +29,10 @@ type rolloutsStatus struct {
 
 func (b *Bridge) openRollouts(groups *group.Sender) {
 	rollouts := rollout.New(rollout.Options{
-		Store: b.edited, Registry: b.devices.Registry, Sender: groups, Observe: b.observeFleet,
+		Store: b.edited, Registry: b.devices, Sender: groups, Observe: b.observeFleet,
 		Logger:  b.loggerFor("rollouts"),
 		Lookup:  func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
-		Connect: func() (*kgo.Client, error) { return b.newClient("sluice-rollouts") },
+		Connect: func() (*kgo.Client, error) { return b.state.Connect() },
 	})
 	b.addComponent("rollouts", "installs artifacts in stages", rollouts.Run)
 	b.addRoutes(rollouts.Routes())

@@ -16,13 +16,13 @@ var consoleURL = regexp.MustCompile(`^(https?://[^/\s]|/)\S*$`)
 func (b *Bridge) openSite() error {
 	b.options.Console, b.options.TileOrigin = b.config.Dashboard.Console, b.config.Dashboard.Tiles.Origin()
 	b.addRoutes(site.New(site.Options{
-		Registry: b.devices.Registry, Mappings: b.mappings, Map: b.options.Map, Tiles: b.config.Dashboard.Tiles,
+		Registry: b.devices, Mappings: b.mappings, Map: b.options.Map, Tiles: b.config.Dashboard.Tiles,
 		Current: func() current.Source { return b.dashboard.Current() },
 		Severities: func() map[string]map[string]string {
 			a, now := b.alerts, time.Now()
 			return listAlerts(a.watcher.Local(), a.stream.Book().Alerts(now), a.watcher.Suppressed, now).Devices
 		},
-		Connect: func() (*kgo.Client, error) { return b.newClient("sluice-devices", kgo.ProducerLinger(0)) },
+		Connect: func() (*kgo.Client, error) { return b.state.Connect() },
 	}).Routes())
 	return nil
 }

@@ -81,8 +81,10 @@ type Options struct {
 	Warnings []string
 	// Data is the directory in which text values and last messages survive a restart. "": they do not.
 	Data string
-	// Health returns why other parts of the process are unhealthy, for /healthz. It may be nil, as may the next three.
+	// Health returns why other parts of the process are unhealthy, for /healthz. It may be nil, as may the next four.
 	Health func() error
+	// Degraded returns what a healthy process does without, which /healthz mentions.
+	Degraded func() error
 	// Faults returns why the alerts may be outdated. It is called for each frame.
 	Faults func() []Fault
 	// Gateways returns the gateways' states, and why their reports cannot be read.

@@ -99,5 +99,10 @@ func (d *Dashboard) writeHealth(ctx *fasthttp.RequestCtx) {
 	} else {
 		ctx.SetBodyString("ok\n")
 	}
+	if d.o.Degraded != nil {
+		if reason := d.o.Degraded(); reason != nil && !d.hidesOperation(ctx) {
+			ctx.Response.AppendBodyString(reason.Error() + "\n")
+		}
+	}
 	ctx.Response.Header.Set("Cache-Control", "no-store")
 }

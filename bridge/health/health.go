@@ -25,6 +25,8 @@ const (
 	// The wait after a failure doubles from backoffMin to backoffMax, which is also the longest delay of a recovery.
 	backoffMin = 200 * time.Millisecond
 	backoffMax = 10 * time.Second
+	// Each denial leaves an entry in the cluster's audit log, so the pause after one grows between these limits.
+	deniedPauseMin, deniedPauseMax = 5 * time.Second, 5 * time.Minute
 	// logInterval limits the log when the text of a lasting failure varies.
 	logInterval = time.Minute
 )
@@ -75,6 +77,16 @@ func (m *Monitor) Wait(ctx context.Context) bool {
 	backoff := m.backoff.Next(backoffMin, backoffMax)
 	m.mu.Unlock()
 	return wait.Sleep(ctx, backoff)
+}
+
+// Pause returns the time until the next use of a system topic. That is usual, unless the component is denied: it then
+// waits for as long as it has failed, within limits, so that a mistake that is soon corrected costs little time.
+func (m *Monitor) Pause(usual time.Duration) time.Duration {
+	s := m.State()
+	if !s.Denied {
+		return usual
+	}
+	return max(usual, min(max(time.Since(s.Since), deniedPauseMin), deniedPauseMax))
 }
 
 // State returns the current failure, however recent.

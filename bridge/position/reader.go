@@ -29,9 +29,10 @@ const (
 type ReaderOptions struct {
 	Brokers    []string
 	ClientID   string
-	KgoOptions []kgo.Opt // TLS and SASL
-	Options    []kgo.Opt // of the consuming client, such as fetch sizes
-	Topics     []string  // need not exist
+	KgoOptions []kgo.Opt   // TLS and SASL
+	Options    []kgo.Opt   // of the consuming client, such as fetch sizes
+	Inspector  *kgo.Client // see NewTrackerWith
+	Topics     []string    // need not exist
 	Log        *Log
 	Health     *health.Monitor
 	Stored     map[Partition]Position
@@ -166,7 +167,7 @@ func (r *Reader) connect() error {
 	if r.session != nil {
 		return nil
 	}
-	tracker, err := NewTracker(r.o.Brokers, r.o.KgoOptions, r.o.Log)
+	tracker, err := NewTrackerWith(r.o.Inspector, r.o.Brokers, r.o.KgoOptions, r.o.Log)
 	if err != nil {
 		return err
 	}

@@ -80,9 +80,17 @@ func (h *consumerHook) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ 
 
 // NewTracker opens no connection yet. Its client is not the consuming one, where it would queue behind long polls.
 func NewTracker(brokers []string, connection []kgo.Opt, log *Log) (*Tracker, error) {
-	c, release, err := inspector.Open(brokers, connection)
-	if err != nil {
-		return nil, err
+	return NewTrackerWith(nil, brokers, connection, log)
+}
+
+// NewTrackerWith is NewTracker with a client that others share for requests that do not wait, unless that is nil.
+func NewTrackerWith(c *kgo.Client, brokers []string, connection []kgo.Opt, log *Log) (_ *Tracker, err error) {
+	release := func() {}
+	if c == nil {
+		if c, err = inspector.New(brokers, connection); err != nil {
+			return nil, err
+		}
+		release = sync.OnceFunc(c.Close)
 	}
 	return &Tracker{cluster: cluster{c, c}, release: release, events: log, mappings: mappings{cluster: cluster{c, c}},
 		partitions: map[Partition]*tracked{}, probed: time.Now()}, nil

@@ -44,7 +44,8 @@ const changePause = 200 * time.Millisecond
 // Options configure a Writer.
 type Options struct {
 	Brokers    []string
-	KgoOptions []kgo.Opt // TLS and SASL
+	KgoOptions []kgo.Opt   // TLS and SASL
+	Inspector  *kgo.Client // see position.NewTrackerWith
 	Inputs     []string
 	Topic      string
 	// TopicConfigs apply if the Writer creates Topic.

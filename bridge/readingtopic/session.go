@@ -68,7 +68,8 @@ func (s *session) run(ctx context.Context, instance string) error {
 	}
 	s.decoder.Mappings, s.positions = s.o.Mappings, map[position.Partition]position.Position{}
 	id := s.group() + "." + instance
-	if s.tracker, err = position.NewTracker(s.o.Brokers, s.o.KgoOptions, s.events); err != nil {
+	s.tracker, err = position.NewTrackerWith(s.o.Inspector, s.o.Brokers, s.o.KgoOptions, s.events)
+	if err != nil {
 		return err
 	}
 	defer s.tracker.Close()

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
-	"sluice/core/leader"
+	"sluice/core/topiclog"
 )
 
 const (
@@ -103,8 +103,8 @@ func (l *ledger) write(ctx context.Context, client *kgo.Client, states []State, 
 		records[i] = &kgo.Record{Topic: StateTopic, Partition: l.partition, Key: key, Value: st.Value, Headers: header}
 	}
 	if len(records) > 0 {
-		if err := leader.ProduceSync(ctx, client, records...).FirstErr(); err != nil {
-			return fmt.Errorf("write to %s: %w", StateTopic, err)
+		if err := topiclog.Append(ctx, client, records...).FirstErr(); err != nil {
+			return err
 		}
 		l.written.Store(records[len(records)-1].Offset + 1)
 	}

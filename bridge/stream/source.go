@@ -56,7 +56,8 @@ func (s *source) close() {
 // longer in the same log.
 func (s *source) connect(ctx context.Context) (moved []int32, err error) {
 	if s.client == nil {
-		if s.tracker, err = position.NewTracker(s.s.o.Brokers, s.s.o.KgoOptions, s.s.events); err != nil {
+		s.tracker, err = position.NewTrackerWith(s.s.o.Inspector, s.s.o.Brokers, s.s.o.KgoOptions, s.s.events)
+		if err != nil {
 			return nil, err
 		}
 		options := feed.FetchOptions(pollTime)

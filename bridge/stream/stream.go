@@ -24,7 +24,6 @@ import (
 	"sluice/bridge/health"
 	"sluice/bridge/internal/idle"
 	"sluice/bridge/position"
-	"sluice/bridge/topics"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
@@ -46,6 +45,8 @@ type Options struct {
 	Rules      []Rule         // checked
 	Mappings   *decode.Source // nil: the built-in profiles
 	Logger     *slog.Logger
+	// Inspector, if not nil, is a client that others share for requests that do not wait.
+	Inspector *kgo.Client
 	// GroupLimit limits the groups of each topic. 0 means 1,000,000.
 	GroupLimit int
 	// RefreshRules, if set, is called before rules are first evaluated. It brings SetRules and SetStoredRules up to date.
@@ -103,7 +104,7 @@ func (s *Stream) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 // newProducer returns a client that writes to the alerts topic and the state topic.
 func (s *Stream) newProducer(options ...kgo.Opt) (*kgo.Client, error) {
 	return s.newClient(append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+		kgo.MetadataMinAge(250*time.Millisecond))...)
 }
 
 // Book has all alerts, those of other bridges included.
@@ -154,7 +155,7 @@ func (s *evaluator) evaluate(ctx context.Context) error {
 func (s *Stream) follow(ctx context.Context) error {
 	reader := position.NewReader(position.ReaderOptions{
 		Brokers: s.o.Brokers, ClientID: "sluice-alerts", KgoOptions: s.o.KgoOptions, Topics: []string{AlertTopic},
-		Options: idle.FetchOptions(), Log: s.events, Health: s.monitor(bookMonitor),
+		Options: idle.FetchOptions(), Log: s.events, Health: s.monitor(bookMonitor), Inspector: s.o.Inspector,
 	})
 	defer reader.Close()
 	for ctx.Err() == nil {
@@ -314,10 +315,5 @@ func (s *evaluator) commit(ctx context.Context, l *ledger, at map[string]map[int
 
 // Publish writes what a person says of alerts.
 func (s *Stream) Publish(ctx context.Context, changes ...Change) error {
-	if len(changes) > 0 && s.book.Read() == 0 { // a silence may precede the first rule
-		if err := topics.Ensure(ctx, kadm.NewClient(s.client), AlertTopic); err != nil {
-			return err
-		}
-	}
 	return Publish(ctx, s.client, changes...)
 }

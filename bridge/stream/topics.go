@@ -17,8 +17,8 @@ import (
 	"sluice/bridge/internal/packed"
 	"sluice/bridge/position"
 	"sluice/bridge/topics"
-	"sluice/core/leader"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 )
 
 // The topics of the alerts. Everything about one source topic lies in one partition of StateTopic; whoever has that partition judges the topic.
@@ -50,10 +50,7 @@ func Publish(ctx context.Context, client *kgo.Client, changes ...Change) error {
 		}
 		records[i] = &kgo.Record{Topic: AlertTopic, Key: c.recordKey(), Value: value, Timestamp: time.Now()}
 	}
-	if err := leader.ProduceSync(ctx, client, records...).FirstErr(); err != nil {
-		return fmt.Errorf("write to %s: %w", AlertTopic, err)
-	}
-	return nil
+	return topiclog.Append(ctx, client, records...).FirstErr()
 }
 
 // recordKey lets compaction keep the last change of each group, and of what each person said.
@@ -112,9 +109,9 @@ const termHeader = "term"
 func (l *ledger) load(ctx context.Context) (*kept, error) {
 	s, partition := l.s, l.partition
 	marker := &kgo.Record{Topic: StateTopic, Partition: partition, Key: []byte(`[]`), Value: []byte(`{}`)}
-	if err := leader.ProduceSync(ctx, s.client, marker).FirstErr(); err != nil {
+	if err := topiclog.Append(ctx, s.client, marker).FirstErr(); err != nil {
 		return nil, fmt.Errorf("take over the evaluation of alerts: "+
-			"fence the previous bridge by writing a record to topic %s: %w", StateTopic, err)
+			"fence the previous bridge: %w", err)
 	}
 	found := &kept{positions: map[string]progress{}}
 	if err := l.read(ctx, 0, marker.Offset, found.keep); err != nil {

@@ -10,20 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sluice/core/systopic"
+	"sluice/core/topiclog"
 )
 
 // Create creates a topic unless it exists. It needs the permission to create the topic in both cases.
 func Create(ctx context.Context, admin *kadm.Client, topic string) error {
-	standard, configs := systopic.Standard(topic), map[string]*string{}
-	for name, value := range standard.Configs {
-		configs[name] = &value
-	}
-	_, err := admin.CreateTopic(ctx, standard.Partitions, -1, configs, topic)
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", topic, err)
-	}
-	return nil
+	return topiclog.Create(ctx, admin, topic)
 }
 
 // Ensure is like Create, but needs only the permission to describe a topic that exists.

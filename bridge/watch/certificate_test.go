@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"sluice/bridge/fleet"
+	"sluice/bridge/internal/state"
 )
 
 // An offline gateway cannot report that its certificate is about to expire.
@@ -18,7 +17,7 @@ func TestOverdueCertificateOfAnOfflineGateway(t *testing.T) {
 	for _, own := range [][]string{nil, {c.Alarm(c.Overdue)}} {
 		r := fleet.Report{Name: "pump", ID: "1", Next: 3600, Certificate: c, Alarms: own}
 		f := newGateways(nil, nil, reported)
-		f.addReport(&kgo.Record{Key: []byte(r.Key()), Value: r.Encode(), Timestamp: reported}, reported)
+		f.setReports([]state.Report{{Report: r, At: reported}})
 		if checkAlarms(f.byName["pump"], reported.Add(39*day)).firing != (own != nil) {
 			t.Errorf("before it is overdue, with the alarms %q", own)
 		}

@@ -18,6 +18,7 @@ import (
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/idle"
 	"sluice/bridge/internal/inspector"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/position"
 	"sluice/bridge/stream"
 	"sluice/core/systopic"
@@ -30,27 +31,19 @@ const (
 	probeTimeout  = 5 * time.Second
 	// lookBack is how much of the topics is read at the start, to learn which devices use which gateway.
 	lookBack = 5 * time.Minute
-	// deniedPause separates attempts to read the reports without permission. Each leaves an entry in the audit log.
-	deniedPause = 5 * time.Minute
-	clientID    = "sluice-watch"
+	// reportsInterval is how soon a gateway's report is seen, and reportsTimeout limits reading all of them.
+	reportsInterval, reportsTimeout = 2 * time.Second, time.Minute
+	clientID                        = "sluice-watch"
 )
 
 func (w *Watcher) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return client.New(w.o.Brokers, clientID, w.o.KgoOptions, options...)
 }
 
-func (w *Watcher) newReader(monitor *health.Monitor, topic string) *position.Reader {
-	return position.NewReader(position.ReaderOptions{
-		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Topics: []string{topic},
-		Options: append(idle.FetchOptions(), kgo.FetchMaxBytes(4<<20)),
-		Log:     position.NewLog("watch", nil, nil), Health: monitor,
-	})
-}
-
-func (w *Watcher) probeCore(ctx context.Context, shared, own *kgo.Client) {
+func (w *Watcher) probeCore(ctx context.Context, shared *state.State) {
 	for pause := time.Duration(0); wait.Sleep(ctx, idle.Align(pause)); pause = min(probeInterval, w.unreachableAfter) {
 		probing, cancel := context.WithTimeout(ctx, min(probeTimeout, w.unreachableAfter))
-		err := inspector.Read(probing, shared, own, probeLeader)
+		err := inspector.Read(probing, shared.Inspector, shared.Client, probeLeader)
 		if cancel(); errors.Is(err, context.DeadlineExceeded) {
 			err = errors.New("no response")
 		}
@@ -73,43 +66,35 @@ func probeLeader(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-// followReports is the bridge's one reader of the gateways' reports.
-func (w *Watcher) followReports(ctx context.Context) {
-	reader := w.newReader(&w.reports, systopic.Gateways)
-	defer reader.Close()
-	for warned := false; ctx.Err() == nil; {
-		records := reader.Poll(ctx, idle.Align(tick), 0)
-		denied := w.reports.State().Denied && w.core.State().Cause == ""
+func (w *Watcher) followReports(ctx context.Context, shared *state.State) {
+	for pause := time.Duration(0); wait.Sleep(ctx, idle.Align(pause)); pause = reportsInterval {
+		reading, cancel := context.WithTimeout(ctx, reportsTimeout)
+		reports, err := shared.Gateways(reading)
+		cancel()
 		w.mu.Lock()
-		for _, r := range records {
-			w.fleet.addReport(r, time.Now())
+		switch {
+		case err == nil:
+			w.fleet.setReports(reports)
+			w.fleet.reportsKnown, w.reportsProblem = true, ""
+		case health.Denied(err):
+			w.fleet.reportsKnown = w.fleet.reportsKnown || w.core.State().Cause == ""
+			w.reportsProblem = "cannot read " + systopic.Gateways + ", so gateway alarms and backlogs are unknown: " +
+				"grant the bridge's user read on this topic"
+		default:
+			w.reportsProblem = "cannot read " + systopic.Gateways + ": " + err.Error()
 		}
-		w.fleet.reportsKnown = w.fleet.reportsKnown || reader.CaughtUp() || denied
-		w.fleet.reportsCurrent = reader.CaughtUp()
+		w.fleet.reportsCurrent = err == nil
 		w.mu.Unlock()
-		if denied && !warned {
-			w.o.Logger.Warn(w.reportsProblem())
-		}
-		if warned = denied; denied {
-			wait.Sleep(ctx, deniedPause)
-		}
 	}
-}
-
-func (w *Watcher) reportsProblem() string {
-	switch state := w.reports.State(); {
-	case state.Denied:
-		return "cannot read " + systopic.Gateways + ", so gateway alarms and backlogs are unknown: " +
-			"grant the bridge's user read on this topic"
-	case state.Cause != "":
-		return "cannot read " + systopic.Gateways + ": " + state.Cause
-	}
-	return ""
 }
 
 // followAlerts keeps the last change of each built-in alert. The book would forget those that have resolved.
-func (w *Watcher) followAlerts(ctx context.Context) {
-	reader := w.newReader(&w.topic, stream.AlertTopic)
+func (w *Watcher) followAlerts(ctx context.Context, shared *state.State) {
+	reader := position.NewReader(position.ReaderOptions{
+		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Inspector: shared.Inspector,
+		Topics: []string{stream.AlertTopic}, Options: append(idle.FetchOptions(), kgo.FetchMaxBytes(4<<20)),
+		Log: position.NewLog("watch", nil, nil), Health: &w.topic,
+	})
 	defer reader.Close()
 	marker := []byte(`"function":"` + stream.FunctionBuiltin + `"`)
 	ready := sync.OnceFunc(func() { close(w.ready) })
@@ -130,10 +115,7 @@ func (w *Watcher) followAlerts(ctx context.Context) {
 			ready()
 		}
 		w.mu.Unlock()
-		if w.topic.State().Denied && len(w.o.Stream.Rules()) == 0 && len(w.o.Targets()) == 0 {
-			w.topic.Set(nil) // a bridge that only shows readings does not need the topic
-			wait.Sleep(ctx, deniedPause)
-		}
+		wait.Sleep(ctx, w.topic.Pause(0))
 	}
 }
 

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/fleet"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/reading"
 	"sluice/bridge/stream"
 	"sluice/core/payload"
@@ -63,13 +61,8 @@ type gateway struct {
 	name    string
 	heard   time.Time
 	keys    int
-	reports map[string]report // by id
-	senders map[int64]*sender // by producer id
-}
-
-type report struct {
-	fleet.Report
-	at time.Time
+	reports map[string]state.Report // by id
+	senders map[int64]*sender       // by producer id
 }
 
 // sender tells apart gateways with the same name, such as copies of one image. Records do not have a gateway's id, but
@@ -102,29 +95,22 @@ func newGateways(raised map[subject]stream.Change, mappings *decode.Source, now 
 func (f *gateways) gateway(name string) *gateway {
 	g := f.byName[name]
 	if g == nil && len(f.byName) < gatewaysMax && fleet.CheckName(name) == nil {
-		g = &gateway{name: name, reports: map[string]report{}, senders: map[int64]*sender{}}
+		g = &gateway{name: name, reports: map[string]state.Report{}, senders: map[int64]*sender{}}
 		f.byName[name] = g
 	}
 	return g
 }
 
-// addReport takes a record of the reports' topic. One without a valid report removes the gateway.
-func (f *gateways) addReport(r *kgo.Record, now time.Time) {
-	name, id, _ := strings.Cut(string(r.Key), "/")
-	g := f.gateway(name)
-	if g == nil {
-		return
+// setReports replaces all reports.
+func (f *gateways) setReports(reports []state.Report) {
+	for _, g := range f.byName {
+		clear(g.reports)
 	}
-	decoded, err := fleet.DecodeReport(r.Value)
-	if err != nil || decoded.Key() != string(r.Key) {
-		delete(g.reports, id)
-		return
+	for _, r := range reports {
+		if g := f.gateway(r.Name); g != nil {
+			g.reports[r.ID], g.heard = r, later(g.heard, r.At)
+		}
 	}
-	at := r.Timestamp
-	if at.After(now) {
-		at = now
-	}
-	g.reports[id], g.heard = report{decoded, at}, later(g.heard, at)
 }
 
 func (f *gateways) addRecord(r *feed.Record, at time.Time) {
@@ -209,9 +195,9 @@ func (g *gateway) overdue(now time.Time) bool {
 }
 
 // newest returns the latest report, or nil.
-func (g *gateway) newest() (newest *report) {
+func (g *gateway) newest() (newest *state.Report) {
 	for _, r := range g.reports {
-		if newest == nil || r.at.After(newest.at) {
+		if newest == nil || r.At.After(newest.At) {
 			newest = &r
 		}
 	}
@@ -227,7 +213,7 @@ func (f *gateways) list(now time.Time) []Gateway {
 		shown := Gateway{Name: g.name, State: "ok", LastSeen: g.heard.UTC(), Devices: g.keys}
 		if r := g.newest(); r != nil {
 			r.CheckCertificate(now)
-			if shown.Report, shown.Reported = &r.Report, r.at.UTC(); len(r.Alarms) > 0 {
+			if shown.Report, shown.Reported = &r.Report, r.At.UTC(); len(r.Alarms) > 0 {
 				shown.State = "alarm"
 			}
 		}
@@ -244,7 +230,7 @@ func (f *gateways) list(now time.Time) []Gateway {
 func (w *Watcher) Gateways() (list []Gateway, problem string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.fleet.list(time.Now()), w.reportsProblem()
+	return w.fleet.list(time.Now()), w.reportsProblem
 }
 
 func later(a, b time.Time) time.Time {

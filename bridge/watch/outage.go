@@ -59,8 +59,8 @@ func (s *silence) shared() bool { return len(s.gateway.reports) > 1 }
 // report that its messages have stopped, and the next report was not overdue.
 func (s *silence) unexplained() bool {
 	if r := s.gateway.newest(); r != nil && !s.shared() {
-		stopped := r.Idle > 0 && !s.heard.After(r.at) && !s.gateway.overdue(s.Time)
-		if stopped || r.at.After(s.Time.Add(-s.window/4)) {
+		stopped := r.Idle > 0 && !s.heard.After(r.At) && !s.gateway.overdue(s.Time)
+		if stopped || r.At.After(s.Time.Add(-s.window/4)) {
 			return false
 		}
 	}
@@ -209,7 +209,7 @@ func (o *origin) selectedBy(r *stream.Rule, key string) bool {
 func checkAlarms(g *gateway, now time.Time) finding {
 	var alarms []string
 	for _, id := range slices.Sorted(maps.Keys(g.reports)) {
-		if r := g.reports[id]; g.newest().at.Sub(r.at) <= time.Duration(r.Next)*time.Second+reportDelay {
+		if r := g.reports[id]; g.newest().At.Sub(r.At) <= time.Duration(r.Next)*time.Second+reportDelay {
 			r.CheckCertificate(now)
 			alarms = append(alarms, r.Alarms...)
 		}

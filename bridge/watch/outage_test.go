@@ -13,6 +13,7 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/stream"
 )
 
@@ -66,7 +67,7 @@ func turnOff(off bool, devices ...*device) {
 
 func (s *site) report(name, id string, alarms ...string) {
 	r := fleet.Report{Name: name, ID: id, Next: 3600, Alarms: alarms}
-	s.addReport(&kgo.Record{Key: []byte(r.Key()), Value: r.Encode(), Timestamp: s.now}, s.now)
+	s.addReport(r, s.now)
 }
 
 func (s *site) notify(what ...string) {
@@ -202,7 +203,7 @@ func TestOverdueReportAndAlarms(t *testing.T) {
 	if list := s.list(s.now); len(list) != 1 || list[0].State != "offline" || list[0].Report.ID != "1" {
 		t.Errorf("%+v", list)
 	}
-	s.addReport(&kgo.Record{Key: []byte("harbour/1")}, s.now) // sluice gateways forget
+	s.setReports(nil) // sluice gateways forget
 	s.run(time.Minute)
 	s.expect(t,
 		"00:01 The gateway harbour has an alarm: disk 91%",
@@ -254,7 +255,7 @@ func TestReportOfAStopShowsThatOnlyTheDevicesAreSilent(t *testing.T) {
 		harbour := s.add("h", 3, "harbour", 2)
 		s.run(time.Hour + 5*time.Minute)
 		r := fleet.Report{Name: "harbour", ID: "1", Next: 3600, Idle: 180}
-		s.addReport(&kgo.Record{Key: []byte(r.Key()), Value: r.Encode(), Timestamp: s.now}, s.now)
+		s.addReport(r, s.now)
 		if resumed { // the report says nothing about a later silence
 			s.run(10 * time.Minute)
 		}
@@ -269,4 +270,12 @@ func TestReportOfAStopShowsThatOnlyTheDevicesAreSilent(t *testing.T) {
 		s.expect(t, "01:30 h0 is silent", "01:31 h1 is silent", "01:32 h2 is silent",
 			"02:15 The gateway harbour is offline: nothing received since 2026-03-01 01:05 UTC. Devices (3): h0, h1, h2")
 	}
+}
+
+func (f *gateways) addReport(r fleet.Report, at time.Time) {
+	var all []state.Report
+	for _, g := range f.byName {
+		all = slices.AppendSeq(all, maps.Values(g.reports))
+	}
+	f.setReports(append(all, state.Report{Report: r, At: at}))
 }

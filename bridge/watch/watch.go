@@ -9,6 +9,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -17,7 +18,7 @@ import (
 	"sluice/bridge/health"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/idle"
-	"sluice/bridge/internal/inspector"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/core/payload/decode"
@@ -50,7 +51,8 @@ type Options struct {
 	Dir        string // keeps the local alerts across a restart; "": they begin anew
 	Topics     []string
 	Mappings   *decode.Source
-	Feed       *feed.Feed // shared with the other parts of a bridge; nil: the watcher reads by itself
+	Feed       *feed.Feed   // shared with the other parts of a bridge; nil: the watcher reads by itself
+	State      *state.State // likewise
 	Stream     Evaluator
 	Targets    func() []notify.Status
 	Parts      []Part
@@ -63,19 +65,21 @@ type Watcher struct {
 	set   *metrics.Set
 	ready chan struct{}
 
-	core, reports, records, topic, election, publishing health.Monitor
+	core, records, topic, election, publishing health.Monitor
 
 	// unreachableAfter is a field so that tests can shorten it.
 	unreachableAfter time.Duration
 	started          time.Time
+	raising          atomic.Bool // there is something to watch
 
-	mu       sync.Mutex
-	fleet    *gateways
-	local    *local
-	raised   map[subject]stream.Change // the last change of each built-in alert in the alerts topic
-	caughtUp bool                      // raised has the whole topic
-	probed   bool                      // core has the result of a probe
-	leader   bool
+	mu             sync.Mutex
+	fleet          *gateways
+	local          *local
+	raised         map[subject]stream.Change // the last change of each built-in alert in the alerts topic
+	caughtUp       bool                      // raised has the whole topic
+	probed         bool                      // core has the result of a probe
+	leader         bool
+	reportsProblem string
 }
 
 // Open reads the local alerts of the previous run, and connects nowhere yet.
@@ -115,26 +119,25 @@ func (w *Watcher) Status() Status {
 	local := w.Local()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return Status{Leader: w.leader, Local: local, ReportsError: w.reportsProblem()}
+	return Status{Leader: w.leader, Local: local, ReportsError: w.reportsProblem}
 }
 
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
-	probe, err := w.newClient()
-	if err != nil {
-		return err
+	shared := w.o.State
+	if shared == nil {
+		own, err := state.Open(state.Options{Brokers: w.o.Brokers, KgoOptions: w.o.KgoOptions, Logger: w.o.Logger})
+		if err != nil {
+			return err
+		}
+		defer own.Close()
+		shared = own
 	}
-	defer probe.Close()
-	shared, release, err := inspector.Open(w.o.Brokers, w.o.KgoOptions)
-	if err != nil {
-		return err
-	}
-	defer release()
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { w.probeCore(ctx, shared, probe) })
-	running.Go(func() { w.followReports(ctx) })
-	running.Go(func() { w.followAlerts(ctx) })
+	running.Go(func() { w.probeCore(ctx, shared) })
+	running.Go(func() { w.followReports(ctx, shared) })
+	running.Go(func() { w.followAlerts(ctx, shared) })
 	running.Go(func() { // apart from raise, which blocks while the cluster is down
 		for wait.Sleep(ctx, idle.Align(tick)) {
 			w.checkLocal(time.Now())
@@ -152,6 +155,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	if !await(func(rules []stream.Rule) bool { return len(rules) > 0 }) {
 		return nil
 	}
+	w.raising.Store(true)
 	running.Go(func() { w.raise(ctx) })
 	// One with only stored rules must not lead: it lacks the windows and the topics of the other bridges' rules.
 	if await(hasFileRules) {

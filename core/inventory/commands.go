@@ -14,8 +14,8 @@ import (
 
 	"sluice/core/devicemsg"
 	"sluice/core/hint"
-	"sluice/core/leader"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 	"sluice/core/wait"
 )
 
@@ -181,7 +181,7 @@ func (f *FollowedCommand) skipEarlierRecords(ctx context.Context) error {
 
 func writeCommand(ctx context.Context, kafka *kgo.Client, gateway, device string, value []byte) error {
 	r := &kgo.Record{Topic: systopic.CommandsOf(gateway), Key: []byte(device), Value: value}
-	err := leader.ProduceSync(ctx, kafka, r).FirstErr()
+	err := topiclog.Append(ctx, kafka, r).FirstErr()
 	if err != nil && ctx.Err() != nil {
 		return hint.With(ctx.Err(), "the record may have been stored: repeat the request with the same id")
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/devicemsg"
-	"sluice/core/leader"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 )
 
 // The values of Route.Problem.
@@ -38,24 +38,34 @@ type Route struct {
 // a time that is linear in the size of the registry.
 func (d *Dispatcher) Routes(ctx context.Context, kafka *kgo.Client, selects func(*Device) bool) ([]Route, error) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	t, err := d.readPresence(ctx, kafka)
 	if err == nil {
 		err = d.readRegistry(ctx, kafka, t)
 	}
+	permitted := t.registry == d.Registry
+	d.mu.Unlock() // single commands need not wait for the selection
 	if err != nil {
 		return nil, fmt.Errorf("find the gateways of the devices: %w", err)
 	}
-	if t.registry != d.Registry {
+	if !permitted {
 		return nil, fmt.Errorf("select the devices: the permission to read topic %s is missing", systopic.Inventory)
 	}
 	all := t.registry.Select(nil)
 	t.indexLogins(all)
-	var routes []Route
+	var selected []*Device
 	for i := range all {
 		if selects(&all[i]) {
-			routes = append(routes, t.route(&all[i]))
+			selected = append(selected, &all[i])
 		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.presenceRead.IsZero() {
+		return nil, fmt.Errorf("find the gateways of the devices: topic %s is being read again", systopic.Presence)
+	}
+	var routes []Route
+	for _, device := range selected {
+		routes = append(routes, t.route(device))
 	}
 	return routes, nil
 }
@@ -186,7 +196,7 @@ func cancelAllWaiting(
 				&kgo.Record{Topic: systopic.CommandsOf(e.gateway), Key: []byte(device), Value: value})
 		}
 	}
-	if err := leader.ProduceSync(ctx, kafka, records...).FirstErr(); err != nil {
+	if err := topiclog.Append(ctx, kafka, records...).FirstErr(); err != nil {
 		return nil, fmt.Errorf("cancel the older commands at other gateways: %w", err)
 	}
 	return doubtful, nil

@@ -22,8 +22,24 @@ type Dispatcher struct {
 	// Registry is a copy to share with others. If it is nil, the first call creates one.
 	Registry *Registry
 
-	mu       sync.Mutex
-	presence PresenceLog
+	mu           sync.Mutex
+	presence     PresenceLog
+	presenceRead time.Time // zero while the copy may be incomplete
+}
+
+// ReadPresence calls read with the copy of presence, which is at most maxAge old. read must not use the Dispatcher.
+func (d *Dispatcher) ReadPresence(
+	ctx context.Context, kafka *kgo.Client, maxAge time.Duration, read func(*PresenceLog),
+) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.presenceRead) >= maxAge {
+		if _, err := d.readPresence(ctx, kafka); err != nil {
+			return err
+		}
+	}
+	read(&d.presence)
+	return nil
 }
 
 // readPresence returns targets with an empty registry. They are valid while the caller holds the lock.
@@ -32,6 +48,11 @@ func (d *Dispatcher) readPresence(ctx context.Context, kafka *kgo.Client) (*targ
 		p.done = topiclog.Position{} // only a fetch shows that this client may read the topic
 	}
 	err := d.presence.Refresh(ctx, kafka)
+	if err == nil {
+		d.presenceRead = time.Now()
+	} else if !IsDenied(err) {
+		d.presenceRead = time.Time{}
+	}
 	return &targets{presence: &d.presence.table, registry: New(Limits{}), now: time.Now()}, err
 }
 

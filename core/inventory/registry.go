@@ -66,12 +66,11 @@ func Of(d *decode.Decoder) *Registry {
 type follower struct {
 	registry *Registry
 	position topiclog.Position
-	loading  *index          // replaces the registry's when the topic has been read to its end
-	edited   bool            // since the last CaughtUp
-	won      map[string]bool // by the keys of the records that are being written
+	loading  *index // replaces the registry's when the topic has been read to its end
+	edited   bool   // since the last CaughtUp
 }
 
-func (f *follower) Apply(r *kgo.Record) {
+func (f *follower) Accept(r *kgo.Record) bool {
 	value := stored{Device: &Device{}}
 	key := string(r.Key)
 	valid := json.Unmarshal(r.Value, &value) == nil && value.Format == formatVersion && value.Version > 0 &&
@@ -93,11 +92,10 @@ func (f *follower) Apply(r *kgo.Record) {
 		if edited && f.loading == nil {
 			f.registry.edits.add(f.registry.Changes()+1, value.ID, alone)
 		}
-		if _, own := f.won[key]; own && accepted {
-			f.won[key] = true
-		}
 		f.edited = f.edited || edited
+		return accepted
 	}
+	return false
 }
 
 func (f *follower) Reset(topiclog.Reason) { f.loading = newIndex() }

@@ -42,7 +42,9 @@ func TestLateReaderAgrees(t *testing.T) {
 				witness.append(p.writes)
 			}
 			if random.IntN(2) == 0 {
-				witness.log = append(witness.log, w.tombstones()...)
+				for _, key := range w.follower.Obsolete() {
+					witness.log = append(witness.log, &kgo.Record{Key: []byte(key)})
+				}
 			}
 		}
 		late := newSite(t, Limits{}, "")

@@ -22,6 +22,7 @@ import (
 	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/wait"
 )
 
 func must(t *testing.T, err error) {
@@ -81,7 +82,13 @@ func (c *city) start(delay time.Duration, files ...stream.Rule) *bridge {
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { time.Sleep(delay); store.Run(ctx, client) })
+	running.Go(func() {
+		time.Sleep(delay)
+		store.Attach(client)
+		for pause := time.Duration(0); wait.Sleep(ctx, pause); pause = time.Second {
+			_ = store.Refresh(ctx)
+		}
+	})
 	running.Go(func() { _ = s.Run(ctx) }) // a failure shows as a missing alert
 	running.Go(func() { _ = b.Run(ctx) })
 	b.stop = func() { cancel(); running.Wait(); client.Close() }

@@ -23,6 +23,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/commands/schedule"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/stream"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
@@ -34,6 +35,8 @@ const (
 	commandsShown = 10
 	// requestTimeout is sent with the Kafka requests that have one.
 	requestTimeout = 10 * time.Second
+	// metadataAge is how soon a user's own client finds a new leader.
+	metadataAge = 250 * time.Millisecond
 	// permissionInterval is how long the bridge remembers whether a user of the cluster may view commands.
 	permissionInterval = time.Minute
 )
@@ -48,25 +51,19 @@ const (
 
 // Options of a Service.
 type Options struct {
-	Config     *Config
-	Brokers    []string
-	KgoOptions []kgo.Opt
-	Logins     *access.Logins
-	Registry   *inventory.Registry // its owner keeps it current
-	Mappings   *decode.Source
-	Dashboard  func() *dashboard.Dashboard // called only while a request is served
-	Groups     *group.Sender
-	Schedules  *schedule.Scheduler
+	Config    *Config
+	State     *state.State
+	Logins    *access.Logins
+	Mappings  *decode.Source
+	Dashboard func() *dashboard.Dashboard // called only while a request is served
+	Groups    *group.Sender
+	Schedules *schedule.Scheduler
 }
 
 // Service has the dashboard's routes for presence and commands.
 type Service struct {
-	o          Options
-	client     *kgo.Client // set by Serve
-	dispatcher inventory.Dispatcher
-	presence   sharedLog[*inventory.PresenceLog]
-	log        sharedLog[*inventory.CommandLog]
-	reaches    reaches
+	o       Options
+	reaches reaches
 
 	mu          sync.Mutex
 	permissions map[string]permission // by user of the cluster
@@ -79,14 +76,10 @@ type permission struct {
 
 // New returns a service. It does not need the cluster.
 func New(o Options) *Service {
-	c := &Service{o: o, permissions: map[string]permission{}}
-	c.dispatcher.Registry = o.Registry
-	c.presence.turn, c.presence.log = make(chan struct{}, 1), &inventory.PresenceLog{}
-	c.log.turn, c.log.log = make(chan struct{}, 1), inventory.NewCommandLog(inventory.CommandQuery{})
-	return c
+	return &Service{o: o, permissions: map[string]permission{}}
 }
 
-// Routes returns the routes, which work only within Serve.
+// Routes returns the routes.
 func (c *Service) Routes() map[string]dashboard.Route {
 	return map[string]dashboard.Route{
 		// The numbers of devices by connection state, and up to 500 devices.
@@ -157,22 +150,6 @@ func (c *Service) Routes() map[string]dashboard.Route {
 	}
 }
 
-// Serve runs the dashboard with the Kafka client that its routes share.
-func (c *Service) Serve(ctx context.Context) error {
-	kafka, err := newCommandClient(c.o.Brokers, c.o.KgoOptions)
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
-	c.client = kafka
-	return c.o.Dashboard().Run(ctx)
-}
-
-func newCommandClient(brokers []string, connection []kgo.Opt) (*kgo.Client, error) {
-	return client.New(brokers, "sluice-dashboard", connection, kgo.MetadataMinAge(refreshInterval),
-		kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics())
-}
-
 // deviceCommands is the response of the dashboard's GET /api/v1/commands.
 type deviceCommands struct {
 	Presence *inventory.DevicePresence `json:"presence"` // null if no gateway reports the device
@@ -203,7 +180,7 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	if !hasReadings {
 		connection.Client = device // an actuator is known only from presence
 	}
-	registry := c.o.Registry
+	registry := c.o.State.Devices
 	registered, _ := registry.Device(c.holder(r.Query("zone"), device))
 	if !scope.HasID(registry, registered.ID) {
 		return out, nil // as for an unknown device
@@ -213,7 +190,7 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	if registered.Address.Gateway != "" {
 		gateway = connection.Gateway
 	}
-	err = c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
+	err = c.o.State.Presence(ctx, func(log *inventory.PresenceLog) {
 		p, ok := presenceOf(log, connection, time.Now())
 		if ok && gateway != "" {
 			p, ok = log.DeviceAt(p.Device, gateway, time.Now())
@@ -244,7 +221,7 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 			out.Buttons = append(out.Buttons, offeredButton{b.Label, command})
 		}
 	}
-	err = c.log.use(ctx, c.client, func(log *inventory.CommandLog) {
+	err = c.o.State.Commands(ctx, func(log *inventory.CommandLog) {
 		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c inventory.Command) bool {
 			return gateway != "" && c.Gateway != gateway || !reach.owns(c.Device, c.Gateway)
 		})
@@ -309,7 +286,7 @@ func (c *Service) send(ctx context.Context, r *dashboard.Request) (any, error) {
 		if within.Reach != nil {
 			return c.sendWithin(ctx, within, n, sender)
 		}
-		return c.dispatcher.Send(ctx, client, n, sender)
+		return c.o.State.Dispatcher.Send(ctx, client, n, sender)
 	})
 }
 
@@ -349,7 +326,8 @@ func (c *Service) change(
 		if err != nil {
 			return nil, err
 		}
-		kafka, err := newCommandClient(c.o.Logins.Core, options)
+		kafka, err := client.New(c.o.Logins.Core, "sluice-dashboard", options, kgo.MetadataMinAge(metadataAge),
+			kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics())
 		if err != nil {
 			return nil, err
 		}
@@ -359,7 +337,7 @@ func (c *Service) change(
 	var f *followed
 	if c.actsAsClusterUser(ctx) {
 		f, err = asUser()
-	} else if f, err = do(c.client, within, sender); inventory.IsDenied(err) {
+	} else if f, err = do(c.o.State.Client, within, sender); inventory.IsDenied(err) {
 		if len(c.o.Logins.Core) > 0 && r.Password != "" {
 			f, err = asUser()
 		}

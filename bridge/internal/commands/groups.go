@@ -256,7 +256,7 @@ func (c *Service) showResults(ctx context.Context, r *dashboard.Request) (any, e
 	run.Summary, err = c.o.Groups.Results(ctx, &run, func(one *group.Result) {
 		if (state == "" || state == one.State) &&
 			(search == "" || strings.Contains(natural.Fold(one.Name+"\n"+one.Place), search)) &&
-			scope.HasID(c.o.Registry, one.Device) && rows.next() { // it may have moved since
+			scope.HasID(c.o.State.Devices, one.Device) && rows.next() { // it may have moved since
 			out.Results = append(out.Results, *one)
 		}
 	})

@@ -246,7 +246,7 @@ func TestRetiredAndUnreportedDevices(t *testing.T) {
 		w.install("north", "", lamps(2)...)
 		w.announce(devicemsg.Presence{Gateway: "depot", Device: "valve", State: devicemsg.Online})
 		b := w.start(0)
-		_, err := b.o.Registry.Edit(w.Context(), w.kafka, "ana", []inventory.Edit{
+		_, err := b.o.State.Devices.Edit(w.Context(), w.kafka, "ana", []inventory.Edit{
 			{Device: "lamp-2", Action: inventory.ActionRetire}, {Device: "valve", Action: inventory.ActionAdd},
 			{Device: "spare", Action: inventory.ActionAdd},
 		}, false)

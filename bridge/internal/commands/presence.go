@@ -9,52 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/natural"
 	"sluice/core/inventory"
 )
 
-const (
-	// refreshInterval limits how often browsers make the bridge read a topic.
-	refreshInterval = 250 * time.Millisecond
-	// deniedInterval replaces it after a denial, because each one leaves an entry in the audit log.
-	deniedInterval = 5 * time.Minute
-	// rowsMax is the size of a page of a list.
-	rowsMax = 500
-)
-
-// sharedLog is a copy of some topics that requests bring up to date, so it costs nothing while no browser needs it.
-type sharedLog[L interface {
-	Refresh(context.Context, *kgo.Client) error
-}] struct {
-	turn chan struct{} // a mutex that a request can give up on; it guards the fields below
-	log  L
-	err  error
-	due  time.Time
-}
-
-// use calls read with the current log, unless the topics cannot be read.
-func (s *sharedLog[L]) use(ctx context.Context, client *kgo.Client, read func(L)) error {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if !time.Now().Before(s.due) {
-		s.err = s.log.Refresh(ctx, client)
-		if s.due = time.Now().Add(refreshInterval); inventory.IsDenied(s.err) {
-			s.due = time.Now().Add(deniedInterval)
-		}
-	}
-	if s.err == nil {
-		read(s.log)
-	}
-	return s.err
-}
+// rowsMax is the size of a page of a list.
+const rowsMax = 500
 
 // presenceOf returns the presence of the connection that carries a device. A gateway names connections either by user
 // or by client id.
@@ -97,7 +59,7 @@ func (c *Service) listPresence(ctx context.Context, r *dashboard.Request) (any, 
 	out := presenceList{Counts: map[string]int{}, Gateways: map[string]string{}, Devices: []presenceRow{}}
 	state, search, now := r.Query("state"), strings.ToLower(r.Query("q")), time.Now()
 	found := map[string]*inventory.DevicePresence{} // by a key in natural order
-	err = c.presence.use(ctx, c.client, func(log *inventory.PresenceLog) {
+	err = c.o.State.Presence(ctx, func(log *inventory.PresenceLog) {
 		gateways := log.Gateways(now)
 		if scope.All() {
 			out.Gateways = gateways
@@ -157,7 +119,7 @@ func (c *Service) linkReadings(rows []presenceRow, scope grant.Scope) {
 			row = own
 		}
 		if row != nil && (row.ReadingDevice == "" || d.Device < row.ReadingDevice) &&
-			(scope.All() || scope.HasID(c.o.Registry, c.holder(d.Zone, d.Device))) {
+			(scope.All() || scope.HasID(c.o.State.Devices, c.holder(d.Zone, d.Device))) {
 			row.Zone, row.ReadingDevice = d.Zone, d.Device
 		}
 	}

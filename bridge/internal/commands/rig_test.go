@@ -20,7 +20,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/commands/schedule"
-	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/state/statetest"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -180,9 +180,10 @@ type bridge struct {
 // start starts a bridge whose clock is ahead by skew.
 func (w *town) start(skew time.Duration) *bridge {
 	logger := slog.New(slog.DiscardHandler)
-	store, registry := documents.New(logger), inventory.New(inventory.Limits{})
+	shared := statetest.Open(w.T, kgo.Dialer(w.network.DialContext), kgo.SeedBrokers("127.0.0.1:9092"))
+	store := shared.Documents
 	groups := group.New(group.Options{
-		Store: store, Registry: registry, Connect: w.connect, Wall: func() time.Time { return time.Now().Add(skew) },
+		State: shared, Wall: func() time.Time { return time.Now().Add(skew) },
 	})
 	schedules := schedule.New(schedule.Options{
 		Store: store, Sender: groups, Logger: logger, Lookup: func(id string) (*grant.Caller, error) {
@@ -192,25 +193,22 @@ func (w *town) start(skew time.Duration) *bridge {
 			return nil, grant.ErrDenied
 		},
 	})
-	kafka, err := w.connect()
-	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { store.Run(ctx, kafka) })
+	running.Go(func() { shared.Run(ctx) })
 	running.Go(func() { schedules.Run(ctx) })
 	running.Go(func() {
 		if err := groups.Run(ctx); err != nil {
 			w.Error(err)
 		}
 	})
-	b := &bridge{w: w, stop: sync.OnceFunc(func() { cancel(); running.Wait(); kafka.Close() })}
+	b := &bridge{w: w, stop: sync.OnceFunc(func() { cancel(); running.Wait(); shared.Close() })}
 	w.Cleanup(b.stop)
 	b.Service = New(Options{
-		Config: &Config{}, Logins: &access.Logins{}, Registry: registry, Groups: groups, Schedules: schedules,
+		Config: &Config{}, Logins: &access.Logins{}, State: shared, Groups: groups, Schedules: schedules,
 	})
-	b.client = kafka
 	w.must(store.Refresh(ctx))
-	w.must(registry.Refresh(ctx, kafka))
+	w.must(shared.Devices.Refresh(ctx, shared.Client))
 	synctest.Wait()
 	return b
 }

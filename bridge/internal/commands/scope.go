@@ -36,7 +36,7 @@ func (c *Service) reach(scope grant.Scope) reach {
 	if scope.All() {
 		return reach{}
 	}
-	cache, changes := &c.reaches, c.o.Registry.Changes()
+	cache, changes := &c.reaches, c.o.State.Devices.Changes()
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	maps.DeleteFunc(cache.byScope, func(_ string, r cachedReach) bool {
@@ -46,7 +46,7 @@ func (c *Service) reach(scope grant.Scope) reach {
 		return r.reach
 	}
 	r := reach{&group.Reach{}}
-	for _, d := range c.o.Registry.Select(nil) {
+	for _, d := range c.o.State.Devices.Select(nil) {
 		r.Add(&d, scope.Has(&d))
 	}
 	if cache.byScope == nil {
@@ -73,7 +73,7 @@ func (c *Service) GroupScope(ctx context.Context, r *dashboard.Request) (grant.S
 
 // holder returns the id of the device that has a name on the dashboard, or "".
 func (c *Service) holder(zone, device string) string {
-	return c.o.Registry.Holder(c.o.Mappings.Decoder().Devices(), zone, device)
+	return c.o.State.Devices.Holder(c.o.Mappings.Decoder().Devices(), zone, device)
 }
 
 func isLookupError(err error) bool {
@@ -85,7 +85,7 @@ func (c *Service) sendWithin(ctx context.Context, r reach, n inventory.NewComman
 	var err error
 	to := inventory.DevicePresence{Device: n.Device, Gateway: n.Gateway}
 	if n.Gateway == "" {
-		to, err = c.dispatcher.Presence(ctx, c.client, n.Device)
+		to, err = c.o.State.Dispatcher.Presence(ctx, c.o.State.Client, n.Device)
 	}
 	switch {
 	case isLookupError(err) || err == nil && !r.Shows(to.Device, to.Gateway):
@@ -98,7 +98,7 @@ func (c *Service) sendWithin(ctx context.Context, r reach, n inventory.NewComman
 	case r.Shares(to.Device): // the name means another device elsewhere
 		n.Device, n.Gateway, n.Unordered = to.Device, to.Gateway, true
 	}
-	f, err := c.dispatcher.Send(ctx, c.client, n, sender)
+	f, err := c.o.State.Dispatcher.Send(ctx, c.o.State.Client, n, sender)
 	if f != nil && !r.Owns(f.Device, f.Gateway) {
 		return nil, inventory.ConflictError(fmt.Sprintf("the id %s belongs to a different command: use another id", n.ID))
 	}

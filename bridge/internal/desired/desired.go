@@ -11,18 +11,17 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"sluice/bridge/dashboard"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/idle"
-	"sluice/bridge/internal/inspector"
 	"sluice/bridge/internal/site/current"
+	"sluice/bridge/internal/state"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
+	"sluice/core/systopic"
 	"sluice/core/wait"
 )
 
@@ -33,9 +32,8 @@ const (
 	pauseFactor, pauseMax = 10, 30 * time.Second
 	roundTimeout          = time.Minute
 	latestTimeout         = 5 * time.Second
-	// unusedInterval is how often a site without desired values or shadows checks for shadows. deniedInterval is that
-	// if it may not, because each denial leaves an entry in the audit log.
-	unusedInterval, deniedInterval = 15 * time.Second, 24 * time.Hour
+	// unusedInterval is how often a site without desired values or shadows checks for shadows.
+	unusedInterval = 15 * time.Second
 	// selectionsMax limits the selectors that each device is compared with.
 	// Limit: Selectors with desired values.
 	selectionsMax = 200
@@ -54,12 +52,10 @@ type setting struct {
 
 // Options of a Service.
 type Options struct {
-	Config   Config
-	Store    *documents.Store
-	Registry *inventory.Registry
-	Groups   *group.Sender
-	Current  func() current.Source // called only by Run
-	Connect  func() (*kgo.Client, error)
+	Config  Config
+	State   *state.State
+	Groups  *group.Sender
+	Current func() current.Source // called only by Run
 	// EditorScope returns the devices whose desired values the caller of a route may set.
 	EditorScope func(context.Context, *dashboard.Request) (grant.Scope, error)
 	Logger      *slog.Logger
@@ -67,9 +63,6 @@ type Options struct {
 
 // Service has the routes of desired values, and compares them with what the devices report.
 type Service struct {
-	// Inspector, if set before Run, is the shared client with which Run polls the shadows.
-	Inspector *kgo.Client
-
 	o          Options
 	selections *documents.Kind[setting]
 	own        *documents.Kind[setting] // by the device's id
@@ -80,10 +73,9 @@ type Service struct {
 	published  wait.Notifier
 
 	// Owned by Run.
-	dispatcher inventory.Dispatcher
-	shadows    *shadows
-	profiles   *profiles
-	idleUntil  time.Time
+	shadows   *shadows
+	profiles  *profiles
+	idleUntil time.Time
 }
 
 // The values of device.State.
@@ -125,11 +117,11 @@ type comparison struct {
 // New registers the kinds of documents. The configuration must be valid.
 func New(o Options) *Service {
 	s := &Service{
-		o: o, selections: documents.Of[setting](o.Store, "desired-selection", selectionsMax),
-		own: documents.Of[setting](o.Store, "desired-device", ownMax), shadows: newShadows(), profiles: newProfiles(o),
+		o: o, selections: documents.Of[setting](o.State.Documents, "desired-selection", selectionsMax),
+		own: documents.Of[setting](o.State.Documents, "desired-device", ownMax), shadows: newShadows(), profiles: newProfiles(o),
 		wake: make(chan struct{}, 1),
 	}
-	s.monitor.Name, s.monitor.Logger, s.dispatcher.Registry = "desired values", o.Logger, o.Registry
+	s.monitor.Name, s.monitor.Logger = "desired values", o.Logger
 	return s
 }
 
@@ -149,11 +141,6 @@ func (s *Service) Problem() error { return s.monitor.Err() }
 
 // Run compares and corrects until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	kafka, err := s.o.Connect()
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
 	for pause := roundInterval; ; {
 		select {
 		case <-time.After(idle.Align(pause)):
@@ -163,14 +150,12 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		began := time.Now()
 		within, cancel := context.WithTimeout(ctx, roundTimeout)
-		err := s.round(within, kafka)
+		err := s.round(within)
 		if cancel(); ctx.Err() != nil {
 			return nil
 		}
 		s.monitor.Set(err)
-		if pause = min(max(roundInterval, pauseFactor*time.Since(began)), pauseMax); health.Denied(err) {
-			pause = pauseMax
-		}
+		pause = s.monitor.Pause(min(max(roundInterval, pauseFactor*time.Since(began)), pauseMax))
 	}
 }
 
@@ -201,32 +186,36 @@ func (s *Service) latest(ctx context.Context) (*comparison, bool) {
 
 // round reads the shadows before the documents. A change is then never based on older documents than the change that
 // it replaces, whichever bridge sent that.
-func (s *Service) round(ctx context.Context, kafka *kgo.Client) error {
+func (s *Service) round(ctx context.Context) error {
 	edits := s.edits.Load()
 	unused := len(s.selections.All())+len(s.own.All()) == 0 && len(s.shadows.held) == 0
 	if unused && time.Now().Before(s.idleUntil) {
 		s.publish(&comparison{edits: edits})
 		return nil
 	}
-	err := inspector.Read(ctx, s.Inspector, kafka, s.shadows.refresh)
+	err := s.o.State.Poll(ctx, systopic.Shadows, s.shadows.refresh)
 	if unused && len(s.shadows.held) == 0 { // a site that does not use the feature gets no alert about it
-		if s.idleUntil = time.Now().Add(unusedInterval); health.Denied(err) {
-			s.idleUntil = time.Now().Add(deniedInterval)
-		}
+		s.idleUntil = time.Now().Add(unusedInterval)
 		s.publish(&comparison{edits: edits})
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.o.Store.Refresh(ctx), s.o.Store.Ready()); err != nil {
+	if err := cmp.Or(s.o.State.Documents.Refresh(ctx), s.o.State.Documents.Ready()); err != nil {
 		return err
 	}
-	devices, err := s.resolve(ctx, kafka)
+	devices, err := s.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	changes := s.shadows.compare(devices, s.o.Registry)
+	var batches map[string]*batch
+	err = s.o.State.Presence(ctx, func(presence *inventory.PresenceLog) {
+		batches = s.shadows.batches(s.shadows.compare(devices, s.o.State.Devices, presence), presence)
+	})
+	if err != nil {
+		return err
+	}
 	wanted := s.profiles.compare(devices)
 	c := &comparison{devices: devices, byID: make(map[string]*device, len(devices)), edits: edits}
 	for _, d := range devices {
@@ -235,7 +224,7 @@ func (s *Service) round(ctx context.Context, kafka *kgo.Client) error {
 		}
 	}
 	s.publish(c)
-	return cmp.Or(s.shadows.send(ctx, kafka, changes), s.profiles.send(ctx, wanted))
+	return cmp.Or(s.shadows.send(ctx, s.o.State.Client, batches), s.profiles.send(ctx, wanted))
 }
 
 func (d *device) differs() bool { return d.State != "" && d.State != inSync }
@@ -257,7 +246,7 @@ func (s *Service) orderedSelections() []documents.Document[setting] {
 }
 
 // resolve returns the devices that have desired values or may have a shadow.
-func (s *Service) resolve(ctx context.Context, kafka *kgo.Client) ([]*device, error) {
+func (s *Service) resolve(ctx context.Context) ([]*device, error) {
 	var selections []*source
 	for _, d := range s.orderedSelections() {
 		selector, err := inventory.ParseSelector(d.Value.Select)
@@ -267,7 +256,7 @@ func (s *Service) resolve(ctx context.Context, kafka *kgo.Client) ([]*device, er
 		selections = append(selections, &source{d, selector, grant.ScopeOf(d.Value.Scope)})
 	}
 	var devices []*device
-	routes, err := s.dispatcher.Routes(ctx, kafka, func(d *inventory.Device) bool {
+	routes, err := s.o.State.Dispatcher.Routes(ctx, s.o.State.Client, func(d *inventory.Device) bool {
 		if d.State == inventory.Retired {
 			return false
 		}

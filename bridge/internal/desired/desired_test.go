@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -18,8 +17,8 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
-	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/site/current"
+	"sluice/bridge/internal/state/statetest"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -77,21 +76,17 @@ func (w *town) Each(visit func(*current.Device)) {
 func (*town) Values(string, string, []string) []any { return []any{map[string]string{"text": "heat"}} }
 
 func (w *town) start() (stop func()) {
-	logger := slog.New(slog.DiscardHandler)
-	store, registry := documents.New(logger), inventory.New(inventory.Limits{})
-	groups := group.New(group.Options{Store: store, Registry: registry, Connect: w.connect})
+	shared := statetest.Open(w.T, kgo.Dialer(w.network.DialContext), kgo.SeedBrokers("127.0.0.1:9092"))
+	groups := group.New(group.Options{State: shared})
 	s := New(Options{
-		Config: DefaultConfig(), Store: store, Registry: registry, Groups: groups,
-		Current: func() current.Source { return w }, Connect: func() (*kgo.Client, error) { return w.connect() },
+		Config: DefaultConfig(), State: shared, Groups: groups, Current: func() current.Source { return w },
 		EditorScope: func(ctx context.Context, _ *dashboard.Request) (grant.Scope, error) {
 			return grant.Require(ctx, grant.Command)
 		},
 	})
-	kafka, err := w.connect()
-	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { store.Run(ctx, kafka) })
+	running.Go(func() { shared.Run(ctx) })
 	for _, run := range []func(context.Context) error{groups.Run, s.Run} {
 		running.Go(func() {
 			if err := run(ctx); err != nil {
@@ -99,9 +94,8 @@ func (w *town) start() (stop func()) {
 			}
 		})
 	}
-	w.bridge, stop = s, sync.OnceFunc(func() { cancel(); running.Wait(); kafka.Close() })
+	w.bridge, stop = s, sync.OnceFunc(func() { cancel(); running.Wait(); shared.Close() })
 	w.Cleanup(stop)
-	w.must(registry.Refresh(ctx, kafka))
 	time.Sleep(time.Second / 2) // so that no round coincides with a step of the test
 	return stop
 }

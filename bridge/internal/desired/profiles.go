@@ -74,7 +74,7 @@ type dueAttempt struct {
 }
 
 func newProfiles(o Options) *profiles {
-	p := &profiles{o: o, attempts: documents.Of[attempts](o.Store, "desired-attempts", shards)}
+	p := &profiles{o: o, attempts: documents.Of[attempts](o.State.Documents, "desired-attempts", shards)}
 	for _, one := range slices.Concat(o.Config.Profiles, builtIn) {
 		selector, err := inventory.ParseSelector(one.Select)
 		if err != nil {
@@ -190,7 +190,7 @@ func (p *profiles) compareValue(todo *plan, d *device, name string, readings *cu
 	if matches && !tried {
 		return inSync
 	}
-	hardware := group.HardwareName(p.o.Registry, d.route.Device)
+	hardware := group.HardwareName(p.o.State.Devices, d.route.Device)
 	since := now.Sub(time.UnixMilli(a.AtMs)).Abs() // another bridge's clock may be ahead
 	if purpose := hashOf(from.ID, from.Version, desired, hardware); a.For != purpose || a.Matched && since > forgetAfter {
 		a = attempt{For: purpose}

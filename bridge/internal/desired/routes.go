@@ -98,7 +98,7 @@ func fail(status int, format string, args ...any) error {
 
 func (s *Service) viewerScope(ctx context.Context) (grant.Scope, error) {
 	scope, err := grant.Require(ctx, grant.View)
-	if notReady := s.o.Store.Ready(); err == nil && notReady != nil {
+	if notReady := s.o.State.Documents.Ready(); err == nil && notReady != nil {
 		err = fail(http.StatusServiceUnavailable, "%v", notReady)
 	}
 	return scope, err
@@ -133,11 +133,11 @@ func (s *Service) listSettings(ctx context.Context, _ *dashboard.Request) (any, 
 
 // find searches only the scope, so that its errors do not depend on other devices.
 func (s *Service) find(scope grant.Scope, name string) (inventory.Device, error) {
-	if d, ok := s.o.Registry.Device(name); ok && !d.Deleted && scope.Has(&d) {
+	if d, ok := s.o.State.Devices.Device(name); ok && !d.Deleted && scope.Has(&d) {
 		return d, nil
 	}
 	var found []inventory.Device
-	for d := range s.o.Registry.All() {
+	for d := range s.o.State.Devices.All() {
 		if name != "" && (d.Name == name || d.Label() == name) && d.State != inventory.Merged && scope.Has(&d) {
 			found = append(found, d)
 		}
@@ -193,7 +193,7 @@ func (s *Service) listDevices(ctx context.Context, r *dashboard.Request) (any, e
 			continue
 		}
 		if !scope.All() || r.Query("select") != "" {
-			if now, ok := s.o.Registry.Device(d.ID); !ok || !scope.Has(&now) || !selector.Matches(&now) {
+			if now, ok := s.o.State.Devices.Device(d.ID); !ok || !scope.Has(&now) || !selector.Matches(&now) {
 				continue
 			}
 		}
@@ -223,7 +223,7 @@ func (s *Service) count(scope grant.Scope, text string) (n int, _ error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, d := range scope.Select(s.o.Registry, selector) {
+	for _, d := range scope.Select(s.o.State.Devices, selector) {
 		if d.State != inventory.Retired && d.State != inventory.Merged {
 			n++
 		}
@@ -242,7 +242,7 @@ func (s *Service) edit(ctx context.Context, r *dashboard.Request) (any, error) {
 	if d.Decode(&e) != nil || e.Values == nil || e.Device != "" && e.Select+e.ID != "" {
 		return nil, fail(http.StatusBadRequest, `the body must have "device" or "select", and an object "values"`)
 	}
-	if err := s.o.Store.Refresh(ctx); err != nil {
+	if err := s.o.State.Documents.Refresh(ctx); err != nil {
 		return nil, fail(http.StatusServiceUnavailable, "%v", err)
 	}
 	kind, old, err := s.target(scope, &e)

@@ -12,14 +12,12 @@ import (
 	"path"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
 	"sluice/bridge/internal/commands/group"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
-	"sluice/core/leader"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
 )
@@ -39,7 +37,6 @@ const (
 type shadows struct {
 	table    topiclog.Table[devicemsg.Shadow]
 	position topiclog.Position
-	presence inventory.PresenceLog
 	held     map[place]devicemsg.Shadow
 	names    map[string]bool
 	highest  map[place]int64 // it outlasts the records of a gateway that has lost its disk
@@ -84,10 +81,7 @@ func (s *shadows) refresh(ctx context.Context, kafka *kgo.Client) error {
 	for _, h := range s.table.All() {
 		s.held[place{h.Gateway, h.Device}], s.names[h.Device] = h, true
 	}
-	if len(s.held) == 0 {
-		return nil
-	}
-	return s.presence.Refresh(ctx, kafka)
+	return nil
 }
 
 // mayHave reports whether some gateway has a shadow for one of the names of a device's connection.
@@ -118,12 +112,14 @@ func (s *shadows) owners(devices []*device, registry *inventory.Registry) map[pl
 }
 
 // compare sets the state of the devices that have a shadow, and returns the changes that the gateways need.
-func (s *shadows) compare(devices []*device, registry *inventory.Registry) (changes []change) {
+func (s *shadows) compare(
+	devices []*device, registry *inventory.Registry, presence *inventory.PresenceLog,
+) (changes []change) {
 	now, owners := time.Now(), s.owners(devices, registry)
 	left, carried := map[place]bool{}, map[string]int64{}
 	for at := range s.held {
-		here, _ := s.presence.DeviceAt(at.device, at.gateway, now)
-		p, known := s.presence.Device(at.device, now)
+		here, _ := presence.DeviceAt(at.device, at.gateway, now)
+		p, known := presence.Device(at.device, now)
 		if owners[at] == nil && known && p.Gateway != at.gateway && here.State != string(devicemsg.Online) {
 			left[at], carried[at.device] = true, max(carried[at.device], s.highest[at])
 		}
@@ -192,8 +188,9 @@ type batch struct {
 }
 
 // batches leaves out offline gateways, which would receive outdated changes when they return.
-func (s *shadows) batches(changes []change, now time.Time) map[string]*batch {
-	gateways, batches, needed := s.presence.Gateways(now), map[string]*batch{}, map[place]bool{}
+func (s *shadows) batches(changes []change, presence *inventory.PresenceLog) map[string]*batch {
+	now := time.Now()
+	gateways, batches, needed := presence.Gateways(now), map[string]*batch{}, map[place]bool{}
 	for _, c := range changes {
 		if gateways[c.gateway] != string(devicemsg.Online) {
 			continue
@@ -215,10 +212,10 @@ func (s *shadows) batches(changes []change, now time.Time) map[string]*batch {
 }
 
 // send writes one command to each gateway that needs changes.
-func (s *shadows) send(ctx context.Context, kafka *kgo.Client, changes []change) (err error) {
+func (s *shadows) send(ctx context.Context, kafka *kgo.Client, batches map[string]*batch) (err error) {
 	now := time.Now()
 	records, byTopic := []*kgo.Record{}, map[string]*batch{}
-	for gateway, b := range s.batches(changes, now) {
+	for gateway, b := range batches {
 		b.payload[0] = '['
 		value, err := devicemsg.Command{
 			ID: devicemsg.NewID(), Device: devicemsg.ShadowReceiver, Sender: devicemsg.ShadowReceiver,
@@ -230,16 +227,13 @@ func (s *shadows) send(ctx context.Context, kafka *kgo.Client, changes []change)
 		topic := systopic.CommandsOf(gateway)
 		records, byTopic[topic] = append(records, &kgo.Record{Topic: topic, Value: value}), b
 	}
-	for _, result := range leader.ProduceSync(ctx, kafka, records...) {
+	for _, result := range topiclog.Append(ctx, kafka, records...) {
 		topic := result.Record.Topic
 		switch {
 		case inventory.IsDenied(result.Err):
 			err = health.Deny(group.ErrBridgeDenied)
 		case result.Err != nil:
-			if errors.Is(result.Err, kerr.UnknownTopicID) {
-				kafka.PurgeTopicsFromProducing(topic) // it was recreated
-			}
-			err = fmt.Errorf("write to topic %s: %w", topic, result.Err)
+			err = result.Err
 		default:
 			s.delivered(byTopic[topic].changes, now)
 		}

@@ -41,7 +41,7 @@ type name struct{ kind, id string }
 // entries are by kind and id.
 type entries map[string]map[string]entry
 
-// follower is the topiclog.Handler of a store.
+// follower is the topiclog.Versioned of a store.
 type follower struct {
 	store    *Store
 	position topiclog.Position
@@ -49,39 +49,43 @@ type follower struct {
 	current  map[string]name // by the key of each entry
 	obsolete map[string]bool // keys of superseded and lost records that have no tombstone yet
 	skipped  map[string]bool // keys of records that cannot be read
-	awaited  string          // the key of the record that is being written
-	won      bool
 	changed  bool
 }
 
-func (f *follower) Reset(topiclog.Reason) {
+func (f *follower) Reset(reason topiclog.Reason) {
 	f.entries, f.current, f.obsolete, f.skipped = entries{}, map[string]name{}, map[string]bool{}, map[string]bool{}
-	f.won, f.changed = false, true
+	f.changed = true
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
+	if f.store.loaded && f.store.logger != nil {
+		f.store.logger.Warn("reading the documents again; edits that the topic has lost are gone", "reason", reason)
+	}
 	f.store.loaded = false
 }
 
-func (f *follower) Apply(r *kgo.Record) {
+func (f *follower) Apply(r *kgo.Record) { f.Accept(r) }
+func (f *follower) Obsolete() []string  { return f.removable(time.Now()) }
+
+func (f *follower) Accept(r *kgo.Record) bool {
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
 	key := string(r.Key)
 	if r.Value == nil {
 		f.remove(key)
-		return
+		return false
 	}
 	var s stored
 	if err := json.Unmarshal(r.Value, &s); err != nil || s.Format != formatVersion || s.Version < 1 {
 		f.skipped[key] = true
-		return
+		return false
 	}
 	old := f.entries[s.Kind][s.ID]
 	if old.key == key { // a producer's retry
-		return
+		return false
 	}
 	if old.version >= s.Version {
 		f.obsolete[key] = true
-		return
+		return false
 	}
 	if old.key != "" {
 		f.remove(old.key)
@@ -99,7 +103,8 @@ func (f *follower) Apply(r *kgo.Record) {
 		f.entries[s.Kind] = map[string]entry{}
 	}
 	f.entries[s.Kind][s.ID], f.current[key] = e, name{s.Kind, s.ID}
-	f.won, f.changed = f.won || key == f.awaited, true
+	f.changed = true
+	return true
 }
 
 func (f *follower) remove(key string) {

@@ -19,6 +19,7 @@ import (
 type Options struct {
 	Brokers    []string
 	KgoOptions []kgo.Opt      // TLS, SASL and the dialer
+	Inspector  *kgo.Client    // shared for short requests; nil: each reader has its own
 	Mappings   *decode.Source // nil: the built-in profiles
 }
 

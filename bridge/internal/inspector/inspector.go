@@ -7,7 +7,6 @@ package inspector
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,53 +27,14 @@ const (
 	readTimeout = 2 * time.Second
 )
 
-// shared is an option that changes nothing in a client. It has a client while that has users.
-type shared struct {
-	kgo.Opt
-
-	mu     sync.Mutex
-	client *kgo.Client
-	users  int
+// New returns a client, which has opened no connection yet.
+func New(brokers []string, connection []kgo.Opt) (*kgo.Client, error) {
+	return client.New(brokers, "sluice-position", connection, kgo.DisableClientMetrics(),
+		kgo.RequestRetries(len(brokers)+spareRetries), kgo.BrokerMaxReadBytes(responseBytesMax),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }))
 }
 
-// Share returns a connection option for one cluster. All calls of Open whose last option it is get the same client.
-// Options that extend those, for example with other credentials, therefore never do.
-func Share() kgo.Opt { return &shared{Opt: kgo.WithHooks()} }
-
-// Open returns a client, which has opened no connection if it is new. Call release instead of closing it.
-func Open(brokers []string, connection []kgo.Opt) (_ *kgo.Client, release func(), err error) {
-	s := new(shared)
-	if n := len(connection); n > 0 {
-		if last, ok := connection[n-1].(*shared); ok {
-			s = last
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.users == 0 {
-		s.client, err = client.New(brokers, "sluice-position", connection, kgo.DisableClientMetrics(),
-			kgo.RequestRetries(len(brokers)+spareRetries), kgo.BrokerMaxReadBytes(responseBytesMax),
-			kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }))
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	s.users++
-	return s.client, sync.OnceFunc(s.release), nil
-}
-
-func (s *shared) release() {
-	s.mu.Lock()
-	last := s.client
-	s.users--
-	unused := s.users == 0
-	s.mu.Unlock()
-	if unused {
-		last.Close()
-	}
-}
-
-// Read calls read with a client from Open, unless that is nil. If the read fails or takes long, it is repeated with the
+// Read calls read with a client from New, unless that is nil. If the read fails or takes long, it is repeated with the
 // component's own client, whose retries and timeouts then decide. A denial is final, because each one is audited.
 //
 // The first read uses the own client, so that this knows all nodes when it has to write while a bootstrap node is down.

@@ -11,38 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
-func open(t *testing.T, connection ...kgo.Opt) (*kgo.Client, func()) {
-	c, release, err := Open([]string{"127.0.0.1:1"}, connection)
+func open(t *testing.T, connection ...kgo.Opt) *kgo.Client {
+	c, err := New([]string{"127.0.0.1:1"}, connection)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(release)
-	return c, release
-}
-
-func TestClientIsSharedUntilItsLastRelease(t *testing.T) {
-	share := Share()
-	first, releaseFirst := open(t, share)
-	second, releaseSecond := open(t, share)
-	if first != second {
-		t.Error("the client is not shared")
-	}
-	if other, _ := open(t, share, kgo.SASL(plain.Auth{User: "ana", Pass: "secret"}.AsMechanism())); other == first {
-		t.Error("the client is shared with other credentials")
-	}
-	releaseFirst()
-	if releaseFirst(); first.Context().Err() != nil {
-		t.Error("the client is closed while it has a user")
-	}
-	if releaseSecond(); first.Context().Err() == nil {
-		t.Error("the client is open without a user")
-	}
-	if next, _ := open(t, share); next.Context().Err() != nil {
-		t.Error("a later user gets a closed client")
-	}
+	t.Cleanup(c.Close)
+	return c
 }
 
 func TestReadFallsBackToTheOwnClient(t *testing.T) {
@@ -60,8 +37,8 @@ func TestReadFallsBackToTheOwnClient(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer cluster.Close()
-			shared, _ := open(t)
-			own, _ := open(t, kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.Dialer(network.DialContext))
+			shared := open(t)
+			own := open(t, kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.Dialer(network.DialContext))
 			read := func(ctx context.Context, client *kgo.Client) error {
 				if client == own {
 					_, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, own)

@@ -18,7 +18,7 @@ import (
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
-	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/state/statetest"
 	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
@@ -217,8 +217,9 @@ type bridge struct {
 
 func (w *town) start() *bridge {
 	logger := slog.New(slog.DiscardHandler)
-	store, registry := documents.New(logger), inventory.New(inventory.Limits{})
-	sender := group.New(group.Options{Store: store, Registry: registry, Connect: w.connect})
+	shared := statetest.Open(w.T, kgo.Dialer(w.network.DialContext), kgo.SeedBrokers("127.0.0.1:9092"))
+	store, registry, kafka := shared.Documents, shared.Devices, shared.Client
+	sender := group.New(group.Options{State: shared})
 	b := &bridge{w: w, Service: New(Options{
 		Store: store, Registry: registry, Sender: sender, Logger: logger,
 		Connect: func() (*kgo.Client, error) { return w.connect() },
@@ -233,11 +234,9 @@ func (w *town) start() *bridge {
 			return &Fleet{Devices: maps.Clone(w.fleet.Devices), Gateways: maps.Clone(w.fleet.Gateways)}
 		},
 	})}
-	kafka, err := w.connect()
-	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { store.Run(ctx, kafka) })
+	running.Go(func() { shared.Run(ctx) })
 	for _, run := range []func(context.Context) error{sender.Run, b.Run} {
 		running.Go(func() {
 			if err := run(ctx); err != nil {
@@ -245,7 +244,7 @@ func (w *town) start() *bridge {
 			}
 		})
 	}
-	b.stop = sync.OnceFunc(func() { cancel(); running.Wait(); kafka.Close() })
+	b.stop = sync.OnceFunc(func() { cancel(); running.Wait(); shared.Close() })
 	w.Cleanup(b.stop)
 	w.must(store.Refresh(ctx))
 	w.must(registry.Refresh(ctx, kafka))

@@ -17,13 +17,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/health"
-	"sluice/bridge/topics"
-	"sluice/core/leader"
+	"sluice/bridge/internal/state"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
 	"sluice/core/wait"
@@ -39,8 +36,7 @@ const (
 	// recordWait is how long a response waits for its entry to be written.
 	recordWait   = 2 * time.Second
 	writeTimeout = 15 * time.Second
-	// deniedInterval is long, because each denial leaves an entry in the cluster's audit log.
-	deniedInterval = time.Minute
+	retryPause   = time.Second
 
 	pageSize = 50
 	// scannedMax limits the entries that one request searches.
@@ -62,9 +58,10 @@ type Entry struct {
 
 // Trail writes and reads the topic. It is safe for concurrent use.
 type Trail struct {
-	source  health.Monitor
+	topic   *state.Topic
+	logger  *slog.Logger
 	waiting chan pending
-	client  atomic.Pointer[kgo.Client]
+	client  *kgo.Client
 	lost    atomic.Int64
 }
 
@@ -74,8 +71,10 @@ type pending struct {
 }
 
 // New returns a trail, which works while Run is running.
-func New(logger *slog.Logger) *Trail {
-	return &Trail{source: health.Monitor{Name: "audit trail", Logger: logger}, waiting: make(chan pending, waitingMax)}
+func New(s *state.State, logger *slog.Logger) *Trail {
+	return &Trail{
+		topic: s.Topic(systopic.Changes), client: s.Client, logger: logger, waiting: make(chan pending, waitingMax),
+	}
 }
 
 var secretMember = regexp.MustCompile(`(?i)("\w*(?:password|secret|token)"\s*:\s*")(?:\\.|[^"\\])*`)
@@ -95,7 +94,7 @@ func (t *Trail) Record(e Entry, body []byte) {
 		t.lose(p)
 		return
 	}
-	if t.source.State().Cause == "" {
+	if t.topic.Status().Error == "" {
 		select {
 		case <-p.written:
 		case <-time.After(recordWait):
@@ -105,22 +104,21 @@ func (t *Trail) Record(e Entry, body []byte) {
 
 func (t *Trail) lose(p pending) {
 	t.lost.Add(1)
-	t.source.Logger.Warn("a change is missing from the audit trail", "entry", string(p.value))
+	t.logger.Warn("a change is missing from the audit trail", "entry", string(p.value))
 }
 
 // Lost returns the number of entries that are only in the log.
 func (t *Trail) Lost() int64 { return t.lost.Load() }
 
 // Problem returns why entries are not written.
-func (t *Trail) Problem() error { return t.source.Err() }
+func (t *Trail) Problem() error { return t.topic.Err() }
 
 // Run writes the entries until ctx ends. It logs those that are left.
-func (t *Trail) Run(ctx context.Context, client *kgo.Client) {
-	t.client.Store(client)
+func (t *Trail) Run(ctx context.Context) {
 	for {
 		select {
 		case p := <-t.waiting:
-			t.deliver(ctx, client, p)
+			t.deliver(ctx, p)
 		case <-ctx.Done():
 			for len(t.waiting) > 0 {
 				t.lose(<-t.waiting)
@@ -130,39 +128,19 @@ func (t *Trail) Run(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-func (t *Trail) deliver(ctx context.Context, client *kgo.Client, p pending) {
+func (t *Trail) deliver(ctx context.Context, p pending) {
 	defer close(p.written)
-	for ctx.Err() == nil {
-		err := write(ctx, client, p.value)
-		if t.source.Set(err); err == nil {
+	write := func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+		defer cancel()
+		return topiclog.Append(ctx, t.client, &kgo.Record{Topic: systopic.Changes, Value: p.value}).FirstErr()
+	}
+	for t.topic.Use(ctx, write) != nil {
+		if !wait.Sleep(ctx, retryPause) {
+			t.lose(p)
 			return
-		} else if health.Denied(err) {
-			wait.Sleep(ctx, deniedInterval)
-		} else {
-			t.source.Wait(ctx)
 		}
 	}
-	t.lose(p)
-}
-
-func write(ctx context.Context, client *kgo.Client, value []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	_, err := topiclog.Describe(ctx, client, systopic.Changes)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		err = topics.Create(ctx, kadm.NewClient(client), systopic.Changes)
-		client.PurgeTopicsFromProducing(systopic.Changes) // the client may know an earlier topic with this name
-	}
-	if err == nil {
-		err = leader.ProduceSync(ctx, client, &kgo.Record{Topic: systopic.Changes, Value: value}).FirstErr()
-	}
-	if errors.Is(err, kerr.UnknownTopicID) {
-		client.PurgeTopicsFromProducing(systopic.Changes)
-	}
-	if err != nil {
-		return fmt.Errorf("write to topic %s: %w", systopic.Changes, err)
-	}
-	return nil
 }
 
 // Page is a part of the trail, with the newest entry first.
@@ -176,11 +154,8 @@ type Page struct {
 
 // Read returns the entries that contain a text, before an offset unless that is 0.
 func (t *Trail) Read(ctx context.Context, before int64, text string) (Page, error) {
-	out, client := Page{Entries: []Entry{}, Problem: t.source.State().Cause}, t.client.Load()
-	if client == nil {
-		return out, errors.New("the bridge is starting")
-	}
-	logs, err := topiclog.Describe(ctx, client, systopic.Changes)
+	out := Page{Entries: []Entry{}, Problem: t.topic.Status().Error}
+	logs, err := topiclog.Describe(ctx, t.client, systopic.Changes)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return out, nil
 	} else if err == nil {

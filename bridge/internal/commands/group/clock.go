@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/state"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 	"sluice/core/systopic"
@@ -31,14 +32,14 @@ var errClockUnverified = errors.New("the bridge's clock cannot be verified, beca
 // clock estimates the core's time, by which commands expire. The core stamps the records of the presence topic, so one
 // that appears between two polls gives its time.
 type clock struct {
-	wall func() time.Time
+	state *state.State
+	wall  func() time.Time
 
-	polling  sync.Mutex // guards the fields up to mu
-	polled   time.Time
-	topicID  [16]byte
-	end      int64
-	err      error
-	presence inventory.PresenceLog // until there is an estimate
+	polling sync.Mutex // guards the fields up to mu
+	polled  time.Time
+	topicID [16]byte
+	end     int64
+	err     error
 
 	mu       sync.Mutex
 	core, at time.Time // the estimate, and the monotonic time at which it was right
@@ -87,12 +88,12 @@ func (c *clock) verify(ctx context.Context, kafka *kgo.Client) error {
 		return c.err
 	}
 	if !c.at.IsZero() {
-		c.presence = inventory.PresenceLog{}
 		return nil
 	}
 	// A clock that is ahead by more than the interval of heartbeats makes all gateways look silent.
-	if c.err = c.presence.Refresh(ctx, kafka); c.err == nil &&
-		!slices.Contains(slices.Collect(maps.Values(c.presence.Gateways(c.wall()))), string(devicemsg.Online)) {
+	var gateways map[string]string
+	c.err = c.state.Presence(ctx, func(p *inventory.PresenceLog) { gateways = p.Gateways(c.wall()) })
+	if c.err == nil && !slices.Contains(slices.Collect(maps.Values(gateways)), string(devicemsg.Online)) {
 		c.err = errClockUnverified
 	}
 	return c.err

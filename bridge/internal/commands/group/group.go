@@ -21,6 +21,7 @@ import (
 
 	"sluice/bridge/health"
 	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/state"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 )
@@ -90,23 +91,19 @@ type Run struct {
 
 // Options of a Sender.
 type Options struct {
-	Store    *documents.Store
-	Registry *inventory.Registry
-	Connect  func(...kgo.Opt) (*kgo.Client, error)
-	Logger   *slog.Logger
+	State  *state.State
+	Logger *slog.Logger
 	// Wall replaces the host's clock in tests.
 	Wall func() time.Time
 }
 
 // Sender starts runs, and sends those that any bridge has started. It is safe for concurrent use.
 type Sender struct {
-	o          Options
-	name       string // of this process, in Run.Holder
-	runs       *documents.Kind[Run]
-	chunks     *documents.Kind[[]byte]
-	dispatcher inventory.Dispatcher
-	clock      clock
-	client     atomic.Pointer[kgo.Client]
+	o      Options
+	name   string // of this process, in Run.Holder
+	runs   *documents.Kind[Run]
+	chunks *documents.Kind[[]byte]
+	clock  clock
 
 	sending, settling health.Monitor
 	sent              atomic.Int64
@@ -120,10 +117,10 @@ type Sender struct {
 func New(o Options) *Sender {
 	s := &Sender{
 		o: o, name: rand.Text()[:10], loaded: map[string]*loaded{}, orphans: map[string]time.Time{},
-		runs:   documents.Of[Run](o.Store, "command-group", runsMax),
-		chunks: documents.Of[[]byte](o.Store, "command-targets", 2*runsMax),
+		runs:   documents.Of[Run](o.State.Documents, "command-group", runsMax),
+		chunks: documents.Of[[]byte](o.State.Documents, "command-targets", 2*runsMax),
 	}
-	s.dispatcher.Registry, s.clock.wall = o.Registry, o.Wall
+	s.clock.state, s.clock.wall = o.State, o.Wall
 	if o.Wall == nil {
 		s.clock.wall = time.Now
 	}
@@ -132,12 +129,8 @@ func New(o Options) *Sender {
 	return s
 }
 
-func (s *Sender) kafka() (*kgo.Client, error) {
-	if client := s.client.Load(); client != nil {
-		return client, s.o.Store.Ready()
-	}
-	return nil, errors.New("the bridge is starting: try again")
-}
+// kafka fails while the runs are unknown.
+func (s *Sender) kafka() (*kgo.Client, error) { return s.o.State.Client, s.o.State.Documents.Ready() }
 
 // Problem returns why runs do not progress, or that the host's clock is wrong.
 func (s *Sender) Problem() error {
@@ -159,7 +152,7 @@ func (s *Sender) Find(ctx context.Context, id string) (Run, error) {
 	if ok {
 		return r, nil
 	}
-	err := s.o.Store.Refresh(ctx)
+	err := s.o.State.Documents.Refresh(ctx)
 	if r, ok = s.Get(id); !ok && err == nil {
 		err = NotFound(id)
 	}
@@ -167,7 +160,7 @@ func (s *Sender) Find(ctx context.Context, id string) (Run, error) {
 }
 
 // Ready returns why All may be incomplete.
-func (s *Sender) Ready() error { return s.o.Store.Ready() }
+func (s *Sender) Ready() error { return s.o.State.Documents.Ready() }
 
 // All returns the runs, the newest first.
 func (s *Sender) All() (all []Run) {
@@ -249,7 +242,7 @@ func Confirm(selected, confirmed int) error {
 // Start fixes the targets of an order and stores it. If confirmed is not nil, it must be their number. Repeating an
 // order with the same id returns the existing run, so a caller can retry after any error.
 func (s *Sender) Start(ctx context.Context, id string, o Order, confirmed *int) (Run, error) {
-	if err := cmp.Or(o.Check(), s.o.Store.Refresh(ctx)); err != nil {
+	if err := cmp.Or(o.Check(), s.o.State.Documents.Refresh(ctx)); err != nil {
 		return Run{}, err
 	}
 	if err := devicemsg.CheckID(commandID(id, inventory.Address{}.ID())); err != nil {

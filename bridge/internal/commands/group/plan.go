@@ -77,7 +77,7 @@ func (s *Sender) Plan(ctx context.Context, o Order) (*Plan, error) {
 	}
 	if o.forGateways() {
 		p.routes = gatewayRoutes(o.IDs)
-	} else if p.routes, err = s.dispatcher.Routes(ctx, kafka, selects); err != nil {
+	} else if p.routes, err = s.o.State.Dispatcher.Routes(ctx, kafka, selects); err != nil {
 		return nil, err
 	}
 	keys := make(map[*inventory.Device]string, len(p.routes))
@@ -140,7 +140,7 @@ func (s *Sender) target(r *inventory.Route) Target {
 	d, p := r.Device, &r.Presence
 	return Target{
 		ID: d.ID, Name: cmp.Or(d.Label(), d.Name), Place: d.Location(), Gateway: p.Gateway, Connection: p.Device,
-		Hardware: HardwareName(s.o.Registry, d), Client: cmp.Or(p.Client, p.Device), Skipped: r.Problem,
+		Hardware: HardwareName(s.o.State.Devices, d), Client: cmp.Or(p.Client, p.Device), Skipped: r.Problem,
 	}
 }
 
@@ -210,7 +210,7 @@ func (s *Sender) storeTargets(ctx context.Context, r *Run, p *Plan) error {
 	for i := range p.routes {
 		p.routes[i].Problem = p.Targets[i].Skipped
 	}
-	if err := inventory.Supersede(ctx, s.client.Load(), p.routes, r.ID); err != nil {
+	if err := inventory.Supersede(ctx, s.o.State.Client, p.routes, r.ID); err != nil {
 		return err
 	}
 	named := hasTopics(r.parsed())

@@ -14,8 +14,8 @@ import (
 	"sluice/bridge/internal/idle"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
-	"sluice/core/leader"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 	"sluice/core/wait"
 )
 
@@ -32,13 +32,6 @@ const (
 
 // Run sends the unfinished runs, stores their results and deletes old ones, until ctx ends.
 func (s *Sender) Run(ctx context.Context) error {
-	kafka, err := s.o.Connect()
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
-	s.client.Store(kafka)
-	defer s.client.Store(nil)
 	var settling sync.WaitGroup
 	defer settling.Wait()
 	settling.Go(func() {
@@ -74,7 +67,7 @@ type watch struct {
 }
 
 func (w *writer) stepAll(ctx context.Context) error {
-	if w.o.Store.Ready() != nil {
+	if w.o.State.Documents.Ready() != nil {
 		return nil // the store reports it
 	}
 	var errs []error
@@ -235,11 +228,11 @@ func (w *writer) produce(ctx context.Context, records []*kgo.Record) (err error)
 		return ctx.Err()
 	}
 	if w.producer == nil {
-		if w.producer, err = w.o.Connect(kgo.ProducerBatchMaxBytes(batchBytesMax)); err != nil {
+		if w.producer, err = w.o.State.Connect(kgo.ProducerBatchMaxBytes(batchBytesMax)); err != nil {
 			return err
 		}
 	}
-	if err = leader.ProduceSync(ctx, w.producer, records...).FirstErr(); err == nil {
+	if err = topiclog.Append(ctx, w.producer, records...).FirstErr(); err == nil {
 		return nil
 	}
 	w.disconnect() // the client would otherwise keep trying, also after the lease

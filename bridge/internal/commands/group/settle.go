@@ -36,7 +36,7 @@ func (s *Sender) settleAll(ctx context.Context) error {
 	s.unload(openMax)
 	s.mu.Unlock()
 	all := s.ordered()
-	if s.o.Store.Ready() != nil {
+	if s.o.State.Documents.Ready() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)

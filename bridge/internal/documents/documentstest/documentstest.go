@@ -4,10 +4,12 @@ package documentstest
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/documents"
+	"sluice/core/wait"
 )
 
 // Run runs a store whose kinds are registered, until the test ends. It returns when the store is loaded.
@@ -17,12 +19,15 @@ func Run(t *testing.T, store *documents.Store, options ...kgo.Opt) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	store.Attach(client)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer client.Close()
-		store.Run(ctx, client)
+		for wait.Sleep(ctx, time.Second) {
+			_ = store.Refresh(ctx) // Ready has the failure
+		}
 	}()
 	t.Cleanup(func() {
 		cancel()
