@@ -97,3 +97,6 @@ func radiansPer(unit string) float64 {
 	}
 	return math.Pi / 180
 }
+
+// Quantity returns what a unit measures, such as "energy", or "" if the unit is unknown.
+func Quantity(unit string) string { return scaleOf(unit).quantity }

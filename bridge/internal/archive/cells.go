@@ -288,7 +288,7 @@ func (r *cellReader) scan(
 			q.Measures, q.Devices = append(q.Measures, key.Measure), append(q.Devices, key.Device)
 		}
 		if q.Measures, q.Columns = slices.Compact(q.Measures), r.columns; t == Readings {
-			q.Columns = summarisedColumns
+			q.Columns = withResolved(summarisedColumns)
 		}
 		report := q.Damaged
 		if r.strict {
@@ -304,6 +304,9 @@ func (r *cellReader) scan(
 				if _, found := slices.BinarySearchFunc(keys, key, compareKeys); !found {
 					continue
 				}
+			}
+			if err == nil && t == Readings {
+				r.resolve(run)
 			}
 			if !yield(run, err) {
 				return

@@ -105,7 +105,7 @@ func (in *intake) take(
 			s.cover(one.Time, one.Time+1)
 			entry.Oldest, entry.Newest = min(entry.Oldest, one.Time), max(entry.Newest, one.Time)
 			if n.stored++; into != nil {
-				in.row.SetReading(one)
+				setRow(&in.row, r, one)
 				into.Append(r.Offset, one.Measure, d.id(), &in.row)
 			}
 		}

@@ -155,7 +155,7 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 			// A reading without a series was over a limit, or other mappings have named it.
 			id := v.table.idLocked(one)
 			if !one.Transient && one.Time >= from && one.Time < to && v.table.data.byID(id).find(one.Measure) != nil {
-				row.SetReading(one)
+				setRow(row, r, one)
 				out.buffer(r).Append(r.Offset, one.Measure, id, row)
 			}
 		}

@@ -54,7 +54,7 @@ func (v *View) Close() { v.snapshot.Close() }
 
 // Readings yields the readings of some measures and of some devices' own ids; nil selects all. They come in the order
 // of measure, device and time, as for sorted.Reader.Scan, so the times in a run are in microseconds. columns are those
-// of sorted.Readings to read; nil reads all.
+// of sorted.Readings to read; nil reads all. They have been through resolve, and the replaced ones are left out.
 func (v *View) Readings(
 	ctx context.Context, measures, devices []string, from, to int64, columns []int,
 ) iter.Seq2[*sorted.Run, error] {
@@ -63,8 +63,17 @@ func (v *View) Readings(
 		if err != nil {
 			yield(nil, err)
 		} else if q := v.query(Readings, files, from, to); q.From < q.To {
-			q.Buffers, q.Measures, q.Devices, q.Columns = v.buffers, measures, devices, columns
-			v.a.reader.Scan(ctx, q)(yield)
+			q.Buffers, q.Measures, q.Devices, q.Columns = v.buffers, measures, devices, withResolved(columns)
+			r := v.cellReader(false)
+			for run, err := range v.a.reader.Scan(ctx, q) {
+				if err == nil {
+					r.resolve(run)
+					removeReplaced(run)
+				}
+				if !yield(run, err) {
+					return
+				}
+			}
 		}
 	}
 }

@@ -32,7 +32,17 @@ const (
 	ColWindowLast
 	ColWindowFirstMs
 	ColWindowLastMs
+	ColOrigin
 )
+
+// The values of ColOrigin. It is null for a reading that has the time of its arrival, and for a gateway's window.
+const (
+	OriginDevice = 1 // the device supplied the time
+	OriginImport = 2
+)
+
+// ColReplaced is in no schema, and is never stored. A reader sets it on the rows that another with their time replaces.
+const ColReplaced = columnsMax - 1
 
 // Readings is the schema of the table of readings. Its ids, names and types never change.
 var Readings = &Schema{Columns: []Column{
@@ -56,6 +66,7 @@ var Readings = &Schema{Columns: []Column{
 	ColWindowLast:    {21, "window_last", Float, "The last reading in the window."},
 	ColWindowFirstMs: {22, "window_first_ms", Int, "The time of the first reading, after the start of the window."},
 	ColWindowLastMs:  {23, "window_last_ms", Int, "The time of the last reading, after the start of the window."},
+	ColOrigin:        {24, "origin", Int, "1 if the device supplied the time, 2 if the reading was imported."},
 }}
 
 // exactMax is the magnitude from which a float64 cannot distinguish neighbouring integers.

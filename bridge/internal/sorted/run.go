@@ -98,6 +98,24 @@ func (r *Run) Text(col, i int) string {
 	return r.words[r.columns[col][i]]
 }
 
+func (r *Run) set(col, i int, v uint64) {
+	r.use(1<<col, 0)
+	r.has[i] |= 1 << col
+	r.columns[col][i] = v
+}
+
+// SetFloat changes a column of the type Float.
+func (r *Run) SetFloat(col, i int, v float64) { r.set(col, i, math.Float64bits(v)) }
+
+// SetInt changes a column of the type Int or Time.
+func (r *Run) SetInt(col, i int, v int64) { r.set(col, i, uint64(v)) }
+
+// SetText changes a column of the type Text.
+func (r *Run) SetText(col, i int, v string) {
+	r.use(1<<col, 1<<col)
+	r.set(col, i, r.word(col, i, v))
+}
+
 // Alike reports whether all rows have nulls in the same columns, and the same texts. It may miss equal texts.
 func (r *Run) Alike() bool {
 	if len(r.has) == 0 || slices.ContainsFunc(r.has, func(has uint32) bool { return has != r.has[0] }) {

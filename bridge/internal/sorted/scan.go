@@ -12,6 +12,9 @@ import (
 const (
 	// runRows is the size from which a series continues in another run.
 	runRows = 2 * pageRowsMax
+	// simultaneousRowsMax limits the memory of a run whose device has a frozen clock. Up to it, rows with one time stay
+	// in one run.
+	simultaneousRowsMax = 16 * runRows
 	// A scan divides readAheadBytes among its files, and gives each at most requestBytesMax.
 	readAheadBytes  = 32 << 20
 	requestBytesMax = 8 << 20
@@ -192,7 +195,7 @@ func (s *scan) merge(ctx context.Context, yield func(*Run) bool) error {
 		}
 		c := s.heap[0]
 		if c.rows != nil {
-			if c.key != key || s.out.Len() >= runRows {
+			if c.key != key || s.full(c) {
 				if s.out.Len() > 0 && !yield(&s.out) {
 					return nil
 				}
@@ -217,6 +220,11 @@ func (s *scan) merge(ctx context.Context, yield func(*Run) bool) error {
 		yield(&s.out)
 	}
 	return nil
+}
+
+// full reports whether out ends before the rows of a cursor of the same series.
+func (s *scan) full(c *cursor) bool {
+	return s.out.Len() >= runRows && c.time() != s.lastTime || s.out.Len() >= simultaneousRowsMax
 }
 
 // take moves rows from the first cursor to out, up to the next row of another cursor.
