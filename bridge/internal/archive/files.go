@@ -53,12 +53,12 @@ func (t Table) transform() iceberg.Transform {
 	return iceberg.Day
 }
 
-// partitionOf returns the partition of a time in milliseconds.
+// partitionOf returns the day or month of a time in milliseconds. Its rows may be in a range; see layout.go.
 func (t Table) partitionOf(ms int64) iceberg.Partition { return t.transform().Of(time.UnixMilli(ms)) }
 
 // bounds returns the start and the exclusive end of a partition, in milliseconds.
 func (t Table) bounds(p iceberg.Partition) (from, to int64) {
-	return t.transform().Start(p).UnixMilli(), t.transform().Start(p + 1).UnixMilli()
+	return t.transform().Start(p).UnixMilli(), t.transform().Start(p.Last() + 1).UnixMilli()
 }
 
 func defineTables(tx *iceberg.Tx) {

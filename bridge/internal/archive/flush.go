@@ -199,6 +199,10 @@ func (a *Archive) commitBatch(ctx context.Context, v *View, b *batch) error {
 		committed, sequence = s, tx.Sequence()+1
 		return a.putCheckpoint(ctx, tx.Sequence(), s, checkpoint, shape != b.intake.copied)
 	})
+	if errors.Is(err, iceberg.ErrGone) { // partitions were joined or split meanwhile
+		signal(a.flushDue)
+		return errors.Join(errOutdated, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -207,16 +211,23 @@ func (a *Archive) commitBatch(ctx context.Context, v *View, b *batch) error {
 	return nil
 }
 
-// writeBuffers writes a file of readings for each day.
+// writeBuffers writes a file of readings for each partition.
 func (v *View) writeBuffers(ctx context.Context, rows []sorted.Snapshot, covered spans) (files []file, err error) {
-	var days []int64
+	var days []iceberg.Partition
 	for _, s := range rows {
-		days = append(days, s.Days()...)
+		for _, start := range s.Days() {
+			days = append(days, Readings.partitionOf(start/1000))
+		}
 	}
 	slices.Sort(days)
-	for _, day := range slices.Compact(days) {
-		q := sorted.Query{Schema: sorted.Readings, Buffers: rows, From: day, To: day + dayLength.Microseconds()}
-		like := file{table: Readings, partition: Readings.partitionOf(day / 1000), fresh: true, spans: covered.encode()}
+	partitions, err := v.partitionsOfReadings(ctx, slices.Compact(days))
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		from, to := Readings.bounds(p)
+		q := sorted.Query{Schema: sorted.Readings, Buffers: rows, From: from * 1000, To: to * 1000}
+		like := file{table: Readings, partition: p, fresh: true, spans: covered.encode()}
 		written, err := v.write(ctx, like, v.a.reader.Scan(ctx, q))
 		if err != nil {
 			return nil, err

@@ -177,6 +177,9 @@ func (r *rebuild) replace(ctx context.Context) error {
 	c.edit = func(tx *iceberg.Tx, s *state) error {
 		s.Rebuilds++ // every bridge now starts again from this checkpoint
 		s.Missing = slices.DeleteFunc(s.Missing, func(m Missing) bool { return m.From >= r.from })
+		for t, expired := range s.Expired { // the retention may have been raised; otherwise it applies again
+			s.Expired[t] = min(expired, (r.from+dayMs-1)/dayMs*dayMs)
+		}
 		return r.a.putCheckpoint(ctx, tx.Sequence(), s, checkpoint, true)
 	}
 	if err := r.a.flushAll(ctx); err != nil {

@@ -99,9 +99,9 @@ func (r *cellReader) writeCells(
 	ctx context.Context, t Table, from, to int64, cells func(from, to int64) iter.Seq2[cellSet, error],
 ) (all []file, err error) {
 	for from < to {
-		p := t.partitionOf(from)
-		if t == Days {
-			p = t.partitionOf(r.dateOf(from))
+		p, err := r.partitionOfCells(ctx, t, from)
+		if err != nil {
+			return nil, err
 		}
 		_, end := t.bounds(p)
 		end = min(r.timeOf(t, end), to)

@@ -111,7 +111,7 @@ func (v *View) nextToScrub(ctx context.Context, at scrubPosition) (_ file, found
 		}
 		resumes := t == at.Table && at.Name != ""
 		for _, p := range slices.Backward(partitions) {
-			if resumes && p.Partition > at.Partition {
+			if resumes && p.Partition.Compare(at.Partition) > 0 {
 				continue
 			}
 			files, err := v.filesOf(ctx, t, p.Partition)

@@ -31,7 +31,7 @@ type state struct {
 	Clock  int64 `json:"clock,omitempty"`
 	Jumped int64 `json:"jumped,omitempty"`
 
-	// Expired has for each table the time in milliseconds before which rows were deleted. It never decreases.
+	// Expired has for each table the time in milliseconds before which rows were deleted. Only a rebuild lowers it.
 	Expired map[Table]int64 `json:"expired,omitempty"`
 	Missing []Missing       `json:"missing,omitempty"`
 	// Devices identifies the contents of the table of devices.

@@ -47,10 +47,12 @@ func (a *Archive) tasks() []task {
 		{"repair damage", a.repair, notRebuilding},
 		{"migrate history.db", a.migrate, nil},
 		{"compute aggregates", rollUp, settled},
+		{"split partitions", a.split, settled},
 		{"apply the retention", a.expire, settled},
 		{"measure the size", a.forecast, nil},
 		{"free space", a.freeSpace, settled},
 		{"merge files", a.merge, settled},
+		{"join partitions", a.join, settled},
 		{"write the devices table", a.listDevices, keeper},
 		{"delete unused files", a.collect, keeper},
 		{"verify files", a.scrub, keeper},
@@ -159,13 +161,18 @@ func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	return false, nil
 }
 
+// keptFrom returns the time before which the upkeep deletes a table's rows.
+func (v *View) keptFrom(t Table) int64 {
+	if t == Readings {
+		return v.a.cutoff(t)
+	}
+	return max(v.a.cutoff(t), v.Expired(t)) // no query reads earlier aggregates
+}
+
 // expire deletes the oldest partitions that are past their retention.
 func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
 	for _, t := range sortedTables {
-		before := a.cutoff(t)
-		if t != Readings { // no query reads earlier aggregates
-			before = max(before, v.Expired(t))
-		}
+		before := v.keptFrom(t)
 		p, ok, err := v.oldest(ctx, t, before)
 		if err != nil {
 			return false, err

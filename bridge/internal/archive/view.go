@@ -24,6 +24,8 @@ type View struct {
 	state    *state
 	buffers  []sorted.Snapshot
 	batch    *iceberg.Batch // nil unless it is from writing
+	// planned has the partitions that the batch has written to, which the snapshot may lack.
+	planned map[Table][]iceberg.Partition
 
 	mu      sync.Mutex
 	skipped []Missing

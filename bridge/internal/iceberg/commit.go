@@ -170,6 +170,10 @@ func (a *attempt) revise(ctx context.Context, name string) error {
 		if list, err = a.rewrite(ctx, name, p, list, r); err != nil {
 			return err
 		}
+		t.Ranges = t.Ranges || p.IsRange()
+	}
+	if err := t.Transform.checkDisjoint(list); err != nil {
+		return err
 	}
 	data, err := t.encodeList(list, r)
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 var (
 	// ErrDamaged matches a data file that is missing or corrupt, and metadata of which no intact copy exists.
 	ErrDamaged = errors.New("the file is missing or corrupt")
-	// ErrGone means that a transaction removes or updates a file that the table no longer lists.
+	// ErrGone means that a transaction removes or updates a file that the table no longer lists, or adds a partition
+	// that overlaps another.
 	ErrGone = errors.New("another commit has removed the file")
 	// ErrStale means that a transaction adds a file that may have been deleted as an orphan. Write it again.
 	ErrStale = errors.New("the file was written too long before its commit")

@@ -159,6 +159,7 @@ func summarize(files []File, r revision) manifest {
 
 func (t *table) encodeManifest(location string, files []File, r revision) ([]byte, error) {
 	records := make([]entryRecord, len(files))
+	spec, transform := t.Transform.specOf(files[0].Partition)
 	for i, f := range files {
 		e := entryRecord{Snapshot: f.snapshot, Sequence: f.Sequence, FileSequence: f.Sequence, Checksum: f.Checksum,
 			Properties: string(mustJSON(f.Properties)), Flags: f.Flags}
@@ -167,7 +168,7 @@ func (t *table) encodeManifest(location string, files []File, r revision) ([]byt
 		}
 		d := &e.File
 		d.Path, d.Format, d.Rows, d.Bytes, d.SortOrder = location+"/"+f.Name, "PARQUET", f.Rows, f.Bytes, t.sortOrder()
-		if d.Partition = (map[string]Partition{}); t.Transform != Unpartitioned {
+		if d.Partition = (map[string]Partition{}); transform != Unpartitioned {
 			d.Partition["value"] = f.Partition
 		}
 		for _, b := range f.Bounds { // a nil slice would be null
@@ -176,16 +177,17 @@ func (t *table) encodeManifest(location string, files []File, r revision) ([]byt
 		}
 		records[i] = e
 	}
-	partition := ""
-	if t.Transform != Unpartitioned {
+	partition, fields := "", []object{}
+	if transform != Unpartitioned {
+		fields = t.partitionJSON()
 		kind := map[Transform]string{Day: `{"type":"int","logicalType":"date"}`, Month: `"int"`}[t.Transform]
 		partition = fmt.Sprintf(`{"name":%q,"type":["null",%s],"default":null,"field-id":%d}`,
 			t.partitionName(), kind, partitionFieldID)
 	}
-	return encodeContainer(t.Transform.records(), map[string]string{
+	return encodeContainer(transform.records(), map[string]string{
 		"avro.schema": fmt.Sprintf(entrySchema, partition), "format-version": "2", "content": "data",
 		"schema": string(mustJSON(t.schemaJSON(t.Schema))), "schema-id": strconv.Itoa(t.Schema),
-		"partition-spec": string(mustJSON(t.partitionJSON())), "partition-spec-id": "0",
+		"partition-spec": string(mustJSON(fields)), "partition-spec-id": strconv.Itoa(spec),
 		"sluice.snapshot-id": strconv.FormatInt(r.ID, 10), // makes the file's name unique to this commit
 	}, records)
 }
@@ -212,6 +214,9 @@ func decodeManifest(data []byte, table string, t Transform) ([]File, int, error)
 		}
 		files[i] = File{Name: name, Partition: d.Partition["value"], Bytes: d.Bytes, Checksum: e.Checksum,
 			Rows: d.Rows, Properties: properties, Flags: e.Flags, Sequence: e.Sequence, snapshot: e.Snapshot}
+		if p, isRange := rangeIn(name); isRange {
+			files[i].Partition = p
+		}
 		for j, lower := range d.Lower {
 			files[i].Bounds = append(files[i].Bounds, Bound{lower.Key, lower.Value, d.Upper[j].Value})
 		}
@@ -222,11 +227,12 @@ func decodeManifest(data []byte, table string, t Transform) ([]File, int, error)
 func (t *table) encodeList(list []manifest, r revision) ([]byte, error) {
 	records := make([]listRecord, len(list))
 	for i, m := range list {
-		records[i] = listRecord{Path: m.location + "/" + m.name, Length: m.length, Sequence: m.Sequence,
+		spec, transform := t.Transform.specOf(m.Partition)
+		records[i] = listRecord{Path: m.location + "/" + m.name, Length: m.length, Spec: spec, Sequence: m.Sequence,
 			MinSequence: m.minSequence, Snapshot: m.snapshot, AddedFiles: m.added.Files, AddedRows: m.added.Rows,
 			ExistingFiles: m.Files - m.added.Files, ExistingRows: m.Rows - m.added.Rows, DataBytes: m.Bytes,
 			Flags: m.Flags, Partitions: []summaryRecord{}}
-		if t.Transform != Unpartitioned {
+		if transform != Unpartitioned {
 			value := binary.LittleEndian.AppendUint32(nil, uint32(m.Partition))
 			records[i].Partitions = []summaryRecord{{Lower: value, Upper: value}}
 		}
@@ -249,9 +255,11 @@ func decodeList(data []byte, table string) ([]manifest, int, error) {
 		m.Sequence, m.Flags = r.Sequence, r.Flags
 		m.Totals = Totals{r.AddedFiles + r.ExistingFiles, r.AddedRows + r.ExistingRows, r.DataBytes}
 		if len(r.Partitions) == 1 && len(r.Partitions[0].Lower) == 4 {
-			m.Partition = Partition(binary.LittleEndian.Uint32(r.Partitions[0].Lower))
+			m.Partition = Partition(int32(binary.LittleEndian.Uint32(r.Partitions[0].Lower)))
+		} else if p, isRange := rangeIn(name); isRange {
+			m.Partition = p
 		}
-		if !ok || i > 0 && m.Partition <= list[i-1].Partition {
+		if !ok || i > 0 && m.Partition.Compare(list[i-1].Partition) <= 0 {
 			return nil, 0, errRecord
 		}
 		list[i] = m

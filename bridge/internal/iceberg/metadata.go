@@ -41,11 +41,15 @@ func (t *table) metadataJSON(name string, extra map[string]string) object {
 	properties := map[string]string{"write.format.default": "parquet", "gc.enabled": "false"}
 	maps.Copy(properties, t.Properties)
 	maps.Copy(properties, extra)
+	specs := []object{{"spec-id": 0, "fields": t.partitionJSON()}}
+	if t.Ranges {
+		specs = append(specs, object{"spec-id": rangeSpec, "fields": []object{}})
+	}
 	m := object{
 		"format-version": 2, "table-uuid": t.UUID, "location": t.Location + "/" + name,
 		"last-sequence-number": t.head().Sequence, "last-updated-ms": t.Updated, "last-column-id": t.lastFieldID(),
 		"schemas": schemas, "current-schema-id": t.Schema,
-		"partition-specs": []object{{"spec-id": 0, "fields": t.partitionJSON()}}, "default-spec-id": 0,
+		"partition-specs": specs, "default-spec-id": 0,
 		"last-partition-id":     partitionFieldID - 1 + len(t.partitionJSON()),
 		"sort-orders":           []object{{"order-id": t.sortOrder(), "fields": order}},
 		"default-sort-order-id": t.sortOrder(),

@@ -17,8 +17,8 @@ import (
 const (
 	pointerName = "pointer.json"
 	pointerCopy = "pointer-copy.json"
-	// format is the version of the pointer's format.
-	format = 1
+	// format is the version of the pointer's format. Until a table has had a Range, it is written as version 1.
+	format = 2
 	// recentMax is how many commits later a writer can still find out whether its own succeeded.
 	recentMax = 64
 )
@@ -47,6 +47,7 @@ type table struct {
 	Schema      int               `json:"schema"`
 	Transform   Transform         `json:"transform,omitempty"`
 	PartitionBy int               `json:"partition_by,omitempty"`
+	Ranges      bool              `json:"ranges,omitempty"` // it has had a partition that is a Range
 	SortBy      []int             `json:"sort_by,omitempty"`
 	Properties  map[string]string `json:"properties,omitempty"`
 	Revisions   []revision        `json:"snapshots,omitempty"` // oldest first
@@ -149,7 +150,12 @@ func (e envelope) sum() uint32 {
 }
 
 func (p *pointer) encode() []byte {
-	e := envelope{Magic: magic, Format: format, Pointer: mustJSON(p)}
+	e := envelope{Magic: magic, Format: 1, Pointer: mustJSON(p)}
+	for _, t := range p.Tables {
+		if t.Ranges {
+			e.Format = format
+		}
+	}
 	e.Checksum = e.sum()
 	return mustJSON(e)
 }

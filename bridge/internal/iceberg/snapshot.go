@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -109,12 +108,15 @@ func (s *Snapshot) Files(ctx context.Context, table string, p Partition) ([]File
 }
 
 func search(list []manifest, p Partition) (int, bool) {
-	return slices.BinarySearchFunc(list, p, func(m manifest, p Partition) int { return cmp.Compare(m.Partition, p) })
+	return slices.BinarySearchFunc(list, p, func(m manifest, p Partition) int { return m.Partition.Compare(p) })
 }
 
 // manifest returns the files in a manifest. The cache shares the result.
 func (s *Snapshot) manifest(ctx context.Context, table, name string) ([]File, error) {
 	return cached(ctx, s.w, name, func(data []byte) ([]File, int, error) {
+		if _, isRange := rangeIn(name); isRange {
+			return decodeManifest(data, table, Unpartitioned)
+		}
 		return decodeManifest(data, table, s.p.Tables[table].Transform)
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 )
 
 // Type is an Iceberg type. Types with parameters are written as in the specification, such as "decimal(9, 2)".
@@ -48,41 +47,6 @@ const (
 	Day           Transform = "day"
 	Month         Transform = "month"
 )
-
-// Partition is a number of days or months since 1970. It is 0 in an unpartitioned table.
-type Partition int32
-
-const daySeconds = 24 * 60 * 60
-
-// Of returns the partition that holds a time.
-func (t Transform) Of(at time.Time) Partition {
-	switch year, month, day := at.UTC().Date(); t {
-	case Day:
-		return Partition(time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix() / daySeconds)
-	case Month:
-		return Partition((year-1970)*12 + int(month) - 1)
-	}
-	return 0
-}
-
-// Start returns the first time of a partition. Its exclusive end is Start(p+1).
-func (t Transform) Start(p Partition) time.Time {
-	if t == Month {
-		return time.Date(1970, time.January+time.Month(p), 1, 0, 0, 0, 0, time.UTC)
-	}
-	return time.Unix(int64(p)*daySeconds, 0).UTC()
-}
-
-// label is the partition's part of a file name.
-func (t Transform) label(p Partition) string {
-	switch t {
-	case Day:
-		return t.Start(p).Format(time.DateOnly)
-	case Month:
-		return t.Start(p).Format("2006-01")
-	}
-	return "all"
-}
 
 // Spec defines a table. Only its fields and properties can change later.
 type Spec struct {
