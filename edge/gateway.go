@@ -138,6 +138,9 @@ func tryOpen(c Config, o Options) (*Gateway, error) {
 
 func (g *Gateway) open(fs vfs.FS) (err error) {
 	dir := g.config.DataDir
+	if err := checkNoRestore(fs, dir); err != nil {
+		return err
+	}
 	if err := makeDir(fs, filepath.Join(dir, "buffer")); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}

@@ -32,6 +32,9 @@ func SaveDevices(ctx context.Context, store *objstore.Store, dir string) error {
 	if err != nil {
 		return err
 	}
+	if !latest.IncludesKeys {
+		device.EraseKey(data)
+	}
 	// The copy must sort last even if the clock is wrong.
 	times := []time.Time{time.Now(), latest.Time.Add(time.Millisecond), at.Add(time.Millisecond)}
 	at = slices.MaxFunc(times, time.Time.Compare)

@@ -13,7 +13,14 @@ import (
 	"sluice/core/objstore"
 	"sluice/core/vfs"
 	"sluice/edge"
+	"sluice/edge/internal/staging"
 )
+
+// ErrNotEmpty is returned when the data directory of a restore has been used.
+var ErrNotEmpty = errors.New("is not empty")
+
+// movingFile is in the staging directory once the restore has begun to move files into place.
+const movingFile = "moving.tmp"
 
 // Restore fills an empty data directory from the snapshot. The files are collected in a staging directory, which
 // prepare may modify, and are moved into place last, so that no gateway starts from an interrupted restore.
@@ -28,21 +35,20 @@ func (s *Snapshot) Restore(
 		return fmt.Errorf("lock %s: %w", dir, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	existing, err := fsys.List(dir)
-	if err != nil {
+	if err := makeEmpty(fsys, dir); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(existing, func(name string) bool {
-		return !slices.Contains([]string{edge.LockFile, edge.IdentityDir, stagingDir, "lost+found"}, name)
-	}); i >= 0 {
-		return fmt.Errorf("%s is not empty: it contains %s", dir, existing[i])
-	}
 	staging := filepath.Join(dir, stagingDir)
-	if err := fsys.RemoveAll(staging); err != nil {
+	if err := fsys.MkdirAll(staging); err != nil {
 		return err
 	}
 	if err := s.Extract(ctx, store, fsys, staging); err != nil {
 		return err
+	}
+	if _, err := fsys.Stat(filepath.Join(dir, edge.IdentityDir)); err == nil { // this host has joined
+		if err := fsys.RemoveAll(filepath.Join(staging, edge.IdentityDir)); err != nil {
+			return err
+		}
 	}
 	if err := prepare(staging); err != nil {
 		return err
@@ -53,10 +59,35 @@ func (s *Snapshot) Restore(
 	return moveUp(fsys, staging, dir)
 }
 
+// makeEmpty removes what an interrupted restore has left, and fails if there is anything else.
+func makeEmpty(fsys vfs.FS, dir string) error {
+	existing, err := fsys.List(dir)
+	if err != nil {
+		return err
+	}
+	_, err = fsys.Stat(filepath.Join(dir, stagingDir, movingFile))
+	interrupted := err == nil && staging.Unfinished(fsys, dir)
+	for _, name := range existing {
+		if slices.Contains([]string{edge.LockFile, edge.IdentityDir, stagingDir, "lost+found"}, name) {
+			continue
+		}
+		if !interrupted {
+			return fmt.Errorf("%s %w: it contains %s", dir, ErrNotEmpty, name)
+		}
+		if err := fsys.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return fsys.RemoveAll(filepath.Join(dir, stagingDir))
+}
+
 // moveUp moves the restored files into place. The buffer is last, because its presence marks a used data directory.
 func moveUp(fsys vfs.FS, staging, dir string) error {
 	list, err := fsys.List(staging)
 	if err != nil {
+		return err
+	}
+	if err := vfs.WriteFile(fsys, filepath.Join(staging, movingFile), nil); err != nil {
 		return err
 	}
 	slices.SortStableFunc(list, func(a, b string) int {
@@ -73,7 +104,7 @@ func moveUp(fsys vfs.FS, staging, dir string) error {
 			return err
 		}
 	}
-	return errors.Join(fsys.Remove(staging), fsys.SyncDir(dir))
+	return errors.Join(fsys.RemoveAll(staging), fsys.SyncDir(dir))
 }
 
 // restrict makes the databases readable by their owner only. The device database contains the key of the device CA.

@@ -40,6 +40,8 @@ type SaveOptions struct {
 	Gateway string // its name
 	Store   *objstore.Store
 	Keep    int // number of snapshots to keep; 0 for all
+	// IncludeKeys also copies the private keys in the data directory.
+	IncludeKeys bool
 }
 
 // saver creates one snapshot.
@@ -48,6 +50,7 @@ type saver struct {
 	have    map[string]bool // chunks in the store
 	written int64
 	held    map[string]vfs.File // open segments
+	omitted []string            // for Snapshot.OmittedKeys
 }
 
 // Save copies the directory, in which a gateway may be running, and returns the number of new bytes.
@@ -72,6 +75,9 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 		err = s.hold(all)
 	}
 	if err == nil {
+		all, err = s.withoutKeys(all)
+	}
+	if err == nil {
 		err = s.files(ctx, out, slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 			return isLog(name) || name == formatFile
 		}))
@@ -85,6 +91,8 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 	if err != nil {
 		return nil, s.written, err
 	}
+	out.IncludesKeys = o.IncludeKeys
+	out.OmittedKeys = slices.Compact(slices.Sorted(slices.Values(s.omitted)))
 	text, err := json.Marshal(out)
 	if err != nil {
 		panic("BUG: cannot encode the backup's manifest as JSON: " + err.Error())
@@ -178,7 +186,11 @@ func databaseHead(f vfs.File) ([]byte, error) {
 // copy stores the chunks of a file that the store does not have yet.
 func (s *saver) copy(ctx context.Context, name string, f vfs.File) (File, error) {
 	file := File{Name: name}
-	size, err := readChunks(f, func(data []byte) error {
+	contents, size, err := s.contents(name, f)
+	if err != nil {
+		return file, err
+	}
+	file.Size, err = readChunks(contents, size, func(data []byte) error {
 		chunk := chunksDir + "/c." + objstore.Sum(data)
 		file.Chunks = append(file.Chunks, chunk)
 		if s.have[chunk] {
@@ -191,7 +203,6 @@ func (s *saver) copy(ctx context.Context, name string, f vfs.File) (File, error)
 		s.written += int64(len(data))
 		return nil
 	})
-	file.Size = size
 	return file, err
 }
 

@@ -21,6 +21,7 @@ import (
 	"sluice/core/objstore"
 	"sluice/core/vfs"
 	"sluice/edge/command"
+	"sluice/edge/internal/staging"
 	"sluice/edge/internal/update"
 )
 
@@ -40,6 +41,10 @@ type Snapshot struct {
 	Time    time.Time `json:"time"`
 	Gateway string    `json:"gateway"` // its name
 	Files   []File    `json:"files"`
+	// IncludesKeys is set if private keys were copied on request. Earlier releases always copied them.
+	IncludesKeys bool `json:"includes_keys,omitempty"`
+	// OmittedKeys are the files with a private key that the snapshot lacks, or that it has without the key.
+	OmittedKeys []string `json:"omitted_keys,omitempty"`
 }
 
 // File is one file, stored as a sequence of chunks.
@@ -214,18 +219,13 @@ func excluded(name string) bool {
 		".staged", ".pid"}, path.Ext(name))
 }
 
-// stagingDir is the subdirectory of a data directory in which a restore collects its files.
-const stagingDir = "restoring"
+const stagingDir = staging.Dir
 
 // isLog distinguishes log segments from the files that record positions in them.
 func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
 
-// readChunks calls each with the chunks of a file, up to its current size.
-func readChunks(f vfs.File, each func([]byte) error) (int64, error) {
-	size, err := f.Size()
-	if err != nil {
-		return 0, err
-	}
+// readChunks calls each with the chunks of a file, up to a size.
+func readChunks(f io.ReaderAt, size int64, each func([]byte) error) (int64, error) {
 	buf := make([]byte, min(size, chunkBytes))
 	for at := int64(0); at < size; {
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-at)], at)

@@ -13,13 +13,24 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"regexp"
+	"strings"
 	"time"
 )
 
 // authority signs the certificates of devices that this gateway gives out. It is made when the first one is wanted, and lies in the store.
 type authority struct {
 	certificate *x509.Certificate
-	key         crypto.Signer
+	key         crypto.Signer       // nil after the restore of a backup without keys
+	former      []*x509.Certificate // CAs whose keys are lost, and whose devices are still accepted
+}
+
+// certificates returns the CA's certificate and the former ones. a may be nil.
+func (a *authority) certificates() []*x509.Certificate {
+	if a == nil {
+		return nil
+	}
+	return append([]*x509.Certificate{a.certificate}, a.former...)
 }
 
 const (
@@ -51,7 +62,7 @@ func newAuthority(now time.Time) (*authority, error) {
 		return nil, fmt.Errorf("create the device CA: %w", err)
 	}
 	certificate, err := x509.ParseCertificate(der)
-	return &authority{certificate, key}, err
+	return &authority{certificate: certificate, key: key}, err
 }
 
 func newSerial() *big.Int {
@@ -108,12 +119,31 @@ func (a *authority) pem() []byte { return pemOf(a.certificate.Raw) }
 
 // authorityState is an authority in the store.
 type authorityState struct {
-	Certificate []byte `json:"certificate"` // DER
-	Key         []byte `json:"key"`         // PKCS #8
+	Certificate []byte `json:"certificate"`      // DER
+	Key         []byte `json:"key"`              // PKCS #8; empty in a backup
+	Former      []byte `json:"former,omitempty"` // DER, concatenated
+}
+
+// storedKey matches the start of an encoded authorityState, through the quote that ends its key.
+var storedKey = regexp.MustCompile(`\{"certificate":"[A-Za-z0-9+/=]+","key":"([A-Za-z0-9+/=]+")`)
+
+// EraseKey overwrites the key of the device CA in a copy of the store's file, and reports whether it had one. A
+// transaction would leave the key in the file's free pages. The file stays valid, because its values have no checksums
+// and keep their lengths.
+func EraseKey(file []byte) bool {
+	found := storedKey.FindAllSubmatch(file, -1)
+	for _, match := range found {
+		key := match[1]
+		copy(key, `"`+strings.Repeat(" ", len(key)-1))
+	}
+	return len(found) > 0
 }
 
 func (a *authority) state() (s authorityState, err error) {
 	s.Certificate = a.certificate.Raw
+	for _, c := range a.former {
+		s.Former = append(s.Former, c.Raw...)
+	}
 	if s.Key, err = x509.MarshalPKCS8PrivateKey(a.key); err != nil {
 		return s, fmt.Errorf("encode the key of the device CA: %w", err)
 	}
@@ -122,15 +152,19 @@ func (a *authority) state() (s authorityState, err error) {
 
 func (s authorityState) authority() (*authority, error) {
 	certificate, err := x509.ParseCertificate(s.Certificate)
-	if err != nil {
+	former, formerErr := x509.ParseCertificates(s.Former)
+	if err := errors.Join(err, formerErr); err != nil {
 		return nil, fmt.Errorf("read the device CA: %w", err)
+	}
+	if len(s.Key) == 0 {
+		return &authority{certificate: certificate, former: former}, nil
 	}
 	key, err := x509.ParsePKCS8PrivateKey(s.Key)
 	signer, ok := key.(crypto.Signer)
 	if err != nil || !ok {
 		return nil, errors.New("read the key of the device CA: it is not a PKCS #8 private key that can sign")
 	}
-	return &authority{certificate, signer}, nil
+	return &authority{certificate, signer, former}, nil
 }
 
 // newDeviceKey makes a key for a device that cannot make its own, in PEM form.

@@ -309,8 +309,8 @@ func (d *Device) Listed(fleet bool) Listed {
 func (s Store) Authority() (text []byte, err error) {
 	err = s.update(func(t *storeTx) error {
 		own, err := t.haveAuthority(time.Now())
-		if err == nil {
-			text = own.pem()
+		for _, c := range own.certificates() {
+			text = append(text, pemOf(c.Raw)...)
 		}
 		return err
 	})

@@ -97,8 +97,8 @@ func newTrust(base *x509.CertPool, own *authority) *trust {
 	if base != nil {
 		t.roots = base.Clone()
 	}
-	if own != nil {
-		t.roots.AddCert(own.certificate)
+	for _, c := range own.certificates() {
+		t.roots.AddCert(c)
 	}
 	return t
 }

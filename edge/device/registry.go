@@ -263,9 +263,7 @@ func (r *Registry) ReloadFiles() error {
 			return fmt.Errorf("read the CA certificates for devices: %w", err)
 		}
 	}
-	if own := r.authorityNow(); own != nil {
-		authorities = append(authorities, own.certificate)
-	}
+	authorities = append(authorities, r.authorityNow().certificates()...)
 	r.mu.RLock()
 	before := r.mu.revoked
 	r.mu.RUnlock()
@@ -374,8 +372,9 @@ func (r *Registry) Status() any {
 
 // isOwn says whether the gateway's own authority has signed a certificate.
 func (r *Registry) isOwn(keyID []byte) bool {
-	own := r.authorityNow()
-	return own != nil && len(keyID) > 0 && string(own.certificate.SubjectKeyId) == string(keyID)
+	return len(keyID) > 0 && slices.ContainsFunc(r.authorityNow().certificates(), func(c *x509.Certificate) bool {
+		return string(c.SubjectKeyId) == string(keyID)
+	})
 }
 
 // valid says why a certificate does not count for a device.

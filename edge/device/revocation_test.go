@@ -32,7 +32,7 @@ func (a testAuthority) below(name string) testAuthority {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return testAuthority{&authority{certificate, key}, a.t}
+	return testAuthority{&authority{certificate: certificate, key: key}, a.t}
 }
 
 // A list of the root can take back an authority, and with it the certificates of all its devices.

@@ -302,15 +302,17 @@ func (t *storeTx) authority() (*authority, error) {
 	return state.authority()
 }
 
-// haveAuthority makes one where there is none.
+// haveAuthority creates a CA unless there is one with a key.
 func (t *storeTx) haveAuthority(now time.Time) (*authority, error) {
-	a, err := t.authority()
-	if a != nil || err != nil {
-		return a, err
+	old, err := t.authority()
+	if err != nil || old != nil && old.key != nil {
+		return old, err
 	}
-	if a, err = newAuthority(now); err != nil {
+	a, err := newAuthority(now)
+	if err != nil {
 		return nil, err
 	}
+	a.former = old.certificates()
 	state, err := a.state()
 	if err != nil {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
+	"slices"
 	"syscall"
 	"time"
 
@@ -17,7 +19,9 @@ import (
 	"sluice/cmd/internal/proc"
 	"sluice/core/objstore"
 	"sluice/core/vfs"
+	"sluice/edge"
 	"sluice/edge/backup"
+	"sluice/edge/device"
 )
 
 const locationHelp = objstore.LocationHelp + "\nEach gateway needs its own backup location."
@@ -28,12 +32,14 @@ func backupCommand(usage Usage) *cobra.Command {
 		Short: "Back up the gateway's data directory to a directory or S3",
 		Args:  oneLocation(usage),
 		Long: "Back up a gateway's unsent readings, MQTT sessions, retained messages and registered devices.\n" +
-			"You can back up a gateway while it is running.\n\n" +
+			"You can back up a gateway while it is running. The backup omits private keys.\n\n" +
 			locationHelp,
 		Example: "  sluice-edge backup -c edge.yaml s3://backups/pump-7 --keep 7",
 	}
 	load := toolSettings(c, "data").load
 	keep := c.Flags().Int("keep", 0, "number of backups to keep; older ones are deleted (default all)")
+	includeKeys := c.Flags().Bool("include-keys", false,
+		"also copy the private keys in the data directory: those of the gateway, its device CA and its OPC UA client")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, store, err := openStore(c, usage, load, args[0])
 		if err != nil {
@@ -46,13 +52,16 @@ func backupCommand(usage Usage) *cobra.Command {
 			return err
 		}
 		s, written, err := backup.Save(c.Context(), backup.SaveOptions{FS: vfs.OS, Dir: config.DataDir,
-			Gateway: config.EffectiveName(), Store: store, Keep: *keep})
+			Gateway: config.EffectiveName(), Store: store, Keep: *keep, IncludeKeys: *includeKeys})
 		if err != nil {
 			return withHint(err)
 		}
 		if err := rememberLocation(config.DataDir, args[0], locationOwner(config.DataDir)); err != nil {
 			fmt.Fprintln(c.ErrOrStderr(), "warning: the backup succeeded, but changes to the device list will not be "+
 				"added to it automatically, because the backup location could not be saved:", err)
+		}
+		for _, name := range outsideIdentity(s.OmittedKeys) {
+			c.PrintErrf("note: the backup omits the private key in %s; --include-keys copies it\n", name)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %d files (%s); %s written\n", s.Time.Format(time.RFC3339),
 			len(s.Files), fleet.Bytes(s.Bytes()), fleet.Bytes(written))
@@ -132,9 +141,28 @@ func restoreCommand(usage Usage) *cobra.Command {
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "note: the restored device list was saved at %s; if you revoked devices "+
 			"after that time, revoke them again before you start the gateway\n", devicesAt.Format(time.RFC3339))
+		for _, name := range outsideIdentity(s.OmittedKeys) {
+			c.PrintErrf("note: the backup omits the private key in %s: %s\n", fleet.Plain(name), lostKeyRemedy(name))
+		}
 		return nil
 	}
 	return c
+}
+
+// outsideIdentity returns the files that joining does not replace.
+func outsideIdentity(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return path.Dir(name) == edge.IdentityDir })
+}
+
+func lostKeyRemedy(file string) string {
+	switch file {
+	case device.StoreFile:
+		return "devices keep their certificates, and a new CA signs the next ones. If other gateways trust this " +
+			"one's devices, give them the output of `sluice-edge device authority` again"
+	case "opcua-client.pem":
+		return "the gateway creates a new client certificate, which each OPC UA server must trust"
+	}
+	return "put that file back before you start the gateway"
 }
 
 func removeDelivered(ctx context.Context, dir string, config gateway.Config) (delivered.Result, error) {
@@ -173,6 +201,9 @@ func withHint(err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w: free some disk space (--keep deletes old backups) and run the command again", err)
+	case errors.Is(err, backup.ErrNotEmpty):
+		return fmt.Errorf("%w: let the gateway forward its own messages (see `sluice-edge status`), stop it, "+
+			"and move everything except %q out of that directory", err, edge.IdentityDir)
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("%w: stop the gateway that uses the data directory", err)
 	case errors.Is(err, delivered.ErrQuery):
