@@ -127,17 +127,38 @@ func (c *config) httpTransport() (*http.Transport, error) {
 // loadProfile reads the settings of the profile. The client reads only its credentials.
 func (c *config) loadProfile() error {
 	name := c.env(profileVariable)
-	file := cmp.Or(c.env("AWS_CONFIG_FILE"), filepath.Join(c.env("HOME"), ".aws", "config"))
-	sections, err := ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, file)
-	if err != nil { // the parser's message quotes the line, which may hold a secret
-		return fmt.Errorf("%s: cannot read %s: check its permissions and its syntax", profileVariable, file)
-	}
-	if c.profile = sections.Section("profile " + name).KeysHash(); len(c.profile) == 0 && name == "default" {
-		c.profile = sections.Section(name).KeysHash()
+	var err error
+	if c.profile, err = c.configSection(ini.LoadOptions{}); err != nil {
+		return err
 	}
 	if c.profile["role_arn"] != "" {
 		return fmt.Errorf("%s: role_arn in profile %q is not supported: use a profile with credential_process",
 			profileVariable, name)
 	}
 	return nil
+}
+
+// configSection returns the profile's section of the AWS config file.
+func (c *config) configSection(o ini.LoadOptions) (map[string]string, error) {
+	name := c.env(profileVariable)
+	sections, err := c.loadINI("AWS_CONFIG_FILE", "config", o)
+	if err != nil {
+		return nil, err
+	}
+	keys := sections.Section("profile " + name).KeysHash()
+	if len(keys) == 0 && name == "default" {
+		keys = sections.Section(name).KeysHash()
+	}
+	return keys, nil
+}
+
+// loadINI reads the file that a variable names, or else one in ~/.aws. A missing file is empty.
+func (c *config) loadINI(variable, base string, o ini.LoadOptions) (*ini.File, error) {
+	file := cmp.Or(c.env(variable), filepath.Join(c.env("HOME"), ".aws", base))
+	o.Loose, o.AllowNestedValues = true, true
+	sections, err := ini.LoadSources(o, file)
+	if err != nil { // the parser's message quotes the line, which may hold a secret
+		return nil, fmt.Errorf("%s: cannot read %s: check its permissions and its syntax", profileVariable, file)
+	}
+	return sections, nil
 }

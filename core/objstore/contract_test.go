@@ -25,6 +25,7 @@ func TestContract(t *testing.T) {
 		"directory": func(t testing.TB) (string, map[string]string) { return filepath.Join(t.TempDir(), "new"), nil },
 		"gofakes3":  objstoretest.FakeS3,
 		"SeaweedFS": objstoretest.SeaweedFS,
+		"Ceph":      objstoretest.Ceph,
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()

@@ -82,6 +82,10 @@ func accessKey(c *config, _ *http.Transport) (credentials.Provider, error) {
 
 // profile finds its files through the environment of the process.
 func profile(c *config, _ *http.Transport) (credentials.Provider, error) {
+	command, err := c.credentialProcess()
+	if err != nil || command != nil {
+		return &process{command: command}, err
+	}
 	return &credentials.FileAWSCredentials{Profile: c.env(profileVariable)}, nil
 }
 

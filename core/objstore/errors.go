@@ -94,6 +94,9 @@ func Hint(err error) string {
 	switch {
 	case errors.Is(err, errNotS3) || errors.As(err, new(transportError)):
 		return "check AWS_ENDPOINT_URL and any proxy on the way to the store"
+	case errors.Is(err, ErrNoConditions):
+		return "use a directory, or a store with conditional writes; the S3 APIs of Google Cloud Storage and " +
+			"Backblaze B2 lack them. For another store, check its version, and that no proxy changes ETags"
 	case !ok:
 		return ""
 	case r.wrongRegion():

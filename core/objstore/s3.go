@@ -47,6 +47,7 @@ type s3 struct {
 	virtual   atomic.Bool // requests use virtual-host style
 	listV1    atomic.Bool // the store lacks ListObjectsV2
 	noMD5     atomic.Bool // see OmitMD5
+	etagForm  atomic.Int32
 }
 
 // call runs one operation, and repeats it after network errors and retriable responses. The client's own retries are
@@ -320,12 +321,44 @@ func (s *s3) move(ctx context.Context, from, to string) error {
 	return s.remove(ctx, from)
 }
 
+// swap sends the ETag in quotes, as HTTP requires. Ceph's RADOS Gateway 16 compares the header with the bare ETag, and
+// so rejects every such write. Until a write has succeeded, a conflict is therefore checked by reading the file.
 func (s *s3) swap(ctx context.Context, name string, data []byte, old Version) error {
+	form := s.etagForm.Load()
+	err := s.putIf(ctx, name, data, old, form)
+	if old == "" || form != etagUnknown {
+		return err
+	}
+	form = etagQuoted
+	if errors.Is(err, ErrConflict) {
+		if _, current, _ := s.load(ctx, name); current != old {
+			return err
+		}
+		form = etagBare
+		err = s.putIf(ctx, name, data, old, form)
+	}
+	if err == nil {
+		s.etagForm.Store(form)
+	}
+	return err
+}
+
+// The forms in which a store accepts an ETag in If-Match.
+const (
+	etagUnknown int32 = iota
+	etagQuoted
+	etagBare
+)
+
+func (s *s3) putIf(ctx context.Context, name string, data []byte, old Version, form int32) error {
 	var o minio.PutObjectOptions
 	if old == "" {
 		o.SetMatchETagExcept("*")
 	} else {
 		o.SetMatchETag(string(old))
+	}
+	if old != "" && form == etagBare {
+		ctx = context.WithValue(ctx, bareETag{}, true)
 	}
 	err := s.putWith(ctx, name, data, o)
 	failure, ok := errors.AsType[*S3Error](err)

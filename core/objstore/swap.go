@@ -44,11 +44,17 @@ func (s *Store) Swap(ctx context.Context, name string, data []byte, old Version)
 	return nil
 }
 
-// CheckSwap returns ErrNoConditions for a store that ignores the conditions of a Swap, as some do without an error. It
-// leaves a small file of this name. Several processes may call it at the same time.
+// checkAttempts allows for other processes that check the same file.
+const checkAttempts = 5
+
+// CheckSwap returns ErrNoConditions for a store that rejects a correct Swap, or that accepts a wrong one, as some do
+// without an error. It leaves a small file of this name. Several processes may call it at the same time.
 func (s *Store) CheckSwap(ctx context.Context, name string) error {
 	data := []byte("This file tests conditional writes.\n")
 	if err := s.Swap(ctx, name, data, ""); err != nil && !errors.Is(err, ErrConflict) {
+		return err
+	}
+	if err := s.checkCorrectSwap(ctx, name, data); err != nil { // first, because it finds the form of ETags
 		return err
 	}
 	for _, wrong := range []Version{"", Version(Sum(nil))} {
@@ -59,4 +65,18 @@ func (s *Store) CheckSwap(ctx context.Context, name string) error {
 		}
 	}
 	return nil
+}
+
+func (s *Store) checkCorrectSwap(ctx context.Context, name string, data []byte) error {
+	for range checkAttempts {
+		_, version, err := s.Load(ctx, name)
+		if err == nil {
+			err = s.Swap(ctx, name, data, version)
+		}
+		if !errors.Is(err, ErrConflict) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: %w: it rejects a write whose If-Match has the file's current ETag", s.location,
+		ErrNoConditions)
 }

@@ -63,6 +63,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
+// bareETag is the key of a context value that makes the transport send If-Match without the client's quotes.
+type bareETag struct{}
+
 // address corrects the URL of a request and signs it again where the client deviates from the endpoint. The client does
 // not support endpoints with a path, and replaces AWS host names from a table that lacks newer regions.
 func (t *transport) address(req *http.Request) (*http.Request, error) {
@@ -71,7 +74,8 @@ func (t *transport) address(req *http.Request) (*http.Request, error) {
 		bucket = t.bucket + "."
 	}
 	base := strings.TrimSuffix(t.endpoint.Path, "/")
-	if base == "" && req.URL.Hostname() == bucket+t.endpoint.Hostname() {
+	bare := req.Context().Value(bareETag{}) != nil
+	if base == "" && req.URL.Hostname() == bucket+t.endpoint.Hostname() && !bare {
 		return req, nil
 	}
 	v, err := t.credentials.GetWithContext(&credentials.CredContext{Context: req.Context()})
@@ -79,6 +83,9 @@ func (t *transport) address(req *http.Request) (*http.Request, error) {
 		return nil, err
 	}
 	req = req.Clone(req.Context())
+	if bare {
+		req.Header.Set("If-Match", strings.Trim(req.Header.Get("If-Match"), `"`))
+	}
 	req.URL.Host, req.URL.Path = bucket+t.endpoint.Host, base+req.URL.Path
 	req.Host, req.URL.RawPath = req.URL.Host, s3utils.EncodePath(req.URL.Path)
 	return signer.SignV4(*req, v.AccessKeyID, v.SecretAccessKey, v.SessionToken, t.region), nil

@@ -84,9 +84,6 @@ func (s *PartitionedSink) Open(ctx context.Context) error {
 
 // explain adds the fix to an error of the store, and marks a denial.
 func explain(err error) error {
-	if errors.Is(err, objstore.ErrNoConditions) {
-		return fmt.Errorf("%w: upgrade the object store, or write to a directory and copy the files", err)
-	}
 	if hint := objstore.Hint(err); hint != "" {
 		err = fmt.Errorf("%w: %s", err, hint)
 	}
