@@ -15,6 +15,8 @@ func parse(url string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
+	// The default is the database's encoding, in which the server would misread our text and we would misread its own.
+	config.RuntimeParams["client_encoding"] = "UTF8"
 	if config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
 		// Statements would be prepared in the server. Behind a pooler such as PgBouncer, the next transaction can have another server connection.
 		config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe

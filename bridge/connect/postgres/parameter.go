@@ -49,23 +49,12 @@ func parameter(column string, t *serde.Type, v any) ([]byte, error) {
 		case serde.LocalTime: // the result must not depend on the session's zone
 			return scalarText(v.Time), nil
 		case string:
-			if column == "timestamp without time zone" { // the server would ignore an offset
-				return inUTC(v), nil
+			if strings.HasPrefix(column, "time") {
+				return timeText(column, v)
 			}
 		}
 	}
 	return scalarText(v), nil
-}
-
-// inUTC converts the text of a time with an offset, and returns any other text unchanged.
-func inUTC(text string) []byte {
-	normal := strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	for _, offset := range []string{"Z07:00", "Z0700", "Z07"} {
-		if at, err := time.Parse("2006-01-02T15:04:05"+offset, normal); err == nil {
-			return scalarText(at)
-		}
-	}
-	return scalarText(text)
 }
 
 // checkScale rejects a declared decimal that the server would round. Other numbers may be approximations already.

@@ -206,3 +206,27 @@ func TestUpsertsInPostgresAreExactlyOnce(t *testing.T) {
 		fmt.Sprintf("(DELETE,%d) (INSERT,%d) (UPDATE,%d)", rounds*keys/2, (rounds+1)*keys/2, (rounds-1)*keys/2))
 	connector.stop(syscall.SIGTERM)
 }
+
+// A character that the database's encoding lacks makes a dead letter.
+func TestTextInAPostgresDatabaseWithAnotherEncoding(t *testing.T) {
+	client := startCoreWithRegistry(t)
+	startDatabase(t)
+	openSQL(t, "postgres").run("CREATE DATABASE legacy ENCODING 'WIN1252' LOCALE 'C' TEMPLATE template0")
+	db := openSQL(t, "legacy")
+	db.run("CREATE TABLE t (name text, at timestamp)")
+	for _, name := range []string{"été 21 °C €", "東京"} {
+		value := fmt.Appendf(nil, `{"name":%q,"at":"Wed, 01 Jul 2026 14:30:00 +0200"}`, name)
+		noError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: value}).FirstErr())
+	}
+	startConnectors(t, nil, fmt.Sprintf(
+		"connectors: [{name: c, topics: [orders], postgres: {url: %q, table: t, rows: fields}}]", db.url))
+	wait(t, "the counters", func() error {
+		s, err := connectorStatus("c")
+		if s.Written != 1 || s.Refused != 1 {
+			return errors.Join(err, fmt.Errorf("%d written and %d refused, want 1 and 1", s.Written, s.Refused))
+		}
+		return nil
+	})
+	db.expect("SELECT encode(convert_to(name, 'UTF8'), 'hex'), at FROM t",
+		fmt.Sprintf(`(%x,"2026-07-01 12:30:00")`, "été 21 °C €"))
+}
