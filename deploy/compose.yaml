@@ -59,6 +59,14 @@ services:
     ports: ["127.0.0.1:8091:8091"]
     volumes: ["connect:/var/lib/sluice"]
 
+  backup: # of the core and the history; runs only with `docker compose run --rm backup`
+    profiles: [backup]
+    image: sluice:latest
+    command: [backup, /var/lib/sluice/backup, "--bootstrap=core:9092", --keep=30, --history=/bridge/history]
+    healthcheck: {disable: true}
+    # Replace the volume "backup" with a directory on another disk, owned by user 10001.
+    volumes: ["backup:/var/lib/sluice", "page:/bridge:ro"]
+
 configs:
   gateway:
     content: |
@@ -83,3 +91,4 @@ volumes:
   gateway:
   page:
   connect:
+  backup:

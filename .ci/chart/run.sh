@@ -35,10 +35,13 @@ renders --set gateway.enabled=true,gateway.users=users,gateway.tls=null  # as wi
 renders --set bridge=null,connect=null,serviceMonitorLabels=null,serviceMonitor=true  # likewise
 renders --values .ci/chart/clients.yaml
 renders --values .ci/chart/clients.yaml --set bridge.storage=null,bridge.secret=bridge,bridge.config.dashboard.tls.cert=tls.crt
+renders --set backup.location=s3://backups/city,bridge=null
+renders --set backup.location=s3://backups/city,backup.secret=store,bridge.enabled=true,tls.secret=certificates
 renders --set networkPolicy.enabled=true
 renders --set networkPolicy.enabled=true,outside.type=NodePort --set-json 'networkPolicy.clients=[{"namespaceSelector":{}}]' --set-json 'networkPolicy.operators=[{"podSelector":{"matchLabels":{"app":"prometheus"}}}]'
 renders --set replicas=1,storage.class=fast,pod.nodeSelector.disk=ssd,outside.type=LoadBalancer --set 'outside.advertise=core-$(POD_INDEX).city.example:9094'
 refuses /outside/advertise --set outside.type=LoadBalancer
+refuses /backup/location --set backup.location=/mnt/backup
 refuses /replicas --set replicas=0
 refuses "'replica' not allowed" --set replica=3
 refuses connect.config.connectors --set connect.enabled=true

@@ -30,6 +30,8 @@ func TestCompose(t *testing.T) {
 	check(t, err)
 	var file composeFile
 	check(t, yaml.Unmarshal([]byte(strings.ReplaceAll(string(text), "${ADDRESS:-127.0.0.1}", hostIP)), &file))
+	backup := file.Services["backup"].Command // runs at the end
+	delete(file.Services, "backup")
 	c := &cluster{t: t, network: newNetwork(t), image: openImage(t), dir: t.TempDir()}
 	for name := range file.Services {
 		c.network.connect(name)
@@ -86,6 +88,14 @@ func TestCompose(t *testing.T) {
 		t.Errorf("the page answered %s", resp.Status)
 	}
 	c.readingArrives(hostIP+":8090", volumes["connect"])
+
+	binds := map[string]string{"/var/lib/sluice": t.TempDir(), "/bridge": volumes["page"]}
+	check(t, os.Chown(binds["/var/lib/sluice"], c.image.uid, c.image.gid))
+	job := c.container("page", container{UID: c.image.uid, GID: c.image.gid, Args: backup, Binds: binds}, nil)
+	<-job.done
+	if job.err != nil || !strings.Contains(job.out.String(), "of history") {
+		t.Errorf("the backup ended with %v: %s%s", job.err, job.out.Bytes(), job.log.Bytes())
+	}
 }
 
 // healthy waits until the check of a container's health succeeds beside it.

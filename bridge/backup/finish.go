@@ -18,16 +18,22 @@ import (
 // finish restores the settings of topics and the cluster's metadata, and deletes the checkpoints. Passwords come last,
 // because they may include the one with which this client opens new connections.
 func (r *restore) finish(ctx context.Context, s *State) error {
-	for _, t := range s.Topics {
-		if !r.used[t.Name] {
-			r.restoreSettings(ctx, t)
-		}
-	}
 	before, whole := &State{}, len(r.Topics) == 0 && r.Source == nil
 	if whole {
 		if err := r.readMetadata(ctx, before); err != nil {
 			return err
 		}
+		if err := r.writeSettings(ctx, s, func(text string) { r.note("%s", text) }); err != nil {
+			r.fail("settings: %v", err)
+		}
+	}
+	r.keepInherited(ctx, s) // the cluster's settings have changed its defaults
+	for _, t := range s.Topics {
+		if !r.used[t.Name] {
+			r.restoreSettings(ctx, t)
+		}
+	}
+	if whole {
 		r.metadata(ctx, s, before)
 	}
 	done, err := r.admin.DeleteGroups(ctx, RestoreGroup)
@@ -68,11 +74,8 @@ func (r *restore) restoreSettings(ctx context.Context, t Topic) {
 	}
 }
 
-// metadata restores settings, quotas and ACLs. before is what the target had.
+// metadata restores quotas and ACLs, and reports what was replaced. before is what the target had.
 func (r *restore) metadata(ctx context.Context, s, before *State) {
-	if err := r.writeSettings(ctx, s, func(text string) { r.note("%s", text) }); err != nil {
-		r.fail("settings: %v", err)
-	}
 	if r.writeIfSupported(ctx, s, len(s.Quotas), kmsg.AlterClientQuotas, "quotas", r.writeQuotas) {
 		r.reportQuotas(s, before)
 	}

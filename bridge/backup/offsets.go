@@ -188,6 +188,9 @@ func (f *partitionRestore) complete(ctx context.Context) error {
 	if err := f.save(ctx); err != nil {
 		return err
 	}
+	if err := f.pauseActions(ctx); err != nil {
+		return err
+	}
 	return wrap(f.withTimeout(ctx, f.mapping.Finish),
 		"%s: save the mapping from original to restored offsets", f.of)
 }

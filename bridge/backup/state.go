@@ -13,6 +13,7 @@ import (
 
 	"sluice/core/objstore"
 	"sluice/core/schemabackup"
+	"sluice/core/systopic"
 )
 
 const (
@@ -52,6 +53,13 @@ type State struct {
 // Complete reports whether the state is a consistent cut of everything that was not excluded.
 func (s *State) Complete() bool { return len(s.Incomplete) == 0 }
 
+// OmitsHistory reports whether the site has a bridge, whose history the backup neither includes nor excludes. Such a
+// backup can be restored, but it is not a backup of the whole site. A bridge registers each device that it reads.
+func (s *State) OmitsHistory() bool {
+	return s.History == nil && !s.Excluded.part(partHistory) &&
+		slices.ContainsFunc(s.Topics, func(t Topic) bool { return t.Name == systopic.Inventory })
+}
+
 // Topic is one topic with its own settings.
 type Topic struct {
 	Name       string            `json:"name"`
@@ -59,6 +67,8 @@ type Topic struct {
 	Replicas   int               `json:"replicas"`
 	Settings   map[string]string `json:"settings,omitempty"`
 	Partitions []Partition       `json:"partitions"`
+	// Inherited has the values that the topic had from its cluster, of the settings that decide what it keeps.
+	Inherited map[string]string `json:"inherited,omitempty"`
 
 	compacted  bool          // by the effective cleanup.policy
 	tombstones time.Duration // the effective delete.retention.ms

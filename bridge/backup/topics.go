@@ -238,6 +238,7 @@ const (
 // setConfigs stores a topic's own settings, and the effective settings that decide how it is copied.
 func (t *Topic) setConfigs(configs []kadm.Config) {
 	t.Settings, t.tombstones = dynamicValues(configs, kmsg.ConfigSourceDynamicTopicConfig), tombstonesDefault
+	t.Inherited = inheritedValues(configs)
 	for _, c := range configs {
 		switch ms, err := strconv.ParseInt(c.MaybeValue(), 10, 64); {
 		case c.Key == "cleanup.policy":

@@ -86,6 +86,22 @@ bridge:
   # Additional settings of the bridge. See docs/reference/settings.md.
   config: {}
 
+# A CronJob that backs up the cluster and the bridge's history. It exists if location is set.
+backup:
+  # s3://BUCKET/PREFIX
+  location: ""
+  # A Secret whose keys become environment variables: the store's AWS_* variables.
+  secret: ""
+  schedule: "0 3 * * *"
+  keep: 30
+  # Additional flags of `sluice backup`.
+  args: []
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+  # Additional fields of the pod spec.
+  pod: {}
+
 # Connectors copy topics to databases, files and HTTP services, and tables to topics. Port 8091 serves their status.
 connect:
   enabled: false

@@ -25,6 +25,9 @@ const locationHelp = objstore.LocationHelp
 
 const historyHelp = "the directory \"history\" in the bridge's data directory, or its history.location"
 
+const historyFix = "pass --history with " + historyHelp + ", on the bridge's host and as a user who may read it; " +
+	"or pass --exclude history"
+
 type backupRun struct {
 	cli.Connection
 	keep    int
@@ -86,6 +89,14 @@ func openHistory(c *cobra.Command, location string) (*objstore.Store, error) {
 	return openStore(c, location)
 }
 
+func isAbsentDirectory(location string) bool {
+	if location == "" || strings.Contains(location, "://") {
+		return false
+	}
+	_, err := os.Stat(location)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 func (o *backupRun) excludesHistory() bool { return slices.Contains(o.exclude.Parts, "history") }
 
 func (o *backupRun) validate() error {
@@ -114,6 +125,10 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	absent := isAbsentDirectory(o.history) // the default settings name it also on sites without a bridge
+	if absent {
+		history = nil
+	}
 	client, err := o.NewClient(c)
 	if err != nil {
 		return err
@@ -139,13 +154,19 @@ func (o *backupRun) run(c *cobra.Command, args []string) error {
 	if err := printBackup(c, s, p.Bytes.Load(), o.verify); err != nil {
 		return err
 	}
-	if s.Complete() && s.History == nil && !o.excludesHistory() {
-		fmt.Fprintln(c.ErrOrStderr(), "note: the backup does not include the bridge's history, which is the only "+
-			"copy of readings that the topics have deleted: add --history LOCATION, or --exclude history")
-	}
 	switch {
 	case !s.Complete():
 		return incompleteError(s.Incomplete)
+	case absent && s.OmitsHistory():
+		failure := fmt.Errorf("the backup omits the bridge's history: %s does not exist", o.history)
+		return hint.With(errors.Join(failure, err), historyFix)
+	case absent:
+		c.PrintErrf("note: the backup has no history: %s does not exist\n", o.history)
+	case s.History == nil && !o.excludesHistory():
+		c.PrintErrln("note: the backup does not include the bridge's history, which is the only " +
+			"copy of readings that the topics have deleted: add --history LOCATION, or --exclude history")
+	}
+	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return hint.With(err, "allow this user to delete files at the backup location, so that the next run "+
 			"can delete the old backups; or omit --keep")
@@ -175,7 +196,7 @@ func incompleteFix(problems []string) string {
 	case matches(`^history: .*missing or corrupt`):
 		return "repeat the backup after the bridge has repaired its history; its scrub finds damaged files"
 	case matches(`^history: `):
-		return "pass --history with " + historyHelp + ", as a user who may read it; or pass --exclude history"
+		return historyFix
 	case matches(`AUTHORIZATION_FAILED|^passwords: `):
 		return "give this user the `backup` role or its permissions, and remove DENY ACLs for the user; " +
 			"or omit these parts with --exclude-topics, --exclude-groups or --exclude"
@@ -195,7 +216,7 @@ func incompleteFix(problems []string) string {
 // summary is what `backup -o json` and `backup list -o json` print for a backup.
 type summary struct {
 	Time             time.Time         `json:"time"`
-	Status           string            `json:"status"` // complete or incomplete
+	Status           string            `json:"status"` // complete, partial (without the history) or incomplete
 	Cluster          string            `json:"cluster"`
 	Topics           int               `json:"topics"`
 	Partitions       int               `json:"partitions"`
@@ -213,6 +234,8 @@ func summarize(s *backup.State) summary {
 		Incomplete: s.Incomplete, Excluded: s.Excluded, MissingPasswords: s.MissingPasswords(), History: s.History}
 	if !s.Complete() {
 		out.Status = "incomplete"
+	} else if s.OmitsHistory() {
+		out.Status = "partial"
 	}
 	for _, t := range s.Topics {
 		out.Partitions += len(t.Partitions)
@@ -223,6 +246,9 @@ func summarize(s *backup.State) summary {
 // status is the status with the exclusions and the history.
 func (s summary) status() string {
 	status := s.Status
+	if status == "partial" {
+		status += " (omits the history)"
+	}
 	if excluded := s.Excluded.String(); excluded != "" {
 		status += " (excludes " + excluded + ")"
 	}

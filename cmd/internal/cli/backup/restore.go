@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"sluice/core/admin"
 	"sluice/core/hint"
 	"sluice/core/objstore"
+	"sluice/core/systopic"
 )
 
 type restoreRun struct {
@@ -154,9 +156,23 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	if s.History != nil && history == nil && len(o.topics) == 0 {
 		options.Note("the backup also has the bridge's history: restore it with --history-only --history LOCATION")
 	}
+	if len(o.topics) == 0 && !o.tiered {
+		noteNextSteps(s, options.Note)
+	}
 	out.Time, out.Topics, out.History, out.BytesWritten = s.Time, len(s.Topics), o.history, p.Bytes.Load()
 	out.Tiered = restoredRanges(tiered, s)
 	return cmp.Or(out.print(c), backupHint(c, err))
+}
+
+// noteNextSteps reports what the operator has to check after the restore of a whole site.
+func noteNextSteps(s *backup.State, note func(string)) {
+	if s.OmitsHistory() {
+		note("the backup omits the bridge's history: keep the bridge's data directory if it has survived")
+	}
+	if slices.ContainsFunc(s.Topics, func(t backup.Topic) bool { return t.Name == systopic.Enrolment }) {
+		note("repeat the revocations of gateways and tokens since the backup. Once the gateways have reported, " +
+			"`sluice gateways certificates` lists those that joined or were replaced since")
+	}
 }
 
 func (o *restoreRun) restoreHistory(c *cobra.Command, store, to *objstore.Store, at time.Time) error {

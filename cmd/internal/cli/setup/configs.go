@@ -47,6 +47,7 @@ var templates = template.Must(template.New("").Option("missingkey=error").Funcs(
 func (g *generator) render(dir, name string, values map[string]any) []byte {
 	values["Legacy"], values["Core"] = g.legacy, g.addresses(kafkaPort)
 	values["Registry"], values["BridgeSends"] = g.registryURLs(), g.bridgeSends
+	values["Bridge"] = g.bridgeURL()
 	values["File"] = func(name string) string { return strconv.Quote(g.installed(dir, name)) }
 	var text bytes.Buffer
 	if err := templates.ExecuteTemplate(&text, name+".tmpl", values); err != nil {
@@ -103,6 +104,18 @@ func (g *generator) registryURLs() (urls []string) {
 	return urls
 }
 
+// bridgeURL returns the address of the new or existing bridge, or "" if there is none.
+func (g *generator) bridgeURL() string {
+	host := g.bridgeHost
+	if hosts, err := HostsOf(g.path(bridgeDir, "bridge.pem")); host == "" && err == nil && len(hosts) > 0 {
+		host = hosts[0]
+	}
+	if host == "" {
+		return ""
+	}
+	return "https://" + net.JoinHostPort(host, "8090")
+}
+
 func (g *generator) coreConfig(i int) []byte {
 	http, registry := ":"+strconv.Itoa(httpPort), ":"+strconv.Itoa(registryPort)
 	if g.local {
@@ -145,7 +158,7 @@ func (g *generator) connectConfig() []byte {
 func (g *generator) backupConfig() []byte {
 	return g.render(backupDir, "backup.env", map[string]any{
 		"Data": g.dataDir(backupDir, "sluice-backup"), "Bootstrap": strings.Join(g.addresses(kafkaPort), ","),
-		"Dir": g.installed(backupDir, ""),
+		"Dir": g.installed(backupDir, ""), "History": filepath.Join(g.dataDir(bridgeDir, "sluice-bridge"), "history"),
 	})
 }
 

@@ -247,7 +247,7 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	text.WriteString("\n")
 	if !g.local {
 		fmt.Fprintf(&text, "Copy each component's subdirectory (node-N, gateway-NAME, bridge, connect, backup) "+
-			"to %s on the host that runs the component.\n", g.etc)
+			"to %s on the host that runs the component. Run the backup on the bridge's host.\n", g.etc)
 	}
 	fmt.Fprintf(&text, "Keep %s in a safe place: its keys give full access to the cluster.\n", g.path(authorityDir))
 	if len(g.newNodes) > 0 {

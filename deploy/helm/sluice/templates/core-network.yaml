@@ -22,7 +22,7 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
-        {{- range list "gateway" "bridge" "connect" }}
+        {{- range list "gateway" "bridge" "connect" "backup" }}
         - podSelector:
             matchLabels: {{- include "sluice.selector" (list $ .) | nindent 14 }}
         {{- end }}
