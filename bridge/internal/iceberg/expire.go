@@ -34,8 +34,8 @@ func (w *Warehouse) unpinned(grace time.Duration) int64 {
 // Expire deletes the snapshots and files that commits replaced at least grace ago, except those of this process's open
 // snapshots. The grace time is for other processes' readers; it starts again when the location is opened.
 //
-// Expire also writes the files for other programs again if they are damaged or the location has moved, and calls
-// Repair if a read has met damage. One of the processes should call it after Open, and then about once a minute.
+// Expire also writes the files for other programs again if they are damaged or outdated, or the location has moved, and
+// calls Repair if a read has met damage. One of the processes should call it after Open, and then about once a minute.
 func (w *Warehouse) Expire(ctx context.Context, grace time.Duration) error {
 	if w.options.ReadOnly {
 		return errReadOnly
@@ -56,7 +56,7 @@ func (w *Warehouse) Expire(ctx context.Context, grace time.Duration) error {
 		}
 		more = false
 		for _, t := range w.current().Tables {
-			more = more || t.Location != w.location
+			more = more || t.Location != w.location || !t.Portable
 		}
 	}
 	if w.cache.setBroken(false) {

@@ -95,6 +95,7 @@ func (e *Export) Import(ctx context.Context, store *objstore.Store) error {
 		tx.next.Spared, tx.changed, tx.importing = nil, true, true
 		for name, t := range tx.next.Tables {
 			t.Location, t.Revisions, t.Version = w.location, nil, 0
+			t.Portable, t.RewriteBefore = true, 0
 			tx.edit(name)
 			tx.Add(name, e.Files[name]...)
 		}

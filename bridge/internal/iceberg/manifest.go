@@ -22,6 +22,8 @@ const (
 )
 
 // entrySchema is Iceberg's manifest_entry, with the fields of the partition left open. Ids from 9000 are our own.
+// They are inside data_file, because Iceberg 1.4 cannot read an entry with fields after it. Earlier releases had them
+// there, which has the same binary encoding.
 const entrySchema = `{"type":"record","name":"manifest_entry","fields":[
 {"name":"status","type":"int","field-id":0},
 {"name":"snapshot_id","type":["null","long"],"default":null,"field-id":1},
@@ -40,10 +42,10 @@ const entrySchema = `{"type":"record","name":"manifest_entry","fields":[
 {"name":"upper_bounds","default":null,"field-id":128,"type":["null",{"type":"array","logicalType":"map","items":
 {"type":"record","name":"k129_v130","fields":[
 {"name":"key","type":"int","field-id":129},{"name":"value","type":"bytes","field-id":130}]}}]},
-{"name":"sort_order_id","type":["null","int"],"default":null,"field-id":140}]}},
+{"name":"sort_order_id","type":["null","int"],"default":null,"field-id":140},
 {"name":"sluice_checksum","type":"string","field-id":9000},
 {"name":"sluice_properties","type":"string","field-id":9001},
-{"name":"sluice_flags","type":"long","field-id":9002}]}`
+{"name":"sluice_flags","type":"long","field-id":9002}]}}]}`
 
 // listSchema is Iceberg's manifest_file.
 const listSchema = `{"type":"record","name":"manifest_file","fields":[
@@ -98,10 +100,11 @@ type entryRecord struct {
 		Lower     []boundRecord        `json:"lower_bounds"`
 		Upper     []boundRecord        `json:"upper_bounds"`
 		SortOrder int                  `json:"sort_order_id"`
+
+		Checksum   string `json:"sluice_checksum"`
+		Properties string `json:"sluice_properties"`
+		Flags      uint32 `json:"sluice_flags"`
 	} `json:"data_file"`
-	Checksum   string `json:"sluice_checksum"`
-	Properties string `json:"sluice_properties"`
-	Flags      uint32 `json:"sluice_flags"`
 }
 
 type boundRecord struct {
@@ -161,12 +164,12 @@ func (t *table) encodeManifest(location string, files []File, r revision) ([]byt
 	records := make([]entryRecord, len(files))
 	spec, transform := t.Transform.specOf(files[0].Partition)
 	for i, f := range files {
-		e := entryRecord{Snapshot: f.snapshot, Sequence: f.Sequence, FileSequence: f.Sequence, Checksum: f.Checksum,
-			Properties: string(mustJSON(f.Properties)), Flags: f.Flags}
+		e := entryRecord{Snapshot: f.snapshot, Sequence: f.Sequence, FileSequence: f.Sequence}
 		if f.snapshot == r.ID {
 			e.Status = 1
 		}
 		d := &e.File
+		d.Checksum, d.Properties, d.Flags = f.Checksum, string(mustJSON(f.Properties)), f.Flags
 		d.Path, d.Format, d.Rows, d.Bytes, d.SortOrder = location+"/"+f.Name, "PARQUET", f.Rows, f.Bytes, t.sortOrder()
 		if d.Partition = (map[string]Partition{}); transform != Unpartitioned {
 			d.Partition["value"] = f.Partition
@@ -209,11 +212,11 @@ func decodeManifest(data []byte, table string, t Transform) ([]File, int, error)
 		_, name, ok := split(d.Path, table, dataDir)
 		var properties map[string]string
 		if !ok || len(d.Lower) != len(d.Upper) || d.Bytes < 0 ||
-			json.Unmarshal([]byte(e.Properties), &properties) != nil {
+			json.Unmarshal([]byte(d.Properties), &properties) != nil {
 			return nil, 0, errRecord
 		}
-		files[i] = File{Name: name, Partition: d.Partition["value"], Bytes: d.Bytes, Checksum: e.Checksum,
-			Rows: d.Rows, Properties: properties, Flags: e.Flags, Sequence: e.Sequence, snapshot: e.Snapshot}
+		files[i] = File{Name: name, Partition: d.Partition["value"], Bytes: d.Bytes, Checksum: d.Checksum,
+			Rows: d.Rows, Properties: properties, Flags: d.Flags, Sequence: e.Sequence, snapshot: e.Snapshot}
 		if p, isRange := rangeIn(name); isRange {
 			files[i].Partition = p
 		}

@@ -54,6 +54,10 @@ type table struct {
 	Updated     int64             `json:"updated_ms"`
 	Version     int64             `json:"version"` // of the table metadata file
 	Published   published         `json:"published"`
+	// Portable is set once no manifest has the schema of earlier releases, which drop the field when they commit.
+	// Until then, Expire rewrites the manifests from before the sequence number RewriteBefore.
+	Portable      bool  `json:"portable,omitempty"`
+	RewriteBefore int64 `json:"rewrite_before,omitempty"`
 }
 
 // revision is what Iceberg calls a snapshot: one state of one table.

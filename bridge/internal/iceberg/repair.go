@@ -276,21 +276,37 @@ func (tx *Tx) republish(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if t.Location == tx.w.location {
-			continue
-		}
-		list, err := tx.list(ctx, name)
-		if err != nil {
-			return err
-		}
-		tx.edit(name).relist = true
-		list = slices.DeleteFunc(slices.Clone(list), func(m manifest) bool { return m.location == tx.w.location })
-		for _, m := range list[:min(len(list), relocationsMax)] {
-			tx.change(name, m.Partition)
+		if t.Location != tx.w.location || !t.Portable {
+			if err := tx.rewriteOutdated(ctx, name); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// relocationsMax limits the manifests of a moved table that one commit rewrites, so that other commits do not wait.
+// relocationsMax limits the manifests of a table that rewriteOutdated adds to a commit, so that others do not wait.
 const relocationsMax = 64
+
+// rewriteOutdated makes the commit rewrite some of the manifests that name another location or have an earlier schema.
+func (tx *Tx) rewriteOutdated(ctx context.Context, name string) error {
+	list, err := tx.list(ctx, name)
+	if err != nil {
+		return err
+	}
+	t := tx.next.Tables[name]
+	if !t.Portable {
+		t.RewriteBefore = cmp.Or(t.RewriteBefore, tx.next.Sequence)
+	}
+	outdated := slices.DeleteFunc(slices.Clone(list), func(m manifest) bool {
+		return m.location == tx.w.location && m.Sequence >= t.RewriteBefore
+	})
+	tx.edit(name).relist = true
+	for _, m := range outdated[:min(len(outdated), relocationsMax)] {
+		tx.change(name, m.Partition)
+	}
+	if len(outdated) <= relocationsMax {
+		t.Portable, t.RewriteBefore = true, 0
+	}
+	return nil
+}

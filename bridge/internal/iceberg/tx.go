@@ -62,7 +62,7 @@ func (tx *Tx) ClearLosses() { tx.next.Losses, tx.changed = nil, tx.changed || le
 func (tx *Tx) Define(name string, s Spec) {
 	t := tx.next.Tables[name]
 	if t == nil {
-		t = &table{UUID: newUUID(), Location: tx.w.location}
+		t = &table{UUID: newUUID(), Location: tx.w.location, Portable: true}
 	}
 	before := mustJSON(t)
 	if !tableName.MatchString(name) {
