@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,12 +65,23 @@ func (s *Session) CatchUp(ctx context.Context, topic Topic, at *topiclog.Positio
 			return err
 		}
 	}
+	before := *at
 	if err := topiclog.Read(ctx, logs, at, h); err != nil {
 		return err
+	}
+	if hasRecords(*at) && (at.TopicID != before.TopicID || !hasRecords(before)) {
+		at.Loaded = false // so that Refresh fails if these are the first records of an unfinished restore
+		if err := topiclog.Refresh(ctx, s.client, topic.Name, at, h); err != nil {
+			return err
+		}
 	}
 	p.at = *at
 	s.known.probed[topic.Name] = p
 	return nil
+}
+
+func hasRecords(at topiclog.Position) bool {
+	return slices.ContainsFunc(at.Offsets, func(next int64) bool { return next > 0 })
 }
 
 // probe includes error responses in its result, because older brokers do not support every probe.

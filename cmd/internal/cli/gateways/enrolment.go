@@ -182,6 +182,7 @@ type certificateRow struct {
 	Expires  time.Time        `json:"expires,omitzero"`
 	Token    string           `json:"token,omitempty"`
 	Requests []issuer.Request `json:"requests,omitempty"`
+	Remedy   string           `json:"remedy,omitempty"` // if a restore has lost the gateway's record
 }
 
 func certificatesCommand() *cobra.Command {
@@ -195,7 +196,8 @@ func certificatesCommand() *cobra.Command {
 		rows := []certificateRow{}
 		if err := withLedger(c, &n, func(l *issuer.Ledger) error {
 			for _, g := range l.Gateways() {
-				row := certificateRow{g.Name, stateOf(g.Revoked, g.Expires), g.Machine, g.Expires, g.Token, g.Pending(time.Now())}
+				row := certificateRow{Name: g.Name, State: stateOf(g.Revoked, g.Expires), ID: g.Machine,
+					Expires: g.Expires, Token: g.Token, Requests: g.Pending(time.Now())}
 				if g.Expires.IsZero() && !g.Revoked {
 					row.State = "not joined"
 				}
@@ -205,9 +207,15 @@ func certificatesCommand() *cobra.Command {
 		}); err != nil {
 			return err
 		}
+		reports, err := (&Options{Connection: n, Topic: fleet.DefaultReportConfig().Topic}).Read(c)
+		if err != nil {
+			c.PrintErrln("warning: cannot check for gateways that a restore has forgotten:", err)
+		}
+		rows = withForgotten(rows, reports)
 		if cli.WantsJSON(c) {
 			return cli.PrintJSON(c, rows)
 		}
+		defer printRemedies(c, rows)
 		table := cli.NewTable(c, "GATEWAY", "STATE", "ID", "EXPIRES", "TOKEN", "REQUESTS")
 		for _, r := range rows {
 			expires := "-"
