@@ -35,7 +35,7 @@ type Bridge struct {
 // AddFlags defines the connection flags.
 func (b *Bridge) AddFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard (SLUICE_BRIDGE)")
+	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard (SLUICE_BRIDGE, or the current profile)")
 	f.StringVar(&b.user, "user", "", "user of the dashboard, if it has a login")
 	f.StringVar(&b.passwordFile, "password-file", "", "file with the password of --user (default: ask for it)")
 	f.StringVar(&b.tokenFile, "token-file", "",
@@ -43,17 +43,25 @@ func (b *Bridge) AddFlags(c *cobra.Command) {
 	f.StringVar(&b.ca, "tls-ca", "", "CA certificate of the dashboard; by default the system's CAs (SLUICE_BRIDGE_CA)")
 }
 
-// useEnvironment fills the flags that were not given. With --bridge it fills none, because the token must not be sent
-// to another bridge.
-func (b *Bridge) useEnvironment(c *cobra.Command) {
+// useDefaults fills the flags that were not given, from the environment and else from the profile. With --bridge it
+// fills none, because the token must not be sent to another bridge.
+func (b *Bridge) useDefaults(c *cobra.Command) error {
 	if c.Flags().Changed("bridge") {
-		return
+		return nil
 	}
-	b.url = cmp.Or(conf.Getenv("SLUICE_BRIDGE", "bridge"), b.url)
 	b.ca = cmp.Or(b.ca, conf.Getenv("SLUICE_BRIDGE_CA", "tls-ca"))
 	if b.user == "" {
 		b.tokenFile = cmp.Or(b.tokenFile, conf.Getenv("SLUICE_BRIDGE_TOKEN_FILE", "token-file"))
 	}
+	if url := conf.Getenv("SLUICE_BRIDGE", "bridge"); url != "" {
+		b.url = url
+		return nil
+	}
+	p, _, err := selectProfile(conf.Getenv("SLUICE_PROFILE", "profile"))
+	if p.Bridge != "" {
+		b.url, b.ca = p.Bridge, cmp.Or(b.ca, p.TLS.CA)
+	}
+	return err
 }
 
 // Open checks the flags and reads the credentials, once. Call it before a timeout starts, because it may prompt.
@@ -61,7 +69,9 @@ func (b *Bridge) Open(c *cobra.Command) (err error) {
 	if b.client != nil {
 		return nil
 	}
-	b.useEnvironment(c)
+	if err := b.useDefaults(c); err != nil {
+		return err
+	}
 	if !strings.Contains(b.url, "://") {
 		b.url = "http://" + b.url
 	}

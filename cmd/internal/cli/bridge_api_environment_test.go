@@ -1,6 +1,8 @@
 package cli_test
 
 import (
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -36,5 +38,28 @@ func TestBridgeFromTheEnvironment(t *testing.T) {
 		if err := c.Execute(); err != nil || got != want {
 			t.Errorf("%v: got %q (%v), want %q", args, got, err, want)
 		}
+	}
+}
+
+func TestBridgeFromTheProfile(t *testing.T) {
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprint(w, `"pilot"`)
+	}))
+	t.Cleanup(s.Close)
+	dir := t.TempDir()
+	profile := fmt.Sprintf("current: a\nprofiles: {a: {bootstrap: ['127.0.0.1:1'], bridge: %q, tls: {ca: ca.pem}}}", s.URL)
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	if err := errors.Join(os.WriteFile(dir+"/profiles.yaml", []byte(profile), 0o600),
+		os.WriteFile(dir+"/ca.pem", ca, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SLUICE_PROFILES", dir+"/profiles.yaml")
+	var bridge cli.Bridge
+	var got string
+	c := &cobra.Command{RunE: func(c *cobra.Command, _ []string) error { return bridge.Get(c, "x", nil, &got) }}
+	bridge.AddFlags(c)
+	c.SetArgs([]string{})
+	if err := c.Execute(); err != nil || got != "pilot" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -32,9 +32,11 @@ type Profile struct {
 	// HTTP addresses of nodes.
 	HTTP []string `yaml:"http,omitempty" json:"http,omitempty"`
 	// URLs of the schema registry.
-	Registry []string    `yaml:"registry,omitempty" json:"registry,omitempty"`
-	TLS      ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
-	SASL     ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
+	Registry []string `yaml:"registry,omitempty" json:"registry,omitempty"`
+	// URL of the dashboard. Its certificate is verified with `tls.ca`.
+	Bridge string      `yaml:"bridge,omitempty" json:"bridge,omitempty"`
+	TLS    ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
+	SASL   ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
 }
 
 // ProfileTLS corresponds to the flags --tls and --tls-*.

@@ -48,6 +48,7 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 	f.StringSliceVarP(&p.Bootstrap, "bootstrap", "b", nil, connectionFlags["bootstrap"].usage)
 	f.StringSliceVar(&p.HTTP, "http", nil, connectionFlags["http"].usage)
 	f.StringSliceVar(&p.Registry, "registry", nil, connectionFlags["registry"].usage)
+	f.StringVar(&p.Bridge, "bridge", "", "URL of the dashboard")
 	f.BoolVar(&p.TLS.Enabled, "tls", false, connectionFlags["tls"].usage)
 	for name, value := range map[string]*string{
 		"tls-ca": &p.TLS.CA, "tls-cert": &p.TLS.Cert, "tls-key": &p.TLS.Key, "sasl": &p.SASL.Mechanism,
