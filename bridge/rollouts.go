@@ -58,6 +58,7 @@ func (b *Bridge) observeFleet() *rollout.Fleet {
 		one := rollout.Gateway{Reported: g.Reported, Through: g.LastSeen, Offline: g.State == "offline"}
 		if r := g.Report; r != nil {
 			age := time.Duration(r.Backlog.Age) * time.Second
+			one.Platform = r.Platform
 			if one.Version = r.Version; r.Backlog.Records > 0 && age > backlogAgeUsual {
 				one.Through = g.Reported.Add(-age)
 			}

@@ -33,6 +33,9 @@ func (g *Gateway) openUpdates(fs vfs.FS) (err error) {
 	}); err != nil {
 		return err
 	}
+	if len(c.Updates.ProgramKeys) > 0 {
+		g.door.WatchWith(g.updater.Accepted)
+	}
 	g.http.Show(Component{Name: "updates", Part: g.updater})
 	return nil
 }

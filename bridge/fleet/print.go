@@ -17,6 +17,9 @@ func (r *Report) Print(w io.Writer) error {
 	}
 	line("gateway", "%s", r.Key())
 	line("version", "%s, up %s", r.Version, Duration(r.Uptime))
+	if r.Platform != "" {
+		line("platform", "%s", r.Platform)
+	}
 	line("backlog", "%s", r.Backlog)
 	alarms := r.Alarms
 	if len(alarms) == 0 {

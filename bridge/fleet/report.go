@@ -20,7 +20,8 @@ type Report struct {
 	Name          string         `json:"name"`
 	ID            string         `json:"id"` // of the box and its data directory: copies of a card differ in it
 	Version       string         `json:"version"`
-	Time          time.Time      `json:"time"` // by the gateway's own clock
+	Platform      string         `json:"platform,omitempty"` // of the program, such as linux/arm64
+	Time          time.Time      `json:"time"`               // by the gateway's own clock
 	Uptime        int64          `json:"uptime_seconds"`
 	Next          int64          `json:"next_report_seconds,omitempty"` // at the latest; 0: reports are off
 	Idle          int64          `json:"idle_seconds,omitempty"`        // since the last message, if messages have stopped

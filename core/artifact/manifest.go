@@ -6,6 +6,7 @@
 package artifact
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
@@ -43,6 +44,10 @@ type Manifest struct {
 	Size      int64  `json:"size"`
 	SHA256    string `json:"sha256"` // in hexadecimal
 	Signature []byte `json:"signature"`
+	// Replaces is a later version of a program that this one may replace. It has a signature of its own, so that
+	// releases that do not know it can verify the rest.
+	Replaces          string `json:"replaces,omitempty"`
+	ReplacesSignature []byte `json:"replaces_signature,omitempty"`
 	// Uploaded is the timestamp of the first chunk, by which readers find it. It is not signed.
 	Uploaded time.Time `json:"uploaded"`
 }
@@ -50,11 +55,14 @@ type Manifest struct {
 // Ref returns NAME@VERSION, by which commands refer to the artifact.
 func (m Manifest) Ref() string { return m.Name + "@" + m.Version }
 
+// SameVersion reports whether two versions are equal apart from a leading v, as in v1.2.0.
+func SameVersion(a, b string) bool { return strings.TrimPrefix(a, "v") == strings.TrimPrefix(b, "v") }
+
 // Validate returns an error that names the invalid field.
 func (m Manifest) Validate() error {
 	for _, f := range [][3]string{
 		{"name", m.Name, "._-"}, {"version", m.Version, "._-+~:()"}, {"file", m.File, "._-"},
-		{"hardware", m.Hardware, "._-+/"},
+		{"hardware", m.Hardware, "._-+/"}, {"replaces", cmp.Or(m.Replaces, "none"), "._-+~:()"},
 	} {
 		invalid := func(r rune) bool {
 			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(f[2], r)
@@ -82,9 +90,17 @@ func (m Manifest) signed() []byte {
 		m.Name, m.Version, m.Kind, m.Hardware, m.File, m.Size, m.SHA256)
 }
 
+// signedReplacement is the text that ReplacesSignature covers.
+func (m Manifest) signedReplacement() []byte {
+	return fmt.Appendf(nil, "sluice.replaces 1\n%s\n%s", m.Replaces, m.signed())
+}
+
 // Signed returns the manifest with a signature.
 func (m Manifest) Signed(key ed25519.PrivateKey) Manifest {
 	m.Signature = ed25519.Sign(key, m.signed())
+	if m.Replaces != "" {
+		m.ReplacesSignature = ed25519.Sign(key, m.signedReplacement())
+	}
 	return m
 }
 
@@ -94,7 +110,8 @@ func (m Manifest) Verify(keys []ed25519.PublicKey) error {
 		return err
 	}
 	for _, key := range keys {
-		if ed25519.Verify(key, m.signed(), m.Signature) {
+		if ed25519.Verify(key, m.signed(), m.Signature) &&
+			(m.Replaces == "" || ed25519.Verify(key, m.signedReplacement(), m.ReplacesSignature)) {
 			return nil
 		}
 	}

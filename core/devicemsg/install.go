@@ -15,7 +15,12 @@ type Install struct {
 	Profile  string `json:"profile"`
 	// Target is the device's MQTT topic, for the profiles that need one. By default it is the command's device.
 	Target string `json:"target,omitempty"`
+	// Check installs nothing, and only asks the device for its version. The command succeeds if that is the artifact's.
+	Check bool `json:"check,omitempty"`
 }
+
+// CanCheck reports whether the profile can ask a device for its version.
+func (i Install) CanCheck() bool { return i.Profile == ProfileTasmota || i.Profile == ProfileShelly }
 
 // The profiles of an [Install].
 const (
@@ -53,6 +58,8 @@ func (c *Command) validateInstall() error {
 			GatewayDevice)
 	case i.Profile != ProfileGateway && !slices.Contains(firmwareProfiles, i.Profile):
 		return fmt.Errorf("install.profile: %.60q: must be one of %s", i.Profile, strings.Join(firmwareProfiles, ", "))
+	case i.Check && !i.CanCheck():
+		return fmt.Errorf("install.check: the profile %s cannot ask a device for its version", i.Profile)
 	case i.Profile == ProfileZigbee2MQTT && i.Target == "":
 		return errors.New("install.target: must be the device's topic, such as zigbee2mqtt/lamp")
 	}

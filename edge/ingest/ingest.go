@@ -102,11 +102,12 @@ type Door struct {
 	tracker  Tracker // may be nil
 	reducer  Reducer // may be nil
 	outbox   Outbox  // may be nil
+	accepted func(input, topic string)
 }
 
 // NewDoor joins router and buffer.
 func NewDoor(r *Router, b *buffer.Buffer) *Door {
-	d := &Door{buffer: b, sizes: newSizes(), decoding: NewDecoding(nil, 0)}
+	d := &Door{buffer: b, sizes: newSizes(), decoding: NewDecoding(nil, 0), accepted: func(_, _ string) {}}
 	d.router.Store(r)
 	return d
 }
@@ -125,6 +126,10 @@ func (d *Door) DecodeWith(decoding *Decoding) { d.decoding = decoding }
 
 // TrackWith sets the tracker. Call it before the first message.
 func (d *Door) TrackWith(t Tracker) { d.tracker = t }
+
+// WatchWith sets a function that is called for each accepted message, with a description of its input. Call it before
+// the first message.
+func (d *Door) WatchWith(accepted func(input, topic string)) { d.accepted = accepted }
 
 func (d *Door) tracks(in *Input) bool {
 	return d.tracker != nil && !in.clears() && d.tracker.Tracks(in.Topic)
@@ -160,7 +165,15 @@ func (d *Door) Put(in *Input, s *Scratch) error {
 	s.readingsBytes = 0
 	d.fill(in, s)
 	defer s.release()
-	return d.queue(&s.Entry, s)
+	if err := d.queue(&s.Entry, s); err != nil {
+		return err
+	}
+	if in.Reply != nil {
+		d.accepted(in.Client, in.Topic) // the name of an MQTT source
+	} else {
+		d.accepted("MQTT devices", in.Topic)
+	}
+	return nil
 }
 
 // admit returns why the buffer refuses a message, or nil. A full buffer still accepts the priority lanes.
@@ -274,6 +287,9 @@ func (d *Door) PutAll(ctx context.Context, inputs []Input, note []byte) (*buffer
 	ticket := buffer.NewTicket(e)
 	if err := d.queue(e, &s); err != nil {
 		return nil, err
+	}
+	for i := range inputs {
+		d.accepted("HTTP devices", inputs[i].Topic)
 	}
 	return ticket, nil
 }

@@ -26,7 +26,13 @@ func (d *Door) PutReadings(in *Input, readings []payload.Reading) error {
 	s.Entry.Messages, s.Entry.Optional = records, slices.Clip(in.Notes)
 	d.publishReadings(c, in, readings, &s)
 	d.reduce(&c.rule, readings, in.Time, &s)
-	return d.queue(&s.Entry, &s)
+	if err := d.queue(&s.Entry, &s); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(readings, func(r payload.Reading) bool { return !r.IsBad() }) {
+		d.accepted(in.Topic, "")
+	}
+	return nil
 }
 
 // PutGap queues a gap record on the route of in, even if the buffer is full.

@@ -50,6 +50,9 @@ type town struct {
 	open     map[string]devicemsg.Status
 	commands map[string]int // by device, or for a gateway's own update by gateway
 	last     devicemsg.Command
+	// check is like outcome, for a command that asks for the version. Those are not counted.
+	check  func(device string) devicemsg.State
+	checks map[string]bool // by id
 
 	mu    sync.Mutex
 	fleet Fleet
@@ -61,6 +64,7 @@ func withTown(t *testing.T, gateways, devices int, hub string, test func(*town))
 		w := &town{
 			T: t, read: map[string]int64{}, open: map[string]devicemsg.Status{}, commands: map[string]int{},
 			fleet: Fleet{Devices: map[string]Device{}, Gateways: map[string]Gateway{}}, owner: administrator,
+			checks:  map[string]bool{},
 			outcome: func(string) devicemsg.State { return devicemsg.Succeeded },
 		}
 		topics := []string{systopic.Presence, systopic.CommandStates, systopic.Artifacts}
@@ -76,8 +80,12 @@ func withTown(t *testing.T, gateways, devices int, hub string, test func(*town))
 		w.kafka, err = w.connect()
 		w.must(err)
 		t.Cleanup(w.kafka.Close)
-		for name, kind := range map[string]string{"lamp": artifact.Firmware, "edge": artifact.Program} {
-			m := artifact.Manifest{Name: name, Version: "2", Kind: kind, File: name, Size: 1}
+		for name, platform := range map[string]string{"lamp": "", "edge": "linux/amd64", "edge-arm": "linux/arm"} {
+			m := artifact.Manifest{Name: name, Version: "2", Kind: artifact.Program, File: name, Size: 1}
+			m.Hardware = platform
+			if platform == "" {
+				m.Kind = artifact.Firmware
+			}
 			m.SHA256 = strings.Repeat("a", 64)
 			value, err := json.Marshal(m)
 			w.must(err)
@@ -156,7 +164,9 @@ func (w *town) work() {
 	w.mu.Lock()
 	for id, s := range w.open {
 		was := s.State
-		if was != devicemsg.Cancelled {
+		if was != devicemsg.Cancelled && w.checks[id] {
+			s.State = w.check(s.Device)
+		} else if was != devicemsg.Cancelled {
 			s.State = w.outcome(s.Device)
 		}
 		if w.open[id], s.Final = s, s.State != devicemsg.AtGateway; s.Final {
@@ -170,7 +180,7 @@ func (w *town) work() {
 		}
 	}
 	for name, g := range w.fleet.Gateways {
-		w.fleet.Gateways[name] = Gateway{Version: g.Version, Reported: time.Now(), Through: time.Now()}
+		w.fleet.Gateways[name] = Gateway{Version: g.Version, Platform: g.Platform, Reported: time.Now(), Through: time.Now()}
 	}
 	for id, d := range w.fleet.Devices {
 		w.fleet.Devices[id] = Device{Gateway: d.Gateway, Last: time.Now()}
@@ -190,7 +200,10 @@ func (w *town) accept(gateway string, r *kgo.Record) {
 			c.Device = gateway
 		}
 		w.open[c.ID] = devicemsg.Status{ID: c.ID, Device: c.Device, Gateway: gateway}
-		w.commands[c.Device]++
+		w.checks[c.ID] = c.Install.Check
+		if !c.Install.Check {
+			w.commands[c.Device]++
+		}
 	}
 }
 

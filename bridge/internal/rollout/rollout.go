@@ -21,6 +21,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
+	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
 )
@@ -55,7 +56,7 @@ const (
 
 // settings are what an administrator chooses.
 type settings struct {
-	Artifact string `json:"artifact"` // NAME@VERSION
+	Artifact string `json:"artifact"` // NAME@VERSION; for a program, one for each platform, separated by commas
 	// Select is a selector of devices, or for a program, patterns of gateways' names.
 	Select  string `json:"select"`
 	Profile string `json:"profile,omitempty"` // for firmware; the default is standard
@@ -83,6 +84,8 @@ type rollout struct {
 	// Round counts the decisions to accept or retry the failures. Retried is the last round that retries.
 	Round   int `json:"round,omitempty"`
 	Retried int `json:"retried,omitempty"`
+
+	files []artifact.Manifest // only until it is stored
 }
 
 // chunk has consecutive targets of a rollout.
@@ -167,9 +170,12 @@ func (s *settings) forGateways() bool   { return s.Profile == devicemsg.ProfileG
 func (s *settings) soak() time.Duration { return time.Duration(*s.Soak) * time.Second }
 
 func (s *settings) version() string {
-	_, version, _ := strings.Cut(s.Artifact, "@")
+	first, _, _ := strings.Cut(s.Artifact, ",")
+	_, version, _ := strings.Cut(first, "@")
 	return version
 }
+
+func (s *settings) canCheck() bool { return devicemsg.Install{Profile: s.Profile}.CanCheck() }
 
 // ends divides targets among the stages, and leaves out the stages that would have none.
 func (s *settings) ends(targets int) (ends []int) {
@@ -194,11 +200,14 @@ func (r *rollout) chunkID(n int) string { return fmt.Sprintf("%s/%d", r.Key, n) 
 func (r *rollout) runID(n, wave int) string { return fmt.Sprintf("rollout:%s:%d:%d", r.Key, n, wave) }
 
 // order returns the order for some targets. The TTL allows for a nightly uplink window, and the timeout for Zigbee.
-func (r *rollout) order(id string, targets map[string]bool) group.Order {
+func (r *rollout) order(id string, install devicemsg.Install, targets map[string]bool) group.Order {
+	timeout := `"2h"`
+	if install.Check {
+		timeout = `"5m"`
+	}
 	return group.Order{
-		IDs: targets, Scope: r.Scope, Author: r.Author, Rollout: id,
-		Command: group.Command{TTL: json.RawMessage(`"48h"`), Timeout: json.RawMessage(`"2h"`)},
-		Install: devicemsg.Install{Artifact: r.Artifact, Profile: r.Profile, Target: r.Target},
+		IDs: targets, Scope: r.Scope, Author: r.Author, Rollout: id, Install: install,
+		Command: group.Command{TTL: json.RawMessage(`"48h"`), Timeout: json.RawMessage(timeout)},
 	}
 }
 

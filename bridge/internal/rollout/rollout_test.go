@@ -30,7 +30,7 @@ func TestEachDeviceGetsOneCommandDespiteTwoBridgesAndRestarts(t *testing.T) {
 		w.pass(time.Minute)
 		w.expect(b.state(), "done 3 [[succeeded:12] [succeeded:108] [succeeded:1080]]")
 		w.expect(w.sent(), "map[1:1200]")
-		w.expect(*w.last.Install, "{lamp@2 standard }")
+		w.expect(*w.last.Install, "{lamp@2 standard  false}")
 		w.expect(b.Problem(), "<nil>")
 	})
 }
@@ -118,7 +118,7 @@ func TestGateways(t *testing.T) {
 		w.pass(2 * time.Minute)
 		w.expect(b.state(), "done 2 [[succeeded:1] [succeeded:2]]")
 		w.expect(w.commands, "map[gw-0:1 gw-1:1 gw-2:1]")
-		w.expect(*w.last.Install, "{edge@2 gateway }")
+		w.expect(*w.last.Install, "{edge@2 gateway  false}")
 	})
 }
 
@@ -129,7 +129,7 @@ func TestHub(t *testing.T) {
 		b.begin(2, `,"profile":"zigbee2mqtt","target":"zigbee2mqtt/{device}"`)
 		w.pass(2 * time.Minute)
 		w.expect(w.commands, "map[z2m:2]")
-		w.expect(*w.last.Install, "{lamp@2 zigbee2mqtt zigbee2mqtt/lamp-1}")
+		w.expect(*w.last.Install, "{lamp@2 zigbee2mqtt zigbee2mqtt/lamp-1 false}")
 	})
 }
 
@@ -165,5 +165,68 @@ func TestRejectedRequests(t *testing.T) {
 		w.expect(b.post(contractor, "", request("")), "is in another rollout")
 		w.expect(b.post(contractor, "/control", `{"id":"r1","action":"abort"}`), "no rollout has the id")
 		w.expect(b.post(role(0, ""), "/control", `{"id":"r1","action":"abort"}`), "permission denied")
+	})
+}
+
+func TestFirmwareThatFallsBackStopsTheFirstStage(t *testing.T) {
+	withTown(t, 1, 4, "", func(w *town) {
+		b := w.start()
+		w.check = always(devicemsg.Failed)
+		b.begin(4, `,"profile":"tasmota","stages":[25,100]`)
+		w.pass(3 * time.Minute)
+		w.expect(b.state(), "stopped 1 [[failed:1] [pending:3]]")
+		w.expect(w.sent(), "map[1:1]")
+	})
+}
+
+func TestDeviceThatHasTheVersionIsNotFlashed(t *testing.T) {
+	withTown(t, 1, 3, "", func(w *town) {
+		b := w.start()
+		w.check = func(device string) devicemsg.State {
+			if device == "lamp-0" || w.commands[device] > 0 {
+				return devicemsg.Succeeded
+			}
+			return devicemsg.Failed
+		}
+		b.begin(3, `,"profile":"shelly"`)
+		w.pass(3 * time.Minute)
+		w.expect(b.state(), "done 2 [[succeeded:1] [succeeded:2]]")
+		w.expect(w.commands, "map[lamp-1:1 lamp-2:1]")
+	})
+}
+
+func TestPauseRepeatsTheLastCheckAndNotTheInstallation(t *testing.T) {
+	withTown(t, 1, 1, "", func(w *town) {
+		b := w.start()
+		w.check = func(device string) devicemsg.State {
+			return []devicemsg.State{devicemsg.Failed, devicemsg.AtGateway}[w.commands[device]]
+		}
+		b.begin(1, `,"profile":"tasmota"`)
+		w.pass(2 * time.Minute)
+		b.act(actionPause)
+		w.pass(time.Minute)
+		w.expect(b.state(), "paused 1 [[soaking:1]]")
+		w.check = always(devicemsg.Succeeded)
+		b.act(actionResume)
+		w.pass(time.Minute)
+		w.expect(b.state(), "done 1 [[succeeded:1]]")
+		w.expect(w.sent(), "map[1:1]")
+	})
+}
+
+func TestEachGatewayGetsTheProgramForItsPlatform(t *testing.T) {
+	withTown(t, 3, 1, "", func(w *town) {
+		for i, platform := range []string{"linux/amd64", "linux/arm", "linux/mips"} {
+			w.fleet.Gateways[w.gateways[i]] = Gateway{Version: "1", Platform: platform}
+		}
+		b := w.start()
+		w.expect(b.post(administrator, "/preview", `{"artifact":"edge@2","select":"*"}`), `"unsuited":2`)
+		w.expect(b.post(administrator, "/preview", `{"artifact":"edge@2,lamp@2","select":"*"}`), "cannot be combined")
+		b.begin(2, `,"artifact":"edge@2,edge-arm@2"`)
+		w.pass(20 * time.Second)
+		w.expect(w.last.Install.Artifact, "edge@2")
+		w.pass(2 * time.Minute)
+		w.expect(w.last.Install.Artifact, "edge-arm@2")
+		w.expect(b.state(), "done 2 [[succeeded:1] [succeeded:1]]")
 	})
 }

@@ -304,7 +304,9 @@ func (s *Service) resultOf(r *rollout, i int, t *target) rolloutResult {
 		device, _ := s.o.Registry.Device(t.ID)
 		out.Device, out.Name = t.ID, cmp.Or(device.Label(), device.Name, t.ID)
 	}
-	if t.Offline {
+	if t.isSoaked() {
+		out.Reason = "waiting for it to report its version"
+	} else if t.Offline {
 		out.Reason = "its gateway is offline"
 	}
 	return out

@@ -13,6 +13,7 @@ import (
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/idle"
+	"sluice/core/devicemsg"
 	"sluice/core/wait"
 )
 
@@ -191,7 +192,7 @@ func (s *Service) update(ctx context.Context, r *rollout, p progress, n int, fle
 		for i := range c.Targets {
 			t := &c.Targets[i]
 			if c.Round < r.Round {
-				t.forgive(c.Round < r.Retried)
+				t.forgive(r, c.Round < r.Retried)
 			}
 			if t.hasCommand() {
 				waves[t.Wave] = true
@@ -221,9 +222,9 @@ func (s *Service) follow(ctx context.Context, r *rollout, c *chunk, n, wave int,
 	run, exists := s.o.Sender.Get(r.runID(n, wave))
 	targets := map[string]*target{}
 	for i := range c.Targets {
-		if t := &c.Targets[i]; t.hasCommand() && t.Wave == wave || t.State == pending && wave > c.Waves {
+		if t := &c.Targets[i]; t.hasCommand() && t.Wave == wave || t.needsCommand() && wave > c.Waves {
 			if targets[t.ID] = t; !exists { // it expired more than a week ago
-				t.set(pending, "")
+				t.requeue("")
 			}
 		}
 	}
@@ -238,20 +239,21 @@ func (s *Service) follow(ctx context.Context, r *rollout, c *chunk, n, wave int,
 	return err
 }
 
-// issue starts a run for the first chunk with targets that are due.
+// issue starts a run for the first chunk with targets that are due, and for those of them that need the same command.
 func (s *Service) issue(ctx context.Context, d *documents.Document[rollout], p progress, now time.Time) error {
 	r, n, due := &d.Value, 0, map[string]bool{}
+	var install devicemsg.Install
 	for i, t := range p.targets {
 		if i >= r.Ends[r.Stage] || len(due) > 0 && i/chunkSize != n {
 			break
-		} else if t.isDue(now) {
-			n, due[t.ID] = i/chunkSize, true
+		} else if t.isDue(now) && (len(due) == 0 || t.install(r) == install) {
+			n, install, due[t.ID] = i/chunkSize, t.install(r), true
 		}
 	}
 	if len(due) == 0 {
 		return nil
 	}
-	if err := s.exclude(ctx, d, &p[n], due, now); err != nil || len(due) == 0 {
+	if err := s.exclude(ctx, d, &p[n], r.order(d.ID, install, due), now); err != nil || len(due) == 0 {
 		return err
 	}
 	if err := s.o.Store.Refresh(ctx); err != nil {
@@ -260,23 +262,23 @@ func (s *Service) issue(ctx context.Context, d *documents.Document[rollout], p p
 	if latest, _ := s.rollouts.Get(d.ID); latest.Version != d.Version {
 		return nil // it may have been paused
 	}
-	_, err := s.o.Sender.Start(ctx, r.runID(n, p[n].Value.Waves+1), r.order(d.ID, due), nil)
+	_, err := s.o.Sender.Start(ctx, r.runID(n, p[n].Value.Waves+1), r.order(d.ID, install, due), nil)
 	return err
 }
 
-// exclude removes from due the targets that cannot be addressed now, and stores why.
+// exclude removes from an order the targets that cannot be addressed now, and stores why.
 func (s *Service) exclude(
-	ctx context.Context, d *documents.Document[rollout], c *documents.Document[chunk], due map[string]bool,
+	ctx context.Context, d *documents.Document[rollout], c *documents.Document[chunk], order group.Order,
 	now time.Time,
 ) error {
-	plan, err := s.o.Sender.Plan(ctx, d.Value.order(d.ID, due))
+	plan, err := s.o.Sender.Plan(ctx, order)
 	if err != nil {
 		return err
 	} else if plan.Denied != nil {
 		return plan.Denied
 	}
 	reasons := map[string]string{}
-	for id := range due {
+	for id := range order.IDs {
 		reasons[id] = gone
 	}
 	for _, t := range plan.Targets {
@@ -286,7 +288,7 @@ func (s *Service) exclude(
 		for i := range c.Targets {
 			if t := &c.Targets[i]; reasons[t.ID] != "" {
 				t.exclude(reasons[t.ID], now)
-				delete(due, t.ID)
+				delete(order.IDs, t.ID)
 			}
 		}
 		return nil

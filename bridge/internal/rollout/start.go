@@ -30,6 +30,8 @@ type preview struct {
 	Current int            `json:"current"` // gateways that are left out, because they have the version
 	Skipped map[string]int `json:"skipped"` // those that cannot be addressed now, by reason
 	Names   []string       `json:"names"`   // the first few of the first stage
+	// Unsuited counts the gateways that are left out, because no artifact is for their platform.
+	Unsuited int `json:"unsuited,omitempty"`
 }
 
 func (s *Service) kafka() (*kgo.Client, error) {
@@ -45,11 +47,11 @@ func (s *Service) newRollout(ctx context.Context, in settings, scope grant.Scope
 	if err != nil {
 		return nil, err
 	}
-	m, err := artifact.Find(ctx, kafka, in.Artifact)
-	if errors.Is(err, artifact.ErrNotFound) {
-		return nil, invalid("no artifact is named %.140q: use a NAME@VERSION from `sluice artifact list`", in.Artifact)
+	files, err := findFiles(ctx, kafka, in.Artifact)
+	if err != nil {
+		return nil, err
 	}
-	if err = cmp.Or(err, in.check(m.Kind == artifact.Program), s.o.Store.Refresh(ctx)); err != nil {
+	if err = cmp.Or(in.check(files[0].Kind == artifact.Program), s.o.Store.Refresh(ctx)); err != nil {
 		return nil, err
 	}
 	if in.forGateways() && !scope.All() {
@@ -58,42 +60,75 @@ func (s *Service) newRollout(ctx context.Context, in settings, scope grant.Scope
 	caller := grant.From(ctx)
 	return &rollout{
 		settings: in, Scope: scope.Texts(), Author: nameOf(caller), Owner: caller.ID, State: running,
-		Key: rand.Text()[:12],
+		Key: rand.Text()[:12], files: files,
 	}, nil
+}
+
+// findFiles returns one artifact, or one program of the same version for each platform.
+func findFiles(ctx context.Context, kafka *kgo.Client, refs string) (files []artifact.Manifest, err error) {
+	for ref := range strings.SplitSeq(refs, ",") {
+		m, err := artifact.Find(ctx, kafka, ref)
+		if errors.Is(err, artifact.ErrNotFound) {
+			return nil, invalid("no artifact is named %.140q: use a NAME@VERSION from `sluice artifact list`", ref)
+		} else if err != nil {
+			return nil, err
+		}
+		for _, other := range files {
+			if m.Kind != artifact.Program || other.Kind != m.Kind || other.Version != m.Version ||
+				other.Hardware == m.Hardware {
+				return nil, invalid("%s cannot be combined with %s: list programs of one version, one for each platform",
+					m.Ref(), other.Ref())
+			}
+		}
+		files = append(files, m)
+	}
+	return files, nil
+}
+
+// fileFor returns the artifact for a platform, or "". If the platform is unknown, only a single file can be tried.
+func (r *rollout) fileFor(platform string) string {
+	for _, m := range r.files {
+		if m.Hardware == platform || platform == "" && len(r.files) == 1 {
+			return m.Ref()
+		}
+	}
+	return ""
 }
 
 func nameOf(c *grant.Caller) string { return cmp.Or(c.Name, "anonymous") }
 
-// selectGateways returns the gateways that match, and counts separately those that have the version.
-func (r *rollout) selectGateways(f *Fleet) (names map[string]bool, current int, err error) {
+// selectGateways returns the gateways that match, and counts in out those that are left out.
+func (r *rollout) selectGateways(f *Fleet, out *preview) (names map[string]bool, err error) {
 	selector, err := inventory.ParseSelector(r.Select)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if strings.Contains(strings.NewReplacer("name=", "", "name!=", "").Replace(r.Select), "=") {
-		return nil, 0, invalid("invalid selector %q: gateways are selected by name, such as \"pump-* name!=pump-7\"",
+		return nil, invalid("invalid selector %q: gateways are selected by name, such as \"pump-* name!=pump-7\"",
 			r.Select)
 	}
 	names = map[string]bool{}
 	for name, g := range f.Gateways {
 		switch {
 		case g.Version == "" || !selector.Matches(&inventory.Device{Name: name}):
-		case g.Version == r.version():
-			current++
+		case artifact.SameVersion(g.Version, r.version()):
+			out.Current++
+		case r.fileFor(g.Platform) == "":
+			out.Unsuited++
 		default:
 			names[name] = true
 		}
 	}
-	return names, current, nil
+	return names, nil
 }
 
 // plan sets r.Ends, and returns the targets in the order of the stages. Those that are online come first, and the
 // gateways take turns, so that a small stage ends soon and covers several sites.
 func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out preview, err error) {
-	order, fleet := r.order("", nil), &Fleet{}
+	order, fleet := r.order("", (&target{Artifact: r.files[0].Ref()}).install(r), nil), &Fleet{}
 	if order.Select = r.Select; r.forGateways() {
 		fleet = s.o.Observe()
-		if order.IDs, out.Current, err = r.selectGateways(fleet); err != nil {
+		if order.IDs, err = r.selectGateways(fleet, &out); err != nil {
 			return nil, out, err
 		}
 	}
@@ -106,6 +141,8 @@ func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out p
 		return nil, out, err
 	case plan.Denied != nil:
 		return nil, out, plan.Denied
+	case len(plan.Targets) == 0 && out.Unsuited > 0:
+		return nil, out, invalid("%s has no program for the platforms of the gateways that match %q", r.Artifact, r.Select)
 	case len(plan.Targets) == 0 && r.forGateways():
 		return nil, out, invalid("no gateway that reports another version than %s matches %q", r.version(), r.Select)
 	case len(plan.Targets) == 0:
@@ -136,7 +173,11 @@ func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out p
 		device, _ := s.o.Registry.Device(t.ID)
 		targets = append(targets, target{
 			ID: r.idOf(t.ID, t.Gateway), State: pending, Gateway: t.Gateway, Mute: device.Seen.First.IsZero(),
+			Ask: r.canCheck(),
 		})
+		if len(r.files) > 1 {
+			targets[len(targets)-1].Artifact = r.fileFor(fleet.Gateways[t.Gateway].Platform)
+		}
 	}
 	for n := range r.Ends {
 		out.Stages = append(out.Stages, r.stageSize(n))

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"sluice/bridge/internal/commands/group"
+	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 )
 
@@ -21,6 +22,10 @@ const (
 	silenceMax = 48 * time.Hour
 	// reasonRunesMax limits what a device can write into a chunk.
 	reasonRunesMax = 160
+	// trialMax is the longest trial of a gateway's program. A device that it has cut off last reported within this time.
+	trialMax = time.Hour
+	// lostPercentMax of a gateway's devices may become silent with its update. A large site always has some.
+	lostPercentMax = 10
 )
 
 // The states of a target.
@@ -47,9 +52,13 @@ type target struct {
 	// Since is the Unix time of the last attempt, and from the state soaking on, that of the installation.
 	Since    int64 `json:"t,omitempty"`
 	Mute     bool  `json:"m,omitempty"` // it had never sent a reading, so none is expected
-	Offline  bool  `json:"o,omitempty"` // its gateway is, while it is installing or soaking
+	Offline  bool  `json:"o,omitempty"` // its gateway is, or its last check is late; it then holds up no stage
 	Silent   bool  `json:"q,omitempty"` // it has failed by silence, which a reading reverses
 	Accepted bool  `json:"a,omitempty"` // an administrator has resumed the rollout despite its failure
+	// Ask is set if its next or open command only asks for the version: before the installation, and after the soak time.
+	// While it is soaking, Wave is 0 until that command is sent.
+	Ask      bool   `json:"v,omitempty"`
+	Artifact string `json:"f,omitempty"` // the one for its platform, if the rollout has several
 }
 
 // Fleet is what a bridge has received from devices and gateways.
@@ -58,6 +67,28 @@ type Fleet struct {
 	Gateways map[string]Gateway // by name
 	// Behind is set if the bridge has not read all records, so that silence proves nothing.
 	Behind bool
+
+	byGateway map[string][]Device // filled on first use
+}
+
+// lost counts a gateway's devices that have sent readings after a time, and how many of those are overdue.
+func (f *Fleet) lost(gateway string, after time.Time) (overdue, all int) {
+	if f.byGateway == nil {
+		f.byGateway = map[string][]Device{}
+		for _, d := range f.Devices {
+			f.byGateway[d.Gateway] = append(f.byGateway[d.Gateway], d)
+		}
+	}
+	for _, d := range f.byGateway[gateway] {
+		if !d.Last.After(after) {
+			continue
+		}
+		all++
+		if d.Overdue {
+			overdue++
+		}
+	}
+	return overdue, all
 }
 
 // Device describes a device's readings.
@@ -70,16 +101,38 @@ type Device struct {
 // Gateway describes a gateway's records and reports.
 type Gateway struct {
 	Version  string    // "" without a report
+	Platform string    // "" if its release does not report it
 	Reported time.Time // the time of the last report
 	Through  time.Time // up to which it has forwarded what it has received
 	Offline  bool
 }
 
-func (t *target) hasCommand() bool { return t.State == waiting || t.State == installing }
-func (t *target) isUnderWay() bool { return t.hasCommand() || t.State == soaking }
+// isSoaked reports whether only the check of the version is left.
+func (t *target) isSoaked() bool { return t.State == soaking && t.Ask }
+
+func (t *target) hasCommand() bool {
+	return t.State == waiting || t.State == installing || t.isSoaked() && t.Wave != 0
+}
+
+func (t *target) needsCommand() bool { return t.State == pending || t.isSoaked() && t.Wave == 0 }
+func (t *target) isUnderWay() bool   { return t.hasCommand() || t.State == soaking && !t.Ask }
 
 func (t *target) isDue(now time.Time) bool {
-	return t.State == pending && now.Sub(time.Unix(t.Since, 0)).Abs() >= retryInterval
+	return t.needsCommand() && now.Sub(time.Unix(t.Since, 0)).Abs() >= retryInterval
+}
+
+// requeue makes a target wait for another command of the same kind.
+func (t *target) requeue(reason string) {
+	if t.isSoaked() {
+		t.Wave = 0
+	} else {
+		t.set(pending, reason)
+	}
+}
+
+// install returns what the target's next command does.
+func (t *target) install(r *rollout) devicemsg.Install {
+	return devicemsg.Install{Artifact: cmp.Or(t.Artifact, r.Artifact), Profile: r.Profile, Target: r.Target, Check: t.Ask}
 }
 
 func (t *target) set(state, reason string) {
@@ -94,8 +147,11 @@ func (t *target) set(state, reason string) {
 
 // exclude records why the sender cannot address a target. Some reasons end by themselves.
 func (t *target) exclude(reason string, now time.Time) {
-	if t.set(skipped, reason); reason == "unreported" || reason == "unordered" || reason == "denied" {
-		t.State, t.Since = pending, now.Unix()
+	if reason == "unreported" || reason == "unordered" || reason == "denied" {
+		t.requeue(reason)
+		t.Since = now.Unix()
+	} else {
+		t.set(skipped, reason)
 	}
 }
 
@@ -105,15 +161,20 @@ func (t *target) follow(r *rollout, result *group.Result, recalled bool, now tim
 	switch state := devicemsg.State(result.State); {
 	case result.State == group.Skipped:
 		t.exclude(result.Reason, now)
+	case state == devicemsg.Expired, state == devicemsg.Cancelled:
+		t.requeue(result.Reason)
+		if recalled {
+			t.Since, t.Reason = 0, ""
+		}
+	case t.isSoaked():
+		t.followLastCheck(result, now)
+	case t.Ask:
+		t.followFirstCheck(result, now)
 	case state == devicemsg.Succeeded:
 		t.set(soaking, "")
 		t.Since = now.Unix()
 	case state == devicemsg.Delivered:
 		t.set(installing, result.Reason)
-	case state == devicemsg.Expired, state == devicemsg.Cancelled:
-		if t.set(pending, result.Reason); recalled {
-			t.Since, t.Reason = 0, ""
-		}
 	case !result.Final:
 		t.set(waiting, result.Reason)
 	case result.Inferred && (t.State != installing || !r.forGateways()):
@@ -123,9 +184,37 @@ func (t *target) follow(r *rollout, result *group.Result, recalled bool, now tim
 	}
 }
 
+// followFirstCheck spares a device that has the version the installation. Any other result leads to one.
+func (t *target) followFirstCheck(result *group.Result, now time.Time) {
+	switch {
+	case result.State == string(devicemsg.Succeeded):
+		t.set(soaking, "it already had the version")
+		t.Ask, t.Since = false, now.Unix()
+	case !result.Final || result.Inferred:
+		t.set(waiting, result.Reason)
+	default:
+		t.set(pending, "")
+		t.Ask, t.Since = false, 0
+	}
+}
+
+// followLastCheck decides whether the device still has the version after the soak time.
+func (t *target) followLastCheck(result *group.Result, now time.Time) {
+	switch {
+	case result.State == string(devicemsg.Succeeded):
+		t.set(succeeded, t.Reason)
+	case !result.Final || result.Inferred:
+		t.Offline = now.Sub(time.Unix(t.Since, 0)) > silenceGrace
+	case result.State == string(devicemsg.Refused): // as by a gateway of an earlier release
+		t.set(succeeded, "its version could not be checked after the soak time: "+result.Reason)
+	default:
+		t.set(failed, "after the soak time: "+cmp.Or(result.Reason, "it does not report its version"))
+	}
+}
+
 // observe applies a target's readings, or a gateway's reports.
 func (t *target) observe(r *rollout, f *Fleet, now time.Time) {
-	if t.State != installing && t.State != soaking && !t.Silent {
+	if t.State != installing && t.State != soaking && !t.Silent || t.isSoaked() {
 		return
 	}
 	if r.forGateways() {
@@ -138,7 +227,7 @@ func (t *target) observe(r *rollout, f *Fleet, now time.Time) {
 	switch t.Offline = gateway.Offline && !t.Silent; {
 	case t.State == installing:
 	case device.Last.After(soaked), t.Mute && now.After(soaked):
-		t.set(succeeded, "")
+		t.endSoak(r)
 	case t.Silent || f.Behind || gateway.Offline:
 	case device.Overdue && silence > silenceGrace, silence > silenceMax:
 		t.set(failed, "it has stopped sending readings since the installation")
@@ -146,26 +235,45 @@ func (t *target) observe(r *rollout, f *Fleet, now time.Time) {
 	}
 }
 
+// endSoak is called for a device that works after the soak time. It may do so with its previous firmware.
+func (t *target) endSoak(r *rollout) {
+	if t.Silent {
+		t.Reason = ""
+	}
+	if !r.canCheck() {
+		t.set(succeeded, "")
+		return
+	}
+	t.set(soaking, t.Reason)
+	t.Ask, t.Wave, t.Since, t.Accepted = true, 0, 0, false
+}
+
 // observeGateway takes an outage for a failure, because the update may have caused it.
 func (t *target) observeGateway(r *rollout, f *Fleet, now time.Time) {
 	gateway, soaked := f.Gateways[t.ID], time.Unix(t.Since, 0).Add(r.soak())
-	switch late := now.Sub(soaked) > silenceGrace; {
+	updated, late := artifact.SameVersion(gateway.Version, r.version()), now.Sub(soaked) > silenceGrace
+	overdue, devices := f.lost(t.ID, time.Unix(t.Since, 0).Add(-trialMax))
+	cutOff := 100*overdue > lostPercentMax*devices
+	switch {
 	case t.State == installing:
-	case gateway.Version == r.version() && gateway.Through.After(soaked):
+	case updated && gateway.Through.After(soaked) && !cutOff:
 		t.set(succeeded, "")
 	case t.Silent || f.Behind || !late:
-	case gateway.Version != r.version() && gateway.Reported.After(soaked):
+	case !updated && gateway.Reported.After(soaked):
 		t.set(failed, "it reports the version "+gateway.Version+" after the update")
 	case gateway.Offline:
 		t.set(failed, "it has gone offline since the update")
+		t.Silent = true
+	case cutOff && gateway.Through.After(soaked):
+		t.set(failed, fmt.Sprintf("%d of its %d devices have stopped sending readings", overdue, devices))
 		t.Silent = true
 	}
 }
 
 // forgive applies an administrator's decision about the failures so far.
-func (t *target) forgive(retry bool) {
+func (t *target) forgive(r *rollout, retry bool) {
 	if retry && (t.State == failed || t.State == skipped) {
-		*t = target{ID: t.ID, State: pending, Gateway: t.Gateway, Mute: t.Mute}
+		*t = target{ID: t.ID, State: pending, Gateway: t.Gateway, Mute: t.Mute, Ask: r.canCheck(), Artifact: t.Artifact}
 	}
 	t.Accepted = t.State == failed
 }

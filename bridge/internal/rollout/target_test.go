@@ -42,13 +42,18 @@ func TestSoak(t *testing.T) {
 		{name: "updated", profile: "gateway", gateway: Gateway{Version: "2", Through: minute(61)}, want: succeeded},
 		{name: "old report", profile: "gateway", gateway: Gateway{Version: "1", Through: minute(61)}, want: soaking},
 		{name: "rolled back", profile: "gateway", gateway: Gateway{Version: "1", Reported: minute(61)}, want: failed},
+		{name: "devices cut off", profile: "gateway", gateway: Gateway{Version: "2", Through: minute(61)},
+			device: Device{Gateway: "x", Last: minute(-9), Overdue: true}, want: failed},
+		{name: "a device was silent before", profile: "gateway", gateway: Gateway{Version: "v2", Through: minute(61)},
+			device: Device{Gateway: "x", Last: minute(-99), Overdue: true}, want: succeeded},
 		{name: "gateway lost", profile: "gateway", gateway: Gateway{Version: "2", Offline: true}, want: failed},
 	} {
 		got := c.from
 		if got.ID, got.Gateway = "x", "x"; got.State == "" {
 			got.State = soaking
 		}
-		fleet := &Fleet{map[string]Device{"x": c.device}, map[string]Gateway{"x": c.gateway}, c.behind}
+		fleet := &Fleet{Devices: map[string]Device{"x": c.device}, Gateways: map[string]Gateway{"x": c.gateway}}
+		fleet.Behind = c.behind
 		if got.observe(rolloutOf(c.profile), fleet, minute(10080)); got.State != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.State, c.want)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -69,7 +70,7 @@ func (o *overview) Status() any {
 func (o *overview) Report() fleet.Report {
 	now := time.Now()
 	r := fleet.Report{Name: o.name, ID: o.id, Version: o.version, Time: now, Uptime: int64(now.Sub(started).Seconds()),
-		Disk: disk(o.dataDir), Configuration: o.remote.Configuration()}
+		Disk: disk(o.dataDir), Configuration: o.remote.Configuration(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	r.Clock, r.Next = o.clock()
 	b := o.gateway.Buffer().Status().(buffer.Status)
 	r.Refused, r.LastRefused = o.gateway.Refusals().Latest()

@@ -191,6 +191,9 @@ func (u *Updater) find(ctx context.Context, w wanted) (m artifact.Manifest, err 
 		return m, rejectf("%s: %w: sign it with a key in %s", w.ref, err, setting)
 	case m.Kind == artifact.Program && m.Hardware != platform:
 		return m, rejectf("%s is a program for %s, and this gateway needs one for %s", w.ref, m.Hardware, platform)
+	case m.Kind == artifact.Program && !supersedes(m, u.host.Version):
+		return m, rejectf("version %s is not newer than the running version %s: to return to it, "+
+			"upload it again with --replaces %[2]s", m.Version, u.host.Version)
 	case m.Size > u.config.CacheBytes:
 		return m, rejectf("%s has %d bytes: raise updates.cacheBytes (%d)", w.ref, m.Size, u.config.CacheBytes)
 	}

@@ -74,7 +74,7 @@ func (l *Launcher) prepare(dir string, failures map[string]string) (programs, er
 	if p.Current == nil {
 		return p, nil
 	}
-	if !older(l.Version, p.Current.Version) {
+	if !supersedes(*p.Current, l.Version) {
 		l.Logger.Info("the packaged program replaces the installed update", "update", p.Current.Ref())
 		p.Current = nil
 		l.saveOrWarn(dir, p)
@@ -100,8 +100,8 @@ func (l *Launcher) admit(dir string, p programs) (failure string) {
 	if t.Starts++; t.Starts > startsMax {
 		return fmt.Sprintf("the new program was started %d times without being confirmed", startsMax)
 	}
-	if !older(l.Version, t.Program.Version) {
-		return "the package was upgraded to " + l.Version + " meanwhile"
+	if !supersedes(t.Program, l.Version) && !artifact.SameVersion(t.Program.Version, l.Version) {
+		return "the installed package has the newer version " + l.Version
 	}
 	if err := l.check(dir, t.Program); err != nil {
 		return "cannot verify the new program: " + err.Error()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sluice/core/artifact"
 	"sluice/core/devicemsg"
 )
 
@@ -47,10 +48,13 @@ func (j *job) target() string { return cmp.Or(j.Target, j.Device) }
 
 func failed(detail string) outcome { return outcome{devicemsg.Failed, "the device reports: " + detail} }
 
-// runs is the outcome for a device that reports a version while it may still be installing.
+// runs is the outcome for a device that reports a version. Except in a check, it may still be installing.
 func (j *job) runs(version string) outcome {
-	if version == j.version() {
+	if artifact.SameVersion(version, j.version()) {
 		return outcome{state: devicemsg.Succeeded}
+	}
+	if j.Check {
+		return outcome{devicemsg.Failed, "the device runs version " + version}
 	}
 	return outcome{devicemsg.Delivered, "the device runs version " + version}
 }
@@ -106,9 +110,9 @@ func tasmotaObserve(j *job, topic string, payload []byte) outcome {
 		return outcome{state: devicemsg.Delivered}
 	case version == "":
 		return outcome{}
-	case version == j.version(), strings.Contains(variant, "minimal"), strings.Contains(variant, "safeboot"):
+	case artifact.SameVersion(version, j.version()), strings.Contains(variant, "minimal"), strings.Contains(variant, "safeboot"):
 		return j.runs(version) // a device passes through these variants on its way
-	case restarted && number != j.version():
+	case restarted && !artifact.SameVersion(number, j.version()):
 		return outcome{devicemsg.Failed, "the device restarted with version " + version}
 	}
 	return j.runs(number)
@@ -200,7 +204,7 @@ func zigbeeObserve(j *job, topic string, payload []byte) outcome {
 		return outcome{}
 	case m.Status != "ok":
 		return failed(m.Error)
-	case to.Build != j.version() && strconv.FormatInt(to.File, 10) != j.version():
+	case !artifact.SameVersion(to.Build, j.version()) && strconv.FormatInt(to.File, 10) != j.version():
 		return failed(fmt.Sprintf("file version %d, build %q", to.File, to.Build))
 	}
 	return outcome{state: devicemsg.Succeeded}

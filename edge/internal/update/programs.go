@@ -75,18 +75,24 @@ func loadPrograms(fsys vfs.FS, dir string, logger *slog.Logger) (p programs) {
 }
 
 func (p programs) save(fsys vfs.FS, dir string) error {
+	return p.saveWith(fsys, dir, statefile.Changes{})
+}
+
+func (p programs) saveWith(fsys vfs.FS, dir string, changes statefile.Changes) error {
 	f, err := statefile.Open(fsys, filepath.Join(dir, programsFile))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	changes := statefile.Changes{}
 	changes.Put(programsKey, p)
 	return f.Commit(changes)
 }
 
-func (u *Updater) store(p programs) error {
-	err := p.save(u.o.FS, u.dir)
+// store saves the programs together with the senders that their trial expects.
+func (u *Updater) store(p programs, expected topics) error {
+	changes := statefile.Changes{}
+	changes.Put(sendersKey, expected)
+	err := p.saveWith(u.o.FS, u.dir, changes)
 	if err == nil {
 		u.programs.Store(&p)
 	}
@@ -102,13 +108,11 @@ func (u *Updater) needsProgram(ctx context.Context, j *job) bool {
 		u.installs.Report(j.ID, devicemsg.AtGateway, "waiting for the trial of "+p.Trial.Program.Ref(), nil)
 	case p.Last != nil && p.Last.Token == j.Token:
 		u.reportTrial(p.Last)
-	case j.version() == running:
+	case artifact.SameVersion(j.version(), running):
 		if u.installs.Begin(ctx, j.ID) {
 			u.report(j, outcome{devicemsg.Succeeded, "the gateway already runs this version"})
 		}
-	case !older(running, j.version()):
-		u.reject(j, fmt.Sprintf("version %s is not newer than the running version %s", j.version(), running))
-	case !u.host.FormatFinal():
+	case older(running, j.version()) && !u.host.FormatFinal():
 		u.reject(j, "the previous upgrade is not finalized yet, which takes 24 hours: send the update again then")
 	default:
 		return true
@@ -131,7 +135,7 @@ func (u *Updater) stage(ctx context.Context, j *job) {
 	}
 	p := *u.programs.Load()
 	p.Trial = &trial{Program: j.file.Manifest, Command: j.ID, Token: j.Token}
-	if err := u.store(p); err != nil {
+	if err := u.store(p, u.senders.regular()); err != nil {
 		u.report(j, outcome{devicemsg.Delivered, "cannot store the update; retrying: " + err.Error()})
 		return
 	}
@@ -152,16 +156,21 @@ func (u *Updater) concludeTrial(uptime time.Duration) {
 		return
 	}
 	own := p.Trial.Program.SHA256 == u.host.Program
-	switch version := p.Trial.Program.Version; {
+	version, missing := p.Trial.Program.Version, u.senders.missing(u.expected)
+	switch {
 	case !own:
 		failure = "the new program was not confirmed"
-	case version != u.host.Version:
+	case !artifact.SameVersion(version, u.host.Version):
 		failure = fmt.Sprintf("the new program has version %s, but was signed as %s", u.host.Version, version)
 	case uptime < u.config.MinUptime || !u.host.Forwarding():
 		return
+	case missing != "" && uptime < u.config.ConfirmWithin*4/5: // before the launcher, which would not know the reason
+		return
+	case missing != "":
+		failure = "with the new program, " + missing
 	}
 	next := p.ended(failure)
-	if u.store(next) != nil {
+	if u.store(next, nil) != nil {
 		return // it is tried again; without a confirmation, the launcher rolls back
 	}
 	u.o.Logger.Info("the trial of a new program has ended", "version", next.Last.Version, "failure", failure)
@@ -170,9 +179,17 @@ func (u *Updater) concludeTrial(uptime time.Duration) {
 	}
 }
 
-// older reports whether version a precedes b, in dpkg's order. A version that is not a number precedes all others.
+// supersedes reports whether a verified program may take the place of a version. An earlier release may do so only for
+// the version that its signer has named, so it cannot be replayed against a later one.
+func supersedes(m artifact.Manifest, version string) bool {
+	return older(version, m.Version) || m.Replaces != "" && artifact.SameVersion(m.Replaces, version)
+}
+
+// older reports whether version a precedes b, in dpkg's order, after a leading v. A version that is not a number
+// precedes all others.
 func older(a, b string) bool {
 	const digits = "0123456789"
+	a, b = strings.TrimPrefix(a, "v"), strings.TrimPrefix(b, "v")
 	if numberA, numberB := strings.IndexAny(a, digits) == 0, strings.IndexAny(b, digits) == 0; !numberA || !numberB {
 		return numberB
 	}

@@ -13,6 +13,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -48,6 +49,7 @@ type world struct {
 	pause     string
 	rate      int64
 	oldFormat bool
+	senders   []sender // each sends every second, unless it is the running version's fault
 }
 
 func newWorld() *world {
@@ -64,7 +66,7 @@ func (w *world) clone() *world {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return &world{
-		manifests: w.manifests, contents: w.contents, faults: w.faults, chunks: w.chunks,
+		manifests: w.manifests, contents: w.contents, faults: w.faults, chunks: w.chunks, senders: w.senders,
 		records: slices.Clone(w.records), statuses: slices.Clone(w.statuses),
 	}
 }
@@ -117,6 +119,7 @@ func (w *world) ReadArtifact(_ context.Context, m artifact.Manifest, first int64
 // send writes an install whose id is also the name of its device.
 func (w *world) send(id, ref, profile, target string) {
 	install := devicemsg.Install{Artifact: ref, Profile: profile, Target: target}
+	install.Check = strings.HasPrefix(id, "check")
 	c := devicemsg.Command{ID: id, Device: id, Install: &install}
 	if profile == devicemsg.ProfileGateway {
 		c.Device = devicemsg.GatewayDevice
@@ -234,6 +237,11 @@ func (g *gateway) run(ctx context.Context, version, hash string) error {
 		if fault != "is offline" {
 			clock.Observe(time.Now(), time.Now())
 			g.exchange(ctx, q)
+		}
+		for _, s := range g.clone().senders {
+			if fault != s.input && fault != s.topic {
+				u.Accepted(s.input, s.topic)
+			}
 		}
 		select {
 		case <-tick:

@@ -78,6 +78,8 @@ type Updater struct {
 	url      string
 	wake     chan struct{}
 	turn     chan struct{} // held by the one download that may write
+	senders  *senders
+	expected topics // by the trial of this program
 
 	active     atomic.Pointer[jobs]
 	programs   atomic.Pointer[programs]
@@ -116,7 +118,8 @@ type memo struct {
 // Open creates the listener. The queue must not run yet.
 func Open(c Config, o Options) (u *Updater, err error) {
 	u = &Updater{
-		config: c, o: o, dir: filepath.Join(o.DataDir, DirName), url: strings.TrimRight(c.URL, "/"),
+		senders: newSenders(c.ConfirmWithin),
+		config:  c, o: o, dir: filepath.Join(o.DataDir, DirName), url: strings.TrimRight(c.URL, "/"),
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), downloads: map[wanted]*download{},
 	}
 	if c.Listen != "" {
@@ -131,6 +134,13 @@ func Open(c Config, o Options) (u *Updater, err error) {
 	}
 	p := loadPrograms(o.FS, u.dir, o.Logger)
 	u.programs.Store(&p)
+	if p.Trial != nil {
+		if u.expected, err = loadSenders(o.FS, u.dir); err != nil {
+			u.Close()
+			return nil, fmt.Errorf("read what the trial of the new program expects: %w", err)
+		}
+		u.senders.expect(u.expected)
+	}
 	u.active.Store(&jobs{})
 	u.installs = o.Queue.Installs(u.observe)
 	return u, nil
@@ -163,6 +173,9 @@ func (u *Updater) Run(ctx context.Context) {
 		installs, changed := u.installs.Open()
 		u.yield()
 		u.concludeTrial(time.Since(began))
+		if u.programs.Load().Trial == nil {
+			u.senders.prune()
+		}
 		u.step(ctx, installs)
 		serve()
 		select {
@@ -193,13 +206,16 @@ func (u *Updater) step(ctx context.Context, installs []command.Install) {
 				continue
 			}
 		}
-		needed[w] = true
-		p := u.want(ctx, w)
+		p := &progress{}
+		if !j.Check {
+			needed[w] = true
+			p = u.want(ctx, w)
+		}
 		if p.err != nil && (!j.Started || w.kind == artifact.Program) { // a device may already have the file
 			u.reject(j, p.err.Error())
 			continue
 		}
-		if j.file = p.file; j.file == nil {
+		if j.file = p.file; j.file == nil && !j.Check {
 			u.installs.Report(j.ID, devicemsg.AtGateway, p.note, nil)
 		}
 		if earlier := active.byDevice[j.Device]; earlier != nil {
@@ -236,7 +252,13 @@ func (u *Updater) reject(j *job, reason string) {
 // drive offers the message that starts a device's installation, and later asks the device for its version.
 func (u *Updater) drive(ctx context.Context, j *job, m *memo) {
 	p := profiles[j.Profile]
-	if ready := j.file != nil; p.trigger != nil && ready != m.offered {
+	ready := j.file != nil || j.Check
+	switch {
+	case ready == m.offered:
+	case j.Check:
+		m.offered = true
+		u.installs.Offer(j.ID, p.query(j))
+	case p.trigger != nil:
 		var trigger *devicemsg.Command
 		if m.offered = ready; ready {
 			var err error
@@ -281,7 +303,7 @@ func (u *Updater) Alarms() []string {
 	if u == nil {
 		return nil
 	}
-	if p := u.programs.Load(); p.Current != nil && u.host.Program == "" && older(u.host.Version, p.Current.Version) {
+	if p := u.programs.Load(); p.Current != nil && u.host.Program == "" && supersedes(*p.Current, u.host.Version) {
 		return []string{fmt.Sprintf("the installed update %s is corrupt or no longer trusted, so the packaged "+
 			"program runs: send the update again", p.Current.Ref())}
 	}

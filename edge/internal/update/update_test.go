@@ -357,3 +357,95 @@ func TestVersionOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramIsKeptOnlyIfTheSendersReturn(t *testing.T) {
+	for fault, reason := range map[string]string{
+		"MQTT devices": "nothing arrives from MQTT devices", "HTTP devices": "nothing arrives from HTTP devices",
+		"door": `from HTTP devices on 1 of 2 topics, such as "door"`, "meter/7": "", "visitor": "",
+	} {
+		inBubble(t, func(g *gateway, _ *vfs.Mem) {
+			senders := []sender{{"HTTP devices", "door"}, {"HTTP devices", "window"}}
+			for i := range 20 {
+				senders = append(senders, sender{"MQTT devices", fmt.Sprint("meter/", i)})
+			}
+			g.upload("edge", "2", nil)
+			g.with(func() { g.senders, g.faults["2"] = senders, fault })
+			after(time.Minute)
+			for range 3 { // too few to expect more
+				g.updater.Accepted("HTTP devices", "visitor")
+				after(time.Second)
+			}
+			g.send("u", "edge@2", devicemsg.ProfileGateway, "")
+			after(time.Minute)
+			state, version := devicemsg.Succeeded, "2"
+			if reason != "" {
+				state, version = devicemsg.Failed, "1.0"
+			}
+			g.expect("u", state, reason)
+			if g.version != version {
+				t.Errorf("without %s, version %s runs", fault, g.version)
+			}
+		})
+	}
+}
+
+func TestReturnToAnEarlierRelease(t *testing.T) {
+	inBubble(t, func(g *gateway, disk *vfs.Mem) {
+		replaces := func(version string) func(*artifact.Manifest) {
+			return func(m *artifact.Manifest) { m.Replaces = version; *m = m.Signed(key) }
+		}
+		for i, c := range []struct {
+			version        string
+			change         func(*artifact.Manifest)
+			reason, result string
+		}{
+			{"0.9", replaces("1.0"), "", "0.9"},
+			{"v3", nil, "", "v3"},
+			{"2", nil, "--replaces v3", "v3"},
+			{"2", func(m *artifact.Manifest) { m.Replaces = "3" }, "not signed", "v3"},
+			{"2", replaces("3"), "", "2"},
+			{"4", nil, "", "4"},
+			{"2", replaces("3"), "not newer", "4"},
+			{"1.0", replaces("4"), "", "1.0"},
+		} {
+			g.upload("edge", c.version, c.change)
+			g.send(fmt.Sprint(i), "edge@"+c.version, devicemsg.ProfileGateway, "")
+			after(time.Minute)
+			if c.reason == "" {
+				g.expect(fmt.Sprint(i), devicemsg.Succeeded, "")
+			} else {
+				g.expect(fmt.Sprint(i), devicemsg.Refused, c.reason)
+			}
+			g.stop()
+			g = g.boot(g.t, disk, "1.0")
+			if g.version != c.result {
+				t.Fatalf("step %d: version %s runs, want %s", i, g.version, c.result)
+			}
+		}
+	})
+}
+
+func TestCheckOnlyAsksForTheVersion(t *testing.T) {
+	for _, c := range []struct {
+		profile, query, topic, response string
+		state                           devicemsg.State
+	}{
+		{"tasmota", "cmnd/p/Status 2", "stat/p/STATUS2", `{"StatusFWR":{"Version":"14(tasmota)"}}`, "succeeded"},
+		{"tasmota", "cmnd/p/Status 2", "stat/p/STATUS2", `{"StatusFWR":{"Version":"13(tasmota)"}}`, "failed"},
+		{"tasmota", "cmnd/p/Status 2", "stat/p/STATUS2", `{"StatusFWR":{"Version":"14(minimal)"}}`, "failed"},
+		{"shelly", "Shelly.GetDeviceInfo", "p/sluice/rpc", `{"id":2,"result":{"ver":"14"}}`, "succeeded"},
+		{"shelly", "Shelly.GetDeviceInfo", "p/sluice/rpc", `{"id":2,"result":{"ver":"13"}}`, "failed"},
+	} {
+		inBubble(t, func(g *gateway, _ *vfs.Mem) {
+			d := g.connect("check")
+			g.send("check", "plug@14", c.profile, "p")
+			after(5 * time.Second)
+			if got := d.last().Topic + " " + string(d.last().Payload); !strings.Contains(got, c.query) || g.requests > 0 {
+				t.Fatalf("the device received %s, after %d lookups", got, g.requests)
+			}
+			g.queue.Observe("check", c.topic, []byte(c.response))
+			after(5 * time.Second)
+			g.expect("check", c.state, "")
+		})
+	}
+}

@@ -17,6 +17,7 @@ function Summary({ body, preview: p }) {
       <p class="command-count">${t("goesTo", { artifact: body.artifact, what })}</p>
       <p class="soft">${t("plan", { sizes: p.stages.join(" + "), names: p.names.join(", ") })}</p>
       ${p.current > 0 && html`<p class="soft">${t("current", { n: p.current })}</p>`}
+      ${p.unsuited > 0 && html`<p class="soft">${t("unsuited", { n: p.unsuited })}</p>`}
       ${p.offline > 0 && html`<p class="notice">${t("offline", { n: p.offline })}</p>`}
       ${Object.entries(p.skipped).map(([code, n]) => html`
         <p class="notice">${t("unaddressed", { n, why: skipText(code) })}</p>`)}

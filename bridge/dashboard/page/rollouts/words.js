@@ -15,6 +15,7 @@ export const t = words({
     offline: ["{n} is not online. It is updated when it returns.",
       "{n} are not online. They are updated when they return."],
     current: ["{n} more already has this version.", "{n} more already have this version."],
+    unsuited: ["{n} more has another architecture.", "{n} more have another architecture."],
     unaddressed: "{n} cannot be addressed: {why}.", gone: "retired, merged or outside the role",
     actions: { pause: "Pause", resume: "Resume", retry: "Retry failed", advance: "Next stage", abort: "Abort" },
     questions: {
@@ -43,6 +44,7 @@ export const t = words({
     goesTo: "{artifact} sera installé sur {what}.", plan: "Étapes de {sizes}, en commençant par {names}.",
     offline: ["{n} hors ligne\u00a0: mise à jour à son retour.", "{n} hors ligne\u00a0: mise à jour à leur retour."],
     current: ["{n} autre a déjà cette version.", "{n} autres ont déjà cette version."],
+    unsuited: ["{n} autre a une architecture différente.", "{n} autres ont une architecture différente."],
     unaddressed: "{n} hors d’atteinte\u00a0: {why}.", gone: "retiré, fusionné ou hors du rôle",
     actions: { pause: "Suspendre", resume: "Reprendre", retry: "Réessayer les échecs", advance: "Étape suivante",
       abort: "Abandonner" },

@@ -38,13 +38,17 @@ func uploadCommand() *cobra.Command {
 	keyFile := c.Flags().String("sign", "", "file with the private key from 'sluice artifact key' (required)")
 	program := c.Flags().Bool("program", false, "the file is the program sluice-edge, and not firmware")
 	hardware := c.Flags().String("hardware", "", "model that the firmware is for, as a note in the list of artifacts")
+	replaces := c.Flags().String("replaces", "", "let gateways that run this later version return to the program")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m := artifact.Manifest{Kind: artifact.Firmware, Hardware: *hardware, File: filepath.Base(args[1])}
+		m.Replaces = *replaces
 		switch m.Name, m.Version, _ = strings.Cut(args[0], "@"); {
 		case m.Version == "":
 			return cli.Usagef(c, "invalid artifact %q: use NAME@VERSION, such as tasmota@14.1.0", args[0])
 		case *keyFile == "":
 			return cli.Usagef(c, "--sign is required: create a key with `sluice artifact key FILE`")
+		case !*program && *replaces != "":
+			return cli.Usagef(c, "--replaces requires --program: devices accept earlier firmware without it")
 		case *program && *hardware != "":
 			return cli.Usagef(c, "--hardware cannot be used with --program: the architecture is read from the file")
 		}

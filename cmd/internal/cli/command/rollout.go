@@ -131,10 +131,10 @@ func rolloutStartCommand() *cobra.Command {
 
 func confirmRollout(c *cobra.Command, bridge *cli.Bridge, s *rolloutSettings) (int, error) {
 	var preview struct {
-		Devices, Offline, Current int
-		Stages                    []int
-		Skipped                   map[string]int
-		Names                     []string
+		Devices, Offline, Current, Unsuited int
+		Stages                              []int
+		Skipped                             map[string]int
+		Names                               []string
 	}
 	if err := bridge.Post(c, "rollouts/preview", s, &preview); err != nil {
 		return 0, err
@@ -144,6 +144,9 @@ func confirmRollout(c *cobra.Command, bridge *cli.Bridge, s *rolloutSettings) (i
 		cli.Visible([]byte(strings.Join(preview.Names, ", "))))
 	if preview.Current > 0 {
 		c.PrintErrf("%d more already have this version\n", preview.Current)
+	}
+	if preview.Unsuited > 0 {
+		c.PrintErrf("%d more are left out: no artifact is for their platform, or they do not report it\n", preview.Unsuited)
 	}
 	if preview.Offline > 0 {
 		c.PrintErrf("%d are not online; they come last, and are updated when they return\n", preview.Offline)
