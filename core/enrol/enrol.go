@@ -26,6 +26,8 @@ type Request struct {
 	Machine string `json:"machine,omitempty"`
 	// CSR is the signing request (PKCS #10) of the next key. Only its key is used.
 	CSR []byte `json:"csr,omitempty"`
+	// DeviceCSR is the signing request of the key that devices see, which stays the same at a renewal.
+	DeviceCSR []byte `json:"device_csr,omitempty"`
 }
 
 // Outcome is a node's decision.
@@ -48,6 +50,9 @@ type Response struct {
 	Name    string  `json:"name,omitempty"`
 	// Chain has the issued certificate and its CA.
 	Chain [][]byte `json:"chain,omitempty"`
+	// DeviceChain comes with Current. It has a server certificate for DeviceCSR, and its CA. That has the hosts and dates
+	// of the presented certificate, and its serial number in the subject.
+	DeviceChain [][]byte `json:"device_chain,omitempty"`
 	// RenewIn is the time until a current certificate is due, by the node's clock.
 	RenewIn time.Duration `json:"renew_in_ns,omitempty"`
 	// Brokers and RemoteKey are settings for a gateway that joins.

@@ -15,6 +15,7 @@ import (
 
 	"sluice/cmd/internal/follow"
 	"sluice/core/tlsfile"
+	"sluice/core/vfs"
 	"sluice/edge"
 )
 
@@ -32,7 +33,7 @@ type watcher struct {
 }
 
 // newWatcher finds what c names. It also returns the gateway's part of c, with a certificate for the MQTT listener that follows its files.
-func newWatcher(c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config, error) {
+func newWatcher(fs vfs.FS, c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config, error) {
 	w := &watcher{logger: logger.With("component", "files"), set: metrics.NewSet(), signals: c.clock == nil}
 	w.files.Logger, w.files.Every = w.logger, lookEvery
 	w.set.NewGauge("sluice_gateway_unusable_files", func() float64 { return float64(len(w.files.Alarms())) })
@@ -42,7 +43,7 @@ func newWatcher(c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config
 	if lists := c.PointLists(); len(lists) > 0 {
 		w.files.Add("point lists", func() error { return w.gateway.ReloadPointLists() }, lists...)
 	}
-	own := c.Config
+	own := c.withKeyForDevices(fs, logger).Config
 	if c.Devices.RevocationList != "" {
 		w.files.Add("devices.revocationList", func() error { return w.gateway.ReloadDevices() }, c.Devices.RevocationList, c.MQTT.TLS.ClientCA)
 	}

@@ -159,7 +159,7 @@ func serve(ctx context.Context, fs vfs.FS, r *layers, logger *slog.Logger, servi
 // open opens the gateway and its uplink on fs and adds them to a process. restart ends its parts, for another configuration.
 func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart context.CancelCauseFunc,
 	logger *slog.Logger) (*edge.Gateway, error) {
-	w, own, err := newWatcher(c, r, logger)
+	w, own, err := newWatcher(fs, c, r, logger)
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}

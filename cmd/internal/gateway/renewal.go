@@ -32,6 +32,21 @@ func (u *Uplink) Identity(fs vfs.FS) *identity.Identity {
 	return id
 }
 
+// withKeyForDevices makes listeners that share the uplink's certificate use the key that a renewal keeps.
+func (c Config) withKeyForDevices(fs vfs.FS, logger *slog.Logger) Config {
+	t := &c.MQTT.TLS
+	if !c.Uplink.Renew || t.Cert != c.Uplink.TLS.Cert {
+		return c
+	}
+	file, err := c.Uplink.Identity(fs).DevicesFile()
+	if err != nil { // a full disk must not keep the gateway from starting
+		logger.Warn("cannot store the key that devices see; it changes at a renewal before the next start", "error", err)
+		return c
+	}
+	t.Cert, t.Key = file, file
+	return c
+}
+
 // renewal renews the uplink's certificate as a part of the process. A nil renewal does nothing.
 type renewal struct {
 	identity.Renewer

@@ -58,7 +58,7 @@ func TestTokensOfDevices(t *testing.T) {
 		if err := conf.Parse(name, []byte(text+"\ndataDir: "+t.TempDir()), &c); err != nil {
 			t.Fatal(err)
 		}
-		w, _, err := newWatcher(c, nil, slog.New(slog.DiscardHandler))
+		w, _, err := newWatcher(nil, c, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

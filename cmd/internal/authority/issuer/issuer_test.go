@@ -286,3 +286,26 @@ func TestRenewerThroughAnOutage(t *testing.T) {
 		r.wantError(h.forwards(), "")
 	})
 }
+
+func TestDevicesSeeOneKeyAcrossRenewals(t *testing.T) {
+	simulate(t, func(r *rig) {
+		h := r.running("pump")
+		pinned := h.certificate().RawSubjectPublicKeyInfo
+		r.wantError(h.disk.Remove(must(h.DevicesFile())), "") // an earlier release has joined
+		for range 3 {
+			time.Sleep(lifetime / 2)
+			r.wantError(errors.Join(h.renew(), h.forwards()), "")
+			text := must(vfs.ReadFile(h.disk, must(h.DevicesFile())))
+			chain := must(x509.ParseCertificates(slices.Concat(must(tls.X509KeyPair(text, text)).Certificate...)))
+			own := h.certificate()
+			if !slices.Equal(chain[0].RawSubjectPublicKeyInfo, pinned) || slices.Equal(own.RawSubjectPublicKeyInfo, pinned) {
+				r.Fatal("the key for devices must stay, and that of the uplink must change")
+			}
+			r.wantError(errors.Join(chain[0].VerifyHostname("127.0.0.1"), chain[0].CheckSignatureFrom(chain[1])), "")
+			r.wantError(r.server.usable(chain), "usage")
+			if !chain[0].NotAfter.Equal(own.NotAfter) {
+				r.Errorf("the devices' certificate expires at %v, want %v", chain[0].NotAfter, own.NotAfter)
+			}
+		}
+	})
+}

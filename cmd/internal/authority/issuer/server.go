@@ -101,6 +101,12 @@ func (s *Server) respond(
 	}); err != nil {
 		response, d.event = enrol.Response{Outcome: enrol.Unavailable, Reason: err.Error()}, ""
 	}
+	if response.Outcome == enrol.Current && request.DeviceCSR != nil {
+		var err error
+		if response.DeviceChain, err = signForDevices(d.ca, chain[0], request.DeviceCSR); err != nil {
+			response = enrol.Response{Outcome: enrol.Unavailable, Reason: err.Error()}
+		}
+	}
 	if CheckName(d.Name) == nil {
 		response.Name = d.Name
 	}

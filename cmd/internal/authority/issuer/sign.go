@@ -74,11 +74,8 @@ func sign(
 		SerialNumber: new(big.Int).SetBytes(serial), BasicConstraintsValid: true,
 		Subject:   pkix.Name{CommonName: g.Name, OrganizationalUnit: []string{acl.RoleGateway}},
 		NotBefore: now.Add(-min(backdateMax, lifetime/10)), NotAfter: now.Add(min(lifetime, ca.Leaf.NotAfter.Sub(now))),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
+		KeyUsage:    usageOf(key),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	if _, ok := key.(*rsa.PublicKey); ok { // for RSA key exchange
-		t.KeyUsage |= x509.KeyUsageKeyEncipherment
 	}
 	for _, host := range slices.Concat(g.Hosts, loopback) {
 		if ip := net.ParseIP(host); ip != nil {
@@ -94,6 +91,33 @@ func sign(
 	}
 	leaf, err := x509.ParseCertificate(der)
 	return []*x509.Certificate{leaf, ca.Leaf}, err
+}
+
+// signForDevices returns a chain like that of a gateway's certificate, for another key and only for a server. It is not
+// recorded, because no node accepts it, and it allows nothing that the gateway's certificate does not.
+func signForDevices(ca *tls.Certificate, like *x509.Certificate, request []byte) ([][]byte, error) {
+	csr, err := parseCSR(request)
+	if err != nil {
+		return nil, err
+	}
+	t := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: like.Subject.CommonName, SerialNumber: like.SerialNumber.Text(16)},
+		NotBefore: like.NotBefore, NotAfter: like.NotAfter, DNSNames: like.DNSNames, IPAddresses: like.IPAddresses,
+		KeyUsage: usageOf(csr.PublicKey), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		BasicConstraintsValid: true,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, t, ca.Leaf, csr.PublicKey, ca.PrivateKey)
+	if err != nil {
+		return nil, fmt.Errorf("sign the certificate that devices see: %w", err)
+	}
+	return [][]byte{der, ca.Leaf.Raw}, nil
+}
+
+func usageOf(key any) x509.KeyUsage {
+	if _, ok := key.(*rsa.PublicKey); ok { // for RSA key exchange
+		return x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment
+	}
+	return x509.KeyUsageDigitalSignature
 }
 
 // stampOf returns 0 for a serial number of another form.

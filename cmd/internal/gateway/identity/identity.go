@@ -25,7 +25,7 @@ import (
 const (
 	// stepsMax allows for a resumed renewal and a whole one.
 	stepsMax = 6
-	// rsaBits is the size that all RSA devices support. They see this certificate too, and many support nothing else.
+	// rsaBits is the size that all RSA devices support. They see the first key, and many support nothing else.
 	rsaBits = 2048
 )
 
@@ -124,6 +124,13 @@ func (id *Identity) step(
 			return r, fmt.Errorf("create a signing request: %w", err)
 		}
 	}
+	devices, err := id.forDevices()
+	if err != nil {
+		return r, err
+	}
+	if request.DeviceCSR, err = deviceRequest(devices, shown.Leaf); err != nil {
+		return r, err
+	}
 	if request.Name == "" && shown.Leaf != nil {
 		request.Name = shown.Leaf.Subject.CommonName
 	}
@@ -133,6 +140,11 @@ func (id *Identity) step(
 	}
 	if request.Secret != "" && r.Outcome == enrol.Current { // not before: a failed join keeps the previous cluster
 		if err := vfs.WriteFile(id.FS, id.CAFile, encodeChain(root.Raw)); err != nil {
+			return r, err
+		}
+	}
+	if r.Outcome == enrol.Current && request.DeviceCSR != nil {
+		if err := id.renewForDevices(devices, shown, r.DeviceChain); err != nil {
 			return r, err
 		}
 	}
@@ -147,9 +159,9 @@ func (id *Identity) step(
 		if err != nil {
 			return r, fmt.Errorf("generate a key: %w", err)
 		}
-		return r, id.writeNext(key, nil)
+		return r, id.write(id.nextFile(), key, nil)
 	case r.Outcome == enrol.Issued:
-		return r, id.writeNext(next.PrivateKey, r.Chain)
+		return r, id.write(id.nextFile(), next.PrivateKey, r.Chain)
 	}
 	return r, nil
 }
@@ -161,7 +173,7 @@ func (id *Identity) newKey() (crypto.Signer, error) {
 	return rsa.GenerateKey(rand.Reader, rsaBits)
 }
 
-func (id *Identity) writeNext(key crypto.PrivateKey, chain [][]byte) error {
+func (id *Identity) write(file string, key crypto.PrivateKey, chain [][]byte) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return fmt.Errorf("encode the key: %w", err)
@@ -170,7 +182,7 @@ func (id *Identity) writeNext(key crypto.PrivateKey, chain [][]byte) error {
 	if _, err := parse(text); err != nil {
 		return fmt.Errorf("the cluster returned an unusable certificate: %w", err)
 	}
-	return vfs.WriteFile(id.FS, id.nextFile(), text)
+	return vfs.WriteFile(id.FS, file, text)
 }
 
 func encodeChain(chain ...[]byte) (text []byte) {
@@ -180,7 +192,7 @@ func encodeChain(chain ...[]byte) (text []byte) {
 	return text
 }
 
-// read returns the zero value for a missing file, and for a corrupt next file, which is then written again.
+// read returns the zero value for a missing file, and for a corrupt one other than File, which is then written again.
 func (id *Identity) read(file string) (tls.Certificate, error) {
 	text, err := vfs.ReadFile(id.FS, file)
 	if errors.Is(err, fs.ErrNotExist) {
