@@ -17,9 +17,6 @@ import (
 // handshakeTimeout allows for several KB of certificates at 20 kbit/s, and a few round trips.
 const handshakeTimeout = 30 * time.Second
 
-// clockFloor is the earliest plausible time: no gateway is older.
-var clockFloor = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-
 // secure performs the TLS handshake on c, and closes c if it fails.
 func (d *Dialer) secure(ctx context.Context, c *connection, addr string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(addr)
@@ -74,12 +71,12 @@ func (d *Dialer) configure(c *tls.Config) *tls.Config {
 	return c
 }
 
-// checkClock detects a certificate that was rejected because the local clock is at 1970. The cluster may be such a
+// checkClock detects a certificate that was rejected because the local clock is behind. The cluster may be such a
 // gateway's only time source, so the next connection validates the certificate as of its NotBefore date. Issuer and
 // name are verified as usual; expiry is not detected until the clock is set.
 func (d *Dialer) checkClock(err error) {
 	var invalid x509.CertificateInvalidError
-	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired || !time.Now().Before(clockFloor) {
+	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired || !time.Now().Before(invalid.Cert.NotBefore) {
 		return
 	}
 	d.mu.Lock()
@@ -92,9 +89,6 @@ func (d *Dialer) checkClock(err error) {
 // now is the time at which certificates are validated.
 func (d *Dialer) now() time.Time {
 	now := time.Now()
-	if !now.Before(clockFloor) {
-		return now
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if now.Before(d.mu.since) {

@@ -105,6 +105,12 @@ func TestCertificatesAndClocks(t *testing.T) {
 				}
 			}
 		}
+		time.Sleep(time.Until(time.Date(2026, 4, 28, 0, 0, 0, 0, time.UTC))) // the clock is three days behind
+		behind := trusting("core")
+		_, _ = handshake(t, behind, served) // it shows the certificate
+		if _, err := handshake(t, behind, served); err != nil {
+			t.Error(err)
+		}
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // the clock is right
 		if _, err := handshake(t, trusting("core"), served); err != nil {
 			t.Error(err)
