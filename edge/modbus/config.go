@@ -139,6 +139,12 @@ func CheckFiles(lines []Line) error {
 	return nil
 }
 
+// CheckMap reads the unit's register map.
+func (u Unit) CheckMap() error {
+	_, err := newUnit(u)
+	return err
+}
+
 // Validate names the field and the value that are wrong.
 func (l *Line) Validate() error {
 	e, err := parseURL(l.URL)

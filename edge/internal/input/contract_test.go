@@ -99,7 +99,7 @@ func restart(r *rig) {
 	r.expect(1, 2, 3)
 }
 
-// An invalid list changes nothing, and a valid one adds a point without disturbing the other.
+// An invalid list changes nothing and prevents no start, and a valid one adds a point without disturbing the other.
 func reload(r *rig) {
 	if r.list != nil {
 		r.writeList("no such column\n\"")
@@ -109,6 +109,11 @@ func reload(r *rig) {
 	}
 	r.deliver("a", 2)
 	if r.list != nil {
+		r.stop()
+		r.open(r.disk.CrashClone(func() bool { return true }))
+		if alarms := r.gateway.InputAlarms(); len(alarms) != 1 || !strings.Contains(alarms[0], r.file) {
+			r.t.Errorf("a start with an invalid list gives the alarms %q", alarms)
+		}
 		r.writeList(r.list("a", "b"))
 	}
 	must(r.t, r.gateway.ReloadPointLists())

@@ -1,11 +1,14 @@
 package input
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -53,17 +56,48 @@ func (s modbusSettings) digest() (sum [sha256.Size]byte) {
 
 func (s modbusSettings) open(o Options) (Input, error) {
 	in := &modbusInput{settings: s, o: o}
-	if err := in.Reload(); err != nil {
+	if err := in.Reload(); in.current.Load() == nil {
 		return nil, err
+	} else if err != nil {
+		o.Logger.Error("not polling the Modbus units whose register maps are invalid", "error", err)
 	}
-	for device := range in.current.Load().handlers {
-		o.Commands.Handle(device, func(ctx context.Context, c devicemsg.Command) ([]byte, error) {
-			in.commands.RLock()
-			defer in.commands.RUnlock()
-			return in.current.Load().handlers[device](ctx, c)
-		})
+	for _, line := range s {
+		for _, unit := range line.Units {
+			o.Commands.Handle(unit.Name, func(ctx context.Context, c devicemsg.Command) ([]byte, error) {
+				return in.execute(ctx, unit.Name, c)
+			})
+		}
 	}
 	return in, nil
+}
+
+func (in *modbusInput) execute(ctx context.Context, unit string, c devicemsg.Command) ([]byte, error) {
+	in.commands.RLock()
+	defer in.commands.RUnlock()
+	handler := in.current.Load().handlers[unit]
+	if handler == nil {
+		return nil, fmt.Errorf("%w: the unit's register map is invalid", command.ErrRefused)
+	}
+	return handler(ctx, c)
+}
+
+// usable returns the lines with the units whose register maps are valid, and the errors of the others by their names.
+func (s modbusSettings) usable() (lines []modbus.Line, invalid map[string]error) {
+	invalid = map[string]error{}
+	for i, line := range s {
+		line.Units = nil
+		for j, unit := range s[i].Units {
+			if err := unit.CheckMap(); err != nil {
+				invalid[unit.Name] = fmt.Errorf("modbus[%d].units[%d].map: %w", i, j, err)
+			} else {
+				line.Units = append(line.Units, unit)
+			}
+		}
+		if len(line.Units) > 0 {
+			lines = append(lines, line)
+		}
+	}
+	return lines, invalid
 }
 
 // modbusInput replaces its master when a register map changes.
@@ -79,16 +113,25 @@ type master struct {
 	*modbus.Master
 	digest   [sha256.Size]byte
 	handlers map[string]command.Handler
+	invalid  error // why some units are missing
 	replaced context.Context
 	replace  context.CancelFunc
 }
 
 func (in *modbusInput) Reload() (err error) {
 	m := &master{digest: in.settings.digest(), handlers: map[string]command.Handler{}}
-	if old := in.current.Load(); old != nil && old.digest == m.digest {
-		return nil
+	old := in.current.Load()
+	if old != nil && old.digest == m.digest {
+		return old.invalid
 	}
-	if m.Master, err = modbus.Open(in.settings, modbus.Options{
+	lines, invalid := in.settings.usable()
+	for _, unit := range slices.Sorted(maps.Keys(invalid)) {
+		if old != nil && old.handlers[unit] != nil { // it keeps its previous map
+			return invalid[unit]
+		}
+		m.invalid = cmp.Or(m.invalid, invalid[unit])
+	}
+	if m.Master, err = modbus.Open(lines, modbus.Options{
 		Door: in.o.Door, Logger: in.o.Logger.With("component", "modbus"), Presence: in.o.presenceOf("modbus"),
 		Handle: func(device string, h command.Handler) { m.handlers[device] = h },
 	}); err != nil {
@@ -100,7 +143,7 @@ func (in *modbusInput) Reload() (err error) {
 	if old := in.current.Swap(m); old != nil {
 		old.replace()
 	}
-	return nil
+	return m.invalid
 }
 
 // Run runs one master after the other, because a serial port can be open only once.
@@ -110,10 +153,18 @@ func (in *modbusInput) Run(ctx context.Context) {
 		running, stop := context.WithCancel(ctx)
 		context.AfterFunc(m.replaced, stop)
 		m.Run(running)
+		<-running.Done() // it has returned at once if it has no unit
 		stop()
 	}
 }
 
-func (in *modbusInput) Alarms() []string            { return in.current.Load().Alarms() }
+func (in *modbusInput) Alarms() []string {
+	m := in.current.Load()
+	if m.invalid != nil {
+		return append(m.Alarms(), "a Modbus unit is not polled: "+m.invalid.Error())
+	}
+	return m.Alarms()
+}
+
 func (in *modbusInput) Status() any                 { return in.current.Load().Status() }
 func (in *modbusInput) WritePrometheus(w io.Writer) { in.current.Load().WritePrometheus(w) }

@@ -44,6 +44,7 @@ type found struct {
 	id         *ua.NodeID
 	path       string
 	variable   bool
+	array      *found                // its parent, if its name is an index
 	properties map[string]*ua.NodeID // of a variable or a data type, by name
 }
 
@@ -86,6 +87,9 @@ func (b *browser) walk(ctx context.Context, root *ua.NodeID) (variables []*found
 			child := &found{id: r.NodeID.NodeID, variable: r.NodeClass == ua.NodeClassVariable}
 			if key := child.id.String(); !seen[key] && !(parent.variable && isProperty(r)) {
 				child.path = strings.TrimPrefix(parent.path+"."+cmp.Or(r.BrowseName.Name, key), ".")
+				if name := r.BrowseName.Name; strings.HasSuffix(name, "]") || strings.Trim(name, "0123456789,") == "" {
+					child.array = parent
+				}
 				if seen[key], queue = true, append(queue, child); child.variable {
 					variables = append(variables, child)
 				}
@@ -317,7 +321,13 @@ func (b *browser) enumeration(ctx context.Context, dataType *ua.NodeID) (string,
 // list leaves the column writable empty: allowing a write is the operator's decision.
 func (b *browser) list(rows []row) error {
 	lines, names := [][]string{columns}, map[string]bool{}
-	for _, r := range rows {
+	covered := map[*found]bool{} // arrays whose points give each element
+	for _, r := range rows {     // parents come first
+		if covered[r.array] {
+			covered[r.found] = true
+			continue
+		}
+		covered[r.found] = r.omitted == "" && strings.HasSuffix(r.kind, "[]")
 		if r.omitted != "" {
 			b.Unsupported = append(b.Unsupported, r.path+": "+r.omitted)
 			continue

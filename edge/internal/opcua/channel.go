@@ -163,7 +163,31 @@ func explain(err error) error {
 	return err
 }
 
-// call sends a request and returns its response. The error is a status only if the server has responded with one.
+// messageBytes returns the size of a message that the server has announced, less headers, signatures and padding.
+func (c *channel) messageBytes() int64 {
+	chunks := int64(c.conn.MaxChunkCount()) * int64(c.conn.SendBufSize())
+	return min(int64(c.conn.MaxMessageSize()), chunks) * 9 / 10
+}
+
+// tooLarge checks the requests that list nodes.
+func (c *channel) tooLarge(request ua.Request) bool {
+	var nodes any
+	switch r := request.(type) {
+	case *ua.ReadRequest:
+		nodes = r.NodesToRead
+	case *ua.CreateMonitoredItemsRequest:
+		nodes = r.ItemsToCreate
+	case *ua.BrowseRequest:
+		nodes = r.NodesToBrowse
+	default:
+		return false
+	}
+	encoded, _ := ua.Encode(nodes) // sending it reports the error
+	return int64(len(encoded)) > c.messageBytes()
+}
+
+// call sends a request and returns its response. The error is a status only if the server has responded with one, or
+// has announced that it would.
 func call[R ua.Response](ctx context.Context, c *channel, request ua.Request) (R, error) {
 	return callWithin[R](ctx, c, request, c.timeout)
 }
@@ -171,6 +195,9 @@ func call[R ua.Response](ctx context.Context, c *channel, request ua.Request) (R
 func callWithin[R ua.Response](ctx context.Context, c *channel, request ua.Request, d time.Duration) (r R, err error) {
 	if err := ctx.Err(); err != nil { // the library would use up a sequence number, which breaks the channel
 		return r, err
+	}
+	if c.tooLarge(request) { // the server would close the connection
+		return r, status(ua.StatusBadRequestTooLarge)
 	}
 	var response ua.Response
 	err = c.SendRequestWithTimeout(ctx, request, c.token, d, func(got ua.Response) error {

@@ -21,9 +21,6 @@ const (
 	keepAlive = 3 * time.Second
 	// pausePoll is how often a paused collector checks the buffer and the server.
 	pausePoll = 500 * time.Millisecond
-	// clockStep is the change of the clocks' difference that is taken over. Smaller ones are network delays, and would
-	// reorder readings.
-	clockStep = 2 * time.Second
 )
 
 // Causes in gap records.
@@ -52,17 +49,19 @@ type collector struct {
 	readings []payload.Reading
 	marks    []byte // of these readings
 
-	offset  time.Duration // by which the server's clock is ahead
-	now     time.Time     // of the server's last response, by its clock
-	nextDue time.Time     // of the check for heartbeats
+	now     time.Time // of the server's last response, by its clock
+	nextDue time.Time // of the check for heartbeats
 }
 
 // track is the last sample of a point.
 type track struct {
-	key  uint64
-	mark mark
-	due  int64 // of its heartbeat, in ms since the process started
-	bad  bool
+	key      uint64
+	mark     mark
+	due      int64 // of its heartbeat, in ms since the process started
+	bad      bool
+	flagged  bool      // its status is not Good
+	at       time.Time // by the server's clock
+	elements []string  // the measures of an array, when it last had a value
 }
 
 var processStart = time.Now()
@@ -120,30 +119,11 @@ func (c *collector) refreshSoon() {
 
 func (c *collector) reloaded() bool { return c.list.Load() != c.points }
 
-// observe takes the server's time from a response that has just arrived.
-func (c *collector) observe(now time.Time) {
-	if c.now = now; now.Unix() <= 0 {
-		c.now = time.Now()
-	}
-	if offset := time.Until(c.now); (offset - c.offset).Abs() > clockStep {
-		c.offset = offset
-		c.update(func(s *Status) { s.ClockOffsetMs = offset.Milliseconds() })
-	}
-}
-
-// stamp converts a time of the server to that of a reading.
-func (c *collector) stamp(t time.Time) time.Time {
-	if t = cmp.Or(t, c.now); c.config.CorrectClock {
-		return t.Add(-c.offset)
-	}
-	return t
-}
-
 // add converts a sample, unless it is the last one again, as after a new subscription. A heartbeat with an unchanged
 // value gets the server's current time.
 func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
 	p, t, first := &c.points.points[i], &c.tracks[i], len(c.readings)
-	c.readings = p.appendReadings(c.readings, v)
+	c.readings = t.spread(p.appendReadings(c.readings, v), first, p.name)
 	added, at := c.readings[first:], sourceTime(v)
 	reason := ""
 	for j := range added {
@@ -160,7 +140,8 @@ func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
 		c.readings = c.readings[:first]
 		return
 	default:
-		t.mark, c.marks = m, appendMark(c.marks, t.key, m)
+		at = c.timeOf(p, t, v, m.sameTime(t.mark))
+		t.mark, t.flagged, c.marks = m, v.Status>>16 != 0, appendMark(c.marks, t.key, m)
 	}
 	t.due, at = uptime()+c.config.Heartbeat.Milliseconds()*9/10, c.stamp(at)
 	for j := range added {
@@ -171,8 +152,33 @@ func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
 	}
 }
 
+// spread repeats a bad reading of an array for each of its elements, which would otherwise keep their last values. The
+// sample's readings begin at first.
+func (t *track) spread(readings []payload.Reading, first int, name string) []payload.Reading {
+	added := readings[first:]
+	if len(added) == 1 && added[0].Measure == name && added[0].IsBad() && len(t.elements) > 0 {
+		r := added[0]
+		readings = readings[:first]
+		for _, element := range t.elements {
+			r.Measure = element
+			readings = append(readings, r)
+		}
+		return readings
+	}
+	t.elements = t.elements[:0]
+	for i := range added {
+		if added[i].Measure != name {
+			t.elements = append(t.elements, added[i].Measure)
+		}
+	}
+	return readings
+}
+
 func (c *collector) noteProblem(name, reason string) {
 	c.update(func(*Status) {
+		if len(c.problems) == 0 {
+			c.badSince = time.Now()
+		}
 		if c.problems[name] = reason; reason == "" {
 			delete(c.problems, name)
 		}

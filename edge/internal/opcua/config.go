@@ -46,6 +46,12 @@ const (
 	securityNone    = "none"
 )
 
+// Values of Server.Timestamp.
+const (
+	timestampSource = "source"
+	timestampServer = "server"
+)
+
 // policies are the security policies that the client chooses from, in its order of preference. It uses a deprecated one
 // only if the settings name it.
 var (
@@ -91,6 +97,9 @@ type Server struct {
 	Poll bool `yaml:"poll,omitempty"`
 	// Time after which an unchanged value is stored again, from 1s to 24h. 0 means 5m.
 	Heartbeat time.Duration `yaml:"heartbeat,omitempty"`
+	// Time of a reading: `source` (the default) for when the value was measured, or `server` for when the server
+	// received it.
+	Timestamp string `yaml:"timestamp,omitempty"`
 	// Shift the server's timestamps by the difference between its clock and the gateway's.
 	CorrectClock bool `yaml:"correctClock,omitempty"`
 	// Allow commands to write the points that the list marks as `writable`. It requires `commands.enabled`.
@@ -144,6 +153,8 @@ func (s *Server) Validate() error {
 		return fmt.Errorf("zone: must be at most %d bytes long", payload.NameBytesMax)
 	case s.QueueSize != 0 && (s.QueueSize < 2 || s.QueueSize > queueMax):
 		return fmt.Errorf("queueSize: %d: must be from 2 to %d", s.QueueSize, queueMax)
+	case s.Timestamp != "" && s.Timestamp != timestampSource && s.Timestamp != timestampServer:
+		return fmt.Errorf("timestamp: %q: must be source or server", s.Timestamp)
 	case s.Poll && (s.Sampling != 0 || s.QueueSize != 0):
 		return errors.New("poll: cannot be combined with sampling or queueSize, which apply to subscriptions")
 	}

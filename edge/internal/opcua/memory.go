@@ -44,6 +44,8 @@ type state struct {
 	KeepAliveMs float64 `json:"keep_alive_ms"`
 	SamplingMs  float64 `json:"sampling_ms"`
 	QueueSize   uint32  `json:"queue_size"`
+	// Hurried is set if the interval was chosen for a small queue.
+	Hurried bool `json:"hurried,omitempty"`
 }
 
 // lag is how long the server may take to notice a change and send it.

@@ -26,16 +26,14 @@ const (
 	// retryMin and retryMax limit the wait between two connection attempts. The server's queues fill meanwhile.
 	retryMin = 250 * time.Millisecond
 	retryMax = 10 * time.Second
-	// alarmAfter is how long a server may be unreachable before the gateway raises an alarm.
-	alarmAfter = 30 * time.Second
-	// clockTolerance is the difference between the clocks that raises an alarm.
-	clockTolerance = time.Minute
 	// budgetShare: each checkpoint writes the points' marks to the buffer, so they take at most this fraction of its
 	// budget.
 	budgetShare = 16
 	// topicPrefix and a server's name are the MQTT topic by which its readings are routed.
 	topicPrefix = "opcua/"
 )
+
+var errNoList = errors.New("the point list is invalid")
 
 // Options of Open.
 type Options struct {
@@ -73,6 +71,9 @@ type device struct {
 	status   Status
 	problems map[string]string // why points have no value, by name
 	down     time.Time         // when the last connection ended; zero if there was none
+	badSince time.Time         // since when there have been problems
+	frozen   time.Time         // when a value last changed under an old source timestamp
+	clock    serverClock       // like memory
 }
 
 // Status is an entry of the section "opcua" of /status. Counts are since the start.
@@ -84,11 +85,13 @@ type Status struct {
 	Security string `json:"security,omitempty"` // mode and policy
 	Paused   bool   `json:"paused,omitempty"`   // the buffer is full
 
-	Points         int    `json:"points"`
-	BadPoints      int    `json:"bad_points"`      // their last reading has no value
-	RejectedPoints int    `json:"rejected_points"` // the server does not monitor them
-	BadPoint       string `json:"bad_point,omitempty"`
-	ClockOffsetMs  int64  `json:"clock_offset_ms"` // by which the server is ahead
+	Points         int       `json:"points"`
+	BadPoints      int       `json:"bad_points"`      // their last reading has no value
+	RejectedPoints int       `json:"rejected_points"` // the server does not monitor them
+	BadPoint       string    `json:"bad_point,omitempty"`
+	FrozenPoint    string    `json:"frozen_point,omitempty"` // the last whose value changed under an old source timestamp
+	ClockSet       time.Time `json:"clock_set,omitzero"`     // when the clocks' difference last changed by over a minute
+	ClockOffsetMs  int64     `json:"clock_offset_ms"`        // by which the server is ahead
 
 	// These are as the server has revised them: the worst case among the points.
 	IntervalMs float64 `json:"interval_ms,omitempty"`
@@ -125,14 +128,20 @@ func Open(servers []Server, o Options) (*Client, error) {
 		o.Handle(s.Name, d.command)
 	}
 	o.Journal.RegisterOptional(journalKind, ledger{c})
-	return c, c.Reload()
+	if err := c.Reload(); err != nil {
+		o.Logger.Error("not collecting from OPC UA servers whose point lists are invalid", "error", err)
+	}
+	return c, nil
 }
 
-// Reload reads the point lists. A server whose list is invalid keeps the previous one.
+// Reload reads the point lists. A server whose list is invalid keeps the previous one, or waits for its first.
 func (c *Client) Reload() (failures error) {
 	for i, d := range c.devices {
 		if list, err := loadPoints(d.config.Points); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("opcua[%d].points: %w", i, err))
+			if d.list.Load() == nil {
+				d.update(func(s *Status) { s.Error = err.Error() })
+			}
 		} else if old := d.list.Load(); old == nil || old.sum != list.sum {
 			d.list.Store(list)
 		}
@@ -157,7 +166,7 @@ func (d *device) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if d.offline(err) && time.Since(began) >= retryMax {
+		if !errors.Is(err, errNoList) && d.offline(err) && time.Since(began) >= retryMax {
 			delay = 0
 		}
 		if !wait.Sleep(ctx, delay.Next(retryMin, retryMax)) {
@@ -168,6 +177,9 @@ func (d *device) run(ctx context.Context) {
 
 // collect runs one connection until it fails.
 func (d *device) collect(ctx context.Context) error {
+	if d.list.Load() == nil {
+		return errNoList
+	}
 	s, err := d.config.connect(ctx, d.identity, d.memory.ticket)
 	if err != nil {
 		return err
@@ -233,36 +245,15 @@ func (d *device) offline(err error) (was bool) {
 	return was
 }
 
-// Alarms returns one line for each kind of problem, however many servers have it.
-func (c *Client) Alarms() (alarms []string) {
-	var offline, rejecting, skewed []string
-	for _, d := range c.devices {
-		s, down := d.snapshot()
-		switch name, offset := "OPC UA server "+s.Name, time.Duration(s.ClockOffsetMs)*time.Millisecond; {
-		case !s.Online && s.Error != "" && time.Since(down) >= alarmAfter:
-			offline = append(offline, name+" is not connected: "+s.Error)
-		case s.Online && s.RejectedPoints > 0:
-			rejecting = append(rejecting, fmt.Sprintf("%s rejects %d of its points; "+
-				"test the list with `sluice-edge opcua read`, or set poll: true", name, s.RejectedPoints))
-		case s.Online && offset.Abs() > clockTolerance && !d.config.CorrectClock:
-			skewed = append(skewed, "the clocks of "+name+" and the gateway differ by more than a minute; "+
-				"set them, or set correctClock: true")
-		}
-	}
-	for _, kind := range [][]string{offline, rejecting, skewed} {
-		if len(kind) > 1 {
-			kind[0] += fmt.Sprintf(" (and %d more servers)", len(kind)-1)
-		}
-		alarms = append(alarms, kind[:min(1, len(kind))]...)
-	}
-	return alarms
-}
-
-func (d *device) snapshot() (s Status, down time.Time) {
+func (d *device) snapshot() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s, m := d.status, &d.memory
-	s.Points, s.BadPoints, s.RejectedPoints = len(d.list.Load().points), len(d.problems), len(m.Missing)
+	if list := d.list.Load(); list != nil {
+		s.Points = len(list.points)
+	}
+	s.BadPoints, s.RejectedPoints = len(d.problems), len(m.Missing)
+	s.ClockOffsetMs, s.ClockSet = d.clock.offset.Milliseconds(), d.clock.stepBefore
 	s.IntervalMs, s.SamplingMs, s.QueueSize = m.IntervalMs, m.SamplingMs, m.QueueSize
 	first := ""
 	for name := range d.problems {
@@ -273,14 +264,14 @@ func (d *device) snapshot() (s Status, down time.Time) {
 	if first != "" {
 		s.BadPoint += ": " + d.problems[first]
 	}
-	return s, d.down
+	return s
 }
 
 // Status returns a []Status.
 func (c *Client) Status() any {
 	all := make([]Status, len(c.devices))
 	for i, d := range c.devices {
-		all[i], _ = d.snapshot()
+		all[i] = d.snapshot()
 	}
 	return all
 }
@@ -288,7 +279,7 @@ func (c *Client) Status() any {
 // WritePrometheus writes the metrics.
 func (c *Client) WritePrometheus(w io.Writer) {
 	for _, d := range c.devices {
-		s, _ := d.snapshot()
+		s := d.snapshot()
 		label := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s.Name)
 		write := func(name string, v any) { _, _ = fmt.Fprintf(w, "%s{device=\"%s\"} %v\n", name, label, v) }
 		write("sluice_opcua_online", map[bool]int{true: 1}[s.Online])

@@ -16,6 +16,8 @@ const (
 	// notificationsMax limits the values in a message. One message is in flight for each sync, so a disk with 20
 	// syncs a second takes 50,000 values a second.
 	notificationsMax = 2500
+	// notificationBytes allows for a number with both timestamps and a status.
+	notificationBytes = 64
 	// retryMissing is how often the points that the server has rejected are tried again.
 	retryMissing = 30 * time.Second
 	// overflowFlags mark a value next to which the server's queue has dropped others.
@@ -60,7 +62,7 @@ func (c *collector) items() uint64 {
 // resume attaches the saved subscription to the session, and stores the messages that were sent but not received.
 func (c *collector) resume(ctx context.Context) error {
 	next := c.memory.state
-	if next.Items != c.items() {
+	if next.Items != c.items() || c.config.outruns(next) && !next.Hurried {
 		return errSubscriptionLost
 	}
 	if next.Detached {
@@ -116,26 +118,14 @@ func (c *collector) subscribe(ctx context.Context) error {
 	if err := c.unsubscribe(ctx); err != nil {
 		return err
 	}
-	interval := c.config.Interval
-	count := uint32(max(1, min(keepAlive, c.config.Heartbeat/10)/interval))
-	r, err := call[*ua.CreateSubscriptionResponse](ctx, c.conn.channel, &ua.CreateSubscriptionRequest{
-		RequestedPublishingInterval: milliseconds(interval), RequestedMaxKeepAliveCount: count,
-		RequestedLifetimeCount: uint32(resumeWithin / interval), MaxNotificationsPerPublish: notificationsMax,
-		PublishingEnabled: true,
-	})
+	began, err := c.create(ctx, &next, c.config.Interval)
+	if err == nil && c.config.outruns(next) { // it is created again, because some servers ignore a modification
+		next.Hurried = true
+		if err = c.delete(ctx, next.Subscription); err == nil {
+			began, err = c.create(ctx, &next, max(intervalMin, c.config.Sampling*time.Duration(next.QueueSize)/2))
+		}
+	}
 	if err != nil {
-		return fmt.Errorf("create a subscription: %w; if the server has none to spare, set poll: true", err)
-	}
-	next.Subscription, next.IntervalMs = r.SubscriptionID, plausible(r.RevisedPublishingInterval)
-	next.KeepAliveMs = plausible(next.IntervalMs * float64(max(1, r.RevisedMaxKeepAliveCount)))
-	for i := range c.tracks {
-		next.Missing = append(next.Missing, i)
-	}
-	c.observe(r.ResponseHeader.Timestamp)
-	began := c.stamp(c.now).UnixMilli()
-	reject := func(i int, reason ua.StatusCode) { c.add(i, &ua.DataValue{Status: reason}, false) }
-	if err := c.monitor(ctx, &next, reject); err != nil {
-		_ = c.delete(ctx, next.Subscription) // or else publish does, when it gets a message of it
 		return err
 	}
 	c.interrupted, c.backlog = "", nil
@@ -149,6 +139,39 @@ func (c *collector) subscribe(ctx context.Context) error {
 	}
 	c.refreshSoon()
 	return cmp.Or(err, c.flush(ctx))
+}
+
+// outruns reports whether a point can change more often between two messages than the granted queue can hold.
+func (s *Server) outruns(granted state) bool {
+	queue := float64(granted.QueueSize)
+	return queue > 0 && queue < float64(s.QueueSize) && granted.IntervalMs > queue*milliseconds(s.Sampling)
+}
+
+// create creates a subscription with all points, and describes it in next. It returns when it began, in ms since 1970.
+func (c *collector) create(ctx context.Context, next *state, interval time.Duration) (began int64, err error) {
+	count := uint32(max(1, min(keepAlive, c.config.Heartbeat/10)/interval))
+	r, err := call[*ua.CreateSubscriptionResponse](ctx, c.conn.channel, &ua.CreateSubscriptionRequest{
+		RequestedPublishingInterval: milliseconds(interval), RequestedMaxKeepAliveCount: count,
+		RequestedLifetimeCount: uint32(resumeWithin / interval), PublishingEnabled: true,
+		MaxNotificationsPerPublish: uint32(max(1, min(notificationsMax, c.conn.messageBytes()/notificationBytes))),
+	})
+	if err != nil {
+		return 0, fmt.Errorf("create a subscription: %w; if the server has none to spare, set poll: true", err)
+	}
+	next.Subscription, next.IntervalMs = r.SubscriptionID, plausible(r.RevisedPublishingInterval)
+	next.KeepAliveMs = plausible(next.IntervalMs * float64(max(1, r.RevisedMaxKeepAliveCount)))
+	next.Missing, next.SamplingMs, next.QueueSize = nil, 0, 0
+	for i := range c.tracks {
+		next.Missing = append(next.Missing, i)
+	}
+	c.observe(r.ResponseHeader.Timestamp)
+	began = c.stamp(c.now).UnixMilli()
+	reject := func(i int, reason ua.StatusCode) { c.add(i, &ua.DataValue{Status: reason}, false) }
+	if err := c.monitor(ctx, next, reject); err != nil {
+		_ = c.delete(ctx, next.Subscription) // or else publish does, when it gets a message of it
+		return 0, err
+	}
+	return began, nil
 }
 
 // plausible limits a duration in milliseconds from the server.

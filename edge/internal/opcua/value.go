@@ -106,12 +106,15 @@ func scalar(v any) payload.Value {
 // sourceTime returns the source timestamp, or else the server's, or else the zero time.
 func sourceTime(v *ua.DataValue) time.Time {
 	for _, t := range [...]time.Time{v.SourceTimestamp, v.ServerTimestamp} {
-		if t.Unix() > 0 && t.Year() < 9999 { // the ends of the range stand for "unknown"
+		if isKnown(t) {
 			return t
 		}
 	}
 	return time.Time{}
 }
+
+// isKnown is false for the ends of the range of timestamps.
+func isKnown(t time.Time) bool { return t.Unix() > 0 && t.Year() < 9999 }
 
 // compare orders two numbers exactly, also 64-bit integers.
 func compare(a, b payload.Value) int { return exact(a).Cmp(exact(b)) }
@@ -162,6 +165,7 @@ func markOf(at time.Time, readings []payload.Reading) mark {
 }
 
 func (m mark) sameValue(other mark) bool { return uint32(m) == uint32(other) }
+func (m mark) sameTime(other mark) bool  { return m>>32 == other>>32 }
 
 // Sample is a value as the gateway would store it.
 type Sample struct {

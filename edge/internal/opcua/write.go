@@ -97,7 +97,11 @@ func (d *device) checkWrite(body []byte) (p *point, v payload.Value, err error) 
 		return nil, v, errors.New(`the payload must be a JSON object with one point and a number, boolean or text, ` +
 			`such as {"setpoint":21.5}`)
 	}
-	points := d.list.Load().points
+	list := d.list.Load()
+	if list == nil {
+		return nil, v, errNoList
+	}
+	points := list.points
 	i := slices.IndexFunc(points, func(p point) bool { return p.name == name })
 	if i < 0 {
 		return nil, v, fmt.Errorf("the point list has no point %q", payload.Abbreviate(name))

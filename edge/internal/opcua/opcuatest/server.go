@@ -3,6 +3,7 @@
 package opcuatest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -32,6 +33,9 @@ type Faults struct {
 	BatchMax  int           // of a Read request, which the server does not announce; 0 for no limit
 	// NoOverflowFlag makes a full queue drop values without marking the next one.
 	NoOverflowFlag bool
+	Source         time.Time // the source timestamp of all values; zero for the time of their change
+	// IntervalMin makes the server grant the requested publishing interval, but no shorter one. It publishes as usual.
+	IntervalMin time.Duration
 }
 
 // Server serves until the test ends.
@@ -62,8 +66,11 @@ type item struct {
 }
 
 // Start returns a running server without variables.
-func Start(t *testing.T) *Server {
-	l, err := uacp.Listen(context.Background(), "opc.tcp://127.0.0.1:0", nil)
+func Start(t *testing.T) *Server { return StartLimited(t, nil) }
+
+// StartLimited is like Start, for a server that announces limits, and closes the connection if a request exceeds them.
+func StartLimited(t *testing.T, limits *uacp.Acknowledge) *Server {
+	l, err := uacp.Listen(context.Background(), "opc.tcp://127.0.0.1:0", limits)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +115,7 @@ func (s *Server) Set(name string, values ...any) {
 
 func (s *Server) set(name string, value any) {
 	v := dataValue(value)
-	v.SourceTimestamp = s.now()
+	v.SourceTimestamp = cmp.Or(s.faults.Source, s.now())
 	v.UpdateMask()
 	s.values[name] = v
 	for _, sub := range s.subscriptions {
@@ -282,9 +289,11 @@ func (s *Server) handleSubscriptions(request ua.Request, session uint32) ua.Resp
 	case *ua.CreateSubscriptionRequest:
 		s.lastID++
 		s.subscriptions[s.lastID] = &subscription{session: session, kept: map[uint32]*ua.NotificationMessage{}}
-		return &ua.CreateSubscriptionResponse{
-			SubscriptionID: s.lastID, RevisedPublishingInterval: float64(keepAlive.Milliseconds()),
+		interval := float64(keepAlive.Milliseconds())
+		if s.faults.IntervalMin > 0 {
+			interval = max(r.RequestedPublishingInterval, float64(s.faults.IntervalMin.Milliseconds()))
 		}
+		return &ua.CreateSubscriptionResponse{SubscriptionID: s.lastID, RevisedPublishingInterval: interval}
 	case *ua.DeleteSubscriptionsRequest:
 		delete(s.subscriptions, r.SubscriptionIDs[0])
 		return &ua.DeleteSubscriptionsResponse{}
