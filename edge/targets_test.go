@@ -101,9 +101,37 @@ func TestTargetAndSourceOnOneBrokerFormNoLoop(t *testing.T) {
 	g.post("/v1/ingest/door", "", "open")
 	g.awaitSame(received, "door open")
 	m.publish("door", false, "open")
+	g.awaitValues("open", "open")
+	g.post("/v1/ingest/end", "", "1")
 	g.await(func() bool { return g.source().Own == 2 })
-	g.awaitSame(received, "door open", "door open", "door open")
-	same(t, storedValues(g.stored()), "open", "open")
+	g.awaitSame(received, "door open", "door open", "end 1")
+	same(t, storedValues(g.stored()), "open", "open", "1")
+	if s := g.target(); s.Echoes != 1 {
+		t.Fatalf("%+v", s)
+	}
+}
+
+func TestRetainedStateAtATargetFollowsItsSource(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"3.1.1", "5"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			site, cloud := startMosquitto(t), startMosquitto(t)
+			site.publish("pump", true, "running")
+			site.publish("alarm", true, "flood")
+			c := targetConfig(sourceConfig(t, site.address, "#"), cloud.address, "", "")
+			c.MQTTSources[0].Version = version
+			g := startGateway(t, vfs.NewMem(), c)
+			g.await(func() bool { return g.target().Published == 2 })
+			site.publish("pump", true, "running", "tripped") // the first is a new reading of the same value
+			site.publish("alarm", true, "")
+			site.publish("event", false, "1")
+			g.await(func() bool { return g.target().Published == 6 })
+			received := cloud.subscriber("#")
+			cloud.publish("end", false, "1")
+			g.awaitSame(received, "pump tripped", "end 1")
+		})
+	}
 }
 
 func TestDeadTargetHoldsNoSegmentOfTheBuffer(t *testing.T) {

@@ -42,6 +42,9 @@ type Input struct {
 	Time        time.Time
 	Expires     time.Time // MQTT 5 message expiry; zero: never
 	Delivered   bool      // the gateway's own subscribers have it already
+	// RetainedAtSource is set for a new message that the broker it came from retains. Retain is then not set, because
+	// it marks what that broker repeats for a subscription.
+	RetainedAtSource bool
 	// Headers are required to decode the payload, so even a rule with NoHeaders keeps them. They never come from the
 	// device.
 	Headers []record.Header

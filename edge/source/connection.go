@@ -23,6 +23,7 @@ type connection struct {
 	*source
 	conn     *mqttclient.Conn
 	endpoint string
+	repeats  bool // with MQTT 5: the subscription is new, so the broker sends its retained messages
 
 	slots   chan struct{}   // one for each response that is not written yet, so sending to synced never blocks
 	synced  chan buffer.Tag // responses that are due: the packet's first byte above its packet id
@@ -111,6 +112,11 @@ func (c *connection) resume(present bool) (removed []string, err error) {
 	c.status.Connected, c.status.Error = true, ""
 	c.status.Connections++
 	c.logger.Info("connected to the MQTT source", "broker", c.config.Broker, "session_present", present)
+	isNew := func(filter string) bool { return !slices.Contains(c.memory.filters, filter) }
+	c.repeats = !c.config.SkipRetained && (!present || slices.ContainsFunc(c.config.Filters, isNew))
+	if c.conn.Level == 5 {
+		clear(c.retained)
+	}
 	if present {
 		configured := func(filter string) bool { return slices.Contains(c.config.Filters, filter) }
 		removed = slices.DeleteFunc(slices.Clone(c.memory.filters), configured)

@@ -63,6 +63,7 @@ func (c *connection) receive(ctx context.Context, p mqttclient.Packet) error {
 		Delivered: true, // republishing it could form a loop with the broker
 		Reply:     c.reply,
 	}
+	c.classify(&in)
 	tooLarge := c.door.Check(&in)
 	if p.Header.Remaining > len(p.Body) {
 		tooLarge = fmt.Errorf("%w: the MQTT packet has %d bytes", ingest.ErrTooLarge, p.Header.Remaining)

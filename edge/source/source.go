@@ -60,6 +60,7 @@ type source struct {
 	commands *command.Queue             // nil unless the source delivers commands
 	presence *presence.Tracker          // likewise
 	link     *command.Link              // of the last connection
+	retained retainedTopics             // owned by the connection's reader
 
 	mu     sync.Mutex // held from a change of the memory until its note is queued
 	memory memory
@@ -91,6 +92,7 @@ func Open(configs []Config, o Options) (*Sources, error) {
 	for i, c := range configs {
 		c.ClientID = cmp.Or(c.ClientID, "sluice-"+o.Gateway+"-"+c.Name)
 		s := &source{config: c, door: o.Door, logger: o.Logger.With("source", c.Name), down: time.Now()}
+		s.retained = retainedTopics{}
 		s.status.Name, s.memory = c.Name, memory{topics: map[uint64]uint64{}, topicsMax: topicsMax}
 		if o.BudgetBytes > 0 {
 			s.memory.topicsMax = int(min(topicsMax, o.BudgetBytes/budgetShare/topicBytes/int64(len(configs))))

@@ -21,9 +21,14 @@ func filtersPacket(c *Config, kind byte, filters []string) ([]byte, error) {
 		FixedHeader: packets.FixedHeader{Type: kind, Qos: 1}, ProtocolVersion: c.settings().Level(),
 		PacketID: subscribeID,
 	}
+	const retainedIfNew, retainedNever = 1, 2 // when MQTT 5 sends retained messages for a subscription
+	options := packets.Subscription{Qos: c.qos(), RetainHandling: retainedIfNew, RetainAsPublished: true}
+	if c.SkipRetained {
+		options.RetainHandling = retainedNever
+	}
 	for _, filter := range filters {
-		const retainedIfNew = 1 // MQTT 5 sends retained messages only for a subscription that the session lacks
-		p.Filters = append(p.Filters, packets.Subscription{Filter: filter, Qos: c.qos(), RetainHandling: retainedIfNew})
+		options.Filter = filter
+		p.Filters = append(p.Filters, options)
 	}
 	encode := p.SubscribeEncode
 	if kind == packets.Unsubscribe {

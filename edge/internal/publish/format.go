@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,9 +22,10 @@ import (
 // readBytes is how much of a log is in memory at a time, unless one batch is larger.
 const readBytes = 256 << 10
 
-// Append implements ingest.Outbox. A message that this gateway has published before is not published again.
+// Append implements ingest.Outbox. A message that this gateway has published before is not published again, and none
+// returns to the topic and the broker that it came from.
 func (p *Publisher) Append(dst []byte, to *ingest.Publish, topic string, in *ingest.Input) []byte {
-	if bytes.Contains(in.Properties, p.mark) {
+	if bytes.Contains(in.Properties, p.mark) || topic == in.Topic && p.isEcho(to.Target, in) {
 		return dst
 	}
 	properties := append(bytes.Clone(in.Properties), p.mark...)
@@ -32,12 +34,28 @@ func (p *Publisher) Append(dst []byte, to *ingest.Publish, topic string, in *ing
 		properties = append(properties, contentType(replaceInvalid(t, ""))...)
 	}
 	head := []byte{0}
-	if *cmp.Or(to.Retain, &in.Retain) {
+	if *cmp.Or(to.Retain, new(in.Retain || in.RetainedAtSource)) {
 		head[0] = flagRetain
 	}
 	head = appendField(appendField(head, []byte(replaceInvalid(topic, "+#"))), properties)
 	dst = binary.AppendUvarint(appendField(dst, []byte(to.Target)), uint64(len(head)+len(in.Payload)))
 	return append(append(dst, head...), in.Payload...)
+}
+
+// isEcho reports whether a message came from a target's broker, and counts it.
+func (p *Publisher) isEcho(name string, in *ingest.Input) bool {
+	i := slices.IndexFunc(p.targets, func(t *target) bool { return t.config.Name == name })
+	if in.Reply == nil || i < 0 {
+		return false
+	}
+	t, address := p.targets[i], p.o.Endpoint(in.Client)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.Contains(t.sources, in.Client) && (address == "" || address != t.address) {
+		return false
+	}
+	t.echoes++
+	return true
 }
 
 // replaceInvalid replaces the characters for which a broker may close the connection (MQTT 5, section 1.5.4).

@@ -193,7 +193,8 @@ func TestMessageCorruptedWhileRunningIsNotPublished(t *testing.T) {
 }
 
 func TestSenderStopsAtALoopThroughAnotherNameOfItsBroker(t *testing.T) {
-	s := session{address: "192.0.2.1:1883", target: &target{
+	s := session{target: &target{
+		address:  "192.0.2.1:1883",
 		blind:    []source.Config{{Name: "site", Filters: []string{"a/#"}}},
 		endpoint: func(string) string { return "192.0.2.1:1883" },
 	}}

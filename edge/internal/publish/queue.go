@@ -34,6 +34,7 @@ type target struct {
 	config   Config
 	client   *mqttclient.Client
 	blind    []source.Config // see Config.blindSources
+	sources  []string        // the names of those whose settings name the same broker
 	endpoint func(source string) string
 	logger   *slog.Logger
 	log      *commitlog.Log // a record for each message
@@ -50,6 +51,8 @@ type target struct {
 	failure   error     // nil once the broker acknowledges again
 	failedAt  time.Time // when the failures began
 	published int64
+	echoes    int64
+	address   string // of the broker, as last resolved
 }
 
 // progress is a target's entry in the state file.
@@ -74,6 +77,11 @@ func openTarget(c Config, saved map[string]progress, o *Options) (t *target, err
 	t = &target{
 		config: c, blind: c.blindSources(o.Sources), endpoint: o.Endpoint, logger: o.Logger.With("target", c.Name),
 		lost: was.loss,
+	}
+	for _, s := range o.Sources {
+		if settingsOf(&s).Endpoint() == c.settings().Endpoint() {
+			t.sources = append(t.sources, s.Name)
+		}
 	}
 	if t.client, err = mqttclient.Open(c.settings(), t.logger); err != nil {
 		return nil, err

@@ -52,7 +52,6 @@ type queued struct {
 type session struct {
 	*target
 	conn     *mqttclient.Conn
-	address  string
 	next     int64    // offset to read
 	waiting  []queued // read, and not sent yet
 	inflight []queued
@@ -131,9 +130,8 @@ func (s *session) writeLoop(ctx context.Context, received <-chan mqttclient.Pack
 	if p := &s.conn.Ack.Properties; p.MaximumQosFlag && p.MaximumQos == 0 {
 		return errQoS0
 	}
-	s.address = s.conn.Endpoint()
 	s.mu.Lock()
-	s.connected, s.next = true, s.sent
+	s.connected, s.next, s.address = true, s.sent, s.conn.Endpoint()
 	if s.sent == s.log.End() {
 		s.recoverLocked()
 	}

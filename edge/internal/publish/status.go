@@ -21,7 +21,8 @@ type Status struct {
 	Queued      int64  `json:"queued"`
 	QueuedBytes int64  `json:"queued_bytes"`
 	BudgetBytes int64  `json:"budget_bytes"`
-	Published   int64  `json:"published"` // since the start
+	Published   int64  `json:"published"`      // since the start
+	Echoes      int64  `json:"echoes_skipped"` // since the start; they came from this broker
 	loss               // since the queue was created
 }
 
@@ -48,7 +49,7 @@ func (t *target) status() Status {
 	t.mu.Lock()
 	sent, s := t.sent, Status{
 		Name: t.config.Name, Connected: t.connected, Queued: t.log.End() - t.sent, BudgetBytes: t.config.BudgetBytes,
-		Published: t.published, loss: t.lost,
+		Published: t.published, Echoes: t.echoes, loss: t.lost,
 	}
 	if t.failure != nil {
 		s.Error = t.failure.Error()
