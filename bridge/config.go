@@ -124,7 +124,8 @@ type loginConfig struct {
 	// Users and groups that always have the [role](../operate/dashboard-roles.md) `administrator`, and can grant roles:
 	// `NAME` for a user with a password, `sso:NAME` or `group:NAME`. If set, `/metrics` requires a login or a token.
 	Administrators []string `yaml:"administrators,omitempty"`
-	// Deny access to users who have a password but no role. By default, they have the permissions of their login.
+	// Deny access to users who have a password but no role. Otherwise they have the permissions of their login, for all
+	// devices. `sluice init` sets it.
 	RolesOnly bool        `yaml:"rolesOnly,omitempty"`
 	OIDC      access.OIDC `yaml:"oidc,omitempty"`
 }

@@ -77,13 +77,16 @@ func (d *Dashboard) finishSignOn(ctx *fasthttp.RequestCtx) {
 	within, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	key, err := d.logins.SignOn.Finish(within, query("code"), secret)
-	if err != nil {
+	fragment, _ := base64.RawURLEncoding.DecodeString(encoded) // the overview, if it is invalid
+	if errors.Is(err, grant.ErrBeginAgain) {
+		redirect(ctx, d.logins.SignOn.URL()+"api/v1/sso/login?to="+url.QueryEscape(string(fragment)))
+		return
+	} else if err != nil {
 		d.failSignOn(ctx, err)
 		return
 	}
 	d.setCookie(ctx, "", time.Unix(1, 0))
 	d.setSignOnCookie(ctx, signOnCookie, key, sessionLength)
-	fragment, _ := base64.RawURLEncoding.DecodeString(encoded) // the overview, if it is invalid
 	redirect(ctx, d.logins.SignOn.URL()+"#"+strings.Map(func(r rune) rune {
 		if r <= ' ' || r > '~' {
 			return -1
@@ -95,7 +98,9 @@ func (d *Dashboard) finishSignOn(ctx *fasthttp.RequestCtx) {
 // failSignOn returns to the login form, which has a text for each reason. The details are only for the log.
 func (d *Dashboard) failSignOn(ctx *fasthttp.RequestCtx, err error) {
 	reason := "failed"
-	if errors.Is(err, grant.ErrDenied) {
+	if errors.Is(err, grant.ErrGroupOverage) {
+		reason = "overage"
+	} else if errors.Is(err, grant.ErrDenied) {
 		reason = "denied"
 	}
 	d.o.Logger.Warn("single sign-on failed", "error", err)

@@ -18,7 +18,8 @@ func TestCommandsNeedTheirRole(t *testing.T) {
 		"--senders", "scheduler")
 	s.remapFiles()
 	s.edit("gateway-depot/edge.yaml", strings.NewReplacer("#commands", "commands", "#presence", "presence").Replace)
-	s.edit("bridge/bridge.yaml", strings.NewReplacer("administrators: [", "administrators: [dana, ").Replace)
+	s.edit("bridge/bridge.yaml", strings.NewReplacer("administrators: [", "administrators: [dana, ",
+		"rolesOnly: true", "rolesOnly: false").Replace) // as in earlier releases, where the ACLs of a login apply
 	s.append("bridge/bridge.yaml", "alerts: {rules: {name: gone, topic: sluice.presence, equals: offline}}\n")
 	t.Setenv("SLUICE_BOOTSTRAP", start(t, "core", "-c", s.path("node-1/core.yaml")).address("kafka"))
 	start(t, "edge", "-c", s.path("gateway-depot/edge.yaml"))

@@ -86,6 +86,8 @@ func TestDashboardRoleAdmitsAUserWithoutACLs(t *testing.T) {
 		return text
 	}
 	call(carl, "zones", "", 401)
+	call("admin:admin-password", "grants", strings.Replace(role, "carl", "Carl", 1), 400)
+	call("admin:admin-password", "grants", strings.Replace(role, "carl", "karl", 1), 400)
 	call("admin:admin-password", "grants", role, 200)
 	var created struct{ Token string }
 	if err := json.Unmarshal([]byte(call(carl, "tokens", `{"name":"a"}`, 200)), &created); err != nil {

@@ -61,6 +61,10 @@ type grantRow struct {
 	role           // empty for a user who has lost all roles
 	Fixed   bool   `json:"fixed,omitempty"`    // it is from the settings
 	Lost    bool   `json:"restored,omitempty"` // the topic has lost the subject's last change, so it has no roles
+	// Pending is set if the users file has no login with this name.
+	Pending bool `json:"pending,omitempty"`
+	// Warning is set in the response to a grant whose login does not exist yet, or could not be checked.
+	Warning string `json:"warning,omitempty"`
 }
 
 type grantRequest struct {
@@ -79,7 +83,9 @@ func (r *Roles) listGrants(ctx context.Context, _ *dashboard.Request) (any, erro
 	}
 	rows := []grantRow{}
 	for _, id := range r.administrators {
-		rows = append(rows, grantRow{Subject: id, role: role{Role: administrator}, Fixed: true})
+		rows = append(rows, grantRow{
+			Subject: id, role: role{Role: administrator}, Fixed: true, Pending: r.o.Logins.isPending(id),
+		})
 	}
 	r.observe()
 	for _, id := range r.seen.ids() {
@@ -92,7 +98,7 @@ func (r *Roles) listGrants(ctx context.Context, _ *dashboard.Request) (any, erro
 
 func (r *Roles) rowsOf(id string) (rows []grantRow) {
 	for _, one := range r.rolesOf(id) {
-		rows = append(rows, grantRow{Subject: id, role: one})
+		rows = append(rows, grantRow{Subject: id, role: one, Pending: r.o.Logins.isPending(id)})
 	}
 	if len(rows) > 0 || strings.HasPrefix(id, tokenPrefix) || slices.Contains(r.administrators, id) {
 		return rows
@@ -168,7 +174,13 @@ func (r *Roles) addGrant(ctx context.Context, request *dashboard.Request) (any, 
 			"so it needs an administrator of all devices", name)
 	}
 	one.Author, one.Since = grant.From(ctx).Name, time.Now().UTC().Truncate(time.Second)
-	return grantRow{Subject: id, role: one}, r.editRoles(ctx, id, func(roles []role) ([]role, error) {
+	row := grantRow{Subject: id, role: one, Pending: r.o.Logins.isPending(id)}
+	if hasPassword {
+		if row.Warning, err = r.o.Logins.checkGrantee(ctx, name, request); err != nil {
+			return nil, err
+		}
+	}
+	return row, r.editRoles(ctx, id, func(roles []role) ([]role, error) {
 		if roles = slices.DeleteFunc(roles, one.is); len(roles) >= rolesMax {
 			return nil, fmt.Errorf("%w role: %s has %d already: name several places in one selector, as in place=a,b",
 				documents.ErrInvalid, id, rolesMax)

@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/core/origin"
 	"sluice/core/secret"
 	"sluice/core/tlsfile"
@@ -37,8 +39,8 @@ type OIDC struct {
 	ClientSecretFile string `yaml:"clientSecretFile"`
 	// CA certificate (PEM) for the provider. If empty, the system's CAs.
 	CA string `yaml:"ca"`
-	// Scopes to request besides `openid`, separated by spaces. If empty, those of `email`, `profile`, `groups` and
-	// `offline_access` that the provider supports.
+	// Scopes to request besides `openid`, separated by spaces. If empty, those of `email`, `profile` and `groups`
+	// that the provider supports, and `offline_access` if the provider issues no refresh token without it.
 	Scope string `yaml:"scope"`
 	// Claim with the user's name. Users must not be able to choose its value. If empty, `email`.
 	UserClaim string `yaml:"userClaim"`
@@ -72,6 +74,9 @@ var errRejected = errors.New("the identity provider does not confirm the user")
 type provider struct {
 	OIDC
 	web *http.Client
+	// needsOffline is set once a login without offline_access has got no refresh token. Keycloak's offline tokens
+	// outlive a logout and need a role, but Entra ID and Okta issue no other refresh tokens.
+	needsOffline atomic.Bool
 
 	mu    sync.Mutex
 	found *discovery
@@ -145,7 +150,7 @@ func (p *provider) config(ctx context.Context) (*oauth2.Config, error) {
 	}
 	c := &oauth2.Config{ClientID: p.ClientID, Endpoint: d.Endpoint(), RedirectURL: p.URL + "api/v1/sso/callback"}
 	if c.Scopes = strings.Fields(p.Scope); p.Scope == "" {
-		c.Scopes = slices.DeleteFunc([]string{"email", "profile", "groups", "offline_access"}, func(s string) bool {
+		c.Scopes = slices.DeleteFunc([]string{"email", "profile", "groups"}, func(s string) bool {
 			return !slices.Contains(d.metadata.Scopes, s) && s != "email"
 		})
 	}
@@ -171,10 +176,30 @@ type identity struct {
 
 	name   string
 	groups []string
+	// overage is set if the provider has left out the groups because they are too many, as Entra ID does above 200.
+	overage bool
+}
+
+// nonceOf ties an ID token to a login, and records whether that has asked for offline access.
+func nonceOf(verifier string, offline bool) string {
+	return digest(verifier, fmt.Sprint("nonce ", offline))
+}
+
+// loginURL returns the URL of the provider's login.
+func (p *provider) loginURL(ctx context.Context, state, verifier string) (string, error) {
+	c, err := p.config(ctx)
+	if err != nil {
+		return "", err
+	}
+	offline := p.needsOffline.Load()
+	if offline {
+		c.Scopes = append(c.Scopes, oidc.ScopeOfflineAccess)
+	}
+	return c.AuthCodeURL(state, oauth2.S256ChallengeOption(verifier), oidc.Nonce(nonceOf(verifier, offline))), nil
 }
 
 // exchange redeems an authorization code.
-func (p *provider) exchange(ctx context.Context, code, verifier, nonce string) (*identity, error) {
+func (p *provider) exchange(ctx context.Context, code, verifier string) (*identity, error) {
 	ctx = oidc.ClientContext(ctx, p.web)
 	c, err := p.config(ctx)
 	if err != nil {
@@ -187,8 +212,15 @@ func (p *provider) exchange(ctx context.Context, code, verifier, nonce string) (
 	who := &identity{}
 	if err := p.takeToken(ctx, who, token); err != nil {
 		return nil, err
-	} else if who.nonce != nonce {
+	}
+	offline := who.nonce == nonceOf(verifier, true)
+	if !offline && who.nonce != nonceOf(verifier, false) {
 		return nil, errors.New("the provider has returned no ID token, or one for another login")
+	}
+	offered := p.Scope == "" && slices.Contains(p.discovered().metadata.Scopes, oidc.ScopeOfflineAccess)
+	if token.RefreshToken == "" && offered && !offline {
+		p.needsOffline.Store(true)
+		return nil, grant.ErrBeginAgain
 	}
 	return who, p.describe(ctx, who)
 }
@@ -220,10 +252,23 @@ func tokenError(err error) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("request a token: %w", err)
-	case e.ErrorCode == "invalid_grant":
-		return fmt.Errorf("%w: %.200s", errRejected, e.ErrorDescription)
+	case isRefusal(e):
+		return fmt.Errorf("%w: %s %.50s %.200s", errRejected, e.Response.Status, e.ErrorCode, e.ErrorDescription)
 	}
 	return fmt.Errorf("request a token: %s %.50s %.200s", e.Response.Status, e.ErrorCode, e.ErrorDescription)
+}
+
+// isRefusal takes every response for a verdict, unless it says that the provider is down or overloaded. Providers
+// invent their own error codes.
+func isRefusal(e *oauth2.RetrieveError) bool {
+	switch status := e.Response.StatusCode; {
+	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests,
+		e.ErrorCode == "temporarily_unavailable", e.ErrorCode == "server_error":
+		return false
+	case e.ErrorCode == "": // it may come from a proxy that has lost the provider
+		return status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden
+	}
+	return true
 }
 
 // takeToken verifies the ID token of a response. That of a refresh need not have one.
@@ -282,6 +327,8 @@ func (p *provider) describe(ctx context.Context, who *identity) error {
 	}
 	who.name, who.groups = foldAddress(names[0]), texts(claims, p.GroupsClaim)
 	slices.Sort(who.groups)
+	elsewhere, _ := claims["_claim_names"].(map[string]any)
+	who.overage = who.groups == nil && (elsewhere[p.GroupsClaim] != nil || claims["hasgroups"] == true)
 	return nil
 }
 

@@ -141,11 +141,12 @@ func (r *Roles) ready() error {
 	return nil
 }
 
-// Governs reports whether roles replace the rights of a user's own login.
+// Governs reports whether roles replace the rights of a user's own login. Roles for Dora grant nothing to dora, but
+// they were probably meant to limit her.
 func (r *Roles) Governs(user string) bool {
 	id := userPrefix + user
 	_, ok := r.subjects.Get(id)
-	return ok || r.o.RolesOnly || r.seen.has(id) || slices.Contains(r.administrators, id)
+	return ok || r.o.RolesOnly || r.seen.hasInAnyCase(id) || slices.Contains(r.administrators, id)
 }
 
 // rolesOf returns the roles in a subject's document, unless a restore has replaced that with an older one.

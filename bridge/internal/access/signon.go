@@ -10,9 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
-	"golang.org/x/oauth2"
-
 	"sluice/bridge/internal/access/grant"
 )
 
@@ -60,26 +57,31 @@ func (s *SignOn) URL() string { return s.provider.URL }
 
 // Begin implements grant.SignOn. The secret is the PKCE verifier, and the nonce follows from it.
 func (s *SignOn) Begin(ctx context.Context, state, secret string) (string, error) {
-	c, err := s.provider.config(ctx)
-	if err != nil {
-		return "", err
-	}
-	return c.AuthCodeURL(state, oauth2.S256ChallengeOption(secret), oidc.Nonce(digest(secret, "nonce"))), nil
+	return s.provider.loginURL(ctx, state, secret)
 }
 
 // Finish implements grant.SignOn.
 func (s *SignOn) Finish(ctx context.Context, code, secret string) (string, error) {
-	who, err := s.provider.exchange(ctx, code, secret, digest(secret, "nonce"))
+	who, err := s.provider.exchange(ctx, code, secret)
 	if err != nil {
 		return "", err
 	}
 	now := time.Now()
 	one := &signOnSession{id: signOnPrefix + who.name, began: now, who: who, tried: now, confirmed: now}
 	s.noteGroups(ctx, one)
-	if _, err := s.roles.granted(one.id, who.groups); err != nil {
+	if _, err := s.callerOf(one); err != nil {
 		return "", fmt.Errorf("%w (groups: %q)", err, who.groups)
 	}
 	return s.add(one), nil
+}
+
+func (s *SignOn) callerOf(one *signOnSession) (*grant.Caller, error) {
+	caller, err := s.roles.granted(one.id, one.who.groups)
+	if one.who.overage && errors.Is(err, grant.ErrDenied) {
+		return nil, fmt.Errorf("%w of %s: at the provider, send only the groups that are assigned to the "+
+			"application, or grant a role to %s", grant.ErrGroupOverage, one.who.name, one.id)
+	}
+	return caller, err
 }
 
 // noteGroups does not fail a login, which must also work while the cluster is down.
@@ -140,7 +142,7 @@ func (s *SignOn) Caller(key string) (*grant.Caller, error) {
 	case suspended():
 		return nil, errors.New("cannot verify the session, because the identity provider is unreachable")
 	}
-	return s.roles.granted(one.id, one.who.groups)
+	return s.callerOf(one)
 }
 
 func (s *SignOn) confirm(key string, one *signOnSession) {

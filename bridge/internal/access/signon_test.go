@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -36,6 +37,9 @@ type issuer struct {
 	claims  map[string]any // replace those of the ID token
 	asked   url.Values     // the authorization request
 	failure int            // the status of the token endpoint, or 0
+	code    string         // of that failure; invalid_grant by default
+	// offlineOnly issues refresh tokens as Entra ID does. Otherwise the provider is like Keycloak.
+	offlineOnly bool
 }
 
 func succeed(t *testing.T, err error) {
@@ -58,6 +62,13 @@ func newIssuer(t *testing.T) *issuer {
 	t.Cleanup(server.Close)
 	keys.SetIssuer(server.URL)
 	mux.Handle("/", keys)
+	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(map[string]any{
+			"issuer": server.URL, "authorization_endpoint": server.URL + "/auth", "jwks_uri": server.URL + "/keys",
+			"token_endpoint": server.URL + "/token", "id_token_signing_alg_values_supported": []string{oidc.ES256},
+			"scopes_supported": []string{"openid", "email", "profile", "offline_access"},
+		})
+	})
 	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
 		i.mu.Lock()
 		defer i.mu.Unlock()
@@ -68,8 +79,8 @@ func newIssuer(t *testing.T) *issuer {
 			w.WriteHeader(i.failure)
 			return
 		} else if i.failure != 0 || wrongVerifier {
-			w.WriteHeader(http.StatusBadRequest)
-			_ = json.NewEncoder(w).Encode(map[string]string{"error": "invalid_grant"})
+			w.WriteHeader(cmp.Or(i.failure, http.StatusBadRequest))
+			_ = json.NewEncoder(w).Encode(map[string]string{"error": cmp.Or(i.code, "invalid_grant")})
 			return
 		}
 		claims := map[string]any{
@@ -78,9 +89,13 @@ func newIssuer(t *testing.T) *issuer {
 		}
 		maps.Copy(claims, i.claims)
 		text, _ := json.Marshal(claims)
-		_ = json.NewEncoder(w).Encode(map[string]string{
-			"access_token": "a", "refresh_token": "r", "id_token": oidctest.SignIDToken(key, "a", oidc.ES256, string(text)),
-		})
+		tokens := map[string]string{
+			"access_token": "a", "id_token": oidctest.SignIDToken(key, "a", oidc.ES256, string(text)),
+		}
+		if !i.offlineOnly || strings.Contains(i.asked.Get("scope"), "offline_access") {
+			tokens["refresh_token"] = "r"
+		}
+		_ = json.NewEncoder(w).Encode(tokens)
 	})
 	i.SignOn, err = NewSignOn(OIDC{Issuer: server.URL, URL: "https://city.example.org/a", ClientID: "sluice"}, newRoles(t))
 	succeed(t, err)
@@ -176,6 +191,63 @@ func TestSignOnFollowsTheProvider(t *testing.T) {
 	if _, err := i.after(confirmEvery, key); !errors.Is(err, errSignOnEnded) {
 		t.Errorf("after the user was disabled: %v", err)
 	}
+}
+
+func TestOfflineAccessIsRequestedOnlyIfRefreshTokensNeedIt(t *testing.T) {
+	i := newIssuer(t)
+	_, err := i.logIn()
+	if scope := i.asked.Get("scope"); err != nil || scope != "openid email profile" {
+		t.Fatalf("Keycloak is asked for %q: %v", scope, err)
+	}
+	i.mu.Lock()
+	i.offlineOnly = true
+	i.mu.Unlock()
+	if _, err := i.logIn(); !errors.Is(err, grant.ErrBeginAgain) {
+		t.Fatalf("without a refresh token: %v", err)
+	}
+	key, err := i.logIn()
+	succeed(t, err)
+	if i.session(key).who.token.RefreshToken == "" {
+		t.Errorf("the second login has no refresh token, with the scope %q", i.asked.Get("scope"))
+	}
+}
+
+func TestAnyRefusalEndsTheSession(t *testing.T) {
+	i := newIssuer(t)
+	for _, c := range []struct {
+		status int
+		code   string
+		ends   bool
+	}{
+		{400, "invalid_grant", true}, {400, "interaction_required", true}, {403, "access_denied", true},
+		{401, "invalid_client", true}, {400, "not_allowed", true},
+		{400, "temporarily_unavailable", false}, {429, "too_many_requests", false}, {500, "unknown_error", false},
+	} {
+		i.set(0, nil)
+		key, err := i.logIn()
+		succeed(t, err)
+		i.mu.Lock()
+		i.failure, i.code = c.status, c.code
+		i.mu.Unlock()
+		if _, err := i.after(confirmEvery, key); errors.Is(err, errSignOnEnded) != c.ends || !c.ends && err != nil {
+			t.Errorf("%d %s: got %v", c.status, c.code, err)
+		}
+	}
+}
+
+func TestGroupOverageIsNamed(t *testing.T) {
+	i := newIssuer(t)
+	i.set(0, map[string]any{
+		"groups": nil, "_claim_names": map[string]string{"groups": "src1"},
+		"_claim_sources": map[string]any{"src1": map[string]string{"endpoint": "https://graph.example.org/groups"}},
+	})
+	if _, err := i.logIn(); !errors.Is(err, grant.ErrGroupOverage) {
+		t.Errorf("got %v", err)
+	}
+	_, err := i.roles.subjects.Put(t.Context(), "", "sso:carl@example.org", 0, subject{[]role{{Role: "viewer"}}})
+	succeed(t, err)
+	_, err = i.logIn()
+	succeed(t, err)
 }
 
 func TestTokenExpires(t *testing.T) {

@@ -78,11 +78,18 @@ func (v *versions) any() bool {
 	return len(v.newest) > 0
 }
 
-func (v *versions) has(id string) bool {
+func (v *versions) hasInAnyCase(id string) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	_, ok := v.newest[id]
-	return ok
+	if _, ok := v.newest[id]; ok {
+		return true
+	}
+	for other := range v.newest {
+		if strings.EqualFold(other, id) {
+			return true
+		}
+	}
+	return false
 }
 
 func (v *versions) ids() []string {

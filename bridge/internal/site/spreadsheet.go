@@ -44,7 +44,8 @@ func editsOfSpreadsheet(file []byte) (_ []inventory.Edit, err error) {
 
 func checkSize(rows, columns int) error {
 	if rows > rowsMax {
-		return fmt.Errorf("the spreadsheet has %d rows, and the limit is %d devices: %s", rows, editsMax, useCommandLine)
+		return fmt.Errorf("the spreadsheet has %d rows, and the limit is %d devices: %s",
+			rows, editsMax, useCommandLine)
 	}
 	if rows*columns > valuesMax {
 		return fmt.Errorf("the spreadsheet has %d rows of %d columns, and the limit is %d cells: %s",

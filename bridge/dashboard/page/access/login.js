@@ -16,7 +16,7 @@ function takeFailure() {
   const url = new URL(location.href), reason = url.searchParams.get("login") || "";
   url.searchParams.delete("login");
   history.replaceState(null, "", url);
-  return ["denied", "expired", "failed"].includes(reason) ? reason : "";
+  return ["denied", "overage", "expired", "failed"].includes(reason) ? reason : "";
 }
 
 /** @param {{onDone: () => void}} props */
@@ -24,7 +24,7 @@ export function Login({ onDone }) {
   const [user, setUser] = useState(""), [password, setPassword] = useState(""), [failure] = useState(takeFailure);
   const { data: offered, error: unreachable } = useApi(api("login")), { run, busy, error } = useAction();
   useEffect(() => {
-    if (failure === "denied") localStorage.removeItem(signOnKey);
+    if (failure === "denied" || failure === "overage") localStorage.removeItem(signOnKey);
     const last = Number(localStorage.getItem(signOnKey));
     if (!offered?.sso || !last) return;
     const timer = setTimeout(signOn, Math.max(last + signOnPauseMs - Date.now(), failure ? signOnPauseMs : 0));

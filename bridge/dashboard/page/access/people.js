@@ -7,7 +7,7 @@ import { Devices, Revoke, RoleField, splitSubject } from "./parts.js";
 import { t } from "./words.js";
 
 /** @typedef {{subject: string, role: string, select: string, author?: string, since?: string, fixed?: boolean,
- *   restored?: boolean}} Grant */
+ *   restored?: boolean, pending?: boolean}} Grant */
 
 const nameOf = (/** @type {Grant} */ g) => splitSubject(g.subject)[1];
 
@@ -15,7 +15,8 @@ const nameOf = (/** @type {Grant} */ g) => splitSubject(g.subject)[1];
 const columns = () => [
   {
     title: t("who"), sort: "who", value: nameOf,
-    cell: (g) => html`<strong>${nameOf(g)}</strong><small>${t("kinds." + splitSubject(g.subject)[0])}</small>`,
+    cell: (g) => html`<strong>${nameOf(g)}</strong><small>${t("kinds." + splitSubject(g.subject)[0])}</small>
+      ${g.pending && html`<${Badge} tone="warn">${t("pending")}<//>`}`,
   },
   {
     title: t("role"), sort: "role", value: (g) => g.role,
@@ -66,7 +67,7 @@ function GrantDialog({ offered, onClose }) {
   const [kind, setKind] = useState(kinds[0]), [name, setName] = useState(""), [role, setRole] = useState("viewer");
   const [select, setSelect] = useState(canAll("administer") ? "" : session.value?.scope?.[0] || "");
   const submit = () => post(api("grants"), { subject: `${kind}:${name}`, role, select })
-    .then(() => toast(t("granted", { name })));
+    .then((saved) => toast(saved.warning ? new Error(t("unverified", { name })) : t("granted", { name })));
   return html`
     <${Dialog} title=${t("grant")} onClose=${onClose} onSubmit=${submit}>
       ${kinds.length > 1 && html`

@@ -6,6 +6,8 @@ export const t = words({
     sso: "Log in with single sign-on",
     failures: {
       denied: "You have no role on this dashboard. Ask an administrator for one.",
+      overage: "You are in too many groups for the identity provider to send them. Ask an administrator for a " +
+        "personal role, or to send only the groups that are assigned to this application.",
       expired: "The login took too long, or began at another address. Try again.",
       failed: "Single sign-on failed. The bridge's log has the reason.",
     },
@@ -28,6 +30,8 @@ export const t = words({
     },
     everything: "This role covers all devices, in every place.",
     noAccess: "No access", restored: "Lost in a restore: grant the roles again", fixed: "In the configuration",
+    pending: "Pending: no login has this name",
+    unverified: "The role is saved, but no login named {name} could be confirmed. Check the spelling.",
     granted: "{name} now has the role.", revoke: "Revoke", revokeOf: "Revoke {what}", revoked: "Revoked.",
     revokeRole: "{name} loses the role {role} at once, also in open sessions and API tokens.",
     revokeToken: "Scripts and dashboards that use this token stop working at once.",
@@ -57,6 +61,8 @@ export const t = words({
     wrong: "Utilisateur ou mot de passe incorrect.", sso: "Se connecter par authentification unique",
     failures: {
       denied: "Vous n’avez aucun rôle sur ce tableau de bord. Demandez-en un à un administrateur.",
+      overage: "Vous appartenez à trop de groupes pour que le fournisseur d’identité les transmette. Demandez à un " +
+        "administrateur un rôle personnel, ou de ne transmettre que les groupes attribués à cette application.",
       expired: "La connexion a pris trop de temps, ou a commencé à une autre adresse. Réessayez.",
       failed: "L’authentification unique a échoué. Le journal du bridge en donne la raison.",
     },
@@ -80,6 +86,8 @@ export const t = words({
     everything: "Ce rôle couvre tous les appareils, dans tous les lieux.",
     noAccess: "Aucun accès", restored: "Perdu lors d’une restauration\u00a0: attribuez les rôles à nouveau",
     fixed: "Dans la configuration", granted: "{name} a maintenant ce rôle.", revoke: "Révoquer",
+    pending: "En attente\u00a0: aucun compte ne porte ce nom",
+    unverified: "Le rôle est enregistré, mais aucun compte nommé {name} n’a pu être confirmé. Vérifiez l’orthographe.",
     revokeOf: "Révoquer {what}", revoked: "Révocation effectuée.",
     revokeRole: "{name} perd aussitôt le rôle {role}, y compris dans ses sessions ouvertes et ses jetons.",
     revokeToken: "Les scripts et tableaux de bord qui utilisent ce jeton cessent aussitôt de fonctionner.",

@@ -1,6 +1,10 @@
 package grant
 
-import "context"
+import (
+	"context"
+	"errors"
+	"fmt"
+)
 
 // TokenPrefix begins every API token.
 const TokenPrefix = "sluice_"
@@ -23,6 +27,13 @@ type Owner struct {
 	// HadCredential reports whether a result of dashboard.Login.Credential is the one from the token's creation.
 	HadCredential func(credential string) bool
 }
+
+var (
+	// ErrBeginAgain is returned by SignOn.Finish if the login must be repeated with other parameters.
+	ErrBeginAgain = errors.New("the login must begin again")
+	// ErrGroupOverage denies access to a user who is in more groups than the identity provider reports.
+	ErrGroupOverage = fmt.Errorf("%w: the identity provider sends no groups, because of the number of groups", ErrDenied)
+)
 
 // SignOn is the login with an identity provider. Its errors are like those of Roles.
 type SignOn interface {

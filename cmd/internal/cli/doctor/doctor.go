@@ -36,7 +36,8 @@ func Command() *cobra.Command {
 		Args: cli.Args(cobra.NoArgs),
 		Long: "Run health checks on this machine and the cluster, and suggest a fix for each problem found.\n" +
 			"To check a broker on this machine, pass the configuration file and flags that the broker runs with.\n" +
-			"To check a gateway on this machine, pass the gateway's configuration file.\n\n" +
+			"To check a gateway on this machine, pass the gateway's configuration file.\n" +
+			"To check who has access to a dashboard, pass the bridge's configuration file.\n\n" +
 			"The checks change nothing, except that the disk test writes up to 34 MB of temporary data and then " +
 			"deletes it.\n\n" +
 			"The exit code is 0 if the checks find no errors (warnings are allowed), 1 if they find errors, " +
@@ -100,16 +101,18 @@ func (o *options) checks(c *cobra.Command, load func() (coreconf.Core, error)) (
 			return nil, err
 		case kind == "edge":
 			return o.gatewayChecks(c, file)
+		case kind == "bridge":
+			return dashboardChecks(file)
 		case kind != "core":
-			return nil, cli.Usage(c, fmt.Errorf("--config %s: must be the configuration file of a node or gateway",
-				file))
+			return nil, cli.Usage(c, fmt.Errorf(
+				"--config %s: must be the configuration file of a node, gateway or bridge", file))
 		}
 	}
 	config, err := load()
 	if err != nil {
 		return nil, err
 	}
-	return o.nodeChecks(c, config), nil
+	return append(o.nodeChecks(c, config), packagedDashboardChecks()...), nil
 }
 
 // usePackagedConfig selects the installed node or gateway, unless the flags describe another.
