@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -120,14 +119,6 @@ const (
 	frameQueue = 16
 	// writeTimeout is what a browser gets to take one frame: one that stands still would keep its connection for ever.
 	writeTimeout = 20 * time.Second
-	// bodyMax limits a request. It has room for bulkMax alerts.
-	// Limit: Bytes in the body of a request.
-	bodyMax = 64 << 10
-	// importBodyMax has room for some ten thousand devices.
-	// Limit: Bytes in a spreadsheet of devices that the dashboard imports.
-	importBodyMax = 4 << 20
-	// headBytesMax has room for the cookies of an identity provider on the same host, and for its authorization code.
-	headBytesMax = 16 << 10
 	// restoreWait is how long requests wait for the stored devices. Those of a city take longer than a liveness check.
 	restoreWait = 2 * time.Second
 	// stopTimeout is what open streams get to end at a stop.
@@ -147,6 +138,8 @@ type Dashboard struct {
 	records   *metrics.Counter
 	unknown   *metrics.Counter
 	partial   *metrics.Counter
+	rejected  *metrics.Counter
+	unsent    atomic.Int64 // bytes of large responses
 	undecoded undecoded.Log
 	responses responses
 	started   time.Time
@@ -209,6 +202,7 @@ func newDashboard(o Options) *Dashboard {
 	d.records = d.set.NewCounter("sluice_dashboard_records_total")
 	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")
 	d.partial = d.set.NewCounter("sluice_dashboard_records_partly_decoded_total")
+	d.rejected = d.set.NewCounter("sluice_dashboard_rejected_requests_total")
 	d.set.NewGauge("sluice_dashboard_clients", func() float64 { return float64(d.hub.len()) })
 	d.set.NewGauge("sluice_dashboard_backlog_records", func() float64 { return float64(d.backlog.Load()) })
 	d.set.NewGauge("sluice_dashboard_lag_seconds", func() float64 { return d.lag().Seconds() })
@@ -235,7 +229,8 @@ func (d *Dashboard) Addr() net.Addr { return d.listener.Addr() }
 func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: bodyMax, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
-	server.ReadBufferSize, server.HeaderReceived = headBytesMax, limitBody
+	server.ReadBufferSize, server.ErrorHandler = headBytesMax, d.failRequest
+	server.StreamRequestBody, server.DisablePreParseMultipartForm = true, true // readBody applies the limits
 	defer d.logins.close()
 	g, ctx := errgroup.WithContext(ctx)
 	restored := make(chan struct{})
@@ -264,14 +259,6 @@ func (d *Dashboard) Run(ctx context.Context) error {
 		return fmt.Errorf("serve the dashboard: %w", err)
 	}
 	return nil
-}
-
-// limitBody names the limit of every request, because the server keeps one that it was given for the connection.
-func limitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
-	if path, _, _ := strings.Cut(string(h.RequestURI()), "?"); strings.HasSuffix(path, "/inventory/import") {
-		return fasthttp.RequestConfig{MaxRequestBodySize: importBodyMax}
-	}
-	return fasthttp.RequestConfig{MaxRequestBodySize: bodyMax}
 }
 
 // patient gives each write of its connections a time of its own: the server's limit would be one for a whole stream.

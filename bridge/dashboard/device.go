@@ -202,6 +202,10 @@ func (s *series) measured() int64 {
 
 // writeAlerts serves /api/v1/alerts: the alerts of a device or a zone in a time range.
 func (d *Dashboard) writeAlerts(ctx *fasthttp.RequestCtx, scope grant.Scope) {
+	if ctx.QueryArgs().Len() == 0 {
+		writePrometheusAlerts(ctx, d.alertsFor(scope))
+		return
+	}
 	text := func(name string) string { return string(ctx.QueryArgs().Peek(name)) }
 	from, to, err := parseRange(ctx.QueryArgs(), time.Now())
 	if err == nil && text("zone")+text("device") == "" {

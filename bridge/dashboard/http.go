@@ -29,7 +29,7 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 	switch e := d.endpointFor(ctx, p); {
 	case d.o.CheckHost && !d.checkHost(ctx):
 	case e != nil:
-		d.serve(ctx, e)
+		d.serveWithin(ctx, e)
 	case !ctx.IsGet() && !ctx.IsHead():
 		ctx.Error("method not allowed: use GET or HEAD", fasthttp.StatusMethodNotAllowed)
 	default:

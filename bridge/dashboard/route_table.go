@@ -3,6 +3,7 @@ package dashboard
 import (
 	"cmp"
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,9 @@ type endpoint struct {
 	open     bool // it needs no login
 	sameSite bool // a POST must pass checkSource
 	audited  bool // a POST is a change
+
+	limits
+	slots chan struct{} // has an element for each running request; nil if the endpoint limits them itself
 }
 
 // Endpoints returns the keys of the route table, such as "GET /status". One without a method takes several.
@@ -43,7 +47,7 @@ func (d *Dashboard) endpointFor(ctx *fasthttp.RequestCtx, path string) *endpoint
 const errUnchecked = "this route has made no permission check, so it needs a role for all devices"
 
 // serve is the only caller of endpoints.
-func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint) {
+func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint, upload io.Reader) {
 	if e.open {
 		e.serve(ctx, nil)
 		return
@@ -55,7 +59,9 @@ func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint) {
 		failLogin(ctx, err)
 		return
 	}
-	e.serve(ctx, user)
+	if !d.run(ctx, e, user, upload) {
+		return
+	}
 	status, caller := ctx.Response.StatusCode(), grant.From(ctx)
 	if !grant.Checked(ctx) && !caller.Scope(grant.View).All() && status != fasthttp.StatusForbidden {
 		ctx.Response.Reset()
@@ -63,11 +69,39 @@ func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint) {
 	}
 	malformed := status == fasthttp.StatusBadRequest || status == fasthttp.StatusUnsupportedMediaType
 	if e.audited && ctx.IsPost() && d.o.Audit != nil && grant.MayChange(ctx) && !malformed {
+		body := ctx.PostBody()
+		if e.private {
+			body = nil
+		}
 		d.o.Audit.Record(audit.Entry{
 			Time: time.Now().UTC().Truncate(time.Millisecond), Author: caller.Name, Caller: caller.ID,
 			Address: ctx.RemoteIP().String(), Path: string(ctx.URI().RequestURI()), Status: status,
-		}, ctx.PostBody())
+		}, body)
 	}
+}
+
+// run calls an endpoint when it has room. It returns false if it has rejected the request for a limit.
+func (d *Dashboard) run(ctx *fasthttp.RequestCtx, e *endpoint, user *session, upload io.Reader) bool {
+	if e.upload > 0 {
+		if err := grant.RequireAll(ctx, grant.Edit); err != nil {
+			failWith(ctx, err)
+			return true
+		}
+	}
+	if e.slots != nil {
+		if !d.enter(ctx, e) {
+			return false
+		}
+		defer func() { <-e.slots }()
+	}
+	if e.upload > 0 && upload != nil {
+		_ = ctx.Conn().SetReadDeadline(time.Now().Add(uploadTimeout)) // if the connection is closed, the read fails
+		if !d.readBody(ctx, upload, e.upload) {
+			return false
+		}
+	}
+	e.serve(ctx, user)
+	return true
 }
 
 // route fills the route table. `make reference` generates the OpenAPI description from the comments of its parts.
@@ -79,21 +113,23 @@ func (d *Dashboard) route() {
 	// Live updates for the dashboard, as server-sent events.
 	d.table["GET /events"] = &endpoint{serve: d.events}
 	for path, write := range d.readRoutes() {
-		d.table["GET "+path] = &endpoint{serve: func(ctx *fasthttp.RequestCtx, _ *session) {
+		d.table["GET "+path] = limited("GET "+path, &endpoint{serve: func(ctx *fasthttp.RequestCtx, _ *session) {
 			if scope, err := grant.Require(ctx, grant.View); err != nil {
 				failWith(ctx, err)
 			} else {
 				write(ctx, scope)
 			}
-		}}
+		}})
 	}
 	for path, handler := range d.o.Handlers {
 		d.table[path] = &endpoint{serve: func(ctx *fasthttp.RequestCtx, _ *session) { d.serveHandler(ctx, handler) }}
 	}
 	for key, route := range d.o.Routes {
-		d.table[key] = &endpoint{sameSite: true, audited: true, serve: func(ctx *fasthttp.RequestCtx, user *session) {
-			serveRoute(ctx, user, route)
-		}}
+		e := limited(key, &endpoint{sameSite: true, audited: true})
+		e.serve = func(ctx *fasthttp.RequestCtx, user *session) {
+			serveRoute(ctx, user, route, cmp.Or(e.timeout, routeTimeout))
+		}
+		d.table[key] = e
 	}
 	if d.o.Alerts != nil {
 		d.routeSayings()
@@ -209,8 +245,9 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx, grant.Sco
 		// All gateways, with their state, backlog and problems.
 		// - Response: struct{ Gateways []Gateway; Error string }
 		"/api/v1/gateways": d.writeGateways,
-		// The newest 200 alerts of a device or zone in a time range.
-		// - zone, device: At least one of `zone` and `device` must be given.
+		// The newest 200 alerts of a device or zone in a time range. Without parameters, the firing alerts in
+		// Prometheus's format.
+		// - zone, device: At least one of `zone` and `device` must be given with the other parameters.
 		// - measure: Only alerts about this measure.
 		// - from, to: An RFC 3339 time, or milliseconds since 1970. The default is the last day.
 		// - Response: struct{ Alerts []any }

@@ -41,12 +41,12 @@ type StatusError struct {
 
 func (e StatusError) Error() string { return e.Message }
 
-func serveRoute(ctx *fasthttp.RequestCtx, user *session, route Route) {
+func serveRoute(ctx *fasthttp.RequestCtx, user *session, route Route, timeout time.Duration) {
 	r := &Request{User: grant.From(ctx).Name, Address: ctx.RemoteIP().String(), Body: ctx.PostBody()}
 	if r.query = ctx.QueryArgs(); user != nil {
 		r.Password = user.password
 	}
-	within, cancel := context.WithTimeout(ctx, routeTimeout)
+	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if result, err := route(within, r); err != nil {
 		failWith(ctx, err)

@@ -24,6 +24,10 @@ type ruleList struct {
 	Rules  []listedRule `json:"rules"`
 	Topics []string     `json:"topics"`            // that a stored rule may evaluate
 	Error  string       `json:"problem,omitempty"` // why stored rules may be missing
+
+	// These have the same rules in Prometheus's format.
+	Status string          `json:"status"`
+	Data   prometheusRules `json:"data"`
 }
 
 type listedRule struct {
@@ -87,7 +91,7 @@ func (s *Service) listRules(ctx context.Context, _ *dashboard.Request) (any, err
 		list.Rules = append(list.Rules, r)
 	}
 	if !scope.All() { // the files have no scope, and may name any place
-		return list, nil
+		return list.withPrometheus(), nil
 	}
 	for _, r := range s.files {
 		definition, err := definitionOf(r)
@@ -98,7 +102,7 @@ func (s *Service) listRules(ctx context.Context, _ *dashboard.Request) (any, err
 			Name: r.Name, Definition: definition, File: true, Firing: firing[false][r.Name], Clash: s.heldLocked(r.Name),
 		})
 	}
-	return list, nil
+	return list.withPrometheus(), nil
 }
 
 // definitionOf returns the settings of a rule that are not empty.

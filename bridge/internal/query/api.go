@@ -81,6 +81,8 @@ func (s *Server) handle(endpoint func(context.Context, *http.Request, *snapshot)
 		status, kind := http.StatusUnprocessableEntity, "execution"
 		if _, ok := errors.AsType[badRequest](err); ok {
 			status, kind = http.StatusBadRequest, "bad_data"
+		} else if errors.Is(err, grant.ErrDenied) {
+			status, kind = http.StatusForbidden, "forbidden"
 		} else if _, ok := errors.AsType[promql.ErrQueryTimeout](err); ok || errors.Is(err, context.DeadlineExceeded) {
 			status, kind = http.StatusServiceUnavailable, "timeout"
 			err = fmt.Errorf("%w: %s, or raise query.timeout", err, narrowHint)
@@ -186,16 +188,17 @@ func timeOf(r *http.Request, name string, fallback time.Time) (time.Time, error)
 	return time.Time{}, badParameter(name, fmt.Errorf("%q is neither seconds since 1970 nor an RFC 3339 time", text))
 }
 
-// durationOf reads seconds, or a duration such as 5m. Without a fallback the parameter is required.
+// durationOf reads seconds, or a duration such as 5m. Without a fallback the parameter is required. With one, 0 stands
+// for it: some clients send that for a setting that is not set.
 func durationOf(r *http.Request, name string, fallback time.Duration) (time.Duration, error) {
 	text := r.Form.Get(name)
-	if text == "" && fallback != 0 {
-		return fallback, nil
+	parsed, invalid := model.ParseDuration(cmp.Or(text, "0"))
+	d := time.Duration(parsed) // 0 after an error
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds >= 0 && seconds < math.MaxInt64/1e9 {
+		d, invalid = time.Duration(seconds*float64(time.Second)), nil
 	}
-	parsed, _ := model.ParseDuration(text) // 0 after an error
-	d := time.Duration(parsed)
-	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds > 0 && seconds < math.MaxInt64/1e9 {
-		d = time.Duration(seconds * float64(time.Second))
+	if d == 0 && invalid == nil && fallback != 0 {
+		return fallback, nil
 	}
 	if d < time.Millisecond {
 		return 0, badParameter(name, fmt.Errorf("%q is not a positive duration, such as 30 or 5m", text))

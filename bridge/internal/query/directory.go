@@ -95,20 +95,15 @@ func (d *directory) candidates(m *labels.Matcher) (found []*device) {
 	return d.all
 }
 
-// match returns the devices whose labels match, sorted by id.
-func (d *directory) match(matchers []*labels.Matcher) (found []*device) {
+// narrow returns the fewest candidates of any of the matchers.
+func (d *directory) narrow(matchers []*labels.Matcher) []*device {
 	candidates := d.all
 	for _, m := range matchers {
 		if fewer := d.candidates(m); len(fewer) < len(candidates) {
 			candidates = fewer
 		}
 	}
-	for _, one := range candidates {
-		if matches(one.labels, matchers) {
-			found = append(found, one)
-		}
-	}
-	return found
+	return candidates
 }
 
 func matches(l labels.Labels, matchers []*labels.Matcher) bool {

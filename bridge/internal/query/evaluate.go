@@ -29,9 +29,9 @@ func (s *Server) instantQuery(ctx context.Context, r *http.Request, view *snapsh
 	if err != nil {
 		return nil, err
 	}
-	q, err := s.engine.NewInstantQuery(ctx, view, options, r.Form.Get("query"), at)
+	q, err := s.prepare(ctx, view, options, r.Form.Get("query"), grid{at.UnixMilli(), at.UnixMilli(), 0})
 	if err != nil {
-		return nil, badParameter("query", err)
+		return nil, err
 	}
 	return evaluate(ctx, r, view, q)
 }
@@ -49,9 +49,10 @@ func (s *Server) rangeQuery(ctx context.Context, r *http.Request, view *snapshot
 	case (end.UnixMilli()-start.UnixMilli())/step.Milliseconds() > stepsMax:
 		return nil, badParameter("step", fmt.Errorf("the range has more than %d steps: use a longer step", stepsMax))
 	}
-	q, err := s.engine.NewRangeQuery(ctx, view, options, r.Form.Get("query"), start, end, step)
+	at := grid{start.UnixMilli(), end.UnixMilli(), step.Milliseconds()}
+	q, err := s.prepare(ctx, view, options, r.Form.Get("query"), at)
 	if err != nil {
-		return nil, badParameter("query", err)
+		return nil, err
 	}
 	return evaluate(ctx, r, view, q)
 }
@@ -82,6 +83,9 @@ func evaluate(ctx context.Context, r *http.Request, view *snapshot, q promql.Que
 
 // options chooses how far a selector looks back. By default each series ends by its own pace.
 func (s *Server) options(r *http.Request, view *snapshot) (promql.QueryOpts, error) {
+	if err := checkText(r.Form.Get("query")); err != nil {
+		return nil, badParameter("query", err)
+	}
 	fallback := pacedLookback
 	view.regular = true
 	if expr, err := s.parser.ParseExpr(r.Form.Get("query")); err == nil { // the engine reports the error

@@ -79,7 +79,9 @@ type exploreFunc func(*explorer, context.Context) (any, error)
 
 func (s *Server) exploring(slots chan struct{}, endpoint exploreFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		result, err := s.explore(r, slots, endpoint)
+		held := slot{of: slots}
+		defer held.release() // after the response, which holds the result in memory
+		result, err := s.explore(r, &held, endpoint)
 		status := http.StatusOK
 		if err != nil {
 			if status = http.StatusServiceUnavailable; errors.Is(err, grant.ErrDenied) {
@@ -109,7 +111,19 @@ func (s *Server) exploring(slots chan struct{}, endpoint exploreFunc) http.Handl
 	})
 }
 
-func (s *Server) explore(r *http.Request, slots chan struct{}, endpoint exploreFunc) (any, error) {
+// slot is a request's place among those that run at once.
+type slot struct {
+	of    chan struct{}
+	taken bool
+}
+
+func (s *slot) release() {
+	if s.taken {
+		<-s.of
+	}
+}
+
+func (s *Server) explore(r *http.Request, held *slot, endpoint exploreFunc) (any, error) {
 	scope, err := grant.Require(r.Context(), grant.View)
 	if err != nil {
 		return nil, err
@@ -124,8 +138,8 @@ func (s *Server) explore(r *http.Request, slots chan struct{}, endpoint exploreF
 	ctx, cancel := context.WithTimeout(r.Context(), min(s.limits.Timeout, exploreTimeout))
 	defer cancel()
 	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
+	case held.of <- struct{}{}:
+		held.taken = true
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

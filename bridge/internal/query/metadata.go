@@ -17,22 +17,34 @@ import (
 	"sluice/bridge/internal/archive"
 )
 
+// startAndEndOf reads the optional parameters start and end, in milliseconds.
+func startAndEndOf(r *http.Request) (from, to int64, err error) {
+	start, startErr := timeOf(r, "start", time.UnixMilli(0))
+	end, endErr := timeOf(r, "end", time.Unix(maxSeconds, 0))
+	return start.UnixMilli(), end.UnixMilli(), cmp.Or(startErr, endErr)
+}
+
 // eachSeries calls each with the labels of the series that the parameters match[], start and end select. A text has
 // only its current value.
 func (s *Server) eachSeries(ctx context.Context, r *http.Request, view *snapshot, each func(labels.Labels)) error {
-	start, startErr := timeOf(r, "start", time.UnixMilli(0))
-	end, endErr := timeOf(r, "end", time.Unix(maxSeconds, 0))
-	if err := cmp.Or(startErr, endErr); err != nil {
+	from, to, err := startAndEndOf(r)
+	if err != nil {
 		return err
+	}
+	if err := checkText(r.Form["match[]"]...); err != nil {
+		return badParameter("match[]", err)
 	}
 	selectors, err := s.parser.ParseMetricSelectors(r.Form["match[]"])
 	if err != nil {
 		return badParameter("match[]", err)
 	}
-	view.paced = true
+	view.paced, view.seriesCost = true, selectorsFactor*samplesPerSeries // each has its labels in the response
 	for _, matchers := range selectors {
 		selected := selectionOf(matchers)
-		found, err := view.find(ctx, &selected, start.UnixMilli(), end.UnixMilli())
+		found, err := view.find(ctx, &selected, from, to)
+		if err == nil {
+			err = view.admit(len(found), 1)
+		}
 		if err != nil {
 			return err
 		}
@@ -95,6 +107,8 @@ func (s *Server) collect(
 	addAll := func(l labels.Labels) { l.Range(func(l labels.Label) { add(l.Name, l.Value) }) }
 	if len(r.Form["match[]"]) > 0 {
 		err = s.eachSeries(ctx, r, view, addAll)
+	} else if r.Form.Get("start")+r.Form.Get("end") != "" {
+		err = eachLabelDuring(ctx, r, view, add)
 	} else {
 		for _, m := range view.metrics(nil) {
 			add(labelName, m.name)
@@ -111,6 +125,45 @@ func (s *Server) collect(
 	}
 	delete(found, "")
 	return truncate(view, append([]string{}, slices.Sorted(maps.Keys(found))...), limit), err
+}
+
+// eachLabelDuring calls add for the labels of the series that may have a value between the parameters start and end.
+// It holds no series, so it has no limit on their number.
+func eachLabelDuring(ctx context.Context, r *http.Request, view *snapshot, add func(name, value string)) error {
+	from, to, err := startAndEndOf(r)
+	if err != nil {
+		return err
+	}
+	view.paced = true
+	metrics, used := map[string]*metric{}, map[*metric]bool{}
+	for _, m := range view.metrics(nil) {
+		metrics[m.measure] = &m
+	}
+	for _, d := range view.directory.all {
+		present := false
+		for _, measure := range view.measuresOf(d) {
+			if metrics[measure] == nil {
+				continue
+			}
+			s, ok := view.describe(metrics[measure], d)
+			if ok && s.from <= to && s.to+view.reach(&s) > from {
+				present, used[s.metric] = true, true
+				add(labelUnit, s.unit)
+				add(labelValue, s.text)
+			}
+		}
+		if present {
+			d.labels.Range(func(l labels.Label) { add(l.Name, l.Value) })
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+	}
+	for m := range used {
+		add(labelName, m.name)
+		add(labelMeasure, m.label)
+	}
+	return nil
 }
 
 // metadata gives each metric the type and the unit of its first device.

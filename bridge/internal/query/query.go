@@ -46,8 +46,10 @@ type Server struct {
 	logger   *slog.Logger
 	parser   parser.Parser
 	engine   *promql.Engine
-	devices  directoryCache
-	scopes   grant.Cache[visible]
+	// interruptible polls for the timeout at each sample, which is slower.
+	interruptible *promql.Engine
+	devices       directoryCache
+	scopes        grant.Cache[visible]
 
 	running, exporting chan struct{} // have an element for each query, and for each export
 
@@ -61,11 +63,14 @@ func New(a *archive.Archive, mappings *decode.Source, limits Limits, logger *slo
 	n := cmp.Or(limits.Concurrency, max(2, runtime.GOMAXPROCS(0)/2))
 	s.running, s.exporting = make(chan struct{}, n), make(chan struct{}, n)
 	s.parser = parser.NewParser(parser.Options{EnableUnquotedUTF8Names: true})
-	s.engine = promql.NewEngine(promql.EngineOpts{
+	options := promql.EngineOpts{
 		Logger: logger, Parser: s.parser, MaxSamples: limits.Samples, Timeout: limits.Timeout,
 		EnableAtModifier: true, EnableNegativeOffset: true,
-		NoStepSubqueryIntervalFn: func(int64) int64 { return time.Minute.Milliseconds() },
-	})
+		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
+	}
+	s.engine = promql.NewEngine(options)
+	options.EnableQueryCost = true
+	s.interruptible = promql.NewEngine(options)
 	s.requests = s.set.NewCounter("sluice_query_requests_total")
 	s.failures = s.set.NewCounter("sluice_query_failures_total")
 	s.set.NewGauge("sluice_query_running", func() float64 { return float64(len(s.running) + len(s.exporting)) })
@@ -99,6 +104,9 @@ type snapshot struct {
 	history
 	directory  *directory
 	samplesMax int
+	// The memory of one series, and of those of all selectors so far, in samples.
+	seriesCost int
+	selected   int64
 
 	paced    bool         // the lookback is pacedLookback
 	regular  bool         // each range is evaluated at the query's own steps, with only the samples inside it

@@ -167,7 +167,13 @@ func (v *snapshot) find(ctx context.Context, selected *selection, from, to int64
 		return nil, nil
 	}
 	measures := slices.Collect(maps.Keys(metrics))
-	for _, d := range v.directory.match(selected.device) {
+	for _, d := range v.directory.narrow(selected.device) {
+		if err := ctx.Err(); err != nil { // a long pattern takes milliseconds for each device
+			return nil, err
+		}
+		if !matches(d.labels, selected.device) {
+			continue
+		}
 		if len(metrics) > 1 {
 			measures = v.measuresOf(d)
 		}
@@ -184,9 +190,6 @@ func (v *snapshot) find(ctx context.Context, selected *selection, from, to int64
 		if len(found) > v.samplesMax/samplesPerSeries {
 			return nil, errTooManySeries
 		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
 	}
 	slices.SortStableFunc(found, func(a, b *series) int { return strings.Compare(a.measure, b.measure) })
 	return found, nil
@@ -195,7 +198,7 @@ func (v *snapshot) find(ctx context.Context, selected *selection, from, to int64
 // samplesPerSeries is about how many samples take the memory of a series and its labels.
 const samplesPerSeries = 40
 
-var errTooManySeries = errors.New("the selector matches too many series: name a measure, select fewer devices, " +
+var errTooManySeries = errors.New("the query selects too many series: name a measure, select fewer devices, " +
 	"or raise query.samples")
 
 func (v *snapshot) eachCurrent(d *device, each func(*archive.Series)) {
@@ -257,6 +260,10 @@ func (q querier) Select(
 	selected := selectionOf(matchers)
 	found, err := q.find(ctx, &selected, l.from, hints.End)
 	if err != nil {
+		return storage.ErrSeriesSet(err)
+	}
+	steps := grid{l.from + hints.Range, hints.End, hints.Step}.steps()
+	if err := q.admit(len(found), steps); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
 	var texts []*series

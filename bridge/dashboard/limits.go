@@ -1,0 +1,192 @@
+package dashboard
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/valyala/fasthttp"
+)
+
+const (
+	// bodyMax limits a request. It has room for bulkMax alerts.
+	// Limit: Bytes in the body of a request.
+	bodyMax = 64 << 10
+	// importBodyMax has room for some ten thousand devices.
+	// Limit: Bytes in a request that imports a spreadsheet of devices, which it has in base64.
+	importBodyMax = 4 << 20
+	// historyBodyMax has room for a file of 32 MiB.
+	// Limit: Bytes in a request that imports readings, which it has in base64.
+	historyBodyMax = 44 << 20
+	// headBytesMax has room for the cookies of an identity provider on the same host, and for its authorization code.
+	// Limit: Bytes in the URL and the headers of a request.
+	headBytesMax = 16 << 10
+	// searchBytesMax has room for wordsMax words in several spellings. Each spelling is compared with each row.
+	// Limit: Bytes in the text of a search.
+	searchBytesMax = 2 << 10
+	// runningMax leaves CPU time for the alerts, however many requests arrive. Each route has this many to itself, so
+	// that a route which is flooded, or waits for the cluster, delays no other.
+	// Limit: Requests that one route of the dashboard serves at once. Imports, edits and trials have fewer.
+	runningMax = 8
+	// queueTimeout and routeTimeout together end a request before the page gives up on it.
+	// Limit: Time that a request waits for others of its route.
+	queueTimeout = 8 * time.Second
+	// uploadTimeout is enough for the largest body at 2 Mbit/s.
+	uploadTimeout = 3 * time.Minute
+	// drainBytesMax is how much of a rejected body is read, because most clients read no response before they have
+	// sent it all, and would see only a reset.
+	drainBytesMax = 256 << 20
+	// lingerTimeout is how long the rest of a request with too long a head is read.
+	lingerTimeout = 250 * time.Millisecond
+	// unsentBytesMax limits the memory that slow clients hold. Responses below largeBytes need no limit.
+	// Limit: Bytes of large responses that clients have not read yet.
+	unsentBytesMax = 256 << 20
+	largeBytes     = 256 << 10
+)
+
+// limits are those of a route. A zero field stands for the usual limit.
+type limits struct {
+	upload  int // bytes of the body, which is read only for a user who may edit all devices
+	running int
+	timeout time.Duration
+	private bool // the audit trail omits the body
+}
+
+// routeLimits has the routes that need much memory, time or a large body.
+var routeLimits = map[string]limits{
+	"POST /api/v1/inventory/import": {upload: importBodyMax, running: 1},
+	"POST /api/v1/history/import":   {upload: historyBodyMax, running: 1, timeout: 5 * time.Minute, private: true},
+	"POST /api/v1/inventory/edit":   {running: 2},
+	"POST /api/v1/inventory/trial":  {running: 2},
+	"GET /api/v1/inventory/export":  {running: 2},
+}
+
+// limited returns an endpoint with the limits of its key.
+func limited(key string, e *endpoint) *endpoint {
+	e.limits = routeLimits[key]
+	e.slots = make(chan struct{}, cmp.Or(e.running, runningMax))
+	return e
+}
+
+// reject responds to a request that is beyond a limit.
+func (d *Dashboard) reject(ctx *fasthttp.RequestCtx, status int, format string, args ...any) {
+	d.rejected.Inc()
+	fail(ctx, status, fmt.Sprintf(format, args...))
+	if status == fasthttp.StatusTooManyRequests {
+		ctx.Response.Header.Set("Retry-After", "5")
+	}
+}
+
+// serveWithin serves a request, unless its size is beyond a limit. A panic ends only the request.
+func (d *Dashboard) serveWithin(ctx *fasthttp.RequestCtx, e *endpoint) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			d.o.Logger.Error("request failed", "path", string(ctx.Path()), "error", cause,
+				"stack", string(debug.Stack()))
+			ctx.Response.Reset()
+			fail(ctx, fasthttp.StatusInternalServerError, "internal error: the bridge's log has the details")
+		}
+	}()
+	// Nothing but readBody may read the stream, because PostBody would read it without a limit.
+	body := ctx.RequestBodyStream()
+	if body != nil {
+		ctx.Request.ResetBody()
+		defer func() { _, _ = io.CopyN(io.Discard, body, drainBytesMax) }() // a failure closes the connection
+	}
+	if len(ctx.QueryArgs().Peek("q")) > searchBytesMax {
+		d.reject(ctx, fasthttp.StatusBadRequest, "the search is longer than the limit of %d bytes", searchBytesMax)
+		return
+	}
+	if e.upload == 0 && !d.readBody(ctx, body, bodyMax) {
+		return
+	}
+	d.serve(ctx, e, body)
+	d.limitUnsent(ctx)
+}
+
+// readBody makes the stream of a request its body, or responds and returns false.
+func (d *Dashboard) readBody(ctx *fasthttp.RequestCtx, from io.Reader, limit int) bool {
+	length := ctx.Request.Header.ContentLength() // negative if it is chunked
+	if from == nil || length == 0 {
+		return true
+	}
+	var body bytes.Buffer
+	if length <= limit {
+		body.Grow(max(0, length) + bytes.MinRead)
+		if _, err := body.ReadFrom(io.LimitReader(from, int64(limit)+1)); err != nil {
+			d.failRequest(ctx, err)
+			return false
+		}
+	}
+	if max(length, body.Len()) > limit {
+		d.reject(ctx, fasthttp.StatusRequestEntityTooLarge,
+			"the request's body is larger than this route's limit of %d KiB: send less at a time", limit>>10)
+		return false
+	}
+	ctx.Request.SetBodyRaw(body.Bytes())
+	return true
+}
+
+// failRequest responds to a request that the server could not read.
+func (d *Dashboard) failRequest(ctx *fasthttp.RequestCtx, err error) {
+	_, tooLong := errors.AsType[*fasthttp.ErrSmallBuffer](err)
+	network, ok := errors.AsType[net.Error](err)
+	switch {
+	case tooLong:
+		d.reject(ctx, fasthttp.StatusRequestHeaderFieldsTooLarge, "the URL and the headers are longer than the limit "+
+			"of %d KiB: use a shorter selector, or POST for a PromQL query", headBytesMax>>10)
+		// The rest is of unknown length. Reading it for a moment lets the client finish sending.
+		if ctx.Conn().SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
+			_, _ = io.CopyN(io.Discard, ctx.Conn(), drainBytesMax) // it ends with the deadline
+		}
+	case ok && network.Timeout():
+		fail(ctx, fasthttp.StatusRequestTimeout, "the request was not sent within the time limit")
+	default:
+		fail(ctx, fasthttp.StatusBadRequest, "the request is not valid HTTP")
+	}
+}
+
+// enter waits until a route can serve another request, or responds and returns false.
+func (d *Dashboard) enter(ctx *fasthttp.RequestCtx, e *endpoint) bool {
+	select {
+	case e.slots <- struct{}{}:
+		return true
+	case <-time.After(queueTimeout):
+		d.reject(ctx, fasthttp.StatusTooManyRequests,
+			"this route is serving its limit of %d requests at once: try again", cap(e.slots))
+		return false
+	}
+}
+
+// limitUnsent counts a large response until it is sent. One that only reads is rejected if there are too many.
+func (d *Dashboard) limitUnsent(ctx *fasthttp.RequestCtx) {
+	if ctx.Response.IsBodyStream() || len(ctx.Response.Body()) < largeBytes {
+		return
+	}
+	if ctx.IsGet() && d.unsent.Load() > unsentBytesMax {
+		ctx.Response.Reset()
+		d.reject(ctx, fasthttp.StatusTooManyRequests,
+			"slow clients have not read their responses, and the limit is %d MiB: try again", unsentBytesMax>>20)
+		return
+	}
+	body := ctx.Response.SwapBody(nil)
+	d.unsent.Add(int64(len(body)))
+	ctx.SetBodyStream(unsentBody{bytes.NewReader(body), &d.unsent}, len(body))
+}
+
+// unsentBody is a response that the server closes when it is sent or has failed.
+type unsentBody struct {
+	*bytes.Reader
+	total *atomic.Int64
+}
+
+func (b unsentBody) Close() error {
+	b.total.Add(-b.Size())
+	return nil
+}
