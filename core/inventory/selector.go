@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -9,17 +10,29 @@ import (
 	"sluice/core/payload"
 )
 
-// selectorBytesMax limits a selector. It has room for some hundred names.
-// Limit: Size of a device selector.
-const selectorBytesMax = 16 << 10
+const (
+	// selectorBytesMax limits a selector. It has room for some hundred names.
+	// Limit: Size of a device selector.
+	selectorBytesMax = 16 << 10
+	// The other limits keep the time to match one device to some microseconds. Values without wildcards cost nothing.
+	// Limit: Terms of a device selector. Those with `!=` count once for each key.
+	termsMax = 64
+	// Limit: Wildcards `*` in a device selector.
+	starsMax = 256
+	// Limit: Size of the patterns with `?` or `[` in a device selector.
+	globBytesMax = 512
+)
 
 // Selector selects devices by their attributes. A nil Selector selects all.
 type Selector struct{ terms []term }
 
+// term has its alternatives by their cost.
 type term struct {
 	key      string // an attribute, or "tag." and the name of a tag
-	patterns []string
 	negated  bool
+	literals map[string]bool
+	starred  [][]string // the texts between the stars of each pattern
+	globs    []string   // for path.Match
 }
 
 var selectorKeys = []string{"name", "id", "place", "model", "state", "gateway"}
@@ -40,9 +53,46 @@ func ParseSelector(text string) (*Selector, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.terms = append(s.terms, t)
+		s.add(t)
+	}
+	if err := s.checkCost(); err != nil {
+		return nil, err
 	}
 	return s, nil
+}
+
+// add joins the terms that exclude values of one key, because a!=x a!=y means a!=x,y.
+func (s *Selector) add(t term) {
+	i := slices.IndexFunc(s.terms, func(other term) bool { return t.negated && other.negated && t.key == other.key })
+	if i < 0 {
+		s.terms = append(s.terms, t)
+		return
+	}
+	same := &s.terms[i]
+	maps.Copy(same.literals, t.literals)
+	same.starred, same.globs = append(same.starred, t.starred...), append(same.globs, t.globs...)
+}
+
+func (s *Selector) checkCost() error {
+	stars, globBytes := 0, 0
+	for _, t := range s.terms {
+		for _, parts := range t.starred {
+			stars += len(parts) - 1
+		}
+		globBytes += len(strings.Join(t.globs, ""))
+	}
+	const fix = "use fewer patterns, or give the devices a tag"
+	switch {
+	case len(s.terms) > termsMax:
+		return fail(ErrInvalid, "the selector has %d terms, and the limit is %d: separate alternatives with commas",
+			len(s.terms), termsMax)
+	case stars > starsMax:
+		return fail(ErrInvalid, "the selector has %d wildcards *, and the limit is %d: %s", stars, starsMax, fix)
+	case globBytes > globBytesMax:
+		return fail(ErrInvalid, "the selector's patterns with ? or [ have %d bytes, and the limit is %d: %s",
+			globBytes, globBytesMax, fix)
+	}
+	return nil
 }
 
 // splitUnquoted is strings.FieldsFunc, but does not split within quotes.
@@ -57,7 +107,7 @@ func splitUnquoted(text string, separates func(rune) bool) (parts []string) {
 }
 
 func parseTerm(word string) (term, error) {
-	t, value := term{key: "name"}, word
+	t, value := term{key: "name", literals: map[string]bool{}}, word
 	if key, rest, ok := strings.Cut(word, "="); ok && !strings.Contains(key, `"`) {
 		t.key, t.negated = strings.CutSuffix(key, "!")
 		value = rest
@@ -67,16 +117,16 @@ func parseTerm(word string) (term, error) {
 			word, strings.Join(selectorKeys, ", "))
 	}
 	for _, alternative := range splitUnquoted(value, func(c rune) bool { return c == ',' }) {
-		pattern := oneLevel(strings.ReplaceAll(alternative, `"`, ""))
-		if _, err := path.Match(pattern, ""); err != nil {
+		pattern := strings.ReplaceAll(alternative, `"`, "")
+		if _, err := path.Match(oneLevel(pattern), ""); err != nil {
 			return t, fail(ErrInvalid, `invalid pattern in the selector term %q: write \ before a literal [ or \`, word)
 		}
-		if t.key == "state" && !slices.ContainsFunc(States(), func(state string) bool { return fits(pattern, state) }) {
+		if t.key == "state" && !fitsState(pattern) {
 			return t, fail(ErrInvalid, "invalid selector term %q: the states are %s", word, strings.Join(States(), ", "))
 		}
-		t.patterns = append(t.patterns, pattern)
+		t.addPattern(pattern)
 	}
-	if len(t.patterns) == 0 || strings.HasSuffix(value, ",") {
+	if len(t.literals) == 0 || strings.HasSuffix(value, ",") {
 		return t, fail(ErrInvalid, `invalid selector term %q: a value is missing: `+
 			`write no space after = or a comma, and "" for an empty value`, word)
 	}
@@ -86,10 +136,66 @@ func parseTerm(word string) (term, error) {
 // oneLevel hides slashes from path.Match, so that * matches several levels.
 func oneLevel(text string) string { return strings.ReplaceAll(text, "/", "\x00") }
 
-func fits(pattern, value string) bool {
-	value = oneLevel(strings.ToLower(value))
-	ok, _ := path.Match(pattern, value) // ParseSelector has checked the pattern
-	return ok && (value != "" || pattern == "") || pattern == value
+func fitsState(pattern string) bool {
+	t := term{literals: map[string]bool{}}
+	t.addPattern(pattern)
+	return slices.ContainsFunc(States(), t.fits)
+}
+
+// addPattern adds a valid pattern. Each also matches its own text.
+func (t *term) addPattern(pattern string) {
+	t.literals[pattern] = true
+	var parts []string
+	var part []byte
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '?', '[':
+			t.globs = append(t.globs, oneLevel(pattern))
+			return
+		case '*':
+			parts, part = append(parts, string(part)), nil
+		case '\\':
+			i++
+			part = append(part, pattern[i])
+		default:
+			part = append(part, pattern[i])
+		}
+	}
+	if parts == nil {
+		t.literals[string(part)] = true
+	} else {
+		t.starred = append(t.starred, append(parts, string(part)))
+	}
+}
+
+// fits reports whether one of the alternatives matches a value. Only "" matches an empty one.
+func (t *term) fits(value string) bool {
+	value = strings.ToLower(value)
+	if found := t.literals[value]; found || value == "" {
+		return found
+	}
+	for _, parts := range t.starred {
+		if fitsStarred(parts, value) {
+			return true
+		}
+	}
+	if len(t.globs) == 0 {
+		return false
+	}
+	value = oneLevel(value)
+	return slices.ContainsFunc(t.globs, func(pattern string) bool {
+		ok, _ := path.Match(pattern, value) // ParseSelector has checked the pattern
+		return ok
+	})
+}
+
+// fitsStarred reports whether a value begins with the first part, ends with the last, and has the others in between.
+func fitsStarred(parts []string, value string) bool {
+	rest, ok := strings.CutPrefix(value, parts[0])
+	for i := 1; ok && i < len(parts)-1; i++ {
+		_, rest, ok = strings.Cut(rest, parts[i])
+	}
+	return ok && strings.HasSuffix(rest, parts[len(parts)-1])
 }
 
 // Matches reports whether a device is selected.
@@ -102,12 +208,10 @@ func (s *Selector) has(key string) bool {
 }
 
 func (t *term) matches(d *Device) bool {
-	is := func(value string) bool {
-		return slices.ContainsFunc(t.patterns, func(pattern string) bool { return fits(pattern, value) })
-	}
+	is := t.fits
 	switch t.key {
 	case "name":
-		return is(d.Name) || is(d.Address.Name) || d.Label() != "" && is(d.Label())
+		return is(d.Name) || d.Address.Name != d.Name && is(d.Address.Name) || d.Label() != "" && is(d.Label())
 	case "id":
 		return is(d.ID)
 	case "model":
