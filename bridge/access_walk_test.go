@@ -99,6 +99,8 @@ var walk = map[string][]string{
 	"GET /api/v1/inventory/export":  {""},
 	"POST /api/v1/inventory/import": {`{"file":"bmFtZQpsYW1wCg==","preview":true}`},
 	"POST /api/v1/inventory/trial":  {`{"topic":"city/south/power/secret-pump","payload":"1"}`},
+
+	"GET /api/v1/inventory/duplicates": {""},
 	"POST /api/v1/inventory/edit": {
 		`{"edits":[{"device":"{depot}","set":{"place":"north/school"}}]}`,
 		`{"edits":[{"device":"secret-pump","action":"retire"}]}`,

@@ -30,6 +30,9 @@ type Config struct {
 	HTTP    http.Config   `yaml:"http"`
 	Buffer  BufferConfig  `yaml:"buffer"`
 	Routing []ingest.Rule `yaml:"routing"`
+	// Name of the [pool](../devices/duplicates.md#gateway-pools) of gateways behind one address. Give them all the same
+	// name, so that a device that reconnects to another of them stays one device.
+	Pool string `yaml:"pool"`
 	// Time zone, such as `Europe/Paris`, that is assumed for payload timestamps without a UTC offset. If empty, UTC.
 	Timezone string `yaml:"timezone"`
 	// [Mappings file](../devices/readings.md) for routes with `decode` and for `failures`, reloaded when it changes.
@@ -106,6 +109,9 @@ func Default() Config {
 func (c *Config) Validate() error {
 	if c.DataDir == "" {
 		return errors.New("dataDir: must not be empty")
+	}
+	if err := validatePool(c.Pool); err != nil {
+		return err
 	}
 	if err := c.MQTT.Validate(); err != nil {
 		return fmt.Errorf("mqtt.%w", err)

@@ -243,6 +243,7 @@ func (g *Gateway) openDoor() ([]Component, error) {
 	}
 	g.door = ingest.NewDoor(router, g.buffer)
 	g.door.SetName(g.name)
+	g.door.SetPool(g.config.pool())
 	g.sizes = g.door.Sizes()
 	decoding := ingest.NewDecoding(g.mappings, g.config.Buffer.BudgetBytes)
 	g.door.DecodeWith(decoding)

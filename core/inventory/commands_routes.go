@@ -79,8 +79,8 @@ func (t *targets) indexLogins(all []Device) {
 		d := &all[i]
 		for _, s := range d.Seen.Senders {
 			for _, login := range slices.Compact([]string{s.User, s.Client}) {
-				like := fmt.Sprintf("%q %q %t %t %q", login, s.Gateway, d.State == Retired, d.Address.Gateway == "",
-					d.Gateways)
+				like := fmt.Sprintf("%q %q %t %t %q %q", login, s.Gateway, d.State == Retired, d.Address.Gateway == "",
+					d.Gateways, d.Seen.Pool)
 				if list := t.logins[login]; login != "" && kept[like] < 2 && !slices.Contains(list, d) {
 					t.logins[login], kept[like] = append(list, d), kept[like]+1
 				}

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -140,7 +141,7 @@ func (t *targets) isOneDevice(name string) bool {
 	for _, d := range t.carriedBy(name) {
 		for _, s := range d.Seen.Senders {
 			if d.State != Retired && hasLogin(s, name) {
-				gateways[s.Gateway] = true
+				gateways[cmp.Or(d.pool(), s.Gateway)] = true
 			}
 		}
 	}
@@ -221,16 +222,20 @@ func (t *targets) connection(d *Device) (login, fixed, sibling string) {
 			return p.Device, fixed, ""
 		}
 	}
+	var foreign []string // gateways at which the login is another connection
 	for _, other := range t.carriedBy(login) {
 		for _, o := range other.Seen.Senders {
 			switch {
 			case other.ID == d.ID || other.State == Retired || !hasLogin(o, login):
-			case o.Gateway != s.Gateway:
-				fixed = s.Gateway
+			case o.Gateway != s.Gateway && !d.sharesPool(&other):
+				foreign = append(foreign, o.Gateway)
 			default:
 				sibling = other.Name
 			}
 		}
+	}
+	if fixed == "" && (len(foreign) > 0 || isSharedSubscription(d.Seen.Pool)) {
+		fixed = t.gatewayInPool(d, login, foreign)
 	}
 	return login, fixed, sibling
 }

@@ -41,11 +41,12 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 			must(all.presence.Apply(p.Key(), p.Encode(), all.now))
 		}
 	}
+	pool := ""
 	report := func(gateway, client, topic, device string) {
 		r := payload.Reading{Time: 1, Device: device, Measure: "t", Value: payload.Float(1)}
 		decoder.Decode(&payload.Message{Value: canonical.Append(nil, &r), Headers: canonical.AppendHeaders([]record.Header{
 			{Key: payload.HeaderGateway, Value: []byte(gateway)}, {Key: payload.HeaderClient, Value: []byte(client)},
-			{Key: payload.HeaderTopic, Value: []byte(topic)},
+			{Key: payload.HeaderTopic, Value: []byte(topic)}, {Key: payload.HeaderPool, Value: []byte(pool)},
 		}, &r)}, &decode.Result{Discover: true})
 	}
 	expect := func(device, topic, want string) {
@@ -130,4 +131,14 @@ func TestCommandsFindTheirDevice(t *testing.T) {
 	edit(Edit{Device: "pump", Set: map[string]string{"gateways": "south"}})
 	expect("plant/line/pump", "", "is bound to the gateways")
 	expect("cellar", "", "no gateway has reported")
+
+	pool = "$share/g@broker"
+	connect("north", "site", "mqtt", devicemsg.Online)
+	connect("south", "site", "mqtt", devicemsg.Online)
+	report("north", "site", "s/fan", "s/fan")
+	report("south", "site", "s/vent", "s/vent")
+	expect("fan", "s/fan/set", "site at north")
+	expect("fan", "", "give the MQTT topic")
+	connect("north", "site", "mqtt", devicemsg.Offline)
+	expect("fan", "s/fan/set", "site at south")
 }

@@ -126,7 +126,8 @@ func asText(cell string) string {
 }
 
 // hasRowName allows for a suffix that has changed since the export, and for a spreadsheet that drops leading zeros.
-func (e *entry) hasRowName(name string) bool {
-	return strings.TrimLeft(name, "0") == strings.TrimLeft(e.Address.Name, "0") ||
-		strings.HasPrefix(name, e.Address.Name+"@")
+func (x *index) hasRowName(e *entry, name string) bool {
+	return slices.ContainsFunc([]string{e.Address.Name, x.namer(e).Address.Name}, func(own string) bool {
+		return strings.TrimLeft(name, "0") == strings.TrimLeft(own, "0") || strings.HasPrefix(name, own+"@")
+	})
 }

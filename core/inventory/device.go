@@ -90,6 +90,14 @@ type Seen struct {
 	// Shared is set if another measure has another sender.
 	Measure string `json:"measure,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
+	// Pool is that of the gateway through which it last reported.
+	Pool string `json:"pool,omitempty"`
+	// Mapping names the mapping that gave the address its zone. Unmapped is set if it no longer does.
+	Mapping  string `json:"mapping,omitempty"`
+	Unmapped bool   `json:"unmapped,omitempty"`
+	// Prefix is what precedes the name in its MQTT topic, or the whole topic if that lacks the name. It is not kept
+	// if the messages have a zone of their own.
+	Prefix string `json:"prefix,omitempty"`
 }
 
 // Device is a record of the registry. The devices that a Registry returns share their maps and slices with it.
@@ -124,6 +132,10 @@ type Device struct {
 	Replaces    time.Time `json:"replaces,omitzero"` // when it was declared the new hardware of that device
 	Retired     time.Time `json:"retired,omitzero"`
 	Deleted     bool      `json:"deleted,omitempty"`
+	// Origin is add, import or history if the record was not created by a reading.
+	Origin string `json:"origin,omitempty"`
+	// Distinct has the ids of similar devices that a person has declared to be different ones.
+	Distinct []string `json:"distinct,omitempty"`
 
 	Version int64 `json:"version"`
 	// These describe the last edit by a person. Later versions were written by bridges.
@@ -145,7 +157,12 @@ const (
 func States() []string { return []string{Active, Expected, Conflicting, Retired, Merged} }
 
 // Location returns the place, or else the zone that the device reports.
-func (d *Device) Location() string { return cmp.Or(d.Place, d.Seen.Zone, d.Address.Zone) }
+func (d *Device) Location() string {
+	if d.Seen.Unmapped {
+		return cmp.Or(d.Place, d.Seen.Zone)
+	}
+	return cmp.Or(d.Place, d.Seen.Zone, d.Address.Zone)
+}
 
 // Label returns the display name, which may be empty.
 func (d *Device) Label() string { return cmp.Or(d.DisplayName, d.Seen.DisplayName) }

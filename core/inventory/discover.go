@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice/core/payload"
@@ -46,7 +47,9 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	}
 	at = at.UTC().Truncate(time.Millisecond)
 	_, listed := in.list.Lookup(own.Address.Name)
-	seen := Seen{First: own.Seen.First, Changed: at, Zone: r.Zone, DisplayName: r.Name, Listed: listed}
+	seen := Seen{First: own.Seen.First, Changed: at, Zone: r.Zone, DisplayName: r.Name, Listed: listed, Pool: in.pool}
+	seen.Mapping, seen.Unmapped, seen.Prefix = own.Seen.Mapping, own.Seen.Unmapped, own.Seen.Prefix
+	in.trace(own.Address, &seen)
 	if seen.Topic = cmp.Or(own.Seen.Topic, in.Topic); own.Address.Zone == "" {
 		seen.UnitZone = reportedZone
 	}
@@ -54,13 +57,14 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	if seen.Measure = cmp.Or(own.Seen.Measure, city.Measure); own.slot == 0 {
 		seen.Senders = []Sender{in.sender}
 		in.refused = !g.register(own, seen) || in.refused
+		g.noteUnmapped(own, root, in)
 		return
 	}
 	if !root.Retired.IsZero() && at.After(root.Retired) {
 		g.propose(root).Retired = time.Time{}
 	}
 	if city.Measure != "" && city.Measure != seen.Measure {
-		if !own.Seen.Shared && !slices.Contains(own.Seen.Senders, in.sender) && at.After(own.Seen.Changed) {
+		if !own.Seen.Shared && g.index.indexOfSender(in, own.Seen.Senders) < 0 && at.After(own.Seen.Changed) {
 			g.propose(own).Seen.Shared = true
 		}
 		return
@@ -68,17 +72,19 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	if own.hasReported() && at.UnixMilli() <= own.arrival {
 		return
 	}
-	if own.arrival = at.UnixMilli(); len(own.Seen.Senders) > 1 &&
-		len(g.index.unsplitSenders(own.Address, own.Seen.Senders)) <= 1 {
+	own.arrival = at.UnixMilli()
+	g.noteUnmapped(own, root, in)
+	if len(own.Seen.Senders) > 1 && g.index.hasOneSender(own, in) {
 		own.turns, seen.Senders = nil, []Sender{in.sender}
 		g.propose(own).Seen = seen
 		return
 	}
-	was, senders := &own.Seen, own.senders(in.sender)
+	was, senders := &own.Seen, g.index.senders(own, in)
 	seen.Shared = was.Shared && slices.Equal(senders, was.Senders)
 	urgent := !own.hasReported() || len(senders) > len(was.Senders) || seen.UnitZone != was.UnitZone ||
-		seen.Topic != was.Topic
-	differs := !slices.Equal(senders, was.Senders) ||
+		seen.Topic != was.Topic || seen.Mapping != was.Mapping || seen.Unmapped != was.Unmapped ||
+		seen.Prefix != was.Prefix || was.Pool == "" && seen.Pool != ""
+	differs := !slices.Equal(senders, was.Senders) || seen.Pool != was.Pool ||
 		seen.Zone != was.Zone || seen.DisplayName != was.DisplayName || seen.Listed != was.Listed
 	if urgent || differs && at.Sub(was.Changed) >= settleMin<<min(max(own.Version-1, 0), settleDoublings) {
 		if seen.Senders = senders; !own.hasReported() {
@@ -86,6 +92,49 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 		}
 		g.propose(own).Seen = seen
 	}
+}
+
+// trace completes what is known of how messages come to have an address.
+func (in *message) trace(a Address, seen *Seen) {
+	mapping := in.result.Mapping
+	if a.Zone != "" && mapping != "" && (seen.Mapping == "" || seen.Unmapped) &&
+		in.result.MappedZone(mapping, a.Name) == a.Zone {
+		seen.Mapping, seen.Unmapped = mapping, false
+	}
+	if seen.Prefix == "" && a.Gateway == "" && (a.Zone == "" || seen.Mapping != "") {
+		seen.Prefix = prefixOf(in.source, a.Name)
+	}
+}
+
+// prefixOf returns the levels of an MQTT topic before a name, or the topic if it has nothing in common with the name.
+func prefixOf(topic, name string) string {
+	topic = strings.Trim(topic, "/")
+	if strings.HasPrefix(topic, name) || strings.HasPrefix(name, topic) {
+		return ""
+	}
+	if at := strings.Index(topic+"/", "/"+name+"/"); at >= 0 {
+		topic = topic[:at+1]
+	}
+	return strings.ToValidUTF8(topic[:min(len(topic), payload.NameBytesMax)], "")
+}
+
+// noteUnmapped marks the other members of a family whose zone their mapping no longer gives.
+func (g *Registry) noteUnmapped(own, root *entry, in *message) {
+	if len(g.index.continuing[root.ID]) == 0 {
+		return
+	}
+	for _, e := range g.index.family(root) {
+		if e.ID != own.ID && e.Seen.Mapping != "" && !e.Seen.Unmapped &&
+			in.result.MappedZone(e.Seen.Mapping, e.Address.Name) != e.Address.Zone {
+			g.propose(e).Seen.Unmapped = true
+		}
+	}
+}
+
+// hasOneSender reports whether splits or a pool have ended the conflict between the senders of an entry.
+func (x *index) hasOneSender(e *entry, in *message) bool {
+	senders := x.unsplitSenders(e.Address, e.Seen.Senders)
+	return len(senders) <= 1 || !slices.ContainsFunc(senders, func(s Sender) bool { return !x.isSender(in, s) })
 }
 
 // register adds a new device to the index, so that the next readings take it into account before it is written.
@@ -110,10 +159,18 @@ func (g *Registry) register(e *entry, seen Seen) bool {
 			d.Seen.First = first.Add(time.Millisecond)
 		}
 	}
-	added := x.put(&d, key)
-	added.suffixed = e.suffixed
-	g.proposals[added.slot] = proposal{version: d.Version + 1}
+	g.insert(&d, key).suffixed = e.suffixed
+	if len(x.historic[d.Address.Name]) <= namesakesMax {
+		g.adoptNamed(d.Address.Name, claims{})
+	}
 	return true
+}
+
+// insert adds a record to the index, and proposes it.
+func (g *Registry) insert(d *Device, key string) *entry {
+	added := g.index.put(d, key)
+	g.proposals[added.slot] = proposal{version: d.Version + 1}
+	return added
 }
 
 // proposal is the next version of a device.
@@ -134,8 +191,8 @@ func (g *Registry) propose(e *entry) *Device {
 }
 
 // senders notes the sender of a new message, and returns what the record should list.
-func (e *entry) senders(s Sender) []Sender {
-	stored := e.Seen.Senders
+func (x *index) senders(e *entry, in *message) []Sender {
+	stored, s := e.Seen.Senders, in.sender
 	if e.turns == nil {
 		if len(stored) == 1 && stored[0] == s {
 			return stored
@@ -148,7 +205,7 @@ func (e *entry) senders(s Sender) []Sender {
 	if e.arrival-t.last > turnMax.Milliseconds() {
 		t.senders, t.returns = t.senders[:min(len(t.senders), 1)], 0
 	}
-	if i := slices.Index(t.senders, s); i != 0 {
+	if i := x.indexOfSender(in, t.senders); i != 0 {
 		if i > 0 {
 			t.senders, t.returns = slices.Delete(t.senders, i, i+1), t.returns+1
 		}

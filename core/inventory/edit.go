@@ -28,6 +28,8 @@ const (
 	ActionMerge   = "merge"   // the device continues as Edit.Into
 	ActionReplace = "replace" // like ActionMerge; the device is the new hardware of Edit.Into
 	ActionSplit   = "split"   // separates Edit.Gateway or Edit.Sender from the device, or else undoes its merge
+	// ActionDistinguish declares that the device and Edit.Into are different, so that they are no possible duplicates.
+	ActionDistinguish = "distinguish"
 )
 
 // Edit is a change of one device.
@@ -144,7 +146,8 @@ func (p *plan) add(edit *Edit) error {
 		return err
 	}
 	created := old.slot == 0 || old.Deleted
-	o := Outcome{ID: d.ID, Name: old.name(), Result: "unchanged", Version: d.Version, Changes: changes(old.Device, &d)}
+	o := Outcome{ID: d.ID, Name: p.nameOf(old), Result: "unchanged", Version: d.Version}
+	o.Changes = changes(old.Device, &d)
 	if earlier := p.planned[d.ID]; earlier != nil {
 		if earlier.Action != edit.Action || earlier.Into != edit.Into || !maps.Equal(earlier.Set, edit.Set) {
 			return fail(ErrInvalid, "device %q is also changed as %q, with other values", edit.Device, earlier.Device)
@@ -183,7 +186,7 @@ func (p *plan) subject(edit *Edit) (*entry, error) {
 	e, err := p.find(known, edit.Device)
 	switch {
 	case errors.Is(err, ErrNotFound) && edit.Action == ActionAdd:
-		return p.at(Address{Name: edit.Device})
+		return p.expect(edit)
 	case err != nil:
 		return nil, err
 	case edit.Action == ActionSplit && edit.Gateway+edit.Sender != "":
@@ -198,11 +201,24 @@ func (p *plan) subject(edit *Edit) (*entry, error) {
 	case edit.Action == ActionSplit, edit.Action == ActionDelete, edit.Action == ActionMerge,
 		edit.Action == ActionReplace:
 		return e, nil
-	case edit.rowName != "" && !e.hasRowName(edit.rowName):
+	case edit.rowName != "" && !p.hasRowName(e, edit.rowName):
 		return nil, fail(ErrInvalid, "the row has the device %q, but its %s is that of %q: a device cannot be renamed; "+
-			"set its display_name, or clear %[2]s to add a device", edit.rowName, columnID, e.name())
+			"set its display_name, or clear %[2]s to add a device", edit.rowName, columnID, p.nameOf(e))
 	}
 	return p.root(e), nil
+}
+
+// expect returns the entry of a device that has not reported yet.
+func (p *plan) expect(edit *Edit) (*entry, error) {
+	e, err := p.at(Address{Name: edit.Device})
+	if err != nil || e.slot != 0 {
+		return e, err
+	}
+	e.Origin = originAdd
+	if edit.Line > 0 {
+		e.Origin = originImport
+	}
+	return e, nil
 }
 
 // at returns the entry of an address, or a new one.
@@ -238,7 +254,20 @@ func (p *plan) apply(edit *Edit, old *entry, d *Device) error {
 			return fail(ErrInvalid, "device %q is not merged into another: name the gateway or the sender to separate",
 				edit.Device)
 		}
+		if d.ContinuesAs != "" {
+			d.distinguish(d.ContinuesAs)
+		}
 		d.ContinuesAs, d.Replaces = "", time.Time{}
+	case ActionDistinguish:
+		other, err := p.find(p.names, edit.Into)
+		if err != nil {
+			return err
+		}
+		if p.root(other) == old {
+			return fail(ErrInvalid, "%q and %q are one device: `sluice device split` undoes a merge",
+				edit.Device, edit.Into)
+		}
+		d.distinguish(p.root(other).ID)
 	case ActionMerge, ActionReplace:
 		into, err := p.find(p.names, edit.Into)
 		if err != nil {
@@ -255,8 +284,8 @@ func (p *plan) apply(edit *Edit, old *entry, d *Device) error {
 		}
 		d.ContinuesAs = into.ID
 	default:
-		return fail(ErrInvalid, "unknown action %q: use set, add, retire, restore, delete, merge, replace or split",
-			edit.Action)
+		return fail(ErrInvalid, "unknown action %q: use set, add, retire, restore, delete, merge, replace, split "+
+			"or distinguish", edit.Action)
 	}
 	for _, field := range slices.Sorted(maps.Keys(edit.Set)) {
 		if err := d.set(field, edit.Set[field]); err != nil {
@@ -278,6 +307,13 @@ func (p *plan) apply(edit *Edit, old *entry, d *Device) error {
 	return nil
 }
 
+// distinguish adds an id to Distinct. The oldest gives way, because few devices can resemble one.
+func (d *Device) distinguish(id string) {
+	if !slices.Contains(d.Distinct, id) {
+		d.Distinct = append(slices.Clone(d.Distinct[max(0, len(d.Distinct)+1-namesakesMax):]), id)
+	}
+}
+
 // changes describes the differences between two versions.
 func changes(old, d *Device) (out []string) {
 	describe := func(d *Device) map[string]string {
@@ -285,6 +321,7 @@ func changes(old, d *Device) (out []string) {
 		if all["continues_as"] = d.ContinuesAs; !d.Retired.IsZero() {
 			all["retired"] = "yes"
 		}
+		all["distinct_from"] = strings.Join(d.Distinct, ",")
 		if !d.Replaces.IsZero() {
 			all["replacement"] = "yes"
 		}

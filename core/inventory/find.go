@@ -61,14 +61,15 @@ func (n names) add(e *entry, senders []Sender) {
 		add(otherNames, strings.ToLower(s.Client))
 		suffixes = append(suffixes, s.Gateway)
 	}
-	for name, kind, more := e.Address.Name, readingNames, true; more; kind = lastLevels {
+	kind := readingNames
+	for name := range trailingNames(e.Address.Name) {
 		add(kind, name)
 		for _, suffix := range suffixes {
 			if suffix != "" {
 				add(kind, name+"@"+suffix)
 			}
 		}
-		_, name, more = strings.Cut(name, "/")
+		kind = lastLevels
 	}
 }
 

@@ -18,6 +18,13 @@ type index struct {
 	// continuing lists the rows that have ever continued as an id. Their records say whether they still do.
 	continuing map[string][]slot
 	unnamed    map[string]bool // names whose devices have changed since the last call of rename
+	pooled     map[membership]bool
+
+	// These are the state of reconcile.
+	unreconciled   bool // entries with related names have changed
+	reconcileAfter time.Time
+	contested      map[string]bool      // ids of expected devices whose name fits several
+	historic       map[string][]Address // by name, those of the history without a record; nil until it is read
 
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
 	invalid   int
@@ -42,6 +49,7 @@ func newIndex() *index {
 	return &index{
 		rows: newRows(), split: map[string]bool{}, continuing: map[string][]slot{}, unnamed: map[string]bool{},
 		obsolete: map[string]bool{}, byGateway: map[string]int{}, zones: newZones(),
+		pooled: map[membership]bool{}, contested: map[string]bool{},
 	}
 }
 
@@ -57,14 +65,27 @@ func (x *index) accept(key string, d *Device) (accepted, edited bool) {
 		x.obsolete[key] = true
 		return false, false
 	default:
-		if edited = d.EditedVersion != e.EditedVersion || d.ContinuesAs != e.ContinuesAs; e.key != "" {
+		edited = d.EditedVersion != e.EditedVersion || d.ContinuesAs != e.ContinuesAs || x.renamesFamily(e, d)
+		if e.key != "" {
 			x.obsolete[e.ID+e.key] = true
 		}
 	}
-	if x.sharesName(x.put(d, key[len(d.ID):])) {
-		x.unnamed[d.Address.Name] = true
+	e = x.put(d, key[len(d.ID):])
+	for _, named := range [...]*entry{e, x.namer(x.root(e))} {
+		if x.sharesName(named) {
+			x.unnamed[named.Address.Name] = true
+		}
 	}
 	return true, edited
+}
+
+// renamesFamily reports whether a bridge's new version of an entry may change the name or the zone of other entries.
+func (x *index) renamesFamily(e *entry, d *Device) bool {
+	if e.key != "" {
+		return !x.isAlone(e.ID) && (d.Seen.Mapping != e.Seen.Mapping || d.Seen.Unmapped != e.Seen.Unmapped)
+	}
+	root := x.root(e)
+	return root != e && (root.Address.Name != d.Address.Name || d.Seen.Mapping != "" || d.Origin == originHistory)
 }
 
 func (x *index) put(d *Device, key string) *entry {
@@ -86,6 +107,9 @@ func (x *index) put(d *Device, key string) *entry {
 	}
 	e.Device, e.key, e.private, e.arrival = d, key, false, max(e.arrival, d.Seen.Changed.UnixMilli())
 	x.count(d, 1)
+	if d.EditedVersion == d.Version || d.ContinuesAs != "" || x.countRelated(d.Address.Name) > 1 {
+		x.unreconciled = true
+	}
 	return e
 }
 
@@ -126,7 +150,7 @@ func (x *index) root(e *entry) *entry {
 	return e
 }
 
-func (x *index) isRoot(e *entry) bool { return !e.Deleted && x.root(e) == e }
+func (x *index) isNamer(e *entry) bool { return !e.Deleted && x.namer(x.root(e)) == e }
 
 // family returns a root and all entries that continue as it.
 func (x *index) family(root *entry) []*entry {
@@ -167,6 +191,12 @@ func later(a, b time.Time) time.Time {
 // hardware returns the member of a family that stands for it now.
 func (x *index) hardware(root *entry) *entry {
 	return slices.MaxFunc(x.family(root), func(a, b *entry) int {
+		if a.Seen.Unmapped != b.Seen.Unmapped && x.replaces(a, root).Equal(x.replaces(b, root)) {
+			if a.Seen.Unmapped {
+				return -1
+			}
+			return 1
+		}
 		return cmp.Or(x.since(a, root).Compare(x.since(b, root)), strings.Compare(a.ID, b.ID))
 	})
 }
@@ -184,14 +214,14 @@ func (x *index) rename() (changed bool) {
 		all := x.named(name)
 		holders, zones := map[string]*Device{}, make([]string, len(all)) // by zone, and for each entry
 		for i, e := range all {
-			d := x.describe(e)
+			d := x.describe(x.root(e))
 			zones[i] = strings.ToLower(d.zone())
-			if h := holders[zones[i]]; x.isRoot(e) && (h == nil || precedes(&d, h)) {
+			if h := holders[zones[i]]; x.isNamer(e) && (h == nil || precedes(&d, h)) {
 				holders[zones[i]] = &d
 			}
 		}
 		for i, e := range all {
-			suffixed := x.isRoot(e) && holders[zones[i]].ID != e.ID
+			suffixed := x.isNamer(e) && holders[zones[i]].ID != x.root(e).ID
 			changed, e.suffixed = changed || suffixed != e.suffixed, suffixed
 		}
 	}
@@ -233,10 +263,15 @@ func (x *index) describe(e *entry) Device {
 		return d
 	}
 	if len(x.continuing[e.ID]) > 0 {
-		latest := x.hardware(e)
-		if d.Seen.Senders, d.Seen.Shared = latest.Seen.Senders, latest.Seen.Shared; !d.hasReported() {
+		latest, speaker := x.hardware(e), x.speaker(e)
+		if !d.hasReported() {
 			d.Seen = latest.Seen
 		}
+		if speaker != e {
+			d.Seen.Zone, d.Seen.DisplayName = speaker.Seen.Zone, speaker.Seen.DisplayName
+		}
+		d.Seen.Senders, d.Seen.Shared, d.Seen.Pool = latest.Seen.Senders, latest.Seen.Shared, latest.Seen.Pool
+		d.Name = x.nameOf(e)
 	}
 	if len(d.Seen.Senders) > 1 {
 		d.Seen.Senders = x.unsplitSenders(e.Address, d.Seen.Senders)

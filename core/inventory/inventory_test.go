@@ -182,7 +182,7 @@ func TestLifeCycle(t *testing.T) {
 		s.edit(Edit{Device: "m2", Action: ActionReplace, Into: "meter"})
 		s.want(s.publish(plug, "city/north/water/m1", "8"), "north:m1") // it is still in place
 		installed := time.Now()
-		s.want(s.publish(hub, "m2/water", "0"), ":m1")
+		s.want(s.publish(hub, "m2/water", "0"), "north:m1")
 		s.append(s.proposed())
 		s.want(s.take(sent(plug, "city/north/water/m1", "8", installed)), "north:m1")
 		if got := s.publish(plug, "city/north/water/m1", "9"); !strings.Contains(got, "was replaced") {

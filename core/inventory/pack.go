@@ -19,7 +19,7 @@ type coder struct {
 }
 
 // setBytes has room for the bits of all fields.
-const setBytes = 5
+const setBytes = 7
 
 // encode returns the text that decodeInto reads. It contains all strings of the device, and its display name and logins
 // also in lower case.
@@ -68,7 +68,8 @@ func (c *coder) fields(d *Device, key *string) {
 	c.next = 1
 	for _, s := range [...]*string{
 		key, &a.Zone, &a.Gateway, &a.Sender, &d.Name, &d.State, &d.DisplayName, &d.Place, &d.Model, &d.ContinuesAs,
-		&d.Author, &seen.Zone, &seen.DisplayName, &seen.Topic, &seen.UnitZone, &seen.Measure,
+		&d.Author, &seen.Zone, &seen.DisplayName, &seen.Topic, &seen.UnitZone, &seen.Measure, &seen.Pool, &seen.Mapping,
+		&seen.Prefix, &d.Origin,
 	} {
 		if c.has(*s != "") {
 			assign(c, s, c.text(*s))
@@ -84,7 +85,7 @@ func (c *coder) fields(d *Device, key *string) {
 			assign(c, n, int64(c.number(uint64(*n))))
 		}
 	}
-	for _, b := range [...]*bool{&d.Deleted, &seen.Listed, &seen.Shared} {
+	for _, b := range [...]*bool{&d.Deleted, &seen.Listed, &seen.Shared, &seen.Unmapped} {
 		assign(c, b, c.has(*b))
 	}
 	for _, f := range [...]**float64{&d.Lat, &d.Lon} {
@@ -97,7 +98,7 @@ func (c *coder) fields(d *Device, key *string) {
 			c.pairs(m)
 		}
 	}
-	for _, list := range [...]*[]string{&d.Gateways, &d.Users} {
+	for _, list := range [...]*[]string{&d.Gateways, &d.Users, &d.Distinct} {
 		for i := range length(c, list) {
 			assign(c, &(*list)[i], c.text((*list)[i]))
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -42,6 +43,7 @@ type Registry struct {
 	mu        sync.Mutex
 	index     *index
 	edits     editLog
+	history   iter.Seq[Address] // nil without one
 	current   time.Time
 	proposals map[slot]proposal // the next versions that Resolve wants written
 	refused   int64
@@ -102,6 +104,7 @@ func (f *follower) Reset(topiclog.Reason) { f.loading = newIndex() }
 
 func (f *follower) CaughtUp() {
 	g := f.registry
+	defer g.reconcile()
 	if f.loading != nil {
 		f.loading.rename()
 	}

@@ -24,6 +24,8 @@ type message struct {
 	*payload.Message
 	source   string
 	sender   Sender
+	pool     string // of the sender's gateway
+	result   *decode.Result
 	list     *devicelist.List
 	discover bool
 	refused  bool // a device of the message is over a limit
@@ -42,12 +44,15 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 		value := m.Header(name)
 		return strings.ToValidUTF8(string(value[:min(len(value), payload.NameBytesMax)]), "?")
 	}
-	in := message{m, out.Source, Sender{
-		header(payload.HeaderGateway), header(payload.HeaderUser), header(payload.HeaderClient),
-	}, list, out.Discover, false}
+	in := message{
+		Message: m, source: out.Source, pool: header(payload.HeaderPool), result: out, list: list,
+		discover: out.Discover,
+		sender:   Sender{header(payload.HeaderGateway), header(payload.HeaderUser), header(payload.HeaderClient)},
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.index.repack()
+	g.index.notePool(&in)
 	var rejection, other error
 	before := len(out.Readings)
 	out.Readings, rejection = g.resolveAll(&in, out.Readings)
@@ -109,13 +114,18 @@ func (x *index) locate(a Address, in *message, r *payload.Reading) *entry {
 		return e
 	}
 	e := &entry{Device: &Device{ID: id, Address: a}}
-	if before := x.predecessor(a, in); before != nil {
-		e.ContinuesAs = before.ID
+	if x.countRelated(a.Name) == 0 {
+		return e
+	}
+	reporting := &entry{Device: &Device{ID: id, Address: a, Seen: Seen{First: time.Now(), Topic: in.Topic}}}
+	in.trace(a, &reporting.Seen)
+	if partner := x.partner(reporting, in); partner != nil && !x.contested[partner.ID] {
+		e.continueAs(partner)
 		return e
 	}
 	e.suffixed = slices.ContainsFunc(x.named(a.Name), func(o *entry) bool {
-		d := x.describe(o)
-		return !d.Deleted && (d.State == Active || d.State == Conflicting) && strings.EqualFold(d.zone(), r.Zone)
+		d := x.describe(x.root(o))
+		return x.isNamer(o) && (d.State == Active || d.State == Conflicting) && strings.EqualFold(d.zone(), r.Zone)
 	})
 	return e
 }
@@ -135,25 +145,6 @@ func (x *index) splitOff(a Address, s Sender) *entry {
 	return nil
 }
 
-// predecessor returns the one device that a new address evidently belongs to, or nil. That is an expected device with
-// the name, or a placed device that has changed only the zone in its payload, which must not take it out of its place.
-func (x *index) predecessor(a Address, in *message) (found *entry) {
-	for _, e := range x.named(a.Name) {
-		b := e.Address
-		expected := !e.hasReported() && b.Zone == "" && b.Gateway == "" && b.Sender == ""
-		claimed := e.hasReported() && b.Gateway == a.Gateway && (a.Zone == "" || !strings.Contains(in.source, a.Zone)) &&
-			slices.Equal(e.Seen.Senders, []Sender{in.sender}) && x.root(e).Place != ""
-		if e.Deleted || !claimed && (!expected || len(x.family(e)) > 1) {
-			continue
-		}
-		if found != nil && found != x.root(e) {
-			return nil
-		}
-		found = x.root(e)
-	}
-	return found
-}
-
 // ErrRejected is wrapped by the error of a message from a sender that its device is not bound to, or from hardware that
 // has been replaced.
 var ErrRejected = errors.New("the readings are rejected")
@@ -163,26 +154,27 @@ func (x *index) admit(own, root *entry, s Sender) (time.Time, error) {
 	switch {
 	case len(root.Gateways) > 0 && !slices.Contains(root.Gateways, s.Gateway):
 		return root.Bound, fmt.Errorf("%w: device %q is bound to the gateways %q, but the sender is %v",
-			ErrRejected, root.name(), root.Gateways, s)
+			ErrRejected, x.nameOf(root), root.Gateways, s)
 	case len(root.Users) > 0 && !slices.Contains(root.Users, s.User):
 		return root.Bound, fmt.Errorf("%w: device %q is bound to the users %q, but the sender %v authenticated as %q",
-			ErrRejected, root.name(), root.Users, s, s.User)
+			ErrRejected, x.nameOf(root), root.Users, s, s.User)
 	case len(x.continuing[root.ID]) == 0 || !own.hasReported():
 		return time.Time{}, nil
 	}
 	if current := x.hardware(root); x.since(own, root).Before(x.replaces(current, root)) {
 		return x.since(current, root), fmt.Errorf("%w: this hardware of device %q was replaced by that with the id %s; "+
-			"if it is now another device, separate it with `sluice device split`", ErrRejected, root.name(), current.ID)
+			"if it is now another device, separate it with `sluice device split`",
+			ErrRejected, x.nameOf(root), current.ID)
 	}
 	return time.Time{}, nil
 }
 
 // join gives a reading from the address of own the names and attributes of root.
 func (x *index) join(own, root *entry, list *devicelist.List, r *payload.Reading) {
-	r.DeviceID, r.Device = own.ID, root.name()
-	if own != root && root.hasReported() {
-		row, _ := list.Lookup(root.Address.Name)
-		r.Zone, r.Name = cmp.Or(row.Zone, root.reportedZone()), cmp.Or(row.Name, root.Seen.DisplayName)
+	r.DeviceID, r.Device = own.ID, x.nameOf(root)
+	if speaker := x.speaker(root); own.ID != speaker.ID && speaker.hasReported() {
+		row, _ := list.Lookup(speaker.Address.Name)
+		r.Zone, r.Name = cmp.Or(row.Zone, speaker.reportedZone()), cmp.Or(row.Name, speaker.Seen.DisplayName)
 		r.Position = cmp.Or(r.Position, row.Position)
 	}
 	if root.Place != "" {
@@ -233,7 +225,7 @@ func (g *Registry) Holder(list *devicelist.List, zone, name string) string {
 	for plain := name; plain != ""; plain = plain[:max(0, strings.LastIndexByte(plain, '@'))] {
 		for _, e := range g.index.named(plain) {
 			var r payload.Reading
-			if !e.Deleted && e.hasReported() && g.index.root(e).name() == name {
+			if !e.Deleted && e.hasReported() && g.index.nameOf(g.index.root(e)) == name {
 				if g.index.rejoin(e, list, &r); strings.EqualFold(r.Zone, zone) {
 					return e.ID
 				}

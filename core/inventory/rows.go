@@ -117,6 +117,12 @@ func (x *rows) probe(id string) (element *slot, tag slot) {
 	}
 }
 
+// has reports whether a row has an id, without unpacking it.
+func (x *rows) has(id string) bool {
+	element, _ := x.probe(id)
+	return *element != 0
+}
+
 // entry returns the entry with an id, or nil.
 func (x *rows) entry(id string) *entry {
 	if element, tag := x.probe(id); *element != 0 {

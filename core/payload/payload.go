@@ -21,6 +21,7 @@ const (
 	HeaderClient      = "mqtt.client"
 	HeaderUser        = "gateway.user"
 	HeaderGateway     = "gateway.name"
+	HeaderPool        = "gateway.pool"
 	HeaderArrival     = "gateway.time"
 	HeaderContentType = "content-type"
 	// HeaderDecoded marks an original payload whose readings are also stored as records of their own. On a
@@ -28,6 +29,12 @@ const (
 	HeaderDecoded = "ingest.decoded"
 	// HeaderMeasure names the measure of a record that a gateway split from a SenML pack with several names.
 	HeaderMeasure = "ingest.measure"
+)
+
+// The values of HeaderPool that a gateway chooses itself.
+const (
+	PoolRoaming = "$roaming" // gateways between which devices move, if they are in no other pool
+	PoolShared  = "$share/"  // followed by the name of a shared subscription
 )
 
 // AnonymousHTTP is the client id of HTTP requests that have none.

@@ -6,6 +6,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -53,6 +54,8 @@ type Input struct {
 	// Reply is set if the message came from another broker. It queues a message for that broker without waiting, and
 	// reports whether there was room.
 	Reply func(topic string, payload []byte) bool
+	// Pool names the gateways that may equally have received the message. If empty, the door sets the gateway's pool.
+	Pool string
 
 	gateway string // the gateway's name, set by the door
 }
@@ -101,6 +104,7 @@ type Door struct {
 	local  Local
 
 	name     string
+	pool     string
 	decoding *Decoding
 	tracker  Tracker // may be nil
 	reducer  Reducer // may be nil
@@ -123,6 +127,10 @@ func (d *Door) Serve(l Local) { d.local = l }
 
 // SetName sets the gateway's name for headers and templates. Call it before the first message.
 func (d *Door) SetName(name string) { d.name = name }
+
+// SetPool sets the name that the gateway shares with others that receive from the same devices. Call it before the
+// first message.
+func (d *Door) SetPool(pool string) { d.pool = pool }
 
 // DecodeWith sets what rules with Decode use. Call it before the first message.
 func (d *Door) DecodeWith(decoding *Decoding) { d.decoding = decoding }
@@ -239,7 +247,7 @@ func (d *Door) Deliver(in *Input) error {
 
 // route sets s.Entry.Messages to the records of a message. A dry run counts nothing.
 func (d *Door) route(in *Input, s *Scratch, dryRun bool) {
-	in.gateway = d.name
+	in.gateway, in.Pool = d.name, cmp.Or(in.Pool, d.pool)
 	c := d.router.Load().find(in.Topic)
 	if !dryRun {
 		d.publish(c, in, s)

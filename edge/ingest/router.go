@@ -188,6 +188,9 @@ func (s *Scratch) appendStandardHeaders(dst []record.Header, in *Input) []record
 	if in.gateway != "" {
 		dst = append(dst, record.Header{Key: payload.HeaderGateway, Value: s.text(in.gateway)})
 	}
+	if in.Pool != "" {
+		dst = append(dst, record.Header{Key: payload.HeaderPool, Value: s.text(in.Pool)})
+	}
 	if in.User != "" {
 		dst = append(dst, record.Header{Key: payload.HeaderUser, Value: s.text(in.User)})
 	}

@@ -69,6 +69,7 @@ func (d *Door) Sizes() *Sizes { return d.sizes }
 // Check returns ErrTooLarge when the core's topic would refuse the message. It is cheap for all that is not nearly as large as any topic takes.
 func (d *Door) Check(in *Input) error {
 	size := len(in.Payload) + len(in.Properties) + len(in.Topic) + len(in.Client) + len(in.User) + len(d.name)
+	size += max(len(in.Pool), len(d.pool))
 	if size < d.sizes.Smallest()/2 {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (c *connection) receive(ctx context.Context, p mqttclient.Packet) error {
 		Client: c.config.Name, Topic: m.TopicName, Payload: m.Payload, QoS: p.Header.Qos, Retain: p.Header.Retain,
 		Properties: userProperties(m.Properties.User), ContentType: m.Properties.ContentType, Time: time.Now(),
 		Delivered: true, // republishing it could form a loop with the broker
-		Reply:     c.reply,
+		Reply:     c.reply, Pool: c.config.poolOf(m.TopicName),
 	}
 	c.classify(&in)
 	tooLarge := c.door.Check(&in)

@@ -167,6 +167,7 @@ type Archive struct {
 	rolledUp  time.Time
 	listed    deviceListing
 	listedAt  time.Time
+	offered   offer
 }
 
 // Open locks the directory and loads the history. Neither damage nor an unavailable store is an error: Health reports

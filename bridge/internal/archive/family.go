@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"context"
 	"slices"
 
 	"sluice/core/inventory"
@@ -9,40 +10,42 @@ import (
 )
 
 // Family returns the ids under which the rows of a device are stored: its own first, then those of the devices that it
-// was merged with. Rows from before the registry have an id that follows from their names, and belong to it too.
+// was merged with.
 func (v *View) Family(id string) []string {
-	registry, ids := inventory.Of(v.a.o.Mappings.Decoder()), []string{id}
-	for _, member := range registry.Family(id) {
+	ids := []string{id}
+	for _, member := range inventory.Of(v.a.o.Mappings.Decoder()).Family(id) {
 		if member.ID != id {
 			ids = append(ids, member.ID)
-		}
-	}
-	for _, other := range v.namesakes(ids) {
-		if _, registered := registry.Device(other); !registered {
-			ids = append(ids, other)
 		}
 	}
 	return ids
 }
 
-// namesakes returns the other devices whose id follows from a name that one of some devices has had.
-func (c Catalog) namesakes(ids []string) (others []string) {
-	c.table.mu.RLock()
-	defer c.table.mu.RUnlock()
-	for _, id := range ids {
-		d := c.table.data.byID(id)
-		if !d.exists() {
-			continue
-		}
-		for _, n := range append(d.former(), d.name()) {
-			other := c.table.data.byName(n).id()
-			if other != "" && !slices.Contains(ids, other) && !slices.Contains(others, other) &&
-				other == (inventory.Address{Name: n.Device, Zone: n.Zone}).ID() {
-				others = append(others, other)
+// offer is what offerMigrated has last done.
+type offer struct {
+	series   *seriesTable
+	migrated int64
+}
+
+// offerMigrated lets the registry find the devices of the rows that were migrated from a history.db. Their ids follow
+// from their names, whose zone may be that of the device list.
+func (a *Archive) offerMigrated(_ context.Context, v *View) (bool, error) {
+	now := offer{v.table, v.state.Migrated}
+	if now.migrated == 0 || now == a.offered {
+		return false, nil
+	}
+	a.offered = now
+	inventory.Of(a.o.Mappings.Decoder()).SetHistory(func(yield func(inventory.Address) bool) {
+		for d := range scan(now.series, func(all []deviceRow, d device) []deviceRow {
+			return append(all, deviceRow{DeviceID: d.id(), Zone: d.name().Zone, Name: d.name().Device})
+		}) {
+			address := inventory.Address{Name: d.Name, Zone: d.Zone}
+			if address.ID() == d.DeviceID && !yield(address) {
+				return
 			}
 		}
-	}
-	return others
+	})
+	return false, nil
 }
 
 // Named returns the Family of the device that has a name now, or else had it. With the name "" it returns that of each
@@ -78,8 +81,7 @@ func (v *View) Families(ids []string) (devices [][]string) {
 		}
 		devices = append(devices, family)
 	}
-	// An id from before the registry does not lead to its device, and so may have come first on its own.
-	return slices.DeleteFunc(devices, func(family []string) bool { return len(family) == 1 && taken[family[0]] })
+	return devices
 }
 
 // zoneIndex has the ids of the devices that are now in each zone.

@@ -43,6 +43,7 @@ func (a *Archive) tasks() []task {
 	rollUp := func(ctx context.Context, v *View) (bool, error) { return a.rollUp(ctx, v, false) }
 	return []task{
 		{"delete replaced files", a.deleteReplaced, keeper},
+		{"register migrated devices", a.offerMigrated, nil},
 		{"end the rebuild", a.release, nil},
 		{"repair damage", a.repair, notRebuilding},
 		{"migrate history.db", a.migrate, nil},

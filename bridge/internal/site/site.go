@@ -75,6 +75,11 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - zone, device: Zone and name of the device, instead of its id.
 		// - Response: deviceDetails
 		"GET /api/v1/inventory/device": route(s.showDevice),
+		// One page of the pairs of devices that may be one. Each has the `edits` that merge it.
+		// - offset: Number of pairs to skip.
+		// - limit: Maximum number of pairs; the default is 50, and the maximum 500.
+		// - Response: duplicateList
+		"GET /api/v1/inventory/duplicates": route(s.listDuplicates),
 		// A place with its numbers of devices and its average values, and one page of the places directly below it.
 		// - place: The place. The default is the whole site, whose places are the zones.
 		// - select: Count only devices that match this selector.

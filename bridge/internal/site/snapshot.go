@@ -54,6 +54,8 @@ type census struct {
 	taken   time.Time
 	changes int64
 	size    int
+
+	duplicates func() []inventory.Duplicate // finds them once
 }
 
 // row is a device with its current state.
@@ -131,7 +133,7 @@ func (s *Service) snapshot() *snapshot {
 
 func takeCensus(g *inventory.Registry) *census {
 	c := &census{changes: g.Changes(), size: g.Status().Devices}
-	c.records = make([]*record, 0, c.size)
+	c.records, c.duplicates = make([]*record, 0, c.size), sync.OnceValue(g.Duplicates)
 	known, merged := places{}, []string(nil)
 	for d := range g.All() {
 		if d.State == inventory.Merged {

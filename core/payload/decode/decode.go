@@ -63,6 +63,7 @@ type Result struct {
 	// WantStates makes Decode fill in States, also for a message that is not recognised.
 	WantStates bool
 
+	decoder  *Decoder // set only for a Resolver
 	in       payload.Input
 	arena    payload.Arena
 	city     City

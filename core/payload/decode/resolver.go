@@ -35,5 +35,36 @@ func (d *Decoder) decodeAndResolve(m *payload.Message, out *Result) {
 	plain := *d
 	plain.resolver, plain.devices = nil, nil // the resolver needs the zones that the devices report
 	plain.Decode(m, out)
+	out.decoder = d
 	d.resolver.Resolve(m, d.devices, out)
+	out.decoder = nil
+}
+
+// MappedZone returns the zone that one of the user's mappings gives to every message of an MQTT topic, or "" if it
+// gives none, or one that depends on more than the topic. Only a Resolver may call it.
+func (r *Result) MappedZone(mapping, topic string) string {
+	if r.decoder == nil {
+		return ""
+	}
+	for _, mp := range r.decoder.mappings {
+		if mp.Name == mapping {
+			return mp.zone.ofTopic(topic)
+		}
+	}
+	return ""
+}
+
+// ofTopic expands a template that has no other placeholders than topic levels. For any other it returns "".
+func (t template) ofTopic(topic string) (text string) {
+	for _, p := range t {
+		value := p.text
+		if p.choices != nil {
+			if len(p.choices) > 1 || p.choices[0].source != fromLevels {
+				return ""
+			}
+			value = levels(topic, p.choices[0].from, p.choices[0].to)
+		}
+		text += value
+	}
+	return text
 }

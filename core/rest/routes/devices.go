@@ -20,6 +20,11 @@ type devicePage struct {
 	Invalid int                `json:"invalid_records,omitempty"`
 }
 
+type duplicatePage struct {
+	Duplicates []inventory.Duplicate `json:"duplicates"`
+	Total      int                   `json:"total"`
+}
+
 type deviceEdits struct {
 	Edits  []inventory.Edit `json:"edits,omitempty"`
 	CSV    string           `json:"csv,omitempty"` // an import, applied after Edits
@@ -42,6 +47,8 @@ func deviceRoutes(registry *inventory.Registry) []api.Route {
 	return []api.Route{
 		api.Get("devices", "List the devices of the registry", r.list, paged(selector)...),
 		api.Get("devices/{name}", "Show a device by its id or any of its names, with / written as %2F", r.show),
+		api.Get("duplicates", "List pairs of devices that may be one, with the edits that merge them", r.duplicates,
+			paged()...),
 		api.Change("POST", "devices", "Add, edit, merge, replace, split, retire or import devices", r.edit),
 	}
 }
@@ -80,6 +87,15 @@ func (r registries) list(ctx context.Context, c *api.Call) (out devicePage, err 
 			out.Invalid = registry.Status().Invalid
 		}
 		return err
+	})
+	return out, err
+}
+
+func (r registries) duplicates(ctx context.Context, c *api.Call) (out duplicatePage, err error) {
+	err = r.use(ctx, c, func(_ *kgo.Client, registry *inventory.Registry) error {
+		out.Duplicates, out.Total = api.Page(c, registry.Duplicates(),
+			func(d inventory.Duplicate) string { return d.Device.Name + " " + d.Into.Name })
+		return nil
 	})
 	return out, err
 }

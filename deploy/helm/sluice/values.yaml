@@ -45,6 +45,7 @@ pod: {}
 # Gateways accept MQTT (port 1883), MQTT over WebSocket (8083) and HTTP (8080), and forward messages to the core nodes.
 gateway:
   enabled: false
+  # Several replicas form a pool, so that a device stays one device when it reconnects to another pod.
   replicas: 1
   # The volume must hold all messages that arrive while the core nodes are unavailable.
   storage: {size: 5Gi, class: ""}

@@ -5,6 +5,7 @@ import {
   searchWords, setQuery, term, toast, useApi, useEffect, useSettled, useState, whole,
 } from "../ui/index.js";
 import { BulkDialog, ImportDialog, RetireDialog } from "./bulk.js";
+import { DuplicatesNotice } from "./duplicates.js";
 import { EditDialog } from "./edit.js";
 import { nameOf, notFoundText, statusWords } from "./status.js";
 import { deviceColumns, deviceKey, refreshMs } from "./table.js";
@@ -49,6 +50,7 @@ export function DevicesPage({ path, query: given }) {
   const selecting = can("edit") || can("command");
   return html`
     <${Page} title=${common("devices")} actions=${actions} tabs=${deviceTabs()}>
+      <${DuplicatesNotice} />
       <${Card}>
         <div class="device-filters">
           <div class="chips" role="group" aria-label=${common("state")}>

@@ -27,7 +27,7 @@ const (
 func Command() *cobra.Command {
 	return cli.Parent("device", "List, name, place, merge, retire, import and export devices",
 		listCommand(), showCommand(), addCommand(), editCommand(), importCommand(), exportCommand(),
-		mergeCommand(), replaceCommand(), splitCommand(),
+		duplicatesCommand(), mergeCommand(), distinguishCommand(), replaceCommand(), splitCommand(),
 		actionCommand(inventory.ActionRetire, "Retire devices, which hides them and ends their alerts until they report"),
 		actionCommand(inventory.ActionRestore, "Put retired devices back into service"),
 		actionCommand(inventory.ActionDelete, "Remove devices and their attributes from the registry"))

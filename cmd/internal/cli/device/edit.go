@@ -131,17 +131,6 @@ func actionCommand(action, short string) *cobra.Command {
 	})
 }
 
-func mergeCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "merge DEVICE INTO", Short: "Declare that two entries are one device, with the name and attributes of INTO",
-		Args: cli.Args(cobra.ExactArgs(2)),
-	}
-	return editing(c, "Their history is shown together. `sluice device split DEVICE` undoes it.\n"+namesHelp,
-		func(_ *cobra.Command, args []string, _ *inventory.Registry) ([]inventory.Edit, error) {
-			return []inventory.Edit{{Device: args[0], Action: inventory.ActionMerge, Into: args[1]}}, nil
-		})
-}
-
 func replaceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "replace OLD NEW", Short: "Let new hardware continue the name, attributes and history of a device",

@@ -20,7 +20,11 @@ func listCommand() *cobra.Command {
 		Use: "list [SELECTOR...]", Short: "List the devices of the registry",
 		Example: "  sluice device list place=north/school 'model=Shelly*'\n  sluice device list state=expected,conflicting",
 	}
-	return selecting(c, func(c *cobra.Command, found []inventory.Device) error {
+	return selecting(c, func(c *cobra.Command, registry *inventory.Registry, selector *inventory.Selector) error {
+		found := registry.Select(selector)
+		if n := len(selectDuplicates(registry, selector)); n > 0 {
+			c.PrintErrf("note: possible duplicates: %d; list them with `sluice device duplicates`\n", n)
+		}
 		return cli.Print(c, found, func(t *cli.Table) {
 			t.Row("ID", "NAME", "DISPLAY NAME", "PLACE", "MODEL", "STATE", "SENDER")
 			for i := range found {
@@ -36,7 +40,8 @@ func exportCommand() *cobra.Command {
 		Use: "export [SELECTOR...]", Short: "Write devices as CSV, for a spreadsheet and a later import",
 		Example: "  sluice device export place=north > north.csv",
 	}
-	return selecting(c, func(c *cobra.Command, found []inventory.Device) error {
+	return selecting(c, func(c *cobra.Command, registry *inventory.Registry, selector *inventory.Selector) error {
+		found := registry.Select(selector)
 		if cli.WantsJSON(c) {
 			return cli.PrintJSON(c, found)
 		}
@@ -45,7 +50,9 @@ func exportCommand() *cobra.Command {
 }
 
 // selecting completes a command whose arguments are a selector.
-func selecting(c *cobra.Command, show func(*cobra.Command, []inventory.Device) error) *cobra.Command {
+func selecting(
+	c *cobra.Command, show func(*cobra.Command, *inventory.Registry, *inventory.Selector) error,
+) *cobra.Command {
 	var conn cli.Connection
 	conn.AddFlags(c)
 	c.Long, c.Args = c.Short+".\n"+selectorHelp, cobra.ArbitraryArgs
@@ -56,7 +63,7 @@ func selecting(c *cobra.Command, show func(*cobra.Command, []inventory.Device) e
 			return cli.Usage(c, err)
 		}
 		return withRegistry(c, &conn, func(_ context.Context, _ *kgo.Client, registry *inventory.Registry) error {
-			return show(c, registry.Select(selector))
+			return show(c, registry, selector)
 		})
 	}
 	return c
@@ -132,6 +139,7 @@ func printDevice(t *cli.Table, d *inventory.Device, merged []inventory.Device) {
 	row("name "+source, d.Seen.DisplayName)
 	row("polled or split at gateway", d.Address.Gateway)
 	row("sender", senders(d))
+	row("gateway pool", d.Seen.Pool)
 	for _, m := range merged {
 		row("also reports as", fmt.Sprintf("%s (id %s)", m.Name, m.ID))
 	}
@@ -141,6 +149,7 @@ func printDevice(t *cli.Table, d *inventory.Device, merged []inventory.Device) {
 	row("version", fmt.Sprint(d.Version))
 	if d.State == inventory.Conflicting {
 		t.Linef("Several senders report under this name. If they are different devices, "+
-			"run `sluice device split %s` with --gateway or --sender.", d.ID)
+			"run `sluice device split %s` with --gateway or --sender. "+
+			"If it is one device behind several gateways, give those the same `pool`.", d.ID)
 	}
 }

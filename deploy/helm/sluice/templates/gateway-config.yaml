@@ -4,6 +4,9 @@
   "mqtt" (dict "listen" ":1883" "webSocket" (dict "listen" ":8083"))
   "http" (dict "listen" ":8080")
   "uplink" (dict "core" (splitList "," (include "sluice.first" (list . 9092)))) }}
+{{- if gt (int .Values.gateway.replicas) 1 }}
+{{- $_ := set $config "pool" (printf "%s.%s" .Release.Name .Release.Namespace | trunc 100) }}
+{{- end }}
 {{- if .Values.tls.secret }}{{ $_ := set $config.uplink "tls" (dict "ca" "/etc/sluice/tls/ca.crt") }}{{ end }}
 {{- if (.Values.gateway.tls).secret }}
 {{- $_ := set $config.mqtt "tls" (dict "listen" ":8883" "cert" "/etc/sluice/devices/tls.crt" "key" "/etc/sluice/devices/tls.key") }}

@@ -1,0 +1,50 @@
+package site
+
+import (
+	"context"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/core/inventory"
+)
+
+type duplicateList struct {
+	Duplicates []duplicate `json:"duplicates"`
+	Total      int         `json:"total"`
+}
+
+// duplicate is an inventory.Duplicate with only the names of its devices.
+type duplicate struct {
+	Device namedDevice      `json:"device"`
+	Into   namedDevice      `json:"into"`
+	Reason string           `json:"reason"` // expected, zone, name or history
+	Edits  []inventory.Edit `json:"edits"`
+}
+
+type namedDevice struct {
+	ID    string `json:"id"`
+	Name  string `json:"name"`
+	Label string `json:"display_name,omitempty"`
+	Place string `json:"place,omitempty"`
+}
+
+func named(d *inventory.Device) namedDevice {
+	return namedDevice{d.ID, d.Name, d.Label(), d.Location()}
+}
+
+func (s *Service) listDuplicates(ctx context.Context, r request) (*duplicateList, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.o.Registry.Await(ctx); err != nil {
+		return nil, err
+	}
+	visible := []duplicate{}
+	for _, d := range s.snapshot().census.duplicates() {
+		if scope.Has(&d.Device) && scope.Has(&d.Into) {
+			visible = append(visible, duplicate{named(&d.Device), named(&d.Into), d.Reason, d.Edits})
+		}
+	}
+	page, err := pageOf(r, visible)
+	return &duplicateList{page, len(visible)}, err
+}
