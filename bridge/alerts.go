@@ -55,7 +55,7 @@ func (b *Bridge) openAlerts() error {
 	})
 	n := notify.Open(notify.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Targets: b.program.Notify, Book: s.Book(), Watcher: w, Bridge: name,
-		Logger: b.loggerFor("notify"),
+		Inspector: b.state.Inspector, Logger: b.loggerFor("notify"),
 	})
 	b.alerts = &alerts{stream: s, notifier: n, watcher: w, managed: managed, registry: b.devices}
 	b.addRoutes(managed.Routes())

@@ -31,5 +31,5 @@ func (b *Bridge) health() error {
 // degraded returns what a healthy bridge does without, or nil.
 func (b *Bridge) degraded() error {
 	_, withheld := b.state.Health()
-	return withheld
+	return errors.Join(withheld, b.alerts.watcher.Problem())
 }

@@ -26,7 +26,7 @@ const (
 	backoffMin = 200 * time.Millisecond
 	backoffMax = 10 * time.Second
 	// Each denial leaves an entry in the cluster's audit log, so the pause after one grows between these limits.
-	deniedPauseMin, deniedPauseMax = 5 * time.Second, 5 * time.Minute
+	deniedPauseMin, deniedPauseMax = 5 * time.Second, time.Minute
 	// logInterval limits the log when the text of a lasting failure varies.
 	logInterval = time.Minute
 )

@@ -40,18 +40,30 @@ type Alert struct {
 type Book struct {
 	mu struct {
 		sync.Mutex
-		alerts   map[string]*Alert
-		ended    []string // ids, the oldest first
-		silences map[string]*silence
-		acks     map[string]Change // that came before their alert: compaction may turn them round
-		read     int64
-
-		past      map[string]*Alert // the history: resolved alerts that have left alerts
-		archived  []string          // their ids, the oldest first
-		forgotten time.Time
+		contents
 	}
 	registry *inventory.Registry
 	changed  wait.Notifier
+}
+
+type contents struct {
+	alerts   map[string]*Alert
+	ended    []string // ids, the oldest first
+	silences map[string]*silence
+	acks     map[string]Change // that came before their alert: compaction may turn them round
+	read     int64
+
+	past      map[string]*Alert // the history: resolved alerts that have left alerts
+	archived  []string          // their ids, the oldest first
+	forgotten time.Time
+}
+
+// replace takes the contents of a book that is not used any more.
+func (b *Book) replace(with *Book) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.contents = with.mu.contents
+	b.changed.Notify()
 }
 
 // NewBook returns an empty book.

@@ -29,6 +29,8 @@ const (
 
 	reasonRetired    = "its device is retired"
 	reasonUnselected = "its rule no longer selects the device"
+	reasonMoved      = "its device has moved to another zone"
+	reasonLost       = "its saved state was lost"
 )
 
 // Change is the value of a record in the topic of alerts, in JSON. A change that is written again has the same ID.

@@ -46,10 +46,11 @@ type Engine struct {
 	gone   []goneGroup // forgotten: their states are to be deleted
 	Counts Counts
 
-	clock  int64     // ms: the wall clock, or 0; see SetClock
-	replay bool      // see NewReplayEngine
-	pooled int       // groups of zones and topics
-	review []groupID // whose timelines have changed since their last report
+	clock   int64     // ms: the wall clock, or 0; see SetClock
+	replay  bool      // see NewReplayEngine
+	priming bool      // it reads the records from before its first stored rule, to fill the windows
+	pooled  int       // groups of zones and topics
+	review  []groupID // whose timelines have changed since their last report
 	// The cells that the groups share; see history.go.
 	deviceCells, pooledCells int
 

@@ -104,6 +104,9 @@ func (g *group) fire(b *breach) *alert {
 	a := &alert{ID: hex.EncodeToString(sum[:5]), Since: b.since, Fired: b.fired.From, End: b.resolved.From}
 	// Without a clock, time passes in steps from record to record, which alone delays nothing.
 	a.Delayed = !e.replay && e.present()-a.Fired.ms() > delayMin && (e.clock != 0 || r.lastLate != 0)
+	if e.priming && a.End != never && a.End.ms() < r.Stored.Edited.UnixMilli() {
+		return a // it was over before the rule existed
+	}
 	c := g.emit(g.describe(a), a, Firing, b.fired, false)
 	if a.End == never {
 		g.open = &c
@@ -278,6 +281,8 @@ func withReason(t Text, reason string) Text {
 
 		reasonRetired:    "son appareil est retiré du service",
 		reasonUnselected: "sa règle ne sélectionne plus l’appareil",
+		reasonMoved:      "son appareil a changé de zone",
+		reasonLost:       "son état enregistré a été perdu",
 	}
 	return Text{
 		EN: t.EN + " (no longer evaluated: " + reason + ")",

@@ -29,6 +29,7 @@ const (
 type source struct {
 	s         *Stream
 	topic     string
+	stored    bool // of the stored rules
 	reach     time.Duration
 	positions map[int32]*position.Position
 	isNew     bool           // the topic was never evaluated, and its partitions are not known yet
@@ -38,6 +39,10 @@ type source struct {
 	tracker    *position.Tracker
 	client     *kgo.Client
 	merge      *Merger
+	connected  time.Time
+	relay      *relay
+	relayed    bool            // the records come from the relay, and the client is closed
+	firstEnds  map[int32]int64 // when the partitions were found
 	discovered time.Time
 	omitted    error     // why a partition is not being read
 	polled     time.Time // when the last poll began
@@ -46,16 +51,24 @@ type source struct {
 
 func (s *source) close() {
 	if s.client != nil {
-		s.client.Close()
+		if !s.relayed {
+			s.client.Close()
+		}
 		s.tracker.Close()
 	}
+	s.relay.end()
+	s.relay, s.relayed = nil, false
 	s.client, s.tracker, s.merge, s.discovered, s.asOf = nil, nil, NewMerger(), time.Time{}, time.Time{}
 }
 
 // connect begins to read the partitions that are not being read. It returns those whose position is new, or is no
 // longer in the same log.
 func (s *source) connect(ctx context.Context) (moved []int32, err error) {
+	if s.relayed {
+		return nil, nil
+	}
 	if s.client == nil {
+		s.connected = time.Now()
 		s.tracker, err = position.NewTrackerWith(s.s.o.Inspector, s.s.o.Brokers, s.s.o.KgoOptions, s.s.events)
 		if err != nil {
 			return nil, err
@@ -109,6 +122,7 @@ func (s *source) discover(ctx context.Context) (moved []int32, err error) {
 		}
 		s.positions[n], offsets[n] = &p, kgo.NewOffset().At(p.Next).WithEpoch(-1)
 		s.merge.Begin(n, p.Next, ends[n])
+		s.firstEnds = ends
 	}
 	if len(offsets) > 0 {
 		s.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: offsets})
@@ -162,23 +176,38 @@ func (s *source) poll(ctx context.Context) error {
 	if s.polled = time.Now(); s.merge.next(s.asOf) != nil {
 		return nil // the last turn has left records
 	}
+	if s.relayed {
+		return s.receive(ctx)
+	}
 	polling, cancel := context.WithTimeout(ctx, pollTime)
 	defer cancel()
 	fetches := s.merge.poll(polling, s.client, s.topic)
-	// Only the time in which a partition could have responded counts against it. Otherwise a slow bridge would take
-	// the partitions for stalled, and their devices for silent.
-	now := time.Now()
-	if !s.asOf.IsZero() {
-		s.merge.excuse(now.Sub(s.asOf) - min(now.Sub(s.polled), pollTime))
-	}
-	s.asOf = now
+	s.notePoll()
 	if err := s.tracker.Check(ctx, fetches); err != nil {
 		return err
 	}
 	if err := reading.LoadSchemas(ctx, s.s.o.Mappings, fetches); err != nil {
 		return err
 	}
-	return s.merge.take(fetches)
+	if err := s.merge.take(fetches); err != nil {
+		return err
+	}
+	if s.stored {
+		s.join()
+	} else {
+		s.offer(fetches)
+	}
+	return nil
+}
+
+// notePoll ends a poll. Only the time in which a partition could have responded counts against it. Otherwise a slow
+// bridge would take the partitions for stalled, and their devices for silent.
+func (s *source) notePoll() {
+	now := time.Now()
+	if !s.asOf.IsZero() {
+		s.merge.excuse(now.Sub(s.asOf) - min(now.Sub(s.polled), pollTime))
+	}
+	s.asOf = now
 }
 
 // next returns the next record to evaluate, or nil. It leaves out the ends of transactions, and restored copies of
@@ -195,6 +224,16 @@ func (s *source) next() *kgo.Record {
 			return r
 		}
 	}
+}
+
+// primed reports whether the records from before the start have been read, as far as their partitions respond.
+func (s *source) primed() bool {
+	for n, p := range s.merge.parts {
+		if p.next < s.firstEnds[n] && (len(p.queue) > 0 || p.behind(s.asOf)) {
+			return false
+		}
+	}
+	return true
 }
 
 // problem returns why some partitions cannot be read.

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/position"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
@@ -74,6 +74,7 @@ type Stream struct {
 
 	fromFiles, fromCluster *evaluator
 	storedLoaded           atomic.Bool
+	relays                 sync.Map // the latest *relay of each topic
 }
 
 // Open connects nowhere yet.
@@ -124,7 +125,7 @@ func (s *Stream) SetRules(rules []Rule) { s.setRules(s.fromFiles, rules) }
 func (s *Stream) Run(ctx context.Context) error {
 	defer s.client.Close()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.follow(ctx) })
+	g.Go(func() error { s.follow(ctx); return nil })
 	g.Go(func() error { return s.fromFiles.evaluate(ctx) })
 	g.Go(func() error { return s.fromCluster.evaluate(ctx) })
 	g.Go(func() error { s.renewSilences(ctx); return nil })
@@ -137,46 +138,63 @@ func (s *evaluator) evaluate(ctx context.Context) error {
 	if !s.awaitWork(ctx) {
 		return nil
 	}
-	for monitor := s.monitorOf("alerts group"); ; {
-		err := EnsureTopics(ctx, kadm.NewClient(s.client))
+	for monitor := s.monitorOf("alerts group"); ; monitor.Wait(ctx) {
+		err := state.Keep(ctx, s.client, s.share, AlertTopic, StateTopic)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if monitor.Set(err); err == nil {
-			break
-		}
-		monitor.Wait(ctx)
+		monitor.Set(err)
 	}
-	s.refreshRules(ctx) // a stored rule may have the name of one from a file
-	return s.share(ctx)
 }
 
-// follow reads the topic of alerts into the book.
-func (s *Stream) follow(ctx context.Context) error {
+// follow reads the topic of alerts into the book. When the log has changed, it replaces the book by a whole new one.
+func (s *Stream) follow(ctx context.Context) {
+	s.fill(ctx, s.book)
+	for ctx.Err() == nil {
+		book := NewBook()
+		book.SetRegistry(s.book.registry)
+		s.fill(ctx, book)
+	}
+}
+
+// fill reads the topic from its start, until the records that it has read are no longer those of the log.
+func (s *Stream) fill(ctx context.Context, book *Book) {
+	changed := false
 	reader := position.NewReader(position.ReaderOptions{
 		Brokers: s.o.Brokers, ClientID: "sluice-alerts", KgoOptions: s.o.KgoOptions, Topics: []string{AlertTopic},
 		Options: idle.FetchOptions(), Log: s.events, Health: s.monitor(bookMonitor), Inspector: s.o.Inspector,
+		Reset: func(position.Partition) { changed = true },
 	})
 	defer reader.Close()
 	for ctx.Err() == nil {
-		for _, r := range reader.Poll(ctx, idle.Align(time.Second), 0) {
+		records := reader.Poll(ctx, idle.Align(time.Second), 0)
+		if changed {
+			return
+		}
+		for _, r := range records {
 			if s.awaitRegistry(ctx, r.Value); ctx.Err() != nil {
-				return nil
+				return
 			}
-			s.book.Take(r.Offset, r.Timestamp, r.Value)
+			book.Take(r.Offset, r.Timestamp, r.Value)
 		}
-		s.book.skipTo(reader.Positions()[position.Partition{Topic: AlertTopic}].Next)
-		if reader.CaughtUp() {
-			s.read.Store(true)
+		book.skipTo(reader.Positions()[position.Partition{Topic: AlertTopic}].Next)
+		if !reader.CaughtUp() {
+			continue
 		}
+		if book != s.book {
+			s.book.replace(book)
+			book = s.book
+		}
+		s.read.Store(true)
 	}
-	return nil
 }
 
 // share takes part in the group, and judges the topics whose partition of StateTopic it is given. That topic is not read by the group: it only divides the work.
 func (s *evaluator) share(ctx context.Context) error {
+	s.refreshRules(ctx) // a stored rule may have the name of one from a file
 	work := &shifts{s: s, ctx: ctx, stop: map[int32]func(error){}}
 	monitor := s.monitorOf("alerts group")
+	monitor.Set(nil)
 	client, err := s.newClient(kgo.ConsumerGroup(s.groupID), kgo.ConsumeTopics(StateTopic),
 		kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(time.Second), kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.DisableAutoCommit(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, p map[string][]int32) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/health"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/position"
 	"sluice/bridge/reading"
 	"sluice/bridge/skew"
@@ -96,8 +97,9 @@ func (s *evaluator) newWorker(topic string, rules []Rule, l *ledger, from progre
 	}
 	w.source = source{
 		s: s.Stream, topic: topic, reach: w.engine.Reach(), positions: map[int32]*position.Position{},
-		merge: NewMerger(), isNew: from.Next == nil,
+		merge: NewMerger(), isNew: from.Next == nil, stored: s.stored,
 	}
+	w.engine.priming = s.stored && w.source.isNew
 	if topic == systopic.Presence {
 		w.behind = 0 // its first records can be days old, but it is never a recording
 	}
@@ -135,7 +137,7 @@ func (w *worker) run(ctx context.Context) error {
 		}
 		w.s.note(w)
 	}
-	if errors.Is(context.Cause(ctx), errLost) {
+	if cause := context.Cause(ctx); errors.Is(cause, errLost) || errors.Is(cause, state.ErrRecreated) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -160,6 +162,13 @@ func (w *worker) turn(ctx context.Context) error {
 		w.engine.Advance(began.UnixMilli() - w.behind)
 		w.engine.expectDevices()
 	}
+	if w.engine.priming {
+		if !w.source.primed() {
+			return nil // a breach may end in the records that follow
+		}
+		w.engine.settle(true)
+		w.engine.priming = false
+	}
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -179,7 +188,7 @@ func (w *worker) turn(ctx context.Context) error {
 	}
 	w.commit(ctx)
 	w.shown = time.Now()
-	return nil
+	return w.reconcile(ctx)
 }
 
 // fetch waits for records. It returns false after a failure, when the engine's time must not advance, and an error if
@@ -205,6 +214,9 @@ func (w *worker) fetch(ctx context.Context) (ok bool, err error) {
 		return true, nil
 	}
 	w.source.close()
+	if errors.Is(err, errRelayEnded) {
+		return false, nil
+	}
 	w.health.Set(err)
 	w.health.Wait(ctx)
 	if w.behind >= 0 {

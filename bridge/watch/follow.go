@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/idle"
@@ -35,10 +34,6 @@ const (
 	reportsInterval, reportsTimeout = 2 * time.Second, time.Minute
 	clientID                        = "sluice-watch"
 )
-
-func (w *Watcher) newClient(options ...kgo.Opt) (*kgo.Client, error) {
-	return client.New(w.o.Brokers, clientID, w.o.KgoOptions, options...)
-}
 
 func (w *Watcher) probeCore(ctx context.Context, shared *state.State) {
 	for pause := time.Duration(0); wait.Sleep(ctx, idle.Align(pause)); pause = min(probeInterval, w.unreachableAfter) {
@@ -90,40 +85,48 @@ func (w *Watcher) followReports(ctx context.Context, shared *state.State) {
 
 // followAlerts keeps the last change of each built-in alert. The book would forget those that have resolved.
 func (w *Watcher) followAlerts(ctx context.Context, shared *state.State) {
+	ready := sync.OnceFunc(func() { close(w.ready) })
+	for ctx.Err() == nil {
+		w.readAlerts(ctx, shared, ready)
+	}
+}
+
+// readAlerts reads the topic from its start, until the records that it has read are no longer those of the log.
+func (w *Watcher) readAlerts(ctx context.Context, shared *state.State, ready func()) {
+	changed := false
 	reader := position.NewReader(position.ReaderOptions{
 		Brokers: w.o.Brokers, ClientID: clientID, KgoOptions: w.o.KgoOptions, Inspector: shared.Inspector,
 		Topics: []string{stream.AlertTopic}, Options: append(idle.FetchOptions(), kgo.FetchMaxBytes(4<<20)),
-		Log: position.NewLog("watch", nil, nil), Health: &w.topic,
+		Log: position.NewLog("watch", nil, nil), Health: &w.topic, Reset: func(position.Partition) { changed = true },
 	})
 	defer reader.Close()
 	marker := []byte(`"function":"` + stream.FunctionBuiltin + `"`)
-	ready := sync.OnceFunc(func() { close(w.ready) })
-	for next := int64(0); ctx.Err() == nil; {
+	for raised := map[subject]stream.Change{}; ctx.Err() == nil && !changed; {
 		records := reader.Poll(ctx, idle.Align(tick), 0)
 		w.mu.Lock()
 		for _, r := range records {
-			if r.Offset < next { // the topic was recreated
-				clear(w.raised)
-			}
-			next = r.Offset + 1
 			var c stream.Change
 			if bytes.Contains(r.Value, marker) && json.Unmarshal(r.Value, &c) == nil && c.IsBuiltin() {
-				w.noteRaised(c)
+				noteRaised(raised, c)
 			}
 		}
-		if w.caughtUp = reader.CaughtUp(); w.caughtUp {
+		w.caughtUp = reader.CaughtUp() && !changed
+		if w.caughtUp {
+			w.raised, w.fleet.raised = raised, raised
 			ready()
 		}
 		w.mu.Unlock()
-		wait.Sleep(ctx, w.topic.Pause(0))
+		if !w.raising.Load() {
+			wait.Sleep(ctx, w.topic.Pause(0))
+		}
 	}
 }
 
 // noteRaised ignores the late end of an earlier alert, which a silence had held back.
-func (w *Watcher) noteRaised(c stream.Change) {
+func noteRaised(raised map[subject]stream.Change, c stream.Change) {
 	s := subject{c.Rule, c.Key}
-	if last, known := w.raised[s]; !known || c.State == stream.Firing || c.Alert == last.Alert {
-		w.raised[s] = c
+	if last, known := raised[s]; !known || c.State == stream.Firing || c.Alert == last.Alert {
+		raised[s] = c
 	}
 }
 
@@ -169,34 +172,4 @@ func (w *Watcher) topics() []string {
 	}
 	slices.Sort(topics)
 	return slices.Compact(topics)
-}
-
-// elect makes this bridge the leader while a consumer group assigns it the alerts topic's only partition. The records
-// are consumed only so that the group shows no lag.
-func (w *Watcher) elect(ctx context.Context) {
-	lead := func(leader bool) func(context.Context, *kgo.Client, map[string][]int32) {
-		return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
-			w.election.Set(nil)
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if len(partitions[stream.AlertTopic]) > 0 {
-				w.leader = leader
-			}
-		}
-	}
-	client, err := w.newClient(kgo.ConsumerGroup(stream.BuiltinGroup), kgo.ConsumeTopics(stream.AlertTopic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(),
-		kgo.SessionTimeout(10*time.Second), kgo.HeartbeatInterval(2*time.Second),
-		kgo.MetadataMinAge(tick), kgo.OnPartitionsAssigned(lead(true)), kgo.OnPartitionsRevoked(lead(false)),
-		kgo.OnPartitionsLost(lead(false)))
-	if err != nil {
-		w.election.Set(err)
-		return
-	}
-	defer client.Close()
-	for ctx.Err() == nil {
-		if err := client.PollFetches(ctx).Err(); health.Denied(err) {
-			w.election.Set(err) // the client retries, and recovers from other errors by itself
-		}
-	}
 }

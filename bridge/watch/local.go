@@ -125,12 +125,7 @@ func (l *local) checkRemoved(parts []Part) (ended []finding) {
 
 // checkLocal evaluates the local alerts.
 func (w *Watcher) checkLocal(now time.Time) {
-	parts := append(slices.Clone(w.o.Parts), Part{"built-in alerts", "warning", func() error {
-		if !w.raising.Load() {
-			return nil // a bridge that only shows readings does not need the topic
-		}
-		return cmp.Or(w.topic.Err(), w.election.Err(), w.publishing.Err())
-	}})
+	parts := append(slices.Clone(w.o.Parts), Part{"built-in alerts", "warning", w.Problem})
 	failures := make([]error, len(parts))
 	for i, p := range parts {
 		failures[i] = p.Health()

@@ -84,7 +84,7 @@ func (w *Watcher) raise(ctx context.Context) {
 		}
 		w.mu.Lock()
 		for _, c := range changes {
-			w.noteRaised(c)
+			noteRaised(w.raised, c)
 			w.o.Logger.Info("built-in alert", "rule", c.Rule, "state", c.State, "text", c.Text.EN)
 		}
 		w.mu.Unlock()
@@ -95,7 +95,7 @@ func (w *Watcher) raise(ctx context.Context) {
 func (w *Watcher) pending(now time.Time) (changes []stream.Change) {
 	book, rules, targets := w.o.Stream.Book(), w.o.Stream.Rules(), w.o.Targets()
 	status := w.o.Stream.Status() // first: the book is complete once this says so
-	alerts := book.Alerts(now)
+	alerts, informed := book.Alerts(now), w.isInformed()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if status.Starting || !w.caughtUp || w.core.State().Cause != "" {
@@ -109,6 +109,11 @@ func (w *Watcher) pending(now time.Time) (changes []stream.Change) {
 		}
 	}
 	if w.leader {
+		if !informed {
+			alerts = slices.DeleteFunc(alerts, func(a stream.Alert) bool { // they prove no new outage
+				return !a.Stored && w.raised[subject{stream.GatewayOffline, a.Gateway}].State != stream.Firing
+			})
+		}
 		findings = append(findings, w.fleet.check(alerts, rules)...)
 		changes = slices.DeleteFunc(book.Unheard("", now), func(c stream.Change) bool {
 			last := w.raised[subject{c.Rule, c.Key}] // the book may be behind

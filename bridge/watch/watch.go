@@ -6,6 +6,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -143,25 +144,32 @@ func (w *Watcher) Run(ctx context.Context) error {
 			w.checkLocal(time.Now())
 		}
 	})
-	await := func(enough func([]stream.Rule) bool) bool {
-		for !enough(w.o.Stream.Rules()) && len(w.o.Targets()) == 0 {
-			if !wait.Sleep(ctx, idle.Align(tick)) {
-				return false
-			}
+	for !w.hasWork() {
+		if !wait.Sleep(ctx, idle.Align(tick)) {
+			return nil
 		}
-		return true
-	}
-	// A bridge that only displays alerts may have no permission to write them.
-	if !await(func(rules []stream.Rule) bool { return len(rules) > 0 }) {
-		return nil
 	}
 	w.raising.Store(true)
 	running.Go(func() { w.raise(ctx) })
-	// One with only stored rules must not lead: it lacks the windows and the topics of the other bridges' rules.
-	if await(hasFileRules) {
-		running.Go(func() { w.followRecords(ctx) })
-		w.elect(ctx)
-	}
-	<-ctx.Done()
+	running.Go(func() { w.followRecords(ctx) })
+	w.campaign(ctx, shared.Inspector)
 	return nil
+}
+
+// hasWork reports whether there is a rule, a target, a gateway or a built-in alert.
+func (w *Watcher) hasWork() bool {
+	if len(w.o.Stream.Rules())+len(w.o.Targets()) > 0 {
+		return true
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.fleet.byName)+len(w.raised) > 0
+}
+
+// Problem returns why built-in alerts cannot be raised.
+func (w *Watcher) Problem() error {
+	if !w.raising.Load() {
+		return nil
+	}
+	return cmp.Or(w.topic.Err(), w.election.Err(), w.publishing.Err())
 }

@@ -62,7 +62,8 @@ func Append(ctx context.Context, client *kgo.Client, records ...*kgo.Record) (re
 	return results
 }
 
-func appendOnce(ctx context.Context, client *kgo.Client, records []*kgo.Record, again bool) (failed kgo.ProduceResults) {
+func appendOnce(ctx context.Context, client *kgo.Client, records []*kgo.Record, again bool) kgo.ProduceResults {
+	var failed kgo.ProduceResults
 	req, problems := kmsg.NewPtrMetadataRequest(), map[string]error{}
 	for _, r := range records {
 		if problems[r.Topic] == nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -114,10 +115,20 @@ func Visible(scope grant.Scope, registry *inventory.Registry) func(*stream.Chang
 		case c.Scope != nil && scope.Covers(*c.Scope):
 			return true
 		case c.DeviceID != "":
-			return scope.HasID(registry, c.DeviceID)
+			d, known := registry.Device(c.DeviceID)
+			return known && !d.Deleted && scope.Has(&d) && hadThen(scope, d, c.Zone)
 		}
 		return err == nil && selects(c)
 	}
+}
+
+// hadThen reports whether a scope that has a device also had it in the zone of an alert, which it may have left since.
+func hadThen(scope grant.Scope, d inventory.Device, zone string) bool {
+	if zone == "" || strings.HasPrefix(strings.ToLower(d.Location()+"/"), strings.ToLower(zone+"/")) {
+		return true
+	}
+	d.Place = zone
+	return scope.Has(&d)
 }
 
 // Owns reports whether a silence acts only within a scope.

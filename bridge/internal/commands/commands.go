@@ -334,10 +334,15 @@ func (c *Service) change(
 		defer kafka.Close()
 		return do(kafka, within, sender)
 	}
+	asBridge := func() (*followed, error) {
+		f, err := do(c.o.State.Client, within, sender)
+		c.o.State.NoteCommand(err)
+		return f, err
+	}
 	var f *followed
 	if c.actsAsClusterUser(ctx) {
 		f, err = asUser()
-	} else if f, err = do(c.o.State.Client, within, sender); inventory.IsDenied(err) {
+	} else if f, err = asBridge(); inventory.IsDenied(err) {
 		if len(c.o.Logins.Core) > 0 && r.Password != "" {
 			f, err = asUser()
 		}

@@ -118,8 +118,8 @@ type comparison struct {
 func New(o Options) *Service {
 	s := &Service{
 		o: o, selections: documents.Of[setting](o.State.Documents, "desired-selection", selectionsMax),
-		own: documents.Of[setting](o.State.Documents, "desired-device", ownMax), shadows: newShadows(), profiles: newProfiles(o),
-		wake: make(chan struct{}, 1),
+		own:     documents.Of[setting](o.State.Documents, "desired-device", ownMax),
+		shadows: newShadows(), profiles: newProfiles(o), wake: make(chan struct{}, 1),
 	}
 	s.monitor.Name, s.monitor.Logger = "desired values", o.Logger
 	return s

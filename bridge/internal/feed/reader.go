@@ -60,7 +60,8 @@ func (f *Feed) open(o ReaderOptions, owner *follower) *Reader {
 	r := &Reader{feed: f, o: o, owner: owner, reset: map[position.Partition]bool{}, switched: time.Now()}
 	source := position.ReaderOptions{
 		Brokers: f.o.Brokers, KgoOptions: f.o.KgoOptions, Options: FetchOptions(fetchWait), Prepare: r.prepare,
-		ClientID: o.ClientID, Topics: o.Topics, Log: o.Log, Health: o.Health, Stored: o.Stored, Inspector: f.o.Inspector,
+		ClientID: o.ClientID, Topics: o.Topics, Log: o.Log, Health: o.Health, Stored: o.Stored,
+		Inspector: f.o.Inspector,
 		Reset: func(p position.Partition) {
 			if r.reset[p] = true; o.Reset != nil {
 				o.Reset(p)

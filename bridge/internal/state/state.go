@@ -17,6 +17,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/fleet"
+	"sluice/bridge/health"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/idle"
 	"sluice/bridge/internal/inspector"
@@ -54,8 +55,9 @@ type State struct {
 	// Client is for requests and for topiclog.Append. Inspector is for polls; see its package.
 	Client, Inspector *kgo.Client
 
-	o      Options
-	topics map[string]*Topic
+	o       Options
+	topics  map[string]*Topic
+	sending health.Monitor
 
 	commands     *inventory.CommandLog // with commandsRead, guarded by the turn of its topic
 	commandsRead time.Time
@@ -79,6 +81,7 @@ func Open(o Options) (_ *State, err error) {
 		s.Client.Close()
 		return nil, err
 	}
+	s.sending.Name = "commands"
 	s.Documents.Attach(s.Client)
 	s.Dispatcher = &inventory.Dispatcher{Registry: s.Devices}
 	s.commands, s.reports.Decode = inventory.NewCommandLog(inventory.CommandQuery{}), decodeReport

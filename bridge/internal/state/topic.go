@@ -86,9 +86,18 @@ func (s *State) Status() map[string]Status {
 	return all
 }
 
+// NoteCommand records the result of sending a command with Client. Only the next command can show that a denial has
+// ended, and a bridge need not be allowed to send any, so that never makes it unhealthy.
+func (s *State) NoteCommand(err error) {
+	if err == nil || health.Denied(err) {
+		s.sending.Set(err)
+	}
+}
+
 // Health returns the topics that fail. withheld are those that the bridge has been denied since its start: it works
 // without their features, as with the permissions of a release that did not have them.
 func (s *State) Health() (failing, withheld error) {
+	withheld = s.sending.Err()
 	for _, name := range topicNames {
 		t := s.topics[name]
 		if t.monitor.State().Denied && t.current.Load() == nil {

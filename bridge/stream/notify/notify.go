@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/idle"
+	"sluice/bridge/internal/state"
 	"sluice/bridge/stream"
 	"sluice/core/wait"
 )
@@ -38,7 +39,8 @@ const (
 type Options struct {
 	Brokers    []string
 	KgoOptions []kgo.Opt
-	Targets    []Target // checked
+	Inspector  *kgo.Client // shared for requests that do not wait; nil: the notifier has its own
+	Targets    []Target    // checked
 	Book       *stream.Book
 	Logger     *slog.Logger
 	Watcher    Watcher // nil: no local alerts and no suppression
@@ -119,8 +121,19 @@ func (n *Notifier) Run(ctx context.Context) error {
 
 // sendAlerts runs one session after another. Each resumes from the group's committed offset.
 func (n *Notifier) sendAlerts(ctx context.Context, s *sender) {
+	shared := n.o.Inspector
+	if shared == nil {
+		own, err := n.newClient()
+		if err != nil {
+			s.trouble(err)
+			return
+		}
+		defer own.Close()
+		shared = own
+	}
+	serve := func(ctx context.Context) error { return n.serve(ctx, s) }
 	for ctx.Err() == nil {
-		if err := n.serve(ctx, s); ctx.Err() == nil && !errors.Is(err, errReassigned) {
+		if err := state.Keep(ctx, shared, serve, stream.AlertTopic); ctx.Err() == nil && !errors.Is(err, errReassigned) {
 			s.trouble(err)
 		}
 		s.reading.Wait(ctx)

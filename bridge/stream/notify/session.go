@@ -18,8 +18,8 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/stream"
-	"sluice/core/leader"
 	"sluice/core/systopic"
+	"sluice/core/topiclog"
 )
 
 const (
@@ -66,8 +66,11 @@ func (n *Notifier) newSession(to *sender) *session {
 
 // serve joins the target's group, and sends alerts from when it is assigned the partition. It always returns an error.
 func (n *Notifier) serve(ctx context.Context, to *sender) (err error) {
-	if err := n.enrol(ctx, to.target); err != nil {
-		return err
+	if !to.enrolled {
+		if err := n.enrol(ctx, to.target); err != nil {
+			return err
+		}
+		to.enrolled = true
 	}
 	if n.o.Watcher != nil {
 		select {
@@ -92,7 +95,7 @@ func (n *Notifier) serve(ctx context.Context, to *sender) (err error) {
 		kgo.ConsumerGroup(groupOf(to.target)), kgo.ConsumeTopics(stream.AlertTopic), kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(tick),
 		kgo.SessionTimeout(10*time.Second), kgo.HeartbeatInterval(2*time.Second),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AllowAutoTopicCreation(), kgo.OnPartitionsAssigned(joined),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.OnPartitionsAssigned(joined),
 		kgo.OnPartitionsRevoked(revoked), kgo.OnPartitionsLost(revoked), kgo.OnOffsetsFetched(sendCheckpoint(assigned)))
 	if err != nil {
 		return err
@@ -348,8 +351,8 @@ func (s *session) finishMessage(ctx context.Context, entries []entry, rejection 
 					{Key: "sluice.error", Value: []byte(rejection.Error())},
 				},
 			}
-			if err := leader.ProduceSync(ctx, s.client, letter).FirstErr(); err != nil {
-				return fmt.Errorf("write to %s: %w", systopic.DeadLetter, err)
+			if err := topiclog.Append(ctx, s.client, letter).FirstErr(); err != nil {
+				return err
 			}
 		}
 		s.progress.finish(e.record.Offset)

@@ -40,6 +40,8 @@ type sender struct {
 	reading health.Monitor // of the alerts topic
 	// refilled carries the rate limit from one session to the next. Only serve uses it.
 	refilled time.Time
+	// enrolled is set once the target has had an offset. If that is gone, the topic is new, and so are all its alerts.
+	enrolled bool
 
 	statusMu sync.Mutex
 	status   Status

@@ -1,0 +1,246 @@
+package bridge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/valyala/fasthttp"
+	"golang.org/x/sync/errgroup"
+
+	"sluice/bridge/stream"
+	"sluice/bridge/stream/notify"
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/topiclog"
+)
+
+// plant is a cluster and its bridges on virtual time. The test plays the gateway depot.
+type plant struct {
+	*testing.T
+	network kfake.VirtualNetwork
+	dir     string
+	fake    *kfake.Cluster
+	kafka   *kgo.Client
+	bridge  *Bridge // the last one that was started
+	port    int
+
+	hook     notify.Target
+	notified sync.Map     // "device state"
+	fetched  atomic.Int64 // copies of tracer that bridges have received
+}
+
+// tracer is the name of a device whose records are counted on the network.
+const tracer = "tracer-bullet"
+
+func withPlant(t *testing.T, test func(*plant)) {
+	p := &plant{dir: t.TempDir(), port: 8090}
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var c stream.Change
+		if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
+			t.Error(err)
+		}
+		p.notified.Store(c.Device+" "+c.State, true)
+		w.Header().Set("Connection", "close") // an open socket would stop the virtual time
+	}))
+	defer hook.Close()
+	p.hook = notify.Target{Name: "hook", Webhook: notify.Webhook{URL: hook.URL}}
+	_ = new(fasthttp.ResponseHeader).String() // starts the library's clock, which never stops
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 365 * 24 * time.Hour) // January 2000 counts as an unset clock
+		p.T = t
+		p.startCluster()
+		t.Cleanup(func() {
+			p.stopCluster()
+			time.Sleep(time.Minute) // the HTTP server's cleaner ends only when it wakes
+		})
+		p.must(p.fake.CreateTopic("mqtt", 2, nil))
+		test(p)
+	})
+}
+
+func (p *plant) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p *plant) startCluster() {
+	var err error
+	p.fake, err = kfake.NewCluster(kfake.Ports(9092), kfake.ListenFn(p.network.Listen), kfake.DataDir(p.dir))
+	p.must(err)
+	p.kafka, err = kgo.NewClient(kgo.SeedBrokers(p.fake.ListenAddrs()...), kgo.Dialer(p.network.DialContext),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	p.must(err)
+}
+
+func (p *plant) stopCluster() {
+	p.kafka.Close()
+	p.fake.Close()
+}
+
+// snapshot copies the cluster's disk, and returns a function that starts the cluster from the copy.
+func (p *plant) snapshot() (rollBack func()) {
+	saved := p.TempDir()
+	p.stopCluster()
+	p.must(os.CopyFS(saved, os.DirFS(p.dir)))
+	p.startCluster()
+	return func() {
+		p.stopCluster()
+		p.dir = saved
+		p.startCluster()
+	}
+}
+
+type tracedConn struct {
+	net.Conn
+	count *atomic.Int64
+}
+
+func (c tracedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.count.Add(int64(bytes.Count(b[:n], []byte(`"device":"`+tracer+`","measure"`))))
+	return n, err
+}
+
+func (p *plant) startBridge(o Options) (stop func()) {
+	config := DefaultConfig()
+	p.port++
+	config.Core, config.Dashboard.Listen = p.fake.ListenAddrs(), fmt.Sprint("127.0.0.1:", p.port)
+	config.Dashboard.Commands.Anonymous = true
+	o.Machine.Listen = func(addr string) (net.Listener, error) {
+		l, err := p.network.Listen("tcp", addr)
+		return closingListener{l}, err
+	}
+	o.Machine.Dial = func(ctx context.Context, kind, addr string) (net.Conn, error) {
+		conn, err := p.network.DialContext(ctx, kind, addr)
+		if err != nil {
+			return nil, err
+		}
+		return tracedConn{conn, &p.fetched}, nil
+	}
+	b, err := Open(config, o)
+	p.must(err)
+	p.must(b.Listen())
+	ctx, cancel := context.WithCancel(context.Background())
+	var running errgroup.Group
+	for _, c := range b.Components() {
+		running.Go(func() error { return c.Run(ctx) })
+	}
+	p.bridge, stop = b, sync.OnceFunc(func() { cancel(); p.must(running.Wait()) })
+	p.Cleanup(stop)
+	return stop
+}
+
+// call returns the status and the body of a response. A request with a body is a POST.
+func (p *plant) call(path, body string) string {
+	p.Helper()
+	method := http.MethodGet
+	if body != "" {
+		method = http.MethodPost
+	}
+	r, err := http.NewRequestWithContext(p.Context(), method, p.bridge.URL()+path, strings.NewReader(body))
+	p.must(err)
+	r.Header.Set("Content-Type", "application/json")
+	response, err := (&http.Transport{DialContext: p.network.DialContext, DisableKeepAlives: true}).RoundTrip(r)
+	p.must(err)
+	text, err := io.ReadAll(response.Body)
+	p.must(cmp.Or(err, response.Body.Close()))
+	return fmt.Sprintf("%d %s", response.StatusCode, text)
+}
+
+// await lets up to two minutes pass, until a text has all the wanted parts.
+func (p *plant) await(what string, text func() string, want ...string) {
+	p.Helper()
+	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
+		got := text()
+		if !slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(got, part) }) {
+			return
+		}
+		if time.Now().After(end) {
+			p.Fatalf("%s: got %.2000s, want %q; /healthz: %s", what, got, want, p.call("healthz", ""))
+		}
+	}
+}
+
+func (p *plant) awaitResponse(path, body string, want ...string) {
+	p.Helper()
+	p.await(path, func() string { return p.call(path, body) }, want...)
+}
+
+// awaitRecord waits until the records that a topic now has contain all the wanted parts.
+func (p *plant) awaitRecord(topic string, want ...string) {
+	p.Helper()
+	p.await(topic, func() string { return p.records(topic) }, want...)
+}
+
+func (p *plant) records(topic string) string {
+	var all values
+	p.must(topiclog.Refresh(p.Context(), p.kafka, topic, new(topiclog.Position), &all))
+	return all.String()
+}
+
+type values struct{ strings.Builder }
+
+func (v *values) Apply(r *kgo.Record)   { v.WriteString(string(r.Value) + "\n") }
+func (v *values) Reset(topiclog.Reason) { v.Builder.Reset() }
+func (v *values) CaughtUp()             {}
+
+func (p *plant) write(topic, key string, value []byte) {
+	p.Helper()
+	p.must(topiclog.Append(p.Context(), p.kafka, &kgo.Record{Topic: topic, Key: []byte(key), Value: value}).FirstErr())
+}
+
+// report sends a temperature that was measured some time ago.
+func (p *plant) report(device string, value float64, ago time.Duration) {
+	at := time.Now().Add(-ago)
+	p.must(p.kafka.ProduceSync(p.Context(), &kgo.Record{
+		Topic: "mqtt", Key: []byte(device), Timestamp: at,
+		Value: fmt.Appendf(nil, `{"time":%q,"zone":"north","device":%q,"measure":"temperature","value":%v}`,
+			at.Format(time.RFC3339Nano), device, value),
+		Headers: []kgo.RecordHeader{
+			{Key: canonical.HeaderFormat, Value: []byte("reading")},
+			{Key: payload.HeaderGateway, Value: []byte("depot")}, {Key: payload.HeaderClient, Value: []byte(device)},
+		},
+	}).FirstErr())
+}
+
+// warm is a rule for a file, and saveRule stores one like it.
+var warm = stream.Rule{
+	Name: "warm", Topic: "mqtt", Measures: []string{"temperature"}, By: "device", Function: "last", Above: new(8.0),
+}
+
+func (p *plant) saveRule(name string) {
+	p.Helper()
+	p.awaitResponse("api/v1/rules", `{"definition":{"name":"`+name+
+		`","topic":"mqtt","measures":["temperature"],"by":"device","function":"last","above":8}}`, "200 ")
+}
+
+// firing returns the rules and devices of the alerts that the bridge shows as firing.
+func (p *plant) firing() string {
+	var all []string
+	for _, a := range p.bridge.alerts.stream.Book().Alerts(time.Now()) {
+		if a.State == stream.Firing {
+			all = append(all, a.Rule+":"+a.Zone+"/"+a.Device+a.Key)
+		}
+	}
+	slices.Sort(all)
+	return fmt.Sprint(all)
+}
