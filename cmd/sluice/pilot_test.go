@@ -106,10 +106,11 @@ func TestSecurePilotTutorial(t *testing.T) {
 		}
 	}
 	const api, chart = "https://127.0.0.1:8090/api/v1/", "history?zone=north&measure=temperature"
-	password := strings.TrimSpace(s.read("person/admin.password"))
-	s.awaitPage(api+chart, "admin", password, "21.5")
+	adminPassword := strings.TrimSpace(s.read("person/admin.password"))
+	s.awaitPage(api+chart, "admin", adminPassword, "21.5")
 	s.awaitPage(api+chart, "alice", "secret", "alice has no role")
-	code, text := s.request("POST", api+"grants", "admin", password, `{"subject":"alice","role":"viewer","select":""}`)
+	code, text := s.request("POST", api+"grants", "admin", adminPassword,
+		`{"subject":"alice","role":"viewer","select":""}`)
 	if code != 200 || strings.Contains(text, "warning") {
 		t.Fatalf("grant a role: %d %s", code, text)
 	}

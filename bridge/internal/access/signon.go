@@ -78,7 +78,7 @@ func (s *SignOn) Finish(ctx context.Context, code, secret string) (string, error
 func (s *SignOn) callerOf(one *signOnSession) (*grant.Caller, error) {
 	caller, err := s.roles.granted(one.id, one.who.groups)
 	if one.who.overage && errors.Is(err, grant.ErrDenied) {
-		return nil, fmt.Errorf("%w of %s: at the provider, send only the groups that are assigned to the "+
+		return nil, fmt.Errorf("%w for %s: at the provider, send only the groups that are assigned to the "+
 			"application, or grant a role to %s", grant.ErrGroupOverage, one.who.name, one.id)
 	}
 	return caller, err

@@ -32,7 +32,7 @@ var (
 	// ErrBeginAgain is returned by SignOn.Finish if the login must be repeated with other parameters.
 	ErrBeginAgain = errors.New("the login must begin again")
 	// ErrGroupOverage denies access to a user who is in more groups than the identity provider reports.
-	ErrGroupOverage = fmt.Errorf("%w: the identity provider sends no groups, because of the number of groups", ErrDenied)
+	ErrGroupOverage = fmt.Errorf("%w: the identity provider reports a group overage", ErrDenied)
 )
 
 // SignOn is the login with an identity provider. Its errors are like those of Roles.
