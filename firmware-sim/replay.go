@@ -66,7 +66,9 @@ func (p Replay) Run(ctx context.Context, r io.Reader) (Played, error) {
 func (p Replay) publish(ctx context.Context, client paho.Client, rows *recording.Reader) (done int, err error) {
 	var waiting []sent
 	err = p.each(ctx, rows, func(row recording.Row) (err error) {
-		waiting = append(waiting, sent{client.Publish(p.Topic, p.QoS, false, replayed(row.Timestamp, row.Value)), row})
+		// A reader could not know the file's time zone or order of dates, and would use the time of arrival.
+		message := replayed(row.At.Format(time.RFC3339Nano), row.Value)
+		waiting = append(waiting, sent{client.Publish(p.Topic, p.QoS, false, message), row})
 		if len(waiting) >= replayWindow {
 			done, waiting, err = p.settle(ctx, waiting, done)
 		}

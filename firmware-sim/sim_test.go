@@ -156,7 +156,7 @@ func TestReplayIsWholeAndInOrder(t *testing.T) {
 	for i := range 500 {
 		at := time.Date(2014, 10, 26, 0, 30, 0, 0, time.UTC).Add(time.Duration(i%120) * time.Minute).Format("2006-01-02 15:04:05")
 		file.WriteString(at + ",7.10\n")
-		want = append(want, `{"timestamp":"`+at+`","value":7.10}`)
+		want = append(want, `{"timestamp":"`+strings.Replace(at, " ", "T", 1)+`Z","value":7.10}`)
 	}
 	n, err := Replay{Broker: b.url, Topic: "nab/x", QoS: 1}.Run(context.Background(), strings.NewReader(file.String()))
 	if n.Rows != 500 || err != nil {

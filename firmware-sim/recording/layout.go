@@ -18,10 +18,12 @@ import (
 // layout is how a recording is written.
 type layout struct {
 	separator rune
-	first     int      // the line of the first reading
-	header    []string // nil where there is none
-	date      int      // column of the date, or of date and time
-	clock     int      // column of the time of day where it stands apart, else -1
+	first     int            // the line of the first reading
+	header    []string       // nil where there is none
+	heading   [][]string     // the rows directly above the first reading, with the header
+	zone      *time.Location // that the header of the times names, or nil
+	date      int            // column of the date, or of date and time
+	clock     int            // column of the time of day where it stands apart, else -1
 	value     int
 	order     DateOrder
 	decimal   Decimal
@@ -213,14 +215,28 @@ func describe(rows []record, first int, separator rune, o Options, epoch bool) (
 	}
 	l.first = rows[first].line
 	data := rows[first:]
-	var err error
-	if l.value, err = l.findValue(data, o); err != nil {
-		return l, err
+	for i := first - 1; i >= 0 && rows[i].end+1 == rows[i+1].line; i-- {
+		l.heading = slices.Insert(l.heading, 0, rows[i].fields)
 	}
-	l.unit = unitOf(data, l.value)
+	if n := len(l.heading); o.table && l.header == nil && n > 0 && len(l.heading[n-1]) > max(1, l.date) {
+		l.header = l.heading[n-1] // its titles may be the numbers of meters
+	}
+	if l.date < len(l.header) {
+		l.zone, _ = zoneOf(zoneInTitle.FindString(l.header[l.date])) // nil unless it is valid
+	}
+	var err error
+	if !o.table {
+		if l.value, err = l.findValue(data, o); err != nil {
+			return l, err
+		}
+		l.unit = unitOf(data, l.value)
+	}
 	open := false
 	l.decimal, open = decimalOf(data, l, o)
 	l.order, err = orderOf(data, l, o)
+	// A date such as 01/01/2026 is the same in both orders, but the next one is not.
+	m := threeNumbers.FindStringSubmatch(data[0].fields[min(l.date, len(data[0].fields)-1)])
+	open = open || l.order == OrderUnknown && m != nil && len(m[1]) < 4 && m[2] != "."
 	l.certain = err == nil && !open
 	return l, err
 }
@@ -359,11 +375,15 @@ func (l *layout) findTime(data []record, o Options, epoch bool) error {
 		}
 		candidates = []int{c}
 	}
-	if named := slices.IndexFunc(candidates, func(c int) bool { return l.is(c, "timestamp") }); named >= 0 {
+	if named := slices.IndexFunc(candidates, func(c int) bool { return l.is(c, "timestamp", "_time") }); named >= 0 {
 		candidates = candidates[named : named+1]
 	}
 	if words := slices.DeleteFunc(slices.Clone(candidates), func(c int) bool { return c >= len(l.header) || !timely(l.header[c]) }); len(words) == 1 {
 		candidates = words
+	}
+	if o.table { // of the start and the end of an interval, the start comes first
+		candidates = candidates[:min(1, len(candidates))]
+		clocks = clocks[:min(1, len(clocks))]
 	}
 	switch len(candidates) {
 	case 0:
@@ -525,17 +545,18 @@ func (l *layout) timestamp(fields []string) string {
 }
 
 // when reads the time of a row.
-func (l *layout) when(fields []string, zone *time.Location) (time.Time, error) {
+func (l *layout) when(fields []string) (stamp, error) {
 	if l.date >= len(fields) || fields[l.date] == "" {
-		return time.Time{}, fmt.Errorf("no time found in %s: the field is empty or missing", l.name(l.date))
-	}
-	if l.date < len(l.header) && strings.HasSuffix(l.header[l.date], "(UTC)") {
-		zone = time.UTC
+		return stamp{}, fmt.Errorf("no time found in %s: the field is empty or missing", l.name(l.date))
 	}
 	s := l.timestamp(fields)
 	at, err := parse(s, l.order)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("%q %w", s, err)
+		return stamp{}, fmt.Errorf("%q %w", s, err)
 	}
-	return at.at(zone), nil
+	if !at.date {
+		return stamp{}, fmt.Errorf("%q %w", s, errNotTime)
+	}
+	at.zone = cmp.Or(at.zone, l.zone)
+	return at, nil
 }

@@ -34,6 +34,8 @@ type Options struct {
 	NameColumns []string
 	// Text accepts values that are not numbers, such as "open". Only empty cells and Missing are then missing values.
 	Text bool
+
+	table bool // the caller chooses the values; see OpenTable
 }
 
 // Row is one reading.
@@ -52,7 +54,8 @@ type Reader struct {
 	legacy encoding.Encoding
 	layout layout
 	gaps   int
-	fields []string // of the last row
+	fields []string  // of the last row
+	last   time.Time // of the last row
 }
 
 // Open finds out how the recording is written. Its errors name the option that helps.
@@ -175,25 +178,10 @@ func (r *Reader) Cell(headers ...string) (text string, ok bool) {
 
 // Next returns the next reading, or io.EOF. Rows without a value are left out and counted.
 func (r *Reader) Next() (Row, error) {
-	if r.layout.empty {
-		return Row{}, io.EOF
-	}
 	for {
-		fields, err := r.in.Read()
-		r.guard.n = 0
-		if errors.Is(err, io.EOF) {
-			return Row{}, err
-		}
+		line, fields, err := r.next()
 		if err != nil {
-			return Row{}, fmt.Errorf("read recording: %w", err)
-		}
-		line, _ := r.in.FieldPos(0)
-		if line < r.layout.first {
-			continue
-		}
-		fields = cleanAll(fields, r.layout.separator, r.legacy)
-		if blank(fields) || slices.Equal(fields, r.layout.header) { // files that were put together repeat their header
-			continue
+			return Row{}, err
 		}
 		row, ok, err := r.row(fields)
 		if err != nil {
@@ -208,17 +196,55 @@ func (r *Reader) Next() (Row, error) {
 	}
 }
 
+// next returns the next row of the table that is not blank, or io.EOF.
+func (r *Reader) next() (line int, fields []string, _ error) {
+	l := &r.layout
+	if l.empty {
+		return 0, nil, io.EOF
+	}
+	for {
+		fields, err := r.in.Read()
+		r.guard.n = 0
+		if errors.Is(err, io.EOF) {
+			return 0, nil, err
+		}
+		if err != nil {
+			return 0, nil, fmt.Errorf("read recording: %w", err)
+		}
+		line, _ := r.in.FieldPos(0)
+		if line < l.first {
+			continue
+		}
+		fields = cleanAll(fields, l.separator, r.legacy)
+		if blank(fields) || slices.Equal(fields, l.header) { // files that were put together repeat their header
+			continue
+		}
+		if n := len(l.header); n > 0 && l.separator == ',' && len(fields) > n && !blank(fields[n:]) {
+			return 0, nil, fmt.Errorf("line %d: the row has %d columns, but the header has %d: "+
+				"save the table with semicolons if its numbers have a decimal comma", line, len(fields), n)
+		}
+		return line, fields, nil
+	}
+}
+
 // row reads one reading; ok is false where the value is missing.
 func (r *Reader) row(fields []string) (row Row, ok bool, err error) {
 	l := &r.layout
-	if n := len(l.header); n > 0 && l.separator == ',' && len(fields) > n && !blank(fields[n:]) {
-		return row, false, fmt.Errorf("the row has %d columns, but the header has %d: "+
-			"save the table with semicolons if its numbers have a decimal comma", len(fields), n)
-	}
-	at, err := l.when(fields, r.o.Location)
+	when, err := l.when(fields)
 	if err != nil {
 		return row, false, err
 	}
+	at := when.at(r.o.Location)
+	if when.zone == nil {
+		// When summer time ends, an hour has the same times twice. Only rows of several series may share a time.
+		first, second, _ := Instants(when.at(time.UTC), r.o.Location)
+		at = first
+		repeated := first.Before(r.last) || first.Equal(r.last) && len(r.o.NameColumns) == 0
+		if repeated && !second.Before(r.last) {
+			at = second
+		}
+	}
+	r.last = at
 	if r.o.Text && l.value < len(fields) {
 		if text := fields[l.value]; text != "" && !measured(text) && !slices.Contains(r.o.Missing, text) {
 			return Row{Timestamp: l.timestamp(fields), Value: text, At: at}, true, nil

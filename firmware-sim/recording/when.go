@@ -47,6 +47,25 @@ func (s stamp) at(zone *time.Location) time.Time {
 	return time.Date(y, m, d, int(c/time.Hour), int(c/time.Minute)%60, int(c/time.Second)%60, int(c%time.Second), zone)
 }
 
+// Instants returns the times at which the clocks of a zone show the date and time of wall. They differ in the hour that
+// is repeated when summer time ends. exists is false in the hour that is skipped when it begins.
+func Instants(wall time.Time, zone *time.Location) (first, second time.Time, exists bool) {
+	var found []time.Time
+	for _, around := range [...]time.Duration{-24 * time.Hour, 24 * time.Hour} {
+		_, offset := wall.Add(around).In(zone).Zone()
+		at := wall.Add(-time.Duration(offset) * time.Second).In(zone)
+		if _, actual := at.Zone(); actual == offset {
+			found = append(found, at)
+		} else if around < 0 {
+			first = at
+		}
+	}
+	if len(found) == 0 {
+		return first, first, false
+	}
+	return found[0], found[len(found)-1], true
+}
+
 var (
 	threeNumbers = regexp.MustCompile(`^(\d{1,4})([-/.])(\d{1,2})[-/.](\d{1,4})\.?`)
 	dayAndName   = regexp.MustCompile(`^(\d{1,2})\.?[- ]+([\pL]+)\.?[-, ]+(\d{4}|\d{2})`)
@@ -54,7 +73,9 @@ var (
 	compact      = regexp.MustCompile(`^(\d{4})(\d{2})(\d{2})(?:[T_ ]?(\d{2})(\d{2})(\d{2})?)?$`)
 	clock        = regexp.MustCompile(`^(\d{1,2})[:.hH](\d{2})(?:[:.m](\d{2})s?(?:[.,:](\d{1,9}))?)?`)
 	half         = regexp.MustCompile(`^(?i)(a\.?m\.?|p\.?m\.?)`)
-	offset       = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d{2}):?(\d{2})?$`)
+	offset       = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?):?(\d{2})?$`)
+	zoneInTitle  = regexp.MustCompile(`\b(?:UTC|GMT)(?:[+-]\d\d?(?::?\d\d)?)?\b`)
+	intervalEnd  = regexp.MustCompile(`^(?:to|bis|à|-|–) +\d`)
 	weekday      = regexp.MustCompile(`^[\pL]{2,10}[.,]+ *`)
 )
 
@@ -265,14 +286,14 @@ func parseClock(out stamp, s string) (stamp, error) {
 }
 
 func zoneOf(s string) (*time.Location, error) {
-	if s == "" || strings.EqualFold(s, "Uhr") {
+	if s == "" || strings.EqualFold(s, "Uhr") || intervalEnd.MatchString(s) {
 		return nil, nil
 	}
 	if hours, ok := zones[strings.ToUpper(s)]; ok {
 		return time.FixedZone(s, hours*3600), nil
 	}
 	m := offset.FindStringSubmatch(s)
-	if m == nil || m[2] > "14" {
+	if m == nil || len(m[2]) == 2 && m[2] > "14" {
 		return nil, fmt.Errorf("ends with %q, which is not a known time zone; use an offset such as +01:00", s)
 	}
 	hours, _ := strconv.Atoi(m[2])

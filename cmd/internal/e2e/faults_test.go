@@ -263,6 +263,7 @@ func TestRecordingsAreWholeAndInOrder(t *testing.T) {
 		}
 		for _, line := range strings.Split(strings.TrimSpace(string(data)), "\n")[1:] {
 			at, value, _ := strings.Cut(strings.TrimSpace(line), ",")
+			at = strings.Replace(at, " ", "T", 1) + "Z"
 			want[topic] = append(want[topic], `{"timestamp":"`+at+`","value":`+value+`}`)
 		}
 	}
