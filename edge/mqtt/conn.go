@@ -70,6 +70,7 @@ type conn struct {
 		bytes int
 	}
 	polled
+	retainedTopics map[string]bool // in which a bridge has sent a retained message
 
 	owner   *buffer.Owner
 	unacked atomic.Int32  // QoS 1 messages

@@ -58,6 +58,9 @@ func (c *conn) handlePublish(first byte, body []byte) error {
 			return err
 		}
 	}
+	if c.repeatsRetained(&p, topic.name) {
+		return c.skipRepeat(&p)
+	}
 	c.twoWay.observe(topic.name, p.payload)
 	for {
 		err := c.store(&p)

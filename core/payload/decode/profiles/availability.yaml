@@ -8,3 +8,7 @@ mappings:
     measure: online
     fields:
       value: {values: {online: true, offline: false}}
+  # A Mosquitto bridge announces its own connection, which is no device.
+  - name: broker-connection
+    match: {filter: "$SYS/broker/connection/+/state"}
+    ignore: true
