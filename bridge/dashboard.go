@@ -31,7 +31,7 @@ func (b *Bridge) showAlerts() {
 	b.options.Thresholds = func(s dashboard.Subject) any {
 		return stream.Thresholds(b.rulesFor(s), stream.Series{
 			Topics: b.config.Dashboard.Topics, Zone: s.Zone, Device: s.Device, Measure: s.Measure, Source: s.Topic,
-			Labels: s.Labels,
+			Labels: s.Labels, Unit: s.Unit,
 		})
 	}
 }

@@ -23,6 +23,7 @@ const (
 type Subject struct {
 	Zone, Device, Measure, Topic string
 	Labels                       []payload.Label
+	Unit                         string
 }
 
 func parseRange(args *fasthttp.Args, now time.Time) (from, to time.Time, err error) {
@@ -58,8 +59,9 @@ func (m *model) current(name history.Series) (*found, Subject) {
 	if s == nil {
 		return nil, subject
 	}
-	subject.Topic, subject.Labels = s.topic, s.labels
-	return new(s.found(m.now().UnixMilli())), subject
+	current := s.found(m.now().UnixMilli())
+	subject.Topic, subject.Labels, subject.Unit = s.topic, s.labels, current.Unit
+	return &current, subject
 }
 
 func mediaType(ctx *fasthttp.RequestCtx) string {

@@ -96,6 +96,10 @@ type Rule struct {
 	// readings that lag by more. 0 means `7d`.
 	Horizon time.Duration `yaml:"horizon"`
 
+	// [Unit](alert-rules.md#units) of `above`, `below` and `until`, such as `kW`. Readings are converted to it. If
+	// empty, each reading is compared in its own unit.
+	Unit string `yaml:"unit"`
+
 	// Stored is nil for a rule from a file.
 	Stored *Stored `yaml:"-"`
 
@@ -232,6 +236,7 @@ func (r *Rule) check() error {
 	}
 	refuse(len(r.Text.EN) > textBytesMax || len(r.Text.FR) > textBytesMax, "text", fmt.Sprintf("is longer than %d bytes", textBytesMax))
 	all = append(all, r.checkThresholds()...)
+	all = append(all, r.checkUnit())
 	return errors.Join(all...)
 }
 
@@ -293,7 +298,8 @@ type rule struct {
 	engine    *Engine
 	aggregate aggregate
 	kinds     agg.Kinds
-	lastLate  int64 // when the last late reading came
+	units     []string // the first of each quantity that it has read; see noteMixedUnits
+	lastLate  int64    // when the last late reading came
 	delayed   []delayedAlert
 	burst     burst
 }

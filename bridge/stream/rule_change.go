@@ -29,6 +29,7 @@ func (r *Rule) definition() definition {
 	if scope := r.scope(); scope != nil {
 		kind += fmt.Sprintf("%q", *scope) // a window must not carry readings into another scope
 	}
+	kind += r.Unit
 	return definition{
 		Samples: digest(kind, r.Field), Condition: digest(r.Equals, r.NotEquals),
 		Patterns: digest(r.Zones, r.Measures, r.Devices, r.Keys, r.Filter), Labels: digest(r.Labels),

@@ -54,6 +54,7 @@ type Series struct {
 	// Source and Labels are those of the latest reading, if they are known.
 	Source string
 	Labels []payload.Label
+	Unit   string // if it is known
 }
 
 // Threshold is the value at which a rule fires.
@@ -63,6 +64,7 @@ type Threshold struct {
 	Function string  `json:"function"`
 	Value    float64 `json:"value"`
 	Below    bool    `json:"below,omitempty"` // the rule fires below Value, not above
+	Unit     string  `json:"unit,omitempty"`  // if the rule has one: that of the series, or else the rule's
 }
 
 // Thresholds returns the thresholds of the rules that select a series and compare its values, in the order of the
@@ -75,10 +77,14 @@ func Thresholds(rules []Rule, s Series) []Threshold {
 			r.scope() != nil || slices.Contains([]string{"rate", "count", "silence"}, r.Function) {
 			continue
 		}
+		limit := sample{value: *cmp.Or(r.Above, r.Below, new(0.0)), unit: r.Unit}
+		if r.Unit != "" && !limit.convertTo(s.Unit) {
+			continue
+		}
 		if c := (&rule{Rule: r, filters: r.filters()}); c.selectsSeries(s) {
 			out = append(out, Threshold{
 				Rule: r.Name, Severity: cmp.Or(r.Severity, "warning"), Function: cmp.Or(r.Function, "average"),
-				Value: *cmp.Or(r.Above, r.Below), Below: r.Below != nil,
+				Value: limit.value, Below: r.Below != nil, Unit: limit.unit,
 			})
 		}
 	}

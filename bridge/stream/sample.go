@@ -94,6 +94,11 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 		e.put(m, &s)
 	default:
 		s.group, s.kind = mt.seriesGroup(s.from, m.isMain(r)), e.weighting(mt.rule, r)
+		if !s.convertTo(mt.Unit) {
+			e.skip(mt.rule, skipWrongUnit, r.Device)
+			return
+		}
+		e.noteMixedUnits(&s)
 		e.put(m, &s)
 	}
 }
@@ -114,7 +119,7 @@ func (e *Engine) collectFields(m *message) {
 			continue
 		}
 		s := sample{match: mt, from: from, name: subject.Name, legacy: true, time: m.Time, deviceID: subject.DeviceID}
-		s.guessed = !known && mt.Function == "silence"
+		s.guessed, s.unit = !known && mt.Function == "silence", mt.Unit
 		if s.from.Measure = m.fieldMeasure(mt.Field); !mt.measure && !Fits(mt.Measures, s.from.Measure) {
 			continue
 		}

@@ -23,6 +23,8 @@ const (
 	SkipApproximate  = "approximate"
 	SkipNotification = "notification"
 	skipBadQuality   = "bad_quality"
+	skipWrongUnit    = "wrong_unit"
+	skipMixedUnits   = "mixed_units"
 )
 
 // examplesMax limits the names that are kept for each rule and reason. They are examples for a person to read.
@@ -53,7 +55,12 @@ var skipTexts = map[string][2]string{
 		"check the field's path, or narrow the rule's devices or keys"},
 	SkipUnit: {"aggregation for readings whose unit differs from that of the other devices in their zone or topic; " +
 		"these readings were evaluated per device",
-		"convert them with the `scale`, `offset` and `unit` settings of a mapping"},
+		"set the rule's `unit`, or convert them with the `scale`, `offset` and `unit` settings of a mapping"},
+	skipWrongUnit: {"readings whose unit cannot be converted to the rule's",
+		"check the spelling of the rule's `unit`, or narrow the rule's measures or devices"},
+	skipMixedUnits: {"the conversion of readings whose unit differs from that of other devices; " +
+		"each was compared with the threshold in its own unit",
+		"set the rule's `unit`"},
 	SkipUnrecognised: {"records that could not be decoded", "`sluice readings test` shows the reason"},
 }
 

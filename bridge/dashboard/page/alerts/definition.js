@@ -1,5 +1,5 @@
 // A rule's definition has the settings of a rule in a file. This module reads, changes and describes it.
-import { duration, measureName, number } from "../ui/index.js";
+import { duration, measureName, quantity } from "../ui/index.js";
 import { t } from "./words.js";
 
 /** @typedef {Record<string, any>} Definition */
@@ -20,10 +20,11 @@ export const isState = (/** @type {string} */ kind) => kind === "equals" || kind
 
 /** @param {Definition} d @param {string} kind @returns {Definition} without the settings that the kind rejects */
 export function withKind(d, kind) {
-  const { above, below, until: _, equals, notEquals, function: was, window, ...rest } = d;
+  const { above, below, until: _, equals, notEquals, function: was, window, unit, ...rest } = d;
   if (kind === "silence") return { ...rest, function: "silence", window: "1h", by: "device", for: "" };
   if (isState(kind)) return { ...rest, [kind]: equals ?? notEquals ?? [], by: "device" };
-  const compared = "above" in d || "below" in d ? { function: was, window } : { function: "last", by: "device" };
+  const compared = "above" in d || "below" in d ? { function: was, window, unit }
+    : { function: "last", by: "device" };
   return { ...rest, ...compared, [kind]: above ?? below ?? "" };
 }
 
@@ -47,7 +48,7 @@ export function conditionOf(d) {
     what = t(kind === "equals" ? "is" : "isNot", { what, states: listOf(d[kind]).join(t("or")) });
   } else {
     if (compared !== "last") what += `, ${t("over", { what: t("functions." + compared), d: window })},`;
-    what += " " + t(kind, { v: number(Number(d[kind]), 6) });
+    what += " " + t(kind, { v: quantity(Number(d[kind]), d.unit, 6) });
   }
   return msOf(d.for) ? t("heldFor", { what, d: duration(msOf(d.for)) }) : what;
 }

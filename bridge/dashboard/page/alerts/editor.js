@@ -1,8 +1,9 @@
 // The page of one rule: a form, and a preview of what it would have raised.
+import { useExploration } from "../explore/data.js";
 import { labelled, useMeasures } from "../explore/measures.js";
 import {
   api, can, Card, common, Dialog, duration, Empty, Field, go, href, html, IconButton, language, Loading, Page, post,
-  Problem, SelectorField, toast, useAction, useApi, useRef, useSettled, useState,
+  Problem, SelectorField, toast, useAction, useApi, useEffect, useRef, useSettled, useState,
 } from "../ui/index.js";
 import { cleaned, conditionOf, isState, kindOf, kinds, listOf, msOf, withKind } from "./definition.js";
 import { Preview } from "./preview.js";
@@ -15,7 +16,9 @@ import { t } from "./words.js";
 
 const crumbs = () => [{ href: href("alerts"), text: t("alerts") }, { href: href("alerts/rules"), text: t("rules") }];
 // The form has a field for these. It keeps the other settings of a rule, and lists them.
-const inForm = ["name", "topic", "select", "measures", "function", "window", "for", "until", "by", "severity", "text"];
+const inForm = [
+  "name", "topic", "select", "measures", "function", "window", "for", "until", "unit", "by", "severity", "text",
+];
 
 /** @param {{query: Record<string, string>}} props `name` opens a rule, and `copy` begins a new one from it. */
 export function RulePage({ query }) {
@@ -128,6 +131,7 @@ function Condition({ d, change, topics, optional, setKind }) {
     <div class="fields">
       <${Field} label=${t("kind")} value=${kind} onChange=${setKind} options=${options("kinds", kinds)} />
       ${numeric && html`<${Field} type="number" step="any" required label=${t("threshold")} ...${bind(kind)} />`}
+      ${numeric && compared !== "count" && html`<${Unit} d=${d} change=${change} />`}
       ${isState(kind) && html`
         <${Field} required label=${t("states")} hint=${t("statesHint")} value=${listOf(d[kind]).join()}
           onChange=${(/** @type {string} */ text) => change({ [kind]: text.split(",") })} />`}
@@ -135,7 +139,8 @@ function Condition({ d, change, topics, optional, setKind }) {
       ${numeric && html`
         <${Field} label=${t("compared")} value=${compared}
           options=${options("compare", ["last", "average", "minimum", "maximum", "rate", "count"])}
-          onChange=${(/** @type {string} */ f) => change({ function: f, by: f === "last" ? "device" : by })} />`}
+          onChange=${(/** @type {string} */ f) =>
+            change({ function: f, by: f === "last" ? "device" : by, ...f === "count" && { unit: "" } })} />`}
       ${numeric && !single && html`<${Span} label=${t("window")} ...${bind("window")} />`}
       ${(kind !== "silence" || msOf(d.for) > 0) &&
         html`<${Span} label=${t("hold")} zero=${t("atOnce")} ...${bind("for")} />`}
@@ -148,6 +153,23 @@ function Condition({ d, change, topics, optional, setKind }) {
       ${(topics.length > 1 || d.topic !== topics[0]) && html`
         <${Field} label=${t("topic")} ...${bind("topic")} options=${options("topics", [...topics, d.topic || ""])} />`}
     </div>`;
+}
+
+/** @param {Part} props The unit follows the chart of a newly chosen measure. A saved rule keeps its meaning. */
+function Unit({ d, change }) {
+  const [measure, ...more] = listOf(d.measures), key = useSettled(JSON.stringify([d.select, measure]), 400);
+  const [select, settled] = JSON.parse(key), single = settled && !more.length && !settled.includes("*");
+  const { data, loading } = useExploration({ measures: single ? [settled] : [], select, range: "24h" });
+  const units = loading ? [] : (data?.charts || []).map((/** @type {{unit: string}} */ c) => c.unit).filter(Boolean);
+  const decided = useRef(d.name || d.unit ? measure : undefined);
+  useEffect(() => {
+    if (!data || loading || !single || decided.current === settled) return;
+    decided.current = settled;
+    change({ unit: units[0] || "" });
+  }, [data, loading, settled]);
+  return html`
+    <${Field} label=${t("unit")} value=${d.unit || ""} list=${units} hint=${t("unitHint")} maxlength="64"
+      onChange=${(/** @type {string} */ unit) => { decided.current = measure; change({ unit }); }} />`;
 }
 
 /** @param {Part & {none: string|false}} props `none` names the choice of no measure, if that is possible. */

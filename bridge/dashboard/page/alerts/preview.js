@@ -44,7 +44,8 @@ function Readings({ definition, hours }) {
   const narrowed = ["zones", "devices", "keys", "filter", "labels", "field"].some((name) => name in d);
   if (!session.value?.history || !measure || more.length || measure.includes("*") || narrowed) return null;
   const value = d[kindOf(d)], comparable = typeof value === "number" && !["rate", "count"].includes(d.function);
-  const thresholds = comparable ? [{ value, severity: d.severity || "warning", label: t("threshold") }] : [];
+  const thresholds = !comparable ? []
+    : [{ value, unit: d.unit, severity: d.severity || "warning", label: t("threshold") }];
   return html`
     <${Chart} select=${d.select} measure=${measure} by=${d.by === "device" ? "device" : "place"} marks=${[]}
       range=${Number(hours) > 24 ? Number(hours) / 24 + "d" : hours + "h"} thresholds=${thresholds} />`;

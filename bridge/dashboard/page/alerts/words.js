@@ -39,6 +39,7 @@ const en = {
     above: "the value is above", below: "the value is below", equals: "the state is", notEquals: "the state is not",
     silence: "a device stops reporting",
   },
+  unit: "Unit", unitHint: "Readings in other units are converted.",
   threshold: "Threshold", states: "States", statesHint: "Such as open or true. Separate several with commas.",
   compared: "Compared value", compare: {
     last: "Latest reading", average: "Average", minimum: "Minimum", maximum: "Maximum", rate: "Change per minute",
@@ -63,6 +64,7 @@ const en = {
   skipped: "Not evaluated: {n} × {what} ({names})", skips: {
     not_selected: "another measure", text: "text instead of a number", bad_quality: "bad quality",
     historical: "no past timestamp", late: "too late", approximate: "evaluated alone", refused: "too many groups",
+    wrong_unit: "unit of another quantity", mixed_units: "different units, and the rule has none",
     no_field: "field missing", other_unit: "another unit", unrecognised: "unrecognised message",
   },
 
@@ -121,6 +123,7 @@ const fr = {
     above: "la valeur dépasse", below: "la valeur passe sous", equals: "l’état est", notEquals: "l’état n’est pas",
     silence: "un appareil n’émet plus",
   },
+  unit: "Unité", unitHint: "Les relevés dans d’autres unités sont convertis.",
   threshold: "Seuil", states: "États", statesHint: "Par exemple open ou true. Séparez-les par des virgules.",
   compared: "Valeur comparée", compare: {
     last: "Dernière mesure", average: "Moyenne", minimum: "Minimum", maximum: "Maximum", rate: "Variation par minute",
@@ -150,6 +153,7 @@ const fr = {
   skipped: "Non évalué\u00a0: {n} × {what} ({names})", skips: {
     not_selected: "autre grandeur", text: "texte au lieu d’un nombre", bad_quality: "mauvaise qualité",
     historical: "sans horodatage passé", late: "trop tardif", approximate: "évalué seul", refused: "trop de groupes",
+    wrong_unit: "unité d’une autre grandeur", mixed_units: "unités différentes, et la règle n’en a pas",
     no_field: "champ absent", other_unit: "autre unité", unrecognised: "message non reconnu",
   },
 

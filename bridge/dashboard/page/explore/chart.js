@@ -1,5 +1,7 @@
 // The chart of all pages: one measure of a selection of devices, which loads and refreshes itself.
-import { Icon, Loading, Problem, api, common, href, html, measureName, quantity, term, useApi } from "../ui/index.js";
+import {
+  Icon, Loading, Problem, api, common, href, html, measureName, quantity, term, unitName, useApi,
+} from "../ui/index.js";
 import { csvLink, refreshOf, useExploration } from "./data.js";
 import { Figure } from "./figure.js";
 import { t } from "./words.js";
@@ -13,6 +15,13 @@ const exploreHref = (q) => href("explore", {
   select: q.device ? term("id", q.device) : q.select, measure: q.measures, range: q.range, show: q.show, by: q.by,
   step: q.step, compare: q.compare,
 });
+
+/**
+ * @param {import("./data.js").ChartData|undefined} chart @param {any[]} thresholds
+ * @returns {any[]} without those in another unit, whose line would be at the wrong height
+ */
+const inUnitOf = (chart, thresholds) =>
+  thresholds.filter((l) => !l.unit || !chart?.unit || unitName(l.unit) === unitName(chart.unit));
 
 /**
  * useAlerts loads the alerts and the thresholds of a chart of one device or of a whole zone.
@@ -40,7 +49,7 @@ export function useAlerts(q, data, chart) {
       from: Date.parse(a.since), to: a.state === "resolved" ? Date.parse(a.time) : data?.now || 0, severity: a.severity,
       faint: Boolean(a.device && !one),
     })),
-    thresholds: [...limits.values()].map((l) => ({
+    thresholds: inUnitOf(chart, [...limits.values()]).map((l) => ({
       value: l.value, severity: l.severity, label: `${l.rule}${common("colon")}${t("functions." + l.function)} ` +
         t(l.below ? "below" : "above", { v: quantity(l.value, chart?.unit, 6) }),
     })),
@@ -56,6 +65,7 @@ export function useAlerts(q, data, chart) {
 export function Chart({ measure, title, marks, thresholds, onRange, ...rest }) {
   const question = { ...rest, measures: [measure] }, { data, error, loading } = useExploration(question);
   const alerts = useAlerts(question, marks || thresholds ? undefined : data, data?.charts[0]);
+  const limits = thresholds ? inUnitOf(data?.charts[0], thresholds) : alerts.thresholds;
   const name = title || measureName(measure, rest.labels);
   const link = (/** @type {string} */ icon, /** @type {string} */ label, /** @type {object} */ to) => html`
     <a class="button quiet small" aria-label=${t(label, { name })} title=${t(label, { name })} ...${to}>
@@ -72,6 +82,6 @@ export function Chart({ measure, title, marks, thresholds, onRange, ...rest }) {
       <${Problem} error=${error} />
       ${!data ? !error && html`<${Loading} />` : data.charts.map((chart, i) => html`
         <${Figure} data=${data} chart=${chart} question=${question} title=${title} onRange=${onRange}
-          ...${i ? {} : { actions, marks: marks || alerts.marks, thresholds: thresholds || alerts.thresholds }} />`)}
+          ...${i ? {} : { actions, marks: marks || alerts.marks, thresholds: limits }} />`)}
     </div>`;
 }
