@@ -14,6 +14,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/health"
 	"sluice/bridge/internal/idle"
+	"sluice/core/systopic"
 	"sluice/core/wait"
 )
 
@@ -187,6 +188,9 @@ func (r *Reader) discover(ctx context.Context) {
 	s.omitted = nil
 	for _, topic := range r.o.Topics {
 		logs, err := s.describe(ctx, topic)
+		if topic == systopic.Imports && logs == nil && (err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)) {
+			continue // most sites never import, and the ACLs of earlier releases lack the topic
+		}
 		if err == nil {
 			err = r.begin(ctx, topic, logs)
 		}

@@ -8,6 +8,7 @@ import (
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 	"sluice/core/record"
+	"sluice/core/systopic"
 )
 
 // Decoder decodes the records of a Kafka client with the current mappings. It reuses its memory, so each goroutine
@@ -26,6 +27,13 @@ type Decoder struct {
 func (d *Decoder) Decode(r *kgo.Record) (*payload.Message, *decode.Result) {
 	d.message, d.result.Explain = MessageOf(r), d.Explain
 	d.result.Discover, d.result.Uncounted = d.Discover, d.Uncounted
+	if r.Topic == systopic.Imports { // the key is the device's id, and the record is no sign of life for the registry
+		decode.Default().Decode(&d.message, &d.result)
+		for i := range d.result.Readings {
+			d.result.Readings[i].DeviceID = string(r.Key)
+		}
+		return &d.message, &d.result
+	}
 	d.Mappings.Decoder().Decode(&d.message, &d.result)
 	return &d.message, &d.result
 }

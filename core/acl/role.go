@@ -103,7 +103,7 @@ var builtIn = map[string][]grant{
 	),
 	RoleBridge: slices.Concat(
 		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory, systopic.Documents),
-		useTopics(reading|writing, systopic.Changes),
+		useTopics(reading|writing, systopic.Changes, systopic.Imports),
 		useTopics(writing, systopic.DeadLetter),
 		grants(reading, onTopic, systopic.Restores, systopic.Shadows, systopic.Gateways, systopic.Artifacts),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),

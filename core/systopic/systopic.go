@@ -31,6 +31,7 @@ const (
 	Inventory     = "sluice.inventory" // the device registry; Devices has the logins
 	Documents     = "sluice.documents" // what people edit on the dashboard, except devices
 	Changes       = "sluice.changes"   // the audit trail of the dashboard
+	Imports       = "sluice.imports"   // readings from files, which only the history reads
 )
 
 // Restores has the offset mappings of restores. Only administrators may write to it, because a wrong mapping makes
@@ -66,7 +67,7 @@ var all = []string{
 	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment,
 	Artifacts, ArtifactChunks,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
-	CommandStates, Presence, Shadows, Inventory, Documents, Changes,
+	CommandStates, Presence, Shadows, Inventory, Documents, Changes, Imports,
 }
 
 // All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
@@ -141,6 +142,8 @@ var settings = map[string]Settings{
 		"cleanup.policy": "delete", "message.timestamp.type": "LogAppendTime", "retention.ms": "34560000000",
 		"retention.bytes": "-1",
 	}},
+	// One partition keeps the order of imports. The retention is the cluster's, like that of the devices' topics.
+	Imports:   {1, map[string]string{"cleanup.policy": "delete"}},
 	Artifacts: editedSettings,
 	// Readers find a chunk by the timestamp that its writer gave it.
 	ArtifactChunks: {1, map[string]string{

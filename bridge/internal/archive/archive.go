@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,7 @@ import (
 	"sluice/core/objstore"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
+	"sluice/core/systopic"
 	"sluice/core/vfs"
 	"sluice/core/wait"
 )
@@ -228,6 +230,9 @@ func (o Options) orDefault() Options {
 	o.Member = cmp.Or(o.Member, host+"-"+objstore.Sum([]byte(dir))[:8])
 	o.FS, o.Zone = cmp.Or(o.FS, vfs.OS), cmp.Or(o.Zone, time.Local)
 	o.Limits, o.CommitInterval = o.Limits.orDefault(), cmp.Or(o.CommitInterval, commitInterval)
+	if !slices.Contains(o.Topics, systopic.Imports) {
+		o.Topics = append(slices.Clip(o.Topics), systopic.Imports)
+	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return o
 }

@@ -78,18 +78,22 @@ func (in *intake) take(
 		newest = max(newest, sent)
 	}
 	oldest, newest = max(0, oldest-in.maxAge.Milliseconds()), newest+aheadMax.Milliseconds()
+	admit := in.series.admitLocked
+	if isImport(r) {
+		admit = in.series.admitImportedLocked
+	}
 	in.series.mu.Lock()
 	defer in.series.mu.Unlock()
 	for i := range r.Result.Readings {
 		one := &r.Result.Readings[i]
-		d, s, err := in.series.admitLocked(one, arrival.Sender)
+		d, s, err := admit(one, arrival.Sender)
 		if err != nil {
 			n.SeriesLimit, n.refusal, n.refused, omitted = n.SeriesLimit+1, err, r.Now, err
 			continue
 		}
 		if one.IsBad() {
 			n.BadQuality, omitted = n.BadQuality+1, errBad
-		} else {
+		} else if !isImport(r) {
 			in.series.updateLocked(s, one, arrival) // whatever its time, the reading shows that the device is alive
 		}
 		switch {

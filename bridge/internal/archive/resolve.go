@@ -12,8 +12,11 @@ import (
 // setRow makes a row of a record's reading.
 func setRow(row *sorted.Row, r *feed.Record, one *payload.Reading) {
 	row.SetReading(one)
-	// A late reading adds a second window with the same start, which replaces nothing.
-	if one.Window == nil && one.Time != r.Message.Arrival().UnixMilli() {
+	switch {
+	case isImport(r):
+		row.SetInt(sorted.ColOrigin, sorted.OriginImport)
+	case one.Window != nil: // a late reading adds a second window with the same start, which replaces nothing
+	case one.Time != r.Message.Arrival().UnixMilli():
 		row.SetInt(sorted.ColOrigin, sorted.OriginDevice)
 	}
 }

@@ -162,8 +162,8 @@ func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	return false, nil
 }
 
-// keptFrom returns the time before which the upkeep deletes a table's rows.
-func (v *View) keptFrom(t Table) int64 {
+// KeptFrom returns the time before which the upkeep deletes a table's rows.
+func (v *View) KeptFrom(t Table) int64 {
 	if t == Readings {
 		return v.a.cutoff(t)
 	}
@@ -173,7 +173,7 @@ func (v *View) keptFrom(t Table) int64 {
 // expire deletes the oldest partitions that are past their retention.
 func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
 	for _, t := range sortedTables {
-		before := v.keptFrom(t)
+		before := v.KeptFrom(t)
 		p, ok, err := v.oldest(ctx, t, before)
 		if err != nil {
 			return false, err

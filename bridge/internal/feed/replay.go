@@ -16,6 +16,7 @@ import (
 	"sluice/bridge/position"
 	"sluice/bridge/reading"
 	"sluice/core/payload/decode"
+	"sluice/core/systopic"
 )
 
 const (
@@ -56,7 +57,8 @@ func held(ctx context.Context, admin *kadm.Client, topics []string) (map[positio
 		return nil, fmt.Errorf("describe the topics %q: %w", topics, err)
 	}
 	for _, t := range described.Sorted() {
-		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+		unused := t.Topic == systopic.Imports && errors.Is(t.Err, kerr.TopicAuthorizationFailed)
+		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || unused {
 			continue
 		} else if t.Err != nil {
 			return nil, fmt.Errorf("describe topic %s: %w", t.Topic, t.Err)
