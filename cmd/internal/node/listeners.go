@@ -22,6 +22,7 @@ type clientListener struct {
 	config      coreconf.Listener
 	certificate *tlsfile.Source // nil without TLS
 	advertised  string          // host:port
+	port        *clientPort
 }
 
 func (n *instance) openListeners() (err error) {
@@ -36,6 +37,8 @@ func (n *instance) openListeners() (err error) {
 		if l.Listener.Listener, err = n.machine.listen(config.Listen); err != nil {
 			return fmt.Errorf("listen for Kafka clients (%s): %w", l.Name, err)
 		}
+		l.port = &clientPort{l.Listener.Listener, l.Addr()}
+		l.Listener.Listener = l.port
 		if l.advertised == "" {
 			var cert *x509.Certificate
 			if l.certificate != nil {

@@ -90,11 +90,13 @@ func (m Machine) Run(ctx context.Context, config coreconf.Core, logger *slog.Log
 	for _, l := range n.listeners {
 		logger.Info("advertising a Kafka listener", "listener", l.Name, "listens", l.Addr().String(), "told", l.advertised)
 	}
-	return StartHint(n.process().Run(ctx, func() { ready(n.addresses()) }))
+	runBroker, stop := n.refuseClientsUntil(n.broker.Run)
+	defer stop()
+	return StartHint(n.process(runBroker).Run(ctx, func() { ready(n.addresses()) }))
 }
 
 // process lists the parts in the order in which they start. They stop in reverse order.
-func (n *instance) process() *proc.Process {
+func (n *instance) process(runBroker func(context.Context) error) *proc.Process {
 	p := proc.New(n.logger)
 	if n.http != nil {
 		p.Add(proc.Part{Name: "http", Why: "runs first, to report the node's startup and shutdown", Run: n.http.Run})
@@ -105,7 +107,7 @@ func (n *instance) process() *proc.Process {
 		Ready: n.host.Ready(), Run: n.host.Run,
 	})
 	p.Add(proc.Part{
-		Name: "broker", Why: "starts after the controller, stops before it", Ready: n.broker.Ready(), Run: n.broker.Run,
+		Name: "broker", Why: "starts after the controller, stops before it", Ready: n.broker.Ready(), Run: runBroker,
 	})
 	if n.enrolment != nil {
 		p.Add(proc.Part{Name: "enrolment", Why: "reads its topic through the broker", Run: n.runEnrolment})
