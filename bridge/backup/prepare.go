@@ -103,8 +103,11 @@ func (r *restore) checkEmpty(ctx context.Context, s *State, existing kadm.TopicD
 	var partitions []topicPartition
 	for _, t := range s.Topics {
 		if _, begun := r.used[t.Name]; !begun {
-			for i := range len(existing[t.Name].Partitions) {
+			for _, i := range r.partitionsTo(len(existing[t.Name].Partitions)) {
 				partitions = append(partitions, topicPartition{t.Name, i})
+				if r.onePartition() {
+					r.used[t.Name] = true
+				}
 			}
 		}
 	}

@@ -46,6 +46,8 @@ type RestoreOptions struct {
 	History *objstore.Store
 	// Source replaces the backup in Store, unless it is nil. Only its topics are restored.
 	Source *Source
+	// As is the name under which the only one of Topics is restored, unless it is empty.
+	As string
 }
 
 var (
@@ -68,9 +70,18 @@ func Restore(ctx context.Context, o RestoreOptions) (*State, error) {
 	}
 	r := &restore{RestoreOptions: o, cluster: newCluster(o.Client, o.Timeout), notes: notes{report: o.Note}}
 	s, err := r.begin(ctx)
+	if err == nil {
+		err = r.rename(s)
+	}
 	if err != nil {
 		return nil, err
 	}
+	finished := false
+	defer func() {
+		if !finished {
+			r.settleTiered(ctx, s)
+		}
+	}()
 	if o.History != nil {
 		if _, _, err := checkHistory(ctx, o.Store, s, o.History); err != nil {
 			return nil, err
@@ -92,6 +103,7 @@ func Restore(ctx context.Context, o RestoreOptions) (*State, error) {
 	if err := r.finish(ctx, s); err != nil {
 		return nil, err
 	}
+	finished = true
 	if len(r.failures) > 0 {
 		return s, errors.Join(fmt.Errorf("%w: %s", ErrPartial, strings.Join(r.failures, "; ")), lacking)
 	}
@@ -205,10 +217,10 @@ func (r *restore) records(ctx context.Context, s *State) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(workersMax)
-	r.Progress.PartitionsAll.Store(int64(len(partitionsOf(s.Topics))))
+	r.Progress.PartitionsAll.Store(int64(len(r.partitionsTo(len(partitionsOf(s.Topics))))))
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		for p := range t.Partitions {
+		for _, p := range r.partitionsTo(len(t.Partitions)) {
 			g.Go(func() error {
 				defer r.Progress.Partitions.Add(1)
 				return r.partition(ctx, t, p)

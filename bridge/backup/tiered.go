@@ -15,6 +15,8 @@ type Source struct {
 	State *State
 	// Read returns committed batches that begin at or before offset, and the offset to read next.
 	Read func(ctx context.Context, topic string, partition int, offset int64) (batches []byte, next int64, err error)
+	// Partition is the only one to restore of the only topic, unless it is nil. An existing topic keeps its settings.
+	Partition *int32
 }
 
 // piece is a run of batches, after which a partition's checkpoint is saved.
@@ -26,10 +28,13 @@ type piece struct {
 
 // pieces yields the records of a partition from an offset on.
 func (r *restore) pieces(ctx context.Context, t *Topic, i int, from int64) iter.Seq2[piece, error] {
-	p := &t.Partitions[i]
+	p, name := &t.Partitions[i], t.Name
+	if r.As != "" {
+		name = r.Topics[0]
+	}
 	return func(yield func(piece, error) bool) {
 		for at := from; r.Source != nil && at < p.End; {
-			batches, next, err := r.Source.Read(ctx, t.Name, i, at)
+			batches, next, err := r.Source.Read(ctx, name, i, at)
 			if at = next; !yield(piece{topicPartition{t.Name, i}.String(), batches, next}, err) {
 				return
 			}

@@ -62,8 +62,14 @@ func (r *restore) stopped(s *State, err error) *UnfinishedError {
 // checkResumes rejects a selection of topics that omits one with a checkpoint. Finishing would delete the checkpoint,
 // and nothing would show any more that the topic lacks records.
 func (r *restore) checkResumes() error {
+	names := r.Topics
+	if r.As != "" {
+		names = []string{r.As}
+	}
 	for of := range r.checkpoints {
-		if len(r.Topics) > 0 && of.topic != systopic.Restores && !slices.Contains(r.Topics, of.topic) {
+		omitted := len(names) > 0 && !slices.Contains(names, of.topic) ||
+			r.onePartition() && of.partition != int(*r.Source.Partition)
+		if omitted && of.topic != systopic.Restores {
 			return unfinishedOf(r.checkpoints)
 		}
 	}

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -83,7 +85,9 @@ type TieredTopic struct {
 	ID            string // hexadecimal
 	Replicas      int
 	Settings      map[string]string
-	Partitions    []TieredPartition
+	// Inherited are the effective values of other settings. Earlier releases did not record any.
+	Inherited  map[string]string
+	Partitions []TieredPartition
 	// Began is when the topic's newest history of a partition began. If the store has an earlier topic of this name or
 	// an earlier history, FindTiered returns it for the time Earlier, which is otherwise zero.
 	Began, Earlier time.Time
@@ -94,6 +98,8 @@ type TieredPartition struct {
 	Start, End int64
 	// Arrived is a time by which all its records had arrived, and MaxTimestamp the largest of their timestamps.
 	Arrived, MaxTimestamp time.Time
+	// Complete is a time by which no later record had arrived. It is zero if an earlier release wrote the store.
+	Complete time.Time
 
 	log *tier.StoredLog
 }
@@ -104,21 +110,66 @@ func (p TieredPartition) Read(ctx context.Context, offset int64) (batches []byte
 	return p.log.Read(ctx, offset)
 }
 
-// FindTiered reads the topics in the store of tiered storage, without a cluster. cluster, topics and at select among
-// them, unless they are zero.
-func FindTiered(ctx context.Context, store *objstore.Store, cluster string, topics []string,
-	at time.Time) ([]TieredTopic, error) {
-	query := tier.Query{Cluster: cluster, Topics: topics, At: at}
-	stored, err := tier.New(tier.Options{Objects: store}).Find(ctx, query)
-	out := make([]TieredTopic, len(stored))
-	for i, t := range stored {
-		out[i] = TieredTopic{Name: t.Name, Cluster: t.Cluster, ID: t.ID, Replicas: t.Replicas, Settings: t.Settings,
-			Partitions: make([]TieredPartition, len(t.Logs)), Began: t.Began, Earlier: t.Earlier}
-		for index, l := range t.Logs {
-			if l != nil {
-				out[i].Partitions[index] = TieredPartition{l.Start, l.End, l.Arrived, l.MaxTimestamp, l}
-			}
+// TieredGap is a range of offsets whose objects are missing or corrupt.
+type TieredGap = tier.Gap
+
+// Salvage is Read, but passes over records whose object is missing or corrupt.
+func (p TieredPartition) Salvage(ctx context.Context, offset int64) (batches []byte, next int64, err error) {
+	return p.log.Salvage(ctx, offset)
+}
+
+// Gaps returns what Salvage has passed over, and the missing objects before its first call.
+func (p TieredPartition) Gaps(ctx context.Context) ([]TieredGap, error) {
+	if p.log == nil {
+		return nil, nil
+	}
+	return p.log.Gaps(ctx)
+}
+
+// Hold keeps the objects of a deleted topic in the store for another day.
+func (t TieredTopic) Hold(ctx context.Context) error {
+	for _, p := range t.Partitions {
+		if p.log != nil {
+			return p.log.Hold(ctx)
 		}
 	}
+	return nil
+}
+
+// TieredQuery selects from the store of tiered storage.
+type TieredQuery = tier.Query
+
+// TieredContents are what the store of tiered storage has for a query.
+type TieredContents struct {
+	Topics []TieredTopic
+	// Deleted are the names of the deleted topics whose objects are still there.
+	Deleted []string
+	// Corrupt are the errors of partitions whose list of objects cannot be read.
+	Corrupt []error
+}
+
+// SearchTiered reads the topics in the store of tiered storage, without a cluster.
+func SearchTiered(ctx context.Context, store *objstore.Store, q TieredQuery) (TieredContents, error) {
+	found, err := tier.New(tier.Options{Objects: store}).Find(ctx, q)
+	out := TieredContents{Deleted: found.Deleted, Corrupt: found.Corrupt}
+	for _, t := range found.Topics {
+		topic := TieredTopic{Name: t.Name, Cluster: t.Cluster, ID: t.ID, Replicas: t.Replicas, Settings: t.Settings,
+			Inherited: t.Inherited, Partitions: make([]TieredPartition, len(t.Logs)),
+			Began: t.Began, Earlier: t.Earlier}
+		for index, l := range t.Logs {
+			if l != nil {
+				topic.Partitions[index] = TieredPartition{l.Start, l.End, l.Arrived, l.MaxTimestamp, l.Complete, l}
+			}
+		}
+		out.Topics = append(out.Topics, topic)
+	}
 	return out, err
+}
+
+// FindTiered is SearchTiered for a store without corrupt heads. cluster, topics and at select among the topics, unless
+// they are zero.
+func FindTiered(ctx context.Context, store *objstore.Store, cluster string, topics []string,
+	at time.Time) ([]TieredTopic, error) {
+	found, err := SearchTiered(ctx, store, TieredQuery{Cluster: cluster, Topics: topics, At: at})
+	return found.Topics, cmp.Or(err, errors.Join(found.Corrupt...))
 }

@@ -166,7 +166,8 @@ func (p *produce) partition(topic *meta.Topic, records []byte, i, j int) {
 	if part.EndIsLost() {
 		p.fail(slot, topic, kcode.Refuse(kcode.StorageError,
 			"All replicas have lost the active segment of partition %d of topic %s. "+
-				"Restore the file on one node, or delete the partition's records or the topic.", slot.Partition, topic.Name))
+				"Restore the file on one node, or copy the partition's intact records and then delete its records.",
+			slot.Partition, topic.Name))
 		return
 	}
 	settings := p.b.settings.of(p.image, topic)

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"os"
 	"reflect"
 	"slices"
@@ -409,4 +410,88 @@ func TestTieringRatesAreLimited(t *testing.T) {
 			}
 		}
 	})
+}
+
+func (p *proof) tiering() (all []*replica.TieringOverview) {
+	for _, n := range p.c.nodes[0].ctl.Overview(testContext(p.T)).Nodes {
+		if n.Tiering != nil {
+			all = append(all, n.Tiering)
+		}
+	}
+	return all
+}
+
+// A copy has the id of the original.
+func TestNodeWithTheOldCopyOfAStoreTrimsNothing(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		p, _ := tieredCluster(t, 3, "local.retention.bytes=0")
+		p.fill("k")
+		p.trimmed()
+		late, copied := p.c.node(p.c.steady("t", 0)), vfs.NewMem()
+		to, err := objstore.Open(copied, "/bucket", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for o, err := range late.store.Files(t.Context(), "") {
+			data, _, _ := late.store.Load(t.Context(), o.Name) // a probe may be gone
+			_, failed := to.Upload(t.Context(), o.Name, bytes.NewReader(data))
+			if err := errors.Join(err, failed); err != nil {
+				t.Fatal(err)
+			}
+		}
+		relocate := func(n *testNode) {
+			if err := n.stop(); err != nil {
+				t.Fatal(err)
+			}
+			n.useBucket(copied)
+			n.start()
+			p.c.steady("t", 0)
+		}
+		for _, n := range p.c.nodes {
+			if n != late {
+				relocate(n)
+			}
+		}
+		p.conn = dialRaw(t, p.c.node(p.c.steady("t", 0)).kafka)
+		before := p.part().LocalStart()
+		p.fill("k")
+		p.await("every node to show the problem", func() bool {
+			all := p.tiering()
+			return len(all) == 3 && !slices.ContainsFunc(all, func(o *replica.TieringOverview) bool {
+				return !strings.Contains(o.Problem, "do not share a store")
+			})
+		})
+		time.Sleep(time.Minute)
+		if p.part().LocalStart() != before {
+			t.Fatalf("the local start went from %d to %d", before, p.part().LocalStart())
+		}
+		relocate(late)
+		p.trimmed()
+		p.c.readCommitted("t", 20)
+	})
+}
+
+func TestEmptiedStoreIsRefilledFromTheDisks(t *testing.T) {
+	for _, level := range []meta.Level{meta.LevelTiering, meta.LevelTierRepair} {
+		simulated(t, func(t *testing.T) {
+			setClock()
+			bucket := vfs.NewMem()
+			c := startClusterWith(t, 1, func(n *testNode) {
+				n.level, n.retention = level, time.Second
+				n.useBucket(bucket)
+			})
+			p, store := c.tiered(t, "t"), c.nodes[0].store
+			p.fill("k")
+			p.uploaded()
+			for o, err := range store.Files(t.Context(), "") {
+				if err := errors.Join(err, store.Remove(t.Context(), o.Name)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			p.await("the uploads", func() bool { return c.sum("sluice_tier_healed_segments_total") == 4 })
+			p.alter("local.retention.bytes", "0")
+			p.trimmed()
+			c.readCommitted("t", 10)
+		})
+	}
 }

@@ -29,7 +29,8 @@ var (
 	// ErrOtherNode is returned when the data directory belongs to another node id.
 	ErrOtherNode = errors.New("data directory belongs to another node")
 	// ErrNoIdentity is returned when a data directory holds shards but no identity file.
-	ErrNoIdentity = errors.New("data directory has shards but no " + identityFile + ": restore the file, or start with an empty directory")
+	ErrNoIdentity = errors.New("data directory has shards but no " + identityFile +
+		": restore the file, or move the directory aside and start with an empty one")
 	// ErrNewer is returned when a file was written by a newer release.
 	ErrNewer = errors.New("the data was written by a newer release: upgrade this node")
 )

@@ -47,9 +47,11 @@ const (
 	LevelRecovery Level = 18
 	// LevelTiering is that of clusters with tiered storage: see EncodeTier in package partition, and [ConfirmPurge].
 	LevelTiering Level = 19
+	// LevelTierRepair is that of clusters that replace single objects of tiered storage: see OpReplace in package tier.
+	LevelTierRepair Level = 20
 
 	// levelNamed is the last of them.
-	levelNamed = LevelTiering
+	levelNamed = LevelTierRepair
 )
 
 // LevelNewest is the newest level that this release can read: the highest that has a name or that a command needs.

@@ -107,6 +107,8 @@ func (s *Set) TierView(p *Partition, o TierOptions) (v tier.View, oldestMs int64
 	p.state.Lock()
 	known := p.state.arrivals
 	p.state.Unlock()
+	complete, _ := known.around(v.Log.End())
+	v.Complete = max(complete, 0)
 	pending := p.pendingSegments(v.Log)
 	v.Retention.Pending = bytesOf(pending)
 	for _, seg := range known.closedOf(pending) {

@@ -60,6 +60,8 @@ type Options struct {
 	// means 128 MiB.
 	TierStore      *objstore.Store
 	TierCacheBytes int64
+	// TierScrubBytesPerSecond are downloaded to verify checksums. Zero means 1 MiB, and a negative number none.
+	TierScrubBytesPerSecond int64
 	// Version is the release that this node runs, for those who look at the cluster.
 	Version string
 }

@@ -160,18 +160,19 @@ var _ shard.Servable = setMachine{}
 // unwellAfter is how long a replica may be away before the node counts as ill: most failures of a disk are over at once.
 const unwellAfter = 5 * time.Second
 
+const fullDiskFix = "Enlarge it, or delete unneeded files outside the data directory. " +
+	"As a last resort, delete topics with all their records (sluice topic delete)"
+
 // Health returns why this node cannot do its part: its disk has nothing left, or fails, so that replicas have stopped.
 // A corrupt replica is a reason only while its shard has no leader from which it can be rebuilt.
 func (h *Host) Health() error {
 	if own := h.disks.own(); own != nil && own.spent() {
 		if vfs.OutOfFiles(h.o.DataDir) {
 			return fmt.Errorf(
-				"the disk that holds %s is full: no inodes are left (df -i). "+
-					"Delete unneeded files, or delete topics (sluice topic delete)", h.o.DataDir)
+				"the disk that holds %s is full: no inodes are left (df -i). "+fullDiskFix, h.o.DataDir)
 		}
 		return fmt.Errorf(
-			"the disk that holds %s is full: %d bytes are free. "+
-				"Delete unneeded files, or delete topics (sluice topic delete)", h.o.DataDir, own.FreeBytes)
+			"the disk that holds %s is full: %d bytes are free. "+fullDiskFix, h.o.DataDir, own.FreeBytes)
 	}
 	for _, r := range h.Recoveries().Status() {
 		leader, _, led := h.LeaderOf(r.Shard)

@@ -41,9 +41,11 @@ func (h *Host) handleRequests() {
 	peer.Handle(s, "empty replica", func(_ context.Context, _ meta.NodeID, q *emptyRequest) (bool, error) {
 		return q.Server == h.Server() && h.isEmpty(q.Shard), nil
 	})
-	peer.Handle(s, "tier store", func(context.Context, meta.NodeID, *struct{}) (storeIdentity, error) {
-		return h.tiering.identity(), nil
-	})
+	peer.Handle(s, "tier store", h.tiering.identity)
+	peer.Handle(s, "tier verify",
+		func(_ context.Context, _ meta.NodeID, q *TierVerification) (nodeVerification, error) {
+			return h.tiering.verify(q), nil
+		})
 	h.groups.Handle(kindSegments, h.serveSegments)
 	h.groups.Handle(kindMoves, h.stages.serve)
 }

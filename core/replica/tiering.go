@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"strconv"
 	"sync"
 	"time"
 
@@ -25,10 +26,6 @@ const (
 	tierPollEach = time.Millisecond
 	// tierRetryMax is the longest wait after a failure.
 	tierRetryMax = 10 * time.Second
-	// tierProbeInterval is how often a node checks its access to the store.
-	tierProbeInterval = time.Minute
-	// tierNodesKeep is how long the comparison of the nodes' stores is reused.
-	tierNodesKeep = 10 * time.Second
 	// tierAttempts are made for one request, so that a single 503 does not restart the upload of a large segment.
 	tierAttempts = 3
 )
@@ -38,18 +35,19 @@ type tiering struct {
 	h     *Host
 	store *tier.Store   // nil if the node has none
 	more  wait.Notifier // a keeper has more to do at once
+	// probing is held during a probe.
+	probing chan struct{}
 
 	mu struct {
 		sync.Mutex
 		kept       map[partition.Key]*scheduled
 		purgeError error
-		compared   time.Time
-		mismatch   error // of the nodes' stores
+		comparison comparison
 	}
 }
 
 func newTiering(h *Host) *tiering {
-	t := &tiering{h: h}
+	t := &tiering{h: h, probing: make(chan struct{}, 1)}
 	if h.o.TierStore == nil {
 		return t
 	}
@@ -62,8 +60,9 @@ func newTiering(h *Host) *tiering {
 	t.store = tier.New(tier.Options{
 		Objects: h.o.TierStore, Cluster: func() string { return h.Image().ClusterID() },
 		Interval: h.o.RetentionInterval, CacheBytes: h.o.TierCacheBytes, Logger: h.log,
-		PaceUpload:   pace("remote.log.manager.copy.max.bytes.per.second"),
-		PaceDownload: pace("remote.log.manager.fetch.max.bytes.per.second"),
+		ScrubBytesPerSecond: h.o.TierScrubBytesPerSecond,
+		PaceUpload:          pace("remote.log.manager.copy.max.bytes.per.second"),
+		PaceDownload:        pace("remote.log.manager.fetch.max.bytes.per.second"),
 	})
 	return t
 }
@@ -150,6 +149,11 @@ type scheduled struct {
 	backoff wait.Backoff
 }
 
+// problem describes an error of the partition.
+func (k *scheduled) problem(err error) string {
+	return fmt.Sprintf("%s-%d: %s", k.p.Name(), k.p.Key().Index, tier.Explain(err))
+}
+
 // due returns the keepers that need a round, and marks them as busy.
 func (t *tiering) due() (list []*scheduled) {
 	t.mu.Lock()
@@ -194,23 +198,6 @@ func (t *tiering) round(ctx context.Context, k *scheduled) {
 	}
 }
 
-func (t *tiering) probe(ctx context.Context) {
-	for failing := false; ctx.Err() == nil; {
-		err, next := t.store.Probe(ctx, int32(t.h.Self())), tierProbeInterval
-		switch {
-		case ctx.Err() != nil:
-		case err != nil && !failing:
-			t.h.log.Warn("cannot use the store of tiered storage", "err", tier.Explain(err))
-		case err == nil && failing:
-			t.h.log.Info("the store of tiered storage is available again")
-		}
-		if failing = err != nil; failing {
-			next = tierRetryMax
-		}
-		wait.Sleep(ctx, min(next, t.h.o.RetentionInterval))
-	}
-}
-
 // purge removes the objects of deleted topics while this node leads the metadata.
 func (t *tiering) purge(ctx context.Context) {
 	var purges map[meta.TopicID]*tier.Purge
@@ -248,56 +235,6 @@ func (t *tiering) purgeTopic(ctx context.Context, id meta.TopicID, p *tier.Purge
 	return err
 }
 
-// storeIdentity is a node's response to the request "tier store".
-type storeIdentity struct {
-	Configured bool   `cbor:"1,keyasint,omitempty"`
-	ID         string `cbor:"2,keyasint,omitempty"` // empty until the node has reached the store
-}
-
-func (t *tiering) identity() storeIdentity {
-	if t.store == nil {
-		return storeIdentity{}
-	}
-	return storeIdentity{Configured: true, ID: t.store.Health().ID}
-}
-
-// checkNodes returns an error if a node that responds has no store or another one. Each node would then upload to a
-// place that the next leader cannot read, typically a directory on its own disk.
-func (t *tiering) checkNodes(ctx context.Context) error {
-	t.mu.Lock()
-	compared, mismatch := t.mu.compared, t.mu.mismatch
-	t.mu.Unlock()
-	if time.Since(compared) < tierNodesKeep {
-		return mismatch
-	}
-	own, others := t.identity(), t.h.others()
-	if own.ID == "" {
-		if err := t.store.Probe(ctx, int32(t.h.Self())); err != nil {
-			return err
-		}
-		own = t.identity()
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	errs := make([]error, len(others))
-	var wg sync.WaitGroup
-	for i, node := range others {
-		wg.Go(func() {
-			var theirs storeIdentity
-			if t.h.Peers().Call(ctx, node, "tier store", nil, &theirs) == nil && theirs != own &&
-				(theirs.ID != "" || !theirs.Configured) {
-				errs[i] = fmt.Errorf("nothing is deleted, because nodes %d and %d do not share a store: "+
-					"set the same tiering.location on all nodes", t.h.Self(), node)
-			}
-		})
-	}
-	wg.Wait()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mu.compared, t.mu.mismatch = time.Now(), cmp.Or(errs...)
-	return t.mu.mismatch
-}
-
 // ledPartition implements tier.Partition.
 type ledPartition struct {
 	r    *replica
@@ -323,17 +260,44 @@ func (l ledPartition) view() (v tier.View, waiting time.Duration, ok bool) {
 	v, oldest := l.r.set.TierView(l.p, o)
 	v.Topic = tier.Topic{Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int(topic.ReplicationFactor),
 		Settings: image.Config(meta.ResourceTopic, topic.Name)}
+	v.Topic.Inherited = inheritedSettings(s, v.Topic.Settings)
+	v.CanReplace = image.Level() >= meta.LevelTierRepair
 	v.Delete = !s.RemoteStorage && s.RemoteDeleteOnDisable
 	if v.Retention.Ms, v.Retention.Bytes = -1, -1; s.Delete {
 		v.Retention.Ms, v.Retention.Bytes = s.RetentionMs, s.RetentionBytes
 	}
 	if !s.RemoteStorage || s.RemoteCopyDisabled || s.Compact {
-		v.Uploads, v.TrimTo, oldest = nil, 0, o.NowMs
+		v.Uploads, v.TrimTo, v.Paused, oldest = nil, 0, true, o.NowMs
 	}
 	if now.Before(clockWasSet) { // the segments would expire as soon as the clock is set
 		v.Uploads = nil
 	}
 	return v, time.Duration(o.NowMs-oldest) * time.Millisecond, true
+}
+
+// inheritedSettings returns the settings that decide which records a topic accepts and keeps, unless they are its own.
+// A restore into a cluster with other defaults needs them.
+func inheritedSettings(s meta.TopicSettings, own map[string]string) map[string]string {
+	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	values := map[string]string{
+		"cleanup.policy": s.CleanupPolicy(), "retention.ms": number(s.RetentionMs),
+		"retention.bytes": number(s.RetentionBytes), "max.message.bytes": number(s.MaxMessageBytes),
+		"message.timestamp.type": "CreateTime",
+	}
+	if s.LogAppendTime {
+		values["message.timestamp.type"] = "LogAppendTime"
+	}
+	const asTotal = -2 // the default of the local retention
+	if s.LocalRetentionMs != asTotal {
+		values["local.retention.ms"] = number(s.LocalRetentionMs)
+	}
+	if s.LocalRetentionBytes != asTotal {
+		values["local.retention.bytes"] = number(s.LocalRetentionBytes)
+	}
+	for name := range own {
+		delete(values, name)
+	}
+	return values
 }
 
 func (l ledPartition) Commit(ctx context.Context, c tier.Change) error {

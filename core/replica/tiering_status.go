@@ -24,6 +24,8 @@ type TieringOverview struct {
 	Problem string `json:"problem,omitempty" cbor:"6,keyasint,omitempty"`
 	// PendingSeconds is the age of the oldest closed segment that is not uploaded.
 	PendingSeconds int64 `json:"pendingSeconds" cbor:"7,keyasint,omitempty"`
+	// Scrub is nil if the node has no store, or runs an earlier release.
+	Scrub *TierScrub `json:"scrub,omitempty" cbor:"8,keyasint,omitempty"`
 }
 
 // topicBytes are the sizes of the partitions of a topic that this node leads.
@@ -57,13 +59,21 @@ func (t *tiering) addProblems(o *TieringOverview) {
 	o.Location, o.StoreID, o.StoreProblem = t.store.String(), health.ID, health.Problem
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	o.Scrub = &TierScrub{}
 	for key, k := range t.mu.kept {
 		if err := cmp.Or(k.err, t.store.Damage(key.Topic, key.Index)); err != nil {
-			problem := fmt.Sprintf("%s-%d: %s", k.p.Name(), key.Index, tier.Explain(err))
-			o.Failing, o.Problem = o.Failing+1, max(o.Problem, problem)
+			o.Failing, o.Problem = o.Failing+1, max(o.Problem, k.problem(err))
+		}
+		report := k.keeper.Report()
+		o.Scrub.add(k.p.Name(), key.Index, report)
+		if report.Surveyed {
+			o.Scrub.Verified++
+		} else {
+			o.Scrub.Pending++
 		}
 	}
-	o.Problem = cmp.Or(o.Problem, tier.Explain(t.mu.purgeError))
+	o.Scrub.keep(overviewFindingsMax)
+	o.Problem = cmp.Or(o.Problem, tier.Explain(cmp.Or(t.mu.purgeError, t.mu.comparison.mismatch)))
 }
 
 func (t *tiering) writePrometheus(w io.Writer) {
@@ -76,6 +86,10 @@ func (t *tiering) writePrometheus(w io.Writer) {
 	}
 	text := fmt.Appendf(nil, "sluice_tier_failing_partitions %d\nsluice_tier_oldest_pending_seconds %d\n",
 		o.Failing, o.PendingSeconds)
+	if o.Scrub != nil {
+		text = fmt.Appendf(text, "sluice_tier_missing_offsets %d\nsluice_tier_unverified_partitions %d\n",
+			o.Scrub.MissingOffsets, o.Scrub.Pending)
+	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		text = fmt.Appendf(text, "sluice_tier_local_bytes{topic=%q} %d\nsluice_tier_remote_bytes{topic=%q} %d\n",
 			name, topics[name].local, name, topics[name].remote)

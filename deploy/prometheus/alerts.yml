@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Core node {{ $labels.instance }} detected that another node lost data that it had synced.
-          description: The warning "replica lost acknowledged entries" in its log names the other node. Replace that node's disk; until then, start it with an empty data directory after each power loss.
+          description: The warning "replica lost acknowledged entries" in its log names the other node. Replace that node's disk; until then, start it with a new data directory and --replace after each power loss. Keep the old directory until all replicas are in sync.
 
       - alert: SluiceTieringStuck
         expr: >-
@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: Core node {{ $labels.instance }} cannot use tiered storage, or its uploads are over an hour behind.
           description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause.
+
+      - alert: SluiceTieredRecordsMissing
+        expr: max by (cluster, instance) (sluice_tier_missing_offsets) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Tiered storage has lost records of partitions that core node {{ $labels.instance }} leads.
+          description: "`sluice cluster verify` lists their topics, offsets and times. Put the objects back from a copy or an earlier version, and check the bucket's lifecycle rules."
 
       - alert: SluiceDiskLow
         expr: sluice_controller_low_disk == 1

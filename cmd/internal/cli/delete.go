@@ -14,12 +14,25 @@ import (
 func DeleteCommand(
 	kind, short string, remove func(*admin.Client, context.Context, ...string) []error, notFound error,
 ) *cobra.Command {
+	return ConfirmedDeleteCommand(kind, short, remove, notFound, func(*cobra.Command, *Connection, []string) error {
+		return nil
+	})
+}
+
+// ConfirmedDeleteCommand is DeleteCommand that deletes nothing if confirm returns an error.
+func ConfirmedDeleteCommand(
+	kind, short string, remove func(*admin.Client, context.Context, ...string) []error, notFound error,
+	confirm func(c *cobra.Command, conn *Connection, names []string) error,
+) *cobra.Command {
 	var conn Connection
 	var ifExists bool
 	c := &cobra.Command{Use: "delete " + strings.ToUpper(kind) + "...", Short: short, Args: Args(cobra.MinimumNArgs(1))}
 	conn.AddFlags(c)
 	c.Flags().BoolVar(&ifExists, "if-exists", false, "do not fail if the "+kind+" does not exist")
 	c.RunE = func(c *cobra.Command, names []string) error {
+		if err := confirm(c, &conn, names); err != nil {
+			return err
+		}
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			errs, items := remove(client, ctx, names...), make([]admin.DeletedItem, len(names))
 			for i, err := range errs {

@@ -170,7 +170,7 @@ func DefaultCore() Core {
 		ID: 1, Data: "data", Kafka: "127.0.0.1:9092", Node: "127.0.0.1:9093", HTTP: "127.0.0.1:9644",
 		FoundAfter: foundAfter,
 		Scrub:      Scrub{BytesPerSecond: 8 << 20, Interval: 24 * time.Hour},
-		Tiering:    Tiering{CacheBytes: 128 << 20},
+		Tiering:    Tiering{CacheBytes: 128 << 20, ScrubBytesPerSecond: 1 << 20},
 		Topics:     Topics{Partitions: 3, OffsetsPartitions: 10},
 		Tokens:     conf.DefaultTokens(),
 		// Clusters without authentication know everybody by this name: their first ACL must not stop them.

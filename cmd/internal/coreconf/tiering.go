@@ -16,6 +16,9 @@ type Tiering struct {
 	Location string `yaml:"location"`
 	// Memory for records that consumers read from the store.
 	CacheBytes int64 `yaml:"cacheBytes"`
+	// Rate at which this node downloads objects to verify their checksums, each once in 30 days. -1 disables that;
+	// their presence and size are still verified.
+	ScrubBytesPerSecond int64 `yaml:"scrubBytesPerSecond"`
 }
 
 func (t Tiering) validate() error {
@@ -24,6 +27,10 @@ func (t Tiering) validate() error {
 	}
 	if t.CacheBytes < tierCacheMin {
 		return fmt.Errorf("tiering.cacheBytes: %d: must be at least %d", t.CacheBytes, tierCacheMin)
+	}
+	if t.ScrubBytesPerSecond != -1 && t.ScrubBytesPerSecond < scrubBytesMin {
+		return fmt.Errorf("tiering.scrubBytesPerSecond: %d: must be -1 (no checksums) or at least %d",
+			t.ScrubBytesPerSecond, scrubBytesMin)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func replicaFaults(s *replica.ShardOverview) (out []Finding) {
 	}
 	for _, x := range s.Hopeless {
 		out = append(out, failure(fmt.Sprintf("See the log and /status of node %d for the files. "+
-			"Restore them, or delete the affected records.", x.Node),
+			"Restore them. Deleting the affected records also deletes all older ones, so copy those first.", x.Node),
 			"shard %d on node %d has missing or corrupt segments that no other replica can supply: %d",
 			s.ID, x.Node, x.Segments))
 	}

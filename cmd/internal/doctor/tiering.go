@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 // pendingMax is far more than an upload takes. The alert SluiceTieringStuck has the same limit.
 const pendingMax = time.Hour
 
-// Tiering checks that all nodes can use the same store, and that uploads keep up.
+// Tiering checks that all nodes can use the same store, that uploads keep up, and that no object is lost.
 func Tiering(c *Cluster) Check { return c.check("tiering", checkTiering) }
 
 func checkTiering(o *replica.Overview) (out []Finding) {
@@ -20,7 +21,7 @@ func checkTiering(o *replica.Overview) (out []Finding) {
 	}
 	const sameLocation = "Set the same `tiering.location` on all nodes. A directory must be shared by all of them."
 	var first *replica.NodeOverview // that has reached its store
-	partitions := 0
+	partitions, verified, acknowledged := 0, 0, 0
 	for _, n := range nodes {
 		switch t := n.Tiering; {
 		case t == nil || t.Location == "":
@@ -39,12 +40,50 @@ func checkTiering(o *replica.Overview) (out []Finding) {
 				first.ID, first.Tiering.Location, n.ID, t.Location))
 		}
 		out, partitions = append(out, checkUploads(n)...), partitions+n.Tiering.Partitions
+		if scrub := n.Tiering.Scrub; scrub != nil {
+			found, known := checkScrub(n.Tiering.Location, scrub)
+			out, verified, acknowledged = append(out, found...), verified+scrub.Verified, acknowledged+known
+		}
 	}
-	if out == nil {
-		return fine("%d nodes can write, read, list and delete in %s; %d partitions are tiered",
-			len(nodes), first.Tiering.Location, partitions)
+	if out != nil {
+		return out
 	}
-	return out
+	gaps := "no gap was found then (`sluice cluster verify` checks now)"
+	if acknowledged > 0 {
+		gaps = "they have only acknowledged gaps, which `sluice cluster verify` lists"
+	}
+	return fine("%d nodes can write, read, list and delete in %s; %d partitions are tiered; %d of them were compared "+
+		"with the store, and %s", len(nodes), first.Tiering.Location, partitions, min(verified, partitions), gaps)
+}
+
+// checkScrub returns the findings of a node, and the number of gaps that an operator has acknowledged.
+func checkScrub(location string, scrub *replica.TierScrub) (out []Finding, acknowledged int) {
+	const acknowledge = "`sluice cluster verify %s --acknowledge`"
+	for _, f := range scrub.Findings {
+		records := fmt.Sprintf("%s of topic %s, partition %d,", f.Gap, f.Topic, f.Partition)
+		switch f.Kind {
+		case replica.TierMissing:
+			advice := fmt.Sprintf("Put the objects back from a copy or an earlier version of the store, and run "+
+				"`sluice cluster verify`. If they are lost, run "+acknowledge+".", f.Topic)
+			out = append(out, failure(advice, "%s are neither in the store nor on a disk: %s", records, f.Cause))
+		case replica.TierOnDisk:
+			out = append(out, warning("They are uploaded again, unless remote.log.copy.disable is set. Find out what "+
+				"deletes or changes objects, such as a lifecycle rule.", "%s are only on disk: %s", records, f.Cause))
+		case replica.TierStranded:
+			advice := fmt.Sprintf("Copy them to a new topic with `sluice restore --tiered %s --topics %s "+
+				"--partition %d --at %s --as %[2]s-%[3]d-recovered`; "+
+				"docs/operate/tiered-restore.md has other ways. Then run ",
+				location, f.Topic, f.Partition, f.At.UTC().Format(time.RFC3339))
+			out = append(out, warning(advice+fmt.Sprintf(acknowledge+".", f.Topic),
+				"%s are in the store from before a rescue, recovery or rollback, and the topic may lack them", records))
+		case replica.TierAcknowledged:
+			acknowledged++
+		}
+	}
+	if scrub.Omitted > 0 && acknowledged == 0 { // the acknowledged ones come last
+		out = append(out, warning("Run `sluice cluster verify` to list them.", "%d more findings", scrub.Omitted))
+	}
+	return out, acknowledged
 }
 
 func checkUploads(n replica.NodeOverview) (out []Finding) {

@@ -101,7 +101,7 @@ func (n *instance) openHost() error {
 		ReserveBytes: c.ReserveBytes, ScrubBytesPerSecond: c.Scrub.BytesPerSecond, ScrubInterval: c.Scrub.Interval,
 	}
 	if location := c.Tiering.Location; location != "" {
-		replicas.TierCacheBytes = c.Tiering.CacheBytes
+		replicas.TierCacheBytes, replicas.TierScrubBytesPerSecond = c.Tiering.CacheBytes, c.Tiering.ScrubBytesPerSecond
 		if replicas.TierStore, err = objstore.Open(vfs.OS, location, os.Getenv); err != nil {
 			return fmt.Errorf("tiering.location: %w", err)
 		}

@@ -86,13 +86,15 @@ type fake struct {
 	aborted    []Aborted
 	corrupt    []int64
 
-	keep            int // local segments
-	ms, bytes       int64
-	deleting, moved bool
-	lagging         bool // deleting is from outdated metadata
-	commitErr       error
-	store           *Store
-	keeper          *Keeper
+	keep                int // local segments
+	ms, bytes           int64
+	added               int // partitions of the topic
+	deleting, moved     bool
+	lagging             bool // deleting is from outdated metadata
+	paused, unfinalized bool
+	commitErr, nodesErr error
+	store               *Store
+	keeper              *Keeper
 }
 
 var topicID = [16]byte{1}
@@ -143,7 +145,8 @@ func (f *fake) add(data []byte, records int64) {
 
 func (f *fake) View() (View, bool) {
 	v := View{Log: f.log, LocalStart: f.localStart, Segments: f, Delete: f.deleting,
-		Topic:     Topic{Name: "readings", Partitions: 1, Replicas: 3},
+		Paused: f.paused, CanReplace: !f.unfinalized,
+		Topic:     Topic{Name: "readings", Partitions: 1 + f.added, Replicas: 3},
 		Retention: Retention{NowMs: time.Now().UnixMilli(), Ms: f.ms, Bytes: f.bytes}}
 	for i, s := range f.local {
 		if s.Next > f.log.End() && !f.deleting {
@@ -187,7 +190,7 @@ func (f *fake) CatchUp(context.Context) error {
 	return nil
 }
 
-func (f *fake) CheckNodes(context.Context) error { return nil }
+func (f *fake) CheckNodes(context.Context) error { return f.nodesErr }
 func (f *fake) Corrupt(base int64, _ error)      { f.corrupt = append(f.corrupt, base) }
 
 func (f *fake) Read(base, position, length int64) ([]byte, error) {

@@ -21,11 +21,13 @@ type Topic struct {
 	Partitions int               `json:"partitions"`
 	Replicas   int               `json:"replicas"`
 	Settings   map[string]string `json:"settings,omitempty"`
+	// Inherited are the effective values of other settings. Earlier releases did not record any.
+	Inherited map[string]string `json:"inherited,omitempty"`
 }
 
 func (t Topic) equal(o Topic) bool {
 	return t.Name == o.Name && t.Partitions == o.Partitions && t.Replicas == o.Replicas &&
-		maps.Equal(t.Settings, o.Settings)
+		maps.Equal(t.Settings, o.Settings) && maps.Equal(t.Inherited, o.Inherited)
 }
 
 // head is the copy of a partition's log in the store. It also shows whether another cluster writes to the same life.
@@ -34,10 +36,17 @@ type head struct {
 	Topic   Topic `json:"topic"`
 	Written int64 `json:"written"` // ms
 	Log     Log   `json:"log"`
+	// Complete is a time (ms) by which no record after the log had arrived, or zero.
+	Complete int64    `json:"complete,omitempty"`
+	Scrub    progress `json:"scrub,omitzero"`
 	// Deleted announces that the topic was deleted. Shared means that two clusters, or two histories of one, refer to
 	// the life's objects, so that none may delete them.
 	Deleted bool `json:"deleted,omitempty"`
 	Shared  bool `json:"shared,omitempty"`
+	// Held is a time (ms) until which the objects of a deleted topic stay, because a restore reads them.
+	Held int64 `json:"held,omitempty"`
+	// Dismissed means that an operator knows of the records of this earlier life.
+	Dismissed bool `json:"dismissed,omitempty"`
 
 	version objstore.Version // empty if the store has no head
 }
@@ -75,8 +84,9 @@ func (s *Store) loadHead(ctx context.Context, name string) (*head, error) {
 		return nil, fmt.Errorf("%s in %s was written by a newer release (format %d)", name, s, file.Format)
 	}
 	if err != nil || crc32.Checksum(file.Head, castagnoli) != file.CRC || json.Unmarshal(file.Head, h) != nil {
-		return nil, fmt.Errorf("%s in %s is corrupt: restore an earlier version, or delete it so that a running "+
-			"cluster writes it again", name, s)
+		return nil, fmt.Errorf("%w: %s in %s is corrupt: restore an earlier version of it. Only if its "+
+			"partition is online, you can instead move it out of the location, and the leader writes it again",
+			ErrUnreadable, name, s)
 	}
 	return h, nil
 }
@@ -92,30 +102,36 @@ func (s *Store) storeHead(ctx context.Context, h *head) error {
 	return s.swap(ctx, h.head(h.Log.Life), versioned{data, h.version})
 }
 
-// loadHeads returns the heads below a directory.
-func (s *Store) loadHeads(ctx context.Context, dir string) ([]*head, error) {
+// loadHeads returns the heads below a directory, and by their names the errors of those that are corrupt.
+func (s *Store) loadHeads(ctx context.Context, dir string) ([]*head, map[string]error, error) {
 	var heads []*head
+	corrupt := map[string]error{}
 	if err := s.list(ctx, dir, func(ctx context.Context, name string) error {
-		if !strings.HasSuffix(name, ".json") {
+		if !strings.HasSuffix(name, headSuffix) {
 			return nil
 		}
 		h, err := s.loadHead(ctx, name)
-		if err == nil && h.version != "" {
+		switch {
+		case errors.Is(err, ErrUnreadable):
+			corrupt[name] = err
+		case err != nil:
+			return err
+		case h.version != "":
 			heads = append(heads, h)
 		}
-		return err
+		return nil
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return heads, nil
+	return heads, corrupt, nil
 }
 
-// share marks a life as shared.
-func (s *Store) share(ctx context.Context, at Place, life ID) error {
-	h, err := s.loadHead(ctx, at.head(life))
-	if err != nil || h.Shared || h.version == "" {
+// editHead changes a head, if the store has it.
+func (s *Store) editHead(ctx context.Context, name string, edit func(*head)) error {
+	h, err := s.loadHead(ctx, name)
+	if err != nil || h.version == "" {
 		return err
 	}
-	h.Shared = true
+	edit(h)
 	return s.storeHead(ctx, h)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sluice/core/objstore"
@@ -29,6 +30,10 @@ type View struct {
 	Topic     Topic
 	// Delete is set if tiering was turned off with the request to delete the objects.
 	Delete bool
+	// Paused is set if nothing may be uploaded, and CanReplace if the cluster knows OpReplace.
+	Paused, CanReplace bool
+	// Complete is a time (ms) by which no record after Log had arrived, or zero.
+	Complete int64
 }
 
 // Partition is a partition that this node leads, in one term.
@@ -41,7 +46,7 @@ type Partition interface {
 	Expire(ctx context.Context, offset int64) error
 	// CatchUp makes the next View reflect all metadata that is committed now.
 	CatchUp(ctx context.Context) error
-	// CheckNodes returns an error if another node is known to use another store.
+	// CheckNodes returns an error unless the other nodes confirm that they use the same store.
 	CheckNodes(ctx context.Context) error
 }
 
@@ -57,10 +62,12 @@ type Keeper struct {
 	v         View
 	published ID        // the mark that the store's head had when it was last checked
 	checked   time.Time // when that was
+	head      head      // as it was then
 	retained  time.Time
 	cleared   bool
 	more      bool // the round has left work that needs no waiting
 	sweeps    sweeps
+	scrub     scrub
 }
 
 // NewKeeper returns the keeper of a partition.
@@ -74,12 +81,9 @@ func (k *Keeper) Round(ctx context.Context) (more bool, err error) {
 	if err = k.refresh(ctx); err == nil && k.v.Log == nil && len(k.v.Uploads) > 0 {
 		err = k.begin(ctx)
 	}
-	duties := []func(context.Context) error{k.retain, k.expire, k.upload, k.trim, k.fold, k.sweep}
-	if k.v.Delete {
-		duties = []func(context.Context) error{k.clear, k.sweep}
-	}
-	for i, ready := 0, err == nil; i < len(duties) && ready && k.isPublished(); i++ {
-		err = errors.Join(err, duties[i](ctx)) // a duty that fails does not hold up the others
+	if err == nil {
+		err = k.perform(ctx)
+		k.report()
 	}
 	if err == nil {
 		return k.more, nil
@@ -88,6 +92,23 @@ func (k *Keeper) Round(ctx context.Context) (more bool, err error) {
 		return false, nil // the next leader continues
 	}
 	return false, err
+}
+
+// perform runs the duties. One that fails does not hold up the others.
+func (k *Keeper) perform(ctx context.Context) (err error) {
+	if k.v.Log == nil {
+		return errors.Join(k.survey(ctx), k.finishRequest(ctx))
+	}
+	duties := []func(context.Context) error{
+		k.retain, k.expire, k.survey, k.heal, k.upload, k.trim, k.fold, k.sweep, k.read, k.finishRequest,
+	}
+	if k.v.Delete {
+		duties = []func(context.Context) error{k.clear, k.sweep}
+	}
+	for i := 0; i < len(duties) && k.isPublished(); i++ {
+		err = errors.Join(err, duties[i](ctx))
+	}
+	return err
 }
 
 // isPublished reports whether the store has the current log, which every change and deletion requires.
@@ -99,7 +120,7 @@ func (k *Keeper) refresh(ctx context.Context) error {
 	if k.v, leads = k.p.View(); !leads {
 		return errGone
 	}
-	if k.v.Log == nil || k.isPublished() && time.Since(k.checked) < k.s.o.Interval {
+	if k.v.Log == nil || k.isPublished() && time.Since(k.checked) < k.s.o.Interval && k.head.Topic.equal(k.v.Topic) {
 		return nil
 	}
 	return k.publish(ctx)
@@ -141,13 +162,15 @@ func (k *Keeper) publish(ctx context.Context) error {
 	for written := false; ; written = true {
 		began := time.Now()
 		h, err := k.s.loadHead(ctx, k.at.head(l.Life))
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		k.notice(h)
+		switch {
 		case h.version != "" && h.conflicts(l):
 			return k.fork(ctx)
-		case h.Log.Mark == l.Mark && h.Topic.equal(k.v.Topic):
-			k.published, k.checked = l.Mark, began
+		case h.Log.Mark == l.Mark && h.Topic.equal(k.v.Topic) && h.Scrub.equal(k.scrub.progress):
+			k.published, k.checked, k.head = l.Mark, began, *h
 			return nil
 		case written:
 			return fmt.Errorf("%s does not return %s as it was just written", k.s, k.at.head(l.Life))
@@ -156,28 +179,38 @@ func (k *Keeper) publish(ctx context.Context) error {
 				return err
 			}
 		}
-		h = &head{Place: k.at, Topic: k.v.Topic, Written: k.v.Retention.NowMs, Log: *l, version: h.version}
+		h = &head{Place: k.at, Topic: k.v.Topic, Written: k.v.Retention.NowMs, Log: *l, Complete: k.v.Complete,
+			Scrub: k.scrub.progress, version: h.version}
 		if err := k.s.storeHead(ctx, h); err != nil && !errors.Is(err, objstore.ErrConflict) {
 			return err
 		}
 	}
 }
 
+// notice takes over the scrub of the previous leader, and distrusts a store that has lost the last head of this one.
+func (k *Keeper) notice(h *head) {
+	c := &k.scrub
+	if !c.adopted {
+		c.progress, c.adopted = h.Scrub, true
+		c.Suspects, c.Acknowledged = slices.Clone(c.Suspects), slices.Clone(c.Acknowledged)
+	}
+	if h.Log.Seq < k.head.Log.Seq {
+		c.distrust()
+	}
+}
+
 // prepareHead comes before the first head of a life, and before a lost one is written again.
 func (k *Keeper) prepareHead(ctx context.Context) error {
 	l := k.v.Log
-	if i := after(l.Extents, k.v.LocalStart) - 1; i >= 0 && l.Extents[i].Next > l.Start && !k.v.Delete {
-		if err := k.s.exists(ctx, k.at, l.Extents[i]); errors.Is(err, ErrUnreadable) {
-			return fmt.Errorf("%w: check tiering.location; if the objects are lost, delete the records below offset %d",
-				err, k.v.LocalStart)
-		} else if err != nil {
+	if len(l.Extents) > 0 { // the head may be in the store that the other nodes use
+		if err := k.p.CheckNodes(ctx); err != nil {
 			return err
 		}
 	}
 	if l.Parent == 0 {
 		return nil
 	}
-	return k.s.share(ctx, k.at, l.Parent)
+	return k.s.editHead(ctx, k.at.head(l.Parent), func(h *head) { h.Shared = true })
 }
 
 // fork begins a new life after a conflict. A deposed leader, or one that has missed the deletion of the topic, sees a
@@ -264,6 +297,9 @@ func (k *Keeper) trim(ctx context.Context) error {
 	if list = list[:after(list, k.v.TrimTo)]; len(list) == 0 {
 		return nil
 	}
+	if allowed, err := k.mayTrim(); !allowed {
+		return err
+	}
 	if len(list) > roundSegments {
 		list, k.more = list[:roundSegments], true
 	}
@@ -272,11 +308,8 @@ func (k *Keeper) trim(ctx context.Context) error {
 	}
 	for _, e := range list {
 		if err := k.s.exists(ctx, k.at, e); errors.Is(err, ErrUnreadable) {
-			c := k.next(OpRewind)
-			c.Offset = max(e.Base, k.v.LocalStart)
-			k.sweeps.suspect(l.Seq + 1)
-			err = fmt.Errorf("%w; the segment is still on disk, and is uploaded again", err)
-			return errors.Join(err, k.commit(ctx, c))
+			k.scrub.distrust()
+			return fmt.Errorf("%w; the segment is still on disk, and is uploaded again", err)
 		} else if err != nil {
 			return err
 		}
@@ -318,6 +351,8 @@ func (k *Keeper) clear(ctx context.Context) error {
 	if err := k.refresh(ctx); err != nil || !k.v.Delete || !k.isPublished() {
 		return err
 	}
+	k.scrub.gaps, k.scrub.onDisk = nil, nil
+	k.scrub.distrust()
 	err := k.commit(ctx, k.next(OpClear))
 	k.cleared = err == nil
 	return err

@@ -172,7 +172,7 @@ func TestNothingIsTrimmedBeforeTheHeadListsIt(t *testing.T) {
 		}
 		b.SetHook(nil)
 		pass(t, 0, f.elect())
-		if found := must(f.store.Find(t.Context(), Query{})); found[0].Logs[0].End != 2 || f.localStart != 2 {
+		if found := must(f.store.Find(t.Context(), Query{})).Topics; found[0].Logs[0].End != 2 || f.localStart != 2 {
 			t.Errorf("after a change of leaders: %+v, local start %d", found[0].Logs[0], f.localStart)
 		}
 	})
@@ -206,9 +206,14 @@ func TestLeaderWithAnotherStoreChangesNothing(t *testing.T) {
 		other := newBucket(t)
 		f.store = other.store(0)
 		f.write(1, 1, 10)
-		if err := f.elect().round(); err == nil || !strings.Contains(err.Error(), "check tiering.location") ||
-			f.localStart != 2 || len(other.names("")) > 0 {
+		f.nodesErr = errors.New("the nodes do not share a store")
+		if err := f.elect().round(); !errors.Is(err, f.nodesErr) || f.localStart != 2 || len(other.names("")) > 0 {
 			t.Errorf("%v; local start %d; wrote %q", err, f.localStart, other.names(""))
+		}
+		f.nodesErr = nil // all nodes have the wrong store
+		if err := f.round(); err == nil || !strings.Contains(err.Error(), "check tiering.location") ||
+			f.localStart != 2 {
+			t.Errorf("%v; local start %d", err, f.localStart)
 		}
 		must(0, f.Expire(t.Context(), 2)) // the operator gives up the lost records
 		pass(t, 0, f)
@@ -330,6 +335,8 @@ func TestChangesThatDoNotFitAreRejected(t *testing.T) {
 		"a floor above start":  {Op: OpExpire, Prior: 7, Offset: 5},
 		"a fold of local ones": {Op: OpFold, Prior: 7, Extents: []Extent{pageOf(l.Extents, 0)}},
 		"a rewind of too much": {Op: OpRewind, Prior: 7, Offset: 0},
+		"other records again":  {Op: OpReplace, Prior: 7, Extents: []Extent{{Next: 5, Bytes: 1, CRC: 1}}},
+		"a new segment again":  {Op: OpReplace, Prior: 7, Extents: []Extent{second}},
 		"an early end":         {Op: OpEnd, Prior: 7},
 		"an unknown operation": {Op: 99, Prior: 7},
 	} {

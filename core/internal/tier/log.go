@@ -4,8 +4,8 @@
 // runs a [Keeper], which uploads, trims and deletes. Any replica reads through a [Reader]. [Find] reads a store without
 // a cluster.
 //
-// A local segment is trimmed only after its object was read back, committed, and listed in the store. The package does
-// not protect an object that the store loses afterwards. DESIGN.md has the reasoning, and FORMAT.md the bytes.
+// A local segment is trimmed only after its object was read back, committed, and listed in the store. An object that
+// the store loses afterwards is reported, but cannot be replaced. DESIGN.md has the reasoning, and FORMAT.md the bytes.
 package tier
 
 import (
@@ -163,6 +163,8 @@ const (
 	OpRewind Op = 6 // forget the extents that end after Offset, which are still local
 	OpClear  Op = 7 // forget all extents, and start at the local start
 	OpEnd    Op = 8 // forget a log without extents
+	// OpReplace gives segments that are still local the new objects Extents. It requires meta.LevelTierRepair.
+	OpReplace Op = 9
 )
 
 // Change is the body of a Raft entry. It applies only to the log whose mark is Prior.
@@ -229,8 +231,27 @@ func (l *Log) edit(c Change, local Local) bool {
 		return true
 	case OpEnd:
 		return len(l.Extents) == 0
+	case OpReplace:
+		return l.replace(c.Extents, local.Start)
 	}
 	return false
+}
+
+// replace accepts other objects with the same records.
+func (l *Log) replace(list []Extent, localStart int64) bool {
+	l.Extents = slices.Clone(l.Extents)
+	for _, e := range list {
+		i := after(l.Extents, e.Base)
+		if i == len(l.Extents) || e.Next <= localStart {
+			return false
+		}
+		old := l.Extents[i]
+		if e.Depth != 0 || e.Base != old.Base || e.Next != old.Next || e.Bytes != old.Bytes || e.CRC != old.CRC {
+			return false
+		}
+		l.Extents[i] = e
+	}
+	return len(list) > 0
 }
 
 // append accepts exactly the local segments that follow the last extent.

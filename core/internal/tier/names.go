@@ -13,6 +13,8 @@ const (
 	objectsDir  = "segments"
 )
 
+const headSuffix, segmentSuffix = ".json", ".segment"
+
 // Place identifies a partition in a store.
 type Place struct {
 	Cluster string `json:"cluster"`
@@ -26,7 +28,9 @@ func (s *Store) place(topic [16]byte, index int32) Place {
 
 func (p Place) heads() string { return path.Join(headsDir, p.Cluster, p.TopicID) }
 
-func (p Place) head(life ID) string { return fmt.Sprintf("%s/%d-%016x.json", p.heads(), p.Index, life) }
+func (p Place) head(life ID) string {
+	return fmt.Sprintf("%s/%d-%016x%s", p.heads(), p.Index, life, headSuffix)
+}
 
 func (p Place) dir(life ID) string {
 	return fmt.Sprintf("%s/%s/%s/%d-%016x", objectsDir, p.Cluster, p.TopicID, p.Index, life)
@@ -36,7 +40,7 @@ func (p Place) dir(life ID) string {
 const objectFormat = "%020d-%020d-%d-%016x"
 
 func (p Place) object(e Extent) string {
-	suffix := ".segment"
+	suffix := segmentSuffix
 	if e.Depth > 0 {
 		suffix = ".page"
 	}

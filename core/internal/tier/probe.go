@@ -43,8 +43,22 @@ func (s *Store) noteDamage(at Place, err error) {
 	}
 }
 
+func (s *Store) noteSuspect(at Place, offset int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.suspects[at] = offset
+}
+
+func (s *Store) takeSuspect(at Place) (offset int64, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	offset, ok = s.mu.suspects[at]
+	delete(s.mu.suspects, at)
+	return offset, ok
+}
+
 // Damage returns the error of a read that has met a missing or corrupt object of a partition within the last interval.
-// Nothing else reads a trimmed object, so only readers find such damage. A blocked consumer keeps renewing it.
+// A blocked consumer keeps renewing it.
 func (s *Store) Damage(topic [16]byte, index int32) error {
 	at := s.place(topic, index)
 	s.mu.Lock()
@@ -55,12 +69,18 @@ func (s *Store) Damage(topic [16]byte, index int32) error {
 	return nil
 }
 
-// Probe reads the store's id, and checks that this node may write, read, list and delete.
-func (s *Store) Probe(ctx context.Context, node int32) error {
+// Probe reads the store's id, and checks that this node may write, read, list and delete. It calls show while a
+// file exists that no copy of the store can have, so that other nodes can look for it with Sees. Calls must not
+// overlap.
+func (s *Store) Probe(ctx context.Context, node int32, show func(token ID, storeID string)) error {
 	dir := path.Join(clustersDir, s.o.Cluster())
 	id, err := s.identify(ctx, dir+"/id")
 	if err == nil {
-		err = s.exercise(ctx, fmt.Sprintf("%s/node-%d", dir, node))
+		token := newID()
+		err = s.exercise(ctx, s.probeName(node, token), func() { show(token, id) })
+	}
+	if err == nil {
+		err = s.signAlive(ctx)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,13 +116,43 @@ func (s *Store) identify(ctx context.Context, name string) (string, error) {
 	return objstore.Sum(f.data), nil
 }
 
-func (s *Store) exercise(ctx context.Context, dir string) error {
-	name, data := dir+"/probe", []byte("This file tests the permissions of a node.\n")
+func (s *Store) probeName(node int32, token ID) string {
+	return fmt.Sprintf("%s/%s/node-%d/probe-%016x", clustersDir, s.o.Cluster(), node, token)
+}
+
+// Sees reports whether the store has the file of another node's probe.
+func (s *Store) Sees(ctx context.Context, node int32, token ID) (bool, error) {
+	_, err := s.size(ctx, s.probeName(node, token))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func aliveName(cluster string) string { return path.Join(clustersDir, cluster, "alive") }
+
+// signAlive writes the time once in each interval, by which a restore tells a running cluster from a lost one.
+func (s *Store) signAlive(ctx context.Context) error {
+	if time.Since(s.alive) < s.o.Interval {
+		return nil
+	}
+	now := time.Now()
+	data := now.UTC().AppendFormat(nil, time.RFC3339)
+	if err := s.write(ctx, aliveName(s.o.Cluster()), int64(len(data)), bytes.NewReader(data)); err != nil {
+		return err
+	}
+	s.alive = now
+	return nil
+}
+
+func (s *Store) exercise(ctx context.Context, name string, written func()) error {
+	data := []byte("This file tests the permissions of a node.\n")
 	if err := s.write(ctx, name, int64(len(data)), bytes.NewReader(data)); err != nil {
 		return err
 	}
 	if _, err := s.read(ctx, name, 0, int64(len(data)), crc32.Checksum(data, castagnoli)); err != nil {
 		return err
 	}
-	return s.list(ctx, dir, s.remove)
+	written()
+	return s.list(ctx, path.Dir(name), s.remove)
 }

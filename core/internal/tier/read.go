@@ -142,6 +142,9 @@ func (got result) abortedIn(from, to int64) []Aborted {
 func (r Reader) Read(offset, maxBytes, until int64) (*commitlog.Chunk, []Aborted, error) {
 	got, err := r.ask("Read", offset, 0, func(r Reader) (result, error) { return r.blockAt(offset) })
 	if err != nil {
+		if r.s != nil && errors.Is(err, ErrUnreadable) {
+			r.s.noteSuspect(r.at, offset)
+		}
 		return nil, nil, err
 	}
 	if maxBytes >= aheadFromBytes {

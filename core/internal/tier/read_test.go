@@ -82,7 +82,7 @@ func TestAbortedTransactionsComeFromTheStore(t *testing.T) {
 			}
 		}
 		var committed []int64
-		for l, at := must(f.store.Find(t.Context(), Query{}))[0].Logs[0], int64(0); at < l.End; {
+		for l, at := must(f.store.Find(t.Context(), Query{})).Topics[0].Logs[0], int64(0); at < l.End; {
 			data, next, err := l.Read(t.Context(), at)
 			for b := range batches(must(data, err)) {
 				committed = append(committed, b.BaseOffset())
@@ -214,14 +214,16 @@ func TestFindPrefersTheNewestLife(t *testing.T) {
 		recreated := newFake(f.store) // as after the loss of all replicas
 		recreated.write(2, 1, 10)
 		pass(t, 2*delay, recreated)
-		newest := must(f.store.Find(t.Context(), Query{Topics: []string{"readings"}}))[0]
-		earlier := must(f.store.Find(t.Context(), Query{At: newest.Earlier}))[0]
+		newest := must(f.store.Find(t.Context(), Query{Topics: []string{"readings"}})).Topics[0]
+		earlier := must(f.store.Find(t.Context(), Query{At: newest.Earlier})).Topics[0]
 		if newest.Logs[0].End != 2 || earlier.Logs[0].End != 5 || !earlier.Earlier.IsZero() || earlier.Replicas != 3 {
 			t.Errorf("newest %+v, earlier %+v", newest, earlier)
 		}
 		b.flip(b.names(".json")[0], 60)
-		if _, err := f.store.Find(t.Context(), Query{}); err == nil || !strings.Contains(err.Error(), "is corrupt") {
-			t.Errorf("with a corrupt head: %v", err)
+		found := must(f.store.Find(t.Context(), Query{}))
+		if len(found.Corrupt) != 1 || !strings.Contains(found.Corrupt[0].Error(), "is corrupt") ||
+			len(found.Topics) != 1 {
+			t.Errorf("with a corrupt head: %+v", found)
 		}
 	})
 }

@@ -47,7 +47,9 @@ type Options struct {
 	CacheBytes int64
 	// PaceUpload and PaceDownload wait until so many bytes may be transferred. Nil means no limit.
 	PaceUpload, PaceDownload func(ctx context.Context, bytes int64) error
-	Logger                   *slog.Logger
+	// ScrubBytesPerSecond limits the background verification of checksums. A negative rate turns it off.
+	ScrubBytesPerSecond int64
+	Logger              *slog.Logger
 }
 
 // Store is a node's access to the object store.
@@ -58,16 +60,20 @@ type Store struct {
 	blocks, trailers *cache
 	lookups          lookups
 	tasks            tasks
+	alive            time.Time // when Probe last wrote the cluster's sign of life
 
 	metrics                                                  *metrics.Set
 	uploaded, uploadedBytes, downloadedBytes, deleted, forks *metrics.Counter
-	readErrors                                               *metrics.Counter
+	readErrors, healed, scrubbed                             *metrics.Counter
 
 	mu struct {
 		sync.Mutex
 		health Health
 		warned time.Time // of a failed read
 		damage map[Place]damage
+		// suspects has an offset that a reader could not read, until the partition's keeper takes it.
+		suspects map[Place]int64
+		reserved time.Time // the end of the last turn of a scrub
 	}
 }
 
@@ -81,6 +87,7 @@ func New(o Options) *Store {
 		o.PaceDownload = unlimited
 	}
 	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
+	o.ScrubBytesPerSecond = cmp.Or(o.ScrubBytesPerSecond, DefaultScrubBytesPerSecond)
 	m := metrics.NewSet()
 	s := &Store{
 		o: o, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), requests: make(chan struct{}, requestsMax),
@@ -91,8 +98,10 @@ func New(o Options) *Store {
 		deleted:         m.NewCounter("sluice_tier_deleted_objects_total"),
 		forks:           m.NewCounter("sluice_tier_conflicts_total"),
 		readErrors:      m.NewCounter("sluice_tier_read_errors_total"),
+		healed:          m.NewCounter("sluice_tier_healed_segments_total"),
+		scrubbed:        m.NewCounter("sluice_tier_scrubbed_bytes_total"),
 	}
-	s.mu.damage = make(map[Place]damage)
+	s.mu.damage, s.mu.suspects = make(map[Place]damage), make(map[Place]int64)
 	s.tasks.start = make(chan func(context.Context), lookupsMax+2*loadsMax)
 	s.trailers = newCache(o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
 	s.blocks = newCache(o.CacheBytes-o.CacheBytes/trailerShare, &s.tasks, s.readFailed)
@@ -173,8 +182,20 @@ var ErrUnreadable = fmt.Errorf("%w in tiered storage", commitlog.ErrCorrupt)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+func (s *Store) errMissing(name string) error {
+	return fmt.Errorf("%w: %s is missing from %s", ErrUnreadable, name, s)
+}
+
 // read returns a range of an object, which must have the checksum crc.
 func (s *Store) read(ctx context.Context, name string, position, length int64, crc uint32) ([]byte, error) {
+	data, err := s.readUnverified(ctx, name, position, length)
+	if err == nil && crc32.Checksum(data, castagnoli) != crc {
+		return nil, fmt.Errorf("%w: %s in %s has a wrong checksum at byte %d", ErrUnreadable, name, s, position)
+	}
+	return data, err
+}
+
+func (s *Store) readUnverified(ctx context.Context, name string, position, length int64) ([]byte, error) {
 	data, err := request(ctx, s, "get", timeoutFor(length), func(ctx context.Context, _ *time.Timer) ([]byte, error) {
 		data := newBuffer(length)
 		n, err := s.o.Objects.ReadAt(ctx, name, data, position)
@@ -183,13 +204,11 @@ func (s *Store) read(ctx context.Context, name string, position, length int64, c
 	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%w: %s is missing from %s", ErrUnreadable, name, s)
+		return nil, s.errMissing(name)
 	case err == io.EOF: //nolint:errorlint // a wrapped one is a broken connection
 		return nil, fmt.Errorf("%w: %s in %s ends before byte %d", ErrUnreadable, name, s, position+length)
 	case err != nil:
 		return nil, err
-	case crc32.Checksum(data, castagnoli) != crc:
-		return nil, fmt.Errorf("%w: %s in %s has a wrong checksum at byte %d", ErrUnreadable, name, s, position)
 	}
 	return data, nil
 }
@@ -219,16 +238,20 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 // exists returns ErrUnreadable unless the store has an object of the right size for an extent.
 func (s *Store) exists(ctx context.Context, at Place, e Extent) error {
 	name, want := at.object(e), e.trailerAt()+e.TrailerBytes
-	size, err := request(ctx, s, "head", requestTimeout, func(ctx context.Context, _ *time.Timer) (int64, error) {
-		return s.o.Objects.Size(ctx, name)
-	})
+	size, err := s.size(ctx, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s is missing from %s", ErrUnreadable, name, s)
+		return s.errMissing(name)
 	case err == nil && size != want:
 		return fmt.Errorf("%w: %s in %s has %d bytes instead of %d", ErrUnreadable, name, s, size, want)
 	}
 	return err
+}
+
+func (s *Store) size(ctx context.Context, name string) (int64, error) {
+	return request(ctx, s, "head", requestTimeout, func(ctx context.Context, _ *time.Timer) (int64, error) {
+		return s.o.Objects.Size(ctx, name)
+	})
 }
 
 func (s *Store) remove(ctx context.Context, name string) error {
@@ -240,10 +263,14 @@ func (s *Store) remove(ctx context.Context, name string) error {
 
 // list visits the files below a directory until visit returns an error, and returns that.
 func (s *Store) list(ctx context.Context, dir string, visit func(ctx context.Context, name string) error) error {
+	return s.listSizes(ctx, dir, func(ctx context.Context, name string, _ int64) error { return visit(ctx, name) })
+}
+
+func (s *Store) listSizes(ctx context.Context, dir string, visit func(context.Context, string, int64) error) error {
 	_, err := request(ctx, s, "list", requestTimeout, func(ctx context.Context, timer *time.Timer) (struct{}, error) {
 		for o, err := range s.o.Objects.AllFiles(ctx, dir) {
 			if timer.Stop(); err == nil {
-				err = visit(ctx, o.Name)
+				err = visit(ctx, o.Name, o.Size)
 			}
 			if err != nil {
 				return struct{}{}, err

@@ -3,6 +3,8 @@ package tier
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -38,6 +40,9 @@ func (k *Keeper) sweep(ctx context.Context) error {
 		return nil
 	}
 	if err := k.publish(ctx); err != nil || !k.isPublished() || k.v.Log.Life != w.log.Life {
+		return err
+	}
+	if err := k.p.CheckNodes(ctx); err != nil { // in the wrong store, the sweep would miss the objects
 		return err
 	}
 	switch err := k.s.sweep(ctx, k.at, w.log, w.full); {
@@ -158,11 +163,18 @@ func (p *Purge) Round(ctx context.Context) (done bool, err error) {
 	if time.Since(p.announced) < deleteDelay*s.o.Interval {
 		return false, nil
 	}
-	heads, err := s.loadHeads(ctx, p.at.heads())
+	heads, corrupt, err := s.loadHeads(ctx, p.at.heads())
 	if err != nil {
 		return false, err
 	}
+	if len(corrupt) > 0 { // it may have marked the objects as shared
+		return false, corrupt[slices.Min(slices.Collect(maps.Keys(corrupt)))]
+	}
 	for _, h := range heads {
+		if h.Held > time.Now().UnixMilli() {
+			p.announced = time.Now()
+			return false, nil
+		}
 		if h.Deleted && h.Shared {
 			s.log.Warn("the tiered objects of a deleted topic are kept, because a copy of this cluster uses them",
 				"topic", h.Topic.Name, "heads", p.at.heads(), "see", "docs/operate/tiered-storage.md")

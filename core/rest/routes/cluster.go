@@ -79,14 +79,21 @@ func newClusterChange[B any](n Node, name, summary string, do func(context.Conte
 		}),
 		rest: rest.Route{Post: func(ctx context.Context, raw []byte) (any, error) {
 			var body B
-			d := json.NewDecoder(bytes.NewReader(raw))
-			d.DisallowUnknownFields()
-			if err := d.Decode(&body); err != nil {
-				return nil, api.BodyError(err)
+			if err := decodeStrictly(raw, &body); err != nil {
+				return nil, err
 			}
 			return nil, withStatus(do(ctx, &body))
 		}},
 	}
+}
+
+func decodeStrictly(raw []byte, body any) error {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.DisallowUnknownFields()
+	if err := d.Decode(body); err != nil {
+		return api.BodyError(err)
+	}
+	return nil
 }
 
 // withStatus gives a change that the cluster rejected its HTTP status.
@@ -106,6 +113,14 @@ func Cluster(host *replica.Host) map[string]rest.Route {
 	out := map[string]rest.Route{
 		"/cluster":       {Get: func(ctx context.Context) (any, error) { return host.Overview(ctx), nil }},
 		"/cluster/links": {Get: func(ctx context.Context) (any, error) { return host.Links(ctx), nil }},
+		"/cluster/verify": {Post: func(ctx context.Context, raw []byte) (any, error) {
+			var body replica.TierVerification
+			if err := decodeStrictly(raw, &body); err != nil {
+				return nil, err
+			}
+			found, err := host.VerifyTier(ctx, body)
+			return found, withStatus(err)
+		}},
 	}
 	for _, c := range clusterChanges(Node{Host: host}) {
 		out["/"+c.api.Path] = c.rest

@@ -319,13 +319,15 @@ func backupHint(c *cobra.Command, err error) error {
 			"including one that was restored from this backup")
 	case errors.Is(err, backup.ErrExists):
 		return hint.With(err, "use --skip-existing to restore only the other topics, "+
-			"--append to add to the existing records, or `sluice topic delete` first")
+			"--append to add to the existing records, or --topics TOPIC --as NEW to restore one under a new name")
 	case errors.Is(err, backup.ErrActiveGroups):
 		return hint.With(err, "stop the consumers until the restore has finished")
 	case errors.Is(err, backup.ErrPartitions):
-		return hint.With(err, "stop the clients that recreate these topics, and delete them with `sluice topic delete`")
+		return hint.With(err, "restore each of these topics under a new name with --topics TOPIC --as NEW. "+
+			"Only if a client has just created it, stop that client and delete the topic")
 	case errors.Is(err, backup.ErrReplicas):
-		return hint.With(err, "add the missing nodes, delete those topics if they exist, or pass --fewer-replicas")
+		return hint.With(err, "add the missing nodes, raise the replication factor of existing topics with "+
+			"`sluice topic move`, or pass --fewer-replicas")
 	case errors.Is(err, backup.ErrPartial):
 		return hint.With(err, "fix the cause and repeat the restore with --skip-existing, "+
 			"or apply the missing metadata manually; `sluice backup show -o json` shows the values")

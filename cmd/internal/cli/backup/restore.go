@@ -13,7 +13,6 @@ import (
 	"sluice/bridge/backup"
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/cli"
-	"sluice/core/admin"
 	"sluice/core/hint"
 	"sluice/core/objstore"
 	"sluice/core/systopic"
@@ -23,14 +22,16 @@ type restoreRun struct {
 	cli.Connection
 	at     string
 	topics []string
+	as     string
 	skip   bool
 	append bool
 
 	history     string
 	historyOnly bool
 
-	tiered  bool
-	cluster string
+	tiered, deleted bool
+	cluster         string
+	partition       int32
 
 	incomplete, skipSchemas, fewerReplicas bool
 }
@@ -56,9 +57,11 @@ func RestoreCommand() *cobra.Command {
 	o.AddFlags(c)
 	c.Flags().StringVar(&o.at, "at", "", atHelp)
 	c.Flags().BoolVar(&o.incomplete, "allow-incomplete", false,
-		"allow restoring an incomplete backup, which lacks data and may contain partial transactions")
+		"allow restoring an incomplete backup, which lacks data and may contain partial transactions; "+
+			"with --tiered, exit with 0 despite gaps")
 	c.Flags().StringSliceVar(&o.topics, "topics", nil,
 		"restore only these topics, and the consumer groups' offsets for them")
+	c.Flags().StringVar(&o.as, "as", "", "restore the one topic of --topics under this name, without consumer groups")
 	c.Flags().BoolVar(&o.skip, "skip-existing", false, "do not restore topics that already have records")
 	c.Flags().BoolVar(&o.append, "append", false, "if a topic already has records, append the restored records to it")
 	c.Flags().BoolVar(&o.skipSchemas, "skip-schemas", false, "do not restore the schema registry")
@@ -71,6 +74,10 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().BoolVar(&o.tiered, "tiered", false, "restore from the store of tiered storage, without a backup")
 	c.Flags().StringVar(&o.cluster, "source-cluster", "",
 		"with --tiered, the id of the cluster to restore, if several have used the location")
+	c.Flags().Int32Var(&o.partition, "partition", 0,
+		"with --tiered, restore only this partition of the one topic of --topics, as after `sluice cluster recover`")
+	c.Flags().BoolVar(&o.deleted, "deleted", false,
+		"with --tiered, restore the deleted topics of --topics, whose objects have not been removed yet")
 	return c
 }
 
@@ -95,6 +102,13 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	}
 	if o.tiered && o.history != "" || !o.tiered && o.cluster != "" {
 		return cli.Usage(c, errors.New("--source-cluster needs --tiered, which cannot be combined with --history"))
+	}
+	onePartition := c.Flags().Changed("partition")
+	if (onePartition || o.deleted) && (!o.tiered || len(o.topics) == 0) {
+		return cli.Usage(c, errors.New("--partition and --deleted need --tiered and --topics"))
+	}
+	if (onePartition || o.as != "") && len(o.topics) != 1 {
+		return cli.Usage(c, errors.New("--as and --partition need --topics with one topic"))
 	}
 	at, err := parseAt(c, o.at)
 	if err != nil {
@@ -122,7 +136,7 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	p, out := &backup.Progress{}, restoredOut{Notes: []string{}, Replaced: []string{}}
 	defer showProgress(c, p)()
 	options := backup.RestoreOptions{Client: client, Store: store, Timeout: o.Timeout, At: at, Topics: o.topics,
-		History:         history,
+		History: history, As: o.as,
 		AllowIncomplete: o.incomplete, SkipSchemas: o.skipSchemas, FewerReplicas: o.fewerReplicas, Progress: p,
 		Note:     func(text string) { out.Notes = append(out.Notes, text) },
 		Replaced: func(text string) { out.Replaced = append(out.Replaced, text) }}
@@ -136,12 +150,11 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 	if o.append {
 		options.Existing = backup.Append
 	}
-	var tiered []admin.TieredTopic
+	var tiered *tieredRestore
 	if o.tiered {
-		if tiered, err = o.findTiered(c.Context(), store, at); err != nil {
-			return backupHint(c, err)
+		if tiered, err = o.openTiered(c, &options); err != nil {
+			return tieredHint(c, err)
 		}
-		options.Source = sourceOf(tiered, options.Note)
 	}
 	s, err := backup.Restore(c.Context(), options)
 	if s == nil {
@@ -150,6 +163,9 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 		}
 		for _, text := range out.Replaced {
 			fmt.Fprintln(c.ErrOrStderr(), "replaced", text)
+		}
+		if o.tiered {
+			return tieredHint(c, err)
 		}
 		return restoreHint(c, suggestTiered(c, store, err))
 	}
@@ -160,7 +176,11 @@ func (o *restoreRun) run(c *cobra.Command, args []string) error {
 		noteNextSteps(s, options.Note)
 	}
 	out.Time, out.Topics, out.History, out.BytesWritten = s.Time, len(s.Topics), o.history, p.Bytes.Load()
-	out.Tiered = restoredRanges(tiered, s)
+	if o.tiered {
+		var unlisted error
+		out.Tiered, unlisted = tiered.ranges(c.Context(), s, o.as)
+		err = errors.Join(err, unlisted, tiered.incomplete(out.Tiered, o.incomplete))
+	}
 	return cmp.Or(out.print(c), backupHint(c, err))
 }
 
@@ -206,7 +226,8 @@ func restoreHint(c *cobra.Command, err error) error {
 	fix += ". To restore another backup (--at) or other topics instead, first abandon the unfinished restore " +
 		"with `sluice group delete " + backup.RestoreGroup + "`"
 	if len(e.Created) > 0 {
-		fix += " and `sluice topic delete " + strings.Join(e.Created, " ") + "`"
+		fix += " and `sluice topic delete " + strings.Join(e.Created, " ") + "`, which also deletes what " +
+			"clients have written to these topics since"
 	}
 	if len(e.Appended) > 0 {
 		fix += "; the records that were appended to " + strings.Join(e.Appended, ", ") + " remain"

@@ -20,7 +20,7 @@ import (
 func Command() *cobra.Command {
 	return cli.Parent("cluster", "Show cluster status, decommission nodes, balance replicas, and finalize upgrades",
 		statusCommand(), drainCommand(), undrainCommand(), removeCommand(), moveCommand(), balanceCommand(),
-		recoverCommand(), rescueCommand(), finalizeCommand())
+		recoverCommand(), rescueCommand(), finalizeCommand(), verifyCommand())
 }
 
 // Overview returns the view of the first node that has finished starting, or else of the one that knows the most nodes.

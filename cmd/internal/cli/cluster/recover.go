@@ -24,7 +24,8 @@ func recoverCommand() *cobra.Command {
 			"or is removed with --force.\n" +
 			"The command also recreates a shard whose only replica is corrupt, and deletes that replica.\n\n" +
 			"The recreated partitions are available again, but empty. " +
-			"Consumer groups and share groups continue at the first new record.",
+			"Consumer groups and share groups continue at the first new record.\n" +
+			"The uploaded records of tiered topics stay in the store, and `sluice doctor` shows how to restore them.",
 	}
 	client.AddFlags(c)
 	c.Flags().BoolVar(&loseData, "lose-data", false,

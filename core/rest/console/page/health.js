@@ -9,7 +9,10 @@ import { call, el, link } from "./parts.js";
 
 /**
  * @typedef {{id: number, state: string, metadata: string, diskFreeBytes?: number, diskReserveBytes?: number,
- *   diskLow?: boolean, tiering?: {storeProblem?: string, problem?: string, pendingSeconds: number}}} ClusterNode
+ *   diskLow?: boolean, tiering?: {storeProblem?: string, problem?: string, pendingSeconds: number,
+ *   scrub?: {findings?: TierFinding[]}}}} ClusterNode
+ * @typedef {{kind: string, topic: string, partition: number, start: number, end: number, after?: string,
+ *   until?: string}} TierFinding
  * @typedef {{partitions: number, leader: number, replicas: number[], inSync: number[]|null, adding?: number[],
  *   lost?: boolean, stopped?: {node: number}[], outage?: {needsRescue?: boolean}}} Shard
  */
@@ -26,6 +29,18 @@ const nearFull = (/** @type {ClusterNode} */ n) => !n.diskLow && (n.diskFreeByte
 const pendingSecondsMax = 3600; // as in `sluice doctor`
 const tieringFails = (/** @type {ClusterNode} */ { tiering }) =>
   Boolean(tiering && (tiering.storeProblem || tiering.problem || tiering.pendingSeconds > pendingSecondsMax));
+/**
+ * tierFindings names the ranges of one kind in which tiered storage differs from the partitions.
+ * @param {ClusterNode[]} nodes
+ * @param {string} kind
+ */
+function tierFindings(nodes, kind) {
+  const found = nodes.flatMap((n) => n.tiering?.scrub?.findings || []).filter((f) => f.kind === kind);
+  return some(found.map((f) => {
+    const times = f.until ? ` (${f.after || "…"} – ${f.until})` : "";
+    return `${f.topic}-${f.partition} ${f.start}–${f.end - 1}${times}`;
+  }));
+}
 
 /**
  * troublesOf judges the nodes and shards of a cluster, the worst first.
@@ -44,8 +59,10 @@ export function troublesOf(cluster) {
     { name: "diskFull", what: nodes((n) => Boolean(n.diskLow)), view: "nodes", bad: true },
     { name: "nodesGone", what: nodes((n) => n.state !== "live"), view: "nodes", bad: true },
     { name: "noMetadata", what: cluster.nodes.some((n) => n.metadata === "leader") ? "" : "all", view: "nodes", bad: true },
+    { name: "tierMissing", what: tierFindings(cluster.nodes, "missing"), view: "topics", bad: true },
     { name: "tieringFails", what: nodes(tieringFails), view: "nodes", bad: true },
     { name: "behind", what: partitions((s) => led(s) && behind(s)), view: "nodes" },
+    { name: "tierStranded", what: tierFindings(cluster.nodes, "stranded"), view: "topics" },
     { name: "diskNear", what: nodes(nearFull), view: "nodes" },
   ];
   return all.filter((t) => t.what);

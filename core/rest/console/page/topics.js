@@ -87,7 +87,11 @@ export async function topicView(place) {
     { title: word("start"), class: "number mid", cell: (p) => number(p.start) },
     { title: word("end"), class: "number", cell: (p) => number(p.end) },
   ];
-  const buttons = t.internal ? [] : [button(word("addPartitions"), () => grow(path, t.total)), button(word("move"), () => move(path)), button(word("remove"), () => remove(path, name), "bad")];
+  const tiered = String(configs["remote.storage.enable"]).trim().toLowerCase() === "true";
+  const buttons = t.internal ? [] : [
+    button(word("addPartitions"), () => grow(path, t.total)), button(word("move"), () => move(path)),
+    button(word("remove"), () => remove(path, name, tiered), "bad"),
+  ];
   return [topicHead(name, "overview"), card(name, buttons, figures), consumersOf(name), card(word("partitions"), [], table(columns, t.partitions), pager(place, t.total, t.partitions.length))];
 }
 
@@ -98,8 +102,14 @@ function move(path) {
   ask(word("move"), word("moveText"), [{ name: "to", label: word("toNodes"), required: true }],
     (v) => call(path + "/move", "POST", { to: v.to.split(",").map(Number) }).then(() => null), { verb: word("move") });
 }
-function remove(path, name) {
-  ask(word("removeTopic", { n: name }), word("removeTopicText"), [], async () => {
+/**
+ * @param {string} path
+ * @param {string} name
+ * @param {boolean} tiered
+ */
+function remove(path, name, tiered) {
+  const text = tiered ? word("removeTieredText") : word("removeTopicText");
+  ask(word("removeTopic", { n: name }), text, [], async () => {
     await call(path, "DELETE");
     location.hash = "#/topics";
   }, { danger: true });

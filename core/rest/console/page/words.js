@@ -14,6 +14,8 @@ const words = {
     end: "End offset", forever: "unlimited", days: "{n} days", hours: "{n} h", minutes: "{n} min", seconds: "{n} s",
     create: "Create topic", addPartitions: "Add partitions", remove: "Delete", removeTopic: "Delete topic {n}",
     removeTopicText: "All records of this topic will be deleted permanently.", move: "Reassign",
+    removeTieredText: "All records of this topic will be deleted permanently, including those in tiered storage, " +
+      "which may be their only copy.",
     moveText: "The first node is the preferred leader. The topic stays available during the reassignment.",
     toNodes: "Target node IDs, such as 2,3,1", cancel: "Cancel", save: "Save", run: "Confirm", close: "Close",
     howMany: "New partition count", rate: "Records/s",
@@ -49,6 +51,10 @@ const words = {
     nodesGoneDo: "Start any stopped node and check the network. Replicas catch up automatically.",
     noMetadata: "No metadata leader: topics, users and configuration cannot be changed.",
     noMetadataDo: "A majority of the nodes must be running.",
+    tierMissing: "Offsets missing from tiered storage: {n}.",
+    tierMissingDo: "Put the objects back from a copy of the store. The command sluice cluster verify lists them.",
+    tierStranded: "Offsets from before a loss that only tiered storage may have: {n}.",
+    tierStrandedDo: "The command sluice doctor shows how to restore them.",
     tieringFails: "Tiered storage fails or is behind on: {n}.",
     tieringFailsDo: "Old records may be unreadable, and disks may fill up. The command sluice doctor shows the cause.",
     behind: "Under-replicated partitions: {n}.",
@@ -123,6 +129,8 @@ const words = {
     create: "Créer un topic", addPartitions: "Ajouter des partitions", remove: "Supprimer",
     removeTopic: "Supprimer le topic {n}",
     removeTopicText: "Tous les messages de ce topic seront définitivement supprimés.", move: "Réaffecter",
+    removeTieredText: "Tous les messages de ce topic seront définitivement supprimés, y compris ceux du stockage " +
+      "hiérarchisé, qui en est peut-être la seule copie.",
     moveText: "Le premier nœud est le leader préféré. Le topic reste disponible pendant la réaffectation.",
     toNodes: "Nœuds cibles, p. ex. 2,3,1", cancel: "Annuler", save: "Enregistrer", run: "Confirmer", close: "Fermer",
     howMany: "Nouveau nombre de partitions", rate: "Msg/s",
@@ -159,6 +167,11 @@ const words = {
     nodesGoneDo: "Démarrez les nœuds arrêtés et vérifiez le réseau. Les répliques se resynchronisent seules.",
     noMetadata: "Aucun leader des métadonnées : topics, utilisateurs et configuration sont figés.",
     noMetadataDo: "La majorité des nœuds doit fonctionner.",
+    tierMissing: "Offsets absents du stockage hiérarchisé : {n}.",
+    tierMissingDo: "Rétablissez les objets depuis une copie du stockage. La commande sluice cluster verify les liste.",
+    tierStranded: "Offsets antérieurs à une perte, présents peut-être seulement dans le stockage " +
+      "hiérarchisé : {n}.",
+    tierStrandedDo: "La commande sluice doctor indique comment les restaurer.",
     tieringFails: "Stockage hiérarchisé en échec ou en retard sur : {n}.",
     tieringFailsDo: "Les anciens messages peuvent être illisibles et les disques se remplir. La commande sluice " +
       "doctor en indique la cause.",
