@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"mime"
 	"slices"
 	"time"
@@ -41,6 +42,8 @@ type point struct {
 	history.Point
 	Consumption *float64         `json:"consumption,omitempty"` // of a counter
 	States      map[string]int64 `json:"states,omitempty"`      // milliseconds in each state
+	// Coverage is the measured share of the time and of the devices. It is left out if it is 1, and -1 if it is unknown.
+	Coverage *float64 `json:"coverage,omitempty"`
 
 	text bool
 }
@@ -237,7 +240,7 @@ func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s histo
 	out.Points = slices.Grow(out.Points, len(points))
 	for i := range points {
 		// Without the consumption between two readings, a counter's points would not add up.
-		if p := &points[i]; p.Count > 0 || p.Consumption != 0 || c.fill {
+		if p := &points[i]; p.Count > 0 || p.Consumption != 0 || c.fill && p.HasValue() {
 			out.Points, out.Kind = append(out.Points, pointOf(p)), p.Kind.String()
 		}
 	}
@@ -262,10 +265,15 @@ func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s histo
 }
 
 func pointOf(p *aggregate.Point) point {
-	out := point{text: p.Text}
+	out := point{text: p.Text || !p.HasValue()}
 	out.Point = history.Point{Time: p.Start, Average: p.Mean, Min: p.Min, Max: p.Max, Count: p.Count}
-	if p.Kind == aggregate.Counter {
+	if p.Consumed {
 		out.Consumption = new(p.Consumption)
+	}
+	if p.CoverageUnknown {
+		out.Coverage = new(-1.0)
+	} else if p.Coverage < 0.9995 {
+		out.Coverage = new(math.Round(p.Coverage*1000) / 1000)
 	}
 	if len(p.States) > 0 {
 		out.States = map[string]int64{}

@@ -28,7 +28,11 @@ func appendPoints(dst []byte, points []point) []byte {
 		} else {
 			dst = appendNumber(append(dst, `,"h":`...), p.Max)
 		}
-		dst = append(strconv.AppendInt(append(dst, `,"n":`...), p.Count, 10), '}')
+		dst = strconv.AppendInt(append(dst, `,"n":`...), p.Count, 10)
+		if p.Coverage != nil {
+			dst = appendNumber(append(dst, `,"coverage":`...), *p.Coverage)
+		}
+		dst = append(dst, '}')
 	}
 	return append(dst, ']')
 }

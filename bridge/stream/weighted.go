@@ -43,7 +43,9 @@ func (e *Engine) weighting(r *rule, reading *payload.Reading) agg.Kind {
 	set := agg.ParseKind(inventory.Of(e.decoder).Kinds(reading.DeviceID)[reading.Measure])
 	kind := r.kinds.Of(set, reading.Measure, reading.Unit, payload.Number)
 	switch isRate := r.Function == "rate"; {
-	case isRate && kind == agg.Counter, !isRate && kind == agg.Angle:
+	case isRate && kind.IsRegister():
+		return agg.Counter
+	case !isRate && kind == agg.Angle:
 		return kind
 	case isRate:
 		return agg.Unknown
@@ -73,7 +75,7 @@ func (g *group) weightedCell(s *sample) cell {
 // reach returns the longest time between two readings that follow each other.
 func (g *group) reach(kind agg.Kind) int64 {
 	if g.Device != "" {
-		return max(kind.Reach(), g.rule.Window.Milliseconds())
+		return max(new(agg.Series).Hold(kind).Reach, g.rule.Window.Milliseconds())
 	}
 	return sharedHoldWindows * g.rule.Window.Milliseconds()
 }

@@ -26,7 +26,7 @@ var synonyms = map[string]string{
 	"expected_interval": "interval", "intervalle": "interval",
 }
 
-var ofMeasure = regexp.MustCompile(`^(label|unit|kind)\..`)
+var ofMeasure = regexp.MustCompile(`^(label|unit|kind|range|sentinels)\..`)
 
 // formulaStarts make a spreadsheet evaluate a cell.
 const formulaStarts = "=+-@"

@@ -115,10 +115,13 @@ type Device struct {
 	Lon         *float64          `json:"lon,omitempty"`
 	Model       string            `json:"model,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
-	// These are by measure. A unit applies to readings without one. A kind is gauge, counter, angle or state.
+	// These are by measure. A unit applies to readings without one. A kind decides which aggregates apply.
 	Labels map[string]string `json:"labels,omitempty"`
 	Units  map[string]string `json:"units,omitempty"`
 	Kinds  map[string]string `json:"kinds,omitempty"`
+	// Numbers outside a measure's range, such as -40..85, and its sentinels, such as -9999, count as bad readings.
+	Ranges    map[string]string `json:"ranges,omitempty"`
+	Sentinels map[string]string `json:"sentinels,omitempty"`
 	// IntervalSeconds is how often the device is expected to report. If it is 0, the pace is learnt.
 	IntervalSeconds int64 `json:"interval_seconds,omitempty"`
 	// Gateways and Users bind the device: readings from others are rejected. An empty list admits all.

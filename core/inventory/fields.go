@@ -25,7 +25,7 @@ const (
 // fieldNames are the attributes that an edit can set, apart from those with a dot.
 var fieldNames = []string{"display_name", "place", "lat", "lon", "model", "interval", "gateways", "users"}
 
-var kinds = []string{"", "gauge", "counter", "angle", "state"}
+var kinds = []string{"", "gauge", "counter", "resetting", "amount", "angle", "state"}
 
 // set changes an attribute of a copy of a record. An empty text removes it.
 func (d *Device) set(field, text string) (err error) {
@@ -44,7 +44,15 @@ func (d *Device) set(field, text string) (err error) {
 		d.Labels, err = withEntry(d.Labels, name, text)
 	case kind == "kind" && name != "":
 		if d.Kinds, err = withEntry(d.Kinds, name, strings.ToLower(text)); !slices.Contains(kinds, d.Kinds[name]) {
-			err = errors.New("use gauge, counter, angle or state")
+			err = errors.New("use gauge, counter, resetting, amount, angle or state")
+		}
+	case kind == "range" && name != "":
+		if _, err = parseValidity(text, ""); err == nil {
+			d.Ranges, err = withEntry(d.Ranges, name, text)
+		}
+	case kind == "sentinels" && name != "":
+		if _, err = parseValidity("", text); err == nil {
+			d.Sentinels, err = withEntry(d.Sentinels, name, text)
 		}
 	case field == "display_name":
 		d.DisplayName = text
@@ -63,8 +71,8 @@ func (d *Device) set(field, text string) (err error) {
 	case field == "interval":
 		d.IntervalSeconds, err = parseInterval(text)
 	default:
-		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME, label.MEASURE, unit.MEASURE or kind.MEASURE",
-			field, strings.Join(fieldNames, ", "))
+		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME, label.MEASURE, unit.MEASURE, kind.MEASURE, "+
+			"range.MEASURE or sentinels.MEASURE", field, strings.Join(fieldNames, ", "))
 	}
 	if err != nil {
 		return fail(ErrInvalid, "invalid %s %q: %v", field, text, err)
@@ -87,7 +95,8 @@ func (d *Device) Attributes() map[string]string {
 		}
 	}
 	for prefix, entries := range map[string]map[string]string{
-		"tag.": d.Tags, "label.": d.Labels, "unit.": d.Units, "kind.": d.Kinds,
+		"tag.": d.Tags, "label.": d.Labels, "unit.": d.Units, "kind.": d.Kinds, "range.": d.Ranges,
+		"sentinels.": d.Sentinels,
 	} {
 		for name, value := range entries {
 			out[prefix+name] = value

@@ -29,7 +29,7 @@ type index struct {
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
 	invalid   int
 	live      int
-	withKinds int            // live devices that have Kinds
+	withKinds int            // live devices that have Kinds, or other settings of Measuring
 	byGateway map[string]int // the number of live devices
 	zones     zones
 }
@@ -117,7 +117,8 @@ func (x *index) count(d *Device, n int) {
 	if d.Deleted {
 		return
 	}
-	if x.zones.count(d.zone(), n); len(d.Kinds) > 0 {
+	x.zones.count(d.zone(), n)
+	if d.hasMeasuring() {
 		x.withKinds += n
 	}
 	if x.live += n; len(d.Seen.Senders) > 0 {

@@ -93,7 +93,7 @@ func (c *coder) fields(d *Device, key *string) {
 			c.float(f)
 		}
 	}
-	for _, m := range [...]*map[string]string{&d.Tags, &d.Labels, &d.Units, &d.Kinds} {
+	for _, m := range [...]*map[string]string{&d.Tags, &d.Labels, &d.Units, &d.Kinds, &d.Ranges, &d.Sentinels} {
 		if c.has(*m != nil) {
 			c.pairs(m)
 		}

@@ -17,8 +17,9 @@ func number(minute int64, v float64, unit string) Reading {
 
 // pointsOf returns the points of the first hours of 1970, from cells of a minute.
 func pointsOf(measure string, hours int64, readings ...Reading) []Point {
-	cells, _ := Select(new(Summariser).Append(nil, Series{Measure: measure}, readings), Unknown, "")
-	return Range{Calendar{Step: Hour}, 0, hours * hourMs, hours * hourMs}.Append(nil, cells)
+	s := &Series{Measure: measure}
+	cells, _ := Select(new(Summariser).Append(nil, s, readings), s, "")
+	return Range{Calendar{Step: Hour}, 0, hours * hourMs, hours * hourMs}.Append(nil, cells, s)
 }
 
 func wantNear(t *testing.T, what string, got, want float64) {
@@ -31,11 +32,14 @@ func wantNear(t *testing.T, what string, got, want float64) {
 func TestKindsAreInferred(t *testing.T) {
 	for want, list := range map[Kind][][2]string{
 		Gauge: {{"temperature", "°"}, {"total_power", "W"}, {"battery_energy", "kWh"}, {"tank", "m³"}, {"count", ""},
-			{"memory.total", ""}, {"wind_speed", ""}, {"", ""}, {"meter", ""}, {"mode", "Hz"}},
+			{"memory.total", ""}, {"wind_speed", ""}, {"", ""}, {"meter", ""}, {"mode", "Hz"},
+			{"ENERGY.Yesterday", "kWh"}, {"interval", "s"}},
 		Counter: {{"ENERGY.Total", "kWh"}, {"import", "Wh"}, {"waterMeter", "m³"}, {"pulse_counter", ""},
-			{"flow.sum", "l"}, {"total_energy", ""}, {"uptime", "s"}},
-		Angle: {{"wind_direction", ""}, {"windDir", ""}, {"wd", "°"}, {"heading", "rad"}},
-		State: {{"pump.state", ""}},
+			{"flow.sum", "l"}, {"total_energy", ""}},
+		Resetting: {{"uptime", "s"}, {"ENERGY.Today", "kWh"}, {"daily_energy", "Wh"}},
+		Amount:    {{"ENERGY.Period", "Wh"}, {"volume_delta", "l"}, {"rain_interval", "mm"}},
+		Angle:     {{"wind_direction", ""}, {"windDir", ""}, {"wd", "°"}, {"heading", "rad"}},
+		State:     {{"pump.state", ""}},
 	} {
 		for _, c := range list {
 			if got := KindOf(Unknown, c[0], c[1], payload.Number); got != want {
@@ -66,17 +70,16 @@ func TestUnitsAreConverted(t *testing.T) {
 	if p.Mean != 3 || p.Min != 2 || p.Unit != "kW" {
 		t.Errorf("got %+v", p)
 	}
-	cells := new(Summariser).Append(nil, Series{}, []Reading{number(0, 50, "%"), number(0, 3, "V"), number(1, 4, "V")})
-	if cells, others := Select(cells, Unknown, ""); len(cells) != 2 || !slices.Equal(others, []string{"%"}) {
+	readings := []Reading{number(0, 50, "%"), number(0, 3, "V"), number(1, 4, "V")}
+	cells := new(Summariser).Append(nil, &Series{}, readings)
+	if cells, others := Select(cells, &Series{}, ""); len(cells) != 2 || !slices.Equal(others, []string{"%"}) {
 		t.Errorf("got %+v, and the other units %v", cells, others)
 	}
 }
 
 func TestMeanIsWeightedByTime(t *testing.T) {
-	bad := number(10, 9999, "")
-	bad.Bad = true
 	points := pointsOf("power", 30,
-		number(35, 0, ""), number(30, 2000, ""), number(31, 2000, ""), number(0, 0, ""), bad)
+		number(35, 0, ""), number(30, 2000, ""), number(31, 2000, ""), number(0, 0, ""))
 	if len(points) != 2 || points[0].Count != 4 || points[0].Max != 2000 || points[1].Count != 0 {
 		t.Fatalf("the last value must hold for an hour: %+v", points)
 	}
@@ -122,8 +125,8 @@ func TestConsumptionOfGatewayWindows(t *testing.T) {
 func TestMigratedCellsKeepTheirMean(t *testing.T) {
 	cells, _ := Select([]Cell{
 		Summary(0, hourMs-1, "kWh", 7, 733, 100, 109), Summary(hourMs, 2*hourMs-1, "kWh", 3, 340, 110, 119),
-	}, Counter, "")
-	p := Range{Calendar{Step: Hour}, 0, 2 * hourMs, dayMs}.Append(nil, cells)
+	}, &Series{Kind: Counter}, "")
+	p := Range{Calendar{Step: Hour}, 0, 2 * hourMs, dayMs}.Append(nil, cells, &Series{})
 	if p[0].Mean != 733.0/7 || p[1].Mean != 340.0/3 || p[0].Consumption != 10 {
 		t.Errorf("got %+v", p)
 	}
@@ -131,8 +134,9 @@ func TestMigratedCellsKeepTheirMean(t *testing.T) {
 
 func TestIntervalOfAMigration(t *testing.T) {
 	cells := []Cell{Summary(0, 50*minuteMs, "", 3, 77, 20, 35)}
-	cells, _ = Select(new(Summariser).Append(cells, Series{}, []Reading{number(51, 36, "")}), Gauge, "")
-	wantNear(t, "the mean", Range{Calendar{Step: Hour}, 0, hourMs, dayMs}.Append(nil, cells)[0].Mean, 28.25)
+	s := &Series{Kind: Gauge}
+	cells, _ = Select(new(Summariser).Append(cells, s, []Reading{number(51, 36, "")}), s, "")
+	wantNear(t, "the mean", Range{Calendar{Step: Hour}, 0, hourMs, dayMs}.Append(nil, cells, s)[0].Mean, 28.25)
 }
 
 func TestWindFromTheNorth(t *testing.T) {
@@ -159,8 +163,8 @@ func TestTimeInStates(t *testing.T) {
 
 func TestLateReadingIsBlendedIntoItsCell(t *testing.T) {
 	s := Summariser{Calendar: Calendar{Step: Hour}}
-	cells := s.Append(nil, Series{}, []Reading{number(0, 10, ""), number(20, 10, ""), number(40, 10, "")})
-	cells = Fold(cells, s.Append(nil, Series{}, []Reading{number(5, 30, "")})[0])
+	cells := s.Append(nil, &Series{}, []Reading{number(0, 10, ""), number(20, 10, ""), number(40, 10, "")})
+	cells = Fold(cells, s.Append(nil, &Series{}, []Reading{number(5, 30, "")})[0], &Series{})
 	if c := cells[0]; len(cells) != 1 || c.Count != 4 || c.Max != 30 || c.Last != 10 || c.Mean() != 15 {
 		t.Errorf("got %+v", cells)
 	}

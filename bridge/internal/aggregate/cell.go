@@ -9,7 +9,7 @@ import (
 )
 
 // Cell summarises the readings of one series in an interval of at most a day. It describes only the time from its first
-// reading to its last. Points adds what happens between cells, so a late reading changes no other cell.
+// reading to its last. Range adds what happens between cells, so a late reading changes no other cell.
 type Cell struct {
 	Start int64 // of the interval
 	Kind  Kind
@@ -17,19 +17,32 @@ type Cell struct {
 	Text  bool // the readings are text, and all numbers but Count are 0
 	// Plain is set if Sum is that of Count Summable numbers in the cell's unit, each in a millisecond of its own.
 	Plain bool
-	Sum   float64
+	Sum   float64 // NaN if it is unknown
 
+	// Count is that of the good readings. If it is 0, FirstTime and LastTime are those of skipped ones.
 	Count               int64
+	Skipped             int64 // readings that are bad, invalid or replaced
 	Min, Max            float64
 	FirstTime, LastTime int64
 	First, Last         float64
-	Integral            float64 // of the held value from FirstTime to LastTime, in value × milliseconds
+	Integral            float64 // of the held value, in value × milliseconds
 
-	Carry     float64 // of a counter: the sum of Carry between its readings
+	Uncovered int64 // the time from FirstTime to LastTime in which no value held
+	// Lead is the time from the first bad reading to FirstTime, and Trail that from LastTime to the next bad one, or 0.
+	Lead, Trail int64
+	Gap         int64 // the longest time after a good reading, in whole minutes, if that is above HoldMin
+	Cut         int64 // the Hold.Reach that a gap has exceeded, or 0
+
+	Carry     float64 // of a register without Runs: the sum of Carry between its readings
+	Runs      []Run   // of a counter that jumps. They are shared, and never changed
 	Sin, Cos  float64 // of an angle: like Integral
 	LastState string  // of a state
 	States    States  // of a state: from FirstTime to LastTime
 
+	// Stamp identifies the valid ranges and the corrections under which the cell was computed. It is 0 for none.
+	Stamp uint32
+	// Unassessed marks a cell from a release that held values across gaps and bad readings.
+	Unassessed bool
 	// Migrated marks a cell from an earlier release's history. It has no readings from which to compute it again.
 	Migrated bool
 	// Replaced is set by the reader on the first cell of new hardware. Its counter does not continue the previous one.
@@ -43,47 +56,65 @@ func Summable(v float64) bool { return math.Abs(v) < 1e12 }
 func Summary(start, last int64, unit string, count int64, sum, low, high float64) Cell {
 	mean := sum / float64(count)
 	return Cell{
-		Start: start, Migrated: true, Unit: unit, Count: count, Min: low, Max: high,
+		Start: start, Migrated: true, Unassessed: true, Unit: unit, Count: count, Sum: sum, Min: low, Max: high,
 		FirstTime: start, LastTime: last, First: mean, Last: mean, Integral: mean * float64(last-start),
 	}
 }
 
-func (c *Cell) span() float64 { return float64(c.LastTime - c.FirstTime) }
+// covered returns the time from the first reading to the last in which a value held.
+func (c *Cell) covered() int64 { return c.LastTime - c.FirstTime - c.Uncovered }
+
+func (c *Cell) middle() int64 { return c.FirstTime + (c.LastTime-c.FirstTime)/2 }
+
+// begin returns the time of the first reading, good or bad.
+func (c *Cell) begin() int64 { return c.FirstTime - c.Lead }
+
+// successor returns the time of the reading after the last good one, given the first one after the cell.
+func (c *Cell) successor(next int64) int64 {
+	if c.Trail > 0 {
+		next = min(next, c.LastTime+c.Trail)
+	}
+	return max(next, c.LastTime)
+}
 
 // Mean returns the time-weighted mean from the first reading to the last.
 func (c *Cell) Mean() float64 {
-	if c.LastTime == c.FirstTime {
+	if c.covered() <= 0 {
 		return c.Last
 	}
-	return min(max(c.Integral/c.span(), c.Min), c.Max)
+	return min(max(c.Integral/float64(c.covered()), c.Min), c.Max)
 }
 
-// counts returns a counter's first and last value. A migrated cell has only their mean, which a reset distorts, so its
-// lowest value stands for both.
-func (c *Cell) counts() (first, last float64) {
-	if c.Migrated {
-		return c.Min, c.Min
-	}
-	return c.First, c.Last
-}
+// SetMean sets the integral. The times must be set.
+func (c *Cell) SetMean(mean float64) { c.Integral = mean * float64(c.covered()) }
 
-// As changes the kind of a cell whose readings no longer exist. That is exact for a gauge, and otherwise an estimate.
-func (c *Cell) As(kind Kind) {
+// As changes the kind of a cell whose readings no longer exist. That is exact for a gauge and for a known sum, and
+// otherwise an estimate.
+func (c *Cell) As(kind Kind, s *Series) {
 	if c.Kind == kind || c.Text {
 		return
 	}
-	c.Carry, c.Sin, c.Cos, c.LastState, c.States = 0, 0, 0, "", nil
-	switch span := c.LastTime - c.FirstTime; kind {
-	case Counter:
+	if c.Count == 0 || kind.IsRegister() && c.Kind.IsRegister() {
+		c.flatten(s)
+		c.Kind = kind
+		return
+	}
+	c.Carry, c.Runs, c.Sin, c.Cos, c.LastState, c.States = 0, nil, 0, 0, "", nil
+	switch span := c.covered(); kind {
+	case Counter, Resetting:
 		c.Carry = Carry(c.First, c.Last)
+	case Amount:
+		if math.IsNaN(c.Sum) {
+			c.Sum = c.Mean() * float64(c.Count)
+		}
 	case Angle:
 		sin, cos := math.Sincos(c.Mean() * radiansPer(c.Unit))
-		c.Sin, c.Cos = sin*c.span(), cos*c.span()
+		c.Sin, c.Cos = sin*float64(span), cos*float64(span)
 	case State:
 		// The mean divides the time between the extremes, which is exact if there are two states.
 		low, high, inHigh := stateOf(payload.Float(c.Min)), stateOf(payload.Float(c.Max)), span
 		if c.Max > c.Min {
-			inHigh = int64(math.Round((c.Mean() - c.Min) / (c.Max - c.Min) * c.span()))
+			inHigh = int64(math.Round((c.Mean() - c.Min) / (c.Max - c.Min) * float64(span)))
 		}
 		if c.LastState = high; c.Last-c.Min < c.Max-c.Last {
 			c.LastState = low
@@ -95,7 +126,7 @@ func (c *Cell) As(kind Kind) {
 
 // AsBoolean is As(State) for a cell of booleans, which were counted as 0 and 1.
 func (c *Cell) AsBoolean() {
-	c.As(State)
+	c.As(State, &Series{})
 	name := func(state string) string { return stateOf(payload.Bool(state != "0" && state != "false")) }
 	stays := c.States
 	c.LastState, c.States = name(c.LastState), nil
@@ -110,82 +141,138 @@ func (c *Cell) Convert(unit string) bool {
 	if !ok {
 		return false
 	}
-	if c.Unit = cmp.Or(unit, c.Unit); by != identity {
-		c.Integral = c.Integral*by.factor + by.offset*c.span()
-		c.Min, c.Max, c.First, c.Last = by.apply(c.Min), by.apply(c.Max), by.apply(c.First), by.apply(c.Last)
-		c.Carry, c.Plain = c.Carry*by.factor, false
+	c.Unit = cmp.Or(unit, c.Unit)
+	if by == identity {
+		return true
+	}
+	c.Integral = c.Integral*by.factor + by.offset*float64(c.covered())
+	c.Min, c.Max, c.First, c.Last = by.apply(c.Min), by.apply(c.Max), by.apply(c.First), by.apply(c.Last)
+	c.Carry, c.Sum, c.Plain = c.Carry*by.factor, c.Sum*by.factor+by.offset*float64(c.Count), false
+	c.Runs = slices.Clone(c.Runs)
+	for i := range c.Runs {
+		r := &c.Runs[i]
+		r.First, r.Last, r.Carry = by.apply(r.First), by.apply(r.Last), r.Carry*by.factor
 	}
 	return true
 }
 
 // Continues reports whether two cells belong to one series: both have text, or numbers in units that can be converted.
+// Bad readings belong to any.
 func (c *Cell) Continues(other *Cell) bool {
 	_, ok := conversionOf(c.Unit, other.Unit)
-	return ok && c.Text == other.Text
+	return ok && c.Text == other.Text || c.Count == 0 || other.Count == 0
+}
+
+// Precedes reports whether all readings of a cell are known to lie before those of another of its kind.
+func (c *Cell) Precedes(other *Cell) bool {
+	if c.LastTime >= other.begin() {
+		return false
+	}
+	// When the bad readings after the last good one ended is not kept.
+	return c.Count == 0 || other.Count == 0 || c.Kind == other.Kind && c.Trail == 0
 }
 
 // Merge adds a cell that Continues c. The result has the kind and the unit of the later one. It is exact if one cell
 // ends before the other begins. Otherwise the extremes and the count are exact, and each mean weighs by its count.
-func (c *Cell) Merge(other Cell) {
-	if other.LastTime < c.LastTime {
+func (c *Cell) Merge(other Cell, s *Series) {
+	if other.Count > 0 && (c.Count == 0 || other.LastTime < c.LastTime) {
 		other.Start, other.States = c.Start, slices.Clone(other.States)
 		*c, other = other, *c
 	}
-	c.Plain, c.Sum = c.Plain && other.Plain && c.Unit == other.Unit && c.LastTime < other.FirstTime, c.Sum+other.Sum
+	c.Skipped += other.Skipped
+	c.Unassessed, c.Replaced = c.Unassessed || other.Unassessed, c.Replaced || other.Replaced
+	if other.Count == 0 {
+		c.addBad(other.FirstTime, other.LastTime)
+		return
+	}
+	c.Plain = c.Plain && other.Plain && c.Unit == other.Unit && c.LastTime < other.FirstTime
 	c.Convert(other.Unit)
-	c.As(other.Kind)
+	c.As(other.Kind, s)
 	if c.LastTime < other.FirstTime {
-		c.extend(&other)
+		c.extend(&other, s)
 	} else {
-		c.blend(&other)
+		c.blend(&other, s)
 	}
 	c.Count, c.Min, c.Max = c.Count+other.Count, min(c.Min, other.Min), max(c.Max, other.Max)
-	c.LastTime, c.Last, c.LastState = other.LastTime, other.Last, other.LastState
+	c.Sum, c.Gap, c.Cut = c.Sum+other.Sum, max(c.Gap, other.Gap), max(c.Cut, other.Cut)
+	c.LastTime, c.Last, c.LastState, c.Trail = other.LastTime, other.Last, other.LastState, other.Trail
 	c.Migrated = c.Migrated && other.Migrated
 }
 
-// extend holds the last value until a later cell, and adds that cell's integrals.
-func (c *Cell) extend(next *Cell) {
-	gap := next.FirstTime - c.LastTime
-	c.Integral += c.Last*float64(gap) + next.Integral
-	switch c.Kind {
-	case Counter:
-		c.Carry += Carry(c.Last, next.First) + next.Carry
-	case Angle:
-		sin, cos := math.Sincos(c.Last * radiansPer(c.Unit))
-		c.Sin, c.Cos = c.Sin+sin*float64(gap)+next.Sin, c.Cos+cos*float64(gap)+next.Cos
-	case State:
-		c.States = c.States.add(c.LastState, gap).addAll(next.States, 1)
+// addBad adds bad readings from one time to another. One that shares its time with a good reading ends nothing.
+func (c *Cell) addBad(first, last int64) {
+	if c.Count == 0 {
+		c.FirstTime, c.LastTime = min(c.FirstTime, first), max(c.LastTime, last)
+		return
+	}
+	c.Lead = max(c.Lead, c.FirstTime-first)
+	if first <= c.LastTime {
+		first = last
+	}
+	if first > c.LastTime {
+		c.Trail = c.successor(first) - c.LastTime
 	}
 }
 
+// extend holds the last value towards a later cell, and adds that cell's integrals.
+func (c *Cell) extend(next *Cell, s *Series) {
+	held := c.successor(next.begin()) - c.LastTime
+	if held > HoldMin {
+		hold := s.Hold(c.Kind)
+		c.Gap = max(c.Gap, wholeMinutes(held))
+		if held > hold.Reach {
+			held, c.Cut = hold.Tail, hold.Reach
+		}
+	}
+	c.Integral += c.Last*float64(held) + next.Integral
+	switch c.Kind {
+	case Counter:
+		c.joinRuns(next, held, s)
+	case Resetting:
+		c.Carry += s.carry(c.LastTime, next.FirstTime, c.Last, next.First) + next.Carry
+	case Angle:
+		sin, cos := math.Sincos(c.Last * radiansPer(c.Unit))
+		c.Sin, c.Cos = c.Sin+sin*float64(held)+next.Sin, c.Cos+cos*float64(held)+next.Cos
+	case State:
+		c.States = c.States.add(c.LastState, held).addAll(next.States, 1)
+	}
+	c.Uncovered += next.FirstTime - c.LastTime - held + next.Uncovered
+}
+
 // blend estimates the integrals of two cells that overlap. other does not end before c.
-func (c *Cell) blend(other *Cell) {
+func (c *Cell) blend(other *Cell, s *Series) {
+	c.flatten(s)
+	other.flatten(s)
 	out := Cell{FirstTime: min(c.FirstTime, other.FirstTime), LastTime: other.LastTime}
+	out.Uncovered = min(c.Uncovered+other.Uncovered, out.covered()-max(c.covered(), other.covered()))
 	for _, part := range [...]Cell{*c, *other} {
-		if part.LastTime == part.FirstTime { // give a single reading a millisecond
-			part.extend(&Cell{FirstTime: part.LastTime + 1, First: part.Last})
+		if part.covered() <= 0 { // give a single reading a millisecond
+			part.Trail = 0
+			part.extend(&Cell{FirstTime: part.LastTime + 1, LastTime: part.LastTime + 1, First: part.Last}, s)
 			part.LastTime++
 		}
-		share := float64(part.Count) / float64(c.Count+other.Count) * out.span() / part.span()
+		share := float64(part.Count) / float64(c.Count+other.Count) * float64(out.covered()) / float64(part.covered())
 		out.Integral += part.Integral * share
 		out.Sin, out.Cos = out.Sin+part.Sin*share, out.Cos+part.Cos*share
 		out.States = out.States.addAll(part.States, share)
 	}
+	begin := min(c.begin(), other.begin())
 	if other.FirstTime < c.FirstTime {
 		c.FirstTime, c.First = other.FirstTime, other.First
 	}
-	if c.Integral, c.Sin, c.Cos, c.States = out.Integral, out.Sin, out.Cos, out.States; c.Kind == Counter {
+	c.Integral, c.Sin, c.Cos, c.States = out.Integral, out.Sin, out.Cos, out.States
+	c.Uncovered, c.Lead = out.Uncovered, c.FirstTime-begin
+	if c.Kind.IsRegister() {
 		c.Carry = max(c.Carry, other.Carry, Carry(c.First, other.Last))
 	}
 }
 
 // Fold merges a cell into the one that it continues among the last cells with the same start, or appends it. Migrated
 // cells stay apart from the others.
-func Fold(cells []Cell, c Cell) []Cell {
+func Fold(cells []Cell, c Cell, s *Series) []Cell {
 	for i := len(cells) - 1; i >= 0 && cells[i].Start == c.Start; i-- {
 		if cells[i].Migrated == c.Migrated && cells[i].Continues(&c) {
-			cells[i].Merge(c)
+			cells[i].Merge(c, s)
 			return cells
 		}
 	}

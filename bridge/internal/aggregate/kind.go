@@ -23,9 +23,19 @@ const (
 	Counter
 	Angle
 	State
+	Resetting // a counter that returns to 0 regularly, such as today's energy
+	Amount    // what was consumed in the interval that begins at the reading's time
+	// KindCount is above all kinds.
+	KindCount
 )
 
-var kindNames = [...]string{"", "gauge", "counter", "angle", "state"}
+var kindNames = [KindCount]string{"", "gauge", "counter", "angle", "state", "resetting", "amount"}
+
+// IsRegister reports whether consumption is the difference between readings.
+func (k Kind) IsRegister() bool { return k == Counter || k == Resetting }
+
+// Consumes reports whether the kind has a consumption.
+func (k Kind) Consumes() bool { return k.IsRegister() || k == Amount }
 
 func (k Kind) String() string { return kindNames[k] }
 
@@ -68,13 +78,27 @@ func (k *Kinds) Of(set Kind, measure, unit string, value payload.Kind) Kind {
 	return kind
 }
 
-// infer guesses the kind of a number. Profiles take part through the names and units that they give. In doubt it is a
-// gauge: a level that is taken for a counter would have its falls ignored.
+// infer guesses the kind of a number. Profiles take part through the names and units that they give.
 func infer(measure, unit string) Kind {
 	words := wordsOf(measure)
 	has := func(list ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(list, w) })
 	}
+	kind, quantity := inferBasic(measure, unit, words, has), scaleOf(unit).quantity
+	consumed := quantity == "energy" || quantity == "volume" || has("rain", "precipitation", "pulses")
+	switch {
+	case consumed && has("delta", "interval", "period", "increment") && !has("rate", "price", "cost", "forecast"):
+		return Amount
+	case kind == Counter && has("yesterday", "previous"): // it changes once a day, to any value
+		return Gauge
+	case kind == Counter && has("today", "daily", "weekly", "monthly", "session", "uptime"):
+		return Resetting
+	}
+	return kind
+}
+
+// inferBasic returns a gauge in doubt: a level that is taken for a counter would have its falls ignored.
+func inferBasic(measure, unit string, words []string, has func(...string) bool) Kind {
 	level := has("battery", "remaining", "capacity", "stored", "level", "free", "available", "rate", "price", "cost",
 		"delta", "interval", "period", "forecast", "power", "factor", "temperature", "temp")
 	total := has("total", "counter", "cumulative", "meter", "odometer", "uptime", "pulses", "totalizer", "totaliser")

@@ -5,12 +5,15 @@ import (
 	"slices"
 )
 
-// Place combines the points of devices, which must have one unit. Each device has the same weight in the mean, however
-// often it reports. Counts, consumption and the times in states are added up. Its memory does not grow with the number
-// of devices. The zero Place is empty.
+// Place combines the points of devices, which must have one unit. Each device has the same weight in the mean and in
+// the coverage, however often it reports. Counts, consumption and the times in states are added up. The zero Place is
+// empty.
 type Place struct {
-	index map[int64]int // by the start of the interval
-	sums  []placeSum
+	index   map[int64]int // by the start of the interval
+	sums    []placeSum
+	devices int
+	// absent has the starts and the ends of the spans in which a device is not expected.
+	absent [2][]int64
 }
 
 type placeSum struct {
@@ -18,50 +21,87 @@ type placeSum struct {
 	mean Mean
 }
 
-// Add includes the points of one device.
+// Add includes the points of one device. Call it also for a device without any, which lowers the coverage.
 func (p *Place) Add(points []Point) {
 	if p.index == nil {
 		p.index, p.sums = make(map[int64]int, len(points)), make([]placeSum, 0, len(points))
 	}
+	p.devices++
 	at := -1
 	for i := range points {
 		one := &points[i]
-		if at++; at >= len(p.sums) || p.sums[at].Start != one.Start {
+		at++
+		if at >= len(p.sums) || p.sums[at].Start != one.Start {
 			at = p.find(one)
 		}
-		sum := &p.sums[at]
-		sum.Count, sum.Devices, sum.States = sum.Count+one.Count, sum.Devices+1, sum.States.addAll(one.States, 1)
-		if one.Text {
-			continue
-		}
-		if sum.Text { // these are its first numbers
-			sum.Text, sum.Kind, sum.Min, sum.Max = false, one.Kind, one.Min, one.Max
-			sum.mean = Mean{Kind: one.Kind, Unit: one.Unit}
-		}
-		if one.Kind == Counter {
-			sum.Kind = Counter
-		}
-		sum.Unit, sum.Min, sum.Max = cmp.Or(sum.Unit, one.Unit), min(sum.Min, one.Min), max(sum.Max, one.Max)
-		sum.Consumption += one.Consumption
-		sum.mean.Add(one.Mean, 1)
+		p.sums[at].add(one)
 	}
+}
+
+// Absent notes that one of the added devices is not expected in the intervals that lie within a span, as after its
+// retirement. The spans of a device must not overlap.
+func (p *Place) Absent(from, to int64) {
+	if from < to {
+		p.absent[0], p.absent[1] = append(p.absent[0], from), append(p.absent[1], to)
+	}
+}
+
+func (sum *placeSum) add(one *Point) {
+	sum.Count += one.Count
+	sum.Skipped += one.Skipped
+	sum.Glitches += one.Glitches
+	sum.Resets += one.Resets
+	sum.Devices += one.Devices
+	sum.Coverage += one.Coverage
+	sum.States = sum.States.addAll(one.States, 1)
+	sum.CoverageUnknown = sum.CoverageUnknown || one.CoverageUnknown
+	sum.Estimated = sum.Estimated || one.Estimated
+	sum.Edited = sum.Edited || one.Edited
+	sum.Suspect = sum.Suspect || one.Suspect
+	if one.Text {
+		return
+	}
+	if sum.Text { // these are its first numbers
+		sum.Text, sum.Kind = false, one.Kind
+		sum.mean = Mean{Kind: one.Kind, Unit: one.Unit}
+	}
+	if one.Kind.Consumes() {
+		sum.Kind = one.Kind
+	}
+	sum.Unit = cmp.Or(sum.Unit, one.Unit)
+	sum.Consumption, sum.Consumed = sum.Consumption+one.Consumption, sum.Consumed || one.Consumed
+	if !one.HasValue() {
+		return
+	}
+	if sum.mean.weight == 0 {
+		sum.Min, sum.Max = one.Min, one.Max
+	}
+	sum.Min, sum.Max = min(sum.Min, one.Min), max(sum.Max, one.Max)
+	sum.mean.Add(one.Mean, 1)
 }
 
 func (p *Place) find(one *Point) int {
 	at, found := p.index[one.Start]
 	if !found {
 		at, p.index[one.Start] = len(p.sums), len(p.sums)
-		p.sums = append(p.sums, placeSum{Point: Point{Start: one.Start, Kind: State, Text: true}})
+		p.sums = append(p.sums, placeSum{Point: Point{Start: one.Start, End: one.End, Kind: State, Text: true}})
 	}
 	return at
 }
 
 // Points returns the points of the place, the oldest first.
 func (p *Place) Points() []Point {
+	slices.Sort(p.absent[0])
+	slices.Sort(p.absent[1])
 	out := make([]Point, len(p.sums))
 	for i := range p.sums {
-		out[i] = p.sums[i].Point
-		out[i].Mean, _ = p.sums[i].mean.Value()
+		point := &out[i]
+		*point = p.sums[i].Point
+		point.Mean, _ = p.sums[i].mean.Value()
+		begun, _ := slices.BinarySearch(p.absent[0], point.Start+1)
+		ended, _ := slices.BinarySearch(p.absent[1], point.End)
+		expected := p.devices - max(0, begun-ended)
+		point.Coverage = min(1, point.Coverage/float64(max(1, expected, point.Devices)))
 	}
 	slices.SortFunc(out, func(a, b Point) int { return cmp.Compare(a.Start, b.Start) })
 	return out

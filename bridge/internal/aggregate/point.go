@@ -5,50 +5,38 @@ import (
 	"slices"
 )
 
-// A value holds until the next reading, if that follows within the kind's Reach. Otherwise the device counts as having
-// stopped, and the value holds only for the kind's tail. Neither depends on a learnt pace, which would make results
-// depend on the order of arrival.
-const (
-	// gaugeReach covers a daily heartbeat, and the longest cell: the day on which daylight saving time ends.
-	// Limit: Time between two readings of a gauge or an angle across which the first value holds.
-	gaugeReach = 25 * hourMs
-	// counterReach covers a meter that is read monthly, and a machine that keeps its state for weeks.
-	// Limit: Time between two readings of a counter or a state across which consumption and time are counted.
-	counterReach = 35 * dayMs
-	// gaugeTail keeps a dead sensor from weighing on the mean of its place for long.
-	gaugeTail = hourMs
-	stateTail = gaugeReach
-)
-
-// Reach is how far before and after a range readings can affect its points.
-func (k Kind) Reach() int64 {
-	if k == Counter || k == State {
-		return counterReach
-	}
-	return gaugeReach
-}
-
-func (k Kind) tail() int64 {
-	if k == State {
-		return stateTail
-	}
-	return gaugeTail
-}
-
 // Point has the aggregates of an interval.
 type Point struct {
-	Start int64
-	Kind  Kind
-	Unit  string
-	Text  bool // there are only Count and States
+	Start, End int64
+	Kind       Kind
+	Unit       string
+	Text       bool // there are only Count and States
 
-	Mean        float64 // weighted by time, and circular for an angle
-	Min, Max    float64 // of the readings; without any, the value that held
-	Count       int64   // 0 if only an earlier value held
-	Consumption float64 // of a counter
-	States      States  // of a state
-	Devices     int     // that have a value in the interval
+	Devices  int     // that have a value in the interval. If it is 0, the next three mean nothing
+	Mean     float64 // over the measured time, and circular for an angle
+	Min, Max float64 // of the readings; without any, the value that held
+	Count    int64   // 0 if only an earlier value held
+	States   States  // of a state
+
+	Consumption float64 // of a kind that Consumes
+	Consumed    bool    // Consumption is known
+
+	// Coverage is the measured share of the interval up to now, from 0 to 1. For a place it is the mean of its devices'.
+	Coverage float64
+	// CoverageUnknown is set if the interval has aggregates of an earlier release whose readings no longer exist.
+	CoverageUnknown bool
+	Estimated       bool // the consumption is a share of a step across a gap, or across several intervals
+	Edited          bool // a correction applies
+	Suspect         bool // set by Suspects
+
+	Skipped          int64 // readings that are bad, invalid or replaced
+	Glitches, Resets int64 // of a counter
+
+	covered int64 // the measured time
 }
+
+// HasValue reports whether the point has a reading or a value that held. Otherwise it is in a gap.
+func (p *Point) HasValue() bool { return p.Devices > 0 }
 
 // Range selects points.
 type Range struct {
@@ -59,8 +47,9 @@ type Range struct {
 
 // Select returns the cells of one series among the cells of a device: the numbers that can be converted to a unit, or
 // else the text. With the unit "" it is that of the latest numbers. They are converted, given the kind of the latest
-// one unless kind is set, and put in order. others lists the units of the numbers that were left out. cells is reused.
-func Select(cells []Cell, kind Kind, unit string) (selected []Cell, others []string) {
+// one unless the series has one, and put in order. others lists the units of the numbers that were left out. cells is
+// reused.
+func Select(cells []Cell, s *Series, unit string) (selected []Cell, others []string) {
 	byTime := func(a, b Cell) int { return cmp.Compare(a.FirstTime, b.FirstTime) }
 	for i := 1; i < len(cells); i++ {
 		if cells[i].FirstTime < cells[i-1].FirstTime {
@@ -68,22 +57,33 @@ func Select(cells []Cell, kind Kind, unit string) (selected []Cell, others []str
 			break
 		}
 	}
-	text := true
-	for i := len(cells) - 1; i >= 0 && (text || unit == ""); i-- {
-		if c := &cells[i]; !c.Text {
-			text, unit = false, cmp.Or(unit, c.Unit)
+	text, numbers, kind := false, false, s.Kind
+	for i := len(cells) - 1; i >= 0 && (!numbers || unit == ""); i-- {
+		if c := &cells[i]; c.Text {
+			text = true
+		} else if c.Count > 0 {
+			numbers, unit, kind = true, cmp.Or(unit, c.Unit), cmp.Or(kind, c.Kind)
 		}
 	}
+	text = text && !numbers
+	if text {
+		kind = State
+	}
+	kind = cmp.Or(kind, Gauge)
 	n := 0
 	for i := range cells {
-		switch c := &cells[i]; {
+		c := &cells[i]
+		if c.Count == 0 {
+			c.Kind, c.Unit, c.Text = kind, unit, text
+		}
+		switch {
 		case c.Text != text:
 		case !text && c.Unit != unit && !c.Convert(unit):
 			if !slices.Contains(others, c.Unit) {
 				others = append(others, c.Unit)
 			}
 		case n > 0 && cells[n-1].LastTime >= c.FirstTime && cells[n-1].Start == c.Start:
-			cells[n-1].Merge(*c)
+			cells[n-1].Merge(*c, s)
 		default:
 			if n != i {
 				cells[n] = *c
@@ -92,38 +92,51 @@ func Select(cells []Cell, kind Kind, unit string) (selected []Cell, others []str
 		}
 	}
 	for i := range cells[:n] {
-		cells[i].As(cmp.Or(kind, cells[n-1].Kind, Gauge))
+		cells[i].As(kind, s)
 	}
 	return cells[:n], others
 }
 
-// Append appends the points of the cells that Select returned. These must include the nearest cell on each side of the
-// range, within their kind's Reach. A cell counts in the interval that has the middle of its readings. There is a point
-// for each interval with a reading or a held value.
-func (r Range) Append(points []Point, cells []Cell) []Point {
-	w := walk{Range: r, points: points}
+// Append appends the points of the cells that Select returned. These must include those around the range, as far as the
+// series' values hold, and for a counter two with good values on each side. A cell counts in the interval that has the
+// middle of its readings. There is a point for each interval with a reading, a held value or a consumption.
+func (r Range) Append(points []Point, cells []Cell, s *Series) []Point {
+	if len(cells) == 0 {
+		return points
+	}
+	kind := cells[0].Kind
+	w := walk{Range: r, series: *s, hold: s.Hold(kind), points: points, first: len(points)}
 	for i := range cells {
 		c := &cells[i]
 		w.addCell(c)
-		until, consumption := min(c.LastTime+c.Kind.tail(), r.Now), 0.0
-		if i+1 < len(cells) && cells[i+1].FirstTime-c.LastTime <= c.Kind.Reach() {
-			next := &cells[i+1]
-			if until = next.FirstTime; c.Kind == Counter && !next.Replaced {
-				_, from := c.counts()
-				to, _ := next.counts()
-				consumption = to - from + Carry(from, to)
-			}
+		until := w.until(cells, i)
+		w.addGap(c, c.middle(), c.LastTime)
+		w.addHeld(c, until)
+		if i+1 < len(cells) {
+			w.addGap(c, until, cells[i+1].middle())
 		}
-		w.hold(c, until, consumption)
 	}
 	w.finish()
-	return w.points
+	if kind.IsRegister() {
+		w.consume(cells)
+	}
+	own := slices.DeleteFunc(w.points[w.first:], func(p Point) bool {
+		return !p.HasValue() && !p.Consumed && p.Skipped == 0
+	})
+	for i := range own {
+		p := &own[i]
+		p.Coverage = min(1, float64(p.covered)/float64(max(1, min(p.End, r.Now)-p.Start)))
+	}
+	return w.points[:w.first+len(own)]
 }
 
 // walk builds points in the order of time.
 type walk struct {
 	Range
+	series Series
+	hold   Hold
 	points []Point
+	first  int // the index of the series' first point
 
 	open bool // the last point is not finished
 	end  int64
@@ -132,23 +145,42 @@ type walk struct {
 	// When migrated readings were taken is unknown, so they weigh by their number against the later ones of a point.
 	migrated Mean
 	later    int64
+
+	found   int   // by find, after first
+	outside Point // takes what lies outside the range
+}
+
+// until returns the end of the last value of one of the cells.
+func (w *walk) until(cells []Cell, i int) int64 {
+	c, next := &cells[i], int64(never)
+	if c.Count == 0 {
+		return c.LastTime
+	}
+	if i+1 < len(cells) {
+		next = cells[i+1].begin()
+	}
+	next = c.successor(next)
+	until := w.hold.until(c.LastTime, next)
+	if until != next {
+		return min(until, w.Now)
+	}
+	return until
 }
 
 // at returns the point of a time, or the last point if that is later.
 func (w *walk) at(ms int64, c *Cell) *Point {
 	if !w.open || ms >= w.end {
 		w.finish()
-		p := Point{Kind: c.Kind, Unit: c.Unit, Text: c.Text, Min: c.Last, Max: c.Last, Devices: 1}
-		p.Start, w.end = w.Calendar.Interval(ms)
-		w.points, w.open, w.mean = append(w.points, p), true, Mean{Kind: c.Kind, Unit: c.Unit}
+		p := Point{Kind: c.Kind, Unit: c.Unit, Text: c.Text}
+		p.Start, p.End = w.Calendar.Interval(ms)
+		w.points, w.open, w.end, w.mean = append(w.points, p), true, p.End, Mean{Kind: c.Kind, Unit: c.Unit}
 		w.migrated, w.later = w.mean, 0
 	}
-	w.last = c.Last
 	return &w.points[len(w.points)-1]
 }
 
 func (w *walk) finish() {
-	if !w.open {
+	if !w.open || !w.points[len(w.points)-1].HasValue() {
 		return
 	}
 	p := &w.points[len(w.points)-1]
@@ -163,11 +195,15 @@ func (w *walk) finish() {
 }
 
 func (w *walk) addCell(c *Cell) {
-	middle := c.FirstTime + (c.LastTime-c.FirstTime)/2
+	middle := c.middle()
 	if middle < w.From || middle >= w.To {
 		return
 	}
 	p, m := w.at(middle, c), &w.mean
+	p.Skipped += c.Skipped
+	if c.Count == 0 {
+		return
+	}
 	if c.Migrated && w.later == 0 {
 		w.migrated.Add(c.Mean(), float64(c.Count))
 	} else if w.migrated.weight > 0 {
@@ -179,27 +215,53 @@ func (w *walk) addCell(c *Cell) {
 	if p.Count == 0 {
 		p.Min, p.Max = c.Min, c.Max
 	}
+	p.Devices, w.last = 1, c.Last
 	p.Count, p.Min, p.Max = p.Count+c.Count, min(p.Min, c.Min), max(p.Max, c.Max)
+	p.CoverageUnknown = p.CoverageUnknown || c.Unassessed
+	p.States = p.States.addAll(c.States, 1)
 	if c.Migrated && c.First == c.Last && c.Kind != Angle {
 		m.cover(c.Last, c.Last) // its mean stays the same to the last digit
 	} else {
 		m.cover(c.Min, c.Max)
 	}
-	m.weight, m.sum, m.sin, m.cos = m.weight+c.span(), m.sum+c.Integral, m.sin+c.Sin, m.cos+c.Cos
-	if p.States = p.States.addAll(c.States, 1); c.Kind == Counter && !c.Migrated {
-		p.Consumption += c.Last - c.First + c.Carry
+	m.weight, m.sum, m.sin, m.cos = m.weight+float64(c.covered()), m.sum+c.Integral, m.sin+c.Sin, m.cos+c.Cos
+	if !c.Kind.IsRegister() {
+		p.covered += c.covered()
+	}
+	if c.Kind == Amount {
+		p.Consumption, p.Consumed = p.Consumption+c.Sum, true
 	}
 }
 
-// hold adds the time for which the last value of a cell holds, and spreads the consumption evenly over that time.
-func (w *walk) hold(c *Cell, until int64, consumption float64) {
+// addHeld adds the time for which the last value of a cell holds.
+func (w *walk) addHeld(c *Cell, until int64) {
 	for from, to := max(c.LastTime, w.From), min(until, w.To); from < to; from = w.end {
 		p := w.at(from, c)
 		millis := min(to, w.end) - from
-		w.mean.Add(c.Last, float64(millis))
-		p.Consumption += consumption * (float64(millis) / float64(until-c.LastTime))
-		if c.Kind == State {
-			p.States = p.States.add(c.LastState, millis)
+		if !p.HasValue() {
+			p.Devices, p.Min, p.Max = 1, c.Last, c.Last
 		}
+		w.last = c.Last
+		w.mean.Add(c.Last, float64(millis))
+		switch c.Kind {
+		case Counter, Resetting: // consume decides what was measured
+			continue
+		case State:
+			p.States = p.States.add(c.LastState, millis)
+		case Amount:
+			// Between irregular pulses nothing was consumed. A regular amount belongs to its whole interval.
+			p.Consumed = p.Consumed || w.series.Every(Amount) == 0
+		}
+		p.covered += millis
+	}
+}
+
+// addGap creates the points of a register in a range, which may get a share of a step.
+func (w *walk) addGap(c *Cell, from, to int64) {
+	if !c.Kind.IsRegister() {
+		return
+	}
+	for from, to = max(from, w.From), min(to, w.To); from < to; from = w.end {
+		w.at(from, c)
 	}
 }

@@ -13,16 +13,10 @@ import (
 type Reading struct {
 	Time   int64
 	Nanos  int32
-	Bad    bool // see payload.Reading.IsBad
+	Bad    bool // it has a bad quality, or another reading replaces it
 	Value  payload.Value
 	Unit   string
 	Window *payload.Window
-}
-
-// Series is what determines the kind of readings, apart from the readings themselves.
-type Series struct {
-	Measure string
-	Kind    Kind // from the registry, or Unknown
 }
 
 // Summariser turns readings into cells. It remembers the kinds that it inferred, so reuse it for many devices.
@@ -36,9 +30,9 @@ type Summariser struct {
 }
 
 // Append folds readings of a series into its cells, which must not end after the first of them. It sorts the readings
-// if necessary. An interval has one cell, unless it has both text and numbers, or units that cannot be converted. Bad
-// readings are left out.
-func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []Cell {
+// if necessary. An interval has one cell, unless it has both text and numbers, or units that cannot be converted. A bad
+// reading is counted, and ends the value before it.
+func (s *Summariser) Append(cells []Cell, series *Series, readings []Reading) []Cell {
 	for i := 1; i < len(readings); i++ {
 		if readings[i].Time <= readings[i-1].Time {
 			slices.SortFunc(readings, compareReadings)
@@ -52,23 +46,26 @@ func (s *Summariser) Append(cells []Cell, series Series, readings []Reading) []C
 		for n = 1; n < len(readings) && simultaneous(r, &readings[n]); {
 			n++
 		}
-		if r.class() == payload.None {
-			continue
-		}
 		if r.Time >= end {
 			start, end = s.interval(r.Time)
+		}
+		if r.class() == payload.None {
+			cells = Fold(cells, Cell{Start: start, Skipped: int64(n), FirstTime: r.Time, LastTime: r.Time}, series)
+			continue
 		}
 		if previous == nil || previous.Unit != r.Unit || previous.class() != r.class() {
 			previous, kind = r, s.kinds.Of(series.Kind, series.Measure, r.Unit, r.Value.Kind())
 		}
-		if last := len(cells) - 1; last >= 0 && n == 1 && cells[last].Start == start && cells[last].append(kind, r) {
+		last := len(cells) - 1
+		if last >= 0 && n == 1 && cells[last].Start == start && cells[last].append(kind, r, series) {
 			continue
 		}
 		c := instant(kind, readings[:n])
-		if c.Start = start; kind == Counter && n == 1 && r.Window != nil && r.Window.Ends {
+		c.Start = start
+		if kind.IsRegister() && n == 1 && r.Window != nil && r.Window.Ends {
 			c.spanWindow(r.Window, end)
 		}
-		cells = Fold(cells, c)
+		cells = Fold(cells, c, series)
 	}
 	return cells
 }
@@ -84,14 +81,22 @@ func (s *Summariser) interval(ms int64) (start, end int64) {
 }
 
 // append is Merge for the most common readings, without its copying. It reports false for any other.
-func (c *Cell) append(kind Kind, r *Reading) bool {
-	if kind != c.Kind || kind > Counter || r.Unit != c.Unit || r.Window != nil || r.Time <= c.LastTime {
+func (c *Cell) append(kind Kind, r *Reading, s *Series) bool {
+	gap := r.Time - c.LastTime
+	if kind != c.Kind || kind == Angle || kind == State || r.Unit != c.Unit || r.Window != nil {
+		return false
+	}
+	if gap <= 0 || c.Trail > 0 || gap > HoldMin && gap > s.Hold(kind).Reach {
 		return false
 	}
 	v, _ := r.Value.Float()
-	if c.Integral += c.Last * float64(r.Time-c.LastTime); kind == Counter {
-		c.Carry += Carry(c.Last, v)
+	if kind.IsRegister() && (c.Runs != nil || s.Restarts != nil || jumps(c.Last, v)) {
+		return false
 	}
+	if gap > HoldMin {
+		c.Gap = max(c.Gap, wholeMinutes(gap))
+	}
+	c.Integral += c.Last * float64(gap)
 	c.Count, c.Min, c.Max, c.LastTime, c.Last = c.Count+1, min(c.Min, v), max(c.Max, v), r.Time, v
 	c.Plain, c.Sum = c.Plain && Summable(v), c.Sum+v
 	return true
@@ -130,8 +135,16 @@ func (c *Cell) spanWindow(w *payload.Window, end int64) {
 		return
 	}
 	c.FirstTime, c.LastTime, c.Last = c.FirstTime+w.FirstMs, c.FirstTime+w.LastMs, w.Last
-	if c.Integral = w.Sum / float64(c.Count) * c.span(); Carry(w.First, w.Min) != 0 || Carry(w.Max, w.Last) != 0 {
+	c.SetMean(w.Sum / float64(c.Count))
+	switch {
+	case c.Kind == Resetting && (Carry(w.First, w.Min) != 0 || Carry(w.Max, w.Last) != 0):
 		c.Carry = Carry(w.Max, w.Min)
+	case c.Kind == Counter && jumps(w.First, w.Last): // its other values are unknown, or a glitch that has ended
+		first := Run{From: c.FirstTime, To: c.FirstTime, First: w.First, Last: w.First, Held: c.covered()}
+		if w.Last < w.First && !jumps(w.First, w.Max) {
+			first.Last = w.Max
+		}
+		c.Runs = []Run{first, {From: c.LastTime, To: c.LastTime, First: w.Last, Last: w.Last}}
 	}
 }
 
@@ -143,7 +156,7 @@ func instant(kind Kind, readings []Reading) Cell {
 	mean := Mean{Kind: kind, Unit: c.Unit}
 	for i := range readings {
 		c.Last, _ = readings[i].Value.Float()
-		w := payload.Window{Count: 1, Min: c.Last, Max: c.Last}
+		w := payload.Window{Count: 1, Min: c.Last, Max: c.Last, Sum: c.Last}
 		if own := readings[i].Window; own != nil && own.Count > 0 {
 			w = *own
 		}
@@ -151,6 +164,7 @@ func instant(kind Kind, readings []Reading) Cell {
 			c.Min, c.Max = w.Min, w.Max
 		}
 		c.Count, c.Min, c.Max = c.Count+w.Count, min(c.Min, w.Min), max(c.Max, w.Max)
+		c.Sum += w.Sum
 		if len(readings) > 1 {
 			mean.Add(c.Last, float64(w.Count))
 		}
@@ -158,12 +172,12 @@ func instant(kind Kind, readings []Reading) Cell {
 	switch {
 	case kind == State:
 		c.LastState = stateOf(last.Value)
-	case kind == Counter:
+	case kind.IsRegister():
 		c.Last = c.Min
 	case c.Min != c.Max && len(readings) > 1:
 		c.Last, _ = mean.Value()
 	}
 	c.FirstTime, c.LastTime, c.First = last.Time, last.Time, c.Last
-	c.Plain, c.Sum = c.Count == 1 && !c.Text && Summable(c.Last), c.Last
+	c.Plain = c.Count == 1 && !c.Text && Summable(c.Last)
 	return c
 }

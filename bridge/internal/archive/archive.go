@@ -136,6 +136,7 @@ type Archive struct {
 	zones                atomic.Pointer[zoneIndex]
 	damage               damage
 	space                space
+	outdated             outdatedDays
 
 	// delivering is held from the first record of a poll until its positions are known, and flushing during a flush.
 	// They are channels because their holders wait for I/O.

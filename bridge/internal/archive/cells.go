@@ -2,13 +2,11 @@ package archive
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"iter"
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -18,140 +16,6 @@ import (
 	"sluice/core/inventory"
 	"sluice/core/payload"
 )
-
-// The indexes of the columns of cellSchema.
-const (
-	colKind = iota
-	colUnit
-	colCount
-	colMean
-	colMin
-	colMax
-	colFirst
-	colLast
-	colFirstMs
-	colSpanMs
-	colCarry
-	colSin
-	colCos
-	colLastState
-	colStates
-	colMigratedSum
-	colSum
-)
-
-// cellSchema is that of minutes, hours and days: a row is an aggregate.Cell. The time of a day is its local date at
-// 00:00 UTC, so that it keeps its key if the bridge's time zone changes. Ids, names and types never change.
-var cellSchema = &sorted.Schema{Replace: true, ShortSeries: true, Columns: []sorted.Column{
-	colKind:        column(colKind, "kind", sorted.Text, "gauge, counter, angle or state. Null if migrated."),
-	colUnit:        column(colUnit, "unit", sorted.Text, "The unit of the values."),
-	colCount:       column(colCount, "count", sorted.Int, "The number of readings."),
-	colMean:        column(colMean, "mean", sorted.Float, "The time-weighted mean from the first reading to the last."),
-	colMin:         column(colMin, "min", sorted.Float, "The lowest reading. Null if it equals last."),
-	colMax:         column(colMax, "max", sorted.Float, "The highest reading. Null if it equals last."),
-	colFirst:       column(colFirst, "first", sorted.Float, "The first reading. Null if it equals last."),
-	colLast:        column(colLast, "last", sorted.Float, "The last reading. Null for text, and if migrated."),
-	colFirstMs:     column(colFirstMs, "first_ms", sorted.Int, "The time of the first reading, after time."),
-	colSpanMs:      column(colSpanMs, "span_ms", sorted.Int, "The time from the first reading to the last."),
-	colCarry:       column(colCarry, "carry", sorted.Float, "A counter's consumption is last - first + carry."),
-	colSin:         column(colSin, "sin", sorted.Float, "The sine of an angle, integrated over milliseconds."),
-	colCos:         column(colCos, "cos", sorted.Float, "The cosine of an angle, integrated over milliseconds."),
-	colLastState:   column(colLastState, "last_state", sorted.Text, "The last state."),
-	colStates:      column(colStates, "states", sorted.Text, "Milliseconds in each state, as a JSON array."),
-	colMigratedSum: column(colMigratedSum, "migrated_sum", sorted.Float, "The sum, if the row is from history.db."),
-	colSum:         column(colSum, "sum", sorted.Float, "The sum of an hour's readings, if known. Null for one reading."),
-}}
-
-func column(index int, name string, t sorted.Type, doc string) sorted.Column {
-	return sorted.Column{ID: fieldTime + 1 + index, Name: name, Type: t, Doc: doc}
-}
-
-// setCell leaves null whatever follows from other columns.
-func setCell(row *sorted.Row, c *aggregate.Cell) {
-	number := func(col int, v, implied float64) {
-		if v != implied {
-			row.SetFloat(col, v)
-		}
-	}
-	text := func(col int, v string) {
-		if v != "" {
-			row.SetText(col, v)
-		}
-	}
-	row.Reset(c.Start * 1000)
-	row.SetInt(colCount, c.Count)
-	row.SetInt(colFirstMs, c.FirstTime-c.Start)
-	row.SetInt(colSpanMs, c.LastTime-c.FirstTime)
-	text(colUnit, c.Unit)
-	if c.Migrated {
-		// The sum had few decimals, which take less space than those of the mean.
-		sum := tidy(c.Mean() * float64(c.Count))
-		row.SetFloat(colMigratedSum, sum)
-		number(colMin, c.Min, sum/float64(c.Count))
-		number(colMax, c.Max, sum/float64(c.Count))
-		return
-	}
-	if !c.Text {
-		row.SetFloat(colLast, c.Last)
-	}
-	if c.Plain && c.Count > 1 {
-		row.SetFloat(colSum, tidy(c.Sum))
-	}
-	number(colMean, c.Mean(), c.Last)
-	number(colMin, c.Min, c.Last)
-	number(colMax, c.Max, c.Last)
-	number(colFirst, c.First, c.Last)
-	number(colCarry, c.Carry, 0)
-	number(colSin, c.Sin, 0)
-	number(colCos, c.Cos, 0)
-	text(colKind, c.Kind.String())
-	if text(colLastState, c.LastState); len(c.States) > 0 {
-		row.SetText(colStates, string(mustJSON(c.States)))
-	}
-}
-
-// tidy removes the rounding errors from a sum of decimal fractions.
-func tidy(sum float64) float64 {
-	if sum != math.Trunc(sum) {
-		var text [32]byte
-		sum, _ = strconv.ParseFloat(string(strconv.AppendFloat(text[:0], sum, 'e', 13, 64)), 64)
-	}
-	return sum
-}
-
-// appendCells appends the rows of a run of cells.
-func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
-	from, kind, name := len(cells), aggregate.Unknown, ""
-	cells = slices.Grow(cells, run.Len())[:from+run.Len()]
-	for i, micros := range run.Times {
-		c := &cells[from+i]
-		c.Start, c.Count, c.Last = micros/1000, run.Int(colCount, i), run.Float(colLast, i)
-		if c.Migrated = run.Has(colMigratedSum, i); c.Migrated {
-			c.Last = run.Float(colMigratedSum, i) / float64(c.Count)
-		}
-		number := func(col int) float64 {
-			if run.Has(col, i) {
-				return run.Float(col, i)
-			}
-			return c.Last
-		}
-		if text := run.Text(colKind, i); text != name {
-			kind, name = aggregate.ParseKind(text), text
-		}
-		c.Kind, c.Unit, c.Text, c.Replaced = kind, run.Text(colUnit, i), !c.Migrated && !run.Has(colLast, i), false
-		c.Plain = run.Has(colSum, i) || c.Count == 1 && run.Has(colLast, i) && aggregate.Summable(c.Last)
-		c.Sum = number(colSum)
-		c.FirstTime = c.Start + run.Int(colFirstMs, i)
-		c.LastTime = c.FirstTime + run.Int(colSpanMs, i)
-		c.Min, c.Max, c.First = number(colMin), number(colMax), number(colFirst)
-		c.Integral = number(colMean) * float64(c.LastTime-c.FirstTime)
-		c.Carry, c.Sin, c.Cos = run.Float(colCarry, i), run.Float(colSin, i), run.Float(colCos, i)
-		if c.LastState, c.States = run.Text(colLastState, i), nil; run.Has(colStates, i) {
-			_ = json.Unmarshal([]byte(run.Text(colStates, i)), &c.States) // written by setCell
-		}
-	}
-	return cells
-}
 
 // cellsMax is about how many cells a query or a rollup holds at a time: 10 MB.
 const cellsMax = 50_000
@@ -253,11 +117,6 @@ func (r *cellReader) timeOf(t Table, key int64) int64 {
 	return r.days.Start(time.Date(year, month, day, 12, 0, 0, 0, r.days.Zone).UnixMilli())
 }
 
-// setKind returns the kind that the registry gives a series, or Unknown.
-func (r *cellReader) setKind(key sorted.Key) aggregate.Kind {
-	return aggregate.ParseKind(r.registry.Kinds(key.Device)[key.Measure])
-}
-
 // kindOf returns the kind that the readings of a cell would get now.
 func (r *cellReader) kindOf(set aggregate.Kind, measure string, c *aggregate.Cell) aggregate.Kind {
 	value := payload.Number
@@ -356,6 +215,7 @@ func appendReadings(all []aggregate.Reading, run *sorted.Run) []aggregate.Readin
 			full := run.Reading(i)
 			one.Bad, one.Window = full.IsBad(), full.Window
 		}
+		one.Bad = one.Bad || run.Has(sorted.ColReplaced, i)
 		all = append(all, one)
 	}
 	return all
@@ -369,12 +229,16 @@ func (r *cellReader) summaries(t Table, readings iter.Seq2[*sorted.Run, error]) 
 	}
 	return func(yield func(cellSet, error) bool) {
 		var key sorted.Key
-		var series aggregate.Series
+		var series rules
 		var pending []aggregate.Reading
 		cells, set, size := newCells(), cellSet{}, 0
 		defer func() { recycle(cells) }()
 		finish := func() {
-			if cells = r.keyed(t, s.Append(cells, series, pending)); len(cells) > 0 {
+			cells = r.keyed(t, s.Append(cells, &series.Series, pending), &series)
+			if len(cells) > 0 {
+				for i := range cells {
+					cells[i].Stamp = series.stamp(cells[i].Start)
+				}
 				size += len(cells) + storedPerSeries
 				if t == Minutes && 2*len(cells) > cap(cells) {
 					set[key], cells = cells, newCells()
@@ -396,9 +260,9 @@ func (r *cellReader) summaries(t Table, readings iter.Seq2[*sorted.Run, error]) 
 					}
 					set, size = cellSet{}, 0
 				}
-				key, series = next, aggregate.Series{Measure: next.Measure, Kind: r.setKind(next)}
+				key, series = next, r.rulesOf(next)
 			} else if len(pending) > 0 && pending[len(pending)-1].Time < run.Times[0]/1000 {
-				cells, pending = s.Append(cells, series, pending), pending[:0]
+				cells, pending = s.Append(cells, &series.Series, pending), pending[:0]
 			}
 			pending = appendReadings(pending, run)
 		}
@@ -424,11 +288,11 @@ func (r *cellReader) summarise(t Table, readings iter.Seq2[*sorted.Run, error]) 
 }
 
 // keyed gives cells of hours, or of parts of hours, their keys in a table. It reuses cells.
-func (r *cellReader) keyed(t Table, cells []aggregate.Cell) []aggregate.Cell {
+func (r *cellReader) keyed(t Table, cells []aggregate.Cell, series *rules) []aggregate.Cell {
 	days, date, end := cells[:0], int64(0), int64(math.MinInt64)
 	for i := range cells {
 		c := &cells[i]
-		c.Plain = c.Plain && t == Hours // the other tables do without sums
+		c.Plain = c.Plain && t != Minutes // they do without sums
 		switch middle := (c.FirstTime + c.LastTime) / 2; t {
 		case Hours:
 			c.Start -= c.Start % hourMs
@@ -438,7 +302,7 @@ func (r *cellReader) keyed(t Table, cells []aggregate.Cell) []aggregate.Cell {
 				date = r.dateOf(middle)
 			}
 			c.Start = date
-			days = aggregate.Fold(days, *c)
+			days = aggregate.Fold(days, *c, &series.Series)
 		}
 	}
 	if t == Days {

@@ -16,6 +16,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/zstd"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/reading"
 	"sluice/core/objstore"
 	"sluice/core/payload"
@@ -50,7 +51,19 @@ type storedSeries struct {
 	Time          int64 // relative to Pace.Last
 	Received      int64 // relative to Pace.Last
 	From, To      uint32
-	Flags         uint8
+	// Flags has the series' flags in its lowest byte, and its rhythm in the others.
+	Flags uint64
+}
+
+// packRhythm leaves out the lowest byte of the time. That costs at most one gap of a streak.
+func packRhythm(r aggregate.Rhythm) uint64 {
+	return uint64(r.Last>>8)<<40 | uint64(r.Gap)<<24 | uint64(r.Streak)<<16 | uint64(r.Step)<<8
+}
+
+func unpackRhythm(flags uint64) aggregate.Rhythm {
+	return aggregate.Rhythm{
+		Last: uint32(flags>>40) << 8, Gap: uint16(flags >> 24), Streak: uint8(flags >> 16), Step: uint8(flags >> 8),
+	}
 }
 
 func appendStored(all []storedDevice, d device) []storedDevice {
@@ -65,7 +78,7 @@ func appendStored(all []storedDevice, d device) []storedDevice {
 		out.Series[i] = storedSeries{
 			Measure: d.data.traits[s.trait].measure, Unit: l.Unit, Kind: l.Value.Kind(), Value: l.Value.String(),
 			Pace: l.Pace, Time: l.Time - l.Pace.Last, Received: l.Received - l.Pace.Last, From: s.from, To: s.to,
-			Flags: s.flags,
+			Flags: uint64(s.flags) | packRhythm(s.rhythm),
 		}
 	}
 	return append(all, out)
@@ -83,6 +96,7 @@ func (d *storedDevice) restore(t *seriesTable) {
 		t.restore(Series{
 			DeviceID: d.ID, Measure: s.Measure, Zone: current.Zone, Device: current.Device, Latest: l,
 			From: int64(s.From) * minuteMs, To: int64(s.To) * minuteMs, Retired: s.Flags&flagRetired != 0,
+			Rhythm: unpackRhythm(s.Flags),
 		}, former...)
 	}
 }

@@ -28,7 +28,8 @@ func (v *View) EachHours(
 	}
 	p := &pointReader{cellReader: v.cellReader(false)}
 	p.columns = []int{colKind, colUnit, colCount, colFirst, colLast, colFirstMs, colSpanMs, colLastState, colSum}
-	if p.columns = append(p.columns, colMigratedSum); q.Extremes {
+	p.columns = append(p.columns, colMigratedSum, colSkipped, colLeadMs, colTrailMs, colGapMs, colCutMs, colStamp)
+	if q.Extremes {
 		p.columns = append(p.columns, colMin, colMax)
 	}
 	fresh, err := p.fresh(ctx, w)

@@ -40,10 +40,10 @@ func TestHoursHaveTheSumsOfTheirReadings(t *testing.T) {
 		r.send("a", ago(2), 7, "m")
 		r.inEachStage(expect("2 0.3", "2 0.3", "2 0.3", "2 0.3", "1 7"))
 		r.send("a", ago(50).Add(10*time.Minute), 1, "m")
-		r.send("a", ago(49).Add(20*time.Minute), 1, "m") // in the same millisecond as another
+		r.send("a", ago(49).Add(20*time.Minute), 1, "m") // replaces another
 		r.send("a", ago(48).Add(30*time.Minute), 1, "cm")
 		r.send("a", ago(3).Add(30*time.Minute), 1, "m")
-		r.inEachStage(expect("3 1.3", "3", "3", "3 1.3", "1 7"))
+		r.inEachStage(expect("3 1.3", "2 1.1", "3", "3 1.3", "1 7"))
 
 		r.o.Limits.Readings = dayLength
 		r.settle()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/reading"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -63,12 +64,13 @@ func TestDevicesComeBack(t *testing.T) {
 			DeviceID: inventory.Address{Name: "1", Zone: "north"}.ID(), Measure: "noise", Zone: "north", Device: "1",
 			Latest: Latest{payload.Int(54), "dB", last, last, reading.Pace{Last: last, Every: 10_000}, true},
 			From:   noon.Add(-time.Minute).UnixMilli(), To: noon.UnixMilli(),
+			Rhythm: aggregate.Rhythm{Last: uint32(last/1000) &^ 0xff, Gap: 0x4120, Streak: 1}, // 10 seconds
 		}})
 	})
 }
 
 func TestCurrentValuesAreExactAndSmall(t *testing.T) {
-	if size := unsafe.Sizeof(series{}); size > 40 {
+	if size := unsafe.Sizeof(series{}); size > 48 {
 		t.Errorf("a series takes %d bytes", size)
 	}
 	usual := reading.Pace{Last: 9000, Every: 60_000}

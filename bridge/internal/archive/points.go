@@ -11,6 +11,7 @@ import (
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/sorted"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -41,11 +42,11 @@ func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, Poin
 	var place aggregate.Place
 	var only []aggregate.Point
 	q.Unit = cmp.Or(q.Unit, v.UnitOf(q.Measure, q.Devices))
-	notes, err := v.EachDevice(ctx, q, func(_ int, points []aggregate.Point) error {
+	notes, err := v.EachDevice(ctx, q, func(device int, points []aggregate.Point) error {
 		if len(q.Devices) == 1 {
 			only = points
 		} else {
-			place.Add(points)
+			v.AddTo(&place, q.Measure, q.Devices[device], points)
 		}
 		return nil
 	})
@@ -53,6 +54,26 @@ func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, Poin
 		return only, notes, err
 	}
 	return place.Points(), notes, err
+}
+
+// AddTo adds the points of a device to a place. The device counts towards the place's coverage if it has the measure,
+// also while it is silent, but not after its retirement.
+func (v *View) AddTo(place *aggregate.Place, measure string, ids []string, points []aggregate.Point) {
+	if len(points) == 0 {
+		if _, found := v.latestOf(measure, ids); !found {
+			return
+		}
+	}
+	place.Add(points)
+	if len(points) > 0 && points[len(points)-1].End > time.Now().UnixMilli() {
+		return
+	}
+	d, _ := inventory.Of(v.a.o.Mappings.Decoder()).Device(ids[0])
+	if d.Deleted {
+		place.Absent(d.Edited.UnixMilli(), forever)
+	} else if !d.Retired.IsZero() {
+		place.Absent(d.Retired.UnixMilli(), forever)
+	}
 }
 
 // EachDevice calls visit with the index and the points of each device, in order. The points are valid until the next
@@ -75,8 +96,8 @@ func (v *View) EachDevice(
 				break // read this batch again
 			}
 			for _, ids := range b.devices {
-				cells := p.cellsOf(ids, b.layers)
-				points = p.span.Append(slices.Grow(points[:0], len(cells)), cells)
+				cells, series := p.cellsOf(ids, b.layers)
+				points = p.span.Append(slices.Grow(points[:0], len(cells)), cells, &series)
 				if err := visit(next, points); err != nil {
 					return p.notes, err
 				}
@@ -132,8 +153,7 @@ type pointReader struct {
 	q              PointQuery
 	span           aggregate.Range
 	minutes, hours window
-	reach          int64 // of the last batch
-	rezoned        bool  // stored days are those of an earlier time zone
+	rezoned        bool // stored days are those of an earlier time zone
 	notes          PointNotes
 	cells          []aggregate.Cell
 }
@@ -178,7 +198,7 @@ func (p *pointReader) aligned(w window, c aggregate.Calendar) bool {
 
 func (p *pointReader) cellsPerDevice() int {
 	length := func(w window) int64 { return max(0, w.to-w.from) }
-	days := (p.span.To-p.span.From)/dayMs + 2*aggregate.Counter.Reach()/dayMs
+	days := (p.span.To-p.span.From)/dayMs + 2*usualReach/dayMs
 	return int(min(max(1, length(p.minutes)/minuteMs+length(p.hours)/hourMs+days), cellsMax))
 }
 
@@ -220,19 +240,28 @@ func (p *pointReader) readAhead(ctx context.Context, devices [][]string) (batche
 // read returns the cells of some devices, from days to minutes.
 func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]cellSet, err error) {
 	var keys []sorted.Key
-	p.reach = 0
-	for _, id := range slices.Concat(devices...) {
-		key := sorted.Key{Measure: p.q.Measure, Device: id}
-		if s, ok := p.Series(id, key.Measure); ok {
-			keys = append(keys, key)
-			p.reach = max(p.reach, p.kinds.Of(p.setKind(key), key.Measure, s.Unit, s.Value.Kind()).Reach())
+	var registers []register
+	var reach int64
+	for _, ids := range devices {
+		for _, id := range ids {
+			s, ok := p.Series(id, p.q.Measure)
+			if !ok {
+				continue
+			}
+			key := sorted.Key{Measure: p.q.Measure, Device: id}
+			series := p.rulesWith(key, &s)
+			kind := p.kinds.Of(series.Kind, key.Measure, s.Unit, s.Value.Kind())
+			keys, reach = append(keys, key), max(reach, series.Hold(kind).Reach)
+			if kind.IsRegister() && (len(ids) > 1 || s.From < p.span.To && s.To > p.span.From) {
+				registers, reach = append(registers, register{key, window{s.From, s.To}}), max(reach, usualReach)
+			}
 		}
 	}
 	if slices.SortFunc(keys, compareKeys); len(keys) == 0 || p.span.From >= p.span.To {
 		return layers, nil
 	}
 	keys = slices.Compact(keys)
-	days := window{p.span.From - p.reach, p.span.To + p.reach}.widen(p.days)
+	days := window{p.span.From - reach, p.span.To + reach}.widen(p.days)
 	fresh, err := p.fresh(ctx, days)
 	if err != nil {
 		return layers, err
@@ -245,8 +274,10 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 			return layers, err
 		}
 	}
-	layers[2], err = p.readMinutes(ctx, keys)
-	return layers, err
+	if layers[2], err = p.readMinutes(ctx, keys); err != nil {
+		return layers, err
+	}
+	return layers, p.readFurther(ctx, layers, registers, days)
 }
 
 // fresh returns the readings in a window that are not rolled up.
@@ -345,7 +376,7 @@ func (p *pointReader) readMinutes(ctx context.Context, keys []sorted.Key) (cellS
 }
 
 // cellsOf returns the cells of one device's series, ready for aggregate.Range.
-func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) []aggregate.Cell {
+func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) ([]aggregate.Cell, aggregate.Series) {
 	cells, replacements := p.cells[:0], p.replacements(ids)
 	for _, id := range ids {
 		key, first := sorted.Key{Measure: p.q.Measure, Device: id}, len(cells)
@@ -356,27 +387,27 @@ func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) []aggregate.Cell 
 	}
 	latest, _ := p.latestOf(p.q.Measure, ids)
 	if p.cells = cells; len(cells) == 0 {
-		return nil
+		return nil, aggregate.Series{}
 	}
 	value := latest.Value.Kind()
 	if value == payload.Text { // a sensor of numbers may have sent an error message
 		value = payload.Number
 	}
-	set := p.setKind(sorted.Key{Measure: p.q.Measure, Device: ids[0]})
-	unit := cmp.Or(p.q.Unit, latest.Unit)
-	kind := p.kinds.Of(set, p.q.Measure, unit, value)
+	series, unit := p.familyRules(ids, &latest), cmp.Or(p.q.Unit, latest.Unit)
+	kind := p.kinds.Of(series.Kind, p.q.Measure, unit, value)
+	series.Kind = kind
 	for i := range cells {
 		if value == payload.Boolean && kind == aggregate.State && !cells[i].Text && cells[i].Kind != kind {
 			cells[i].AsBoolean()
 		}
 	}
-	cells, others := aggregate.Select(cells, kind, unit)
+	cells, others := aggregate.Select(cells, &series, unit)
 	for _, other := range others {
 		if !slices.Contains(p.notes.OtherUnits, other) {
 			p.notes.OtherUnits = append(p.notes.OtherUnits, other)
 		}
 	}
-	return cells
+	return cells, series
 }
 
 // appendLayers appends the cells of nested windows in the order of time.

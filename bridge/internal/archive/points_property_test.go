@@ -19,9 +19,11 @@ var pointSeeds = flag.Uint64("point-seeds", 3, "number of scenarios of TestPoint
 
 // fact is a reading as the naive computation sees it, in the measure's base unit.
 type fact struct {
-	at    int64
-	value float64
-	state string
+	at     int64
+	value  float64
+	state  string
+	bad    bool
+	glitch bool // the scenario knows that the counter did not have this value
 }
 
 // naiveMeasure describes a measure of the property test. Its limits are those of the manual.
@@ -33,7 +35,9 @@ type naiveMeasure struct {
 
 var naiveMeasures = []naiveMeasure{
 	{"power", "W", aggregate.Gauge, 25 * hourMs, hourMs},
-	{"energy", "Wh", aggregate.Counter, 35 * dayMs, hourMs},
+	{"energy", "Wh", aggregate.Counter, 35 * dayMs, 0},
+	{"energy_today", "Wh", aggregate.Resetting, 35 * dayMs, 0},
+	{"energy_delta", "Wh", aggregate.Amount, 25 * hourMs, hourMs},
 	{"wind_direction", "", aggregate.Angle, 25 * hourMs, hourMs},
 	{"door", "", aggregate.State, 35 * dayMs, 25 * hourMs},
 	{"step", "", aggregate.State, 35 * dayMs, 25 * hourMs},
@@ -42,26 +46,43 @@ var naiveMeasures = []naiveMeasure{
 // point computes one interval of one device from its sorted readings.
 func (m naiveMeasure) point(facts []fact, from, to, now int64) (p aggregate.Point) {
 	p = aggregate.Point{Start: from, Min: math.Inf(1), Max: math.Inf(-1)}
-	var held, sum, sin, cos, last float64
+	var held, covered, sum, sin, cos, last float64
 	stays := map[string]int64{}
+	within := func(begin, end int64) int64 { return max(0, min(end, to)-max(begin, from)) }
 	for i, f := range facts {
-		until, step := min(f.at+m.tail, now), 0.0
+		if f.bad {
+			continue
+		}
+		until := min(f.at+m.tail, now)
 		if i+1 < len(facts) && facts[i+1].at-f.at <= m.reach {
-			next := facts[i+1]
-			if until, step = next.at, next.value-f.value; next.value < 0.9*f.value {
-				step = next.value
-			}
+			until = facts[i+1].at
 		}
 		if f.at >= from && f.at < to {
 			p.Count, p.Min, p.Max, last = p.Count+1, min(p.Min, f.value), max(p.Max, f.value), f.value
+			if m.kind == aggregate.Amount {
+				p.Consumption += f.value
+			}
 		}
-		if ms := min(until, to) - max(f.at, from); ms > 0 {
-			w, angle := float64(ms), f.value*math.Pi/180
+		w, angle := float64(within(f.at, until)), f.value*math.Pi/180
+		if w > 0 {
 			held, sum, sin, cos, last = held+w, sum+f.value*w, sin+math.Sin(angle)*w, cos+math.Cos(angle)*w, f.value
-			p.Consumption += step * w / float64(until-f.at)
-			stays[f.state] += ms
+			stays[f.state] += int64(w)
+		}
+		n := slices.IndexFunc(facts[i+1:], func(f fact) bool { return !f.bad && !f.glitch })
+		switch {
+		case !m.kind.IsRegister():
+			covered += w
+		case !f.glitch && n >= 0:
+			next := facts[i+1+n]
+			step := next.value - f.value
+			if next.value < 0.9*f.value {
+				step = next.value
+			}
+			covered += w
+			p.Consumption += step * float64(within(f.at, next.at)) / float64(next.at-f.at)
 		}
 	}
+	p.Coverage = min(1, covered/float64(max(1, min(to, now)-from)))
 	if p.Mean = last; held > 0 && m.kind == aggregate.Angle {
 		p.Mean = math.Atan2(sin, cos) * 180 / math.Pi
 	} else if held > 0 {
@@ -84,8 +105,9 @@ func (m naiveMeasure) place(points []aggregate.Point) aggregate.Point {
 	out, stays := aggregate.Point{Start: points[0].Start, Min: math.Inf(1), Max: math.Inf(-1)}, map[string]int64{}
 	var sum, sin, cos float64
 	for _, p := range points {
+		out.Consumption, out.Coverage = out.Consumption+p.Consumption, out.Coverage+p.Coverage/float64(len(points))
 		if p.Devices > 0 {
-			out.Devices, out.Count, out.Consumption = out.Devices+1, out.Count+p.Count, out.Consumption+p.Consumption
+			out.Devices, out.Count = out.Devices+1, out.Count+p.Count
 			out.Min, out.Max = min(out.Min, p.Min), max(out.Max, p.Max)
 			sum, sin, cos = sum+p.Mean, sin+math.Sin(p.Mean*math.Pi/180), cos+math.Cos(p.Mean*math.Pi/180)
 		}
@@ -108,8 +130,8 @@ func (m naiveMeasure) differs(got, want aggregate.Point) bool {
 		got.Mean, want.Mean = math.Remainder(got.Mean-want.Mean, 360), 0
 	}
 	return got.Start != want.Start || got.Count != want.Count || got.Devices != want.Devices || got.Kind != m.kind ||
-		far(got.Mean, want.Mean) || far(got.Min, want.Min) || far(got.Max, want.Max) ||
-		m.kind == aggregate.Counter && far(got.Consumption, want.Consumption) ||
+		want.Devices > 0 && (far(got.Mean, want.Mean) || far(got.Min, want.Min) || far(got.Max, want.Max)) ||
+		far(got.Consumption, want.Consumption) || far(got.Coverage, want.Coverage) ||
 		m.kind == aggregate.State && !slices.Equal(got.States, want.States)
 }
 
@@ -120,18 +142,26 @@ type delivery struct {
 	arrival int64
 }
 
-// deliveries returns the readings of a series, with bursts, long gaps, changes of unit, bad readings and duplicates.
+// deliveries returns the readings of a series, with bursts, long gaps, changes of unit, bad readings, glitches,
+// duplicates, and wrong values that are sent again.
 func (m naiveMeasure) deliveries(r *rand.Rand, device string, from, to int64) (all []delivery) {
-	total, outage := 1000.0, from+r.Int64N(to-from)
+	total, outage := 200_000.0, from+r.Int64N(to-from)
 	for at := from + r.Int64N(hourMs); at < to; {
 		d := delivery{fact: fact{at: at, value: float64(r.IntN(3600)) / 10}, arrival: at}
 		d.Reading = payload.Reading{Zone: "z", Device: device, Measure: m.name, Time: at, Unit: m.unit}
-		if m.kind == aggregate.Counter {
-			total = [...]float64{total + d.value, total + d.value, total + 1, total * 0.999, 3}[r.IntN(41)/10]
+		switch m.kind {
+		case aggregate.Resetting:
+			total = [...]float64{total + d.value, total + d.value, total + 1, total * 0.999, 0}[r.IntN(41)/10]
 			if total >= 9000 { // far from a rollover
 				total = 1
 			}
 			d.value = total
+		case aggregate.Counter:
+			total += d.value / 10
+			d.value, d.glitch = total, len(all) > 0 && r.IntN(25) == 0
+			if d.glitch {
+				d.value = float64(r.IntN(2)) * 7e7
+			}
 		}
 		switch d.Value = payload.Float(d.value); {
 		case m.name == "door":
@@ -143,7 +173,12 @@ func (m naiveMeasure) deliveries(r *rand.Rand, device string, from, to int64) (a
 			d.Value, d.Unit = payload.Float(d.value/1000), "k"+m.unit
 		}
 		if d.state = d.Value.String(); r.IntN(20) == 0 {
-			d.Quality = payload.QualityBad
+			d.Quality, d.bad = payload.QualityBad, true
+		}
+		if m.name == "power" && r.IntN(10) == 0 {
+			wrong := d
+			wrong.Value, wrong.value, wrong.Unit, wrong.Quality, wrong.bad = payload.Float(850), 850, m.unit, "", false
+			all = append(all, wrong)
 		}
 		for range 1 + r.IntN(11)/10 {
 			if at >= outage && at < outage+8*hourMs || r.IntN(5) == 0 {
@@ -188,10 +223,9 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 		time.Sleep(time.Duration(1+r.Int64N(12*hourMs)) * time.Millisecond)
 		for ; len(waiting) > 0 && waiting[0].arrival <= time.Now().UnixMilli(); waiting = waiting[1:] {
 			d := waiting[0]
-			if rig.sendTo(r.Int32N(2), d.Reading); !d.IsBad() {
-				key := [2]string{d.Measure, d.Device}
-				facts[key] = append(facts[key], d.fact)
-			}
+			rig.sendTo(int32(d.at%2), d.Reading) // the order of readings with one time is that of their partition
+			key := [2]string{d.Measure, d.Device}
+			facts[key] = append(slices.DeleteFunc(facts[key], func(f fact) bool { return f.at == d.at }), d.fact)
 		}
 		switch r.IntN(6) {
 		case 0:
@@ -210,9 +244,9 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 			var all [][]fact
 			device := [...]string{"", "a"}[r.IntN(2)]
 			for _, one := range devices {
-				if own := facts[[2]string{m.name, one}]; device == "" || device == one {
+				if own := facts[[2]string{m.name, one}]; own != nil && (device == "" || device == one) {
 					slices.SortFunc(own, func(a, b fact) int { return cmp.Compare(a.at, b.at) })
-					all = append(all, own)
+					all = append(all, undecided(own))
 				}
 			}
 			m.check(t, q, rig.points("z", device, q), all)
@@ -225,15 +259,26 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 	}
 }
 
+// undecided takes back the glitches that the readings so far do not show: a spike counts until a later value has
+// followed it.
+func undecided(facts []fact) []fact {
+	facts = slices.Clone(facts)
+	for i := len(facts) - 1; i >= 0 && (facts[i].bad || facts[i].glitch); i-- {
+		facts[i].glitch = facts[i].value == 0
+	}
+	return facts
+}
+
 func (m naiveMeasure) check(t *testing.T, q PointQuery, got []aggregate.Point, devices [][]fact) {
 	t.Helper()
 	var want []aggregate.Point
-	for at, end := q.Calendar.Interval(q.From); at < q.To; at, end = q.Calendar.Interval(end) {
+	got = slices.DeleteFunc(got, func(p aggregate.Point) bool { return !p.HasValue() && p.Consumption == 0 })
+	for at, end := q.Calendar.Interval(q.From); at < q.To && len(devices) > 0; at, end = q.Calendar.Interval(end) {
 		var points []aggregate.Point
 		for _, facts := range devices {
 			points = append(points, m.point(facts, at, end, time.Now().UnixMilli()))
 		}
-		if p := m.place(points); p.Devices > 0 {
+		if p := m.place(points); p.Devices > 0 || p.Consumption != 0 {
 			want = append(want, p)
 		}
 	}

@@ -106,7 +106,7 @@ func TestRebuildMovesAReadingIntoTheKeptPeriod(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		l := newTopic()
 		l.add("m/1", `{"t":1}`, ago(30))
-		l.add("m/1", fmt.Sprintf(`{"t":3,"ts":%d}`, ago(30).Unix()), ago(2))
+		l.add("m/1", fmt.Sprintf(`{"t":3,"ts":%d}`, ago(30).Unix()+1), ago(2))
 		r := newRig(t, l, Options{})
 		r.remap(`mappings: [{match: {filter: "m/+"}, time: record}]`)
 		r.readAll()

@@ -34,11 +34,12 @@ func withResolved(columns []int) []int {
 // resolve decides what stored readings count as. Aggregates, PromQL and exports all read through it.
 func (r *cellReader) resolve(run *sorted.Run) {
 	markReplaced(run)
+	r.markInvalid(run)
 }
 
-// markReplaced applies the rule for readings with one time. One whose time the device supplied replaces all that arrived
-// before it. An imported one counts only if it is the last, and none is live. Readings with the time of their arrival
-// replace nothing, because they may be a burst of pulses.
+// markReplaced applies the rule for readings with one time. One whose time the device supplied replaces all that
+// arrived before it. An imported one counts only if it is the last, and none is live. Readings with the time of their
+// arrival replace nothing, because they may be a burst of pulses.
 func markReplaced(run *sorted.Run) {
 	if !run.Any(sorted.ColOrigin) {
 		return

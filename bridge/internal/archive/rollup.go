@@ -169,11 +169,12 @@ func group(cells []aggregate.Cell, start int64) (from, to int) {
 // interval is a key of a series' cells.
 type interval struct {
 	sorted.Key
-	start int64
+	start    int64
+	outdated bool // the stored cell, and not only its sum with new readings
 }
 
 // update adds the cells of some readings, which are not stored yet, to the stored cells of a table. That is exact if
-// the readings lie before or after the stored ones, and the kind is unchanged. The other cells are computed again from
+// the readings lie before or after the stored ones, and the rules are unchanged. The other cells are computed again from
 // all their readings, or keep an estimate if some of those no longer exist.
 func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, in readingSet) error {
 	var inexact []interval
@@ -184,10 +185,11 @@ func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, 
 		if len(more) > len(cells[key]) {
 			cells[key] = slices.Grow(cells[key], len(more))
 		}
+		series := r.rulesOf(key)
 		for _, c := range more {
 			var exact bool
-			if cells[key], exact = r.add(t, cells[key], c); !exact {
-				inexact = append(inexact, interval{key, c.Start})
+			if cells[key], exact = r.add(t, cells[key], c, &series.Series); !exact {
+				inexact = append(inexact, interval{Key: key, start: c.Start})
 			}
 		}
 	}
@@ -198,15 +200,17 @@ func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, 
 }
 
 // add merges a cell into the one that it continues, or inserts it. It reports whether the result is exact.
-func (r *cellReader) add(t Table, cells []aggregate.Cell, c aggregate.Cell) (_ []aggregate.Cell, exact bool) {
+func (r *cellReader) add(
+	t Table, cells []aggregate.Cell, c aggregate.Cell, s *aggregate.Series,
+) (_ []aggregate.Cell, exact bool) {
 	from, to := group(cells, c.Start)
 	for i := from; i < to; i++ {
 		old := &cells[i]
 		if old.Migrated || !old.Continues(&c) || t == Hours && r.dateOf(old.FirstTime) != r.dateOf(c.FirstTime) {
 			continue
 		}
-		exact = old.Kind == c.Kind && (old.LastTime < c.FirstTime || c.LastTime < old.FirstTime)
-		old.Merge(c)
+		exact = old.Precedes(&c) || c.Precedes(old)
+		old.Merge(c, s)
 		return cells, exact
 	}
 	return slices.Insert(cells, to, c), true
@@ -235,7 +239,11 @@ func (r *cellReader) recompute(ctx context.Context, t Table, cells cellSet, all 
 			return err
 		}
 		for _, one := range all[:n] {
-			cells[one.Key], _ = replace(cells[one.Key], computed[one.Key], one.start, 0)
+			var replaced bool
+			cells[one.Key], replaced = replace(cells[one.Key], computed[one.Key], one.start, 0)
+			if replaced && one.outdated && !r.strict {
+				r.a.noteOutdated(r.days.Start(r.timeOf(t, one.start)))
+			}
 		}
 	}
 	return nil
@@ -246,21 +254,21 @@ func (v *View) rolledUp(ctx context.Context, from, to int64) (readingSet, error)
 	return readingSet{files: slices.DeleteFunc(files, func(f file) bool { return f.fresh })}, err
 }
 
-// replace replaces the cells with a key by the computed ones, if those have at least some readings more. Migrated cells
-// stay, unless some of the computed ones are migrated too.
+// replace replaces the cells with a key by the computed ones, if those have at least some readings more, good or
+// skipped. Migrated cells stay, unless some of the computed ones are migrated too.
 func replace(cells, computed []aggregate.Cell, start, more int64) (_ []aggregate.Cell, replaced bool) {
 	from, to := group(computed, start)
 	computed = slices.Clone(computed[from:to])
 	covered := slices.ContainsFunc(computed, func(c aggregate.Cell) bool { return c.Migrated })
 	for i := range computed {
-		more -= computed[i].Count
+		more -= computed[i].Count + computed[i].Skipped
 	}
 	from, to = group(cells, start)
 	for _, c := range cells[from:to] {
 		if c.Migrated && !covered {
 			computed = append(computed, c)
 		} else {
-			more += c.Count
+			more += c.Count + c.Skipped
 		}
 	}
 	if more > 0 {
@@ -270,7 +278,7 @@ func replace(cells, computed []aggregate.Cell, start, more int64) (_ []aggregate
 }
 
 // outlive returns the change that keeps the aggregates of one day's files, which are about to be deleted: their minutes
-// if withMinutes is set, and the hours and days of the series whose kind has changed.
+// if withMinutes is set, and the hours and days of the series whose rules have changed.
 func (a *Archive) outlive(ctx context.Context, v *View, files []file, withMinutes bool) (c change, err error) {
 	r := v.cellReader(true)
 	from, to := timesOf(files)
@@ -282,46 +290,9 @@ func (a *Archive) outlive(ctx context.Context, v *View, files []file, withMinute
 	if err != nil || from < v.Expired(Readings) {
 		return c, err
 	}
-	for _, t := range []Table{Hours, Days} {
-		changed, err := r.writeCells(ctx, t, from, to, func(from, to int64) iter.Seq2[cellSet, error] {
-			return r.rekinded(ctx, t, from, to)
-		})
-		if c.add = append(c.add, changed...); err != nil {
-			return c, err
-		}
-	}
-	return c, nil
-}
-
-// rekinded yields the rows of a table in a range of times for the series that have a cell of an outdated kind.
-func (r *cellReader) rekinded(ctx context.Context, t Table, from, to int64) iter.Seq2[cellSet, error] {
-	if t == Days {
-		from, to = r.dateOf(from), r.dateOf(to-1)+1
-	}
-	return mapSets(r.rows(ctx, t, from-from%hourMs, to), func(cells cellSet) (cellSet, error) {
-		for key, stored := range cells {
-			if len(r.outdated(nil, key, stored)) == 0 {
-				delete(cells, key)
-			}
-		}
-		return cells, r.update(ctx, t, cells, nil, readingSet{})
-	})
-}
-
-// outdated appends the intervals of a series whose readings would now get another kind.
-func (r *cellReader) outdated(all []interval, key sorted.Key, cells []aggregate.Cell) []interval {
-	var current *aggregate.Cell // the last one that was not
-	set := r.setKind(key)
-	for i := range cells {
-		switch c := &cells[i]; {
-		case c.Migrated, current != nil && c.Kind == current.Kind && c.Unit == current.Unit && c.Kind != aggregate.State:
-		case c.Kind == r.kindOf(set, key.Measure, c):
-			current = c
-		default:
-			all = append(all, interval{key, c.Start})
-		}
-	}
-	return all
+	refreshed, err := r.writeRefreshed(ctx, from, to)
+	c.add = append(c.add, refreshed...)
+	return c, err
 }
 
 // rows yields the stored cells in a range of keys, in sets of consecutive series.
@@ -362,7 +333,7 @@ func (r *cellReader) daysOf(ctx context.Context, from, to int64) iter.Seq2[cellS
 				return middle < from || middle >= to
 			})
 			slices.SortStableFunc(cells, func(a, b aggregate.Cell) int { return cmp.Compare(a.FirstTime, b.FirstTime) })
-			set[key] = r.keyed(Days, cells)
+			set[key] = r.keyed(Days, cells, new(r.rulesOf(key)))
 		}
 		return set, nil
 	})

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/reading"
 	"sluice/core/payload"
 )
@@ -26,9 +27,11 @@ type Series struct {
 	From, To int64
 	// Retired is set if the current mappings no longer produce the series.
 	Retired bool
+	// Rhythm learns the interval of the stored readings.
+	Rhythm aggregate.Rhythm
 }
 
-// series is the compact form of a Series, in 40 bytes without pointers.
+// series is the compact form of a Series, in 48 bytes without pointers.
 type series struct {
 	value    float64
 	lastLow  uint32 // the time of the last arrival has 48 bits
@@ -40,6 +43,7 @@ type series struct {
 	from, to uint32 // minutes since 1970
 	trait    uint32 // the index in seriesParts.traits
 	rare     uint32 // the index in seriesParts.rarities plus one, or 0
+	rhythm   aggregate.Rhythm
 }
 
 const (

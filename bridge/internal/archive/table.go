@@ -175,7 +175,7 @@ func (d device) describe(s *series) Series {
 	return Series{
 		DeviceID: d.id(), Measure: d.data.traits[s.trait].measure, Zone: n.Zone, Device: n.Device,
 		Latest: d.data.latest(s), From: int64(s.from) * minuteMs, To: int64(s.to) * minuteMs,
-		Retired: s.flags&flagRetired != 0,
+		Retired: s.flags&flagRetired != 0, Rhythm: s.rhythm,
 	}
 }
 
@@ -267,6 +267,9 @@ func (x *seriesData) restore(in *Series, former []name) (added bool) {
 		if x.setLatest(s, &in.Latest); in.Retired {
 			s.flags |= flagRetired
 		}
+	}
+	if in.Rhythm.Step > s.rhythm.Step || s.rhythm.Last == 0 {
+		s.rhythm = in.Rhythm
 	}
 	if in.To > 0 {
 		s.cover(in.From, in.To)

@@ -53,8 +53,8 @@ func TestASeriesAndItsBufferedReadingsTakeFewBytes(t *testing.T) {
 	perSeries := (table - smallTable) / ((many - few) * measures)
 	perReading := (buffer - smallBuffer) / ((many - few) * measures * minutes)
 	t.Logf("%.1f bytes per series, %.1f per buffered reading", perSeries, perReading)
-	if perSeries > 76 || perReading > 9 {
-		t.Error("want at most 76 and 9")
+	if perSeries > 84 || perReading > 9 {
+		t.Error("want at most 84 and 9")
 	}
 }
 

@@ -49,6 +49,7 @@ func (a *Archive) tasks() []task {
 		{"migrate history.db", a.migrate, nil},
 		{"compute aggregates", rollUp, settled},
 		{"split partitions", a.split, settled},
+		{"compute outdated aggregates again", a.refresh, settled},
 		{"apply the retention", a.expire, settled},
 		{"measure the size", a.forecast, nil},
 		{"free space", a.freeSpace, settled},

@@ -39,6 +39,7 @@ func (s *Server) ExploreHandlers() map[string]http.Handler {
 		// - timezone: Such as `Europe/Paris`. The default is the bridge's.
 		// - step: `minute`, `hour`, `day` or `month`. The default depends on the range and the measures.
 		// - show: `average`, `total` (of the devices' averages), `consumption` or `states`. The default suits the kind.
+		//   The consumption of power is its energy, and that of a flow its volume.
 		// - by: `device` or `place` returns a series for each. The default is one for all devices.
 		// - limit: Maximum number of series, up to 100. The default is 12.
 		// - compare: `previous` period; a `day`, `week`, `month` or `year` earlier; or the other period's first date.
@@ -52,6 +53,12 @@ func (s *Server) ExploreHandlers() map[string]http.Handler {
 		// - select, device: Only devices that match this selector, or the device with this id.
 		// - Response: measureList
 		"/api/v1/explore/measures": s.exploring(slots, (*explorer).listMeasures),
+		// Suspect data of a selection of devices, the largest effect first.
+		// - measure: Repeat the parameter for up to eight. The default is all.
+		// - select, device, from, to, last, timezone: As for `/api/v1/explore`.
+		// - limit: Maximum number of entries, up to 100. The default is 12.
+		// - Response: suspectList
+		"/api/v1/explore/suspects": s.exploring(slots, (*explorer).listSuspects),
 		// A hundred raw readings, the newest first.
 		// - measure: Required. Repeat the parameter for up to eight.
 		// - select, device, from, to, last, timezone: As for `/api/v1/explore`.
@@ -221,6 +228,7 @@ func (x *explorer) listMeasures(context.Context) (any, error) {
 type source struct {
 	member
 	kind aggregate.Kind
+	unit string
 	held int64 // how long its gateway may hold readings back
 }
 
@@ -236,7 +244,8 @@ func (x *explorer) sourcesOf(measure string) (sources []source) {
 		}
 		if latest.DeviceID != "" {
 			set := aggregate.ParseKind(x.registry.Kinds(m.id)[measure])
-			sources = append(sources, source{m, kinds.Of(set, measure, latest.Unit, latest.Value.Kind()), latest.Pace.Held})
+			kind := kinds.Of(set, measure, latest.Unit, latest.Value.Kind())
+			sources = append(sources, source{m, kind, latest.Unit, latest.Pace.Held})
 		}
 	}
 	return sources

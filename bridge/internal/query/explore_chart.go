@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"sluice/bridge/internal/aggregate"
@@ -46,11 +44,15 @@ type chart struct {
 	// Unsuited counts the devices that are left out because their kind has no such aggregate.
 	Unsuited   int      `json:"unsuited,omitempty"`
 	OtherUnits []string `json:"other_units,omitempty"` // that are left out, and have no chart of their own
+	// LooksLike is the kind that the readings of the devices in Mistaken suggest, which is not the one that they have.
+	LooksLike string   `json:"looks_like,omitempty"`
+	Mistaken  []string `json:"mistaken,omitempty"` // ids, at most 100
 	losses
 
-	numeric bool // devices that send text are left out, because they would count in a sum
-	label   string
-	names   map[string]string // of states, in CSV
+	integrated bool // power is shown as energy, or flow as volume
+	numeric    bool // devices that send text are left out, because they would count in a sum
+	label      string
+	names      map[string]string // of states, in CSV
 }
 
 // line is a series of a chart: a device, a place or the whole selection.
@@ -67,42 +69,12 @@ type line struct {
 	Compared *track `json:"compared,omitempty"`
 	// Change is that of the consumption, as a fraction. While the period lasts, only its finished intervals count.
 	Change *number `json:"change,omitempty"`
+	// ChangeIntervals counts the intervals that both periods cover, and ChangeOmitted those left out of the change.
+	ChangeIntervals int `json:"change_intervals,omitempty"`
+	ChangeOmitted   int `json:"change_omitted,omitempty"`
 
 	sources []source
 	order   string
-}
-
-// track has a value for each row of the timeline, in one period.
-type track struct {
-	Values []number `json:"values,omitempty"`
-	// These are set for the average of a chart's only series.
-	Low    []number `json:"low,omitempty"`
-	High   []number `json:"high,omitempty"`
-	Counts []number `json:"counts,omitempty"`
-	// Stays has the milliseconds in each of the chart's states.
-	Stays [][]number `json:"stays,omitempty"`
-
-	// Summary is the whole consumption, or else the mean of the intervals, also of those in which a value only held.
-	Summary number `json:"summary"`
-	Min     number `json:"min"`
-	Max     number `json:"max"`
-}
-
-// number is NaN, and null in JSON, if there is no value.
-type number float64
-
-var none = number(math.NaN())
-
-func (n number) valid() bool { return !math.IsNaN(float64(n)) && !math.IsInf(float64(n), 0) }
-
-// MarshalJSON rounds like a CSV file.
-func (n number) MarshalJSON() ([]byte, error) {
-	if !n.valid() {
-		return []byte("null"), nil
-	} else if v := float64(n); v != math.Trunc(v) || math.Abs(v) > 1<<63 {
-		return strconv.AppendFloat(nil, v, 'g', 12, 64), nil
-	}
-	return strconv.AppendFloat(nil, float64(n), 'f', -1, 64), nil
 }
 
 func (x *explorer) charts(ctx context.Context) (any, error) {
@@ -112,7 +84,8 @@ func (x *explorer) charts(ctx context.Context) (any, error) {
 	sources, bars, devices := make([][]source, len(x.measures)), false, 0
 	for i, measure := range x.measures {
 		sources[i] = x.sourcesOf(measure)
-		bars, devices = bars || x.showFor(commonKind(sources[i])) == showConsumption, devices+len(sources[i])
+		bars = bars || x.showFor(commonKind(sources[i])) == showConsumption || x.integrates(sources[i])
+		devices += len(sources[i])
 	}
 	step := x.chooseStep(bars, devices)
 	t, err := x.timeline(step)
@@ -145,13 +118,27 @@ func (x *explorer) charts(ctx context.Context) (any, error) {
 	return out, nil
 }
 
+// shownAs returns Counter for all kinds that have a consumption, which a chart adds up together.
+func shownAs(kind aggregate.Kind) aggregate.Kind {
+	if kind.Consumes() {
+		return aggregate.Counter
+	}
+	return kind
+}
+
 // commonKind returns the kind of most sources.
 func commonKind(sources []source) aggregate.Kind {
-	var counts [aggregate.State + 1]int
+	var counts [aggregate.KindCount]int
 	for _, s := range sources {
-		counts[s.kind]++
+		counts[shownAs(s.kind)]++
 	}
 	return aggregate.Kind(slices.Index(counts[:], slices.Max(counts[:])))
+}
+
+// integrates reports whether the consumption of power or of a flow is requested.
+func (e *exploreRequest) integrates(sources []source) bool {
+	return e.show == showConsumption && commonKind(sources) == aggregate.Gauge &&
+		slices.ContainsFunc(sources, func(s source) bool { return aggregate.IntegralUnit(s.unit) != "" })
 }
 
 // showFor returns the requested aggregate if a kind has it, and otherwise the one that suits the kind.
@@ -200,6 +187,7 @@ func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string,
 	shown := min(len(lines), x.limit, valuesMax/len(t.Rows))
 	c := &chart{Measure: measure, Unit: unit, Series: lines[:shown], Devices: len(sources), Omitted: len(lines) - shown}
 	c.numeric = x.show != showStates && commonKind(sources) != aggregate.State
+	c.integrated = x.integrates(sources) && aggregate.IntegralUnit(unit) != ""
 	points, tally, err := x.read(ctx, c, t.calendar, t.span)
 	var compared [][]aggregate.Point
 	if err == nil && t.Compared.From < t.Compared.To {
@@ -209,6 +197,9 @@ func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string,
 		return c, err
 	}
 	c.Show, c.Unsuited = x.showOf(tally, sources)
+	if c.integrated {
+		c.Show, c.Unit = showConsumption, aggregate.IntegralUnit(unit)
+	}
 	if c.Show == showStates {
 		c.States = longestStates(slices.Concat(points, compared))
 	}
@@ -217,7 +208,7 @@ func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string,
 			l.Compared = new(c.trackOf(compared[i], t.spans(true), x.now))
 		}
 		if compared != nil && c.Show == showConsumption {
-			l.Change = changeOf(l, t, x.now)
+			l.compare(t, x.now)
 		}
 	}
 	return c, nil
@@ -225,8 +216,29 @@ func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string,
 
 // kindTally counts the devices by the kind of their points.
 type kindTally struct {
-	kinds [aggregate.State + 1]int
+	kinds [aggregate.KindCount]int
 	texts int
+}
+
+func (t *kindTally) add(first *aggregate.Point) {
+	t.kinds[shownAs(first.Kind)]++
+	if first.Text {
+		t.texts++
+	}
+}
+
+// examine marks the suspect points of a device, notes if they contradict its kind, and integrates them if requested.
+func (x *explorer) examine(c *chart, id string, points []aggregate.Point, period span) {
+	aggregate.Suspects(points, period.From, min(period.To, x.now))
+	if kind := aggregate.Contradiction(points).String(); kind != "" {
+		c.LooksLike = cmp.Or(c.LooksLike, kind)
+		if kind == c.LooksLike && len(c.Mistaken) < seriesMax && !slices.Contains(c.Mistaken, id) {
+			c.Mistaken = append(c.Mistaken, id)
+		}
+	}
+	for i := 0; c.integrated && i < len(points); i++ {
+		points[i].Integrate()
+	}
 }
 
 // showOf trusts the points more than the last values, which may be error messages of a sensor of numbers.
@@ -262,14 +274,12 @@ func (x *explorer) read(
 		}
 	}
 	notes, err := x.view.EachDevice(ctx, q, func(device int, own []aggregate.Point) error {
-		if len(own) == 0 {
-			return ctx.Err()
+		if len(own) > 0 {
+			x.examine(c, q.Devices[device][0], own, period)
+			tally.add(&own[0])
 		}
-		if tally.kinds[own[0].Kind]++; own[0].Text {
-			tally.texts++
-		}
-		if !own[0].Text || !c.numeric {
-			places[owners[device]].Add(own)
+		if len(own) == 0 || !own[0].Text || !c.numeric {
+			x.view.AddTo(&places[owners[device]], c.Measure, q.Devices[device], own)
 		}
 		return ctx.Err()
 	})
@@ -370,92 +380,4 @@ func longestStates(series [][]aggregate.Point) []string {
 		names = append(names, aggregate.OtherStates)
 	}
 	return names
-}
-
-// trackOf puts the points of a series into the rows, whose intervals are spans.
-func (c *chart) trackOf(points []aggregate.Point, spans []span, now int64) track {
-	column := func() []number { return slices.Repeat([]number{none}, len(spans)) }
-	t := track{Summary: none, Min: none, Max: none}
-	if c.Show != showStates {
-		t.Values = column()
-	}
-	if c.Show == showAverage && len(c.Series) == 1 {
-		t.Low, t.High, t.Counts = column(), column(), column()
-	}
-	for range c.States {
-		t.Stays = append(t.Stays, column())
-	}
-	mean, sum, row := aggregate.Mean{Unit: c.Unit}, 0.0, 0
-	for i := range points {
-		p := &points[i]
-		for row < len(spans) && spans[row].From < p.Start {
-			row++
-		}
-		value, low, high, ok := c.valuesOf(p)
-		switch {
-		case row == len(spans):
-		case c.Show == showStates:
-			c.addStays(&t, row, p.States)
-		case ok:
-			if !t.Min.valid() {
-				mean.Kind, t.Min, t.Max = p.Kind, number(low), number(high)
-			}
-			t.Min, t.Max, sum = min(t.Min, number(low)), max(t.Max, number(high)), sum+value
-			mean.Add(value, float64(max(1, min(spans[row].To, now)-p.Start)))
-			if p.Count > 0 || c.Show == showConsumption { // a line would present a held value as a reading
-				t.Values[row] = number(value)
-			}
-			if p.Count > 0 && t.Counts != nil {
-				t.Low[row], t.High[row], t.Counts[row] = number(low), number(high), number(p.Count)
-			}
-		}
-	}
-	if v, ok := mean.Value(); ok && c.Show == showConsumption {
-		t.Summary = number(sum)
-	} else if ok {
-		t.Summary = number(v)
-	}
-	return t
-}
-
-// valuesOf returns the chart's aggregate of a point and its extremes, unless the point has none.
-func (c *chart) valuesOf(p *aggregate.Point) (value, low, high float64, ok bool) {
-	switch c.Show {
-	case showConsumption:
-		return p.Consumption, p.Consumption, p.Consumption, p.Kind == aggregate.Counter
-	case showTotal:
-		value = p.Mean * float64(p.Devices)
-		return value, value, value, !p.Text
-	}
-	return p.Mean, p.Min, p.Max, !p.Text
-}
-
-func (c *chart) addStays(t *track, row int, stays aggregate.States) {
-	for i := 0; i < len(t.Stays) && len(stays) > 0; i++ {
-		t.Stays[i][row] = 0
-	}
-	for _, stay := range stays {
-		i := slices.Index(c.States, stay.State)
-		if i < 0 {
-			i = len(c.States) - 1
-		}
-		t.Stays[i][row] += number(stay.Millis)
-	}
-}
-
-// changeOf returns nil if there is nothing to compare with.
-func changeOf(l *line, t *timeline, now int64) *number {
-	current, before := l.Summary, l.Compared.Summary
-	if max(t.To, t.Compared.To) > now {
-		current, before = 0, 0
-		for i, row := range t.Rows {
-			if max(row.To, row.Compared.To) <= now && l.Values[i].valid() && l.Compared.Values[i].valid() {
-				current, before = current+l.Values[i], before+l.Compared.Values[i]
-			}
-		}
-	}
-	if change := current/before - 1; change.valid() && before > 0 {
-		return &change
-	}
-	return nil
 }

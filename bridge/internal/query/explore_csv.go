@@ -27,6 +27,7 @@ var frenchCells = map[string]string{
 	"compared": "comparaison", showAverage: "moyenne", showTotal: "somme", showConsumption: "consommation",
 	"minimum": "minimum", "maximum": "maximum", "No place": "Sans lieu",
 	aggregate.OtherStates: "(autres)", "in progress": "en cours", "no longer kept": "n’est plus conservé",
+	"%.0f%% measured": "%.0f %% mesuré", "estimated": "estimé", "edited": "corrigé", "suspect": "suspect",
 	"readings may be missing":                     "des mesures peuvent manquer",
 	"%s: %d more series are left out":             "%s : %d autres séries sont omises",
 	"%s: %d devices of another kind are left out": "%s : %d appareils d’un autre type sont omis",
@@ -113,8 +114,8 @@ func (s *spreadsheet) serve(to http.ResponseWriter) {
 					line.numbers(nil)
 				}
 			}
-			for _, note := range s.notesOf(at) {
-				notes = append(notes, [...]string{"", s.word("compared") + " – "}[period]+s.word(note))
+			for _, note := range slices.Concat(s.notesOf(at), s.doubtsOf(i, period == 1)) {
+				notes = append(notes, [...]string{"", s.word("compared") + " – "}[period]+note)
 			}
 		}
 		line.texts(strings.Join(notes, ". "))
@@ -159,16 +160,47 @@ func (s *spreadsheet) notesOf(at span) (notes []string) {
 	some := func(has func(c *chart) bool) bool { return at.From != 0 && slices.ContainsFunc(s.Charts, has) }
 	overlaps := func(m span) bool { return m.From < at.To && m.To > at.From }
 	if some(func(c *chart) bool { return at.From < c.Expired }) {
-		notes = append(notes, "no longer kept")
+		notes = append(notes, s.word("no longer kept"))
 	}
 	if some(func(c *chart) bool { return slices.ContainsFunc(c.Missing, overlaps) }) {
-		notes = append(notes, "readings may be missing")
+		notes = append(notes, s.word("readings may be missing"))
 	}
 	if at.From <= s.Now && s.Now < at.To {
-		notes = append(notes, "in progress")
+		notes = append(notes, s.word("in progress"))
 	}
 	return notes
 }
+
+// doubtsOf returns the coverage and the marks of the values of a row that have any.
+func (s *spreadsheet) doubtsOf(row int, compared bool) (notes []string) {
+	for _, c := range s.Charts {
+		for _, l := range c.Series {
+			t, name := &l.track, l.Name
+			if compared {
+				t = l.Compared
+			}
+			if len(s.Charts) > 1 {
+				name = strings.TrimSpace(name + " " + c.label)
+			}
+			var doubts []string
+			if v := t.Coverage[row]; v > 0 && v < completeMin {
+				doubts = append(doubts, fmt.Sprintf(s.word("%.0f%% measured"), float64(100*v)))
+			}
+			for i, rows := range [...][]int{t.Estimated, t.Edited, t.Suspect} {
+				if _, found := slices.BinarySearch(rows, row); found {
+					doubts = append(doubts, s.word([...]string{"estimated", "edited", "suspect"}[i]))
+				}
+			}
+			if doubts != nil {
+				notes = append(notes, strings.TrimPrefix(name+": "+strings.Join(doubts, ", "), ": "))
+			}
+		}
+	}
+	return notes
+}
+
+// completeMin is the coverage from which an interval gets no note, as on a chart.
+const completeMin = 0.99
 
 // omissions returns the notes of the first row, about what the whole file lacks.
 func (s *spreadsheet) omissions() (notes []string) {

@@ -140,14 +140,16 @@ func TestExportNamesWhatIsMissing(t *testing.T) {
 	must(t, err)
 	rows, err := e.timeline(aggregate.Day)
 	must(t, err)
-	c := &chart{Show: showConsumption, label: "Gas", Series: []*line{{track: track{Values: []number{none, 1, 2, 3}}}}}
+	gas := track{Values: []number{none, 1, 2, 3}, Coverage: []number{0, 0.4, 1, 1}, Estimated: []int{1}}
+	c := &chart{Show: showConsumption, label: "Gas", Series: []*line{{track: gas}}}
 	lost := []archive.Missing{{From: day(3) + 9, To: day(4)}, {From: day(3), To: day(3) + 9}, {From: day(9), To: day(10)}}
 	c.add(archive.PointNotes{Expired: day(2), Missing: lost}, rows.span)
 	equal(t, "missing", c.Missing, []span{{day(3), day(4)}})
 	w := httptest.NewRecorder()
 	(&spreadsheet{&exploration{rows, e.now, []*chart{c}}, e}).serve(w)
 	equal(t, "CSV", w.Body.String(), sheet.ByteOrderMark+"Date (UTC),Gas – consumption,Note\n"+
-		"2025-10-01,,no longer kept\n2025-10-02,1,\n2025-10-03,2,readings may be missing\n2025-10-04,3,in progress\n")
+		"2025-10-01,,no longer kept\n2025-10-02,1,\"40% measured, estimated\"\n"+
+		"2025-10-03,2,readings may be missing\n2025-10-04,3,in progress\n")
 	equal(t, "name", w.Header().Get("Content-Disposition"), "attachment; filename=Gas_2025-10-01_2025-10-07_day.csv")
 }
 
@@ -156,6 +158,11 @@ func TestChangeComparesOnlyFinishedIntervals(t *testing.T) {
 	must(t, err)
 	rows, err := e.timeline(aggregate.Day)
 	must(t, err)
-	l := &line{track: track{Values: []number{15, none, 1}}, Compared: &track{Values: []number{10, 10, 10}}}
-	equal(t, "change", changeOf(l, rows, e.now), new(number(0.5)))
+	l := &line{
+		track:    track{Values: []number{15, 4, 1}, comparable: []bool{true, false, true}},
+		Compared: &track{Values: []number{10, 10, 10}, comparable: []bool{true, true, true}},
+	}
+	l.compare(rows, e.now)
+	equal(t, "change", l.Change, new(number(0.5)))
+	equal(t, "intervals", [...]int{l.ChangeIntervals, l.ChangeOmitted}, [...]int{1, 1})
 }

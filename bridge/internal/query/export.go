@@ -353,6 +353,7 @@ func (e *exportRequest) writeMeasure(
 			q.Devices = append(q.Devices, d.ids)
 		}
 		notes, err := view.EachDevice(ctx, q, func(i int, points []aggregate.Point) (err error) {
+			aggregate.Suspects(points, e.from, e.to)
 			for j := 0; j < len(points) && err == nil; j++ {
 				err = table.add(pointRowOf(namesOf(wanted[i]), measure, &points[j]))
 			}

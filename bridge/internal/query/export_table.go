@@ -115,16 +115,39 @@ type pointRow struct {
 	Count       int64    `parquet:"count"`
 	Consumption *float64 `parquet:"consumption"`
 	States      string   `parquet:"state_seconds,optional,dict"` // a JSON object
+
+	Coverage     *float64 `parquet:"coverage"`
+	Flags        string   `parquet:"flags,optional,dict"`
+	Skipped      int64    `parquet:"skipped"`
+	Integral     *float64 `parquet:"integral"` // of power or of a flow
+	IntegralUnit string   `parquet:"integral_unit,optional,dict"`
+}
+
+// flagsOf lists why the values of a point need care.
+func flagsOf(p *aggregate.Point) string {
+	var flags []string
+	for i, set := range [...]bool{p.Estimated, p.Edited, p.Suspect, p.Glitches > 0} {
+		if set {
+			flags = append(flags, [...]string{"estimated", "edited", "suspect", "glitch"}[i])
+		}
+	}
+	return strings.Join(flags, " ")
 }
 
 func pointRowOf(n Names, measure string, p *aggregate.Point) pointRow {
 	n.Time, n.Measure, n.Unit = p.Start*1000, measure, p.Unit
-	row := pointRow{Names: n, Kind: p.Kind.String(), Count: p.Count}
-	if !p.Text {
+	row := pointRow{Names: n, Kind: p.Kind.String(), Count: p.Count, Flags: flagsOf(p), Skipped: p.Skipped}
+	if hasNumber(p) {
 		row.Mean, row.Min, row.Max = new(p.Mean), new(p.Min), new(p.Max)
 	}
-	if p.Kind == aggregate.Counter {
+	if p.Consumed {
 		row.Consumption = new(p.Consumption)
+	}
+	if !p.CoverageUnknown {
+		row.Coverage = new(float64(share(p.Coverage)))
+	}
+	if integral := *p; integral.Integrate() && integral.Consumed {
+		row.Integral, row.IntegralUnit = new(integral.Consumption), integral.Unit
 	}
 	if len(p.States) > 0 {
 		seconds := map[string]float64{}
@@ -138,7 +161,7 @@ func pointRowOf(n Names, measure string, p *aggregate.Point) pointRow {
 }
 
 func (pointRow) header() string {
-	return namesHeader + "kind,mean,min,max,count,consumption,state_seconds"
+	return namesHeader + "kind,mean,min,max,count,consumption,state_seconds,coverage,flags,skipped,integral,integral_unit"
 }
 
 func (r pointRow) write(line *csvLine) {
@@ -149,6 +172,11 @@ func (r pointRow) write(line *csvLine) {
 	line.integer(&r.Count)
 	line.numbers(r.Consumption)
 	line.texts(r.States)
+	line.numbers(r.Coverage)
+	line.texts(r.Flags)
+	line.integer(&r.Skipped)
+	line.numbers(r.Integral)
+	line.texts(r.IntegralUnit)
 }
 
 // csvLine builds the cells of a row.

@@ -71,7 +71,7 @@ func TestExportOfLocalDays(t *testing.T) {
 	day := start.Add(24 * time.Hour).In(time.FixedZone("", 9*3600))
 	parameters := []string{"resolution", "day", "timezone", "Asia/Tokyo",
 		"from", day.Format(time.DateOnly), "to", day.AddDate(0, 0, 1).Format(time.DateOnly)}
-	if got := r.columns(parameters...); len(got) != 2 || !strings.HasSuffix(got[1], ",24,24,") {
+	if got := r.columns(parameters...); len(got) != 2 || !strings.HasSuffix(got[1], ",24,24,,1,,0,,") {
 		t.Errorf("got %q, want one day with 24 readings and 24 kWh", got)
 	}
 	if got := r.get("export", parameters...).Body.String(); !strings.Contains(got, parameters[5]+" 00:00:00,540,") {
@@ -85,7 +85,9 @@ func TestExportKeepsAnEarlierUnitApart(t *testing.T) {
 	r.add("a/tank", "level", 30*time.Hour, 50, `"unit":"%"`)
 	r.send()
 	got := r.columns("resolution", "hour", "timezone", "UTC", "from", at(0), "to", at(31*time.Hour))
-	equal(t, "hours", got[1:], []string{"tank,,a,a,level,%,gauge,50,50,50,1,,", "tank,,a,a,level,m,gauge,2,2,2,1,,"})
+	equal(t, "hours", got[1:], []string{
+		"tank,,a,a,level,%,gauge,50,50,50,1,,,1,,0,,", "tank,,a,a,level,m,gauge,2,2,2,1,,,1,,0,,",
+	})
 }
 
 func TestExportRejectsMistakes(t *testing.T) {

@@ -71,7 +71,7 @@ func (l *loader) foldHours(cells []aggregate.Cell, unit string) (results []point
 	}
 	for i := range cells {
 		c := &cells[i]
-		if c.Migrated { // it has no readings
+		if c.Migrated || c.Count == 0 { // it has no readings
 			continue
 		}
 		if !c.Plain || c.Unit != unit || c.FirstTime <= previous {

@@ -34,7 +34,9 @@ const (
 )
 
 // lookbacks are the steps in which a loader searches for the readings before a range. Most series need only the first.
-var lookbacks = []time.Duration{15 * time.Minute, 3 * time.Hour, 10 * 24 * time.Hour, pacedLookback}
+var lookbacks = []time.Duration{
+	15 * time.Minute, 3 * time.Hour, 10 * 24 * time.Hour, 160 * 24 * time.Hour, pacedLookback,
+}
 
 type point struct {
 	time  int64
@@ -155,7 +157,8 @@ func (l *loader) loadReadings(b *batch, all []*series) error {
 		}
 		to, wanted = from, slices.DeleteFunc(slices.Clone(wanted), func(s *series) bool {
 			before := l.pointsUntil(s, l.from)
-			return !paced || s.from >= from || before > paceGaps || before == 0 && lookback.Milliseconds() >= s.holdMax()
+			enough := before > paceGaps || before > 0 && s.hasInterval()
+			return !paced || s.from >= from || enough || before == 0 && lookback.Milliseconds() >= s.holdMax()
 		})
 		if len(wanted) == 0 {
 			break
@@ -239,6 +242,8 @@ func (l *loader) appendRun(points []point, b *batch, s *series, run *sorted.Run)
 	for i, micros := range run.Times {
 		if good(i) {
 			points = append(points, point{micros / 1000, l.valueOf(b, s, run, i)})
+		} else if l.instant {
+			points = append(points, point{micros / 1000, stale})
 		}
 	}
 	return points
@@ -311,15 +316,22 @@ func (l *loader) loadTexts(all []*series, selected *selection) (out []storage.Se
 	return out, nil
 }
 
-// loadAggregates gives each interval a sample at its start, which holds until its end.
+// loadAggregates gives each interval a sample at its start, which holds until its end. For a range it lies at the end,
+// because a range includes that: the range of a day then has the day's own hours.
 func (l *loader) loadAggregates(b *batch) error {
 	m := b.series[0].metric
 	calendar := aggregate.Calendar{Step: m.step, Zone: time.Local}
 	q := archive.PointQuery{Measure: m.measure, Calendar: calendar, From: min(b.start(), l.to-1), To: l.to}
+	if !l.instant {
+		q.From--
+	}
 	for _, s := range b.series {
 		q.Devices = append(q.Devices, s.device.ids)
 	}
 	notes, err := l.EachDevice(l.ctx, q, func(i int, all []aggregate.Point) error {
+		if m.kind == "coverage" {
+			return l.setCoverage(i, all, &q)
+		}
 		points := make([]point, 0, len(all)+1)
 		for j := range all {
 			p := &all[j]
@@ -327,9 +339,13 @@ func (l *loader) loadAggregates(b *batch) error {
 			if !ok {
 				v = stale
 			}
+			if !l.instant {
+				points = append(points, point{p.End, v})
+				continue
+			}
 			points = append(points, point{p.Start, v})
-			if _, end := calendar.Interval(p.Start); j+1 == len(all) || all[j+1].Start != end {
-				points = append(points, point{end, stale})
+			if j+1 == len(all) || all[j+1].Start != p.End {
+				points = append(points, point{p.End, stale})
 			}
 		}
 		l.points[i] = points
@@ -340,6 +356,31 @@ func (l *loader) loadAggregates(b *batch) error {
 	}
 	l.warnOf("these aggregates", notes)
 	return err
+}
+
+// setCoverage is for the one aggregate that each interval has, so that its average includes silent devices.
+func (l *loader) setCoverage(series int, all []aggregate.Point, q *archive.PointQuery) error {
+	to := min(q.To, time.Now().UnixMilli())
+	start, end := q.Calendar.Interval(q.From)
+	for ; start < to; start, end = q.Calendar.Interval(end) {
+		sample := point{end, 0}
+		if l.instant {
+			sample.time = start
+		}
+		if len(all) > 0 && all[0].Start == start {
+			sample.value = all[0].Coverage
+			if all[0].CoverageUnknown {
+				sample.value = stale
+			}
+			all = all[1:]
+		}
+		l.points[series] = append(l.points[series], sample)
+		if err := l.charge(1); err != nil {
+			return err
+		}
+	}
+	l.points[series] = append(l.points[series], point{start + 1, stale})
+	return nil
 }
 
 // iterator implements chunkenc.Iterator. The embedded one has the methods for histograms.

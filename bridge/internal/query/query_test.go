@@ -95,10 +95,12 @@ func TestTextBadQualityAndAggregates(t *testing.T) {
 	r.expect(`state{value="running"}`, 2*time.Hour, "value")
 	r.expect("max_over_time(power[2h])", time.Hour, "unit", "W 2000")
 	if start.In(time.Local).Minute() == 0 {
-		r.expect("power:hour:mean", 59*time.Minute, "unit", "W 200")
+		r.expect("round(power:hour:mean)", 59*time.Minute, "unit", "W 387") // of the 31 minutes that were measured
+		r.expect("round(60 * power:hour:coverage)", 0, "unit", "31")
 		r.expect("power:hour:count", 0, "unit", "3")
-		r.expect("power:hour:consumption", 0, "unit")
+		r.expect("round(1000 * power:hour:consumption)", 0, "unit", "kWh 200")
 	}
+	r.expect("power", 45*time.Minute, "unit")
 	r.expect(`count({device="heater"})`, 0, "", "1")
 }
 

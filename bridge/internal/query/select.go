@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -25,7 +26,7 @@ type metric struct {
 	// function is nil for the readings. It reports false if a point lacks that aggregate.
 	function func(*aggregate.Point) (float64, bool)
 	step     aggregate.Step
-	unitless bool
+	kind     string // the name of function
 }
 
 var (
@@ -33,11 +34,15 @@ var (
 		"minute": aggregate.Minute, "hour": aggregate.Hour, "day": aggregate.Day, "month": aggregate.Month,
 	}
 	functions = map[string]func(*aggregate.Point) (float64, bool){
-		"mean":        func(p *aggregate.Point) (float64, bool) { return p.Mean, !p.Text },
-		"min":         func(p *aggregate.Point) (float64, bool) { return p.Min, !p.Text },
-		"max":         func(p *aggregate.Point) (float64, bool) { return p.Max, !p.Text },
-		"count":       func(p *aggregate.Point) (float64, bool) { return float64(p.Count), true },
-		"consumption": func(p *aggregate.Point) (float64, bool) { return p.Consumption, p.Kind == aggregate.Counter },
+		"mean":     func(p *aggregate.Point) (float64, bool) { return p.Mean, hasNumber(p) },
+		"min":      func(p *aggregate.Point) (float64, bool) { return p.Min, hasNumber(p) },
+		"max":      func(p *aggregate.Point) (float64, bool) { return p.Max, hasNumber(p) },
+		"count":    func(p *aggregate.Point) (float64, bool) { return float64(p.Count), true },
+		"coverage": func(p *aggregate.Point) (float64, bool) { return p.Coverage, !p.CoverageUnknown },
+		"consumption": func(p *aggregate.Point) (float64, bool) {
+			p.Integrate()
+			return p.Consumption, p.Consumed
+		},
 	}
 )
 
@@ -55,7 +60,7 @@ func (v *snapshot) metrics(matchers []*labels.Matcher) (found []metric) {
 	if n := len(parts); n > 2 {
 		if step, ok := steps[parts[n-2]]; ok && functions[parts[n-1]] != nil {
 			base = strings.Join(parts[:n-2], ":")
-			wanted = metric{function: functions[parts[n-1]], step: step, unitless: parts[n-1] == "count"}
+			wanted = metric{function: functions[parts[n-1]], step: step, kind: parts[n-1]}
 		}
 	}
 	mistyped := false
@@ -77,7 +82,7 @@ func (v *snapshot) metrics(matchers []*labels.Matcher) (found []metric) {
 	}
 	if mistyped && len(found) == 0 {
 		v.warn("%s is not an aggregate: write MEASURE:INTERVAL:FUNCTION with minute, hour, day or month, "+
-			"and mean, min, max, count or consumption", exact)
+			"and mean, min, max, count, consumption or coverage", exact)
 	}
 	return found
 }
@@ -90,6 +95,7 @@ type series struct {
 	text     string // the current value, if it is text
 	from, to int64  // enclose its readings
 	every    int64  // the time between its messages, or 0
+	learnt   int64  // the interval of its readings, or 0
 	held     int64  // how long a gateway may hold back a reading
 	state    bool
 
@@ -111,6 +117,7 @@ func (v *snapshot) describe(m *metric, d *device) (s series, ok bool) {
 		if s.from, s.to = min(s.from, one.From), max(s.to, one.To); one.To == s.to {
 			newest = one
 		}
+		s.learnt = max(s.learnt, one.Rhythm.Interval())
 	}
 	s.metric, s.device, s.unit = m, d, newest.Unit
 	s.every, s.held = max(newest.Pace.Every, newest.Pace.Sleep), newest.Pace.Held
@@ -130,7 +137,11 @@ func (s *series) Labels() labels.Labels { return s.labelsWith("") }
 
 func (s *series) labelsWith(text string) labels.Labels {
 	b := labels.NewBuilder(s.device.labels).Set(labelName, s.name)
-	if !s.unitless {
+	switch s.kind {
+	case "count", "coverage":
+	case "consumption":
+		b.Set(labelUnit, cmp.Or(aggregate.IntegralUnit(s.unit), s.unit))
+	default:
 		b.Set(labelUnit, s.unit)
 	}
 	return b.Set(labelMeasure, s.label).Set(labelValue, text).Labels()
@@ -226,6 +237,9 @@ func (s *series) lead() int64 {
 
 // reach is how long after its last reading a series can have a value.
 func (v *snapshot) reach(s *series) int64 {
+	if s.kind == "coverage" { // it is 0 while the device is silent
+		return pacedLookback.Milliseconds()
+	}
 	if v.paced || s.function != nil {
 		return s.lead() + s.holdMax()
 	}

@@ -13,10 +13,9 @@ import (
 // Prometheus forgets a value after five minutes, which suits no hourly sensor. So the engine gets a lookback that no
 // series needs, and each series gets a staleness marker where it has fallen silent.
 const (
-	// pacedLookback covers silentTimes readings of a monthly meter.
-	pacedLookback = 160 * 24 * time.Hour
-	holdMin       = 5 * 60_000
-	// silentTimes is how many readings must be missing, as on the dashboard.
+	// pacedLookback covers the hold of a meter that is read once a year.
+	pacedLookback = 2001 * 24 * time.Hour
+	// silentTimes is the longest gap, in periods, after which a series still counts as periodic.
 	silentTimes = 5
 	// paceGaps is how many of the gaps before a reading show whether the series is periodic.
 	paceGaps = 8
@@ -24,19 +23,31 @@ const (
 
 var stale = math.Float64frombits(value.StaleNaN)
 
+// hold returns how long a value holds at an interval, unless the registry has another. A query shows the current value
+// before the next reading can confirm it, so without an interval that is for as long as the next one may take.
+func (s *series) hold(every int64) int64 {
+	rule := aggregate.Series{Interval: s.device.interval, Learnt: every, HeldBack: s.held}
+	return min(rule.Hold(aggregate.Gauge).Reach, pacedLookback.Milliseconds())
+}
+
+// hasInterval reports whether all values of the series hold equally long.
+func (s *series) hasInterval() bool { return s.device.interval > 0 || s.learnt > 0 && !s.state }
+
 // holdMax is the longest time for which a value of the series holds.
 func (s *series) holdMax() int64 {
-	return min(max(aggregate.Gauge.Reach(), s.holdByPace(s.every)), pacedLookback.Milliseconds())
+	if s.hasInterval() {
+		return s.hold(s.learnt)
+	}
+	return max(s.hold(0), s.hold(s.every))
 }
 
-func (s *series) holdByPace(every int64) int64 {
-	return max(holdMin, silentTimes*max(every, s.every, s.device.interval)+s.held)
-}
-
-// holdOf returns how long the last of some points holds. A series that is not periodic reports on change.
+// holdOf returns how long the last of some points holds. Until the history has learnt an interval, they may show one.
 func (s *series) holdOf(points []point) int64 {
-	if every := periodOf(points); s.device.interval > 0 || every > 0 && !s.state {
-		return min(s.holdByPace(every), s.holdMax())
+	if s.hasInterval() || s.state {
+		return s.holdMax()
+	}
+	if every := periodOf(points); every > 0 {
+		return min(s.hold(max(every, s.every)), s.holdMax())
 	}
 	return s.holdMax()
 }
@@ -73,7 +84,7 @@ func (s *series) withMarkers(points []point) []point {
 		if i+1 < len(points) {
 			gap = points[i+1].time - p.time
 		}
-		if gap <= holdMin {
+		if gap <= aggregate.HoldMin {
 			continue
 		}
 		if hold := s.holdOf(points[:i+1]); gap > hold {

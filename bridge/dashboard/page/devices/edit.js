@@ -114,7 +114,12 @@ const Measures = ({ measures, bind }) => html`
           <${Field} label=${t("labelOf", { name })} placeholder=${measureName(name)} ...${bind("label." + name)} />
           <${Field} label=${t("unit")} aria-label=${t("unitOf", { name })} ...${bind("unit." + name)} />
           <${Field} label=${t("kind")} aria-label=${t("kindOf", { name })} ...${bind("kind." + name)}
-            options=${["", "gauge", "counter", "angle", "state"].map((kind) => [kind, t("kinds." + kind)])} />
+            options=${["", "gauge", "counter", "resetting", "amount", "angle", "state"]
+              .map((kind) => [kind, t("kinds." + kind)])} />
+          <${Field} label=${t("range")} aria-label=${t("rangeOf", { name })} placeholder="-40..85"
+            ...${bind("range." + name)} />
+          <${Field} label=${t("sentinels")} aria-label=${t("sentinelsOf", { name })} placeholder="-9999"
+            ...${bind("sentinels." + name)} />
         </div>`)}
     </div>
   </details>`;

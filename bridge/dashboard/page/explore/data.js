@@ -9,12 +9,14 @@ import { t } from "./words.js";
 /** @typedef {(number|null)[]} Column a value for each row */
 /**
  * @typedef {{values?: Column, low?: Column, high?: Column, counts?: Column, stays?: Column[], summary: number|null,
- *   min: number|null, max: number|null}} Track
+ *   min: number|null, max: number|null, coverage: Column, measured: number|null, estimated?: number[],
+ *   edited?: number[], suspect?: number[], skipped?: number, glitches?: number}} Track
  * @typedef {Track & {name: string, devices: number, id?: string, zone?: string, device?: string, held?: number,
- *   compared?: Track, change?: number}} Series
+ *   compared?: Track, change?: number, change_intervals?: number, change_omitted?: number}} Series
  * @typedef {{missing?: Span[], expired?: number}} Losses
  * @typedef {Losses & {measure: string, unit: string, show: string, states?: string[], series: Series[],
- *   devices: number, omitted?: number, unsuited?: number, other_units?: string[]}} ChartData
+ *   devices: number, omitted?: number, unsuited?: number, other_units?: string[], looks_like?: string,
+ *   mistaken?: string[]}} ChartData
  * @typedef {Span & {compared?: Span}} Row Its own times are 0 if only the compared period has the interval.
  * @typedef {Row & {step: string, rows: Row[], now: number, charts: ChartData[]}} Exploration
  * @typedef {{measures: string[], range: string, select?: string, device?: string, show?: string, by?: string,
@@ -81,5 +83,26 @@ export function stateColour({ states = [] }, i) {
 }
 /** @param {Column} column @returns {number} */
 export const sum = (column) => column.reduce((/** @type {number} */ all, v) => all + (v || 0), 0);
+// An interval with less coverage is incomplete.
+export const completeMin = 0.99;
+/** The marks of an interval, and the CSS variables of their colours. */
+export const markColours = { incomplete: "--soft", estimated: "--soft", edited: "--water", suspect: "--warn" };
+/**
+ * An interval in progress is not incomplete, because its next reading may still close it.
+ * @param {Exploration} data @param {Track} track @param {boolean} [compared]
+ * @returns {(keyof typeof markColours)[][]} the marks of each row
+ */
+export function marksOf(data, track, compared) {
+  /** @type {(keyof typeof markColours)[][]} */
+  const marks = track.coverage.map((share, i) => {
+    const over = ((compared ? data.rows[i].compared : data.rows[i])?.to || 0) <= data.now;
+    const shown = (track.values?.[i] ?? track.stays?.[0]?.[i] ?? null) !== null;
+    return over && shown && share !== null && share < completeMin ? ["incomplete"] : [];
+  });
+  for (const mark of /** @type {const} */ (["estimated", "edited", "suspect"])) {
+    for (const row of track[mark] || []) marks[row].push(mark);
+  }
+  return marks;
+}
 /** @param {Track} [track] */
 export const hasData = (track) => Boolean(track && (track.summary !== null || track.stays?.some((c) => sum(c) > 0)));

@@ -1,7 +1,7 @@
 // What a chart draws. uPlot draws the axes and the lines, and this module the bars, states, alerts and thresholds.
 import { themeColour } from "../ui/index.js";
 import { canvasFont, timeAxis, valueAxis, valueRange } from "./axes.js";
-import { seriesColour, seriesName, stateColour, sum } from "./data.js";
+import { markColours, marksOf, seriesColour, seriesName, stateColour, sum } from "./data.js";
 import { t } from "./words.js";
 
 /** @typedef {import("./data.js").Column} Column */
@@ -124,6 +124,7 @@ class Painter {
     if (chart.show === "states") this.lanes();
     else if (chart.show === "consumption") this.bars();
     else this.dotsAndThresholds();
+    this.doubts();
     ctx.restore();
   }
   // periods shades the alerts, and the times whose data is lost.
@@ -147,6 +148,34 @@ class Painter {
       }
     }
     ctx.globalAlpha = 1;
+  }
+  // doubts hatches the intervals that are incomplete or estimated, and flags the edited and the suspect ones.
+  doubts() {
+    const { ctx, box, px, scene: { data, chart } } = this, marks = chart.series.map((s) => marksOf(data, s));
+    const hatched = new Path2D();
+    ctx.globalAlpha = 1;
+    ctx.setLineDash([]);
+    data.rows.forEach((row, i) => {
+      const has = (/** @type {keyof typeof markColours} */ mark) => row.from && marks.some((m) => m[i].includes(mark));
+      const left = this.x(row.from), width = this.x(row.to) - left, middle = left + width / 2;
+      if (has("incomplete") || has("estimated")) hatched.rect(left, box.top, width, box.height);
+      if (has("edited")) {
+        ctx.fillStyle = themeColour(markColours.edited);
+        ctx.fillRect(middle - 4 * px, box.top + 16 * px, 8 * px, 8 * px);
+      }
+      if (has("suspect")) {
+        ctx.fillStyle = themeColour(markColours.suspect);
+        ctx.fill(new Path2D(`M${middle} ${box.top + 5 * px}l${5 * px} ${9 * px}h${-10 * px}z`));
+      }
+    });
+    ctx.clip(hatched);
+    ctx.beginPath();
+    for (let x = box.left - box.height; x < box.left + box.width; x += 7 * px) {
+      ctx.moveTo(x, box.top + box.height);
+      ctx.lineTo(x + box.height, box.top);
+    }
+    Object.assign(ctx, { strokeStyle: themeColour(markColours.incomplete), lineWidth: px, globalAlpha: 0.45 });
+    ctx.stroke();
   }
   // bars stacks the series. The compared period is pale, on the left.
   bars() {

@@ -11,6 +11,7 @@ import { Figure } from "./figure.js";
 import { comparedIn } from "./history.js";
 import { MeasureChips, useMeasures } from "./measures.js";
 import { CopyLink, RangePicker, rangeOfLink, withoutOldRange } from "./range.js";
+import { Suspects } from "./suspects.js";
 import { Readings, ValueTable } from "./tables.js";
 import { bys, compares, optionsOf, shows, steps, t } from "./words.js";
 
@@ -33,7 +34,8 @@ function validZone(name) {
 export function Explore({ query }) {
   const measures = [...new Set(new URLSearchParams(location.hash.split("?")[1]).getAll("measure"))];
   const compared = comparedIn(query), select = query.select ?? compared;
-  const raw = query.show === "readings", table = query.as === "table", by = query.by || (compared && "device");
+  const suspects = query.show === "suspects", raw = suspects || query.show === "readings";
+  const table = query.as === "table", by = query.by || (compared && "device");
   /** @type {Question} */
   const question = {
     measures, select, range: rangeOfLink(query), show: query.show, by, step: query.step, compare: query.compare,
@@ -47,7 +49,7 @@ export function Explore({ query }) {
   const { data, error, loading } = useExploration(raw ? { ...question, measures: [] } : question);
   const offered = useMeasures(select), [adding, setAdding] = useState(false);
   if (!session.value?.history) return html`<${Page} title=${t("explore")}><${Empty}>${t("noHistory")}<//><//>`;
-  const file = raw ? measures.length > 0 && exportLink(question, spanOf(question.range, zone), "raw")
+  const file = !suspects && raw ? measures.length > 0 && exportLink(question, spanOf(question.range, zone), "raw")
     : data && !loading && csvLink(question, data);
   const actions = html`
     <${CopyLink} range=${question.range} zone=${zone} values=${{ measure: measures, timezone: zone }} />
@@ -55,7 +57,7 @@ export function Explore({ query }) {
       <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}
     ${file ? html`<a class="button primary" download href=${file}><${Icon} name="download" />${t("csv")}</a>`
       : html`<button type="button" class="primary" disabled><${Icon} name="download" />${t("csv")}</button>`}`;
-  const body = !measures.length
+  const body = suspects ? html`<${Suspects} question=${question} />` : !measures.length
     ? html`<${Card}><${Empty}>${t(offered.data?.devices === 0 ? "noDevices" : "chooseMeasure")}<//><//>`
     : raw ? html`<${Readings} question=${question} offset=${Number(query.offset) || 0}
         onOffset=${(/** @type {number} */ offset) => change({ offset: offset || null })} />`
@@ -91,7 +93,8 @@ const Result = (props) =>
 
 /** @param {{question: Question, change: Change}} props */
 function Settings({ question: q, change }) {
-  const [text, setText] = useState(q.select || ""), dated = /^\d/.test(q.compare || ""), raw = q.show === "readings";
+  const [text, setText] = useState(q.select || ""), dated = /^\d/.test(q.compare || "");
+  const raw = q.show === "readings" || q.show === "suspects";
   useEffect(() => setText(q.select || ""), [q.select]);
   const field = (/** @type {"show"|"by"|"step"} */ name, /** @type {string[]} */ values) => html`
     <${Field} label=${t(name)} value=${q[name] || ""} options=${optionsOf(name + "s", values)}
@@ -105,7 +108,7 @@ function Settings({ question: q, change }) {
       <${SelectorField} value=${text} onChange=${setText}
         onCommit=${(/** @type {string} */ select) =>
           select.trim() !== (q.select || "") && change({ select: select.trim() })} />
-      ${field("show", [...shows, "readings"])}${field("by", bys)}${field("step", steps)}
+      ${field("show", [...shows, "readings", "suspects"])}${field("by", bys)}${field("step", steps)}
       <${Field} label=${t("compare")} value=${dated ? "date" : q.compare || ""} disabled=${raw}
         options=${optionsOf("compares", [...compares, "date"])}
         onChange=${(/** @type {string} */ v) => change({ compare: v === "date" ? weekEarlier() : v })} />

@@ -4,6 +4,7 @@ import {
 } from "../ui/index.js";
 import { intervalText, rangeOf, spanText } from "./calendar.js";
 import { exportLink, hasData, seriesColour, seriesName, stateColour, stateText, sum, zoneOf } from "./data.js";
+import { DoubtKey, DoubtNotes, doubtTexts } from "./doubts.js";
 import { severityColour } from "./draw.js";
 import { Plot, cursor, filledRows, rowAt } from "./plot.js";
 import { t } from "./words.js";
@@ -52,7 +53,7 @@ function entriesOf({ data, chart, question }, row) {
     const extremes = s.low && (low ?? 0) < (high ?? 0) &&
       { low: number(low || 0), high: quantity(high || 0, chart.unit) };
     const more = [extremes && t("extremes", extremes), count && t("readingCount", { n: count }),
-      s.compared && againstText(data, chart, s.compared, row)];
+      ...doubtTexts(s, row), s.compared && againstText(data, chart, s.compared, row)];
     const whole = chart.show === "states" ? "" : chart.show === "consumption" && row < 0 ? t("inTotal")
       : t(chart.show === "total" && row < 0 ? "shows.average" : "shows." + chart.show);
     return {
@@ -62,8 +63,10 @@ function entriesOf({ data, chart, question }, row) {
     };
   });
   if (chart.show === "consumption" && entries.length > 1 && !chart.omitted) {
-    const total = (/** @type {(Track|undefined)[]} */ tracks) =>
-      quantity(sum(tracks.map((one) => (row < 0 ? one?.summary : one?.values?.[row]) ?? null)), chart.unit);
+    const total = (/** @type {(Track|undefined)[]} */ tracks) => {
+      const values = tracks.map((one) => (row < 0 ? one?.summary : one?.values?.[row]) ?? null);
+      return values.every((v) => v === null) ? t("noValue") : quantity(sum(values), chart.unit);
+    };
     const more = chart.series[0].compared ? [t("against", { value: total(chart.series.map((s) => s.compared)) })] : [];
     entries.push({ name: t("inTotal"), value: total(chart.series), more });
   }
@@ -118,6 +121,7 @@ export function Figure({ data, chart, question, title, actions, marks = [], thre
           </ul>
           ${keys.length > 0 && html`
             <p class="key">${keys.map(([colour, text]) => html`<${Swatch} colour=${colour}>${text}<//>`)}</p>`}
+          <${DoubtKey} data=${data} chart=${chart} />
         </div>`}
       <${Notes} data=${data} chart=${chart} question=${question} drawn />
     </figure>`;
@@ -147,5 +151,6 @@ export function Notes({ data, chart, question, drawn }) {
   ];
   return html`
     ${notes.filter(Boolean).map((note) => html`<p class="notice">${note}</p>`)}
+    <${DoubtNotes} chart=${chart} question=${question} />
     ${unpaired > 0 && html`<small>${t("unpaired", { n: unpaired })}</small>`}`;
 }

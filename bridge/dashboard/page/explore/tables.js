@@ -5,6 +5,7 @@ import {
 } from "../ui/index.js";
 import { intervalText } from "./calendar.js";
 import { refreshOf, selectionOf, seriesName, stateText, zoneOf } from "./data.js";
+import { doubtTexts } from "./doubts.js";
 import { Notes, lossTexts } from "./figure.js";
 import { t } from "./words.js";
 
@@ -37,7 +38,13 @@ function periodColumns(data, q, compared) {
       const title = [seriesName(s, q), measureName(chart.measure, q.labels), suffix, last].filter(Boolean).join(" – ");
       return values ? [{ title, class: "number", cell: cellOf(values.map((v) => v && hours ? v / hourMs : v)) }] : [];
     };
-    return [column(t(chart.show), track?.values), column(t("minimum"), track?.low), column(t("maximum"), track?.high),
+    const values = column(t(chart.show), track?.values).map((c) => ({
+      ...c, cell(/** @type {number} */ i) {
+        const text = c.cell(i), doubts = text && track ? doubtTexts(track, i).join(", ") : "";
+        return doubts ? html`<span class="doubt" title=${doubts} aria-description=${doubts}>${text}</span>` : text;
+      },
+    }));
+    return [values, column(t("minimum"), track?.low), column(t("maximum"), track?.high),
       ...(chart.states || []).map((state, i) => column(stateText(chart, state), track?.stays?.[i], true))].flat();
   }));
   const time = (/** @type {number} */ i) => {

@@ -13,7 +13,7 @@ export const t = words({
     timeZone: "Time zone", display: "Display", displays: { chart: "Chart", table: "Table" },
     shows: {
       "": "Automatic", average: "Average", total: "Sum of devices", consumption: "Consumption",
-      states: "Time in each state", readings: "Raw readings",
+      states: "Time in each state", readings: "Raw readings", suspects: "Suspect data",
     },
     bys: { "": "All together", place: "One per place", device: "One per device" },
     steps: { "": "Automatic", minute: "Minute", hour: "Hour", day: "Day", month: "Month" },
@@ -37,7 +37,7 @@ export const t = words({
     extremes: "{low} to {high}", readingCount: ["{n} reading", "{n} readings"], noValue: "no data",
     compared: "compared", against: "against {value}", inTotal: "Total", inProgress: "in progress",
     againstWhole: "against {value} in the whole period", soFar: "{value} so far",
-    change: "Change in consumption. While a period lasts, only its finished intervals count.",
+    change: "Change in consumption. Only finished intervals that both periods cover count.",
     noPoints: "No data in this time range.", noMeasure: "No selected device has this measure.",
     omitted: "Showing the first {shown} of {n} series. Select fewer devices, or group them by place.",
     exportAll: "Export every device",
@@ -68,7 +68,7 @@ export const t = words({
     timeZone: "Fuseau horaire", display: "Présentation", displays: { chart: "Graphique", table: "Tableau" },
     shows: {
       "": "Automatique", average: "Moyenne", total: "Somme des appareils", consumption: "Consommation",
-      states: "Durée de chaque état", readings: "Mesures brutes",
+      states: "Durée de chaque état", readings: "Mesures brutes", suspects: "Données suspectes",
     },
     bys: { "": "Tout ensemble", place: "Une par lieu", device: "Une par appareil" },
     steps: { "": "Automatique", minute: "Minute", hour: "Heure", day: "Jour", month: "Mois" },
@@ -95,7 +95,8 @@ export const t = words({
     extremes: "de {low} à {high}", readingCount: ["{n} mesure", "{n} mesures"], noValue: "aucune donnée",
     compared: "comparaison", against: "contre {value}", inTotal: "Total", inProgress: "en cours",
     againstWhole: "contre {value} sur toute la période", soFar: "{value} à ce stade",
-    change: "Évolution de la consommation. Tant qu’une période dure, seuls ses intervalles terminés comptent.",
+    change: "Évolution de la consommation. " +
+      "Seuls comptent les intervalles terminés et mesurés dans les deux périodes.",
     noPoints: "Aucune donnée sur cette période.", noMeasure: "Aucun appareil sélectionné n’a cette grandeur.",
     omitted: "Seules les {shown} premières séries sur {n} sont affichées. Sélectionnez moins d’appareils, ou " +
       "regroupez-les par lieu.",

@@ -20,7 +20,8 @@ import (
 
 // HistoryCommand returns `sluice history`.
 func HistoryCommand() *cobra.Command {
-	return cli.Parent("history", "Export or rebuild the history of readings", exportCommand(), rebuildCommand())
+	return cli.Parent("history", "Export or rebuild the history of readings", exportCommand(), suspectsCommand(),
+		rebuildCommand())
 }
 
 type export struct {

@@ -1,0 +1,184 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/sorted"
+)
+
+const (
+	// examinedMax is 100 days of 100,000 series, which take about as long as a request may.
+	// Limit: Days times series that one search for suspect data examines.
+	examinedMax = 10_000_000
+	// reasonKind is that of a series whose readings contradict its kind.
+	reasonKind = "kind"
+)
+
+// suspect is a period of one device's measure that deserves a person's attention.
+type suspect struct {
+	span
+	ID      string `json:"id"`
+	Name    string `json:"name"`
+	Place   string `json:"place,omitempty"`
+	Measure string `json:"measure"`
+	Unit    string `json:"unit,omitempty"`
+	Reason  string `json:"reason"` // step, glitch, sentinel, range, stuck, gap or kind
+	Value   number `json:"value"`  // the consumption of a step, or else the suspect value
+	// Effect is about the share by which it changes, or leaves open, the measure's result in the range.
+	Effect    number `json:"effect"`
+	LooksLike string `json:"looks_like,omitempty"` // the kind that the readings suggest
+	Jump      *jump  `json:"jump,omitempty"`       // the largest of a counter's step, while its readings are kept
+
+	family []string
+}
+
+// jump is two consecutive readings.
+type jump struct {
+	Time   int64  `json:"time"` // of the second
+	Before number `json:"before"`
+	After  number `json:"after"`
+}
+
+type suspectList struct {
+	span
+	Step     string    `json:"step"`   // to which the periods are rounded
+	Series   int       `json:"series"` // that were examined
+	Suspects []suspect `json:"suspects"`
+	Omitted  int       `json:"omitted,omitempty"` // beyond the limit
+	losses
+}
+
+func (x *explorer) listSuspects(ctx context.Context) (any, error) {
+	byMeasure, out := x.examinedSeries(), suspectList{Suspects: []suspect{}}
+	for _, members := range byMeasure {
+		out.Series += len(members)
+	}
+	days, step := (min(x.to, x.now)-x.from)/dayMs+1, aggregate.Day
+	if days*int64(out.Series) > examinedMax {
+		return nil, badRequest{fmt.Errorf("%d days of %d series exceed the limit of %d: name a measure, select fewer "+
+			"devices, or choose a shorter range", days, out.Series, examinedMax)}
+	}
+	if days <= 8 && 24*days*int64(out.Series) <= workMax {
+		step = x.view.Reaching(aggregate.Hour, x.from)
+	}
+	calendar := x.calendar(step)
+	out.span, out.Step = span{calendar.Start(x.from), min(x.to, x.now)}, stepNames[step]
+	for measure, members := range byMeasure {
+		q := archive.PointQuery{Measure: measure, Calendar: calendar, From: x.from, To: x.to}
+		for _, m := range members {
+			q.Devices = append(q.Devices, m.family)
+		}
+		notes, err := x.view.EachDevice(ctx, q, func(i int, points []aggregate.Point) error {
+			out.Suspects = append(out.Suspects, x.suspectsOf(members[i], measure, points, out.span)...)
+			if len(out.Suspects) > 2*seriesMax {
+				out.trim(x.limit)
+			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return nil, err
+		}
+		out.add(notes, out.span)
+	}
+	out.trim(x.limit)
+	for i := range out.Suspects {
+		if err := x.findJump(ctx, &out.Suspects[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// examinedSeries returns the selected devices that have each of the requested measures, or of all.
+func (x *explorer) examinedSeries() map[string][]member {
+	byMeasure := map[string][]member{}
+	for _, m := range x.selected {
+		for _, id := range m.family {
+			for _, s := range x.view.SeriesOfDevice(id) {
+				others := byMeasure[s.Measure]
+				listed := len(others) > 0 && others[len(others)-1].id == m.id
+				if !listed && !s.Retired && s.To > 0 && (x.measures == nil || slices.Contains(x.measures, s.Measure)) {
+					byMeasure[s.Measure] = append(others, m)
+				}
+			}
+		}
+	}
+	return byMeasure
+}
+
+func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point, within span) (all []suspect) {
+	one := suspect{
+		span: within, ID: m.id, Name: m.name(), Place: m.labels.Get(labelPlace), Measure: measure, Value: none,
+		Effect: 1, family: m.family,
+	}
+	if d, _ := x.registry.Device(m.id); d.Deleted {
+		return nil
+	} else if !d.Retired.IsZero() {
+		within.To = min(within.To, d.Retired.UnixMilli())
+	}
+	if len(points) == 0 {
+		if !x.reportedBefore(m, measure, within.From) || within.To < one.To {
+			return nil
+		}
+		one.Reason = aggregate.ReasonGap
+		return []suspect{one}
+	}
+	one.Unit = points[0].Unit
+	if kind := aggregate.Contradiction(points); kind != aggregate.Unknown { // its steps then mean nothing
+		one.Reason, one.LooksLike = reasonKind, kind.String()
+		return []suspect{one}
+	}
+	for _, f := range aggregate.Suspects(points, within.From, within.To) {
+		one.span, one.Reason, one.Value, one.Effect = span{f.From, f.To}, f.Reason, number(f.Value), number(f.Effect)
+		all = append(all, one)
+	}
+	return all
+}
+
+func (x *explorer) reportedBefore(m member, measure string, ms int64) bool {
+	return slices.ContainsFunc(m.family, func(id string) bool {
+		s, _ := x.view.Series(id, measure)
+		return s.To > 0 && s.From < ms
+	})
+}
+
+func (l *suspectList) trim(limit int) {
+	slices.SortFunc(l.Suspects, func(a, b suspect) int {
+		return cmp.Or(cmp.Compare(b.Effect, a.Effect), cmp.Compare(b.From, a.From), cmp.Compare(a.ID, b.ID),
+			cmp.Compare(a.Measure, b.Measure))
+	})
+	kept := min(len(l.Suspects), limit)
+	l.Suspects, l.Omitted = l.Suspects[:kept], l.Omitted+len(l.Suspects)-kept
+}
+
+// findJump finds the readings that explain a step, whose time a correction needs.
+func (x *explorer) findJump(ctx context.Context, s *suspect) error {
+	set := aggregate.ParseKind(x.registry.Kinds(s.ID)[s.Measure])
+	if s.Reason != aggregate.ReasonStep || !aggregate.KindOf(set, s.Measure, s.Unit, 0).IsRegister() {
+		return nil
+	}
+	last, largest := 0.0, math.Abs(float64(s.Value))/2
+	columns := []int{sorted.ColValue, sorted.ColUnit}
+	for run, err := range x.view.Readings(ctx, []string{s.Measure}, s.family, s.From-dayMs, s.To+dayMs, columns) {
+		if err != nil {
+			return err
+		}
+		for i, micros := range run.Times {
+			v, _ := aggregate.Convert(run.Float(sorted.ColValue, i), run.Text(sorted.ColUnit, i), s.Unit)
+			if v == 0 {
+				continue
+			}
+			if step := math.Abs(v - last + aggregate.Carry(last, v)); last != 0 && step > largest {
+				s.Jump, largest = &jump{micros / 1000, number(last), number(v)}, step
+			}
+			last = v
+		}
+	}
+	return nil
+}

@@ -1,0 +1,194 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"sluice/bridge/internal/aggregate"
+)
+
+// track has a value for each row of the timeline, in one period.
+type track struct {
+	Values []number `json:"values,omitempty"`
+	// These are set for the average of a chart's only series.
+	Low    []number `json:"low,omitempty"`
+	High   []number `json:"high,omitempty"`
+	Counts []number `json:"counts,omitempty"`
+	// Stays has the milliseconds in each of the chart's states.
+	Stays [][]number `json:"stays,omitempty"`
+
+	// Summary is the whole consumption, or else the mean of the measured time, also that in which a value only held.
+	Summary number `json:"summary"`
+	Min     number `json:"min"`
+	Max     number `json:"max"`
+
+	// Coverage is the measured share of each row's time and devices. It is null if unknown, and in the future.
+	Coverage []number `json:"coverage"`
+	// These list the rows whose consumption is a share of a longer step, that a correction changes, and that are in doubt.
+	Estimated []int `json:"estimated,omitempty"`
+	Edited    []int `json:"edited,omitempty"`
+	Suspect   []int `json:"suspect,omitempty"`
+	// Measured is the coverage of the whole period up to now, or null if a part of it is unknown.
+	Measured number `json:"measured"`
+	Skipped  int64  `json:"skipped,omitempty"`  // readings that are bad, invalid or replaced
+	Glitches int64  `json:"glitches,omitempty"` // false values of counters, which their consumption leaves out
+
+	comparable []bool // for each row
+}
+
+// number is NaN, and null in JSON, if there is no value.
+type number float64
+
+var none = number(math.NaN())
+
+func (n number) valid() bool { return !math.IsNaN(float64(n)) && !math.IsInf(float64(n), 0) }
+
+// MarshalJSON rounds like a CSV file.
+func (n number) MarshalJSON() ([]byte, error) {
+	if !n.valid() {
+		return []byte("null"), nil
+	} else if v := float64(n); v != math.Trunc(v) || math.Abs(v) > 1<<63 {
+		return strconv.AppendFloat(nil, v, 'g', 12, 64), nil
+	}
+	return strconv.AppendFloat(nil, float64(n), 'f', -1, 64), nil
+}
+
+// share rounds down, so that only a whole interval has 1.
+func share(v float64) number { return number(math.Floor(v*1000+1e-6) / 1000) }
+
+// trackOf puts the points of a series into the rows, whose intervals are spans.
+func (c *chart) trackOf(points []aggregate.Point, spans []span, now int64) track {
+	column := func() []number { return slices.Repeat([]number{none}, len(spans)) }
+	t := track{Summary: none, Min: none, Max: none, Coverage: column(), comparable: make([]bool, len(spans))}
+	if c.Show != showStates {
+		t.Values = column()
+	}
+	if c.Show == showAverage && len(c.Series) == 1 {
+		t.Low, t.High, t.Counts = column(), column(), column()
+	}
+	for range c.States {
+		t.Stays = append(t.Stays, column())
+	}
+	var elapsed, measured, sum float64
+	for row, s := range spans {
+		if s.From != 0 && s.From <= now {
+			t.Coverage[row] = 0
+			elapsed += float64(min(s.To, now) - s.From)
+		}
+	}
+	mean, row := aggregate.Mean{Unit: c.Unit}, 0
+	for i := range points {
+		p := &points[i]
+		for row < len(spans) && spans[row].From < p.Start {
+			row++
+		}
+		if row == len(spans) {
+			break
+		}
+		millis := p.Coverage * float64(max(0, min(spans[row].To, now)-p.Start))
+		measured += millis
+		if p.CoverageUnknown {
+			measured = math.NaN()
+		}
+		t.addQuality(row, p)
+		value, low, high, ok := c.valuesOf(p)
+		if c.Show == showStates {
+			c.addStays(&t, row, p.States)
+		}
+		if !ok {
+			continue
+		}
+		if !t.Min.valid() {
+			mean.Kind, t.Min, t.Max = p.Kind, number(low), number(high)
+		}
+		t.Min, t.Max, sum = min(t.Min, number(low)), max(t.Max, number(high)), sum+value
+		mean.Add(value, max(1, millis))
+		if p.Count > 0 || c.Show == showConsumption { // a line would present a held value as a reading
+			t.Values[row] = number(value)
+		}
+		if p.Count > 0 && t.Counts != nil {
+			t.Low[row], t.High[row], t.Counts[row] = number(low), number(high), number(p.Count)
+		}
+	}
+	t.Measured = share(measured / elapsed)
+	if v, ok := mean.Value(); ok && c.Show == showConsumption {
+		t.Summary = number(sum)
+	} else if ok {
+		t.Summary = number(v)
+	}
+	return t
+}
+
+func (t *track) addQuality(row int, p *aggregate.Point) {
+	t.Skipped += p.Skipped
+	t.Glitches += p.Glitches
+	t.comparable[row] = p.Consumed && p.Coverage >= aggregate.CoverageMin
+	t.Coverage[row] = share(p.Coverage)
+	if p.CoverageUnknown {
+		t.Coverage[row] = none
+	}
+	if p.Estimated {
+		t.Estimated = append(t.Estimated, row)
+	}
+	if p.Edited {
+		t.Edited = append(t.Edited, row)
+	}
+	if p.Suspect {
+		t.Suspect = append(t.Suspect, row)
+	}
+}
+
+// valuesOf returns the chart's aggregate of a point and its extremes, unless the point has none.
+func (c *chart) valuesOf(p *aggregate.Point) (value, low, high float64, ok bool) {
+	switch c.Show {
+	case showStates:
+		return 0, 0, 0, false
+	case showConsumption:
+		return p.Consumption, p.Consumption, p.Consumption, p.Consumed
+	case showTotal:
+		value = p.Mean * float64(p.Devices)
+		return value, value, value, hasNumber(p)
+	}
+	return p.Mean, p.Min, p.Max, hasNumber(p)
+}
+
+func hasNumber(p *aggregate.Point) bool { return p.HasValue() && !p.Text }
+
+func (c *chart) addStays(t *track, row int, stays aggregate.States) {
+	for i := 0; i < len(t.Stays) && len(stays) > 0; i++ {
+		t.Stays[i][row] = 0
+	}
+	for _, stay := range stays {
+		i := slices.Index(c.States, stay.State)
+		if i < 0 {
+			i = len(c.States) - 1
+		}
+		t.Stays[i][row] += number(stay.Millis)
+	}
+}
+
+// compare sets the change of the consumption. Unless both periods are over and measured, only the finished intervals
+// that both cover count.
+func (l *line) compare(t *timeline, now int64) {
+	var current, before number
+	whole := max(t.To, t.Compared.To) <= now
+	for i, row := range t.Rows {
+		own, other := l.comparable[i], l.Compared.comparable[i]
+		whole = whole && (own || row.From == 0) && (other || row.Compared.From == 0)
+		switch {
+		case row.From == 0 || row.Compared.From == 0 || max(row.To, row.Compared.To) > now:
+		case own && other:
+			current, before = current+l.Values[i], before+l.Compared.Values[i]
+			l.ChangeIntervals++
+		default:
+			l.ChangeOmitted++
+		}
+	}
+	if whole {
+		current, before = l.Summary, l.Compared.Summary
+	}
+	if change := current/before - 1; change.valid() && before > 0 {
+		l.Change = &change
+	}
+}
