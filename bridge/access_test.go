@@ -17,6 +17,7 @@ import (
 
 	"sluice/bridge/internal/access"
 	"sluice/bridge/internal/access/audit"
+	"sluice/core/inventory"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
 )
@@ -205,6 +206,30 @@ func TestAuditTrail(t *testing.T) {
 		t.Errorf("found %+v", found)
 	}
 	s.expect("bob", "GET /api/v1/audit", 403)
+}
+
+func TestAuditTrailHasEachChangeOfAnImport(t *testing.T) {
+	s := newSecured(t)
+	s.run()
+	for _, place := range []string{"north/Works", "south/Depot"} {
+		sheet := []byte("device,place\n")
+		for i := range 600 {
+			sheet = fmt.Appendf(sheet, "pump-%03d,%s\n", i, place)
+		}
+		body, err := json.Marshal(map[string]any{"file": sheet})
+		s.must(err)
+		s.expect("ana", "POST /api/v1/inventory/import "+string(body), 200)
+	}
+	var page audit.Page
+	s.await("the entries", func() bool {
+		s.must(json.Unmarshal([]byte(s.expect("ana", "GET /api/v1/audit?q=pump-599", 200)), &page))
+		return len(page.Entries) == 2
+	})
+	want := fmt.Sprintf("[pump-599 (%s) changed; place: north/Works -> south/Depot]",
+		inventory.Address{Name: "pump-599"}.ID())
+	if e := page.Entries[0]; fmt.Sprint(e.Changes) != want || e.Request != `{"file":"…"}` {
+		t.Errorf("got %+v, want the changes %s", e, want)
+	}
 }
 
 func TestWithoutALoginOnlyDirectLoopbackRequestsMayEdit(t *testing.T) {

@@ -76,6 +76,7 @@ func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint, upload io.Reade
 		d.o.Audit.Record(audit.Entry{
 			Time: time.Now().UTC().Truncate(time.Millisecond), Author: caller.Name, Caller: caller.ID,
 			Address: ctx.RemoteIP().String(), Path: string(ctx.URI().RequestURI()), Status: status,
+			Changes: grant.Changes(ctx),
 		}, body)
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
@@ -128,6 +130,9 @@ func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview boo
 		defer s.cache.forget()
 	}
 	outcomes, err := s.o.Registry.Edit(ctx, client, grant.From(ctx).Name, edits, preview)
+	if err == nil || errors.Is(err, inventory.ErrConflict) {
+		grant.Changed(ctx, describe(outcomes))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +148,17 @@ func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview boo
 	slices.SortStableFunc(outcomes, func(a, b inventory.Outcome) int { return rank(a) - rank(b) })
 	out.Outcomes = outcomes[:min(len(outcomes), outcomesMax)]
 	return out, nil
+}
+
+// describe returns a line for each device that was created or changed, with the old and the new values.
+func describe(outcomes []inventory.Outcome) (lines []string) {
+	for _, o := range outcomes {
+		if o.Result == "created" || o.Result == "changed" {
+			line := fmt.Sprintf("%s (%s) %s", o.Name, o.ID, o.Result)
+			lines = append(lines, strings.Join(append([]string{line}, o.Changes...), "; "))
+		}
+	}
+	return lines
 }
 
 // importFile needs all devices, because a row may name any device, and an expected one claims its name everywhere.

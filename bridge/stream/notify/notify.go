@@ -133,7 +133,8 @@ func (n *Notifier) sendAlerts(ctx context.Context, s *sender) {
 	}
 	serve := func(ctx context.Context) error { return n.serve(ctx, s) }
 	for ctx.Err() == nil {
-		if err := state.Keep(ctx, shared, serve, stream.AlertTopic); ctx.Err() == nil && !errors.Is(err, errReassigned) {
+		err := state.Keep(ctx, shared, serve, stream.AlertTopic)
+		if ctx.Err() == nil && !errors.Is(err, errReassigned) {
 			s.trouble(err)
 		}
 		s.reading.Wait(ctx)

@@ -19,15 +19,16 @@ function parsed(request) {
 /** @param {unknown} value @returns {string[]} its texts, which name what was changed */
 const textsOf = (value) => typeof value === "string" ? [value] : Object.values(value ?? {}).flatMap(textsOf);
 
-/** @param {{path: string, request: string, omitted?: number}} entry */
-function Change({ path, request, omitted }) {
-  const body = parsed(request), summary = textsOf(body).filter(Boolean).join(" · ");
+/** @param {{path: string, request: string, omitted?: number, changes?: string[]}} entry */
+function Change({ path, request, omitted, changes = [] }) {
+  const body = parsed(request), summary = textsOf(changes.length ? changes : body).filter(Boolean).join(" · ");
   return html`
     <details class="change">
       <summary>
         <strong>${t("changes." + path.replace(/^\/(api\/v1\/)?/, ""))}</strong>${" "}
         <span class="soft">${summary.length > summaryLength ? summary.slice(0, summaryLength) + "…" : summary}</span>
       </summary>
+      ${changes.length > 0 && html`<pre>${changes.join("\n")}</pre>`}
       <pre>${`POST ${path}\n`}${omitted ? request + t("omitted", { n: omitted }) : JSON.stringify(body, null, 2)}</pre>
     </details>`;
 }

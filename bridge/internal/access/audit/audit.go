@@ -30,7 +30,9 @@ const (
 	// requestBytesMax has room for an edit of some hundred devices.
 	// Limit: Bytes of a request that the audit trail keeps.
 	requestBytesMax = 16 << 10
-	// waitingMax limits the memory of the entries that the topic has not accepted, to about 16 MB.
+	// changesBytes is the size from which further changes go into the next entry.
+	changesBytes = 16 << 10
+	// waitingMax limits the memory of the entries that the topic has not accepted, to about 32 MB.
 	// Limit: Entries of the audit trail that wait for the cluster. Further ones are only logged.
 	waitingMax = 1000
 	// recordWait is how long a response waits for its entry to be written.
@@ -51,9 +53,11 @@ type Entry struct {
 	Address string    `json:"address"`
 	Path    string    `json:"path"` // with the query
 	Status  int       `json:"status"`
-	Request string    `json:"request"` // the body, without secrets
+	Request string    `json:"request"` // the body, without secrets and files
 	// Omitted is the number of bytes that were cut from the end of Request.
 	Omitted int `json:"omitted,omitempty"`
+	// Changes has a line for each device that was edited. Many are divided among several entries.
+	Changes []string `json:"changes,omitempty"`
 }
 
 // Trail writes and reads the topic. It is safe for concurrent use.
@@ -77,12 +81,34 @@ func New(s *state.State, logger *slog.Logger) *Trail {
 	}
 }
 
+// fileMember is an upload in base64, which nobody can read or search.
+var fileMember = regexp.MustCompile(`(?i)("file"\s*:\s*")[a-z0-9+/=]{24,}`)
+
 var secretMember = regexp.MustCompile(`(?i)("\w*(?:password|secret|token)"\s*:\s*")(?:\\.|[^"\\])*`)
 
 // Record adds an entry, and waits a moment for the write. It copies what it keeps of the body.
 func (t *Trail) Record(e Entry, body []byte) {
-	text := secretMember.ReplaceAll(body, []byte("${1}…"))
+	text := secretMember.ReplaceAll(fileMember.ReplaceAll(body, []byte("${1}…")), []byte("${1}…"))
 	e.Request, e.Omitted = string(text[:min(len(text), requestBytesMax)]), max(0, len(text)-requestBytesMax)
+	var written <-chan struct{}
+	for rest := e.Changes; written == nil || len(rest) > 0; {
+		n := 0
+		for size := 0; n < len(rest) && size < changesBytes; n++ {
+			size += len(rest[n])
+		}
+		e.Changes, rest = rest[:n], rest[n:]
+		written = t.queue(e)
+	}
+	if t.topic.Status().Error == "" {
+		select {
+		case <-written:
+		case <-time.After(recordWait):
+		}
+	}
+}
+
+// queue returns a channel that is closed when the entry is written or lost.
+func (t *Trail) queue(e Entry) <-chan struct{} {
 	var value bytes.Buffer
 	encoder := json.NewEncoder(&value)
 	encoder.SetEscapeHTML(false)
@@ -92,14 +118,9 @@ func (t *Trail) Record(e Entry, body []byte) {
 	case t.waiting <- p:
 	default:
 		t.lose(p)
-		return
+		close(p.written)
 	}
-	if t.topic.Status().Error == "" {
-		select {
-		case <-p.written:
-		case <-time.After(recordWait):
-		}
-	}
+	return p.written
 }
 
 func (t *Trail) lose(p pending) {
@@ -152,7 +173,8 @@ type Page struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Read returns the entries that contain a text, before an offset unless that is 0.
+// Read returns the entries that contain a text, before an offset unless that is 0. If some of an entry's changes
+// contain the text, it omits the others.
 func (t *Trail) Read(ctx context.Context, before int64, text string) (Page, error) {
 	out := Page{Entries: []Entry{}, Problem: t.topic.Status().Error}
 	logs, err := topiclog.Describe(ctx, t.client, systopic.Changes)
@@ -200,7 +222,13 @@ func (p *Page) add(value []byte, text string) {
 	var e Entry
 	if json.Unmarshal(value, &e) != nil {
 		p.Problem = "topic " + systopic.Changes + " has records that are not entries"
-	} else if strings.Contains(strings.ToLower(e.Author+" "+e.Caller+" "+e.Path+" "+e.Request), text) {
-		p.Entries = append(p.Entries, e)
+		return
 	}
+	lacks := func(s string) bool { return !strings.Contains(strings.ToLower(s), text) }
+	if matching := slices.DeleteFunc(slices.Clone(e.Changes), lacks); len(matching) > 0 {
+		e.Changes = matching
+	} else if lacks(e.Author + " " + e.Caller + " " + e.Path + " " + e.Request) {
+		return
+	}
+	p.Entries = append(p.Entries, e)
 }

@@ -65,6 +65,7 @@ type contextKey struct{}
 type request struct {
 	caller             *Caller
 	checked, unchanged atomic.Bool
+	changes            atomic.Pointer[[]string]
 }
 
 // With returns a context whose caller is c.
@@ -97,6 +98,17 @@ func Checked(ctx context.Context) bool { return requestOf(ctx).checked.Load() }
 
 // NoChange keeps a POST that changes nothing, such as a preview, out of the audit trail.
 func NoChange(ctx context.Context) { requestOf(ctx).unchanged.Store(true) }
+
+// Changed tells the audit trail what a request has changed, where its body does not show that.
+func Changed(ctx context.Context, changes []string) { requestOf(ctx).changes.Store(&changes) }
+
+// Changes returns what was given to Changed.
+func Changes(ctx context.Context) []string {
+	if changes := requestOf(ctx).changes.Load(); changes != nil {
+		return *changes
+	}
+	return nil
+}
 
 // MayChange reports whether NoChange has not been called for a request.
 func MayChange(ctx context.Context) bool { return !requestOf(ctx).unchanged.Load() }
