@@ -28,7 +28,8 @@ func (b *Bridge) openAlerts() error {
 	c := &b.config
 	s, err := stream.Open(stream.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings,
-		Inspector: b.state.Inspector, GroupLimit: c.Devices.AlertGroups, Logger: b.loggerFor("alerts"),
+		Registry: b.devices, Inspector: b.state.Inspector, GroupLimit: c.Devices.AlertGroups,
+		Logger:       b.loggerFor("alerts"),
 		RefreshRules: func(ctx context.Context) { b.alerts.managed.Refresh(ctx) },
 	})
 	if err != nil {

@@ -111,6 +111,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.openAccess,
 		b.openAudit,
 		b.openHistory,
+		b.openLive,
 		b.openQueries,
 		b.openViews,
 		b.openCommands,

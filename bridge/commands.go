@@ -6,7 +6,6 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
-	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands"
 	"sluice/bridge/internal/commands/group"
@@ -25,8 +24,7 @@ func (b *Bridge) openCommands() error {
 	b.openRollouts(groups)
 	c := commands.New(commands.Options{
 		Config: &b.config.Dashboard.Commands, State: b.state, Logins: b.logins,
-		Mappings: b.mappings, Groups: groups, Schedules: schedules,
-		Dashboard: func() *dashboard.Dashboard { return b.dashboard },
+		Mappings: b.mappings, Groups: groups, Schedules: schedules, Live: b.options.Live,
 	})
 	b.addRoutes(c.Routes())
 	b.openDesired(groups, c)

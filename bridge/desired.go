@@ -6,7 +6,6 @@ import (
 	"sluice/bridge/internal/commands"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/desired"
-	"sluice/bridge/internal/site/current"
 )
 
 // openDesired adds desired values. Setting them needs the same permission as a group command.
@@ -14,7 +13,7 @@ func (b *Bridge) openDesired(groups *group.Sender, c *commands.Service) {
 	s := desired.New(desired.Options{
 		Config: b.config.Desired, State: b.state, Groups: groups,
 		Logger: b.loggerFor("desired"), EditorScope: c.GroupScope,
-		Current: func() current.Source { return b.dashboard.Current() },
+		Current: b.options.Live.Current,
 	})
 	b.addRoutes(s.Routes())
 	b.addComponent("desired", "brings devices to their desired values", s.Run)

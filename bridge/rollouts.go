@@ -1,13 +1,11 @@
 package bridge
 
 import (
-	"slices"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/rollout"
@@ -16,9 +14,6 @@ import (
 
 // backlogAgeUsual is the age up to which a gateway's backlog consists of records in transit.
 const backlogAgeUsual = time.Minute
-
-// readingFaults mean that the dashboard may lack readings.
-var readingFaults = []string{dashboard.FaultStarting, dashboard.FaultCore, dashboard.FaultDenied, dashboard.FaultBehind}
 
 // rolloutsStatus is the field "rollouts" of /status.
 type rolloutsStatus struct {
@@ -65,10 +60,8 @@ func (b *Bridge) observeFleet() *rollout.Fleet {
 		}
 		f.Gateways[g.Name] = one
 	}
-	f.Behind = slices.ContainsFunc(b.dashboard.Status().Faults, func(fault dashboard.Fault) bool {
-		return slices.Contains(readingFaults, fault.Kind)
-	})
-	b.dashboard.Current().Each(func(d *current.Device) {
+	f.Behind = b.options.Live.Outdated()
+	b.options.Live.Current().Each(func(d *current.Device) {
 		if last := time.UnixMilli(d.Received); last.After(f.Devices[d.ID].Last) {
 			f.Devices[d.ID] = rollout.Device{Gateway: d.Gateway, Last: last, Overdue: d.Silent}
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/state"
 	"sluice/core/inventory"
@@ -25,7 +26,7 @@ func (b *Bridge) openState() (err error) {
 	b.feed = feed.New(feed.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Inspector: b.state.Inspector, Mappings: b.mappings,
 	})
-	b.options.Mappings, b.options.Feed = b.mappings, b.feed
+	b.options.Mappings, b.options.Registry, b.options.Feed = b.mappings, b.devices, b.feed
 	b.addComponent("state", "follows the device registry and the documents", func(ctx context.Context) error {
 		defer b.state.Close()
 		b.state.Run(ctx)
@@ -34,5 +35,12 @@ func (b *Bridge) openState() (err error) {
 	b.addStatus("system_topics", metrics.NewSet(), func() any { return b.state.Status() })
 	b.showDevices()
 	b.showDocuments()
+	return nil
+}
+
+// openLive must run after the history, from which it restores the devices, and before the steps that read it.
+func (b *Bridge) openLive() error {
+	b.options.Live = dashboard.NewLive(b.options)
+	b.addComponent("live-values", "keeps the current values of the devices", b.options.Live.Follow)
 	return nil
 }

@@ -27,7 +27,7 @@ const (
 
 // consumer feeds the model. Only the feed calls it, one call at a time.
 type consumer struct {
-	*Dashboard
+	*Live
 	mappings   *decode.Decoder // that the model has followed
 	earlier    []*decode.Decoder
 	outdated   decode.Result
@@ -41,9 +41,9 @@ type consumer struct {
 // progress is the range of a partition's offsets that has been counted.
 type progress struct{ first, next int64 }
 
-func newConsumer(d *Dashboard) *consumer {
-	c := &consumer{Dashboard: d, partitions: map[pos.Partition]*progress{}}
-	c.mappings = d.o.Mappings.Decoder()
+func newConsumer(d *Live) *consumer {
+	c := &consumer{Live: d, partitions: map[pos.Partition]*progress{}}
+	c.mappings = d.from.Mappings.Decoder()
 	c.restore(false)
 	c.since, c.recheck = d.loadDetails(), time.Now().Add(recheckDelay)
 	return c
@@ -51,7 +51,7 @@ func newConsumer(d *Dashboard) *consumer {
 
 // restore adds the devices that only the history knows. With prune, it also removes those that it no longer has.
 func (c *consumer) restore(prune bool) {
-	h := c.o.History
+	h := c.from.History
 	if h == nil {
 		return
 	}
@@ -64,7 +64,7 @@ func (c *consumer) restore(prune bool) {
 }
 
 func (c *consumer) stillShown(ids []string) iter.Seq[[]archive.Series] {
-	return c.model.stillShown((*archive.Archive)(c.o.History).Catalog(), ids)
+	return c.model.stillShown((*archive.Archive)(c.from.History).Catalog(), ids)
 }
 
 // followRegistry applies the edits of the device registry. The history has the devices that an edit brings back.
@@ -77,7 +77,7 @@ func (c *consumer) followRegistry() {
 	if c.changes = changes; !listed {
 		c.model.rejoin(c.mappings.Devices(), nil)
 		c.restore(changes > 1) // the first change is the loading
-	} else if c.model.rejoin(c.mappings.Devices(), ids); c.o.History != nil {
+	} else if c.model.rejoin(c.mappings.Devices(), ids); c.from.History != nil {
 		c.model.complete(c.stillShown(ids), c.mappings.Devices())
 	}
 }
@@ -88,7 +88,7 @@ func (c *consumer) historyCaughtUp() bool {
 	if c.recheck.IsZero() || time.Now().Before(c.recheck) {
 		return false
 	}
-	if s := c.o.History.Status(); s.Backlog > backlogUsual || s.LastError != "" {
+	if s := c.from.History.Status(); s.Backlog > backlogUsual || s.LastError != "" {
 		c.recheck = time.Now().Add(recheckDelay)
 		return false
 	}
@@ -99,8 +99,8 @@ func (c *consumer) historyCaughtUp() bool {
 // consume reads the topics from the start of the live charts on, or from where the last run stopped. It waits for a
 // topic that does not exist yet.
 func (c *consumer) consume(ctx context.Context) {
-	c.o.Feed.Follow(ctx, feed.Follower{
-		ClientID: "sluice-dashboard", Topics: c.o.Topics, Log: c.positions, Health: c.source,
+	c.from.Feed.Follow(ctx, feed.Follower{
+		ClientID: "sluice-dashboard", Topics: c.from.Topics, Log: c.positions, Health: c.source,
 		Since:  func() time.Time { return c.since },
 		Reset:  func(p pos.Partition) { delete(c.partitions, p) },
 		Counts: func(r *kgo.Record) bool { return r.Offset >= c.progressOf(r).next },
@@ -113,7 +113,7 @@ func (c *consumer) tick(p feed.Progress) (rewind map[pos.Partition]int64) {
 	if c.reload() {
 		rewind = c.rereadOffsets()
 	}
-	if c.o.History != nil && (c.o.History.Rebuilds() != c.rebuilds || c.historyCaughtUp()) {
+	if c.from.History != nil && (c.from.History.Rebuilds() != c.rebuilds || c.historyCaughtUp()) {
 		c.restore(false)
 	}
 	c.followRegistry()
@@ -128,7 +128,7 @@ func (c *consumer) tick(p feed.Progress) (rewind map[pos.Partition]int64) {
 
 // reload switches to changed mappings, and reports whether there are any.
 func (c *consumer) reload() bool {
-	previous, current := c.mappings, c.o.Mappings.Decoder()
+	previous, current := c.mappings, c.from.Mappings.Decoder()
 	if current == previous {
 		return false
 	}
@@ -201,8 +201,8 @@ func (c *consumer) retire(m *payload.Message) {
 	for _, mappings := range c.earlier {
 		mappings.Decode(m, &c.outdated)
 		for _, s := range c.model.retire(c.outdated.Readings) {
-			if c.o.History != nil {
-				c.o.History.Retire(history.Series{Zone: s.Zone, Measure: s.Kind, Device: s.Device})
+			if c.from.History != nil {
+				c.from.History.Retire(history.Series{Zone: s.Zone, Measure: s.Kind, Device: s.Device})
 			}
 		}
 	}

@@ -27,6 +27,8 @@ import (
 
 // bench is a dashboard with a clock, a mappings file and one partition.
 type bench struct {
+	*Dashboard
+	*Live
 	*consumer
 	t       *testing.T
 	dir     string
@@ -41,9 +43,14 @@ func newBench(t *testing.T, o Options) *bench {
 	if o.Mappings, err = decode.Open(filepath.Join(b.dir, "mappings.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	b.consumer = newConsumer(newDashboard(o))
-	b.model.now = func() time.Time { return b.now }
+	b.open(o)
 	return b
+}
+
+func (b *bench) open(o Options) {
+	b.Dashboard = newDashboard(o)
+	b.Live, b.consumer = b.Dashboard.Live, newConsumer(b.Dashboard.Live)
+	b.model.now = func() time.Time { return b.now }
 }
 
 func (b *bench) write(name, text string) {

@@ -10,7 +10,7 @@ import (
 )
 
 // Current returns the current values, for the bridge's other parts.
-func (d *Dashboard) Current() current.Source { return currentSource{d.model} }
+func (d *Live) Current() current.Source { return currentSource{d.model} }
 
 type currentSource struct{ *model }
 

@@ -25,16 +25,12 @@ import (
 	"github.com/valyala/fasthttp"
 	"golang.org/x/sync/errgroup"
 
-	"sluice/bridge/health"
 	"sluice/bridge/history"
 	"sluice/bridge/internal/access/audit"
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/feed"
-	pos "sluice/bridge/position"
 	"sluice/core/inventory"
-	"sluice/core/payload"
 	"sluice/core/payload/decode"
-	"sluice/core/payload/undecoded"
 )
 
 // Options of a page. Zero values mean the defaults named beside them.
@@ -50,6 +46,10 @@ type Options struct {
 	Mappings *decode.Source
 	// Feed is shared with the other parts of a bridge, and must have the same mappings. Nil: the page reads by itself.
 	Feed *feed.Feed
+	// Registry has the devices. Nil: the resolver of Mappings.
+	Registry *inventory.Registry
+	// Live is shared with the other parts of a bridge, which runs it. Nil: the page has its own.
+	Live *Live
 	// SeriesLimit limits the measures of all devices. 0: 2,000,000.
 	SeriesLimit int
 	// HideSamples omits the payloads of undecoded messages, because users may not be allowed to read every topic.
@@ -127,32 +127,20 @@ const (
 
 // Dashboard serves the page. Open it, then Run it.
 type Dashboard struct {
+	*Live
 	o         Options
 	listener  net.Listener
-	model     *model
 	hub       *hub
 	logins    *logins
 	sayings   map[string]func(context.Context, said) error
 	table     map[string]*endpoint
-	set       *metrics.Set
-	records   *metrics.Counter
-	unknown   *metrics.Counter
-	partial   *metrics.Counter
 	rejected  *metrics.Counter
 	unsent    atomic.Int64 // bytes of large responses
-	undecoded undecoded.Log
 	responses responses
 	started   time.Time
 
 	scopedFrames grant.Cache[frame]
 	scopedAlerts grant.Cache[[]byte]
-
-	// These describe the consumer.
-	source    *health.Monitor
-	positions *pos.Log
-	backlog   atomic.Int64 // offsets that remain to be read
-	connected atomic.Bool  // it has reached the core since the start
-	caughtUp  atomic.Int64 // when it last had no backlog, in milliseconds
 }
 
 // Open listens and starts nothing else.
@@ -191,17 +179,13 @@ func Open(o Options) (*Dashboard, error) {
 }
 
 func newDashboard(o Options) *Dashboard {
-	d := &Dashboard{o: o, model: newModel(), hub: newHub(), logins: newLogins(o.Login, o.Logger), set: metrics.NewSet()}
-	d.model.registry = inventory.Of(o.Mappings.Decoder())
-	d.responses.byQuery, d.started = map[sharedQuery]sharedResponse{}, time.Now()
-	if o.SeriesLimit > 0 {
-		d.model.budget = payload.NewBudget(o.SeriesLimit)
+	d := &Dashboard{Live: o.Live, o: o, hub: newHub(), logins: newLogins(o.Login, o.Logger)}
+	if d.Live == nil {
+		d.Live = NewLive(o)
 	}
+	d.responses.byQuery, d.started = map[sharedQuery]sharedResponse{}, time.Now()
 	d.scopedFrames.Longest, d.scopedAlerts.Longest = frameGapMax, frameGapMax
 	d.route()
-	d.records = d.set.NewCounter("sluice_dashboard_records_total")
-	d.unknown = d.set.NewCounter("sluice_dashboard_records_not_understood_total")
-	d.partial = d.set.NewCounter("sluice_dashboard_records_partly_decoded_total")
 	d.rejected = d.set.NewCounter("sluice_dashboard_rejected_requests_total")
 	d.set.NewGauge("sluice_dashboard_clients", func() float64 { return float64(d.hub.len()) })
 	d.set.NewGauge("sluice_dashboard_backlog_records", func() float64 { return float64(d.backlog.Load()) })
@@ -211,21 +195,19 @@ func newDashboard(o Options) *Dashboard {
 	d.set.NewGauge("sluice_dashboard_mappings_reload_failed", func() float64 {
 		return float64(min(1, len(o.Mappings.Status().Error)))
 	})
-	d.source = &health.Monitor{Name: "dashboard", Logger: o.Logger}
 	if d.logins != nil {
 		d.logins.verifier.clusterWorks = func() bool {
 			source := d.source.State()
 			return source.Denied || d.connected.Load() && source.Cause == ""
 		}
 	}
-	d.positions = pos.NewLog("dashboard", o.Logger, d.set)
 	return d
 }
 
 // Addr is where the page is.
 func (d *Dashboard) Addr() net.Addr { return d.listener.Addr() }
 
-// Run serves until ctx ends. It owns the consumer, the hub and the HTTP server.
+// Run serves until ctx ends. It owns the hub and the HTTP server.
 func (d *Dashboard) Run(ctx context.Context) error {
 	server := &fasthttp.Server{Handler: d.handle, Name: "sluice", ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		MaxRequestBodySize: bodyMax, Concurrency: 2 * clientsMax, CloseOnShutdown: true, Logger: quiet{}}
@@ -233,16 +215,11 @@ func (d *Dashboard) Run(ctx context.Context) error {
 	server.StreamRequestBody, server.DisablePreParseMultipartForm = true, true // readBody applies the limits
 	defer d.logins.close()
 	g, ctx := errgroup.WithContext(ctx)
-	restored := make(chan struct{})
-	g.Go(func() error {
-		c := newConsumer(d)
-		close(restored)
-		g.Go(func() error { return d.keepDetails(ctx) })
-		c.consume(ctx)
-		return nil
-	})
+	if d.o.Live == nil {
+		g.Go(func() error { return d.Follow(ctx) })
+	}
 	select {
-	case <-restored:
+	case <-d.restored:
 	case <-time.After(restoreWait):
 	}
 	g.Go(func() error { return d.hub.run(ctx, func() frame { return d.withFaults(d.model.step()) }, d.o.Alerts) })

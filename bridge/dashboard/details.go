@@ -139,9 +139,9 @@ func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List,
 
 // writeDetails writes the file in chunks, so that it is never in memory as a whole. The devices are therefore an array
 // of indefinite length.
-func (d *Dashboard) writeDetails(f vfs.File) error {
+func (d *Live) writeDetails(f vfs.File) error {
 	const beginArray, endArray = 0x9f, 0xff
-	start, err := cbor.Marshal(storedDetails{Saved: d.caughtUp.Load(), Mappings: d.o.Mappings.Decoder().Digest()})
+	start, err := cbor.Marshal(storedDetails{Saved: d.caughtUp.Load(), Mappings: d.from.Mappings.Decoder().Digest()})
 	if err != nil {
 		return err
 	}
@@ -201,13 +201,13 @@ func decodeDetails(f io.ReaderAt) (*storedDetails, *cbor.Decoder, error) {
 }
 
 // loadDetails applies the details file, and returns the time from which the topics must be read.
-func (d *Dashboard) loadDetails() time.Time {
+func (d *Live) loadDetails() time.Time {
 	now := d.model.now()
 	since := now.Add(-chartLength)
-	if d.o.Data == "" {
+	if d.from.Data == "" {
 		return since
 	}
-	name := filepath.Join(d.o.Data, detailsName)
+	name := filepath.Join(d.from.Data, detailsName)
 	f, err := vfs.OS.Open(name)
 	var details *storedDetails
 	var devices *cbor.Decoder
@@ -217,21 +217,21 @@ func (d *Dashboard) loadDetails() time.Time {
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			d.o.Logger.Warn("cannot read the dashboard's cache file; text readings and each device's "+
+			d.from.Logger.Warn("cannot read the dashboard's cache file; text readings and each device's "+
 				"last message will be missing until new messages arrive",
 				"file", name,
 				"error", err)
 		}
 		return since
 	}
-	d.model.restoreDetails(details, devices, d.o.Mappings.Decoder())
+	d.model.restoreDetails(details, devices, d.from.Mappings.Decoder())
 	d.caughtUp.Store(details.Saved)
 	resume := max(details.Saved-chartLength.Milliseconds(), now.Add(-resumeMax).UnixMilli())
 	return time.UnixMilli(min(resume, since.UnixMilli()))
 }
 
-func (d *Dashboard) saveDetails() error {
-	name := filepath.Join(d.o.Data, detailsName)
+func (d *Live) saveDetails() error {
+	name := filepath.Join(d.from.Data, detailsName)
 	f, err := vfs.OS.Create(name + ".tmp")
 	if err == nil {
 		err = errors.Join(d.writeDetails(f), f.Close())
@@ -246,14 +246,14 @@ func (d *Dashboard) saveDetails() error {
 }
 
 // keepDetails saves the details file at intervals and when ctx ends. A failure does not stop the dashboard.
-func (d *Dashboard) keepDetails(ctx context.Context) error {
-	for d.o.Data != "" && ctx.Err() == nil {
+func (d *Live) keepDetails(ctx context.Context) error {
+	for d.from.Data != "" && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-time.After(detailsInterval):
 		}
 		if err := d.saveDetails(); err != nil {
-			d.o.Logger.Warn("cannot save the dashboard's cache file; after a restart, text readings and "+
+			d.from.Logger.Warn("cannot save the dashboard's cache file; after a restart, text readings and "+
 				"each device's last message will be outdated",
 				"error", err)
 		}

@@ -184,6 +184,7 @@ func TestDetailsSurviveARestart(t *testing.T) {
 	}
 	restart := func() time.Time {
 		b.Dashboard = newDashboard(b.o)
+		b.Live, b.consumer.Live = b.Dashboard.Live, b.Dashboard.Live
 		b.model.now = func() time.Time { return b.now }
 		return b.loadDetails()
 	}

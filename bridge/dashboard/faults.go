@@ -39,16 +39,12 @@ type Fault struct {
 // faults returns the current faults. A core that cannot be read explains the others, so it is then the only one.
 func (d *Dashboard) faults() []Fault {
 	var out []Fault
-	now, source, caughtUp := d.model.now(), d.source.State(), d.caughtUp.Load()
-	switch {
-	case source.Denied:
-		return []Fault{{FaultDenied, source.Since.UnixMilli(), source.Cause}}
-	case source.Cause != "" && now.Sub(source.Since) >= FaultDelay:
-		return []Fault{{FaultCore, source.Since.UnixMilli(), source.Cause}}
-	case !d.connected.Load():
-		return []Fault{{Kind: FaultStarting}}
-	case now.Sub(time.UnixMilli(caughtUp)) >= behindDelay:
-		out = append(out, Fault{Kind: FaultBehind, Since: caughtUp})
+	switch f := d.fault(); f.Kind {
+	case "":
+	case FaultBehind:
+		out = append(out, f)
+	default:
+		return []Fault{f}
 	}
 	if d.o.Faults != nil {
 		out = append(out, d.o.Faults()...)
@@ -66,7 +62,7 @@ func (d *Dashboard) lag() time.Duration {
 }
 
 // noteProgress is called a few times a second.
-func (d *Dashboard) noteProgress() {
+func (d *Live) noteProgress() {
 	if d.connected.Load() && d.source.State().Cause == "" && d.backlog.Load() <= backlogUsual {
 		d.caughtUp.Store(d.model.now().UnixMilli())
 	}

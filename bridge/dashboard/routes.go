@@ -110,7 +110,7 @@ func (d *device) connection() Connection {
 }
 
 // Connection returns the connection of a device that has readings.
-func (d *Dashboard) Connection(zone, device string) (Connection, bool) {
+func (d *Live) Connection(zone, device string) (Connection, bool) {
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
 	if found := d.model.deviceLocked(deviceKey{zone, device}); found != nil {
@@ -120,7 +120,7 @@ func (d *Dashboard) Connection(zone, device string) (Connection, bool) {
 }
 
 // Connections returns the connections of all devices, in no order.
-func (d *Dashboard) Connections() []Connection {
+func (d *Live) Connections() []Connection {
 	d.model.mu.Lock()
 	defer d.model.mu.Unlock()
 	all := make([]Connection, 0, d.model.devices)

@@ -11,13 +11,13 @@ import (
 
 // selects reports whether the rule's selector and scope match the device of a reading.
 func (r *rule) selects(reading *payload.Reading) bool {
-	matches := func(s *inventory.Selector) bool { return inventory.Of(r.engine.decoder).Selects(s, reading) }
+	matches := func(s *inventory.Selector) bool { return r.engine.registry.Selects(s, reading) }
 	return (r.selector == nil || matches(r.selector)) && (r.scope() == nil || slices.ContainsFunc(r.within, matches))
 }
 
 // identify completes the names of a device that was not decoded from a payload, as the decoder would.
 func (e *Engine) identify(subject *payload.Reading) {
-	registry, list := inventory.Of(e.decoder), e.decoder.Devices()
+	registry, list := e.registry, e.decoder.Devices()
 	if subject.DeviceID == "" && registry != nil && e.topic != systopic.Presence {
 		subject.DeviceID = inventory.Address{Name: subject.Device, Zone: subject.Zone}.ID()
 	}
@@ -33,7 +33,7 @@ func (g *group) awaitsDevice() bool {
 	if g.rule.Function != "silence" || g.Device == "" || g.origin.Device == "" || e.topic == systopic.Presence {
 		return false
 	}
-	registry := inventory.Of(e.decoder)
+	registry := e.registry
 	d, registered := registry.Device(g.origin.DeviceID)
 	return e.replay || registry.Loading() || registered && !d.Deleted
 }
@@ -41,7 +41,7 @@ func (g *group) awaitsDevice() bool {
 // followRegistry applies the edits of the device registry to the groups. It cannot wait for their next messages,
 // because a dead device sends none.
 func (e *Engine) followRegistry() {
-	registry := inventory.Of(e.decoder)
+	registry := e.registry
 	changes := registry.Changes()
 	if changes == e.registryChanges {
 		return

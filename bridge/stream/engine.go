@@ -64,8 +64,9 @@ type Engine struct {
 
 	suspended []string // rules whose states are left alone
 
-	decoder *decode.Decoder
-	matcher matcher
+	decoder  *decode.Decoder
+	registry *inventory.Registry // may be nil
+	matcher  matcher
 
 	groupsMax int
 	budget    *payload.Budget

@@ -36,7 +36,7 @@ func (e *Engine) expectDevices() {
 	e.expectedFor = e.registryChanges
 	for _, r := range e.rules {
 		if r.watchesRegistry() {
-			e.expectFor(r, inventory.Of(e.decoder))
+			e.expectFor(r, e.registry)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (g *group) isUnexpected() bool {
 	if g.origin.Source != registrySource {
 		return false
 	}
-	d, registered := inventory.Of(g.rule.engine.decoder).Device(g.origin.DeviceID)
+	d, registered := g.rule.engine.registry.Device(g.origin.DeviceID)
 	return registered && !g.rule.expects(&d)
 }
 
@@ -89,7 +89,7 @@ func (e *Engine) replaceExpected(s *sample) {
 		if g == nil || g.origin.Source != registrySource {
 			continue
 		}
-		if d, _ := inventory.Of(e.decoder).Device(s.deviceID); d.ID == g.origin.DeviceID || zone == s.from.Zone {
+		if d, _ := e.registry.Device(s.deviceID); d.ID == g.origin.DeviceID || zone == s.from.Zone {
 			e.forget(g, e.now, "")
 		}
 	}

@@ -3,6 +3,7 @@ package stream
 import (
 	"slices"
 
+	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -23,7 +24,10 @@ type sourceKey struct{ source, device string }
 
 // SetDecoder changes how records are decoded. The next message from each source shows whether its groups are still
 // in use.
-func (e *Engine) SetDecoder(d *decode.Decoder) {
+func (e *Engine) SetDecoder(d *decode.Decoder) { e.setDecoder(d, inventory.Of(d)) }
+
+func (e *Engine) setDecoder(d *decode.Decoder, registry *inventory.Registry) {
+	e.registry = registry
 	defer e.followRegistry()
 	if d == e.decoder {
 		return

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -27,7 +26,7 @@ func (r *rule) selectsSource(source string) bool {
 // fitsZone also accepts the other spellings under which devices report the zone.
 func (r *rule) fitsZone(zone string) bool {
 	fits := func(spelling string) bool { return Fits(r.Zones, spelling) }
-	return fits(zone) || r.engine != nil && slices.ContainsFunc(inventory.Of(r.engine.decoder).Spellings(zone), fits)
+	return fits(zone) || r.engine != nil && slices.ContainsFunc(r.engine.registry.Spellings(zone), fits)
 }
 
 // hasLabels reports whether a reading's labels match all of the rule's. A missing label counts as empty.

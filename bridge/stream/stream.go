@@ -5,6 +5,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Options struct {
 	Rules      []Rule         // checked
 	Mappings   *decode.Source // nil: the built-in profiles
 	Logger     *slog.Logger
+	// Registry has the devices. Nil: the resolver of Mappings.
+	Registry *inventory.Registry
 	// Inspector, if not nil, is a client that others share for requests that do not wait.
 	Inspector *kgo.Client
 	// GroupLimit limits the groups of each topic. 0 means 1,000,000.
@@ -82,11 +85,12 @@ func Open(o Options) (*Stream, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	o.Registry = cmp.Or(o.Registry, inventory.Of(o.Mappings.Decoder()))
 	s := &Stream{o: o, book: NewBook(), set: metrics.NewSet()}
 	s.fromFiles = &evaluator{Stream: s, groupID: Group, rules: newRuleSet(o.Rules)}
 	s.fromCluster = &evaluator{Stream: s, stored: true, groupID: StoredGroup, prefix: storedPrefix, rules: newRuleSet(nil)}
 	s.mu.rules = o.Rules
-	s.book.SetRegistry(inventory.Of(o.Mappings.Decoder()))
+	s.book.SetRegistry(o.Registry)
 	s.mu.topics, s.mu.logged = map[string]*TopicStatus{}, map[[2]string]bool{}
 	s.mu.monitors, s.events = map[string]*health.Monitor{}, position.NewLog("alerts", o.Logger, s.set)
 	client, err := s.newProducer()

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	agg "sluice/bridge/internal/aggregate"
-	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -40,7 +39,7 @@ func (e *Engine) weighting(r *rule, reading *payload.Reading) agg.Kind {
 	if r.aggregate != aggregateSum {
 		return agg.Unknown
 	}
-	set := agg.ParseKind(inventory.Of(e.decoder).Kinds(reading.DeviceID)[reading.Measure])
+	set := agg.ParseKind(e.registry.Kinds(reading.DeviceID)[reading.Measure])
 	kind := r.kinds.Of(set, reading.Measure, reading.Unit, payload.Number)
 	switch isRate := r.Function == "rate"; {
 	case isRate && kind.IsRegister():

@@ -151,7 +151,7 @@ func (w *worker) turn(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	w.engine.SetDecoder(w.s.o.Mappings.Decoder())
+	w.engine.setDecoder(w.s.o.Mappings.Decoder(), w.s.o.Registry)
 	w.engine.SetClock(began.UnixMilli())
 	for r := w.source.next(); r != nil; r = w.source.next() {
 		if w.take(r, began.UnixMilli()); time.Since(began) > turnMax {

@@ -55,7 +55,7 @@ type Options struct {
 	State     *state.State
 	Logins    *access.Logins
 	Mappings  *decode.Source
-	Dashboard func() *dashboard.Dashboard // called only while a request is served
+	Live      *dashboard.Live
 	Groups    *group.Sender
 	Schedules *schedule.Scheduler
 }
@@ -176,7 +176,7 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 			Status: http.StatusBadRequest, Message: `the query parameter "device" is required`,
 		}
 	}
-	connection, hasReadings := c.o.Dashboard().Connection(r.Query("zone"), device)
+	connection, hasReadings := c.o.Live.Connection(r.Query("zone"), device)
 	if !hasReadings {
 		connection.Client = device // an actuator is known only from presence
 	}

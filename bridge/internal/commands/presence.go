@@ -112,7 +112,7 @@ func (c *Service) linkReadings(rows []presenceRow, scope grant.Scope) {
 	for i := range rows {
 		byName[[2]string{rows[i].Gateway, rows[i].Device}] = &rows[i]
 	}
-	for _, d := range c.o.Dashboard().Connections() {
+	for _, d := range c.o.Live.Connections() {
 		own := byName[[2]string{d.Gateway, d.Device}]
 		row := cmp.Or(byName[[2]string{d.Gateway, d.User}], byName[[2]string{d.Gateway, d.Client}], own)
 		if own != nil && own.Protocol == "sparkplug" {
