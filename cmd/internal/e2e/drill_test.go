@@ -44,7 +44,7 @@ func TestDisasterDrillWithPostgres(t *testing.T) {
 	clients, stopLoad := d.startClients(), d.startLoad()
 	for range 2 { // the second backup is incremental
 		d.awaitProgress()
-		d.nightlyBackup()
+		d.Log(d.nightlyBackup())
 	}
 	d.awaitProgress() // the table and the history get readings that the backup lacks
 	stopLoad()
@@ -102,25 +102,33 @@ type drill struct {
 }
 
 func newDrill(t *testing.T) *drill {
-	d := &drill{T: t, dir: filepath.Join(t.TempDir(), "city"), sluice: filepath.Join(root(t), "bin", "sluice")}
-	d.run(d.sluice, "init", d.dir, "--local", "--nodes", "127.0.0.1,127.0.0.1,127.0.0.1", "--gateways", "depot",
-		"--bridge", "127.0.0.1")
+	d := initDrill(t, "--gateways", "depot")
+	d.configure("gateway-depot/edge.yaml", "")
 	startDatabase(t)
 	url := "postgres://city@" + port(5432) + "/postgres"
 	d.db = connectTo(t, url)
-	ports := regexp.MustCompile(`:[189][0-9]{3}\b`)
-	for _, name := range []string{"node-1/core.yaml", "node-2/core.yaml", "node-3/core.yaml", "gateway-depot/edge.yaml",
-		"bridge/bridge.yaml", "connect/connect.yaml", "backup/backup.env"} {
-		text := ports.ReplaceAllStringFunc(d.read(d.path(name)), func(p string) string {
-			n, _ := strconv.Atoi(p[1:])
-			return ":" + strconv.Itoa(n+offset)
-		})
-		if name == "connect/connect.yaml" {
-			text += fmt.Sprintf("  - {name: city, topics: [mqtt], postgres: {url: %q, table: readings}}\n", url)
-		}
-		if err := os.WriteFile(d.path(name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	d.configure("connect/connect.yaml",
+		fmt.Sprintf("  - {name: city, topics: [mqtt], postgres: {url: %q, table: readings}}\n", url))
+	return d
+}
+
+// configure moves the default ports in a file by the tests' offset, and appends settings.
+func (d *drill) configure(name, settings string) {
+	text := regexp.MustCompile(`:[189][0-9]{3}\b`).ReplaceAllStringFunc(d.read(d.path(name)), func(p string) string {
+		n, _ := strconv.Atoi(p[1:])
+		return ":" + strconv.Itoa(n+offset)
+	})
+	noError(d.T, os.WriteFile(d.path(name), []byte(text+settings), 0o600))
+}
+
+// initDrill generates a site with three nodes and a bridge.
+func initDrill(t *testing.T, flags ...string) *drill {
+	d := &drill{T: t, dir: filepath.Join(t.TempDir(), "city"), sluice: filepath.Join(root(t), "bin", "sluice")}
+	d.run(d.sluice, append([]string{"init", d.dir, "--local", "--nodes", "127.0.0.1,127.0.0.1,127.0.0.1",
+		"--bridge", "127.0.0.1"}, flags...)...)
+	for _, name := range []string{"node-1/core.yaml", "node-2/core.yaml", "node-3/core.yaml", "bridge/bridge.yaml",
+		"backup/backup.env", "person/profiles.yaml"} {
+		d.configure(name, "")
 	}
 	bootstrap := regexp.MustCompile(`SLUICE_BOOTSTRAP=(.*)`).FindStringSubmatch(d.read(d.path("backup/backup.env")))
 	d.brokers = strings.Split(bootstrap[1], ",")
@@ -174,11 +182,11 @@ func (d *drill) manual(command string) {
 }
 
 // nightlyBackup runs the command of the packaged unit, with the environment file from `sluice init`.
-func (d *drill) nightlyBackup() {
+func (d *drill) nightlyBackup() string {
 	d.Helper()
 	unit := d.read(filepath.Join(root(d.T), "deploy", "package", "sluice-backup.service"))
 	args := regexp.MustCompile(`ExecStart=/usr/bin/sluice (.*)`).FindStringSubmatch(unit)[1]
-	d.Log(d.run("sh", "-c", `set -a; . "$1"; "$0" `+args, d.sluice, d.path("backup/backup.env")))
+	return d.run("sh", "-c", `set -a; . "$1"; "$0" `+args, d.sluice, d.path("backup/backup.env"))
 }
 
 func (d *drill) startNodes() (nodes []*process) {
@@ -399,6 +407,11 @@ func (d *drill) awaitEachReadingOnce() {
 		}
 		return err
 	})
+	d.awaitHistory()
+}
+
+func (d *drill) awaitHistory() {
+	sent := d.sent.Load()
 	wait(d.T, "each reading is in the history once", func() error {
 		url := port(8090) + "/api/v1/history?zone=north&measure=count&resolution=hour&format=csv"
 		text, err := d.request("GET", url, "admin", "person/admin.password", "")

@@ -1,0 +1,352 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// TestWholeSiteDrill takes the default backups of the secure pilot, destroys each machine in turn and then all of them,
+// and recovers with the manual's commands. A feature that stores anything adds itself to furnish and to shown.
+func TestWholeSiteDrill(t *testing.T) {
+	s := startWholeSite(t)
+	s.furnish()
+	s.backUp()
+
+	s.step("a node is lost")
+	s.destroy("node-3")
+	s.replaceNode()
+	s.check()
+
+	s.step("the bridge's host is lost, with the connectors")
+	s.destroy("bridge", "connect")
+	s.follow("history-backup.md",
+		"sluice restore /mnt/backup/city --history-only --history /var/lib/sluice-bridge/history")
+	s.startBridge()
+	s.check()
+
+	s.step("the gateway's host is lost")
+	s.destroy("pump-7")
+	s.replaceGateway()
+	s.check()
+
+	s.step("all is lost, except a gateway that has joined after the backup")
+	s.dashboard("rollout start lamp@2 place=north --id update --devices 1")
+	s.expect(`waiting`, s.dashboard, "rollout show update")
+	s.dashboard("command group send place=north on --id street --devices 1 --ttl 1h")
+	s.backUp()
+	s.join("late", 1)
+	s.dashboard("rollout abort update")
+	s.destroy("node-1", "node-2", "node-3", "tier", "bridge", "connect")
+	s.send(10) // these exist only in the gateway's backup
+	s.follow("gateway-backup.md", "sluice-edge backup -c edge.yaml /mnt/backup/pump-7 --keep 7")
+	s.destroy("pump-7")
+	s.restoreCluster()
+	s.startBridge()
+	s.replaceGateway()
+	s.check()
+	s.expect(`update .*lamp@2 .*paused`, s.dashboard, "rollout list")
+	s.expect(`(?i)cancelled by.*sluice restore`, s.dashboard, "command group show street")
+	s.expect(`lights .*paused`, s.dashboard, "command schedule list")
+	s.expect(`late +joined after backup`, s.admin, "gateways certificates")
+	s.dashboard("command schedule resume lights")
+	s.expect(`running`, s.dashboard, "rollout resume update")
+}
+
+// wholeSite is a drill with a directory and a process for each machine.
+type wholeSite struct {
+	*drill
+	running     map[string]*process
+	firmwareKey string
+	before      map[string]string // what shown returned before the first loss
+}
+
+// firstKept is the first reading that the topic keeps. Earlier ones are only in the history and in the sink.
+const firstKept = 10
+
+func startWholeSite(t *testing.T) *wholeSite {
+	s := &wholeSite{drill: initDrill(t, "--bridge-commands"), running: map[string]*process{}}
+	t.Setenv("SLUICE_PROFILES", s.path("person/profiles.yaml"))
+	t.Cleanup(func() {
+		for name, p := range s.running {
+			if t.Failed() {
+				log := p.later.String()
+				t.Logf("%s:\n%s", name, log[max(0, len(log)-3000):])
+			}
+		}
+	})
+	for i := range s.brokers {
+		s.configure(nodeName(i)+"/core.yaml", fmt.Sprintf("tiering: {location: %q}\n", s.path("tier/data")))
+	}
+	s.configure("connect/connect.yaml", fmt.Sprintf(
+		"  - {name: lake, topics: [mqtt], iceberg: {location: %q, flushInterval: 100ms}}\n", s.path("lake")))
+	s.startCluster()
+	s.admin("topic create mqtt -p 1 -c remote.storage.enable=true -c internal.segment.bytes=1024 " +
+		"-c local.retention.bytes=1")
+	s.firmwareKey = strings.TrimSpace(s.run(s.sluice, "artifact", "key", s.path("firmware.key")))
+	s.join("pump-7", 0)
+	s.startBridge()
+	return s
+}
+
+func nodeName(i int) string { return fmt.Sprint("node-", i+1) }
+
+func (s *wholeSite) step(text string) { s.Log("== " + text) }
+
+func (s *wholeSite) startCluster() {
+	for i, p := range s.startNodes() {
+		s.running[nodeName(i)] = p
+	}
+}
+
+func (s *wholeSite) startBridge() {
+	s.running["bridge"] = launch(s.T, "sluice bridge serves", nil, s.sluice, "bridge", "-c", s.path("bridge/bridge.yaml"))
+	if s.running["connect"] == nil {
+		s.running["connect"] = launch(s.T, "sluice connect", nil, s.sluice, "connect", "run",
+			s.path("connect/connect.yaml"))
+	}
+}
+
+func (s *wholeSite) startGateway(name string) {
+	s.running[name] = launch(s.T, "serves", nil, s.sluice, "edge", "-c", s.path(name+"/edge.yaml"))
+}
+
+func (s *wholeSite) destroy(machines ...string) {
+	for _, name := range machines {
+		if p := s.running[name]; p != nil {
+			kill(s.T, p)
+		}
+		delete(s.running, name)
+		noError(s.T, os.RemoveAll(s.path(name+"/data")))
+	}
+}
+
+// try is run for a command that may fail.
+func (s *wholeSite) try(command string) (string, error) {
+	out, err := exec.CommandContext(s.Context(), s.sluice, strings.Fields(command)...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("sluice %s: %w\n%s", command, err, out)
+	}
+	return string(out), err
+}
+
+// dashboard runs a command that calls the bridge of the administrator's profile, once the bridge accepts it.
+func (s *wholeSite) dashboard(command string) (out string) {
+	s.Helper()
+	wait(s.T, command, func() (err error) {
+		out, err = s.try(command + " --user admin --password-file " + s.path("person/admin.password"))
+		return err
+	})
+	return out
+}
+
+func (s *wholeSite) api(method, path, body string) (out string) {
+	s.Helper()
+	wait(s.T, method+" "+path, func() (err error) {
+		out, err = s.request(method, port(8090)+"/api/v1/"+path, "admin", "person/admin.password", body)
+		return err
+	})
+	return out
+}
+
+func (s *wholeSite) expect(pattern string, run func(string) string, command string) {
+	s.Helper()
+	wait(s.T, command+" shows "+pattern, func() error {
+		if out := run(command); !regexp.MustCompile(pattern).MatchString(out) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// follow runs a command from a page in docs/operate, with the drill's paths and with more flags.
+func (s *wholeSite) follow(page, command string, flags ...string) string {
+	s.Helper()
+	if !strings.Contains(s.read(filepath.Join(root(s.T), "docs", "operate", page)), command) {
+		s.Fatalf("docs/operate/%s lacks the command %q", page, command)
+	}
+	command = strings.NewReplacer("sluice ", "", "sluice-edge ", "edge ", "--profile new", "--profile admin",
+		"/mnt/backup/city", s.path("backup/data"), "/mnt/backup/pump-7", s.path("backup/pump-7"),
+		"/var/lib/sluice-bridge", s.path("bridge/data"), "edge.yaml", s.path("pump-7/edge.yaml")).Replace(command)
+	out := s.run(s.sluice, append(strings.Fields(command), flags...)...)
+	s.Log(out)
+	return out
+}
+
+// enrol joins a host, and approves its request if the name is in use.
+func (s *wholeSite) enrol(name string) {
+	var token []byte
+	wait(s.T, "a token is issued", func() (err error) {
+		token, err = exec.CommandContext(s.Context(), s.sluice, "gateways", "token", name, "--hosts", "127.0.0.1").Output()
+		return err
+	})
+	join := fmt.Sprintf("edge join %s --token %s -c %s", s.brokers[0], token, s.path(name+"/edge.yaml"))
+	wait(s.T, name+" joins", func() error {
+		out, err := s.try(join)
+		if hint := regexp.MustCompile(`gateways approve \S+ [0-9a-f]{16}`).FindString(out); hint != "" {
+			s.admin(hint)
+		}
+		return err
+	})
+}
+
+// join adds a gateway, whose ports are the default ones plus index.
+func (s *wholeSite) join(name string, index int) {
+	s.enrol(name)
+	file := s.path(name + "/edge.yaml")
+	own := strings.NewReplacer(":1883", fmt.Sprint(":", 1883+index), ":8883", fmt.Sprint(":", 8883+index),
+		":8080", fmt.Sprint(":", 8080+index), ":8443", fmt.Sprint(":", 8443+index), "0.0.0.0", "127.0.0.1")
+	noError(s.T, os.WriteFile(file, []byte(own.Replace(s.read(file))), 0o600))
+	s.configure(name+"/edge.yaml", fmt.Sprintf("commands: {enabled: true}\nreport: {interval: 1s}\n"+
+		"updates: {firmwareKeys: [%s], listen: '127.0.0.1:%d'}\n", s.firmwareKey, 8090+2+index))
+	s.startGateway(name)
+}
+
+func (s *wholeSite) send(n int) {
+	for range n {
+		_, err := s.request("POST", port(8443)+"/v1/ingest/city/north/count/lamp", "device", "pump-7/device.password",
+			fmt.Sprint(s.sent.Load()))
+		noError(s.T, err)
+		s.sent.Add(1)
+	}
+}
+
+// furnish gives the site one of everything that people edit.
+func (s *wholeSite) furnish() {
+	s.send(30)
+	s.awaitHistory()
+	s.awaitSink()
+	s.running["bridge"].stop(syscall.SIGTERM) // it otherwise commits its history only after minutes
+	deleted, err := kadm.NewClient(s.client()).DeleteRecords(s.Context(),
+		kadm.Offsets{"mqtt": {0: {Topic: "mqtt", At: firstKept}}})
+	noError(s.T, err, deleted.Error())
+	s.startBridge()
+
+	s.admin("device edit --select place=north display_name=Lamp tag.contractor=acme")
+	s.admin("user add alice --password-file " + s.path("person/admin.password"))
+	s.admin("acl add alice --allow read --topic mqtt")
+	s.api("POST", "grants", `{"subject": "alice", "role": "operator", "select": "place=north"}`)
+	s.api("POST", "rules", `{"definition": {"name": "many", "topic": "mqtt", "measures": "count", "above": 1000}}`)
+	s.api("POST", "views", `{"id": "north", "version": 0, "view": {"name": "North", "panels": []}}`)
+	noError(s.T, os.WriteFile(s.path("image"), []byte("firmware"), 0o600))
+	s.admin(fmt.Sprint("artifact upload lamp@2 ", s.path("image"), " --sign ", s.path("firmware.key")))
+	s.dashboard("command schedule add Lights place=north on --id lights --at 18:30 --timezone UTC --devices 1")
+	s.before = s.shown()
+}
+
+// shown returns what people have edited, as they see it.
+func (s *wholeSite) shown() map[string]string {
+	out := map[string]string{}
+	for _, command := range []string{"device export", "user list", "acl list", "artifact list"} {
+		out[command] = s.admin(command)
+	}
+	for _, path := range []string{"grants", "views"} {
+		out[path] = s.api("GET", path, "")
+	}
+	out["rules"] = regexp.MustCompile(`"definition":\{[^}]*"many"[^}]*\}`).FindString(s.api("GET", "rules", ""))
+	out["settings"] = fmt.Sprint(regexp.MustCompile(`(retention|remote)\S+`).FindAllString(
+		s.admin("topic describe mqtt"), -1))
+	return out
+}
+
+func (s *wholeSite) backUp() {
+	if out := s.nightlyBackup(); !regexp.MustCompile(`; complete, with .* of history`).MatchString(out) {
+		s.Fatalf("the default backup prints %s", out)
+	}
+	s.follow("gateway-backup.md", "sluice-edge backup -c edge.yaml /mnt/backup/pump-7 --keep 7")
+	found, err := exec.CommandContext(s.Context(), "grep", "-rl", "PRIVATE KEY", s.path("backup/data"),
+		s.path("backup/pump-7")).Output()
+	if failure, ok := errors.AsType[*exec.ExitError](err); !ok || failure.ExitCode() != 1 {
+		s.Errorf("the search for private keys in the backups returned %v: %s", err, found)
+	}
+}
+
+func (s *wholeSite) replaceNode() {
+	s.running["node-3"] = launch(s.T, "sluice core", nil, s.sluice, "core", "--replace", "-c", s.path("node-3/core.yaml"))
+}
+
+func (s *wholeSite) replaceGateway() {
+	s.enrol("pump-7")
+	s.follow("gateway-backup.md", "sluice-edge restore -c edge.yaml /mnt/backup/pump-7",
+		"--core-tls-cert", s.path("person/admin.pem"), "--core-tls-key", s.path("person/admin.key"))
+	s.startGateway("pump-7")
+}
+
+// restoreCluster restores on Kafka ports that the gateways do not know, and then returns to the usual ones.
+func (s *wholeSite) restoreCluster() {
+	usual, hidden := s.brokers, []string{port(9095), port(9195), port(9295)}
+	restart := func(from, to []string) {
+		for i := range from {
+			if p := s.running[nodeName(i)]; p != nil {
+				kill(s.T, p)
+			}
+			file := s.path(nodeName(i) + "/core.yaml")
+			noError(s.T, os.WriteFile(file, []byte(strings.Replace(s.read(file), from[i], to[i], 1)), 0o600))
+		}
+		s.brokers = to
+		s.startCluster()
+	}
+	restart(usual, hidden)
+	s.follow("restore.md", "sluice backup check /mnt/backup/city")
+	out := s.follow("history-backup.md",
+		"sluice restore /mnt/backup/city --profile new --history /var/lib/sluice-bridge/history", "-b", hidden[0])
+	for _, want := range []string{"rollouts are paused: update", "schedules are paused: lights", "cancelled: street"} {
+		if !strings.Contains(out, want) {
+			s.Errorf("the restore does not print %q", want)
+		}
+	}
+	restart(hidden, usual)
+}
+
+// check verifies that the site still takes readings, has each of them once, and shows what it did before.
+func (s *wholeSite) check() {
+	s.Helper()
+	s.send(5)
+	s.awaitHistory()
+	s.awaitSink()
+	var got, want []string
+	for _, r := range s.records("mqtt") {
+		got = append(got, string(r.Value))
+	}
+	for n := int64(firstKept); n < s.sent.Load(); n++ {
+		want = append(want, fmt.Sprint(n))
+	}
+	if !slices.Equal(got, want) {
+		s.Fatalf("the topic has %v, want %v", got, want)
+	}
+	wait(s.T, "the site shows what it did before", func() error {
+		if diff := cmp.Diff(s.before, s.shown()); diff != "" {
+			return errors.New(diff)
+		}
+		return nil
+	})
+}
+
+func (s *wholeSite) awaitSink() {
+	s.Helper()
+	wait(s.T, "each reading is in the sink once", func() error {
+		var entries []string
+		files, err := icebergFiles(s.path("lake/mqtt"))
+		for _, file := range files {
+			more, invalid := parquetEntries(file)
+			entries, err = append(entries, more...), errors.Join(err, invalid)
+		}
+		rows, distinct := len(entries), len(slices.Compact(slices.Sorted(slices.Values(entries))))
+		if sent := int(s.sent.Load()); err == nil && (rows != sent || distinct != sent) {
+			err = fmt.Errorf("%d rows with %d of %d readings", rows, distinct, sent)
+		}
+		return err
+	})
+}
