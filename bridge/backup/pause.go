@@ -87,8 +87,11 @@ type document struct {
 	key string
 }
 
-// pausableDocuments returns the current version of each document whose kind is in pauses, by kind and id.
-func (f *partitionRestore) pausableDocuments(ctx context.Context) (map[string]document, error) {
+// isDesired reports whether a kind of document has desired values. They describe a state, which cannot be paused.
+func isDesired(kind string) bool { return strings.HasPrefix(kind, "desired-") }
+
+// actingDocuments returns the current version of each document that can act on devices, by kind and id.
+func (f *partitionRestore) actingDocuments(ctx context.Context) (map[string]document, error) {
 	latest := map[string]document{}
 	names := map[string]string{} // by record key
 	err := f.readRestored(ctx, 0, func(r *kgo.Record) {
@@ -96,7 +99,7 @@ func (f *partitionRestore) pausableDocuments(ctx context.Context) (map[string]do
 		if r.Value == nil && latest[names[d.key]].key == d.key {
 			delete(latest, names[d.key])
 		}
-		if json.Unmarshal(r.Value, &d) != nil || pauses[d.Kind].applies == nil {
+		if json.Unmarshal(r.Value, &d) != nil || pauses[d.Kind].applies == nil && !isDesired(d.Kind) {
 			return
 		}
 		if name := d.Kind + "/" + d.ID; d.Version > latest[name].Version {
@@ -108,16 +111,24 @@ func (f *partitionRestore) pausableDocuments(ctx context.Context) (map[string]do
 }
 
 func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
-	latest, err := f.pausableDocuments(ctx)
+	latest, err := f.actingDocuments(ctx)
 	if err != nil {
 		return err
 	}
 	var records []*kgo.Record
 	paused := map[string][]string{} // ids by kind
+	desired := 0
 	for _, name := range slices.Sorted(maps.Keys(latest)) {
 		d := latest[name]
 		var a activity
-		if json.Unmarshal(d.Value, &a) != nil || !pauses[d.Kind].applies(a) { // a deleted one has no value
+		if json.Unmarshal(d.Value, &a) != nil { // a deleted one has no value
+			continue
+		}
+		if isDesired(d.Kind) {
+			desired++
+			continue
+		}
+		if !pauses[d.Kind].applies(a) {
 			continue
 		}
 		record, err := d.with(pauses[d.Kind].fields)
@@ -134,6 +145,10 @@ func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(paused)) {
 		f.note(pauses[kind].note, abbreviate(paused[kind]))
+	}
+	if desired > 0 {
+		f.note("once the bridge starts, devices return to the backup's desired values (%d selectors and devices): "+
+			"repeat later changes with `sluice desired set`", desired)
 	}
 	return nil
 }

@@ -61,6 +61,7 @@ func TestRestorePausesWhatWasUnderWay(t *testing.T) {
 	put("rollout", "recreated", 7, nil)
 	from.produce(systopic.Documents, "rollout/recreated/7/x", nil)
 	put("rollout", "recreated", 1, running)
+	put("desired-device", "lamp", 1, running)
 	put("view", "running", 1, running)
 	put("command-schedule", "lights", 3, schedule.Schedule{})
 	put("command-schedule", "paused", 1, schedule.Schedule{Settings: schedule.Settings{Paused: true}})
@@ -96,7 +97,8 @@ func TestRestoreCancelsTheCommandsThatWereNotFetched(t *testing.T) {
 		from.produce(topic, "lamp", []byte(command))
 	}
 	from.commit(topic, topic, 1)
-	if diff := cmp.Diff([]string{`[lamp "cancel":"waiting"]`}, from.appended(topic, `^\w+|"cancel":"\w+"`)); diff != "" {
+	got := from.appended(topic, `^\w+|"cancel":"\w+"`)
+	if diff := cmp.Diff([]string{`[lamp "cancel":"waiting"]`}, got); diff != "" {
 		t.Error(diff)
 	}
 }
