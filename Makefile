@@ -308,6 +308,10 @@ spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avr
 iceberg: bin/sluice .data/seaweedfs ## Read the history and the Iceberg sink's tables with DuckDB, pyiceberg and Spark
 	@exec loadtest/iceberg/run.sh
 
+ceph: bin/sluice ## Run the history, both sinks, tiered storage and backups against Ceph's RADOS Gateway
+	@TEST_CEPH=1 .ci/test.sh -count=1 -run '^TestContract$$/Ceph' ./core/objstore/
+	@TEST_CEPH=1 $(E2E) -run 'OnCeph$$' ./cmd/internal/e2e/
+
 debezium: bin/sluice ## Copy a changing table with Debezium and the PostgreSQL sink, through kills
 	@exec loadtest/debezium/run.sh
 

@@ -56,7 +56,8 @@ install_packages() {
     echo "== installing $package"
     [ -n "${apt_updated:-}" ] || retry apt-get update -qq || return
     apt_updated=yes options=()
-    [[ $servers != *" $package "* && $package != npm ]] || options=(--no-install-recommends)
+    [[ $servers != *" $package "* && $package != npm && $package != ceph-* ]] ||
+      options=(--no-install-recommends)
     DEBIAN_FRONTEND=noninteractive retry apt-get install -y -qq "${options[@]}" "$package" >/dev/null || return
     if [[ $servers == *" $package "* ]]; then
       service "$package" stop >/dev/null || true

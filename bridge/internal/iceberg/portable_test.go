@@ -1,10 +1,10 @@
 package iceberg
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -43,8 +43,7 @@ func TestOneUpkeepRewritesTheManifestsOfEarlierReleases(t *testing.T) {
 }
 
 func TestManifestsKeepTheirBinaryEncoding(t *testing.T) {
-	flat := bytes.Replace(fmt.Appendf(nil, entrySchema, ""), []byte(`"field-id":140},`), []byte(`"field-id":140}]}},`), 1)
-	flat = bytes.Replace(flat, []byte(`9002}]}}]}`), []byte(`9002}]}`), 1)
+	flat := strings.NewReplacer(`:140},`, `:140}]}},`, `:9002}]}}]}`, `:9002}]}`).Replace(fmt.Sprintf(entrySchema, ""))
 	file := File{Name: fileName("events", dataDir, "all", 1, "0123456789abcdef0123456789abcdef.parquet"),
 		Checksum: "sum", Flags: 5}
 	data := must((&table{Schemas: [][]Field{nil}}).encodeManifest("/tables", []File{file}, revision{}))
@@ -52,7 +51,7 @@ func TestManifestsKeepTheirBinaryEncoding(t *testing.T) {
 		Checksum string `json:"sluice_checksum"`
 		Flags    int    `json:"sluice_flags"`
 	}
-	entries, _, err := decodeContainer[earlier](recordsOf(string(flat))(), data)
+	entries, _, err := decodeContainer[earlier](recordsOf(flat)(), data)
 	check(t, err)
 	equal(t, entries, []earlier{{"sum", 5}})
 }

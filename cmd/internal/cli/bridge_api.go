@@ -35,7 +35,7 @@ type Bridge struct {
 // AddFlags defines the connection flags.
 func (b *Bridge) AddFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard (SLUICE_BRIDGE, or the current profile)")
+	f.StringVar(&b.url, "bridge", "http://127.0.0.1:8090", "URL of the dashboard (SLUICE_BRIDGE, or the profile's)")
 	f.StringVar(&b.user, "user", "", "user of the dashboard, if it has a login")
 	f.StringVar(&b.passwordFile, "password-file", "", "file with the password of --user (default: ask for it)")
 	f.StringVar(&b.tokenFile, "token-file", "",

@@ -47,7 +47,8 @@ func TestBridgeFromTheProfile(t *testing.T) {
 	}))
 	t.Cleanup(s.Close)
 	dir := t.TempDir()
-	profile := fmt.Sprintf("current: a\nprofiles: {a: {bootstrap: ['127.0.0.1:1'], bridge: %q, tls: {ca: ca.pem}}}", s.URL)
+	profile := fmt.Sprintf("current: a\nprofiles: {a: {bootstrap: ['127.0.0.1:1'], bridge: %q, tls: {ca: ca.pem}}}",
+		s.URL)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 	if err := errors.Join(os.WriteFile(dir+"/profiles.yaml", []byte(profile), 0o600),
 		os.WriteFile(dir+"/ca.pem", ca, 0o600)); err != nil {
