@@ -13,6 +13,8 @@ type Config struct {
 	//   file](settings-gateway.md#users-file).
 	// - subscribe: Like `devices.publish`, for subscriptions. If only one of the two is set, the other operation is
 	//   denied.
+	// - filterSubscriptions: Accept any subscription of any device or user, and deliver only the messages that it may
+	//   subscribe to, as Mosquitto does. Otherwise a subscription must fit within one allowed filter.
 	Rights `yaml:",inline"`
 	// - messagesPerSecond: Default message rate limit of a device. 0 means no limit.
 	// - bytesPerSecond: Default byte rate limit of a device. 0 means no limit.

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"sluice/core/tlsfile"
@@ -90,6 +91,10 @@ func (r *Registry) Login(ctx context.Context, c Credentials) (*Login, error) {
 }
 
 func (r *Registry) authenticate(ctx context.Context, c Credentials) (*Login, error) {
+	// AWS's SDKs append "?SDK=…" to the user name, also to an empty one.
+	if name, query, _ := strings.Cut(c.Name, "?"); strings.Contains(query, "=") && r.find(c.Name) == nil {
+		c.Name = name
+	}
 	other := "" // than the name that it sends
 	if c.Certificate != nil {
 		shown := r.read(c.Certificate, c.Chains)

@@ -222,8 +222,9 @@ func (r *Registry) judge(err error) {
 // identity makes what is kept in memory. before is what the device was.
 func (r *Registry) identity(d Device, from source, before *Identity) *Identity {
 	if from != fromFile && d.Rights.all() {
-		d.Rights = r.Config.Rights
+		d.Publish, d.Subscribe = r.Config.Publish, r.Config.Subscribe
 	}
+	d.FilterSubscriptions = d.FilterSubscriptions || r.Config.FilterSubscriptions
 	d.Limits = d.Limits.or(r.Config.Limits)
 	i := &Identity{Device: d, source: from}
 	if before != nil && before.Limits == d.Limits {

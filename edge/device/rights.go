@@ -13,6 +13,8 @@ type Rights struct {
 	Publish []string `json:"publish,omitempty" yaml:"publish"`
 	// Topic filters to which the user may subscribe.
 	Subscribe []string `json:"subscribe,omitempty" yaml:"subscribe"`
+	// Accept any subscription, and deliver only the messages that the user may subscribe to, as Mosquitto does.
+	FilterSubscriptions bool `json:"filter_subscriptions,omitempty" yaml:"filterSubscriptions"`
 }
 
 // Validate names the filter that is wrong.

@@ -70,7 +70,8 @@ func (s *Server) handOut(locals []any, next int64) {
 	}
 }
 
-// target is one subscriber of one message, its overlapping subscriptions taken together (MQTT 5, 3.3.4).
+// target is one copy of a message. Overlapping subscriptions share one unless their identifiers differ (MQTT 5, 3.3.4),
+// because some clients, such as Node-RED, ignore a message with several.
 type target struct {
 	session *session
 	qos     byte
@@ -88,24 +89,28 @@ func (s *Server) handOutOne(m *message) {
 		}
 	}
 	var targets []target
-	var seen map[*session]int
+	type recipient struct {
+		session    *session
+		identifier int
+	}
+	var seen map[recipient]int
 	s.subs.match(m.Topic, func(sess *session, sub *subscription) {
 		if sub.NoLocal && m.From == sess.id {
 			return
 		}
-		at, ok := seen[sess]
+		key := recipient{sess, sub.Identifier}
+		at, ok := seen[key]
 		if !ok {
 			if seen == nil {
-				seen = map[*session]int{}
+				seen = map[recipient]int{}
 			}
 			at = len(targets)
-			seen[sess] = at
-			targets = append(targets, target{session: sess})
+			seen[key] = at
+			targets = append(targets, target{session: sess, ids: sub.ids()})
 		}
 		t := &targets[at]
 		t.qos = max(t.qos, sub.QoS)
 		t.retain = t.retain || sub.RetainAsPublished && m.Retain
-		t.ids = append(t.ids, sub.ids()...)
 	}, func(g *group) {
 		if one, ok := g.pick(); ok {
 			targets = append(targets, target{one.session, one.sub.QoS, one.sub.RetainAsPublished && m.Retain, one.sub.ids()})

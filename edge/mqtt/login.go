@@ -58,6 +58,9 @@ func (c *conn) follow() error {
 		return nil
 	}
 	c.login = now
+	if now.FilterSubscriptions { // before grant can accept a wide subscription
+		c.session.filter.Store(now)
+	}
 	for _, t := range c.topics {
 		t.allowed = c.mayPublish(c.session.id, t.name)
 	}

@@ -77,6 +77,8 @@ type session struct {
 	conn   atomic.Pointer[conn]
 	// overflowed is set from when the full queue drops a message until the subscriber has caught up.
 	overflowed atomic.Bool
+	// filter is the device's login if its subscriptions may be wider than its permissions.
+	filter atomic.Pointer[device.Login]
 
 	// Guarded by Server.mu.
 	holder *conn         // the connection that attached last; conn follows when its CONNACK is on the way
@@ -128,8 +130,23 @@ func newSession(s *Server, id string) *session {
 
 func (s *session) online() bool { return s.conn.Load() != nil }
 
+// mayRead is checked again before a queued message is sent: permissions change, and are unknown after a restart.
+func (s *session) mayRead(m *message) bool {
+	l := s.filter.Load()
+	return l == nil || l.MaySubscribe(s.id, m.Topic)
+}
+
+// maySubscribe never filters a shared subscription, because the other members would miss the message too.
+func (s *session) maySubscribe(l *device.Login, sub *subscription) bool {
+	return l.FilterSubscriptions && sub.Share == "" || l.MaySubscribe(s.id, sub.Filter) ||
+		s.server.isCommandTopic(sub.Filter)
+}
+
 // send gives a message to the subscriber: now, or later when the window is full or nobody is connected.
 func (s *session) send(m *message, qos byte, retain bool, ids []int) {
+	if !s.mayRead(m) {
+		return
+	}
 	qos = min(qos, m.QoS)
 	c := s.conn.Load()
 	if qos == 0 {
@@ -192,7 +209,7 @@ func (s *session) pumpLocked() {
 			s.caughtUpLocked()
 			return
 		}
-		if o.msg.expired(now) && !again {
+		if !again && (o.msg.expired(now) || !s.mayRead(o.msg)) {
 			s.popLocked(again)
 			s.forgetLocked(o)
 			continue
@@ -251,7 +268,7 @@ func (s *session) sendRetainedLocked(c *conn) bool {
 	case m == nil:
 		s.endBacklogLocked(b.sub)
 		return true
-	case b.sub.NoLocal && m.From == s.id:
+	case b.sub.NoLocal && m.From == s.id, !s.mayRead(m):
 		return true
 	}
 	o := &outbound{msg: m, qos: min(b.sub.QoS, m.QoS), retain: true, ids: b.sub.ids()}
@@ -443,10 +460,15 @@ func (s *session) unsubscribe(name string) bool {
 // revoke ends the subscriptions that the device may not have, or not any more, and discards the queued messages that
 // it may not read.
 func (s *session) revoke(u *device.Login) {
+	if u.FilterSubscriptions {
+		s.filter.Store(u)
+	} else {
+		defer s.filter.Store(nil) // once the wide subscriptions are gone
+	}
 	s.out.Lock()
 	var gone []string
 	for name, sub := range s.out.subs {
-		if !u.MaySubscribe(s.id, sub.Filter) && !s.server.isCommandTopic(sub.Filter) {
+		if !s.maySubscribe(u, sub) {
 			gone = append(gone, name)
 		}
 	}

@@ -73,7 +73,7 @@ func (c *conn) grant(sub *subscription) byte {
 		return packets.ErrQuotaExceeded.Code
 	case n >= filtersMax:
 		return 0x80
-	case !c.login.MaySubscribe(c.session.id, sub.Filter) && !c.server.isCommandTopic(sub.Filter):
+	case !c.session.maySubscribe(c.login, sub):
 		c.server.refusals.Add(rejected.Device{Kind: "subscription", Client: c.name, Address: c.address(),
 			Reason: fmt.Sprintf("no permission to subscribe to %q", sub.Filter)})
 		if c.version == 5 {
