@@ -3,6 +3,8 @@ package edge
 import (
 	"bufio"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -192,4 +194,27 @@ func acceptTarget(t *testing.T, l net.Listener) *rawDevice {
 	d.next()
 	d.send(frame(0x20, []byte{0, 0}))
 	return d
+}
+
+func TestTargetKeepsItsQueueWhileItMayPublishNothing(t *testing.T) {
+	t.Parallel()
+	acl := filepath.Join(t.TempDir(), "acl")
+	failOn(t, os.WriteFile(acl, []byte("topic read #\n"), 0o600))
+	m := startMosquitto(t, "acl_file "+acl)
+	g := startGateway(t, vfs.NewMem(), targetConfig(testConfig(t), m.address, "", ""))
+	d, _ := g.connect(4, hello{id: "dev"})
+	for _, n := range numerals(0, 150) {
+		d.stores("plant", n)
+	}
+	d.stores("secret", "1")
+	d.stores("plant", "last")
+	g.await(func() bool { return strings.Contains(g.target().Error, `topic "plant": not authorized`) })
+
+	m.stop()
+	failOn(t, os.WriteFile(acl, []byte("topic plant\n"), 0o600))
+	m.start()
+	g.await(func() bool { return g.target().Published+g.target().Rejected == 152 })
+	if s := g.target(); s.Rejected != 1 || s.Queued != 0 || !strings.Contains(s.Reason, `"secret"`) {
+		t.Fatalf("%+v", s)
+	}
 }

@@ -33,6 +33,8 @@ const (
 
 var errQoS0 = errors.New("the broker supports only QoS 0, with which delivery cannot be confirmed")
 
+var errDenied = errors.New("not authorized; check the user's permissions")
+
 // suspect finds the message that makes a broker close the connection.
 type suspect struct {
 	until   int64 // messages before this offset are sent one at a time
@@ -46,6 +48,8 @@ type queued struct {
 	data   []byte
 	id     uint16
 	done   bool // acknowledged or rejected
+	// denied is set while the user's lack of permission may concern all topics. The message is then kept.
+	denied bool
 }
 
 // session is one connection to a target. It begins clean, with the first message that was not acknowledged.
@@ -55,6 +59,7 @@ type session struct {
 	next     int64    // offset to read
 	waiting  []queued // read, and not sent yet
 	inflight []queued
+	denied   int // of those
 	lastID   uint16
 	pings    int  // responses since the last acknowledgement
 	useful   bool // a message has been acknowledged
@@ -70,7 +75,7 @@ func (t *target) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if t.fail(err); errors.Is(err, mqttclient.ErrClosed) && len(s.inflight) > 0 {
+		if t.fail(err); errors.Is(err, mqttclient.ErrClosed) && len(s.inflight) > s.denied {
 			s.blame()
 		}
 		if s.useful {
@@ -149,7 +154,11 @@ func (s *session) writeLoop(ctx context.Context, received <-chan mqttclient.Pack
 				err = s.handle(<-received)
 			}
 		case <-added:
+			if len(s.inflight) < inflightMax {
+				s.retryDenied()
+			}
 		case <-ping.C:
+			s.retryDenied()
 			err = s.conn.Send([]byte{packets.Pingreq << 4, 0}, mqttclient.ResponseTimeout)
 		case <-ctx.Done():
 			return nil
@@ -158,12 +167,25 @@ func (s *session) writeLoop(ctx context.Context, received <-chan mqttclient.Pack
 	return err
 }
 
+// retryDenied sends the denied messages again if no other is in flight, because the permissions may have changed.
+func (s *session) retryDenied() {
+	if slices.ContainsFunc(s.inflight, func(q queued) bool { return !q.denied && !q.done }) {
+		return
+	}
+	again := slices.DeleteFunc(s.inflight, func(q queued) bool { return q.done })
+	for i := range again {
+		again[i].denied = false
+	}
+	s.waiting, s.inflight, s.denied = append(again, s.waiting...), nil, 0
+}
+
+// window is how many messages may be in flight. Denied ones do not occupy the broker.
 func (s *session) window() int {
 	if len(s.inflight) > 0 && s.inflight[0].offset < s.suspect.until {
-		return 1
+		return 1 + s.denied
 	}
 	if limit := s.conn.Ack.Properties.ReceiveMaximum; limit > 0 {
-		return min(int(limit), inflightMax)
+		return min(int(limit)+s.denied, inflightMax)
 	}
 	return inflightMax
 }
@@ -265,7 +287,7 @@ func (s *session) handle(p mqttclient.Packet) error {
 		return nil
 	}
 	id, reason, err := mqttclient.ParsePuback(p)
-	i := slices.IndexFunc(s.inflight, func(q queued) bool { return q.id == id && !q.done })
+	i := slices.IndexFunc(s.inflight, func(q queued) bool { return q.id == id && !q.done && !q.denied })
 	switch {
 	case err != nil || p.Header.Type != packets.Puback:
 		return mqttclient.ErrNotMQTT
@@ -274,13 +296,32 @@ func (s *session) handle(p mqttclient.Packet) error {
 	case reason == packets.ErrQuotaExceeded.Code:
 		return errors.New("the broker's quota is exceeded")
 	case reason == packets.ErrNotAuthorized.Code:
-		err = errors.New("not authorized; check the user's permissions")
+		s.deny(&s.inflight[i])
+		return nil
 	case reason >= 0x80:
 		err = fmt.Errorf("PUBACK with reason code %#02x", reason)
 	}
 	s.pings, s.useful = 0, true
-	s.finish(&s.inflight[i], err)
+	inflight := s.inflight // finish shortens it
+	for j := 0; err == nil && s.denied > 0 && j < i; j++ {
+		if q := &inflight[j]; q.denied { // the user has other permissions, so this denial is deliberate
+			q.denied = false
+			s.denied--
+			s.finish(q, errDenied)
+		}
+	}
+	s.finish(&inflight[i], err)
 	return nil
+}
+
+// deny keeps a message until the broker accepts it or a later one, so that a wrong ACL does not discard the queue.
+func (s *session) deny(q *queued) {
+	q.denied, s.pings = true, 0
+	s.denied++
+	if q == &s.inflight[0] {
+		m, _ := decodeMessage(q.data) // it was sent
+		s.fail(fmt.Errorf("topic %q: %w", payload.Abbreviate(m.Topic), errDenied))
+	}
 }
 
 // finish counts a message as published or rejected, and moves the position past those that are done.
