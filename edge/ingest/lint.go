@@ -2,16 +2,24 @@ package ingest
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
-// Lint returns the mistakes in valid rules: filters with an asterisk, and rules that no message can reach. A gateway
-// runs with such rules, because MQTT allows them.
+// expression matches how other products refer to a part of a message.
+var expression = regexp.MustCompile(`^(json|payload|value|header)[:.]|^\.|[${]`)
+
+// Lint returns the mistakes in valid rules: filters with an asterisk, constant keys that look like expressions, and
+// rules that no message can reach. A gateway runs with such rules.
 func Lint(rules []Rule) (mistakes []error) {
 	var earlier filterTree
 	for i, rule := range rules {
 		if err := CheckAsterisk(rule.Filter); err != nil {
 			mistakes = append(mistakes, fmt.Errorf("routing[%d].filter: %w", i, err))
+		}
+		if expression.MatchString(rule.Key) && !strings.Contains(rule.Key, "${") {
+			mistakes = append(mistakes, fmt.Errorf("routing[%d].key: %q is a constant, so all records get this key: "+
+				"use a placeholder such as ${2} or ${client}, or decode: true for the device's name", i, rule.Key))
 		}
 		levels := strings.Split(rule.Filter, "/")
 		if j, ok := earlier.covering(levels, true); ok {

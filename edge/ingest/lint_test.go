@@ -32,3 +32,11 @@ func TestLint(t *testing.T) {
 		}
 	}
 }
+
+func TestLintFindsAKeyThatIsMeantAsAnExpression(t *testing.T) {
+	for key, want := range map[string]int{"json:id": 1, "$.id": 1, "{client}": 1, "${2}": 0, "site:1": 0} {
+		if got := Lint([]Rule{{Filter: "#", Key: key}}); len(got) != want {
+			t.Errorf("%s: %v", key, got)
+		}
+	}
+}

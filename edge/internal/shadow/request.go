@@ -163,9 +163,19 @@ func (l *Link) Subscribed() {
 
 // request is the payload of a device's request.
 type request struct {
-	State   map[string]json.RawMessage `json:"state"`
-	Version *int64                     `json:"version"`
-	Token   string                     `json:"clientToken"`
+	State   sections `json:"state"`
+	Version *int64   `json:"version"`
+	Token   string   `json:"clientToken"`
+}
+
+// sections are the state of a request. null removes all that a device may remove.
+type sections map[string]json.RawMessage
+
+func (s *sections) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		text = []byte(`{"reported":null}`)
+	}
+	return json.Unmarshal(text, (*map[string]json.RawMessage)(s))
 }
 
 // rejection has one of AWS's codes.

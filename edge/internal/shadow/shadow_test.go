@@ -172,3 +172,10 @@ func TestChangesFromTheBridge(t *testing.T) {
 		t.Error("a person's command was applied")
 	}
 }
+
+func TestNullStateRemovesTheReportedValues(t *testing.T) {
+	r, why := parseRequest([]byte(`{"state": null}`))
+	if why != nil || len(r.State) != 1 || string(r.State["reported"]) != "null" {
+		t.Errorf("got %s, %v", r.State, why)
+	}
+}
