@@ -7,7 +7,7 @@ import (
 )
 
 // ParseMosquittoPasswords returns the users of a Mosquitto password file, with their password hashes. Its errors name
-// the line and never show a password.
+// the line and never show a password. Mosquitto allows names that [CheckName] rejects.
 func ParseMosquittoPasswords(text []byte) (users []Device, err error) {
 	content := strings.TrimPrefix(string(text), "\ufeff")
 	if strings.ContainsRune(content, 0) {
@@ -24,7 +24,7 @@ func ParseMosquittoPasswords(text []byte) (users []Device, err error) {
 				"if the file has plaintext passwords, hash them with `mosquitto_passwd -U`", i+1)
 		}
 		d := Device{Name: strings.TrimSpace(line[:at]), Password: line[at+1:]}
-		if err := errors.Join(CheckName(d.Name), d.Validate()); err != nil {
+		if err := d.Validate(); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if first := lines[d.Name]; first > 0 {

@@ -164,8 +164,9 @@ func (a *permissionFlags) change(c *cobra.Command, d *device.Device, defaults de
 	f := c.Flags()
 	if f.Changed("publish") || f.Changed("subscribe") {
 		if exists(d) && len(d.Publish)+len(d.Subscribe) == 0 {
-			if d.Rights = defaults; len(d.Publish)+len(d.Subscribe) == 0 {
-				d.Rights = device.Rights{Publish: []string{"#"}, Subscribe: []string{"#"}}
+			d.Publish, d.Subscribe = defaults.Publish, defaults.Subscribe
+			if len(d.Publish)+len(d.Subscribe) == 0 {
+				d.Publish, d.Subscribe = []string{"#"}, []string{"#"}
 			}
 		}
 		isEmpty := func(filter string) bool { return filter == "" }

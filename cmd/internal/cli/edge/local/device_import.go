@@ -8,8 +8,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/bridge/fleet"
+	"sluice/cmd/internal/gateway"
 	"sluice/edge/device"
 )
+
+// userImport is the import of a Mosquitto password file.
+type userImport struct {
+	passwords, acl string // files; acl may be ""
+	replace        bool
+	permissions    permissionFlags
+	omitted        omissions
+}
 
 func deviceImport(usage Usage) *cobra.Command {
 	c := &cobra.Command{
@@ -19,85 +28,135 @@ func deviceImport(usage Usage) *cobra.Command {
 			"Unless you pass --replace, the import skips names that are already " +
 			"in the gateway's device list or users file.\n" +
 			"The import always skips devices whose credentials were revoked.\n" +
-			"If any line of the password file is invalid, nothing is imported.",
-		Example: "  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
+			"If any line of the password file is invalid, nothing is imported.\n" +
+			"Names and ACL rules that a gateway does not support are listed, and the exit code is then 1.",
+		Example: "  sluice-edge device import /etc/mosquitto/passwd --acl /etc/mosquitto/acl\n" +
+			"  sluice-edge device import /etc/mosquitto/passwd --publish 'plant/${user}/#'",
 	}
 	d := newDeviceFlags(c, usage)
 	d.withFleet(c)
-	var permissions permissionFlags
-	permissions.flags(c)
-	replace := c.Flags().Bool("replace", false, "replace the passwords of existing devices and users")
+	var u userImport
+	u.permissions.flags(c)
+	c.Flags().BoolVar(&u.replace, "replace", false, "replace the passwords of existing devices and users")
+	c.Flags().StringVar(&u.acl, "acl", "", "Mosquitto ACL file with the users' permissions")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return usage(c, errors.New("expected one password file"))
+		}
+		if u.acl != "" && (c.Flags().Changed("publish") || c.Flags().Changed("subscribe")) {
+			return usage(c, errors.New("--acl cannot be combined with --publish or --subscribe"))
 		}
 		config, store, err := d.store(c)
 		if err != nil {
 			return err
 		}
-		inUsersFile, err := usersOf(config)
+		u.passwords = args[0]
+		names, err := u.run(c, config, store)
 		if err != nil {
 			return err
-		}
-		names, hashes, err := readImport(c, args[0], store, inUsersFile, *replace)
-		if err != nil {
-			return err
-		}
-		permissions.warn(c)
-		unrestricted := 0
-		defaults := config.Devices.Rights
-		err = store.Add(names, config.Devices.CertificateLifetime, func(one *device.Device, _ device.Issue) error {
-			err := permissions.change(c, one, defaults)
-			one.Password = hashes[one.Name]
-			if len(one.Publish)+len(one.Subscribe)+len(defaults.Publish)+len(defaults.Subscribe) == 0 {
-				unrestricted++
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if unrestricted > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: %d devices may use all topics; restrict them with --publish and "+
-				"--subscribe, or with the settings devices.publish and devices.subscribe\n", unrestricted)
 		}
 		defer d.backUp(c, config)
-		return d.changed(c, "imported", names)
+		return errors.Join(d.changed(c, "imported", names), u.omitted.report(c))
 	}
 	return c
 }
 
-// readImport returns the users of a password file that are to be imported, and their hashes.
-func readImport(
-	c *cobra.Command, file string, store deviceStore, inUsersFile func(string) bool, replace bool,
-) ([]string, map[string]string, error) {
-	text, err := os.ReadFile(file)
+// report prints the omissions, and returns an error if there are any.
+func (o omissions) report(c *cobra.Command) error {
+	for _, text := range o {
+		c.PrintErrln("not translated:", fleet.Plain(text))
+	}
+	if len(o) > 0 {
+		return fmt.Errorf("the import is done, except for the %d item(s) above", len(o))
+	}
+	return nil
+}
+
+// run adds the users to a store, and returns their names.
+func (u *userImport) run(c *cobra.Command, config gateway.Config, store deviceStore) ([]string, error) {
+	users, err := u.read()
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the password file: %w", err)
+		return nil, fmt.Errorf("%w; no user was imported", err)
+	}
+	names, chosen, err := u.choose(c, users, config, store)
+	if err != nil {
+		return nil, err
+	}
+	u.permissions.warn(c)
+	unrestricted := 0
+	defaults := config.Devices.Rights
+	err = store.Add(names, config.Devices.CertificateLifetime, func(one *device.Device, _ device.Issue) error {
+		err := u.permissions.change(c, one, defaults)
+		if u.acl != "" {
+			one.Rights = chosen[one.Name].Rights
+		}
+		one.Password, one.FilterSubscriptions = chosen[one.Name].Password, true
+		if len(one.Publish)+len(one.Subscribe)+len(defaults.Publish)+len(defaults.Subscribe) == 0 {
+			unrestricted++
+		}
+		return err
+	})
+	if err == nil && unrestricted > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: %d devices may use all topics; restrict them with --publish and "+
+			"--subscribe, or with the settings devices.publish and devices.subscribe\n", unrestricted)
+	}
+	return names, err
+}
+
+// read returns the users with the permissions of the ACL file.
+func (u *userImport) read() ([]device.Device, error) {
+	text, err := os.ReadFile(u.passwords)
+	if err != nil {
+		return nil, fmt.Errorf("read the password file: %w", err)
 	}
 	users, err := device.ParseMosquittoPasswords(text)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w; nothing was imported", file, err)
+		return nil, fmt.Errorf("%s: %w", u.passwords, err)
+	}
+	if u.acl == "" {
+		return users, nil
+	}
+	acl, err := readMosquittoACL(u.acl)
+	if err != nil {
+		return nil, err
+	}
+	for i := range users {
+		users[i].Rights = acl.rightsOf(users[i].Name, &u.omitted)
+	}
+	acl.noteStrangers(users, &u.omitted)
+	return users, nil
+}
+
+// choose returns the users that are to be imported.
+func (u *userImport) choose(
+	c *cobra.Command, users []device.Device, config gateway.Config, store deviceStore,
+) ([]string, map[string]device.Device, error) {
+	inUsersFile, err := usersOf(config)
+	if err != nil {
+		return nil, nil, err
 	}
 	revoked, err := revokedByName(store)
 	if err != nil {
 		return nil, nil, err
 	}
-	names, hashes := []string{}, map[string]string{}
-	for _, u := range users {
+	names, chosen := []string{}, map[string]device.Device{}
+	for _, user := range users {
 		var why string
-		switch isRevoked, exists := revoked[u.Name]; {
+		switch isRevoked, exists := revoked[user.Name]; {
 		case isRevoked:
 			why = "is revoked"
-		case exists && !replace:
+		case exists && !u.replace:
 			why = "is already a device; use --replace to replace its password"
-		case inUsersFile(u.Name) && !replace:
+		case inUsersFile(user.Name) && !u.replace:
 			why = "is in the users file; use --replace to add a device that takes precedence over that user"
+		case device.CheckName(user.Name) != nil:
+			u.omitted.addf("%s: %v: put this user into the users file", u.passwords, device.CheckName(user.Name))
+			continue
 		default:
-			names, hashes[u.Name] = append(names, u.Name), u.Password
+			names, chosen[user.Name] = append(names, user.Name), user
 			continue
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which %s\n", fleet.Plain(u.Name), why)
+		fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which %s\n", fleet.Plain(user.Name), why)
 	}
-	return names, hashes, nil
+	return names, chosen, nil
 }

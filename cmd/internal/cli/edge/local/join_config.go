@@ -137,24 +137,29 @@ func (f *joinFile) write(r enrol.Response) (joinResult, error) {
 	if c := &f.config; !hasStarted(f.dataDir) && c.Users == "" && c.AllowAnonymous == nil && c.MQTT.TLS.Cert == "" {
 		result.DevicePassword = f.serveDevices(r.RemoteKey)
 	}
+	return result, f.save()
+}
+
+// save writes the file if it is valid.
+func (f *joinFile) save() error {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
 	check := gateway.Default()
 	if err := cmp.Or(f.err, encoder.Encode(f.root), encoder.Close()); err != nil {
-		return result, err
+		return err
 	}
 	if err := conf.Parse(f.path, text.Bytes(), &check); err != nil {
-		return result, err
+		return err
 	}
 	if bytes.Equal(text.Bytes(), f.text) { // the previous command may have ended before its sync
-		return result, f.fs.SyncDir(filepath.Dir(f.path))
+		return f.fs.SyncDir(filepath.Dir(f.path))
 	}
 	old, err := os.Stat(f.path)
 	if err != nil {
-		return result, vfs.WriteFile(f.fs, f.path, text.Bytes())
+		return vfs.WriteFile(f.fs, f.path, text.Bytes())
 	}
-	return result, f.writeWithMode(f.path, text.Bytes(), old.Mode().Perm()|0o040)
+	return f.writeWithMode(f.path, text.Bytes(), old.Mode().Perm()|0o040)
 }
 
 // serveDevices gives a new gateway the settings that `sluice init --gateways` does. It returns the file with the

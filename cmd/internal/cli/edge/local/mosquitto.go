@@ -1,0 +1,252 @@
+package local
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/gateway"
+	"sluice/core/vfs"
+	"sluice/edge/device"
+)
+
+// mosquittoNumbers are the settings with a number that has the same meaning. 0 and -1 mean no limit there.
+var mosquittoNumbers = map[string]string{
+	"max_connections": "mqtt.maxConnections", "max_packet_size": "mqtt.maxPacketBytes",
+	"message_size_limit": "devices.limits.messageBytes", "max_inflight_messages": "mqtt.window",
+	"max_queued_messages": "mqtt.queueMessages", "max_queued_bytes": "mqtt.queueBytes",
+}
+
+// mosquittoFiles are the settings that name a file of a TLS listener.
+var mosquittoFiles = map[string]string{
+	"certfile": "mqtt.tls.cert", "keyfile": "mqtt.tls.key", "crlfile": "devices.revocationList",
+}
+
+// mosquittoIgnored are the prefixes of the settings that concern only Mosquitto's own process.
+var mosquittoIgnored = strings.Fields("persistence autosave_ log_ pid_file user connection_messages sys_interval " +
+	"set_tcp_nodelay socket_domain websockets_log_level")
+
+func mosquittoCommand(usage Usage) *cobra.Command {
+	o := joinOptions{fs: vfs.OS}
+	c := &cobra.Command{
+		Use: "import-mosquitto FILE", Short: "Translate a Mosquitto configuration, with its users, ACLs and bridges",
+		Long: "Write the listeners, limits and bridges of a mosquitto.conf into the gateway's configuration, and " +
+			"import its password file and ACL file.\nThe other settings of an existing configuration file are kept.\n" +
+			"What cannot be translated is listed, and the exit code is then 1.",
+		Example: "  sudo sluice-edge import-mosquitto /etc/mosquitto/mosquitto.conf",
+	}
+	c.Flags().StringVarP(&o.file, "config", "c", packagedConfig, "configuration file to write")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return usage(c, errors.New("expected one file, such as /etc/mosquitto/mosquitto.conf"))
+		}
+		f, err := openJoinFile(&o, o.file)
+		if err != nil {
+			return usage(c, err)
+		}
+		m := &mosquittoImport{joinFile: f}
+		if err := m.translate(args[0]); err != nil {
+			return fmt.Errorf("%w; nothing was imported", err)
+		}
+		c.Printf("Wrote %s.\n", o.file)
+		if m.users.passwords != "" {
+			if err := m.importUsers(c); err != nil {
+				return err
+			}
+		}
+		return m.users.omitted.report(c)
+	}
+	return c
+}
+
+// mosquittoImport translates a mosquitto.conf.
+type mosquittoImport struct {
+	*joinFile
+	users     userImport
+	listeners []mosquittoSection
+	bridges   []mosquittoSection
+	anonymous string // the value of allow_anonymous
+}
+
+// mosquittoSection is a listener or a connection, with the lines that belong to it.
+type mosquittoSection struct {
+	mosquittoLine
+	settings map[string]string
+	topics   []mosquittoLine
+}
+
+func (m *mosquittoImport) omit(line mosquittoLine, why string) {
+	m.users.omitted.addf("%s: %s: %s", line.at, line.key, why) // the value may be a password
+}
+
+// readMosquittoConf puts the files of each include_dir in its place. As in Mosquitto, those include no others.
+func readMosquittoConf(file string) (all []mosquittoLine, err error) {
+	lines, err := readMosquittoLines(file)
+	for _, line := range lines {
+		if line.key != "include_dir" {
+			all = append(all, line)
+			continue
+		}
+		names, err := vfs.OS.List(line.value)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", line.at, err)
+		}
+		for _, name := range slices.Sorted(slices.Values(names)) {
+			if filepath.Ext(name) != ".conf" {
+				continue
+			}
+			included, err := readMosquittoLines(filepath.Join(line.value, name))
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, included...)
+		}
+	}
+	return all, err
+}
+
+// translate writes the configuration file.
+func (m *mosquittoImport) translate(file string) error {
+	lines, err := readMosquittoConf(file)
+	if err != nil {
+		return err
+	}
+	m.take(mosquittoLine{at: file, key: "listener"}) // the one that port and bind_address describe
+	for _, line := range lines {
+		if line.key == "per_listener_settings" && line.value == "true" {
+			return fmt.Errorf("%s: per_listener_settings is not supported, because all listeners have the same users: "+
+				"import a copy of the file that has the settings of one listener", line.at)
+		}
+		m.take(line)
+	}
+	if m.users.passwords != "" {
+		if _, err := (&userImport{passwords: m.users.passwords, acl: m.users.acl}).read(); err != nil {
+			return err
+		}
+	} else if m.users.acl != "" {
+		m.users.omitted.addf("%s: there is no password file: add its users with `device add`", m.users.acl)
+	}
+	m.suggest("dataDir", m.dataDir)
+	m.translateListeners()
+	m.translateBridges()
+	return m.save()
+}
+
+func (m *mosquittoImport) take(line mosquittoLine) {
+	switch key := line.key; {
+	case key == "listener":
+		m.listeners = append(m.listeners, mosquittoSection{mosquittoLine: line, settings: map[string]string{}})
+	case key == "connection":
+		m.bridges = append(m.bridges, mosquittoSection{mosquittoLine: line, settings: map[string]string{}})
+	case key == "port", key == "bind_address":
+		m.listeners[0].settings[key] = line.value
+	case slices.Contains([]string{"protocol", "cafile", "require_certificate"}, key), mosquittoFiles[key] != "":
+		m.listeners[len(m.listeners)-1].settings[key] = line.value
+	case len(m.bridges) > 0 && m.bridges[len(m.bridges)-1].takeForBridge(line):
+	case key == "password_file":
+		m.users.passwords = line.value
+	case key == "acl_file":
+		m.users.acl = line.value
+	case key == "allow_anonymous":
+		m.anonymous = line.value
+	case key == "use_identity_as_username" && line.value == "true":
+		m.omit(line, "register the name in each certificate with `device add --no-password`")
+	case mosquittoNumbers[key] != "":
+		if n, err := strconv.Atoi(line.value); err == nil && n > 0 {
+			m.set(mosquittoNumbers[key], n)
+		} else {
+			m.omit(line, "set a limit as "+mosquittoNumbers[key]+", or keep its default")
+		}
+	case key == "per_listener_settings", key == "use_identity_as_username":
+	case slices.ContainsFunc(mosquittoIgnored, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
+	default:
+		m.omit(line, "see the manual's page on migrating from Mosquitto")
+	}
+}
+
+func (m *mosquittoImport) translateListeners() {
+	if first := m.listeners[0].settings; len(first) > 0 {
+		m.listeners[0].value = cmp.Or(first["port"], "1883") + " " + first["bind_address"]
+	} else if len(m.listeners) > 1 {
+		m.listeners = m.listeners[1:]
+	} else { // Mosquitto then serves only its own host, and needs no password
+		m.listeners[0].value = "1883 127.0.0.1"
+		m.anonymous = cmp.Or(m.anonymous, strconv.FormatBool(m.users.passwords == ""))
+	}
+	if m.anonymous == "true" && m.users.acl != "" {
+		m.anonymous = "false"
+		m.users.omitted.addf("allow_anonymous: it is off, because anonymous devices could use all topics")
+	}
+	m.set("allowAnonymous", m.anonymous == "true")
+	m.set("mqtt.listen", "")
+	m.set("mqtt.webSocket.listen", "")
+	done, certificate := map[string]bool{}, ""
+	for _, l := range m.listeners {
+		port, host := cutWord(l.value)
+		setting := l.kind()
+		own := l.settings["certfile"] + " " + l.settings["require_certificate"]
+		switch {
+		case port == "0":
+			m.omit(l.mosquittoLine, "Unix sockets are not supported")
+		case done[setting]:
+			m.omit(l.mosquittoLine, "a gateway has one listener of each kind, and "+setting+" is taken")
+		case l.settings["certfile"] != "" && cmp.Or(certificate, own) != own:
+			m.omit(l.mosquittoLine, "all TLS listeners must have the same certfile and require_certificate")
+		default:
+			done[setting] = true
+			m.set(setting, net.JoinHostPort(cmp.Or(host, "0.0.0.0"), port))
+			if l.settings["certfile"] != "" {
+				certificate = own
+				m.translateTLS(l.settings)
+			}
+		}
+	}
+}
+
+// kind returns the setting for a listener's address.
+func (l *mosquittoSection) kind() string {
+	switch secure, web := l.settings["certfile"] != "", l.settings["protocol"] == "websockets"; {
+	case secure && web:
+		return "mqtt.webSocket.tlsListen"
+	case secure:
+		return "mqtt.tls.listen"
+	case web:
+		return "mqtt.webSocket.listen"
+	}
+	return "mqtt.listen"
+}
+
+func (m *mosquittoImport) translateTLS(settings map[string]string) {
+	for _, key := range []string{"certfile", "keyfile", "crlfile"} {
+		if settings[key] != "" {
+			m.set(mosquittoFiles[key], settings[key])
+		}
+	}
+	if settings["require_certificate"] != "true" {
+		return
+	}
+	if settings["cafile"] == "" {
+		m.err = errors.Join(m.err, errors.New("require_certificate needs a cafile: capath is not supported"))
+	}
+	m.set("mqtt.tls.clientCA", settings["cafile"])
+}
+
+func (m *mosquittoImport) importUsers(c *cobra.Command) error {
+	config := gateway.Default()
+	if err := conf.LoadAndWarn(m.path, &config, conf.WarnTo(c.ErrOrStderr())); err != nil {
+		return err
+	}
+	names, err := m.users.run(c, config, device.StoreIn(config.DataDir))
+	if err == nil {
+		c.Printf("Imported %d user(s).\n", len(names))
+	}
+	return err
+}

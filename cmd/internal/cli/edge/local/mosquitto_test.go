@@ -1,0 +1,82 @@
+package local
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/gateway"
+	"sluice/edge/device"
+)
+
+func TestImportMosquitto(t *testing.T) {
+	hash := ":$7$101$AAAAAAAAAAAAAAAA$" + strings.Repeat("A", 86) + "==\n"
+	inEmptyDirectory(t, map[string]string{
+		"mosquitto.conf": "pid_file /run/m.pid\r\npersistence true\r\ninclude_dir conf.d\r\n",
+		"conf.d/README":  "Any files placed in this directory",
+		"conf.d/a.conf": "listener 1883\nlistener 9001 10.0.0.1\nprotocol websockets\nlistener 1884\n" +
+			"allow_anonymous true\npassword_file passwd\nacl_file acl\nmax_queued_messages 500\nplugin x.so\n",
+		"conf.d/b.conf": "connection cloud\naddress cloud.example:1883\nremote_username site\n" +
+			"remote_password secret\ncleansession false\ntopic # out 1 plant/ sites/7/\ntopic config/# in\n",
+		"passwd": "scada" + hash + "pump" + hash + "guest" + hash + "hall/1" + hash,
+		"acl": "user scada\ntopic read water/#\ntopic read $SYS/#\ntopic readwrite my room/+\n\n" +
+			"# pumps\nuser pump\ntopic write #\ntopic deny billing/#\nuser nobody\ntopic a\npattern write status/%u/%c\n",
+	})
+	out, err := run("import-mosquitto", "mosquitto.conf", "-c", "edge.yaml")
+	if err == nil || !strings.Contains(err.Error(), "8 item(s)") || strings.Contains(out, "secret") {
+		t.Errorf("got %v after\n%s", err, out)
+	}
+	for _, want := range []string{
+		"a.conf:4: listener", "a.conf:9: plugin", "allow_anonymous: it is off", "b.conf:7: topic", "now uses MQTT 5",
+		"acl:8: pump does not get #", "nobody is not in the password file", `"hall/1"`, "Imported 3 user(s)",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is missing from\n%s", want, out)
+		}
+	}
+	c := gateway.Default()
+	if err := conf.LoadAndWarn("edge.yaml", &c, conf.WarnTo(os.Stderr)); err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprintln(c.MQTT.Listen, c.MQTT.WebSocket.Listen, *c.AllowAnonymous, c.MQTT.QueueMessages,
+		c.MQTTTargets[0].Broker, c.MQTTTargets[0].Password, c.MQTTSources[0].Filters, c.Routing[0].Filter,
+		c.Routing[0].Publish[0].Topic)
+	want := "0.0.0.0:1883 10.0.0.1:9001 false 500 tcp://cloud.example:1883 secret [config/#] plant/# sites/7/${2..}\n"
+	if got != want {
+		t.Errorf("got  %swant %s", got, want)
+	}
+	list, err := device.StoreIn(c.DataDir).List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got = ""
+	for _, d := range list {
+		got += fmt.Sprintln(d.Name, d.Rights)
+	}
+	want = "guest {[status/${user}/${client}] [] true}\npump {[status/${user}/${client}] [] true}\n" +
+		"scada {[my room/+ status/${user}/${client}] [water/# $SYS/# my room/+] true}\n"
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestUserWithoutARuleMayUseNoTopic(t *testing.T) {
+	if got := new(mosquittoACL).rightsOf("guest", nil); fmt.Sprint(got) != "{[] ["+noTopic+"] false}" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func FuzzMosquittoACL(f *testing.F) {
+	f.Add("user a\ntopic deny +/b\npattern read %u/#\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		inEmptyDirectory(t, map[string]string{"file": text})
+		if acl, err := readMosquittoACL("file"); err == nil {
+			rights := acl.rightsOf("a", new(omissions))
+			if len(rights.Publish)+len(rights.Subscribe) == 0 {
+				t.Error("a user has all permissions")
+			}
+		}
+	})
+}
