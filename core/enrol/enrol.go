@@ -50,8 +50,8 @@ type Response struct {
 	Name    string  `json:"name,omitempty"`
 	// Chain has the issued certificate and its CA.
 	Chain [][]byte `json:"chain,omitempty"`
-	// DeviceChain comes with Current. It has a server certificate for DeviceCSR, and its CA. That has the hosts and dates
-	// of the presented certificate, and its serial number in the subject.
+	// DeviceChain comes with Current. It has a server certificate for DeviceCSR, and its CA. The certificate has
+	// the hosts and dates of the presented one, whose serial number is in its subject.
 	DeviceChain [][]byte `json:"device_chain,omitempty"`
 	// RenewIn is the time until a current certificate is due, by the node's clock.
 	RenewIn time.Duration `json:"renew_in_ns,omitempty"`

@@ -180,7 +180,8 @@ func (w *town) work() {
 		}
 	}
 	for name, g := range w.fleet.Gateways {
-		w.fleet.Gateways[name] = Gateway{Version: g.Version, Platform: g.Platform, Reported: time.Now(), Through: time.Now()}
+		g.Reported, g.Through, g.Offline = time.Now(), time.Now(), false
+		w.fleet.Gateways[name] = g
 	}
 	for id, d := range w.fleet.Devices {
 		w.fleet.Devices[id] = Device{Gateway: d.Gateway, Last: time.Now()}

@@ -76,7 +76,7 @@ func findFiles(ctx context.Context, kafka *kgo.Client, refs string) (files []art
 		for _, other := range files {
 			if m.Kind != artifact.Program || other.Kind != m.Kind || other.Version != m.Version ||
 				other.Hardware == m.Hardware {
-				return nil, invalid("%s cannot be combined with %s: list programs of one version, one for each platform",
+				return nil, invalid("%s cannot be combined with %s: list one program of a version per platform",
 					m.Ref(), other.Ref())
 			}
 		}
@@ -142,7 +142,7 @@ func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out p
 	case plan.Denied != nil:
 		return nil, out, plan.Denied
 	case len(plan.Targets) == 0 && out.Unsuited > 0:
-		return nil, out, invalid("%s has no program for the platforms of the gateways that match %q", r.Artifact, r.Select)
+		return nil, out, invalid("%s is not for the platform of any gateway that matches %q", r.Artifact, r.Select)
 	case len(plan.Targets) == 0 && r.forGateways():
 		return nil, out, invalid("no gateway that reports another version than %s matches %q", r.version(), r.Select)
 	case len(plan.Targets) == 0:

@@ -22,7 +22,7 @@ const (
 	silenceMax = 48 * time.Hour
 	// reasonRunesMax limits what a device can write into a chunk.
 	reasonRunesMax = 160
-	// trialMax is the longest trial of a gateway's program. A device that it has cut off last reported within this time.
+	// trialMax is the longest trial of a gateway's program. A device that it cuts off has reported within it.
 	trialMax = time.Hour
 	// lostPercentMax of a gateway's devices may become silent with its update. A large site always has some.
 	lostPercentMax = 10
@@ -55,8 +55,8 @@ type target struct {
 	Offline  bool  `json:"o,omitempty"` // its gateway is, or its last check is late; it then holds up no stage
 	Silent   bool  `json:"q,omitempty"` // it has failed by silence, which a reading reverses
 	Accepted bool  `json:"a,omitempty"` // an administrator has resumed the rollout despite its failure
-	// Ask is set if its next or open command only asks for the version: before the installation, and after the soak time.
-	// While it is soaking, Wave is 0 until that command is sent.
+	// Ask is set if its next or open command only asks for the version: before the installation, and after the soak
+	// time. While it is soaking, Wave is 0 until that command is sent.
 	Ask      bool   `json:"v,omitempty"`
 	Artifact string `json:"f,omitempty"` // the one for its platform, if the rollout has several
 }
@@ -132,7 +132,8 @@ func (t *target) requeue(reason string) {
 
 // install returns what the target's next command does.
 func (t *target) install(r *rollout) devicemsg.Install {
-	return devicemsg.Install{Artifact: cmp.Or(t.Artifact, r.Artifact), Profile: r.Profile, Target: r.Target, Check: t.Ask}
+	ref := cmp.Or(t.Artifact, r.Artifact)
+	return devicemsg.Install{Artifact: ref, Profile: r.Profile, Target: r.Target, Check: t.Ask}
 }
 
 func (t *target) set(state, reason string) {

@@ -40,7 +40,7 @@ func (c Config) withKeyForDevices(fs vfs.FS, logger *slog.Logger) Config {
 	}
 	file, err := c.Uplink.Identity(fs).DevicesFile()
 	if err != nil { // a full disk must not keep the gateway from starting
-		logger.Warn("cannot store the key that devices see; it changes at a renewal before the next start", "error", err)
+		logger.Warn("cannot store the key that devices see; restart before the next renewal", "error", err)
 		return c
 	}
 	t.Cert, t.Key = file, file

@@ -69,12 +69,14 @@ func (c *collector) timeOf(p *point, t *track, v *ua.DataValue, repeated bool) t
 	if isKnown(v.ServerTimestamp) && !(repeated && v.ServerTimestamp.Equal(source)) {
 		at = v.ServerTimestamp
 	}
-	if behind := t.at.Sub(at); behind > -time.Millisecond && behind < clockStep { // as for several values in one message
+	behind := t.at.Sub(at)
+	if behind > -time.Millisecond && behind < clockStep { // as for several values in one message
 		at = t.at.Add(time.Millisecond)
 	}
 	t.at = at
 	changed := v.Status>>16 == 0 && !t.flagged // a new status alone keeps its value's timestamp
-	if repeated && changed && c.config.Timestamp != timestampServer && isKnown(source) && at.Sub(source) > clockTolerance {
+	stale := isKnown(source) && at.Sub(source) > clockTolerance
+	if repeated && changed && stale && c.config.Timestamp != timestampServer {
 		c.update(func(s *Status) { s.FrozenPoint, c.frozen = p.name, time.Now() })
 	}
 	return at

@@ -121,7 +121,8 @@ func TestBrowseListsAnArrayOrItsElements(t *testing.T) {
 		rows = append(rows, row{found: array, kind: "Double[]", omitted: omitted}, row{found: element, kind: "Double"})
 	}
 	must(t, b.list(rows))
-	if text := string(b.CSV); b.Points != 2 || !strings.Contains(text, "\nshort,") || !strings.Contains(text, "\nlong.0,") {
+	text := string(b.CSV)
+	if b.Points != 2 || !strings.Contains(text, "\nshort,") || !strings.Contains(text, "\nlong.0,") {
 		t.Errorf("the list is\n%s", text)
 	}
 }

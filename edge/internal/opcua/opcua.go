@@ -89,8 +89,8 @@ type Status struct {
 	BadPoints      int       `json:"bad_points"`      // their last reading has no value
 	RejectedPoints int       `json:"rejected_points"` // the server does not monitor them
 	BadPoint       string    `json:"bad_point,omitempty"`
-	FrozenPoint    string    `json:"frozen_point,omitempty"` // the last whose value changed under an old source timestamp
-	ClockSet       time.Time `json:"clock_set,omitzero"`     // when the clocks' difference last changed by over a minute
+	FrozenPoint    string    `json:"frozen_point,omitempty"` // the last to change under an old source timestamp
+	ClockSet       time.Time `json:"clock_set,omitzero"`     // when a clock last jumped by over a minute
 	ClockOffsetMs  int64     `json:"clock_offset_ms"`        // by which the server is ahead
 
 	// These are as the server has revised them: the worst case among the points.

@@ -110,7 +110,8 @@ func tasmotaObserve(j *job, topic string, payload []byte) outcome {
 		return outcome{state: devicemsg.Delivered}
 	case version == "":
 		return outcome{}
-	case artifact.SameVersion(version, j.version()), strings.Contains(variant, "minimal"), strings.Contains(variant, "safeboot"):
+	case artifact.SameVersion(version, j.version()),
+		strings.Contains(variant, "minimal"), strings.Contains(variant, "safeboot"):
 		return j.runs(version) // a device passes through these variants on its way
 	case restarted && !artifact.SameVersion(number, j.version()):
 		return outcome{devicemsg.Failed, "the device restarted with version " + version}

@@ -440,7 +440,8 @@ func TestCheckOnlyAsksForTheVersion(t *testing.T) {
 			d := g.connect("check")
 			g.send("check", "plug@14", c.profile, "p")
 			after(5 * time.Second)
-			if got := d.last().Topic + " " + string(d.last().Payload); !strings.Contains(got, c.query) || g.requests > 0 {
+			got := d.last().Topic + " " + string(d.last().Payload)
+			if !strings.Contains(got, c.query) || g.requests > 0 {
 				t.Fatalf("the device received %s, after %d lookups", got, g.requests)
 			}
 			g.queue.Observe("check", c.topic, []byte(c.response))

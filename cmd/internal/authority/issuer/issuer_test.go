@@ -298,7 +298,8 @@ func TestDevicesSeeOneKeyAcrossRenewals(t *testing.T) {
 			text := must(vfs.ReadFile(h.disk, must(h.DevicesFile())))
 			chain := must(x509.ParseCertificates(slices.Concat(must(tls.X509KeyPair(text, text)).Certificate...)))
 			own := h.certificate()
-			if !slices.Equal(chain[0].RawSubjectPublicKeyInfo, pinned) || slices.Equal(own.RawSubjectPublicKeyInfo, pinned) {
+			if !slices.Equal(chain[0].RawSubjectPublicKeyInfo, pinned) ||
+				slices.Equal(own.RawSubjectPublicKeyInfo, pinned) {
 				r.Fatal("the key for devices must stay, and that of the uplink must change")
 			}
 			r.wantError(errors.Join(chain[0].VerifyHostname("127.0.0.1"), chain[0].CheckSignatureFrom(chain[1])), "")

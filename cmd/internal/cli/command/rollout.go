@@ -146,7 +146,7 @@ func confirmRollout(c *cobra.Command, bridge *cli.Bridge, s *rolloutSettings) (i
 		c.PrintErrf("%d more already have this version\n", preview.Current)
 	}
 	if preview.Unsuited > 0 {
-		c.PrintErrf("%d more are left out: no artifact is for their platform, or they do not report it\n", preview.Unsuited)
+		c.PrintErrf("%d more are left out: their platform is unknown, or has no artifact\n", preview.Unsuited)
 	}
 	if preview.Offline > 0 {
 		c.PrintErrf("%d are not online; they come last, and are updated when they return\n", preview.Offline)
