@@ -26,6 +26,10 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 			w.timedNode(&element.Children[1], sample, w.timeOf(&element.Children[0], &s)) // [time, value]
 			continue
 		}
+		if w.guesses() && isFailedSample(element) {
+			w.reportError(join(path, element.Lookup("name").Text()), element.Lookup("error"))
+			continue
+		}
 		key := strconv.Itoa(i)
 		if element.Shape == payload.Object {
 			var buf [fieldsTypical]role

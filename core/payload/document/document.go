@@ -148,6 +148,9 @@ func (w *walker) object(n *payload.Node, s scope) {
 				s.Measure = join(s.Measure, kind.Text())
 			}
 		}
+		if s.element && f.of[name] != nil && w.guesses() {
+			s.Measure = join(s.Measure, phaseOf(n))
+		}
 	}
 	if !w.fits(&s) {
 		return
@@ -208,7 +211,15 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		w.omits(s.Measure) {
 		return
 	}
+	if w.guesses() && isErrorList(parent, n) {
+		for i := range n.Children {
+			w.reportError(join(outer.Measure, n.Children[i].Key), &n.Children[i])
+		}
+		return
+	}
 	switch {
+	case n.Shape == payload.Object && isAddress(n.Key) && w.guesses() && !w.in.City:
+		s.Device, s.Measure, s.top = within(s.Device, n.Key), "", true
 	case n.Shape == payload.Object:
 		s.top = outer.top && r == list
 	case f.of[value] != nil && outer.Measure == "" && !container && isStatistic(n.Key):
@@ -221,6 +232,9 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 	s.inferredUnit = cmp.Or(s.inferredUnit, unitInName(n.Key))
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
 		s.Unit = cmp.Or(unitBeside(parent, n.Key), s.Unit)
+	}
+	if w.isNoReading(n, &s) {
+		return
 	}
 	if n.Shape != payload.Array || len(s.Measure) > payload.NameBytesMax {
 		w.node(n, s)
@@ -285,6 +299,9 @@ func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
 	}
 	if !w.in.City {
 		s.Device = within(within(s.Device, f.of[device].Text()), f.of[sensor].Text())
+	}
+	if !w.in.City && s.Device == "" && w.guesses() {
+		s.Device = resourceOf(n)
 	}
 }
 

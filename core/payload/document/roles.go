@@ -51,14 +51,14 @@ var vocabulary = []struct {
 	{shortValue, "v body"},
 	{unit, "unit units u uom unitofmeasure unitofmeasurement unitcode engunit engunits"},
 	{quality, "quality q qc"},
-	{name, `tagpath propertyalias resourcename measure measurement metric variable parameter quantity property
-		tagname name n tag displayname key valuetype sensortype type label`},
+	{name, `tagpath propertyalias resourcename measurand measure measurement metric variable parameter quantity
+		property tagname name n tag displayname key valuetype sensortype type label`},
 	{part, "measurementid datasetwriterid channel address addr port"},
 	// The time of the measurement ranks before a time without a qualifier, and a time of delivery ranks last.
-	{clock, `sourcetimestamp phenomenontime measuredat observedat sampledat recordedat dateobserved measurementtime
-		readingtime sampletime eventtime timestamp timestampms timestamputc ts tsms tst time timems timeutc datetime
-		dateutc utc utctime utctimestamp utcdatetime epoch epochtime unix unixtime unixtimestamp timeinstant
-		devicetime devicetimestamp sensortime logtime gpstime localtime`},
+	{clock, `sourcetimestamp phenomenontime measuredat observedat sampledat recordedat dateobserved dateobservedto
+		measurementtime readingtime sampletime eventtime timestamp timestampms timestamputc ts tsms tst time timems
+		timeutc datetime dateutc utc utctime utctimestamp utcdatetime epoch epochtime unix unixtime
+		unixtimestamp timeinstant devicetime devicetimestamp sensortime logtime gpstime localtime`},
 	{shortTime, "t dt at tm when origin seconds timeinseconds timestamps times"},
 	{clock, "createdat timecreated reportedat publishedat receivedat gatewaytime enqueuedtime date"},
 	{otherTime, `lastseen lastupdate lastupdated updated created modified started since sunrise sunset lastreset

@@ -23,6 +23,7 @@ mappings:
       "*_in": {unit: in}
       "*_mV": {unit: mV}
       "*_V": {unit: V}
+      "*_A": {unit: A}
       "*_W": {unit: W}
       "*_kWh": {unit: kWh}
       "*_lux": {unit: lx}
