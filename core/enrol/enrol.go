@@ -58,6 +58,17 @@ type Response struct {
 	// Brokers and RemoteKey are settings for a gateway that joins.
 	Brokers   []string `json:"brokers,omitempty"`
 	RemoteKey string   `json:"remote_key,omitempty"`
+	Features  Features `json:"features,omitzero"` // of its token
+}
+
+// Features are what a join token enables on its gateways.
+type Features struct {
+	Commands bool `json:"commands,omitempty"`
+	// The public keys that verify updates. They imply Commands.
+	FirmwareKeys []string `json:"firmware_keys,omitempty"`
+	ProgramKeys  []string `json:"program_keys,omitempty"`
+	// Host is where devices reach the gateway, to download firmware. Only a response has it.
+	Host string `json:"host,omitempty"`
 }
 
 // Write sends a message.

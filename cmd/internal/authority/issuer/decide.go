@@ -73,7 +73,7 @@ func (d *decision) join() (enrol.Response, error) {
 	case known && g.Name != d.Name:
 		return rejected("the name %s is too similar to that of the gateway %s: choose another", d.Name, g.Name), nil
 	case d.holds(&g):
-		return enrol.Response{Outcome: enrol.Current}, nil
+		return enrol.Response{Outcome: enrol.Current, Features: t.featuresOf(g.Name)}, nil
 	case d.repeats(&g):
 		return d.issue(&g, "issued again")
 	case t.Revoked:

@@ -17,6 +17,7 @@ import (
 	"sluice/cmd/internal/authority"
 	"sluice/cmd/internal/gateway/identity"
 	"sluice/core/enrol"
+	"sluice/core/revocation"
 	"sluice/core/tlsfile"
 	"sluice/core/topiclog"
 	"sluice/core/vfs"
@@ -307,6 +308,25 @@ func TestDevicesSeeOneKeyAcrossRenewals(t *testing.T) {
 			if !chain[0].NotAfter.Equal(own.NotAfter) {
 				r.Errorf("the devices' certificate expires at %v, want %v", chain[0].NotAfter, own.NotAfter)
 			}
+		}
+	})
+}
+
+func TestTokenEnablesFeatures(t *testing.T) {
+	simulate(t, func(r *rig) {
+		const key = "MCowBQYDK2VwAyEA62mUXkBwLJq6RLuCT9CqhKOKxbWjq6oMCHb0HBMXuS8="
+		settings := Token{Names: "pump-*", Uses: 1, Expires: time.Now().Add(day)}
+		settings.Features.FirmwareKeys = []string{"firmware.key"}
+		r.wantError(settings.Validate(), "requires --hosts")
+		settings.Hosts = []string{"{name}.city.example"}
+		r.wantError(settings.Validate(), "invalid key")
+		settings.Features.FirmwareKeys[0] = key
+		r.wantError(settings.Validate(), "")
+		token := enrol.NewToken(must(revocation.Authorities(r.server.CAFile))[0])
+		r.admin(func(l *Ledger) error { l.AddToken(settings, token.Secret, time.Now()); return nil })
+		f := must(r.host("", vfs.NewMem()).Join(r.Context(), token, "pump-7", "")).Features
+		if f.Host != "pump-7.city.example" || !slices.Equal(f.FirmwareKeys, []string{key}) {
+			r.Errorf("got %+v", f)
 		}
 	})
 }

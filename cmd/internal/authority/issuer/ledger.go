@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sluice/core/enrol"
 	"sluice/core/systopic"
 )
 
@@ -42,6 +43,8 @@ type Token struct {
 	Used    int       `json:"used"`
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked,omitempty"`
+
+	Features enrol.Features `json:"features,omitzero"`
 }
 
 // Gateway is the record of a name.

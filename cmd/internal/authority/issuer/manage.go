@@ -1,11 +1,17 @@
 package issuer
 
 import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"time"
+
+	"sluice/core/enrol"
 )
 
 // This file has the operations of administrators.
@@ -35,6 +41,16 @@ func (t Token) Validate() error {
 	if len(t.Hosts) > hostsMax {
 		return fmt.Errorf("--hosts: must have at most %d entries", hostsMax)
 	}
+	if len(t.Features.FirmwareKeys) > 0 && len(t.Hosts) == 0 {
+		return errors.New("--firmware-key requires --hosts: devices download firmware from the first of them")
+	}
+	for _, key := range slices.Concat(t.Features.FirmwareKeys, t.Features.ProgramKeys) {
+		der, _ := base64.StdEncoding.DecodeString(key) // what is left does not parse
+		parsed, _ := x509.ParsePKIXPublicKey(der)
+		if _, ok := parsed.(ed25519.PublicKey); !ok {
+			return fmt.Errorf("invalid key %.20q: use the public key that `sluice artifact key` prints", key)
+		}
+	}
 	for _, host := range t.Hosts {
 		if net.ParseIP(host) == nil && !validName.MatchString(strings.ReplaceAll(host, namePlaceholder, "a")) {
 			return fmt.Errorf("--hosts %q: must be a host name or an IP address, without a port", host)
@@ -58,6 +74,14 @@ func (t Token) hostsOf(name string) (hosts []string) {
 		hosts = append(hosts, name)
 	}
 	return hosts
+}
+
+func (t Token) featuresOf(name string) enrol.Features {
+	f := t.Features
+	if len(f.FirmwareKeys) > 0 && len(t.Hosts) > 0 {
+		f.Host = t.hostsOf(name)[0]
+	}
+	return f
 }
 
 // AddToken records a valid token, and removes those that expired long ago.

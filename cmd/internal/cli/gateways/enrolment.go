@@ -55,6 +55,11 @@ func tokenCommand() *cobra.Command {
 	c.Flags().Var((*conf.DurationFlag)(&validity), "valid", "how long the token is valid")
 	c.Flags().StringSliceVar(&t.Hosts, "hosts", nil,
 		"host names or IP addresses at which devices reach the gateway, for its certificate; {name} is its name")
+	c.Flags().BoolVar(&t.Features.Commands, "commands", false, "enable commands on the gateways")
+	c.Flags().StringSliceVar(&t.Features.FirmwareKeys, "firmware-key", nil,
+		"enable commands and firmware updates, with this public key from 'sluice artifact key'")
+	c.Flags().StringSliceVar(&t.Features.ProgramKeys, "program-key", nil,
+		"enable commands and updates of the gateways' program, with this public key from 'sluice artifact key'")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		t.Names, t.Expires = args[0], time.Now().Add(validity).UTC().Truncate(time.Second)
 		if err := t.Validate(); err != nil {

@@ -1,7 +1,9 @@
 package gateways
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -47,6 +49,9 @@ func listCommand() *cobra.Command {
 			return o.watch(c)
 		}
 		found, err := o.Read(c)
+		if err == nil || errors.As(err, new(fleet.NoReportsError)) {
+			defer o.printAbsent(c, found)
+		}
 		if err != nil {
 			return err
 		}
@@ -122,7 +127,7 @@ func printGateways(c *cobra.Command, found []fleet.Gateway) error {
 		return cli.PrintJSON(c, append([]fleet.Gateway{}, found...))
 	}
 	t := cli.NewTable(c, "GATEWAY", "STATE", "SEEN", "BACKLOG", "OLDEST", "DRAINED IN", "ALARMS", "REFUSED", "DEAD",
-		"CLOCK", "DISK FREE", "CONFIGURATION", "VERSION")
+		"CLOCK", "DISK FREE", "CONFIGURATION", "VERSION", "PLATFORM")
 	for _, g := range found {
 		t.Row(cells(g)...)
 	}
@@ -147,7 +152,7 @@ func cells(g fleet.Gateway) []string {
 		fmt.Sprintf("%d (%s)", g.Backlog.Records, fleet.Bytes(g.Backlog.Bytes)), oldest, drain,
 		fmt.Sprint(len(g.Alarms)),
 		fmt.Sprint(g.Refused), fmt.Sprint(g.DeadLetters), clock, fleet.Bytes(g.Disk.Free),
-		configurationOf(g.Configuration), fleet.Plain(g.Version)}
+		configurationOf(g.Configuration), fleet.Plain(g.Version), fleet.Plain(cmp.Or(g.Platform, "-"))}
 }
 
 // configurationOf summarises the state of a gateway's remote configuration.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -137,7 +138,26 @@ func (f *joinFile) write(r enrol.Response) (joinResult, error) {
 	if c := &f.config; !hasStarted(f.dataDir) && c.Users == "" && c.AllowAnonymous == nil && c.MQTT.TLS.Cert == "" {
 		result.DevicePassword = f.serveDevices(r.RemoteKey)
 	}
+	f.enable(r.Features)
 	return result, f.save()
+}
+
+// firmwarePort is where devices download firmware from a gateway whose token has enabled that.
+const firmwarePort = "8081"
+
+// enable adds what the token asks for. The file's own settings take precedence.
+func (f *joinFile) enable(features enrol.Features) {
+	if features.Commands || len(features.FirmwareKeys)+len(features.ProgramKeys) > 0 {
+		f.suggest("commands.enabled", true)
+	}
+	if len(features.ProgramKeys) > 0 {
+		f.suggest("updates.programKeys", features.ProgramKeys)
+	}
+	if len(features.FirmwareKeys) > 0 && f.config.Updates.Listen == "" {
+		f.set("updates.firmwareKeys", features.FirmwareKeys)
+		f.set("updates.listen", net.JoinHostPort("0.0.0.0", firmwarePort))
+		f.set("updates.url", "http://"+net.JoinHostPort(features.Host, firmwarePort))
+	}
 }
 
 // save writes the file if it is valid.

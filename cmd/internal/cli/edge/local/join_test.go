@@ -26,3 +26,23 @@ func TestRepeatedJoinSyncsTheConfiguration(t *testing.T) {
 		t.Errorf("got the users %v: %v", users, err)
 	}
 }
+
+func TestJoinEnablesTheFeaturesOfItsToken(t *testing.T) {
+	keys := []string{"MCowBQYDK2VwAyEA62mUXkBwLJq6RLuCT9CqhKOKxbWjq6oMCHb0HBMXuS8="}
+	file := filepath.Join(t.TempDir(), "edge.yaml")
+	f, err := openJoinFile(&joinOptions{fs: vfs.OS}, file)
+	if err == nil {
+		features := enrol.Features{FirmwareKeys: keys, ProgramKeys: keys, Host: "10.0.7.1"}
+		_, err = f.write(enrol.Response{Name: "pump", Brokers: []string{"core:9092"}, Features: features})
+	}
+	if err == nil {
+		f, err = openJoinFile(&joinOptions{fs: vfs.OS}, file)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := f.config
+	if !c.Commands.Enabled || len(c.Updates.ProgramKeys) != 1 || c.Updates.URL != "http://10.0.7.1:8081" {
+		t.Errorf("got\n%s", f.text)
+	}
+}

@@ -22,7 +22,8 @@ func TestImportMosquitto(t *testing.T) {
 			"remote_password secret\ncleansession false\ntopic # out 1 plant/ sites/7/\ntopic config/# in\n",
 		"passwd": "scada" + hash + "pump" + hash + "guest" + hash + "hall/1" + hash,
 		"acl": "user scada\ntopic read water/#\ntopic read $SYS/#\ntopic readwrite my room/+\n\n" +
-			"# pumps\nuser pump\ntopic write #\ntopic deny billing/#\nuser nobody\ntopic a\npattern write status/%u/%c\n",
+			"# pumps\nuser pump\ntopic write #\ntopic deny billing/#\nuser nobody\ntopic a\n" +
+			"pattern write status/%u/%c\n",
 	})
 	out, err := run("import-mosquitto", "mosquitto.conf", "-c", "edge.yaml")
 	if err == nil || !strings.Contains(err.Error(), "8 item(s)") || strings.Contains(out, "secret") {
