@@ -44,6 +44,7 @@ type found struct {
 	id         *ua.NodeID
 	path       string
 	variable   bool
+	hasMembers bool                  // it has variables below it
 	array      *found                // its parent, if its name is an index
 	properties map[string]*ua.NodeID // of a variable or a data type, by name
 }
@@ -91,6 +92,7 @@ func (b *browser) walk(ctx context.Context, root *ua.NodeID) (variables []*found
 					child.array = parent
 				}
 				if seen[key], queue = true, append(queue, child); child.variable {
+					parent.hasMembers = true
 					variables = append(variables, child)
 				}
 			}
@@ -190,6 +192,7 @@ type row struct {
 	dataType                   *ua.NodeID
 	kind, access, unit, states string
 	min, max, omitted          string
+	structure                  bool // it is omitted for that reason alone
 }
 
 // describe reads what the point list says of each variable, and writes the list.
@@ -225,6 +228,8 @@ func (b *browser) describe(ctx context.Context, variables []*found) error {
 		switch builtIn := builtInType(r.dataType); { // kind is empty while the value is bad
 		case builtIn != ua.TypeIDNull:
 			r.kind = cmp.Or(r.kind, typeName(builtIn))
+		case r.structure && !r.hasMembers && r.dataType != nil && r.dataType.Namespace() != 0:
+			err = b.describeStructure(ctx, r)
 		case r.states == "" && r.dataType != nil && (r.kind == "Int32" || r.kind == ""):
 			r.states, err = b.enumeration(ctx, r.dataType)
 		}
@@ -233,6 +238,18 @@ func (b *browser) describe(ctx context.Context, variables []*found) error {
 		return fmt.Errorf("read the variables' attributes: %w", err)
 	}
 	return b.list(rows)
+}
+
+// describeStructure lists a structure whose definition the server has.
+func (b *browser) describeStructure(ctx context.Context, r *row) error {
+	l, err := b.layoutOf(ctx, r.dataType, 0)
+	if _, refused := rejected(err); refused {
+		return nil
+	}
+	if err == nil && l.err == nil && l.builtIn == ua.TypeIDNull {
+		r.kind, r.omitted = "Structure"+r.kind, ""
+	}
+	return err
 }
 
 func (r *row) setAttribute(attribute ua.AttributeID, v *ua.DataValue) {
@@ -252,6 +269,7 @@ func (r *row) setAttribute(attribute ua.AttributeID, v *ua.DataValue) {
 		if v.Value.ArrayLength() > elementsMax {
 			r.omitted = fmt.Sprintf("the array has more than %d elements", elementsMax)
 		} else if kind := v.Value.Type(); value != nil && kind != ua.TypeIDVariant && typeName(kind) == "" {
+			r.structure = kind == ua.TypeIDExtensionObject && r.omitted == ""
 			r.omitted = "its type is not supported"
 		}
 	}

@@ -24,6 +24,8 @@ const goodbyeTimeout = time.Second
 var (
 	errClosed  = errors.New("the connection was closed")
 	errTimeout = errors.New("the server does not respond")
+	// errDiscarded is for a response that exceeds the channel's limits. The channel remains usable.
+	errDiscarded = fmt.Errorf("the response was discarded: %w", status(ua.StatusBadResponseTooLarge))
 )
 
 // status is a status code from the server, as an error.
@@ -159,6 +161,9 @@ func explain(err error) error {
 		return errTimeout
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), network:
 		return errClosed
+	case err != nil && strings.Contains(err.Error(), "too many chunk"), // the library has no values for these errors
+		err != nil && strings.Contains(err.Error(), "opcua: message too large"):
+		return errDiscarded
 	}
 	return err
 }

@@ -61,7 +61,7 @@ type track struct {
 	bad      bool
 	flagged  bool      // its status is not Good
 	at       time.Time // by the server's clock
-	elements []string  // the measures of an array, when it last had a value
+	elements []string  // the measures of an array or a structure, when it last had a value
 }
 
 var processStart = time.Now()
@@ -123,7 +123,7 @@ func (c *collector) reloaded() bool { return c.list.Load() != c.points }
 // value gets the server's current time.
 func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
 	p, t, first := &c.points.points[i], &c.tracks[i], len(c.readings)
-	c.readings = t.spread(p.appendReadings(c.readings, v), first, p.name)
+	c.readings = t.spread(p.appendReadings(c.readings, c.conn.unpack(v)), first, p.name)
 	added, at := c.readings[first:], sourceTime(v)
 	reason := ""
 	for j := range added {
@@ -152,7 +152,7 @@ func (c *collector) add(i int, v *ua.DataValue, heartbeat bool) {
 	}
 }
 
-// spread repeats a bad reading of an array for each of its elements, which would otherwise keep their last values. The
+// spread repeats a bad reading for each element or member, which would otherwise keep its last value. The
 // sample's readings begin at first.
 func (t *track) spread(readings []payload.Reading, first int, name string) []payload.Reading {
 	added := readings[first:]

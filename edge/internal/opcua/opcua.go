@@ -2,7 +2,7 @@
 //
 // A notification is acknowledged only after the sync that covers it, and is stored once. After a break or a restart of
 // the gateway, the client resumes its session. What the server no longer has becomes a gap record. A write is sent at
-// most once. Events, methods, structures and a server's history are not supported. See DESIGN.md.
+// most once. Events, methods and a server's history are not supported. See DESIGN.md.
 package opcua
 
 import (
@@ -193,7 +193,11 @@ func (d *device) collect(ctx context.Context) error {
 	defer d.session.Store(nil)
 	d.endAttempt()
 	for err == nil { // once for each version of the point list
-		if c.load(); d.config.Poll {
+		c.load()
+		if err = s.learnPoints(ctx, c.points.points); err != nil {
+			break
+		}
+		if d.config.Poll {
 			err = c.poll(ctx)
 		} else {
 			err = c.follow(ctx)

@@ -44,6 +44,7 @@ type session struct {
 	ticket   ticket
 	resumed  bool
 
+	layouts
 	batch      int
 	started    time.Time // when the server started, by its own clock
 	namespaces atomic.Pointer[[]string]
@@ -253,7 +254,7 @@ func attributeOf(node *ua.NodeID, attribute ua.AttributeID) *ua.ReadValueID {
 // read reads n attributes in as many requests as the server's limits require. each also gets the server's time.
 func (c *session) read(ctx context.Context, n int, what func(i int) *ua.ReadValueID,
 	each func(i int, v *ua.DataValue, at time.Time) error) error {
-	for first := 0; first < n; {
+	for first, usual := 0, c.batch; first < n; {
 		request := &ua.ReadRequest{TimestampsToReturn: ua.TimestampsToReturnBoth}
 		for i := first; i < min(n, first+c.batch); i++ {
 			request.NodesToRead = append(request.NodesToRead, what(i))
@@ -261,6 +262,10 @@ func (c *session) read(ctx context.Context, n int, what func(i int) *ua.ReadValu
 		r, err := call[*ua.ReadResponse](ctx, c.channel, request)
 		if c.shrink(err, len(request.NodesToRead)) {
 			continue
+		}
+		if code, _ := rejected(err); code == ua.StatusBadResponseTooLarge { // this value alone
+			c.batch = usual
+			r, err = c.readInstead(ctx, code)
 		}
 		if err := checkCount(err, func() int { return len(r.Results) }, len(request.NodesToRead)); err != nil {
 			return err
@@ -273,6 +278,17 @@ func (c *session) read(ctx context.Context, n int, what func(i int) *ua.ReadValu
 		}
 	}
 	return nil
+}
+
+// readInstead returns a response with the server's time, and a status in place of the one value.
+func (c *session) readInstead(ctx context.Context, code ua.StatusCode) (*ua.ReadResponse, error) {
+	r, err := call[*ua.ReadResponse](ctx, c.channel, &ua.ReadRequest{
+		NodesToRead: []*ua.ReadValueID{valueOf(ua.NewNumericNodeID(0, id.Server_ServerStatus_State))},
+	})
+	if err == nil {
+		r.Results = []*ua.DataValue{{Status: code, Value: new(ua.Variant)}}
+	}
+	return r, err
 }
 
 // shrink halves the batches if the server finds a request of n nodes too large, and reports whether to try again.

@@ -254,6 +254,10 @@ func (c *collector) publish(ctx context.Context) error {
 		}
 		r, err := callWithin[*ua.PublishResponse](ctx, c.conn.channel,
 			&ua.PublishRequest{SubscriptionAcknowledgements: acks}, timeout)
+		if errors.Is(err, errDiscarded) { // the next response shows the gap, and the next heartbeat the point
+			acks = nil
+			continue
+		}
 		if err != nil {
 			return c.diagnose(ctx, err, delivered)
 		}

@@ -176,7 +176,7 @@ func TestPartlyStoredMessageIsCompletedOnce(t *testing.T) {
 		device := r.client.devices[0]
 		r.client.devices = nil // the test delivers the message
 		r.run()
-		c := &collector{device: device, now: time.Now()}
+		c := &collector{device: device, conn: &session{}, now: time.Now()}
 		c.load()
 		equal(t, c.store(t.Context(), m, true) == nil, stored == len(want))
 		must(t, c.sync(t.Context()))

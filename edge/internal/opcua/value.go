@@ -20,7 +20,7 @@ import (
 // Limit: Elements of an OPC UA array.
 const elementsMax = 256
 
-// appendReadings appends a reading for a scalar, or one for each element of an array. They lack a time and a device.
+// appendReadings appends a reading for a scalar, or one for each element or member. They lack a time and a device.
 func (p *point) appendReadings(dst []payload.Reading, v *ua.DataValue) []payload.Reading {
 	r := payload.Reading{Measure: p.name, Unit: p.unit}
 	if v.Status>>16 != 0 {
@@ -33,7 +33,7 @@ func (p *point) appendReadings(dst []payload.Reading, v *ua.DataValue) []payload
 	case variant == nil || variant.Value() == nil:
 		return append(dst, fault(r, "the server sent no value"))
 	case !variant.Has(ua.VariantArrayValues):
-		return append(dst, p.reading(r, variant.Value()))
+		return p.appendValue(dst, r, variant.Value())
 	case variant.ArrayLength() > elementsMax:
 		return append(dst, fault(r, fmt.Sprintf("the array has more than %d elements", elementsMax)))
 	}
@@ -42,11 +42,34 @@ func (p *point) appendReadings(dst []payload.Reading, v *ua.DataValue) []payload
 
 func (p *point) appendElements(dst []payload.Reading, r payload.Reading, v reflect.Value, rank int) []payload.Reading {
 	if rank == 0 || v.Kind() != reflect.Slice {
-		return append(dst, p.reading(r, v.Interface()))
+		return p.appendValue(dst, r, v.Interface())
 	}
 	for i, name := 0, r.Measure; i < v.Len(); i++ {
 		r.Measure = name + "." + strconv.Itoa(i)
 		dst = p.appendElements(dst, r, v.Index(i), rank-1)
+	}
+	return dst
+}
+
+// appendValue appends a reading for a scalar, or one for each member of a structure that has been unpacked.
+func (p *point) appendValue(dst []payload.Reading, r payload.Reading, v any) []payload.Reading {
+	object, ok := v.(*ua.ExtensionObject)
+	if !ok || object.TypeID.NodeID.Namespace() == 0 {
+		return append(dst, p.reading(r, v))
+	}
+	members, ok := object.Value.([]member)
+	if err, failed := object.Value.(error); failed {
+		return append(dst, fault(r, err.Error()))
+	} else if !ok {
+		return append(dst, fault(r, "the type is not supported: the server has no DataTypeDefinition of the structure"))
+	}
+	for _, m := range members {
+		one := r
+		one.Measure += m.path
+		if len(one.Measure) > payload.NameBytesMax {
+			return append(dst, fault(r, fmt.Sprintf("a member's name has more than %d bytes", payload.NameBytesMax)))
+		}
+		dst = append(dst, p.reading(one, m.value))
 	}
 	return dst
 }
@@ -189,9 +212,12 @@ func (s *Server) Read(ctx context.Context, dataDir string) (samples []Sample, er
 		return nil, listError{err}
 	}
 	err = s.visit(ctx, dataDir, func(c *session) error {
+		if err := c.learnPoints(ctx, list.points); err != nil {
+			return err
+		}
 		return c.read(ctx, len(list.points), func(i int) *ua.ReadValueID { return valueOf(c.node(&list.points[i])) },
 			func(i int, v *ua.DataValue, now time.Time) error {
-				for _, r := range list.points[i].appendReadings(nil, v) {
+				for _, r := range list.points[i].appendReadings(nil, c.unpack(v)) {
 					r.SetTime(cmp.Or(sourceTime(v), now))
 					samples = append(samples, Sample{r, list.points[i].node, problem(&r)})
 				}

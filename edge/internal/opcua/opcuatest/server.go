@@ -338,6 +338,10 @@ func (s *Server) read(what *ua.ReadValueID) *ua.DataValue {
 		return dataValue(s.started)
 	case v == nil || what.NodeID.Namespace() != 1:
 		return dataValue(ua.StatusBadNodeIDUnknown)
+	case what.AttributeID == ua.AttributeIDDataType && v.Value == nil:
+		return v
+	case what.AttributeID == ua.AttributeIDDataType && v.Value.Type() == ua.TypeIDExtensionObject:
+		return dataValue(v.Value.ExtensionObject().TypeID.NodeID) // the variable of that name has the definition
 	case what.AttributeID == ua.AttributeIDDataType:
 		return dataValue(ua.NewNumericNodeID(0, uint32(v.Value.Type())))
 	default:
