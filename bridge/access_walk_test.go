@@ -91,6 +91,10 @@ var walk = map[string][]string{
 	},
 	"POST /api/v1/views/delete": {`{"id":"secret-view","version":1}`},
 
+	"GET /api/v1/history/erasures":         {""},
+	"GET /api/v1/history/erasures/preview": {"?device=secret-pump", "?select=place=south"},
+	"POST /api/v1/history/erasures":        {`{"ids":["{depot}"],"reason":"a"}`},
+
 	"GET /api/v1/inventory/devices": {"", "?q=secret", "?select=place=south", "?status=new"},
 	"GET /api/v1/inventory/device":  {"?id={depot}", "?zone=south&device=secret-pump", "?zone=north&device=lamp"},
 	"GET /api/v1/inventory/places":  {"", "?place=north", "?place=south"},

@@ -112,6 +112,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.openAudit,
 		b.openHistory,
 		b.openLive,
+		b.openCorrections,
 		b.openQueries,
 		b.openViews,
 		b.openCommands,

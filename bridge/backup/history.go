@@ -305,6 +305,11 @@ func RestoreHistory(ctx context.Context, store *objstore.Store, s *State, to *ob
 		}
 		return err
 	})
+	var skipped []error
+	if err == nil {
+		skipped, err = carryErasures(ctx, store, s, to)
+	}
+	damage = append(damage, skipped...)
 	if err == nil {
 		err = e.Import(ctx, to)
 	}

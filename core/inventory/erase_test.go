@@ -16,7 +16,8 @@ func TestErasedDeviceKeepsOnlyItsID(t *testing.T) {
 		at := map[string]time.Time{id: time.Now()}
 		records := s.erasures(at)
 		record, err := recordOf(records[0])
-		if text := string(record.Value); err != nil || strings.Contains(text, "flat") || strings.Contains(text, "Dupont") {
+		text := string(record.Value)
+		if err != nil || strings.Contains(text, "flat") || strings.Contains(text, "Dupont") {
 			t.Fatalf("the record is %s: %v", text, err)
 		}
 		s.append(records)

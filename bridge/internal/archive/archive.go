@@ -23,6 +23,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"sluice/bridge/health"
+	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
@@ -131,6 +132,7 @@ type Archive struct {
 	omissions            undecoded.Log // messages with readings that were left out
 	source, disk, upkept health.Monitor
 	rebuilding           atomic.Bool
+	restored             atomic.Bool // RestoredDir has a file
 	since                atomic.Pointer[map[Table]time.Time]
 	oldBytes             atomic.Int64 // of history.db
 	zones                atomic.Pointer[zoneIndex]
@@ -158,6 +160,9 @@ type Archive struct {
 		backlog int64
 		// flushStart is when the running flush began, or zero.
 		flushStart time.Time
+
+		corrections *correction.Set // all that are known, from any source
+		record      record          // the table of corrections, as it was last read
 	}
 
 	// Only the goroutine that reads uses these.
@@ -167,6 +172,7 @@ type Archive struct {
 	// Only the goroutine of the upkeep uses these.
 	collected time.Time
 	scrubber  scrubber
+	sweep     sweep
 	rolledUp  time.Time
 	listed    deviceListing
 	listedAt  time.Time

@@ -76,6 +76,7 @@ func defineTables(tx *iceberg.Tx) {
 		tx.Define(string(t), spec)
 	}
 	tx.Define(string(Devices), iceberg.Spec{Fields: deviceFields})
+	tx.Define(string(Corrections), iceberg.Spec{Fields: correctionFields})
 }
 
 // file is a data file of a table. Its times are in microseconds.
@@ -158,6 +159,10 @@ func (a *Archive) writing(ctx context.Context, step func(*View) error) error {
 		return err
 	}
 	defer v.Close()
+	if v.record, err = a.loadRecord(ctx, v.snapshot); err != nil {
+		return err
+	}
+	v.corrections = v.corrections.With(v.record.set.All()...)
 	v.batch = a.tables.Load().Batch()
 	defer v.batch.Close(ctx)
 	return step(v)

@@ -106,6 +106,8 @@ type batch struct {
 	spans    spans
 	intake   *intake
 	head     checkpointHead
+	// unchanged has the offset below which a partition still has the records of the generation in from.
+	unchanged map[partition]int64
 }
 
 // seal returns the uncommitted readings of this bridge's partitions, or of all.
@@ -117,6 +119,7 @@ func (a *Archive) seal(ctx context.Context, all bool) (*batch, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	b := &batch{from: map[partition]cursor{}, to: map[partition]cursor{}, spans: spans{}, intake: a.mu.intake}
+	b.unchanged = map[partition]int64{}
 	members := a.members(a.mu.state)
 	for _, p := range slices.SortedFunc(maps.Keys(a.mu.sources), partition.compare) {
 		s := a.mu.sources[p]
@@ -129,7 +132,7 @@ func (a *Archive) seal(ctx context.Context, all bool) (*batch, error) {
 			s.passed++
 			continue
 		}
-		b.from[p], b.to[p] = s.committed, to
+		b.from[p], b.to[p], b.unchanged[p] = s.committed, to, s.unchanged()
 		if from := max(last.from, last.first); last.first >= 0 && from < to.Next {
 			b.spans[p] = span{int64(to.Generation), from, to.Next}
 		}
@@ -185,6 +188,9 @@ func (a *Archive) commitBatch(ctx context.Context, v *View, b *batch) error {
 		if s.Rebuilds != b.intake.rebuilds || s.Version == 0 {
 			return errOutdated
 		}
+		if err := a.checkErasures(ctx, tx, v); err != nil {
+			return err
+		}
 		if err := a.removeCheckpoints(ctx, tx.Sequence(), s); err != nil { // those of failed attempts
 			return err
 		}
@@ -193,6 +199,7 @@ func (a *Archive) commitBatch(ctx context.Context, v *View, b *batch) error {
 				return errOutdated
 			}
 			s.Positions[p] = b.to[p]
+			s.noteRollback(p, from, b.unchanged[p])
 		}
 		tx.Add(string(Readings), entries(files)...)
 		a.noteClock(s)
@@ -228,6 +235,7 @@ func (v *View) writeBuffers(ctx context.Context, rows []sorted.Snapshot, covered
 		from, to := Readings.bounds(p)
 		q := sorted.Query{Schema: sorted.Readings, Buffers: rows, From: from * 1000, To: to * 1000}
 		like := file{table: Readings, partition: p, fresh: true, spans: covered.encode()}
+		q.Filter = withoutErased(v.corrections, Readings)
 		written, err := v.write(ctx, like, v.a.reader.Scan(ctx, q))
 		if err != nil {
 			return nil, err

@@ -32,6 +32,7 @@ type LeftOut struct{ Ahead, TooOld, SeriesLimit, BadQuality, Transient int64 }
 type counts struct {
 	LeftOut
 	stored, earlier    int64 // readings
+	erased             int64 // readings
 	gaps, unrecognised int64 // records
 	// refusal is why a reading last found no series, and refused is when.
 	refusal error
@@ -86,6 +87,10 @@ func (in *intake) take(
 	defer in.series.mu.Unlock()
 	for i := range r.Result.Readings {
 		one := &r.Result.Readings[i]
+		if in.series.erasesLocked(one, arrival.Time) {
+			n.erased++
+			continue
+		}
 		d, s, err := admit(one, arrival.Sender)
 		if err != nil {
 			n.SeriesLimit, n.refusal, n.refused, omitted = n.SeriesLimit+1, err, r.Now, err

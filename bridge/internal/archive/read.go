@@ -211,6 +211,9 @@ func (a *Archive) positions() map[position.Partition]position.Position {
 // load prepares the reader to start from the committed positions. It creates the history in an empty location.
 func (a *Archive) load(ctx context.Context) error {
 	encoded, err := a.prepare(ctx)
+	if err == nil {
+		err = a.loadCorrections(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("open the history in %s: %w", a.store, err)
 	}
@@ -232,6 +235,7 @@ func (a *Archive) load(ctx context.Context) error {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	in.series.erase(a.mu.corrections)
 	a.mu.sources = map[partition]*source{}
 	for p, c := range s.Positions {
 		source := &source{committed: c, read: c.Position, logs: []*log{newLog(c.Generation, c.Next)}}

@@ -108,6 +108,7 @@ func (r *rebuild) plan(ctx context.Context) (err error) {
 	if r.draft, err = r.a.loadIntake(ctx, r.state); err != nil {
 		return err
 	}
+	r.draft.series.erase(r.corrections)
 	if r.ranges, err = r.a.topics.Held(ctx, r.a.o.Topics...); err != nil {
 		return err
 	}

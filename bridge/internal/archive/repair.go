@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
@@ -77,6 +79,12 @@ func (a *Archive) repairFile(ctx context.Context, v *View, s suspect, cause erro
 	if s.table == Devices {
 		return a.commit(ctx, v, change{edit: func(_ *iceberg.Tx, s *state) error { s.Devices = ""; return nil }})
 	}
+	if s.table == Corrections { // recordCorrections writes it again
+		if err = a.commit(ctx, v, change{remove: files}); err == nil {
+			a.damage.noteRepaired(s.name, cause)
+		}
+		return err
+	}
 	files = slices.DeleteFunc(files, func(f file) bool { return f.Sequence != like.Sequence })
 	like.spans = spansOf(files).encode()
 
@@ -86,24 +94,24 @@ func (a *Archive) repairFile(ctx context.Context, v *View, s suspect, cause erro
 		m := missingOf(s.table, d)
 		lost.From, lost.To = min(lost.From, m.From), max(lost.To, m.To)
 	}
+	erased := countFiltered(&q) // they are not lost
 	best, err := v.write(ctx, like, a.reader.Scan(ctx, q))
 	if err != nil {
 		return err
 	}
 	want, _ := totals(files)
 	have, _ := totals(best)
-	if have < want && s.table == Readings {
-		replayed, err := a.replayFiles(ctx, v, like, files)
+	lost.Rows = want - have - *erased
+	if lost.Rows > 0 && s.table == Readings {
+		replayed, erased, err := a.replayFiles(ctx, v, like, files, time.Since(since))
 		if err != nil {
 			return err
 		}
-		if n, _ := totals(replayed); n > have {
-			if best, have = replayed, n; n < want { // what the topics lack may be anywhere in the files
-				lost.From, lost.To = timesOf(files)
-			}
+		if n, _ := totals(replayed); n > have || n == have && want-n-erased < lost.Rows {
+			best, lost.Rows = replayed, want-n-erased
+			lost.From, lost.To = timesOf(files) // what the topics lack may be anywhere in the files
 		}
 	}
-	lost.Rows = want - have
 	err = a.commit(ctx, v, change{add: best, remove: files, edit: func(_ *iceberg.Tx, s *state) error {
 		if lost.Rows > 0 {
 			s.Missing = addMissing(s.Missing, lost)
@@ -127,11 +135,14 @@ func timesOf(files []file) (from, to int64) {
 	return from, to
 }
 
-// replayFiles writes the readings of some files again, as far as the topics still have their records.
-func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []file) ([]file, error) {
+// replayFiles writes the readings of some files again, as far as the topics still have their records. It also counts
+// the erased readings that the files may still have had.
+func (a *Archive) replayFiles(
+	ctx context.Context, v *View, like file, files []file, waited time.Duration,
+) (_ []file, erased int64, _ error) {
 	held, err := a.topics.Held(ctx, a.o.Topics...)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	ranges, restored := map[position.Partition]feed.Range{}, false
 	for p, s := range spansOf(files) {
@@ -140,7 +151,9 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 			continue
 		}
 		if same, err := a.stillLeadsTo(ctx, p, at, r); err != nil {
-			return nil, err
+			return nil, 0, err
+		} else if !same && waited < rollbackWait { // the next commit has the offset at which the logs diverge
+			return nil, 0, cmp.Or(a.flushAll(ctx), errOutdated)
 		} else if same {
 			ranges[position.Partition(p)] = feed.Range{TopicID: r.TopicID, From: max(r.From, s[1]), To: min(r.To, s[2])}
 			restored = restored || at.Generation != 0
@@ -148,13 +161,18 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 	}
 	from, to := timesOf(files)
 	out, row := newSpool(v), new(sorted.Row)
+	rewriting := (*correction.Set)(nil).With(v.rewriting()...)
 	err = a.topics.Replay(ctx, ranges, nil, func(r *feed.Record) error {
 		v.table.mu.RLock()
 		for i := range r.Result.Readings {
 			one := &r.Result.Readings[i]
 			// A reading without a series was over a limit, or other mappings have named it.
 			id := v.table.idLocked(one)
-			if !one.Transient && one.Time >= from && one.Time < to && v.table.data.byID(id).find(one.Measure) != nil {
+			switch arrival := ArrivalOf(r.Message, r.Result, r.Now).Time; {
+			case one.Transient || one.Time < from || one.Time >= to:
+			case rewriting.Erases(id, one.Time, arrival):
+				erased++
+			case !v.corrections.Erases(id, one.Time, arrival) && v.table.data.byID(id).find(one.Measure) != nil:
 				setRow(row, r, one)
 				out.buffer(r).Append(r.Offset, one.Measure, id, row)
 			}
@@ -163,15 +181,15 @@ func (a *Archive) replayFiles(ctx context.Context, v *View, like file, files []f
 		return out.spillIfFull(ctx)
 	})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	replayed, err := out.finish(ctx, func(iceberg.Partition) file { return like })
 	// A restored topic may have copies of records that other files cover.
 	want, _ := totals(files)
 	if n, _ := totals(replayed); restored && n > want {
-		return nil, err
+		return nil, 0, err
 	}
-	return replayed, err
+	return replayed, erased, err
 }
 
 // stillLeadsTo reports whether a partition has the last record of a committed position. After a rollback its offsets

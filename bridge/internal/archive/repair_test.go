@@ -253,6 +253,7 @@ func TestRepairIgnoresARolledBackTopic(t *testing.T) {
 			}
 			r.harm(r.filesIn(Readings)[0].Name, harms[0])
 			r.readings()
+			time.Sleep(rollbackWait) // the reader never finds out where the logs diverge
 			r.settle()
 			if r.expectReadings(); r.Damage() == nil {
 				t.Error("the lost readings raise no alert")

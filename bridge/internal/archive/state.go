@@ -16,6 +16,8 @@ const stateVersion = 1
 type state struct {
 	Version   int                  `json:"version"` // 0 in an empty location
 	Positions map[partition]cursor `json:"positions,omitempty"`
+	// Rollbacks has for earlier generations of a partition the offset below which it still has their records.
+	Rollbacks map[partition]map[uint32]int64 `json:"rollbacks,omitempty"`
 	// Checkpoints are the latest checkpoint and its fallback.
 	Checkpoints []string `json:"checkpoints,omitempty"`
 	// Members has the last heartbeat of each bridge, in milliseconds.

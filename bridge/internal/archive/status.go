@@ -148,6 +148,7 @@ func (a *Archive) register() {
 	locked("sluice_history_left_out_readings_total", func() int64 {
 		return n.Ahead + n.TooOld + n.SeriesLimit + n.BadQuality
 	})
+	locked("sluice_history_erased_readings_total", func() int64 { return n.erased })
 	locked("sluice_history_omitted_text_readings_total", func() int64 { return 0 })
 	locked("sluice_history_backlog_records", func() int64 { return a.mu.backlog })
 	locked("sluice_history_series", func() int64 { series, _ := a.mu.intake.series.size(); return int64(series) })

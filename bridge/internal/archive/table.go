@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -42,6 +43,8 @@ type seriesTable struct {
 	data   *seriesData
 	budget *payload.Budget
 	shape  int64 // grows when a series or a name is added or removed
+
+	erasures *correction.Set
 }
 
 // seriesData numbers the devices in the order of their first readings. It frees nothing, so it is replaced by a copy to

@@ -41,12 +41,19 @@ func (a *Archive) tasks() []task {
 	settled := func(v *View) bool { return keeper(v) && v.state.Migration == nil }
 	notRebuilding := func(v *View) bool { return keeper(v) || a.keeper(v.state) != v.state.Rebuilder }
 	rollUp := func(ctx context.Context, v *View) (bool, error) { return a.rollUp(ctx, v, false) }
+	migrate := func(ctx context.Context, v *View) (bool, error) {
+		v.corrections = nil // it verifies that its copy is complete. Erasures wait for its end
+		return a.migrate(ctx, v)
+	}
 	return []task{
 		{"delete replaced files", a.deleteReplaced, keeper},
 		{"register migrated devices", a.offerMigrated, nil},
 		{"end the rebuild", a.release, nil},
 		{"repair damage", a.repair, notRebuilding},
-		{"migrate history.db", a.migrate, nil},
+		{"store the corrections", a.recordCorrections, keeper},
+		{"migrate history.db", migrate, nil},
+		{"remove erased rows", a.removeErased, settled},
+		{"complete erasures", a.completeErasures, settled},
 		{"compute aggregates", rollUp, settled},
 		{"split partitions", a.split, settled},
 		{"compute outdated aggregates again", a.refresh, settled},
@@ -123,9 +130,7 @@ func (a *Archive) upkeep(ctx context.Context) (more bool, failed error) {
 func (a *Archive) deleteReplaced(ctx context.Context, _ *View) (bool, error) {
 	grace := readerGrace
 	if a.tight() || a.diskFree() < a.tables.Load().Usage().Expiring {
-		if grace = 0; a.shared() {
-			grace = sharedGraceMin
-		}
+		grace = a.shortGrace()
 	}
 	return false, a.tables.Load().Expire(ctx, grace)
 }

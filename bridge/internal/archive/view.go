@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
 )
@@ -29,6 +30,9 @@ type View struct {
 
 	mu      sync.Mutex
 	skipped []Missing
+
+	corrections *correction.Set
+	record      record // may be older than the snapshot, unless the view is from writing
 }
 
 // View does not access the store. Close the result, so that the files that are replaced meanwhile can be deleted.
@@ -40,6 +44,7 @@ func (a *Archive) View() (*View, error) {
 		return nil, err
 	}
 	v := &View{Catalog: Catalog{a.mu.intake.series}, a: a, snapshot: snapshot, state: a.mu.state}
+	v.corrections, v.record = a.mu.corrections, a.mu.record
 	a.reader.SetCacheBytes(max(cacheBytes, v.table.devices()*cacheBytesPerDevice))
 	for _, p := range slices.SortedFunc(maps.Keys(a.mu.sources), partition.compare) {
 		for _, l := range a.mu.sources[p].logs {
@@ -87,6 +92,7 @@ const forever = math.MaxInt64 / 1000
 func (v *View) query(t Table, files []file, from, to int64) sorted.Query {
 	from, to = min(max(from, 0), forever), min(max(to, 0), forever)
 	q := sorted.Query{Schema: t.schema(), Files: sortedFiles(files), From: from * 1000, To: to * 1000}
+	q.Filter = withoutErased(v.corrections, t)
 	q.Damaged = func(d *sorted.Damage) {
 		if i := slices.IndexFunc(files, func(f file) bool { return f.Name == d.File }); i >= 0 {
 			v.a.suspect(t, files[i].partition, d.File, d)
@@ -136,7 +142,9 @@ func (v *View) filesOf(ctx context.Context, t Table, p iceberg.Partition) (files
 		return nil, nil
 	}
 	for _, f := range stored {
-		files = append(files, fileOf(t, f))
+		one := fileOf(t, f)
+		one.spans = v.state.currentSpans(one.spans)
+		files = append(files, one)
 	}
 	slices.SortStableFunc(files, func(a, b file) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	return files, err

@@ -140,6 +140,17 @@ func (w *Warehouse) Collect(ctx context.Context, grace time.Duration) error {
 	})
 }
 
+// Expired reports whether Expire has deleted the files that the commits up to a sequence number have replaced.
+func (s *Snapshot) Expired(sequence int64) bool {
+	return !slices.ContainsFunc(s.p.Trash, func(t trash) bool { return t.Sequence <= sequence })
+}
+
+// Collected reports whether Collect deletes all uncommitted files from before a commit.
+func (s *Snapshot) Collected(sequence int64) bool { return s.p.Floor >= sequence }
+
+// Spares reports whether Collect keeps files that lost metadata may have listed.
+func (s *Snapshot) Spares() bool { return len(s.p.Spared) > 0 }
+
 // floor returns the sequence number below which uncommitted files are taken for orphans.
 func (w *Warehouse) floor(grace time.Duration) int64 {
 	w.mu.Lock()

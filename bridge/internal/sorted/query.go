@@ -20,6 +20,8 @@ type Query struct {
 	Columns []int
 	// Once keeps the indexes that the scan reads out of the cache.
 	Once bool
+	// Filter, if it is set, may remove rows from each run before Scan yields it. An empty run is skipped.
+	Filter func(*Run)
 
 	// Damaged, if it is set, is called for damage, and the scan continues with the rows that are intact. Otherwise the
 	// scan ends with the *Damage as its error.

@@ -97,7 +97,12 @@ func (r *Reader) Scan(ctx context.Context, q Query) iter.Seq2[*Run, error] {
 			err = s.openAll(ctx)
 		}
 		if err == nil {
-			err = s.merge(ctx, func(run *Run) bool { return yield(run, nil) })
+			err = s.merge(ctx, func(run *Run) bool {
+				if q.Filter != nil {
+					q.Filter(run)
+				}
+				return run.Len() == 0 || yield(run, nil)
+			})
 		}
 		if err != nil {
 			yield(nil, err)

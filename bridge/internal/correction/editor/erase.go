@@ -1,0 +1,228 @@
+package editor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/correction"
+	"sluice/bridge/internal/query"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+)
+
+// erasedMax keeps a request within the limit of a body.
+// Limit: Devices in one erasure. `sluice history erase` divides more into several.
+const erasedMax = 2000
+
+type erasurePreview struct {
+	Devices []erasedDevice `json:"devices"`
+}
+
+type erasedDevice struct {
+	ID       string `json:"id"`
+	Name     string `json:"name"`
+	Place    string `json:"place,omitempty"`
+	Measures int    `json:"measures"`
+	From     int64  `json:"from,omitempty"` // of its stored readings
+	To       int64  `json:"to,omitempty"`
+}
+
+type eraseRequest struct {
+	IDs    []string `json:"ids"`
+	From   moment   `json:"from"` // a date in the bridge's time zone
+	To     moment   `json:"to"`
+	Reason string   `json:"reason"`
+	By     string   `json:"by"` // the author, if the dashboard has no login
+}
+
+type erasureList struct {
+	Erasures []erasure `json:"erasures"`
+}
+
+type erasure struct {
+	correction.Correction
+	// State is rewriting, deleting or complete. The data is hidden in all of them.
+	State     string `json:"state"`
+	Completed int64  `json:"completed,omitempty"`
+	// Problem is why the erasure may make no progress.
+	Problem string      `json:"problem,omitempty"`
+	Copies  []remainder `json:"copies,omitempty"`
+}
+
+func (s *Service) previewErasure(ctx context.Context, r *dashboard.Request) (any, error) {
+	if err := grant.RequireAll(ctx, grant.Administer); err != nil {
+		return nil, err
+	}
+	name, text := r.Query("device"), strings.TrimSpace(r.Query("select"))
+	if (name == "") == (text == "") {
+		return nil, invalid("give either device or select")
+	}
+	selector, err := inventory.ParseSelector(text)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	ids := []string{""}
+	if name != "" {
+		ids[0], err = s.find(v, grant.ScopeOf(nil), name)
+	} else if ids = s.selected(v, selector); len(ids) == 0 {
+		err = notFound("no device matches the selector %q", text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := erasurePreview{}
+	for _, family := range v.Families(ids) {
+		d, measures := erasedDevice{ID: family[0]}, map[string]bool{}
+		d.Name, d.Place = s.namesOf(v, d.ID)
+		for _, series := range seriesOf(v, family) {
+			if d.From == 0 || series.To != 0 && series.From < d.From {
+				d.From = series.From
+			}
+			d.To, measures[series.Measure] = max(d.To, series.To), true
+		}
+		d.Measures = len(measures)
+		out.Devices = append(out.Devices, d)
+	}
+	slices.SortFunc(out.Devices, func(a, b erasedDevice) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+func (s *Service) erase(ctx context.Context, r *dashboard.Request) (any, error) {
+	if err := grant.RequireAll(ctx, grant.Administer); err != nil {
+		return nil, err
+	}
+	var in eraseRequest
+	if err := decodeBody(r.Body, &in); err != nil {
+		return nil, err
+	}
+	if len(in.IDs) == 0 || len(in.IDs) > erasedMax {
+		return nil, invalid("ids: give 1 to %d of those that the preview returns", erasedMax)
+	}
+	v, err := s.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	e := &correction.Correction{ID: newID(), Action: correction.EraseDevice}
+	if e.Created, err = note(ctx, in.By, in.Reason); err != nil {
+		return nil, err
+	}
+	for _, id := range in.IDs {
+		if _, known := s.o.Registry.Device(id); !known && len(v.SeriesOfDevice(id)) == 0 {
+			return nil, invalid("ids: no device has the id %q; the preview finds it by name", payload.Abbreviate(id))
+		}
+		e.Devices = append(e.Devices, v.Family(id)...)
+	}
+	slices.Sort(e.Devices)
+	e.Devices = slices.Compact(e.Devices)
+	if in.From != "" || in.To != "" {
+		e.Action = correction.Erase
+		e.From, e.To, err = in.days(s.o.Archive.Zone())
+	} else {
+		e.To = endOf(seriesOf(v, e.Devices), e.Created.Time)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := s.save(ctx, e, 0); err != nil {
+		return nil, err
+	}
+	s.source.Set(s.unregister(ctx, s.o.Archive.Corrections())) // Run repeats it after a failure
+	return s.describe(v, e), nil
+}
+
+// endOf returns a time after now, and after the readings of a device whose clock is ahead.
+func endOf(all []archive.Series, now int64) int64 {
+	end := now + 1
+	for _, series := range all {
+		if series.To-time.Minute.Milliseconds() > now { // To is the end of the last reading's minute
+			end = max(end, series.To)
+		} else {
+			end = max(end, min(series.Time+1, series.To))
+		}
+	}
+	return end
+}
+
+// days returns the range of a request. It has whole days, because an aggregate cannot be erased in part.
+func (in *eraseRequest) days(zone *time.Location) (from, to int64, err error) {
+	calendar := aggregate.Calendar{Step: aggregate.Day, Zone: zone}
+	_, tomorrow := calendar.Interval(time.Now().UnixMilli())
+	if from, err = query.ParseTime("from", string(in.From), zone, 0); err != nil {
+		return 0, 0, invalid("%v", err)
+	}
+	if to, err = query.ParseTime("to", string(in.To), zone, tomorrow); err != nil {
+		return 0, 0, invalid("%v", err)
+	}
+	switch {
+	case from != 0 && calendar.Start(from) != from || calendar.Start(to) != to:
+		err = invalid("from and to must be dates such as 2026-11-01, because an erasure has whole days")
+	case to > tomorrow:
+		err = invalid("to: %s is after the end of today, so future readings would be discarded", in.To)
+	case from >= to:
+		err = invalid("to: the end is not included, so it must be after the start")
+	}
+	return from, to, err
+}
+
+func (s *Service) describe(v *archive.View, e *correction.Correction) erasure {
+	out, progress := erasure{Correction: *e, State: "deleting"}, v.Progress(e.ID)
+	if d, ok := s.erasures.Get(e.ID); ok && d.Value != nil {
+		out.Created = d.Value.Created // the history has no author and reason
+	}
+	switch {
+	case progress.Completed != 0 && s.unregistered.Load().Get(e.ID) != nil:
+		out.State, out.Completed = "complete", progress.Completed
+		return out
+	case progress.Rewritten == 0:
+		out.State = "rewriting"
+	}
+	status := s.o.Archive.Status()
+	switch cause := s.source.State().Cause; {
+	case cause != "":
+		out.Problem = cause
+	case status.Rebuilding || status.Migrating:
+		out.Problem = "it continues after the rebuild or the migration of the history"
+	default:
+		out.Problem = status.LastError
+	}
+	return out
+}
+
+func (s *Service) listErasures(ctx context.Context, r *dashboard.Request) (any, error) {
+	if err := grant.RequireAll(ctx, grant.Administer); err != nil {
+		return nil, err
+	}
+	v, err := s.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	id, out := r.Query("id"), erasureList{Erasures: []erasure{}}
+	for e := range v.Corrections().Erasures() {
+		if id == "" || e.ID == id {
+			out.Erasures = append(out.Erasures, s.describe(v, e))
+		}
+	}
+	slices.Reverse(out.Erasures)
+	switch {
+	case id == "" && r.Query("copies") == "true":
+		return nil, invalid("copies: give the id of an erasure")
+	case id != "" && len(out.Erasures) == 0:
+		return nil, notFound("no erasure has the id %q", payload.Abbreviate(id))
+	case r.Query("copies") == "true":
+		out.Erasures[0].Copies, err = s.remainders(ctx, v, &out.Erasures[0])
+	}
+	return out, err
+}
