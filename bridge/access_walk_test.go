@@ -91,6 +91,12 @@ var walk = map[string][]string{
 	},
 	"POST /api/v1/views/delete": {`{"id":"secret-view","version":1}`},
 
+	"GET /api/v1/history/corrections": {"", "?device={depot}", "?device=secret-pump"},
+	"POST /api/v1/history/corrections": {
+		`{"device":"{depot}","measure":"power","action":"exclude","from":0,"to":"2099-01-01","reason":"a"}`,
+	},
+	"POST /api/v1/history/corrections/withdraw": {`{"id":"{correction}","reason":"a"}`},
+
 	"GET /api/v1/history/erasures":         {""},
 	"GET /api/v1/history/erasures/preview": {"?device=secret-pump", "?select=place=south"},
 	"POST /api/v1/history/erasures":        {`{"ids":["{depot}"],"reason":"a"}`},
@@ -188,6 +194,8 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		"silence": s.field("ana", `POST /api/v1/silences {"select":"place=south","minutes":60,"note":"secret"}`, "alert"),
 		"command": s.field("ana", `POST /api/v1/commands {"device":"secret-pump","payload":"secret"}`, "id"),
 	}
+	ids["correction"] = s.field("ana", fmt.Sprintf(`POST /api/v1/history/corrections {"device":"secret-pump",`+
+		`"measure":"secretflow","action":"set","at":%d,"value":27777,"reason":"secret"}`, at.UnixMilli()), "id")
 	s.grant("group:secret-crew", "viewer", "place=south")
 	for _, request := range []string{
 		`views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`,
@@ -284,7 +292,8 @@ func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 	s.report("north/school", "shared", "lamp", "power", 40, at)
 	s.awaitAlert("lamp")
 	s.grant("carl", "administrator", contractorScope)
-	alone := s.walkAs("carl", "", at, map[string]string{"depot": "no-device", "command": "no-command"})
+	absent := map[string]string{"depot": "no-device", "command": "no-command", "correction": "no-correction"}
+	alone := s.walkAs("carl", "", at, absent)
 	ids := s.addOtherDistrict(at)
 	shared := s.walkAs("carl", "", at, ids)
 	for request, response := range shared {

@@ -81,7 +81,8 @@ func TestHouseholdIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 	if _, trail := httpGet(t, m.url+"/api/v1/audit"); !has("request 114")(trail) || has("flat/7")(trail) {
 		t.Errorf("the audit trail is %s", trail)
 	}
-	ok(t, "", "history", "rebuild", "--data", m.dir)
+	m.stop()
+	m.startBridge()
 	m.expectOnlyFlat8()
 }
 

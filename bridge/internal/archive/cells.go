@@ -122,7 +122,7 @@ func (r *cellReader) kindOf(set aggregate.Kind, measure string, c *aggregate.Cel
 	value := payload.Number
 	if c.Text {
 		value = payload.Text
-	} else if c.LastState == "true" || c.LastState == "false" {
+	} else if hasBooleans(*c) {
 		value = payload.Boolean
 	}
 	return r.kinds.Of(set, measure, c.Unit, value)

@@ -3,11 +3,13 @@ package archive
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
@@ -229,7 +231,10 @@ func countFiltered(q *sorted.Query) *int64 {
 
 // removeNames replaces both checkpoints and empties the table of devices, which listDevices then writes again.
 func (a *Archive) removeNames(ctx context.Context, v *View, erasures []*correction.Correction) error {
-	var c change
+	c, err := v.cellReader(true).laterCells(ctx, erasures)
+	if err != nil {
+		return err
+	}
 	if err := acquire(ctx, a.flushing); err != nil { // a flush deletes the checkpoints that are not listed
 		return err
 	}
@@ -259,6 +264,39 @@ func (a *Archive) removeNames(ctx context.Context, v *View, erasures []*correcti
 		return a.putCheckpoint(ctx, tx.Sequence(), s, checkpoint, true)
 	}
 	return a.commitRecord(ctx, v, c, v.record.advanced(erasures))
+}
+
+// laterCells computes the hour and the day in which a device was erased from its later readings. If those were rolled
+// up before the erasure was known, their cells are gone too.
+func (r *cellReader) laterCells(ctx context.Context, erasures []*correction.Correction) (c change, _ error) {
+	for _, e := range erasures {
+		var keys []sorted.Key
+		for _, id := range e.Devices {
+			for _, s := range r.SeriesOfDevice(id) {
+				keys = append(keys, sorted.Key{Measure: s.Measure, Device: id})
+			}
+		}
+		if e.Action != correction.EraseDevice || len(keys) == 0 {
+			continue
+		}
+		slices.SortFunc(keys, compareKeys)
+		for t, calendar := range map[Table]aggregate.Calendar{Hours: utcHours, Days: r.days} {
+			start, end := calendar.Interval(e.To)
+			in, err := r.rolledUp(ctx, start, end)
+			if err != nil {
+				return c, err
+			}
+			files, err := r.writeCells(ctx, t, start, end, func(from, to int64) iter.Seq2[cellSet, error] {
+				computed := r.summaries(t, r.scan(ctx, Readings, in, keys, from, to))
+				return mapSets(computed, func(set cellSet) (cellSet, error) { return r.restored(ctx, t, set) })
+			})
+			if err != nil {
+				return c, err
+			}
+			c.add = append(c.add, files...)
+		}
+	}
+	return c, nil
 }
 
 // shortGrace is how long replaced files stay when they must go soon.

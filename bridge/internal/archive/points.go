@@ -25,6 +25,8 @@ type PointQuery struct {
 	From, To int64
 	// Unit is the unit of the result. If it is "", it is each device's current one, or the most common one of a place.
 	Unit string
+
+	withoutTotals bool
 }
 
 // PointNotes describe what the points of a query lack.
@@ -98,6 +100,10 @@ func (v *View) EachDevice(
 			for _, ids := range b.devices {
 				cells, series := p.cellsOf(ids, b.layers)
 				points = p.span.Append(slices.Grow(points[:0], len(cells)), cells, &series)
+				var err error
+				if points, err = p.correctPoints(ctx, ids, points); err != nil {
+					return p.notes, err
+				}
 				if err := visit(next, points); err != nil {
 					return p.notes, err
 				}
@@ -252,6 +258,9 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 			series := p.rulesWith(key, &s)
 			kind := p.kinds.Of(series.Kind, key.Measure, s.Unit, s.Value.Kind())
 			keys, reach = append(keys, key), max(reach, series.Hold(kind).Reach)
+			if s.Value.Kind() == payload.None { // only its cells show whether it is a state
+				reach = max(reach, series.Hold(aggregate.State).Reach)
+			}
 			if kind.IsRegister() && (len(ids) > 1 || s.From < p.span.To && s.To > p.span.From) {
 				registers, reach = append(registers, register{key, window{s.From, s.To}}), max(reach, usualReach)
 			}
@@ -384,6 +393,7 @@ func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) ([]aggregate.Cell
 		if len(cells) > first && slices.Contains(replacements, id) {
 			cells[first].Replaced = true
 		}
+		cells = p.correctCells(cells, first, key)
 	}
 	latest, _ := p.latestOf(p.q.Measure, ids)
 	if p.cells = cells; len(cells) == 0 {
@@ -392,6 +402,8 @@ func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) ([]aggregate.Cell
 	value := latest.Value.Kind()
 	if value == payload.Text { // a sensor of numbers may have sent an error message
 		value = payload.Number
+	} else if value == payload.None && slices.ContainsFunc(cells, hasBooleans) { // as after an import or an erasure
+		value = payload.Boolean
 	}
 	series, unit := p.familyRules(ids, &latest), cmp.Or(p.q.Unit, latest.Unit)
 	kind := p.kinds.Of(series.Kind, p.q.Measure, unit, value)
@@ -408,6 +420,10 @@ func (p *pointReader) cellsOf(ids []string, layers [3]cellSet) ([]aggregate.Cell
 		}
 	}
 	return cells, series
+}
+
+func hasBooleans(c aggregate.Cell) bool {
+	return !c.Text && (c.LastState == "true" || c.LastState == "false")
 }
 
 // appendLayers appends the cells of nested windows in the order of time.

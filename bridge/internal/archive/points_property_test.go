@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/correction"
 	"sluice/core/payload"
 )
 
@@ -24,6 +25,9 @@ type fact struct {
 	state  string
 	bad    bool
 	glitch bool // the scenario knows that the counter did not have this value
+
+	excluded bool
+	meter    int // grows with each restart
 }
 
 // naiveMeasure describes a measure of the property test. Its limits are those of the manual.
@@ -72,7 +76,7 @@ func (m naiveMeasure) point(facts []fact, from, to, now int64) (p aggregate.Poin
 		switch {
 		case !m.kind.IsRegister():
 			covered += w
-		case !f.glitch && n >= 0:
+		case !f.glitch && n >= 0 && facts[i+1+n].meter == f.meter:
 			next := facts[i+1+n]
 			step := next.value - f.value
 			if next.value < 0.9*f.value {
@@ -195,7 +199,8 @@ func (m naiveMeasure) deliveries(r *rand.Rand, device string, from, to int64) (a
 }
 
 // Whatever the order of arrival, and whichever readings are buffered, committed, rolled up, merged or expired, every
-// aggregate equals that of a direct computation. The period includes the end of daylight saving time, and a month's.
+// aggregate equals that of a direct computation, also with corrections and erasures. The period includes the end of
+// daylight saving time, and a month's.
 func TestPointsEqualANaiveComputation(t *testing.T) {
 	t.Parallel()
 	zones := []*time.Location{time.UTC, zoneNamed(t, "America/New_York"), zoneNamed(t, "Asia/Kolkata")}
@@ -218,7 +223,7 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 	slices.SortStableFunc(waiting, func(a, b delivery) int { return cmp.Compare(a.arrival, b.arrival) })
 	time.Sleep(time.Until(time.UnixMilli(from)))
 	rig := newRig(t, newTopic(), Options{Zone: own, Limits: Limits{Readings: 2 * dayLength}})
-	facts := map[[2]string][]fact{}
+	facts, edits := map[[2]string][]fact{}, naiveEdits{devices: map[string]string{}}
 	for time.Now().UnixMilli() < to+3*dayMs {
 		time.Sleep(time.Duration(1+r.Int64N(12*hourMs)) * time.Millisecond)
 		for ; len(waiting) > 0 && waiting[0].arrival <= time.Now().UnixMilli(); waiting = waiting[1:] {
@@ -227,6 +232,10 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 			key := [2]string{d.Measure, d.Device}
 			facts[key] = append(slices.DeleteFunc(facts[key], func(f fact) bool { return f.at == d.at }), d.fact)
 		}
+		for range 3 {
+			edits.step(r, rig)
+		}
+		rig.Revise(edits.all...)
 		switch r.IntN(6) {
 		case 0:
 			rig.kill() // the uncommitted records are delivered again
@@ -236,20 +245,22 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 			rig.save()
 			rig.settle()
 		}
+		rig.Revise(edits.all...) // from the documents
 		rig.readAll()
 		for _, m := range naiveMeasures {
 			q := PointQuery{Measure: m.name, Unit: m.unit, From: from + r.Int64N(to-from)}
 			q.Calendar = aggregate.Calendar{Step: aggregate.Step(r.IntN(4)), Zone: zones[r.IntN(len(zones))]}
 			q.To = q.From + 1 + r.Int64N([...]int64{3 * hourMs, 2 * dayMs, 4 * dayMs, dayMs}[q.Calendar.Step])
 			var all [][]fact
+			var totals [][]*correction.Correction
 			device := [...]string{"", "a"}[r.IntN(2)]
 			for _, one := range devices {
-				if own := facts[[2]string{m.name, one}]; own != nil && (device == "" || device == one) {
-					slices.SortFunc(own, func(a, b fact) int { return cmp.Compare(a.at, b.at) })
-					all = append(all, undecided(own))
+				own, ownTotals := edits.apply(m.name, one, facts[[2]string{m.name, one}])
+				if len(own) > 0 && (device == "" || device == one) {
+					all, totals = append(all, undecided(own)), append(totals, ownTotals)
 				}
 			}
-			m.check(t, q, rig.points("z", device, q), all)
+			m.check(t, q, rig.points("z", device, q), all, totals)
 		}
 	}
 	rig.save()
@@ -269,14 +280,16 @@ func undecided(facts []fact) []fact {
 	return facts
 }
 
-func (m naiveMeasure) check(t *testing.T, q PointQuery, got []aggregate.Point, devices [][]fact) {
+func (m naiveMeasure) check(
+	t *testing.T, q PointQuery, got []aggregate.Point, devices [][]fact, totals [][]*correction.Correction,
+) {
 	t.Helper()
 	var want []aggregate.Point
 	got = slices.DeleteFunc(got, func(p aggregate.Point) bool { return !p.HasValue() && p.Consumption == 0 })
 	for at, end := q.Calendar.Interval(q.From); at < q.To && len(devices) > 0; at, end = q.Calendar.Interval(end) {
 		var points []aggregate.Point
-		for _, facts := range devices {
-			points = append(points, m.point(facts, at, end, time.Now().UnixMilli()))
+		for i, facts := range devices {
+			points = append(points, m.withTotals(facts, totals[i], at, end, time.Now().UnixMilli()))
 		}
 		if p := m.place(points); p.Devices > 0 || p.Consumption != 0 {
 			want = append(want, p)

@@ -329,13 +329,17 @@ func (a *Archive) loadIntake(ctx context.Context, s *state) (*intake, error) {
 func (a *Archive) update(ctx context.Context, change func(*iceberg.Tx, *state) error) error {
 	return a.tables.Load().Commit(ctx, func(tx *iceberg.Tx) error {
 		s, err := decodeState(tx.State())
-		if err == nil {
-			err = change(tx, s)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			tx.SetState(mustJSON(s))
+		if s.Version > 0 { // an earlier release would misread the checkpoints, and ignore the erasures
+			s.Version = stateVersion
 		}
-		return err
+		if err := change(tx, s); err != nil {
+			return err
+		}
+		tx.SetState(mustJSON(s))
+		return nil
 	})
 }
 

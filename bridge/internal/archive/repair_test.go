@@ -199,6 +199,9 @@ func TestSeriesAreRecoveredWithoutCheckpoints(t *testing.T) {
 func TestHistoryOfALaterRelease(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		r := newRig(t, newTopic(), Options{})
+		must(t, r.update(t.Context(), func(_ *iceberg.Tx, s *state) error { s.Version = 1; return nil }))
+		r.kill()
+		equal(t, "the version after an upgrade", r.mu.state.Version, stateVersion)
 		must(t, r.update(t.Context(), func(_ *iceberg.Tx, s *state) error { s.Version++; return nil }))
 		must(t, r.Close())
 		if _, err := Open(r.o); !errors.Is(err, ErrNewer) {

@@ -35,6 +35,7 @@ func withResolved(columns []int) []int {
 func (r *cellReader) resolve(run *sorted.Run) {
 	markReplaced(run)
 	r.markInvalid(run)
+	r.correctReadings(run)
 }
 
 // markReplaced applies the rule for readings with one time. One whose time the device supplied replaces all that

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
 	"sluice/core/payload"
@@ -16,7 +17,8 @@ const qualityInvalid = payload.QualityBad + "OutOfRange"
 // rules is all that determines the cells of a series, apart from its readings.
 type rules struct {
 	aggregate.Series
-	valid inventory.Validity
+	valid       inventory.Validity
+	corrections []*correction.Correction
 }
 
 func (r *cellReader) rulesOf(key sorted.Key) rules {
@@ -27,9 +29,9 @@ func (r *cellReader) rulesOf(key sorted.Key) rules {
 // rulesWith is rulesOf for a caller that has the series already.
 func (r *cellReader) rulesWith(key sorted.Key, s *Series) rules {
 	set := r.registry.Measuring(key.Device, key.Measure)
-	return rules{valid: set.Valid, Series: aggregate.Series{
+	return rules{valid: set.Valid, corrections: r.corrections.Of(key.Device, key.Measure), Series: aggregate.Series{
 		Measure: key.Measure, Kind: aggregate.ParseKind(set.Kind), Interval: set.Interval.Milliseconds(),
-		Learnt: s.Rhythm.Interval(), HeldBack: s.Pace.Held,
+		Learnt: s.Rhythm.Interval(), HeldBack: s.Pace.Held, Restarts: r.restartsOf(key),
 	}}
 }
 
@@ -48,11 +50,17 @@ func (p *pointReader) familyRules(ids []string, latest *Series) aggregate.Series
 }
 
 // stamp returns the aggregate.Cell.Stamp of the cell with a key. Its readings lie within a day before and two after it.
-func (s *rules) stamp(int64) uint32 {
-	if s.valid.IsZero() {
-		return 0
+func (s *rules) stamp(start int64) uint32 {
+	var text []byte // the checksum of none is 0
+	if !s.valid.IsZero() {
+		text = []byte(s.valid.String())
 	}
-	return crc32.ChecksumIEEE([]byte(s.valid.String()))
+	for _, c := range s.corrections {
+		if c.Action != correction.Total && c.Overlaps(start-dayMs, start+2*dayMs) {
+			text = append(text, c.ID...)
+		}
+	}
+	return crc32.ChecksumIEEE(text)
 }
 
 // markInvalid gives a bad quality to the numbers that the registry rules out.

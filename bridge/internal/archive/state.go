@@ -10,7 +10,7 @@ import (
 )
 
 // stateVersion is that of the state, the checkpoints and the files' properties. It only goes up.
-const stateVersion = 1
+const stateVersion = 2
 
 // state is the archive's part of the pointer file. A decoded state is modified only by the commit that decoded it.
 type state struct {

@@ -110,6 +110,13 @@ func (r *Run) SetFloat(col, i int, v float64) { r.set(col, i, math.Float64bits(v
 // SetInt changes a column of the type Int or Time.
 func (r *Run) SetInt(col, i int, v int64) { r.set(col, i, uint64(v)) }
 
+// SetNull makes some columns of row i null.
+func (r *Run) SetNull(i int, columns ...int) {
+	for _, col := range columns {
+		r.has[i] &^= 1 << col
+	}
+}
+
 // SetText changes a column of the type Text.
 func (r *Run) SetText(col, i int, v string) {
 	r.use(1<<col, 1<<col)

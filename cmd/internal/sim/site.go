@@ -42,6 +42,7 @@ var siteKinds = map[string]struct {
 	new   func(*site) workload
 }{
 	"alerts":      {0.6, newBoilers},
+	"corrections": {0.3, newFlats},
 	"registry":    {0.4, newEditors},
 	"roaming":     {0.3, newRoaming},
 	"wrong-clock": {0.3, newWrongClock},

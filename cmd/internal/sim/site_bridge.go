@@ -80,9 +80,13 @@ type export struct {
 	missing string              // the losses that the response names
 }
 
-func (b *bridgeMachine) export(ctx context.Context, resolution string) (e export, err error) {
-	url := fmt.Sprintf("http://%s/api/v1/export?resolution=%s&timezone=UTC&from=2029-12-01&to=2030-01-02",
-		address(b.host, dashboardPort), resolution)
+func (b *bridgeMachine) export(ctx context.Context, resolution string) (export, error) {
+	return b.exportRange(ctx, resolution, "2029-12-01", "2030-01-02")
+}
+
+func (b *bridgeMachine) exportRange(ctx context.Context, resolution, from, to string) (e export, err error) {
+	url := fmt.Sprintf("http://%s/api/v1/export?resolution=%s&timezone=UTC&from=%s&to=%s",
+		address(b.host, dashboardPort), resolution, from, to)
 	resp, err := b.client.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, url, nil)))
 	if err != nil {
 		return e, err

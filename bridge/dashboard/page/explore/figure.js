@@ -3,6 +3,7 @@ import {
   Empty, deviceHref, duration, hourMs, html, measureName, number, numberFormat, quantity, unitName, useMemo,
 } from "../ui/index.js";
 import { intervalText, rangeOf, spanText } from "./calendar.js";
+import { CorrectButton } from "./correct.js";
 import { exportLink, hasData, seriesColour, seriesName, stateColour, stateText, sum, zoneOf } from "./data.js";
 import { DoubtKey, DoubtNotes, doubtTexts } from "./doubts.js";
 import { severityColour } from "./draw.js";
@@ -104,7 +105,13 @@ export function Figure({ data, chart, question, title, actions, marks = [], thre
     ...scene.thresholds.map((one) => [severityColour(one.severity), one.label])];
   return html`
     <figure class="chart">
-      <figcaption><span><strong>${name}</strong> <span class="soft">${detail}</span></span>${actions}</figcaption>
+      <figcaption>
+        <span class="grow"><strong>${name}</strong> <span class="soft">${detail}</span></span>
+        <${CorrectButton} id=${chart.devices === 1 && chart.series[0]?.id} device=${chart.series[0]?.device}
+          measure=${chart.measure} name=${name} unit=${chart.unit} consumes=${chart.show === "consumption"}
+          zone=${zone} from=${data.from} to=${data.to} />
+        ${actions}
+      </figcaption>
       ${!chart.series.some((s) => hasData(s) || hasData(s.compared))
         ? html`<${Empty}>${t(chart.devices ? "noPoints" : "noMeasure")}<//>` : html`
         <${Plot} scene=${scene} filled=${filled} row=${row} name=${name} valueText=${spoken} onZoom=${zoom} />

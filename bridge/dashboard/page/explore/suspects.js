@@ -3,6 +3,7 @@ import {
   Card, Table, api, common, deviceName, href, html, measureName, numberFormat, placeName, quantity, term, useApi, words,
 } from "../ui/index.js";
 import { intervalText, rangeOf, spanText } from "./calendar.js";
+import { CorrectButton } from "./correct.js";
 import { selectionOf, zoneOf } from "./data.js";
 import { ChangeKind, t as doubt } from "./doubts.js";
 import { lossTexts } from "./figure.js";
@@ -15,8 +16,7 @@ const t = words({
     title: "Suspect data", period: "Period", finding: "Finding", effect: "Effect",
     none: ["Nothing is suspect in {n} series.", "Nothing is suspect in {n} series."],
     omitted: "{n} more have a smaller effect. Select fewer devices or measures to see them.",
-    effects: "The effect is the share by which a finding may change the device’s result in this time range. " +
-      "Open a period to correct it.",
+    effects: "The effect is the share by which a finding may change the device’s result in this time range.",
     jump: "The counter goes from {before} to {after} at {time}.",
     reasons: {
       step: "A consumption of {value} is far from the usual ones.", glitch: "A false {value} is left out.",
@@ -28,8 +28,7 @@ const t = words({
     title: "Données suspectes", period: "Période", finding: "Constat", effect: "Effet",
     none: ["Rien n’est suspect dans {n} série.", "Rien n’est suspect dans {n} séries."],
     omitted: "{n} autres ont un effet moindre. Sélectionnez moins d’appareils ou de grandeurs pour les voir.",
-    effects: "L’effet est la part dont un constat peut modifier le résultat de l’appareil sur cette période. " +
-      "Ouvrez une période pour la corriger.",
+    effects: "L’effet est la part dont un constat peut modifier le résultat de l’appareil sur cette période.",
     jump: "Le compteur passe de {before} à {after} le {time}.",
     reasons: {
       step: "Une consommation de {value} est très inhabituelle.", glitch: "Une fausse valeur de {value} est exclue.",
@@ -49,7 +48,11 @@ function findingOf(s, zone) {
     before: quantity(s.jump.before, s.unit, 9), after: quantity(s.jump.after, s.unit, 9),
     time: intervalText(s.jump.time, "minute", zone),
   });
-  return [t("reasons." + s.reason, { value: quantity(s.value || 0, s.unit, 6) }), jump].filter(Boolean).join(" ");
+  const first = s.jump ? { action: "restart", from: s.jump.time, to: s.jump.time + 1 } : { from: s.from, to: s.to };
+  return html`
+    ${[t("reasons." + s.reason, { value: quantity(s.value || 0, s.unit, 6) }), jump].filter(Boolean).join(" ")}
+    <${CorrectButton} id=${s.id} device=${s.name} measure=${s.measure} name=${measureName(s.measure)} unit=${s.unit}
+      consumes=${s.reason === "step" || s.reason === "glitch"} zone=${zone} ...${first} />`;
 }
 
 /** @param {{question: import("./data.js").Question}} props */

@@ -75,6 +75,21 @@ func New(o Options) *Service {
 // Routes returns the routes by method and path. Times in responses are milliseconds since 1970.
 func (s *Service) Routes() map[string]dashboard.Route {
 	return map[string]dashboard.Route{
+		// The corrections of the history, including withdrawn ones, the newest first.
+		// - device: Only those of the device with this name or id.
+		// - measure: Only those of this measure.
+		// - offset: Number of corrections to skip. A response has at most 1,000.
+		// - Response: correctionList
+		"GET /api/v1/history/corrections": s.listCorrections,
+		// Correct one measure of a device. The actions are `exclude`, `set`, `restart` and `total`. Give either `at`,
+		// or `from` and `to`, as for an export. With `preview`, nothing is saved.
+		// - Request: correctRequest
+		// - Response: corrected
+		"POST /api/v1/history/corrections": s.correct,
+		// Withdraw a correction.
+		// - Request: withdrawRequest
+		// - Response: listed
+		"POST /api/v1/history/corrections/withdraw": s.withdraw,
 		// The erasures and their progress, the newest first.
 		// - id: Only this erasure.
 		// - copies: `true` adds the copies that remain outside the history. It requires `id`.

@@ -38,7 +38,7 @@ var namingTopics = []string{
 // remainders lists the copies outside the history.
 func (s *Service) remainders(ctx context.Context, v *archive.View, e *erasure) (all []remainder, err error) {
 	admin := kadm.NewClient(s.o.Client)
-	topics := append(slices.Clone(s.o.Topics), systopic.DeadLetter)
+	topics := append(slices.Clone(s.o.Topics), systopic.Imports, systopic.DeadLetter)
 	last := e.Completed // of the copies that a backup may take
 	for _, topic := range topics {
 		r, err := readingsIn(ctx, admin, topic, e.Created.Time)

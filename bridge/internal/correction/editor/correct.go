@@ -1,0 +1,175 @@
+package editor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/correction"
+	"sluice/core/payload"
+)
+
+// listedMax limits one response.
+const listedMax = 1000
+
+type correctRequest struct {
+	Device   string            `json:"device"` // a name or an id
+	Measure  string            `json:"measure"`
+	Action   correction.Action `json:"action"`
+	At       moment            `json:"at"`
+	From     moment            `json:"from"`
+	To       moment            `json:"to"`
+	Timezone string            `json:"timezone"` // by default the bridge's
+	Value    *float64          `json:"value"`
+	Unit     string            `json:"unit"` // by default that of the measure
+	Reason   string            `json:"reason"`
+	By       string            `json:"by"` // the author, if the dashboard has no login
+	Preview  bool              `json:"preview"`
+}
+
+type withdrawRequest struct {
+	ID     string `json:"id"`
+	Reason string `json:"reason"`
+	By     string `json:"by"`
+}
+
+// listed is a correction with the name of its device.
+type listed struct {
+	correction.Correction
+	Device string `json:"device"`
+}
+
+type correctionList struct {
+	Corrections []listed `json:"corrections"`
+	Total       int      `json:"total"` // including those of other pages
+}
+
+type corrected struct {
+	listed
+	Readings int    `json:"readings"` // that it excludes or changes
+	Effect   effect `json:"effect"`
+}
+
+func (s *Service) listed(v *archive.View, c *correction.Correction) listed {
+	name, _ := s.namesOf(v, c.Devices[0])
+	return listed{*c, name}
+}
+
+func (s *Service) correct(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.Edit)
+	if err != nil {
+		return nil, err
+	}
+	var in correctRequest
+	if err := decodeBody(r.Body, &in); err != nil {
+		return nil, err
+	}
+	if in.Preview {
+		grant.NoChange(ctx)
+		in.Reason = cmp.Or(in.Reason, "preview")
+	}
+	v, err := s.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	id, err := s.find(v, scope, in.Device)
+	if err != nil {
+		return nil, err
+	}
+	d, err := newDraft(v, id, &in, s.o.Archive.Zone())
+	if err != nil {
+		return nil, err
+	}
+	if d.Created, err = note(ctx, in.By, in.Reason); err != nil {
+		return nil, err
+	}
+	if err := d.complete(ctx); err != nil {
+		return nil, err
+	}
+	effect, err := d.try(ctx)
+	if err == nil && !in.Preview {
+		err = s.save(ctx, &d.Correction, 0)
+	}
+	return corrected{s.listed(v, &d.Correction), d.readings, effect}, err
+}
+
+func (s *Service) withdraw(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.Edit)
+	if err != nil {
+		return nil, err
+	}
+	var in withdrawRequest
+	if err := decodeBody(r.Body, &in); err != nil {
+		return nil, err
+	}
+	v, err := s.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	old := v.Corrections().Get(in.ID)
+	if old == nil || !scope.HasID(s.o.Registry, old.Devices[0]) {
+		return nil, notFound("no correction has the id %q", payload.Abbreviate(in.ID))
+	}
+	c := *old
+	if c.Withdrawn, err = note(ctx, in.By, in.Reason); err != nil {
+		return nil, err
+	}
+	switch expired := v.Expired(archive.Readings); {
+	case c.IsErasure():
+		return nil, invalid("an erasure cannot be withdrawn")
+	case old.IsWithdrawn():
+		return s.listed(v, old), nil
+	case c.Action != correction.Total && max(c.From, c.Expired) < min(c.To, expired):
+		return nil, invalid("the readings before %s have expired, so their aggregates keep this correction; "+
+			"a total can still change the consumption", time.UnixMilli(expired).UTC().Format(time.RFC3339))
+	}
+	d, _ := s.corrections.Get(c.ID) // the version is 0 if only the history has it
+	return s.listed(v, &c), s.save(ctx, &c, d.Version)
+}
+
+func (s *Service) listCorrections(ctx context.Context, r *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
+	offset, err := strconv.Atoi(cmp.Or(r.Query("offset"), "0"))
+	if err != nil || offset < 0 {
+		return nil, invalid("invalid offset %q: use a number from 0", payload.Abbreviate(r.Query("offset")))
+	}
+	if err := s.o.Documents.Ready(); err != nil {
+		return nil, fmt.Errorf("list the corrections: %w", err)
+	}
+	v, err := s.o.Archive.View()
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	var family []string
+	if name := r.Query("device"); name != "" {
+		id, err := s.find(v, scope, name)
+		if err != nil {
+			return nil, err
+		}
+		family = v.Family(id)
+	}
+	out, measure := correctionList{Corrections: []listed{}}, r.Query("measure")
+	for _, c := range slices.Backward(v.Corrections().All()) {
+		wanted := (measure == "" || c.Measure == measure) && (family == nil || slices.Contains(family, c.Devices[0]))
+		if c.IsErasure() || !wanted || !scope.HasID(s.o.Registry, c.Devices[0]) {
+			continue
+		}
+		if out.Total >= offset && len(out.Corrections) < listedMax {
+			out.Corrections = append(out.Corrections, s.listed(v, c))
+		}
+		out.Total++
+	}
+	return out, nil
+}
