@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"time"
 
 	"sluice/bridge/history"
 	"sluice/bridge/internal/archive"
@@ -43,4 +44,12 @@ func (b *Bridge) openHistory() (err error) {
 	b.addAlert("history space", "warning", a.Space)
 	b.addAlert("history series", "warning", a.SeriesLimit)
 	return nil
+}
+
+// learntInterval lets alert rules hold a value for as long as the history does.
+func (b *Bridge) learntInterval(deviceID, measure string) time.Duration {
+	if b.options.History == nil {
+		return 0
+	}
+	return (*archive.Archive)(b.options.History).Catalog().Interval(deviceID, measure)
 }

@@ -11,8 +11,12 @@ import (
 // meterLogHours is how many hourly readings a meter has stored at its start: two weeks, so that they can be compared.
 const meterLogHours = 14 * 24
 
+// These meters have stored dirty readings: a false 0 every two days, and 19 hours missing in five.
+const glitchingMeter, failingMeter = 2, 3
+
 // meter is the electricity meter of a building. Its readings depend only on the time, so a restart does not reset it.
 type meter struct {
+	number  int
 	meanKW  float64
 	started bool
 }
@@ -23,7 +27,7 @@ func newMeter(s *Scenario, number int, m *counters) *device {
 	r := rand.New(rand.NewPCG(s.Seed, uint64((len(forms)+2)*devicesMax+number)))
 	d := &device{
 		id: id, topic: "city/" + s.Zones[(number-1)%len(s.Zones)] + "/energy/" + id, random: r,
-		meter: &meter{meanKW: 6 + 30*r.Float64()},
+		meter: &meter{number: number, meanKW: 6 + 30*r.Float64()},
 	}
 	d.configure(s, m)
 	d.qos = 1
@@ -46,6 +50,13 @@ func (m *meter) reading(topic string, now time.Time) Message {
 	var records []string
 	add := func(t time.Time) {
 		kW, kWh := m.at(t)
+		switch hour := t.Unix() / 3600; {
+		case t.Equal(now):
+		case m.number == glitchingMeter && hour%48 == 10:
+			kWh = 0
+		case m.number == failingMeter && hour%(5*24) < 19:
+			return
+		}
 		records = append(records, fmt.Sprintf(`{"bt":%d,"n":"energy","u":"kWh","v":%.2f},{"n":"power","u":"kW","v":%.1f}`,
 			t.Unix(), kWh, kW))
 	}

@@ -34,7 +34,8 @@ func (d *device) describe(out *current.Device, nowMs int64) {
 		silent := s.silent(nowMs)
 		out.Silent, out.Position = out.Silent || silent && s.leads(), cmp.Or(out.Position, s.position)
 		out.Values = append(out.Values, current.Value{Number: s.number, Measure: current.Measure{
-			Name: s.measure(), Unit: s.unit(), Boolean: s.kind() == payload.Boolean, Text: !s.isNumeric(), Silent: silent,
+			Name: s.measure(), Unit: s.unit(), Boolean: s.kind() == payload.Boolean, Text: !s.isNumeric(),
+			Silent: silent || s.isBad(),
 		}})
 	}
 }

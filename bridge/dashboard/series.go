@@ -3,6 +3,7 @@ package dashboard
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"sluice/bridge/history"
 	"sluice/bridge/reading"
@@ -199,6 +200,9 @@ func (s *series) regularity() int {
 }
 
 func (s *series) silent(nowMs int64) bool { return nowMs > s.deadline() }
+
+// isBad reports whether the last reading is no measurement. Like a silent value, it is in no average.
+func (s *series) isBad() bool { return strings.HasPrefix(s.names.quality, payload.QualityBad) }
 
 // deadline returns the time after which a message is overdue. Many devices send some measures only when they change, so
 // a measure is silent only together with its device, unless it is separate.

@@ -62,6 +62,7 @@ func (m *model) summariseLocked(z *zoneMeasure, s *series, silent bool) {
 	if !s.isNumeric() {
 		return
 	}
+	silent = silent || s.isBad()
 	switch v, converted := aggregate.Convert(s.number, s.unit(), t.unit); {
 	case !converted:
 		t.others++

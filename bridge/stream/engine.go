@@ -65,7 +65,8 @@ type Engine struct {
 	suspended []string // rules whose states are left alone
 
 	decoder  *decode.Decoder
-	registry *inventory.Registry // may be nil
+	registry *inventory.Registry                          // may be nil
+	learnt   func(deviceID, measure string) time.Duration // see Options.Interval
 	matcher  matcher
 
 	groupsMax int

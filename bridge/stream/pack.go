@@ -278,7 +278,7 @@ func (g *group) usualCell(i int) cell {
 	if !isWeighted(c) {
 		return c
 	}
-	if c.kind != agg.Counter {
+	if !c.kind.IsRegister() {
 		c.weight, c.aux = float32(g.reach(c.kind)), 1
 	}
 	if i > 0 {

@@ -121,7 +121,7 @@ func parseCells(cells []cell, data []byte) ([]cell, error) {
 			if c.weight, c.aux = math.Float32frombits(binary.BigEndian.Uint32(take(4))), 1; flags&cellAux != 0 {
 				c.aux = math.Float32frombits(binary.BigEndian.Uint32(take(4)))
 			}
-			valid = valid && c.kind >= agg.Gauge && c.kind <= agg.Angle
+			valid = valid && (c.kind >= agg.Gauge && c.kind <= agg.Angle || c.kind == agg.Resetting)
 		}
 		if flags&cellDecimal != 0 {
 			v, n := binary.Varint(data)

@@ -25,6 +25,7 @@ type sample struct {
 	text    string // the reading, for a state rule
 	unit    string
 	kind    agg.Kind // see Engine.weighting
+	hold    int64    // of a sample with a kind; 0 for a bad reading
 
 	window   *payload.Window // of an aggregate
 	interval int64           // see payload.Reading.Interval; only for a silence rule
@@ -42,6 +43,7 @@ func (e *Engine) collect(m *message) {
 			case r.IsBad():
 				if mt.measure {
 					e.skip(mt.rule, skipBadQuality, r.Device)
+					e.collectEnd(m, mt, r)
 				}
 			case mt.Function != "silence":
 				e.collectValue(m, mt, r)
@@ -98,7 +100,23 @@ func (e *Engine) collectValue(m *message, mt *match, r *payload.Reading) {
 			e.skip(mt.rule, skipWrongUnit, r.Device)
 			return
 		}
+		if s.kind != agg.Unknown {
+			s.hold = e.holdOf(r)
+		}
 		e.noteMixedUnits(&s)
+		e.put(m, &s)
+	}
+}
+
+// collectEnd adds a bad reading to an average, in which it ends the value before it.
+func (e *Engine) collectEnd(m *message, mt *match, r *payload.Reading) {
+	t, timed := m.timeOf(r, mt.rule)
+	if mt.Function != "average" || !timed || !r.Primary && len(mt.Measures) == 0 {
+		return
+	}
+	s := sample{match: mt, from: m.names(r), name: r.Name, time: t, unit: r.Unit, deviceID: r.DeviceID}
+	s.group, s.kind = mt.seriesGroup(s.from, m.isMain(r)), e.weighting(mt.rule, r)
+	if s.convertTo(mt.Unit) {
 		e.put(m, &s)
 	}
 }
@@ -146,7 +164,8 @@ func (e *Engine) collectFields(m *message) {
 			e.note(mt.rule, SkipNoField, subject.Device)
 			continue
 		}
-		s.kind = e.weighting(mt.rule, &payload.Reading{DeviceID: subject.DeviceID, Measure: s.from.Measure})
+		field := &payload.Reading{DeviceID: subject.DeviceID, Measure: s.from.Measure}
+		s.kind, s.hold = e.weighting(mt.rule, field), e.holdOf(field)
 		if s.group = mt.seriesGroup(s.from, true); mt.counts() {
 			s.group = mt.messageGroup(m, s.from)
 		}

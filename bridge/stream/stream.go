@@ -48,6 +48,8 @@ type Options struct {
 	Logger     *slog.Logger
 	// Registry has the devices. Nil: the resolver of Mappings.
 	Registry *inventory.Registry
+	// Interval, if set, returns the interval that the history has learnt for a series, or 0.
+	Interval func(deviceID, measure string) time.Duration
 	// Inspector, if not nil, is a client that others share for requests that do not wait.
 	Inspector *kgo.Client
 	// GroupLimit limits the groups of each topic. 0 means 1,000,000.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/crc32"
 	"maps"
+	"math"
 	"slices"
 
 	agg "sluice/bridge/internal/aggregate"
@@ -42,14 +43,25 @@ func (e *Engine) weighting(r *rule, reading *payload.Reading) agg.Kind {
 	set := agg.ParseKind(e.registry.Kinds(reading.DeviceID)[reading.Measure])
 	kind := r.kinds.Of(set, reading.Measure, reading.Unit, payload.Number)
 	switch isRate := r.Function == "rate"; {
-	case isRate && kind.IsRegister():
-		return agg.Counter
-	case !isRate && kind == agg.Angle:
+	case isRate && kind.IsRegister(), !isRate && kind == agg.Angle:
 		return kind
 	case isRate:
 		return agg.Unknown
 	}
 	return agg.Gauge
+}
+
+// holdOf returns the longest time for which a reading counts in an average.
+func (e *Engine) holdOf(r *payload.Reading) int64 {
+	set := e.registry.Measuring(r.DeviceID, r.Measure)
+	series := agg.Series{Interval: set.Interval.Milliseconds(), HeldBack: r.Interval}
+	if series.Interval == 0 && e.learnt != nil && r.Value.Kind() != payload.Boolean {
+		series.Learnt = e.learnt(r.DeviceID, r.Measure).Milliseconds()
+	}
+	if series.Every(agg.Gauge) == 0 {
+		return math.MaxInt64
+	}
+	return series.Hold(agg.Gauge).Reach
 }
 
 // weightedCell returns a sample as a cell that has no neighbours yet.
@@ -58,10 +70,14 @@ func (g *group) weightedCell(s *sample) cell {
 	if g.Device == "" {
 		c.count = max(1, crc32.Checksum([]byte(s.from.Zone+"/"+s.from.Device+"/"+s.from.Measure), castagnoli))
 	}
-	if s.kind != agg.Counter {
-		c.weight, c.aux = float32(g.reach(c.kind)), 1
+	if !s.kind.IsRegister() {
+		c.weight, c.aux = float32(min(s.hold, g.reach(c.kind))), 1
 	}
-	if w := s.window; w != nil && s.kind == agg.Counter {
+	if s.hold == 0 { // a bad reading only ends the value before it
+		c.aux = 0
+		return c
+	}
+	if w := s.window; w != nil && s.kind.IsRegister() {
 		if c.value = w.Last; !w.Ends {
 			c.value = w.Min // the mean of a window with a reset was never the counter's value
 		}
@@ -99,9 +115,11 @@ func (g *group) link(a, b *cell) {
 	a.links, b.links = a.links|linkedAfter, b.links|linkedBefore
 	switch {
 	case a.merged || a.kind == agg.Unknown:
-	case a.kind != agg.Counter:
+	case !a.kind.IsRegister():
 		a.weight = min(a.weight, float32(gap))
-	case b.kind == agg.Counter && !b.merged:
+	case !a.kind.Trusted(a.value, b.value):
+		b.weight, b.aux = 0, 0
+	case b.kind.IsRegister() && !b.merged:
 		const minute = 60_000
 		b.weight = float32(min(gap, g.rule.Window.Milliseconds()))
 		b.aux = float32((b.value - a.value + agg.Carry(a.value, b.value)) * minute / float64(gap))
@@ -152,9 +170,9 @@ func compareCells(a, b cell) int {
 // simultaneous combines two readings of a device that have one time, as the history does.
 func (g *group) simultaneous(a, b cell) cell {
 	switch {
-	case a.kind != b.kind:
+	case a.kind != b.kind, !a.kind.IsRegister() && a.aux == 0:
 		return b
-	case a.kind == agg.Counter:
+	case a.kind.IsRegister():
 		a.value = min(a.value, b.value)
 	default:
 		mean := agg.Mean{Kind: a.kind, Unit: g.unit}
@@ -198,7 +216,7 @@ func (g *group) average(start int64, at tick, first, n int) (float64, bool) {
 func (r *rule) consumption(cells []cell) (float64, bool) {
 	var mean agg.Mean
 	for i := range cells {
-		if c := &cells[i]; c.kind == agg.Counter {
+		if c := &cells[i]; c.kind.IsRegister() {
 			mean.Add(c.weighed(), float64(c.weight))
 		}
 	}
@@ -208,7 +226,7 @@ func (r *rule) consumption(cells []cell) (float64, bool) {
 
 // weighed returns the number that a cell's weight applies to.
 func (c *cell) weighed() float64 {
-	if c.kind == agg.Counter && !c.merged {
+	if c.kind.IsRegister() && !c.merged {
 		return float64(c.aux)
 	}
 	return c.value
@@ -216,7 +234,7 @@ func (c *cell) weighed() float64 {
 
 // holdsAt reports whether the value of a reading still counts at a later time.
 func (c *cell) holdsAt(ms int64) bool {
-	return !c.merged && c.kind != agg.Counter && c.time+int64(c.weight) > ms
+	return !c.merged && !c.kind.IsRegister() && c.time+int64(c.weight) > ms
 }
 
 func isWeighted(c cell) bool { return c.kind != agg.Unknown }
@@ -269,7 +287,7 @@ func (g *group) seal(cells []cell, room int, chosen func(*cell) bool) []cell {
 			add(c, c.time, float64(c.weight))
 		case !isWeighted(*c) || !chosen(c) || len(out)+len(shares)+len(cells)-i <= room:
 			out = append(out, *c)
-		case c.kind == agg.Counter:
+		case c.kind.IsRegister():
 			add(c, c.time, float64(c.weight))
 		default:
 			for at, end := c.time, c.time+int64(c.weight); at < end; at = (at/step + 1) * step {
@@ -290,7 +308,7 @@ func (g *group) seal(cells []cell, room int, chosen func(*cell) bool) []cell {
 // unweigh turns the weighted cells that another function has stored into sums of one reading.
 func (g *group) unweigh() {
 	foreign := func(c cell) bool {
-		if c.kind == agg.Counter {
+		if c.kind.IsRegister() {
 			return g.rule.Function != "rate"
 		}
 		return isWeighted(c) && g.rule.Function != "average"
@@ -298,7 +316,7 @@ func (g *group) unweigh() {
 	if !slices.ContainsFunc(g.cells, foreign) {
 		return
 	}
-	g.cells = slices.DeleteFunc(g.cells, func(c cell) bool { return foreign(c) && c.merged && c.kind == agg.Counter })
+	g.cells = slices.DeleteFunc(g.cells, func(c cell) bool { return foreign(c) && c.merged && c.kind.IsRegister() })
 	for i, c := range g.cells {
 		if foreign(c) {
 			g.cells[i] = cell{time: c.time, value: c.value, count: 1}

@@ -148,3 +148,44 @@ func TestWeightedCellsAreHiddenFromEarlierReleases(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// The power is 3,000 W for ten minutes, and 100 W after an hour without a measurement.
+func TestAverageLeavesOutWhatWasNotMeasured(t *testing.T) {
+	all := series("city/z/power/m", 100, msMinute, func(ms int64) float64 {
+		return []float64{3000, 100}[min(1, ms/(10*msMinute))]
+	})
+	outage := slices.Concat(all[:10], all[70:])
+	failure := slices.Clone(all)
+	for i := 10; i < 70; i++ {
+		failure[i].Value = []byte(`{"value":0,"quality":"badSensorFailure"}`)
+	}
+	rule := Rule{Name: "r", Topic: "t", By: "device", Window: 20 * time.Minute, Below: new(200.0)}
+	learnt := func(e *Engine) { e.learnt = func(string, string) time.Duration { return time.Minute } }
+	for name, c := range map[string]struct {
+		records []delivery
+		prepare func(*Engine)
+	}{"outage": {outage, learnt}, "failure": {failure, nil}} {
+		model := &bridgeModel{t: t, rules: []Rule{rule}, prepare: c.prepare}
+		changes := model.run(c.records, all[len(all)-1].at)
+		if len(changes) == 0 || changes[0].Time.Sub(began) > 72*time.Minute {
+			t.Errorf("%s: the average must be 100 W as soon as the meter is back: %q", name, periods(changes))
+		}
+	}
+}
+
+func TestRateLeavesOutGlitches(t *testing.T) {
+	for _, wrong := range []float64{0, 4294967.295} {
+		records := series("city/z/pulse_counter/m", 60, msMinute, func(ms int64) float64 {
+			if ms == 30*msMinute {
+				return wrong
+			}
+			return 12000 + float64(ms/msMinute)
+		})
+		for limit, fires := range map[float64]bool{0.9: true, 1.1: false} {
+			rule := Rule{By: "device", Function: "rate", Window: 10 * time.Minute, Above: &limit}
+			if got := breachesFor(t, rule, records); (got != nil) != fires {
+				t.Errorf("with a false %v, a rate above %v gives %q", wrong, limit, got)
+			}
+		}
+	}
+}

@@ -152,6 +152,7 @@ func (w *worker) turn(ctx context.Context) error {
 	}
 	began := time.Now()
 	w.engine.setDecoder(w.s.o.Mappings.Decoder(), w.s.o.Registry)
+	w.engine.learnt = w.s.o.Interval
 	w.engine.SetClock(began.UnixMilli())
 	for r := w.source.next(); r != nil; r = w.source.next() {
 		if w.take(r, began.UnixMilli()); time.Since(began) > turnMax {

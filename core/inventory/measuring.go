@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"sluice/core/payload"
 )
 
 // sentinelsMax keeps the check of each reading cheap.
@@ -45,6 +47,21 @@ func (g *Registry) Measuring(id, measure string) (m Measuring) {
 
 func (d *Device) hasMeasuring() bool {
 	return len(d.Kinds)+len(d.Ranges)+len(d.Sentinels) > 0 || d.IntervalSeconds > 0
+}
+
+// QualityInvalid begins the quality of a reading that its measure's Validity rules out. Any quality that the device has
+// reported follows after a colon.
+const QualityInvalid = payload.QualityBad + "ByRegistry"
+
+func (d *Device) markInvalid(r *payload.Reading) {
+	if len(d.Ranges)+len(d.Sentinels) == 0 || r.IsBad() {
+		return
+	}
+	valid, _ := parseValidity(d.Ranges[r.Measure], d.Sentinels[r.Measure]) // an edit has checked them
+	number, numeric := r.Value.Float()
+	if numeric && r.Value.Kind() != payload.Boolean && !valid.Admits(number) {
+		r.Quality = strings.TrimSuffix(QualityInvalid+":"+r.Quality, ":")
+	}
 }
 
 // Validity says which numbers of a measure are measurements, in the unit in which the device reports them. The zero

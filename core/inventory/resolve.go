@@ -90,6 +90,7 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 			continue
 		}
 		g.index.join(own, root, in.list, r)
+		root.markInvalid(r)
 		kept = append(kept, *r)
 	}
 	return kept, rejection

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// consume sets the consumption and the coverage of a register's points, which exist for all intervals between its cells.
+// consume sets the consumption and the coverage of a register's points. All intervals between its cells have one.
 func (w *walk) consume(cells []Cell) {
 	series := w.series
 	runs, owners := make([]Run, 0, len(cells)), make([]int, 0, len(cells))
@@ -102,8 +102,8 @@ var integrals = map[string][2]string{"power": {"kW", "kWh"}, "flow": {"m3/h", "m
 // IntegralUnit returns the unit in which Integrate adds up a unit over time, or "" if it cannot.
 func IntegralUnit(unit string) string { return integrals[Quantity(unit)][1] }
 
-// Integrate turns a device's power into energy, or its flow into volume. Only the measured time counts. It reports false,
-// and changes nothing, for other points.
+// Integrate turns a device's power into energy, or its flow into volume. Only the measured time counts. It reports
+// false, and changes nothing, for other points.
 func (p *Point) Integrate() bool {
 	units, ok := integrals[Quantity(p.Unit)]
 	if !ok || p.Kind != Gauge {

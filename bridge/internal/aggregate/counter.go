@@ -26,3 +26,13 @@ func Carry(from, to float64) float64 {
 	}
 	return from - min(to, 0)
 }
+
+// Trusted reports whether the step between two values of a register is a consumption, whatever values follow. It is for
+// a caller that cannot wait for those. A counter's glitch begins and ends with a step that is not.
+func (k Kind) Trusted(from, to float64) bool {
+	if k != Counter || !jumps(from, to) {
+		return true
+	}
+	rollover := Carry(from, to) > from
+	return rollover || to > from && to <= 2*from
+}

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Rhythm learns the interval of a series from the times of its readings, so that a backlog or an import teaches the same
-// as live data. The interval only rises: one that is too long hides short gaps, but one that is too short invents them.
-// The fields are stored.
+// Rhythm learns the interval of a series from the times of its readings, so that a backlog or an import teaches the
+// same as live data. The interval only rises: one that is too long hides short gaps, but one that is too short invents
+// them. The fields are stored.
 type Rhythm struct {
 	Last   uint32 // the time of the previous reading, in seconds
 	Gap    uint16 // the upper half of a float32: the seconds between the readings of the streak

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Run is consecutive readings of a counter without a jump between them. Cells keep their runs apart, and decide nothing:
-// whether a run is a glitch depends on readings in other cells, which may arrive later.
+// Run is consecutive readings of a counter without a jump between them. Cells keep their runs apart, because whether
+// a run is a glitch depends on readings in other cells, which may arrive later.
 type Run struct {
 	From, To    int64 // the times of its first and last reading
 	First, Last float64

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Catalog lists the series. It is not a snapshot: a series appears with its first reading.
@@ -45,6 +46,16 @@ func (c Catalog) Series(id, measure string) (Series, bool) {
 		return d.describe(s), true
 	}
 	return Series{}, false
+}
+
+// Interval returns the interval that a series has been found to have, or 0.
+func (c Catalog) Interval(id, measure string) time.Duration {
+	c.table.mu.RLock()
+	defer c.table.mu.RUnlock()
+	if s := c.table.data.byID(id).find(measure); s != nil {
+		return time.Duration(s.rhythm.Interval()) * time.Millisecond
+	}
+	return 0
 }
 
 // Measures returns the measures of all series, sorted.

@@ -21,7 +21,7 @@ const (
 var (
 	errAhead  = errors.New("the reading's time is more than an hour in the future; check the device's clock")
 	errTooOld = errors.New("the reading is older than the history's retention period; check the device's clock")
-	errBad    = errors.New("the device reports a bad quality for the reading; check the sensor and its connection")
+	errBad    = errors.New("the reading has a bad quality, or is outside its valid range; check the sensor")
 )
 
 // LeftOut counts the readings that are not in the history, by reason. Those of bad quality are stored, but are in no

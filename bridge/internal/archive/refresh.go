@@ -11,9 +11,9 @@ import (
 	"sluice/bridge/internal/sorted"
 )
 
-// A stored cell is outdated if its readings would now give another: after a change of its kind, interval, valid range or
-// corrections, and after an upgrade. A query computes such cells again, and the upkeep then stores those of their days.
-// The others are stored just before their readings expire.
+// A stored cell is outdated if its readings would now give another: after a change of its kind, interval, valid range
+// or corrections, and after an upgrade. A query computes such cells again, and the upkeep then stores those of their
+// days. The others are stored just before their readings expire.
 
 // refreshCells is about how many hours one step of the upkeep examines.
 const refreshCells = 100_000

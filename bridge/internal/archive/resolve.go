@@ -2,15 +2,22 @@ package archive
 
 import (
 	"slices"
+	"strings"
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/sorted"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
 // setRow makes a row of a record's reading.
 func setRow(row *sorted.Row, r *feed.Record, one *payload.Reading) {
+	if own, marked := strings.CutPrefix(one.Quality, inventory.QualityInvalid); marked { // the registry may change
+		reported := *one
+		reported.Quality = strings.TrimPrefix(own, ":")
+		one = &reported
+	}
 	row.SetReading(one)
 	switch {
 	case isImport(r):

@@ -174,8 +174,8 @@ type interval struct {
 }
 
 // update adds the cells of some readings, which are not stored yet, to the stored cells of a table. That is exact if
-// the readings lie before or after the stored ones, and the rules are unchanged. The other cells are computed again from
-// all their readings, or keep an estimate if some of those no longer exist.
+// the readings lie before or after the stored ones, and the rules are unchanged. The other cells are computed again
+// from all their readings, or keep an estimate if some of those no longer exist.
 func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, in readingSet) error {
 	var inexact []interval
 	for key, stored := range cells {

@@ -8,11 +8,7 @@ import (
 	"sluice/bridge/internal/correction"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
-	"sluice/core/payload"
 )
-
-// qualityInvalid is the quality that a reading gets outside its measure's valid range, or as one of its sentinels.
-const qualityInvalid = payload.QualityBad + "OutOfRange"
 
 // rules is all that determines the cells of a series, apart from its readings.
 type rules struct {
@@ -71,7 +67,7 @@ func (r *cellReader) markInvalid(run *sorted.Run) {
 	}
 	for i := range run.Len() {
 		if run.Has(sorted.ColValue, i) && !valid.Admits(run.Float(sorted.ColValue, i)) {
-			run.SetText(sorted.ColQuality, i, qualityInvalid)
+			run.SetText(sorted.ColQuality, i, inventory.QualityInvalid)
 		}
 	}
 }

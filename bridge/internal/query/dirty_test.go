@@ -104,7 +104,8 @@ func TestStepOfASwappedMeterIsListed(t *testing.T) {
 
 func TestValidRangeAppliesToThePast(t *testing.T) {
 	r := newRig(t, DefaultLimits())
-	r.hours("a/room", "temperature", "°C", 0, 25, func(h int) float64 { return map[int]float64{5: -9999, 6: 830}[h] + 20 })
+	errors := map[int]float64{5: -9999, 6: 830}
+	r.hours("a/room", "temperature", "°C", 0, 25, func(h int) float64 { return 20 + errors[h] })
 	r.add("a/room", "temperature", 7*time.Hour+30*time.Minute, 85, `"unit":"°C"`)
 	r.send()
 	set := func(limits, sentinels string) {
@@ -115,7 +116,9 @@ func TestValidRangeAppliesToThePast(t *testing.T) {
 	set("-40..125", "85")
 	r.expectSeries("measure=temperature&step=hour", 0, 24, map[string]any{"summary": 20, "skipped": 3, "measured": 0.895})
 	r.expect("max_over_time(temperature[1d])", 24*time.Hour, "unit", "°C 20")
-	r.expectJSON(r.explored("", "/readings", "measure=temperature", 6, 7), `"value":"850","quality":"badOutOfRange"`)
+	r.expectJSON(r.explored("", "/readings", "measure=temperature", 6, 7), `"value":"850","quality":"badByRegistry"`)
+	r.add("a/room", "temperature", 9*time.Hour+30*time.Minute, 900, `"unit":"°C"`)
+	r.send()
 	set("", "")
-	r.expectSeries("measure=temperature&step=hour", 0, 24, map[string]any{"max": 850})
+	r.expectSeries("measure=temperature&step=hour", 0, 24, map[string]any{"max": 900})
 }

@@ -121,6 +121,8 @@ type average struct {
 	Max     float64 `json:"max"`
 	Count   int     `json:"count"`
 	Boolean bool    `json:"boolean,omitempty"`
+	// Sum is set for meters, whose average means nothing. It includes the last values of the inactive ones.
+	Sum *float64 `json:"sum,omitempty"`
 	// Inactive and OtherUnit count the devices that are left out. With Stale, all are inactive and their last values
 	// are used.
 	Inactive  int  `json:"inactive,omitempty"`
@@ -149,6 +151,9 @@ func averagesOf(rows []*row) []average {
 			byName[m.Name] = &average{
 				Measure: m.Name, Unit: m.Unit, Stale: m.Silent, mean: aggregate.Mean{Kind: kind, Unit: m.Unit},
 			}
+			if kind.Consumes() && aggregate.Quantity(m.Unit) != "time" {
+				byName[m.Name].Sum = new(0.0)
+			}
 		}
 		if !m.Text {
 			byMeasure[m] = byName[m.Name]
@@ -174,6 +179,9 @@ func averagesOf(rows []*row) []average {
 
 func (a *average) add(v value) {
 	number, ok := a.convert(v)
+	if ok && a.Sum != nil {
+		*a.Sum += number
+	}
 	switch {
 	case !ok:
 		a.OtherUnit++

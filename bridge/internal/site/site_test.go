@@ -343,3 +343,16 @@ func TestTileOrigin(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceAddsUpItsMeters(t *testing.T) {
+	active := &measure{Measure: current.Measure{Name: "energy", Unit: "kWh"}}
+	silent := &measure{Measure: current.Measure{Name: "energy", Unit: "Wh", Silent: true}}
+	got := averagesOf([]*row{
+		{values: []value{{measure: active, number: 1200}}},
+		{values: []value{{measure: active, number: 300}}},
+		{values: []value{{measure: silent, number: 4000}}},
+	})
+	if len(got) != 1 || got[0].Sum == nil || *got[0].Sum != 1504 || got[0].Inactive != 1 {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -89,7 +89,7 @@ function Contents({ place, select, measure, children }) {
   return html`
     <div class="values" role="group" aria-label=${t("values")}>
       ${measures.map((m) => html`
-        <button key=${m.measure} type="button" title=${t("averageOf", { n: m.count })}
+        <button key=${m.measure} type="button" title=${m.sum === undefined && t("averageOf", { n: m.count })}
           class=${m.stale ? "old" : ""} aria-pressed=${m.measure === measure}
           onClick=${() => setQuery({ measure: m.measure === measure ? null : m.measure, at: null })}>
           <span class="soft">${measureName(m.measure)}</span><strong>${averageText(m)}</strong>

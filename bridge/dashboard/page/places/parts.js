@@ -4,7 +4,7 @@ import {
 } from "../ui/index.js";
 
 /**
- * @typedef {{measure: string, unit?: string, average: number, min: number, max: number, count: number,
+ * @typedef {{measure: string, unit?: string, average: number, sum?: number, min: number, max: number, count: number,
  *   boolean?: boolean, inactive?: number, other_unit?: number, stale?: boolean}} Average
  * @typedef {{place: string, counts: Record<string, number>, severity?: string, received?: number,
  *   measures: Average[]}} Place
@@ -12,11 +12,13 @@ import {
 
 const t = words({
   en: {
+    sumOf: "{value} in total",
     alerts: ["{n} alert", "{n} alerts"], alerting: "{n} alerting", on: "{n} of {of} on", yes: "Yes: {n} of {of}",
     range: "{low} to {high}", stale: "All devices are inactive",
     inactive: "{n} inactive left out", otherUnit: "{n} in another unit left out",
   },
   fr: {
+    sumOf: "{value} au total",
     alerts: ["{n} alerte", "{n} alertes"], alerting: "{n} en alerte",
     on: ["{n} allumé sur {of}", "{n} allumés sur {of}"], yes: "Oui\u00a0: {n} sur {of}",
     range: "de {low} à {high}",
@@ -53,6 +55,9 @@ const decimalsOf = (/** @type {Average} */ m) => Math.max(m.max, -m.min) < 10 ? 
 /** @param {Average} m @returns {string} such as "12.5 °C" or "3 of 4 on" */
 export function averageText(m) {
   if (!m.count) return "–";
+  if (m.sum !== undefined && m.count + (m.inactive || 0) > 1) {
+    return t("sumOf", { value: quantity(m.sum, m.unit, decimalsOf(m)) });
+  }
   if (!m.boolean) return quantity(m.average, m.unit, decimalsOf(m));
   if (m.count === 1) return stateName(m.measure, m.max);
   return t(isSwitch(m.measure) ? "on" : "yes", { n: Math.round(m.average * m.count), of: m.count });
