@@ -8,6 +8,7 @@ import (
 
 	"sluice/bridge/history"
 	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/load"
 	"sluice/core/objstore"
 	"sluice/core/vfs"
 )
@@ -37,6 +38,7 @@ func (b *Bridge) openHistory() (err error) {
 	h := (*history.History)(a)
 	b.options.History = h
 	b.options.Handlers["/iceberg/"] = forViewersOfAll(http.StripPrefix("/iceberg", a.RESTCatalog()))
+	b.addRoutes(load.New(a, b.devices, b.state.Connect).Routes())
 	b.addComponent("history", "stores past readings for the dashboard", a.Run)
 	b.addStatus("history", a.Metrics(), func() any { return h.Status() })
 	b.addCheck("history", "warning", a.Health)

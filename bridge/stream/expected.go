@@ -23,6 +23,9 @@ func (r *rule) watchesRegistry() bool {
 
 // expects reports whether a device must report in the rule's topic, if the rule's patterns and selector match it.
 func (r *rule) expects(d *inventory.Device) bool {
+	if d.State == inventory.Expected && d.Tags["imported"] != "" { // it exists only for its past readings
+		return false
+	}
 	return r.watchesRegistry() && (d.State == inventory.Expected || r.selector != nil &&
 		(d.State == inventory.Active || d.State == inventory.Conflicting) &&
 		(d.Seen.Topic == "" || d.Seen.Topic == r.Topic))

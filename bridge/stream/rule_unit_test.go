@@ -20,7 +20,8 @@ func TestThresholdHasAUnit(t *testing.T) {
 			"hall 150 kW", "school 20 kW", "pump 800 W", "plant 0.2 MW", "line 230 V", "bare 120",
 		} {
 			device, value, _ := strings.Cut(reading, " ")
-			e.Add(Record{Offset: int64(i), Key: "city/z/power/" + device, Value: []byte(value), Time: began.UnixMilli()})
+			key := "city/z/power/" + device
+			e.Add(Record{Offset: int64(i), Key: key, Value: []byte(value), Time: began.UnixMilli()})
 		}
 		var got []string
 		for _, c := range e.Changes() {

@@ -126,7 +126,7 @@ func (a *Archive) join(ctx context.Context, v *View) (bool, error) {
 
 // joinable returns as many of the first partitions as fit into a range, and their size.
 func (v *View) joinable(t Table, partitions []iceberg.Summary) (_ []iceberg.Summary, bytes int64) {
-	if from, _ := t.bounds(partitions[0].Partition); from+dayMs <= v.KeptFrom(t) { // split would undo it
+	if from, _ := t.bounds(partitions[0].Partition); from+dayMs <= v.keptFrom(t) { // split would undo it
 		return nil, 0
 	}
 	var rows int64
@@ -168,7 +168,7 @@ func (a *Archive) split(ctx context.Context, v *View) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		kept := t.partitionOf(v.KeptFrom(t))
+		kept := t.partitionOf(v.keptFrom(t))
 		for _, p := range partitions {
 			first, last := p.Partition.First(), p.Partition.Last()
 			switch {

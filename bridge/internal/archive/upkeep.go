@@ -168,8 +168,8 @@ func (a *Archive) forget(_ context.Context, v *View) (bool, error) {
 	return false, nil
 }
 
-// KeptFrom returns the time before which the upkeep deletes a table's rows.
-func (v *View) KeptFrom(t Table) int64 {
+// keptFrom returns the time before which the upkeep deletes a table's rows.
+func (v *View) keptFrom(t Table) int64 {
 	if t == Readings {
 		return v.a.cutoff(t)
 	}
@@ -179,7 +179,7 @@ func (v *View) KeptFrom(t Table) int64 {
 // expire deletes the oldest partitions that are past their retention.
 func (a *Archive) expire(ctx context.Context, v *View) (bool, error) {
 	for _, t := range sortedTables {
-		before := v.KeptFrom(t)
+		before := v.keptFrom(t)
 		p, ok, err := v.oldest(ctx, t, before)
 		if err != nil {
 			return false, err

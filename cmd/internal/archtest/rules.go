@@ -110,6 +110,9 @@ func (t *Tree) refuse(dir, target string) string {
 	case "core":
 		return t.refuseInCore(dir, to)
 	case "edge", "bridge":
+		if dir == "bridge/internal/load" && to == "firmware-sim/recording" {
+			return "" // the one reader of recordings; the simulator may import nothing, so it lives there
+		}
 		return refuseOutsideCore(from, to)
 	case "firmware-sim", "loadtest":
 		if first(to) != from {

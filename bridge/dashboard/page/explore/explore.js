@@ -9,6 +9,7 @@ import { useAlerts } from "./chart.js";
 import { csvLink, exportLink, useExploration, zoneOf } from "./data.js";
 import { Figure } from "./figure.js";
 import { comparedIn } from "./history.js";
+import { ImportButton } from "./import.js";
 import { MeasureChips, useMeasures } from "./measures.js";
 import { CopyLink, RangePicker, rangeOfLink, withoutOldRange } from "./range.js";
 import { Suspects } from "./suspects.js";
@@ -52,6 +53,7 @@ export function Explore({ query }) {
   const file = !suspects && raw ? measures.length > 0 && exportLink(question, spanOf(question.range, zone), "raw")
     : data && !loading && csvLink(question, data);
   const actions = html`
+    <${ImportButton} />
     <${CopyLink} range=${question.range} zone=${zone} values=${{ measure: measures, timezone: zone }} />
     ${can("edit") && data && html`
       <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}

@@ -32,9 +32,9 @@ export class ApiError extends Error {
 /** @param {string} path below api/v1 @param {import("./route.js").Values} [values] */
 export const api = (path, values) => "api/v1/" + withQuery(path, values);
 
-/** @param {string} url @param {RequestInit} options @returns {Promise<any>} */
-async function request(url, options) {
-  const timeout = AbortSignal.timeout(requestTimeoutMs);
+/** @param {string} url @param {RequestInit} options @param {number} [timeoutMs] @returns {Promise<any>} */
+async function request(url, options, timeoutMs = requestTimeoutMs) {
+  const timeout = AbortSignal.timeout(timeoutMs);
   let response, text;
   try {
     response = await fetch(url,
@@ -53,11 +53,17 @@ async function request(url, options) {
 export const get = (url, signal) => request(url, { signal });
 
 const edits = store(0);
-/** @param {string} url from api() @param {unknown} body @returns {Promise<any>} for a POST that changes nothing */
-export const ask = (url, body) =>
-  request(url, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
-/** @param {string} url @param {unknown} [body] @returns {Promise<any>} Afterwards, every useApi loads again. */
-export const post = (url, body = {}) => ask(url, body).finally(() => edits.set(edits.value + 1));
+/**
+ * @param {string} url from api() @param {unknown} body @param {number} [timeoutMs]
+ * @returns {Promise<any>} for a POST that changes nothing
+ */
+export const ask = (url, body, timeoutMs) => request(url,
+  { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) }, timeoutMs);
+/**
+ * @param {string} url @param {unknown} [body] @param {number} [timeoutMs]
+ * @returns {Promise<any>} Afterwards, every useApi loads again.
+ */
+export const post = (url, body = {}, timeoutMs) => ask(url, body, timeoutMs).finally(() => edits.set(edits.value + 1));
 
 /**
  * useApi loads a URL, and again after each pause and each post. It keeps the previous data meanwhile, and after a

@@ -20,8 +20,8 @@ import (
 
 // HistoryCommand returns `sluice history`.
 func HistoryCommand() *cobra.Command {
-	return cli.Parent("history", "Export, correct, erase or rebuild the history of readings", exportCommand(),
-		suspectsCommand(), correctCommand(), eraseCommand(), erasuresCommand(), rebuildCommand())
+	return cli.Parent("history", "Export, import, correct, erase or rebuild the history of readings", exportCommand(),
+		importCommand(), suspectsCommand(), correctCommand(), eraseCommand(), erasuresCommand(), rebuildCommand())
 }
 
 type export struct {

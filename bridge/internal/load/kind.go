@@ -1,0 +1,126 @@
+package load
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/internal/aggregate"
+	"sluice/core/payload"
+)
+
+// risesMin is how many readings show a register without any other evidence.
+const risesMin = 20
+
+// amountWords are in the names of what is consumed, produced or counted, in the languages of common exports.
+var amountWords = strings.Fields("consum conso usage verbruik verbrauch levering afname offtake injecti energy " +
+	"énergie energie einspeisung bezug electricity strom gas gaz water wasser import export rain precip pluie puls")
+
+var amountUnits = strings.Fields("Wh kWh MWh MJ GJ kvarh kVAh m3 m³ l therms gal ccf")
+
+// notAmountWords mark a level or a rate of such a thing.
+var notAmountWords = strings.Fields("price prix rate prob cpu memory disk battery level niveau capacity " +
+	"temp tank pressure flow resistance leak drain")
+
+// shape describes how the values of a series change. It skips zeros, because a register that fails reports them.
+type shape struct {
+	rises, falls, resets int     // a reset is a fall to less than half
+	risen, fallen        float64 // without the resets
+	days                 float64
+}
+
+func shapeOf(points []point) shape {
+	s := shape{days: float64(points[len(points)-1].nanos-points[0].nanos) / float64(24*time.Hour)}
+	previous := 0.0
+	for _, p := range points {
+		v := math.Abs(math.Float64frombits(p.bits)) // some files have production as a negative number
+		switch {
+		case p.kind != payload.Number || v == 0:
+			continue
+		case previous == 0:
+		case v > previous:
+			s.rises, s.risen = s.rises+1, s.risen+v-previous
+		case v < previous/2:
+			s.resets++
+		case v < previous:
+			s.falls, s.fallen = s.falls+1, s.fallen+previous-v
+		}
+		previous = v
+	}
+	return s
+}
+
+// fluctuates reports whether the values fall too much for a register, which may jitter and be reset.
+func (s shape) fluctuates() bool {
+	often := s.falls+s.resets > 1 && (s.falls+s.resets)*4 > s.rises
+	onlyJitter := s.fallen*2 <= s.risen && s.resets*10 <= s.rises
+	return often && !onlyJitter
+}
+
+// kindOf returns the kind that suits the name, the unit and the values of a series.
+func kindOf(s *series, measure, unit string) aggregate.Kind {
+	named := aggregate.KindOf(aggregate.Unknown, measure, unit, s.points[0].kind)
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(measure), w) })
+	}
+	flows := slices.Contains(amountUnits, unit) || (unit == "" || unit == "mm") && has(amountWords...)
+	flows = flows && !has(notAmountWords...) || named.Consumes()
+	sh := shapeOf(s.points)
+	longRise := unit == "" && named == aggregate.Gauge && sh.rises >= risesMin && (sh.falls+sh.resets)*20 <= sh.rises
+	switch {
+	case s.amount:
+		return aggregate.Amount
+	case s.points[0].kind != payload.Number, !flows && !longRise:
+		return named
+	case sh.fluctuates():
+		return aggregate.Amount
+	case sh.rises < 3:
+		return named
+	case sh.resets >= 2 && float64(sh.resets) >= sh.days/3, named == aggregate.Resetting, has("today", "daily"):
+		return aggregate.Resetting
+	}
+	return aggregate.Counter
+}
+
+// guessKind is kindOf, except that a series of zeros is like the others of its file that have its unit.
+func (p *plan) guessKind(t *target) aggregate.Kind {
+	isZero := func(s *series) bool { return !slices.ContainsFunc(s.points, func(p point) bool { return p.bits != 0 }) }
+	guess := kindOf(t.series, t.about.Measure, t.about.Unit)
+	if guess != aggregate.Counter || !isZero(t.series) {
+		return guess
+	}
+	for _, other := range p.targets {
+		if other.about.Unit == t.about.Unit && !isZero(other.series) {
+			return kindOf(other.series, other.about.Measure, other.about.Unit)
+		}
+	}
+	return guess
+}
+
+// intervalOf returns the median time between readings, or 0.
+func intervalOf(points []point) time.Duration {
+	const samplesMax = 1000
+	var gaps []int64
+	for i := 1; i < len(points); i += 1 + len(points)/samplesMax {
+		gaps = append(gaps, points[i].nanos-points[i-1].nanos)
+	}
+	if len(gaps) == 0 {
+		return 0
+	}
+	slices.Sort(gaps)
+	return time.Duration(gaps[(len(gaps)-1)/2])
+}
+
+// startOf returns the start of an interval that ends at a time. Days and months follow the calendar.
+func startOf(end time.Time, interval time.Duration) time.Time {
+	const day = 24 * time.Hour
+	switch days := int(interval.Round(day) / day); {
+	case interval < day-time.Hour:
+		return end.Add(-interval)
+	case days >= 28 && days <= 31 && end.Day() <= 28:
+		return end.AddDate(0, -1, 0)
+	default:
+		return end.AddDate(0, 0, -days)
+	}
+}

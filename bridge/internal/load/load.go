@@ -1,0 +1,213 @@
+package load
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/topics"
+	"sluice/core/inventory"
+	"sluice/core/payload"
+	"sluice/core/payload/canonical"
+	"sluice/core/systopic"
+	"sluice/core/topiclog"
+)
+
+const (
+	// sliceLength is the span of the readings that are written together. The history then writes each partition about
+	// once, and an import that breaks off has whole months.
+	sliceLength = 32 * 24 * time.Hour
+	// batchRecords are written at once, and take about 4 MB.
+	batchRecords = 10_000
+)
+
+// Service serves the route. The dashboard runs one request of it at a time, which bounds the memory.
+type Service struct {
+	history  *archive.Archive
+	registry *inventory.Registry
+	connect  func(...kgo.Opt) (*kgo.Client, error)
+	written  *metrics.Counter
+}
+
+// New returns the service. connect returns a new client for each request.
+func New(
+	history *archive.Archive, registry *inventory.Registry, connect func(...kgo.Opt) (*kgo.Client, error),
+) *Service {
+	s := &Service{history: history, registry: registry, connect: connect}
+	s.written = history.Metrics().NewCounter("sluice_history_imported_readings_total")
+	return s
+}
+
+type importRequest struct {
+	Name    string  `json:"name"` // of the file
+	File    []byte  `json:"file"`
+	Options Options `json:"options"`
+	Preview bool    `json:"preview"`
+}
+
+// Routes returns the routes by method and path.
+func (s *Service) Routes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
+		// Import a file of readings into the history. `file` is in base64, and may be compressed with gzip. With
+		// `preview`, nothing is changed. It needs the permission to edit all devices.
+		// - Request: importRequest
+		// - Response: Report
+		"POST /api/v1/history/import": s.serve,
+	}
+}
+
+func invalid(err error) error {
+	return dashboard.StatusError{Status: http.StatusBadRequest, Message: err.Error()}
+}
+
+// serve needs all devices, because a file may name any device, and creates those that do not exist.
+func (s *Service) serve(ctx context.Context, r *dashboard.Request) (any, error) {
+	if err := grant.RequireAll(ctx, grant.Edit); err != nil {
+		return nil, err
+	}
+	var in importRequest
+	if json.Unmarshal(r.Body, &in) != nil {
+		return nil, invalid(errors.New("invalid request: send a JSON object with the fields of the API reference"))
+	}
+	if in.Preview {
+		grant.NoChange(ctx)
+	}
+	return s.run(ctx, &in, grant.From(ctx).Name)
+}
+
+func (s *Service) run(ctx context.Context, in *importRequest, author string) (*Report, error) {
+	report := &Report{Series: []SeriesReport{}, Notes: []Note{}}
+	f, err := read(ctx, in.File, in.Options, report)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	p, err := newPlan(f, in.Name)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	client, err := s.connect()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	err = p.findDevices(s.registry, func(edits []inventory.Edit) ([]inventory.Outcome, error) {
+		return s.registry.Edit(ctx, client, author, edits, true)
+	})
+	if err != nil {
+		return nil, err
+	}
+	// Readings of an import that broke off may still be in the topic.
+	if err := s.history.AwaitImports(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.viewing(func(v *archive.View) error { return p.compare(ctx, v) }); err != nil {
+		return nil, err
+	}
+	if !in.Preview {
+		if err := topics.Ensure(ctx, kadm.NewClient(client), systopic.Imports); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := s.registry.Edit(ctx, client, author, p.edits(), in.Preview); err != nil {
+		return nil, err
+	}
+	if in.Preview || report.New == 0 {
+		return report, nil
+	}
+	if err := s.history.Discard(ctx, p.discards); err != nil {
+		return nil, fmt.Errorf("delete the aggregates that the file replaces: %w", err)
+	}
+	if err := s.write(ctx, client, p); err != nil {
+		return nil, fmt.Errorf("%w; repeat the import to add the rest", err)
+	}
+	if err := s.history.AwaitImports(ctx); err != nil {
+		return nil, err
+	}
+	return report, s.viewing(func(v *archive.View) error { return p.verify(ctx, v) })
+}
+
+func (s *Service) viewing(use func(*archive.View) error) error {
+	v, err := s.history.View()
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+	return use(v)
+}
+
+// write produces the readings of each series in the order of their times.
+func (s *Service) write(ctx context.Context, client *kgo.Client, p *plan) error {
+	var batch []*kgo.Record
+	next, left := make([]int, len(p.targets)), p.report.New
+	for end := p.first(); left > 0; {
+		end += sliceLength.Milliseconds()
+		for i, t := range p.targets {
+			for ; next[i] < len(t.points) && t.points[next[i]].ms() < end; next[i]++ {
+				batch, left = append(batch, p.record(t, t.points[next[i]])), left-1
+				if len(batch) < batchRecords && left > 0 {
+					continue
+				}
+				if err := topiclog.Append(ctx, client, batch...).FirstErr(); err != nil {
+					return err
+				}
+				s.written.Add(len(batch))
+				batch = batch[:0]
+			}
+		}
+	}
+	return nil
+}
+
+// first returns the time of the earliest reading to write, in milliseconds.
+func (p *plan) first() int64 {
+	first := time.Now().UnixMilli()
+	for _, t := range p.targets {
+		if len(t.points) > 0 {
+			first = min(first, t.points[0].ms())
+		}
+	}
+	return first
+}
+
+var recordHeaders = []kgo.RecordHeader{{Key: canonical.HeaderFormat, Value: []byte("reading")}}
+
+// record has the id of the device as its key.
+func (p *plan) record(t *target, one point) *kgo.Record {
+	zone, _, _ := strings.Cut(t.device.Location(), "/")
+	r := payload.Reading{
+		Device: t.device.Name, Zone: zone, Measure: t.about.Measure, Unit: t.about.Unit, Labels: t.labels,
+		Value: p.valueOf(one), Quality: p.words[one.quality], Historical: true,
+	}
+	r.SetTime(time.Unix(0, one.nanos))
+	return &kgo.Record{
+		Topic: systopic.Imports, Key: []byte(t.device.ID), Value: canonical.Append(make([]byte, 0, 192), &r),
+		Headers: recordHeaders,
+	}
+}
+
+// verify counts the readings that were written and are not in the history.
+func (p *plan) verify(ctx context.Context, v *archive.View) error {
+	for _, t := range p.targets {
+		found, err := p.matches(ctx, v, t, false)
+		if err != nil {
+			return fmt.Errorf("the readings were written, but could not be verified: %w", err)
+		}
+		if first := slices.Index(found, matchNone); first >= 0 {
+			lost := len(slices.DeleteFunc(found, func(m match) bool { return m != matchNone }))
+			p.report.note(noteLost, lost, t.about.Measure+", "+p.format(t.points[first].ms()))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package load
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// units maps the spellings of units in titles to Sluice's. Those that differ only in case, such as mW and MW, and
+// single letters, must be spelled exactly.
+var units = func() map[string]string {
+	all := map[string]string{
+		"m³": "m3", "m^3": "m3", "m³/h": "m3/h", "degc": "°C", "deg c": "°C", "ºc": "°C", "degf": "°F", "deg f": "°F",
+		"litres": "l", "liters": "l", "liter": "l", "litre": "l", "L": "l", "kilowatt-hours": "kWh",
+		"kwh/hh": "kWh", "gallons": "gal",
+	}
+	for unit := range strings.FieldsSeq("W V A K J l m g % ° mW MW mV mA mm cm km kg Pa") {
+		all[unit] = unit
+	}
+	for unit := range strings.FieldsSeq("Wh kWh MWh MJ GJ kW kV VA kVA kvar kvarh kVAh m3 m3/h l/s l/min l/h °C °F " +
+		"hPa kPa mbar bar psi Hz ppm ppb m/s km/h mph W/m2 µg/m³ therms gal ccf") {
+		all[strings.ToLower(unit)] = unit
+	}
+	return all
+}()
+
+// unitOf returns the unit that a word spells, or "".
+func unitOf(word string) string {
+	if unit, ok := units[word]; ok {
+		return unit
+	}
+	if lower := strings.ToLower(word); len(lower) > 1 && lower != "mw" {
+		return units[lower]
+	}
+	return ""
+}
+
+func bracketed(text string) bool { return strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") }
+
+var (
+	titleWord      = regexp.MustCompile(`\[[^]]*]|\([^)]*\)|[^\s_.,()[\]]+`)
+	unitAfterTitle = regexp.MustCompile(`\p{Ll}([Kk]Wh|Kwh)$`)
+)
+
+// measureOf returns the measure and the unit in a title such as "Active energy Wh (A)" or "Flow [m³/h]".
+func measureOf(title string) (name, unit string) {
+	words := titleWord.FindAllStringIndex(title, -1)
+	var cut []int
+	for i, w := range words {
+		word := title[w[0]:w[1]]
+		inner := strings.TrimSpace(strings.Trim(word, "[]()"))
+		found := unitOf(inner)
+		switch {
+		case bracketed(word) && found == "":
+			found = inner
+		case inner == word && len(word) == 1 && (word != "W" && word != "%" || i < len(words)-1):
+			found = "" // such as the letter of a phase
+		case word == "(A)" && unit != "":
+			found = ""
+		}
+		if found != "" {
+			unit, cut = found, w
+		}
+	}
+	if m := unitAfterTitle.FindStringSubmatchIndex(title); m != nil && unit == "" {
+		unit, cut = "kWh", m[2:]
+	}
+	if unit != "" {
+		name = nameOf(title[:cut[0]] + " " + title[cut[1]:])
+	}
+	if name == "" {
+		name = nameOf(title)
+	}
+	if name == "" {
+		name = "value"
+	}
+	return name, unit
+}
+
+// nameOf returns a title in lower case, with underscores between its words.
+func nameOf(title string) string {
+	return strings.Join(strings.FieldsFunc(strings.ToLower(title), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r)
+	}), "_")
+}
