@@ -15,6 +15,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -226,8 +227,11 @@ func (c *chart) query(devices [][]string) archive.PointQuery {
 }
 
 func (d *Dashboard) line(ctx context.Context, v *archive.View, c *chart, s history.Series) (line, error) {
-	hidden := func(family []string) bool { return !c.scope.HasID(d.model.registry, family[0]) }
-	q := c.query(slices.DeleteFunc(v.Named(s.Zone, s.Device), hidden))
+	devices, during := v.Locate(s.Zone, s.Device, func(d *inventory.Device) bool {
+		return c.scope.All() || d != nil && c.scope.Has(d)
+	})
+	q := c.query(devices)
+	q.During = during
 	q.Unit = cmp.Or(c.unit, v.UnitOf(q.Measure, q.Devices))
 	points, notes, err := v.Place(ctx, q)
 	out := line{

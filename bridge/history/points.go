@@ -7,6 +7,7 @@ import (
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
+	"sluice/core/inventory"
 )
 
 // Series names what points are about: a device's measure, or that of a whole zone when Device is "".
@@ -47,8 +48,9 @@ func (h *History) Points(name Series, r Resolution, from, to time.Time) ([]Point
 		return nil, fmt.Errorf("read the history: %w", err)
 	}
 	defer v.Close()
+	devices, during := v.Locate(name.Zone, name.Device, func(*inventory.Device) bool { return true })
 	points, _, err := v.Place(context.Background(), archive.PointQuery{
-		Measure: name.Measure, Devices: v.Named(name.Zone, name.Device),
+		Measure: name.Measure, Devices: devices, During: during,
 		Calendar: aggregate.Calendar{Step: aggregate.Step(r), Zone: time.Local},
 		From:     from.UnixMilli(), To: to.UnixMilli() + 1,
 	})

@@ -78,8 +78,8 @@ func TestDeviceRegistry(t *testing.T) {
 	eventually(t, has("wells/dead", "rooms/old", "rooms/new", "boiler@south"), "device", "list")
 
 	// Two units with one name are never averaged.
-	s.shows("/api/v1/history?measure=t&device=boiler", `"a":20,"l":20,"h":20,"n":1}]`)
-	s.shows("/api/v1/history?measure=t&device=boiler@south", `"a":80,"l":80,"h":80,"n":1}]`)
+	s.shows("/api/v1/history?measure=t&device=boiler", `"a":20,"l":20,"h":20,"n":1,`)
+	s.shows("/api/v1/history?measure=t&device=boiler@south", `"a":80,"l":80,"h":80,"n":1,`)
 	failsWith(t, "device show boiler", "2 devices have the name")
 
 	// The history follows a device to its place and to its new hardware.
@@ -89,7 +89,7 @@ func TestDeviceRegistry(t *testing.T) {
 		`"zone":"School","measure":"t","device":"rooms/old","value":21,`, `"name":"Cold room"`, `"total":1,`)
 	s.send("rooms/new/t", 35, time.Now())
 	chart := "/api/v1/history?measure=t&resolution=hour&zone=School&device=rooms/old"
-	s.shows(chart, `"a":20,"l":20,"h":20,"n":1}`, `"h":35`)
+	s.shows(chart, `"a":20,"l":20,"h":20,"n":1`, `"h":35`)
 	s.shows("/api/v1/alerts?zone=School", `"rule":"hot"`)
 	if alerts := s.shows("/api/v1/alerts?device=boiler@south"); strings.Contains(alerts, `"hot"`) {
 		t.Errorf("the rule fired for a device that it does not select: %s", alerts)
@@ -98,7 +98,7 @@ func TestDeviceRegistry(t *testing.T) {
 	// A dead device stays, also across a restart, until it is retired.
 	s.bridge.stop()
 	s.bridge = start(t, s.args...)
-	s.shows(chart, `"a":20,"l":20,"h":20,"n":1}`, `"h":35`, `"name":"Cold room"`)
+	s.shows(chart, `"a":20,"l":20,"h":20,"n":1`, `"h":35`, `"name":"Cold room"`)
 	s.shows("/api/v1/devices?silent=true", `"device":"wells/dead"`)
 	s.device("retire wells/dead")
 	s.shows("/api/v1/devices?q=wells", `"total":0,`)
@@ -119,6 +119,38 @@ func TestDeviceRegistry(t *testing.T) {
 	}
 }
 
+func TestDevicesAreMovedAndMerged(t *testing.T) {
+	core := startCore(t, t.TempDir())
+	ok(t, "", "topic", "create", "mqtt", "--partitions", "1")
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), kgo.ProducerLinger(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	s, hour := &registrySite{T: t, kafka: kafka}, time.Now().Truncate(time.Hour)
+	s.device("add fan place=north/hall")
+	s.device("add pump")
+	s.send("hall/fan/t", 11, hour.Add(-5*time.Hour))
+	s.send("hall/fan/t", 22, hour.Add(-time.Hour))
+	s.send("hall/pump/t", 1, hour)
+	s.bridge = start(t, "bridge", "--core", core.address("kafka"), "--page", "127.0.0.1:0", "--data", t.TempDir())
+	eventually(t, has("hall/fan", "hall/pump", "expected under a matching name"), "device", "duplicates")
+	s.device("distinguish pump hall/pump")
+	s.device("merge --duplicates")
+	failsWith(t, "device merge --duplicates", "no possible duplicates")
+
+	failsWith(t, "device move hall/cellar south", "no device has")
+	s.device("move hall/fan south/shed --at " + hour.Add(-3*time.Hour).Format(time.RFC3339))
+	eventually(t, has("south/shed", "north/hall until"), "device", "show", "hall/fan")
+	chart := "/api/v1/history?measure=t&resolution=hour&zone="
+	south := s.shows(chart+"south", `"h":22`)
+	north := s.shows(chart+"north", `"h":11`)
+	if strings.Contains(south, `"l":11`) || strings.Contains(north, `"h":22`) {
+		t.Errorf("the north has %s, and the south %s", north, south)
+	}
+	s.shows(chart+"south&device=hall/fan", `"h":11`, `"h":22`)
+}
+
 func callDeviceRoutes(t *testing.T, c *apiClient) {
 	c.call(200, "POST", "/devices", `{"csv": "device,place\nhall/1,north\nhall/2,south\n"}`)
 	c.call(200, "POST", "/devices", `{"edits": [{"device": "hall/1", "version": 1, "set": {"model": "X"}}]}`)
@@ -126,6 +158,11 @@ func callDeviceRoutes(t *testing.T, c *apiClient) {
 	c.call(200, "POST", "/devices", `{"edits": [{"device": "hall/1", "action": "delete"}], "dry_run": true}`)
 	c.call(400, "GET", "/devices?select=colour=red", "")
 	c.call(404, "GET", "/devices/cellar", "")
+	c.call(200, "POST", "/devices",
+		`{"edits": [{"device": "hall/2", "set": {"place": "west"}, "moved": "2026-01-01T00:00:00Z"}]}`)
+	if got := c.call(200, "GET", "/duplicates", ""); got["total"] != 0.0 {
+		t.Errorf("the duplicates are %v", got)
+	}
 	if got := c.call(200, "GET", "/devices?select=place=north", ""); got["total"] != 1.0 {
 		t.Errorf("the devices are %v", got)
 	}

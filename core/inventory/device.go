@@ -115,6 +115,8 @@ type Device struct {
 	Lon         *float64          `json:"lon,omitempty"`
 	Model       string            `json:"model,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
+	// Stays are its earlier places, the oldest first. Place applies since the last of them.
+	Stays []Stay `json:"stays,omitempty"`
 	// These are by measure. A unit applies to readings without one. A kind decides which aggregates apply.
 	Labels map[string]string `json:"labels,omitempty"`
 	Units  map[string]string `json:"units,omitempty"`

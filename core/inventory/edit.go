@@ -44,6 +44,9 @@ type Edit struct {
 	Gateway string            `json:"gateway,omitempty"`
 	Sender  string            `json:"sender,omitempty"`
 	Line    int               `json:"line,omitempty"` // in an imported file, for errors
+	// Moved is when the device came to the place in Set, so that its earlier history stays with the old one. Without
+	// it, the edit corrects the current place.
+	Moved time.Time `json:"moved,omitzero"`
 
 	rowName string // the name beside the id in an exported row
 }
@@ -149,7 +152,8 @@ func (p *plan) add(edit *Edit) error {
 	o := Outcome{ID: d.ID, Name: p.nameOf(old), Result: "unchanged", Version: d.Version}
 	o.Changes = changes(old.Device, &d)
 	if earlier := p.planned[d.ID]; earlier != nil {
-		if earlier.Action != edit.Action || earlier.Into != edit.Into || !maps.Equal(earlier.Set, edit.Set) {
+		if earlier.Action != edit.Action || earlier.Into != edit.Into || !maps.Equal(earlier.Set, edit.Set) ||
+			!earlier.Moved.Equal(edit.Moved) {
 			return fail(ErrInvalid, "device %q is also changed as %q, with other values", edit.Device, earlier.Device)
 		}
 		return nil
@@ -292,6 +296,14 @@ func (p *plan) apply(edit *Edit, old *entry, d *Device) error {
 			return err
 		}
 	}
+	if !edit.Moved.IsZero() {
+		if _, placed := edit.Set["place"]; !placed {
+			return fail(ErrInvalid, "the move of device %q needs a place", edit.Device)
+		}
+		if err := d.move(old.Device, p.describe(old).Seen.Zone, edit.Moved, p.now); err != nil {
+			return err
+		}
+	}
 	if !slices.Equal(d.Gateways, old.Gateways) || !slices.Equal(d.Users, old.Users) {
 		d.Bound = p.now
 		for _, s := range p.describe(old).Seen.Senders {
@@ -320,6 +332,9 @@ func changes(old, d *Device) (out []string) {
 		all := d.Attributes()
 		if all["continues_as"] = d.ContinuesAs; !d.Retired.IsZero() {
 			all["retired"] = "yes"
+		}
+		for _, s := range d.Stays {
+			all["place until "+s.Until.Format(time.RFC3339)] = cmp.Or(s.Place, "(no place)")
 		}
 		all["distinct_from"] = strings.Join(d.Distinct, ",")
 		if !d.Replaces.IsZero() {

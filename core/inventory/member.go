@@ -170,8 +170,11 @@ func isRenamed(a, b *entry) bool { return b.Seen.Prefix+b.Address.Name == a.Seen
 
 // wasPlacedIn reports whether a person has ever placed a device in a zone.
 func (d *Device) wasPlacedIn(zone string) bool {
-	level, _, _ := strings.Cut(d.Place, "/")
-	return strings.EqualFold(level, zone)
+	in := func(s Stay) bool {
+		level, _, _ := strings.Cut(s.Place, "/")
+		return strings.EqualFold(level, zone)
+	}
+	return in(Stay{Place: d.Place}) || slices.ContainsFunc(d.Stays, in)
 }
 
 // partner returns the entry that an address certainly belongs with, or nil if there is none or several. A longer name

@@ -77,7 +77,7 @@ func (c *coder) fields(d *Device, key *string) {
 	}
 	for _, t := range [...]*time.Time{&seen.First, &seen.Changed, &d.Bound, &d.Replaces, &d.Retired, &d.Edited} {
 		if c.has(!t.IsZero()) {
-			assign(c, t, time.Unix(int64(c.number(uint64(t.Unix()))), int64(c.number(uint64(t.Nanosecond())))).UTC())
+			assign(c, t, c.time(*t))
 		}
 	}
 	for _, n := range [...]*int64{&d.IntervalSeconds, &d.Version, &d.EditedVersion} {
@@ -102,6 +102,10 @@ func (c *coder) fields(d *Device, key *string) {
 		for i := range length(c, list) {
 			assign(c, &(*list)[i], c.text((*list)[i]))
 		}
+	}
+	for i := range length(c, &d.Stays) {
+		s := &d.Stays[i]
+		assign(c, s, Stay{c.text(s.Place), c.time(s.Until)})
 	}
 	for i := range length(c, &seen.Senders) {
 		s := &seen.Senders[i]
@@ -156,6 +160,11 @@ func (c *coder) text(s string) string {
 		c.out = append(c.out, s...)
 	}
 	return s
+}
+
+// time is like number.
+func (c *coder) time(t time.Time) time.Time {
+	return time.Unix(int64(c.number(uint64(t.Unix()))), int64(c.number(uint64(t.Nanosecond())))).UTC()
 }
 
 func (c *coder) float(f **float64) {

@@ -41,7 +41,7 @@ func (p *Point) HasValue() bool { return p.Devices > 0 }
 // Range selects points.
 type Range struct {
 	Calendar Calendar
-	From, To int64 // boundaries of the calendar's intervals; To is exclusive
+	From, To int64 // To is exclusive. They cut short an interval in which they lie
 	Now      int64 // the newest value holds until then at most
 }
 
@@ -172,7 +172,8 @@ func (w *walk) at(ms int64, c *Cell) *Point {
 	if !w.open || ms >= w.end {
 		w.finish()
 		p := Point{Kind: c.Kind, Unit: c.Unit, Text: c.Text}
-		p.Start, p.End = w.Calendar.Interval(ms)
+		start, end := w.Calendar.Interval(ms)
+		p.Start, p.End = max(start, w.From), min(end, w.To)
 		w.points, w.open, w.end, w.mean = append(w.points, p), true, p.End, Mean{Kind: c.Kind, Unit: c.Unit}
 		w.migrated, w.later = w.mean, 0
 	}

@@ -39,6 +39,7 @@ type deviceRow struct {
 	Latitude    *float64 `parquet:"latitude,optional,id(9)"`
 	Longitude   *float64 `parquet:"longitude,optional,id(10)"`
 	Tags        string   `parquet:"tags,optional,id(11)"`
+	Stays       string   `parquet:"stays,optional,id(12)"`
 }
 
 var deviceFields = []iceberg.Field{
@@ -53,6 +54,7 @@ var deviceFields = []iceberg.Field{
 	{ID: 9, Name: "latitude", Type: iceberg.Double},
 	{ID: 10, Name: "longitude", Type: iceberg.Double},
 	{ID: 11, Name: "tags", Type: iceberg.String, Doc: "A JSON object"},
+	{ID: 12, Name: "stays", Type: iceberg.String, Doc: "Earlier places: a JSON array of objects with place and until"},
 }
 
 // deviceListing is what the table of devices was last derived from.
@@ -79,6 +81,9 @@ func joinDevice(mappings *decode.Decoder, row deviceRow) deviceRow {
 	}
 	if len(d.Tags) > 0 {
 		row.Tags = string(mustJSON(d.Tags))
+	}
+	if len(d.Stays) > 0 {
+		row.Stays = string(mustJSON(d.Stays))
 	}
 	return row
 }

@@ -49,7 +49,7 @@ func (a *Archive) offerMigrated(_ context.Context, v *View) (bool, error) {
 }
 
 // Named returns the Family of the device that has a name now, or else had it. With the name "" it returns that of each
-// device in the zone.
+// device that is or was in the zone.
 func (v *View) Named(zone, device string) (devices [][]string) {
 	mappings := v.a.o.Mappings.Decoder()
 	if device != "" {
@@ -71,7 +71,7 @@ func (v *View) Named(zone, device string) (devices [][]string) {
 // Families returns the Family of each id, once, ordered by id.
 func (v *View) Families(ids []string) (devices [][]string) {
 	taken := map[string]bool{}
-	for _, id := range slices.Sorted(slices.Values(ids)) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if taken[id] {
 			continue
 		}
@@ -84,7 +84,7 @@ func (v *View) Families(ids []string) (devices [][]string) {
 	return devices
 }
 
-// zoneIndex has the ids of the devices that are now in each zone.
+// zoneIndex has the ids of the devices that are or were in each zone.
 type zoneIndex struct {
 	zoneSource
 	ids map[string][]string
@@ -115,6 +115,12 @@ func (v *View) zoneIndex(mappings *decode.Decoder) *zoneIndex {
 			mappings.Devices().Apply(&r)
 		}
 		index.ids[r.Zone] = append(index.ids[r.Zone], id)
+		d, _ := registry.Device(id)
+		for _, earlier := range Placements(&d)[1:] {
+			if zone := earlier.Zone(); zone != r.Zone {
+				index.ids[zone] = append(index.ids[zone], id)
+			}
+		}
 	}
 	v.a.zones.Store(index)
 	return index

@@ -25,8 +25,12 @@ type PointQuery struct {
 	From, To int64
 	// Unit is the unit of the result. If it is "", it is each device's current one, or the most common one of a place.
 	Unit string
+	// During has for each device the times at which it counts, or is nil. A point then has only that part of its
+	// interval.
+	During []During
 
 	withoutTotals bool
+	partial       bool // From and To lie in one interval, and limit its point
 }
 
 // PointNotes describe what the points of a query lack.
@@ -48,7 +52,7 @@ func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, Poin
 		if len(q.Devices) == 1 {
 			only = points
 		} else {
-			v.AddTo(&place, q.Measure, q.Devices[device], points)
+			v.AddTo(&place, &q, device, points)
 		}
 		return nil
 	})
@@ -58,24 +62,26 @@ func (v *View) Place(ctx context.Context, q PointQuery) ([]aggregate.Point, Poin
 	return place.Points(), notes, err
 }
 
-// AddTo adds the points of a device to a place. The device counts towards the place's coverage if it has the measure,
-// also while it is silent, but not after its retirement.
-func (v *View) AddTo(place *aggregate.Place, measure string, ids []string, points []aggregate.Point) {
+// AddTo adds the points of one of a query's devices to a place. The device counts towards the place's coverage if it
+// has the measure, also while it is silent, but not while it is elsewhere or after its retirement.
+func (v *View) AddTo(place *aggregate.Place, q *PointQuery, device int, points []aggregate.Point) {
+	ids, during := q.Devices[device], q.during(device)
 	if len(points) == 0 {
-		if _, found := v.latestOf(measure, ids); !found {
+		if _, found := v.latestOf(q.Measure, ids); !found {
 			return
 		}
 	}
 	place.Add(points)
-	if len(points) > 0 && points[len(points)-1].End > time.Now().UnixMilli() {
-		return
+	until := int64(forever)
+	if len(points) == 0 || points[len(points)-1].End <= time.Now().UnixMilli() {
+		d, _ := inventory.Of(v.a.o.Mappings.Decoder()).Device(ids[0])
+		if d.Deleted {
+			until = d.Edited.UnixMilli()
+		} else if !d.Retired.IsZero() {
+			until = d.Retired.UnixMilli()
+		}
 	}
-	d, _ := inventory.Of(v.a.o.Mappings.Decoder()).Device(ids[0])
-	if d.Deleted {
-		place.Absent(d.Edited.UnixMilli(), forever)
-	} else if !d.Retired.IsZero() {
-		place.Absent(d.Retired.UnixMilli(), forever)
-	}
+	markAbsent(place, during, until)
 }
 
 // EachDevice calls visit with the index and the points of each device, in order. The points are valid until the next
@@ -104,7 +110,11 @@ func (v *View) EachDevice(
 				if points, err = p.correctPoints(ctx, ids, points); err != nil {
 					return p.notes, err
 				}
-				if err := visit(next, points); err != nil {
+				own, err := p.clip(ctx, next, points)
+				if err != nil {
+					return p.notes, err
+				}
+				if err := visit(next, own); err != nil {
 					return p.notes, err
 				}
 				next++
@@ -173,6 +183,9 @@ func (p *pointReader) plan() {
 		all.from, p.notes.Expired = begin, begin
 	}
 	all = all.widen(p.q.Calendar)
+	if p.q.partial {
+		all = window{max(all.from, p.q.From), min(all.to, p.q.To)}
+	}
 	p.span = aggregate.Range{Calendar: p.q.Calendar, From: all.from, To: all.to, Now: now}
 	if step >= aggregate.Day && !p.rezoned && p.aligned(all, p.days) {
 		return
@@ -196,7 +209,7 @@ func (p *pointReader) aligned(w window, c aggregate.Calendar) bool {
 	coarse.Step = max(coarse.Step, aggregate.Day) // a zone's offset does not change twice in a day
 	for at := w.from; c.Start(at) == at; _, at = coarse.Interval(at) {
 		if at >= w.to {
-			return true
+			return !p.q.partial || c.Start(w.to) == w.to
 		}
 	}
 	return false

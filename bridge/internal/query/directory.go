@@ -39,12 +39,16 @@ var (
 	seriesLabels = []string{labelName, labelMeasure, labelUnit, labelValue}
 )
 
-// device is a device with all those that were merged into it.
+// device is a device with all those that were merged into it, in one of its places.
 type device struct {
 	id       string
 	ids      []string // under which its readings are stored
 	labels   labels.Labels
 	interval int64 // expected, in milliseconds; 0 if it is not set
+
+	stays  []inventory.Stay // of its record
+	former *inventory.Stay  // the place of this entry, unless it is the current one
+	during archive.During
 }
 
 // directory lists the devices that have a history. It is immutable.
@@ -61,7 +65,12 @@ type named struct {
 }
 
 func newDirectory(all []*device) *directory {
-	slices.SortFunc(all, func(a, b *device) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *device) int {
+		if a.id != b.id {
+			return strings.Compare(a.id, b.id)
+		}
+		return cmp.Compare(a.left(), b.left())
+	})
 	d := &directory{all, make([]named, len(all)), map[string][]*device{}}
 	for i, one := range all {
 		zone := one.labels.Get(labelZone)
@@ -133,11 +142,16 @@ func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) 
 			registered, _ := registry.Device(d.FamilyID)
 			family = &device{id: d.FamilyID, labels: labelsOf(b, &d, registered.Tags)}
 			family.interval = registered.IntervalSeconds * time.Second.Milliseconds()
+			family.stays = registered.Stays
 			families[d.FamilyID] = family
 		}
 		family.ids = append(family.ids, d.DeviceID)
 	}
-	c.current, c.version, c.until = newDirectory(slices.Collect(maps.Values(families))), version, time.Time{}
+	all := make([]*device, 0, len(families))
+	for _, family := range families {
+		all = family.appendPlaced(all, registry)
+	}
+	c.current, c.version, c.until = newDirectory(all), version, time.Time{}
 	if took := time.Since(began); len(families) > 1000 {
 		c.until = began.Add(20 * took)
 	}

@@ -20,7 +20,6 @@ import (
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
 	"sluice/core/inventory"
-	"sluice/core/payload"
 )
 
 // exploreTimeout ends a request before the page gives up on it.
@@ -78,8 +77,9 @@ type explorer struct {
 
 // member is a selected device.
 type member struct {
-	*device
-	family []string // also has the ids from before the registry
+	*device            // in the last of the places, with the times of all
+	places  placements // that are selected
+	family  []string   // also has the ids without stored rows
 }
 
 type exploreFunc func(*explorer, context.Context) (any, error)
@@ -162,20 +162,19 @@ func (s *Server) explore(r *http.Request, held *slot, endpoint exploreFunc) (any
 }
 
 func (x *explorer) selectFrom(known *directory, scope grant.Scope) {
-	candidates, byID := known.all, map[string]*device{}
+	candidates, byID := known.all, map[string]placements{}
 	if x.device != "" {
 		merged, _ := x.registry.Device(x.device)
 		candidates = known.candidates(labels.MustNewMatcher(labels.MatchEqual, labelID, cmp.Or(merged.ID, x.device)))
 	}
 	for _, d := range candidates {
-		n := namesOf(d)
-		r := payload.Reading{DeviceID: d.id, Device: n.Device, Zone: n.Zone, Name: n.DisplayName}
-		if x.registry.Selects(x.selector, &r) && scope.HasID(x.registry, d.id) {
-			byID[d.id] = d
+		if d.isSelected(x.selector, x.registry) && d.isIn(scope, x.registry) {
+			byID[d.id] = append(byID[d.id], d)
 		}
 	}
 	for _, family := range x.view.Families(slices.Collect(maps.Keys(byID))) {
-		x.selected = append(x.selected, member{byID[family[0]], family})
+		places := byID[family[0]]
+		x.selected = append(x.selected, member{places.joined(), places, family})
 	}
 }
 
@@ -236,6 +235,9 @@ type source struct {
 func (x *explorer) sourcesOf(measure string) (sources []source) {
 	var kinds aggregate.Kinds
 	for _, m := range x.selected {
+		if !x.mayShow(m.device) {
+			continue
+		}
 		var latest archive.Series
 		for _, id := range m.family {
 			if s, ok := x.view.Series(id, measure); ok && s.Pace.Last >= latest.Pace.Last {

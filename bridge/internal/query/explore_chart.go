@@ -183,7 +183,7 @@ func (x *explorer) chartsOf(ctx context.Context, t *timeline, measure string, so
 }
 
 func (x *explorer) chart(ctx context.Context, t *timeline, measure, unit string, sources []source) (*chart, error) {
-	lines := group(sources, x.by)
+	lines := group(x.divided(sources), x.by)
 	shown := min(len(lines), x.limit, valuesMax/len(t.Rows))
 	c := &chart{Measure: measure, Unit: unit, Series: lines[:shown], Devices: len(sources), Omitted: len(lines) - shown}
 	c.numeric = x.show != showStates && commonKind(sources) != aggregate.State
@@ -270,7 +270,7 @@ func (x *explorer) read(
 	places, owners := make([]aggregate.Place, len(c.Series)), []int{}
 	for i, l := range c.Series {
 		for _, s := range l.sources {
-			q.Devices, owners = append(q.Devices, s.family), append(owners, i)
+			q.Devices, q.During, owners = append(q.Devices, s.family), append(q.During, s.during), append(owners, i)
 		}
 	}
 	notes, err := x.view.EachDevice(ctx, q, func(device int, own []aggregate.Point) error {
@@ -279,7 +279,7 @@ func (x *explorer) read(
 			tally.add(&own[0])
 		}
 		if len(own) == 0 || !own[0].Text || !c.numeric {
-			x.view.AddTo(&places[owners[device]], c.Measure, q.Devices[device], own)
+			x.view.AddTo(&places[owners[device]], &q, device, own)
 		}
 		return ctx.Err()
 	})
@@ -310,6 +310,11 @@ func group(sources []source, by string) []*line {
 			key = strings.ToLower(name)
 		}
 		l := byKey[key]
+		if l != nil && l.sources[len(l.sources)-1].id == s.id { // it has moved within the line's place
+			last := &l.sources[len(l.sources)-1]
+			last.device = placements{last.device, s.device}.joined()
+			continue
+		}
 		if l == nil {
 			l = &line{Name: name, ID: s.id, Zone: s.labels.Get(labelZone), Device: s.labels.Get(labelDevice)}
 			lines, byKey[key] = append(lines, l), l

@@ -14,7 +14,7 @@ import (
 // readingsPage is the number of raw readings in one response.
 const readingsPage = 100
 
-// rawReading is a stored reading, with the present names of its device.
+// rawReading is a stored reading, with the present names of its device, and its place at that time.
 type rawReading struct {
 	Time    int64  `json:"time"`
 	ID      string `json:"id"`
@@ -57,7 +57,10 @@ func (x *explorer) listReadings(ctx context.Context) (any, error) {
 			}
 			m := byID[run.Device]
 			for i := run.Len() - 1; i >= 0 && run.Times[i] >= newest.oldest; i-- {
-				newest.add(rawReadingOf(m, readingRowOf(Names{}, run, i)))
+				m.device = m.places.at(run.Times[i] / 1000)
+				if m.device != nil {
+					newest.add(rawReadingOf(m, readingRowOf(Names{}, run, i)))
+				}
 			}
 		}
 		to = from

@@ -36,6 +36,7 @@ type suspect struct {
 	Jump      *jump  `json:"jump,omitempty"`       // the largest of a counter's step, while its readings are kept
 
 	family []string
+	during archive.During
 }
 
 // jump is two consecutive readings.
@@ -72,10 +73,15 @@ func (x *explorer) listSuspects(ctx context.Context) (any, error) {
 	for measure, members := range byMeasure {
 		q := archive.PointQuery{Measure: measure, Calendar: calendar, From: x.from, To: x.to}
 		for _, m := range members {
-			q.Devices = append(q.Devices, m.family)
+			q.Devices, q.During = append(q.Devices, m.family), append(q.During, m.during)
 		}
 		notes, err := x.view.EachDevice(ctx, q, func(i int, points []aggregate.Point) error {
-			out.Suspects = append(out.Suspects, x.suspectsOf(members[i], measure, points, out.span)...)
+			for _, stay := range members[i].during.Within(out.From, out.To) {
+				own := slices.DeleteFunc(slices.Clone(points), func(p aggregate.Point) bool {
+					return p.End <= stay.From || p.Start >= stay.To
+				})
+				out.Suspects = append(out.Suspects, x.suspectsOf(members[i], measure, own, span{stay.From, stay.To})...)
+			}
 			if len(out.Suspects) > 2*seriesMax {
 				out.trim(x.limit)
 			}
@@ -115,7 +121,7 @@ func (x *explorer) examinedSeries() map[string][]member {
 func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point, within span) (all []suspect) {
 	one := suspect{
 		span: within, ID: m.id, Name: m.name(), Place: m.labels.Get(labelPlace), Measure: measure, Value: none,
-		Effect: 1, family: m.family,
+		Effect: 1, family: m.family, during: m.during,
 	}
 	if d, _ := x.registry.Device(m.id); d.Deleted {
 		return nil
@@ -171,7 +177,7 @@ func (x *explorer) findJump(ctx context.Context, s *suspect) error {
 		}
 		for i, micros := range run.Times {
 			v, _ := aggregate.Convert(run.Float(sorted.ColValue, i), run.Text(sorted.ColUnit, i), s.Unit)
-			if v == 0 {
+			if v == 0 || !s.during.Has(micros/1000) {
 				continue
 			}
 			if step := math.Abs(v - last + aggregate.Carry(last, v)); last != 0 && step > largest {

@@ -23,7 +23,6 @@ import (
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
-	"sluice/core/payload"
 )
 
 // missingHeader names the parts of an export's range that the history has lost or no longer keeps.
@@ -181,9 +180,7 @@ func (e *exportRequest) selectDevices(view *snapshot, registry *inventory.Regist
 		}
 	}
 	for _, d := range view.directory.all {
-		named := namesOf(d)
-		r := payload.Reading{DeviceID: d.id, Device: named.Device, Zone: named.Zone, Name: named.DisplayName}
-		if registry.Selects(e.selector, &r) {
+		if d.isSelected(e.selector, registry) {
 			found = append(found, d)
 		}
 	}
@@ -237,10 +234,13 @@ func (w *exportWriter) finish() error {
 }
 
 func (e *exportRequest) writeReadings(ctx context.Context, view *snapshot, devices []*device, to io.Writer) error {
-	byID, ids := map[string]*device{}, []string{}
+	byID, ids := map[string]placements{}, []string{}
 	for _, d := range devices {
 		for _, id := range d.ids {
-			byID[id], ids = d, append(ids, id)
+			if byID[id] == nil {
+				ids = append(ids, id)
+			}
+			byID[id] = append(byID[id], d)
 		}
 	}
 	table := newTable[readingRow](e, to)
@@ -249,9 +249,19 @@ func (e *exportRequest) writeReadings(ctx context.Context, view *snapshot, devic
 		if err != nil {
 			return err
 		}
-		d := byID[run.Device]
+		places := byID[run.Device]
+		d := places[0]
 		names, key := namesOf(d), sorted.Key{Measure: run.Measure, Device: d.id}
-		add := func(run *sorted.Run, i int) error { return table.add(readingRowOf(names, run, i)) }
+		add := func(run *sorted.Run, i int) error {
+			then := places.at(run.Times[i] / 1000)
+			if then == nil {
+				return nil
+			}
+			if then != d {
+				d, names = then, namesOf(then)
+			}
+			return table.add(readingRowOf(names, run, i))
+		}
 		if others := e.otherIDs(view, d, run); !merged[key] && len(others) > 0 {
 			merged[key] = true
 			err = e.mergeReadings(ctx, view, run.Measure, append(others, run.Device), add)
@@ -350,7 +360,7 @@ func (e *exportRequest) writeMeasure(
 			return q.Unit != "" && converts(s.unit, q.Unit)
 		})
 		for _, d := range wanted {
-			q.Devices = append(q.Devices, d.ids)
+			q.Devices, q.During = append(q.Devices, d.ids), append(q.During, d.during)
 		}
 		notes, err := view.EachDevice(ctx, q, func(i int, points []aggregate.Point) (err error) {
 			aggregate.Suspects(points, e.from, e.to)

@@ -23,7 +23,7 @@ func (l *loader) loadHours(b *batch, all []*series) (rest []*series, err error) 
 	}
 	q := archive.HourQuery{Measure: all[0].measure, From: l.from, To: l.to}
 	q.Extremes = w.name == "min_over_time" || w.name == "max_over_time"
-	single := slices.DeleteFunc(slices.Clone(all), func(s *series) bool { return len(s.device.ids) > 1 })
+	single := slices.DeleteFunc(slices.Clone(all), func(s *series) bool { return !s.device.isPlain() })
 	slices.SortFunc(single, func(a, b *series) int { return cmp.Compare(a.device.ids[0], b.device.ids[0]) })
 	for _, s := range single {
 		q.Devices = append(q.Devices, s.device.ids[0])

@@ -78,7 +78,7 @@ func (l *loader) divide(all []*series) (batches []*batch) {
 		if s.function != nil {
 			start, end := aggregate.Calendar{Step: s.step}.Interval(0)
 			every = end - start
-		} else if l.windows != nil && len(s.device.ids) == 1 {
+		} else if l.windows != nil && s.device.isPlain() {
 			every = max(every, l.windows.step)
 		}
 		s.batch, s.index, b.series = b, len(b.series), append(b.series, s)
@@ -168,6 +168,7 @@ func (l *loader) loadReadings(b *batch, all []*series) error {
 		if l.points[s.index] = inOrder(l.points[s.index]); paced {
 			l.points[s.index] = s.withMarkers(l.points[s.index])
 		}
+		l.points[s.index] = s.device.clip(l.points[s.index])
 	}
 	return nil
 }
@@ -202,10 +203,10 @@ func inOrder(points []point) []point {
 
 // read appends the readings in [from, to) to the points of some series of a batch.
 func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
-	byID := make(map[string]*series, len(wanted))
+	byID := make(map[string][]*series, len(wanted)) // a device has a series for each of its places
 	for _, s := range wanted {
 		for _, id := range s.device.ids {
-			byID[id] = s
+			byID[id] = append(byID[id], s)
 		}
 	}
 	columns := []int{sorted.ColValue, sorted.ColBoolean, sorted.ColText, sorted.ColUnit, sorted.ColQuality}
@@ -215,15 +216,19 @@ func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
 		if err != nil {
 			return err
 		}
-		s := byID[run.Device]
-		points := &l.points[s.index]
-		if l.windows != nil && b.texts == nil && len(s.device.ids) == 1 { // a family's readings come id by id
-			points = folder.pointsOf(s)
+		for _, s := range byID[run.Device] {
+			if run.Len() == 0 || !s.device.during.Overlaps(run.Times[0]/1000, run.Times[run.Len()-1]/1000+1) {
+				continue
+			}
+			points := &l.points[s.index]
+			if l.windows != nil && b.texts == nil && s.device.isPlain() { // a family's readings come id by id
+				points = folder.pointsOf(s)
+			}
+			if err := l.charge(run.Len()); err != nil {
+				return err
+			}
+			*points = l.appendRun(slices.Grow(*points, run.Len()), b, s, run)
 		}
-		if err := l.charge(run.Len()); err != nil {
-			return err
-		}
-		*points = l.appendRun(slices.Grow(*points, run.Len()), b, s, run)
 	}
 	folder.finish()
 	return nil
@@ -326,7 +331,7 @@ func (l *loader) loadAggregates(b *batch) error {
 		q.From--
 	}
 	for _, s := range b.series {
-		q.Devices = append(q.Devices, s.device.ids)
+		q.Devices, q.During = append(q.Devices, s.device.ids), append(q.During, s.device.during)
 	}
 	notes, err := l.EachDevice(l.ctx, q, func(i int, all []aggregate.Point) error {
 		if m.kind == "coverage" {
@@ -366,6 +371,9 @@ func (l *loader) setCoverage(series int, all []aggregate.Point, q *archive.Point
 		sample := point{end, 0}
 		if l.instant {
 			sample.time = start
+		}
+		if !q.During[series].Overlaps(start, end) {
+			sample.value = stale
 		}
 		if len(all) > 0 && all[0].Start == start {
 			sample.value = all[0].Coverage

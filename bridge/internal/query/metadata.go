@@ -49,6 +49,9 @@ func (s *Server) eachSeries(ctx context.Context, r *http.Request, view *snapshot
 			return err
 		}
 		for _, one := range found {
+			if one.device.former != nil { // the current value is that of another place
+				one.text = ""
+			}
 			if selected.acceptsText(one.text) {
 				each(one.labelsWith(one.text))
 			}
@@ -115,7 +118,8 @@ func (s *Server) collect(
 			add(labelMeasure, m.label)
 		}
 		for _, d := range view.directory.all {
-			if addAll(d.labels); current {
+			addAll(d.labels)
+			if current && d.former == nil {
 				view.eachCurrent(d, func(s *archive.Series) {
 					add(labelUnit, s.Unit)
 					add(labelValue, textOf(s.Value))

@@ -37,7 +37,7 @@ func (s *Server) snapshotFor(ctx context.Context) (*snapshot, error) {
 	part := s.scopes.Get(scope, registry.Changes(), func() visible {
 		devices, measures := []*device{}, map[string]bool{}
 		for _, d := range view.directory.all {
-			if !scope.HasID(registry, d.id) {
+			if !d.isIn(scope, registry) {
 				continue
 			}
 			devices = append(devices, d)

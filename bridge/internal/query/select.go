@@ -119,6 +119,11 @@ func (v *snapshot) describe(m *metric, d *device) (s series, ok bool) {
 		}
 		s.learnt = max(s.learnt, one.Rhythm.Interval())
 	}
+	if stays := d.during.Within(s.from, s.to); len(stays) > 0 {
+		s.from, s.to = stays[0].From, stays[len(stays)-1].To
+	} else {
+		ok = false
+	}
 	s.metric, s.device, s.unit = m, d, newest.Unit
 	s.every, s.held = max(newest.Pace.Every, newest.Pace.Sleep), newest.Pace.Held
 	s.text = textOf(newest.Value)

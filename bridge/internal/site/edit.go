@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
@@ -35,6 +36,7 @@ type bulkEdit struct {
 	Count  int               `json:"count"`
 	Action string            `json:"action,omitempty"`
 	Set    map[string]string `json:"set,omitempty"`
+	Moved  time.Time         `json:"moved,omitzero"`
 }
 
 type editResult struct {
@@ -65,7 +67,8 @@ func (s *Service) edit(ctx context.Context, r request) (*editResult, error) {
 			if one.id == "" {
 				return nil, invalid("device %q is not registered yet: try again, or check devices.limit", one.name)
 			}
-			in.Edits = append(in.Edits, inventory.Edit{Device: one.id, Action: all.Action, Set: all.Set})
+			edit := inventory.Edit{Device: one.id, Action: all.Action, Set: all.Set, Moved: all.Moved}
+			in.Edits = append(in.Edits, edit)
 		}
 	}
 	for i := range in.Edits {
@@ -98,11 +101,23 @@ func (s *Service) permit(ctx context.Context, scope grant.Scope, e *inventory.Ed
 		return fmt.Errorf("%w: the edit would move device %q out of the devices that you may edit",
 			grant.ErrDenied, d.Name)
 	}
+	if revealsPast(scope, &d, e) {
+		return fmt.Errorf("%w: the edit would change where device %q was while it was outside the devices that you "+
+			"may edit", grant.ErrDenied, d.Name)
+	}
 	// The registry rejects the edit if the device has changed since this check.
 	if e.Device = d.ID; e.Version == 0 || e.Version > d.Version {
 		e.Version = d.Version
 	}
 	return err
+}
+
+// revealsPast reports whether an edit would give a place in the scope to history from outside it.
+func revealsPast(scope grant.Scope, d *inventory.Device, e *inventory.Edit) bool {
+	if e.Action == inventory.ActionMerge || e.Action == inventory.ActionReplace { // its rows get the other's places
+		return slices.ContainsFunc(d.Stays, func(s inventory.Stay) bool { return !scope.Has(d.During(s)) })
+	}
+	return !e.Moved.IsZero() && !scope.Has(d.At(e.Moved))
 }
 
 func (s *Service) apply(ctx context.Context, edits []inventory.Edit, preview bool) (*editResult, error) {

@@ -150,5 +150,13 @@ func (s *Service) showDevice(ctx context.Context, r request) (*deviceDetails, er
 			return nil, notFound(cmp.Or(name, id)) // it has moved since the snapshot
 		}
 	}
+	if d := out.Registry; d != nil {
+		d.Stays = slices.Clone(d.Stays)
+		for i, stay := range d.Stays {
+			if !scope.Has(d.During(stay)) {
+				d.Stays[i].Place = ""
+			}
+		}
+	}
 	return out, nil
 }

@@ -41,6 +41,36 @@ var _ = job("name and place a device", func(r *room) {
 	r.until("!document.querySelector('main b')")
 })
 
+var _ = job("merge a duplicate and move it", func(r *room) {
+	r.open("devices")
+	r.press("Add device")
+	r.fill("Name in its messages", "dryer-3")
+	r.fill("Place", "hillside/laundry")
+	r.submit("Save")
+	r.publish("dryer-3", "basement/dryer-3", `{"power":800}`)
+	r.open("devices")
+	r.press("Review")
+	r.sees("basement/dryer-3", "One is expected under a matching name")
+	r.audit("devices-duplicates")
+	r.press("Merge dryer-3")
+	r.sees("Merged.")
+	r.press("Close")
+
+	r.open("device?zone=hillside&device=basement/dryer-3")
+	r.press("Edit")
+	r.fill("Place", "hillside/workshop")
+	r.sees("Moved on")
+	r.until(`(() => {
+		const field = document.querySelector("input[type=datetime-local]");
+		field.value = "2025-11-01T08:30";
+		return field.dispatchEvent(new Event("input"));
+	})()`)
+	r.audit("device-move")
+	r.submit("Save")
+	r.sees("hillside › workshop", "Earlier places hillside › laundry until", "2025")
+	r.audit("device-moved")
+})
+
 var _ = job("group by building", func(r *room) {
 	for i, celsius := range map[int]string{1: "18", 2: "20", 10: "30"} {
 		r.produce(relayed(fmt.Sprint("city/campus/temperature/room-", i), celsius, time.Now()))

@@ -49,7 +49,7 @@ func deviceRoutes(registry *inventory.Registry) []api.Route {
 		api.Get("devices/{name}", "Show a device by its id or any of its names, with / written as %2F", r.show),
 		api.Get("duplicates", "List pairs of devices that may be one, with the edits that merge them", r.duplicates,
 			paged()...),
-		api.Change("POST", "devices", "Add, edit, merge, replace, split, retire or import devices", r.edit),
+		api.Change("POST", "devices", "Add, edit, move, merge, replace, split, retire or import devices", r.edit),
 	}
 }
 

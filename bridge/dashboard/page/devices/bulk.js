@@ -1,8 +1,9 @@
 // Changes of many devices: edits and imports. Each shows what it would change before it does.
 import {
-  Badge, Dialog, Field, Loading, Problem, Table, api, ask, byteCount, common, html, post, toast, useAction, useState,
+  Badge, Dialog, Field, Loading, Problem, Table, api, ask, byteCount, common, html, moment, post, toast, useAction,
+  useState,
 } from "../ui/index.js";
-import { PlaceField } from "./edit.js";
+import { MovedField, PlaceField, movedTime } from "./edit.js";
 import { t } from "./words.js";
 
 /**
@@ -18,9 +19,10 @@ const fileBytesMax = 3000000;
 function changeOf(change) {
   const [, field, before, after] = /^(.*?): (.*?) -> (.*)$/.exec(change) || [];
   if (!field) return html`<span>${change}</span>`;
+  const [, until] = /^place until (.*)$/.exec(field) || [];
   return html`
     <span>
-      <span class="soft">${t("fields." + field)} </span>
+      <span class="soft">${until ? t("placeUntil", { t: moment(until) }) : t("fields." + field)} </span>
       ${before !== "(none)" && html`<del>${before}</del> `}${after !== "(none)" && ` ${after}`}
     </span>`;
 }
@@ -47,9 +49,9 @@ function Outcomes({ result }) {
 
 /** @param {Selected} props */
 export function BulkDialog({ list, count, onClose, onDone }) {
-  const [values, setValues] = useState({ place: "", model: "", interval: "", tag: "", value: "" });
+  const [values, setValues] = useState({ place: "", moved: "", model: "", interval: "", tag: "", value: "" });
   const [preview, setPreview] = useState(/** @type {Result|null} */ (null));
-  const { tag, value, ...fields } = values;
+  const { tag, value, moved, ...fields } = values;
   const set = Object.fromEntries(Object.entries(fields).filter(([, text]) => text.trim()));
   if (tag.trim()) set["tag." + tag.trim()] = value;
   const bind = (/** @type {keyof typeof values} */ name) => ({
@@ -60,7 +62,7 @@ export function BulkDialog({ list, count, onClose, onDone }) {
     },
   });
   const submit = async () => {
-    const all = { list, count, set };
+    const all = { list, count, set, moved: set.place ? movedTime(moved) : undefined };
     if (!preview) {
       setPreview(await ask(api("inventory/edit"), { all, preview: true }));
       return false;
@@ -74,6 +76,7 @@ export function BulkDialog({ list, count, onClose, onDone }) {
       disabled=${!Object.keys(set).length || preview?.changed === 0}>
       <p class="soft">${t("bulkHint")}</p>
       <${PlaceField} ...${bind("place")} />
+      ${set.place && html`<${MovedField} ...${bind("moved")} />`}
       <div class="fields">
         <${Field} label=${t("tagName")} required=${Boolean(value)} ...${bind("tag")} />
         <${Field} label=${t("tagValue")} hint=${t("tagHint")} ...${bind("value")} />

@@ -147,6 +147,9 @@ function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
     [common("gateway"), d.gateway &&
       html`<a href=${href("gateways", { name: d.gateway })}>${d.gateway}</a> <${GatewayBadge} gateway=${gateway} />`],
     [common("place"), d.place && html`<a href=${placeHref(d.place)}>${placeName(d.place)}</a>`],
+    [t("stays"), registry?.stays?.toReversed().map((/** @type {{place?: string, until: string}} */ s) => html`
+      <p>${s.place ? html`<a href=${placeHref(s.place)}>${placeName(s.place)}</a>` : t("elsewhere")} <small>
+        ${t("until", { t: moment(s.until) })}</small></p>`)],
     [t("position"), d.lat !== undefined && `${number(d.lat, 5)}\u00a0· ${number(d.lon || 0, 5)}`],
     ...["model", "interval", "gateways", "users"].map((field) => [t("fields." + field), attributes[field]]),
     [t("tags"), d.tags && html`

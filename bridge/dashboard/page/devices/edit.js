@@ -24,12 +24,20 @@ export function PlaceField({ value, onChange }) {
       list=${data?.suggestions.map((/** @type {any} */ s) => s.value) || []} />`;
 }
 
+/** @param {{value: string, onChange: (text: string) => void}} props The value is a local time, or "". */
+export const MovedField = ({ value, onChange }) => html`
+  <${Field} type="datetime-local" label=${t("moved")} hint=${t("movedHint")} value=${value} onChange=${onChange} />`;
+
+/** @param {string} text of a MovedField @returns {string|undefined} the field `moved` of an edit */
+export const movedTime = (text) => text ? new Date(text).toISOString() : undefined;
+
 /** @param {{details?: Details, measures?: string[], onClose: () => void}} props Without details, it adds a device. */
 export function EditDialog({ details, measures = [], onClose }) {
   // The edit names the version that the user saw, so that it cannot undo another user's.
   const [{ before, version }] = useState({ before: details?.attributes || {}, version: details?.registry.version });
   const isTag = (/** @type {string} */ field) => field.startsWith("tag.");
   const [values, setValues] = useState(before), [address, setAddress] = useState("");
+  const [moved, setMoved] = useState(""), moving = details && values.place?.trim() && values.place !== before.place;
   const [tags, setTags] = useState(Object.entries(before).filter(([f]) => isTag(f)).map(([f, v]) => [f.slice(4), v]));
   const bind = (/** @type {string} */ field) =>
     ({ value: values[field] || "", onChange: (/** @type {string} */ text) => setValues({ ...values, [field]: text }) });
@@ -42,7 +50,8 @@ export function EditDialog({ details, measures = [], onClose }) {
     const after = Object.fromEntries([...Object.entries(values).map(([f, v]) => [f, isTag(f) ? "" : v]),
       ...tags.filter(([name]) => name.trim()).map(([name, v]) => ["tag." + name.trim().toLowerCase(), v])]);
     const set = Object.fromEntries(Object.entries(after).filter(([f, v]) => v !== (before[f] || "")));
-    if (details) await saveEdits({ device: details.device.id, version, set });
+    const at = moving ? movedTime(moved) : undefined;
+    if (details) await saveEdits({ device: details.device.id, version, set, moved: at });
     else go("device", { id: await addDevice(address.trim(), set) });
     toast(t("saved"));
   };
@@ -55,6 +64,7 @@ export function EditDialog({ details, measures = [], onClose }) {
             onChange=${setAddress} />`}
           <${Field} label=${common("name")} placeholder=${d && nameOf(d)} ...${bind("display_name")} />
           <${PlaceField} ...${bind("place")} />
+          ${moving && html`<${MovedField} value=${moved} onChange=${setMoved} />`}
           <div class="fields">
             <${Field} label=${t("fields.model")} ...${bind("model")} />
             <${Field} label=${t("fields.interval")} hint=${t("intervalHint")} ...${bind("interval")} />

@@ -26,7 +26,7 @@ const (
 // Command returns `sluice device`.
 func Command() *cobra.Command {
 	return cli.Parent("device", "List, name, place, merge, retire, import and export devices",
-		listCommand(), showCommand(), addCommand(), editCommand(), importCommand(), exportCommand(),
+		listCommand(), showCommand(), addCommand(), editCommand(), moveCommand(), importCommand(), exportCommand(),
 		duplicatesCommand(), mergeCommand(), distinguishCommand(), replaceCommand(), splitCommand(),
 		actionCommand(inventory.ActionRetire, "Retire devices, which hides them and ends their alerts until they report"),
 		actionCommand(inventory.ActionRestore, "Put retired devices back into service"),

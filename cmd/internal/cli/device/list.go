@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -130,6 +131,9 @@ func printDevice(t *cli.Table, d *inventory.Device, merged []inventory.Device) {
 	attributes := d.Attributes()
 	for _, name := range slices.Sorted(maps.Keys(attributes)) {
 		row(name, attributes[name])
+	}
+	for _, s := range slices.Backward(d.Stays) {
+		row("earlier place", cmp.Or(s.Place, "(none)")+" until "+s.Until.Local().Format(time.RFC3339))
 	}
 	source := "from its readings"
 	if d.Seen.Listed {
