@@ -116,6 +116,7 @@ func TestOutdatedStoreStopsTheTrim(t *testing.T) {
 		pass(t, 0, f)
 		goBack()
 		f.write(2, 1, 10)
+		pass(t, 0, f) // the upload finds the outdated head
 		for range 2 { // the leader that was running, and the next one
 			err := f.round()
 			if err == nil || !strings.Contains(err.Error(), "lacks offsets 3 to 4") || f.localStart != 5 {
