@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -29,6 +30,10 @@ type bucket struct {
 
 	hung, failing, silent, late, lying int
 	delayed                            map[string]bool // the objects whose writes were applied late
+	// While split is above zero, the first node that starts gets a copy of the bucket, under the name duplicateUser.
+	split, duplicates int
+	duplicate         http.Handler
+	duplicateUser     string
 	// watch sees each request before it is served.
 	watch func(*http.Request)
 }
@@ -46,7 +51,20 @@ func (w *world) newBucket() *bucket {
 func (b *bucket) open(m *machine) *objstore.Store {
 	enter(nil) // so that no other process runs before objstore has copied the transport
 	defer enter(&m.process.goroutines)
-	return b.client(m.host, m.name)
+	if b.split == 0 || b.duplicate != nil || len(b.w.nodes) < 2 { // a single node cannot notice
+		return b.client(m.host, m.name)
+	}
+	objects := s3mem.New()
+	check(objects.CreateBucket(bucketName))
+	for _, name := range b.list() {
+		data := must(b.read(name))
+		must(objects.PutObject(bucketName, name, map[string]string{}, bytes.NewReader(data), int64(len(data)), nil))
+	}
+	b.duplicates++
+	b.duplicate, b.duplicateUser = gofakes3.New(objects).Server(), fmt.Sprint("duplicate", b.duplicates)
+	b.w.count("nodes started with a copy of the store")
+	b.w.logf("bucket: %s gets a copy", m.name)
+	return b.client(m.host, b.duplicateUser)
 }
 
 // reader returns a client for a check.
@@ -69,6 +87,10 @@ func (b *bucket) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
+	if b.duplicate != nil && strings.Contains(r.Header.Get("Authorization"), "="+b.duplicateUser+"/") {
+		b.duplicate.ServeHTTP(out, r)
+		return
+	}
 	if b.watch != nil {
 		b.watch(r)
 	}

@@ -39,6 +39,7 @@ type tiering struct {
 	aborted   map[string]bool // by value
 	replayed  map[history.Place]string
 	ids       map[string]kadm.TopicID
+	loss      tierLoss
 }
 
 func newTiering(w *world) workload {
@@ -47,7 +48,7 @@ func newTiering(w *world) workload {
 		map[string]string{"local.retention.bytes": "2500"}, map[string]string{"local.retention.ms": "1000"})
 	w.tierConfigs["remote.storage.enable"] = "true"
 	return &tiering{w: w, committed: map[history.Place]string{}, aborted: map[string]bool{},
-		replayed: map[history.Place]string{}, ids: map[string]kadm.TopicID{}}
+		replayed: map[history.Place]string{}, ids: map[string]kadm.TopicID{}, loss: tierLoss{w: w}}
 }
 
 func (t *tiering) setup(ctx context.Context) error {
@@ -69,7 +70,7 @@ func (t *tiering) setup(ctx context.Context) error {
 	}
 	topics, err := kadm.NewClient(client).ListTopics(ctx, purgedTopic, untieredTopic)
 	t.ids[purgedTopic], t.ids[untieredTopic] = topics[purgedTopic].ID, topics[untieredTopic].ID
-	return errors.Join(err, topics.Error())
+	return errors.Join(err, topics.Error(), t.loss.setup(ctx))
 }
 
 func (t *tiering) run(ctx context.Context) {
@@ -77,6 +78,8 @@ func (t *tiering) run(ctx context.Context) {
 	defer all.Wait()
 	all.Go(func() { t.disturb(ctx) })
 	all.Go(func() { t.replay(ctx) })
+	all.Go(func() { t.loss.write(ctx) })
+	all.Go(func() { t.loss.damage(ctx) })
 	all.Go(func() {
 		if wait.Sleep(ctx, t.w.between(time.Second, 15*time.Second)) {
 			_ = t.discard(ctx) // verify repeats it
@@ -98,7 +101,7 @@ func (t *tiering) run(ctx context.Context) {
 func (t *tiering) disturb(ctx context.Context) {
 	b := t.w.tierBucket
 	faults := map[string]*int{"hang-store": &b.hung, "fail-store": &b.failing, "lose-responses": &b.silent,
-		"delay-writes": &b.late, "corrupt-uploads": &b.lying}
+		"delay-writes": &b.late, "corrupt-uploads": &b.lying, "split-store": &b.split}
 	for wait.Sleep(ctx, t.w.between(0, 4*time.Second)) && !t.w.mustProgress {
 		name := pick(t.w, slices.Sorted(maps.Keys(faults))...)
 		t.w.logf("BEGIN %s", name)
@@ -109,6 +112,7 @@ func (t *tiering) disturb(ctx context.Context) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		*faults[name]--
+		b.duplicate = nil
 		t.w.logf("END %s", name)
 	}
 }
@@ -201,7 +205,8 @@ func (t *tiering) verify(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(retry(ctx, func() error { return t.checkBucket(ctx, stored) }), retry(ctx, t.checkDiscarded))
+	return errors.Join(retry(ctx, func() error { return t.checkBucket(ctx, stored) }), retry(ctx, t.checkDiscarded),
+		t.loss.verify(ctx))
 }
 
 // checkSearch expects an offset after all earlier records and not after any other. Timestamps rise with the offsets.
@@ -241,7 +246,7 @@ func (t *tiering) checkBucket(ctx context.Context, stored map[history.Place]stri
 			return fmt.Errorf("the bucket has offsets %d to %d of partition %d, and the disks start at %d",
 				p.Start, p.End, i, start)
 		}
-		if err := readTiered(ctx, p, int32(i), restored); err != nil {
+		if err := readTiered(ctx, p, p.Read, int32(i), restored); err != nil {
 			return err
 		}
 	}
@@ -260,9 +265,10 @@ func (t *tiering) checkBucket(ctx context.Context, stored map[history.Place]stri
 	return nil
 }
 
-func readTiered(ctx context.Context, p admin.TieredPartition, index int32, into map[history.Place]string) error {
+func readTiered(ctx context.Context, p admin.TieredPartition, read func(context.Context, int64) ([]byte, int64, error),
+	index int32, into map[history.Place]string) error {
 	for offset := p.Start; offset < p.End; {
-		batches, next, err := p.Read(ctx, offset)
+		batches, next, err := read(ctx, offset)
 		if offset = next; err != nil {
 			return err
 		}
