@@ -57,7 +57,7 @@ const (
 // settings are what an administrator chooses.
 type settings struct {
 	Artifact string `json:"artifact"` // NAME@VERSION; for a program, one for each platform, separated by commas
-	// Select is a selector of devices, or for a program, patterns of gateways' names.
+	// Select is a selector of devices, or for a program, of gateways by name, version and platform.
 	Select  string `json:"select"`
 	Profile string `json:"profile,omitempty"` // for firmware; the default is standard
 	Target  string `json:"target,omitempty"`  // the device's MQTT topic, with {device} or {client}

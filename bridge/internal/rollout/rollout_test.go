@@ -221,6 +221,10 @@ func TestEachGatewayGetsTheProgramForItsPlatform(t *testing.T) {
 		}
 		b := w.start()
 		w.expect(b.post(administrator, "/preview", `{"artifact":"edge@2","select":"*"}`), `"unsuited":2`)
+		for selector, want := range map[string]string{"platform=*/arm": `["gw-1"]`, "version!=1": "no gateway"} {
+			body := `{"artifact":"edge@2,edge-arm@2","select":"` + selector + `"}`
+			w.expect(b.post(administrator, "/preview", body), want)
+		}
 		w.expect(b.post(administrator, "/preview", `{"artifact":"edge@2,lamp@2","select":"*"}`), "cannot be combined")
 		b.begin(2, `,"artifact":"edge@2,edge-arm@2"`)
 		w.pass(20 * time.Second)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -97,20 +98,24 @@ func (r *rollout) fileFor(platform string) string {
 
 func nameOf(c *grant.Caller) string { return cmp.Or(c.Name, "anonymous") }
 
+// gatewayKeys are those of a selector of gateways. They are matched as the tags of a device.
+var gatewayKeys = regexp.MustCompile(`\b(name|version|platform)!?=`)
+
 // selectGateways returns the gateways that match, and counts in out those that are left out.
 func (r *rollout) selectGateways(f *Fleet, out *preview) (names map[string]bool, err error) {
-	selector, err := inventory.ParseSelector(r.Select)
+	if strings.Contains(gatewayKeys.ReplaceAllString(r.Select, ""), "=") {
+		return nil, invalid("invalid selector %q: gateways are selected by name, version and platform, "+
+			`such as "pump-* name!=pump-7 version=0.1.*"`, r.Select)
+	}
+	selector, err := inventory.ParseSelector(gatewayKeys.ReplaceAllString(r.Select, "tag.$0"))
 	if err != nil {
 		return nil, err
 	}
-	if strings.Contains(strings.NewReplacer("name=", "", "name!=", "").Replace(r.Select), "=") {
-		return nil, invalid("invalid selector %q: gateways are selected by name, such as \"pump-* name!=pump-7\"",
-			r.Select)
-	}
 	names = map[string]bool{}
 	for name, g := range f.Gateways {
+		tags := map[string]string{"name": name, "version": g.Version, "platform": g.Platform}
 		switch {
-		case g.Version == "" || !selector.Matches(&inventory.Device{Name: name}):
+		case g.Version == "" || !selector.Matches(&inventory.Device{Name: name, Tags: tags}):
 		case artifact.SameVersion(g.Version, r.version()):
 			out.Current++
 		case r.fileFor(g.Platform) == "":
@@ -127,7 +132,7 @@ func (r *rollout) selectGateways(f *Fleet, out *preview) (names map[string]bool,
 func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out preview, err error) {
 	order, fleet := r.order("", (&target{Artifact: r.files[0].Ref()}).install(r), nil), &Fleet{}
 	if order.Select = r.Select; r.forGateways() {
-		fleet = s.o.Observe()
+		fleet, order.Select = s.o.Observe(), ""
 		if order.IDs, err = r.selectGateways(fleet, &out); err != nil {
 			return nil, out, err
 		}

@@ -23,6 +23,8 @@ const (
 	topicsMax = 2000
 	// topicBytesMax keeps unusual topics from enlarging the file. They still count for their input.
 	topicBytesMax = 256
+	// stallMax is how long the gateway itself may delay a sender, as with a slow sync.
+	stallMax = 5 * time.Second
 	// returnPercent of an input's topics must return. A large site always has some that stop for other reasons.
 	returnPercent = 90
 )
@@ -95,7 +97,7 @@ func (s *senders) regular() topics {
 	defer s.mu.Unlock()
 	out, long := topics{}, min(s.span, time.Since(s.started)/2)
 	for key, k := range s.streaks {
-		if k.last.Sub(k.first) >= long && time.Since(k.last) < 2*k.pause {
+		if k.last.Sub(k.first) >= long && time.Since(k.last) < 2*k.pause+stallMax {
 			out[key.input] = append(out[key.input], key.topic)
 		}
 	}
