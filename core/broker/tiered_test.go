@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sluice/core/internal/tier"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
 	"sluice/core/objstore"
@@ -494,4 +495,25 @@ func TestEmptiedStoreIsRefilledFromTheDisks(t *testing.T) {
 			c.readCommitted("t", 10)
 		})
 	}
+}
+
+// Arrivals are known up to 30 seconds late, so records that are not uploaded can be older than the last object's time.
+func TestStoreIsCompleteUntilBeforeTheFirstRecordThatItLacks(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		p, _ := tieredCluster(t, 1)
+		created := time.Now()
+		time.Sleep(40 * time.Second)
+		p.fill("k")
+		filled := time.Now()
+		p.uploaded()
+		time.Sleep(time.Minute)
+		found, err := tier.New(tier.Options{Objects: p.c.nodes[0].store}).Find(t.Context(), tier.Query{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := found.Topics[0].Logs[0]
+		if l.End == p.part().End() || l.Complete.After(filled) || l.Complete.Before(created.Add(-time.Minute)) {
+			t.Errorf("offsets below %d are complete until %v; the others arrived by %v", l.End, l.Complete, filled)
+		}
+	})
 }

@@ -64,19 +64,13 @@ groups:
         expr: >-
           max by (cluster, instance) (sluice_tier_store_failing) > 0
           or max by (cluster, instance) (sluice_tier_failing_partitions) > 0
+          or max by (cluster, instance) (sluice_tier_missing_offsets) > 0
           or max by (cluster, instance) (sluice_tier_oldest_pending_seconds) > 3600
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Core node {{ $labels.instance }} cannot use tiered storage, or its uploads are over an hour behind.
-          description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause.
-
-      - alert: SluiceTieredRecordsMissing
-        expr: max by (cluster, instance) (sluice_tier_missing_offsets) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: Tiered storage has lost records of partitions that core node {{ $labels.instance }} leads.
-          description: "`sluice cluster verify` lists their topics, offsets and times. Put the objects back from a copy or an earlier version, and check the bucket's lifecycle rules."
+          summary: Core node {{ $labels.instance }} cannot use tiered storage, has found records missing there, or its uploads are over an hour behind.
+          description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause, and the topics, offsets and times of missing records.
 
       - alert: SluiceDiskLow
         expr: sluice_controller_low_disk == 1

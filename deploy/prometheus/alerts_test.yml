@@ -156,11 +156,11 @@ tests:
   - name: tiered records that are missing until they are put back
     interval: 1m
     input_series:
-      - {series: 'sluice_tier_missing_offsets{instance="1", cluster="c"}', values: '0x9 104x9 0x9'}
+      - {series: 'sluice_tier_missing_offsets{instance="1", cluster="c"}', values: '0x9 104x19 0x9'}
     promql_expr_test:
-      - {eval_time: 9m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
-      - {eval_time: 11m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieredRecordsMissing"}', value: 1}]}
-      - {eval_time: 22m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 24m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 26m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieringStuck"}', value: 1}]}
+      - {eval_time: 33m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
 
   - name: a disk that has forgotten what it had confirmed
     interval: 1m

@@ -282,7 +282,7 @@ func tieredHint(c *cobra.Command, err error) error {
 	case errors.Is(err, backup.ErrExists):
 		return hint.With(err, "use --skip-existing to restore only the other topics, or --topics TOPIC --as NEW to "+
 			"restore one under a new name. To refill a recreated partition, use --topics TOPIC --partition N, with "+
-			"--append if it has new records. Keep the topics: their tiered records are purged with them")
+			"--append if it has new records. Do not delete a topic to make room: that purges its tiered records")
 	}
 	return backupHint(c, err)
 }
