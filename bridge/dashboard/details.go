@@ -250,6 +250,7 @@ func (d *Live) keepDetails(ctx context.Context) error {
 	for d.from.Data != "" && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
+		case <-d.model.deleted: // the file has its name and its last message
 		case <-time.After(detailsInterval):
 		}
 		if err := d.saveDetails(); err != nil {

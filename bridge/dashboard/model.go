@@ -34,6 +34,7 @@ type model struct {
 	now      func() time.Time
 	registry *inventory.Registry // may be nil
 	scopes   grant.Cache[visible]
+	deleted  chan struct{} // has an element once a deleted or erased device was removed, until the details are saved
 
 	mu       sync.Mutex
 	looked   time.Time // when silent series were last forgotten
@@ -118,6 +119,7 @@ func newModel() *model {
 	return &model{
 		now: time.Now, budget: payload.NewBudget(seriesDefault), areas: map[string]*area{}, zones: map[string]*zone{},
 		codec: codec{names: nameTable{byKey: map[nameKey]*seriesNames{}}}, scratch: &device{},
+		deleted: make(chan struct{}, 1),
 	}
 }
 

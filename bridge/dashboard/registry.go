@@ -131,6 +131,9 @@ func (m *model) rejoin(list *devicelist.List, ids []string) {
 				s.names.uses++ // by that record
 			}
 		}
+		if gone && registered.Deleted && len(m.deleted) == 0 {
+			m.deleted <- struct{}{}
+		}
 		m.removeLocked(d, func(*series) bool { return gone || to != d.deviceKey })
 		m.storeLocked(d)
 	}

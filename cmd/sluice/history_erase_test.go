@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +72,8 @@ func TestHouseholdIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.stop() // which saves all files
+	m.startBridge()
 	ok(t, "", "device", "delete", "flat/7")
 	if r := m.history("erase", "flat/7", "--reason", "request 114"); r.code != 1 || !has("nothing was erased")(r.err) {
 		t.Fatalf("without a confirmation: %+v", r)
@@ -78,6 +83,14 @@ func TestHouseholdIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 		t.Fatalf("the erasure gives %+v", r)
 	}
 	m.expectOnlyFlat8()
+	for late := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
+		cache, err := os.ReadFile(filepath.Join(m.dir, "dashboard.bin"))
+		if err == nil && !bytes.Contains(cache, []byte("flat/7")) {
+			break
+		} else if time.Now().After(late) {
+			t.Fatalf("the dashboard's file keeps the name: %v", err)
+		}
+	}
 	if _, trail := httpGet(t, m.url+"/api/v1/audit"); !has("request 114")(trail) || has("flat/7")(trail) {
 		t.Errorf("the audit trail is %s", trail)
 	}
@@ -107,4 +120,21 @@ func TestErasureOutlastsTheLossOfEitherCopy(t *testing.T) {
 	awaitBody(t, m.url+"/api/v1/export?select=flat/8&from=0", ",147,")
 	awaitBody(t, m.url+"/api/v1/history/erasures", `"state":"complete"`)
 	m.expectOnlyFlat8()
+}
+
+func TestErasureOfAPlaceFollowsAMove(t *testing.T) {
+	m := startMeters(t)
+	year, month, day := m.begin.Add(36 * time.Hour).Local().Date()
+	moved := time.Date(year, month, day, 0, 0, 0, 0, time.Local)
+	ok(t, "", "device", "edit", "flat/7", "place=old")
+	ok(t, "", "device", "move", "flat/7", "new", "--at", moved.Format(time.RFC3339))
+	awaitBody(t, m.url+"/api/v1/inventory/devices?select=place=new", "flat/7")
+	r := m.history("erase", "--select", "place=old", "--reason", "request 114", "--yes")
+	if r.code != 0 || !has("flat/7", "only before ")(r.out) {
+		t.Fatalf("the erasure gives %+v", r)
+	}
+	left := m.history("export", "--select", "flat/7", "--from", "0").out
+	if has(",100,")(left) || has(",112,")(left) || !has(",147,")(left) {
+		t.Errorf("the export after the erasure is %s", left)
+	}
 }

@@ -121,6 +121,7 @@ func (p *pointReader) applyTotal(
 	}
 	for at := max(whole.from, p.span.From); at < min(whole.to, p.span.To); {
 		start, end := p.q.Calendar.Interval(at)
+		start, end = max(start, p.span.From), min(end, p.span.To) // of an interval with a move
 		i := pointAt(points, at)
 		if i == len(points) || points[i].Start != start {
 			points = slices.Insert(points, i, aggregate.Point{Start: start, End: end, Kind: kind, Unit: unit})

@@ -151,3 +151,21 @@ func TestErasureKeepsTheLaterReadingsOfItsDay(t *testing.T) {
 		r.expect(Days, "flat/7 t 03T00:00 1 2")
 	})
 }
+
+func TestTotalIsSharedByThePlacesOfItsDay(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		begin := r.swappedMeter()
+		r.Revise(correctionOf(correction.Total, begin, dayLength, 48))
+		moved := begin.Add(6 * time.Hour).UnixMilli()
+		for want, stay := range map[float64]Span{12: {0, moved}, 36: {moved, forever}} {
+			points := r.points("z", "meter", PointQuery{
+				Measure: "energy", Calendar: aggregate.Calendar{Step: aggregate.Day}, From: begin.UnixMilli(),
+				To: begin.Add(dayLength).UnixMilli(), During: []During{{stay}},
+			})
+			if len(points) != 1 || points[0].Consumption != want || !points[0].Edited {
+				t.Errorf("during %v the points are %+v, want %v", stay, points, want)
+			}
+		}
+	})
+}

@@ -33,6 +33,7 @@ var _ = job("correct a wrong reading from its chart", func(r *room) {
 	r.sees("a <b>glitch</b>")
 	r.fill("Reason", "it was right")
 	r.press("Withdraw")
-	r.sees("it was right", "850")
+	r.sees("it was right")
 	r.press("Cancel")
+	r.sees("850")
 })

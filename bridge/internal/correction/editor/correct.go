@@ -87,6 +87,10 @@ func (s *Service) correct(ctx context.Context, r *dashboard.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
+	_, end := d.days.Interval(d.To - 1) // the effect has whole days
+	if !s.permits(scope, id, d.days.Start(d.From), end) {
+		return nil, fmt.Errorf("%w: on these days, the device was in a place that you may not edit", grant.ErrDenied)
+	}
 	if d.Created, err = note(ctx, in.By, in.Reason); err != nil {
 		return nil, err
 	}
@@ -115,7 +119,7 @@ func (s *Service) withdraw(ctx context.Context, r *dashboard.Request) (any, erro
 	}
 	defer v.Close()
 	old := v.Corrections().Get(in.ID)
-	if old == nil || !scope.HasID(s.o.Registry, old.Devices[0]) {
+	if old == nil || !s.permits(scope, old.Devices[0], old.From, old.To) {
 		return nil, notFound("no correction has the id %q", payload.Abbreviate(in.ID))
 	}
 	c := *old
@@ -163,7 +167,7 @@ func (s *Service) listCorrections(ctx context.Context, r *dashboard.Request) (an
 	out, measure := correctionList{Corrections: []listed{}}, r.Query("measure")
 	for _, c := range slices.Backward(v.Corrections().All()) {
 		wanted := (measure == "" || c.Measure == measure) && (family == nil || slices.Contains(family, c.Devices[0]))
-		if c.IsErasure() || !wanted || !scope.HasID(s.o.Registry, c.Devices[0]) {
+		if c.IsErasure() || !wanted || !s.permits(scope, c.Devices[0], c.From, c.To) {
 			continue
 		}
 		if out.Total >= offset && len(out.Corrections) < listedMax {

@@ -133,7 +133,7 @@ func (s *Service) Problem() error { return s.source.Err() }
 func (s *Service) sync(ctx context.Context) error {
 	s.announce()
 	set := s.o.Archive.Corrections()
-	if s.o.Documents.Ready() != nil || s.o.Registry.Loading() { // those have alerts of their own
+	if set == nil || s.o.Documents.Ready() != nil || s.o.Registry.Await(ctx) != nil { // those have their own alerts
 		return nil
 	}
 	return errors.Join(s.unregister(ctx, set), s.writeBack(ctx, set))

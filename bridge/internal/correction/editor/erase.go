@@ -31,6 +31,32 @@ type erasedDevice struct {
 	Measures int    `json:"measures"`
 	From     int64  `json:"from,omitempty"` // of its stored readings
 	To       int64  `json:"to,omitempty"`
+	// Days is set if the device has matched the selector only on those days. Each needs an erasure of its own.
+	Days []days `json:"days,omitempty"`
+}
+
+// days are from one date up to another, which is not included. An empty one is open.
+type days struct {
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+}
+
+// daysOf returns the days that some times overlap.
+func daysOf(during archive.During, zone *time.Location) (all []days) {
+	calendar := aggregate.Calendar{Step: aggregate.Day, Zone: zone}
+	date := func(ms int64) string { return time.UnixMilli(ms).In(zone).Format(time.DateOnly) }
+	for _, span := range during {
+		var d days
+		if span.From > 0 {
+			d.From = date(span.From)
+		}
+		if span.To < time.Now().Add(time.Hour).UnixMilli() {
+			_, end := calendar.Interval(span.To - 1)
+			d.To = date(end)
+		}
+		all = append(all, d)
+	}
+	return all
 }
 
 type eraseRequest struct {
@@ -92,6 +118,10 @@ func (s *Service) previewErasure(ctx context.Context, r *dashboard.Request) (any
 			d.To, measures[series.Measure] = max(d.To, series.To), true
 		}
 		d.Measures = len(measures)
+		if text != "" {
+			during, _ := s.matching(selector, d.ID)
+			d.Days = daysOf(during, s.o.Archive.Zone())
+		}
 		out.Devices = append(out.Devices, d)
 	}
 	slices.SortFunc(out.Devices, func(a, b erasedDevice) int { return strings.Compare(a.Name, b.Name) })

@@ -105,7 +105,8 @@ func namesIn(ctx context.Context, admin *kadm.Client, topic string, at int64) (r
 	case systopic.Inventory:
 		r.Note = "the earlier records stay until the topic is compacted"
 	case systopic.Documents:
-		r.Note = "rules, views, schedules and desired values that name the device stay until you delete them"
+		r.Note = "its corrections stay until the topic is compacted; rules, views and desired values that name it, " +
+			"until you delete them"
 	case systopic.Devices:
 		r.Note = "a login of the device stays until you remove it"
 	default:

@@ -125,8 +125,12 @@ func (r *corrected) print(out *cli.Table, zone *time.Location, dryRun bool) {
 	if r.Action == "exclude" {
 		out.Linef("Readings excluded: %d.", r.Readings)
 	}
-	out.Linef("The %s from %s to %s changes from %s to %s.", e.Quantity, localTime(e.From, zone), localTime(e.To, zone),
-		quantity(e.Before, e.Unit), quantity(e.After, e.Unit))
+	before, after := quantity(e.Before, e.Unit), quantity(e.After, e.Unit)
+	change := fmt.Sprintf("changes from %s to %s", before, after)
+	if before == after {
+		change = "stays " + before
+	}
+	out.Linef("The %s from %s to %s %s.", e.Quantity, localTime(e.From, zone), localTime(e.To, zone), change)
 }
 
 func (c *correction) describe(zone *time.Location) string {

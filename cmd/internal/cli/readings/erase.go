@@ -2,6 +2,7 @@ package readings
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -32,6 +33,29 @@ type erasedDevice struct {
 	Measures int    `json:"measures"`
 	From     int64  `json:"from,omitempty"`
 	To       int64  `json:"to,omitempty"`
+	Days     []days `json:"days,omitempty"` // on which it was in the selected place; nil is always
+}
+
+// days are from one date up to another, which is not included. An empty one is open.
+type days struct {
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+}
+
+// within returns the days that another range has too, and whether there are any. Dates compare like text.
+func (d days) within(other days) (days, bool) {
+	d.From, d.To = max(d.From, other.From), min(cmp.Or(d.To, other.To), cmp.Or(other.To, d.To))
+	return d, d.To == "" || d.From < d.To
+}
+
+func (d days) String() string {
+	switch {
+	case d.To == "":
+		return "from " + d.From
+	case d.From == "":
+		return "before " + d.To
+	}
+	return "from " + d.From + " and before " + d.To
 }
 
 // erasure is an element of the bridge's list of erasures.
@@ -50,10 +74,11 @@ type erasure struct {
 }
 
 type eraser struct {
-	bridge                     cli.Bridge
-	selector, from, to, reason string
-	yes, dryRun                bool
-	timeout                    time.Duration
+	bridge           cli.Bridge
+	selector, reason string
+	days             days
+	yes, dryRun      bool
+	timeout          time.Duration
 }
 
 func eraseCommand() *cobra.Command {
@@ -70,8 +95,8 @@ func eraseCommand() *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&e.selector, "select", "", "erase the devices that match this selector, such as place=north/flat-7")
-	f.StringVar(&e.from, "from", "", "erase only the days from this date on, in the bridge's time zone")
-	f.StringVar(&e.to, "to", "", "erase only the days before this date")
+	f.StringVar(&e.days.From, "from", "", "erase only the days from this date on, in the bridge's time zone")
+	f.StringVar(&e.days.To, "to", "", "erase only the days before this date")
 	f.StringVar(&e.reason, "reason", "", "why the data is erased (required). It is kept, so do not name a person")
 	f.BoolVar(&e.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&e.dryRun, "dry-run", false, "list the devices, and erase nothing")
@@ -86,8 +111,14 @@ func (e *eraser) run(c *cobra.Command, names []string) error {
 		return cli.Usagef(c, "give either devices or --select")
 	case e.reason == "" && !e.dryRun:
 		return cli.Usagef(c, "--reason is required")
-	case c.Flags().Changed("from") && e.from == "" || c.Flags().Changed("to") && e.to == "":
-		return cli.Usagef(c, "--from and --to must not be empty")
+	}
+	for _, name := range []string{"from", "to"} {
+		if _, err := time.Parse(time.DateOnly, c.Flag(name).Value.String()); err != nil && c.Flag(name).Changed {
+			return cli.Usagef(c, "--%s must be a date such as 2026-11-01, because an erasure has whole days", name)
+		}
+	}
+	if _, some := e.days.within(days{}); !some {
+		return cli.Usagef(c, "--to is not included, so it must be after --from")
 	}
 	devices, err := e.preview(c, names)
 	if err != nil {
@@ -103,20 +134,46 @@ func (e *eraser) run(c *cobra.Command, names []string) error {
 		return hint.With(errors.New("nothing was erased"), "an erasure cannot be undone; confirm it with --yes")
 	}
 	var started []erasure
-	for part := range slices.Chunk(devices, erasedMax) {
-		var ids []string
-		for _, d := range part {
-			ids = append(ids, d.ID)
-		}
+	for _, part := range e.plan(devices) {
 		var one erasure
-		request := map[string]any{"ids": ids, "from": e.from, "to": e.to, "reason": e.reason, "by": cli.LocalUser()}
-		if err := e.bridge.Post(c, "history/erasures", request, &one); err != nil {
+		if err := e.bridge.Post(c, "history/erasures", part, &one); err != nil {
 			return historyError("erase", err)
 		}
 		started = append(started, one)
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "Erasure %s: the data is hidden, and is being removed.\n", one.ID)
 	}
+	if len(started) == 0 {
+		return errors.New("nothing was erased: no device was in the selected place on those days")
+	}
 	return e.await(c, started)
+}
+
+type eraseRequest struct {
+	days
+	IDs    []string `json:"ids"`
+	Reason string   `json:"reason"`
+	By     string   `json:"by"`
+}
+
+// plan returns a request for each group of devices with the same days.
+func (e *eraser) plan(devices []erasedDevice) (requests []eraseRequest) {
+	for _, d := range devices {
+		if d.Days == nil {
+			d.Days = []days{{}}
+		}
+		for _, own := range d.Days {
+			own, some := own.within(e.days)
+			if !some {
+				continue
+			}
+			i := slices.IndexFunc(requests, func(r eraseRequest) bool { return r.days == own && len(r.IDs) < erasedMax })
+			if i < 0 {
+				i, requests = len(requests), append(requests, eraseRequest{own, nil, e.reason, cli.LocalUser()})
+			}
+			requests[i].IDs = append(requests[i].IDs, d.ID)
+		}
+	}
+	return requests
 }
 
 func (e *eraser) preview(c *cobra.Command, names []string) (all []erasedDevice, err error) {
@@ -144,6 +201,9 @@ func printDevices(out *cli.Table, devices []erasedDevice) {
 		if d.To != 0 {
 			history = localTime(d.From, nil) + " to " + localTime(d.To, nil)
 		}
+		for _, only := range d.Days {
+			history += "; only " + only.String()
+		}
 		out.Values(d.Name, d.ID, d.Place, d.Measures, history)
 	}
 }
@@ -153,14 +213,8 @@ func (e *eraser) confirm(c *cobra.Command, devices int) bool {
 		return false
 	}
 	what := "all data"
-	if e.from+e.to != "" {
-		what = "the data"
-	}
-	if e.from != "" {
-		what += " from " + e.from
-	}
-	if e.to != "" {
-		what += " before " + e.to
+	if e.days != (days{}) {
+		what = "the data " + e.days.String()
 	}
 	_, _ = fmt.Fprintf(c.ErrOrStderr(), "Devices: %d. Permanently erase %s? [y/N] ", devices, what)
 	answer, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // no answer is no
