@@ -148,10 +148,20 @@ func (u *multipart) send(ctx context.Context, part []byte, r io.Reader) (size in
 		}
 		part = part[:n]
 	}
-	return size, u.call(ctx, func() error {
-		info, err := u.client.CompleteMultipartUpload(ctx, u.bucket, u.key, u.id, u.parts, minio.PutObjectOptions{})
-		return confirmed(info.ETag, err)
+	var info minio.UploadInfo
+	err = u.call(ctx, func() (err error) {
+		info, err = u.client.CompleteMultipartUpload(ctx, u.bucket, u.key, u.id, u.parts, minio.PutObjectOptions{})
+		return err
 	})
+	if err != nil || info.ETag != "" {
+		return size, err
+	}
+	// Ceph's RADOS Gateway 16 leaves the ETag of this response empty.
+	stored, err := u.size(ctx, strings.TrimPrefix(u.key, u.prefix))
+	if err == nil && stored != size {
+		err = fmt.Errorf("the S3 store has %d bytes after an upload of %d", stored, size)
+	}
+	return size, err
 }
 
 func (u *multipart) sendPart(ctx context.Context, data []byte) error {

@@ -1,10 +1,15 @@
 package objstore
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"sluice/core/objstore/objstoretest"
 )
 
 // ifMatch imitates a store by what it makes of the header If-Match. The empty string stands for no condition.
@@ -61,6 +66,30 @@ func TestCheckSwapRejectsStoresWithWrongConditions(t *testing.T) {
 		err := q.open(t).CheckSwap(t.Context(), "probe")
 		if !errors.Is(err, ErrNoConditions) || !strings.Contains(Hint(err), "use a directory") {
 			t.Errorf("%s: the check returned %v", name, err)
+		}
+	}
+}
+
+// Ceph 16 responds like this.
+func TestMultipartUploadWithoutAnETag(t *testing.T) {
+	t.Parallel()
+	for _, completes := range []bool{true, false} {
+		fake := objstoretest.Handler(t)
+		s := quirk(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != http.MethodPost || !r.URL.Query().Has("uploadId") {
+				fake.ServeHTTP(w, r)
+				return true
+			}
+			if completes {
+				fake.ServeHTTP(httptest.NewRecorder(), r)
+			}
+			_, _ = fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>backups</Bucket><ETag></ETag>"+
+				"</CompleteMultipartUploadResult>")
+			return true
+		}).open(t)
+		_, err := s.Upload(t.Context(), "segment", bytes.NewReader(make([]byte, partBytes+1)))
+		if (err == nil) != completes {
+			t.Errorf("an upload that the store completes (%t) returned %v", completes, err)
 		}
 	}
 }
