@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/record"
+	"sluice/core/systopic"
 	"sluice/core/topiclog"
 )
 
@@ -48,7 +50,8 @@ type probed struct {
 
 // CatchUp is [topiclog.Read] for a gateway that polls over a metered link. While nothing changes, a poll costs one
 // ListOffsets request: the probes take turns, and a change is found by the first poll, or at worst by the second. The
-// handler is not called by a poll that finds no change.
+// handler is not called by a poll that finds no change. It fails while a restore is writing the topic; discard the
+// position and the handler's records after an error.
 func (s *Session) CatchUp(ctx context.Context, topic Topic, at *topiclog.Position, h topiclog.Handler) (err error) {
 	logs := s.logs(topic)
 	if p, ok := s.known.probed[topic.Name]; ok && !s.wrote && reflect.DeepEqual(p.at, *at) {
@@ -70,14 +73,24 @@ func (s *Session) CatchUp(ctx context.Context, topic Topic, at *topiclog.Positio
 		return err
 	}
 	if hasRecords(*at) && (at.TopicID != before.TopicID || !hasRecords(before)) {
-		at.Loaded = false // so that Refresh fails if these are the first records of an unfinished restore
-		if err := topiclog.Refresh(ctx, s.client, topic.Name, at, h); err != nil {
+		if err := logs[0].CheckRestored(ctx, func() ([]topiclog.Log, error) { return s.restores(ctx) }); err != nil {
+			return err
+		}
+		if err := topiclog.Read(ctx, logs, at, h); err != nil { // a restore may have ended just now
 			return err
 		}
 	}
 	p.at = *at
 	s.known.probed[topic.Name] = p
 	return nil
+}
+
+func (s *Session) restores(ctx context.Context) ([]topiclog.Log, error) {
+	usual := s.known.topics // which the next poll needs, and which Topics would replace
+	defer func() { s.known.topics = usual }()
+	s.known.topics = map[string]Topic{}
+	found, missing, err := s.Topics(ctx, systopic.Restores)
+	return s.logs(found[systopic.Restores]), cmp.Or(err, missing[systopic.Restores])
 }
 
 func hasRecords(at topiclog.Position) bool {

@@ -97,7 +97,7 @@ var builtIn = map[string][]grant{
 		useTopics(reading|writing, systopic.Devices, systopic.DeadLetterOf(MemberName)),
 		useTopics(reading, systopic.CommandsOf(MemberName)),
 		useTopics(writing, systopic.CommandStates, systopic.Presence, systopic.Shadows),
-		grants(reading, onTopic, systopic.Artifacts, systopic.ArtifactChunks),
+		grants(reading, onTopic, systopic.Artifacts, systopic.ArtifactChunks, systopic.Restores),
 		grants(reading, onGroup, "sluice.dead-letter", systopic.CommandsOf(MemberName)),
 		idempotentWrite,
 	),

@@ -40,17 +40,23 @@ func (s *restores) Apply(r *kgo.Record) {
 // checkNoRestore returns errRestoring while a restore is writing a topic. Sluice lets every client read the evidence.
 // Kafka may not, and the reader then continues without it.
 func checkNoRestore(ctx context.Context, client *kgo.Client, topic Log) error {
-	s := restores{base64.StdEncoding.EncodeToString(topic.TopicID[:]), map[string]bool{}}
-	logs, err := Describe(ctx, client, systopic.Restores)
+	return topic.CheckRestored(ctx, func() ([]Log, error) { return Describe(ctx, client, systopic.Restores) })
+}
+
+// CheckRestored fails while a restore is writing the topic. It is for callers of Read, after the first records of a
+// log; Refresh and Follow check by themselves. describe returns the partitions of systopic.Restores.
+func (l Log) CheckRestored(ctx context.Context, describe func() ([]Log, error)) error {
+	s := restores{base64.StdEncoding.EncodeToString(l.TopicID[:]), map[string]bool{}}
+	logs, err := describe()
 	if err == nil {
 		err = Read(ctx, logs, new(Position), &s)
 	}
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("look for a restore of topic %s: %w", topic.Topic, err)
+		return fmt.Errorf("look for a restore of topic %s: %w", l.Topic, err)
 	}
 	for _, ended := range s.ended {
 		if !ended {
-			return fmt.Errorf("read topic %s: %w", topic.Topic, errRestoring)
+			return fmt.Errorf("read topic %s: %w", l.Topic, errRestoring)
 		}
 	}
 	return nil
