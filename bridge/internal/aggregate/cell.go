@@ -218,7 +218,7 @@ func (c *Cell) addBad(first, last int64) {
 func (c *Cell) extend(next *Cell, s *Series) {
 	held := c.successor(next.begin()) - c.LastTime
 	if held > HoldMin {
-		hold := s.Hold(c.Kind)
+		hold := s.HoldAt(c.Kind, c.LastTime)
 		c.Gap = max(c.Gap, wholeMinutes(held))
 		if held > hold.Reach {
 			held, c.Cut = hold.Tail, hold.Reach

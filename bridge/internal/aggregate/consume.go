@@ -46,7 +46,7 @@ func (w *walk) consume(cells []Cell) {
 
 // step adds the difference between two good runs, which belong to two of the cells.
 func (w *walk) step(a, b *Run, cells []Cell, cellOfA, cellOfB int) {
-	if b.From-a.To > max(GapMax, w.hold.Reach) {
+	if b.From-a.To > max(GapMax, w.series.HoldAt(Counter, a.To).Reach) {
 		return
 	}
 	carry := Carry(a.Last, b.First)

@@ -38,11 +38,22 @@ type Series struct {
 	// Interval is from the registry, and Learnt from a Rhythm. Both are 0 if they are unknown.
 	Interval, Learnt int64
 	HeldBack         int64 // how long a gateway may hold back a reading
+	Imported         Era
 	// Restarts are the times, in order, across which a counter's step is not counted, because the meter was changed.
 	Restarts []int64
 }
 
-// Every returns the interval that applies to a kind, or 0. A state changes when it does, however regular that has been.
+// Era is the interval of a series' imported readings, and the time of their last. A utility's file often has months or
+// hours of a meter that now reports every minute.
+type Era struct{ Interval, Until int64 }
+
+// Join returns the era of the imports of two ids of one device.
+func (e Era) Join(other Era) Era {
+	return Era{max(e.Interval, other.Interval), max(e.Until, other.Until)}
+}
+
+// Every returns the interval that applies to live readings of a kind, or 0.
+// A state changes when it does, however regular that has been.
 func (s *Series) Every(kind Kind) int64 {
 	if s.Interval > 0 || kind == State {
 		return s.Interval
@@ -50,14 +61,24 @@ func (s *Series) Every(kind Kind) int64 {
 	return s.Learnt
 }
 
+func (s *Series) everyAt(kind Kind, ms int64) int64 {
+	if ms <= s.Imported.Until && kind != State {
+		return max(s.Every(kind), s.Imported.Interval)
+	}
+	return s.Every(kind)
+}
+
 // Hold is the one rule for how long a value counts: until the next reading, good or bad, if that follows within Reach,
 // and otherwise for Tail.
 type Hold struct{ Reach, Tail int64 }
 
-// Hold returns the rule for readings of a kind. Reach is in whole minutes.
-func (s *Series) Hold(kind Kind) Hold {
+// Hold returns the rule for live readings of a kind. Reach is in whole minutes.
+func (s *Series) Hold(kind Kind) Hold { return s.HoldAt(kind, never) }
+
+// HoldAt returns the rule for a reading with a time.
+func (s *Series) HoldAt(kind Kind, ms int64) Hold {
 	var h Hold
-	switch every := s.Every(kind); {
+	switch every := s.everyAt(kind, ms); {
 	case every > 0 && kind == Amount: // each missing reading is a missing amount
 		h = Hold{max(HoldMin, every*3/2), every}
 	case every > 0:
@@ -96,6 +117,9 @@ func (s *Series) Outdated(c *Cell) bool {
 	if c.Gap == 0 {
 		return c.Unassessed
 	}
-	reach := s.Hold(c.Kind).Reach
-	return c.Unassessed || c.Cut != reach && (c.Cut > 0 || c.Gap > reach)
+	differs := func(at int64) bool {
+		reach := s.HoldAt(c.Kind, at).Reach
+		return c.Cut != reach && (c.Cut > 0 || c.Gap > reach)
+	}
+	return c.Unassessed || differs(c.FirstTime) && differs(c.LastTime) // an import may end within it
 }

@@ -105,7 +105,7 @@ func (r Range) Append(points []Point, cells []Cell, s *Series) []Point {
 		return points
 	}
 	kind := cells[0].Kind
-	w := walk{Range: r, series: *s, hold: s.Hold(kind), points: points, first: len(points)}
+	w := walk{Range: r, series: *s, points: points, first: len(points)}
 	for i := range cells {
 		c := &cells[i]
 		w.addCell(c)
@@ -134,7 +134,6 @@ func (r Range) Append(points []Point, cells []Cell, s *Series) []Point {
 type walk struct {
 	Range
 	series Series
-	hold   Hold
 	points []Point
 	first  int // the index of the series' first point
 
@@ -160,7 +159,7 @@ func (w *walk) until(cells []Cell, i int) int64 {
 		next = cells[i+1].begin()
 	}
 	next = c.successor(next)
-	until := w.hold.until(c.LastTime, next)
+	until := w.series.HoldAt(c.Kind, c.LastTime).until(c.LastTime, next)
 	if until != next {
 		return min(until, w.Now)
 	}
@@ -251,7 +250,7 @@ func (w *walk) addHeld(c *Cell, until int64) {
 			p.States = p.States.add(c.LastState, millis)
 		case Amount:
 			// Between irregular pulses nothing was consumed. A regular amount belongs to its whole interval.
-			p.Consumed = p.Consumed || w.series.Every(Amount) == 0
+			p.Consumed = p.Consumed || w.series.everyAt(Amount, c.LastTime) == 0
 		}
 		p.covered += millis
 	}

@@ -86,7 +86,7 @@ func (c *Cell) append(kind Kind, r *Reading, s *Series) bool {
 	if kind != c.Kind || kind == Angle || kind == State || r.Unit != c.Unit || r.Window != nil {
 		return false
 	}
-	if gap <= 0 || c.Trail > 0 || gap > HoldMin && gap > s.Hold(kind).Reach {
+	if gap <= 0 || c.Trail > 0 || gap > HoldMin && gap > s.HoldAt(kind, c.LastTime).Reach {
 		return false
 	}
 	v, _ := r.Value.Float()

@@ -38,8 +38,8 @@ type checkpointHead struct {
 type storedDevice struct {
 	_      struct{} `cbor:",toarray"`
 	ID     string
-	Names  [][2]string // zone and name, the current ones last
-	Series []storedSeries
+	Names  [][2]string    // zone and name, the current ones last
+	Series []storedSeries // those with imports are preceded by one with flagImported, and only To and Flags
 }
 
 type storedSeries struct {
@@ -68,18 +68,23 @@ func unpackRhythm(flags uint64) aggregate.Rhythm {
 
 func appendStored(all []storedDevice, d device) []storedDevice {
 	own := d.series()
-	out := storedDevice{ID: d.id(), Series: make([]storedSeries, len(own))}
+	out := storedDevice{ID: d.id(), Series: make([]storedSeries, 0, len(own))}
 	for _, n := range append(d.former(), d.name()) {
 		out.Names = append(out.Names, [2]string{n.Zone, n.Device})
 	}
 	for i := range own {
 		s := &own[i]
 		l := d.data.latest(s)
-		out.Series[i] = storedSeries{
+		if imported, ok := d.data.imported[d.key(s)]; ok {
+			out.Series = append(out.Series, storedSeries{
+				To: imported.To, Flags: flagImported | packRhythm(imported.Rhythm),
+			})
+		}
+		out.Series = append(out.Series, storedSeries{
 			Measure: d.data.traits[s.trait].measure, Unit: l.Unit, Kind: l.Value.Kind(), Value: l.Value.String(),
 			Pace: l.Pace, Time: l.Time - l.Pace.Last, Received: l.Received - l.Pace.Last, From: s.from, To: s.to,
 			Flags: uint64(s.flags) | packRhythm(s.rhythm),
-		}
+		})
 	}
 	return append(all, out)
 }
@@ -90,14 +95,20 @@ func (d *storedDevice) restore(t *seriesTable) {
 		names = append(names, name{n[0], n[1]})
 	}
 	former, current := names[:len(names)-1], names[len(names)-1]
+	var imported Imported
 	for _, s := range d.Series {
+		if s.Flags&flagImported != 0 {
+			imported = Imported{unpackRhythm(s.Flags), s.To}
+			continue
+		}
 		last := s.Pace.Last
 		l := Latest{s.value(), s.Unit, last + s.Time, last + s.Received, s.Pace, s.Flags&flagSeparate != 0}
 		t.restore(Series{
 			DeviceID: d.ID, Measure: s.Measure, Zone: current.Zone, Device: current.Device, Latest: l,
 			From: int64(s.From) * minuteMs, To: int64(s.To) * minuteMs, Retired: s.Flags&flagRetired != 0,
-			Rhythm: unpackRhythm(s.Flags),
+			Rhythm: unpackRhythm(s.Flags), Imported: imported,
 		}, former...)
+		imported = Imported{}
 	}
 }
 

@@ -112,7 +112,7 @@ func (in *intake) take(
 			n.TooOld, omitted = n.TooOld+1, errTooOld
 		default:
 			s.cover(one.Time, one.Time+1)
-			s.rhythm.Add(one.Time)
+			d.learn(s, one.Time, isImport(r))
 			entry.Oldest, entry.Newest = min(entry.Oldest, one.Time), max(entry.Newest, one.Time)
 			if n.stored++; into != nil {
 				setRow(&in.row, r, one)

@@ -270,7 +270,7 @@ func (p *pointReader) read(ctx context.Context, devices [][]string) (layers [3]c
 			key := sorted.Key{Measure: p.q.Measure, Device: id}
 			series := p.rulesWith(key, &s)
 			kind := p.kinds.Of(series.Kind, key.Measure, s.Unit, s.Value.Kind())
-			keys, reach = append(keys, key), max(reach, series.Hold(kind).Reach)
+			keys, reach = append(keys, key), max(reach, series.Hold(kind).Reach, series.HoldAt(kind, 0).Reach)
 			if s.Value.Kind() == payload.None { // only its cells show whether it is a state
 				reach = max(reach, series.Hold(aggregate.State).Reach)
 			}

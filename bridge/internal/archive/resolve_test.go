@@ -90,3 +90,31 @@ func TestOutdatedCellsAreStoredAgainAfterAQuery(t *testing.T) {
 		}
 	})
 }
+
+// A file has a reading for each day. The meter then reports every ten minutes, with an outage of twelve hours.
+func TestImportedReadingsHaveTheirOwnInterval(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		midnight := noon.Add(-36 * time.Hour)
+		for day := -20; day < 0; day++ {
+			r.send("a", midnight.AddDate(0, 0, day), 5000+float64(day), "kWh")
+		}
+		r.readAll()
+		d := r.mu.intake.series.data.byID(r.Catalog().DeviceID("z", "a"))
+		d.find("m").rhythm = aggregate.Rhythm{} // the rig has only one topic
+		for day := -20; day < 0; day++ {
+			d.learn(d.find("m"), midnight.AddDate(0, 0, day).UnixMilli(), true)
+		}
+		for minute := 0; minute <= 24*60; minute += 10 {
+			if minute <= 6*60 || minute >= 18*60 {
+				r.send("a", midnight.Add(time.Duration(minute)*time.Minute), 5000+float64(minute)/10, "kWh")
+			}
+		}
+		r.save()
+		r.kill()
+		r.readAll()
+		q := PointQuery{Measure: "m", Calendar: aggregate.Calendar{Step: aggregate.Day}, To: forever}
+		points := r.points("z", "a", q)
+		equal(t, "coverage", []float64{points[5].Coverage, points[19].Coverage, points[20].Coverage}, []float64{1, 1, 0.5})
+	})
+}

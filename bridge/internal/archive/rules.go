@@ -27,7 +27,8 @@ func (r *cellReader) rulesWith(key sorted.Key, s *Series) rules {
 	set := r.registry.Measuring(key.Device, key.Measure)
 	return rules{valid: set.Valid, corrections: r.corrections.Of(key.Device, key.Measure), Series: aggregate.Series{
 		Measure: key.Measure, Kind: aggregate.ParseKind(set.Kind), Interval: set.Interval.Milliseconds(),
-		Learnt: s.Rhythm.Interval(), HeldBack: s.Pace.Held, Restarts: r.restartsOf(key),
+		Learnt: s.Rhythm.Interval(), Imported: s.Imported.Era(),
+		HeldBack: s.Pace.Held, Restarts: r.restartsOf(key),
 	}}
 }
 
@@ -38,6 +39,7 @@ func (p *pointReader) familyRules(ids []string, latest *Series) aggregate.Series
 		if id != latest.DeviceID {
 			own := p.rulesOf(sorted.Key{Measure: p.q.Measure, Device: id})
 			all.Learnt, all.Interval = max(all.Learnt, own.Learnt), max(all.Interval, own.Interval)
+			all.Imported = all.Imported.Join(own.Imported)
 			all.Kind, all.Restarts = max(all.Kind, own.Kind), slices.Concat(all.Restarts, own.Restarts)
 			slices.Sort(all.Restarts)
 		}

@@ -27,8 +27,20 @@ type Series struct {
 	From, To int64
 	// Retired is set if the current mappings no longer produce the series.
 	Retired bool
-	// Rhythm learns the interval of the stored readings.
+	// Rhythm learns the interval of the live readings.
+	Rhythm   aggregate.Rhythm
+	Imported Imported
+}
+
+// Imported describes the imported readings of a series.
+type Imported struct {
 	Rhythm aggregate.Rhythm
+	To     uint32 // the minute after the last one, since 1970, or 0
+}
+
+// Era returns their interval, and their end.
+func (i Imported) Era() aggregate.Era {
+	return aggregate.Era{Interval: i.Rhythm.Interval(), Until: int64(i.To) * minuteMs}
 }
 
 // series is the compact form of a Series, in 48 bytes without pointers.
@@ -49,6 +61,7 @@ type series struct {
 const (
 	flagSeparate = 1 << iota
 	flagRetired
+	flagImported // only in a checkpoint
 )
 
 // trait is what the series of many devices have in common.

@@ -56,6 +56,7 @@ type seriesData struct {
 	holders    []uint32            // for each name, the number of its device plus one, or 0
 	former     map[uint32][]uint32 // the earlier names of a device, the oldest first
 	measures   map[string]bool
+	imported   map[sorted.Key]Imported // few series have imports
 	count      int
 	// needed is how many names and traits came with new series. The others may be out of use.
 	needed int
@@ -76,6 +77,7 @@ func newSeriesData() *seriesData {
 	return &seriesData{
 		seriesParts: seriesParts{traitIndex: map[trait]uint32{}},
 		former:      map[uint32][]uint32{}, measures: map[string]bool{},
+		imported: map[sorted.Key]Imported{},
 	}
 }
 
@@ -178,8 +180,24 @@ func (d device) describe(s *series) Series {
 	return Series{
 		DeviceID: d.id(), Measure: d.data.traits[s.trait].measure, Zone: n.Zone, Device: n.Device,
 		Latest: d.data.latest(s), From: int64(s.from) * minuteMs, To: int64(s.to) * minuteMs,
-		Retired: s.flags&flagRetired != 0, Rhythm: s.rhythm,
+		Retired: s.flags&flagRetired != 0, Rhythm: s.rhythm, Imported: d.data.imported[d.key(s)],
 	}
+}
+
+func (d device) key(s *series) sorted.Key {
+	return sorted.Key{Measure: d.data.traits[s.trait].measure, Device: d.id()}
+}
+
+// learn takes the time of a stored reading.
+func (d device) learn(s *series, ms int64, imported bool) {
+	if !imported {
+		s.rhythm.Add(ms)
+		return
+	}
+	i := d.data.imported[d.key(s)]
+	i.Rhythm.Add(ms)
+	i.To = max(i.To, uint32(ms/minuteMs+1))
+	d.data.imported[d.key(s)] = i
 }
 
 // resize notes that the device's series have become more or fewer.
@@ -270,6 +288,9 @@ func (x *seriesData) restore(in *Series, former []name) (added bool) {
 		if x.setLatest(s, &in.Latest); in.Retired {
 			s.flags |= flagRetired
 		}
+	}
+	if in.Imported.To > x.imported[d.key(s)].To {
+		x.imported[d.key(s)] = in.Imported
 	}
 	if in.Rhythm.Step > s.rhythm.Step || s.rhythm.Last == 0 {
 		s.rhythm = in.Rhythm

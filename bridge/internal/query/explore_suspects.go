@@ -128,8 +128,12 @@ func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point
 	} else if !d.Retired.IsZero() {
 		within.To = min(within.To, d.Retired.UnixMilli())
 	}
+	stored, live := x.storedSpan(m, measure)
+	if !live { // a file ends where it does
+		within.To = min(within.To, stored.To)
+	}
 	if len(points) == 0 {
-		if !x.reportedBefore(m, measure, within.From) || within.To < one.To {
+		if stored.From >= within.From || within.To < one.To {
 			return nil
 		}
 		one.Reason = aggregate.ReasonGap
@@ -137,6 +141,7 @@ func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point
 	}
 	one.Unit = points[0].Unit
 	if kind := aggregate.Contradiction(points); kind != aggregate.Unknown { // its steps then mean nothing
+		one.span = span{points[0].Start, points[len(points)-1].End}
 		one.Reason, one.LooksLike = reasonKind, kind.String()
 		return []suspect{one}
 	}
@@ -147,11 +152,15 @@ func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point
 	return all
 }
 
-func (x *explorer) reportedBefore(m member, measure string, ms int64) bool {
-	return slices.ContainsFunc(m.family, func(id string) bool {
-		s, _ := x.view.Series(id, measure)
-		return s.To > 0 && s.From < ms
-	})
+// storedSpan encloses the readings of a measure, and reports whether the device has sent any itself.
+func (x *explorer) storedSpan(m member, measure string) (stored span, live bool) {
+	stored.From = math.MaxInt64
+	for _, id := range m.family {
+		if s, _ := x.view.Series(id, measure); s.To > 0 {
+			stored, live = span{min(stored.From, s.From), max(stored.To, s.To)}, live || s.Pace.Last > 0 || s.Imported.To == 0
+		}
+	}
+	return stored, live
 }
 
 func (l *suspectList) trim(limit int) {

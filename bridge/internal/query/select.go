@@ -95,8 +95,9 @@ type series struct {
 	text     string // the current value, if it is text
 	from, to int64  // enclose its readings
 	every    int64  // the time between its messages, or 0
-	learnt   int64  // the interval of its readings, or 0
-	held     int64  // how long a gateway may hold back a reading
+	imported aggregate.Era
+	learnt   int64 // the interval of its readings, or 0
+	held     int64 // how long a gateway may hold back a reading
 	state    bool
 
 	batch *batch // loads the points
@@ -117,7 +118,7 @@ func (v *snapshot) describe(m *metric, d *device) (s series, ok bool) {
 		if s.from, s.to = min(s.from, one.From), max(s.to, one.To); one.To == s.to {
 			newest = one
 		}
-		s.learnt = max(s.learnt, one.Rhythm.Interval())
+		s.learnt, s.imported = max(s.learnt, one.Rhythm.Interval()), s.imported.Join(one.Imported.Era())
 	}
 	if stays := d.during.Within(s.from, s.to); len(stays) > 0 {
 		s.from, s.to = stays[0].From, stays[len(stays)-1].To

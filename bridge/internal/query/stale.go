@@ -34,7 +34,19 @@ func (s *series) hold(every int64) int64 {
 func (s *series) hasInterval() bool { return s.device.interval > 0 || s.learnt > 0 && !s.state }
 
 // holdMax is the longest time for which a value of the series holds.
-func (s *series) holdMax() int64 {
+func (s *series) holdMax() int64 { return max(s.holdLive(), s.holdImported()) }
+
+// holdImported returns 0 unless the series has imported readings with an interval.
+func (s *series) holdImported() int64 {
+	if s.imported.Interval == 0 || s.state {
+		return 0
+	}
+	rule := aggregate.Series{Interval: s.device.interval, Learnt: s.learnt, Imported: s.imported}
+	return min(rule.HoldAt(aggregate.Gauge, 0).Reach, pacedLookback.Milliseconds())
+}
+
+// holdLive is holdMax for the other readings.
+func (s *series) holdLive() int64 {
 	if s.hasInterval() {
 		return s.hold(s.learnt)
 	}
@@ -43,13 +55,16 @@ func (s *series) holdMax() int64 {
 
 // holdOf returns how long the last of some points holds. Until the history has learnt an interval, they may show one.
 func (s *series) holdOf(points []point) int64 {
+	if hold := s.holdImported(); hold > 0 && points[len(points)-1].time <= s.imported.Until {
+		return hold
+	}
 	if s.hasInterval() || s.state {
-		return s.holdMax()
+		return s.holdLive()
 	}
 	if every := periodOf(points); every > 0 {
-		return min(s.hold(max(every, s.every)), s.holdMax())
+		return min(s.hold(max(every, s.every)), s.holdLive())
 	}
-	return s.holdMax()
+	return s.holdLive()
 }
 
 // periodOf returns the time between the last points if it is regular, apart from jitter and a few lost readings, or 0.
