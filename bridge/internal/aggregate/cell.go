@@ -22,6 +22,7 @@ type Cell struct {
 	// Count is that of the good readings. If it is 0, FirstTime and LastTime are those of skipped ones.
 	Count               int64
 	Skipped             int64 // readings that are bad, invalid or replaced
+	Repeated            int64 // those of Skipped that an equal reading replaces, which is no loss
 	Min, Max            float64
 	FirstTime, LastTime int64
 	First, Last         float64
@@ -180,6 +181,7 @@ func (c *Cell) Merge(other Cell, s *Series) {
 		*c, other = other, *c
 	}
 	c.Skipped += other.Skipped
+	c.Repeated += other.Repeated
 	c.Unassessed, c.Replaced = c.Unassessed || other.Unassessed, c.Replaced || other.Replaced
 	if other.Count == 0 {
 		c.addBad(other.FirstTime, other.LastTime)

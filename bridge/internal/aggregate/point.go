@@ -29,7 +29,7 @@ type Point struct {
 	Edited          bool // a correction applies
 	Suspect         bool // set by Suspects
 
-	Skipped          int64 // readings that are bad, invalid or replaced
+	Skipped          int64 // readings that are bad, invalid, or replaced by another value
 	Glitches, Resets int64 // of a counter
 
 	covered int64 // the measured time
@@ -200,7 +200,7 @@ func (w *walk) addCell(c *Cell) {
 		return
 	}
 	p, m := w.at(middle, c), &w.mean
-	p.Skipped += c.Skipped
+	p.Skipped += c.Skipped - c.Repeated
 	if c.Count == 0 {
 		return
 	}

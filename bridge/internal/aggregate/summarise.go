@@ -11,12 +11,13 @@ import (
 
 // Reading is the part of a payload.Reading that aggregates use.
 type Reading struct {
-	Time   int64
-	Nanos  int32
-	Bad    bool // it has a bad quality, or another reading replaces it
-	Value  payload.Value
-	Unit   string
-	Window *payload.Window
+	Time     int64
+	Nanos    int32
+	Bad      bool // it has a bad quality, or another reading replaces it
+	Repeated bool // that reading is equal to it
+	Value    payload.Value
+	Unit     string
+	Window   *payload.Window
 }
 
 // Summariser turns readings into cells. It remembers the kinds that it inferred, so reuse it for many devices.
@@ -50,7 +51,7 @@ func (s *Summariser) Append(cells []Cell, series *Series, readings []Reading) []
 			start, end = s.interval(r.Time)
 		}
 		if r.class() == payload.None {
-			cells = Fold(cells, Cell{Start: start, Skipped: int64(n), FirstTime: r.Time, LastTime: r.Time}, series)
+			cells = Fold(cells, skipped(start, readings[:n]), series)
 			continue
 		}
 		if previous == nil || previous.Unit != r.Unit || previous.class() != r.class() {
@@ -146,6 +147,17 @@ func (c *Cell) spanWindow(w *payload.Window, end int64) {
 		}
 		c.Runs = []Run{first, {From: c.LastTime, To: c.LastTime, First: w.Last, Last: w.Last}}
 	}
+}
+
+// skipped returns the cell of the bad readings of one millisecond.
+func skipped(start int64, readings []Reading) Cell {
+	c := Cell{Start: start, Skipped: int64(len(readings)), FirstTime: readings[0].Time, LastTime: readings[0].Time}
+	for i := range readings {
+		if readings[i].Repeated {
+			c.Repeated++
+		}
+	}
+	return c
 }
 
 // instant returns the cell of the readings of one millisecond. The value that holds after them is their mean, the last

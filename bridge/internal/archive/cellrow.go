@@ -40,6 +40,7 @@ const (
 	colCutMs
 	colRuns
 	colStamp
+	colRepeated
 )
 
 // cellSchema is that of minutes, hours and days: a row is an aggregate.Cell. The time of a day is its local date at
@@ -71,6 +72,7 @@ var cellSchema = &sorted.Schema{Replace: true, ShortSeries: true, Columns: []sor
 	colCutMs:       column(colCutMs, "cut_ms", sorted.Int, "The hold that a gap has exceeded."),
 	colRuns:        column(colRuns, "runs", sorted.Text, "The runs of a counter that jumps, one in each line."),
 	colStamp:       column(colStamp, "stamp", sorted.Int, "A hash of the valid range and the corrections that apply."),
+	colRepeated:    column(colRepeated, "repeated", sorted.Int, "The skipped readings that an equal one replaces."),
 }}
 
 func column(index int, name string, t sorted.Type, doc string) sorted.Column {
@@ -110,6 +112,7 @@ func setCell(row *sorted.Row, c *aggregate.Cell) {
 	if !c.Unassessed {
 		row.SetInt(colSkipped, c.Skipped)
 	}
+	integer(colRepeated, c.Repeated)
 	integer(colStamp, int64(c.Stamp))
 	if c.Count == 0 {
 		return
@@ -180,7 +183,7 @@ func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
 		default:
 			c.Sum = math.NaN()
 		}
-		c.Skipped, c.Unassessed = run.Int(colSkipped, i), !run.Has(colSkipped, i)
+		c.Skipped, c.Repeated, c.Unassessed = run.Int(colSkipped, i), run.Int(colRepeated, i), !run.Has(colSkipped, i)
 		c.Uncovered, c.Lead, c.Trail = run.Int(colUncoveredMs, i), run.Int(colLeadMs, i), run.Int(colTrailMs, i)
 		c.Gap, c.Cut, c.Stamp = run.Int(colGapMs, i), run.Int(colCutMs, i), uint32(run.Int(colStamp, i))
 		c.FirstTime = c.Start + run.Int(colFirstMs, i)

@@ -216,6 +216,7 @@ func appendReadings(all []aggregate.Reading, run *sorted.Run) []aggregate.Readin
 			one.Bad, one.Window = full.IsBad(), full.Window
 		}
 		one.Bad = one.Bad || run.Has(sorted.ColReplaced, i)
+		one.Repeated = run.Int(sorted.ColReplaced, i) == replacedByEqual
 		all = append(all, one)
 	}
 	return all

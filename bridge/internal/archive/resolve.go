@@ -62,6 +62,12 @@ func markReplaced(run *sorted.Run) {
 	}
 }
 
+// The values of sorted.ColReplaced.
+const (
+	replacedByOther = iota
+	replacedByEqual
+)
+
 // markSimultaneous marks the replaced rows among some of one microsecond.
 func markSimultaneous(run *sorted.Run, from, to int) {
 	type subject struct {
@@ -73,6 +79,7 @@ func markSimultaneous(run *sorted.Run, from, to int) {
 		return subject{run.Int(sorted.ColNanos, i), run.Text(sorted.ColLabels, i), quantity}
 	}
 	live, settled := map[subject]bool{}, map[subject]bool{}
+	kept := map[payload.Value]bool{}
 	for i := from; i < to; i++ {
 		if run.Int(sorted.ColOrigin, i) != sorted.OriginImport {
 			live[subjectOf(i)] = true
@@ -81,9 +88,14 @@ func markSimultaneous(run *sorted.Run, from, to int) {
 	for i := to - 1; i >= from; i-- {
 		s, origin := subjectOf(i), run.Int(sorted.ColOrigin, i)
 		if settled[s] || origin == sorted.OriginImport && live[s] {
-			run.SetInt(sorted.ColReplaced, i, 1)
-		} else if origin != 0 {
-			settled[s] = true
+			run.SetInt(sorted.ColReplaced, i, replacedByOther)
+			continue
+		}
+		settled[s], kept[run.Value(i)] = origin != 0, true
+	}
+	for i := from; i < to; i++ {
+		if run.Has(sorted.ColReplaced, i) && kept[run.Value(i)] {
+			run.SetInt(sorted.ColReplaced, i, replacedByEqual)
 		}
 	}
 }

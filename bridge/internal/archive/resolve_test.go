@@ -20,6 +20,8 @@ func TestLastReadingOfATimeCounts(t *testing.T) {
 		r.inEachStage(func() {
 			r.expectPoints("a", aggregate.Day, "03T00:00 2 20")
 			r.expectReadings("a m 03T09:00 20", "a m 03T10:00 20")
+			day := r.points("z", "a", PointQuery{Measure: "m", Calendar: aggregate.Calendar{Step: aggregate.Day}, To: forever})
+			equal(t, "skipped, without the mere repetition", day[0].Skipped, 1)
 		})
 	})
 }
