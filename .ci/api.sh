@@ -6,8 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 releases=(fded53650ccb8244c77a3cc48a974c1c11c88a76 cda09143ec0f6a9eea63359f1581aef0283cd424
-  0b8d37cff65fdf302deea7d0782051fd7387e257 9756a5293e3576c1b12ee6a9cf66ab2ee2296319
-  e1b8c67d186b228a9830b3f5b5097b6ee6a69c64)
+  544e558cde7b5d99b8d591528fb7e6e1b65a879a)
 version=v0.0.0-20261211212107-2c960c75c82f
 kept=$PWD/.data/api/$version
 apidiff=$PWD/.data/tools/apidiff
