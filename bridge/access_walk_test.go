@@ -27,6 +27,9 @@ const contractorScope = "place=north/school"
 
 const secretRule = `{"name":"secret-rule","topic":"mqtt","measures":["power","secretflow"],"by":"device","above":5000}`
 
+const secretBalance = `{"name":"secret-balance","measure":"secretloss","place":"north",` +
+	`"terms":[{"weight":1,"measure":"power"}]}`
+
 var (
 	foreignText = regexp.MustCompile(`(?i)secret[\w-]*|south|7777`)
 	// clockText matches what changes by itself: times and dates.
@@ -102,6 +105,14 @@ var walk = map[string][]string{
 	"GET /api/v1/history/erasures":         {""},
 	"GET /api/v1/history/erasures/preview": {"?device=secret-pump", "?select=place=south"},
 	"POST /api/v1/history/erasures":        {`{"ids":["{depot}"],"reason":"a"}`},
+
+	"GET /api/v1/calculated":         {"", "?name=secret-balance"},
+	"POST /api/v1/calculated/delete": {`{"name":"secret-balance","version":1}`},
+	"POST /api/v1/calculated": {
+		`{"version":1,"definition":` + secretBalance + `}`,
+		`{"preview":true,"definition":{"name":"a","measure":"secretflow","place":"north/school",` +
+			`"terms":[{"weight":1,"measure":"power"},{"weight":1,"measure":"power","select":"secret-*"}]}}`,
+	},
 
 	"GET /api/v1/inventory/devices": {"", "?q=secret", "?select=place=south", "?status=new"},
 	"GET /api/v1/inventory/device":  {"?id={depot}", "?zone=south&device=secret-pump", "?zone=north&device=lamp"},
@@ -202,6 +213,7 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 	for _, request := range []string{
 		`views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`,
 		`rules {"definition":` + secretRule + `}`,
+		`calculated {"definition":` + secretBalance + `}`,
 		`command-groups {"id":"other","select":"secret-*","devices":2}`,
 		`rollouts {"id":"other","artifact":"pump@2","select":"secret-*","devices":2}`,
 		`command-schedules {"id":"other","name":"secret","select":"secret-*","at":"03:00","timezone":"UTC","paused":true}`,

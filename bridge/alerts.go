@@ -47,7 +47,8 @@ func (b *Bridge) openAlerts() error {
 	}
 	managed := alerting.New(alerting.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Topics: c.Dashboard.Topics, Mappings: b.mappings, Documents: b.edited,
-		Stream: s, Files: b.program.Rules, Logger: b.loggerFor("alerts"),
+		Calculated: b.calculatedMeasures(),
+		Stream:     s, Files: b.program.Rules, Logger: b.loggerFor("alerts"),
 	})
 	b.addAlert("stored rules", "warning", managed.Problem)
 	w := watch.Open(watch.Options{

@@ -22,6 +22,7 @@ import (
 	"sluice/bridge/client"
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access"
+	"sluice/bridge/internal/calculated"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/state"
@@ -75,6 +76,8 @@ type Bridge struct {
 	alerts   *alerts
 	logins   *access.Logins
 	roles    *access.Roles
+
+	calculated *calculated.Publisher // nil without a history
 
 	components []Component
 	checks     []watch.Part // decide whether the bridge is healthy

@@ -44,6 +44,7 @@ type device struct {
 	node      *edgeNode    // nil unless the form is Sparkplug
 	light     *streetLight // replaces sensor
 	meter     *meter       // replaces sensor
+	water     *waterMeter  // replaces sensor
 }
 
 // newDevice draws a device's nature from the scenario's seed and its number.
@@ -182,6 +183,9 @@ func (d *device) messages(at, now time.Time) []Message {
 	}
 	if d.light != nil {
 		return []Message{d.light.reading(d.topic, at)}
+	}
+	if d.water != nil {
+		return []Message{d.water.reading(d.topic, at)}
 	}
 	if d.meter != nil {
 		return []Message{d.meter.reading(d.topic, at)}

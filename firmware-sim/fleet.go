@@ -57,6 +57,9 @@ func NewFleet(s Scenario, log *slog.Logger) (*Fleet, error) {
 	for n := range s.Meters {
 		f.devices = append(f.devices, newMeter(&f.scenario, n+1, f.m))
 	}
+	for n := range s.WaterMeters {
+		f.devices = append(f.devices, newWaterMeter(&f.scenario, n, f.m))
+	}
 	for _, a := range s.appliances() {
 		f.devices = append(f.devices, newFormDevice(&f.scenario, a, f.m))
 	}

@@ -49,6 +49,8 @@ type Scenario struct {
 	StreetLights int `yaml:"street_lights"`
 	// Meters is the number of electricity meters, which begin with two weeks of stored readings.
 	Meters int `yaml:"meters,omitempty"`
+	// WaterMeters is the number of water meters in the first zone. One measures the inflow of the others, and a leak.
+	WaterMeters int `yaml:"water_meters,omitempty"`
 }
 
 // QoSShares are the shares of devices that publish with each QoS; they add up to 1.
@@ -195,6 +197,9 @@ func (s *Scenario) Validate() error {
 	if s.StreetLights < 0 {
 		return fmt.Errorf("street_lights: %d: must not be negative", s.StreetLights)
 	}
+	if s.WaterMeters < 0 {
+		return fmt.Errorf("water_meters: %d: must not be negative", s.WaterMeters)
+	}
 	if s.Meters < 0 {
 		return fmt.Errorf("meters: %d: must not be negative", s.Meters)
 	}
@@ -233,7 +238,7 @@ func (s *Scenario) validateTimes() error {
 
 // Devices is how many devices the scenario has.
 func (s *Scenario) Devices() int {
-	n := len(s.Zones)*len(Kinds)*s.DevicesPerSet + s.StreetLights + s.Meters
+	n := len(s.Zones)*len(Kinds)*s.DevicesPerSet + s.StreetLights + s.Meters + s.WaterMeters
 	for _, devices := range s.Forms {
 		n += devices
 	}

@@ -18,7 +18,7 @@ var onlyExpected, _ = inventory.ParseSelector("state=" + inventory.Expected)
 // watchesRegistry reports whether the registry can decide which devices a silence rule is about.
 func (r *rule) watchesRegistry() bool {
 	return r.Function == "silence" && r.By == "device" && r.Topic != systopic.Presence && r.Field == "" &&
-		len(r.Keys)+len(r.Filter)+len(r.Measures)+len(r.Labels) == 0
+		r.Topic != systopic.Calculated && len(r.Keys)+len(r.Filter)+len(r.Measures)+len(r.Labels) == 0
 }
 
 // expects reports whether a device must report in the rule's topic, if the rule's patterns and selector match it.

@@ -105,6 +105,7 @@ var builtIn = map[string][]grant{
 		useTopics(reading|writing, systopic.Alerts, systopic.AlertState, systopic.Inventory, systopic.Documents),
 		useTopics(reading|writing, systopic.Changes, systopic.Imports),
 		useTopics(writing, systopic.DeadLetter),
+		useTopics(reading|writing, systopic.Calculated),
 		grants(reading, onTopic, systopic.Restores, systopic.Shadows, systopic.Gateways, systopic.Artifacts),
 		grants(reading, onTopic, systopic.Presence, systopic.CommandStates, systopic.CommandsPrefix+wildcard),
 		grants(reading, onGroup, "sluice.alerts", "sluice.alerts.*", "bridge-*"),

@@ -34,6 +34,9 @@ type message struct {
 // Resolve implements decode.Resolver. It gives each reading the id, the names and the attributes of its device, and
 // removes those from a sender that the device is not bound to. With out.Discover, it also registers new devices.
 func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decode.Result) {
+	if m.Topic == systopic.Calculated { // its readings come from no device
+		return
+	}
 	if m.Topic == systopic.Presence { // alert rules turn it into readings that are named after connections
 		for i := range out.Readings {
 			list.Apply(&out.Readings[i])

@@ -34,6 +34,9 @@ const (
 	Imports       = "sluice.imports"   // readings from files, which only the history reads
 )
 
+// Calculated has the current values of the calculated measures that alert rules watch.
+const Calculated = "sluice.calculated"
+
 // Restores has the offset mappings of restores. Only administrators may write to it, because a wrong mapping makes
 // readers skip records. It has no names or data, so whoever may read any topic may read it.
 const Restores = "sluice.restores"
@@ -64,7 +67,7 @@ func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
 const ConnectReplayPrefix = "sluice.connect-replay."
 
 var all = []string{
-	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment,
+	Offsets, Transactions, Shares, Schemas, Metadata, Audit, Enrolment, Calculated,
 	Artifacts, ArtifactChunks,
 	DeadLetter, Gateways, GatewayConfig, Devices, Alerts, AlertState, ConnectState, Readings, Restores,
 	CommandStates, Presence, Shadows, Inventory, Documents, Changes, Imports,
@@ -150,6 +153,8 @@ var settings = map[string]Settings{
 		"cleanup.policy": "compact", "message.timestamp.type": "CreateTime", "segment.ms": "21600000",
 		"segment.bytes": "67108864", "min.cleanable.dirty.ratio": "0.2",
 	}},
+	// It keeps the longest window of a rule.
+	Calculated: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "2678400000"}},
 	// A reader may be stopped for any time, so mappings never expire.
 	Restores: {1, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},
 }

@@ -1,6 +1,7 @@
 // The dashboard's pages, by the first level of their path.
 import { AccessPage } from "./access/page.js";
 import { AlertsPage } from "./alerts/page.js";
+import { CalculatedPage } from "./calculated/page.js";
 import { CommandsPage } from "./commands/commands.js";
 import { PresencePage } from "./commands/presence.js";
 import { DesiredPage } from "./desired/page.js";
@@ -28,6 +29,7 @@ const pages = [
   { path: "map", menu: "map", page: MapPage },
   { path: "alerts", menu: "alerts", page: AlertsPage },
   { path: "explore", menu: "explore", page: Explore },
+  { path: "calculated", under: "explore", page: CalculatedPage },
   { path: "views", menu: "views", page: Views },
   { path: "commands", menu: "commands", page: CommandsPage },
   { path: "gateways", menu: "gateways", page: GatewaysPage },

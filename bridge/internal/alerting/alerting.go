@@ -14,10 +14,12 @@ import (
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/calculated"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/stream"
 	"sluice/core/inventory"
 	"sluice/core/payload/decode"
+	"sluice/core/systopic"
 )
 
 // Anonymous is the author of a change if the dashboard has no name for the user.
@@ -30,6 +32,7 @@ type Options struct {
 	Topics     []string // that stored rules may evaluate
 	Mappings   *decode.Source
 	Documents  *documents.Store
+	Calculated *calculated.Store // may be nil
 	Stream     *stream.Stream
 	Files      []stream.Rule
 	Logger     *slog.Logger
@@ -114,6 +117,8 @@ func Visible(scope grant.Scope, registry *inventory.Registry) func(*stream.Chang
 		switch {
 		case c.Scope != nil && scope.Covers(*c.Scope):
 			return true
+		case c.Topic == systopic.Calculated:
+			return calculated.Covers(scope, c.Zone)
 		case c.DeviceID != "":
 			d, known := registry.Device(c.DeviceID)
 			return known && !d.Deleted && scope.Has(&d) && hadThen(scope, d, c.Zone)

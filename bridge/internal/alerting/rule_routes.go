@@ -24,6 +24,8 @@ type ruleList struct {
 	Rules  []listedRule `json:"rules"`
 	Topics []string     `json:"topics"`            // that a stored rule may evaluate
 	Error  string       `json:"problem,omitempty"` // why stored rules may be missing
+	// Calculated has the measures whose rules have the topic `sluice.calculated`.
+	Calculated []string `json:"calculated,omitempty"`
 
 	// These have the same rules in Prometheus's format.
 	Status string          `json:"status"`
@@ -65,7 +67,7 @@ func (s *Service) listRules(ctx context.Context, _ *dashboard.Request) (any, err
 		return nil, err
 	}
 	editable, _ := grant.Require(ctx, grant.Edit) // empty without the right
-	list := ruleList{Rules: []listedRule{}, Topics: s.o.Topics}
+	list := ruleList{Rules: []listedRule{}, Topics: s.o.Topics, Calculated: s.o.Calculated.Measures(scope)}
 	if err := s.o.Documents.Ready(); err != nil {
 		list.Error = err.Error()
 	}
@@ -151,9 +153,13 @@ func (s *Service) checkEdit(ctx context.Context, e ruleEdit) (storedRule, stream
 	}
 	rule.Stored.Scope = value.Scope
 	// The bridge may read topics that its users must not. Presence has no devices that a scope could select.
-	if !slices.Contains(s.o.Topics, rule.Topic) && (rule.Topic != systopic.Presence || value.Scope != nil) {
+	own := rule.Topic == systopic.Calculated || rule.Topic == systopic.Presence && value.Scope == nil
+	if !own && !slices.Contains(s.o.Topics, rule.Topic) {
 		return value, rule, invalid("topic %q: use one of the dashboard's topics: %s", rule.Topic,
 			strings.Join(s.o.Topics, ", "))
+	}
+	if err := s.checkCalculated(&rule, value.Scope); err != nil && !e.Paused {
+		return value, rule, err
 	}
 	if err := stream.LintRules([]stream.Rule{rule}); err != nil {
 		return value, rule, invalid("%v", withoutLines(err))

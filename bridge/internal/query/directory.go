@@ -51,11 +51,13 @@ type device struct {
 	during archive.During
 }
 
-// directory lists the devices that have a history. It is immutable.
+// directory lists the devices that have a history. Its lists are immutable.
 type directory struct {
 	all    []*device // sorted by id
 	byName []named   // sorted by name, and then by id
 	byZone map[string][]*device
+
+	extended extension
 }
 
 // named has a device's name at hand, because a lookup in its labels would dominate the sorting.
@@ -71,7 +73,7 @@ func newDirectory(all []*device) *directory {
 		}
 		return cmp.Compare(a.left(), b.left())
 	})
-	d := &directory{all, make([]named, len(all)), map[string][]*device{}}
+	d := &directory{all: all, byName: make([]named, len(all)), byZone: map[string][]*device{}}
 	for i, one := range all {
 		zone := one.labels.Get(labelZone)
 		d.byName[i], d.byZone[zone] = named{one.labels.Get(labelDevice), one}, append(d.byZone[zone], one)

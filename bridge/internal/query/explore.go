@@ -70,7 +70,7 @@ func (s *Server) ExploreHandlers() map[string]http.Handler {
 // explorer serves one request from one view of the history.
 type explorer struct {
 	*exploreRequest
-	view     *archive.View
+	view     *calculating
 	registry *inventory.Registry
 	selected []member // those that the caller may see, by id
 }
@@ -156,8 +156,9 @@ func (s *Server) explore(r *http.Request, held *slot, endpoint exploreFunc) (any
 	}
 	defer view.Close()
 	mappings := s.mappings.Decoder()
-	x := &explorer{exploreRequest: request, view: view, registry: inventory.Of(mappings)}
+	x := &explorer{exploreRequest: request, view: s.calculating(view, scope), registry: inventory.Of(mappings)}
 	x.selectFrom(s.devices.get(view.Catalog, mappings), scope)
+	x.selected = append(x.selected, x.view.members(x.selector, x.device)...)
 	return endpoint(x, ctx)
 }
 
@@ -245,8 +246,7 @@ func (x *explorer) sourcesOf(measure string) (sources []source) {
 			}
 		}
 		if latest.DeviceID != "" {
-			set := aggregate.ParseKind(x.registry.Kinds(m.id)[measure])
-			kind := kinds.Of(set, measure, latest.Unit, latest.Value.Kind())
+			kind := kinds.Of(x.view.kindOf(m.id, measure), measure, latest.Unit, latest.Value.Kind())
 			sources = append(sources, source{m, kind, latest.Unit, latest.Pace.Held})
 		}
 	}

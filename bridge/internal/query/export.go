@@ -178,6 +178,10 @@ func (e *exportRequest) selectDevices(view *snapshot, registry *inventory.Regist
 		if !slices.Contains(known, m) {
 			return nil, fmt.Errorf("measure: the history has no %q; it has %q", m, known[:min(len(known), 20)])
 		}
+		if e.raw && view.calculated.definitionOf(m) != nil {
+			return nil, fmt.Errorf("resolution: %s is calculated, and has no raw readings: use minute, hour, day or "+
+				"month", m)
+		}
 	}
 	for _, d := range view.directory.all {
 		if d.isSelected(e.selector, registry) {

@@ -24,6 +24,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/calculated"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/payload/decode"
 )
@@ -40,6 +41,9 @@ func DefaultLimits() Limits { return Limits{Samples: 10_000_000, Timeout: time.M
 
 // Server serves the requests.
 type Server struct {
+	// Calculated has the calculated measures. It may be nil, and is set before the first request.
+	Calculated *calculated.Store
+
 	archive  *archive.Archive
 	mappings *decode.Source
 	limits   Limits
@@ -102,6 +106,8 @@ type history interface {
 // snapshot is what one request sees. Only its history, held and warn are safe for concurrent use.
 type snapshot struct {
 	history
+	stored     *archive.View // under history
+	calculated *calculating  // nil if the caller may view no calculated measure
 	directory  *directory
 	samplesMax int
 	// The memory of one series, and of those of all selectors so far, in samples.
@@ -123,7 +129,7 @@ func (s *Server) snapshot() (*snapshot, error) {
 		return nil, err
 	}
 	directory := s.devices.get(view.Catalog, s.mappings.Decoder())
-	return &snapshot{history: view, directory: directory, samplesMax: s.limits.Samples}, nil
+	return &snapshot{history: view, stored: view, directory: directory, samplesMax: s.limits.Samples}, nil
 }
 
 func (v *snapshot) close() {

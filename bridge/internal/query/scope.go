@@ -25,6 +25,15 @@ func (h scopedHistory) Measures() []string { return h.measures }
 
 // snapshotFor returns what the caller of a request may view.
 func (s *Server) snapshotFor(ctx context.Context) (*snapshot, error) {
+	view, err := s.storedFor(ctx)
+	if err == nil {
+		s.addCalculated(view, grant.From(ctx).Scope(grant.View))
+	}
+	return view, err
+}
+
+// storedFor is snapshotFor without calculated measures.
+func (s *Server) storedFor(ctx context.Context) (*snapshot, error) {
 	scope, err := grant.Require(ctx, grant.View)
 	if err != nil {
 		return nil, err

@@ -76,7 +76,9 @@ func (v *snapshot) metrics(matchers []*labels.Matcher) (found []metric) {
 		case ascii != measure:
 			m.name, m.label = ascii, measure
 		}
-		if m.measure = measure; matches(labels.FromStrings(labelName, m.name), matchers) {
+		m.measure = measure
+		v.calculated.replaceReadings(&m)
+		if matches(labels.FromStrings(labelName, m.name), matchers) {
 			found = append(found, m)
 		}
 	}

@@ -34,15 +34,26 @@ export function RulePage({ query }) {
   const first = rule ? { ...rule.definition, name: query.name || "" }
     : { topic: data.topics[0], select: query.select, measures: listOf(query.measure), function: "last",
       by: "device", above: "" };
-  return html`<${Editor} first=${first} rule=${query.name && rule} topics=${data.topics} />`;
+  return html`<${Editor} first=${first} rule=${query.name && rule} topics=${data.topics}
+    calculated=${data.calculated || []} />`;
 }
 
-/** @param {{first: Definition, rule?: any, topics: string[]}} props Without a rule it creates one. */
-function Editor({ first, rule, topics }) {
+const calculatedTopic = "sluice.calculated";
+
+/**
+ * Without a rule it creates one.
+ * @param {{first: Definition, rule?: any, topics: string[], calculated: string[]}} props
+ */
+function Editor({ first, rule, topics, calculated }) {
+  /** @param {Definition} d @returns {Definition} with the topic that has its measures */
+  const withTopic = (d) => listOf(d.measures).some((m) => calculated.includes(m)) ? { ...d, topic: calculatedTopic }
+    : d.topic === calculatedTopic && listOf(d.measures).length ? { ...d, topic: topics[0] } : d;
   // The version is the one that the form began with, so that another user's edit is not overwritten.
-  const [d, setDefinition] = useState(first), [version] = useState(rule?.version || 0), form = useRef();
+  const [d, setDefinition] = useState(rule ? first : withTopic(first));
+  const [version] = useState(rule?.version || 0), form = useRef();
   const [confirming, setConfirming] = useState(""), { run, busy, error } = useAction();
-  const change = (/** @type {Definition} */ changes) => setDefinition((old) => ({ ...old, ...changes }));
+  const change = (/** @type {Definition} */ changes) =>
+    setDefinition((old) => changes.measures ? withTopic({ ...old, ...changes }) : { ...old, ...changes });
   const editable = rule ? rule.editable : can("edit");
   const others = Object.entries(d).filter(([name]) => !inForm.includes(name) && name !== kindOf(d));
   const save = async (/** @type {Definition} */ definition, /** @type {boolean} */ paused) => {
@@ -150,7 +161,7 @@ function Condition({ d, change, topics, optional, setKind }) {
       ${numeric && html`
         <${Field} type="number" step="any" label=${t("until")} placeholder=${String(d[kind])} hint=${t("untilHint")}
           ...${bind("until")} ...${{ [kind === "above" ? "max" : "min"]: d[kind] }} />`}
-      ${(topics.length > 1 || d.topic !== topics[0]) && html`
+      ${(topics.length > 1 || d.topic !== topics[0]) && d.topic !== calculatedTopic && html`
         <${Field} label=${t("topic")} ...${bind("topic")} options=${options("topics", [...topics, d.topic || ""])} />`}
     </div>`;
 }

@@ -1,8 +1,9 @@
 // Explore: any measures of any selection. The URL holds all that is shown.
+import { t as calculatedWords } from "../calculated/words.js";
 import { AddToView } from "../views/add.js";
 import {
-  Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, html, session, setQuery,
-  timeFormat, timeZone, useEffect, useState,
+  Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, href, html, session,
+  setQuery, timeFormat, timeZone, useEffect, useState,
 } from "../ui/index.js";
 import { spanOf, wall } from "./calendar.js";
 import { useAlerts } from "./chart.js";
@@ -54,6 +55,7 @@ export function Explore({ query }) {
     : data && !loading && csvLink(question, data);
   const actions = html`
     <${ImportButton} />
+    <a class="button" href=${href("calculated")}>${calculatedWords("title")}</a>
     <${CopyLink} range=${question.range} zone=${zone} values=${{ measure: measures, timezone: zone }} />
     ${can("edit") && data && html`
       <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}

@@ -36,7 +36,8 @@ export function setQuery(changes, replace = false) {
 
 /** @param {{id?: string, zone?: string, device?: string, measure?: string}} d its id, or else its zone and name */
 export const deviceHref = ({ id, zone, device, measure }) =>
-  id ? href("device", { id, measure }) : href("history", { zone, device, measure });
+  id?.startsWith("calculated:") ? href("calculated")
+    : id ? href("device", { id, measure }) : href("history", { zone, device, measure });
 
 /** @param {string} key @param {string} value @returns {string} the selector term that matches exactly this value */
 export function term(key, value) {

@@ -24,7 +24,7 @@ import (
 	firmwaresim "sluice/firmware-sim"
 )
 
-// exampleDocuments has the requests that save the city's view and its lighting schedule.
+// exampleDocuments has the requests that save the city's views, its water balance and its lighting schedule.
 //
 //go:embed dev_documents.json
 var exampleDocuments []byte
@@ -54,6 +54,7 @@ func (o *options) hasCity() bool { return o.scenario == "" && o.devices < 0 }
 func cityScenario() firmwaresim.Scenario {
 	s := firmwaresim.Mixed()
 	s.StreetLights, s.Meters = lightsPerZone*len(s.Zones), 2*len(s.Zones)
+	s.WaterMeters = 5
 	return s
 }
 
@@ -89,6 +90,13 @@ func cityEdits() (map[string]map[string]string, error) {
 		}
 		for i, building := range d.buildings {
 			add(fmt.Sprint("meter-", i*len(s.Zones)+z+1), building+" meter", building, "metering", 0.45+0.4*float64(i), 0.4)
+		}
+		if z == 0 {
+			add("water-inflow", "District water inflow", d.streets[2], "water-inflow", 0.7, 0.85)
+			for n := 1; n < s.WaterMeters; n++ {
+				add(fmt.Sprint("water-", n), fmt.Sprint("Water meter ", n), d.streets[2], "water-customer",
+					0.7, 0.85-0.12*float64(n))
+			}
 		}
 	}
 	return all, nil

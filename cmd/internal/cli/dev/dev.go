@@ -78,7 +78,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.sim, "sim", "127.0.0.1:8091", "listen address of the simulator's /metrics, /healthz and /status")
 	f.StringVar(&o.scenario, "scenario", "",
 		"file that describes the devices to simulate (default: a city with 1,008 sensors, "+
-			"36 street lights, 12 meters and 22 other devices)")
+			"36 street lights, 17 meters and 22 other devices)")
 	f.IntVar(&o.devices, "devices", -1,
 		"simulate at least this many devices; 0 disables the simulator, and -1 uses the number in the --scenario file")
 	f.StringVar(&o.bridge.Alerts.File, "alerts", "",

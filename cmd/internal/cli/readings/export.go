@@ -21,7 +21,8 @@ import (
 // HistoryCommand returns `sluice history`.
 func HistoryCommand() *cobra.Command {
 	return cli.Parent("history", "Export, import, correct, erase or rebuild the history of readings", exportCommand(),
-		importCommand(), suspectsCommand(), correctCommand(), eraseCommand(), erasuresCommand(), rebuildCommand())
+		importCommand(), suspectsCommand(), correctCommand(), eraseCommand(), erasuresCommand(), calculatedCommand(),
+		rebuildCommand())
 }
 
 type export struct {
