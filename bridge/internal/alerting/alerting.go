@@ -121,18 +121,21 @@ func Visible(scope grant.Scope, registry *inventory.Registry) func(*stream.Chang
 			return calculated.Covers(scope, c.Zone)
 		case c.DeviceID != "":
 			d, known := registry.Device(c.DeviceID)
-			return known && !d.Deleted && scope.Has(&d) && hadThen(scope, d, c.Zone)
+			return known && !d.Deleted && scope.Has(&d) && hadThen(scope, d, c)
 		}
 		return err == nil && selects(c)
 	}
 }
 
-// hadThen reports whether a scope that has a device also had it in the zone of an alert, which it may have left since.
-func hadThen(scope grant.Scope, d inventory.Device, zone string) bool {
-	if zone == "" || strings.HasPrefix(strings.ToLower(d.Location()+"/"), strings.ToLower(zone+"/")) {
-		return true
+// hadThen reports whether a scope that has a device also had it where an alert happened. A dated move gives the place
+// at the alert's end. After any other edit of the place, only the alert's zone is known.
+func hadThen(scope grant.Scope, d inventory.Device, c *stream.Change) bool {
+	if c.State == stream.Resolved {
+		d = *d.At(c.Time)
 	}
-	d.Place = zone
+	if c.Zone != "" && !strings.HasPrefix(strings.ToLower(d.Location()+"/"), strings.ToLower(c.Zone+"/")) {
+		d.Place = c.Zone
+	}
 	return scope.Has(&d)
 }
 
