@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
@@ -25,9 +24,9 @@ type rolloutsStatus struct {
 func (b *Bridge) openRollouts(groups *group.Sender) {
 	rollouts := rollout.New(rollout.Options{
 		Store: b.edited, Registry: b.devices, Sender: groups, Observe: b.observeFleet,
-		Logger:  b.loggerFor("rollouts"),
-		Lookup:  func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
-		Connect: func() (*kgo.Client, error) { return b.state.Connect() },
+		Logger: b.loggerFor("rollouts"),
+		Lookup: func(owner string) (*grant.Caller, error) { return b.roles.Lookup(owner) },
+		Client: b.state.Client,
 	})
 	b.addComponent("rollouts", "installs artifacts in stages", rollouts.Run)
 	b.addRoutes(rollouts.Routes())

@@ -236,7 +236,7 @@ func (w *town) start() *bridge {
 	sender := group.New(group.Options{State: shared})
 	b := &bridge{w: w, Service: New(Options{
 		Store: store, Registry: registry, Sender: sender, Logger: logger,
-		Connect: func() (*kgo.Client, error) { return w.connect() },
+		Client: kafka,
 		Lookup: func(string) (*grant.Caller, error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()

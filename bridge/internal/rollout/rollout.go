@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -100,7 +99,7 @@ type Options struct {
 	Store    *documents.Store
 	Registry *inventory.Registry
 	Sender   *group.Sender
-	Connect  func() (*kgo.Client, error)
+	Client   *kgo.Client // reads the artifacts
 	// Lookup returns the current rights of a grant.Caller's ID.
 	Lookup func(id string) (*grant.Caller, error)
 	// Observe is called only while a rollout is unfinished, or for a request.
@@ -113,7 +112,6 @@ type Service struct {
 	o        Options
 	rollouts *documents.Kind[rollout]
 	chunks   *documents.Kind[chunk]
-	client   atomic.Pointer[kgo.Client]
 	stepping health.Monitor
 	orphans  map[string]time.Time // since when chunks have had no rollout; only prune uses it
 }

@@ -90,12 +90,10 @@ type listedArtifact struct {
 }
 
 func (s *Service) listArtifacts(ctx context.Context, _ *dashboard.Request) (any, error) {
-	_, denied := grant.Require(ctx, grant.Administer)
-	kafka, err := s.kafka()
-	if err = cmp.Or(denied, err); err != nil {
+	if _, err := grant.Require(ctx, grant.Administer); err != nil {
 		return nil, err
 	}
-	all, err := artifact.List(ctx, kafka)
+	all, err := artifact.List(ctx, s.o.Client)
 	out := artifactList{[]listedArtifact{}}
 	for _, m := range all {
 		out.Artifacts = append(out.Artifacts, listedArtifact{m.Ref(), m.Kind, m.Hardware})

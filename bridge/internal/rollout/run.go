@@ -33,13 +33,6 @@ const (
 
 // Run advances the rollouts that any bridge has started, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	kafka, err := s.o.Connect()
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
-	s.client.Store(kafka)
-	defer s.client.Store(nil)
 	for pause := stepInterval; wait.Sleep(ctx, idle.Align(pause)); {
 		began := time.Now()
 		if err := s.stepAll(ctx); ctx.Err() == nil {

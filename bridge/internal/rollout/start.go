@@ -35,20 +35,9 @@ type preview struct {
 	Unsuited int `json:"unsuited,omitempty"`
 }
 
-func (s *Service) kafka() (*kgo.Client, error) {
-	if client := s.client.Load(); client != nil {
-		return client, nil
-	}
-	return nil, errors.New("the bridge is starting: try again")
-}
-
 // newRollout checks settings against the artifact and the caller's scope.
 func (s *Service) newRollout(ctx context.Context, in settings, scope grant.Scope) (*rollout, error) {
-	kafka, err := s.kafka()
-	if err != nil {
-		return nil, err
-	}
-	files, err := findFiles(ctx, kafka, in.Artifact)
+	files, err := findFiles(ctx, s.o.Client, in.Artifact)
 	if err != nil {
 		return nil, err
 	}
