@@ -31,6 +31,7 @@ import (
 const (
 	configFile, usersFile, passwordFile = "edge.yaml", "users.yaml", "device.password"
 	caFile, certificateFile             = "data/identity/ca.pem", "data/identity/gateway.pem"
+	devicesFile                         = "data/identity/gateway-devices.pem"
 )
 
 const mqttTLSPort = 8883
@@ -153,7 +154,7 @@ type mirrored struct {
 
 func (h *remote) fs() vfs.FS { return mirrored{unlocked{h.disk.fs}, h} }
 
-var mirroredFiles = []string{configFile, usersFile, caFile, certificateFile}
+var mirroredFiles = []string{configFile, usersFile, caFile, certificateFile, devicesFile}
 
 func (m mirrored) Rename(from, to string) error {
 	err := m.unlocked.Rename(from, to)
