@@ -73,7 +73,7 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 }
 
 func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []payload.Reading, rejection error) {
-	var own, root *entry
+	var m member
 	var last Address
 	var refusal error
 	var from time.Time // of the refusal
@@ -81,19 +81,20 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 	for i := range readings {
 		r := &readings[i]
 		a, reportedZone := in.address(r), r.Zone
-		if in.list.Apply(r); own == nil || a != last {
-			last, own = a, g.index.locate(a, in, r)
-			root = g.index.root(own)
+		if in.list.Apply(r); m.own == nil || a != last {
+			own := g.index.locate(a, in, r)
+			root := g.index.root(own)
 			if from, refusal = g.index.admit(own, root, in.sender); refusal == nil && in.discover {
 				g.observe(own, root, in, r, reportedZone)
 			}
+			last, m = a, g.index.member(own, root)
 		}
 		if refusal != nil && max(r.Time, in.Time, in.Arrival().UnixMilli()) >= from.UnixMilli() {
 			rejection = refusal
 			continue
 		}
-		g.index.join(own, root, in.list, r)
-		root.markInvalid(r)
+		g.index.join(&m, in.list, r)
+		m.root.markInvalid(r)
 		kept = append(kept, *r)
 	}
 	return kept, rejection
@@ -173,10 +174,21 @@ func (x *index) admit(own, root *entry, s Sender) (time.Time, error) {
 	return time.Time{}, nil
 }
 
-// join gives a reading from the address of own the names and attributes of root.
-func (x *index) join(own, root *entry, list *devicelist.List, r *payload.Reading) {
-	r.DeviceID, r.Device = own.ID, x.nameOf(root)
-	if speaker := x.speaker(root); own.ID != speaker.ID && speaker.hasReported() {
+// member is an address with what its family gives to its readings.
+type member struct {
+	own, root, speaker *entry
+	name               string
+}
+
+func (x *index) member(own, root *entry) member {
+	return member{own, root, x.speaker(root), x.nameOf(root)}
+}
+
+// join gives a reading from the address of a member the names and attributes of its device.
+func (x *index) join(m *member, list *devicelist.List, r *payload.Reading) {
+	root, speaker := m.root, m.speaker
+	r.DeviceID, r.Device = m.own.ID, m.name
+	if m.own.ID != speaker.ID && speaker.hasReported() {
 		row, _ := list.Lookup(speaker.Address.Name)
 		r.Zone, r.Name = cmp.Or(row.Zone, speaker.reportedZone()), cmp.Or(row.Name, speaker.Seen.DisplayName)
 		r.Position = cmp.Or(r.Position, row.Position)
@@ -216,7 +228,8 @@ func (x *index) rejoin(own *entry, list *devicelist.List, r *payload.Reading) {
 		r.Name = ""
 	}
 	list.Apply(r)
-	x.join(own, x.root(own), list, r)
+	m := x.member(own, x.root(own))
+	x.join(&m, list, r)
 }
 
 // Holder returns the id of the device whose readings now get a zone and a name, or "".

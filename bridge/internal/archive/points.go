@@ -103,18 +103,17 @@ func (v *View) EachDevice(
 				p.planRezoned()
 				break // read this batch again
 			}
+			divided, err := p.readDivided(ctx, next, len(b.devices))
+			if err != nil {
+				return p.notes, err
+			}
 			for _, ids := range b.devices {
 				cells, series := p.cellsOf(ids, b.layers)
 				points = p.span.Append(slices.Grow(points[:0], len(cells)), cells, &series)
-				var err error
 				if points, err = p.correctPoints(ctx, ids, points); err != nil {
 					return p.notes, err
 				}
-				own, err := p.clip(ctx, next, points)
-				if err != nil {
-					return p.notes, err
-				}
-				if err := visit(next, own); err != nil {
+				if err := visit(next, p.clip(next, points, divided)); err != nil {
 					return p.notes, err
 				}
 				next++

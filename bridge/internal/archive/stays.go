@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 
 // Span is a range of times in milliseconds, with an exclusive end.
 type Span struct{ From, To int64 }
+
+func compareSpans(a, b Span) int { return cmp.Compare(a.From, b.From) }
 
 // During is the times at which a device counts in a query: spans in order, with time between them. nil is always.
 type During []Span
@@ -43,7 +46,7 @@ func (d During) Union(other During) (all During) {
 		return nil
 	}
 	spans := slices.Concat(d, other)
-	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+	slices.SortFunc(spans, compareSpans)
 	for _, s := range spans {
 		if last := len(all) - 1; last >= 0 && s.From <= all[last].To {
 			all[last].To = max(all[last].To, s.To)
@@ -139,36 +142,76 @@ func markAbsent(place *aggregate.Place, during During, until int64) {
 	place.Absent(from, forever)
 }
 
-// clip keeps of a device's points what lies within its times. It computes the intervals with a move again.
-func (p *pointReader) clip(ctx context.Context, device int, points []aggregate.Point) ([]aggregate.Point, error) {
+// dividedPoint identifies an interval of one of a query's devices that contains a move.
+type dividedPoint struct {
+	device int
+	start  int64
+}
+
+// cuts returns the parts of the query's intervals that a device's times include, if they do not include all of one.
+func (p *pointReader) cuts(device int) (parts []Span) {
 	during := p.q.during(device)
 	if during == nil {
-		return points, nil
+		return nil
+	}
+	for _, s := range during.Within(p.span.From, p.span.To) {
+		start, end := p.q.Calendar.Interval(s.From)
+		if s.From > start || s.To < end {
+			parts = append(parts, Span{s.From, min(s.To, end)})
+		}
+		last := p.q.Calendar.Start(s.To)
+		if last >= end && last < s.To {
+			parts = append(parts, Span{last, s.To})
+		}
+	}
+	return parts
+}
+
+// readDivided computes the cuts of some consecutive devices. Those that moved at the same time are read together.
+func (p *pointReader) readDivided(ctx context.Context, first, count int) (map[dividedPoint][]aggregate.Point, error) {
+	devicesOf := map[Span][]int{}
+	for device := first; device < first+count; device++ {
+		for _, part := range p.cuts(device) {
+			devicesOf[part] = append(devicesOf[part], device)
+		}
+	}
+	divided := map[dividedPoint][]aggregate.Point{}
+	for _, part := range slices.SortedFunc(maps.Keys(devicesOf), compareSpans) {
+		q := PointQuery{
+			Measure: p.q.Measure, Calendar: p.q.Calendar, From: part.From, To: part.To, Unit: p.q.Unit, partial: true,
+		}
+		for _, device := range devicesOf[part] {
+			q.Devices = append(q.Devices, p.q.Devices[device])
+		}
+		_, err := p.EachDevice(ctx, q, func(i int, points []aggregate.Point) error {
+			key := dividedPoint{devicesOf[part][i], p.q.Calendar.Start(part.From)}
+			divided[key] = append(divided[key], points...)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return divided, nil
+}
+
+// clip keeps of a device's points what lies within its times.
+func (p *pointReader) clip(
+	device int, points []aggregate.Point, divided map[dividedPoint][]aggregate.Point,
+) []aggregate.Point {
+	during := p.q.during(device)
+	if during == nil {
+		return points
 	}
 	kept := points[:0]
 	for _, whole := range points {
-		parts := during.Within(whole.Start, whole.End)
-		if len(parts) == 1 && parts[0] == (Span{whole.Start, whole.End}) {
+		parts := divided[dividedPoint{device, whole.Start}]
+		switch {
+		case len(parts) > 0:
+			kept = append(kept, aggregate.Join(parts, whole.Start, whole.End))
+		case slices.ContainsFunc(during, func(s Span) bool { return s.From <= whole.Start && whole.End <= s.To }):
 			kept = append(kept, whole)
-			continue
-		}
-		var found []aggregate.Point
-		for _, part := range parts {
-			q := PointQuery{
-				Measure: p.q.Measure, Devices: p.q.Devices[device : device+1], Calendar: p.q.Calendar,
-				From: part.From, To: part.To, Unit: p.q.Unit, partial: true,
-			}
-			_, err := p.EachDevice(ctx, q, func(_ int, own []aggregate.Point) error {
-				found = append(found, own...)
-				return nil
-			})
-			if err != nil {
-				return nil, err
-			}
-		}
-		if len(found) > 0 {
-			kept = append(kept, aggregate.Join(found, whole.Start, whole.End))
 		}
 	}
-	return kept, nil
+	return kept
 }

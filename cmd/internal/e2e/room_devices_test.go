@@ -53,7 +53,7 @@ var _ = job("merge a duplicate and move it", func(r *room) {
 	r.sees("basement/dryer-3", "One is expected under a matching name")
 	r.audit("devices-duplicates")
 	r.press("Merge dryer-3")
-	r.sees("Merged.")
+	r.seesNo("basement/dryer-3")
 	r.press("Close")
 
 	r.open("device?zone=hillside&device=basement/dryer-3")

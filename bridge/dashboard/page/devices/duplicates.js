@@ -18,7 +18,7 @@ const t = words({
     text: "Merging shows the history of both entries together. The second keeps its name and its attributes, and " +
       "gets those that only the first has. You can separate them again on the device's page.",
     reason: "Reason", merge: "Merge", mergeOne: "Merge {name}", merged: "Merged.", different: "Different devices",
-    differentOne: "{name} is a different device",
+    differentOne: "Different devices: {name}",
     reasons: {
       expected: "One is expected under a matching name", zone: "Same name, different zones",
       name: "Same topic, different names", history: "One has only history from before the registry",
@@ -31,7 +31,7 @@ const t = words({
     text: "La fusion réunit l’historique des deux entrées. La seconde garde son nom et ses attributs, et reçoit ceux " +
       "que seule la première possède. Vous pouvez les séparer de nouveau sur la page de l’appareil.",
     reason: "Motif", merge: "Fusionner", mergeOne: "Fusionner {name}", merged: "Fusionné.",
-    different: "Appareils différents", differentOne: "{name} est un autre appareil",
+    different: "Appareils différents", differentOne: "Appareils différents\u00a0: {name}",
     reasons: {
       expected: "L’un est attendu sous un nom correspondant", zone: "Même nom, zones différentes",
       name: "Même topic, noms différents", history: "L’un n’a qu’un historique antérieur au registre",
@@ -43,10 +43,12 @@ export function DuplicatesNotice() {
   const [open, setOpen] = useState(false), { data } = useApi(api("inventory/duplicates", { limit: 1 }), refreshMs);
   return html`
     ${data?.total > 0 && html`
-      <p class="notice row">
-        <span class="grow">${t("notice", { n: data.total })}</span>
-        <button type="button" class="small" onClick=${() => setOpen(true)}>${t("review")}</button>
-      </p>`}
+      <div class="notice">
+        <p class="row">
+          ${t("notice", { n: data.total })}
+          <button type="button" class="small" onClick=${() => setOpen(true)}>${t("review")}</button>
+        </p>
+      </div>`}
     ${open && html`<${DuplicatesDialog} onClose=${() => setOpen(false)} />`}`;
 }
 
