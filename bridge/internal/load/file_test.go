@@ -76,6 +76,11 @@ var samples = []struct {
 			"missing 1", "no_time 2"}},
 	{"long", "time,device,measure,value,unit\n2025-03-01T06:00:00Z,a,power,5,kw\n2025-03-01T06:00:00Z,b,door,open,\n",
 		Options{}, []string{"a power kW: 03-01T06:00=5", "b door : 03-01T06:00=open"}},
+	{"spellings of a name", "time,device,measure,value\n1740808800,Ch\u00e2teau 1,flow,1\n" +
+		"1740812400,Cha\u0302teau\u00a01\x00,flow,2\n1740816000,Château 1,FLOW,3\n", Options{},
+		[]string{"Château 1 flow : 03-01T06:00=1 03-01T07:00=2", "Château 1 FLOW : 03-01T08:00=3", "similar 1"}},
+	{"a unit in the measure", "MPRN,Read Value,Read Type,Read Date and End Time\n" +
+		"7,0.5,Active Import (kWh),24-10-2025 01:00\n", paris, []string{"7 active_import kWh: 10-23T23:00=0.5"}},
 	{"start and end, and two units",
 		"From (date);From (time);Until (date);Until (time);EAN code;Register;Value;Unit\n" +
 			"22/10/2025;06:00:00;22/10/2025;07:00:00;=\"541448860018322037\";gas;0,5;m³\n" +
@@ -164,6 +169,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{one, Options{Kinds: map[string]string{"v": "meter"}}, `invalid kind "meter"`},
 		{"time,device,v\n2025-03-01T06:00:00Z,a,1\n2025-03-01T06:00:00Z,b,1\n", Options{Device: "c"}, "the file has 2"},
 		{"time,device_id,display_name,consumption\n2025-03-01T06:00:00Z,a,b,1\n", paris, "--resolution raw"},
+		{"time,measure,value\n1740808800,a,1\n1740812400,a,inf\n1740816000,a,2\n", paris, `such as "inf" at`},
 		{"power,host=a value=5\n", paris, "line 1: it has no time"},
 		{`[{"ts":1740808800,"t":1},`, paris, "not valid JSON"},
 		{zipped(one)[:30], paris, "unexpected EOF"},

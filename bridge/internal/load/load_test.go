@@ -201,6 +201,19 @@ func TestImportChangesNothingOfALiveDevice(t *testing.T) {
 	})
 }
 
+func TestAmountsWithEndTimesBelongToTheDayBefore(t *testing.T) {
+	withRig(t, func(r *rig) {
+		in := importRequest{Name: "m.csv", Options: Options{Timezone: "Europe/Paris"}}
+		in.Options.Kinds = map[string]string{"energy": "amount"}
+		in.File = []byte("End date,Energy (kWh)\n2026-03-29,1\n2026-03-30,2\n2026-03-31,3\n2026-04-01,3\n")
+		report, err := r.run(r.t.Context(), &in, "dora")
+		r.must(err)
+		s := report.Series[0]
+		r.equal("range", s.From.Format(time.RFC3339)+" "+s.To.Format(time.RFC3339),
+			"2026-03-28T00:00:00+01:00 2026-03-31T00:00:00+02:00")
+	})
+}
+
 func TestImportedDeviceHasNoCurrentValue(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.equal("import", r.load(importRequest{File: amounts(2)}), "new 8")

@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+	"golang.org/x/text/width"
 )
 
 // units maps the spellings of units in titles to Sluice's. Those that differ only in case, such as mW and MW, and
@@ -44,6 +47,7 @@ var (
 
 // measureOf returns the measure and the unit in a title such as "Active energy Wh (A)" or "Flow [m³/h]".
 func measureOf(title string) (name, unit string) {
+	title = tidy(title)
 	words := titleWord.FindAllStringIndex(title, -1)
 	var cut []int
 	for i, w := range words {
@@ -75,6 +79,16 @@ func measureOf(title string) (name, unit string) {
 		name = "value"
 	}
 	return name, unit
+}
+
+// tidy removes the differences between names that cannot be seen, or that only a keyboard makes.
+func tidy(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return name
+	}
+	return strings.Join(strings.FieldsFunc(norm.NFC.String(width.Fold.String(name)), func(r rune) bool {
+		return unicode.IsSpace(r) || unicode.IsControl(r)
+	}), " ")
 }
 
 // nameOf returns a title in lower case, with underscores between its words.

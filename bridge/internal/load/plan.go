@@ -45,20 +45,17 @@ type plan struct {
 // newPlan names the file's series, and drops those that are not wanted.
 func newPlan(f *file, fileName string) (*plan, error) {
 	p := &plan{file: f}
-	var sources []string
+	sources := map[string]bool{}
 	selected := map[string]bool{}
 	units := map[[2]string]string{} // the first of each measure of a device
 	for _, s := range f.series {
-		if !slices.Contains(sources, s.measure) {
-			sources = append(sources, s.measure)
-		}
 		t := &target{series: s, about: SeriesReport{Source: s.measure, Measure: s.name, Unit: s.unit}}
 		key := [2]string{s.device, s.measure}
 		units[key] = cmp.Or(units[key], s.unit)
 		if !f.export && !convertible(units[key], s.unit) { // as gas in m3 and in kWh
 			t.about.Source, t.about.Measure = s.measure+" "+s.unit, s.name+"_"+nameOf(s.unit)
-			sources = append(sources, t.about.Source)
 		}
+		sources[t.about.Source] = true
 		a := &t.about
 		name, listed := f.o.Measures[a.Source]
 		if len(f.o.Measures) > 0 && !listed {
@@ -77,12 +74,19 @@ func newPlan(f *file, fileName string) (*plan, error) {
 		for _, name := range slices.Sorted(maps.Keys(setting)) {
 			if !selected[name] {
 				return nil, fmt.Errorf("no values of %q are imported: use one of %s", name,
-					listOf(append(sources, f.unread...)))
+					listOf(append(slices.Sorted(maps.Keys(sources)), f.unread...)))
 			}
 		}
 	}
+	spellings := map[[2]string]source{}
 	for _, t := range p.targets {
 		t.guess = p.guessKind(t)
+		key := [2]string{nameOf(t.series.device), nameOf(t.measure)}
+		if other, seen := spellings[key]; seen && (other.device != t.series.device || other.measure != t.measure) {
+			f.report.note(noteSimilar, 1, fmt.Sprintf("%q and %q", strings.TrimSpace(other.device+" "+other.measure),
+				strings.TrimSpace(t.series.device+" "+t.measure)))
+		}
+		spellings[key] = t.source
 	}
 	return p, p.nameDevices(fileName)
 }

@@ -68,6 +68,7 @@ var (
 	noteNoTime      = Note{Code: "no_time", Text: "rows have no time, and are skipped"}
 	noteTotal       = Note{Code: "total", Text: "series end with a row of their total, which is skipped"}
 	noteSheets      = Note{Code: "sheets", Text: "other sheets are not read; --sheet selects one"}
+	noteSimilar     = Note{Code: "similar", Text: "series differ from another only in the spelling of their names"}
 	noteRepeated    = Note{Code: "repeated", Text: "readings are in the file twice, and count once"}
 	noteConflicting = Note{Code: "conflicting", Text: "readings are replaced by a later row with the same time"}
 	noteSkippedHour = Note{Code: "skipped_hour", Text: "times do not exist in this time zone, because summer time " +
@@ -88,7 +89,8 @@ var (
 		Incomplete: true}
 	noteFuture = Note{Code: "future", Text: "readings are skipped, because they are in the future", Incomplete: true}
 	noteLost   = Note{Code: "not_stored", Text: "readings were written, but the history has not stored them: " +
-		"their range is erased, or history.series is reached", Incomplete: true}
+		"see history.left_out_messages in /status", Incomplete: true}
+	noteErased = Note{Code: "erased", Text: "readings are skipped, because their range is erased", Incomplete: true}
 )
 
 // note adds to the count of a note. The first example stays.

@@ -11,13 +11,19 @@ import (
 	"sluice/core/payload"
 )
 
-// dropUnkept drops the readings that the history would reject for their time.
+// dropUnkept drops the readings that the history would reject.
 func (p *plan) dropUnkept(v *archive.View, t *target) {
 	oldest, newest := v.KeptFrom(archive.Days), time.Now().Add(time.Hour).UnixMilli()
 	from, to := t.search(oldest), t.search(newest)
 	p.report.note(noteTooOld, from, p.format(t.points[0].ms()))
 	p.report.note(noteFuture, len(t.points)-to, p.format(t.points[len(t.points)-1].ms()))
 	t.points = t.points[from:to]
+
+	all, corrections, now := len(t.points), v.Corrections(), time.Now().UnixMilli()
+	t.points = slices.DeleteFunc(t.points, func(one point) bool {
+		return corrections.Erases(t.device.ID, one.ms(), now)
+	})
+	p.report.note(noteErased, all-len(t.points), t.about.Device)
 }
 
 // search returns the index of the first reading at or after a time in milliseconds.

@@ -293,6 +293,8 @@ func (t *table) readRow(row recording.TableRow) error {
 	}
 	if t.f.export {
 		from.labels = cell(roleLabels)
+	} else {
+		from.device, from.measure = tidy(from.device), tidy(from.measure)
 	}
 	var m moment
 	for i, c := range t.columns[:len(row.Cells)] {
@@ -407,7 +409,11 @@ func (t *table) seriesOf(c *column, from source) (*series, error) {
 func (t *table) checkColumns() error {
 	for _, c := range t.columns {
 		switch {
-		case c.texts == 0 || c.text && (c.numbers == 0 || t.roles[roleMeasure] >= 0):
+		case c.texts == 0 || t.f.export || c.text && c.numbers == 0:
+		case c.text && t.roles[roleMeasure] >= 0:
+			if err := t.checkSeries(c); err != nil {
+				return err
+			}
 		case c.texts > c.numbers:
 			t.f.report.IgnoredColumns = append(t.f.report.IgnoredColumns, c.title)
 			for _, s := range c.series {
@@ -416,6 +422,19 @@ func (t *table) checkColumns() error {
 		default:
 			return fmt.Errorf("column %q has numbers, but %d cells with text, such as %s: correct them, "+
 				"or name that text with --missing to skip them", c.title, c.texts, c.firstText)
+		}
+	}
+	return nil
+}
+
+// checkSeries rejects text among the numbers of a series, in a column that may have both.
+func (t *table) checkSeries(c *column) error {
+	for _, s := range c.series {
+		texts := slices.DeleteFunc(slices.Clone(s.points), func(p point) bool { return p.kind != payload.Text })
+		if len(texts) > 0 && 2*len(texts) < len(s.points) {
+			return fmt.Errorf("measure %q has numbers, but %d rows with text, such as %q at %s: correct them, or "+
+				"name that text with --missing to skip them", s.measure, len(texts),
+				payload.Abbreviate(t.f.words[texts[0].bits]), t.f.format(texts[0].ms()))
 		}
 	}
 	return nil

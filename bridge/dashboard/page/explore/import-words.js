@@ -30,6 +30,7 @@ export const t = words({
     series: "Series", new: "New", first: "First", last: "Last", every: "Interval", newReadings: "New readings",
     notes: {
       missing: "Cells with a placeholder for a missing value: {n}.", no_time: "Skipped rows without a time: {n}.",
+      similar: "Series that differ from another only in the spelling of their names: {n}.",
       total: "Series that end with a row of their total, which is skipped: {n}.",
       sheets: "Other sheets, which are not read: {n}.", repeated: "Readings that are in the file twice: {n}.",
       conflicting: "Readings that a later row with the same time replaces: {n}.",
@@ -44,7 +45,8 @@ export const t = words({
       replaced: "Readings that replace days with only aggregates: {n}.",
       too_old: "Skipped readings that are older than the retention of days: {n}.",
       future: "Skipped readings in the future: {n}.",
-      not_stored: "Readings that were not stored, because their range is erased or a limit is reached: {n}.",
+      erased: "Skipped readings of an erased period: {n}.",
+      not_stored: "Readings that were not stored: {n}. The bridge's status has the reason.",
     },
     kept: {
       readings: "Single readings are kept from {day} on.", hours: "Hours are kept from {day} on.",
@@ -84,6 +86,7 @@ export const t = words({
     notes: {
       missing: "Cellules marquées comme valeur manquante\u00a0: {n}.",
       no_time: "Lignes sans date, ignorées\u00a0: {n}.", sheets: "Autres feuilles, non lues\u00a0: {n}.",
+      similar: "Séries dont le nom ne diffère d’un autre que par l’orthographe\u00a0: {n}.",
       total: "Séries terminées par une ligne de total, qui est ignorée\u00a0: {n}.",
       repeated: "Relevés présents deux fois dans le fichier\u00a0: {n}.",
       conflicting: "Relevés remplacés par une ligne suivante de même heure\u00a0: {n}.",
@@ -99,7 +102,8 @@ export const t = words({
       replaced: "Relevés qui remplacent des jours réduits à leurs agrégats\u00a0: {n}.",
       too_old: "Relevés ignorés, plus anciens que la durée de conservation des jours\u00a0: {n}.",
       future: "Relevés ignorés, datés dans le futur\u00a0: {n}.",
-      not_stored: "Relevés non enregistrés, car leur période est effacée ou une limite est atteinte\u00a0: {n}.",
+      erased: "Relevés ignorés, car leur période est effacée\u00a0: {n}.",
+      not_stored: "Relevés non enregistrés\u00a0: {n}. L’état du bridge en donne la raison.",
     },
     kept: {
       readings: "Les relevés individuels sont conservés à partir du {day}.",
