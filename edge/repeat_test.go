@@ -25,12 +25,12 @@ func TestRetainedMessagesThatABrokerRepeatsAreStoredOnce(t *testing.T) {
 		sub.gets("tank/7", payloads[len(payloads)-1])
 	}
 	connect("3.2")
+	connect("3.2", "3.2")
 	connect("3.2")
-	connect("3.2", "3.2") // the sensor has published its value again
 	device, _ := g.connect(4, hello{id: "device", clean: true})
 	device.publish(publish{topic: "tank/7", payload: "3.2", qos: 1, id: 1, retain: true})
 	device.acked(puback, 1)
-	if all := g.stored(); len(all) != 3 {
-		t.Fatalf("stored %+v, want the first message, the new one and the device's", all)
+	if all := g.stored(); len(all) != 2 {
+		t.Fatalf("stored %+v, want the first message and the device's", all)
 	}
 }

@@ -70,7 +70,7 @@ type conn struct {
 		bytes int
 	}
 	polled
-	retainedTopics map[string]bool // in which a bridge has sent a retained message
+	repeatsUntil map[string]time.Time // by topic, for a bridge; see repeatsRetained
 
 	owner   *buffer.Owner
 	unacked atomic.Int32  // QoS 1 messages
