@@ -204,6 +204,9 @@ func measured(s string) bool {
 // describe finds the columns and spellings of the table whose first reading is rows[first].
 func describe(rows []record, first int, separator rune, o Options, epoch bool) (layout, error) {
 	l := layout{separator: separator, first: rows[first].line, header: headerOf(rows, first), clock: -1}
+	if widthOf(rows[first:]) > columnsMax {
+		return l, fmt.Errorf("the table has more than %d columns: split it", columnsMax)
+	}
 	if err := l.findTime(rows[first:], o, epoch); err != nil {
 		return l, err
 	}

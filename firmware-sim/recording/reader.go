@@ -18,6 +18,8 @@ const (
 	sampleBytes = 1 << 20
 	// rowBytesMax bounds a row, so that a quotation mark that nobody closed does not take the whole file for one field.
 	rowBytesMax = 4 << 20
+	// columnsMax limits the time for finding the layout. A spreadsheet has no more.
+	columnsMax = 16_384
 )
 
 // Options decide what a file leaves open. Their zero value finds everything out.

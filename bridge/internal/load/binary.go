@@ -111,13 +111,18 @@ func (f *file) readParquet(ctx context.Context, data []byte) (err error) {
 				chunkBytesMax>>20)
 		}
 	}
+	for _, path := range in.Schema().Columns() {
+		if leaf, _ := in.Schema().Lookup(path...); leaf.MaxRepetitionLevel > 0 {
+			return fmt.Errorf("column %q of the Parquet file is a list or a map: remove it", path[0])
+		}
+	}
 	f.report.Format = "Parquet"
 	o := f.o
 	o.Decimal = "point"
 	return f.readRows(ctx, parquetRows(in), o)
 }
 
-// parquetRows yields the names of the columns, and then their values as text. A list has only its last element.
+// parquetRows yields the names of the columns, and then their values as text.
 func parquetRows(in *parquet.File) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
 		var titles []string

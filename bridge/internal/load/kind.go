@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -83,19 +84,21 @@ func kindOf(s *series, measure, unit string) aggregate.Kind {
 	return aggregate.Counter
 }
 
-// guessKind is kindOf, except that a series of zeros is like the others of its file that have its unit.
-func (p *plan) guessKind(t *target) aggregate.Kind {
-	isZero := func(s *series) bool { return !slices.ContainsFunc(s.points, func(p point) bool { return p.bits != 0 }) }
-	guess := kindOf(t.series, t.about.Measure, t.about.Unit)
-	if guess != aggregate.Counter || !isZero(t.series) {
-		return guess
-	}
-	for _, other := range p.targets {
-		if other.about.Unit == t.about.Unit && !isZero(other.series) {
-			return kindOf(other.series, other.about.Measure, other.about.Unit)
+// guessKinds applies kindOf, except that a series of zeros is like the first other one of its file with its unit.
+func guessKinds(targets []*target) {
+	var zeros []*target
+	byUnit := map[string]aggregate.Kind{}
+	for _, t := range targets {
+		t.guess = kindOf(t.series, t.about.Measure, t.about.Unit)
+		if slices.ContainsFunc(t.points, func(p point) bool { return p.bits != 0 }) {
+			byUnit[t.about.Unit] = cmp.Or(byUnit[t.about.Unit], t.guess)
+		} else if t.guess == aggregate.Counter {
+			zeros = append(zeros, t)
 		}
 	}
-	return guess
+	for _, t := range zeros {
+		t.guess = cmp.Or(byUnit[t.about.Unit], t.guess)
+	}
 }
 
 // intervalOf returns the median time between readings, or 0.

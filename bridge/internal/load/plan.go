@@ -78,17 +78,22 @@ func newPlan(f *file, fileName string) (*plan, error) {
 			}
 		}
 	}
+	guessKinds(p.targets)
+	p.noteSpellings()
+	return p, p.nameDevices(fileName)
+}
+
+// noteSpellings reports the series that a typing error may have divided.
+func (p *plan) noteSpellings() {
 	spellings := map[[2]string]source{}
 	for _, t := range p.targets {
-		t.guess = p.guessKind(t)
 		key := [2]string{nameOf(t.series.device), nameOf(t.measure)}
 		if other, seen := spellings[key]; seen && (other.device != t.series.device || other.measure != t.measure) {
-			f.report.note(noteSimilar, 1, fmt.Sprintf("%q and %q", strings.TrimSpace(other.device+" "+other.measure),
+			p.report.note(noteSimilar, 1, fmt.Sprintf("%q and %q", strings.TrimSpace(other.device+" "+other.measure),
 				strings.TrimSpace(t.series.device+" "+t.measure)))
 		}
 		spellings[key] = t.source
 	}
-	return p, p.nameDevices(fileName)
 }
 
 func convertible(a, b string) bool {
