@@ -22,6 +22,8 @@ const (
 	// missingInterval replaces probeInterval as the time between searches for partitions while a topic does not exist,
 	// is being restored or elects a leader, so that its first records are read soon.
 	missingInterval = time.Second
+	// deniedInterval keeps an optional topic from filling the core's audit log with denials.
+	deniedInterval = time.Minute
 	// changePause keeps a change that recurs from becoming a busy loop.
 	changePause = 100 * time.Millisecond
 )
@@ -61,6 +63,7 @@ type session struct {
 	consumer  *kgo.Client
 	reading   map[Partition]bool
 	discovery time.Time // when the next one is due
+	denied    time.Time // when the topic of imports last was
 	omitted   error     // why a partition is not being read
 }
 
@@ -187,9 +190,16 @@ func (r *Reader) discover(ctx context.Context) {
 	s, interval := r.session, probeInterval
 	s.omitted = nil
 	for _, topic := range r.o.Topics {
+		optional := topic == systopic.Imports // most sites never import, and the ACLs of earlier releases lack it
+		if optional && time.Since(s.denied) < deniedInterval {
+			continue
+		}
 		logs, err := s.describe(ctx, topic)
-		if topic == systopic.Imports && logs == nil && (err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)) {
-			continue // most sites never import, and the ACLs of earlier releases lack the topic
+		if optional && errors.Is(err, kerr.TopicAuthorizationFailed) {
+			s.denied = time.Now()
+			continue
+		} else if optional && logs == nil && err == nil {
+			continue
 		}
 		if err == nil {
 			err = r.begin(ctx, topic, logs)

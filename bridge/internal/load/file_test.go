@@ -175,7 +175,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{zipped(one)[:30], paris, "unexpected EOF"},
 		{zipped(zipped(one)), paris, "compressed twice"},
 		{parquetFile()[:100], paris, "Parquet file"},
-		{one + "2025-03-02T06:00:00Z" + strings.Repeat(",1", 20_000) + "\n", paris, "more than 16384 columns"},
+		{"2025-03-02T06:00:00Z" + strings.Repeat(",1", 20_000) + "\n", paris, "more than 16384 columns"},
 		{"time,v\n", paris, "no row with a time and a value"},
 	} {
 		if _, err := parsed(c.data, c.o); err == nil || !strings.Contains(err.Error(), c.want) {

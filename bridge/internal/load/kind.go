@@ -76,7 +76,7 @@ func kindOf(s *series, measure, unit string) aggregate.Kind {
 		return named
 	case sh.fluctuates():
 		return aggregate.Amount
-	case sh.rises < 3:
+	case sh.rises == 0, sh.rises < 3 && sh.falls+sh.resets > 0:
 		return named
 	case sh.resets >= 2 && float64(sh.resets) >= sh.days/3, named == aggregate.Resetting, has("today", "daily"):
 		return aggregate.Resetting

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -22,6 +23,7 @@ import (
 	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/systopic"
 	"sluice/core/vfs"
 )
 
@@ -32,6 +34,7 @@ type rig struct {
 	*Service
 	t     *testing.T
 	state *state.State
+	fake  *kfake.Cluster
 }
 
 func withRig(t *testing.T, test func(*rig)) {
@@ -45,7 +48,7 @@ func withRig(t *testing.T, test func(*rig)) {
 		}
 		t.Cleanup(cluster.Close)
 		options := []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.Dialer(network.DialContext)}
-		r := &rig{t: t}
+		r := &rig{t: t, fake: cluster}
 		r.state, err = state.Open(state.Options{KgoOptions: options, Limits: inventory.Limits{Total: 10}})
 		r.must(err)
 		t.Cleanup(r.state.Close)
@@ -224,5 +227,23 @@ func TestImportedDeviceHasNoCurrentValue(t *testing.T) {
 		r.must(err)
 		r.equal("device", strings.Join([]string{all[0].Unit, d.Kinds["energy"], d.Tags["imported"], d.Author}, " "),
 			"kWh amount yes dora")
+	})
+}
+
+func TestDeniedTopicFailsOnlyTheImport(t *testing.T) {
+	withRig(t, func(r *rig) {
+		denial := r.fake.Fault(kfake.Fault{Topic: systopic.Imports, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		time.Sleep(2 * time.Minute)
+		r.must(r.history.Health())
+		if hits := denial.Hits(); hits > 4 {
+			r.t.Errorf("%d denied requests in two minutes", hits)
+		}
+		_, err := r.run(r.t.Context(), &importRequest{Name: "m.csv", File: amounts(1)}, "dora")
+		if err == nil || !strings.Contains(err.Error(), systopic.Imports) {
+			r.t.Errorf("the import returned %v", err)
+		}
+		if _, err := r.registry.Find("m"); err == nil {
+			r.t.Error("the failed import has created its device")
+		}
 	})
 }
