@@ -113,15 +113,15 @@ type sweep struct {
 // removeErased rewrites some files that have erased rows. When a whole pass finds none, it replaces the files that have
 // names.
 func (a *Archive) removeErased(ctx context.Context, v *View) (bool, error) {
-	waitsNot := func(e *correction.Correction) bool {
+	notDue := func(e *correction.Correction) bool {
 		progress, recorded := v.record.progress[e.ID]
 		return !recorded || progress.Rewritten != 0
 	}
 	s := a.sweep
-	s.erasures = slices.DeleteFunc(slices.Clone(s.erasures), waitsNot) // another bridge may have finished them
+	s.erasures = slices.DeleteFunc(slices.Clone(s.erasures), notDue) // another bridge may have finished them
 	switch {
 	case len(s.erasures) == 0:
-		s = sweep{erasures: slices.DeleteFunc(v.rewriting(), waitsNot)}
+		s = sweep{erasures: slices.DeleteFunc(v.rewriting(), notDue)}
 	case s.table == len(sortedTables) && s.changed:
 		s = sweep{erasures: s.erasures}
 	case s.table == len(sortedTables):

@@ -29,6 +29,8 @@ type remainder struct {
 	Note      string `json:"note,omitempty"`
 }
 
+const noteDenied = "unknown, because the bridge lacks the permission describe or describe-configs"
+
 // namingTopics may have the name of a device, but not its series of readings.
 var namingTopics = []string{
 	systopic.Alerts, systopic.AlertState, systopic.Changes, systopic.CommandStates, systopic.Devices,
@@ -65,7 +67,8 @@ func (s *Service) remainders(ctx context.Context, v *archive.View, e *erasure) (
 		all = append(all, remainder{Kind: "file", Name: path, Permanent: true, Note: "the history does not use it"})
 	}
 	before := "the erasure is complete and the topics have deleted the records"
-	if e.Completed != 0 && !slices.ContainsFunc(all, func(r remainder) bool { return r.Permanent }) {
+	open := func(r remainder) bool { return r.Permanent || r.Note == noteDenied }
+	if e.Completed != 0 && !slices.ContainsFunc(all, open) {
 		before = time.UnixMilli(last).UTC().Format(time.RFC3339)
 	}
 	return append(all,
@@ -77,12 +80,15 @@ func (s *Service) remainders(ctx context.Context, v *archive.View, e *erasure) (
 // readingsIn returns the zero remainder if a topic has no record from before a time.
 func readingsIn(ctx context.Context, admin *kadm.Client, topic string, at int64) (remainder, error) {
 	r, err := retentionOf(ctx, admin, topic, at)
-	if r.Name == "" || err != nil {
+	if r.Name == "" || r.Note == noteDenied || err != nil {
 		return r, err
 	}
 	starts, startErr := admin.ListStartOffsets(ctx, topic)
 	later, laterErr := admin.ListOffsetsAfterMilli(ctx, at+1, topic)
-	if err := errors.Join(startErr, laterErr, starts.Error(), later.Error()); err != nil {
+	err = errors.Join(startErr, laterErr, starts.Error(), later.Error())
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return remainder{Kind: "topic", Name: topic, Note: noteDenied}, nil
+	} else if err != nil {
 		return r, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
 	}
 	held := false
@@ -131,7 +137,7 @@ func retentionOf(ctx context.Context, admin *kadm.Client, topic string, at int64
 		maps.Copy(settings, standard)
 		notes = append(notes, "assuming its standard settings")
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return remainder{Kind: "topic", Name: topic, Note: "the bridge lacks the permission describe-configs"}, nil
+		return remainder{Kind: "topic", Name: topic, Note: noteDenied}, nil
 	case err != nil:
 		return remainder{}, fmt.Errorf("describe topic %s: %w", topic, err)
 	}
