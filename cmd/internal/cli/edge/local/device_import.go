@@ -97,7 +97,7 @@ func (u *userImport) run(c *cobra.Command, config gateway.Config, store deviceSt
 		return err
 	})
 	if err == nil && unrestricted > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: %d devices may use all topics; restrict them with --publish and "+
+		c.PrintErrf("warning: %d devices may use all topics; restrict them with --publish and "+
 			"--subscribe, or with the settings devices.publish and devices.subscribe\n", unrestricted)
 	}
 	return names, err
@@ -156,7 +156,7 @@ func (u *userImport) choose(
 			names, chosen[user.Name] = append(names, user.Name), user
 			continue
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "warning: skipped %s, which %s\n", fleet.Plain(user.Name), why)
+		c.PrintErrf("warning: skipped %s, which %s\n", fleet.Plain(user.Name), why)
 	}
 	return names, chosen, nil
 }
