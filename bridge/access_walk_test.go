@@ -32,8 +32,8 @@ const secretBalance = `{"name":"secret-balance","measure":"secretloss","place":"
 
 var (
 	foreignText = regexp.MustCompile(`(?i)secret[\w-]*|south|7777`)
-	// clockText matches what changes by itself: times and dates.
-	clockText = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|\d{10,}(\.\d+)?`)
+	// clockText matches what changes by itself: times, dates, and the coverage of the current interval.
+	clockText = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|\d{10,}(\.\d+)?|\b0\.\d{1,3}\b`)
 )
 
 // walk has requests for each entry of the route table. In them, {NAME} stands for an entry of the map that
@@ -105,6 +105,8 @@ var walk = map[string][]string{
 	"GET /api/v1/history/erasures":         {""},
 	"GET /api/v1/history/erasures/preview": {"?device=secret-pump", "?select=place=south"},
 	"POST /api/v1/history/erasures":        {`{"ids":["{depot}"],"reason":"a"}`},
+
+	"/api/v1/explore/suspects": {"GET /api/v1/explore/suspects?{range}"},
 
 	"GET /api/v1/calculated":         {"", "?name=secret-balance"},
 	"POST /api/v1/calculated/delete": {`{"name":"secret-balance","version":1}`},

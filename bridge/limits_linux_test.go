@@ -53,9 +53,19 @@ func TestNoRequestEndsTheBridgeOrItsAlerts(t *testing.T) {
 	s.addFleet()
 
 	var running sync.WaitGroup
+	byMethod := map[bool][]expensive{}
 	for _, c := range mostExpensive(t) {
+		isGet := strings.HasPrefix(c.request, "GET ")
+		byMethod[isGet] = append(byMethod[isGet], c)
+	}
+	for _, c := range byMethod[true] {
 		running.Go(func() { s.check(c.request, c.status, c.want) })
 	}
+	running.Go(func() { // imports and previews run one at a time, and a slow machine would reject those that wait
+		for _, c := range byMethod[false] {
+			s.check(c.request, c.status, c.want)
+		}
+	})
 	s.raiseAlert("during-the-expensive-requests")
 	running.Wait()
 
