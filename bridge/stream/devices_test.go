@@ -114,6 +114,14 @@ func TestExpectedDeviceThatNeverReports(t *testing.T) {
 	e.after(time.Hour, `["7 resolved " "dead resolved its device is retired" "late resolved "]`)
 }
 
+func TestDeviceThatAnImportHasCreatedIsNotExpected(t *testing.T) {
+	e := newRegistryRig(t, 9, Rule{})
+	e.edit(inventory.Edit{Device: "old", Action: inventory.ActionAdd, Set: map[string]string{"tag.imported": "yes"}})
+	e.edit(inventory.Edit{Device: "dead", Action: inventory.ActionAdd})
+	e.after(2*time.Hour, `[]`)
+	e.after(2*time.Hour, `["dead firing "]`)
+}
+
 func TestSilentDeviceThatASelectorMatchesLater(t *testing.T) {
 	e := newRegistryRig(t, 9, Rule{Select: "tag.use=freezer", Zones: []string{"north"}})
 	names := []string{"alive", "dead", "elsewhere"}
