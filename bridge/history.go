@@ -19,7 +19,7 @@ func (b *Bridge) openHistory() (err error) {
 		return nil
 	}
 	o := archive.Options{
-		Dir: b.config.Data, Feed: b.feed, Topics: b.config.Dashboard.Topics, Mappings: b.mappings,
+		Dir: b.config.Data, Feed: b.feed, Topics: b.config.Dashboard.Topics, Mappings: b.mappings, Registry: b.devices,
 		HideSamples: b.options.HideSamples, Logger: b.loggerFor("history"),
 		FS: m.FS, Store: m.Store, Member: m.Name, CommitInterval: m.CommitInterval,
 		Limits: archive.Limits{

@@ -14,6 +14,7 @@ import (
 
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/feed"
+	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
 
@@ -58,6 +59,7 @@ func (h *History) archive() *archive.Archive { return (*archive.Archive)(h) }
 func Open(o Options) (*History, error) {
 	a, err := archive.Open(archive.Options{
 		Dir: o.Dir, Topics: o.Topics, Mappings: o.Mappings, Limits: archive.Limits(o.Limits),
+		Registry:    inventory.Of(o.Mappings.Decoder()),
 		Feed:        feed.New(feed.Options{Brokers: o.Brokers, KgoOptions: o.KgoOptions, Mappings: o.Mappings}),
 		HideSamples: o.HideSamples, Logger: o.Logger,
 	})

@@ -28,6 +28,7 @@ import (
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/sorted"
 	"sluice/bridge/position"
+	"sluice/core/inventory"
 	"sluice/core/objstore"
 	"sluice/core/payload/decode"
 	"sluice/core/payload/undecoded"
@@ -109,7 +110,8 @@ type Options struct {
 
 	Feed     *feed.Feed
 	Topics   []string
-	Mappings *decode.Source // those of Feed
+	Mappings *decode.Source      // those of Feed
+	Registry *inventory.Registry // the one that they resolve devices with, or nil
 
 	Limits         Limits
 	Zone           *time.Location // of the days; nil is the process's

@@ -5,16 +5,24 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"sluice/core/inventory"
 )
 
 // Catalog lists the series. It is not a snapshot: a series appears with its first reading.
-type Catalog struct{ table *seriesTable }
+type Catalog struct {
+	table    *seriesTable
+	registry *inventory.Registry
+}
+
+// Registry returns the registry of the devices, or nil.
+func (c Catalog) Registry() *inventory.Registry { return c.registry }
 
 // Catalog returns the series that the archive has now. Call it again after Loads has changed.
 func (a *Archive) Catalog() Catalog {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return Catalog{a.mu.intake.series}
+	return Catalog{a.mu.intake.series, a.o.Registry}
 }
 
 // AllSeries yields the series device by device, in the order of the devices' first readings.

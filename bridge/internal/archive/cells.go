@@ -13,7 +13,6 @@ import (
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/sorted"
-	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -88,16 +87,15 @@ func runsOf(sets iter.Seq2[cellSet, error]) iter.Seq2[*sorted.Run, error] {
 type cellReader struct {
 	*View
 	// strict makes damage an error, errOutdated, because the result will be stored. The repair then comes first.
-	strict   bool
-	columns  []int // those of the stored cells that are read; nil is all
-	registry *inventory.Registry
-	days     aggregate.Calendar
-	kinds    aggregate.Kinds
+	strict  bool
+	columns []int // those of the stored cells that are read; nil is all
+	days    aggregate.Calendar
+	kinds   aggregate.Kinds
 }
 
 func (v *View) cellReader(strict bool) *cellReader {
 	return &cellReader{
-		View: v, strict: strict, registry: inventory.Of(v.a.o.Mappings.Decoder()),
+		View: v, strict: strict,
 		days: aggregate.Calendar{Step: aggregate.Day, Zone: v.a.o.Zone},
 	}
 }

@@ -26,7 +26,7 @@ func TestCheckpointsKeepTheirFormat(t *testing.T) {
 	must(t, err)
 	must(t, in.decodeCheckpoint(compressor.EncodeAll(plain, nil)))
 
-	catalog, last := Catalog{in.series}, pace.Last
+	catalog, last := Catalog{table: in.series}, pace.Last
 	equal(t, "the device with the former name", catalog.DeviceID("north", "old"), "id")
 	equal(t, "series", catalog.SeriesOfDevice("id"), []Series{{
 		DeviceID: "id", Measure: "mode", Zone: "south", Device: "new", From: 2 * minuteMs, To: 10 * minuteMs,

@@ -67,8 +67,7 @@ type deviceListing struct {
 }
 
 // joinDevice adds the registry's attributes to a row, which has the names of the device's last reading.
-func joinDevice(mappings *decode.Decoder, row deviceRow) deviceRow {
-	registry := inventory.Of(mappings)
+func joinDevice(registry *inventory.Registry, mappings *decode.Decoder, row deviceRow) deviceRow {
 	r := payload.Reading{DeviceID: row.DeviceID, Zone: row.Zone, Device: row.Name}
 	if !registry.Rejoin(mappings.Devices(), &r) {
 		mappings.Devices().Apply(&r)
@@ -91,14 +90,14 @@ func joinDevice(mappings *decode.Decoder, row deviceRow) deviceRow {
 // listDevices replaces the table of devices if it has changed.
 func (a *Archive) listDevices(ctx context.Context, v *View) (bool, error) {
 	mappings := a.o.Mappings.Decoder()
-	registry := inventory.Of(mappings)
+	registry := a.o.Registry
 	count, shape := v.table.size()
 	now := deviceListing{v.table, shape, mappings, registry.Changes(), v.state.Devices}
 	recent := now.contents != "" && time.Since(a.listedAt) < listInterval
 	if count == 0 || registry.Loading() || now == a.listed || recent {
 		return false, nil
 	}
-	data, rows, err := encodeDevices(v.table, mappings)
+	data, rows, err := encodeDevices(v.Catalog, mappings)
 	if err != nil {
 		return false, err
 	}
@@ -132,7 +131,7 @@ func (z smallZstd) Encode(dst, src []byte) ([]byte, error) {
 	return z.encoder.EncodeAll(src, dst[:0]), nil
 }
 
-func encodeDevices(t *seriesTable, mappings *decode.Decoder) (data []byte, rows int64, err error) {
+func encodeDevices(c Catalog, mappings *decode.Decoder) (data []byte, rows int64, err error) {
 	encoder, err := newCompressor(nil)
 	if err != nil {
 		return nil, 0, err
@@ -141,7 +140,7 @@ func encodeDevices(t *seriesTable, mappings *decode.Decoder) (data []byte, rows 
 	w := parquet.NewGenericWriter[deviceRow](&out, parquet.Compression(smallZstd{&parquet.Zstd, encoder}),
 		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.MaxRowsPerRowGroup(deviceGroupRows))
 	row := make([]deviceRow, 1)
-	for row[0] = range (Catalog{t}).Devices(mappings) {
+	for row[0] = range c.Devices(mappings) {
 		if _, err := w.Write(row); err != nil {
 			return nil, 0, err
 		}

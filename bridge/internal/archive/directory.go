@@ -3,7 +3,6 @@ package archive
 import (
 	"iter"
 
-	"sluice/core/inventory"
 	"sluice/core/payload/decode"
 )
 
@@ -20,7 +19,7 @@ type DevicesVersion struct {
 
 // DevicesVersion returns the version of the devices.
 func (c Catalog) DevicesVersion(mappings *decode.Decoder) DevicesVersion {
-	registry := inventory.Of(mappings)
+	registry := c.registry
 	_, shape := c.table.size()
 	return DevicesVersion{c.table, shape, mappings, [2]int64{registry.Changes(), int64(registry.Status().Devices)}}
 }
@@ -31,7 +30,7 @@ func (c Catalog) Devices(mappings *decode.Decoder) iter.Seq[DeviceRow] {
 		for row := range scan(c.table, func(all []DeviceRow, d device) []DeviceRow {
 			return append(all, DeviceRow{DeviceID: d.id(), Zone: d.name().Zone, Name: d.name().Device})
 		}) {
-			if !yield(joinDevice(mappings, row)) {
+			if !yield(joinDevice(c.registry, mappings, row)) {
 				return
 			}
 		}

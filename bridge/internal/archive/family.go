@@ -13,7 +13,7 @@ import (
 // was merged with.
 func (v *View) Family(id string) []string {
 	ids := []string{id}
-	for _, member := range inventory.Of(v.a.o.Mappings.Decoder()).Family(id) {
+	for _, member := range v.registry.Family(id) {
 		if member.ID != id {
 			ids = append(ids, member.ID)
 		}
@@ -35,7 +35,7 @@ func (a *Archive) offerMigrated(_ context.Context, v *View) (bool, error) {
 		return false, nil
 	}
 	a.offered = now
-	inventory.Of(a.o.Mappings.Decoder()).SetHistory(func(yield func(inventory.Address) bool) {
+	a.o.Registry.SetHistory(func(yield func(inventory.Address) bool) {
 		for d := range scan(now.series, func(all []deviceRow, d device) []deviceRow {
 			return append(all, deviceRow{DeviceID: d.id(), Zone: d.name().Zone, Name: d.name().Device})
 		}) {
@@ -53,7 +53,7 @@ func (a *Archive) offerMigrated(_ context.Context, v *View) (bool, error) {
 func (v *View) Named(zone, device string) (devices [][]string) {
 	mappings := v.a.o.Mappings.Decoder()
 	if device != "" {
-		id := inventory.Of(mappings).Holder(mappings.Devices(), zone, device)
+		id := v.registry.Holder(mappings.Devices(), zone, device)
 		if id == "" {
 			id = v.DeviceID(zone, device)
 		}
@@ -100,7 +100,7 @@ type zoneSource struct {
 
 // zoneIndex saves a zone's query from looking up each device of the city in the registry.
 func (v *View) zoneIndex(mappings *decode.Decoder) *zoneIndex {
-	registry := inventory.Of(mappings)
+	registry := v.registry
 	_, shape := v.table.size()
 	source := zoneSource{v.table, mappings, shape, registry.Changes(), registry.Loading()}
 	if index := v.a.zones.Load(); index != nil && index.zoneSource == source {

@@ -11,7 +11,6 @@ import (
 
 	"sluice/bridge/internal/aggregate"
 	"sluice/bridge/internal/sorted"
-	"sluice/core/inventory"
 	"sluice/core/payload"
 )
 
@@ -74,7 +73,7 @@ func (v *View) AddTo(place *aggregate.Place, q *PointQuery, device int, points [
 	place.Add(points)
 	until := int64(forever)
 	if len(points) == 0 || points[len(points)-1].End <= time.Now().UnixMilli() {
-		d, _ := inventory.Of(v.a.o.Mappings.Decoder()).Device(ids[0])
+		d, _ := v.registry.Device(ids[0])
 		if d.Deleted {
 			until = d.Edited.UnixMilli()
 		} else if !d.Retired.IsZero() {

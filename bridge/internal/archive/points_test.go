@@ -185,7 +185,7 @@ func (r *rig) withRegistry() func(...inventory.Edit) {
 	r.t.Cleanup(kafka.Close)
 	registry := inventory.New(inventory.Limits{Total: 9, PerGateway: 9})
 	must(r.t, registry.Refresh(r.t.Context(), kafka))
-	r.o.Mappings = r.o.Mappings.WithResolver(registry)
+	r.o.Mappings, r.o.Registry = r.o.Mappings.WithResolver(registry), registry
 	return func(edits ...inventory.Edit) {
 		r.t.Helper()
 		_, err := registry.Edit(r.t.Context(), kafka, "ana", edits, false)

@@ -243,7 +243,7 @@ func (r *rebuild) describe() {
 		r.report.From = time.UnixMilli(r.from).UTC()
 	}
 	before, _ := r.table.size()
-	for s := range (Catalog{r.draft.series}).AllSeries() {
+	for s := range (Catalog{table: r.draft.series}).AllSeries() {
 		if _, ok := r.Series(s.DeviceID, s.Measure); !ok {
 			r.report.SeriesAdded++
 		}

@@ -96,9 +96,8 @@ func Placements(d *inventory.Device) []Placement {
 // Locate is Named with the times at which each device was in the zone, and in a place that a function permits. That
 // gets nil for a device that is not registered. A device that is named counts in all zones.
 func (v *View) Locate(zone, device string, permits func(*inventory.Device) bool) (ids [][]string, times []During) {
-	mappings := v.a.o.Mappings.Decoder()
 	for _, family := range v.Named(zone, device) {
-		d, registered := inventory.Of(mappings).Device(family[0])
+		d, registered := v.registry.Device(family[0])
 		if !registered || d.Deleted {
 			if permits(nil) {
 				ids, times = append(ids, family), append(times, nil)

@@ -73,7 +73,7 @@ func TestInventedUnitsAndNamesAreForgotten(t *testing.T) {
 	if x := table.data; x.words() > 2*changesMin || len(x.rarities) > 2 {
 		t.Errorf("%d names and units, and %d texts", x.words(), len(x.rarities))
 	}
-	c, at := Catalog{table}, int64(last)
+	c, at := Catalog{table: table}, int64(last)
 	equal(t, "series", slices.Collect(c.AllSeries()), []Series{
 		{DeviceID: "other", Measure: "m", Device: "quiet", Latest: Latest{Value: payload.String("x")}},
 		{DeviceID: "d", Measure: "m", Device: fmt.Sprint("name", last), Latest: Latest{
@@ -101,12 +101,12 @@ func TestSeriesKeepTheirDevicesWhenOthersComeAndGo(t *testing.T) {
 	}
 	table.prune(func(s *series) bool { return s.last() <= 2 })
 	var got []string
-	for s := range (Catalog{table}).AllSeries() {
+	for s := range (Catalog{table: table}).AllSeries() {
 		got = append(got, fmt.Sprint(s.Device, " ", s.Measure, " ", s.Value))
 	}
 	equal(t, "series", got, slices.Sorted(slices.Values(want)))
-	equal(t, "measures", Catalog{table}.Measures(), []string{"b", "c"})
-	equal(t, "a device without series", Catalog{table}.DeviceID("", "000"), "")
+	equal(t, "measures", Catalog{table: table}.Measures(), []string{"b", "c"})
+	equal(t, "a device without series", Catalog{table: table}.DeviceID("", "000"), "")
 }
 
 func TestACitysReplacedAggregatesAreMergedAway(t *testing.T) {

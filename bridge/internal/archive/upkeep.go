@@ -10,7 +10,6 @@ import (
 	"sluice/bridge/internal/iceberg"
 	"sluice/bridge/internal/idle"
 	"sluice/bridge/internal/sorted"
-	"sluice/core/inventory"
 )
 
 const (
@@ -74,7 +73,7 @@ func (a *Archive) runUpkeep(ctx context.Context) {
 	loading := false // the registry, which the last round therefore did without
 	for next := time.Now(); ctx.Err() == nil; {
 		was := loading
-		if loading = inventory.Of(a.o.Mappings.Decoder()).Loading(); was && !loading {
+		if loading = a.o.Registry.Loading(); was && !loading {
 			next = time.Now()
 		}
 		if a.rebuildRequested() {

@@ -43,7 +43,7 @@ func (a *Archive) View() (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &View{Catalog: Catalog{a.mu.intake.series}, a: a, snapshot: snapshot, state: a.mu.state}
+	v := &View{Catalog: Catalog{a.mu.intake.series, a.o.Registry}, a: a, snapshot: snapshot, state: a.mu.state}
 	v.corrections, v.record = a.mu.corrections, a.mu.record
 	a.reader.SetCacheBytes(max(cacheBytes, v.table.devices()*cacheBytesPerDevice))
 	for _, p := range slices.SortedFunc(maps.Keys(a.mu.sources), partition.compare) {

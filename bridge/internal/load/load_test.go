@@ -56,7 +56,7 @@ func withRig(t *testing.T, test func(*rig)) {
 		records := feed.New(feed.Options{Brokers: cluster.ListenAddrs(), KgoOptions: options, Mappings: mappings})
 		history, err := archive.Open(archive.Options{
 			Dir: "data", FS: vfs.NewMem(), Topics: []string{"mqtt"}, Mappings: mappings, Zone: time.UTC,
-			Feed: records, CommitInterval: 10 * time.Second,
+			Registry: r.state.Devices, Feed: records, CommitInterval: 10 * time.Second,
 		})
 		r.must(err)
 		r.Service = New(history, r.state.Devices, r.state.Connect)

@@ -34,7 +34,7 @@ type calculating struct {
 func (s *Server) calculating(view *archive.View, scope grant.Scope) *calculating {
 	mappings := s.mappings.Decoder()
 	c := &calculating{
-		View: view, registry: inventory.Of(mappings), stored: s.devices.get(view.Catalog, mappings),
+		View: view, registry: view.Registry(), stored: s.devices.get(view.Catalog, mappings),
 		definitions: map[string]*calculated.Definition{},
 	}
 	var key strings.Builder

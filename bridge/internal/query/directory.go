@@ -136,7 +136,7 @@ func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) 
 	if c.current != nil && (version == c.version || began.Before(c.until)) {
 		return c.current
 	}
-	registry, families := inventory.Of(mappings), map[string]*device{}
+	registry, families := catalog.Registry(), map[string]*device{}
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for d := range catalog.Devices(mappings) {
 		family := families[d.FamilyID]

@@ -156,7 +156,7 @@ func (s *Server) explore(r *http.Request, held *slot, endpoint exploreFunc) (any
 	}
 	defer view.Close()
 	mappings := s.mappings.Decoder()
-	x := &explorer{exploreRequest: request, view: s.calculating(view, scope), registry: inventory.Of(mappings)}
+	x := &explorer{exploreRequest: request, view: s.calculating(view, scope), registry: view.Registry()}
 	x.selectFrom(s.devices.get(view.Catalog, mappings), scope)
 	x.selected = append(x.selected, x.view.members(x.selector, x.device)...)
 	return endpoint(x, ctx)

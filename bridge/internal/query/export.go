@@ -150,7 +150,7 @@ func (s *Server) runExport(r *http.Request, out *exportWriter) (status int, err 
 		return http.StatusServiceUnavailable, err
 	}
 	defer view.close()
-	devices, err := e.selectDevices(view, inventory.Of(s.mappings.Decoder()))
+	devices, err := e.selectDevices(view, s.archive.Catalog().Registry())
 	if err != nil {
 		return http.StatusBadRequest, err
 	}

@@ -200,7 +200,7 @@ func (s *lifeStory) upgrade() {
 	must(s.t, vfs.WriteFile(mem, path, nil))
 	must(s.t, s.registry.Refresh(s.t.Context(), s.client))
 	a, err := archive.Open(archive.Options{
-		Dir: s.dir, FS: mem, Topics: []string{"mqtt"}, Mappings: s.mappings,
+		Dir: s.dir, FS: mem, Topics: []string{"mqtt"}, Mappings: s.mappings, Registry: s.registry,
 		Feed: feed.New(feed.Options{
 			Brokers: s.cluster.ListenAddrs(), KgoOptions: []kgo.Opt{kgo.DisableClientMetrics()}, Mappings: s.mappings,
 		}),

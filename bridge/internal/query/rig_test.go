@@ -71,8 +71,9 @@ func newRig(t *testing.T, limits Limits) *rig {
 	must(t, r.registry.Refresh(t.Context(), r.client))
 	mappings := decode.Fixed(decode.Default()).WithResolver(r.registry)
 	a, err := archive.Open(archive.Options{
-		Dir: r.dir, Topics: []string{"mqtt"}, Mappings: mappings, CommitInterval: 50 * time.Millisecond,
-		Feed: feed.New(feed.Options{Brokers: cluster.ListenAddrs(), KgoOptions: options, Mappings: mappings}),
+		Dir: r.dir, Topics: []string{"mqtt"}, Mappings: mappings, Registry: r.registry,
+		CommitInterval: 50 * time.Millisecond,
+		Feed:           feed.New(feed.Options{Brokers: cluster.ListenAddrs(), KgoOptions: options, Mappings: mappings}),
 	})
 	must(t, err)
 	done := make(chan error)

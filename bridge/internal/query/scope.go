@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"sluice/bridge/internal/access/grant"
-	"sluice/core/inventory"
 )
 
 // visible is the part of the history that is in a scope.
@@ -42,7 +41,7 @@ func (s *Server) storedFor(ctx context.Context) (*snapshot, error) {
 	if err != nil || scope.All() {
 		return view, err
 	}
-	registry := inventory.Of(s.mappings.Decoder())
+	registry := s.archive.Catalog().Registry()
 	part := s.scopes.Get(scope, registry.Changes(), func() visible {
 		devices, measures := []*device{}, map[string]bool{}
 		for _, d := range view.directory.all {
