@@ -40,6 +40,7 @@ func TestGlitchesOfCounters(t *testing.T) {
 		"months of zeros":       {values: months, want: 12},
 		"zeros that still last": {values: []float64{12000, 12001, 0, 0}, want: 1},
 		"zeros before a meter":  {values: []float64{0, 0, 12000, 12001}, want: 1},
+		"zero, then a low one":  {values: []float64{0, 100, 104, 108, 112, 116}, want: 16},
 		"a new meter":           {values: []float64{0, 0, 10, 20, 30}, want: 30},
 		"a real reset to zero":  {values: []float64{500, 501, 0, 0, 2, 3}, want: 4},
 		"spike":                 {values: []float64{12000, 4294967.295, 12001}, want: 1},
@@ -231,6 +232,27 @@ func TestSuspects(t *testing.T) {
 		if len(found) != 1 || found[0].Reason != want || found[0].From > 10*dayMs || found[0].To < 10*dayMs {
 			t.Errorf("want %q on the tenth day, got %+v", want, found)
 		}
+	}
+}
+
+func TestValueThatHoldsBeyondTheRangeIsNoGap(t *testing.T) {
+	const month = 30 * 24 * 60
+	readings := []Reading{number(0, 310, "kWh"), number(month, 320, "kWh")}
+	points := through(Series{Kind: Amount, Interval: month * minuteMs}, Day, Day, 2*month, readings)
+	if found := Suspects(points, 0, (month+1)*minuteMs); len(found) != 0 {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func TestStepThatIsUndoneKeepsItsSize(t *testing.T) {
+	var values []float64
+	for h := range 48 {
+		values = append(values, 50000+float64(h))
+	}
+	values[30] += 1000
+	found := Suspects(through(Series{Measure: "energy"}, Hour, Hour, 47*60, hourly("kWh", values...)), 0, 47*hourMs)
+	if len(found) != 1 || found[0].Reason != ReasonStep || found[0].Value != 1001 {
+		t.Errorf("got %+v", found)
 	}
 }
 

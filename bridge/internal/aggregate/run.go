@@ -171,10 +171,11 @@ func (s *Series) falseZeros(runs []Run, from, to int) bool {
 func startsAtZero(runs []Run) bool {
 	value := runs[0].First
 	for i := range runs {
-		for _, next := range [...]float64{runs[i].First, runs[i].Last} {
-			if next != value {
-				return next > value && jumps(value, next)
-			}
+		if next := runs[i].First; next != value {
+			return next > value && jumps(value, next)
+		}
+		if runs[i].Last != value { // a run has no jump, however far its many steps lead
+			return false
 		}
 	}
 	return true

@@ -87,7 +87,7 @@ func (e *examination) note(reason string, p *Point, value, effect float64) {
 	if n := len(e.found) - 1; n >= 0 && e.found[n].Reason == reason && e.found[n].To == p.Start {
 		last := &e.found[n]
 		last.To, last.Effect = p.End, last.Effect+effect
-		if reason == ReasonStep {
+		if reason == ReasonStep && (value > 0) == (last.Value > 0) { // a step back would hide the one that it undoes
 			last.Value += value
 		}
 		return
@@ -113,6 +113,9 @@ func (e *examination) gaps(from, to int64) {
 	at := max(from, e.points[0].Start)
 	for i := range e.points {
 		p := &e.points[i]
+		if p.Start >= to { // the last value of a file holds beyond its end
+			break
+		}
 		add(at, max(0, p.Start-at))
 		at = min(p.End, to)
 		if i == 0 && p.HasValue() || p.CoverageUnknown || p.Coverage >= CoverageMin {

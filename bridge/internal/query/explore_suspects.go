@@ -132,6 +132,9 @@ func (x *explorer) suspectsOf(m member, measure string, points []aggregate.Point
 	if !live { // a file ends where it does
 		within.To = min(within.To, stored.To)
 	}
+	if within.To <= within.From {
+		return nil
+	}
 	if len(points) == 0 {
 		if stored.From >= within.From || within.To < one.To {
 			return nil
