@@ -195,6 +195,10 @@ func TestKindFollowsTheValues(t *testing.T) {
 		{"Energy (kWh)", func(h int) int { return 1 + h%24 }, "resetting"},
 		{"e", func(h int) int { return (1000 + h) * min(1, h%10) }, "counter"},             // with false zeros
 		{"today.consumption", func(h int) int { return 10 + h%48*3 - h%2*4 }, "resetting"}, // with jitter
+		{"Net energy (kWh)", func(h int) int { return 9000 + max(h%24, 24-h%24) }, "counter"},
+		{"Signed (Wh)", func(h int) int { return int(int32(1<<31 - 30 + int64(h))) }, "counter"},
+		{"Solar (Wh)", func(h int) int { return 100 + max(h%24, 24-h%24) }, "amount"},
+		{"Steady (Wh)", func(h int) int { return 9000 + h*7%5 }, "amount"},
 		{"Water (m3)", func(h int) int { return 1000 + h*7%5 }, "amount"},
 		{"Verbruik", func(h int) int { return 1 + h*7%5 }, "amount"},
 		{"Tank level (m3)", func(h int) int { return 1 + h*7%5 }, "gauge"},

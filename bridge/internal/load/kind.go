@@ -29,11 +29,13 @@ type shape struct {
 	rises, falls, resets int     // a reset is a fall to less than half
 	risen, fallen        float64 // without the resets
 	days                 float64
+	turns                int     // between rising and falling
+	level                float64 // the sum of the values after a change
 }
 
 func shapeOf(points []point) shape {
 	s := shape{days: float64(points[len(points)-1].nanos-points[0].nanos) / float64(24*time.Hour)}
-	previous := 0.0
+	previous, rising := 0.0, true
 	for _, p := range points {
 		v := math.Abs(math.Float64frombits(p.bits)) // some files have production as a negative number
 		switch {
@@ -47,16 +49,30 @@ func shapeOf(points []point) shape {
 		case v < previous:
 			s.falls, s.fallen = s.falls+1, s.fallen+previous-v
 		}
+		if previous != 0 && v != previous {
+			if rising != (v > previous) {
+				s.turns++
+			}
+			s.level, rising = s.level+v, v > previous
+		}
 		previous = v
 	}
 	return s
+}
+
+// creeps reports whether the values move in long stretches of tiny steps, as those of a register that also runs
+// backwards: a net meter, or a signed number after its overflow.
+func (s shape) creeps() bool {
+	const stepMax = 0.001 // of the value
+	steps := s.rises + s.falls
+	return steps >= risesMin && s.resets == 0 && s.turns*4 <= steps && s.risen+s.fallen <= stepMax*s.level
 }
 
 // fluctuates reports whether the values fall too much for a register, which may jitter and be reset.
 func (s shape) fluctuates() bool {
 	often := s.falls+s.resets > 1 && (s.falls+s.resets)*4 > s.rises
 	onlyJitter := s.fallen*2 <= s.risen && s.resets*10 <= s.rises
-	return often && !onlyJitter
+	return often && !onlyJitter && !s.creeps()
 }
 
 // kindOf returns the kind that suits the name, the unit and the values of a series.
