@@ -65,16 +65,33 @@ func (v *View) Close() { v.snapshot.Close() }
 func (v *View) Readings(
 	ctx context.Context, measures, devices []string, from, to int64, columns []int,
 ) iter.Seq2[*sorted.Run, error] {
+	return v.readings(ctx, measures, devices, from, to, columns, true)
+}
+
+// UncorrectedReadings is Readings with all columns, but without the effect of valid ranges and corrections.
+func (v *View) UncorrectedReadings(
+	ctx context.Context, measures, devices []string, from, to int64,
+) iter.Seq2[*sorted.Run, error] {
+	return v.readings(ctx, measures, devices, from, to, nil, false)
+}
+
+func (v *View) readings(
+	ctx context.Context, measures, devices []string, from, to int64, columns []int, corrected bool,
+) iter.Seq2[*sorted.Run, error] {
 	return func(yield func(*sorted.Run, error) bool) {
 		files, err := v.files(ctx, Readings, from, to)
 		if err != nil {
 			yield(nil, err)
 		} else if q := v.query(Readings, files, from, to); q.From < q.To {
 			q.Buffers, q.Measures, q.Devices, q.Columns = v.buffers, measures, devices, withResolved(columns)
-			r := v.cellReader(false)
+			resolve := markReplaced
+			if corrected {
+				r := v.cellReader(false)
+				resolve = r.resolve
+			}
 			for run, err := range v.a.reader.Scan(ctx, q) {
 				if err == nil {
-					r.resolve(run)
+					resolve(run)
 					removeReplaced(run)
 				}
 				if !yield(run, err) {

@@ -151,6 +151,23 @@ func TestRepeatedImportChangesNothing(t *testing.T) {
 	})
 }
 
+func TestRepeatedImportKnowsReadingsThatCountAsBad(t *testing.T) {
+	withRig(t, func(r *rig) {
+		in := importRequest{File: []byte("time,Energy (kWh)\n2026-07-02T00:00:00Z,5\n2026-07-02T01:00:00Z,-7\n")}
+		r.equal("import", r.load(in), "new 2")
+		client, err := r.connect()
+		r.must(err)
+		defer client.Close()
+		edit := inventory.Edit{Device: "m", Set: map[string]string{"range.energy": "0.."}}
+		_, err = r.registry.Edit(r.t.Context(), client, "dora", []inventory.Edit{edit}, false)
+		r.must(err)
+		r.settle()
+		count, _ := r.totals("m")
+		r.equal("good readings", count, int64(1))
+		r.equal("repetition", r.load(in), "new 0, present 2")
+	})
+}
+
 func TestReplaceCorrectsDaysWhoseReadingsHaveExpired(t *testing.T) {
 	withRig(t, func(r *rig) {
 		file := amounts(600)

@@ -3,6 +3,7 @@ package load
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -66,21 +67,42 @@ func (p *plan) matches(ctx context.Context, v *archive.View, t *target, replace 
 			found[i] = m
 		}
 	}
-	for run, err := range v.Readings(ctx, []string{t.about.Measure}, ids, from, to, nil) {
+	measures := []string{t.about.Measure}
+	err = p.eachMatch(t, v.Readings(ctx, measures, ids, from, to, nil), func(i int, m match) {
+		if found[i] != matchLive && found[i] != matchReplaced {
+			found[i] = cmp.Or(m, found[i])
+		}
+	})
+	differs := func(m match) bool { return m == matchImported || m == matchLive }
+	if err != nil || !slices.ContainsFunc(found, differs) {
+		return found, err
+	}
+	// An export has the corrected readings, but the file that they came from has them as they are stored.
+	err = p.eachMatch(t, v.UncorrectedReadings(ctx, measures, ids, from, to), func(i int, m match) {
+		if m == matchSame && differs(found[i]) {
+			found[i] = matchSame
+		}
+	})
+	return found, err
+}
+
+// eachMatch calls use for each stored reading that has the time of one of the target's, with the index of that.
+func (p *plan) eachMatch(t *target, stored iter.Seq2[*sorted.Run, error], use func(int, match)) error {
+	for run, err := range stored {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for row, micros := range run.Times {
 			nanos := micros*1000 + run.Int(sorted.ColNanos, row)
 			i, exists := slices.BinarySearchFunc(t.points, nanos, func(p point, n int64) int {
 				return cmp.Compare(p.nanos, n)
 			})
-			if exists && found[i] != matchLive && found[i] != matchReplaced {
-				found[i] = cmp.Or(p.matchOf(t, t.points[i], run, row), found[i])
+			if exists {
+				use(i, p.matchOf(t, t.points[i], run, row))
 			}
 		}
 	}
-	return found, nil
+	return nil
 }
 
 func (p *plan) matchOf(t *target, one point, run *sorted.Run, row int) match {
