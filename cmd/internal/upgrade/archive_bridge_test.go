@@ -34,16 +34,21 @@ func (a archive) checkStoredAlert() {
 	equal(a.t, "alerts", alerts, []alert{want})
 }
 
-// launchBridge extends the history's retention to 30 years (by default minutes expire after 14 days), and sets the
-// time zone in which the archive's days were counted.
+// launchBridge extends the history's retention to 30 years (by default minutes expire after 14 days).
 func (a archive) launchBridge() {
 	text, err := os.ReadFile(filepath.Join(a.dir, "bridge.yaml"))
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	a.write("bridge.yaml", string(text)+"history: {minutes: 262800h, hours: 262800h, days: 262800h}\n")
-	sluice := current(a.t).program("sluice")
-	launch(a.t, "sluice bridge serves", a.dir, "env", "TZ=UTC", sluice, "bridge", "-c", "bridge.yaml")
+	a.startBridge()
+}
+
+// startBridge sets the time zone in which the archive's days were counted.
+func (a archive) startBridge(args ...string) *process {
+	a.t.Helper()
+	bridge := []string{"TZ=UTC", current(a.t).program("sluice"), "bridge", "-c", "bridge.yaml"}
+	return launch(a.t, "sluice bridge serves", a.dir, "env", slices.Concat(bridge, args)...)
 }
 
 // point has the time, average, lowest value, highest value and count of an interval.

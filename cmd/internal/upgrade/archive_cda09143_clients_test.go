@@ -34,9 +34,7 @@ func (a archive) checkBridge() {
 	a.sluice(&silences, "alert", "silence", "--list", "-b", archiveKafka)
 	equal(t, "silences", silences, []silence{{"2cd69c95dd", "le*", "north"}})
 
-	bridge := launch(t, "sluice bridge serves", a.dir, "env", "TZ=UTC", current(t).program("sluice"),
-		"bridge", "-c", "bridge.yaml")
-	defer bridge.kill()
+	defer a.startBridge().kill()
 	const path = "/api/v1/history?resolution=day&from=2026-12-25T00:00:00Z&to=2026-12-29T00:00:00Z&"
 	day := time.Date(2026, time.December, 25, 0, 0, 0, 0, time.UTC)
 	for query, want := range map[string]point{
@@ -121,7 +119,7 @@ func (a archive) serveWebSink() func() string {
 // emptyNode starts a new cluster, and returns its node and the address of its schema registry.
 func (a archive) emptyNode() (n *node, registry string) {
 	n, registry = newNode(a.t, 1), freePort(a.t)
-	a.write("empty.yaml", "schemaRegistry: {listen: '"+registry+"'}")
+	a.write("empty.yaml", "schemaRegistry: {listen: '"+registry+"'}\ntiering: {location: '"+a.t.TempDir()+"'}")
 	n.process = a.launch("sluice core 1 serves", "sluice", append(n.args(), "-c", "empty.yaml")...)
 	return n, registry
 }

@@ -269,17 +269,23 @@ func (a archive) checkUnsentGateway() {
 	a.checkAliases(unsentMQTT, "plc-2", "backlog.sparkplug")
 }
 
-// checkUnsent checks the running gateway of unsent.yaml, or its restored backup.
-func (a archive) checkUnsent(kafka, data string, backlog []string) {
-	t := a.t
-	g := &gateway{http: unsentEdge}
-	wait(t, "the second gateway has forwarded everything", func() error {
+// awaitForwarded accepts alarms, because an unpacked gateway with unsent messages raises one about the copy.
+func (a archive) awaitForwarded(addr string) {
+	a.t.Helper()
+	g := &gateway{http: addr}
+	wait(a.t, "the gateway at "+addr+" has forwarded everything", func() error {
 		s, err := g.status()
 		if err == nil && s.Uplink.Backlog > 0 {
 			err = fmt.Errorf("%+v", s.Uplink)
 		}
 		return err
 	})
+}
+
+// checkUnsent checks the running gateway of unsent.yaml, or its restored backup.
+func (a archive) checkUnsent(kafka, data string, backlog []string) {
+	t := a.t
+	a.awaitForwarded(unsentEdge)
 	equal(t, "backlog", values(t, kafka, "backlog"), backlog)
 	equal(t, "alarms", values(t, kafka, "alarms"), series("alarm %d", 20))
 	const reading = `{"time":"2026-12-28T08:00:00.000Z","device":"decoded/1",`

@@ -26,14 +26,23 @@ const (
 
 // archive is an unpacked archive whose core node and gateway are running.
 type archive struct {
-	t    *testing.T
-	dir  string
-	core *process
+	t             *testing.T
+	file, dir     string
+	core, gateway *process
+}
+
+// unpack returns a new copy of an archive, in which nothing runs yet.
+func unpack(t *testing.T, file string) archive {
+	t.Helper()
+	within := t.TempDir()
+	run(t, "tar", "-xzf", file, "-C", within)
+	return archive{t: t, file: file, dir: filepath.Join(within, strings.TrimSuffix(filepath.Base(file), ".tar.gz"))}
 }
 
 // contents checks what the archives' README lists, by the archive's name.
 var contents = map[string]func(archive){
 	"f0376a8": archive.checkF0376a8, "fded536": archive.checkFded536, "cda09143": archive.checkCda09143,
+	"544e558c": archive.check544e558c,
 }
 
 // Archives of what earlier releases have left behind, in the folder that the variable ARCHIVES names, open whole. Each holds a core and a gateway as
@@ -57,16 +66,14 @@ func TestArchives(t *testing.T) {
 	for _, file := range archives {
 		name := strings.TrimSuffix(filepath.Base(file), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
-			within := t.TempDir()
-			run(t, "tar", "-xzf", file, "-C", within)
-			a := archive{t: t, dir: filepath.Join(within, name)}
+			a := unpack(t, file)
 			var config []string
 			if _, err := os.Stat(filepath.Join(a.dir, "core.yaml")); err == nil {
 				config = []string{"-c", "core.yaml"}
 			}
 			a.core = a.launchCore(config...)
-			g := &gateway{mqtt: archiveMQTT, http: archiveEdge}
-			g.process = a.launch("sluice-edge serves", "sluice-edge", "-c", "edge.yaml")
+			a.gateway = a.launch("sluice-edge serves", "sluice-edge", "-c", "edge.yaml")
+			g := &gateway{http: archiveEdge}
 			g.drained(t)
 			if check := contents[name]; check != nil {
 				check(a)
