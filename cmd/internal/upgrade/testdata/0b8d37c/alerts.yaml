@@ -1,2 +1,0 @@
-rules:
-  - {name: warm, topic: city, select: tag.use=freezer, by: device, above: -15}

@@ -1,2 +1,0 @@
-connectors:
-  - {name: influx, topics: [mqtt], influx: {url: "https://influx.example", database: city, tags: [channel]}}

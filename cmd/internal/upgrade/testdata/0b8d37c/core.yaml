@@ -1,4 +1,0 @@
-acl:
-  verifyGatewayNames: true
-  roles:
-    gateway: {users: ["User:gateway/*"], write: [mqtt]}

@@ -1,1 +1,0 @@
-commands: {enabled: true, roaming: true}
