@@ -129,7 +129,7 @@ func (x *index) choose(name string, found []*entry) (*entry, error) {
 	}
 	var shown []string
 	for _, e := range roots[:min(len(roots), candidatesShown)] {
-		about := append([]string{e.Address.Name}, e.Location(), e.Address.Gateway, e.Address.Sender)
+		about := append([]string{x.namer(e).Address.Name}, e.Location(), e.Address.Gateway, e.Address.Sender)
 		about = slices.DeleteFunc(about, func(part string) bool { return part == "" })
 		shown = append(shown, fmt.Sprintf("%s (%s)", e.ID, strings.Join(about, ", ")))
 	}

@@ -234,3 +234,16 @@ func TestGatewaysOfAPoolAreOneSender(t *testing.T) {
 		})
 	}
 }
+
+func TestAmbiguousNameListsFullNames(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		s.importRows("device,place\nm6,east\n")
+		s.publish(hub, "gas/m6", oneValue)
+		s.settled()
+		s.publish(hub, "city/west/t/m6", "1")
+		s.settled()
+		if _, err := s.Find("m6"); !strings.Contains(fmt.Sprint(err), "(gas/m6, east)") {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
