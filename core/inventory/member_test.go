@@ -247,3 +247,20 @@ func TestAmbiguousNameListsFullNames(t *testing.T) {
 		}
 	})
 }
+
+func TestNameInAnotherCaseIsAPossibleDuplicate(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		s.publish(hub, "lora/a84041ff", oneValue)
+		s.importRows("device,place\nA84041FF,north\nkitchen,south\nWM-1,east\n")
+		s.publish(hub, "Kitchen", oneValue)
+		s.publish(hub, "water/WM-1", oneValue)
+		s.publish(hub, "gas/wm-1", oneValue) // the row has found its device
+		s.want(s.duplicates(), "south:kitchen>:Kitchen expected, north:A84041FF>:lora/a84041ff expected")
+
+		s.edit(s.Duplicates()[1].Edits...)
+		s.edit(Edit{Device: "kitchen", Action: ActionDistinguish, Into: "Kitchen"})
+		s.want(s.duplicates(), "")
+		s.importRows("device,place\nA84041FF,west\n")
+		s.want(s.publish(hub, "lora/a84041ff", oneValue), "west:lora/a84041ff")
+	})
+}

@@ -94,11 +94,20 @@ func (c claims) add(expected, root *entry) {
 
 // eachRelated calls visit, with the mutex held, for each entry whose name or last levels are the name of another.
 func (g *Registry) eachRelated(x *index, visit func(*entry)) {
+	related := func(name string) bool {
+		n := x.countRelated(name)
+		return n > 1 && n <= namesakesMax
+	}
+	g.eachNamed(x, related, visit)
+}
+
+// eachNamed calls visit for each entry whose name is wanted. It holds the mutex for both, but not for long.
+func (g *Registry) eachNamed(x *index, wanted func(name string) bool, visit func(*entry)) {
 	for from, more := slot(1), true; more; from += allChunk {
 		g.mu.Lock()
 		for s := from; s < from+allChunk && int(s) <= len(x.list); s++ {
 			_, name := identity(x.row(s).packed)
-			if n := x.countRelated(name); n > 1 && n <= namesakesMax {
+			if wanted(name) {
 				visit(x.at(s))
 				x.repack()
 			}
