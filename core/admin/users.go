@@ -69,8 +69,12 @@ func (o SCRAMOptions) Validate() error {
 	return nil
 }
 
-// CheckUser returns an error if a user that is to be added exists, or if any other user does not.
+// CheckUser returns an error if a user that is to be added exists or has an unusable name, or if any other user does
+// not exist.
 func (c *Client) CheckUser(ctx context.Context, user string, adding bool) error {
+	if adding && strings.TrimSpace(user) != user { // lists do not show it, and no dashboard role can name it
+		return invalid("invalid user name %q: remove the white space at its start or end", user)
+	}
 	users, err := c.adm.DescribeUserSCRAMs(ctx, user)
 	err = cmp.Or(err, Explain(users[user].Err, users[user].ErrMessage))
 	missing := errors.Is(err, kerr.ResourceNotFound)
