@@ -129,6 +129,18 @@ func TestFiringAlertsOutliveTheirTopics(t *testing.T) {
 	})
 }
 
+func TestLossOfStoredRulesRaisesAnAlert(t *testing.T) {
+	withPlant(t, func(p *plant) {
+		p.startBridge(Options{})
+		p.saveRule("stored")
+		p.must(p.fake.DeleteTopic(systopic.Documents))
+		p.awaitResponse("api/v1/alerts/list", "", stream.BridgeFailing, "has lost documents (rule: 1)")
+		p.awaitResponse("healthz", "", "200 ok")
+		p.saveRule("stored")
+		p.await("the local alerts", func() string { return fmt.Sprint(p.bridge.alerts.watcher.Local(), ".") }, "[].")
+	})
+}
+
 func TestTopicThatWasNeverPermittedLeavesTheBridgeHealthy(t *testing.T) {
 	withPlant(t, func(p *plant) {
 		denial := p.fake.Fault(kfake.Fault{Topic: systopic.Documents, Err: kerr.TopicAuthorizationFailed, Count: -1})

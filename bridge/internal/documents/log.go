@@ -103,6 +103,7 @@ func (f *follower) Accept(r *kgo.Record) bool {
 		f.entries[s.Kind] = map[string]entry{}
 	}
 	f.entries[s.Kind][s.ID], f.current[key] = e, name{s.Kind, s.ID}
+	delete(f.store.lost, name{s.Kind, s.ID})
 	f.changed = true
 	return true
 }
@@ -120,6 +121,9 @@ func (f *follower) remove(key string) {
 func (f *follower) CaughtUp() {
 	s := f.store
 	s.mu.Lock()
+	if !s.loaded {
+		s.noteLost(f.entries)
+	}
 	s.shown, s.loaded, s.skipped = f.entries, true, len(f.skipped)
 	s.mu.Unlock()
 	if f.changed {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -94,4 +96,39 @@ func TestResetKeepsTheCopyButIsNotReady(t *testing.T) {
 	if d, _ := kind.Get("a"); d.Value != 2 || f.store.Ready() != nil {
 		t.Errorf("after loading: %v, %v", d, f.store.Ready())
 	}
+}
+
+func TestLostDocumentsAreAProblemUntilTheyReturnOrForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first := recordOf("1", 1, `,"value":1`)
+		f, _ := newCopy(first)
+		reload := func(records ...*kgo.Record) {
+			f.Reset("recreated")
+			for _, r := range records {
+				f.Apply(r)
+			}
+			f.CaughtUp()
+		}
+		expect := func(when, want string) {
+			t.Helper()
+			if got := fmt.Sprint(f.store.Problem()); !strings.Contains(got, want) {
+				t.Errorf("%s: got %s, want %s", when, got, want)
+			}
+		}
+		reload(first)
+		expect("after a complete restore", "<nil>")
+		reload()
+		expect("after a deletion", "has lost documents (number: 1)")
+		reload()
+		expect("after the empty topic is created", "has lost documents (number: 1)")
+		f.Apply(first)
+		expect("after the document has returned", "<nil>")
+
+		reload()
+		time.Sleep(lossShownFor)
+		expect("after a day", "<nil>")
+		reload(recordOf("deletion", 2, ""))
+		reload()
+		expect("after the loss of a deleted document", "<nil>")
+	})
 }

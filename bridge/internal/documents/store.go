@@ -35,7 +35,9 @@ type Store struct {
 	shown   entries
 	loaded  bool
 	skipped int
-	failure error // of the last read
+	failure error         // of the last read
+	lost    map[name]bool // shown before the topic was deleted or restored, and not written since
+	lostAt  time.Time
 }
 
 // New returns an empty store. Package state keeps it current.
@@ -77,7 +79,7 @@ func (s *Store) Problem() error {
 		return fmt.Errorf("%d records of topic %s are invalid or from a newer release, and are ignored",
 			n, systopic.Documents)
 	}
-	return nil
+	return s.loss()
 }
 
 // Skipped returns the number of records that cannot be read.
