@@ -75,7 +75,7 @@ func RestoreCommand() *cobra.Command {
 	c.Flags().StringVar(&o.cluster, "source-cluster", "",
 		"with --tiered, the id of the cluster to restore, if several have used the location")
 	c.Flags().Int32Var(&o.partition, "partition", 0,
-		"with --tiered, restore only this partition of the one topic of --topics, as after `sluice cluster recover`")
+		"with --tiered, restore only this partition of the one topic of --topics, as after 'sluice cluster recover'")
 	c.Flags().BoolVar(&o.deleted, "deleted", false,
 		"with --tiered, restore the deleted topics of --topics, whose objects have not been removed yet")
 	return c
