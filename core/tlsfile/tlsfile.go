@@ -116,7 +116,11 @@ func (f Files) paths() []string { return []string{f.Cert, f.Key, f.CA} }
 func (s *Source) current() loaded {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.mu.checked) < CheckEvery {
+	every := CheckEvery
+	if c := s.mu.loaded.cert; c != nil && c.Leaf != nil && time.Until(c.Leaf.NotAfter) < CheckEvery {
+		every = CheckEvery / 100 // a late renewal must be in use before the expiry
+	}
+	if time.Since(s.mu.checked) < every {
 		return s.mu.loaded
 	}
 	s.mu.checked = time.Now()

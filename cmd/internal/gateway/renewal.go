@@ -89,8 +89,11 @@ func (r *renewal) describe(report *fleet.Report) {
 	report.Certificate = &fleet.Certificate{
 		Expires: c.NotAfter, Overdue: c.NotAfter.Add(-tlsfile.RenewWithin(c.NotAfter.Sub(c.NotBefore))),
 	}
-	general := "the certificate in " + r.uplink.Load().TLS.Cert + " "
-	report.Alarms = slices.DeleteFunc(report.Alarms, func(a string) bool { return strings.HasPrefix(a, general) })
+	id := r.Identity()
+	for _, file := range []string{id.File, id.DevicesName()} {
+		general := "the certificate in " + file + " "
+		report.Alarms = slices.DeleteFunc(report.Alarms, func(a string) bool { return strings.HasPrefix(a, general) })
+	}
 }
 
 // Status is what /status shows.

@@ -15,21 +15,22 @@ func (id *Identity) DevicesFile() (string, error) {
 	if pair.Leaf == nil {
 		return id.File, err // whoever opens it reports what is wrong
 	}
-	return id.devicesFile(), err
+	return id.DevicesName(), err
 }
 
-func (id *Identity) devicesFile() string { return strings.TrimSuffix(id.File, ".pem") + "-devices.pem" }
+// DevicesName returns the name of that file, which may not exist.
+func (id *Identity) DevicesName() string { return strings.TrimSuffix(id.File, ".pem") + "-devices.pem" }
 
 // forDevices returns the zero value before the gateway has joined.
 func (id *Identity) forDevices() (tls.Certificate, error) {
-	pair, err := id.read(id.devicesFile())
+	pair, err := id.read(id.DevicesName())
 	if err != nil || pair.Leaf != nil {
 		return pair, err
 	}
 	if pair, err = id.read(id.File); err != nil || pair.Leaf == nil {
 		return pair, err
 	}
-	return pair, id.write(id.devicesFile(), pair.PrivateKey, pair.Certificate)
+	return pair, id.write(id.DevicesName(), pair.PrivateKey, pair.Certificate)
 }
 
 // deviceRequest returns a signing request for the devices' key, or nil if their certificate matches the gateway's.
@@ -49,7 +50,7 @@ func deviceRequest(devices tls.Certificate, own *x509.Certificate) ([]byte, erro
 // the gateway's own key, which is better than a certificate that expires.
 func (id *Identity) renewForDevices(devices, own tls.Certificate, chain [][]byte) error {
 	if chain == nil {
-		return id.write(id.devicesFile(), own.PrivateKey, own.Certificate)
+		return id.write(id.DevicesName(), own.PrivateKey, own.Certificate)
 	}
-	return id.write(id.devicesFile(), devices.PrivateKey, chain)
+	return id.write(id.DevicesName(), devices.PrivateKey, chain)
 }
