@@ -106,15 +106,15 @@ type Door struct {
 	name     string
 	pool     string
 	decoding *Decoding
-	tracker  Tracker // may be nil
-	reducer  Reducer // may be nil
-	outbox   Outbox  // may be nil
-	accepted func(input, topic string)
+	tracker  Tracker                    // may be nil
+	reducer  Reducer                    // may be nil
+	outbox   Outbox                     // may be nil
+	watcher  *func(input, topic string) // may be nil; a pointer keeps Door comparable
 }
 
 // NewDoor joins router and buffer.
 func NewDoor(r *Router, b *buffer.Buffer) *Door {
-	d := &Door{buffer: b, sizes: newSizes(), decoding: NewDecoding(nil, 0), accepted: func(_, _ string) {}}
+	d := &Door{buffer: b, sizes: newSizes(), decoding: NewDecoding(nil, 0)}
 	d.router.Store(r)
 	return d
 }
@@ -140,7 +140,13 @@ func (d *Door) TrackWith(t Tracker) { d.tracker = t }
 
 // WatchWith sets a function that is called for each accepted message, with a description of its input. Call it before
 // the first message.
-func (d *Door) WatchWith(accepted func(input, topic string)) { d.accepted = accepted }
+func (d *Door) WatchWith(accepted func(input, topic string)) { d.watcher = &accepted }
+
+func (d *Door) accepted(input, topic string) {
+	if d.watcher != nil {
+		(*d.watcher)(input, topic)
+	}
+}
 
 func (d *Door) tracks(in *Input) bool {
 	return d.tracker != nil && !in.clears() && d.tracker.Tracks(in.Topic)

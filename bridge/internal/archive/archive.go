@@ -226,7 +226,8 @@ func (a *Archive) warnOfUnused() {
 	old, local := filepath.Join(a.o.Dir, oldName), filepath.Join(a.o.Dir, DirName)
 	if _, err := a.o.FS.Stat(old); err == nil && a.mu.state != nil && a.mu.state.Migration == nil {
 		a.o.Logger.Warn("history.db is not migrated, because the location already has a history; "+
-			"move the file away, or move the location's files away to migrate it instead", "file", old, "location", a.store.String())
+			"move the file away, or move the location's files away to migrate it instead",
+			"file", old, "location", a.store.String())
 	}
 	if _, err := a.o.FS.Stat(local); err == nil && a.shared() {
 		a.o.Logger.Warn("the local history is not used, because history.location is set", "directory", local)
