@@ -324,7 +324,10 @@ func (l ledPartition) propose(ctx context.Context, entry []byte) error {
 func (l ledPartition) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
-	return l.r.h.CatchUp(ctx)
+	if err := l.r.h.CatchUp(ctx); err != nil {
+		return err
+	}
+	return l.r.group.Verify(ctx)
 }
 
 func (l ledPartition) CheckNodes(ctx context.Context) error { return l.r.h.tiering.checkNodes(ctx) }

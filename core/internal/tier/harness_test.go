@@ -91,6 +91,7 @@ type fake struct {
 	added               int // partitions of the topic
 	deleting, moved     bool
 	lagging             bool // deleting is from outdated metadata
+	deposed             bool // and has not heard of it
 	paused, unfinalized bool
 	commitErr, nodesErr error
 	store               *Store
@@ -187,6 +188,7 @@ func (f *fake) Expire(_ context.Context, offset int64) error {
 
 func (f *fake) CatchUp(context.Context) error {
 	f.deleting = f.deleting && !f.lagging
+	f.moved = f.moved || f.deposed
 	return nil
 }
 

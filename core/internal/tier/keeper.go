@@ -44,7 +44,7 @@ type Partition interface {
 	Commit(ctx context.Context, c Change) error
 	// Expire raises the log start offset.
 	Expire(ctx context.Context, offset int64) error
-	// CatchUp makes the next View reflect all metadata that is committed now.
+	// CatchUp makes the next View reflect all that the metadata and the shard have committed by now.
 	CatchUp(ctx context.Context) error
 	// CheckNodes returns an error unless the other nodes confirm that they use the same store.
 	CheckNodes(ctx context.Context) error
@@ -207,22 +207,34 @@ func (k *Keeper) prepareHead(ctx context.Context) error {
 			return err
 		}
 	}
+	// A later leader or a purge may have deleted the head, and nothing would delete it again.
+	if err := k.confirmLeader(ctx); err != nil {
+		return err
+	}
 	if l.Parent == 0 {
 		return nil
 	}
 	return k.s.editHead(ctx, k.at.head(l.Parent), func(h *head) { h.Shared = true })
 }
 
-// fork begins a new life after a conflict. A deposed leader, or one that has missed the deletion of the topic, sees a
-// conflict too; Raft rejects the change of the first, and the metadata stops the second.
-func (k *Keeper) fork(ctx context.Context) error {
-	c, old := k.next(OpBegin), k.at.dir(k.v.Log.Life)
-	c.Life, c.Number = newID(), k.v.Retention.NowMs
+// confirmLeader returns an error for a leader that was deposed, or has missed the deletion of the topic.
+func (k *Keeper) confirmLeader(ctx context.Context) error {
 	if err := k.p.CatchUp(ctx); err != nil {
 		return err
 	}
 	if _, leads := k.p.View(); !leads {
 		return errGone
+	}
+	return nil
+}
+
+// fork begins a new life after a conflict. A deposed leader, or one that has missed the deletion of the topic, sees a
+// conflict too.
+func (k *Keeper) fork(ctx context.Context) error {
+	c, old := k.next(OpBegin), k.at.dir(k.v.Log.Life)
+	c.Life, c.Number = newID(), k.v.Retention.NowMs
+	if err := k.confirmLeader(ctx); err != nil {
+		return err
 	}
 	if err := k.p.Commit(ctx, c); err != nil {
 		return err

@@ -236,6 +236,28 @@ func TestTurningOffDeletesEverything(t *testing.T) {
 	})
 }
 
+func TestDeposedLeaderDoesNotWriteADeletedHeadAgain(t *testing.T) {
+	for name, discard := range map[string]func(t *testing.T, f *fake){
+		"tiering is turned off": func(t *testing.T, f *fake) {
+			f.deleting = true
+			pass(t, 3*delay, f)
+		},
+		"the topic is deleted": func(t *testing.T, f *fake) { purge(t, f.store) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulated(t, func(t *testing.T, b *bucket, f *fake) {
+				f.write(3, 1, 10)
+				pass(t, 0, f)
+				discard(t, f.clone())
+				f.deposed = true
+				if pass(t, 0, f); len(b.names("")) > 0 {
+					t.Errorf("the store has %q", b.names(""))
+				}
+			})
+		})
+	}
+}
+
 func TestLeaderWithOutdatedMetadataDeletesNothing(t *testing.T) {
 	simulated(t, func(t *testing.T, _ *bucket, f *fake) {
 		f.write(3, 1, 10)
