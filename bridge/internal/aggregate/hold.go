@@ -39,6 +39,8 @@ type Series struct {
 	Interval, Learnt int64
 	HeldBack         int64 // how long a gateway may hold back a reading
 	Imported         Era
+	// Load, if set, is called once to set Learnt, HeldBack and Imported, when a gap needs them. Most cells have none.
+	Load func(*Series)
 	// Restarts are the times, in order, across which a counter's step is not counted, because the meter was changed.
 	Restarts []int64
 }
@@ -55,6 +57,10 @@ func (e Era) Join(other Era) Era {
 // Every returns the interval that applies to live readings of a kind, or 0.
 // A state changes when it does, however regular that has been.
 func (s *Series) Every(kind Kind) int64 {
+	if load := s.Load; load != nil {
+		s.Load = nil
+		load(s)
+	}
 	if s.Interval > 0 || kind == State {
 		return s.Interval
 	}
@@ -62,10 +68,11 @@ func (s *Series) Every(kind Kind) int64 {
 }
 
 func (s *Series) everyAt(kind Kind, ms int64) int64 {
+	every := s.Every(kind)
 	if ms <= s.Imported.Until && kind != State {
-		return max(s.Every(kind), s.Imported.Interval)
+		return max(every, s.Imported.Interval)
 	}
-	return s.Every(kind)
+	return every
 }
 
 // Hold is the one rule for how long a value counts: until the next reading, good or bad, if that follows within Reach,

@@ -17,19 +17,29 @@ type rules struct {
 	corrections []*correction.Correction
 }
 
+// rulesOf looks the series up only if a gap needs its interval.
 func (r *cellReader) rulesOf(key sorted.Key) rules {
-	s, _ := r.Series(key.Device, key.Measure)
-	return r.rulesWith(key, &s)
+	out := r.rulesWith(key, &Series{})
+	out.Load = func(rule *aggregate.Series) {
+		s, _ := r.Series(key.Device, key.Measure)
+		s.setPace(rule)
+	}
+	return out
 }
 
 // rulesWith is rulesOf for a caller that has the series already.
 func (r *cellReader) rulesWith(key sorted.Key, s *Series) rules {
 	set := r.registry.Measuring(key.Device, key.Measure)
-	return rules{valid: set.Valid, corrections: r.corrections.Of(key.Device, key.Measure), Series: aggregate.Series{
+	out := rules{valid: set.Valid, corrections: r.corrections.Of(key.Device, key.Measure), Series: aggregate.Series{
 		Measure: key.Measure, Kind: aggregate.ParseKind(set.Kind), Interval: set.Interval.Milliseconds(),
-		Learnt: s.Rhythm.Interval(), Imported: s.Imported.Era(),
-		HeldBack: s.Pace.Held, Restarts: r.restartsOf(key),
+		Restarts: r.restartsOf(key),
 	}}
+	s.setPace(&out.Series)
+	return out
+}
+
+func (s *Series) setPace(rule *aggregate.Series) {
+	rule.Learnt, rule.Imported, rule.HeldBack = s.Rhythm.Interval(), s.Imported.Era(), s.Pace.Held
 }
 
 // familyRules returns the rules between the cells of all ids of a device. latest is the series with its last reading.
@@ -37,7 +47,8 @@ func (p *pointReader) familyRules(ids []string, latest *Series) aggregate.Series
 	all := p.rulesWith(sorted.Key{Measure: p.q.Measure, Device: latest.DeviceID}, latest).Series
 	for _, id := range ids {
 		if id != latest.DeviceID {
-			own := p.rulesOf(sorted.Key{Measure: p.q.Measure, Device: id})
+			s, _ := p.Series(id, p.q.Measure)
+			own := p.rulesWith(sorted.Key{Measure: p.q.Measure, Device: id}, &s)
 			all.Learnt, all.Interval = max(all.Learnt, own.Learnt), max(all.Interval, own.Interval)
 			all.Imported = all.Imported.Join(own.Imported)
 			all.Kind, all.Restarts = max(all.Kind, own.Kind), slices.Concat(all.Restarts, own.Restarts)
