@@ -17,6 +17,8 @@ var benchmarkSamples = []struct{ name, topic, payload string }{
 		"\x02\xfb\x40\x35\x87\xae\x14\x7a\xe1\x48"},
 	{"number-any-topic", "plant/7/temperature", "21.53"},
 	{"json-object", "plant/7", `{"ts":1797760800123,"temperature":21.53,"humidity":60,"battery":97,"door":true}`},
+	{"json-five", "plant/7",
+		`{"temperature":21.53,"humidity":60,"pressure":1013.2,"battery_level":97,"signalStrength":-71}`},
 	{"cbor-object", "plant/7",
 		"\xa4\x6btemperature\xfa\x41\xaa\x66\x66\x68humidity\x18\x3c\x67battery\x18\x61\x64door\xf5"},
 	{"influx", "influx/plant", "env,host=pump-7 temperature=21.53,humidity=60i 1797760800123000000"},

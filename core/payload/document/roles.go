@@ -138,20 +138,22 @@ func termOf(key string) term {
 	return term{}
 }
 
-// endsWithWord reports whether the last word of a name in snake, kebab or camel case is one of the given words. So
-// sensor_id and gatewayID end with "id", and grid and GRID do not.
+// endsWithWord reports whether the last word of a name in snake, kebab or camel case is one of the given lower-case
+// words. So sensor_id and gatewayID end with "id", and grid and GRID do not.
 func endsWithWord(key string, words ...string) bool {
 	for _, word := range words {
 		at := len(key) - len(word)
-		if at < 1 || !strings.EqualFold(key[at:], word) {
-			continue
-		}
-		before := key[at-1]
-		if before == '_' || before == '-' || before == ' ' || before == '.' || !isUpper(before) && isUpper(key[at]) {
+		if at >= 1 && key[at]|' ' == word[0] && startsWord(key, at) && strings.EqualFold(key[at:], word) {
 			return true
 		}
 	}
 	return false
+}
+
+// startsWord reports whether a word begins at a position of a name other than the first.
+func startsWord(key string, at int) bool {
+	before := key[at-1]
+	return before == '_' || before == '-' || before == ' ' || before == '.' || !isUpper(before) && isUpper(key[at])
 }
 
 func isUpper(c byte) bool { return c >= 'A' && c <= 'Z' }
