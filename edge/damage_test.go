@@ -48,7 +48,7 @@ func TestDamagedFiles(t *testing.T) {
 	if code, answer := g.post("/v1/ingest/a", "text/plain", "old"); code != 200 {
 		t.Fatalf("HTTP %d %s", code, answer)
 	}
-	for _, name := range []string{"sessions.db", "journal.position", "clock"} {
+	for _, name := range []string{"sessions.state", "journal.position", "clock"} {
 		g.mustStop()
 		if err := os.WriteFile(filepath.Join(c.DataDir, name), make([]byte, 32<<10), 0o600); err != nil {
 			t.Fatal(err)
@@ -66,7 +66,8 @@ func TestDamagedFiles(t *testing.T) {
 // The file of sessions is damaged so that reading it ends the process. After three such starts the gateway begins a new one.
 func TestSessionsThatEndTheProcess(t *testing.T) {
 	c := testConfig(t)
-	g := startGateway(t, vfs.OS, c)
+	onTrial := Options{FormatAllows: func(version int) bool { return version <= 4 }}
+	g := startGatewayWith(t, onTrial, c)
 	g.mustStop()
 	sessions := filepath.Join(c.DataDir, "sessions.db")
 	if _, err := os.Stat(sessions + ".opening"); err == nil {
@@ -79,7 +80,7 @@ func TestSessionsThatEndTheProcess(t *testing.T) {
 		if err := os.WriteFile(sessions+".opening", make([]byte, x.starts), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		g = startGateway(t, vfs.OS, c)
+		g = startGatewayWith(t, onTrial, c)
 		g.mustStop()
 		if _, err := os.Stat(sessions + ".damaged"); (err == nil) != x.setAside {
 			t.Errorf("after %d starts that ended: set aside %v", x.starts, err == nil)

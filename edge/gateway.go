@@ -81,7 +81,7 @@ type Gateway struct {
 
 // Options are what the process gives the gateway beside its configuration. Zero values stand for the defaults.
 type Options struct {
-	FS     vfs.FS       // vfs.OS; the sessions' database is always on the operating system's
+	FS     vfs.FS       // vfs.OS; bbolt databases are always on the operating system's
 	Logger *slog.Logger // nil discards
 	Name   string       // the value of the header gateway.name; "": records have none
 	// FormatFinal says whether formats may be written that the release before this one cannot read. It turns true while the gateway
@@ -194,7 +194,7 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
 		FormatFinal: g.formatFinal, FormatAllows: g.formatAllows, Refusals: g.refusals, Listen: g.listen,
-		Presence: g.presence, Commands: g.commands, Shadows: g.shadows,
+		Presence: g.presence, Commands: g.commands, Shadows: g.shadows, FS: fs,
 	}); err != nil {
 		return err
 	}

@@ -134,7 +134,7 @@ func storedValues(all []stored) []string {
 	return values
 }
 
-// crashed is the gateway as it is found after the power went: the log as a crash leaves it, the sessions as they were written last.
+// crashed is the gateway as it is found after the power went.
 func (g *gateway) crashed(mem *vfs.Mem) (vfs.FS, Config) {
 	g.t.Helper()
 	fs := mem.CrashClone(nil)
@@ -151,13 +151,6 @@ func (g *gateway) crashed(mem *vfs.Mem) (vfs.FS, Config) {
 		if err := fs.SyncDir(dir); err != nil {
 			g.t.Fatal(err)
 		}
-	}
-	sessions, err := os.ReadFile(filepath.Join(old, "sessions.db"))
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(c.DataDir, "sessions.db"), sessions, 0o600); err != nil {
-		g.t.Fatal(err)
 	}
 	return fs, c
 }

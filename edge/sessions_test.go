@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
-	"go.etcd.io/bbolt"
 
 	"sluice/core/vfs"
 	"sluice/edge/device"
+	"sluice/edge/statefile"
 )
 
 // leave subscribes in a persistent session and disconnects.
@@ -63,29 +63,33 @@ func (g *gateway) restart() *gateway {
 	return startGateway(g.t, vfs.OS, g.config)
 }
 
-// editSessions opens the session database of a stopped gateway.
-func editSessions(t *testing.T, c Config, fn func(*bbolt.Tx) error) {
+// editSessions opens the sessions of a stopped gateway.
+func editSessions(t *testing.T, c Config, fn func(*statefile.Binary) error) {
 	t.Helper()
-	db, err := bbolt.Open(filepath.Join(c.DataDir, "sessions.db"), 0o600, nil)
+	file, err := statefile.OpenBinary(vfs.OS, filepath.Join(c.DataDir, "sessions.state"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = db.Close() }()
-	if err := db.Update(fn); err != nil {
+	defer file.Close()
+	if err := fn(file); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func expectStored(t *testing.T, c Config, want string) {
 	t.Helper()
-	editSessions(t, c, func(tx *bbolt.Tx) error {
-		count := func(bucket string) int { return tx.Bucket([]byte(bucket)).Stats().KeyN }
-		got := fmt.Sprintf("%d entries, %d runs, %d messages", count("queue"), count("runs"), count("messages"))
-		if got != want {
-			t.Errorf("the store has %s, want %s", got, want)
-		}
-		return nil
+	count := map[string]int{}
+	editSessions(t, c, func(file *statefile.Binary) error {
+		return file.Each("", func(key string, _ []byte) error {
+			bucket, _, _ := strings.Cut(key, "/")
+			count[bucket]++
+			return nil
+		})
 	})
+	got := fmt.Sprintf("%d entries, %d runs, %d messages", count["queue"], count["runs"], count["messages"])
+	if got != want {
+		t.Errorf("the store has %s, want %s", got, want)
+	}
 }
 
 func TestSessionLeftWithAnUnsetClock(t *testing.T) {
@@ -95,24 +99,21 @@ func TestSessionLeftWithAnUnsetClock(t *testing.T) {
 	g.leave(hello{id: "valve"}, "cmd")
 	g.sendNumbers("cmd", 1, 1)
 	g.mustStop()
-	editSessions(t, g.config, func(tx *bbolt.Tx) error {
-		sessions, lifetime := tx.Bucket([]byte("sessions")), g.config.MQTT.SessionExpiryMax
+	editSessions(t, g.config, func(file *statefile.Binary) error {
+		lifetime := g.config.MQTT.SessionExpiryMax
 		left := map[string]time.Time{"valve": time.Unix(100, 0), "expired": time.Now().Add(-lifetime - time.Hour)}
-		for id, at := range left {
+		return file.Each("sessions/", func(key string, value []byte) error {
 			var state map[int]any
-			if err := cbor.Unmarshal(sessions.Get([]byte(id)), &state); err != nil {
+			if err := cbor.Unmarshal(value, &state); err != nil {
 				return err
 			}
-			state[2] = at.Add(lifetime).UnixMilli()
+			state[2] = left[strings.TrimPrefix(key, "sessions/")].Add(lifetime).UnixMilli()
 			value, err := cbor.Marshal(state)
-			if err == nil {
-				err = sessions.Put([]byte(id), value)
-			}
 			if err != nil {
 				return err
 			}
-		}
-		return nil
+			return file.Commit([]statefile.Change{{Key: key, Value: value}})
+		})
 	})
 	g = startGateway(t, vfs.OS, g.config)
 	g.await(func() bool { return !strings.Contains(g.sessions(), "expired") })
@@ -157,6 +158,8 @@ func TestQueuesKeepTheOldFormatUntilTheUpgradeIsFinal(t *testing.T) {
 	g.leave(hello{id: "a"}, "#")
 	g.sendNumbers("t", 1, 3)
 	g.mustStop()
+	g.expectSessionFiles("sessions.db")
+	startGateway(t, vfs.OS, g.config).mustStop() // migrates the entries as they are
 	expectStored(t, g.config, "3 entries, 0 runs, 0 messages")
 	g = startGateway(t, vfs.OS, g.config)
 	g.sendNumbers("t", 4, 5)

@@ -119,7 +119,7 @@ func TestBackupOfAGateway(t *testing.T) {
 	if r := sluice(t, "", "edge", "restore", "--data", restored, place); r.code != 1 || !strings.Contains(r.err, "is not empty") {
 		t.Errorf("a second restore ended with %d %q", r.code, r.err)
 	}
-	if info, err := os.Stat(filepath.Join(restored, "sessions.db")); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(filepath.Join(restored, "sessions.state")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others may read the restored sessions: %v, %v", info, err)
 	}
 	sent(gatewayOn(t, restored, core))

@@ -24,6 +24,9 @@ const (
 	// databaseTries limits the attempts to copy a database without a concurrent commit.
 	databaseTries = 50
 	databasePause = 100 * time.Millisecond
+	// sessionsFile is copied after sessions.db, even if it was not listed: a gateway that finalizes meanwhile creates
+	// it and then removes the database.
+	sessionsFile = "sessions.state"
 )
 
 // databases are the files that are modified in place.
@@ -78,9 +81,10 @@ func Save(ctx context.Context, o SaveOptions) (*Snapshot, int64, error) {
 		all, err = s.withoutKeys(all)
 	}
 	if err == nil {
-		err = s.files(ctx, out, slices.DeleteFunc(slices.Clone(all), func(name string) bool {
-			return isLog(name) || name == formatFile
-		}))
+		others := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+			return isLog(name) || name == formatFile || name == sessionsFile
+		})
+		err = s.files(ctx, out, append(others, sessionsFile))
 	}
 	if err == nil {
 		err = s.logs(ctx, out)

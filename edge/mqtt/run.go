@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
-	"go.etcd.io/bbolt"
 )
 
 // Many offline sessions often queue the same messages. Their queues are therefore kept as runs, in which a message
@@ -173,9 +172,9 @@ func (s *session) captureRunsLocked(writes []write) []write {
 }
 
 // loadRuns reads the runs of the loaded sessions, and schedules the deletion of what no session refers to.
-func (st *store) loadRuns(tx *bbolt.Tx) error {
+func (st *store) loadRuns() error {
 	byID := map[uint64]*message{}
-	err := tx.Bucket(bucketMessages).ForEach(func(key, value []byte) error {
+	err := st.file.each(bucketMessages, func(key, value []byte) error {
 		m := &message{}
 		if len(key) != 8 || cbor.Unmarshal(value, m) != nil {
 			return fmt.Errorf("queued message %x is corrupt", key)
@@ -187,7 +186,7 @@ func (st *store) loadRuns(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
-	err = tx.Bucket(bucketRuns).ForEach(func(key, value []byte) error { return st.loadRun(key, value, byID) })
+	err = st.file.each(bucketRuns, func(key, value []byte) error { return st.loadRun(key, value, byID) })
 	for id, m := range byID {
 		if st.shared.refs[m].count == 0 {
 			st.late = append(st.late, write{bucketMessages, messageKey(id), nil})

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice/core/vfs"
 	"sluice/core/wait"
 
 	"github.com/fxamacker/cbor/v2"
@@ -43,7 +44,8 @@ type Options struct {
 	Journal   *ingest.Journal
 	Devices   *device.Registry
 	TLS       *tls.Config // for the listeners with TLS
-	StateFile string
+	StateFile string      // the bbolt database of format 4; since format 5 the file on FS has the extension .state
+	FS        vfs.FS      // nil: vfs.OS
 	Refusals  *rejected.Log
 	Logger    *slog.Logger
 	Presence  *presence.Tracker // nil: disabled
@@ -133,7 +135,7 @@ func Open(c Config, o Options) (_ *Server, err error) {
 	})
 	s.metrics.observe(s)
 	defer endOpening(o.StateFile)
-	if s.store, err = openStore(o.StateFile, s); err != nil {
+	if s.store, err = openStore(o, s); err != nil {
 		return nil, err
 	}
 	if err = s.store.load(); err != nil {

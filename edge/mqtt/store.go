@@ -1,24 +1,23 @@
 package mqtt
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
-	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
-	"go.etcd.io/bbolt"
-	berrors "go.etcd.io/bbolt/errors"
 
 	"sluice/edge/buffer"
 	"sluice/edge/clock"
 )
 
-// The store is a bbolt file with what sessions are and what waits for them, see FORMAT.md. It is written behind: every second, and
+// The store is a file with what sessions are and what waits for them, see FORMAT.md. It is written behind: every second, and
 // at once when a SUBACK waits for it. What happened to subscribers' messages since the last writing is replayed from the buffer,
 // from the offset that was written in the same transaction.
 var (
@@ -34,15 +33,13 @@ const (
 	storeVersion = 1
 	// storeEvery is how long a change may wait: it bounds what is replayed, not what is lost.
 	storeEvery = time.Second
-	// lockTimeout is how long another process may hold the file.
-	lockTimeout = 3 * time.Second
 	// willGrace is how long the wills of connections that a crash of the gateway ended wait for their clients to come back.
 	willGrace = 30 * time.Second
 )
 
 type store struct {
 	server *Server
-	db     *bbolt.DB
+	file   *storeFile
 	wake   chan struct{}
 	floor  *buffer.Floor
 	late   []write // of a writing that failed, for the next one
@@ -108,30 +105,12 @@ type queuedState struct {
 	State   byte     `cbor:"6,keyasint,omitempty"`
 }
 
-// errUnreadable says that reading the file has ended the process several times.
-var errUnreadable = errors.New("the gateway crashed repeatedly while reading the session database at startup")
-
-// damagedSuffix is put behind the name of a file that cannot be read.
-const damagedSuffix = ".damaged"
-
-func openStore(file string, s *Server) (*store, error) {
-	o := &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true}
-	var db *bbolt.DB
-	err := errUnreadable
-	if !beginOpening(file) {
-		db, err = bbolt.Open(file, 0o600, o)
-	}
-	if errors.Is(err, berrors.ErrInvalid) || errors.Is(err, berrors.ErrChecksum) || errors.Is(err, errUnreadable) { // without it devices can go on publishing
-		s.logger.Error("the session database is corrupt and was moved aside; sessions, "+
-			"subscriptions and retained messages are reset", "file", file+damagedSuffix, "error", err)
-		if err = os.Rename(file, file+damagedSuffix); err == nil {
-			db, err = bbolt.Open(file, 0o600, o)
-		}
-	}
+func openStore(o Options, s *Server) (*store, error) {
+	file, err := openStoreFile(o)
 	if err != nil {
-		return nil, fmt.Errorf("open sessions in %s: %w", file, err)
+		return nil, err
 	}
-	st := &store{server: s, db: db, wake: make(chan struct{}, 1)}
+	st := &store{server: s, file: file, wake: make(chan struct{}, 1)}
 	st.shared.refs = map[*message]sharedRef{}
 	st.mu.sessions, st.mu.retained = map[*session]struct{}{}, map[string]struct{}{}
 	return st, nil
@@ -141,7 +120,7 @@ func (st *store) close() error {
 	st.mu.Lock()
 	st.mu.closed = true
 	st.mu.Unlock()
-	return st.db.Close()
+	return st.file.close()
 }
 
 // touch has s written with the next writing.
@@ -208,8 +187,8 @@ func (st *store) run(ctx context.Context) error {
 func (st *store) flush() error {
 	writes, applied, touched, waiters := st.capture()
 	writes = append(st.late, writes...)
-	var err error
-	if touched || len(writes) > 0 || applied-st.server.stored.Load() >= appliedStep {
+	err := st.file.migrate()
+	if err == nil && (touched || len(writes) > 0 || applied-st.server.stored.Load() >= appliedStep) {
 		err = st.write(writes, applied)
 	}
 	st.late = nil
@@ -348,15 +327,9 @@ func queueKey(client string, seq uint64) []byte {
 }
 
 func (st *store) write(writes []write, applied int64) error {
-	err := st.db.Update(func(tx *bbolt.Tx) error {
-		for _, w := range writes {
-			if err := w.apply(tx.Bucket(w.bucket)); err != nil {
-				return err
-			}
-		}
-		return tx.Bucket(bucketMeta).Put(keyApplied, binary.BigEndian.AppendUint64(nil, uint64(applied)))
-	})
-	if err != nil {
+	writes = append(writes, write{bucketMeta, keyVersion, []byte{storeVersion}},
+		write{bucketMeta, keyApplied, binary.BigEndian.AppendUint64(nil, uint64(applied))})
+	if err := st.file.commit(writes); err != nil {
 		return fmt.Errorf("write sessions: %w", err)
 	}
 	st.server.stored.Store(applied)
@@ -367,39 +340,24 @@ func (st *store) write(writes []write, applied int64) error {
 // appliedStep is how many records of the buffer may pass before the store notes it for its own sake: an idle store costs no sync.
 const appliedStep = 1 << 17
 
-func (w *write) apply(b *bbolt.Bucket) error {
-	if w.value == nil {
-		return b.Delete(w.key)
-	}
-	return b.Put(w.key, w.value)
-}
-
 // load reads the file into the server, at Open.
 func (st *store) load() error {
 	applied := st.server.door.Buffer().Log().Start()
-	err := st.db.Update(func(tx *bbolt.Tx) error {
-		buckets := [][]byte{bucketMeta, bucketSessions, bucketQueue, bucketRuns, bucketMessages, bucketRetained}
-		for _, name := range buckets {
-			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
-				return err
-			}
-		}
-		meta := tx.Bucket(bucketMeta)
-		if v := meta.Get(keyVersion); v == nil {
-			if err := meta.Put(keyVersion, []byte{storeVersion}); err != nil {
-				return err
-			}
-		} else if v[0] > storeVersion {
+	err := st.file.each(bucketMeta, func(key, value []byte) error {
+		switch {
+		case bytes.Equal(key, keyVersion) && len(value) > 0 && value[0] > storeVersion:
 			return fmt.Errorf("session database version %d was written by a newer release; this release supports %d",
-				v[0], storeVersion)
+				value[0], storeVersion)
+		case bytes.Equal(key, keyApplied) && len(value) == 8:
+			applied = max(applied, int64(binary.BigEndian.Uint64(value)))
 		}
-		if v := meta.Get(keyApplied); len(v) == 8 {
-			applied = max(applied, int64(binary.BigEndian.Uint64(v)))
-		}
-		return st.loadAll(tx)
+		return nil
 	})
+	if err == nil {
+		err = st.loadAll()
+	}
 	if err != nil {
-		return fmt.Errorf("read sessions in %s: %w", st.db.Path(), err)
+		return fmt.Errorf("read sessions in %s: %w", filepath.Dir(st.file.name), err)
 	}
 	applied = min(applied, st.server.door.Buffer().Log().End())
 	st.server.applied.Store(applied)
@@ -408,17 +366,17 @@ func (st *store) load() error {
 	return nil
 }
 
-func (st *store) loadAll(tx *bbolt.Tx) error {
-	if err := tx.Bucket(bucketSessions).ForEach(st.loadSession); err != nil {
+func (st *store) loadAll() error {
+	if err := st.file.each(bucketSessions, st.loadSession); err != nil {
 		return err
 	}
-	if err := tx.Bucket(bucketQueue).ForEach(st.loadQueued); err != nil {
+	if err := st.file.each(bucketQueue, st.loadQueued); err != nil {
 		return err
 	}
-	if err := st.loadRuns(tx); err != nil {
+	if err := st.loadRuns(); err != nil {
 		return err
 	}
-	return tx.Bucket(bucketRetained).ForEach(func(topic, value []byte) error {
+	return st.file.each(bucketRetained, func(topic, value []byte) error {
 		m := &message{}
 		if err := cbor.Unmarshal(value, m); err != nil {
 			return fmt.Errorf("read the retained message of %q: %w", topic, err)

@@ -17,7 +17,7 @@ import (
 
 const (
 	// formatVersion counts the formats of a gateway's files. It grows when a release writes what the one before it cannot read.
-	formatVersion = 4
+	formatVersion = 5
 	// formatFile is in the data directory. Releases of version 1 do not know it, and leave it alone.
 	formatFile = "format"
 	// finalizeFile asks the gateway that runs on the directory to end the trial.
