@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +19,8 @@ import (
 	"sluice/loadtest/history"
 )
 
-// lossyTopic is the only topic whose objects the bucket loses. It has one partition, and no consumer.
+// lossyTopic is the only topic whose objects the bucket loses. It has one partition, and no consumer before
+// the last check.
 const lossyTopic = "lossy"
 
 // tierLoss is the part of the workload "tiering" in which the bucket loses objects that it has returned before. Each
@@ -30,6 +32,7 @@ type tierLoss struct {
 	written map[history.Place]string
 	// damaged is set once an object is lost or changed, and flipped once only a checksum can show it.
 	damaged, flipped bool
+	reported         []replica.TierFinding // at the last check
 }
 
 func (l *tierLoss) setup(ctx context.Context) error {
@@ -71,7 +74,7 @@ func (l *tierLoss) objects() []string {
 // damage harms the topic's objects a few times, until the workloads must make progress.
 func (l *tierLoss) damage(ctx context.Context) {
 	b := l.w.tierBucket
-	for range l.w.rand.IntN(4) {
+	for range 2 + l.w.rand.IntN(5) {
 		past := map[string][]byte{}
 		for _, name := range l.objects() {
 			past[name] = must(b.read(name))
@@ -123,7 +126,53 @@ func (l *tierLoss) verify(ctx context.Context) error {
 			return err
 		}
 	}
-	return retry(ctx, func() error { return l.check(ctx) })
+	if err := retry(ctx, func() error { return l.check(ctx) }); err != nil {
+		return err
+	}
+	return l.consume(ctx)
+}
+
+// consume reads the records that were not reported as missing. It comes last, because a failed read also makes a node
+// report a gap.
+func (l *tierLoss) consume(ctx context.Context) error {
+	unread := maps.Clone(l.written)
+	maps.DeleteFunc(unread, func(at history.Place, _ string) bool { return l.isReported(at.Offset) })
+	l.w.result.Counts["lost tiered records that were reported"] += len(l.written) - len(unread)
+	l.w.result.Counts["records consumed from a damaged bucket"] += len(unread)
+	for len(unread) > 0 {
+		first := slices.MinFunc(slices.Collect(maps.Keys(unread)), func(a, b history.Place) int {
+			return int(a.Offset - b.Offset)
+		})
+		if err := l.consumeToGap(ctx, first.Offset, unread); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// consumeToGap removes the records from unread that a consumer gets between an offset and the next reported gap.
+func (l *tierLoss) consumeToGap(ctx context.Context, next int64, unread map[history.Place]string) error {
+	from := map[string]map[int32]kgo.Offset{lossyTopic: {0: kgo.NewOffset().At(next)}}
+	client := l.w.kafka("lossy-reader", kgo.ConsumePartitions(from))
+	defer client.Close()
+	for len(unread) > 0 && !l.isReported(next) {
+		if ctx.Err() != nil {
+			return fmt.Errorf("offset %d of topic %s is neither readable nor reported in %v", next, lossyTopic, l.reported)
+		}
+		for r := range client.PollFetches(ctx).RecordsAll() {
+			at := history.Place{Offset: r.Offset}
+			if want, ok := l.written[at]; ok && want != string(r.Value) {
+				return fmt.Errorf("the record %.30q at offset %d of topic %s is now %.30q", want, r.Offset, lossyTopic, r.Value)
+			}
+			delete(unread, at)
+			next = r.Offset + 1
+		}
+	}
+	return nil
+}
+
+func (l *tierLoss) isReported(offset int64) bool {
+	return slices.ContainsFunc(l.reported, func(f replica.TierFinding) bool { return f.Start <= offset && offset < f.End })
 }
 
 // check compares what the nodes report with what the bucket has.
@@ -133,13 +182,13 @@ func (l *tierLoss) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var reported []replica.TierFinding
+	l.reported = nil
 	for _, n := range overview.Nodes {
 		if n.Tiering != nil {
-			reported = append(reported, n.Tiering.Scrub.Findings...)
+			l.reported = append(l.reported, n.Tiering.Scrub.Findings...)
 		}
 	}
-	for _, f := range reported {
+	for _, f := range l.reported {
 		if f.Topic != lossyTopic || f.Kind != replica.TierMissing || !l.damaged {
 			return fmt.Errorf("the nodes report %s: %s of topic %s: %s", f.Kind, f.Gap, f.Topic, f.Cause)
 		}
@@ -156,18 +205,15 @@ func (l *tierLoss) check(ctx context.Context) error {
 	if err := readTiered(ctx, p, p.Salvage, 0, stored); err != nil {
 		return err
 	}
-	missing, localStart := 0, local[lossyTopic][0].Offset
+	localStart := local[lossyTopic][0].Offset
 	for at, value := range l.written {
-		contains := func(f replica.TierFinding) bool { return f.Start <= at.Offset && at.Offset < f.End }
 		switch {
 		case stored[at] == value, at.Offset >= max(p.End, localStart):
-		case at.Offset < localStart && slices.ContainsFunc(reported, contains):
-			missing++
+		case at.Offset < localStart && l.isReported(at.Offset):
 		default:
 			return fmt.Errorf("the bucket has lost records of topic %s that were neither uploaded again nor reported; "+
-				"the disks start at %d, and the nodes report %v", lossyTopic, localStart, reported)
+				"the disks start at %d, and the nodes report %v", lossyTopic, localStart, l.reported)
 		}
 	}
-	l.w.result.Counts["lost tiered records that were reported"] += missing
 	return nil
 }
