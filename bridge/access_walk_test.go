@@ -163,6 +163,7 @@ var walk = map[string][]string{
 	"GET /api/v1/desired/preview": {"?select=*", "?select=place=south"},
 	"GET /api/v1/desired/device":  {"?device={depot}", "?device=secret-pump"},
 	"GET /api/v1/desired/devices": {"", "?select=place=south"},
+	"POST /api/v1/desired/resume": {`{}`},
 	"POST /api/v1/desired": {
 		`{"device":"{depot}","values":{"on":true}}`, `{"select":"secret-*","values":{},"replace":true}`,
 		`{"select":"*","values":{"on":true},"devices":3}`,
@@ -178,6 +179,7 @@ var walk = map[string][]string{
 	"GET /api/v1/command-groups/results": {"?id=other"},
 	"POST /api/v1/command-groups":        {`{"select":"*","devices":0}`, `{"select":"place=south","devices":0}`},
 	"POST /api/v1/command-groups/cancel": {`{"id":"other"}`},
+	"POST /api/v1/command-groups/resume": {`{"id":"other"}`},
 
 	"GET /api/v1/artifacts":         {""},
 	"GET /api/v1/rollouts":          {""},

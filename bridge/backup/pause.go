@@ -30,7 +30,7 @@ const restoreAuthor = "sluice restore"
 func (f *partitionRestore) pauseActions(ctx context.Context) error {
 	switch {
 	case f.of.topic == systopic.Documents:
-		return wrap(f.pauseDocuments(ctx), "pause rollouts, schedules and group commands")
+		return wrap(f.pauseDocuments(ctx), "pause rollouts, schedules, group commands and desired values")
 	case strings.HasPrefix(f.of.topic, systopic.CommandsPrefix):
 		return wrap(f.cancelCommands(ctx), "cancel the waiting commands")
 	}
@@ -42,6 +42,9 @@ type activity struct {
 	State   string    `json:"state"`
 	Paused  bool      `json:"paused"`
 	Expires time.Time `json:"expires"`
+	// These belong to group commands.
+	Rollout     string `json:"rollout"`
+	CancelledBy string `json:"cancelled_by"`
 }
 
 // pause describes how to stop one kind of document.
@@ -67,12 +70,19 @@ var pauses = map[string]pause{
 	},
 	"command-group": {
 		func(a activity) bool {
-			return a.State == "sending" || a.State == "waiting" && time.Now().Before(a.Expires)
+			waits := a.State == "waiting" && time.Now().Before(a.Expires)
+			return (a.State == "sending" || waits) && !a.Paused && a.CancelledBy == ""
 		},
-		map[string]any{"state": "cancelling", "cancelled_by": restoreAuthor},
-		"these unfinished group commands are cancelled: %s. Send one again if it is still wanted",
+		map[string]any{"state": "cancelling", "paused": true}, // a bridge recalls the commands that wait at gateways
+		"these group commands are paused: %s. Continue one with `sluice command group resume ID` before it expires",
 	},
 }
+
+// cancelledInstall stops a group command of a rollout. Resuming the rollout sends its commands again.
+var cancelledInstall = map[string]any{"state": "cancelling", "cancelled_by": restoreAuthor}
+
+// While the document desiredPauseKind/desiredPauseID exists, bridges send no desired value.
+const desiredPauseKind, desiredPauseID = "desired-pause", "restore"
 
 // document is a record of systopic.Documents; see bridge/internal/documents/FORMAT.md.
 type document struct {
@@ -87,7 +97,7 @@ type document struct {
 	key string
 }
 
-// isDesired reports whether a kind of document has desired values. They describe a state, which cannot be paused.
+// isDesired reports whether a kind of document belongs to desired values, which are paused all together.
 func isDesired(kind string) bool { return strings.HasPrefix(kind, "desired-") }
 
 // actingDocuments returns the current version of each document that can act on devices, by kind and id.
@@ -117,7 +127,7 @@ func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
 	}
 	var records []*kgo.Record
 	paused := map[string][]string{} // ids by kind
-	desired := 0
+	desired := false
 	for _, name := range slices.Sorted(maps.Keys(latest)) {
 		d := latest[name]
 		var a activity
@@ -125,20 +135,30 @@ func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
 			continue
 		}
 		if isDesired(d.Kind) {
-			desired++
+			desired = desired || d.Kind == "desired-selection" || d.Kind == "desired-device"
 			continue
 		}
 		if !pauses[d.Kind].applies(a) {
 			continue
 		}
-		record, err := d.with(pauses[d.Kind].fields)
+		fields := cancelledInstall
+		if a.Rollout == "" {
+			fields = pauses[d.Kind].fields
+			paused[d.Kind] = append(paused[d.Kind], d.ID)
+		}
+		record, err := d.with(fields)
 		if err != nil {
 			return err
 		}
 		records = append(records, record)
-		if !strings.HasPrefix(d.ID, "rollout:") { // resuming a rollout sends its commands again
-			paused[d.Kind] = append(paused[d.Kind], d.ID)
+	}
+	if old := latest[desiredPauseKind+"/"+desiredPauseID]; desired && old.Value == nil {
+		d := document{Format: 1, Kind: desiredPauseKind, ID: desiredPauseID, Version: old.Version, Value: []byte("{}")}
+		record, err := d.with(nil)
+		if err != nil {
+			return err
 		}
+		records = append(records, record)
 	}
 	if err := f.produce(ctx, records); err != nil {
 		return err
@@ -146,9 +166,9 @@ func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
 	for _, kind := range slices.Sorted(maps.Keys(paused)) {
 		f.note(pauses[kind].note, abbreviate(paused[kind]))
 	}
-	if desired > 0 {
-		f.note("once the bridge starts, devices return to the backup's desired values (%d selectors and devices): "+
-			"repeat later changes with `sluice desired set`", desired)
+	if desired {
+		f.note("the desired values are paused. Check `sluice desired diff`, repeat the changes that the backup lacks, " +
+			"and continue with `sluice desired resume`")
 	}
 	return nil
 }

@@ -62,20 +62,26 @@ func TestRestorePausesWhatWasUnderWay(t *testing.T) {
 	from.produce(systopic.Documents, "rollout/recreated/7/x", nil)
 	put("rollout", "recreated", 1, running)
 	put("desired-device", "lamp", 1, running)
+	put("desired-pause", "restore", 2, nil) // resumed after an earlier restore
 	put("view", "running", 1, running)
 	put("command-schedule", "lights", 3, schedule.Schedule{})
 	put("command-schedule", "paused", 1, schedule.Schedule{Settings: schedule.Settings{Paused: true}})
 	put("command-group", "sending", 1, group.Run{State: group.Sending})
 	put("command-group", "waiting", 1, group.Run{State: group.Waiting, Expires: time.Now().Add(time.Hour)})
+	put("command-group", "cancelled", 1,
+		group.Run{State: group.Waiting, Expires: time.Now().Add(time.Hour), CancelledBy: "ana"})
+	put("command-group", "install", 1, group.Run{State: group.Sending, Order: group.Order{Rollout: "running"}})
 	put("command-group", "expired", 1, group.Run{State: group.Waiting})
 	put("command-group", "done", 1, group.Run{State: group.Done})
 
 	want := []string{
-		`[command-group/sending/2 "state":"` + group.Cancelling + `"]`,
-		`[command-group/waiting/2 "state":"` + group.Cancelling + `"]`,
+		`[command-group/install/2 "state":"` + group.Cancelling + `"]`,
+		`[command-group/sending/2 "paused":true "state":"` + group.Cancelling + `"]`,
+		`[command-group/waiting/2 "paused":true "state":"` + group.Cancelling + `"]`,
 		`[command-schedule/lights/4 "paused":true]`,
 		`[rollout/recreated/2 "stage":9007199254740993 "state":"paused"]`,
 		`[rollout/running/2 "stage":9007199254740993 "state":"paused"]`,
+		`[desired-pause/restore/3]`,
 	}
 	got := from.appended(systopic.Documents, `^[^/]+/[^/]+/\d+|"(state|stage|paused)":[^,}]+`)
 	if diff := cmp.Diff(want, got); diff != "" {

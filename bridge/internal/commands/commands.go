@@ -129,6 +129,10 @@ func (c *Service) Routes() map[string]dashboard.Route {
 		// - Request: struct{ ID string }
 		// - Response: shownGroup
 		"POST /api/v1/command-groups/cancel": c.cancelGroup,
+		// Continue a group command that a restore has paused.
+		// - Request: struct{ ID string }
+		// - Response: shownGroup
+		"POST /api/v1/command-groups/resume": c.resumeGroup,
 		// The schedules of commands, with their next and last runs.
 		// - Response: scheduleList
 		"GET /api/v1/command-schedules": c.listSchedules,

@@ -149,7 +149,7 @@ type shownGroup struct {
 	Author       string        `json:"author"`
 	Schedule     string        `json:"schedule,omitempty"` // its id
 	ScheduleName string        `json:"schedule_name,omitempty"`
-	State        string        `json:"state"` // sending, cancelling, waiting, done or missed
+	State        string        `json:"state"` // sending, cancelling, waiting, paused, done or missed
 	Start        time.Time     `json:"start"`
 	Expires      time.Time     `json:"expires"`
 	Devices      int           `json:"devices"`
@@ -164,7 +164,10 @@ func (c *Service) shown(r group.Run) shownGroup {
 		State: r.State, Start: r.Start, Expires: r.Expires, Devices: r.Devices, CancelledBy: r.CancelledBy,
 		Problem: r.Problem, Summary: r.Summary,
 	}
-	if r.State != group.Missed && r.Open == 0 { // it is stored a moment later
+	switch {
+	case r.Paused:
+		g.State = "paused"
+	case r.State != group.Missed && r.Open == 0: // it is stored a moment later
 		g.State = group.Done
 	}
 	if s, ok := c.o.Schedules.Get(r.Schedule); ok && slices.Equal(s.Value.Scope, r.Scope) {
@@ -265,6 +268,16 @@ func (c *Service) showResults(ctx context.Context, r *dashboard.Request) (any, e
 }
 
 func (c *Service) cancelGroup(ctx context.Context, r *dashboard.Request) (any, error) {
+	return c.changeGroup(ctx, r, c.o.Groups.Cancel)
+}
+
+func (c *Service) resumeGroup(ctx context.Context, r *dashboard.Request) (any, error) {
+	return c.changeGroup(ctx, r, c.o.Groups.Resume)
+}
+
+func (c *Service) changeGroup(
+	ctx context.Context, r *dashboard.Request, change func(ctx context.Context, id, by string) (group.Run, error),
+) (any, error) {
 	scope, err := c.groupScope(ctx, r)
 	if err != nil {
 		return nil, err
@@ -276,6 +289,6 @@ func (c *Service) cancelGroup(ctx context.Context, r *dashboard.Request) (any, e
 	if _, err := c.findGroup(ctx, scope, which.ID); err != nil {
 		return nil, err
 	}
-	run, err := c.o.Groups.Cancel(ctx, which.ID, authorOf(ctx))
+	run, err := change(ctx, which.ID, authorOf(ctx))
 	return c.shown(run), groupStatus(err)
 }

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,11 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands/group"
 	"sluice/core/devicemsg"
 	"sluice/core/inventory"
+	"sluice/core/systopic"
 )
 
 func TestGroupIsConfirmedPacedAndReported(t *testing.T) {
@@ -124,6 +128,61 @@ func TestCancelGroupThroughAnotherBridge(t *testing.T) {
 		w.report(devicemsg.Cancelled, w.commands("depot")[1])
 		w.pass(5 * time.Second)
 		w.expect(second.results("g"), "[done lamp-1:succeeded lamp-2:cancelled lamp-3:cancelled lamp-4:cancelled]")
+	})
+}
+
+// pauseByRestore sends a group command to two of four lamps, pauses it as bridge/backup does, and starts a new bridge.
+func (w *town) pauseByRestore() *bridge {
+	w.install("north", "", lamps(4)...)
+	b := w.start(0)
+	b.send("g", "*", "ON", 4, 2)
+	w.pass(1500 * time.Millisecond)
+	b.stop()
+	w.report(devicemsg.Succeeded, w.commands("depot")[0])
+	run, _ := b.o.Groups.Get("g")
+	run.State, run.Paused = group.Cancelling, true
+	value, err := json.Marshal(map[string]any{"format": 1, "kind": "command-group", "id": "g", "version": 9, "value": run})
+	w.must(err)
+	record := &kgo.Record{Topic: systopic.Documents, Key: []byte("command-group/g/9/x"), Value: value}
+	w.must(w.kafka.ProduceSync(w.Context(), record).FirstErr())
+	b = w.start(0)
+	w.pass(time.Minute)
+	w.report(devicemsg.Cancelled, w.commands("depot")[1])
+	w.pass(5 * time.Second)
+	w.expect(w.received(), "[lamp-1:ON lamp-2:ON lamp-2:cancel]")
+	w.expect(b.results("g"), "[waiting lamp-1:succeeded lamp-2:cancelled lamp-3:pending lamp-4:pending]")
+	run, _ = b.o.Groups.Get("g")
+	w.expect(b.shown(run).State, "paused")
+	return b
+}
+
+func TestResumedGroupReachesTheRemainingDevices(t *testing.T) {
+	withTown(t, func(w *town) {
+		b := w.pauseByRestore()
+		w.expect(b.post(contractor, "command-groups/resume", `{"id":"g"}`), "no group command has the id")
+		w.expect(b.post(operator, "command-groups/resume", `{"id":"g"}`), `"state":"sending"`)
+		w.expect(b.post(operator, "command-groups/resume", `{"id":"g"}`), "is not paused")
+		w.pass(10 * time.Second)
+		w.expect(w.received(), "[lamp-1:ON lamp-2:ON lamp-2:cancel lamp-3:ON lamp-4:ON lamp-2:ON]")
+		w.expect(b.results("g:resumed"), "[waiting lamp-2:queued]")
+	})
+}
+
+func TestPausedGroupExpires(t *testing.T) {
+	withTown(t, func(w *town) {
+		b := w.pauseByRestore()
+		w.pass(20 * time.Minute)
+		w.expect(b.post(operator, "command-groups/resume", `{"id":"g"}`), "has expired")
+		w.expect(b.results("g"), "[done lamp-1:succeeded lamp-2:cancelled lamp-3:expired lamp-4:expired]")
+	})
+}
+
+func TestPausedGroupIsCancelled(t *testing.T) {
+	withTown(t, func(w *town) {
+		b := w.pauseByRestore()
+		w.expect(b.post(operator, "command-groups/cancel", `{"id":"g"}`), `"cancelled_by":"ana"`)
+		w.pass(5 * time.Second)
+		w.expect(b.results("g"), "[done lamp-1:succeeded lamp-2:cancelled lamp-3:cancelled lamp-4:cancelled]")
 	})
 }
 

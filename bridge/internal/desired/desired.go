@@ -66,6 +66,7 @@ type Service struct {
 	o          Options
 	selections *documents.Kind[setting]
 	own        *documents.Kind[setting] // by the device's id
+	pause      *documents.Kind[struct{}]
 	monitor    health.Monitor
 	compared   atomic.Pointer[comparison]
 	edits      atomic.Int64  // through this bridge
@@ -119,6 +120,7 @@ func New(o Options) *Service {
 	s := &Service{
 		o: o, selections: documents.Of[setting](o.State.Documents, "desired-selection", selectionsMax),
 		own:     documents.Of[setting](o.State.Documents, "desired-device", ownMax),
+		pause:   documents.Of[struct{}](o.State.Documents, "desired-pause", 1),
 		shadows: newShadows(), profiles: newProfiles(o), wake: make(chan struct{}, 1),
 	}
 	s.monitor.Name, s.monitor.Logger = "desired values", o.Logger
@@ -129,15 +131,21 @@ func New(o Options) *Service {
 type Status struct {
 	Differing int    `json:"differing_devices"`
 	Error     string `json:"error,omitempty"`
+	Paused    bool   `json:"paused,omitempty"` // by a restore
 }
 
 // Status returns the result of the last round.
 func (s *Service) Status() Status {
-	return Status{cmp.Or(s.compared.Load(), &comparison{}).differing, s.monitor.State().Cause}
+	return Status{cmp.Or(s.compared.Load(), &comparison{}).differing, s.monitor.State().Cause, s.isPaused()}
 }
 
 // Problem returns why desired values do not reach the devices.
-func (s *Service) Problem() error { return s.monitor.Err() }
+func (s *Service) Problem() error {
+	if s.isPaused() {
+		return cmp.Or(s.monitor.Err(), errPaused)
+	}
+	return s.monitor.Err()
+}
 
 // Run compares and corrects until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
@@ -224,6 +232,9 @@ func (s *Service) round(ctx context.Context) error {
 		}
 	}
 	s.publish(c)
+	if s.isPaused() {
+		return nil
+	}
 	return cmp.Or(s.shadows.send(ctx, s.o.State.Client, batches), s.profiles.send(ctx, wanted))
 }
 

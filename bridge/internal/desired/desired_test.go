@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -217,6 +218,36 @@ func TestShadowFollowsSettingsAndScopes(t *testing.T) {
 		w.post("", `{"device":"lamp","values":{"c":null}}`, "")
 		w.post("", `{"select":"lamp,pump","values":{},"replace":true}`, "")
 		w.expect(soon, "depot", `lamp r5 v6 {"b":2,"c":2} moved=false`)
+	})
+}
+
+func TestRestoredValuesWaitUntilTheyAreResumed(t *testing.T) {
+	withTown(t, func(w *town) {
+		lamp := w.install("north", "lamp", "lamp")
+		w.install("north", "tasmota/plug", "plug")
+		w.hold("depot", "lamp", 4, 3, `{"a":2}`, `{"a":2}`)
+		w.start()
+		w.post("", `{"device":"lamp","values":{"a":2}}`, "")
+		w.write(systopic.Documents, "desired-pause/restore/1/x",
+			[]byte(`{"format":1,"kind":"desired-pause","id":"restore","version":1,"value":{}}`))
+		w.post("", `{"device":"lamp","values":{"a":1}}`, "")
+		w.post("", `{"device":"tasmota/plug","values":{"POWER":"ON"}}`, "")
+		w.expect(5*time.Minute, "depot", "")
+		w.expectState(lamp, pending)
+		if err := w.bridge.Problem(); !errors.Is(err, errPaused) {
+			t.Errorf("the problem is %v", err)
+		}
+		resume := func(scope string) error {
+			caller := &grant.Caller{Granted: true, Grants: []grant.Grant{{Rights: grant.Command, Select: scope}}}
+			_, err := w.bridge.resume(grant.With(w.Context(), caller), &dashboard.Request{})
+			return err
+		}
+		if err := resume("place=north"); !errors.Is(err, grant.ErrDenied) {
+			t.Errorf("the operator of one district gets %v", err)
+		}
+		w.must(resume(""))
+		w.expect(2*soon, "depot", `lamp r3 v4 {"a":1} moved=false; cmnd/plug/POWER ON`)
+		w.must(w.bridge.Problem())
 	})
 }
 

@@ -34,6 +34,8 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - Request: edit
 		// - Response: shownSetting
 		"POST /api/v1/desired": s.edit,
+		// Send desired values again, after a restore has paused them. It needs the permission for all devices.
+		"POST /api/v1/desired/resume": s.resume,
 		// The number of devices to which the desired values of a selector would apply now.
 		// - select: Required. A selector; `*` selects all devices.
 		// - Response: struct{ Devices int }
@@ -59,10 +61,11 @@ type shownSetting struct {
 	Values  devicemsg.Values `json:"values"`
 	Author  string           `json:"author,omitempty"`
 	Edited  time.Time        `json:"edited,omitzero"`
+	Paused  bool             `json:"paused,omitempty"` // a restore has paused all desired values
 }
 
-func show(d documents.Document[setting]) shownSetting {
-	return shownSetting{d.ID, d.Version, d.Value.Select, d.Value.Values.Merge(nil), d.Author, d.Edited}
+func (s *Service) show(d documents.Document[setting]) shownSetting {
+	return shownSetting{d.ID, d.Version, d.Value.Select, d.Value.Values.Merge(nil), d.Author, d.Edited, s.isPaused()}
 }
 
 type settingList struct {
@@ -80,6 +83,7 @@ type deviceList struct {
 	Total   int            `json:"total"`
 	Counts  map[string]int `json:"counts"`
 	Problem string         `json:"problem,omitempty"` // why the list may be out of date, or nothing is sent
+	Paused  bool           `json:"paused,omitempty"`  // by a restore
 }
 
 type edit struct {
@@ -125,7 +129,7 @@ func (s *Service) listSettings(ctx context.Context, _ *dashboard.Request) (any, 
 	out := settingList{[]shownSetting{}}
 	for _, d := range s.orderedSelections() {
 		if scope.Covers(d.Value.Scope) {
-			out.Selections = append(out.Selections, show(d))
+			out.Selections = append(out.Selections, s.show(d))
 		}
 	}
 	return out, nil
@@ -164,7 +168,7 @@ func (s *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	c, problem := s.comparison(ctx, scope)
 	own, _ := s.own.Get(d.ID)
 	compared := cmp.Or(c.byID[d.ID], &device{ID: d.ID, Name: cmp.Or(d.Label(), d.Name), Place: d.Location()})
-	return shownDevice{*compared, show(own), problem}, nil
+	return shownDevice{*compared, s.show(own), problem}, nil
 }
 
 func (s *Service) listDevices(ctx context.Context, r *dashboard.Request) (any, error) {
@@ -187,7 +191,7 @@ func (s *Service) listDevices(ctx context.Context, r *dashboard.Request) (any, e
 			strings.Join(severity, ", "), pending)
 	}
 	c, problem := s.comparison(ctx, scope)
-	out := deviceList{Devices: []*device{}, Counts: map[string]int{}, Problem: problem}
+	out := deviceList{Devices: []*device{}, Counts: map[string]int{}, Problem: problem, Paused: s.isPaused()}
 	for _, d := range c.devices {
 		if d.State == "" {
 			continue
@@ -270,7 +274,7 @@ func (s *Service) edit(ctx context.Context, r *dashboard.Request) (any, error) {
 		return nil, err
 	}
 	saved, err := kind.Put(ctx, by, old.ID, old.Version, next)
-	return show(saved), err
+	return s.show(saved), err
 }
 
 // target returns the document that an edit changes. Its version is 0 if it does not exist yet.

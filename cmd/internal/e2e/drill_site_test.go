@@ -58,10 +58,13 @@ func TestWholeSiteDrill(t *testing.T) {
 	s.replaceGateway()
 	s.check()
 	s.expect(`update .*lamp@2 .*paused`, s.dashboard, "rollout list")
-	s.expect(`(?i)cancelled by.*sluice restore`, s.dashboard, "command group show street")
+	s.expect(`State +paused`, s.dashboard, "command group show street")
+	s.expect(`restore has paused the desired values`, s.dashboard, "desired diff")
 	s.expect(`lights .*paused`, s.dashboard, "command schedule list")
 	s.expect(`late +joined after backup`, s.admin, "gateways certificates")
 	s.dashboard("command schedule resume lights")
+	s.dashboard("command group resume street")
+	s.dashboard("desired resume")
 	s.expect(`running`, s.dashboard, "rollout resume update")
 }
 
@@ -243,6 +246,7 @@ func (s *wholeSite) furnish() {
 	noError(s.T, os.WriteFile(s.path("image"), []byte("firmware"), 0o600))
 	s.admin(fmt.Sprint("artifact upload lamp@2 ", s.path("image"), " --sign ", s.path("firmware.key")))
 	s.dashboard("command schedule add Lights place=north on --id lights --at 18:30 --timezone UTC --devices 1")
+	s.dashboard("desired set --select place=north brightness=60 --devices 1")
 	s.before = s.shown()
 }
 
@@ -302,7 +306,8 @@ func (s *wholeSite) restoreCluster() {
 	s.follow("restore.md", "sluice backup check /mnt/backup/city")
 	out := s.follow("history-backup.md",
 		"sluice restore /mnt/backup/city --profile new --history /var/lib/sluice-bridge/history", "-b", hidden[0])
-	for _, want := range []string{"rollouts are paused: update", "schedules are paused: lights", "cancelled: street"} {
+	for _, want := range []string{"rollouts are paused: update", "schedules are paused: lights",
+		"group commands are paused: street", "desired values are paused"} {
 		if !strings.Contains(out, want) {
 			s.Errorf("the restore does not print %q", want)
 		}

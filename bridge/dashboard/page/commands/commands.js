@@ -77,6 +77,7 @@ function Groups({ query }) {
 /** @param {{query: Record<string, string>}} props */
 function GroupPage({ query }) {
   const { id, state = "", offset } = query, q = useSettled(query.q, typingMs), [stopping, setStopping] = useState(false);
+  const [resuming, setResuming] = useState(false);
   const { data, error } = useApi(api("command-groups/results", { id, state, q, offset, limit: pageRows }), refreshMs);
   /** @type {Group|undefined} */
   const g = data?.group;
@@ -87,7 +88,9 @@ function GroupPage({ query }) {
         ${error ? html`<${Problem} error=${error} />` : html`<${Loading} />`}
       <//>`;
   }
-  const stop = can("command") && g.open > 0 && !g.cancelled_by && html`
+  const paused = g.state === "paused";
+  const stop = can("command") && (g.open > 0 || paused) && !g.cancelled_by && html`
+    ${paused && html`<button class="primary" onClick=${() => setResuming(true)}>${t("resume")}</button>`}
     <button onClick=${() => setStopping(true)}>${t("stop")}</button>`;
   const facts = [
     [common("devices"), html`<a href=${href("devices", { select: g.select })}>${g.select}</a>`],
@@ -126,6 +129,9 @@ function GroupPage({ query }) {
           <${Table} label=${t("results")} columns=${columns} rows=${data.results} total=${data.total} error=${error}
             position=${query} onChange=${setQuery} rowKey=${(/** @type {Result} */ r) => r.device} />
         <//>`}
+      ${resuming && html`
+        <${Dialog} title=${t("resume")} submit=${t("resume")} onClose=${() => setResuming(false)}
+          onSubmit=${() => post(api("command-groups/resume"), { id })}><p>${t("resumeQuestion")}</p><//>`}
       ${stopping && html`
         <${Dialog} title=${t("stop")} submit=${t("stop")} danger onClose=${() => setStopping(false)}
           onSubmit=${() => post(api("command-groups/cancel"), { id })}><p>${t("stopQuestion")}</p><//>`}

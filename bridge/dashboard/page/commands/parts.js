@@ -37,7 +37,7 @@ export const buttonLabel = ({ label }) => label[language.value] || label.en || l
 /** @param {{group: Group}} props */
 export function GroupBadge({ group: g }) {
   const state = g.state !== "done" ? g.state : g.cancelled_by ? "cancelled" : g.ok < g.devices ? "partly" : "done";
-  const tone = { done: "good", partly: "warn", missed: "bad", cancelled: "" }[state] ?? "info";
+  const tone = { done: "good", partly: "warn", paused: "warn", missed: "bad", cancelled: "" }[state] ?? "info";
   return html`<${Badge} tone=${tone}>${t("groupStates." + state)}<//>`;
 }
 

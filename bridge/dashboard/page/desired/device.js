@@ -1,6 +1,6 @@
 // A device's desired and reported values.
 import { Badge, Card, Problem, Table, api, can, common, html, useApi, useState } from "../ui/index.js";
-import { StateBadge, ValuesDialog, refreshMs, valueLine } from "./dialog.js";
+import { Paused, StateBadge, ValuesDialog, refreshMs, valueLine } from "./dialog.js";
 import { t } from "./words.js";
 
 /** @param {{id?: string}} props It shows nothing without values, unless the user could set some. */
@@ -24,6 +24,7 @@ export function DeviceDesired({ id }) {
   return html`
     <${Card} title=${t("title")} actions=${actions}>
       <${Problem} error=${error || d.problem} />
+      ${d.state && d.own.paused && html`<${Paused} />`}
       ${names.length ? html`<${Table} label=${t("title")} columns=${columns} rows=${names} />`
         : !d.own.version && html`<p class="soft">${t("none")}</p>`}
       ${d.state && d.state !== "in-sync" && html`

@@ -1,5 +1,7 @@
 // The editor of desired values, and the parts that show them.
-import { Badge, Dialog, Field, SelectorField, api, html, post, useApi, useSettled, useState } from "../ui/index.js";
+import {
+  Badge, Dialog, Field, SelectorField, api, can, html, post, useApi, useSettled, useState,
+} from "../ui/index.js";
 import { t } from "./words.js";
 
 /**
@@ -17,6 +19,19 @@ export const tones = {
 /** @param {{state: string}} props */
 export const StateBadge = ({ state }) => html`
   <${Badge} tone=${tones[state]} title=${t("hints." + state)}>${t("states." + state)}<//>`;
+
+/** The notice that a restore has paused all desired values. */
+export function Paused() {
+  const [resuming, setResuming] = useState(false);
+  return html`
+    <p class="notice">
+      <span>${t("paused")}</span>
+      ${can("command") && html`<button type="button" onClick=${() => setResuming(true)}>${t("resume")}</button>`}
+    </p>
+    ${resuming && html`
+      <${Dialog} title=${t("resume")} submit=${t("resume")} onClose=${() => setResuming(false)}
+        onSubmit=${() => post(api("desired/resume"), {})}><p>${t("resumeQuestion")}</p><//>`}`;
+}
 
 /** @param {string} text @returns {unknown} the JSON value, or else the text */
 function parseValue(text) {

@@ -4,7 +4,7 @@ import {
   Card, Dialog, Field, Icon, IconButton, Page, Problem, Table, api, can, common, deviceHref, href, html, pageRows,
   placeName, post, setQuery, useApi, useState, whole,
 } from "../ui/index.js";
-import { StateBadge, ValuesDialog, lines, refreshMs, tones } from "./dialog.js";
+import { Paused, StateBadge, ValuesDialog, lines, refreshMs, tones } from "./dialog.js";
 import { t } from "./words.js";
 
 /** @typedef {import("./dialog.js").Setting} Setting */
@@ -36,6 +36,7 @@ function Differing({ query }) {
   ];
   return html`
     <${Problem} error=${data?.problem} />
+    ${data?.paused && html`<${Paused} />`}
     <${Card} title=${t("differing")}>
       <div class="toolbar">
         <${Field} label=${common("state")} value=${state} options=${[["", t("allDiffering")], ...states]}

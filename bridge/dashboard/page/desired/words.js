@@ -11,6 +11,8 @@ export const t = words({
     ownHint: "These override the values of selectors.", laterDevices: "They also apply to devices that match later.",
     badLine: "Write “{line}” as name = value.", none: "This device has no desired values.", own: "set for this device",
     deleteTitle: "Delete the desired values of {name}?", deleteQuestion: "The devices keep the values that they have.",
+    paused: "A restore has paused the desired values. None is sent to a device.", resume: "Resume",
+    resumeQuestion: "All devices that differ get their desired values. First repeat the changes made after the backup.",
     attempts: ["{n} command sent", "{n} commands sent"],
     states: {
       "in-sync": "In sync", pending: "On its way", differs: "Differs", failed: "Failed", unsupported: "Not supported",
@@ -36,6 +38,9 @@ export const t = words({
     badLine: "Écrivez «\u00a0{line}\u00a0» sous la forme nom = valeur.", none: "Cet appareil n’a pas de valeurs souhaitées.",
     own: "définie pour cet appareil", deleteTitle: "Supprimer les valeurs souhaitées de {name}\u00a0?",
     deleteQuestion: "Les appareils gardent leurs valeurs actuelles.",
+    paused: "Une restauration a suspendu les valeurs souhaitées. Aucune n’est envoyée.", resume: "Reprendre",
+    resumeQuestion: "Tous les appareils en écart recevront leurs valeurs souhaitées. " +
+      "Refaites d’abord les modifications postérieures à la sauvegarde.",
     attempts: ["{n} commande envoyée", "{n} commandes envoyées"],
     states: {
       "in-sync": "Conforme", pending: "En route", differs: "En écart", failed: "Échec", unsupported: "Non pris en charge",

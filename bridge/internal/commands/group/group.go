@@ -83,6 +83,8 @@ type Run struct {
 	Holder      string `json:"holder,omitempty"`  // the process that is sending
 	Targets     string `json:"targets,omitempty"` // begins the ids of the documents with the targets
 	CancelledBy string `json:"cancelled_by,omitempty"`
+	// Paused is set by a restore, with the state Cancelling. The run then waits for Resume, until it expires.
+	Paused bool `json:"paused,omitempty"`
 	// Problem is why the run was missed, or was not sent to all devices in time. Failed is when that was noticed.
 	Problem string    `json:"problem,omitempty"`
 	Failed  time.Time `json:"failed,omitzero"`
@@ -328,10 +330,10 @@ func (s *Sender) Cancel(ctx context.Context, id, by string) (r Run, err error) {
 			return r, NotFound(id)
 		case r.CancelledBy != "":
 			return s.current(r), nil
-		case r.State != Sending && r.State != Waiting:
+		case r.State != Sending && r.State != Waiting && !r.Paused:
 			return r, inventory.ConflictError(fmt.Sprintf("the group command %s has already ended", id))
 		}
-		r.State, r.CancelledBy = Cancelling, by
+		r.State, r.CancelledBy, r.Paused = Cancelling, by, false
 		if _, err = s.runs.Put(ctx, by, id, d.Version, r); !errors.Is(err, documents.ErrConflict) {
 			break
 		}

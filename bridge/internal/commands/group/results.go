@@ -209,7 +209,7 @@ func (l *loaded) result(r *Run, c devicemsg.Command, i int, now time.Time) Resul
 		out.Inferred = s.Final && !l.progress[i].Final
 		out.OK = s.State == devicemsg.Succeeded || s.State == devicemsg.Delivered && s.Final
 		out.Response = strings.ToValidUTF8(string(s.Response), "\uFFFD")
-	case r.State == Sending:
+	case r.State == Sending || r.Paused:
 		out.State, out.Final = Pending, false
 	case r.CancelledBy != "":
 		out.State = string(devicemsg.Cancelled)

@@ -65,11 +65,12 @@ func (s *Sender) settle(ctx context.Context, d documents.Document[Run]) (err err
 	if unverified != nil {
 		now = time.Time{} // nothing expires
 	}
+	r.Paused = r.Paused && now.Before(r.Expires)
 	r.Summary, err = s.results(ctx, &r, now, func(int, *Result) {})
 	switch {
 	case errors.Is(err, errTargetsLost):
 		r.Failed, r.Problem = s.clock.now(), errTargetsLost.Error()
-	case err != nil || r.State != Waiting || r.Open > 0:
+	case err != nil || r.State != Waiting || r.Open > 0 || r.Paused:
 		return err
 	}
 	r.State = Done

@@ -107,7 +107,9 @@ func countsText(counts map[string]int) string {
 
 func groupCommand() *cobra.Command {
 	return cli.Parent("group", "Send one command to many devices through the bridge, and follow the results",
-		groupSendCommand(), groupListCommand(), groupShowCommand(), groupCancelCommand())
+		groupSendCommand(), groupListCommand(), groupShowCommand(),
+		groupChangeCommand("cancel", "Stop a group command, and cancel its undelivered commands"),
+		groupChangeCommand("resume", "Continue a group command that a restore has paused"))
 }
 
 // selection has the flags that group commands and schedules share.
@@ -349,16 +351,13 @@ func groupListCommand() *cobra.Command {
 	return c
 }
 
-func groupCancelCommand() *cobra.Command {
+func groupChangeCommand(action, short string) *cobra.Command {
 	var bridge cli.Bridge
-	c := &cobra.Command{
-		Use: "cancel ID", Short: "Stop a group command, and cancel its undelivered commands",
-		Args: cli.Args(cobra.ExactArgs(1)),
-	}
+	c := &cobra.Command{Use: action + " ID", Short: short, Args: cli.Args(cobra.ExactArgs(1))}
 	bridge.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var g group
-		if err := bridge.Post(c, "command-groups/cancel", map[string]string{"id": args[0]}, &g); err != nil {
+		if err := bridge.Post(c, "command-groups/"+action, map[string]string{"id": args[0]}, &g); err != nil {
 			return err
 		}
 		return printGroup(c, &g)

@@ -21,7 +21,7 @@ import (
 // Command returns the command group.
 func Command() *cobra.Command {
 	return cli.Parent("desired", "Set the values that devices should have, and list the devices that differ",
-		setCommand(), unsetCommand(), showCommand(), listCommand(), diffCommand())
+		setCommand(), unsetCommand(), showCommand(), listCommand(), diffCommand(), resumeCommand())
 }
 
 // setting and device are as the bridge's API has them.
@@ -32,6 +32,7 @@ type setting struct {
 	Values  devicemsg.Values `json:"values"`
 	Author  string           `json:"author,omitempty"`
 	Edited  time.Time        `json:"edited,omitzero"`
+	Paused  bool             `json:"paused,omitempty"`
 }
 
 type device struct {
@@ -87,6 +88,7 @@ func (t *target) post(c *cobra.Command, request map[string]any) error {
 	if err := t.Post(c, "desired", request, &saved); err != nil {
 		return err
 	}
+	notePause(c, saved.Paused)
 	return cli.Printf(c, saved, "the desired values of %s are now %s", given[0], text(saved.Values))
 }
 
@@ -152,6 +154,7 @@ func showCommand() *cobra.Command {
 		if err := bridge.Get(c, "desired/device", url.Values{"device": {args[0]}}, &d); err != nil {
 			return err
 		}
+		notePause(c, d.Own != nil && d.Own.Paused)
 		return cmp.Or(cli.Print(c, d, func(t *cli.Table) {
 			t.Linef("%s: %s", d.Name, d.stateText())
 			t.Row("NAME", "DESIRED", "REPORTED")
@@ -198,26 +201,49 @@ func diffCommand() *cobra.Command {
 	bridge.AddFlags(c)
 	state := c.Flags().String("state", "", "list only the devices in this state, such as failed or in-sync")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		all, problem := []device{}, ""
+		all, problem, paused := []device{}, "", false
 		for more := true; more; {
 			var page struct {
 				Devices []device
 				Total   int
 				Problem string
+				Paused  bool
 			}
 			query := url.Values{"select": {strings.Join(args, " ")}, "state": {*state}, "offset": {strconv.Itoa(len(all))}}
 			if err := bridge.Get(c, "desired/devices", query, &page); err != nil {
 				return err
 			}
-			all, problem = append(all, page.Devices...), page.Problem
+			all, problem, paused = append(all, page.Devices...), page.Problem, page.Paused
 			more = len(page.Devices) > 0 && len(all) < page.Total
 		}
+		notePause(c, paused)
 		return cmp.Or(cli.Print(c, all, func(t *cli.Table) {
 			t.Row("DEVICE", "PLACE", "STATE", "DIFFERENCE")
 			for _, d := range all {
 				t.Row(d.Name, d.Place, d.stateText(), text(d.Delta.Merge(nil)))
 			}
 		}), outdated(problem))
+	}
+	return c
+}
+
+func notePause(c *cobra.Command, paused bool) {
+	if paused {
+		c.PrintErrln("note: a restore has paused the desired values, so none is sent before `sluice desired resume`")
+	}
+}
+
+func resumeCommand() *cobra.Command {
+	var bridge cli.Bridge
+	c := &cobra.Command{
+		Use: "resume", Short: "Send desired values again, after a restore has paused them", Args: cli.Args(cobra.NoArgs),
+	}
+	bridge.AddFlags(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if err := bridge.Post(c, "desired/resume", struct{}{}, &struct{}{}); err != nil {
+			return err
+		}
+		return cli.Printf(c, map[string]bool{"paused": false}, "the desired values are resumed")
 	}
 	return c
 }
