@@ -179,7 +179,8 @@ type hello struct {
 	clean          bool
 	expiry         uint32 // MQTT 5
 	user, password string
-	keepAlive      byte // seconds
+	keepAlive      byte   // seconds
+	will           string // payload of a will with QoS 1 on willTopic
 }
 
 // connect returns Session Present.
@@ -193,11 +194,20 @@ func (g *gateway) connect(version byte, h hello) (*rawDevice, bool) {
 	if h.user != "" {
 		flags |= 0xC0
 	}
+	if h.will != "" {
+		flags |= 0x0C
+	}
 	body := append(text("MQTT"), version, flags, 0, h.keepAlive)
 	if version == 5 {
 		body = binary.BigEndian.AppendUint32(append(body, 5, 0x11), h.expiry)
 	}
 	body = append(body, text(h.id)...)
+	if h.will != "" {
+		if version == 5 {
+			body = append(body, 0)
+		}
+		body = append(append(body, text(willTopic)...), text(h.will)...)
+	}
 	if h.user != "" {
 		body = append(append(body, text(h.user)...), text(h.password)...)
 	}

@@ -107,7 +107,8 @@ func moveUp(fsys vfs.FS, staging, dir string) error {
 	return errors.Join(fsys.RemoveAll(staging), fsys.SyncDir(dir))
 }
 
-// restrict makes the sessions and databases readable by their owner only. The device database contains the key of the device CA.
+// restrict makes the sessions and databases readable by their owner only. The device database contains the key of the
+// device CA.
 func restrict(dir string) error {
 	for _, name := range append([]string{sessionsFile}, databases...) {
 		if err := os.Chmod(filepath.Join(dir, name), 0o600); err != nil && !errors.Is(err, fs.ErrNotExist) {

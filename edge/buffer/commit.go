@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -178,10 +179,10 @@ func (b *Buffer) finishLoop() {
 	var touched []*Owner
 	for c := range b.finish {
 		err, now := b.Err(), int64(time.Since(b.opened))
-		for i, p := range c.batches {
-			if last := i == len(c.batches)-1; err == nil && (last || len(p.locals) > 0) {
-				b.deliver(p.locals, c.upTo(last))
-			}
+		if err == nil && len(c.batches) > 0 {
+			b.deliver(c.locals(), c.next)
+		}
+		for _, p := range c.batches {
 			for _, a := range p.acks {
 				if len(a.owner.tags) == 0 {
 					touched = append(touched, a.owner)
@@ -218,12 +219,13 @@ func tellAll(owners []*Owner, err error) {
 	}
 }
 
-// upTo is the offset that deliver may note: only with the last batch is all of the commit delivered.
-func (c commit) upTo(last bool) int64 {
-	if last {
-		return c.next
+// locals are delivered in one call, so that no snapshot of their receiver has a part of them without their offset.
+func (c commit) locals() []any {
+	all := slices.Clip(c.batches[0].locals)
+	for _, p := range c.batches[1:] {
+		all = append(all, p.locals...)
 	}
-	return 0
+	return all
 }
 
 // recycle gives the memory of batches back to the queue. The error of a commit reaches all that came with and after it,

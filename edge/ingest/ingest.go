@@ -43,6 +43,8 @@ type Input struct {
 	Time        time.Time
 	Expires     time.Time // MQTT 5 message expiry; zero: never
 	Delivered   bool      // the gateway's own subscribers have it already
+	// WillID identifies a will. Local sees it when the will is stored, even if Delivered is set.
+	WillID uint64
 	// RetainedAtSource is set for a new message that the broker it came from retains. Retain is then not set, because
 	// it marks what that broker repeats for a subscription.
 	RetainedAtSource bool
@@ -244,7 +246,9 @@ func (d *Door) Deliver(in *Input) error {
 	if d.local == nil || in.Delivered {
 		return nil
 	}
-	local, _ := d.local.Prepare(in) // nothing is kept for a restart: the device has no acknowledgement
+	unstored := *in
+	unstored.WillID = 0
+	local, _ := d.local.Prepare(&unstored) // nothing is kept for a restart: the device has no acknowledgement
 	if local == nil {
 		return nil
 	}
@@ -269,7 +273,7 @@ func (d *Door) fill(in *Input, s *Scratch) {
 	}
 	d.route(in, s, false)
 	s.Entry.OwnKey, s.Entry.Own, s.Entry.Local = "", nil, nil
-	if d.local != nil && !in.Delivered {
+	if d.local != nil && (!in.Delivered || in.WillID != 0) {
 		if s.Entry.Local, s.Entry.Own = d.local.Prepare(in); s.Entry.Own != nil {
 			s.Entry.OwnKey = OwnLocal
 		}

@@ -55,7 +55,9 @@ type conn struct {
 	largest   int    // packet that it may send
 	reasons   bool   // it wants to be told in words
 	idle      time.Duration
-	twoWay    *twoWay // nil without presence; set under session.out
+	// changedStore is set if its CONNECT began or ended a persistent session or a will.
+	changedStore bool
+	twoWay       *twoWay // nil without presence; set under session.out
 
 	// Owned by the reader.
 	read       time.Time // when the last bytes came
@@ -72,11 +74,12 @@ type conn struct {
 	polled
 	repeatsUntil map[string]time.Time // by topic, for a bridge; see repeatsRetained
 
-	owner   *buffer.Owner
-	unacked atomic.Int32  // QoS 1 messages
-	resume  chan struct{} // nudged when unacked was at its bound and went down
-	dead    atomic.Bool   // set under session.in: taken over, nothing more of it counts
-	normal  bool          // DISCONNECT without will
+	owner    *buffer.Owner
+	unacked  atomic.Int32  // QoS 1 messages
+	resume   chan struct{} // nudged when unacked was at its bound and went down
+	dead     atomic.Bool   // set under session.in: taken over, nothing more of it counts
+	accepted atomic.Bool   // its CONNACK is on the way
+	normal   bool          // DISCONNECT without will
 
 	w struct {
 		sync.Mutex
@@ -430,7 +433,7 @@ func (c *conn) finish(last []byte) {
 
 // disconnect tells an MQTT 5 client why and closes.
 func (c *conn) disconnect(code packets.Code) {
-	if c.version < 5 || c.session == nil {
+	if c.version < 5 || !c.accepted.Load() {
 		c.finish(nil)
 		return
 	}

@@ -38,15 +38,36 @@ func (c *conn) connect(first byte, body []byte) error {
 	}
 	c.session = sess
 	listener.LoggedIn(c.nc)
+	if err := c.awaitStore(); err != nil {
+		return err
+	}
 	c.poll()
 	sess.revoke(c.login) // its subscriptions may be older than its rights
 	ack.SessionPresent = present
 	c.writeLater(encode(ack))
+	c.accepted.Store(true)
 	sess.resume(c, c.window(p))
 	sess.pump()
 	c.beginTwoWay(p)
 	c.server.endInTime(c)
 	return c.follow() // a device that was revoked before it was attached has not been looked at
+}
+
+// awaitStore delays the CONNACK until what it promises is on disk.
+func (c *conn) awaitStore() error {
+	if !c.changedStore {
+		return nil
+	}
+	err := c.server.store.wait(c.ctx)
+	if mayProceed(err) {
+		return nil
+	}
+	c.normal = true // a client that was not accepted has no will
+	if c.ctx.Err() != nil {
+		return err
+	}
+	c.server.metrics.denied.Inc()
+	return c.refuseConnect(packets.ErrServerUnavailable, "cannot store the session: "+err.Error())
 }
 
 // admit decides who may connect, and gives a name to who has none.
@@ -65,7 +86,7 @@ func (c *conn) admit(p *connectPacket) (code packets.Code, detail string) {
 		return code, detail
 	}
 	if w := p.will; w != nil {
-		w.From = p.Connect.ClientIdentifier
+		w.From, w.WillID = p.Connect.ClientIdentifier, newWillID()
 		if !c.mayPublish(w.From, w.Topic) {
 			return packets.ErrNotAuthorized, fmt.Sprintf("no permission to publish the will to %q", w.Topic)
 		}
@@ -154,6 +175,7 @@ var codesBefore5 = map[byte]byte{
 	packets.ErrUnsupportedProtocolVersion.Code: 1,
 	packets.ErrClientIdentifierNotValid.Code:   2,
 	packets.ErrServerBusy.Code:                 3,
+	packets.ErrServerUnavailable.Code:          3,
 	packets.ErrBadUsernameOrPassword.Code:      4,
 	packets.ErrNotAuthorized.Code:              5,
 }
@@ -182,6 +204,7 @@ func (s *Server) attach(c *conn, p *connectPacket) (sess *session, present bool,
 	}
 	inherited := sess != nil && sess.owner != "" && sess.owner != c.login.Name // of a device that is gone: what waits was not meant for this one
 	if sess != nil {
+		c.changedStore = sess.isStoredLocked()
 		s.takeOverLocked(sess, c)
 	}
 	if sess != nil && sess.recovered { // our crash ended its last connection, and it is back: nobody has died
@@ -209,7 +232,7 @@ func (s *Server) attach(c *conn, p *connectPacket) (sess *session, present bool,
 	} else {
 		s.publishWillLocked(sess)
 	}
-	delete(s.mu.waiting, sess)
+	s.mu.waiting.remove(sess)
 	sess.expiry = s.clampExpiry(p.expiry(c.version))
 	sess.lasts.Store(sess.expiry > 0)
 	sess.will, sess.delay, sess.willAt, sess.until = p.will, 0, time.Time{}, time.Time{}
@@ -217,6 +240,8 @@ func (s *Server) attach(c *conn, p *connectPacket) (sess *session, present bool,
 		sess.delay = p.Connect.WillProperties.WillDelayInterval
 	}
 	sess.holder, sess.login, sess.owner = c, c.login, c.login.Name
+	sess.idle = c.idle
+	c.changedStore = c.changedStore || sess.isStoredLocked()
 	if in != nil && sess.in == in {
 		s.passOn(sess, lasted)
 	}
@@ -251,27 +276,28 @@ func (s *Server) rememberLocked(sess *session) {
 	s.store.touch(sess)
 }
 
-// detach is the end of a connection.
-func (s *Server) detach(c *conn) {
+// detach is the end of a connection. It reports whether a will was discarded, which a crash would still publish.
+func (s *Server) detach(c *conn) (discarded bool) {
 	c.cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sess := c.session
 	if sess.holder != c || sess.gone { // taken over
-		return
+		return false
+	}
+	if c.normal && sess.will != nil {
+		sess.will, discarded = nil, true
+		s.rememberLocked(sess)
 	}
 	if s.mu.stopping { // wills and sessions stay as they are: the next start goes on with them
-		return
+		return discarded
 	}
 	sess.holder = nil
 	sess.leave()
-	if c.normal {
-		sess.will = nil
-	}
 	if sess.expiry == 0 {
 		s.endLocked(sess)
 		s.rememberAbsentLocked(sess)
-		return
+		return discarded
 	}
 	now := time.Now()
 	if sess.expiry != expiryNever {
@@ -282,17 +308,16 @@ func (s *Server) detach(c *conn) {
 	} else if sess.will != nil {
 		sess.willAt = now.Add(time.Duration(min(sess.delay, sess.expiry)) * time.Second)
 	}
-	if !sess.until.IsZero() || !sess.willAt.IsZero() {
-		s.mu.waiting[sess] = struct{}{}
-	}
+	s.mu.waiting.schedule(sess)
 	s.rememberLocked(sess)
+	return discarded
 }
 
 // endLocked forgets a session; a will that still waits goes out (MQTT-3.1.2-8).
 func (s *Server) endLocked(sess *session) {
 	s.publishWillLocked(sess)
 	sess.gone = true
-	delete(s.mu.waiting, sess)
+	s.mu.waiting.remove(sess)
 	delete(s.mu.sessions, sess.id)
 	sess.unsubscribeAll()
 	if sess.lasts.Load() {

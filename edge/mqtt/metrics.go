@@ -7,7 +7,7 @@ type meters struct {
 	received, acked, resent, refused   *metrics.Counter
 	sent, dropped, lostWills           *metrics.Counter
 	denied, violations, panics, stores *metrics.Counter
-	notRetained                        *metrics.Counter
+	notRetained, unstored              *metrics.Counter
 }
 
 func newMeters() *meters {
@@ -25,6 +25,7 @@ func newMeters() *meters {
 		violations:  s.NewCounter("sluice_mqtt_protocol_violations_total"),
 		panics:      s.NewCounter("sluice_mqtt_panics_total"),
 		notRetained: s.NewCounter("sluice_mqtt_not_retained_messages_total"),
+		unstored:    s.NewCounter("sluice_mqtt_session_store_errors_total"),
 		stores:      s.NewCounter("sluice_mqtt_session_store_commits_total"),
 	}
 }

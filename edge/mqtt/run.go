@@ -41,7 +41,7 @@ type runState struct {
 	IDs      []int    `cbor:"4,keyasint,omitempty"`
 }
 
-func (s *Server) mayStoreRuns() bool { return s.formatAllows == nil || s.formatAllows(runsFormat) }
+func (s *Server) mayStoreRuns() bool { return s.formatAllows(runsFormat) }
 
 // queuedLocked returns the number of messages that have not been sent.
 func (s *session) queuedLocked() int { return len(s.out.queue) + s.out.inRuns }

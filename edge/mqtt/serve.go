@@ -47,8 +47,8 @@ func (c *conn) over(err error) {
 func (c *conn) leave(err error) {
 	c.count()
 	c.twoWay.end(err)
-	if c.session != nil {
-		c.server.detach(c)
+	if c.session != nil && c.server.detach(c) {
+		_ = c.server.store.wait(c.server.ctx) // the store logs a failure, and retries
 	}
 	if c.server.stopping.Load() { // acknowledgements are still to come: closeConns ends it after them
 		return

@@ -108,7 +108,8 @@ type Server struct {
 	mu struct {
 		sync.Mutex
 		sessions map[string]*session
-		waiting  map[*session]struct{} // offline, for their expiry or will
+		waiting  deadlines
+		dueWills map[string]*sessionState // published, and not yet on the buffer's disk
 		absent   absent
 		conns    map[*conn]struct{}
 		stopping bool
@@ -124,10 +125,14 @@ func Open(c Config, o Options) (_ *Server, err error) {
 	s := &Server{config: c, door: o.Door, devices: o.Devices, logger: o.Logger, refusals: o.Refusals, metrics: newMeters(), begun: time.Now(), askFinal: o.FormatFinal}
 	s.final.Store(o.FormatFinal == nil)
 	s.network, s.presence, s.commands, s.shadows = o.Listen, o.Presence, o.Commands, o.Shadows
+	if o.FormatAllows == nil {
+		o.FormatAllows = func(int) bool { return true }
+	}
 	s.formatAllows, s.wall = o.FormatAllows, time.Now
 	s.mu.absent.clients = map[string]*absentee{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.mu.sessions, s.mu.waiting, s.mu.conns = map[string]*session{}, map[*session]struct{}{}, map[*conn]struct{}{}
+	s.mu.sessions, s.mu.conns = map[string]*session{}, map[*conn]struct{}{}
+	s.mu.dueWills = map[string]*sessionState{}
 	s.retained.topics = map[string]*kept{}
 	s.limiter = listener.NewLimiter(c.MaxConnections, func(a net.Addr) {
 		s.refusals.Add(rejected.Device{Kind: "connection", Address: a.String(),
@@ -155,6 +160,8 @@ func Open(c Config, o Options) (_ *Server, err error) {
 
 // Recover hands out again what the store does not have yet.
 func (s *Server) Recover() error {
+	// Only these are due from the last run: those that are published from here on are already in the buffer's queue.
+	dueWills := slices.Sorted(maps.Keys(s.mu.dueWills))
 	s.followDevices() // they may have changed while the gateway was stopped
 	from := s.applied.Load()
 	err := s.door.Buffer().Replay(from, func(_ int64, key string, value []byte) error {
@@ -167,6 +174,7 @@ func (s *Server) Recover() error {
 		return fmt.Errorf("recover messages for MQTT subscribers from the disk buffer: %w", err)
 	}
 	s.applied.Store(s.door.Buffer().Log().End())
+	s.publishDueWills(dueWills)
 	return nil
 }
 
@@ -448,7 +456,7 @@ func (s *Server) inboundOf(client string, op byte) *inbound {
 		sess.lasts.Store(true)
 		sess.until = time.Now().Add(s.recoveredFor())
 		s.mu.sessions[client] = sess
-		s.mu.waiting[sess] = struct{}{}
+		s.mu.waiting.schedule(sess)
 	}
 	if sess == nil {
 		return nil

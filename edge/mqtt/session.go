@@ -23,6 +23,7 @@ type message struct {
 	Retain    bool   `cbor:"5,keyasint,omitempty"`
 	ExpiresMs int64  `cbor:"6,keyasint,omitempty"` // since 1970; 0: never
 	From      string `cbor:"7,keyasint,omitempty"` // client id, for No Local
+	WillID    uint64 `cbor:"8,keyasint,omitempty"` // 0: not a will
 
 	expiry    uint32 // of a will: counts from its publication
 	hasExpiry bool
@@ -66,6 +67,8 @@ type outbound struct {
 	counted bool // holds a place in the window
 	stored  bool // the store has it
 	changed bool // since it was stored
+	held    bool // its next packet waits for the store
+	unsent  bool // it has an id, and waits in resend for its first PUBLISH
 }
 
 // A session outlives its connections when the client asks for it. Two mutexes, so that what comes in never waits for what goes out:
@@ -81,15 +84,18 @@ type session struct {
 	filter atomic.Pointer[device.Login]
 
 	// Guarded by Server.mu.
-	holder *conn         // the connection that attached last; conn follows when its CONNACK is on the way
-	login  *device.Login // that the subscriptions were last checked against
-	owner  string        // name of the device that attached last
-	expiry uint32        // seconds; expiryNever
-	until  time.Time
-	will   *message
-	willAt time.Time // zero: no will waits
-	delay  uint32    // of the will, seconds
-	gone   bool
+	holder  *conn         // the connection that attached last; conn follows when its CONNACK is on the way
+	login   *device.Login // that the subscriptions were last checked against
+	owner   string        // name of the device that attached last
+	expiry  uint32        // seconds; expiryNever
+	until   time.Time
+	will    *message
+	willAt  time.Time // zero: no will waits
+	delay   uint32    // of the will, seconds
+	gone    bool
+	idle    time.Duration // that its last connection was allowed
+	checkAt time.Time     // its key in Server.mu.waiting; zero if it is not there
+	place   int           // its index there
 	// recovered: read from the store, not yet connected again.
 	recovered bool
 
@@ -97,7 +103,8 @@ type session struct {
 	out struct {
 		sync.Mutex
 		subs     map[string]*subscription // by the name the client used
-		resend   []*outbound              // sent on an earlier connection, oldest first
+		resend   []*outbound              // have an id and wait for this connection, oldest first
+		held     []*outbound              // not yet captured by the store
 		queue    []*outbound
 		runs     []*run // the rest of the queue
 		inRuns   int    // messages
@@ -198,8 +205,20 @@ func (s *session) pumpLocked() {
 	}
 	now := time.Now()
 	for s.out.used < s.out.window {
-		o, again := s.headLocked()
-		if s.out.turn = !s.out.turn; len(s.out.backlog) > 0 && !again && (o == nil || s.out.turn) {
+		if len(s.out.resend) > 0 && !s.out.resend[0].held { // these come first, in their order (MQTT-4.6.0-1)
+			if !c.room() {
+				s.out.starved = true
+				return
+			}
+			s.transmitLocked(c, pop(&s.out.resend))
+			continue
+		}
+		if s.out.used+len(s.out.resend) >= s.out.window {
+			return
+		}
+		o := s.headLocked()
+		s.out.turn = !s.out.turn
+		if len(s.out.backlog) > 0 && (o == nil || s.out.turn) {
 			if !s.sendRetainedLocked(c) {
 				return
 			}
@@ -209,22 +228,18 @@ func (s *session) pumpLocked() {
 			s.caughtUpLocked()
 			return
 		}
-		if !again && (o.msg.expired(now) || !s.mayRead(o.msg)) {
-			s.popLocked(again)
-			s.forgetLocked(o)
+		if o.msg.expired(now) || !s.mayRead(o.msg) {
+			s.forgetLocked(pop(&s.out.queue))
 			continue
-		}
-		if o.id == 0 {
-			if o.id = s.freeIDLocked(); o.id == 0 {
-				return
-			}
 		}
 		if !c.room() {
 			s.out.starved = true
 			return
 		}
-		s.popLocked(again)
-		s.transmitLocked(c, o, again)
+		if o.id = s.freeIDLocked(); o.id == 0 {
+			return
+		}
+		s.beginLocked(c, pop(&s.out.queue))
 	}
 }
 
@@ -280,7 +295,7 @@ func (s *session) sendRetainedLocked(c *conn) bool {
 	o.seq, o.id = s.out.nextSeq, id
 	s.out.bytes += m.bytes()
 	s.touchLocked()
-	s.transmitLocked(c, o, false)
+	s.beginLocked(c, o)
 	return true
 }
 
@@ -293,45 +308,51 @@ func (s *session) endBacklogLocked(sub *subscription) {
 	}
 }
 
-// headLocked is what goes next: what was sent before comes first, in its order (MQTT-4.6.0-1).
-func (s *session) headLocked() (o *outbound, again bool) {
-	if len(s.out.resend) > 0 {
-		return s.out.resend[0], true
-	}
+// headLocked returns the first message of the queue, or nil.
+func (s *session) headLocked() *outbound {
 	if len(s.out.queue) == 0 && len(s.out.runs) > 0 {
 		s.expandRunLocked()
 	}
 	if len(s.out.queue) > 0 {
-		return s.out.queue[0], false
+		return s.out.queue[0]
 	}
-	return nil, false
+	return nil
 }
 
-func (s *session) popLocked(again bool) {
-	q := &s.out.queue
-	if again {
-		q = &s.out.resend
-	}
+func pop(q *[]*outbound) *outbound {
+	o := (*q)[0]
 	(*q)[0] = nil
 	if *q = (*q)[1:]; len(*q) == 0 {
 		*q = nil
 	}
+	return o
 }
 
-func (s *session) transmitLocked(c *conn, o *outbound, again bool) {
-	if again && o.state == released {
-		s.out.inflight[o.id] = o
-		c.write(func(b []byte) []byte { return appendAck(b, packets.Pubrel, o.id, c.version, 0) })
-		return
-	}
-	o.state, o.changed = sent, true
-	if !c.publish(o, again, false) { // larger than the client takes: as if it had been delivered (MQTT-3.1.2-25)
-		s.forgetLocked(o)
-		return
-	}
+// beginLocked sends a message that has just got its id, unless it or an earlier one must wait for the store.
+func (s *session) beginLocked(c *conn, o *outbound) {
+	o.state, o.changed, o.unsent = sent, true, true
 	s.out.inflight[o.id] = o
-	o.counted = true
+	if s.mustHold(o) {
+		s.holdLocked(o)
+	}
+	if o.held || len(s.out.resend) > 0 {
+		s.out.resend = append(s.out.resend, o)
+		return
+	}
+	s.transmitLocked(c, o)
+}
+
+func (s *session) transmitLocked(c *conn, o *outbound) {
+	if o.state == released {
+		c.sendPubrel(o.id)
+		return
+	}
+	dup := !o.unsent
+	o.unsent, o.counted = false, true
 	s.out.used++
+	if !c.publish(o, dup, false) { // larger than the client takes: as if it had been delivered (MQTT-3.1.2-25)
+		s.forgetLocked(o)
+	}
 }
 
 // freeIDLocked finds a packet id that is not in use; 0 when all are.
@@ -354,6 +375,8 @@ func (s *session) forgetLocked(o *outbound) {
 	if o.counted {
 		o.counted = false
 		s.out.used--
+	} else if i := slices.Index(s.out.resend, o); i >= 0 { // acknowledged before it was sent again
+		s.out.resend = slices.Delete(s.out.resend, i, i+1)
 	}
 	if o.stored {
 		s.out.deleted = append(s.out.deleted, o.seq)
@@ -366,7 +389,7 @@ func (s *session) acked(c *conn, kind byte, id uint16, reason byte) bool {
 	s.out.Lock()
 	defer s.out.Unlock()
 	o := s.out.inflight[id]
-	if o == nil {
+	if o == nil || o.unsent {
 		return false
 	}
 	switch {
@@ -375,11 +398,13 @@ func (s *session) acked(c *conn, kind byte, id uint16, reason byte) bool {
 		s.pumpLocked()
 		return true
 	case kind == packets.Pubrec && o.qos == 2:
-		o.state, o.changed = released, true
-		if o.stored {
-			s.touchLocked()
+		if o.state != released && s.mustHold(o) {
+			s.holdLocked(o)
 		}
-		c.write(func(b []byte) []byte { return appendAck(b, packets.Pubrel, id, c.version, 0) })
+		o.state, o.changed = released, true
+		if !o.held {
+			c.sendPubrel(id)
+		}
 		return true
 	}
 	return false

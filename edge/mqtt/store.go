@@ -8,18 +8,21 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
+	"sluice/core/wait"
 	"sluice/edge/buffer"
 	"sluice/edge/clock"
 )
 
-// The store is a file with what sessions are and what waits for them, see FORMAT.md. It is written behind: every second, and
-// at once when a SUBACK waits for it. What happened to subscribers' messages since the last writing is replayed from the buffer,
-// from the offset that was written in the same transaction.
+// The store is a file with what sessions are and what waits for them, see FORMAT.md. It is written behind: every
+// second, and at once when a packet waits for it. What happened to subscribers' messages since the last writing is
+// replayed from the buffer, from the offset that was written in the same transaction.
 var (
 	bucketMeta     = []byte("meta")
 	bucketSessions = []byte("sessions")
@@ -33,8 +36,8 @@ const (
 	storeVersion = 1
 	// storeEvery is how long a change may wait: it bounds what is replayed, not what is lost.
 	storeEvery = time.Second
-	// willGrace is how long the wills of connections that a crash of the gateway ended wait for their clients to come back.
-	willGrace = 30 * time.Second
+	// runBytesPerSecond paces the commits that rewrite many runs, as they do while offline sessions receive messages.
+	runBytesPerSecond = 4 << 20
 )
 
 type store struct {
@@ -42,13 +45,16 @@ type store struct {
 	file   *storeFile
 	wake   chan struct{}
 	floor  *buffer.Floor
-	late   []write // of a writing that failed, for the next one
+	late   []write        // of a writing that failed, for the next one
+	held   []heldDelivery // captured, and not yet committed
+	pause  time.Duration  // after the last commit
 	shared sharedMessages
 
 	mu struct {
 		sync.Mutex
 		sessions map[*session]struct{}
 		retained map[string]struct{}
+		wills    []string
 		waiters  []chan error
 		closed   bool
 	}
@@ -73,6 +79,7 @@ type sessionState struct {
 	Owner       string          `cbor:"9,keyasint,omitempty"` // name of the device
 	Dropped     int64           `cbor:"10,keyasint,omitempty"`
 	Overflowed  bool            `cbor:"11,keyasint,omitempty"`
+	IdleSeconds uint32          `cbor:"12,keyasint,omitempty"` // 1.5 keep-alive intervals
 }
 
 // lifetime is how long the session is kept after its connection has ended.
@@ -149,10 +156,7 @@ func (st *store) wait(ctx context.Context) error {
 	}
 	st.mu.waiters = append(st.mu.waiters, done)
 	st.mu.Unlock()
-	select {
-	case st.wake <- struct{}{}:
-	default:
-	}
+	st.hurry()
 	select {
 	case err := <-done:
 		return err
@@ -160,6 +164,18 @@ func (st *store) wait(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
+
+// hurry starts the next commit without waiting for its time.
+func (st *store) hurry() {
+	select {
+	case st.wake <- struct{}{}:
+	default:
+	}
+}
+
+// mayProceed reports whether packets that waited for a commit may be sent. A full disk must not stop the messages
+// between the devices of a site, so they then go without it.
+func mayProceed(err error) bool { return err == nil || errors.Is(err, syscall.ENOSPC) }
 
 // run writes until ctx ends, and once more then.
 func (st *store) run(ctx context.Context) error {
@@ -180,12 +196,14 @@ func (st *store) run(ctx context.Context) error {
 			st.server.logger.Info("MQTT sessions can be stored again")
 		}
 		failing = err != nil
+		wait.Sleep(ctx, st.pause)
 	}
 }
 
 // flush writes all that was touched, in one transaction with the offset up to which messages have been handed out.
 func (st *store) flush() error {
 	writes, applied, touched, waiters := st.capture()
+	st.pause = pauseAfter(writes)
 	writes = append(st.late, writes...)
 	err := st.file.migrate()
 	if err == nil && (touched || len(writes) > 0 || applied-st.server.stored.Load() >= appliedStep) {
@@ -193,14 +211,43 @@ func (st *store) flush() error {
 	}
 	st.late = nil
 	if err != nil {
-		st.late = writes
+		st.late = lastWrites(writes)
+		st.server.metrics.unstored.Inc()
 	} else { // also when nothing was written: then the file has all that the records below applied left behind
 		st.floor.Set(applied)
 	}
 	for _, w := range waiters {
 		w <- err
 	}
+	if mayProceed(err) {
+		for _, h := range st.held {
+			h.session.release(h.outbound)
+		}
+		st.held = nil
+	}
 	return err
+}
+
+func pauseAfter(writes []write) time.Duration {
+	var pause time.Duration
+	for _, w := range writes {
+		if bytes.Equal(w.bucket, bucketRuns) {
+			pause += time.Duration(len(w.value)) * time.Second / runBytesPerSecond
+		}
+	}
+	return min(pause, storeEvery)
+}
+
+// lastWrites keeps the last write of each key, so that a long failure does not fill the memory.
+func lastWrites(writes []write) (last []write) {
+	seen := map[string]bool{}
+	for _, w := range slices.Backward(writes) {
+		if key := stateKey(w.bucket, w.key); !seen[key] {
+			seen[key] = true
+			last = append(last, w)
+		}
+	}
+	return last
 }
 
 // capture takes the state between two commits: while it holds delivery nothing is handed out.
@@ -208,13 +255,15 @@ func (st *store) capture() (writes []write, applied int64, touched bool, waiters
 	s := st.server
 	s.delivery.Lock()
 	defer s.delivery.Unlock()
+	s.mu.Lock() // before the lists are taken, so that a session and its due will change in one commit
+	defer s.mu.Unlock()
 	st.mu.Lock()
-	sessions, retained := st.mu.sessions, st.mu.retained
+	sessions, retained, wills := st.mu.sessions, st.mu.retained, st.mu.wills
+	st.mu.wills = nil
 	waiters, st.mu.waiters = st.mu.waiters, nil
 	st.mu.sessions, st.mu.retained = map[*session]struct{}{}, map[string]struct{}{}
 	st.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	writes = s.captureWillsLocked(writes, wills)
 	for _, gone := range []bool{true, false} { // a new session reuses the keys of an ended one with the same client id
 		for sess := range sessions {
 			if sess.gone == gone {
@@ -236,6 +285,10 @@ func (st *store) capture() (writes []write, applied int64, touched bool, waiters
 func (s *session) captureLocked(writes []write) []write {
 	s.out.Lock()
 	defer s.out.Unlock()
+	for _, o := range s.out.held {
+		s.server.store.held = append(s.server.store.held, heldDelivery{s, o})
+	}
+	s.out.held = nil
 	if s.gone {
 		// A session of the same name may have begun meanwhile: what it wrote comes after, as its own writes.
 		if again := s.server.mu.sessions[s.id]; again == nil {
@@ -290,19 +343,20 @@ func (s *session) eachLocked(fn func(*outbound)) {
 	}
 }
 
+// isStoredLocked needs Server.mu.
+func (s *session) isStoredLocked() bool { return s.expiry > 0 || s.will != nil }
+
 // stateLocked is nil, which deletes, for a session that leaves nothing behind.
 func (s *session) stateLocked() []byte {
-	if s.expiry == 0 && s.will == nil {
+	if !s.isStoredLocked() {
 		return nil
 	}
-	st := sessionState{Expiry: s.expiry, Will: s.will, WillDelay: s.delay, Owner: s.owner}
+	st := sessionState{Expiry: s.expiry, WillDelay: s.delay, Owner: s.owner, IdleSeconds: uint32(s.idle / time.Second)}
 	st.Dropped, st.Overflowed = s.out.dropped, s.overflowed.Load()
 	if !s.until.IsZero() {
 		st.UntilMs = s.server.wallTime(s.until).UnixMilli()
 	}
-	if s.will != nil {
-		st.WillExpiry, st.WillExpires = s.will.expiry, s.will.hasExpiry
-	}
+	st.storeWill(s.will)
 	for name, sub := range s.out.subs {
 		st.Subs, st.Names = append(st.Subs, sub), append(st.Names, name)
 	}
@@ -373,6 +427,9 @@ func (st *store) loadAll() error {
 	if err := st.file.each(bucketQueue, st.loadQueued); err != nil {
 		return err
 	}
+	if err := st.file.each(bucketWills, st.loadDueWill); err != nil {
+		return err
+	}
 	if err := st.loadRuns(); err != nil {
 		return err
 	}
@@ -393,7 +450,12 @@ func (st *store) loadSession(id, value []byte) error {
 	}
 	s := newSession(st.server, string(id))
 	now := time.Now()
-	s.expiry, s.will, s.delay, s.recovered = state.Expiry, state.Will, state.WillDelay, state.UntilMs == 0
+	s.expiry, s.will, s.delay, s.recovered = state.Expiry, state.loadWill(), state.WillDelay, state.UntilMs == 0
+	s.idle = time.Duration(state.IdleSeconds) * time.Second
+	grace := willGraceMin
+	if s.recovered { // a sleeping client notices the lost connection only with its next ping
+		grace = max(grace, s.idle)
+	}
 	s.owner, s.out.dropped = state.Owner, state.Dropped
 	s.overflowed.Store(state.Overflowed)
 	s.lasts.Store(s.expiry > 0)
@@ -405,13 +467,12 @@ func (st *store) loadSession(id, value []byte) error {
 			st.touch(s)
 		}
 	case s.expiry == 0:
-		s.until = now.Add(willGrace)
+		s.until = now.Add(grace)
 	case s.expiry != expiryNever:
-		s.until = now.Add(max(time.Duration(s.expiry)*time.Second, willGrace))
+		s.until = now.Add(max(time.Duration(s.expiry)*time.Second, grace))
 	}
 	if s.will != nil { // one that waited already waits its delay again: when its connection ended is not stored
-		s.will.expiry, s.will.hasExpiry = state.WillExpiry, state.WillExpires
-		s.willAt = now.Add(max(time.Duration(s.delay)*time.Second, willGrace))
+		s.willAt = now.Add(max(time.Duration(s.delay)*time.Second, grace))
 	}
 	for i, sub := range state.Subs {
 		sub.name = state.Names[i]
@@ -422,9 +483,7 @@ func (st *store) loadSession(id, value []byte) error {
 		}
 	}
 	st.server.mu.sessions[s.id] = s
-	if !s.until.IsZero() || !s.willAt.IsZero() {
-		st.server.mu.waiting[s] = struct{}{}
-	}
+	st.server.mu.waiting.schedule(s)
 	return nil
 }
 
@@ -434,7 +493,8 @@ func (st *store) loadQueued(key, value []byte) error {
 	}
 	s := st.server.mu.sessions[string(key[:len(key)-9])]
 	if s == nil {
-		return nil // its session is gone; the next session of the name does not want it
+		st.late = append(st.late, write{bucketQueue, slices.Clone(key), nil}) // or the next session of the name gets it
+		return nil
 	}
 	var q queuedState
 	if err := cbor.Unmarshal(value, &q); err != nil || q.Message == nil {

@@ -28,7 +28,7 @@ func TestClockStepRewritesTheStoredExpiry(t *testing.T) {
 				sess := newSession(s, "valve")
 				sess.expiry, sess.until = uint32(lifetime.Seconds()), time.Now().Add(lifetime)
 				sess.lasts.Store(true)
-				s.mu.waiting = map[*session]struct{}{sess: {}}
+				s.mu.waiting.schedule(sess)
 				go s.keepTime(t.Context())
 				elapse := func(d time.Duration) []write {
 					time.Sleep(d)

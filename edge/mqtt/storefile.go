@@ -28,7 +28,7 @@ const (
 	damagedSuffix = ".damaged"
 )
 
-var buckets = [][]byte{bucketMeta, bucketSessions, bucketQueue, bucketRuns, bucketMessages, bucketRetained}
+var buckets = [][]byte{bucketMeta, bucketSessions, bucketQueue, bucketRuns, bucketMessages, bucketRetained, bucketWills}
 
 // errUnreadable says that reading the database has ended the process several times.
 var errUnreadable = errors.New("the gateway crashed repeatedly while reading the session database at startup")
@@ -49,7 +49,7 @@ type storeFile struct {
 func openStoreFile(o Options) (*storeFile, error) {
 	f := &storeFile{logger: o.Logger, fs: o.FS, dbName: o.StateFile}
 	f.name = strings.TrimSuffix(o.StateFile, filepath.Ext(o.StateFile)) + ".state"
-	f.mayMigrate = func() bool { return o.FormatAllows == nil || o.FormatAllows(stateFormat) }
+	f.mayMigrate = func() bool { return o.FormatAllows(stateFormat) }
 	if f.fs == nil {
 		f.fs = vfs.OS
 	}
