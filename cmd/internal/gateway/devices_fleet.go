@@ -39,7 +39,7 @@ type fleetCopy struct {
 	config Config
 	store  device.Store
 	logger *slog.Logger
-	known  *fleet.Directory
+	poller *fleet.Poller // nil until the next copy
 	set    *metrics.Set
 	wake   chan struct{}
 	seen   filewatch.Watch // of the store, when it was last looked at for changes
@@ -83,6 +83,7 @@ func (f *fleetCopy) use(u Uplink) {
 
 // Run copies at once, and then every interval, until ctx ends.
 func (f *fleetCopy) Run(ctx context.Context) error {
+	defer f.disconnect()
 	for failures := 0; ctx.Err() == nil; {
 		err := f.copy(ctx)
 		if ctx.Err() != nil {
@@ -117,7 +118,7 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 		case <-due.C:
 			return
 		case <-f.wake:
-			f.known = nil
+			f.disconnect()
 			return
 		case <-ctx.Done():
 			return
@@ -143,7 +144,6 @@ func (f *fleetCopy) judge(err error) {
 		f.mu.at, f.mu.wrong = time.Now(), ""
 		return
 	}
-	f.known = f.known.Stale()
 	if f.mu.wrong == "" {
 		f.logger.Warn("cannot synchronise the device list that gateways share; using the local copy", "topic",
 			f.config.Devices.Topic, "waiting", len(waiting), "error", err)
@@ -158,18 +158,27 @@ const waitingShown = 1000
 func (f *fleetCopy) copy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fleet.ContactTimeout)
 	defer cancel()
-	f.mu.Lock()
-	u := f.mu.uplink
-	f.mu.Unlock()
-	options, err := u.Options(f.logger)
-	if err != nil {
-		return err
+	if f.poller == nil {
+		f.mu.Lock()
+		u := f.mu.uplink
+		f.mu.Unlock()
+		options, err := u.Options(f.logger)
+		if err != nil {
+			return err
+		}
+		f.poller = fleet.NewPoller(u.Core, options)
 	}
-	s, err := fleet.Dial(u.Core, f.known, options...)
-	if err != nil {
-		return err
+	return f.poller.Poll(ctx, f.copyOver)
+}
+
+func (f *fleetCopy) disconnect() {
+	if f.poller != nil {
+		f.poller.Close()
+		f.poller = nil
 	}
-	defer s.Close()
+}
+
+func (f *fleetCopy) copyOver(ctx context.Context, s *fleet.Session) error {
 	name := f.config.Devices.Topic
 	found, missing, err := s.Topics(ctx, name)
 	if err != nil {
@@ -187,7 +196,6 @@ func (f *fleetCopy) copy(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	f.known = s.Known()
 	return f.exchange(ctx, s, topic)
 }
 
@@ -311,7 +319,9 @@ func (n *fleetNews) Apply(r *kgo.Record) {
 
 // SyncDevices synchronises the device database of a stopped gateway with the fleet's topic, once.
 func SyncDevices(ctx context.Context, c Config) error {
-	return newFleetCopy(c, slog.New(slog.DiscardHandler)).copy(ctx)
+	f := newFleetCopy(c, slog.New(slog.DiscardHandler))
+	defer f.disconnect()
+	return f.copy(ctx)
 }
 
 // WritePrometheus writes the metrics.
