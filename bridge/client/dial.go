@@ -46,7 +46,8 @@ type Dialer struct {
 		open     map[*connection]struct{}
 		roots    *x509.CertPool // the CAs that the cached sessions were verified with
 		sessions tls.ClientSessionCache
-		since    time.Time // the latest NotBefore of a rejected certificate
+		since    time.Time         // the latest NotBefore of a rejected certificate
+		expired  *x509.Certificate // the gateway's own, while the local clock is taken to be ahead
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -23,11 +24,12 @@ func (d *Dialer) secure(ctx context.Context, c *connection, addr string) (net.Co
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	secured := tls.Client(c, d.configure(d.TLS(host)))
+	config := d.configure(d.TLS(host))
+	secured := tls.Client(c, config)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {
-		d.checkClock(err)
+		d.checkClock(err, ownCertificate(config))
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", addr, err), c.Close())
 	}
 	if chain := secured.ConnectionState().PeerCertificates; len(chain) > 0 && tlsfile.FromGatewayCA(chain[0]) {
@@ -66,23 +68,45 @@ func (d *Dialer) configure(c *tls.Config) *tls.Config {
 	if d.mu.sessions == nil || d.mu.roots != c.RootCAs {
 		d.mu.roots, d.mu.sessions = c.RootCAs, tls.NewLRUClientSessionCache(0)
 	}
+	if d.mu.expired != nil && !d.mu.expired.Equal(ownCertificate(c)) { // it was renewed
+		d.mu.expired = nil
+	}
 	c = c.Clone()
 	c.ClientSessionCache, c.Time = d.mu.sessions, d.now
 	return c
 }
 
-// checkClock detects a certificate that was rejected because the local clock is behind. The cluster may be such a
-// gateway's only time source, so the next connection validates the certificate as of its NotBefore date. Issuer and
-// name are verified as usual; expiry is not detected until the clock is set.
-func (d *Dialer) checkClock(err error) {
+// ownCertificate returns the client certificate, or nil.
+func ownCertificate(c *tls.Config) *x509.Certificate {
+	if c.GetClientCertificate == nil {
+		return nil
+	}
+	own, err := c.GetClientCertificate(&tls.CertificateRequestInfo{})
+	if err != nil {
+		return nil
+	}
+	return own.Leaf
+}
+
+// checkClock detects a certificate that may have been rejected because the local clock is wrong. The cluster may be a
+// gateway's only time source, so the next connection validates the certificate as of another date. Issuer and name
+// are verified as usual.
+//
+// A clock that is behind is replaced by the certificate's NotBefore date. A clock is taken to be ahead only if the
+// gateway's own certificate has expired by it too: if it is right, the cluster rejects the gateway anyway.
+func (d *Dialer) checkClock(err error, own *x509.Certificate) {
 	var invalid x509.CertificateInvalidError
-	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired || !time.Now().Before(invalid.Cert.NotBefore) {
+	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
 		return
 	}
+	validatedAt := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if from := invalid.Cert.NotBefore; from.After(d.mu.since) { // each attempt advances past one certificate of the chain
-		d.mu.since = from
+	switch {
+	case validatedAt.Before(invalid.Cert.NotBefore): // each attempt advances past one certificate of the chain
+		d.mu.since = invalid.Cert.NotBefore
+	case own != nil && slices.Contains(own.Subject.OrganizationalUnit, "gateway") && time.Now().After(own.NotAfter):
+		d.mu.expired = own
 	}
 }
 
@@ -91,6 +115,9 @@ func (d *Dialer) now() time.Time {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if own := d.mu.expired; own != nil && now.After(own.NotAfter) {
+		now = own.NotBefore // the latest time that is known to have passed
+	}
 	if now.Before(d.mu.since) {
 		return d.mu.since
 	}

@@ -125,6 +125,44 @@ func TestCertificatesAndClocks(t *testing.T) {
 	})
 }
 
+func TestGatewayWhoseClockIsAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2036, 2, 7, 0, 0, 0, 0, time.UTC)))
+		for name, c := range map[string]struct {
+			unit      string
+			own, node [2]int
+			trusted   bool
+		}{
+			"both have expired by its clock":            {"gateway", [2]int{2027, 2028}, [2]int{2026, 2029}, true},
+			"the node's is newer than its own":          {"gateway", [2]int{2026, 2028}, [2]int{2027, 2029}, true},
+			"the node's expired before its own began":   {"gateway", [2]int{2030, 2031}, [2]int{2026, 2029}, false},
+			"its own is valid, so its clock is trusted": {"gateway", [2]int{2027, 2040}, [2]int{2026, 2029}, false},
+			"it is no gateway":                          {"bridge", [2]int{2027, 2028}, [2]int{2026, 2029}, false},
+		} {
+			served, pool := certificate(t, c.node[0], c.node[1])
+			own, _ := certificate(t, c.own[0], c.own[1])
+			var err error
+			if own.Leaf, err = x509.ParseCertificate(own.Certificate[0]); err != nil {
+				t.Fatal(err)
+			}
+			own.Leaf.Subject.OrganizationalUnit = []string{c.unit}
+			d := &Dialer{TLS: func(string) *tls.Config {
+				return &tls.Config{
+					ServerName: "core", RootCAs: pool,
+					GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &own, nil },
+				}
+			}}
+			for range 3 { // each of the first two may correct the date
+				_, err = handshake(t, d, served)
+			}
+			if (err == nil) != c.trusted {
+				t.Errorf("%s: got %v", name, err)
+			}
+		}
+		time.Sleep(time.Minute) // the other ends see that the connections are closed
+	})
+}
+
 func TestRejectedCertificateIsReportedByAFailedWrite(t *testing.T) {
 	served, pool := certificate(t, 2000, 2100)
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{

@@ -28,6 +28,9 @@ const (
 	deniedIntervals = 3
 	// trialBackoffMax is the longest delay while a configuration is on trial, because the trial is short.
 	trialBackoffMax = time.Minute
+	// A first report from a clock that is ahead by more than clockAheadMax is replaced at once, because it may call a
+	// valid certificate expired.
+	clockAheadMax = time.Hour
 )
 
 // Backoff returns the delay after a number of consecutive failures. The caller limits it to its interval.
@@ -350,6 +353,7 @@ func (a *Agent) send(ctx context.Context, s *Session, report *Report, topic Topi
 		return err
 	}
 	after := time.Now()
+	misjudged := a.Status().ClockOffset == nil && !at.IsZero() && after.Sub(at) > clockAheadMax
 	if !at.IsZero() { // zero if the topic keeps the producer's timestamps
 		a.updateStatus(func(s *AgentStatus) { s.ClockOffset = new(clockOffset(before, after, at)) })
 		a.host.ObserveTime(at, after.Sub(before))
@@ -357,6 +361,9 @@ func (a *Agent) send(ctx context.Context, s *Session, report *Report, topic Topi
 	a.updateStatus(func(s *AgentStatus) { s.Sent++ })
 	a.last, a.lastAt = report, time.Now()
 	a.nextReport = a.lastAt.Add(withJitter(a.settings.Report.Interval))
+	if misjudged {
+		a.nextReport = time.Time{}
+	}
 	return nil
 }
 

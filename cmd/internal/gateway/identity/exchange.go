@@ -72,7 +72,7 @@ func (id *Identity) exchangeWith(
 			if state.NegotiatedProtocol != enrol.Protocol {
 				return ErrNotOffered
 			}
-			root, err = verify(state.PeerCertificates, host, trusts)
+			root, err = verify(state.PeerCertificates, host, trusts, shown.Leaf)
 			return err
 		},
 	})
@@ -88,9 +88,25 @@ func (id *Identity) exchangeWith(
 	return r, root, err
 }
 
-// verify returns the trusted root of a node's chain. The cluster may be the gateway's only time source, so a clock that
-// is before the certificate's validity is taken to be wrong.
-func verify(chain []*x509.Certificate, host string, trusts func(*x509.Certificate) bool) (*x509.Certificate, error) {
+// validationTime returns the time at which a node's certificate must be valid. The cluster may be the gateway's only
+// time source, so the clock is doubted as in client.Dialer. own is nil until the gateway has joined.
+func validationTime(now time.Time, node, own *x509.Certificate) time.Time {
+	if now.After(node.NotAfter) && own == nil {
+		return node.NotBefore
+	}
+	if now.After(node.NotAfter) && now.After(own.NotAfter) {
+		now = own.NotBefore
+	}
+	if now.Before(node.NotBefore) {
+		return node.NotBefore
+	}
+	return now
+}
+
+// verify returns the trusted root of a node's chain.
+func verify(
+	chain []*x509.Certificate, host string, trusts func(*x509.Certificate) bool, own *x509.Certificate,
+) (*x509.Certificate, error) {
 	if !slices.ContainsFunc(chain, trusts) {
 		return nil, ErrUntrusted
 	}
@@ -98,10 +114,8 @@ func verify(chain []*x509.Certificate, host string, trusts func(*x509.Certificat
 		return nil, tlsfile.ErrGatewayOnly
 	}
 	o := x509.VerifyOptions{
-		DNSName: host, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: time.Now(),
-	}
-	if o.CurrentTime.Before(chain[0].NotBefore) {
-		o.CurrentTime = chain[0].NotBefore
+		DNSName: host, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(),
+		CurrentTime: validationTime(time.Now(), chain[0], own),
 	}
 	for _, c := range chain {
 		if trusts(c) {

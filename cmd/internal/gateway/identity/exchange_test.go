@@ -26,14 +26,15 @@ func TestVerifyWithAnUnsetClock(t *testing.T) {
 	node, root := parse(ca.Sign("node", time.Hour, "core")), parse(ca.Pair())
 	chain := []*x509.Certificate{node, root}
 	synctest.Test(t, func(t *testing.T) { // its clock begins in the year 2000
-		if got, err := verify(chain, "core", root.Equal); err != nil || !got.Equal(root) {
+		own := &x509.Certificate{NotAfter: time.Now().AddDate(100, 0, 0)}
+		if got, err := verify(chain, "core", root.Equal, own); err != nil || !got.Equal(root) {
 			t.Errorf("before the certificate's validity: %v", err)
 		}
-		if _, err := verify(chain, "other", root.Equal); !errors.As(err, new(x509.HostnameError)) {
+		if _, err := verify(chain, "other", root.Equal, own); !errors.As(err, new(x509.HostnameError)) {
 			t.Errorf("another host: %v", err)
 		}
 		time.Sleep(time.Until(node.NotAfter) + time.Second)
-		if _, err := verify(chain, "core", root.Equal); !errors.As(err, new(x509.CertificateInvalidError)) {
+		if _, err := verify(chain, "core", root.Equal, own); !errors.As(err, new(x509.CertificateInvalidError)) {
 			t.Errorf("after its expiry: %v", err)
 		}
 	})
