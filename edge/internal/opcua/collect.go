@@ -32,6 +32,7 @@ const (
 	causeChanged      = "settings changed"
 	causeMessage      = "notification lost"
 	causeOverflow     = "server queue overflow"
+	causeSmallQueue   = "server queue too small"
 )
 
 // collector stores the values of one connection.
@@ -42,8 +43,11 @@ type collector struct {
 	tracks []track // one for each point
 	// interrupted is why the server was not asked for values for a while, until that is accounted for.
 	interrupted string
-	// backlog counts each monitored item's values from an interruption until the server has no more. Else it is nil.
-	backlog map[uint32]uint32
+	// subs run ahead of the memory's. They are nil while polling, and while they are being replaced.
+	subs []subscription
+	// crowded is set if a queue that is too small was full since the last gap record for that, at crowdedGap.
+	crowded    bool
+	crowdedGap time.Time
 
 	at       position // runs ahead of the memory's
 	readings []payload.Reading
@@ -92,7 +96,7 @@ func (c *collector) begin(ctx context.Context) error {
 
 // load takes over the current point list.
 func (c *collector) load() {
-	c.points, c.at = c.list.Load(), c.memory.position
+	c.points, c.at, c.subs = c.list.Load(), c.memory.position, nil
 	c.tracks = make([]track, len(c.points.points))
 	keys, problems := map[uint64]bool{}, map[string]string{}
 	for i, p := range c.points.points {
@@ -195,7 +199,7 @@ func (c *collector) flushFull(ctx context.Context) error {
 
 // flush queues the readings and the position as one entry. While the buffer is full, it waits.
 func (c *collector) flush(ctx context.Context) error {
-	note := append(c.at.note(), c.marks...)
+	notes := c.progress(c.marks)
 	for full := false; ; full = true { // at first, the route's lane may have reserved space
 		if err := c.o.Door.Buffer().Room(ctx, full); err != nil {
 			return err
@@ -208,7 +212,7 @@ func (c *collector) flush(ctx context.Context) error {
 				}
 			}
 			return err
-		}, note)
+		}, notes...)
 		if !errors.Is(err, buffer.ErrFull) {
 			c.readings, c.marks = c.readings[:0], c.marks[:0]
 			return err
@@ -246,7 +250,7 @@ func (c *collector) gap(cause string, until time.Time, notes ...[]byte) error {
 	return c.change(func(in *ingest.Input) error {
 		c.status.Gaps++
 		return c.o.Door.PutGap(in, gap)
-	}, append(notes, c.at.note())...)
+	}, append(notes, c.progress(nil)...)...)
 }
 
 // pause waits while the buffer is full, and keeps the session alive meanwhile.

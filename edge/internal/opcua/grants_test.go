@@ -35,6 +35,66 @@ func TestSmallQueueShortensTheIntervalOrIsAnAlarm(t *testing.T) {
 	}
 }
 
+func TestQueueThatStaysTooSmallIsAGap(t *testing.T) {
+	r := newRig(t, onePoint)
+	r.server.SetFaults(opcuatest.Faults{QueueMax: 1, IntervalMin: 500 * time.Millisecond})
+	r.running()
+	r.expectGap("", time.Time{})
+	lost := time.Now()
+	r.set(1, 2)
+	r.awaitValues("a", "0", "2")
+	r.set(3, 4)
+	r.awaitValues("a", "0", "2", "4")
+	r.expectGap(causeSmallQueue, lost) // the next is due in a minute, and begins where this one ends
+	_, gaps := r.stored()
+	r.stop()
+	if complete := r.client.devices[0].memory.complete; complete > gaps[0].LastTimeMs {
+		t.Errorf("the time up to %d counts as complete, after the gap %+v", complete, gaps[0])
+	}
+}
+
+// lastOfFive has the point "a" last, so that it is in the last subscription.
+const lastOfFive = "name,node\nb,ns=1;s=b\nc,ns=1;s=b\nd,ns=1;s=b\ne,ns=1;s=b\na,ns=1;s=a"
+
+func TestPointsBeyondTheLimitGetMoreSubscriptions(t *testing.T) {
+	r := newRig(t, lastOfFive)
+	r.server.Set("b", int32(0))
+	r.server.SetFaults(opcuatest.Faults{ItemsMax: 2})
+	r.running()
+	r.awaitValues("b", "0")
+	r.awaitValues("e", "0")
+	r.loseResponse(func() {}, 1, 2)
+	r.awaitValues("a", "0", "1", "2")
+	r.crash()
+	r.server.ExpireSessions()
+	r.set(3)
+	r.server.Set("b", int32(1))
+	r.start()
+	r.awaitValues("a", "0", "1", "2", "3")
+	r.awaitValues("b", "0", "1")
+	r.awaitValues("e", "0", "1")
+	r.expectGap("", time.Time{})
+	await(t, "all is acknowledged", func() bool { _, _, kept := r.server.Counts(); return kept == 0 })
+	_, subscriptions, _ := r.server.Counts()
+	equal(t, [2]int{subscriptions, r.status().RejectedPoints}, [2]int{3, 0})
+
+	lost := time.Now()
+	r.loseResponse(r.server.Forget, 4)
+	r.expectGap(causeMessage, lost)
+}
+
+func TestPointsBeyondTheLimitOfASessionAreAnAlarm(t *testing.T) {
+	r := newRig(t, lastOfFive)
+	r.server.Set("b", int32(0))
+	r.server.SetFaults(opcuatest.Faults{ItemsMax: 2, SessionItemsMax: 4})
+	r.start()
+	r.awaitValues("e", "0")
+	r.awaitValues("a", "badTooManyMonitoredItems")
+	r.expectAlarm(0, alarmPoints, "rejects 1 of its points")
+	_, subscriptions, _ := r.server.Counts()
+	equal(t, subscriptions, 2)
+}
+
 func TestRequestsStayWithinTheAnnouncedSize(t *testing.T) {
 	t.Parallel()
 	limits := &uacp.Acknowledge{ReceiveBufSize: 8192, SendBufSize: 8192, MaxChunkCount: 8, MaxMessageSize: 65536}

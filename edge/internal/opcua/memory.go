@@ -31,11 +31,14 @@ const (
 type state struct {
 	ticket
 	Subscription uint32 `json:"subscription,omitempty"` // 0: none
+	// More are the subscriptions for the points that do not fit into the first.
+	More []subscription `json:"more,omitempty"`
 	// Detached is set while the subscription belongs to an earlier session.
 	Detached bool `json:"detached,omitempty"`
 	// Server identifies one run of one server. After a restart, the ids may be another client's.
 	Server uint64 `json:"server,string"`
 	// Items identifies the points and the settings of the subscription. 0: it must not be used any more.
+	// Each of More adds 1, so that a release that ignores those subscribes again.
 	Items   uint64 `json:"items,string"`
 	Missing []int  `json:"missing,omitempty"` // the points that the server has rejected, by their index
 
@@ -48,12 +51,23 @@ type state struct {
 	Hurried bool `json:"hurried,omitempty"`
 }
 
+// ids returns those of all subscriptions.
+func (s state) ids() (ids []uint32) {
+	if s.Subscription != 0 {
+		ids = append(ids, s.Subscription)
+	}
+	for _, more := range s.More {
+		ids = append(ids, more.ID)
+	}
+	return ids
+}
+
 // lag is how long the server may take to notice a change and send it.
 func (s state) lag() time.Duration {
 	return time.Duration(s.IntervalMs+s.SamplingMs) * time.Millisecond
 }
 
-// position is how far the server's values are stored.
+// position is how far the server's values are stored. Its sequence numbers are those of the first subscription.
 type position struct {
 	sequence uint32 // of the last message that is stored completely; 0 before the first
 	partial  uint32 // stored values of the next message

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -13,11 +12,8 @@ import (
 )
 
 const (
-	// notificationsMax limits the values in a message. One message is in flight for each sync, so a disk with 20
-	// syncs a second takes 50,000 values a second.
-	notificationsMax = 2500
-	// notificationBytes allows for a number with both timestamps and a status.
-	notificationBytes = 64
+	// crowdedEvery is the shortest time between two gap records for a queue that is too small.
+	crowdedEvery = time.Minute
 	// retryMissing is how often the points that the server has rejected are tried again.
 	retryMissing = 30 * time.Second
 	// overflowFlags mark a value next to which the server's queue has dropped others.
@@ -27,7 +23,43 @@ const (
 // errSubscriptionLost means that only a new subscription helps.
 var errSubscriptionLost = errors.New("the server has lost the subscription")
 
-// follow runs the subscription. It returns nil when the point list has changed.
+// subscription is how far the messages of one are stored. The exported fields are saved.
+type subscription struct {
+	ID       uint32 `json:"id"`
+	Sequence uint32 `json:"sequence"` // as in position
+	Partial  uint32 `json:"partial"`
+
+	complete int64         // as in position
+	drained  bool          // the server had no more after its last message
+	silence  time.Duration // for which Publish requests have been waiting since that message
+	// backlog counts each monitored item's values from an interruption until the server has no more. Else it is nil.
+	backlog map[uint32]uint32
+}
+
+// attach adds the saved subscriptions that the collector lacks.
+func (c *collector) attach() {
+	first := subscription{ID: c.memory.Subscription, Sequence: c.at.sequence, Partial: c.at.partial}
+	for _, sub := range append([]subscription{first}, c.memory.More...)[len(c.subs):] {
+		sub.complete = c.at.complete
+		c.subs = append(c.subs, sub)
+	}
+}
+
+// progress returns the notes of the position, with the marks of some points.
+func (c *collector) progress(marks []byte) [][]byte {
+	if len(c.subs) > 0 {
+		c.at.sequence, c.at.partial = c.subs[0].Sequence, c.subs[0].Partial
+	}
+	notes := [][]byte{append(c.at.note(), marks...)}
+	if len(c.subs) > 1 {
+		next := c.memory.state
+		next.More = c.subs[1:]
+		notes = append(notes, next.note())
+	}
+	return notes
+}
+
+// follow runs the subscriptions. It returns nil when the point list has changed.
 func (c *collector) follow(ctx context.Context) error {
 	err := c.resume(ctx)
 	if errors.Is(err, errSubscriptionLost) {
@@ -59,40 +91,58 @@ func (c *collector) items() uint64 {
 	return h
 }
 
-// resume attaches the saved subscription to the session, and stores the messages that were sent but not received.
+// isCurrent reports whether the saved subscriptions have the present points and settings.
+func (c *collector) isCurrent() bool { return c.memory.Items == c.items()+uint64(len(c.memory.More)) }
+
+// resume attaches the saved subscriptions to the session, and stores the messages that were sent but not received.
 func (c *collector) resume(ctx context.Context) error {
 	next := c.memory.state
-	if next.Items != c.items() || c.config.outruns(next) && !next.Hurried {
+	if !c.isCurrent() || c.config.outruns(next) && !next.Hurried {
 		return errSubscriptionLost
 	}
 	if next.Detached {
-		r, err := call[*ua.TransferSubscriptionsResponse](ctx, c.conn.channel,
-			&ua.TransferSubscriptionsRequest{SubscriptionIDs: []uint32{next.Subscription}})
-		if _, refused := rejected(err); err != nil && !refused {
+		if err := c.transfer(ctx, next.ids()); err != nil {
 			return err
-		}
-		if err != nil || len(r.Results) != 1 || isBad(r.Results[0].StatusCode) {
-			return errSubscriptionLost
 		}
 		next.Detached = false
 		if err := c.save(ctx, next.note()); err != nil {
 			return err
 		}
 	}
-	for {
-		if found, err := c.republish(ctx, successor(c.at.sequence)); !found || err != nil {
+	c.attach()
+	for i := 0; i < len(c.subs); {
+		found, err := c.republish(ctx, &c.subs[i])
+		if err != nil {
 			return err
 		}
+		if !found {
+			i++
+		}
 	}
+	return nil
 }
 
-// unsubscribe deletes the saved subscription, if there is one.
+func (c *collector) transfer(ctx context.Context, ids []uint32) error {
+	r, err := call[*ua.TransferSubscriptionsResponse](ctx, c.conn.channel,
+		&ua.TransferSubscriptionsRequest{SubscriptionIDs: ids})
+	if _, refused := rejected(err); err != nil && !refused {
+		return err
+	}
+	failed := func(result *ua.TransferResult) bool { return isBad(result.StatusCode) }
+	if err != nil || len(r.Results) != len(ids) || slices.ContainsFunc(r.Results, failed) {
+		return errSubscriptionLost
+	}
+	return nil
+}
+
+// unsubscribe deletes the saved subscriptions, if there are any.
 func (c *collector) unsubscribe(ctx context.Context) error {
+	c.subs = nil
 	if c.memory.Subscription == 0 {
 		return nil
 	}
 	if !c.memory.Detached {
-		if err := c.delete(ctx, c.memory.Subscription); err != nil {
+		if err := c.delete(ctx, c.memory.ids()...); err != nil {
 			return err
 		}
 	}
@@ -100,9 +150,9 @@ func (c *collector) unsubscribe(ctx context.Context) error {
 }
 
 // delete ignores a rejection, which means that the subscription is gone.
-func (c *collector) delete(ctx context.Context, subscription uint32) error {
+func (c *collector) delete(ctx context.Context, ids ...uint32) error {
 	_, err := call[*ua.DeleteSubscriptionsResponse](ctx, c.conn.channel,
-		&ua.DeleteSubscriptionsRequest{SubscriptionIDs: []uint32{subscription}})
+		&ua.DeleteSubscriptionsRequest{SubscriptionIDs: ids})
 	if _, gone := rejected(err); gone {
 		return nil
 	}
@@ -111,8 +161,8 @@ func (c *collector) delete(ctx context.Context, subscription uint32) error {
 
 // subscribe replaces the subscription. The gap record and the new id are stored together.
 func (c *collector) subscribe(ctx context.Context) error {
-	cause, next := causeSubscription, state{ticket: c.memory.ticket, Server: c.memory.Server, Items: c.items()}
-	if c.memory.Items != 0 && c.memory.Items != next.Items {
+	cause, next := causeSubscription, state{ticket: c.memory.ticket, Server: c.memory.Server}
+	if c.memory.Items != 0 && !c.isCurrent() {
 		cause = causeChanged
 	}
 	if err := c.unsubscribe(ctx); err != nil {
@@ -121,14 +171,14 @@ func (c *collector) subscribe(ctx context.Context) error {
 	began, err := c.create(ctx, &next, c.config.Interval)
 	if err == nil && c.config.outruns(next) { // it is created again, because some servers ignore a modification
 		next.Hurried = true
-		if err = c.delete(ctx, next.Subscription); err == nil {
+		if err = c.delete(ctx, next.ids()...); err == nil {
 			began, err = c.create(ctx, &next, max(intervalMin, c.config.Sampling*time.Duration(next.QueueSize)/2))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	c.interrupted, c.backlog = "", nil
+	c.interrupted, c.crowded = "", false
 	c.update(func(s *Status) { s.Subscriptions++ })
 	if c.at.sequence, c.at.partial = 0, 0; c.at.complete == 0 {
 		c.at.complete = began
@@ -137,110 +187,12 @@ func (c *collector) subscribe(ctx context.Context) error {
 		err = c.gap(cause, c.now.Add(next.lag()), next.note())
 		c.at.complete = began
 	}
-	c.refreshSoon()
-	return cmp.Or(err, c.flush(ctx))
-}
-
-// outruns reports whether a point can change more often between two messages than the granted queue can hold.
-func (s *Server) outruns(granted state) bool {
-	queue := float64(granted.QueueSize)
-	return queue > 0 && queue < float64(s.QueueSize) && granted.IntervalMs > queue*milliseconds(s.Sampling)
-}
-
-// create creates a subscription with all points, and describes it in next. It returns when it began, in ms since 1970.
-func (c *collector) create(ctx context.Context, next *state, interval time.Duration) (began int64, err error) {
-	count := uint32(max(1, min(keepAlive, c.config.Heartbeat/10)/interval))
-	r, err := call[*ua.CreateSubscriptionResponse](ctx, c.conn.channel, &ua.CreateSubscriptionRequest{
-		RequestedPublishingInterval: milliseconds(interval), RequestedMaxKeepAliveCount: count,
-		RequestedLifetimeCount: uint32(resumeWithin / interval), PublishingEnabled: true,
-		MaxNotificationsPerPublish: uint32(max(1, min(notificationsMax, c.conn.messageBytes()/notificationBytes))),
-	})
 	if err != nil {
-		return 0, fmt.Errorf("create a subscription: %w; if the server has none to spare, set poll: true", err)
-	}
-	next.Subscription, next.IntervalMs = r.SubscriptionID, plausible(r.RevisedPublishingInterval)
-	next.KeepAliveMs = plausible(next.IntervalMs * float64(max(1, r.RevisedMaxKeepAliveCount)))
-	next.Missing, next.SamplingMs, next.QueueSize = nil, 0, 0
-	for i := range c.tracks {
-		next.Missing = append(next.Missing, i)
-	}
-	c.observe(r.ResponseHeader.Timestamp)
-	began = c.stamp(c.now).UnixMilli()
-	reject := func(i int, reason ua.StatusCode) { c.add(i, &ua.DataValue{Status: reason}, false) }
-	if err := c.monitor(ctx, next, reject); err != nil {
-		_ = c.delete(ctx, next.Subscription) // or else publish does, when it gets a message of it
-		return 0, err
-	}
-	return began, nil
-}
-
-// plausible limits a duration in milliseconds from the server.
-func plausible(ms float64) float64 {
-	if math.IsNaN(ms) {
-		return 0
-	}
-	return min(max(ms, 0), milliseconds(durationMax))
-}
-
-// monitor creates the monitored items that s is missing.
-func (c *collector) monitor(ctx context.Context, s *state, reject func(point int, reason ua.StatusCode)) error {
-	todo := s.Missing
-	for s.Missing = nil; len(todo) > 0; {
-		batch := todo[:min(len(todo), c.conn.batch)]
-		request := &ua.CreateMonitoredItemsRequest{
-			SubscriptionID: s.Subscription, TimestampsToReturn: ua.TimestampsToReturnBoth,
-		}
-		for _, i := range batch {
-			request.ItemsToCreate = append(request.ItemsToCreate, &ua.MonitoredItemCreateRequest{
-				ItemToMonitor: valueOf(c.conn.node(&c.points.points[i])), MonitoringMode: ua.MonitoringModeReporting,
-				RequestedParameters: &ua.MonitoringParameters{
-					ClientHandle: uint32(i + 1), SamplingInterval: milliseconds(c.config.Sampling),
-					QueueSize: uint32(c.config.QueueSize), DiscardOldest: true,
-				},
-			})
-		}
-		r, err := call[*ua.CreateMonitoredItemsResponse](ctx, c.conn.channel, request)
-		if c.conn.shrink(err, len(batch)) {
-			continue
-		}
-		if code, _ := rejected(err); code == ua.StatusBadTooManyMonitoredItems { // for the request, not for each item
-			r, err = &ua.CreateMonitoredItemsResponse{
-				ResponseHeader: &ua.ResponseHeader{Timestamp: c.now},
-				Results:        slices.Repeat([]*ua.MonitoredItemCreateResult{{StatusCode: code}}, len(batch)),
-			}, nil
-		}
-		if err := checkCount(err, func() int { return len(r.Results) }, len(batch)); err != nil {
-			return fmt.Errorf("create monitored items: %w", err)
-		}
-		c.observe(r.ResponseHeader.Timestamp)
-		for j, result := range r.Results {
-			if isBad(result.StatusCode) {
-				s.Missing = append(s.Missing, batch[j])
-				reject(batch[j], result.StatusCode)
-				continue
-			}
-			queue := max(1, result.RevisedQueueSize)
-			s.SamplingMs = max(s.SamplingMs, plausible(result.RevisedSamplingInterval))
-			s.QueueSize = min(cmp.Or(s.QueueSize, queue), queue)
-		}
-		todo = todo[len(batch):]
-	}
-	return nil
-}
-
-// retry monitors the points that the server has rejected before. Their namespace may be new as well.
-func (c *collector) retry(ctx context.Context) error {
-	if err := c.conn.inspect(ctx); err != nil {
 		return err
 	}
-	next := c.memory.state
-	if err := c.monitor(ctx, &next, func(int, ua.StatusCode) {}); err != nil {
-		return cmp.Or(c.abandon(ctx), err) // which items exist is unknown, and a second one would repeat each value
-	}
-	if len(next.Missing) == len(c.memory.Missing) {
-		return nil
-	}
-	return c.save(ctx, next.note())
+	c.attach()
+	c.refreshSoon()
+	return c.flush(ctx)
 }
 
 // publish is the loop that receives, stores and acknowledges messages. It has one request outstanding, and sends the
@@ -252,6 +204,7 @@ func (c *collector) publish(ctx context.Context) error {
 		if err := c.pause(ctx); err != nil {
 			return err
 		}
+		asked := time.Now()
 		r, err := callWithin[*ua.PublishResponse](ctx, c.conn.channel,
 			&ua.PublishRequest{SubscriptionAcknowledgements: acks}, timeout)
 		if errors.Is(err, errDiscarded) { // the next response shows the gap, and the next heartbeat the point
@@ -261,23 +214,29 @@ func (c *collector) publish(ctx context.Context) error {
 		if err != nil {
 			return c.diagnose(ctx, err, delivered)
 		}
-		if acks = nil; r.SubscriptionID != c.memory.Subscription { // a crash has left it behind
+		acks = nil
+		i := slices.IndexFunc(c.subs, func(sub subscription) bool { return sub.ID == r.SubscriptionID })
+		if i < 0 { // a crash has left it behind
 			if err := c.delete(ctx, r.SubscriptionID); err != nil {
 				return err
 			}
 			continue
 		}
+		if c.longestSilence(i, time.Since(asked)) > timeout {
+			return fmt.Errorf("%w: one of several sends no notifications", errSubscriptionLost)
+		}
 		c.online(c.conn)
-		if err := c.receive(ctx, r); err != nil {
+		if err := c.receive(ctx, &c.subs[i], r); err != nil {
 			return err
 		}
-		if acks, delivered = c.acknowledgements(r), true; len(acks) > 0 {
+		if acks, delivered = c.acknowledgements(&c.subs[i], r), true; len(acks) > 0 {
 			err = c.sync(ctx)
 		}
 		if err == nil && len(c.memory.Missing) > 0 && time.Since(retried) >= min(retryMissing, c.config.Heartbeat) {
 			err, retried = c.retry(ctx), time.Now()
 		}
-		if err == nil && !r.MoreNotifications { // a value that is read must not overtake its notifications
+		behind := slices.ContainsFunc(c.subs, func(sub subscription) bool { return !sub.drained })
+		if err == nil && !behind { // a value that is read must not overtake its notifications
 			err = c.heartbeats(ctx)
 		}
 		if err != nil {
@@ -285,6 +244,20 @@ func (c *collector) publish(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// longestSilence accounts for a Publish request to which one subscription has responded. The others' messages would
+// otherwise hide one that has stopped.
+func (c *collector) longestSilence(responded int, waited time.Duration) (longest time.Duration) {
+	for i := range c.subs {
+		sub := &c.subs[i]
+		sub.silence += waited
+		if i == responded {
+			sub.silence = 0
+		}
+		longest = max(longest, sub.silence)
+	}
+	return longest
 }
 
 // diagnose decides whether a failed Publish request ends the subscription or only the connection. Some servers accept a
@@ -304,51 +277,53 @@ func (c *collector) diagnose(ctx context.Context, err error, delivered bool) err
 
 // receive stores the messages that are missing before a response, and then its own. A keep-alive has the number of the
 // next message.
-func (c *collector) receive(ctx context.Context, r *ua.PublishResponse) error {
+func (c *collector) receive(ctx context.Context, sub *subscription, r *ua.PublishResponse) error {
 	m := r.NotificationMessage
 	if ended(m) {
 		return errSubscriptionLost
 	}
 	c.observe(r.ResponseHeader.Timestamp)
-	for next := successor(c.at.sequence); precedes(next, m.SequenceNumber); next = successor(c.at.sequence) {
-		found, err := c.republish(ctx, next)
+	for precedes(successor(sub.Sequence), m.SequenceNumber) {
+		found, err := c.republish(ctx, sub)
 		if err == nil && !found {
-			err = c.lose(next, r)
+			err = c.lose(sub, r)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if c.interrupted != "" && c.memory.QueueSize == 1 { // a queue of one value overflows without a flag
+	// A queue of one value overflows without a flag, and the gap record for a small one may have been pending.
+	if c.interrupted != "" && (c.memory.QueueSize == 1 || c.config.outruns(c.memory.state)) {
 		if err := c.gap(causeOverflow, c.now); err != nil {
 			return err
 		}
 	}
 	c.watchBacklog()
 	c.interrupted = ""
-	if len(m.NotificationData) > 0 && m.SequenceNumber != successor(c.at.sequence) {
+	if len(m.NotificationData) > 0 && m.SequenceNumber != successor(sub.Sequence) {
 		return nil // it has been republished
 	}
-	return c.store(ctx, m, !r.MoreNotifications)
+	return c.store(ctx, sub, m, !r.MoreNotifications)
 }
 
-// lose records that the messages from first up to the next available one are gone.
-func (c *collector) lose(first uint32, r *ua.PublishResponse) error {
-	next := r.NotificationMessage.SequenceNumber
+// lose records that the messages up to the next available one are gone.
+func (c *collector) lose(sub *subscription, r *ua.PublishResponse) error {
+	first, next := successor(sub.Sequence), r.NotificationMessage.SequenceNumber
 	for _, n := range r.AvailableSequenceNumbers {
 		if precedes(first, n) && precedes(n, next) {
 			next = n
 		}
 	}
-	c.at.sequence, c.at.partial = next-1, 0
+	sub.Sequence, sub.Partial = next-1, 0
 	c.refreshSoon()
 	return c.gap(causeMessage, c.now)
 }
 
-// republish stores a message that the server has sent before, and reports whether the server still had it.
-func (c *collector) republish(ctx context.Context, sequence uint32) (found bool, err error) {
+// republish stores the next message, which the server has sent before, and reports whether the server still had it.
+func (c *collector) republish(ctx context.Context, sub *subscription) (found bool, err error) {
+	sequence := successor(sub.Sequence)
 	r, err := call[*ua.RepublishResponse](ctx, c.conn.channel,
-		&ua.RepublishRequest{SubscriptionID: c.memory.Subscription, RetransmitSequenceNumber: sequence})
+		&ua.RepublishRequest{SubscriptionID: sub.ID, RetransmitSequenceNumber: sequence})
 	switch code, _ := rejected(err); {
 	case code == ua.StatusBadSubscriptionIDInvalid:
 		return false, errSubscriptionLost
@@ -365,18 +340,16 @@ func (c *collector) republish(ctx context.Context, sequence uint32) (found bool,
 	c.observe(r.ResponseHeader.Timestamp)
 	c.update(func(s *Status) { s.Republished++ })
 	c.watchBacklog()
-	return true, c.store(ctx, m, false)
+	return true, c.store(ctx, sub, m, false)
 }
 
 // store queues the values of the next message. drained is whether the server had no more to send.
-func (c *collector) store(ctx context.Context, m *ua.NotificationMessage, drained bool) error {
+func (c *collector) store(ctx context.Context, sub *subscription, m *ua.NotificationMessage, drained bool) error {
 	items := dataChanges(m)
-	if c.overflowed(items) {
-		if err := c.gap(causeOverflow, m.PublishTime); err != nil {
-			return err
-		}
+	if err := c.checkQueues(sub, m, items); err != nil {
+		return err
 	}
-	for _, item := range items[min(int(c.at.partial), len(items)):] {
+	for _, item := range items[min(int(sub.Partial), len(items)):] {
 		if item.ClientHandle == 0 || item.ClientHandle > uint32(len(c.tracks)) {
 			return fmt.Errorf("%w: it reports a monitored item that the gateway has not created", errSubscriptionLost)
 		}
@@ -384,46 +357,80 @@ func (c *collector) store(ctx context.Context, m *ua.NotificationMessage, draine
 			return err
 		}
 		c.add(int(item.ClientHandle-1), item.Value, false)
-		c.at.partial++
+		sub.Partial++
 	}
+	sub.drained = drained
 	if drained {
-		c.backlog = nil
-		c.at.complete = c.stamp(m.PublishTime).Add(-c.memory.lag()).UnixMilli()
+		sub.backlog, sub.complete = nil, c.stamp(m.PublishTime).Add(-c.memory.lag()).UnixMilli()
+	}
+	if !c.crowded {
+		c.at.complete = slices.MinFunc(c.subs, func(a, b subscription) int {
+			return cmp.Compare(a.complete, b.complete)
+		}).complete
 	}
 	if len(m.NotificationData) == 0 {
 		return nil
 	}
-	c.at.sequence, c.at.partial = m.SequenceNumber, 0
+	sub.Sequence, sub.Partial = m.SequenceNumber, 0
 	return c.flush(ctx)
 }
 
 func (c *collector) watchBacklog() {
-	if c.interrupted != "" && c.backlog == nil && c.memory.QueueSize > 1 {
-		c.backlog = map[uint32]uint32{}
+	for i := range c.subs {
+		if c.interrupted != "" && c.subs[i].backlog == nil && c.memory.QueueSize > 1 {
+			c.subs[i].backlog = map[uint32]uint32{}
+		}
 	}
+}
+
+// checkQueues stores a gap record if the server may have dropped values before those of a message. A queue that is too
+// small can be full in every message, so one record then covers crowdedEvery.
+func (c *collector) checkQueues(
+	sub *subscription, m *ua.NotificationMessage, items []*ua.MonitoredItemNotification,
+) error {
+	overflowed := c.overflowed(sub, items)
+	if !c.config.outruns(c.memory.state) {
+		if overflowed {
+			return c.gap(causeOverflow, m.PublishTime)
+		}
+		return nil
+	}
+	counts := map[uint32]uint32{}
+	for _, item := range items {
+		counts[item.ClientHandle]++
+		// The first message has the points' initial values.
+		overflowed = overflowed || counts[item.ClientHandle] == c.memory.QueueSize && m.SequenceNumber > 1
+	}
+	c.crowded = c.crowded || overflowed
+	if !c.crowded || time.Since(c.crowdedGap) < crowdedEvery {
+		return nil
+	}
+	c.crowded, c.crowdedGap = false, time.Now()
+	return c.gap(causeSmallQueue, m.PublishTime)
 }
 
 // overflowed reports whether the server may have dropped values before those of a message. Some servers set no flag,
 // so a queue that was full after an interruption counts too.
-func (c *collector) overflowed(items []*ua.MonitoredItemNotification) (full bool) {
+func (c *collector) overflowed(sub *subscription, items []*ua.MonitoredItemNotification) (full bool) {
 	for _, item := range items {
 		full = full || item.Value.Status&overflowFlags == overflowFlags
-		if c.backlog != nil && item.ClientHandle <= uint32(len(c.tracks)) {
-			c.backlog[item.ClientHandle]++
-			full = full || c.backlog[item.ClientHandle] == c.memory.QueueSize
+		if sub.backlog != nil && item.ClientHandle <= uint32(len(c.tracks)) {
+			sub.backlog[item.ClientHandle]++
+			full = full || sub.backlog[item.ClientHandle] == c.memory.QueueSize
 		}
 	}
 	return full
 }
 
 // acknowledgements lists the stored messages that the server still keeps.
-func (c *collector) acknowledgements(r *ua.PublishResponse) (acks []*ua.SubscriptionAcknowledgement) {
+func (c *collector) acknowledgements(sub *subscription, r *ua.PublishResponse) []*ua.SubscriptionAcknowledgement {
+	var acks []*ua.SubscriptionAcknowledgement
 	numbers := r.AvailableSequenceNumbers
 	if m := r.NotificationMessage; len(m.NotificationData) > 0 && !slices.Contains(numbers, m.SequenceNumber) {
 		numbers = append(numbers, m.SequenceNumber)
 	}
 	for _, n := range numbers {
-		if !precedes(c.at.sequence, n) && len(acks) < c.conn.batch {
+		if !precedes(sub.Sequence, n) && len(acks) < c.conn.batch {
 			acks = append(acks, &ua.SubscriptionAcknowledgement{SubscriptionID: r.SubscriptionID, SequenceNumber: n})
 		}
 	}

@@ -178,7 +178,8 @@ func TestPartlyStoredMessageIsCompletedOnce(t *testing.T) {
 		r.run()
 		c := &collector{device: device, conn: &session{}, now: time.Now()}
 		c.load()
-		equal(t, c.store(t.Context(), m, true) == nil, stored == len(want))
+		c.attach()
+		equal(t, c.store(t.Context(), &c.subs[0], m, true) == nil, stored == len(want))
 		must(t, c.sync(t.Context()))
 		equal(t, r.values("a"), want[:stored])
 		r.crash()

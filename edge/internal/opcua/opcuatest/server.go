@@ -31,6 +31,8 @@ type Faults struct {
 	Clock     time.Duration // by which the server's clock is ahead
 	QueueMax  uint32        // of a monitored item; 0 for no limit
 	BatchMax  int           // of a Read request, which the server does not announce; 0 for no limit
+	// ItemsMax limits the monitored items of a subscription, and SessionItemsMax those of all; 0 for no limit.
+	ItemsMax, SessionItemsMax int
 	// NoOverflowFlag makes a full queue drop values without marking the next one.
 	NoOverflowFlag bool
 	Source         time.Time // the source timestamp of all values; zero for the time of their change
@@ -46,6 +48,7 @@ type Server struct {
 	faults        Faults
 	started       time.Time
 	lastID        uint32
+	turn          int // of the subscriptions, in responding to Publish
 	values        map[string]*ua.DataValue
 	conns         []*uacp.Conn
 	sessions      map[uint32]bool
@@ -295,13 +298,20 @@ func (s *Server) handleSubscriptions(request ua.Request, session uint32) ua.Resp
 		}
 		return &ua.CreateSubscriptionResponse{SubscriptionID: s.lastID, RevisedPublishingInterval: interval}
 	case *ua.DeleteSubscriptionsRequest:
-		delete(s.subscriptions, r.SubscriptionIDs[0])
+		for _, number := range r.SubscriptionIDs {
+			delete(s.subscriptions, number)
+		}
 		return &ua.DeleteSubscriptionsResponse{}
 	case *ua.TransferSubscriptionsRequest:
-		if sub := s.subscriptions[r.SubscriptionIDs[0]]; sub != nil {
-			sub.session = session
-			return &ua.TransferSubscriptionsResponse{Results: []*ua.TransferResult{{}}}
+		response := &ua.TransferSubscriptionsResponse{}
+		for _, number := range r.SubscriptionIDs {
+			if s.subscriptions[number] == nil {
+				return Fault(ua.StatusBadSubscriptionIDInvalid)
+			}
+			s.subscriptions[number].session = session
+			response.Results = append(response.Results, &ua.TransferResult{})
 		}
+		return response
 	case *ua.CreateMonitoredItemsRequest:
 		if sub := s.subscriptions[r.SubscriptionID]; sub != nil {
 			return s.monitor(sub, r)
@@ -313,12 +323,15 @@ func (s *Server) handleSubscriptions(request ua.Request, session uint32) ua.Resp
 			return &ua.RepublishResponse{NotificationMessage: sub.kept[r.RetransmitSequenceNumber]}
 		}
 	case *ua.PublishRequest:
-		for _, number := range slices.Sorted(maps.Keys(s.subscriptions)) {
-			if sub := s.subscriptions[number]; sub.session == session {
-				return s.publish(number, sub, r)
-			}
+		numbers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.subscriptions)), func(number uint32) bool {
+			return s.subscriptions[number].session != session
+		})
+		if len(numbers) == 0 {
+			return Fault(ua.StatusBadNoSubscription)
 		}
-		return Fault(ua.StatusBadNoSubscription)
+		s.turn++
+		number := numbers[s.turn%len(numbers)]
+		return s.publish(number, s.subscriptions[number], r)
 	}
 	return Fault(ua.StatusBadSubscriptionIDInvalid)
 }
@@ -361,6 +374,10 @@ func (s *Server) monitor(sub *subscription, r *ua.CreateMonitoredItemsRequest) u
 			result.StatusCode = v.Status
 			continue
 		}
+		if s.isFull(sub) {
+			result.StatusCode = ua.StatusBadTooManyMonitoredItems
+			continue
+		}
 		sub.items = append(sub.items, &item{
 			create.ItemToMonitor.NodeID.StringID(), p.ClientHandle, result.RevisedQueueSize, []ua.DataValue{*v},
 		})
@@ -368,12 +385,23 @@ func (s *Server) monitor(sub *subscription, r *ua.CreateMonitoredItemsRequest) u
 	return response
 }
 
+func (s *Server) isFull(sub *subscription) bool {
+	all := 0
+	for _, other := range s.subscriptions {
+		all += len(other.items)
+	}
+	f := s.faults
+	return f.ItemsMax > 0 && len(sub.items) >= f.ItemsMax || f.SessionItemsMax > 0 && all >= f.SessionItemsMax
+}
+
 func (s *Server) publish(number uint32, sub *subscription, r *ua.PublishRequest) ua.Response {
 	if sub.silent {
 		return silence{Fault(ua.StatusOK).(*ua.ServiceFault)}
 	}
 	for _, ack := range r.SubscriptionAcknowledgements {
-		delete(sub.kept, ack.SequenceNumber)
+		if acked := s.subscriptions[ack.SubscriptionID]; acked != nil {
+			delete(acked.kept, ack.SequenceNumber)
+		}
 	}
 	m := &ua.NotificationMessage{SequenceNumber: sub.sequence + 1, PublishTime: s.now()}
 	changes := &ua.DataChangeNotification{}
