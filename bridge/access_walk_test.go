@@ -119,6 +119,7 @@ var walk = map[string][]string{
 	"GET /api/v1/inventory/devices": {"", "?q=secret", "?select=place=south", "?status=new"},
 	"GET /api/v1/inventory/device":  {"?id={depot}", "?zone=south&device=secret-pump", "?zone=north&device=lamp"},
 	"GET /api/v1/inventory/places":  {"", "?place=north", "?place=south"},
+	"GET /api/v1/inventory/choices": {"?tree=/", "?tree=south", "?q=s", "?q=e&select=place=north", "?select=id=*"},
 	"GET /api/v1/inventory/suggest": {"", "?select=place=", "?select=gateway=", "?select=tag.owner=", "?select=s"},
 	"GET /api/v1/inventory/map":     {"", "?box=-180,-85,180,85&zoom=1&measure=power"},
 	"GET /api/v1/inventory/export":  {""},

@@ -143,12 +143,21 @@ func parseWords(q string) (words [][]string) {
 	return words
 }
 
+// hasWords searches either what describes a device, or its name in messages. If they could share the words,
+// "Station 57" would find Station 3, which reports as 1057.
 func (r *row) hasWords(words [][]string) bool {
-	has := func(word string) bool {
-		return strings.Contains(r.words, word) || strings.Contains(r.place.words, word) || word == r.id ||
+	all := func(has func(word string) bool) bool {
+		return !slices.ContainsFunc(words, func(spellings []string) bool { return !slices.ContainsFunc(spellings, has) })
+	}
+	described := func(word string) bool {
+		return strings.Contains(r.shown, word) || strings.Contains(r.words, word) ||
+			strings.Contains(r.place.words, word) ||
 			slices.ContainsFunc(r.values, func(v value) bool { return strings.Contains(v.words, word) })
 	}
-	return !slices.ContainsFunc(words, func(spellings []string) bool { return !slices.ContainsFunc(spellings, has) })
+	addressed := func(word string) bool {
+		return strings.Contains(r.sent, word) || strings.Contains(r.place.words, word) || word == r.id
+	}
+	return all(described) || all(addressed)
 }
 
 // box is west, south, east and north, in degrees.

@@ -92,6 +92,13 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - select: The selector, which may be incomplete.
 		// - Response: suggestions
 		"GET /api/v1/inventory/suggest": route(s.suggest),
+		// The number of devices that match a selector, and the places, models, tags and devices that can be added to it.
+		// - select: The selector.
+		// - within: Only devices that also match this selector.
+		// - q: Only choices that contain all of these words. Case and accents do not matter.
+		// - tree: Without `q`: the tree of places, with the places on these lines open. `/` opens none.
+		// - Response: choiceList
+		"GET /api/v1/inventory/choices": route(s.listChoices),
 		// The devices on a map, in clusters.
 		// - select, q, status: Only these devices, as in the list.
 		// - measure: Only devices with this measure, and the clusters have its average.

@@ -25,7 +25,7 @@ import (
 // town is a service with a registry on a fake cluster.
 type town struct {
 	*Service
-	t          *testing.T
+	t          testing.TB
 	devices    []current.Device
 	severities map[string]map[string]string
 }
@@ -61,7 +61,7 @@ pump,École pump,south/works,48.36,-4.46,secret
 spare,,,,,
 `
 
-func newTown(t *testing.T) *town {
+func newTown(t testing.TB) *town {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)

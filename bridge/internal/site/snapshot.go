@@ -40,7 +40,8 @@ type record struct {
 	fresh    bool
 	first    int64  // when it first reported
 	key      string // orders by the name that is shown
-	words    string // for the search
+	// These are folded for the search: the name that is shown, the name in messages, and the model and the tags.
+	shown, sent, words string
 }
 
 type place struct {
@@ -172,13 +173,14 @@ func (known places) record(d *inventory.Device) *record {
 	if known[path] == nil {
 		known[path] = &place{path, placeKey(path), natural.Fold(path)}
 	}
-	words := slices.AppendSeq([]string{d.Name, d.Label(), d.Model}, maps.Values(d.Tags))
+	words := slices.AppendSeq([]string{d.Model}, maps.Values(d.Tags))
 	r := &record{
 		id: d.ID, name: d.Name, address: d.Address.Name, label: d.Label(), model: d.Model, state: d.State,
 		place: known[path], senders: d.Seen.Senders, tags: d.Tags, labels: d.Labels,
 		fresh: d.State == inventory.Active && d.Author == "" && !d.Seen.Listed && time.Since(d.Seen.First) < newFor,
 		key:   natural.Key(cmp.Or(d.Label(), d.Name)), words: natural.Fold(strings.Join(words, " ")),
 	}
+	r.shown, r.sent = natural.Fold(cmp.Or(d.Label(), d.Name)), natural.Fold(d.Name)
 	r.first = d.Seen.First.UnixMilli()
 	if d.Lat != nil && d.Lon != nil {
 		r.position = &payload.Position{Lat: *d.Lat, Lon: *d.Lon}

@@ -117,7 +117,8 @@ func countTerms(rows []*row, typed string) map[term]int {
 		for name, value := range r.tags {
 			add(term{"tag." + name, value}, 1)
 		}
-		if part := cmp.Or(value, key); typed != "" && strings.Contains(r.words, part) {
+		part := cmp.Or(value, key)
+		if typed != "" && (strings.Contains(r.shown, part) || strings.Contains(r.sent, part)) {
 			add(term{"name", r.name}, 1)
 			add(term{"name", r.label}, 1)
 		}

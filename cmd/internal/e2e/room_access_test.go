@@ -88,7 +88,7 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.press("Grant a role")
 	r.fill("Name", "carl")
 	r.fill("Role", "Operator")
-	r.fill("Devices", "place=leased")
+	r.pick("leased")
 	r.sees("1 device")
 	r.audit("access-grant")
 	r.submit("Save")

@@ -30,7 +30,7 @@ var _ = job("create and preview a rule", func(r *room) {
 	}
 	r.open("alerts")
 	r.press("New rule")
-	r.fill("Devices", "place=dairy")
+	r.pick("dairy")
 	r.fill("Measure", "Temperature")
 	r.fill("Threshold", "8")
 	r.press("Preview")
@@ -62,7 +62,7 @@ var _ = job("create and preview a rule", func(r *room) {
 var _ = job("silence for next weekend", func(r *room) {
 	r.open("alerts/silences")
 	r.press("New silence")
-	r.fill("Devices", "place=school")
+	r.pick("school")
 	r.press("Later")
 	r.press("Next weekend")
 	r.fill("Note", "New <i>boiler</i>")
@@ -80,7 +80,7 @@ var _ = job("silence for next weekend", func(r *room) {
 	}
 
 	r.press("New silence")
-	r.fill("Devices", "place=gym")
+	r.pick("gym")
 	r.press("Every week")
 	r.press("Fri")
 	r.press("All day")

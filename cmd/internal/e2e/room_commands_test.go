@@ -46,7 +46,7 @@ var _ = job("switch a street's lights", func(r *room) {
 	l.install(r, "oak-street", "street-light-81")
 
 	r.press("Send a command")
-	r.fill("Devices", "place=elm-street")
+	r.pick("elm-street")
 	r.press("Switch on")
 	r.audit("command-dialog")
 	r.press("Continue")
@@ -68,7 +68,7 @@ var _ = job("switch a street's lights", func(r *room) {
 	r.open("commands/schedules")
 	r.press("New schedule")
 	r.fill("Name", "Elm Street off")
-	r.fill("Devices", "place=elm-street")
+	r.pick("elm-street")
 	r.press("Switch off")
 	r.fill("When", "At sunrise")
 	r.fill("Offset in minutes", "-15")

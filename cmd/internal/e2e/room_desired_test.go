@@ -6,7 +6,7 @@ var _ = job("set desired values", func(r *room) {
 	r.open("desired")
 	(&lamps{commands: map[string][]string{}}).install(r, "ash-street", "dimmer-1")
 	r.press("Set desired values")
-	r.fill("Devices", "place=ash-street")
+	r.pick("ash-street")
 	r.fill("Values", "brightness = 60")
 	r.sees("Save for 1 device")
 	r.audit("desired-dialog")

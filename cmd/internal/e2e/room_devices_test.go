@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/chromedp/chromedp/kb"
 )
 
 var _ = job("name and place a device", func(r *room) {
@@ -76,8 +74,7 @@ var _ = job("group by building", func(r *room) {
 		r.produce(relayed(fmt.Sprint("city/campus/temperature/room-", i), celsius, time.Now()))
 	}
 	r.open("devices")
-	r.fill("Selector", "place=campus")
-	r.keys(kb.Enter)
+	r.pickIn("Search", "campus")
 	r.until("[...document.querySelectorAll('tbody td:nth-child(2)')].map((e) => e.innerText).join() === " +
 		"'room-1,room-2,room-10'")
 	r.press("Select room-1")

@@ -37,10 +37,9 @@ func (r *room) meter(zone, name string, days int, used func(day time.Time) float
 }
 
 // explore selects the energy of some devices, on the page that meter has opened.
-func (r *room) explore(selector, timeRange string) {
+func (r *room) explore(place, timeRange string) {
 	r.t.Helper()
-	r.fill("Devices", selector)
-	r.keys(kb.Enter)
+	r.pick(place)
 	r.press("Energy")
 	r.fill("Time zone", "Europe/Paris")
 	r.fill("Time range", timeRange)
@@ -54,7 +53,7 @@ var _ = job("compare two weeks", func(r *room) {
 		}
 		return 12.5
 	})
-	r.explore("place=weeks", "Last week")
+	r.explore("weeks", "Last week")
 	r.fill("Compare with", "Previous period")
 	r.sees("Total 87.5 kWh +25% against 70 kWh")
 	r.audit("explore-compare")
@@ -105,7 +104,7 @@ func (r *room) checkCalendar() {
 var _ = job("show energy per day", func(r *room) {
 	r.meter("daily", "gym", 9, func(time.Time) float64 { return 4 })
 	r.meter("daily", "school", 9, func(time.Time) float64 { return 30 })
-	r.explore("place=daily", "Last 7 days")
+	r.explore("daily", "Last 7 days")
 	r.fill("Series", "One per device")
 	r.sees("Energy kWh per day", "gym 24 kWh", "school 180 kWh", "Total 204 kWh")
 	r.audit("explore-energy")
@@ -120,7 +119,7 @@ var _ = job("export a month", func(r *room) {
 	r.meter("monthly", "m17", 63, func(day time.Time) float64 { return float64(day.Day()) + 0.5 })
 	r.until(`fetch('api/v1/inventory/edit', {method: 'POST', headers: {'Content-Type': 'application/json'},
 		body: JSON.stringify({edits: [{device: 'm17@monthly', set: {display_name: 'Town hall'}}]})}).then((r) => r.ok)`)
-	r.explore("place=monthly", "Last month")
+	r.explore("monthly", "Last month")
 	r.fill("Series", "One per device")
 	r.sees("Town hall")
 	end := r.parisDay(1 - r.parisDay(0).Day())
@@ -143,7 +142,7 @@ var _ = job("build a department's screen", func(r *room) {
 	r.open("views")
 	r.press("New view")
 	r.fill("Name", name)
-	r.fill("Devices", "place=parks")
+	r.pick("parks")
 	r.submit("Create")
 	for _, kind := range []string{"Chart", "Table", "Map", "Alerts", "Value"} {
 		r.press("Add a panel")

@@ -38,7 +38,7 @@ var _ = job("give a threshold a unit", func(r *room) {
 		relayed("city/mill/load/pump", "800 W", at))
 	r.open("alerts")
 	r.press("New rule")
-	r.fill("Devices", "place=mill")
+	r.pick("mill")
 	r.fill("Measure", "Load")
 	r.until(`control('input', 'Unit')?.value === 'kW'`)
 	r.fill("Threshold", "100")

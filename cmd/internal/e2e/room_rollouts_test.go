@@ -37,7 +37,7 @@ var _ = job("watch a rollout stop", func(r *room) {
 	r.press("Start a rollout")
 	r.sees("lamp@2.1")
 	r.fill("Artifact", "lamp@2.1")
-	r.fill("Devices", "place=yew-street")
+	r.pick("yew-street")
 	r.audit("rollout-dialog")
 	r.press("Continue")
 	r.sees("lamp@2.1 will be installed on 2 devices.", "Stages of 1 + 1, beginning with street-light-91.")

@@ -48,7 +48,7 @@ func TestSingleSignOn(t *testing.T) {
 			r.press("Grant a role") // on the page at which the login began
 			r.fill("Kind of login", "Single sign-on group")
 			r.fill("Name", "north")
-			r.fill("Devices", "place=north")
+			r.pick("north")
 			r.submit("Save")
 			r.signOut()
 			r.signOn("carl")

@@ -53,6 +53,12 @@ export function DevicesPage({ path, query: given }) {
       <${DuplicatesNotice} />
       <${Card}>
         <div class="device-filters">
+          <div role="search">
+            <${SelectorField} label=${common("search")} value=${typed} onChange=${setTyped} search=${query.q || ""}
+              onSearch=${(/** @type {string} */ q) => setQuery({ q, offset: null }, true)}
+              onCommit=${(/** @type {string} */ text) => text !== (select || "") &&
+                change({ select: text, q: null, offset: null })} />
+          </div>
           <div class="chips" role="group" aria-label=${common("state")}>
             ${statuses.filter((s) => s === "all" || s === status || data?.counts[s]).map((s) => html`
               <button key=${s} type="button" aria-pressed=${s === (status || "all")}
@@ -62,9 +68,6 @@ export function DevicesPage({ path, query: given }) {
             ${measure && removable("measure", t("withMeasure", { name: measureName(measure) }))}
             ${box && removable("box", t("inView"))}
           </div>
-          <${SelectorField} label=${t("filter")} value=${typed} onChange=${setTyped}
-            onCommit=${(/** @type {string} */ text) => text !== (select || "") &&
-              change({ select: text, offset: null })} />
         </div>
         <${Table} label=${common("devices")} rows=${data?.devices} total=${data?.total} error=${error}
           columns=${[selecting && selectColumn(data?.devices || [], chosen, choose), ...deviceColumns(measure)]}

@@ -3,7 +3,7 @@ import { words } from "../ui/index.js";
 export const t = words({
   en: {
     desired: "Desired values",
-    list: "List", presence: "Connections", messages: "Unrecognised messages", values: "Values", filter: "Selector",
+    list: "List", presence: "Connections", messages: "Unrecognised messages", values: "Values",
     none: "No matching devices.", more: "+{n}", withMeasure: "With {name}", inView: "In the map's area",
     clearFilter: "Remove the filter {name}", add: "Add device", import: "Import", export: "Export",
     select: "Select {name}", selectPage: "Select this page", selected: "{n} selected", selectAll: "Select all {n}",
@@ -63,7 +63,7 @@ export const t = words({
   },
   fr: {
     desired: "Valeurs souhaitées",
-    list: "Liste", presence: "Connexions", messages: "Messages non reconnus", values: "Valeurs", filter: "Sélecteur",
+    list: "Liste", presence: "Connexions", messages: "Messages non reconnus", values: "Valeurs",
     none: "Aucun appareil correspondant.", more: "+{n}", withMeasure: "Avec {name}", inView: "Dans la zone de la carte",
     clearFilter: "Retirer le filtre {name}", add: "Ajouter", import: "Importer", export: "Exporter",
     select: "Sélectionner {name}", selectPage: "Sélectionner cette page",

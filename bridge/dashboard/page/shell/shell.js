@@ -119,26 +119,25 @@ function Preferences() {
       onClick=${choose("theme", theme, themes[(themes.indexOf(theme.value) + 1) % themes.length])} />`;
 }
 
-// Search filters the list of devices, and opens it from any other page.
+// Search opens the list of devices, whose own field then takes over.
 function Search() {
-  const { path, query } = route.use(), here = path === "devices" || path === "found", input = useRef();
+  const { path } = route.use();
   useEffect(() => {
     const pressed = (/** @type {KeyboardEvent} */ e) => {
       const typing = /** @type {Element} */ (e.target).closest("input, textarea, select, dialog");
       if (e.key !== "/" || e.ctrlKey || e.metaKey || typing) return;
       e.preventDefault();
-      input.current.focus();
+      /** @type {HTMLElement} */ (document.querySelector("[role=search] input")).focus();
     };
     addEventListener("keydown", pressed);
     return () => removeEventListener("keydown", pressed);
   }, []);
-  const typed = (/** @type {any} */ { target: { value: q } }) =>
-    here ? setQuery({ q, offset: null }, true) : go("devices", { q });
+  if (path === "devices" || path === "found") return html`<span class="grow" />`;
   return html`
     <div role="search">
       <${Icon} name="search" />
-      <input ref=${input} type="search" autocomplete="off" spellcheck=${false} maxlength="200" aria-label=${t("search")}
-        placeholder=${t("search")} value=${here && query.q || ""} onInput=${typed} />
+      <input type="search" autocomplete="off" spellcheck=${false} maxlength="200" aria-label=${t("search")}
+        placeholder=${t("search")} onInput=${(/** @type {any} */ e) => go("devices", { q: e.target.value })} />
     </div>`;
 }
 

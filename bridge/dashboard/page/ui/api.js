@@ -1,6 +1,7 @@
 // Requests to the bridge, and the session. All URLs are relative, because a proxy may add a sub-path.
 import { store, useEffect, useState } from "./html.js";
 import { withQuery } from "./route.js";
+import { selectorProblem } from "./terms.js";
 import { common } from "./words.js";
 
 // This is longer than the bridge may take to check a password.
@@ -47,7 +48,7 @@ async function request(url, options, timeoutMs = requestTimeoutMs) {
   let why = `${response.status} ${response.statusText}`;
   try { why = JSON.parse(text).error || why; } catch { /* a proxy's error page */ }
   if (response.status === 401) session.set(null);
-  throw new ApiError(why, response.status);
+  throw new ApiError(selectorProblem(why), response.status);
 }
 /** @param {string} url from api() @param {AbortSignal} [signal] */
 export const get = (url, signal) => request(url, { signal });

@@ -10,4 +10,5 @@ export * from "./parts.js";
 export * from "./route.js";
 export * from "./selector.js";
 export * from "./table.js";
+export * from "./terms.js";
 export * from "./words.js";
