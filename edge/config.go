@@ -12,6 +12,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/proxy"
 	targets "sluice/edge/internal/publish"
 	"sluice/edge/internal/shadow"
 	"sluice/edge/internal/update"
@@ -30,6 +31,8 @@ type Config struct {
 	HTTP    http.Config   `yaml:"http"`
 	Buffer  BufferConfig  `yaml:"buffer"`
 	Routing []ingest.Rule `yaml:"routing"`
+
+	ProxyProtocol proxy.Config `yaml:"proxyProtocol"`
 	// Name of the [pool](../devices/duplicates.md#gateway-pools) of gateways behind one address. Give them all the same
 	// name, so that a device that reconnects to another of them stays one device.
 	Pool string `yaml:"pool"`
@@ -122,6 +125,9 @@ func (c *Config) Validate() error {
 	if c.HTTP.TLSListen != "" && !c.MQTT.TLS.Usable() {
 		return errors.New("http.tlsListen: requires mqtt.tls.cert and mqtt.tls.key")
 	}
+	if err := c.ProxyProtocol.Validate(); err != nil {
+		return fmt.Errorf("proxyProtocol.%w", err)
+	}
 	if err := c.Devices.Validate(); err != nil {
 		return fmt.Errorf("devices.%w", err)
 	}
@@ -160,6 +166,9 @@ func (c *Config) Validate() error {
 	}
 	if err := c.Sparkplug.Validate(); err != nil {
 		return fmt.Errorf("sparkplug.%w", err)
+	}
+	if c.AllowAnonymous == nil && c.Users == "" && len(c.ProxyProtocol.From) > 0 {
+		return errors.New("proxyProtocol: requires `users` or `allowAnonymous`, because devices come from other machines")
 	}
 	if c.AllowAnonymous == nil && c.Users == "" && !c.local() {
 		return errors.New("users: a listener is not on localhost, but no authentication is configured. " +

@@ -26,6 +26,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/proxy"
 	targets "sluice/edge/internal/publish"
 	"sluice/edge/internal/shadow"
 	"sluice/edge/internal/update"
@@ -191,16 +192,17 @@ func (g *Gateway) open(fs vfs.FS) (err error) {
 		return err
 	}
 	parts = append(parts, twoWay...)
+	balancers := proxy.New(g.config.ProxyProtocol, g.refusals)
 	if g.mqtt, err = mqtt.Open(g.config.MQTT, mqtt.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, StateFile: filepath.Join(dir, "sessions.db"), Logger: g.logger.With("component", "mqtt"),
 		FormatFinal: g.formatFinal, FormatAllows: g.formatAllows, Refusals: g.refusals, Listen: g.listen,
-		Presence: g.presence, Commands: g.commands, Shadows: g.shadows, FS: fs,
+		Presence: g.presence, Commands: g.commands, Shadows: g.shadows, FS: fs, Balancers: balancers,
 	}); err != nil {
 		return err
 	}
 	if g.http, err = http.Open(g.config.HTTP, http.Options{
 		Door: g.door, Journal: g.journal, Devices: g.devices, TLS: secure, Refusals: g.refusals, Logger: g.logger.With("component", "http"), Exposition: g.exposition,
-		Listen: g.listen, Presence: g.presence, Commands: g.commands,
+		Listen: g.listen, Presence: g.presence, Commands: g.commands, Balancers: balancers,
 	}); err != nil {
 		return err
 	}

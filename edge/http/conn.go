@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"sluice/edge/listener"
@@ -213,7 +214,8 @@ func (c *conn) readHead() error {
 
 // noHandshake tells of TLS that did not come about, as with a certificate that has expired.
 func (c *conn) noHandshake(err error) {
-	if t, ok := c.Conn.(*tls.Conn); ok && !t.ConnectionState().HandshakeComplete && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET)
+	if t, ok := c.Conn.(*tls.Conn); ok && !t.ConnectionState().HandshakeComplete && !hungUp {
 		c.server.refusals.Add(rejected.Device{Kind: "connection", Address: c.RemoteAddr().String(), Reason: err.Error()})
 	}
 }

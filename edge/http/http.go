@@ -23,6 +23,7 @@ import (
 	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/proxy"
 	"sluice/edge/listener"
 	"sluice/edge/presence"
 	"sluice/edge/rejected"
@@ -56,6 +57,8 @@ type Options struct {
 	Presence *presence.Tracker // nil: disabled
 	Commands *command.Queue    // nil: disabled; requires Presence
 	Listen   listener.Func     // nil: the operating system's listeners
+
+	Balancers *proxy.Balancers // nil: none
 	// Exposition gives the text of /metrics its final form. Nil leaves it as the components write it.
 	Exposition func(written []byte) []byte
 }
@@ -134,13 +137,13 @@ func Open(c Config, o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for http: %w", err)
 	}
-	s.listener = acceptor{limiter.Listener(l, false), s}
+	s.listener = acceptor{limiter.Listener(o.Balancers.Allow(l), false), s}
 	if c.TLSListen != "" {
 		if l, err = o.Listen.Open(c.TLSListen, o.Logger); err != nil {
 			s.listener.Close()
 			return nil, fmt.Errorf("listen for https: %w", err)
 		}
-		s.secure = acceptor{tls.NewListener(limiter.Listener(l, true), o.TLS), s}
+		s.secure = acceptor{tls.NewListener(limiter.Listener(o.Balancers.Require(l), true), o.TLS), s}
 	}
 	s.server = &fasthttp.Server{
 		Handler: s.handle, Name: "sluice", MaxRequestBodySize: c.MaxBodyBytes, Concurrency: connectionsMax,

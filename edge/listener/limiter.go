@@ -309,6 +309,9 @@ func TCP(nc net.Conn) *net.TCPConn {
 	if c := connOf(nc); c != nil {
 		nc = c.Conn
 	}
+	if proxied, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		nc = proxied.NetConn()
+	}
 	t, _ := nc.(*net.TCPConn)
 	return t
 }

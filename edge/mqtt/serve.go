@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -180,6 +181,8 @@ func (c *conn) stranger(first byte) error {
 	switch {
 	case first == 0x16:
 		why.detail = "the client uses TLS, but this port does not"
+	case first == '\r' || bytes.HasPrefix(c.buf[c.from:c.to], []byte("PROXY ")):
+		why.detail = "the client uses the PROXY protocol, but its address is not in proxyProtocol.from"
 	case first >= 'A' && first <= 'Z':
 		why.detail = "the client uses HTTP, but this port serves MQTT"
 		const text = "this port serves MQTT; MQTT over WebSocket and HTTP have their own ports\n"

@@ -32,6 +32,7 @@ import (
 	"sluice/edge/command"
 	"sluice/edge/device"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/proxy"
 	"sluice/edge/internal/shadow"
 	"sluice/edge/listener"
 	"sluice/edge/presence"
@@ -52,6 +53,7 @@ type Options struct {
 	Commands  *command.Queue    // nil: disabled; requires Presence
 	Shadows   *shadow.Store     // nil: disabled; requires Presence
 	Listen    listener.Func     // nil: the operating system's listeners
+	Balancers *proxy.Balancers  // nil: none
 	// FormatFinal says whether the journal may get notes that release 0.1 cannot read; nil: it may.
 	FormatFinal func() bool
 	// FormatAllows reports whether the formats of a later version may be written; nil: they may.
@@ -151,7 +153,7 @@ func Open(c Config, o Options) (_ *Server, err error) {
 	o.Door.Serve(s)
 	o.Door.Buffer().OnDeliver(s.handOut)
 	o.Devices.OnChange(s.followDevices)
-	if err = s.listen(o.TLS); err != nil {
+	if err = s.listen(o.TLS, o.Balancers); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -191,14 +193,14 @@ func (s *Server) handOutOwn(own []byte) error {
 	return nil
 }
 
-func (s *Server) listen(secure *tls.Config) error {
+func (s *Server) listen(secure *tls.Config, balancers *proxy.Balancers) error {
 	listen := func(addr string, secure bool) (net.Listener, error) {
 		l, err := s.network.Open(addr, s.logger)
 		if err != nil {
 			return nil, fmt.Errorf("listen for mqtt: %w", err)
 		}
 		s.bound = append(s.bound, l)
-		s.listeners = append(s.listeners, s.limiter.Listener(l, secure))
+		s.listeners = append(s.listeners, s.limiter.Listener(balancers.Require(l), secure))
 		return l, nil
 	}
 	if s.config.Listen != "" {
@@ -231,7 +233,7 @@ func (s *Server) listen(secure *tls.Config) error {
 		}
 		s.bound = append(s.bound, l)
 		*web.to = l.Addr()
-		if l = s.limiter.Listener(l, web.tls != nil); web.tls != nil {
+		if l = s.limiter.Listener(balancers.Require(l), web.tls != nil); web.tls != nil {
 			l = tls.NewListener(l, web.tls)
 		}
 		s.webs = append(s.webs, newWebServer(s, l))

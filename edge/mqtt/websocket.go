@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -51,6 +52,9 @@ type handshakes struct{ server *Server }
 func (h handshakes) Write(line []byte) (int, error) {
 	if _, rest, ok := strings.Cut(string(line), " handshake error from "); ok {
 		address, reason, _ := strings.Cut(strings.TrimSpace(rest), ": ")
+		if reason == io.EOF.Error() || strings.HasSuffix(reason, syscall.ECONNRESET.Error()) { // as health checks do
+			return len(line), nil
+		}
 		if strings.HasSuffix(reason, os.ErrDeadlineExceeded.Error()) {
 			reason = h.server.connectTimeout(noHandshake).Error()
 		}
