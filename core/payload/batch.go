@@ -55,6 +55,13 @@ type Batch struct {
 	Named bool
 	// Ignored is set if the message is understood and is not meant to contain readings, such as a command.
 	Ignored bool
+	// Guessed is set if the readings were found in a document that no mapping, profile or schema describes.
+	Guessed bool
+	// Revised is set if Input.EarlierRules may give readings other names or times.
+	Revised bool
+	// Identifiers are the fields that may tell devices apart, but name none, if Input.Identifiers is set. Their text is
+	// valid as long as the message is.
+	Identifiers []Identifier
 	// LocalTime is the first time without an offset that was taken to be the present, or 0.
 	LocalTime int64
 	// Filter selects the measures to keep. The others are dropped without a warning. It may be nil.
@@ -63,8 +70,15 @@ type Batch struct {
 	bytes int
 }
 
+// Identifier is a field such as a numeric id, which applies to Readings[From:To] of its batch.
+type Identifier struct {
+	Field    string // its path; within an array, it begins with "[]."
+	Value    string
+	From, To int
+}
+
 // Reset empties the batch and keeps its memory.
-func (b *Batch) Reset() { *b = Batch{Readings: b.Readings[:0]} }
+func (b *Batch) Reset() { *b = Batch{Readings: b.Readings[:0], Identifiers: b.Identifiers[:0]} }
 
 // Full reports whether the batch has reached a limit and rejects further readings.
 func (b *Batch) Full() bool {

@@ -170,6 +170,12 @@ type Input struct {
 	FixedNanos int32
 	// Keep reports whether a field that would otherwise be omitted, such as text, is a reading. It may be nil.
 	Keep func(path string) bool
+	// Unmapped is set if no mapping matches, although Keep is set.
+	Unmapped bool
+	// EarlierRules turns off the rules that set Batch.Revised.
+	EarlierRules bool
+	// Identifiers asks for Batch.Identifiers.
+	Identifiers bool
 	// Numeral reports whether a field that a schema declares as text is read as a number if it is one. It may be nil.
 	Numeral func(path string) bool
 	// States asks for Batch.States.

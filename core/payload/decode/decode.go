@@ -64,6 +64,8 @@ type Result struct {
 	WantStates bool
 
 	decoder  *Decoder // set only for a Resolver
+	identify bool     // the Resolver needs Identifiers
+	earlier  bool     // see payload.Input.EarlierRules
 	in       payload.Input
 	arena    payload.Arena
 	city     City
@@ -109,7 +111,7 @@ func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil
 	out.in, out.unframed = payload.Input{Message: *m, Timezone: d.timezone, States: out.WantStates}, nil
-	out.typed = false
+	out.in.Identifiers, out.in.EarlierRules, out.typed = out.identify, out.earlier, false
 	out.locate()
 	if m.Value == nil || m.Header(payload.HeaderDecoded) != nil {
 		out.Ignored = true // a tombstone, or an original whose readings have records of their own
@@ -148,7 +150,7 @@ func (d *Decoder) decodePlain(out *Result) {
 		out.Unused = slices.Sorted(maps.Keys(cmp.Or(mp.own, mp).Fields))
 	}
 	if err := mp.decode(out); err != nil {
-		out.Readings, out.States, out.Err = out.Readings[:0], nil, err
+		out.Readings, out.States, out.Identifiers, out.Err = out.Readings[:0], nil, nil, err
 		mp.bareState(out)
 	}
 	d.finish(out)
@@ -178,6 +180,7 @@ var errDefect = errors.New("the decoder failed on this payload; please report it
 func (r *Result) recover() {
 	if cause := recover(); cause != nil {
 		r.Readings, r.States, r.Ignored, r.Err = r.Readings[:0], nil, false, fmt.Errorf("%w: %v", errDefect, cause)
+		r.Identifiers = nil
 	}
 }
 
@@ -369,6 +372,9 @@ func (d *Decoder) finish(out *Result) {
 			out.Readings[kept] = *r
 		}
 		kept++
+	}
+	if kept < len(out.Readings) {
+		out.Identifiers = out.Identifiers[:0] // their positions have changed
 	}
 	out.Readings = out.Readings[:kept]
 	d.finishStates(out)

@@ -57,3 +57,27 @@ func fromHex(t *testing.T, text string) string {
 	}
 	return string(b)
 }
+
+func TestOnlyUnknownShapesAreGuessed(t *testing.T) {
+	mapped := decoderOf(t, "mappings: [{name: m, match: {filter: mapped}}]")
+	for _, d := range []*Decoder{mapped, mapped.WithText([]string{"mode"})} {
+		for _, c := range []struct {
+			topic, payload string
+			guessed        bool
+		}{
+			{"plant/7", `{"a":{"b":1}}`, true},
+			{"mapped", `{"a":{"b":1}}`, false},
+			{"tele/plug/SENSOR", `{"ENERGY":{"Power":1}}`, false},
+			{"plant/7/level", `{"value":1,"unit":"m"}`, false},
+			{"plant/7/level", `1`, false},
+			{"plant/7", `[{"n":"level","v":1}]`, false},
+			{cityKey, `{"value":1,"rssi":-70}`, false},
+		} {
+			var r Result
+			d.Decode(message(c.topic, c.payload), &r)
+			if r.Guessed != c.guessed || len(r.Readings) == 0 {
+				t.Errorf("%s %s: %d readings, guessed: %t", c.topic, c.payload, len(r.Readings), r.Guessed)
+			}
+		}
+	}
+}

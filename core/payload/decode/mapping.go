@@ -21,6 +21,7 @@ type mapping struct {
 	// hasValues is set if a field rule replaces values. A payload that is a word is then read as text.
 	hasValues bool
 	topicText bool // see Decoder.WithTopicText
+	unmapped  bool // it stands for noMapping, and only keeps text
 	// base is the profile's mapping that this one extends, and own the user's. Both are nil unless it extends one.
 	base, own *mapping
 
@@ -82,6 +83,7 @@ func (mp *mapping) configure(out *Result) {
 	if in.FixedTime = slices.Contains(mp.Time, recordTime); !in.FixedTime && len(mp.Time) > 0 {
 		in.TimeFields, in.Timezone = mp.Time, cmp.Or(in.Timezone, time.UTC)
 	}
+	in.Unmapped = mp.unmapped
 	if in.Keep = mp.keeps; out.typed {
 		in.Numeral = mp.wantsNumber
 	}

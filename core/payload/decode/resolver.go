@@ -32,12 +32,27 @@ func (s *Source) WithResolver(resolver Resolver) *Source {
 func (d *Decoder) Resolver() Resolver { return d.resolver }
 
 func (d *Decoder) decodeAndResolve(m *payload.Message, out *Result) {
-	plain := *d
-	plain.resolver, plain.devices = nil, nil // the resolver needs the zones that the devices report
-	plain.Decode(m, out)
+	d.decodeForResolver(m, out)
 	out.decoder = d
 	d.resolver.Resolve(m, d.devices, out)
 	out.decoder = nil
+}
+
+func (d *Decoder) decodeForResolver(m *payload.Message, out *Result) {
+	plain := *d
+	plain.resolver, plain.devices = nil, nil // the resolver needs the zones that the devices report
+	out.identify = true
+	plain.Decode(m, out)
+	out.identify = false
+}
+
+// Earlier returns the readings of the same message without the rules that set Revised. Only a Resolver may call it.
+func (r *Result) Earlier(m *payload.Message) *payload.Batch {
+	out := &Result{WantStates: r.WantStates, earlier: true}
+	if r.decoder != nil {
+		r.decoder.decodeForResolver(m, out)
+	}
+	return &out.Batch
 }
 
 // MappedZone returns the zone that one of the user's mappings gives to every message of an MQTT topic, or "" if it

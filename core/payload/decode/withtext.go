@@ -16,6 +16,7 @@ func (d *Decoder) WithText(patterns []string) *Decoder {
 		for _, mp := range append(slices.Clip(mappings), noMapping) {
 			c := *mp
 			c.Text, c.hasValues = slices.Concat(mp.Text, patterns), true
+			c.unmapped = mp.unmapped || mp == noMapping
 			out = append(out, &c)
 		}
 		return out

@@ -19,7 +19,9 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 	sample := s
 	sample.Measure, sample.top, sample.element = path, true, true
 	simultaneous := w.simultaneous(n, path != "" && path == s.Measure)
-	unnamed := 0
+	unnamed, titles := 0, []string(nil)
+	w.lists++
+	defer func() { w.lists-- }()
 	for i := range n.Children {
 		element := &n.Children[i]
 		if element.Shape == payload.Array && len(element.Children) == 2 && w.isTime(&element.Children[0]) {
@@ -35,13 +37,22 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 			var buf [fieldsTypical]role
 			var f fields
 			w.classify(element, &sample, &f, buf[:0])
-			if cmp.Or(f.of[name], f.of[part], f.of[device], f.of[sensor]) != nil ||
-				len(n.Children) == 1 && f.of[id] == nil || f.of[clock] != nil && !simultaneous {
+			if cmp.Or(f.of[name], f.of[part], f.of[device], f.of[sensor]) != nil {
 				w.node(element, sample)
 				continue
 			}
-			if id := f.of[id].Text(); id != "" && (len(id) < hashBytesMin || isName(id)) {
+			isSample := len(n.Children) == 1 && f.of[id] == nil || f.of[clock] != nil && !simultaneous
+			title := w.elementTitle(element, &f, isSample)
+			switch id := f.of[id].Text(); {
+			case isSample:
+				w.titledNode(element, sample, title)
+				continue
+			case id != "" && (len(id) < hashBytesMin || isName(id)):
 				key = id
+			case title != "" && len(titles) < arrayMax && !slices.Contains(titles, title):
+				titles = append(titles, title)
+				w.titledNode(element, sample, title)
+				continue
 			}
 		}
 		if unnamed++; unnamed > arrayMax {
@@ -53,6 +64,13 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 		indexed.Unit, indexed.inferredUnit, indexed.element = s.Unit, s.inferredUnit, true
 		w.node(element, indexed)
 	}
+}
+
+// titledNode adds an element below its title, which may be empty.
+func (w *walker) titledNode(n *payload.Node, s scope, title string) {
+	s.Measure = join(s.Measure, title)
+	w.revise(title != "")
+	w.node(n, s)
 }
 
 // simultaneous reports whether the elements are different sensors rather than samples of one. The first two must have

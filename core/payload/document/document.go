@@ -36,6 +36,9 @@ type walker struct {
 	out   *payload.Batch
 	timed bool // a time field was found
 	enums int  // the readings that are symbols of an enum
+	lists int  // the arrays around the current node
+
+	pending []payload.Identifier // of the enclosing message and elements, whose readings are not all known yet
 }
 
 // scope is what a node inherits from its ancestors. Measure holds the node's path.
@@ -122,6 +125,9 @@ func (w *walker) leaf(n *payload.Node, s scope, keepText bool) {
 	} else if numeric && s.Unit == "" && s.inferredUnit != "" {
 		s.Unit, s.UnitInferred = s.inferredUnit, true
 	}
+	if s.Measure != "" && n.Declared == payload.Undeclared && w.guesses() && !w.in.City {
+		w.out.Guessed = true
+	}
 	w.out.Add(s.Reading)
 }
 
@@ -137,6 +143,12 @@ func (w *walker) object(n *payload.Node, s scope) {
 	var f fields
 	roles := w.classify(n, &s, &f, buf[:0])
 	root, before := n == w.in.Document, len(w.out.Readings)-w.enums
+	if w.in.Identifiers && w.guesses() && !w.in.City {
+		if root || s.element {
+			defer w.closeIdentifiers(len(w.pending), len(w.out.Readings))
+		}
+		w.noteIdentifiers(n, &f, roles, s.Measure)
+	}
 	// Under a city key, the topic names a "value" object and the record times it.
 	s.fixed = s.fixed || w.in.City && root && f.of[value] != nil
 	w.describe(n, &f, roles, &s)
@@ -148,8 +160,10 @@ func (w *walker) object(n *payload.Node, s scope) {
 				s.Measure = join(s.Measure, kind.Text())
 			}
 		}
-		if s.element && f.of[name] != nil && w.guesses() {
-			s.Measure = join(s.Measure, phaseOf(n))
+		if s.element && f.of[name] != nil && w.revises() {
+			phase := phaseOf(n)
+			s.Measure = join(s.Measure, phase)
+			w.revise(phase != "")
 		}
 	}
 	if !w.fits(&s) {
@@ -218,8 +232,9 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		return
 	}
 	switch {
-	case n.Shape == payload.Object && isAddress(n.Key) && w.guesses() && !w.in.City:
+	case n.Shape == payload.Object && isAddress(n.Key) && w.revises():
 		s.Device, s.Measure, s.top = within(s.Device, n.Key), "", true
+		w.revise(true)
 	case n.Shape == payload.Object:
 		s.top = outer.top && r == list
 	case f.of[value] != nil && outer.Measure == "" && !container && isStatistic(n.Key):
@@ -228,6 +243,9 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 		s.Unit, s.Quality = f.of[unit].Text(), qualityText(f.of[quality])
 	case f.of[value] == nil && !container && f.of[unit] != nil && sharesUnit(n.Key):
 		s.inferredUnit = f.of[unit].Text()
+	}
+	if container && w.guesses() && f.of[value] == nil && f.measures == 0 && (r == list || unwrap(n) != n) {
+		s.inferredUnit = cmp.Or(f.of[unit].Text(), outer.Unit) // {"unit": "W", "last": {"value": 3}}
 	}
 	s.inferredUnit = cmp.Or(s.inferredUnit, unitInName(n.Key))
 	if f.unitFields && len(parent.Children) <= unitSearchMax {
@@ -283,7 +301,8 @@ func qualityText(n *payload.Node) string {
 func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
 	for i, r := range roles {
 		child := &n.Children[i]
-		labels := r == measure || r == id || r == identifier || r == device || r == sensor || r == part
+		labels := r == measure || r == id || r == identifier || r == device || r == sensor || r == part ||
+			r == conventional
 		if labels && s.top && child.Value.Kind() == payload.Text &&
 			child != f.of[name] && child != f.of[part] && child != f.of[device] && child != f.of[sensor] {
 			w.label(child, r, s)
@@ -299,9 +318,6 @@ func (w *walker) describe(n *payload.Node, f *fields, roles []role, s *scope) {
 	}
 	if !w.in.City {
 		s.Device = within(within(s.Device, f.of[device].Text()), f.of[sensor].Text())
-	}
-	if !w.in.City && s.Device == "" && w.guesses() {
-		s.Device = resourceOf(n)
 	}
 }
 

@@ -42,6 +42,9 @@ func (w *walker) classify(n *payload.Node, s *scope, f *fields, roles []role) []
 	f.settleValue(n != w.in.Document)
 	f.settleNames(s)
 	f.inheritTime(s)
+	if w.revises() {
+		w.settleRevised(n, s, f, roles)
+	}
 	if named := f.of[name]; named != nil && w.in.Omit != nil && w.omits(join(s.Measure, named.Key)) {
 		f.of[name] = nil // the mapping uses the field for something else
 	}
@@ -116,7 +119,13 @@ func (w *walker) term(n *payload.Node) term {
 		return term{role: w.timeRole(n, clock)}
 	}
 	t := termOf(n.Key)
-	switch kind := identifyingKind(n); {
+	kind := identifyingKind(n)
+	if t.role == conventional && (!w.revises() || n.Text() == "" || kind != payload.Text && kind != payload.Integer) {
+		t = termOfSuffix(n.Key)
+	} else if t.role == conventional {
+		w.revise(termOfSuffix(n.Key).role == measure && isNumeric(n)) // it was a reading
+	}
+	switch {
 	case n.Declared >= payload.DeclaredTime:
 		return w.declaredTerm(n, t)
 	case t.role >= clock && t.role <= duration:

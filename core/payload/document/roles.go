@@ -26,6 +26,7 @@ const (
 	device
 	sensor // a part of a device, which becomes a device of its own
 	id
+	conventional // deviceMac: the device, if no other field names one
 	identifier
 	frame    // an identifier which shows that the text in "data" is an encoded radio frame
 	metadata // an object whose time and device apply to its parent
@@ -51,7 +52,7 @@ var vocabulary = []struct {
 	{shortValue, "v body"},
 	{unit, "unit units u uom unitofmeasure unitofmeasurement unitcode engunit engunits"},
 	{quality, "quality q qc"},
-	{name, `tagpath propertyalias resourcename measurand measure measurement metric variable parameter quantity
+	{name, `tagpath propertyalias resourcename measure measurement metric variable parameter quantity
 		property tagname name n tag displayname key valuetype sensortype type label`},
 	{part, "measurementid datasetwriterid channel address addr port"},
 	// The time of the measurement ranks before a time without a qualifier, and a time of delivery ranks last.
@@ -90,6 +91,11 @@ var terms = func() map[string]term {
 			m[n] = term{group.role, uint16(2 * len(m))}
 		}
 	}
+	for _, n := range deviceNames() {
+		if _, known := m[n]; !known {
+			m[n] = term{conventional, uint16(2 * len(m))}
+		}
+	}
 	return m
 }()
 
@@ -125,7 +131,12 @@ func termOf(key string) term {
 		}
 		return t
 	}
+	return termOfSuffix(key)
+}
+
+func termOfSuffix(key string) term {
 	switch {
+	case !hasSeveralWords(key):
 	case endsWithWord(key, "id", "identifier", "uuid", "eui", "version", "mac", "addr", "address"):
 		return term{role: identifier}
 	case endsWithWord(key, "timestamp", "hex", "token", "password", "secret"):
@@ -144,6 +155,15 @@ func endsWithWord(key string, words ...string) bool {
 	for _, word := range words {
 		at := len(key) - len(word)
 		if at >= 1 && key[at]|' ' == word[0] && startsWord(key, at) && strings.EqualFold(key[at:], word) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasSeveralWords(key string) bool {
+	for at := 1; at < len(key); at++ {
+		if startsWord(key, at) {
 			return true
 		}
 	}
