@@ -170,7 +170,7 @@ func (c *consumer) take(r *feed.Record) {
 	now, again, m, result := c.model.now(), r.Offset < p.next, r.Message, r.Result
 	p.next = max(p.next, r.Offset+1)
 	in := message{readings: result.Readings, Arrival: history.ArrivalOf(m, result, now), again: again}
-	in.record, in.topic, in.warnings = m, result.Source, result.Warnings
+	in.record, in.topic, in.warnings, in.guessed = m, result.Source, result.Warnings, result.Guessed
 	first, refusal := c.model.add(&in)
 	if len(result.Faults) > 0 {
 		c.model.addFaults(result.Faults, in.Time)

@@ -122,7 +122,7 @@ func TestDevicesWithoutAZone(t *testing.T) {
 	for i := range want.Devices {
 		d := &want.Devices[i]
 		d.Device, d.Time, d.Received, d.Lat, d.Lon = "plant/7", ms, ms, &lat, &lon
-		d.Measured = ms
+		d.Measured, d.Guessed = ms, true
 	}
 	var got searchResult
 	b.get("/api/v1/devices?device=plant/7", &got)

@@ -61,6 +61,7 @@ type storedSeries struct {
 	Quality  string            `cbor:"4,keyasint,omitempty"`
 	Position *payload.Position `cbor:"5,keyasint,omitempty"`
 	Text     *storedText       `cbor:"6,keyasint,omitempty"`
+	Guessed  bool              `cbor:"7,keyasint,omitempty"`
 }
 
 type storedText struct {
@@ -84,7 +85,7 @@ var detailsDecoder = func() cbor.DecMode {
 func (d *device) store(out *storedDevice) {
 	*out = storedDevice{d.zone, d.id, d.message, d.clock.Offset, out.Series[:0], d.registryID}
 	for _, s := range d.series {
-		one := storedSeries{s.measure(), s.topic, s.labels, s.names.quality, s.position, nil}
+		one := storedSeries{s.measure(), s.topic, s.labels, s.names.quality, s.position, nil, s.is(guessed)}
 		if s.kind() == payload.Text {
 			one.Text = &storedText{s.value().String(), s.time, s.received(), s.pace(), s.is(separate)}
 		}
@@ -126,6 +127,7 @@ func (m *model) restoreDeviceLocked(stored *storedDevice, list *devicelist.List,
 		}
 		if s != nil {
 			s.setQuality(one.Quality)
+			s.set(guessed, one.Guessed)
 			s.setSource(source{s.sender, one.Topic, one.Labels, cmp.Or(s.position, one.Position)})
 		}
 	}

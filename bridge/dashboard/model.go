@@ -111,6 +111,7 @@ type message struct {
 	record   *payload.Message // valid only during add; may be nil
 	topic    string           // the MQTT topic
 	warnings []string         // of the decoder
+	guessed  bool             // see payload.Batch.Guessed
 	again    bool             // it was counted before a reload
 	conflict string           // set by add if a unit differs from that of the zone
 }
@@ -256,6 +257,7 @@ func (m *model) updateLocked(s *series, r *payload.Reading, in *message) bool {
 			quality = payload.QualityBad // the window closed after the device had failed
 		}
 		s.setQuality(quality)
+		s.set(guessed, in.guessed)
 		s.setSource(source{s.sender, d.message.Topic, r.Labels, cmp.Or(r.Position, s.position)})
 	}
 	s.setLatest(&l, window)

@@ -36,6 +36,7 @@ type found struct {
 	Text     string   `json:"text,omitempty"` // the exact value, unless the type is number
 	Name     string   `json:"name,omitempty"`
 	Quality  string   `json:"quality,omitempty"`
+	Guessed  bool     `json:"guessed,omitempty"` // no mapping, profile or schema describes its messages
 	Lat      *float64 `json:"lat,omitempty"`
 	Lon      *float64 `json:"lon,omitempty"`
 	Received int64    `json:"received"` // the last arrival
@@ -215,6 +216,7 @@ func (s *series) found(nowMs int64) found {
 		Measured: s.measured(), Gateway: s.device.message.Gateway, ClockError: s.device.clock.Offset,
 	}
 	out.Interval, out.Window = s.pauses.Held, (*windowOut)(s.window)
+	out.Guessed = s.is(guessed)
 	if s.kind() != payload.Number {
 		out.Text = s.value().String()
 	}

@@ -64,6 +64,7 @@ const (
 	mapped                      // it has had one with the current mappings
 	pooled                      // it is a member of its zone's measure
 	confirmed                   // by the restore that is running
+	guessed                     // see payload.Batch.Guessed
 )
 
 func (s *series) is(f flags) bool { return s.flags&f != 0 }

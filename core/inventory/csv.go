@@ -26,7 +26,7 @@ var synonyms = map[string]string{
 	"expected_interval": "interval", "intervalle": "interval",
 }
 
-var ofMeasure = regexp.MustCompile(`^(label|unit|kind|range|sentinels)\..`)
+var ofMeasure = regexp.MustCompile(`^(label|unit|kind|range|sentinels|confirmed)\..`)
 
 // formulaStarts make a spreadsheet evaluate a cell.
 const formulaStarts = "=+-@"
@@ -61,7 +61,7 @@ func editOf(row *devicelist.Row) (e Edit, err error) {
 		case field == columnID || field == columnVersion:
 		case ofMeasure.MatchString(title): // the name of a measure keeps its case
 			e.Set[title] = cell
-		case slices.Contains(fieldNames, field) || strings.HasPrefix(field, "tag."):
+		case slices.Contains(fieldNames, field) || slices.Contains(rareFieldNames, field) || strings.HasPrefix(field, "tag."):
 			e.Set[field] = cell
 		default:
 			e.Set["tag."+field] = cell

@@ -98,6 +98,13 @@ type Seen struct {
 	// Prefix is what precedes the name in its MQTT topic, or the whole topic if that lacks the name. It is not kept
 	// if the messages have a zone of their own.
 	Prefix string `json:"prefix,omitempty"`
+	// Rules numbers the decoding rules under which it first reported, from 0. Outdated is set if it keeps them although
+	// the current ones would rename the device (device), or only change its readings (readings).
+	Rules    int64  `json:"rules,omitempty"`
+	Outdated string `json:"outdated,omitempty"`
+	// Identifier is a field that alternates between values, such as Values, so that several devices may share the name.
+	Identifier string   `json:"identifier,omitempty"`
+	Values     []string `json:"values,omitempty"`
 }
 
 // Device is a record of the registry. The devices that a Registry returns share their maps and slices with it.
@@ -124,6 +131,12 @@ type Device struct {
 	// Numbers outside a measure's range, such as -40..85, and its sentinels, such as -9999, count as bad readings.
 	Ranges    map[string]string `json:"ranges,omitempty"`
 	Sentinels map[string]string `json:"sentinels,omitempty"`
+	// Confirmed has the guessed measures that a person has checked, and the identifiers that name no device.
+	Confirmed map[string]string `json:"confirmed,omitempty"`
+	// SplitBy is a field of its messages, each value of which is a device of its own.
+	SplitBy string `json:"split_by,omitempty"`
+	// Rules is "current" if it does not keep the decoding rules under which it first reported.
+	Rules string `json:"decoding_rules,omitempty"`
 	// IntervalSeconds is how often the device is expected to report. If it is 0, the pace is learnt.
 	IntervalSeconds int64 `json:"interval_seconds,omitempty"`
 	// Gateways and Users bind the device: readings from others are rejected. An empty list admits all.

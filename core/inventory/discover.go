@@ -27,6 +27,7 @@ const (
 type activity struct {
 	arrival int64  // of the newest message, in milliseconds; earlier ones say nothing about the present
 	turns   *turns // nil while the sender is that of the record
+	watches []watch
 }
 
 // turns tracks the changes of an address's sender.
@@ -49,6 +50,8 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	_, listed := in.list.Lookup(own.Address.Name)
 	seen := Seen{First: own.Seen.First, Changed: at, Zone: r.Zone, DisplayName: r.Name, Listed: listed, Pool: in.pool}
 	seen.Mapping, seen.Unmapped, seen.Prefix = own.Seen.Mapping, own.Seen.Unmapped, own.Seen.Prefix
+	seen.Rules, seen.Outdated = g.index.rulesOf(own, in), cmp.Or(own.Seen.Outdated, in.outdated)
+	seen.Identifier, seen.Values = own.Seen.Identifier, own.Seen.Values
 	in.trace(own.Address, &seen)
 	if seen.Topic = cmp.Or(own.Seen.Topic, in.Topic); own.Address.Zone == "" {
 		seen.UnitZone = reportedZone
@@ -83,7 +86,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	seen.Shared = was.Shared && slices.Equal(senders, was.Senders)
 	urgent := !own.hasReported() || len(senders) > len(was.Senders) || seen.UnitZone != was.UnitZone ||
 		seen.Topic != was.Topic || seen.Mapping != was.Mapping || seen.Unmapped != was.Unmapped ||
-		seen.Prefix != was.Prefix || was.Pool == "" && seen.Pool != ""
+		seen.Prefix != was.Prefix || was.Pool == "" && seen.Pool != "" || seen.Outdated != was.Outdated
 	differs := !slices.Equal(senders, was.Senders) || seen.Pool != was.Pool ||
 		seen.Zone != was.Zone || seen.DisplayName != was.DisplayName || seen.Listed != was.Listed
 	if urgent || differs && at.Sub(was.Changed) >= settleMin<<min(max(own.Version-1, 0), settleDoublings) {

@@ -25,6 +25,9 @@ const (
 // fieldNames are the attributes that an edit can set, apart from those with a dot.
 var fieldNames = []string{"display_name", "place", "lat", "lon", "model", "interval", "gateways", "users"}
 
+// rareFieldNames are like fieldNames, but an export has their columns only if a device has them.
+var rareFieldNames = []string{"split_by", "decoding_rules"}
+
 var kinds = []string{"", "gauge", "counter", "resetting", "amount", "angle", "state"}
 
 // set changes an attribute of a copy of a record. An empty text removes it.
@@ -54,6 +57,18 @@ func (d *Device) set(field, text string) (err error) {
 		if _, err = parseValidity("", text); err == nil {
 			d.Sentinels, err = withEntry(d.Sentinels, name, text)
 		}
+	case kind == "confirmed" && name != "":
+		d.Confirmed, err = withEntry(d.Confirmed, name, text)
+		if text != "" && text != "yes" {
+			err = errors.New("use yes, or no text to remove it")
+		}
+	case field == "split_by":
+		d.SplitBy = text
+	case field == "decoding_rules":
+		d.Rules = text
+		if text != "" && text != rulesCurrent {
+			err = errors.New("use current, or no text to keep the decoding rules under which the device first reported")
+		}
 	case field == "display_name":
 		d.DisplayName = text
 	case field == "model":
@@ -72,7 +87,8 @@ func (d *Device) set(field, text string) (err error) {
 		d.IntervalSeconds, err = parseInterval(text)
 	default:
 		return fail(ErrInvalid, "unknown attribute %q: use %s, tag.NAME, label.MEASURE, unit.MEASURE, kind.MEASURE, "+
-			"range.MEASURE or sentinels.MEASURE", field, strings.Join(fieldNames, ", "))
+			"confirmed.MEASURE, range.MEASURE or sentinels.MEASURE",
+			field, strings.Join(slices.Concat(fieldNames, rareFieldNames), ", "))
 	}
 	if err != nil {
 		return fail(ErrInvalid, "invalid %s %q: %v", field, text, err)
@@ -85,6 +101,7 @@ func (d *Device) Attributes() map[string]string {
 	out := map[string]string{
 		"display_name": d.DisplayName, "place": d.Place, "model": d.Model,
 		"gateways": strings.Join(d.Gateways, ","), "users": strings.Join(d.Users, ","),
+		"split_by": d.SplitBy, "decoding_rules": d.Rules,
 	}
 	if d.Lat != nil && d.Lon != nil {
 		out["lat"], out["lon"] = strconv.FormatFloat(*d.Lat, 'f', -1, 64), strconv.FormatFloat(*d.Lon, 'f', -1, 64)
@@ -96,7 +113,7 @@ func (d *Device) Attributes() map[string]string {
 	}
 	for prefix, entries := range map[string]map[string]string{
 		"tag.": d.Tags, "label.": d.Labels, "unit.": d.Units, "kind.": d.Kinds, "range.": d.Ranges,
-		"sentinels.": d.Sentinels,
+		"sentinels.": d.Sentinels, "confirmed.": d.Confirmed,
 	} {
 		for name, value := range entries {
 			out[prefix+name] = value

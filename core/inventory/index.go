@@ -29,7 +29,11 @@ type index struct {
 	obsolete  map[string]bool // keys of records that lost or were superseded, and have no tombstone yet
 	invalid   int
 	live      int
-	withKinds int            // live devices that have Kinds, or other settings of Measuring
+	withKinds int // live devices that have Kinds, or other settings of Measuring
+	// These count the live devices that have SplitBy, and those that predate the current decoding rules.
+	withSplitBy, earlier int
+	alternating          map[string]bool // the ids of live devices that have Seen.Identifier
+
 	byGateway map[string]int // the number of live devices
 	zones     zones
 }
@@ -49,7 +53,7 @@ func newIndex() *index {
 	return &index{
 		rows: newRows(), split: map[string]bool{}, continuing: map[string][]slot{}, unnamed: map[string]bool{},
 		obsolete: map[string]bool{}, byGateway: map[string]int{}, zones: newZones(),
-		pooled: map[membership]bool{}, contested: map[string]bool{},
+		pooled: map[membership]bool{}, contested: map[string]bool{}, alternating: map[string]bool{},
 	}
 }
 
@@ -120,6 +124,17 @@ func (x *index) count(d *Device, n int) {
 	x.zones.count(d.zone(), n)
 	if d.hasMeasuring() {
 		x.withKinds += n
+	}
+	if d.SplitBy != "" {
+		x.withSplitBy += n
+	}
+	if d.Seen.Identifier != "" && n > 0 {
+		x.alternating[d.ID] = true
+	} else {
+		delete(x.alternating, d.ID)
+	}
+	if d.predatesRules() {
+		x.earlier += n
 	}
 	if x.live += n; len(d.Seen.Senders) > 0 {
 		x.byGateway[d.Seen.Senders[0].Gateway] += n
@@ -272,7 +287,14 @@ func (x *index) describe(e *entry) Device {
 			d.Seen.Zone, d.Seen.DisplayName = speaker.Seen.Zone, speaker.Seen.DisplayName
 		}
 		d.Seen.Senders, d.Seen.Shared, d.Seen.Pool = latest.Seen.Senders, latest.Seen.Shared, latest.Seen.Pool
+		d.Seen.Outdated, d.Seen.Identifier, d.Seen.Values = latest.Seen.Outdated, latest.Seen.Identifier, latest.Seen.Values
 		d.Name = x.nameOf(e)
+	}
+	if d.settles(d.Seen.Identifier) {
+		d.Seen.Identifier, d.Seen.Values = "", nil
+	}
+	if d.Rules == rulesCurrent {
+		d.Seen.Outdated = ""
 	}
 	if len(d.Seen.Senders) > 1 {
 		d.Seen.Senders = x.unsplitSenders(e.Address, d.Seen.Senders)

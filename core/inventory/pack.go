@@ -69,7 +69,7 @@ func (c *coder) fields(d *Device, key *string) {
 	for _, s := range [...]*string{
 		key, &a.Zone, &a.Gateway, &a.Sender, &d.Name, &d.State, &d.DisplayName, &d.Place, &d.Model, &d.ContinuesAs,
 		&d.Author, &seen.Zone, &seen.DisplayName, &seen.Topic, &seen.UnitZone, &seen.Measure, &seen.Pool, &seen.Mapping,
-		&seen.Prefix, &d.Origin,
+		&seen.Prefix, &d.Origin, &seen.Outdated, &seen.Identifier, &d.SplitBy, &d.Rules,
 	} {
 		if c.has(*s != "") {
 			assign(c, s, c.text(*s))
@@ -80,7 +80,7 @@ func (c *coder) fields(d *Device, key *string) {
 			assign(c, t, c.time(*t))
 		}
 	}
-	for _, n := range [...]*int64{&d.IntervalSeconds, &d.Version, &d.EditedVersion} {
+	for _, n := range [...]*int64{&d.IntervalSeconds, &d.Version, &d.EditedVersion, &seen.Rules} {
 		if c.has(*n != 0) {
 			assign(c, n, int64(c.number(uint64(*n))))
 		}
@@ -93,12 +93,14 @@ func (c *coder) fields(d *Device, key *string) {
 			c.float(f)
 		}
 	}
-	for _, m := range [...]*map[string]string{&d.Tags, &d.Labels, &d.Units, &d.Kinds, &d.Ranges, &d.Sentinels} {
+	for _, m := range [...]*map[string]string{
+		&d.Tags, &d.Labels, &d.Units, &d.Kinds, &d.Ranges, &d.Sentinels, &d.Confirmed,
+	} {
 		if c.has(*m != nil) {
 			c.pairs(m)
 		}
 	}
-	for _, list := range [...]*[]string{&d.Gateways, &d.Users, &d.Distinct} {
+	for _, list := range [...]*[]string{&d.Gateways, &d.Users, &d.Distinct, &seen.Values} {
 		for i := range length(c, list) {
 			assign(c, &(*list)[i], c.text((*list)[i]))
 		}

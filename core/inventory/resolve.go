@@ -28,7 +28,8 @@ type message struct {
 	result   *decode.Result
 	list     *devicelist.List
 	discover bool
-	refused  bool // a device of the message is over a limit
+	refused  bool   // a device of the message is over a limit
+	outdated string // see Seen.Outdated
 }
 
 // Resolve implements decode.Resolver. It gives each reading the id, the names and the attributes of its device, and
@@ -52,14 +53,19 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 		discover: out.Discover,
 		sender:   Sender{header(payload.HeaderGateway), header(payload.HeaderUser), header(payload.HeaderClient)},
 	}
+	if out.Revised {
+		g.keepEarlier(&in)
+	}
+	slices.SortStableFunc(out.Identifiers, func(a, b payload.Identifier) int { return a.From - b.From })
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.index.repack()
 	g.index.notePool(&in)
+	g.index.splitByFields(&in)
 	var rejection, other error
 	before := len(out.Readings)
-	out.Readings, rejection = g.resolveAll(&in, out.Readings)
-	out.Faults, other = g.resolveAll(&in, out.Faults)
+	out.Readings, rejection = g.resolveAll(&in, out.Readings, out.Identifiers)
+	out.Faults, other = g.resolveAll(&in, out.Faults, nil)
 	if out.Discover && !out.Uncounted {
 		if g.rejected += int64(before - len(out.Readings)); in.refused {
 			g.refused++
@@ -72,7 +78,10 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 	}
 }
 
-func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []payload.Reading, rejection error) {
+// resolveAll needs the identifiers in the order of their readings.
+func (g *Registry) resolveAll(
+	in *message, readings []payload.Reading, identifiers []payload.Identifier,
+) (kept []payload.Reading, rejection error) {
 	var m member
 	var last Address
 	var refusal error
@@ -88,6 +97,11 @@ func (g *Registry) resolveAll(in *message, readings []payload.Reading) (kept []p
 				g.observe(own, root, in, r, reportedZone)
 			}
 			last, m = a, g.index.member(own, root)
+		}
+		for ; len(identifiers) > 0 && identifiers[0].From == i; identifiers = identifiers[1:] {
+			if refusal == nil && in.discover {
+				g.watchIdentifier(m.own, m.root, &identifiers[0], r)
+			}
 		}
 		if refusal != nil && max(r.Time, in.Time, in.Arrival().UnixMilli()) >= from.UnixMilli() {
 			rejection = refusal

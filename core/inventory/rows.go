@@ -34,6 +34,7 @@ type row struct {
 type rare struct {
 	suffixed bool
 	turns    *turns
+	watches  []watch
 }
 
 // rows holds the devices of an index.
@@ -188,7 +189,7 @@ func (x *rows) at(s slot) *entry {
 	r, extra := x.row(s), x.rare[s]
 	*e = entry{
 		Device: e.Device, slot: s, key: decodeInto(e.Device, r.packed), suffixed: extra.suffixed, private: true,
-		activity: activity{r.arrival, extra.turns},
+		activity: activity{r.arrival, extra.turns, extra.watches},
 	}
 	x.unpacked[s] = e
 	return e
@@ -201,8 +202,8 @@ func (x *rows) repack() {
 		return
 	}
 	for s, e := range x.unpacked {
-		if x.row(s).arrival = e.arrival; e.suffixed || e.turns != nil {
-			x.rare[s] = rare{e.suffixed, e.turns}
+		if x.row(s).arrival = e.arrival; e.suffixed || e.turns != nil || e.watches != nil {
+			x.rare[s] = rare{e.suffixed, e.turns, e.watches}
 		} else {
 			delete(x.rare, s)
 		}

@@ -10,7 +10,13 @@ import (
 type duplicateList struct {
 	Duplicates []duplicate `json:"duplicates"`
 	Total      int         `json:"total"`
+	// Shared has the first of the entries that may each stand for several devices.
+	Shared      []namedDevice `json:"shared,omitempty"`
+	SharedTotal int           `json:"shared_total,omitempty"`
 }
+
+// sharedShown limits duplicateList.Shared.
+const sharedShown = 10
 
 // duplicate is an inventory.Duplicate with only the names of its devices.
 type duplicate struct {
@@ -45,6 +51,16 @@ func (s *Service) listDuplicates(ctx context.Context, r request) (*duplicateList
 			visible = append(visible, duplicate{named(&d.Device), named(&d.Into), d.Reason, d.Edits})
 		}
 	}
-	page, err := pageOf(r, visible)
-	return &duplicateList{page, len(visible)}, err
+	out := &duplicateList{Total: len(visible)}
+	for _, d := range s.o.Registry.Alternating() {
+		if !scope.Has(&d) {
+			continue
+		}
+		out.SharedTotal++
+		if len(out.Shared) < sharedShown {
+			out.Shared = append(out.Shared, named(&d))
+		}
+	}
+	out.Duplicates, err = pageOf(r, visible)
+	return out, err
 }

@@ -85,6 +85,11 @@ func (s *Service) permit(ctx context.Context, scope grant.Scope, e *inventory.Ed
 	case inventory.ActionAdd, inventory.ActionDelete, inventory.ActionSplit: // their results have no place
 		return grant.RequireAll(ctx, grant.Edit)
 	}
+	for _, field := range [...]string{"split_by", "decoding_rules"} { // likewise
+		if _, changes := e.Set[field]; changes {
+			return grant.RequireAll(ctx, grant.Edit)
+		}
+	}
 	if scope.All() {
 		return nil
 	}

@@ -21,6 +21,7 @@ const french = {
   "send it without a comma": "envoyez-le sans virgule",
   "ambiguous number": "nombre ambigu",
   "invalid JSON:": "JSON invalide :",
+  "the sender reports the error": "l’émetteur signale l’erreur",
   "invalid value": "valeur invalide",
   "invalid position": "position invalide",
   "invalid time": "heure invalide",
