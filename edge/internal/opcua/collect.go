@@ -40,7 +40,6 @@ type collector struct {
 	*device
 	conn   *session
 	points *pointList
-	tracks []track // one for each point
 	// interrupted is why the server was not asked for values for a while, until that is accounted for.
 	interrupted string
 	// subs run ahead of the memory's. They are nil while polling, and while they are being replaced.
@@ -97,12 +96,18 @@ func (c *collector) begin(ctx context.Context) error {
 // load takes over the current point list.
 func (c *collector) load() {
 	c.points, c.at, c.subs = c.list.Load(), c.memory.position, nil
+	elements := map[uint64][]string{} // a value may have become bad during the outage
+	for _, t := range c.tracks {
+		if len(t.elements) > 0 {
+			elements[t.key] = t.elements
+		}
+	}
 	c.tracks = make([]track, len(c.points.points))
 	keys, problems := map[uint64]bool{}, map[string]string{}
 	for i, p := range c.points.points {
 		key := hashText(hashSeed, p.name)
 		keys[key] = true
-		c.tracks[i] = track{key: key, mark: c.memory.marks[key], bad: c.problems[p.name] != ""}
+		c.tracks[i] = track{key: key, mark: c.memory.marks[key], bad: c.problems[p.name] != "", elements: elements[key]}
 		if c.tracks[i].bad {
 			problems[p.name] = c.problems[p.name]
 		}

@@ -161,6 +161,15 @@ func TestBadQualityReachesEachElementAndRaisesAnAlarm(t *testing.T) {
 	r.expectAlarm(alarmAfter, alarmPoints, "")
 }
 
+func TestValueThatBecameBadDuringAnOutageReachesEachElement(t *testing.T) {
+	r := newRig(t, onePoint+"\nlevels,ns=1;s=levels")
+	r.server.Set("levels", []int32{1, 2})
+	r.running()
+	r.awaitValues("levels.1", "2")
+	r.loseResponse(func() { r.server.Set("levels", ua.StatusBadSensorFailure) }, 1)
+	r.awaitValues("levels.1", "2", "badSensorFailure")
+}
+
 func TestInvalidListStopsOnlyItsServerUntilItIsCorrected(t *testing.T) {
 	r := newRig(t, "name\na")
 	r.start()

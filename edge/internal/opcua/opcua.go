@@ -63,6 +63,8 @@ type device struct {
 	list     atomic.Pointer[pointList]
 	session  atomic.Pointer[session] // nil while offline
 
+	tracks []track // one for each point; owned by the collecting goroutine
+
 	attempted  chan struct{} // closed when the first attempt to connect has ended
 	endAttempt func()
 
