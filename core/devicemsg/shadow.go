@@ -31,6 +31,8 @@ type Shadow struct {
 	Revision int64  `json:"revision,omitempty"`
 	Digest   string `json:"digest,omitempty"`
 	Reported Values `json:"reported,omitempty"`
+	// Cleared are the desired values that the device has removed since that change. Removing them sets Revision.
+	Cleared Values `json:"cleared,omitempty"`
 }
 
 // ShadowChange replaces the desired values of a shadow, if that still has the Revision.

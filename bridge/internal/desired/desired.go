@@ -48,6 +48,7 @@ type setting struct {
 	Values  devicemsg.Values `json:"values"`
 	Scope   []string         `json:"scope,omitempty"` // of its author; it applies to no other device
 	Created time.Time        `json:"created"`
+	Cleared cleared          `json:"cleared,omitzero"` // only in a device's own
 }
 
 // Options of a Service.
@@ -104,6 +105,8 @@ type device struct {
 
 	route    *inventory.Route // only during a round
 	settings []*source        // in the order in which they apply
+	selected devicemsg.Values // by the selectors alone
+	hides    bool             // it has removed some of those
 	shadowed bool
 }
 
@@ -217,9 +220,11 @@ func (s *Service) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	outdated, unstored := s.storeClearings(ctx, devices)
 	var batches map[string]*batch
 	err = s.o.State.Presence(ctx, func(presence *inventory.PresenceLog) {
-		batches = s.shadows.batches(s.shadows.compare(devices, s.o.State.Devices, presence), presence)
+		changes := s.shadows.compare(devices, s.o.State.Devices, presence)
+		batches = s.shadows.batches(slices.DeleteFunc(changes, func(c change) bool { return outdated[c.place] }), presence)
 	})
 	if err != nil {
 		return err
@@ -235,7 +240,7 @@ func (s *Service) round(ctx context.Context) error {
 	if s.isPaused() {
 		return nil
 	}
-	return cmp.Or(s.shadows.send(ctx, s.o.State.Client, batches), s.profiles.send(ctx, wanted))
+	return cmp.Or(s.shadows.send(ctx, s.o.State.Client, batches), s.profiles.send(ctx, wanted), unstored)
 }
 
 func (d *device) differs() bool { return d.State != "" && d.State != inSync }
@@ -277,14 +282,18 @@ func (s *Service) resolve(ctx context.Context) ([]*device, error) {
 				settings = append(settings, one)
 			}
 		}
-		if own, ok := s.own.Get(d.ID); ok && grant.ScopeOf(own.Value.Scope).Has(d) {
-			settings = append(settings, &source{Document: own})
+		selected := merge(settings)
+		own, _ := s.own.Get(d.ID)
+		desired := without(selected, own.Value.Cleared.Values)
+		if len(own.Value.Values) > 0 && grant.ScopeOf(own.Value.Scope).Has(d) {
+			settings, desired = append(settings, &source{Document: own}), desired.Merge(own.Value.Values)
 		}
 		if settings == nil && !s.shadows.mayHave(d) {
 			return false
 		}
 		devices = append(devices, &device{
-			ID: d.ID, Name: cmp.Or(d.Label(), d.Name), Place: d.Location(), Desired: merge(settings), settings: settings,
+			ID: d.ID, Name: cmp.Or(d.Label(), d.Name), Place: d.Location(), Desired: desired, settings: settings,
+			selected: selected, hides: len(own.Value.Cleared.Values) > 0,
 		})
 		return true
 	})

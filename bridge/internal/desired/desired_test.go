@@ -251,6 +251,29 @@ func TestRestoredValuesWaitUntilTheyAreResumed(t *testing.T) {
 	})
 }
 
+func TestDeviceClearsDesiredValues(t *testing.T) {
+	withTown(t, func(w *town) {
+		lamp := w.install("north", "lamp", "lamp")
+		w.start()
+		w.post("", `{"select":"lamp","values":{"a":1,"b":1,"c":1},"devices":1}`, "")
+		w.post("", `{"device":"lamp","values":{"b":2,"reboot":true}}`, "")
+		h := devicemsg.Shadow{Gateway: "depot", Device: "lamp", Version: 5, Revision: 5, Digest: "earlier"}
+		w.must(json.Unmarshal([]byte(`{"a":1,"b":2,"reboot":true}`), &h.Cleared))
+		w.write(systopic.Shadows, "depot/lamp", marshal(h))
+		w.expect(4*soon, "depot", `lamp r5 v5 {"c":1} moved=false`)
+		w.post("", `{"device":"lamp","values":{"reboot":true}}`, "") // before the gateway has confirmed
+		w.expect(soon, "depot", `lamp r5 v5 {"c":1,"reboot":true} moved=false`)
+		w.hold("depot", "lamp", 6, 6, `{"c":1,"reboot":true}`, `{"c":1,"reboot":true}`)
+		w.expect(soon, "depot", "")
+		w.expectState(lamp, inSync)
+
+		w.post("", `{"select":"lamp","values":{"a":2},"devices":1}`, "")
+		w.expect(soon, "depot", `lamp r6 v6 {"a":2,"c":1,"reboot":true} moved=false`)
+		w.post("", `{"select":"lamp","values":{"a":1},"devices":1}`, "")
+		w.expect(soon, "depot", `lamp r6 v6 {"a":1,"c":1,"reboot":true} moved=false`)
+	})
+}
+
 func TestShadowOfARoamingDevice(t *testing.T) {
 	withTown(t, func(w *town) {
 		w.install("north", "bus", "bus")

@@ -264,7 +264,7 @@ func (s *Service) edit(ctx context.Context, r *dashboard.Request) (any, error) {
 	next.Values, next.Created = next.Values.Merge(e.Values), cmp.Or(next.Created, time.Now().UTC())
 	if len(next.Values) == 0 && old.Version == 0 {
 		return nil, fail(http.StatusNotFound, "there are no desired values for exactly this device or selector")
-	} else if len(next.Values) == 0 {
+	} else if len(next.Values) == 0 && len(next.Cleared.Values) == 0 {
 		return shownSetting{ID: old.ID, Values: next.Values}, kind.Delete(ctx, by, old.ID, old.Version)
 	}
 	if err := next.Values.Check(); err != nil {

@@ -139,7 +139,8 @@ func (s *shadows) compare(
 		for _, d := range owners[at] {
 			d.compareShadow(h, c.Digest, tooLarge)
 		}
-		if tooLarge == nil && (c.Digest != h.Digest || c.Version > h.Version || c.Moved && len(h.Reported) > 0) {
+		outdated := c.Digest != h.Digest || len(h.Cleared) > 0
+		if tooLarge == nil && (outdated || c.Version > h.Version || c.Moved && len(h.Reported) > 0) {
 			changes = append(changes, change{at, c, fmt.Sprint(c.Revision, c.Digest, c.Moved, c.Version > h.Version)})
 		}
 	}

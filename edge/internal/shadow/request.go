@@ -168,12 +168,12 @@ type request struct {
 	Token   string   `json:"clientToken"`
 }
 
-// sections are the state of a request. null removes all that a device may remove.
+// sections are the state of a request. null removes both.
 type sections map[string]json.RawMessage
 
 func (s *sections) UnmarshalJSON(text []byte) error {
 	if string(text) == "null" {
-		text = []byte(`{"reported":null}`)
+		text = []byte(`{"reported":null,"desired":null}`)
 	}
 	return json.Unmarshal(text, (*map[string]json.RawMessage)(s))
 }
@@ -239,17 +239,43 @@ func (s *Store) execute(name, op string, r request) *rejection {
 	return nil
 }
 
-// update ignores desired values beside reported ones, because much firmware sends both.
+// nulls returns the part of a patch that removes values.
+func nulls(patch devicemsg.Values) devicemsg.Values {
+	out := devicemsg.Values{}
+	for name, value := range patch {
+		if object, ok := value.(map[string]any); ok && len(nulls(object)) > 0 {
+			out[name] = map[string]any(nulls(object))
+		} else if value == nil {
+			out[name] = nil
+		}
+	}
+	return out
+}
+
+// removals returns the patch with which a device removes desired values, and whether it also tries to set some.
+func removals(text json.RawMessage, desired devicemsg.Values) (removed devicemsg.Values, sets bool) {
+	var wanted devicemsg.Values
+	if string(text) == "null" {
+		return patch(desired, nil), false
+	}
+	if text == nil || json.Unmarshal(text, &wanted) != nil {
+		return nil, text != nil
+	}
+	return nulls(wanted), len(devicemsg.Values{}.Merge(wanted)) > 0
+}
+
+// update ignores new desired values beside reported ones, because much firmware sends both.
 func (s *Store) update(name string, old entry, r request) *rejection {
 	text, reports := r.State["reported"]
 	desired, desires := r.State["desired"]
+	removed, sets := removals(desired, old.Desired)
 	var reported devicemsg.Values
 	switch {
 	case r.State == nil:
 		return &rejection{http.StatusBadRequest, "Missing required node: state"}
 	case reports && json.Unmarshal(text, &reported) != nil:
 		return &rejection{http.StatusBadRequest, "Reported node must be an object"}
-	case !reports && desires && string(desired) != "null":
+	case !reports && sets:
 		return &rejection{http.StatusForbidden, "Only operators can set desired values"}
 	case !reports && !desires:
 		return &rejection{http.StatusBadRequest, "State node must contain reported"}
@@ -262,10 +288,14 @@ func (s *Store) update(name string, old entry, r request) *rejection {
 		return &rejection{http.StatusRequestEntityTooLarge, err.Error()}
 	}
 	e.Version, e.ReportedAt = e.Version+1, s.o.Now().Unix()
+	left := e.Desired.Merge(removed)
+	if cleared := e.Desired.Delta(left); cleared != nil { // the new revision outdates the changes that are under way
+		e.Desired, e.Cleared, e.Revision, e.DesiredAt = left, e.Cleared.Merge(cleared), e.Version, e.ReportedAt
+	}
 	if err := s.put(name, e); err != nil {
 		return &rejection{http.StatusInternalServerError, err.Error()}
 	}
-	s.announce(name, old, e, section{Reported: reported}, r.Token)
+	s.announce(name, old, e, section{Desired: removed, Reported: reported}, r.Token)
 	// A device that cannot apply a value reports the old one. Repeating the delta would make that a loop.
 	if e.delta().Delta(old.delta()) != nil {
 		s.queueDelta(s.links[name], name, e, r.Token)

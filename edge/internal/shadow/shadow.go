@@ -1,8 +1,9 @@
 // Package shadow serves the topics and documents of AWS IoT's device shadows from a gateway's disk.
 //
-// The bridge sets the desired values, and a device its reported values. A device receives only its own shadow, and
-// receives a change only after it is synced. The package speaks no protocol: edge/mqtt connects it to the devices, and
-// bridge/downlink to the core. bridge/internal/desired/DESIGN.md describes the whole path.
+// The bridge sets the desired values, and a device its reported values. A device can also remove desired values. It
+// receives only its own shadow, and receives a change only after it is synced. The package speaks no protocol:
+// edge/mqtt connects it to the devices, and bridge/downlink to the core.
+// bridge/internal/desired/DESIGN.md describes the whole path.
 package shadow
 
 import (
@@ -61,6 +62,7 @@ type entry struct {
 	Digest     string           `json:"digest,omitempty"`
 	Desired    devicemsg.Values `json:"desired,omitempty"`
 	Reported   devicemsg.Values `json:"reported,omitempty"`
+	Cleared    devicemsg.Values `json:"cleared,omitempty"`    // by the device, until the bridge's next change
 	DesiredAt  int64            `json:"desired_at,omitempty"` // seconds since 1970
 	ReportedAt int64            `json:"reported_at,omitempty"`
 	Instance   string           `json:"instance,omitempty"`
@@ -211,7 +213,12 @@ func (s *Store) apply(c devicemsg.ShadowChange) error {
 	}
 	e := old
 	e.Version = max(e.Version, c.Version)
-	changed := c.Digest != e.Digest || c.Moved && len(e.Reported) > 0
+	changed := c.Digest != e.Digest
+	if len(e.Cleared) > 0 { // a change that only confirms the removal must not outdate the device's version
+		changed = c.Desired.Delta(e.Desired) != nil || e.Desired.Delta(c.Desired) != nil
+		e.Cleared, e.Digest = nil, c.Digest
+	}
+	changed = changed || c.Moved && len(e.Reported) > 0
 	if changed {
 		e.Version++
 		e.Revision, e.Digest, e.Desired, e.DesiredAt = e.Version, c.Digest, c.Desired, s.o.Now().Unix()
@@ -219,10 +226,10 @@ func (s *Store) apply(c devicemsg.ShadowChange) error {
 	if c.Moved {
 		e.Reported = nil
 	}
-	if e.Version == old.Version {
+	if e.Version == old.Version && len(old.Cleared) == 0 {
 		return nil
 	}
-	if err := s.put(c.Device, e); err != nil {
+	if err := s.put(c.Device, e); err != nil || e.Version == old.Version {
 		return err
 	}
 	if changed {
@@ -240,7 +247,7 @@ func (s *Store) Pending(bytesMax int) (shadows []devicemsg.Shadow, changed <-cha
 		e := s.entries[name]
 		shadows = append(shadows, devicemsg.Shadow{
 			Gateway: s.o.Gateway, Device: name, Version: e.Version, Revision: e.Revision, Digest: e.Digest,
-			Reported: e.Reported,
+			Reported: e.Reported, Cleared: e.Cleared,
 		})
 		const recordBytes = 100 // besides the names and the values
 		if bytesMax -= recordBytes + 2*(len(s.o.Gateway)+len(name)) + e.bytes; bytesMax <= 0 {
@@ -255,7 +262,7 @@ func (s *Store) Reported(shadows []devicemsg.Shadow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sent := range shadows {
-		if s.entries[sent.Device].Version == sent.Version {
+		if e := s.entries[sent.Device]; e.Version == sent.Version && len(e.Cleared) == len(sent.Cleared) {
 			delete(s.unsent, sent.Device)
 		}
 	}

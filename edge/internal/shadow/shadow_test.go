@@ -89,7 +89,7 @@ func TestDocuments(t *testing.T) {
 	r.request("get", "{}\x00",
 		`get/accepted {"state":{"desired":{"on":true},"reported":{"on":false},"delta":{"on":true}},"metadata":{`)
 	r.request("update", `{"state":{"reported":{"on":false}}}`, accepted, documents) // no loop
-	r.request("update", `{"state":{"reported":{"on":true},"desired":null},"version":3}`, accepted, documents)
+	r.request("update", `{"state":{"reported":{"on":true}},"version":3}`, accepted, documents)
 	r.lamp.Subscribed()
 	r.expect()
 	r.request("update", `{"state":{"reported":null}}`, accepted, documents, `update/delta {"state":{"on":true}`)
@@ -126,7 +126,7 @@ func TestPowerCutKeepsWhatTheDeviceWasSent(t *testing.T) {
 	r = open(t, r.durable)
 	r.lamp.Subscribed()
 	r.expect(`update/delta {"state":{"b":2},"metadata":{"b":{"timestamp":7}},"version":2`)
-	if pending, _ := r.Pending(1000); fmt.Sprint(pending) != "[{gw lamp 2 1 d map[a:1]}]" {
+	if pending, _ := r.Pending(1000); fmt.Sprint(pending) != "[{gw lamp 2 1 d map[a:1] map[]}]" {
 		t.Errorf("after a start, %v are pending", pending)
 	}
 }
@@ -173,9 +173,28 @@ func TestChangesFromTheBridge(t *testing.T) {
 	}
 }
 
-func TestNullStateRemovesTheReportedValues(t *testing.T) {
-	r, why := parseRequest([]byte(`{"state": null}`))
-	if why != nil || len(r.State) != 1 || string(r.State["reported"]) != "null" {
-		t.Errorf("got %s, %v", r.State, why)
+func TestDeviceClearsDesiredValues(t *testing.T) {
+	r := open(t, vfs.NewMem())
+	expectPending := func(want string) {
+		t.Helper()
+		if pending, _ := r.Pending(1000); fmt.Sprint(pending) != want {
+			t.Errorf("%v are pending, want %s", pending, want)
+		}
 	}
+	r.desire(`"digest":"1","desired":{"a":1,"b":{"c":2,"d":3}}`, accepted, documents, "update/delta")
+	r.request("update", `{"state":{"desired":{"a":null,"b":{"c":5}}}}`, `update/rejected {"code":403`)
+	r.request("update", `{"state":{"desired":{"a":null,"b":{"c":null}}}}`,
+		`update/accepted {"state":{"desired":{"a":null,"b":{"c":null}}}`, documents)
+	r = open(t, r.durable)
+	r.request("get", "", `get/accepted {"state":{"desired":{"b":{"d":3}},"delta":{"b":{"d":3}}}`)
+	expectPending("[{gw lamp 2 2 1 map[] map[a:1 b:map[c:2]]}]")
+	r.desire(`"revision":1,"digest":"2","desired":{"a":1}`) // the bridge did not know yet
+	r.desire(`"revision":2,"digest":"3","desired":{"b":{"d":3}}`)
+	expectPending("[{gw lamp 2 2 3 map[] map[]}]")
+
+	r.request("update", `{"state":{"reported":{"a":1},"desired":null}}`,
+		`update/accepted {"state":{"desired":{"b":null},"reported":{"a":1}}`, documents)
+	r.desire(`"revision":3,"digest":"3","desired":{"b":{"d":3}}`, accepted, documents, "update/delta") // set again
+	r.request("update", `{"state": null}`, accepted, documents)
+	r.request("get", "", `get/rejected {"code":404`)
 }
