@@ -144,7 +144,8 @@ type Device struct {
 	Users    []string  `json:"users,omitempty"`
 	Bound    time.Time `json:"bound,omitzero"` // when these last changed; they do not apply to earlier readings
 
-	Seen Seen `json:"seen,omitzero"`
+	Seen     Seen     `json:"seen,omitzero"`
+	Firmware Firmware `json:"firmware,omitzero"`
 	// ContinuesAs is the id of the device that the readings of Address belong to.
 	ContinuesAs string    `json:"continues_as,omitempty"`
 	Replaces    time.Time `json:"replaces,omitzero"` // when it was declared the new hardware of that device

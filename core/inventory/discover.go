@@ -42,11 +42,7 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 	if g.current.IsZero() {
 		return // new devices cannot be distinguished from known ones
 	}
-	at := time.Now()
-	if arrival := in.Arrival(); arrival.Unix() >= timestamp.NumberMin && arrival.Before(at) {
-		at = arrival
-	}
-	at = at.UTC().Truncate(time.Millisecond)
+	at := in.observed()
 	_, listed := in.list.Lookup(own.Address.Name)
 	seen := Seen{First: own.Seen.First, Changed: at, Zone: r.Zone, DisplayName: r.Name, Listed: listed, Pool: in.pool}
 	seen.Mapping, seen.Unmapped, seen.Prefix = own.Seen.Mapping, own.Seen.Unmapped, own.Seen.Prefix
@@ -95,6 +91,15 @@ func (g *Registry) observe(own, root *entry, in *message, r *payload.Reading, re
 		}
 		g.propose(own).Seen = seen
 	}
+}
+
+// observed returns the arrival of the message, if that is plausible, and otherwise the present.
+func (in *message) observed() time.Time {
+	at := time.Now()
+	if arrival := in.Arrival(); arrival.Unix() >= timestamp.NumberMin && arrival.Before(at) {
+		at = arrival
+	}
+	return at.UTC().Truncate(time.Millisecond)
 }
 
 // trace completes what is known of how messages come to have an address.

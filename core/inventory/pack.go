@@ -70,12 +70,15 @@ func (c *coder) fields(d *Device, key *string) {
 		key, &a.Zone, &a.Gateway, &a.Sender, &d.Name, &d.State, &d.DisplayName, &d.Place, &d.Model, &d.ContinuesAs,
 		&d.Author, &seen.Zone, &seen.DisplayName, &seen.Topic, &seen.UnitZone, &seen.Measure, &seen.Pool, &seen.Mapping,
 		&seen.Prefix, &d.Origin, &seen.Outdated, &seen.Identifier, &d.SplitBy, &d.Rules,
+		&d.Firmware.Version, &d.Firmware.Platform,
 	} {
 		if c.has(*s != "") {
 			assign(c, s, c.text(*s))
 		}
 	}
-	for _, t := range [...]*time.Time{&seen.First, &seen.Changed, &d.Bound, &d.Replaces, &d.Retired, &d.Edited} {
+	for _, t := range [...]*time.Time{
+		&seen.First, &seen.Changed, &d.Bound, &d.Replaces, &d.Retired, &d.Edited, &d.Firmware.Since,
+	} {
 		if c.has(!t.IsZero()) {
 			assign(c, t, c.time(*t))
 		}

@@ -57,6 +57,10 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 		g.keepEarlier(&in)
 	}
 	slices.SortStableFunc(out.Identifiers, func(a, b payload.Identifier) int { return a.From - b.From })
+	var description decode.Description
+	if out.Discover {
+		description = out.Describe(m)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.index.repack()
@@ -66,6 +70,9 @@ func (g *Registry) Resolve(m *payload.Message, list *devicelist.List, out *decod
 	before := len(out.Readings)
 	out.Readings, rejection = g.resolveAll(&in, out.Readings, out.Identifiers)
 	out.Faults, other = g.resolveAll(&in, out.Faults, nil)
+	if description != (decode.Description{}) {
+		g.takeDescription(&in, description)
+	}
 	if out.Discover && !out.Uncounted {
 		if g.rejected += int64(before - len(out.Readings)); in.refused {
 			g.refused++

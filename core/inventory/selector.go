@@ -35,7 +35,7 @@ type term struct {
 	globs    []string   // for path.Match
 }
 
-var selectorKeys = []string{"name", "id", "place", "model", "state", "gateway"}
+var selectorKeys = []string{"name", "id", "place", "model", "state", "gateway", "version", "platform"}
 
 // ParseSelector parses terms that must all match, separated by spaces. A term is KEY=PATTERN, KEY!=PATTERN, or a
 // pattern for the name. A pattern may list alternatives with commas, and be in quotes. Case does not matter.
@@ -216,6 +216,10 @@ func (t *term) matches(d *Device) bool {
 		return is(d.ID)
 	case "model":
 		return is(d.Model)
+	case "version":
+		return is(d.Firmware.Version) || is(strings.TrimPrefix(d.Firmware.Version, "v"))
+	case "platform":
+		return is(d.Firmware.Platform)
 	case "state":
 		return is(d.State)
 	case "gateway":
@@ -230,6 +234,22 @@ func (t *term) matches(d *Device) bool {
 		return is(place)
 	}
 	return is(d.Tags[strings.TrimPrefix(t.key, "tag.")])
+}
+
+// ParseGatewaySelector is ParseSelector for gateways, which have only a name, a version and a platform.
+func ParseGatewaySelector(text string) (func(name, version, platform string) bool, error) {
+	s, err := ParseSelector(text)
+	if err != nil {
+		return nil, err
+	}
+	isForeign := func(t term) bool { return t.key != "name" && t.key != "version" && t.key != "platform" }
+	if slices.ContainsFunc(s.terms, isForeign) {
+		return nil, fail(ErrInvalid, "invalid selector %q: gateways are selected by name, version and platform, "+
+			`such as "pump-* name!=pump-7 version=0.1.*"`, text)
+	}
+	return func(name, version, platform string) bool {
+		return s.Matches(&Device{Name: name, Firmware: Firmware{Version: version, Platform: platform}})
+	}, nil
 }
 
 // Selects reports whether the device of a resolved reading matches. One that is not registered has only the names that

@@ -32,7 +32,7 @@ type choiceList struct {
 
 // choice is a value that can be added to a selector.
 type choice struct {
-	Key      string `json:"key"` // `place`, `model`, `tag.NAME`, `id`, or `name` for a device that is not registered
+	Key      string `json:"key"` // of a selector; `name` only for a device that is not registered
 	Value    string `json:"value"`
 	Devices  int    `json:"devices"`
 	Label    string `json:"label,omitempty"`    // of a device
@@ -92,17 +92,19 @@ func (s *Service) listChoices(ctx context.Context, r request) (*choiceList, erro
 		out.add(found.places(), choicesPerKind)
 		out.add(found.models(), choicesPerKind)
 		out.add(found.tags(), choicesPerKind)
+		out.add(found.firmware(), choicesPerKind)
 		out.add(found.devices(), choicesPerKind)
 	case r.query("tree") != "":
 		out.addTree(found.places(), strings.Split(r.query("tree"), "\n"))
 		out.add(found.models(), choicesPerKind)
 		out.add(found.tags(), choicesPerKind)
+		out.add(found.firmware(), choicesPerKind)
 	}
 	return out, nil
 }
 
 func offered(key string) bool {
-	return key == "place" || key == "model" || key == "id" || strings.HasPrefix(key, "tag.")
+	return slices.Contains([]string{"place", "model", "version", "platform", "id"}, key) || strings.HasPrefix(key, "tag.")
 }
 
 // termPattern finds the terms of a valid selector: spaces separate them, except in quotes.
@@ -227,6 +229,13 @@ func (s *search) places() []choice {
 func (s *search) models() []choice {
 	counts := map[term]int{}
 	s.each("model", func(r *row) { counts[term{"model", r.model}]++ })
+	return s.matching(counts, func(t term) (string, string) { return t.value, "" })
+}
+
+func (s *search) firmware() []choice {
+	counts := map[term]int{}
+	s.each("version", func(r *row) { counts[term{"version", r.version}]++ })
+	s.each("platform", func(r *row) { counts[term{"platform", r.platform}]++ })
 	return s.matching(counts, func(t term) (string, string) { return t.value, "" })
 }
 

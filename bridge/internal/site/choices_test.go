@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"sluice/bridge/internal/access/grant"
+	"sluice/core/payload"
+	"sluice/core/payload/decode"
 )
 
 func (w *town) choices(ctx context.Context, query string) string {
@@ -94,5 +96,26 @@ func BenchmarkChoices(b *testing.B) {
 				w.choices(viewer, query)
 			}
 		})
+	}
+}
+
+func TestFirmwareIsListedOfferedAndSelected(t *testing.T) {
+	w := newTown(t)
+	kafka := must(w.o.Connect())
+	defer kafka.Close()
+	decode.Fixed(decode.Default()).WithResolver(w.o.Registry).Decoder().Decode(&payload.Message{
+		Key: []byte("valve"), Value: []byte(`{"open":1,"firmware":"1.4.2","arch":"esp32"}`),
+	}, &decode.Result{Discover: true})
+	if err := w.o.Registry.Sync(t.Context(), kafka); err != nil {
+		t.Fatal(err)
+	}
+	w.cache.forget()
+	got := w.choices(everything, "q=1.4") + " " + w.choices(everything, "q=esp")
+	if got != "version=1.4.2:1 platform=esp32:1" {
+		t.Errorf("the choices are %q", got)
+	}
+	found := must(w.listDevices(everything, get("select=version%3D1.4.*"))).Devices
+	if len(found) != 1 || found[0].Version != "1.4.2" || found[0].Platform != "esp32" {
+		t.Errorf("the list is %+v", found)
 	}
 }

@@ -22,6 +22,8 @@ type listedDevice struct {
 	Zone     string            `json:"zone,omitempty"` // of its readings
 	Place    string            `json:"place,omitempty"`
 	Model    string            `json:"model,omitempty"`
+	Version  string            `json:"version,omitempty"` // of its firmware
+	Platform string            `json:"platform,omitempty"`
 	Tags     map[string]string `json:"tags,omitempty"`
 	Labels   map[string]string `json:"labels,omitempty"`
 	Lat      *float64          `json:"lat,omitempty"`
@@ -46,7 +48,7 @@ func (s *Service) listed(r *row, only string) listedDevice {
 	out := listedDevice{
 		ID: r.id, Name: cmp.Or(r.device, r.name), Label: r.label, Zone: r.zone, Place: r.place.path, Model: r.model,
 		Tags: r.tags, Labels: r.labels, Gateway: r.gateway, Status: r.status().names(), Severity: severities[r.severity],
-		Received: r.received, Clock: r.clockError, Measures: len(r.values),
+		Received: r.received, Clock: r.clockError, Measures: len(r.values), Version: r.version, Platform: r.platform,
 	}
 	if r.position != nil {
 		out.Lat, out.Lon = &r.position.Lat, &r.position.Lon

@@ -31,6 +31,7 @@ const (
 // record is what the lists need of a device in the registry, in a third of its memory.
 type record struct {
 	id, name, address, label, model, state string
+	version, platform                      string
 
 	place    *place
 	senders  []inventory.Sender
@@ -181,7 +182,7 @@ func (known places) record(d *inventory.Device) *record {
 		key:   natural.Key(cmp.Or(d.Label(), d.Name)), words: natural.Fold(strings.Join(words, " ")),
 	}
 	r.shown, r.sent = natural.Fold(cmp.Or(d.Label(), d.Name)), natural.Fold(d.Name)
-	r.first = d.Seen.First.UnixMilli()
+	r.first, r.version, r.platform = d.Seen.First.UnixMilli(), d.Firmware.Version, d.Firmware.Platform
 	if d.Lat != nil && d.Lon != nil {
 		r.position = &payload.Position{Lat: *d.Lat, Lon: *d.Lon}
 	}
@@ -198,6 +199,7 @@ func (r *record) attributes() inventory.Device {
 	return inventory.Device{
 		ID: r.id, Name: r.name, Address: inventory.Address{Name: r.address}, DisplayName: r.label, Model: r.model,
 		State: r.state, Place: r.place.path, Tags: r.tags, Seen: inventory.Seen{Senders: r.senders},
+		Firmware: inventory.Firmware{Version: r.version, Platform: r.platform},
 	}
 }
 

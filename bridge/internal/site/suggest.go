@@ -114,6 +114,8 @@ func countTerms(rows []*row, typed string) map[term]int {
 	for _, r := range rows {
 		add(term{"model", r.model}, 1)
 		add(term{"gateway", r.gateway}, 1)
+		add(term{"version", r.version}, 1)
+		add(term{"platform", r.platform}, 1)
 		for name, value := range r.tags {
 			add(term{"tag." + name, value}, 1)
 		}

@@ -9,7 +9,7 @@ import {
  * @typedef {{id?: string, name: string, display_name?: string, zone?: string, place?: string, model?: string,
  *   tags?: Record<string, string>, labels?: Record<string, string>, lat?: number, lon?: number, gateway?: string,
  *   status: string[], severity?: string, received?: number, clock_error_ms?: number, values?: Current[],
- *   measures: number}} Device
+ *   measures: number, version?: string, platform?: string}} Device
  */
 
 export const statusWords = words({

@@ -13,7 +13,8 @@ const t = words({
     remove: "Remove {name}", all: ["{n} device in all", "All {n} devices"], none: "No device is chosen yet",
     notFound: "Nothing is called “{q}”.", notFoundHere: "Nothing is called “{q}” among the chosen devices.",
     leftOut: "There is more: type to narrow down the list.", unfinished: "Choose from the list, or delete this text.",
-    required: "Choose the devices.", kinds: { place: "Place", model: "Model", tag: "Tag" },
+    required: "Choose the devices.",
+    kinds: { place: "Place", model: "Model", tag: "Tag", version: "Firmware version", platform: "Platform" },
   },
   fr: {
     prompt: "Lieu, appareil, modèle ou étiquette", more: "Ajouter ou affiner…", example: "place=nord model=lampe",
@@ -22,7 +23,8 @@ const t = words({
     notFound: "Rien ne s’appelle « {q} ».", notFoundHere: "Rien ne s’appelle « {q} » parmi les appareils choisis.",
     leftOut: "Il y en a d’autres : tapez pour affiner la liste.",
     unfinished: "Choisissez dans la liste, ou effacez ce texte.", required: "Choisissez les appareils.",
-    kinds: { place: "Lieu", model: "Modèle", tag: "Étiquette" },
+    kinds: { place: "Lieu", model: "Modèle", tag: "Étiquette", version: "Version du micrologiciel",
+      platform: "Plateforme" },
   },
 });
 
@@ -93,7 +95,7 @@ export function SelectorField(props) {
     setBranches([...branches.filter((place) => place !== item.value), ...unfolded ? [item.value] : []]);
   const changed = (/** @type {any} */ { target: { value: text } }) => {
     if (asText) return onChange(text);
-    const isSelector = /(^|\s)(name|id|place|model|state|gateway|tag\.\S+)!?=/i.test(text);
+    const isSelector = /(^|\s)(name|id|place|model|state|gateway|version|platform|tag\.\S+)!?=/i.test(text);
     setTyped(isSelector ? "" : text);
     show(!isSelector && Boolean(text));
     setAsText(isSelector);

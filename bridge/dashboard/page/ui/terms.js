@@ -6,11 +6,13 @@ import { language, own, words } from "./words.js";
 const t = words({
   en: {
     all: "All devices", or: "or", and: "and", not: "not {name}", none: "none", unknown: "unknown device",
-    keys: { model: "model", gateway: "gateway", state: "state", place: "place" },
+    keys: { model: "model", gateway: "gateway", state: "state", place: "place", version: "version",
+      platform: "platform" },
   },
   fr: {
     all: "Tous les appareils", or: "ou", and: "et", not: "sauf {name}", none: "aucun", unknown: "appareil inconnu",
-    keys: { model: "modèle", gateway: "passerelle", state: "état", place: "lieu" },
+    keys: { model: "modèle", gateway: "passerelle", state: "état", place: "lieu", version: "version",
+      platform: "plateforme" },
   },
 });
 

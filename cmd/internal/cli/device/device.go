@@ -18,7 +18,8 @@ const (
 	namesHelp = "DEVICE is an id, a name in readings, a display name, a user or an MQTT client id.\n" +
 		"If several devices have the name, write NAME@ZONE or NAME@GATEWAY."
 	selectorHelp = "A selector is terms that must all match: a pattern for the name, KEY=PATTERN or KEY!=PATTERN.\n" +
-		"The keys are name, id, place, model, state, gateway and tag.NAME. Commas separate alternatives."
+		"The keys are name, id, place, model, state, gateway, version, platform and tag.NAME.\n" +
+		"Commas separate alternatives."
 	attributesHelp = "The attributes are display_name, place, lat, lon, model, interval, gateways, users, tag.NAME,\n" +
 		"label.MEASURE, unit.MEASURE and kind.MEASURE. An empty value removes an attribute."
 )

@@ -27,10 +27,11 @@ func listCommand() *cobra.Command {
 			c.PrintErrf("note: possible duplicates: %d; list them with `sluice device duplicates`\n", n)
 		}
 		return cli.Print(c, found, func(t *cli.Table) {
-			t.Row("ID", "NAME", "DISPLAY NAME", "PLACE", "MODEL", "STATE", "SENDER")
+			t.Row("ID", "NAME", "DISPLAY NAME", "PLACE", "MODEL", "STATE", "SENDER", "VERSION", "PLATFORM")
 			for i := range found {
 				d := &found[i]
-				t.Row(d.ID, d.Name, d.Label(), d.Location(), d.Model, d.State, senders(d))
+				t.Row(d.ID, d.Name, d.Label(), d.Location(), d.Model, d.State, senders(d),
+					d.Firmware.Version, d.Firmware.Platform)
 			}
 		})
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sluice/core/wait"
@@ -15,6 +16,7 @@ import (
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/cli/command"
 	"sluice/core/hint"
+	"sluice/core/inventory"
 	"sluice/core/leader"
 )
 
@@ -44,9 +46,19 @@ func listCommand() *cobra.Command {
 		Args: cli.Args(cobra.NoArgs)}
 	o.flags(c)
 	watch := c.Flags().BoolP("watch", "w", false, "keep running, and print the list again when it changes")
+	selector := c.Flags().String("select", "", "list only these gateways, such as 'pump-* version=0.1.* platform=*arm64'")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		matches, err := inventory.ParseGatewaySelector(*selector)
+		if err != nil {
+			return err
+		}
+		show := func(found []fleet.Gateway) error {
+			return printGateways(c, slices.DeleteFunc(slices.Clone(found), func(g fleet.Gateway) bool {
+				return !matches(g.Name, g.Version, g.Platform)
+			}))
+		}
 		if *watch {
-			return o.watch(c)
+			return o.watch(c, show)
 		}
 		found, err := o.Read(c)
 		if err == nil || errors.As(err, new(fleet.NoReportsError)) {
@@ -55,7 +67,7 @@ func listCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printGateways(c, found)
+		return show(found)
 	}
 	return c
 }
@@ -63,7 +75,7 @@ func listCommand() *cobra.Command {
 // watchEvery is the poll interval of --watch.
 const watchEvery = 5 * time.Second
 
-func (o *Options) watch(c *cobra.Command) error {
+func (o *Options) watch(c *cobra.Command, show func([]fleet.Gateway) error) error {
 	for last := ""; ; {
 		found, err := o.Read(c)
 		if err != nil {
@@ -75,7 +87,7 @@ func (o *Options) watch(c *cobra.Command) error {
 		}
 		if now != last {
 			last = now
-			if err := printGateways(c, found); err != nil {
+			if err := show(found); err != nil {
 				return err
 			}
 		}
