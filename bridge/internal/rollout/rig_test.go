@@ -149,6 +149,22 @@ func (w *town) register(devices int, hub string) {
 	w.produce(presence...)
 }
 
+// reportVersion sends a reading with the version of a device at gw-0.
+func (w *town) reportVersion(name, version string) {
+	registry := inventory.New(inventory.Limits{Total: 1e6, PerGateway: 1e6})
+	w.must(registry.Refresh(w.Context(), w.kafka))
+	mappings := []decode.Mapping{{Name: "lamps", Match: decode.Match{Filter: decode.List{"+"}}, Zone: "north"}}
+	decoder, err := decode.New(decode.Config{Mappings: mappings}, nil)
+	w.must(err)
+	decode.Fixed(decoder).WithResolver(registry).Decoder().Decode(&payload.Message{
+		Value: []byte(`{"on":1,"firmware":"` + version + `"}`), Key: []byte(name),
+		Headers: []record.Header{
+			{Key: payload.HeaderGateway, Value: []byte("gw-0")}, {Key: payload.HeaderClient, Value: []byte(name)},
+		},
+	}, &decode.Result{Discover: true})
+	w.must(registry.Sync(w.Context(), w.kafka))
+}
+
 // work lets the gateways read their commands and report, and the devices send readings.
 func (w *town) work() {
 	var records []*kgo.Record

@@ -28,7 +28,7 @@ func TestEachDeviceGetsOneCommandDespiteTwoBridgesAndRestarts(t *testing.T) {
 			w.pass(time.Duration(3+i) * time.Second)
 		}
 		w.pass(time.Minute)
-		w.expect(b.state(), "done 3 [[succeeded:12] [succeeded:108] [succeeded:1080]]")
+		w.expect(b.state(), "done 3 [[unconfirmed:12] [unconfirmed:108] [unconfirmed:1080]]")
 		w.expect(w.sent(), "map[1:1200]")
 		w.expect(*w.last.Install, "{lamp@2 standard  false}")
 		w.expect(b.Problem(), "<nil>")
@@ -53,7 +53,7 @@ func TestFailuresStopARolloutUntilTheyAreRetriedOrAccepted(t *testing.T) {
 		w.outcome = always(devicemsg.Succeeded)
 		b.act(actionResume)
 		w.pass(2 * time.Minute)
-		w.expect(b.state(), "done 3 [[failed:2] [succeeded:18] [succeeded:180]]")
+		w.expect(b.state(), "done 3 [[failed:2] [unconfirmed:18] [unconfirmed:180]]")
 		w.expect(b.act(actionRetry), "has ended")
 	})
 }
@@ -69,7 +69,7 @@ func TestOfflineDeviceHoldsUpNothingAndGetsANewCommand(t *testing.T) {
 		}
 		b.begin(4, `,"stages":[50,100]`)
 		w.pass(2 * time.Minute)
-		w.expect(b.state(), "running 2 [[succeeded:1 waiting:1] [succeeded:2]]")
+		w.expect(b.state(), "running 2 [[unconfirmed:1 waiting:1] [unconfirmed:2]]")
 		w.expect(b.post(administrator, "/preview", `{"artifact":"lamp@2","select":"lamp-0"}`), "is in the rollout r1")
 		w.expect(b.post(administrator, "/preview", `{"artifact":"lamp@2","select":"lamp-1"}`), `"devices":1`)
 
@@ -77,7 +77,7 @@ func TestOfflineDeviceHoldsUpNothingAndGetsANewCommand(t *testing.T) {
 		w.pass(10 * time.Second)
 		away = devicemsg.Succeeded
 		w.pass(retryInterval)
-		w.expect(b.state(), "done 2 [[succeeded:2] [succeeded:2]]")
+		w.expect(b.state(), "done 2 [[unconfirmed:2] [unconfirmed:2]]")
 		w.expect(w.sent(), "map[1:3 2:1]")
 	})
 }
@@ -177,6 +177,28 @@ func TestFirmwareThatFallsBackStopsTheFirstStage(t *testing.T) {
 		w.expect(b.state(), "stopped 1 [[failed:1] [pending:3]]")
 		w.expect(w.sent(), "map[1:1]")
 	})
+}
+
+func TestVersionInADevicesMessagesIsTheEvidence(t *testing.T) {
+	for _, profile := range []string{`"standard"`, `"hawkbit"`, `"zigbee2mqtt","target":"zigbee2mqtt/{device}"`} {
+		withTown(t, 1, 4, "", func(w *town) {
+			w.reportVersion("lamp-3", "2")
+			b := w.start()
+			w.expect(b.post(administrator, "/preview", `{"artifact":"lamp@2","select":"lamp-3"}`), "already report")
+			b.begin(3, `,"stages":[60,100],"profile":`+profile)
+			w.pass(15 * time.Second)
+			w.reportVersion("lamp-0", "2")
+			w.reportVersion("lamp-1", "2")
+			w.pass(5 * time.Second)
+			w.reportVersion("lamp-1", "1")
+			w.pass(2 * time.Minute)
+			w.expect(b.state(), "stopped 1 [[failed:1 succeeded:1] [pending:1]]")
+			b.act(actionResume)
+			w.pass(2 * time.Minute)
+			w.expect(b.state(), "done 2 [[failed:1 succeeded:1] [unconfirmed:1]]")
+			w.expect(w.commands, "map[lamp-0:1 lamp-1:1 lamp-2:1]")
+		})
+	}
 }
 
 func TestDeviceThatHasTheVersionIsNotFlashed(t *testing.T) {

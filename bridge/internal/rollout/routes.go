@@ -262,7 +262,7 @@ type rolloutResult struct {
 	Name    string `json:"name"`
 	Gateway string `json:"gateway,omitempty"`
 	Stage   int    `json:"stage"`
-	State   string `json:"state"` // pending, waiting, installing, soaking, succeeded, failed or skipped
+	State   string `json:"state"` // pending, waiting, installing, soaking, succeeded, unconfirmed, failed or skipped
 	Reason  string `json:"reason,omitempty"`
 }
 
@@ -272,7 +272,7 @@ func (s *Service) showResults(ctx context.Context, r *dashboard.Request) (any, e
 		return nil, err
 	}
 	state := r.Query("state")
-	states := []string{pending, waiting, installing, soaking, succeeded, failed, skipped}
+	states := []string{pending, waiting, installing, soaking, succeeded, unconfirmed, failed, skipped}
 	if state != "" && !slices.Contains(states, state) {
 		return nil, invalid("invalid state %.40q: use one of %s", state, strings.Join(states, ", "))
 	}

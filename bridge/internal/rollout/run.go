@@ -80,13 +80,22 @@ func (s *Service) stepAll(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("%s: %w", what, err))
 		}
 	}
-	observe := sync.OnceValue(s.o.Observe)
+	observe := sync.OnceValue(func() *Fleet {
+		f := s.o.Observe()
+		f.reported = s.reportedVersion
+		return f
+	})
 	for _, d := range s.rollouts.All() {
 		attempt("rollout "+d.ID, func(ctx context.Context) error { return s.step(ctx, &d, observe) })
 	}
 	attempt("cancel the commands of rollouts", s.recall)
 	attempt("delete old rollouts", s.prune)
 	return errors.Join(errs...)
+}
+
+func (s *Service) reportedVersion(id string) string {
+	d, _ := s.o.Registry.Device(id)
+	return d.Firmware.Version
 }
 
 // recall cancels the commands that have not started, unless their rollout is running.

@@ -8,7 +8,7 @@ import (
 // tally counts the targets of a stage.
 type tally struct {
 	targets  int // except skipped ones
-	decided  int // succeeded or failed
+	decided  int // succeeded, unconfirmed or failed
 	failures int // that were not accepted
 	busy     int // installing or soaking, at a gateway that is online
 }
@@ -21,7 +21,7 @@ func (r *rollout) tallies(p progress) []tally {
 			stage.targets++
 		}
 		switch t.State {
-		case succeeded, failed:
+		case succeeded, unconfirmed, failed:
 			if stage.decided++; t.State == failed && !t.Accepted {
 				stage.failures++
 			}

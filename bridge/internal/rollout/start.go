@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +27,7 @@ type preview struct {
 	Profile string         `json:"profile"`
 	Stages  []int          `json:"stages"`  // the number in each
 	Offline int            `json:"offline"` // they are put into the last stages
-	Current int            `json:"current"` // gateways that are left out, because they have the version
+	Current int            `json:"current"` // those that are left out, because they have the version
 	Skipped map[string]int `json:"skipped"` // those that cannot be addressed now, by reason
 	Names   []string       `json:"names"`   // the first few of the first stage
 	// Unsuited counts the gateways that are left out, because no artifact is for their platform.
@@ -87,24 +86,16 @@ func (r *rollout) fileFor(platform string) string {
 
 func nameOf(c *grant.Caller) string { return cmp.Or(c.Name, "anonymous") }
 
-// gatewayKeys are those of a selector of gateways. They are matched as the tags of a device.
-var gatewayKeys = regexp.MustCompile(`\b(name|version|platform)!?=`)
-
 // selectGateways returns the gateways that match, and counts in out those that are left out.
 func (r *rollout) selectGateways(f *Fleet, out *preview) (names map[string]bool, err error) {
-	if strings.Contains(gatewayKeys.ReplaceAllString(r.Select, ""), "=") {
-		return nil, invalid("invalid selector %q: gateways are selected by name, version and platform, "+
-			`such as "pump-* name!=pump-7 version=0.1.*"`, r.Select)
-	}
-	selector, err := inventory.ParseSelector(gatewayKeys.ReplaceAllString(r.Select, "tag.$0"))
+	matches, err := inventory.ParseGatewaySelector(r.Select)
 	if err != nil {
 		return nil, err
 	}
 	names = map[string]bool{}
 	for name, g := range f.Gateways {
-		tags := map[string]string{"name": name, "version": g.Version, "platform": g.Platform}
 		switch {
-		case g.Version == "" || !selector.Matches(&inventory.Device{Name: name, Tags: tags}):
+		case g.Version == "" || !matches(name, g.Version, g.Platform):
 		case artifact.SameVersion(g.Version, r.version()):
 			out.Current++
 		case r.fileFor(g.Platform) == "":
@@ -142,22 +133,27 @@ func (s *Service) plan(ctx context.Context, r *rollout) (targets []target, out p
 	case len(plan.Targets) == 0:
 		return nil, out, invalid("no device matches the selector %q", r.Select)
 	}
-	out.Devices, out.Profile, out.Skipped = len(plan.Targets), r.Profile, map[string]int{}
-	r.Ends = r.ends(out.Devices)
-	ranks, turns := make([][3]int, out.Devices), map[string]int{} // how hard it is to reach, its turn, and its index
+	out.Profile, out.Skipped = r.Profile, map[string]int{}
+	ranks, turns := [][3]int{}, map[string]int{} // how hard it is to reach, its turn, and its index
 	for i, t := range plan.Targets {
 		switch {
+		case !r.forGateways() && !r.canCheck() && artifact.SameVersion(s.reportedVersion(t.ID), r.version()):
+			out.Current++
 		case t.Skipped != "":
-			ranks[i] = [3]int{2, 0, i}
+			ranks = append(ranks, [3]int{2, 0, i})
 			out.Skipped[t.Skipped]++
 		case r.forGateways() && fleet.Gateways[t.Gateway].Offline, !r.forGateways() && !plan.Online(i):
-			ranks[i] = [3]int{1, 0, i}
+			ranks = append(ranks, [3]int{1, 0, i})
 			out.Offline++
 		default:
-			ranks[i] = [3]int{0, turns[t.Gateway], i}
+			ranks = append(ranks, [3]int{0, turns[t.Gateway], i})
 			turns[t.Gateway]++
 		}
 	}
+	if len(ranks) == 0 {
+		return nil, out, invalid("all devices that match %q already report the version %s", r.Select, r.version())
+	}
+	out.Devices, r.Ends = len(ranks), r.ends(len(ranks))
 	slices.SortFunc(ranks, func(a, b [3]int) int { return slices.Compare(a[:], b[:]) })
 	for _, rank := range ranks {
 		t := &plan.Targets[rank[2]]
@@ -198,7 +194,7 @@ func (s *Service) checkOverlap(r *rollout, targets []target) error {
 		}
 		p, _ := s.progressOf(&d) // without its targets, it sends nothing
 		for _, t := range p.targets {
-			if t.State == succeeded || !ids[t.ID] { // any other may be retried
+			if t.State == succeeded || t.State == unconfirmed || !ids[t.ID] { // any other may be retried
 				continue
 			} else if !grant.ScopeOf(r.Scope).Covers(d.Value.Scope) {
 				return conflict("some of the selection is in another rollout: ask an administrator of all devices")

@@ -26,6 +26,8 @@ const (
 	trialMax = time.Hour
 	// lostPercentMax of a gateway's devices may become silent with its update. A large site always has some.
 	lostPercentMax = 10
+	// registryLag is how long the registry may take to have the version from a device's last reading.
+	registryLag = 15 * time.Second
 )
 
 // The states of a target.
@@ -35,8 +37,10 @@ const (
 	installing = "installing" // it has received the command
 	soaking    = "soaking"    // it has reported the version
 	succeeded  = "succeeded"
-	failed     = "failed"
-	skipped    = "skipped" // it cannot be addressed
+	// unconfirmed is a device that works after the soak time, without evidence that it still has the version.
+	unconfirmed = "unconfirmed"
+	failed      = "failed"
+	skipped     = "skipped" // it cannot be addressed
 )
 
 // gone is the reason for a device that the sender no longer selects. It adds to the reasons of group.Target.Skipped.
@@ -58,6 +62,7 @@ type target struct {
 	// Ask is set if its next or open command only asks for the version: before the installation, and after the soak
 	// time. While it is soaking, Wave is 0 until that command is sent.
 	Ask      bool   `json:"v,omitempty"`
+	Doubted  int64  `json:"d,omitempty"` // the Unix time at which it had another version after the soak time
 	Artifact string `json:"f,omitempty"` // the one for its platform, if the rollout has several
 }
 
@@ -68,6 +73,8 @@ type Fleet struct {
 	// Behind is set if the bridge has not read all records, so that silence proves nothing.
 	Behind bool
 
+	// reported returns the version in a device's messages, or "".
+	reported  func(id string) string
 	byGateway map[string][]Device // filled on first use
 }
 
@@ -207,7 +214,7 @@ func (t *target) followLastCheck(result *group.Result, now time.Time) {
 	case !result.Final || result.Inferred:
 		t.Offline = now.Sub(time.Unix(t.Since, 0)) > silenceGrace
 	case result.State == string(devicemsg.Refused): // as by a gateway of an earlier release
-		t.set(succeeded, "its version could not be checked after the soak time: "+result.Reason)
+		t.set(unconfirmed, "its version could not be checked after the soak time: "+result.Reason)
 	default:
 		t.set(failed, "after the soak time: "+cmp.Or(result.Reason, "it does not report its version"))
 	}
@@ -228,7 +235,7 @@ func (t *target) observe(r *rollout, f *Fleet, now time.Time) {
 	switch t.Offline = gateway.Offline && !t.Silent; {
 	case t.State == installing:
 	case device.Last.After(soaked), t.Mute && now.After(soaked):
-		t.endSoak(r)
+		t.endSoak(r, f, now)
 	case t.Silent || f.Behind || gateway.Offline:
 	case device.Overdue && silence > silenceGrace, silence > silenceMax:
 		t.set(failed, "it has stopped sending readings since the installation")
@@ -237,16 +244,34 @@ func (t *target) observe(r *rollout, f *Fleet, now time.Time) {
 }
 
 // endSoak is called for a device that works after the soak time. It may do so with its previous firmware.
-func (t *target) endSoak(r *rollout) {
+func (t *target) endSoak(r *rollout, f *Fleet, now time.Time) {
 	if t.Silent {
 		t.Reason = ""
 	}
 	if !r.canCheck() {
-		t.set(succeeded, "")
+		t.compareReported(r, f, now)
 		return
 	}
 	t.set(soaking, t.Reason)
 	t.Ask, t.Wave, t.Since, t.Accepted = true, 0, 0, false
+}
+
+// compareReported ends the soak of a device that cannot be asked, by the version in its own messages.
+func (t *target) compareReported(r *rollout, f *Fleet, now time.Time) {
+	version := f.reported(t.ID)
+	// Zigbee2MQTT reports the file version, which is a number. An artifact may be named after the build id.
+	incomparable := r.Profile == devicemsg.ProfileZigbee2MQTT && strings.Trim(r.version(), "0123456789") != ""
+	switch {
+	case artifact.SameVersion(version, r.version()):
+		t.set(succeeded, "")
+	case version == "" || incomparable:
+		t.set(unconfirmed, "its messages do not show whether it still has the version")
+	case t.Doubted == 0:
+		t.set(soaking, "")
+		t.Doubted, t.Accepted = now.Unix(), false
+	case !f.Behind && now.Sub(time.Unix(t.Doubted, 0)) > registryLag:
+		t.set(failed, "after the soak time: the device reports version "+version)
+	}
 }
 
 // observeGateway takes an outage for a failure, because the update may have caused it.

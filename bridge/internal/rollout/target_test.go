@@ -26,18 +26,24 @@ func TestSoak(t *testing.T) {
 		device        Device
 		gateway       Gateway
 		behind        bool
+		reports       string
 		want          string
 	}{
-		{name: "a reading after the soak time", device: Device{Last: minute(61)}, want: succeeded},
+		{name: "a reading after the soak time", device: Device{Last: minute(61)}, reports: "v2", want: succeeded},
+		{name: "no version", device: Device{Last: minute(61)}, want: unconfirmed},
+		{name: "the registry may lag", device: Device{Last: minute(61)}, reports: "1", want: soaking},
+		{name: "fallback", from: target{Doubted: 1}, device: Device{Last: minute(61)}, reports: "1", want: failed},
+		{name: "fallback, or old news", from: target{Doubted: 1}, device: Device{Last: minute(61)}, reports: "1",
+			behind: true, want: soaking},
 		{name: "readings stop", device: dead, gateway: Gateway{Through: minute(66)}, want: failed},
 		{name: "the next reading is not due", device: Device{}, gateway: Gateway{Through: minute(1440)}, want: soaking},
 		{name: "no usual interval", gateway: current, want: failed},
 		{name: "backlog at the gateway", device: dead, gateway: Gateway{Through: minute(62)}, want: soaking},
 		{name: "gateway offline", device: dead, gateway: Gateway{Through: minute(99), Offline: true}, want: soaking},
 		{name: "bridge behind", device: dead, gateway: current, behind: true, want: soaking},
-		{name: "actuator", from: target{Mute: true}, gateway: current, want: succeeded},
+		{name: "actuator", from: target{Mute: true}, gateway: current, want: unconfirmed},
 		{name: "readings return", from: target{State: failed, Silent: true}, device: Device{Last: minute(99)},
-			want: succeeded},
+			reports: "2", want: succeeded},
 		{name: "failed installation", from: target{State: failed}, device: Device{Last: minute(99)}, want: failed},
 		{name: "updated", profile: "gateway", gateway: Gateway{Version: "2", Through: minute(61)}, want: succeeded},
 		{name: "old report", profile: "gateway", gateway: Gateway{Version: "1", Through: minute(61)}, want: soaking},
@@ -53,7 +59,7 @@ func TestSoak(t *testing.T) {
 			got.State = soaking
 		}
 		fleet := &Fleet{Devices: map[string]Device{"x": c.device}, Gateways: map[string]Gateway{"x": c.gateway}}
-		fleet.Behind = c.behind
+		fleet.Behind, fleet.reported = c.behind, func(string) string { return c.reports }
 		if got.observe(rolloutOf(c.profile), fleet, minute(10080)); got.State != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.State, c.want)
 		}

@@ -105,7 +105,8 @@ func TestRolloutToAThousandDevices(t *testing.T) {
 		"error: the rollout is stopped", "Stage 1 of 3", "Stage 2 90 pending", "the image does not boot")
 	rollout("abort bad", "State aborted")
 
-	rollout("start lamp@3 * --devices 1000 --soak 1s --wait", "error: <nil>", "State done", "Stage 3 900 succeeded")
+	rollout("start lamp@3 * --devices 1000 --soak 1s --wait", "has succeeded on 0 of 1000", "State done",
+		"Stage 3 900 unconfirmed")
 	if installed.Load() != 1000 || rejected.Load() > 10 {
 		t.Errorf("%d installations succeeded and %d failed, want 1000 and at most the 10 of the first stage",
 			installed.Load(), rejected.Load())

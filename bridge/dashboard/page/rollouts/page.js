@@ -18,19 +18,23 @@ const refreshMs = 2000;
 
 /** In the order of the progress bar. @type {Record<string, string>} */
 const tones = {
-  succeeded: "good", failed: "bad", skipped: "warn", soaking: "info", installing: "info", waiting: "", pending: "",
+  succeeded: "good", unconfirmed: "warn", failed: "bad", skipped: "warn", soaking: "info", installing: "info",
+  waiting: "", pending: "",
 };
 
 /** @param {{counts: Counts}} props */
 function Progress({ counts }) {
   const n = Object.values(counts).reduce((a, b) => a + b, 0);
-  return html`
-    <${ProgressBar} text=${t("progress", { ok: counts.succeeded || 0, n })} counts=${counts} tones=${tones} />`;
+  const text = t("progress", { ok: counts.succeeded || 0, n })
+    + (counts.unconfirmed ? t("doubt", { n: counts.unconfirmed }) : "");
+  return html`<${ProgressBar} text=${text} counts=${counts} tones=${tones} />`;
 }
 
 /** @param {{rollout: Rollout}} props */
 function Phase({ rollout: r }) {
-  const phase = r.state === "done" && r.counts.succeeded !== r.devices ? "partly" : r.state;
+  const { succeeded = 0, unconfirmed = 0 } = r.counts;
+  const short = succeeded + unconfirmed === r.devices ? "unconfirmed" : "partly";
+  const phase = r.state === "done" && succeeded !== r.devices ? short : r.state;
   const tone = { running: "info", done: "good", stopped: "bad", aborted: "" }[phase] ?? "warn";
   return html`<${Badge} tone=${tone}>${t("phases." + phase)}<//>`;
 }
@@ -95,7 +99,7 @@ export function RolloutPage({ query }) {
     { title: t("stage"), class: "extra", cell: (o) => o.stage },
     { title: common("state"), cell: (o) => html`
       <${Badge} tone=${own(tones, o.state)}>${t("states." + o.state)}<//>
-      ${o.reason && html`<small>${o.reason === "gone" ? t("gone")
+      ${o.reason && html`<small>${o.reason === "gone" ? t("gone") : o.state === "unconfirmed" ? t("noEvidence")
         : o.state !== "failed" && /^[a-z]+$/.test(o.reason) ? skipText(o.reason) : o.reason}</small>`}` },
   ];
   return html`
