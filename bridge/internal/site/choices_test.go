@@ -2,12 +2,14 @@ package site
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 
 	"sluice/bridge/internal/access/grant"
+	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
 )
@@ -103,10 +105,14 @@ func TestFirmwareIsListedOfferedAndSelected(t *testing.T) {
 	w := newTown(t)
 	kafka := must(w.o.Connect())
 	defer kafka.Close()
-	decode.Fixed(decode.Default()).WithResolver(w.o.Registry).Decoder().Decode(&payload.Message{
+	other := inventory.New(inventory.Limits{Total: 10, PerGateway: 10})
+	if err := other.Refresh(t.Context(), kafka); err != nil {
+		t.Fatal(err)
+	}
+	decode.Fixed(decode.Default()).WithResolver(other).Decoder().Decode(&payload.Message{
 		Key: []byte("valve"), Value: []byte(`{"open":1,"firmware":"1.4.2","arch":"esp32"}`),
 	}, &decode.Result{Discover: true})
-	if err := w.o.Registry.Sync(t.Context(), kafka); err != nil {
+	if err := errors.Join(other.Sync(t.Context(), kafka), w.o.Registry.Refresh(t.Context(), kafka)); err != nil {
 		t.Fatal(err)
 	}
 	w.cache.forget()
