@@ -11,6 +11,7 @@ import (
 	"sluice/core/devicemsg"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
+	"sluice/core/wait"
 )
 
 // nightly is due five minutes after the start of virtual time, and then every day.
@@ -60,6 +61,29 @@ func TestMissedRunsAreReportedAndNotExecuted(t *testing.T) {
 		w.expect(w.received(), "[lamp-1:ON]") // the operator's edit has not widened it
 		w.expect(w.commands("depot")[0].Expires, "2000-01-03 00:20:00")
 	})
+}
+
+func TestRunMissedInAnOutageNamesTheOutage(t *testing.T) {
+	for want, bridgeStops := range map[string]bool{"but no bridge was running": true, "but no gateway with": false} {
+		withSchedule(t, func(w *town, b *bridge) {
+			if bridgeStops {
+				b.stop()
+			} else {
+				w.announce(devicemsg.Presence{Gateway: "depot", State: devicemsg.Offline},
+					devicemsg.Presence{Gateway: "yard", State: devicemsg.Offline})
+				b.stop()
+				b = w.start(0)
+			}
+			wait.Sleep(w.Context(), time.Hour)
+			if bridgeStops { // it returns before the gateways
+				b = w.start(0)
+				wait.Sleep(w.Context(), time.Minute)
+			}
+			w.pass(2 * time.Minute)
+			w.expect(w.received(), "[]")
+			w.expect(b.o.Schedules.Problem(), `missed runs: 1; the schedule "Night" was due at 2000-01-01 01:05 CET, `+want)
+		})
+	}
 }
 
 func TestScheduleStopsWithoutItsAuthorsPermission(t *testing.T) {

@@ -26,8 +26,10 @@ const (
 	clockTolerance = 20 * time.Second
 )
 
-var errClockUnverified = errors.New("the bridge's clock cannot be verified, because no gateway with commands.enabled " +
-	"is reporting by that clock: check the gateways, and the time on the bridge's host")
+// errNoGateway means that the clock cannot be verified. An outage is its usual cause, and a clock that is ahead a rare
+// one.
+var errNoGateway = errors.New("no gateway with commands.enabled was reporting: check the gateways, and if they are " +
+	"running, the time on the bridge's host")
 
 // clock estimates the core's time, by which commands expire. The core stamps the records of the presence topic, so one
 // that appears between two polls gives its time.
@@ -94,7 +96,7 @@ func (c *clock) verify(ctx context.Context, kafka *kgo.Client) error {
 	var gateways map[string]string
 	c.err = c.state.Presence(ctx, func(p *inventory.PresenceLog) { gateways = p.Gateways(c.wall()) })
 	if c.err == nil && !slices.Contains(slices.Collect(maps.Values(gateways)), string(devicemsg.Online)) {
-		c.err = errClockUnverified
+		c.err = errNoGateway
 	}
 	return c.err
 }
@@ -103,7 +105,7 @@ func (c *clock) poll(ctx context.Context, kafka *kgo.Client) error {
 	began := time.Now()
 	logs, err := topiclog.Describe(ctx, kafka, systopic.Presence)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return errClockUnverified
+		return errNoGateway
 	}
 	var end int64
 	var newest time.Time
@@ -114,7 +116,7 @@ func (c *clock) poll(ctx context.Context, kafka *kgo.Client) error {
 		err = logs[0].Scan(ctx, end-1, end, func(r *kgo.Record) { newest = r.Timestamp })
 	}
 	if err != nil {
-		return fmt.Errorf("read the core's time from topic %s: %w", systopic.Presence, err)
+		return fmt.Errorf("the core was unavailable: read topic %s: %w", systopic.Presence, err)
 	}
 	fresh := c.end > 0 && end > c.end && c.topicID == logs[0].TopicID && time.Since(c.polled) < clockTolerance/2
 	c.polled, c.topicID, c.end = began, logs[0].TopicID, end

@@ -73,6 +73,8 @@ type Options struct {
 type Scheduler struct {
 	o         Options
 	schedules *documents.Kind[Schedule]
+	// obstacles has, by the id of a due run, what last kept it from starting while it still could. Only check uses it.
+	obstacles map[string]error
 
 	mu       sync.Mutex
 	failures map[string]error // why the due run of a schedule has not started yet
@@ -159,10 +161,12 @@ func (r *dueRun) id() string {
 	return fmt.Sprintf("%s:%d:%s", r.schedule.ID, r.schedule.Version, r.date.Format("20060102"))
 }
 
+func (r *dueRun) expired(now time.Time) bool { return now.Sub(r.due) >= r.order.Command.Lifetime() }
+
 func (s *Scheduler) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	failures := map[string]error{}
+	failures, obstacles := map[string]error{}, map[string]error{}
 	active := slices.DeleteFunc(s.schedules.All(), func(d Document) bool { return d.Value.Paused })
 	if len(active) > 0 {
 		now, unverified := s.o.Sender.Now(ctx)
@@ -171,11 +175,16 @@ func (s *Scheduler) check(ctx context.Context) {
 			if err == nil {
 				err = s.start(ctx, &r, now)
 			}
-			if err != nil && !errors.Is(err, documents.ErrConflict) {
-				failures[r.schedule.ID] = err
+			if err == nil || errors.Is(err, documents.ErrConflict) {
+				continue
+			}
+			failures[r.schedule.ID], obstacles[r.id()] = err, err
+			if r.expired(now) {
+				obstacles[r.id()] = s.obstacles[r.id()]
 			}
 		}
 	}
+	s.obstacles = obstacles
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = failures
@@ -219,10 +228,8 @@ func (s *Scheduler) start(ctx context.Context, r *dueRun, now time.Time) error {
 	if err != nil || current.Version != r.schedule.Version {
 		return err
 	}
-	if now.Sub(r.due) >= r.order.Command.Lifetime() {
-		s.mu.Lock()
-		err = cmp.Or(s.failures[r.schedule.ID], errors.New("no bridge was running and connected to the core"))
-		s.mu.Unlock()
+	if r.expired(now) {
+		err = cmp.Or(s.obstacles[r.id()], errors.New("no bridge was running and connected to the core"))
 	} else {
 		if err = s.Authorize(r.schedule); err == nil {
 			_, err = s.o.Sender.Start(ctx, r.id(), r.order, nil)
