@@ -15,7 +15,7 @@ import (
 const (
 	zoomMax = 22
 	// Devices in one square of so many pixels form a cluster. The squares are small while few devices are in view.
-	cellPixels, smallCellPixels = 64, 16
+	cellPixels, smallCellPixels = 64, 32
 	fewDevices                  = 400
 	// clustersMax is above the number of squares on a 4K screen. A larger box gets larger squares.
 	clustersMax = 2500
@@ -165,7 +165,7 @@ func clustersOf(rows []*row, view box, zoom float64, shown *average) []*cluster 
 	}
 	for _, c := range out {
 		c.Lat, c.Lon, c.Severity = c.Lat/float64(c.Devices), c.Lon/float64(c.Devices), severities[c.severity]
-		if inView > fewDevices && c.Devices > 1 {
+		if c.Devices > 1 {
 			c.centre(cells)
 		}
 		if mean, ok := c.mean.Value(); ok {

@@ -72,21 +72,25 @@ export function Explore({ query }) {
           onRange=${onRange} />`);
   return html`
     <${Page} title=${t("explore")} actions=${actions}>
-      <${Card}>
-        <${Settings} question=${question} change=${change} />
-        <${MeasureChips} names=${offered.names} omitted=${offered.data?.omitted} chosen=${measures}
-          onChange=${(/** @type {string[]} */ measure) => change({ measure })} />
-      <//>
-      <${RangePicker} range=${question.range} zone=${zone} onRange=${onRange}>
-        <span class="grow" />
-        <${ZoneSelect} zone=${zone} change=${change} />
-        ${!raw && html`
-          <${Choice} label=${t("display")} value=${table ? "table" : "chart"}
-            options=${optionsOf("displays", ["chart", "table"])}
-            onChange=${(/** @type {string} */ as) => change({ as: as === "table" && as })} />`}
-      <//>
-      <${Problem} error=${error || offered.error} />
-      <div class="stack results" aria-busy=${loading}>${body}</div>
+      <div class="explore ${measures.length || suspects ? "" : "unchosen"}">
+        <div class="stack">
+          <${RangePicker} range=${question.range} zone=${zone} onRange=${onRange}>
+            <span class="grow" />
+            ${!raw && html`
+              <${Choice} label=${t("display")} value=${table ? "table" : "chart"}
+                options=${optionsOf("displays", ["chart", "table"])}
+                onChange=${(/** @type {string} */ as) => change({ as: as === "table" && as })} />`}
+          <//>
+          <${Problem} error=${error || offered.error} />
+          <div class="stack results" aria-busy=${loading}>${body}</div>
+        </div>
+        <${Card}>
+          <${Settings} question=${question} change=${change}>
+            <${MeasureChips} names=${offered.names} omitted=${offered.data?.omitted} chosen=${measures}
+              onChange=${(/** @type {string[]} */ measure) => change({ measure })} />
+          <//>
+        <//>
+      </div>
       ${adding && html`<${AddToView} question=${question} onClose=${() => setAdding(false)} />`}
     <//>`;
 }
@@ -95,8 +99,8 @@ export function Explore({ query }) {
 const Result = (props) =>
   html`<${Card}><${Figure} ...${props} ...${useAlerts(props.question, props.data, props.chart)} /><//>`;
 
-/** @param {{question: Question, change: Change}} props */
-function Settings({ question: q, change }) {
+/** @param {{question: Question, change: Change, children: unknown}} props The children follow the devices. */
+function Settings({ question: q, change, children }) {
   const [text, setText] = useState(q.select || ""), dated = /^\d/.test(q.compare || "");
   const raw = q.show === "readings" || q.show === "suspects";
   useEffect(() => setText(q.select || ""), [q.select]);
@@ -108,10 +112,11 @@ function Settings({ question: q, change }) {
   const [date, setDate] = useState(q.compare); // it is incomplete while it is typed
   useEffect(() => setDate(q.compare), [q.compare]);
   return html`
-    <div class="toolbar">
-      <${SelectorField} value=${text} onChange=${setText}
-        onCommit=${(/** @type {string} */ select) =>
-          select.trim() !== (q.select || "") && change({ select: select.trim() })} />
+    <${SelectorField} value=${text} onChange=${setText}
+      onCommit=${(/** @type {string} */ select) =>
+        select.trim() !== (q.select || "") && change({ select: select.trim() })} />
+    ${children}
+    <div class="fields">
       ${field("show", [...shows, "readings", "suspects"])}${field("by", bys)}${field("step", steps)}
       <${Field} label=${t("compare")} value=${dated ? "date" : q.compare || ""} disabled=${raw}
         options=${optionsOf("compares", [...compares, "date"])}
@@ -119,13 +124,11 @@ function Settings({ question: q, change }) {
       ${dated && html`
         <${Field} label=${t("compareFrom")} type="date" value=${date} disabled=${raw}
           onChange=${(/** @type {string} */ v) => { setDate(v); if (/^2\d{3}-/.test(v)) change({ compare: v }); }} />`}
+      <${Field} class="zone" label=${t("timeZone")} value=${zoneOf(q)} options=${zoneOptions(zoneOf(q))}
+        onChange=${(/** @type {string} */ timezone) => change({ timezone })} />
     </div>`;
 }
 
-/** @param {{zone: string, change: Change}} props */
-const ZoneSelect = ({ zone, change }) => html`
-  <select class="zone" aria-label=${t("timeZone")} title=${t("timeZone")} value=${zone}
-    onChange=${(/** @type {any} */ e) => change({ timezone: e.target.value })}>
-    ${[...new Set([timeZone(), "UTC", zone, ...Intl.supportedValuesOf("timeZone")])].map((name) =>
-      html`<option key=${name} value=${name}>${name.replaceAll("_", " ")}</option>`)}
-  </select>`;
+/** @param {string} zone @returns {[string, string][]} */
+const zoneOptions = (zone) => [...new Set([timeZone(), "UTC", zone, ...Intl.supportedValuesOf("timeZone")])]
+  .map((name) => [name, name.replaceAll("_", " ")]);

@@ -1,5 +1,6 @@
 // The canvas of a chart, with a cursor that all charts share, and zooming by dragging.
 import { html, store, useLayoutEffect, useRef, useState } from "../ui/index.js";
+import { followSize } from "../ui/print.js";
 import { columnsOf, optionsOf, shapeOf, tracksOf } from "./draw.js";
 import { t } from "./words.js";
 
@@ -33,13 +34,17 @@ export function Plot({ scene, filled, row, name, valueText, onZoom }) {
   const [drag, setDrag] = useState(/** @type {number[]|null} */ (null)); // two times
   useLayoutEffect(() => {
     const size = () => ({ width: area.current.clientWidth || 300, height: area.current.clientHeight || 200 });
-    const options = { ...optionsOf(() => current.current), ...size() };
-    const drawn = plot.current = new /** @type {any} */ (globalThis).uPlot(options, columnsOf(scene), canvas.current);
-    const observer = new ResizeObserver(() => drawn.setSize(size()));
-    observer.observe(area.current);
+    const create = () => {
+      plot.current?.destroy();
+      const options = { ...optionsOf(() => current.current), ...size() };
+      plot.current = new /** @type {any} */ (globalThis).uPlot(options, columnsOf(current.current), canvas.current);
+    };
+    create();
+    const stop = followSize(area.current, () => plot.current.setSize(size()), create);
     return () => {
-      observer.disconnect();
-      drawn.destroy();
+      stop();
+      plot.current.destroy();
+      plot.current = undefined;
     };
   }, [shapeOf(scene)]);
   useLayoutEffect(() => plot.current.setData(columnsOf(scene)),

@@ -4,6 +4,8 @@ import { placeHref, zoneAlerts } from "../places/parts.js";
 import {
   IconButton, alertList, api, condition, html, useApi, useEffect, useLayoutEffect, useRef, useState, words, zoneName,
 } from "../ui/index.js";
+import { followSize } from "../ui/print.js";
+import { arrangeLabels } from "./labels.js";
 
 export const { L } = /** @type {any} */ (globalThis);
 
@@ -23,8 +25,10 @@ const labelsMax = 24;
 /** @param {Box} box */
 export const boundsOf = ([west, south, east, north]) => L.latLngBounds([south, west], [north, east]);
 /** @param {any} map @param {Box} box @param {number} [maxZoom] */
-export const fit = (map, box, maxZoom = 16) =>
-  map.fitBounds(boundsOf(box), { padding: [36, 36], maxZoom, animate: false });
+export function fit(map, box, maxZoom = 16) {
+  const margin = Math.min(36, map.getSize().y / 10);
+  map.fitBounds(boundsOf(box), { padding: [margin, margin], maxZoom, animate: false });
+}
 
 /** @param {string} tag @param {string} className @param {string} [textContent] @returns {HTMLElement} */
 export const element = (tag, className, textContent = "") =>
@@ -50,12 +54,11 @@ export function BaseMap({ home, tiles, wheel, links, onReady }) {
     if (!wheel) created.on({ focus: () => created.scrollWheelZoom.enable(),
       blur: () => created.scrollWheelZoom.disable() });
     if (home) fit(created, home);
-    const resized = new ResizeObserver(() => created.invalidateSize());
-    resized.observe(box.current);
+    const stop = followSize(box.current, () => created.invalidateSize());
     setMap(created);
     onReady(created);
     return () => {
-      resized.disconnect();
+      stop();
       created.remove();
     };
   }, []);
@@ -93,10 +96,11 @@ function useOutlines(map, links) {
       if (links) shape.on("click", () => { location.hash = placeHref(zone); });
       if (named.length <= labelsMax) {
         markerOf(shape.getBounds().getCenter(), element("span", "zone-name", zoneName(zone)),
-          { interactive: false, zIndexOffset: 5000 }).addTo(group);
+          { interactive: false, zIndexOffset: -5000 }).addTo(group);
       }
       return [zone, shape];
     });
+    arrangeLabels(map);
     return () => { group.remove(); };
   }, [map, features]);
   useEffect(() => {

@@ -5,6 +5,7 @@ import {
   useState, words,
 } from "../ui/index.js";
 import { BaseMap, element, fit, markerOf, zoomMax } from "./base.js";
+import { arrangeLabels } from "./labels.js";
 
 /**
  * @typedef {{key: string, lat: number, lon: number, box: import("./base.js").Box, devices: number, silent?: number,
@@ -70,6 +71,17 @@ function Clusters({ filter, site, current, plain, wheel, at, onMove }) {
     fit(map, site.home);
     fitted.current = { select: filter.select, home, view: viewOf(map) };
   }, [map, site, current]);
+  // It also fills a new size, such as that of a wall or of paper. Resizing keeps the centre to a pixel.
+  useEffect(() => {
+    const resized = () => {
+      const [lat, lon, zoom] = fitted.current.view.split(",").map(parseFloat);
+      if (zoom !== map.getZoom() || map.project([lat, lon]).distanceTo(map.project(map.getCenter())) > 3) return;
+      fit(map, site.home);
+      fitted.current.view = viewOf(map);
+    };
+    map?.on("resize", resized);
+    return () => { map?.off("resize", resized); };
+  }, [map, site]);
   /** @type {Average|undefined} */
   const scale = data?.measures.find((/** @type {Average} */ m) => m.measure === filter.measure);
   useMarkers(map, data?.clusters || [], scale, filter);
@@ -120,7 +132,8 @@ function useMarkers(map, clusters, scale, filter) {
     for (const c of clusters) {
       const key = c.key + (c.device ? linkTo(c.device) : "");
       const marker = old.get(key) || markerOf([c.lat, c.lon], element(c.device ? "a" : "button", "")).addTo(map);
-      marker.setLatLng([c.lat, c.lon]).setZIndexOffset(c.severity ? 2000 : c.silent ? 1000 : 0);
+      const urgency = c.severity ? 2000 : c.silent ? 1000 : 0;
+      marker.setLatLng([c.lat, c.lon]).setZIndexOffset(urgency + (c.device ? 0 : 500)); // no dot covers a count
       const mark = marker.options.icon.options.html;
       draw(mark, c, scale, clusters.length <= namedMax);
       if (!c.device) mark.onclick = () => open(map, c, filter);
@@ -128,6 +141,7 @@ function useMarkers(map, clusters, scale, filter) {
       old.delete(key);
     }
     for (const marker of old.values()) marker.remove();
+    arrangeLabels(map);
   }, [map, clusters]);
 }
 
@@ -144,7 +158,7 @@ function open(map, c, filter) {
 
 /**
  * @param {HTMLElement} mark @param {Cluster} c @param {Average|undefined} m
- * @param {boolean} named There is room for text. Otherwise a small cluster is only a larger dot.
+ * @param {boolean} named There is room for the names of devices.
  */
 function draw(mark, c, m, named) {
   const { devices, silent = 0, alerting = 0, value } = c, known = m && value !== undefined;
@@ -155,13 +169,12 @@ function draw(mark, c, m, named) {
     : [alerting && t("alerting", { n: alerting }), silent && statusWords("silentCount", { n: silent })];
   const look = !known ? silent === devices || m ? "inactive" : "active" : m.boolean ? value >= 0.5 ? "on" : "off"
     : "shade" + shadeOf(value, m);
-  const small = !named && devices < 10;
-  mark.className = `mark ${c.device ? "" : small ? "few" : "cluster"} ${look} ${!m && c.severity || ""}`;
+  mark.className = `mark ${c.device ? "" : "cluster"} ${look} ${!m && c.severity || ""}`;
   mark.title = mark.ariaLabel = [name, text, ...notes].filter(Boolean).join(", ");
   mark.tabIndex = c.severity || named ? 0 : -1; // the list leads to all the others
   if (c.device) {
     mark.setAttribute("href", linkTo(c.device));
-    mark.dataset.name = named ? [name, text].filter(Boolean).join(" · ") : "";
+    mark.replaceChildren(element("span", "device-name", named ? [name, text].filter(Boolean).join(" · ") : ""));
     return;
   }
   mark.dataset.text = known && !m.boolean ? number(value, Math.abs(value) < 10 ? 1 : 0)
@@ -170,5 +183,5 @@ function draw(mark, c, m, named) {
   const share = (/** @type {number} */ n) => n && !m ? Math.max(12, 100 * n / devices) : 0;
   mark.style.setProperty("--alerting", share(alerting) + "%");
   mark.style.setProperty("--silent", share(alerting) + share(silent) + "%");
-  mark.style.setProperty("--size", small ? "" : Math.min(2.7, 1.4 + 0.36 * Math.log10(devices)) + "rem");
+  mark.style.setProperty("--size", Math.min(2.7, 1.15 + 0.4 * Math.log10(devices)) + "rem");
 }
