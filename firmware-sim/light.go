@@ -1,6 +1,7 @@
 package firmwaresim
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -15,7 +16,8 @@ import (
 // streetLight is a lamp that commands switch. It uses the gateway's standard command and response topics.
 type streetLight struct {
 	on       atomic.Bool
-	switched chan struct{} // makes its device report at once
+	dimmed   atomic.Pointer[float64] // the brightness in percent; it is reported once a command has set it
+	switched chan struct{}           // makes its device report at once
 }
 
 // newStreetLight returns the light with the given number, from 1. The lights take turns among the zones.
@@ -41,14 +43,24 @@ func (l *streetLight) configure(o *paho.ClientOptions, id string) {
 	})
 }
 
-// execute takes {"on":true}, {"on":false}, ON or OFF, and returns the response.
+// execute takes {"on":true}, {"on":false}, {"brightness":60}, ON or OFF, and returns the response.
 func (l *streetLight) execute(id string, payload []byte) (topic, response string) {
-	var command struct{ On *bool }
+	var command struct {
+		On         *bool
+		Brightness *float64
+	}
 	switch text := strings.ToUpper(strings.TrimSpace(string(payload))); {
 	case text == "ON" || text == "OFF":
 		command.On = new(text == "ON")
-	case json.Unmarshal(payload, &command) != nil || command.On == nil:
+	case json.Unmarshal(payload, &command) != nil || command.On == nil && command.Brightness == nil:
 		return "$sluice/responses/" + id + "/failed", `unknown command: send {"on":true} or {"on":false}`
+	}
+	if percent := command.Brightness; percent != nil {
+		if *percent < 0 || *percent > 100 {
+			return "$sluice/responses/" + id + "/failed", "the brightness must be from 0 to 100"
+		}
+		l.dimmed.Store(percent)
+		command.On = cmp.Or(command.On, new(*percent > 0))
 	}
 	l.on.Store(*command.On)
 	select {
@@ -58,6 +70,10 @@ func (l *streetLight) execute(id string, payload []byte) (topic, response string
 	return "$sluice/responses/" + id, fmt.Sprintf(`{"on":%t}`, *command.On)
 }
 
-func (l *streetLight) reading(topic string, at time.Time) Message {
-	return text(topic, `{"timestamp":%q,"value":%t}`, at.UTC().Format(time.RFC3339Nano), l.on.Load())
+func (l *streetLight) readings(topic string, at time.Time) []Message {
+	all := []Message{text(topic, `{"timestamp":%q,"value":%t}`, at.UTC().Format(time.RFC3339Nano), l.on.Load())}
+	if percent := l.dimmed.Load(); percent != nil {
+		all = append(all, Message{strings.Replace(topic, "/lamp/", "/brightness/", 1), encodeJSON(at, *percent, "%")})
+	}
+	return all
 }

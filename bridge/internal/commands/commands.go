@@ -23,6 +23,7 @@ import (
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/commands/group"
 	"sluice/bridge/internal/commands/schedule"
+	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/state"
 	"sluice/bridge/stream"
 	"sluice/core/inventory"
@@ -64,6 +65,7 @@ type Options struct {
 type Service struct {
 	o       Options
 	reaches reaches
+	models  *documents.Kind[modelControls]
 
 	mu          sync.Mutex
 	permissions map[string]permission // by user of the cluster
@@ -74,9 +76,10 @@ type permission struct {
 	until   time.Time
 }
 
-// New returns a service. It does not need the cluster.
+// New registers the kind of document. It does not need the cluster.
 func New(o Options) *Service {
-	return &Service{o: o, permissions: map[string]permission{}}
+	models := documents.Of[modelControls](o.State.Documents, "controls", modelsMax)
+	return &Service{o: o, models: models, permissions: map[string]permission{}}
 }
 
 // Routes returns the routes.
@@ -89,7 +92,7 @@ func (c *Service) Routes() map[string]dashboard.Route {
 		// - offset: Number of devices to skip.
 		// - Response: presenceList
 		"GET /api/v1/presence": c.listPresence,
-		// A device's presence, buttons and last ten commands.
+		// A device's presence, controls and last ten commands.
 		// - device: Required. Name of the device.
 		// - zone: Zone of the device, if it has one.
 		// - Response: deviceCommands
@@ -100,6 +103,14 @@ func (c *Service) Routes() map[string]dashboard.Route {
 		// Ask the gateway to cancel a command, and return the command.
 		// - Request: struct{ ID, Gateway string }
 		"POST /api/v1/commands/cancel": c.cancel,
+		// The models of a selection with their controls, and the buttons of the configuration that apply to it.
+		// - select: A selector. Without one, all devices.
+		// - Response: offerList
+		"GET /api/v1/controls": c.listControls,
+		// Replace the given `version` of a model's controls. An empty list deletes them.
+		// - Request: controlsEdit
+		// - Response: controlsEdit
+		"POST /api/v1/controls": c.saveControls,
 		// The number of devices that a group command would go to, and why some cannot get it.
 		// - select: Required. A selector; `*` selects all devices.
 		// - topic: MQTT topic of the command.
@@ -160,8 +171,9 @@ type deviceCommands struct {
 	// OtherClient is set if the device shares its name in presence with another client, which would get the command.
 	OtherClient bool                `json:"other_client,omitempty"`
 	Access      string              `json:"access,omitempty"` // "" if its gateway does not accept commands
-	Buttons     []offeredButton     `json:"buttons"`
+	Buttons     []offeredButton     `json:"buttons"`          // of the configuration
 	Commands    []inventory.Command `json:"commands"`
+	Controls    []deviceControl     `json:"controls,omitempty"` // of its model, and the buttons
 }
 
 type offeredButton struct {
@@ -220,10 +232,15 @@ func (c *Service) showDevice(ctx context.Context, r *dashboard.Request) (any, er
 	name := cmp.Or(group.HardwareName(registry, &registered), device)
 	for _, b := range c.o.Config.Buttons {
 		if b.fits(device, name) {
-			command := b.command(name, p.Device, clientID)
+			command := b.control().Command.forDevice(name, p.Device, clientID)
 			command.Gateway = gateway
 			out.Buttons = append(out.Buttons, offeredButton{b.Label, command})
 		}
+	}
+	for _, one := range c.deviceControls(registered.Model, device, name) {
+		command := one.Command.forDevice(name, p.Device, clientID)
+		command.Gateway = gateway
+		out.Controls = append(out.Controls, deviceControl{one.Label, command, one.Range})
 	}
 	err = c.o.State.Commands(ctx, func(log *inventory.CommandLog) {
 		all := slices.DeleteFunc(log.Commands(p.Device, "", time.Now()), func(c inventory.Command) bool {

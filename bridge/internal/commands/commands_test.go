@@ -33,7 +33,7 @@ func TestWhoMaySendCommands(t *testing.T) {
 		}
 		err := config.Validate(c.logins.Core, c.logins.Users)
 		if err == nil {
-			s := New(Options{Config: &config, Logins: &c.logins})
+			s := &Service{o: Options{Config: &config, Logins: &c.logins}}
 			err = s.checkSender(t.Context(), &dashboard.Request{User: c.user})
 		}
 		if !strings.Contains(fmt.Sprint(err), c.want) {
@@ -44,7 +44,7 @@ func TestWhoMaySendCommands(t *testing.T) {
 
 func TestButtonForUnmodifiedFirmware(t *testing.T) {
 	b := Button{Payload: "ON", Topic: "cmnd/{device}/POWER", ResponseTopic: "stat/{client}/RESULT"}
-	c := b.command("plug-3", "plugs", "DVES_01")
+	c := b.control().Command.forDevice("plug-3", "plugs", "DVES_01")
 	const want = `plugs "ON" cmnd/plug-3/POWER stat/DVES_01/RESULT "1m"`
 	if got := fmt.Sprintf("%s %s %s %s %s", c.Device, c.Payload, c.Topic, c.ResponseTopic, c.TTL); got != want {
 		t.Errorf("got %s, want %s", got, want)

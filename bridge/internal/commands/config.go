@@ -1,15 +1,11 @@
 package commands
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
-	"strings"
 
 	"sluice/bridge/stream"
-	"sluice/core/inventory"
 )
 
 // Config says who may send commands from the dashboard. With login.core, the cluster's ACLs decide.
@@ -51,14 +47,8 @@ func (b *Button) fits(name, hardware string) bool {
 	return stream.Fits(b.Devices, name) || stream.Fits(b.Devices, hardware)
 }
 
-// command returns the button's command for a device on the dashboard, whose name in presence is target.
-func (b *Button) command(device, target, client string) inventory.NewCommand {
-	fill := strings.NewReplacer("{device}", device, "{client}", client).Replace
-	payload, _ := json.Marshal(b.Payload) // strings always encode
-	ttl, _ := json.Marshal(cmp.Or(b.TTL, buttonTTL))
-	return inventory.NewCommand{
-		Device: target, Payload: payload, Topic: fill(b.Topic), ResponseTopic: fill(b.ResponseTopic), TTL: ttl,
-	}
+func (b *Button) control() control {
+	return control{Label: b.Label, Command: controlCommand{b.Payload, b.Topic, b.ResponseTopic, b.TTL}}
 }
 
 // Validate checks the settings against dashboard.login.core and dashboard.login.users.
@@ -88,5 +78,5 @@ func (b *Button) validate() error {
 			return fmt.Errorf(`devices: %q: invalid pattern: write \ before a literal [ or \`, pattern)
 		}
 	}
-	return b.command("device", "device", "client").Check()
+	return b.control().Command.forDevice("device", "device", "client").Check()
 }

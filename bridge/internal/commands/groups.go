@@ -3,7 +3,6 @@ package commands
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -120,12 +119,7 @@ func (c *Service) previewGroup(ctx context.Context, r *dashboard.Request) (any, 
 	}
 	for _, b := range c.o.Config.Buttons {
 		if out.Devices > 0 && plan.All(b.fits) {
-			payload, _ := json.Marshal(b.Payload) // strings always encode
-			command := group.Command{Payload: payload, Topic: b.Topic, ResponseTopic: b.ResponseTopic}
-			if b.TTL != "" {
-				command.TTL, _ = json.Marshal(b.TTL)
-			}
-			out.Buttons = append(out.Buttons, groupButton{b.Label, command})
+			out.Buttons = append(out.Buttons, groupButton{b.Label, b.control().Command.forGroup()})
 		}
 	}
 	return out, nil

@@ -193,6 +193,9 @@ func (w *town) start(skew time.Duration) *bridge {
 			return nil, grant.ErrDenied
 		},
 	})
+	service := New(Options{
+		Config: &Config{}, Logins: &access.Logins{}, State: shared, Groups: groups, Schedules: schedules,
+	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { shared.Run(ctx) })
@@ -202,11 +205,8 @@ func (w *town) start(skew time.Duration) *bridge {
 			w.Error(err)
 		}
 	})
-	b := &bridge{w: w, stop: sync.OnceFunc(func() { cancel(); running.Wait(); shared.Close() })}
+	b := &bridge{Service: service, w: w, stop: sync.OnceFunc(func() { cancel(); running.Wait(); shared.Close() })}
 	w.Cleanup(b.stop)
-	b.Service = New(Options{
-		Config: &Config{}, Logins: &access.Logins{}, State: shared, Groups: groups, Schedules: schedules,
-	})
 	w.must(store.Refresh(ctx))
 	w.must(shared.Devices.Refresh(ctx, shared.Client))
 	synctest.Wait()

@@ -107,6 +107,7 @@ func TestDashboardAtNight(t *testing.T) {
 	r.shows("#state", "Last reading")
 	r.shows(`[data-place="Écoles"]`, "1,234,300")
 	r.open("history?zone=Écoles&device=meter")
+	r.press("Technical details")
 	r.shows("#last-message", "1234600")
 
 	r.press("Overview")
@@ -136,6 +137,7 @@ func (r *room) checkDevicePage() {
 	r.press("meter")
 	r.until(`/Energy 1,234,600 ([7-9]|1\d) min ago/.test(flat(area().innerText))`) // it ages while the test runs
 	r.sees("Gateway quay", "thaw: maximum above -15")
+	r.press("Technical details")
 	r.shows("#last-message", "1234600")
 	const hours = "[...document.querySelectorAll('.plot')].map((p) => Math.round((p.ariaValueMax-p.ariaValueMin)/36e5))"
 	r.fill("Time range", "Last 24 hours")

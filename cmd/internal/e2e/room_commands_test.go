@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chromedp/chromedp/kb"
 	paho "github.com/eclipse/paho.mqtt.golang"
 )
 
@@ -42,26 +43,50 @@ func (l *lamps) install(r *room, street, name string) {
 var _ = job("switch a street's lights", func(r *room) {
 	l := &lamps{commands: map[string][]string{}}
 	r.open("commands")
-	l.install(r, "elm-street", "street-light-71")
-	l.install(r, "oak-street", "street-light-81")
+	install := func(street, name string) {
+		l.install(r, street, name)
+		r.until(fmt.Sprintf(`fetch('api/v1/inventory/edit', {method: 'POST', headers: {'Content-Type': 'application/json'},
+			body: JSON.stringify({edits: [{device: %q, set: {model: 'Lantern 2'}}]})}).then((r) => r.ok)`, name))
+	}
+	install("elm-street", "lantern-71")
+	install("oak-street", "lantern-81")
+	l.install(r, "elm-street", "weather-station")
 
+	r.press("Controls")
+	r.pressIn("Lantern 2", "Define controls")
+	r.fill("Word for several of them", "lamps")
+	r.fill("Add ready-made controls", "On, off and dimmer (JSON)")
+	r.audit("controls-dialog")
+	r.submit("Save")
+	r.sees("Switch on, Switch off, Brightness")
+
+	r.press("Sent to groups")
 	r.press("Send a command")
 	r.pick("elm-street")
-	r.press("Switch on")
+	r.press("Switch on 1 device")
+	r.sees("The other selected device is left alone.")
 	r.audit("command-dialog")
 	r.press("Continue")
-	r.sees("This command goes to 1 device.", "street-light-71", `{"on":true}`)
-	l.install(r, "elm-street", "street-light-72")
+	r.sees("Switch on 1 device?", "lantern-71")
+	install("elm-street", "lantern-72")
 	r.press("Send to 1 device")
-	r.sees("The selection has changed, so nothing was sent.", "This command goes to 2 devices.")
+	r.sees("The selection has changed, so nothing was sent.", "Switch on 2 lamps?")
 	r.audit("command-confirmation")
-	r.submit("Send to 2 devices")
-	r.sees("2 of 2 succeeded", "street-light-72", "<i>lit</i>")
+	r.submit("Send to 2 lamps")
+	r.sees("2 lamps confirmed the command.", "lantern-72", "<i>lit</i>")
+	r.seesNo("{")
 	r.audit("command-results")
+
+	r.open("places?place=elm-street")
+	r.until("focusOn(control('input', 'Brightness'))")
+	r.keys(kb.ArrowRight + kb.ArrowRight)
+	r.press("Set 2 lamps to 60 %")
+	r.submit("Send to 2 lamps")
+	r.sees("Brightness: 60 % for 2 lamps", "2 lamps confirmed the command.")
 	l.mu.Lock()
-	const want = `map[street-light-71:[{"on":true}] street-light-72:[{"on":true}]]`
-	if got := fmt.Sprint(l.commands); got != want {
-		r.t.Errorf("the lights received %s, want %s", got, want)
+	const each = `[{"on":true} {"brightness":60}]`
+	if got, want := fmt.Sprint(l.commands), "map[lantern-71:"+each+" lantern-72:"+each+"]"; got != want {
+		r.t.Errorf("the devices received %s, want %s", got, want)
 	}
 	l.mu.Unlock()
 
@@ -69,7 +94,7 @@ var _ = job("switch a street's lights", func(r *room) {
 	r.press("New schedule")
 	r.fill("Name", "Elm Street off")
 	r.pick("elm-street")
-	r.press("Switch off")
+	r.press("Switch off 2 lamps")
 	r.fill("When", "At sunrise")
 	r.fill("Offset in minutes", "-15")
 	r.fill("Latitude", "48.85")
@@ -78,7 +103,12 @@ var _ = job("switch a street's lights", func(r *room) {
 	r.sees("Next runs:")
 	r.audit("schedule-dialog")
 	r.press("Continue")
-	r.submit("Save for 2 devices")
+	r.submit("Save for 2 lamps")
+	r.pressIn("Elm Street off", "Edit")
+	r.pick("elm-street", "oak-street") // the model stays, although no chip has it
+	r.press("Continue")
+	r.sees("Switch off 3 lamps?")
+	r.submit("Save for 3 lamps")
 	r.sees("Elm Street off", "15 min before sunrise", "Mon, Tue, Wed, Thu, Fri, Sat ·")
 	r.pressIn("Elm Street off", "Pause")
 	r.sees("Paused")

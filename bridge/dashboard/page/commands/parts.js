@@ -1,10 +1,10 @@
 // What the pages of commands share.
-import { Badge, html, language, own } from "../ui/index.js";
+import { Badge, html, own } from "../ui/index.js";
+import { actionText } from "./controls.js";
 import { t } from "./words.js";
 
 /**
  * @typedef {{payload?: string, payload_base64?: string, topic?: string, response_topic?: string, ttl?: string}} Command
- * @typedef {{label: {en: string, fr: string}, command: Command}} Button
  * @typedef {{id: string, select: string, command: Command, author: string, schedule?: string, schedule_name?: string,
  *   state: string, start: string, expires: string, devices: number, ok: number, open: number,
  *   counts?: Record<string, number>, cancelled_by?: string, problem?: string}} Group
@@ -21,18 +21,21 @@ export const stateTones = {
 /** @param {{state: string}} props */
 export const StateBadge = ({ state }) => html`<${Badge} tone=${own(stateTones, state)}>${t("states." + state)}<//>`;
 
-/** @param {{text?: string, base64?: string}} props A payload or a response. */
-export function Content({ text = "", base64 }) {
-  const all = base64 ? "base64:" + base64 : text;
-  return all && html`<code class="payload">${all.length > textMax ? all.slice(0, textMax) + "…" : all}</code>`;
+/**
+ * A payload or a response. Plain text is shown; JSON and binary data are folded under the title.
+ * @param {{title: string, text?: string, base64?: string, topic?: string}} props
+ */
+export function Content({ title, text = "", base64, topic }) {
+  const all = base64 ? "base64:" + base64 : text, shown = all.length > textMax ? all.slice(0, textMax) + "…" : all;
+  if (!base64 && !topic && !/^\s*[{[]/.test(text)) return shown && html`<q class="payload">${shown}</q>`;
+  return html`
+    <details class="payload"><summary>${title}</summary><code>${shown}</code> <small>${topic}</small></details>`;
 }
 
-/** @param {{command: Command}} props */
-export const CommandText = ({ command: c }) => html`
-  <${Content} text=${c.payload} base64=${c.payload_base64} />${c.topic && html`<small> ${c.topic}</small>`}`;
-
-/** @param {Button} button */
-export const buttonLabel = ({ label }) => label[language.value] || label.en || label.fr;
+/** @param {{command: Command, action?: import("./controls.js").Action}} props */
+export const CommandText = ({ command: c, action }) => action ? actionText(action)
+  : !c.payload && !c.payload_base64 && !c.topic ? t("emptyCommand")
+  : html`<${Content} title=${t("custom")} text=${c.payload} base64=${c.payload_base64} topic=${c.topic} />`;
 
 /** @param {{group: Group}} props */
 export function GroupBadge({ group: g }) {

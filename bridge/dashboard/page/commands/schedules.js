@@ -1,8 +1,9 @@
 // Schedules: their list and their editor.
 import {
-  Badge, Card, Dialog, Field, IconButton, Table, api, can, common, duration, href, html, moment, post, setQuery,
-  timeFormat, timeZone, toast, useApi, useSettled, useState,
+  Badge, Card, Dialog, Field, IconButton, SelectorText, Table, api, can, common, duration, href, html, moment, post,
+  setQuery, timeFormat, timeZone, toast, useApi, useSettled, useState,
 } from "../ui/index.js";
+import { actionOf, useOffers } from "./controls.js";
 import { ConfirmedDialog, OrderFields, scopeText } from "./dialog.js";
 import { CommandText, GroupBadge, newID } from "./parts.js";
 import { reasonText, t } from "./words.js";
@@ -48,18 +49,28 @@ const save = (s, changes) => post(api("command-schedules"), {
   ...times(s), ...changes,
 });
 
+/**
+ * The term that an action has added to the selector is taken out again, so that editing the selection cannot remove it.
+ * @param {Schedule} s @param {import("./controls.js").Action} [action] @returns {Schedule}
+ */
+function editable(s, action) {
+  const term = " " + action?.offer?.only, select = " " + s.select;
+  return { ...s, action, custom: !action, select: select.endsWith(term) ? select.slice(1, -term.length) : s.select };
+}
+
 /** @param {{query: Record<string, string>}} props */
 export function Schedules({ query }) {
-  const { data, error } = useApi(api("command-schedules"), refreshMs);
+  const { data, error } = useApi(api("command-schedules"), refreshMs), { offers } = useOffers();
   const [edited, setEdited] = useState(/** @type {Schedule|undefined} */ (undefined));
   const [deleted, setDeleted] = useState(/** @type {Schedule|undefined} */ (undefined));
   /** @type {(import("../ui/table.js").Column|false)[]} */
   const columns = [
     { title: common("name"), sort: "name", value: (s) => s.name, cell: (s) => html`
-      ${s.name}<small>${s.select}</small>${s.scope && html`<small>${scopeText(s)}</small>`}` },
+      ${s.name}<small><${SelectorText} select=${s.select} /></small>
+      ${s.scope && html`<small>${scopeText(s)}</small>`}` },
     { title: t("when"), cell: (s) => html`
       ${whenText(s)}<small>${s.days?.map(dayName).join(", ") || t("everyDay")} · ${s.timezone}</small>` },
-    { title: t("command"), class: "extra", cell: (s) => html`<${CommandText} command=${s.command} />` },
+    { title: t("command"), cell: (s) => html`<${CommandText} command=${s.command} action=${actionOf(offers, s)} />` },
     { title: t("next"), class: "schedule-run", sort: "next", value: (s) => Date.parse(s.next) || Number.MAX_VALUE,
       cell: (s) => s.paused ? html`<${Badge}>${t("paused")}<//>`
         : s.problem ? html`<${Badge} tone="bad">${t("stopped")}<//><small>${reasonText(s.problem)}</small>`
@@ -72,7 +83,8 @@ export function Schedules({ query }) {
     can("command") && { title: common("actions"), class: "tight", cell: (s) => html`
       <div class="row command-actions">
         <button onClick=${() => save(s, { paused: !s.paused }).catch(toast)}>${t(s.paused ? "resume" : "pause")}</button>
-        <${IconButton} icon="edit" label=${common("edit")} onClick=${() => setEdited(s)} />
+        <${IconButton} icon="edit" label=${common("edit")}
+          onClick=${() => setEdited(editable(s, actionOf(offers, s)))} />
         <${IconButton} icon="delete" label=${common("delete")} onClick=${() => setDeleted(s)} />
       </div>` },
   ];
@@ -102,6 +114,9 @@ export function ScheduleDialog({ schedule, onClose }) {
     const chosen = week.filter((d) => days.includes(d) !== (d === day));
     set({ ...s, days: chosen.length ? chosen : days });
   };
+  // The sun's times need a position, which begins as the middle of the devices.
+  const home = useApi(api("inventory/map", { select: useSettled(s.select, typingMs) })).data?.home;
+  const middle = home && { lat: ((home[1] + home[3]) / 2).toFixed(2), lon: ((home[0] + home[2]) / 2).toFixed(2) };
   const complete = s.at && s.timezone && (!solar || [s.lat, s.lon].every((v) => v !== undefined && v !== ""));
   const runs = useApi(useSettled(complete && api("command-schedules/times", { ...times(s), days: days.join() }), typingMs));
   const confirm = async (/** @type {object} */ order) => {
@@ -116,9 +131,9 @@ export function ScheduleDialog({ schedule, onClose }) {
       <div class="fields">
         <${Field} label=${t("when")} value=${solar ? s.at : "time"}
           options=${["time", "sunrise", "sunset"].map((kind) => [kind, t("kinds." + kind)])}
-          onChange=${(/** @type {string} */ kind) => set({ ...s, at: kind === "time" ? "18:00" : kind })} />
+          onChange=${(/** @type {string} */ kind) => set({ ...middle, ...s, at: kind === "time" ? "18:00" : kind })} />
         ${solar ? html`
-          <${Field} label=${t("offset")} title=${t("offsetHint")} type="number" min="-360" max="360" placeholder="0"
+          <${Field} label=${t("offset")} hint=${t("offsetHint")} type="number" min="-360" max="360" placeholder="0"
             ...${field("offset_minutes")} />
           <${Field} label=${t("lat")} type="number" step="any" min="-90" max="90" required ...${field("lat")} />
           <${Field} label=${t("lon")} type="number" step="any" min="-180" max="180" required ...${field("lon")} />`

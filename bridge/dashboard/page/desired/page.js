@@ -1,8 +1,8 @@
 // The devices that differ from their desired values, and the values of selectors.
 import { deviceTabs } from "../devices/tabs.js";
 import {
-  Card, Dialog, Field, Icon, IconButton, Page, Problem, Table, api, can, common, deviceHref, href, html, pageRows,
-  placeName, post, setQuery, useApi, useState, whole,
+  Card, Dialog, Field, Icon, IconButton, Page, Problem, SelectorText, Table, api, can, common, deviceHref, href, html,
+  pageRows, placeName, post, selectorText, setQuery, useApi, useState, whole,
 } from "../ui/index.js";
 import { Paused, StateBadge, ValuesDialog, lines, refreshMs, tones } from "./dialog.js";
 import { t } from "./words.js";
@@ -54,7 +54,8 @@ function Selections() {
   const [deleted, setDeleted] = useState(/** @type {Setting|undefined} */ (undefined));
   /** @type {(import("../ui/table.js").Column|false)[]} */
   const columns = [
-    { title: common("devices"), cell: (s) => html`<a href=${href("devices", { select: s.select })}>${s.select}</a>` },
+    { title: common("devices"), cell: (s) => html`
+      <a href=${href("devices", { select: s.select })}><${SelectorText} select=${s.select} /></a>` },
     { title: t("values"), cell: (s) => lines(s.values).join(", ") },
     { title: t("author"), class: "extra", cell: (s) => s.author },
     can("command") && { title: common("actions"), class: "tight", cell: (s) => html`
@@ -71,7 +72,7 @@ function Selections() {
     <//>
     ${edited && html`<${ValuesDialog} setting=${edited} onClose=${() => setEdited(undefined)} />`}
     ${deleted && html`
-      <${Dialog} title=${t("deleteTitle", { name: deleted.select })} submit=${common("delete")} danger
+      <${Dialog} title=${t("deleteTitle", { name: selectorText(deleted.select) })} submit=${common("delete")} danger
         onSubmit=${() => post(api("desired"), { id: deleted.id, version: deleted.version, values: {}, replace: true })}
         onClose=${() => setDeleted(undefined)}><p>${t("deleteQuestion")}</p><//>`}`;
 }

@@ -1,7 +1,7 @@
 // The page of one device: its values, alerts, charts, commands, attributes and last message.
 import { AlertTable } from "../alerts/table.js";
-import { DeviceCommands } from "../commands/device.js";
-import { DeviceDesired } from "../desired/device.js";
+import { Connection, CustomCommandButton, DeviceCommands, useCommands } from "../commands/device.js";
+import { DesiredButton, DeviceDesired, useDesired } from "../desired/device.js";
 import { History } from "../explore/history.js";
 import { GatewayBadge, useGateways } from "../gateways/state.js";
 import { DeviceMap } from "../map/map.js";
@@ -35,6 +35,7 @@ function Device({ query }) {
   /** @type {Details|undefined} */
   const details = data, d = details?.device;
   const live = useApi(d?.received ? api("device", { zone: d.zone, device: d.name }) : null, refreshMs).data;
+  const commands = useCommands(d), desired = useDesired(d?.id);
   const [dialog, setDialog] = useState(""), close = () => setDialog("");
   const crumbs = [{ href: href("devices"), text: common("devices") }, ...placeCrumbs(d?.place || "")];
   if (!details || !d) {
@@ -60,16 +61,24 @@ function Device({ query }) {
       <div class="with-aside">
         <div>
           <${Values} device=${d} values=${values} chosen=${query.measure} />
-          <${DeviceCommands} id=${d.id} zone=${d.zone} device=${d.name} />
-          <${DeviceDesired} id=${d.id} />
           <${History} id=${d.id} zone=${d.zone} device=${d.name} measures=${charted} labels=${d.labels} />
-          <${Card} title=${t("alerts")}><${AlertTable} device=${{ id: d.id, zone: d.zone || "", name: d.name }} /><//>
+          <${Alerts} device=${d} />
+          <${DeviceDesired} desired=${desired} />
         </div>
         <div>
-          <${Facts} details=${details} />
+          <${DeviceCommands} commands=${commands} />
+          <${Facts} details=${details} commands=${commands} />
           ${d.id && d.lat !== undefined && !retired && html`
             <${Card} class="device-map"><${DeviceMap} key=${[d.lat, d.lon].join()} select=${"id=" + d.id} plain /><//>`}
-          ${live?.last_message && html`<${LastMessage} message=${live.last_message} />`}
+          ${(live?.last_message || can("command") || commands.data?.access === "send") && html`
+            <details class="card">
+              <summary>${t("technical")}</summary>
+              ${live?.last_message && html`<${LastMessage} message=${live.last_message} />`}
+              <div class="row">
+                <${CustomCommandButton} commands=${commands} />
+                ${!desired.applies && html`<${DesiredButton} desired=${desired} />`}
+              </div>
+            </details>`}
         </div>
       </div>
       ${dialog === "edit" && html`
@@ -79,6 +88,14 @@ function Device({ query }) {
         <${RetireDialog} list=${{ select: `id=${d.id} state=*` }} count=${1} action=${action} onClose=${close}
           title=${!retired && t("retireOne", { name: nameOf(d) })} />`}
     <//>`;
+}
+
+/** @param {{device: import("./status.js").Device}} props It shows nothing for a device that has had no alert. */
+function Alerts({ device: { id, zone = "", name } }) {
+  const subject = id ? { select: term("id", id) } : { zone, device: name };
+  const { data, error } = useApi(api("alerts/list", { ...subject, state: "all", limit: 1 }), refreshMs);
+  return (data?.total > 0 || error) && html`
+    <${Card} title=${t("alerts")}><${AlertTable} device=${{ id, zone, name }} /><//>`;
 }
 
 /** @param {string} name @param {object} edit a split */
@@ -139,11 +156,12 @@ function Values({ device: d, values, chosen }) {
     </div>`;
 }
 
-/** @param {{details: Details}} props */
-function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
+/** @param {{details: Details, commands: import("../commands/device.js").Commands}} props */
+function Facts({ details: { device: d, registry, attributes = {}, merged }, commands }) {
   const gateway = useGateways().gateways?.find((g) => g.name === d.gateway);
   const facts = [
     [common("lastSeen"), d.received && html`<${Age} at=${d.received} />`],
+    [t("connection"), commands.data?.presence && html`<${Connection} commands=${commands} />`],
     [common("gateway"), d.gateway &&
       html`<a href=${href("gateways", { name: d.gateway })}>${d.gateway}</a> <${GatewayBadge} gateway=${gateway} />`],
     [common("place"), d.place && html`<a href=${placeHref(d.place)}>${placeName(d.place)}</a>`],
@@ -178,9 +196,10 @@ function Facts({ details: { device: d, registry, attributes = {}, merged } }) {
 function LastMessage({ message: m }) {
   const facts = [m.topic, m.core_topic, byteCount(m.bytes), m.hex && t("hexadecimal"), m.truncated && t("truncated")];
   return html`
-    <${Card} title=${t("lastMessage")} actions=${html`<${Age} at=${m.received} />`}>
+    <div class="stack">
+      <h2>${t("lastMessage")} <small><${Age} at=${m.received} /></small></h2>
       <small>${facts.filter(Boolean).join(" · ")}</small>
       ${m.hidden ? html`<p class="soft">${t("hidden")}</p>` : html`
         <pre id="last-message" tabindex="0">${m.payload}</pre>`}
-    <//>`;
+    </div>`;
 }

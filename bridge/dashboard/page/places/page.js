@@ -1,6 +1,7 @@
 // The page of a place, or of the whole site: its values, the places below it, its charts and its devices.
 import { AlertTable } from "../alerts/table.js";
 import { CommandDialog } from "../commands/dialog.js";
+import { PlaceControls } from "../commands/place.js";
 import { statusWords } from "../devices/status.js";
 import { DeviceTable } from "../devices/table.js";
 import { History } from "../explore/history.js";
@@ -96,6 +97,7 @@ function Contents({ place, select, measure, children }) {
           <small>${averageNotes(m)}</small>
         </button>`)}
     </div>
+    <${PlaceControls} select=${select} />
     ${placeSeverity(place) && html`<${Card} title=${t("alerts")}><${AlertTable} select=${select} compact /><//>`}
     <div class="beside-map">
       ${children}

@@ -69,12 +69,17 @@ func (c *Command) Lifetime() time.Duration { return c.parsed().Expires.Sub(epoch
 
 func commandID(run, device string) string { return run + "." + device }
 
+// Placeholders fills in the topics of a Command.
+func Placeholders(device, client string) *strings.Replacer {
+	rest := device[strings.IndexByte(device, '/')+1:]
+	return strings.NewReplacer("{device}", device, "{rest}", rest, "{client}", client)
+}
+
 // addressed returns a command as it is sent to a target.
 func addressed(c devicemsg.Command, t *Target) devicemsg.Command {
 	c.Device = t.Connection
 	if hasTopics(c) {
-		rest := t.Hardware[strings.IndexByte(t.Hardware, '/')+1:]
-		fill := strings.NewReplacer("{device}", t.Hardware, "{rest}", rest, "{client}", t.Client).Replace
+		fill := Placeholders(t.Hardware, t.Client).Replace
 		c.Topic, c.ResponseTopic = fill(c.Topic), fill(c.ResponseTopic)
 		if c.Install != nil {
 			c.Install = new(*c.Install)

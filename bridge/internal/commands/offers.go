@@ -1,0 +1,134 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/commands/group"
+	"sluice/bridge/internal/natural"
+	"sluice/core/inventory"
+)
+
+// quotes cannot be part of a selector's value.
+const quotes = `"“”„`
+
+// offer has the controls that some devices of a selection share: those of a model, or buttons of the configuration.
+type offer struct {
+	Model   string `json:"model,omitempty"`
+	Version int64  `json:"version,omitempty"`
+	// Only is the term to add to the selector, so that a command or a schedule leaves all other devices alone.
+	Only    string `json:"only"`
+	Devices int    `json:"devices"`
+	modelControls
+}
+
+// offerList is the response of the dashboard's GET /api/v1/controls.
+type offerList struct {
+	Offers  []offer `json:"offers"`
+	Devices int     `json:"devices"` // in the selection
+}
+
+func (c *Service) listControls(ctx context.Context, r *dashboard.Request) (any, error) {
+	return c.offers(ctx, r.Query("select"))
+}
+
+func (c *Service) offers(ctx context.Context, text string) (offerList, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err = cmp.Or(err, c.o.State.Documents.Ready()); err != nil {
+		return offerList{}, err
+	}
+	selector, err := inventory.ParseSelector(text)
+	if err != nil {
+		return offerList{}, err
+	}
+	devices := slices.DeleteFunc(scope.Select(c.o.State.Devices, selector), func(d inventory.Device) bool {
+		return d.State == inventory.Retired
+	})
+	models := c.modelOffers(devices, scope.All() && text == "")
+	return offerList{Offers: append(models, c.buttonOffers(devices)...), Devices: len(devices)}, nil
+}
+
+// modelOffers returns the models of some devices, first those with controls. With unused, it adds the models that have
+// controls and no devices.
+func (c *Service) modelOffers(devices []inventory.Device, unused bool) []offer {
+	byID := map[string]offer{}
+	for i := range devices {
+		if model := devices[i].Model; model != "" {
+			id := strings.ToLower(model)
+			byID[id] = offer{Model: cmp.Or(byID[id].Model, model), Devices: byID[id].Devices + 1}
+		}
+	}
+	for _, d := range c.models.All() {
+		if o, used := byID[d.ID]; used || unused {
+			o.Model, o.Version, o.modelControls = cmp.Or(o.Model, d.ID), d.Version, d.Value
+			byID[d.ID] = o
+		}
+	}
+	all := []offer{}
+	literal := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
+	for _, o := range byID {
+		o.Only, o.Controls = termOf("model", literal.Replace(o.Model)), append([]control{}, o.Controls...)
+		all = append(all, o)
+	}
+	slices.SortFunc(all, func(a, b offer) int {
+		return cmp.Or(min(1, len(b.Controls))-min(1, len(a.Controls)), natural.Compare(a.Model, b.Model))
+	})
+	return all[:min(len(all), 2*modelsMax)]
+}
+
+// termOf returns the term of a selector that matches any of some patterns.
+func termOf(key string, patterns ...string) string {
+	var values []string
+	for _, p := range patterns {
+		if strings.Contains(p, ",") || len(strings.Fields(p)) > 1 {
+			p = `"` + p + `"`
+		}
+		values = append(values, p)
+	}
+	return key + "=" + strings.Join(values, ",")
+}
+
+// buttonOffers returns the buttons of the configuration. Those for the same devices share an offer.
+func (c *Service) buttonOffers(devices []inventory.Device) (all []offer) {
+	for _, b := range c.o.Config.Buttons {
+		only, n := c.narrow(&b, devices)
+		if n == 0 {
+			continue
+		}
+		i := slices.IndexFunc(all, func(o offer) bool { return o.Only == only })
+		if i < 0 {
+			i, all = len(all), append(all, offer{Only: only, Devices: n})
+		}
+		all[i].Controls = append(all[i].Controls, b.control())
+	}
+	return all
+}
+
+// narrow returns the term that selects the devices with a button, and their number. That is 0 if their models' controls
+// replace the button, or if no term is exact: a selector also matches display names, and not the names of hardware.
+func (c *Service) narrow(b *Button, devices []inventory.Device) (only string, n int) {
+	only = termOf("name", b.Devices...)
+	selector, err := inventory.ParseSelector(only)
+	exact, needed := err == nil, false
+	for i := range devices {
+		d := &devices[i]
+		fits := b.fits(d.Name, group.HardwareName(c.o.State.Devices, d))
+		exact = exact && fits == selector.Matches(d)
+		if fits {
+			n++
+			own := c.controlsOf(d.Model).Value
+			needed = needed || !own.has(b.control().Command)
+		}
+	}
+	switch {
+	case needed && exact:
+		return only, n
+	case needed && n == len(devices):
+		return "", n
+	}
+	return "", 0
+}
