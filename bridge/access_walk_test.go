@@ -30,6 +30,11 @@ const secretRule = `{"name":"secret-rule","topic":"mqtt","measures":["power","se
 const secretBalance = `{"name":"secret-balance","measure":"secretloss","place":"north",` +
 	`"terms":[{"weight":1,"measure":"power"}]}`
 
+const secretControls = `{"model":"secret-model","controls":[{"label":{"en":"secret"},"command":{"payload":"7777"}}]}`
+
+const onePixelPlan = `{"view":"secret-view","id":"plan","file":"iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlE` +
+	`QVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=="}`
+
 var (
 	foreignText = regexp.MustCompile(`(?i)secret[\w-]*|south|7777`)
 	// clockText matches what changes by itself: times, dates, and the coverage of the current interval.
@@ -93,6 +98,12 @@ var walk = map[string][]string{
 		`{"id":"secret-view","version":1,"view":{"name":"a","select":"place=north/school"}}`,
 	},
 	"POST /api/v1/views/delete": {`{"id":"secret-view","version":1}`},
+
+	"GET /api/v1/views/picture":  {"?view=secret-view&id=plan"},
+	"POST /api/v1/views/picture": {onePixelPlan},
+
+	"GET /api/v1/controls":  {"", "?select=place=south", "?select=model=secret-model"},
+	"POST /api/v1/controls": {secretControls},
 
 	"GET /api/v1/history/corrections": {"", "?device={depot}", "?device=secret-pump"},
 	"POST /api/v1/history/corrections": {
@@ -216,7 +227,11 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		`"measure":"secretflow","action":"set","at":%d,"value":27777,"reason":"secret"}`, at.UnixMilli()), "id")
 	s.grant("group:secret-crew", "viewer", "place=south")
 	for _, request := range []string{
-		`views {"id":"secret-view","view":{"name":"secret","select":"place=north"}}`,
+		`views {"id":"secret-view","view":{"name":"secret","select":"place=north",` +
+			`"panels":[{"kind":"picture","picture":"plan","width":4}]}}`,
+		`views/picture ` + onePixelPlan,
+		`inventory/edit {"edits":[{"device":"secret-pump","set":{"model":"secret-model"}}]}`,
+		`controls ` + secretControls,
 		`rules {"definition":` + secretRule + `}`,
 		`calculated {"definition":` + secretBalance + `}`,
 		`command-groups {"id":"other","select":"secret-*","devices":2}`,
@@ -342,6 +357,8 @@ func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 			t.Errorf("%s gives the contractor %s, and the administrator %s", request, shared[request], all[request])
 		}
 	}
+	s.expect("ana", "GET /api/v1/views/picture?view=secret-view&id=plan", http.StatusOK, "image/png")
+	s.expect("ana", "GET /api/v1/controls", http.StatusOK, "secret-model")
 	open := []string{"/api/v1/login", "/api/v1/logout", "/api/v1/sso/", "/livez", "/healthz"}
 	for request, response := range s.walkAs("", "", at, ids) {
 		isOpen := slices.ContainsFunc(open, func(path string) bool { return strings.Contains(request, " "+path) })

@@ -36,9 +36,7 @@ func (d *Dashboard) handle(ctx *fasthttp.RequestCtx) {
 		file(ctx, p)
 	}
 	policy := "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-	if d.o.TileOrigin != "" {
-		policy += "; img-src 'self' data: " + d.o.TileOrigin
-	}
+	policy += strings.TrimSpace("; img-src 'self' data: " + d.o.TileOrigin) // the pictures of views are data URLs
 	h := &ctx.Response.Header
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")

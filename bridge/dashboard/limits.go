@@ -24,6 +24,8 @@ const (
 	// historyBodyMax has room for a file of 32 MiB.
 	// Limit: Bytes in a request that imports readings, which it has in base64.
 	historyBodyMax = 44 << 20
+	// pictureBodyMax has room for the largest picture of a view, in base64.
+	pictureBodyMax = 1 << 20
 	// headBytesMax has room for the cookies of an identity provider on the same host, and for its authorization code.
 	// Limit: Bytes in the URL and the headers of a request.
 	headBytesMax = 16 << 10
@@ -52,7 +54,8 @@ const (
 
 // limits are those of a route. A zero field stands for the usual limit.
 type limits struct {
-	upload  int // bytes of the body, which is read only for a user who may edit all devices
+	upload  int  // bytes of the body, which is read only for a user who may edit all devices
+	scoped  bool // the upload is also read for a user who may edit only some devices
 	running int
 	timeout time.Duration
 	private bool // the audit trail omits the body
@@ -62,6 +65,7 @@ type limits struct {
 var routeLimits = map[string]limits{
 	"POST /api/v1/inventory/import": {upload: importBodyMax, running: 1},
 	"POST /api/v1/history/import":   {upload: historyBodyMax, running: 1, timeout: 5 * time.Minute, private: true},
+	"POST /api/v1/views/picture":    {upload: pictureBodyMax, scoped: true, running: 2},
 	"POST /api/v1/inventory/edit":   {running: 2},
 	"POST /api/v1/inventory/trial":  {running: 2},
 	"GET /api/v1/inventory/export":  {running: 2},

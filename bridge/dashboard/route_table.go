@@ -84,7 +84,11 @@ func (d *Dashboard) serve(ctx *fasthttp.RequestCtx, e *endpoint, upload io.Reade
 // run calls an endpoint when it has room. It returns false if it has rejected the request for a limit.
 func (d *Dashboard) run(ctx *fasthttp.RequestCtx, e *endpoint, user *session, upload io.Reader) bool {
 	if e.upload > 0 {
-		if err := grant.RequireAll(ctx, grant.Edit); err != nil {
+		_, err := grant.Require(ctx, grant.Edit)
+		if !e.scoped {
+			err = grant.RequireAll(ctx, grant.Edit)
+		}
+		if err != nil {
 			failWith(ctx, err)
 			return true
 		}

@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	kinds = []string{"chart", "value", "table", "map", "alerts"}
+	kinds = []string{"chart", "value", "table", "map", "alerts", "picture"}
 	// The page computes the ranges, in the browser's time zone.
 	rangePattern = regexp.MustCompile(
 		`^(|[1-9]\d{0,3}[hd]|today|yesterday|(last-)?(week|month|year)|\d{1,14}-\d{1,14})$`)
@@ -51,6 +51,9 @@ type Panel struct {
 	Step    string `json:"step,omitempty"`
 	Compare string `json:"compare,omitempty"`
 	Width   int    `json:"width"` // in quarters of the view
+	// Picture is the id of an image of the view, and Values are shown on it.
+	Picture string   `json:"picture,omitempty"`
+	Values  []placed `json:"values,omitempty"`
 }
 
 func (v *View) validate() error {
@@ -84,7 +87,7 @@ func (p *Panel) validate() error {
 		return fmt.Errorf("measure: a %s needs one", p.Kind)
 	}
 	return errors.Join(
-		checkShared("title", p.Title, p.Select, p.Range), query.CheckChoice("show", p.Show),
+		p.validatePicture(), checkShared("title", p.Title, p.Select, p.Range), query.CheckChoice("show", p.Show),
 		query.CheckChoice("by", p.By), query.CheckChoice("step", p.Step), query.CheckChoice("compare", p.Compare),
 	)
 }

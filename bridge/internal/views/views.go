@@ -31,17 +31,22 @@ var (
 	errNotFound = dashboard.StatusError{
 		Status: http.StatusNotFound, Message: "this view does not exist, or it has devices that you may not see",
 	}
+	errNotEditable = fmt.Errorf("%w: the view has devices that you may not edit", grant.ErrDenied)
 )
 
 // Service has the routes of the saved views.
 type Service struct {
-	store *documents.Store
-	views *documents.Kind[View]
+	store    *documents.Store
+	views    *documents.Kind[View]
+	pictures *documents.Kind[picture]
 }
 
 // New registers the views with a store that does not run yet.
 func New(store *documents.Store) *Service {
-	return &Service{store, documents.Of[View](store, "view", viewsMax)}
+	return &Service{
+		store: store, views: documents.Of[View](store, "view", viewsMax),
+		pictures: documents.Of[picture](store, "picture", picturesMax),
+	}
 }
 
 // Routes returns the routes by method and path.
@@ -60,6 +65,16 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// Delete the given version of a view.
 		// - Request: struct{ ID string; Version int }
 		"POST /api/v1/views/delete": s.delete,
+		// A picture of a view, in base64.
+		// - view: Required. Id of the view.
+		// - id: Required. The `picture` of one of its panels.
+		// - Response: picture
+		"GET /api/v1/views/picture": func(ctx context.Context, r *dashboard.Request) (any, error) {
+			return s.picture(ctx, r.Query("view"), r.Query("id"))
+		},
+		// Upload the PNG or JPEG file, in base64, that a panel of a saved view names as its `picture`.
+		// - Request: upload
+		"POST /api/v1/views/picture": s.savePicture,
 	}
 }
 
@@ -137,6 +152,7 @@ func (s *Service) save(ctx context.Context, r *dashboard.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.prune(ctx)
 	return describe(ctx, d), nil
 }
 
@@ -145,7 +161,11 @@ func (s *Service) delete(ctx context.Context, r *dashboard.Request) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	return struct{}{}, s.views.Delete(ctx, grant.From(ctx).Name, e.ID, e.Version)
+	if err := s.views.Delete(ctx, grant.From(ctx).Name, e.ID, e.Version); err != nil {
+		return nil, err
+	}
+	s.prune(ctx)
+	return struct{}{}, nil
 }
 
 // begin reads an edit, and checks that the caller may change the version that it replaces.
@@ -166,7 +186,7 @@ func (s *Service) begin(ctx context.Context, body []byte) (e edit, err error) {
 	case !ok || !allows(ctx, grant.View, &old.Value):
 		return e, errNotFound
 	case !allows(ctx, grant.Edit, &old.Value):
-		return e, fmt.Errorf("%w: the view has devices that you may not edit", grant.ErrDenied)
+		return e, errNotEditable
 	case old.Version != e.Version:
 		return e, fmt.Errorf("view %q: %w", old.Value.Name, documents.ErrConflict)
 	}
@@ -174,7 +194,7 @@ func (s *Service) begin(ctx context.Context, body []byte) (e edit, err error) {
 }
 
 // decode rejects unknown fields, so that a typing error in a file is not ignored.
-func decode(body []byte, into *edit) error {
+func decode(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)

@@ -24,6 +24,7 @@ const paths = {
   delete: "M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13",
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",
   upload: "M12 16V5M7 9l5-5 5 5M5 20h14",
+  print: "M7 9V4h10v5M7 17H4V9h16v8h-3M7 14h10v6H7z",
   link: "M9 15l6-6M11 7l1-1a4 4 0 0 1 6 6l-1 1M13 17l-1 1a4 4 0 0 1-6-6l1-1",
   full: "M4 9V4h5M20 9V4h-5M4 15v5h5M20 15v5h-5",
   wider: "M3 12h18M7 8l-4 4 4 4M17 8l4 4-4 4", narrower: "M2 12h8M14 12h8M6 8l4 4-4 4M18 8l-4 4 4 4",

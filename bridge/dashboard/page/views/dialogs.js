@@ -6,6 +6,7 @@ import {
   Choice, Dialog, Field, SelectorField, canAll, common, html, session, useSettled, useState,
 } from "../ui/index.js";
 import { Panel, both, hasPeriod, panelName } from "./panel.js";
+import { Placing } from "./placing.js";
 import { t } from "./words.js";
 
 /** @typedef {import("./panel.js").PanelSettings} PanelSettings */
@@ -50,6 +51,9 @@ export function ViewDialog({ view: initial, onSubmit, ...dialog }) {
 
 /** @param {PanelSettings} p @returns {PanelSettings} without the settings that its kind does not use */
 function cleaned(p) {
+  if (p.kind === "picture") {
+    return { kind: p.kind, title: p.title?.trim(), width: p.width, picture: p.picture, values: p.values };
+  }
   const measure = p.kind === "alerts" ? "" : p.measure;
   const show = measure && showsOf[p.kind]?.includes(p.show || "") ? p.show : "", period = hasPeriod({ ...p, show });
   return {
@@ -60,11 +64,11 @@ function cleaned(p) {
 }
 
 /**
- * @param {{panel?: PanelSettings, view: SavedView, onSubmit: (panel: PanelSettings) => void,
+ * @param {{panel?: PanelSettings, id: string, view: SavedView, onSubmit: (panel: PanelSettings) => void,
  *   onClose: () => void}} props
- * Without a panel it adds one.
+ * Without a panel it adds one. `id` is the view's.
  */
-export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
+export function PanelDialog({ panel: initial, id, view, onSubmit, onClose }) {
   const [draft, setDraft] = useState(initial || { kind: "chart", width: 2 }), p = cleaned(draft);
   const select = useSettled(p.select, typingMs), { names } = useMeasures(both(view.select, select));
   const set = (/** @type {Partial<PanelSettings>} */ changes) => setDraft((old) => ({ ...old, ...changes }));
@@ -76,20 +80,26 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
   const needsMeasure = p.kind === "chart" || p.kind === "value", period = hasPeriod(p);
   /** @type {(group: string, values: string[]) => [string, string][]} */
   const own = (group, values) => values.map((v) => [v, t(`${group}.${v}`)]);
+  const appearance = html`
+    <${Field} key="title" label=${t("title")} maxlength=${titleMax} placeholder=${panelName({ ...p, title: "" })}
+      value=${draft.title || ""} onChange=${(/** @type {string} */ title) => set({ title })} />
+    ${field("width", t("width"), own("widths", ["1", "2", "3", "4"]))}`;
   return html`
     <${Dialog} wide title=${t(initial ? "editPanel" : "addPanel")}
       submit=${initial ? chartWord("apply") : common("add")}
-      onSubmit=${() => onSubmit(p)} onClose=${onClose}>
+      disabled=${p.kind === "picture" && !p.picture} onSubmit=${() => onSubmit(p)} onClose=${onClose}>
       <div>
         <${Choice} label=${t("kind")} value=${p.kind}
-          options=${own("kinds", ["chart", "value", "table", "map", "alerts"])}
+          options=${own("kinds", ["chart", "value", "table", "map", "alerts", "picture"])}
           onChange=${(/** @type {string} */ kind) =>
-            set({ kind, ...!initial && { width: kind === "value" ? 1 : 2 } })} />
+            set({ kind, ...!initial && { width: { value: 1, picture: 4 }[kind] ?? 2 } })} />
       </div>
+      ${p.kind === "picture" ? html`
+        <${Placing} panel=${p} view=${id} within=${view.select} onChange=${set}>${appearance}<//>` : html`
       <div class="panel-editor">
         <div class="stack">
           <${SelectorField} value=${draft.select || ""} onChange=${(/** @type {string} */ v) => set({ select: v })}
-            ...${view.select && { placeholder: view.select, within: view.select }} />
+            within=${view.select} />
           <div class="fields">
             ${p.kind !== "alerts" && field("measure", common("measure"),
               [["", t(needsMeasure ? "chooseMeasure" : "noMeasure")],
@@ -102,10 +112,7 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
               : [["", chartWord("bys.device")], ["place", chartWord("bys.place")]])}
             ${p.kind === "chart" && field("step", chartWord("step"), optionsOf("steps", steps))}
             ${period && field("compare", chartWord("compare"), optionsOf("compares", compares))}
-            <${Field} key="title" label=${t("title")} maxlength=${titleMax}
-              placeholder=${panelName({ ...p, title: "" })}
-              value=${draft.title || ""} onChange=${(/** @type {string} */ title) => set({ title })} />
-            ${field("width", t("width"), own("widths", ["1", "2", "3", "4"]))}
+            ${appearance}
           </div>
         </div>
         <div class="card panel" data-kind=${p.kind} inert>
@@ -113,6 +120,6 @@ export function PanelDialog({ panel: initial, view, onSubmit, onClose }) {
             : html`<${Panel} key=${p.kind} panel=${{ ...p, select }} within=${view.select}
               range=${view.range || "24h"} />`}
         </div>
-      </div>
+      </div>`}
     <//>`;
 }

@@ -5,7 +5,8 @@ import {
 } from "../ui/index.js";
 import { t as chartWord } from "../explore/words.js";
 import { PanelDialog, ViewDialog } from "./dialogs.js";
-import { Grid, keyOf } from "./grid.js";
+import { filesOf, uploadFiles } from "./files.js";
+import { Grid, columns, keyOf } from "./grid.js";
 import { panelName } from "./panel.js";
 import { t } from "./words.js";
 
@@ -14,7 +15,7 @@ import { t } from "./words.js";
 /** @typedef {Saved & {changed?: boolean, user?: string}} Draft */
 
 // The bridge accepts no more.
-const panelsMax = 24, columns = 4;
+const panelsMax = 24;
 
 /** The drafts by id. They outlive a visit to another page, and a session that has expired. */
 const drafts = store(/** @type {Draft[]} */ ([]));
@@ -42,10 +43,12 @@ export function Editor({ draft, crumbs, onSaved }) {
   });
 
   const write = async (/** @type {{id?: string, version?: number, view: object}} */ edit) => {
-    const saved = await post(api("views"), edit);
+    const files = await filesOf(id, view), saved = await post(api("views"), edit);
+    const failure = await uploadFiles(saved.id, files).catch((why) => why);
     onSaved(saved);
     dropDraft(id);
-    toast(t("saved"));
+    if (failure) keepDraft({ ...saved, changed: true }); // saving again repeats the upload
+    toast(failure || t("saved"));
     if (saved.id !== id) go("views", { id: saved.id });
   };
   const save = (/** @type {number} */ version) => write({ id, version, view }).catch(async (problem) => {
@@ -106,9 +109,9 @@ export function Editor({ draft, crumbs, onSaved }) {
       badges=${draft.changed && html`<${Badge} tone="warn">${t("unsaved")}<//>`}>
       <${Problem} error=${error} />
       <p class="unseen" role="status">${said}</p>
-      <${Grid} view=${view} range=${view.range || "24h"} tools=${tools} />
+      <${Grid} id=${id} view=${view} range=${view.range || "24h"} tools=${tools} />
       ${dialog.name === "panel" && html`
-        <${PanelDialog} view=${view} panel=${view.panels[index]} onClose=${close}
+        <${PanelDialog} id=${id} view=${view} panel=${view.panels[index]} onClose=${close}
           onSubmit=${(/** @type {PanelSettings} */ panel) => {
             keyOf(panel, view.panels[index]);
             update({ panels: view.panels.toSpliced(index, 1, panel) });

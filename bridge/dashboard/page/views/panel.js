@@ -1,4 +1,4 @@
-// The five kinds of panel.
+// The kinds of panel.
 import { AlertTable } from "../alerts/table.js";
 import { DeviceTable } from "../devices/table.js";
 import { DeviceMap } from "../map/map.js";
@@ -11,11 +11,13 @@ import {
   Loading, Problem, Table, api, common, deviceHref, html, measureName, number, quantity, stateName, unitName,
   useApi, valueText,
 } from "../ui/index.js";
+import { Picture } from "./picture.js";
 import { t } from "./words.js";
 
 /**
  * @typedef {{kind: string, width: number, title?: string, select?: string, measure?: string, range?: string,
- *   show?: string, by?: string, step?: string, compare?: string}} PanelSettings
+ *   show?: string, by?: string, step?: string, compare?: string, picture?: string,
+ *   values?: import("./picture.js").Placed[]}} PanelSettings
  * @typedef {{name: string, select?: string, range?: string, panels: PanelSettings[]}} SavedView
  * @typedef {{id: string, version: number, author?: string, edited: number, editable: boolean, view: SavedView}} Saved
  */
@@ -34,8 +36,11 @@ export const panelName = (p) => p.title || (p.measure && p.kind !== "alerts" ? m
 /** @param {(string|undefined)[]} selectors @returns {string} one for the devices that match all of them */
 export const both = (...selectors) => selectors.filter(Boolean).join(" ");
 
-/** @param {{panel: PanelSettings, within?: string, range: string, onRange?: (range: string) => void}} props */
-export function Panel({ panel, within, range, onRange }) {
+/**
+ * @param {{panel: PanelSettings, view?: string, within?: string, range: string,
+ *   onRange?: (range: string) => void}} props `view` is the id of its view, and `within` that view's selector.
+ */
+export function Panel({ panel, view, within, range, onRange }) {
   const { kind, measure = "", show, by, step, compare } = panel, select = both(within, panel.select);
   const question = { select, show, by, step, compare, range: isRange(panel.range) && panel.range || range };
   if (kind === "chart") {
@@ -46,6 +51,8 @@ export function Panel({ panel, within, range, onRange }) {
   const body = kind === "value" ? hasPeriod(panel) ? html`<${PeriodValue} question=${{ ...asked, by: "" }} />`
       : html`<${CurrentValue} select=${select} measure=${measure} total=${show === "total"} />`
     : kind === "map" ? html`<${DeviceMap} select=${select} measure=${measure} />`
+    : kind === "picture" ? html`
+      <${Picture} view=${view} picture=${panel.picture} values=${panel.values} select=${select} name=${name} />`
     : html`
       <div class="scrolls" role="region" tabindex="0" aria-label=${name}>
         ${kind === "alerts" ? html`<${AlertTable} select=${select} compact />`

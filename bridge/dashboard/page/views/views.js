@@ -1,12 +1,13 @@
 // The list of saved views, and one view.
-import { isRange } from "../explore/calendar.js";
+import { isRange, spanOf, spanText } from "../explore/calendar.js";
 import { CopyLink, RangePicker } from "../explore/range.js";
 import {
-  Card, Dialog, Field, Icon, Loading, Page, Problem, Table, api, can, common, download, go, href, html,
-  moment, post, setQuery, useApi, useEffect, useState,
+  Card, Dialog, Field, Icon, Loading, Page, Problem, SelectorText, Table, api, can, common, download, go, href, html,
+  moment, post, seconds, serverNow, setQuery, timeFormat, timeZone, toast, useApi, useEffect, useState,
 } from "../ui/index.js";
 import { ViewDialog, emptyView } from "./dialogs.js";
 import { Editor, keepDraft, useDraft } from "./editor.js";
+import { filesOf, uploadFiles } from "./files.js";
 import { Grid } from "./grid.js";
 import { hasPeriod } from "./panel.js";
 import { t } from "./words.js";
@@ -16,8 +17,8 @@ import { t } from "./words.js";
 
 // A screen on a wall shows an edit after this time.
 const refreshMs = 30000;
-// The bridge accepts no larger request.
-const fileBytesMax = 64000;
+// This has room for a picture in each panel.
+const fileBytesMax = 21e6;
 
 /** @param {Route} route */
 export const Views = ({ query }) =>
@@ -27,8 +28,10 @@ export const Views = ({ query }) =>
 function List({ query }) {
   const { data, error } = useApi(api("views"), refreshMs), [dialog, setDialog] = useState("");
   const close = () => setDialog("");
-  const create = async (/** @type {import("./panel.js").SavedView} */ view) => {
+  /** @param {import("./panel.js").SavedView & {pictures?: import("./files.js").Files}} file */
+  const create = async ({ pictures, ...view }) => {
     const saved = await post(api("views"), { view });
+    await uploadFiles(saved.id, pictures || {}).catch(toast);
     if (!saved.view.panels.length) keepDraft(saved);
     go("views", { id: saved.id });
   };
@@ -37,7 +40,7 @@ function List({ query }) {
     { title: common("name"), sort: "name", value: (v) => v.view.name,
       cell: (v) => html`<a href=${href("views", { id: v.id })}>${v.view.name}</a>` },
     { title: common("devices"),
-      cell: (v) => v.view.select ? html`<code>${v.view.select}</code>` : common("allDevices") },
+      cell: (v) => v.view.select ? html`<${SelectorText} select=${v.view.select} />` : common("allDevices") },
     { title: t("panels"), class: "number", cell: (v) => v.view.panels.length },
     {
       title: t("edited"), class: "extra", sort: "edited", value: (v) => v.edited,
@@ -117,12 +120,16 @@ function OneView({ query }) {
   const saved = written?.id === query.id && written.version > data.views[0].version ? written : data.views[0];
   const { view } = saved, range = isRange(query.range) ? query.range : view.range || "24h";
   const onRange = (/** @type {string} */ to) => setQuery({ range: to });
-  const save = () => download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`,
-    JSON.stringify(view, null, 2) + "\n",
-    "application/json");
+  const save = () => filesOf(saved.id, view).then((files) => {
+    const file = { ...view, pictures: Object.keys(files).length ? files : undefined };
+    download(`${view.name.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, JSON.stringify(file, null, 2) + "\n",
+      "application/json");
+  }, toast);
+  const periodic = view.panels.some((p) => hasPeriod(p) && !p.range);
   const actions = !full && html`
     <${CopyLink} />
     <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
+    <button type="button" onClick=${() => print()}><${Icon} name="print" />${t("print")}</button>
     <button type="button" onClick=${enterFullScreen}><${Icon} name="full" />${t("fullScreen")}</button>
     ${saved.editable && html`
       <button type="button" class="primary"
@@ -130,8 +137,16 @@ function OneView({ query }) {
   return html`
     <${Page} title=${view.name} crumbs=${full ? [] : crumbs} actions=${actions}>
       <${Problem} error=${error} />
-      ${!full && view.panels.some((p) => hasPeriod(p) && !p.range) &&
-        html`<${RangePicker} range=${range} onRange=${onRange} />`}
-      <${Grid} view=${view} range=${range} onRange=${onRange} />
+      <${Printed} range=${periodic && range} />
+      ${!full && periodic && html`<${RangePicker} range=${range} onRange=${onRange} />`}
+      <${Grid} id=${saved.id} view=${view} range=${range} wall=${full} onRange=${onRange} />
     <//>`;
+}
+
+/** @param {{range: string|false}} props On paper, "now" and "today" need a date. */
+function Printed({ range }) {
+  seconds.use();
+  const at = timeFormat({ dateStyle: "long", timeStyle: "short" }).format(serverNow()), zone = timeZone();
+  return html`
+    <p class="on-paper soft">${range && spanText(spanOf(range, zone), zone) + " · "}${t("printed", { at, zone })}</p>`;
 }
