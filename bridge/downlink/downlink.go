@@ -80,6 +80,7 @@ type Link struct {
 	shadowsEnd appended // the last write; owned by the goroutine that writes shadows
 
 	presence presenceState // owned by the goroutine that writes presence
+	restores atomic.Int64
 
 	claims struct {
 		sync.Mutex
@@ -167,6 +168,9 @@ type Status struct {
 func (l *Link) Status() any {
 	return Status{l.reading.State(), l.reporting.State(), l.announcing.State(), l.superseded.Load()}
 }
+
+// Restores returns how often the presence topic has shown that the cluster was restored or rolled back.
+func (l *Link) Restores() int64 { return l.restores.Load() }
 
 // Alarms returns the problems that need an operator. An unreachable core is not one of them.
 func (l *Link) Alarms() (alarms []string) {

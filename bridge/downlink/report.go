@@ -154,6 +154,9 @@ func (l *Link) producePresence(ctx context.Context, records []devicemsg.Presence
 		s.refreshed = sent
 	} else if stale := a.topicID != s.topicID || a.offset <= s.offset; stale || sent.Sub(s.refreshed) > refreshEvery {
 		s.refreshed = sent
+		if stale {
+			l.restores.Add(1)
+		}
 		if l.o.Tracker.Refresh(stale); l.o.Shadows != nil {
 			l.o.Shadows.Refresh()
 		}

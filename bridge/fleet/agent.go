@@ -67,6 +67,12 @@ type Host interface {
 	Restart()
 }
 
+// restoreHost is a Host that notices when the cluster has been restored or rolled back.
+type restoreHost interface {
+	// Restores returns a number that grows each time.
+	Restores() int64
+}
+
 // Agent sends a gateway's reports and fetches its remote configurations. It opens a connection for each exchange, so it
 // never delays the uplink, and an idle link carries nothing in between.
 type Agent struct {
@@ -81,6 +87,7 @@ type Agent struct {
 	last          *Report
 	lastAt        time.Time
 	traffic       traffic
+	restores      int64
 	nextReport    time.Time
 	nextPoll      time.Time
 	trial         bool
@@ -222,6 +229,9 @@ func (a *Agent) dueReport(now time.Time) *Report {
 	interval := a.settings.Report.Interval
 	if host, ok := a.host.(trafficHost); ok && a.traffic.observe(host.Accepted(), now, interval) {
 		a.last, a.nextReport = nil, time.Time{} // the bridge would otherwise take the gateway to be offline
+	}
+	if host, ok := a.host.(restoreHost); ok && host.Restores() != a.restores {
+		a.restores, a.last, a.nextReport = host.Restores(), nil, time.Time{} // the cluster may not know this gateway
 	}
 	if a.trial || interval == 0 || now.Before(a.nextReport) {
 		return nil

@@ -76,6 +76,14 @@ func (h *agentHost) Apply(ctx context.Context) error {
 // Accepted lets the agent detect that the devices have stopped sending.
 func (h *agentHost) Accepted() int64 { return h.gateway.Buffer().Synced() }
 
+// Restores lets the agent repeat a report that the cluster has lost.
+func (h *agentHost) Restores() int64 {
+	if h.downlink == nil {
+		return 0
+	}
+	return h.downlink.Restores()
+}
+
 // Restart implements fleet.Host.
 func (h *agentHost) Restart() { h.restart(errReconfigure) }
 

@@ -191,7 +191,8 @@ func noteNextSteps(s *backup.State, note func(string)) {
 	}
 	if slices.ContainsFunc(s.Topics, func(t backup.Topic) bool { return t.Name == systopic.Enrolment }) {
 		note("repeat the revocations of gateways and tokens since the backup. Once the gateways have reported, " +
-			"`sluice gateways certificates` lists those that joined or were replaced since")
+			"`sluice gateways certificates` lists those that joined or were replaced since. An idle gateway without " +
+			"presence or commands reports only within an hour: restart it to list it at once")
 	}
 }
 
