@@ -1,11 +1,15 @@
 package bridge
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
+	"sluice/bridge/fleet"
 	"sluice/bridge/history"
 	"sluice/bridge/internal/archive"
 	"sluice/bridge/internal/load"
@@ -41,11 +45,37 @@ func (b *Bridge) openHistory() (err error) {
 	b.addRoutes(load.New(a, b.devices, b.state.Connect).Routes())
 	b.addComponent("history", "stores past readings for the dashboard", a.Run)
 	b.addStatus("history", a.Metrics(), func() any { return h.Status() })
+	if strings.HasPrefix(c.Location, "s3://") {
+		b.watchOldVersions(o.Store, a)
+	}
 	b.addCheck("history", "warning", a.Health)
 	b.addAlert("history file", "warning", a.Damage)
 	b.addAlert("history space", "warning", a.Space)
 	b.addAlert("history series", "warning", a.SeriesLimit)
 	return nil
+}
+
+// watchOldVersions reports what a versioned bucket keeps in addition to history.bytes.
+func (b *Bridge) watchOldVersions(store *objstore.Store, a *archive.Archive) {
+	b.addComponent("old versions", "counts them in the history's bucket", func(ctx context.Context) error {
+		store.CountOldVersions(ctx)
+		return nil
+	})
+	a.Metrics().NewGauge("sluice_history_old_version_bytes", func() float64 {
+		bytes, _ := store.OldVersions() // the alert reports a failure
+		return float64(bytes)
+	})
+	b.addAlert("history versions", "warning", func() error {
+		bytes, problem := store.OldVersions()
+		switch {
+		case problem != "":
+			return errors.New(problem)
+		case bytes > 0 && bytes > a.Status().BytesMax:
+			return fmt.Errorf("%s keeps %s of old versions, which exceeds history.bytes: turn versioning off, or expire "+
+				"noncurrent versions with a lifecycle rule", store, fleet.Bytes(bytes))
+		}
+		return nil
+	})
 }
 
 // learntInterval lets alert rules hold a value for as long as the history does.

@@ -48,6 +48,8 @@ type s3 struct {
 	listV1    atomic.Bool // the store lacks ListObjectsV2
 	noMD5     atomic.Bool // see OmitMD5
 	etagForm  atomic.Int32
+	versioned atomic.Bool // a response has had a version id
+	counted   atomic.Pointer[oldVersions]
 }
 
 // call runs one operation, and repeats it after network errors and retriable responses. The client's own retries are
@@ -101,6 +103,7 @@ func (s *s3) putWith(ctx context.Context, name string, data []byte, o minio.PutO
 	return s.write(ctx, data, func(md5Sum, sha256Sum string) error {
 		info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), md5Sum,
 			sha256Sum, o)
+		s.noteVersion(info.VersionID)
 		return confirmed(info.ETag, err)
 	})
 }

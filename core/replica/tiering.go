@@ -86,6 +86,7 @@ func (t *tiering) run(ctx context.Context) {
 	}
 	wg.Go(func() { t.probe(ctx) })
 	wg.Go(func() { t.purge(ctx) })
+	wg.Go(func() { t.h.o.TierStore.CountOldVersions(ctx) })
 	due := make(chan *scheduled)
 	defer close(due)
 	for range tierWorkers {

@@ -26,6 +26,9 @@ type TieringOverview struct {
 	PendingSeconds int64 `json:"pendingSeconds" cbor:"7,keyasint,omitempty"`
 	// Scrub is nil if the node has no store, or runs an earlier release.
 	Scrub *TierScrub `json:"scrub,omitempty" cbor:"8,keyasint,omitempty"`
+	// OldVersionBytes is the size of the noncurrent versions in a versioned bucket, unless OldVersionsProblem is set.
+	OldVersionBytes    int64  `json:"oldVersionBytes,omitempty" cbor:"9,keyasint,omitempty"`
+	OldVersionsProblem string `json:"oldVersionsProblem,omitempty" cbor:"10,keyasint,omitempty"`
 }
 
 // topicBytes are the sizes of the partitions of a topic that this node leads.
@@ -57,6 +60,7 @@ func (t *tiering) overview() (*TieringOverview, map[string]topicBytes) {
 func (t *tiering) addProblems(o *TieringOverview) {
 	health := t.store.Health()
 	o.Location, o.StoreID, o.StoreProblem = t.store.String(), health.ID, health.Problem
+	o.OldVersionBytes, o.OldVersionsProblem = t.h.o.TierStore.OldVersions()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o.Scrub = &TierScrub{}
@@ -89,6 +93,15 @@ func (t *tiering) writePrometheus(w io.Writer) {
 	if o.Scrub != nil {
 		text = fmt.Appendf(text, "sluice_tier_missing_offsets %d\nsluice_tier_unverified_partitions %d\n",
 			o.Scrub.MissingOffsets, o.Scrub.Pending)
+		for _, f := range o.Scrub.Findings {
+			if f.Kind == TierMissing {
+				text = fmt.Appendf(text, "sluice_tier_gap_offsets{topic=%q,partition=\"%d\",records=%q} %d\n",
+					f.Topic, f.Partition, f.Gap, f.End-f.Start)
+			}
+		}
+	}
+	if o.OldVersionBytes > 0 {
+		text = fmt.Appendf(text, "sluice_tier_old_version_bytes %d\n", o.OldVersionBytes)
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		text = fmt.Appendf(text, "sluice_tier_local_bytes{topic=%q} %d\nsluice_tier_remote_bytes{topic=%q} %d\n",

@@ -64,13 +64,20 @@ groups:
         expr: >-
           max by (cluster, instance) (sluice_tier_store_failing) > 0
           or max by (cluster, instance) (sluice_tier_failing_partitions) > 0
-          or max by (cluster, instance) (sluice_tier_missing_offsets) > 0
           or max by (cluster, instance) (sluice_tier_oldest_pending_seconds) > 3600
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Core node {{ $labels.instance }} cannot use tiered storage, has found records missing there, or its uploads are over an hour behind.
-          description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause, and the topics, offsets and times of missing records.
+          summary: Core node {{ $labels.instance }} cannot use tiered storage, or its uploads are over an hour behind.
+          description: Consumers of old records may wait, and the disks may fill up. `sluice doctor` shows the cause.
+
+      # The range bridges an election, after which the new leader has to find the gap again.
+      - alert: SluiceTieredRecordsMissing
+        expr: max by (cluster, topic, partition, records) (max_over_time(sluice_tier_gap_offsets[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Tiered storage lacks {{ $labels.records }} of topic {{ $labels.topic }}, partition {{ $labels.partition }}.
+          description: No disk has these records either. Put the objects back from a copy or an earlier version of the store, and run `sluice cluster verify`, which lists all gaps. If they are lost, add --acknowledge.
 
       - alert: SluiceDiskLow
         expr: sluice_controller_low_disk == 1

@@ -156,11 +156,12 @@ tests:
   - name: tiered records that are missing until they are put back
     interval: 1m
     input_series:
-      - {series: 'sluice_tier_missing_offsets{instance="1", cluster="c"}', values: '0x9 104x19 0x9'}
+      - {series: 'sluice_tier_gap_offsets{instance="1", cluster="c", topic="t", partition="2", records="offsets 0 to 103"}', values: '_x10 104x9 stale'}
+      - {series: 'sluice_tier_gap_offsets{instance="2", cluster="c", topic="t", partition="2", records="offsets 0 to 103"}', values: '_x22 104x5 stale'}
     promql_expr_test:
-      - {eval_time: 24m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
-      - {eval_time: 26m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieringStuck"}', value: 1}]}
-      - {eval_time: 33m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 9m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - {eval_time: 21m, expr: 'count by (alertname, topic, partition, records) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="SluiceTieredRecordsMissing", topic="t", partition="2", records="offsets 0 to 103"}', value: 1}]}
+      - {eval_time: 35m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
 
   - name: a disk that has forgotten what it had confirmed
     interval: 1m

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"sluice/bridge/fleet"
 	"sluice/core/replica"
 )
 
@@ -52,6 +53,9 @@ func checkTiering(o *replica.Overview) (out []Finding) {
 	if acknowledged > 0 {
 		gaps = "they have only acknowledged gaps, which `sluice cluster verify` lists"
 	}
+	if bytes := first.Tiering.OldVersionBytes; bytes > 0 {
+		gaps += fmt.Sprintf("; the bucket also keeps %s of old versions", fleet.Bytes(bytes))
+	}
 	return fine("%d nodes can write, read, list and delete in %s; %d partitions are tiered; %d of them were compared "+
 		"with the store, and %s", len(nodes), first.Tiering.Location, partitions, min(verified, partitions), gaps)
 }
@@ -91,6 +95,10 @@ func checkUploads(n replica.NodeOverview) (out []Finding) {
 	if t.Problem != "" && t.StoreProblem == "" {
 		out = append(out, failure("See docs/operate/tiered-storage.md and the node's log.",
 			"tiered storage fails on node %d, for %d partitions: %s", n.ID, t.Failing, t.Problem))
+	}
+	if t.OldVersionsProblem != "" {
+		out = append(out, warning("See \"Versioned buckets\" in docs/operate/object-storage.md.",
+			"node %d %s", n.ID, t.OldVersionsProblem))
 	}
 	if pending := time.Duration(t.PendingSeconds) * time.Second; pending > pendingMax {
 		out = append(out, warning("Check the store, the upload rate limit, and `sluice transaction list` for a "+

@@ -24,6 +24,8 @@ func TestTiering(t *testing.T) {
 	}{
 		{nil, nil, OK, "is off"},
 		{good, good, OK, "2 nodes can write, read, list and delete in /t; 4 partitions"},
+		{&tiering{Location: "/t", StoreID: "a", OldVersionBytes: 3e9}, good, OK, "also keeps 3.0 GB of old versions"},
+		{good, &tiering{Location: "/t", StoreID: "a", OldVersionsProblem: "cannot count"}, Warning, "2 cannot count"},
 		{good, nil, Error, "node 2 has no store"},
 		{good, &tiering{Location: "/t", StoreID: "b"}, Error, "nodes 1 (/t) and 2 (/t) do not share a store"},
 		{good, &tiering{Location: "/t"}, Warning, "node 2 has not reached /t"},

@@ -33,6 +33,10 @@ var hurriedLimits = map[string]int{
 	"> 2 * 86400": hurry * 60, // a backup's age: even at that pace two days are twelve minutes
 }
 
+// tierGapAlert needs a cluster with a working store, which this test lacks. TestBackupSkipsOnlyAcknowledgedGaps checks
+// its series on a node, and deploy/prometheus/alerts_test.yml its rule.
+const tierGapAlert = "SluiceTieredRecordsMissing"
+
 // TestFaultsRaiseAlerts makes the fault that each alert is for, many at one time, and mends them: each alert fires, and ends.
 func TestFaultsRaiseAlerts(t *testing.T) {
 	rules, names := hurried(t)
@@ -47,7 +51,7 @@ func TestFaultsRaiseAlerts(t *testing.T) {
 	f.whileNodesAreGone()
 	f.ended(names...)
 	for _, name := range names {
-		if !f.fired[name] {
+		if !f.fired[name] && name != tierGapAlert {
 			t.Errorf("%s: nothing here is its fault", name)
 		}
 	}
@@ -197,6 +201,9 @@ func (f *faults) seeAllSeries() {
 		f.t.Fatal(err)
 	}
 	for _, r := range all {
+		if r.Name == tierGapAlert {
+			continue
+		}
 		for _, s := range series.FindAllString(r.Query, -1) {
 			wait(f.t, r.Name+" has "+s+" to look at", func() error { return f.p.query("count(" + s + ")") })
 		}
