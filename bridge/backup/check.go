@@ -127,7 +127,7 @@ func (s *State) missing(copies map[string][]span) (out []string) {
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		for p, part := range t.Partitions {
-			if _, at := chain(copies[dirOf(t, p)+"/"+part.Copy], part.Start, part.End); at < part.End {
+			if _, at := part.chain(copies[dirOf(t, p)+"/"+part.Copy], part.Start); at < part.End {
 				out = append(out, fmt.Sprintf("%s, from offset %d", topicPartition{t.Name, p}, at))
 			}
 		}
@@ -161,7 +161,7 @@ func (r *run) readBack(ctx context.Context, s *State) error {
 		t := &s.Topics[i]
 		for p, part := range t.Partitions {
 			was, c := r.last.partition(t, p), r.mu.copies[dirOf(t, p)]
-			needed, _ := chain(copies[dirOf(t, p)+"/"+part.Copy], part.Start, part.End)
+			needed, _ := part.chain(copies[dirOf(t, p)+"/"+part.Copy], part.Start)
 			for _, span := range needed {
 				if all || was.Copy != part.Copy || span.next > was.End || c != nil && c.written[span.object.Name] {
 					g.Go(func() error {

@@ -103,7 +103,11 @@ func (r *run) partition(ctx context.Context, t *Topic, i int, deadline time.Time
 	if p.End == unknownEnd {
 		return false, nil
 	}
-	c, err := r.copyOf(ctx, t, i)
+	lost, err := r.acknowledgedGaps(ctx, t, i)
+	if err != nil {
+		return false, err
+	}
+	c, err := r.copyOf(ctx, t, i, lost)
 	if err != nil {
 		return false, err
 	}
@@ -111,7 +115,7 @@ func (r *run) partition(ctx context.Context, t *Topic, i int, deadline time.Time
 	if open != nil && !errors.Is(open, errOpen) {
 		return false, open
 	}
-	err = r.copy(ctx, t, i, c)
+	err = r.copy(ctx, t, i, c, lost)
 	return c.gap, cmp.Or(err, open)
 }
 
@@ -162,7 +166,7 @@ func (c *partitionCopy) end() (end int64) {
 }
 
 // copyOf returns the copy that this run writes to. It is chosen in the first round.
-func (r *run) copyOf(ctx context.Context, t *Topic, i int) (*partitionCopy, error) {
+func (r *run) copyOf(ctx context.Context, t *Topic, i int, lost lostRanges) (*partitionCopy, error) {
 	r.mu.Lock()
 	c := r.mu.copies[dirOf(t, i)]
 	r.mu.Unlock()
@@ -172,7 +176,7 @@ func (r *run) copyOf(ctx context.Context, t *Topic, i int) (*partitionCopy, erro
 		}
 		return c, nil
 	}
-	c, err := r.extensibleCopy(ctx, t, i)
+	c, err := r.extensibleCopy(ctx, t, i, lost)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +191,7 @@ func (r *run) copyOf(ctx context.Context, t *Topic, i int) (*partitionCopy, erro
 }
 
 // extensibleCopy returns the newest copy of a partition, or nil if the partition has to be copied from its start.
-func (r *run) extensibleCopy(ctx context.Context, t *Topic, i int) (*partitionCopy, error) {
+func (r *run) extensibleCopy(ctx context.Context, t *Topic, i int, lost lostRanges) (*partitionCopy, error) {
 	dir := dirOf(t, i)
 	objects, err := r.Store.List(ctx, dir)
 	objects = slices.DeleteFunc(objects, func(o objstore.Object) bool { _, ok := parseSpan(o); return !ok })
@@ -208,13 +212,13 @@ func (r *run) extensibleCopy(ctx context.Context, t *Topic, i int) (*partitionCo
 		return nil, nil // a tombstone may have been missed
 	case t.compacted && c.base > 0 && c.bytes() > 2*c.base+objectBytes:
 		return nil, nil // mostly outdated values
-	case was.Copy == name && was.End > p.Start:
+	case was.Copy == name && was.End > p.Start && lost.skip(was.Last.Offset) == was.Last.Offset:
 		if same, err := r.sameLog(ctx, topicPartition{t.Name, i}, was); err != nil || !same {
 			return nil, err
 		}
 	}
 	if r.Keep > 0 && !t.compacted { // only pruning removes the replaced object
-		c.dropSmall(p)
+		c.dropSmall(p, lost)
 	}
 	return c, nil
 }
@@ -238,22 +242,29 @@ func (r *run) sameLog(ctx context.Context, of topicPartition, was Partition) (bo
 
 // dropSmall forgets the last span if it is small and its records are still in the source, so that they are copied
 // again together with the new records.
-func (c *partitionCopy) dropSmall(p Partition) {
+func (c *partitionCopy) dropSmall(p Partition, lost lostRanges) {
 	n := len(c.spans) - 1
-	if s := c.spans[n]; s.object.Size < smallBytes && s.first >= p.Start && s.next < p.End && s.next == c.end() {
+	s := c.spans[n]
+	if s.object.Size < smallBytes && s.first >= p.Start && s.next < p.End && s.next == c.end() && !lost.overlaps(s) {
 		c.spans = c.spans[:n]
 	}
 }
 
 // copy stores the records between the partition's start and end that c does not have.
-func (r *run) copy(ctx context.Context, t *Topic, i int, c *partitionCopy) error {
+func (r *run) copy(ctx context.Context, t *Topic, i int, c *partitionCopy, lost lostRanges) error {
 	p := &t.Partitions[i]
 	c.gap = false
 	for at := p.Start; at < p.End; {
 		s, ok := covering(c.spans, at)
-		if !ok {
+		limit := nextFirst(c.spans, at, p.End)
+		switch {
+		case ok:
+		case lost.skip(at) > at: // no object claims the range, so a later backup copies records that return
+			s.next = min(lost.skip(at), limit)
+			p.Lost = append(p.Lost, [2]int64{at, s.next})
+		default:
 			var err error
-			if s, err = r.object(ctx, t, i, c, at); err != nil {
+			if s, err = r.object(ctx, t, i, c, at, lost.next(at, limit)); err != nil {
 				return err
 			}
 		}
@@ -263,11 +274,11 @@ func (r *run) copy(ctx context.Context, t *Topic, i int, c *partitionCopy) error
 	return nil
 }
 
-// object copies batches from the offset at until the object is full, or reaches the next object or the end.
-func (r *run) object(ctx context.Context, t *Topic, i int, c *partitionCopy, at int64) (span, error) {
+// object copies batches from the offset at until the object is full, or reaches the limit.
+func (r *run) object(ctx context.Context, t *Topic, i int, c *partitionCopy, at, limit int64) (span, error) {
 	of, p := topicPartition{t.Name, i}, &t.Partitions[i]
 	s, data := span{first: at, next: at}, []byte(nil)
-	for limit := nextFirst(c.spans, at, p.End); s.next < limit && len(data) < objectBytes; {
+	for s.next < limit && len(data) < objectBytes {
 		f, err := r.fetch(ctx, of, s.next, limit, fetchBytes)
 		if err != nil {
 			return s, err

@@ -79,7 +79,7 @@ func Restore(ctx context.Context, o RestoreOptions) (*State, error) {
 	finished := false
 	defer func() {
 		if !finished {
-			r.settleTiered(ctx, s)
+			r.settleTopics(ctx, s)
 		}
 	}()
 	if o.History != nil {
@@ -172,6 +172,7 @@ func (r *restore) begin(ctx context.Context) (*State, error) {
 	if r.Source != nil {
 		return s, nil
 	}
+	r.noteLost(s)
 	if r.copies, err = s.listComplete(ctx, r.Store); err != nil {
 		return nil, err
 	}

@@ -97,6 +97,47 @@ func TestOffsetMappingOfAResumedRestore(t *testing.T) {
 	}
 }
 
+func TestFailedRestoreGivesTopicsTheirSettings(t *testing.T) {
+	for _, c := range []struct {
+		name, policy string
+		denied       kmsg.Key // its second request
+		want         string
+	}{
+		{"after a checkpoint", "compact", kmsg.Produce, "compact 86400000"},
+		{"inside an object", "delete", kmsg.OffsetCommit, "delete 86400000"},
+		{"inside an object, compacted", "compact", kmsg.OffsetCommit, "delete -1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			from, to, store := startFake(t, "old"), startFake(t, "new"), newVault(t)
+			from.create("t", 1, "cleanup.policy="+c.policy, "retention.ms=86400000")
+			from.write("t", 0, 3)
+			from.save(store, 0)
+			wantSettings := func(want string) {
+				t.Helper()
+				found, err := to.admin.DescribeTopicConfigs(t.Context(), "t")
+				noError(t, err)
+				values := map[string]string{}
+				for _, setting := range found[0].Configs {
+					values[setting.Key] = setting.MaybeValue()
+				}
+				if got := values["cleanup.policy"] + " " + values["retention.ms"]; got != want {
+					t.Errorf("the policy and the retention are %s, want %s", got, want)
+				}
+			}
+			to.denyRequest(c.denied, 2)
+			if err := to.restore(store, RestoreOptions{}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+				t.Fatalf("the first run ended with %v", err)
+			}
+			wantSettings(c.want)
+			noError(t, to.restore(store, RestoreOptions{}))
+			wantSettings(c.policy + " 86400000")
+			if got, want := to.read("t"), from.read("t"); !slices.Equal(got, want) {
+				t.Errorf("the topic has %v, want %v", got, want)
+			}
+		})
+	}
+}
+
 func TestRestoreEndsWhileTheMappingIsWritten(t *testing.T) {
 	from, to, v := startFake(t, "old"), startFake(t, "new"), newVault(t)
 	from.create("t", 1)

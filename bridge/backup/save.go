@@ -127,6 +127,7 @@ func (r *run) save(ctx context.Context) (*State, error) {
 	if err := s.write(ctx, r.Store); err != nil {
 		return nil, err
 	}
+	r.noteLost(s)
 	return s, nil
 }
 

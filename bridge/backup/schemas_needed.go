@@ -28,7 +28,7 @@ func (r *restore) neededSchemas(ctx context.Context, s *State) ([]schemabackup.R
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		for n, p := range t.Partitions {
-			spans, _ := chain(r.copies[dirOf(t, n)+"/"+p.Copy], p.Start, p.End)
+			spans, _ := p.chain(r.copies[dirOf(t, n)+"/"+p.Copy], p.Start)
 			for _, span := range spans {
 				if err := r.eachRecord(ctx, span, selection.addNamedBy); err != nil {
 					return nil, err

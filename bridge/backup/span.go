@@ -65,9 +65,13 @@ func allSpans(ctx context.Context, store *objstore.Store) (map[string][]span, er
 	return out, nil
 }
 
-// chain returns the spans from which [at, end) is read, and the offset that they reach.
-func chain(all []span, at, end int64) (out []span, reached int64) {
-	for at < end {
+// chain returns the spans from which the partition is read from an offset on, and the offset that they reach.
+func (p *Partition) chain(all []span, at int64) (out []span, reached int64) {
+	for at < p.End {
+		if after := lostRanges(p.Lost).skip(at); after > at {
+			at = after
+			continue
+		}
 		s, ok := covering(all, at)
 		if !ok {
 			break

@@ -85,6 +85,8 @@ type Partition struct {
 	Last BatchID `json:"last,omitzero"`
 	// Open are the transactions that were open at the cut. Their records are not part of the backup.
 	Open []OpenTransaction `json:"open,omitempty"`
+	// Lost are the offset ranges [start, end) that tiered storage had lost before they were copied.
+	Lost [][2]int64 `json:"lost,omitempty"`
 }
 
 // BatchID identifies a record batch.

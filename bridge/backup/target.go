@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -49,28 +50,57 @@ func (r *restore) partitionsTo(count int) (indexes []int) {
 	return indexes
 }
 
-// settleTiered gives the tiered topics of a restore that has failed their own settings. The temporary ones would
-// otherwise stay if it is abandoned. Other topics keep them, because compaction would make resuming inexact.
-func (r *restore) settleTiered(ctx context.Context, s *State) {
+// settleTopics gives the topics of a restore that has failed their own settings. The temporary ones would otherwise
+// stay if it is abandoned.
+func (r *restore) settleTopics(ctx context.Context, s *State) {
 	prepared := &State{Topics: slices.DeleteFunc(slices.Clone(s.Topics), func(t Topic) bool {
-		return !t.isTiered() || r.replicas[t.Name] == 0 || r.used[t.Name]
+		return r.replicas[t.Name] == 0 || r.used[t.Name]
 	})}
 	if len(prepared.Topics) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.timeout)
 	defer cancel()
+	checkpoints, err := r.readCheckpoints(ctx)
+	if err != nil {
+		r.note("the restored topics keep temporary settings, such as unlimited retention, until you resume: %v", err)
+		return
+	}
 	r.failures = nil
 	r.keepInherited(ctx, prepared)
 	for _, t := range prepared.Topics {
+		own := t.Settings
+		t.Settings = map[string]string{}
 		if t.Inherited == nil && r.Source == nil { // its retention may be among the cluster's settings, which come last
-			own := t.Settings
-			t.Settings = map[string]string{"retention.ms": lenient["retention.ms"]}
-			maps.Copy(t.Settings, own)
+			t.Settings["retention.ms"] = lenient["retention.ms"]
+		}
+		maps.Copy(t.Settings, own)
+		if strings.Contains(own["cleanup.policy"], "compact") && r.endsInsideObject(ctx, &t, checkpoints) {
+			r.note("topic %s is not compacted until you resume the restore. If you abandon it and keep the topic, set "+
+				"cleanup.policy=%s and the retention again", t.Name, own["cleanup.policy"])
+			for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} {
+				t.Settings[name] = lenient[name]
+			}
 		}
 		r.restoreSettings(ctx, t)
 	}
 	for _, failure := range r.failures {
 		r.note("%s", failure)
 	}
+}
+
+// endsInsideObject reports whether a topic may have records after a checkpoint. Resuming counts those, so compaction
+// must not remove any.
+func (r *restore) endsInsideObject(ctx context.Context, t *Topic, checkpoints map[topicPartition]checkpoint) bool {
+	for i, p := range t.Partitions {
+		of := topicPartition{t.Name, i}
+		m, begun := checkpoints[of]
+		if !begun || m.Offset >= p.End {
+			continue
+		}
+		if end, err := r.offsetOf(ctx, of, latest, 0); err != nil || end != m.End {
+			return true
+		}
+	}
+	return false
 }

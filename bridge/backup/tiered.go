@@ -39,7 +39,7 @@ func (r *restore) pieces(ctx context.Context, t *Topic, i int, from int64) iter.
 				return
 			}
 		}
-		spans, _ := chain(r.copies[dirOf(t, i)+"/"+p.Copy], from, p.End)
+		spans, _ := p.chain(r.copies[dirOf(t, i)+"/"+p.Copy], from)
 		for _, s := range spans {
 			batches, err := r.Store.Get(ctx, s.object.Name)
 			if !yield(piece{s.object.Name, batches, s.next}, err) {

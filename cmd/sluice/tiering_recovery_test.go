@@ -120,6 +120,44 @@ func TestTieredRestoreKeepsWhatIsIntact(t *testing.T) {
 	wantKeys(t, "copy", "1 3 4")
 }
 
+func TestBackupSkipsOnlyAcknowledgedGaps(t *testing.T) {
+	bucket, vault := t.TempDir(), t.TempDir()
+	core := startTiered(t, bucket)
+	succeeds(t, "topic create readings -p 1"+tieredSettings)
+	fillTiered(t, "readings", 0, 2)
+	succeeds(t, "backup --keep 1 "+vault)
+	fillTiered(t, "readings", 0, 4)
+	files := segmentFiles(t, bucket)
+	for _, offset := range []int{1, 3} { // the backup has the first
+		if err := os.Rename(files[offset], files[offset]+".aside"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	failsWith(t, "cluster verify", "2 offsets are missing")
+	_, metrics := httpGet(t, "http://"+core.address("http")+"/metrics")
+	if !has(`sluice_tier_gap_offsets{topic="readings",partition="0",records="offsets 3 to 3 (arrived from 20`)(metrics) {
+		t.Errorf("the metrics do not name the gap:\n%s", metrics)
+	}
+	failsWith(t, "backup --keep 1 --timeout 2s "+vault, "--acknowledge")
+	succeeds(t, "cluster verify --acknowledge")
+	for _, command := range []string{"backup --keep 1 ", "restore --topics readings --as around "} {
+		r := sluice(t, "", strings.Fields(command+vault)...)
+		if r.code != 0 || !has("the backup lacks offsets 3 to 3, whose")(r.err) {
+			t.Fatalf("%s: exit code %d\n%s%s", command, r.code, r.out, r.err)
+		}
+	}
+	wantKeys(t, "around", "0 1 0 2 3")
+	succeeds(t, "backup check "+vault)
+
+	if err := os.Rename(files[3]+".aside", files[3]); err != nil {
+		t.Fatal(err)
+	}
+	succeeds(t, "cluster verify readings")
+	succeeds(t, "backup --keep 1 "+vault)
+	succeeds(t, "restore --topics readings --as whole "+vault)
+	wantKeys(t, "whole", "0 1 0 1 2 3")
+}
+
 func TestFailedTieredRestoreLeavesNoTemporarySetting(t *testing.T) {
 	bucket := t.TempDir()
 	lost := startTiered(t, bucket)

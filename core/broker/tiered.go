@@ -92,10 +92,11 @@ func tieredOffset(p *partition.Partition, timestamp int64) int64 {
 	return l.End()
 }
 
-// addTierBytes serves the extension kafka.TierBytes.
+// addTierBytes serves the extensions kafka.SetTierBytes and kafka.SetTierGaps.
 func (b *Broker) addTierBytes(p *partition.Partition, out *kmsg.ListOffsetsResponseTopicPartition) {
 	image := b.ctl.Image()
 	if t := image.TopicByID(p.Key().Topic); p.Tiered() != nil || t != nil && image.TopicSettings(t).RemoteStorage {
 		kafka.SetTierBytes(&out.UnknownTags, p.Bytes(), p.Tiered().Bytes())
+		kafka.SetTierGaps(&out.UnknownTags, b.ctl.AcknowledgedGaps(p.Key()))
 	}
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -24,4 +25,16 @@ func TierBytes(tags *kmsg.Tags) (local, remote int64, ok bool) {
 		}
 	})
 	return local, remote, ok
+}
+
+// tierGapsTag accompanies tierBytesTag if an operator has acknowledged that records are lost. Its value is a JSON list
+// of their offset ranges [start, end), in order. bridge/backup skips them.
+const tierGapsTag = 10_005
+
+// SetTierGaps stores the acknowledged gaps of a partition in its tagged fields.
+func SetTierGaps(tags *kmsg.Tags, gaps [][2]int64) {
+	if len(gaps) > 0 {
+		value, _ := json.Marshal(gaps) // numbers always encode
+		tags.Set(tierGapsTag, value)
+	}
 }

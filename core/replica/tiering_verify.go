@@ -10,6 +10,7 @@ import (
 	"sluice/core/internal/tier"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/partition"
 )
 
 // A node lists this many findings in an overview, and in the response to a verification. It counts the others.
@@ -93,6 +94,19 @@ func (s *TierScrub) keep(limit int) {
 		s.Omitted += len(s.Findings) - limit
 		s.Findings = s.Findings[:limit]
 	}
+}
+
+// AcknowledgedGaps returns the offset ranges that an operator knows to be lost, of a partition that this node leads.
+func (h *Host) AcknowledgedGaps(key partition.Key) (gaps [][2]int64) {
+	t := h.tiering
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k := t.mu.kept[key]; k != nil {
+		for _, g := range k.keeper.Report().Acknowledged {
+			gaps = append(gaps, [2]int64{g.Start, g.End})
+		}
+	}
+	return gaps
 }
 
 // nodeVerification is a node's response to a TierVerification.

@@ -208,7 +208,8 @@ func incompleteFix(problems []string) string {
 	case matches(`other backups are already pausing|may pause transaction commits for at most`):
 		return "raise --wait, or run the backup when no other backup is running and the cluster is less busy"
 	case matches(`: (KAFKA_STORAGE_ERROR|OFFSET_NOT_AVAILABLE)`):
-		return "check the disks and tiered storage with `sluice doctor`"
+		return "check the disks and tiered storage with `sluice doctor`. A backup skips a gap in tiered storage " +
+			"only after `sluice cluster verify --acknowledge`"
 	}
 	return "`sluice cluster status` shows which nodes are down"
 }
