@@ -130,6 +130,9 @@ func (b *Book) judgedLocked(c Change, offset int64, written time.Time) {
 			delete(b.mu.acks, c.Alert)
 		}
 	}
+	if a.State != "" {
+		c.Route = a.Route
+	}
 	switch {
 	case c.State == a.State && c.ID == a.ID, c.Revision < a.Revision: // a repeat, of which people are not told
 		return

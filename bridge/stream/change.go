@@ -92,6 +92,8 @@ type Change struct {
 	// Scope has the selectors to which the author of a rule or a silence was limited. It is a pointer, so that changes
 	// stay comparable.
 	Scope *[]string `json:"scope,omitempty"`
+	// Route is nil unless the alert's rule names recipients.
+	Route *Route `json:"route,omitempty"`
 
 	// Select limits a silence to the alerts of some devices; see Selects.
 	Select string `json:"select,omitempty"`

@@ -207,7 +207,7 @@ func (g *group) describe(a *alert) Change {
 		Alert: a.ID, Rule: r.Name, Topic: r.Topic, Severity: r.Severity, Function: r.Function, Limit: r.limit,
 		Zone: g.Zone, Measure: g.Measure, Device: g.Device, Key: g.Key, Unit: g.unit, Name: g.name,
 		RecordKey: g.recordKey, Gateway: g.gateway, OwnText: r.Text != Text{}, Falling: r.falling, Delayed: a.Delayed,
-		Interval: g.interval, Stored: r.Stored != nil, Scope: r.scope(),
+		Interval: g.interval, Stored: r.Stored != nil, Scope: r.scope(), Route: r.route(),
 	}
 	if g.Device != "" {
 		c.DeviceID = g.origin.DeviceID

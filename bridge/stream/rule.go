@@ -100,6 +100,13 @@ type Rule struct {
 	// empty, each reading is compared in its own unit.
 	Unit string `yaml:"unit"`
 
+	// Names of the [recipients](../data/recipients.md) and notification targets that get the rule's alerts.
+	Notify []string `yaml:"notify"`
+	// Names of those that get an alert only if it still fires unacknowledged after `escalateAfter`.
+	EscalateTo []string `yaml:"escalateTo"`
+	// Time from the announcement of an alert to its escalation, up to `7d`.
+	EscalateAfter time.Duration `yaml:"escalateAfter"`
+
 	// Stored is nil for a rule from a file.
 	Stored *Stored `yaml:"-"`
 
@@ -236,7 +243,7 @@ func (r *Rule) check() error {
 	}
 	refuse(len(r.Text.EN) > textBytesMax || len(r.Text.FR) > textBytesMax, "text", fmt.Sprintf("is longer than %d bytes", textBytesMax))
 	all = append(all, r.checkThresholds()...)
-	all = append(all, r.checkUnit())
+	all = append(all, r.checkUnit(), r.checkRoute())
 	return errors.Join(all...)
 }
 

@@ -132,7 +132,7 @@ func (r *rule) summaryChanges() []Change {
 	firing := Change{
 		Alert: hex.EncodeToString(sum[:5]), State: Firing, Rule: r.Name, Topic: r.Topic, Severity: r.Severity,
 		Value: float64(s.Alerts), Since: s.From, Time: s.To, Delayed: true, Summary: &s, OwnText: true,
-		Stored: r.Stored != nil, Scope: r.scope(),
+		Stored: r.Stored != nil, Scope: r.scope(), Route: r.route(),
 		Text: Text{
 			EN: fmt.Sprintf("%d %s from %s to %s: %s", s.Alerts, en, from, to, names),
 			FR: fmt.Sprintf("%d %s du %s au %s : %s", s.Alerts, fr, from, to, names),

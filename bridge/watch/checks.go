@@ -97,6 +97,7 @@ func checkUnevaluated(t *stream.TopicStatus, now time.Time) finding {
 func checkTargets(targets []notify.Status, now time.Time) (findings []finding) {
 	for _, t := range targets {
 		f := finding{subject: subject{stream.NotifyFailing, t.Name}, severity: "critical", since: t.Failing}
+		f.stored = t.Stored
 		switch {
 		case !t.Active:
 			continue
@@ -131,7 +132,8 @@ func checkRemoved(raised map[subject]stream.Change, rules []stream.Rule, targets
 				return topicKey(r.Topic, r.Stored != nil) == s.key
 			})
 		case stream.NotifyFailing:
-			removed = len(targets) > 0 &&
+			fromFile := func(t notify.Status) bool { return !t.Stored }
+			removed = (c.Stored || slices.ContainsFunc(targets, fromFile)) &&
 				!slices.ContainsFunc(targets, func(t notify.Status) bool { return t.Name == s.key })
 		}
 		if removed {

@@ -28,7 +28,7 @@ type finding struct {
 	text     stream.Text // of the problem, or of its end
 	value    float64
 	outage   *stream.Outage
-	stored   bool // it is about stored rules
+	stored   bool // it is about stored rules or recipients
 }
 
 func textf(en, fr string, args ...any) stream.Text {

@@ -73,6 +73,7 @@ func (c *courier) compose(d *delivery) bool {
 	}
 	d.message = newMessage(c.target, changes...)
 	d.reminder = !slices.ContainsFunc(d.entries, func(e entry) bool { return !e.reminder })
+	d.escalated = !slices.ContainsFunc(d.entries, func(e entry) bool { return e.escalates.IsZero() })
 	return true
 }
 

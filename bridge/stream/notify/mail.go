@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -175,20 +176,34 @@ func (l *Mail) compose(m *message) (*mail.Msg, error) {
 	if err := errors.Join(msg.From(l.From), msg.To(l.To...)); err != nil {
 		return nil, err
 	}
-	subject := mailSubject
-	if m.target.combines() || len(m.changes) > 1 {
-		subject = "{title}"
+	letter := m.letter
+	if letter == nil {
+		letter = l.letterOf(m)
 	}
-	msg.Subject(encodeSubject(truncate(oneLine(m.fill(cmp.Or(l.Subject, subject), verbatim)), subjectMax)))
+	msg.Subject(encodeSubject(truncate(oneLine(letter.Subject), subjectMax)))
 	msg.SetMessageIDWithValue(oneLine(m.ID) + "@sluice.invalid")
 	msg.SetDate()
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
-	body := mailBody
+	msg.SetBodyString(mail.TypeTextPlain, letter.Text)
+	if letter.File == nil {
+		return msg, nil
+	}
+	kind := mail.WithFileContentType(mail.ContentType(letter.FileType))
+	return msg, msg.AttachReader(letter.FileName, bytes.NewReader(letter.File), kind)
+}
+
+// letterOf returns the subject and the text about some alerts.
+func (l *Mail) letterOf(m *message) *Letter {
+	subject, body := mailSubject, mailBody
+	if m.target.combines() || len(m.changes) > 1 {
+		subject = "{title}"
+	}
 	if len(m.changes) > 1 {
 		body = mailBodyGroup
 	}
-	msg.SetBodyString(mail.TypeTextPlain, m.fill(cmp.Or(l.Body, m.translate(body)), verbatim))
-	return msg, nil
+	return &Letter{
+		Subject: m.fill(cmp.Or(l.Subject, subject), verbatim), Text: m.fill(cmp.Or(l.Body, m.translate(body)), verbatim),
+	}
 }
 
 // encodeSubject turns a subject into encoded words (RFC 2047) unless it is plain ASCII. The library would leave ASCII

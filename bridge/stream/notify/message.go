@@ -26,12 +26,18 @@ type message struct {
 	stream.Change // the only change, or what all have in common
 	changes       []stream.Change
 	reminder      bool     // all changes have been sent before
+	escalated     bool     // all changes are escalations
+	letter        *Letter  // replaces the changes
 	recipients    []string // of a retry; nil: all
 	target        *Target
 	secret        string
 }
 
 func newMessage(t *Target, changes ...stream.Change) *message {
+	changes = slices.Clone(changes)
+	for i := range changes {
+		changes[i].Route = nil // a recipient need not learn who the others are
+	}
 	m := &message{Change: changes[0], changes: changes, target: t}
 	if len(changes) > 1 {
 		m.combine()
@@ -112,6 +118,9 @@ func (m *message) status() string {
 	if m.reminder {
 		return m.translate("still firing")
 	}
+	if m.escalated {
+		return m.translate("unacknowledged")
+	}
 	return m.translate(m.State)
 }
 
@@ -126,7 +135,7 @@ func (m *message) title() string {
 	}
 	var parts []string
 	for _, state := range []string{stream.Firing, stream.Resolved} {
-		if n := counts[state]; n > 0 && m.reminder {
+		if n := counts[state]; n > 0 && (m.reminder || m.escalated) {
 			parts = append(parts, m.status()+m.translate(": ")+strconv.Itoa(n))
 		} else if n > 0 {
 			parts = append(parts, m.translate(state)+m.translate(": ")+strconv.Itoa(n))
@@ -154,10 +163,11 @@ func (m *message) summary() string {
 func (m *message) json() []byte {
 	body := struct {
 		stream.Change
-		Reminder bool            `json:"reminder,omitempty"`
-		Count    int             `json:"count,omitempty"`
-		Alerts   []stream.Change `json:"alerts,omitempty"`
-	}{Change: m.Change, Reminder: m.reminder}
+		Reminder  bool            `json:"reminder,omitempty"`
+		Escalated bool            `json:"escalated,omitempty"`
+		Count     int             `json:"count,omitempty"`
+		Alerts    []stream.Change `json:"alerts,omitempty"`
+	}{Change: m.Change, Reminder: m.reminder, Escalated: m.escalated}
 	if m.target.combines() {
 		body.Count, body.Alerts = len(m.changes), m.changes[:min(len(m.changes), listedMax)]
 	}
@@ -176,7 +186,7 @@ func mustJSON(v any) []byte {
 var french = map[string]string{
 	stream.Firing: "en cours", stream.Resolved: "résolue", "still firing": "toujours en cours",
 	"info": "information", "warning": "avertissement", "critical": "critique",
-	"and %d more": "et %d de plus", ": ": " : ",
+	"unacknowledged": "non acquittée", "and %d more": "et %d de plus", ": ": " : ",
 	mailBody:      "{text}\n\nrègle {rule}, {level}, depuis {since}\nalerte {alert}\n",
 	mailBodyGroup: "{text}\n\nrègle {rule}, {level}, depuis {since}\n",
 }

@@ -62,9 +62,12 @@ type Watcher interface {
 
 // Notifier sends notifications. Open it, then Run it.
 type Notifier struct {
-	o       Options
-	set     *metrics.Set
-	senders []*sender
+	o      Options
+	set    *metrics.Set
+	edited wait.Notifier
+
+	mu      sync.Mutex
+	senders []*sender // those of Options.Targets come first; the slice is replaced, never modified
 }
 
 // Open connects nowhere yet.
@@ -74,18 +77,25 @@ func Open(o Options) *Notifier {
 	}
 	n := &Notifier{o: o, set: metrics.NewSet()}
 	for i := range o.Targets {
-		n.senders = append(n.senders, newSender(&o.Targets[i], n.set, o.Logger))
+		n.senders = append(n.senders, n.addSender(&o.Targets[i]))
 	}
 	return n
+}
+
+// addSender returns a new sender. Its gauge outlives it, and then shows the target's next version.
+func (n *Notifier) addSender(t *Target) *sender {
+	s, name := newSender(t, n.set, n.o.Logger), t.Name
+	n.set.GetOrCreateGauge(s.metric("sluice_notify_waiting_seconds"), func() float64 { return n.waitingSeconds(name) })
+	return s
 }
 
 // Metrics has the metrics of the targets.
 func (n *Notifier) Metrics() *metrics.Set { return n.set }
 
-// Status lists the targets in the order of the configuration.
+// Status lists the targets in the order of the configuration, and then the stored ones.
 func (n *Notifier) Status() []Status {
 	out := []Status{}
-	for _, s := range n.senders {
+	for _, s := range n.all() {
 		out = append(out, s.current())
 	}
 	return out
@@ -94,28 +104,11 @@ func (n *Notifier) Status() []Status {
 // Health returns why the alerts topic cannot be read for some target. A service that is down is not the bridge's fault,
 // and does not count.
 func (n *Notifier) Health() error {
-	for _, s := range n.senders {
+	for _, s := range n.all() {
 		if err := s.reading.Err(); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// Run sends notifications until ctx ends.
-func (n *Notifier) Run(ctx context.Context) error {
-	var running sync.WaitGroup
-	for _, s := range n.senders {
-		if s.target.Heartbeat > 0 {
-			running.Go(func() { n.sendHeartbeats(ctx, s) })
-			continue
-		}
-		running.Go(func() { n.sendAlerts(ctx, s) })
-		if s.target.Builtin && n.o.Watcher != nil {
-			running.Go(func() { n.sendLocal(ctx, s) })
-		}
-	}
-	running.Wait()
 	return nil
 }
 
@@ -148,7 +141,9 @@ func (n *Notifier) sendLocal(ctx context.Context, s *sender) {
 	var seen recentIDs
 	for wait.Sleep(ctx, idle.Align(tick)) {
 		for _, change := range n.o.Watcher.LocalChanges() {
-			if s.target.wants(&change) && seen.add(change.ID) {
+			// The previous version of a stored target has sent the earlier ones.
+			earlier := s.target.Stored != nil && change.Time.Before(s.target.Stored.Edited)
+			if !earlier && s.target.wants(&change) && seen.add(change.ID) {
 				c.queue.add(entry{Change: change}, time.Now())
 			}
 		}

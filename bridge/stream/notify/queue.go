@@ -39,6 +39,8 @@ type entry struct {
 	silenced bool // it was held because of a silence
 	group    string
 	ready    time.Time // when its groupWait ends
+	// escalates is when it is due, if the target gets it as an escalation.
+	escalates time.Time
 }
 
 // queue decides when a target's changes are sent, and which together. It is a pure state machine.

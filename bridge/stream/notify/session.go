@@ -28,6 +28,8 @@ const (
 	// queuedMax limits the memory of a queue. Further changes stay in the topic until a message has been sent.
 	// Limit: Alert changes queued in memory for a target. Further ones wait in their topic.
 	queuedMax = 20_000
+	// enrolMax is far longer than a bridge needs to notice a new stored target.
+	enrolMax = time.Hour
 )
 
 // errReassigned ends a session whose partition another bridge may have.
@@ -145,7 +147,7 @@ func (n *Notifier) enrol(ctx context.Context, t *Target) error {
 	if _, known := have.Lookup(stream.AlertTopic, 0); known {
 		return nil
 	}
-	ends, err := admin.ListEndOffsets(ctx, stream.AlertTopic)
+	ends, err := firstOffset(ctx, admin, t)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return fmt.Errorf("list the end offset of the alerts topic: %w", err)
 	}
@@ -154,6 +156,15 @@ func (n *Notifier) enrol(ctx context.Context, t *Target) error {
 		return fmt.Errorf("commit the notification target's initial offset: %w", err)
 	}
 	return nil
+}
+
+// firstOffset returns where a new target begins. A stored one includes the alerts since it was saved, unless that is
+// long ago, and its offset was therefore lost.
+func firstOffset(ctx context.Context, admin *kadm.Client, t *Target) (kadm.ListedOffsets, error) {
+	if t.Stored != nil && time.Since(t.Stored.Created) < enrolMax {
+		return admin.ListOffsetsAfterMilli(ctx, t.Stored.Created.UnixMilli(), stream.AlertTopic)
+	}
+	return admin.ListEndOffsets(ctx, stream.AlertTopic)
 }
 
 // step takes the records that have arrived, and sends what is due.
@@ -218,20 +229,30 @@ func (s *session) take(ctx context.Context, r *kgo.Record) error {
 	// The copy does not keep the whole fetch in memory.
 	e := entry{record: &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Offset: r.Offset}}
 	e.record.Timestamp, e.leftover = r.Timestamp, r.Timestamp.Before(s.began)
-	if r.Attrs.IsControl() || json.Unmarshal(r.Value, &e.Change) != nil || s.endsSuppressed(&e.Change) ||
-		!s.target.wants(&e.Change) || !s.seen.add(e.ID) {
+	tooOld := s.target.Stored != nil && r.Timestamp.Before(s.target.Stored.Created)
+	if tooOld || r.Attrs.IsControl() || json.Unmarshal(r.Value, &e.Change) != nil {
 		s.progress.finish(r.Offset)
 		return nil
 	}
 	if err := s.awaitBook(ctx, r.Offset); err != nil { // a silence may be just before the alert
 		return err
 	}
+	e.Route = s.book.RouteOf(&e.Change)
+	if s.endsUnescalated(&e.Change) || s.endsSuppressed(&e.Change) || !s.target.wants(&e.Change) ||
+		s.answered(&e.Change) || !s.seen.add(e.ID) {
+		s.progress.finish(r.Offset)
+		return nil
+	}
+	if after := s.target.escalatesAfter(&e.Change); after > 0 && e.State == stream.Firing {
+		e.ID += "-escalated" // a mailbox that has the alert must not take this for a duplicate
+		e.escalates = r.Timestamp.Add(after)
+	}
 	_, again := s.held[e.Alert]
 	switch hold, cause := s.hold(&e.Change); {
 	case again:
 		s.progress.finish(r.Offset)
 	case s.holdSilenced(e):
-	case hold || cause != nil:
+	case hold || cause != nil || !e.escalates.IsZero():
 		s.held[e.Alert] = e
 	default:
 		s.queue.add(e, time.Now())
@@ -316,6 +337,9 @@ func (s *session) release(now time.Time) {
 	}
 	byOffset := func(a, b entry) int { return cmp.Compare(a.record.Offset, b.record.Offset) }
 	for _, e := range slices.SortedFunc(maps.Values(s.held), byOffset) {
+		if s.awaitsEscalation(e, now) {
+			continue
+		}
 		if hold, _ := s.hold(&e.Change); !hold && !s.book.IsSilenced(&e.Change, now) {
 			delete(s.held, e.Alert)
 			if e.silenced && e.State == stream.Firing && e.Summary == nil && !s.book.NeedsAttention(e.Alert) {
@@ -334,7 +358,7 @@ func (s *session) remind(now time.Time) {
 	}
 	s.queue.remind(s.target.unattended(slices.DeleteFunc(s.book.Alerts(now), func(a stream.Alert) bool {
 		_, held := s.held[a.Alert]
-		return held || a.Offset >= s.progress.next
+		return held || a.Offset >= s.progress.next || s.answered(&a.Change)
 	})), now)
 }
 

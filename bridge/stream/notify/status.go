@@ -30,6 +30,8 @@ type Status struct {
 	Held   int `json:"held"`
 	// Suppressed counts the silence alerts that were never sent, because their gateway's alert replaced them.
 	Suppressed int64 `json:"suppressed"`
+	// Stored is set for a recipient from the dashboard.
+	Stored bool `json:"stored,omitempty"`
 }
 
 // sender is the connection to a target, and the account of its attempts. It is safe for concurrent use.
@@ -49,15 +51,10 @@ type sender struct {
 
 func newSender(t *Target, set *metrics.Set, logger *slog.Logger) *sender {
 	s := &sender{
-		connection: connection{target: t}, set: set, logger: logger.With("target", t.Name), status: Status{Name: t.Name},
+		connection: connection{target: t}, set: set, logger: logger.With("target", t.Name),
+		status: Status{Name: t.Name, Stored: t.Stored != nil},
 	}
 	s.reading.Name = fmt.Sprintf("notification target %q", t.Name)
-	set.NewGauge(s.metric("sluice_notify_waiting_seconds"), func() float64 {
-		if since := s.current().Waiting; !since.IsZero() {
-			return time.Since(since).Seconds()
-		}
-		return 0
-	})
 	return s
 }
 

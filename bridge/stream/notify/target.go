@@ -64,10 +64,16 @@ type Target struct {
 	MaxPerHour int `yaml:"maxPerHour"`
 	// If set, the target gets a heartbeat at this interval, and no alerts.
 	Heartbeat time.Duration `yaml:"heartbeat"`
+
+	// Stored is nil for a target from a file.
+	Stored *Stored `yaml:"-"`
 }
 
 // transports returns the transports that are configured.
 func (t *Target) transports() (found []transport) {
+	if t.isTrial() {
+		return []transport{trial{}}
+	}
 	for _, kind := range []transport{
 		&t.Webhook, &t.Mail, &t.MQTT, &t.Alertmanager, &t.Slack, &t.Teams, &t.Twilio, &t.PagerDuty,
 	} {
@@ -199,12 +205,16 @@ func (t *Target) wants(c *stream.Change) bool {
 		return false
 	case !c.Notifies() && (c.Summary == nil || !t.tracksState()): // people need no second message for a summary
 		return false
+	case !c.IsBuiltin() && t.Stored != nil && t.Stored.Selects != nil && !t.Stored.Selects(c):
+		return false
 	case !c.IsBuiltin():
-		return t.selects(c.Rule, c.Severity)
+		return t.subscribes(c) || t.escalatesAfter(c) > 0
 	case c.Rule == stream.NotifyFailing && c.Key == t.Name: // it would only queue behind the failing notification
 		return false
 	case t.Builtin && atLeast(c.Severity, t.Severity):
 		return true
+	case t.Stored != nil && t.Stored.Selects != nil: // an outage names devices of other places
+		return false
 	case c.Outage != nil: // it replaces alerts that the target would have got
 		for rule, severity := range c.Outage.Rules {
 			if t.selects(rule, severity) {
@@ -215,8 +225,14 @@ func (t *Target) wants(c *stream.Change) bool {
 	return false
 }
 
+// subscribes reports whether the target gets a rule's alert at once.
+func (t *Target) subscribes(c *stream.Change) bool {
+	return t.selects(c.Rule, c.Severity) || c.Route != nil && slices.Contains(c.Route.Notify, t.Name)
+}
+
 func (t *Target) selects(rule, severity string) bool {
-	return atLeast(severity, t.Severity) && stream.Fits(t.Rules, rule)
+	named := t.Stored != nil && t.Stored.Named
+	return !named && atLeast(severity, t.Severity) && stream.Fits(t.Rules, rule)
 }
 
 func atLeast(severity, least string) bool {

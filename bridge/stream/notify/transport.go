@@ -68,6 +68,7 @@ type connection struct {
 	mu        sync.Mutex
 	notBefore time.Time // from Retry-After
 	tokens    func(context.Context) (string, error)
+	recent    []Attempt
 }
 
 // send makes one attempt.
@@ -80,6 +81,7 @@ func (c *connection) send(ctx context.Context, m *message) []Result {
 	for i := range results {
 		results[i].Err = withoutSecret(results[i].Err, m.secret)
 	}
+	c.remember(m, errorOf(results))
 	return results
 }
 
@@ -144,10 +146,14 @@ func (c *connection) httpClient() (*http.Client, error) {
 
 // SendTest makes one attempt to send a test message to a checked target. It needs no cluster.
 func SendTest(ctx context.Context, t *Target, sender string) []Result {
+	return (&connection{target: t}).send(ctx, testMessage(t, sender))
+}
+
+func testMessage(t *Target, sender string) *message {
 	c := ownChange("test", sender, stream.Text{
 		EN: fmt.Sprintf("Test message from Sluice on %s to the target %s", sender, t.Name),
 		FR: fmt.Sprintf("Message de test de Sluice sur %s pour la destination %s", sender, t.Name),
 	}, time.Now())
 	c.Topic, c.Zone, c.Measure, c.Device, c.Value, c.Limit = "test", "test", "test", "test", 31.5, 30
-	return (&connection{target: t}).send(ctx, newMessage(t, c))
+	return newMessage(t, c)
 }
