@@ -27,6 +27,9 @@ const contractorScope = "place=north/school"
 
 const secretRule = `{"name":"secret-rule","topic":"mqtt","measures":["power","secretflow"],"by":"device","above":5000}`
 
+const powerReport = `{"name":"a","table":{"measures":["power"],"by":"device"},"every":"day","at":"07:00",` +
+	`"timezone":"UTC","format":"csv","to":["secret-crew"]}`
+
 const secretBalance = `{"name":"secret-balance","measure":"secretloss","place":"north",` +
 	`"terms":[{"weight":1,"measure":"power"}]}`
 
@@ -160,6 +163,31 @@ var walk = map[string][]string{
 	"/api/v1/alerts/silence":     {`POST /api/v1/alerts/silence {"alert":"{alert}","minutes":5}`},
 	"/api/v1/alerts/unsilence":   {`POST /api/v1/alerts/unsilence {"alert":"{silence}"}`},
 
+	"GET /api/v1/channels":           {""},
+	"POST /api/v1/channels":          {`{"name":"secret-channel","kind":"trial"}`},
+	"POST /api/v1/channels/delete":   {`{"name":"secret-channel","version":1}`},
+	"POST /api/v1/channels/test":     {`{"name":"secret-channel","kind":"trial","version":1}`},
+	"GET /api/v1/recipients":         {""},
+	"POST /api/v1/recipients":        {`{"name":"a","channel":"secret-channel","select":"place=north/school"}`},
+	"POST /api/v1/recipients/delete": {`{"name":"secret-crew","version":1}`},
+	"POST /api/v1/recipients/test":   {`{"name":"secret-crew"}`},
+	"GET /api/v1/reports":            {""},
+	"POST /api/v1/reports/delete":    {`{"id":"other","version":1}`},
+	"POST /api/v1/reports/send":      {`{"id":"other"}`},
+	"POST /api/v1/reports": {
+		`{"id":"other","version":1,"report":` + powerReport + `}`, `{"report":` + powerReport + `}`,
+		`{"owner_id":"user:ana","report":` + powerReport + `}`,
+	},
+	"POST /api/v1/reports/preview": {
+		`{"id":"other","version":1,"report":` + powerReport + `}`, `{"report":` + powerReport + `}`,
+		`{"report":` + strings.Replace(powerReport, `"table":{"measures":["power"],"by":"device"}`,
+			`"view":"secret-view"`, 1) + `}`,
+	},
+	"POST /api/v1/dry-run": {
+		`{"route":"rules","body":{"definition":{"name":"a","topic":"mqtt","above":1,"notify":["secret-crew"]}}}`,
+		`{"route":"commands","body":{"device":"lamp","payload":"on"}}`,
+	},
+
 	"GET /api/v1/alerts/list":   {"", "?state=all&select=place=south", "?q=secret"},
 	"GET /api/v1/rules":         {""},
 	"POST /api/v1/rules":        {`{"version":1,"definition":` + secretRule + `}`},
@@ -232,6 +260,9 @@ func (s *secured) addOtherDistrict(at time.Time) map[string]string {
 		`views/picture ` + onePixelPlan,
 		`inventory/edit {"edits":[{"device":"secret-pump","set":{"model":"secret-model"}}]}`,
 		`controls ` + secretControls,
+		`channels {"name":"secret-channel","kind":"trial"}`,
+		`recipients {"name":"secret-crew","channel":"secret-channel","to":["secret@example.org"],"select":"place=south"}`,
+		`reports {"id":"other","report":` + powerReport + `}`,
 		`rules {"definition":` + secretRule + `}`,
 		`calculated {"definition":` + secretBalance + `}`,
 		`command-groups {"id":"other","select":"secret-*","devices":2}`,
@@ -312,7 +343,8 @@ func (s *secured) walkAs(who, method string, at time.Time, ids map[string]string
 func TestContractorNoticesNoOtherDistrict(t *testing.T) {
 	s, at := newSecured(t), time.Now().Add(-2*time.Minute)
 	s.rules = []stream.Rule{
-		{Name: "on", Topic: "mqtt", Measures: []string{"power", "secretflow"}, By: "device", Above: new(1.0)},
+		{Name: "on", Topic: "mqtt", Measures: []string{"power", "secretflow"}, By: "device", Above: new(1.0),
+			Notify: []string{"secret-crew"}},
 	}
 	s.run()
 	for _, key := range s.dashboard.Endpoints() {

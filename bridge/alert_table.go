@@ -106,8 +106,8 @@ func (q *alertQuery) matches(a *stream.Alert, now time.Time) bool {
 		q.device != "" && !onChart(&a.Change, q.zone, "", q.device):
 		return false
 	}
-	if len(q.words) > 0 {
-		fields := []string{a.Rule, a.Name, a.Device, a.Key, a.Zone, a.Measure, a.Text.EN, a.Text.FR, a.Alert}
+	if len(q.words) > 0 && !slices.Equal(q.words, []string{a.Alert}) { // the id is hidden, so a part of it is no match
+		fields := []string{a.Rule, a.Name, a.Device, a.Key, a.Zone, a.Measure, a.Text.EN, a.Text.FR}
 		if ack := a.Acknowledged; ack != nil {
 			fields = append(fields, ack.By, ack.Note)
 		}

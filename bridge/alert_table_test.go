@@ -53,6 +53,9 @@ func TestAlertTable(t *testing.T) {
 		{"", "offset=99", ""},
 		{"", "state=past", "nr"},
 		{"", "state=all&q=F%C3%81N", "n9"},
+		{"", "q=room+1", "n10"},
+		{"", "q=secret+1", ""}, // only the hidden id has the digit
+		{"", "q=s1", "s1"},
 		{"", "sort=name&rule=hot", "n9 n10 s1"},
 		{"", "sort=-severity&select=place%3Dnorth", "nz n10 n9"},
 		{"", "state=all&zone=north&device=room+9", "n9 nr"}, // without the traffic of its zone

@@ -8,7 +8,9 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"golang.org/x/sync/errgroup"
 
+	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/alerting"
+	"sluice/bridge/internal/recipient"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
 	"sluice/bridge/watch"
@@ -22,6 +24,8 @@ type alerts struct {
 	watcher  *watch.Watcher
 	managed  *alerting.Service
 	registry *inventory.Registry
+
+	recipients *recipient.Service
 }
 
 func (b *Bridge) openAlerts() error {
@@ -49,8 +53,12 @@ func (b *Bridge) openAlerts() error {
 		Brokers: c.Core, KgoOptions: b.kafka, Topics: c.Dashboard.Topics, Mappings: b.mappings, Documents: b.edited,
 		Calculated: b.calculatedMeasures(),
 		Stream:     s, Files: b.program.Rules, Logger: b.loggerFor("alerts"),
+		CheckRecipients: func(scope grant.Scope, names []string) error {
+			return b.alerts.recipients.Check(scope, names, false)
+		},
 	})
 	b.addAlert("stored rules", "warning", managed.Problem)
+	b.addAlert("recipients", "warning", func() error { return b.alerts.recipients.Problem() })
 	w := watch.Open(watch.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Bridge: name, Dir: c.Data, Topics: c.Dashboard.Topics,
 		Mappings: b.mappings, Feed: b.feed, State: b.state, Stream: s, Parts: b.watched, Logger: b.loggerFor("watch"),
@@ -61,7 +69,10 @@ func (b *Bridge) openAlerts() error {
 		Inspector: b.state.Inspector, Logger: b.loggerFor("notify"),
 	})
 	b.alerts = &alerts{stream: s, notifier: n, watcher: w, managed: managed, registry: b.devices}
+	b.alerts.recipients = b.newRecipients(b.alerts)
 	b.addRoutes(managed.Routes())
+	b.addRoutes(b.alerts.recipients.Routes())
+	b.addRoutes(b.dryRunRoutes())
 	b.addRoutes(b.alerts.routes())
 	b.showAlerts()
 	b.addComponent("alerts", "evaluates rules and sends notifications", b.alerts.run)
@@ -100,5 +111,6 @@ func (a *alerts) run(ctx context.Context) error {
 	g.Go(func() error { return a.notifier.Run(ctx) })
 	g.Go(func() error { return a.watcher.Run(ctx) })
 	g.Go(func() error { return a.managed.Run(ctx) })
+	g.Go(func() error { return a.recipients.Run(ctx) })
 	return g.Wait()
 }

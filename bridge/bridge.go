@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,7 +26,9 @@ import (
 	"sluice/bridge/internal/calculated"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/feed"
+	"sluice/bridge/internal/report"
 	"sluice/bridge/internal/state"
+	"sluice/bridge/internal/views"
 	"sluice/bridge/registry"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
@@ -79,6 +82,10 @@ type Bridge struct {
 
 	calculated *calculated.Publisher // nil without a history
 
+	views       *views.Service
+	reports     *report.Service
+	clusterTime func(context.Context) time.Time
+
 	components []Component
 	checks     []watch.Part // decide whether the bridge is healthy
 	watched    []watch.Part // raise built-in alerts
@@ -119,6 +126,7 @@ func Open(config Config, o Options) (_ *Bridge, err error) {
 		b.openQueries,
 		b.openViews,
 		b.openCommands,
+		b.openReports,
 		b.openDashboard,
 		b.openReadings,
 		b.openAlerts, // comes last, because it watches the others

@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 
@@ -21,6 +22,10 @@ type commandsStatus struct {
 
 func (b *Bridge) openCommands() error {
 	groups, schedules := b.openGroupCommands()
+	b.clusterTime = func(ctx context.Context) time.Time {
+		now, _ := groups.Now(ctx) // without a gateway that is online, it is only the best estimate
+		return now
+	}
 	b.openRollouts(groups)
 	c := commands.New(commands.Options{
 		Config: &b.config.Dashboard.Commands, State: b.state, Logins: b.logins,

@@ -88,8 +88,9 @@ type alertList struct {
 	Rules    int             `json:"rules"`
 	Firing   int             `json:"firing"`
 	Folded   int             `json:"folded"` // firing, but covered by the alert of a gateway
-	Active   int             `json:"active"` // firing and not folded, or unseen
+	Active   int             `json:"active"` // firing and not folded
 	Open     int             `json:"open"`   // active, and neither acknowledged nor silenced
+	Unseen   int             `json:"unseen"` // resolved before they were found, and listed until they are acknowledged
 	Unlisted int             `json:"unlisted"`
 
 	// These cover the firing alerts that are not silenced. Devices has the worst severity by zone and device.
@@ -125,6 +126,7 @@ func (a *listedAlert) rank() int {
 }
 
 func listedOf(alert stream.Alert, local bool, now time.Time) listedAlert {
+	alert.Route = nil // it may name the recipients of other districts
 	return listedAlert{Alert: alert, Local: local, Unseen: alert.IsUnseen(now), Withdrawn: alert.Void()}
 }
 
@@ -174,7 +176,7 @@ func listAlerts(local, stored []stream.Alert, folded func(*stream.Change) bool, 
 		l.Alerts = append(l.Alerts, a)
 	}
 	slices.SortStableFunc(l.Alerts, func(x, y listedAlert) int { return cmp.Compare(x.rank(), y.rank()) })
-	l.Alerts, l.Unlisted = l.Alerts[:min(len(l.Alerts), listedMax)], max(0, l.Active-listedMax)
+	l.Alerts, l.Unlisted = l.Alerts[:min(len(l.Alerts), listedMax)], max(0, l.Active+l.Unseen-listedMax)
 	return l
 }
 
@@ -183,10 +185,15 @@ func isRecent(a *stream.Alert, now time.Time) bool {
 }
 
 func (l *alertList) count(a *listedAlert) {
-	if l.Active++; a.rank() == 0 {
+	if a.Unseen {
+		l.Unseen++
+		return
+	}
+	l.Active++
+	if a.rank() == 0 {
 		l.Open++
 	}
-	if a.Silenced || a.Unseen {
+	if a.Silenced {
 		return
 	}
 	worse := func(severity string) string {
@@ -225,6 +232,9 @@ func (a *alerts) DuringIn(scope grant.Scope, zone, measure, device string, from,
 		return onChart(&alert.Change, zone, measure, device) && !alert.Void() && alert.Since.Before(to) &&
 			end.After(from) && visible(&alert.Change)
 	})...)
+	for i := range out {
+		out[i].Route = nil // as in listedOf
+	}
 	slices.SortFunc(out, func(x, y stream.Alert) int {
 		return cmp.Or(y.Since.Compare(x.Since), cmp.Compare(x.Alert, y.Alert))
 	})

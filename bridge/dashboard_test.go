@@ -43,7 +43,7 @@ func TestAlertListKeepsWhatNeedsAttention(t *testing.T) {
 	}
 	got.Alerts = nil
 	want := &alertList{
-		Firing: listedMax + 3, Folded: 1, Active: listedMax + 4, Open: 4, Unlisted: 4,
+		Firing: listedMax + 3, Folded: 1, Active: listedMax + 2, Open: 2, Unseen: 2, Unlisted: 4,
 		Zones:   map[string]zoneAlerts{"north": {listedMax, "critical"}, "south": {1, "info"}},
 		Devices: map[string]map[string]string{"south": {"7": "info"}},
 	}

@@ -1,12 +1,53 @@
 package bridge
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
 	"sluice/core/systopic"
 )
+
+// documentEdits are the routes whose only effect is to write documents, so that they can have a dry run.
+var documentEdits = []string{
+	"channels", "recipients", "rules", "views", "reports", "calculated", "grants",
+}
+
+type dryRun struct {
+	Route string          `json:"route"` // channels, recipients, rules, views, reports, calculated or grants
+	Body  json.RawMessage `json:"body"`
+}
+
+func (b *Bridge) dryRunRoutes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
+		// Return what a POST to another route would return, without saving anything.
+		// - Request: dryRun
+		"POST /api/v1/dry-run": func(ctx context.Context, r *dashboard.Request) (any, error) {
+			grant.NoChange(ctx) // this also keeps a channel's secret out of the audit trail
+			if _, err := grant.Require(ctx, grant.Edit); err != nil {
+				return nil, err
+			}
+			var in dryRun
+			if err := documents.Decode(r.Body, &in); err != nil {
+				return nil, err
+			}
+			route := b.options.Routes["POST /api/v1/"+in.Route]
+			if route == nil || !slices.Contains(documentEdits, in.Route) {
+				return nil, fmt.Errorf("%w route %q: it has no dry run", documents.ErrInvalid, in.Route)
+			}
+			inner := *r
+			inner.Body = in.Body
+			return route(documents.DryRun(ctx), &inner)
+		},
+	}
+}
 
 // documentsStatus is the field "documents" of /status.
 type documentsStatus struct {

@@ -3,6 +3,7 @@ package bridge
 import "sluice/bridge/internal/views"
 
 func (b *Bridge) openViews() error {
-	b.addRoutes(views.New(b.edited).Routes())
+	b.views = views.New(b.edited)
+	b.addRoutes(b.views.Routes())
 	return nil
 }

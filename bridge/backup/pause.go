@@ -54,7 +54,7 @@ type pause struct {
 	note    string // with a verb for the ids
 }
 
-// pauses has every kind of document with which a bridge sends commands at a later time.
+// pauses has every kind of document with which a bridge sends commands or mail at a later time.
 var pauses = map[string]pause{
 	"rollout": {
 		func(a activity) bool { return a.State == "running" },
@@ -67,6 +67,11 @@ var pauses = map[string]pause{
 		map[string]any{"paused": true},
 		"these schedules are paused: %s. Check `sluice command schedule list`, " +
 			"and continue each with `sluice command schedule resume ID`",
+	},
+	"report": { // the backup lacks the runs since, which would be sent again
+		func(a activity) bool { return !a.Paused },
+		map[string]any{"paused": true},
+		"these reports are paused: %s. Resume each on the dashboard's page Reports; it then continues with its next run",
 	},
 	"command-group": {
 		func(a activity) bool {

@@ -69,6 +69,11 @@ var routeLimits = map[string]limits{
 	"POST /api/v1/inventory/edit":   {running: 2},
 	"POST /api/v1/inventory/trial":  {running: 2},
 	"GET /api/v1/inventory/export":  {running: 2},
+
+	"POST /api/v1/channels":        {private: true},
+	"POST /api/v1/channels/test":   {running: 2, private: true},
+	"POST /api/v1/reports/preview": {running: 1, timeout: 2 * time.Minute},
+	"POST /api/v1/reports/send":    {running: 1, timeout: 2 * time.Minute},
 }
 
 // limited returns an endpoint with the limits of its key.

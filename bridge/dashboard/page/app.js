@@ -13,6 +13,7 @@ import { GatewaysPage } from "./gateways/page.js";
 import { MapPage } from "./map/page.js";
 import { OverviewPage } from "./overview/page.js";
 import { PlacesPage } from "./places/page.js";
+import { ReportsPage } from "./reports/page.js";
 import { Shell } from "./shell/shell.js";
 import { html, render } from "./ui/index.js";
 import { Views } from "./views/views.js";
@@ -31,6 +32,7 @@ const pages = [
   { path: "explore", menu: "explore", page: Explore },
   { path: "calculated", under: "explore", page: CalculatedPage },
   { path: "views", menu: "views", page: Views },
+  { path: "reports", menu: "reports", right: "edit", page: ReportsPage },
   { path: "commands", menu: "commands", page: CommandsPage },
   { path: "gateways", menu: "gateways", page: GatewaysPage },
   { path: "access", menu: "access", right: "administer", page: AccessPage },

@@ -36,6 +36,8 @@ type Options struct {
 	Stream     *stream.Stream
 	Files      []stream.Rule
 	Logger     *slog.Logger
+	// CheckRecipients returns an error unless a user with a scope may name some recipients.
+	CheckRecipients func(scope grant.Scope, names []string) error
 }
 
 // Service has the routes for rules and silences. It is safe for concurrent use.

@@ -52,6 +52,8 @@ type ruleEdit struct {
 	Version    int64           `json:"version"` // 0 for a new rule
 	Paused     bool            `json:"paused"`  // it is not evaluated, and its alerts resolve
 	By         string          `json:"by"`      // the author, if the dashboard has no login
+	// Scope limits a new rule as if its author had a role for only these selectors. It is for restoring an export.
+	Scope []string `json:"scope"`
 }
 
 func listed(d documents.Document[storedRule]) listedRule {
@@ -151,6 +153,12 @@ func (s *Service) checkEdit(ctx context.Context, e ruleEdit) (storedRule, stream
 		}
 		value.Scope = old.Value.Scope
 	}
+	if e.Scope != nil && !slices.Equal(e.Scope, value.Scope) {
+		if e.Version != 0 || !scope.Covers(e.Scope) {
+			return value, rule, invalid("scope: it cannot be changed, and must be within your role")
+		}
+		value.Scope = grant.ScopeOf(e.Scope).Texts()
+	}
 	rule.Stored.Scope = value.Scope
 	// The bridge may read topics that its users must not. Presence has no devices that a scope could select.
 	own := rule.Topic == systopic.Calculated || rule.Topic == systopic.Presence && value.Scope == nil
@@ -205,6 +213,9 @@ func (s *Service) saveRule(ctx context.Context, r *dashboard.Request) (any, erro
 			Status: 409, Message: fmt.Sprintf("the name %q is already in use: choose another", rule.Name),
 		}
 	}
+	if err := s.checkRecipients(ctx, &rule); err != nil {
+		return nil, err
+	}
 	d, err := s.stored.Put(ctx, Author(ctx, e.By), rule.Name, e.Version, value)
 	if err != nil {
 		return nil, err
@@ -213,6 +224,22 @@ func (s *Service) saveRule(ctx context.Context, r *dashboard.Request) (any, erro
 	saved := listed(d)
 	saved.Editable = true
 	return saved, nil
+}
+
+// checkRecipients checks the recipients that an edit adds to a rule. An administrator may have added the others.
+func (s *Service) checkRecipients(ctx context.Context, rule *stream.Rule) error {
+	old, _ := s.stored.Get(rule.Name)
+	before, _ := parseRule(old.Value) // a new or an invalid rule has no recipients
+	added := slices.DeleteFunc(recipientsOf(rule), func(name string) bool {
+		return slices.Contains(recipientsOf(&before), name)
+	})
+	if len(added) == 0 {
+		return nil
+	}
+	if err := s.o.Documents.Refresh(ctx); err != nil {
+		return err
+	}
+	return s.o.CheckRecipients(grant.From(ctx).Scope(grant.View), added)
 }
 
 func (s *Service) deleteRule(ctx context.Context, r *dashboard.Request) (any, error) {

@@ -170,6 +170,24 @@ func (s *Service) Problem() error {
 	return errors.Join(all...)
 }
 
+func recipientsOf(r *stream.Rule) []string { return slices.Concat(r.Notify, r.EscalateTo) }
+
+// Recipients returns the names of the rules that name each recipient, including the paused ones.
+func (s *Service) Recipients() map[string][]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rules, users := slices.Clone(s.files), map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(s.parsed)) {
+		rules = append(rules, s.parsed[name].rule)
+	}
+	for i := range rules {
+		for _, name := range recipientsOf(&rules[i]) {
+			users[name] = append(users[name], rules[i].Name)
+		}
+	}
+	return users
+}
+
 // heldLocked reports whether a rule from a file has lost its name to a stored rule.
 func (s *Service) heldLocked(name string) bool { return s.parsed != nil && !s.running[name] }
 

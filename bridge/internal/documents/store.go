@@ -122,7 +122,7 @@ func (s *Store) write(ctx context.Context, r *stored, limit int) error {
 			return err
 		}
 		record, err := s.follower.propose(r, limit)
-		if err != nil {
+		if err != nil || isDryRun(ctx) {
 			return err
 		}
 		won, err := topiclog.WriteVersions(ctx, client, &s.follower.position, &s.follower, record)

@@ -7,8 +7,9 @@ import {
 } from "../ui/index.js";
 import { cleaned, conditionOf, isState, kindOf, kinds, listOf, msOf, withKind } from "./definition.js";
 import { Preview } from "./preview.js";
+import { Routing } from "./routing.js";
 import { RuleState } from "./rules.js";
-import { me, severities } from "./text.js";
+import { me, severities, withinText } from "./text.js";
 import { t } from "./words.js";
 
 /** @typedef {import("./definition.js").Definition} Definition */
@@ -18,6 +19,7 @@ const crumbs = () => [{ href: href("alerts"), text: t("alerts") }, { href: href(
 // The form has a field for these. It keeps the other settings of a rule, and lists them.
 const inForm = [
   "name", "topic", "select", "measures", "function", "window", "for", "until", "unit", "by", "severity", "text",
+  "notify", "escalateTo", "escalateAfter",
 ];
 
 /** @param {{query: Record<string, string>}} props `name` opens a rule, and `copy` begins a new one from it. */
@@ -37,6 +39,9 @@ export function RulePage({ query }) {
   return html`<${Editor} first=${first} rule=${query.name && rule} topics=${data.topics}
     calculated=${data.calculated || []} />`;
 }
+
+// Recipients make no difference to a preview.
+const unrouted = { notify: [], escalateTo: [], escalateAfter: "" };
 
 const calculatedTopic = "sluice.calculated";
 
@@ -63,7 +68,10 @@ function Editor({ first, rule, topics, calculated }) {
   };
   const submit = (/** @type {Event} */ e) => {
     e.preventDefault();
-    run(() => save(cleaned(d), Boolean(rule?.paused)));
+    run(() => {
+      if (d.escalateAfter && !listOf(d.escalateTo).length) throw new Error(t("chooseEscalation"));
+      return save(cleaned(d), Boolean(rule?.paused));
+    });
   };
   const confirmed = () => confirming === "pause" ? save(rule.definition, true)
     : post(api("rules/delete"), { name: rule.name, version }).then(() => go("alerts/rules"));
@@ -85,11 +93,11 @@ function Editor({ first, rule, topics, calculated }) {
       <${Problem} error=${rule?.problem || rule?.name_in_use && t("clashHelp")} />
       <div class="rule-editor">
         <${Card} title=${t("condition")}>
-          <form ref=${form} onSubmit=${submit}>
+          <form id="rule" ref=${form} onSubmit=${submit}>
             <fieldset class="stack" disabled=${!editable}>
               <${SelectorField} value=${d.select || ""}
                 onChange=${(/** @type {string} */ select) => change({ select })} />
-              ${rule?.scope && html`<small>${t("within", { scope: rule.scope.join(t("or")) })}</small>`}
+              ${rule?.scope && html`<small>${withinText(rule.scope)}</small>`}
               ${others.length > 0 && html`
                 <fieldset>
                   <legend>${t("otherSettings")}</legend>
@@ -105,19 +113,22 @@ function Editor({ first, rule, topics, calculated }) {
                 setKind=${(/** @type {string} */ kind) => setDefinition(withKind(d, kind))} />
               <h2>${t("alert")}</h2>
               <${Naming} d=${d} change=${change} fixed=${Boolean(rule)} />
-              ${editable && html`
-                <div class="row saving">
-                  <${Problem} error=${error} />
-                  <button class="primary" aria-disabled=${busy}>${common("save")}</button>
-                  <a class="button" href=${href("alerts/rules")}>${common("cancel")}</a>
-                </div>`}
             </fieldset>
           </form>
         <//>
-        ${can("edit") && html`
-          <${Preview} definition=${{ ...cleaned(d), name: rule?.name || t("preview") }}
-            version=${version} complete=${complete} />`}
+        <div class="stack">
+          <${Routing} d=${d} change=${change} editable=${editable} />
+          ${can("edit") && html`
+            <${Preview} definition=${{ ...cleaned({ ...d, ...unrouted }), name: rule?.name || t("preview") }}
+              version=${version} complete=${complete} />`}
+        </div>
       </div>
+      ${editable && html`
+        <div class="row rule-saving">
+          <${Problem} error=${error} />
+          <button class="primary" form="rule" aria-disabled=${busy}>${common("save")}</button>
+          <a class="button" href=${href("alerts/rules")}>${common("cancel")}</a>
+        </div>`}
       ${confirming && html`
         <${Dialog} title=${t(confirming + "Rule", { name: rule.name })} danger=${confirming === "delete"}
           submit=${confirming === "delete" ? common("delete") : t("pause")} onSubmit=${confirmed}

@@ -1,8 +1,9 @@
-// The alerts' page, with its tabs for current and past alerts, rules and silences.
+// The alerts' page, with its tabs for current and past alerts, rules, recipients and silences.
 import {
   alertList, Badge, can, Card, common, condition, Field, hourMs, href, html, Icon, Page, searchWords, SelectorField,
   serverNow, setQuery, useEffect, useMemo, useSettled, useState,
 } from "../ui/index.js";
+import { Recipients } from "../recipients/page.js";
 import { RulePage } from "./editor.js";
 import { RuleTable } from "./rules.js";
 import { SilenceDialog } from "./silence-dialog.js";
@@ -15,8 +16,9 @@ import { t } from "./words.js";
 export function AlertsPage({ path, query }) {
   const tab = path.split("/")[1] || "current", [silencing, setSilencing] = useState(false);
   if (tab === "rule") return html`<${RulePage} key=${JSON.stringify(query)} query=${query} />`;
-  const tabs = ["current", "past", "rules", "silences"].map((name) =>
+  const tabs = ["current", "past", "rules", ...can("edit") ? ["recipients"] : [], "silences"].map((name) =>
     ({ href: href(name === "current" ? "alerts" : "alerts/" + name), text: t(name), current: name === tab }));
+  if (tab === "recipients") return html`<${Recipients} title=${t("alerts")} tabs=${tabs} />`;
   const actions = html`
     ${can("acknowledge") && html`
       <button type="button" class=${tab === "silences" ? "primary" : ""} onClick=${() => setSilencing(true)}>
@@ -38,12 +40,13 @@ export function AlertsPage({ path, query }) {
 
 function Summary() {
   const list = alertList.use(), { trusted } = condition.use();
-  if (!list?.active) return null;
+  const unseen = list?.unseen > 0 && html`<${Badge} tone="warn">${t("unseen", { n: list.unseen })}<//>`;
+  if (!list?.active) return unseen;
   let title = t("count", { n: list.active });
   if (list.open && list.open < list.active) title = t("countOpen", { title, n: list.open });
   // A bridge without rules cannot know whether the bridge that raised these alerts still runs.
   return html`
-    <${Badge} tone=${list.open ? "bad" : ""}>${trusted ? title : t("outdated", { title })}<//>
+    <${Badge} tone=${list.open ? "bad" : ""}>${trusted ? title : t("outdated", { title })}<//>${unseen}
     ${!list.rules && html`<${Badge} tone="warn">${t("noRules")}<//>`}`;
 }
 

@@ -24,7 +24,6 @@ export function Preview({ definition, version, complete }) {
           options=${["1", "24", "168", "720"].map((h) => [h, t("periods." + h)])} />
         <button type="button" aria-disabled=${busy} onClick=${replay}>${t(busy ? "replaying" : "preview")}</button>
       </div>
-      <${Readings} definition=${definition} hours=${hours} />
       <${Problem} error=${error} />
       <div class="stack" aria-live="polite">
         ${!result ? html`<p class="soft">${t("previewHelp")}</p>` : html`
@@ -32,6 +31,7 @@ export function Preview({ definition, version, complete }) {
             html`<p class="notice info">${t("changed")}</p>`}
           <${Outcome} result=${result} />`}
       </div>
+      <${Readings} definition=${definition} hours=${hours} />
       ${result?.total > 0 && html`<${Raised} key=${result.to} result=${result} severity=${severity} />`}
     <//>`;
 }

@@ -1,10 +1,10 @@
 // The table of current and future silences.
 import {
-  alertList, api, Badge, common, deviceName, html, measureName, moment, post, serverNow, Table, toast, useApi,
-  useEffect, zoneName,
+  alertList, api, Badge, common, deviceName, html, measureName, moment, post, selectorText, serverNow, Table, toast,
+  useApi, useEffect, zoneName,
 } from "../ui/index.js";
 import { dayName, days } from "./silence-dialog.js";
-import { me, whoOf } from "./text.js";
+import { me, whoOf, withinText } from "./text.js";
 import { t } from "./words.js";
 
 const refreshMs = 10000;
@@ -12,8 +12,8 @@ const refreshMs = 10000;
 /** @param {any} s @returns {string} which alerts a silence covers */
 function coverOf(s) {
   const plain = (/** @type {string} */ pattern = "") => pattern.replace(/\\(.)/g, "$1");
-  const names = [s.select, s.device && deviceName(plain(s.device)), plain(s.key),
-    s.measure && measureName(plain(s.measure)), s.zone && zoneName(plain(s.zone)),
+  const names = [s.select && selectorText(s.select), s.device && deviceName(plain(s.device)),
+    plain(s.key), s.measure && measureName(plain(s.measure)), s.zone && zoneName(plain(s.zone)),
     s.rule && t("rule") + common("colon") + plain(s.rule)];
   return names.filter(Boolean).join(", ") || t("allAlerts");
 }
@@ -41,9 +41,9 @@ export function SilenceTable() {
   const columns = [
     { title: t("covers"), sort: "covers", value: coverOf, cell: (s) => html`
       <strong>${coverOf(s)}</strong>
-      ${s.scope && html`<small>${t("within", { scope: s.scope.join(t("or")) })}</small>`}` },
+      ${s.scope && html`<small>${withinText(s.scope)}</small>`}` },
     { title: common("state"), class: "tight", cell: (s) => html`
-      <${Badge} tone=${s.active ? "info" : ""}>${t(s.active ? "active" : "planned")}<//>` },
+      <${Badge} tone=${s.active ? "info" : ""}>${t(s.active ? "inForce" : "planned")}<//>` },
     { title: t("when"), sort: "until", value: (s) => Date.parse(s.until), cell: (s) => html`<${When} s=${s} />` },
     { title: t("note"), cell: (s) => s.note },
     { title: t("author"), sort: "by", value: (s) => whoOf(s.by), class: "extra", cell: (s) => whoOf(s.by) },

@@ -1,7 +1,7 @@
 // The words and links of an alert, and the name under which a user without a login acts.
 import {
   Badge, common, deviceName, duration, Field, hourMs, href, html, language, measureName, moment, quantity, serverNow,
-  session, stateName, store, zoneName,
+  selectorText, session, stateName, store, zoneName,
 } from "../ui/index.js";
 import { t } from "./words.js";
 
@@ -73,3 +73,6 @@ export function linkOf(a) {
   const range = recent ? { span: "hour" } : { from: since - margin, end: end + margin < serverNow() && end + margin };
   return href("history", { id: a.device_id, zone: a.zone, measure: a.measure, device: a.device, ...range, at: since });
 }
+
+/** @param {string[]} scope the selectors to which the author of a rule or a silence was limited */
+export const withinText = (scope) => t("within", { scope: scope.map((one) => selectorText(one)).join(t("or")) });

@@ -6,7 +6,7 @@ export const t = words({
     otherLanguage: "Français", leaveFull: "Leave full screen",
     pages: {
       overview: "Overview", devices: "Devices", places: "Places", map: "Map", alerts: "Alerts", explore: "Explore",
-      views: "Views", commands: "Commands", gateways: "Gateways", access: "Access",
+      views: "Views", reports: "Reports", commands: "Commands", gateways: "Gateways", access: "Access",
     },
     unacknowledged: "{n} unacknowledged", notFound: "Page not found", toOverview: "Go to the overview",
     themes: { auto: "System theme", light: "Light theme", dark: "Dark theme" },
@@ -34,7 +34,8 @@ export const t = words({
     console: "Console", otherLanguage: "English", leaveFull: "Quitter le plein écran",
     pages: {
       overview: "Vue d’ensemble", devices: "Appareils", places: "Lieux", map: "Carte", alerts: "Alertes",
-      explore: "Explorer", views: "Vues", commands: "Commandes", gateways: "Passerelles", access: "Accès",
+      explore: "Explorer", views: "Vues", reports: "Rapports", commands: "Commandes", gateways: "Passerelles",
+      access: "Accès",
     },
     unacknowledged: ["{n} non acquittée", "{n} non acquittées"], notFound: "Page introuvable",
     toOverview: "Aller à la vue d’ensemble",

@@ -9,6 +9,7 @@ const paths = {
   map: "M3 6l6-2 6 2 6-2v14l-6 2-6-2-6 2zM9 4v14M15 6v14",
   alerts: "M6 16v-5a6 6 0 0 1 12 0v5l2 2H4zM10 21h4",
   explore: "M4 4v16h16M7 15l4-5 3 3 5-7",
+  reports: "M3 6h18v12H3zM3 7l9 6 9-6",
   views: "M3 5h18v12H3zM8 21h8M12 17v4",
   commands: "M12 3v8M7 6a8 8 0 1 0 10 0",
   gateways: "M4 14h16v6H4zM8 17h.1M12 14v-3M8.5 8a5 5 0 0 1 7 0M6 5a9 9 0 0 1 12 0",

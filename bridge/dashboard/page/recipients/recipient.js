@@ -1,0 +1,63 @@
+// The dialog of a recipient: a person or a team, and the alerts that they get.
+import {
+  api, common, Dialog, duration, Field, html, Icon, language, post, Problem, SelectorField, toast, useApi, useState,
+} from "../ui/index.js";
+import { addressesOf, ChannelDialog, hasAddressees, sendsMail } from "./channel.js";
+import { t } from "./words.js";
+
+const reminders = [15, 30, 60, 240, 1440];
+
+/**
+ * @param {{recipient?: import("./choice.js").Recipient, mailOnly?: boolean, onClose: () => void,
+ *   onSaved?: (name: string) => void}} props
+ */
+export function RecipientDialog({ recipient: old, mailOnly, onClose, onSaved }) {
+  const { data, error } = useApi(api("channels")), [adding, setAdding] = useState(false);
+  const [r, setRecipient] = useState({
+    name: old?.name || "", channel: old?.channel || "", to: old?.to?.join(", ") || "", select: old?.select || "",
+    language: old ? old.language || "en" : language.value, severity: old?.severity || "",
+    builtin: Boolean(old?.builtin), repeat_minutes: String(old?.repeat_minutes || 0),
+  });
+  /** @type {import("./channel.js").Channel[]} */
+  const channels = (data?.channels || []).filter((/** @type {any} */ c) => !mailOnly || sendsMail(c.kind));
+  const channel = channels.find((c) => c.name === r.channel) || channels.find((c) => c.kind === "mail") || channels[0];
+  const bind = (/** @type {keyof typeof r} */ name) => ({
+    value: r[name], onChange: (/** @type {any} */ value) => setRecipient((last) => ({ ...last, [name]: value })),
+  });
+  const everywhere = !r.select.trim(), sms = channel?.kind === "twilio";
+  const save = async () => {
+    const saved = await post(api("recipients"), {
+      ...r, channel: channel.name, to: hasAddressees(channel.kind) ? addressesOf(r.to) : [], version: old?.version,
+      builtin: r.builtin && everywhere, repeat_minutes: Number(r.repeat_minutes),
+    });
+    toast(t("saved", saved));
+    onSaved?.(saved.name);
+  };
+  const repeats = [...new Set([...reminders, Number(r.repeat_minutes)])].filter(Boolean)
+    .map((n) => [String(n), t("everySo", { d: duration(n * 60000) })]);
+  return html`
+    <${Dialog} title=${old?.name || t("newRecipient")} onSubmit=${save} disabled=${!channel} onClose=${onClose}>
+      <${Problem} error=${error} />
+      ${!old && html`
+        <${Field} required maxlength="100" label=${common("name")} hint=${t("nameHint")} ...${bind("name")} />`}
+      ${data && !channel && html`<p class="notice info">${t("needsChannel")}</p>`}
+      <div class="toolbar">
+        ${channel && html`
+          <${Field} class="grow" label=${t("channel")} ...${bind("channel")} value=${channel.name}
+            options=${channels.map((c) => [c.name, c.name])} />`}
+        <button type="button" onClick=${() => setAdding(true)}><${Icon} name="add" />${t("newChannel")}</button>
+      </div>
+      ${hasAddressees(channel?.kind) && html`
+        <${Field} required label=${t(sms ? "numbers" : "addresses")} hint=${t("several")} ...${bind("to")}
+          placeholder=${sms ? "+33612345678" : "ana@example.org"} />`}
+      <${Field} label=${t("gets")} ...${bind("severity")}
+        options=${["", "critical", "warning", "info"].map((s) => [s, t("levels." + s)])} />
+      <${SelectorField} label=${t("onlyAbout")} ...${bind("select")} />
+      ${everywhere && html`<${Field} type="checkbox" label=${t("builtin")} ...${bind("builtin")} />`}
+      <div class="fields">
+        <${Field} label=${t("reminder")} ...${bind("repeat_minutes")} options=${[["0", t("none")], ...repeats]} />
+        <${Field} label=${t("language")} ...${bind("language")} options=${[["en", "English"], ["fr", "Français"]]} />
+      </div>
+    <//>
+    ${adding && html`<${ChannelDialog} onSaved=${bind("channel").onChange} onClose=${() => setAdding(false)} />`}`;
+}

@@ -1,0 +1,367 @@
+package recipient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice/bridge/dashboard"
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/stream"
+	"sluice/bridge/stream/notify"
+)
+
+// Routes returns the routes.
+func (s *Service) Routes() map[string]dashboard.Route {
+	return map[string]dashboard.Route{
+		// The channels, without their secrets. All routes of channels need an administrator of all devices.
+		// - Response: struct{ Channels []listedChannel }
+		"GET /api/v1/channels": s.listChannels,
+		// Create a channel, or replace a version of it.
+		// - Request: channelEdit
+		// - Response: listedChannel
+		"POST /api/v1/channels": s.saveChannel,
+		// Delete a version of a channel that no recipient uses.
+		// - Request: struct{ Name string; Version int }
+		"POST /api/v1/channels/delete": s.deleteChannel,
+		// Send a test message through a channel, as it would be after an edit. Nothing is saved.
+		// - Request: channelEdit
+		"POST /api/v1/channels/test": s.testChannel,
+		// The recipients that the caller can name. Only an administrator of all devices gets addresses and messages.
+		// - Response: struct{ Recipients []listedRecipient }
+		"GET /api/v1/recipients": s.listRecipients,
+		// Create a recipient, or replace a version of it. This needs an administrator of all devices.
+		// - Request: recipientEdit
+		// - Response: listedRecipient
+		"POST /api/v1/recipients": s.saveRecipient,
+		// Delete a version of a recipient that no rule or report names.
+		// - Request: struct{ Name string; Version int }
+		"POST /api/v1/recipients/delete": s.deleteRecipient,
+		// Send a test message to a recipient. Status 502 has the reason for a failure.
+		// - Request: struct{ Name string }
+		"POST /api/v1/recipients/test": s.testRecipient,
+	}
+}
+
+type listedChannel struct {
+	channelSettings
+	Version   int64 `json:"version,omitempty"`
+	File      bool  `json:"file,omitempty"` // it is the mail server or the SMS account of a target from a file
+	HasSecret bool  `json:"has_secret,omitempty"`
+	NewSecret bool  `json:"new_secret,omitempty"` // in the response to an edit: it has changed the secret
+}
+
+type channelEdit struct {
+	channelSettings
+	Version int64 `json:"version"` // 0 for a new channel
+	// Secret is the password, the token or the URL. Without it, the old one is kept, if only `from` changes.
+	Secret *string  `json:"secret"`
+	To     []string `json:"to"` // of a test by mail or SMS
+}
+
+type listedRecipient struct {
+	settings
+	Kind    string `json:"kind"` // of its channel
+	Version int64  `json:"version,omitempty"`
+	File    bool   `json:"file,omitempty"` // it is a notification target from a file, and read-only
+	// Rules has the patterns of the rules whose alerts a target from a file gets.
+	Rules   []string `json:"rules,omitempty"`
+	Failing bool     `json:"failing,omitempty"`
+
+	Error  string           `json:"problem,omitempty"` // why it is failing
+	Users  []string         `json:"used_by,omitempty"` // rules and reports
+	Recent []notify.Attempt `json:"recent,omitempty"`  // of this bridge, since its start
+}
+
+type recipientEdit struct {
+	settings
+	Version int64 `json:"version"` // 0 for a new recipient
+}
+
+type reference struct {
+	Name    string `json:"name"`
+	Version int64  `json:"version"`
+}
+
+func missing(kind, name string) error {
+	return dashboard.StatusError{
+		Status: http.StatusFailedDependency, Message: fmt.Sprintf("there is no %s %q that you can use", kind, name),
+	}
+}
+
+func invalid(kind, name string, err error) error {
+	if _, hasStatus := errors.AsType[dashboard.StatusError](err); hasStatus {
+		return err
+	}
+	return fmt.Errorf("%w %s %q: %w", documents.ErrInvalid, kind, name, err)
+}
+
+func conflict(format string, args ...any) error {
+	return dashboard.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(format, args...)}
+}
+
+// undelivered turns the failure of a test into a response.
+func undelivered(err error) error {
+	if err == nil {
+		return nil
+	}
+	return dashboard.StatusError{Status: http.StatusBadGateway, Message: err.Error()}
+}
+
+// begin admits an administrator of all devices, decodes the request, and reads the edits of other bridges.
+func (s *Service) begin(ctx context.Context, r *dashboard.Request, into any) error {
+	if err := grant.RequireAll(ctx, grant.Administer); err != nil {
+		return err
+	}
+	if err := documents.Decode(r.Body, into); err != nil {
+		return err
+	}
+	return s.o.Documents.Refresh(ctx)
+}
+
+func describeChannel(d documents.Document[channel]) listedChannel {
+	return listedChannel{channelSettings: d.Value.channelSettings, Version: d.Version, HasSecret: d.Value.Secret != ""}
+}
+
+func (s *Service) listChannels(ctx context.Context, _ *dashboard.Request) (any, error) {
+	if err := grant.RequireAll(ctx, grant.Administer); err != nil {
+		return nil, err
+	}
+	list := []listedChannel{}
+	for _, d := range s.channels.All() {
+		list = append(list, describeChannel(d))
+	}
+	for i := range s.o.Files {
+		t := &s.o.Files[i]
+		if kind := kindOf(t); hasAddressees(kind) {
+			own := channelSettings{Name: t.Name, Kind: kind, Address: t.Mail.Server}
+			list = append(list, listedChannel{channelSettings: own, File: true})
+		}
+	}
+	return map[string]any{"channels": list}, s.o.Documents.Ready()
+}
+
+// edited returns the checked channel that an edit gives, and its previous version.
+func (s *Service) edited(e *channelEdit) (c, old channel, err error) {
+	c.channelSettings = e.channelSettings
+	c.Name, c.Address = strings.TrimSpace(c.Name), strings.TrimSpace(c.Address)
+	d, exists := s.channels.Get(c.Name)
+	old = d.Value
+	switch {
+	case e.Version == 0 && (exists || s.file(c.Name) != nil):
+		return c, old, conflict("the name %q is already in use: choose another", c.Name)
+	case e.Version != d.Version:
+		return c, old, fmt.Errorf("channel %q: %w", c.Name, documents.ErrConflict)
+	case e.Secret != nil:
+		c.Secret = strings.TrimSpace(*e.Secret)
+	case old.Secret != "" && !old.reachesSame(c.channelSettings):
+		return c, old, invalid("channel", c.Name,
+			errors.New("its secret is kept only for the settings with which it was entered: enter it again"))
+	default:
+		c.Secret = old.Secret
+	}
+	if exists && old.Kind != c.Kind && len(s.recipientsOn(c.Name)) > 0 {
+		return c, old, conflict("the channel %q has recipients, so its kind cannot change: add another", c.Name)
+	}
+	if err := c.check(); err != nil {
+		return c, old, invalid("channel", c.Name, err)
+	}
+	return c, old, nil
+}
+
+func (s *Service) recipientsOn(channel string) (names []string) {
+	for _, d := range s.recipients.All() {
+		if d.Value.Channel == channel {
+			names = append(names, d.ID)
+		}
+	}
+	return names
+}
+
+func (s *Service) saveChannel(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e channelEdit
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	c, old, err := s.edited(&e)
+	if err != nil {
+		return nil, err
+	}
+	d, err := s.channels.Put(ctx, grant.From(ctx).Name, c.Name, e.Version, c)
+	if err != nil {
+		return nil, err
+	}
+	s.apply()
+	saved := describeChannel(d)
+	saved.NewSecret = c.Secret != old.Secret
+	grant.Changed(ctx, changesOf(old, c))
+	return saved, nil
+}
+
+// changesOf describes an edit for the audit trail, which does not get the request's body.
+func changesOf(old, c channel) []string {
+	changes := []string{fmt.Sprintf("channel %q: saved", c.Name)}
+	for _, f := range [][3]string{
+		{"kind", old.Kind, c.Kind}, {"address", old.Address, c.Address}, {"user", old.User, c.User},
+		{"from", old.From, c.From}, {"tls", old.TLS, c.TLS}, {"topic", old.Topic, c.Topic}, {"body", old.Body, c.Body},
+	} {
+		if f[1] != f[2] {
+			changes = append(changes, fmt.Sprintf("channel %q: %s %q → %q", c.Name, f[0], f[1], f[2]))
+		}
+	}
+	if old.Secret != c.Secret {
+		changes = append(changes, fmt.Sprintf("channel %q: the secret is replaced", c.Name))
+	}
+	return changes
+}
+
+func (s *Service) testChannel(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e channelEdit
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	c, _, err := s.edited(&e)
+	if err != nil {
+		return nil, err
+	}
+	t, _ := c.target() // edited has checked it
+	t.Name, t.Mail.To, t.Twilio.To = c.Name, e.To, e.To
+	if err := s.check(&settings{To: e.To}, c.Kind); err != nil {
+		return nil, invalid("test of channel", c.Name, err)
+	}
+	grant.Changed(ctx, []string{fmt.Sprintf("channel %q: tested with address %q, to %q", c.Name, c.Address, e.To)})
+	var failures []error
+	for _, result := range notify.SendTest(ctx, &t, "the dashboard") {
+		failures = append(failures, result.Err)
+	}
+	return struct{}{}, undelivered(errors.Join(failures...))
+}
+
+func (s *Service) deleteChannel(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e reference
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	if names := s.recipientsOn(e.Name); len(names) > 0 {
+		return nil, conflict("the channel %q is used by %s: change those recipients first", e.Name,
+			strings.Join(names, ", "))
+	}
+	return struct{}{}, s.channels.Delete(ctx, grant.From(ctx).Name, e.Name, e.Version)
+}
+
+func (s *Service) describe(d documents.Document[recipient]) listedRecipient {
+	r := listedRecipient{settings: d.Value.settings, Version: d.Version}
+	if t, err := s.channelTarget(r.Channel); err == nil {
+		r.Kind = kindOf(&t)
+	}
+	return r
+}
+
+func describeFile(t *notify.Target) listedRecipient {
+	own := settings{
+		Name: t.Name, To: slices.Concat(t.Mail.To, t.Twilio.To), Language: t.Language, Severity: t.Severity,
+		Builtin: t.Builtin,
+	}
+	if own.Severity == "" {
+		own.Severity = stream.Severities[0]
+	}
+	return listedRecipient{settings: own, Kind: kindOf(t), File: true, Rules: t.Rules}
+}
+
+func (s *Service) listRecipients(ctx context.Context, _ *dashboard.Request) (any, error) {
+	scope, err := grant.Require(ctx, grant.View)
+	if err != nil {
+		return nil, err
+	}
+	list := []listedRecipient{}
+	for _, d := range s.recipients.All() {
+		list = append(list, s.describe(d))
+	}
+	for i := range s.o.Files {
+		if t := &s.o.Files[i]; t.Heartbeat == 0 {
+			list = append(list, describeFile(t))
+		}
+	}
+	list = slices.DeleteFunc(list, func(r listedRecipient) bool { return !scope.Covers([]string{r.Select}) })
+	failures, users := s.failures(), s.o.Users()
+	administers := grant.From(ctx).Scope(grant.Administer).All()
+	for i := range list {
+		r := &list[i]
+		r.Failing = failures[r.Name] != ""
+		if administers {
+			r.Error, r.Users, r.Recent = failures[r.Name], users[r.Name], s.o.Notifier.Recent(r.Name)
+		} else {
+			r.Channel, r.To = "", nil
+		}
+	}
+	return map[string]any{"recipients": list}, s.o.Documents.Ready()
+}
+
+// failures returns why deliveries fail, by recipient. Of another bridge, it has only the lasting failures.
+func (s *Service) failures() map[string]string {
+	failures := map[string]string{}
+	failing := func(a *stream.Alert) bool { return a.Rule == stream.NotifyFailing && a.State == stream.Firing }
+	for _, a := range s.o.Book.Find(time.Now(), failing) {
+		failures[a.Key] = a.Text.EN
+	}
+	for _, status := range s.o.Notifier.Status() {
+		if status.LastError != "" {
+			failures[status.Name] = status.LastError
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, err := range s.unusable {
+		failures[name] = err.Error()
+	}
+	return failures
+}
+
+func (s *Service) saveRecipient(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e recipientEdit
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	e.Name, e.Select = strings.TrimSpace(e.Name), strings.TrimSpace(e.Select)
+	value := recipient{e.settings, time.Now().UTC().Truncate(time.Millisecond)}
+	if old, exists := s.recipients.Get(e.Name); exists && e.Version == 0 {
+		return nil, conflict("the name %q is already in use: choose another", e.Name)
+	} else if exists {
+		value.Created = old.Value.Created
+	}
+	if _, err := s.targetOf(value, time.Time{}); err != nil {
+		return nil, invalid("recipient", e.Name, err)
+	}
+	d, err := s.recipients.Put(ctx, grant.From(ctx).Name, e.Name, e.Version, value)
+	if err != nil {
+		return nil, err
+	}
+	s.apply()
+	return s.describe(d), nil
+}
+
+func (s *Service) deleteRecipient(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e reference
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	if users := s.o.Users()[e.Name]; len(users) > 0 && s.file(e.Name) == nil {
+		return nil, conflict("the recipient %q is named by %s: change those first", e.Name, strings.Join(users, ", "))
+	}
+	defer s.apply()
+	return struct{}{}, s.recipients.Delete(ctx, grant.From(ctx).Name, e.Name, e.Version)
+}
+
+func (s *Service) testRecipient(ctx context.Context, r *dashboard.Request) (any, error) {
+	var e reference
+	if err := s.begin(ctx, r, &e); err != nil {
+		return nil, err
+	}
+	s.apply()
+	return struct{}{}, undelivered(s.o.Notifier.Test(ctx, e.Name))
+}

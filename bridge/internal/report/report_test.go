@@ -1,0 +1,219 @@
+package report
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/documents"
+	"sluice/bridge/internal/documents/documentstest"
+	"sluice/bridge/internal/sheet"
+	"sluice/bridge/stream/notify"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func at(text string) time.Time { return must(time.Parse(time.RFC3339, text)) }
+
+func monthly() settings {
+	return settings{
+		Name: "Energy", Table: &table{Measures: []string{"energy"}, By: "device"}, Every: month, At: "07:00",
+		TimeZone: "Europe/Paris", Format: "xlsx", To: []string{"ana", "bob"},
+	}
+}
+
+func TestRunsAndPeriodsFollowTheLocalCalendar(t *testing.T) {
+	for _, c := range []struct{ every, clock, after, want string }{
+		{month, "07:00", "2026-01-31T23:30:00Z", "2026-02-01T07:00:00+01:00 2026-01-01 2026-02-01"},
+		{month, "00:00", "2026-02-28T23:00:00Z", "2026-04-01T00:00:00+02:00 2026-03-01 2026-04-01"},
+		{week, "00:30", "2026-12-29T12:00:00Z", "2027-01-04T00:30:00+01:00 2026-12-28 2027-01-04"},
+		{day, "02:30", "2026-03-28T12:00:00Z", "2026-03-29T03:30:00+02:00 2026-03-28 2026-03-29"},
+	} {
+		r := monthly()
+		r.Every, r.At = c.every, c.clock
+		due := r.next(at(c.after))
+		p := r.periodAt(due.UTC())
+		got := fmt.Sprint(due.Format(time.RFC3339), " ", p.from.Format(time.DateOnly), " ", p.to.Format(time.DateOnly))
+		if got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+// twoDays has a meter that lacks its second day, and one without readings.
+const twoDays = `{"step":"day","from":1767222000000,"rows":[{"from":1767222000000},{"from":1767308400000}],"charts":[
+	{"measure":"energy","unit":"kWh","show":"consumption","omitted":3,"series":[
+	{"name":"=cmd|'/c calc'!A1\n<b>","values":[1234.5,null],"coverage":[1,0],"summary":1234.5,"measured":0.5,"edited":[0]},
+	{"name":"Depot","values":[null,null],"coverage":[0,null],"summary":null,"measured":null}]}]}`
+
+var explore = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, twoDays) })
+
+func TestUnknownIsNotZeroAndTextStaysText(t *testing.T) {
+	s, r := New(Options{Documents: documents.New(nil), Explore: explore}), monthly()
+	l := must(s.build(t.Context(), &r, at("2026-02-01T06:00:00Z")))
+	const text = `Energy
+January 2026 (Europe/Paris)
+
+Incomplete: 2 of 2 values were not measured for the whole period.
+
+energy – consumption
+  =cmd|'/c calc'!A1 <b>: 1,234.5 kWh (50% measured, edited)
+  Depot: no data
+  3 more devices or places are left out: select fewer.
+
+An empty cell in the file is unknown, not 0.
+`
+	if diff := cmp.Diff(text, l.Text); diff != "" || l.FileName != "Energy-2026-01-01.xlsx" {
+		t.Error(l.FileName, diff)
+	}
+	book := must(sheet.OpenWorkbook(bytes.NewReader(l.File), int64(len(l.File)), 1<<20))
+	var rows []string
+	for page := range book.Sheets() {
+		for row, err := range book.Rows(page) {
+			rows = append(rows, strings.Join(must(row, err).Cells, ";"))
+		}
+	}
+	for _, want := range []string{
+		"energy – consumption;=cmd|'/c calc'!A1 <b>;1234.5;kWh;", "energy – consumption;Depot;;kWh;;;;;no data",
+		"2026-01-01;1234.5;;", "2026-01-02;;;0",
+	} {
+		if all := strings.Join(rows, "\n"); !strings.Contains(all, want) {
+			t.Errorf("the workbook lacks %q:\n%s", want, all)
+		}
+	}
+
+	r.Format, r.Language = "csv", "fr"
+	const file = sheet.ByteOrderMark + `Grandeur;Appareil ou lieu;Date;Décalage UTC (h);Valeur;Unité;Couverture;Remarque
+energy – consommation;;;;;;;3 autres appareils ou lieux sont omis
+energy – consommation;"'=cmd|'/c calc'!A1
+<b>";2026-01-01;1;1234,5;kWh;1;corrigé
+energy – consommation;"'=cmd|'/c calc'!A1
+<b>";2026-01-02;1;;kWh;0;
+energy – consommation;Depot;2026-01-01;1;;kWh;0;
+energy – consommation;Depot;2026-01-02;1;;kWh;;
+`
+	if diff := cmp.Diff(file, string(must(s.build(t.Context(), &r, at("2026-02-01T06:00:00Z"))).File)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// site has two bridges, and a mail server.
+type site struct {
+	*testing.T
+	bridges []*Service
+	now     time.Time
+	down    string // the recipient that the mail server rejects
+	denial  error  // of the owner
+
+	mu   sync.Mutex
+	sent []string
+}
+
+func newSite(t *testing.T, since string) *site {
+	s, cluster := &site{T: t}, must(kfake.NewCluster(kfake.NumBrokers(1)))
+	t.Cleanup(cluster.Close)
+	for range 2 {
+		store := documents.New(nil)
+		s.bridges = append(s.bridges, New(Options{
+			Documents: store, Explore: explore, Send: s.send, Logger: slog.New(slog.DiscardHandler),
+			Backlog:         func() int64 { return 0 },
+			Now:             func(context.Context) time.Time { return s.now },
+			Lookup:          func(string) (*grant.Caller, error) { return &grant.Caller{}, s.denial },
+			CheckRecipients: func(grant.Scope, []string) error { return nil },
+		}))
+		documentstest.Run(t, store, kgo.SeedBrokers(cluster.ListenAddrs()...))
+	}
+	must(s.bridges[0].reports.Put(t.Context(), "", "energy", 0, report{settings: monthly(), Since: at(since)}))
+	return s
+}
+
+func (s *site) send(_ context.Context, to string, l *notify.Letter) (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to == s.down {
+		return false, errors.New("mailbox full")
+	}
+	s.sent = append(s.sent, to+": "+l.Subject)
+	return true, nil
+}
+
+// expect lets both bridges check at once, and compares what they send and the states of the runs, the newest first.
+func (s *site) expect(now, states string, sent ...string) {
+	s.Helper()
+	s.now, s.sent = at(now), nil
+	var checking sync.WaitGroup
+	for _, b := range s.bridges {
+		must(0, b.o.Documents.Refresh(s.Context()))
+	}
+	for _, b := range s.bridges {
+		checking.Go(func() { b.check(s.Context()) })
+	}
+	checking.Wait()
+	must(0, s.bridges[0].o.Documents.Refresh(s.Context()))
+	h, _ := s.bridges[0].histories.Get("energy")
+	var got []string
+	for _, r := range h.Value.Runs {
+		got = append(got, r.State)
+	}
+	if diff := cmp.Diff(sent, s.sent); diff != "" || strings.Join(got, " ") != states {
+		s.Fatalf("at %s the runs are %v, want %s\n%s", now, got, states, diff)
+	}
+}
+
+func (s *site) expectProblem(text string) {
+	s.Helper()
+	d, _ := s.bridges[0].reports.Get("energy")
+	if got := fmt.Sprint(s.bridges[0].problemOf(d, s.now)); !strings.Contains(got, text) {
+		s.Errorf("the problem is %s, want %s", got, text)
+	}
+}
+
+func TestEachRunIsSentOnceOrReported(t *testing.T) {
+	s := newSite(t, "2100-01-15T00:00:00Z")
+	s.expect("2100-02-01T05:59:00Z", "")
+	s.expect("2100-02-01T06:00:00Z", "sent", "ana: Energy, January 2100", "bob: Energy, January 2100")
+	s.expect("2100-02-01T09:00:00Z", "sent")
+	s.expectProblem("<nil>")
+
+	s.down = "bob"
+	s.expect("2100-03-01T06:00:00Z", "retrying sent", "ana: Energy, February 2100")
+	s.expectProblem("bob: mailbox full")
+	s.down = ""
+	s.expect("2100-03-01T06:05:00Z", "retrying sent")
+	s.expect("2100-03-01T06:10:00Z", "sent sent", "bob: Energy, February 2100")
+
+	s.expect("2100-05-01T20:00:00Z", "sent missed sent sent", "ana: Energy, April 2100", "bob: Energy, April 2100")
+	s.expectProblem("due at 2100-04-01 07:00 CEST: no bridge")
+
+	s.denial = grant.ErrDenied
+	s.expect("2100-06-01T05:00:00Z", "failed sent missed sent sent")
+	s.expectProblem("permission denied")
+
+	// A bridge claims a run, and stops.
+	s.denial = nil
+	d, _ := s.bridges[0].reports.Get("energy")
+	h, _ := s.bridges[0].histories.Get("energy")
+	claimed, _, _ := h.Value.advance(&d.Value, at("2100-07-01T05:00:00Z"))
+	must(s.bridges[0].histories.Put(t.Context(), "", "energy", h.Version, claimed))
+	s.expect("2100-07-01T05:01:00Z", "sending failed sent missed sent sent")
+	s.expect("2100-07-01T05:20:00Z", "failed failed sent missed sent sent")
+	s.expectProblem("may not have arrived")
+}

@@ -1,0 +1,68 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/bridge/internal/alerting"
+	"sluice/bridge/internal/archive"
+	"sluice/bridge/internal/recipient"
+	"sluice/bridge/internal/report"
+	"sluice/bridge/stream"
+	"sluice/bridge/stream/notify"
+)
+
+// reportsStatus is the field "reports" of /status.
+type reportsStatus struct {
+	Undelivered int    `json:"undelivered"`
+	Error       string `json:"error,omitempty"`
+}
+
+// openReports must run before the alerts, which watch it. It uses them only while the bridge runs.
+func (b *Bridge) openReports() error {
+	b.reports = report.New(report.Options{
+		Documents: b.edited, Explore: b.options.Handlers["/api/v1/explore"], View: b.views.Lookup,
+		Lookup: b.roles.Lookup, Now: b.clusterTime, Logger: b.loggerFor("reports"),
+		Backlog: func() int64 {
+			if b.options.History == nil {
+				return 0
+			}
+			return (*archive.Archive)(b.options.History).Status().Backlog
+		},
+		CheckRecipients: func(scope grant.Scope, names []string) error {
+			return b.alerts.recipients.Check(scope, names, true)
+		},
+		Send: func(ctx context.Context, to string, l *notify.Letter) (bool, error) {
+			return b.alerts.notifier.SendLetter(ctx, to, l)
+		},
+	})
+	problem := func() error { return errors.Join(b.reports.Problems()...) }
+	b.addRoutes(b.reports.Routes())
+	b.addComponent("reports", "mails scheduled reports", b.reports.Run)
+	b.addAlert("reports", "warning", problem)
+	set := metrics.NewSet()
+	set.NewGauge("sluice_reports_undelivered", func() float64 { return float64(len(b.reports.Problems())) })
+	b.addStatus("reports", set, func() any {
+		s := reportsStatus{Undelivered: len(b.reports.Problems())}
+		if err := problem(); err != nil {
+			s.Error = err.Error()
+		}
+		return s
+	})
+	return nil
+}
+
+func (b *Bridge) newRecipients(a *alerts) *recipient.Service {
+	return recipient.New(recipient.Options{
+		Documents: b.edited, Files: b.program.Notify, Book: a.stream.Book(), Notifier: a.notifier,
+		Visible: func(scope grant.Scope) func(*stream.Change) bool { return alerting.Visible(scope, b.devices) },
+		Users: func() map[string][]string {
+			users := a.managed.Recipients()
+			b.reports.AddRecipients(users)
+			return users
+		},
+	})
+}
