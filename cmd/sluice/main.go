@@ -27,6 +27,7 @@ import (
 	"sluice/cmd/internal/cli/connect"
 	"sluice/cmd/internal/cli/consume"
 	corecmd "sluice/cmd/internal/cli/core"
+	dashboardcmd "sluice/cmd/internal/cli/dashboard"
 	"sluice/cmd/internal/cli/desired"
 	"sluice/cmd/internal/cli/dev"
 	"sluice/cmd/internal/cli/device"
@@ -105,7 +106,7 @@ func rootCommand() *cobra.Command {
 		setup.Command(), configcmd.Command(), profile.Command(),
 		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), readings.HistoryCommand(), alert.Command(), user.Command(), token.Command(),
-		acl.Command(), quota.Command(), schema.Command(),
+		acl.Command(), quota.Command(), schema.Command(), dashboardcmd.Command(),
 		device.Command(), command.Command(), command.RolloutCommand(), desired.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), artifact.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())

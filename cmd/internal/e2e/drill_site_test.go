@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -63,6 +64,10 @@ func TestWholeSiteDrill(t *testing.T) {
 	s.expect(`lights .*paused`, s.dashboard, "command schedule list")
 	s.expect(`late +joined after backup`, s.admin, "gateways certificates")
 	s.dashboard("command schedule resume lights")
+	s.expect(`^update +reports +daily +paused\n1 changed`, s.dashboard, "dashboard apply "+s.path("site.yaml"))
+	s.expect(`^0 changed`, s.dashboard, "dashboard apply --prune "+s.path("site.yaml"))
+	s.api("POST", "reports/send", `{"id": "daily"}`)
+	s.mail.next("crew@example.org", "Counts")
 	s.dashboard("command group resume street")
 	s.dashboard("desired resume")
 	s.expect(`running`, s.dashboard, "rollout resume update")
@@ -73,6 +78,7 @@ type wholeSite struct {
 	*drill
 	running     map[string]*process
 	firmwareKey string
+	mail        *mailbox
 	before      map[string]string // what shown returned before the first loss
 }
 
@@ -80,7 +86,7 @@ type wholeSite struct {
 const firstKept = 10
 
 func startWholeSite(t *testing.T) *wholeSite {
-	s := &wholeSite{drill: initDrill(t, "--bridge-commands"), running: map[string]*process{}}
+	s := &wholeSite{drill: initDrill(t, "--bridge-commands"), running: map[string]*process{}, mail: startMailbox(t)}
 	t.Setenv("SLUICE_PROFILES", s.path("person/profiles.yaml"))
 	t.Cleanup(func() {
 		for name, p := range s.running {
@@ -241,13 +247,21 @@ func (s *wholeSite) furnish() {
 	s.admin("user add alice --password-file " + s.path("person/admin.password"))
 	s.admin("acl add alice --allow read --topic mqtt")
 	s.api("POST", "grants", `{"subject": "alice", "role": "operator", "select": "place=north"}`)
-	s.api("POST", "rules", `{"definition": {"name": "many", "topic": "mqtt", "measures": "count", "above": 1000}}`)
+	s.api("POST", "channels", fmt.Sprintf(`{"name": "mail", "kind": "mail", "address": %q, "from": "s@example.org"}`,
+		s.mail.address))
+	s.api("POST", "recipients", `{"name": "crew", "channel": "mail", "to": ["crew@example.org"]}`)
+	s.api("POST", "reports", `{"id": "daily", "report": {"name": "Counts", "table": {"measures": ["count"]},
+		"every": "day", "at": "`+time.Now().UTC().Add(-time.Hour).Format("15:04")+`", "timezone": "UTC", "format": "csv",
+		"to": ["crew"]}}`)
+	s.api("POST", "rules", `{"definition": {"name": "many", "topic": "mqtt", "measures": "count", "above": 1000,
+		"notify": ["crew"]}}`)
 	s.api("POST", "views", `{"id": "north", "version": 0, "view": {"name": "North", "panels": []}}`)
 	noError(s.T, os.WriteFile(s.path("image"), []byte("firmware"), 0o600))
 	s.admin(fmt.Sprint("artifact upload lamp@2 ", s.path("image"), " --sign ", s.path("firmware.key")))
 	s.dashboard("command schedule add Lights place=north on --id lights --at 18:30 --timezone UTC --devices 1")
 	s.dashboard("desired set --select place=north brightness=60 --devices 1")
 	s.before = s.shown()
+	noError(s.T, os.WriteFile(s.path("site.yaml"), []byte(s.dashboard("dashboard export")), 0o600))
 }
 
 // shown returns what people have edited, as they see it.
@@ -260,6 +274,7 @@ func (s *wholeSite) shown() map[string]string {
 		out[path] = s.api("GET", path, "")
 	}
 	out["rules"] = regexp.MustCompile(`"definition":\{[^}]*"many"[^}]*\}`).FindString(s.api("GET", "rules", ""))
+	out["recipients"] = s.dashboard("dashboard export channels recipients")
 	out["settings"] = fmt.Sprint(regexp.MustCompile(`(retention|remote)\S+`).FindAllString(
 		s.admin("topic describe mqtt"), -1))
 	return out
@@ -306,8 +321,8 @@ func (s *wholeSite) restoreCluster() {
 	s.follow("restore.md", "sluice backup check /mnt/backup/city")
 	out := s.follow("history-backup.md",
 		"sluice restore /mnt/backup/city --profile new --history /var/lib/sluice-bridge/history", "-b", hidden[0])
-	for _, want := range []string{"rollouts are paused: update", "schedules are paused: lights",
-		"group commands are paused: street", "desired values are paused"} {
+	for _, want := range []string{"reports are paused: daily", "rollouts are paused: update",
+		"schedules are paused: lights", "group commands are paused: street", "desired values are paused"} {
 		if !strings.Contains(out, want) {
 			s.Errorf("the restore does not print %q", want)
 		}

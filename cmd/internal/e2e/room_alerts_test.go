@@ -43,7 +43,7 @@ var _ = job("create and preview a rule", func(r *room) {
 	r.fill("Severity", "Critical")
 	r.audit("rule-editor")
 	r.press("Save")
-	r.sees("Source", "<b>warm milk</b> Temperature above 10 place=dairy Critical")
+	r.sees("Source", "<b>warm milk</b> Temperature above 10 dairy Critical")
 	r.produce(relayed("city/dairy/temperature/vat", "11", time.Now()))
 	r.audit("rules")
 	r.pressIn("warm milk", "1 firing")
@@ -69,7 +69,7 @@ var _ = job("silence for next weekend", func(r *room) {
 	r.sees("Saturday", "Monday")
 	r.audit("silence-dialog")
 	r.submit("Save")
-	r.sees("place=school Scheduled", "New <i>boiler</i>")
+	r.sees("school Scheduled", "New <i>boiler</i>")
 	const period = `fetch('api/v1/silences').then((response) => response.json()).then(({silences}) => {
 		const s = silences.find((s) => s.select === 'place=school'), from = new Date(s.since), to = new Date(s.until);
 		return [from.getDay(), from.getHours(), to.getDay(), to.getHours(), from > Date.now(),
@@ -91,8 +91,8 @@ var _ = job("silence for next weekend", func(r *room) {
 	r.submit("Save")
 	r.sees("Fri, Sat, Sun 22:00–06:00 Europe/Paris, no end")
 	r.audit("silences")
-	r.pressIn("place=school", "End silence")
-	r.seesNo("place=school")
+	r.pressIn("school", "End silence")
+	r.seesNo("school")
 })
 
 // An operator sees an alert, acknowledges and silences it, and opens its history: on a phone, a desktop and a wall
