@@ -17,11 +17,11 @@ import (
 
 // documentEdits are the routes whose only effect is to write documents, so that they can have a dry run.
 var documentEdits = []string{
-	"channels", "recipients", "rules", "views", "reports", "calculated", "grants",
+	"channels", "recipients", "rules", "views", "reports", "calculated", "controls", "grants",
 }
 
 type dryRun struct {
-	Route string          `json:"route"` // channels, recipients, rules, views, reports, calculated or grants
+	Route string          `json:"route"` // channels, recipients, rules, views, reports, calculated, controls or grants
 	Body  json.RawMessage `json:"body"`
 }
 

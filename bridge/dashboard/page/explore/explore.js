@@ -1,5 +1,6 @@
 // Explore: any measures of any selection. The URL holds all that is shown.
 import { t as calculatedWords } from "../calculated/words.js";
+import { ReportButton } from "../reports/dialog.js";
 import { AddToView } from "../views/add.js";
 import {
   Card, Choice, Empty, Field, Icon, Loading, Page, Problem, SelectorField, can, dayMs, href, html, session,
@@ -59,6 +60,7 @@ export function Explore({ query }) {
     <${CopyLink} range=${question.range} zone=${zone} values=${{ measure: measures, timezone: zone }} />
     ${can("edit") && data && html`
       <button type="button" onClick=${() => setAdding(true)}><${Icon} name="views" />${t("addToView")}</button>`}
+    <${ReportButton} question=${question} />
     ${file ? html`<a class="button primary" download href=${file}><${Icon} name="download" />${t("csv")}</a>`
       : html`<button type="button" class="primary" disabled><${Icon} name="download" />${t("csv")}</button>`}`;
   const body = suspects ? html`<${Suspects} question=${question} />` : !measures.length

@@ -1,6 +1,7 @@
 // The list of saved views, and one view.
 import { isRange, spanOf, spanText } from "../explore/calendar.js";
 import { CopyLink, RangePicker } from "../explore/range.js";
+import { ReportButton } from "../reports/dialog.js";
 import {
   Card, Dialog, Field, Icon, Loading, Page, Problem, SelectorText, Table, api, can, common, download, go, href, html,
   moment, post, seconds, serverNow, setQuery, timeFormat, timeZone, toast, useApi, useEffect, useState,
@@ -130,6 +131,7 @@ function OneView({ query }) {
     <${CopyLink} />
     <button type="button" onClick=${save}><${Icon} name="download" />${t("export")}</button>
     <button type="button" onClick=${() => print()}><${Icon} name="print" />${t("print")}</button>
+    <${ReportButton} view=${saved} />
     <button type="button" onClick=${enterFullScreen}><${Icon} name="full" />${t("fullScreen")}</button>
     ${saved.editable && html`
       <button type="button" class="primary"

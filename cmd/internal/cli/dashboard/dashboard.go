@@ -108,7 +108,9 @@ func namesFirst(n *yaml.Node) {
 		return
 	}
 	pairs := slices.Collect(slices.Chunk(n.Content, 2))
-	rank := func(pair []*yaml.Node) int { return slices.Index([]string{"name", "subject", "id"}, pair[0].Value) }
+	rank := func(pair []*yaml.Node) int {
+		return slices.Index([]string{"name", "subject", "model", "id"}, pair[0].Value)
+	}
 	slices.SortStableFunc(pairs, func(a, b []*yaml.Node) int { return rank(b) - rank(a) })
 	n.Content = slices.Concat(pairs...)
 }

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,8 @@ type object = map[string]any
 // kind describes how the routes of one kind of document relate to its entries in a file.
 type kind struct {
 	name   string
-	route  string   // GET lists the rows, in a field of this name, and POST saves one
+	route  string   // GET lists the rows, and POST saves one
+	list   string   // the field of the response that has the rows, unless it has the route's name
 	remove string   // the route that deletes one
 	key    []string // the fields of an entry that identify it
 	outer  []string // the fields that an entry shares with its row and its edit
@@ -37,6 +39,10 @@ var kinds = []kind{
 	{
 		name: "recipients", route: "recipients", remove: "recipients/delete", key: []string{"name"},
 		outer: []string{"name", "channel", "to", "language", "select", "severity", "builtin", "repeat_minutes"},
+	},
+	{
+		name: "controls", route: "controls", list: "offers", remove: "controls", key: []string{"model"},
+		outer: []string{"model", "plural", "controls"},
 	},
 	{name: "calculated", route: "calculated", remove: "calculated/delete", key: []string{"name"}, inner: "definition"},
 	{
@@ -74,7 +80,11 @@ func (k *kind) keyOf(entry object) string {
 		text, _ := entry[field].(string)
 		parts = append(parts, strings.TrimSpace(text))
 	}
-	return strings.TrimSpace(strings.Join(parts, " "))
+	key := strings.TrimSpace(strings.Join(parts, " "))
+	if k.name == "controls" {
+		return strings.ToLower(key)
+	}
+	return key
 }
 
 // entryOf returns a row without what differs between sites, such as its version and its author.
@@ -92,6 +102,9 @@ func (k *kind) entryOf(row object) object {
 		if row[field] != nil {
 			entry[field] = row[field]
 		}
+	}
+	if model, ok := entry["model"].(string); ok {
+		entry["model"] = strings.ToLower(model) // a row has the spelling of some device
 	}
 	return entry
 }
@@ -133,7 +146,7 @@ func (k *kind) rows(c *cobra.Command, bridge *cli.Bridge) (map[string]object, er
 	if err := bridge.Get(c, k.route, nil, &response); err != nil {
 		return nil, fmt.Errorf("list the %s: %w", k.name, err)
 	}
-	list, ok := response[k.route].([]any)
+	list, ok := response[cmp.Or(k.list, k.route)].([]any)
 	if problem := response["problem"]; problem != nil || !ok {
 		return nil, fmt.Errorf("list the %s: the bridge does not have all of them: %v", k.name, problem)
 	}
@@ -141,8 +154,8 @@ func (k *kind) rows(c *cobra.Command, bridge *cli.Bridge) (map[string]object, er
 	for _, item := range list {
 		row, _ := item.(object)
 		switch {
-		case row["file"] == true, row["fixed"] == true, k.name == "roles" && (row["role"] == nil || row["role"] == ""):
-			continue
+		case row["version"] == nil && (row["role"] == nil || row["role"] == "" || row["fixed"] == true):
+			continue // only roles have no version
 		case k.name == "recipients" && row["channel"] == "":
 			return nil, fmt.Errorf("list the %s: their addresses need an administrator of all devices", k.name)
 		}
