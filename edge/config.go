@@ -12,6 +12,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/kafkasource"
 	"sluice/edge/internal/proxy"
 	targets "sluice/edge/internal/publish"
 	"sluice/edge/internal/shadow"
@@ -59,6 +60,8 @@ type Config struct {
 	OPCUA       []OPCUAServer   `yaml:"opcua"`
 
 	MQTTTargets []targets.Config `yaml:"mqttTargets"`
+
+	KafkaSources []kafkasource.Config `yaml:"kafkaSources"`
 }
 
 // BufferConfig bounds what the gateway keeps for the core.

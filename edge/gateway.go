@@ -26,6 +26,7 @@ import (
 	"sluice/edge/device"
 	"sluice/edge/http"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/kafkasource"
 	"sluice/edge/internal/proxy"
 	targets "sluice/edge/internal/publish"
 	"sluice/edge/internal/shadow"
@@ -56,6 +57,7 @@ type Gateway struct {
 	tokens       device.Tokens
 	listen       listener.Func
 	readClock    func() clock.Reading
+	cluster      kafkasource.Connect
 
 	clock    *clock.Clock
 	buffer   *buffer.Buffer
@@ -100,6 +102,8 @@ type Options struct {
 	Listen listener.Func
 	// ReadClock replaces the operating system's clocks if it is not nil.
 	ReadClock func() clock.Reading
+	// Cluster creates clients of the core, which Config.KafkaSources need.
+	Cluster kafkasource.Connect
 }
 
 // Open recovers buffer and sessions, and listens; it serves nothing before Run.
@@ -129,7 +133,7 @@ func Open(c Config, o Options) (*Gateway, error) {
 func tryOpen(c Config, o Options) (*Gateway, error) {
 	g := &Gateway{config: c, name: o.Name, logger: o.Logger, formatFinal: o.FormatFinal, exposition: o.Exposition,
 		formatAllows: o.FormatAllows, tokens: o.Tokens, listen: o.Listen, readClock: o.ReadClock,
-		machine: o.Machine, ready: make(chan struct{})}
+		machine: o.Machine, cluster: o.Cluster, ready: make(chan struct{})}
 	if err := g.open(o.FS); err != nil {
 		g.close()
 		return nil, err

@@ -21,7 +21,9 @@ type inputs struct {
 }
 
 func (c *Config) inputs() input.Config {
-	return input.Config{MQTTSources: c.MQTTSources, Modbus: c.Modbus, OPCUA: c.OPCUA, Commands: c.Commands.Enabled}
+	return input.Config{
+		MQTTSources: c.MQTTSources, Modbus: c.Modbus, OPCUA: c.OPCUA, Kafka: c.KafkaSources, Commands: c.Commands.Enabled,
+	}
 }
 
 // PointLists returns the files that Gateway.ReloadPointLists reads, such as Modbus register maps.
@@ -40,7 +42,7 @@ func (g *Gateway) openInputs(fs vfs.FS) (err error) {
 	g.http.Show(Component{Name: "reduction", Part: in.reducer})
 	in.all, err = input.Open(g.config.inputs(), input.Options{
 		FS: fs, DataDir: g.config.DataDir, Gateway: g.name, BudgetBytes: budget, Door: g.door, Journal: g.journal,
-		Commands: g.commands, Presence: g.presence, Logger: g.logger,
+		Commands: g.commands, Presence: g.presence, Logger: g.logger, Cluster: g.cluster, AwaitRoom: g.mqtt.AwaitRoom,
 	})
 	for _, one := range in.all {
 		g.http.Show(Component{Name: one.Name, Part: one.Input})

@@ -255,6 +255,26 @@ func (d *Door) Deliver(in *Input) error {
 	return d.buffer.Put(&buffer.Entry{Local: local})
 }
 
+// DeliverAll gives messages to the gateway's own subscribers alone, in one batch with optional journal notes. Unlike
+// those of Deliver, they are handed out again after a crash. It does not wait.
+func (d *Door) DeliverAll(inputs []Input, notes []byte) (*buffer.Ticket, error) {
+	e := &buffer.Entry{Optional: notes}
+	var locals []any
+	for i := range inputs {
+		if local, own := d.local.Prepare(&inputs[i]); local != nil {
+			locals, e.Own = append(locals, local), append(e.Own, own...)
+		}
+	}
+	if len(locals) > 0 {
+		e.Local = locals
+	}
+	if len(e.Own) > 0 {
+		e.OwnKey = OwnLocal
+	}
+	ticket := buffer.NewTicket(e)
+	return ticket, d.buffer.Put(e)
+}
+
 // route sets s.Entry.Messages to the records of a message. A dry run counts nothing.
 func (d *Door) route(in *Input, s *Scratch, dryRun bool) {
 	in.gateway, in.Pool = d.name, cmp.Or(in.Pool, d.pool)

@@ -98,6 +98,8 @@ type session struct {
 	place   int           // its index there
 	// recovered: read from the store, not yet connected again.
 	recovered bool
+	// stalled: AwaitRoom has given up on it.
+	stalled bool
 
 	in  *inbound // may come from the client's session before
 	out struct {

@@ -94,6 +94,9 @@ func (h *agentHost) ObserveTime(cluster time.Time, roundTrip time.Duration) {
 
 // sameButLive reports whether two configurations differ only in settings that can change without a restart.
 func sameButLive(a, b Config) bool {
-	a.Uplink, a.Report, a.Routing = b.Uplink, b.Report, b.Routing
+	if len(a.KafkaSources) == 0 { // they keep the connection settings with which they started
+		a.Uplink = b.Uplink
+	}
+	a.Report, a.Routing = b.Report, b.Routing
 	return reflect.DeepEqual(a, b)
 }

@@ -14,6 +14,9 @@ import (
 )
 
 func (c *Config) checkDownlink() error {
+	if len(c.KafkaSources) > 0 && len(c.Uplink.Core) == 0 {
+		return errors.New("uplink.core: must not be empty when kafkaSources is set")
+	}
 	if (c.Commands.Enabled || c.Presence.Enabled) && len(c.Uplink.Core) == 0 {
 		return errors.New("uplink.core: must not be empty when commands or presence are enabled")
 	}

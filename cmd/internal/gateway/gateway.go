@@ -167,8 +167,10 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	if err != nil {
 		return nil, fmt.Errorf("open gateway: %w", err)
 	}
+	sources := &sourceClients{uplink: c.Uplink, logger: logger}
 	g, err := edge.Open(own, edge.Options{
-		FS: fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.allowsVersion2, FormatAllows: f.Allows,
+		Cluster: sources.connect,
+		FS:      fs, Logger: logger, Name: c.EffectiveName(), FormatFinal: f.allowsVersion2, FormatAllows: f.Allows,
 		Exposition: exposition.Text, Tokens: verifier, Listen: c.listen(), ReadClock: c.readClock(),
 		Machine: c.identity(),
 	})
@@ -187,7 +189,7 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	if err != nil {
 		return nil, errors.Join(err, closeUnused(g))
 	}
-	w.gateway = g
+	w.gateway, sources.line = g, up
 	p.Add(proc.Part{
 		Name: "gateway", Why: "acknowledges messages from devices even when the cluster is unreachable",
 		Ready: g.Ready(), Run: g.Run,

@@ -1,8 +1,8 @@
 // Package input runs the parts of a gateway that obtain data themselves, by polling or by subscribing, instead of
 // waiting for a device to connect. Each protocol has its own package, one adapter here, and one line in the table.
 //
-// Every input passes the contract test: it survives a full buffer, a dead peer, a power cut and a reload, and what it
-// cannot store becomes a gap record.
+// Every input for the core passes the contract test: it survives a full buffer, a dead peer, a power cut and a reload,
+// and what it cannot store becomes a gap record.
 package input
 
 import (
@@ -15,6 +15,7 @@ import (
 	"sluice/core/vfs"
 	"sluice/edge/command"
 	"sluice/edge/ingest"
+	"sluice/edge/internal/kafkasource"
 	"sluice/edge/presence"
 )
 
@@ -42,6 +43,9 @@ type Options struct {
 	Commands    *command.Queue    // nil if disabled
 	Presence    *presence.Tracker // nil if disabled
 	Logger      *slog.Logger
+
+	Cluster   kafkasource.Connect                       // nil without a cluster
+	AwaitRoom func(context.Context, []ingest.Input) int // in the queues of MQTT subscribers
 }
 
 // presenceOf returns the function with which a protocol reports whether its devices respond.

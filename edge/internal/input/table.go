@@ -3,6 +3,7 @@ package input
 import (
 	"errors"
 
+	"sluice/edge/internal/kafkasource"
 	"sluice/edge/internal/opcua"
 	"sluice/edge/modbus"
 	"sluice/edge/source"
@@ -13,13 +14,16 @@ type Config struct {
 	MQTTSources []source.Config
 	Modbus      []modbus.Line
 	OPCUA       []opcua.Server
+	Kafka       []kafkasource.Config
 	// Commands is whether the gateway accepts commands, which writes require.
 	Commands bool
 }
 
 // table lists the protocols.
 func (c Config) table() []protocol {
-	return []protocol{sourceSettings(c.MQTTSources), modbusSettings(c.Modbus), opcuaSettings(c.OPCUA)}
+	return []protocol{
+		sourceSettings(c.MQTTSources), modbusSettings(c.Modbus), opcuaSettings(c.OPCUA), kafkaSettings(c.Kafka),
+	}
 }
 
 // protocol is the settings of one input.

@@ -1,4 +1,4 @@
-// Package proxy reads the PROXY protocol, versions 1 and 2, with which a load balancer names the client of a connection.
+// Package proxy reads the PROXY protocol, versions 1 and 2, with which a load balancer names its client.
 //
 // Only the configured addresses are believed. Nothing after the header is read, so the socket can be handed to a
 // poller, and a balancer that is slow to send its header delays no other connection.
