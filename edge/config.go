@@ -137,6 +137,9 @@ func (c *Config) Validate() error {
 	if err := c.Commands.Validate(); err != nil {
 		return fmt.Errorf("commands.%w", err)
 	}
+	if err := c.Shadows.Validate(); err != nil {
+		return fmt.Errorf("shadows.%w", err)
+	}
 	if c.Shadows.Enabled && !c.Commands.Enabled {
 		return errors.New("shadows.enabled: requires commands.enabled: true")
 	}

@@ -15,7 +15,7 @@ func (g *Gateway) openShadows(fs vfs.FS) (err error) {
 	}
 	if g.shadows, err = shadow.Open(shadow.Options{
 		FS: fs, File: filepath.Join(g.config.DataDir, shadow.FileName), Gateway: g.name, Now: g.clock.Now,
-		Instance: g.devices.Instance, Logger: g.logger.With("component", "shadows"),
+		Instance: g.devices.Instance, Logger: g.logger.With("component", "shadows"), Config: g.config.Shadows,
 	}); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func (q *Queue) openEntries() []*entry {
 // these, so new commands are held until the end of the topic is reached.
 func (q *Queue) Accept(ctx context.Context, records []devicemsg.Record, next int64, behind bool) error {
 	q.mu.Lock()
-	if n := len(q.outbox); n >= unreportedMax {
+	if n := len(q.outbox); n >= q.config.unreportedMax() {
 		q.mu.Unlock()
 		return fmt.Errorf("not reading new commands until %d pending command status updates are written to the cluster",
 			n)
@@ -176,9 +177,11 @@ func (q *Queue) room(c *devicemsg.Command) error {
 		return fmt.Errorf("the device already has %d unfinished commands: wait, cancel some, "+
 			"or raise commands.queueLimit on the gateway", d.waiting())
 	}
-	if q.open >= openMax || q.bytes+len(c.Payload) > openBytesMax {
+	most, mostBytes := cmp.Or(q.config.MaxOpen, openDefault), cmp.Or(q.config.MaxOpenBytes, openBytesDefault)
+	if q.open >= most || int64(q.bytes+len(c.Payload)) > mostBytes {
 		return fmt.Errorf("the gateway already has %d unfinished commands with %d bytes of payload "+
-			"(the limits are %d commands and %d bytes): wait, or cancel some", q.open, q.bytes, openMax, openBytesMax)
+			"(the limits are %d commands and %d bytes): wait, cancel some, "+
+			"or raise commands.maxOpen or commands.maxOpenBytes", q.open, q.bytes, most, mostBytes)
 	}
 	return nil
 }

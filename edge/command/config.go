@@ -12,6 +12,10 @@ type Config struct {
 	Enabled bool `yaml:"enabled"`
 	// Maximum number of unfinished commands for one device. Further ones are refused.
 	QueueLimit int `yaml:"queueLimit"`
+	// Maximum number of unfinished commands for all devices. 0 means 50,000.
+	MaxOpen int `yaml:"maxOpen"`
+	// Maximum size of their payloads, which are held in memory. 0 means 32MiB.
+	MaxOpenBytes int64 `yaml:"maxOpenBytes"`
 	// How long the gateway's Fetch request waits for a command (long polling), up to 5m. A new command ends the wait at
 	// once.
 	Poll time.Duration `yaml:"poll"`
@@ -21,18 +25,13 @@ type Config struct {
 }
 
 const (
-	// openMax and openBytesMax limit the unfinished commands of all devices, which are held in memory. They leave room
-	// for two commands to each of mqtt.maxConnections devices.
-	// Limit: Unfinished commands on a gateway.
-	openMax = 50_000
-	// Limit: Size of the unfinished commands on a gateway.
-	openBytesMax = 32 << 20
-	// finishedMax limits the ids that are remembered to recognise a duplicate or a late response.
-	finishedMax = 50_000
+	// openDefault leaves room for two commands to each of mqtt.maxConnections devices.
+	openDefault      = 50_000
+	openBytesDefault = 32 << 20
+	// openMax only catches mistakes in the settings.
+	openMax = 10_000_000
 	// rememberFor is how long after its expiry and its end a command's id is remembered.
 	rememberFor = time.Hour
-	// unreportedMax stops the reading of commands while their states cannot be written to the core.
-	unreportedMax = 4 * openMax
 	// pollMax is the longest time for which a node holds a fetch.
 	pollMax = 5 * time.Minute
 )
@@ -44,6 +43,10 @@ func Default() Config { return Config{QueueLimit: 100, Poll: 4 * time.Minute} }
 func (c *Config) Validate() error {
 	switch {
 	case !c.Enabled:
+	case c.MaxOpen < 0 || c.MaxOpen > openMax:
+		return fmt.Errorf("maxOpen: %d: must be from 0 to %d", c.MaxOpen, openMax)
+	case c.MaxOpenBytes < 0:
+		return fmt.Errorf("maxOpenBytes: %d: must not be negative", c.MaxOpenBytes)
 	case c.QueueLimit < 1 || c.QueueLimit > openMax:
 		return fmt.Errorf("queueLimit: %d: must be from 1 to %d", c.QueueLimit, openMax)
 	case c.Poll < time.Second || c.Poll > pollMax:
@@ -51,3 +54,9 @@ func (c *Config) Validate() error {
 	}
 	return nil
 }
+
+// finishedMax limits the ids that are remembered to recognise a duplicate or a late response.
+func (c *Config) finishedMax() int { return max(c.MaxOpen, openDefault) }
+
+// unreportedMax stops the reading of commands while their states cannot be written to the core.
+func (c *Config) unreportedMax() int { return 4 * c.finishedMax() }

@@ -190,7 +190,8 @@ func (q *Queue) remember(e *entry) {
 		e.Deadline = now
 	}
 	e.Final, e.Deadline = true, e.Deadline.Add(rememberFor)
-	for len(q.finished) >= finishedMax || len(q.finished) > 0 && verified && now.After(q.finished[0].Deadline) {
+	for len(q.finished) >= q.config.finishedMax() ||
+		len(q.finished) > 0 && verified && now.After(q.finished[0].Deadline) {
 		q.forget(q.finished[0])
 		q.finished[0], q.finished = nil, q.finished[1:]
 	}

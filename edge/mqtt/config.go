@@ -21,6 +21,8 @@ type Config struct {
 	MaxConnections int `yaml:"maxConnections"`
 	// Maximum number of sessions, connected or not.
 	MaxSessions int `yaml:"maxSessions"`
+	// Maximum number of subscriptions of one session. 0 means 10,000.
+	MaxSubscriptions int `yaml:"maxSubscriptions"`
 	// Maximum size of a packet from a device.
 	MaxPacketBytes int `yaml:"maxPacketBytes"`
 	// Maximum number of unacknowledged messages from one device.
@@ -160,6 +162,7 @@ func (c *Config) validateBounds() error {
 	}{
 		{"maxConnections", c.MaxConnections, 1, 1_000_000},
 		{"maxSessions", c.MaxSessions, 1, 10_000_000},
+		{"maxSubscriptions", c.MaxSubscriptions, 0, 10_000_000},
 		{"maxPacketBytes", c.MaxPacketBytes, 128, packetBytesMax},
 		{"receiveMaximum", c.ReceiveMaximum, 1, 65535},
 		{"topicAliasMaximum", c.TopicAliasMaximum, 0, 65535},

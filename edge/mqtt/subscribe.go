@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,9 +10,8 @@ import (
 	"sluice/edge/rejected"
 )
 
-// filtersMax bounds the subscriptions of one session.
-// Limit: Subscriptions of one MQTT session.
-const filtersMax = 10_000
+// filtersDefault is the default of Config.MaxSubscriptions.
+const filtersDefault = 10_000
 
 // handleSubscribe grants filters, then sends what is retained for them. Of a session that lasts they are stored before the SUBACK.
 func (c *conn) handleSubscribe(first byte, body []byte) error {
@@ -64,14 +64,15 @@ func (c *conn) handleSubscribe(first byte, body []byte) error {
 // grant returns the SUBACK code of one filter.
 func (c *conn) grant(sub *subscription) byte {
 	c.session.out.Lock()
-	n := len(c.session.out.subs)
+	full := len(c.session.out.subs) >= cmp.Or(c.server.config.MaxSubscriptions, filtersDefault) &&
+		sub != nil && c.session.out.subs[sub.name] == nil
 	c.session.out.Unlock()
 	switch {
 	case sub == nil:
 		return packets.ErrTopicFilterInvalid.Code
-	case n >= filtersMax && c.version == 5:
+	case full && c.version == 5:
 		return packets.ErrQuotaExceeded.Code
-	case n >= filtersMax:
+	case full:
 		return 0x80
 	case !c.session.maySubscribe(c.login, sub):
 		c.server.refusals.Add(rejected.Device{Kind: "subscription", Client: c.name, Address: c.address(),

@@ -27,6 +27,8 @@ type Config struct {
 	Grace time.Duration `yaml:"grace"`
 	// How long an HTTP device stays online after its last request.
 	HTTPTimeout time.Duration `yaml:"httpTimeout"`
+	// Maximum number of devices whose presence is tracked. 0 means 200,000.
+	MaxDevices int `yaml:"maxDevices"`
 }
 
 // Default returns the default settings, with which presence is disabled.
@@ -46,6 +48,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("identity: %q: must be %s or %s", c.Identity, ByUser, ByClient)
 	case c.Heartbeat < time.Second || c.Heartbeat > heartbeatMax:
 		return fmt.Errorf("heartbeat: %v: must be from 1s to 24h", c.Heartbeat)
+	case c.MaxDevices < 0:
+		return fmt.Errorf("maxDevices: %d: must not be negative", c.MaxDevices)
 	case c.Grace < 0:
 		return fmt.Errorf("grace: %v: must not be negative", c.Grace)
 	case c.HTTPTimeout < time.Second:

@@ -23,9 +23,8 @@ import (
 // FileName is the tracker's file in the data directory.
 const FileName = "presence.state"
 
-// devicesMax limits memory during an outage, when devices with random client ids leave a record each.
-// Limit: Devices whose presence a gateway tracks.
-const devicesMax = 200_000
+// devicesDefault limits memory during an outage, when devices with random client ids leave a record each.
+const devicesDefault = 200_000
 
 // Options configure Open.
 type Options struct {
@@ -83,6 +82,7 @@ func Open(c Config, o Options) (*Tracker, error) {
 			"they connect",
 			"file", o.File)
 	}
+	c.MaxDevices = cmp.Or(c.MaxDevices, devicesDefault)
 	t := &Tracker{config: c, o: o, run: devicemsg.NewID(), started: time.Now(), file: file, devices: map[string]*device{}}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,10 +160,10 @@ func (t *Tracker) find(name string) *device {
 	switch {
 	case t.closed:
 		return nil
-	case d == nil && (len(t.devices) >= devicesMax || devicemsg.CheckDevice(name) != nil):
+	case d == nil && (len(t.devices) >= t.config.MaxDevices || devicemsg.CheckDevice(name) != nil):
 		if t.untracked++; t.untracked == 1 {
-			t.o.Logger.Warn("not tracking a device's presence: its name is invalid, or too many devices are tracked",
-				"device", name, "limit", devicesMax)
+			t.o.Logger.Warn("not tracking a device's presence: its name is invalid, or presence.maxDevices is reached",
+				"device", name, "limit", t.config.MaxDevices)
 		}
 	case d == nil:
 		d = &device{record: devicemsg.Presence{Device: name}}

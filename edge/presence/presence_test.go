@@ -118,3 +118,13 @@ func TestCrashClosesWhatMayHaveBeenReported(t *testing.T) {
 		expect(t, tracker, 0, "back offline 1m1s")
 	})
 }
+
+func TestMaxDevices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker := open(t, vfs.NewMem())
+		tracker.config.MaxDevices = 1
+		tracker.Connect("a", "a")
+		tracker.Connect("b", "b")
+		expect(t, tracker, 0, "a online 0s")
+	})
+}

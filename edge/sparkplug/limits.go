@@ -7,10 +7,9 @@ import (
 )
 
 const (
-	// nodesMax limits the edge nodes. It is half the default limit on connections; a large site has a few hundred.
-	// Limit: Sparkplug B edge nodes of a gateway.
+	// nodesMax is the default of Config.MaxNodes: half the default limit on connections. A large site has a few hundred.
 	nodesMax = 10_000
-	// bytesMax limits the memory of all nodes: about 200,000 metrics.
+	// bytesMax is the default of Config.MaxBytes: about 200,000 metrics.
 	bytesMax = 32 << 20
 	// budgetShare: each checkpoint writes all nodes to the buffer, so they take at most this fraction of its budget.
 	budgetShare = 8

@@ -8,6 +8,7 @@ package sparkplug
 import (
 	"cmp"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -23,6 +24,10 @@ type Config struct {
 	// MQTT topic filter for the devices, `group/node` or `group/node/device`, whose metrics
 	// [commands may write](../devices/sparkplug.md#write-metrics), such as `plant/#`. It requires `commands.enabled`.
 	Writable string `yaml:"writable"`
+	// Maximum number of edge nodes whose aliases are kept. 0 means 10,000.
+	MaxNodes int `yaml:"maxNodes"`
+	// Maximum memory for their state, but no more than an eighth of `buffer.budgetBytes`. 0 means 32MiB.
+	MaxBytes int64 `yaml:"maxBytes"`
 }
 
 // Options of New.
@@ -65,11 +70,12 @@ type node struct {
 // New registers a tracker with the door and the journal. Call it before the journal is replayed.
 func New(c Config, o Options) *Tracker {
 	t := &Tracker{
-		config: c, door: o.Door, logger: o.Logger, metrics: newMeters(), nodesMax: nodesMax, bytesMax: bytesMax,
-		nodes: map[string]*node{}, writes: newWrites(),
+		config: c, door: o.Door, logger: o.Logger, metrics: newMeters(), nodesMax: cmp.Or(c.MaxNodes, nodesMax),
+		bytesMax: int(min(cmp.Or(c.MaxBytes, bytesMax), math.MaxInt)),
+		nodes:    map[string]*node{}, writes: newWrites(),
 	}
 	if o.BudgetBytes > 0 {
-		t.bytesMax = int(min(bytesMax, o.BudgetBytes/budgetShare))
+		t.bytesMax = int(min(int64(t.bytesMax), o.BudgetBytes/budgetShare))
 	}
 	o.Door.TrackWith(t)
 	o.Journal.RegisterOptional(journalKind, ledger{t})

@@ -16,12 +16,17 @@ import (
 )
 
 // writableMax limits the devices that are registered for commands, which they stay until the gateway stops.
-// Limit: Sparkplug B devices that accept commands.
+// Limit: Sparkplug B devices that accept commands, or twice `sparkplug.maxNodes` if that is more.
 const writableMax = 20_000
 
 // Validate names the setting that is wrong.
 func (c Config) Validate() error {
-	if c.Writable == "" {
+	switch {
+	case c.MaxNodes < 0:
+		return fmt.Errorf("maxNodes: %d: must not be negative", c.MaxNodes)
+	case c.MaxBytes < 0:
+		return fmt.Errorf("maxBytes: %d: must not be negative", c.MaxBytes)
+	case c.Writable == "":
 		return nil
 	}
 	if err := cmp.Or(ingest.ValidFilter(c.Writable), ingest.CheckAsterisk(c.Writable)); err != nil {
@@ -86,14 +91,15 @@ func (t *Tracker) ServeWrites(
 		}
 	}
 	t.Unlock()
+	most := max(writableMax, 2*t.nodesMax)
 	for known := map[string]bool{}; ; {
 		for device, online := range t.changedDevices() {
-			if !known[device] && online && len(known) < writableMax {
+			if !known[device] && online && len(known) < most {
 				known[device] = true
 				q.Handle(device, t.execute)
-				if len(known) == writableMax {
+				if len(known) == most {
 					t.logger.Warn("reached the limit of Sparkplug devices that accept commands; "+
-						"narrow sparkplug.writable", "limit", writableMax)
+						"narrow sparkplug.writable", "limit", most)
 				}
 			}
 			if known[device] {

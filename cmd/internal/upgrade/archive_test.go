@@ -65,6 +65,7 @@ func TestArchives(t *testing.T) {
 	}
 	for _, file := range archives {
 		name := strings.TrimSuffix(filepath.Base(file), ".tar.gz")
+		t.Run(name+"-sessions", func(t *testing.T) { unpack(t, file).checkSessionMigration() })
 		t.Run(name, func(t *testing.T) {
 			a := unpack(t, file)
 			var config []string

@@ -7,6 +7,7 @@
 package shadow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,25 +28,39 @@ import (
 const FileName = "shadows.state"
 
 const (
-	// shadowsMax and bytesMax limit the memory, in which all shadows are held.
-	// Limit: Device shadows on a gateway.
-	shadowsMax = 100_000
-	// Limit: Size of the device shadows on a gateway.
-	bytesMax = 32 << 20
+	// shadowsDefault and bytesDefault limit the memory, in which all shadows are held.
+	shadowsDefault = 100_000
+	bytesDefault   = 32 << 20
 )
 
-var errFull = fmt.Errorf("the gateway has reached its limit of %d shadows or %d bytes: stop it and delete %s, "+
-	"which is rebuilt as devices connect", shadowsMax, bytesMax, FileName)
+var errFull = errors.New("the gateway has reached shadows.maxDevices or shadows.maxBytes: raise it, " +
+	"or stop the gateway and delete " + FileName + ", which is rebuilt as devices connect")
 
 // Config is the section `shadows` of a gateway's configuration.
 type Config struct {
 	// Serve [device shadows](../devices/shadows.md) on the MQTT topics `$aws/things/NAME/shadow/…`. Requires
 	// `commands.enabled`.
 	Enabled bool `yaml:"enabled"`
+	// Maximum number of shadows. 0 means 100,000.
+	MaxDevices int `yaml:"maxDevices"`
+	// Maximum size of all shadows, which are held in memory. 0 means 32MiB.
+	MaxBytes int64 `yaml:"maxBytes"`
+}
+
+// Validate returns an error that names the invalid setting.
+func (c Config) Validate() error {
+	switch {
+	case c.MaxDevices < 0:
+		return fmt.Errorf("maxDevices: %d: must not be negative", c.MaxDevices)
+	case c.MaxBytes < 0:
+		return fmt.Errorf("maxBytes: %d: must not be negative", c.MaxBytes)
+	}
+	return nil
 }
 
 // Options configure Open.
 type Options struct {
+	Config  Config
 	FS      vfs.FS
 	File    string
 	Gateway string
@@ -130,7 +145,9 @@ func (s *Store) put(name string, e entry) error {
 	value := marshal(e)
 	old, exists := s.entries[name]
 	e.bytes = len(name) + len(value)
-	if !exists && len(s.entries) >= shadowsMax || e.bytes > old.bytes && s.bytes+e.bytes-old.bytes > bytesMax {
+	tooMany := !exists && len(s.entries) >= cmp.Or(s.o.Config.MaxDevices, shadowsDefault)
+	tooLarge := e.bytes > old.bytes && int64(s.bytes+e.bytes-old.bytes) > cmp.Or(s.o.Config.MaxBytes, bytesDefault)
+	if tooMany || tooLarge {
 		s.full = true
 		return errFull
 	}
