@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sluice/core/systopic"
 )
 
 // The parts of a cluster that Exclusions.Parts can name.
@@ -56,8 +58,10 @@ func (e Exclusions) String() string {
 }
 
 func (e Exclusions) part(name string) bool  { return slices.Contains(e.Parts, name) }
-func (e Exclusions) topic(name string) bool { return matches(e.Topics, name) }
 func (e Exclusions) group(name string) bool { return matches(e.Groups, name) }
+
+// topic also excludes the state of replicated gateways. An old copy would forward messages and run commands again.
+func (e Exclusions) topic(name string) bool { return matches(e.Topics, name) || systopic.IsState(name) }
 
 func matches(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {

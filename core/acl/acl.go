@@ -40,6 +40,7 @@ const (
 	ProducerState           // of Read: DescribeProducers, which returns no records
 	ExportCredentials       // of Alter on the cluster: read the SCRAM verifiers, for a backup
 	SchemaRegistry          // of an operation on a topic: it applies to the topic's subjects, not to the topic
+	OldRecords              // of Delete on a topic: DeleteRecords, which leaves the topic
 )
 
 // Rules apply in addition to the ACLs.

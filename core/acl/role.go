@@ -96,6 +96,9 @@ var builtIn = map[string][]grant{
 		useTopics(reading, systopic.GatewayConfig),
 		useTopics(reading|writing, systopic.Devices, systopic.DeadLetterOf(MemberName)),
 		useTopics(reading, systopic.CommandsOf(MemberName)),
+		useTopics(reading|writing, systopic.StateOf(MemberName)),
+		[]grant{{kind: onTopic, names: []string{systopic.StateOf(MemberName)},
+			operations: bit(kmsg.ACLOperationDelete), scope: OldRecords}},
 		useTopics(writing, systopic.CommandStates, systopic.Presence, systopic.Shadows),
 		grants(reading, onTopic, systopic.Artifacts, systopic.ArtifactChunks, systopic.Restores),
 		grants(reading, onGroup, "sluice.dead-letter", systopic.CommandsOf(MemberName)),
@@ -184,7 +187,8 @@ func (r *role) allows(a Access, member string) bool {
 		for _, name := range g.names {
 			name, prefixed := strings.CutSuffix(name, wildcard)
 			name = strings.ReplaceAll(name, MemberName, member)
-			if a.Name == name || prefixed && strings.HasPrefix(a.Name, name) && !(g.dataOnly && systopic.Is(a.Name)) {
+			hidden := g.dataOnly && systopic.Is(a.Name) || a.Operation == kmsg.ACLOperationRead && systopic.IsState(a.Name)
+			if a.Name == name || prefixed && strings.HasPrefix(a.Name, name) && !hidden {
 				return true
 			}
 		}

@@ -95,6 +95,9 @@ func needsAdministrator(a acl.Access) bool {
 	if (isRestores(a) || enrolment) && a.Operation == kmsg.ACLOperationWrite {
 		return true
 	}
+	if a.Scope == acl.OldRecords && systopic.IsState(a.Name) {
+		return false
+	}
 	return a.Kind == kmsg.ACLResourceTypeTopic && IsChange(a.Operation) && a.Scope != acl.StandardSettings &&
 		systopic.Is(a.Name)
 }

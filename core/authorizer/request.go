@@ -213,6 +213,8 @@ func (q *request) allowsItem(o kmsg.ACLOperation, kind kmsg.ACLResourceType, ite
 	switch r := q.body.(type) {
 	case *kmsg.DescribeProducersRequest:
 		scope = acl.ProducerState
+	case *kmsg.DeleteRecordsRequest:
+		scope = acl.OldRecords
 	case *kmsg.CreateTopicsRequest:
 		if hasStandardSettings(item.Interface().(kmsg.CreateTopicsRequestTopic)) {
 			scope = acl.StandardSettings

@@ -63,6 +63,15 @@ const (
 // CommandsOf returns the command topic of a gateway. The gateway's consumer group has the same name.
 func CommandsOf(gateway string) string { return CommandsPrefix + gateway }
 
+// statePrefix and the name of a replicated gateway form the topic that holds its data directory.
+const statePrefix = "sluice.gateway-state."
+
+// StateOf returns the topic in which a replicated gateway keeps its data directory.
+func StateOf(gateway string) string { return statePrefix + gateway }
+
+// IsState reports whether topic is one of [StateOf]. Only that gateway reads it, and it deletes old records itself.
+func IsState(topic string) bool { return strings.HasPrefix(topic, statePrefix) }
+
 // ConnectReplayPrefix and a connector's name form the topic through which its dead letters are replayed.
 const ConnectReplayPrefix = "sluice.connect-replay."
 
@@ -73,7 +82,7 @@ var all = []string{
 	CommandStates, Presence, Shadows, Inventory, Documents, Changes, Imports,
 }
 
-// All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf] and
+// All returns the names of Sluice's own topics, except those of [DeadLetterOf], [CommandsOf], [StateOf] and
 // [ConnectReplayPrefix].
 func All() []string { return slices.Clone(all) }
 
@@ -83,7 +92,7 @@ func DeadLetterOf(gateway string) string { return DeadLetter + "." + gateway }
 // Is reports whether topic is one of Sluice's own.
 func Is(topic string) bool {
 	return slices.Contains(all, topic) || strings.HasPrefix(topic, DeadLetter+".") ||
-		strings.HasPrefix(topic, ConnectReplayPrefix) || strings.HasPrefix(topic, CommandsPrefix)
+		strings.HasPrefix(topic, ConnectReplayPrefix) || strings.HasPrefix(topic, CommandsPrefix) || IsState(topic)
 }
 
 // OfCore reports whether the core itself creates and writes topic.
@@ -162,6 +171,12 @@ var settings = map[string]Settings{
 // replaySettings accept the largest batch, record.StoredBatchBytesMax, because replayed letters are not split.
 var replaySettings = Settings{1, map[string]string{"max.message.bytes": "16777185"}}
 
+// stateSettings never expire or compact a record, because each one builds on those before it.
+var stateSettings = Settings{1, map[string]string{
+	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "segment.bytes": "16777216",
+	"max.message.bytes": "1048588", "message.timestamp.type": "LogAppendTime",
+}}
+
 // Standard returns the standard settings of a topic that clients create. For most topics, including all that are not
 // Sluice's own, these are the cluster's defaults.
 func Standard(topic string) Settings {
@@ -171,6 +186,9 @@ func Standard(topic string) Settings {
 	}
 	if strings.HasPrefix(topic, CommandsPrefix) {
 		s, ok = commandSettings, true
+	}
+	if IsState(topic) {
+		s, ok = stateSettings, true
 	}
 	if !ok {
 		return Settings{Partitions: -1}

@@ -10,6 +10,9 @@ func Boot(fsys FS) string {
 	if b, ok := fsys.(interface{ boot() string }); ok {
 		return b.boot()
 	}
+	if b, ok := fsys.(interface{ Boot() string }); ok { // an FS of another package
+		return b.Boot()
+	}
 	return ""
 }
 
