@@ -21,6 +21,7 @@ type Gateway struct {
 	Reported int64          `json:"reported,omitempty"`
 	Version  string         `json:"version,omitempty"`
 	Backlog  *fleet.Backlog `json:"backlog,omitempty"`
+	Servers  *fleet.Servers `json:"servers,omitempty"` // of a replicated gateway
 	Problems []string       `json:"problems,omitempty"`
 }
 

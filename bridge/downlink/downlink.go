@@ -56,6 +56,10 @@ type Tracker interface {
 
 // Options configure New.
 type Options struct {
+	// Deposed is closed when another server may have taken over a replicated gateway. The link then does not report
+	// that the gateway has stopped.
+	Deposed <-chan struct{}
+
 	Gateway   string // its name
 	Queue     Queue  // nil if commands are disabled
 	Tracker   Tracker
@@ -120,6 +124,11 @@ func (l *Link) Run(ctx context.Context) error {
 		loops.Go(func() { retry(ctx, &l.shadowing, l.reportShadows) })
 	}
 	loops.Wait()
+	select {
+	case <-l.o.Deposed:
+		return nil
+	default:
+	}
 	if l.presence.topicID != "" && l.announcing.State().Cause == "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()

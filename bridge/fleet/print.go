@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -15,10 +16,20 @@ func (r *Report) Print(w io.Writer) error {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(t, "%s\t%s\n", name, Plain(fmt.Sprintf(format, args...)))
 	}
+	if r.Servers != nil && r.Servers.FromStandby {
+		line("gateway", "%s (this server is a standby)", r.Name)
+		line("version", "%s, up %s", r.Version, Duration(r.Uptime))
+		line("servers", "%s", r.Servers)
+		line("alarms", "%s", cmp.Or(strings.Join(r.Alarms, "; "), "none"))
+		return t.Flush()
+	}
 	line("gateway", "%s", r.Key())
 	line("version", "%s, up %s", r.Version, Duration(r.Uptime))
 	if r.Platform != "" {
 		line("platform", "%s", r.Platform)
+	}
+	if r.Servers != nil {
+		line("servers", "%s", r.Servers)
 	}
 	line("backlog", "%s", r.Backlog)
 	alarms := r.Alarms

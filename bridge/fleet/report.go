@@ -6,6 +6,7 @@
 package fleet
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +36,22 @@ type Report struct {
 	Disk          Disk           `json:"disk"`
 	Configuration *Configuration `json:"configuration,omitempty"` // from afar
 	Certificate   *Certificate   `json:"certificate,omitempty"`   // if the gateway renews it
+	Servers       *Servers       `json:"servers,omitempty"`       // if the gateway is replicated
+}
+
+// Servers are those of a replicated gateway, named by their HTTP addresses.
+type Servers struct {
+	Active   string   `json:"active"`
+	Standbys []string `json:"standbys"` // those that are ready
+	// FromStandby marks the /status of a standby, which has no figures about devices and the uplink.
+	FromStandby bool `json:"from_standby,omitempty"`
+}
+
+func (s *Servers) String() string {
+	if s == nil {
+		return ""
+	}
+	return "active " + cmp.Or(s.Active, "unknown") + "; standby " + cmp.Or(strings.Join(s.Standbys, ", "), "none")
 }
 
 // Backlog is what is on the gateway's disk and not in the core.
@@ -158,6 +175,7 @@ func (r *Report) Changed(last *Report) bool {
 	switch {
 	case last == nil, r.Key() != last.Key(), r.Version != last.Version, r.Uptime < last.Uptime,
 		strings.Join(r.Alarms, "\n") != strings.Join(last.Alarms, "\n"),
+		r.Servers.String() != last.Servers.String(),
 		r.LinkError != last.LinkError, r.DeadLetters != last.DeadLetters, r.Clock.Synchronised != last.Clock.Synchronised:
 		return true
 	case (r.Configuration == nil) != (last.Configuration == nil), r.Configuration != nil && *r.Configuration != *last.Configuration:

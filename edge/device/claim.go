@@ -153,6 +153,9 @@ func (r *Registry) Enrol(token string, requested []byte) (chain []byte, name str
 		chain, err = r.issue(t, from, d.Device, asked)
 		return err
 	})
+	if err == nil && r.share != nil {
+		err = r.share()
+	}
 	return chain, name, err
 }
 
@@ -279,6 +282,9 @@ func (r *Registry) Renew(l *Login, requested []byte) (chain []byte, err error) {
 		chain, err = r.issue(t, from, d.Device, asked)
 		return err
 	})
+	if err == nil && r.share != nil {
+		err = r.share()
+	}
 	return chain, err
 }
 

@@ -49,6 +49,7 @@ type Registry struct {
 	generation atomic.Int64
 	written    atomic.Int64 // when the store was written last, in nanoseconds since 1970
 	changed    func()
+	share      func() error          // nil unless ShareWith was called
 	trust      atomic.Pointer[trust] // of the latest handshake
 
 	retireFailed bool // owned by Run
@@ -95,6 +96,9 @@ func Open(o Options) (*Registry, error) {
 
 // OnChange has fn called after each change of devices. Set it before Run.
 func (r *Registry) OnChange(fn func()) { r.changed = fn }
+
+// ShareWith makes Enrol and Renew call share after they have changed the store, and fail if it does. Set it before Run.
+func (r *Registry) ShareWith(share func() error) { r.share = share }
 
 // Generation changes whenever a device may have changed.
 func (r *Registry) Generation() int64 { return r.generation.Load() }

@@ -247,7 +247,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		fail(ctx, fasthttp.StatusForbidden, path+" is not served on the HTTPS port", "use the address in http.listen")
 	case path == "/metrics":
 		s.get(ctx, s.showMetrics)
-	case path == "/healthz":
+	case path == "/healthz", path == "/readyz": // they differ on the standby of a replicated gateway
 		s.get(ctx, s.showHealth)
 	case path == "/status":
 		s.get(ctx, s.showStatus)

@@ -44,6 +44,9 @@ func judgeGateway(r fleet.Report) []Finding {
 	if f := judgeOffset("its clock", r); f != nil {
 		out = append(out, *f)
 	}
+	if out == nil && r.Servers != nil {
+		return fine("no alarms; %s", fleet.Plain(r.Servers.String()))
+	}
 	if out == nil {
 		return fine("no alarms; backlog: %s", r.Backlog)
 	}
@@ -83,7 +86,7 @@ func Gateways(read func(context.Context) ([]Reported, error)) Check {
 }
 
 func judgeGateways(all []Reported) []Finding {
-	var silent, overdue, alarmed, waiting, wrong []string
+	var silent, overdue, alarmed, waiting, wrong, replicated []string
 	for _, g := range all {
 		name := g.Key()
 		switch {
@@ -97,6 +100,9 @@ func judgeGateways(all []Reported) []Finding {
 			alarmed = append(alarmed, name+": "+g.Alarms[0])
 		case time.Duration(g.Backlog.Age)*time.Second >= backlogOld:
 			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, g.Backlog))
+		}
+		if g.Servers != nil {
+			replicated = append(replicated, fleet.Plain(fmt.Sprintf("%s (%s)", name, g.Servers)))
 		}
 		if judgeOffset("", g.Report) != nil {
 			wrong = append(wrong, fmt.Sprintf("%s (%s)", name, g.Clock))
@@ -119,7 +125,10 @@ func judgeGateways(all []Reported) []Finding {
 		}
 	}
 	if out == nil {
-		return fine("%d reporting, none silent or with an alarm", len(all))
+		out = fine("%d reporting, none silent or with an alarm", len(all))
+	}
+	if len(replicated) > 0 {
+		out = append(out, fine("replicated: %s", some(replicated))...)
 	}
 	return out
 }

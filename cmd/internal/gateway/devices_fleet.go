@@ -42,7 +42,8 @@ type fleetCopy struct {
 	poller *fleet.Poller // nil until the next copy
 	set    *metrics.Set
 	wake   chan struct{}
-	seen   filewatch.Watch // of the store, when it was last looked at for changes
+	shares chan chan<- error // requests for a copy at once
+	seen   filewatch.Watch   // of the store, when it was last looked at for changes
 
 	mu struct {
 		sync.Mutex
@@ -55,7 +56,7 @@ type fleetCopy struct {
 
 func newFleetCopy(c Config, logger *slog.Logger) *fleetCopy {
 	f := &fleetCopy{config: c, store: device.StoreIn(c.DataDir), logger: logger.With("component", "devices"), set: metrics.NewSet(), wake: make(chan struct{}, 1)}
-	f.mu.uplink = c.Uplink
+	f.mu.uplink, f.shares = c.Uplink, make(chan chan<- error)
 	f.set.NewGauge("sluice_devices_fleet_copy_age_seconds", func() float64 {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -115,6 +116,8 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 			if f.changedHere() {
 				return
 			}
+		case done := <-f.shares:
+			done <- f.copy(ctx)
 		case <-due.C:
 			return
 		case <-f.wake:
@@ -124,6 +127,26 @@ func (f *fleetCopy) pause(ctx context.Context, wait time.Duration) {
 			return
 		}
 	}
+}
+
+// share returns when the topic has the changes that were made here, so that they survive the loss of this server.
+func (f *fleetCopy) share(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, replicatedInterval)
+	defer cancel()
+	done := make(chan error, 1)
+	select {
+	case f.shares <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("store the device in the topic %s: %w", f.config.Devices.Topic, err)
+	}
+	return nil
 }
 
 // changedHere says whether somebody has changed a device of the fleet on this gateway since the last time.

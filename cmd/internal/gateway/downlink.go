@@ -35,6 +35,7 @@ func addDownlink(p *proc.Process, c Config, g *edge.Gateway, up *line, logger *s
 	o := downlink.Options{
 		Gateway: c.EffectiveName(), Tracker: g.Presence(), Clock: g.CoreClock(), Heartbeat: c.Presence.Heartbeat,
 		Poll: c.Commands.Poll, Roaming: c.Commands.Roaming, Logger: logger.With("component", "downlink"),
+		Deposed: c.term.lost(),
 	}
 	if g.Commands() != nil {
 		o.Queue = g.Commands()

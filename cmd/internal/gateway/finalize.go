@@ -21,29 +21,37 @@ const (
 
 // Finalize returns when the formats are final on disk: by its own hand, or by the gateway that runs there.
 func Finalize(ctx context.Context, fsys vfs.FS, dir string) error {
-	if _, err := fsys.Stat(filepath.Join(dir, "buffer")); err != nil {
-		return fmt.Errorf("no gateway has run in %s: %w", dir, err)
+	state := dir
+	_, err := fsys.Stat(filepath.Join(dir, "buffer"))
+	if err != nil {
+		state = filepath.Join(dir, edge.ReplicaDir)
+		if _, missing := fsys.Stat(filepath.Join(state, formatFile)); missing != nil {
+			return fmt.Errorf("no gateway has run in %s: %w", dir, err)
+		}
 	}
-	f, err := openFormat(fsys, dir, slog.New(slog.DiscardHandler))
+	f, err := openFormat(fsys, state, slog.New(slog.DiscardHandler))
 	if err != nil || f.Final() {
 		return err
 	}
 	lock, err := fsys.Lock(filepath.Join(dir, edge.LockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return f.ask(ctx)
+		return f.ask(ctx, dir)
 	}
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
+	if state != dir {
+		return errors.New("this server of a replicated gateway is not active: run the command on the active one")
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.finaliseLocked()
 }
 
 // ask has the running gateway do it.
-func (f *format) ask(ctx context.Context) error {
-	request := filepath.Join(f.dir, finalizeFile)
+func (f *format) ask(ctx context.Context, dataDir string) error {
+	request := filepath.Join(dataDir, finalizeFile)
 	if err := vfs.WriteFile(f.fs, request, nil); err != nil {
 		return fmt.Errorf("notify the running gateway: %w", err)
 	}

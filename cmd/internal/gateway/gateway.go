@@ -29,6 +29,9 @@ type Config struct {
 	edge.Config `yaml:",inline"`
 	// Name of the gateway in status reports. If empty, the host name.
 	Name string `yaml:"name"`
+	// Run as one server of a [replicated gateway](../devices/replicated.md), which keeps its data in the cluster and
+	// fails over. All servers with the same `name` form one gateway.
+	Replicated bool `yaml:"replicated"`
 	// - keys: File or URL of the public keys (JWKS or PEM) that verify JWTs sent as device passwords. Downloaded keys
 	//   are cached for use during outages.
 	// - userClaim: Claim that contains the device name.
@@ -45,6 +48,7 @@ type Config struct {
 
 	source *source // nil for flags alone
 	clock  Clock   // nil: the operating system's
+	term   *term   // nil unless this is the active server of a replicated gateway
 
 	launched bool   // by Launch
 	program  string // the hash of this program, if it is an update
@@ -76,10 +80,11 @@ func (c *Config) Validate() error {
 		}
 	}
 	return errors.Join(c.checkTokens(), c.checkDevices(), c.Uplink.validate(), c.checkLanes(), c.Report.Validate(),
-		c.Remote.Validate(), c.Log.Validate(), c.checkDownlink())
+		c.Remote.Validate(), c.Log.Validate(), c.checkDownlink(), c.checkReplicated())
 }
 
-// Run serves until ctx ends, with its files on fs. serving is called once with the addresses when all of it serves.
+// Run serves until ctx ends, with its files on fs. serving is called once with the addresses when all of it serves,
+// and on a replicated gateway whenever the server changes its role.
 func Run(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving func(addresses string)) error {
 	remove, err := proc.WritePIDFile(c.PIDFile, logger)
 	if err != nil {
@@ -90,6 +95,14 @@ func Run(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving 
 		logger.Warn("cannot raise the open file limit", "error", err)
 	}
 	proc.LimitMemory()
+	if c.Replicated {
+		return runReplicated(ctx, fs, c, logger, serving)
+	}
+	return runLayers(ctx, fs, c, logger, serving)
+}
+
+// runLayers serves with the local and the remote configuration, and starts again when that changes.
+func runLayers(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving func(addresses string)) error {
 	var r *layers
 	if err := proc.AfterPredecessor(ctx, logger, func() (err error) {
 		r, err = openLayers(fs, c, logger)
@@ -101,7 +114,7 @@ func Run(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving 
 	serving = onceFunc(serving)
 	for mended := 0; ; {
 		err := serve(ctx, fs, r, logger, serving)
-		if errors.Is(err, commitlog.ErrCorrupt) && ctx.Err() == nil && mended < mendMax {
+		if errors.Is(err, commitlog.ErrCorrupt) && ctx.Err() == nil && mended < mendMax && !c.Replicated {
 			mended++
 			logger.Error("buffer segment is corrupt; restarting the gateway's components and skipping the corrupt data",
 				"error", err)
@@ -138,7 +151,7 @@ func serve(ctx context.Context, fs vfs.FS, r *layers, logger *slog.Logger, servi
 		g, err = open(p, fs, c, f, r, restart, logger)
 		return err
 	})
-	if err != nil && remote && ctx.Err() == nil && !errors.Is(err, vfs.ErrLocked) {
+	if err != nil && remote && ctx.Err() == nil && !errors.Is(err, vfs.ErrLocked) && !errors.Is(err, edge.ErrDeposed) {
 		r.remote.Failed(err)
 		return errReconfigure
 	}
@@ -192,8 +205,11 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 	w.gateway, sources.line = g, up
 	p.Add(proc.Part{
 		Name: "gateway", Why: "acknowledges messages from devices even when the cluster is unreachable",
-		Ready: g.Ready(), Run: g.Run,
+		Ready: g.Ready(), Run: c.term.untilLost(g.Run),
 	})
+	if c.term != nil {
+		g.Show(edge.Component{Name: "replication", Part: c.term})
+	}
 	if up != nil {
 		g.Show(edge.Component{Name: "uplink", Part: up})
 		p.Add(proc.Part{Name: "uplink", Why: "reads the buffer, so must stop before the buffer closes", Run: up.Run})
@@ -219,6 +235,9 @@ func open(p *proc.Process, fs vfs.FS, c Config, f *format, r *layers, restart co
 		devices = newFleetCopy(c, logger)
 		p.Add(proc.Part{Name: "devices", Why: "synchronises the device list that gateways share", Run: devices.Run})
 		g.Show(edge.Component{Name: "fleet", Part: devices})
+		if c.term != nil {
+			g.Devices().ShareWith(func() error { return devices.share(c.term.Lost) })
+		}
 	}
 	if up != nil && (c.Report.Interval > 0 || r.remote != nil) {
 		host := &agentHost{

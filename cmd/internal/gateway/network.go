@@ -43,6 +43,9 @@ func (c *Config) readClock() func() clock.Reading {
 
 // identity distinguishes the gateway from others of the same name, which a simulation does not have.
 func (c *Config) identity() string {
+	if c.term != nil {
+		return c.term.ID
+	}
 	if c.clock != nil {
 		return "00000000"
 	}

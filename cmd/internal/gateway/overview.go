@@ -33,6 +33,7 @@ type overview struct {
 	downlink *downlink.Link // nil without commands and presence
 	drain    fleet.DrainEstimator
 	machine  Clock // nil for the real one
+	term     *term // nil unless the gateway is replicated
 }
 
 // started is when the process began.
@@ -41,7 +42,7 @@ var started = time.Now()
 func newOverview(c Config, g *edge.Gateway, l *line, r *fleet.Remote) *overview {
 	return &overview{
 		name: c.EffectiveName(), id: c.identity(), version: c.Version, dataDir: c.DataDir, gateway: g,
-		line: l, remote: r, machine: c.clock,
+		line: l, remote: r, machine: c.clock, term: c.term,
 	}
 }
 
@@ -102,6 +103,7 @@ func (o *overview) Report() fleet.Report {
 			unsent(o.gateway.Buffer(), b.Confirmed))
 	}
 	o.renewal.describe(&r)
+	o.term.describe(&r)
 	r.CheckCertificate(o.gateway.Clock().Now())
 	r.Backlog.Drain = o.drain.Estimate(now, r.Backlog.Records)
 	if o.machine != nil {

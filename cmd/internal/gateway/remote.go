@@ -24,6 +24,7 @@ var localOnly = []struct {
 }{
 	{"dataDir", func(c *Config) any { return c.DataDir }},
 	{"name", func(c *Config) any { return c.Name }},
+	{"replicated", func(c *Config) any { return c.Replicated }},
 	{"remote", func(c *Config) any { return c.Remote }},
 	{"http.listen", func(c *Config) any { return c.HTTP.Listen }}, // `sluice-edge status` connects to it
 	{"updates (except cacheBytes and bytesPerSecond)", localUpdates},

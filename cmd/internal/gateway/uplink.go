@@ -190,8 +190,13 @@ func openUplink(
 		return f.without(err)
 	}
 	g.Sizes().Compress(codecs[u.Compression])
+	machine, disk := machineID(), inode(fs, dir)
+	if c.term != nil { // a failover is not a copy of the disk
+		machine, disk = c.term.ID, c.term.ID
+	}
 	f.up, err = uplink.Open(g.Buffer(), uplink.Options{
-		FS: fs, Dir: dir, Brokers: u.Core, MachineID: machineID(), DiskID: inode(fs, dir), Codec: codecs[u.Compression], DeadLetter: u.DeadLetter,
+		FS: fs, Dir: dir, Brokers: u.Core, MachineID: machine, DiskID: disk,
+		Codec: codecs[u.Compression], DeadLetter: u.DeadLetter,
 		BytesPerS: u.BytesPerSecond, Windows: windows, Linger: u.Linger, Lanes: u.lanes(), OpenBytes: c.Buffer.BudgetBytes / 4, TLS: tls, KgoOptions: sasl,
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.allowsVersion2, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(),
@@ -251,7 +256,7 @@ func (f *forwarding) Run(ctx context.Context) error {
 		return f.why
 	}
 	err := f.up.Run(ctx)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || errors.Is(err, edge.ErrDeposed) {
 		return err
 	}
 	f.stopped.Store(true)

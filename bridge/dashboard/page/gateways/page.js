@@ -13,6 +13,7 @@ const t = words({
     waiting: ["{n} record ({bytes}), {d} old", "{n} records ({bytes}), the oldest {d} old"],
     drain: ", sent in about {d}", reported: "reported ", problem: "Cannot read the gateways' reports: {why}",
     none: "No gateway has reported yet.", noMatch: "No gateway has this name.",
+    servers: "Active: {active}; standby: {standbys}", noStandby: "none",
   },
   fr: {
     title: "Passerelles", backlog: "En attente", version: "Version", noBacklog: "Rien", unknown: "Inconnu",
@@ -20,6 +21,7 @@ const t = words({
     drain: ", envoi dans {d} environ", reported: "rapport ",
     problem: "Impossible de lire les rapports des passerelles\u00a0: {why}",
     none: "Aucune passerelle ne s’est encore signalée.", noMatch: "Aucune passerelle ne porte ce nom.",
+    servers: "Actif\u00a0: {active}\u00a0; en secours\u00a0: {standbys}", noStandby: "aucun",
   },
 });
 
@@ -34,6 +36,13 @@ function backlogOf(g) {
     ${g.reported && html`<small>${t("reported")}<${Age} at=${g.reported} /></small>`}`;
 }
 
+/** @param {Gateway} g */
+function serversOf({ servers, state }) {
+  if (!servers || state === "offline") return null;
+  const standbys = servers.standbys.join(", ") || t("noStandby");
+  return html`<small>${t("servers", { active: servers.active, standbys })}</small>`;
+}
+
 /** @param {import("../ui/route.js").Route} route */
 export function GatewaysPage({ query }) {
   const { gateways, problem, error } = useGateways(), name = query.name || "";
@@ -42,7 +51,8 @@ export function GatewaysPage({ query }) {
     {
       title: common("gateway"), sort: "name", value: (g) => g.name,
       cell: (/** @type {Gateway} */ g) => html`
-        <strong>${g.name}</strong>${g.problems?.map((text) => html`<small class="bad">${text}</small>`)}`,
+        <strong>${g.name}</strong>${serversOf(g)}
+        ${g.problems?.map((text) => html`<small class="bad">${text}</small>`)}`,
     },
     { title: common("state"), sort: "state", value: stateRank, cell: (g) => html`<${GatewayBadge} gateway=${g} />` },
     {

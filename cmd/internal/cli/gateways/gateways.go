@@ -143,7 +143,13 @@ func printGateways(c *cobra.Command, found []fleet.Gateway) error {
 	for _, g := range found {
 		t.Row(cells(g)...)
 	}
-	return t.Flush()
+	err := t.Flush()
+	for _, g := range found {
+		if g.Servers != nil && err == nil {
+			_, err = fmt.Fprintln(c.OutOrStdout(), fleet.Plain(g.Name+" is replicated: "+g.Servers.String()))
+		}
+	}
+	return err
 }
 
 func cells(g fleet.Gateway) []string {

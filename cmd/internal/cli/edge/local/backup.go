@@ -189,6 +189,10 @@ func openStore(c *cobra.Command, usage Usage, load func() (gateway.Config, error
 	if err != nil {
 		return config, nil, err
 	}
+	if config.Replicated {
+		return config, nil, errors.New("a replicated gateway keeps its data in the cluster, and has no backups of its " +
+			"own: to replace a server, start another one with the same configuration")
+	}
 	store, err := objstore.Open(vfs.OS, location, os.Getenv)
 	if err != nil {
 		return config, nil, usage(c, err)

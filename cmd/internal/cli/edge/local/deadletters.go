@@ -160,7 +160,7 @@ func openQueue(load func() (gateway.Config, error)) (*deadletter.Queue, string, 
 		return nil, "", err
 	}
 	o := deadletter.Options{
-		Dir: filepath.Join(config.DataDir, "uplink"), Topic: config.Uplink.DeadLetter,
+		Dir: filepath.Join(config.StateDir(), "uplink"), Topic: config.Uplink.DeadLetter,
 		Reserved: config.InternalTopics(), Brokers: config.Uplink.Core,
 	}
 	if len(o.Brokers) > 0 {

@@ -70,12 +70,14 @@ func (d *deviceFlags) withFleet(c *cobra.Command) {
 
 // store returns the device store that the command line selects.
 func (d *deviceFlags) store(c *cobra.Command) (gateway.Config, deviceStore, error) {
-	if !d.fleet {
-		return d.open(c)
-	}
 	config, err := d.config(c)
 	if err != nil {
 		return config, nil, err
+	}
+	d.fleet = d.fleet || config.Replicated // a device on one server's disk would be unknown after a failover
+	if !d.fleet {
+		store, err := d.ownStore(c, config)
+		return config, store, err
 	}
 	if len(config.Uplink.Core) == 0 {
 		return config, nil, d.usage(c, errors.New("--fleet requires the cluster's address: set --core or uplink.core"))
@@ -98,10 +100,18 @@ func (d *deviceFlags) config(c *cobra.Command) (gateway.Config, error) {
 // open returns the gateway's device store.
 func (d *deviceFlags) open(c *cobra.Command) (gateway.Config, device.Store, error) {
 	config, err := d.config(c)
-	if err == nil && !hasStarted(config.DataDir) {
+	if err != nil {
+		return config, device.Store{}, err
+	}
+	store, err := d.ownStore(c, config)
+	return config, store, err
+}
+
+func (d *deviceFlags) ownStore(c *cobra.Command, config gateway.Config) (store device.Store, err error) {
+	if !hasStarted(config.StateDir()) {
 		err = d.beforeFirstStart(c, config.DataDir)
 	}
-	return config, device.StoreIn(config.DataDir), err
+	return device.StoreIn(config.DataDir), err
 }
 
 // beforeFirstStart accepts a data directory in which no gateway has run, unless the path may be a mistake: it must come
