@@ -56,8 +56,10 @@ func (f *fault) failingDisk() {
 
 // replaceDisk brings the scapegoat back with an empty disk, as `sluice core --replace` does.
 func (f *fault) replaceDisk() {
-	m := f.scapegoat
-	f.target = m
+	if !f.replicated.has(f.target) {
+		f.target = f.scapegoat
+	}
+	m := f.target
 	f.logf("%s gets an empty disk", m.name)
 	defer m.holdDown()()
 	m.cutPower()

@@ -36,10 +36,7 @@ func (w *world) cut(from, to []*simnet.Host, bothWays bool) (heal func()) {
 
 // isolate cuts the target off from all other hosts.
 func (f *fault) isolate() {
-	all := slices.Concat(hostsOf(f.nodes...), f.clients)
-	if f.gateway != nil {
-		all = append(all, f.gateway.host)
-	}
+	all := slices.Concat(hostsOf(f.nodes...), f.clients, f.gatewayHosts())
 	defer f.cut(hostsOf(f.target), all, true)()
 	f.hold()
 }
@@ -90,10 +87,7 @@ func (f *fault) split() {
 
 // cutClients loses the target's responses to clients and to the gateway, or their requests too.
 func (f *fault) cutClients() {
-	clients := slices.Clone(f.clients)
-	if f.gateway != nil {
-		clients = append(clients, f.gateway.host)
-	}
+	clients := slices.Concat(f.clients, f.gatewayHosts())
 	defer f.cut(hostsOf(f.target), clients, f.chance(0.3))()
 	f.sleep(f.duration)
 }

@@ -14,11 +14,15 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/gateway"
+	"sluice/cmd/internal/sim/simnet"
 	"sluice/core/vfs"
 	"sluice/edge/clock"
 )
 
 const mqttPort, gatewayHTTPPort = 1883, 8080
+
+// These are of the gateway that workloads share.
+const sharedName, sharedIP = "gateway", "10.2.0.1"
 
 // gatewayMachine runs a gateway. Its directory has its name, and exists twice: on the simulated disk, and in the
 // working directory for the bbolt files.
@@ -43,15 +47,31 @@ func (g *gatewayMachine) Describe(r *fleet.Report) {
 // useGateway adds the gateway that workloads share, unless the run has it. They call it in their constructors.
 func (w *world) useGateway() *gatewayMachine {
 	if w.gateway == nil {
-		w.gateway = w.newGateway("gateway", "10.2.0.1", func(c *gateway.Config) {
-			for _, l := range w.workloads {
-				if l, ok := l.(interface{ configureGateway(*gateway.Config, string) }); ok {
-					l.configureGateway(c, w.gateway.host.IP())
-				}
-			}
-		})
+		w.gateway = w.newGateway(sharedName, sharedIP, func(c *gateway.Config) { w.configureGateway(c, sharedIP) })
 	}
 	return w.gateway
+}
+
+// configureGateway lets the workloads configure the shared gateway, or one of its servers.
+func (w *world) configureGateway(c *gateway.Config, ip string) {
+	for _, l := range w.workloads {
+		if l, ok := l.(interface{ configureGateway(*gateway.Config, string) }); ok {
+			l.configureGateway(c, ip)
+		}
+	}
+}
+
+// gatewayHosts returns the hosts of the shared gateway.
+func (w *world) gatewayHosts() (hosts []*simnet.Host) {
+	if w.gateway != nil {
+		hosts = append(hosts, w.gateway.host)
+	}
+	if w.replicated != nil {
+		for _, s := range w.replicated.servers {
+			hosts = append(hosts, s.host)
+		}
+	}
+	return hosts
 }
 
 // newGateway returns a gateway that calls configure before each start.

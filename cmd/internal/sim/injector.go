@@ -127,6 +127,9 @@ func (in *injector) measure(k faultKind) {
 }
 
 func (in *injector) chooseDuration() time.Duration {
+	if in.replicated != nil && in.chance(0.5) {
+		return in.between(in.settings.faultMax/3, in.settings.faultMax)
+	}
 	return in.scaled(in.settings.faultMax/30, in.settings.faultMax)
 }
 
@@ -142,7 +145,10 @@ func (in *injector) begin(k faultKind, target *machine, duration time.Duration) 
 
 // chooseTarget prefers machines on which a fault meets a recovery or a change of leaders.
 func (in *injector) chooseTarget() *machine {
-	if in.gateway != nil && in.chance(0.25) {
+	if in.replicated != nil && in.chance(0.55) {
+		return in.replicated.target()
+	}
+	if in.replicated == nil && in.gateway != nil && in.chance(0.25) {
 		return in.gateway.machine
 	}
 	youngest := slices.MaxFunc(in.nodes, func(a, b *machine) int { return a.started.Compare(b.started) })

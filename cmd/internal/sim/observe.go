@@ -41,7 +41,7 @@ var alarms = []string{
 	"partition missed a transaction marker", "partition rejected a transaction marker",
 	"leader's log conflicts with this replica", "segment files are missing on all replicas",
 	"all replicas of a shard are empty", "corrupt segment has no intact replica",
-	"tiered objects are shared",
+	"tiered objects are shared", "the core has lost records of the gateway's topic",
 }
 
 // damageAlarms begin messages that are justified only on a disk that the simulator has corrupted or replaced.
@@ -59,6 +59,9 @@ func (w *world) observe(e event) {
 		w.spring(path, e.m)
 	}
 	if path, ok := sitePaths[e.message]; ok {
+		w.count(path)
+	}
+	if path, ok := replicaPaths[e.message]; ok {
 		w.count(path)
 	}
 	if e.message == "election won" {

@@ -73,6 +73,9 @@ func checkScenario(s report.Scenario) error {
 			return errors.New("-site has one node, and cannot be combined with -drill, -serial or -nodes")
 		}
 	}
+	if s.Replicated && (s.Drill || s.Serial || s.Site || s.Fleet || s.Nodes == 1 || s.Nodes == 2) {
+		return errors.New("-replicated needs three nodes, and cannot be combined with -drill, -serial, -site or -fleet")
+	}
 	var faultNames []string
 	for _, k := range faults {
 		faultNames = append(faultNames, k.name)
@@ -180,12 +183,18 @@ func (w *world) setUp() {
 	if w.gateway != nil {
 		w.gateway.start()
 	}
+	if w.replicated != nil {
+		w.replicated.start()
+	}
 	w.requireHealthy(ctx)
 }
 
 func (w *world) verify(ctx context.Context) {
 	w.logf("PHASE verify")
 	w.forAllWorkloads(ctx, "verify", workload.verify)
+	if w.replicated != nil {
+		w.replicated.stop()
+	}
 	if w.requireHealthy(ctx); !w.failed() {
 		w.compareReplicas(ctx)
 	}

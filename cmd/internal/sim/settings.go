@@ -46,6 +46,10 @@ func (w *world) chooseSettings() settings {
 	if w.scenario.Fleet { // a run has dozens of trials, which must be cheap
 		s.nodes, s.checkpointBytes, s.segmentBytes = max(w.scenario.Nodes, 1), 0, 1<<20
 	}
+	if w.scenario.Replicated { // a standby takes over after four seconds, and the active server gives up after ten
+		s.nodes, s.faults, s.faultGap = max(s.nodes, 3), 14, 2*s.faultGap+time.Second
+		s.faultMax = pick(w, 8*time.Second, 16*time.Second)
+	}
 	s.replicas = min(s.nodes, 3)
 	if s.nodes >= 5 && w.chance(0.5) {
 		s.replicas = 5

@@ -47,6 +47,14 @@ func (w *world) chooseWorkloads() {
 	w.probe = newProbe(w)
 	w.workloads, w.result.Workloads = []workload{w.probe}, []string{"probe"}
 	only := report.Names(w.scenario.Workloads)
+	if w.scenario.Replicated {
+		w.replicated = w.newReplicatedGateway(sharedName, sharedIP)
+		w.gateway = w.replicated.balancer
+		w.workloads, w.result.Workloads = append(w.workloads, w.replicated), append(w.result.Workloads, "replicated")
+		if len(only) == 0 {
+			only = replicatedWorkloads
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(workloadKinds)) {
 		if k := workloadKinds[name]; slices.Contains(only, name) || len(only) == 0 && w.chance(k.share) {
 			w.workloads, w.result.Workloads = append(w.workloads, k.new(w)), append(w.result.Workloads, name)

@@ -45,10 +45,14 @@ func newCommands(w *world) workload {
 	return &commands{w: w, gateway: w.useGateway(), received: map[string]bool{}}
 }
 
-func (c *commands) configureGateway(g *gateway.Config, _ string) {
+func (c *commands) configureGateway(g *gateway.Config, ip string) {
 	g.Commands.Enabled, g.Commands.Poll, g.Commands.QueueLimit = true, 2*time.Second, 8
 	g.Presence.Heartbeat, g.Presence.Grace = 5*time.Second, 500*time.Millisecond
-	g.UseNetwork(tappedNetwork{c.gateway.host, c})
+	for _, host := range c.w.gatewayHosts() {
+		if host.IP() == ip {
+			g.UseNetwork(tappedNetwork{host, c})
+		}
+	}
 }
 
 func (c *commands) topic() string { return systopic.CommandsOf(c.gateway.name) }

@@ -31,6 +31,8 @@ type world struct {
 	delays   []*delay
 	operator *operator
 
+	replicated *replicatedGateway // with -replicated; gateway is then its load balancer
+
 	// With the workload "tiering", the nodes have a bucket, and topics get these settings unless they are compacted.
 	tierBucket  *bucket
 	tierConfigs map[string]string

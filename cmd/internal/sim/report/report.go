@@ -25,6 +25,8 @@ type Scenario struct {
 	// Fleet cuts power or links at every step of one procedure of a gateway, such as joining or an update.
 	Fleet bool
 	Every int // Fleet cuts only every n-th step; 0 for as many as fit into memory
+	// Replicated makes the gateway three servers behind a load balancer, and aims most faults at them.
+	Replicated bool
 }
 
 // Flags registers the fields as command-line flags.
@@ -36,6 +38,7 @@ func (s *Scenario) Flags(f *flag.FlagSet) {
 	f.BoolVar(&s.Drill, "drill", s.Drill, "run a disaster drill: lose disks, and follow the advice of sluice doctor")
 	f.BoolVar(&s.Site, "site", s.Site, "run a site: bridges and gateways around one node")
 	f.BoolVar(&s.Fleet, "fleet", s.Fleet, "cut power or links at every step of joining, renewal, a download or an update")
+	f.BoolVar(&s.Replicated, "replicated", s.Replicated, "run a replicated gateway: three servers and a load balancer")
 	f.IntVar(&s.Every, "every", s.Every, "with -fleet, cut only at every n-th step")
 }
 
@@ -61,6 +64,9 @@ func (s Scenario) Args() (args []string) {
 	}
 	if s.Fleet {
 		args = append(args, "-fleet")
+	}
+	if s.Replicated {
+		args = append(args, "-replicated")
 	}
 	if s.Every != 0 {
 		args = append(args, "-every="+strconv.Itoa(s.Every))

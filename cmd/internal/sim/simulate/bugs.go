@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"sluice/cmd/internal/sim/report"
@@ -14,8 +15,8 @@ import (
 // bugsDir has one patch for each known bug. Its text may have a line "Directed: FLAGS" with a scenario for the bug.
 const bugsDir = "cmd/internal/sim/bugs"
 
-// These begin the names of the bugs that only their directed scenario can find, because it is a site or a fleet.
-const sitePrefix, fleetPrefix = "site-", "fleet-"
+// These begin the names of the bugs that only their directed scenario can find.
+var directedPrefixes = []string{"site-", "fleet-", "replicated-"}
 
 // searchBugs reports after how many seeds the search finds each bug.
 func searchBugs(ctx context.Context, o options, dir string) error {
@@ -37,7 +38,7 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 			return err
 		}
 		found := false
-		if !strings.HasPrefix(name, sitePrefix) && !strings.HasPrefix(name, fleetPrefix) {
+		if !slices.ContainsFunc(directedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			found, err = o.searchBug(ctx, name, "random search")
 		}
 		if err == nil && !found {
