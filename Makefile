@@ -49,7 +49,7 @@ help:
 run: bin/sluice ## Run a core node, a gateway, the dashboard and simulated devices (data in .data/dev)
 	@exec bin/sluice dev --data .data/dev
 
-cluster: bin/sluice ## Run three core nodes and a gateway as separate processes (data in DATA=.data/cluster)
+cluster: bin/sluice ## Run three core nodes and a gateway as processes (data in DATA=.data/cluster; REPLICATED=1)
 	@exec deploy/cluster.sh "$(DATA)"
 
 ##@ Build and install
@@ -280,6 +280,9 @@ schema-registry: bin/sluice ## Test the schema registry with four clients, in Av
 
 commands: bin/sluice ## Send commands with kcat to Paho, MQTT.js, mosquitto_sub and curl as devices
 	@exec loadtest/commands/run.sh
+
+replicated: bin/sluice ## Kill, pause and wipe a replicated gateway's servers and nodes under Paho and Mosquitto clients
+	@exec loadtest/replicated/run.sh
 
 shadows: bin/sluice ## Set desired values for the shadow client of AWS's Python SDK
 	@exec loadtest/commands/shadows.sh

@@ -4,6 +4,8 @@
 # Ports: Kafka 9092 9192 9292, node-to-node 9093 9193 9293, core HTTP 9644 9744 9844, MQTT 1883, WebSocket 8083, edge HTTP 8080;
 # OFFSET=n moves them all by n. DATA/core-N.pid and DATA/edge.pid hold the processes' ids, DATA/core-N.sh and DATA/edge.sh start
 # one of them again, DATA/*.log is what they said. A child that dies is left dead.
+# REPLICATED=1 runs a replicated gateway instead: edge-1 to edge-3 on 127.0.0.11 to 127.0.0.13, behind HAProxy (balancer)
+# with the configuration of docs/devices/replicated.md.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 mkdir -p "${1:-.data/cluster}"
@@ -17,6 +19,12 @@ kafka() { echo "127.0.0.1:$((9092 + offset + 100 * ($1 - 1)))"; }
 node() { echo "127.0.0.1:$((9093 + offset + 100 * ($1 - 1)))"; }
 http() { echo "127.0.0.1:$((9644 + offset + 100 * ($1 - 1)))"; }
 mqtt=127.0.0.1:$((1883 + offset)) websocket=127.0.0.1:$((8083 + offset)) edge_http=127.0.0.1:$((8080 + offset))
+
+gateways=(edge)
+if [ -n "${REPLICATED:-}" ]; then
+  gateways=(edge-1 edge-2 edge-3 balancer)
+  haproxy=$(PATH=$PATH:/usr/sbin command -v haproxy) || { echo "cluster: REPLICATED=1 needs haproxy: install it" >&2; exit 1; }
+fi
 
 others() { local n out=; for n in 1 2 3; do [ "$n" = "$1" ] || out+="${out:+,}$(node "$n")"; done; echo "$out"; }
 
@@ -33,6 +41,24 @@ write_start() {  # NAME COMMAND...: a script that becomes that process
 write_core() {
   write_start "core-$1" "$bin/sluice" core --id "$1" --data "$data/core-$1" --kafka "$(kafka "$1")" --node "$(node "$1")" --http "$(http "$1")" --rack "rack$1"
   sed -i "3i : \"\${JOIN=--join $(others "$1")}\"" "$data/core-$1.sh"
+}
+
+write_edge() {  # NAME HOST FLAGS...
+  local name=$1 host=$2; shift 2
+  write_start "$name" "$bin/sluice" edge --data "$data/$name" --mqtt "$host:${mqtt#*:}" --websocket "$host:${websocket#*:}" \
+    --http "$host:${edge_http#*:}" --core "$(kafka 1),$(kafka 2),$(kafka 3)" "$@"
+}
+
+write_replicated() {
+  local n manual
+  printf 'name: edge\nreplicated: true\n' >"$data/edge.yaml"
+  for n in 1 2 3; do write_edge "edge-$n" "127.0.0.1$n" -c "$data/edge.yaml"; done
+  # shellcheck disable=SC2016
+  manual=$(sed -n '/^```haproxy/,/^```$/{/^```/!p}' "$here/docs/devices/replicated.md")
+  { echo "$manual"; sed -n '/^listen mqtt/,/^$/{s/mqtt/websocket/;s/1883/8083/;p}' <<<"$manual"; } |
+    sed -e 's/10\.0\.8\.10:/127.0.0.1:/; s/10\.0\.8\./127.0.0./' \
+      -e "s/:1883$/:${mqtt#*:}/; s/:8083$/:${websocket#*:}/; s/\b8080\b/${edge_http#*:}/" >"$data/balancer.cfg"
+  write_start balancer "$haproxy" -db -f "$data/balancer.cfg"
 }
 
 get_ok() {  # HOST:PORT PATH: does it answer 200?
@@ -58,7 +84,7 @@ wait_ready() {  # NAME HOST:PORT
 # The pid file may be old and its number another program's by now: only a process that names its own data counts, or the script that is about to become it.
 alive() {
   local pid; pid=$(cat "$data/$1.pid" 2>/dev/null) || return 1
-  [ -n "$pid" ] && { tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null | grep -qF -e "--data $data/$1 " -e "$data/$1.sh "
+  [ -n "$pid" ] && { tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null | grep -qF -e "--data $data/$1 " -e "$data/$1.sh " -e "$data/$1.cfg "
 }
 # A process whose first thread has ended may have others that still hold its files, among them the lock on its data.
 running() {  # PID
@@ -70,7 +96,7 @@ tell() { if alive "$2"; then kill -"$1" "$(cat "$data/$2.pid")" 2>/dev/null || t
 stop_all() {
   local name deadline
   local -A pids
-  for name in edge core-1 core-2 core-3; do if alive "$name"; then pids[$name]=$(cat "$data/$name.pid"); fi; tell CONT "$name"; tell TERM "$name"; done
+  for name in "${gateways[@]}" core-1 core-2 core-3; do if alive "$name"; then pids[$name]=$(cat "$data/$name.pid"); fi; tell CONT "$name"; tell TERM "$name"; done
   deadline=$((SECONDS + stop_within_s))
   for name in "${!pids[@]}"; do
     while running "${pids[$name]}" && [ "$SECONDS" -lt "$deadline" ]; do sleep 0.05; done
@@ -82,8 +108,8 @@ trap 'stopping=yes' INT TERM HUP
 trap stop_all EXIT
 
 for n in 1 2 3; do write_core "$n"; done
-write_start edge "$bin/sluice" edge --data "$data/edge" --mqtt "$mqtt" --websocket "$websocket" --http "$edge_http" --core "$(kafka 1),$(kafka 2),$(kafka 3)"
-for name in core-1 core-2 core-3 edge; do
+if [ -n "${REPLICATED:-}" ]; then write_replicated; else write_edge edge 127.0.0.1; fi
+for name in core-1 core-2 core-3 "${gateways[@]}"; do
   if alive "$name"; then echo "cluster: $name is already running in this data directory (pid $(cat "$data/$name.pid"))" >&2; trap - EXIT; exit 1; fi
   rm -f "$data/$name.pid"
 done
@@ -93,9 +119,11 @@ for n in 1 2 3; do
   until [ -s "$data/core-$n.pid" ] || [ -n "$stopping" ]; do sleep 0.02; done
   wait_ready "core-$n" "$(http "$n")" || exit 1
 done
-setsid "$data/edge.sh" &
-until [ -s "$data/edge.pid" ] || [ -n "$stopping" ]; do sleep 0.02; done
-wait_ready edge "$edge_http" || exit 1
+for name in "${gateways[@]}"; do
+  setsid "$data/$name.sh" &
+  until [ -s "$data/$name.pid" ] || [ -n "$stopping" ]; do sleep 0.02; done
+done
+wait_ready "${gateways[-1]}" "$edge_http" || exit 1
 echo "sluice cluster: Kafka $(kafka 1),$(kafka 2),$(kafka 3)  core HTTP http://$(http 1)  MQTT $mqtt  WebSocket ws://$websocket/mqtt  edge HTTP http://$edge_http  data $data"
 while [ -z "$stopping" ]; do sleep 3600 & wait $! 2>/dev/null || true; done
 kill $! 2>/dev/null || true

@@ -38,6 +38,8 @@ renders --values .ci/chart/clients.yaml --set bridge.storage=null,bridge.secret=
 renders --set backup.location=s3://backups/city,bridge=null
 renders --set backup.location=s3://backups/city,backup.secret=store,bridge.enabled=true,tls.secret=certificates
 renders --set networkPolicy.enabled=true
+renders --set gateway.enabled=true,gateway.users=users,gateway.replicated=true,gateway.replicas=3
+refuses gateway.replicated --set gateway.enabled=true,gateway.users=users,gateway.replicated=true
 renders --set networkPolicy.enabled=true,outside.type=NodePort --set-json 'networkPolicy.clients=[{"namespaceSelector":{}}]' --set-json 'networkPolicy.operators=[{"podSelector":{"matchLabels":{"app":"prometheus"}}}]'
 renders --set replicas=1,storage.class=fast,pod.nodeSelector.disk=ssd,outside.type=LoadBalancer --set 'outside.advertise=core-$(POD_INDEX).city.example:9094'
 refuses /outside/advertise --set outside.type=LoadBalancer

@@ -47,6 +47,9 @@ gateway:
   enabled: false
   # Several replicas form a pool, so that a device stays one device when it reconnects to another pod.
   replicas: 1
+  # Make the replicas one replicated gateway, named after the release. Only its active pod is ready, and an upgrade takes
+  # effect when you delete the pods. See docs/devices/replicated.md.
+  replicated: false
   # The volume must hold all messages that arrive while the core nodes are unavailable.
   storage: {size: 5Gi, class: ""}
   resources:

@@ -23,6 +23,8 @@ const (
 
 	// With --local, each further node adds nodePortStep to its ports, and each further gateway adds 1.
 	nodePortStep = 100
+	// With --local, a replicated gateway has this many servers, and each further one adds serverPortStep.
+	replicatedServers, serverPortStep = 3, 20
 )
 
 const usersTemplate = "# The password of the user \"device\" is in device.password.\n" +
@@ -128,14 +130,18 @@ func (g *generator) coreConfig(i int) []byte {
 	})
 }
 
-func (g *generator) edgeConfig(name string, index int) []byte {
+func (g *generator) edgeConfig(name string, index, server int) []byte {
 	dir, public, offset := gatewayPrefix+name, "0.0.0.0", 0
 	if g.local {
-		public, offset = "127.0.0.1", index
+		public, offset = "127.0.0.1", index+server*serverPortStep
+	}
+	data := g.dataDir(dir, "sluice-edge")
+	if server > 0 {
+		data += "-" + strconv.Itoa(server+1)
 	}
 	at := func(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port+offset)) }
 	values := map[string]any{
-		"Name": name, "Data": g.dataDir(dir, "sluice-edge"), "DeadLetter": systopic.DeadLetterOf(name),
+		"Name": name, "Data": data, "DeadLetter": systopic.DeadLetterOf(name), "Replicated": g.replicated,
 		"MQTT": at("127.0.0.1", 1883), "MQTTS": at(public, 8883), "HTTP": at("127.0.0.1", 8080), "HTTPS": at(public, 8443),
 	}
 	if !g.legacy {

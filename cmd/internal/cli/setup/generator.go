@@ -46,6 +46,7 @@ type generator struct {
 	absDir      string
 	newNodes    []string // hosts; empty if the existing nodes are to be used
 	gateways    []gatewayHost
+	replicated  bool // of those gateways
 	senders     []string
 	bridgeHost  string
 	bridgeSends bool // commands to devices
@@ -145,7 +146,10 @@ func (g *generator) writeGateway(gateway gatewayHost) {
 	dir, index := gatewayPrefix+gateway.name, len(g.subdirs(gatewayPrefix))
 	hosts := slices.Concat([]string{cmp.Or(gateway.host, gateway.name)}, loopback)
 	g.writeClient(dir, gateway.name, acl.RoleGateway, hosts...)
-	g.write(filepath.Join(dir, "edge.yaml"), g.edgeConfig(gateway.name, index))
+	g.write(filepath.Join(dir, "edge.yaml"), g.edgeConfig(gateway.name, index, 0))
+	for server := 1; g.replicated && g.local && server < replicatedServers; server++ {
+		g.write(filepath.Join(dir, fmt.Sprintf("edge-%d.yaml", server+1)), g.edgeConfig(gateway.name, index, server))
+	}
 	if g.exists(filepath.Join(dir, "users.yaml")) {
 		return
 	}

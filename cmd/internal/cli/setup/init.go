@@ -53,6 +53,9 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&nodes, "nodes", nil, "host names or IP addresses of all brokers, ordered by node id")
 	f.StringSliceVar(&gateways, "gateways", nil,
 		"gateways to generate certificates and configuration for, each as NAME or NAME=HOST")
+	f.BoolVar(&g.replicated, "replicated", false,
+		"make the gateways in --gateways replicated: copy each one's subdirectory to two or three servers, "+
+			"and give their load balancer as HOST")
 	f.StringSliceVar(&g.senders, "senders", nil,
 		"names of applications or people that may send commands to devices; each gets a certificate and a profile")
 	f.StringVar(&g.bridgeHost, "bridge", "",
@@ -120,6 +123,9 @@ func (g *generator) configure(nodes, gateways []string) (err error) {
 		if !isHost(host) {
 			return fmt.Errorf("--nodes %q: must be a host name or an IP address, without a port", host)
 		}
+	}
+	if g.replicated && (len(gateways) == 0 || max(len(nodes), len(g.subdirs(nodePrefix))) < replicatedServers) {
+		return errors.New("--replicated requires --gateways and a cluster of at least three nodes")
 	}
 	g.newNodes = nodes
 	for _, item := range gateways {
@@ -252,6 +258,10 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	fmt.Fprintf(&text, "Keep %s in a safe place: its keys give full access to the cluster.\n", g.path(authorityDir))
 	if len(g.newNodes) > 0 {
 		fmt.Fprintf(&text, "To administer the cluster, run: sluice profile import %s\n", g.path(personDir, profilesFile))
+	}
+	if g.replicated {
+		text.WriteString("Run each replicated gateway on two or three servers behind a load balancer: " +
+			"see docs/devices/replicated.md.\n")
 	}
 	if g.legacy {
 		text.WriteString("An earlier release created this directory, so its certificates have no roles (predefined " +

@@ -4,7 +4,12 @@
   "mqtt" (dict "listen" ":1883" "webSocket" (dict "listen" ":8083"))
   "http" (dict "listen" ":8080")
   "uplink" (dict "core" (splitList "," (include "sluice.first" (list . 9092)))) }}
-{{- if gt (int .Values.gateway.replicas) 1 }}
+{{- if .Values.gateway.replicated }}
+{{- if or (lt (int .Values.replicas) 3) (lt (int .Values.gateway.replicas) 2) }}
+{{- fail "gateway.replicated: requires replicas of at least 3 and gateway.replicas of at least 2" }}
+{{- end }}
+{{- $config = merge $config (dict "replicated" true "name" .Release.Name) }}
+{{- else if gt (int .Values.gateway.replicas) 1 }}
 {{- $_ := set $config "pool" (printf "%s.%s" .Release.Name .Release.Namespace | trunc 100) }}
 {{- end }}
 {{- if .Values.tls.secret }}{{ $_ := set $config.uplink "tls" (dict "ca" "/etc/sluice/tls/ca.crt") }}{{ end }}

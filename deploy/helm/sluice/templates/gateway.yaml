@@ -9,6 +9,9 @@ spec:
   replicas: {{ .Values.gateway.replicas }}
   serviceName: {{ .Release.Name }}-gateway
   podManagementPolicy: Parallel
+  {{- if .Values.gateway.replicated }}
+  updateStrategy: {type: OnDelete} # a rolling update would wait forever for a standby to become ready
+  {{- end }}
   selector:
     matchLabels: {{- include "sluice.selector" (list . "gateway") | nindent 6 }}
   template:
@@ -18,7 +21,13 @@ spec:
         checksum/config: {{ include (print $.Template.BasePath "/gateway-config.yaml") . | sha256sum }}
     spec:
       {{- /* The time is that of deploy/package/sluice-edge.service. */}}
-      {{- include "sluice.pod" (list (dict "terminationGracePeriodSeconds" 240) .Values.gateway.pod) | nindent 6 }}
+      {{- $pod := dict "terminationGracePeriodSeconds" 240 }}
+      {{- if .Values.gateway.replicated }}
+      {{- $own := dict "matchLabels" (include "sluice.selector" (list . "gateway") | fromYaml) }}
+      {{- $_ := set $pod "topologySpreadConstraints" (list (dict "maxSkew" 1 "topologyKey" "kubernetes.io/hostname"
+        "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $own)) }}
+      {{- end }}
+      {{- include "sluice.pod" (list $pod .Values.gateway.pod) | nindent 6 }}
       containers:
         - name: gateway
           image: {{ .Values.image | quote }}
@@ -42,9 +51,16 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
           readinessProbe:
+            {{- if .Values.gateway.replicated }}
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
+            {{- else }}
             httpGet: {path: /healthz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
+            {{- end }}
           resources: {{- toYaml .Values.gateway.resources | nindent 12 }}
           securityContext: {{- include "sluice.containerSecurity" . | nindent 12 }}
           volumeMounts:
