@@ -51,7 +51,7 @@ write_edge() {  # NAME HOST FLAGS...
 
 write_replicated() {
   local n manual
-  printf 'name: edge\nreplicated: true\n' >"$data/edge.yaml"
+  printf 'name: edge\nreplicated: true\nallowAnonymous: true\nproxyProtocol: {from: [127.0.0.10]}\n' >"$data/edge.yaml"
   for n in 1 2 3; do write_edge "edge-$n" "127.0.0.1$n" -c "$data/edge.yaml"; done
   # shellcheck disable=SC2016
   manual=$(sed -n '/^```haproxy/,/^```$/{/^```/!p}' "$here/docs/devices/replicated.md")

@@ -110,7 +110,8 @@ func (s *Server) Await(ctx context.Context) error {
 	for {
 		before := s.replica.last
 		err := s.catchUp(ctx)
-		if silence += pollInterval; s.replica.last != before {
+		silence += pollInterval
+		if s.replica.last != before {
 			silence = 0
 		}
 		delay := pollInterval

@@ -58,7 +58,8 @@ func TestReplacedServerCompletesNoSync(t *testing.T) {
 				if err := <-result; !errors.Is(err, ErrDeposed) || !strings.Contains(err.Error(), errReplaced.Error()) {
 					t.Fatalf("the replaced server's sync returned %v", err)
 				}
-				if <-a.done; !errors.Is(a.err, ErrDeposed) {
+				<-a.done
+				if !errors.Is(a.err, ErrDeposed) {
 					t.Errorf("Lead returned %v", a.err)
 				}
 				check(write(second, "other", "still active"))

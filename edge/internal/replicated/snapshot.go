@@ -74,7 +74,8 @@ func (f *files) size() (total int64) {
 func (f *files) snapshot() (offset int64, err error) {
 	var entries []entry
 	if err := f.modify(func() (err error) {
-		if entries, err = f.walkLocked("."); err != nil {
+		entries, err = f.walkLocked(".")
+		if err != nil {
 			return f.failLocked(fmt.Errorf("list the replica: %w", err))
 		}
 		f.beginFrameLocked(kindSnapshot)
