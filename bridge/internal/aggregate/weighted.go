@@ -2,6 +2,9 @@ package aggregate
 
 import "math"
 
+// cancelled is the share of a term below which a difference is only a rounding error.
+const cancelled = 1e-9
+
 // WeightedSum combines the points of places into those of a calculated measure. An interval has a value only if each
 // term has one, and its coverage is the lowest of theirs.
 type WeightedSum struct {
@@ -37,10 +40,13 @@ func (s *WeightedSum) Add(weight float64, term []Point) {
 			continue
 		}
 		p := &term[0]
+		value := weight * p.Mean * float64(p.Devices)
 		if s.Consumption {
-			sum.Mean += weight * p.Consumption
-		} else {
-			sum.Mean += weight * p.Mean * float64(p.Devices)
+			value = weight * p.Consumption
+		}
+		sum.Mean += value
+		if math.Abs(sum.Mean) < cancelled*math.Abs(value) {
+			sum.Mean = 0
 		}
 		sum.Coverage = min(sum.Coverage, p.Coverage)
 		sum.Count += p.Count

@@ -21,3 +21,12 @@ func TestWeightedSumNeedsEveryTerm(t *testing.T) {
 		t.Errorf("with a term without devices: %+v", got)
 	}
 }
+
+func TestBalancedTermsGiveZero(t *testing.T) {
+	sum := WeightedSum{Consumption: true}
+	sum.Add(1, []Point{{End: hourMs, Consumption: 0.3}})
+	sum.Add(-3, []Point{{End: hourMs, Consumption: 0.1}})
+	if got := sum.Points("m3", hourMs)[0].Consumption; got != 0 {
+		t.Errorf("the balance is %v", got)
+	}
+}
