@@ -62,6 +62,8 @@ type Batch struct {
 	// Identifiers are the fields that may tell devices apart, but name none, if Input.Identifiers is set. Their text is
 	// valid as long as the message is.
 	Identifiers []Identifier
+	// Dated is set if the message supplies a time, which may equal that of its record.
+	Dated bool
 	// LocalTime is the first time without an offset that was taken to be the present, or 0.
 	LocalTime int64
 	// Filter selects the measures to keep. The others are dropped without a warning. It may be nil.

@@ -23,7 +23,7 @@ func setRow(row *sorted.Row, r *feed.Record, one *payload.Reading) {
 	case isImport(r):
 		row.SetInt(sorted.ColOrigin, sorted.OriginImport)
 	case one.Window != nil: // a late reading adds a second window with the same start, which replaces nothing
-	case one.Time != r.Message.Arrival().UnixMilli():
+	case r.Result.Dated || one.Time != r.Message.Arrival().UnixMilli():
 		row.SetInt(sorted.ColOrigin, sorted.OriginDevice)
 	}
 }

@@ -26,6 +26,21 @@ func TestLastReadingOfATimeCounts(t *testing.T) {
 	})
 }
 
+func TestProducerMayDateItsRecordLikeItsReading(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r, at := newRig(t, newTopic(), Options{}), ago(2)
+		for _, value := range []int{850, 20} {
+			r.topic.add("json", fmt.Sprintf(`{"ts":%d,"m":%d}`, at.UnixMilli(), value), at)
+			r.topic.add("line", fmt.Sprintf(`m value=%d %d`, value, at.UnixNano()), at)
+			r.topic.add("pulses", fmt.Sprintf(`{"m":%d}`, value), at)
+			r.topic.add("senml", fmt.Sprintf(`[{"n":"m","t":%d,"v":%d}]`, at.Unix(), value), at)
+		}
+		r.save()
+		r.expectReadings(line("json", "m", at, 20), line("line", "m", at, 20), line("pulses", "m", at, 850),
+			line("pulses", "m", at, 20), line("senml", "m", at, 20))
+	})
+}
+
 func TestWhichReadingsReplaceOthers(t *testing.T) {
 	const arrival, device, imported = 0, sorted.OriginDevice, sorted.OriginImport
 	for name, c := range map[string]struct {

@@ -152,6 +152,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 	} else if correction != nil {
 		r.Time = in.Time
 	}
+	out.Dated = in.Header(payload.HeaderGateway) == nil // a gateway also writes the time of arrival
 	lat, hasLat := doc.Lookup("lat").Float()
 	if lon, hasLon := doc.Lookup("lon").Float(); hasLat && hasLon {
 		r.Position = payload.NewPosition(lat, lon)

@@ -94,6 +94,7 @@ func (w *walker) simultaneous(n *payload.Node, named bool) bool {
 // timedNode adds one sample whose time is given outside it.
 func (w *walker) timedNode(n *payload.Node, s scope, at time.Time) {
 	s.SetTime(at)
+	w.out.Dated = true
 	s.top, s.element, s.timed = n.Shape == payload.Object, true, true
 	w.node(n, s)
 }

@@ -93,6 +93,7 @@ func (Format) Decode(in *payload.Input, out *payload.Batch) error {
 			if r.SetTime(at); err != nil {
 				out.Warn("line %d: %v; the Kafka record's timestamp is used", p.line, err)
 			}
+			out.Dated = out.Dated || err == nil && p.timestamp != ""
 		}
 		for _, f := range p.fields {
 			prefix := s.prefix

@@ -115,6 +115,7 @@ func (e *entry) timeOf(in *payload.Input, out *payload.Batch) time.Time {
 		out.Warn("SenML record %d: %v; the Kafka record's timestamp is used", e.index, err)
 		return recorded
 	}
+	out.Dated = out.Dated || e.time >= relativeMax
 	// The sum of a base time and a time is accurate to a microsecond.
 	return timestamp.Exact(t, payload.Float(seconds)).Round(time.Microsecond)
 }

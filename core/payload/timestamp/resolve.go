@@ -55,6 +55,7 @@ func ResolveExact(in *payload.Input, n *payload.Node, fallback time.Time, out *p
 		out.Warn("field %q: %v; %s", payload.Abbreviate(n.Key), err, FallbackText(in, fallback.UnixMilli()))
 		return fallback
 	}
+	out.Dated = true
 	return Exact(t, n.Value)
 }
 
