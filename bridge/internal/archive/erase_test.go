@@ -127,6 +127,24 @@ func TestErasureLeavesNoTraceAndNothingBringsItBack(t *testing.T) {
 	})
 }
 
+func TestRebuildWithANewMappingDoesNotBringErasedReadingsBack(t *testing.T) {
+	atNoon(t, func(t *testing.T) {
+		r := newRig(t, newTopic(), Options{})
+		kept := twoFlats(r.topic)
+		r.save()
+		r.Revise(erasureOf(flat7))
+		r.settle()
+		r.remap(`mappings: [{match: {filter: "flat/+/energy"}, device: "home-${2}", measure: energy}]`)
+		_, err := r.rebuild(t.Context())
+		must(t, err)
+		r.save()
+		for i := range kept {
+			kept[i] = strings.Replace(kept[i], "flat/8", "home-8", 1)
+		}
+		r.expectReadings(kept...)
+	})
+}
+
 func TestDamageDuringAnErasureLosesNothing(t *testing.T) {
 	atNoon(t, func(t *testing.T) {
 		r := newRig(t, newTopic(), Options{})

@@ -63,6 +63,7 @@ type Set struct {
 	byID        map[string]*Correction
 	erasures    map[string][]*Correction // by device
 	corrections map[series][]*Correction // that are not withdrawn, the oldest first
+	lastErasure int64                    // when it was created
 }
 
 type series struct{ device, measure string }
@@ -85,6 +86,7 @@ func (s *Set) With(more ...*Correction) *Set {
 		return cmp.Or(cmp.Compare(a.Created.Time, b.Created.Time), cmp.Compare(a.ID, b.ID))
 	})
 	for c := range out.Erasures() {
+		out.lastErasure = c.Created.Time
 		for _, id := range c.Devices {
 			out.erasures[id] = append(out.erasures[id], c)
 		}
@@ -169,6 +171,11 @@ func (s *Set) ErasuresOf(device string) []*Correction {
 		return nil
 	}
 	return s.erasures[device]
+}
+
+// ErasedSince reports whether an erasure was created at or after a time.
+func (s *Set) ErasedSince(ms int64) bool {
+	return s != nil && s.lastErasure != 0 && ms <= s.lastErasure
 }
 
 // Erases reports whether a reading of a device is erased, by its time or by that of its arrival.
