@@ -90,7 +90,7 @@ func (g *group) weightedCell(s *sample) cell {
 // reach returns the longest time between two readings that follow each other.
 func (g *group) reach(kind agg.Kind) int64 {
 	if g.Device != "" {
-		return max(new(agg.Series).Hold(kind).Reach, g.rule.Window.Milliseconds())
+		return max(agg.ReachOf(kind), g.rule.Window.Milliseconds())
 	}
 	return sharedHoldWindows * g.rule.Window.Milliseconds()
 }

@@ -39,8 +39,9 @@ type Series struct {
 	Interval, Learnt int64
 	HeldBack         int64 // how long a gateway may hold back a reading
 	Imported         Era
-	// Load, if set, is called once to set Learnt, HeldBack and Imported, when a gap needs them. Most cells have none.
-	Load func(*Series)
+	// Load, if set, is called once for Learnt, HeldBack and Imported, when a gap needs them. Most cells have none.
+	// It takes no pointer, because that would move every Series to the heap.
+	Load func() (learnt, heldBack int64, imported Era)
 	// Restarts are the times, in order, across which a counter's step is not counted, because the meter was changed.
 	Restarts []int64
 }
@@ -57,9 +58,9 @@ func (e Era) Join(other Era) Era {
 // Every returns the interval that applies to live readings of a kind, or 0.
 // A state changes when it does, however regular that has been.
 func (s *Series) Every(kind Kind) int64 {
-	if load := s.Load; load != nil {
+	if s.Load != nil {
+		s.Learnt, s.HeldBack, s.Imported = s.Load()
 		s.Load = nil
-		load(s)
 	}
 	if s.Interval > 0 || kind == State {
 		return s.Interval
@@ -91,10 +92,8 @@ func (s *Series) HoldAt(kind Kind, ms int64) Hold {
 	case every > 0:
 		h.Reach = max(HoldMin, holdIntervals*every)
 		h.Tail = h.Reach
-	case kind == State || kind.IsRegister():
-		h = Hold{counterReach, stateTail}
 	default:
-		h = Hold{gaugeReach, gaugeTail}
+		h = irregularHold(kind)
 	}
 	h = Hold{wholeMinutes(h.Reach + s.HeldBack), h.Tail + s.HeldBack}
 	if kind.IsRegister() { // only the next reading shows what was consumed
@@ -102,6 +101,16 @@ func (s *Series) HoldAt(kind Kind, ms int64) Hold {
 	}
 	return h
 }
+
+func irregularHold(kind Kind) Hold {
+	if kind == State || kind.IsRegister() {
+		return Hold{counterReach, stateTail}
+	}
+	return Hold{gaugeReach, gaugeTail}
+}
+
+// ReachOf returns the Reach of a series without an interval.
+func ReachOf(kind Kind) int64 { return irregularHold(kind).Reach }
 
 func wholeMinutes(ms int64) int64 { return (ms + minuteMs - 1) / minuteMs * minuteMs }
 

@@ -20,9 +20,9 @@ type rules struct {
 // rulesOf looks the series up only if a gap needs its interval.
 func (r *cellReader) rulesOf(key sorted.Key) rules {
 	out := r.rulesWith(key, &Series{})
-	out.Load = func(rule *aggregate.Series) {
+	out.Load = func() (int64, int64, aggregate.Era) {
 		s, _ := r.Series(key.Device, key.Measure)
-		s.setPace(rule)
+		return s.pace()
 	}
 	return out
 }
@@ -34,12 +34,12 @@ func (r *cellReader) rulesWith(key sorted.Key, s *Series) rules {
 		Measure: key.Measure, Kind: aggregate.ParseKind(set.Kind), Interval: set.Interval.Milliseconds(),
 		Restarts: r.restartsOf(key),
 	}}
-	s.setPace(&out.Series)
+	out.Learnt, out.HeldBack, out.Imported = s.pace()
 	return out
 }
 
-func (s *Series) setPace(rule *aggregate.Series) {
-	rule.Learnt, rule.Imported, rule.HeldBack = s.Rhythm.Interval(), s.Imported.Era(), s.Pace.Held
+func (s *Series) pace() (learnt, heldBack int64, imported aggregate.Era) {
+	return s.Rhythm.Interval(), s.Pace.Held, s.Imported.Era()
 }
 
 // familyRules returns the rules between the cells of all ids of a device. latest is the series with its last reading.
