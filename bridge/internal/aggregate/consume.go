@@ -23,7 +23,9 @@ func (w *walk) consume(cells []Cell) {
 	}
 	glitch := make([]bool, len(runs))
 	if cells[0].Kind == Counter {
-		glitch = series.glitches(runs)
+		series.markZeros(runs, glitch)
+		series.markFirstSpikes(runs, glitch)
+		series.markExcursions(runs, glitch)
 	}
 	previous := -1
 	for i := range runs {

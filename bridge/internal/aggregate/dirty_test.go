@@ -44,6 +44,8 @@ func TestGlitchesOfCounters(t *testing.T) {
 		"a new meter":           {values: []float64{0, 0, 10, 20, 30}, want: 30},
 		"a real reset to zero":  {values: []float64{500, 501, 0, 0, 2, 3}, want: 4},
 		"spike":                 {values: []float64{12000, 4294967.295, 12001}, want: 1},
+		"spike at the start":    {values: []float64{4294967.295, 12000, 12001}, want: 1},
+		"reset at the start":    {values: []float64{12000, 1, 3}, want: 3},
 		"spike of a small one":  {values: []float64{2, 3, 65535, 5}, want: 3},
 		"dip":                   {values: []float64{12000, 1200.1, 1200.2, 12003}, want: 3},
 		"zero and spike":        {values: []float64{12000, 0, 99999, 0, 12004}, want: 4},

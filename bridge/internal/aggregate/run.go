@@ -125,9 +125,15 @@ func (c *Cell) flatten(s *Series) {
 	c.First, c.Last, c.Carry, c.Runs = all.First, all.Last, all.Carry, nil
 }
 
-// glitches reports for each of a counter's runs whether its values are wrong. At least one is not.
+// glitches reports for each of a cell's runs whether its values are wrong. At least one is not.
 func (s *Series) glitches(runs []Run) []bool {
 	glitch := make([]bool, len(runs))
+	s.markZeros(runs, glitch)
+	s.markExcursions(runs, glitch)
+	return glitch
+}
+
+func (s *Series) markZeros(runs []Run, glitch []bool) {
 	for from := 0; from < len(runs); from++ {
 		to := from
 		for to < len(runs) && runs[to].zero() {
@@ -140,8 +146,6 @@ func (s *Series) glitches(runs []Run) []bool {
 		}
 		from = to
 	}
-	s.markExcursions(runs, glitch)
-	return glitch
 }
 
 // falseZeros decides about the zeros in runs[from:to]. They are real only if the counter then counts up from them.
@@ -179,6 +183,27 @@ func startsAtZero(runs []Run) bool {
 		}
 	}
 	return true
+}
+
+// markFirstSpikes finds a spike that is the first value of a meter, and so has no earlier one to return to. The fall
+// from it is no reset, because the counter does not count up from zero.
+func (s *Series) markFirstSpikes(runs []Run, glitch []bool) {
+	first, previous := true, -1
+	for i := range runs {
+		if glitch[i] {
+			continue
+		}
+		begins := previous < 0 || s.restarted(runs[previous].To, runs[i].From)
+		if first && !begins {
+			spike := &runs[previous]
+			reset := Carry(spike.Last, runs[i].First) == spike.Last
+			brief := spike.consumption() == 0 && spike.To-spike.From <= excursionMax
+			// A counter that continues above it had a dip instead. A spike comes back with the same value.
+			dip := slices.ContainsFunc(runs[i:min(len(runs), i+runsKept)], func(r Run) bool { return r.First > spike.Last })
+			glitch[previous] = reset && brief && spike.Last > 0 && !dip && !startsAtZero(runs[i:])
+		}
+		first, previous = begins, i
+	}
 }
 
 // markExcursions finds the values between a jump and a second one that nearly undoes it.

@@ -254,6 +254,10 @@ func checkScenario(t *testing.T, r *rand.Rand, zones []*time.Location, own *time
 			var all [][]fact
 			var totals [][]*correction.Correction
 			device := [...]string{"", "a"}[r.IntN(2)]
+			delivered := facts[[2]string{m.name, "c"}]
+			if left, _ := edits.apply(m.name, "c", delivered); len(left) == 0 && len(delivered) > 0 {
+				device = "a" // c may remain as a silent device, if no single erasure has covered all of it
+			}
 			for _, one := range devices {
 				own, ownTotals := edits.apply(m.name, one, facts[[2]string{m.name, one}])
 				if len(own) > 0 && (device == "" || device == one) {
