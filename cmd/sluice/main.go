@@ -101,15 +101,20 @@ func run(ctx context.Context, args []string, s streams) int {
 }
 
 func rootCommand() *cobra.Command {
-	return newRoot(
+	root := newRoot(
 		dev.Command(), corecmd.Command(), edge.Command(), bridgecmd.Command(), connect.Command(),
 		setup.Command(), configcmd.Command(), profile.Command(),
-		topic.Command(), produce.Command(), consume.Command(), group.Command(), transaction.Command(),
+		withHidden(topic.Command(), produce.Command(), consume.Command()),
+		produce.Command(), consume.Command(), group.Command(), transaction.Command(),
 		readings.Command(), readings.HistoryCommand(), alert.Command(), user.Command(), token.Command(),
 		acl.Command(), quota.Command(), schema.Command(), dashboardcmd.Command(),
 		device.Command(), command.Command(), command.RolloutCommand(), desired.Command(), presence.Command(),
 		cluster.Command(), gateways.Command(), artifact.Command(), doctor.Command(), healthz.Command(),
 		backup.Command(), backup.RestoreCommand(), log.Command(), versionCommand())
+	groupByJob(root)
+	listConnectionFlagsOnce(root)
+	acceptUsualSpellings(root)
+	return root
 }
 
 func newRoot(commands ...*cobra.Command) *cobra.Command {

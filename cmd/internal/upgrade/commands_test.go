@@ -73,7 +73,7 @@ func helpOf(t *testing.T, program string, command []string) help {
 			section = line
 			continue
 		}
-		if m := commandLine.FindStringSubmatch(line); m != nil && section == "Available Commands:" {
+		if m := commandLine.FindStringSubmatch(line); m != nil && strings.HasSuffix(section, "ommands:") {
 			h.commands = append(h.commands, m[1])
 		}
 		if m := flagLine.FindStringSubmatch(line); m != nil && strings.HasSuffix(section, "Flags:") {

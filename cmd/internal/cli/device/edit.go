@@ -113,10 +113,11 @@ func editCommand() *cobra.Command {
 
 func addCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "add NAME [ATTRIBUTE=VALUE...]", Short: "Add a device that is expected but has not reported yet",
+		Use: "add NAME [ATTRIBUTE=VALUE...]", Short: "Add an expected device to the registry, without a login",
 		Example: "  sluice device add meters/4711 place=north/school interval=1d", Args: cli.Args(cobra.MinimumNArgs(1)),
 	}
-	return editing(c, "NAME is the name that its readings will have.\n"+attributesHelp,
+	return editing(c, "NAME is the name that its readings will have. To give a device a password, see "+
+		"`sluice edge device add`.\n"+attributesHelp,
 		func(c *cobra.Command, args []string, _ *inventory.Registry) ([]inventory.Edit, error) {
 			set, err := cli.Pairs(c, "attribute", args[1:])
 			return []inventory.Edit{{Device: args[0], Action: inventory.ActionAdd, Set: set}}, err

@@ -14,9 +14,10 @@ import (
 
 // Command returns `sluice profile`.
 func Command() *cobra.Command {
-	c := cli.Parent("profile", "Manage connection profiles",
+	c := cli.Parent("profile", "Save the addresses and credentials of a site as a connection profile",
 		listCommand(), showCommand(), useCommand(), addCommand(), importCommand(), removeCommand())
 	c.Long = "A connection profile stores the addresses of a cluster, TLS settings and credentials under a name.\n" +
+		"For the profiles that decode a vendor's payloads, see `sluice readings`.\n" +
 		"CLI commands use the current connection profile, " +
 		"unless a flag or an environment variable gives a cluster address.\n" +
 		"To use another connection profile, pass --profile or set SLUICE_PROFILE. " +

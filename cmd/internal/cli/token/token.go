@@ -20,7 +20,11 @@ import (
 
 // Command returns `sluice token`.
 func Command() *cobra.Command {
-	return cli.Parent("token", "List and expire delegation tokens", listCommand(), expireCommand())
+	c := cli.Parent("token", "List and expire Kafka delegation tokens", listCommand(), expireCommand())
+	c.Long = "List and expire the delegation tokens that Kafka clients create.\n" +
+		"For the tokens with which gateways join, see `sluice gateways token`; for those with which devices enrol, " +
+		"`sluice edge device enrol`.\nAPI tokens are created on the dashboard."
+	return c
 }
 
 // visibility is in the help of both commands, because the cluster omits the other tokens without an error.

@@ -234,8 +234,9 @@ type addResult struct {
 func deviceAdd(usage Usage) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME...",
-		Short: "Add devices, or update existing ones",
-		Long: "Add or update devices. A new device gets a generated password, which is printed only once.\n" +
+		Short: "Create or update the logins of devices",
+		Long: "To give a device a name or a place, see `sluice device`.\n" +
+			"This command creates or updates logins. A new device gets a generated password, which is printed only once.\n" +
 			"Adding a revoked device restores its access, with a new password.\n" +
 			"With --certificate DIR, the device gets a client certificate and key (DIR/NAME.pem, " +
 			"DIR/NAME.key), not a password.\n" +
