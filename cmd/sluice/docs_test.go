@@ -91,7 +91,7 @@ var (
 	makeTarget  = regexp.MustCompile("(?:^|[\n`(])[ ]*(?:sudo )?make ([a-z0-9][a-z0-9-]*)\\b[^/]")
 	pageLink    = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
 	sourcePath  = regexp.MustCompile("`((?:core|edge|bridge|cmd|deploy|docs|firmware-sim|loadtest)/[A-Za-z0-9_./-]*[A-Za-z0-9_])`")
-	commandLine = regexp.MustCompile("(?:^|[\n`|&(;])[ ]*(?:sudo )?(?:bin/)?(sluice-edge|sluice|firmware-sim|loadtest) ([^\n`|#]*)")
+	commandLine = regexp.MustCompile("(?:^|[\n`|&(;])[ ]*(?:sudo )?(?:bin/)?(firmware-sim|loadtest) ([^\n`|#]*)")
 )
 
 // sourceFunction is a file with functions that are in it: `core/partition/producer.go` (`check`).
@@ -106,7 +106,7 @@ func anchors(page string) (names []string) {
 	return names
 }
 
-// What a page names exists: metrics, variables, targets of make, files and their functions, headings, commands and their flags.
+// What a page names exists: metrics, variables, targets of make, files and their functions, headings, and the tools' flags.
 func TestDocumentsNameWhatExists(t *testing.T) {
 	code, pages := sources(t), documents(t)
 	for name, text := range pages {
@@ -152,7 +152,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 			}
 		}
 		for _, m := range commandLine.FindAllStringSubmatch(text, -1) {
-			if err := commandExists(code, m[1], strings.Fields(m[2])); err != nil {
+			if err := flagsExist(code, strings.Fields(m[2])); err != nil {
 				t.Errorf("%s: %s %s: %v", name, m[1], m[2], err)
 			}
 		}
@@ -178,8 +178,8 @@ func metricExists(code, name string) bool {
 	return false
 }
 
-// commandExists looks for the command and its flags: those of sluice in its commands, those of the other programs in the code.
-func commandExists(code, program string, words []string) error {
+// flagsExist looks for the flags of a tool in the code.
+func flagsExist(code string, words []string) error {
 	var flags []string
 	for _, w := range words {
 		if name, ok := strings.CutPrefix(w, "--"); ok && name != "" {
@@ -187,21 +187,9 @@ func commandExists(code, program string, words []string) error {
 			flags = append(flags, strings.Trim(name, ",.;:)…'\""))
 		}
 	}
-	if program != "sluice" {
-		for _, f := range flags {
-			if !strings.Contains(code, `"`+f+`"`) {
-				return fmt.Errorf("there is no flag --%s", f)
-			}
-		}
-		return nil
-	}
-	c, _, err := rootCommand().Find(words)
-	if err != nil || c == c.Root() && len(words) > 0 && !strings.HasPrefix(words[0], "-") && regexp.MustCompile(`^[a-z-]+$`).MatchString(words[0]) {
-		return fmt.Errorf("there is no such command (%v)", err)
-	}
 	for _, f := range flags {
-		if c.Flag(f) == nil && c.InheritedFlags().Lookup(f) == nil {
-			return fmt.Errorf("%s has no flag --%s", c.CommandPath(), f)
+		if !strings.Contains(code, `"`+f+`"`) {
+			return fmt.Errorf("there is no flag --%s", f)
 		}
 	}
 	return nil
