@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the linters of `make check`.
-#   .ci/lint.sh [CHECK...]      format go js sh py workflows; the default is all of them
+#   .ci/lint.sh [CHECK...]      format go headers js sh py workflows; the default is all of them
 #   .ci/lint.sh build           only builds the linters that are written in Go
 # gofmt, go vet and staticcheck apply to all Go code. The other linters apply to Go lines and to files that are newer
 # than the baseline commit, including uncommitted ones. A file that was only moved is not new.
@@ -67,6 +67,11 @@ check_go() {
   return "$status"
 }
 
+# Its baseline is release 0.4.
+check_headers() {
+  baseline=544e558cde7b5d99b8d591528fb7e6e1b65a879a diff_from_baseline -U0 -- '*.go' | go run ./cmd/internal/headers
+}
+
 # The scripts of a web page share their global names, so tsc reads a whole directory. Only new files are reported.
 check_js() {
   local dir status=0
@@ -107,9 +112,9 @@ if [ "$*" = build ]; then
   .ci/tool.sh --quick "$actionlint"
   exit
 fi
-[ $# -gt 0 ] || set -- format js sh py workflows go
+[ $# -gt 0 ] || set -- format headers js sh py workflows go
 for check in "$@"; do
-  declare -F "check_$check" >/dev/null || fail "unknown check \"$check\": use format, go, js, sh, py or workflows"
+  declare -F "check_$check" >/dev/null || fail "unknown check \"$check\": use format, go, headers, js, sh, py or workflows"
 done
 find_baseline
 failed=()
