@@ -106,6 +106,9 @@ packages: cross pages package-tools ## Build .deb and .rpm packages and tar arch
 images: ## Build the container image into dist, as an OCI layout and as archives for docker load
 	go -C deploy/image run . ../.. ../../dist
 
+release: packages images chart-tools ## Build all files of a release, with their checksums, into dist/release
+	@HELM='$(HELM)' deploy/package/release.sh dist/release
+
 clean: ## Remove bin, dist and all local data in .data
 	rm -rf bin dist .data
 

@@ -1,7 +1,7 @@
 # Adds a login to the dashboard of compose.yaml, whose user admin may edit. docs/start/containers.md has the steps.
 services:
   page:
-    command: [bridge, --config=/etc/sluice/bridge.yaml, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", "--data=/var/lib/sluice"]
+    command: [bridge, --config=/etc/sluice/bridge.yaml, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", --readings-topic=sluice.readings, "--data=/var/lib/sluice"]
     configs: [{source: page, target: /etc/sluice/bridge.yaml}, {source: users, target: /etc/sluice/users.yaml}]
 
 configs:

@@ -42,7 +42,7 @@ services:
     image: sluice:latest
     restart: unless-stopped
     stop_grace_period: 180s
-    command: [bridge, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", "--data=/var/lib/sluice"]
+    command: [bridge, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", --readings-topic=sluice.readings, "--data=/var/lib/sluice"]
     # --live: tools that restart unhealthy containers must not restart the bridge while it waits for the core.
     healthcheck: {test: [CMD, /usr/bin/sluice, healthz, --live, "--http=127.0.0.1:8090"]}
     ports: ["${ADDRESS:-127.0.0.1}:8090:8090"]

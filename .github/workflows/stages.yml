@@ -1,5 +1,5 @@
-# Runs each stage of .ci/run as a separate job. The conformance kit is not part of this repository, so the stages that
-# need it are reported as skipped.
+# Runs each stage of .ci/run as a separate job. The conformance kit is not part of this repository. The job of the stages
+# that need it is skipped, unless the variable KIT_REPOSITORY names a repository that has it.
 name: Stages
 
 on:
@@ -18,6 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     outputs:
       stages: ${{ steps.list.outputs.stages }}
+      kit: ${{ steps.list.outputs.kit }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -25,8 +26,8 @@ jobs:
       - id: list
         shell: bash
         run: |
-          stages=$(.ci/run --names ${{ inputs.nightly && 'nightly' || '' }} | jq -Rnc '[inputs]')
-          echo "stages=$stages" >>"$GITHUB_OUTPUT"
+          names() { .ci/run --names ${{ inputs.nightly && 'nightly' || '' }} "$@" | jq -Rnc '[inputs]'; }
+          printf 'stages=%s\nkit=%s\n' "$(names)" "$(names kit)" >>"$GITHUB_OUTPUT"
 
   stage:
     name: ${{ matrix.stage }}
@@ -50,4 +51,27 @@ jobs:
       - run: .ci/run "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
-          SKIP_MISSING: "1"
+
+  kit:
+    name: Stages that need the conformance kit
+    needs: list
+    if: vars.KIT_REPOSITORY != ''
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.nightly && 360 || 60 }}
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/checkout@v5
+        with:
+          repository: ${{ vars.KIT_REPOSITORY }}
+          path: .data/kit
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: KIT="$PWD/.data/kit" KEEP_GOING=1 xargs .ci/run <<<"$STAGES"
+        shell: bash
+        env:
+          STAGES: ${{ join(fromJSON(needs.list.outputs.kit), ' ') }}

@@ -47,3 +47,29 @@ func TestArchiveHasAllUnitsAndConfigurationFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestPackagedManualHasNoBrokenLink(t *testing.T) {
+	dir, links := t.TempDir(), 0
+	if out, err := exec.Command("./manual.sh", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	link := regexp.MustCompile(`\]\(([^)#:]+)[#)]`)
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		pages, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
+		for _, page := range pages {
+			text, err := os.ReadFile(page)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range link.FindAllSubmatch(text, -1) {
+				links++
+				if _, err := os.Stat(filepath.Join(filepath.Dir(page), string(m[1]))); err != nil {
+					t.Errorf("%s: %v", filepath.Base(page), err)
+				}
+			}
+		}
+	}
+	if links < 500 {
+		t.Errorf("only %d links were found", links)
+	}
+}

@@ -14,6 +14,9 @@ dashboard:
   listen: 127.0.0.1:8090
   topics: [mqtt]
 
+# The decoded readings, for Kafka consumers.
+readings: {topic: sluice.readings}
+
 # Alert rules, and who is notified. Test the targets with: sluice alert notify-test /etc/sluice/bridge.yaml
 #alerts:
 #  file: /etc/sluice/alerts.yaml

@@ -87,7 +87,8 @@ func (m *machine) sh(line string) string {
 
 func (m *machine) try(line string) (string, error) {
 	c := exec.Command("nsenter", "--target", m.pid, "--all", "/bin/sh", "-c", "cd /packages && "+line)
-	c.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C", "DEBIAN_FRONTEND=noninteractive"}
+	c.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C",
+		"DEBIAN_FRONTEND=noninteractive"}
 	out, err := c.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }

@@ -1,5 +1,5 @@
 # The container image. Build it with `make images` and push it to your registry.
-image: sluice:0.1.0
+image: sluice:0.5.0
 
 # The number of core nodes: 1, or 3 and more. Before you lower it, decommission the last nodes: see
 # docs/start/kubernetes.md.
@@ -88,7 +88,8 @@ bridge:
   # Other files that config refers to, such as mappings.yaml, as name: content. They are mounted at /etc/sluice/config.
   files: {}
   # Additional settings of the bridge. See docs/reference/settings.md.
-  config: {}
+  config:
+    readings: {topic: sluice.readings}
 
 # A CronJob that backs up the cluster and the bridge's history. It exists if location is set.
 backup:
