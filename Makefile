@@ -287,6 +287,12 @@ commands: bin/sluice ## Send commands with kcat to Paho, MQTT.js, mosquitto_sub 
 replicated: bin/sluice ## Kill, pause and wipe a replicated gateway's servers and nodes under Paho and Mosquitto clients
 	@exec loadtest/replicated/run.sh
 
+client-defaults: bin/sluice ## Connect Node-RED and AWS's SDK with their default settings and a login
+	@exec loadtest/commands/defaults.sh
+
+default-clients:
+	@exec loadtest/commands/defaults.sh install
+
 shadows: bin/sluice ## Set desired values for the shadow client of AWS's Python SDK
 	@exec loadtest/commands/shadows.sh
 
@@ -305,8 +311,8 @@ swupdate: ## Install an image from a gateway with SWUpdate, through hawkBit's AP
 promql: ## Run Prometheus's PromQL test files on the history's storage
 	@exec bridge/internal/query/testdata/promqltest.sh
 
-opcua: bin/sluice bin/sluice-edge ## Test the OPC UA client against SERVERS="asyncua node-opcua milo"
-	@exec loadtest/opcua/run.sh $(or $(SERVERS),asyncua node-opcua milo)
+opcua: bin/sluice bin/sluice-edge ## Test the OPC UA client against SERVERS="asyncua node-opcua milo open62541"
+	@exec loadtest/opcua/run.sh $(or $(SERVERS),asyncua node-opcua milo open62541)
 
 spark: bin/sluice ## Run the manual's Spark example on the readings topic in Avro
 	@exec loadtest/spark/run.sh

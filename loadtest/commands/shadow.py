@@ -1,4 +1,4 @@
-"""A device on the shadow client of AWS's SDK. Usage: shadow.py PORT report|converge|offline
+"""A device on the shadow client of AWS's SDK. Usage: shadow.py PORT report|converge|clear|offline
 
 It connects to the gateway on this machine, and exits with an error if a response is missing or wrong.
 """
@@ -49,6 +49,12 @@ elif step == "converge":
     assert event.state == {"brightness": 80, "mode": "eco"}, event
     report(event.state, version=event.version)
     assert accepted().version == event.version + 1
+elif step == "clear":
+    assert delta().state == {"reboot": True}
+    state = iotshadow.ShadowState(desired={"reboot": None})
+    shadow.publish_update_shadow(iotshadow.UpdateShadowRequest(thing_name=NAME, state=state), QOS)
+    while "reboot" in documents().current.state.desired:
+        pass  # the operator's change may come first
 else:
     assert delta().state == {"brightness": 30}
     shadow.publish_get_shadow(iotshadow.GetShadowRequest(thing_name=NAME), QOS)

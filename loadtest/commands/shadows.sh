@@ -44,6 +44,10 @@ check "the device is listed as differing" differing 1
 check "the device gets the delta after it reconnects" device converge
 check "the device is in sync" await 90 differing 0
 
+desired set --device lamp reboot=true
+check "the device clears a desired value" device clear
+check "the bridge drops the value" await 90 shows '.state == "in-sync" and .own.values == {brightness: 80}'
+
 desired set --device lamp brightness=30
 check "the gateway has the new value" await 90 shows '.state == "differs"'
 kill -KILL "${pids[@]}"

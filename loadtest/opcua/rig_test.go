@@ -28,6 +28,7 @@ const (
 // commands start a server. The arguments that follow are its port, its directory and the counter's first value.
 var commands = map[string][]string{
 	"asyncua":    {tools + "python/bin/python", "asyncua_server.py"},
+	"open62541":  {tools + "o6/bin/python", "open62541_server.py"},
 	"node-opcua": {"node", tools + "server.mjs"},
 	"milo":       {"java", "-cp", tools + "milo/*:" + tools + "milo", "Plant"},
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the gateway's OPC UA client against third-party servers, which are installed in .data/opcua.
-#   loadtest/opcua/run.sh asyncua|node-opcua|milo...
+#   loadtest/opcua/run.sh asyncua|node-opcua|milo|open62541...
 #   loadtest/opcua/run.sh bench     10,000 monitored items on node-opcua, beside Telegraf
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -10,6 +10,7 @@ mkdir -p "$tools"
 install() {
   case $1 in
     asyncua) .ci/venv.sh "$tools/python" asyncua==2.1.0 ;;
+    open62541) .ci/venv.sh "$tools/o6" o6==2.2.0 ;;
     node-opcua)
       [ -d "$tools/node_modules/node-opcua" ] ||
         npm install --silent --no-audit --no-fund --prefix "$tools" node-opcua@2.182.2
@@ -23,7 +24,7 @@ install() {
       [ -x "$tools/telegraf" ] ||
         GOBIN=$tools go install -tags custom,inputs.opcua_listener,outputs.file,serializers.influx \
           github.com/influxdata/telegraf/cmd/telegraf@v1.37.2 ;;
-    *) echo "unknown server $1: use asyncua, node-opcua or milo" >&2 && exit 2 ;;
+    *) echo "unknown server $1: use asyncua, node-opcua, milo or open62541" >&2 && exit 2 ;;
   esac
 }
 

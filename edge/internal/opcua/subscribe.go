@@ -229,7 +229,8 @@ func (c *collector) publish(ctx context.Context) error {
 		if err := c.receive(ctx, &c.subs[i], r); err != nil {
 			return err
 		}
-		if acks, delivered = c.acknowledgements(&c.subs[i], r), true; len(acks) > 0 {
+		acks, delivered = c.acknowledgements(&c.subs[i], r), true
+		if len(acks) > 0 {
 			err = c.sync(ctx)
 		}
 		if err == nil && len(c.memory.Missing) > 0 && time.Since(retried) >= min(retryMissing, c.config.Heartbeat) {
