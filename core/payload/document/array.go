@@ -19,13 +19,19 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 	sample := s
 	sample.Measure, sample.top, sample.element = path, true, true
 	simultaneous := w.simultaneous(n, path != "" && path == s.Measure)
-	unnamed, titles := 0, []string(nil)
+	unnamed := 0
 	w.lists++
 	defer func() { w.lists-- }()
 	for i := range n.Children {
 		element := &n.Children[i]
 		if element.Shape == payload.Array && len(element.Children) == 2 && w.isTime(&element.Children[0]) {
 			w.timedNode(&element.Children[1], sample, w.timeOf(&element.Children[0], &s)) // [time, value]
+			continue
+		}
+		if w.isTimedRow(element, s.Measure) {
+			values := payload.Node{Shape: payload.Array, Children: element.Children[1:]}
+			w.timedNode(&values, sample, w.timeOf(&element.Children[0], &s))
+			w.revise(true)
 			continue
 		}
 		if w.guesses() && isFailedSample(element) {
@@ -42,15 +48,14 @@ func (w *walker) array(n *payload.Node, s scope, path string) {
 				continue
 			}
 			isSample := len(n.Children) == 1 && f.of[id] == nil || f.of[clock] != nil && !simultaneous
-			title := w.elementTitle(element, &f, isSample)
+			title := w.elementTitle(n, element, &f, isSample)
 			switch id := f.of[id].Text(); {
 			case isSample:
 				w.titledNode(element, sample, title)
 				continue
 			case id != "" && (len(id) < hashBytesMin || isName(id)):
 				key = id
-			case title != "" && len(titles) < arrayMax && !slices.Contains(titles, title):
-				titles = append(titles, title)
+			case title != "":
 				w.titledNode(element, sample, title)
 				continue
 			}

@@ -254,6 +254,10 @@ func (w *walker) field(parent, n *payload.Node, r role, f *fields, outer *scope,
 	if w.isNoReading(n, &s) {
 		return
 	}
+	if w.revises() && w.isBookkeeping(n, &s) {
+		w.revise(true)
+		return
+	}
 	if n.Shape != payload.Array || len(s.Measure) > payload.NameBytesMax {
 		w.node(n, s)
 		return

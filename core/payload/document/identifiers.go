@@ -28,7 +28,8 @@ func (w *walker) noteIdentifiers(n *payload.Node, f *fields, roles []role, path 
 // closeIdentifiers gives the identifiers of a message or an element, from a position in pending, to its readings.
 func (w *walker) closeIdentifiers(from, firstReading int) {
 	for _, id := range w.pending[from:] {
-		if id.From, id.To = firstReading, len(w.out.Readings); id.From < id.To {
+		id.From, id.To = firstReading, len(w.out.Readings)
+		if id.From < id.To {
 			w.out.Identifiers = append(w.out.Identifiers, id)
 		}
 	}

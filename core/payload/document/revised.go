@@ -130,7 +130,8 @@ func titleIndex(n *payload.Node, inList bool) int {
 		case isOneOf(child.Key, "measurand", "attribute", "datapoint", "point", "signal", "field", "obis", "path"):
 			return i
 		case !inList || best >= 0 || termOf(child.Key).role == device || termOf(child.Key).role == sensor:
-		case isOneOf(child.Key, "code", "title", "item", "identifier"), endsWithWord(child.Key, "name", "key"):
+		case isOneOf(child.Key, "code", "title", "item", "identifier", "param", "instance"),
+			endsWithWord(child.Key, "name", "key"):
 			if termOf(child.Key).role != omitted && !isAboutTransport(child.Key) {
 				best = i
 			}
@@ -147,19 +148,46 @@ func isTitle(n *payload.Node) bool {
 		!isOneOf(n.Text(), "ok", "good", "bad", "success", "error")
 }
 
-// elementTitle returns the name of an element of a list that has no value of its own, or "". The type of a sample is
-// not one, because it usually is the same in all.
-func (w *walker) elementTitle(n *payload.Node, f *fields, isSample bool) string {
-	if !w.revises() || f.of[value] != nil || isSample && f.measures > 0 {
+// elementTitle returns the name of an element of a list that has no value of its own, or "". Unless the elements are
+// samples, no other may have that name.
+func (w *walker) elementTitle(list, n *payload.Node, f *fields, isSample bool) string {
+	if !w.revises() || f.of[value] != nil || isSample && f.measures > 0 || !isSample && len(list.Children) > arrayMax {
 		return ""
 	}
+	var title *payload.Node
 	if i := titleIndex(n, true); i >= 0 {
-		return n.Children[i].Text()
+		title = &n.Children[i]
+	} else if !isSample { // the type of a sample usually is the same in all
+		title = w.vagueTitle(n)
 	}
-	if vague := w.peek(n).of[name]; vague != nil && !isSample && isTitle(vague) {
-		return vague.Text()
+	for i := 0; title != nil && !isSample && i < len(list.Children); i++ {
+		other := &list.Children[i]
+		if other != n && other.Lookup(title.Key).Text() == title.Text() {
+			return ""
+		}
 	}
-	return ""
+	return title.Text()
+}
+
+// vagueTitle returns a field such as "type", or an id that is a word, unlike that of an event. It may return nil.
+func (w *walker) vagueTitle(n *payload.Node) *payload.Node {
+	if vague := w.peek(n).of[name]; vague != nil && isTitle(vague) {
+		return vague
+	}
+	for i := range n.Children {
+		child := &n.Children[i]
+		if endsWithWord(child.Key, "id") && !isAboutTransport(child.Key) && isTitle(child) &&
+			len(child.Text()) < hashBytesMin && !strings.ContainsAny(child.Text(), "0123456789") {
+			return child
+		}
+	}
+	return nil
+}
+
+// isTimedRow reports whether an element has the form [time, value, value, ...].
+func (w *walker) isTimedRow(n *payload.Node, path string) bool {
+	return n.Shape == payload.Array && len(n.Children) > 2 && w.revises() && w.isEvidentTime(&n.Children[0]) &&
+		!isCounter(path)
 }
 
 // phaseOf returns the electrical phase of a named sample, such as L1, or "".
@@ -200,14 +228,36 @@ func namesMeasuringTime(key string) bool {
 	switch {
 	case containsAny(key, "next", "first", "prev", "start", "min", "max", "count", "total", "valu"):
 		return false
-	case !containsAny(key, "time", "date") && !strings.HasSuffix(key, "at") && !strings.HasSuffix(key, "ts"):
+	case !containsAny(key, "time", "date") && !isOneOf(key[max(0, len(key)-2):], "at", "on", "ts"):
 		return false
 	case containsAny(key, "measur", "sampl", "report", "reading"):
 		return true
 	}
 	// The last fix or event may be much older than the message.
 	return !strings.Contains(key, "last") &&
-		containsAny(key, "observ", "collect", "captur", "acqui", "occur", "record", "fix", "message", "data")
+		containsAny(key, "observ", "collect", "captur", "acqui", "occur", "record", "fix", "message", "data", "sent")
+}
+
+// isBookkeeping reports whether an integer is a sequence number, an identifier such as txid, or a past time such as
+// last_setup.
+func (w *walker) isBookkeeping(n *payload.Node, s *scope) bool {
+	if n.Value.Kind() != payload.Integer || s.Unit+s.inferredUnit != "" {
+		return false
+	}
+	if endsWithWord(n.Key, "seq", "seqno", "seqnum", "sequence") {
+		return true
+	}
+	// Words that end in "id" have a vowel before it, apart from a few such as grid.
+	if stem, ok := strings.CutSuffix(n.Key, "id"); ok && len(stem) == 2 {
+		return !strings.ContainsAny(stem, "aeiouyAEIOU") && !isOneOf(stem, "gr", "sk")
+	}
+	if !mayBeTime(n.Value) {
+		return false
+	}
+	key := strings.ToLower(n.Key)
+	at, isTime := w.parseTime(n)
+	return isTime && at.UnixMilli() < s.Time && containsAny(key, "last", "date", "created", "installed") &&
+		!isCounter(key) && !containsAny(key, "reading", "value")
 }
 
 func containsAny(text string, parts ...string) bool {
