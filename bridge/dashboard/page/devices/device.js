@@ -11,6 +11,7 @@ import {
   duration, href, html, measureName, moment, number, placeName, setQuery, term, toast, useApi, useState, valueText,
 } from "../ui/index.js";
 import { RetireDialog } from "./bulk.js";
+import { DecodingNotices } from "./decoding.js";
 import { EditDialog, ReplaceDialog, saveEdits } from "./edit.js";
 import { StatusBadges, clockErrorText, nameOf, notFoundText } from "./status.js";
 import { t } from "./words.js";
@@ -57,6 +58,7 @@ function Device({ query }) {
   const charted = query.measure ? [query.measure] : values.filter((v) => v.type !== "text").map((v) => v.measure);
   return html`
     <${Page} title=${nameOf(d)} crumbs=${crumbs} badges=${html`<${StatusBadges} device=${d} />`} actions=${actions}>
+      <${DecodingNotices} details=${details} values=${values} />
       <${Notices} details=${details} />
       <div class="with-aside">
         <div>

@@ -14,6 +14,7 @@ const refreshMs = 30000;
 const t = words({
   en: {
     notice: ["{n} device may be listed twice.", "{n} devices may be listed twice."], review: "Review",
+    shared: ["{n} entry may stand for several devices:", "{n} entries may each stand for several devices:"],
     title: "Possible duplicates", none: "No possible duplicates.", device: "Entry", into: "Continues as",
     text: "Merging shows the history of both entries together. The second keeps its name and its attributes, and " +
       "gets those that only the first has. You can separate them again on the device's page.",
@@ -26,6 +27,8 @@ const t = words({
   },
   fr: {
     notice: ["{n} appareil figure peut-être deux fois.", "{n} appareils figurent peut-être deux fois."],
+    shared: ["{n} entrée regroupe peut-être plusieurs appareils\u00a0:",
+      "{n} entrées regroupent peut-être chacune plusieurs appareils\u00a0:"],
     review: "Vérifier", title: "Doublons possibles", none: "Aucun doublon possible.", device: "Entrée",
     into: "Continue sous",
     text: "La fusion réunit l’historique des deux entrées. La seconde garde son nom et ses attributs, et reçoit ceux " +
@@ -47,6 +50,14 @@ export function DuplicatesNotice() {
         <p class="row">
           ${t("notice", { n: data.total })}
           <button type="button" class="small" onClick=${() => setOpen(true)}>${t("review")}</button>
+        </p>
+      </div>`}
+    ${data?.shared && html`
+      <div class="notice">
+        <p class="row">
+          ${t("shared", { n: data.shared_total })}
+          ${data.shared.map((/** @type {Named} */ d) => html`
+            <a href=${href("device", { id: d.id })}>${d.display_name || d.name}</a>`)}
         </p>
       </div>`}
     ${open && html`<${DuplicatesDialog} onClose=${() => setOpen(false)} />`}`;
