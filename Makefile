@@ -46,8 +46,8 @@ help:
 
 ##@ Run
 
-run: bin/sluice ## Run a core node, a gateway, the dashboard and simulated devices (data in .data/dev)
-	@exec bin/sluice dev --data .data/dev
+run: bin/sluice ## Run a core node, a gateway, the dashboard and simulated devices (data in .data/dev; LOGIN=1 adds logins)
+	@exec bin/sluice dev --data .data/dev $(if $(LOGIN),--login)
 
 cluster: bin/sluice ## Run three core nodes and a gateway as processes (data in DATA=.data/cluster; REPLICATED=1)
 	@exec deploy/cluster.sh "$(DATA)"

@@ -157,6 +157,13 @@ var walk = map[string][]string{
 	"POST /api/v1/tokens":        {`{"name":""}`},
 	"POST /api/v1/tokens/revoke": {`{"id":"{token}"}`},
 
+	"POST /api/v1/logins":         {`{"name":"dora","role":"viewer","select":"place=north/school"}`},
+	"POST /api/v1/logins/reset":   {`{"name":"bob"}`, `{"name":"ana"}`},
+	"POST /api/v1/logins/disable": {`{"subject":"bob","disabled":true}`},
+
+	"GET /api/v1/inventory/gateways": {""},
+	"POST /api/v1/inventory/columns": {`{"file":"bmFtZQpsYW1wCg=="}`},
+
 	"GET /api/v1/alerts":         {"?zone=north", "?zone=south"},
 	"/alerts/acknowledge":        {`POST /alerts/acknowledge {"alert":"{alert}"}`},
 	"/api/v1/alerts/acknowledge": {`POST /api/v1/alerts/acknowledge {"alerts":["{alert}"]}`},

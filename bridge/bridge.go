@@ -49,6 +49,8 @@ type Options struct {
 	Reloader Reloader
 	// ReadUsers reads the file dashboard.login.users. That setting requires it.
 	ReadUsers func(file string) ([]User, error)
+	// SetPassword adds a user to that file, or changes its password. Without it, the dashboard cannot do so.
+	SetPassword func(file, name, password string) error
 	// Exposition gives the text of /metrics its final form.
 	Exposition func(written []byte) []byte
 	// Machine is for the project's simulator. Its fields may change in any release.
@@ -207,7 +209,7 @@ func (b *Bridge) configureDashboard() (err error) {
 	}
 	b.logins = &access.Logins{
 		Core: d.Login.Core, Users: d.Login.Users, ReadUsers: b.program.ReadUsers, TLS: b.config.TLS, Topics: d.Topics,
-		Dir: b.config.Data, Logger: b.logger, SignOn: d.Login.OIDC.Issuer != "",
+		Dir: b.config.Data, Logger: b.logger, SignOn: d.Login.OIDC.Issuer != "", SetPassword: b.program.SetPassword,
 	}
 	if b.options.Login, err = b.logins.Login(); err != nil {
 		return err

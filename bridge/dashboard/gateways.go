@@ -32,8 +32,8 @@ func (m *model) gateways(v visible) map[string]Gateway {
 	out := map[string]Gateway{}
 	for d := range m.devicesLocked(v) {
 		if name := d.message.Gateway; name != "" {
-			g, devices := out[name], int(d.tally.devices)
-			out[name] = Gateway{Name: name, State: "unknown", LastSeen: max(g.LastSeen, d.last), Devices: g.Devices + devices}
+			g := out[name]
+			out[name] = Gateway{Name: name, State: "unknown", LastSeen: max(g.LastSeen, d.last), Devices: g.Devices + 1}
 		}
 	}
 	return out

@@ -74,6 +74,8 @@ var routeLimits = map[string]limits{
 	"POST /api/v1/channels/test":   {running: 2, private: true},
 	"POST /api/v1/reports/preview": {running: 1, timeout: 2 * time.Minute},
 	"POST /api/v1/reports/send":    {running: 1, timeout: 2 * time.Minute},
+
+	"POST /api/v1/inventory/columns": {upload: importBodyMax, running: 1},
 }
 
 // limited returns an endpoint with the limits of its key.

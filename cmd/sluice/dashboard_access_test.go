@@ -97,6 +97,23 @@ func TestDashboardRoleAdmitsAUserWithoutACLs(t *testing.T) {
 	call("admin:admin-password", "grants/revoke", role, 200)
 	call(carl, "zones", "", 401)
 	call("token:"+created.Token, "zones", "", 401)
+
+	// A login that is created on the dashboard is a user of the cluster, whose ACLs decide who may create one.
+	passwordFrom := func(path, body string) string {
+		var login struct{ Password string }
+		if err := json.Unmarshal([]byte(call("admin:admin-password", path, body, 200)), &login); err != nil {
+			t.Fatal(err)
+		}
+		return login.Password
+	}
+	first := passwordFrom("logins", `{"name":"dora","role":"administrator","select":""}`)
+	call("dora:"+first, "zones", "", 200)
+	dora := "dora:" + passwordFrom("logins/reset", `{"name":"dora"}`)
+	call("dora:"+first, "zones", "", 401)
+	succeeds(t, "acl add admin --allow all --cluster --close"+admin)
+	call(dora, "logins", `{"name":"eve","role":"viewer","select":""}`, 403)
+	call("admin:admin-password", "logins/disable", `{"subject":"dora","disabled":true}`, 200)
+	call(dora, "zones", "", 401)
 }
 
 func TestDashboardRejectsAForeignHost(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -58,23 +59,34 @@ func (l *Logins) list(ctx context.Context, by *dashboard.Request) (names []strin
 		}
 		return names, err
 	}
+	err := l.asAdministrator(ctx, by, func(ctx context.Context, admin *kadm.Client) error {
+		users, err := admin.DescribeUserSCRAMs(ctx)
+		names = slices.Collect(maps.Keys(users))
+		return err
+	})
+	return names, err
+}
+
+// asAdministrator uses the cluster with the password of a request, so that the cluster's ACLs and audit log apply.
+func (l *Logins) asAdministrator(
+	ctx context.Context, by *dashboard.Request, use func(context.Context, *kadm.Client) error,
+) error {
+	if len(l.Core) == 0 {
+		return denied("no user has a password on this dashboard: its logins belong to the identity provider")
+	}
 	if by.Password == "" {
-		return nil, errors.New("listing the cluster's users needs a new login with a password")
+		return denied("managing the cluster's users needs a new login with a password: log out, and log in again")
 	}
 	options, err := l.OptionsAs(by.User, by.Password)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	kafka, err := client.New(l.Core, loginClientID, options, kgo.RequestRetries(1))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer kafka.Close()
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	users, err := kadm.NewClient(kafka).DescribeUserSCRAMs(ctx)
-	for name := range users {
-		names = append(names, name)
-	}
-	return names, err
+	return explainRefusal(use(ctx, kadm.NewClient(kafka)), by.User)
 }

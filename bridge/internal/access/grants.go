@@ -25,7 +25,7 @@ const (
 	selectorBytesMax = 4 << 10
 )
 
-// Routes returns the routes for roles and tokens.
+// Routes returns the routes for roles, logins and tokens.
 func (r *Roles) Routes() map[string]dashboard.Route {
 	return map[string]dashboard.Route{
 		// The roles that the caller administers.
@@ -37,6 +37,17 @@ func (r *Roles) Routes() map[string]dashboard.Route {
 		// Revoke a role.
 		// - Request: grantRequest
 		"POST /api/v1/grants/revoke": r.revokeGrant,
+		// Create a login with its first role. Only this response has its password.
+		// - Request: loginRequest
+		// - Response: newPassword
+		"POST /api/v1/logins": r.createLogin,
+		// Give a login a new password, which ends its sessions and its tokens.
+		// - Request: struct{ Name string }
+		// - Response: newPassword
+		"POST /api/v1/logins/reset": r.resetPassword,
+		// Disable `user:NAME` or `sso:NAME`, or enable it again. Its roles are kept.
+		// - Request: disableRequest
+		"POST /api/v1/logins/disable": r.disableLogin,
 		// The caller's API tokens. An administrator of all devices gets those of all users.
 		// - Response: tokenList
 		"GET /api/v1/tokens": r.listTokens,
@@ -54,6 +65,8 @@ type grantList struct {
 	Grants []grantRow `json:"grants"`
 	// RolesOnly is set if a user without a role has no access, instead of the permissions of the login.
 	RolesOnly bool `json:"roles_only"`
+	// WithoutRole has the logins of the users file that see all devices for that reason.
+	WithoutRole []string `json:"without_role,omitempty"`
 }
 
 type grantRow struct {
@@ -63,6 +76,8 @@ type grantRow struct {
 	Lost    bool   `json:"restored,omitempty"` // the topic has lost the subject's last change, so it has no roles
 	// Pending is set if the users file has no login with this name.
 	Pending bool `json:"pending,omitempty"`
+	// Disabled is set if the user has no access at present.
+	Disabled bool `json:"disabled,omitempty"`
 	// Warning is set in the response to a grant whose login does not exist yet, or could not be checked.
 	Warning string `json:"warning,omitempty"`
 }
@@ -93,7 +108,14 @@ func (r *Roles) listGrants(ctx context.Context, _ *dashboard.Request) (any, erro
 	}
 	rows = slices.DeleteFunc(rows, func(row grantRow) bool { return !scope.Covers([]string{row.Select}) })
 	slices.SortStableFunc(rows, func(a, b grantRow) int { return strings.Compare(a.Subject, b.Subject) })
-	return grantList{rows, r.o.RolesOnly}, nil
+	out := grantList{Grants: rows, RolesOnly: r.o.RolesOnly}
+	for i := range rows {
+		rows[i].Disabled = r.isDisabled(rows[i].Subject)
+	}
+	if scope.All() {
+		out.WithoutRole, err = r.loginsWithoutRoles(ctx)
+	}
+	return out, err
 }
 
 func (r *Roles) rowsOf(id string) (rows []grantRow) {
@@ -104,7 +126,8 @@ func (r *Roles) rowsOf(id string) (rows []grantRow) {
 		return rows
 	}
 	d, ok := r.subjects.Get(id)
-	if lost := !ok || !r.seen.accepts(id, versionOf(d)); lost || strings.HasPrefix(id, userPrefix) {
+	lost := !ok || !r.seen.accepts(id, versionOf(d))
+	if lost || d.Value.Disabled || strings.HasPrefix(id, userPrefix) {
 		return []grantRow{{Subject: id, Lost: lost}}
 	}
 	return nil
@@ -131,6 +154,15 @@ func checkRole(name, selector string) error {
 	return err
 }
 
+// newRole requires a selector, because a forgotten one must not grant everything.
+func newRole(name string, selector *string) (role, error) {
+	if selector == nil {
+		return role{}, fmt.Errorf(`%w request: "select" is required: use "" for all devices`, documents.ErrInvalid)
+	}
+	one := role{Role: name, Select: strings.TrimSpace(*selector)}
+	return one, checkRole(one.Role, one.Select)
+}
+
 // readGrant returns the subject and the role of a request, if the caller administers its devices.
 func (r *Roles) readGrant(ctx context.Context, request *dashboard.Request) (id string, _ role, _ error) {
 	scope, err := grant.Require(ctx, grant.Administer)
@@ -144,11 +176,8 @@ func (r *Roles) readGrant(ctx context.Context, request *dashboard.Request) (id s
 	if err := decode(request.Body, &in, `{"subject": "user:ana", "role": "viewer", "select": "place=north"}`); err != nil {
 		return "", role{}, err
 	}
-	if in.Select == nil {
-		return "", role{}, fmt.Errorf(`%w request: "select" is required: use "" for all devices`, documents.ErrInvalid)
-	}
-	one := role{Role: in.Role, Select: strings.TrimSpace(*in.Select)}
-	if err := checkRole(one.Role, one.Select); err != nil {
+	one, err := newRole(in.Role, in.Select)
+	if err != nil {
 		return "", role{}, err
 	}
 	if !scope.Covers([]string{one.Select}) {
@@ -204,12 +233,20 @@ func (r *Roles) revokeGrant(ctx context.Context, request *dashboard.Request) (an
 }
 
 func (r *Roles) editRoles(ctx context.Context, id string, edit func([]role) ([]role, error)) error {
+	return r.editSubject(ctx, id, func(s *subject) (err error) {
+		s.Roles, err = edit(s.Roles)
+		return err
+	})
+}
+
+func (r *Roles) editSubject(ctx context.Context, id string, edit func(*subject) error) error {
 	old, _ := r.subjects.Get(id) // before the roles, so that a change in between is a conflict
-	roles, err := edit(slices.Clone(r.rolesOf(id)))
-	if err != nil {
+	changed := old.Value
+	changed.Roles = slices.Clone(r.rolesOf(id))
+	if err := edit(&changed); err != nil {
 		return err
 	}
 	defer r.observe()
-	_, err = r.subjects.Put(ctx, grant.From(ctx).Name, id, old.Version, subject{roles})
+	_, err := r.subjects.Put(ctx, grant.From(ctx).Name, id, old.Version, changed)
 	return err
 }

@@ -38,7 +38,9 @@ type Logins struct {
 	Core      []string // addresses of the cluster whose users can log in
 	Users     string   // a users file, as an alternative
 	ReadUsers func(file string) ([]User, error)
-	SignOn    bool // there is an identity provider, perhaps besides one of these
+	// SetPassword adds a user to the file, or changes its password. It may be nil.
+	SetPassword func(file, name, password string) error
+	SignOn      bool // there is an identity provider, perhaps besides one of these
 	// Governs reports whether a user needs no permission of the cluster, because roles decide. It may be nil.
 	Governs func(user string) bool
 
@@ -48,6 +50,7 @@ type Logins struct {
 	Logger *slog.Logger
 
 	names *userNames // of the users file
+	roles *Roles     // set by NewRoles; it knows which logins are disabled
 }
 
 // User is an entry of a users file.
@@ -72,7 +75,7 @@ func (l *Logins) Login() (*dashboard.Login, error) {
 	if l.Users == "" {
 		return &dashboard.Login{
 			Key: key, Check: l.checkClusterUser, KeepPassword: true,
-			Credential: l.clusterSalt, Permissions: l.recheckClusterUser,
+			Recheck: l.recheck, Credential: l.credential, Permissions: l.recheckClusterUser,
 		}, nil
 	}
 	if _, err := l.ReadUsers(l.Users); err != nil {
@@ -81,15 +84,32 @@ func (l *Logins) Login() (*dashboard.Login, error) {
 	l.names = &userNames{file: l.Users, read: l.ReadUsers}
 	return &dashboard.Login{Key: key, Check: func(_ context.Context, user, password string) (bool, error) {
 		return true, l.checkFileUser(user, password)
-	}, Recheck: l.names.check, Credential: l.credential}, nil
+	}, Recheck: l.recheck, Credential: l.credential}, nil
 }
 
-// credential returns what changes with the password of a user.
-func (l *Logins) credential(ctx context.Context, user string) (string, error) {
-	if l.Users == "" {
-		return l.clusterSalt(ctx, user)
+// recheck ends the sessions of a user who is disabled, or is no longer in the file.
+func (l *Logins) recheck(user string) error {
+	if l.roles != nil && l.roles.isDisabled(userPrefix+user) {
+		return dashboard.ErrPassword
 	}
-	return l.passwordHash(user)
+	if l.names != nil {
+		return l.names.check(user)
+	}
+	return nil
+}
+
+// credential returns what changes with the password of a user, and when the login is disabled.
+func (l *Logins) credential(ctx context.Context, user string) (credential string, err error) {
+	if l.Users == "" {
+		credential, err = l.clusterSalt(ctx, user)
+	} else {
+		credential, err = l.passwordHash(user)
+	}
+	if err != nil || l.roles == nil {
+		return credential, err
+	}
+	epoch, err := l.roles.epochOf(user)
+	return credential + epoch, err
 }
 
 // exists returns grant.ErrDenied for a user who is known to have no password. The name "" stands for no login.

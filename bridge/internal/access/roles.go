@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"sluice/bridge/internal/access/grant"
@@ -42,7 +43,9 @@ var roleRights = map[string]grant.Rights{
 // subject is the document of a user or group. It is never deleted, because a user without one has the rights of the
 // login.
 type subject struct {
-	Roles []role `json:"roles"`
+	Roles    []role `json:"roles"`
+	Disabled bool   `json:"disabled,omitempty"` // the user has no access, whatever the roles
+	Epoch    string `json:"epoch,omitempty"`    // see epochOf
 }
 
 type role struct {
@@ -76,6 +79,7 @@ type Roles struct {
 	tokens         *documents.Kind[token]
 	memberships    *documents.Kind[membership]
 	seen           *versions
+	changing       sync.Mutex // held while a login is created or gets a password
 }
 
 // NewRoles registers its kinds of documents.
@@ -91,6 +95,9 @@ func NewRoles(o Options) (r *Roles, err error) {
 			return nil, err
 		}
 		r.administrators = append(r.administrators, id)
+	}
+	if o.Logins != nil {
+		o.Logins.roles = r
 	}
 	r.seen, err = openVersions(o.Dir)
 	return r, err
@@ -164,12 +171,19 @@ func (r *Roles) granted(id string, groups []string) (*grant.Caller, error) {
 	for _, group := range groups {
 		ids = append(ids, groupPrefix+group)
 	}
+	if r.isDisabled(id) {
+		return nil, denied("the login %s is disabled: ask an administrator", name)
+	}
 	if slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(r.administrators, id) }) {
 		c.Grants = []grant.Grant{{Rights: roleRights[administrator]}}
 		return c, nil
 	}
 	if err := r.ready(); err != nil {
 		return nil, err
+	}
+	own, _ := r.subjects.Get(id)
+	if !r.seen.accepts(id, versionOf(own)) {
+		ids = nil // the change that a restore has lost may have disabled the user, so groups do not apply either
 	}
 	for _, id := range ids {
 		for _, one := range r.rolesOf(id) {

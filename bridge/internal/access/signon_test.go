@@ -113,7 +113,8 @@ func newRoles(t *testing.T) *Roles {
 	})
 	succeed(t, err)
 	documentstest.Run(t, store, kgo.SeedBrokers(cluster.ListenAddrs()...))
-	_, err = r.subjects.Put(t.Context(), "", "group:north", 0, subject{[]role{{Role: "viewer", Select: "place=north"}}})
+	_, err = r.subjects.Put(t.Context(), "", "group:north", 0,
+		subject{Roles: []role{{Role: "viewer", Select: "place=north"}}})
 	succeed(t, err)
 	return r
 }
@@ -244,7 +245,7 @@ func TestGroupOverageIsNamed(t *testing.T) {
 	if _, err := i.logIn(); !errors.Is(err, grant.ErrGroupOverage) {
 		t.Errorf("got %v", err)
 	}
-	_, err := i.roles.subjects.Put(t.Context(), "", "sso:carl@example.org", 0, subject{[]role{{Role: "viewer"}}})
+	_, err := i.roles.subjects.Put(t.Context(), "", "sso:carl@example.org", 0, subject{Roles: []role{{Role: "viewer"}}})
 	succeed(t, err)
 	_, err = i.logIn()
 	succeed(t, err)

@@ -99,15 +99,18 @@ func (k *Kind[V]) Put(ctx context.Context, author, id string, version int64, val
 		return Document[V]{}, fmt.Errorf("%w %s %q: it has %d bytes, and the limit is %d",
 			ErrInvalid, k.name, id, len(text), valueBytesMax)
 	}
+	before, _ := k.Get(id)
 	r := stored{Kind: k.name, ID: id, Version: version, Author: author, Value: text}
 	if err := k.store.write(ctx, &r, k.limit); err != nil {
 		return Document[V]{}, fmt.Errorf("save %s %q: %w", k.name, id, err)
 	}
+	k.auditChange(ctx, before, &value)
 	return Document[V]{id, r.Version, author, r.Edited, value}, nil
 }
 
 // Delete removes a version of a document.
 func (k *Kind[V]) Delete(ctx context.Context, author, id string, version int64) error {
+	before, _ := k.Get(id)
 	err := ErrConflict
 	if version > 0 {
 		err = k.store.write(ctx, &stored{Kind: k.name, ID: id, Version: version, Author: author}, k.limit)
@@ -115,5 +118,6 @@ func (k *Kind[V]) Delete(ctx context.Context, author, id string, version int64) 
 	if err != nil {
 		return fmt.Errorf("delete %s %q: %w", k.name, id, err)
 	}
+	k.auditChange(ctx, before, nil)
 	return nil
 }

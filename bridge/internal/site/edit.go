@@ -186,14 +186,11 @@ func (s *Service) importFile(ctx context.Context, r request) (*editResult, error
 	if err := grant.RequireAll(ctx, grant.Edit); err != nil {
 		return nil, err
 	}
-	var in struct {
-		File    []byte
-		Preview bool
-	}
+	var in importRequest
 	if err := r.decode(&in); err != nil {
 		return nil, err
 	}
-	edits, err := editsOfSpreadsheet(in.File)
+	edits, err := editsOfSpreadsheet(in)
 	if err != nil {
 		return nil, err
 	}

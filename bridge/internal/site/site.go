@@ -112,9 +112,15 @@ func (s *Service) Routes() map[string]dashboard.Route {
 		// - Response: editResult
 		"POST /api/v1/inventory/edit": route(s.edit),
 		// Import a spreadsheet of devices. `file` is a CSV or XLSX file in base64.
-		// - Request: struct{ File string; Preview bool }
+		// - Request: importRequest
 		// - Response: editResult
 		"POST /api/v1/inventory/import": route(s.importFile),
+		// The sheets of a spreadsheet of devices, and the columns of one. Nothing is stored.
+		// - Request: importRequest
+		// - Response: columnList
+		"POST /api/v1/inventory/columns": route(s.listColumns),
+		// For each gateway, the numbers of devices by status that the list has for the selector `gateway=NAME`.
+		"GET /api/v1/inventory/gateways": route(shared(s, "gateways", s.countByGateway)),
 		// The devices of a list as a spreadsheet that can be edited and imported.
 		// - select, q, status, measure, box: Only these devices, as in the list.
 		// - Response: struct{ CSV string }

@@ -36,7 +36,7 @@ func TestSmallFileThatExpandsIsRejectedCheaply(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := editsOfSpreadsheet(c.file)
+		_, err := editsOfSpreadsheet(importRequest{File: c.file})
 		runtime.ReadMemStats(&after)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
@@ -45,7 +45,8 @@ func TestSmallFileThatExpandsIsRejectedCheaply(t *testing.T) {
 			t.Errorf("%s: the rejection has allocated %d MB", c.want, used)
 		}
 	}
-	if edits, err := editsOfSpreadsheet(sheettest.RepeatedNote(t, editsMax, "checked")); len(edits) != editsMax {
+	short := importRequest{File: sheettest.RepeatedNote(t, editsMax, "checked")}
+	if edits, err := editsOfSpreadsheet(short); len(edits) != editsMax {
 		t.Errorf("a short note gives %d edits and %v", len(edits), err)
 	}
 	// The command line and the core's API have no limit on rows.

@@ -61,7 +61,7 @@ func Open(c Config, logger *slog.Logger) (_ *Bridge, err error) {
 	}
 	b.Bridge, err = bridge.Open(c.Config, bridge.Options{
 		Logger: logger, Rules: c.Alerts.Set.Rules, Notify: c.Alerts.Set.Notify, Reloader: b.reload,
-		ReadUsers: readUsers, Exposition: exposition.Text,
+		ReadUsers: readUsers, SetPassword: SetPassword, Exposition: exposition.Text,
 	})
 	if err != nil {
 		return nil, err

@@ -101,8 +101,8 @@ func TestPage(t *testing.T) {
 	data := t.TempDir()
 	dev := startDev(t, data)
 	for _, l := range []struct{ language, title, zone, kind string }{
-		{"en", "Overview", "Harbour", "Air quality"},
-		{"fr", "Vue d’ensemble", "Port", "Qualité de l’air"},
+		{"en", "Overview", "harbour", "Air quality"},
+		{"fr", "Vue d’ensemble", "harbour", "Qualité de l’air"},
 	} {
 		t.Run(l.language, func(t *testing.T) {
 			ctx := browser(t, l.language)

@@ -68,14 +68,20 @@ func (r *room) logIn(user string) {
 	r.press("Log in")
 }
 
-var _ = job("admit a contractor to one district", func(r *room) {
+// exampleHash returns a hash of the password that logIn types.
+func (r *room) exampleHash() []byte {
+	r.t.Helper()
 	hasher := exec.Command(filepath.Join(root(r.t), "bin", "sluice-edge"), "password")
 	hasher.Stdin = strings.NewReader("example-password\n")
 	hash, err := hasher.Output()
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	users := fmt.Sprintf("users: [{name: ana, password: %q}, {name: carl, password: %[1]q}]", bytes.TrimSpace(hash))
+	return bytes.TrimSpace(hash)
+}
+
+var _ = job("admit a contractor to one district", func(r *room) {
+	users := fmt.Sprintf("users: [{name: ana, password: %q}, {name: carl, password: %[1]q}]", r.exampleHash())
 	bridge := startLoginBridge(r.t, fmt.Sprintf("{users: %q, administrators: [ana]}", writeTemporary(r.t, "users", users)))
 	defer bridge.stop(syscall.SIGTERM)
 	r.produce(relayed("city/leased/noise/kerb-1", "51", time.Now()),
@@ -92,7 +98,7 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.sees("1 device")
 	r.audit("access-grant")
 	r.submit("Save")
-	r.sees("carl", "Operator", "place=leased")
+	r.sees("carl User with a password Operator leased")
 	r.audit("access-people")
 	r.logOut()
 
@@ -130,11 +136,56 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.sees("No access")
 	tokenGets(http.StatusUnauthorized)
 	r.press("Audit trail")
-	r.sees("Revoke a role user:carl", "<b>Grafana</b>")
+	r.sees("ana revoked the role Operator of “carl” for “leased”.", "carl created the API token “<b>Grafana</b>”.")
 	r.do(chromedp.EmulateViewport(390, 844))
 	r.audit("access-audit-phone")
 	r.do(chromedp.EmulateViewport(1366, 768))
 	r.logOut()
 	r.logIn("carl")
 	r.sees("carl has no role")
+})
+
+var _ = job("create a contractor's login", func(r *room) {
+	users := writeTemporary(r.t, "users.yaml", fmt.Sprintf("users: [{name: bea, password: %q}]", r.exampleHash()))
+	defer startLoginBridge(r.t, fmt.Sprintf("{users: %q, administrators: [bea]}", users)).stop(syscall.SIGTERM)
+	r.produce(relayed("city/hired/noise/gate-1", "51", time.Now()), relayed("city/kept/noise/safe-1", "52", time.Now()))
+	takePassword := func() string {
+		r.t.Helper()
+		r.sees("Password for dora")
+		password := evaluate[string](r, "area().querySelector('input').value")
+		r.submit("Close")
+		return password
+	}
+	doraGets := func(password string, want int) {
+		r.t.Helper()
+		response, err := http.Get("http://dora:" + password + "@" + port(9744) + "/api/v1/zones")
+		if err != nil || response.Body.Close() != nil || response.StatusCode != want {
+			r.t.Fatalf("dora gets %v (%v), want %d", response, err, want)
+		}
+	}
+
+	r.do(chromedp.Navigate("http://" + port(9744) + "/#/access"))
+	r.logIn("bea")
+	r.press("Create a login")
+	r.fill("User name", "dora")
+	r.fill("Role", "Operator")
+	r.pick("hired")
+	r.submit("Create")
+	first := takePassword()
+	doraGets(first, http.StatusOK)
+
+	r.press("Manage dora")
+	r.sees("Operator · hired", "1 device", "gate-1")
+	r.seesNo("safe-1")
+	r.audit("access-person")
+	r.press("Reset password")
+	r.submit("Reset password")
+	second := takePassword()
+	doraGets(first, http.StatusUnauthorized)
+	doraGets(second, http.StatusOK)
+	r.press("Disable")
+	r.submit("Disable")
+	r.sees("dora reaches nothing while disabled")
+	doraGets(second, http.StatusUnauthorized)
+	r.logOut()
 })

@@ -104,9 +104,15 @@ var _ = job("onboard 500 devices", func(r *room) {
 	}
 	r.open("devices?select=place%3Duplands")
 	r.press("Import")
+	if _, template := r.download("Download a template"); !strings.Contains(template, "Device,Name,Place") {
+		r.t.Errorf("the template is %q", template)
+	}
 	r.upload("wrong.csv", []byte(strings.Replace(sheet, "48,4007", "north", 1)))
 	r.sees(`line 11: invalid position "north"`)
-	r.upload("meters.csv", []byte(sheet))
+	r.upload("meters.csv", []byte(strings.Replace(sheet, "Appareil;Nom;Lieu", "Matricule;Nom;Adresse", 1)))
+	r.sees("Choose “Device ID” for the column", "water-0 · water-1")
+	r.fill("Matricule", "Device ID (as it reports)")
+	r.fill("Adresse", "Place")
 	r.sees("500 new, 0 changed", "Name Compteur école 0")
 	r.audit("devices-import")
 	r.submit("Import 500 devices")

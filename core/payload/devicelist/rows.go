@@ -36,17 +36,21 @@ func openRows(data []byte) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
+	return t, t.checkHeader()
+}
+
+func (t *table) checkHeader() error {
 	if len(t.header) > columnsMax {
-		return nil, fmt.Errorf("the list has %d columns, and the limit is %d: remove the unused ones",
+		return fmt.Errorf("the list has %d columns, and the limit is %d: remove the unused ones",
 			len(t.header), columnsMax)
 	}
 	for i, title := range t.header {
 		if len(title) > payload.NameBytesMax {
-			return nil, fmt.Errorf("the title of column %d is longer than the limit of %d bytes: shorten it",
+			return fmt.Errorf("the title of column %d is longer than the limit of %d bytes: shorten it",
 				i+1, payload.NameBytesMax)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 // Size returns the numbers of filled rows and of columns, without the memory that Rows needs for them.
@@ -55,6 +59,10 @@ func Size(data []byte) (rows, columns int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
+	return t.size()
+}
+
+func (t *table) size() (rows, columns int, err error) {
 	for t.next() {
 		if t.filled() {
 			rows++

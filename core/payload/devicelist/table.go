@@ -51,15 +51,26 @@ type table struct {
 
 func openTable(data []byte) (*table, error) { return findHeader(data, 2, 2) }
 
+const separators = ",;\t|"
+
+func newTable(text string, separator rune) *table {
+	t := &table{reader: csv.NewReader(strings.NewReader(text))}
+	t.reader.Comma, t.reader.FieldsPerRecord, t.reader.TrimLeadingSpace = separator, -1, separator != '\t'
+	return t
+}
+
+func isSpreadsheet(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
+}
+
 // findHeader needs a header with at least that many known columns, and that many columns in all.
 func findHeader(data []byte, known, width int) (*table, error) {
-	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
+	if isSpreadsheet(data) {
 		return nil, errors.New("the file is a spreadsheet: save it as CSV")
 	}
 	text := DecodeText(data)
-	for _, separator := range ",;\t|" {
-		t := &table{reader: csv.NewReader(strings.NewReader(text))}
-		t.reader.Comma, t.reader.FieldsPerRecord, t.reader.TrimLeadingSpace = separator, -1, separator != '\t'
+	for _, separator := range separators {
+		t := newTable(text, separator)
 		for range headerLinesMax {
 			row, err := t.reader.Read()
 			if errors.Is(err, io.EOF) {
@@ -99,6 +110,9 @@ func (t *table) setHeader(row []string, known int) bool {
 			}
 			return -1
 		}, title)
+		if strings.ContainsAny(title, "0123456789") && slices.Contains(titles[columnDevice], names[i]) {
+			names[i] = "" // sensor-1 is a device, not a title
+		}
 	}
 	found := 0
 	for c, accepted := range titles {

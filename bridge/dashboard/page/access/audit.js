@@ -3,34 +3,39 @@ import {
   Badge, Card, Field, Problem, Table, api, common, href, html, setQuery, timeFormat, useApi, useSettled,
 } from "../ui/index.js";
 import { splitSubject } from "./parts.js";
+import { changeOf, parsed, sentenceOf } from "./sentences.js";
 import { t } from "./words.js";
 
-const typingMs = 300, summaryLength = 120;
+const typingMs = 300, changesShown = 3;
 
-/** @param {string} request @returns {unknown} the request itself if it was cut */
-function parsed(request) {
-  try {
-    return JSON.parse(request);
-  } catch {
-    return request;
-  }
-}
+/** @param {{lines: string[]}} props */
+const Changes = ({ lines }) => lines.length > 0 && html`
+  <ul>
+    ${lines.map(changeOf).map(({ name, result, fields }) => html`
+      <li>
+        <strong>${name}</strong>${result && ` (${result})`}
+        ${fields.map(({ field, before, after }) => html`
+          ${" "}<span>
+            <span class="soft">${field}${common("colon")}</span>
+            ${before && html`<del>${before}</del>`}${before && after && " → "}${after}
+          </span>`)}
+      </li>`)}
+  </ul>`;
 
-/** @param {unknown} value @returns {string[]} its texts, which name what was changed */
-const textsOf = (value) => typeof value === "string" ? [value] : Object.values(value ?? {}).flatMap(textsOf);
-
-/** @param {{path: string, request: string, omitted?: number, changes?: string[]}} entry */
-function Change({ path, request, omitted, changes = [] }) {
-  const body = parsed(request), summary = textsOf(changes.length ? changes : body).filter(Boolean).join(" · ");
+/** @param {import("./sentences.js").Entry & {omitted?: number}} entry */
+function Change(entry) {
+  const { path, request, omitted, changes = [] } = entry, more = changes.slice(changesShown), body = parsed(request);
+  const text = body === undefined ? request : JSON.stringify(body, null, 2);
   return html`
-    <details class="change">
-      <summary>
-        <strong>${t("changes." + path.replace(/^\/(api\/v1\/)?/, ""))}</strong>${" "}
-        <span class="soft">${summary.length > summaryLength ? summary.slice(0, summaryLength) + "…" : summary}</span>
-      </summary>
-      ${changes.length > 0 && html`<pre>${changes.join("\n")}</pre>`}
-      <pre>${`POST ${path}\n`}${omitted ? request + t("omitted", { n: omitted }) : JSON.stringify(body, null, 2)}</pre>
-    </details>`;
+    <div class="change">
+      <p>${sentenceOf(entry)}</p>
+      <${Changes} lines=${changes.slice(0, changesShown)} />
+      <details>
+        <summary>${more.length ? t("moreChanges", { n: more.length }) : t("details")}</summary>
+        <${Changes} lines=${more} />
+        <pre tabindex="0">${`POST ${path}\n${text}`}${omitted && t("omitted", { n: omitted })}</pre>
+      </details>
+    </div>`;
 }
 
 /** @returns {import("../ui/table.js").Column[]} */
@@ -39,14 +44,15 @@ const columns = () => [
     title: t("time"), class: "tight",
     cell: (e) => timeFormat({ dateStyle: "medium", timeStyle: "medium" }).format(Date.parse(e.time)),
   },
+  { title: t("change"), cell: (e) => html`<${Change} ...${e} />` },
   {
-    title: t("author"),
+    title: t("from"), class: "tight extra",
     cell: (e) => {
       const [kind, id] = splitSubject(e.caller || "");
-      return html`${e.author || t("anonymous")}<small>${kind === "token" && t("byToken", { id }) + ", "}${e.address}</small>`;
+      return html`
+        <span class="soft">${e.address}</span>${kind === "token" && html`<small>${t("byToken", { id })}</small>`}`;
     },
   },
-  { title: t("change"), cell: (e) => html`<${Change} ...${e} />` },
   {
     title: t("result"), class: "tight",
     cell: ({ status }) => status < 300 ? html`<${Badge} tone="good">${t("done")}<//>`

@@ -39,10 +39,11 @@ export function Login({ onDone }) {
     });
   };
   const wrong = error instanceof ApiError && error.status === 401;
+  const refusal = wrong ? t("wrong") : error?.message.includes("is disabled") ? t("locked") : error;
   return html`
     <form class="card stack login" onSubmit=${submitted}>
       <h1><img src="icon.svg" alt="" width="32" height="32" />Sluice</h1>
-      <${Problem} error=${wrong ? t("wrong") : error || unreachable || failure && t("failures." + failure)} />
+      <${Problem} error=${refusal || unreachable || failure && t("failures." + failure)} />
       ${offered?.sso && html`<button type="button" class="primary" onClick=${signOn}>${t("sso")}</button>`}
       ${offered?.sso && offered.password && html`<p class="soft">${t("or")}</p>`}
       ${offered?.password && html`

@@ -2,11 +2,13 @@
 import { Page, can, canAll, href, html, session } from "../ui/index.js";
 import { Audit } from "./audit.js";
 import { People } from "./people.js";
+import { PersonPage } from "./person.js";
 import { Tokens } from "./tokens.js";
 import { t } from "./words.js";
 
 /** @param {import("../ui/route.js").Route} props */
 export function AccessPage({ path, query }) {
+  if (query.person && can("administer")) return html`<${PersonPage} key=${query.person} subject=${query.person} />`;
   const all = [
     { name: "people", part: People, shown: can("administer") },
     { name: "tokens", part: Tokens, shown: true },

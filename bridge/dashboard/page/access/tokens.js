@@ -1,9 +1,9 @@
 // API tokens.
 import {
-  Badge, Card, Dialog, Field, Icon, SelectorField, Table, api, can, canAll, common, html, post, timeFormat, useApi,
-  useState,
+  Badge, Card, Dialog, Field, Icon, SelectorField, SelectorText, Table, api, can, canAll, common, html, post,
+  timeFormat, useApi, useState,
 } from "../ui/index.js";
-import { Devices, Revoke, RoleField, splitSubject } from "./parts.js";
+import { Revoke, RoleField, SecretDialog, splitSubject } from "./parts.js";
 import { t } from "./words.js";
 
 /** @returns {(import("../ui/table.js").Column|false)[]} */
@@ -16,7 +16,7 @@ const columns = () => [
   },
   canAll("administer") && { title: t("owner"), sort: "owner", value: (k) => k.owner, cell: (k) => splitSubject(k.owner)[1] },
   { title: t("role"), cell: (k) => t("roles." + k.role) },
-  { title: common("devices"), cell: (k) => k.select ? html`<${Devices} select=${k.select} />` : t("asOwner") },
+  { title: common("devices"), cell: (k) => k.select ? html`<${SelectorText} select=${k.select} />` : t("asOwner") },
   {
     title: t("expires"), sort: "expires", value: (k) => k.expires,
     cell: (k) => timeFormat({ dateStyle: "medium" }).format(Date.parse(k.expires)),
@@ -60,21 +60,5 @@ function TokenDialog({ onCreated, onClose }) {
       <${SelectorField} value=${select} onChange=${setSelect} />
       <${Field} label=${t("validFor")} value=${days} onChange=${setDays}
         options=${[7, 30, 90, 365].map((n) => [String(n), t("days", { n })])} />
-    <//>`;
-}
-
-/** @param {{secret: string, onClose: () => void}} props */
-function SecretDialog({ secret, onClose }) {
-  const [copied, setCopied] = useState(false);
-  // Browsers offer the clipboard only with HTTPS. The field is selected in any case.
-  const copy = navigator.clipboard && html`
-    <button type="button" class="primary" onClick=${() => navigator.clipboard.writeText(secret).then(() => setCopied(true))}>
-      ${t(copied ? "copied" : "copy")}
-    </button>`;
-  return html`
-    <${Dialog} title=${t("token")} onClose=${onClose} actions=${copy}>
-      <p class="notice warn">${t("shownOnce")}</p>
-      <${Field} label=${t("token")} class="secret" readonly value=${secret} hint=${t("usage")}
-        onFocus=${(/** @type {any} */ e) => e.target.select()} />
     <//>`;
 }

@@ -3,7 +3,7 @@ import { words } from "../ui/index.js";
 export const t = words({
   en: {
     logIn: "Log in", user: "User", password: "Password", wrong: "Wrong user or password.", or: "or",
-    sso: "Log in with single sign-on",
+    sso: "Log in with single sign-on", locked: "This login is disabled. Ask an administrator.",
     failures: {
       denied: "You have no role on this dashboard. Ask an administrator for one.",
       overage: "You are in too many groups for the identity provider to send them. Ask an administrator for a " +
@@ -12,9 +12,10 @@ export const t = words({
       failed: "Single sign-on failed. The bridge's log has the reason.",
     },
     access: "Access", people: "People", tokens: "API tokens", audit: "Audit trail",
-    noLogin: "This dashboard has no login. To grant roles and create tokens, set dashboard.login and " +
-      "dashboard.login.administrators in the bridge's configuration.",
-    ownPermissions: "A user with a password who is not listed here can view all devices.",
+    noLogin: "This dashboard has no login. To manage people, set dashboard.login and " +
+      "dashboard.login.administrators in the bridge's configuration. To try it in the demo, with an example " +
+      "contractor, start it with “sluice dev --login” or “make run LOGIN=1”.",
+    ownPermissions: "A user with a password who never had a role can view all devices.",
     grant: "Grant a role", who: "Who", kind: "Kind of login", role: "Role", since: "Granted",
     kinds: { user: "User with a password", sso: "Single sign-on user", group: "Single sign-on group" },
     kindHints: {
@@ -25,10 +26,10 @@ export const t = words({
     roles: { viewer: "Viewer", operator: "Operator", administrator: "Administrator" },
     roleHints: {
       viewer: "Views devices, history and alerts.",
-      operator: "Also handles alerts, sends commands, and edits devices, rules and views.",
-      administrator: "Also grants roles.",
+      operator: "Views, handles alerts, sends commands, and edits devices, rules and views.",
+      administrator: "Does all that an operator does, and grants roles.",
     },
-    everything: "This role covers all devices, in every place.",
+    everything: "This role covers all devices, in every place. Choose a place above to limit it.",
     noAccess: "No access", restored: "Lost in a restore: grant the roles again", fixed: "In the configuration",
     pending: "Pending: no login has this name",
     unverified: "The role is saved, but no login named {name} could be confirmed. Check the spelling.",
@@ -42,23 +43,28 @@ export const t = words({
     needsRole: "To create tokens, you need a role. Ask an administrator for one.",
     token: "Token", shownOnce: "Copy the token now. It is not shown again.", copy: "Copy", copied: "Copied.",
     usage: "Send it in the header “Authorization: Bearer …”, or as the password of the user “token”.",
-    changes: {
-      grants: "Grant a role", "grants/revoke": "Revoke a role", tokens: "Create a token",
-      "tokens/revoke": "Revoke a token", "inventory/edit": "Edit devices", "inventory/import": "Import devices",
-      views: "Save a view", "views/delete": "Delete a view", rules: "Save a rule", "rules/delete": "Delete a rule",
-      silences: "Create a silence", "alerts/silence": "Silence an alert", "alerts/unsilence": "End a silence",
-      "alerts/acknowledge": "Acknowledge alerts", commands: "Send a command", "commands/cancel": "Cancel a command",
-      "command-groups": "Send a group command", "command-groups/cancel": "Cancel a group command",
-      "command-schedules": "Save a schedule", "command-schedules/delete": "Delete a schedule",
-      rollouts: "Start a rollout", "rollouts/control": "Control a rollout",
-      "command-groups/resume": "Resume a group command", "desired/resume": "Resume desired values",
-    },
-    time: "Time", author: "Author", change: "Change", result: "Result", anonymous: "Without a login",
+    createLogin: "Create a login", userName: "User name", manage: "Manage", manageOf: "Manage {name}",
+    userNameHint: "Without spaces, such as carl or carl@example.org. A password is generated.",
+    taken: "A login named {name} already exists. Choose another name.", passwordOf: "Password for {name}",
+    passwordOnce: "Copy the password now, and pass it on. It is not shown again.",
+    passwordUsage: "Log in at {address} as {name}.", reset: "Reset password", resetOf: "Reset the password of {name}?",
+    resetEffect: "The old password stops working. Sessions and API tokens of this login end within a minute.",
+    disable: "Disable", disableOf: "Disable {name}?", disabled: "Disabled", disabledNow: "{name} is disabled.",
+    disableEffect: "{name} is logged out at once and cannot use the dashboard. Its API tokens, schedules and reports " +
+      "stop. The roles are kept, so you can enable the login again.",
+    enable: "Enable", enableOf: "Enable {name}?", enabled: "{name} can log in again.",
+    enableEffect: "{name} can log in again, with the same password and roles.",
+    disabledNote: "{name} reaches nothing while disabled. The roles below apply again when you enable the login.",
+    groupsNote: "The roles of this user's groups apply too.", noRoles: "{name} has no role, and reaches nothing.",
+    unlimited: "No role yet", reachesNothing: "No device matches this role at present.",
+    details: "Technical details", moreChanges: "{n} more, and technical details", from: "From",
+    time: "Time", change: "Change", result: "Result",
     byToken: "token {id}", done: "Done", refused: "Denied", failed: "Failed ({status})",
     omitted: "… and {n} more bytes", older: "Older entries", newest: "Newest entries", noEntries: "No entries.",
   },
   fr: {
     logIn: "Se connecter", user: "Utilisateur", password: "Mot de passe", or: "ou",
+    locked: "Ce compte est désactivé. Adressez-vous à un administrateur.",
     wrong: "Utilisateur ou mot de passe incorrect.", sso: "Se connecter par authentification unique",
     failures: {
       denied: "Vous n’avez aucun rôle sur ce tableau de bord. Demandez-en un à un administrateur.",
@@ -68,9 +74,10 @@ export const t = words({
       failed: "L’authentification unique a échoué. Le journal du bridge en donne la raison.",
     },
     access: "Accès", people: "Personnes", tokens: "Jetons d’API", audit: "Journal d’audit",
-    noLogin: "Ce tableau de bord ne demande pas de connexion. Pour attribuer des rôles et créer des jetons, " +
-      "définissez dashboard.login et dashboard.login.administrators dans la configuration du bridge.",
-    ownPermissions: "Un utilisateur avec mot de passe qui ne figure pas ici voit tous les appareils.",
+    noLogin: "Ce tableau de bord ne demande pas de connexion. Pour gérer les personnes, " +
+      "définissez dashboard.login et dashboard.login.administrators dans la configuration du bridge. Pour " +
+      "l’essayer dans la démonstration, avec un prestataire, lancez « sluice dev --login » ou « make run LOGIN=1 ».",
+    ownPermissions: "Un utilisateur avec mot de passe qui n’a jamais eu de rôle voit tous les appareils.",
     grant: "Attribuer un rôle", who: "Qui", kind: "Type de connexion", role: "Rôle", since: "Attribué",
     kinds: { user: "Utilisateur avec mot de passe", sso: "Utilisateur SSO", group: "Groupe SSO" },
     kindHints: {
@@ -81,10 +88,10 @@ export const t = words({
     roles: { viewer: "Lecteur", operator: "Opérateur", administrator: "Administrateur" },
     roleHints: {
       viewer: "Consulte les appareils, l’historique et les alertes.",
-      operator: "Traite aussi les alertes, envoie des commandes, et modifie appareils, règles et vues.",
-      administrator: "Attribue aussi les rôles.",
+      operator: "Consulte, traite les alertes, envoie des commandes, et modifie appareils, règles et vues.",
+      administrator: "Fait tout ce que fait un opérateur, et attribue les rôles.",
     },
-    everything: "Ce rôle couvre tous les appareils, dans tous les lieux.",
+    everything: "Ce rôle couvre tous les appareils, dans tous les lieux. Choisissez un lieu pour le limiter.",
     noAccess: "Aucun accès", restored: "Perdu lors d’une restauration\u00a0: attribuez les rôles à nouveau",
     fixed: "Dans la configuration", granted: "{name} a maintenant ce rôle.", revoke: "Révoquer",
     pending: "En attente\u00a0: aucun compte ne porte ce nom",
@@ -100,20 +107,25 @@ export const t = words({
     token: "Jeton", shownOnce: "Copiez le jeton maintenant. Il ne sera plus affiché.", copy: "Copier", copied: "Copié.",
     usage: "Envoyez-le dans l’en-tête «\u00a0Authorization: Bearer …\u00a0», ou comme mot de passe de " +
       "l’utilisateur «\u00a0token\u00a0».",
-    changes: {
-      grants: "Attribuer un rôle", "grants/revoke": "Révoquer un rôle", tokens: "Créer un jeton",
-      "tokens/revoke": "Révoquer un jeton", "inventory/edit": "Modifier des appareils",
-      "inventory/import": "Importer des appareils", views: "Enregistrer une vue", "views/delete": "Supprimer une vue",
-      rules: "Enregistrer une règle", "rules/delete": "Supprimer une règle", silences: "Créer une mise en sourdine",
-      "alerts/silence": "Mettre une alerte en sourdine", "alerts/unsilence": "Lever une mise en sourdine",
-      "alerts/acknowledge": "Acquitter des alertes", commands: "Envoyer une commande",
-      "commands/cancel": "Annuler une commande", "command-groups": "Envoyer une commande groupée",
-      "command-groups/cancel": "Annuler une commande groupée", "command-schedules": "Enregistrer une programmation",
-      "command-schedules/delete": "Supprimer une programmation",
-      rollouts: "Lancer un déploiement", "rollouts/control": "Piloter un déploiement",
-      "command-groups/resume": "Reprendre une commande groupée", "desired/resume": "Reprendre les valeurs souhaitées",
-    },
-    time: "Heure", author: "Auteur", change: "Modification", result: "Résultat", anonymous: "Sans connexion",
+    createLogin: "Créer un compte", userName: "Nom d’utilisateur", manage: "Gérer", manageOf: "Gérer {name}",
+    userNameHint: "Sans espace, par exemple carl ou carl@example.org. Un mot de passe sera généré.",
+    taken: "Un compte nommé {name} existe déjà. Choisissez un autre nom.", passwordOf: "Mot de passe de {name}",
+    passwordOnce: "Copiez le mot de passe maintenant, et transmettez-le. Il ne sera plus affiché.",
+    passwordUsage: "Connexion sur {address} avec le nom {name}.", reset: "Réinitialiser le mot de passe",
+    resetOf: "Réinitialiser le mot de passe de {name}\u00a0?",
+    resetEffect: "L’ancien mot de passe cesse de fonctionner. Les sessions et jetons de ce compte prennent fin " +
+      "en moins d’une minute.",
+    disable: "Désactiver", disableOf: "Désactiver {name}\u00a0?", disabled: "Désactivé",
+    disabledNow: "Le compte {name} est désactivé.",
+    disableEffect: "Le compte {name} est aussitôt déconnecté et perd l’accès au tableau de bord. Ses jetons, " +
+      "programmations et rapports s’arrêtent. Ses rôles sont conservés\u00a0: vous pourrez le réactiver.",
+    enable: "Réactiver", enableOf: "Réactiver {name}\u00a0?", enabled: "{name} peut de nouveau se connecter.",
+    enableEffect: "{name} pourra de nouveau se connecter, avec le même mot de passe et les mêmes rôles.",
+    disabledNote: "Le compte {name} est désactivé et n’accède à rien. Ces rôles s’appliqueront s’il est réactivé.",
+    groupsNote: "Les rôles de ses groupes s’appliquent aussi.", noRoles: "{name} n’a aucun rôle, et n’accède à rien.",
+    unlimited: "Pas encore de rôle", reachesNothing: "Aucun appareil ne correspond à ce rôle pour l’instant.",
+    details: "Détails techniques", moreChanges: "{n} de plus, et détails techniques", from: "Origine",
+    time: "Heure", change: "Modification", result: "Résultat",
     byToken: "jeton {id}", done: "Effectuée", refused: "Refusée", failed: "Échec ({status})",
     omitted: "… et {n} octets de plus", older: "Entrées plus anciennes", newest: "Entrées les plus récentes",
     noEntries: "Aucune entrée.",

@@ -1,7 +1,7 @@
 // The table of current and future silences.
 import {
   alertList, api, Badge, common, deviceName, html, measureName, moment, post, selectorText, serverNow, Table, toast,
-  useApi, useEffect, zoneName,
+  useApi, useEffect,
 } from "../ui/index.js";
 import { dayName, days } from "./silence-dialog.js";
 import { me, whoOf, withinText } from "./text.js";
@@ -13,7 +13,7 @@ const refreshMs = 10000;
 function coverOf(s) {
   const plain = (/** @type {string} */ pattern = "") => pattern.replace(/\\(.)/g, "$1");
   const names = [s.select && selectorText(s.select), s.device && deviceName(plain(s.device)),
-    plain(s.key), s.measure && measureName(plain(s.measure)), s.zone && zoneName(plain(s.zone)),
+    plain(s.key), s.measure && measureName(plain(s.measure)), s.zone && plain(s.zone),
     s.rule && t("rule") + common("colon") + plain(s.rule)];
   return names.filter(Boolean).join(", ") || t("allAlerts");
 }

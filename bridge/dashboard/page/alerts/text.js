@@ -1,7 +1,7 @@
 // The words and links of an alert, and the name under which a user without a login acts.
 import {
   Badge, common, deviceName, duration, Field, hourMs, href, html, language, measureName, moment, quantity, serverNow,
-  selectorText, session, stateName, store, zoneName,
+  selectorText, session, stateName, store,
 } from "../ui/index.js";
 import { t } from "./words.js";
 
@@ -28,7 +28,7 @@ export const Severity = ({ severity }) => html`<${Badge} tone=${severity}>${comm
 export function subjectOf(a) {
   if (a.summary) return a.rule;
   const device = a.device && deviceName(a.device, a.name);
-  const names = [device || a.key, a.measure && measureName(a.measure), a.zone && zoneName(a.zone)];
+  const names = [device || a.key, a.measure && measureName(a.measure), a.zone];
   return names.filter(Boolean).join(", ") || a.topic || "Sluice";
 }
 

@@ -13,7 +13,7 @@ import { reasonText, t } from "./words.js";
 
 const refreshMs = 5000, typingMs = 250;
 /** @type {Record<string, string>} */
-const tones = { online: "good", offline: "bad", unknown: "warn" };
+const tones = { online: "good", offline: "", unknown: "warn" };
 
 /** @param {{state: string}} props */
 export const PresenceBadge = ({ state }) => html`<${Badge} tone=${tones[state]}>${t("presenceStates." + state)}<//>`;
@@ -35,6 +35,7 @@ export function PresenceCounts() {
             <${Badge} tone=${data.counts[state] ? tone : ""}>${t("presenceStates." + state)}<//>
           </a>`)}
       </div>
+      <small>${t("presenceHint")}</small>
     <//>`;
 }
 
@@ -56,6 +57,7 @@ export function PresencePage({ query }) {
     <${Page} title=${common("devices")} tabs=${deviceTabs()}>
       <${Problem} error=${data?.denied && t("presenceDenied")} />
       <${Card}>
+        <p class="soft">${t("presenceHint")}</p>
         <div class="toolbar">
           <${Field} label=${common("search")} type="search" value=${query.q ?? ""}
             onChange=${(/** @type {string} */ text) => setQuery({ q: text, offset: null }, true)} />

@@ -64,7 +64,9 @@ export const t = words({
     selectsAgain: "Each run selects its devices again. A run that cannot start before its command expires is missed.",
     deleteQuestion: "The schedule will not run again.",
 
-    presence: "Presence", presenceStates: { online: "Online", offline: "Offline", unknown: "Unknown" },
+    presence: "Connections", presenceStates: { online: "Connected", offline: "Disconnected", unknown: "Unknown" },
+    presenceHint: "These are connections, not devices. A device can have several, or disconnect between readings. " +
+      "It is inactive only when its readings are overdue.",
     presenceFailed: "Cannot read presence and commands: {why}", connection: "connection {name}", since: "since {at}",
     presenceDenied: "The bridge has no permission to read presence.",
     atGateway: "gateway {name}", lastChange: "Last change", reason: "Reason",
@@ -192,7 +194,9 @@ export const t = words({
       "commencer avant l’expiration de sa commande.",
     deleteQuestion: "La programmation ne s’exécutera plus.",
 
-    presence: "Présence", presenceStates: { online: "En ligne", offline: "Hors ligne", unknown: "Inconnu" },
+    presence: "Connexions", presenceStates: { online: "Connecté", offline: "Déconnecté", unknown: "Inconnu" },
+    presenceHint: "Ce sont des connexions, pas des appareils. Un appareil peut en avoir plusieurs, ou se déconnecter " +
+      "entre deux mesures. Il n’est inactif que si ses mesures sont en retard.",
     presenceFailed: "Impossible de lire la présence et les commandes\u00a0: {why}", connection: "connexion {name}",
     since: "depuis {at}", presenceDenied: "Le bridge n’est pas autorisé à lire la présence.",
     atGateway: "passerelle {name}", lastChange: "Dernier changement", reason: "Raison",

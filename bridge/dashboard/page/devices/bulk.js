@@ -1,8 +1,5 @@
-// Changes of many devices: edits and imports. Each shows what it would change before it does.
-import {
-  Badge, Dialog, Field, Loading, Problem, Table, api, ask, byteCount, common, html, moment, post, toast, useAction,
-  useState,
-} from "../ui/index.js";
+// Edits of many devices. Each shows what it would change before it does.
+import { Badge, Dialog, Field, Table, api, ask, common, html, moment, post, toast, useState } from "../ui/index.js";
 import { MovedField, PlaceField, movedTime } from "./edit.js";
 import { t } from "./words.js";
 
@@ -12,23 +9,21 @@ import { t } from "./words.js";
  * @typedef {{list: object, count: number, onClose: () => void, onDone: () => void}} Selected
  */
 
-// In base64, this is what the bridge accepts.
-const fileBytesMax = 3000000;
-
 /** @param {string} change such as "place: (none) -> north" */
 function changeOf(change) {
   const [, field, before, after] = /^(.*?): (.*?) -> (.*)$/.exec(change) || [];
   if (!field) return html`<span>${change}</span>`;
   const [, until] = /^place until (.*)$/.exec(field) || [];
+  const name = field.startsWith("tag.") ? field.slice("tag.".length) : t("fields." + field);
   return html`
     <span>
-      <span class="soft">${until ? t("placeUntil", { t: moment(until) }) : t("fields." + field)} </span>
+      <span class="soft">${until ? t("placeUntil", { t: moment(until) }) : name} </span>
       ${before !== "(none)" && html`<del>${before}</del> `}${after !== "(none)" && ` ${after}`}
     </span>`;
 }
 
 /** @param {{result: Result}} props */
-function Outcomes({ result }) {
+export function Outcomes({ result }) {
   const { created, changed, unchanged, outcomes } = result;
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
@@ -97,46 +92,5 @@ export function RetireDialog({ list, count, action, title, onClose, onDone }) {
     <${Dialog} title=${title || t(action + "Many", { n: count })} submit=${t(action)} danger=${action === "retire"}
       onClose=${onClose} onSubmit=${submit}>
       <p>${t(action + "Text")}</p>
-    <//>`;
-}
-
-/** @param {File} file @returns {Promise<string>} its bytes, because the bridge detects their encoding */
-const base64Of = (file) => new Promise((resolve, reject) => {
-  const reader = new FileReader();
-  reader.onload = () => resolve(String(reader.result).split(";base64,")[1] || "");
-  reader.onerror = () => reject(reader.error);
-  reader.readAsDataURL(file);
-});
-
-/** @param {{onClose: () => void}} props */
-export function ImportDialog({ onClose }) {
-  const [loaded, setLoaded] = useState(/** @type {{file: string, result: Result}|null} */ (null));
-  const { run, busy, error } = useAction(), n = loaded ? loaded.result.created + loaded.result.changed : 0;
-  const chosen = (/** @type {any} */ e) => run(async () => {
-    const [picked] = e.target.files;
-    setLoaded(null);
-    if (!picked) return;
-    if (picked.size > fileBytesMax) throw new Error(t("tooLarge", { size: byteCount(fileBytesMax) }));
-    const file = await base64Of(picked);
-    setLoaded({ file, result: await ask(api("inventory/import"), { file, preview: true }) });
-  });
-  const submit = async () => {
-    const { created, changed } = await post(api("inventory/import"), { file: loaded?.file });
-    toast(t("imported", { n: created + changed }));
-  };
-  // The field is emptied before each choice, because choosing the corrected file again would not be a change.
-  const again = (/** @type {any} */ e) => { e.target.value = ""; setLoaded(null); };
-  return html`
-    <${Dialog} wide title=${t("importTitle")} submit=${n ? t("importMany", { n }) : t("import")} disabled=${!n}
-      onClose=${onClose} onSubmit=${submit}>
-      <div class="field">
-        <label for="import-file">${t("file")}</label>
-        <input id="import-file" type="file" accept=".xlsx,.csv,.tsv,.txt" onClick=${again} onChange=${chosen} />
-        <small>${t("importHint")}</small>
-      </div>
-      <${Problem} error=${error} />
-      ${busy && html`<${Loading} />`}
-      ${loaded && html`<${Outcomes} result=${loaded.result} />`}
-      ${loaded?.result.created ? html`<p class="notice info">${t("importExpected")}</p>` : ""}
     <//>`;
 }

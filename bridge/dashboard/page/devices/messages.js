@@ -1,7 +1,7 @@
 // The messages that are not shown or not stored, and a trial of a mapping on their samples.
 import {
   Age, Card, Dialog, Empty, Field, Loading, Page, Problem, Table, api, ask, byteCount, canAll, common, download, html,
-  moment, useApi, useEffect, useSettled, useState, valueText, words, zoneName,
+  moment, useApi, useEffect, useSettled, useState, valueText, words,
 } from "../ui/index.js";
 import { reasonText } from "./reasons.js";
 import { deviceTabs } from "./tabs.js";
@@ -128,7 +128,7 @@ function TrialDialog({ entry: e, file, onClose }) {
   const sampled = e.sample_hex ? e.sample.length / 2 : new TextEncoder().encode(e.sample).length;
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
-    { title: common("device"), cell: (r) => [r.device, zoneName(r.zone)].filter(Boolean).join(" · ") },
+    { title: common("device"), cell: (r) => [r.device, r.zone].filter(Boolean).join(" · ") },
     { title: common("measure"), cell: (r) => r.measure }, { title: common("value"), cell: valueText },
     { title: t("time"), class: "tight", cell: (r) => moment(r.time) },
   ];

@@ -4,9 +4,10 @@ import {
   Card, Icon, Page, SelectorField, Table, api, can, canAll, common, download, get, go, html, measureName, pageRows,
   searchWords, setQuery, term, toast, useApi, useEffect, useSettled, useState, whole,
 } from "../ui/index.js";
-import { BulkDialog, ImportDialog, RetireDialog } from "./bulk.js";
+import { BulkDialog, RetireDialog } from "./bulk.js";
 import { DuplicatesNotice } from "./duplicates.js";
 import { EditDialog } from "./edit.js";
+import { ImportDialog } from "./import.js";
 import { nameOf, notFoundText, statusWords } from "./status.js";
 import { deviceColumns, deviceKey, refreshMs } from "./table.js";
 import { deviceTabs } from "./tabs.js";

@@ -45,6 +45,9 @@ export const statusWords = words({
   },
 });
 
+/** @param {Record<string, number>} counts by status @returns {string} The total is that of the list of devices. */
+export const reportingText = (counts) => statusWords("reportingOf", { n: counts.reporting, of: counts.all });
+
 /** @param {string} certain the text for a device that does not exist @returns {string} that, if it is certain */
 export const notFoundText = (certain) => condition.value.leftOut ? statusWords("leftOut")
   : condition.value.faults.some((f) => f.kind === "behind") ? statusWords("later") : certain;

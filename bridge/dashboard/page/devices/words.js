@@ -38,13 +38,6 @@ export const t = words({
     retireText: "A retired device leaves the lists and the map, and keeps its history. It returns if it reports again.",
     restoreMany: ["Restore {n} device?", "Restore {n} devices?"],
     restoreText: "A restored device is listed again, and counts as inactive until it reports.",
-    importTitle: "Import devices", file: "Spreadsheet (XLSX or CSV)",
-      importMany: ["Import {n} device", "Import {n} devices"],
-    importHint: "It needs a column device. The columns name, place, lat, lon, model and interval are attributes, " +
-      "and others become tags.",
-    importExpected: "New devices are listed as expected until they report.",
-    tooLarge: "The file is larger than {size}. Split it, or use sluice device import.",
-    imported: ["{n} device imported.", "{n} devices imported."],
     replaceTitle: "Replace {name}", newHardware: "New hardware",
     replaceText: "The new hardware takes over this device's name, place, history and alerts with its first reading. " +
       "Later readings of the old hardware are rejected.",
@@ -105,13 +98,6 @@ export const t = words({
       "Il revient s’il émet de nouveau.",
     restoreMany: ["Rétablir {n} appareil\u00a0?", "Rétablir {n} appareils\u00a0?"],
     restoreText: "Un appareil rétabli revient dans les listes. Il est inactif jusqu’à son prochain message.",
-    importTitle: "Importer des appareils", file: "Tableur (XLSX ou CSV)",
-    importMany: ["Importer {n} appareil", "Importer {n} appareils"],
-    importHint: "Il faut une colonne appareil. Les colonnes nom, lieu, lat, lon, modèle et intervalle sont des " +
-      "attributs, et les autres deviennent des étiquettes.",
-    importExpected: "Les nouveaux appareils sont attendus jusqu’à leur premier message.",
-    tooLarge: "Le fichier dépasse {size}. Divisez-le, ou utilisez sluice device import.",
-    imported: ["{n} appareil importé.", "{n} appareils importés."],
     replaceTitle: "Remplacer {name}", newHardware: "Nouveau matériel",
     replaceText: "Dès sa première mesure, le nouveau matériel reprend le nom, le lieu, l’historique et les alertes " +
       "de cet appareil. Les mesures ultérieures de l’ancien matériel sont rejetées.",

@@ -1,7 +1,9 @@
 // The list of gateways with their state and backlog.
 import { PresenceCounts } from "../commands/presence.js";
+import { statusWords } from "../devices/status.js";
 import {
-  Age, Card, Field, Page, Problem, Table, byteCount, common, duration, href, html, setQuery, term, whole, words,
+  Age, Card, Field, Page, Problem, Table, api, byteCount, common, duration, href, html, own, setQuery, term, useApi,
+  whole, words,
 } from "../ui/index.js";
 import { GatewayBadge, stateRank, useGateways } from "./state.js";
 
@@ -43,9 +45,23 @@ function serversOf({ servers, state }) {
   return html`<small>${t("servers", { active: servers.active, standbys })}</small>`;
 }
 
+const countsRefreshMs = 5000;
+
+/** @param {{select: string, all?: number, silent?: number}} props They are counted as the linked lists are. */
+const DeviceCounts = ({ select, all = 0, silent = 0 }) => html`
+  <a href=${href("devices", { select })}>${whole(all)}</a>
+  ${silent > 0 && html`
+    <small>
+      <a class="warn" href=${href("devices", { select, status: "silent" })}>
+        ${statusWords("silentCount", { n: silent })}
+      </a>
+    </small>`}`;
+
 /** @param {import("../ui/route.js").Route} route */
 export function GatewaysPage({ query }) {
   const { gateways, problem, error } = useGateways(), name = query.name || "";
+  /** @type {Record<string, Record<string, number>>|undefined} */
+  const counts = useApi(api("inventory/gateways"), countsRefreshMs).data;
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
     {
@@ -61,8 +77,8 @@ export function GatewaysPage({ query }) {
     },
     { title: t("backlog"), sort: "backlog", value: (g) => -(g.backlog?.records || 0), class: "named", cell: backlogOf },
     {
-      title: common("devices"), sort: "devices", value: (g) => -g.devices, class: "number",
-      cell: (g) => html`<a href=${href("devices", { select: term("gateway", g.name) })}>${whole(g.devices)}</a>`,
+      title: common("devices"), sort: "devices", value: (g) => -(own(counts, g.name)?.all || 0), class: "number",
+      cell: (g) => counts && html`<${DeviceCounts} select=${term("gateway", g.name)} ...${own(counts, g.name)} />`,
     },
     { title: t("version"), sort: "version", value: (g) => g.version || "", class: "extra", cell: (g) => g.version },
   ];

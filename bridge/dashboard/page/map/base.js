@@ -2,7 +2,7 @@
 // Leaflet treats a string as HTML, so every text reaches it in an element.
 import { placeHref, zoneAlerts } from "../places/parts.js";
 import {
-  IconButton, alertList, api, condition, html, useApi, useEffect, useLayoutEffect, useRef, useState, words, zoneName,
+  IconButton, alertList, api, condition, html, useApi, useEffect, useLayoutEffect, useRef, useState, words,
 } from "../ui/index.js";
 import { followSize } from "../ui/print.js";
 import { arrangeLabels } from "./labels.js";
@@ -95,7 +95,7 @@ function useOutlines(map, links) {
       const zone = f.name || "", shape = shapeOf(f, "zone", links).addTo(group);
       if (links) shape.on("click", () => { location.hash = placeHref(zone); });
       if (named.length <= labelsMax) {
-        markerOf(shape.getBounds().getCenter(), element("span", "zone-name", zoneName(zone)),
+        markerOf(shape.getBounds().getCenter(), element("span", "zone-name", zone),
           { interactive: false, zIndexOffset: -5000 }).addTo(group);
       }
       return [zone, shape];

@@ -1,11 +1,11 @@
 // The overview shows on its first screen whether anything is wrong, and where.
 import { AlertTable } from "../alerts/table.js";
-import { DeviceLink, StatusBadges, statusWords } from "../devices/status.js";
+import { DeviceLink, StatusBadges, reportingText } from "../devices/status.js";
 import { DeviceMap } from "../map/map.js";
 import { AlertBadge, averageNotes, averageText, bySeverity, placeHref, placeSeverity } from "../places/parts.js";
 import {
   Age, Card, Empty, IconButton, Page, Problem, alertList, api, common, compareMeasures, condition, deviceHref,
-  deviceName, href, html, measureName, searchWords, setQuery, useApi, useSettled, useState, valueText, zoneName,
+  deviceName, href, html, measureName, searchWords, setQuery, useApi, useSettled, useState, valueText,
 } from "../ui/index.js";
 import { activity, feedRows } from "./frames.js";
 import { Sparkline } from "./sparkline.js";
@@ -69,15 +69,14 @@ function Places({ places, total }) {
 
 /** @param {{place: import("../places/parts.js").Place}} props */
 function PlaceCard({ place: p }) {
-  const { reporting, silent } = p.counts;
+  const { silent } = p.counts;
   const measures = p.measures.slice(0, measuresShown).sort((a, b) => compareMeasures(a.measure, b.measure));
   return html`
     <article class="card place-card" data-severity=${placeSeverity(p)} data-place=${p.place}>
       <header>
-        <h2><a href=${placeHref(p.place)}>${zoneName(p.place)}</a></h2>
+        <h2><a href=${placeHref(p.place)}>${p.place}</a></h2>
         <${AlertBadge} place=${p} />
-        <small class=${silent ? "warn" : ""}>
-          ${statusWords("reportingOf", { n: reporting, of: reporting + silent })}</small>
+        <small class=${silent ? "warn" : ""}>${reportingText(p.counts)}</small>
       </header>
       <ul>
         ${measures.map((m) => html`
@@ -137,7 +136,7 @@ function Feed() {
           <li key=${[r.zone, r.device, r.measure].join("\n")}>
             <span>
               <a href=${deviceHref(r)}>${deviceName(r.device, r.name)}</a>
-              <span class="soft"> ${[zoneName(r.zone), measureName(r.measure)].filter(Boolean).join(" · ")}</span>
+              <span class="soft"> ${[r.zone, measureName(r.measure)].filter(Boolean).join(" · ")}</span>
             </span>
             <strong>${valueText(r)}</strong><${Age} at=${r.measured} />
           </li>`)}

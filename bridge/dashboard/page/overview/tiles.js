@@ -1,5 +1,5 @@
 // The four figures at the top of the overview. None is green unless the dashboard can be trusted.
-import { statusWords } from "../devices/status.js";
+import { reportingText, statusWords } from "../devices/status.js";
 import { useGateways } from "../gateways/state.js";
 import { Icon, alertList, common, condition, href, html, number } from "../ui/index.js";
 import { activity } from "./frames.js";
@@ -34,7 +34,7 @@ function DevicesTile({ counts }) {
   const { reporting = 0, silent = 0 } = counts || {};
   return html`
     <${Tile} icon="devices" name=${common("devices")} to=${href("devices", { status: silent > 0 && "silent" })}
-      value=${counts && statusWords("reportingOf", { n: reporting, of: reporting + silent })}
+      value=${counts && reportingText(counts)}
       note=${silent ? statusWords("silentCount", { n: silent }) : reporting ? t("allReporting") : ""}
       tone=${silent ? "warn" : reporting ? "good" : ""} />`;
 }

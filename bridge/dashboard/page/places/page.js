@@ -2,13 +2,13 @@
 import { AlertTable } from "../alerts/table.js";
 import { CommandDialog } from "../commands/dialog.js";
 import { PlaceControls } from "../commands/place.js";
-import { statusWords } from "../devices/status.js";
+import { reportingText } from "../devices/status.js";
 import { DeviceTable } from "../devices/table.js";
 import { History } from "../explore/history.js";
 import { DeviceMap } from "../map/map.js";
 import {
   Age, Badge, Card, Empty, Icon, Loading, Page, Problem, Table, api, can, common, compareMeasures, href, html,
-  measureName, setQuery, term, useApi, useState, whole, words, zoneName,
+  measureName, setQuery, term, useApi, useState, whole, words,
 } from "../ui/index.js";
 import { AlertBadge, averageNotes, averageText, placeCrumbs, placeHref, placeSeverity } from "./parts.js";
 
@@ -61,9 +61,9 @@ function PlacePage({ place, query }) {
           </p>` : ""}
       <//>`;
   }
-  const { reporting = 0, silent = 0, all = 0 } = here?.counts || {};
+  const { silent = 0, all = 0 } = here?.counts || {};
   const badges = here && all > 0 && html`
-    <${Badge} tone=${silent ? "warn" : ""}>${statusWords("reportingOf", { n: reporting, of: reporting + silent })}<//>
+    <${Badge} tone=${silent ? "warn" : ""}>${reportingText(here.counts)}<//>
     <${AlertBadge} place=${here} />`;
   const actions = html`
     ${can("command") && html`
@@ -110,7 +110,7 @@ function Contents({ place, select, measure, children }) {
 
 /** @param {{label: string, data: any, error?: Error, size: number, query: Record<string, string>}} props */
 function PlaceTable({ label, data, error, size, query }) {
-  const top = !data?.place.place, name = (/** @type {Place} */ p) => top ? zoneName(p.place) : p.place.split("/").pop();
+  const top = !data?.place.place, name = (/** @type {Place} */ p) => p.place.split("/").pop();
   /** @type {(import("../ui/table.js").Column|false)[]} */
   const columns = [
     { title: common("place"), sort: "name", cell: (p) => html`<a href=${placeHref(p.place)}>${name(p)}</a>` },

@@ -1,6 +1,6 @@
 // What the overview and the page of a place show about places.
 import {
-  Badge, alertList, href, html, isSwitch, number, own, quantity, stateName, words, zoneName,
+  Badge, alertList, href, html, isSwitch, number, own, quantity, stateName, words,
 } from "../ui/index.js";
 
 /**
@@ -32,7 +32,7 @@ export const placeHref = (place, measure) => href("places", { place, measure });
 
 /** @param {string} place @returns {{href: string, text: string}[]} links to it and to the places above it */
 export const placeCrumbs = (place) => place.split("/").filter(Boolean).map((level, i, levels) =>
-  ({ href: placeHref(levels.slice(0, i + 1).join("/")), text: i ? level : zoneName(level) }));
+  ({ href: placeHref(levels.slice(0, i + 1).join("/")), text: level }));
 
 const severities = ["", "info", "warning", "critical"];
 /** @param {string} zone @returns {{n: number, severity: string}|undefined} its firing alerts that are not silenced */

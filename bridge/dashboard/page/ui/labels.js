@@ -5,7 +5,6 @@ import { language, own, words } from "./words.js";
 const tables = {
   en: {
     numbered: "Device {n}", on: "On", off: "Off", yes: "Yes", no: "No",
-    zones: { north: "North", south: "South", east: "East", west: "West", centre: "Centre", harbour: "Harbour" },
     measures: {
       temperature: "Temperature", air_quality: "Air quality", traffic: "Traffic", noise: "Noise", parking: "Parking",
       lighting: "Street lighting", lamp: "Lamp", humidity: "Humidity", pressure: "Pressure", battery: "Battery",
@@ -17,7 +16,6 @@ const tables = {
   },
   fr: {
     numbered: "Appareil {n}", on: "Allumé", off: "Éteint", yes: "Oui", no: "Non",
-    zones: { north: "Nord", south: "Sud", east: "Est", west: "Ouest", centre: "Centre", harbour: "Port" },
     measures: {
       temperature: "Température", air_quality: "Qualité de l’air", traffic: "Trafic", noise: "Bruit",
       parking: "Stationnement", lighting: "Éclairage public", lamp: "Lampe", humidity: "Humidité",
@@ -59,9 +57,8 @@ export function compareMeasures(a, b) {
   return rank(a) - rank(b) || compareNames(a, b);
 }
 
-export const zoneName = (/** @type {string} */ zone = "") => own(tables[language.value].zones, zone) ?? zone;
-/** @param {string} [place] @returns {string} such as "North › Town hall" */
-export const placeName = (place = "") => place.split("/").map((level, i) => i ? level : zoneName(level)).join(" › ");
+/** @param {string} [place] @returns {string} such as "north › Town hall". Users' names are never translated. */
+export const placeName = (place = "") => place.replaceAll("/", " › ");
 /** @param {string} name in readings @param {string} [displayName] */
 export const deviceName = (name, displayName) =>
   displayName || (/^\d+$/.test(name) ? t("numbered", { n: name }) : name);
@@ -81,12 +78,12 @@ export function valueText({ measure, value, type, text = "", unit }) {
 
 const fold = (/** @type {string} */ text) => text.normalize("NFKD").replace(/[\u0300-\u036f]/g, "").toLowerCase();
 /**
- * People type names as they are shown: "nord" must find the zone north, and "appareil 11" the device 11.
+ * People type names as they are shown: "bruit" must find the measure noise, and "appareil 11" the device 11.
  * @param {string} text @returns {string} the parameter q of a search, with alternative spellings after "|"
  */
 export function searchWords(text) {
-  const { zones, measures } = tables[language.value], numbered = t("numbered").trim().toLowerCase();
-  const names = [...Object.entries(zones), ...Object.entries(measures)];
+  const { measures } = tables[language.value], numbered = t("numbered").trim().toLowerCase();
+  const names = Object.entries(measures);
   return fold(text).replaceAll("|", "").split(/\s+/)
     .filter((word, i, all) => word && !(word === numbered && /^\d+$/.test(all[i + 1])))
     .map((word) => [word, ...names.filter(([name, shown]) => !name.includes(word) &&

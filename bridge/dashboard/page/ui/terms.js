@@ -6,13 +6,13 @@ import { language, own, words } from "./words.js";
 const t = words({
   en: {
     all: "All devices", or: "or", and: "and", not: "not {name}", none: "none", unknown: "unknown device",
-    keys: { model: "model", gateway: "gateway", state: "state", place: "place", version: "version",
-      platform: "platform" },
+    chosen: "a chosen device",
+    keys: { model: "model", gateway: "gateway", state: "state", place: "place", platform: "platform" },
   },
   fr: {
     all: "Tous les appareils", or: "ou", and: "et", not: "sauf {name}", none: "aucun", unknown: "appareil inconnu",
-    keys: { model: "modèle", gateway: "passerelle", state: "état", place: "lieu", version: "version",
-      platform: "plateforme" },
+    chosen: "un appareil choisi",
+    keys: { model: "modèle", gateway: "passerelle", state: "état", place: "lieu", platform: "plateforme" },
   },
 });
 
@@ -62,7 +62,7 @@ export function chipsOf(select, names) {
 /** @param {string} key @param {string} value @param {Record<string, string>} [names] */
 function valueName(key, value, names) {
   if (key === "name" && value) return value === "*" ? t("all") : deviceName(value);
-  if (key === "id") return names ? deviceName(own(names, value.toLowerCase()) || t("unknown")) : "…";
+  if (key === "id") return deviceName(names ? own(names, value.toLowerCase()) || t("unknown") : t("chosen"));
   if (key === "place" && value) return placeName(value);
   const kind = key.startsWith("tag.") ? key.slice("tag.".length) : t("keys." + key);
   return `${kind}${language.value === "fr" ? "\u00a0" : ""}: ${value || t("none")}`;

@@ -50,6 +50,7 @@ type options struct {
 	sim      string // the simulator's HTTP address
 	scenario string
 	devices  int // negative: as in the scenario
+	login    bool
 	log      conf.Log
 }
 
@@ -90,6 +91,8 @@ func Command() *cobra.Command {
 		"topic to which the decoded sensor readings are written; empty for none")
 	f.StringVar(&o.bridge.Readings.Format, "readings-format", o.bridge.Readings.Format,
 		"format of the records written to --readings-topic: json, or avro (uses the schema registry)")
+	f.BoolVar(&o.login, "login", false,
+		"require a login on the dashboard, with an example administrator and an example contractor")
 	// At level info, the log would push the addresses off the screen.
 	f.StringVar(&o.log.Level, "log-level", "warn", "log level: debug, info, warn or error")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -126,6 +129,11 @@ func (o *options) complete() error {
 	}
 	if o.scenario == "" && o.devices != 0 { // any number of simulated devices is in the example's zones
 		o.bridge.Dashboard.DefaultMap = exampleMap
+	}
+	if o.login {
+		if err := o.requireLogin(); err != nil {
+			return err
+		}
 	}
 	if o.bridge.Alerts.File == "" {
 		if err := conf.Parse("dev_alerts.yaml", exampleAlerts, &o.bridge.Alerts.Set); err != nil {

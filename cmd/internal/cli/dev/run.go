@@ -38,6 +38,13 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 		}
 	}
 	o.edge.Mappings = o.bridge.Mappings
+	newLogins := false
+	if o.login {
+		newLogins, err = createExampleLogins(o.bridge.Dashboard.Login.Users)
+		if err != nil {
+			return fmt.Errorf("create the example logins: %w", err)
+		}
+	}
 	b, err := bridge.Open(o.bridge, logger)
 	if err != nil {
 		return err
@@ -66,13 +73,29 @@ func (o *options) run(ctx context.Context, logger *slog.Logger, out io.Writer) e
 			return o.simulate(ctx, devices)
 		}})
 	}
+	dashboardURL := b.URL()
+	if o.login {
+		dashboardURL = asAdministrator(dashboardURL)
+	}
+	if newLogins {
+		p.Add(proc.Part{Name: "logins", Why: "gives the example contractor a role", Run: func(ctx context.Context) error {
+			if err := admitContractor(ctx, dashboardURL); err != nil && ctx.Err() == nil {
+				logger.Warn("cannot give the example contractor a role", "error", err)
+			}
+			<-ctx.Done()
+			return nil
+		}})
+	}
 	if o.hasCity() {
 		p.Add(proc.Part{Name: "city", Why: "describes the simulator's devices", Run: func(ctx context.Context) error {
-			return o.furnishCity(ctx, b.URL(), logger)
+			return o.furnishCity(ctx, dashboardURL, logger)
 		}})
 	}
 	return p.Run(ctx, func() {
 		fmt.Fprintf(out, banner, b.URL(), core.HTTP, core.Kafka, cmp.Or(core.SchemaRegistry, "off"), edge, simulator, o.data)
+		if o.login {
+			_, _ = io.WriteString(out, loginBanner)
+		}
 	})
 }
 

@@ -1,0 +1,32 @@
+package site
+
+import (
+	"context"
+	"slices"
+
+	"sluice/bridge/internal/access/grant"
+	"sluice/core/inventory"
+)
+
+// countByGateway returns what the list of devices has for the selector gateway=NAME.
+func (s *Service) countByGateway(ctx context.Context, _ request) (map[string]map[string]int, error) {
+	rows, err := s.visible(ctx, grant.View, "")
+	tallies := map[string]*tally{}
+	for _, r := range rows {
+		for i, sender := range r.senders {
+			same := func(other inventory.Sender) bool { return other.Gateway == sender.Gateway }
+			if sender.Gateway == "" || slices.ContainsFunc(r.senders[:i], same) {
+				continue
+			}
+			if tallies[sender.Gateway] == nil {
+				tallies[sender.Gateway] = &tally{}
+			}
+			tallies[sender.Gateway].add(r.status())
+		}
+	}
+	out := map[string]map[string]int{}
+	for name, t := range tallies {
+		out[name] = t.counts()
+	}
+	return out, err
+}
