@@ -79,7 +79,7 @@ func (c *content) verdict() string {
 	for _, s := range c.sections {
 		all, notes = all+len(s.columns), notes+len(s.notes)
 		for _, col := range s.columns {
-			if !col.total.known() || !(col.measured >= complete) {
+			if !col.total.known() || !col.measured.known() || col.measured < complete {
 				incomplete++
 			}
 		}
@@ -153,7 +153,8 @@ func (c *content) readable(n number) string {
 	for i := len(whole) - 3; i > strings.Count(whole, "-"); i -= 3 {
 		whole = whole[:i] + c.word(",") + whole[i:]
 	}
-	if fraction = strings.TrimRight(fraction, "0"); fraction == "" {
+	fraction = strings.TrimRight(fraction, "0")
+	if fraction == "" {
 		return whole
 	}
 	return whole + c.word(".") + fraction

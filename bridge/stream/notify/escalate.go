@@ -19,10 +19,12 @@ func (t *Target) escalatesAfter(c *stream.Change) time.Duration {
 	return time.Duration(c.Route.AfterMs) * time.Millisecond
 }
 
-// answered reports whether the alert of a change was acknowledged before it escalated to the target.
+// answered reports whether the alert of a change was acknowledged or resolved before it escalated to the target. A
+// resolution is written again at the end of a silence.
 func (s *session) answered(c *stream.Change) bool {
 	after := s.target.escalatesAfter(c)
-	return after > 0 && s.book.AcknowledgedWithin(c.Alert, after)
+	spared := c.State == stream.Resolved && s.spared.ids[c.Alert]
+	return after > 0 && (spared || s.book.AcknowledgedWithin(c.Alert, after))
 }
 
 // endsUnescalated reports whether c resolves an alert whose escalation is held. Neither change is then sent.
@@ -50,5 +52,6 @@ func (s *session) awaitsEscalation(e entry, now time.Time) bool {
 
 func (s *session) drop(held entry) {
 	delete(s.held, held.Alert)
+	s.spared.add(held.Alert)
 	s.progress.finish(held.record.Offset)
 }

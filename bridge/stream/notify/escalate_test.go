@@ -91,6 +91,8 @@ func TestEscalatesOnceAcrossBridgesAndRestarts(t *testing.T) {
 	_, stopOther := start()
 	defer stopOther()
 	exchange(nil, "ignored-firing-escalated unacknowledged")
-	exchange([]stream.Change{resolved("seen"), resolved("ignored"), direct("last")},
+	repeated := resolved("brief")
+	repeated.ID = "brief-after-a-silence"
+	exchange([]stream.Change{repeated, resolved("seen"), resolved("ignored"), direct("last")},
 		"ignored-resolved resolved", "last-firing firing")
 }

@@ -44,6 +44,7 @@ type session struct {
 	progress  progress
 	committed checkpoint
 	seen      recentIDs
+	spared    recentIDs        // the alerts whose escalation was dropped
 	held      map[string]entry // by alert
 	reviewed  time.Time
 	began     time.Time // when the partition was assigned

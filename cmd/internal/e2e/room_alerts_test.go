@@ -60,18 +60,22 @@ var _ = job("create and preview a rule", func(r *room) {
 })
 
 var _ = job("silence for next weekend", func(r *room) {
+	r.produce(relayed("city/academy/temperature/boiler", "60", time.Now()),
+		relayed("city/arena/temperature/rink", "-4", time.Now()))
 	r.open("alerts/silences")
+	r.until("fetch('api/v1/inventory/devices?select=place=academy,arena').then((r) => r.json())" +
+		".then((list) => list.total === 2)")
 	r.press("New silence")
-	r.pick("school")
+	r.pick("academy")
 	r.press("Later")
 	r.press("Next weekend")
 	r.fill("Note", "New <i>boiler</i>")
 	r.sees("Saturday", "Monday")
 	r.audit("silence-dialog")
 	r.submit("Save")
-	r.sees("school Scheduled", "New <i>boiler</i>")
+	r.sees("academy Scheduled", "New <i>boiler</i>")
 	const period = `fetch('api/v1/silences').then((response) => response.json()).then(({silences}) => {
-		const s = silences.find((s) => s.select === 'place=school'), from = new Date(s.since), to = new Date(s.until);
+		const s = silences.find((s) => s.select === 'place=academy'), from = new Date(s.since), to = new Date(s.until);
 		return [from.getDay(), from.getHours(), to.getDay(), to.getHours(), from > Date.now(),
 			to - Date.now() < 9.1 * 864e5].join();
 	})`
@@ -80,7 +84,7 @@ var _ = job("silence for next weekend", func(r *room) {
 	}
 
 	r.press("New silence")
-	r.pick("gym")
+	r.pick("arena")
 	r.press("Every week")
 	r.press("Fri")
 	r.press("All day")
@@ -91,8 +95,8 @@ var _ = job("silence for next weekend", func(r *room) {
 	r.submit("Save")
 	r.sees("Fri, Sat, Sun 22:00–06:00 Europe/Paris, no end")
 	r.audit("silences")
-	r.pressIn("school", "End silence")
-	r.seesNo("school")
+	r.pressIn("academy", "End silence")
+	r.seesNo("academy")
 })
 
 // An operator sees an alert, acknowledges and silences it, and opens its history: on a phone, a desktop and a wall

@@ -141,12 +141,20 @@ var _ = job("send a rule's alerts to one person", func(r *room) {
 	r.press("Delete")
 	r.submit("Delete")
 	server.next("ana@example.org", "[resolved]")
+
+	r.open("places?place=morgue")
+	r.press("Send alerts")
+	r.fill("Name", "Porter")
+	r.fill("Channel", "Ana <b>'s server")
+	r.fill("Email addresses", "porter@example.org")
+	r.submit("Save")
+	r.sees("All warnings and critical alerts Only: morgue")
 })
 
 var _ = job("mail last month's consumption per building", func(r *room) {
 	server, today := startMailbox(r.t), r.parisDay(0)
 	last := today.AddDate(0, 0, -today.Day())
-	r.meter("campus", "gym", 63, func(time.Time) float64 { return 10 })
+	r.meter("campus", "refectory", 63, func(time.Time) float64 { return 10 })
 	r.meter("campus", "annex", today.Day()+4, func(time.Time) float64 { return 2 }) // five days of that month
 	r.pick("campus")
 	r.press("Energy")
@@ -157,7 +165,7 @@ var _ = job("mail last month's consumption per building", func(r *room) {
 	r.fill("Time zone", "Europe/Paris")
 	r.addMailRecipient(server, "Accounts", "accounts@example.org")
 	r.press("Preview")
-	r.sees(fmt.Sprintf("gym: %d kWh (100%% measured)", 10*last.Day()), "Incomplete: 1 of 2 values",
+	r.sees(fmt.Sprintf("refectory: %d kWh (100%% measured)", 10*last.Day()), "Incomplete: 1 of 2 values",
 		fmt.Sprintf("annex: 10 kWh (%d%% measured)", 500/last.Day()))
 	r.audit("report-dialog")
 	if name, _ := r.download("Download the file"); name != "Énergie-"+last.Format("2006-01")+"-01.xlsx" {

@@ -39,7 +39,7 @@ export function OverviewPage({ query }) {
         <//><//>`}
       <div class="overview">
         <div>
-          ${alerts?.active > 0 && html`
+          ${alerts?.active + alerts?.unseen > 0 && html`
             <${Card} title=${t("alerts")} class="current-alerts"
               actions=${html`<a href=${href("alerts")}>${common("showAll")}</a>`}>
               <${AlertTable} compact />

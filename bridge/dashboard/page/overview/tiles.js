@@ -17,14 +17,15 @@ function Tile({ icon, name, to, value, note, tone = "" }) {
 }
 
 function AlertsTile() {
-  const list = alertList.use(), { trusted } = condition.use(), { active = 0, open = 0, rules = 0 } = list || {};
+  const list = alertList.use(), { trusted } = condition.use();
+  const { active = 0, open = 0, unseen = 0, rules = 0 } = list || {};
   const critical = list?.alerts?.some((/** @type {any} */ a) =>
     a.severity === "critical" && a.state === "firing" && !a.silenced);
-  const value = active ? t("active", { n: active }) : !trusted ? t("alertsUnknown") : rules ? t("noAlerts") : "";
+  const value = active || unseen ? t("active", { n: active }) : !trusted ? t("alertsUnknown") : rules ? t("noAlerts") : "";
   // A bridge without rules cannot detect whether the bridge that raised these alerts still runs.
   const note = !trusted ? t("outdated") : !rules ? t("noRules") : open ? t("open", { n: open })
-    : t(active ? "allAcknowledged" : "rules");
-  const tone = critical ? "bad" : active ? "warn" : rules ? "good" : "";
+    : unseen ? t("unseen", { n: unseen }) : t(active ? "allAcknowledged" : "rules");
+  const tone = critical ? "bad" : active || unseen ? "warn" : rules ? "good" : "";
   return html`
     <${Tile} icon="alerts" name=${t("alerts")} to=${href("alerts")} value=${value} note=${note} tone=${tone} />`;
 }

@@ -4,6 +4,7 @@ export const t = words({
   en: {
     title: "Overview", alerts: "Alerts", gateways: "Gateways", messages: "Readings", places: "Places", map: "Map",
     noAlerts: "No alerts", alertsUnknown: "Unknown", active: "{n} firing", open: "{n} unacknowledged",
+    unseen: "{n} ended unseen",
     allAcknowledged: "All acknowledged or silenced", outdated: "Possibly outdated", noRules: "No alert rules",
     rules: "All rules are evaluated", allReporting: "None inactive", online: "{n} of {of} online",
     noGateways: "None yet", unknown: "{n} in an unknown state",
@@ -26,6 +27,7 @@ export const t = words({
   fr: {
     title: "Vue d’ensemble", alerts: "Alertes", gateways: "Passerelles", messages: "Mesures", places: "Lieux",
     map: "Carte", noAlerts: "Aucune alerte", alertsUnknown: "État inconnu", active: "{n} en cours",
+    unseen: ["{n} terminée sans être vue", "{n} terminées sans être vues"],
     open: ["{n} non acquittée", "{n} non acquittées"], allAcknowledged: "Toutes acquittées ou en sourdine",
     outdated: "Liste peut-être périmée", noRules: "Aucune règle d’alerte", rules: "Toutes les règles sont évaluées",
     allReporting: "Aucun inactif", online: "{n} sur {of} en ligne", noGateways: "Aucune",

@@ -6,6 +6,7 @@ import { reportingText } from "../devices/status.js";
 import { DeviceTable } from "../devices/table.js";
 import { History } from "../explore/history.js";
 import { DeviceMap } from "../map/map.js";
+import { NotifyButton } from "../recipients/recipient.js";
 import {
   Age, Badge, Card, Empty, Icon, Loading, Page, Problem, Table, api, can, common, compareMeasures, href, html,
   measureName, setQuery, term, useApi, useState, whole, words,
@@ -68,6 +69,7 @@ function PlacePage({ place, query }) {
   const actions = html`
     ${can("command") && html`
       <button type="button" onClick=${() => setCommanding(true)}><${Icon} name="commands" />${t("command")}</button>`}
+    <${NotifyButton} select=${select} />
     <a class="button" href=${href("devices", { select })}>
       <${Icon} name="devices" />${can("edit") ? t("manage") : common("devices")}
     </a>`;

@@ -62,7 +62,8 @@ export function ChannelDialog({ channel, onClose, onSaved }) {
   });
   const field = (/** @type {typeof forms.mail[0]} */ [name, word, example, required]) => {
     const hint = t("hints." + word, { secret: "{secret}" }), shared = {
-      key: c.kind + name, label: t("fields." + word), value: c[name] || "", placeholder: example, required,
+      key: c.kind + name, label: t("fields." + word), value: c[name] || "", placeholder: example,
+      required: required && (!channel || Boolean(/** @type {any} */ (first)[name])), // the secret may be the URL
       hint: hint !== word && hint, onChange: (/** @type {string} */ value) => setChannel({ ...c, [name]: value }),
     };
     if (name === "tls") {

@@ -1,21 +1,34 @@
 // The dialog of a recipient: a person or a team, and the alerts that they get.
 import {
-  api, common, Dialog, duration, Field, html, Icon, language, post, Problem, SelectorField, toast, useApi, useState,
+  api, canAll, common, Dialog, duration, Field, go, html, Icon, language, post, Problem, SelectorField, toast, useApi,
+  useState,
 } from "../ui/index.js";
 import { addressesOf, ChannelDialog, hasAddressees, sendsMail } from "./channel.js";
 import { t } from "./words.js";
 
 const reminders = [15, 30, 60, 240, 1440];
 
+/** @param {{select: string}} props The button of a place, which adds a recipient of its alerts. */
+export function NotifyButton({ select }) {
+  const [open, setOpen] = useState(false);
+  return canAll("administer") && html`
+    <button type="button" onClick=${() => setOpen(true)}><${Icon} name="alerts" />${t("sendAlerts")}</button>
+    ${open && html`
+      <${RecipientDialog} follows=${select} onClose=${() => setOpen(false)}
+        onSaved=${() => go("alerts/recipients")} />`}`;
+}
+
 /**
- * @param {{recipient?: import("./choice.js").Recipient, mailOnly?: boolean, onClose: () => void,
+ * A new recipient gets the alerts of the selector `follows`, if there is one.
+ * @param {{recipient?: import("./choice.js").Recipient, mailOnly?: boolean, follows?: string, onClose: () => void,
  *   onSaved?: (name: string) => void}} props
  */
-export function RecipientDialog({ recipient: old, mailOnly, onClose, onSaved }) {
+export function RecipientDialog({ recipient: old, mailOnly, follows, onClose, onSaved }) {
   const { data, error } = useApi(api("channels")), [adding, setAdding] = useState(false);
   const [r, setRecipient] = useState({
-    name: old?.name || "", channel: old?.channel || "", to: old?.to?.join(", ") || "", select: old?.select || "",
-    language: old ? old.language || "en" : language.value, severity: old?.severity || "",
+    name: old?.name || "", channel: old?.channel || "", to: old?.to?.join(", ") || "",
+    select: old?.select || follows || "", severity: old?.severity || (follows === undefined ? "" : "warning"),
+    language: old ? old.language || "en" : language.value,
     builtin: Boolean(old?.builtin), repeat_minutes: String(old?.repeat_minutes || 0),
   });
   /** @type {import("./channel.js").Channel[]} */

@@ -8,6 +8,7 @@ const en = {
   noChannels: "No channels yet. A channel is the mail server or the service through which recipients are reached.",
   needsChannel: "First add the mail server or the service through which this recipient is reached.",
   askAdministrator: "There is no recipient that you can choose. An administrator can add one.",
+  sendAlerts: "Send alerts",
   nameHint: "A person or a team, such as Night shift.", addresses: "Email addresses", numbers: "Phone numbers",
   several: "Separate several with commas.", gets: "Alerts", onlyAbout: "Only about these devices", only: "Only:",
   levels: {
@@ -53,6 +54,7 @@ const fr = {
   noChannels: "Aucun canal. Un canal est le serveur de messagerie ou le service qui joint les destinataires.",
   needsChannel: "Ajoutez d’abord le serveur de messagerie ou le service qui joint ce destinataire.",
   askAdministrator: "Vous ne pouvez choisir aucun destinataire. Un administrateur peut en ajouter.",
+  sendAlerts: "Envoyer les alertes",
   nameHint: "Une personne ou une équipe, par exemple Astreinte.", addresses: "Adresses e-mail",
   numbers: "Numéros de téléphone", several: "Séparez-les par des virgules.", gets: "Alertes",
   onlyAbout: "Seulement pour ces appareils", only: "Seulement\u00a0:",

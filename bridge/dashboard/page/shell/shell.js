@@ -68,9 +68,15 @@ function leaveFull() {
 
 const NotFound = () => html`<${Page} title=${t("notFound")}><${Empty}><a href="#/">${t("toOverview")}</a><//><//>`;
 
+/** @returns {number} the alerts that wait for a person, including those that ended before they were seen */
+function useUnacknowledged() {
+  const { open = 0, unseen = 0 } = alertList.use() || {};
+  return open + unseen;
+}
+
 // Title keeps the browser's tab informative while it is in the background.
 function Title() {
-  const open = alertList.use()?.open, { faults, state } = condition.use(), title = pageTitle.use();
+  const open = useUnacknowledged(), { faults, state } = condition.use(), title = pageTitle.use();
   document.title = `${faults.length ? "⚠ " : ""}${open ? `(${open}) ` : ""}` +
     (session.value && title ? `${title} – Sluice` : "Sluice");
   document.body.dataset.state = state;
@@ -79,7 +85,7 @@ function Title() {
 
 /** @param {{pages: PageEntry[], current?: string, onUse: () => void}} props */
 function Navigation({ pages, current, onUse }) {
-  const open = alertList.use()?.open, user = session.value;
+  const open = useUnacknowledged(), user = session.value;
   const logout = () => logOut().catch(toast);
   return html`
     <aside class="side" onKeyDown=${(/** @type {KeyboardEvent} */ e) => e.key === "Escape" && onUse()}>
