@@ -71,6 +71,7 @@ func (a *alerts) gateways() (out []dashboard.Gateway, problem string) {
 		one := dashboard.Gateway{Name: g.Name, State: g.State, LastSeen: max(0, g.LastSeen.UnixMilli())}
 		if r := g.Report; r != nil {
 			one.Reported, one.Version, one.Backlog = max(0, g.Reported.UnixMilli()), r.Version, &r.Backlog
+			one.Platform = r.Platform
 			one.Servers = r.Servers
 			if one.Problems = slices.Clone(r.Alarms); r.LinkError != "" {
 				one.Problems = append(one.Problems, r.LinkError)

@@ -8,6 +8,7 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/bridge/internal/access/grant"
+	"sluice/core/inventory"
 )
 
 // Gateway is a gateway as /api/v1/gateways returns it. Times are in milliseconds since 1970. The fields from Reported
@@ -20,6 +21,7 @@ type Gateway struct {
 
 	Reported int64          `json:"reported,omitempty"`
 	Version  string         `json:"version,omitempty"`
+	Platform string         `json:"platform,omitempty"`
 	Backlog  *fleet.Backlog `json:"backlog,omitempty"`
 	Servers  *fleet.Servers `json:"servers,omitempty"` // of a replicated gateway
 	Problems []string       `json:"problems,omitempty"`
@@ -41,11 +43,16 @@ func (m *model) gateways(v visible) map[string]Gateway {
 
 // writeGateways serves /api/v1/gateways.
 func (d *Dashboard) writeGateways(ctx *fasthttp.RequestCtx, scope grant.Scope) {
-	d.writeShared(ctx, scope, sharedPerDevice, d.gatewayList)
+	matches, err := inventory.ParseGatewaySelector(string(ctx.QueryArgs().Peek("select")))
+	if err != nil {
+		fail(ctx, fasthttp.StatusBadRequest, err.Error())
+		return
+	}
+	d.writeShared(ctx, scope, sharedPerDevice, func(v visible) any { return d.gatewayList(v, matches) })
 }
 
 // gatewayList has only the states of the gateways of some devices, because their reports cover other devices too.
-func (d *Dashboard) gatewayList(v visible) any {
+func (d *Dashboard) gatewayList(v visible, matches func(name, version, platform string) bool) any {
 	var out struct {
 		Gateways []Gateway `json:"gateways"`
 		Error    string    `json:"error,omitempty"`
@@ -69,7 +76,9 @@ func (d *Dashboard) gatewayList(v visible) any {
 	}
 	out.Gateways = []Gateway{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		out.Gateways = append(out.Gateways, all[name])
+		if g := all[name]; matches(name, g.Version, g.Platform) {
+			out.Gateways = append(out.Gateways, g)
+		}
 	}
 	return out
 }

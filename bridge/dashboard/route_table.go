@@ -248,6 +248,7 @@ func (d *Dashboard) readRoutes() map[string]func(*fasthttp.RequestCtx, grant.Sco
 		// - Response: struct{ Zones []zoneOut }
 		"/api/v1/zones": d.writeZones,
 		// All gateways, with their state, backlog and problems.
+		// - select: Only gateways that match this selector, whose keys are `name`, `version` and `platform`.
 		// - Response: struct{ Gateways []Gateway; Error string }
 		"/api/v1/gateways": d.writeGateways,
 		// The newest 200 alerts of a device or zone in a time range. Without parameters, the firing alerts in

@@ -10,5 +10,4 @@ const link = (key, value) => value && html`<a href=${href("devices", { select: t
 
 /** @param {{device: import("./status.js").Device}} props */
 export const Firmware = ({ device: d }) => html`
-  <span title=${t("firmware")}>
-    ${link("version", d.version)}${d.platform && " · "}${link("platform", d.platform)}</span>`;
+  ${link("version", d.version)}${d.platform && " · "}${link("platform", d.platform)}`;

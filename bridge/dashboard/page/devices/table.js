@@ -3,7 +3,7 @@ import { placeHref } from "../places/parts.js";
 import {
   Age, Table, api, common, compareMeasures, html, measureName, placeName, useApi, useEffect, useState, valueText,
 } from "../ui/index.js";
-import { Firmware } from "./firmware.js";
+import { Firmware, firmwareTitle } from "./firmware.js";
 import { DeviceLink, StatusBadges, nameOf, notFoundText } from "./status.js";
 import { t } from "./words.js";
 
@@ -40,7 +40,9 @@ export const deviceColumns = (measure) => [
   },
   {
     title: common("state"), sort: "status", class: measure && "extra",
-    cell: (d) => html`<${StatusBadges} device=${d} />${d.version && html`<small><${Firmware} device=${d} /></small>`}`,
+    cell: (d) => html`
+      <${StatusBadges} device=${d} />
+      ${d.version && html`<small>${firmwareTitle()} <${Firmware} device=${d} /></small>`}`,
   },
   !measure ? { title: t("values"), class: "extra", cell: valuesOf } : {
     title: measureName(measure), sort: "value", class: "number",

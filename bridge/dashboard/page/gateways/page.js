@@ -6,6 +6,7 @@ import {
   whole, words,
 } from "../ui/index.js";
 import { GatewayBadge, stateRank, useGateways } from "./state.js";
+import { useSearch, versionOf } from "./search.js";
 
 /** @typedef {import("./state.js").Gateway} Gateway */
 
@@ -14,7 +15,7 @@ const t = words({
     title: "Gateways", backlog: "Backlog", version: "Version", noBacklog: "None", unknown: "Unknown",
     waiting: ["{n} record ({bytes}), {d} old", "{n} records ({bytes}), the oldest {d} old"],
     drain: ", sent in about {d}", reported: "reported ", problem: "Cannot read the gateways' reports: {why}",
-    none: "No gateway has reported yet.", noMatch: "No gateway has this name.",
+    none: "No gateway has reported yet.", noMatch: "No gateway matches.",
     servers: "Active: {active}; standby: {standbys}", noStandby: "none",
   },
   fr: {
@@ -22,7 +23,7 @@ const t = words({
     waiting: ["{n} message ({bytes}), depuis {d}", "{n} messages ({bytes}), depuis {d}"],
     drain: ", envoi dans {d} environ", reported: "rapport ",
     problem: "Impossible de lire les rapports des passerelles\u00a0: {why}",
-    none: "Aucune passerelle ne s’est encore signalée.", noMatch: "Aucune passerelle ne porte ce nom.",
+    none: "Aucune passerelle ne s’est encore signalée.", noMatch: "Aucune passerelle ne correspond.",
     servers: "Actif\u00a0: {active}\u00a0; en secours\u00a0: {standbys}", noStandby: "aucun",
   },
 });
@@ -80,18 +81,20 @@ export function GatewaysPage({ query }) {
       title: common("devices"), sort: "devices", value: (g) => -(own(counts, g.name)?.all || 0), class: "number",
       cell: (g) => counts && html`<${DeviceCounts} select=${term("gateway", g.name)} ...${own(counts, g.name)} />`,
     },
-    { title: t("version"), sort: "version", value: (g) => g.version || "", class: "extra", cell: (g) => g.version },
+    { title: t("version"), sort: "version", value: (g) => g.version || "", class: "extra", cell: versionOf },
   ];
+  const search = useSearch(name);
   return html`
     <${Page} title=${t("title")}>
       <${Problem} error=${problem && t("problem", { why: problem })} />
+      <${Problem} error=${search.error} />
       <${Card}>
         <div class="toolbar">
-          <${Field} type="search" label=${common("name")} value=${name}
+          <${Field} type="search" label=${common("name")} value=${name} placeholder="pump, version=0.1.*"
             onChange=${(/** @type {string} */ text) => setQuery({ name: text, offset: null }, true)} />
         </div>
         <${Table} label=${t("title")} columns=${columns} error=${error} position=${query} onChange=${setQuery}
-          rows=${gateways?.filter((g) => g.name.toLowerCase().includes(name.toLowerCase()))}
+          rows=${gateways?.filter(search.matches)}
           rowKey=${(/** @type {Gateway} */ g) => g.name} empty=${t(name ? "noMatch" : "none")} />
       <//>
       <${PresenceCounts} />

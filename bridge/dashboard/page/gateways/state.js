@@ -4,6 +4,7 @@ import { Badge, api, compareNames, condition, html, own, useApi, words } from ".
 /**
  * @typedef {{records: number, bytes: number, oldest_seconds: number, drain_seconds?: number}} Backlog
  * @typedef {{name: string, state: string, last_seen?: number, devices: number, reported?: number, version?: string,
+ *   platform?: string,
  *   backlog?: Backlog, problems?: string[], servers?: {active: string, standbys: string[]}}} Gateway
  */
 
