@@ -46,6 +46,7 @@ func TestFirmwareIsTakenFromMessages(t *testing.T) {
 			"shellyplus1-a8 1.4.4 SNSW-001X16EU"},
 		{"shellies/announce", `{"id":"shelly1-b9","model":"SHSW-1","fw_ver":"20230913/v1.14.0"}`,
 			"shellies/shelly1-b9 20230913/v1.14.0 SHSW-1"},
+		{"shellies/announce", `{"id":"shellyplus1-a8","gen":2,"ver":"1.4.4"}`, ""},
 		{"zigbee2mqtt/lamp", `{"brightness":1,"update":{"installed_version":16777235}}`, "zigbee2mqtt/lamp 16777235"},
 		{"zigbee2mqtt/lamp", `{"brightness":1,"update":{"installed_version":-1}}`, "zigbee2mqtt/lamp"},
 		{"$aws/things/a/shadow/update", `{"state":{"reported":{"on":true,"firmware":"2"}},"version":7}`,

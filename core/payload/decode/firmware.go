@@ -47,6 +47,9 @@ func (r *Result) Describe(m *payload.Message) (d Description) {
 		d.Version = cmp.Or(doc.Lookup("ver").Text(), doc.Lookup("fw_ver").Text())
 		d.Platform = doc.Lookup("model").Text()
 		if r.Source == "shellies/announce" {
+			if doc.Lookup("gen") != nil { // its prefix is unknown here, and it also announces itself below that
+				return Description{}
+			}
 			parent += "/" + doc.Lookup("id").Text()
 		}
 		if d.Version != "" {
