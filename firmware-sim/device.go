@@ -182,7 +182,7 @@ func (d *device) messages(at, now time.Time) []Message {
 		return d.appliance.measure(at, now, !d.client.IsConnectionOpen())
 	}
 	if d.light != nil {
-		return d.light.readings(d.topic, at)
+		return []Message{d.light.reading(d.topic, at)}
 	}
 	if d.water != nil {
 		return []Message{d.water.reading(d.topic, at)}

@@ -70,10 +70,10 @@ func (l *streetLight) execute(id string, payload []byte) (topic, response string
 	return "$sluice/responses/" + id, fmt.Sprintf(`{"on":%t}`, *command.On)
 }
 
-func (l *streetLight) readings(topic string, at time.Time) []Message {
-	all := []Message{text(topic, `{"timestamp":%q,"value":%t}`, at.UTC().Format(time.RFC3339Nano), l.on.Load())}
+func (l *streetLight) reading(topic string, at time.Time) Message {
+	timestamp := at.UTC().Format(time.RFC3339Nano)
 	if percent := l.dimmed.Load(); percent != nil {
-		all = append(all, Message{strings.Replace(topic, "/lamp/", "/brightness/", 1), encodeJSON(at, *percent, "%")})
+		return text(topic, `{"timestamp":%q,"lamp":%t,"brightness":%v}`, timestamp, l.on.Load(), *percent)
 	}
-	return all
+	return text(topic, `{"timestamp":%q,"value":%t}`, timestamp, l.on.Load())
 }

@@ -87,7 +87,8 @@ func cityEdits() (map[string]map[string]string, error) {
 			n := i*len(s.Zones) + z + 1
 			add(fmt.Sprint("street-light-", n), fmt.Sprint("Street light ", n), d.streets[0], "lighting",
 				0.15, 0.35+0.1*float64(i))
-			all[inventory.Address{Name: fmt.Sprint("street-light-", n), Zone: zone}.ID()]["model"] = "lamp"
+			light := all[inventory.Address{Name: fmt.Sprint("street-light-", n), Zone: zone}.ID()]
+			light["model"], light["unit.brightness"] = "lamp", "%"
 		}
 		for i, building := range d.buildings {
 			add(fmt.Sprint("meter-", i*len(s.Zones)+z+1), building+" meter", building, "metering", 0.45+0.4*float64(i), 0.4)
