@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// modelsMax limits the list of models, which is one response.
+	// modelsMax keeps the list of all controls within one response.
 	// Limit: Device models with controls.
 	modelsMax = 500
 	// controlsMax is more than fits on a device's page.

@@ -13,8 +13,12 @@ import (
 	"sluice/core/inventory"
 )
 
-// quotes cannot be part of a selector's value.
-const quotes = `"“”„`
+const (
+	// modelsListed leaves room for models without controls.
+	modelsListed = 2 * modelsMax
+	// quotes cannot be part of a selector's value.
+	quotes = `"“”„`
+)
 
 // offer has the controls that some devices of a selection share: those of a model, or buttons of the configuration.
 type offer struct {
@@ -77,7 +81,7 @@ func (c *Service) modelOffers(devices []inventory.Device, unused bool) []offer {
 	slices.SortFunc(all, func(a, b offer) int {
 		return cmp.Or(min(1, len(b.Controls))-min(1, len(a.Controls)), natural.Compare(a.Model, b.Model))
 	})
-	return all[:min(len(all), 2*modelsMax)]
+	return all[:min(len(all), modelsListed)]
 }
 
 // termOf returns the term of a selector that matches any of some patterns.
@@ -94,8 +98,15 @@ func termOf(key string, patterns ...string) string {
 
 // buttonOffers returns the buttons of the configuration. Those for the same devices share an offer.
 func (c *Service) buttonOffers(devices []inventory.Device) (all []offer) {
+	if len(c.o.Config.Buttons) == 0 {
+		return nil
+	}
+	hardware := make([]string, len(devices))
+	for i := range devices {
+		hardware[i] = group.HardwareName(c.o.State.Devices, &devices[i])
+	}
 	for _, b := range c.o.Config.Buttons {
-		only, n := c.narrow(&b, devices)
+		only, n := c.narrow(&b, devices, hardware)
 		if n == 0 {
 			continue
 		}
@@ -110,13 +121,13 @@ func (c *Service) buttonOffers(devices []inventory.Device) (all []offer) {
 
 // narrow returns the term that selects the devices with a button, and their number. That is 0 if their models' controls
 // replace the button, or if no term is exact: a selector also matches display names, and not the names of hardware.
-func (c *Service) narrow(b *Button, devices []inventory.Device) (only string, n int) {
+func (c *Service) narrow(b *Button, devices []inventory.Device, hardware []string) (only string, n int) {
 	only = termOf("name", b.Devices...)
 	selector, err := inventory.ParseSelector(only)
 	exact, needed := err == nil, false
 	for i := range devices {
 		d := &devices[i]
-		fits := b.fits(d.Name, group.HardwareName(c.o.State.Devices, d))
+		fits := b.fits(d.Name, hardware[i])
 		exact = exact && fits == selector.Matches(d)
 		if fits {
 			n++

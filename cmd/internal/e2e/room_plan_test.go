@@ -41,6 +41,7 @@ var _ = job("put three values on a floor plan", func(r *room) {
 	r.produce(relayed("city/clinic/temperature/ward", "22", time.Now()))
 	r.shows(".placed:not(.stale)", "<b>Ward</b> 22")
 	r.audit("plan")
+	r.checkPrinting()
 
 	_, file := r.download("Export")
 	r.open("views")
@@ -57,6 +58,15 @@ func (r *room) place(value, keys, position string) {
 	r.until("document.activeElement.matches('.placed')")
 	r.keys(keys)
 	r.sees(position)
+}
+
+// checkPrinting checks that the page takes the paper's width and loses its buttons, and gets them back.
+func (r *room) checkPrinting() {
+	r.until("dispatchEvent(new Event('beforeprint'))")
+	r.sees("Printed ", "<b>Ward</b> 22")
+	r.until("document.querySelector('.panel').offsetWidth < 700 && !control('button', 'Print')")
+	r.until("dispatchEvent(new Event('afterprint'))")
+	r.seesNo("Printed ")
 }
 
 func (r *room) checkPlan() {

@@ -78,6 +78,9 @@ function Device({ query }) {
               ${live?.last_message && html`<${LastMessage} message=${live.last_message} />`}
               <div class="row">
                 <${CustomCommandButton} commands=${commands} />
+                ${d.model && canAll("administer") && html`
+                  <a class="button small" href=${href("commands/controls", { model: d.model })}>
+                    ${t("modelControls")}</a>`}
                 ${!desired.applies && html`<${DesiredButton} desired=${desired} />`}
               </div>
             </details>`}

@@ -1,8 +1,8 @@
 // Live values on a floor plan or a process picture.
 import { nameOf } from "../devices/status.js";
 import {
-  Age, Empty, Loading, Problem, api, common, condition, deviceHref, html, measureName, term, useApi, useState,
-  valueText,
+  Age, Empty, Loading, Problem, alertList, api, common, condition, deviceHref, html, measureName, term, useApi,
+  useState, valueText,
 } from "../ui/index.js";
 import { usePicture } from "./files.js";
 import { t } from "./words.js";
@@ -49,12 +49,19 @@ function Measure({ measure, values, select = "", handlers }) {
       device=${data?.devices.find((/** @type {Device} */ d) => d.id === placed.device)} />`);
 }
 
+/** @param {Device} d @param {string} measure @param {any[]} alerts @returns {string|undefined} */
+function severityOf(d, measure, alerts) {
+  const own = alerts.filter((a) => a.state === "firing" && (a.zone || "") === (d.zone || "") && a.device === d.name);
+  if (!own.length) return d.severity; // the live list has only the first of very many alerts
+  return ["critical", "warning", "info"].find((s) => own.some((a) => a.measure === measure && a.severity === s));
+}
+
 /** @param {{placed: Placed, device?: Device, current: boolean, loading: boolean, handlers?: object}} props */
 function Value({ placed, device, current, loading, handlers }) {
   const v = device?.values?.[0], doubted = v?.quality && v.quality !== "good";
   const stale = !v || v.silent || doubted || !current;
   const measure = measureName(placed.measure, device?.labels), name = device && nameOf(device);
-  const severity = device?.severity;
+  const alerts = alertList.use()?.alerts || [], severity = device && severityOf(device, placed.measure, alerts);
   return html`
     <${handlers ? "button" : "a"} class="placed ${stale ? "stale" : ""} ${severity || ""}"
       title=${[name, measure].filter(Boolean).join(" · ")}
