@@ -40,6 +40,8 @@ type analysed struct {
 	today  time.Time
 	url    string
 	stop   func()
+
+	corrected exported // the row of the corrections
 }
 
 func (a *analysed) must(errs ...error) {
@@ -105,8 +107,13 @@ func (a *analysed) start(batches int) {
 }
 
 func (a *analysed) get(path, password string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(a.Context(), http.MethodGet, a.url+path, nil)
+	return a.request(http.MethodGet, path, password, "")
+}
+
+func (a *analysed) request(method, path, password, content string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(a.Context(), method, a.url+path, strings.NewReader(content))
 	a.must(err)
+	request.Header.Set("Content-Type", "application/json")
 	request.SetBasicAuth("analyst", password)
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
@@ -209,6 +216,34 @@ func (a *analysed) fill() {
 	})
 }
 
+// correct adds a row to the table of corrections. The correction is withdrawn, so the export stays the same.
+func (a *analysed) correct() {
+	rows, err := a.export()
+	a.must(err)
+	a.corrected = exported{DeviceID: rows[0].DeviceID, Measure: "flow"}
+	from := a.today.AddDate(0, 0, -3).Add(time.Hour)
+	body := fmt.Sprintf(`{"device":%q,"measure":"flow","action":"exclude","from":%q,"to":%q,"reason":"é"}`,
+		rows[0].DeviceID, from.Format(time.RFC3339), from.Add(time.Hour).Format(time.RFC3339))
+	saved, err := a.request(http.MethodPost, "api/v1/history/corrections", "secret", body)
+	a.must(err)
+	id := regexp.MustCompile(`"id":"[^"]+"`).Find(saved)
+	_, err = a.request(http.MethodPost, "api/v1/history/corrections/withdraw", "secret",
+		fmt.Sprintf(`{%s,"reason":"a mistake"}`, id))
+	a.must(err)
+	a.await(func() error {
+		s := a.tables(iceberg.Options{ReadOnly: true}).Snapshot()
+		defer s.Close()
+		if s.Totals("corrections").Files != 1 {
+			return errors.New("the table of corrections is empty")
+		}
+		now, err := a.export()
+		if err == nil && !slices.Equal(a.lines(now), a.lines(rows)) {
+			err = errors.New("the export still has the withdrawn correction")
+		}
+		return err
+	})
+}
+
 // engineQuery is a query of loadtest/iceberg/read.py.
 type engineQuery struct {
 	Table      string `json:"table,omitempty"`
@@ -247,6 +282,7 @@ func (a *analysed) queries(engine string) []engineQuery {
 		{Table: "history.readings", Catalog: catalog, Where: "true", want: all},
 		{Table: "history.readings", Catalog: catalog, Where: where, want: some},
 		{Table: "history.devices", Catalog: catalog, Where: "true", want: devices},
+		{Table: "history.corrections", Catalog: catalog, Where: "action = 'exclude'", want: []exported{a.corrected}},
 	}
 	if engine == "spark" {
 		queries = append(queries, queries[0])
@@ -322,8 +358,10 @@ func TestOtherProgramsReadTheHistory(t *testing.T) {
 			c := &a.config
 			c.Core, c.Data, c.History.Location = cluster.ListenAddrs(), t.TempDir()+"/data", location
 			c.Dashboard.Listen, c.Dashboard.Login.Users = "127.0.0.1:0", t.TempDir()+"/users.yaml"
+			c.Dashboard.Login.Administrators = []string{"analyst"}
 			a.must(os.WriteFile(c.Dashboard.Login.Users, nil, 0o600))
 			a.fill()
+			a.correct()
 			if _, err := a.get("iceberg/v1/config", "wrong"); !strings.HasPrefix(fmt.Sprint(err), "401") {
 				t.Errorf("the catalog responds to a wrong password with %v", err)
 			}
