@@ -233,7 +233,8 @@ func (s *Server) listen(secure *tls.Config, balancers *proxy.Balancers) error {
 		}
 		s.bound = append(s.bound, l)
 		*web.to = l.Addr()
-		if l = s.limiter.Listener(balancers.Require(l), web.tls != nil); web.tls != nil {
+		l = s.limiter.Listener(balancers.Require(l), web.tls != nil)
+		if web.tls != nil {
 			l = tls.NewListener(l, web.tls)
 		}
 		s.webs = append(s.webs, newWebServer(s, l))

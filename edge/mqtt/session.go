@@ -238,7 +238,8 @@ func (s *session) pumpLocked() {
 			s.out.starved = true
 			return
 		}
-		if o.id = s.freeIDLocked(); o.id == 0 {
+		o.id = s.freeIDLocked()
+		if o.id == 0 {
 			return
 		}
 		s.beginLocked(c, pop(&s.out.queue))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -55,9 +56,14 @@ func (s *sessions) run(ctx context.Context) {
 	go s.keepSession("publisher", (&publisher{sessions: s, running: ctx}).serve)
 	go s.keepSession("reader", s.readRetained)
 	go s.leaveWills(ctx)
-	for wait.Sleep(ctx, 20*time.Millisecond) {
-		s.wasFull = s.wasFull || s.gateway.disk.full > 0
+	servers := []*gatewayMachine{s.gateway}
+	if s.w.replicated != nil {
+		servers = s.w.replicated.servers
 	}
+	for !s.wasFull && wait.Sleep(ctx, 20*time.Millisecond) {
+		s.wasFull = slices.ContainsFunc(servers, func(g *gatewayMachine) bool { return g.disk.full > 0 })
+	}
+	<-ctx.Done()
 }
 
 // failf reports a broken promise about subscribers, unless it does not hold in this run.
