@@ -102,6 +102,8 @@ type Service struct {
 	histories *documents.Kind[history]
 	// building holds a token while a report is built, which bounds the memory of all.
 	building chan struct{}
+	// unfinished has, by report, the run that this bridge has tried to claim and has not recorded yet. Only Run uses it.
+	unfinished map[string]run
 }
 
 // New registers the kinds of documents. Call it before their store runs.
@@ -109,6 +111,7 @@ func New(o Options) *Service {
 	return &Service{
 		o: o, reports: documents.Of[report](o.Documents, "report", reportsMax),
 		histories: documents.Of[history](o.Documents, "report-runs", 2*reportsMax), building: make(chan struct{}, 1),
+		unfinished: map[string]run{},
 	}
 }
 

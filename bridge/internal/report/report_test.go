@@ -216,4 +216,15 @@ func TestEachRunIsSentOnceOrReported(t *testing.T) {
 	s.expect("2100-07-01T05:01:00Z", "sending failed sent missed sent sent")
 	s.expect("2100-07-01T05:20:00Z", "failed failed sent missed sent sent")
 	s.expectProblem("may not have arrived")
+
+	// The claims of both bridges time out, and the first has been written.
+	h, _ = s.bridges[0].histories.Get("energy")
+	claimed, r, _ := h.Value.advance(&d.Value, at("2100-08-01T05:00:00Z"))
+	for i, b := range s.bridges {
+		r.Claim = fmt.Sprint("claim-", i)
+		b.unfinished["energy"] = *r
+	}
+	must(s.bridges[0].histories.Put(t.Context(), "", "energy", h.Version, claimed.with(s.bridges[0].unfinished["energy"])))
+	s.expect("2100-08-01T05:01:00Z", "sent failed failed sent missed sent sent",
+		"ana: Energy, July 2100", "bob: Energy, July 2100")
 }

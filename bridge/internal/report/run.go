@@ -2,6 +2,7 @@ package report
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -58,6 +59,8 @@ type run struct {
 	Time    time.Time `json:"time"`              // of the state
 	Pending []string  `json:"pending,omitempty"` // the recipients that do not have it yet
 	Error   string    `json:"problem,omitempty"`
+	// Claim is random, so that a bridge can find out whether its write has won after that has timed out.
+	Claim string `json:"claim,omitempty"`
 }
 
 // with returns the history in which a run replaces that with its due time, or is the newest.
@@ -73,7 +76,7 @@ func (h history) with(r run) history {
 }
 
 // advance returns the history at a time, and whether that differs. It claims at most one run, which the caller must
-// then send. It is a pure function, so that bridges which race write the same.
+// then send. It is a pure function.
 func (h history) advance(r *report, now time.Time) (_ history, claimed *run, changed bool) {
 	for _, old := range h.Runs {
 		switch {
@@ -132,6 +135,9 @@ func (s *Service) step(ctx context.Context, id string) error {
 	if d.Value.Paused || d.Value.check() != nil { // Problem reports the latter
 		return nil
 	}
+	if _, ok := s.unfinished[id]; ok {
+		return s.finish(ctx, d)
+	}
 	old, _ := s.histories.Get(id)
 	next, claimed, changed := old.Value.advance(&d.Value, s.o.Now(ctx))
 	if !changed {
@@ -143,10 +149,41 @@ func (s *Service) step(ctx context.Context, id string) error {
 	if current, _ := s.reports.Get(id); current.Version != d.Version {
 		return documents.ErrConflict
 	}
+	if claimed != nil {
+		claimed.Claim = rand.Text()
+		next, s.unfinished[id] = next.with(*claimed), *claimed
+	}
 	if _, err := s.histories.Put(ctx, "bridge", id, old.Version, next); err != nil || claimed == nil {
+		if errors.Is(err, documents.ErrConflict) {
+			delete(s.unfinished, id)
+		}
 		return err
 	}
-	return s.record(ctx, id, s.send(ctx, d, *claimed))
+	return s.finish(ctx, d)
+}
+
+// finish sends the report's unfinished run if its claim has won, and records the outcome. After an error it can be
+// called again, and does not send twice.
+func (s *Service) finish(ctx context.Context, d documents.Document[report]) error {
+	r := s.unfinished[d.ID]
+	if r.State == sending {
+		if err := s.o.Documents.Refresh(ctx); err != nil {
+			return err
+		}
+		h, _ := s.histories.Get(d.ID)
+		won := slices.ContainsFunc(h.Value.Runs, func(one run) bool { return one.Claim == r.Claim && one.State == sending })
+		if !won || r.Due.Before(d.Value.Since) {
+			delete(s.unfinished, d.ID)
+			return nil
+		}
+		r = s.send(ctx, d, r)
+		s.unfinished[d.ID] = r
+	}
+	if err := s.record(ctx, d.ID, r); err != nil {
+		return err
+	}
+	delete(s.unfinished, d.ID)
+	return nil
 }
 
 // send makes one attempt for each pending recipient, and returns the run's new state.

@@ -21,7 +21,8 @@ function AlertsTile() {
   const { active = 0, open = 0, unseen = 0, rules = 0 } = list || {};
   const critical = list?.alerts?.some((/** @type {any} */ a) =>
     a.severity === "critical" && a.state === "firing" && !a.silenced);
-  const value = active || unseen ? t("active", { n: active }) : !trusted ? t("alertsUnknown") : rules ? t("noAlerts") : "";
+  const value = active || unseen ? t("active", { n: active })
+    : !trusted ? t("alertsUnknown") : rules ? t("noAlerts") : "";
   // A bridge without rules cannot detect whether the bridge that raised these alerts still runs.
   const note = !trusted ? t("outdated") : !rules ? t("noRules") : open ? t("open", { n: open })
     : unseen ? t("unseen", { n: unseen }) : t(active ? "allAcknowledged" : "rules");

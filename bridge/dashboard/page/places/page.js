@@ -69,7 +69,7 @@ function PlacePage({ place, query }) {
   const actions = html`
     ${can("command") && html`
       <button type="button" onClick=${() => setCommanding(true)}><${Icon} name="commands" />${t("command")}</button>`}
-    <${NotifyButton} select=${select} />
+    <${NotifyButton} select=${place && select} />
     <a class="button" href=${href("devices", { select })}>
       <${Icon} name="devices" />${can("edit") ? t("manage") : common("devices")}
     </a>`;
