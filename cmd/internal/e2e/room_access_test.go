@@ -136,7 +136,8 @@ var _ = job("admit a contractor to one district", func(r *room) {
 	r.sees("No access")
 	tokenGets(http.StatusUnauthorized)
 	r.press("Audit trail")
-	r.sees("ana revoked the role Operator of “carl” for “leased”.", "carl created the API token “<b>Grafana</b>”.")
+	r.sees("ana revoked the role Operator of “carl” for “leased”.",
+		"carl created the API token “<b>Grafana</b>”.")
 	r.do(chromedp.EmulateViewport(390, 844))
 	r.audit("access-audit-phone")
 	r.do(chromedp.EmulateViewport(1366, 768))

@@ -13,7 +13,7 @@ const Changes = ({ lines }) => lines.length > 0 && html`
   <ul>
     ${lines.map(changeOf).map(({ name, result, fields }) => html`
       <li>
-        <strong>${name}</strong>${result && ` (${result})`}
+        ${fields.length ? html`<strong>${name}</strong>` : name}${result && ` (${result})`}
         ${fields.map(({ field, before, after }) => html`
           ${" "}<span>
             <span class="soft">${field}${common("colon")}</span>

@@ -2,8 +2,8 @@
 import { ProgressBar } from "../commands/parts.js";
 import { skipText } from "../commands/words.js";
 import {
-  Badge, Card, Dialog, Field, Loading, Page, Problem, Table, api, can, common, deviceHref, duration, href, html, moment,
-  own, pageRows, post, setQuery, useApi, useState, whole,
+  Badge, Card, Dialog, Field, Loading, Page, Problem, SelectorText, Table, api, can, common, deviceHref, duration, href,
+  html, moment, own, pageRows, post, setQuery, useApi, useState, whole,
 } from "../ui/index.js";
 import { t } from "./words.js";
 
@@ -47,7 +47,8 @@ export function Rollouts() {
   /** @type {import("../ui/table.js").Column[]} */
   const columns = [
     { title: t("artifact"), cell: (r) => html`
-      <a href=${href("commands/rollout", { id: r.id })}>${r.artifact}</a><small>${r.select}</small>` },
+      <a href=${href("commands/rollout", { id: r.id })}>${r.artifact}</a>
+      <small><${SelectorText} select=${r.select} /></small>` },
     { title: t("started"), cell: (r) => html`${moment(r.created)}<small>${r.author}</small>` },
     { title: common("state"), cell: (r) => html`<${Phase} rollout=${r} /><small>${stageText(r)}</small>` },
     { title: t("result"), cell: (r) => html`<${Progress} counts=${r.counts} />` },
@@ -86,7 +87,8 @@ export function RolloutPage({ query }) {
   const actions = actionsOf(r).map((action) => html`
     <button key=${action} onClick=${() => setAsked({ action, stage: r.stage })}>${t("actions." + action)}</button>`);
   const facts = [
-    [t("selection"), r.select], [t("profile"), r.profile], [t("stage"), stageText(r)],
+    [t("selection"), html`<${SelectorText} select=${r.select} />`],
+    [t("profile"), r.profile], [t("stage"), stageText(r)],
     [t("soak"), duration(r.soak_seconds * 1000)], [t("threshold"), r.threshold_percent],
     [t("started"), moment(r.created)], [t("author"), r.author],
   ];
