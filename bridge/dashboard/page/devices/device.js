@@ -13,6 +13,7 @@ import {
 import { RetireDialog } from "./bulk.js";
 import { DecodingNotices } from "./decoding.js";
 import { EditDialog, ReplaceDialog, saveEdits } from "./edit.js";
+import { Firmware, firmwareTitle } from "./firmware.js";
 import { StatusBadges, clockErrorText, nameOf, notFoundText } from "./status.js";
 import { t } from "./words.js";
 
@@ -175,6 +176,7 @@ function Facts({ details: { device: d, registry, attributes = {}, merged }, comm
         ${t("until", { t: moment(s.until) })}</small></p>`)],
     [t("position"), d.lat !== undefined && `${number(d.lat, 5)}\u00a0· ${number(d.lon || 0, 5)}`],
     ...["model", "interval", "gateways", "users"].map((field) => [t("fields." + field), attributes[field]]),
+    [firmwareTitle(), d.version && html`<${Firmware} device=${d} />`],
     [t("tags"), d.tags && html`
       <span class="badges">
         ${Object.entries(d.tags).map(([name, value]) => html`
