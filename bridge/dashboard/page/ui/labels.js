@@ -11,7 +11,7 @@ const tables = {
       power: "Power", energy: "Energy", voltage: "Voltage", current: "Current", frequency: "Frequency",
       power_factor: "Power factor", output: "Output", water: "Water", co2: "CO₂", pm25: "PM2.5", pm10: "PM10",
       rssi: "Signal strength", snr: "Signal-to-noise ratio", linkquality: "Link quality", illuminance: "Illuminance",
-      state: "State",
+      state: "State", brightness: "Brightness",
     },
   },
   fr: {
@@ -23,7 +23,7 @@ const tables = {
       current: "Courant", frequency: "Fréquence", power_factor: "Facteur de puissance", output: "Sortie",
       water: "Eau", co2: "CO₂", pm25: "PM2,5", pm10: "PM10", rssi: "Puissance du signal",
       snr: "Rapport signal sur bruit", linkquality: "Qualité de liaison", illuminance: "Éclairement",
-      state: "État",
+      state: "État", brightness: "Luminosité",
     },
   },
 };
