@@ -11,8 +11,6 @@ import (
 	"net"
 	"strconv"
 	"time"
-
-	"github.com/eclipse/paho.mqtt.golang/packets"
 )
 
 // The devices of the whole-path workloads, each with its own MQTT topic.
@@ -88,18 +86,8 @@ func connect(ctx context.Context, address string, connection int) (*publisher, e
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	hello := packets.NewControlPacket(packets.Connect).(*packets.ConnectPacket)
-	hello.ProtocolName, hello.ProtocolVersion, hello.CleanSession = "MQTT", 4, true
-	hello.ClientIdentifier = fmt.Sprint("bench-", connection)
-	if err := hello.Write(conn); err != nil {
-		return nil, fmt.Errorf("send CONNECT: %w", err)
-	}
-	answer, err := packets.ReadPacket(conn)
-	if err != nil {
-		return nil, fmt.Errorf("read CONNACK: %w", err)
-	}
-	if ack, ok := answer.(*packets.ConnackPacket); !ok || ack.ReturnCode != packets.Accepted {
-		return nil, fmt.Errorf("connection refused: %v", answer)
+	if _, err := greet(conn, fmt.Sprint("bench-", connection), true); err != nil {
+		return nil, err
 	}
 	return &publisher{sensors: newSensors(connection), conn: conn}, nil
 }

@@ -68,8 +68,8 @@ func (n *nats) open(ctx context.Context, t *target, _ row, _ string) error {
 		if t.broker, err = t.others.Add(ctx, name, "", n.program, "-c", dir+".conf"); err != nil {
 			return err
 		}
-		t.mqtt = at(devices + i)
 	}
+	t.mqtt, t.survivors = at(devices+2), []string{at(devices), at(devices + 1)}
 	for wait.Sleep(ctx, pollInterval) { // the first session creates the streams
 		attempt, cancel := context.WithTimeout(ctx, natsConnectWithin)
 		_, err = connect(attempt, t.mqtt, 0)

@@ -37,9 +37,9 @@ type section struct {
 var sections = []section{
 	{protocol: replicated, peer: natsName,
 		columns: []string{natsName, "Ratio to NATS", natsName + withFsync, "Ratio to NATS" + withFsync},
-		about: "50 connections publish 72 bytes with QoS 1 and no subscribers, to a gateway with three nodes " +
-			"or to three NATS servers.\n" +
-			"The gateway acknowledges after its own sync, and then forwards; NATS acknowledges after replication.\n" +
+		about: "50 connections publish 72 bytes with QoS 1 and no subscribers, to a replicated gateway of three servers " +
+			"with three nodes, or to three NATS servers.\n" +
+			"Both acknowledge after replication. The gateway then also forwards each message to its topic.\n" +
 			"CPU time is that of all servers."},
 	{protocol: wholePath, peer: stackName, columns: []string{stackName, "Ratio"},
 		warmUp: []string{"path-rate", "direct-2000"},

@@ -52,6 +52,7 @@ type target struct {
 	broker          *loadtest.Node // the gateway, or Mosquitto
 	gateway, bridge *loadtest.Node // nil unless the run has them
 	forwarder       *loadtest.Node
+	survivors       []string // the MQTT addresses of the servers that can take over from broker
 }
 
 func (t *target) close() {
@@ -129,6 +130,9 @@ func (s *sluice) stop() {
 func (s *sluice) open(ctx context.Context, t *target, x row, topic string) error {
 	if x.needs&brokerPart == 0 {
 		return nil
+	}
+	if x.protocol == replicated {
+		return s.openReplicated(ctx, t, topic)
 	}
 	port, err := freePorts(0, 1, 2)
 	if err != nil {
