@@ -109,7 +109,8 @@ func (r *rig) start(name string) *host {
 	}))
 	go func() {
 		defer close(h.done)
-		if h.err = h.Await(ctx); h.err != nil {
+		h.err = h.Await(ctx)
+		if h.err != nil {
 			return
 		}
 		h.err = h.Lead(func(term Term) error {
