@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -65,7 +66,7 @@ class Process:
     def pid(self) -> int:
         return int(self.path.with_suffix(".pid").read_text())
 
-    def signal(self, number: signal.Signals) -> None:
+    def send(self, number: signal.Signals) -> None:
         os.kill(self.pid(), number)
 
     def end(self, number: signal.Signals = signal.SIGKILL) -> None:
@@ -99,6 +100,8 @@ class Client:
         self.published: dict[str, paho.MQTTMessageInfo] = {}
         self.acked_ids: set[int] = set()
         self.subscribed = False
+        self.released_ids: set[int] = set()
+        self.republished_ids: set[int] = set()
         options: dict[str, Any] = {}
         if version == 5:
             properties = paho.Properties(paho.PacketTypes.CONNECT)
@@ -109,12 +112,26 @@ class Client:
         self.paho.on_message = lambda _client, _data, message: self.received.append(message.payload.decode())
         self.paho.on_subscribe = lambda *_: setattr(self, "subscribed", True)
         self.paho.on_publish = lambda _client, _data, mid, code, _: code.is_failure or self.acked_ids.add(mid)
+        self.paho.on_log = lambda _client, _data, _level, line: self.observe(line)
         self.paho.reconnect_delay_set(1, 1)
         if will:
             self.paho.will_set(will, name, qos=1)
         self.paho.connect_async(host, 1883, keepalive=20, **options)
         self.paho.loop_start()
         until(f"{name} connects", self.paho.is_connected)
+
+    def observe(self, line: str) -> None:
+        """Paho forgets that it has sent PUBREL if its first attempt to reconnect fails. It then sends the PUBLISH
+        again, which MQTT forbids, and which is a new message for any broker that has received the PUBREL."""
+        released = re.match(r"Sending PUBREL \(Mid: (\d+)", line)
+        published = re.match(r"Sending PUBLISH \(d., q2, r., m(\d+)", line)
+        if released:
+            self.released_ids.add(int(released[1]))
+        if published and int(published[1]) in self.released_ids:
+            self.republished_ids.add(int(published[1]))
+
+    def republished(self) -> set[str]:
+        return {payload for payload, info in self.published.items() if info.mid in self.republished_ids}
 
     def subscribe(self, topic: str, qos: int = 1) -> "Client":
         self.paho.subscribe(topic, qos)

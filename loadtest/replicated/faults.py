@@ -13,6 +13,7 @@ from pathlib import Path
 from cluster import NODES, SERVERS, Client, Process, active, await_health, kcat, until
 
 stopping = threading.Event()
+republished: set[str] = set()  # after their PUBREL; see Client.observe
 
 
 def paho_publisher(qos: int, version: int) -> tuple[threading.Thread, Callable[[], set[str]]]:
@@ -23,6 +24,7 @@ def paho_publisher(qos: int, version: int) -> tuple[threading.Thread, Callable[[
         while not stopping.wait(0.05) and len(client.published) < 65535:
             client.publish(f"load/{name}", f"{name}-{len(client.published)}", qos)
         client.flush()
+        republished.update(client.republished())
 
     return threading.Thread(target=run, daemon=True), client.acknowledged
 
@@ -45,9 +47,9 @@ def mosquitto_publisher(qos: int) -> tuple[threading.Thread, Callable[[], set[st
 
 def strike(target: Process, fault: str, seconds: float) -> None:
     if fault == "pause":
-        target.signal(signal.SIGSTOP)
+        target.send(signal.SIGSTOP)
         time.sleep(seconds)
-        target.signal(signal.SIGCONT)
+        target.send(signal.SIGCONT)
         return
     target.end(signal.SIGTERM if fault == "restart" else signal.SIGKILL)
     time.sleep(seconds)
@@ -57,7 +59,7 @@ def strike(target: Process, fault: str, seconds: float) -> None:
 def inject(data: str, faults: int, rng: random.Random, counters: list[Callable[[], set[str]]]) -> None:
     def await_progress() -> None:
         before = [len(acknowledged()) for acknowledged in counters]
-        until("every publisher makes progress", lambda: all(len(a()) > n for a, n in zip(counters, before, strict=True)))
+        until("all publishers make progress", lambda: all(len(a()) > n for a, n in zip(counters, before, strict=True)))
 
     for number in range(1, faults + 1):
         server, node, other = active(), rng.choice(list(NODES)), rng.choice(list(SERVERS))
@@ -74,14 +76,15 @@ def inject(data: str, faults: int, rng: random.Random, counters: list[Callable[[
 
 
 def verify(where: str, read: Callable[[], list[str]], acknowledged: set[str], exact: bool) -> bool:
-    """With exact, a QoS 2 message must be there once."""
+    """With exact, a QoS 2 message must be there once, unless its client has published it twice."""
     until(f"{where} has every acknowledged message", lambda: acknowledged <= set(read()))
     repeated = [payload for payload, count in Counter(read()).items() if count > 1]
-    wrong = [payload for payload in repeated if exact and payload.startswith("qos2")]
+    wrong = [payload for payload in repeated if exact and payload.startswith("qos2") and payload not in republished]
     if wrong:
         print(f"FAILED  {where} has {len(wrong)} QoS 2 messages twice: {wrong[:10]}")
     else:
-        print(f"ok      {where} has all {len(acknowledged)} acknowledged messages, and {len(repeated)} of them twice")
+        twice = dict(Counter(payload.rpartition("-")[0] for payload in repeated))
+        print(f"ok      {where} has all {len(acknowledged)} acknowledged messages; twice: {twice}")
     return not wrong
 
 
@@ -101,6 +104,7 @@ def main(data: str, faults: int, seed: int) -> bool:
             for thread, _ in publishers:
                 thread.join()
             acknowledged = {payload for _, counter in publishers for payload in counter()}
+            print(f"Paho has published {len(republished)} QoS 2 messages again after their PUBREL")
             return all([
                 verify("the topic", lambda: kcat("-C", "-t", "mqtt", "-e", "-q").split(), acknowledged, True),
                 verify("Paho's QoS 2 subscriber", subscriber.received.copy, acknowledged, True),
