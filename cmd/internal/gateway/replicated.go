@@ -81,13 +81,12 @@ func (c *Config) StateDir() string {
 // serverName distinguishes the servers of a replicated gateway: it is the address of their HTTP listener.
 func (c *Config) serverName() string {
 	host, port, _ := net.SplitHostPort(c.HTTP.Listen) // it is validated
-	if host == "" || net.ParseIP(host).IsUnspecified() || c.clock == nil && isLoopback(host) {
+	switch host {
+	case "", "0.0.0.0", "::", "localhost", "127.0.0.1", "::1": // the same on every server
 		host, _ = os.Hostname()
 	}
 	return net.JoinHostPort(host, port)
 }
-
-func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // runReplicated is a standby and the active server in turns, until ctx ends.
 func runReplicated(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger, serving func(string)) error {
