@@ -31,12 +31,16 @@ def until(what: str, condition: Callable[[], Any]) -> Any:
     raise SystemExit(f"FAILED  not within {TIMEOUT} s: {what}")
 
 
-def role(server: str) -> str:
+def status(server: str) -> dict[str, Any]:
     try:
         with urllib.request.urlopen(f"http://{SERVERS[server]}:8080/status", timeout=1) as response:
-            return json.load(response)["replication"]["role"]
+            return json.load(response)["replication"]
     except OSError:
-        return "down"
+        return {"role": "down", "standbys": []}
+
+
+def role(server: str) -> str:
+    return status(server)["role"]
 
 
 def active(other_than: str = "") -> str:
@@ -55,6 +59,7 @@ def in_sync() -> bool:
 def await_health() -> None:
     until("all replicas are in sync", in_sync)
     until("two standbys are ready", lambda: sorted(map(role, SERVERS)) == ["active", "standby", "standby"])
+    until("the active server lists them", lambda: len(status(active())["standbys"]) == 2)
 
 
 class Process:
@@ -111,7 +116,7 @@ class Client:
                                 protocol=paho.MQTTProtocolVersion(version))
         self.paho.on_message = lambda _client, _data, message: self.received.append(message.payload.decode())
         self.paho.on_subscribe = lambda *_: setattr(self, "subscribed", True)
-        self.paho.on_publish = lambda _client, _data, mid, code, _: code.is_failure or self.acked_ids.add(mid)
+        self.paho.on_publish = lambda _client, _data, mid, code, _: self.complete(mid, code.value)
         self.paho.on_log = lambda _client, _data, _level, line: self.observe(line)
         self.paho.reconnect_delay_set(1, 1)
         if will:
@@ -119,6 +124,13 @@ class Client:
         self.paho.connect_async(host, 1883, keepalive=20, **options)
         self.paho.loop_start()
         until(f"{name} connects", self.paho.is_connected)
+
+    def complete(self, packet_id: int, reason: int) -> None:
+        """A PUBCOMP has the reason 0x92 if an earlier PUBREL had arrived, but its response had not."""
+        if reason < 0x80 or reason == 0x92 and packet_id in self.released_ids:
+            self.acked_ids.add(packet_id)
+        else:
+            print(f"packet {packet_id} is rejected with the reason {reason:#x}")
 
     def observe(self, line: str) -> None:
         """Paho forgets that it has sent PUBREL if its first attempt to reconnect fails. It then sends the PUBLISH

@@ -13,6 +13,8 @@ from pathlib import Path
 from cluster import NODES, SERVERS, Client, Process, active, await_health, kcat, until
 
 stopping = threading.Event()
+thread_errors: list[threading.ExceptHookArgs] = []
+threading.excepthook = thread_errors.append
 republished: set[str] = set()  # after their PUBREL; see Client.observe
 
 
@@ -105,6 +107,7 @@ def main(data: str, faults: int, seed: int) -> bool:
                 thread.join()
             acknowledged = {payload for _, counter in publishers for payload in counter()}
             print(f"Paho has published {len(republished)} QoS 2 messages again after their PUBREL")
+            assert not thread_errors, thread_errors
             return all([
                 verify("the topic", lambda: kcat("-C", "-t", "mqtt", "-e", "-q").split(), acknowledged, True),
                 verify("Paho's QoS 2 subscriber", subscriber.received.copy, acknowledged, True),
