@@ -23,6 +23,7 @@ import (
 // and recovers with the manual's commands. A feature that stores anything adds itself to furnish and to shown.
 func TestWholeSiteDrill(t *testing.T) {
 	s := startWholeSite(t)
+	dc := s.addReplicatedGateway()
 	s.furnish()
 	s.backUp()
 
@@ -43,6 +44,9 @@ func TestWholeSiteDrill(t *testing.T) {
 	s.replaceGateway()
 	s.check()
 
+	s.step("the active server of the replicated gateway is lost")
+	dc.loseActiveServer()
+
 	s.step("all is lost, except a gateway that has joined after the backup")
 	s.dashboard("rollout start lamp@2 place=north --id update --devices 1")
 	s.expect(`waiting`, s.dashboard, "rollout show update")
@@ -58,6 +62,7 @@ func TestWholeSiteDrill(t *testing.T) {
 	s.startBridge()
 	s.replaceGateway()
 	s.check()
+	dc.check()
 	s.expect(`update .*lamp@2 .*paused`, s.dashboard, "rollout list")
 	s.expect(`State +paused`, s.dashboard, "command group show street")
 	s.expect(`restore has paused the desired values`, s.dashboard, "desired diff")
