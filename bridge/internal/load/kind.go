@@ -143,3 +143,24 @@ func startOf(end time.Time, interval time.Duration) time.Time {
 		return end.AddDate(0, 0, -days)
 	}
 }
+
+// missingSteps returns the shortest time between the points, and how many such steps have none. It reports no missing
+// ones unless all points lie on those steps, which are whole minutes.
+func missingSteps(points []point) (step time.Duration, missing int) {
+	gap := func(i int) time.Duration { return time.Duration(points[i].nanos - points[i-1].nanos) }
+	for i := 1; i < len(points); i++ {
+		if step == 0 || gap(i) < step {
+			step = gap(i)
+		}
+	}
+	if step <= time.Minute || step%time.Minute != 0 { // pulses may be dated to the minute
+		return step, 0
+	}
+	for i := 1; i < len(points); i++ {
+		if gap(i)%step != 0 {
+			return step, 0
+		}
+		missing += int(gap(i)/step) - 1
+	}
+	return step, missing
+}

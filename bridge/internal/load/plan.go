@@ -261,6 +261,9 @@ func (p *plan) describe(v *archive.View, t *target) {
 	} else if kind == aggregate.Amount && interval > 0 && interval <= time.Hour && isMidnight(at(0).Add(-interval)) {
 		p.report.note(noteEndTimes, 1, a.Measure+": "+at(0).Format(time.DateTime))
 	}
+	if step, missing := missingSteps(t.points); kind == aggregate.Amount && step < interval && d.IntervalSeconds == 0 {
+		p.report.note(noteSparse, missing, fmt.Sprintf("%s: %v", a.Measure, step))
+	}
 	last := len(t.points) - 1
 	a.From, a.To, a.IntervalSeconds, a.Readings = at(0), at(last), interval.Seconds(), len(t.points)
 	a.First, a.Last = p.shown(t.points[0]), p.shown(t.points[last])

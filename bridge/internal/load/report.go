@@ -75,6 +75,8 @@ var (
 		"began; check --timezone"}
 	noteEndTimes = Note{Code: "end_times", Text: "series of amounts begin one interval after midnight; " +
 		"if their times are the ends of the intervals, use --end-times"}
+	noteSparse = Note{Code: "sparse", Text: "intervals have no amount, so the totals may be too low; " +
+		"set the device's interval, so that the coverage shows it"}
 	noteKind = Note{Code: "kind", Text: "series keep the kind that they have, although their values suggest " +
 		"another; --kind changes it"}
 	noteUnit = Note{Code: "unit", Text: "series have no unit, and are taken to be in that of their stored readings; " +

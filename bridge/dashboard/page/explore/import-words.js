@@ -36,6 +36,7 @@ export const t = words({
       conflicting: "Readings that a later row with the same time replaces: {n}.",
       skipped_hour: "Times that do not exist in this time zone: {n}. Check the time zone.",
       end_times: "Amounts begin one interval after midnight. Check whether their times are the ends of the intervals.",
+      sparse: "Intervals without an amount: {n}. Totals may be too low. Set the device’s interval to see the gaps.",
       kind: "Series whose values suggest another kind than they have: {n}.",
       unit: "Series without a unit, which get that of their stored readings: {n}.",
       present: "Readings that are already in the history: {n}.",
@@ -93,6 +94,8 @@ export const t = words({
       skipped_hour: "Heures qui n’existent pas dans ce fuseau\u00a0: {n}. Vérifiez le fuseau horaire.",
       end_times: "Des quantités commencent un intervalle après minuit. Vérifiez si leurs heures sont les fins " +
         "des intervalles.",
+      sparse: "Intervalles sans quantité\u00a0: {n}. Les totaux peuvent être trop bas. " +
+        "Indiquez l’intervalle de l’appareil pour voir les lacunes.",
       kind: "Séries dont les valeurs suggèrent un autre type que le leur\u00a0: {n}.",
       unit: "Séries sans unité, qui prennent celle de leurs relevés enregistrés\u00a0: {n}.",
       present: "Relevés déjà présents dans l’historique\u00a0: {n}.",
