@@ -13,6 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/core/vfs"
+	"sluice/edge/statefile"
 )
 
 // writeStates writes many values of five keys into a topic that is compacted until most of them are gone.
@@ -92,6 +95,17 @@ func TestBackupOfAGateway(t *testing.T) {
 		waitUplink(t, p, func(u uplinkState) bool { return u.Backlog == 0 })
 		p.stop()
 	}
+	sessions, err := statefile.OpenBinary(vfs.OS, filepath.Join(data, "sessions.state")) // as after an MQTT client
+	if err == nil {
+		err = vfs.OS.MkdirAll(data)
+	}
+	if err == nil {
+		err = sessions.Commit(nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	sessions.Close()
 	p := gatewayOn(t, data, core)
 	publish(t, p, "first")
 	sent(p)

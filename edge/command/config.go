@@ -47,8 +47,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("maxOpen: %d: must be from 0 to %d", c.MaxOpen, openMax)
 	case c.MaxOpenBytes < 0:
 		return fmt.Errorf("maxOpenBytes: %d: must not be negative", c.MaxOpenBytes)
-	case c.QueueLimit < 1 || c.QueueLimit > openMax:
-		return fmt.Errorf("queueLimit: %d: must be from 1 to %d", c.QueueLimit, openMax)
+	case c.QueueLimit < 1 || c.QueueLimit > max(c.MaxOpen, openDefault):
+		return fmt.Errorf("queueLimit: %d: must be from 1 to %d", c.QueueLimit, max(c.MaxOpen, openDefault))
 	case c.Poll < time.Second || c.Poll > pollMax:
 		return fmt.Errorf("poll: %v: must be from 1s to %v", c.Poll, pollMax)
 	}
