@@ -21,6 +21,7 @@ func prune(ctx context.Context, store *objstore.Store, keep int) error {
 		return err
 	}
 	needed := map[string]int64{} // the first offset that is needed of each copy
+	// oldest stays zero while there are too few states. A run that began before all of them may still add its own.
 	var oldest time.Time
 	for i, o := range slices.Backward(found) {
 		s, err := Load(ctx, store, o)
@@ -31,13 +32,14 @@ func prune(ctx context.Context, store *objstore.Store, keep int) error {
 			return err
 		}
 		s.addStarts(needed)
-		if oldest = s.Time; !s.Complete() {
+		if !s.Complete() {
 			continue
 		}
 		if keep--; keep == 0 {
 			if err := removeAll(ctx, store, found[:i]); err != nil {
 				return err
 			}
+			oldest = s.Time
 			break
 		}
 	}
@@ -59,7 +61,7 @@ func (s *State) addStarts(starts map[string]int64) {
 }
 
 // sweep removes the objects that the remaining states do not need. A copy that none of them refers to is kept unless it
-// is older than all of them, because another run may be writing it or may resume it.
+// began before oldest, because another run may be writing it or may resume it.
 func sweep(ctx context.Context, store *objstore.Store, needed map[string]int64, oldest time.Time) error {
 	var unused []objstore.Object
 	var furthest span // of the spans of one copy so far; the listing is sorted by copy, first offset and next offset
