@@ -43,6 +43,7 @@ type activity struct {
 	Paused  bool      `json:"paused"`
 	Expires time.Time `json:"expires"`
 	// These belong to group commands.
+	Author      string `json:"author"`
 	Rollout     string `json:"rollout"`
 	CancelledBy string `json:"cancelled_by"`
 }
@@ -83,8 +84,11 @@ var pauses = map[string]pause{
 	},
 }
 
-// cancelledInstall stops a group command of a rollout. Resuming the rollout sends its commands again.
-var cancelledInstall = map[string]any{"state": "cancelling", "cancelled_by": restoreAuthor}
+// desiredAuthor is the author of the group commands that carry desired values.
+const desiredAuthor = "desired values"
+
+// cancelledGroup stops a group command of a rollout or of desired values. Resuming those sends what is still needed.
+var cancelledGroup = map[string]any{"state": "cancelling", "cancelled_by": restoreAuthor}
 
 // While the document desiredPauseKind/desiredPauseID exists, bridges send no desired value.
 const desiredPauseKind, desiredPauseID = "desired-pause", "restore"
@@ -146,8 +150,8 @@ func (f *partitionRestore) pauseDocuments(ctx context.Context) error {
 		if !pauses[d.Kind].applies(a) {
 			continue
 		}
-		fields := cancelledInstall
-		if a.Rollout == "" {
+		fields := cancelledGroup
+		if a.Rollout == "" && a.Author != desiredAuthor {
 			fields = pauses[d.Kind].fields
 			paused[d.Kind] = append(paused[d.Kind], d.ID)
 		}

@@ -71,10 +71,12 @@ func TestRestorePausesWhatWasUnderWay(t *testing.T) {
 	put("command-group", "cancelled", 1,
 		group.Run{State: group.Waiting, Expires: time.Now().Add(time.Hour), CancelledBy: "ana"})
 	put("command-group", "install", 1, group.Run{State: group.Sending, Order: group.Order{Rollout: "running"}})
+	put("command-group", "desired-1", 1, group.Run{State: group.Sending, Order: group.Order{Author: "desired values"}})
 	put("command-group", "expired", 1, group.Run{State: group.Waiting})
 	put("command-group", "done", 1, group.Run{State: group.Done})
 
 	want := []string{
+		`[command-group/desired-1/2 "state":"` + group.Cancelling + `"]`,
 		`[command-group/install/2 "state":"` + group.Cancelling + `"]`,
 		`[command-group/sending/2 "paused":true "state":"` + group.Cancelling + `"]`,
 		`[command-group/waiting/2 "paused":true "state":"` + group.Cancelling + `"]`,
