@@ -103,3 +103,20 @@ func TestRestoreOnAHostThatHasJoined(t *testing.T) {
 		}
 	}
 }
+
+// The service may try to start between a failed restore and its repetition.
+func TestRestoreAfterARefusedStart(t *testing.T) {
+	s, store := backUpJoined(t, false)
+	for name, want := range map[string]error{"format": nil, "configuration.lock": nil, "devices.db": ErrNotEmpty} {
+		dir := t.TempDir()
+		err := s.Restore(t.Context(), store, vfs.OS, dir, func(string) error { return fs.ErrPermission })
+		if !errors.Is(err, fs.ErrPermission) {
+			t.Fatalf("the first restore returned %v", err)
+		}
+		writeFile(t, filepath.Join(dir, name), nil)
+		err = s.Restore(t.Context(), store, vfs.OS, dir, func(string) error { return nil })
+		if !errors.Is(err, want) {
+			t.Errorf("with %s, the second restore returned %v, want %v", name, err, want)
+		}
+	}
+}

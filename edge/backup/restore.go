@@ -22,6 +22,9 @@ var ErrNotEmpty = errors.New("is not empty")
 // movingFile is in the staging directory once the restore has begun to move files into place.
 const movingFile = "moving.tmp"
 
+// refusedStartFiles are written by a gateway before it finds an unfinished restore and exits.
+var refusedStartFiles = []string{formatFile, "configuration.lock"}
+
 // Restore fills an empty data directory from the snapshot. The files are collected in a staging directory, which
 // prepare may modify, and are moved into place last, so that no gateway starts from an interrupted restore.
 func (s *Snapshot) Restore(
@@ -65,13 +68,14 @@ func makeEmpty(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	unfinished := staging.Unfinished(fsys, dir)
 	_, err = fsys.Stat(filepath.Join(dir, stagingDir, movingFile))
-	interrupted := err == nil && staging.Unfinished(fsys, dir)
+	moving := err == nil
 	for _, name := range existing {
 		if slices.Contains([]string{edge.LockFile, edge.IdentityDir, stagingDir, "lost+found"}, name) {
 			continue
 		}
-		if !interrupted {
+		if leftOver := unfinished && (moving || slices.Contains(refusedStartFiles, name)); !leftOver {
 			return fmt.Errorf("%s %w: it contains %s", dir, ErrNotEmpty, name)
 		}
 		if err := fsys.RemoveAll(filepath.Join(dir, name)); err != nil {
