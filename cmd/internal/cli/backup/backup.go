@@ -336,8 +336,9 @@ func backupHint(c *cobra.Command, err error) error {
 		return hint.With(err, "check the location; `sluice backup list` shows its backups, "+
 			"and --allow-incomplete lets you select an incomplete backup")
 	case errors.Is(err, objstore.ErrCorrupt), errors.Is(err, backup.ErrMissing):
-		return hint.With(err, "run `sluice backup check` to list the corrupt and missing files. Add --remove-damaged "+
-			"so that the next backup replaces them. To restore an older backup, use `sluice restore --at`")
+		return hint.With(err, "run `sluice backup check` to list the corrupt and missing files. "+
+			"To restore an older backup, use `sluice restore --at`. Delete them with --remove-damaged "+
+			"only if the cluster still has their records, which the next backup then copies again")
 	case objstore.Hint(err) != "":
 		return hint.With(err, objstore.Hint(err))
 	case errors.Is(err, fs.ErrPermission):

@@ -3,6 +3,11 @@ package backup
 import (
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"sluice/core/hint"
+	"sluice/core/objstore"
 )
 
 func TestAdviceForAnIncompleteBackupDependsOnTheCause(t *testing.T) {
@@ -25,5 +30,14 @@ func TestAdviceForAnIncompleteBackupDependsOnTheCause(t *testing.T) {
 		if got := incompleteFix([]string{problem}); !strings.Contains(got, want) {
 			t.Errorf("%s: the advice is %q, want %q", problem, got, want)
 		}
+	}
+}
+
+// After the loss of a cluster, no backup can replace a damaged file.
+func TestAdviceForADamagedBackupLimitsDeletion(t *testing.T) {
+	c := &cobra.Command{}
+	c.SetContext(t.Context())
+	if got := hint.Of(backupHint(c, objstore.ErrCorrupt)); !strings.Contains(got, "only if the cluster still has") {
+		t.Errorf("the advice is %q", got)
 	}
 }

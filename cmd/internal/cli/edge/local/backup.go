@@ -14,6 +14,7 @@ import (
 	"sluice/cmd/internal/gateway"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/proc"
@@ -210,6 +211,12 @@ func withHint(err error) error {
 			"and move everything except %q out of that directory", err, edge.IdentityDir)
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("%w: stop the gateway that uses the data directory", err)
+	case errors.Is(err, delivered.ErrQuery) && errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("%w: on a new host, run `sluice-edge join` first or put that file back, "+
+			"and repeat the restore", err)
+	case errors.Is(err, delivered.ErrQuery) && errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("%w: pass the credentials of a user who may read the gateway's topics, such as an "+
+			"administrator's --core-tls-cert and --core-tls-key, or use --without-core and accept duplicates", err)
 	case errors.Is(err, delivered.ErrQuery):
 		return fmt.Errorf("%w: use --without-core to restore anyway, with possible duplicates", err)
 	case objstore.Hint(err) != "":
