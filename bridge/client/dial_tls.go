@@ -29,7 +29,7 @@ func (d *Dialer) secure(ctx context.Context, c *connection, addr string) (net.Co
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {
-		d.checkClock(err, ownCertificate(config))
+		d.checkClock(err, config)
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", addr, err), c.Close())
 	}
 	if chain := secured.ConnectionState().PeerCertificates; len(chain) > 0 && tlsfile.FromGatewayCA(chain[0]) {
@@ -94,20 +94,45 @@ func ownCertificate(c *tls.Config) *x509.Certificate {
 //
 // A clock that is behind is replaced by the certificate's NotBefore date. A clock is taken to be ahead only if the
 // gateway's own certificate has expired by it too: if it is right, the cluster rejects the gateway anyway.
-func (d *Dialer) checkClock(err error, own *x509.Certificate) {
+func (d *Dialer) checkClock(err error, config *tls.Config) {
 	var invalid x509.CertificateInvalidError
-	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
+	var rejected *tls.CertificateVerificationError
+	if !errors.As(err, &rejected) || !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
 		return
 	}
-	validatedAt := d.now()
+	from, trusted := validFrom(rejected.UnverifiedCertificates, config)
+	if !trusted { // dates are checked first, and a stranger's must not make the nodes' certificates look expired
+		return
+	}
+	validatedAt, own := d.now(), ownCertificate(config)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case validatedAt.Before(invalid.Cert.NotBefore): // each attempt advances past one certificate of the chain
-		d.mu.since = invalid.Cert.NotBefore
+	case validatedAt.Before(from):
+		d.mu.since = from
 	case own != nil && slices.Contains(own.Subject.OrganizationalUnit, "gateway") && time.Now().After(own.NotAfter):
 		d.mu.expired = own
 	}
+}
+
+// validFrom returns the first time at which a server's chain is valid for its name and the trusted CAs.
+func validFrom(chain []*x509.Certificate, config *tls.Config) (from time.Time, trusted bool) {
+	o := x509.VerifyOptions{
+		DNSName: config.ServerName, Roots: config.RootCAs, Intermediates: x509.NewCertPool(),
+		CurrentTime: chain[0].NotBefore,
+	}
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	for range len(chain) + 1 { // each attempt advances past one certificate, and the root need not be in the chain
+		_, err := chain[0].Verify(o)
+		var invalid x509.CertificateInvalidError
+		if !errors.As(err, &invalid) || !o.CurrentTime.Before(invalid.Cert.NotBefore) {
+			return o.CurrentTime, err == nil
+		}
+		o.CurrentTime = invalid.Cert.NotBefore
+	}
+	return time.Time{}, false
 }
 
 // now is the time at which certificates are validated.

@@ -146,9 +146,10 @@ func TestGatewayWhoseClockIsAhead(t *testing.T) {
 				t.Fatal(err)
 			}
 			own.Leaf.Subject.OrganizationalUnit = []string{c.unit}
+			host := "core"
 			d := &Dialer{TLS: func(string) *tls.Config {
 				return &tls.Config{
-					ServerName: "core", RootCAs: pool,
+					ServerName: host, RootCAs: pool,
 					GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &own, nil },
 				}
 			}}
@@ -158,9 +159,30 @@ func TestGatewayWhoseClockIsAhead(t *testing.T) {
 			if (err == nil) != c.trusted {
 				t.Errorf("%s: got %v", name, err)
 			}
+			stranger, _ := certificate(t, c.node[0], c.node[1])
+			d.mu.sessions = nil // the test's servers share a ticket key, so a stranger could resume the session
+			if _, err := handshake(t, d, stranger); err == nil {
+				t.Errorf("%s: a stranger's certificate was trusted", name)
+			}
+			host = "other"
+			if _, err := handshake(t, d, served); err == nil {
+				t.Errorf("%s: another host's certificate was trusted", name)
+			}
 		}
 		time.Sleep(time.Minute) // the other ends see that the connections are closed
 	})
+}
+
+func TestUntrustedCertificateDoesNotMoveTheClock(t *testing.T) {
+	served, pool := certificate(t, 2000, 2100)
+	stranger, _ := certificate(t, 2200, 2201)
+	d := &Dialer{TLS: func(string) *tls.Config { return &tls.Config{ServerName: "core", RootCAs: pool} }}
+	if _, err := handshake(t, d, stranger); err == nil {
+		t.Error("a stranger's certificate was trusted")
+	}
+	if _, err := handshake(t, d, served); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestRejectedCertificateIsReportedByAFailedWrite(t *testing.T) {

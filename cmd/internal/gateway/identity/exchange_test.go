@@ -37,5 +37,14 @@ func TestVerifyWithAnUnsetClock(t *testing.T) {
 		if _, err := verify(chain, "core", root.Equal, own); !errors.As(err, new(x509.CertificateInvalidError)) {
 			t.Errorf("after its expiry: %v", err)
 		}
+		if _, err := verify(chain, "core", root.Equal, nil); err != nil {
+			t.Errorf("joining after its expiry: %v", err)
+		}
+		if _, err := verify(chain, "other", root.Equal, nil); !errors.As(err, new(x509.HostnameError)) {
+			t.Errorf("joining another host after its expiry: %v", err)
+		}
+		if _, err := verify(chain, "core", own.Equal, nil); !errors.Is(err, ErrUntrusted) {
+			t.Errorf("joining another cluster after its expiry: %v", err)
+		}
 	})
 }
