@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"sluice/core/payload"
@@ -58,7 +59,7 @@ func (r *Result) Describe(m *payload.Message) (d Description) {
 	case last == "update" && strings.HasPrefix(parent, "$aws/things/") && strings.HasSuffix(parent, "/shadow"):
 		d = r.describeShadow(m)
 	case r.in.Document != nil && r.in.Document.Shape == payload.Object:
-		d = describeObject(r.in.Document)
+		d = describeObject(r.in.Document, m.Value)
 	case parent != "" && !r.in.City && isOneOf(last, versionNames) && r.Mapping == "":
 		d.Version = string(payload.Trim(m.Value))
 		if len(r.Readings) == 0 && shortLine(d.Version) != "" {
@@ -70,7 +71,7 @@ func (r *Result) Describe(m *payload.Message) (d Description) {
 }
 
 // describeObject runs for most messages, so it examines only their top level.
-func describeObject(doc *payload.Node) (d Description) {
+func describeObject(doc *payload.Node, message []byte) (d Description) {
 	if doc == nil {
 		return d
 	}
@@ -81,10 +82,10 @@ func describeObject(doc *payload.Node) (d Description) {
 				d.Version = cmp.Or(version, d.Version)
 			}
 		case n.Shape == payload.Object && isOneOf(n.Key, versionNames):
-			d.Version = cmp.Or(d.Version, n.Lookup("version").Text())
+			d.Version = cmp.Or(d.Version, asWritten(n.Lookup("version"), message))
 		case n.Shape != payload.Scalar || n.Value.Kind() == payload.Bool(true).Kind():
 		case isOneOf(n.Key, versionNames):
-			d.Version = cmp.Or(d.Version, n.Text())
+			d.Version = cmp.Or(d.Version, asWritten(n, message))
 		case n.Value.Kind() == payload.String("").Kind() && isOneOf(n.Key, platformNames):
 			d.Platform = cmp.Or(d.Platform, n.Text())
 		}
@@ -93,6 +94,22 @@ func describeObject(doc *payload.Node) (d Description) {
 		return Description{}
 	}
 	return d
+}
+
+// asWritten returns a field's text. A number keeps the digits of the message, because version 1.10 is not 1.1.
+func asWritten(n *payload.Node, message []byte) string {
+	if n == nil || n.Shape != payload.Scalar || n.Value.Kind() == payload.String("").Kind() {
+		return n.Text()
+	}
+	value, _ := n.Float()
+	for rest := range bytes.SplitSeq(message, []byte(n.Key)) {
+		rest = bytes.TrimLeft(rest, "\"':= \t\r\n")
+		digits := string(rest[:len(rest)-len(bytes.TrimLeft(rest, "0123456789."))])
+		if written, err := strconv.ParseFloat(digits, 64); err == nil && written == value {
+			return digits
+		}
+	}
+	return n.Text()
 }
 
 // describeTasmota omits the name of the build, unless a device only passes through it during an update.
@@ -107,7 +124,7 @@ func describeTasmota(doc *payload.Node) Description {
 }
 
 func (r *Result) describeShadow(m *payload.Message) Description {
-	d := describeObject(parseJSON(m.Value).Lookup("state.reported"))
+	d := describeObject(parseJSON(m.Value).Lookup("state.reported"), m.Value)
 	if len(r.Readings) > 0 || r.Ignored {
 		return d
 	}
