@@ -65,6 +65,10 @@ func (m *mosquittoImport) translateBridges() {
 		var filters []string
 		for _, line := range b.topics {
 			t := parseBridgeTopic(line.value)
+			if !slices.Contains([]string{"in", "out", "both"}, t.direction) {
+				m.omit(line, "the direction must be in, out or both: put a topic that has spaces in quotes")
+				continue
+			}
 			if t.direction != "out" {
 				filters = append(filters, t.remote+t.pattern)
 				m.omit(line, "messages from "+p.Name+" reach Kafka under their remote topics, but no local subscriber")
@@ -122,8 +126,12 @@ func (m *mosquittoImport) peerOf(b *mosquittoSection) peer {
 type bridgeTopic struct{ pattern, direction, local, remote string }
 
 func parseBridgeTopic(text string) bridgeTopic {
+	fields := strings.Fields(text)
+	if parts := strings.SplitN(text, `"`, 3); len(parts) == 3 && parts[0] == "" { // quoted, so it may contain spaces
+		fields = append([]string{parts[1]}, strings.Fields(parts[2])...)
+	}
 	var words [5]string
-	for i, word := range strings.Fields(text) {
+	for i, word := range fields {
 		if i < len(words) && word != `""` {
 			words[i] = word
 		}

@@ -63,6 +63,26 @@ func TestImportMosquitto(t *testing.T) {
 	}
 }
 
+func TestImportBridgeTopicsWithSpaces(t *testing.T) {
+	inEmptyDirectory(t, map[string]string{"mosquitto.conf": "allow_anonymous true\nconnection cloud\n" +
+		"address cloud.example:1883\ntopic \"my  room/#\" out 1 \"\" site/\ntopic \"\" out 1 a b\ntopic my hall/# out\n"})
+	out, err := run("import-mosquitto", "mosquitto.conf", "-c", "edge.yaml")
+	if err == nil || !strings.Contains(out, "conf:6: topic: the direction must be") {
+		t.Errorf("got %v after\n%s", err, out)
+	}
+	c := gateway.Default()
+	if err := conf.LoadAndWarn("edge.yaml", &c, conf.WarnTo(os.Stderr)); err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprint(len(c.MQTTSources), " sources")
+	for _, r := range c.Routing {
+		got += ", " + r.Filter + " to " + r.Publish[0].Topic
+	}
+	if want := "0 sources, my  room/# to site/${1..}, a to b"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestUserWithoutARuleMayUseNoTopic(t *testing.T) {
 	if got := new(mosquittoACL).rightsOf("guest", nil); fmt.Sprint(got) != "{[] ["+noTopic+"] false}" {
 		t.Errorf("got %v", got)
