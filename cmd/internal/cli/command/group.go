@@ -97,6 +97,9 @@ var skipReasons = map[string]string{
 	"gone":       "it was retired or merged, or has left the scope",
 }
 
+// SkipReason explains the code of a reason why a device gets no command. It returns any other text unchanged.
+func SkipReason(code string) string { return cmp.Or(skipReasons[code], code) }
+
 func countsText(counts map[string]int) string {
 	var parts []string
 	for _, state := range slices.Sorted(maps.Keys(counts)) {
@@ -166,7 +169,7 @@ func (s *selection) confirm(c *cobra.Command, selector string) error {
 		c.PrintErrf("%d are not online; their commands wait until they expire\n", preview.Offline)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(preview.Skipped)) {
-		c.PrintErrf("%d will be skipped: %s\n", preview.Skipped[reason], cmp.Or(skipReasons[reason], reason))
+		c.PrintErrf("%d will be skipped: %s\n", preview.Skipped[reason], SkipReason(reason))
 	}
 	return confirmNumber(c, s.devices)
 }
@@ -312,7 +315,7 @@ func printGroup(c *cobra.Command, g *group) error {
 			t.Row("DEVICE", "PLACE", "GATEWAY", "STATE", "REASON", "RESPONSE")
 		}
 		for _, r := range g.Results {
-			reason := cmp.Or(skipReasons[r.Reason], r.Reason)
+			reason := SkipReason(r.Reason)
 			t.Row(r.Name, r.Place, r.Gateway, r.State, content(reason, nil), content(r.Response, nil))
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/cli/command"
 	"sluice/core/devicemsg"
 )
 
@@ -52,7 +53,7 @@ type device struct {
 
 func (d *device) stateText() string {
 	if d.Reason != "" {
-		return d.State + ": " + d.Reason
+		return d.State + ": " + command.SkipReason(d.Reason)
 	}
 	return cmp.Or(d.State, "no desired values")
 }

@@ -145,6 +145,8 @@ func printDevice(t *cli.Table, d *inventory.Device, merged []inventory.Device) {
 	row("polled or split at gateway", d.Address.Gateway)
 	row("sender", senders(d))
 	row("gateway pool", d.Seen.Pool)
+	row("firmware version", d.Firmware.Version)
+	row("platform", d.Firmware.Platform)
 	for _, m := range merged {
 		row("also reports as", fmt.Sprintf("%s (id %s)", m.Name, m.ID))
 	}
