@@ -39,7 +39,8 @@ func (s *Server) ExploreHandlers() map[string]http.Handler {
 		// - step: `minute`, `hour`, `day` or `month`. The default depends on the range and the measures.
 		// - show: `average`, `total` (of the devices' averages), `consumption` or `states`. The default suits the kind.
 		//   The consumption of power is its energy, and that of a flow its volume.
-		// - by: `device` or `place` returns a series for each. The default is one for all devices.
+		// - by: `device` or `place` returns a series for each. The default is one for all devices. Places are one
+		//   level below the place that has all devices; `innermost` uses each device's own place instead.
 		// - limit: Maximum number of series, up to 100. The default is 12.
 		// - compare: `previous` period; a `day`, `week`, `month` or `year` earlier; or the other period's first date.
 		// - format: `csv` returns a column for each series.

@@ -293,7 +293,7 @@ func (x *explorer) read(
 }
 
 // group divides the devices into series, in the natural order of their names. Places are those one level below the
-// place that has all devices.
+// place that has all devices, or with "innermost" the devices' own.
 func group(sources []source, by string) []*line {
 	lines, byKey, depth := []*line{}, map[string]*line{}, 0
 	if by == "place" {
@@ -307,6 +307,9 @@ func group(sources []source, by string) []*line {
 		case "place":
 			levels := strings.Split(s.labels.Get(labelPlace), "/")
 			name = strings.Join(levels[:min(depth, len(levels))], "/")
+			key = strings.ToLower(name)
+		case "innermost":
+			name = s.labels.Get(labelPlace)
 			key = strings.ToLower(name)
 		}
 		l := byKey[key]

@@ -52,7 +52,7 @@ func (s *spreadsheet) columns(compared bool) (all []sheetColumn) {
 	for _, c := range s.Charts {
 		for _, l := range c.Series {
 			t, parts := &l.track, []string{l.Name, c.label}
-			if l.Name == "" && s.request.by == "place" {
+			if l.Name == "" && GroupsPlaces(s.request.by) {
 				parts[0] = s.word("No place")
 			}
 			if compared {

@@ -42,10 +42,13 @@ const (
 // stepNames has the name of each aggregate.Step.
 var stepNames = []string{"minute", "hour", "day", "month"}
 
+// GroupsPlaces reports whether a value of the parameter `by` gives a series for each place.
+func GroupsPlaces(by string) bool { return by == "place" || by == "innermost" }
+
 // choices has the values of the parameters that have a fixed set, besides "".
 var choices = map[string][]string{
 	"show":    {showAverage, showTotal, showConsumption, showStates},
-	"by":      {"device", "place"},
+	"by":      {"device", "place", "innermost"},
 	"step":    stepNames,
 	"compare": {"previous", "day", "week", "month", "year"},
 	"format":  {"json", "csv"},

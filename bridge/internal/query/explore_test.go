@@ -66,6 +66,8 @@ func TestExploreConsumption(t *testing.T) {
 		`"change":1.33333333333`, `"name":"south"`)
 	r.expectJSON(r.explored("", "", energy+"&by=place&select=place%3Dnorth&show=states", 0, 4),
 		`"show":"consumption"`, `"name":"north",`, `"name":"north/School"`)
+	r.expectJSON(r.explored("", "", energy+"&by=innermost", 0, 4),
+		`"name":"north",`, `"name":"north/School"`, `"values":[1.5,3,4.5,6]`, `"name":"south"`)
 
 	hour := func(n int) string { return start.Add(time.Duration(n) * time.Hour).UTC().Format("2006-01-02 15:04") }
 	equal(t, "CSV", r.explored("", "", energy+"&by=device&limit=1&compare=previous&format=csv&lang=fr&label=Eau", 2, 4),

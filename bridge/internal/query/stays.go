@@ -104,7 +104,7 @@ func (e *exploreRequest) mayShow(d *device) bool {
 
 // divided returns the sources of a chart. One by place has a source for each place of a device.
 func (e *exploreRequest) divided(sources []source) (all []source) {
-	if e.by != "place" {
+	if !GroupsPlaces(e.by) {
 		return sources
 	}
 	for _, s := range sources {

@@ -17,6 +17,7 @@ import (
 
 	"sluice/bridge/dashboard"
 	"sluice/bridge/internal/aggregate"
+	"sluice/bridge/internal/query"
 	"sluice/bridge/internal/views"
 )
 
@@ -232,7 +233,7 @@ func (c *content) add(x *exploration, label, by string) {
 		for i := range chart.Series {
 			l := &chart.Series[i]
 			whole := c.columnOf(l, rows)
-			if l.Name == "" && by == "place" {
+			if l.Name == "" && query.GroupsPlaces(by) {
 				whole.name = c.word("No place")
 			}
 			if len(chart.States) == 0 {

@@ -1,5 +1,5 @@
 // The dialog of a scheduled report, with a preview of its mail.
-import { useMeasures } from "../explore/measures.js";
+import { labelled, useMeasures } from "../explore/measures.js";
 import { sendsMail } from "../recipients/channel.js";
 import { RecipientChoice, useRecipients } from "../recipients/choice.js";
 import {
@@ -102,13 +102,16 @@ function Content({ r, change, name }) {
     change({ table: { measures: [], ...table, ...changes } });
   const choose = (/** @type {string} */ view) =>
     change({ view, table: view ? undefined : { measures: [], by: "device" } });
-  const field = (/** @type {"show"|"by"|"compare"} */ key, /** @type {string[]} */ values) => html`
-    <${Field} label=${t(key)} value=${table?.[key] || ""} onChange=${(/** @type {string} */ v) => set({ [key]: v })}
+  const field = (/** @type {"show"|"by"|"compare"} */ key, /** @type {string[]} */ values, hint = "") => html`
+    <${Field} label=${t(key)} value=${table?.[key] || ""} hint=${hint}
+      onChange=${(/** @type {string} */ v) => set({ [key]: v })}
       options=${[...new Set([...values, table?.[key] || ""])].map((v) => [v, t(`${key}s.${v}`)])} />`;
   // Explore may have chosen several measures, which are one option here.
-  const lists = [...new Set([JSON.stringify(table?.measures), ...offered.map((m) => JSON.stringify([m]))])];
-  const measures = table && lists.map((list) =>
-    list === "[]" ? ["", t("choose")] : [list, named(JSON.parse(list)).labels.join(", ")]);
+  const chosen = table?.measures || [], labels = new Map(labelled([...chosen, ...offered]));
+  const lists = [...new Set([chosen, ...[...labels.keys()].map((m) => [m])].map((list) => JSON.stringify(list)))];
+  const measures = lists.map((list) => list === "[]" ? ["", t("choose")]
+    : [list, JSON.parse(list).map((/** @type {string} */ m) => labels.get(m)).join(", ")]);
+  const byHint = table?.by === "place" || table?.by === "innermost" ? t("byHints." + table.by) : "";
   return html`
     <div class="fields">
       <${Field} required maxlength="100" label=${common("name")} ...${name} />
@@ -121,7 +124,8 @@ function Content({ r, change, name }) {
         <${Field} required label=${common("measure")} options=${measures}
           value=${table.measures.length ? JSON.stringify(table.measures) : ""}
           onChange=${(/** @type {string} */ list) => set(named(JSON.parse(list || "[]")))} />
-        ${field("show", ["", "consumption", "average", "total", "states"])}${field("by", ["device", "place", ""])}
+        ${field("show", ["", "consumption", "average", "total", "states"])}
+        ${field("by", ["device", "innermost", "place", ""], byHint)}
         ${field("compare", ["", "previous", "year"])}
       </div>`}`;
 }

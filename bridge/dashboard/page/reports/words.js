@@ -10,7 +10,13 @@ const en = {
     "": "What suits the measure", consumption: "Consumption", average: "Average", total: "Sum of the devices",
     states: "Time in each state",
   },
-  by: "One line for", bys: { device: "Each device", place: "Each place", "": "All together" },
+  by: "One line for", bys: {
+    device: "Each device", innermost: "Each building or street", place: "Each main place", "": "All together",
+  },
+  byHints: {
+    innermost: "The innermost place of each device.",
+    place: "The places one level below the selection, such as districts.",
+  },
   compare: "Compare with", compares: {
     "": "Nothing", previous: "The period before", day: "A day earlier", week: "A week earlier",
     month: "A month earlier", year: "A year earlier",
@@ -39,7 +45,13 @@ const fr = {
     "": "Selon la grandeur", consumption: "Consommation", average: "Moyenne", total: "Somme des appareils",
     states: "Durée de chaque état",
   },
-  by: "Une ligne pour", bys: { device: "Chaque appareil", place: "Chaque lieu", "": "L’ensemble" },
+  by: "Une ligne pour", bys: {
+    device: "Chaque appareil", innermost: "Chaque bâtiment ou rue", place: "Chaque lieu principal", "": "L’ensemble",
+  },
+  byHints: {
+    innermost: "Le lieu le plus précis de chaque appareil.",
+    place: "Les lieux situés juste sous la sélection, comme les quartiers.",
+  },
   compare: "Comparer avec", compares: {
     "": "Rien", previous: "La période précédente", day: "Un jour plus tôt", week: "Une semaine plus tôt",
     month: "Un mois plus tôt", year: "Un an plus tôt",
