@@ -67,7 +67,7 @@ func editOf(row *devicelist.Row) (e Edit, err error) {
 			e.Set["tag."+field] = cell
 		}
 	}
-	if place := e.Set["place"]; row.Zone != "" && !strings.HasPrefix(place+"/", row.Zone+"/") {
+	if place := cleanPlace(e.Set["place"]); row.Zone != "" && !strings.HasPrefix(place+"/", row.Zone+"/") {
 		e.Set["place"] = row.Zone + "/" + place
 	}
 	if row.HasName {

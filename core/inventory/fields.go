@@ -74,7 +74,7 @@ func (d *Device) set(field, text string) (err error) {
 	case field == "model":
 		d.Model = text
 	case field == "place":
-		d.Place = strings.Join(splitList(text, "/"), "/")
+		d.Place = cleanPlace(text)
 	case field == "gateways":
 		d.Gateways = splitList(text, ",")
 	case field == "users":
@@ -138,6 +138,11 @@ func withEntry(old map[string]string, name, value string) (map[string]string, er
 		return nil, fmt.Errorf("it needs a name, and a device can have at most %d of these", entriesMax)
 	}
 	return out, nil
+}
+
+// cleanPlace also accepts the separator with which the dashboard shows a place, because people copy it from there.
+func cleanPlace(text string) string {
+	return strings.Join(splitList(strings.ReplaceAll(text, "›", "/"), "/"), "/")
 }
 
 func splitList(text, separator string) (out []string) {

@@ -396,6 +396,18 @@ func TestImportAndExport(t *testing.T) {
 	})
 }
 
+func TestImportReadsAPlaceAsTheDashboardShowsIt(t *testing.T) {
+	simulate(t, "", func(s *site) {
+		edits, err := ParseCSV([]byte("device;zone;place\na;;west › Gym\nb;west;west › Gym\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		outcomes := s.edit(edits...)
+		s.want(strings.Join(outcomes[0].Changes, "; "), "place: (none) -> west/Gym")
+		s.want(strings.Join(outcomes[1].Changes, "; "), "place: (none) -> west/Gym")
+	})
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add("device;zone;lat;lon;sluice_version\na;b;1;2;3\n")
 	f.Add(`place="a b",c tag.x!=[a-z]* name`)

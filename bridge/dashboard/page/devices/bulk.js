@@ -1,5 +1,7 @@
 // Edits of many devices. Each shows what it would change before it does.
-import { Badge, Dialog, Field, Table, api, ask, common, html, moment, post, toast, useState } from "../ui/index.js";
+import {
+  Badge, Dialog, Field, Table, api, ask, common, html, moment, post, term, toast, useApi, useState,
+} from "../ui/index.js";
 import { MovedField, PlaceField, movedTime } from "./edit.js";
 import { t } from "./words.js";
 
@@ -22,6 +24,23 @@ function changeOf(change) {
     </span>`;
 }
 
+// Each check is a request.
+const namesakesMax = 20;
+
+/** @param {{name: string}} props Warns if a new main place has the name of a place inside another. */
+function Namesake({ name }) {
+  const { data } = useApi(api("inventory/suggest", { select: term("place", name) }));
+  /** @type {string[]} */
+  const places = data?.suggestions.map((/** @type {any} */ s) => s.value) || [], lower = name.toLowerCase();
+  const place = places.find((p) => p.toLowerCase().endsWith("/" + lower));
+  if (!place || places.some((p) => p.toLowerCase().split("/")[0] === lower)) return null;
+  return html`<p class="notice" role="status">${t("namesake", { name, place })}</p>`;
+}
+
+/** @param {Outcome[]} outcomes @returns {string[]} the first levels of the places that they set */
+const mainPlaces = (outcomes) => [...new Set(outcomes.flatMap((o) => o.changes || [])
+  .flatMap((change) => /^place: .*? -> (?!\(none\)$)([^/]+)/.exec(change)?.[1] ?? []))];
+
 /** @param {{result: Result}} props */
 export function Outcomes({ result }) {
   const { created, changed, unchanged, outcomes } = result;
@@ -37,6 +56,7 @@ export function Outcomes({ result }) {
   ];
   return html`
     <p role="status"><strong>${t("summary", { created, changed, unchanged })}</strong></p>
+    ${mainPlaces(outcomes).slice(0, namesakesMax).map((name) => html`<${Namesake} key=${name} name=${name} />`)}
     <${Table} label=${t("preview")} columns=${columns} rows=${outcomes} size=${8} />
     ${outcomes.length < created + changed + unchanged && html`
       <small>${t("firstOnly", { n: outcomes.length })}</small>`}`;

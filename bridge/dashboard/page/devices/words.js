@@ -34,6 +34,7 @@ export const t = words({
     results: { created: "New", changed: "Changed", unchanged: "Unchanged" },
     summary: "{created} new, {changed} changed, {unchanged} unchanged", changes: "Changes",
     firstOnly: "Only the first {n} are listed.",
+    namesake: "“{name}” would be a new place, apart from the existing one. To use that, write “{place}”.",
     retireMany: ["Retire {n} device?", "Retire {n} devices?"], retireOne: "Retire {name}?",
     retireText: "A retired device leaves the lists and the map, and keeps its history. It returns if it reports again.",
     restoreMany: ["Restore {n} device?", "Restore {n} devices?"],
@@ -93,6 +94,7 @@ export const t = words({
     summary: "Nouveaux\u00a0: {created}, modifiés\u00a0: {changed}, inchangés\u00a0: {unchanged}",
       changes: "Modifications",
     firstOnly: "Seuls les {n} premiers sont affichés.",
+    namesake: "« {name} » serait un nouveau lieu, distinct du lieu existant. Pour celui-ci, écrivez « {place} ».",
     retireMany: ["Retirer {n} appareil\u00a0?", "Retirer {n} appareils\u00a0?"], retireOne: "Retirer {name}\u00a0?",
     retireText: "Un appareil retiré quitte les listes et la carte, et garde son historique. " +
       "Il revient s’il émet de nouveau.",
