@@ -44,11 +44,15 @@ func errorOf(results []Result) error {
 	for _, r := range results {
 		if r.Err != nil && r.Recipient != "" {
 			all = append(all, fmt.Errorf("%s: %w", r.Recipient, r.Err))
-		} else {
+		} else if r.Err != nil {
 			all = append(all, r.Err)
 		}
 	}
-	return errors.Join(all...)
+	err := errors.Join(all...)
+	if err != nil && len(all) < len(results) {
+		return fmt.Errorf("sent to %d of %d addresses; %w", len(results)-len(all), len(results), err)
+	}
+	return err
 }
 
 // refused marks an error that a retry of the same message will not cure.
