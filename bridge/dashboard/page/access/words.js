@@ -2,7 +2,8 @@ import { words } from "../ui/index.js";
 
 export const t = words({
   en: {
-    logIn: "Log in", user: "User", password: "Password", wrong: "Wrong user or password.", or: "or",
+    logIn: "Log in", user: "User", password: "Password", wrong: "Wrong user or password. Capitals matter in both.",
+    or: "or",
     sso: "Log in with single sign-on", locked: "This login is disabled. Ask an administrator.",
     failures: {
       denied: "You have no role on this dashboard. Ask an administrator for one.",
@@ -59,13 +60,15 @@ export const t = words({
     unlimited: "No role yet", reachesNothing: "No device matches this role at present.",
     details: "Technical details", moreChanges: "{n} more, and technical details", from: "From",
     time: "Time", change: "Change", result: "Result",
-    byToken: "token {id}", done: "Done", refused: "Denied", failed: "Failed ({status})",
+    byToken: "token {id}", done: "Done", refused: "Denied", failed: "Failed",
+    particulars: { command: "Command", correction: "Correction", period: "Time", value: "Value", reason: "Reason" },
     omitted: "… and {n} more bytes", older: "Older entries", newest: "Newest entries", noEntries: "No entries.",
   },
   fr: {
     logIn: "Se connecter", user: "Utilisateur", password: "Mot de passe", or: "ou",
     locked: "Ce compte est désactivé. Adressez-vous à un administrateur.",
-    wrong: "Utilisateur ou mot de passe incorrect.", sso: "Se connecter par authentification unique",
+    wrong: "Utilisateur ou mot de passe incorrect. Les majuscules comptent dans les deux.",
+    sso: "Se connecter par authentification unique",
     failures: {
       denied: "Vous n’avez aucun rôle sur ce tableau de bord. Demandez-en un à un administrateur.",
       overage: "Vous appartenez à trop de groupes pour que le fournisseur d’identité les transmette. Demandez à un " +
@@ -126,7 +129,8 @@ export const t = words({
     unlimited: "Pas encore de rôle", reachesNothing: "Aucun appareil ne correspond à ce rôle pour l’instant.",
     details: "Détails techniques", moreChanges: "{n} de plus, et détails techniques", from: "Origine",
     time: "Heure", change: "Modification", result: "Résultat",
-    byToken: "jeton {id}", done: "Effectuée", refused: "Refusée", failed: "Échec ({status})",
+    byToken: "jeton {id}", done: "Effectuée", refused: "Refusée", failed: "Échec",
+    particulars: { command: "Commande", correction: "Correction", period: "Date", value: "Valeur", reason: "Motif" },
     omitted: "… et {n} octets de plus", older: "Entrées plus anciennes", newest: "Entrées les plus récentes",
     noEntries: "Aucune entrée.",
   },

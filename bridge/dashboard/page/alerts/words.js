@@ -27,7 +27,7 @@ const en = {
 
   newRule: "New rule", noRulesYet: "No rules yet. A rule raises an alert when readings cross a limit or stop.",
   condition: "Condition", source: "Source", file: "File",
-  fileHelp: "This rule is in a file of the bridge, and is read-only here.",
+  fileHelp: "This rule is in a file of the bridge, and is read-only here. Copy it to make one that you can edit.",
   readOnly: "Your role does not allow you to change this rule.", paused: "Paused", watching: "Not firing",
   pause: "Pause", resume: "Resume", copy: "Copy", invalid: "Invalid", clash: "Name in use",
   clashHelp: "This rule is not evaluated, because another rule has its name.", firingCount: "{n} firing",
@@ -118,7 +118,7 @@ const fr = {
   newRule: "Nouvelle règle",
   noRulesYet: "Aucune règle. Une règle déclenche une alerte quand les mesures dépassent un seuil ou s’arrêtent.",
   condition: "Condition", source: "Origine", file: "Fichier",
-  fileHelp: "Cette règle figure dans un fichier du bridge. Elle est en lecture seule ici.",
+  fileHelp: "Cette règle figure dans un fichier du bridge. Elle est en lecture seule ici. Copiez-la pour la modifier.",
   readOnly: "Votre rôle ne permet pas de modifier cette règle.", paused: "Suspendue", watching: "Au repos",
   pause: "Suspendre", resume: "Reprendre", copy: "Copier", invalid: "Invalide", clash: "Nom déjà pris",
   clashHelp: "Cette règle n’est pas évaluée, car une autre porte le même nom.", firingCount: "{n} en cours",

@@ -55,6 +55,8 @@ export function OrderFields({ order, onChange }) {
     <${SelectorField} value=${order.select} required=${!order.action?.offer?.only}
       onChange=${(/** @type {string} */ text) => onChange({ ...order, select: text })} />
     ${order.scope && html`<p class="soft">${scopeText(order)}</p>`}
+    ${!order.select.trim() && !order.scope && !order.custom && offered.offers.length > 0 && html`
+      <p class="soft">${t("everywhere")}</p>`}
     <${Offers} ...${offered} choosing chosen=${offer && recognise(offer.controls, c)} onAction=${choose} />
     ${others > 0 && html`<p class="soft" role="status">${t("leftAlone", { n: others })}</p>`}
     <details open=${order.custom}>

@@ -25,6 +25,9 @@ const t = words({
       consumption: "The consumption of {days} changes from {before} to {after}.",
       mean: "The average of {days} changes from {before} to {after}.",
     },
+    same: {
+      consumption: "The consumption of {days} stays at {after}.", mean: "The average of {days} stays at {after}.",
+    },
     unknown: "unknown", save: "Save the correction", saved: "The correction is saved.", earlier: "Earlier corrections",
     when: "Time", author: "Author", withdraw: "Withdraw", withdrawn: "Withdrawn by {author}: {reason}",
     needsReason: "Enter a reason first.",
@@ -47,6 +50,7 @@ const t = words({
       consumption: "La consommation ({days}) passe de {before} à {after}.",
       mean: "La moyenne ({days}) passe de {before} à {after}.",
     },
+    same: { consumption: "La consommation ({days}) reste à {after}.", mean: "La moyenne ({days}) reste à {after}." },
     unknown: "une valeur inconnue", save: "Enregistrer la correction", saved: "La correction est enregistrée.",
     earlier: "Corrections précédentes", when: "Date", author: "Auteur", withdraw: "Retirer",
     withdrawn: "Retirée par {author} : {reason}", needsReason: "Saisissez d’abord un motif.",
@@ -119,6 +123,9 @@ function CorrectDialog({ id, device = "", measure, name, consumes, zone, onClose
     <//>`;
 }
 
+/** @param {string} action @returns {string} */
+export const correctionName = (action) => t("actions." + action);
+
 /** @param {{request: string, zone: string}} props What saving would change. `request` is JSON, or "". */
 function Effect({ request, zone }) {
   const settled = useSettled(request, 300);
@@ -136,7 +143,7 @@ function Effect({ request, zone }) {
   return html`
     <div role="status">
       ${error && html`<p class="notice">${error.message}</p>`}
-      ${effect && t("effects." + effect.quantity,
+      ${effect && t((text(effect.before) === text(effect.after) ? "same." : "effects.") + effect.quantity,
         { days: spanText(effect, zone), before: text(effect.before), after: text(effect.after) })}
     </div>`;
 }

@@ -60,6 +60,7 @@ export function RecipientDialog({ recipient: old, mailOnly, follows, onClose, on
             options=${channels.map((c) => [c.name, c.name])} />`}
         <button type="button" onClick=${() => setAdding(true)}><${Icon} name="add" />${t("newChannel")}</button>
       </div>
+      ${channel?.kind === "trial" && html`<p class="notice info">${t("trialHelp")}</p>`}
       ${hasAddressees(channel?.kind) && html`
         <${Field} required label=${t(sms ? "numbers" : "addresses")} hint=${t("several")} ...${bind("to")}
           placeholder=${sms ? "+33612345678" : "ana@example.org"} />`}
