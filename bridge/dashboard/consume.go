@@ -77,7 +77,10 @@ func (c *consumer) followRegistry() {
 	if c.changes = changes; !listed {
 		c.model.rejoin(c.mappings.Devices(), nil)
 		c.restore(changes > 1) // the first change is the loading
-	} else if c.model.rejoin(c.mappings.Devices(), ids); c.from.History != nil {
+		return
+	}
+	c.model.rejoin(c.mappings.Devices(), ids)
+	if c.from.History != nil {
 		c.model.complete(c.stillShown(ids), c.mappings.Devices())
 	}
 }

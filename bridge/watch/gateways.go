@@ -213,7 +213,8 @@ func (f *gateways) list(now time.Time) []Gateway {
 		shown := Gateway{Name: g.name, State: "ok", LastSeen: g.heard.UTC(), Devices: g.keys}
 		if r := g.newest(); r != nil {
 			r.CheckCertificate(now)
-			if shown.Report, shown.Reported = &r.Report, r.At.UTC(); len(r.Alarms) > 0 {
+			shown.Report, shown.Reported = &r.Report, r.At.UTC()
+			if len(r.Alarms) > 0 {
 				shown.State = "alarm"
 			}
 		}

@@ -21,7 +21,8 @@ import (
 
 var (
 	// writtenCommand matches a command at the start of a line, of a code span, or of a part of a shell's line.
-	writtenCommand = regexp.MustCompile("(?m)(?:^|[`|&(;]| -- )[ ]*(?:sudo (?:-u \\S+ )?)?(?:bin/)?sluice(-edge)? ([^\n`]*)")
+	writtenCommand = regexp.MustCompile(
+		"(?m)(?:^|[`|&(;]| -- )[ ]*(?:sudo (?:-u \\S+ )?)?(?:bin/)?sluice(-edge)? ([^\n`]*)")
 	// hintedCommand matches one in a message, where it follows a colon or a verb, or is quoted.
 	hintedCommand = regexp.MustCompile("(?:`|: |\\b[Rr]un |with )sluice(-edge)? ([^\n`]*)|'sluice(-edge)? ([^\n']*)'")
 	shellWord     = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^\s'"])+`)

@@ -106,7 +106,7 @@ func anchors(page string) (names []string) {
 	return names
 }
 
-// What a page names exists: metrics, variables, targets of make, files and their functions, headings, and the tools' flags.
+// What a page names exists: metrics, variables, targets of make, files and their functions, headings and flags.
 func TestDocumentsNameWhatExists(t *testing.T) {
 	code, pages := sources(t), documents(t)
 	for name, text := range pages {

@@ -31,7 +31,8 @@ func TestConnectionFlagsAreListedOnce(t *testing.T) {
 
 func TestUsualSpellings(t *testing.T) {
 	for typed, want := range map[string]string{
-		"topics ls": "topic list", "topic rm": "topic delete", "topic consume": "topic consume", "gateway ls": "gateways list",
+		"topics ls": "topic list", "topic rm": "topic delete", "topic consume": "topic consume",
+		"gateway ls":   "gateways list",
 		"users create": "user add", "profile rm": "profile remove", "group show": "group describe",
 		"edge device rm": "edge device remove", "gateways token": "gateways token", "gateways tokens": "gateways tokens",
 	} {

@@ -97,7 +97,8 @@ func (g *Registry) resolveAll(
 	for i := range readings {
 		r := &readings[i]
 		a, reportedZone := in.address(r), r.Zone
-		if in.list.Apply(r); m.own == nil || a != last {
+		in.list.Apply(r)
+		if m.own == nil || a != last {
 			own := g.index.locate(a, in, r)
 			root := g.index.root(own)
 			if from, refusal = g.index.admit(own, root, in.sender); refusal == nil && in.discover {

@@ -202,7 +202,8 @@ func (x *rows) repack() {
 		return
 	}
 	for s, e := range x.unpacked {
-		if x.row(s).arrival = e.arrival; e.suffixed || e.turns != nil || e.watches != nil {
+		x.row(s).arrival = e.arrival
+		if e.suffixed || e.turns != nil || e.watches != nil {
 			x.rare[s] = rare{e.suffixed, e.turns, e.watches}
 		} else {
 			delete(x.rare, s)

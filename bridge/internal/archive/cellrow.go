@@ -139,7 +139,8 @@ func setCell(row *sorted.Row, c *aggregate.Cell) {
 	number(colSin, c.Sin, 0)
 	number(colCos, c.Cos, 0)
 	text(colKind, c.Kind.String())
-	if text(colLastState, c.LastState); len(c.States) > 0 {
+	text(colLastState, c.LastState)
+	if len(c.States) > 0 {
 		row.SetText(colStates, string(mustJSON(c.States)))
 	}
 }
@@ -160,7 +161,8 @@ func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
 	for i, micros := range run.Times {
 		c := &cells[from+i]
 		c.Start, c.Count, c.Last = micros/1000, run.Int(colCount, i), run.Float(colLast, i)
-		if c.Migrated = run.Has(colMigratedSum, i); c.Migrated {
+		c.Migrated = run.Has(colMigratedSum, i)
+		if c.Migrated {
 			c.Last = run.Float(colMigratedSum, i) / float64(c.Count)
 		}
 		number := func(col int) float64 {
@@ -195,7 +197,8 @@ func appendCells(cells []aggregate.Cell, run *sorted.Run) []aggregate.Cell {
 			c.Runs = decodeRuns(run.Text(colRuns, i), c.FirstTime)
 		}
 		c.Carry, c.Sin, c.Cos = run.Float(colCarry, i), run.Float(colSin, i), run.Float(colCos, i)
-		if c.LastState, c.States = run.Text(colLastState, i), nil; run.Has(colStates, i) {
+		c.LastState, c.States = run.Text(colLastState, i), nil
+		if run.Has(colStates, i) {
 			_ = json.Unmarshal([]byte(run.Text(colStates, i)), &c.States) // written by setCell
 		}
 	}

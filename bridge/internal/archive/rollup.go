@@ -188,7 +188,8 @@ func (r *cellReader) update(ctx context.Context, t Table, cells, added cellSet, 
 		series := r.rulesOf(key)
 		for _, c := range more {
 			var exact bool
-			if cells[key], exact = r.add(t, cells[key], c, &series.Series); !exact {
+			cells[key], exact = r.add(t, cells[key], c, &series.Series)
+			if !exact {
 				inexact = append(inexact, interval{Key: key, start: c.Start})
 			}
 		}

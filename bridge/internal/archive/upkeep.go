@@ -73,7 +73,8 @@ func (a *Archive) runUpkeep(ctx context.Context) {
 	loading := false // the registry, which the last round therefore did without
 	for next := time.Now(); ctx.Err() == nil; {
 		was := loading
-		if loading = a.o.Registry.Loading(); was && !loading {
+		loading = a.o.Registry.Loading()
+		if was && !loading {
 			next = time.Now()
 		}
 		if a.rebuildRequested() {

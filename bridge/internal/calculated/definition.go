@@ -107,7 +107,8 @@ func Covers(scope grant.Scope, place string) bool {
 func (d *Definition) normalise() error {
 	var levels []string
 	for level := range strings.SplitSeq(d.Place, "/") {
-		if level = strings.TrimSpace(level); level != "" {
+		level = strings.TrimSpace(level)
+		if level != "" {
 			levels = append(levels, level)
 		}
 	}

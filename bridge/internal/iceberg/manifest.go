@@ -171,7 +171,8 @@ func (t *table) encodeManifest(location string, files []File, r revision) ([]byt
 		d := &e.File
 		d.Checksum, d.Properties, d.Flags = f.Checksum, string(mustJSON(f.Properties)), f.Flags
 		d.Path, d.Format, d.Rows, d.Bytes, d.SortOrder = location+"/"+f.Name, "PARQUET", f.Rows, f.Bytes, t.sortOrder()
-		if d.Partition = (map[string]Partition{}); transform != Unpartitioned {
+		d.Partition = (map[string]Partition{})
+		if transform != Unpartitioned {
 			d.Partition["value"] = f.Partition
 		}
 		for _, b := range f.Bounds { // a nil slice would be null

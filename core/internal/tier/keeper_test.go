@@ -250,7 +250,8 @@ func TestDeposedLeaderDoesNotWriteADeletedHeadAgain(t *testing.T) {
 				pass(t, 0, f)
 				discard(t, f.clone())
 				f.deposed = true
-				if pass(t, 0, f); len(b.names("")) > 0 {
+				pass(t, 0, f)
+				if len(b.names("")) > 0 {
 					t.Errorf("the store has %q", b.names(""))
 				}
 			})

@@ -159,11 +159,13 @@ func TestScrubNamesLostRecordsWithoutAReader(t *testing.T) {
 			t.Errorf("gaps %+v", gaps)
 		}
 		f.write(1, 2, 10)
-		if pass(t, 0, f); f.localStart != f.end {
+		pass(t, 0, f)
+		if f.localStart != f.end {
 			t.Error("an old gap stops the trim")
 		}
 		must(0, f.Expire(t.Context(), 7))
-		if pass(t, 0, f); ranges(f.keeper.Report().Gaps) != "7-10 66-68" {
+		pass(t, 0, f)
+		if ranges(f.keeper.Report().Gaps) != "7-10 66-68" {
 			t.Errorf("after retention: %+v", f.keeper.Report())
 		}
 		last := b.names(".segment")[len(names)-2]
@@ -188,7 +190,8 @@ func TestChecksumsAreVerifiedAtTheRateAndAcrossLeaders(t *testing.T) {
 		if r := f.keeper.Report(); r.Unread != 2*perTurn || r.Gaps != nil {
 			t.Fatalf("after two turns: %+v", r)
 		}
-		if pass(t, 0, f.elect()); f.keeper.Report().Unread != 2*perTurn {
+		pass(t, 0, f.elect())
+		if f.keeper.Report().Unread != 2*perTurn {
 			t.Errorf("the next leader reports %+v", f.keeper.Report())
 		}
 		pass(t, time.Hour, f)
@@ -208,7 +211,8 @@ func TestReaderRevealsACorruptObject(t *testing.T) {
 		if _, _, err := f.read(1, 1); !errors.Is(err, ErrUnreadable) {
 			t.Fatal(err)
 		}
-		if pass(t, 0, f); ranges(f.keeper.Report().Gaps) != "1-2" {
+		pass(t, 0, f)
+		if ranges(f.keeper.Report().Gaps) != "1-2" {
 			t.Errorf("%+v", f.keeper.Report())
 		}
 	})
@@ -309,7 +313,8 @@ func TestDeletedTopicIsHeldForARestore(t *testing.T) {
 		if offsets, _ := salvage(t, f.store, Query{Deleted: true}, 0); len(offsets) != 3 {
 			t.Errorf("restored %v", offsets)
 		}
-		if purge(t, f.store); len(b.names("")) > 0 {
+		purge(t, f.store)
+		if len(b.names("")) > 0 {
 			t.Errorf("%q are left", b.names(""))
 		}
 	})
@@ -339,7 +344,8 @@ func TestHeadHasNewPartitionsAtOnce(t *testing.T) {
 		f.write(1, 1, 10)
 		pass(t, 0, f)
 		f.added = 2
-		if pass(t, 0, f); len(must(f.store.Find(t.Context(), Query{})).Topics[0].Logs) != 3 {
+		pass(t, 0, f)
+		if len(must(f.store.Find(t.Context(), Query{})).Topics[0].Logs) != 3 {
 			t.Error("the head has the old number of partitions")
 		}
 	})

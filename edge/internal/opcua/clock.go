@@ -43,7 +43,8 @@ func (k *serverClock) correct(t time.Time) time.Time {
 
 // observe takes the server's time from a response that has just arrived.
 func (c *collector) observe(now time.Time) {
-	if c.now = now; now.Unix() <= 0 {
+	c.now = now
+	if now.Unix() <= 0 {
 		c.now = time.Now()
 	}
 	c.update(func(*Status) { c.clock.observe(c.now, time.Now()) })
@@ -51,7 +52,8 @@ func (c *collector) observe(now time.Time) {
 
 // stamp converts a time of the server to that of a reading.
 func (c *collector) stamp(t time.Time) time.Time {
-	if t = cmp.Or(t, c.now); c.config.CorrectClock {
+	t = cmp.Or(t, c.now)
+	if c.config.CorrectClock {
 		return c.clock.correct(t)
 	}
 	return t

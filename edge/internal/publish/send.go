@@ -75,7 +75,8 @@ func (t *target) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if t.fail(err); errors.Is(err, mqttclient.ErrClosed) && len(s.inflight) > s.denied {
+		t.fail(err)
+		if errors.Is(err, mqttclient.ErrClosed) && len(s.inflight) > s.denied {
 			s.blame()
 		}
 		if s.useful {

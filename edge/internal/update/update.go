@@ -215,7 +215,8 @@ func (u *Updater) step(ctx context.Context, installs []command.Install) {
 			u.reject(j, p.err.Error())
 			continue
 		}
-		if j.file = p.file; j.file == nil && !j.Check {
+		j.file = p.file
+		if j.file == nil && !j.Check {
 			u.installs.Report(j.ID, devicemsg.AtGateway, p.note, nil)
 		}
 		if earlier := active.byDevice[j.Device]; earlier != nil {

@@ -101,7 +101,10 @@ func (s *Service) previewErasure(ctx context.Context, r *dashboard.Request) (any
 	ids := []string{""}
 	if name != "" {
 		ids[0], err = s.find(v, grant.ScopeOf(nil), name)
-	} else if ids = s.selected(v, selector); len(ids) == 0 {
+	} else {
+		ids = s.selected(v, selector)
+	}
+	if len(ids) == 0 {
 		err = notFound("no device matches the selector %q", text)
 	}
 	if err != nil {

@@ -98,7 +98,8 @@ func readingsIn(ctx context.Context, admin *kadm.Client, topic string, at int64)
 	if !held {
 		return remainder{}, nil
 	}
-	if r.Permanent = r.Until == 0; r.Permanent {
+	r.Permanent = r.Until == 0
+	if r.Permanent {
 		r.Note += "; set retention.ms, or delete the old records with DeleteRecords (kafka-delete-records.sh)"
 	}
 	return r, nil
