@@ -23,6 +23,7 @@ import (
 	"sluice/bridge/internal/feed"
 	"sluice/bridge/internal/sorted"
 	"sluice/core/inventory"
+	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/payload/decode"
 	"sluice/core/systopic"
@@ -97,7 +98,10 @@ func (r *rig) add(device, measure string, after time.Duration, value any, more .
 	body := fmt.Sprintf(`{"time":%q,"zone":%q,"device":%q,"measure":%q,"value":%s%s}`,
 		at.Format(time.RFC3339Nano), zone, name, measure, text, strings.Join(append([]string{""}, more...), ","))
 	r.unsent = append(r.unsent, &kgo.Record{Topic: "mqtt", Key: []byte(device), Value: []byte(body), Timestamp: at,
-		Headers: []kgo.RecordHeader{{Key: canonical.HeaderFormat, Value: []byte("reading")}}})
+		Headers: []kgo.RecordHeader{
+			{Key: canonical.HeaderFormat, Value: []byte("reading")},
+			{Key: payload.HeaderGateway, Value: []byte("north")}, // it dates readings by their arrival
+		}})
 }
 
 // send produces the readings, and waits until the history has them.
