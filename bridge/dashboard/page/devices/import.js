@@ -97,7 +97,7 @@ export function ImportDialog({ onClose }) {
   const [request, setRequest] = useState(/** @type {{file: string, sheet?: string, columns: string[]}|null} */ (null));
   const opening = useAction(), missing = request && unmatched(request.columns);
   const { result, error } = usePreview(missing ? null : request), n = result ? result.created + result.changed : 0;
-  const open = async (/** @type {string} */ file, /** @type {string=} */ sheet) => {
+  const open = async (/** @type {string} */ file, /** @type {string|undefined} */ sheet = undefined) => {
     setRequest(null);
     /** @type {Upload} */
     const found = { ...await ask(api("inventory/columns"), { file, sheet }), file };
