@@ -2,7 +2,7 @@
 import { useMeasures } from "../explore/measures.js";
 import {
   Card, Dialog, Field, Icon, IconButton, Page, Problem, SelectorField, Table, api, ask, can, common, href, html,
-  measureName, number, post, setQuery, term, toast, useApi, useEffect, useSettled, useState,
+  measureName, number, post, selectorText, setQuery, term, toast, useApi, useEffect, useSettled, useState,
 } from "../ui/index.js";
 import { t } from "./words.js";
 
@@ -25,10 +25,10 @@ const blank = () => ({
   },
 });
 
-/** @param {Term} one @returns {string} such as "− Water (tag.role=customer)" */
+/** @param {Term} one @returns {string} such as "− Water (role: customer)" */
 function termText({ weight, measure, select }) {
   const size = Math.abs(Number(weight)), factor = size === 1 ? "" : number(size, 6) + " × ";
-  return `${Number(weight) < 0 ? "−" : "+"} ${factor}${measureName(measure)}${select && ` (${select})`}`;
+  return `${Number(weight) < 0 ? "−" : "+"} ${factor}${measureName(measure)}${select && ` (${selectorText(select)})`}`;
 }
 
 /** @param {import("../ui/route.js").Route} props */
@@ -56,7 +56,7 @@ export function CalculatedPage({ query }) {
     {
       title: common("actions"), class: "tight",
       cell: (row) => row.editable && html`
-        <div class="row">
+        <div class="row row-actions">
           <${IconButton} icon="alerts" label=${t("alert") + common("colon") + row.definition.name}
             onClick=${() => location.assign(href("alerts/rule", only(row.definition)))} />
           <${IconButton} icon="edit" label=${common("edit") + common("colon") + row.definition.name}
