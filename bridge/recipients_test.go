@@ -61,11 +61,14 @@ func TestChannelKeepsItsSecret(t *testing.T) {
 	responses += s.expect("ana", `POST /api/v1/recipients/test {"name":"night"}`, http.StatusBadGateway, "no use for")
 	responses += s.expect("ana", "GET /api/v1/recipients", http.StatusOK, "no use for")
 	responses += s.expect("ana", "GET /api/v1/channels", http.StatusOK, `"has_secret":true`)
-	responses += s.expect("ana", "GET /api/v1/audit", http.StatusOK, "the secret is replaced")
+	responses += s.expect("ana", "GET /api/v1/audit", http.StatusOK, "pager (channel) saved", "(replaced)")
 	responses += s.expect("ana", "GET /status", http.StatusOK, "night")
 	if strings.Contains(responses, "swordfish") {
 		t.Errorf("a response has the secret: %s", responses)
 	}
+	s.expect("ana", `POST /api/v1/recipients {"name":"night","channel":"pager","language":"fr","version":1}`,
+		http.StatusOK)
+	s.expect("ana", "GET /api/v1/audit", http.StatusOK, "night (night) changed; language: ")
 	s.expect("bob", "GET /api/v1/channels", http.StatusForbidden)
 	if list := s.expect("bob", "GET /api/v1/recipients", http.StatusOK, "night"); strings.Contains(list, "pager") {
 		t.Errorf("an operator gets %s", list)

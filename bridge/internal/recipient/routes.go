@@ -1,6 +1,7 @@
 package recipient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,25 +200,27 @@ func (s *Service) saveChannel(ctx context.Context, r *dashboard.Request) (any, e
 	s.apply()
 	saved := describeChannel(d)
 	saved.NewSecret = c.Secret != old.Secret
-	grant.Changed(ctx, changesOf(old, c))
+	grant.Changed(ctx, []string{changeOf(old, c)})
 	return saved, nil
 }
 
-// changesOf describes an edit for the audit trail, which does not get the request's body.
-func changesOf(old, c channel) []string {
-	changes := []string{fmt.Sprintf("channel %q: saved", c.Name)}
+// changeOf describes an edit for the audit trail, which does not get the request's body. It has the form of edits of
+// devices, which the dashboard translates.
+func changeOf(old, c channel) string {
+	const none = "(none)"
+	parts := []string{c.Name + " (channel) saved"}
 	for _, f := range [][3]string{
 		{"kind", old.Kind, c.Kind}, {"address", old.Address, c.Address}, {"user", old.User, c.User},
 		{"from", old.From, c.From}, {"tls", old.TLS, c.TLS}, {"topic", old.Topic, c.Topic}, {"body", old.Body, c.Body},
 	} {
 		if f[1] != f[2] {
-			changes = append(changes, fmt.Sprintf("channel %q: %s %q → %q", c.Name, f[0], f[1], f[2]))
+			parts = append(parts, fmt.Sprintf("%s: %s -> %s", f[0], cmp.Or(f[1], none), cmp.Or(f[2], none)))
 		}
 	}
 	if old.Secret != c.Secret {
-		changes = append(changes, fmt.Sprintf("channel %q: the secret is replaced", c.Name))
+		parts = append(parts, "secret: (none) -> (replaced)")
 	}
-	return changes
+	return strings.Join(parts, "; ")
 }
 
 func (s *Service) testChannel(ctx context.Context, r *dashboard.Request) (any, error) {
@@ -234,7 +237,8 @@ func (s *Service) testChannel(ctx context.Context, r *dashboard.Request) (any, e
 	if err := s.check(&settings{To: e.To}, c.Kind); err != nil {
 		return nil, invalid("test of channel", c.Name, err)
 	}
-	grant.Changed(ctx, []string{fmt.Sprintf("channel %q: tested with address %q, to %q", c.Name, c.Address, e.To)})
+	grant.Changed(ctx, []string{fmt.Sprintf("%s (channel) tested; address: (none) -> %s; to: (none) -> %s",
+		c.Name, cmp.Or(c.Address, "(none)"), cmp.Or(strings.Join(e.To, ", "), "(none)"))})
 	var failures []error
 	for _, result := range notify.SendTest(ctx, &t, "the dashboard") {
 		failures = append(failures, result.Err)

@@ -7,12 +7,18 @@ const tables = {
   en: {
     done: "{who} {action}.", tried: "{who} tried to {action}.", anonymous: "A visitor", quoted: "“{name}”",
     devices: ["{n} device", "{n} devices"], someDevices: "devices", alerts: ["an alert", "{n} alerts"],
-    none: "none", results: { created: "added", deleted: "deleted" }, until: "Place until {t}",
+    none: "none", replaced: "replaced",
+    results: { created: "added", deleted: "deleted" }, until: "Place until {t}",
     fields: {
       display_name: "Name", name: "Name", title: "Title", place: "Place", lat: "Latitude", lon: "Longitude",
       model: "Model", interval: "Expected interval", select: "Devices", above: "Above", below: "Below",
       for: "For", severity: "Severity", paused: "Paused", measure: "Measure", measures: "Measure", panels: "Panel",
       at: "Time", range: "Time range", retired: "Retired", tag: "Tag", unit: "Unit", label: "Label",
+      kind: "Kind", address: "Address", user: "User", from: "From", to: "To", tls: "Encryption", topic: "Topic",
+      body: "Body", secret: "Secret", channel: "Channel", language: "Language", builtin: "Problems of Sluice",
+      repeat_minutes: "Reminder in minutes", every: "Sent every", timezone: "Time zone", format: "File",
+      table: "Table", view: "View", owner: "Owner", owner_name: "Owner’s name", since: "Since", controls: "Control",
+      plural: "Plural", command: "Command", payload: "Payload", picture: "Picture", values: "Value", device: "Device",
     },
     actions: {
       "": "used|use|{path}",
@@ -49,13 +55,19 @@ const tables = {
   fr: {
     done: "{who} a {action}.", tried: "{who} a tenté {action}.", anonymous: "Un visiteur", quoted: "« {name} »",
     devices: ["{n} appareil", "{n} appareils"], someDevices: "des appareils", alerts: ["une alerte", "{n} alertes"],
-    none: "aucun", results: { created: "ajout", deleted: "suppression" }, until: "Lieu jusqu’au {t}",
+    none: "aucun", replaced: "remplacé",
+    results: { created: "ajout", deleted: "suppression" }, until: "Lieu jusqu’au {t}",
     fields: {
       display_name: "Nom", name: "Nom", title: "Titre", place: "Lieu", lat: "Latitude", lon: "Longitude",
       model: "Modèle", interval: "Intervalle attendu", select: "Appareils", above: "Au-dessus de",
       below: "En dessous de", for: "Pendant", severity: "Gravité", paused: "En pause", measure: "Grandeur",
       measures: "Grandeur", panels: "Panneau", at: "Heure", range: "Période", retired: "Retiré", tag: "Étiquette",
-      unit: "Unité", label: "Libellé",
+      unit: "Unité", label: "Libellé", kind: "Type", address: "Adresse", user: "Utilisateur", from: "De", to: "À",
+      tls: "Chiffrement", topic: "Topic", body: "Corps", secret: "Secret", channel: "Canal", language: "Langue",
+      builtin: "Problèmes de Sluice", repeat_minutes: "Rappel en minutes", every: "Envoi", timezone: "Fuseau horaire",
+      format: "Fichier", table: "Tableau", view: "Vue", owner: "Propriétaire", owner_name: "Nom du propriétaire",
+      since: "Depuis", controls: "Action", plural: "Pluriel", command: "Commande", payload: "Contenu",
+      picture: "Image", values: "Valeur", device: "Appareil",
     },
     actions: {
       "": "utilisé|d’utiliser|{path}",
@@ -78,7 +90,7 @@ const tables = {
       "command-groups/resume": "repris|de reprendre|une commande groupée",
       "command-schedules": "enregistré|d’enregistrer|la programmation {name}",
       "command-schedules/delete": "supprimé|de supprimer|la programmation {name}",
-      controls: "enregistré|d’enregistrer|les commandes du modèle {name}",
+      controls: "enregistré|d’enregistrer|les actions du modèle {name}",
       desired: "modifié|de modifier|des valeurs souhaitées",
       "desired/resume": "repris|de reprendre|les valeurs souhaitées",
       rollouts: "lancé|de lancer|le déploiement de {name} sur {select}",
@@ -154,6 +166,7 @@ export function changeOf(line) {
     fields: parts.map((part) => {
       const [, field = part, ...values] = /^(.*?): (.*?) -> (.*)$/s.exec(part) || [];
       const [before, after] = values.map((value) => value === "(none)" ? undefined
+        : field === "secret" ? t("replaced")
         : /(^|\.)select$/.test(field) ? selectorText(value) : value);
       return { field: fieldName(field), before, after: after ?? (result === "deleted" ? undefined : t("none")) };
     }),
