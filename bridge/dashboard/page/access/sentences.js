@@ -53,7 +53,8 @@ const tables = {
     },
   },
   fr: {
-    done: "{who} a {action}.", tried: "{who} a tenté {action}.", anonymous: "Un visiteur", quoted: "« {name} »",
+    done: "{who} a {action}.", tried: "{who} a tenté {action}.", anonymous: "Un visiteur",
+    quoted: "«\u00a0{name}\u00a0»",
     devices: ["{n} appareil", "{n} appareils"], someDevices: "des appareils", alerts: ["une alerte", "{n} alertes"],
     none: "aucun", replaced: "remplacé",
     results: { created: "ajout", deleted: "suppression" }, until: "Lieu jusqu’au {t}",
