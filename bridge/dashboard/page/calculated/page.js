@@ -165,8 +165,8 @@ function TermFields({ n, one, within, measures, input, onChange, onRemove }) {
       <div class="fields">
         <${Field} required type="number" step="any" label=${t("weight")} hint=${t("weightHint")} ...${bind("weight")} />
         <${Field} required label=${common("measure")} list=${measures} ...${bind("measure")} />
-        <${SelectorField} within=${within} ...${bind("select")} />
       </div>
+      <${SelectorField} within=${within} ...${bind("select")} />
       <div class="row">
         <small class="grow ${input && (!input.devices || input.unsuited) ? "bad" : ""}" aria-live="polite">
           ${input && (input.devices ? t("matched", { n: input.devices }) : t("unmatched"))}

@@ -139,7 +139,7 @@ const Messages = ({ recipient: r, onClose }) => html`
       <ul class="message-list stack" tabindex="0" aria-label=${t("messages")}>
         ${r.recent.map((m) => html`
           <li>
-            <strong>${m.subject}</strong>
+            <div><strong>${m.subject}</strong></div>
             <small>${[moment(m.time), m.file].filter(Boolean).join(" · ")}</small>
             ${m.error && html`<p class="notice bad">${m.error}</p>`}
             ${m.text && html`<pre tabindex="0">${m.text}</pre>`}
