@@ -15,6 +15,7 @@ import (
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/stream"
 	"sluice/bridge/stream/notify"
+	"sluice/core/payload"
 )
 
 // Routes returns the routes.
@@ -365,6 +366,9 @@ func (s *Service) testRecipient(ctx context.Context, r *dashboard.Request) (any,
 	var e reference
 	if err := s.begin(ctx, r, &e); err != nil {
 		return nil, err
+	}
+	if _, exists := s.recipients.Get(e.Name); !exists && s.file(e.Name) == nil {
+		return nil, missing("recipient", payload.Abbreviate(e.Name))
 	}
 	s.apply()
 	return struct{}{}, undelivered(s.o.Notifier.Test(ctx, e.Name))
