@@ -201,7 +201,9 @@ func TestMisspelledCommandsAreFound(t *testing.T) {
 func TestExamplesOfSettingsAreValid(t *testing.T) {
 	block := regexp.MustCompile("(?s)\n( *)```yaml\n(.*?)\n *```")
 	// These pages show files without a schema.
-	foreign := []string{"docs/start/kubernetes.md", "docs/reference/register-maps.md"}
+	foreign := []string{
+		"docs/start/kubernetes.md", "docs/operate/dashboard-git.md", "docs/reference/register-maps.md",
+	}
 	total := 0
 	for name, text := range documents(t) {
 		if !strings.HasPrefix(name, "docs/") || slices.Contains(foreign, name) {
