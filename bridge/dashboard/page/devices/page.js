@@ -1,5 +1,6 @@
 // The list of devices, with its filters and the actions on selected devices.
 import { CommandDialog } from "../commands/dialog.js";
+import { useLayoutEffect } from "../ui/html.js";
 import {
   Card, Icon, Page, SelectorField, Table, api, can, canAll, common, download, get, go, html, measureName, pageRows,
   searchWords, setQuery, term, toast, useApi, useEffect, useSettled, useState, whole,
@@ -29,13 +30,15 @@ export function DevicesPage({ path, query: given }) {
   const query = path === "found" ? fromEarlierLink(given) : given;
   const { select, status, measure, box, sort, offset } = query;
   const change = (/** @type {import("../ui/route.js").Values} */ values) => go("devices", { ...query, ...values });
+  // Words end at once when they become a chip. A second change of the filter would clear a selection made since.
+  const settled = useSettled(query.q || "", 120);
   /** @type {Filter} */
-  const filter = { select, status, measure, box, q: searchWords(useSettled(query.q || "", 120)) };
+  const filter = { select, status, measure, box, q: searchWords(query.q ? settled : "") };
   const { data, error } = useApi(api("inventory/devices", { ...filter, sort, offset, limit: pageRows }), refreshMs);
   const [typed, setTyped] = useState(select || ""), [dialog, setDialog] = useState("");
   const [chosen, choose] = useState(/** @type {string[]|"all"} */ ([]));
   useEffect(() => setTyped(select || ""), [select]);
-  useEffect(() => choose([]), [JSON.stringify(filter)]);
+  useLayoutEffect(() => choose([]), [JSON.stringify(filter)]);
   const close = () => setDialog("");
   const save = () =>
     get(api("inventory/export", filter)).then(({ csv }) => download("devices.csv", csv, "text/csv"), toast);
