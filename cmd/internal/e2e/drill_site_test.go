@@ -242,6 +242,7 @@ func (s *wholeSite) furnish() {
 	s.send(30)
 	s.awaitHistory()
 	s.awaitSink()
+	s.expect(`lamp.* north `, s.admin, "device list") // the bridge writes the registry in the background
 	s.running["bridge"].stop(syscall.SIGTERM) // it otherwise commits its history only after minutes
 	deleted, err := kadm.NewClient(s.client()).DeleteRecords(s.Context(),
 		kadm.Offsets{"mqtt": {0: {Topic: "mqtt", At: firstKept}}})
