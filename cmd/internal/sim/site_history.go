@@ -97,12 +97,17 @@ func (m *meters) setup(ctx context.Context) error {
 func (m *meters) run(ctx context.Context) {
 	s := m.s
 	go m.browse(ctx)
+	used := map[int64]bool{} // a reading replaces another with its time
 	for late := pick(s.world, 0.1, 0.5); wait.Sleep(ctx, s.between(0, 2*time.Second)); {
 		for range 1 + s.rand.IntN(4) {
 			at := time.Now()
 			if s.chance(late) {
 				at = at.Add(-s.between(0, 3*time.Hour))
 			}
+			for used[at.UnixMilli()] {
+				at = at.Add(-time.Millisecond)
+			}
+			used[at.UnixMilli()] = true
 			r := s.newReading(meterName(s.rand.IntN(meterCount)), pick(s.world, "level", "flow"), at)
 			r.send(m.client, kgo.SliceRecord(fmt.Appendf(nil, `{"value":%d,"ts":%d}`, r.value, r.earliest)))
 		}
