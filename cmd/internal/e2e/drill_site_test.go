@@ -243,7 +243,7 @@ func (s *wholeSite) furnish() {
 	s.awaitHistory()
 	s.awaitSink()
 	s.expect(`lamp.* north `, s.admin, "device list") // the bridge writes the registry in the background
-	s.running["bridge"].stop(syscall.SIGTERM) // it otherwise commits its history only after minutes
+	s.running["bridge"].stop(syscall.SIGTERM)         // it otherwise commits its history only after minutes
 	deleted, err := kadm.NewClient(s.client()).DeleteRecords(s.Context(),
 		kadm.Offsets{"mqtt": {0: {Topic: "mqtt", At: firstKept}}})
 	noError(s.T, err, deleted.Error())
