@@ -198,6 +198,9 @@ func (l *tierLoss) check(ctx context.Context) error {
 		return err
 	}
 	topics, err := admin.FindTiered(ctx, l.w.tierBucket.reader(), "", []string{lossyTopic}, time.Time{})
+	if err == nil && len(topics) == 0 && len(l.written) == 1 {
+		return nil // the faults have prevented a second record, so no segment was closed
+	}
 	if err != nil || len(topics) == 0 {
 		return errors.Join(errors.New("the bucket has no head of the lossy topic"), err)
 	}
