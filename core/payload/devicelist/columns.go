@@ -20,7 +20,7 @@ type Column struct {
 	Examples []string // its first values
 }
 
-// Columns returns the columns of a list, so that a user can tell their meaning.
+// Columns returns the columns of a list, so that a user can choose their meaning.
 func Columns(data []byte) ([]Column, error) {
 	t, err := openAny(data)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// heartbeat is how often an idle active server writes, which also tells it whether it was replaced.
+	// heartbeat is how often an idle active server writes, which also shows whether it was replaced.
 	heartbeat = time.Second
 	// commitTimeout is how long the active server keeps its devices waiting for the core.
 	// Limit: Time without a commit after which the active server of a replicated gateway disconnects its devices.
