@@ -177,7 +177,10 @@ func TestLargeRewritesAreBoundedAndStallNoSync(t *testing.T) {
 		r := newRig(t, 3)
 		a := r.start("a")
 		term := a.await()
-		const roundTrip, size, rewrites = 20 * time.Millisecond, 3 << 20, 8
+		// Before a sync's own frame come the one in flight and up to three of the rewrite and a snapshot. They can begin
+		// three more between the write and the sync. The whole file is twice as long.
+		const framesPerSync = 8
+		const roundTrip, size, rewrites = 20 * time.Millisecond, 2 * framesPerSync * frameBytes, 8
 		r.cluster.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 			r.cluster.KeepControl()
 			r.cluster.SleepControl(func() { time.Sleep(roundTrip) })
@@ -194,13 +197,15 @@ func TestLargeRewritesAreBoundedAndStallNoSync(t *testing.T) {
 			}
 		}()
 		small := must(term.FS.Create(dataDir + "/small"))
+		var longest time.Duration
 		for !done.Load() {
 			began := time.Now()
 			must(small.WriteAt([]byte("text"), 0))
 			check(small.Sync())
-			if took := time.Since(began); took > 4*roundTrip {
-				t.Fatalf("a sync took %v", took)
-			}
+			longest = max(longest, time.Since(began))
+		}
+		if longest > framesPerSync*roundTrip {
+			t.Errorf("a sync took %v", longest)
 		}
 		time.Sleep(3 * trimInterval)
 		a.end()
