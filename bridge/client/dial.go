@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"sluice/bridge/internal/quiet"
 )
 
 const (
@@ -81,6 +83,9 @@ func openTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 
 // Dial opens a connection. It is meant for kgo.Dialer.
 func (d *Dialer) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if err := quiet.Check(ctx); err != nil {
+		return nil, err
+	}
 	open := d.Open
 	if open == nil {
 		open = openTCP

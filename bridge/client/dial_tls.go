@@ -61,7 +61,9 @@ func (c *tlsConnection) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// configure enables session resumption, which saves several KB per connection. Changed CAs reset the session cache.
+// configure enables session resumption, which saves the server's certificates. Changed CAs reset the session cache.
+// A client with a certificate does not resume: a ticket holds its whole chain and crosses the link twice, which takes
+// up to 4 KB more than a full handshake.
 func (d *Dialer) configure(c *tls.Config) *tls.Config {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,7 +74,10 @@ func (d *Dialer) configure(c *tls.Config) *tls.Config {
 		d.mu.expired = nil
 	}
 	c = c.Clone()
-	c.ClientSessionCache, c.Time = d.mu.sessions, d.now
+	c.Time = d.now
+	if ownCertificate(c) == nil {
+		c.ClientSessionCache = d.mu.sessions
+	}
 	return c
 }
 

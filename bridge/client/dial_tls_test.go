@@ -159,8 +159,10 @@ func TestGatewayWhoseClockIsAhead(t *testing.T) {
 			if (err == nil) != c.trusted {
 				t.Errorf("%s: got %v", name, err)
 			}
+			if resumed, _ := handshake(t, d, served); resumed {
+				t.Errorf("%s: a client with a certificate resumed its session", name)
+			}
 			stranger, _ := certificate(t, c.node[0], c.node[1])
-			d.mu.sessions = nil // the test's servers share a ticket key, so a stranger could resume the session
 			if _, err := handshake(t, d, stranger); err == nil {
 				t.Errorf("%s: a stranger's certificate was trusted", name)
 			}

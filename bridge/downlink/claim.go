@@ -148,7 +148,7 @@ func (l *Link) foreignClaim(ctx context.Context, t topic) (c devicemsg.Claim, fo
 	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: t.Topic, TopicID: t.TopicID, Partitions: []int32{0}}}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, g)
-	resp, err := req.RequestWith(ctx, l.cluster.client())
+	resp, err := req.RequestWith(ctx, &l.cluster)
 	if err == nil {
 		err = decodeClaim(resp, &c)
 	}
@@ -195,7 +195,7 @@ func (l *Link) commitClaim(ctx context.Context, t topic) error {
 	req.Topics = []kmsg.OffsetCommitRequestTopic{
 		{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
 	}
-	resp, err := req.RequestWith(ctx, l.cluster.client())
+	resp, err := req.RequestWith(ctx, &l.cluster)
 	switch {
 	case err != nil:
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/bridge/client"
+	"sluice/bridge/internal/quiet"
 	"sluice/core/record"
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
@@ -28,10 +29,12 @@ const (
 
 // cluster sends single requests, so that an idle gateway causes no traffic but its fetches and heartbeats.
 type cluster struct {
+	gate quiet.Gate
+
 	mu      sync.Mutex
 	kafka   *kgo.Client
 	topics  map[string]topic
-	connect func() (*kgo.Client, error) // creates a client like kafka
+	connect func(...kgo.Opt) (*kgo.Client, error) // creates a client like kafka
 }
 
 // topic is partition 0 of a topic.
@@ -40,12 +43,12 @@ type topic struct{ topiclog.Log }
 func (t topic) idText() string { return hex.EncodeToString(t.TopicID[:]) }
 
 func (c *cluster) use(brokers []string, options []kgo.Opt) error {
-	connect := func() (*kgo.Client, error) {
-		return client.New(brokers, "sluice-gateway", options, kgo.DisableClientMetrics(),
+	connect := func(more ...kgo.Opt) (*kgo.Client, error) {
+		return client.New(brokers, "sluice-gateway", options, append(more, kgo.DisableClientMetrics(),
 			kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
-			kgo.RequestRetries(3), kgo.ConnIdleTimeout(idleTimeout), kgo.MetadataMaxAge(time.Hour))
+			kgo.RequestRetries(3), kgo.ConnIdleTimeout(idleTimeout))...)
 	}
-	kafka, err := connect()
+	kafka, err := connect(c.gate.Options()...)
 	if err != nil {
 		return err
 	}
@@ -63,6 +66,13 @@ func (c *cluster) client() *kgo.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.kafka
+}
+
+// Request sends a request for which the client looks up the controller or a coordinator.
+func (c *cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	c.gate.Hold()
+	defer c.gate.Release()
+	return c.client().Request(ctx, req)
 }
 
 func (c *cluster) close() { c.client().Close() }
@@ -128,7 +138,7 @@ func (c *cluster) create(ctx context.Context, name string) error {
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()), append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, c.client())
+	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/internal/quiet"
 )
 
 // pollerIdle is below the 10 minutes after which a broker closes an idle connection.
@@ -15,20 +17,24 @@ const pollerIdle = 9 * time.Minute
 // nothing to keep the connection alive. It is not safe for concurrent use.
 type Poller struct {
 	brokers []string
-	options []kgo.Opt // their dialer resumes TLS sessions
+	options []kgo.Opt // their dialer remembers that the clock is wrong
+	gate    quiet.Gate
 	known   *Directory
 	session *Session // nil until the next poll
 }
 
 // NewPoller opens no connection yet.
 func NewPoller(brokers []string, options []kgo.Opt) *Poller {
-	keep := []kgo.Opt{kgo.ConnIdleTimeout(pollerIdle), kgo.MetadataMaxAge(time.Hour)}
-	return &Poller{brokers: brokers, options: slices.Concat(keep, options)}
+	p := &Poller{brokers: brokers}
+	p.options = slices.Concat(p.gate.Options(), []kgo.Opt{kgo.ConnIdleTimeout(pollerIdle)}, options)
+	return p
 }
 
 // Poll calls exchange. A router or a restart may have ended the open connection, so after a failure on that one it
 // calls exchange again, on a new one.
 func (p *Poller) Poll(ctx context.Context, exchange func(context.Context, *Session) error) error {
+	p.gate.Hold()
+	defer p.gate.Release()
 	reused := p.session != nil
 	err := p.attempt(ctx, exchange)
 	if err != nil && reused && ctx.Err() == nil {

@@ -7,16 +7,19 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/bridge/client"
 )
 
 func TestPollerKeepsItsConnectionAndReplacesADeadOne(t *testing.T) {
 	withCore(t, func(c *fakeCore) {
 		dialed := make(chan net.Conn, 100)
-		p := NewPoller(c.ListenAddrs(), []kgo.Opt{kgo.Dialer(func(ctx context.Context, n, addr string) (net.Conn, error) {
+		d := client.Dialer{Open: func(ctx context.Context, n, addr string) (net.Conn, error) {
 			conn, err := c.network.DialContext(ctx, n, addr)
 			dialed <- conn
 			return conn, err
-		})})
+		}}
+		p := NewPoller(c.ListenAddrs(), []kgo.Opt{kgo.Dialer(d.Dial)})
 		defer p.Close()
 		poll := func() {
 			c.must(p.Poll(c.Context(), func(ctx context.Context, s *Session) error {
@@ -27,12 +30,12 @@ func TestPollerKeepsItsConnectionAndReplacesADeadOne(t *testing.T) {
 				return err
 			}))
 		}
-		for range 10 {
+		for range 288 {
 			poll()
-			time.Sleep(5 * time.Minute)
+			time.Sleep(5*time.Minute + time.Second) // a refresh during a poll may connect
 		}
 		if len(dialed) != 1 {
-			t.Fatalf("ten polls opened %d connections", len(dialed))
+			t.Fatalf("a day of polls opened %d connections", len(dialed))
 		}
 		c.must((<-dialed).Close())
 		poll()

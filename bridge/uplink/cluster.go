@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/bridge/client"
+	"sluice/bridge/internal/quiet"
 )
 
 const (
@@ -38,6 +39,7 @@ const (
 // cluster speaks to the Kafka cluster. Its methods that start a request return at once; the answer is sent to events.
 type cluster struct {
 	client   *kgo.Client
+	gate     quiet.Gate
 	link     *link
 	seeds    []string                      // addresses that were configured
 	near     atomic.Pointer[map[int32]int] // which of them a broker has
@@ -53,16 +55,16 @@ type cluster struct {
 
 func openCluster(o Options) (*cluster, error) {
 	l := &link{Dialer: client.Dialer{TLS: o.TLS, Open: o.Dial}}
-	kafka, err := client.New(o.Brokers, o.ClientID, o.KgoOptions, kgo.Dialer(l.connect),
-		kgo.RetryTimeout(5*time.Second), kgo.RequestTimeoutOverhead(stallTimeout),
-		kgo.ConnIdleTimeout(connectionIdle), kgo.MetadataMaxAge(time.Hour),
+	c := &cluster{link: l, seeds: o.Brokers, topics: map[string]*topicInfo{}, asking: map[string]bool{}, stale: true}
+	options := append(c.gate.Options(), kgo.Dialer(l.connect),
+		kgo.RetryTimeout(5*time.Second), kgo.RequestTimeoutOverhead(stallTimeout), kgo.ConnIdleTimeout(connectionIdle),
 		kgo.DisableClientMetrics(), kgo.BrokerMaxReadBytes(64<<20))
+	kafka, err := client.New(o.Brokers, o.ClientID, o.KgoOptions, options...)
 	if err != nil {
 		return nil, err
 	}
-	return &cluster{
-		client: kafka, link: l, seeds: o.Brokers, topics: map[string]*topicInfo{}, asking: map[string]bool{}, stale: true,
-	}, nil
+	c.client = kafka
+	return c, nil
 }
 
 func (c *cluster) close() { c.client.Close() }
@@ -72,7 +74,9 @@ func (c *cluster) start(timeout time.Duration, fn func(ctx context.Context) even
 	c.requests.Go(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, timeout)
 		defer cancel()
+		c.gate.Hold()
 		e := fn(ctx)
+		c.gate.Release()
 		select {
 		case c.events <- e:
 		case <-c.ctx.Done():

@@ -185,13 +185,15 @@ func TestIdleDay(t *testing.T) {
 		b.add(message{"mqtt", "device", "on"})
 		u := run()
 		drained(t, b, time.Hour)
+		time.Sleep(metadataEvery + time.Minute) // for the one refresh that follows any record
 		before, connects := w.carried(), w.connections()
 		time.Sleep(24 * time.Hour)
 		carried := w.carried() - before
-		t.Logf("%d bytes and %d connections in an idle day", carried, w.connections()-connects)
-		if carried > 100_000 {
-			t.Errorf("%d bytes in an idle day", carried)
+		if carried > 0 {
+			t.Errorf("%d bytes and %d connections in an idle day", carried, w.connections()-connects)
 		}
+		b.add(message{"mqtt", "device", "off"})
+		drained(t, b, 2*time.Second)
 		if err := u.stop(); err != nil {
 			t.Error(err)
 		}
