@@ -22,7 +22,9 @@ func (e produced) apply(u *Uplink) error {
 		u.unreachable(e.err)
 	} else {
 		u.reachable()
-		e.parts[0].lane.pace.link.observe(e.took < slowAnswer)
+		pace := &e.parts[0].lane.pace
+		pace.link.observe(e.took < slowAnswer)
+		u.link.observe(time.Now(), response{e.bytes, e.took, u.cluster.link.now().perSecond(), pace.disk > 0})
 	}
 	for i, p := range e.parts {
 		p.inFlight = false

@@ -144,6 +144,7 @@ type produced struct {
 	batches []*batch
 	ids     [][16]byte // of the topics, as they were when it was sent
 	resp    *kmsg.ProduceResponse
+	bytes   int
 	took    time.Duration
 	err     error
 }
@@ -173,7 +174,7 @@ func (c *cluster) produce(leader int32, parts []*partition) {
 	c.start(c.link.now().deadline(size), func(ctx context.Context) event {
 		began := time.Now()
 		resp, err := c.broker(leader).Request(ctx, req)
-		out.took, out.err = time.Since(began), err
+		out.bytes, out.took, out.err = size, time.Since(began), err
 		c.link.measure(size, out.took, err)
 		if err == nil {
 			out.resp = resp.(*kmsg.ProduceResponse)

@@ -23,6 +23,14 @@ const (
 	// gapMax bounds the delay under load. It gathers a dozen records for each of 12 partitions at 2,000 records per
 	// second, enough for compression to work.
 	gapMax = 75 * time.Millisecond
+	// fastGap replaces a longer gap on a fast link. Shorter gaps cost CPU time and hardly lower the latency.
+	fastGap = 14 * time.Millisecond
+	// Above fastRate records per second, fastGap grows in proportion: a busy gateway has no CPU time to spare, and its
+	// small batches would fill the cluster's disks.
+	fastRate = 2500
+	// On a fast link, a round may start fastEarly before it is due if records have just been synced. Otherwise they
+	// would wait twice: for the buffer's next sync, and then for the round.
+	fastEarly = 4 * time.Millisecond
 )
 
 // quickness tells whether an operation has been quick recently. The zero value is slow.
@@ -41,6 +49,7 @@ type pace struct {
 	link, disk quickness
 	rate       float64   // records per second, averaged over about a second before lastCut
 	lastCut    time.Time // of the last round
+	seen       int64     // the buffer's end at the last call of lingers
 	behind     bool      // the last round could not take all waiting records
 }
 
@@ -56,8 +65,7 @@ func (p *pace) count(n int32) { p.rate += float64(n) }
 // due returns when records that have waited since first become a round. open is the number of earlier rounds that
 // await their response, and frugal reports whether the operator has limited the link or the disk.
 func (p *pace) due(first time.Time, open int, frugal bool) time.Time {
-	gap := min(max(p.rate-quietRate, 0)*float64(gapPerRate), float64(gapMax))
-	paced := p.lastCut.Add(time.Duration(gap))
+	paced := p.lastCut.Add(p.gap())
 	switch {
 	case open > 1 || open > 0 && p.link == 0: // a partition takes one batch at a time, so they would wait anyway
 		return first.Add(requestTarget)
@@ -65,6 +73,17 @@ func (p *pace) due(first time.Time, open int, frugal bool) time.Time {
 		return first.Add(max(costlyWait, paced.Sub(first)))
 	}
 	return paced
+}
+
+// dueFast returns when waiting records become a round on a fast link, if no round is open.
+func (p *pace) dueFast() time.Time {
+	gap := time.Duration(max(p.rate/fastRate, 1) * float64(fastGap))
+	return p.lastCut.Add(min(gap, p.gap()))
+}
+
+// gap is the time between rounds that saves bytes.
+func (p *pace) gap() time.Duration {
+	return time.Duration(min(max(p.rate-quietRate, 0)*float64(gapPerRate), float64(gapMax)))
 }
 
 // due returns when the lane's waiting records become a round.
@@ -75,8 +94,10 @@ func (l *lane) due() time.Time {
 		return l.lingering
 	case o.Linger != 0:
 		return l.lingering.Add(o.Linger)
+	case l.u.lowLatency() && l.openRounds() == 0:
+		return l.pace.dueFast()
 	}
-	return l.pace.due(l.lingering, l.openRounds(), o.Frugal || o.BytesPerS > 0 || len(o.Windows) > 0)
+	return l.pace.due(l.lingering, l.openRounds(), o.frugal())
 }
 
 // lingers reports whether the records up to end wait for more.
@@ -85,5 +106,9 @@ func (l *lane) lingers(end int64) bool {
 	if l.lingering.IsZero() {
 		l.lingering = now
 	}
+	if end > l.pace.seen && l.u.lowLatency() {
+		now = now.Add(fastEarly)
+	}
+	l.pace.seen = end
 	return end-l.cutAt < fullCut && now.Before(l.due())
 }

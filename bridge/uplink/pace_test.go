@@ -27,6 +27,7 @@ type site struct {
 type paceCost struct {
 	latency      time.Duration // median, from the buffer to the cluster
 	bytes, syncs int
+	pace         string // at the end
 }
 
 func (s site) forward(t *testing.T, linger time.Duration) (cost paceCost) {
@@ -76,7 +77,7 @@ func (s site) forward(t *testing.T, linger time.Duration) (cost paceCost) {
 			t.Fatalf("%d readings arrived; %v", len(latencies), err)
 		}
 		slices.Sort(latencies)
-		cost = paceCost{latencies[readings/2], cost.bytes + w.carried(), int(disk.Calls(vfs.OpSync))}
+		cost = paceCost{latencies[readings/2], cost.bytes + w.carried(), int(disk.Calls(vfs.OpSync)), u.Status().Pace}
 	})
 	return cost
 }
@@ -92,7 +93,8 @@ func TestPace(t *testing.T) {
 		costly  bool          // the default must not need more bytes or syncs
 	}{
 		{"LAN, 20/s", site{lan, ms, ms / 2, 20, nil}, 2 * ms, false},
-		{"LAN, 2,000/s", site{lan, ms, ms / 2, 2000, nil}, 20 * ms, false},
+		{"LAN, 200/s", site{lan, ms, ms / 2, 200, nil}, 9 * ms, false},
+		{"LAN, 2,000/s", site{lan, ms, ms / 2, 2000, nil}, 9 * ms, false},
 		{"SD card, 20/s", site{lan, ms, 8 * ms, 20, nil}, 60 * ms, true},
 		{"4G, 1/s", site{5000, 40 * ms, ms / 2, 1, nil}, 75 * ms, true},
 		{"4G, 20/s", site{5000, 40 * ms, ms / 2, 20, nil}, 75 * ms, true},
@@ -106,6 +108,9 @@ func TestPace(t *testing.T) {
 				got.latency, got.bytes, got.syncs, fixed.latency, fixed.bytes, fixed.syncs)
 			if got.latency > c.latency || fixed.latency < 25*ms {
 				t.Errorf("median latency %v, want at most %v; with a linger %v", got.latency, c.latency, fixed.latency)
+			}
+			if fixed.pace != paceLinger {
+				t.Errorf("with a linger, the pace is %q", fixed.pace)
 			}
 			if c.costly && (got.bytes > fixed.bytes*101/100 || got.syncs > fixed.syncs*101/100) {
 				t.Errorf("the default costs %+v, a linger %+v", got, fixed)
@@ -161,12 +166,18 @@ func TestRoundsGrowWithLoad(t *testing.T) {
 	}
 }
 
-// At 1,000 readings per second, the default lane's rounds are 75 ms apart. A quiet lane beside it sends at once.
+// At 1,000 readings per second, the default lane's rounds are up to 75 ms apart. A quiet lane beside it sends at once.
 func TestLoadDelaysOnlyItsOwnLane(t *testing.T) {
-	for _, newest := range []bool{false, true} {
+	for _, load := range []struct {
+		newest, replicated bool
+		least, most        uint64 // rounds
+	}{{false, true, 20, 40}, {true, true, 20, 40}, {false, false, 70, 130}, {true, false, 70, 130}} {
+		newest := load.newest
 		w := &narrow{kbit: 1_000_000, roundTrip: time.Millisecond}
 		narrowed(t, w, func(t *testing.T, b *buffer, c *kfake.Cluster, run func(...func(*Options)) running) {
-			u := run(func(o *Options) { o.Lanes = []LaneOptions{{Name: "alarms", NewestFirst: newest}} })
+			u := run(func(o *Options) {
+				o.Lanes, o.Replicated = []LaneOptions{{Name: "alarms", NewestFirst: newest}}, load.replicated
+			})
 			b.add(message{"mqtt", "meter", "connects"}, message{"alarm", "door@alarms", "connects"})
 			drained(t, b, time.Minute)
 			readings := slices.Repeat([]message{{"mqtt", "meter", "1"}}, 10)
@@ -183,8 +194,8 @@ func TestLoadDelaysOnlyItsOwnLane(t *testing.T) {
 					time.Sleep(9 * time.Millisecond)
 				}
 			}
-			if got := u.m.rounds.Get() - rounds - alarms; got < 20 || got > 40 {
-				t.Errorf("the readings of 1.5 s took %d rounds, want 20 to 40", got)
+			if got := u.m.rounds.Get() - rounds - alarms; got < load.least || got > load.most {
+				t.Errorf("the readings of 1.5 s took %d rounds, want %+v", got, load)
 			}
 			if err := u.stop(); err != nil {
 				t.Error(err)

@@ -24,6 +24,9 @@ type Status struct {
 	Alarm      string    `json:"alarm,omitempty"` // what a person has to look at; stays
 	AlarmTime  time.Time `json:"alarm_time,omitzero"`
 
+	// Pace is what decides when records are sent: "latency" on a fast link, otherwise "bytes", or a fixed "linger".
+	Pace string `json:"pace"`
+
 	// Rejected is why the cluster does not authenticate the gateway. It stays until the cluster responds again.
 	Rejected string    `json:"rejected,omitempty"`
 	Reached  time.Time `json:"-"` // when the cluster last responded
@@ -100,6 +103,12 @@ func (u *Uplink) metrics() {
 		speed:         s.NewGauge("sluice_uplink_link_bytes_per_second", nil),
 	}
 	s.NewGauge("sluice_uplink_backlog_records", func() float64 { return float64(u.Status().Backlog) })
+	s.NewGauge("sluice_uplink_low_latency", func() float64 {
+		if u.Status().Pace == paceLatency {
+			return 1
+		}
+		return 0
+	})
 	s.NewGauge("sluice_uplink_open_rounds", func() float64 { return float64(u.Status().OpenRounds) })
 }
 
@@ -208,7 +217,7 @@ func (u *Uplink) publish() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.status.Blocked, u.status.Lanes = blocked, lanes
+	u.status.Blocked, u.status.Lanes, u.status.Pace = blocked, lanes, u.paceName()
 	u.status.Brokers, u.status.ProducerID = u.o.Brokers, id
 	u.status.Confirmed, u.status.OpenRounds, u.status.Partitions = confirmed, open, partitions
 }

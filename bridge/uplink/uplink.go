@@ -111,6 +111,8 @@ type Options struct {
 	TopicSize func(topic string, maxMessageBytes int)
 	// Frugal makes rounds wait for more records as they do on a slow disk. Linger overrides it.
 	Frugal bool
+	// Replicated means that each sync of FS is a write to the cluster. Rounds are then never paced for latency.
+	Replicated bool
 	// OpenBytes bounds what is planned at a time, so that a buffer with a small budget can drop something; 0 = openRoundsMax full rounds.
 	OpenBytes int64
 	// Lanes are ways of their own for records that name them (HeaderLane), the most urgent one first. The default lane comes last, unless it is in the list
@@ -171,6 +173,7 @@ type Uplink struct {
 	buffer  Buffer
 	cluster *cluster
 	limit   bucket
+	link    fastLink
 	timing  timing
 	main    *lane   // for records that no lane was named for
 	lanes   []*lane // all, the more urgent ones first

@@ -201,6 +201,7 @@ func openUplink(
 		WhenFull: string(c.Buffer.WhenFull), ThinEvery: c.Buffer.ThinEvery, AsideBytes: c.Buffer.BudgetBytes / 4,
 		FormatFinal: formats.allowsVersion2, Clock: g.Clock(), TopicSize: g.Sizes().Set, Gateway: c.EffectiveName(),
 		Logger: logger, Reserved: c.InternalTopics(), Dial: u.dial(), Frugal: c.Buffer.Linger > 0, AwaitTime: awaitTime,
+		Replicated: c.term != nil,
 	})
 	if err != nil {
 		return f.without(err)
