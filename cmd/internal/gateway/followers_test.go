@@ -59,15 +59,15 @@ func TestFollowersOfChangingLogs(t *testing.T) {
 		c.stop()
 	}()
 	c.createTopics()
-	c.followers = c.allFollowers()
 
 	c.write(kgo.TryCommit, "a")
 	c.write(kgo.TryAbort, "aborted")
 	c.write(kgo.TryCommit, "b")
-	c.expect("transactions", "a b")
 	backups := c.newStore()
 	_, err := backup.Save(ctx, backup.SaveOptions{Client: c.kafka, Store: backups, Timeout: time.Minute})
 	c.must(err)
+	c.followers = c.allFollowers() // after the backup, because a restore refuses the offsets of a group with members
+	c.expect("transactions", "a b")
 
 	c.stop()
 	snapshot := c.copyOf(c.dir)
