@@ -15,6 +15,7 @@ const (
 	dayChartKey, weekChartKey = "device_day_chart_ms", "district_days_chart_ms"
 	weekHoursKey              = "district_days_hours_ms"
 	weekShiftedKey            = "district_days_shifted_ms"
+	ninthKey, cityKey         = "ninth_minutes_ms", "city_minutes_ms"
 	cpuSuffix                 = "_cpu"
 )
 
@@ -24,6 +25,8 @@ var historyFigures = []struct{ title, key, peerKey string }{
 	{"The same without aggregates or index", rawBytesKey, rawBytesKey},
 	{"Peak memory, MB", memoryKey, memoryKey},
 	{"CPU time per reading, µs", cpuKey, cpuKey},
+	{"The last minutes of a ninth of the city, ms", ninthKey, ninthKey},
+	{"The last minutes of the city, ms", cityKey, cityKey},
 	{"Start, ms", startKey, startKey},
 	{"Start with the earlier days, ms", startLaterKey, startLaterKey},
 	{"A device's day, PromQL, ms", dayKey, dayKey},

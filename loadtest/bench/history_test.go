@@ -27,6 +27,7 @@ const (
 	// queryTime is how long each query is repeated, but it runs at least queryTurnsMin times.
 	queryTime     = time.Second
 	queryTurnsMin = 3
+	overviewSteps = 30
 )
 
 var (
@@ -123,7 +124,7 @@ func (h historyRun) measure(ctx context.Context, name string, s store, t *town, 
 	if err := os.MkdirAll(r.servers.Data, 0o755); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
-	for _, step := range []func(context.Context) error{r.ingest, r.weigh, r.backfill, r.ask} {
+	for _, step := range []func(context.Context) error{r.ingest, r.overview, r.weigh, r.backfill, r.ask} {
 		if err := step(ctx); err != nil && r.server != nil {
 			return fmt.Errorf("%w\n%s", err, r.server.LogTail())
 		} else if err != nil {
@@ -229,6 +230,16 @@ func peakMegabytes(pid int) (float64, error) {
 		_, err = fmt.Sscan(rest, &kilobytes)
 	}
 	return kilobytes * 1024 / 1e6, err
+}
+
+// overview asks what a dashboard of the whole city does: a mean of many devices for each of the last minutes.
+func (r *trial) overview(ctx context.Context) error {
+	steps := min(r.minutes, overviewSteps)
+	mean := func(key, selector string) error {
+		path := rangeQuery("avg("+selector+")", r.end()-int64(steps)*minuteMs, r.end(), minuteMs)
+		return r.repeat(ctx, key, steps, func(int) string { return path })
+	}
+	return errors.Join(mean(ninthKey, `temperature{device=~"sensor-1.*"}`), mean(cityKey, "temperature"))
 }
 
 // weigh measures the size, after a restart that makes the server write what it has buffered.

@@ -66,13 +66,24 @@ type named struct {
 	*device
 }
 
+func compareDevices(a, b *device) int {
+	if a.id != b.id {
+		return strings.Compare(a.id, b.id)
+	}
+	return cmp.Compare(a.left(), b.left())
+}
+
+func (d *device) clone() *device {
+	c := *d
+	c.labels, c.ids = d.labels.Copy(), slices.Clone(d.ids)
+	for i, id := range d.ids {
+		c.ids[i] = strings.Clone(id)
+	}
+	return &c
+}
+
 func newDirectory(all []*device) *directory {
-	slices.SortFunc(all, func(a, b *device) int {
-		if a.id != b.id {
-			return strings.Compare(a.id, b.id)
-		}
-		return cmp.Compare(a.left(), b.left())
-	})
+	slices.SortFunc(all, compareDevices)
 	d := &directory{all: all, byName: make([]named, len(all)), byZone: map[string][]*device{}}
 	for i, one := range all {
 		zone := one.labels.Get(labelZone)
@@ -152,6 +163,10 @@ func (c *directoryCache) get(catalog archive.Catalog, mappings *decode.Decoder) 
 	all := make([]*device, 0, len(families))
 	for _, family := range families {
 		all = family.appendPlaced(all, registry)
+	}
+	slices.SortFunc(all, compareDevices)
+	for i, d := range all {
+		all[i] = d.clone() // they then lie in memory in the order in which a query visits them
 	}
 	c.current, c.version, c.until = newDirectory(all), version, time.Time{}
 	if took := time.Since(began); len(families) > 1000 {

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -100,8 +101,8 @@ func (l *loader) load(b *batch) error {
 	if l.loaded == b {
 		return nil
 	}
-	l.held.Add(-l.size.Swap(0))
-	l.loaded, l.points = nil, make([][]point, len(b.series))
+	l.unload()
+	l.points = make([][]point, len(b.series))
 	read := l.loadShared
 	if b.series[0].function != nil {
 		read = l.loadAggregates
@@ -111,6 +112,11 @@ func (l *loader) load(b *batch) error {
 	}
 	l.loaded = b
 	return nil
+}
+
+func (l *loader) unload() {
+	l.held.Add(-l.size.Swap(0))
+	l.loaded, l.points = nil, nil
 }
 
 // start is the loader's, unless the batch's series begin later.
@@ -201,22 +207,43 @@ func inOrder(points []point) []point {
 	return out
 }
 
-// read appends the readings in [from, to) to the points of some series of a batch.
-func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
-	byID := make(map[string][]*series, len(wanted)) // a device has a series for each of its places
-	for _, s := range wanted {
+// owner is a series with one of the ids of its device.
+type owner struct {
+	id     string
+	series *series
+}
+
+// byID returns the ids of some series in order. An id recurs for each place of its device.
+func byID(all []*series) (ids []string, owners []owner) {
+	owners = make([]owner, 0, len(all))
+	for _, s := range all {
 		for _, id := range s.device.ids {
-			byID[id] = append(byID[id], s)
+			owners = append(owners, owner{id, s})
 		}
 	}
+	slices.SortFunc(owners, func(a, b owner) int { return strings.Compare(a.id, b.id) })
+	ids = make([]string, len(owners))
+	for i, o := range owners {
+		ids[i] = o.id
+	}
+	return ids, owners
+}
+
+// read appends the readings in [from, to) to the points of some series of a batch.
+func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
+	ids, owners := byID(wanted)
 	columns := []int{sorted.ColValue, sorted.ColBoolean, sorted.ColText, sorted.ColUnit, sorted.ColQuality}
-	ids := slices.Collect(maps.Keys(byID))
+	next := 0 // the runs come in the order of the ids
 	folder := folder{loader: l}
 	for run, err := range l.Readings(l.ctx, []string{wanted[0].measure}, ids, from, to, columns) {
 		if err != nil {
 			return err
 		}
-		for _, s := range byID[run.Device] {
+		for next < len(ids) && ids[next] < run.Device {
+			next++
+		}
+		for i := next; i < len(ids) && ids[i] == run.Device; i++ {
+			s := owners[i].series
 			if run.Len() == 0 || !s.device.during.Overlaps(run.Times[0]/1000, run.Times[run.Len()-1]/1000+1) {
 				continue
 			}
@@ -227,7 +254,7 @@ func (l *loader) read(b *batch, wanted []*series, from, to int64) error {
 			if err := l.charge(run.Len()); err != nil {
 				return err
 			}
-			*points = l.appendRun(slices.Grow(*points, run.Len()), b, s, run)
+			*points = l.appendRun(slices.Grow(*points, run.Len()+1), b, s, run) // with room for a marker
 		}
 	}
 	folder.finish()
@@ -310,10 +337,7 @@ func (l *loader) loadTexts(all []*series, selected *selection) (out []storage.Se
 			}
 			for _, text := range slices.Sorted(maps.Keys(b.texts[i])) {
 				if points := byText[int(b.texts[i][text])]; text != "" && selected.acceptsText(text) {
-					out = append(out, &storage.SeriesEntry{
-						Lset:             s.labelsWith(text),
-						SampleIteratorFn: func(chunkenc.Iterator) chunkenc.Iterator { return newIterator(points) },
-					})
+					out = append(out, seriesOf(s.labelsWith(text), points))
 				}
 			}
 		}

@@ -144,15 +144,28 @@ func textOf(v payload.Value) string {
 func (s *series) Labels() labels.Labels { return s.labelsWith("") }
 
 func (s *series) labelsWith(text string) labels.Labels {
-	b := labels.NewBuilder(s.device.labels).Set(labelName, s.name)
-	switch s.kind {
-	case "count", "coverage":
-	case "consumption":
-		b.Set(labelUnit, cmp.Or(aggregate.IntegralUnit(s.unit), s.unit))
-	default:
-		b.Set(labelUnit, s.unit)
+	b := labels.NewBuilder(s.device.labels)
+	for _, name := range []string{labelName, labelUnit, labelMeasure} {
+		b.Set(name, s.get(name))
 	}
-	return b.Set(labelMeasure, s.label).Set(labelValue, text).Labels()
+	return b.Set(labelValue, text).Labels()
+}
+
+// get returns one of Labels.
+func (s *series) get(label string) string {
+	switch {
+	case label == labelName:
+		return s.name
+	case label == labelMeasure:
+		return s.label
+	case label != labelUnit:
+		return s.device.labels.Get(label)
+	case s.kind == "count" || s.kind == "coverage":
+		return ""
+	case s.kind == "consumption":
+		return cmp.Or(aggregate.IntegralUnit(s.unit), s.unit)
+	}
+	return s.unit
 }
 
 // selection is a list of matchers, divided by what has the label.
@@ -300,6 +313,15 @@ func (q querier) Select(
 		}
 	}
 	l.divide(found)
+	if q.paced && q.regular && len(texts) == 0 && len(set.rest) > 0 && isCombinable(hints) && !ordered {
+		groups, err := l.combine(found, hints)
+		if err != nil {
+			return storage.ErrSeriesSet(err)
+		}
+		if groups != nil {
+			return &seriesSet{rest: groups}
+		}
+	}
 	states, err := l.loadTexts(texts, &selected)
 	if err != nil {
 		return storage.ErrSeriesSet(err)

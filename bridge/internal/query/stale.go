@@ -92,19 +92,25 @@ func periodOf(points []point) int64 {
 
 // withMarkers returns the points with a staleness marker in each silence, also after the last one.
 func (s *series) withMarkers(points []point) []point {
-	out := make([]point, 0, len(points)+1)
-	for i, p := range points {
-		out = append(out, p)
-		gap := int64(math.MaxInt64)
-		if i+1 < len(points) {
-			gap = points[i+1].time - p.time
-		}
+	if len(points) == 0 {
+		return nil
+	}
+	var out []point // nil while no point has to move
+	copied := 0
+	for i := 1; i < len(points); i++ {
+		previous, gap := points[i-1].time, points[i].time-points[i-1].time
 		if gap <= aggregate.HoldMin {
 			continue
 		}
-		if hold := s.holdOf(points[:i+1]); gap > hold {
-			out = append(out, point{p.time + hold, stale})
+		hold := s.holdOf(points[:i])
+		if gap > hold {
+			out = append(append(out, points[copied:i]...), point{previous + hold, stale})
+			copied = i
 		}
 	}
-	return out
+	end := point{points[len(points)-1].time + s.holdOf(points), stale}
+	if out != nil {
+		points = append(out, points[copied:]...)
+	}
+	return append(points, end)
 }

@@ -17,6 +17,7 @@ type fileSource struct {
 	head    *head   // of the current row group, or nil
 	ahead   int64   // the offset up to which a request reads
 	series  int
+	near    int // the filter's device that was found last
 	row     int // the next row of the group to look at
 
 	*workspace          // from the first call until release
@@ -66,7 +67,7 @@ func (s *fileSource) next(ctx context.Context, c *cursor) (bool, error) {
 		series, key, p := s.series, h.key(s.series), s.row/h.pageRows
 		from, to := s.row, min(int(h.series[s.series].end), (p+1)*h.pageRows)
 		if s.row = to; to == int(h.series[s.series].end) {
-			s.series = h.seek(s.series+1, f)
+			s.series = h.seek(s.series+1, f, &s.near)
 			s.row = h.start(s.series)
 		}
 		if !f.overlaps(h.spans[p].min, h.spans[p].max) {
@@ -142,7 +143,7 @@ func (s *fileSource) nextGroup(ctx context.Context) (bool, error) {
 		s.planRequest(g)
 		h, err := s.readHead(ctx, g)
 		if err == nil {
-			s.head, s.columns, s.page, s.series = h, nil, -1, h.seek(0, &s.scan.filter)
+			s.head, s.columns, s.page, s.series = h, nil, -1, h.seek(0, &s.scan.filter, &s.near)
 			s.row = h.start(s.series)
 			return true, nil
 		}

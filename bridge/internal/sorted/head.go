@@ -149,11 +149,11 @@ func (h *head) gapless(i int) bool {
 	return h.step > 0 && int64(int(h.series[i].end)-h.start(i)-1) == (h.maxTime-h.minTime)/h.step
 }
 
-// seek returns the first series from i on that f selects, or the number of series.
-func (h *head) seek(i int, f *filter) int {
+// seek returns the first series from i on that f selects, or the number of series. near is as for filter.next.
+func (h *head) seek(i int, f *filter, near *int) int {
 	for i < len(h.series) {
 		key := h.key(i)
-		wanted, ok := f.next(key)
+		wanted, ok := f.next(key, near)
 		if !ok {
 			break
 		}

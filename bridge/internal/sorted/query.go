@@ -57,8 +57,9 @@ func sortedSet(s []string) []string {
 	return slices.Compact(s)
 }
 
-// next returns the smallest selected key that is not below k.
-func (f *filter) next(k Key) (Key, bool) {
+// next returns the smallest selected key that is not below k. It first looks at the index near of the devices and just
+// after it, and sets that to the key's.
+func (f *filter) next(k Key, near *int) (Key, bool) {
 	if f.devices != nil && len(f.devices) == 0 {
 		return k, false
 	}
@@ -74,11 +75,24 @@ func (f *filter) next(k Key) (Key, bool) {
 		if f.devices == nil {
 			return k, true
 		}
-		if i, _ := slices.BinarySearch(f.devices, k.Device); i < len(f.devices) {
-			return Key{k.Measure, f.devices[i]}, true
+		*near = f.search(k.Device, *near)
+		if *near < len(f.devices) {
+			return Key{k.Measure, f.devices[*near]}, true
 		}
 		k = Key{Measure: k.Measure + "\x00"}
 	}
+}
+
+// search returns the index of the first selected device that is not below one.
+func (f *filter) search(device string, near int) int {
+	if near < len(f.devices) && f.devices[near] == device {
+		return near
+	}
+	if near+1 < len(f.devices) && f.devices[near] < device && device <= f.devices[near+1] {
+		return near + 1
+	}
+	i, _ := slices.BinarySearch(f.devices, device)
+	return i
 }
 
 func (f *filter) overlaps(minTime, maxTime int64) bool { return minTime <= f.to && maxTime >= f.from }
@@ -88,7 +102,7 @@ func (f *filter) selects(e *extent) bool {
 	if !f.overlaps(e.minTime, e.maxTime) {
 		return false
 	}
-	k, ok := f.next(e.first)
+	k, ok := f.next(e.first, new(int))
 	return ok && k.compare(e.last) <= 0
 }
 
