@@ -215,8 +215,8 @@ func (h *historyConfig) validate(data string) error {
 
 // readingsConfig configures the topic to which the bridge writes the readings of the dashboard's topics.
 type readingsConfig struct {
-	// [Topic](../data/connect.md) to which all readings decoded from `dashboard.topics` are written. If empty, none is
-	// written.
+	// [Topic](../data/readings-topic.md) to which all readings decoded from `dashboard.topics` are written. If empty,
+	// none is written.
 	Topic string `yaml:"topic"`
 	// Format of the records in `readings.topic`: `json`, or
 	// [`avro`](../data/schemas.md#write-the-readings-topic-as-avro), which requires `schemaRegistry.urls`.

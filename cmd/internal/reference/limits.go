@@ -65,6 +65,8 @@ func (s *Source) limitsOf(f *file, group *ast.GenDecl) (rows []Row) {
 			s.fail(fmt.Errorf("%v: cannot compute the limit: use whole numbers", s.set.Position(spec.Pos())))
 		case e.duration:
 			value = formatDuration(time.Duration(n))
+		case strings.HasPrefix(text, "Time ") && n >= time.Minute.Milliseconds(): // in milliseconds
+			value = formatDuration(time.Duration(n) * time.Millisecond)
 		case strings.Contains(strings.ToLower(nameOf(spec)), "bytes"):
 			value = formatSize(n)
 		}

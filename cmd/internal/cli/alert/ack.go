@@ -33,7 +33,7 @@ func ackCommand() *cobra.Command {
 			"  sluice alert ack --all",
 	}
 	o.AddFlags(c)
-	c.Flags().StringVar(&o.by, "by", currentUser(), "name of the person who acknowledges the alerts")
+	addByFlag(c, &o.by, "acknowledges")
 	c.Flags().StringVar(&o.note, "note", "", "comment to record with the acknowledgement")
 	c.Flags().BoolVar(&o.all, "all", false,
 		"acknowledge all firing alerts, and also resolved alerts that were detected late "+

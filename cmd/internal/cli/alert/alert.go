@@ -105,6 +105,12 @@ func publish(ctx context.Context, c *cobra.Command, conn *cli.Connection, change
 }
 
 // currentUser is the default of --by.
+// addByFlag keeps the default out of the help, which is also the manual for other users.
+func addByFlag(c *cobra.Command, by *string, verb string) {
+	c.Flags().StringVar(by, "by", currentUser(), "name of the person who "+verb+" the alerts (default: your user name)")
+	c.Flag("by").DefValue = ""
+}
+
 func currentUser() string {
 	if u, err := user.Current(); err == nil {
 		return u.Username

@@ -64,7 +64,7 @@ func (o *silenceOptions) addFlags(c *cobra.Command) {
 	f.StringVar(&o.matcher.TimeZone, "timezone", "",
 		"time zone of --weekly, which requires it, and of --from and --until, such as Europe/Paris")
 	c.MarkFlagsMutuallyExclusive("for", "until")
-	f.StringVar(&o.matcher.By, "by", currentUser(), "name of the person who silences the alerts")
+	addByFlag(c, &o.matcher.By, "silences")
 	f.StringVar(&o.matcher.Note, "note", "", "comment to record with the silence")
 	f.StringVar(&o.end, "end", "", "id of a silence to end now")
 	f.BoolVar(&o.list, "list", false, "list the current and future silences")

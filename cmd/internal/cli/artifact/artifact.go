@@ -73,7 +73,7 @@ func deleteCommand() *cobra.Command {
 	var o cli.Connection
 	c := &cobra.Command{
 		Use: "delete NAME@VERSION", Short: "Delete an artifact from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: "Delete an artifact. Gateways that have already downloaded it finish their installations.",
+		Long: "Delete an artifact. Gateways that have downloaded it still install it, unless you cancel their commands.",
 	}
 	o.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

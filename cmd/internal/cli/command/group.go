@@ -193,7 +193,8 @@ func groupSendCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "send SELECTOR [PAYLOAD]", Short: "Send a command to all devices that match a selector",
 		Long: "Send a command to all devices that match a selector, after you have confirmed their number.\n" +
-			"In --topic and --response-topic, {device} stands for a device's name and {client} for its client id.",
+			"In --topic and --response-topic, {device} stands for a device's name, {rest} for that name without\n" +
+			"its first level, and {client} for its client id.",
 		Args: cli.Args(cobra.RangeArgs(1, 2)),
 		Example: `  sluice command group send 'place=north/main-street' '{"on":true}' --wait` + "\n" +
 			"  sluice command group send 'model=plug' ON --topic 'cmnd/{device}/POWER' --devices 40",

@@ -18,7 +18,7 @@ func Command() *cobra.Command {
 	return cli.Parent("connect", "Run sink and source connectors for databases, files and HTTP services", &cobra.Command{
 		Use: "run FILE", Short: "Run the connectors in a configuration file", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: "Run the connectors that a configuration file defines.\n" +
-			"Sink connectors write the records of topics to PostgreSQL, files or an HTTP service.\n" +
+			"Sink connectors write the records of topics to PostgreSQL, InfluxDB, Iceberg, files or an HTTP service.\n" +
 			"Source connectors copy the rows of a PostgreSQL, MySQL or MariaDB table to a topic.",
 		Example: "  sluice connect run connect.yaml", RunE: run,
 	}, deadLettersCommand())
