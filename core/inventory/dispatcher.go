@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,7 +21,7 @@ type Dispatcher struct {
 	// Registry is a copy to share with others. If it is nil, the first call creates one.
 	Registry *Registry
 
-	mu           sync.Mutex
+	mu           ioLock
 	presence     PresenceLog
 	presenceRead time.Time // zero while the copy may be incomplete
 }

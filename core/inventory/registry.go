@@ -37,7 +37,7 @@ type Registry struct {
 	ready   chan struct{} // closed when readings may be resolved
 	release func()
 
-	io       sync.Mutex // held while the topic is read or written; it guards the fields of follower
+	io       ioLock // held while the topic is read or written; it guards the fields of follower
 	follower follower
 
 	mu        sync.Mutex
