@@ -41,27 +41,44 @@ func (b *Bridge) AddFlags(c *cobra.Command) {
 	f.StringVar(&b.tokenFile, "token-file", "",
 		"file with an API token of the dashboard; an alternative to --user (SLUICE_BRIDGE_TOKEN_FILE)")
 	f.StringVar(&b.ca, "tls-ca", "", "CA certificate of the dashboard; by default the system's CAs (SLUICE_BRIDGE_CA)")
+	addProfileFlag(c)
 }
 
-// useDefaults fills the flags that were not given, from the environment and else from the profile. With --bridge it
-// fills none, because the token must not be sent to another bridge.
+// useDefaults fills the flags that were not given, from the environment and else from the profile. Credentials apply
+// only to the URL that they come with, so that they are not sent to another bridge.
 func (b *Bridge) useDefaults(c *cobra.Command) error {
-	if c.Flags().Changed("bridge") {
+	hasURL, hasProfile := c.Flags().Changed("bridge"), c.Flags().Changed("profile")
+	if !hasURL && !hasProfile {
+		b.ca = cmp.Or(b.ca, conf.Getenv("SLUICE_BRIDGE_CA", "tls-ca"))
+		if b.user == "" {
+			b.tokenFile = cmp.Or(b.tokenFile, conf.Getenv("SLUICE_BRIDGE_TOKEN_FILE", "token-file"))
+		}
+		url := conf.Getenv("SLUICE_BRIDGE", "bridge")
+		b.url, hasURL = cmp.Or(url, b.url), url != ""
+	}
+	if hasURL && !hasProfile {
 		return nil
 	}
-	b.ca = cmp.Or(b.ca, conf.Getenv("SLUICE_BRIDGE_CA", "tls-ca"))
-	if b.user == "" {
-		b.tokenFile = cmp.Or(b.tokenFile, conf.Getenv("SLUICE_BRIDGE_TOKEN_FILE", "token-file"))
-	}
-	if url := conf.Getenv("SLUICE_BRIDGE", "bridge"); url != "" {
-		b.url = url
+	p, _, err := selectProfile(namedProfile(c))
+	switch {
+	case err != nil:
+		return err
+	case hasURL: // both flags: the profile's site at another address
+	case p.Bridge != "":
+		b.url = p.Bridge
+	case hasProfile: // the default address would be another site
+		return Usagef(c, "the profile has no bridge address: add one to it, or specify --bridge")
+	default:
 		return nil
 	}
-	p, _, err := selectProfile(conf.Getenv("SLUICE_PROFILE", "profile"))
-	if p.Bridge != "" {
-		b.url, b.ca = p.Bridge, cmp.Or(b.ca, p.TLS.CA)
+	b.ca = cmp.Or(b.ca, p.TLS.CA)
+	if b.user == "" && b.tokenFile == "" {
+		b.user, b.tokenFile = p.BridgeLogin.User, p.BridgeLogin.TokenFile
 	}
-	return err
+	if b.user == p.BridgeLogin.User {
+		b.passwordFile = cmp.Or(b.passwordFile, p.BridgeLogin.PasswordFile)
+	}
+	return nil
 }
 
 // Open checks the flags and reads the credentials, once. Call it before a timeout starts, because it may prompt.
@@ -147,7 +164,7 @@ func (b *Bridge) Do(
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode == http.StatusUnauthorized {
 		return nil, hint.With(BridgeError{response.StatusCode, "the dashboard requires a valid login"},
-			"use --user and --password-file, or --token-file")
+			"use --user and --password-file, or --token-file; `sluice profile` stores them")
 	}
 	var why struct{ Error string }
 	_ = json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&why) // the status has to do without it

@@ -34,9 +34,21 @@ type Profile struct {
 	// URLs of the schema registry.
 	Registry []string `yaml:"registry,omitempty" json:"registry,omitempty"`
 	// URL of the dashboard. Its certificate is verified with `tls.ca`.
-	Bridge string      `yaml:"bridge,omitempty" json:"bridge,omitempty"`
-	TLS    ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
-	SASL   ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
+	Bridge string `yaml:"bridge,omitempty" json:"bridge,omitempty"`
+
+	BridgeLogin BridgeLogin `yaml:"bridgeLogin,omitempty" json:"bridgeLogin,omitzero"`
+	TLS         ProfileTLS  `yaml:"tls,omitempty" json:"tls,omitzero"`
+	SASL        ProfileSASL `yaml:"sasl,omitempty" json:"sasl,omitzero"`
+}
+
+// BridgeLogin corresponds to the flags --user, --password-file and --token-file of the commands that use the bridge.
+type BridgeLogin struct {
+	// User of the dashboard.
+	User string `yaml:"user,omitempty" json:"user,omitempty"`
+	// File that contains the user's password. If empty, commands prompt for it.
+	PasswordFile string `yaml:"passwordFile,omitempty" json:"passwordFile,omitempty"`
+	// File that contains an API token of the dashboard, as an alternative to a user.
+	TokenFile string `yaml:"tokenFile,omitempty" json:"tokenFile,omitempty"`
 }
 
 // ProfileTLS corresponds to the flags --tls and --tls-*.
@@ -104,8 +116,14 @@ func (ps *Profiles) Validate() error {
 		switch {
 		case name == "" || isPath(name):
 			return fmt.Errorf("invalid profile name %q: it must not be empty or look like a file name", name)
-		case len(p.Bootstrap)+len(p.HTTP)+len(p.Registry) == 0:
-			return fmt.Errorf("profile %s: a bootstrap or http address is required", name)
+		case len(p.Bootstrap)+len(p.HTTP)+len(p.Registry) == 0 && p.Bridge == "":
+			return fmt.Errorf("profile %s: a bootstrap or http address is required, or a bridge", name)
+		case p.BridgeLogin != BridgeLogin{} && p.Bridge == "":
+			return fmt.Errorf("profile %s: a login for the bridge requires the bridge's URL", name)
+		case p.BridgeLogin.User != "" && p.BridgeLogin.TokenFile != "":
+			return fmt.Errorf("profile %s: give the bridge's login as a user or as a token, not both", name)
+		case p.BridgeLogin.User == "" && p.BridgeLogin.PasswordFile != "":
+			return fmt.Errorf("profile %s: the bridge's password file requires a user", name)
 		case (p.TLS.Cert == "") != (p.TLS.Key == ""):
 			return fmt.Errorf("profile %s: a client certificate and its key must be given together", name)
 		}
@@ -188,7 +206,11 @@ func lockDir(name string) (*os.File, error) {
 
 // Resolve makes the profile's paths absolute. A leading ~/ is the home directory.
 func (p *Profile) Resolve(dir string) (err error) {
-	for _, path := range []*string{&p.TLS.CA, &p.TLS.Cert, &p.TLS.Key, &p.SASL.PasswordFile, &p.SASL.TokenFile} {
+	paths := []*string{
+		&p.TLS.CA, &p.TLS.Cert, &p.TLS.Key, &p.SASL.PasswordFile, &p.SASL.TokenFile,
+		&p.BridgeLogin.PasswordFile, &p.BridgeLogin.TokenFile,
+	}
+	for _, path := range paths {
 		if rest, ok := strings.CutPrefix(*path, "~/"); ok {
 			*path = filepath.Join(os.Getenv("HOME"), rest)
 		} else if *path != "" && !filepath.IsAbs(*path) {
@@ -208,6 +230,8 @@ func (p *Profile) Flags() map[string]string {
 		"tls-ca":   p.TLS.CA, "tls-cert": p.TLS.Cert, "tls-key": p.TLS.Key,
 		"sasl": p.SASL.Mechanism, "sasl-user": p.SASL.User,
 		"sasl-password-file": p.SASL.PasswordFile, "sasl-token-file": p.SASL.TokenFile,
+		"bridge": p.Bridge, "bridge-user": p.BridgeLogin.User,
+		"bridge-password-file": p.BridgeLogin.PasswordFile, "bridge-token-file": p.BridgeLogin.TokenFile,
 	}
 	if p.TLS.Enabled {
 		flags["tls"] = "true"

@@ -49,6 +49,9 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 	f.StringSliceVar(&p.HTTP, "http", nil, connectionFlags["http"].usage)
 	f.StringSliceVar(&p.Registry, "registry", nil, connectionFlags["registry"].usage)
 	f.StringVar(&p.Bridge, "bridge", "", "URL of the dashboard")
+	f.StringVar(&p.BridgeLogin.User, "bridge-user", "", "user of the dashboard")
+	f.StringVar(&p.BridgeLogin.PasswordFile, "bridge-password-file", "", "file with the password of --bridge-user")
+	f.StringVar(&p.BridgeLogin.TokenFile, "bridge-token-file", "", "file with an API token of the dashboard")
 	f.BoolVar(&p.TLS.Enabled, "tls", false, connectionFlags["tls"].usage)
 	for name, value := range map[string]*string{
 		"tls-ca": &p.TLS.CA, "tls-cert": &p.TLS.Cert, "tls-key": &p.TLS.Key, "sasl": &p.SASL.Mechanism,
@@ -61,12 +64,13 @@ func (p *Profile) AddFlags(c *cobra.Command) {
 func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
 		"name or file of the connection profile (saved addresses and credentials). Defaults to $SLUICE_PROFILE. "+
-			"If you give neither a profile nor a cluster address, the current profile is used")
+			"If you give neither a profile nor an address, the current profile is used")
 }
 
-// ApplyProfile sets the connection flags that were not given from the selected profile, if the command has any.
+// ApplyProfile sets the connection flags that were not given from the selected profile, if the command uses the
+// cluster. [Bridge.Open] does the same for the bridge.
 func ApplyProfile(c *cobra.Command) error {
-	if c.Flag("profile") == nil {
+	if c.Flag("profile") == nil || c.Flag("bootstrap") == nil && c.Flag("http") == nil {
 		return nil
 	}
 	given := func(flags ...string) bool {
@@ -74,7 +78,7 @@ func ApplyProfile(c *cobra.Command) error {
 			return c.Flag(name) != nil && (c.Flag(name).Changed || fromEnvironment(name) != "")
 		})
 	}
-	name := cmp.Or(c.Flag("profile").Value.String(), conf.Getenv("SLUICE_PROFILE", "profile"))
+	name := namedProfile(c)
 	if name == "" && given("bootstrap", "http", "registry") {
 		return nil // the current profile's credentials must not be sent to another cluster
 	}
@@ -109,6 +113,11 @@ func ApplyProfile(c *cobra.Command) error {
 		}
 	}
 	return nil
+}
+
+// namedProfile returns the profile that the flag or else the environment names, or "".
+func namedProfile(c *cobra.Command) string {
+	return cmp.Or(c.Flag("profile").Value.String(), conf.Getenv("SLUICE_PROFILE", "profile"))
 }
 
 // selectProfile returns the named profile, the current one of the named file, or for "" the user's current one.

@@ -16,7 +16,7 @@ import (
 func Command() *cobra.Command {
 	c := cli.Parent("profile", "Save the addresses and credentials of a site as a connection profile",
 		listCommand(), showCommand(), useCommand(), addCommand(), importCommand(), removeCommand())
-	c.Long = "A connection profile stores the addresses of a cluster, TLS settings and credentials under a name.\n" +
+	c.Long = "A connection profile stores the addresses of a cluster and its bridge, TLS settings and credentials.\n" +
 		"For the profiles that decode a vendor's payloads, see `sluice readings`.\n" +
 		"CLI commands use the current connection profile, " +
 		"unless a flag or an environment variable gives a cluster address.\n" +
