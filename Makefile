@@ -133,7 +133,7 @@ select-quick = -skip '$(call slow,5)'
 select-slow = -run '$(call slow,5)'
 # $(call selected,PACKAGES) omits the packages without a slow test from test-slow, which would only link them.
 with-slow = $(addprefix sluice/,$(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' \
-  '$(patsubst ^%$$,^func %\b,$(call slow,5))' bridge cmd core deploy edge firmware-sim loadtest))))
+  '$(patsubst ^%$$,^func %\b,$(call slow,5))' bridge cmd core deploy edge firmware-sim internal loadtest))))
 selected = $(select-$(SELECT)) $(if $(filter slow,$(SELECT)),$(filter $(with-slow),$(1)),$(1))
 
 test-short: compiled-tests ## Run the fast tests, for the edit loop
@@ -197,7 +197,7 @@ race: ## Run all unit and integration tests with the race detector
 # The packages that start goroutines or use locks or atomics, and cmd/sluice, whose tests run whole nodes.
 CONCURRENCY := ^\s+go [[:alnum:]._]+\(|"sync(/atomic)?"|/errgroup"
 CONCURRENT = ./cmd/sluice/ $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '$(CONCURRENCY)' \
-  ./bridge ./cmd/internal ./core ./edge)))
+  ./bridge ./cmd/internal ./core ./edge ./internal)))
 
 race-short: compiled-race ## Run the concurrent packages with the race detector, without the slowest tests
 	@$(MAKE) --no-print-directory -k -j race-clusters race-others

@@ -39,7 +39,7 @@ new_files() {
 
 check_format() {
   local unformatted
-  unformatted=$(gofmt -l .ci bridge cmd core deploy edge firmware-sim loadtest)
+  unformatted=$(gofmt -l .ci bridge cmd core deploy edge firmware-sim internal loadtest)
   [ -z "$unformatted" ] || fail "run gofmt -w on these files:"$'\n'"$unformatted"
 }
 

@@ -29,6 +29,7 @@ import (
 	"sluice/core/payload"
 	"sluice/core/payload/canonical"
 	"sluice/core/topiclog"
+	"sluice/internal/testkit"
 )
 
 // plant is a cluster and its bridges on virtual time. The test plays the gateway depot.
@@ -36,7 +37,7 @@ type plant struct {
 	*testing.T
 	network kfake.VirtualNetwork
 	dir     string
-	fake    *kfake.Cluster
+	fake    *testkit.Cluster
 	kafka   *kgo.Client
 	bridge  *Bridge // the last one that was started
 	port    int
@@ -83,12 +84,8 @@ func (p *plant) must(err error) {
 }
 
 func (p *plant) startCluster() {
-	var err error
-	p.fake, err = kfake.NewCluster(kfake.Ports(9092), kfake.ListenFn(p.network.Listen), kfake.DataDir(p.dir))
-	p.must(err)
-	p.kafka, err = kgo.NewClient(kgo.SeedBrokers(p.fake.ListenAddrs()...), kgo.Dialer(p.network.DialContext),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
-	p.must(err)
+	p.fake = testkit.NewVirtualCluster(p, &p.network, kfake.DataDir(p.dir))
+	p.kafka = p.fake.Client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
 }
 
 func (p *plant) stopCluster() {
@@ -169,15 +166,18 @@ func (p *plant) call(path, body string) string {
 // await lets up to two minutes pass, until a text has all the wanted parts.
 func (p *plant) await(what string, text func() string, want ...string) {
 	p.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
+	defer func() {
+		if p.Failed() {
+			p.Log("/healthz:", p.call("healthz", ""))
+		}
+	}()
+	testkit.Await(p, what, func() error {
 		got := text()
-		if !slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(got, part) }) {
-			return
+		if slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(got, part) }) {
+			return fmt.Errorf("got %.2000s, want %q", got, want)
 		}
-		if time.Now().After(end) {
-			p.Fatalf("%s: got %.2000s, want %q; /healthz: %s", what, got, want, p.call("healthz", ""))
-		}
-	}
+		return nil
+	})
 }
 
 func (p *plant) awaitResponse(path, body string, want ...string) {

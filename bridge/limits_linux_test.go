@@ -25,6 +25,7 @@ import (
 	"sluice/bridge/internal/sheet/sheettest"
 	"sluice/bridge/stream"
 	"sluice/core/inventory"
+	"sluice/internal/testkit"
 )
 
 const (
@@ -87,10 +88,7 @@ func runCapped(t *testing.T) {
 	t.Parallel()
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=8m")
 	child.Env = append(os.Environ(), cappedVariable+"=1")
-	out, err := child.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %.20000s", err, out)
-	}
+	testkit.Run(t, child)
 	t.Logf("peak memory: %d MiB", child.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
 }
 

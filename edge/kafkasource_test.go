@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/core/vfs"
 	"sluice/edge/internal/kafkasource"
+	"sluice/internal/testkit"
 )
 
 // kafkaRig is a cluster, and a gateway with a source for its topic "prices".
@@ -25,11 +25,7 @@ type kafkaRig struct {
 
 func newKafkaRig(t *testing.T) *kafkaRig {
 	t.Parallel()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cluster.Close)
+	cluster := testkit.NewCluster(t)
 	return &kafkaRig{
 		gateway: &gateway{t: t}, brokers: cluster.ListenAddrs(), mem: vfs.NewMem(), clock: time.Now().Add(-time.Minute),
 	}

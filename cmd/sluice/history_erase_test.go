@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sluice/internal/testkit"
 )
 
 // meters is a bridge whose history has flat/7 and flat/8. Each uses 1 kWh an hour for two days, from begin on.
@@ -83,14 +85,10 @@ func TestHouseholdIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 		t.Fatalf("the erasure gives %+v", r)
 	}
 	m.expectOnlyFlat8()
-	for late := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
+	testkit.Until(t, "a dashboard file without the name", func() bool {
 		cache, err := os.ReadFile(filepath.Join(m.dir, "dashboard.bin"))
-		if err == nil && !bytes.Contains(cache, []byte("flat/7")) {
-			break
-		} else if time.Now().After(late) {
-			t.Fatalf("the dashboard's file keeps the name: %v", err)
-		}
-	}
+		return err == nil && !bytes.Contains(cache, []byte("flat/7"))
+	})
 	if _, trail := httpGet(t, m.url+"/api/v1/audit"); !has("request 114")(trail) || has("flat/7")(trail) {
 		t.Errorf("the audit trail is %s", trail)
 	}

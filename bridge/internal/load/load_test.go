@@ -25,6 +25,7 @@ import (
 	"sluice/core/payload/decode"
 	"sluice/core/systopic"
 	"sluice/core/vfs"
+	"sluice/internal/testkit"
 )
 
 var noon = time.Date(2026, 7, 3, 12, 0, 0, 0, time.UTC)
@@ -34,21 +35,16 @@ type rig struct {
 	*Service
 	t     *testing.T
 	state *state.State
-	fake  *kfake.Cluster
+	fake  *testkit.Cluster
 }
 
 func withRig(t *testing.T, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(noon))
-		var network kfake.VirtualNetwork
-		cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(network.Listen),
-			kfake.SeedTopics(1, "mqtt"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cluster.Close)
-		options := []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.Dialer(network.DialContext)}
+		cluster := testkit.NewVirtualCluster(t, new(kfake.VirtualNetwork), kfake.SeedTopics(1, "mqtt"))
+		options := cluster.Options()
 		r := &rig{t: t, fake: cluster}
+		var err error
 		r.state, err = state.Open(state.Options{KgoOptions: options, Limits: inventory.Limits{Total: 10}})
 		r.must(err)
 		t.Cleanup(r.state.Close)

@@ -29,7 +29,7 @@ import (
 	"sluice/core/payload/decode"
 	"sluice/core/systopic"
 	"sluice/core/vfs"
-	"sluice/core/wait"
+	"sluice/internal/testkit"
 )
 
 // meterName is that of the only device of a lifeStory.
@@ -38,7 +38,7 @@ const meterName = "water/wm-1"
 // lifeStory is a site that begins with the release before the registry. Its meter reports once a day.
 type lifeStory struct {
 	*rig
-	cluster  *kfake.Cluster
+	cluster  *testkit.Cluster
 	mappings *decode.Source
 	listZone string // from the device list
 	zone     string // from the mapping
@@ -80,19 +80,14 @@ func TestOneDeviceInEveryOrderOfEvents(t *testing.T) {
 }
 
 func newLifeStory(t *testing.T, listZone string) *lifeStory {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "mqtt", systopic.Inventory))
-	must(t, err)
-	t.Cleanup(cluster.Close)
+	cluster := testkit.NewCluster(t, kfake.SeedTopics(1, "mqtt", systopic.Inventory))
 	r := &rig{t: t, dir: t.TempDir(), registry: inventory.New(inventory.Limits{Total: 99, PerGateway: 99})}
-	r.client, err = kgo.NewClient(kgo.DisableClientMetrics(), kgo.SeedBrokers(cluster.ListenAddrs()...),
-		kgo.ProducerLinger(0))
-	must(t, err)
-	t.Cleanup(r.client.Close)
+	r.client = cluster.Client(kgo.DisableClientMetrics(), kgo.ProducerLinger(0))
 	s := &lifeStory{rig: r, cluster: cluster, listZone: listZone, old: map[string][]time.Time{}}
 	s.write("devices.csv", "device,zone\nwm-1,"+listZone+"\n")
-	s.mappings, err = decode.Open(s.write("mappings.yaml", "devices: devices.csv"))
+	mappings, err := decode.Open(s.write("mappings.yaml", "devices: devices.csv"))
 	must(t, err)
-	s.mappings = s.mappings.WithResolver(r.registry)
+	s.mappings = mappings.WithResolver(r.registry)
 	return s
 }
 
@@ -213,15 +208,13 @@ func (s *lifeStory) upgrade() {
 		cancel()
 		must(s.t, <-done)
 	})
-	for {
+	testkit.Await(s.t, "the end of the migration", func() error {
 		_, err := mem.Stat(path)
-		if err != nil && !a.Status().Migrating {
-			break
+		if err == nil || a.Status().Migrating {
+			return fmt.Errorf("the status is %+v", a.Status())
 		}
-		if !wait.Sleep(ctx, time.Millisecond) {
-			s.t.Fatalf("the migration has not ended: %+v", a.Status())
-		}
-	}
+		return nil
+	})
 	s.Server = New(a, s.mappings, DefaultLimits(), slog.New(slog.DiscardHandler))
 	s.sync()
 }

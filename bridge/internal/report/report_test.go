@@ -14,14 +14,13 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/documents"
 	"sluice/bridge/internal/documents/documentstest"
 	"sluice/bridge/internal/sheet"
 	"sluice/bridge/stream/notify"
+	"sluice/internal/testkit"
 )
 
 func must[T any](v T, err error) T {
@@ -128,8 +127,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, since string) *site {
-	s, cluster := &site{T: t}, must(kfake.NewCluster(kfake.NumBrokers(1)))
-	t.Cleanup(cluster.Close)
+	s, cluster := &site{T: t}, testkit.NewCluster(t)
 	for range 2 {
 		store := documents.New(nil)
 		s.bridges = append(s.bridges, New(Options{
@@ -139,7 +137,7 @@ func newSite(t *testing.T, since string) *site {
 			Lookup:          func(string) (*grant.Caller, error) { return &grant.Caller{}, s.denial },
 			CheckRecipients: func(grant.Scope, []string) error { return nil },
 		}))
-		documentstest.Run(t, store, kgo.SeedBrokers(cluster.ListenAddrs()...))
+		documentstest.Run(t, store, cluster.Options()...)
 	}
 	must(s.bridges[0].reports.Put(t.Context(), "", "energy", 0, report{settings: monthly(), Since: at(since)}))
 	return s

@@ -6,25 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"sluice/bridge/stream"
+	"sluice/internal/testkit"
 )
 
 // Each exchange ends with an alert that the target gets at once, so a message too many shows as a wrong one.
 func TestEscalatesOnceAcrossBridgesAndRestarts(t *testing.T) {
 	t.Parallel()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer fake.Close()
-	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	fake := testkit.NewCluster(t)
+	client := fake.Client()
 	url, came := service(t, 200)
 	created := time.Now().Add(-time.Minute)
 	start := func() (n *Notifier, stop func()) {
@@ -71,15 +61,10 @@ func TestEscalatesOnceAcrossBridgesAndRestarts(t *testing.T) {
 			}
 		}
 	}
-	await := func(ready func() bool) {
-		for tick := time.Tick(10 * time.Millisecond); !ready(); {
-			<-tick
-		}
-	}
 
 	n, stop := start()
 	defer stop()
-	await(func() bool { return n.Status()[0].Active })
+	testkit.Until(t, "an active target", func() bool { return n.Status()[0].Active })
 	exchange([]stream.Change{escalating("seen", time.Hour), escalating("brief", time.Hour), hot("other"), direct("first")},
 		"first-firing firing")
 	stop()

@@ -9,9 +9,12 @@ import (
 
 // topLevel is what may lie beside dot-files at the root. bin, dist and .data are built, git ignores them.
 var topLevel = []string{
-	"edge", "core", "bridge", "cmd", "firmware-sim", "deploy", "docs", "loadtest", "bin", "dist",
+	"edge", "core", "bridge", "cmd", "firmware-sim", "deploy", "docs", "loadtest", "internal", "bin", "dist",
 	"go.mod", "go.sum", "Makefile", "README.md", "README.fr.md", "LICENSE", "CHANGELOG.md", "CONTRIBUTING.md",
 }
+
+// testkit is the one package in the top-level directory internal. The tests of every package may import it.
+const testkit = "internal/testkit"
 
 // public are the packages of core that others may import; the rest is reached over the wire.
 var public = []string{
@@ -79,6 +82,12 @@ func (t *Tree) ofPackage(p *Package) []string {
 	if unplanned(p) {
 		out = append(out, p.Dir+": is a new public package: move it into an internal directory")
 	}
+	if first(p.Dir) == "internal" && p.Dir != testkit {
+		out = append(out, p.Dir+": the top-level directory internal is only for "+testkit)
+	}
+	for _, file := range p.Imports[t.Module+"/"+testkit] {
+		out = append(out, fmt.Sprintf("%s: imports %s: only tests may import it", file, testkit))
+	}
 	for _, imports := range []map[string][]string{p.Imports, p.Tests} {
 		for _, target := range slices.Sorted(maps.Keys(imports)) {
 			if why := t.refuse(p.Dir, target); why != "" {
@@ -103,7 +112,7 @@ func (t *Tree) refuse(dir, target string) string {
 		return "no cgo in any binary"
 	}
 	to, ours := t.inModule(target)
-	if !ours {
+	if !ours || to == testkit {
 		return ""
 	}
 	switch from := first(dir); from {
@@ -114,7 +123,7 @@ func (t *Tree) refuse(dir, target string) string {
 			return "" // the one reader of recordings; the simulator may import nothing, so it lives there
 		}
 		return refuseOutsideCore(from, to)
-	case "firmware-sim", "loadtest":
+	case "firmware-sim", "loadtest", "internal":
 		if first(to) != from {
 			return from + " imports nothing else of the project"
 		}

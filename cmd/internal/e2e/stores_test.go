@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"sluice/core/objstore"
 	"sluice/core/objstore/objstoretest"
 	"sluice/core/vfs"
+	"sluice/internal/testkit"
 )
 
 // storeRig is a site whose tier, history and sinks all write below one location.
@@ -31,19 +31,21 @@ type storeRig struct {
 	sent     int
 }
 
-func (r *storeRig) start(serving string, args ...string) *process {
-	return launch(r.T, serving, r.env, filepath.Join(root(r.T), "bin", "sluice"), args...)
+func (r *storeRig) command(args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(r.Context(), filepath.Join(root(r.T), "bin", "sluice"), args...)
+	cmd.Env = append(append(os.Environ(), r.env...), "SLUICE_BOOTSTRAP="+port(9092), "SLUICE_BRIDGE="+port(8090))
+	cmd.Dir = r.TempDir()
+	return cmd
+}
+
+func (r *storeRig) start(serving string, args ...string) *testkit.Process {
+	r.Helper()
+	return testkit.Launch(r, r.command(args...), serving)
 }
 
 func (r *storeRig) sluice(args ...string) string {
 	r.Helper()
-	cmd := exec.CommandContext(r.Context(), filepath.Join(root(r.T), "bin", "sluice"), args...)
-	cmd.Env = append(append(os.Environ(), r.env...), "SLUICE_BOOTSTRAP="+port(9092), "SLUICE_BRIDGE="+port(8090))
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		r.Fatalf("sluice %v: %v\n%s", args, err, out)
-	}
-	return string(out)
+	return testkit.Run(r, r.command(args...))
 }
 
 func (r *storeRig) config(text string, args ...any) string {
@@ -78,7 +80,7 @@ func fillStore(t *testing.T, location string, env map[string]string) *storeRig {
 		r.awaitSinks()
 		p := r.start("sluice bridge serves", "bridge", "-c", bridge)
 		r.awaitExport()
-		p.stop(syscall.SIGTERM)
+		p.Stop()
 	}
 	return r
 }
@@ -97,8 +99,7 @@ func (r *storeRig) awaitSinks() {
 
 func (r *storeRig) awaitExport() {
 	wait(r.T, "the history has all readings", func() error {
-		text, err := exec.CommandContext(r.Context(), filepath.Join(root(r.T), "bin", "sluice"), "history", "export",
-			"--bridge", port(8090), "--from", "2001-01-01").Output()
+		text, err := r.command("history", "export", "--from", "2001-01-01").Output()
 		if rows := strings.Count(string(text), "\n") - 1; rows != r.sent {
 			return errors.Join(err, fmt.Errorf("it has %d of %d", rows, r.sent))
 		}

@@ -24,6 +24,7 @@ import (
 	"sluice/core/systopic"
 	"sluice/core/vfs"
 	"sluice/edge/device"
+	"sluice/internal/testkit"
 )
 
 func newReplicatedCore(t *testing.T) *commandCore {
@@ -31,13 +32,8 @@ func newReplicatedCore(t *testing.T) *commandCore {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	c := &commandCore{t: t, ctx: ctx}
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "mqtt", systopic.Devices))
-	c.must(err)
-	t.Cleanup(cluster.Close)
-	c.broker = cluster.ListenAddrs()[0]
-	c.kafka, err = kgo.NewClient(kgo.SeedBrokers(c.broker))
-	c.must(err)
-	t.Cleanup(c.kafka.Close)
+	cluster := testkit.NewCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "mqtt", systopic.Devices))
+	c.broker, c.kafka = cluster.ListenAddrs()[0], cluster.Client()
 	return c
 }
 
@@ -65,12 +61,8 @@ func (c *commandCore) startServer() *replicatedServer {
 
 func (s *replicatedServer) nextRole() *replicatedServer {
 	s.t.Helper()
-	select {
-	case addresses := <-s.roles:
-		s.mqtt, s.http, _ = strings.Cut(strings.TrimPrefix(addresses, "mqtt "), ", http ")
-	case <-s.ctx.Done():
-		s.t.Fatal("the server has not changed its role")
-	}
+	addresses := testkit.Receive(s.t, "the server's next role", s.roles)
+	s.mqtt, s.http, _ = strings.Cut(strings.TrimPrefix(addresses, "mqtt "), ", http ")
 	return s
 }
 
@@ -95,12 +87,8 @@ func (s *replicatedServer) expect(code int, method, path, token, body string) st
 
 func (s *replicatedServer) finish(token paho.Token) {
 	s.t.Helper()
-	select {
-	case <-token.Done():
-		s.must(token.Error())
-	case <-s.ctx.Done():
-		s.t.Fatal("no acknowledgement")
-	}
+	testkit.Receive(s.t, "an acknowledgement", token.Done())
+	s.must(token.Error())
 }
 
 func (s *replicatedServer) connect(id string, received chan<- string) paho.Client {
@@ -140,13 +128,8 @@ func TestReplicatedGatewayHandsOverItsSessions(t *testing.T) {
 	sleeper = second.nextRole().connect("sleeper", received)
 	second.finish(sleeper.Subscribe("mode", 1, nil))
 	for _, want := range []string{"queued", "retained"} {
-		select {
-		case got := <-received:
-			if got != want {
-				t.Fatalf("received %q, want %q", got, want)
-			}
-		case <-c.ctx.Done():
-			t.Fatalf("%q has not arrived", want)
+		if got := testkit.Receive(t, "the message "+want, received); got != want {
+			t.Fatalf("received %q, want %q", got, want)
 		}
 	}
 	after, err := gateway.Ask(c.ctx, strings.TrimPrefix(second.http, "http://"))

@@ -18,6 +18,7 @@ import (
 	"sluice/core/systopic"
 	"sluice/core/topiclog"
 	"sluice/core/vfs"
+	"sluice/internal/testkit"
 )
 
 const dataDir = "data"
@@ -39,31 +40,26 @@ func check(err error) {
 type rig struct {
 	t       *testing.T
 	network *kfake.VirtualNetwork
-	cluster *kfake.Cluster
+	cluster *testkit.Cluster
 	client  *kgo.Client
 }
 
 func newRig(t *testing.T, nodes int) *rig {
 	r := &rig{t: t, network: new(kfake.VirtualNetwork)}
-	r.cluster = must(kfake.NewCluster(
-		kfake.Ports([]int{9092, 9093, 9094}[:nodes]...), kfake.ListenFn(r.network.Listen)))
-	t.Cleanup(r.cluster.Close)
+	r.cluster = testkit.NewVirtualCluster(t, r.network, kfake.Ports([]int{9092, 9093, 9094}[:nodes]...))
 	r.client = r.newClient(new(atomic.Bool))
 	return r
 }
 
 // newClient returns a client whose writes fail while cut is set.
 func (r *rig) newClient(cut *atomic.Bool) *kgo.Client {
-	client := must(kgo.NewClient(kgo.SeedBrokers(r.cluster.ListenAddrs()...),
-		kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := r.network.DialContext(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return cuttable{conn, cut}, nil
-		})))
-	r.t.Cleanup(client.Close)
-	return client
+	return r.cluster.Client(kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := r.network.DialContext(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return cuttable{conn, cut}, nil
+	}))
 }
 
 type cuttable struct {
